@@ -141,18 +141,19 @@ again: it finishes the rest, and keeps the first export.`,
 // recordings before each step, since sessions go on until their grants or machines have ended.
 func (a *app) offboard(ctx context.Context, c *client.Local, plan *customerv1.Offboarding, out string, recordings *recordingsSaver) (folder string, _ error) {
 	recordings.req.Customer = plan.GetCode()
-	recordings.makeFolder = func() (string, error) {
-		parent := out
-		if _, err := os.Stat(filepath.Join(out, "customer.json")); err == nil {
-			parent = filepath.Join(out, "..") // out is an export itself, and may go to the customer
-		}
-		return makeNewFolder(parent, plan.GetCode()+"-recordings-"+time.Now().Format("2006-01-02-150405"))
-	}
+	recordings.out = out
+	defer recordings.removeEmptyFolder()
 
 	req := &customerv1.OffboardRequest{Customer: plan.GetCode(), Shown: plan.GetShown()}
 	if plan.GetOffboarding() != 0 && plan.GetOffboarded() == 0 {
 		a.say("This finishes the offboarding that began on %s. The report and the export were saved then.", time.UnixMilli(plan.GetOffboarding()).Format(time.DateOnly))
 	} else {
+		if slices.ContainsFunc(plan.GetItems(), func(it *endedItem) bool { return it.GetKind() == "recordings" }) {
+			// A folder that does not suit the recordings is refused before the export is written.
+			if err := recordings.makeFolder(takesExportItself(out)); err != nil {
+				return "", err
+			}
+		}
 		a.say("Making the final report and the export...")
 		export, err := c.Offboarding.Export(ctx, req)
 		if err != nil {
@@ -197,12 +198,18 @@ func saveExport(export *customerv1.CustomerExport, out string) (string, error) {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return "", err
 	}
-	if others, err := os.ReadDir(folder); out == "" || len(others) > 0 || err != nil {
+	if !takesExportItself(out) {
 		if folder, err = makeNewFolder(folder, export.GetName()); err != nil {
 			return "", err
 		}
 	}
 	return folder, unpack(archive, folder)
+}
+
+// takesExportItself reports whether an export goes directly into out, which is so if that is empty or new.
+func takesExportItself(out string) bool {
+	others, err := os.ReadDir(out)
+	return out != "" && len(others) == 0 && (err == nil || os.IsNotExist(err))
 }
 
 // makeNewFolder makes a private folder whose name begins with name, and returns its absolute path.

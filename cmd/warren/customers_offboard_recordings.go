@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
+	"time"
 
 	recordingv1 "warren/api/warren/recording/v1"
 	"warren/internal/rpc"
@@ -15,9 +17,35 @@ import (
 // recordingsSaver keeps a customer's recordings for the admins, before the offboarding erases them.
 type recordingsSaver struct {
 	req recordingv1.ArchiveRecordingsRequest
-	// makeFolder is called when the first recording has to be saved, and folder is its result.
-	makeFolder func() (string, error)
-	folder     string
+	// out is the folder that the admin has named, and folder is the one that was made for the recordings.
+	out, folder string
+}
+
+// makeFolder makes the folder for the recordings in out. If out holds an export or is about to, it may go to the
+// customer, so the folder is then moved beside it. A move cannot leave out's file system, which may be an encrypted one.
+func (s *recordingsSaver) makeFolder(outAwaitsExport bool) (err error) {
+	code := s.req.GetCustomer()
+	if s.folder, err = makeNewFolder(s.out, code+"-recordings-"+time.Now().Format("2006-01-02-150405")); err != nil {
+		return errRecordingsUnwritten(err)
+	}
+	if _, err := os.Stat(filepath.Join(s.out, "customer.json")); err != nil && !outAwaitsExport {
+		return nil
+	}
+
+	out := filepath.Dir(s.folder)
+	beside := filepath.Join(filepath.Dir(out), filepath.Base(s.folder))
+	if err := os.Rename(s.folder, beside); err != nil {
+		return fault.New(fault.Invalid, "the recordings are not for the customer, and need a folder beside %s on the same file system: %w", out, err).
+			Try("--out %s", filepath.Join(out, code))
+	}
+	s.folder = beside
+	return nil
+}
+
+func (s *recordingsSaver) removeEmptyFolder() {
+	if os.Remove(s.folder) == nil {
+		s.folder = ""
+	}
 }
 
 // saveRecordings saves those that are new or have grown since its last call.
@@ -31,16 +59,17 @@ func (a *app) saveRecordings(ctx context.Context, c *client.Local, s *recordings
 		return stream.Err()
 	}
 
-	isFirst := s.folder == ""
-	if isFirst {
-		if s.folder, err = s.makeFolder(); err != nil {
-			return errRecordingsUnwritten(err)
+	if s.folder == "" {
+		if err := s.makeFolder(false); err != nil {
+			return err
 		}
+	}
+	isFirst := len(s.req.GetSaved()) == 0
+	if isFirst {
 		a.say("Saving the recordings...")
 	}
 	summary, err := receiveArchive(stream, s.folder)
 	if err != nil {
-		_ = os.Remove(s.folder) // it stays unless it is empty
 		return err
 	}
 
