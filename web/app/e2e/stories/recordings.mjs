@@ -67,6 +67,7 @@ export const recordings = {
 		s.warren("device", "set", "till-32", "--customer", "leaver", "--yes");
 		await until("it records for the customer", () => s.warren("shell", "till-32", "--", "true") === "" && listed(s, "customer:leaver").length > 0);
 		const { recording } = await newest(s, "customer:leaver", "command");
+		const known = listed(s, "customer:leaver").map((r) => r.recording);
 
 		const page = await s.enter();
 		const downloads = [];
@@ -74,14 +75,42 @@ export const recordings = {
 		await navigate(page, "Customers");
 		await page.getByRole("link", { name: "leaver" }).first().click();
 		await page.getByRole("button", { name: "Offboard", exact: true }).click();
-		await page.getByRole("button", { name: "Save report and export" }).click();
-		await visible(page, "It has the recordings");
+		const save = page.getByRole("button", { name: "Save report and export" });
+		const offboard = page.getByRole("dialog").getByRole("button", { name: "Offboard", exact: true });
+		const confirmation = page.getByLabel("I have this file");
+		const downloaded = (count) => until(`${count} files are saved`, () => downloads.length === count);
+		await save.click();
+		await confirmation.check();
+
+		// Saving again fetches the recordings again, and they need a new confirmation.
+		await save.click();
+		await downloaded(4);
 		await page.getByLabel("Type leaver to confirm").fill("leaver");
-		await page.getByRole("dialog").getByRole("button", { name: "Offboard", exact: true }).click();
+		assert(await offboard.isDisabled(), "recordings can be erased before the admin has confirmed their file");
+		await page.getByRole("button", { name: "Save the recordings again" }).click();
+		await downloaded(5);
+		await confirmation.check();
+
+		// What is recorded meanwhile stops the offboarding.
+		s.warren("shell", "till-32", "--", "true");
+		await until("the later recording is complete", () => listed(s, "customer:leaver").some((r) => r.complete && !known.includes(r.recording)));
+		await offboard.click();
+		await visible(page, "The offboarding waits");
+		await downloaded(6);
+		assert((await offboard.isDisabled()) && listed(s, "customer:leaver").length > known.length, "the offboarding has gone on without a confirmation");
+
+		// The list that was shown is out of date, so the export is made anew.
+		await confirmation.check();
+		await offboard.click();
+		await visible(page, "First save the final report");
+		await save.click();
+		await downloaded(8);
+		await confirmation.check();
+		await offboard.click();
 		await visible(page, "leaver is offboarded.");
 
 		const hasIt = await Promise.all(downloads.map(async (file) => readFileSync(await file.path()).includes(`${recording}.cast`)));
-		assert(hasIt.join() === "false,true", `the export and the further files have the recording: ${hasIt.join()}`);
+		assert(hasIt.join() === "false,true,false,true,true,false,false,true", `the saved files have the first recording: ${hasIt.join()}`);
 	},
 
 	async recordings(s) {

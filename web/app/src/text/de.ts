@@ -114,6 +114,11 @@ export const de: Text = {
 		stranded: "Ihr Text wurde nicht gespeichert",
 		strandedWhat: (title) => `„${title}“ wurde geschlossen, weil der Eintrag inzwischen geändert oder entfernt wurde. Kopieren Sie, was Sie noch brauchen.`,
 	},
+	recordingsArchive: {
+		have: "Ich habe diese Datei, ihre Aufzeichnungen können gelöscht werden",
+		again: "Aufzeichnungen erneut speichern",
+		waits: "Das Beenden wartet, weil mehr aufgezeichnet wurde. Wiederholt sich das, beenden Sie zuerst die Sitzungen auf den Geräten dieses Kunden.",
+	},
 	common: {
 		unmask: "Text anzeigen",
 		choose: "Bitte wählen …",

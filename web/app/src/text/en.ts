@@ -112,6 +112,11 @@ export const en = {
 		stranded: "Your text has not been saved",
 		strandedWhat: (title: string) => `“${title}” has closed, because what it was about has been changed or removed meanwhile. Copy what you still need.`,
 	},
+	recordingsArchive: {
+		have: "I have this file, so its recordings can be erased",
+		again: "Save the recordings again",
+		waits: "The offboarding waits, because more was recorded. If that repeats, end the sessions on this customer's devices first.",
+	},
 	common: {
 		unmask: "Show the text",
 		choose: "Choose…",

@@ -29,7 +29,9 @@ export function OffboardDialog({ customer, close }: { customer: string; close: (
 	const [saved, setSaved] = useState<CustomerExport>();
 	const [typed, setTyped] = useState("");
 	const [ended, setEnded] = useState<number>();
-	const [recordingFiles, setRecordingFiles] = useState<string[]>([]);
+	// A browser may block a download without a word, so nothing ends until the admin has confirmed the latest archive.
+	const [archive, setArchive] = useState<{ name: string; zip: Blob; confirmed: boolean }>();
+	const [paused, setPaused] = useState(false);
 	const [unsaved, setUnsaved] = useState(false);
 	const [discardUnsaved, setDiscardUnsaved] = useState(false);
 	const savedRecordings = useRef<bigint[]>([]);
@@ -37,8 +39,8 @@ export function OffboardDialog({ customer, close }: { customer: string; close: (
 	useEffect(() => void run(preview), []);
 
 	const begun = plan !== undefined && plan.offboarding > 0n && plan.offboarded === 0n;
-	/** Has the recordings saved that are new or have grown since the last call. */
-	const saveRecordings = async (code: string): Promise<void> => {
+	/** Has the recordings saved that are new or have grown since the last call, and tells whether there were any. */
+	const saveRecordings = async (code: string): Promise<boolean> => {
 		const parts: Blob[] = [];
 		let described: bigint[] = [];
 		try {
@@ -52,29 +54,37 @@ export function OffboardDialog({ customer, close }: { customer: string; close: (
 		}
 		if (parts.length > 0) {
 			const name = `${code}-recordings-${new Date().toISOString().slice(0, 19).replace("T", "-").replaceAll(":", "")}.zip`;
-			download(name, new Blob(parts));
+			const zip = new Blob(parts);
+			download(name, zip);
 			savedRecordings.current = savedRecordings.current.concat(described);
-			setRecordingFiles((names) => [...names, name]);
+			setArchive({ name, zip, confirmed: false });
 		}
+		return parts.length > 0;
 	};
 	const save = async ({ code }: Offboarding): Promise<void> => {
 		const made = await offboarding.export({ customer });
 		download(`${made.name}.zip`, made.archive);
 		setSaved(made);
+		savedRecordings.current = [];
+		setArchive(undefined);
 		await saveRecordings(code);
 	};
 	const end = async ({ code, name, shown }: Offboarding): Promise<void> => {
 		try {
 			setEnded(0);
-			// Sessions go on until their grants or machines have ended.
-			const endStep = async (which: { shown: string } | { from: number }): Promise<Offboarding> => {
-				await saveRecordings(code);
-				return offboarding.end({ customer: code, ...which });
-			};
-			for (let step = await endStep({ shown }); step.next > 0; step = await endStep({ from: step.next })) {
-				const { length } = step.items;
+			setPaused(false);
+			let step: Offboarding | undefined;
+			do {
+				// Sessions go on until their grants or machines have ended.
+				if (await saveRecordings(code)) {
+					setEnded(undefined);
+					setPaused(true);
+					return step && (await preview());
+				}
+				step = await offboarding.end({ customer: code, ...(step ? { from: step.next } : { shown }) });
+				const length = step.items.length;
 				setEnded((n = 0) => n + length);
-			}
+			} while (step.next > 0);
 			say(`${w.done(name)} ${w.installed}`);
 			leave();
 			setCustomer("");
@@ -101,7 +111,7 @@ export function OffboardDialog({ customer, close }: { customer: string; close: (
 			footer={
 				<>
 					<Button disabled={busy && ended !== undefined} onClick={leave}>{t.common.cancel}</Button>
-					<Button look="danger-main" disabled={busy || plan === undefined || typed.trim() !== plan.code || !(saved || begun)} onClick={() => plan && void run(() => end(plan))}>
+					<Button look="danger-main" disabled={busy || plan === undefined || typed.trim() !== plan.code || !(saved || begun) || archive?.confirmed === false} onClick={() => plan && void run(() => end(plan))}>
 						{w.verb}
 					</Button>
 				</>
@@ -125,7 +135,18 @@ export function OffboardDialog({ customer, close }: { customer: string; close: (
 							</div>
 						</>
 					)}
-					{recordingFiles.length > 0 && <p>{w.savedRecordings(recordingFiles.join(", "))}</p>}
+					{paused && <Note tone="warn">{t.recordingsArchive.waits}</Note>}
+					{archive && (
+						<>
+							<p>{w.savedRecordings(archive.name)}</p>
+							<div className="bar">
+								<Button icon="save" onClick={() => download(archive.name, archive.zip)}>
+									{t.recordingsArchive.again}
+								</Button>
+							</div>
+							<Check label={t.recordingsArchive.have} checked={archive.confirmed} set={(confirmed) => setArchive({ ...archive, confirmed })} />
+						</>
+					)}
 					{unsaved && <Check label={w.discardUnsaved} checked={discardUnsaved} set={setDiscardUnsaved} />}
 					<TextField label={w.confirm(plan.code)} disabled={busy} value={typed} set={setTyped} />
 					{ended !== undefined && (
