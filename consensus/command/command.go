@@ -81,7 +81,8 @@ const (
 //	18: a technician may be a service account, a grant may have "monitor", and a document may
 //	   propose a job or decide on one
 //	19: only a grant that names a machine with another person's key opens it; a grant may have
-//	   "notice"
+//	   "notice"; an entry may repeat a lost replacement of the recovery key; members hold backups of
+//	   the controllers
 const Newest = 19
 
 // NewestWritten is the newest format that controllers write by default. A mesh goes higher only for
