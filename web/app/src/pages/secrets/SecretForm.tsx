@@ -28,10 +28,13 @@ export function SecretForm({ me, old, close }: { me: string; old?: Secret; close
 	const [password, setPassword] = useState("");
 	const [readers, setReaders] = useState(old?.readers ?? [me]);
 	const [needs, setNeeds] = useState(String(old?.needs || 1));
+	// Without a choice the node applies its default, which the box shows.
+	const [recovery, setRecovery] = useState<boolean>();
+	const recoveryByDefault = Number(needs) > 1 ? old !== undefined && old.needs > 1 && ["sealed", "replaced"].includes(old.recovery) : old?.recovery !== "";
 	const names = people.data?.technicians.filter((t) => !t.revoked && (t.until === 0n || Number(t.until) * 1000 > Date.now())).map((t) => t.name) ?? [];
 	const save = async (): Promise<void> => {
 		const id = component[0]?.id ?? "";
-		await secretService.save({
+		const saved = await secretService.save({
 			name,
 			create: old === undefined,
 			ifRevision: old?.revision,
@@ -41,9 +44,10 @@ export function SecretForm({ me, old, close }: { me: string; old?: Secret; close
 			password,
 			readers,
 			needs: Number(needs),
+			recovery,
 		});
 		await refresh("secrets");
-		say(w.saved(name));
+		say(saved.unsealedBecause ? w.unsealed(name) : w.saved(name));
 	};
 	return (
 		<FormDialog title={old ? w.editTitle(name) : w.add} verb={w.save} close={close} submit={save} waiting={readers.length === 0}>
@@ -64,6 +68,13 @@ export function SecretForm({ me, old, close }: { me: string; old?: Secret; close
 				{people.error !== undefined && <Fault error={people.error} />}
 			</fieldset>
 			<TextField label={w.needs} note={w.needsNote} type="number" min={1} max={Math.max(1, readers.length)} value={needs} set={setNeeds} required />
+			<div>
+				<label className="check">
+					<input type="checkbox" checked={recovery ?? recoveryByDefault} onChange={(e) => setRecovery(e.target.checked)} />
+					{w.recovery}
+				</label>
+				<p className="dim small">{w.recoveryNote}</p>
+			</div>
 		</FormDialog>
 	);
 }
