@@ -103,7 +103,8 @@ func TestNothingIsSealedToAKeyThatAControllerMayHave(t *testing.T) {
 	}
 
 	w.moveRecoveryKey()
-	if w.save(&continuityv1.SaveSecretRequest{Recovery: new(true)}); !w.opens(key, "two") {
+	w.save(&continuityv1.SaveSecretRequest{Recovery: new(true)})
+	if !w.opens(key, "two") {
 		t.Error("it is not sealed once the key is gone")
 	}
 }

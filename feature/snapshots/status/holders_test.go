@@ -99,7 +99,8 @@ func (m *testMesh) after(pause time.Duration, want ...string) string {
 			got = append(got, member.Name)
 		}
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		m.t.Fatalf("%v have a backup, want %v; obstacles: %v", got, want, obstacles)
 	}
 	return strings.Join(obstacles, "; ")
@@ -136,7 +137,8 @@ func TestAHolderKeepsTheNewestTwoDailyBackups(t *testing.T) {
 		folder := m.join("a").folder
 		m.after(0, "a")
 		first := folder.List().Newest
-		if m.after(time.Hour, "a"); folder.List().Newest != first {
+		m.after(time.Hour, "a")
+		if folder.List().Newest != first {
 			t.Error("an unchanged controller has sent another backup within a day")
 		}
 
