@@ -243,8 +243,10 @@ func (a *app) revealing(cmd *cobra.Command, key string, ask func(context.Context
 		if a.json {
 			return a.printJSON(map[string]string{"name": args[0], key: r.GetText()})
 		}
+		// The output always ends its last line: earlier releases stored a key's file without that line end,
+		// and ssh refuses a key that lacks it.
 		lines := strings.Split(strings.TrimSuffix(r.GetText(), "\n"), "\n")
-		if columns(a.out) > 0 { // a pipe gets it unchanged
+		if columns(a.out) > 0 { // a pipe gets the lines unchanged
 			lines = mapped(lines, func(line string) string { return printable(strings.TrimSuffix(line, "\r")) })
 		}
 		return writeLines(a.out, lines)
