@@ -28,6 +28,9 @@ async function sign(page, verb = "Sign and run") {
 
 async function dismiss(page) {
 	await page.keyboard.press("Escape");
+	for (const discard of await button(dialog(page), "Discard").all()) {
+		await discard.click();
+	}
 	await dialog(page).waitFor({ state: "detached" });
 }
 
