@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -92,6 +94,11 @@ func (js *Jobs) putSuccessor(ctx context.Context, d *jobDraft, req *jobv1.PutJob
 	if err := js.checkTrigger(ctx, req.GetSpec().GetTerms().GetTrigger()); err != nil {
 		return nil, err
 	}
+	d.Manifest.Terms = cmp.Or(d.Manifest.GetTerms(), &jobv1.Terms{})
+	d.Manifest.Terms.Reason = predecessorNote.ReplaceAllString(d.Manifest.GetTerms().GetReason(), "")
+	if d.preview.GetNeedsApproval() {
+		d.Manifest.Terms.Reason = strings.TrimSpace(fmt.Sprintf("%s (replaces job %s)", d.Manifest.GetTerms().GetReason(), old.ID))
+	}
 	if out.Job, err = js.storeJob(ctx, d); err != nil || d.preview.GetNeedsApproval() {
 		return out, err
 	}
@@ -107,6 +114,42 @@ func (js *Jobs) putSuccessor(ctx context.Context, d *jobDraft, req *jobv1.PutJob
 			Try("warren job cancel %s", old.ID.Short())
 	}
 	return out, nil
+}
+
+// predecessorNote matches the end of the reason of a job that replaces another once it is approved. The
+// reason is signed and shown to the approver, and older members would refuse a further field.
+var predecessorNote = regexp.MustCompile(` ?\(replaces job ([0-9a-f]+)\)$`)
+
+// approveInPlace calls approve, and then cancels the job that j replaces, if there is one. It refuses if
+// that job has been cancelled or replaced meanwhile.
+func (js *Jobs) approveInPlace(ctx context.Context, j *heldJob, approve func() error) error {
+	note := predecessorNote.FindStringSubmatch(j.GetTerms().GetReason())
+	if note == nil || j.GetVersion() > 1 {
+		return approve()
+	}
+	old, err := js.heldJob(ctx, &jobv1.GetJobRequest{Job: note[1]})
+	if err != nil {
+		return err
+	}
+
+	// The author could not cancel somebody else's job, and so cannot have it cancelled either.
+	author, _ := js.machine.Trust().Technician(j.GetAuthor())
+	switch {
+	case !author.Admin && !bytes.Equal(j.GetAuthor(), old.GetAuthor()):
+		return approve()
+	case old.shown.GetJob().GetState() == jobv1.JobState_JOB_STATE_CANCELLED:
+		return fault.New(fault.Conflict, "job %s replaces job %s, which has been cancelled or replaced meanwhile", j.ID.Short(), old.ID.Short()).
+			Try("warren job cancel %s, and a new job if it is still wanted", j.ID.Short())
+	}
+
+	if err := approve(); err != nil || old.shown.GetJob().GetState() == jobv1.JobState_JOB_STATE_DONE {
+		return err
+	}
+	if _, err := (jobService{jobs: js}).Cancel(ctx, &jobv1.JobRequest{Job: note[1]}); err != nil {
+		return fault.New(fault.KindOf(err), "job %s is approved, but job %s was not cancelled: %w", j.ID.Short(), old.ID.Short(), err).
+			Try("warren job cancel %s", old.ID.Short())
+	}
+	return nil
 }
 
 // withdraw cancels a job that has just been stored, and returns the conflict that is the reason.

@@ -244,7 +244,10 @@ func (s jobService) Approve(ctx context.Context, req *jobv1.JobRequest) (*jobv1.
 		return nil, fault.New(fault.Denied, "job %s is your own, and needs the signature of another admin", j.ID.Short()).Try("warren technicians")
 	}
 	signatures := identity.Countersign(j.whole.Signed.GetManifest(), key).GetSignatures()
-	if err := js.attach(ctx, shown, document.Draft{Kind: document.JobApproval, Name: j.ID.String()}, signatures[len(signatures)-1], nil); err != nil {
+	approve := func() error {
+		return js.attach(ctx, shown, document.Draft{Kind: document.JobApproval, Name: j.ID.String()}, signatures[len(signatures)-1], nil)
+	}
+	if err := js.approveInPlace(ctx, j, approve); err != nil {
 		return nil, err
 	}
 	shown.State = jobv1.JobState_JOB_STATE_WAITING

@@ -10,9 +10,12 @@ import (
 	"sync"
 	"testing"
 
+	jobv1 "warren/api/warren/job/v1"
 	"warren/internal/porttest"
 	"warren/internal/restictest"
 	"warren/internal/waittest"
+	"warren/node/client"
+	"warren/node/platform"
 	"warren/test/harness"
 )
 
@@ -253,6 +256,41 @@ func atOnce(first, second *daemon, firstArgs, secondArgs []string) (results [2]h
 	both.Go(func() { results[1] = second.run(secondArgs...) })
 	both.Wait()
 	return results
+}
+
+func TestApprovingAChangedJobCancelsTheOldOne(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	m := newMesh(t)
+	hq := m.found()
+	anna := m.join(hq, "anna", "--role", "technician", "--admin")
+	for i := range 9 { // with these, a job for all needs a second admin
+		m.join(hq, fmt.Sprint("pc", i))
+	}
+	agree(t, hq, anna)
+	type shownJob struct{ ID, State string }
+	old := read[shownJob](hq, "job", "create", "hq", "--every", leapDays, "--", "true")
+
+	local := client.NewLocal(platform.Dir(hq.dir))
+	defer local.Close()
+	stored, err := local.Jobs.Get(t.Context(), &jobv1.GetJobRequest{Job: old.ID})
+	m.check(err)
+	change := func() string {
+		spec := &jobv1.Spec{Selector: []string{"true"}, Work: stored.GetWork(), Terms: stored.GetJob().GetTerms()}
+		r, err := local.Jobs.Put(t.Context(), &jobv1.PutJobRequest{Spec: spec, Replaces: &jobv1.JobRequest{Job: old.ID}})
+		m.check(err)
+		return r.GetJob().GetId()
+	}
+	first, second := change(), change()
+	if state := read[shownJob](hq, "job", "show", old.ID).State; state != "active" {
+		t.Errorf("before the approval, the old job is %s", state)
+	}
+
+	anna.must("job", "approve", first, "--yes")
+	if state := read[shownJob](hq, "job", "show", old.ID).State; state != "cancelled" {
+		t.Errorf("after the approval, the old job is %s", state)
+	}
+	anna.refused(5, "has been cancelled or replaced meanwhile", "job", "approve", second, "--yes")
 }
 
 func TestTwoReplacementsAtOnceLeaveOneJob(t *testing.T) {

@@ -196,7 +196,7 @@ export const de: JobText = {
 		title: "Job ändern",
 		before: "Bisher",
 		cancels: "Damit wird ein neuer Job signiert und der folgende abgebrochen.",
-		goesOn: "Der folgende Job läuft weiter. Brechen Sie ihn ab, sobald der neue genehmigt ist.",
+		goesOn: "Der folgende Job läuft weiter, bis der neue genehmigt ist, und wird dann abgebrochen.",
 	},
 	others: (n, customer) => `${devices(n)} ${n === 1 ? "gehört" : "gehören"} nicht zu ${customer}.`,
 	rolloutAndMore: "Rollout, Name und Grund",

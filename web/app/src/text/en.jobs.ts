@@ -194,7 +194,7 @@ export const en = {
 		title: "Change job",
 		before: "Until now",
 		cancels: "This signs a new job, and cancels the one below.",
-		goesOn: "The job below goes on. Cancel it once the new one has been approved.",
+		goesOn: "The job below goes on until the new one is approved, and is cancelled then.",
 	},
 	others: (n: number, customer: string) => `${devices(n)} ${n === 1 ? "does" : "do"} not belong to ${customer}.`,
 	rolloutAndMore: "Rollout, name and reason",
