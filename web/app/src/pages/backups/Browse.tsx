@@ -17,7 +17,6 @@ import { Select } from "../../ui/Select";
 import { useWorkText } from "../../work/text";
 import { isBelow, toggled, topFolder } from "./folders";
 import { MachineField } from "./MachineField";
-import { useOwnersText } from "./owners";
 import { follow } from "./service";
 import { useText } from "./text";
 import { type Task, Work } from "./Work";
@@ -147,7 +146,6 @@ function Restore({ row, at, paths, start, close }: { row: Row; at: bigint; paths
 	const [overwrite, setOverwrite] = useState(false);
 	const [keepGoing, setKeepGoing] = useState(false);
 	const [numericOwners, setNumericOwners] = useState(false);
-	const owners = useOwnersText();
 	const submit = async (): Promise<void> => {
 		const request = { wanted: { device: row.node, plan: row.plan, at, paths }, target: target.trim(), dir: dir.trim(), overwrite, keepGoing, numericOwners };
 		await follow(() => snapshots.restore({ ...request, dryRun: true }));
@@ -161,10 +159,10 @@ function Restore({ row, at, paths, start, close }: { row: Row; at: bigint; paths
 			<MachineField label={w.target} customer={row.customer} value={target} set={setTarget} />
 			<TextField label={w.targetFolder} note={w.targetNote} className="mono" placeholder="/srv/restored" value={dir} set={setDir} required autoFocus />
 			<Check label={w.overwrite} checked={overwrite} set={setOverwrite} />
-			{overwrite && <Note tone="warn">{`${w.overwriteWhat} ${owners.folders}`}</Note>}
+			{overwrite && <Note tone="warn">{w.overwriteWhat}</Note>}
 			{overwrite && <Check label={w.keepGoing} checked={keepGoing} set={setKeepGoing} />}
-			<Check label={owners.numeric} checked={numericOwners} set={setNumericOwners} />
-			{numericOwners && <Note tone="warn">{owners.numericWhat}</Note>}
+			<Check label={w.numericOwners} checked={numericOwners} set={setNumericOwners} />
+			{numericOwners && <Note tone="warn">{w.numericOwnersWhat}</Note>}
 		</FormDialog>
 	);
 }
