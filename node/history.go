@@ -65,8 +65,11 @@ func (h historyStream) applyMessage(ctx context.Context, update *warrenv1.View, 
 	// The update is complete. Offer the controller any history that it lacks.
 	if isInitial {
 		if offer, needed := catchup.OfferFor(m.view.Now(), update); needed {
-			// A failure is harmless, because the controller also asks through the tunnel.
-			_ = m.offerHistory(ctx, h.controller, peertls.Node, offer)
+			// The controller also asks through the tunnel, but one that waits needs the offer itself.
+			err := m.offerHistory(ctx, h.controller, peertls.Node, offer)
+			if err != nil && fault.KindOf(err) != fault.Denied && update.GetAwaitsMembers() {
+				return err
+			}
 		}
 	}
 

@@ -102,6 +102,12 @@ func (h *controllerHost) AwaitsMembers() bool {
 	return r != nil && r.catchUp.Awaited() != nil
 }
 
+// HoldsChanges implements host.Restore.
+func (h *controllerHost) HoldsChanges() bool {
+	r := h.member.replica.Load()
+	return r == nil || r.catchUp.Holding()
+}
+
 // BackupHad implements host.Restore.
 func (h *controllerHost) BackupHad(v *document.Version) bool {
 	r := h.member.replica.Load()

@@ -123,7 +123,7 @@ func (s *ControllerService) admitFollower(ctx context.Context, req *warrenv1.Fol
 	s.View.Heard(peer.ID, req.GetFormat(), time.Now())
 	s.mergeOwnFacts(peer, req.GetFacts())
 	if s.Holds != nil {
-		s.Holds(peer.ID, &warrenv1.NewerRequest{Entries: req.GetEntries(), Head: req.GetHead(), Changes: req.GetChanges(), LastChange: req.GetLastChange()})
+		s.Holds(peer.ID, &warrenv1.NewerRequest{Entries: req.GetEntries(), Head: req.GetHead(), Changes: req.GetChanges(), LastChange: req.GetLastChange(), Format: req.GetFormat()})
 	}
 
 	checkMember := func() error {

@@ -164,11 +164,11 @@ func (c *Collector) refuseTail(member identity.NodeID, cause *fault.Error) {
 // finishRound ends a round, and releases the commands that were held back.
 func (c *Collector) finishRound(ctx context.Context) {
 	mayAdopt := c.mayAdopt()
-	// Commit the revocations learnt from members before any command that was held back.
 	switch {
 	case mayAdopt && c.currentRescue().Pending:
 		c.advanceRescue(ctx)
 	case mayAdopt && c.Holding():
+		// Commit the revocations learnt from members before any command that was held back.
 		_ = c.cfg.EnterRevocations(ctx) // the leader retries, and logs failures
 	}
 

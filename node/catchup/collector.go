@@ -91,6 +91,8 @@ type Collector struct {
 	tails   []tail
 	// answered has the machines that hold nothing which this controller has not looked at.
 	answered map[identity.NodeID]bool
+	// offered has the members that have sent their revocations.
+	offered map[identity.NodeID]bool
 	// givenUp says that an admin has chosen to go on without the other members.
 	givenUp bool
 	// refused has the reason for each member whose tail was not taken.
@@ -121,7 +123,7 @@ func New(cfg Config) *Collector {
 	return &Collector{
 		cfg: cfg, started: time.Now(), loaded: make(chan struct{}),
 		memberSlots: make(chan struct{}, witnesses), strangerSlots: make(chan struct{}, witnesses),
-		rescue: cfg.Rescue, starting: true, holding: true, answered: answered,
+		rescue: cfg.Rescue, starting: true, holding: true, answered: answered, offered: map[identity.NodeID]bool{},
 		members: map[identity.NodeID]*memberReport{}, refused: map[identity.NodeID]error{},
 	}
 }

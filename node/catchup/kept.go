@@ -1,7 +1,6 @@
 package catchup
 
 import (
-	"bytes"
 	"slices"
 	"time"
 
@@ -45,9 +44,15 @@ func (c *Collector) noteKept(member identity.NodeID, reports []*warrenv1.KeptRev
 				c.cfg.Log.Error("replacement of the recovery key was not stored", "err", err)
 			}
 		}
-		if r.GetKind() != kindInvite || c.isRestoredInvite(r.GetTarget()) {
-			relevant = append(relevant, &warrenv1.KeptRevocation{Kind: r.GetKind(), Target: r.GetTarget(), Reporter: member[:]})
+		if r.GetKind() == kindInvite {
+			if !c.isRestoredInvite(r.GetTarget()) {
+				continue
+			}
+			if err := c.cfg.View.KeepWithdrawal(r.GetTarget()); err != nil {
+				c.cfg.Log.Error("revocation of an invite was not stored", "err", err)
+			}
 		}
+		relevant = append(relevant, &warrenv1.KeptRevocation{Kind: r.GetKind(), Target: r.GetTarget(), Reporter: member[:]})
 	}
 	c.cfg.View.NoteKeptElsewhere(relevant)
 }
@@ -56,6 +61,9 @@ func (c *Collector) noteKept(member identity.NodeID, reports []*warrenv1.KeptRev
 // word, which nobody can verify, closes only such an invite.
 func (c *Collector) isRestoredInvite(raw []byte) bool {
 	var id invite.ID
+	if len(raw) != len(id) {
+		return false
+	}
 	copy(id[:], raw)
 	state := c.cfg.Store.State().Snapshot()
 	row, exists := state.Invite(id)
@@ -93,12 +101,7 @@ func (c *Collector) checkClaim(statement *warrenv1.Statement) error {
 	var claim warrenv1.Claim
 	_ = identity.Decode(statement, identity.TypeClaim, &claim) // the state refuses a bad claim
 
-	const sinceStart = 0
-	reports, _ := c.cfg.View.KeptElsewhere(sinceStart)
-	isReported := slices.ContainsFunc(reports, func(r *warrenv1.KeptRevocation) bool {
-		return r.GetKind() == kindInvite && bytes.Equal(r.GetTarget(), claim.GetInvite())
-	})
-	if isReported || c.cfg.View.Now().Log.OnlyKeeps(kindInvite, claim.GetInvite()) {
+	if c.cfg.View.Now().Log.OnlyKeeps(kindInvite, claim.GetInvite()) {
 		return fault.New(fault.Denied, "the invite was revoked").Because("revoked").Try("ask for a new link")
 	}
 	return nil

@@ -58,7 +58,7 @@ func OfferFor(snapshot view.Now, update *warrenv1.View) (_ *warrenv1.OfferMessag
 		Kept:        keptReports(snapshot.Log),
 	}
 	holdsMore := Exceeds(offer.GetHeld(), PositionOf(update)) || len(offer.GetRevocations())+len(offer.GetKept()) > 0
-	return offer, holdsMore && takesOffers
+	return offer, (holdsMore || update.GetAwaitsMembers()) && takesOffers
 }
 
 // Offer sends a controller the first message of an offer, and then as much of the log as it asks
@@ -167,6 +167,10 @@ func (c *Collector) takeRevocations(member identity.NodeID, offer *warrenv1.Offe
 	}
 
 	c.noteKept(member, offer.GetKept())
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.offered[member] = true
 }
 
 // fetchOffered fetches an offered tail, unless this controller has no use for it.

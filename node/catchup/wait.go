@@ -23,8 +23,8 @@ import (
 // have answered, or until an admin or the recovery key gives up on them.
 
 const (
-	// offerTime is how long a member that has connected gets to offer its revocations, which its
-	// position does not show.
+	// offerTime is how long an older member gets to offer its revocations, which its position does
+	// not show. It makes no offer if it has none.
 	offerTime = time.Second
 
 	giveUpCommand = "warren controllers give-up, as an admin or with --recovery-key FILE"
@@ -71,7 +71,7 @@ func (c *Collector) countAnswers(localLog *trust.Log) (isOver bool) {
 		case c.answered[id]:
 		case exceedsLog(report.position, localLog):
 			expectsMore = expectsMore || report.attempts < maxAttempts
-		case time.Since(report.since) > offerTime:
+		case c.offered[id], report.position.GetFormat() < command.AlwaysOffersSince && time.Since(report.since) > offerTime:
 			c.answered[id] = true
 		}
 	}

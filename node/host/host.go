@@ -148,6 +148,8 @@ type Controller interface {
 type Restore interface {
 	// AwaitsMembers reports whether too few members have answered since the restore.
 	AwaitsMembers() bool
+	// HoldsChanges reports whether changes are held back, because their signers may have been revoked.
+	HoldsChanges() bool
 	// BackupHad reports whether a version of a document is known to be older than the backup.
 	BackupHad(*document.Version) bool
 	// TakeBack adds lost secrets and rows to the state, as state.View.TakenBack does. It works only

@@ -33,8 +33,8 @@ func (c *Cache) KeepReplacement(entry *warrenv1.Statement) error {
 	return c.keep(func(log *trust.Log) (*trust.Log, error) { return log.KeepReplacement(entry), nil })
 }
 
-// KeepWithdrawal remembers that this machine's technician has withdrawn an invite. Otherwise only the
-// controllers would know, and a restore would bring the invite back.
+// KeepWithdrawal remembers that an invite is revoked, although the log does not say so: its inviter
+// has withdrawn it, or a restore has lost the revocation.
 func (c *Cache) KeepWithdrawal(invite []byte) error {
 	withdrawal := &warrenv1.KeptRevocation{Kind: warrenv1.RevocationKind_REVOCATION_KIND_INVITE, Target: invite}
 	return c.keep(func(log *trust.Log) (*trust.Log, error) { return log.Keep([]*warrenv1.KeptRevocation{withdrawal}), nil })

@@ -85,7 +85,9 @@ func TestALateCopyUndoesNothingAndDropsNothing(t *testing.T) {
 
 	s.restore()
 	s.goOnWithoutMembers()
-	s.saveSecret(s.hq, "set", "router", "after the restore")
+	for _, password := range []string{"first", "second", "after the restore"} { // beyond anna's revision
+		s.saveSecret(s.hq, "set", "router", password)
+	}
 	s.hq.must("register", "set", "vendors", "Telecom", "note=after")
 	anna.up()
 	s.hq.prints("disk-key", "secrets")

@@ -90,9 +90,14 @@ func TestAReplacedKeyAndARevokedInviteOutlastARestore(t *testing.T) {
 
 			restore(s, pc)
 			awaitProblem(s.hq, "invite-kept")
+			awaitNoProblem(s.hq, awaitingMembers, "catching-up")
+			pc.stop()
+			s.hq.stop()
+			s.hq.up()
 			if r := s.joinBy(leaked, "intruder"); r.Code != 3 {
 				t.Errorf("the revoked link works again: %v", r)
 			}
+			pc.up()
 			s.hq.succeeds("invites", "revoke", leaked.ID)
 			awaitNoProblem(s.hq, "invite-kept")
 

@@ -214,12 +214,20 @@ func (c *localCopy) adopt(answer *fleetv1.ReadDocumentsResponse, restored int64)
 	epoch := document.EpochOf(answer.GetSequence())
 	kept := slices.Concat(c.kept, removals)
 	wasRestored := restored != c.file.GetRestored() || uint64(epoch) != c.file.GetEpoch()
+	stillListed := groupByName(listed)
 	for _, s := range c.secrets {
 		// Above the floor the list would show a removal, so a secret that is missing there was lost
 		// to a rollback that nobody has announced.
-		if wasRestored || answer.Floor != nil && s.doc.Seen >= answer.GetFloor() {
+		isLost := len(stillListed[s.name]) == 0 && answer.Floor != nil && s.doc.Seen >= answer.GetFloor()
+		if wasRestored || isLost {
 			kept = append(kept, s)
 		}
+	}
+
+	// The epoch is not signed, so only the first one after a signed restore may discard anything.
+	isFirst := restored != c.file.GetRestored() || !store.FollowsSignedRestore(document.Epoch(c.file.GetEpoch()).Began(), restored)
+	if epoch.Discards() && isFirst && store.FollowsSignedRestore(epoch.Began(), restored) {
+		kept = slices.DeleteFunc(kept, func(s secret) bool { return document.EpochOf(s.doc.Seen) < epoch })
 	}
 	if err := c.accept(listed, restored, epoch); err != nil {
 		return err

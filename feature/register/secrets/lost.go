@@ -62,7 +62,7 @@ func (c *localCopy) isNewer(a, b secret) bool {
 func (c *localCopy) replaces(newer, older secret) bool {
 	self, _ := c.register.Host.Machine.Trust().TechnicianOfNode(c.register.Host.Machine.ID)
 	isSameHistory := document.EpochOf(newer.doc.Seen) == document.EpochOf(older.doc.Seen)
-	hasSeen := isSameHistory || newer.doc.Revision > older.doc.Revision || newer.doc.Signer().Equal(self.Key)
+	hasSeen := isSameHistory || newer.doc.Signer().Equal(self.Key)
 	return c.isNewer(newer, older) && (hasSeen || newer.doc.Deleted || older.doc.Deleted)
 }
 
@@ -73,8 +73,6 @@ func (c *localCopy) stillKept(candidates []secret) (kept []secret) {
 	self, _ := machine.Trust().TechnicianOfNode(machine.ID)
 	visible := machine.View.Visible(machine.ID, self.Name)
 	knowsRights := machine.View.Now().PolicyErr == nil
-	epoch := document.Epoch(c.file.GetEpoch())
-	discards := epoch.Discards() && store.FollowsSignedRestore(epoch.Began(), c.file.GetRestored())
 
 	byName := groupByName(slices.Concat(c.secrets, candidates))
 	taken := map[[32]byte]bool{}
@@ -83,9 +81,8 @@ func (c *localCopy) stillKept(candidates []secret) (kept []secret) {
 	}
 	for _, s := range candidates {
 		isReplaced := slices.ContainsFunc(byName[s.name], func(other secret) bool { return c.replaces(other, s) })
-		isDiscarded := discards && document.EpochOf(s.doc.Seen) < epoch
 		isHidden := knowsRights && !store.SeesSecretsOf(visible, s.customer)
-		if !taken[s.doc.Hash] && !isReplaced && !isDiscarded && !isHidden {
+		if !taken[s.doc.Hash] && !isReplaced && !isHidden {
 			kept = append(kept, s)
 		}
 		taken[s.doc.Hash] = true
@@ -126,7 +123,8 @@ func (c *localCopy) handBack(ctx context.Context) bool {
 
 	answer, err := store.HandBack(ctx, &c.register.Host, nil, offered)
 	c.drop(func(s secret) bool {
-		return slices.Contains(answer.GetRemovedSecrets(), s.name) || slices.Contains(answer.GetFormerCustomers(), s.customer)
+		isGone := slices.Contains(answer.GetRemovedSecrets(), s.name) || slices.Contains(answer.GetFormerCustomers(), s.customer)
+		return isGone && len(listed[s.name]) == 0 // or a controller's word would bring an older version back
 	})
 	return err == nil
 }
@@ -165,10 +163,7 @@ func (c *localCopy) publish() {
 
 	newestFirst := slices.SortedFunc(slices.Values(c.kept), func(a, b secret) int { return cmp.Compare(b.doc.Seen, a.doc.Seen) })
 	for _, s := range newestFirst {
-		title := s.name
-		for other, isTaken := shown[title]; isTaken && (title != s.name || !c.isNewer(s, other)); other, isTaken = shown[title] {
-			title += lostSuffix
-		}
+		title := c.titleAmong(shown, s)
 		shown[title] = s.asKept(title, listedRevision[title])
 	}
 
@@ -181,6 +176,18 @@ func (c *localCopy) publish() {
 	}
 	slices.SortFunc(latest.secrets, func(a, b secret) int { return cmp.Compare(a.title(), b.title()) })
 	c.latest.Store(latest)
+}
+
+// titleAmong returns a kept version's own name if it is the newest, and otherwise a free one.
+func (c *localCopy) titleAmong(shown map[string]secret, s secret) string {
+	if other, isTaken := shown[s.name]; !isTaken || c.isNewer(s, other) {
+		return s.name
+	}
+	title := s.name + lostSuffix
+	for shown[title].doc != nil {
+		title += lostSuffix
+	}
+	return title
 }
 
 // asKept returns a kept version as it is shown. It gets the revision that the controllers have under

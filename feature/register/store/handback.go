@@ -74,6 +74,10 @@ type handBack struct {
 }
 
 func (s copyService) HandBack(ctx context.Context, req *registerv1.HandBackRequest) (*registerv1.HandBackResponse, error) {
+	if s.host.Restore.HoldsChanges() { // the sender may have been revoked since the backup
+		return nil, fault.New(fault.Unavailable, "the controller is still asking its members").Try("again in a moment")
+	}
+
 	state := s.host.Controller.State().Snapshot()
 	member, _ := identity.ParseNodeID(rpc.RequestHeader(ctx).Get(fleet.CallerHeader))
 	call := handBack{host: s.host, log: s.host.Machine.Trust(), documents: state.Documents(), answer: &registerv1.HandBackResponse{}}

@@ -60,14 +60,16 @@ func (r *Register) RefreshPart(name string, every time.Duration, refresh func(co
 	}}
 }
 
-// contact changes when the controllers go or come back, and when they were restored.
+// contact changes when the controllers go or come back, when they were restored, and when
+// their wait for members ends.
 type contact struct {
 	reachable bool
 	restored  int64
+	awaits    bool
 }
 
 func (r *Register) contact() contact {
-	return contact{r.Host.Controllers.Reachable(), r.Host.Machine.Restored()}
+	return contact{r.Host.Controllers.Reachable(), r.Host.Machine.Restored(), r.copy.current().awaitsMembers}
 }
 
 // Keep replaces a file of the state folder with a message, if a technician whose access has no end
