@@ -29,7 +29,7 @@ func pasteInto(t *testing.T, text string) *os.File {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { terminal.Close() })
-	go keyboard.WriteString(strings.ReplaceAll(text, "\n", "\r")) // ends with the keyboard
+	go func() { _, _ = keyboard.WriteString(strings.ReplaceAll(text, "\n", "\r")) }() // ends with the keyboard
 	return terminal
 }
 

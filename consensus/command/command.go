@@ -101,6 +101,14 @@ const FiledSourcesSince = 19
 // HoldersSince is the first format whose members hold backups of the controllers without a store.
 const HoldersSince = 19
 
+// RepeatedReplacementSince is the first format whose members read an entry that repeats a lost
+// replacement of the recovery key.
+const RepeatedReplacementSince = 19
+
+// AlwaysOffersSince is the first format whose members make an offer to every controller that waits
+// for them after a restore.
+const AlwaysOffersSince = 19
+
 // NoticeSince is the first format whose members read "notice" in a grant.
 const NoticeSince = 19
 

@@ -30,7 +30,7 @@ func TestAFullDiskSendsATicketOnceAndSaysSo(t *testing.T) {
 		o.desk.unsaved = make(chan struct{}, 1)
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		go o.desk.saveRequests(ctx)
+		go func() { _ = o.desk.saveRequests(ctx) }() // ends with ctx
 		mend := o.blockRequests()
 
 		sent, err := o.requests().Send(as(ann), &event{Title: "The disk is full"})

@@ -195,7 +195,7 @@ func (s *Store) CheckWritable() error {
 	s.files.Lock()
 	defer s.files.Unlock()
 	probe := filepath.Join(s.dir, "probe")
-	defer os.Remove(probe)
+	defer func() { _ = os.Remove(probe) }() // the next check replaces one that stays
 	return disk.Save(probe, make([]byte, 2*MaxText))
 }
 
