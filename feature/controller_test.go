@@ -57,7 +57,9 @@ func controllerOf(w *hosttest.World, delivered *string) *controller.Controller {
 		if f.Controller == nil {
 			continue
 		}
-		f.Open(w.Host)
+		if f.Open != nil {
+			f.Open(w.Host)
+		}
 		for _, r := range f.Controller() {
 			r.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				fmt.Fprint(w, r.Header.Get(fleet.CallerHeader), "/", r.Header.Get(fleet.UnfilteredHeader))

@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -81,7 +82,7 @@ func onSimulatedDevices(ctx context.Context, r *run, out *report) error {
 		stop()
 		_ = running.Wait()
 	}()
-	table := direct.NewTable()
+	table := direct.NewTable(filepath.Join(r.dir, "direct-jobs"), slog.Default())
 	devices := map[identity.NodeID]*simulatedDevice{}
 	running.Go(func() error { return table.Run(ctx) })
 	req := direct.Request{Key: key, Connect: func(ctx context.Context, id identity.NodeID) (jobv1connect.RunnerServiceClient, func(), error) {
