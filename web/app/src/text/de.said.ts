@@ -208,7 +208,7 @@ export const said: Said = {
 
 	"file-missing": (name) => [`„${name}“ gibt es auf dem Gerät nicht.`, "Prüfen Sie den Pfad oder laden Sie den Ordner neu."],
 	"file-denied": (name) => [`Keine Berechtigung für „${name}“.`, "Wählen Sie einen Benutzer, der darauf zugreifen darf."],
-	"file-exists": (name) => [`„${name}“ ist bereits vorhanden.`, "Wählen Sie einen anderen Namen."],
+	"file-exists": (name, target) => [`„${name}“ ist bereits vorhanden${target ? `, als Link auf „${target}“` : ""}.`, "Wählen Sie einen anderen Namen."],
 	"file-changed": (name) => [`„${name}“ wurde seit dem Öffnen auf dem Gerät geändert.`, "Laden Sie die Datei erneut, um den aktuellen Stand zu erhalten."],
 	"file-failed": (name, cause) => [`Das Gerät meldet einen Fehler für „${name}“: ${cause}.`],
 	"file-too-large": (name, mib) => [`„${name}“ ist größer als ${mib} MiB und lässt sich hier nicht bearbeiten.`, "Laden Sie die Datei stattdessen herunter."],

@@ -212,7 +212,7 @@ export const said = {
 
 	"file-missing": (name) => [`“${name}” does not exist on the device.`, "Check the path, or reload the folder."],
 	"file-denied": (name) => [`Permission denied for “${name}”.`, "Choose a user who has access to it."],
-	"file-exists": (name) => [`“${name}” already exists.`, "Choose another name."],
+	"file-exists": (name, target) => [`“${name}” already exists${target ? `, as a link to “${target}”` : ""}.`, "Choose another name."],
 	"file-changed": (name) => [`“${name}” has changed on the device since it was opened.`, "Load it again to get the current version."],
 	"file-failed": (name, cause) => [`The device reports an error for “${name}”: ${cause}.`],
 	"file-too-large": (name, mib) => [`“${name}” is larger than ${mib} MiB, the limit for editing.`, "Download it instead."],
