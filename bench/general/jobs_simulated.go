@@ -82,7 +82,7 @@ func onSimulatedDevices(ctx context.Context, r *run, out *report) error {
 		stop()
 		_ = running.Wait()
 	}()
-	table := direct.NewTable(filepath.Join(r.dir, "direct-jobs"), slog.Default())
+	table := direct.NewTable(filepath.Join(r.dir, "direct-jobs"), slog.New(slog.DiscardHandler))
 	devices := map[identity.NodeID]*simulatedDevice{}
 	running.Go(func() error { return table.Run(ctx) })
 	req := direct.Request{Key: key, Connect: func(ctx context.Context, id identity.NodeID) (jobv1connect.RunnerServiceClient, func(), error) {

@@ -354,7 +354,8 @@ func TestRollingUpgrade(t *testing.T) {
 		t.Fatalf("restore: %v", r)
 	}
 	again.up()
-	again.succeeds("controllers", "give-up", "--yes") // the members do not know its address
+	// The members do not know its address.
+	until(t, timeout, "it gives up on them", func() bool { return again.run("controllers", "give-up", "--yes").Code == 0 })
 	until(t, timeout, "what was restored takes changes", func() bool { return again.run("invite").Code == 0 })
 	again.must("device", "kiosk")
 }

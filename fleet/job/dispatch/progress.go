@@ -295,9 +295,9 @@ func (p *progress) withKeyRefusal(r row) row {
 
 // targetMachines returns the machines and devices that are the job's targets, kept ones included.
 func (p *progress) targetMachines() []*machine {
-	machines := make([]*machine, len(p.targets))
-	for i, t := range p.targets {
-		machines[i] = t.machine
+	machines := make([]*machine, 0, len(p.targets)+len(p.kept))
+	for _, t := range p.targets {
+		machines = append(machines, t.machine)
 	}
 	for id, target := range p.kept {
 		machines = append(machines, p.mesh.targetByID(id, target.Polled))
