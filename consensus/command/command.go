@@ -112,6 +112,12 @@ const AlwaysOffersSince = 19
 // NoticeSince is the first format whose members read "notice" in a grant.
 const NoticeSince = 19
 
+// LongRecordingsSince is the first format whose new meshes keep recordings as long as their audit records.
+const LongRecordingsSince = 19
+
+// OwnersByNameSince is the first format whose members restore the owners of files by name.
+const OwnersByNameSince = 19
+
 // AutomationSince is the first format with service accounts, "monitor" in a grant, and proposed jobs.
 const AutomationSince = 18
 

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/consensus/trust"
 	"warren/feature/recordings/store"
@@ -19,10 +20,8 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// asAuditSince is the first format whose new meshes keep recordings as long as their audit records.
-	asAuditSince = 19
-	// earlierRetention is the default of a mesh that was founded before that. Its admins may have promised
-	// that time to the people who are recorded.
+	// earlierRetention is the default of a mesh that was founded before command.LongRecordingsSince. Its
+	// admins may have promised that time to the people who are recorded.
 	earlierRetention = 30 * day
 	// chosenFile exists once an admin has set a retention. It outlasts the history of the settings.
 	chosenFile = "recordings-retention-chosen"
@@ -57,7 +56,7 @@ func retentionOf(settings []byte, wasChosen bool, log *trust.Log) time.Duration 
 		days, _ := strconv.Atoi(string(line[1])) // "audit" gives 0, which is AsAudit
 		return time.Duration(days) * day
 	}
-	if wasChosen || enrol.FoundingFormat(log) >= asAuditSince {
+	if wasChosen || enrol.FoundingFormat(log) >= command.LongRecordingsSince {
 		return store.AsAudit
 	}
 	return earlierRetention

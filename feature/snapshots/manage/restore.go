@@ -11,6 +11,7 @@ import (
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/api/warren/snapshot/v1/snapshotv1connect"
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/command"
 	"warren/consensus/trust"
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/signed"
@@ -87,8 +88,7 @@ func (l *lookup) draftRestore(req *snapshotv1.RestoreRequest, row *snapshotv1.Ro
 
 // restoresOnlyNumbers reports whether a machine has said that it is too old to restore owners by name.
 func (s Service) restoresOnlyNumbers(target trust.Device) bool {
-	const ownersByNameSince = 19
-	older, _ := s.Host.Machine.View.Unready(ownersByNameSince, s.Host.Machine.ID)
+	older, _ := s.Host.Machine.View.Unready(command.OwnersByNameSince, s.Host.Machine.ID)
 	return slices.Contains(older, target.Name)
 }
 
