@@ -25,6 +25,8 @@ func Enter(t *testing.T) bool {
 	needtest.Root(t)
 	needtest.Programs(t, "ip", "nft", "sysctl")
 	t.Parallel()
+	runtime.LockOSThread() // the process is killed when this thread ends, which another test could cause
+	defer runtime.UnlockOSThread()
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), marker+"="+t.Name(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS, Pdeathsig: unix.SIGKILL}

@@ -2,8 +2,13 @@
 
 package detach
 
+import "errors"
+
 // Files just runs f, because every process on this system sees the same file system.
 func Files(f func() error) error { return f() }
+
+// WithoutLinks returns errors.ErrUnsupported, and does not call f.
+func WithoutLinks([]string, func() error) error { return errors.ErrUnsupported }
 
 // Writable always returns true, because a service has no mounts of its own on this system.
 func Writable(string) (bool, error) { return true, nil }

@@ -17,6 +17,7 @@
 // the node.
 //
 // Writable is for the node itself, which sees its state folder through a mount of its own.
+// WithoutLinks is for a program that reads users' folders as root.
 //
 // The package neither starts nor stops programs.
 package detach

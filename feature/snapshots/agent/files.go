@@ -19,16 +19,43 @@ type source struct {
 	path string
 	// target is the path without links.
 	target string
-	// links are the users' links on the way to the target.
-	links []staging.Link
+	route  *staging.Route
 }
 
-// saveFiles makes one snapshot of the plan's paths, and picks the samples that the store will compare.
+// saveFiles makes one snapshot of the plan's paths. If a path is redirected while restic reads, it begins
+// again. From the second time on, it leaves such a path out.
 func (s *saver) saveFiles(ctx context.Context, repo restic.Repository) error {
+	paths := slices.Clone(s.plan.GetPaths())
+	for isFirstTry := true; ; isFirstTry = false {
+		excludes := slices.Clip(s.excludes)
+		omissions := slices.Clip(s.omissions)
+		err := s.savePaths(ctx, repo, paths)
+		redirected, isRedirected := errors.AsType[redirectedError](err)
+		if !isRedirected {
+			return err
+		}
+
+		s.excludes = excludes
+		s.omissions = omissions
+		if !isFirstTry {
+			s.addOmission(redirected)
+			paths = slices.DeleteFunc(paths, func(path string) bool { return filepath.Clean(path) == redirected.path })
+		}
+	}
+}
+
+// savePaths makes one snapshot, and picks the samples that the store will compare.
+func (s *saver) savePaths(ctx context.Context, repo restic.Repository, paths []string) error {
 	var sources []source
 	var resticPaths []string
-	for _, path := range s.plan.GetPaths() {
-		found, err := s.resolve(path)
+	for _, path := range paths {
+		if !filepath.IsAbs(path) {
+			s.addOmission(fmt.Errorf("%s is a path of another operating system", path))
+			continue
+		}
+		found := source{path: filepath.Clean(path)}
+		err := s.resolve(&found)
+		defer found.route.Close()
 		if err == nil {
 			err = s.limitToLinkOwners(ctx, found)
 		}
@@ -36,10 +63,10 @@ func (s *saver) saveFiles(ctx context.Context, repo restic.Repository) error {
 			s.addOmission(err)
 			continue
 		}
-		paths, err := s.resticPaths(ctx, found)
+		given, err := s.resticPaths(ctx, found)
 		s.addOmission(err)
 		sources = append(sources, found)
-		resticPaths = append(resticPaths, paths...)
+		resticPaths = append(resticPaths, given...)
 	}
 	s.checkMounts(ctx, sources)
 	if len(resticPaths) == 0 {
@@ -48,12 +75,18 @@ func (s *saver) saveFiles(ctx context.Context, repo restic.Repository) error {
 
 	samples := pickSamples(resticPaths, s.excludes)
 	s.label.Accounts = staging.LocalAccounts()
-	result, err := repo.Backup(ctx, s.label, resticPaths, s.excludes, s.reportProgress)
+	repo.ApproveSnapshot = func() error {
+		return s.machine.WithHostFiles(func() error { return checkRoutes(sources) })
+	}
+	var result restic.Result
+	err := withCheckedLinks(sources, repo, func() (err error) {
+		result, err = repo.Backup(ctx, s.label, resticPaths, s.excludes, s.reportProgress)
+		return err
+	})
 	if err != nil {
 		return err
 	}
 	s.checkMounts(ctx, sources)
-	s.checkLinks(sources)
 	if result.Complaints != "" {
 		s.addOmission(errors.New(result.Complaints))
 	}
@@ -65,34 +98,29 @@ func (s *saver) saveFiles(ctx context.Context, repo restic.Repository) error {
 	return nil
 }
 
-// resolve finds a path of the plan, and adds an exclude pattern for each protected folder below it. It
-// fails for a path that is missing or protected.
-func (s *saver) resolve(path string) (source, error) {
-	if !filepath.IsAbs(path) {
-		return source{}, fmt.Errorf("%s is a path of another operating system", path)
+// resolve sets a source's target, and its route in any case. It adds an exclude pattern for each protected
+// folder below the path. It fails for a path that is missing or protected.
+func (s *saver) resolve(from *source) (err error) {
+	from.route, err = staging.Trace(from.path)
+	if err == nil {
+		from.target, err = realPath(from.path)
 	}
-	path = filepath.Clean(path)
-	target, err := realPath(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return source{}, fmt.Errorf("%s does not exist", path)
+		return fmt.Errorf("%s does not exist", from.path)
 	} else if err != nil {
-		return source{}, err
-	}
-	links, err := staging.UsersLinks(path)
-	if err != nil {
-		return source{}, fmt.Errorf("%w (to save what it leads to, make that a path of the plan)", err)
+		return err
 	}
 
 	for _, protected := range s.protected {
-		if _, inside := relativeInside(protected, target); inside {
-			return source{}, fmt.Errorf("%s is in %s, which is never backed up", path, protected)
+		if _, inside := relativeInside(protected, from.target); inside {
+			return fmt.Errorf("%s is in %s, which is never backed up", from.path, protected)
 		}
-		// restic sees the protected folder below path, and not below the target of a link.
-		if relative, inside := relativeInside(target, protected); inside {
-			s.excludes = append(s.excludes, restic.LiteralPattern(filepath.Join(path, relative)))
+		// restic sees the protected folder below the path, and not below the target of a link.
+		if relative, inside := relativeInside(from.target, protected); inside {
+			s.excludes = append(s.excludes, restic.LiteralPattern(filepath.Join(from.path, relative)))
 		}
 	}
-	return source{path: path, target: target, links: links}, nil
+	return nil
 }
 
 // resticPaths returns the paths that restic has to be given for a source. It fails for one that yields
@@ -104,9 +132,11 @@ func (s *saver) resticPaths(ctx context.Context, from source) ([]string, error) 
 		return nil, err
 	}
 
+	// A file may have been swapped for a link since its route was traced.
+	isFolder := info.IsDir() && !from.route.EndsInFile
 	paths := []string{path}
-	if !info.IsDir() {
-		paths = linkChain(path)
+	if !isFolder {
+		paths = from.linkChain()
 	} else if _, err := readEntries(path, 1); errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%s is empty", path)
 	}
@@ -117,7 +147,7 @@ func (s *saver) resticPaths(ctx context.Context, from source) ([]string, error) 
 
 	// Given a link to a folder, restic saves only the link. Given one of its entries as well, it saves a
 	// whole folder under the link's name.
-	if info.IsDir() && staging.IsLink(path) {
+	if isFolder && staging.IsLink(path) {
 		paths = append(paths, s.firstEntry(path)...)
 	}
 	if !s.yieldsFile(ctx, path, info) {
@@ -145,12 +175,13 @@ func (s *saver) firstEntry(folder string) (first []string) {
 	return first
 }
 
-// linkChain returns a path, followed by what each link points to, up to the file.
-func linkChain(path string) []string {
+// linkChain returns the source's path, followed by what each link of its route points to, up to the file.
+func (from source) linkChain() []string {
+	path := from.path
 	chain := []string{path}
 	for {
 		target, err := os.Readlink(path)
-		if err != nil {
+		if err != nil || !from.passesLink(path) {
 			return chain
 		}
 		if !filepath.IsAbs(target) {

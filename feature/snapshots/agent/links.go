@@ -2,13 +2,17 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"warren/feature/snapshots/restic"
 	"warren/feature/snapshots/staging"
+	"warren/session/detach"
 )
 
 // maxUnreadable bounds the files that are left out behind one link. With more, the whole path is.
@@ -17,7 +21,10 @@ const maxUnreadable = 200
 // limitToLinkOwners leaves out what the owners of the links on a source's way cannot read themselves. It
 // fails if that is the whole source.
 func (s *saver) limitToLinkOwners(ctx context.Context, from source) error {
-	for _, link := range from.links {
+	for _, link := range from.route.Links {
+		if !link.IsUsers() {
+			continue
+		}
 		unreadable, err := staging.Unreadable(ctx, link.UID, s.filesOf(from))
 		if err != nil {
 			return fmt.Errorf("%s was left out, because it is unknown what user %d, who owns the link %s, may read: %w", from.path, link.UID, link.Path, err)
@@ -63,13 +70,54 @@ func (s *saver) filesOf(from source) func(yield func(string) bool) {
 	}
 }
 
-// checkLinks adds an omission for each source that a user has turned elsewhere since it was checked.
-func (s *saver) checkLinks(sources []source) {
+// passesLink reports whether the entry at path is one of the links of the source's route.
+func (from source) passesLink(path string) bool {
+	entry, _ := os.Lstat(path) // SameFile is false for nil
+	return slices.ContainsFunc(from.route.Links, func(link staging.Link) bool {
+		passed, _ := os.Lstat(link.Path)
+		return os.SameFile(entry, passed)
+	})
+}
+
+// redirectedError names a path of the plan that may have led restic to other files than were checked.
+type redirectedError struct{ path string }
+
+func (e redirectedError) Error() string {
+	return e.path + " was left out, because a link or a folder on its way has changed during the backup, again and again"
+}
+
+func checkRoutes(sources []source) error {
 	for _, from := range sources {
-		links, err := staging.UsersLinks(from.path)
-		target, _ := realPath(from.path)
-		if err != nil || !slices.Equal(links, from.links) || (len(links) > 0 && target != from.target) {
-			s.addOmission(fmt.Errorf("a user's link in %s has changed during the backup, which may hold other files under that name", from.path))
+		if from.route.Changed() {
+			return redirectedError{from.path}
 		}
 	}
+	return nil
+}
+
+// withCheckedLinks calls run where restic can follow only the links on the routes of the sources and of its
+// own files, if the system can enforce that. restic opens each file by its whole path, so it would follow a
+// link that takes the place of any folder that it has entered.
+func withCheckedLinks(sources []source, repo restic.Repository, run func() error) error {
+	var links []staging.Link
+	for _, from := range sources {
+		links = append(links, from.route.Links...)
+	}
+	for _, own := range []string{repo.Program, repo.Cache, os.TempDir()} {
+		route, _ := staging.Trace(own) // the cache may not exist yet
+		route.Close()
+		links = append(links, route.Links...)
+	}
+	var followed []string
+	for _, link := range links {
+		followed = append(followed, link.Path)
+	}
+	slices.Sort(followed)
+
+	// A restic that is linked dynamically cannot start there, and fails with ELOOP.
+	err := detach.WithoutLinks(slices.Compact(followed), run)
+	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.ELOOP) {
+		return run()
+	}
+	return err
 }

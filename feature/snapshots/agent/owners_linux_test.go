@@ -246,11 +246,6 @@ cd ..; chown -hR 4711 bob; ln -s bob/work admins`)
 	if lacks := w.backUp(&snapshotv1.Plan{Paths: w.paths("roots")}); lacks != "" {
 		t.Errorf("behind a link of root, the backup lacks: %s", lacks)
 	}
-
-	w.sh(`mkdir own; touch own/conf; ln -s ../own bob/own; chown -h 4711 bob/own
-echo 'ln -sfn ../hr '$PWD'/bob/own; chown -h 4711 '$PWD'/bob/own; exec "$@"' >swap`)
-	w.runResticUnder("sh " + w.dir + "/swap")
-	w.wantText(w.backUp(&snapshotv1.Plan{Paths: w.paths("bob/own")}), "has changed during the backup")
 }
 
 func TestARestoreOfEverythingIsBoundByTheOwnerOfALink(t *testing.T) {

@@ -56,6 +56,9 @@ type Repository struct {
 	Handler http.Handler
 	// Folder, if set, is an open folder that restic inherits. See Inherit.
 	Folder *os.File
+	// ApproveSnapshot, if set, is called on another goroutine when restic has read everything. If it
+	// fails, the snapshot is not stored, and the run ends with its error.
+	ApproveSnapshot func() error
 
 	// errorOutput, if set, gets a copy of restic's standard error.
 	errorOutput io.Writer
@@ -173,6 +176,13 @@ func (r Repository) guardedHandler(ctx context.Context, secret string, endRun co
 		if subtle.ConstantTimeCompare([]byte(password), []byte(secret)) != 1 || ctx.Err() != nil {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
+		}
+		if r.ApproveSnapshot != nil && req.Method == http.MethodPost && strings.HasPrefix(req.URL.Path, "/snapshots/") {
+			if err := r.ApproveSnapshot(); err != nil {
+				endRun(err)
+				w.WriteHeader(http.StatusForbidden)
+				return
+			}
 		}
 		r.Handler.ServeHTTP(w, req)
 		if err := Refusal(w.Header()); err != nil {

@@ -46,7 +46,7 @@ func inodeOf(fs.FileInfo) (inode uint64, hardLinked bool) { return 0, false }
 
 func userMay(context.Context, uint32, *folder, string) bool { return false }
 
-// Unreadable is never asked on Windows, where UsersLinks returns no link.
+// Unreadable is never asked on Windows, where a Route has no user's link.
 func Unreadable(context.Context, uint32, iter.Seq[string]) ([]string, error) {
 	return nil, errors.ErrUnsupported
 }
