@@ -3,6 +3,7 @@ package demo
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -204,9 +205,15 @@ func (t *tour) found(ctx context.Context) (err error) {
 	m := tourMachines()[0]
 	return inOrder(
 		t.founder.command("init", "--name", tourMesh, "--node", m.name),
+		t.moveRecoveryKey,
 		t.startWithBacklog(t.founder),
 		t.founder.command("device", "set", m.name, "--site", m.site, "--tag", "+"+m.tag+",+"+generatedTag),
 	)(ctx)
+}
+
+// moveRecoveryKey takes the key off the controller, so that secrets are sealed to it.
+func (t *tour) moveRecoveryKey(context.Context) error {
+	return os.Rename(platform.Dir(t.founder.dir).Recovery(), filepath.Join(t.cfg.Dir, "recovery.txt"))
 }
 
 // addCustomers comes before any machine joins, since every member has to be running for it.

@@ -69,32 +69,42 @@ func (t *tour) setUpAlerts(ctx context.Context) error {
 
 // runJobs runs one harmless job for each customer, and waits for the results.
 func (t *tour) runJobs(ctx context.Context) error {
-	run := func(customer, name string, command ...string) step {
-		return func(ctx context.Context) error {
-			var job struct {
-				ID    string `json:"id"`
-				State string `json:"state"`
-			}
-			create := []string{"job", "create", "customer:" + customer, "--name", name, "--yes", "--"}
-			if err := t.technician.verb(ctx, &job, append(create, command...)...); err != nil {
-				return err
-			}
-			err := await(ctx, "the job "+name+" has ended", func(ctx context.Context) error {
-				if err := t.technician.verb(ctx, &job, "job", "show", job.ID); err != nil {
-					return err
-				}
-				if job.State != "done" && job.State != "failed" {
-					return fmt.Errorf("it is %s", job.State)
-				}
-				return nil
-			})
-			if err == nil && job.State == "failed" {
-				return fault.New(fault.Internal, "the job %s has failed; it runs as you, so start the tour from an account with a login shell", name)
-			}
+	create := func(customer, name string, command ...string) step {
+		return t.runJob(name, append([]string{"job", "create", "customer:" + customer, "--name", name, "--yes", "--"}, command...)...)
+	}
+	const diskCheck = "morning-disk-check"
+	return together(
+		inOrder(create(dental, diskCheck, "df", "-h", "/"), t.runJob(diskCheck, "job", "again", diskCheck, "--yes")),
+		create(bakery, "uptime-check", "uptime"),
+	)(ctx)
+}
+
+// runJob makes a step of a command that starts a job, and of the wait for that job's end.
+func (t *tour) runJob(name string, args ...string) step {
+	return func(ctx context.Context) error {
+		var started struct {
+			ID      string `json:"id"`
+			Version int    `json:"version"`
+			State   string `json:"state"`
+		}
+		if err := t.technician.verb(ctx, &started, args...); err != nil {
 			return err
 		}
+		job := started
+		err := await(ctx, "the job "+name+" has ended", func(ctx context.Context) error {
+			if err := t.technician.verb(ctx, &job, "job", "show", started.ID); err != nil {
+				return err
+			}
+			if job.Version != started.Version || job.State != "done" && job.State != "failed" {
+				return fmt.Errorf("its version %d is %s", job.Version, job.State)
+			}
+			return nil
+		})
+		if err == nil && job.State == "failed" {
+			return fault.New(fault.Internal, "the job %s has failed; it runs as you, so start the tour from an account with a login shell", name)
+		}
+		return err
 	}
-	return together(run(dental, "morning-disk-check", "df", "-h", "/"), run(bakery, "uptime-check", "uptime"))(ctx)
 }
 
 // proposeJob has the manager propose a harmless job, which waits for the technician's signature.

@@ -41,7 +41,7 @@ const pictures = {
 	async job(page) {
 		await go(page, "jobs");
 		await page.getByRole("link", { name: "morning-disk-check" }).click();
-		await visible(page, "Filesystem");
+		await visible(page, "Earlier runs");
 	},
 	async proposal(page) {
 		await go(page, "jobs");
@@ -55,6 +55,10 @@ const pictures = {
 	async "backup-list"(page) {
 		await go(page, "backups");
 		await visible(page, "Verified");
+	},
+	async "controller-backups"(page) {
+		await go(page, "backups");
+		await page.getByText("Last drill").scrollIntoViewIfNeeded();
 	},
 	async "ticket-queue"(page) {
 		await go(page, "tickets");
