@@ -50,6 +50,9 @@ func newPolicyShow(a *app) *cobra.Command {
 					Excerpt  bool   `json:"excerpt"`
 				}{r.GetRevision(), r.GetAuthor(), stamp(millis(r.GetTime())), string(r.GetPolicy()), r.GetExcerpt()})
 			}
+			if err := a.noteSaved(ctx, c, "policy", "policy", r.GetRevision()); err != nil {
+				return err
+			}
 			_, err = a.out.Write(r.GetPolicy())
 			return err
 		}),
@@ -95,7 +98,10 @@ func newPolicyApply(a *app) *cobra.Command {
 		Short: "Put a policy file in force",
 		Long: `Put a policy file in force on all machines. The command first checks and tests
 the file and shows what it would newly allow and no longer allow. If there is a
-terminal it asks before it changes anything, unless you give --yes.`,
+terminal it asks before it changes anything, unless you give --yes.
+
+It refuses the file if somebody else has changed the policy since you last saved
+it to a file with show. To replace that change, give --if-revision.`,
 		Example: "  warren policy apply policy.hujson\n  warren policy apply --if-revision 4 policy.hujson",
 		Args:    exactArgs("FILE"),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
@@ -115,6 +121,13 @@ terminal it asks before it changes anything, unless you give --yes.`,
 				a.printDiff(a.err, diff)
 			}
 			a.notes(r)
+			saved, err := a.savedText(ctx, c, "policy", "policy")
+			if err == nil && revision == 0 && !diff.GetSameText() {
+				err = refuseOvertakenPolicy(ctx, c, saved, diff.GetRevision())
+			}
+			if err != nil {
+				return err
+			}
 			if !dry {
 				if err := a.agree(ctx, c, diff); err != nil {
 					return err
@@ -124,11 +137,12 @@ terminal it asks before it changes anything, unless you give --yes.`,
 				if err != nil {
 					return named(args[0], err)
 				}
+				saved.applied(r.GetRevision())
 			}
 			r.Notes = append(r.Notes, keyWarnings(diff)...) // for --json
 			word := "is in force"
 			if dry {
-				word = "would be in force"
+				word = "would be in force instead of the present policy"
 			}
 			return a.policyResult(args[0], word, r, false)
 		}),
@@ -136,6 +150,16 @@ terminal it asks before it changes anything, unless you give --yes.`,
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "show what would happen, change nothing")
 	cmd.Flags().Uint64Var(&revision, "if-revision", 0, "only apply if the policy in force has this revision")
 	return cmd
+}
+
+func refuseOvertakenPolicy(ctx context.Context, c *client.Local, saved savedText, inForce uint64) error {
+	r, err := c.Meaning.History(ctx, &warrenv1.HistoryRequest{})
+	if err != nil {
+		return err
+	}
+	return saved.refuseOvertaken(mapped(r.GetRevisions(), func(p *warrenv1.PolicyRevision) signedRevision {
+		return signedRevision{p.GetRevision(), p.GetAuthors()}
+	}), inForce)
 }
 
 // agree asks before a policy that changes what is allowed. Where nobody can be

@@ -34,7 +34,7 @@ type settingsFile struct {
 	afterReset, question string
 	// note, if any, says what people should know of the file in force.
 	note func(context.Context, *client.Local)
-	// outline, if any, lists the things in a text, so that apply can show what changes.
+	// outline lists the things in a text, so that apply can show what changes.
 	outline func(text, defaults string) outline.Outline
 }
 
@@ -73,6 +73,11 @@ func (s settingsFile) newShow() *cobra.Command {
 			}
 			if v == nil {
 				s.say("There are no %s yet. For an example: warren %s --help", s.what, s.verb)
+			}
+			if revision == 0 && !defaults {
+				if err := s.noteSaved(ctx, c, s.verb, s.what, v.GetRevision()); err != nil {
+					return err
+				}
 			}
 			_, err = s.out.Write(v.GetBody())
 			return err
@@ -185,6 +190,10 @@ func (s settingsFile) newApply() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "apply FILE",
 		Short:   "Check a file and replace all " + s.what + " with it",
+		Long: "Check a file and replace all " + s.what + ` with it.
+
+It is refused if somebody else has changed them since you last saved them to a
+file with show. To replace that change, give --if-revision.`,
 		Example: fmt.Sprintf("  warren %s apply %s.yaml", s.verb, s.kind),
 		Args:    exactArgs("FILE"),
 	}
@@ -203,6 +212,16 @@ func (s settingsFile) newApply() *cobra.Command {
 }
 
 func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, req *fleetv1.PutDocumentRequest) error {
+	saved, err := s.savedText(ctx, c, s.verb, s.what)
+	if err != nil {
+		return err
+	}
+	if _, isSaved := saved.revision(); isSaved && req.IfRevision == nil {
+		if err := s.refuseOvertaken(ctx, c, saved, req); err != nil {
+			return inFile(file, err)
+		}
+	}
+
 	// Where nobody can be asked, whoever wrote the command has decided.
 	asks := s.question != "" && !keepsDefaults(req.GetBody()) && s.interactive() && !req.GetDryRun()
 	if asks {
@@ -213,6 +232,9 @@ func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, r
 	r, err := c.Documents.Put(ctx, req)
 	if err != nil {
 		return inFile(file, err)
+	}
+	if !req.GetDryRun() {
+		saved.applied(r.GetRevision())
 	}
 
 	changes := s.listChanges(ctx, c, r)
@@ -246,6 +268,23 @@ func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, r
 	return nil
 }
 
+// refuseOvertaken fails if the file would undo somebody else's change. Otherwise it limits req to the
+// revision in force, so that no change can come between.
+func (s settingsFile) refuseOvertaken(ctx context.Context, c *client.Local, saved savedText, req *fleetv1.PutDocumentRequest) error {
+	inForce, err := c.Documents.Put(ctx, &fleetv1.PutDocumentRequest{Kind: s.kind, Body: req.GetBody(), DryRun: true})
+	if err != nil || inForce.GetUnchanged() {
+		return err
+	}
+	req.IfRevision = new(inForce.GetRevision())
+	r, err := c.Documents.History(ctx, &fleetv1.DocumentHistoryRequest{Kind: s.kind})
+	if err != nil {
+		return err
+	}
+	return saved.refuseOvertaken(mapped(r.GetDocuments(), func(v *fleetv1.DocumentVersion) signedRevision {
+		return signedRevision{v.GetRevision(), []string{v.GetAuthor()}}
+	}), inForce.GetRevision())
+}
+
 // previewAndAsk shows what a file would change, and asks before that unless it changes nothing.
 func (s settingsFile) previewAndAsk(ctx context.Context, c *client.Local, file string, req *fleetv1.PutDocumentRequest) error {
 	checked, err := c.Check(ctx, s.kind, req.GetBody())
@@ -268,10 +307,6 @@ func (s settingsFile) previewAndAsk(ctx context.Context, c *client.Local, file s
 
 // listChanges has a line for each thing that a file adds, removes or changes.
 func (s settingsFile) listChanges(ctx context.Context, c *client.Local, r *fleetv1.PutDocumentResponse) []string {
-	if s.outline == nil {
-		return nil
-	}
-
 	defaults := ""
 	if s.defaults != nil {
 		defaults, _ = s.defaults(ctx, c) // without them, the file's own rules are still compared

@@ -4,9 +4,11 @@ import (
 	"context"
 
 	"github.com/spf13/cobra"
+	"go.yaml.in/yaml/v3"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	recordingv1 "warren/api/warren/recording/v1"
+	"warren/internal/outline"
 	"warren/node/client"
 )
 
@@ -23,7 +25,16 @@ func storageSettings(a *app) settingsFile {
 			r, err := c.Query.CheckStorage(ctx, &fleetv1.CheckStorageRequest{})
 			return r.GetRedacted(), err
 		},
+		outline: outlineStorage,
 	}
+}
+
+func outlineStorage(text, _ string) outline.Outline {
+	var file map[string]any
+	_ = yaml.Unmarshal([]byte(text), &file) // a controller has checked it
+	fields := map[string]string{}
+	addFields(fields, "", file)
+	return outline.Outline{"storage": fields}
 }
 
 func newStorage(a *app) *cobra.Command {
