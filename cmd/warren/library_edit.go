@@ -112,7 +112,7 @@ that fails, as when somebody else has saved a version meanwhile, your file is ke
 				return err
 			}
 			// A refusal comes before the work of editing.
-			req := &jobv1.PutScriptRequest{Name: s.GetName(), File: s.GetName() + s.GetExtension(), IfVersion: &s.Version, TakeOver: takeOver}
+			req := &jobv1.PutScriptRequest{Name: s.GetName(), File: s.GetName() + s.GetExtension(), IfVersion: &s.UniqueRevision, TakeOver: takeOver}
 			if req.Customer, err = customer(); err != nil {
 				return err
 			}

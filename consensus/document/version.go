@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -186,6 +187,24 @@ func (v *Version) hasMalformedKeys() bool {
 
 // Title returns the kind, followed by the name if there is one.
 func (v *Version) Title() string { return strings.TrimSpace(v.Kind + " " + v.Name) }
+
+// UniqueRevision returns a number that only this version has, whereas Revision starts again once a
+// document has been dropped, and goes back at a restore. It is 0 for nil.
+func (v *Version) UniqueRevision() uint64 {
+	if v == nil {
+		return 0
+	}
+	return UniqueRevisionOf(v.Hash)
+}
+
+// MinUniqueRevision is above every Revision, so that a request may name either. Twice that is still
+// exact as a JSON number.
+const MinUniqueRevision = 1 << 52
+
+// UniqueRevisionOf returns the unique revision of the version whose header has a hash.
+func UniqueRevisionOf(hash [32]byte) uint64 {
+	return MinUniqueRevision + binary.BigEndian.Uint64(hash[:])%MinUniqueRevision
+}
 
 // Signer returns the author's key.
 func (v *Version) Signer() ed25519.PublicKey { return v.signer }

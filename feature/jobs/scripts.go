@@ -48,6 +48,7 @@ func libraryScript(v *fleetv1.DocumentVersion) *jobv1.LibraryScript {
 	}
 	s.Name = v.GetName()
 	s.Version = v.GetRevision()
+	s.UniqueRevision = v.GetUniqueRevision()
 	s.Author = v.GetAuthor()
 	s.Time = v.GetTime()
 	s.Removed = v.GetDeleted()
@@ -254,6 +255,7 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 	w.IfRevision = new(old.GetRevision())
 	written, err := w.Write(ctx)
 	next.Version = written.GetRevision()
+	next.UniqueRevision = written.GetUniqueRevision()
 	next.Time = written.GetTime()
 	return out, err
 }

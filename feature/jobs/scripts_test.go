@@ -2,6 +2,8 @@ package jobs
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/consensus/document"
@@ -35,6 +37,43 @@ func TestScriptsDoNotTrustTheController(t *testing.T) {
 	if _, err := prepare("tidy"); fault.KindOf(err) != fault.Conflict {
 		t.Errorf("an altered script: %v", err)
 	}
+}
+
+func TestAnEditOfARemovedScriptSparesItsLaterNamesake(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w, ctx := hosttest.New(t), caller.As(t.Context(), 0)
+		w.WithDocuments("script", "tidy")
+		library := scriptService{jobsOf(w), func() error { return nil }}
+		put := func(text string, opened *jobv1.LibraryScript) error {
+			_, err := library.Put(ctx, &jobv1.PutScriptRequest{File: "tidy.sh", Text: []byte(text), IfVersion: new(opened.GetUniqueRevision())})
+			return err
+		}
+		add := func(text string) *jobv1.LibraryScript {
+			putErr := put(text, nil)
+			s, err := library.Get(ctx, &jobv1.ScriptRequest{Name: "tidy"})
+			if putErr != nil || err != nil || s.GetVersion() != 1 {
+				t.Fatalf("added is %v: %v, %v", s, putErr, err)
+			}
+			return s
+		}
+
+		removed := add("echo old")
+		_, deleteErr := w.Host.Documents.Delete(ctx, "script", "tidy")
+		time.Sleep(2 * document.Linger)
+		_, err := w.Host.Documents.Write(ctx, document.Draft{Kind: "search", Name: "drops-the-removal"}, nil)
+		if deleteErr != nil || err != nil {
+			t.Fatal(deleteErr, err)
+		}
+
+		namesake := add("echo new")
+		if err := put("echo old, edited", removed); fault.KindOf(err) != fault.Conflict {
+			t.Errorf("an edit of the removed script: %v", err)
+		}
+		if err := put("echo new, edited", namesake); err != nil {
+			t.Errorf("an edit of its namesake: %v", err)
+		}
+	})
 }
 
 func TestAScriptThatCannotBeReadIsShownAndNotRun(t *testing.T) {

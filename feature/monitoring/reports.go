@@ -156,6 +156,6 @@ func scheduleOf(doc *fleetv1.DocumentVersion) *fleetv1.ReportSchedule {
 	}
 	out.Name = doc.GetName()
 	out.Author = doc.GetAuthor()
-	out.Revision = doc.GetRevision()
+	out.Revision = doc.GetUniqueRevision()
 	return out
 }

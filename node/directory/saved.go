@@ -244,7 +244,7 @@ func alertBody(v *fleetv1.DocumentVersion) *fleetv1.SearchAlert {
 func savedSearch(search, alert *fleetv1.DocumentVersion) *fleetv1.SavedSearch {
 	body := alertBody(alert)
 	query := string(search.GetBody())
-	revision := search.GetRevision()
+	revision := search.GetUniqueRevision()
 	if search == nil {
 		search = alert
 		query = body.GetQuery()

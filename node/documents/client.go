@@ -126,7 +126,7 @@ func openVersion(raw []byte, log *trust.Log) (*fleetv1.DocumentVersion, error) {
 	return &fleetv1.DocumentVersion{
 		Kind: v.Kind, Name: v.Name, Revision: v.Revision, Author: v.Author, Time: v.Time.UnixMilli(),
 		Body: v.Body, Expires: v.Expires, Deleted: v.Deleted, ExposedTo: ExposedTo(v, log), AuthorRevoked: author.Revoked,
-		Customer: v.Customer, AuthorKey: author.Key,
+		Customer: v.Customer, AuthorKey: author.Key, UniqueRevision: v.UniqueRevision(),
 	}, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/consensus/document"
 	"warren/node/fault"
 )
 
@@ -14,7 +15,7 @@ import (
 func CheckRevision(kind, name string, inForce *fleetv1.DocumentVersion, ifRevision *uint64) error {
 	title := titleOf(kind, name)
 	switch {
-	case ifRevision == nil, *ifRevision == inForce.GetRevision():
+	case ifRevision == nil, hasRevision(inForce, *ifRevision):
 		return nil
 	case inForce == nil:
 		return fault.New(fault.Conflict, "%s has been removed meanwhile, so nothing was saved", title).
@@ -22,8 +23,15 @@ func CheckRevision(kind, name string, inForce *fleetv1.DocumentVersion, ifRevisi
 	case *ifRevision == 0 && name != "":
 		return fault.New(fault.Conflict, "there is a %s %q already, by %s", strings.ReplaceAll(kind, "-", " "), name, inForce.GetAuthor()).
 			Try("another name, or changing that one").Says(fault.ExistsAlready, name)
+	case *ifRevision >= document.MinUniqueRevision:
+		return Overtaken("%s has changed %s meanwhile", inForce.GetAuthor(), title)
 	}
 	return Overtaken("%s has changed %s meanwhile: revision %d is in force, not %d", inForce.GetAuthor(), title, inForce.GetRevision(), *ifRevision)
+}
+
+// hasRevision reports whether a number is the revision or the unique revision of v. Both are 0 for nil.
+func hasRevision(v *fleetv1.DocumentVersion, revision uint64) bool {
+	return revision == v.GetRevision() || revision == v.GetUniqueRevision()
 }
 
 // Overtaken returns the conflict for a change that would undo what somebody else has changed since it was prepared.

@@ -40,7 +40,8 @@ type Writer struct {
 	key    ed25519.PrivateKey
 	Kind   document.Kind // the rules for the draft's kind of document
 	Draft  document.Draft
-	// IfRevision, if set, is the only revision that may be replaced. 0 stands for no document.
+	// IfRevision, if set, is the only revision that may be replaced. 0 stands for no document. Revisions
+	// start again an hour after a removal, so whatever people keep open names the unique revision.
 	IfRevision *uint64
 	DryRun     bool
 	// ComparesBody says that the draft repeats the version in force if it has the same body, also
@@ -161,7 +162,8 @@ func (w *Writer) tryWrite(ctx context.Context, edit func(old *fleetv1.DocumentVe
 	}
 
 	old := history.InForce()
-	if w.IfRevision != nil && *w.IfRevision > old.GetRevision() { // this controller may be behind
+	mayBeBehind := w.IfRevision != nil && *w.IfRevision > old.GetRevision() && !hasRevision(old, *w.IfRevision)
+	if mayBeBehind {
 		if err := w.confirmWithLeader(ctx, old); err != nil {
 			return nil, err
 		}
@@ -218,6 +220,7 @@ func (w *Writer) tryWrite(ctx context.Context, edit func(old *fleetv1.DocumentVe
 	return &fleetv1.DocumentVersion{
 		Kind: draft.Kind, Name: draft.Name, Revision: draft.Revision, Author: w.Author.Name, Time: history.Now.UnixMilli(),
 		Body: draft.Body, Expires: max(0, draft.Expires.UnixMilli()), Deleted: draft.Deleted, Customer: draft.Customer,
+		UniqueRevision: document.UniqueRevisionOf(identity.HashOf(signed.GetHeader())),
 	}, nil
 }
 
@@ -261,7 +264,7 @@ func (w *Writer) confirmWithLeader(ctx context.Context, old *fleetv1.DocumentVer
 	}
 
 	stored, err := w.client.Read(ctx, w.Draft.Kind, &w.Draft.Name)
-	if err == nil && stored.InForce().GetRevision() != old.GetRevision() {
+	if err == nil && stored.InForce().GetUniqueRevision() != old.GetUniqueRevision() {
 		return state.ErrStale
 	}
 	return err

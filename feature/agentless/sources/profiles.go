@@ -99,6 +99,6 @@ func (s *Sources) removeProfile(ctx context.Context, name string, dryRun bool) (
 
 func listedProfile(v *fleetv1.DocumentVersion) *agentlessv1.ListedProfile {
 	return &agentlessv1.ListedProfile{
-		Profile: &agentlessv1.Profile{Name: v.GetName(), Text: v.GetBody()}, Author: v.GetAuthor(), Time: v.GetTime(), Revision: v.GetRevision(),
+		Profile: &agentlessv1.Profile{Name: v.GetName(), Text: v.GetBody()}, Author: v.GetAuthor(), Time: v.GetTime(), Revision: v.GetUniqueRevision(),
 	}
 }

@@ -55,7 +55,7 @@ func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agen
 	}
 	status := &agentlessv1.SourceStatus{
 		Revision: v.GetRevision(), Author: v.GetAuthor(), Time: v.GetTime(), State: "unknown", Reason: "it has not been polled yet",
-		Device: fleet.DeviceID(draft.GetId(), ""),
+		Device: fleet.DeviceID(draft.GetId(), ""), UniqueRevision: v.GetUniqueRevision(),
 	}
 	if !source.HasDeviceSet(draft) {
 		status.Devices = 1

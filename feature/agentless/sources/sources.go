@@ -83,6 +83,7 @@ func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
 		}
 		v := source.Version
 		status.Revision = v.Revision
+		status.UniqueRevision = v.UniqueRevision()
 		status.Author = v.Author
 		status.Time = v.Time.UnixMilli()
 		describeSource(status, source.Source, shown)

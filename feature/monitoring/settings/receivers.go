@@ -122,7 +122,7 @@ func (e *Editor) editReceivers(ctx context.Context, customer string, ifRevision 
 	if revision == 0 {
 		before = ""
 	}
-	out := &fleetv1.ReceiversFile{Revision: revision, Text: before, Items: file.Items()}
+	out := &fleetv1.ReceiversFile{Revision: revision, UniqueRevision: old.version.GetUniqueRevision(), Text: before, Items: file.Items()}
 	changed, err := edit(file)
 	if err == nil && changed {
 		var text string

@@ -53,6 +53,9 @@ type secret struct {
 	// keptAs is the name under which a version is shown that only this machine has, and that no
 	// version on the controllers stands for.
 	keptAs string
+	// revision is the unique revision that the controllers have under its title, or 0. Saving the
+	// secret replaces that version.
+	revision uint64
 }
 
 // localCopy is this machine's copy of the secrets.

@@ -157,8 +157,9 @@ func (c *localCopy) publish() {
 	shown := map[string]secret{}
 	listedRevision := map[string]uint64{}
 	for _, s := range c.secrets {
+		s.revision = s.doc.UniqueRevision()
 		shown[s.name] = s
-		listedRevision[s.name] = s.doc.Revision
+		listedRevision[s.name] = s.revision
 	}
 
 	newestFirst := slices.SortedFunc(slices.Values(c.kept), func(a, b secret) int { return cmp.Compare(b.doc.Seen, a.doc.Seen) })
@@ -193,10 +194,7 @@ func (c *localCopy) titleAmong(shown map[string]secret, s secret) string {
 // asKept returns a kept version as it is shown. It gets the revision that the controllers have under
 // that title, or 0, so that saving it again replaces theirs. No controller vouches for its readers.
 func (s secret) asKept(title string, revision uint64) secret {
-	doc := *s.doc
-	doc.DocumentHeader = proto.CloneOf(doc.DocumentHeader)
-	doc.Revision = revision
-	s.doc = &doc
+	s.revision = revision
 	s.doubtful = true
 	if revision == 0 {
 		s.keptAs = title

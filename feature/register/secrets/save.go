@@ -66,14 +66,14 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 		return nil, err
 	}
 	writer.Draft.Customer = next.customer
-	writer.IfRevision = cmp.Or(req.IfRevision, new(old.doc.GetRevision()))
+	writer.IfRevision = cmp.Or(req.IfRevision, &old.revision)
 	written, err := writer.Write(ctx)
 	if err != nil {
 		return nil, err
 	}
 	call.copy.refresh(ctx, false)
 	saved := call.describe(secret{sealed: next, doc: &document.Version{Author: call.caller.Name, Time: time.Now()}}, nil)
-	saved.Revision = written.GetRevision()
+	saved.Revision = written.GetUniqueRevision()
 	saved.UnsealedBecause = call.unsealedBecause
 	return saved, nil
 }

@@ -140,7 +140,7 @@ func (s sealed) knowers() [][]byte { return slices.Concat(s.GetReaders(), s.GetK
 func (k *keeper) describe(s secret, b *book.Book) *continuityv1.Secret {
 	message := &continuityv1.Secret{
 		Name: s.title(), Customer: s.customer, Component: s.GetComponent(), Note: s.GetNote(), Needs: uint32(s.sharesNeeded()),
-		Author: s.doc.Author, Changed: s.doc.Time.UnixMilli(), Revision: s.doc.GetRevision(),
+		Author: s.doc.Author, Changed: s.doc.Time.UnixMilli(), Revision: s.revision,
 		Recovery: s.recoveryState(k.Host.Machine.Trust()),
 	}
 	for i, key := range s.knowers() {
@@ -208,7 +208,7 @@ func (s service) Remove(ctx context.Context, req *continuityv1.SecretRequest) (*
 		return nil, err
 	}
 	writer.DryRun = req.GetDryRun()
-	writer.IfRevision = new(old.doc.GetRevision())
+	writer.IfRevision = &old.revision
 	if _, err := writer.Write(ctx); err != nil {
 		return nil, err
 	}

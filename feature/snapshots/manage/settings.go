@@ -35,13 +35,13 @@ func (s Service) Settings(ctx context.Context, _ *snapshotv1.SettingsRequest) (*
 	settings := &snapshotv1.SettingsResponse{Devices: map[string]string{}}
 	for _, store := range s.Documents().Stores {
 		shown := proto.CloneOf(store.Store)
-		shown.Revision = new(store.Version.Revision)
+		shown.Revision = new(store.Version.UniqueRevision())
 		settings.Stores = append(settings.Stores, shown)
 		settings.Devices[store.GetNode()] = s.Host.Devices.NameOf(store.Member)
 	}
 	for _, plan := range s.Documents().Plans {
 		shown := s.withSelector(plan.Plan)
-		shown.Revision = new(plan.Version.Revision)
+		shown.Revision = new(plan.Version.UniqueRevision())
 		settings.Plans = append(settings.Plans, shown)
 	}
 	return settings, nil
@@ -83,7 +83,7 @@ func checkName(noun, name string, taken, replace bool) error {
 func replacedRevision(kind, name string, old *document.Version, replace bool, seen *uint64) (*uint64, error) {
 	var inForce *fleetv1.DocumentVersion
 	if old != nil {
-		inForce = &fleetv1.DocumentVersion{Revision: old.Revision, Author: old.Author}
+		inForce = &fleetv1.DocumentVersion{Revision: old.Revision, UniqueRevision: old.UniqueRevision(), Author: old.Author}
 	}
 	if !replace { // an addition may be a copy of another one
 		seen = nil

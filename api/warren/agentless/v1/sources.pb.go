@@ -208,7 +208,7 @@ type SaveRequest struct {
 	Source *Source `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
 	// Absent keeps the secret that the source has, and empty removes it.
 	Secret []byte `protobuf:"bytes,2,opt,name=secret,proto3,oneof" json:"secret,omitempty"`
-	// The revision that it replaces; 0 for a new source.
+	// The unique_revision or the revision of what it replaces; 0 for a new source.
 	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
 	DryRun   bool   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// In place of a revision: it replaces the customer's source of that name, if there is one that differs.
@@ -558,7 +558,7 @@ type ListedProfile struct {
 	// Empty for a built-in profile.
 	Author string `protobuf:"bytes,2,opt,name=author,proto3" json:"author,omitempty"`
 	Time   int64  `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
-	// 0 for a built-in profile.
+	// A number that no other version has; 0 for a built-in profile.
 	Revision      uint64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

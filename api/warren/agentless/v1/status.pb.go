@@ -152,9 +152,11 @@ type SourceStatus struct {
 	// Of a source with a device set: how many are in each state.
 	States map[string]uint32 `protobuf:"bytes,15,rep,name=states,proto3" json:"states,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// In the answer to Save with replace: nothing was signed.
-	Unchanged     bool `protobuf:"varint,16,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Unchanged bool `protobuf:"varint,16,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	// A number that no other version has, not even of an earlier source of this name.
+	UniqueRevision uint64 `protobuf:"varint,17,opt,name=unique_revision,json=uniqueRevision,proto3" json:"unique_revision,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SourceStatus) Reset() {
@@ -299,6 +301,13 @@ func (x *SourceStatus) GetUnchanged() bool {
 	return false
 }
 
+func (x *SourceStatus) GetUniqueRevision() uint64 {
+	if x != nil {
+		return x.UniqueRevision
+	}
+	return 0
+}
+
 var File_warren_agentless_v1_status_proto protoreflect.FileDescriptor
 
 const file_warren_agentless_v1_status_proto_rawDesc = "" +
@@ -308,7 +317,7 @@ const file_warren_agentless_v1_status_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"c\n" +
 	"\x10StatusesResponse\x12;\n" +
 	"\asources\x18\x01 \x03(\v2!.warren.agentless.v1.SourceStatusR\asources\x12\x12\n" +
-	"\x04many\x18\x02 \x01(\bR\x04many\"\xa7\x04\n" +
+	"\x04many\x18\x02 \x01(\bR\x04many\"\xd0\x04\n" +
 	"\fSourceStatus\x123\n" +
 	"\x06source\x18\x01 \x01(\v2\x1b.warren.agentless.v1.SourceR\x06source\x12\x1a\n" +
 	"\bdocument\x18\x02 \x01(\fR\bdocument\x12\x1a\n" +
@@ -326,7 +335,8 @@ const file_warren_agentless_v1_status_proto_rawDesc = "" +
 	"\aaddress\x18\r \x01(\tR\aaddress\x12\x1a\n" +
 	"\bwarnings\x18\x0e \x03(\tR\bwarnings\x12E\n" +
 	"\x06states\x18\x0f \x03(\v2-.warren.agentless.v1.SourceStatus.StatesEntryR\x06states\x12\x1c\n" +
-	"\tunchanged\x18\x10 \x01(\bR\tunchanged\x1a9\n" +
+	"\tunchanged\x18\x10 \x01(\bR\tunchanged\x12'\n" +
+	"\x0funique_revision\x18\x11 \x01(\x04R\x0euniqueRevision\x1a9\n" +
 	"\vStatesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x012h\n" +

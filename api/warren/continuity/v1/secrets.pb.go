@@ -226,7 +226,7 @@ type Secret struct {
 	Author    string   `protobuf:"bytes,9,opt,name=author,proto3" json:"author,omitempty"`
 	// Unix milliseconds.
 	Changed int64 `protobuf:"varint,10,opt,name=changed,proto3" json:"changed,omitempty"`
-	// It counts the changes.
+	// A number that no other version has.
 	Revision uint64 `protobuf:"varint,11,opt,name=revision,proto3" json:"revision,omitempty"`
 	// "sealed" if the recovery key opens it too, "replaced" if an earlier recovery key does, "pending" if
 	// it is meant for that key but not sealed to it, and otherwise empty.

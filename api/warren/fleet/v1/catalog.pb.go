@@ -1715,7 +1715,7 @@ type SavedSearch struct {
 	// The query that the alert goes by, where that differs from query. It does after an older version
 	// of warren has changed the search.
 	AlertQuery string `protobuf:"bytes,7,opt,name=alert_query,json=alertQuery,proto3" json:"alert_query,omitempty"`
-	// It counts the changes of query and customer.
+	// A number that no other version of query and customer has.
 	Revision      uint64 `protobuf:"varint,8,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -30,7 +30,7 @@ type DocumentVersion struct {
 	Kind  string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	// Empty for a kind of which there is only one.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// From 1 on.
+	// From 1 on. It can start again for a name that was removed.
 	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
 	Author   string `protobuf:"bytes,4,opt,name=author,proto3" json:"author,omitempty"`
 	Time     int64  `protobuf:"varint,5,opt,name=time,proto3" json:"time,omitempty"`
@@ -47,9 +47,12 @@ type DocumentVersion struct {
 	// The code of the customer that it belongs to, or "*" where it is for every technician.
 	Customer string `protobuf:"bytes,11,opt,name=customer,proto3" json:"customer,omitempty"`
 	// It tells authors of one name apart.
-	AuthorKey     []byte `protobuf:"bytes,12,opt,name=author_key,json=authorKey,proto3" json:"author_key,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	AuthorKey []byte `protobuf:"bytes,12,opt,name=author_key,json=authorKey,proto3" json:"author_key,omitempty"`
+	// A number that no other version has. A request may give it wherever it names the revision that it
+	// replaces, and then cannot replace a later document of the same name.
+	UniqueRevision uint64 `protobuf:"varint,13,opt,name=unique_revision,json=uniqueRevision,proto3" json:"unique_revision,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DocumentVersion) Reset() {
@@ -164,6 +167,13 @@ func (x *DocumentVersion) GetAuthorKey() []byte {
 		return x.AuthorKey
 	}
 	return nil
+}
+
+func (x *DocumentVersion) GetUniqueRevision() uint64 {
+	if x != nil {
+		return x.UniqueRevision
+	}
+	return 0
 }
 
 type ListDocumentsRequest struct {
@@ -1242,7 +1252,7 @@ var File_warren_fleet_v1_document_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_document_proto_rawDesc = "" +
 	"\n" +
-	"\x1ewarren/fleet/v1/document.proto\x12\x0fwarren.fleet.v1\"\xca\x02\n" +
+	"\x1ewarren/fleet/v1/document.proto\x12\x0fwarren.fleet.v1\"\xf3\x02\n" +
 	"\x0fDocumentVersion\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
@@ -1258,7 +1268,8 @@ const file_warren_fleet_v1_document_proto_rawDesc = "" +
 	" \x01(\bR\rauthorRevoked\x12\x1a\n" +
 	"\bcustomer\x18\v \x01(\tR\bcustomer\x12\x1d\n" +
 	"\n" +
-	"author_key\x18\f \x01(\fR\tauthorKey\"*\n" +
+	"author_key\x18\f \x01(\fR\tauthorKey\x12'\n" +
+	"\x0funique_revision\x18\r \x01(\x04R\x0euniqueRevision\"*\n" +
 	"\x14ListDocumentsRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\"W\n" +
 	"\x15ListDocumentsResponse\x12>\n" +

@@ -198,9 +198,11 @@ type ReceiversFile struct {
 	// What is valid but probably not meant, each a sentence for people.
 	Warnings []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// The text was in force already, so there is no new revision.
-	Unchanged     bool `protobuf:"varint,6,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Unchanged bool `protobuf:"varint,6,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	// In the answer to a request without edits: a number that no other version has, for if_revision.
+	UniqueRevision uint64 `protobuf:"varint,7,opt,name=unique_revision,json=uniqueRevision,proto3" json:"unique_revision,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ReceiversFile) Reset() {
@@ -275,6 +277,13 @@ func (x *ReceiversFile) GetUnchanged() bool {
 	return false
 }
 
+func (x *ReceiversFile) GetUniqueRevision() uint64 {
+	if x != nil {
+		return x.UniqueRevision
+	}
+	return 0
+}
+
 var File_warren_fleet_v1_receivers_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_receivers_proto_rawDesc = "" +
@@ -296,14 +305,15 @@ const file_warren_fleet_v1_receivers_proto_rawDesc = "" +
 	"\x06remove\x18\x04 \x01(\bR\x06remove\x1a9\n" +
 	"\vFieldsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc7\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf0\x01\n" +
 	"\rReceiversFile\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\tR\x06before\x124\n" +
 	"\x05items\x18\x04 \x03(\v2\x1e.warren.fleet.v1.ReceiversItemR\x05items\x12\x1a\n" +
 	"\bwarnings\x18\x05 \x03(\tR\bwarnings\x12\x1c\n" +
-	"\tunchanged\x18\x06 \x01(\bR\tunchanged2`\n" +
+	"\tunchanged\x18\x06 \x01(\bR\tunchanged\x12'\n" +
+	"\x0funique_revision\x18\a \x01(\x04R\x0euniqueRevision2`\n" +
 	"\x0fReceiverService\x12M\n" +
 	"\x04Edit\x12%.warren.fleet.v1.EditReceiversRequest\x1a\x1e.warren.fleet.v1.ReceiversFileB$Z\"warren/api/warren/fleet/v1;fleetv1b\x06proto3"
 

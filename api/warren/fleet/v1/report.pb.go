@@ -432,7 +432,7 @@ type ReportSchedule struct {
 	Language string `protobuf:"bytes,11,opt,name=language,proto3" json:"language,omitempty"`
 	// In lists only: why a receiver would not get the report now, as a sentence.
 	Problem string `protobuf:"bytes,12,opt,name=problem,proto3" json:"problem,omitempty"`
-	// In responses only.
+	// In responses only. A number that no other version has.
 	Revision uint64 `protobuf:"varint,13,opt,name=revision,proto3" json:"revision,omitempty"`
 	// In requests only. Refuse unless this revision is in force; 0 stands for none.
 	IfRevision    *uint64 `protobuf:"varint,14,opt,name=if_revision,json=ifRevision,proto3,oneof" json:"if_revision,omitempty"`

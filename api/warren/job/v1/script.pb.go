@@ -111,9 +111,11 @@ type LibraryScript struct {
 	// technician.
 	Customer string `protobuf:"bytes,16,opt,name=customer,proto3" json:"customer,omitempty"`
 	// What its author may not have meant, in English; usually empty.
-	Warning       string `protobuf:"bytes,17,opt,name=warning,proto3" json:"warning,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Warning string `protobuf:"bytes,17,opt,name=warning,proto3" json:"warning,omitempty"`
+	// A number that no other version has, not even of an earlier script of this name.
+	UniqueRevision uint64 `protobuf:"varint,18,opt,name=unique_revision,json=uniqueRevision,proto3" json:"unique_revision,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *LibraryScript) Reset() {
@@ -263,6 +265,13 @@ func (x *LibraryScript) GetWarning() string {
 		return x.Warning
 	}
 	return ""
+}
+
+func (x *LibraryScript) GetUniqueRevision() uint64 {
+	if x != nil {
+		return x.UniqueRevision
+	}
+	return 0
 }
 
 // ScriptParameter is an environment variable that a script declares.
@@ -587,7 +596,8 @@ type PutScriptRequest struct {
 	File string `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`
 	// As an editor has saved it.
 	Text []byte `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
-	// The only version that may be replaced; 0 for a script that has to be new.
+	// The unique_revision or the version of the only one that may be replaced; 0 for a script that has
+	// to be new.
 	IfVersion *uint64 `protobuf:"varint,4,opt,name=if_version,json=ifVersion,proto3,oneof" json:"if_version,omitempty"`
 	// An admin replaces somebody else's script, and becomes its owner.
 	TakeOver bool `protobuf:"varint,5,opt,name=take_over,json=takeOver,proto3" json:"take_over,omitempty"`
@@ -931,7 +941,7 @@ const file_warren_job_v1_script_proto_rawDesc = "" +
 	"\x1awarren/job/v1/script.proto\x12\rwarren.job.v1\x1a\x1cwarren/job/v1/manifest.proto\"@\n" +
 	"\fStoredScript\x12\x1c\n" +
 	"\textension\x18\x01 \x01(\tR\textension\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\fR\x04text\"\xfa\x03\n" +
+	"\x04text\x18\x02 \x01(\fR\x04text\"\xa3\x04\n" +
 	"\rLibraryScript\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x16\n" +
@@ -952,7 +962,8 @@ const file_warren_job_v1_script_proto_rawDesc = "" +
 	"\bdeclared\x18\x0e \x01(\bR\bdeclared\x12\x16\n" +
 	"\x06system\x18\x0f \x01(\tR\x06system\x12\x1a\n" +
 	"\bcustomer\x18\x10 \x01(\tR\bcustomer\x12\x18\n" +
-	"\awarning\x18\x11 \x01(\tR\awarning\"\xba\x01\n" +
+	"\awarning\x18\x11 \x01(\tR\awarning\x12'\n" +
+	"\x0funique_revision\x18\x12 \x01(\x04R\x0euniqueRevision\"\xba\x01\n" +
 	"\x0fScriptParameter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x1a\n" +

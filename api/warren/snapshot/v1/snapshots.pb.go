@@ -217,7 +217,8 @@ type Plan struct {
 	MaxRestoreSeconds int64 `protobuf:"varint,14,opt,name=max_restore_seconds,json=maxRestoreSeconds,proto3" json:"max_restore_seconds,omitempty"`
 	// How often the store verifies by itself.
 	VerifySeconds int64 `protobuf:"varint,15,opt,name=verify_seconds,json=verifySeconds,proto3" json:"verify_seconds,omitempty"`
-	// Settings fills it in, and it is not signed. A plan that has it replaces only that revision.
+	// A number that no other version has. Settings fills it in, and it is not signed. A plan that has it
+	// replaces only that version.
 	Revision      *uint64 `protobuf:"varint,16,opt,name=revision,proto3,oneof" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -26,7 +26,7 @@ export function ReceiversForm(props: { title: string; owner?: string; file: Rece
 	const t = useText();
 	const w = t.told;
 	const id = useId();
-	const [ifRevision] = useState(props.file.revision);
+	const [ifRevision] = useState(props.file.uniqueRevision);
 	const [shown, setShown] = useState<{ edits: Edit[]; file: ReceiversFile }>();
 	const { busy, error, run, forget } = useAct();
 	const submit = async (): Promise<void> => {

@@ -29,7 +29,7 @@ export function Edit({ page, draft, newest }: { page: string; draft: Draft; newe
 	const customer = draft.customer ?? newest?.customer ?? first;
 	const set = (to: Draft): void => (setDraft(page, to), forget());
 	const takeOver = newest !== undefined && newest.author !== me;
-	const overtaken = newest !== undefined && Number(newest.version) !== draft.base;
+	const overtaken = newest !== undefined && Number(newest.uniqueRevision) !== draft.base;
 	const leave = (to: string | undefined): void => (go(to === undefined ? href("scripts") : href("scripts", to)), setDraft(page, undefined));
 	const save = async (): Promise<void> => {
 		const { name, extension, text, base } = draft;
@@ -57,7 +57,7 @@ export function Edit({ page, draft, newest }: { page: string; draft: Draft; newe
 			{overtaken && !busy && (
 				<Note tone="warn">
 					<div>{l.overtaken(String(newest.version), newest.author)}</div>
-					<Button slim onClick={() => (set({ ...draft, base: Number(newest.version) }), setComparing(true))}>
+					<Button slim onClick={() => (set({ ...draft, base: Number(newest.uniqueRevision) }), setComparing(true))}>
 						{l.compareNewest}
 					</Button>
 				</Note>

@@ -83,7 +83,7 @@ function Version({ script, newest, versions }: { script: LibraryScript; newest: 
 							{l.copy}
 						</Button>
 						{mayChange && (
-							<Button icon="pencil" disabled={!whole.data} onClick={() => setDraft(name, { name, extension, text, base: Number(newest.version) })}>
+							<Button icon="pencil" disabled={!whole.data} onClick={() => setDraft(name, { name, extension, text, base: Number(newest.uniqueRevision) })}>
 								{script === newest ? t.edit.open : l.restore}
 							</Button>
 						)}

@@ -5,7 +5,7 @@ export interface Draft {
 	name: string;
 	extension: string;
 	text: string;
-	/** The version that it began from; 0 for a new script. */
+	/** The unique revision that it began from; 0 for a new script. */
 	base: number;
 	/** Whom it is for, once somebody has chosen that. */
 	customer?: string;

@@ -29,7 +29,7 @@ export function SourceDialog(props: { kinds: Kind[]; first: Kind; stored?: Sourc
 	const members = useDevices().data ?? [];
 	const customer = useCustomer();
 	// The revision that was opened, so that the node refuses to overwrite a colleague's change.
-	const [{ source: before, revision = 0n } = {}] = useState<Partial<SourceStatus> | undefined>(props.stored);
+	const [{ source: before, uniqueRevision: revision = 0n } = {}] = useState<Partial<SourceStatus> | undefined>(props.stored);
 	const [form, setForm] = useState<Form>(before ? formOf(before, members) : { ...blank, kind: props.first.name, customer });
 	const sites = useSitesOf(customerCode(form.customer));
 	const [trial, setTrial] = useState<{ of: Form; answer?: TryResponse }>();
