@@ -200,6 +200,7 @@ type ticketJSON struct {
 	Deadline  *time.Time        `json:"deadline"`
 	Timeline  []ticketEventJSON `json:"timeline"`
 	Severity  string            `json:"severity"`
+	Unsaved   bool              `json:"unsaved"`
 }
 
 type ticketEventJSON struct {
@@ -218,7 +219,7 @@ func ticketOf(t *deskv1.Ticket) ticketJSON {
 	out := ticketJSON{
 		ID: t.GetId(), Title: o.GetTitle(), State: t.GetState(), Customer: o.GetCustomer(), Device: o.GetDevice(), Requester: o.GetAuthor(),
 		Mail: o.GetMail(), Alert: o.GetAlert(), Assignee: t.GetAssignee(), Critical: t.GetCritical(), Crisis: t.GetCrisis(), Unsent: t.GetUnsent(),
-		Opened: time.UnixMilli(o.GetTime()).UTC(), Severity: t.GetSeverity(),
+		Opened: time.UnixMilli(o.GetTime()).UTC(), Severity: t.GetSeverity(), Unsaved: t.GetUnsaved(),
 		Timeline: nonNil(mapped(t.GetTimeline(), func(e *deskv1.TicketEvent) ticketEventJSON {
 			return ticketEventJSON{e.GetId(), e.GetKind(), time.UnixMilli(e.GetTime()).UTC(), e.GetAuthor(), e.GetText(), e.GetAssignee(), e.GetDevice(), e.GetRecorded()}
 		})),

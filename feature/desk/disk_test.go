@@ -2,12 +2,16 @@ package desk
 
 import (
 	"context"
+	"net/http"
+	"net/http/httptest"
 	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	deskv1 "warren/api/warren/desk/v1"
+	"warren/feature/desk/page"
 	"warren/feature/desk/ticket"
 	"warren/node/fault"
 )
@@ -44,9 +48,20 @@ func TestAFullDiskSendsATicketOnceAndSaysSo(t *testing.T) {
 		if _, err := o.requests().Send(as(ann), &event{Title: "Nobody hears"}); fault.KindOf(err) != fault.Unavailable || len(o.outbox) != 2 {
 			t.Errorf("with no controller, %d events are in the outbox: %v", len(o.outbox), err)
 		}
+		pageWarns := func() bool {
+			p, w := page.New(o.requests(), func() {}), httptest.NewRecorder()
+			p.ServeHTTP(w, httptest.NewRequestWithContext(as(ann), http.MethodGet, p.Path, nil))
+			return strings.Contains(w.Body.String(), "disk is full or read-only")
+		}
+		if !pageWarns() {
+			t.Error("the user's page does not warn of the full disk")
+		}
 
 		mend()
 		time.Sleep(2 * saveEvery)
+		if pageWarns() {
+			t.Error("the warning outlasts the full disk")
+		}
 		o.restart()
 		o.World.Controller = nil
 		if mine := must(o.requests().Mine(as(ann), &deskv1.TicketRequest{})).GetTickets(); len(mine) != 1 || kinds(mine[0]) != "requested answer reply" {

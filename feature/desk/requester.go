@@ -127,9 +127,11 @@ func (d *desk) saveRequests(ctx context.Context) error {
 
 // read leaves out those that cannot be read.
 func (r *requester) read(ids ...string) (out []*deskv1.Ticket) {
+	unsaved := r.store.Unsaved()
 	for _, id := range ids {
 		records, _ := r.store.Records(id)
 		if t := ticket.WithTimeline(ticket.Ordered(records)); t != nil {
+			t.Unsaved = slices.Contains(unsaved, id)
 			out = append(out, t)
 		}
 	}
@@ -227,7 +229,8 @@ func (r *requester) write(e *deskv1.TicketEvent) error {
 		err = r.host.Outbox.Put(lane, entry)
 	}
 	if err != nil {
-		return fault.New(fault.Unavailable, "nothing was sent, and this machine cannot save the ticket: %w", err).Try("make room on its disk, or call the help desk")
+		return fault.New(fault.Unavailable, "nothing was sent, and this machine cannot save the ticket: %w", err).
+			Try("make room on its disk, or call the help desk").Because(reasonUnsaved)
 	}
 	r.keep(record)
 	return nil
@@ -237,6 +240,7 @@ func (r *requester) write(e *deskv1.TicketEvent) error {
 const (
 	reasonUnanswered = "tickets-unanswered"
 	reasonRate       = "tickets-rate"
+	reasonUnsaved    = "tickets-unsaved"
 )
 
 // withinLimits counts what the user's tickets hold, so that a restart forgets nothing.
