@@ -3,6 +3,8 @@
 package system
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -10,11 +12,15 @@ import (
 	"sync"
 	"testing"
 
+	agentlessv1 "warren/api/warren/agentless/v1"
+	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
+	warrenv1 "warren/api/warren/v1"
 	"warren/internal/porttest"
 	"warren/internal/restictest"
 	"warren/internal/waittest"
 	"warren/node/client"
+	"warren/node/fault"
 	"warren/node/platform"
 	"warren/test/harness"
 )
@@ -50,6 +56,7 @@ func documentRaces(m *mesh) []race {
 	nextScript := m.file("next.sh", "#!/bin/sh\necho second\n")
 	logo := m.file("logo.svg", `<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"/>`)
 	password := m.file("password", "correct horse")
+	hook := m.file("hook", "http://127.0.0.1:1/hook")
 	silent := porttest.Address(m.t)
 	shortRetention := m.file("short.yaml", "retention: 41d\n")
 	longRetention := m.file("long.yaml", "retention: 97d\n")
@@ -60,6 +67,11 @@ func documentRaces(m *mesh) []race {
 		{
 			"receivers", nil,
 			[2]change{adds("alerts notify add mail one# a@example.com", "one#"), adds("alerts notify add mail two# b@example.com", "two#")},
+			"alerts notify show",
+		},
+		{
+			"receivers' secrets", nil,
+			[2]change{adds("alerts notify add webhook five# --secret-file "+hook, "five#"), adds("alerts notify add webhook six# --secret-file "+hook, "six#")},
 			"alerts notify show",
 		},
 		{
@@ -188,6 +200,79 @@ func managerRaces() []race {
 	}
 }
 
+// A dialog is for a document that commands only give whole, so that only the API can change it. open
+// reads the document, and returns what saves a version with a text.
+type dialog struct {
+	prepare []string
+	open    func(c *client.Local) (save func(text string) error)
+}
+
+func dialogs(ctx context.Context, m *mesh) map[string]dialog {
+	const profile = "description: %s\nwhen: 1.3.6.1.2.1.105.1\nreader: poe\n"
+	return map[string]dialog{
+		"profile": {[]string{"sources", "profiles", "add", m.file("mine.yaml", fmt.Sprintf(profile, "first"))}, func(c *client.Local) func(string) error {
+			list, err := c.Sources.Profiles(ctx, &agentlessv1.ProfilesRequest{})
+			m.check(err)
+			i := slices.IndexFunc(list.GetProfiles(), func(p *agentlessv1.ListedProfile) bool { return p.GetProfile().GetName() == "mine" })
+			return func(text string) error {
+				_, err := c.Sources.SaveProfile(ctx, &agentlessv1.Profile{Name: "mine", Text: fmt.Appendf(nil, profile, text), IfRevision: &list.Profiles[i].Revision})
+				return err
+			}
+		}},
+		"report schedule": {strings.Fields("report schedule a-first health --to reports0"), func(c *client.Local) func(string) error {
+			list, err := c.Reports.ListSchedules(ctx, &fleetv1.ListReportSchedulesRequest{})
+			m.check(err)
+			schedule := list.GetSchedules()[0]
+			return func(text string) error {
+				schedule.Selector = []string{"tag:" + text}
+				schedule.IfRevision = new(schedule.GetRevision())
+				_, err := c.Reports.PutSchedule(ctx, schedule)
+				return err
+			}
+		}},
+		"mandate": {strings.Fields("technicians grant mia --on customer:acme --manage --tag first --yes"), func(c *client.Local) func(string) error {
+			mandate := func(tag string) *warrenv1.Mandate { return &warrenv1.Mandate{Customer: "acme", Tags: []string{tag}} }
+			return func(text string) error {
+				_, err := c.Policy.SetMandate(ctx, &warrenv1.SetMandateRequest{Technician: "mia", Seen: mandate("first"), Mandate: mandate(text)})
+				return err
+			}
+		}},
+		"job": {[]string{"job", "create", "hq", "--name", "tidy", "--every", leapDays, "--", "true"}, func(c *client.Local) func(string) error {
+			old, err := c.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: "tidy"})
+			m.check(err)
+			return func(text string) error {
+				old.Job.Terms.Reason = text
+				spec := &jobv1.Spec{Selector: []string{"hq"}, Work: old.GetWork(), Terms: old.GetJob().GetTerms()}
+				_, err := c.Jobs.Put(ctx, &jobv1.PutJobRequest{Spec: spec, Replaces: &jobv1.JobRequest{Job: old.GetJob().GetId()}})
+				return err
+			}
+		}},
+	}
+}
+
+// runDialogs has two people open each dialog, and save at once.
+func runDialogs(t *testing.T, first, second *daemon, all map[string]dialog) {
+	t.Helper()
+	one, other := client.NewLocal(platform.Dir(first.dir)), client.NewLocal(platform.Dir(second.dir))
+	defer one.Close()
+	defer other.Close()
+
+	for name, d := range all {
+		first.must(d.prepare...)
+		agree(t, first, second)
+		saveOne, saveOther := d.open(one), d.open(other)
+
+		var errs [2]error
+		var both sync.WaitGroup
+		both.Go(func() { errs[0] = saveOne("one") })
+		both.Go(func() { errs[1] = saveOther("two") })
+		both.Wait()
+		if !slices.Contains(errs[:], nil) || fault.KindOf(cmp.Or(errs[:]...)) != fault.Conflict {
+			t.Errorf("%s: the two changes give %v", name, errs)
+		}
+	}
+}
+
 const raceRounds = 3
 
 func TestTwoChangesAtOnceBothCountOrOneIsRefused(t *testing.T) {
@@ -209,6 +294,7 @@ func TestTwoChangesAtOnceBothCountOrOneIsRefused(t *testing.T) {
 	}
 	agree(t, hq, managers[0], managers[1])
 	runRaces(t, managers[0], managers[1], managerRaces())
+	runDialogs(t, hq, anna, dialogs(t.Context(), m))
 }
 
 func runRaces(t *testing.T, first, second *daemon, races []race) {

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { button, json } from "../outside.mjs";
 import { assert, until, visible } from "../story.mjs";
-import { up } from "./forms.mjs";
+import { enrol, up } from "./forms.mjs";
 
 const dialog = (page) => page.getByRole("dialog");
 const field = (page, label) => dialog(page).getByLabel(label, { exact: true });
@@ -69,6 +69,44 @@ async function settings(s, page, warren, hq) {
 	await page.getByRole("button", { name: /^hq: 80/ }).click();
 	await dialog(page).getByText("→").waitFor();
 	warren("alerts", "thresholds", "unset", "DiskFull", "--on", "hq");
+	await isRefused(page, changed);
+}
+
+/** These dialogs give a whole document, which replaces one of the same name. */
+async function namesakes(s, page, warren) {
+	await s.go(page, "#/devices");
+	await page.getByRole("searchbox").fill('device.name == "mine"');
+	await button(page, "Save search").click();
+	await field(page, "Name").fill("tills");
+	warren("searches", "save", "tills", "true");
+	await isRefused(page, /tills.* already/);
+
+	warren("alerts", "notify", "smtp", "--server", `127.0.0.1:${await s.freePort()}`, "--from", "warren@example.com");
+	warren("alerts", "notify", "add", "mail", "office", "office@example.com");
+	warren("report", "schedule", "health", "health", "--to", "office", "--at", "05:00");
+	await s.go(page, "#/reports");
+	await visible(page, "05:00");
+	await button(page, "Send on a schedule").click();
+	await field(page, "Receiver").selectOption("office");
+	warren("report", "schedule", "health", "health", "--to", "office", "--at", "06:00");
+	await isRefused(page, changed);
+
+	const addProfile = (description) => warren("sources", "profiles", "add", s.file(`description: ${description}\nwhen: 1.3.6.1.2.1.105.1\nreader: poe\n`), "--name", "mine");
+	addProfile("first");
+	await s.go(page, "#/sources/profiles");
+	await button(page, "Edit mine").click();
+	addProfile("theirs");
+	await isRefused(page, changed);
+}
+
+async function mandate(s, page, warren, hq) {
+	await enrol(s, hq, "mia", "--role", "technician");
+	const grant = (tag) => warren("technicians", "grant", "mia", "--on", "customer:acme", "--manage", "--tag", tag, "--yes");
+	grant("desk");
+	await s.go(page, "#/customers/acme");
+	await button(page, "Edit").click();
+	await field(page, "Tags that they may assign").fill("mine");
+	grant("theirs");
 	await isRefused(page, changed);
 }
 
@@ -167,6 +205,8 @@ export const edits = {
 		await routes(s, page, warren);
 		await job(s, page, warren, hq);
 		await settings(s, page, warren, hq);
+		await namesakes(s, page, warren);
+		await mandate(s, page, warren, hq);
 		await slips(s, page, warren);
 		await answer(s, page, hq);
 	},
