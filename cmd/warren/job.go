@@ -217,7 +217,7 @@ new one of your own. The values of its secrets come from your environment, or yo
 are asked for them. The results of earlier runs are kept.
 
 With --now or --failed, the work of a recurring job runs once as a new job, and
-the schedule goes on as it is.`,
+the schedule goes on as it is. Without --now, that run waits for the job's window.`,
 		Example:           "  warren job again 5f0c21aa --failed\n  warren job again nightly --now",
 		Args:              exactArgs("JOB"),
 		ValidArgsFunction: a.completing(jobIDs),
@@ -263,7 +263,11 @@ func (a *app) confirmAgain(ctx context.Context, c *client.Local, r *jobv1.GetJob
 	machines := r.GetJob().GetTargets()
 	if failed {
 		machines -= min(machines, j.GetCounts()[client.RunWord(jobv1.State_STATE_DONE)])
+	} else if len(r.GetKept()) > 0 && !a.json {
+		a.say("It also runs on the machines that the last version left out: %s", printable(strings.Join(r.GetKept(), ", ")))
 	}
+	r.Targets = append(r.Targets, r.GetKept()...)
+
 	switch {
 	case err != nil || r.GetWork() == nil: // which Again refuses
 		return err

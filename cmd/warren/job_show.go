@@ -101,6 +101,19 @@ func countsOf(j interface{ GetCounts() map[string]uint32 }) string {
 	return strings.Join(parts, ", ")
 }
 
+// countsWithUnreported is countsOf with the machines of a direct job that have not reported. Only its
+// author's node knows which they are.
+func countsWithUnreported(j *jobv1.Job) string {
+	unreported := int(j.GetTargets())
+	for _, n := range j.GetCounts() {
+		unreported -= int(n)
+	}
+	if !j.GetDirect() || unreported <= 0 {
+		return countsOf(j)
+	}
+	return fmt.Sprintf("%s, %d not reported", countsOf(j), unreported)
+}
+
 type jobResultsJSON struct {
 	jobJSON
 	Results  []runResultJSON `json:"results"`
@@ -211,7 +224,7 @@ func (a *app) printJob(r *jobv1.GetJobResponse, history bool) error {
 	if j.GetState() == jobv1.JobState_JOB_STATE_NEEDS_APPROVAL {
 		state += "; try: warren job approve " + short(j.GetId())
 	}
-	progress := countsOf(j)
+	progress := countsWithUnreported(j)
 	if j.GetRings() > 1 && !client.JobEnded(j.GetState()) {
 		progress += fmt.Sprintf("; ring %d of %d", j.GetRing(), j.GetRings())
 	}

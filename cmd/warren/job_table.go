@@ -26,7 +26,7 @@ func jobTable(r *jobv1.ListJobsResponse, columns int, now time.Time) []string {
 	}
 	var rows [][]string
 	for _, j := range r.GetJobs() {
-		counts := countsOf(j)
+		counts := countsWithUnreported(j)
 		if one := newest[j.GetId()]; one != nil {
 			counts = one.GetDevice() + ": " + client.RunWord(one.GetState())
 		}

@@ -7,9 +7,20 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/consensus/trust"
+	"warren/fleet/job"
 	"warren/fleet/search"
 	"warren/node/fault"
 )
+
+func TestACopyOfASuccessorReplacesNothing(t *testing.T) {
+	t.Parallel()
+	successor := &jobv1.Manifest{Author: []byte("anna"), Version: 1, Terms: &jobv1.Terms{Reason: "nightly (replaces job 5f0c)"}}
+	copied, err := nextManifest(job.Header{Manifest: successor}, trust.Technician{}, time.Now())
+	if err != nil || copied.GetTerms().GetReason() != "nightly" {
+		t.Errorf("the copy is %v, %v", copied, err)
+	}
+}
 
 func TestJobScope(t *testing.T) {
 	t.Parallel()

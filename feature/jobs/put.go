@@ -168,6 +168,9 @@ func (js *Jobs) yieldToRivals(ctx context.Context, d *jobDraft, stored *jobv1.Jo
 	if err != nil {
 		return fault.New(fault.KindOf(err), "job %.8s is stored, but a namesake cannot be ruled out: %w", stored.GetId(), err).Try("the same command again")
 	}
+	if found.hidden != nil {
+		return js.withdraw(ctx, stored, found.hidden)
+	}
 
 	for _, rival := range found.inForce {
 		if rival.ID.String() == stored.GetId() || !d.sharesDevices(rival) {
@@ -188,10 +191,13 @@ type namesakes struct {
 	inForce []*heldJob
 	// lastEnded is the newest that the draft would replace if it had not ended, or nil.
 	lastEnded *jobv1.Job
+	// hidden is the conflict with one on the draft's devices whose name the caller is not shown, or nil.
+	hidden error
 }
 
 func (js *Jobs) findNamesakes(ctx context.Context, d *jobDraft) (found namesakes, _ error) {
-	stored, err := js.jobStore().List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed, ExtendedSchedules: true, ManyDevices: true})
+	name := d.Manifest.GetTerms().GetName()
+	stored, err := js.jobStore().List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed, ExtendedSchedules: true, ManyDevices: true, NamesakesOf: name})
 	if err != nil {
 		return found, js.jobsUnanswered(err)
 	}
@@ -199,12 +205,19 @@ func (js *Jobs) findNamesakes(ctx context.Context, d *jobDraft) (found namesakes
 		return found, fault.New(fault.Unavailable, "it is not certain which jobs there are: %s", stored.GetWarning()).Try("again when warren status shows a leader")
 	}
 
+	for _, t := range d.matches {
+		if t.refusal == nil && slices.Contains(stored.GetHiddenNamesakeOn(), cmp.Or(t.polled.GetDevice(), t.ID.String())) {
+			found.hidden = fault.New(fault.Conflict, "a job that you may not see is also named %q, and is in force on %s", name, t.Name).Try("another name, or ask an admin")
+			break
+		}
+	}
+
 	for _, one := range stored.GetJobs() {
 		j, header, err := js.verifyJob(one)
 		switch {
 		case err != nil:
 			return found, err
-		case header.GetDirect(), j.GetTerms().GetName() != d.Manifest.GetTerms().GetName():
+		case header.GetDirect(), j.GetTerms().GetName() != name:
 			continue
 		}
 
@@ -231,7 +244,7 @@ func (js *Jobs) findNamesakes(ctx context.Context, d *jobDraft) (found namesakes
 // has ended, unless that was cancelled or has expired.
 func (js *Jobs) namesakeOf(ctx context.Context, d *jobDraft, spec *jobv1.Spec) (*heldJob, error) {
 	found, err := js.findNamesakes(ctx, d)
-	if err != nil {
+	if err := cmp.Or(err, found.hidden); err != nil {
 		return nil, err
 	}
 

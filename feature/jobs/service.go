@@ -239,6 +239,9 @@ func (js *Jobs) heldJob(ctx context.Context, req *jobv1.GetJobRequest) (*heldJob
 	for _, id := range out.whole.Targets {
 		out.shown.Targets = append(out.shown.Targets, cmp.Or(out.whole.Polled[id].GetName(), js.targetName(id)))
 	}
+	for _, target := range out.whole.Kept() {
+		out.shown.Kept = append(out.shown.Kept, cmp.Or(target.Polled.GetName(), js.targetName(target.ID)))
+	}
 	return out, nil
 }
 
@@ -283,7 +286,7 @@ func (js *Jobs) verifyJob(stored *jobv1.StoredJob) (*jobv1.Job, job.Header, erro
 		Id: h.ID.String(), Version: h.GetVersion(), Digest: digest[:], Author: author.Name, Created: h.GetCreated(), Expires: h.GetExpires(),
 		User: h.GetUser(), Terms: h.GetTerms(), Direct: h.GetDirect(), Scope: js.scopeWords(h.GetScope()), Targets: p.GetTargets(),
 		Summary: cmp.Or(p.GetSummary(), hiddenWork), State: p.GetState(), Reason: p.GetReason(), Counts: p.GetCounts(), Ring: p.GetRing(), Rings: p.GetRings(), Next: p.GetNext(),
-		Customers: p.GetCustomers(), AuthorKey: author.Key, Kept: p.GetKept(),
+		Customers: p.GetCustomers(), AuthorKey: author.Key, Kept: p.GetKept(), FailedEarlier: p.GetFailedEarlier(),
 	}
 	if signed := h.GetTargetCount(); signed > 0 {
 		out.Targets = signed + p.GetKept()

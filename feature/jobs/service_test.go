@@ -3,7 +3,11 @@ package jobs
 import (
 	"context"
 	"crypto/ed25519"
+	"strings"
 	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
@@ -81,6 +85,35 @@ func TestOlderControllerCannotListOneCustomersJobs(t *testing.T) {
 	list, err = service.List(ctx, &jobv1.ListJobsRequest{Customer: "acme"})
 	if fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("the customer's list is %v, %v", list, err)
+	}
+}
+
+func TestARetryThatCannotKeepTheOtherMachinesIsRefused(t *testing.T) {
+	t.Parallel()
+	w, ctx := hosttest.New(t), caller.As(t.Context(), 0)
+	w.WithDocuments("job", "")
+	js := jobsOf(w)
+	mesh := w.Log().Mesh()
+	d := &jobDraft{jobs: js, key: w.Owner, Draft: job.Draft{
+		Manifest: &jobv1.Manifest{Mesh: mesh[:], Version: 1, User: "root", Expires: time.Now().Add(time.Hour).UnixMilli()},
+		Work:     &jobv1.Work{What: &jobv1.Work_Command{Command: &jobv1.Command{Argv: []string{"true"}}}},
+		Secrets:  map[string]string{"KEY": strings.Repeat("k", 8000)},
+	}}
+	for range 115 { // with the secret sealed to each, they just fit
+		key, _, _ := ed25519.GenerateKey(nil)
+		d.Targets = append(d.Targets, key)
+	}
+	first, err := d.sign()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	d.Continues = first
+	d.Manifest = proto.CloneOf(first.Manifest)
+	d.Manifest.Version = 2
+	d.Targets = d.Targets[:20]
+	if _, err := js.storeJob(ctx, d); err == nil || !strings.Contains(fault.Of(err).Hint, "without --failed") {
+		t.Errorf("the retry gives: %v", err)
 	}
 }
 

@@ -78,11 +78,12 @@ func (js *Jobs) storeJob(ctx context.Context, d *jobDraft) (*jobv1.Job, error) {
 	}
 	draft := document.Draft{Kind: document.Job, Name: j.ID.String(), Customer: documents.OnlyCustomer(d.customerCodes()...)}
 	kind, _ := document.KindOf(draft.Kind)
-	if proto.Size(j.Signed) > kind.MaxBody { // it is more important that the job runs than that it counts the others
-		j.Signed.Earlier = nil
-	}
 	if draft.Body, err = proto.Marshal(j.Signed); err != nil {
 		return nil, err
+	}
+	if len(draft.Body) > kind.MaxBody && len(j.Signed.GetEarlier()) > 0 {
+		return nil, fault.New(fault.Conflict, "job %s cannot keep its other machines and their results, since it would be larger than %d KiB", j.ID.Short(), kind.MaxBody>>10).
+			Try("warren job create for the machines that warren job show %s lists as not done, or again without --failed", j.ID.Short())
 	}
 	if len(draft.Body) > kind.MaxBody {
 		with := "its secrets sealed to"
@@ -280,6 +281,7 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 	if err != nil {
 		return nil, err
 	}
+	isImmediate := req.GetNow()
 	req.Now = req.GetNow() || req.GetFailed() && j.Schedule.Recurs()
 	if err := j.repeatable(d.author, req); err != nil {
 		return nil, err
@@ -299,7 +301,7 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 	listed := slices.Concat(j.whole.Listed(), j.whole.Kept())
 	if req.GetNow() {
 		listed = append(listed, js.machinesInScope(j)...)
-		if err := makeExtraRun(d.Manifest, j.ID); err != nil {
+		if err := makeExtraRun(d.Manifest, j.ID, isImmediate); err != nil {
 			return nil, err
 		}
 	}
@@ -340,15 +342,20 @@ func (js *Jobs) machinesInScope(j *heldJob) (out []job.Listed) {
 	return out
 }
 
-// makeExtraRun turns the manifest of a recurring job into that of a new job which runs once, now. The
-// name stays with the recurring job.
-func makeExtraRun(m *jobv1.Manifest, of job.ID) (err error) {
+// makeExtraRun turns the manifest of a recurring job into that of a new job which runs once. Unless it
+// is immediate, it keeps the window, and waits for offline machines as before. The name stays with the
+// recurring job.
+func makeExtraRun(m *jobv1.Manifest, of job.ID, isImmediate bool) (err error) {
 	m.Nonce = nil
 	m.Version = 1
 	m.Scope = nil
 	m.Terms.Reason = cmp.Or(m.GetTerms().GetReason(), "an extra run of the job "+cmp.Or(m.GetTerms().GetName(), of.Short()))
 	m.Terms.Name = ""
-	m.Terms.Schedule = nil
+	m.Terms.Schedule.At = ""
+	m.Terms.Schedule.Every = ""
+	if isImmediate {
+		m.Terms.Schedule = nil
+	}
 	m.Expires, err = jobExpiry(m, 0, time.Now())
 	return err
 }
@@ -427,6 +434,9 @@ func nextManifest(h job.Header, author trust.Technician, now time.Time) (*jobv1.
 	m := proto.CloneOf(h.Manifest)
 	m.Version = m.GetVersion() + 1
 	m.Created = now.UnixMilli()
+	if terms := m.GetTerms(); terms != nil { // only the job that was signed as a successor replaces another
+		terms.Reason = predecessorNote.ReplaceAllString(terms.GetReason(), "")
+	}
 	if !bytes.Equal(author.Key, h.GetAuthor()) {
 		m.Nonce = nil
 		m.Version = 1

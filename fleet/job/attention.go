@@ -22,13 +22,16 @@ func NeedsAttention(timing Timing, progress *jobv1.Job, since int64) bool {
 	default:
 		counts := progress.GetCounts()
 		hasFailedRuns := counts[Word(jobv1.State_STATE_FAILED)]+counts[Word(jobv1.State_STATE_DENIED)] > 0
-		return hasFailedRuns && mayHaveRunSince(timing, since)
+		return (hasFailedRuns || progress.GetFailedEarlier()) && mayHaveRunSince(timing, since)
 	}
 }
 
 // HasFailed reports whether a run's state counts against its job.
-func HasFailed(s jobv1.State) bool {
-	return s == jobv1.State_STATE_FAILED || s == jobv1.State_STATE_DENIED || s == jobv1.State_STATE_OFFLINE
+func HasFailed(s jobv1.State) bool { return IsFailure(s) || s == jobv1.State_STATE_OFFLINE }
+
+// IsFailure reports whether a run has failed or was refused, and was not merely missed.
+func IsFailure(s jobv1.State) bool {
+	return s == jobv1.State_STATE_FAILED || s == jobv1.State_STATE_DENIED
 }
 
 // mayHaveRunSince goes by a direct job's creation. A job that controllers hold can run until it

@@ -11,7 +11,8 @@ import (
 
 // A job that is run again where it has failed gets a version for only those targets, so that its
 // signature allows nothing elsewhere. That version carries the earlier ones that have the other
-// targets. They are signed too, so no controller can add a machine to the next run on all targets.
+// targets. They are signed too, so a controller can add only machines for which the author has signed
+// the same work before. Which versions are attached is not signed, so people are shown the kept targets.
 
 // Listed is a listed target of one version of a job.
 type Listed struct {

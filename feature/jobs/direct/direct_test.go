@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -124,8 +125,10 @@ func down(believed bool) *fakeMachine {
 	return m
 }
 
-func newTable(t *testing.T) *direct.Table {
-	table := direct.NewTable(t.TempDir(), slog.New(slog.DiscardHandler))
+func newTable(t *testing.T) *direct.Table { return newTableIn(t, t.TempDir()) }
+
+func newTableIn(t *testing.T, dir string) *direct.Table {
+	table := direct.NewTable(dir, slog.New(slog.DiscardHandler))
 	var running sync.WaitGroup
 	running.Go(func() { _ = table.Run(t.Context()) })
 	t.Cleanup(running.Wait)
@@ -203,6 +206,23 @@ func TestEachMachineGetsItsResult(t *testing.T) {
 		}
 		if took := time.Since(began); took > time.Second || !unasked.start().IsZero() {
 			t.Errorf("it took %s; the refused machine started at %s", took, unasked.start())
+		}
+	})
+}
+
+// Only signing seals the passwords in a job's work.
+func TestWorkThatWasNotSignedStaysOffTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		req, dir := request(t, nil, &fakeMachine{}), t.TempDir()
+		req.Signed = nil
+		req.Targets[0].Refusal = fault.New(fault.Denied, "no grant")
+		j, err := newTableIn(t, dir).Start(t.Context(), req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ends(t, j, jobv1.JobState_JOB_STATE_FAILED, "m0 denied")
+		if files, err := os.ReadDir(dir); err != nil || len(files) > 0 {
+			t.Errorf("saved are %v, %v", files, err)
 		}
 	})
 }

@@ -22,6 +22,10 @@ func (t *Table) pathOf(j *Job) string { return filepath.Join(t.dir, j.ID.String(
 
 // save does not wait for the disk, and a failure does not hold the job up.
 func (t *Table) save(j *Job, finished bool) {
+	if j.req.Signed == nil { // it runs nowhere, and only signing seals the passwords in its work
+		return
+	}
+
 	data, err := proto.Marshal(&jobv1.SavedJob{
 		Manifest: j.Manifest, Work: j.Work, Author: j.author, Results: j.Results(false), Replaced: j.Replaced(false),
 		Stopped: j.Summary().GetReason(), Finished: finished,

@@ -8,8 +8,13 @@ import (
 )
 
 // needsAttention narrows job.NeedsAttention by the job's rows. Where they show failures, one of those
-// has to be recent, and at the customer with the given code. The empty code stands for all.
+// has to be recent, and at the customer with the given code. The empty code stands for all. It sets
+// the job's FailedEarlier.
 func (q *query) needsAttention(v *jobView, code string, since int64) bool {
+	if q.hasFailedEarlier(v, code, since) {
+		v.Progress.FailedEarlier = true
+		return job.NeedsAttention(v.Header, v.GetProgress(), since)
+	}
 	if !job.NeedsAttention(v.Header, v.GetProgress(), since) {
 		return false
 	}
@@ -21,4 +26,17 @@ func (q *query) needsAttention(v *jobView, code string, since int64) bool {
 
 	mayBeRecent := func(one row) bool { return one.entry == nil || one.entry.Time >= since }
 	return slices.ContainsFunc(q.rowsForCustomer(v, failed, code), mayBeRecent)
+}
+
+// hasFailedEarlier reports whether a recurring job has a recent failure that a later run has replaced.
+// A new version of the job settles the failures of the versions before it.
+func (q *query) hasFailedEarlier(v *jobView, code string, since int64) bool {
+	if !v.Schedule.Recurs() {
+		return false
+	}
+
+	failed := slices.DeleteFunc(q.replacedRows(v), func(one row) bool {
+		return !job.IsFailure(one.state) || one.entry.Time < since || one.entry.Version != v.GetVersion()
+	})
+	return len(q.rowsForCustomer(v, failed, code)) > 0
 }

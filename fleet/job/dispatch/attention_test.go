@@ -5,7 +5,36 @@ import (
 	"time"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/fleet/job/results"
 )
+
+func TestARecurringJobNeedsAttentionAfterASuccessToo(t *testing.T) {
+	play(t, 2, func(m *mesh) {
+		failing, well := m.machines[0], m.machines[1]
+		failing.with(func() { failing.fails = true })
+		began := time.Now()
+		j := m.create(&jobv1.Terms{Schedule: &jobv1.Schedule{Every: "@hourly"}, Rollout: &jobv1.Rollout{Parallel: 2}}, nil)
+		m.wait(150 * time.Minute)
+		failing.with(func() { failing.fails = false })
+		mended := time.Now()
+		isListed := func(since time.Time, device string) bool {
+			list, err := m.ask("owner").List(t.Context(), &jobv1.ListJobsRequest{AttentionSince: since.UnixMilli(), Device: device})
+			m.must(err)
+			return len(list.GetJobs()) == 1 && list.GetJobs()[0].GetProgress().GetFailedEarlier()
+		}
+
+		for _, successes := range []time.Duration{1, results.MaxRuns} {
+			m.wait(successes * time.Hour)
+			m.want(j, "ACTIVE map[done:2]")
+			if !isListed(began, "") || !isListed(began, failing.id.String()) {
+				t.Errorf("%d successes hide the failures", successes)
+			}
+		}
+		if isListed(mended, "") || isListed(began, well.id.String()) {
+			t.Error("the failures count for a later time, or for another machine")
+		}
+	})
+}
 
 func TestListFiltersForAttentionBeforeItsLimit(t *testing.T) {
 	play(t, 2, func(m *mesh) {

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -81,7 +82,8 @@ func (q *query) redactForReader(v *jobView, concerned []*machine) {
 		}
 
 		v.hasHiddenCustomer = !v.isOwner
-		if !job.Lasting(v.Manifest) && status.GetCounts()[job.Word(jobv1.State_STATE_DONE)] == status.GetTargets() {
+		isDoneForReader := !hasUnknownTargets && status.GetCounts()[job.Word(jobv1.State_STATE_DONE)] == status.GetTargets()
+		if !job.Lasting(v.Manifest) && isDoneForReader {
 			status.State = jobv1.JobState_JOB_STATE_DONE
 		}
 	}
@@ -91,6 +93,9 @@ func (q *query) redactForReader(v *jobView, concerned []*machine) {
 		return
 	}
 	q.withholdManifest(v)
+	if hasUnknownTargets {
+		status.Reason = notAllReported + ", and they may not all be yours, so its name, reason and work are not shown"
+	}
 }
 
 // withholdManifest removes a job's signed manifest, whose name, reason and scope may reveal a
@@ -121,7 +126,31 @@ func (q *query) withholdManifest(v *jobView) {
 	}
 }
 
-const sharedJobReason = "it is not only for your customers, so its name, reason and work are not shown"
+const (
+	sharedJobReason = "it is not only for your customers, so its name, reason and work are not shown"
+	notAllReported  = "not all of its machines have reported"
+)
+
+// hiddenNamesakeOn returns the IDs of the reader's devices on which a job with a name is in force, if
+// the reader is not shown that name. Nothing else of such a job may be told.
+func (q *query) hiddenNamesakeOn(ctx context.Context, name string) (ids []string) {
+	for _, j := range q.jobSet.newestFirst {
+		if j.decodeErr != nil || j.GetTerms().GetName() != name {
+			continue
+		}
+		v := q.viewJob(ctx, jobRef{stored: j})
+		if v == nil || !v.hasHiddenCustomer || Ended(v.GetProgress().GetState()) {
+			continue
+		}
+
+		for _, t := range q.computeProgress(ctx, j, q.mesh, q.now, nil).targets {
+			if t.wanted && q.reader.Has(t.textID) && !q.isHidden(v, t.machine, nil) {
+				ids = append(ids, t.textID)
+			}
+		}
+	}
+	return ids
+}
 
 // reachOf returns the devices and groups that a job's scope can reach. It assumes that a filter may
 // name any customer.

@@ -19,6 +19,10 @@ func (p *progress) addKept(status *jobv1.Job) (rows []row) {
 		e := findEntry(p.resultsByNode[id], results.Key{Job: p.ID, Node: id, Version: target.Version})
 		if e != nil && job.Over(e.State) {
 			one = rowOf(one.machine, e)
+		} else if e == nil && one.runsJobs && job.Belongs(one.Customer, target.Customer) {
+			// Only a machine that is done or gone is left out. A restore or a full file loses its result.
+			one.state = jobv1.State_STATE_DONE
+			one.reason = "it was done before the job was run again, and its result is no longer kept"
 		}
 
 		rows = append(rows, one)

@@ -33,3 +33,17 @@ func TestARecurringJobShowsItsPastRuns(t *testing.T) {
 		}
 	})
 }
+
+func TestAKeptMachineStaysDoneWithoutItsResult(t *testing.T) {
+	play(t, 2, func(m *mesh) {
+		lost, err := m.draft(nil, nil).Sign(keyOf("ann")) // as after a restore, it has no results
+		m.must(err)
+		retry := m.draft(nil, nil, m.machines[0])
+		retry.Manifest.Nonce = lost.GetNonce()
+		retry.Manifest.Version = 2
+		retry.Continues = lost
+		j := m.store(retry, "ann")
+		m.wait(time.Minute)
+		m.want(j, "DONE map[done:2]")
+	})
+}

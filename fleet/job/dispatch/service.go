@@ -277,7 +277,7 @@ func (q *query) viewDirectJob(j results.Job) *jobView {
 	case status.GetCounts()[job.Word(jobv1.State_STATE_CANCELLED)] > 0:
 		status.State = jobv1.JobState_JOB_STATE_CANCELLED
 	case len(v.rows) < int(status.GetTargets()):
-		status.Reason = "not all of its machines have reported"
+		status.Reason = notAllReported
 	}
 	q.addKeptOfDirect(v, resultsByNode)
 	return v
@@ -374,6 +374,9 @@ func (s Service) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv1.S
 	isUnfiltered := !remediations && req.GetDevice() == "" && req.GetCustomer() == ""
 	if q.isPrivileged() && isUnfiltered {
 		q.warnOfLost()
+	}
+	if name := req.GetNamesakesOf(); name != "" {
+		q.response.HiddenNamesakeOn = q.hiddenNamesakeOn(ctx, name)
 	}
 
 	for _, ref := range q.listJobs() {

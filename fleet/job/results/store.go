@@ -454,17 +454,19 @@ func (e *Entry) wasReportedAfter(other *Entry) bool {
 }
 
 // trimRuns drops the oldest dispensable run from a list that has one too many. Run 0 of the newest
-// version stays, since it records that the machine has the job.
+// version stays, since it records that the machine has the job. So does the newest failure, which
+// a job that runs often would otherwise lose before anybody has looked.
 func trimRuns(list []*Entry) (kept []*Entry, dropped *Entry) {
 	if len(list) <= MaxRuns {
 		return list, nil
 	}
 
+	newestFailure := slices.IndexFunc(list, func(e *Entry) bool { return job.IsFailure(e.State) })
 	for i := len(list) - 1; i >= MaxRuns-1; i-- {
 		e := list[i]
 		recordsHandover := e.Run == 0 && e.Version == list[0].Version
 		isEvidence := e.hasChanges && len(list) <= MaxEvidence
-		if !recordsHandover && !isEvidence {
+		if !recordsHandover && !isEvidence && i != newestFailure {
 			return slices.Delete(list, i, i+1), e
 		}
 	}

@@ -825,7 +825,10 @@ type Job struct {
 	// It tells authors of one name apart.
 	AuthorKey []byte `protobuf:"bytes,21,opt,name=author_key,json=authorKey,proto3" json:"author_key,omitempty"`
 	// How many of the targets this version is not for. They count with an earlier version's result.
-	Kept          uint32 `protobuf:"varint,22,opt,name=kept,proto3" json:"kept,omitempty"`
+	Kept uint32 `protobuf:"varint,22,opt,name=kept,proto3" json:"kept,omitempty"`
+	// Of a recurring job in a list with attention_since: a run of this version has failed or was refused
+	// since then, and its machine has had a later run.
+	FailedEarlier bool `protobuf:"varint,23,opt,name=failed_earlier,json=failedEarlier,proto3" json:"failed_earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1014,6 +1017,13 @@ func (x *Job) GetKept() uint32 {
 	return 0
 }
 
+func (x *Job) GetFailedEarlier() bool {
+	if x != nil {
+		return x.FailedEarlier
+	}
+	return false
+}
+
 type JobRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Job   string                 `protobuf:"bytes,1,opt,name=job,proto3" json:"job,omitempty"`
@@ -1168,8 +1178,10 @@ type ListJobsRequest struct {
 	// Only those that wait for approval, and the failed ones that may have run since this time.
 	// 0 is all jobs. Older controllers ignore it, and the node filters their answer.
 	AttentionSince int64 `protobuf:"varint,8,opt,name=attention_since,json=attentionSince,proto3" json:"attention_since,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Set by the node that asks a controller: the name for StoredJobs.hidden_namesake_on.
+	NamesakesOf   string `protobuf:"bytes,9,opt,name=namesakes_of,json=namesakesOf,proto3" json:"namesakes_of,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListJobsRequest) Reset() {
@@ -1256,6 +1268,13 @@ func (x *ListJobsRequest) GetAttentionSince() int64 {
 		return x.AttentionSince
 	}
 	return 0
+}
+
+func (x *ListJobsRequest) GetNamesakesOf() string {
+	if x != nil {
+		return x.NamesakesOf
+	}
+	return ""
 }
 
 type ListJobsResponse struct {
@@ -1450,7 +1469,9 @@ type GetJobResponse struct {
 	// How many results the limit has left out.
 	More uint32 `protobuf:"varint,6,opt,name=more,proto3" json:"more,omitempty"`
 	// Newest first.
-	PastRuns      []*PastRun `protobuf:"bytes,7,rep,name=past_runs,json=pastRuns,proto3" json:"past_runs,omitempty"`
+	PastRuns []*PastRun `protobuf:"bytes,7,rep,name=past_runs,json=pastRuns,proto3" json:"past_runs,omitempty"`
+	// With the work: the names of the targets that only earlier versions list. Again signs for them too.
+	Kept          []string `protobuf:"bytes,8,rep,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1530,6 +1551,13 @@ func (x *GetJobResponse) GetMore() uint32 {
 func (x *GetJobResponse) GetPastRuns() []*PastRun {
 	if x != nil {
 		return x.PastRuns
+	}
+	return nil
+}
+
+func (x *GetJobResponse) GetKept() []string {
+	if x != nil {
+		return x.Kept
 	}
 	return nil
 }
@@ -1677,7 +1705,7 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\bRunEvent\x12$\n" +
 	"\x03job\x18\x01 \x01(\v2\x12.warren.job.v1.JobR\x03job\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x120\n" +
-	"\x06update\x18\x03 \x01(\v2\x18.warren.job.v1.RunUpdateR\x06update\"\x9f\x05\n" +
+	"\x06update\x18\x03 \x01(\v2\x18.warren.job.v1.RunUpdateR\x06update\"\xc6\x05\n" +
 	"\x03Job\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x16\n" +
@@ -1703,7 +1731,8 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\tcustomers\x18\x14 \x03(\tR\tcustomers\x12\x1d\n" +
 	"\n" +
 	"author_key\x18\x15 \x01(\fR\tauthorKey\x12\x12\n" +
-	"\x04kept\x18\x16 \x01(\rR\x04kept\x1a9\n" +
+	"\x04kept\x18\x16 \x01(\rR\x04kept\x12%\n" +
+	"\x0efailed_earlier\x18\x17 \x01(\bR\rfailedEarlier\x1a9\n" +
 	"\vCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"6\n" +
@@ -1719,7 +1748,7 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\x03now\x18\x05 \x01(\bR\x03now\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x90\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb3\x02\n" +
 	"\x0fListJobsRequest\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x14\n" +
 	"\x05alert\x18\x02 \x01(\tR\x05alert\x12\x14\n" +
@@ -1728,7 +1757,8 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\x12extended_schedules\x18\x05 \x01(\bR\x11extendedSchedules\x12!\n" +
 	"\fmany_devices\x18\x06 \x01(\bR\vmanyDevices\x12\x1a\n" +
 	"\bcustomer\x18\a \x01(\tR\bcustomer\x12'\n" +
-	"\x0fattention_since\x18\b \x01(\x03R\x0eattentionSince\"\xb2\x01\n" +
+	"\x0fattention_since\x18\b \x01(\x03R\x0eattentionSince\x12!\n" +
+	"\fnamesakes_of\x18\t \x01(\tR\vnamesakesOf\"\xb2\x01\n" +
 	"\x10ListJobsResponse\x12&\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x12.warren.job.v1.JobR\x04jobs\x12/\n" +
 	"\aresults\x18\x02 \x03(\v2\x15.warren.job.v1.ResultR\aresults\x12\x18\n" +
@@ -1742,7 +1772,7 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\fmany_devices\x18\x05 \x01(\bR\vmanyDevices\x12\x1b\n" +
 	"\tpast_runs\x18\x06 \x01(\bR\bpastRuns\x12\x18\n" +
 	"\aversion\x18\a \x01(\rR\aversion\x12\x10\n" +
-	"\x03run\x18\b \x01(\x04R\x03run\"\x8d\x02\n" +
+	"\x03run\x18\b \x01(\x04R\x03run\"\xa1\x02\n" +
 	"\x0eGetJobResponse\x12$\n" +
 	"\x03job\x18\x01 \x01(\v2\x12.warren.job.v1.JobR\x03job\x12'\n" +
 	"\x04work\x18\x02 \x01(\v2\x13.warren.job.v1.WorkR\x04work\x12/\n" +
@@ -1750,7 +1780,8 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\awarning\x18\x04 \x01(\tR\awarning\x12\x18\n" +
 	"\atargets\x18\x05 \x03(\tR\atargets\x12\x12\n" +
 	"\x04more\x18\x06 \x01(\rR\x04more\x123\n" +
-	"\tpast_runs\x18\a \x03(\v2\x16.warren.job.v1.PastRunR\bpastRuns\"\xdd\x01\n" +
+	"\tpast_runs\x18\a \x03(\v2\x16.warren.job.v1.PastRunR\bpastRuns\x12\x12\n" +
+	"\x04kept\x18\b \x03(\tR\x04kept\"\xdd\x01\n" +
 	"\aPastRun\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\x04R\x03run\x12\x14\n" +

@@ -110,9 +110,12 @@ type StoredJobs struct {
 	// It fills in the customers of each job.
 	WithCustomers bool `protobuf:"varint,7,opt,name=with_customers,json=withCustomers,proto3" json:"with_customers,omitempty"`
 	// As in GetJobResponse.
-	PastRuns      []*PastRun `protobuf:"bytes,8,rep,name=past_runs,json=pastRuns,proto3" json:"past_runs,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	PastRuns []*PastRun `protobuf:"bytes,8,rep,name=past_runs,json=pastRuns,proto3" json:"past_runs,omitempty"`
+	// The IDs of the reader's devices on which a job is in force that has the name in namesakes_of, and
+	// whose name the reader is not shown.
+	HiddenNamesakeOn []string `protobuf:"bytes,9,rep,name=hidden_namesake_on,json=hiddenNamesakeOn,proto3" json:"hidden_namesake_on,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *StoredJobs) Reset() {
@@ -197,6 +200,13 @@ func (x *StoredJobs) GetWithCustomers() bool {
 func (x *StoredJobs) GetPastRuns() []*PastRun {
 	if x != nil {
 		return x.PastRuns
+	}
+	return nil
+}
+
+func (x *StoredJobs) GetHiddenNamesakeOn() []string {
+	if x != nil {
+		return x.HiddenNamesakeOn
 	}
 	return nil
 }
@@ -709,7 +719,7 @@ var File_warren_job_v1_store_proto protoreflect.FileDescriptor
 
 const file_warren_job_v1_store_proto_rawDesc = "" +
 	"\n" +
-	"\x19warren/job/v1/store.proto\x12\rwarren.job.v1\x1a\x1awarren/job/v1/device.proto\x1a\x17warren/job/v1/job.proto\x1a\x1cwarren/job/v1/manifest.proto\"\xc7\x02\n" +
+	"\x19warren/job/v1/store.proto\x12\rwarren.job.v1\x1a\x1awarren/job/v1/device.proto\x1a\x17warren/job/v1/job.proto\x1a\x1cwarren/job/v1/manifest.proto\"\xf5\x02\n" +
 	"\n" +
 	"StoredJobs\x12,\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x18.warren.job.v1.StoredJobR\x04jobs\x12/\n" +
@@ -719,7 +729,8 @@ const file_warren_job_v1_store_proto_rawDesc = "" +
 	"\fmany_devices\x18\x05 \x01(\bR\vmanyDevices\x12\x12\n" +
 	"\x04more\x18\x06 \x01(\rR\x04more\x12%\n" +
 	"\x0ewith_customers\x18\a \x01(\bR\rwithCustomers\x123\n" +
-	"\tpast_runs\x18\b \x03(\v2\x16.warren.job.v1.PastRunR\bpastRuns\"\x9a\x02\n" +
+	"\tpast_runs\x18\b \x03(\v2\x16.warren.job.v1.PastRunR\bpastRuns\x12,\n" +
+	"\x12hidden_namesake_on\x18\t \x03(\tR\x10hiddenNamesakeOn\"\x9a\x02\n" +
 	"\bSavedJob\x123\n" +
 	"\bmanifest\x18\x01 \x01(\v2\x17.warren.job.v1.ManifestR\bmanifest\x12'\n" +
 	"\x04work\x18\x02 \x01(\v2\x13.warren.job.v1.WorkR\x04work\x12\x16\n" +

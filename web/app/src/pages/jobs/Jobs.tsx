@@ -161,6 +161,7 @@ function Table({ jobs, narrowed }: { jobs: Job[]; narrowed: boolean }): ReactEle
 							cell: (j) => (
 								<>
 									<JobBadge job={j} /> {j.state === JobState.ACTIVE && views.failed(j) && <StateBadge state={j.counts.failed ? "failed" : "denied"} />}
+									{j.failedEarlier && <div className="dim small">{w.failedEarlier}</div>}
 								</>
 							),
 						},

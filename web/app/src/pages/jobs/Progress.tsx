@@ -15,14 +15,20 @@ export const countsText = (job: Pick<Job, "counts">, w: JobText): string =>
 		.map(([state, n]) => `${n} ${w.states[state]}`)
 		.join(", ");
 
+/** Of a colleague's direct job, controllers know only how many machines have not reported. */
+const unreportedOf = (job: Job): number => (job.direct ? Object.values(job.counts).reduce((left, n) => left - n, job.targets) : 0);
+
 /** A job's machines by state. */
 export function StateBar({ job }: { job: Job }): ReactElement {
-	const label = countsText(job, useJobText()) || "–";
+	const w = useJobText();
+	const unreported = unreportedOf(job);
+	const label = [countsText(job, w), unreported > 0 && w.unreported(unreported)].filter(Boolean).join(", ") || "–";
 	return (
 		<span className="state-bar" role="img" aria-label={label} title={label}>
 			{countsOf(job).map(([state, n]) => (
 				<span key={state} data-state={state} style={{ flexGrow: n }} />
 			))}
+			{unreported > 0 && <span style={{ flexGrow: unreported }} />}
 		</span>
 	);
 }
@@ -35,6 +41,7 @@ export function Progress({ job, only, set }: { job: Job; only: StateWord | undef
 		<div className="stack progress">
 			<p>
 				<strong className="num">{job.counts.done ?? 0}</strong> {w.doneOf(job.targets)}
+				{unreportedOf(job) > 0 && `, ${w.unreported(unreportedOf(job))}`}
 			</p>
 			<StateBar job={job} />
 			<div className="bar" role="group" aria-label={t.common.state}>

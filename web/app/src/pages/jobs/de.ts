@@ -40,6 +40,8 @@ export const de: Words = {
 	next: "Nächster Lauf",
 	progress: "Fortschritt",
 	doneOf: (n) => `von ${onDevices(n)} erledigt`,
+	unreported: (n) => `${n} ohne Rückmeldung`,
+	failedEarlier: "ein früherer Lauf ist fehlgeschlagen",
 	ring: (n) => `Ring ${n}`,
 	approvedBy: "Genehmigt von",
 	results: "Ergebnisse",

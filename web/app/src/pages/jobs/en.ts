@@ -39,6 +39,8 @@ export const en = {
 	next: "Next run",
 	progress: "Progress",
 	doneOf: (n: number) => `of ${devices(n)} done`,
+	unreported: (n: number) => `${n} not reported`,
+	failedEarlier: "an earlier run failed",
 	ring: (n: number) => `Ring ${n}`,
 	approvedBy: "Approved by",
 	results: "Results",
