@@ -190,7 +190,7 @@ the second. An admin needs neither the first machine nor a controller.`,
 	cmd.Flags().BoolVar(&req.Overwrite, "overwrite", false, "replace files that exist, and the owners and modes of folders")
 	cmd.Flags().BoolVar(&req.NumericOwners, "numeric-owners", false, "give files their saved user and group numbers, whoever has those now")
 	cmd.Flags().BoolVar(&req.KeepGoing, "keep-going", false, "overwrite although some files cannot be fetched")
-	cmd.Flags().BoolVar(&req.DryRun, "dry-run", false, "find the backup and the paths, and write nothing")
+	cmd.Flags().BoolVar(&req.DryRun, "dry-run", false, "find the backup and the paths, compare the owners, and write nothing")
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
 		req.Target, req.Dir, _ = strings.Cut(validText(*to), ":")
 		if req.GetTarget() == "" || req.GetDir() == "" {
@@ -259,8 +259,8 @@ func (a *app) sayRestored(outcome *snapshotv1.Progress, to string, dryRun bool) 
 		}
 		a.say("Left %s alone that existed already%s.", count(uint64(outcome.GetSkipped()), "file"), advice)
 	}
-	if outcome.GetReason() != "" {
-		a.say("warning: %s", printable(outcome.GetReason()))
+	for warning := range strings.Lines(outcome.GetReason()) {
+		a.say("warning: %s", printable(strings.TrimSuffix(warning, ";\n")))
 	}
 }
 

@@ -74,7 +74,7 @@ func (s *saver) savePaths(ctx context.Context, repo restic.Repository, paths []s
 	}
 
 	samples := pickSamples(resticPaths, s.excludes)
-	s.label.Accounts = staging.LocalAccounts()
+	s.label.Accounts = s.accountsOf(ctx, sources)
 	repo.ApproveSnapshot = func() error {
 		return s.machine.WithHostFiles(func() error { return checkRoutes(sources) })
 	}

@@ -53,13 +53,13 @@ func (from source) nameOf(file string) string {
 	return filepath.Join(from.path, relative)
 }
 
-// filesOf yields the files and folders at and below a source's target that are not excluded.
+// filesOf yields the files, links and folders at and below a source's target that are not excluded.
 func (s *saver) filesOf(from source) func(yield func(string) bool) {
 	return func(yield func(string) bool) {
 		_ = filepath.WalkDir(from.target, func(file string, entry fs.DirEntry, err error) error { // restic reports errors
 			isExcluded := s.isExcluded(from.nameOf(file))
 			switch {
-			case err != nil, entry.Type() == fs.ModeSymlink:
+			case err != nil:
 			case isExcluded && entry.IsDir():
 				return fs.SkipDir
 			case !isExcluded && !yield(file):

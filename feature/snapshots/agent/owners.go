@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"maps"
 	"os"
 	"path"
@@ -12,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/feature/snapshots/restic"
 	"warren/feature/snapshots/staging"
 	"warren/node/fault"
@@ -21,6 +23,33 @@ import (
 func (r *restore) goesByName() bool { return runtime.GOOS != "windows" && !r.permit.GetNumericOwners() }
 
 func (r *restore) isInPlace() bool { return filepath.Clean(r.permit.GetDir()) == "/" }
+
+// accountsOf returns the names behind the numbers that a backup of the sources has.
+func (s *saver) accountsOf(ctx context.Context, sources []source) restic.Accounts {
+	accounts, err := staging.AccountsOf(ctx, func(yield func(string) bool) {
+		for _, from := range sources {
+			for _, files := range []iter.Seq[string]{slices.Values(from.route.Steps), s.filesOf(from)} {
+				for file := range files {
+					if !yield(file) {
+						return
+					}
+				}
+			}
+		}
+	})
+	if err != nil {
+		s.addOmission(fmt.Errorf("the names of some owners are missing, because getent has failed (check the machine's directory service): %w", err))
+	}
+	return accounts
+}
+
+// previewOwners returns the warnings that a restore would give about the owners of its files.
+func previewOwners(ctx context.Context, owners *snapshotv1.Owners) []string {
+	var report staging.Report
+	numbers := restic.Numbers{Users: owners.GetUsers(), Groups: owners.GetGroups()}
+	staging.CompareOwners(ctx, numbers, restic.Accounts{Users: owners.GetUserNames(), Groups: owners.GetGroupNames()}, &report)
+	return report.Warnings()
+}
 
 // savedAccounts returns the names behind the numbers in a snapshot.
 func (r *restore) savedAccounts(ctx context.Context, repo restic.Repository, snapshot restic.Snapshot) (restic.Accounts, error) {

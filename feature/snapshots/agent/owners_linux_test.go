@@ -3,7 +3,9 @@ package agent
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -135,6 +137,63 @@ func TestOwnersGoByNameAndNeverToAnothersNumber(t *testing.T) {
 		t.Errorf("on its own machine, the restore warns: %q", r.report.Warnings())
 	}
 	w.wantText(w.namedInACL("data/shared", accessACL), "[u4002 u4004 g4001]")
+}
+
+// setDirectory has a fake getent answer for a user and a group of each NAME:NUMBER. Like sssd, it lists none.
+func (w *workbench) setDirectory(accounts string) {
+	w.sh(`mkdir -p fake; for a in ` + accounts + `; do echo "${a%:*}:x:${a#*:}:${a#*:}::/:/bin/sh"; done >fake/accounts
+echo '#!/bin/sh
+shift; for key; do [ "$key" = -- ] || grep -E "^$key:|:x:$key:" '$PWD'/fake/accounts || missed=2; done; exit $missed' >fake/getent; chmod +x fake/getent`)
+	w.Setenv("PATH", w.dir+"/fake:"+os.Getenv("PATH"))
+}
+
+func TestAccountsOfADirectoryGoByName(t *testing.T) {
+	waittest.Long(t)
+	needtest.Root(t)
+	w := newWorkbench(t)
+	w.setDirectory("ann@corp:70001 bob@corp:70002 gone@corp:70003 clerk@corp:70004 home@corp:70005")
+	w.sh(`mkdir -p home/data; cd home/data; touch diary gone volume reused shared; ln -s diary link; chmod 600 *; chmod 755 ..
+chown 70001:70001 diary; chown -h 70002 link; chown 70003 gone; chown 70008 volume; chown 70009 reused; chown 70005 ..`)
+	w.setACL("home/data/shared", accessACL, []uint32{70004}, []uint32{70001})
+	w.backUp(&snapshotv1.Plan{Paths: w.paths("home/data")})
+	withoutNames, err := w.repo.Backup(t.Context(), restic.Label{Host: "web", Plan: "files"}, w.paths("home/data"), nil, func(restic.Result) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	w.setDirectory("bob@corp:70001 ann@corp:70002 eve@corp:70003 clerk@corp:70014 home@corp:70015 mallory@corp:70009")
+	w.sh(`rm -r home`)
+	r := w.restore(&snapshotv1.Permit{Node: "old", Target: "new"})
+	w.wantStat(map[string]string{
+		"home": "70015:0:755", "home/data/diary": "70002:70002:600", "home/data/link": "70001:0:777",
+		"home/data/gone": "0:0:600", "home/data/volume": "70008:0:600", "home/data/reused": "0:0:600",
+	})
+	w.wantText(w.namedInACL("home/data/shared", accessACL), "[u70014 g70002]")
+	w.wantText(r.report.Warnings(), "user ann@corp (70001) is 70002")
+
+	w.sh(`printf '#!/bin/sh\nexit 1' >fake/getent`)
+	w.wantText(w.backUp(&snapshotv1.Plan{Paths: w.paths("home/data")}), "getent has failed")
+
+	w.setDirectory("bob@corp:70001")
+	w.last.run = &snapshotv1.Run{Snapshots: []*snapshotv1.Snapshot{{Id: withoutNames.Snapshot}}}
+	w.wantText(w.restore(&snapshotv1.Permit{Overwrite: true}).report.Warnings(), "mean the same people: user 70001 is bob@corp")
+}
+
+func TestASnapshotCarriesThousandsOfAccounts(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	w := newWorkbench(t)
+	label := restic.Label{Host: "web", Plan: "files", Accounts: restic.Accounts{Users: map[uint32]string{}}}
+	for n := range uint32(10_000) {
+		label.Accounts.Users[1_000_000+n] = fmt.Sprint("person-", n, "@corp.example")
+	}
+	w.sh(`touch f`)
+	result, backupErr := w.repo.Backup(t.Context(), label, w.paths("f"), nil, func(restic.Result) {})
+	snapshot, describeErr := w.repo.Describe(t.Context(), result.Snapshot)
+	saved, _, err := w.repo.Accounts(t.Context(), snapshot)
+	if err := errors.Join(backupErr, describeErr, err); err != nil || !maps.Equal(saved.Users, label.Accounts.Users) {
+		t.Errorf("the snapshot has %d accounts: %v", len(saved.Users), err)
+	}
 }
 
 func TestRestoredListsOfAccountsDecideTheNumbers(t *testing.T) {

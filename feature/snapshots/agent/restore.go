@@ -87,7 +87,7 @@ func (r *restore) keepsExisting() bool { return r.incomplete && !r.permit.GetKee
 func (r *restore) sendOutcome() error {
 	outcome := &snapshotv1.Progress{
 		Files: r.report.Files, Bytes: r.report.Bytes, TotalBytes: r.fetched.TotalBytes, Skipped: r.report.Skipped,
-		Reason: restic.ReportedPath(strings.Join(r.report.Warnings(), "; ")),
+		Reason: joinWarnings(r.report.Warnings()),
 	}
 	if len(r.report.Failed) == 0 {
 		outcome.State = member.OK
@@ -106,6 +106,14 @@ func (r *restore) sendOutcome() error {
 		}
 	}
 	return r.errFailed(paths)
+}
+
+// joinWarnings gives each warning a line. The name of a file cannot begin another.
+func joinWarnings(warnings []string) string {
+	for i := range warnings {
+		warnings[i] = strings.ReplaceAll(restic.ReportedPath(warnings[i]), "\n", "?")
+	}
+	return strings.Join(warnings, ";\n")
 }
 
 // errFailed sums up the failures of a restore.

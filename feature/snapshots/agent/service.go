@@ -93,6 +93,18 @@ func (a *Agent) Restore(ctx context.Context, req *warrenv1.Statement, stream sna
 	return r.sendOutcome()
 }
 
+// CompareOwners implements AgentService. It is a part of the dry run of a restore onto this machine.
+func (a *Agent) CompareOwners(ctx context.Context, req *snapshotv1.CompareOwnersRequest) (*snapshotv1.Progress, error) {
+	if _, err := a.authorise(ctx, req.GetPermit(), snapshotv1.Work_WORK_RESTORE, policy.Files, (*snapshotv1.Permit).GetTarget); err != nil {
+		return nil, err
+	}
+	outcome := &snapshotv1.Progress{}
+	return outcome, a.member.Host.Machine.WithHostFiles(func() error {
+		outcome.Reason = joinWarnings(previewOwners(ctx, req.GetOwners()))
+		return nil
+	})
+}
+
 // restoreFromStore runs a restore within a session of the store, and tells the store what was unreadable.
 func (a *Agent) restoreFromStore(ctx context.Context, r *restore, statement *warrenv1.Statement, permit signed.Permit) error {
 	m := a.member

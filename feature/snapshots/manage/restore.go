@@ -3,9 +3,12 @@ package manage
 import (
 	"cmp"
 	"context"
+	"path"
 	"slices"
 	"strings"
+	"time"
 
+	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
@@ -67,7 +70,7 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 		_ = stream.Send(progress) // if the caller is gone, ctx ends too
 	}
 	if req.GetDryRun() {
-		send(&snapshotv1.Progress{State: member.OK})
+		send(&snapshotv1.Progress{State: member.OK, Reason: l.previewOwners(ctx, req, chosen.Row, permit, target)})
 		return nil
 	}
 	return l.offerOtherCopy(s.followRestore(ctx, target, permit, send), chosen)
@@ -90,6 +93,42 @@ func (l *lookup) draftRestore(req *snapshotv1.RestoreRequest, row *snapshotv1.Ro
 func (s Service) restoresOnlyNumbers(target trust.Device) bool {
 	older, _ := s.Host.Machine.View.Unready(command.OwnersByNameSince, s.Host.Machine.ID)
 	return slices.Contains(older, target.Name)
+}
+
+// previewOwners returns what a restore would say about owners. permit is that of the dry run.
+func (l *lookup) previewOwners(ctx context.Context, req *snapshotv1.RestoreRequest, row *snapshotv1.Row, permit *warrenv1.Statement, target trust.Device) string {
+	if req.GetNumericOwners() || l.restoresOnlyNumbers(target) {
+		return ""
+	}
+	notCompared := func(err error) string {
+		if connect.CodeOf(err) == connect.CodeUnimplemented {
+			return "owners were not compared, since the store, a controller or the target runs an older version"
+		}
+		return "owners were not compared: " + fault.Of(err).Message
+	}
+
+	store, err := l.storeClient(ctx, row.GetStoreNode())
+	if err != nil {
+		return notCompared(err)
+	}
+	owners, err := store.ListOwners(ctx, permit)
+	if err != nil {
+		return notCompared(err)
+	}
+	forTarget := &snapshotv1.Permit{Work: snapshotv1.Work_WORK_RESTORE, Target: target.ID.String()}
+	if permit, err = signed.SignPermit(forTarget, l.Host.Machine.Mesh, l.key, time.Now()); err != nil {
+		return notCompared(err)
+	}
+	compared, err := l.AgentClient(target.ID).CompareOwners(ctx, &snapshotv1.CompareOwnersRequest{Permit: permit, Owners: owners})
+	if err != nil {
+		return notCompared(err)
+	}
+
+	replacesAccounts := owners.GetHasPasswd() && req.GetOverwrite() && path.Clean(req.GetDir()) == "/"
+	if replacesAccounts && compared.GetReason() != "" {
+		return "the restore brings /etc/passwd back and goes by it, so files that are not restored can change owners; until then, " + compared.GetReason()
+	}
+	return compared.GetReason()
 }
 
 func (s Service) noteOnOwners(req *snapshotv1.RestoreRequest, row *snapshotv1.Row, target trust.Device) string {

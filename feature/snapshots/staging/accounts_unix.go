@@ -3,13 +3,17 @@
 package staging
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"maps"
 	"os"
 	"os/exec"
 	"os/user"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -28,6 +32,29 @@ func LocalAccounts() restic.Accounts {
 	users, _ := os.ReadFile("/etc/passwd") // without them, a restore goes by the names that restic saves
 	groups, _ := os.ReadFile("/etc/group")
 	return restic.Accounts{Users: parseAccounts(string(users)), Groups: parseAccounts(string(groups))}
+}
+
+// AccountsOf returns the local accounts, and those of a directory that own one of the files or are in its
+// ACLs. Many directories do not list their accounts, and answer only for given numbers. After an error
+// the result lacks some.
+func AccountsOf(ctx context.Context, files iter.Seq[string]) (restic.Accounts, error) {
+	accounts := LocalAccounts()
+	if len(accounts.Users) == 0 {
+		return accounts, nil
+	}
+
+	used := restic.NewNumbers()
+	for file := range files {
+		if ctx.Err() != nil {
+			return accounts, ctx.Err()
+		}
+		if info, err := os.Lstat(file); err == nil { // restic reports errors
+			used.Users[ownerOf(info)] = true
+			used.Groups[groupOf(info)] = true
+			addNamedInACLs(used, file, info)
+		}
+	}
+	return accounts, cmp.Or(userKind().addNames(ctx, accounts.Users, used.Users), groupKind().addNames(ctx, accounts.Groups, used.Groups))
 }
 
 // parseAccounts reads the lines of passwd(5) or group(5). The first name of a number counts.
@@ -86,17 +113,51 @@ func (k accountKind) numberOf(ctx context.Context, name string) (number uint32, 
 	if _, err := strconv.Atoi(name); err == nil {
 		return 0, false // getent would take it for a number
 	}
-	entry, _ := askDirectory(ctx, "getent", k.database, "--", name) // isFree is careful after a failure
-	for number := range parseAccounts(entry) {
+	names, _ := k.lookUp(ctx, "--", name) // decide is careful after a failure
+	for number := range names {
 		return number, true
 	}
 	return 0, false
 }
 
-// isFree reports whether no account has a number, not even in a directory.
-func (k accountKind) isFree(ctx context.Context, number uint32) bool {
-	entry, err := askDirectory(ctx, "getent", k.database, "--", fmt.Sprint(number))
-	return k.localName(fmt.Sprint(number)) == "" && entry == "" && !errors.Is(err, context.DeadlineExceeded)
+// nameOf finds an account by its number, also in a directory. The name is empty if there is none.
+func (k accountKind) nameOf(ctx context.Context, number uint32) (string, error) {
+	if name := k.localName(fmt.Sprint(number)); name != "" {
+		return name, nil
+	}
+	names, err := k.lookUp(ctx, fmt.Sprint(number))
+	return names[number], err
+}
+
+// addNames asks for the numbers that names lacks, and adds an empty name where no account has one.
+func (k accountKind) addNames(ctx context.Context, names map[uint32]string, numbers map[uint32]bool) error {
+	const batchSize = 20 // a directory may take a second for a large group
+	unknown := slices.DeleteFunc(slices.Sorted(maps.Keys(numbers)), func(number uint32) bool { return names[number] != "" })
+	for batch := range slices.Chunk(unknown, batchSize) {
+		var keys []string
+		for _, number := range batch {
+			keys = append(keys, fmt.Sprint(number))
+		}
+		found, err := k.lookUp(ctx, keys...)
+		if err != nil {
+			return err
+		}
+		for _, number := range batch {
+			names[number] = found[number]
+		}
+	}
+	return nil
+}
+
+// lookUp runs getent(1). A key that is not found is no error, and a system without getent has no directory.
+func (k accountKind) lookUp(ctx context.Context, args ...string) (map[uint32]string, error) {
+	const exitNotFound = 2
+	entries, err := askDirectory(ctx, "getent", append([]string{k.database}, args...)...)
+	exit, hasExited := errors.AsType[*exec.ExitError](err)
+	if errors.Is(err, exec.ErrNotFound) || (hasExited && exit.ExitCode() == exitNotFound) {
+		err = nil
+	}
+	return parseAccounts(entries), err
 }
 
 // askDirectory runs a program that uses the name service switch, which a static binary cannot.
@@ -106,5 +167,5 @@ func askDirectory(ctx context.Context, program string, args ...string) (string, 
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.WaitDelay = time.Second
 	output, err := cmd.Output()
-	return string(output), errors.Join(err, ctx.Err())
+	return string(output), cmp.Or(ctx.Err(), err)
 }

@@ -7,10 +7,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"errors"
+	"io/fs"
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"warren/feature/snapshots/restic"
 )
 
 // The extended attributes in which Linux keeps rights. Other systems find none of these names.
@@ -56,22 +58,48 @@ const (
 	aclNamedGroup  = 0x08
 )
 
-func renumberACLs(ctx context.Context, file string, isFolder bool, users, groups renumbering) error {
-	err := renumberACL(ctx, file, accessACL, users, groups)
-	if isFolder {
-		err = cmp.Or(err, renumberACL(ctx, file, defaultACL, users, groups))
+// readACL returns no entries for a file without that ACL.
+func readACL(file, attribute string) (version []byte, entries []aclEntry) {
+	acl := readAttribute(file, attribute)
+	if len(acl) < aclVersionSize {
+		return nil, nil
 	}
-	return err
+	entries = make([]aclEntry, (len(acl)-aclVersionSize)/binary.Size(aclEntry{}))
+	_, _ = binary.Decode(acl[aclVersionSize:], binary.LittleEndian, entries) // the length fits
+	return acl[:aclVersionSize], entries
+}
+
+// aclsOf returns the attributes that can hold a file's ACLs.
+func aclsOf(info fs.FileInfo) []string {
+	switch info.Mode().Type() {
+	case fs.ModeSymlink:
+		return nil
+	case fs.ModeDir:
+		return []string{accessACL, defaultACL}
+	}
+	return []string{accessACL}
+}
+
+func addNamedInACLs(numbers restic.Numbers, file string, info fs.FileInfo) {
+	for _, attribute := range aclsOf(info) {
+		_, entries := readACL(file, attribute)
+		for _, entry := range entries {
+			switch entry.Tag {
+			case aclNamedUser:
+				numbers.Users[entry.ID] = true
+			case aclNamedGroup:
+				numbers.Groups[entry.ID] = true
+			}
+		}
+	}
 }
 
 // renumberACL leaves out the entries whose accounts are lost.
 func renumberACL(ctx context.Context, file, attribute string, users, groups renumbering) error {
-	acl := readAttribute(file, attribute)
-	if len(acl) < aclVersionSize {
+	version, entries := readACL(file, attribute)
+	if len(entries) == 0 {
 		return nil
 	}
-	entries := make([]aclEntry, (len(acl)-aclVersionSize)/binary.Size(aclEntry{}))
-	_, decodeErr := binary.Decode(acl[aclVersionSize:], binary.LittleEndian, entries)
 
 	var kept []aclEntry
 	for _, entry := range entries {
@@ -89,8 +117,8 @@ func renumberACL(ctx context.Context, file, attribute string, users, groups renu
 	}
 	slices.SortFunc(kept, func(a, b aclEntry) int { return cmp.Or(cmp.Compare(a.Tag, b.Tag), cmp.Compare(a.ID, b.ID)) })
 
-	acl, encodeErr := binary.Append(acl[:aclVersionSize], binary.LittleEndian, kept)
-	if err := errors.Join(decodeErr, encodeErr); err != nil {
+	acl, err := binary.Append(version, binary.LittleEndian, kept)
+	if err != nil {
 		return err
 	}
 	return writeAttribute(file, attribute, acl)

@@ -8,8 +8,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"warren/feature/snapshots/restic"
@@ -39,32 +41,63 @@ func (r renumbering) of(ctx context.Context, saved uint32) newNumber {
 	return result
 }
 
+func newRenumbering(kind accountKind, saved map[uint32]string, report *Report) renumbering {
+	return renumbering{accountKind: kind, saved: saved, report: report, decided: map[uint32]newNumber{}}
+}
+
 func (r renumbering) decide(ctx context.Context, saved uint32) newNumber {
-	const lostWarning = "these accounts are unknown here and others have their numbers, so root has their files, and ACLs " +
-		"have lost their entries (create them and restore with --overwrite, or use --numeric-owners)"
 	name := r.saved[saved]
 	if name == "" {
-		// It may be a container's number, or that of a directory, which is the same on every machine.
-		if r.localName(fmt.Sprint(saved)) == "" {
-			return newNumber{number: saved}
-		}
-		r.report.Warn(lostWarning, fmt.Sprint(r.noun, " ", saved))
-		return newNumber{lost: true}
+		return r.decideNameless(ctx, saved)
 	}
 
 	account := fmt.Sprintf("%s %s (%d)", r.noun, name, saved)
-	number, found := r.numberOf(ctx, name)
-	switch {
-	case found && number != saved:
-		r.report.Warn("owners went by name, since their numbers differ here", fmt.Sprint(account, " is ", number))
-	case !found && r.isFree(ctx, saved):
-		r.report.Warn("these accounts are unknown here, and their files keep the numbers (create them with those)", account)
-		number = saved
-	case !found:
-		r.report.Warn(lostWarning, account)
-		return newNumber{lost: true}
+	if number, found := r.numberOf(ctx, name); found {
+		if number != saved {
+			r.report.Warn("owners go by name, since their numbers differ here", fmt.Sprint(account, " is ", number))
+		}
+		return newNumber{number: number}
 	}
-	return newNumber{number: number}
+	if holder, err := r.nameOf(ctx, saved); holder == "" && err == nil {
+		r.report.Warn("these accounts are unknown here, and their files keep the numbers (create them with those)", account)
+		return newNumber{number: saved}
+	}
+	r.report.Warn("these accounts are unknown here and others have their numbers, so root gets their files, and ACLs "+
+		"lose their entries (create them and restore with --overwrite, or use --numeric-owners)", account)
+	return newNumber{lost: true}
+}
+
+// decideNameless is for a number such as a container's. A backup that has not asked its directory has no
+// names for the accounts there, whose numbers are usually the same on every machine.
+func (r renumbering) decideNameless(ctx context.Context, saved uint32) newNumber {
+	_, hadNoAccount := r.saved[saved]
+	holder, err := r.nameOf(ctx, saved)
+	account := fmt.Sprint(r.noun, " ", saved)
+	switch {
+	case holder == "" && err == nil:
+	case hadNoAccount, r.localName(fmt.Sprint(saved)) != "":
+		r.report.Warn("these numbers have no names in the backup and are in use here, so root gets their files, and ACLs "+
+			"lose their entries (--numeric-owners keeps them)", account)
+		return newNumber{lost: true}
+	default:
+		r.report.Warn("the backup has no names for the accounts of a directory, so check that these numbers still mean the same people",
+			account+" is "+cmp.Or(holder, "unknown"))
+	}
+	return newNumber{number: saved}
+}
+
+// CompareOwners reports what MatchOwners would do with the files of some owners.
+func CompareOwners(ctx context.Context, owners restic.Numbers, saved restic.Accounts, report *Report) {
+	if os.Geteuid() != 0 {
+		return // any other user restores all files as their own
+	}
+	compare := func(accounts renumbering, numbers map[uint32]bool) {
+		for _, number := range slices.Sorted(maps.Keys(numbers)) {
+			accounts.of(ctx, number)
+		}
+	}
+	compare(newRenumbering(userKind(), saved.Users, report), owners.Users)
+	compare(newRenumbering(groupKind(), saved.Groups, report), owners.Groups)
 }
 
 // MatchOwners gives a tree's entries, and the entries of their ACLs, to the accounts that have the saved
@@ -74,8 +107,8 @@ func (r renumbering) decide(ctx context.Context, saved uint32) newNumber {
 // restic's own --ownership-by-name leaves ACLs alone, and gives root the files of every unknown name,
 // with their setuid bits.
 func (s *Stage) MatchOwners(ctx context.Context, tree Tree) error {
-	users := renumbering{accountKind: userKind(), saved: tree.Accounts.Users, report: s.report, decided: map[uint32]newNumber{}}
-	groups := renumbering{accountKind: groupKind(), saved: tree.Accounts.Groups, report: s.report, decided: map[uint32]newNumber{}}
+	users := newRenumbering(userKind(), tree.Accounts.Users, s.report)
+	groups := newRenumbering(groupKind(), tree.Accounts.Groups, s.report)
 	for i, link := range tree.Links {
 		if link.IsUsers() {
 			tree.Links[i].UID = linkOwner(users.of(ctx, link.UID))
@@ -123,8 +156,8 @@ func linkOwner(owner newNumber) uint32 {
 // renumber changes one entry. hasOwner is false if restic could not give it its saved owner.
 func renumber(ctx context.Context, file string, info fs.FileInfo, hasOwner bool, users, groups renumbering) error {
 	isLink := info.Mode().Type() == fs.ModeSymlink
-	if !isLink {
-		if err := renumberACLs(ctx, file, info.IsDir(), users, groups); err != nil {
+	for _, attribute := range aclsOf(info) {
+		if err := renumberACL(ctx, file, attribute, users, groups); err != nil {
 			return err
 		}
 	}

@@ -40,12 +40,12 @@ func userMay(ctx context.Context, uid uint32, f *folder, option string) bool {
 	return cmd.Run() == nil
 }
 
-// Unreadable returns those of the files and folders that exist and that a user cannot read. A folder has
-// to come before what is in it, and stands for all of that.
+// Unreadable returns those of the files and folders that exist and that a user cannot read. It passes over
+// links. A folder has to come before what is in it, and stands for all of that.
 func Unreadable(ctx context.Context, uid uint32, files iter.Seq[string]) (unreadable []string, _ error) {
 	const (
 		batchBytes = 64 << 10
-		script     = `for f; do if [ -r "$f" ] && { [ ! -d "$f" ] || [ -x "$f" ]; }; then :; else printf '%s\000' "$f"; fi; done`
+		script     = `for f; do if [ -h "$f" ] || { [ -r "$f" ] && { [ ! -d "$f" ] || [ -x "$f" ]; }; }; then :; else printf '%s\000' "$f"; fi; done`
 	)
 	isCovered := func(file string) bool {
 		return len(unreadable) > 0 && restic.Contains(unreadable[len(unreadable)-1], file)

@@ -54,6 +54,14 @@ func Unreadable(context.Context, uint32, iter.Seq[string]) ([]string, error) {
 // LocalAccounts returns nothing, since Windows saves owners by IDs that are never used again.
 func LocalAccounts() restic.Accounts { return restic.Accounts{} }
 
+// AccountsOf returns nothing, for the same reason.
+func AccountsOf(context.Context, iter.Seq[string]) (restic.Accounts, error) {
+	return restic.Accounts{}, nil
+}
+
+// CompareOwners has nothing to report, for the same reason.
+func CompareOwners(context.Context, restic.Numbers, restic.Accounts, *Report) {}
+
 // MatchOwners has nothing to do, for the same reason.
 func (*Stage) MatchOwners(context.Context, Tree) error { return nil }
 

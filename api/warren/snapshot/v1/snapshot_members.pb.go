@@ -1328,6 +1328,139 @@ func (x *Access) GetParent() string {
 	return ""
 }
 
+// Owners are those of the files that a restore would fetch.
+type Owners struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The sets of their numbers.
+	Users  map[uint32]bool `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Groups map[uint32]bool `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The names that the backup has for those numbers. An empty one means that no account had the number.
+	UserNames  map[uint32]string `protobuf:"bytes,3,rep,name=user_names,json=userNames,proto3" json:"user_names,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	GroupNames map[uint32]string `protobuf:"bytes,4,rep,name=group_names,json=groupNames,proto3" json:"group_names,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The files include /etc/passwd.
+	HasPasswd     bool `protobuf:"varint,5,opt,name=has_passwd,json=hasPasswd,proto3" json:"has_passwd,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Owners) Reset() {
+	*x = Owners{}
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Owners) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Owners) ProtoMessage() {}
+
+func (x *Owners) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Owners.ProtoReflect.Descriptor instead.
+func (*Owners) Descriptor() ([]byte, []int) {
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *Owners) GetUsers() map[uint32]bool {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+func (x *Owners) GetGroups() map[uint32]bool {
+	if x != nil {
+		return x.Groups
+	}
+	return nil
+}
+
+func (x *Owners) GetUserNames() map[uint32]string {
+	if x != nil {
+		return x.UserNames
+	}
+	return nil
+}
+
+func (x *Owners) GetGroupNames() map[uint32]string {
+	if x != nil {
+		return x.GroupNames
+	}
+	return nil
+}
+
+func (x *Owners) GetHasPasswd() bool {
+	if x != nil {
+		return x.HasPasswd
+	}
+	return false
+}
+
+type CompareOwnersRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The permit of a restore that names only its target, and so opens no store.
+	Permit        *v1.Statement `protobuf:"bytes,1,opt,name=permit,proto3" json:"permit,omitempty"`
+	Owners        *Owners       `protobuf:"bytes,2,opt,name=owners,proto3" json:"owners,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompareOwnersRequest) Reset() {
+	*x = CompareOwnersRequest{}
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompareOwnersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompareOwnersRequest) ProtoMessage() {}
+
+func (x *CompareOwnersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompareOwnersRequest.ProtoReflect.Descriptor instead.
+func (*CompareOwnersRequest) Descriptor() ([]byte, []int) {
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *CompareOwnersRequest) GetPermit() *v1.Statement {
+	if x != nil {
+		return x.Permit
+	}
+	return nil
+}
+
+func (x *CompareOwnersRequest) GetOwners() *Owners {
+	if x != nil {
+		return x.Owners
+	}
+	return nil
+}
+
 type FinishRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Token string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
@@ -1341,7 +1474,7 @@ type FinishRequest struct {
 
 func (x *FinishRequest) Reset() {
 	*x = FinishRequest{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[19]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1353,7 +1486,7 @@ func (x *FinishRequest) String() string {
 func (*FinishRequest) ProtoMessage() {}
 
 func (x *FinishRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[19]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1366,7 +1499,7 @@ func (x *FinishRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishRequest.ProtoReflect.Descriptor instead.
 func (*FinishRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{19}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *FinishRequest) GetToken() string {
@@ -1425,7 +1558,7 @@ type Permit struct {
 
 func (x *Permit) Reset() {
 	*x = Permit{}
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[20]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1437,7 +1570,7 @@ func (x *Permit) String() string {
 func (*Permit) ProtoMessage() {}
 
 func (x *Permit) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[20]
+	mi := &file_warren_snapshot_v1_snapshot_members_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1450,7 +1583,7 @@ func (x *Permit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permit.ProtoReflect.Descriptor instead.
 func (*Permit) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{20}
+	return file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Permit) GetMesh() []byte {
@@ -1701,7 +1834,32 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\tsnapshots\x18\x03 \x03(\tR\tsnapshots\x12\x1a\n" +
 	"\bprograms\x18\x04 \x01(\fR\bprograms\x12\x14\n" +
 	"\x05store\x18\x05 \x01(\fR\x05store\x12\x16\n" +
-	"\x06parent\x18\x06 \x01(\tR\x06parent\"o\n" +
+	"\x06parent\x18\x06 \x01(\tR\x06parent\"\xad\x04\n" +
+	"\x06Owners\x12;\n" +
+	"\x05users\x18\x01 \x03(\v2%.warren.snapshot.v1.Owners.UsersEntryR\x05users\x12>\n" +
+	"\x06groups\x18\x02 \x03(\v2&.warren.snapshot.v1.Owners.GroupsEntryR\x06groups\x12H\n" +
+	"\n" +
+	"user_names\x18\x03 \x03(\v2).warren.snapshot.v1.Owners.UserNamesEntryR\tuserNames\x12K\n" +
+	"\vgroup_names\x18\x04 \x03(\v2*.warren.snapshot.v1.Owners.GroupNamesEntryR\n" +
+	"groupNames\x12\x1d\n" +
+	"\n" +
+	"has_passwd\x18\x05 \x01(\bR\thasPasswd\x1a8\n" +
+	"\n" +
+	"UsersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\x1a9\n" +
+	"\vGroupsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\x1a<\n" +
+	"\x0eUserNamesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
+	"\x0fGroupNamesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"x\n" +
+	"\x14CompareOwnersRequest\x12,\n" +
+	"\x06permit\x18\x01 \x01(\v2\x14.warren.v1.StatementR\x06permit\x122\n" +
+	"\x06owners\x18\x02 \x01(\v2\x1a.warren.snapshot.v1.OwnersR\x06owners\"o\n" +
 	"\rFinishRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12)\n" +
 	"\x03run\x18\x02 \x01(\v2\x17.warren.snapshot.v1.RunR\x03run\x12\x1d\n" +
@@ -1743,12 +1901,13 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\rStatusService\x12B\n" +
 	"\x04Sync\x12\x1a.warren.snapshot.v1.Report\x1a\x1e.warren.snapshot.v1.Assignment\x12I\n" +
 	"\x04List\x12\x1f.warren.snapshot.v1.ListRequest\x1a .warren.snapshot.v1.ListResponse\x12G\n" +
-	"\x06Copies\x12\x1b.warren.snapshot.v1.Nothing\x1a .warren.snapshot.v1.ListResponse2\x93\x02\n" +
+	"\x06Copies\x12\x1b.warren.snapshot.v1.Nothing\x1a .warren.snapshot.v1.ListResponse2\xec\x02\n" +
 	"\fAgentService\x12A\n" +
 	"\x05Nudge\x12\x1b.warren.snapshot.v1.Nothing\x1a\x1b.warren.snapshot.v1.Nothing\x12A\n" +
 	"\x06Status\x12\x1b.warren.snapshot.v1.Nothing\x1a\x1a.warren.snapshot.v1.Report\x12<\n" +
 	"\x04Take\x12\x14.warren.v1.Statement\x1a\x1c.warren.snapshot.v1.Progress0\x01\x12?\n" +
-	"\aRestore\x12\x14.warren.v1.Statement\x1a\x1c.warren.snapshot.v1.Progress0\x012\x89\x04\n" +
+	"\aRestore\x12\x14.warren.v1.Statement\x1a\x1c.warren.snapshot.v1.Progress0\x01\x12W\n" +
+	"\rCompareOwners\x12(.warren.snapshot.v1.CompareOwnersRequest\x1a\x1c.warren.snapshot.v1.Progress2\xc9\x04\n" +
 	"\fStoreService\x12E\n" +
 	"\x05Begin\x12 .warren.snapshot.v1.BeginRequest\x1a\x1a.warren.snapshot.v1.Access\x12H\n" +
 	"\x06Finish\x12!.warren.snapshot.v1.FinishRequest\x1a\x1b.warren.snapshot.v1.Nothing\x128\n" +
@@ -1756,7 +1915,9 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\aPrepare\x12\x14.warren.v1.Statement\x1a\x1b.warren.snapshot.v1.Nothing\x12<\n" +
 	"\x06Verify\x12\x14.warren.v1.Statement\x1a\x1c.warren.snapshot.v1.Progress\x12:\n" +
 	"\x06Browse\x12\x14.warren.v1.Statement\x1a\x1a.warren.snapshot.v1.Folder\x129\n" +
-	"\x05Admit\x12\x14.warren.v1.Statement\x1a\x1a.warren.snapshot.v1.Backup\x12;\n" +
+	"\x05Admit\x12\x14.warren.v1.Statement\x1a\x1a.warren.snapshot.v1.Backup\x12>\n" +
+	"\n" +
+	"ListOwners\x12\x14.warren.v1.Statement\x1a\x1a.warren.snapshot.v1.Owners\x12;\n" +
 	"\x06Delete\x12\x14.warren.v1.Statement\x1a\x1b.warren.snapshot.v1.NothingB*Z(warren/api/warren/snapshot/v1;snapshotv1b\x06proto3"
 
 var (
@@ -1772,107 +1933,123 @@ func file_warren_snapshot_v1_snapshot_members_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_snapshot_v1_snapshot_members_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_warren_snapshot_v1_snapshot_members_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_warren_snapshot_v1_snapshot_members_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_warren_snapshot_v1_snapshot_members_proto_goTypes = []any{
-	(Work)(0),              // 0: warren.snapshot.v1.Work
-	(*Nothing)(nil),        // 1: warren.snapshot.v1.Nothing
-	(*Programs)(nil),       // 2: warren.snapshot.v1.Programs
-	(*Program)(nil),        // 3: warren.snapshot.v1.Program
-	(*Assignment)(nil),     // 4: warren.snapshot.v1.Assignment
-	(*Report)(nil),         // 5: warren.snapshot.v1.Report
-	(*Reports)(nil),        // 6: warren.snapshot.v1.Reports
-	(*HeldCopies)(nil),     // 7: warren.snapshot.v1.HeldCopies
-	(*HeldCopy)(nil),       // 8: warren.snapshot.v1.HeldCopy
-	(*Attempt)(nil),        // 9: warren.snapshot.v1.Attempt
-	(*StoreReport)(nil),    // 10: warren.snapshot.v1.StoreReport
-	(*Holding)(nil),        // 11: warren.snapshot.v1.Holding
-	(*Ledger)(nil),         // 12: warren.snapshot.v1.Ledger
-	(*Run)(nil),            // 13: warren.snapshot.v1.Run
-	(*Snapshot)(nil),       // 14: warren.snapshot.v1.Snapshot
-	(*Sample)(nil),         // 15: warren.snapshot.v1.Sample
-	(*Verification)(nil),   // 16: warren.snapshot.v1.Verification
-	(*ReadFailures)(nil),   // 17: warren.snapshot.v1.ReadFailures
-	(*BeginRequest)(nil),   // 18: warren.snapshot.v1.BeginRequest
-	(*Access)(nil),         // 19: warren.snapshot.v1.Access
-	(*FinishRequest)(nil),  // 20: warren.snapshot.v1.FinishRequest
-	(*Permit)(nil),         // 21: warren.snapshot.v1.Permit
-	nil,                    // 22: warren.snapshot.v1.Programs.BySystemEntry
-	nil,                    // 23: warren.snapshot.v1.Assignment.SeenEntry
-	nil,                    // 24: warren.snapshot.v1.Report.AttemptsEntry
-	nil,                    // 25: warren.snapshot.v1.Report.StoresEntry
-	nil,                    // 26: warren.snapshot.v1.Reports.ByNodeEntry
-	nil,                    // 27: warren.snapshot.v1.Ledger.VerificationsEntry
-	nil,                    // 28: warren.snapshot.v1.ReadFailures.ByRepositoryEntry
-	(*ControllerCopy)(nil), // 29: warren.snapshot.v1.ControllerCopy
-	(*Store)(nil),          // 30: warren.snapshot.v1.Store
-	(*ListRequest)(nil),    // 31: warren.snapshot.v1.ListRequest
-	(*v1.Statement)(nil),   // 32: warren.v1.Statement
-	(*ListResponse)(nil),   // 33: warren.snapshot.v1.ListResponse
-	(*Progress)(nil),       // 34: warren.snapshot.v1.Progress
-	(*Folder)(nil),         // 35: warren.snapshot.v1.Folder
-	(*Backup)(nil),         // 36: warren.snapshot.v1.Backup
+	(Work)(0),                    // 0: warren.snapshot.v1.Work
+	(*Nothing)(nil),              // 1: warren.snapshot.v1.Nothing
+	(*Programs)(nil),             // 2: warren.snapshot.v1.Programs
+	(*Program)(nil),              // 3: warren.snapshot.v1.Program
+	(*Assignment)(nil),           // 4: warren.snapshot.v1.Assignment
+	(*Report)(nil),               // 5: warren.snapshot.v1.Report
+	(*Reports)(nil),              // 6: warren.snapshot.v1.Reports
+	(*HeldCopies)(nil),           // 7: warren.snapshot.v1.HeldCopies
+	(*HeldCopy)(nil),             // 8: warren.snapshot.v1.HeldCopy
+	(*Attempt)(nil),              // 9: warren.snapshot.v1.Attempt
+	(*StoreReport)(nil),          // 10: warren.snapshot.v1.StoreReport
+	(*Holding)(nil),              // 11: warren.snapshot.v1.Holding
+	(*Ledger)(nil),               // 12: warren.snapshot.v1.Ledger
+	(*Run)(nil),                  // 13: warren.snapshot.v1.Run
+	(*Snapshot)(nil),             // 14: warren.snapshot.v1.Snapshot
+	(*Sample)(nil),               // 15: warren.snapshot.v1.Sample
+	(*Verification)(nil),         // 16: warren.snapshot.v1.Verification
+	(*ReadFailures)(nil),         // 17: warren.snapshot.v1.ReadFailures
+	(*BeginRequest)(nil),         // 18: warren.snapshot.v1.BeginRequest
+	(*Access)(nil),               // 19: warren.snapshot.v1.Access
+	(*Owners)(nil),               // 20: warren.snapshot.v1.Owners
+	(*CompareOwnersRequest)(nil), // 21: warren.snapshot.v1.CompareOwnersRequest
+	(*FinishRequest)(nil),        // 22: warren.snapshot.v1.FinishRequest
+	(*Permit)(nil),               // 23: warren.snapshot.v1.Permit
+	nil,                          // 24: warren.snapshot.v1.Programs.BySystemEntry
+	nil,                          // 25: warren.snapshot.v1.Assignment.SeenEntry
+	nil,                          // 26: warren.snapshot.v1.Report.AttemptsEntry
+	nil,                          // 27: warren.snapshot.v1.Report.StoresEntry
+	nil,                          // 28: warren.snapshot.v1.Reports.ByNodeEntry
+	nil,                          // 29: warren.snapshot.v1.Ledger.VerificationsEntry
+	nil,                          // 30: warren.snapshot.v1.ReadFailures.ByRepositoryEntry
+	nil,                          // 31: warren.snapshot.v1.Owners.UsersEntry
+	nil,                          // 32: warren.snapshot.v1.Owners.GroupsEntry
+	nil,                          // 33: warren.snapshot.v1.Owners.UserNamesEntry
+	nil,                          // 34: warren.snapshot.v1.Owners.GroupNamesEntry
+	(*ControllerCopy)(nil),       // 35: warren.snapshot.v1.ControllerCopy
+	(*v1.Statement)(nil),         // 36: warren.v1.Statement
+	(*Store)(nil),                // 37: warren.snapshot.v1.Store
+	(*ListRequest)(nil),          // 38: warren.snapshot.v1.ListRequest
+	(*ListResponse)(nil),         // 39: warren.snapshot.v1.ListResponse
+	(*Progress)(nil),             // 40: warren.snapshot.v1.Progress
+	(*Folder)(nil),               // 41: warren.snapshot.v1.Folder
+	(*Backup)(nil),               // 42: warren.snapshot.v1.Backup
 }
 var file_warren_snapshot_v1_snapshot_members_proto_depIdxs = []int32{
-	22, // 0: warren.snapshot.v1.Programs.by_system:type_name -> warren.snapshot.v1.Programs.BySystemEntry
-	23, // 1: warren.snapshot.v1.Assignment.seen:type_name -> warren.snapshot.v1.Assignment.SeenEntry
-	24, // 2: warren.snapshot.v1.Report.attempts:type_name -> warren.snapshot.v1.Report.AttemptsEntry
-	25, // 3: warren.snapshot.v1.Report.stores:type_name -> warren.snapshot.v1.Report.StoresEntry
-	26, // 4: warren.snapshot.v1.Reports.by_node:type_name -> warren.snapshot.v1.Reports.ByNodeEntry
+	24, // 0: warren.snapshot.v1.Programs.by_system:type_name -> warren.snapshot.v1.Programs.BySystemEntry
+	25, // 1: warren.snapshot.v1.Assignment.seen:type_name -> warren.snapshot.v1.Assignment.SeenEntry
+	26, // 2: warren.snapshot.v1.Report.attempts:type_name -> warren.snapshot.v1.Report.AttemptsEntry
+	27, // 3: warren.snapshot.v1.Report.stores:type_name -> warren.snapshot.v1.Report.StoresEntry
+	28, // 4: warren.snapshot.v1.Reports.by_node:type_name -> warren.snapshot.v1.Reports.ByNodeEntry
 	8,  // 5: warren.snapshot.v1.HeldCopies.copies:type_name -> warren.snapshot.v1.HeldCopy
-	29, // 6: warren.snapshot.v1.HeldCopy.copy:type_name -> warren.snapshot.v1.ControllerCopy
+	35, // 6: warren.snapshot.v1.HeldCopy.copy:type_name -> warren.snapshot.v1.ControllerCopy
 	11, // 7: warren.snapshot.v1.StoreReport.holdings:type_name -> warren.snapshot.v1.Holding
-	29, // 8: warren.snapshot.v1.StoreReport.controller_copy:type_name -> warren.snapshot.v1.ControllerCopy
+	35, // 8: warren.snapshot.v1.StoreReport.controller_copy:type_name -> warren.snapshot.v1.ControllerCopy
 	13, // 9: warren.snapshot.v1.Holding.last:type_name -> warren.snapshot.v1.Run
 	16, // 10: warren.snapshot.v1.Holding.verification:type_name -> warren.snapshot.v1.Verification
 	13, // 11: warren.snapshot.v1.Ledger.runs:type_name -> warren.snapshot.v1.Run
-	27, // 12: warren.snapshot.v1.Ledger.verifications:type_name -> warren.snapshot.v1.Ledger.VerificationsEntry
+	29, // 12: warren.snapshot.v1.Ledger.verifications:type_name -> warren.snapshot.v1.Ledger.VerificationsEntry
 	14, // 13: warren.snapshot.v1.Run.snapshots:type_name -> warren.snapshot.v1.Snapshot
 	15, // 14: warren.snapshot.v1.Snapshot.samples:type_name -> warren.snapshot.v1.Sample
-	28, // 15: warren.snapshot.v1.ReadFailures.by_repository:type_name -> warren.snapshot.v1.ReadFailures.ByRepositoryEntry
-	13, // 16: warren.snapshot.v1.FinishRequest.run:type_name -> warren.snapshot.v1.Run
-	0,  // 17: warren.snapshot.v1.Permit.work:type_name -> warren.snapshot.v1.Work
-	30, // 18: warren.snapshot.v1.Permit.draft:type_name -> warren.snapshot.v1.Store
-	3,  // 19: warren.snapshot.v1.Programs.BySystemEntry.value:type_name -> warren.snapshot.v1.Program
-	9,  // 20: warren.snapshot.v1.Report.AttemptsEntry.value:type_name -> warren.snapshot.v1.Attempt
-	10, // 21: warren.snapshot.v1.Report.StoresEntry.value:type_name -> warren.snapshot.v1.StoreReport
-	5,  // 22: warren.snapshot.v1.Reports.ByNodeEntry.value:type_name -> warren.snapshot.v1.Report
-	16, // 23: warren.snapshot.v1.Ledger.VerificationsEntry.value:type_name -> warren.snapshot.v1.Verification
-	16, // 24: warren.snapshot.v1.ReadFailures.ByRepositoryEntry.value:type_name -> warren.snapshot.v1.Verification
-	5,  // 25: warren.snapshot.v1.StatusService.Sync:input_type -> warren.snapshot.v1.Report
-	31, // 26: warren.snapshot.v1.StatusService.List:input_type -> warren.snapshot.v1.ListRequest
-	1,  // 27: warren.snapshot.v1.StatusService.Copies:input_type -> warren.snapshot.v1.Nothing
-	1,  // 28: warren.snapshot.v1.AgentService.Nudge:input_type -> warren.snapshot.v1.Nothing
-	1,  // 29: warren.snapshot.v1.AgentService.Status:input_type -> warren.snapshot.v1.Nothing
-	32, // 30: warren.snapshot.v1.AgentService.Take:input_type -> warren.v1.Statement
-	32, // 31: warren.snapshot.v1.AgentService.Restore:input_type -> warren.v1.Statement
-	18, // 32: warren.snapshot.v1.StoreService.Begin:input_type -> warren.snapshot.v1.BeginRequest
-	20, // 33: warren.snapshot.v1.StoreService.Finish:input_type -> warren.snapshot.v1.FinishRequest
-	32, // 34: warren.snapshot.v1.StoreService.Read:input_type -> warren.v1.Statement
-	32, // 35: warren.snapshot.v1.StoreService.Prepare:input_type -> warren.v1.Statement
-	32, // 36: warren.snapshot.v1.StoreService.Verify:input_type -> warren.v1.Statement
-	32, // 37: warren.snapshot.v1.StoreService.Browse:input_type -> warren.v1.Statement
-	32, // 38: warren.snapshot.v1.StoreService.Admit:input_type -> warren.v1.Statement
-	32, // 39: warren.snapshot.v1.StoreService.Delete:input_type -> warren.v1.Statement
-	4,  // 40: warren.snapshot.v1.StatusService.Sync:output_type -> warren.snapshot.v1.Assignment
-	33, // 41: warren.snapshot.v1.StatusService.List:output_type -> warren.snapshot.v1.ListResponse
-	33, // 42: warren.snapshot.v1.StatusService.Copies:output_type -> warren.snapshot.v1.ListResponse
-	1,  // 43: warren.snapshot.v1.AgentService.Nudge:output_type -> warren.snapshot.v1.Nothing
-	5,  // 44: warren.snapshot.v1.AgentService.Status:output_type -> warren.snapshot.v1.Report
-	34, // 45: warren.snapshot.v1.AgentService.Take:output_type -> warren.snapshot.v1.Progress
-	34, // 46: warren.snapshot.v1.AgentService.Restore:output_type -> warren.snapshot.v1.Progress
-	19, // 47: warren.snapshot.v1.StoreService.Begin:output_type -> warren.snapshot.v1.Access
-	1,  // 48: warren.snapshot.v1.StoreService.Finish:output_type -> warren.snapshot.v1.Nothing
-	19, // 49: warren.snapshot.v1.StoreService.Read:output_type -> warren.snapshot.v1.Access
-	1,  // 50: warren.snapshot.v1.StoreService.Prepare:output_type -> warren.snapshot.v1.Nothing
-	34, // 51: warren.snapshot.v1.StoreService.Verify:output_type -> warren.snapshot.v1.Progress
-	35, // 52: warren.snapshot.v1.StoreService.Browse:output_type -> warren.snapshot.v1.Folder
-	36, // 53: warren.snapshot.v1.StoreService.Admit:output_type -> warren.snapshot.v1.Backup
-	1,  // 54: warren.snapshot.v1.StoreService.Delete:output_type -> warren.snapshot.v1.Nothing
-	40, // [40:55] is the sub-list for method output_type
-	25, // [25:40] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	30, // 15: warren.snapshot.v1.ReadFailures.by_repository:type_name -> warren.snapshot.v1.ReadFailures.ByRepositoryEntry
+	31, // 16: warren.snapshot.v1.Owners.users:type_name -> warren.snapshot.v1.Owners.UsersEntry
+	32, // 17: warren.snapshot.v1.Owners.groups:type_name -> warren.snapshot.v1.Owners.GroupsEntry
+	33, // 18: warren.snapshot.v1.Owners.user_names:type_name -> warren.snapshot.v1.Owners.UserNamesEntry
+	34, // 19: warren.snapshot.v1.Owners.group_names:type_name -> warren.snapshot.v1.Owners.GroupNamesEntry
+	36, // 20: warren.snapshot.v1.CompareOwnersRequest.permit:type_name -> warren.v1.Statement
+	20, // 21: warren.snapshot.v1.CompareOwnersRequest.owners:type_name -> warren.snapshot.v1.Owners
+	13, // 22: warren.snapshot.v1.FinishRequest.run:type_name -> warren.snapshot.v1.Run
+	0,  // 23: warren.snapshot.v1.Permit.work:type_name -> warren.snapshot.v1.Work
+	37, // 24: warren.snapshot.v1.Permit.draft:type_name -> warren.snapshot.v1.Store
+	3,  // 25: warren.snapshot.v1.Programs.BySystemEntry.value:type_name -> warren.snapshot.v1.Program
+	9,  // 26: warren.snapshot.v1.Report.AttemptsEntry.value:type_name -> warren.snapshot.v1.Attempt
+	10, // 27: warren.snapshot.v1.Report.StoresEntry.value:type_name -> warren.snapshot.v1.StoreReport
+	5,  // 28: warren.snapshot.v1.Reports.ByNodeEntry.value:type_name -> warren.snapshot.v1.Report
+	16, // 29: warren.snapshot.v1.Ledger.VerificationsEntry.value:type_name -> warren.snapshot.v1.Verification
+	16, // 30: warren.snapshot.v1.ReadFailures.ByRepositoryEntry.value:type_name -> warren.snapshot.v1.Verification
+	5,  // 31: warren.snapshot.v1.StatusService.Sync:input_type -> warren.snapshot.v1.Report
+	38, // 32: warren.snapshot.v1.StatusService.List:input_type -> warren.snapshot.v1.ListRequest
+	1,  // 33: warren.snapshot.v1.StatusService.Copies:input_type -> warren.snapshot.v1.Nothing
+	1,  // 34: warren.snapshot.v1.AgentService.Nudge:input_type -> warren.snapshot.v1.Nothing
+	1,  // 35: warren.snapshot.v1.AgentService.Status:input_type -> warren.snapshot.v1.Nothing
+	36, // 36: warren.snapshot.v1.AgentService.Take:input_type -> warren.v1.Statement
+	36, // 37: warren.snapshot.v1.AgentService.Restore:input_type -> warren.v1.Statement
+	21, // 38: warren.snapshot.v1.AgentService.CompareOwners:input_type -> warren.snapshot.v1.CompareOwnersRequest
+	18, // 39: warren.snapshot.v1.StoreService.Begin:input_type -> warren.snapshot.v1.BeginRequest
+	22, // 40: warren.snapshot.v1.StoreService.Finish:input_type -> warren.snapshot.v1.FinishRequest
+	36, // 41: warren.snapshot.v1.StoreService.Read:input_type -> warren.v1.Statement
+	36, // 42: warren.snapshot.v1.StoreService.Prepare:input_type -> warren.v1.Statement
+	36, // 43: warren.snapshot.v1.StoreService.Verify:input_type -> warren.v1.Statement
+	36, // 44: warren.snapshot.v1.StoreService.Browse:input_type -> warren.v1.Statement
+	36, // 45: warren.snapshot.v1.StoreService.Admit:input_type -> warren.v1.Statement
+	36, // 46: warren.snapshot.v1.StoreService.ListOwners:input_type -> warren.v1.Statement
+	36, // 47: warren.snapshot.v1.StoreService.Delete:input_type -> warren.v1.Statement
+	4,  // 48: warren.snapshot.v1.StatusService.Sync:output_type -> warren.snapshot.v1.Assignment
+	39, // 49: warren.snapshot.v1.StatusService.List:output_type -> warren.snapshot.v1.ListResponse
+	39, // 50: warren.snapshot.v1.StatusService.Copies:output_type -> warren.snapshot.v1.ListResponse
+	1,  // 51: warren.snapshot.v1.AgentService.Nudge:output_type -> warren.snapshot.v1.Nothing
+	5,  // 52: warren.snapshot.v1.AgentService.Status:output_type -> warren.snapshot.v1.Report
+	40, // 53: warren.snapshot.v1.AgentService.Take:output_type -> warren.snapshot.v1.Progress
+	40, // 54: warren.snapshot.v1.AgentService.Restore:output_type -> warren.snapshot.v1.Progress
+	40, // 55: warren.snapshot.v1.AgentService.CompareOwners:output_type -> warren.snapshot.v1.Progress
+	19, // 56: warren.snapshot.v1.StoreService.Begin:output_type -> warren.snapshot.v1.Access
+	1,  // 57: warren.snapshot.v1.StoreService.Finish:output_type -> warren.snapshot.v1.Nothing
+	19, // 58: warren.snapshot.v1.StoreService.Read:output_type -> warren.snapshot.v1.Access
+	1,  // 59: warren.snapshot.v1.StoreService.Prepare:output_type -> warren.snapshot.v1.Nothing
+	40, // 60: warren.snapshot.v1.StoreService.Verify:output_type -> warren.snapshot.v1.Progress
+	41, // 61: warren.snapshot.v1.StoreService.Browse:output_type -> warren.snapshot.v1.Folder
+	42, // 62: warren.snapshot.v1.StoreService.Admit:output_type -> warren.snapshot.v1.Backup
+	20, // 63: warren.snapshot.v1.StoreService.ListOwners:output_type -> warren.snapshot.v1.Owners
+	1,  // 64: warren.snapshot.v1.StoreService.Delete:output_type -> warren.snapshot.v1.Nothing
+	48, // [48:65] is the sub-list for method output_type
+	31, // [31:48] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_warren_snapshot_v1_snapshot_members_proto_init() }
@@ -1887,7 +2064,7 @@ func file_warren_snapshot_v1_snapshot_members_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_snapshot_v1_snapshot_members_proto_rawDesc), len(file_warren_snapshot_v1_snapshot_members_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   28,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -44,6 +44,8 @@ const (
 	AgentServiceTakeProcedure = "/warren.snapshot.v1.AgentService/Take"
 	// AgentServiceRestoreProcedure is the procedure name of the AgentService's Restore RPC.
 	AgentServiceRestoreProcedure = "/warren.snapshot.v1.AgentService/Restore"
+	// AgentServiceCompareOwnersProcedure is the procedure name of the AgentService's CompareOwners RPC.
+	AgentServiceCompareOwnersProcedure = "/warren.snapshot.v1.AgentService/CompareOwners"
 	// StoreServiceBeginProcedure is the procedure name of the StoreService's Begin RPC.
 	StoreServiceBeginProcedure = "/warren.snapshot.v1.StoreService/Begin"
 	// StoreServiceFinishProcedure is the procedure name of the StoreService's Finish RPC.
@@ -58,6 +60,8 @@ const (
 	StoreServiceBrowseProcedure = "/warren.snapshot.v1.StoreService/Browse"
 	// StoreServiceAdmitProcedure is the procedure name of the StoreService's Admit RPC.
 	StoreServiceAdmitProcedure = "/warren.snapshot.v1.StoreService/Admit"
+	// StoreServiceListOwnersProcedure is the procedure name of the StoreService's ListOwners RPC.
+	StoreServiceListOwnersProcedure = "/warren.snapshot.v1.StoreService/ListOwners"
 	// StoreServiceDeleteProcedure is the procedure name of the StoreService's Delete RPC.
 	StoreServiceDeleteProcedure = "/warren.snapshot.v1.StoreService/Delete"
 )
@@ -233,6 +237,13 @@ var (
 			Procedure:  AgentServiceRestoreProcedure,
 		}
 	})
+	agentServiceCompareOwnersSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("AgentService").Methods().ByName("CompareOwners"),
+			Procedure:  AgentServiceCompareOwnersProcedure,
+		}
+	})
 )
 
 // AgentServiceClient is a client for the warren.snapshot.v1.AgentService service.
@@ -243,6 +254,8 @@ type AgentServiceClient interface {
 	Status(context.Context, *v1.Nothing) (*v1.Report, error)
 	Take(context.Context, *v11.Statement) (AgentServiceTakeClientStream, error)
 	Restore(context.Context, *v11.Statement) (AgentServiceRestoreClientStream, error)
+	// CompareOwners answers with the warnings that a restore would give about owners, as the reason.
+	CompareOwners(context.Context, *v1.CompareOwnersRequest) (*v1.Progress, error)
 }
 
 // NewAgentServiceClient constructs a client for the warren.snapshot.v1.AgentService service.
@@ -299,6 +312,8 @@ type AgentServiceHandler interface {
 	Status(context.Context, *v1.Nothing) (*v1.Report, error)
 	Take(context.Context, *v11.Statement, AgentServiceTakeServerStream) error
 	Restore(context.Context, *v11.Statement, AgentServiceRestoreServerStream) error
+	// CompareOwners answers with the warnings that a restore would give about owners, as the reason.
+	CompareOwners(context.Context, *v1.CompareOwnersRequest) (*v1.Progress, error)
 }
 
 // RegisterAgentServiceHandler registers svc as the warren.snapshot.v1.AgentService implementation
@@ -310,6 +325,7 @@ func RegisterAgentServiceHandler(server *connect.Server, svc AgentServiceHandler
 		connect.Method{Spec: agentServiceStatusSpec(), Handler: adapter.status},
 		connect.Method{Spec: agentServiceTakeSpec(), Handler: adapter.take},
 		connect.Method{Spec: agentServiceRestoreSpec(), Handler: adapter.restore},
+		connect.Method{Spec: agentServiceCompareOwnersSpec(), Handler: adapter.compareOwners},
 	)
 }
 
@@ -362,6 +378,10 @@ func (UnimplementedAgentServiceHandler) Restore(context.Context, *v11.Statement,
 	return connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.AgentService.Restore is not implemented")
 }
 
+func (UnimplementedAgentServiceHandler) CompareOwners(context.Context, *v1.CompareOwnersRequest) (*v1.Progress, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.AgentService.CompareOwners is not implemented")
+}
+
 type agentServiceClient struct {
 	client *connect.Client
 }
@@ -396,6 +416,14 @@ func (c *agentServiceClient) Restore(ctx context.Context, req *v11.Statement) (A
 		return AgentServiceRestoreClientStream{}, err
 	}
 	return AgentServiceRestoreClientStream{stream: stream}, nil
+}
+
+func (c *agentServiceClient) CompareOwners(ctx context.Context, req *v1.CompareOwnersRequest) (*v1.Progress, error) {
+	var res v1.Progress
+	if err := c.client.CallUnary(ctx, agentServiceCompareOwnersSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
 }
 
 type agentServiceHandler struct{ svc AgentServiceHandler }
@@ -438,6 +466,18 @@ func (h agentServiceHandler) restore(ctx context.Context, _ connect.Spec, stream
 		return err
 	}
 	return h.svc.Restore(ctx, &req, AgentServiceRestoreServerStream{stream: stream})
+}
+
+func (h agentServiceHandler) compareOwners(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CompareOwnersRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.CompareOwners(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }
 
 var (
@@ -490,6 +530,13 @@ var (
 			Procedure:  StoreServiceAdmitProcedure,
 		}
 	})
+	storeServiceListOwnersSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StoreService").Methods().ByName("ListOwners"),
+			Procedure:  StoreServiceListOwnersProcedure,
+		}
+	})
 	storeServiceDeleteSpec = sync.OnceValue(func() connect.Spec {
 		return connect.Spec{
 			StreamType: connect.StreamTypeUnary,
@@ -512,6 +559,8 @@ type StoreServiceClient interface {
 	Browse(context.Context, *v11.Statement) (*v1.Folder, error)
 	// Admit finds the backup of a restore, and lets its target reach the store.
 	Admit(context.Context, *v11.Statement) (*v1.Backup, error)
+	// ListOwners takes the permit of a restore's dry run.
+	ListOwners(context.Context, *v11.Statement) (*v1.Owners, error)
 	// Delete removes the repository of a machine that has left, for an admin.
 	Delete(context.Context, *v11.Statement) (*v1.Nothing, error)
 }
@@ -535,6 +584,8 @@ type StoreServiceHandler interface {
 	Browse(context.Context, *v11.Statement) (*v1.Folder, error)
 	// Admit finds the backup of a restore, and lets its target reach the store.
 	Admit(context.Context, *v11.Statement) (*v1.Backup, error)
+	// ListOwners takes the permit of a restore's dry run.
+	ListOwners(context.Context, *v11.Statement) (*v1.Owners, error)
 	// Delete removes the repository of a machine that has left, for an admin.
 	Delete(context.Context, *v11.Statement) (*v1.Nothing, error)
 }
@@ -551,6 +602,7 @@ func RegisterStoreServiceHandler(server *connect.Server, svc StoreServiceHandler
 		connect.Method{Spec: storeServiceVerifySpec(), Handler: adapter.verify},
 		connect.Method{Spec: storeServiceBrowseSpec(), Handler: adapter.browse},
 		connect.Method{Spec: storeServiceAdmitSpec(), Handler: adapter.admit},
+		connect.Method{Spec: storeServiceListOwnersSpec(), Handler: adapter.listOwners},
 		connect.Method{Spec: storeServiceDeleteSpec(), Handler: adapter.delete},
 	)
 }
@@ -584,6 +636,10 @@ func (UnimplementedStoreServiceHandler) Browse(context.Context, *v11.Statement) 
 
 func (UnimplementedStoreServiceHandler) Admit(context.Context, *v11.Statement) (*v1.Backup, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StoreService.Admit is not implemented")
+}
+
+func (UnimplementedStoreServiceHandler) ListOwners(context.Context, *v11.Statement) (*v1.Owners, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StoreService.ListOwners is not implemented")
 }
 
 func (UnimplementedStoreServiceHandler) Delete(context.Context, *v11.Statement) (*v1.Nothing, error) {
@@ -645,6 +701,14 @@ func (c *storeServiceClient) Browse(ctx context.Context, req *v11.Statement) (*v
 func (c *storeServiceClient) Admit(ctx context.Context, req *v11.Statement) (*v1.Backup, error) {
 	var res v1.Backup
 	if err := c.client.CallUnary(ctx, storeServiceAdmitSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *storeServiceClient) ListOwners(ctx context.Context, req *v11.Statement) (*v1.Owners, error) {
+	var res v1.Owners
+	if err := c.client.CallUnary(ctx, storeServiceListOwnersSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -738,6 +802,18 @@ func (h storeServiceHandler) admit(ctx context.Context, _ connect.Spec, stream c
 		return err
 	}
 	res, err := h.svc.Admit(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h storeServiceHandler) listOwners(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v11.Statement
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListOwners(ctx, &req)
 	if err != nil {
 		return err
 	}

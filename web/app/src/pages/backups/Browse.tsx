@@ -148,7 +148,8 @@ function Restore({ row, at, paths, start, close }: { row: Row; at: bigint; paths
 	const [numericOwners, setNumericOwners] = useState(false);
 	const submit = async (): Promise<void> => {
 		const request = { wanted: { device: row.node, plan: row.plan, at, paths }, target: target.trim(), dir: dir.trim(), overwrite, keepGoing, numericOwners };
-		await follow(() => snapshots.restore({ ...request, dryRun: true }));
+		// With numbers, the trial spares the store a listing of all files.
+		await follow(() => snapshots.restore({ ...request, dryRun: true, numericOwners: true }));
 		start({ title: w.restoring(request.target), done: w.restored, open: (call) => snapshots.restore(request, call) });
 	};
 	return (

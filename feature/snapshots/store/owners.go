@@ -1,0 +1,47 @@
+package store
+
+import (
+	"context"
+	"maps"
+
+	snapshotv1 "warren/api/warren/snapshot/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/policy"
+	"warren/feature/snapshots/restic"
+)
+
+// ListOwners implements StoreService. It returns the owners of the files that a restore would fetch.
+func (s *Stores) ListOwners(ctx context.Context, statement *warrenv1.Statement) (*snapshotv1.Owners, error) {
+	req, err := s.authorise(ctx, statement, snapshotv1.Work_WORK_RESTORE, policy.Files)
+	if err != nil {
+		return nil, err
+	}
+	password, err := req.repo.openPassword(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+
+	owners := &snapshotv1.Owners{Users: map[uint32]bool{}, Groups: map[uint32]bool{}}
+	return owners, req.repo.withRestic(ctx, password, s.shortRuns, func(r restic.Repository) error {
+		// Only a run's first snapshot can have files. The others are dumps.
+		snapshot, err := r.Describe(ctx, req.run.GetSnapshots()[0].GetId())
+		if err != nil || snapshot.IsDump() {
+			return err
+		}
+		err = r.ListOwners(ctx, snapshot.ID, req.GetPaths(), func(path string, uid, gid uint32) {
+			owners.Users[uid] = true
+			owners.Groups[gid] = true
+			owners.HasPasswd = owners.GetHasPasswd() || path == "/etc/passwd"
+		})
+		if err != nil {
+			return err
+		}
+
+		saved, _, err := r.Accounts(ctx, snapshot)
+		maps.DeleteFunc(saved.Users, func(number uint32, _ string) bool { return !owners.GetUsers()[number] })
+		maps.DeleteFunc(saved.Groups, func(number uint32, _ string) bool { return !owners.GetGroups()[number] })
+		owners.UserNames = saved.Users
+		owners.GroupNames = saved.Groups
+		return err
+	})
+}
