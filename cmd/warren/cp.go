@@ -60,7 +60,7 @@ resumes by itself. If you stop it, run the same command again to resume.`,
 	_ = f.MarkHidden("archive") // the flag exists
 	_ = f.MarkHidden("recurse") // the flag exists
 	f.BoolVarP(&t.Follow, "follow", "H", false, "if a source is a link, copy what it points to")
-	f.BoolVarP(&t.Preserve, "preserve", "p", false, "give a replaced file the source's mode instead of its own")
+	f.BoolVarP(&t.Preserve, "preserve", "p", false, "give existing files and folders the source's mode instead of their own")
 	f.BoolVarP(&quiet, "quiet", "q", false, "print only errors and warnings")
 	f.StringVarP(&t.User, "user", "u", "", "user on the device (default: your user name here)")
 	f.StringVar(&t.Reason, "reason", "", "reason, recorded on the device")

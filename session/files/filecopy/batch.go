@@ -105,8 +105,8 @@ func (r *receiver) publishBatch() {
 func (r *receiver) prepareAccess(f *batchedFile) error {
 	mode := f.source.mode
 	if isLink(f.old) {
-		if linked := linkedTo(f.parent.dir, f.name, f.old); linked != nil && !r.Preserve {
-			mode &^= classesWithoutRead(linked.Mode())
+		if !r.Preserve {
+			mode = r.limitNew(f.parent, mode) &^ classesShutOut(f.oldEntry(), f.partial.file)
 		}
 		return ignoreIfImpossible(f.partial.file.Chmod(mode))
 	}

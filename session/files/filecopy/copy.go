@@ -120,6 +120,7 @@ func (c *Copy) splitJob() (sending, receiving endpointJob) {
 // readReplies reads the receiver's replies until the receiver is done. When the receiver is ready,
 // it calls startSender, and from then on forwards the receiver's answers to the returned writer.
 func (c *Copy) readReplies(in *frameReader, startSender func(targetLineage fileIDs) *frameWriter) (result Result, _ error) {
+	keepsModes := false
 	for {
 		t, err := in.nextFrame()
 		switch senderStarted := in.replies != nil; {
@@ -128,6 +129,7 @@ func (c *Copy) readReplies(in *frameReader, startSender func(targetLineage fileI
 		case t == frameReady && !senderStarted:
 			c.placement = placement(in.readCount())
 			in.replies = startSender(fileIDs(in.readOptionalText()))
+			keepsModes = in.readOptionalFlag()
 		case (t == frameAnswer || t == frameCancel) && senderStarted:
 			in.replies.begin(t).putBytes(in.rest).end() // forward it to the sender
 		case t == frameStatus:
@@ -145,6 +147,9 @@ func (c *Copy) readReplies(in *frameReader, startSender func(targetLineage fileI
 			result.addFailure(readFailure(in))
 		case t == frameDone:
 			result.NewFolder = c.placement == asTarget && result.Folders > 0
+			if !keepsModes && !c.Preserve && result.Files > 0 {
+				result.addFailure(Failure{Cause: Warning, AtTarget: true, Path: c.Target, Message: olderReceiverWarning})
+			}
 			return result, nil
 		default:
 			return result, protocolError("frame type %d from the receiver", t)

@@ -23,8 +23,8 @@
 // A file gets its name only when it is complete and its digest matches. The receiver does not trust
 // the sender. It accepts only single path elements, and at the top level only requested names. It
 // follows no link below the target, and creates only files, folders and links, and ignores the
-// sender's setuid and setgid bits. An existing folder keeps its mode, and a folder never replaces a
-// link. On Linux a source that is, contains or links to its target is refused.
+// sender's setuid and setgid bits. An existing folder keeps its mode without Job.Preserve, and a folder
+// never replaces a link. On Linux a source that is, contains or links to its target is refused.
 //
 // Memory does not grow with the size of a tree. On Windows an entry fails if its name is invalid
 // there or collides with another name, so memory grows with the size of a folder on that system.

@@ -41,7 +41,7 @@ const (
 	frameDrop   // gives the file up
 
 	// From the receiver.
-	frameReady  // placement (into the target, or under its name), lineage
+	frameReady  // placement (into the target, or under its name), lineage, whether replaced files keep their modes
 	frameAnswer // targetState, length, digest
 	frameCancel // number of the file that cannot be written
 	frameStatus // see Status.writeFrame

@@ -5,21 +5,17 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
+
+	"warren/session/files/acl"
 )
 
-// This file handles the mode of an existing file at the target, which stays unless Job.Preserve is
-// set.
+// This file handles the modes at the target. That of an existing file or folder stays, and the default
+// ACL of a folder limits a new one, unless Job.Preserve is set.
 
-// classesWithoutRead returns all bits of the group and of others, for each that may not read.
-func classesWithoutRead(mode fs.FileMode) (bits fs.FileMode) {
-	if mode&0o040 == 0 {
-		bits |= 0o070
-	}
-	if mode&0o004 == 0 {
-		bits |= 0o007
-	}
-	return bits
-}
+// olderReceiverWarning is given for every copy, since such a receiver does not tell which files existed.
+const olderReceiverWarning = "an older warren has received the copy, which gives a replaced file the source's mode and drops its ACL; " +
+	"check who may read the files that existed, and update that machine"
 
 // warnOfMode warns if the mode that f keeps lets more people read it than the source's would, or
 // does not let it run.
@@ -79,4 +75,43 @@ func (r *receiver) updateInPlace(f *incomingFile, source attributes) error {
 		return setAttributes(f.parent.dir, f.name, old, source)
 	}
 	return ignoreIfImpossible(setTime(f.parent.dir, f.name, old, source.modified))
+}
+
+// warnOfFolderMode warns if an existing folder lets more people in than its source.
+func (r *receiver) warnOfFolderMode(f *incomingFolder, source fs.FileMode) {
+	if f.created || f.modified == nil || !hasModes {
+		return
+	}
+	info, err := f.dir.Lstat(".")
+	if err != nil || info.Mode()&^source&0o055 == 0 {
+		return
+	}
+
+	advice := "--preserve takes the source's mode"
+	if r.Preserve {
+		advice = "only its owner can change that"
+	}
+	text := fmt.Sprintf("keeps its mode %03o, although the source is more private (%03o); %s", info.Mode().Perm(), source.Perm(), advice)
+	r.reportFailure(filepath.Clean(f.dir.Name()), causeError{Warning, text})
+}
+
+// limitNew returns the mode for a new entry of a folder, without what its default ACL withholds.
+func (r *receiver) limitNew(parent *incomingFolder, source fs.FileMode) fs.FileMode {
+	if r.Preserve {
+		return source
+	}
+	if parent.withheld == nil {
+		parent.withheld = new(acl.WithheldByDefault(systemPath(parent.dir, ".")))
+	}
+	return source &^ *parent.withheld
+}
+
+// sourceAttributes returns those of an open source. With an ACL, the group's bits of a mode are the most
+// that anybody in the ACL may do, and the copy would give that to the group.
+func sourceAttributes(open *os.File, info fs.FileInfo) attributes {
+	attrs := attributesOf(info)
+	if groupMayMore := attrs.mode>>3&^attrs.mode&0o007 != 0; groupMayMore {
+		attrs.mode &^= acl.WithheldFromGroup(open)
+	}
+	return attrs
 }

@@ -84,7 +84,7 @@ func (r *receiver) run(ctx context.Context) error {
 	// folder into itself.
 	r.in.replies = r.out
 	lineage := r.idKey.lineageIDs(r.target.dir)
-	r.out.begin(frameReady).putNumber(int64(r.placement)).putText(string(lineage)).end()
+	r.out.begin(frameReady).putNumber(int64(r.placement)).putText(string(lineage)).putFlag(true).end()
 
 	for !r.finished {
 		t, err := r.in.nextFrame()

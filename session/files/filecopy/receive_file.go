@@ -291,7 +291,8 @@ func (r *receiver) commitFile(f *incomingFile) error {
 	r.setProgress(f, size)
 
 	small := f.partial == nil && f.old == nil && size == int64(len(r.smallFile))
-	if small && f.parent.createWhole(f.name, r.smallFile, attrs) {
+	ofNewFile := attributes{r.limitNew(f.parent, attrs.mode), attrs.modified}
+	if small && f.parent.createWhole(f.name, r.smallFile, ofNewFile) {
 		r.status.Files++
 		return nil
 	}
@@ -319,7 +320,7 @@ func (r *receiver) commitFile(f *incomingFile) error {
 		return r.addToBatch(f, attrs)
 	}
 
-	if err := setAttributes(p.dir, p.name, p.file, attrs); err != nil {
+	if err := setAttributes(p.dir, p.name, p.file, ofNewFile); err != nil {
 		return err
 	}
 	if err := p.publishAs(f.name); err != nil {

@@ -19,7 +19,8 @@ type incomingFolder struct {
 	created   bool         // the folder is new, so it has no entries to look for
 	marker    string       // the file that marks the folder as an unfinished copy, if any
 	names     seenNames
-	handle    *os.File // opened by createWhole
+	handle    *os.File     // opened by createWhole
+	withheld  *fs.FileMode // set by limitNew
 }
 
 func (f *incomingFolder) close() {
@@ -54,12 +55,14 @@ func (r *receiver) enterFolder(parent *incomingFolder, name string, attrs attrib
 		err = errIntoItself
 	}
 	if err == nil {
-		err = f.openForWriting(entry{parent.dir, name, info}, attrs)
+		err = f.openForWriting(entry{parent.dir, name, info}, attributes{r.limitNew(parent, attrs.mode), attrs.modified}, r.Preserve && hasModes)
 	}
 	if err != nil {
 		r.reportFailure(displayPath(parent.dir, name), err)
 		return
 	}
+
+	r.warnOfFolderMode(f, attrs.mode)
 
 	// If the folder gets the target's name, mark it as unfinished. Otherwise repeating an
 	// interrupted `cp -r a b` would find that b exists, and start over in b/a.
@@ -97,7 +100,8 @@ func (f *incomingFolder) findOrCreate(parent folder, name string, attrs attribut
 
 // openForWriting opens the folder, and makes it writable for its owner. A new folder gets the
 // source's mode at once, because the next attempt will see an existing folder and keep its mode.
-func (f *incomingFolder) openForWriting(e entry, attrs attributes) error {
+// With preserve an existing folder gets it too.
+func (f *incomingFolder) openForWriting(e entry, attrs attributes, preserve bool) error {
 	root, err := openFolder(e.dir, e.name, e.info)
 	if err != nil {
 		return err
@@ -112,11 +116,14 @@ func (f *incomingFolder) openForWriting(e entry, attrs attributes) error {
 	// widened, the mode file has the owner's original permissions.
 	current := e.info.Mode() &^ fs.ModeType
 	mode := current
-	if f.created {
+	if !f.created {
+		if modeFile, err := root.Lstat(modeFileName()); err == nil && modeFile.Mode().IsRegular() && isOwnedByUser(modeFile) {
+			mode = current&^ownerAccess | modeFile.Mode()&ownerAccess
+			f.finalMode = &mode
+		}
+	}
+	if f.created || preserve {
 		mode = attrs.mode | current&fs.ModeSetgid // keep the setgid bit of a shared folder
-	} else if modeFile, err := root.Lstat(modeFileName()); err == nil && modeFile.Mode().IsRegular() && isOwnedByUser(modeFile) {
-		mode = current&^ownerAccess | modeFile.Mode()&ownerAccess
-		f.finalMode = &mode
 	}
 
 	// Give the owner full access for now.

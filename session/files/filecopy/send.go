@@ -239,7 +239,13 @@ func (s *sender) walkFolder(ctx context.Context, e entry, targetName string, dep
 		return err
 	}
 
-	s.out.begin(frameEnter).putText(targetName).putAttributes(attributesOf(e.info)).putText(s.originIDs(e)).end()
+	attrs := attributesOf(e.info)
+	if open, err := dir.OpenFile(".", os.O_RDONLY|noBlock, 0); err == nil { // otherwise the listing fails too
+		attrs = sourceAttributes(open, e.info)
+		open.Close()
+	}
+
+	s.out.begin(frameEnter).putText(targetName).putAttributes(attrs).putText(s.originIDs(e)).end()
 	err = eachName(dir, func(name string) bool {
 		if info, err := dir.Lstat(name); err != nil {
 			s.reportFailure(displayPath(dir, name), err)

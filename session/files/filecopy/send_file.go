@@ -52,7 +52,7 @@ func (s *sender) sendFile(ctx context.Context, e entry, a answer) error {
 		hash = s.emptyDigest
 		from = 0
 	} else if a.state == hasWhole {
-		s.out.begin(frameKeep).putAttributes(attributesOf(info)).end()
+		s.out.begin(frameKeep).putAttributes(sourceAttributes(f, info)).end()
 		return nil
 	}
 
@@ -90,7 +90,7 @@ func (s *sender) sendFile(ctx context.Context, e entry, a answer) error {
 	}
 
 	sum := hash.finalSum(size)
-	s.out.begin(frameCommit).putAttributes(attributesOf(info)).putNumber(size).putBytes(sum[:]).end()
+	s.out.begin(frameCommit).putAttributes(sourceAttributes(f, info)).putNumber(size).putBytes(sum[:]).end()
 	s.status.Files++
 	return nil
 }

@@ -3,12 +3,17 @@
 package filecopy
 
 import (
+	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"warren/session/files/acl"
 )
 
 const (
@@ -47,6 +52,61 @@ func linkedTo(dir folder, name string, info fs.FileInfo) (linked fs.FileInfo) {
 		linked, _ = os.Stat(systemPath(dir, name))
 	}
 	return linked
+}
+
+// classesShutOut takes a link, and the file that will take its place. It returns all bits of the group and
+// of others, for each that may have somebody who could not read the link's target.
+func classesShutOut(link entry, replacement *os.File) (bits fs.FileMode) {
+	const all = 0o077
+	linked := linkedTo(link.dir, link.name, link.info)
+	if linked == nil {
+		return 0
+	}
+	path, pathErr := resolvedPath(systemPath(link.dir, link.name))
+	linkFolder, folderErr := resolvedPath(systemPath(link.dir, "."))
+	created, statErr := replacement.Stat()
+	if errors.Join(pathErr, folderErr, statErr) != nil || mayHaveACL(path) {
+		return all
+	}
+
+	// The folders that are also above the link shut the same people out as before.
+	for dir := filepath.Dir(path); dir != "/" && !strings.HasPrefix(linkFolder+"/", dir+"/"); dir = filepath.Dir(dir) {
+		if info, err := os.Stat(dir); err != nil || info.Mode()&0o011 != 0o011 || mayHaveACL(dir) {
+			return all
+		}
+	}
+
+	if linked.Mode()&0o040 == 0 {
+		bits |= 0o070
+	}
+	if linked.Mode()&0o004 == 0 {
+		bits |= 0o007
+	}
+	if hasOtherGroup := statOf(linked).Gid != statOf(created).Gid; bits != 0 && (hasOtherGroup || acl.Present(replacement)) {
+		return all
+	}
+	return bits
+}
+
+// resolvedPath returns an absolute path without links.
+func resolvedPath(path string) (string, error) {
+	if !filepath.IsAbs(path) {
+		workingFolder, err := os.Getwd()
+		if err != nil {
+			return "", err
+		}
+		path = workingFolder + "/" + path // Join would drop .. too early
+	}
+	return filepath.EvalSymlinks(path)
+}
+
+func mayHaveACL(path string) bool {
+	f, err := os.OpenFile(path, os.O_RDONLY|noBlock, 0)
+	if err != nil {
+		return true
+	}
+	defer f.Close()
+	return acl.Present(f)
 }
 
 func (p *partialFile) renameTo(final string) error { return p.dir.Rename(p.name, final) }

@@ -48,6 +48,8 @@ func retryWhileInUse(f func() error) error    { return winfs.Patiently(f) }
 // replace a link to a folder with a file.
 func linkedTo(folder, string, fs.FileInfo) fs.FileInfo { return nil }
 
+func classesShutOut(entry, *os.File) fs.FileMode { return 0 }
+
 // sourcePath converts a source path to its Windows form. It refuses backslashes, because the
 // receiver expects the name after the last forward slash.
 func sourcePath(path string) (string, error) {

@@ -8,6 +8,8 @@ const (
 	hasOwner = 2
 	hasMode  = 4
 	hasTimes = 8
+	// hasACL is SSH_FILEXFER_ATTR_EXTENDED, since ACLAttribute is the only one that is sent.
+	hasACL = 0x80000000
 )
 
 // The bits of a Unix file mode.
@@ -77,5 +79,10 @@ func (e *encoder) putAttributes(a attributes) {
 	}
 	if a.has(hasTimes) {
 		e.putUint32(a.accessed, a.modified)
+	}
+	if a.has(hasACL) {
+		e.putUint32(1)
+		e.putText(ACLAttribute)
+		e.putText("")
 	}
 }

@@ -16,7 +16,7 @@
 //     realpath accepts one after a missing name, for `scp -r dir host:new/`.
 //   - A listing names an entry that cannot be examined, without attributes.
 //   - copy-data reports a source that is too short, and refuses two names of one file.
-//   - It offers one more extension, ReplaceExtension, for the console.
+//   - It offers ReplaceExtension and ACLAttribute, for the console.
 //   - A failure's message has the system's reason.
 //
 // On Windows, paths have the same form as with its own sshd: C:\Users is /C:/Users, and / lists the

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"warren/internal/disk"
+	"warren/session/files/acl"
 )
 
 // The flags of an open request.
@@ -102,6 +103,9 @@ func (s *server) handleFileRequest(r request) error {
 		return s.writeFile(f, r.data, r.offset)
 	case opFstat:
 		a, err := statFile(f.File)
+		if acl.Present(f.File) {
+			a.present |= hasACL
+		}
 		s.out.beginReply(replyAttrs, r.id).putAttributes(a)
 		return err
 	case opFsetstat:

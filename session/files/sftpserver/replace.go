@@ -16,6 +16,9 @@ const (
 	// PrivateSuffix ends the name of an upload that will replace a file. Such an upload does not
 	// inherit its folder's ACL.
 	PrivateSuffix = ".warren-replace"
+	// ACLAttribute is an extended attribute in the answer to fstat for a file that may have an ACL, and
+	// whose mode therefore does not say who may read it. Its value is empty.
+	ACLAttribute = "has-acl@warren.invalid"
 )
 
 // replaceFile finds the source among the open files, because somebody who may write to the folder

@@ -7,9 +7,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"strconv"
 
+	"github.com/pkg/sftp"
+
 	"warren/node/fault"
+	"warren/session/files/sftpserver"
 )
 
 // MaxEdit is the size, in bytes, of the largest file that the console's editor loads and saves.
@@ -35,6 +39,8 @@ type Access struct {
 	UID  uint32      `json:"uid"`
 	GID  uint32      `json:"gid"`
 	Mode fs.FileMode `json:"mode"`
+	// MayHaveACL says that the mode alone could let more people in than the file does.
+	MayHaveACL bool `json:"mayHaveAcl"`
 }
 
 // Load reads a small file.
@@ -63,7 +69,17 @@ func (f *FS) Load(p Path) (Text, error) {
 	}
 
 	owner := attributesOf(info)
-	return Text{content[:n], fmt.Sprintf("%x", sha256.Sum256(content[:n])), Access{owner.UID, owner.GID, info.Mode().Perm()}}, nil
+	access := Access{UID: owner.UID, GID: owner.GID, Mode: info.Mode().Perm(), MayHaveACL: f.mayHaveACL(file)}
+	return Text{content[:n], fmt.Sprintf("%x", sha256.Sum256(content[:n])), access}, nil
+}
+
+// mayHaveACL is also true on a device whose server does not tell.
+func (f *FS) mayHaveACL(file *sftp.File) bool {
+	info, err := requireAttributes(file.Stat())
+	if err != nil || !f.conn.canReplace.Load() {
+		return true
+	}
+	return slices.ContainsFunc(attributesOf(info).Extended, func(e sftp.StatExtended) bool { return e.ExtType == sftpserver.ACLAttribute })
 }
 
 // resolveFile follows links from p to a regular file.
@@ -120,8 +136,8 @@ func (f *FS) Save(p Path, content []byte, version string) error {
 	return toFault(p, f.writeAndPublish(u, content))
 }
 
-// Recreate saves a file that is no longer there, with the access that it had. It fails if the name
-// is in use again.
+// Recreate saves a file that is no longer there, with the access that it had, or for its owner
+// alone where a mode cannot express that. It fails if the name is in use again.
 func (f *FS) Recreate(p Path, content []byte, access Access) error {
 	if len(content) > MaxEdit {
 		return tooLargeError(p)
@@ -140,10 +156,15 @@ func (f *FS) Recreate(p Path, content []byte, access Access) error {
 		return toFault(p, err)
 	}
 
-	// If the group cannot be kept, the new group gets the rights of others.
+	// The group's bits would also open the file to all who are in an ACL that it has inherited.
 	mode := access.Mode.Perm()
+	if access.MayHaveACL || f.mayHaveACL(u.file) {
+		mode &= 0o700
+	}
+	// If the group cannot be kept, everybody else gets only what both the group and others had.
 	if u.file.Chown(int(access.UID), int(access.GID)) != nil && u.file.Chown(-1, int(access.GID)) != nil {
-		mode = mode&^0o070 | mode&0o007<<3
+		common := mode >> 3 & mode & 0o007
+		mode = mode&0o700 | common<<3 | common
 	}
 	_ = u.file.Chmod(mode) // on failure the file stays private
 	return toFault(p, f.writeAndPublish(u, content))

@@ -125,7 +125,7 @@ export default function EditDialog({ remote, folder, name, close }: { remote: Re
 			}
 		>
 			{error !== null && <Fault error={error} />}
-			{gone && <Note>{t.files.gone}</Note>}
+			{gone && <Note>{draft.access.mayHaveAcl ? t.files.goneWithAcl : t.files.gone}</Note>}
 			{binary && <Note>{t.files.binary}</Note>}
 			{draft === undefined ? (
 				busy && <Loading />

@@ -22,6 +22,7 @@ export interface Access {
 	uid: number;
 	gid: number;
 	mode: number;
+	mayHaveAcl: boolean;
 }
 
 /** Each request with its arguments and its result; see web/console/files_request.go. */

@@ -69,6 +69,7 @@ export const files: Text["files"] = {
 	loadTheirs: "Verwerfen und neu laden",
 	overwrite: "Überschreiben",
 	gone: "Ihr Text ist noch nicht gespeichert. Sie können die Datei mit ihren bisherigen Rechten neu erstellen oder den Text herunterladen.",
+	goneWithAcl: "Ihr Text ist noch nicht gespeichert. Sie können ihn herunterladen oder die Datei neu erstellen. Dann kann nur ihr Besitzer sie nutzen, weil sich ihre Zugriffsliste nicht wiederherstellen lässt.",
 	createAgain: "Neu erstellen",
 	downloadText: "Text herunterladen",
 	discardTitle: "Änderungen verwerfen?",

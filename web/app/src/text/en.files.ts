@@ -68,6 +68,7 @@ export const files = {
 	loadTheirs: "Discard and reload",
 	overwrite: "Overwrite",
 	gone: "Your text is not saved yet. You can create the file again, with the permissions that it had, or download the text.",
+	goneWithAcl: "Your text is not saved yet. You can download it, or create the file again. Only its owner can then use it, since its access list cannot be brought back.",
 	createAgain: "Create it again",
 	downloadText: "Download the text",
 	discardTitle: "Discard your changes?",
