@@ -96,6 +96,7 @@ function Found({ search }: { search: string }): ReactElement {
 					</Empty>
 				</Card>
 			)}
+			{pages[0] !== undefined && <p className="small dim">{pages[0].keptDays > 0 ? w.keptDays(pages[0].keptDays) : w.keptAsAudit}</p>}
 			{hasNextPage && !searching && (
 				<div>
 					<Button disabled={isFetching} onClick={() => void fetchNextPage()}>

@@ -17,6 +17,8 @@ export const de: Words = {
 		silent: (names) => `Diese Controller haben nicht geantwortet und haben vielleicht mehr: ${names}`,
 		older: (n) => `Ältere zeigen (${n})`,
 		searchOlder: (n) => `Ältere durchsuchen (${n})`,
+		keptDays: (n) => `Aufzeichnungen werden nach ${n === 1 ? "einem Tag" : `${n} Tagen`} gelöscht, bei Platzmangel früher.`,
+		keptAsAudit: "Aufzeichnungen bleiben so lange wie ihre Audit-Einträge erhalten, solange Platz ist.",
 		started: "Beginn",
 		device: "Gerät",
 		technician: "Techniker",

@@ -17,6 +17,8 @@ export const en = {
 		silent: (names: string) => `These controllers did not answer, and may have more: ${names}`,
 		older: (n: number) => `Show older ones (${n})`,
 		searchOlder: (n: number) => `Search the older ones (${n})`,
+		keptDays: (n: number) => `Recordings are deleted after ${n} day${s(n)}, or earlier if there is no room.`,
+		keptAsAudit: "Recordings are kept as long as their audit records, while there is room.",
 		started: "Started",
 		device: "Device",
 		technician: "Technician",
