@@ -148,6 +148,8 @@ func (t *localTerminal) finished(err error) error {
 		f = fault.Of(err).Try("%s; the terminal is kept for %s", fault.Of(err).Hint, t.resumeCommand())
 	case code == fault.TerminalGone || code == fault.TerminalTaken || fault.Of(err).Reason == client.MustRecord:
 		f = fault.Of(err)
+	case code == fault.DeviceRevoked:
+		f = f.Try("%s", fault.Of(err).Hint)
 	case code == fault.SessionRevoked:
 		f = f.Try("warren policy history: the policy no longer grants this session")
 	case !client.Interrupted(err) || !t.open.GetTerminal():

@@ -20,12 +20,19 @@ const copiesWait = time.Second
 // controllerBackup says where the backups of the controllers are. Controllers and admins' machines know
 // them all. A holder knows its own, also when no controller is left to ask.
 func (s *Snapshots) controllerBackup(ctx context.Context) (whereabouts string, problems []problem.Problem) {
+	own := s.held.List()
 	if list := s.listCopies(ctx); list != nil {
 		whereabouts, problems = status.Assess(list, time.Now())
+	} else if own.Newest != "" {
+		problems = status.AssessOwn(own.Newest, time.Now())
 	}
-	if own := s.held.List(); own.Newest != "" {
+
+	if own.Newest != "" {
 		held := "this machine holds a backup of the controller, which the recovery key opens: " + filepath.Join(own.Dir, own.Newest)
 		whereabouts = strings.TrimPrefix(whereabouts+"; "+held, "; ")
+	}
+	if own.BeforeRestore != "" {
+		whereabouts += "; the last one from before the controller's restore is in " + filepath.Dir(own.BeforeRestore)
 	}
 	return whereabouts, problems
 }

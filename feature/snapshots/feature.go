@@ -49,7 +49,10 @@ func (s *Snapshots) open(h host.Host) {
 	s.member.Open(h)
 	s.agent = agent.New(&s.member)
 	s.stores = store.New(&s.member)
-	s.held = &holder.Folder{Dir: h.Machine.Files.Dir().ControllerBackups(), Self: h.Machine.ID, Trust: s.member.Trust}
+	s.held = &holder.Folder{Dir: h.Machine.Files.Dir().ControllerBackups(), IndexFile: s.member.StatePath("held.json"), Self: h.Machine.ID, Trust: s.member.Trust}
+	if err := s.held.Claim(); err != nil {
+		s.member.Log.Warn("the backups of an earlier mesh were not set aside", "err", err)
+	}
 	if h.Controller != nil {
 		s.status = status.New(&s.member)
 	}

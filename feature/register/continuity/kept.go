@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -88,12 +89,22 @@ func (k *keeper) refreshIfDue(ctx context.Context, fetchers map[string]fetcher) 
 	k.mu.Unlock()
 	isRecent := time.Since(time.UnixMilli(old.GetRead()[backupsPart])).Abs() < keepEvery
 	crisesChanged := gotCrises && !proto.Equal(fetched.GetCrises(), old.GetCrises())
-	if isRecent && !crisesChanged {
+	if isRecent && !crisesChanged && !k.awaitsControllerBackup(old) {
 		return true
 	}
 	k.Facts(ctx) // this also saves the facts to disk
-	_, parts := k.refresh(ctx, fetchers, directory.RequiredWait)
-	return parts[backupsPart].GetStale() == ""
+	kept, parts := k.refresh(ctx, fetchers, directory.RequiredWait)
+	return parts[backupsPart].GetStale() == "" && !k.awaitsControllerBackup(kept)
+}
+
+// awaitsControllerBackup reports whether this is an admin's machine beside the controllers, and its copy
+// lists no backup of them. One usually follows within seconds, and the copy must not deny it for minutes.
+func (k *keeper) awaitsControllerBackup(kept *continuityv1.Kept) bool {
+	machine := &k.Host.Machine
+	technician, _ := machine.Trust().TechnicianOfNode(machine.ID)
+	copies := slices.Concat(kept.GetBackups().GetControllerCopies(), kept.GetBackups().GetMemberCopies())
+	hasOne := slices.ContainsFunc(copies, func(b *snapshotv1.ControllerCopy) bool { return !b.GetOnOnlyController() })
+	return technician.Admin && !machine.Trust().IsController(machine.ID) && !hasOne
 }
 
 // refresh runs all fetchers for the local caller of ctx, and keeps the last good answer for each

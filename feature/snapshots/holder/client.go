@@ -41,8 +41,8 @@ func (c Client) List(ctx context.Context) (listing Listing, _ error) {
 }
 
 // Put returns once the backup is on the holder's disk. name is a result of member.CopyName.
-func (c Client) Put(ctx context.Context, name string, backup []byte) error {
-	_, err := member.Exchange(ctx, c.Peers, http.MethodPut, c.url(name), backup, 0)
+func (c Client) Put(ctx context.Context, name string, backup []byte, earlier Earlier) error {
+	_, err := member.Exchange(ctx, c.Peers, http.MethodPut, c.url(name)+"?"+earlierParameter+"="+string(earlier), backup, 0)
 	return err
 }
 

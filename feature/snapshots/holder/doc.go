@@ -5,5 +5,6 @@
 //	admin's machine ── GET, for a drill ─────────┘
 //
 // The files are encrypted to the recovery key, so a holder cannot read them. A Folder keeps the newest
-// two. It has no goroutine, and streams each file to the disk, so it costs an idle device no memory.
+// two, and for a month the last one from before a restore. It has no goroutine, and streams each file
+// to the disk, so it costs an idle device no memory.
 package holder

@@ -35,9 +35,11 @@ func Eligible(d trust.Device) bool { return signed.Managed(d) && !d.Final }
 // Folder is the backups of controllers that this machine holds.
 type Folder struct {
 	// Dir is created when the first backup arrives.
-	Dir   string
-	Self  identity.NodeID
-	Trust func() *trust.Log
+	Dir string
+	// IndexFile is outside Dir, and has the index.
+	IndexFile string
+	Self      identity.NodeID
+	Trust     func() *trust.Log
 
 	// pruning is held while files are listed and deleted, since several controllers may send at once.
 	pruning sync.Mutex
@@ -49,6 +51,8 @@ type Listing struct {
 	// Newest is the name of the newest backup, or "", and Size its length in bytes.
 	Newest string `json:"newest"`
 	Size   int64  `json:"size"`
+	// BeforeRestore is the path of the backup that was set aside, or "".
+	BeforeRestore string `json:"-"`
 	// Room is the size of the largest backup that the machine would take now.
 	Room int64 `json:"room"`
 }
@@ -75,8 +79,13 @@ func (f *Folder) serve(w http.ResponseWriter, r *http.Request) error {
 	file := r.PathValue("file")
 	switch {
 	case r.Method == http.MethodDelete:
-		return os.RemoveAll(f.Dir)
+		f.pruning.Lock()
+		defer f.pruning.Unlock()
+		err := f.discard(append(f.files(), backend.IncomingFolder))
+		_ = os.Remove(f.Dir) // it stays if it has the backups of another mesh
+		return err
 	case file == "":
+		f.removeDamaged()
 		return json.NewEncoder(w).Encode(f.List())
 	case !member.IsCopyName(file):
 		return fault.New(fault.Invalid, "%.100q is not the name of a controller's backup", file)
@@ -94,9 +103,11 @@ func (f *Folder) serve(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// files returns the names of the backups, the oldest first.
-func (f *Folder) files() (names []string) {
-	entries, _ := os.ReadDir(f.Dir) // a folder that cannot be read has none that could be restored
+func (f *Folder) files() []string { return backupsIn(f.Dir) }
+
+// backupsIn returns the names of the backups in a folder, the oldest first.
+func backupsIn(dir string) (names []string) {
+	entries, _ := os.ReadDir(dir) // a folder that cannot be read has none that could be restored
 	for _, entry := range entries {
 		if member.IsCopyName(entry.Name()) {
 			names = append(names, entry.Name())
@@ -119,6 +130,9 @@ func (f *Folder) List() Listing {
 			listing.Size = info.Size()
 		}
 	}
+	for _, name := range backupsIn(filepath.Join(f.Dir, beforeRestore)) {
+		listing.BeforeRestore = filepath.Join(f.Dir, beforeRestore, name)
+	}
 	return listing
 }
 
@@ -138,6 +152,12 @@ func (f *Folder) receive(ctx context.Context, file string, r *http.Request) erro
 
 	f.pruning.Lock()
 	defer f.pruning.Unlock()
+	if err := f.addToIndex(file, r.Header.Get(member.SumHeader)); err != nil {
+		return err
+	}
+	if err := f.settleEarlier(Earlier(r.URL.Query().Get(earlierParameter)), file); err != nil {
+		return err
+	}
 	for _, name := range superseded(f.files(), file) {
 		if err := folder.Delete(ctx, name); err != nil {
 			return err

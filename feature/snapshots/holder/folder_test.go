@@ -60,7 +60,7 @@ func TestAFolderTakesOnlyAControllersWholeBackup(t *testing.T) {
 		"cut short":                 {w.Self, web.ID, name, sum, 7, false},
 		"too large":                 {w.Self, web.ID, name, sum, 1 << 50, false},
 	} {
-		folder := &Folder{Dir: t.TempDir() + "/held", Self: c.to, Trust: w.Log}
+		folder := &Folder{Dir: t.TempDir() + "/held", IndexFile: t.TempDir() + "/index", Self: c.to, Trust: w.Log}
 		mux := http.NewServeMux()
 		mux.Handle(Path+"{file}", folder)
 		req := httptest.NewRequestWithContext(peertls.WithPeer(t.Context(), peertls.Peer{ID: c.from}), http.MethodPut, Path+c.file, strings.NewReader("backup"))

@@ -58,6 +58,9 @@ func Exchange(ctx context.Context, client rpc.HTTPClient, method, url string, up
 		return nil, err
 	}
 	defer res.Body.Close()
+	if res.StatusCode == http.StatusMethodNotAllowed { // it lacks the route
+		return nil, fault.New(fault.Conflict, "it runs a version of warren that is too old").Try("warren update")
+	}
 	if res.StatusCode != http.StatusOK {
 		return nil, cmp.Or[error](restic.Refusal(res.Header), fault.New(fault.Unavailable, "the machine has answered %s", res.Status).Try("again"))
 	}

@@ -148,6 +148,7 @@ func (c *Controller) recordReport(sender trust.Device, report *snapshotv1.Report
 		if reported.GetProblem() != "" && len(reported.GetHoldings()) == 0 {
 			reported.Holdings = previous.GetHoldings()
 		}
+		dateCopy(reported.GetControllerCopy(), previous.GetControllerCopy(), time.Now())
 		if latest := cmp.Or(reported, previous); latest != nil && store.Member == sender.ID {
 			next.Stores[store.GetName()] = latest
 		}

@@ -17,6 +17,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/consensus/trust"
+	"warren/feature/snapshots/holder"
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/signed"
 	"warren/internal/retry"
@@ -82,6 +83,10 @@ func (s *copySchedule) isDue(revision string, now time.Time) bool {
 	return age >= copyInterval || (changed && age >= s.pause)
 }
 
+func (s *copySchedule) isOverdue(now time.Time) bool {
+	return now.Sub(s.lastCopy) > copyInterval+maxCopyPause
+}
+
 // scheduleNext takes note of a try that began at the given time, and whose outcome is in s.err.
 func (s *copySchedule) scheduleNext(revision string, began time.Time) {
 	if s.err != nil {
@@ -111,11 +116,12 @@ func (c *Controller) RunCopies(ctx context.Context) error {
 		failure := c.copyToStores(ctx, set, revision, schedules)
 
 		var obstacles []string
-		if c.isInStoreElsewhere() {
-			holders.releaseAllBut(ctx, log, nil)
-		} else {
+		switch schedule := c.scheduleOfStoreElsewhere(set, schedules); {
+		case schedule == nil:
 			backup := sync.OnceValues(func() ([]byte, error) { return c.makeCopy(ctx, log.RecoveryKey()) })
 			obstacles = holders.place(ctx, round{log: log, revision: revision, backup: backup})
+		case schedule.lastRevision != "": // until it has taken one since the start, the holders keep theirs
+			holders.releaseAllBut(ctx, log, func(trust.Device) bool { return false })
 		}
 		c.publishCopies(failure, holders.held, obstacles)
 	}
@@ -140,7 +146,7 @@ func (c *Controller) copyToStores(ctx context.Context, set *signed.Set, revision
 			schedule.err = c.copyTo(ctx, store)
 			schedule.scheduleNext(revision, now)
 		}
-		if schedule.err != nil && now.Sub(schedule.lastCopy) > copyInterval+maxCopyPause {
+		if schedule.err != nil && schedule.isOverdue(now) {
 			failure = fmt.Errorf("store %s: %w", store.GetName(), schedule.err)
 		}
 	}
@@ -179,13 +185,36 @@ func (c *Controller) makeCopy(ctx context.Context, keys ...ed25519.PublicKey) ([
 	return recovery.WriteFor(backup, keys...)
 }
 
-// isInStoreElsewhere reports whether a store on another machine has a current backup of the controllers.
-func (c *Controller) isInStoreElsewhere() bool {
+// scheduleOfStoreElsewhere returns the schedule of a store on another machine that has a current backup,
+// or nil. The store's report is not enough: this controller's own backups have to arrive there too.
+func (c *Controller) scheduleOfStoreElsewhere(set *signed.Set, schedules map[[32]byte]*copySchedule) (best *copySchedule) {
+	now := time.Now()
 	list := &snapshotv1.ListResponse{}
-	c.fillCopies(list, time.Now())
-	return slices.ContainsFunc(list.GetControllerCopies(), func(backup *snapshotv1.ControllerCopy) bool {
-		return backup.GetStoreNode() != c.member.Host.Machine.ID.String() && isCurrent(backup, time.Now())
-	})
+	c.fillCopies(list, now)
+	for _, backup := range list.GetControllerCopies() {
+		store, known := set.Store(backup.GetStore())
+		machine, _ := c.member.Trust().Device(store.Member)
+		if !known || store.Member == c.member.Host.Machine.ID || !holder.Eligible(machine) || !isCurrent(backup, now) {
+			continue
+		}
+		schedule := schedules[store.Version.Hash]
+		if schedule != nil && !schedule.isOverdue(now) && (best == nil || schedule.lastCopy.After(best.lastCopy)) {
+			best = schedule
+		}
+	}
+	return best
+}
+
+// dateCopy sets the time of a backup that a store reports, if there is one, to no later than its first
+// report. A time that is ahead would otherwise look current at every reading.
+func dateCopy(reported, previous *snapshotv1.ControllerCopy, now time.Time) {
+	if reported == nil {
+		return
+	}
+	reported.Time = min(reported.GetTime(), now.UnixMilli())
+	if previous != nil && previous.GetFile() == reported.GetFile() {
+		reported.Time = min(reported.GetTime(), previous.GetTime())
+	}
 }
 
 // newPlacer returns a placer that knows the backups which this controller has left before its start.

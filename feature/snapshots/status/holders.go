@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -118,6 +119,7 @@ func (p *placer) place(ctx context.Context, r round) (obstacles []string) {
 		p.ranked = rankCandidates(r.log, p.self)
 		p.rankedFrom = r.log
 	}
+	p.releaseAllBut(ctx, r.log, holder.Eligible)
 	if len(p.ranked) == 0 && hasOtherMachines(r.log, p.self) {
 		return []string{"every other machine is private, time-limited, unconfirmed, revoked or without warren"}
 	}
@@ -144,7 +146,7 @@ func (p *placer) place(ctx context.Context, r round) (obstacles []string) {
 
 	// An old backup is better than none, so the others stay until one of the chosen has a new one.
 	if len(chosen) > 0 {
-		p.releaseAllBut(ctx, r.log, chosen)
+		p.releaseAllBut(ctx, r.log, func(d trust.Device) bool { return slices.Contains(chosen, d.ID) })
 	}
 	return obstacles
 }
@@ -220,6 +222,7 @@ func (p *placer) renew(ctx context.Context, id identity.NodeID, contact *holderC
 		return err
 	}
 	contact.checked = began
+	earlier := p.fateOfEarlier(id, listing, r.log)
 	p.reconcile(id, listing)
 	if opensNow(p.held[id], r.log) && !contact.isDue(r.revision, began) {
 		return nil
@@ -240,23 +243,35 @@ func (p *placer) renew(ctx context.Context, id identity.NodeID, contact *holderC
 	name := member.CopyName(began, self.Name)
 	putCtx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
-	if err := client.Put(putCtx, name, backup); err != nil {
+	if err := client.Put(putCtx, name, backup, earlier); err != nil {
 		return err
 	}
 
-	// After a change of the recovery key a second backup follows, and displaces the last that the old key opens.
-	revision := r.revision
-	if p.held[id] != nil && !opensNow(p.held[id], r.log) {
-		revision += " with the old key's backup"
-	}
 	p.held[id] = &snapshotv1.HeldCopy{
 		Copy:        &snapshotv1.ControllerCopy{File: name, Time: began.UnixMilli(), Bytes: int64(len(backup)), StoreNode: id.String(), Location: listing.Dir},
 		RecoveryKey: r.log.RecoveryKey(),
 	}
 	contact.err = nil
-	contact.scheduleNext(revision, began)
+	contact.scheduleNext(r.revision, began)
 	contact.pause = max(contact.pause, time.Duration(len(backup))*time.Second/holderBytesPerSecond)
 	return nil
+}
+
+// fateOfEarlier says what becomes of the backups that a holder has listed. What a controller knows of its
+// holders is not in its backups, so a file that it does not know, and that no other controller has left,
+// is from before a restore.
+func (p *placer) fateOfEarlier(id identity.NodeID, listing holder.Listing, log *trust.Log) holder.Earlier {
+	isOfOtherController := slices.ContainsFunc(log.Controllers(), func(controller identity.NodeID) bool {
+		d, _ := log.Device(controller)
+		return controller != p.self && strings.HasSuffix(listing.Newest, "Z-"+d.Name+".age")
+	})
+	switch {
+	case p.held[id] == nil && listing.Newest != "" && !isOfOtherController:
+		return holder.SetAside
+	case p.held[id] != nil && !opensNow(p.held[id], log):
+		return holder.Discard
+	}
+	return holder.KeepNewest
 }
 
 // reconcile forgets a backup that its holder has lost, and follows one that another controller has
@@ -275,16 +290,17 @@ func (p *placer) reconcile(id identity.NodeID, listing holder.Listing) {
 	}
 }
 
-// releaseAllBut has the holders that are not among kept delete their backups, once they are online.
-func (p *placer) releaseAllBut(ctx context.Context, log *trust.Log, kept []identity.NodeID) {
+// releaseAllBut has the holders that are not kept delete their backups, once they are online.
+func (p *placer) releaseAllBut(ctx context.Context, log *trust.Log, isKept func(trust.Device) bool) {
 	for id := range p.held {
-		if machine, known := log.Device(id); !known || machine.Gone() {
+		machine, known := log.Device(id)
+		if !known || machine.Gone() {
 			delete(p.held, id)
 			continue
 		}
 		presence, _ := p.describe(id)
 		contact := p.contact(id)
-		if slices.Contains(kept, id) || presence != fleetv1.Presence_PRESENCE_ONLINE || time.Now().Before(contact.retryAt) {
+		if isKept(machine) || presence != fleetv1.Presence_PRESENCE_ONLINE || time.Now().Before(contact.retryAt) {
 			continue
 		}
 

@@ -3,6 +3,7 @@ package status
 import (
 	"crypto/ed25519"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -57,7 +58,8 @@ func ofAcme(r *warrenv1.DeviceRecord) { r.Customer = "acme" }
 
 func (m *testMesh) join(name string, edit ...func(*warrenv1.DeviceRecord)) *testMember {
 	d := m.Device(name, name, edit...)
-	m.members[d.ID] = &testMember{Device: d, folder: &holder.Folder{Dir: filepath.Join(m.t.TempDir(), "held"), Self: d.ID, Trust: m.Log}}
+	dir := m.t.TempDir()
+	m.members[d.ID] = &testMember{Device: d, folder: &holder.Folder{Dir: dir + "/held", IndexFile: dir + "/index", Self: d.ID, Trust: m.Log}}
 	return m.members[d.ID]
 }
 
@@ -155,11 +157,107 @@ func TestAHolderKeepsTheNewestTwoDailyBackups(t *testing.T) {
 			held.RecoveryKey = []byte("replaced")
 		}
 		m.after(time.Minute, "a")
-		m.after(time.Minute, "a")
 		if _, err := os.Stat(files[1]); err == nil {
 			t.Error("a backup that the old recovery key opens is still there")
 		}
 	})
+}
+
+func TestADamagedBackupIsReplaced(t *testing.T) {
+	inMesh(t, func(m *testMesh) {
+		folder := m.join("a").folder
+		m.after(0, "a")
+		sound := folder.List().Newest
+		m.after(copyInterval, "a")
+		damaged := folder.List().Newest
+		if err := os.WriteFile(filepath.Join(folder.Dir, damaged), []byte("BACKUP"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		m.after(checkInterval, "a")
+		files, _ := filepath.Glob(folder.Dir + "/*.age")
+		if len(files) != 2 || filepath.Base(files[0]) != sound || filepath.Base(files[1]) == damaged {
+			t.Errorf("after %s was damaged: %v", damaged, files)
+		}
+	})
+}
+
+func TestTheLastBackupFromBeforeARestoreStays(t *testing.T) {
+	inMesh(t, func(m *testMesh) {
+		folder := m.join("a").folder
+		m.after(0, "a")
+		last := folder.List().Newest
+		for range 2 {
+			clear(m.placer.held) // a restored controller knows no holder
+			for _, revision := range []string{"restored", "admin appointed", "secret sealed"} {
+				m.revision = revision
+				m.after(time.Minute, "a")
+			}
+		}
+		aside := folder.List().BeforeRestore
+		if filepath.Base(aside) != last {
+			t.Fatalf("%q is set aside, want %s", aside, last)
+		}
+
+		longAgo := time.Now().AddDate(0, 0, -31)
+		if err := os.Chtimes(filepath.Dir(aside), longAgo, longAgo); err != nil {
+			t.Fatal(err)
+		}
+		m.after(copyInterval, "a")
+		if folder.List().BeforeRestore != "" {
+			t.Error("it is still there after a month")
+		}
+	})
+}
+
+func TestAnotherMeshLeavesTheBackupsOfTheEarlierOneAlone(t *testing.T) {
+	inMesh(t, func(m *testMesh) {
+		folder := m.join("laptop").folder
+		m.after(0, "laptop")
+		earlier := folder.List().Newest
+		if err := folder.Claim(); err != nil || folder.List().Newest != earlier {
+			t.Fatalf("a restart has moved the mesh's own backup: %v", err)
+		}
+
+		if err := errors.Join(os.WriteFile(folder.IndexFile, []byte(`{"mesh":"earlier"}`), 0o600), folder.Claim()); err != nil {
+			t.Fatal(err)
+		}
+		m.after(copyInterval, "laptop")
+		m.placer.releaseAllBut(m.t.Context(), m.Log(), func(trust.Device) bool { return false })
+		if files, _ := filepath.Glob(folder.Dir + "/left-*/" + earlier); len(files) != 1 || folder.List().Newest != "" {
+			t.Errorf("of the earlier mesh, %v are left, and of this one %q", files, folder.List().Newest)
+		}
+	})
+}
+
+func TestAMachineThatMayNoLongerHoldABackupLosesIt(t *testing.T) {
+	inMesh(t, func(m *testMesh) {
+		guest := m.join("guest", func(r *warrenv1.DeviceRecord) { r.Final = true })
+		file := filepath.Join(guest.folder.Dir, "2000-01-01T000000Z-hub.age")
+		if err := errors.Join(os.Mkdir(guest.folder.Dir, 0o700), os.WriteFile(file, nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		m.placer.held[guest.ID] = &snapshotv1.HeldCopy{}
+		m.after(time.Second)
+	})
+}
+
+func TestABackupThatIsDatedAheadOrHeldAloneGrowsOld(t *testing.T) {
+	now := time.Now()
+	var previous *snapshotv1.ControllerCopy
+	for days := range 4 {
+		reported := &snapshotv1.ControllerCopy{File: "same", Time: now.AddDate(1, 0, 0).UnixMilli()}
+		dateCopy(reported, previous, now.AddDate(0, 0, days))
+		previous = reported
+	}
+	if previous.GetTime() != now.UnixMilli() {
+		t.Errorf("the store's backup is dated %v", time.UnixMilli(previous.GetTime()))
+	}
+
+	own := now.UTC().Format("2006-01-02T150405Z") + "-hub.age"
+	if recent, old := AssessOwn(own, now), AssessOwn(own, now.AddDate(0, 0, 3)); len(recent) != 0 || len(old) != 1 {
+		t.Errorf("a holder's own backup gives %v, and after three days %v", recent, old)
+	}
 }
 
 func TestAMemberThatCannotHoldTheBackupIsPassedOver(t *testing.T) {

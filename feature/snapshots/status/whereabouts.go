@@ -11,6 +11,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/feature/snapshots/holder"
+	"warren/feature/snapshots/member"
 	"warren/mesh/identity"
 	"warren/node/problem"
 )
@@ -108,4 +109,14 @@ func Assess(list *snapshotv1.ListResponse, now time.Time) (whereabouts string, _
 		Code: problem.OldControllerBackup, Severity: problem.Warning, Args: []string{day, reasons}, Hint: hint,
 		Summary: "the newest backup of the controller on another machine is of " + day + ": " + cmp.Or(reasons, "no member has taken a newer one yet"),
 	}}
+}
+
+// AssessOwn is for a holder that cannot learn of other backups. It returns the problem if its own is old.
+func AssessOwn(file string, now time.Time) []problem.Problem {
+	made, _ := time.Parse(member.CopyTimeLayout, file[:len(member.CopyTimeLayout)]) // a name without a time counts as old
+	_, problems := Assess(&snapshotv1.ListResponse{
+		MemberCopies:  []*snapshotv1.ControllerCopy{{Time: made.UnixMilli()}},
+		CopyObstacles: []string{"this machine holds it, and knows of no newer one"},
+	}, now)
+	return problems
 }

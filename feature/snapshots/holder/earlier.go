@@ -1,0 +1,87 @@
+package holder
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"warren/feature/snapshots/member"
+)
+
+// Earlier says what becomes of a holder's backups when a new one arrives.
+type Earlier string
+
+const (
+	// KeepNewest keeps the newest of them.
+	KeepNewest Earlier = ""
+	// SetAside keeps the newest for a month. It is for a restored controller, whose own backups may lack
+	// what that one has.
+	SetAside Earlier = "set-aside"
+	// Discard deletes all, since a recovery key opens them that has been replaced.
+	Discard Earlier = "discard"
+)
+
+const (
+	// earlierParameter carries the Earlier of an upload.
+	earlierParameter = "earlier"
+	// beforeRestore is the subfolder for the backup that was set aside, and keptAfterRestore how long it stays.
+	beforeRestore    = "before-restore"
+	keptAfterRestore = 30 * 24 * time.Hour
+)
+
+// settleEarlier sets aside or discards the backups other than the received one. One that was set aside
+// stays for its time, also through a second restore.
+func (f *Folder) settleEarlier(fate Earlier, received string) error {
+	earlier := slices.DeleteFunc(f.files(), func(name string) bool { return name == received })
+	aside := filepath.Join(f.Dir, beforeRestore)
+	info, err := os.Stat(aside)
+	hasOneAside := err == nil
+	if hasOneAside && time.Since(info.ModTime()) > keptAfterRestore {
+		hasOneAside = os.RemoveAll(aside) != nil
+	}
+
+	switch {
+	case fate == Discard:
+		return f.discard(earlier)
+	case fate == SetAside && len(earlier) > 0 && !hasOneAside:
+		last := len(earlier) - 1
+		if err := f.discard(earlier[:last]); err != nil {
+			return err
+		}
+		return f.moveInto(aside, earlier[last])
+	}
+	return nil
+}
+
+// Claim moves the backups of a mesh that the machine has left into a subfolder, where no controller
+// replaces or deletes them. It has to be called before the folder is served.
+func (f *Folder) Claim() error {
+	names := f.files()
+	if len(names) == 0 || f.loadIndex().Mesh == f.Trust().Mesh().String() {
+		return nil
+	}
+
+	if len(backupsIn(filepath.Join(f.Dir, beforeRestore))) > 0 {
+		names = append(names, beforeRestore)
+	}
+	return f.moveInto(filepath.Join(f.Dir, "left-"+time.Now().UTC().Format(member.CopyTimeLayout)), names...)
+}
+
+func (f *Folder) moveInto(subfolder string, names ...string) error {
+	err := os.MkdirAll(subfolder, 0o700)
+	for _, name := range names {
+		err = cmp.Or(err, os.Rename(filepath.Join(f.Dir, name), filepath.Join(subfolder, name)))
+	}
+	return err
+}
+
+// discard deletes some entries of the folder, and the backup that was set aside.
+func (f *Folder) discard(names []string) (err error) {
+	for _, name := range append(slices.Clip(names), beforeRestore) {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(f.Dir, name)))
+	}
+	return err
+}
