@@ -273,7 +273,7 @@ func (a *auditor) addCheckpoint(s *warrenv1.Statement) (isNew bool, err error) {
 
 // acceptRestore accepts the statement that a controller has resumed from an older log, if an admin
 // or the recovery key has signed it.
-func (a *auditor) acceptRestore(s *warrenv1.Statement) error {
+func (a *auditor) acceptRestore(s *warrenv1.Statement, details []*warrenv1.Statement) error {
 	log := a.member.view.Now().Log
 	if log == nil {
 		return nil // this machine has nothing to compare
@@ -283,7 +283,7 @@ func (a *auditor) acceptRestore(s *warrenv1.Statement) error {
 		t, ok := log.Technician(key)
 		isAdmin := ok && t.Admin && !t.Revoked
 		return isAdmin || key.Equal(log.RecoveryKey())
-	})
+	}, details...)
 	if isNew {
 		a.saveWitness(saveAlways)
 		if !a.member.isController() {
@@ -293,30 +293,25 @@ func (a *auditor) acceptRestore(s *warrenv1.Statement) error {
 	return err
 }
 
-// restoreStatements returns the signed statements that let controllers resume from an older log.
-func (a *auditor) restoreStatements() (out []*warrenv1.Statement) {
-	for _, r := range a.witness.Resumed() {
-		out = append(out, r.Statement)
-	}
-	return out
-}
-
-// lastResumed returns when any controller last resumed from an older log, in Unix milliseconds.
-func (a *auditor) lastResumed() (last int64) {
-	for _, r := range a.witness.Resumed() {
-		last = max(last, r.Time.UnixMilli())
+// lastRestore returns the newest resumption of any controller, or the zero value.
+func (a *auditor) lastRestore() (last audit.Resumption) {
+	if all := a.witness.Resumed(); len(all) > 0 {
+		last = all[len(all)-1]
 	}
 	return last
 }
 
-// resumedAt returns when a controller resumed from an older log, if it did.
-func (a *auditor) resumedAt(controller identity.NodeID) (time.Time, bool) {
+// lastResumed returns the time of lastRestore in Unix milliseconds, or 0.
+func (a *auditor) lastResumed() int64 { return max(0, a.lastRestore().Time.UnixMilli()) }
+
+// resumptionOf returns the statement that a controller has resumed from an older log, if it has.
+func (a *auditor) resumptionOf(controller identity.NodeID) (audit.Resumption, bool) {
 	for _, r := range a.witness.Resumed() {
 		if r.Node == controller {
-			return r.Time, true
+			return r, true
 		}
 	}
-	return time.Time{}, false
+	return audit.Resumption{}, false
 }
 
 // signCheckpoints signs a checkpoint of this controller's audit log each minute and after changes.

@@ -43,7 +43,7 @@ func (m *member) openControllerHost() *controllerHost {
 	h.heartbeats.Attend(m.key.ID(), nil) // this controller counts as online while it runs
 	h.followers = followers.New(followers.Config{
 		Self: m.key.ID(), View: m.view, Presence: m.presence, Attending: h.heartbeats.Attending(),
-		Checkpoints: m.auditor.witness.Statements, Resumed: m.auditor.restoreStatements, DiscardsNewer: m.membership().Rescue.DiscardNewer,
+		Checkpoints: m.auditor.witness.Statements, Resumed: m.auditor.witness.ResumedStatements, DiscardsNewer: m.membership().Rescue.DiscardNewer,
 		AwaitsMembers: func() bool { return m.membership().Rescue.Pending },
 	})
 
@@ -163,7 +163,7 @@ func (h *controllerHost) overloadProblems() []problem.Problem {
 }
 
 func (h *controllerHost) documentService() documents.Service {
-	return documents.Service{Keeper: h.documents, Roster: h.Roster, View: h.member.view, AwaitsMembers: h.AwaitsMembers}
+	return documents.Service{Keeper: h.documents, Roster: h.Roster, View: h.member.view, AwaitsMembers: h.AwaitsMembers, Unheard: h.unheard}
 }
 
 // listRoutes returns the route of the document store, and the features' routes.

@@ -42,9 +42,14 @@ func (h historyStream) applyMessage(ctx context.Context, update *warrenv1.View, 
 
 	// Take the admins' statements of restores first, since they permit the steps below.
 	for _, s := range update.GetResumed() {
-		if err := m.auditor.acceptRestore(s); err != nil {
+		if err := m.auditor.acceptRestore(s, update.GetRestoreDetails()); err != nil {
 			m.log.Warn("that a controller was restored is not believed", "part", "follow", "node", h.controller.Node.Short(), "err", err)
 		}
+	}
+
+	restore, wasRestored := m.auditor.resumptionOf(h.controller.Node)
+	if restore.DiscardsSince.IsZero() { // the controller's word does not suffice
+		update.DiscardsNewer = false
 	}
 
 	// A controller takes its history only from Raft.
@@ -74,9 +79,8 @@ func (h historyStream) applyMessage(ctx context.Context, update *warrenv1.View, 
 	}
 
 	// Start over if this machine still has history that the restore has discarded.
-	restoredAt, wasRestored := m.auditor.resumedAt(h.controller.Node)
-	if wasRestored && update.GetDiscardsNewer() {
-		m.discardedUntil.Store(restoredAt.UnixMilli())
+	if update.GetDiscardsNewer() {
+		m.discardedUntil.Store(restore.Time.UnixMilli())
 	}
 	if wasRestored && h.holdsDiscarded(update) && !isReplacement {
 		return errStartOver
@@ -89,10 +93,10 @@ func (h historyStream) applyMessage(ctx context.Context, update *warrenv1.View, 
 func (h historyStream) mergeHistory(update *warrenv1.View, replace bool) error {
 	m := h.member
 	log := m.log.With("part", "follow", "node", h.controller.Node.Short())
-	restoredAt, mayResume := m.auditor.resumedAt(h.controller.Node)
+	restore, mayResume := m.auditor.resumptionOf(h.controller.Node)
 
 	resume := func() error {
-		err := m.view.Resume(update, restoredAt)
+		err := m.view.Resume(update, restore.Time)
 		if err == nil {
 			log.Warn("controller was restored, and this machine follows it from its backup on")
 		}

@@ -327,6 +327,13 @@ func (m *member) backupState(ctx context.Context) (encoded []byte, stale bool, e
 		return nil, false, fault.New(fault.Conflict, "this machine is not a controller, so there is nothing to back up").Try("again on a controller; warren controllers lists them")
 	}
 
+	// The backup would pass for the newest, and lack what the members have yet to hand back.
+	if m.membership().Rescue.Pending {
+		if err := m.awaitCatchUp(ctx); err != nil {
+			return nil, false, err
+		}
+	}
+
 	r := m.replica.Load()
 	bounded, cancel := context.WithTimeout(ctx, backupLeaderTimeout)
 	defer cancel()

@@ -96,6 +96,14 @@ func (f *follower) watchAwaited(ctx context.Context, controller proposer.Control
 	}
 }
 
+// unheard returns the technicians' machines that have not connected since a restore.
+func (h *controllerHost) unheard() [][]byte {
+	if r := h.member.replica.Load(); r != nil && r.isController() {
+		return r.catchUp.Unheard()
+	}
+	return nil
+}
+
 // AwaitsMembers implements host.Restore.
 func (h *controllerHost) AwaitsMembers() bool {
 	r := h.member.replica.Load()

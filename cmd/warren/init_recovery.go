@@ -29,6 +29,10 @@ func (a *app) handOverRecoveryKey(files statedir.Files, mesh string) string {
 		return ownCopy
 	}
 
+	if err := files.NoteRecoveryKeyFile(file); err != nil { // so that no secret is sealed to the key while it lies there
+		return ownCopy
+	}
+
 	a.say("Wrote %s. Move it off this machine now: to a USB stick, a password manager or paper.", printable(file))
 	if a.confirm("Have you saved the recovery key? warren then deletes its own copy.") != nil {
 		return ownCopy

@@ -59,6 +59,7 @@ while somebody who has lost their access could read it.`,
 			return err
 		}
 		a.sayFreshness(r.GetFreshness())
+		a.warnOfLostVersions(r.GetFreshness().GetUnheard(), "")
 		switch {
 		case a.json:
 			return a.printJSON(nonNil(mapped(r.GetSecrets(), sealedSecretOf)))
@@ -71,6 +72,9 @@ while somebody who has lost their access could read it.`,
 			state := onlyIf(len(s.GetExposedTo()) > 0, "to be changed: known to "+strings.Join(s.GetExposedTo(), ", "))
 			if s.GetRecovery() == "replaced" {
 				state = "to be sealed again" + onlyIf(state != "", "; "+state)
+			}
+			if s.GetLostAs() != "" {
+				state = "to be compared with " + s.GetLostAs() + onlyIf(state != "", "; "+state)
 			}
 			if len(s.GetReaders()) < max(1, int(s.GetNeeds())) {
 				state = "too few readers are left" + onlyIf(state != "", "; "+state)
@@ -154,6 +158,7 @@ func (a *app) savingSecret(cmd *cobra.Command, customer *string) *cobra.Command 
 		}
 		s, err := c.Secrets.Save(ctx, req)
 		a.warnOfLosingSecret(s)
+		a.warnOfLostVersions(s.GetUnheard(), "")
 		switch {
 		case err != nil:
 			return err
@@ -240,6 +245,7 @@ func (a *app) revealing(cmd *cobra.Command, key string, ask func(context.Context
 			return err
 		}
 		a.sayFreshness(r.GetFreshness())
+		a.warnOfLostVersions(r.GetFreshness().GetUnheard(), r.GetLostAs())
 		if a.json {
 			return a.printJSON(map[string]string{"name": args[0], key: r.GetText()})
 		}

@@ -63,6 +63,16 @@ func (a *app) warnOfLosingSecret(s *continuityv1.Secret) {
 	}
 }
 
+// warnOfLostVersions says where a restore of the controllers may have left a newer password.
+func (a *app) warnOfLostVersions(unheard []string, lostAs string) {
+	if len(unheard) > 0 {
+		a.say("warning: newer secrets may lie on machines that have not connected since the controller was restored: %s. Start them, or revoke those that are lost.", printable(fault.FirstNames(unheard)))
+	}
+	if lostAs != "" {
+		a.say("warning: a restore has lost another version, whose password may be the right one: %s secrets open %s", a.self(), printable(lostAs))
+	}
+}
+
 // sayPendingSecrets names the secrets that are meant for the recovery key, and not sealed to it yet.
 func (a *app) sayPendingSecrets(all []*continuityv1.Secret) {
 	pending := slices.DeleteFunc(slices.Clone(all), func(s *continuityv1.Secret) bool { return s.GetRecovery() != "pending" })

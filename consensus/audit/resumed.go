@@ -25,6 +25,47 @@ type Resumption struct {
 	Time      time.Time
 	Signer    ed25519.PublicKey
 	Statement *warrenv1.Statement
+
+	// Details is the signer's RestoreDetails, from which the next two fields come, or nil.
+	Details *warrenv1.Statement
+	// Floor is that of the documents in the older state.
+	Floor uint64
+	// DiscardsSince is the time of the backup if the signer has given up what is newer, or zero.
+	DiscardsSince time.Time
+}
+
+// Discards reports whether the signer has given up what was written at that time.
+func (r Resumption) Discards(written time.Time) bool {
+	return !r.DiscardsSince.IsZero() && !written.Before(r.DiscardsSince) && !written.After(r.Time)
+}
+
+// SignDetails signs the RestoreDetails of a statement from SignResumption. discardsSince may be zero.
+func SignDetails(resumed *warrenv1.Statement, floor uint64, discardsSince time.Time, key ed25519.PrivateKey) (*warrenv1.Statement, error) {
+	hash := identity.HashOf(resumed)
+	details := &warrenv1.RestoreDetails{Resumed: hash[:], Floor: floor}
+	if !discardsSince.IsZero() {
+		details.DiscardsSince = discardsSince.UnixMilli()
+	}
+	return identity.Sign(identity.TypeRestoreDetails, details, key)
+}
+
+// addDetails takes the first of the candidates that r's signer has signed for r.
+func (r *Resumption) addDetails(candidates []*warrenv1.Statement) {
+	hash := identity.HashOf(r.Statement)
+	for _, s := range candidates[:min(len(candidates), maxSigners)] {
+		var m warrenv1.RestoreDetails
+		signers, err := identity.Open(s, identity.TypeRestoreDetails, &m)
+		if err != nil || !signers.Has(r.Signer) || string(m.GetResumed()) != string(hash[:]) {
+			continue
+		}
+
+		r.Details = s
+		r.Floor = m.GetFloor()
+		if m.GetDiscardsSince() != 0 {
+			r.DiscardsSince = time.UnixMilli(m.GetDiscardsSince())
+		}
+		return
+	}
 }
 
 // SignResumption signs a statement that the controller whose key is node has size records left.
@@ -32,9 +73,9 @@ func SignResumption(mesh identity.MeshID, node ed25519.PublicKey, size uint64, n
 	return identity.Sign(identity.TypeResumed, &warrenv1.Resumed{Mesh: mesh[:], Node: node, Size: size, Time: now.UnixMilli()}, key)
 }
 
-// openResumption verifies that s is a resumption of mesh. The caller must check that its signer is
-// authorised. Errors wrap identity.ErrStatement.
-func openResumption(s *warrenv1.Statement, mesh identity.MeshID) (Resumption, error) {
+// openResumption verifies that s is a resumption of mesh, and looks for its details. The caller must
+// check that its signer is authorised. Errors wrap identity.ErrStatement.
+func openResumption(s *warrenv1.Statement, mesh identity.MeshID, details []*warrenv1.Statement) (Resumption, error) {
 	var m warrenv1.Resumed
 	signers, err := identity.Open(s, identity.TypeResumed, &m)
 	if err != nil {
@@ -49,15 +90,18 @@ func openResumption(s *warrenv1.Statement, mesh identity.MeshID) (Resumption, er
 		return Resumption{}, fmt.Errorf("resumed log of size %d, with %d signatures: %w", m.GetSize(), len(signers), identity.ErrStatement)
 	}
 
-	return Resumption{
+	r := Resumption{
 		Node: identity.NodeIDOf(m.GetNode()), Size: m.GetSize(), Time: time.UnixMilli(m.GetTime()), Signer: signers[0], Statement: s,
-	}, nil
+	}
+	r.addDetails(details)
+	return r, nil
 }
 
 // Resume records a resumption, and reports whether it is new. The error is ErrStranger if maySign
 // rejects its signer. The checkpoints that it declares lost are dropped, with their contradictions.
-func (w *Witness) Resume(s *warrenv1.Statement, maySign func(ed25519.PublicKey) bool) (isNew bool, err error) {
-	r, err := openResumption(s, w.mesh)
+// Of details it keeps the one that belongs to s, also if s is known.
+func (w *Witness) Resume(s *warrenv1.Statement, maySign func(ed25519.PublicKey) bool, details ...*warrenv1.Statement) (isNew bool, err error) {
+	r, err := openResumption(s, w.mesh, details)
 	if err != nil {
 		return false, err
 	}
@@ -68,7 +112,8 @@ func (w *Witness) Resume(s *warrenv1.Statement, maySign func(ed25519.PublicKey) 
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	previous, ok := w.resumed[r.Node]
-	outdated := ok && !r.Time.After(previous.Time)
+	addsDetails := r.Time.Equal(previous.Time) && r.Details != nil && previous.Details == nil
+	outdated := ok && !r.Time.After(previous.Time) && !addsDetails
 	full := !ok && len(w.resumed) >= maxSigners
 	if outdated || full {
 		return false, nil
@@ -123,6 +168,21 @@ func (w *Witness) Resumed() []Resumption {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.sortedResumptions()
+}
+
+// ResumedStatements returns the statements of Resumed, and the details of those that have some.
+func (w *Witness) ResumedStatements() (resumed, details []*warrenv1.Statement) {
+	return statementsOf(w.Resumed())
+}
+
+func statementsOf(list []Resumption) (resumed, details []*warrenv1.Statement) {
+	for _, r := range list {
+		resumed = append(resumed, r.Statement)
+		if r.Details != nil {
+			details = append(details, r.Details)
+		}
+	}
+	return resumed, details
 }
 
 func (w *Witness) sortedResumptions() []Resumption {

@@ -16,7 +16,7 @@ import (
 //	Line     the checkpoints that are proved to extend each other, by size
 //	Heard    each controller's newest checkpoint, and earlier ones that await a proof
 //	Against  contradictions: a known checkpoint (Held) and a conflicting one received later (Told)
-//	Resumed  resumptions: admins' statements that a restore has rolled the log back
+//	Resumed  resumptions: admins' statements that a restore has rolled the log back, beside their RestoreDetails
 
 // MaxMemory limits the size of a marshalled Witness, in bytes.
 const MaxMemory = 1 << 20
@@ -44,9 +44,7 @@ func (w *Witness) Marshal() ([]byte, error) {
 			Held: k.Held.Statement, Told: k.Told.Statement, Why: k.Why,
 		})
 	}
-	for _, r := range w.sortedResumptions() {
-		stored.Resumed = append(stored.Resumed, r.Statement)
-	}
+	stored.Resumed, stored.RestoreDetails = statementsOf(w.sortedResumptions())
 
 	return proto.MarshalOptions{Deterministic: true}.Marshal(stored)
 }
@@ -103,7 +101,7 @@ func (w *Witness) Unmarshal(raw []byte) error {
 	}
 
 	for _, s := range stored.GetResumed() {
-		r, err := openResumption(s, w.mesh)
+		r, err := openResumption(s, w.mesh, stored.GetRestoreDetails())
 		if err != nil {
 			return errors.Join(ErrMemory, err)
 		}

@@ -358,13 +358,26 @@ func TestResumedLog(t *testing.T) {
 		t.Errorf("the same again: news %v, %v", news, err)
 	}
 
+	// Details count only from the same signer, and for this very statement.
+	details := func(of *warrenv1.Statement, key ed25519.PrivateKey) *warrenv1.Statement {
+		s, _ := audit.SignDetails(of, 7, statetest.Epoch, key)
+		return s
+	}
+	resumed := said(admin, 3)
+	if news, _ := wit.Resume(resumed, may, details(resumed, zero.Signer()), details(said(admin, 2), admin)); news {
+		t.Errorf("forged details were taken: %+v", wit.Resumed())
+	}
+	if news, err := wit.Resume(resumed, may, details(resumed, admin)); !news || err != nil {
+		t.Errorf("its details: news %v, %v", news, err)
+	}
+
 	// It is remembered.
 	raw, err := wit.Marshal()
 	if err != nil {
 		t.Fatal(err)
 	}
 	late := w.witness()
-	if err := late.Unmarshal(raw); err != nil || len(late.Resumed()) != 1 {
+	if err := late.Unmarshal(raw); err != nil || len(late.Resumed()) != 1 || !late.Resumed()[0].Discards(statetest.Epoch) {
 		t.Fatalf("%v, %v", late.Resumed(), err)
 	}
 	for _, wit := range []*audit.Witness{wit, late} {

@@ -34,6 +34,12 @@ func (s Set) Epoch() Epoch { return EpochOf(s.sequence) }
 // Floor returns a number above the Seen of every version whose document the set has dropped.
 func (s Set) Floor() uint64 { return s.floor }
 
+// Precedes reports whether v was written before a set reached that Floor. If the set lacks v's
+// document, it was removed and not lost.
+func (v *Version) Precedes(floor uint64) bool {
+	return v.Seen < floor && EpochOf(v.Seen) == EpochOf(floor)
+}
+
 // NextEpoch returns the set as it goes on after a restore at now.
 func (s Set) NextEpoch(now time.Time, discards bool) Set {
 	next := uint64(max(now.Unix(), s.Epoch().Began().Unix()+1)) << 1

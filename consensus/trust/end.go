@@ -24,6 +24,9 @@ func (d Device) Gone() bool { return d.Revoked || d.Removed }
 // Ended reports whether the technician was admitted for a limited time, which has run out at now.
 func (t Technician) Ended(now time.Time) bool { return !t.NotAfter.IsZero() && !now.Before(t.NotAfter) }
 
+// Active reports whether the technician has access at now. The zero Technician has none.
+func (t Technician) Active(now time.Time) bool { return t.Name != "" && !t.Revoked && !t.Ended(now) }
+
 // UpToRemoval returns the entries and changes that a machine needs in order to verify that a
 // manager has removed it. knownEntries and knownChanges are how many of each the machine already
 // has. The results are nil if the machine already has its removal.

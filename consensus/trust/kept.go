@@ -115,7 +115,7 @@ func SignedBy(s *warrenv1.Statement, key []byte) bool {
 }
 
 // KeepReplacement calls Keep for the recovery key, if an entry of another history shows that it and
-// this log's admins have replaced it.
+// this log's admins have replaced it. It also keeps out whom that key has appointed since.
 func (l *Log) KeepReplacement(entry *warrenv1.Statement) *Log {
 	decoded, err := decodeEntry(entry)
 	record := decoded.entry.GetRecoveryKey()
@@ -129,7 +129,14 @@ func (l *Log) KeepReplacement(entry *warrenv1.Statement) *Log {
 	if w.checkReplacementSigners() != nil {
 		return l
 	}
-	return l.Keep([]*warrenv1.KeptRevocation{{Kind: kindRecoveryKey, Target: current.recovery, Replacement: entry}})
+
+	revoked := []*warrenv1.KeptRevocation{{Kind: kindRecoveryKey, Target: current.recovery, Replacement: entry}}
+	for t := range l.technicians.all(nil) {
+		if appointment := l.entryAt(t.Sequence); SignedBy(appointment, current.recovery) && SignedAt(appointment).After(SignedAt(entry)) {
+			revoked = append(revoked, &warrenv1.KeptRevocation{Kind: kindTechnician, Target: t.Key})
+		}
+	}
+	return l.Keep(revoked)
 }
 
 // KeepPolicy returns a log for which text, the policy that was in force with the other log, stays in

@@ -127,6 +127,9 @@ func (l *Log) recoveryGeneration(key ed25519.PublicKey) int {
 	return slices.IndexFunc(l.replacedKeys, func(r replacedKey) bool { return key.Equal(ed25519.PublicKey(r.key)) })
 }
 
+// HasFirstRecoveryKey reports whether the recovery key is still the one that the mesh was created with.
+func (l *Log) HasFirstRecoveryKey() bool { return l.recoveryGeneration(l.RecoveryKey()) == 0 }
+
 // WasRecoveryKey reports whether a key is the recovery key, or was until it was replaced.
 func (l *Log) WasRecoveryKey(key []byte) bool { return l.recoveryGeneration(key) >= 0 }
 

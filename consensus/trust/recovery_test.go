@@ -3,6 +3,7 @@ package trust_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
@@ -126,6 +127,19 @@ func TestAnAdminWhomAReplacedKeyAppointsIsKeptOut(t *testing.T) {
 	for admin, want := range map[byte]bool{ann: false, ben: true, cat: true} {
 		if got, _ := l.Technician(public(admin)); got.Revoked != want {
 			t.Errorf("%s is revoked: %t", got.Name, got.Revoked)
+		}
+	}
+
+	// The controller learns of the replacement only from a member, after the appointment.
+	earlier := add(t, backup, technician(ben, "ben", true), recovery)
+	l, err := earlier.Append(sign(t, earlier.Draft(noon.Add(time.Minute), technician(cat, "cat", true)), recovery))
+	if err != nil {
+		t.Fatal(err)
+	}
+	l = l.KeepReplacement(lost.Entries(backup.Len())[0])
+	for admin, want := range map[byte]bool{ben: false, cat: true} {
+		if got, _ := l.Technician(public(admin)); got.Revoked != want {
+			t.Errorf("on the controller, %s is revoked: %t", got.Name, got.Revoked)
 		}
 	}
 }

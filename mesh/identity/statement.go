@@ -43,6 +43,8 @@ const (
 	TypeResumed    Type = "warren/resumed/v1"    // an audit log continues from an older state
 	TypeGiveUp     Type = "warren/give-up/v1"    // a restored controller waits no longer for members
 
+	TypeRestoreDetails Type = "warren/restore-details/v1" // what members may drop after a restore
+
 	TypeDocument    Type = "warren/document/v1"
 	TypeDocumentKey Type = "warren/document-key/v1"
 

@@ -49,7 +49,7 @@ func (m *Member) lostRevocationProblems() []problem.Problem {
 	return append(out, problem.Problem{
 		Code: problem.RevocationsKept, Severity: problem.Warning, Args: []string{revokedNames, keeperNames, revoked[0]},
 		Summary: fmt.Sprintf("according to %s, a restore has lost the revocation of %s; it holds only on the machines that remember it", keeperNames, revokedNames),
-		Hint:    "warren revoke " + revoked[0] + " --reason TEXT, to sign it again",
+		Hint:    "warren revoke " + revoked[0] + " --reason TEXT, to sign it again, and the same for each of the others",
 	})
 }
 

@@ -140,9 +140,10 @@ func (c *Collector) Hear(member identity.NodeID, position *warrenv1.NewerRequest
 		report.since = earlier.since
 	}
 	c.members[member] = report
-	if ahead {
+	if ahead || slices.Contains(c.rescue.Unheard, member.String()) {
 		c.tailAvailable.Raise()
-	} else {
+	}
+	if !ahead {
 		delete(c.refused, member)
 	}
 }
@@ -170,6 +171,7 @@ func (c *Collector) Run(ctx context.Context) error {
 		}
 		c.noteKept(c.cfg.Self, keptReports(c.cfg.View.Now().Log))
 		c.finishRound(ctx)
+		c.forgetUnheard()
 
 		if c.currentRescue().Pending {
 			retry.Pause(ctx, offerTime/2)

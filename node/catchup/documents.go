@@ -32,5 +32,5 @@ func (c *Collector) beginEpoch(ctx context.Context) {
 // controller was restored from. It is false where that is not known.
 func (c *Collector) BackupHad(v *document.Version) bool {
 	floor := c.currentRescue().Floor
-	return floor != nil && v.Seen < *floor && document.EpochOf(v.Seen) == document.EpochOf(*floor)
+	return floor != nil && v.Precedes(*floor)
 }

@@ -31,7 +31,8 @@ const (
 )
 
 // otherMembers lists the machines that may hold what this controller has lost. Expired ones are
-// among them, since their renewals may be lost too. c.mu must be held.
+// among them, since their renewals may be lost too. So are those that a member's newer log has
+// added, since that member may have missed what they have seen. c.mu must be held.
 func (c *Collector) otherMembers() (ids []identity.NodeID) {
 	log := c.cfg.View.Now().Log
 	lostControllers := slices.Concat(c.rescue.Removed, c.rescue.Fenced)
@@ -95,6 +96,9 @@ func (c *Collector) advanceRescue(ctx context.Context) {
 	for id := range c.answered {
 		rescue.Answered = append(rescue.Answered, id.String())
 	}
+	if isOver && !c.givenUp {
+		rescue.Unheard = c.unheardTechnicians()
+	}
 	c.mu.Unlock()
 
 	if isOver {
@@ -104,6 +108,51 @@ func (c *Collector) advanceRescue(ctx context.Context) {
 	}
 	if err := c.saveRescue(rescue); err != nil {
 		c.cfg.Log.Warn("progress of the restore was not stored", "err", err)
+	}
+}
+
+// unheardTechnicians lists the machines that keep secrets on disk and have not connected. c.mu must be
+// held.
+func (c *Collector) unheardTechnicians() (ids []string) {
+	log := c.cfg.View.Now().Log
+	for _, id := range c.unconnectedMembers() {
+		t, _ := log.TechnicianOfNode(id)
+		if !c.answered[id] && t.Active(time.Now()) && t.NotAfter.IsZero() && !t.ServiceAccount {
+			ids = append(ids, id.String())
+		}
+	}
+	return ids
+}
+
+// Unheard returns the NodeIDs of the technicians' machines that have not connected since the restore,
+// although the wait is over. They may hold newer secrets.
+func (c *Collector) Unheard() (ids [][]byte) {
+	log := c.cfg.View.Now().Log
+	for _, text := range c.currentRescue().Unheard {
+		id, _ := identity.ParseNodeID(text)
+		d, _ := log.Device(id)
+		if t, _ := log.TechnicianOfNode(id); t.Active(time.Now()) && !d.Gone() {
+			ids = append(ids, id[:])
+		}
+	}
+	return ids
+}
+
+// forgetUnheard takes the members that have connected off the stored list.
+func (c *Collector) forgetUnheard() {
+	c.mu.Lock()
+	rescue := c.rescue
+	rescue.Unheard = slices.DeleteFunc(slices.Clone(rescue.Unheard), func(text string) bool {
+		id, _ := identity.ParseNodeID(text)
+		return c.members[id] != nil
+	})
+	changed := len(rescue.Unheard) < len(c.rescue.Unheard)
+	c.mu.Unlock()
+
+	if changed {
+		if err := c.saveRescue(rescue); err != nil {
+			c.cfg.Log.Warn("progress of the restore was not stored", "err", err)
+		}
 	}
 }
 

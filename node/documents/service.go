@@ -33,6 +33,8 @@ type Service struct {
 	// AwaitsMembers reports whether this controller was restored, and waits for its members. It may
 	// be nil.
 	AwaitsMembers func() bool
+	// Unheard returns the technicians' machines that have not connected since then. It may be nil.
+	Unheard func() [][]byte
 }
 
 // Read returns the history of the named document, newest first, or without a name all current
@@ -75,6 +77,9 @@ func (s Service) Read(ctx context.Context, req *fleetv1.ReadDocumentsRequest) (*
 	out := &fleetv1.ReadDocumentsResponse{Sequence: set.Sequence(), Now: now.UnixMilli()}
 	out.Floor = new(set.Floor())
 	out.AwaitsMembers = s.AwaitsMembers != nil && s.AwaitsMembers()
+	if s.Unheard != nil && req.GetKind() == document.Secret {
+		out.Unheard = s.Unheard()
+	}
 	requests := s.newRequestReader(reader, set)
 	for i, v := range versions {
 		isHidden := isHiddenFrom(v, reader)

@@ -54,9 +54,9 @@ type Config struct {
 	Attending *heartbeat.Table
 	// Checkpoints returns each controller's newest signed size and root hash of the audit log.
 	Checkpoints func() []*warrenv1.Statement
-	// Resumed returns the signed statements that controllers were restored to an older state. It
-	// may be nil.
-	Resumed func() []*warrenv1.Statement
+	// Resumed returns the signed statements that controllers were restored to an older state, and
+	// their details. It may be nil.
+	Resumed func() (resumed, details []*warrenv1.Statement)
 	// DiscardsNewer tells members to give up what was signed between this controller's backup and
 	// its restore.
 	DiscardsNewer bool

@@ -211,7 +211,7 @@ func (s *stream) nextMessage(flush bool) (message *warrenv1.View, hasUpdates boo
 	// A restored controller's log may differ from the member's. Any part of the first message may
 	// show that, so each part carries the signed notice of the restore.
 	if first && cfg.Resumed != nil {
-		message.Resumed = cfg.Resumed()
+		message.Resumed, message.RestoreDetails = cfg.Resumed()
 		message.DiscardsNewer = cfg.DiscardsNewer
 		message.AwaitsMembers = cfg.AwaitsMembers != nil && cfg.AwaitsMembers()
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/audit"
 	"warren/consensus/auditqueue"
 	"warren/consensus/document"
 	"warren/consensus/state"
@@ -91,6 +92,8 @@ type Machine struct {
 	// Restored returns when an admin last restored the controllers to an older state, in Unix
 	// milliseconds, or 0 if that has never happened.
 	Restored func() int64
+	// LastRestore returns what the admin has signed about that restore, or the zero value.
+	LastRestore func() audit.Resumption
 	// Retention is the clock by which old data is deleted.
 	Retention *steady.Clock
 	Log       *slog.Logger

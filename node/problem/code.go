@@ -77,7 +77,8 @@ const (
 	ProgramMissing     Code = "program-missing"     // program, why, this machine's name
 	MonitoringImpaired Code = "monitoring-impaired" // what is wrong
 	ReadingsUnsaved    Code = "readings-unsaved"
-	RecoveryKey        Code = "recovery-key" // file
+	RecoveryKey        Code = "recovery-key"     // file
+	SecretsUnsealed    Code = "secrets-unsealed" // their names
 )
 
 // Problems with this machine's public name.

@@ -4,6 +4,7 @@ import (
 	"crypto/ed25519"
 	"encoding/json"
 	"log/slog"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -127,18 +128,29 @@ func (r *Restoration) LeavesNoAdmin() bool { return !r.isAdmin && !AdminOutlives
 
 // TooOld returns the names of the members that, according to the backup, run a release that can
 // forget a revocation when a restore rolls the trust log back.
-func (r *Restoration) TooOld() []string {
-	keepsRevocations := map[string]bool{}
+func (r *Restoration) TooOld() []string { return deviceNames(r.membersBefore(command.RecoverySince)) }
+
+// DropCopies returns the names of the technicians' machines that, according to the backup, run a
+// release that drops its newer secrets and rows when it meets a restored controller.
+func (r *Restoration) DropCopies() []string {
+	return deviceNames(slices.DeleteFunc(r.membersBefore(command.AlwaysOffersSince), func(d trust.Device) bool {
+		t, _ := r.Log().TechnicianOfNode(d.ID)
+		return !t.Active(time.Now()) || t.ServiceAccount
+	}))
+}
+
+// membersBefore returns the members other than controllers that do not read a format.
+func (r *Restoration) membersBefore(format uint32) (old []trust.Device) {
+	readsIt := map[string]bool{}
 	for _, f := range r.backup.GetFormats() {
-		keepsRevocations[string(f.GetNode())] = f.GetFormat() >= command.RecoverySince
+		readsIt[string(f.GetNode())] = f.GetFormat() >= format
 	}
 
-	var old []string
 	for d := range r.Log().Devices() {
 		isStockClient := d.Client != nil
 		isMember := !d.Revoked && !d.Ended(time.Now()) && !isStockClient
-		if isMember && !r.Log().IsController(d.ID) && !keepsRevocations[string(d.ID[:])] {
-			old = append(old, d.Name)
+		if isMember && !r.Log().IsController(d.ID) && !readsIt[string(d.ID[:])] {
+			old = append(old, d)
 		}
 	}
 	return old
@@ -171,7 +183,12 @@ func (r *Restoration) Run(dir statedir.Files, recoveryKey ed25519.PrivateKey, ui
 	if err := dir.SaveNodeKey(r.key); err != nil {
 		return err
 	}
-	if err := saveResumption(dir, trustLog, r.state.Snapshot().Audit().Size(), r.seed, recoveryKey); err != nil {
+	restored := r.state.Snapshot()
+	resumed := resumption{auditSize: restored.Audit().Size(), documentFloor: restored.Documents().Floor()}
+	if r.DiscardNewer {
+		resumed.discardsSince = r.Made
+	}
+	if err := saveResumption(dir, trustLog, resumed, r.seed, recoveryKey); err != nil {
 		return err
 	}
 	if r.Technician != "" {
@@ -193,7 +210,10 @@ func (r *Restoration) Run(dir statedir.Files, recoveryKey ed25519.PrivateKey, ui
 	}
 
 	err = store.Seed(store.Config{Dir: dir.Dir().Raft(), Self: r.key.ID(), Mesh: trustLog.Mesh(), Log: log}, r.backup.GetSnapshot())
-	if err != nil {
+	switch {
+	case disk.Unwritable(err):
+		return fault.New(fault.Unavailable, "%w", err).Try("again after freeing some space, or --state with a folder on another disk")
+	case err != nil:
 		return fault.New(fault.Invalid, "%w", err)
 	}
 

@@ -128,7 +128,8 @@ func (r *Recovery) Run(recoveryKey ed25519.PrivateKey, log *slog.Logger) error {
 	if len(r.others) == 0 || len(storedWitness(r.files, r.cache.Now().Log).Contradictions()) > 0 {
 		undisputedRecords = 0
 	}
-	if err := saveResumption(r.files, r.cache.Now().Log, undisputedRecords, r.seed, recoveryKey); err != nil {
+	resumed := resumption{auditSize: undisputedRecords, documentFloor: recovered.Snapshot().Documents().Floor()}
+	if err := saveResumption(r.files, r.cache.Now().Log, resumed, r.seed, recoveryKey); err != nil {
 		return err
 	}
 

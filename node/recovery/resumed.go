@@ -10,10 +10,17 @@ import (
 	"warren/node/statedir"
 )
 
-// saveResumption stores an admin's signed statement that this controller's audit log continues from
-// size records. The node passes it on to the other members, which would otherwise take the lost
+// resumption is what an admin signs about a restore or a recovery; see audit.Resumption.
+type resumption struct {
+	auditSize     uint64
+	documentFloor uint64
+	discardsSince time.Time
+}
+
+// saveResumption stores an admin's signed statement that this controller continues from an older
+// state. The node passes it on to the other members, which would otherwise take the lost
 // records for tampering. Without an admin's key or the recovery key, it does nothing.
-func saveResumption(dir statedir.Files, log *trust.Log, size uint64, technicianSeed []byte, recoveryKey ed25519.PrivateKey) error {
+func saveResumption(dir statedir.Files, log *trust.Log, r resumption, technicianSeed []byte, recoveryKey ed25519.PrivateKey) error {
 	key, err := signingKey(log, technicianSeed, recoveryKey)
 	if err != nil {
 		return nil
@@ -23,14 +30,18 @@ func saveResumption(dir statedir.Files, log *trust.Log, size uint64, technicianS
 		return err
 	}
 
-	statement, err := audit.SignResumption(log.Mesh(), node.Public(), size, time.Now(), key)
+	statement, err := audit.SignResumption(log.Mesh(), node.Public(), r.auditSize, time.Now(), key)
+	if err != nil {
+		return err
+	}
+	details, err := audit.SignDetails(statement, r.documentFloor, r.discardsSince, key)
 	if err != nil {
 		return err
 	}
 
 	witness := storedWitness(dir, log)
 	acceptSigner := func(ed25519.PublicKey) bool { return true } // signingKey has checked the key
-	if _, err := witness.Resume(statement, acceptSigner); err != nil {
+	if _, err := witness.Resume(statement, acceptSigner, details); err != nil {
 		return fault.New(fault.Internal, "%w", err)
 	}
 

@@ -93,6 +93,9 @@ type Rescue struct {
 	Pending bool `json:"pending,omitempty"`
 	// Answered are the IDs of the members that have answered while Pending is set.
 	Answered []string `json:"answered,omitempty"`
+	// Unheard are the IDs of the technicians' machines that had not answered when the wait ended by
+	// itself, and have not connected since.
+	Unheard []string `json:"unheard,omitempty"`
 	// Removed are the IDs of the controllers that the restore has removed. They have to stay off,
 	// so nobody waits for them.
 	Removed []string `json:"removed,omitempty"`

@@ -4,12 +4,14 @@ import (
 	"crypto/ed25519"
 	"encoding/base32"
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
 	"warren/consensus/policy"
+	"warren/internal/disk"
 	"warren/node/fault"
 	"warren/node/platform"
 )
@@ -68,4 +70,16 @@ func parseSeed(text string) []byte {
 	code := strings.NewReplacer("0", "O", "1", "I", "8", "B").Replace(strings.Join(groups, ""))
 	seed, _ := base32.StdEncoding.WithPadding(base32.NoPadding).DecodeString(code)
 	return seed
+}
+
+// NoteRecoveryKeyFile remembers the file outside the state directory in which the creation of the mesh
+// has saved the recovery key.
+func (f Files) NoteRecoveryKeyFile(path string) error {
+	return disk.Save(f.dir.Fleet("recovery-key-file"), []byte(path))
+}
+
+// RecoveryKeyFile returns the path that NoteRecoveryKeyFile was given, or "".
+func (f Files) RecoveryKeyFile() string {
+	path, _ := os.ReadFile(f.dir.Fleet("recovery-key-file"))
+	return string(path)
 }

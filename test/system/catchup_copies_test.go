@@ -110,6 +110,38 @@ func TestALateCopyUndoesNothingAndDropsNothing(t *testing.T) {
 	awaitNoProblem(anna, "rows-kept")
 }
 
+// anna's laptop is the minority that is away. It has a newer router, and the backup's wifi.
+func TestAMachineThatIsAwayIsNamedUntilItHasComparedItsSecrets(t *testing.T) {
+	s := newRestoreScenario(t)
+	anna := s.join(s.hq, "anna", "--role", "technician", "--admin")
+	s.join(s.hq, "left")
+	s.join(s.hq, "right")
+	s.saveSecret(anna, "add", "router", "old")
+	s.saveSecret(anna, "add", "wifi", "unchanged")
+	s.backUp()
+	s.saveSecret(anna, "set", "router", "newer")
+	anna.stop()
+
+	s.restore()
+	s.hq.up()
+	awaitNoProblem(s.hq, awaitingMembers, "catching-up")
+	s.hq.stop()
+	s.hq.up()
+	s.hq.prints("wifi", "secrets")
+	s.hq.says("was restored: anna", "secrets", "open", "router")
+	for _, name := range []string{"router", "wifi"} {
+		s.hq.says("was restored: anna", "secrets", "set", name, "--note", "after the restore")
+	}
+
+	anna.up()
+	anna.prints("to be compared with router.lost", "secrets")
+	anna.says("secrets open router.lost", "secrets", "open", "router")
+	if list := anna.must("secrets"); strings.Contains(list, "wifi.lost") {
+		t.Errorf("a version that the backup had is shown as lost: %s", list)
+	}
+	until(t, timeout, "the warning ends", func() bool { return !strings.Contains(s.hq.run("secrets").Stderr, "anna") })
+}
+
 func TestGoingBackOnPurposeDropsNewerSecretsAndRows(t *testing.T) {
 	s := newRestoreScenario(t)
 	anna := s.changeCopiesAfterABackup()

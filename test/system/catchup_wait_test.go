@@ -3,6 +3,7 @@
 package system
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -36,6 +37,8 @@ func TestARestoredControllerWaitsForMostMembers(t *testing.T) {
 	anna.prints("left, right, stolen", "status")
 	s.hq.refused(6, "controllers give-up", "policy", "apply", s.policyFile("too early"), "--yes")
 	s.hq.refused(6, "controllers give-up", "invite")
+	s.hq.refused(6, "controllers give-up", "backup", "--passphrase-file", s.file("pass", "correct horse"), filepath.Join(s.dir, "early.age"))
+	anna.refused(6, "controllers give-up", "secrets", "add", "early", "--secret-file", s.file("password", "early"))
 	anna.refused(6, "controllers give-up", "device", "set", "left", "--tag", "+early", "--yes")
 	if r := s.at("newcomer").run("join", link, "--name", "newcomer", "--yes"); r.Code != 6 {
 		t.Errorf("a machine joins while the controller waits: %v", r)

@@ -956,6 +956,72 @@ func (x *Resumed) GetTime() int64 {
 	return 0
 }
 
+// RestoreDetails tells members what they may drop after a restore (type
+// "warren/restore-details/v1"). The signer of the Resumed signs it. It is a statement of
+// its own, since older members refuse a Resumed with further fields.
+type RestoreDetails struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The hash of the Resumed statement.
+	Resumed []byte `protobuf:"bytes,1,opt,name=resumed,proto3" json:"resumed,omitempty"`
+	// The floor of the documents in the restored state.
+	Floor uint64 `protobuf:"varint,2,opt,name=floor,proto3" json:"floor,omitempty"`
+	// With --discard-newer, when the backup was made, in Unix milliseconds; otherwise 0.
+	DiscardsSince int64 `protobuf:"varint,3,opt,name=discards_since,json=discardsSince,proto3" json:"discards_since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreDetails) Reset() {
+	*x = RestoreDetails{}
+	mi := &file_warren_v1_audit_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreDetails) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreDetails) ProtoMessage() {}
+
+func (x *RestoreDetails) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_audit_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreDetails.ProtoReflect.Descriptor instead.
+func (*RestoreDetails) Descriptor() ([]byte, []int) {
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *RestoreDetails) GetResumed() []byte {
+	if x != nil {
+		return x.Resumed
+	}
+	return nil
+}
+
+func (x *RestoreDetails) GetFloor() uint64 {
+	if x != nil {
+		return x.Floor
+	}
+	return 0
+}
+
+func (x *RestoreDetails) GetDiscardsSince() int64 {
+	if x != nil {
+		return x.DiscardsSince
+	}
+	return 0
+}
+
 // AuditSnapshot is the log in a snapshot of the state.
 type AuditSnapshot struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -976,7 +1042,7 @@ type AuditSnapshot struct {
 
 func (x *AuditSnapshot) Reset() {
 	*x = AuditSnapshot{}
-	mi := &file_warren_v1_audit_proto_msgTypes[8]
+	mi := &file_warren_v1_audit_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -988,7 +1054,7 @@ func (x *AuditSnapshot) String() string {
 func (*AuditSnapshot) ProtoMessage() {}
 
 func (x *AuditSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[8]
+	mi := &file_warren_v1_audit_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1001,7 +1067,7 @@ func (x *AuditSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditSnapshot.ProtoReflect.Descriptor instead.
 func (*AuditSnapshot) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{8}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AuditSnapshot) GetLeaves() []byte {
@@ -1057,7 +1123,7 @@ type NoteChain struct {
 
 func (x *NoteChain) Reset() {
 	*x = NoteChain{}
-	mi := &file_warren_v1_audit_proto_msgTypes[9]
+	mi := &file_warren_v1_audit_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1069,7 +1135,7 @@ func (x *NoteChain) String() string {
 func (*NoteChain) ProtoMessage() {}
 
 func (x *NoteChain) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[9]
+	mi := &file_warren_v1_audit_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1082,7 +1148,7 @@ func (x *NoteChain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteChain.ProtoReflect.Descriptor instead.
 func (*NoteChain) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{9}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *NoteChain) GetDevice() []byte {
@@ -1139,7 +1205,7 @@ type ReadableRequest struct {
 
 func (x *ReadableRequest) Reset() {
 	*x = ReadableRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[10]
+	mi := &file_warren_v1_audit_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1151,7 +1217,7 @@ func (x *ReadableRequest) String() string {
 func (*ReadableRequest) ProtoMessage() {}
 
 func (x *ReadableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[10]
+	mi := &file_warren_v1_audit_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1164,7 +1230,7 @@ func (x *ReadableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadableRequest.ProtoReflect.Descriptor instead.
 func (*ReadableRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{10}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReadableRequest) GetSequence() uint64 {
@@ -1191,7 +1257,7 @@ type ReadableResponse struct {
 
 func (x *ReadableResponse) Reset() {
 	*x = ReadableResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[11]
+	mi := &file_warren_v1_audit_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1203,7 +1269,7 @@ func (x *ReadableResponse) String() string {
 func (*ReadableResponse) ProtoMessage() {}
 
 func (x *ReadableResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[11]
+	mi := &file_warren_v1_audit_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1216,7 +1282,7 @@ func (x *ReadableResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadableResponse.ProtoReflect.Descriptor instead.
 func (*ReadableResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{11}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReadableResponse) GetRecords() [][]byte {
@@ -1234,7 +1300,7 @@ type LimitsRequest struct {
 
 func (x *LimitsRequest) Reset() {
 	*x = LimitsRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[12]
+	mi := &file_warren_v1_audit_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1246,7 +1312,7 @@ func (x *LimitsRequest) String() string {
 func (*LimitsRequest) ProtoMessage() {}
 
 func (x *LimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[12]
+	mi := &file_warren_v1_audit_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1259,7 +1325,7 @@ func (x *LimitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitsRequest.ProtoReflect.Descriptor instead.
 func (*LimitsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{12}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{13}
 }
 
 type LimitsResponse struct {
@@ -1271,7 +1337,7 @@ type LimitsResponse struct {
 
 func (x *LimitsResponse) Reset() {
 	*x = LimitsResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[13]
+	mi := &file_warren_v1_audit_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1283,7 +1349,7 @@ func (x *LimitsResponse) String() string {
 func (*LimitsResponse) ProtoMessage() {}
 
 func (x *LimitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[13]
+	mi := &file_warren_v1_audit_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1296,7 +1362,7 @@ func (x *LimitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitsResponse.ProtoReflect.Descriptor instead.
 func (*LimitsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{13}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LimitsResponse) GetProblems() []*Problem {
@@ -1315,7 +1381,7 @@ type NoteRequest struct {
 
 func (x *NoteRequest) Reset() {
 	*x = NoteRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[14]
+	mi := &file_warren_v1_audit_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1327,7 +1393,7 @@ func (x *NoteRequest) String() string {
 func (*NoteRequest) ProtoMessage() {}
 
 func (x *NoteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[14]
+	mi := &file_warren_v1_audit_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1340,7 +1406,7 @@ func (x *NoteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteRequest.ProtoReflect.Descriptor instead.
 func (*NoteRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{14}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *NoteRequest) GetNotes() []*Statement {
@@ -1364,7 +1430,7 @@ type NoteResponse struct {
 
 func (x *NoteResponse) Reset() {
 	*x = NoteResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[15]
+	mi := &file_warren_v1_audit_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1376,7 +1442,7 @@ func (x *NoteResponse) String() string {
 func (*NoteResponse) ProtoMessage() {}
 
 func (x *NoteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[15]
+	mi := &file_warren_v1_audit_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1389,7 +1455,7 @@ func (x *NoteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteResponse.ProtoReflect.Descriptor instead.
 func (*NoteResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{15}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *NoteResponse) GetCheckpoint() *Statement {
@@ -1424,7 +1490,7 @@ type NotedRecord struct {
 
 func (x *NotedRecord) Reset() {
 	*x = NotedRecord{}
-	mi := &file_warren_v1_audit_proto_msgTypes[16]
+	mi := &file_warren_v1_audit_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1502,7 @@ func (x *NotedRecord) String() string {
 func (*NotedRecord) ProtoMessage() {}
 
 func (x *NotedRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[16]
+	mi := &file_warren_v1_audit_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1515,7 @@ func (x *NotedRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotedRecord.ProtoReflect.Descriptor instead.
 func (*NotedRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{16}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *NotedRecord) GetRecord() []byte {
@@ -1474,7 +1540,7 @@ type CheckpointRequest struct {
 
 func (x *CheckpointRequest) Reset() {
 	*x = CheckpointRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[17]
+	mi := &file_warren_v1_audit_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1486,7 +1552,7 @@ func (x *CheckpointRequest) String() string {
 func (*CheckpointRequest) ProtoMessage() {}
 
 func (x *CheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[17]
+	mi := &file_warren_v1_audit_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1499,7 +1565,7 @@ func (x *CheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{17}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{18}
 }
 
 type CheckpointResponse struct {
@@ -1511,7 +1577,7 @@ type CheckpointResponse struct {
 
 func (x *CheckpointResponse) Reset() {
 	*x = CheckpointResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[18]
+	mi := &file_warren_v1_audit_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1523,7 +1589,7 @@ func (x *CheckpointResponse) String() string {
 func (*CheckpointResponse) ProtoMessage() {}
 
 func (x *CheckpointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[18]
+	mi := &file_warren_v1_audit_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1536,7 +1602,7 @@ func (x *CheckpointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{18}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CheckpointResponse) GetCheckpoints() []*Statement {
@@ -1556,7 +1622,7 @@ type ConsistencyRequest struct {
 
 func (x *ConsistencyRequest) Reset() {
 	*x = ConsistencyRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[19]
+	mi := &file_warren_v1_audit_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1568,7 +1634,7 @@ func (x *ConsistencyRequest) String() string {
 func (*ConsistencyRequest) ProtoMessage() {}
 
 func (x *ConsistencyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[19]
+	mi := &file_warren_v1_audit_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1581,7 +1647,7 @@ func (x *ConsistencyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsistencyRequest.ProtoReflect.Descriptor instead.
 func (*ConsistencyRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{19}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ConsistencyRequest) GetFrom() uint64 {
@@ -1608,7 +1674,7 @@ type ConsistencyResponse struct {
 
 func (x *ConsistencyResponse) Reset() {
 	*x = ConsistencyResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[20]
+	mi := &file_warren_v1_audit_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1620,7 +1686,7 @@ func (x *ConsistencyResponse) String() string {
 func (*ConsistencyResponse) ProtoMessage() {}
 
 func (x *ConsistencyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[20]
+	mi := &file_warren_v1_audit_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1633,7 +1699,7 @@ func (x *ConsistencyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsistencyResponse.ProtoReflect.Descriptor instead.
 func (*ConsistencyResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{20}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ConsistencyResponse) GetProof() [][]byte {
@@ -1664,7 +1730,7 @@ type RecordsRequest struct {
 
 func (x *RecordsRequest) Reset() {
 	*x = RecordsRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[21]
+	mi := &file_warren_v1_audit_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1676,7 +1742,7 @@ func (x *RecordsRequest) String() string {
 func (*RecordsRequest) ProtoMessage() {}
 
 func (x *RecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[21]
+	mi := &file_warren_v1_audit_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1689,7 +1755,7 @@ func (x *RecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordsRequest.ProtoReflect.Descriptor instead.
 func (*RecordsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{21}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RecordsRequest) GetFrom() uint64 {
@@ -1751,7 +1817,7 @@ type RecordsResponse struct {
 
 func (x *RecordsResponse) Reset() {
 	*x = RecordsResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[22]
+	mi := &file_warren_v1_audit_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1763,7 +1829,7 @@ func (x *RecordsResponse) String() string {
 func (*RecordsResponse) ProtoMessage() {}
 
 func (x *RecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[22]
+	mi := &file_warren_v1_audit_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1776,7 +1842,7 @@ func (x *RecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordsResponse.ProtoReflect.Descriptor instead.
 func (*RecordsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{22}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RecordsResponse) GetLeaves() []byte {
@@ -1824,7 +1890,7 @@ type ExportAuditRequest struct {
 
 func (x *ExportAuditRequest) Reset() {
 	*x = ExportAuditRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[23]
+	mi := &file_warren_v1_audit_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1836,7 +1902,7 @@ func (x *ExportAuditRequest) String() string {
 func (*ExportAuditRequest) ProtoMessage() {}
 
 func (x *ExportAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[23]
+	mi := &file_warren_v1_audit_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1849,7 +1915,7 @@ func (x *ExportAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportAuditRequest.ProtoReflect.Descriptor instead.
 func (*ExportAuditRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{23}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ExportAuditRequest) GetFrom() uint64 {
@@ -1869,7 +1935,7 @@ type ExportAuditResponse struct {
 
 func (x *ExportAuditResponse) Reset() {
 	*x = ExportAuditResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[24]
+	mi := &file_warren_v1_audit_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1881,7 +1947,7 @@ func (x *ExportAuditResponse) String() string {
 func (*ExportAuditResponse) ProtoMessage() {}
 
 func (x *ExportAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[24]
+	mi := &file_warren_v1_audit_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1894,7 +1960,7 @@ func (x *ExportAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportAuditResponse.ProtoReflect.Descriptor instead.
 func (*ExportAuditResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{24}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ExportAuditResponse) GetRecords() []*ExportedRecord {
@@ -1915,7 +1981,7 @@ type ExportedRecord struct {
 
 func (x *ExportedRecord) Reset() {
 	*x = ExportedRecord{}
-	mi := &file_warren_v1_audit_proto_msgTypes[25]
+	mi := &file_warren_v1_audit_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1927,7 +1993,7 @@ func (x *ExportedRecord) String() string {
 func (*ExportedRecord) ProtoMessage() {}
 
 func (x *ExportedRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[25]
+	mi := &file_warren_v1_audit_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1940,7 +2006,7 @@ func (x *ExportedRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportedRecord.ProtoReflect.Descriptor instead.
 func (*ExportedRecord) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{25}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ExportedRecord) GetShown() *AuditRecord {
@@ -1978,7 +2044,7 @@ type ListAuditRequest struct {
 
 func (x *ListAuditRequest) Reset() {
 	*x = ListAuditRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[26]
+	mi := &file_warren_v1_audit_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1990,7 +2056,7 @@ func (x *ListAuditRequest) String() string {
 func (*ListAuditRequest) ProtoMessage() {}
 
 func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[26]
+	mi := &file_warren_v1_audit_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2069,7 @@ func (x *ListAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{26}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListAuditRequest) GetSince() int64 {
@@ -2061,7 +2127,7 @@ type ListAuditResponse struct {
 
 func (x *ListAuditResponse) Reset() {
 	*x = ListAuditResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[27]
+	mi := &file_warren_v1_audit_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2073,7 +2139,7 @@ func (x *ListAuditResponse) String() string {
 func (*ListAuditResponse) ProtoMessage() {}
 
 func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[27]
+	mi := &file_warren_v1_audit_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2086,7 +2152,7 @@ func (x *ListAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{27}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListAuditResponse) GetRecords() []*AuditRecord {
@@ -2122,7 +2188,7 @@ type ExcerptRequest struct {
 
 func (x *ExcerptRequest) Reset() {
 	*x = ExcerptRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[28]
+	mi := &file_warren_v1_audit_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2134,7 +2200,7 @@ func (x *ExcerptRequest) String() string {
 func (*ExcerptRequest) ProtoMessage() {}
 
 func (x *ExcerptRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[28]
+	mi := &file_warren_v1_audit_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2147,7 +2213,7 @@ func (x *ExcerptRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExcerptRequest.ProtoReflect.Descriptor instead.
 func (*ExcerptRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{28}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ExcerptRequest) GetQuery() *ListAuditRequest {
@@ -2178,7 +2244,7 @@ type ExcerptResponse struct {
 
 func (x *ExcerptResponse) Reset() {
 	*x = ExcerptResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[29]
+	mi := &file_warren_v1_audit_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2190,7 +2256,7 @@ func (x *ExcerptResponse) String() string {
 func (*ExcerptResponse) ProtoMessage() {}
 
 func (x *ExcerptResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[29]
+	mi := &file_warren_v1_audit_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2203,7 +2269,7 @@ func (x *ExcerptResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExcerptResponse.ProtoReflect.Descriptor instead.
 func (*ExcerptResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{29}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ExcerptResponse) GetRecords() []*AuditRecord {
@@ -2235,7 +2301,7 @@ type VerifyAuditRequest struct {
 
 func (x *VerifyAuditRequest) Reset() {
 	*x = VerifyAuditRequest{}
-	mi := &file_warren_v1_audit_proto_msgTypes[30]
+	mi := &file_warren_v1_audit_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2247,7 +2313,7 @@ func (x *VerifyAuditRequest) String() string {
 func (*VerifyAuditRequest) ProtoMessage() {}
 
 func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[30]
+	mi := &file_warren_v1_audit_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2260,7 +2326,7 @@ func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyAuditRequest.ProtoReflect.Descriptor instead.
 func (*VerifyAuditRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{30}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{31}
 }
 
 type VerifyAuditResponse struct {
@@ -2290,7 +2356,7 @@ type VerifyAuditResponse struct {
 
 func (x *VerifyAuditResponse) Reset() {
 	*x = VerifyAuditResponse{}
-	mi := &file_warren_v1_audit_proto_msgTypes[31]
+	mi := &file_warren_v1_audit_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2302,7 +2368,7 @@ func (x *VerifyAuditResponse) String() string {
 func (*VerifyAuditResponse) ProtoMessage() {}
 
 func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[31]
+	mi := &file_warren_v1_audit_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2315,7 +2381,7 @@ func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyAuditResponse.ProtoReflect.Descriptor instead.
 func (*VerifyAuditResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{31}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *VerifyAuditResponse) GetController() string {
@@ -2408,7 +2474,7 @@ type AuditFinding struct {
 
 func (x *AuditFinding) Reset() {
 	*x = AuditFinding{}
-	mi := &file_warren_v1_audit_proto_msgTypes[32]
+	mi := &file_warren_v1_audit_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2420,7 +2486,7 @@ func (x *AuditFinding) String() string {
 func (*AuditFinding) ProtoMessage() {}
 
 func (x *AuditFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[32]
+	mi := &file_warren_v1_audit_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2433,7 +2499,7 @@ func (x *AuditFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditFinding.ProtoReflect.Descriptor instead.
 func (*AuditFinding) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{32}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AuditFinding) GetFirst() uint64 {
@@ -2464,16 +2530,17 @@ type Witnessed struct {
 	Line []*Statement `protobuf:"bytes,1,rep,name=line,proto3" json:"line,omitempty"`
 	// Each controller's newest, after those of its older ones that are not
 	// compared yet.
-	Heard         []*Statement     `protobuf:"bytes,2,rep,name=heard,proto3" json:"heard,omitempty"`
-	Against       []*Contradicting `protobuf:"bytes,3,rep,name=against,proto3" json:"against,omitempty"`
-	Resumed       []*Statement     `protobuf:"bytes,4,rep,name=resumed,proto3" json:"resumed,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Heard          []*Statement     `protobuf:"bytes,2,rep,name=heard,proto3" json:"heard,omitempty"`
+	Against        []*Contradicting `protobuf:"bytes,3,rep,name=against,proto3" json:"against,omitempty"`
+	Resumed        []*Statement     `protobuf:"bytes,4,rep,name=resumed,proto3" json:"resumed,omitempty"`
+	RestoreDetails []*Statement     `protobuf:"bytes,5,rep,name=restore_details,json=restoreDetails,proto3" json:"restore_details,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Witnessed) Reset() {
 	*x = Witnessed{}
-	mi := &file_warren_v1_audit_proto_msgTypes[33]
+	mi := &file_warren_v1_audit_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2485,7 +2552,7 @@ func (x *Witnessed) String() string {
 func (*Witnessed) ProtoMessage() {}
 
 func (x *Witnessed) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[33]
+	mi := &file_warren_v1_audit_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2498,7 +2565,7 @@ func (x *Witnessed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Witnessed.ProtoReflect.Descriptor instead.
 func (*Witnessed) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{33}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Witnessed) GetLine() []*Statement {
@@ -2529,6 +2596,13 @@ func (x *Witnessed) GetResumed() []*Statement {
 	return nil
 }
 
+func (x *Witnessed) GetRestoreDetails() []*Statement {
+	if x != nil {
+		return x.RestoreDetails
+	}
+	return nil
+}
+
 type Contradicting struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Held          *Statement             `protobuf:"bytes,1,opt,name=held,proto3" json:"held,omitempty"`
@@ -2540,7 +2614,7 @@ type Contradicting struct {
 
 func (x *Contradicting) Reset() {
 	*x = Contradicting{}
-	mi := &file_warren_v1_audit_proto_msgTypes[34]
+	mi := &file_warren_v1_audit_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2552,7 +2626,7 @@ func (x *Contradicting) String() string {
 func (*Contradicting) ProtoMessage() {}
 
 func (x *Contradicting) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[34]
+	mi := &file_warren_v1_audit_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2565,7 +2639,7 @@ func (x *Contradicting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contradicting.ProtoReflect.Descriptor instead.
 func (*Contradicting) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{34}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Contradicting) GetHeld() *Statement {
@@ -2606,7 +2680,7 @@ type Notebook struct {
 
 func (x *Notebook) Reset() {
 	*x = Notebook{}
-	mi := &file_warren_v1_audit_proto_msgTypes[35]
+	mi := &file_warren_v1_audit_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2618,7 +2692,7 @@ func (x *Notebook) String() string {
 func (*Notebook) ProtoMessage() {}
 
 func (x *Notebook) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_audit_proto_msgTypes[35]
+	mi := &file_warren_v1_audit_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2631,7 +2705,7 @@ func (x *Notebook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notebook.ProtoReflect.Descriptor instead.
 func (*Notebook) Descriptor() ([]byte, []int) {
-	return file_warren_v1_audit_proto_rawDescGZIP(), []int{35}
+	return file_warren_v1_audit_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Notebook) GetChain() *NoteChain {
@@ -2725,7 +2799,11 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\fR\x04node\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x04R\x04size\x12\x12\n" +
-	"\x04time\x18\x04 \x01(\x03R\x04time\"\xa3\x01\n" +
+	"\x04time\x18\x04 \x01(\x03R\x04time\"g\n" +
+	"\x0eRestoreDetails\x12\x18\n" +
+	"\aresumed\x18\x01 \x01(\fR\aresumed\x12\x14\n" +
+	"\x05floor\x18\x02 \x01(\x04R\x05floor\x12%\n" +
+	"\x0ediscards_since\x18\x03 \x01(\x03R\rdiscardsSince\"\xa3\x01\n" +
 	"\rAuditSnapshot\x12\x16\n" +
 	"\x06leaves\x18\x01 \x01(\fR\x06leaves\x12\x18\n" +
 	"\arecords\x18\x02 \x03(\fR\arecords\x12,\n" +
@@ -2830,12 +2908,13 @@ const file_warren_v1_audit_proto_rawDesc = "" +
 	"\fAuditFinding\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"\xc5\x01\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"\x84\x02\n" +
 	"\tWitnessed\x12(\n" +
 	"\x04line\x18\x01 \x03(\v2\x14.warren.v1.StatementR\x04line\x12*\n" +
 	"\x05heard\x18\x02 \x03(\v2\x14.warren.v1.StatementR\x05heard\x122\n" +
 	"\aagainst\x18\x03 \x03(\v2\x18.warren.v1.ContradictingR\aagainst\x12.\n" +
-	"\aresumed\x18\x04 \x03(\v2\x14.warren.v1.StatementR\aresumed\"u\n" +
+	"\aresumed\x18\x04 \x03(\v2\x14.warren.v1.StatementR\aresumed\x12=\n" +
+	"\x0frestore_details\x18\x05 \x03(\v2\x14.warren.v1.StatementR\x0erestoreDetails\"u\n" +
 	"\rContradicting\x12(\n" +
 	"\x04held\x18\x01 \x01(\v2\x14.warren.v1.StatementR\x04held\x12(\n" +
 	"\x04told\x18\x02 \x01(\v2\x14.warren.v1.StatementR\x04told\x12\x10\n" +
@@ -2916,7 +2995,7 @@ func file_warren_v1_audit_proto_rawDescGZIP() []byte {
 }
 
 var file_warren_v1_audit_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_warren_v1_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_warren_v1_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_warren_v1_audit_proto_goTypes = []any{
 	(AuditAct)(0),               // 0: warren.v1.AuditAct
 	(AuditPartyKind)(0),         // 1: warren.v1.AuditPartyKind
@@ -2929,36 +3008,37 @@ var file_warren_v1_audit_proto_goTypes = []any{
 	(*Note)(nil),                // 8: warren.v1.Note
 	(*Checkpoint)(nil),          // 9: warren.v1.Checkpoint
 	(*Resumed)(nil),             // 10: warren.v1.Resumed
-	(*AuditSnapshot)(nil),       // 11: warren.v1.AuditSnapshot
-	(*NoteChain)(nil),           // 12: warren.v1.NoteChain
-	(*ReadableRequest)(nil),     // 13: warren.v1.ReadableRequest
-	(*ReadableResponse)(nil),    // 14: warren.v1.ReadableResponse
-	(*LimitsRequest)(nil),       // 15: warren.v1.LimitsRequest
-	(*LimitsResponse)(nil),      // 16: warren.v1.LimitsResponse
-	(*NoteRequest)(nil),         // 17: warren.v1.NoteRequest
-	(*NoteResponse)(nil),        // 18: warren.v1.NoteResponse
-	(*NotedRecord)(nil),         // 19: warren.v1.NotedRecord
-	(*CheckpointRequest)(nil),   // 20: warren.v1.CheckpointRequest
-	(*CheckpointResponse)(nil),  // 21: warren.v1.CheckpointResponse
-	(*ConsistencyRequest)(nil),  // 22: warren.v1.ConsistencyRequest
-	(*ConsistencyResponse)(nil), // 23: warren.v1.ConsistencyResponse
-	(*RecordsRequest)(nil),      // 24: warren.v1.RecordsRequest
-	(*RecordsResponse)(nil),     // 25: warren.v1.RecordsResponse
-	(*ExportAuditRequest)(nil),  // 26: warren.v1.ExportAuditRequest
-	(*ExportAuditResponse)(nil), // 27: warren.v1.ExportAuditResponse
-	(*ExportedRecord)(nil),      // 28: warren.v1.ExportedRecord
-	(*ListAuditRequest)(nil),    // 29: warren.v1.ListAuditRequest
-	(*ListAuditResponse)(nil),   // 30: warren.v1.ListAuditResponse
-	(*ExcerptRequest)(nil),      // 31: warren.v1.ExcerptRequest
-	(*ExcerptResponse)(nil),     // 32: warren.v1.ExcerptResponse
-	(*VerifyAuditRequest)(nil),  // 33: warren.v1.VerifyAuditRequest
-	(*VerifyAuditResponse)(nil), // 34: warren.v1.VerifyAuditResponse
-	(*AuditFinding)(nil),        // 35: warren.v1.AuditFinding
-	(*Witnessed)(nil),           // 36: warren.v1.Witnessed
-	(*Contradicting)(nil),       // 37: warren.v1.Contradicting
-	(*Notebook)(nil),            // 38: warren.v1.Notebook
-	(*Statement)(nil),           // 39: warren.v1.Statement
-	(*Problem)(nil),             // 40: warren.v1.Problem
+	(*RestoreDetails)(nil),      // 11: warren.v1.RestoreDetails
+	(*AuditSnapshot)(nil),       // 12: warren.v1.AuditSnapshot
+	(*NoteChain)(nil),           // 13: warren.v1.NoteChain
+	(*ReadableRequest)(nil),     // 14: warren.v1.ReadableRequest
+	(*ReadableResponse)(nil),    // 15: warren.v1.ReadableResponse
+	(*LimitsRequest)(nil),       // 16: warren.v1.LimitsRequest
+	(*LimitsResponse)(nil),      // 17: warren.v1.LimitsResponse
+	(*NoteRequest)(nil),         // 18: warren.v1.NoteRequest
+	(*NoteResponse)(nil),        // 19: warren.v1.NoteResponse
+	(*NotedRecord)(nil),         // 20: warren.v1.NotedRecord
+	(*CheckpointRequest)(nil),   // 21: warren.v1.CheckpointRequest
+	(*CheckpointResponse)(nil),  // 22: warren.v1.CheckpointResponse
+	(*ConsistencyRequest)(nil),  // 23: warren.v1.ConsistencyRequest
+	(*ConsistencyResponse)(nil), // 24: warren.v1.ConsistencyResponse
+	(*RecordsRequest)(nil),      // 25: warren.v1.RecordsRequest
+	(*RecordsResponse)(nil),     // 26: warren.v1.RecordsResponse
+	(*ExportAuditRequest)(nil),  // 27: warren.v1.ExportAuditRequest
+	(*ExportAuditResponse)(nil), // 28: warren.v1.ExportAuditResponse
+	(*ExportedRecord)(nil),      // 29: warren.v1.ExportedRecord
+	(*ListAuditRequest)(nil),    // 30: warren.v1.ListAuditRequest
+	(*ListAuditResponse)(nil),   // 31: warren.v1.ListAuditResponse
+	(*ExcerptRequest)(nil),      // 32: warren.v1.ExcerptRequest
+	(*ExcerptResponse)(nil),     // 33: warren.v1.ExcerptResponse
+	(*VerifyAuditRequest)(nil),  // 34: warren.v1.VerifyAuditRequest
+	(*VerifyAuditResponse)(nil), // 35: warren.v1.VerifyAuditResponse
+	(*AuditFinding)(nil),        // 36: warren.v1.AuditFinding
+	(*Witnessed)(nil),           // 37: warren.v1.Witnessed
+	(*Contradicting)(nil),       // 38: warren.v1.Contradicting
+	(*Notebook)(nil),            // 39: warren.v1.Notebook
+	(*Statement)(nil),           // 40: warren.v1.Statement
+	(*Problem)(nil),             // 41: warren.v1.Problem
 }
 var file_warren_v1_audit_proto_depIdxs = []int32{
 	0,  // 0: warren.v1.AuditRecord.act:type_name -> warren.v1.AuditAct
@@ -2966,58 +3046,59 @@ var file_warren_v1_audit_proto_depIdxs = []int32{
 	4,  // 2: warren.v1.AuditRecord.target:type_name -> warren.v1.AuditParty
 	5,  // 3: warren.v1.AuditRecord.before:type_name -> warren.v1.AuditValue
 	5,  // 4: warren.v1.AuditRecord.after:type_name -> warren.v1.AuditValue
-	39, // 5: warren.v1.AuditRecord.note:type_name -> warren.v1.Statement
+	40, // 5: warren.v1.AuditRecord.note:type_name -> warren.v1.Statement
 	1,  // 6: warren.v1.AuditParty.kind:type_name -> warren.v1.AuditPartyKind
-	39, // 7: warren.v1.AuditNoted.notes:type_name -> warren.v1.Statement
+	40, // 7: warren.v1.AuditNoted.notes:type_name -> warren.v1.Statement
 	2,  // 8: warren.v1.Note.kind:type_name -> warren.v1.NoteKind
-	12, // 9: warren.v1.AuditSnapshot.chains:type_name -> warren.v1.NoteChain
-	40, // 10: warren.v1.LimitsResponse.problems:type_name -> warren.v1.Problem
-	39, // 11: warren.v1.NoteRequest.notes:type_name -> warren.v1.Statement
-	39, // 12: warren.v1.NoteResponse.checkpoint:type_name -> warren.v1.Statement
-	19, // 13: warren.v1.NoteResponse.noted:type_name -> warren.v1.NotedRecord
-	12, // 14: warren.v1.NoteResponse.chain:type_name -> warren.v1.NoteChain
-	39, // 15: warren.v1.CheckpointResponse.checkpoints:type_name -> warren.v1.Statement
-	39, // 16: warren.v1.RecordsResponse.checkpoint:type_name -> warren.v1.Statement
-	28, // 17: warren.v1.ExportAuditResponse.records:type_name -> warren.v1.ExportedRecord
+	13, // 9: warren.v1.AuditSnapshot.chains:type_name -> warren.v1.NoteChain
+	41, // 10: warren.v1.LimitsResponse.problems:type_name -> warren.v1.Problem
+	40, // 11: warren.v1.NoteRequest.notes:type_name -> warren.v1.Statement
+	40, // 12: warren.v1.NoteResponse.checkpoint:type_name -> warren.v1.Statement
+	20, // 13: warren.v1.NoteResponse.noted:type_name -> warren.v1.NotedRecord
+	13, // 14: warren.v1.NoteResponse.chain:type_name -> warren.v1.NoteChain
+	40, // 15: warren.v1.CheckpointResponse.checkpoints:type_name -> warren.v1.Statement
+	40, // 16: warren.v1.RecordsResponse.checkpoint:type_name -> warren.v1.Statement
+	29, // 17: warren.v1.ExportAuditResponse.records:type_name -> warren.v1.ExportedRecord
 	3,  // 18: warren.v1.ExportedRecord.shown:type_name -> warren.v1.AuditRecord
 	3,  // 19: warren.v1.ListAuditResponse.records:type_name -> warren.v1.AuditRecord
-	29, // 20: warren.v1.ExcerptRequest.query:type_name -> warren.v1.ListAuditRequest
+	30, // 20: warren.v1.ExcerptRequest.query:type_name -> warren.v1.ListAuditRequest
 	3,  // 21: warren.v1.ExcerptResponse.records:type_name -> warren.v1.AuditRecord
-	35, // 22: warren.v1.VerifyAuditResponse.findings:type_name -> warren.v1.AuditFinding
-	39, // 23: warren.v1.Witnessed.line:type_name -> warren.v1.Statement
-	39, // 24: warren.v1.Witnessed.heard:type_name -> warren.v1.Statement
-	37, // 25: warren.v1.Witnessed.against:type_name -> warren.v1.Contradicting
-	39, // 26: warren.v1.Witnessed.resumed:type_name -> warren.v1.Statement
-	39, // 27: warren.v1.Contradicting.held:type_name -> warren.v1.Statement
-	39, // 28: warren.v1.Contradicting.told:type_name -> warren.v1.Statement
-	12, // 29: warren.v1.Notebook.chain:type_name -> warren.v1.NoteChain
-	39, // 30: warren.v1.Notebook.waiting:type_name -> warren.v1.Statement
-	8,  // 31: warren.v1.Notebook.open:type_name -> warren.v1.Note
-	17, // 32: warren.v1.WitnessService.Note:input_type -> warren.v1.NoteRequest
-	20, // 33: warren.v1.WitnessService.Checkpoint:input_type -> warren.v1.CheckpointRequest
-	22, // 34: warren.v1.WitnessService.Consistency:input_type -> warren.v1.ConsistencyRequest
-	24, // 35: warren.v1.WitnessService.Records:input_type -> warren.v1.RecordsRequest
-	31, // 36: warren.v1.WitnessService.Excerpt:input_type -> warren.v1.ExcerptRequest
-	13, // 37: warren.v1.WitnessService.Readable:input_type -> warren.v1.ReadableRequest
-	15, // 38: warren.v1.WitnessService.Limits:input_type -> warren.v1.LimitsRequest
-	29, // 39: warren.v1.AuditService.List:input_type -> warren.v1.ListAuditRequest
-	33, // 40: warren.v1.AuditService.Verify:input_type -> warren.v1.VerifyAuditRequest
-	26, // 41: warren.v1.AuditService.Export:input_type -> warren.v1.ExportAuditRequest
-	18, // 42: warren.v1.WitnessService.Note:output_type -> warren.v1.NoteResponse
-	21, // 43: warren.v1.WitnessService.Checkpoint:output_type -> warren.v1.CheckpointResponse
-	23, // 44: warren.v1.WitnessService.Consistency:output_type -> warren.v1.ConsistencyResponse
-	25, // 45: warren.v1.WitnessService.Records:output_type -> warren.v1.RecordsResponse
-	32, // 46: warren.v1.WitnessService.Excerpt:output_type -> warren.v1.ExcerptResponse
-	14, // 47: warren.v1.WitnessService.Readable:output_type -> warren.v1.ReadableResponse
-	16, // 48: warren.v1.WitnessService.Limits:output_type -> warren.v1.LimitsResponse
-	30, // 49: warren.v1.AuditService.List:output_type -> warren.v1.ListAuditResponse
-	34, // 50: warren.v1.AuditService.Verify:output_type -> warren.v1.VerifyAuditResponse
-	27, // 51: warren.v1.AuditService.Export:output_type -> warren.v1.ExportAuditResponse
-	42, // [42:52] is the sub-list for method output_type
-	32, // [32:42] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	36, // 22: warren.v1.VerifyAuditResponse.findings:type_name -> warren.v1.AuditFinding
+	40, // 23: warren.v1.Witnessed.line:type_name -> warren.v1.Statement
+	40, // 24: warren.v1.Witnessed.heard:type_name -> warren.v1.Statement
+	38, // 25: warren.v1.Witnessed.against:type_name -> warren.v1.Contradicting
+	40, // 26: warren.v1.Witnessed.resumed:type_name -> warren.v1.Statement
+	40, // 27: warren.v1.Witnessed.restore_details:type_name -> warren.v1.Statement
+	40, // 28: warren.v1.Contradicting.held:type_name -> warren.v1.Statement
+	40, // 29: warren.v1.Contradicting.told:type_name -> warren.v1.Statement
+	13, // 30: warren.v1.Notebook.chain:type_name -> warren.v1.NoteChain
+	40, // 31: warren.v1.Notebook.waiting:type_name -> warren.v1.Statement
+	8,  // 32: warren.v1.Notebook.open:type_name -> warren.v1.Note
+	18, // 33: warren.v1.WitnessService.Note:input_type -> warren.v1.NoteRequest
+	21, // 34: warren.v1.WitnessService.Checkpoint:input_type -> warren.v1.CheckpointRequest
+	23, // 35: warren.v1.WitnessService.Consistency:input_type -> warren.v1.ConsistencyRequest
+	25, // 36: warren.v1.WitnessService.Records:input_type -> warren.v1.RecordsRequest
+	32, // 37: warren.v1.WitnessService.Excerpt:input_type -> warren.v1.ExcerptRequest
+	14, // 38: warren.v1.WitnessService.Readable:input_type -> warren.v1.ReadableRequest
+	16, // 39: warren.v1.WitnessService.Limits:input_type -> warren.v1.LimitsRequest
+	30, // 40: warren.v1.AuditService.List:input_type -> warren.v1.ListAuditRequest
+	34, // 41: warren.v1.AuditService.Verify:input_type -> warren.v1.VerifyAuditRequest
+	27, // 42: warren.v1.AuditService.Export:input_type -> warren.v1.ExportAuditRequest
+	19, // 43: warren.v1.WitnessService.Note:output_type -> warren.v1.NoteResponse
+	22, // 44: warren.v1.WitnessService.Checkpoint:output_type -> warren.v1.CheckpointResponse
+	24, // 45: warren.v1.WitnessService.Consistency:output_type -> warren.v1.ConsistencyResponse
+	26, // 46: warren.v1.WitnessService.Records:output_type -> warren.v1.RecordsResponse
+	33, // 47: warren.v1.WitnessService.Excerpt:output_type -> warren.v1.ExcerptResponse
+	15, // 48: warren.v1.WitnessService.Readable:output_type -> warren.v1.ReadableResponse
+	17, // 49: warren.v1.WitnessService.Limits:output_type -> warren.v1.LimitsResponse
+	31, // 50: warren.v1.AuditService.List:output_type -> warren.v1.ListAuditResponse
+	35, // 51: warren.v1.AuditService.Verify:output_type -> warren.v1.VerifyAuditResponse
+	28, // 52: warren.v1.AuditService.Export:output_type -> warren.v1.ExportAuditResponse
+	43, // [43:53] is the sub-list for method output_type
+	33, // [33:43] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_audit_proto_init() }
@@ -3033,7 +3114,7 @@ func file_warren_v1_audit_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_audit_proto_rawDesc), len(file_warren_v1_audit_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   36,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -404,7 +404,7 @@ type View struct {
 	// more is sent a long log in parts.
 	More bool `protobuf:"varint,21,opt,name=more,proto3" json:"more,omitempty"`
 	// The sender was restored with --discard-newer. It counts only together with the
-	// sender's statement in resumed.
+	// sender's statements in resumed and restore_details.
 	DiscardsNewer bool `protobuf:"varint,22,opt,name=discards_newer,json=discardsNewer,proto3" json:"discards_newer,omitempty"`
 	// What this machine refuses although its log does not revoke it. Only a stored View has it.
 	Kept []*KeptRevocation `protobuf:"bytes,23,rep,name=kept,proto3" json:"kept,omitempty"`
@@ -412,8 +412,10 @@ type View struct {
 	KeptElsewhere []*KeptRevocation `protobuf:"bytes,24,rep,name=kept_elsewhere,json=keptElsewhere,proto3" json:"kept_elsewhere,omitempty"`
 	// The sender was restored, and waits for its members; see CatchUpService.Awaited.
 	AwaitsMembers bool `protobuf:"varint,25,opt,name=awaits_members,json=awaitsMembers,proto3" json:"awaits_members,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The RestoreDetails of the statements in resumed.
+	RestoreDetails []*Statement `protobuf:"bytes,26,rep,name=restore_details,json=restoreDetails,proto3" json:"restore_details,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *View) Reset() {
@@ -591,6 +593,13 @@ func (x *View) GetAwaitsMembers() bool {
 		return x.AwaitsMembers
 	}
 	return false
+}
+
+func (x *View) GetRestoreDetails() []*Statement {
+	if x != nil {
+		return x.RestoreDetails
+	}
+	return nil
 }
 
 // KeptRevocation is the target of a revocation that a member verified in a history that
@@ -1453,7 +1462,7 @@ const file_warren_v1_controller_proto_rawDesc = "" +
 	"\b_entries\"a\n" +
 	"\rAwaitResponse\x12+\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x15.warren.v1.ClaimStateR\x05state\x12#\n" +
-	"\x04view\x18\x02 \x01(\v2\x0f.warren.v1.ViewR\x04view\"\xcd\x06\n" +
+	"\x04view\x18\x02 \x01(\v2\x0f.warren.v1.ViewR\x04view\"\x8c\a\n" +
 	"\x04View\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12#\n" +
@@ -1478,7 +1487,8 @@ const file_warren_v1_controller_proto_rawDesc = "" +
 	"\x0ediscards_newer\x18\x16 \x01(\bR\rdiscardsNewer\x12-\n" +
 	"\x04kept\x18\x17 \x03(\v2\x19.warren.v1.KeptRevocationR\x04kept\x12@\n" +
 	"\x0ekept_elsewhere\x18\x18 \x03(\v2\x19.warren.v1.KeptRevocationR\rkeptElsewhere\x12%\n" +
-	"\x0eawaits_members\x18\x19 \x01(\bR\rawaitsMembers\"\xc3\x01\n" +
+	"\x0eawaits_members\x18\x19 \x01(\bR\rawaitsMembers\x12=\n" +
+	"\x0frestore_details\x18\x1a \x03(\v2\x14.warren.v1.StatementR\x0erestoreDetails\"\xc3\x01\n" +
 	"\x0eKeptRevocation\x12-\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x19.warren.v1.RevocationKindR\x04kind\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\fR\x06target\x12\x1a\n" +
@@ -1601,37 +1611,38 @@ var file_warren_v1_controller_proto_depIdxs = []int32{
 	21, // 13: warren.v1.View.checkpoints:type_name -> warren.v1.Statement
 	7,  // 14: warren.v1.View.kept:type_name -> warren.v1.KeptRevocation
 	7,  // 15: warren.v1.View.kept_elsewhere:type_name -> warren.v1.KeptRevocation
-	23, // 16: warren.v1.KeptRevocation.kind:type_name -> warren.v1.RevocationKind
-	21, // 17: warren.v1.KeptRevocation.replacement:type_name -> warren.v1.Statement
-	21, // 18: warren.v1.FollowRequest.facts:type_name -> warren.v1.Statement
-	21, // 19: warren.v1.AttendResponse.revocations:type_name -> warren.v1.Statement
-	21, // 20: warren.v1.AnnounceRequest.facts:type_name -> warren.v1.Statement
-	21, // 21: warren.v1.RenewRequest.statement:type_name -> warren.v1.Statement
-	21, // 22: warren.v1.LedgerResponse.invites:type_name -> warren.v1.Statement
-	24, // 23: warren.v1.LedgerResponse.claims:type_name -> warren.v1.StoredClaim
-	0,  // 24: warren.v1.EnrolService.Greet:input_type -> warren.v1.GreetRequest
-	2,  // 25: warren.v1.EnrolService.Claim:input_type -> warren.v1.ClaimRequest
-	4,  // 26: warren.v1.EnrolService.Await:input_type -> warren.v1.AwaitRequest
-	10, // 27: warren.v1.ControllerService.Follow:input_type -> warren.v1.FollowRequest
-	11, // 28: warren.v1.ControllerService.Attend:input_type -> warren.v1.AttendRequest
-	13, // 29: warren.v1.ControllerService.Announce:input_type -> warren.v1.AnnounceRequest
-	15, // 30: warren.v1.ControllerService.Propose:input_type -> warren.v1.ProposeRequest
-	17, // 31: warren.v1.ControllerService.Renew:input_type -> warren.v1.RenewRequest
-	19, // 32: warren.v1.ControllerService.Ledger:input_type -> warren.v1.LedgerRequest
-	1,  // 33: warren.v1.EnrolService.Greet:output_type -> warren.v1.GreetResponse
-	3,  // 34: warren.v1.EnrolService.Claim:output_type -> warren.v1.ClaimResponse
-	5,  // 35: warren.v1.EnrolService.Await:output_type -> warren.v1.AwaitResponse
-	6,  // 36: warren.v1.ControllerService.Follow:output_type -> warren.v1.View
-	12, // 37: warren.v1.ControllerService.Attend:output_type -> warren.v1.AttendResponse
-	14, // 38: warren.v1.ControllerService.Announce:output_type -> warren.v1.AnnounceResponse
-	16, // 39: warren.v1.ControllerService.Propose:output_type -> warren.v1.ProposeResponse
-	18, // 40: warren.v1.ControllerService.Renew:output_type -> warren.v1.RenewResponse
-	20, // 41: warren.v1.ControllerService.Ledger:output_type -> warren.v1.LedgerResponse
-	33, // [33:42] is the sub-list for method output_type
-	24, // [24:33] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	21, // 16: warren.v1.View.restore_details:type_name -> warren.v1.Statement
+	23, // 17: warren.v1.KeptRevocation.kind:type_name -> warren.v1.RevocationKind
+	21, // 18: warren.v1.KeptRevocation.replacement:type_name -> warren.v1.Statement
+	21, // 19: warren.v1.FollowRequest.facts:type_name -> warren.v1.Statement
+	21, // 20: warren.v1.AttendResponse.revocations:type_name -> warren.v1.Statement
+	21, // 21: warren.v1.AnnounceRequest.facts:type_name -> warren.v1.Statement
+	21, // 22: warren.v1.RenewRequest.statement:type_name -> warren.v1.Statement
+	21, // 23: warren.v1.LedgerResponse.invites:type_name -> warren.v1.Statement
+	24, // 24: warren.v1.LedgerResponse.claims:type_name -> warren.v1.StoredClaim
+	0,  // 25: warren.v1.EnrolService.Greet:input_type -> warren.v1.GreetRequest
+	2,  // 26: warren.v1.EnrolService.Claim:input_type -> warren.v1.ClaimRequest
+	4,  // 27: warren.v1.EnrolService.Await:input_type -> warren.v1.AwaitRequest
+	10, // 28: warren.v1.ControllerService.Follow:input_type -> warren.v1.FollowRequest
+	11, // 29: warren.v1.ControllerService.Attend:input_type -> warren.v1.AttendRequest
+	13, // 30: warren.v1.ControllerService.Announce:input_type -> warren.v1.AnnounceRequest
+	15, // 31: warren.v1.ControllerService.Propose:input_type -> warren.v1.ProposeRequest
+	17, // 32: warren.v1.ControllerService.Renew:input_type -> warren.v1.RenewRequest
+	19, // 33: warren.v1.ControllerService.Ledger:input_type -> warren.v1.LedgerRequest
+	1,  // 34: warren.v1.EnrolService.Greet:output_type -> warren.v1.GreetResponse
+	3,  // 35: warren.v1.EnrolService.Claim:output_type -> warren.v1.ClaimResponse
+	5,  // 36: warren.v1.EnrolService.Await:output_type -> warren.v1.AwaitResponse
+	6,  // 37: warren.v1.ControllerService.Follow:output_type -> warren.v1.View
+	12, // 38: warren.v1.ControllerService.Attend:output_type -> warren.v1.AttendResponse
+	14, // 39: warren.v1.ControllerService.Announce:output_type -> warren.v1.AnnounceResponse
+	16, // 40: warren.v1.ControllerService.Propose:output_type -> warren.v1.ProposeResponse
+	18, // 41: warren.v1.ControllerService.Renew:output_type -> warren.v1.RenewResponse
+	20, // 42: warren.v1.ControllerService.Ledger:output_type -> warren.v1.LedgerResponse
+	34, // [34:43] is the sub-list for method output_type
+	25, // [25:34] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_warren_v1_controller_proto_init() }

@@ -129,7 +129,7 @@ func (s *service) run(ctx context.Context, req *registerv1.ImportRequest, send f
 	writes := total > 0 && !req.GetDryRun()
 	if stale := planned.Preview.GetFreshness().GetStale(); writes && stale != "" {
 		// An old copy lacks rows, which would then be added twice.
-		return fault.New(fault.Unavailable, "nothing was imported, because %s", stale).Try("again when warren status shows a leader; --dry-run works meanwhile")
+		return fault.New(fault.Unavailable, "nothing was imported, because %s", stale).Try("%s; --dry-run works meanwhile", store.StaleHint(stale))
 	}
 	if err := send(&registerv1.ImportResponse{Preview: planned.Preview, Total: total}); err != nil || !writes {
 		return err

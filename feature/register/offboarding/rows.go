@@ -38,7 +38,7 @@ func (r rows) open(ctx context.Context) (*book.Book, error) {
 	if len(r.register.Host.Machine.View.ControllersBefore(command.RowsSince)) > 0 {
 		return nil, nil
 	}
-	return nil, fault.New(fault.Unavailable, "the customer's rows of the register are not known: %s", stale).Try("again once a controller answers; warren status")
+	return nil, fault.New(fault.Unavailable, "the customer's rows of the register are not known: %s", stale).Try("%s", store.StaleHint(stale))
 }
 
 // export writes a CSV file for each table in which a customer has rows, as "warren register export" does.

@@ -18,10 +18,12 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	registerv1 "warren/api/warren/register/v1"
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/audit"
 	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/consensus/trust"
 	"warren/feature/register/store"
+	"warren/node/catchup"
 	"warren/node/controller"
 	"warren/node/directory"
 	"warren/node/fault"
@@ -53,6 +55,8 @@ type secret struct {
 	// keptAs is the name under which a version is shown that only this machine has, and that no
 	// version on the controllers stands for.
 	keptAs string
+	// lostAs is the keptAs of a version that this one has replaced unknowingly.
+	lostAs string
 	// revision is the unique revision that the controllers have under its title, or 0. Saving the
 	// secret replaces that version.
 	revision uint64
@@ -74,6 +78,8 @@ type localCopy struct {
 	// sequence is the controller's sequence of documents when all secrets were last fetched.
 	sequence           uint64
 	fetchedAt, savedAt time.Time
+	// unheard names the technicians' machines that have not connected since a restore.
+	unheard []string
 }
 
 // snapshot is the copy after the last update. confirmed is when a controller last confirmed it, in
@@ -83,6 +89,7 @@ type snapshot struct {
 	confirmed int64
 	// hasLost says that the controllers lack a version that this machine has.
 	hasLost bool
+	unheard []string
 }
 
 // load reads the file, and starts with an empty copy if the file does not verify.
@@ -99,7 +106,7 @@ func (c *localCopy) load() {
 
 	listed, _, err := verifyList(c.file.GetVersions(), log, verifyHeld)
 	if err != nil || c.accept(listed, c.file.GetRestored(), document.Epoch(c.file.GetEpoch())) != nil {
-		c.file = &continuityv1.SecretCopy{Kept: c.file.GetKept()}
+		c.file = &continuityv1.SecretCopy{Kept: c.file.GetKept(), Followed: c.file.GetFollowed()}
 	}
 	c.publish()
 }
@@ -123,7 +130,7 @@ func (c *localCopy) refresh(ctx context.Context, idle bool) ([]secret, *register
 	case <-ctx.Done():
 	}
 	latest := c.latest.Load()
-	freshness := &registerv1.Freshness{Confirmed: latest.confirmed}
+	freshness := &registerv1.Freshness{Confirmed: latest.confirmed, Unheard: latest.unheard}
 	if stale != nil {
 		freshness.Stale = fault.Of(stale).Message
 	}
@@ -153,7 +160,8 @@ func (c *localCopy) fetch(ctx context.Context, idle bool) error {
 		return errNoController
 	}
 	read := controller.Client(h.Controllers, fleetv1connect.NewDocumentStoreServiceClient).Read
-	restored := h.Machine.Restored()
+	restore := h.Machine.LastRestore()
+	restored := max(0, restore.Time.UnixMilli())
 	request := &fleetv1.ReadDocumentsRequest{Kind: document.Secret, WithDeletions: true}
 	onlySequence := idle && time.Since(c.fetchedAt) < fetchEvery && !c.hasLost()
 	if onlySequence {
@@ -172,10 +180,11 @@ func (c *localCopy) fetch(ctx context.Context, idle bool) error {
 		}
 	}
 
+	c.unheard = catchup.MissingNames(&warrenv1.AwaitedMembers{Missing: answer.GetUnheard()}, h.Machine.Shown())
 	changed := false
 	if !onlySequence {
 		before := proto.CloneOf(c.file)
-		if err := c.adopt(answer, restored); err != nil {
+		if err := c.adopt(answer, restore); err != nil {
 			return err
 		}
 		c.sequence = answer.GetSequence()
@@ -199,7 +208,7 @@ func (c *localCopy) save() {
 
 // adopt makes a controller's list of all secrets the copy. After a restore, it keeps the versions
 // that the list lacks.
-func (c *localCopy) adopt(answer *fleetv1.ReadDocumentsResponse, restored int64) error {
+func (c *localCopy) adopt(answer *fleetv1.ReadDocumentsResponse, restore audit.Resumption) error {
 	known := map[string]secret{}
 	for _, s := range slices.Concat(c.secrets, c.kept) {
 		known[string(s.raw)] = s
@@ -214,6 +223,7 @@ func (c *localCopy) adopt(answer *fleetv1.ReadDocumentsResponse, restored int64)
 		return err
 	}
 
+	restored := max(0, restore.Time.UnixMilli())
 	epoch := document.EpochOf(answer.GetSequence())
 	kept := slices.Concat(c.kept, removals)
 	wasRestored := restored != c.file.GetRestored() || uint64(epoch) != c.file.GetEpoch()
@@ -227,13 +237,13 @@ func (c *localCopy) adopt(answer *fleetv1.ReadDocumentsResponse, restored int64)
 		}
 	}
 
-	// The epoch is not signed, so only the first one after a signed restore may discard anything.
-	isFirst := restored != c.file.GetRestored() || !store.FollowsSignedRestore(document.Epoch(c.file.GetEpoch()).Began(), restored)
-	if epoch.Discards() && isFirst && store.FollowsSignedRestore(epoch.Began(), restored) {
-		kept = slices.DeleteFunc(kept, func(s secret) bool { return document.EpochOf(s.doc.Seen) < epoch })
-	}
 	if err := c.accept(listed, restored, epoch); err != nil {
 		return err
+	}
+
+	if restore.Details != nil && c.file.GetFollowed() != restored {
+		kept = slices.DeleteFunc(kept, func(s secret) bool { return isGivenUp(s, restore, len(stillListed[s.name]) > 0) })
+		c.file.Followed = restored // once only, since a controller could later pretend to have lost more
 	}
 	c.setKept(c.stillKept(kept))
 	return nil
@@ -264,13 +274,20 @@ func verifyList(versions [][]byte, log *trust.Log, verify func([]byte, *trust.Lo
 // accept makes verified secrets the copy. It refuses a version that is older than one which this
 // machine has held, since that could bring back a reader who was removed. A restore that an admin
 // has signed, which changes restored, lifts that rule. After any other, which changes only the
-// epoch, such a version is doubtful.
+// epoch, such a version is doubtful, and is left out unless this machine still has a newer one.
 func (c *localCopy) accept(listed []secret, restored int64, epoch document.Epoch) error {
 	log := c.register.Host.Machine.Trust()
 	newest := map[string]*continuityv1.SecretCopy_Newest{}
 	if restored == c.file.GetRestored() {
 		maps.Copy(newest, c.file.GetNewest())
 	}
+	held := groupByName(slices.Concat(c.secrets, c.kept))
+	listed = slices.DeleteFunc(listed, func(s secret) bool {
+		seen := newest[s.name].GetSeen()
+		isRolledBack := s.doc.Seen < seen && document.EpochOf(seen) < epoch
+		return isRolledBack && !slices.ContainsFunc(held[s.name], func(other secret) bool { return other.doc.Seen >= seen })
+	})
+
 	var versions [][]byte
 	for i := range listed {
 		s := &listed[i]
@@ -290,7 +307,7 @@ func (c *localCopy) accept(listed []secret, restored int64, epoch document.Epoch
 		default:
 			// Only an admin, or the author of a trusted version, can be known to be entitled to replace it.
 			entitled := previous == nil || author.Admin || sameAuthor && !previous.GetDoubtful()
-			s.doubtful = !isActive(author) || !entitled
+			s.doubtful = !author.Active(time.Now()) || !entitled
 		}
 		newest[s.name] = &continuityv1.SecretCopy_Newest{Seen: s.doc.Seen, Author: signer, Doubtful: s.doubtful}
 	}
@@ -327,5 +344,3 @@ func decodeSecret(raw []byte, version *document.Version) secret {
 	}
 	return s
 }
-
-func isActive(t trust.Technician) bool { return t.Name != "" && !t.Revoked && !t.Ended(time.Now()) }

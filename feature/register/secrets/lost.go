@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/audit"
 	"warren/consensus/document"
 	"warren/consensus/trust"
 	"warren/feature/register/store"
@@ -24,6 +25,9 @@ import (
 // lostSuffix is added to the name of a lost version that somebody has replaced without having seen
 // it. No secret can have such a name.
 const lostSuffix = ".lost"
+
+// maxAncestors bounds the epochs for which a version names what it has replaced.
+const maxAncestors = 16
 
 // title returns the name under which the secret is listed and found.
 func (s secret) title() string { return cmp.Or(s.keptAs, s.name) }
@@ -62,8 +66,35 @@ func (c *localCopy) isNewer(a, b secret) bool {
 func (c *localCopy) replaces(newer, older secret) bool {
 	self, _ := c.register.Host.Machine.Trust().TechnicianOfNode(c.register.Host.Machine.ID)
 	isSameHistory := document.EpochOf(newer.doc.Seen) == document.EpochOf(older.doc.Seen)
-	hasSeen := isSameHistory || newer.doc.Signer().Equal(self.Key)
-	return c.isNewer(newer, older) && (hasSeen || newer.doc.Deleted || older.doc.Deleted)
+	hasSeen := isSameHistory || newer.doc.Signer().Equal(self.Key) || newer.descendsFrom(older)
+	isSignedLater := newer.doc.Seen > older.doc.Seen // a version's time is only the controller's word
+	return isSignedLater && c.isNewer(newer, older) && (hasSeen || newer.doc.Deleted || older.doc.Deleted)
+}
+
+// isGivenUp reports whether the admin who signed a restore has discarded a version, or shows that its
+// secret was removed before the backup.
+func isGivenUp(s secret, restore audit.Resumption, isListed bool) bool {
+	if s.doc.Deleted { // the controllers take no removal back after a discard, however old it is
+		return !restore.DiscardsSince.IsZero() && !s.doc.Time.After(restore.Time)
+	}
+	return restore.Discards(s.doc.Time) || !isListed && s.doc.Precedes(restore.Floor)
+}
+
+// descendsFrom reports whether s was made from older or from a later version of older's epoch, directly
+// or through other versions.
+func (s secret) descendsFrom(older secret) bool {
+	return slices.ContainsFunc(s.GetAncestors(), func(seen uint64) bool {
+		return seen >= older.doc.Seen && document.EpochOf(seen) == document.EpochOf(older.doc.Seen)
+	})
+}
+
+// ancestorsOfNext returns the Ancestors of the version that replaces s.
+func (s secret) ancestorsOfNext() []uint64 {
+	ancestors := slices.DeleteFunc(slices.Clone(s.GetAncestors()), func(seen uint64) bool {
+		return document.EpochOf(seen) == document.EpochOf(s.doc.Seen)
+	})
+	ancestors = append(ancestors, s.doc.Seen)
+	return ancestors[max(0, len(ancestors)-maxAncestors):]
 }
 
 // stillKept returns the candidates that the controllers do not list, that nothing replaces, and that
@@ -107,7 +138,7 @@ func (c *localCopy) setKept(kept []secret) {
 }
 
 // handBack offers the controllers the kept versions that are newer than theirs, and reports whether
-// they have answered. It drops those that they have removed before the backup, or offboarded.
+// they have answered. It drops those of offboarded customers.
 func (c *localCopy) handBack(ctx context.Context) bool {
 	listed := groupByName(c.secrets)
 	var offered [][]byte
@@ -121,11 +152,8 @@ func (c *localCopy) handBack(ctx context.Context) bool {
 		return false
 	}
 
-	answer, err := store.HandBack(ctx, &c.register.Host, nil, offered)
-	c.drop(func(s secret) bool {
-		isGone := slices.Contains(answer.GetRemovedSecrets(), s.name) || slices.Contains(answer.GetFormerCustomers(), s.customer)
-		return isGone && len(listed[s.name]) == 0 // or a controller's word would bring an older version back
-	})
+	formerCustomers, err := store.HandBack(ctx, &c.register.Host, nil, offered)
+	c.drop(func(s secret) bool { return slices.Contains(formerCustomers, s.customer) && len(listed[s.name]) == 0 })
 	return err == nil
 }
 
@@ -168,9 +196,12 @@ func (c *localCopy) publish() {
 		shown[title] = s.asKept(title, listedRevision[title])
 	}
 
-	latest := &snapshot{confirmed: c.file.GetConfirmed()}
+	latest := &snapshot{confirmed: c.file.GetConfirmed(), unheard: c.unheard}
 	latest.hasLost = slices.ContainsFunc(c.kept, func(s secret) bool { return !s.doc.Deleted })
 	for _, s := range shown {
+		if lost := shown[s.title()+lostSuffix]; lost.doc != nil && !lost.doc.Deleted {
+			s.lostAs = lost.title()
+		}
 		if !s.doc.Deleted {
 			latest.secrets = append(latest.secrets, s)
 		}

@@ -2,24 +2,15 @@ package secrets
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/ed25519"
-	"errors"
-	"io/fs"
-	"net/http"
-	"os"
-	"slices"
-	"sync"
+	"time"
 
 	continuityv1 "warren/api/warren/continuity/v1"
-	"warren/api/warren/continuity/v1/continuityv1connect"
 	"warren/consensus/trust"
-	"warren/mesh/identity"
-	"warren/node/controller"
-	"warren/node/directory"
+	"warren/feature/register/store"
 	"warren/node/fault"
-	"warren/node/statedir"
+	"warren/node/problem"
 )
 
 // The values of Secret.Recovery. It is empty for a secret that is not meant for the recovery key.
@@ -49,7 +40,8 @@ func wantsRecovery(old secret, req *continuityv1.SaveSecretRequest, needs int) b
 	case req.Recovery != nil:
 		return req.GetRecovery()
 	case needs > 1:
-		return old.sharesNeeded() > 1 && old.hasRecoverySeal() && !old.doubtful
+		isVouchedFor := !old.doubtful || len(req.GetRecoveryKey()) > 0
+		return old.sharesNeeded() > 1 && old.hasRecoverySeal() && isVouchedFor
 	}
 	return req.GetCreate() || old.GetRecovery() != nil
 }
@@ -57,86 +49,58 @@ func wantsRecovery(old secret, req *continuityv1.SaveSecretRequest, needs int) b
 // newRecoverySeal returns the RecoverySeal for seal to fill in. It has no key while a controller could
 // open the secret with that key, and r.unsealedBecause then says why.
 func (r *request) newRecoverySeal(ctx context.Context, old secret, requested bool) (*continuityv1.RecoverySeal, error) {
-	holder, unanswered := r.locateRecoveryKey(ctx)
+	r.askForRecoveryKey(ctx)
+	log := r.Host.Machine.Trust()
+	holder, unanswered := r.locateRecoveryKey()
+	wasSealed := old.recoveryState(log) == recoverySealed && !old.doubtful // so its author knew the key to be gone
 	switch {
 	case holder != "" && requested:
 		return nil, fault.New(fault.Conflict, "the recovery key still lies on controller %s, which could then open the secret", holder).
-			Try("again after moving the key off that machine; warren status there names the file")
+			Try("again after moving the key off that machine: recovery.txt in its state folder, or the file that warren init has saved")
 	case holder != "":
 		r.unsealedBecause = "that key still lies on controller " + holder
-	case unanswered != "" && !requested && !old.hasRecoverySeal():
-		r.unsealedBecause = "controller " + unanswered + " is down or too old to say whether that key still lies there"
+	case unanswered == "" || wasSealed:
+		return &continuityv1.RecoverySeal{Key: log.RecoveryKey()}, nil
+	case requested:
+		return nil, fault.New(fault.Unavailable, "controller %s is down or too old to say whether the recovery key still lies there", unanswered).
+			Try("again after starting or upgrading it; if it is lost, warren technicians replace-recovery-key")
 	default:
-		return &continuityv1.RecoverySeal{Key: r.Host.Machine.Trust().RecoveryKey()}, nil
+		r.unsealedBecause = "controller " + unanswered + " is down or too old to say whether that key still lies there"
 	}
 	return &continuityv1.RecoverySeal{}, nil
 }
 
-// locateRecoveryKey asks the controllers for the recovery key. It returns the name of one that has it.
-// Creating a mesh leaves the key on the first controller, so that one is returned as unanswered unless
-// it has said, now or earlier, that the key is gone.
-func (k *keeper) locateRecoveryKey(ctx context.Context) (holder, unanswered string) {
+// unsealedProblems names the secrets that are meant for the recovery key and that it does not open, as far
+// as this machine's technician may change them. A key that lies on a controller is a problem of its own.
+func (k *keeper) unsealedProblems() []problem.Problem {
+	latest := k.copy.latest.Load()
+	if latest == nil {
+		return nil
+	}
+	if holder, _ := k.locateRecoveryKey(); holder != "" {
+		return nil
+	}
+
 	log := k.Host.Machine.Trust()
-	var controllers []trust.Device
-	for _, id := range log.Controllers() {
-		machine, _ := log.Device(id)
-		controllers = append(controllers, machine)
-	}
-	slices.SortFunc(controllers, func(a, b trust.Device) int { return cmp.Compare(a.Sequence, b.Sequence) })
-
-	ctx, cancel := context.WithTimeout(ctx, directory.OptionalWait)
-	defer cancel()
-	var asking sync.WaitGroup
-	for _, machine := range controllers {
-		asking.Go(func() { k.askForRecoveryKey(ctx, machine.ID) })
-	}
-	asking.Wait()
-
-	for i, machine := range controllers {
-		switch hasKey, answered := k.lastAnswer(machine.ID); {
-		case hasKey:
-			return machine.Name, ""
-		case !answered && i == 0:
-			unanswered = machine.Name
+	self, _ := log.TechnicianOfNode(k.Host.Machine.ID)
+	visible := k.visibleTo(self)
+	var names []string
+	for _, s := range latest.secrets {
+		mayChange := (self.Admin || s.doc.Author == self.Name) && s.keptAs == "" && store.SeesSecretsOf(visible, s.customer)
+		if mayChange && s.GetRecovery() != nil && s.recoveryState(log) != recoverySealed {
+			names = append(names, s.name)
 		}
 	}
-	return "", unanswered
-}
-
-func (k *keeper) askForRecoveryKey(ctx context.Context, id identity.NodeID) {
-	client := controller.Client(&http.Client{Transport: k.Host.Controllers.To(id)}, continuityv1connect.NewRecoveryKeyServiceClient)
-	if answer, err := client.Locate(ctx, &continuityv1.LocateRecoveryKeyRequest{}); err == nil {
-		k.hasRecoveryKey.Store(id, answer.GetHere())
-	}
-}
-
-func (k *keeper) lastAnswer(id identity.NodeID) (hasKey, answered bool) {
-	answer, answered := k.hasRecoveryKey.Load(id)
-	hasKey, _ = answer.(bool)
-	return hasKey, answered
-}
-
-// watchRecoveryKey asks the controllers until the key is known to be gone from them, so that secrets are
-// sealed to it also while the first controller is down.
-func (k *keeper) watchRecoveryKey(ctx context.Context) {
-	for _, id := range k.Host.Machine.Trust().Controllers() {
-		if hasKey, answered := k.lastAnswer(id); hasKey || !answered {
-			k.locateRecoveryKey(ctx)
-			return
-		}
-	}
-}
-
-// Locate implements RecoveryKeyService on a controller. A file that cannot be read may have the key.
-func (k *keeper) Locate(context.Context, *continuityv1.LocateRecoveryKeyRequest) (*continuityv1.LocateRecoveryKeyResponse, error) {
-	text, err := os.ReadFile(k.Host.Machine.Files.Dir().Recovery())
-	if err != nil {
-		return &continuityv1.LocateRecoveryKeyResponse{Here: !errors.Is(err, fs.ErrNotExist)}, nil
+	if len(names) == 0 || !self.Active(time.Now()) {
+		return nil
 	}
 
-	key, _ := statedir.ReadRecoveryKey(text) // the file may have been emptied
-	isCurrent := key != nil && k.Host.Machine.Trust().CheckRecoveryKey(key) == nil
-	return &continuityv1.LocateRecoveryKeyResponse{Here: isCurrent}, nil
+	listed := fault.FirstNames(names)
+	return []problem.Problem{{
+		Code: problem.SecretsUnsealed, Severity: problem.Info, Target: problem.Here, Args: []string{listed},
+		Summary: "the recovery key does not open these secrets until they are sealed again: " + listed,
+		Hint:    "as a reader of each, warren secrets set NAME --recovery",
+	}}
 }
 
 // openWithRecoveryKey returns the password of a secret that is sealed to the recovery key with this seed.

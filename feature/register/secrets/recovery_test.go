@@ -2,8 +2,11 @@ package secrets
 
 import (
 	"bytes"
+	"context"
 	"crypto/ed25519"
+	"errors"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -106,6 +109,78 @@ func TestNothingIsSealedToAKeyThatAControllerMayHave(t *testing.T) {
 	w.save(&continuityv1.SaveSecretRequest{Recovery: new(true)})
 	if !w.opens(key, "two") {
 		t.Error("it is not sealed once the key is gone")
+	}
+}
+
+func TestTheKeyIsKnownToBeGoneWhileTheFirstControllerIsDown(t *testing.T) {
+	w := newWorld(t)
+	var locate func() (*continuityv1.LocateRecoveryKeyResponse, error)
+	w.Mux.Handle(rpc.Service(continuityv1connect.RegisterRecoveryKeyServiceHandler).Handler(locateFunc(func() (*continuityv1.LocateRecoveryKeyResponse, error) { return locate() })))
+	isUp := func() (*continuityv1.LocateRecoveryKeyResponse, error) { return w.service.keeper.Locate(w.Ctx, nil) }
+	isDown := func() (*continuityv1.LocateRecoveryKeyResponse, error) { return nil, errNoController }
+	key := w.moveRecoveryKey()
+
+	locate = isDown
+	w.save(&continuityv1.SaveSecretRequest{Create: true, Password: "one"})
+	if _, err := w.service.Save(w.Ctx, &continuityv1.SaveSecretRequest{Name: "router", Recovery: new(true)}); fault.KindOf(err) != fault.Unavailable {
+		t.Errorf("on request, while nothing is known: %v", err)
+	}
+	if listed := w.service.keeper.unsealedProblems(); len(listed) != 1 || listed[0].Args[0] != "router" {
+		t.Errorf("status has %v", listed)
+	}
+
+	locate = isUp
+	w.service.keeper.askForRecoveryKey(w.Ctx)
+	locate = isDown
+	w.restart()
+	w.save(&continuityv1.SaveSecretRequest{Password: "two"})
+	if !w.opens(key, "two") || len(w.service.keeper.unsealedProblems()) > 0 {
+		t.Error("the controller's answer was not remembered")
+	}
+}
+
+type locateFunc func() (*continuityv1.LocateRecoveryKeyResponse, error)
+
+func (f locateFunc) Locate(context.Context, *continuityv1.LocateRecoveryKeyRequest) (*continuityv1.LocateRecoveryKeyResponse, error) {
+	return f()
+}
+
+func TestTheFileThatInitHasSavedLiesOnTheController(t *testing.T) {
+	w := newWorld(t)
+	w.serveLocate()
+	key := w.recoveryKey()
+	saved := filepath.Join(t.TempDir(), "recovery-firm.txt")
+	if err := errors.Join(os.Rename(w.Home.Dir().Recovery(), saved), w.Home.NoteRecoveryKeyFile(saved)); err != nil {
+		t.Fatal(err)
+	}
+	w.save(&continuityv1.SaveSecretRequest{Create: true, Password: "one"})
+	if w.opens(key, "one") {
+		t.Error("it is sealed while the file is there")
+	}
+
+	if err := os.Remove(saved); err != nil {
+		t.Fatal(err)
+	}
+	w.save(&continuityv1.SaveSecretRequest{Password: "two"})
+	if !w.opens(key, "two") {
+		t.Error("it is not sealed once the file is gone")
+	}
+}
+
+func TestABreakGlassSecretOfARemovedAuthorKeepsItsSeal(t *testing.T) {
+	w := newWorld(t)
+	w.serveLocate()
+	key := w.moveRecoveryKey()
+	s := sealed{&continuityv1.SealedSecret{Recovery: &continuityv1.RecoverySeal{Key: w.Log().RecoveryKey()}}, "router", ""}
+	if err := s.seal("one", [][]byte{w.keys["ben"][ed25519.SeedSize:], w.keys["eve"][ed25519.SeedSize:]}, 2); err != nil {
+		t.Fatal(err)
+	}
+	w.putAs("eve", s.SealedSecret)
+	w.Revoke(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, w.keys["eve"][ed25519.SeedSize:])
+
+	saved := w.save(&continuityv1.SaveSecretRequest{Readers: []string{"ben", "owner"}, RecoveryKey: key.Seed()})
+	if saved.GetNeeds() != 2 || !w.opens(key, "one") {
+		t.Errorf("it is %v", saved)
 	}
 }
 

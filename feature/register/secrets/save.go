@@ -28,7 +28,7 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 		return nil, err
 	}
 	if stale := call.freshness.GetStale(); stale != "" {
-		return nil, fault.New(fault.Unavailable, "secrets cannot be changed now: %s", stale).Try("warren status")
+		return nil, fault.New(fault.Unavailable, "secrets cannot be changed now: %s", stale).Try("%s", store.StaleHint(stale))
 	}
 	writer, err := call.Host.Documents.NewWriter(ctx, document.Draft{Kind: document.Secret, Name: req.GetName()})
 	if err != nil {
@@ -48,6 +48,9 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 		return nil, err
 	}
 	next := sealed{proto.CloneOf(old.SealedSecret), old.name, old.customer}
+	if !req.GetCreate() {
+		next.Ancestors = old.ancestorsOfNext()
+	}
 	if req.Note != nil {
 		next.Note = req.GetNote()
 	}
@@ -75,6 +78,9 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 	saved := call.describe(secret{sealed: next, doc: &document.Version{Author: call.caller.Name, Time: time.Now()}}, nil)
 	saved.Revision = written.GetUniqueRevision()
 	saved.UnsealedBecause = call.unsealedBecause
+	if !req.GetCreate() {
+		saved.Unheard = call.freshness.GetUnheard()
+	}
 	return saved, nil
 }
 
@@ -130,6 +136,9 @@ func (r *request) reseal(ctx context.Context, next sealed, old secret, req *cont
 	forRecovery := wantsRecovery(old, req, needs)
 	if !forRecovery {
 		next.Recovery = nil
+		if req.Recovery == nil && old.sharesNeeded() > 1 && old.hasRecoverySeal() {
+			r.unsealedBecause = "this machine cannot confirm that " + old.doc.Author + " was entitled to ask for that"
+		}
 	}
 	asksForSeal := req.GetRecovery() || len(req.GetRecoveryKey()) > 0
 	lacksSeal := forRecovery && asksForSeal && old.recoveryState(r.Host.Machine.Trust()) != recoverySealed
@@ -214,7 +223,7 @@ func (r *request) readerKeys(old secret, customer string, req *continuityv1.Save
 	}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		switch t, _ := r.Host.Machine.Shown().TechnicianByName(name); {
-		case !isActive(t):
+		case !t.Active(time.Now()):
 			return nil, fault.New(fault.NotFound, "there is no technician %.70q with access", name).Try("warren technicians")
 		case t.ServiceAccount:
 			return nil, fault.New(fault.Invalid, "%s is a service account, which cannot read secrets", t.Name).Try("a person; warren technicians lists them")

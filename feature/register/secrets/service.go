@@ -22,6 +22,7 @@ import (
 	"warren/node/controller"
 	"warren/node/fault"
 	"warren/node/host"
+	"warren/node/problem"
 )
 
 const (
@@ -41,9 +42,8 @@ const (
 // keeper holds the secrets on one member.
 type keeper struct {
 	*store.Register
-	copy localCopy
-	// hasRecoveryKey maps a controller's NodeID to its last answer to Locate, a bool.
-	hasRecoveryKey sync.Map
+	copy        localCopy
+	keyLocation keyLocation
 
 	mu sync.Mutex
 	// noteTimes are the times of the last minute's notes for the audit log.
@@ -60,11 +60,13 @@ func Feature(r *store.Register) host.Feature {
 		Parts: func() ([]host.Part, error) {
 			part := r.RefreshPart(copyFile, time.Minute, func(ctx context.Context) bool {
 				_, freshness := k.copy.refresh(ctx, true)
-				k.watchRecoveryKey(ctx)
+				if !k.isKeyOffControllers() {
+					k.askForRecoveryKey(ctx)
+				}
 				return freshness.GetStale() == "" && !k.copy.hasLost()
 			})
-			part.Problems = k.copy.problems
-			return []host.Part{part}, nil
+			part.Problems = func() []problem.Problem { return append(k.copy.problems(), k.unsealedProblems()...) }
+			return []host.Part{part, {Name: "recovery-key", On: host.OnController, Run: k.watchRecoveryKey, Optional: true}}, nil
 		},
 		Local: func(l host.Local) []host.Route {
 			return []host.Route{host.Service(rpc.Service(continuityv1connect.RegisterSecretServiceHandler).Handler(service{k}, l.Options()))}
@@ -109,7 +111,7 @@ func (k *keeper) visibleTo(t trust.Technician) policy.Visibility {
 
 // hasAccess reports whether a technician is an active person, and may see the secrets of a customer.
 func (k *keeper) hasAccess(t trust.Technician, customer string) bool {
-	return isActive(t) && !t.ServiceAccount && store.SeesSecretsOf(k.visibleTo(t), customer)
+	return t.Active(time.Now()) && !t.ServiceAccount && store.SeesSecretsOf(k.visibleTo(t), customer)
 }
 
 func (r *request) find(name string) (secret, error) {
@@ -141,7 +143,7 @@ func (k *keeper) describe(s secret, b *book.Book) *continuityv1.Secret {
 	message := &continuityv1.Secret{
 		Name: s.title(), Customer: s.customer, Component: s.GetComponent(), Note: s.GetNote(), Needs: uint32(s.sharesNeeded()),
 		Author: s.doc.Author, Changed: s.doc.Time.UnixMilli(), Revision: s.revision,
-		Recovery: s.recoveryState(k.Host.Machine.Trust()),
+		Recovery: s.recoveryState(k.Host.Machine.Trust()), LostAs: s.lostAs,
 	}
 	for i, key := range s.knowers() {
 		switch t := k.technician(key); {
@@ -254,7 +256,7 @@ func (s service) reveal(ctx context.Context, req *continuityv1.SecretRequest, wo
 	if err != nil {
 		return nil, err
 	}
-	return &continuityv1.SecretText{Text: text, Freshness: call.freshness}, nil
+	return &continuityv1.SecretText{Text: text, Freshness: call.freshness, LostAs: target.lostAs}, nil
 }
 
 func (s service) Open(ctx context.Context, req *continuityv1.SecretRequest) (*continuityv1.SecretText, error) {

@@ -66,6 +66,8 @@ type position struct {
 	// restored is when the controllers were last restored before the rows were fetched, in Unix
 	// milliseconds.
 	restored int64
+	// discarded is the time of the last restore with --discard-newer that the copy has followed.
+	discarded int64
 }
 
 func (c *localCopy) currentRows() rows.Set { return c.current().rows }
@@ -172,7 +174,7 @@ func (c *localCopy) save(snap snapshot) error {
 // them, and the file or have has newer rows, it returns the newer rows instead.
 func (c *localCopy) fromReplica(ctx context.Context, have snapshot) (snapshot, error) {
 	signed, current := replicaRows(ctx, c.host)
-	replicaPosition := position{signed.Sequence(), scopeOf(policy.Owners{All: true}), c.host.Machine.Restored()}
+	replicaPosition := position{sequence: signed.Sequence(), scope: scopeOf(policy.Owners{All: true}), restored: c.host.Machine.Restored()}
 	switch {
 	case current:
 		awaitsMembers := c.host.Restore != nil && c.host.Restore.AwaitsMembers()
@@ -196,7 +198,8 @@ func (c *localCopy) fromControllers(ctx context.Context, have snapshot) (snapsho
 	next := have
 	for wait := directory.OptionalWait; ; wait = directory.RequiredWait {
 		answer, err := c.fetch(ctx, next.sequence, wait)
-		restored := max(machine.Restored(), answer.GetRestored())
+		restore := machine.LastRestore()
+		restored := max(0, restore.Time.UnixMilli(), answer.GetRestored())
 		switch {
 		case err != nil && len(machine.View.ControllersBefore(command.RowsSince)) > 0:
 			return have, fmt.Errorf("the register needs this version of warren on every controller, but %s", fault.RunOlder(machine.View.ControllersBefore(command.RowsSince)))
@@ -205,12 +208,12 @@ func (c *localCopy) fromControllers(ctx context.Context, have snapshot) (snapsho
 		case (restored != next.restored || answer.GetSequence() < next.sequence) && next.sequence > 0 && !answer.GetCurrent():
 			return have, errNoQuorum
 		case restored != next.restored && next.sequence > 0:
-			next = snapshot{position: position{restored: restored}, lost: slices.AppendSeq(slices.Clone(have.lost), have.rows.After(0, nil))}
+			next = snapshot{position: position{restored: restored, discarded: have.discarded}, lost: slices.AppendSeq(slices.Clone(have.lost), have.rows.After(0, nil))}
 			continue
 		case answer.GetSequence() < next.sequence, answer.GetSequence() == next.sequence && answer.GetMore():
 			return have, errBehind
 		case answer.GetScope() != next.scope && next.sequence > 0:
-			next = snapshot{position: position{restored: next.restored}, lost: next.lost}
+			next = snapshot{position: position{restored: next.restored, discarded: next.discarded}, lost: next.lost}
 			continue
 		}
 		if next.rows, err = next.rows.Extend(answer.GetBatches(), machine.Trust()); err != nil {
@@ -221,9 +224,7 @@ func (c *localCopy) fromControllers(ctx context.Context, have snapshot) (snapsho
 		next.scope = answer.GetScope()
 		next.restored = restored
 		next.awaitsMembers = answer.GetAwaitsMembers()
-		if answer.GetDiscarded() && FollowsSignedRestore(time.UnixMilli(answer.GetRestored()), machine.Restored()) {
-			next.lost = nil
-		}
+		next.followDiscard(restore)
 		switch {
 		case answer.GetMore(): // fetch the next page
 		case answer.GetCurrent():

@@ -53,7 +53,7 @@ func openCopyFile(dir string) *copyFile {
 }
 
 func positionOf(p *registerv1.FetchResponse) position {
-	return position{p.GetSequence(), p.GetScope(), p.GetRestored()}
+	return position{p.GetSequence(), p.GetScope(), p.GetRestored(), p.GetDiscarded()}
 }
 
 // readPages returns the pages of the file up to the first damage. It sets f.intact if the caller
@@ -106,7 +106,7 @@ func (f *copyFile) load(log *trust.Log) (snap snapshot) {
 
 // save brings the file up to the snapshot, by appending to the file or by writing it again.
 func (f *copyFile) save(snap snapshot) (err error) {
-	canAppend := f.intact && f.scope == snap.scope && f.restored == snap.restored && f.sequence <= snap.sequence
+	canAppend := f.intact && f.scope == snap.scope && f.restored == snap.restored && f.discarded == snap.discarded && f.sequence <= snap.sequence
 	neverFetched := snap.confirmed.IsZero() && snap.sequence == 0
 	upToDate := canAppend && f.sequence == snap.sequence && !snap.confirmed.After(f.confirmed)
 	hasErasedText := snap.rows.Erased() > f.sequence
@@ -146,6 +146,7 @@ func (f *copyFile) writePages(w io.Writer, snap snapshot, after uint64) error {
 		p := page(snap.rows, policy.Owners{All: true}, after)
 		p.Scope = snap.scope
 		p.Restored = snap.restored
+		p.Discarded = snap.discarded
 		more = p.GetMore()
 		if !more {
 			p.Sequence = snap.sequence

@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -30,13 +31,13 @@ import (
 // is taken only if its signer, or the technician who hands it back, could write it now.
 
 // HandBack sends lost batches and secrets to the leader, in as many calls as their size needs.
-func HandBack(ctx context.Context, h *host.Host, batches []*warrenv1.StoredRows, secrets [][]byte) (*registerv1.HandBackResponse, error) {
+// It returns those of their customers whose offboarding an admin has signed.
+func HandBack(ctx context.Context, h *host.Host, batches []*warrenv1.StoredRows, secrets [][]byte) (formerCustomers []string, _ error) {
 	var client rpc.HTTPClient = h.Controllers
 	if leader := h.Machine.View.Now().Leader; !leader.IsZero() {
 		client = &http.Client{Transport: h.Controllers.To(leader)}
 	}
 
-	all := &registerv1.HandBackResponse{}
 	for len(batches)+len(secrets) > 0 {
 		request := &registerv1.HandBackRequest{}
 		size := 0
@@ -51,17 +52,21 @@ func HandBack(ctx context.Context, h *host.Host, batches []*warrenv1.StoredRows,
 
 		answer, err := controller.Client(client, registerv1connect.NewCopyServiceClient).HandBack(ctx, request)
 		if err != nil {
-			return all, err
+			return formerCustomers, err
 		}
-		proto.Merge(all, answer)
+		for _, stored := range answer.GetFormerCustomers() {
+			if profile, err := document.Open(stored, h.Machine.Trust()); err == nil && isOffboarding(profile) {
+				formerCustomers = append(formerCustomers, profile.Name)
+			}
+		}
 	}
-	return all, nil
+	return formerCustomers, nil
 }
 
-// FollowsSignedRestore reports whether an epoch that began at a time belongs to the last restore
-// that an admin has signed, whose time is Machine.Restored. Only such an epoch may discard anything.
-func FollowsSignedRestore(began time.Time, signed int64) bool {
-	return signed != 0 && began.Unix() >= time.UnixMilli(signed).Unix()
+// isOffboarding reports whether v is the profile of a customer whose offboarding has begun.
+func isOffboarding(v *document.Version) bool {
+	var profile customerv1.Profile
+	return v.Kind == document.Customer && proto.Unmarshal(v.Body, &profile) == nil && profile.GetOffboarding()+profile.GetOffboarded() != 0
 }
 
 // handBack is one call of HandBack on a controller.
@@ -70,7 +75,8 @@ type handBack struct {
 	log       *trust.Log
 	documents document.Set
 	sender    trust.Technician
-	answer    *registerv1.HandBackResponse
+	// former has the profiles of the offboarded customers that the request has named, by code.
+	former map[string]*warrenv1.StoredDocument
 }
 
 func (s copyService) HandBack(ctx context.Context, req *registerv1.HandBackRequest) (*registerv1.HandBackResponse, error) {
@@ -80,9 +86,9 @@ func (s copyService) HandBack(ctx context.Context, req *registerv1.HandBackReque
 
 	state := s.host.Controller.State().Snapshot()
 	member, _ := identity.ParseNodeID(rpc.RequestHeader(ctx).Get(fleet.CallerHeader))
-	call := handBack{host: s.host, log: s.host.Machine.Trust(), documents: state.Documents(), answer: &registerv1.HandBackResponse{}}
+	call := handBack{host: s.host, log: s.host.Machine.Trust(), documents: state.Documents(), former: map[string]*warrenv1.StoredDocument{}}
 	call.sender, _ = call.log.TechnicianOfNode(member)
-	if !isActive(call.sender) {
+	if !call.sender.Active(time.Now()) {
 		return nil, fault.New(fault.Denied, "no technician works from this machine").Try("again on a technician's machine")
 	}
 
@@ -99,13 +105,12 @@ func (s copyService) HandBack(ctx context.Context, req *registerv1.HandBackReque
 	}
 	batches := slices.DeleteFunc(req.GetBatches(), func(batch *warrenv1.StoredRows) bool { return !call.takesBatch(batch) })
 
+	answer := &registerv1.HandBackResponse{FormerCustomers: slices.Collect(maps.Values(call.former))}
 	if wasRestored := state.Documents().Epoch() != 0; !wasRestored || len(secrets)+len(batches) == 0 {
-		return call.answer, nil
+		return answer, nil
 	}
-	return call.answer, s.host.Restore.TakeBack(ctx, secrets, batches)
+	return answer, s.host.Restore.TakeBack(ctx, secrets, batches)
 }
-
-func isActive(t trust.Technician) bool { return t.Name != "" && !t.Revoked && !t.Ended(time.Now()) }
 
 // SeesSecretsOf reports whether controllers give a person with this visibility the secrets of a
 // customer. The provider's secrets are only for people who see everything.
@@ -123,14 +128,13 @@ func (c handBack) takesSecret(v *document.Version) bool {
 	held := c.documents.History(v.Kind, v.Name)
 	nameWasReused := len(held) > 0 && held[0].Seen > v.Seen && held[0].Customer != v.Customer
 	if nameWasReused || len(held) == 0 && c.host.Restore.BackupHad(v) {
-		c.answer.RemovedSecrets = append(c.answer.RemovedSecrets, v.Name)
 		return false
 	}
 
 	author, _ := c.log.Technician(v.Signer())
 	belongsToOther := len(held) > 0 && !held[0].Deleted && held[0].Author != author.Name
 	mayWrite := sees(author) && !belongsToOther && documents.CheckMayWrite(view, author, v.Kind, v.Customer) == nil
-	return c.sender.Admin || isActive(author) && (author.Admin || mayWrite)
+	return c.sender.Admin || author.Active(time.Now()) && (author.Admin || mayWrite)
 }
 
 func (c handBack) takesBatch(batch *warrenv1.StoredRows) bool {
@@ -141,18 +145,15 @@ func (c handBack) takesBatch(batch *warrenv1.StoredRows) bool {
 		return false
 	}
 	author, _ := c.log.Technician(key)
-	return rights.Write.Has(customer) || isActive(author) && c.host.Machine.View.RegisterRights(author).Write.Has(customer)
+	return rights.Write.Has(customer) || author.Active(time.Now()) && c.host.Machine.View.RegisterRights(author).Write.Has(customer)
 }
 
 // noteIfFormer reports whether a customer was offboarded, and if so tells the sender.
 func (c handBack) noteIfFormer(customer string) bool {
-	var profile customerv1.Profile
 	versions := c.documents.History(document.Customer, customer)
-	if len(versions) == 0 || proto.Unmarshal(versions[0].Body, &profile) != nil || profile.GetOffboarding()+profile.GetOffboarded() == 0 {
+	if len(versions) == 0 || !isOffboarding(versions[0]) {
 		return false
 	}
-	if !slices.Contains(c.answer.GetFormerCustomers(), customer) {
-		c.answer.FormerCustomers = append(c.answer.FormerCustomers, customer)
-	}
+	c.former[customer] = versions[0].Public()
 	return true
 }

@@ -28,8 +28,7 @@ func (r *Register) RefreshPart(name string, every time.Duration, refresh func(co
 		deleted := false
 		for ctx.Err() == nil {
 			changed := machine.View.Watch()
-			technician, ok := machine.Trust().TechnicianOfNode(machine.ID)
-			if !ok || technician.Revoked || technician.Ended(time.Now()) {
+			if technician, _ := machine.Trust().TechnicianOfNode(machine.ID); !technician.Active(time.Now()) {
 				if !deleted {
 					r.Keep(name, nil)
 				}

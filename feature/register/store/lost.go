@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/audit"
 	"warren/consensus/policy"
 	"warren/consensus/rows"
 	"warren/feature/register/book"
@@ -42,10 +43,22 @@ func (c *localCopy) recoverLost(ctx context.Context, snap snapshot, owners polic
 		return snap, nil
 	}
 
-	answer, _ := HandBack(ctx, c.host, offered, nil) // what has not arrived is offered again
+	formerCustomers, _ := HandBack(ctx, c.host, offered, nil) // what has not arrived is offered again
 	snap, stale := c.fromControllers(ctx, snap)
-	snap.lost = snap.stillLost(func(customer string) bool { return !slices.Contains(answer.GetFormerCustomers(), customer) })
+	snap.lost = snap.stillLost(func(customer string) bool { return !slices.Contains(formerCustomers, customer) })
 	return snap, stale
+}
+
+// followDiscard drops the lost batches that the admin who signed a restore has given up. It does so
+// only once, since a controller could later pretend to have lost others.
+func (s *snapshot) followDiscard(restore audit.Resumption) {
+	if restore.DiscardsSince.IsZero() || s.discarded == restore.Time.UnixMilli() {
+		return
+	}
+	s.discarded = restore.Time.UnixMilli()
+	s.lost = slices.DeleteFunc(slices.Clone(s.lost), func(batch *warrenv1.StoredRows) bool {
+		return restore.Discards(time.UnixMilli(batch.GetTime()))
+	})
 }
 
 // stillLost returns the lost batches of the wanted customers, reduced to what the rows lack.

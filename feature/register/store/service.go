@@ -30,7 +30,6 @@ func (s copyService) Fetch(ctx context.Context, req *registerv1.FetchRequest) (*
 	answer := page(signed, owners, req.GetAfter())
 	answer.Current = current
 	answer.Restored = epoch.Began().UnixMilli()
-	answer.Discarded = epoch.Discards()
 	answer.AwaitsMembers = s.host.Restore != nil && s.host.Restore.AwaitsMembers()
 	return answer, nil
 }

@@ -2,16 +2,21 @@ package store_test
 
 import (
 	"bytes"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	customerv1 "warren/api/warren/customer/v1"
 	registerv1 "warren/api/warren/register/v1"
+	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/document"
 	"warren/feature/register/book"
 	"warren/feature/register/store"
 	"warren/feature/register/store/storetest"
@@ -90,6 +95,47 @@ func TestAlteredRowsAreRefused(t *testing.T) {
 	w.Alter = func(m *registerv1.FetchResponse) { m.Batches, m.Sequence = nil, 0 }
 	if b := w.Book(); count(b) != 1 || !strings.Contains(b.Freshness.GetStale(), "older register") {
 		t.Errorf("a controller has emptied the copy: %v", b.Freshness)
+	}
+}
+
+func TestOnlyAnAdminsSignatureDropsLostRows(t *testing.T) {
+	began := time.Now().Add(-time.Minute)
+	offboarding := func(w *storetest.World, key ed25519.PrivateKey) {
+		body, _ := proto.Marshal(&customerv1.Profile{Offboarded: 1})
+		signed, err := document.Draft{Kind: document.Customer, Name: "acme", Customer: "acme", Revision: 1, Body: body}.Sign(w.Log(), key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.FormerCustomers = []*warrenv1.StoredDocument{{Document: signed}}
+	}
+	for name, c := range map[string]struct {
+		happen func(*storetest.World)
+		isKept bool
+	}{
+		"a restore":                        {func(*storetest.World) {}, true},
+		"a discard":                        {func(w *storetest.World) { w.LastRestore.DiscardsSince = began }, false},
+		"a discard back to a later backup": {func(w *storetest.World) { w.LastRestore.DiscardsSince = time.Now().Add(time.Second) }, true},
+		"an offboarding":                   {func(w *storetest.World) { offboarding(w, w.Owner) }, false},
+		"an offboarding by the controller": {func(w *storetest.World) { offboarding(w, w.Host.Machine.Key.Signer()) }, true},
+		"a discard that was followed earlier": {func(w *storetest.World) {
+			w.LastRestore.DiscardsSince = began
+			w.Book()
+			w.Reopen()
+		}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := storetest.New(t, "acme")
+			w.AddRow(book.Vendors, "acme", "name", "Telecom")
+			w.LastRestore.Time = time.Now()
+			c.happen(w)
+			w.LoseRows()
+			w.Alter = func(m *registerv1.FetchResponse) { m.Restored = began.Add(time.Hour).UnixMilli() }
+
+			w.Book()
+			if lost, _ := os.ReadFile(w.Home.Dir().Path("register", "lost.json")); bytes.Contains(lost, []byte("Telecom")) != c.isKept {
+				t.Errorf("the file of lost rows has %q", lost)
+			}
+		})
 	}
 }
 

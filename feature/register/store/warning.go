@@ -13,3 +13,11 @@ func StaleWarnings(language report.Language, freshness *registerv1.Freshness) []
 	}
 	return []string{language.T("The register is this machine's copy, which may be out of date.", "Das Register ist die Kopie auf diesem Gerät und kann veraltet sein.")}
 }
+
+// StaleHint says what to do about a command that needs a current copy, for a Freshness.Stale.
+func StaleHint(stale string) string {
+	if stale == ErrAwaitsMembers.Error() {
+		return "start the members that warren status names; if they are lost, warren controllers give-up"
+	}
+	return "again when warren status shows a leader"
+}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/audit"
 	"warren/consensus/trust"
 	"warren/internal/rpc"
 	"warren/mesh"
@@ -66,6 +67,8 @@ type World struct {
 	Answers map[identity.NodeID]bool
 	// Clients holds the gateways' reports about their WireGuard clients.
 	Clients presence.ClientReports
+	// LastRestore is what an admin has signed about the last restore of the controllers.
+	LastRestore audit.Resumption
 
 	t testing.TB
 }
@@ -101,7 +104,9 @@ func Open(t testing.TB, files statedir.Files, m statedir.Member) *World {
 	}
 	w.Host.Machine = host.Machine{
 		ID: w.Self, Key: key, Mesh: id, MeshName: m.MeshName, Files: files, View: cache,
-		Plan: func() plan.Plan { return w.Plan }, Restored: func() int64 { return 0 }, Log: slog.New(slog.DiscardHandler),
+		Plan: func() plan.Plan { return w.Plan }, Log: slog.New(slog.DiscardHandler),
+		Restored:    func() int64 { return max(0, w.LastRestore.Time.UnixMilli()) },
+		LastRestore: func() audit.Resumption { return w.LastRestore },
 	}
 
 	w.Restart()

@@ -58,9 +58,13 @@ func (*LocateRecoveryKeyRequest) Descriptor() ([]byte, []int) {
 	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{0}
 }
 
+// LocateRecoveryKeyResponse is also the file in which a machine remembers the answers.
 type LocateRecoveryKeyResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Here          bool                   `protobuf:"varint,1,opt,name=here,proto3" json:"here,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The public recovery key that the answers are about.
+	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// By NodeID: the sender's own answer, and the last that it knows of each other controller.
+	Controllers   map[string]*RecoveryKeyAnswer `protobuf:"bytes,2,rep,name=controllers,proto3" json:"controllers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -95,11 +99,71 @@ func (*LocateRecoveryKeyResponse) Descriptor() ([]byte, []int) {
 	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{1}
 }
 
-func (x *LocateRecoveryKeyResponse) GetHere() bool {
+func (x *LocateRecoveryKeyResponse) GetKey() []byte {
 	if x != nil {
-		return x.Here
+		return x.Key
+	}
+	return nil
+}
+
+func (x *LocateRecoveryKeyResponse) GetControllers() map[string]*RecoveryKeyAnswer {
+	if x != nil {
+		return x.Controllers
+	}
+	return nil
+}
+
+type RecoveryKeyAnswer struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	HasKey bool                   `protobuf:"varint,1,opt,name=has_key,json=hasKey,proto3" json:"has_key,omitempty"`
+	// Unix milliseconds, by the clock of the controller that it is about.
+	Time          int64 `protobuf:"varint,2,opt,name=time,proto3" json:"time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoveryKeyAnswer) Reset() {
+	*x = RecoveryKeyAnswer{}
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoveryKeyAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoveryKeyAnswer) ProtoMessage() {}
+
+func (x *RecoveryKeyAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoveryKeyAnswer.ProtoReflect.Descriptor instead.
+func (*RecoveryKeyAnswer) Descriptor() ([]byte, []int) {
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RecoveryKeyAnswer) GetHasKey() bool {
+	if x != nil {
+		return x.HasKey
 	}
 	return false
+}
+
+func (x *RecoveryKeyAnswer) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
 }
 
 type ListSecretsRequest struct {
@@ -114,7 +178,7 @@ type ListSecretsRequest struct {
 
 func (x *ListSecretsRequest) Reset() {
 	*x = ListSecretsRequest{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[2]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -126,7 +190,7 @@ func (x *ListSecretsRequest) String() string {
 func (*ListSecretsRequest) ProtoMessage() {}
 
 func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[2]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -139,7 +203,7 @@ func (x *ListSecretsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsRequest.ProtoReflect.Descriptor instead.
 func (*ListSecretsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{2}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListSecretsRequest) GetCustomer() string {
@@ -167,7 +231,7 @@ type ListSecretsResponse struct {
 
 func (x *ListSecretsResponse) Reset() {
 	*x = ListSecretsResponse{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[3]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -179,7 +243,7 @@ func (x *ListSecretsResponse) String() string {
 func (*ListSecretsResponse) ProtoMessage() {}
 
 func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[3]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -192,7 +256,7 @@ func (x *ListSecretsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSecretsResponse.ProtoReflect.Descriptor instead.
 func (*ListSecretsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{3}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListSecretsResponse) GetSecrets() []*Secret {
@@ -233,13 +297,18 @@ type Secret struct {
 	Recovery string `protobuf:"bytes,12,opt,name=recovery,proto3" json:"recovery,omitempty"`
 	// Why Save has left it pending, in English.
 	UnsealedBecause string `protobuf:"bytes,13,opt,name=unsealed_because,json=unsealedBecause,proto3" json:"unsealed_because,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The name under which this machine keeps a version that a restore has lost, and that this one has
+	// replaced unknowingly.
+	LostAs string `protobuf:"bytes,14,opt,name=lost_as,json=lostAs,proto3" json:"lost_as,omitempty"`
+	// Only from Save: as in Freshness.
+	Unheard       []string `protobuf:"bytes,15,rep,name=unheard,proto3" json:"unheard,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[4]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -251,7 +320,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[4]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -264,7 +333,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{4}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Secret) GetName() string {
@@ -358,6 +427,20 @@ func (x *Secret) GetUnsealedBecause() string {
 	return ""
 }
 
+func (x *Secret) GetLostAs() string {
+	if x != nil {
+		return x.LostAs
+	}
+	return ""
+}
+
+func (x *Secret) GetUnheard() []string {
+	if x != nil {
+		return x.Unheard
+	}
+	return nil
+}
+
 // SaveSecretRequest leaves as it is what it does not have.
 type SaveSecretRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -382,7 +465,7 @@ type SaveSecretRequest struct {
 
 func (x *SaveSecretRequest) Reset() {
 	*x = SaveSecretRequest{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[5]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -394,7 +477,7 @@ func (x *SaveSecretRequest) String() string {
 func (*SaveSecretRequest) ProtoMessage() {}
 
 func (x *SaveSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[5]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -407,7 +490,7 @@ func (x *SaveSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SaveSecretRequest.ProtoReflect.Descriptor instead.
 func (*SaveSecretRequest) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{5}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SaveSecretRequest) GetName() string {
@@ -506,7 +589,7 @@ type SecretRequest struct {
 
 func (x *SecretRequest) Reset() {
 	*x = SecretRequest{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[6]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -518,7 +601,7 @@ func (x *SecretRequest) String() string {
 func (*SecretRequest) ProtoMessage() {}
 
 func (x *SecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[6]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -531,7 +614,7 @@ func (x *SecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRequest.ProtoReflect.Descriptor instead.
 func (*SecretRequest) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{6}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SecretRequest) GetName() string {
@@ -577,16 +660,18 @@ func (x *SecretRequest) GetRecoveryKey() []byte {
 }
 
 type SecretText struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Text          string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
-	Freshness     *v1.Freshness          `protobuf:"bytes,2,opt,name=freshness,proto3" json:"freshness,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Text      string                 `protobuf:"bytes,1,opt,name=text,proto3" json:"text,omitempty"`
+	Freshness *v1.Freshness          `protobuf:"bytes,2,opt,name=freshness,proto3" json:"freshness,omitempty"`
+	// As in Secret.
+	LostAs        string `protobuf:"bytes,3,opt,name=lost_as,json=lostAs,proto3" json:"lost_as,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SecretText) Reset() {
 	*x = SecretText{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[7]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -598,7 +683,7 @@ func (x *SecretText) String() string {
 func (*SecretText) ProtoMessage() {}
 
 func (x *SecretText) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[7]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -611,7 +696,7 @@ func (x *SecretText) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretText.ProtoReflect.Descriptor instead.
 func (*SecretText) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{7}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SecretText) GetText() string {
@@ -626,6 +711,13 @@ func (x *SecretText) GetFreshness() *v1.Freshness {
 		return x.Freshness
 	}
 	return nil
+}
+
+func (x *SecretText) GetLostAs() string {
+	if x != nil {
+		return x.LostAs
+	}
+	return ""
 }
 
 // SealedSecret is the body of a document of kind "secret". Its bytes stay readable for ever.
@@ -644,14 +736,17 @@ type SealedSecret struct {
 	Component string   `protobuf:"bytes,6,opt,name=component,proto3" json:"component,omitempty"`
 	Note      string   `protobuf:"bytes,7,opt,name=note,proto3" json:"note,omitempty"`
 	// Present if the secret is meant for the recovery key.
-	Recovery      *RecoverySeal `protobuf:"bytes,8,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	Recovery *RecoverySeal `protobuf:"bytes,8,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	// Of the versions that this one was made from, the header's "seen" of the newest in each epoch. It
+	// tells a version that was replaced from one that a restore has lost.
+	Ancestors     []uint64 `protobuf:"varint,9,rep,packed,name=ancestors,proto3" json:"ancestors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SealedSecret) Reset() {
 	*x = SealedSecret{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[8]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -663,7 +758,7 @@ func (x *SealedSecret) String() string {
 func (*SealedSecret) ProtoMessage() {}
 
 func (x *SealedSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[8]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -676,7 +771,7 @@ func (x *SealedSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedSecret.ProtoReflect.Descriptor instead.
 func (*SealedSecret) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{8}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SealedSecret) GetCiphertext() []byte {
@@ -735,6 +830,13 @@ func (x *SealedSecret) GetRecovery() *RecoverySeal {
 	return nil
 }
 
+func (x *SealedSecret) GetAncestors() []uint64 {
+	if x != nil {
+		return x.Ancestors
+	}
+	return nil
+}
+
 // RecoverySeal is empty while the recovery key lies on a controller.
 type RecoverySeal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -750,7 +852,7 @@ type RecoverySeal struct {
 
 func (x *RecoverySeal) Reset() {
 	*x = RecoverySeal{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[9]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +864,7 @@ func (x *RecoverySeal) String() string {
 func (*RecoverySeal) ProtoMessage() {}
 
 func (x *RecoverySeal) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[9]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +877,7 @@ func (x *RecoverySeal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverySeal.ProtoReflect.Descriptor instead.
 func (*RecoverySeal) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{9}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RecoverySeal) GetKey() []byte {
@@ -812,14 +914,16 @@ type SecretCopy struct {
 	// The epoch of the controllers' documents, which changes with each restore.
 	Epoch uint64 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// Versions that a restore has lost, and the newest removals; each a warren.v1.StoredDocument.
-	Kept          [][]byte `protobuf:"bytes,6,rep,name=kept,proto3" json:"kept,omitempty"`
+	Kept [][]byte `protobuf:"bytes,6,rep,name=kept,proto3" json:"kept,omitempty"`
+	// The time of the last restore whose signed details the copy has followed.
+	Followed      int64 `protobuf:"varint,7,opt,name=followed,proto3" json:"followed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SecretCopy) Reset() {
 	*x = SecretCopy{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[10]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -831,7 +935,7 @@ func (x *SecretCopy) String() string {
 func (*SecretCopy) ProtoMessage() {}
 
 func (x *SecretCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[10]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -844,7 +948,7 @@ func (x *SecretCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretCopy.ProtoReflect.Descriptor instead.
 func (*SecretCopy) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{10}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SecretCopy) GetVersions() [][]byte {
@@ -889,6 +993,13 @@ func (x *SecretCopy) GetKept() [][]byte {
 	return nil
 }
 
+func (x *SecretCopy) GetFollowed() int64 {
+	if x != nil {
+		return x.Followed
+	}
+	return 0
+}
+
 type SecretCopy_Newest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in its DocumentHeader.
@@ -902,7 +1013,7 @@ type SecretCopy_Newest struct {
 
 func (x *SecretCopy_Newest) Reset() {
 	*x = SecretCopy_Newest{}
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[12]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -914,7 +1025,7 @@ func (x *SecretCopy_Newest) String() string {
 func (*SecretCopy_Newest) ProtoMessage() {}
 
 func (x *SecretCopy_Newest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[12]
+	mi := &file_warren_continuity_v1_secrets_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -927,7 +1038,7 @@ func (x *SecretCopy_Newest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretCopy_Newest.ProtoReflect.Descriptor instead.
 func (*SecretCopy_Newest) Descriptor() ([]byte, []int) {
-	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{10, 1}
+	return file_warren_continuity_v1_secrets_proto_rawDescGZIP(), []int{11, 1}
 }
 
 func (x *SecretCopy_Newest) GetSeen() uint64 {
@@ -956,15 +1067,22 @@ var File_warren_continuity_v1_secrets_proto protoreflect.FileDescriptor
 const file_warren_continuity_v1_secrets_proto_rawDesc = "" +
 	"\n" +
 	"\"warren/continuity/v1/secrets.proto\x12\x14warren.continuity.v1\x1a!warren/register/v1/register.proto\"\x1a\n" +
-	"\x18LocateRecoveryKeyRequest\"/\n" +
-	"\x19LocateRecoveryKeyResponse\x12\x12\n" +
-	"\x04here\x18\x01 \x01(\bR\x04here\"K\n" +
+	"\x18LocateRecoveryKeyRequest\"\xfa\x01\n" +
+	"\x19LocateRecoveryKeyResponse\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12b\n" +
+	"\vcontrollers\x18\x02 \x03(\v2@.warren.continuity.v1.LocateRecoveryKeyResponse.ControllersEntryR\vcontrollers\x1ag\n" +
+	"\x10ControllersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12=\n" +
+	"\x05value\x18\x02 \x01(\v2'.warren.continuity.v1.RecoveryKeyAnswerR\x05value:\x028\x01\"@\n" +
+	"\x11RecoveryKeyAnswer\x12\x17\n" +
+	"\ahas_key\x18\x01 \x01(\bR\x06hasKey\x12\x12\n" +
+	"\x04time\x18\x02 \x01(\x03R\x04time\"K\n" +
 	"\x12ListSecretsRequest\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x19\n" +
 	"\bknown_to\x18\x02 \x01(\tR\aknownTo\"\x8a\x01\n" +
 	"\x13ListSecretsResponse\x126\n" +
 	"\asecrets\x18\x01 \x03(\v2\x1c.warren.continuity.v1.SecretR\asecrets\x12;\n" +
-	"\tfreshness\x18\x02 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\xf5\x02\n" +
+	"\tfreshness\x18\x02 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\xa8\x03\n" +
 	"\x06Secret\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bcustomer\x18\x02 \x01(\tR\bcustomer\x12\x1c\n" +
@@ -980,7 +1098,9 @@ const file_warren_continuity_v1_secrets_proto_rawDesc = "" +
 	" \x01(\x03R\achanged\x12\x1a\n" +
 	"\brevision\x18\v \x01(\x04R\brevision\x12\x1a\n" +
 	"\brecovery\x18\f \x01(\tR\brecovery\x12)\n" +
-	"\x10unsealed_because\x18\r \x01(\tR\x0funsealedBecause\"\x81\x03\n" +
+	"\x10unsealed_because\x18\r \x01(\tR\x0funsealedBecause\x12\x17\n" +
+	"\alost_as\x18\x0e \x01(\tR\x06lostAs\x12\x18\n" +
+	"\aunheard\x18\x0f \x03(\tR\aunheard\"\x81\x03\n" +
 	"\x11SaveSecretRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06create\x18\x02 \x01(\bR\x06create\x12\x1a\n" +
@@ -1006,11 +1126,12 @@ const file_warren_continuity_v1_secrets_proto_rawDesc = "" +
 	"\x06shares\x18\x03 \x03(\tR\x06shares\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\tR\x02to\x12\x17\n" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12!\n" +
-	"\frecovery_key\x18\x06 \x01(\fR\vrecoveryKey\"]\n" +
+	"\frecovery_key\x18\x06 \x01(\fR\vrecoveryKey\"v\n" +
 	"\n" +
 	"SecretText\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12;\n" +
-	"\tfreshness\x18\x02 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\"\x8f\x02\n" +
+	"\tfreshness\x18\x02 \x01(\v2\x1d.warren.register.v1.FreshnessR\tfreshness\x12\x17\n" +
+	"\alost_as\x18\x03 \x01(\tR\x06lostAs\"\xad\x02\n" +
 	"\fSealedSecret\x12\x1e\n" +
 	"\n" +
 	"ciphertext\x18\x01 \x01(\fR\n" +
@@ -1021,11 +1142,12 @@ const file_warren_continuity_v1_secrets_proto_rawDesc = "" +
 	"\bknown_to\x18\x05 \x03(\fR\aknownTo\x12\x1c\n" +
 	"\tcomponent\x18\x06 \x01(\tR\tcomponent\x12\x12\n" +
 	"\x04note\x18\a \x01(\tR\x04note\x12>\n" +
-	"\brecovery\x18\b \x01(\v2\".warren.continuity.v1.RecoverySealR\brecovery\"L\n" +
+	"\brecovery\x18\b \x01(\v2\".warren.continuity.v1.RecoverySealR\brecovery\x12\x1c\n" +
+	"\tancestors\x18\t \x03(\x04R\tancestors\"L\n" +
 	"\fRecoverySeal\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x10\n" +
 	"\x03box\x18\x02 \x01(\fR\x03box\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\tR\aversion\"\x88\x03\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\"\xa4\x03\n" +
 	"\n" +
 	"SecretCopy\x12\x1a\n" +
 	"\bversions\x18\x01 \x03(\fR\bversions\x12\x1c\n" +
@@ -1033,7 +1155,8 @@ const file_warren_continuity_v1_secrets_proto_rawDesc = "" +
 	"\brestored\x18\x03 \x01(\x03R\brestored\x12D\n" +
 	"\x06newest\x18\x04 \x03(\v2,.warren.continuity.v1.SecretCopy.NewestEntryR\x06newest\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x12\n" +
-	"\x04kept\x18\x06 \x03(\fR\x04kept\x1ab\n" +
+	"\x04kept\x18\x06 \x03(\fR\x04kept\x12\x1a\n" +
+	"\bfollowed\x18\a \x01(\x03R\bfollowed\x1ab\n" +
 	"\vNewestEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12=\n" +
 	"\x05value\x18\x02 \x01(\v2'.warren.continuity.v1.SecretCopy.NewestR\x05value:\x028\x01\x1aP\n" +
@@ -1062,47 +1185,51 @@ func file_warren_continuity_v1_secrets_proto_rawDescGZIP() []byte {
 	return file_warren_continuity_v1_secrets_proto_rawDescData
 }
 
-var file_warren_continuity_v1_secrets_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_warren_continuity_v1_secrets_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_warren_continuity_v1_secrets_proto_goTypes = []any{
 	(*LocateRecoveryKeyRequest)(nil),  // 0: warren.continuity.v1.LocateRecoveryKeyRequest
 	(*LocateRecoveryKeyResponse)(nil), // 1: warren.continuity.v1.LocateRecoveryKeyResponse
-	(*ListSecretsRequest)(nil),        // 2: warren.continuity.v1.ListSecretsRequest
-	(*ListSecretsResponse)(nil),       // 3: warren.continuity.v1.ListSecretsResponse
-	(*Secret)(nil),                    // 4: warren.continuity.v1.Secret
-	(*SaveSecretRequest)(nil),         // 5: warren.continuity.v1.SaveSecretRequest
-	(*SecretRequest)(nil),             // 6: warren.continuity.v1.SecretRequest
-	(*SecretText)(nil),                // 7: warren.continuity.v1.SecretText
-	(*SealedSecret)(nil),              // 8: warren.continuity.v1.SealedSecret
-	(*RecoverySeal)(nil),              // 9: warren.continuity.v1.RecoverySeal
-	(*SecretCopy)(nil),                // 10: warren.continuity.v1.SecretCopy
-	nil,                               // 11: warren.continuity.v1.SecretCopy.NewestEntry
-	(*SecretCopy_Newest)(nil),         // 12: warren.continuity.v1.SecretCopy.Newest
-	(*v1.Freshness)(nil),              // 13: warren.register.v1.Freshness
+	(*RecoveryKeyAnswer)(nil),         // 2: warren.continuity.v1.RecoveryKeyAnswer
+	(*ListSecretsRequest)(nil),        // 3: warren.continuity.v1.ListSecretsRequest
+	(*ListSecretsResponse)(nil),       // 4: warren.continuity.v1.ListSecretsResponse
+	(*Secret)(nil),                    // 5: warren.continuity.v1.Secret
+	(*SaveSecretRequest)(nil),         // 6: warren.continuity.v1.SaveSecretRequest
+	(*SecretRequest)(nil),             // 7: warren.continuity.v1.SecretRequest
+	(*SecretText)(nil),                // 8: warren.continuity.v1.SecretText
+	(*SealedSecret)(nil),              // 9: warren.continuity.v1.SealedSecret
+	(*RecoverySeal)(nil),              // 10: warren.continuity.v1.RecoverySeal
+	(*SecretCopy)(nil),                // 11: warren.continuity.v1.SecretCopy
+	nil,                               // 12: warren.continuity.v1.LocateRecoveryKeyResponse.ControllersEntry
+	nil,                               // 13: warren.continuity.v1.SecretCopy.NewestEntry
+	(*SecretCopy_Newest)(nil),         // 14: warren.continuity.v1.SecretCopy.Newest
+	(*v1.Freshness)(nil),              // 15: warren.register.v1.Freshness
 }
 var file_warren_continuity_v1_secrets_proto_depIdxs = []int32{
-	4,  // 0: warren.continuity.v1.ListSecretsResponse.secrets:type_name -> warren.continuity.v1.Secret
-	13, // 1: warren.continuity.v1.ListSecretsResponse.freshness:type_name -> warren.register.v1.Freshness
-	13, // 2: warren.continuity.v1.SecretText.freshness:type_name -> warren.register.v1.Freshness
-	9,  // 3: warren.continuity.v1.SealedSecret.recovery:type_name -> warren.continuity.v1.RecoverySeal
-	11, // 4: warren.continuity.v1.SecretCopy.newest:type_name -> warren.continuity.v1.SecretCopy.NewestEntry
-	12, // 5: warren.continuity.v1.SecretCopy.NewestEntry.value:type_name -> warren.continuity.v1.SecretCopy.Newest
-	2,  // 6: warren.continuity.v1.SecretService.List:input_type -> warren.continuity.v1.ListSecretsRequest
-	5,  // 7: warren.continuity.v1.SecretService.Save:input_type -> warren.continuity.v1.SaveSecretRequest
-	6,  // 8: warren.continuity.v1.SecretService.Remove:input_type -> warren.continuity.v1.SecretRequest
-	6,  // 9: warren.continuity.v1.SecretService.Open:input_type -> warren.continuity.v1.SecretRequest
-	6,  // 10: warren.continuity.v1.SecretService.Share:input_type -> warren.continuity.v1.SecretRequest
-	0,  // 11: warren.continuity.v1.RecoveryKeyService.Locate:input_type -> warren.continuity.v1.LocateRecoveryKeyRequest
-	3,  // 12: warren.continuity.v1.SecretService.List:output_type -> warren.continuity.v1.ListSecretsResponse
-	4,  // 13: warren.continuity.v1.SecretService.Save:output_type -> warren.continuity.v1.Secret
-	4,  // 14: warren.continuity.v1.SecretService.Remove:output_type -> warren.continuity.v1.Secret
-	7,  // 15: warren.continuity.v1.SecretService.Open:output_type -> warren.continuity.v1.SecretText
-	7,  // 16: warren.continuity.v1.SecretService.Share:output_type -> warren.continuity.v1.SecretText
-	1,  // 17: warren.continuity.v1.RecoveryKeyService.Locate:output_type -> warren.continuity.v1.LocateRecoveryKeyResponse
-	12, // [12:18] is the sub-list for method output_type
-	6,  // [6:12] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	12, // 0: warren.continuity.v1.LocateRecoveryKeyResponse.controllers:type_name -> warren.continuity.v1.LocateRecoveryKeyResponse.ControllersEntry
+	5,  // 1: warren.continuity.v1.ListSecretsResponse.secrets:type_name -> warren.continuity.v1.Secret
+	15, // 2: warren.continuity.v1.ListSecretsResponse.freshness:type_name -> warren.register.v1.Freshness
+	15, // 3: warren.continuity.v1.SecretText.freshness:type_name -> warren.register.v1.Freshness
+	10, // 4: warren.continuity.v1.SealedSecret.recovery:type_name -> warren.continuity.v1.RecoverySeal
+	13, // 5: warren.continuity.v1.SecretCopy.newest:type_name -> warren.continuity.v1.SecretCopy.NewestEntry
+	2,  // 6: warren.continuity.v1.LocateRecoveryKeyResponse.ControllersEntry.value:type_name -> warren.continuity.v1.RecoveryKeyAnswer
+	14, // 7: warren.continuity.v1.SecretCopy.NewestEntry.value:type_name -> warren.continuity.v1.SecretCopy.Newest
+	3,  // 8: warren.continuity.v1.SecretService.List:input_type -> warren.continuity.v1.ListSecretsRequest
+	6,  // 9: warren.continuity.v1.SecretService.Save:input_type -> warren.continuity.v1.SaveSecretRequest
+	7,  // 10: warren.continuity.v1.SecretService.Remove:input_type -> warren.continuity.v1.SecretRequest
+	7,  // 11: warren.continuity.v1.SecretService.Open:input_type -> warren.continuity.v1.SecretRequest
+	7,  // 12: warren.continuity.v1.SecretService.Share:input_type -> warren.continuity.v1.SecretRequest
+	0,  // 13: warren.continuity.v1.RecoveryKeyService.Locate:input_type -> warren.continuity.v1.LocateRecoveryKeyRequest
+	4,  // 14: warren.continuity.v1.SecretService.List:output_type -> warren.continuity.v1.ListSecretsResponse
+	5,  // 15: warren.continuity.v1.SecretService.Save:output_type -> warren.continuity.v1.Secret
+	5,  // 16: warren.continuity.v1.SecretService.Remove:output_type -> warren.continuity.v1.Secret
+	8,  // 17: warren.continuity.v1.SecretService.Open:output_type -> warren.continuity.v1.SecretText
+	8,  // 18: warren.continuity.v1.SecretService.Share:output_type -> warren.continuity.v1.SecretText
+	1,  // 19: warren.continuity.v1.RecoveryKeyService.Locate:output_type -> warren.continuity.v1.LocateRecoveryKeyResponse
+	14, // [14:20] is the sub-list for method output_type
+	8,  // [8:14] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_warren_continuity_v1_secrets_proto_init() }
@@ -1110,14 +1237,14 @@ func file_warren_continuity_v1_secrets_proto_init() {
 	if File_warren_continuity_v1_secrets_proto != nil {
 		return
 	}
-	file_warren_continuity_v1_secrets_proto_msgTypes[5].OneofWrappers = []any{}
+	file_warren_continuity_v1_secrets_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_continuity_v1_secrets_proto_rawDesc), len(file_warren_continuity_v1_secrets_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

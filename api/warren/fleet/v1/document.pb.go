@@ -1090,6 +1090,9 @@ type ReadDocumentsResponse struct {
 	TakenNames []string `protobuf:"bytes,4,rep,name=taken_names,json=takenNames,proto3" json:"taken_names,omitempty"`
 	// This controller was restored, and most members have not answered, so it may lack versions.
 	AwaitsMembers bool `protobuf:"varint,5,opt,name=awaits_members,json=awaitsMembers,proto3" json:"awaits_members,omitempty"`
+	// The NodeIDs of the technicians' machines that have not connected since then, and may hold newer
+	// secrets.
+	Unheard [][]byte `protobuf:"bytes,7,rep,name=unheard,proto3" json:"unheard,omitempty"`
 	// No document whose newest version has seen at least this was deleted and then forgotten.
 	Floor         *uint64 `protobuf:"varint,6,opt,name=floor,proto3,oneof" json:"floor,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1159,6 +1162,13 @@ func (x *ReadDocumentsResponse) GetAwaitsMembers() bool {
 		return x.AwaitsMembers
 	}
 	return false
+}
+
+func (x *ReadDocumentsResponse) GetUnheard() [][]byte {
+	if x != nil {
+		return x.Unheard
+	}
+	return nil
 }
 
 func (x *ReadDocumentsResponse) GetFloor() uint64 {
@@ -1337,14 +1347,15 @@ const file_warren_fleet_v1_document_proto_rawDesc = "" +
 	"\n" +
 	"max_age_ms\x18\x04 \x01(\x03R\bmaxAgeMs\x12%\n" +
 	"\x0ewith_deletions\x18\x05 \x01(\bR\rwithDeletionsB\a\n" +
-	"\x05_name\"\xce\x01\n" +
+	"\x05_name\"\xe8\x01\n" +
 	"\x15ReadDocumentsResponse\x12\x1a\n" +
 	"\bversions\x18\x01 \x03(\fR\bversions\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x10\n" +
 	"\x03now\x18\x03 \x01(\x03R\x03now\x12\x1f\n" +
 	"\vtaken_names\x18\x04 \x03(\tR\n" +
 	"takenNames\x12%\n" +
-	"\x0eawaits_members\x18\x05 \x01(\bR\rawaitsMembers\x12\x19\n" +
+	"\x0eawaits_members\x18\x05 \x01(\bR\rawaitsMembers\x12\x18\n" +
+	"\aunheard\x18\a \x03(\fR\aunheard\x12\x19\n" +
 	"\x05floor\x18\x06 \x01(\x04H\x00R\x05floor\x88\x01\x01B\b\n" +
 	"\x06_floor\"3\n" +
 	"\x15AwaitDocumentsRequest\x12\x1a\n" +

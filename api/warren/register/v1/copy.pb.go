@@ -82,8 +82,8 @@ type FetchResponse struct {
 	Current bool `protobuf:"varint,5,opt,name=current,proto3" json:"current,omitempty"`
 	// When the controllers were last restored, Unix milliseconds.
 	Restored int64 `protobuf:"varint,6,opt,name=restored,proto3" json:"restored,omitempty"`
-	// That restore has given up what was newer than its backup.
-	Discarded bool `protobuf:"varint,7,opt,name=discarded,proto3" json:"discarded,omitempty"`
+	// Only in the file: the time of the last restore with --discard-newer that the copy has followed.
+	Discarded int64 `protobuf:"varint,7,opt,name=discarded,proto3" json:"discarded,omitempty"`
 	// The controller waits for its members after that restore, so it may lack rows.
 	AwaitsMembers bool `protobuf:"varint,8,opt,name=awaits_members,json=awaitsMembers,proto3" json:"awaits_members,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -162,11 +162,11 @@ func (x *FetchResponse) GetRestored() int64 {
 	return 0
 }
 
-func (x *FetchResponse) GetDiscarded() bool {
+func (x *FetchResponse) GetDiscarded() int64 {
 	if x != nil {
 		return x.Discarded
 	}
-	return false
+	return 0
 }
 
 func (x *FetchResponse) GetAwaitsMembers() bool {
@@ -231,10 +231,8 @@ func (x *HandBackRequest) GetSecrets() [][]byte {
 
 type HandBackResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The names of the secrets that were removed, although the caller has not seen that.
-	RemovedSecrets []string `protobuf:"bytes,1,rep,name=removed_secrets,json=removedSecrets,proto3" json:"removed_secrets,omitempty"`
-	// Of the customers in the request, those who were offboarded.
-	FormerCustomers []string `protobuf:"bytes,2,rep,name=former_customers,json=formerCustomers,proto3" json:"former_customers,omitempty"`
+	// The signed profiles of the request's customers who were offboarded.
+	FormerCustomers []*v1.StoredDocument `protobuf:"bytes,1,rep,name=former_customers,json=formerCustomers,proto3" json:"former_customers,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -269,14 +267,7 @@ func (*HandBackResponse) Descriptor() ([]byte, []int) {
 	return file_warren_register_v1_copy_proto_rawDescGZIP(), []int{3}
 }
 
-func (x *HandBackResponse) GetRemovedSecrets() []string {
-	if x != nil {
-		return x.RemovedSecrets
-	}
-	return nil
-}
-
-func (x *HandBackResponse) GetFormerCustomers() []string {
+func (x *HandBackResponse) GetFormerCustomers() []*v1.StoredDocument {
 	if x != nil {
 		return x.FormerCustomers
 	}
@@ -287,7 +278,7 @@ var File_warren_register_v1_copy_proto protoreflect.FileDescriptor
 
 const file_warren_register_v1_copy_proto_rawDesc = "" +
 	"\n" +
-	"\x1dwarren/register/v1/copy.proto\x12\x12warren.register.v1\x1a\x14warren/v1/rows.proto\"$\n" +
+	"\x1dwarren/register/v1/copy.proto\x12\x12warren.register.v1\x1a\x18warren/v1/document.proto\x1a\x14warren/v1/rows.proto\"$\n" +
 	"\fFetchRequest\x12\x14\n" +
 	"\x05after\x18\x01 \x01(\x04R\x05after\"\x81\x02\n" +
 	"\rFetchResponse\x12/\n" +
@@ -297,14 +288,13 @@ const file_warren_register_v1_copy_proto_rawDesc = "" +
 	"\x05scope\x18\x04 \x01(\tR\x05scope\x12\x18\n" +
 	"\acurrent\x18\x05 \x01(\bR\acurrent\x12\x1a\n" +
 	"\brestored\x18\x06 \x01(\x03R\brestored\x12\x1c\n" +
-	"\tdiscarded\x18\a \x01(\bR\tdiscarded\x12%\n" +
+	"\tdiscarded\x18\a \x01(\x03R\tdiscarded\x12%\n" +
 	"\x0eawaits_members\x18\b \x01(\bR\rawaitsMembers\"\\\n" +
 	"\x0fHandBackRequest\x12/\n" +
 	"\abatches\x18\x01 \x03(\v2\x15.warren.v1.StoredRowsR\abatches\x12\x18\n" +
-	"\asecrets\x18\x02 \x03(\fR\asecrets\"f\n" +
-	"\x10HandBackResponse\x12'\n" +
-	"\x0fremoved_secrets\x18\x01 \x03(\tR\x0eremovedSecrets\x12)\n" +
-	"\x10former_customers\x18\x02 \x03(\tR\x0fformerCustomers2\xb2\x01\n" +
+	"\asecrets\x18\x02 \x03(\fR\asecrets\"X\n" +
+	"\x10HandBackResponse\x12D\n" +
+	"\x10former_customers\x18\x01 \x03(\v2\x19.warren.v1.StoredDocumentR\x0fformerCustomers2\xb2\x01\n" +
 	"\vCopyService\x12L\n" +
 	"\x05Fetch\x12 .warren.register.v1.FetchRequest\x1a!.warren.register.v1.FetchResponse\x12U\n" +
 	"\bHandBack\x12#.warren.register.v1.HandBackRequest\x1a$.warren.register.v1.HandBackResponseB*Z(warren/api/warren/register/v1;registerv1b\x06proto3"
@@ -323,24 +313,26 @@ func file_warren_register_v1_copy_proto_rawDescGZIP() []byte {
 
 var file_warren_register_v1_copy_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_warren_register_v1_copy_proto_goTypes = []any{
-	(*FetchRequest)(nil),     // 0: warren.register.v1.FetchRequest
-	(*FetchResponse)(nil),    // 1: warren.register.v1.FetchResponse
-	(*HandBackRequest)(nil),  // 2: warren.register.v1.HandBackRequest
-	(*HandBackResponse)(nil), // 3: warren.register.v1.HandBackResponse
-	(*v1.StoredRows)(nil),    // 4: warren.v1.StoredRows
+	(*FetchRequest)(nil),      // 0: warren.register.v1.FetchRequest
+	(*FetchResponse)(nil),     // 1: warren.register.v1.FetchResponse
+	(*HandBackRequest)(nil),   // 2: warren.register.v1.HandBackRequest
+	(*HandBackResponse)(nil),  // 3: warren.register.v1.HandBackResponse
+	(*v1.StoredRows)(nil),     // 4: warren.v1.StoredRows
+	(*v1.StoredDocument)(nil), // 5: warren.v1.StoredDocument
 }
 var file_warren_register_v1_copy_proto_depIdxs = []int32{
 	4, // 0: warren.register.v1.FetchResponse.batches:type_name -> warren.v1.StoredRows
 	4, // 1: warren.register.v1.HandBackRequest.batches:type_name -> warren.v1.StoredRows
-	0, // 2: warren.register.v1.CopyService.Fetch:input_type -> warren.register.v1.FetchRequest
-	2, // 3: warren.register.v1.CopyService.HandBack:input_type -> warren.register.v1.HandBackRequest
-	1, // 4: warren.register.v1.CopyService.Fetch:output_type -> warren.register.v1.FetchResponse
-	3, // 5: warren.register.v1.CopyService.HandBack:output_type -> warren.register.v1.HandBackResponse
-	4, // [4:6] is the sub-list for method output_type
-	2, // [2:4] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	5, // 2: warren.register.v1.HandBackResponse.former_customers:type_name -> warren.v1.StoredDocument
+	0, // 3: warren.register.v1.CopyService.Fetch:input_type -> warren.register.v1.FetchRequest
+	2, // 4: warren.register.v1.CopyService.HandBack:input_type -> warren.register.v1.HandBackRequest
+	1, // 5: warren.register.v1.CopyService.Fetch:output_type -> warren.register.v1.FetchResponse
+	3, // 6: warren.register.v1.CopyService.HandBack:output_type -> warren.register.v1.HandBackResponse
+	5, // [5:7] is the sub-list for method output_type
+	3, // [3:5] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_warren_register_v1_copy_proto_init() }

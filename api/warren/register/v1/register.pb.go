@@ -32,7 +32,9 @@ type Freshness struct {
 	// When the controllers last confirmed this machine's copy.
 	Confirmed int64 `protobuf:"varint,1,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
 	// Why they did not confirm it for this answer, in English; empty where they did.
-	Stale         string `protobuf:"bytes,2,opt,name=stale,proto3" json:"stale,omitempty"`
+	Stale string `protobuf:"bytes,2,opt,name=stale,proto3" json:"stale,omitempty"`
+	// Of secrets: the technicians' machines that have not connected since a restore of the controllers.
+	Unheard       []string `protobuf:"bytes,3,rep,name=unheard,proto3" json:"unheard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -79,6 +81,13 @@ func (x *Freshness) GetStale() string {
 		return x.Stale
 	}
 	return ""
+}
+
+func (x *Freshness) GetUnheard() []string {
+	if x != nil {
+		return x.Unheard
+	}
+	return nil
 }
 
 type Row struct {
@@ -1800,10 +1809,11 @@ var File_warren_register_v1_register_proto protoreflect.FileDescriptor
 
 const file_warren_register_v1_register_proto_rawDesc = "" +
 	"\n" +
-	"!warren/register/v1/register.proto\x12\x12warren.register.v1\"?\n" +
+	"!warren/register/v1/register.proto\x12\x12warren.register.v1\"Y\n" +
 	"\tFreshness\x12\x1c\n" +
 	"\tconfirmed\x18\x01 \x01(\x03R\tconfirmed\x12\x14\n" +
-	"\x05stale\x18\x02 \x01(\tR\x05stale\"\xde\x03\n" +
+	"\x05stale\x18\x02 \x01(\tR\x05stale\x12\x18\n" +
+	"\aunheard\x18\x03 \x03(\tR\aunheard\"\xde\x03\n" +
 	"\x03Row\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05table\x18\x02 \x01(\tR\x05table\x12\x1a\n" +

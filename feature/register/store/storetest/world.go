@@ -36,6 +36,8 @@ type World struct {
 	Mux *http.ServeMux
 	// Alter, unless nil, changes the fake controller's answers.
 	Alter func(*registerv1.FetchResponse)
+	// FormerCustomers is the fake controller's answer to HandBack.
+	FormerCustomers []*warrenv1.StoredDocument
 
 	t      testing.TB
 	mu     sync.Mutex
@@ -95,7 +97,14 @@ func (w *World) Fetch(_ context.Context, req *registerv1.FetchRequest) (*registe
 
 // HandBack implements CopyService, and takes nothing.
 func (w *World) HandBack(context.Context, *registerv1.HandBackRequest) (*registerv1.HandBackResponse, error) {
-	return &registerv1.HandBackResponse{}, nil
+	return &registerv1.HandBackResponse{FormerCustomers: w.FormerCustomers}, nil
+}
+
+// LoseRows empties the fake controller's register, as a restore of an early backup does.
+func (w *World) LoseRows() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.signed = rows.Set{}
 }
 
 // Book opens the register.

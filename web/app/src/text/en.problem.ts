@@ -134,6 +134,7 @@ export const problems = {
 	"awaiting-members": (names, needed) => [`The restored controller takes no changes until ${needed} more of its members have answered`, `It waits for ${names}. Start them. If they are lost, run warren controllers give-up.`],
 	"rows-kept": ["This machine has changes of the register that a restore has lost", "If this lasts, enter them again from register/lost.json in the state folder, and delete that file."],
 	"secrets-kept": ["This machine has secrets that a restore has lost", "If this lasts, open them here and save them again. A name that ends in .lost is a version that was replaced since; remove it once you have looked at it."],
+	"secrets-unsealed": (names) => [`The recovery key does not open these secrets until they are sealed again: ${names}`, "A reader of each can do that under Secrets, or with warren secrets set NAME --recovery."],
 	"invite-kept": (id, keeper) => [`According to ${keeper}, a restore has lost the revocation of invite ${id}`, `An admin can sign it again with warren invites revoke ${id}.`],
 	"recovery-key-kept": (keeper) => [`According to ${keeper}, a restore has lost the replacement of the recovery key`, "The new key cannot sign yet. Upgrade all machines. If this lasts, run warren technicians replace-recovery-key."],
 	"policy-kept": (keeper) => [`${keeper} has a newer policy that a restore has lost`, "It stays in force there until an admin signs another. Run warren policy show there, and apply what you want to keep."],

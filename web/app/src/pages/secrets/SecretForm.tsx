@@ -44,7 +44,7 @@ export function SecretForm({ me, old, close }: { me: string; old?: Secret; close
 			password,
 			readers,
 			needs: Number(needs),
-			recovery,
+			recovery: recovery ?? (Number(needs) > 1 && recoveryByDefault && old?.recovery === "sealed" ? true : undefined),
 		});
 		await refresh("secrets");
 		say(saved.unsealedBecause ? w.unsealed(name) : w.saved(name));

@@ -46,6 +46,7 @@ export default function Secrets(): ReactElement {
 					</div>
 					{s.readers.length < Math.max(1, s.needs) && <Badge tone="bad">{w.tooFew}</Badge>}
 					{s.recovery in w.recoveryStates && <Badge tone="warn">{w.recoveryStates[s.recovery]}</Badge>}
+					{s.lostAs && <Badge tone="warn">{w.compare(s.lostAs)}</Badge>}
 					{s.exposedTo.length > 0 && <Badge tone="warn">{w.exposed(s.exposedTo.join(", "))}</Badge>}
 				</>
 			),
@@ -95,6 +96,7 @@ export default function Secrets(): ReactElement {
 								</div>
 							</Note>
 						)}
+						{freshness && freshness.unheard.length > 0 && <Note tone="warn">{w.unheard(freshness.unheard.join(", "))}</Note>}
 						{secrets.length > 10 && <Search value={search} set={setSearch} label={w.search} />}
 						<Card flush>
 							{secrets.length === 0 ? (

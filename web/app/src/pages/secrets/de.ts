@@ -30,6 +30,8 @@ export const de: typeof en = {
 		needsNote: "Ab zwei ist es ein Notfall-Geheimnis.",
 		recovery: "Auch der Wiederherstellungsschlüssel öffnet es",
 		recoveryNote: "Es geht dann nicht mit den Schlüsseln der Personen verloren. Wer den Wiederherstellungsschlüssel hat, kann es allein öffnen.",
+		compare: (name) => `Mit ${name} zu vergleichen`,
+		unheard: (names) => `Neuere Geheimnisse können auf Geräten liegen, die sich seit der Wiederherstellung des Controllers nicht gemeldet haben: ${names}. Starten Sie diese Geräte, oder sperren Sie verlorene.`,
 		orRecovery: "oder dem Wiederherstellungsschlüssel",
 		recoveryStates: { pending: "Noch nicht für den Wiederherstellungsschlüssel", replaced: "Für einen ersetzten Wiederherstellungsschlüssel" },
 		unsealed: (name) => `${name} gespeichert, aber nicht für den Wiederherstellungsschlüssel, der noch auf einem Controller liegen kann`,

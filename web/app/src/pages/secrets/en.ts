@@ -28,6 +28,8 @@ export const en = {
 		needsNote: "With two or more it is a break-glass secret.",
 		recovery: "The recovery key opens it too",
 		recoveryNote: "It is then not lost with its readers' keys. Whoever has the recovery key can open it alone.",
+		compare: (name: string) => `To be compared with ${name}`,
+		unheard: (names: string) => `Newer secrets may lie on machines that have not connected since the controller was restored: ${names}. Start them, or revoke those that are lost.`,
 		orRecovery: "or the recovery key",
 		recoveryStates: { pending: "Not sealed to the recovery key yet", replaced: "Sealed to a replaced recovery key" } as Record<string, string>,
 		unsealed: (name: string) => `Saved ${name}, but not for the recovery key, which may still lie on a controller`,
