@@ -78,6 +78,10 @@ func (h historyStream) applyMessage(ctx context.Context, update *warrenv1.View, 
 		}
 	}
 
+	if isInitial && wasRestored {
+		m.outbox.Recheck() // the controller may lack reports that it had acknowledged
+	}
+
 	// Start over if this machine still has history that the restore has discarded.
 	if update.GetDiscardsNewer() {
 		m.discardedUntil.Store(restore.Time.UnixMilli())

@@ -51,7 +51,7 @@ type lane struct {
 	settled uint64
 	// delivered ends the newest full segment that a controller has. Only lossless lanes keep it.
 	delivered uint64
-	changed   chan struct{} // closed at the next put
+	changed   chan struct{} // closed at the next put or Recheck
 }
 
 // load reads the folder, and removes the files that are of no use.
@@ -152,9 +152,14 @@ func (l *lane) put(body []byte) error {
 	}
 	l.save()
 	l.trim()
+	l.wakeSenders()
+	return nil
+}
+
+// wakeSenders needs l.mu.
+func (l *lane) wakeSenders() {
 	close(l.changed)
 	l.changed = make(chan struct{})
-	return nil
 }
 
 // save writes what is in memory only. The newest goes first, so that the files'

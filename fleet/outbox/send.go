@@ -45,6 +45,15 @@ func (o *Outbox) Send(ctx context.Context, to fleetv1connect.DeliveryServiceClie
 	return nil
 }
 
+// Recheck has every quiet lane ask now whether the controllers still have all of it.
+func (o *Outbox) Recheck() {
+	for _, l := range o.lanes {
+		l.mu.Lock()
+		l.wakeSenders()
+		l.mu.Unlock()
+	}
+}
+
 func (l *lane) send(ctx context.Context, to fleetv1connect.DeliveryServiceClient) {
 	backoff := retry.Backoff{First: minBackoff, Max: maxBackoff}
 	quiet := cmp.Or(l.quiet, recheck)

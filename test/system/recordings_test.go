@@ -135,6 +135,20 @@ func TestRecordingsOutlastControllersAndAKilledNode(t *testing.T) {
 	}
 }
 
+func TestADeviceSendsItsRecordingsToARestoredControllerAgain(t *testing.T) {
+	s := newRestoreScenario(t)
+	kiosk := s.join(s.hq, "kiosk")
+	s.hq.appliesRecord(`"required"`)
+	agree(t, s.hq, kiosk)
+	s.hq.must("shell", "kiosk", "-t", "--", "printf", `evi%s\n`, "dence")
+	s.hq.findsRecording("evidence", "complete")
+
+	s.backUp() // it has no recordings
+	s.restore()
+	s.hq.up()
+	s.hq.findsRecording("evidence", "complete")
+}
+
 func TestOpenSSHIsRecordedAndItsFileTransfersAreNot(t *testing.T) {
 	waittest.Long(t)
 	needtest.Programs(t, "ssh", "scp")
