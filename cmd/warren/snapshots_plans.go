@@ -281,12 +281,16 @@ func (a *app) savePlanCommand(replace bool, cmd *cobra.Command) *cobra.Command {
 	}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
 		plan := &snapshotv1.Plan{Name: validText(args[0])}
-		if replace || (*repeatable && *keep) {
+		var savedBefore []string
+		if replace || *repeatable {
 			saved, err := savedPlan(ctx, c, args[0])
 			if err != nil && (replace || fault.KindOf(err) != fault.NotFound) {
 				return err
 			}
-			plan = cmp.Or(saved, plan)
+			savedBefore = planContents(saved)
+			if replace || *keep {
+				plan = cmp.Or(saved, plan)
+			}
 		}
 		if len(args) > 1 {
 			plan.Selector = mapped(args[1:], validText)
@@ -305,6 +309,9 @@ func (a *app) savePlanCommand(replace bool, cmd *cobra.Command) *cobra.Command {
 				return
 			}
 			a.sayPlanSaved(plan, outcome.GetFiles())
+			if dropped := slices.DeleteFunc(savedBefore, func(s string) bool { return slices.Contains(planContents(plan), s) }); len(dropped) > 0 {
+				a.say("warning: plan %s no longer saves %s", plan.GetName(), printable(strings.Join(dropped, ", ")))
+			}
 		}
 		outcomes, err := a.followBackupProgress(ctx, c, "Uploading restic", open, sayOutcome)
 		if len(outcomes) > 0 && outcomes[0].GetReason() != "" {
