@@ -54,8 +54,9 @@ type jobTarget struct {
 	online bool
 	// refusal is why the author may not run the job there; nil where they may.
 	refusal *fault.Error
-	// refusesItself means that only its keys keep the job out, and that the machine enforces that. A
-	// stored job keeps it as a target, so that its results list the refusal.
+	// refusesItself leaves the refusal to the machine: a stored job keeps it as a target, so that its
+	// results list the refusal. That is so where only its keys keep the job out, and in a retry, where a
+	// machine that is left out would count as done.
 	refusesItself bool
 	// polled is set for a device without an agent, whose Device has only an ID, a name and a customer.
 	polled *jobv1.Polled
@@ -249,7 +250,8 @@ func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
 			t.refusal = fault.New(fault.Denied, "the script belongs to the customer %s, and %s does not", code, t.Name).Try("customer:%s, or warren script set NAME --shared", code)
 		}
 		if t.refusal != nil && t.refusal == policyRefusal && d.readable == nil {
-			t.refusesItself = rules.Verb(d.author.Name, device.ID, policy.Run, as).Missing != "" && !d.jobs.machine.View.BeforeNamedKeyHolders(device.ID)
+			onlyForKeys := rules.Verb(d.author.Name, device.ID, policy.Run, as).Missing != "" && !d.jobs.machine.View.BeforeNamedKeyHolders(device.ID)
+			t.refusesItself = onlyForKeys || d.Continues != nil
 		}
 		d.matches = append(d.matches, t)
 	}

@@ -12,6 +12,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/trust"
 	"warren/fleet/job"
 	"warren/internal/rpc"
 	"warren/node/caller"
@@ -114,6 +115,19 @@ func TestARetryThatCannotKeepTheOtherMachinesIsRefused(t *testing.T) {
 	d.Targets = d.Targets[:20]
 	if _, err := js.storeJob(ctx, d); err == nil || !strings.Contains(fault.Of(err).Hint, "without --failed") {
 		t.Errorf("the retry gives: %v", err)
+	}
+}
+
+func TestARetryKeepsAMachineThatIsRefusedNow(t *testing.T) {
+	t.Parallel()
+	w := hosttest.New(t)
+	laptop := w.Device("laptop", "laptop")
+	for before, want := range map[*job.Job]int{nil: 0, {}: 1} {
+		d := &jobDraft{jobs: jobsOf(w), author: trust.Technician{Name: "nobody"}, Draft: job.Draft{Manifest: &jobv1.Manifest{User: "root"}, Continues: before}}
+		d.admit([]trust.Device{laptop}, nil)
+		if d.matches[0].refusal == nil || len(d.Targets) != want {
+			t.Errorf("with the refusal %v, it signs for %d machines, want %d", d.matches[0].refusal, len(d.Targets), want)
+		}
 	}
 }
 
