@@ -32,7 +32,8 @@ func (s *Snapshots) controllerBackup(ctx context.Context) (whereabouts string, p
 		whereabouts = strings.TrimPrefix(whereabouts+"; "+held, "; ")
 	}
 	if own.BeforeRestore != "" {
-		whereabouts += "; the last one from before the controller's restore is in " + filepath.Dir(own.BeforeRestore)
+		aside := "the last backup from before the controller's restore is in " + filepath.Dir(own.BeforeRestore)
+		whereabouts = strings.TrimPrefix(whereabouts+"; "+aside, "; ")
 	}
 	return whereabouts, problems
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"warren/feature/snapshots/backend"
 	"warren/feature/snapshots/member"
 )
 
@@ -36,36 +37,51 @@ const (
 // stays for its time, also through a second restore.
 func (f *Folder) settleEarlier(fate Earlier, received string) error {
 	earlier := slices.DeleteFunc(f.files(), func(name string) bool { return name == received })
-	aside := filepath.Join(f.Dir, beforeRestore)
-	info, err := os.Stat(aside)
-	hasOneAside := err == nil
-	if hasOneAside && time.Since(info.ModTime()) > keptAfterRestore {
-		hasOneAside = os.RemoveAll(aside) != nil
-	}
-
+	hasOneAside := f.expireAside()
 	switch {
 	case fate == Discard:
-		return f.discard(earlier)
+		return f.discard(append(earlier, beforeRestore))
 	case fate == SetAside && len(earlier) > 0 && !hasOneAside:
 		last := len(earlier) - 1
 		if err := f.discard(earlier[:last]); err != nil {
 			return err
 		}
-		return f.moveInto(aside, earlier[last])
+		return f.moveInto(filepath.Join(f.Dir, beforeRestore), earlier[last])
 	}
 	return nil
+}
+
+// expireAside deletes the backup that was set aside once its time is over, and reports whether one is left.
+func (f *Folder) expireAside() bool {
+	aside := filepath.Join(f.Dir, beforeRestore)
+	info, err := os.Stat(aside)
+	return err == nil && (time.Since(info.ModTime()) <= keptAfterRestore || os.RemoveAll(aside) != nil)
+}
+
+// release deletes the backups of a machine that no longer has to hold any. The one that was set aside stays
+// for its time, unless the machine may not have it.
+func (f *Folder) release() error {
+	f.pruning.Lock()
+	defer f.pruning.Unlock()
+	names := append(f.files(), backend.IncomingFolder)
+	if self, _ := f.Trust().Device(f.Self); !f.expireAside() || !Eligible(self) {
+		names = append(names, beforeRestore)
+	}
+
+	err := f.discard(names)
+	_ = os.Remove(f.Dir) // it stays while it has a subfolder
+	return err
 }
 
 // Claim moves the backups of a mesh that the machine has left into a subfolder, where no controller
 // replaces or deletes them. It has to be called before the folder is served.
 func (f *Folder) Claim() error {
 	names := f.files()
+	if f.expireAside() {
+		names = append(names, beforeRestore)
+	}
 	if len(names) == 0 || f.loadIndex().Mesh == f.Trust().Mesh().String() {
 		return nil
-	}
-
-	if len(backupsIn(filepath.Join(f.Dir, beforeRestore))) > 0 {
-		names = append(names, beforeRestore)
 	}
 	return f.moveInto(filepath.Join(f.Dir, "left-"+time.Now().UTC().Format(member.CopyTimeLayout)), names...)
 }
@@ -78,9 +94,9 @@ func (f *Folder) moveInto(subfolder string, names ...string) error {
 	return err
 }
 
-// discard deletes some entries of the folder, and the backup that was set aside.
+// discard deletes some entries of the folder.
 func (f *Folder) discard(names []string) (err error) {
-	for _, name := range append(slices.Clip(names), beforeRestore) {
+	for _, name := range names {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(f.Dir, name)))
 	}
 	return err

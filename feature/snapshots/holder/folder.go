@@ -79,11 +79,7 @@ func (f *Folder) serve(w http.ResponseWriter, r *http.Request) error {
 	file := r.PathValue("file")
 	switch {
 	case r.Method == http.MethodDelete:
-		f.pruning.Lock()
-		defer f.pruning.Unlock()
-		err := f.discard(append(f.files(), backend.IncomingFolder))
-		_ = os.Remove(f.Dir) // it stays if it has the backups of another mesh
-		return err
+		return f.release()
 	case file == "":
 		f.removeDamaged()
 		return json.NewEncoder(w).Encode(f.List())

@@ -52,7 +52,7 @@ func (f *Folder) removeDamaged() {
 	}
 }
 
-// isDamaged is false for a file that cannot be opened, which may be a passing failure.
+// isDamaged is false for a file that cannot be read, which may be a passing failure.
 func isDamaged(path, sum string) bool {
 	file, err := os.Open(path)
 	if err != nil {
@@ -62,5 +62,5 @@ func isDamaged(path, sum string) bool {
 
 	hash := sha256.New()
 	_, err = io.Copy(hash, file)
-	return err != nil || hex.EncodeToString(hash.Sum(nil)) != sum
+	return err == nil && hex.EncodeToString(hash.Sum(nil)) != sum
 }

@@ -194,6 +194,7 @@ func TestTheLastBackupFromBeforeARestoreStays(t *testing.T) {
 				m.after(time.Minute, "a")
 			}
 		}
+		m.placer.releaseAllBut(m.t.Context(), m.Log(), func(trust.Device) bool { return false })
 		aside := folder.List().BeforeRestore
 		if filepath.Base(aside) != last {
 			t.Fatalf("%q is set aside, want %s", aside, last)
