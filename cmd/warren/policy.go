@@ -123,7 +123,7 @@ it to a file with show. To replace that change, give --if-revision.`,
 			a.notes(r)
 			saved, err := a.savedText(ctx, c, "policy", "policy")
 			if err == nil && revision == 0 && !diff.GetSameText() {
-				err = refuseOvertakenPolicy(ctx, c, saved, diff.GetRevision())
+				err = refuseOvertakenPolicy(ctx, c, saved, args[0], diff.GetRevision())
 			}
 			if err != nil {
 				return err
@@ -152,12 +152,12 @@ it to a file with show. To replace that change, give --if-revision.`,
 	return cmd
 }
 
-func refuseOvertakenPolicy(ctx context.Context, c *client.Local, saved savedText, inForce uint64) error {
+func refuseOvertakenPolicy(ctx context.Context, c *client.Local, saved savedText, file string, inForce uint64) error {
 	r, err := c.Meaning.History(ctx, &warrenv1.HistoryRequest{})
 	if err != nil {
 		return err
 	}
-	return saved.refuseOvertaken(mapped(r.GetRevisions(), func(p *warrenv1.PolicyRevision) signedRevision {
+	return saved.refuseOvertaken(file, mapped(r.GetRevisions(), func(p *warrenv1.PolicyRevision) signedRevision {
 		return signedRevision{p.GetRevision(), p.GetAuthors()}
 	}), inForce)
 }

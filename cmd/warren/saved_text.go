@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/term"
 
@@ -23,8 +24,9 @@ type savedText struct {
 	*app
 	// verb leads to the text on the command line, and what is its name in a sentence.
 	verb, what string
-	// note is the file that has the revision. It is empty if the user has no cache folder.
-	note       string
+	// notes is a folder with an empty file for each saved revision, named after it. It is "" if the user
+	// has no cache folder.
+	notes      string
 	technician string
 }
 
@@ -38,7 +40,7 @@ func (a *app) savedText(ctx context.Context, c *client.Local, verb, what string)
 	who, err := c.Console.Whoami(ctx, &warrenv1.WhoamiRequest{})
 	s := savedText{app: a, verb: verb, what: what, technician: who.GetTechnician()}
 	if cache, err := os.UserCacheDir(); err == nil {
-		s.note = filepath.Join(cache, "warren", "saved", who.GetNode()+" "+verb)
+		s.notes = filepath.Join(cache, "warren", "saved", who.GetNode()+" "+verb)
 	}
 	return s, err
 }
@@ -65,30 +67,56 @@ func (a *app) printsToFile() bool {
 	return err == nil && info.Mode().IsRegular() || runtime.GOOS == "windows" && !term.IsTerminal(int(out.Fd()))
 }
 
+// remember leaves an existing note alone, since its time is that of the revision's first copy.
 func (s savedText) remember(revision uint64) {
-	_ = os.MkdirAll(filepath.Dir(s.note), 0o700) // the write says why it fails
-	if err := os.WriteFile(s.note, []byte(strconv.FormatUint(revision, 10)), 0o600); err != nil {
+	err := os.MkdirAll(s.notes, 0o700)
+	note := filepath.Join(s.notes, strconv.FormatUint(revision, 10))
+	if _, missing := os.Stat(note); err == nil && missing != nil {
+		err = os.WriteFile(note, nil, 0o600)
+	}
+	if err != nil {
 		s.say("note: your cache folder cannot be written. So that nobody's change is lost, apply this file with --if-revision %d.", revision)
 	}
 }
 
-// revision returns false if the user has never saved the text.
-func (s savedText) revision() (uint64, bool) {
-	text, _ := os.ReadFile(s.note) // without the file, there is no number
-	revision, err := strconv.ParseUint(string(text), 10, 64)
-	return revision, err == nil
+// revisionOf returns the revision that a file comes from: the last one that was saved before the file
+// was changed, or else the first. It returns false if the user has never saved the text.
+func (s savedText) revisionOf(file string) (uint64, bool) {
+	changed := time.Now()
+	if info, err := os.Stat(file); err == nil {
+		changed = info.ModTime()
+	}
+
+	var all, before []uint64
+	notes, _ := os.ReadDir(s.notes) // without the folder, nothing was saved
+	for _, note := range notes {
+		revision, _ := strconv.ParseUint(note.Name(), 10, 64)
+		all = append(all, revision)
+		if info, err := note.Info(); err == nil && !info.ModTime().After(changed) {
+			before = append(before, revision)
+		}
+	}
+
+	switch {
+	case len(before) > 0:
+		return slices.Max(before), true
+	case len(all) > 0:
+		return slices.Min(all), true
+	}
+	return 0, false
 }
 
 // applied makes the file that is now in force the one that the user goes on editing.
 func (s savedText) applied(revision uint64) {
-	if _, ok := s.revision(); ok {
+	if _, err := os.Stat(s.notes); err == nil {
+		_ = os.RemoveAll(s.notes) // older notes that stay can only cause a refusal
 		s.remember(revision)
 	}
 }
 
-// refuseOvertaken fails if somebody else has signed a revision after the saved one.
-func (s savedText) refuseOvertaken(history []signedRevision, inForce uint64) error {
-	saved, ok := s.revision()
+// refuseOvertaken fails if somebody else has signed a revision after the one that a file comes from.
+func (s savedText) refuseOvertaken(file string, history []signedRevision, inForce uint64) error {
+	saved, ok := s.revisionOf(file)
 	if !ok {
 		return nil
 	}

@@ -188,8 +188,8 @@ func (s settingsFile) newApply() *cobra.Command {
 	var revision uint64
 	req := &fleetv1.PutDocumentRequest{Kind: s.kind}
 	cmd := &cobra.Command{
-		Use:     "apply FILE",
-		Short:   "Check a file and replace all " + s.what + " with it",
+		Use:   "apply FILE",
+		Short: "Check a file and replace all " + s.what + " with it",
 		Long: "Check a file and replace all " + s.what + ` with it.
 
 It is refused if somebody else has changed them since you last saved them to a
@@ -216,8 +216,8 @@ func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, r
 	if err != nil {
 		return err
 	}
-	if _, isSaved := saved.revision(); isSaved && req.IfRevision == nil {
-		if err := s.refuseOvertaken(ctx, c, saved, req); err != nil {
+	if _, isSaved := saved.revisionOf(file); isSaved && req.IfRevision == nil {
+		if err := s.refuseOvertaken(ctx, c, saved, file, req); err != nil {
 			return inFile(file, err)
 		}
 	}
@@ -270,7 +270,7 @@ func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, r
 
 // refuseOvertaken fails if the file would undo somebody else's change. Otherwise it limits req to the
 // revision in force, so that no change can come between.
-func (s settingsFile) refuseOvertaken(ctx context.Context, c *client.Local, saved savedText, req *fleetv1.PutDocumentRequest) error {
+func (s settingsFile) refuseOvertaken(ctx context.Context, c *client.Local, saved savedText, file string, req *fleetv1.PutDocumentRequest) error {
 	inForce, err := c.Documents.Put(ctx, &fleetv1.PutDocumentRequest{Kind: s.kind, Body: req.GetBody(), DryRun: true})
 	if err != nil || inForce.GetUnchanged() {
 		return err
@@ -280,7 +280,7 @@ func (s settingsFile) refuseOvertaken(ctx context.Context, c *client.Local, save
 	if err != nil {
 		return err
 	}
-	return saved.refuseOvertaken(mapped(r.GetDocuments(), func(v *fleetv1.DocumentVersion) signedRevision {
+	return saved.refuseOvertaken(file, mapped(r.GetDocuments(), func(v *fleetv1.DocumentVersion) signedRevision {
 		return signedRevision{v.GetRevision(), []string{v.GetAuthor()}}
 	}), inForce.GetRevision())
 }
