@@ -132,7 +132,10 @@ func (l *Log) KeepReplacement(entry *warrenv1.Statement) *Log {
 
 	revoked := []*warrenv1.KeptRevocation{{Kind: kindRecoveryKey, Target: current.recovery, Replacement: entry}}
 	for t := range l.technicians.all(nil) {
-		if appointment := l.entryAt(t.Sequence); SignedBy(appointment, current.recovery) && SignedAt(appointment).After(SignedAt(entry)) {
+		// The key's holder chooses the time of an entry, but not its place in the log.
+		appointment := l.entryAt(t.Sequence)
+		isLater := t.Sequence >= decoded.entry.GetSequence() || SignedAt(appointment).After(SignedAt(entry))
+		if isLater && SignedBy(appointment, current.recovery) {
 			revoked = append(revoked, &warrenv1.KeptRevocation{Kind: kindTechnician, Target: t.Key})
 		}
 	}

@@ -130,9 +130,10 @@ func TestAnAdminWhomAReplacedKeyAppointsIsKeptOut(t *testing.T) {
 		}
 	}
 
-	// The controller learns of the replacement only from a member, after the appointment.
-	earlier := add(t, backup, technician(ben, "ben", true), recovery)
-	l, err := earlier.Append(sign(t, earlier.Draft(noon.Add(time.Minute), technician(cat, "cat", true)), recovery))
+	// The controller learns of the replacement only from a member, after a backdated appointment.
+	backup = add(t, backup, technician(ben, "ben", true), recovery)
+	lost = add(t, backup, recoveryRecord(nextRecovery), ann, recovery)
+	l, err := backup.Append(sign(t, backup.Draft(noon.Add(-time.Minute), technician(cat, "cat", true)), recovery))
 	if err != nil {
 		t.Fatal(err)
 	}
