@@ -301,9 +301,6 @@ func (a *auditor) lastRestore() (last audit.Resumption) {
 	return last
 }
 
-// lastResumed returns the time of lastRestore in Unix milliseconds, or 0.
-func (a *auditor) lastResumed() int64 { return max(0, a.lastRestore().Time.UnixMilli()) }
-
 // resumptionOf returns the statement that a controller has resumed from an older log, if it has.
 func (a *auditor) resumptionOf(controller identity.NodeID) (audit.Resumption, bool) {
 	for _, r := range a.witness.Resumed() {

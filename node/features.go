@@ -53,8 +53,7 @@ func (m *member) openFeatures() {
 		Machine: host.Machine{
 			ID: self, Key: m.key, Mesh: m.mesh, MeshName: membership.MeshName, OwnerUID: membership.OwnerUID, Files: m.files,
 			Options: m.cfg.Up, Version: m.cfg.Version, Helper: m.cfg.Helper, SessionChanges: m.cfg.SessionChanges, Started: m.started,
-			Proxy: m.proxy, View: m.view, Plan: m.currentPlan, Restored: m.auditor.lastResumed, LastRestore: m.auditor.lastRestore,
-			Retention: m.retention, Log: m.log,
+			Proxy: m.proxy, View: m.view, Plan: m.currentPlan, LastRestore: m.auditor.lastRestore, Retention: m.retention, Log: m.log,
 		},
 		Caller: callerKeys, Peers: peers, Documents: documentClient, Controllers: links,
 		Devices: &directory.Devices{View: m.view, Caller: callerKeys, Peers: peers, Documents: documentClient, Controllers: links, BackupStores: features.BackupStores},

@@ -313,6 +313,9 @@ func (a *app) sayLosses(r *recovery.Restoration) {
 	if r.LeavesNoAdmin() {
 		a.say("warning: no admin's key survives: the admins worked from controllers, and this backup has none of their keys. Once the node is up, appoint an admin: %s technicians recover NAME --recovery-key FILE", a.self())
 	}
+	if old := r.DropCopies(); len(old) > 0 && !r.DiscardNewer {
+		a.say("warning: as far as the backup knows, the version of warren on %s drops its newer secrets and rows of the register. Upgrade or stop it there before you start this controller.", printable(fault.FirstNames(old)))
+	}
 	if old := r.TooOld(); len(old) > 0 {
 		a.say("warning: as far as the backup knows, the version of warren on %s is too old to remember a revocation that the controller does not get back; check warren technicians and warren devices afterwards", fault.FirstNames(old))
 	}

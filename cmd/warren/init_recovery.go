@@ -30,7 +30,7 @@ func (a *app) handOverRecoveryKey(files statedir.Files, mesh string) string {
 	}
 
 	if err := files.NoteRecoveryKeyFile(file); err != nil { // so that no secret is sealed to the key while it lies there
-		return ownCopy
+		a.say("warning: %s", printable(fault.Of(err).Error()))
 	}
 
 	a.say("Wrote %s. Move it off this machine now: to a USB stick, a password manager or paper.", printable(file))

@@ -26,12 +26,13 @@ type sealedSecretJSON struct {
 	Author    string   `json:"author"`
 	Changed   string   `json:"changed"`
 	Recovery  string   `json:"recovery"`
+	LostAs    string   `json:"lost_as"`
 }
 
 func sealedSecretOf(s *continuityv1.Secret) sealedSecretJSON {
 	return sealedSecretJSON{
 		s.GetName(), s.GetCustomer(), s.GetComponent(), s.GetNote(), nonNil(s.GetReaders()), s.GetNeeds(), nonNil(s.GetExposedTo()),
-		s.GetAuthor(), stamp(millis(s.GetChanged())), s.GetRecovery(),
+		s.GetAuthor(), stamp(millis(s.GetChanged())), s.GetRecovery(), s.GetLostAs(),
 	}
 }
 

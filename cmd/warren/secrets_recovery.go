@@ -56,7 +56,7 @@ func addRecoveryFlags(cmd *cobra.Command, req *continuityv1.SaveSecretRequest) f
 // warnOfLosingSecret says after a change what the secret would be lost with.
 func (a *app) warnOfLosingSecret(s *continuityv1.Secret) {
 	if reason := s.GetUnsealedBecause(); reason != "" {
-		a.say("warning: the secret is not sealed to the recovery key, because %s. Once the key is off the controllers: %s secrets set %s --recovery", printable(reason), a.self(), s.GetName())
+		a.say("warning: the secret is not sealed to the recovery key, because %s. To seal it later: %s secrets set %s --recovery", printable(reason), a.self(), s.GetName())
 	}
 	if len(s.GetReaders()) == 1 && !isRecoverable(s) {
 		a.say("warning: the secret is lost with the key of its only reader; name a second one: %s secrets set %s --reader %s,NAME", a.self(), s.GetName(), printable(s.GetReaders()[0]))

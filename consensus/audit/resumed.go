@@ -34,6 +34,9 @@ type Resumption struct {
 	DiscardsSince time.Time
 }
 
+// UnixMilli returns the time of the restore, or 0 for the zero value.
+func (r Resumption) UnixMilli() int64 { return max(0, r.Time.UnixMilli()) }
+
 // Discards reports whether the signer has given up what was written at that time.
 func (r Resumption) Discards(written time.Time) bool {
 	return !r.DiscardsSince.IsZero() && !written.Before(r.DiscardsSince) && !written.After(r.Time)

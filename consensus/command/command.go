@@ -109,6 +109,10 @@ const RepeatedReplacementSince = 19
 // for them after a restore.
 const AlwaysOffersSince = 19
 
+// HandBackSince is the first format whose technicians' machines hand their newer secrets and rows back
+// after a restore.
+const HandBackSince = 19
+
 // NoticeSince is the first format whose members read "notice" in a grant.
 const NoticeSince = 19
 

@@ -38,10 +38,7 @@ func (l *Local) listProblems(ctx context.Context, found ...problem.Problem) []pr
 		})
 	}
 	if file := l.Files.Dir().Recovery(); fileExists(file) {
-		found = append(found, problem.Problem{
-			Code: problem.RecoveryKey, Severity: problem.Warning, Target: problem.Here, Args: []string{file},
-			Summary: "the mesh's recovery key is still on this machine", Hint: "print it or write it down, then delete " + file,
-		})
+		found = append(found, problem.RecoveryKeyIn(file))
 	}
 	if l.Console != nil {
 		found = append(found, l.Console.Problems()...)

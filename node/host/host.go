@@ -89,10 +89,8 @@ type Machine struct {
 	// Plan returns the plan in force, which is this machine's desired configuration. It is empty
 	// during Open.
 	Plan func() plan.Plan
-	// Restored returns when an admin last restored the controllers to an older state, in Unix
-	// milliseconds, or 0 if that has never happened.
-	Restored func() int64
-	// LastRestore returns what the admin has signed about that restore, or the zero value.
+	// LastRestore returns what an admin has signed about the last restore of the controllers to an older
+	// state, or the zero value.
 	LastRestore func() audit.Resumption
 	// Retention is the clock by which old data is deleted.
 	Retention *steady.Clock
@@ -117,6 +115,9 @@ func (m *Machine) Private() bool {
 	d, _ := m.Trust().Device(m.ID)
 	return d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD
 }
+
+// Restored returns the time of LastRestore in Unix milliseconds, or 0.
+func (m *Machine) Restored() int64 { return m.LastRestore().UnixMilli() }
 
 // WithHostFiles calls f with the machine's real file system, if a service manager confines the node
 // to private mounts. It is needed for every path that a user has named. It extends to the programs

@@ -165,6 +165,14 @@ func RenewHint(machine string) string {
 	return "check this machine's clock first; if it is right, renew the membership on an admin's machine: warren approve " + machine
 }
 
+// RecoveryKeyIn returns the problem of a machine that has the mesh's recovery key in a file.
+func RecoveryKeyIn(file string) Problem {
+	return Problem{
+		Code: RecoveryKey, Severity: Warning, Target: Here, Args: []string{file},
+		Summary: "the mesh's recovery key is still on this machine", Hint: "print it or write it down, then delete " + file,
+	}
+}
+
 // ClockBehindHint is the hint for a machine whose clock is behind the newest entry of its trust
 // log.
 const ClockBehindHint = "set the machine's clock; if it is right, set that of the admin or controller that signed last, and then apply any change of the policy"

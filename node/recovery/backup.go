@@ -133,7 +133,7 @@ func (r *Restoration) TooOld() []string { return deviceNames(r.membersBefore(com
 // DropCopies returns the names of the technicians' machines that, according to the backup, run a
 // release that drops its newer secrets and rows when it meets a restored controller.
 func (r *Restoration) DropCopies() []string {
-	return deviceNames(slices.DeleteFunc(r.membersBefore(command.AlwaysOffersSince), func(d trust.Device) bool {
+	return deviceNames(slices.DeleteFunc(r.membersBefore(command.HandBackSince), func(d trust.Device) bool {
 		t, _ := r.Log().TechnicianOfNode(d.ID)
 		return !t.Active(time.Now()) || t.ServiceAccount
 	}))

@@ -20,6 +20,7 @@ import (
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/audit"
 	"warren/consensus/document"
 	"warren/consensus/state"
 	"warren/consensus/trust"
@@ -132,7 +133,10 @@ func (m *member) start() {
 	h.Machine.Key = m.key
 	h.Machine.Files = m.files
 	h.Outbox = m
-	h.Machine.Restored = func() (at int64) { s.with(func() { at = s.restored }); return at }
+	h.Machine.LastRestore = func() (last audit.Resumption) {
+		s.with(func() { last.Time = time.UnixMilli(s.restored) })
+		return last
+	}
 	h.Replan = func() error { return nil }
 	h.Controllers = &controller.Links{Connect: func(id identity.NodeID) *http.Transport {
 		return peertls.Transport(func(ctx context.Context) (net.Conn, error) { return m.connect(ctx, trust.Device{ID: id}) })

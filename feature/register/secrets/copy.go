@@ -161,7 +161,7 @@ func (c *localCopy) fetch(ctx context.Context, idle bool) error {
 	}
 	read := controller.Client(h.Controllers, fleetv1connect.NewDocumentStoreServiceClient).Read
 	restore := h.Machine.LastRestore()
-	restored := max(0, restore.Time.UnixMilli())
+	restored := restore.UnixMilli()
 	request := &fleetv1.ReadDocumentsRequest{Kind: document.Secret, WithDeletions: true}
 	onlySequence := idle && time.Since(c.fetchedAt) < fetchEvery && !c.hasLost()
 	if onlySequence {
@@ -223,7 +223,7 @@ func (c *localCopy) adopt(answer *fleetv1.ReadDocumentsResponse, restore audit.R
 		return err
 	}
 
-	restored := max(0, restore.Time.UnixMilli())
+	restored := restore.UnixMilli()
 	epoch := document.EpochOf(answer.GetSequence())
 	kept := slices.Concat(c.kept, removals)
 	wasRestored := restored != c.file.GetRestored() || uint64(epoch) != c.file.GetEpoch()

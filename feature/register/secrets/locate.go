@@ -21,6 +21,7 @@ import (
 	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/directory"
+	"warren/node/problem"
 	"warren/node/statedir"
 )
 
@@ -165,21 +166,41 @@ func (k *keeper) Locate(context.Context, *continuityv1.LocateRecoveryKeyRequest)
 // hasRecoveryKey reports whether the key lies in this state folder, or where warren init has saved it. A
 // file that cannot be read may have it.
 func (k *keeper) hasRecoveryKey() bool {
-	machine := &k.Host.Machine
-	if path := machine.Files.RecoveryKeyFile(); path != "" && machine.Trust().HasFirstRecoveryKey() {
-		err := machine.WithHostFiles(func() error {
-			_, err := os.Lstat(path)
-			return err
-		})
-		if !errors.Is(err, fs.ErrNotExist) {
-			return true
-		}
+	if k.savedKeyFile() != "" {
+		return true
 	}
 
+	machine := &k.Host.Machine
 	text, err := os.ReadFile(machine.Files.Dir().Recovery())
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
 	key, _ := statedir.ReadRecoveryKey(text) // the file may have been emptied
 	return key != nil && machine.Trust().CheckRecoveryKey(key) == nil
+}
+
+// savedKeyFile returns the file in which warren init has saved the present key, or "" once it is gone.
+func (k *keeper) savedKeyFile() string {
+	machine := &k.Host.Machine
+	path := machine.Files.RecoveryKeyFile()
+	if path == "" || !machine.Trust().HasFirstRecoveryKey() {
+		return ""
+	}
+
+	err := machine.WithHostFiles(func() error {
+		_, err := os.Lstat(path)
+		return err
+	})
+	if errors.Is(err, fs.ErrNotExist) {
+		return ""
+	}
+	return path
+}
+
+// savedKeyProblems names that file. The node itself reports a key in its state folder.
+func (k *keeper) savedKeyProblems() []problem.Problem {
+	if file := k.savedKeyFile(); file != "" {
+		return []problem.Problem{problem.RecoveryKeyIn(file)}
+	}
+	return nil
 }

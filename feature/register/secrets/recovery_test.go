@@ -157,12 +157,15 @@ func TestTheFileThatInitHasSavedLiesOnTheController(t *testing.T) {
 	if w.opens(key, "one") {
 		t.Error("it is sealed while the file is there")
 	}
+	if listed := w.service.keeper.savedKeyProblems(); len(listed) != 1 || listed[0].Args[0] != saved {
+		t.Errorf("status has %v", listed)
+	}
 
 	if err := os.Remove(saved); err != nil {
 		t.Fatal(err)
 	}
 	w.save(&continuityv1.SaveSecretRequest{Password: "two"})
-	if !w.opens(key, "two") {
+	if !w.opens(key, "two") || len(w.service.keeper.savedKeyProblems()) > 0 {
 		t.Error("it is not sealed once the file is gone")
 	}
 }

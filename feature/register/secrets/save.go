@@ -137,7 +137,7 @@ func (r *request) reseal(ctx context.Context, next sealed, old secret, req *cont
 	if !forRecovery {
 		next.Recovery = nil
 		if req.Recovery == nil && old.sharesNeeded() > 1 && old.hasRecoverySeal() {
-			r.unsealedBecause = "this machine cannot confirm that " + old.doc.Author + " was entitled to ask for that"
+			r.unsealedBecause = "this machine cannot confirm that " + old.doc.Author + " was entitled to let that key open it alone"
 		}
 	}
 	asksForSeal := req.GetRecovery() || len(req.GetRecoveryKey()) > 0

@@ -66,7 +66,7 @@ func Feature(r *store.Register) host.Feature {
 				return freshness.GetStale() == "" && !k.copy.hasLost()
 			})
 			part.Problems = func() []problem.Problem { return append(k.copy.problems(), k.unsealedProblems()...) }
-			return []host.Part{part, {Name: "recovery-key", On: host.OnController, Run: k.watchRecoveryKey, Optional: true}}, nil
+			return []host.Part{part, {Name: "recovery-key", On: host.OnController, Run: k.watchRecoveryKey, Problems: k.savedKeyProblems, Optional: true}}, nil
 		},
 		Local: func(l host.Local) []host.Route {
 			return []host.Route{host.Service(rpc.Service(continuityv1connect.RegisterSecretServiceHandler).Handler(service{k}, l.Options()))}

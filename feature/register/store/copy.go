@@ -199,7 +199,7 @@ func (c *localCopy) fromControllers(ctx context.Context, have snapshot) (snapsho
 	for wait := directory.OptionalWait; ; wait = directory.RequiredWait {
 		answer, err := c.fetch(ctx, next.sequence, wait)
 		restore := machine.LastRestore()
-		restored := max(0, restore.Time.UnixMilli(), answer.GetRestored())
+		restored := max(restore.UnixMilli(), answer.GetRestored())
 		switch {
 		case err != nil && len(machine.View.ControllersBefore(command.RowsSince)) > 0:
 			return have, fmt.Errorf("the register needs this version of warren on every controller, but %s", fault.RunOlder(machine.View.ControllersBefore(command.RowsSince)))

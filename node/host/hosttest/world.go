@@ -105,7 +105,6 @@ func Open(t testing.TB, files statedir.Files, m statedir.Member) *World {
 	w.Host.Machine = host.Machine{
 		ID: w.Self, Key: key, Mesh: id, MeshName: m.MeshName, Files: files, View: cache,
 		Plan: func() plan.Plan { return w.Plan }, Log: slog.New(slog.DiscardHandler),
-		Restored:    func() int64 { return max(0, w.LastRestore.Time.UnixMilli()) },
 		LastRestore: func() audit.Resumption { return w.LastRestore },
 	}
 

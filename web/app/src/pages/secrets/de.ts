@@ -34,7 +34,7 @@ export const de: typeof en = {
 		unheard: (names) => `Neuere Geheimnisse können auf Geräten liegen, die sich seit der Wiederherstellung des Controllers nicht gemeldet haben: ${names}. Starten Sie diese Geräte, oder sperren Sie verlorene.`,
 		orRecovery: "oder dem Wiederherstellungsschlüssel",
 		recoveryStates: { pending: "Noch nicht für den Wiederherstellungsschlüssel", replaced: "Für einen ersetzten Wiederherstellungsschlüssel" },
-		unsealed: (name) => `${name} gespeichert, aber nicht für den Wiederherstellungsschlüssel, der noch auf einem Controller liegen kann`,
+		unsealed: (name) => `${name} gespeichert, aber der Wiederherstellungsschlüssel öffnet es noch nicht`,
 		sealAgain: "Neu verschlüsseln",
 		sealAgainTitle: (name) => `${name} für den Wiederherstellungsschlüssel verschlüsseln?`,
 		sealAgainWhat: "Das Passwort und die Personen bleiben, wie sie sind. Der Wiederherstellungsschlüssel darf auf keinem Controller liegen.",

@@ -32,7 +32,7 @@ export const en = {
 		unheard: (names: string) => `Newer secrets may lie on machines that have not connected since the controller was restored: ${names}. Start them, or revoke those that are lost.`,
 		orRecovery: "or the recovery key",
 		recoveryStates: { pending: "Not sealed to the recovery key yet", replaced: "Sealed to a replaced recovery key" } as Record<string, string>,
-		unsealed: (name: string) => `Saved ${name}, but not for the recovery key, which may still lie on a controller`,
+		unsealed: (name: string) => `Saved ${name}, but the recovery key does not open it yet`,
 		sealAgain: "Seal again",
 		sealAgainTitle: (name: string) => `Seal ${name} to the recovery key?`,
 		sealAgainWhat: "The password and the readers stay as they are. The recovery key must not lie on a controller.",
