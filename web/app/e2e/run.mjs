@@ -52,7 +52,7 @@ import { register } from "./stories/register.mjs";
 import { removal } from "./stories/removal.mjs";
 import { reports } from "./stories/reports.mjs";
 import { people } from "./stories/people.mjs";
-import { recordings } from "./stories/recordings.mjs";
+import { recordings, recordingsOffboarding } from "./stories/recordings.mjs";
 import { resume } from "./stories/resume.mjs";
 import { scripts } from "./stories/scripts.mjs";
 import { sensors } from "./stories/sensors.mjs";
@@ -73,7 +73,7 @@ import { oneBrowser, Story } from "./story.mjs";
 // Meshes that others bring: test/lab one where machines cannot meet directly,
 // test/wine one with Windows.
 const elsewhere = { via, rescue, notepad, ...quickSupportInLab };
-const stories = { ...look, ...work, ...desktop, ...wayland, ...typing, ...unattended, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...echo, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...day, ...lines, ...provider, ...boundaries, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...edits, ...removal, ...proposals, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...quickSupport, ...onCall };
+const stories = { ...look, ...work, ...desktop, ...wayland, ...typing, ...unattended, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...echo, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...day, ...lines, ...provider, ...boundaries, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...edits, ...removal, ...proposals, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...recordingsOffboarding, ...quickSupport, ...onCall };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 // No story depends on this machine's updates.

@@ -60,7 +60,8 @@ async function exportEndsWith(s, recording, picture) {
 	await s.picture(page, "recording-export");
 }
 
-export const recordings = {
+/** It leaves a customer in the mesh, after which a machine can no longer name one that was not added. */
+export const recordingsOffboarding = {
 	async "recordings-offboarding"(s) {
 		await recorded(s, { name: "" }, "till-32");
 		s.warren("customers", "add", "leaver", "--yes");
@@ -112,7 +113,9 @@ export const recordings = {
 		const hasIt = await Promise.all(downloads.map(async (file) => readFileSync(await file.path()).includes(`${recording}.cast`)));
 		assert(hasIt.join() === "false,true,false,true,true,false,false,true", `the saved files have the first recording: ${hasIt.join()}`);
 	},
+};
 
+export const recordings = {
 	async recordings(s) {
 		const name = "till-with-a-name-that-is-longer-than-most-of-them-30";
 		await recorded(s, { name: "" }, name);
