@@ -129,8 +129,9 @@ func TestAMachineThatIsAwayIsNamedUntilItHasComparedItsSecrets(t *testing.T) {
 	s.hq.up()
 	s.hq.prints("wifi", "secrets")
 	s.hq.says("was restored: anna", "secrets", "open", "router")
+	s.hq.refused(6, "was restored: anna", "secrets", "set", "router", "--note", "after the restore")
 	for _, name := range []string{"router", "wifi"} {
-		s.hq.says("was restored: anna", "secrets", "set", name, "--note", "after the restore")
+		s.hq.says("was restored: anna", "secrets", "set", name, "--secret-file", s.file("password", "after the restore"))
 	}
 
 	anna.up()

@@ -232,7 +232,9 @@ func (c *localCopy) adopt(answer *fleetv1.ReadDocumentsResponse, restore audit.R
 		// Above the floor the list would show a removal, so a secret that is missing there was lost
 		// to a rollback that nobody has announced.
 		isLost := len(stillListed[s.name]) == 0 && answer.Floor != nil && s.doc.Seen >= answer.GetFloor()
-		if wasRestored || isLost {
+		// A machine can hand back a version that was written on top of an older backup.
+		isBypassed := slices.ContainsFunc(stillListed[s.name], func(successor secret) bool { return successor.bypasses(s) })
+		if wasRestored || isLost || isBypassed {
 			kept = append(kept, s)
 		}
 	}

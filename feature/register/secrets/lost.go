@@ -66,7 +66,8 @@ func (c *localCopy) isNewer(a, b secret) bool {
 func (c *localCopy) replaces(newer, older secret) bool {
 	self, _ := c.register.Host.Machine.Trust().TechnicianOfNode(c.register.Host.Machine.ID)
 	isSameHistory := document.EpochOf(newer.doc.Seen) == document.EpochOf(older.doc.Seen)
-	hasSeen := isSameHistory || newer.doc.Signer().Equal(self.Key) || newer.descendsFrom(older)
+	isOwnSinceRestore := newer.doc.Signer().Equal(self.Key) && uint64(document.EpochOf(newer.doc.Seen)) == c.file.GetEpoch()
+	hasSeen := isSameHistory || isOwnSinceRestore || newer.descendsFrom(older)
 	isSignedLater := newer.doc.Seen > older.doc.Seen // a version's time is only the controller's word
 	return isSignedLater && c.isNewer(newer, older) && (hasSeen || newer.doc.Deleted || older.doc.Deleted)
 }
@@ -85,6 +86,14 @@ func isGivenUp(s secret, restore audit.Resumption, isListed bool) bool {
 func (s secret) descendsFrom(older secret) bool {
 	return slices.ContainsFunc(s.GetAncestors(), func(seen uint64) bool {
 		return seen >= older.doc.Seen && document.EpochOf(seen) == document.EpochOf(older.doc.Seen)
+	})
+}
+
+// bypasses reports whether s was made after a restore, from a version that other had replaced already.
+func (s secret) bypasses(other secret) bool {
+	epoch := document.EpochOf(other.doc.Seen)
+	return document.EpochOf(s.doc.Seen) > epoch && slices.ContainsFunc(s.GetAncestors(), func(seen uint64) bool {
+		return seen < other.doc.Seen && document.EpochOf(seen) == epoch
 	})
 }
 

@@ -97,6 +97,33 @@ func TestAControllerCannotRollAPasswordBackInTwoSteps(t *testing.T) {
 	}
 }
 
+func TestAChangeOnTopOfTheWrongBackupDoesNotDropTheRightOnesPassword(t *testing.T) {
+	for _, author := range []string{"ben", "owner"} {
+		w := newWorld(t)
+		w.keys["owner"] = w.Owner
+		w.save(&continuityv1.SaveSecretRequest{Create: true, Password: "one"})
+		wrong := w.set
+		w.save(&continuityv1.SaveSecretRequest{Password: "two"})
+		right := w.set
+
+		w.restore(wrong, audit.Resumption{})
+		old := decodeSecret(nil, w.newest())
+		old.Ancestors = old.ancestorsOfNext()
+		w.putAs(author, old.SealedSecret)
+		onTop := w.newest()
+
+		w.restore(right, audit.Resumption{})
+		w.set = w.set.NextEpoch(time.Now().Add(time.Minute), false)
+		w.wantListed("after the second restore", "router")
+
+		var err error
+		if w.set, err = w.set.TakeBack(onTop, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		w.wantListed("after another machine has handed "+author+"'s change back", "router", "router.lost")
+	}
+}
+
 func TestAVersionThatTheBackupHadIsNotLost(t *testing.T) {
 	for _, hadIt := range []bool{true, false} {
 		w := newWorld(t)

@@ -22,7 +22,7 @@ func holders(t testing.TB, name string, needs int) (all []opener) {
 	var readers [][]byte
 	for i := range names {
 		key := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(i)}, ed25519.SeedSize))
-		all = append(all, opener{s, key, names, names})
+		all = append(all, opener{s, key, names, names, name})
 		readers = append(readers, key[ed25519.SeedSize:])
 	}
 	if err := s.seal(password, readers, needs); err != nil {

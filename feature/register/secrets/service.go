@@ -221,6 +221,7 @@ func (s service) Remove(ctx context.Context, req *continuityv1.SecretRequest) (*
 // newOpener unlocks the caller's key, and returns an opener for a secret.
 func (r *request) newOpener(ctx context.Context, target secret) (o opener, err error) {
 	o.sealed = target.sealed
+	o.title = target.title()
 	if _, o.key, err = r.Host.Caller.Person(ctx); err == nil && !target.wellFormed() {
 		err = o.damagedError()
 	}

@@ -27,13 +27,15 @@ type opener struct {
 	readerNames []string
 	// activeReaders are the names of those who still have access. Hints name no others.
 	activeReaders []string
+	// title is the name under which the caller has asked for it.
+	title string
 }
 
 // lostError is for a secret that its remaining readers cannot open.
 func (o opener) lostError() error {
 	if o.hasRecoverySeal() {
-		return fault.New(fault.Denied, "secret %q opens only with the recovery key: too few of its readers are left", o.name).
-			Try("warren secrets open %s --recovery-key FILE", o.name)
+		return fault.New(fault.Denied, "secret %q opens only with the recovery key: too few of its readers are left", o.title).
+			Try("warren secrets open %s --recovery-key FILE", o.title)
 	}
 	return fault.New(fault.Denied, "secret %q cannot be opened: too few of its readers are left", o.name).
 		Try("reset the password on its system, then warren secrets set %s --reader NAMES --needs N --secret-file FILE", o.name)
