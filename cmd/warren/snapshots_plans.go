@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"google.golang.org/protobuf/proto"
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/internal/rpc"
@@ -81,6 +82,21 @@ func planCells(plan *snapshotv1.Plan) []string {
 	return []string{plan.GetName(), machines, contents, plan.GetStore(), plan.GetEvery(), keep}
 }
 
+// warnOfSmallerPlan says what a changed plan gives up. before is nil for a new plan.
+func (a *app) warnOfSmallerPlan(before, plan *snapshotv1.Plan) {
+	dropped := slices.DeleteFunc(planContents(before), func(s string) bool { return slices.Contains(planContents(plan), s) })
+	if len(dropped) > 0 {
+		a.say("warning: plan %s no longer saves %s", plan.GetName(), printable(strings.Join(dropped, ", ")))
+	}
+	if old := formatKeep(before.GetKeep()); plan.GetKeep() == nil && old != "" && old != defaultKeep {
+		a.say("warning: plan %s kept %s, and now keeps the default, %s. To undo that before backups expire: %s snapshots plans set %s --keep %s",
+			plan.GetName(), old, defaultKeep, a.self(), plan.GetName(), old)
+	}
+}
+
+// defaultKeep is the retention rule that the node gives a plan without one.
+const defaultKeep = "daily=7,weekly=4,monthly=12"
+
 // keepRule points to one count of a Keep, with the name that --keep has for it.
 type keepRule struct {
 	name  string
@@ -117,7 +133,7 @@ func parseKeep(words []string) (*snapshotv1.Keep, error) {
 			return rule.name == name || (!isLongForm && rule.name[:1] == name)
 		})
 		if err != nil || i < 0 {
-			return nil, badFlag("keep", word, "a number of hourly, daily, weekly, monthly or yearly backups").Try("--keep daily=7,weekly=4,monthly=12")
+			return nil, badFlag("keep", word, "a number of hourly, daily, weekly, monthly or yearly backups").Try("--keep %s", defaultKeep)
 		}
 		*rules[i].count = uint32(n)
 	}
@@ -206,7 +222,7 @@ func (flags *planFlags) add(set *pflag.FlagSet) {
 	set.StringVar(&flags.after, "after", "", "a command that runs afterwards, also after a failure")
 	set.StringVar(&flags.every, "every", "", "five cron fields, daily or 6h (default '0 2 * * *')")
 	set.StringVar(&flags.zone, "timezone", "", "of the schedule (default: each machine's own)")
-	set.StringSliceVar(&flags.keep, "keep", nil, "backups to keep (default daily=7,weekly=4,monthly=12)")
+	set.StringSliceVar(&flags.keep, "keep", nil, "backups to keep (default "+defaultKeep+")")
 	set.Var(&flags.maxAge, "max-age", "when a backup is overdue (default: 1.5 times the schedule)")
 	set.Var(&flags.maxRestore, "max-restore", "how long a restore should take at most")
 	set.Var(&flags.verifyEvery, "verify-every", "how often the store verifies (default 7d)")
@@ -281,13 +297,13 @@ func (a *app) savePlanCommand(replace bool, cmd *cobra.Command) *cobra.Command {
 	}
 	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) (err error) {
 		plan := &snapshotv1.Plan{Name: validText(args[0])}
-		var savedBefore []string
+		var before *snapshotv1.Plan
 		if replace || *repeatable {
 			saved, err := savedPlan(ctx, c, args[0])
 			if err != nil && (replace || fault.KindOf(err) != fault.NotFound) {
 				return err
 			}
-			savedBefore = planContents(saved)
+			before = proto.CloneOf(saved)
 			if replace || *keep {
 				plan = cmp.Or(saved, plan)
 			}
@@ -309,9 +325,7 @@ func (a *app) savePlanCommand(replace bool, cmd *cobra.Command) *cobra.Command {
 				return
 			}
 			a.sayPlanSaved(plan, outcome.GetFiles())
-			if dropped := slices.DeleteFunc(savedBefore, func(s string) bool { return slices.Contains(planContents(plan), s) }); len(dropped) > 0 {
-				a.say("warning: plan %s no longer saves %s", plan.GetName(), printable(strings.Join(dropped, ", ")))
-			}
+			a.warnOfSmallerPlan(before, plan)
 		}
 		outcomes, err := a.followBackupProgress(ctx, c, "Uploading restic", open, sayOutcome)
 		if len(outcomes) > 0 && outcomes[0].GetReason() != "" {
