@@ -122,6 +122,9 @@ func (h *controllerHost) BackupHad(v *document.Version) bool {
 	return r != nil && r.catchUp.BackupHad(v)
 }
 
+// BackupTime implements host.Restore.
+func (h *controllerHost) BackupTime() time.Time { return h.member.membership().Rescue.Backup }
+
 // TakeBack implements host.Restore.
 func (h *controllerHost) TakeBack(ctx context.Context, secrets []*document.Version, batches []*warrenv1.StoredRows) error {
 	r := h.member.replica.Load()

@@ -8,6 +8,7 @@ import (
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/api/warren/snapshot/v1/snapshotv1connect"
+	"warren/feature/snapshots/holder"
 	"warren/feature/snapshots/signed"
 	"warren/feature/snapshots/status"
 	"warren/node/controller"
@@ -32,7 +33,7 @@ func (s *Snapshots) controllerBackup(ctx context.Context) (whereabouts string, p
 		whereabouts = strings.TrimPrefix(whereabouts+"; "+held, "; ")
 	}
 	if own.BeforeRestore != "" {
-		aside := "the last backup from before the controller's restore is in " + filepath.Dir(own.BeforeRestore)
+		aside := "the last backup from before the controller's restore is in " + filepath.Join(own.Dir, holder.AsideFolder)
 		whereabouts = strings.TrimPrefix(whereabouts+"; "+aside, "; ")
 	}
 	return whereabouts, problems

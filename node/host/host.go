@@ -156,6 +156,8 @@ type Restore interface {
 	HoldsChanges() bool
 	// BackupHad reports whether a version of a document is known to be older than the backup.
 	BackupHad(*document.Version) bool
+	// BackupTime returns when the backup was made. It is zero after --discard-newer.
+	BackupTime() time.Time
 	// TakeBack adds lost secrets and rows to the state, as state.View.TakenBack does. It works only
 	// on the leader.
 	TakeBack(ctx context.Context, secrets []*document.Version, batches []*warrenv1.StoredRows) error

@@ -22,8 +22,9 @@ const (
 
 // Problems with the backups of the controllers.
 const (
-	NoControllerBackup  Code = "no-controller-backup"  // why in English
-	OldControllerBackup Code = "old-controller-backup" // day, why in English
+	NoControllerBackup    Code = "no-controller-backup"    // why in English
+	OldControllerBackup   Code = "old-controller-backup"   // day, why in English
+	NewerControllerBackup Code = "newer-controller-backup" // holder, file
 )
 
 // Problems with other machines.

@@ -230,8 +230,12 @@ func (r *Restoration) Run(dir statedir.Files, recoveryKey ed25519.PrivateKey, ui
 	}
 
 	// Rescue has the node ask the members, at its next start, for changes since the backup.
+	rescue := statedir.Rescue{Time: now, Pending: true, DiscardNewer: r.DiscardNewer, Removed: deviceIDs(r.others)}
+	if !r.DiscardNewer {
+		rescue.Backup = r.Made
+	}
 	return dir.SaveMember(statedir.Member{
 		Mesh: trustLog.Mesh().String(), MeshName: r.Mesh, Name: r.Name, Role: trust.RoleController,
-		Rescue: statedir.Rescue{Time: now, Pending: true, DiscardNewer: r.DiscardNewer, Removed: deviceIDs(r.others)},
+		Rescue: rescue,
 	})
 }

@@ -89,6 +89,8 @@ type Member struct {
 // Such a controller may have lost the latest signed changes, and collects them from the members.
 type Rescue struct {
 	Time time.Time `json:"time"`
+	// Backup is when the restored backup was made. It is zero if the admin has gone back on purpose.
+	Backup time.Time `json:"backup,omitzero"`
 	// Pending is set until most members have answered, or an admin has given up on them.
 	Pending bool `json:"pending,omitempty"`
 	// Answered are the IDs of the members that have answered while Pending is set.

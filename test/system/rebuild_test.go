@@ -46,6 +46,56 @@ func TestThreeControllersLeaveBackupsAndSealWithoutTheFirst(t *testing.T) {
 	}
 }
 
+func TestTheRestoreOfAnOlderBackupIsNoticed(t *testing.T) {
+	s := newRestoreScenario(t)
+	key := s.takeRecoveryKey()
+	web := s.join(s.hq, "web")
+	until(t, timeout, "web holds a backup", func() bool { return len(heldBackups(web)) > 0 })
+	older := filepath.Join(s.dir, "older.age")
+	s.check(os.Link(heldBackups(web)[0], older))
+	s.hq.succeeds("secrets", "add", "router", "--secret-file", s.file("password", "newer"))
+	until(t, timeout, "web holds a newer one", func() bool { return len(heldBackups(web)) > 1 })
+
+	s.hq.crash()
+	s.check(os.RemoveAll(s.hq.dir))
+	s.hq.must("restore", older, "--recovery-key", key, "--yes")
+	s.hq.up()
+	awaitProblem(s.hq, "newer-controller-backup")
+}
+
+// The backup is older than a replacement of the recovery key, so members do not believe its restore.
+func TestARebuildFromAnOlderBackupWithAReplacedKey(t *testing.T) {
+	s := newRestoreScenario(t)
+	oldKey, newKey := s.takeRecoveryKey(), filepath.Join(s.dir, "new.txt")
+	anna := s.join(s.hq, "anna", "--role", "technician", "--admin")
+	web := s.join(s.hq, "web")
+	until(t, timeout, "web holds a backup", func() bool { return len(heldBackups(web)) > 0 })
+	older := filepath.Join(s.dir, "older.age")
+	s.check(os.Link(heldBackups(web)[0], older))
+
+	anna.succeeds("technicians", "replace-recovery-key", newKey, "--recovery-key", oldKey, "--yes")
+	s.saveSecret(anna, "add", "router", "newer")
+	anna.prints(`"holder"`, "continuity", "drill", "--recovery-key", newKey, "--json")
+	s.hq.crash()
+	s.check(os.RemoveAll(s.hq.dir))
+	s.hq.must("restore", older, "--recovery-key", oldKey, "--yes")
+	s.hq.up()
+	awaitNoProblem(s.hq, awaitingMembers, "catching-up", "recovery-key-kept")
+	awaitKeyRefused(s.hq, oldKey)
+
+	s.hq.stop()
+	s.hq.must("controllers", "recover", "--recovery-key", newKey, "--yes")
+	s.hq.up()
+	for _, member := range []*daemon{anna, web} {
+		until(t, timeout, "the alarm ends on "+member.name, func() bool {
+			r := member.run("status")
+			return r.Code == 0 && !strings.Contains(r.Stdout, "critical")
+		})
+	}
+	anna.succeeds("audit", "verify")
+	anna.prints("newer", "secrets", "open", "router")
+}
+
 func TestAMemberOfFormat18BesideARebuiltController(t *testing.T) {
 	s := newRestoreScenario(t)
 	key := s.takeRecoveryKey()

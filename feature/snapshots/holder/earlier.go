@@ -28,8 +28,8 @@ const (
 const (
 	// earlierParameter carries the Earlier of an upload.
 	earlierParameter = "earlier"
-	// beforeRestore is the subfolder for the backup that was set aside, and keptAfterRestore how long it stays.
-	beforeRestore    = "before-restore"
+	// AsideFolder is the subfolder for the backup that was set aside, and keptAfterRestore how long it stays.
+	AsideFolder      = "before-restore"
 	keptAfterRestore = 30 * 24 * time.Hour
 )
 
@@ -40,20 +40,20 @@ func (f *Folder) settleEarlier(fate Earlier, received string) error {
 	hasOneAside := f.expireAside()
 	switch {
 	case fate == Discard:
-		return f.discard(append(earlier, beforeRestore))
+		return f.discard(append(earlier, AsideFolder))
 	case fate == SetAside && len(earlier) > 0 && !hasOneAside:
 		last := len(earlier) - 1
 		if err := f.discard(earlier[:last]); err != nil {
 			return err
 		}
-		return f.moveInto(filepath.Join(f.Dir, beforeRestore), earlier[last])
+		return f.moveInto(filepath.Join(f.Dir, AsideFolder), earlier[last])
 	}
 	return nil
 }
 
 // expireAside deletes the backup that was set aside once its time is over, and reports whether one is left.
 func (f *Folder) expireAside() bool {
-	aside := filepath.Join(f.Dir, beforeRestore)
+	aside := filepath.Join(f.Dir, AsideFolder)
 	info, err := os.Stat(aside)
 	return err == nil && (time.Since(info.ModTime()) <= keptAfterRestore || os.RemoveAll(aside) != nil)
 }
@@ -65,7 +65,7 @@ func (f *Folder) release() error {
 	defer f.pruning.Unlock()
 	names := append(f.files(), backend.IncomingFolder)
 	if self, _ := f.Trust().Device(f.Self); !f.expireAside() || !Eligible(self) {
-		names = append(names, beforeRestore)
+		names = append(names, AsideFolder)
 	}
 
 	err := f.discard(names)
@@ -78,7 +78,7 @@ func (f *Folder) release() error {
 func (f *Folder) Claim() error {
 	names := f.files()
 	if f.expireAside() {
-		names = append(names, beforeRestore)
+		names = append(names, AsideFolder)
 	}
 	if len(names) == 0 || f.loadIndex().Mesh == f.Trust().Mesh().String() {
 		return nil

@@ -51,8 +51,8 @@ type Listing struct {
 	// Newest is the name of the newest backup, or "", and Size its length in bytes.
 	Newest string `json:"newest"`
 	Size   int64  `json:"size"`
-	// BeforeRestore is the path of the backup that was set aside, or "".
-	BeforeRestore string `json:"-"`
+	// BeforeRestore is the name of the backup that was set aside, or "".
+	BeforeRestore string `json:"before_restore,omitempty"`
 	// Room is the size of the largest backup that the machine would take now.
 	Room int64 `json:"room"`
 }
@@ -126,8 +126,8 @@ func (f *Folder) List() Listing {
 			listing.Size = info.Size()
 		}
 	}
-	for _, name := range backupsIn(filepath.Join(f.Dir, beforeRestore)) {
-		listing.BeforeRestore = filepath.Join(f.Dir, beforeRestore, name)
+	for _, name := range backupsIn(filepath.Join(f.Dir, AsideFolder)) {
+		listing.BeforeRestore = name
 	}
 	return listing
 }

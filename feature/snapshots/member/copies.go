@@ -27,6 +27,12 @@ func CopyName(made time.Time, controller string) string {
 	return made.UTC().Format(CopyTimeLayout) + "-" + controller + ".age"
 }
 
+// CopyTime returns the time in a name for which IsCopyName holds, or zero if there is no such time.
+func CopyTime(name string) time.Time {
+	made, _ := time.Parse(CopyTimeLayout, name[:len(CopyTimeLayout)])
+	return made
+}
+
 // IsCopyName reports whether a name has the form that CopyName gives.
 func IsCopyName(name string) bool {
 	return regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d{6}Z-[a-z0-9-]+\.age$`).MatchString(name)

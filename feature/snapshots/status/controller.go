@@ -28,6 +28,7 @@ import (
 	"warren/node/fault"
 	"warren/node/host"
 	"warren/node/peertls"
+	"warren/node/problem"
 )
 
 const (
@@ -59,6 +60,8 @@ type Controller struct {
 	// replaces them.
 	held      *snapshotv1.HeldCopies
 	obstacles []string
+	// newerBackup is the result of placer.newerBackupProblems.
+	newerBackup []problem.Problem
 }
 
 // New loads the saved reports. It starts nothing.

@@ -119,11 +119,11 @@ func (c *Controller) RunCopies(ctx context.Context) error {
 		switch schedule := c.scheduleOfStoreElsewhere(set, schedules); {
 		case schedule == nil:
 			backup := sync.OnceValues(func() ([]byte, error) { return c.makeCopy(ctx, log.RecoveryKey()) })
-			obstacles = holders.place(ctx, round{log: log, revision: revision, backup: backup})
+			obstacles = holders.place(ctx, round{log: log, revision: revision, backup: backup, began: time.Now()})
 		case schedule.lastRevision != "": // until it has taken one since the start, the holders keep theirs
 			holders.releaseAllBut(ctx, log, func(trust.Device) bool { return false })
 		}
-		c.publishCopies(failure, holders.held, obstacles)
+		c.publishCopies(failure, holders, obstacles)
 	}
 	return nil
 }
@@ -222,6 +222,7 @@ func (c *Controller) newPlacer() *placer {
 	p := &placer{
 		self: c.member.Host.Machine.ID, peers: c.member,
 		held: map[identity.NodeID]*snapshotv1.HeldCopy{}, contacts: map[identity.NodeID]*holderContact{},
+		beforeRestore: map[identity.NodeID]string{},
 	}
 	p.describe = func(id identity.NodeID) (_ fleetv1.Presence, format uint32) {
 		if reports, _ := c.member.Host.Machine.View.FormatsOf([]identity.NodeID{id}, 0); len(reports) > 0 {
@@ -239,23 +240,29 @@ func (c *Controller) newPlacer() *placer {
 }
 
 // publishCopies makes the outcome of one round of RunCopies visible, and saves what the holders have.
-func (c *Controller) publishCopies(failure error, byHolder map[identity.NodeID]*snapshotv1.HeldCopy, obstacles []string) {
-	held := &snapshotv1.HeldCopies{Copies: slices.SortedFunc(maps.Values(byHolder), func(a, b *snapshotv1.HeldCopy) int {
+func (c *Controller) publishCopies(failure error, holders *placer, obstacles []string) {
+	held := &snapshotv1.HeldCopies{Copies: slices.SortedFunc(maps.Values(holders.held), func(a, b *snapshotv1.HeldCopy) int {
 		return strings.Compare(a.GetCopy().GetStoreNode(), b.GetCopy().GetStoreNode())
 	})}
 	if !proto.Equal(held, c.held) {
 		c.member.Save(heldFile, held)
 	}
 
+	var newer []problem.Problem
+	if h := &c.member.Host; time.Since(h.Machine.LastRestore().Time) < copyInterval { // after that, the admin has decided
+		newer = holders.newerBackupProblems(c.member.Trust(), h.Restore.BackupTime())
+	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.newerBackup = newer
 	c.copyErr = failure
 	c.held = held
 	c.obstacles = obstacles
 }
 
 // Problems reports a store that has had no backup of this controller for more than a day, or else a
-// backup that is incomplete.
+// backup that is incomplete. For a day after a restore, it also reports a newer backup than the restored one.
 func (c *Controller) Problems() []problem.Problem {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -272,8 +279,8 @@ func (c *Controller) Problems() []problem.Problem {
 		p.Summary = "this controller backs itself up, but " + cause
 		p.Hint = "repair those files, and the next daily backup will have them"
 	default:
-		return nil
+		return slices.Clone(c.newerBackup)
 	}
 	p.Args = []string{part, cause}
-	return []problem.Problem{p}
+	return append([]problem.Problem{p}, c.newerBackup...)
 }

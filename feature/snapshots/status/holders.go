@@ -22,6 +22,7 @@ import (
 	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/problem"
 )
 
 // A holder is a member with which a controller leaves its backups while no store on another machine has
@@ -92,6 +93,9 @@ type placer struct {
 	held     map[identity.NodeID]*snapshotv1.HeldCopy
 	contacts map[identity.NodeID]*holderContact
 
+	// beforeRestore has the name of each holder's last backup from before a restore of this controller.
+	beforeRestore map[identity.NodeID]string
+
 	ranked     []candidate
 	rankedFrom *trust.Log
 }
@@ -110,6 +114,8 @@ type round struct {
 	revision string
 	// backup makes the backup at its first call.
 	backup func() ([]byte, error)
+	// began names the backup on all holders, and is no later than its content.
+	began time.Time
 }
 
 // place brings the backups of the best candidates up to date, and then takes those of other holders
@@ -223,6 +229,9 @@ func (p *placer) renew(ctx context.Context, id identity.NodeID, contact *holderC
 	}
 	contact.checked = began
 	earlier := p.fateOfEarlier(id, listing, r.log)
+	if earlier == holder.SetAside || listing.BeforeRestore != "" {
+		p.beforeRestore[id] = cmp.Or(listing.BeforeRestore, listing.Newest)
+	}
 	p.reconcile(id, listing)
 	if opensNow(p.held[id], r.log) && !contact.isDue(r.revision, began) {
 		return nil
@@ -240,7 +249,7 @@ func (p *placer) renew(ctx context.Context, id identity.NodeID, contact *holderC
 	}
 
 	self, _ := r.log.Device(p.self)
-	name := member.CopyName(began, self.Name)
+	name := member.CopyName(r.began, self.Name)
 	putCtx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 	if err := client.Put(putCtx, name, backup, earlier); err != nil {
@@ -272,6 +281,25 @@ func (p *placer) fateOfEarlier(id identity.NodeID, listing holder.Listing, log *
 		return holder.Discard
 	}
 	return holder.KeepNewest
+}
+
+// newerBackupProblems names the newest backup from before a restore, if it is newer than the restored one.
+func (p *placer) newerBackupProblems(log *trust.Log, restored time.Time) []problem.Problem {
+	var newest, machine string
+	for id, name := range p.beforeRestore {
+		if d, _ := log.Device(id); name > newest && member.IsCopyName(name) {
+			newest = name
+			machine = d.Name
+		}
+	}
+	if restored.IsZero() || newest == "" || !member.CopyTime(newest).After(restored) {
+		return nil
+	}
+	return []problem.Problem{{
+		Code: problem.NewerControllerBackup, Severity: problem.Warning, Args: []string{machine, newest},
+		Summary: machine + " holds a newer backup than the one that was restored, which may have newer secrets and settings: " + newest,
+		Hint:    "to restore it, copy it from the folder that warren status names there, and run warren down, warren leave and warren restore on the controller",
+	}}
 }
 
 // reconcile forgets a backup that its holder has lost, and follows one that another controller has

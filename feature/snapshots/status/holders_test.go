@@ -49,6 +49,7 @@ func inMesh(t *testing.T, test func(*testMesh)) {
 		m.placer = &placer{
 			self: m.Self, peers: m, describe: m.describe,
 			held: map[identity.NodeID]*snapshotv1.HeldCopy{}, contacts: map[identity.NodeID]*holderContact{},
+			beforeRestore: map[identity.NodeID]string{},
 		}
 		test(m)
 	})
@@ -93,7 +94,7 @@ func (m *testMesh) Do(r *http.Request) (*http.Response, error) {
 func (m *testMesh) after(pause time.Duration, want ...string) string {
 	m.t.Helper()
 	time.Sleep(pause)
-	obstacles := m.placer.place(m.t.Context(), round{log: m.Log(), revision: m.revision, backup: func() ([]byte, error) { return []byte("backup"), nil }})
+	obstacles := m.placer.place(m.t.Context(), round{log: m.Log(), revision: m.revision, began: time.Now(), backup: func() ([]byte, error) { return []byte("backup"), nil }})
 
 	var got []string
 	for _, member := range m.members {
@@ -187,6 +188,7 @@ func TestTheLastBackupFromBeforeARestoreStays(t *testing.T) {
 		folder := m.join("a").folder
 		m.after(0, "a")
 		last := folder.List().Newest
+		made := time.Now()
 		for range 2 {
 			clear(m.placer.held) // a restored controller knows no holder
 			for _, revision := range []string{"restored", "admin appointed", "secret sealed"} {
@@ -196,12 +198,17 @@ func TestTheLastBackupFromBeforeARestoreStays(t *testing.T) {
 		}
 		m.placer.releaseAllBut(m.t.Context(), m.Log(), func(trust.Device) bool { return false })
 		aside := folder.List().BeforeRestore
-		if filepath.Base(aside) != last {
+		if aside != last {
 			t.Fatalf("%q is set aside, want %s", aside, last)
+		}
+		for restored, want := range map[time.Time]int{made: 0, made.Add(-time.Hour): 1, {}: 0} {
+			if got := m.placer.newerBackupProblems(m.Log(), restored); len(got) != want {
+				t.Errorf("after the restore of a backup of %v: %v", restored, got)
+			}
 		}
 
 		longAgo := time.Now().AddDate(0, 0, -31)
-		if err := os.Chtimes(filepath.Dir(aside), longAgo, longAgo); err != nil {
+		if err := os.Chtimes(filepath.Join(folder.Dir, holder.AsideFolder), longAgo, longAgo); err != nil {
 			t.Fatal(err)
 		}
 		m.after(copyInterval, "a")

@@ -113,9 +113,8 @@ func Assess(list *snapshotv1.ListResponse, now time.Time) (whereabouts string, _
 
 // AssessOwn is for a holder that cannot learn of other backups. It returns the problem if its own is old.
 func AssessOwn(file string, now time.Time) []problem.Problem {
-	made, _ := time.Parse(member.CopyTimeLayout, file[:len(member.CopyTimeLayout)]) // a name without a time counts as old
 	_, problems := Assess(&snapshotv1.ListResponse{
-		MemberCopies:  []*snapshotv1.ControllerCopy{{Time: made.UnixMilli()}},
+		MemberCopies:  []*snapshotv1.ControllerCopy{{Time: member.CopyTime(file).UnixMilli()}},
 		CopyObstacles: []string{"this machine holds it, and knows of no newer one"},
 	}, now)
 	return problems

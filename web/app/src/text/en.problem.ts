@@ -38,6 +38,7 @@ export const problems = {
 	"controller-down": (name) => [`Controller ${name} is not responding`, "The other controllers are still working. Check that it is running and connected to the network."],
 	"one-controller": ["Add a second and a third controller", "With three, one can fail without consequences. While the only one is down, nothing can be changed."],
 	"no-controller-backup": (why) => ["No other machine has a backup of the controller", why ? `The mesh would be lost with it. Bring an up-to-date machine of your own online, or add a store for backups on one (${why}).` : "It leaves one with the first members that are online."],
+	"newer-controller-backup": (holder, file) => [`${holder} holds a newer backup than the one that was restored: ${file}`, "It may have newer secrets and settings. To restore it, copy it from the folder that warren status names there, and run warren down, warren leave and warren restore on the controller."],
 	"old-controller-backup": (day, why) => [`The newest backup of the controller on another machine is of ${day}`, `Bring an up-to-date machine of your own online, or add a store for backups on one${why && ` (${why})`}.`],
 	"one-voter": ["Make another controller a voter", "Only one is a voter now, and while it is down, nothing can be changed."],
 	"two-voters": ["With two voters, no controller may fail", "Add a third controller."],
