@@ -83,6 +83,7 @@ func TestAGatewayComesBackAfterTheSummerWithItsClients(t *testing.T) {
 
 	s.hq.succeeds("approve", "gateway", "--yes")
 	s.hq.prints(`"ready"`, "gateway", "sites", "--json")
+	agree(t, s.hq, gateway)
 	s.restore()
 	s.hq.up()
 	s.hq.prints(`"ready"`, "gateway", "sites", "--json")

@@ -70,7 +70,7 @@ func TestAThiefsWorkIsNotTakenOverWithANamesakes(t *testing.T) {
 
 	afterTheft := s.hq.run(append(appoint, "--revoke", "owner")...)
 	advice := regexp.MustCompile(`technicians remove \w+ --take-over`).FindString(afterTheft.Stderr)
-	if advice == "" || !strings.Contains(afterTheft.Stderr, "Nobody can open these secrets any more: router") {
+	if advice == "" || !strings.Contains(afterTheft.Stderr, "only the recovery key opens these secrets: router") {
 		t.Fatalf("the work and the secrets of the stolen key are not named: %v", afterTheft)
 	}
 	signWork("honest")
