@@ -112,8 +112,7 @@ func TestAControllerOfAForkedLogIsAStranger(t *testing.T) {
 	pc.stop()
 
 	s.restore("--discard-newer")
-	s.hq.up()
-	s.hq.leads()
+	s.goOnWithoutMembers()
 	forked := s.grow(s.hq, "hq-2")[0]
 	agree(t, s.hq, forked)
 	pc.refused(3, "has not shown a log that continues", "controllers", "find", fmt.Sprintf("127.0.0.1:%d", forked.port))
