@@ -50,7 +50,7 @@ export function Controllers({ list, admin }: { list: ListResponse; admin: boolea
 	return (
 		<Card title={w.title} actions={button}>
 			<div className="stack">
-				<p className="dim">{list.memberCopies.length > 0 ? w.withMembers : w.what}</p>
+				<p className="dim">{list.memberCopies.length > 0 ? w.withMembers(list.memberCopies.map((c) => c.storeDevice).join(", ")) : w.what}</p>
 				<Facts
 					list={[
 						[w.newest, newest ?? <Badge tone="warn">{list.withoutController ? t.state.unknown : backupStates.never}</Badge>],

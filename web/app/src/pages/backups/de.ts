@@ -89,7 +89,7 @@ export const de: typeof en = {
 		controllers: {
 			title: "Sicherungen der Controller",
 			what: "Controller sichern sich selbst in die Speicher, verschlüsselt für die Admins. Eine Übung belegt, dass sich die neueste Sicherung öffnen lässt.",
-			withMembers: "Kein Speicher auf einem anderen Gerät hat die Sicherung des Controllers. Daher liegt sie bei Mitgliedern, verschlüsselt für den Wiederherstellungsschlüssel. Dass sie sich öffnen lässt, belegt warren continuity drill --recovery-key FILE.",
+			withMembers: (names) => `Ein Controller ohne Speicher auf einem anderen Gerät hinterlegt seine Sicherung bei Mitgliedern, verschlüsselt für den Wiederherstellungsschlüssel: ${names}. Ob sie sich öffnen lässt, prüft warren continuity drill --recovery-key DATEI.`,
 			offline: "nicht online",
 			newest: "Neueste Sicherung anderswo",
 			lastDrill: "Letzte Übung",

@@ -88,7 +88,7 @@ export const en = {
 		controllers: {
 			title: "Backups of the controllers",
 			what: "Controllers back themselves up to the stores, encrypted to the admins. A drill proves that the newest backup opens.",
-			withMembers: "No store on another machine has the controller's backup, so members hold it, encrypted to the recovery key. To prove that it opens, run warren continuity drill --recovery-key FILE.",
+			withMembers: (names: string) => `A controller without a store on another machine leaves its backup with members, encrypted to the recovery key: ${names}. To prove that it opens, run warren continuity drill --recovery-key FILE.`,
 			offline: "not online",
 			newest: "Newest backup elsewhere",
 			lastDrill: "Last drill",
