@@ -125,7 +125,7 @@ func (v *view) refusal(f *fault.Error) string {
 		return v.T("Too many of your tickets wait for an answer. Add to one of them.", "Zu viele Ihrer Tickets warten auf Antwort. Ergänzen Sie eines davon.")
 	case "tickets-unsaved":
 		return v.T("Nothing was sent, and this machine cannot save what you wrote. Make room on its disk, or call the help desk.",
-			"Es wurde nichts gesendet, und dieser Rechner kann Ihren Text nicht speichern. Schaffen Sie Platz auf seiner Festplatte, oder rufen Sie den Helpdesk an.")
+			"Es wurde nichts gesendet, und dieses Gerät kann Ihren Text nicht speichern. Schaffen Sie Platz auf seiner Festplatte, oder rufen Sie den Helpdesk an.")
 	}
 	return v.T("That did not work: %s", "Das hat nicht geklappt: %s", f.Error())
 }
@@ -143,7 +143,7 @@ func (v *view) ticket(t *deskv1.Ticket) {
 	v.Add(`<section id="%s"><h2><bdi>%s</bdi></h2><p class="about">%s · %s</p>`, t.GetId(), t.GetOpening().GetTitle(), t.GetId(), state)
 	if t.GetUnsaved() {
 		v.Add(`<p class="warning">%s</p>`, v.T("This machine's disk is full or read-only, so it forgets the ticket if it restarts before that is mended.",
-			"Die Festplatte dieses Rechners ist voll oder schreibgeschützt. Er vergisst das Ticket, wenn er neu startet, bevor das behoben ist."))
+			"Die Festplatte dieses Geräts ist voll oder schreibgeschützt. Es vergisst das Ticket, wenn es neu startet, bevor das behoben ist."))
 	}
 	for _, e := range t.GetTimeline() {
 		class := "technician"
