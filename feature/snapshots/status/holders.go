@@ -287,7 +287,8 @@ func (p *placer) fateOfEarlier(id identity.NodeID, listing holder.Listing, log *
 func (p *placer) newerBackupProblems(log *trust.Log, restored time.Time) []problem.Problem {
 	var newest, machine string
 	for id, name := range p.beforeRestore {
-		if d, _ := log.Device(id); name > newest && member.IsCopyName(name) {
+		if name > newest && member.IsCopyName(name) {
+			d, _ := log.Device(id)
 			newest = name
 			machine = d.Name
 		}
