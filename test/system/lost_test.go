@@ -49,8 +49,8 @@ func TestThePageWhenSomethingIsLost(t *testing.T) {
 		"One of three controllers is lost":           lostRow.lostVoter,
 		"More than half of the controllers are lost": lostRow.lostMajority,
 		"A controller's disk was rolled back":        lostRow.rolledBackController,
-		"All controllers are lost":                   func(r lostRow) { r.restoredController("after the backup") },
-		"A change has to be undone with a backup":    func(r lostRow) { r.restoredController("before the backup") },
+		"All controllers are lost":                   lostRow.lostControllers,
+		"A change has to be undone with a backup":    lostRow.undoneChange,
 		"The last admin's key is lost or stolen":     lostRow.stolenAdmin,
 		"Somebody else has the recovery key":         lostRow.copiedRecoveryKey,
 		"The recovery key is lost":                   lostRow.lostRecoveryKey,
@@ -160,7 +160,22 @@ func (r lostRow) rolledBackController() {
 	awaitNoProblem(pc, "critical")
 }
 
-func (r lostRow) restoredController(wantedPolicy string) {
+func (r lostRow) lostControllers() {
+	pc := r.join(r.hq, "pc")
+	r.join(r.hq, "lost-too").crash()
+	r.backUp()
+	r.applyPolicy("after the backup", pc)
+	r.restore()
+	r.hq.up()
+	r.hq.prints("after the backup", "policy", "show")
+	r.hq.prints("it waits for lost-too", "status")
+
+	r.follow(r.hq)
+	r.hq.succeeds("invite")
+	pc.prints("after the backup", "policy", "show")
+}
+
+func (r lostRow) undoneChange() {
 	pc := r.join(r.hq, "pc")
 	r.applyPolicy("before the backup", pc)
 	r.backUp()
@@ -172,8 +187,8 @@ func (r lostRow) restoredController(wantedPolicy string) {
 
 	r.follow(r.hq, "--passphrase-file", filepath.Join(r.dir, "pass"))
 	r.hq.up()
-	r.hq.prints(wantedPolicy, "policy", "show")
-	pc.prints(wantedPolicy, "policy", "show")
+	r.hq.prints("before the backup", "policy", "show")
+	pc.prints("before the backup", "policy", "show")
 }
 
 func (r lostRow) stolenAdmin() {
