@@ -76,8 +76,9 @@ func aclsOf(info fs.FileInfo) []string {
 		return nil
 	case fs.ModeDir:
 		return []string{accessACL, defaultACL}
+	default:
+		return []string{accessACL}
 	}
-	return []string{accessACL}
 }
 
 func addNamedInACLs(numbers restic.Numbers, file string, info fs.FileInfo) {

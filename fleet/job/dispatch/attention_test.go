@@ -23,8 +23,8 @@ func TestARecurringJobNeedsAttentionAfterASuccessToo(t *testing.T) {
 			return len(list.GetJobs()) == 1 && list.GetJobs()[0].GetProgress().GetFailedEarlier()
 		}
 
-		for _, successes := range []time.Duration{1, results.MaxRuns} {
-			m.wait(successes * time.Hour)
+		for _, successes := range []int{1, results.MaxRuns} {
+			m.wait(time.Duration(successes) * time.Hour)
 			m.want(j, "ACTIVE map[done:2]")
 			if !isListed(began, "") || !isListed(began, failing.id.String()) {
 				t.Errorf("%d successes hide the failures", successes)
