@@ -50,7 +50,7 @@ func newPolicyShow(a *app) *cobra.Command {
 					Excerpt  bool   `json:"excerpt"`
 				}{r.GetRevision(), r.GetAuthor(), stamp(millis(r.GetTime())), string(r.GetPolicy()), r.GetExcerpt()})
 			}
-			if err := a.noteSaved(ctx, c, "policy", "policy", r.GetRevision()); err != nil {
+			if err := a.noteSaved(ctx, c, "policy", "policy", r.GetRevision(), r.GetPolicy()); err != nil {
 				return err
 			}
 			_, err = a.out.Write(r.GetPolicy())
@@ -100,8 +100,8 @@ func newPolicyApply(a *app) *cobra.Command {
 the file and shows what it would newly allow and no longer allow. If there is a
 terminal it asks before it changes anything, unless you give --yes.
 
-It refuses the file if somebody else has changed the policy since you last saved
-it to a file with show. To replace that change, give --if-revision.`,
+It refuses the file if somebody else has changed the policy since you saved
+that file with show. To replace that change, give --if-revision.`,
 		Example: "  warren policy apply policy.hujson\n  warren policy apply --if-revision 4 policy.hujson",
 		Args:    exactArgs("FILE"),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
@@ -122,8 +122,8 @@ it to a file with show. To replace that change, give --if-revision.`,
 			}
 			a.notes(r)
 			saved, err := a.savedText(ctx, c, "policy", "policy")
-			if err == nil && revision == 0 && !diff.GetSameText() {
-				err = refuseOvertakenPolicy(ctx, c, saved, args[0], diff.GetRevision())
+			if err == nil && saved.wasSaved() && revision == 0 && !diff.GetSameText() {
+				err = refuseOvertakenPolicy(ctx, c, saved, args[0], text, diff.GetRevision())
 			}
 			if err != nil {
 				return err
@@ -137,7 +137,7 @@ it to a file with show. To replace that change, give --if-revision.`,
 				if err != nil {
 					return named(args[0], err)
 				}
-				saved.applied(r.GetRevision())
+				saved.applied(r.GetRevision(), args[0], text)
 			}
 			r.Notes = append(r.Notes, keyWarnings(diff)...) // for --json
 			word := "is in force"
@@ -152,12 +152,12 @@ it to a file with show. To replace that change, give --if-revision.`,
 	return cmd
 }
 
-func refuseOvertakenPolicy(ctx context.Context, c *client.Local, saved savedText, file string, inForce uint64) error {
+func refuseOvertakenPolicy(ctx context.Context, c *client.Local, saved savedText, file string, text []byte, inForce uint64) error {
 	r, err := c.Meaning.History(ctx, &warrenv1.HistoryRequest{})
 	if err != nil {
 		return err
 	}
-	return saved.refuseOvertaken(file, mapped(r.GetRevisions(), func(p *warrenv1.PolicyRevision) signedRevision {
+	return saved.refuseOvertaken(file, text, mapped(r.GetRevisions(), func(p *warrenv1.PolicyRevision) signedRevision {
 		return signedRevision{p.GetRevision(), p.GetAuthors()}
 	}), inForce)
 }

@@ -1,33 +1,47 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"golang.org/x/term"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/disk"
 	"warren/node/client"
 	"warren/node/fault"
 )
 
-// savedText remembers which revision of the policy, or of a file of settings, this user has saved with
+// maxSavedRevisions bounds the revisions that are remembered for each text.
+const maxSavedRevisions = 20
+
+// savedText remembers which revisions of the policy, or of a file of settings, this user has saved with
 // show. With that, apply can refuse an edited file that lacks somebody else's later change. The
 // revision is not in the text itself, since show prints the signed bytes.
 type savedText struct {
 	*app
 	// verb leads to the text on the command line, and what is its name in a sentence.
 	verb, what string
-	// notes is a folder with an empty file for each saved revision, named after it. It is "" if the user
-	// has no cache folder.
-	notes      string
+	// cacheFile stores revisions. It is "" if the user has no cache folder.
+	cacheFile string
+	// revisions are those that were saved, or applied since, with the oldest first.
+	revisions  []savedRevision
 	technician string
+}
+
+type savedRevision struct {
+	Revision uint64 `json:"revision"`
+	// Files are the real paths of the files that last got this revision, where the system tells them.
+	Files []string `json:"files"`
+	// Lines are the result of hashLines.
+	Lines []uint32 `json:"lines"`
 }
 
 // signedRevision is an entry of a text's history.
@@ -40,19 +54,21 @@ func (a *app) savedText(ctx context.Context, c *client.Local, verb, what string)
 	who, err := c.Console.Whoami(ctx, &warrenv1.WhoamiRequest{})
 	s := savedText{app: a, verb: verb, what: what, technician: who.GetTechnician()}
 	if cache, err := os.UserCacheDir(); err == nil {
-		s.notes = filepath.Join(cache, "warren", "saved", who.GetNode()+" "+verb)
+		s.cacheFile = filepath.Join(cache, "warren", "saved", who.GetNode()+" "+verb+".json")
+		stored, _ := os.ReadFile(s.cacheFile) // without the file, nothing was saved
+		_ = json.Unmarshal(stored, &s.revisions)
 	}
 	return s, err
 }
 
 // noteSaved remembers the revision that show prints, if it goes to a file.
-func (a *app) noteSaved(ctx context.Context, c *client.Local, verb, what string, revision uint64) error {
+func (a *app) noteSaved(ctx context.Context, c *client.Local, verb, what string, revision uint64, text []byte) error {
 	if !a.printsToFile() {
 		return nil
 	}
 	s, err := a.savedText(ctx, c, verb, what)
 	if err == nil {
-		s.remember(revision)
+		s.remember(revision, "/proc/self/fd/1", text) // only Linux tells the path
 	}
 	return err
 }
@@ -67,59 +83,87 @@ func (a *app) printsToFile() bool {
 	return err == nil && info.Mode().IsRegular() || runtime.GOOS == "windows" && !term.IsTerminal(int(out.Fd()))
 }
 
-// remember leaves an existing note alone, since its time is that of the revision's first copy.
-func (s savedText) remember(revision uint64) {
-	err := os.MkdirAll(s.notes, 0o700)
-	note := filepath.Join(s.notes, strconv.FormatUint(revision, 10))
-	if _, missing := os.Stat(note); err == nil && missing != nil {
-		err = os.WriteFile(note, nil, 0o600)
+func (s savedText) remember(revision uint64, file string, text []byte) {
+	path := realPath(file)
+	latest := savedRevision{Revision: revision, Lines: hashLines(text)}
+	var revisions []savedRevision
+	for _, earlier := range s.revisions {
+		earlier.Files = slices.DeleteFunc(earlier.Files, func(other string) bool { return other == path })
+		if slices.Equal(earlier.Lines, latest.Lines) {
+			latest.Files = earlier.Files
+		} else {
+			revisions = append(revisions, earlier)
+		}
 	}
-	if err != nil {
+	if path != "" {
+		latest.Files = append(latest.Files, path)
+	}
+	revisions = append(revisions, latest)
+
+	stored, _ := json.Marshal(revisions[max(0, len(revisions)-maxSavedRevisions):]) // it has only numbers and strings
+	if s.cacheFile == "" || disk.Save(s.cacheFile, stored) != nil {
 		s.say("note: your cache folder cannot be written. So that nobody's change is lost, apply this file with --if-revision %d.", revision)
 	}
 }
 
-// revisionOf returns the revision that a file comes from: the last one that was saved before the file
-// was changed, or else the first. It returns false if the user has never saved the text.
-func (s savedText) revisionOf(file string) (uint64, bool) {
-	changed := time.Now()
-	if info, err := os.Stat(file); err == nil {
-		changed = info.ModTime()
-	}
+// realPath returns the absolute path of a file without links, or "" if it has none.
+func realPath(file string) string {
+	absolute, _ := filepath.Abs(file)
+	resolved, _ := filepath.EvalSymlinks(absolute)
+	return resolved
+}
 
-	var all, before []uint64
-	notes, _ := os.ReadDir(s.notes) // without the folder, nothing was saved
-	for _, note := range notes {
-		revision, _ := strconv.ParseUint(note.Name(), 10, 64)
-		all = append(all, revision)
-		if info, err := note.Info(); err == nil && !info.ModTime().After(changed) {
-			before = append(before, revision)
+// hashLines returns the sorted checksums of a text's lines, whatever their spaces and line ends are.
+func hashLines(text []byte) (hashes []uint32) {
+	for line := range bytes.Lines(text) {
+		if words := bytes.Fields(line); len(words) > 0 {
+			hashes = append(hashes, crc32.ChecksumIEEE(bytes.Join(words, nil)))
 		}
 	}
-
-	switch {
-	case len(before) > 0:
-		return slices.Max(before), true
-	case len(all) > 0:
-		return slices.Min(all), true
-	}
-	return 0, false
+	slices.Sort(hashes)
+	return hashes
 }
 
-// applied makes the file that is now in force the one that the user goes on editing.
-func (s savedText) applied(revision uint64) {
-	if _, err := os.Stat(s.notes); err == nil {
-		_ = os.RemoveAll(s.notes) // older notes that stay can only cause a refusal
-		s.remember(revision)
+// countDifferences returns the number of lines that only one of two texts has.
+func countDifferences(a, b []uint32) (count int) {
+	surplus := map[uint32]int{}
+	for _, line := range a {
+		surplus[line]++
+	}
+	for _, line := range b {
+		surplus[line]--
+	}
+	for _, n := range surplus {
+		count += max(n, -n)
+	}
+	return count
+}
+
+// wasSaved reports whether the user has ever saved the text.
+func (s savedText) wasSaved() bool { return len(s.revisions) > 0 }
+
+// revisionOf returns the revision that a file comes from: the one that its text resembles most, and the
+// older one in a tie. Revisions from before the one that was last saved to that very file do not count.
+func (s savedText) revisionOf(file string, text []byte) uint64 {
+	path := realPath(file)
+	first := slices.IndexFunc(s.revisions, func(r savedRevision) bool { return slices.Contains(r.Files, path) })
+	lines := hashLines(text)
+	return slices.MinFunc(s.revisions[max(first, 0):], func(a, b savedRevision) int {
+		return countDifferences(a.Lines, lines) - countDifferences(b.Lines, lines)
+	}).Revision
+}
+
+// applied notes that a file, which the user may go on editing, is now in force.
+func (s savedText) applied(revision uint64, file string, text []byte) {
+	if s.wasSaved() {
+		s.remember(revision, file, text)
 	}
 }
 
-// refuseOvertaken fails if somebody else has signed a revision after the one that a file comes from.
-func (s savedText) refuseOvertaken(file string, history []signedRevision, inForce uint64) error {
-	saved, ok := s.revisionOf(file)
-	if !ok {
-		return nil
-	}
+// refuseOvertaken fails if somebody else has signed a revision after the one that a file comes from. The
+// text must have been saved.
+func (s savedText) refuseOvertaken(file string, text []byte, history []signedRevision, inForce uint64) error {
+	saved := s.revisionOf(file, text)
 	var others []string
 	for _, later := range history {
 		if later.revision > saved && !slices.Contains(later.authors, s.technician) {

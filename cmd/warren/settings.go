@@ -75,7 +75,7 @@ func (s settingsFile) newShow() *cobra.Command {
 				s.say("There are no %s yet. For an example: warren %s --help", s.what, s.verb)
 			}
 			if revision == 0 && !defaults {
-				if err := s.noteSaved(ctx, c, s.verb, s.what, v.GetRevision()); err != nil {
+				if err := s.noteSaved(ctx, c, s.verb, s.what, v.GetRevision(), v.GetBody()); err != nil {
 					return err
 				}
 			}
@@ -192,8 +192,8 @@ func (s settingsFile) newApply() *cobra.Command {
 		Short: "Check a file and replace all " + s.what + " with it",
 		Long: "Check a file and replace all " + s.what + ` with it.
 
-It is refused if somebody else has changed them since you last saved them to a
-file with show. To replace that change, give --if-revision.`,
+It is refused if somebody else has changed them since you saved that file
+with show. To replace that change, give --if-revision.`,
 		Example: fmt.Sprintf("  warren %s apply %s.yaml", s.verb, s.kind),
 		Args:    exactArgs("FILE"),
 	}
@@ -216,7 +216,7 @@ func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, r
 	if err != nil {
 		return err
 	}
-	if _, isSaved := saved.revisionOf(file); isSaved && req.IfRevision == nil {
+	if saved.wasSaved() && req.IfRevision == nil {
 		if err := s.refuseOvertaken(ctx, c, saved, file, req); err != nil {
 			return inFile(file, err)
 		}
@@ -234,10 +234,10 @@ func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, r
 		return inFile(file, err)
 	}
 	if !req.GetDryRun() {
-		saved.applied(r.GetRevision())
+		saved.applied(r.GetRevision(), file, req.GetBody())
 	}
 
-	changes := s.listChanges(ctx, c, r)
+	changes := s.listChanges(ctx, c, r.GetBefore(), r.GetText())
 	if s.json {
 		return s.printJSON(struct {
 			OK        bool     `json:"ok"`
@@ -280,7 +280,7 @@ func (s settingsFile) refuseOvertaken(ctx context.Context, c *client.Local, save
 	if err != nil {
 		return err
 	}
-	return saved.refuseOvertaken(file, mapped(r.GetDocuments(), func(v *fleetv1.DocumentVersion) signedRevision {
+	return saved.refuseOvertaken(file, req.GetBody(), mapped(r.GetDocuments(), func(v *fleetv1.DocumentVersion) signedRevision {
 		return signedRevision{v.GetRevision(), []string{v.GetAuthor()}}
 	}), inForce.GetRevision())
 }
@@ -297,7 +297,7 @@ func (s settingsFile) previewAndAsk(ctx context.Context, c *client.Local, file s
 	}
 
 	req.IfRevision = new(r.GetRevision()) // the answer is about these changes only
-	checked.Summary = append(s.listChanges(ctx, c, r), checked.Summary...)
+	checked.Summary = append(s.listChanges(ctx, c, r.GetBefore(), r.GetText()), checked.Summary...)
 	s.sayChecked(checked)
 	if r.GetUnchanged() {
 		return nil
@@ -306,12 +306,12 @@ func (s settingsFile) previewAndAsk(ctx context.Context, c *client.Local, file s
 }
 
 // listChanges has a line for each thing that a file adds, removes or changes.
-func (s settingsFile) listChanges(ctx context.Context, c *client.Local, r *fleetv1.PutDocumentResponse) []string {
+func (s settingsFile) listChanges(ctx context.Context, c *client.Local, before, after string) []string {
 	defaults := ""
 	if s.defaults != nil {
 		defaults, _ = s.defaults(ctx, c) // without them, the file's own rules are still compared
 	}
-	changes := outline.Compare(s.outline(r.GetBefore(), defaults), s.outline(r.GetText(), defaults))
+	changes := outline.Compare(s.outline(before, defaults), s.outline(after, defaults))
 	return mapped(changes, outline.Change.String)
 }
 
