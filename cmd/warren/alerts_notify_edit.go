@@ -231,7 +231,11 @@ func (a *app) sendReceiverEdits(ctx context.Context, c *client.Local, req *fleet
 			Unchanged bool     `json:"unchanged,omitempty"`
 		}{r.GetRevision(), r.GetText(), nonNil(r.GetWarnings()), dry, r.GetUnchanged()})
 	}
-	receiverSettings(a).sayChecked(client.Checked{Warnings: r.GetWarnings()})
+	checked := client.Checked{Warnings: r.GetWarnings()}
+	if req.GetReplace() {
+		checked.Summary = receiverSettings(a).listChanges(ctx, c, r.GetBefore(), r.GetText())
+	}
+	receiverSettings(a).sayChecked(checked)
 	if dry {
 		a.say("Would %s %s. The file would be:", verb, printable(what))
 		_, err = fmt.Fprint(a.out, r.GetText())

@@ -88,10 +88,6 @@ func (a *app) warnOfSmallerPlan(before, plan *snapshotv1.Plan) {
 	if len(dropped) > 0 {
 		a.say("warning: plan %s no longer saves %s", plan.GetName(), printable(strings.Join(dropped, ", ")))
 	}
-	if old := formatKeep(before.GetKeep()); plan.GetKeep() == nil && old != "" && old != defaultKeep {
-		a.say("warning: plan %s kept %s, and now keeps the default, %s. To undo that before backups expire: %s snapshots plans set %s --keep %s",
-			plan.GetName(), old, defaultKeep, a.self(), plan.GetName(), old)
-	}
 }
 
 // defaultKeep is the retention rule that the node gives a plan without one.
@@ -307,6 +303,7 @@ func (a *app) savePlanCommand(replace bool, cmd *cobra.Command) *cobra.Command {
 			if replace || *keep {
 				plan = cmp.Or(saved, plan)
 			}
+			plan.Keep = saved.GetKeep() // backups never expire because --keep was left out
 		}
 		if len(args) > 1 {
 			plan.Selector = mapped(args[1:], validText)
