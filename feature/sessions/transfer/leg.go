@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/pkg/sftp"
+
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/session"
@@ -42,6 +44,7 @@ type leg struct {
 func (l *leg) run(ctx context.Context, opener client.Opener, o Observer) (filecopy.Result, error) {
 	l.fromID, l.toID = session.NewID(), session.NewID()
 	l.openers = map[session.ID]client.Opener{l.fromID: opener, l.toID: opener}
+	l.copy.OpenTarget = l.openTargetFiles
 	err := l.attempt(ctx)
 	if l.attempts == 0 && err != nil && fault.Of(err).Said.Code == fault.NoConnection {
 		_ = client.Reconnect(ctx, startPatience, func(ctx context.Context) error { // its error is err
@@ -68,6 +71,25 @@ func (l *leg) run(ctx context.Context, opener client.Opener, o Observer) (fileco
 		}
 	}
 	return l.outcome, err
+}
+
+// openTargetFiles opens an SFTP session on the receiving device.
+func (l *leg) openTargetFiles(ctx context.Context) (filecopy.TargetFiles, error) {
+	s, err := l.openers[l.toID].OpenSession(ctx, client.SessionRequest{
+		Device: l.to.device, User: l.to.user, Verb: files.Verb, Reason: l.reason,
+		Payload: files.SFTPRequest(), Detail: fmt.Sprintf("cp reads the modes at %.60s", l.copy.Target),
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	conn := session.Bytes(ctx, s)
+	remote, err := sftp.NewClientPipe(conn, conn)
+	if err != nil {
+		s.Close()
+		return nil, err
+	}
+	return remote, nil
 }
 
 func (l *leg) reached() int64 { return l.outcome.Bytes + l.outcome.Files }

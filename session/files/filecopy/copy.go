@@ -26,6 +26,8 @@ type Copy struct {
 	// into the target folder. Those entries are not replaced, and Result.Taken lists this copy's
 	// names.
 	Earlier Names
+	// OpenTarget, unless it is nil, is called for a receiver of the previous release: see modeGuard.
+	OpenTarget func(context.Context) (TargetFiles, error)
 
 	placement placement // into the target folder or under the target's name; kept for all attempts
 }
@@ -76,18 +78,28 @@ func (c *Copy) Run(ctx context.Context, from, to io.ReadWriteCloser) (Result, er
 
 	// The sender starts once the receiver is ready. It needs targetLineage, the IDs of the target
 	// folder and its ancestors, to refuse copying a folder into itself.
-	startSender := func(targetLineage fileIDs) *frameWriter {
+	guard := &modeGuard{target: c.Target}
+	startSender := func(targetLineage fileIDs, keepsModes bool) *frameWriter {
 		sending.lineage = targetLineage
+		var receiver io.Writer = to
+		if !keepsModes && !c.Preserve && c.OpenTarget != nil {
+			guard.placement = c.placement
+			guardIn, guardOut := io.Pipe()
+			context.AfterFunc(ctx, func() { guardOut.Close() })
+			start(func() error { return guard.relay(ctx, c.OpenTarget, to, guardIn) })
+			receiver = guardOut
+		}
+
 		if from == nil {
 			start(func() error {
-				_, err := runSender(ctx, sending, newFrameReader(localIn), &frameWriter{to: to}, stop)
+				_, err := runSender(ctx, sending, newFrameReader(localIn), &frameWriter{to: receiver}, stop)
 				return err
 			})
 			return &frameWriter{to: localOut}
 		}
 
 		if to != nil { // both ends are devices
-			start(func() error { return relayFrames(to, from) })
+			start(func() error { return relayFrames(receiver, from) })
 		}
 		sender := &frameWriter{to: from}
 		_ = sending.writeFrames(sender) // the next flush returns the error
@@ -97,9 +109,16 @@ func (c *Copy) Run(ctx context.Context, from, to io.ReadWriteCloser) (Result, er
 	result, err := c.readReplies(replies, startSender)
 	if err != nil {
 		stop(err)
-		return result, context.Cause(ctx)
+		err = context.Cause(ctx)
 	}
-	return result, nil
+	if refused, ok := errors.AsType[opensError](err); ok {
+		result.addFailure(refused.Failure)
+		err = nil
+	}
+	if guard.mayHaveReplaced.Load() && result.Files > 0 {
+		result.addFailure(Failure{Cause: Warning, AtTarget: true, Path: c.Target, Message: olderReceiverWarning})
+	}
+	return result, err
 }
 
 // splitJob returns the sender's and the receiver's part of the job, with a new digest key.
@@ -119,8 +138,7 @@ func (c *Copy) splitJob() (sending, receiving endpointJob) {
 
 // readReplies reads the receiver's replies until the receiver is done. When the receiver is ready,
 // it calls startSender, and from then on forwards the receiver's answers to the returned writer.
-func (c *Copy) readReplies(in *frameReader, startSender func(targetLineage fileIDs) *frameWriter) (result Result, _ error) {
-	keepsModes := false
+func (c *Copy) readReplies(in *frameReader, startSender func(targetLineage fileIDs, keepsModes bool) *frameWriter) (result Result, _ error) {
 	for {
 		t, err := in.nextFrame()
 		switch senderStarted := in.replies != nil; {
@@ -128,8 +146,7 @@ func (c *Copy) readReplies(in *frameReader, startSender func(targetLineage fileI
 			return result, err
 		case t == frameReady && !senderStarted:
 			c.placement = placement(in.readCount())
-			in.replies = startSender(fileIDs(in.readOptionalText()))
-			keepsModes = in.readOptionalFlag()
+			in.replies = startSender(fileIDs(in.readOptionalText()), in.readOptionalFlag())
 		case (t == frameAnswer || t == frameCancel) && senderStarted:
 			in.replies.begin(t).putBytes(in.rest).end() // forward it to the sender
 		case t == frameStatus:
@@ -147,9 +164,6 @@ func (c *Copy) readReplies(in *frameReader, startSender func(targetLineage fileI
 			result.addFailure(readFailure(in))
 		case t == frameDone:
 			result.NewFolder = c.placement == asTarget && result.Folders > 0
-			if !keepsModes && !c.Preserve && result.Files > 0 {
-				result.addFailure(Failure{Cause: Warning, AtTarget: true, Path: c.Target, Message: olderReceiverWarning})
-			}
 			return result, nil
 		default:
 			return result, protocolError("frame type %d from the receiver", t)

@@ -13,10 +13,6 @@ import (
 // This file handles the modes at the target. That of an existing file or folder stays, and the default
 // ACL of a folder limits a new one, unless Job.Preserve is set.
 
-// olderReceiverWarning is given for every copy, since such a receiver does not tell which files existed.
-const olderReceiverWarning = "an older warren has received the copy, which gives a replaced file the source's mode and drops its ACL; " +
-	"check who may read the files that existed, and update that machine"
-
 // warnOfMode warns if the mode that f keeps lets more people read it than the source's would, or
 // does not let it run.
 func (r *receiver) warnOfMode(f *incomingFile, source fs.FileMode) {

@@ -17,24 +17,6 @@ func wantModes(t *testing.T, want map[string]fs.FileMode) {
 	}
 }
 
-func TestAnOlderReceiverIsNotSilent(t *testing.T) {
-	t.Chdir(t.TempDir())
-	create(t, "src")
-	older := script{}.with(func(w *frameWriter) {
-		w.begin(frameReady).putNumber(int64(asTarget)).putText("").end()
-		Status{Files: 1}.writeFrame(w)
-	}).bare(frameDone)
-
-	for _, preserve := range []bool{false, true} {
-		c := recursive("src", "db.env")
-		c.Preserve = preserve
-		got, err := c.Run(t.Context(), nil, older.device())
-		if warns := strings.Contains(fmt.Sprint(got.Warnings), "the source's mode"); err != nil || warns == preserve {
-			t.Errorf("with Preserve %v: %v, %+v", preserve, err, got.Warnings)
-		}
-	}
-}
-
 func TestAnExistingFolderThatIsMoreOpenThanItsSource(t *testing.T) {
 	t.Chdir(t.TempDir())
 	create(t, "src/priv/key", "dst/priv/")

@@ -1,0 +1,131 @@
+package filecopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"sync/atomic"
+)
+
+// TargetFiles shows the files that exist on the receiver's machine.
+type TargetFiles interface {
+	Stat(path string) (fs.FileInfo, error)
+	ReadDir(path string) ([]fs.FileInfo, error)
+	io.Closer
+}
+
+const olderReceiverWarning = "an older warren has replaced files, which thereby get the source's mode and lose their ACL; " +
+	"check who may read them, and update that machine"
+
+// modeGuard stands in front of a receiver of the previous release, which gives a replaced file the
+// source's mode. It ends the copy before that lets more people read or write a file.
+type modeGuard struct {
+	target    string
+	placement placement
+	files     TargetFiles
+	// folders are those that the sender has entered, the current one last.
+	folders []guardedFolder
+	// mayHaveReplaced is set once a file is offered that is not known to be new.
+	mayHaveReplaced atomic.Bool
+}
+
+type guardedFolder struct {
+	path string
+	// modes has the existing entries. It is nil if the folder cannot be listed.
+	modes map[string]fs.FileMode
+}
+
+// opensError says that the receiver would have opened a file to more people.
+type opensError struct{ Failure }
+
+func (e opensError) Error() string { return e.Message }
+
+// relay passes the sender's frames on. Like relayFrames, it always returns an error.
+func (g *modeGuard) relay(ctx context.Context, open func(context.Context) (TargetFiles, error), to io.Writer, from io.Reader) (err error) {
+	if g.files, err = open(ctx); err != nil {
+		return err
+	}
+	defer g.files.Close()
+
+	in := newFrameReader(from)
+	in.replies = &frameWriter{to: to}
+	for err == nil {
+		var t frameType
+		if t, err = in.nextFrame(); err != nil {
+			break
+		}
+		in.replies.begin(t).putBytes(in.rest).end() // a file changes only with later frames
+
+		switch {
+		case t == frameEnter:
+			g.enterFolder(in.readText())
+		case t == frameLeave && len(g.folders) > 0:
+			g.folders = g.folders[:len(g.folders)-1]
+		case t == frameOffer:
+			err = g.checkOffer(in.readText(), in.readAttributes().mode)
+		}
+	}
+	return err
+}
+
+// findEntry returns the path that an entry of the current folder gets, and the mode of what is there.
+func (g *modeGuard) findEntry(name string) (at string, _ fs.FileMode, _ error) {
+	parent := guardedFolder{path: g.target}
+	if len(g.folders) > 0 {
+		parent = g.folders[len(g.folders)-1]
+	} else if g.placement == asTarget {
+		name = ""
+	}
+	at = path.Join(parent.path, name)
+
+	mode, exists := parent.modes[name]
+	switch {
+	case exists && mode&fs.ModeSymlink == 0:
+		return at, mode, nil
+	case !exists && parent.modes != nil:
+		return at, 0, fs.ErrNotExist
+	}
+	info, err := g.files.Stat(at)
+	if err != nil {
+		return at, 0, err
+	}
+	return at, info.Mode(), nil
+}
+
+func (g *modeGuard) enterFolder(name string) {
+	at, _, err := g.findEntry(name)
+	var entries []fs.FileInfo
+	if err == nil {
+		entries, err = g.files.ReadDir(at)
+	}
+
+	entered := guardedFolder{path: at}
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		entered.modes = map[string]fs.FileMode{}
+		for _, entry := range entries {
+			entered.modes[entry.Name()] = entry.Mode()
+		}
+	}
+	g.folders = append(g.folders, entered)
+}
+
+func (g *modeGuard) checkOffer(name string, source fs.FileMode) error {
+	at, existing, err := g.findEntry(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	g.mayHaveReplaced.Store(true)
+
+	const othersReadOrWrite = 0o066
+	if err != nil || !existing.IsRegular() || source&^existing&othersReadOrWrite == 0 {
+		return nil
+	}
+	return opensError{Failure{
+		Cause: InTheWay, AtTarget: true, Path: at,
+		Message: fmt.Sprintf("the copy has stopped, because the older warren there would change this file's mode from %03o to %03o", existing.Perm(), source.Perm()),
+		Hint:    "again after updating that machine, or with --preserve to give the file the source's mode",
+	}}
+}
