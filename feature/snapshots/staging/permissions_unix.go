@@ -6,9 +6,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"slices"
-
-	"warren/feature/snapshots/restic"
 )
 
 // permissions say who may use a folder.
@@ -43,47 +40,13 @@ func (p permissions) applyTo(path string) error {
 		writeAttribute(path, accessACL, []byte(p.acls[0])), writeAttribute(path, defaultACL, []byte(p.acls[1])), os.Chmod(path, p.mode))
 }
 
-// restorePermissions gives an existing folder the owner, mode and ACLs of the backup's folder name, if
-// it was asked for with overwrite. Otherwise it reports a difference. It is called before the folder is
-// filled, so that nothing is exposed meanwhile, and finish afterwards.
-func (p *placer) restorePermissions(name string, existing *folder) (finish func(), _ error) {
-	finish = func() {}
-	saved, err := readPermissions(p.tree.File(name))
-	if err != nil {
-		return nil, err
-	}
-	current, err := readPermissions(pinnedPath(existing))
-	if err != nil {
-		return nil, err
-	}
+// isMoreOpenThan reports whether the group or others may do more than with saved.
+func (p permissions) isMoreOpenThan(saved permissions) bool { return p.mode&^saved.mode&0o077 != 0 }
 
-	// A link may lead to a folder that this restore has met under its own name.
-	isSettled := p.settled[existing.path] || p.wasPlaced(existing.path)
-	p.settled[existing.path] = true
-	isOthers := slices.ContainsFunc(existing.links, func(link Link) bool { return link.UID != current.uid })
-	const othersRights = 0o077
-	switch {
-	case current == saved, isSettled, p.tree.Unowned[restic.ReportedPath(name)]:
-		return finish, nil
-	case !p.tree.Wants(name) && current.mode&^saved.mode&othersRights != 0:
-		p.report.Warn("folders above the restored paths are more open than in the backup", name)
-		return finish, nil
-	case !p.tree.Wants(name):
-		return finish, nil
-	case !p.overwrite:
-		p.report.Warn("these folders keep an owner or a mode that differs from the backup's, which --overwrite restores", name)
-		return finish, nil
-	case isOthers:
-		p.report.Warn("users' links lead to folders of others, which keep their owners and modes", name)
-		return finish, nil
-	}
-
+// apply leaves the folder writable until finish is called.
+func (p permissions) apply(path string) (finish func(), _ error) {
 	const ownerRights = 0o700
-	writable := saved
+	writable := p
 	writable.mode |= ownerRights
-	if err := writable.applyTo(pinnedPath(existing)); err != nil {
-		p.report.Warn(metadataWarning, name+": "+withoutPath(err).Error())
-		return finish, nil
-	}
-	return func() { _ = os.Chmod(pinnedPath(existing), saved.mode) }, nil // it has worked a moment ago
+	return func() { _ = os.Chmod(path, p.mode) }, writable.applyTo(path) // Chmod has worked a moment before
 }

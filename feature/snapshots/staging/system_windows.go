@@ -65,10 +65,6 @@ func CompareOwners(context.Context, restic.Numbers, restic.Accounts, *Report) {}
 // MatchOwners has nothing to do, for the same reason.
 func (*Stage) MatchOwners(context.Context, Tree) error { return nil }
 
-// restorePermissions leaves a folder as it is. Windows goes by each file's own access list, which is
-// restored with the file, and the saved list of a folder would lock its user out after a reinstall.
-func (*placer) restorePermissions(string, *folder) (finish func(), _ error) { return func() {}, nil }
-
 // MakePrivate closes a file or an empty folder to other users.
 func MakePrivate(path string, isFolder bool) error { return platform.Restrict(path, isFolder) }
 
