@@ -74,7 +74,7 @@ func (l *leg) run(ctx context.Context, opener client.Opener, o Observer) (fileco
 }
 
 // openTargetFiles opens an SFTP session on the receiving device.
-func (l *leg) openTargetFiles(ctx context.Context) (filecopy.TargetFiles, error) {
+func (l *leg) openTargetFiles(ctx context.Context) (*sftp.Client, error) {
 	s, err := l.openers[l.toID].OpenSession(ctx, client.SessionRequest{
 		Device: l.to.device, User: l.to.user, Verb: files.Verb, Reason: l.reason,
 		Payload: files.SFTPRequest(), Detail: fmt.Sprintf("cp reads the modes at %.60s", l.copy.Target),
@@ -87,9 +87,8 @@ func (l *leg) openTargetFiles(ctx context.Context) (filecopy.TargetFiles, error)
 	remote, err := sftp.NewClientPipe(conn, conn)
 	if err != nil {
 		s.Close()
-		return nil, err
 	}
-	return remote, nil
+	return remote, err
 }
 
 func (l *leg) reached() int64 { return l.outcome.Bytes + l.outcome.Files }
@@ -120,7 +119,8 @@ func (l *leg) attempt(ctx context.Context) error {
 	defer to.close()
 	l.attempts++
 	l.outcome, err = l.copy.Run(ctx, from.stream(), to.stream())
-	if err == nil || errors.Is(err, filecopy.ErrProtocol) {
+	_, isRefused := errors.AsType[*fault.Error](err) // by openTargetFiles
+	if err == nil || isRefused || errors.Is(err, filecopy.ErrProtocol) {
 		return err
 	}
 	return whyBroken(client.Lost(cmp.Or(l.from.device, l.to.device)), from, to)

@@ -8,6 +8,8 @@ import (
 	"io"
 	"sync"
 
+	"github.com/pkg/sftp"
+
 	"warren/session/files/winfs"
 )
 
@@ -27,7 +29,7 @@ type Copy struct {
 	// names.
 	Earlier Names
 	// OpenTarget, unless it is nil, is called for a receiver of the previous release: see modeGuard.
-	OpenTarget func(context.Context) (TargetFiles, error)
+	OpenTarget func(context.Context) (*sftp.Client, error)
 
 	placement placement // into the target folder or under the target's name; kept for all attempts
 }
@@ -115,7 +117,7 @@ func (c *Copy) Run(ctx context.Context, from, to io.ReadWriteCloser) (Result, er
 		result.addFailure(refused.Failure)
 		err = nil
 	}
-	if guard.mayHaveReplaced.Load() && result.Files > 0 {
+	if guard.replaces.Load() && result.Files > 0 {
 		result.addFailure(Failure{Cause: Warning, AtTarget: true, Path: c.Target, Message: olderReceiverWarning})
 	}
 	return result, err

@@ -7,15 +7,13 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"strings"
 	"sync/atomic"
-)
 
-// TargetFiles shows the files that exist on the receiver's machine.
-type TargetFiles interface {
-	Stat(path string) (fs.FileInfo, error)
-	ReadDir(path string) ([]fs.FileInfo, error)
-	io.Closer
-}
+	"github.com/pkg/sftp"
+
+	"warren/session/files/winfs"
+)
 
 const olderReceiverWarning = "an older warren has replaced files, which thereby get the source's mode and lose their ACL; " +
 	"check who may read them, and update that machine"
@@ -25,11 +23,11 @@ const olderReceiverWarning = "an older warren has replaced files, which thereby 
 type modeGuard struct {
 	target    string
 	placement placement
-	files     TargetFiles
+	files     *sftp.Client
 	// folders are those that the sender has entered, the current one last.
 	folders []guardedFolder
-	// mayHaveReplaced is set once a file is offered that is not known to be new.
-	mayHaveReplaced atomic.Bool
+	// replaces is set once a file is offered that exists.
+	replaces atomic.Bool
 }
 
 type guardedFolder struct {
@@ -44,11 +42,16 @@ type opensError struct{ Failure }
 func (e opensError) Error() string { return e.Message }
 
 // relay passes the sender's frames on. Like relayFrames, it always returns an error.
-func (g *modeGuard) relay(ctx context.Context, open func(context.Context) (TargetFiles, error), to io.Writer, from io.Reader) (err error) {
+func (g *modeGuard) relay(ctx context.Context, open func(context.Context) (*sftp.Client, error), to io.Writer, from io.Reader) (err error) {
 	if g.files, err = open(ctx); err != nil {
 		return err
 	}
 	defer g.files.Close()
+
+	// Windows has no modes, and a file there keeps its access list.
+	if home, _ := g.files.Getwd(); winfs.HasDrive(strings.TrimPrefix(home, "/")) {
+		return relayFrames(to, from)
+	}
 
 	in := newFrameReader(from)
 	in.replies = &frameWriter{to: to}
@@ -114,13 +117,15 @@ func (g *modeGuard) enterFolder(name string) {
 
 func (g *modeGuard) checkOffer(name string, source fs.FileMode) error {
 	at, existing, err := g.findEntry(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+	if _, isAnswer := errors.AsType[*sftp.StatusError](err); isAnswer || errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+		return nil // the receiver, which runs as the same user, finds no file either
+	} else if err != nil {
+		return err
 	}
-	g.mayHaveReplaced.Store(true)
+	g.replaces.Store(true)
 
 	const othersReadOrWrite = 0o066
-	if err != nil || !existing.IsRegular() || source&^existing&othersReadOrWrite == 0 {
+	if !existing.IsRegular() || source&^existing&othersReadOrWrite == 0 {
 		return nil
 	}
 	return opensError{Failure{
