@@ -113,14 +113,13 @@ func realPath(file string) string {
 	return resolved
 }
 
-// hashLines returns the sorted checksums of a text's lines, whatever their spaces and line ends are.
+// hashLines returns the checksums of a text's lines, whatever their spaces and line ends are.
 func hashLines(text []byte) (hashes []uint32) {
 	for line := range bytes.Lines(text) {
 		if words := bytes.Fields(line); len(words) > 0 {
 			hashes = append(hashes, crc32.ChecksumIEEE(bytes.Join(words, nil)))
 		}
 	}
-	slices.Sort(hashes)
 	return hashes
 }
 
@@ -175,5 +174,5 @@ func (s savedText) refuseOvertaken(file string, text []byte, history []signedRev
 	}
 	slices.Sort(others)
 	return fault.New(fault.Conflict, "%s changed the %s after you had saved revision %d, and your file would undo that", strings.Join(slices.Compact(others), " and "), s.what, saved).
-		Try("%s %s show > FILE, and make your change there; or --if-revision %d to replace theirs", s.self(), s.verb, inForce)
+		Try("%s %s show > FILE, and make your change there; if your file is meant to replace their change, add --if-revision %d", s.self(), s.verb, inForce)
 }
