@@ -33,20 +33,27 @@ const (
 	keptAfterRestore = 30 * 24 * time.Hour
 )
 
-// settleEarlier sets aside or discards the backups other than the received one. One that was set aside
-// stays for its time, also through a second restore.
+// settleEarlier sets aside or discards the backups other than the received one. Of those that several
+// restores have set aside, the first and the last stay.
 func (f *Folder) settleEarlier(fate Earlier, received string) error {
 	earlier := slices.DeleteFunc(f.files(), func(name string) bool { return name == received })
-	hasOneAside := f.expireAside()
+	f.expireAside()
 	switch {
 	case fate == Discard:
 		return f.discard(append(earlier, AsideFolder))
-	case fate == SetAside && len(earlier) > 0 && !hasOneAside:
+	case fate == SetAside && len(earlier) > 0:
+		aside := filepath.Join(f.Dir, AsideFolder)
 		last := len(earlier) - 1
-		if err := f.discard(earlier[:last]); err != nil {
+		newest, needless := earlier[last], earlier[:last]
+		for i, name := range backupsIn(aside) {
+			if i > 0 {
+				needless = append(needless, filepath.Join(AsideFolder, name))
+			}
+		}
+		if err := f.moveInto(aside, newest); err != nil {
 			return err
 		}
-		return f.moveInto(filepath.Join(f.Dir, AsideFolder), earlier[last])
+		return f.discard(needless)
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ type Listing struct {
 	// Newest is the name of the newest backup, or "", and Size its length in bytes.
 	Newest string `json:"newest"`
 	Size   int64  `json:"size"`
-	// BeforeRestore is the name of the backup that was set aside, or "".
+	// BeforeRestore is the name of the last backup that was set aside, or "".
 	BeforeRestore string `json:"before_restore,omitempty"`
 	// Room is the size of the largest backup that the machine would take now.
 	Room int64 `json:"room"`

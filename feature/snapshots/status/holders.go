@@ -229,8 +229,9 @@ func (p *placer) renew(ctx context.Context, id identity.NodeID, contact *holderC
 	}
 	contact.checked = began
 	earlier := p.fateOfEarlier(id, listing, r.log)
-	if earlier == holder.SetAside || listing.BeforeRestore != "" {
-		p.beforeRestore[id] = cmp.Or(listing.BeforeRestore, listing.Newest)
+	p.beforeRestore[id] = listing.BeforeRestore
+	if earlier == holder.SetAside {
+		p.beforeRestore[id] = listing.Newest
 	}
 	p.reconcile(id, listing)
 	if opensNow(p.held[id], r.log) && !contact.isDue(r.revision, began) {

@@ -187,9 +187,11 @@ func TestTheLastBackupFromBeforeARestoreStays(t *testing.T) {
 	inMesh(t, func(m *testMesh) {
 		folder := m.join("a").folder
 		m.after(0, "a")
-		last := folder.List().Newest
-		made := time.Now()
-		for range 2 {
+		var last []string
+		var made time.Time
+		for range 3 {
+			last = append(last, filepath.Join(folder.Dir, holder.AsideFolder, folder.List().Newest))
+			made = time.Now()
 			clear(m.placer.held) // a restored controller knows no holder
 			for _, revision := range []string{"restored", "admin appointed", "secret sealed"} {
 				m.revision = revision
@@ -197,11 +199,10 @@ func TestTheLastBackupFromBeforeARestoreStays(t *testing.T) {
 			}
 		}
 		m.placer.releaseAllBut(m.t.Context(), m.Log(), func(trust.Device) bool { return false })
-		aside := folder.List().BeforeRestore
-		if aside != last {
-			t.Fatalf("%q is set aside, want %s", aside, last)
+		if aside, _ := filepath.Glob(filepath.Join(folder.Dir, holder.AsideFolder, "*")); !slices.Equal(aside, []string{last[0], last[2]}) {
+			t.Fatalf("%q are set aside, want the first and the last of %q", aside, last)
 		}
-		for restored, want := range map[time.Time]int{made: 0, made.Add(-time.Hour): 1, {}: 0} {
+		for restored, want := range map[time.Time]int{made: 0, made.Add(-2 * time.Minute): 1, {}: 0} {
 			if got := m.placer.newerBackupProblems(m.Log(), restored); len(got) != want {
 				t.Errorf("after the restore of a backup of %v: %v", restored, got)
 			}
