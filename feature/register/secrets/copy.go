@@ -57,6 +57,8 @@ type secret struct {
 	keptAs string
 	// lostAs is the keptAs of a version that this one has replaced unknowingly.
 	lostAs string
+	// isSinceRestore says that the controllers list it, and that it was written after their last restore.
+	isSinceRestore bool
 	// revision is the unique revision that the controllers have under its title, or 0. Saving the
 	// secret replaces that version.
 	revision uint64

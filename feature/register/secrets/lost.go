@@ -195,6 +195,7 @@ func (c *localCopy) publish() {
 	listedRevision := map[string]uint64{}
 	for _, s := range c.secrets {
 		s.revision = s.doc.UniqueRevision()
+		s.isSinceRestore = uint64(document.EpochOf(s.doc.Seen)) == c.file.GetEpoch()
 		shown[s.name] = s
 		listedRevision[s.name] = s.revision
 	}

@@ -11,6 +11,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
 	"warren/consensus/document"
+	"warren/node/fault"
 )
 
 // putAs stores the next version of the secret "router", as another technician writes it.
@@ -148,4 +149,19 @@ func TestAVersionThatTheBackupHadIsNotLost(t *testing.T) {
 			t.Errorf("opening it does not point to the lost version: %v", got)
 		}
 	}
+}
+
+func TestWhileAMachineIsUnheardAnOldPasswordIsNotWrittenAgain(t *testing.T) {
+	w := newWorld(t)
+	w.save(&continuityv1.SaveSecretRequest{Create: true, Password: "one"})
+	w.restore(w.set, audit.Resumption{})
+	ben, _ := w.Log().TechnicianByName("ben")
+	w.unheard = [][]byte{ben.Node[:]}
+
+	note := &continuityv1.SaveSecretRequest{Name: "router", Note: new("in the cellar")}
+	if _, err := w.service.Save(w.Ctx, note); fault.KindOf(err) != fault.Unavailable {
+		t.Errorf("a change without the password gives %v", err)
+	}
+	w.save(&continuityv1.SaveSecretRequest{Password: "two"})
+	w.save(note)
 }

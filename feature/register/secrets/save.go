@@ -48,7 +48,7 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 		return nil, err
 	}
 	next := sealed{proto.CloneOf(old.SealedSecret), old.name, old.customer}
-	if unheard := call.freshness.GetUnheard(); len(unheard) > 0 && req.GetPassword() == "" {
+	if unheard := call.freshness.GetUnheard(); len(unheard) > 0 && req.GetPassword() == "" && !old.isSinceRestore {
 		return nil, fault.New(fault.Unavailable, "this change would win over a newer password on a machine that has not connected since the controller was restored: %s", fault.FirstNames(unheard)).
 			Try("again after starting those machines, or revoking those that are lost; or enter the password again")
 	}

@@ -35,9 +35,11 @@ type world struct {
 	keys    map[string]ed25519.PrivateKey
 	set     document.Set
 	// lie, unless nil, is what the controller answers with in place of the newest versions.
-	lie   []*warrenv1.StoredDocument
-	notes []auditqueue.Event
-	t     *testing.T
+	lie []*warrenv1.StoredDocument
+	// unheard are the machines that have not connected since a restore.
+	unheard [][]byte
+	notes   []auditqueue.Event
+	t       *testing.T
 }
 
 func newWorld(t *testing.T) *world {
@@ -66,7 +68,7 @@ func (w *world) restart() {
 func (w *world) Note(e auditqueue.Event) { w.notes = append(w.notes, e) }
 
 func (w *world) Read(_ context.Context, req *fleetv1.ReadDocumentsRequest) (*fleetv1.ReadDocumentsResponse, error) {
-	out, versions := &fleetv1.ReadDocumentsResponse{Sequence: w.set.Sequence() + uint64(len(w.lie))}, w.lie
+	out, versions := &fleetv1.ReadDocumentsResponse{Sequence: w.set.Sequence() + uint64(len(w.lie)), Unheard: w.unheard}, w.lie
 	if w.lie == nil || req.Name != nil {
 		out.Sequence, versions = w.set.Sequence(), nil
 		for v := range w.set.Newest() {
