@@ -30,6 +30,7 @@ func TestEachSystemHasTheEndOfItsReleaseAndEdition(t *testing.T) {
 		{system("almalinux", "9.4", ""), "AlmaLinux 9", "2032-05-31", Supported},
 		{system("alpine", "3.20.3", ""), "Alpine Linux 3.20", "2026-04-01", Ended},
 		{system("sles", "15.7", ""), "SUSE Linux Enterprise Server 15.7", "2031-07-31", Supported},
+		{system("ubuntu", "26.10", ""), "Ubuntu 26.10", "2027-07-15", Ending},
 		{system("macos", "13.7.8", ""), "macOS 13", "2025-09-15", Ended},
 		{system("macos", "15.6.1", ""), "macOS 15", "", Unknown},
 		{system("arch", "", "Arch Linux"), "Arch Linux", "", Unknown},
