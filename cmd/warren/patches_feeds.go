@@ -66,7 +66,7 @@ There are none until an admin turns fetching on or imports files.`,
 		Use: "list", Short: "List the feeds, also if a device is called feeds", Example: "  warren patches feeds list", Args: noArgs,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, _ []string) error { return a.listFeeds(ctx, c) }),
 	}
-	cmd.AddCommand(list, newFeedsSet(a), newFeedsImport(a))
+	cmd.AddCommand(list, newFeedsSet(a), newFeedsImport(a), newFeedsRemove(a))
 	return cmd
 }
 
@@ -185,7 +185,8 @@ a zip of OSV records for Debian, Ubuntu or AlmaLinux, a month of Microsoft's CVR
 as XML, CISA's KEV as JSON, EPSS scores, or the dates of endoflife.date.
 
 A feed that is empty or cut is refused. So is one that is older than the one that
-is held, or has less than half its records, unless you give --force.`,
+is held, or has less than half its records, unless you give --force. Each import
+is in the audit log.`,
 		Example: "  warren patches feeds import all.zip known_exploited_vulnerabilities.json",
 		Args:    upTo(math.MaxInt, "FILE"),
 	}
@@ -208,6 +209,48 @@ is held, or has less than half its records, unless you give --force.`,
 		return a.listFeeds(ctx, c)
 	})
 	return cmd
+}
+
+func newFeedsRemove(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "remove NAME",
+		Short: "Remove a feed from the controllers",
+		Long: `Have every controller delete a feed. The machines that need it are then unknown,
+and their alerts about exploited vulnerabilities stay as they are. While fetching
+is on, a feed that machines need is downloaded again at once.`,
+		Example:           "  warren patches feeds remove ubuntu",
+		Args:              exactArgs("NAME"),
+		ValidArgsFunction: a.completing(feedNames),
+	}
+	dryRun := cmd.Flags().Bool("dry-run", false, "check the name, change nothing")
+
+	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+		req := &fleetv1.RemoveFeedRequest{Name: validText(args[0]), DryRun: true}
+		feed, err := c.Feeds.Remove(ctx, req)
+		if err != nil {
+			return err
+		}
+		if *dryRun {
+			a.say("The feed %s would be removed.", printable(feed.GetName()))
+			return a.listFeeds(ctx, c)
+		}
+
+		if err := a.confirm(fmt.Sprintf("Remove the feed %s?", printable(feed.GetName()))); err != nil {
+			return err
+		}
+		req.DryRun = false
+		if _, err := c.Feeds.Remove(ctx, req); err != nil {
+			return err
+		}
+		a.say("The feed %s is removed.", printable(feed.GetName()))
+		return a.listFeeds(ctx, c)
+	})
+	return cmd
+}
+
+func feedNames(ctx context.Context, c *client.Local) []string {
+	list, _ := c.Feeds.List(ctx, &fleetv1.ListFeedsRequest{}) // without it there is nothing to complete
+	return mapped(list.GetFeeds(), func(f *fleetv1.Feed) string { return printable(f.GetName()) })
 }
 
 func (a *app) reduceFeed(ctx context.Context, name string) ([]*fleetv1.FeedPart, error) {

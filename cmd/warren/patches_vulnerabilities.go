@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 )
 
 // notChecked goes with every answer about vulnerabilities.
-const notChecked = "Containers, firmware and Windows programs are not checked."
+const notChecked = "Containers, firmware and Windows programs are not checked, and neither are snaps and Flatpaks."
 
 // vulnerabilityFlags holds the flags of warren patches vulnerabilities.
 type vulnerabilityFlags struct {
@@ -31,8 +32,10 @@ func newPatchesVulnerabilities(a *app) *cobra.Command {
 		Short: "Show which machines have known vulnerabilities",
 		Long: `Compare the machines' packages with the advisories of Debian, Ubuntu and
 AlmaLinux, and their builds of Windows with Microsoft's. What attackers are known
-to exploit comes first. A ? is unknown, and NOTE says why. It needs the feeds of
-"warren patches feeds". ` + notChecked + `
+to exploit comes first. Where a count is ? or "at least", NOTE says why. It needs
+the feeds of "warren patches feeds".
+
+` + notChecked + `
 
 OPEN also counts the findings that wait for a reboot, are held back or need
 Ubuntu Pro. Those that are accepted or unimportant, or that have no fix and are
@@ -144,19 +147,26 @@ func (a *app) listVulnerabilities(ctx context.Context, c *client.Local, selector
 }
 
 func machineVulnerabilityRow(m *fleetv1.MachineVulnerabilities) []string {
-	number := func(n *uint32) string {
+	number := func(name string, n *uint32) string {
 		if n == nil {
 			return "?"
 		}
-		return fmt.Sprint(*n)
+		return onlyIf(slices.Contains(m.GetAtLeast(), name), "at least ") + fmt.Sprint(*n)
 	}
 
 	support := m.GetSupport()
 	if support == "ending" || support == "ended" {
 		support += " " + utcDate(m.GetSupportEnds())
 	}
-	unchecked := onlyIf(len(m.GetUncheckedPackages()) > 0, "not checked: "+firstNames(m.GetUncheckedPackages()))
-	return []string{m.GetDevice(), number(m.Exploited), number(m.Fixable), number(m.Open), support, commas(m.GetUnknown(), unchecked)}
+	isNamed := func(name string) bool {
+		return slices.Contains(m.GetUncheckedWithAdvisories(), name) && strings.Contains(m.GetUnknown(), name)
+	}
+	others := slices.DeleteFunc(slices.Clone(m.GetUncheckedPackages()), isNamed)
+	note := m.GetUnknown()
+	if len(others) > 0 {
+		note += onlyIf(note != "", "; also ") + "not checked: " + firstNames(others)
+	}
+	return []string{m.GetDevice(), number("exploited", m.Exploited), number("fixable", m.Fixable), number("open", m.Open), support, note}
 }
 
 // utcDate formats a day that is given in Unix milliseconds. It is empty for 0.

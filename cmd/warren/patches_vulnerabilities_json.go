@@ -27,6 +27,7 @@ type machineVulnerabilitiesJSON struct {
 	SupportEnds       *string  `json:"support_ends"`
 	Open              *uint32  `json:"open"`
 	System            string   `json:"system"`
+	AtLeast           []string `json:"at_least"`
 }
 
 // vulnerabilityFindingJSON has null for what is unknown, and for the fixed version where there is none.
@@ -55,14 +56,14 @@ func vulnerabilitiesOf(found *jobv1.KnownVulnerabilities) vulnerabilitiesJSON {
 	report := found.GetReport()
 	out := vulnerabilitiesJSON{
 		Machines: []machineVulnerabilitiesJSON{}, Findings: []vulnerabilityFindingJSON{}, Feeds: nonNil(mapped(report.GetFeeds(), feedOf)),
-		NoAccess: found.GetNoAccess(), Undecided: found.GetUndecided(), NotChecked: []string{"containers", "firmware", "Windows programs"},
+		NoAccess: found.GetNoAccess(), Undecided: found.GetUndecided(), NotChecked: []string{"containers", "firmware", "Windows programs", "snaps", "Flatpaks"},
 	}
 
 	for _, m := range report.GetMachines() {
 		out.Machines = append(out.Machines, machineVulnerabilitiesJSON{
 			Device: m.GetDevice(), ID: m.GetId(), Customer: m.GetCustomer(), Unknown: m.GetUnknown(), Fixable: m.Fixable, Exploited: m.Exploited,
 			UncheckedPackages: nonNil(m.GetUncheckedPackages()), Support: m.GetSupport(), SupportEnds: textOrNull(utcDate(m.GetSupportEnds())),
-			Open: m.Open, System: m.GetSystem(),
+			Open: m.Open, System: m.GetSystem(), AtLeast: nonNil(m.GetAtLeast()),
 		})
 	}
 

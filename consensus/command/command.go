@@ -101,6 +101,9 @@ const FiledSourcesSince = 19
 // HoldersSince is the first format whose members hold backups of the controllers without a store.
 const HoldersSince = 19
 
+// FeedRemovalSince is the first format whose controllers delete a feed of advisories that was removed.
+const FeedRemovalSince = 19
+
 // RepeatedReplacementSince is the first format whose members read an entry that repeats a lost
 // replacement of the recovery key.
 const RepeatedReplacementSince = 19

@@ -29,6 +29,8 @@ type feature struct {
 	devices     *directory.Devices
 	documents   *documents.Client
 	controllers *controller.Links
+	activity    host.Activity
+	imports     importBatch
 	// controller is nil on other members.
 	controller host.Controller
 }
@@ -48,6 +50,7 @@ func (f *feature) open(h host.Host) {
 	f.devices = h.Devices
 	f.documents = h.Documents
 	f.controllers = h.Controllers
+	f.activity = h.Activity
 	f.controller = h.Controller
 }
 

@@ -2,6 +2,7 @@ package vulnerabilities
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"warren/fleet/feed"
 	"warren/internal/destination"
 	"warren/internal/rpc"
+	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/fault"
 )
@@ -51,6 +53,56 @@ func (s localFeeds) Set(ctx context.Context, req *fleetv1.SetFeedsRequest) (*fle
 	if err != nil {
 		return nil, err
 	}
+	return s.editSettings(ctx, func(settings *fleetv1.FeedSettings) {
+		if req.Fetch != nil {
+			settings.Fetch = req.GetFetch()
+		}
+		if req.Mirror != nil {
+			settings.Mirror = mirror
+		}
+	})
+}
+
+// Remove implements FeedService.
+func (s localFeeds) Remove(ctx context.Context, req *fleetv1.RemoveFeedRequest) (*fleetv1.Feed, error) {
+	admin, err := s.caller.WhoAdmin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if older := s.machine.View.ControllersBefore(command.FeedRemovalSince); len(older) > 0 {
+		return nil, fault.New(fault.Unavailable, "feeds can be removed once every controller has this version of warren, but %s", fault.RunOlder(older)).
+			Because("early").Try("upgrade %s", older[0])
+	}
+
+	list, err := s.List(ctx, &fleetv1.ListFeedsRequest{})
+	if err != nil {
+		return nil, err
+	}
+	at := slices.IndexFunc(list.GetFeeds(), func(f *fleetv1.Feed) bool { return strings.EqualFold(f.GetName(), strings.TrimSpace(req.GetName())) })
+	if at < 0 {
+		return nil, fault.New(fault.NotFound, "there is no feed %.40q", req.GetName()).Try("warren patches feeds")
+	}
+	held := list.GetFeeds()[at]
+	if req.GetDryRun() {
+		return held, nil
+	}
+
+	// The time is a controller's, so this machine's clock does not matter.
+	_, err = s.editSettings(ctx, func(settings *fleetv1.FeedSettings) {
+		if settings.Removed == nil {
+			settings.Removed = map[string]int64{}
+		}
+		settings.Removed[held.GetName()] = max(settings.Removed[held.GetName()], held.GetFetched())
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.noteInAuditLog(admin, s.machine.ID, "removed the feed "+held.GetName())
+	return held, nil
+}
+
+// editSettings signs a change of the settings, and returns them.
+func (s localFeeds) editSettings(ctx context.Context, edit func(*fleetv1.FeedSettings)) (*fleetv1.FeedSettings, error) {
 	w, err := s.documents.NewWriter(ctx, document.Draft{Kind: fleet.FeedsDocument})
 	if err != nil {
 		return nil, err
@@ -58,12 +110,7 @@ func (s localFeeds) Set(ctx context.Context, req *fleetv1.SetFeedsRequest) (*fle
 
 	settings := &fleetv1.FeedSettings{}
 	return settings, w.EditMessage(ctx, settings, func() error {
-		if req.Fetch != nil {
-			settings.Fetch = req.GetFetch()
-		}
-		if req.Mirror != nil {
-			settings.Mirror = mirror
-		}
+		edit(settings)
 		settings.Signed = max(time.Now().UnixMilli(), settings.GetSigned()+1)
 		return nil
 	})
@@ -95,9 +142,14 @@ type storedFeeds struct {
 
 // List implements FeedService.
 func (s storedFeeds) List(ctx context.Context, _ *fleetv1.ListFeedsRequest) (*fleetv1.FeedList, error) {
-	roster := s.controller.Roster()
-	out := &fleetv1.FeedList{Feeds: s.storage.Feeds().Status(time.Now()), Settings: feed.SettingsOf(roster)}
-	if !roster.Scope(rpc.RequestHeader(ctx)).Admin {
+	isAdmin := s.controller.Roster().Scope(rpc.RequestHeader(ctx)).Admin
+	if isAdmin { // they may just have removed a feed
+		s.controller.Refresh()
+		s.storage.Feeds().DropRemoved()
+	}
+
+	out := &fleetv1.FeedList{Feeds: s.storage.Feeds().Status(time.Now()), Settings: feed.SettingsOf(s.controller.Roster())}
+	if !isAdmin {
 		out.Settings.Mirror = ""
 	}
 	return out, nil
@@ -106,9 +158,15 @@ func (s storedFeeds) List(ctx context.Context, _ *fleetv1.ListFeedsRequest) (*fl
 // Put implements FeedService.
 func (s storedFeeds) Put(ctx context.Context, req *fleetv1.PutFeedPartRequest) (*fleetv1.FeedPartHeader, error) {
 	header, err := s.storage.Feeds().Put(req.GetPart(), req.GetForce(), time.Now())
-	if err == nil {
-		admin := s.controller.Roster().Scope(rpc.RequestHeader(ctx)).Name
-		s.machine.Log.Info("a feed was imported", "name", header.GetFeed()+" "+header.GetRelease(), "technician", admin)
+	if err != nil {
+		return nil, err
 	}
-	return header, err
+
+	from, _ := identity.ParseNodeID(rpc.RequestHeader(ctx).Get(fleet.CallerHeader)) // the route's guard has set it
+	what := describeImport(header, req.GetForce())
+	if s.imports.beginsWith(from, what, header.GetRelease(), time.Now()) {
+		admin, _ := s.machine.Trust().TechnicianOfNode(from)
+		s.noteInAuditLog(admin, from, what)
+	}
+	return header, nil
 }

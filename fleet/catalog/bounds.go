@@ -42,6 +42,7 @@ func decodeInventory(lane fleet.Lane, body []byte) (*fleetv1.Inventory, error) {
 	inv.Packages = list.GetPackages()
 	inv.HasPackageSources = list.GetHasSources()
 	inv.RunningKernel = list.GetKernel()
+	inv.SandboxedApps = list.GetSandboxedApps()
 	// Only pollers report these fields.
 	inv.Origin = nil
 	inv.Area = ""

@@ -10,8 +10,10 @@
 // size of the index and not by that of the feed. Each release of a distribution and each month of
 // Microsoft's becomes a part of its own, which is replaced by itself.
 //
-// A part's age is the newest date inside its file. A file that is empty, cut or past a limit makes no
-// part, and a part that is older than the held one, or has less than half its records, does not replace it.
+// A file that is empty, cut or past a limit makes no part. One that is older than the file of a held part,
+// or has less than half its records, does not replace that part. A release that shrinks by half while its
+// feed does not is replaced, and marked as no longer complete. An admin removes a feed by signing settings
+// that say so, which also reach a controller that is down.
 //
 // Parts are files outside the Raft log, which controllers copy from each other through package
 // changefeed. They are not signed, since they command nothing: a person signs the job that follows.

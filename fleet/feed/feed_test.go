@@ -65,7 +65,9 @@ func (c *controller) configure(settings *fleetv1.FeedSettings) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	c.roster.Store(fleet.NewRoster(&fleetv1.Roster{Documents: []*fleetv1.Document{{Kind: fleet.FeedsDocument, Body: body}}}))
+	old := c.roster.Load()
+	documents := []*fleetv1.Document{{Kind: fleet.FeedsDocument, Body: body}}
+	c.roster.Store(fleet.NewRoster(&fleetv1.Roster{Self: old.GetSelf(), Controllers: old.GetControllers(), Documents: documents}))
 }
 
 func (c *controller) tryImport(content []byte, force bool) error {

@@ -104,6 +104,9 @@ func locate(feed, mirror string) []string {
 	case vulnerability.KEV:
 		publisher = "https://www.cisa.gov/sites/default/files/feeds"
 		name = "/known_exploited_vulnerabilities.json"
+		if mirror == "" { // CISA's site refuses many hosting networks, and its repository does not
+			return []string{publisher + name, "https://raw.githubusercontent.com/cisagov/kev-data/main" + name}
+		}
 	case vulnerability.EPSS:
 		publisher = "https://epss.empiricalsecurity.com"
 		name = "/epss_scores-current.csv.gz"
@@ -118,21 +121,29 @@ func locate(feed, mirror string) []string {
 	return []string{cmp.Or(mirror, publisher) + name}
 }
 
-// fetchFile stores the parts of the file at the first of some URLs that has one. It stores every part that
-// it can, and returns the first failure.
-func (f Fetcher) fetchFile(ctx context.Context, d *downloader, feed string, urls []string) (err error) {
-	var parts []*fleetv1.FeedPart
+// fetchParts returns the parts of the file at the first of some URLs that has a usable one. Otherwise it
+// returns the first failure that says more than that a file is missing.
+func fetchParts(ctx context.Context, d *downloader, feed string, urls []string) (parts []*fleetv1.FeedPart, failure error) {
 	for _, url := range urls {
-		err = d.get(ctx, url, feed, func(source Source) (err error) {
+		err := d.get(ctx, url, feed, func(source Source) (err error) {
 			if parts, err = Reduce(ctx, source); err != nil {
 				return fmt.Errorf("the download was not used: %w", err)
 			}
 			return nil
 		})
-		if !errors.Is(err, errMissing) {
-			break
+		if err == nil {
+			return parts, nil
+		}
+		if failure == nil || errors.Is(failure, errMissing) {
+			failure = err
 		}
 	}
+	return nil, failure
+}
+
+// fetchFile stores every part of a file that it can, and returns the first failure.
+func (f Fetcher) fetchFile(ctx context.Context, d *downloader, feed string, urls []string) error {
+	parts, err := fetchParts(ctx, d, feed, urls)
 	if err != nil {
 		return err
 	}

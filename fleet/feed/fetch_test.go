@@ -2,6 +2,7 @@ package feed
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -226,5 +227,32 @@ func TestANodeOnLoopbackAsksNoOtherMachine(t *testing.T) {
 	attempt := newController(t).fetch("kev", "http://mirror.invalid", nil)
 	if !strings.Contains(attempt.GetError(), "runs with --loopback") {
 		t.Errorf("the attempt is %v", attempt)
+	}
+}
+
+func TestCISAsListIsAlsoFetchedFromItsOwnCopy(t *testing.T) {
+	addresses := locate("kev", "")
+	if len(addresses) != 2 || !strings.Contains(addresses[1], "/cisagov/kev-data/") {
+		t.Errorf("the list is looked for at %q", addresses)
+	}
+
+	ownCopy := newFakeMirror(t, map[string][]byte{"/kev.json": fakefeed.KEV(time.Now(), "CVE-2024-0001")})
+	for _, status := range []int{http.StatusForbidden, http.StatusOK} {
+		fakeSite := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+			_, _ = w.Write([]byte("<html>Access denied</html>"))
+		}))
+		c := newController(t)
+		f := Fetcher{Store: c.Store, Loopback: true}
+		d := newDownloader(f.dial, c.path(downloadFile), func() bool { return true })
+
+		if err := f.fetchFile(t.Context(), d, "kev", []string{fakeSite.URL + "/kev.json", ownCopy.URL + "/gone.json"}); err == nil || errors.Is(err, errMissing) {
+			t.Errorf("with status %d and no copy, the error is %v", status, err)
+		}
+		if err := f.fetchFile(t.Context(), d, "kev", []string{fakeSite.URL + "/kev.json", ownCopy.URL + "/kev.json"}); err != nil || !c.feeds.Load().KnowsExploited() {
+			t.Errorf("with status %d the copy is not used: %v", status, err)
+		}
+		d.client.CloseIdleConnections()
+		fakeSite.Close()
 	}
 }

@@ -171,7 +171,7 @@ func TestAlmaLinuxNamesBinariesAndStreams(t *testing.T) {
 		record("ALBA-2022:2080", "bug fix update", "", "9", "nodejs"),
 	))
 	alma := func(packages ...*fleetv1.InstalledPackage) *fleetv1.Inventory {
-		return linux("almalinux", "9.3", packages...)
+		return running(linux("almalinux", "9.3", append([]*fleetv1.InstalledPackage{installed("kernel-core", "kernel", "5.14.0-427.13.1.el9_4")}, packages...)...))
 	}
 	modular := func(name, module, version string) *fleetv1.InstalledPackage {
 		return &fleetv1.InstalledPackage{Name: name, Source: "nodejs", Module: module, Version: version}
@@ -188,7 +188,7 @@ func TestAlmaLinuxNamesBinariesAndStreams(t *testing.T) {
 	c.finds(alma(installed("varnish", "", "6.0.8-2.module_el9.1.0+1+a")), "CVE-2024-30156 varnish fixable 6.0.13-1.module_el9.3.0+1+a")
 	c.findsNothing(alma(installed("varnish", "", "5.2.1-2.module_el9.1.0+1+a")))
 
-	kernels := running(alma(installed("kernel-core", "kernel", "5.14.0-362.8.1.el9_3, 5.14.0-427.13.1.el9_4"), installed("kernel-headers", "kernel", "5.14.0-70.el9")))
+	kernels := running(linux("almalinux", "9.3", installed("kernel-core", "kernel", "5.14.0-362.8.1.el9_3, 5.14.0-427.13.1.el9_4"), installed("kernel-headers", "kernel", "5.14.0-70.el9")))
 	c.finds(kernels, "CVE-2024-1086 kernel reboot 5.14.0-427.13.1.el9_4")
 }
 

@@ -68,6 +68,11 @@ type osvRelease struct{ feed, release string }
 type osvPart struct {
 	index   vulnerability.IndexBuilder
 	records uint32
+	date    newestDate
+	// isTracked is true if the distribution's own record of some CVE names the release.
+	isTracked bool
+	// announced has the packages that announcements name.
+	announced map[string]bool
 }
 
 // osvReducer builds the parts of one zip.
@@ -75,6 +80,8 @@ type osvReducer struct {
 	parts map[osvRelease]*osvPart
 	// records counts them by feed.
 	records map[string]uint32
+	// tracked has the CVEs that have a record of their own, by feed.
+	tracked map[string]map[string]bool
 	date    newestDate
 	// size is that of all indexes.
 	size int
@@ -89,7 +96,9 @@ func reduceOSV(ctx context.Context, source Source) ([]*fleetv1.FeedPart, error) 
 		return nil, err
 	}
 
-	r := &osvReducer{parts: map[osvRelease]*osvPart{}, records: map[string]uint32{}, date: newestDate{now: source.Now}}
+	r := &osvReducer{
+		parts: map[osvRelease]*osvPart{}, records: map[string]uint32{}, tracked: map[string]map[string]bool{}, date: newestDate{now: source.Now},
+	}
 	var buffer bytes.Buffer
 	for i, file := range files {
 		if err := ctx.Err(); err != nil {
@@ -170,20 +179,23 @@ func (r *osvReducer) addRecord(record *osvRecord) error {
 		if release.feed == "" {
 			continue
 		}
-
-		part := r.parts[release]
-		if part == nil {
-			part = &osvPart{}
-			r.parts[release] = part
+		feeds[release.feed] = true
+		if len(cves) == 0 {
+			continue
 		}
+
+		part := r.partOf(release)
 		if !releases[release] {
 			part.records++
-		}
-		if !feeds[release.feed] {
-			r.records[release.feed]++
+			part.date.add(record.Modified)
+			part.date.add(record.Published)
 		}
 		releases[release] = true
-		feeds[release.feed] = true
+		if advisory == "" {
+			part.isTracked = true
+		} else {
+			part.announced[affected.Package.Name] = true
+		}
 
 		template := vulnerability.Entry{Advisory: advisory, Urgency: record.urgencyOf(affected), Flags: flags}
 		if affected.Specific.Urgency == "unimportant" {
@@ -194,11 +206,36 @@ func (r *osvReducer) addRecord(record *osvRecord) error {
 		}
 	}
 
-	if len(feeds) > 0 {
+	for feed := range feeds {
+		r.records[feed]++
 		r.date.add(record.Modified)
 		r.date.add(record.Published)
 	}
+	if len(cves) > 0 && advisory == "" {
+		r.noteOwnRecord(record.ID, cves[0], feeds)
+	}
 	return nil
+}
+
+func (r *osvReducer) partOf(release osvRelease) *osvPart {
+	if r.parts[release] == nil {
+		r.parts[release] = &osvPart{date: newestDate{now: r.date.now}, announced: map[string]bool{}}
+	}
+	return r.parts[release]
+}
+
+// noteOwnRecord notes that the feeds whose releases a record names have tracked a CVE. So has the feed that
+// its ID names, since the CVE may affect none of its releases.
+func (r *osvReducer) noteOwnRecord(id, cve string, feeds map[string]bool) {
+	for _, feed := range []string{vulnerability.Debian, vulnerability.Ubuntu} {
+		if !feeds[feed] && !strings.HasPrefix(id, strings.ToUpper(feed)+"-") {
+			continue
+		}
+		if r.tracked[feed] == nil {
+			r.tracked[feed] = map[string]bool{}
+		}
+		r.tracked[feed][cve] = true
+	}
 }
 
 // addEntries adds an entry for each of a package's ranges, CVEs and modules.
@@ -234,10 +271,20 @@ func (r *osvReducer) finish() (parts []*fleetv1.FeedPart, _ error) {
 		return cmp.Or(cmp.Compare(a.feed, b.feed), cmp.Compare(a.release, b.release))
 	}
 	for _, release := range slices.SortedFunc(maps.Keys(r.parts), byName) {
-		header := &fleetv1.FeedPartHeader{
-			Feed: release.feed, Release: release.release, AsOf: r.date.newest, Records: r.parts[release].records, FeedRecords: r.records[release.feed],
+		// An announcement has one list of CVEs for all its releases and packages. So the tracker decides, unless it
+		// has dropped the release.
+		built := r.parts[release]
+		if built.isTracked {
+			for name := range built.announced {
+				built.index.DropUnconfirmed(name, r.tracked[release.feed])
+			}
 		}
-		part, err := newPart(header, r.parts[release].index.Index())
+
+		header := &fleetv1.FeedPartHeader{
+			Feed: release.feed, Release: release.release, AsOf: r.date.newest, NewestRecord: built.date.newest,
+			Records: built.records, FeedRecords: r.records[release.feed],
+		}
+		part, err := newPart(header, built.index.Index())
 		if err != nil {
 			return nil, err
 		}

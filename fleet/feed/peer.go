@@ -69,11 +69,17 @@ func (s peerService) Part(_ context.Context, req *fleetv1.FeedPartRequest) (*fle
 // Run copies from the other controllers until ctx ends.
 func (s *Store) Run(ctx context.Context) error {
 	cursors := map[string]*changefeed.Cursor{}
+	var settingsSeen int64
 	for {
 		if s.damaged.Swap(false) {
 			s.scan()
 			clear(cursors) // the lost part has not changed on the others
 		}
+		if signed := SettingsOf(s.cfg.Roster()).GetSigned(); signed != settingsSeen {
+			settingsSeen = signed
+			clear(cursors) // after a removal, a part that was refused as older is wanted
+		}
+		s.DropRemoved()
 
 		roster := s.cfg.Roster()
 		for _, id := range roster.GetControllers() {
@@ -148,5 +154,6 @@ func (s *Store) wants(theirs *fleetv1.FeedPartHeader) bool {
 		cmp.Compare(theirs.GetForced(), ours.GetForced()), cmp.Compare(theirs.GetAsOf(), ours.GetAsOf()),
 		cmp.Compare(theirs.GetFetched(), ours.GetFetched()), bytes.Compare(theirs.GetDigest(), ours.GetDigest()),
 	)
-	return order > 0 && isPartName(theirs.GetFeed(), theirs.GetRelease()) && checkReplaces(theirs, ours) == nil
+	isValid := isPartName(theirs.GetFeed(), theirs.GetRelease()) && !isRemoved(theirs, SettingsOf(s.cfg.Roster()))
+	return order > 0 && isValid && checkReplaces(theirs, ours) == nil
 }

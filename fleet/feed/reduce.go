@@ -140,9 +140,21 @@ func (d *newestDate) add(text string) {
 	}
 }
 
-// parseDate reads a date with or without a time and a zone, and gives zero for anything else.
+// parseDate reads a date that begins with its year, with any separators, and with or without a time and a
+// zone. It gives zero for anything else.
 func parseDate(text string) time.Time {
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05", time.DateOnly} {
+	if t, err := time.Parse(time.RFC3339, text); err == nil {
+		return t
+	}
+
+	text = strings.ToUpper(strings.TrimSpace(text))
+	if len(text) < len(time.DateOnly) {
+		return time.Time{}
+	}
+	clock := strings.TrimLeft(text[len(time.DateOnly):], "T _")
+	text = text[:4] + "-" + text[5:7] + "-" + text[8:10] + " " + strings.ReplaceAll(clock, " ", "")
+	for _, clockLayout := range []string{"15:04:05Z07:00", "15:04:05Z0700", "15:04:05", "15:04Z07:00", "15:04", ""} {
+		layout := time.DateOnly + " " + clockLayout
 		if t, err := time.Parse(layout, text); err == nil {
 			return t
 		}

@@ -186,8 +186,9 @@ func (s *Store) header(feed, release string) *fleetv1.FeedPartHeader {
 }
 
 // Put stores a part that was fetched or imported at now, and returns its header. Unless force is true, it
-// refuses one that is older or much smaller than the held one.
+// refuses one whose file is older or much smaller than that of the held one.
 func (s *Store) Put(part *fleetv1.FeedPart, force bool, now time.Time) (*fleetv1.FeedPartHeader, error) {
+	s.DropRemoved()
 	header := proto.CloneOf(part.GetHeader())
 	if err := checkPart(part); err != nil {
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "the same version of warren as on the controllers", "the index of the feed cannot be used: %w", err)
@@ -199,10 +200,15 @@ func (s *Store) Put(part *fleetv1.FeedPart, force bool, now time.Time) (*fleetv1
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	held := s.header(header.GetFeed(), header.GetRelease())
-	header.Fetched = max(now.UnixMilli(), held.GetFetched()+1)
+	removed := SettingsOf(s.cfg.Roster()).GetRemoved()[header.GetFeed()]
+	header.Fetched = max(now.UnixMilli(), held.GetFetched()+1, removed+1)
 	header.Forced = held.GetForced()
+	header.ShrunkFrom = 0
+	full := max(held.GetRecords(), held.GetShrunkFrom())
 	if force {
 		header.Forced = header.GetFetched()
+	} else if isUnderHalf(header.GetRecords(), full) {
+		header.ShrunkFrom = full
 	}
 
 	if err := checkReplaces(header, held); err != nil {
@@ -230,10 +236,44 @@ func checkReplaces(part, held *fleetv1.FeedPartHeader) error {
 		return nil
 	case part.GetAsOf() < held.GetAsOf():
 		return rpc.Refuse(connect.CodeFailedPrecondition, hint, "%s is of %s, so it does not replace the one of %s", title(part), date(part), date(held))
-	case uint64(part.GetRecords())*2 < uint64(held.GetRecords()):
+	case isUnderHalf(part.GetRecords(), held.GetRecords()) && isUnderHalf(part.GetFeedRecords(), held.GetFeedRecords()):
 		return rpc.Refuse(connect.CodeFailedPrecondition, hint, "%s has too few records (%d), so it does not replace the one with %d", title(part), part.GetRecords(), held.GetRecords())
 	}
 	return nil
+}
+
+func isUnderHalf(records, of uint32) bool { return uint64(records)*2 < uint64(of) }
+
+// DropRemoved deletes the parts that the settings in force have removed. Run calls it every few seconds.
+func (s *Store) DropRemoved() {
+	settings := SettingsOf(s.cfg.Roster())
+	s.writing.Lock()
+	defer s.writing.Unlock()
+
+	var dropped []string
+	s.mu.Lock()
+	for name, header := range s.headers {
+		if isRemoved(header, settings) {
+			dropped = append(dropped, name)
+			delete(s.headers, name)
+		}
+	}
+	s.mu.Unlock()
+	if len(dropped) == 0 {
+		return
+	}
+
+	s.publish()
+	for _, name := range dropped {
+		if err := os.Remove(s.path(name)); err != nil {
+			s.cfg.Log.Warn("a removed feed was not deleted", "path", s.path(name), "err", err)
+		}
+	}
+}
+
+func isRemoved(part *fleetv1.FeedPartHeader, settings *fleetv1.FeedSettings) bool {
+	until, found := settings.GetRemoved()[part.GetFeed()]
+	return found && part.GetFetched() <= until
 }
 
 // title names a part in a sentence.

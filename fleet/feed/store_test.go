@@ -111,3 +111,28 @@ func TestAStoreTakesNoPartWithAPathOrABrokenIndex(t *testing.T) {
 		}
 	}
 }
+
+func TestARemovedFeedLeavesEveryControllerAndCanReturn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newController(t)
+		b := openController(t, "b", t.TempDir(), a.peers)
+		machine := debian(installed("curl", "", "1"))
+		a.imports(fakefeed.Zip(a.now, fakefeed.Debian12("CVE-2024-0001", "curl", "2")), fakefeed.KEV(a.now, "CVE-2024-0001"))
+		b.copyFor(time.Second)
+
+		// The second controller hears of the removal late, and still offers its copy.
+		removal := &fleetv1.FeedSettings{Removed: map[string]int64{"debian": a.Status(a.now)[0].GetFetched()}}
+		for _, c := range []*controller{a, b} {
+			c.configure(removal)
+			c.copyFor(time.Minute)
+			c.isUnknown(machine, "has not been fetched or imported")
+			equal(t, "the feeds that are left after a restart", len(openController(t, "c", c.cfg.Dir, fakeNetwork{}).Status(c.now)), 1)
+		}
+
+		a.imports(fakefeed.Zip(a.now.Add(-day), fakefeed.Debian12("CVE-2024-0001", "curl", "3")))
+		for _, c := range []*controller{a, b} {
+			c.copyFor(time.Second)
+			c.finds(machine, "CVE-2024-0001 curl fixable 3")
+		}
+	})
+}

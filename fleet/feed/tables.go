@@ -51,8 +51,10 @@ type jsonTable struct {
 func reduceJSON(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 	var table jsonTable
 	err := decodeJSON(text, &table)
-	_, isOtherShape := errors.AsType[*json.UnmarshalTypeError](err)
+	mismatch, isOtherShape := errors.AsType[*json.UnmarshalTypeError](err)
 	switch {
+	case isOtherShape && table.Vulnerabilities != nil:
+		return nil, fmt.Errorf("its field %.40s is not of the type that it has in CISA's KEV", mismatch.Field)
 	case isOtherShape:
 		return nil, errUnknownFormat
 	case err != nil:
@@ -82,11 +84,15 @@ func reduceKEV(table *jsonTable, now time.Time) (*fleetv1.FeedPart, error) {
 		return nil, fmt.Errorf("it is cut short: it announces %d vulnerabilities, and has %d", *table.Count, len(table.Vulnerabilities))
 	}
 
+	if table.Released != "" && parseDate(table.Released).IsZero() {
+		return nil, fmt.Errorf("its dateReleased, %.40q, is not a date in the form 2026-05-31T17:04:19Z", table.Released)
+	}
+
 	date := newestDate{now: now}
 	date.add(table.Released)
 	index := &fleetv1.FeedIndex{}
 	for _, v := range table.Vulnerabilities {
-		if cve := strings.TrimSpace(v.CVE); vulnerability.IsCVE(cve) {
+		if cve, _ := vulnerability.ParseID(v.CVE); vulnerability.IsCVE(cve) {
 			index.Exploited = append(index.Exploited, cve)
 			date.add(v.Added)
 		}
@@ -148,7 +154,7 @@ func reduceCSV(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 	switch {
 	case has("cve") && has("epss"):
 		return reduceEPSS(table, text, now)
-	case has("cveid"):
+	case strings.HasPrefix(table.columns[0], "cveid") || has("cveid"): // a spreadsheet may have changed the separator
 		return nil, errors.New("it is CISA's KEV as CSV, and only its JSON is read")
 	case !has("product") || !has("releasecycle") || !has("eol"):
 		return nil, errUnknownFormat

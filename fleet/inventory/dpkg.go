@@ -90,6 +90,7 @@ func splitSource(text string) (name, version string) {
 // completeList implements sourceReader.
 func (a apt) completeList(ctx context.Context, list *fleetv1.PackageList) {
 	a.markForeign(ctx, list.GetPackages())
+	list.SandboxedApps = a.sandboxedApps()
 
 	release := a.text("/proc/sys/kernel/osrelease")
 	list.Kernel = &fleetv1.RunningKernel{Release: release}

@@ -58,6 +58,21 @@ func TestDpkgPackagesNameTheirSourcesAndTheRunningKernel(t *testing.T) {
 	equal(t, f.packageList().GetKernel(), &fleetv1.RunningKernel{Release: "6.8.12-4-pve"})
 }
 
+func TestSnapsAndFlatpaksAreNamedOnceEach(t *testing.T) {
+	f := newFakeMachine(t)
+	f.write("/var/lib/snapd/snaps/firefox_100.snap", "")
+	f.write("/var/lib/snapd/snaps/firefox_101.snap", "")
+	f.write("/snap/firefox/current/meta/snap.yaml", "")
+	f.write("/snap/chromium/current/meta/snap.yaml", "")
+	f.write("/snap/bin/firefox", "")
+	f.start()
+	equal(t, f.packageList().GetSandboxedApps(), []string{"snap:chromium", "snap:firefox"})
+
+	f.write("/var/lib/flatpak/app/org.gimp.GIMP/current/active/metadata", "")
+	f.after(interval)
+	equal(t, f.packageList().GetSandboxedApps(), []string{"flatpak:org.gimp.GIMP", "snap:chromium", "snap:firefox"})
+}
+
 func TestBackportsAndVendorsBuildsAreForeign(t *testing.T) {
 	needtest.Programs(t, "/usr/lib/apt/apt-helper", "gzip")
 	f := newFakeMachine(t)

@@ -75,6 +75,8 @@ func parseRPMLine(line string) (_ *fleetv1.InstalledPackage, vendor string) {
 
 // completeList implements sourceReader. A kernel's release is its package's version with the architecture.
 func (r rpm) completeList(_ context.Context, list *fleetv1.PackageList) {
+	list.SandboxedApps = r.sandboxedApps()
+
 	release := r.text("/proc/sys/kernel/osrelease")
 	list.Kernel = &fleetv1.RunningKernel{Release: release}
 	for _, p := range list.GetPackages() {

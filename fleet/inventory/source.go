@@ -113,7 +113,7 @@ func (m machine) ownSources(cfg Config) []*source {
 		{section: "arrays", read: m.arrays, every: time.Minute},
 		{section: "filesystems", read: cfg.readOnHost(m.filesystems), every: 5 * time.Minute, minor: true},
 		{section: "interfaces", read: interfaces, every: 5 * time.Minute, minor: true},
-		{section: "packages", read: packages(manager), every: day, watch: manager.database()},
+		{section: "packages", read: packages(manager), every: day, watch: append(manager.database(), snapFiles, flatpakApps)},
 		{section: "updates", read: updates(manager), every: day, costly: true, watch: append(manager.database(), manager.lists()...)},
 		// systemd keeps a link in this folder for each active unit.
 		{section: "services", read: m.services, every: 2 * time.Minute, minor: true, watch: []string{"/run/systemd/units"}},

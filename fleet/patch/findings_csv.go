@@ -11,11 +11,11 @@ import (
 
 // MachinesCSV returns a spreadsheet with a row for each machine of a report. An unknown count is empty.
 func MachinesCSV(r *fleetv1.VulnerabilityReport) []byte {
-	records := [][]string{strings.Fields("device customer system exploited fixable open unknown unchecked_packages support support_ends")}
+	records := [][]string{strings.Fields("device customer system exploited fixable open unknown unchecked_packages support support_ends at_least")}
 	for _, m := range r.GetMachines() {
 		records = append(records, []string{
 			m.GetDevice(), m.GetCustomer(), m.GetSystem(), cellOf(m.Exploited), cellOf(m.Fixable), cellOf(m.Open), m.GetUnknown(),
-			strings.Join(m.GetUncheckedPackages(), " "), m.GetSupport(), dateCell(m.GetSupportEnds()),
+			strings.Join(m.GetUncheckedPackages(), " "), m.GetSupport(), dateCell(m.GetSupportEnds()), strings.Join(m.GetAtLeast(), " "),
 		})
 	}
 	return report.CSV(records)

@@ -174,7 +174,9 @@ type FeedSettings struct {
 	// A URL that is asked in place of the publishers; empty for none.
 	Mirror string `protobuf:"bytes,2,opt,name=mirror,proto3" json:"mirror,omitempty"`
 	// When they were signed. It makes each version differ from the one before.
-	Signed        int64 `protobuf:"varint,3,opt,name=signed,proto3" json:"signed,omitempty"`
+	Signed int64 `protobuf:"varint,3,opt,name=signed,proto3" json:"signed,omitempty"`
+	// By the name of a feed: the parts that were stored up to this time are removed.
+	Removed       map[string]int64 `protobuf:"bytes,4,rep,name=removed,proto3" json:"removed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -230,6 +232,65 @@ func (x *FeedSettings) GetSigned() int64 {
 	return 0
 }
 
+func (x *FeedSettings) GetRemoved() map[string]int64 {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
+type RemoveFeedRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	DryRun        bool                   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoveFeedRequest) Reset() {
+	*x = RemoveFeedRequest{}
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoveFeedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoveFeedRequest) ProtoMessage() {}
+
+func (x *RemoveFeedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoveFeedRequest.ProtoReflect.Descriptor instead.
+func (*RemoveFeedRequest) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *RemoveFeedRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RemoveFeedRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
 type PutFeedPartRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Part  *FeedPart              `protobuf:"bytes,1,opt,name=part,proto3" json:"part,omitempty"`
@@ -241,7 +302,7 @@ type PutFeedPartRequest struct {
 
 func (x *PutFeedPartRequest) Reset() {
 	*x = PutFeedPartRequest{}
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[4]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -253,7 +314,7 @@ func (x *PutFeedPartRequest) String() string {
 func (*PutFeedPartRequest) ProtoMessage() {}
 
 func (x *PutFeedPartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[4]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -266,7 +327,7 @@ func (x *PutFeedPartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFeedPartRequest.ProtoReflect.Descriptor instead.
 func (*PutFeedPartRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{4}
+	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PutFeedPartRequest) GetPart() *FeedPart {
@@ -296,7 +357,7 @@ type FeedPart struct {
 
 func (x *FeedPart) Reset() {
 	*x = FeedPart{}
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[5]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -308,7 +369,7 @@ func (x *FeedPart) String() string {
 func (*FeedPart) ProtoMessage() {}
 
 func (x *FeedPart) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[5]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -321,7 +382,7 @@ func (x *FeedPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedPart.ProtoReflect.Descriptor instead.
 func (*FeedPart) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{5}
+	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FeedPart) GetHeader() *FeedPartHeader {
@@ -356,14 +417,18 @@ type FeedPartHeader struct {
 	// When an admin last forced a replacement of this part. A later one outranks any date.
 	Forced int64 `protobuf:"varint,8,opt,name=forced,proto3" json:"forced,omitempty"`
 	// Of a month of Microsoft's: when its updates were released.
-	Released      int64 `protobuf:"varint,9,opt,name=released,proto3" json:"released,omitempty"`
+	Released int64 `protobuf:"varint,9,opt,name=released,proto3" json:"released,omitempty"`
+	// Of a distribution's release: the newest date of its own records. Older versions of warren leave it out.
+	NewestRecord int64 `protobuf:"varint,10,opt,name=newest_record,json=newestRecord,proto3" json:"newest_record,omitempty"`
+	// How many records it had before the publisher dropped most of them; 0 unless that has happened.
+	ShrunkFrom    uint32 `protobuf:"varint,11,opt,name=shrunk_from,json=shrunkFrom,proto3" json:"shrunk_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FeedPartHeader) Reset() {
 	*x = FeedPartHeader{}
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[6]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -375,7 +440,7 @@ func (x *FeedPartHeader) String() string {
 func (*FeedPartHeader) ProtoMessage() {}
 
 func (x *FeedPartHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[6]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -388,7 +453,7 @@ func (x *FeedPartHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedPartHeader.ProtoReflect.Descriptor instead.
 func (*FeedPartHeader) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{6}
+	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FeedPartHeader) GetFeed() string {
@@ -454,6 +519,20 @@ func (x *FeedPartHeader) GetReleased() int64 {
 	return 0
 }
 
+func (x *FeedPartHeader) GetNewestRecord() int64 {
+	if x != nil {
+		return x.NewestRecord
+	}
+	return 0
+}
+
+func (x *FeedPartHeader) GetShrunkFrom() uint32 {
+	if x != nil {
+		return x.ShrunkFrom
+	}
+	return 0
+}
+
 type FeedIndex struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The strings that entries refer to by position. The first is empty.
@@ -472,7 +551,7 @@ type FeedIndex struct {
 
 func (x *FeedIndex) Reset() {
 	*x = FeedIndex{}
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[7]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -484,7 +563,7 @@ func (x *FeedIndex) String() string {
 func (*FeedIndex) ProtoMessage() {}
 
 func (x *FeedIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[7]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -497,7 +576,7 @@ func (x *FeedIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedIndex.ProtoReflect.Descriptor instead.
 func (*FeedIndex) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{7}
+	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FeedIndex) GetTexts() []string {
@@ -552,7 +631,7 @@ type FeedAttempt struct {
 
 func (x *FeedAttempt) Reset() {
 	*x = FeedAttempt{}
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[8]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -564,7 +643,7 @@ func (x *FeedAttempt) String() string {
 func (*FeedAttempt) ProtoMessage() {}
 
 func (x *FeedAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[8]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -577,7 +656,7 @@ func (x *FeedAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedAttempt.ProtoReflect.Descriptor instead.
 func (*FeedAttempt) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{8}
+	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FeedAttempt) GetFeed() string {
@@ -625,7 +704,7 @@ type FeedAttempts struct {
 
 func (x *FeedAttempts) Reset() {
 	*x = FeedAttempts{}
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[9]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -637,7 +716,7 @@ func (x *FeedAttempts) String() string {
 func (*FeedAttempts) ProtoMessage() {}
 
 func (x *FeedAttempts) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[9]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -650,7 +729,7 @@ func (x *FeedAttempts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedAttempts.ProtoReflect.Descriptor instead.
 func (*FeedAttempts) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{9}
+	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *FeedAttempts) GetAttempts() []*FeedAttempt {
@@ -669,7 +748,7 @@ type FeedChangesRequest struct {
 
 func (x *FeedChangesRequest) Reset() {
 	*x = FeedChangesRequest{}
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[10]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -681,7 +760,7 @@ func (x *FeedChangesRequest) String() string {
 func (*FeedChangesRequest) ProtoMessage() {}
 
 func (x *FeedChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[10]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -694,7 +773,7 @@ func (x *FeedChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedChangesRequest.ProtoReflect.Descriptor instead.
 func (*FeedChangesRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{10}
+	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FeedChangesRequest) GetAfter() *CatalogCursor {
@@ -718,7 +797,7 @@ type FeedChanges struct {
 
 func (x *FeedChanges) Reset() {
 	*x = FeedChanges{}
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[11]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -730,7 +809,7 @@ func (x *FeedChanges) String() string {
 func (*FeedChanges) ProtoMessage() {}
 
 func (x *FeedChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[11]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -743,7 +822,7 @@ func (x *FeedChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedChanges.ProtoReflect.Descriptor instead.
 func (*FeedChanges) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{11}
+	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FeedChanges) GetParts() []*FeedPartHeader {
@@ -784,7 +863,7 @@ type FeedPartRequest struct {
 
 func (x *FeedPartRequest) Reset() {
 	*x = FeedPartRequest{}
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[12]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -796,7 +875,7 @@ func (x *FeedPartRequest) String() string {
 func (*FeedPartRequest) ProtoMessage() {}
 
 func (x *FeedPartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_fleet_v1_feed_proto_msgTypes[12]
+	mi := &file_warren_fleet_v1_feed_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -809,7 +888,7 @@ func (x *FeedPartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FeedPartRequest.ProtoReflect.Descriptor instead.
 func (*FeedPartRequest) Descriptor() ([]byte, []int) {
-	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{12}
+	return file_warren_fleet_v1_feed_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FeedPartRequest) GetFeed() string {
@@ -839,17 +918,24 @@ const file_warren_fleet_v1_feed_proto_rawDesc = "" +
 	"\x05fetch\x18\x01 \x01(\bH\x00R\x05fetch\x88\x01\x01\x12\x1b\n" +
 	"\x06mirror\x18\x02 \x01(\tH\x01R\x06mirror\x88\x01\x01B\b\n" +
 	"\x06_fetchB\t\n" +
-	"\a_mirror\"T\n" +
+	"\a_mirror\"\xd6\x01\n" +
 	"\fFeedSettings\x12\x14\n" +
 	"\x05fetch\x18\x01 \x01(\bR\x05fetch\x12\x16\n" +
 	"\x06mirror\x18\x02 \x01(\tR\x06mirror\x12\x16\n" +
-	"\x06signed\x18\x03 \x01(\x03R\x06signed\"Y\n" +
+	"\x06signed\x18\x03 \x01(\x03R\x06signed\x12D\n" +
+	"\aremoved\x18\x04 \x03(\v2*.warren.fleet.v1.FeedSettings.RemovedEntryR\aremoved\x1a:\n" +
+	"\fRemovedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"@\n" +
+	"\x11RemoveFeedRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"Y\n" +
 	"\x12PutFeedPartRequest\x12-\n" +
 	"\x04part\x18\x01 \x01(\v2\x19.warren.fleet.v1.FeedPartR\x04part\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\"Y\n" +
 	"\bFeedPart\x127\n" +
 	"\x06header\x18\x01 \x01(\v2\x1f.warren.fleet.v1.FeedPartHeaderR\x06header\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\fR\x05index\"\xf6\x01\n" +
+	"\x05index\x18\x02 \x01(\fR\x05index\"\xbc\x02\n" +
 	"\x0eFeedPartHeader\x12\x12\n" +
 	"\x04feed\x18\x01 \x01(\tR\x04feed\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\tR\arelease\x12\x13\n" +
@@ -859,7 +945,11 @@ const file_warren_fleet_v1_feed_proto_rawDesc = "" +
 	"\ffeed_records\x18\x06 \x01(\rR\vfeedRecords\x12\x16\n" +
 	"\x06digest\x18\a \x01(\fR\x06digest\x12\x16\n" +
 	"\x06forced\x18\b \x01(\x03R\x06forced\x12\x1a\n" +
-	"\breleased\x18\t \x01(\x03R\breleased\"\xe6\x02\n" +
+	"\breleased\x18\t \x01(\x03R\breleased\x12#\n" +
+	"\rnewest_record\x18\n" +
+	" \x01(\x03R\fnewestRecord\x12\x1f\n" +
+	"\vshrunk_from\x18\v \x01(\rR\n" +
+	"shrunkFrom\"\xe6\x02\n" +
 	"\tFeedIndex\x12\x14\n" +
 	"\x05texts\x18\x01 \x03(\tR\x05texts\x12A\n" +
 	"\aentries\x18\x02 \x03(\v2'.warren.fleet.v1.FeedIndex.EntriesEntryR\aentries\x12\x1c\n" +
@@ -889,11 +979,12 @@ const file_warren_fleet_v1_feed_proto_rawDesc = "" +
 	"\x04more\x18\x04 \x01(\bR\x04more\"?\n" +
 	"\x0fFeedPartRequest\x12\x12\n" +
 	"\x04feed\x18\x01 \x01(\tR\x04feed\x12\x18\n" +
-	"\arelease\x18\x02 \x01(\tR\arelease2\xe8\x01\n" +
+	"\arelease\x18\x02 \x01(\tR\arelease2\xad\x02\n" +
 	"\vFeedService\x12D\n" +
 	"\x04List\x12!.warren.fleet.v1.ListFeedsRequest\x1a\x19.warren.fleet.v1.FeedList\x12F\n" +
 	"\x03Set\x12 .warren.fleet.v1.SetFeedsRequest\x1a\x1d.warren.fleet.v1.FeedSettings\x12K\n" +
-	"\x03Put\x12#.warren.fleet.v1.PutFeedPartRequest\x1a\x1f.warren.fleet.v1.FeedPartHeader2\xa4\x01\n" +
+	"\x03Put\x12#.warren.fleet.v1.PutFeedPartRequest\x1a\x1f.warren.fleet.v1.FeedPartHeader\x12C\n" +
+	"\x06Remove\x12\".warren.fleet.v1.RemoveFeedRequest\x1a\x15.warren.fleet.v1.Feed2\xa4\x01\n" +
 	"\x0fFeedPeerService\x12L\n" +
 	"\aChanges\x12#.warren.fleet.v1.FeedChangesRequest\x1a\x1c.warren.fleet.v1.FeedChanges\x12C\n" +
 	"\x04Part\x12 .warren.fleet.v1.FeedPartRequest\x1a\x19.warren.fleet.v1.FeedPartB$Z\"warren/api/warren/fleet/v1;fleetv1b\x06proto3"
@@ -910,53 +1001,58 @@ func file_warren_fleet_v1_feed_proto_rawDescGZIP() []byte {
 	return file_warren_fleet_v1_feed_proto_rawDescData
 }
 
-var file_warren_fleet_v1_feed_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_warren_fleet_v1_feed_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_warren_fleet_v1_feed_proto_goTypes = []any{
 	(*ListFeedsRequest)(nil),   // 0: warren.fleet.v1.ListFeedsRequest
 	(*FeedList)(nil),           // 1: warren.fleet.v1.FeedList
 	(*SetFeedsRequest)(nil),    // 2: warren.fleet.v1.SetFeedsRequest
 	(*FeedSettings)(nil),       // 3: warren.fleet.v1.FeedSettings
-	(*PutFeedPartRequest)(nil), // 4: warren.fleet.v1.PutFeedPartRequest
-	(*FeedPart)(nil),           // 5: warren.fleet.v1.FeedPart
-	(*FeedPartHeader)(nil),     // 6: warren.fleet.v1.FeedPartHeader
-	(*FeedIndex)(nil),          // 7: warren.fleet.v1.FeedIndex
-	(*FeedAttempt)(nil),        // 8: warren.fleet.v1.FeedAttempt
-	(*FeedAttempts)(nil),       // 9: warren.fleet.v1.FeedAttempts
-	(*FeedChangesRequest)(nil), // 10: warren.fleet.v1.FeedChangesRequest
-	(*FeedChanges)(nil),        // 11: warren.fleet.v1.FeedChanges
-	(*FeedPartRequest)(nil),    // 12: warren.fleet.v1.FeedPartRequest
-	nil,                        // 13: warren.fleet.v1.FeedIndex.EntriesEntry
-	nil,                        // 14: warren.fleet.v1.FeedIndex.SupportEndsEntry
-	(*Feed)(nil),               // 15: warren.fleet.v1.Feed
-	(*CatalogCursor)(nil),      // 16: warren.fleet.v1.CatalogCursor
+	(*RemoveFeedRequest)(nil),  // 4: warren.fleet.v1.RemoveFeedRequest
+	(*PutFeedPartRequest)(nil), // 5: warren.fleet.v1.PutFeedPartRequest
+	(*FeedPart)(nil),           // 6: warren.fleet.v1.FeedPart
+	(*FeedPartHeader)(nil),     // 7: warren.fleet.v1.FeedPartHeader
+	(*FeedIndex)(nil),          // 8: warren.fleet.v1.FeedIndex
+	(*FeedAttempt)(nil),        // 9: warren.fleet.v1.FeedAttempt
+	(*FeedAttempts)(nil),       // 10: warren.fleet.v1.FeedAttempts
+	(*FeedChangesRequest)(nil), // 11: warren.fleet.v1.FeedChangesRequest
+	(*FeedChanges)(nil),        // 12: warren.fleet.v1.FeedChanges
+	(*FeedPartRequest)(nil),    // 13: warren.fleet.v1.FeedPartRequest
+	nil,                        // 14: warren.fleet.v1.FeedSettings.RemovedEntry
+	nil,                        // 15: warren.fleet.v1.FeedIndex.EntriesEntry
+	nil,                        // 16: warren.fleet.v1.FeedIndex.SupportEndsEntry
+	(*Feed)(nil),               // 17: warren.fleet.v1.Feed
+	(*CatalogCursor)(nil),      // 18: warren.fleet.v1.CatalogCursor
 }
 var file_warren_fleet_v1_feed_proto_depIdxs = []int32{
-	15, // 0: warren.fleet.v1.FeedList.feeds:type_name -> warren.fleet.v1.Feed
+	17, // 0: warren.fleet.v1.FeedList.feeds:type_name -> warren.fleet.v1.Feed
 	3,  // 1: warren.fleet.v1.FeedList.settings:type_name -> warren.fleet.v1.FeedSettings
-	5,  // 2: warren.fleet.v1.PutFeedPartRequest.part:type_name -> warren.fleet.v1.FeedPart
-	6,  // 3: warren.fleet.v1.FeedPart.header:type_name -> warren.fleet.v1.FeedPartHeader
-	13, // 4: warren.fleet.v1.FeedIndex.entries:type_name -> warren.fleet.v1.FeedIndex.EntriesEntry
-	14, // 5: warren.fleet.v1.FeedIndex.support_ends:type_name -> warren.fleet.v1.FeedIndex.SupportEndsEntry
-	8,  // 6: warren.fleet.v1.FeedAttempts.attempts:type_name -> warren.fleet.v1.FeedAttempt
-	16, // 7: warren.fleet.v1.FeedChangesRequest.after:type_name -> warren.fleet.v1.CatalogCursor
-	6,  // 8: warren.fleet.v1.FeedChanges.parts:type_name -> warren.fleet.v1.FeedPartHeader
-	8,  // 9: warren.fleet.v1.FeedChanges.attempts:type_name -> warren.fleet.v1.FeedAttempt
-	16, // 10: warren.fleet.v1.FeedChanges.cursor:type_name -> warren.fleet.v1.CatalogCursor
-	0,  // 11: warren.fleet.v1.FeedService.List:input_type -> warren.fleet.v1.ListFeedsRequest
-	2,  // 12: warren.fleet.v1.FeedService.Set:input_type -> warren.fleet.v1.SetFeedsRequest
-	4,  // 13: warren.fleet.v1.FeedService.Put:input_type -> warren.fleet.v1.PutFeedPartRequest
-	10, // 14: warren.fleet.v1.FeedPeerService.Changes:input_type -> warren.fleet.v1.FeedChangesRequest
-	12, // 15: warren.fleet.v1.FeedPeerService.Part:input_type -> warren.fleet.v1.FeedPartRequest
-	1,  // 16: warren.fleet.v1.FeedService.List:output_type -> warren.fleet.v1.FeedList
-	3,  // 17: warren.fleet.v1.FeedService.Set:output_type -> warren.fleet.v1.FeedSettings
-	6,  // 18: warren.fleet.v1.FeedService.Put:output_type -> warren.fleet.v1.FeedPartHeader
-	11, // 19: warren.fleet.v1.FeedPeerService.Changes:output_type -> warren.fleet.v1.FeedChanges
-	5,  // 20: warren.fleet.v1.FeedPeerService.Part:output_type -> warren.fleet.v1.FeedPart
-	16, // [16:21] is the sub-list for method output_type
-	11, // [11:16] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	14, // 2: warren.fleet.v1.FeedSettings.removed:type_name -> warren.fleet.v1.FeedSettings.RemovedEntry
+	6,  // 3: warren.fleet.v1.PutFeedPartRequest.part:type_name -> warren.fleet.v1.FeedPart
+	7,  // 4: warren.fleet.v1.FeedPart.header:type_name -> warren.fleet.v1.FeedPartHeader
+	15, // 5: warren.fleet.v1.FeedIndex.entries:type_name -> warren.fleet.v1.FeedIndex.EntriesEntry
+	16, // 6: warren.fleet.v1.FeedIndex.support_ends:type_name -> warren.fleet.v1.FeedIndex.SupportEndsEntry
+	9,  // 7: warren.fleet.v1.FeedAttempts.attempts:type_name -> warren.fleet.v1.FeedAttempt
+	18, // 8: warren.fleet.v1.FeedChangesRequest.after:type_name -> warren.fleet.v1.CatalogCursor
+	7,  // 9: warren.fleet.v1.FeedChanges.parts:type_name -> warren.fleet.v1.FeedPartHeader
+	9,  // 10: warren.fleet.v1.FeedChanges.attempts:type_name -> warren.fleet.v1.FeedAttempt
+	18, // 11: warren.fleet.v1.FeedChanges.cursor:type_name -> warren.fleet.v1.CatalogCursor
+	0,  // 12: warren.fleet.v1.FeedService.List:input_type -> warren.fleet.v1.ListFeedsRequest
+	2,  // 13: warren.fleet.v1.FeedService.Set:input_type -> warren.fleet.v1.SetFeedsRequest
+	5,  // 14: warren.fleet.v1.FeedService.Put:input_type -> warren.fleet.v1.PutFeedPartRequest
+	4,  // 15: warren.fleet.v1.FeedService.Remove:input_type -> warren.fleet.v1.RemoveFeedRequest
+	11, // 16: warren.fleet.v1.FeedPeerService.Changes:input_type -> warren.fleet.v1.FeedChangesRequest
+	13, // 17: warren.fleet.v1.FeedPeerService.Part:input_type -> warren.fleet.v1.FeedPartRequest
+	1,  // 18: warren.fleet.v1.FeedService.List:output_type -> warren.fleet.v1.FeedList
+	3,  // 19: warren.fleet.v1.FeedService.Set:output_type -> warren.fleet.v1.FeedSettings
+	7,  // 20: warren.fleet.v1.FeedService.Put:output_type -> warren.fleet.v1.FeedPartHeader
+	17, // 21: warren.fleet.v1.FeedService.Remove:output_type -> warren.fleet.v1.Feed
+	12, // 22: warren.fleet.v1.FeedPeerService.Changes:output_type -> warren.fleet.v1.FeedChanges
+	6,  // 23: warren.fleet.v1.FeedPeerService.Part:output_type -> warren.fleet.v1.FeedPart
+	18, // [18:24] is the sub-list for method output_type
+	12, // [12:18] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_feed_proto_init() }
@@ -973,7 +1069,7 @@ func file_warren_fleet_v1_feed_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_fleet_v1_feed_proto_rawDesc), len(file_warren_fleet_v1_feed_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

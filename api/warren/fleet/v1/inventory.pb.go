@@ -135,9 +135,10 @@ type Inventory struct {
 	Area   string          `protobuf:"bytes,31,opt,name=area,proto3" json:"area,omitempty"`
 	Sensor *Sensor         `protobuf:"bytes,32,opt,name=sensor,proto3" json:"sensor,omitempty"`
 	Vm     *VirtualMachine `protobuf:"bytes,33,opt,name=vm,proto3" json:"vm,omitempty"`
-	// Controllers fill these two from the PackageList, as they do packages.
+	// Controllers fill these three from the PackageList, as they do packages.
 	HasPackageSources bool           `protobuf:"varint,34,opt,name=has_package_sources,json=hasPackageSources,proto3" json:"has_package_sources,omitempty"`
 	RunningKernel     *RunningKernel `protobuf:"bytes,35,opt,name=running_kernel,json=runningKernel,proto3" json:"running_kernel,omitempty"`
+	SandboxedApps     []string       `protobuf:"bytes,36,rep,name=sandboxed_apps,json=sandboxedApps,proto3" json:"sandboxed_apps,omitempty"`
 	// Windows only; absent until they have been read. They are no part of updates.
 	Programs      *OutdatedPrograms `protobuf:"bytes,40,opt,name=programs,proto3" json:"programs,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -415,6 +416,13 @@ func (x *Inventory) GetHasPackageSources() bool {
 func (x *Inventory) GetRunningKernel() *RunningKernel {
 	if x != nil {
 		return x.RunningKernel
+	}
+	return nil
+}
+
+func (x *Inventory) GetSandboxedApps() []string {
+	if x != nil {
+		return x.SandboxedApps
 	}
 	return nil
 }
@@ -1926,8 +1934,10 @@ type PackageList struct {
 	Packages []*InstalledPackage `protobuf:"bytes,1,rep,name=packages,proto3" json:"packages,omitempty"`
 	// The packages' sources and the running kernel have been read. Older versions of warren read
 	// neither, and only dpkg and rpm tell them.
-	HasSources    bool           `protobuf:"varint,2,opt,name=has_sources,json=hasSources,proto3" json:"has_sources,omitempty"`
-	Kernel        *RunningKernel `protobuf:"bytes,3,opt,name=kernel,proto3" json:"kernel,omitempty"`
+	HasSources bool           `protobuf:"varint,2,opt,name=has_sources,json=hasSources,proto3" json:"has_sources,omitempty"`
+	Kernel     *RunningKernel `protobuf:"bytes,3,opt,name=kernel,proto3" json:"kernel,omitempty"`
+	// The snaps and the system's Flatpaks, sorted: "flatpak:org.gimp.GIMP", "snap:firefox".
+	SandboxedApps []string `protobuf:"bytes,4,rep,name=sandboxed_apps,json=sandboxedApps,proto3" json:"sandboxed_apps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1979,6 +1989,13 @@ func (x *PackageList) GetHasSources() bool {
 func (x *PackageList) GetKernel() *RunningKernel {
 	if x != nil {
 		return x.Kernel
+	}
+	return nil
+}
+
+func (x *PackageList) GetSandboxedApps() []string {
+	if x != nil {
+		return x.SandboxedApps
 	}
 	return nil
 }
@@ -3721,7 +3738,7 @@ var File_warren_fleet_v1_inventory_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\n" +
-	"\x1fwarren/fleet/v1/inventory.proto\x12\x0fwarren.fleet.v1\"\x88\x0f\n" +
+	"\x1fwarren/fleet/v1/inventory.proto\x12\x0fwarren.fleet.v1\"\xaf\x0f\n" +
 	"\tInventory\x122\n" +
 	"\asharing\x18\x01 \x01(\x0e2\x18.warren.fleet.v1.SharingR\asharing\x12#\n" +
 	"\ragent_version\x18\x02 \x01(\tR\fagentVersion\x120\n" +
@@ -3761,7 +3778,8 @@ const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\x06sensor\x18  \x01(\v2\x17.warren.fleet.v1.SensorR\x06sensor\x12/\n" +
 	"\x02vm\x18! \x01(\v2\x1f.warren.fleet.v1.VirtualMachineR\x02vm\x12.\n" +
 	"\x13has_package_sources\x18\" \x01(\bR\x11hasPackageSources\x12E\n" +
-	"\x0erunning_kernel\x18# \x01(\v2\x1e.warren.fleet.v1.RunningKernelR\rrunningKernel\x12=\n" +
+	"\x0erunning_kernel\x18# \x01(\v2\x1e.warren.fleet.v1.RunningKernelR\rrunningKernel\x12%\n" +
+	"\x0esandboxed_apps\x18$ \x03(\tR\rsandboxedApps\x12=\n" +
 	"\bprograms\x18( \x01(\v2!.warren.fleet.v1.OutdatedProgramsR\bprogramsB\x11\n" +
 	"\x0f_disk_encryptedB\x0e\n" +
 	"\f_screen_lockB\x12\n" +
@@ -3917,12 +3935,13 @@ const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03mac\x18\x02 \x01(\tR\x03mac\x12\x0e\n" +
 	"\x02up\x18\x03 \x01(\bR\x02up\x12\x1c\n" +
-	"\taddresses\x18\x04 \x03(\tR\taddresses\"\xa5\x01\n" +
+	"\taddresses\x18\x04 \x03(\tR\taddresses\"\xcc\x01\n" +
 	"\vPackageList\x12=\n" +
 	"\bpackages\x18\x01 \x03(\v2!.warren.fleet.v1.InstalledPackageR\bpackages\x12\x1f\n" +
 	"\vhas_sources\x18\x02 \x01(\bR\n" +
 	"hasSources\x126\n" +
-	"\x06kernel\x18\x03 \x01(\v2\x1e.warren.fleet.v1.RunningKernelR\x06kernel\"\x9c\x01\n" +
+	"\x06kernel\x18\x03 \x01(\v2\x1e.warren.fleet.v1.RunningKernelR\x06kernel\x12%\n" +
+	"\x0esandboxed_apps\x18\x04 \x03(\tR\rsandboxedApps\"\x9c\x01\n" +
 	"\rRunningKernel\x12\x18\n" +
 	"\arelease\x18\x01 \x01(\tR\arelease\x12\x18\n" +
 	"\apackage\x18\x02 \x01(\tR\apackage\x12\x16\n" +

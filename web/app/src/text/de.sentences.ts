@@ -207,7 +207,9 @@ const vulnerabilities = {
 	"the support of %s has ended, so advisories may leave it out": "Der Support von $1 ist beendet, daher können Sicherheitshinweise dafür fehlen",
 	"the feed msrc lacks the month %s, whose updates it may need": "In den Daten von Microsoft fehlt der Monat $1, dessen Updates dem Gerät fehlen können",
 	"it has over %d findings, so not all of its packages were compared": "Das Gerät hat über $1 Befunde, daher wurden nicht alle Pakete verglichen",
-	"%s concerns a package of which it has an unchecked build": "$1 betrifft ein Paket, das auf dem Gerät ungeprüft ist",
+	"the feed has advisories for what was not checked: %s": "Es gibt Sicherheitshinweise für Pakete, die nicht geprüft wurden: $1",
+	"the end of the support of %s is unknown, so advisories may leave it out": "Das Supportende von $1 ist unbekannt, daher können Sicherheitshinweise dafür fehlen",
+	"the feed %s has dropped most advisories for release %s": "Aus den Daten von $1 sind die meisten Hinweise für die Version $2 verschwunden",
 	"Microsoft names no fix for its build of Windows in %s": "Microsoft nennt in $1 keine Korrektur für diesen Windows-Build",
 };
 

@@ -34,6 +34,8 @@ const (
 	FeedServiceSetProcedure = "/warren.fleet.v1.FeedService/Set"
 	// FeedServicePutProcedure is the procedure name of the FeedService's Put RPC.
 	FeedServicePutProcedure = "/warren.fleet.v1.FeedService/Put"
+	// FeedServiceRemoveProcedure is the procedure name of the FeedService's Remove RPC.
+	FeedServiceRemoveProcedure = "/warren.fleet.v1.FeedService/Remove"
 	// FeedPeerServiceChangesProcedure is the procedure name of the FeedPeerService's Changes RPC.
 	FeedPeerServiceChangesProcedure = "/warren.fleet.v1.FeedPeerService/Changes"
 	// FeedPeerServicePartProcedure is the procedure name of the FeedPeerService's Part RPC.
@@ -62,6 +64,13 @@ var (
 			Procedure:  FeedServicePutProcedure,
 		}
 	})
+	feedServiceRemoveSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_feed_proto.Services().ByName("FeedService").Methods().ByName("Remove"),
+			Procedure:  FeedServiceRemoveProcedure,
+		}
+	})
 )
 
 // FeedServiceClient is a client for the warren.fleet.v1.FeedService service.
@@ -72,6 +81,8 @@ type FeedServiceClient interface {
 	// Put stores one part of a feed, and is for admins. It fails with FAILED_PRECONDITION if the part
 	// is older or much smaller than the one that is held.
 	Put(context.Context, *v1.PutFeedPartRequest) (*v1.FeedPartHeader, error)
+	// Remove has all controllers delete a feed, and is for admins. It returns the feed as it was.
+	Remove(context.Context, *v1.RemoveFeedRequest) (*v1.Feed, error)
 }
 
 // NewFeedServiceClient constructs a client for the warren.fleet.v1.FeedService service. Multiple
@@ -88,6 +99,8 @@ type FeedServiceHandler interface {
 	// Put stores one part of a feed, and is for admins. It fails with FAILED_PRECONDITION if the part
 	// is older or much smaller than the one that is held.
 	Put(context.Context, *v1.PutFeedPartRequest) (*v1.FeedPartHeader, error)
+	// Remove has all controllers delete a feed, and is for admins. It returns the feed as it was.
+	Remove(context.Context, *v1.RemoveFeedRequest) (*v1.Feed, error)
 }
 
 // RegisterFeedServiceHandler registers svc as the warren.fleet.v1.FeedService implementation on
@@ -98,6 +111,7 @@ func RegisterFeedServiceHandler(server *connect.Server, svc FeedServiceHandler) 
 		connect.Method{Spec: feedServiceListSpec(), Handler: adapter.list},
 		connect.Method{Spec: feedServiceSetSpec(), Handler: adapter.set},
 		connect.Method{Spec: feedServicePutSpec(), Handler: adapter.put},
+		connect.Method{Spec: feedServiceRemoveSpec(), Handler: adapter.remove},
 	)
 }
 
@@ -114,6 +128,10 @@ func (UnimplementedFeedServiceHandler) Set(context.Context, *v1.SetFeedsRequest)
 
 func (UnimplementedFeedServiceHandler) Put(context.Context, *v1.PutFeedPartRequest) (*v1.FeedPartHeader, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.FeedService.Put is not implemented")
+}
+
+func (UnimplementedFeedServiceHandler) Remove(context.Context, *v1.RemoveFeedRequest) (*v1.Feed, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.FeedService.Remove is not implemented")
 }
 
 type feedServiceClient struct {
@@ -139,6 +157,14 @@ func (c *feedServiceClient) Set(ctx context.Context, req *v1.SetFeedsRequest) (*
 func (c *feedServiceClient) Put(ctx context.Context, req *v1.PutFeedPartRequest) (*v1.FeedPartHeader, error) {
 	var res v1.FeedPartHeader
 	if err := c.client.CallUnary(ctx, feedServicePutSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *feedServiceClient) Remove(ctx context.Context, req *v1.RemoveFeedRequest) (*v1.Feed, error) {
+	var res v1.Feed
+	if err := c.client.CallUnary(ctx, feedServiceRemoveSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -176,6 +202,18 @@ func (h feedServiceHandler) put(ctx context.Context, _ connect.Spec, stream conn
 		return err
 	}
 	res, err := h.svc.Put(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h feedServiceHandler) remove(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.RemoveFeedRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Remove(ctx, &req)
 	if err != nil {
 		return err
 	}
