@@ -150,7 +150,7 @@ func (c *Catalog) device(id string, depth search.Depth) (d search.Device, err er
 		return d, nil
 	}
 	d.Summary = c.describedSummary(id)
-	d.OpenCVEs = func() ([]string, bool) { return c.openCVEs(id) }
+	d.OpenCVEs = func() search.CVEs { return c.openCVEs(id) }
 	held, err := c.read(id, fleet.Inventory)
 	if d.Inventory = held.GetInventory(); d.Inventory == nil || depth < search.Packages {
 		return d, err
@@ -159,6 +159,7 @@ func (c *Catalog) device(id string, depth search.Depth) (d search.Device, err er
 	d.Inventory.Packages = held.GetInventory().GetPackages()
 	d.Inventory.HasPackageSources = held.GetInventory().GetHasPackageSources()
 	d.Inventory.RunningKernel = held.GetInventory().GetRunningKernel()
+	d.Inventory.SandboxedApps = held.GetInventory().GetSandboxedApps()
 	d.Inventory.Unread = append(d.Inventory.Unread, held.GetInventory().GetUnread()...)
 	return d, err
 }

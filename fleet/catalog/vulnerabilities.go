@@ -104,15 +104,20 @@ func (c *Catalog) managedMember(id string) (*machine, *fleetv1.Machine) {
 }
 
 // openCVEs returns what the search field device.cves has for a machine.
-func (c *Catalog) openCVEs(id string) (cves []string, isComplete bool) {
+func (c *Catalog) openCVEs(id string) search.CVEs {
 	m, _ := c.managedMember(id)
 	if m == nil {
-		return nil, false
+		return search.CVEs{}
 	}
 
 	now := time.Now()
 	machine := vulnerability.Machine{Summary: c.Summary(id), Assessment: c.assess(m, id, c.Feeds()).Assessment}
-	return machine.Assessment.OpenCVEs(c.acceptances(now)[id]), machine.Doubt(now) == ""
+	cves := search.CVEs{Open: machine.Assessment.OpenCVEs(c.acceptances(now)[id])}
+	if machine.Doubt(now) == "" {
+		cves.Complete = machine.Assessment.CheckedAll()
+		cves.MayHave = machine.Assessment.UncheckedMayHave
+	}
+	return cves
 }
 
 // assess returns a member's current assessment. It reads the packages only if they, the feeds or the

@@ -15,12 +15,13 @@ import (
 	"warren/fleet/vulnerability"
 )
 
-const glibcHole = "CVE-2023-4911"
+const glibcHole, haproxyHole = "CVE-2023-4911", "CVE-2023-25725"
 
-// feedsWith returns current feeds in which glibc has one exploited vulnerability.
+// feedsWith returns current feeds in which glibc has one exploited vulnerability, and haproxy another.
 func feedsWith(fixed string, ends support.Table) *vulnerability.Feeds {
 	var debian vulnerability.IndexBuilder
 	debian.Add("glibc", vulnerability.Entry{CVE: glibcHole, Fixed: fixed})
+	debian.Add("haproxy", vulnerability.Entry{CVE: haproxyHole, Fixed: "2"})
 	indexes := map[string]*fleetv1.FeedIndex{"debian": debian.Index(), "kev": {Exploited: []string{glibcHole}}, "support": {SupportEnds: ends}}
 	now := time.Now().UnixMilli()
 	parts := []*fleetv1.FeedPartHeader{{Feed: "debian", Release: "13", AsOf: now}, {Feed: "kev", AsOf: now}, {Feed: "support"}}
@@ -93,6 +94,38 @@ func TestASearchForACVEIsUndecidedWhereMoreMayBeOpen(t *testing.T) {
 		same(t, "who has it, by an old feed", search(has), &fleetv1.MatchResponse{Matching: []string{"web"}, Undecided: []string{"db", "laptop"}})
 		same(t, "who lacks another", search(`!("CVE-2026-0001" in device.cves)`), &fleetv1.MatchResponse{Undecided: []string{"web", "db", "laptop"}})
 	})
+}
+
+func TestASearchIsUndecidedOnlyWhereAnUncheckedPackageCouldChangeIt(t *testing.T) {
+	c := first(t)
+	for node, version := range map[string]string{"web": "1", "db": "2"} {
+		c.install(node, 1, version)
+		list := glibcList(version)
+		list.Packages = append(list.Packages, &fleetv1.InstalledPackage{Name: "haproxy", Version: "1~bpo13+1", Foreign: true})
+		list.SandboxedApps = []string{"snap:firefox"}
+		c.send(node, fleet.Packages, 1, entry(2, 0, list))
+	}
+	c.ApplyFeeds(feedsWith("2", nil))
+	report := must(c.ReportVulnerabilities(t.Context(), []string{"db"}, nil))
+	same(t, "what is not checked", report.GetMachines()[0].GetUncheckedPackages(), []string{"haproxy", "kernel", "snap:firefox"})
+
+	// Each result is the matching machines, and the undecided ones. Only web is known to have a hole.
+	for expression, want := range map[string]string{
+		`"` + glibcHole + `" in device.cves`:                        "[web] []",
+		`has(device.cves) && !("` + glibcHole + `" in device.cves)`: "[db] []",
+		`!("` + haproxyHole + `" in device.cves)`:                   "[] [web db]",
+		`size(device.cves) == 0`:                                    "[] [db]",
+		`device.cves.size() >= 1`:                                   "[web] [db]",
+		`5 > size(device.cves)`:                                     "[] [web db]",
+		`size(device.cves) != 3`:                                    "[] [web db]",
+		`size(device.cves) + 1 < 5`:                                 "[] [web db]",
+		`device.cves == []`:                                         "[] [db]",
+		`device.cves.exists(c, c.endsWith("4911"))`:                 "[web] [db]",
+		`device.cves.all(c, c.endsWith("4911"))`:                    "[] [web db]",
+	} {
+		got := must(c.as("admin").Match(t.Context(), &fleetv1.MatchRequest{Expression: expression, Records: []*fleetv1.DeviceRecord{{Id: "web"}, {Id: "db"}}}))
+		same(t, expression, fmt.Sprint(got.GetMatching(), got.GetUndecided()), want)
+	}
 }
 
 func TestAnAcceptanceHoldsForItsCustomerUntilItEnds(t *testing.T) {

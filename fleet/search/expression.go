@@ -95,6 +95,10 @@ func mistake(hint string, issues *cel.Issues) error {
 
 // rewrite replaces paths by variables, and notes what the expression needs.
 func (e *expression) rewrite(x ast.NavigableExpr) {
+	if f, ok := partialCVEsField(x); ok {
+		e.bind(x, f)
+		return
+	}
 	if path, ok := pathOf(x); ok && !shadowed(x) {
 		for _, f := range e.fields {
 			switch full := "device." + f.path; {

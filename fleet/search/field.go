@@ -18,9 +18,8 @@ type Device struct {
 	Summary *fleetv1.DeviceSummary
 	// Inventory is the whole one, with its lists.
 	Inventory *fleetv1.Inventory
-	// OpenCVEs returns the machine's open vulnerabilities, sorted, and whether it is known to have no
-	// others. It is set together with Inventory.
-	OpenCVEs func() (cves []string, isComplete bool)
+	// OpenCVEs is set together with Inventory.
+	OpenCVEs func() CVEs
 	// own is set for a device of an Index, whose other parts are its cohort's.
 	own *entry
 }
