@@ -117,7 +117,7 @@ func (m *monitor) noteVulnerabilities(ctx context.Context, notes report.Notes, n
 	for _, machine := range found.GetMachines() {
 		id := machine.GetId()
 		if c := notes.Conditions[id]; c != nil {
-			c.Vulnerabilities = &report.Vulnerabilities{Open: machine.GetOpen(), Exploited: machine.GetExploited(), Known: machine.GetUnknown() == "" && machine.Exploited != nil}
+			c.Vulnerabilities = report.VulnerabilitiesOf(machine)
 		}
 
 		history, err := m.catalog.ClosedFindings(id)

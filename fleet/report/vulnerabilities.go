@@ -8,6 +8,20 @@ type Vulnerabilities struct {
 	Open      uint32 `json:"open,omitempty"`
 	Exploited uint32 `json:"exploited,omitempty"`
 	Known     bool   `json:"known,omitempty"`
+	// OpenKnown is true if Open is exact, which it can be while it is unknown what is exploited.
+	OpenKnown bool `json:"open_known,omitempty"`
+	// Uncompared marks a system for which advisories are published, but whose feed or inventory was missing.
+	Uncompared bool `json:"uncompared,omitempty"`
+	// Unchecked are the packages that were not checked although the feed has advisories for them.
+	Unchecked []string `json:"unchecked,omitempty"`
+}
+
+// VulnerabilitiesOf returns what the history keeps of a machine's counts.
+func VulnerabilitiesOf(m *fleetv1.MachineVulnerabilities) *Vulnerabilities {
+	return &Vulnerabilities{
+		Open: m.GetOpen(), Exploited: m.GetExploited(), Known: len(m.GetAtLeast()) == 0, OpenKnown: m.GetUnknown() == "",
+		Uncompared: m.GetFeed() != "" && !m.GetCompared(), Unchecked: m.GetUncheckedWithAdvisories(),
+	}
 }
 
 // The kinds of Work for closed vulnerabilities. They count the late ones and not the prompt ones, since the

@@ -90,6 +90,7 @@ func (f *fakeMesh) fill(from, to time.Time) {
 		d := &history.Day{Watched: []history.Span{{From: a, To: b}}, Rows: map[history.Key]*history.Row{}}
 		for _, m := range f.roster.GetMachines() {
 			r := &history.Row{Name: m.GetName(), Kind: history.KindOf(m), Named: b, Condition: &report.Condition{Time: b - 1, Score: new(uint32(100)), UpdatesKnown: true, OS: "debian", Version: "13"}}
+			r.Condition.Vulnerabilities = &report.Vulnerabilities{Known: true}
 			next := a
 			for _, s := range within(nil, f.states[m.GetId()], a, b) {
 				r.Spans, next = history.Extend(history.Extend(r.Spans, history.Span{From: next, To: s.From, State: history.Up}), s), s.To
