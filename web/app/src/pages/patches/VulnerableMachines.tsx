@@ -12,14 +12,20 @@ import { useSentences } from "../../text/sentences";
 import { word } from "../../text/word";
 import { Badge, Empty, Name } from "../../ui/parts";
 import { type Column, VirtualTable } from "../../ui/VirtualTable";
+import { firstNames } from "./FixPlan";
 import { page } from "./page";
 import { useJobText } from "./text";
 
 type Machine = MachineVulnerabilities;
 
 /** A count that is absent is unknown. */
-function Count({ of, look = "" }: { of: number | undefined; look?: string }): ReactElement {
-	return of === undefined ? <span>?</span> : <span className={of > 0 ? look : "dim"}>{of}</span>;
+function Count({ of, name, look }: { of: Machine; name: "exploited" | "open"; look: string }): ReactElement {
+	const w = useJobText().vulnerabilities;
+	const count = of[name];
+	if (count === undefined) {
+		return <span>?</span>;
+	}
+	return <span className={count > 0 ? look : "dim"}>{of.atLeast.includes(name) ? w.atLeast(count) : count}</span>;
 }
 
 function Support({ of }: { of: Machine }): ReactElement {
@@ -50,13 +56,16 @@ export function VulnerableMachines({ machines, words }: { machines: Machine[]; w
 				<Name>{m.device}</Name>
 			</a>
 		);
-		const note = (m: Machine): string => [m.unknown && `${t.state.unknown}: ${said(m.unknown)}`, m.uncheckedPackages.length > 0 && w.unchecked(m.uncheckedPackages.length)].filter(Boolean).join(" · ");
+		const note = (m: Machine): string => {
+			const unnamed = m.uncheckedPackages.filter((name) => !(m.uncheckedWithAdvisories.includes(name) && m.unknown.includes(name)));
+			return [m.unknown && `${t.state.unknown}: ${said(m.unknown)}`, unnamed.length > 0 && w.unchecked(firstNames(unnamed, 5))].filter(Boolean).join(" · ");
+		};
 		const customer: Column<Machine> = { id: "customer", header: t.customers.one, value: (m) => nameOf(m.customer), hide: "m", cell: (m) => <Name>{nameOf(m.customer) || "–"}</Name> };
 		return [
 			{ id: "name", header: t.common.name, value: (m) => m.device, cell: link },
 			...(hasCustomers ? [customer] : []),
-			{ id: "exploited", header: w.exploitedColumn, value: (m) => (m.exploited ?? 0) * 1e6 + (m.open ?? 0.5), right: true, cell: (m) => <Count of={m.exploited} look="attention" /> },
-			{ id: "open", header: w.open, value: (m) => m.open ?? 0.5, right: true, cell: (m) => <Count of={m.open} look="attention warn" /> },
+			{ id: "exploited", header: w.exploitedColumn, value: (m) => (m.exploited ?? 0) * 1e6 + (m.open ?? 0.5), right: true, cell: (m) => <Count of={m} name="exploited" look="attention" /> },
+			{ id: "open", header: w.open, value: (m) => m.open ?? 0.5, right: true, cell: (m) => <Count of={m} name="open" look="attention warn" /> },
 			{ id: "system", header: t.common.system, value: (m) => m.system, hide: "m", cell: (m) => <Support of={m} /> },
 			{ id: "note", header: t.audit.detail, hide: "s", cell: (m) => <Name className="whole">{note(m)}</Name> },
 		];
