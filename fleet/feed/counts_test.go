@@ -62,7 +62,11 @@ func TestAnOldListOfCISAMakesOnlyTheExploitedCountALowerBound(t *testing.T) {
 }
 
 func TestAnAnnouncementAddsNoCVEThatTheTrackerExcludes(t *testing.T) {
-	const focal, jammy, noble = "Ubuntu:20.04:LTS", "Ubuntu:22.04:LTS", "Ubuntu:24.04:LTS"
+	const (
+		focal = "Ubuntu:20.04:LTS"
+		jammy = "Ubuntu:22.04:LTS"
+		noble = "Ubuntu:24.04:LTS"
+	)
 	c := newController(t)
 	notice := inReleases("USN-1-1", "sudo", "2", focal, jammy, noble)
 	notice.Upstream = []string{"CVE-2026-0001", "CVE-2026-0002", "CVE-2026-0003", "CVE-2026-0004", "CVE-2026-0005"}
@@ -132,7 +136,7 @@ func TestAPublisherMayDropARelease(t *testing.T) {
 
 func TestCISAsListIsReadAsPeopleSaveItOrRefusedWithTheCause(t *testing.T) {
 	list := func(released, cve string) []byte {
-		return fmt.Appendf(nil, `{"dateReleased": %q, "vulnerabilities": [{"cveID": "CVE-2020-0001", "dateAdded": "2020-01-01"}, {"cveID": %q}]}`, released, cve)
+		return fmt.Appendf(nil, `{"dateReleased": %q, "count": "2.0", "vulnerabilities": [{"cveID": "CVE-2020-0001", "dateAdded": "2020-01-01"}, {"cveID": %q}]}`, released, cve)
 	}
 	for _, released := range []string{"2026-05-30 17:04:19.9796Z", "2026-05-30 17:04:19", "2026/05/30", "2026.05.30T17:04:19Z", " 2026-05-30t17:04z"} {
 		c := newController(t)
@@ -143,7 +147,7 @@ func TestCISAsListIsReadAsPeopleSaveItOrRefusedWithTheCause(t *testing.T) {
 
 	for why, content := range map[string][]byte{
 		`its dateReleased, "05/06/2026", is not`: list("05/06/2026", "CVE-2024-0001"),
-		`its field count is not`:                 []byte(`{"count": "1", "vulnerabilities": [{"cveID": "CVE-2024-0001"}]}`),
+		`its field dateReleased is not`:          []byte(`{"dateReleased": 20260530, "vulnerabilities": [{"cveID": "CVE-2024-0001"}]}`),
 		"KEV as CSV":                             []byte("cveID;vendorProject\nCVE-2024-0001;x\n"),
 	} {
 		if err := newController(t).tryImport(content, false); err == nil || !strings.Contains(err.Error(), why) {

@@ -22,8 +22,8 @@ import (
 
 // jsonTable has the fields of CISA's KEV, and those of endoflife.date's /api/v1/products/full.
 type jsonTable struct {
-	Released        string `json:"dateReleased"`
-	Count           *int   `json:"count"`
+	Released        string      `json:"dateReleased"`
+	Count           json.Number `json:"count"`
 	Vulnerabilities []struct {
 		CVE   string `json:"cveID"`
 		Added string `json:"dateAdded"`
@@ -80,10 +80,9 @@ func reduceJSON(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 }
 
 func reduceKEV(table *jsonTable, now time.Time) (*fleetv1.FeedPart, error) {
-	if table.Count != nil && *table.Count > len(table.Vulnerabilities) {
-		return nil, fmt.Errorf("it is cut short: it announces %d vulnerabilities, and has %d", *table.Count, len(table.Vulnerabilities))
+	if announced, _ := table.Count.Float64(); announced > float64(len(table.Vulnerabilities)) { // it is 0 if the count is missing
+		return nil, fmt.Errorf("it is cut short: it announces %.0f vulnerabilities, and has %d", announced, len(table.Vulnerabilities))
 	}
-
 	if table.Released != "" && parseDate(table.Released).IsZero() {
 		return nil, fmt.Errorf("its dateReleased, %.40q, is not a date in the form 2026-05-31T17:04:19Z", table.Released)
 	}
