@@ -33,14 +33,17 @@ func (m *monitor) listAdvisoryAlerts(ctx context.Context, now time.Time, held []
 	alerts := m.listFeedAlerts(now)
 	cves := exploitedByMachine(found)
 	compared := map[string]bool{}
+	alerting := map[string]bool{}
 	for i, machine := range found.GetMachines() {
 		compared[machine.GetId()] = machine.GetCompared()
 		if len(cves[i]) > 0 {
+			alerting[machine.GetId()] = true
 			alerts = append(alerts, exploitedAlert(machine, cves[i]))
 		}
 	}
 	for _, a := range held {
-		if a.Rule == fleet.VulnerabilityExploited && !compared[a.Node] && roster.Machine(a.Node) != nil {
+		mayEnd := a.Rule == fleet.VulnerabilityExploited && !alerting[a.Node] && roster.Machine(a.Node) != nil
+		if mayEnd && (!compared[a.Node] || m.catalog.MayStillBeExploited(a.Node)) {
 			alerts = append(alerts, a.AsUnknown())
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -77,4 +78,20 @@ func (c *Catalog) readFindings(id string) (*fleetv1.FindingHistory, error) {
 func (c *Catalog) ClosedFindings(id string) ([]*fleetv1.ClosedFindings, error) {
 	history, err := c.readFindings(id)
 	return history.GetClosed(), err
+}
+
+// MayStillBeExploited reports whether a member had an exploited finding that can no longer be checked, and
+// that nobody has accepted. It is true if the history cannot be read.
+func (c *Catalog) MayStillBeExploited(id string) bool {
+	m, _ := c.managedMember(id)
+	if m == nil {
+		return false
+	}
+
+	history, err := c.readFindings(id)
+	current := c.assess(m, id, c.Feeds())
+	accepted := c.acceptances(time.Now())[id]
+	return err != nil || slices.ContainsFunc(history.GetOpen(), func(f *fleetv1.OpenFinding) bool {
+		return f.GetExploited() && accepted[f.GetCve()] == nil && current.MayMiss(f.GetCve())
+	})
 }

@@ -115,7 +115,7 @@ func (c *Catalog) openCVEs(id string) search.CVEs {
 	cves := search.CVEs{Open: machine.Assessment.OpenCVEs(c.acceptances(now)[id])}
 	if machine.Doubt(now) == "" {
 		cves.Complete = machine.Assessment.CheckedAll()
-		cves.MayHave = machine.Assessment.UncheckedMayHave
+		cves.MayHave = machine.Assessment.MayMiss
 	}
 	return cves
 }

@@ -176,6 +176,34 @@ func TestOnlyANewInventoryCountsAsClosing(t *testing.T) {
 	})
 }
 
+func TestAnExploitedHoleIsNotClosedByABuildThatCannotBeChecked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := first(t)
+		c.ApplyFeeds(feedsWith("2", nil))
+		var sequence uint64
+		report := func(node, version string, isForeign bool) (mayBeExploited bool) {
+			sequence += 2
+			c.install(node, sequence, version)
+			list := glibcList(version)
+			list.Packages[0].Foreign = isForeign
+			c.send(node, fleet.Packages, 1, entry(sequence+1, 0, list))
+
+			m, _ := c.managedMember(node)
+			if err := c.recordFindings(m, node, c.Feeds()); err != nil {
+				t.Fatal(err)
+			}
+			return c.MayStillBeExploited(node)
+		}
+
+		same(t, "a machine that never had the hole", report("db", "1", true), false)
+		report("web", "1", false)
+		same(t, "after a backport has replaced the package", report("web", "3", true), true)
+		same(t, "after the next backport", report("web", "4", true), true)
+		same(t, "after the distribution's fix", report("web", "2", false), false)
+		same(t, "how often it was closed", len(must(c.ClosedFindings("web"))), 1)
+	})
+}
+
 func TestPackagesThatAnOlderControllerStoredAreAskedForAgain(t *testing.T) {
 	c := first(t)
 	c.install("web", 1, "1")
