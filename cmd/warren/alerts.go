@@ -5,12 +5,14 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/retry"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -96,7 +98,7 @@ that will fire if the condition lasts, and those resolved in the last day.`,
 // listAlerts lists the alerts of the customer with a code, or all for the empty code. req has no
 // limit. A grouped alert belongs to each customer that has a machine in it.
 func listAlerts(ctx context.Context, alerts fleetv1connect.AlertServiceClient, req *fleetv1.ListAlertsRequest, code string) (*fleetv1.ListAlertsResponse, error) {
-	r, err := alerts.List(ctx, req)
+	r, err := awaitAlerts(ctx, alerts, req)
 	if slices.ContainsFunc(r.GetAlerts(), mayLackCustomers) {
 		req.MaxMachines = 0
 		r, err = alerts.List(ctx, req)
@@ -107,6 +109,20 @@ func listAlerts(ctx context.Context, alerts fleetv1connect.AlertServiceClient, r
 	r.Alerts = slices.DeleteFunc(r.GetAlerts(), func(one *fleetv1.Alert) bool { return !slices.Contains(customersOfAlert(one), code) })
 	r.SwitchedOff = slices.DeleteFunc(r.GetSwitchedOff(), func(rule *fleetv1.Adjustment) bool { return !rule.GetOff() && !belongsTo(code, rule.GetCustomer()) })
 	return r, nil
+}
+
+// awaitAlerts waits for a controller that has just started, whose empty list would read as all being well.
+func awaitAlerts(ctx context.Context, alerts fleetv1connect.AlertServiceClient, req *fleetv1.ListAlertsRequest) (*fleetv1.ListAlertsResponse, error) {
+	const patience = 20 * time.Second
+	for end := time.Now().Add(patience); ; {
+		r, err := alerts.List(ctx, req)
+		if err != nil || r.GetEvaluatedAt() != 0 || len(r.GetAlerts()) > 0 {
+			return r, err
+		}
+		if time.Now().After(end) || !retry.Pause(ctx, 200*time.Millisecond) {
+			return nil, fault.New(fault.Unavailable, "the controller has just started and has not evaluated the rules yet").Try("again in a moment")
+		}
+	}
 }
 
 // mayLackCustomers tells that the machines which were cut from a grouped alert may have customers
@@ -169,8 +185,6 @@ func (a *app) printAlerts(r *fleetv1.ListAlertsResponse, view customerView, star
 			return err
 		}
 		return a.printRemediations(out)
-	case r.GetEvaluatedAt() == 0:
-		a.say("The controller has just started and has not evaluated the rules yet.")
 	case r.GetWithheld() > 0:
 		a.say("The machines you have access to%s have no alerts.", prefixed(" at ", view.code))
 	default:

@@ -2,12 +2,16 @@ package main
 
 import (
 	"bytes"
+	"context"
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/node/fault"
 )
 
 func TestWindowStart(t *testing.T) {
@@ -49,4 +53,30 @@ func TestResolvedAlertsSayWhenTheyEnded(t *testing.T) {
 	if got, shown := alertState(gone), alertOf(gone); got != "resolved at 2027-01-08 14:30:20, no longer present" || shown.State != "resolved" || shown.ResolvedReason != "no longer present" {
 		t.Error(got, shown)
 	}
+}
+
+// startingController is a fake that lists nothing until it has evaluated its rules.
+type startingController struct {
+	fleetv1connect.AlertServiceClient
+	evaluates time.Time
+}
+
+func (c startingController) List(context.Context, *fleetv1.ListAlertsRequest) (*fleetv1.ListAlertsResponse, error) {
+	if time.Now().Before(c.evaluates) {
+		return &fleetv1.ListAlertsResponse{}, nil
+	}
+	return &fleetv1.ListAlertsResponse{EvaluatedAt: c.evaluates.UnixMilli(), Alerts: []*fleetv1.Alert{{State: "firing"}}}, nil
+}
+
+func TestAStartingControllerGivesNoEmptyListOfAlerts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, err := listAlerts(t.Context(), startingController{evaluates: time.Now().Add(time.Second)}, &fleetv1.ListAlertsRequest{}, "")
+		if err != nil || len(r.GetAlerts()) != 1 {
+			t.Errorf("after a second: %v, %v", r, err)
+		}
+		r, err = listAlerts(t.Context(), startingController{evaluates: time.Now().Add(time.Hour)}, &fleetv1.ListAlertsRequest{}, "")
+		if fault.KindOf(err) != fault.Unavailable {
+			t.Errorf("without an evaluation: %v, %v", r, err)
+		}
+	})
 }
