@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"golang.org/x/term"
@@ -51,10 +52,23 @@ func (a *app) unseenText() ([]byte, error) {
 	return append(append(text, '\n'), rest...), nil
 }
 
-// withoutSoleLineEnd removes the line end of a text that has one line. Several lines stay as they are.
-func withoutSoleLineEnd(text []byte) []byte {
-	if line, rest, found := bytes.Cut(text, []byte("\n")); found && len(rest) == 0 {
-		return bytes.TrimSuffix(line, []byte("\r"))
+// readSecretText reads a secret from a file, or from standard input for "-". A single line loses its line
+// end and the blank lines around it. Several lines stay as they are.
+func (a *app) readSecretText(file string) ([]byte, error) {
+	text, err := a.readSettings(file)
+	if err != nil {
+		return nil, err
 	}
-	return text
+
+	lines := bytes.FieldsFunc(text, func(r rune) bool { return r == '\r' || r == '\n' })
+	lines = slices.DeleteFunc(lines, func(line []byte) bool { return len(bytes.TrimSpace(line)) == 0 })
+	switch {
+	case len(lines) == 0:
+		return nil, fault.New(fault.Invalid, "the secret file %s is empty", file).Try("a file that holds the secret")
+	case len(lines) > 1:
+		return text, nil
+	case len(bytes.TrimSpace(lines[0])) < len(lines[0]):
+		a.say("warning: the secret in %s begins or ends with a space, which counts as part of it", printable(file))
+	}
+	return lines[0], nil
 }

@@ -180,8 +180,7 @@ func (a *app) passwordToSeal(file string) (string, error) {
 	var err error
 	switch {
 	case file != "":
-		text, err = a.readSettings(file)
-		text = withoutSoleLineEnd(text)
+		text, err = a.readSecretText(file)
 	case a.interactive():
 		fmt.Fprint(a.err, "Password: ")
 		text, err = a.unseenText()

@@ -119,14 +119,11 @@ func (s *sourceFlags) applyOptions(a *app, source *agentlessv1.Source) (err erro
 	return err
 }
 
-// readSecret reads a secret from a file, or from standard input for "-", without its final newline.
+// readSecret is readSecretText for a secret of which the line ends are no part. It makes them LF, and drops
+// the last.
 func (a *app) readSecret(file string) ([]byte, error) {
-	text, err := a.readSettings(file)
-	text = bytes.TrimSuffix(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), []byte("\n"))
-	if err == nil && len(text) == 0 {
-		err = fault.New(fault.Invalid, "the secret file %s is empty", file).Try("a file that holds the secret")
-	}
-	return text, err
+	text, err := a.readSecretText(file)
+	return bytes.TrimSuffix(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), []byte("\n")), err
 }
 
 // saveSource stores a source, and asks for its secret where that is needed and somebody is there.

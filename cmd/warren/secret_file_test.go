@@ -1,0 +1,39 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestASecretsFileIsReadAsPeopleSaveIt(t *testing.T) {
+	for file, want := range map[string]string{
+		"pass word":                 "pass word",
+		"pass word\n\n\n":           "pass word",
+		"\ufeffpass word\r\n  \r\n": "pass word",
+		"\n\t\npass word\r":         "pass word",
+		"\xff\xfep\x00w\x00\r\x00\n\x00\r\x00\n\x00": "pw",
+		" spaces \n\n": " spaces ",
+		"two\n\nlines": "two\n\nlines",
+		" \r\n\n":      "",
+	} {
+		var warnings bytes.Buffer
+		a := &app{streams: streams{err: &warnings}}
+		path := filepath.Join(t.TempDir(), "secret.txt")
+		if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		if got, err := a.passwordToSeal(path); got != want || (err != nil) != (want == "") {
+			t.Errorf("the password in %q is %q, %v", file, got, err)
+		}
+		if got, err := a.readSecret(path); string(got) != want || (err != nil) != (want == "") {
+			t.Errorf("the secret in %q is %q, %v", file, got, err)
+		}
+		if warned := strings.Contains(warnings.String(), "begins or ends with a space"); warned != (want == " spaces ") {
+			t.Errorf("%q gives the warning %q", file, &warnings)
+		}
+	}
+}
