@@ -88,7 +88,9 @@ func (js *Jobs) completeDraft(ctx context.Context, d *jobDraft, spec *jobv1.Spec
 	if d.Manifest, err = newManifest(ctx, js.machine.Trust().Mesh(), spec, direct); err != nil {
 		return nil, err
 	}
-	d.Work = cmp.Or(spec.GetWork(), &jobv1.Work{})
+	if d.Work, err = checkParameters(cmp.Or(spec.GetWork(), &jobv1.Work{})); err != nil {
+		return nil, err
+	}
 	d.Secrets = spec.GetSecrets()
 	if !direct {
 		d.Manifest.Terms = deviceSetTerms(spec.GetTerms(), d.Work)

@@ -196,6 +196,16 @@ func (s scriptService) Prepare(ctx context.Context, req *jobv1.PrepareScriptRequ
 	}, nil
 }
 
+// checkParameters refuses the work of a library script whose parameters its header does not allow, and
+// otherwise returns it with the header's defaults.
+func checkParameters(work *jobv1.Work) (*jobv1.Work, error) {
+	bound, err := script.Rebind(work)
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "%s cannot be run: %w", work.GetScript().GetName(), err).Try("the parameters that the script's header declares")
+	}
+	return bound, nil
+}
+
 // Put implements ScriptService.
 func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*jobv1.PutScriptResponse, error) {
 	next, err := client.ParseScript(req.GetFile(), req.GetText())

@@ -1,6 +1,8 @@
 package jobs
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,6 +38,45 @@ func TestScriptsDoNotTrustTheController(t *testing.T) {
 	f.Forges = true
 	if _, err := prepare("tidy"); fault.KindOf(err) != fault.Conflict {
 		t.Errorf("an altered script: %v", err)
+	}
+}
+
+func TestEveryJobChecksTheParametersOfALibraryScript(t *testing.T) {
+	t.Parallel()
+	const text = `# --- warren
+# parameters:
+#   WHO: {required: true}
+#   MODE: {choices: [list, cancel], default: list}
+#   TOKEN: {secret: true}
+# ---
+echo "$WHO"`
+	w, ctx := hosttest.New(t), caller.As(t.Context(), 0)
+	w.Device("web", "web")
+	type values = map[string]string
+	for _, c := range []struct {
+		name       string
+		parameters values
+		want       string
+	}{
+		{"greet@1.sh", values{"WHO": "ann", "MODE": "bogus"}, `MODE cannot be "bogus"`},
+		{"greet@1", values{"WHO": "", "MODE": "list"}, "WHO is required"},
+		{"greet@1.sh", nil, "WHO is required"},
+		{"greet@1.sh", values{"WHO": "ann", "PATH": "/tmp"}, `no parameter "PATH"`},
+		{"greet@1.sh", values{"WHO": "ann", "TOKEN": "plain"}, "TOKEN is a secret"},
+		{"free-disk-space.sh", nil, "WHO is required"}, // a starter script has no version
+		{"greet@1.sh", values{"WHO": "ann"}, "map[MODE:list TOKEN: WHO:ann]"},
+		{"greet@1.sh", values{"WHO": "ann", "MODE": "cancel", "TOKEN": ""}, "map[MODE:cancel TOKEN: WHO:ann]"},
+		{"local.sh", values{"ANY": "thing"}, "map[ANY:thing]"},
+	} {
+		work := &jobv1.Work{What: &jobv1.Work_Script{Script: &jobv1.Script{Name: c.name, Text: []byte(text)}}, Parameters: c.parameters}
+		d, err := jobsOf(w).draftJob(ctx, &jobv1.Spec{Selector: []string{"web"}, User: "root", Work: work}, false)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(d.Work.GetParameters())
+		}
+		if !strings.Contains(got, c.want) || err != nil && fault.KindOf(err) != fault.Invalid {
+			t.Errorf("%+v: %s", c, got)
+		}
 	}
 }
 

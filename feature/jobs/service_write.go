@@ -287,6 +287,9 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 		return nil, err
 	}
 	d.Work = j.whole.Work
+	if _, err := checkParameters(d.Work); err != nil {
+		return nil, err
+	}
 	d.Secrets = req.GetSecrets()
 	if d.Manifest, err = nextManifest(j.Header, d.author, time.Now()); err != nil {
 		return nil, err

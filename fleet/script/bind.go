@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
+
+	"google.golang.org/protobuf/proto"
 
 	jobv1 "warren/api/warren/job/v1"
 )
@@ -59,6 +62,41 @@ func Bind(s *jobv1.LibraryScript, values map[string]string, secrets, args []stri
 	work.Secrets = slices.Compact(slices.Sorted(slices.Values(work.Secrets)))
 	return work, nil
 }
+
+// Rebind checks the work of a library script as Bind does, by the header in the work's own text, and gives
+// it with the defaults filled in. It needs no library, and returns any other work as it is.
+func Rebind(work *jobv1.Work) (*jobv1.Work, error) {
+	program := work.GetScript()
+	extension := Extension(program.GetName())
+	label := strings.TrimSuffix(program.GetName(), extension)
+	if !versionedLabel.MatchString(label) && Starter(label) == nil {
+		return work, nil
+	}
+	s, err := Parse(extension, string(program.GetText()))
+	if err != nil {
+		return work, nil // the library has no such script, so a file only has a name like one
+	}
+
+	values := maps.Clone(work.GetParameters())
+	// Bind has set the secrets that were not given to the empty string.
+	maps.DeleteFunc(values, func(name, value string) bool { return value == "" && parameter(s, name).GetSecret() })
+	bound, err := Bind(s, values, work.GetSecrets(), nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range bound.GetSecrets() {
+		if !slices.Contains(work.GetSecrets(), name) {
+			return nil, fmt.Errorf("the secret %s is required", name)
+		}
+	}
+
+	work = proto.CloneOf(work)
+	work.Parameters = bound.GetParameters()
+	return work, nil
+}
+
+// versionedLabel matches the Label of a script that is no starter script.
+var versionedLabel = regexp.MustCompile(`^[a-z0-9-]+@\d+$`)
 
 func parameter(s *jobv1.LibraryScript, name string) *jobv1.ScriptParameter {
 	for _, p := range s.GetParameters() {
