@@ -105,6 +105,14 @@ const (
 	DownloadStopped Code = "download-stopped"
 )
 
+// Reasons why the register refuses a row.
+const (
+	RowNameless     Code = "row-nameless"
+	ValueImpossible Code = "value-impossible" // the value
+	DatesReversed   Code = "dates-reversed"   // the beginning, the end
+	DuePassed       Code = "due-passed"       // the date
+)
+
 // NameHeld tells a joining machine that the name it asked for is still reserved.
 const NameHeld Code = "name-held" // name, a free name
 

@@ -114,12 +114,12 @@ func (c *Contract) fillFirstTerm(t terms, notice value.Period, noticeKnown bool,
 }
 
 // monthsField reads a field that counts months. ok is false unless it holds a number from 0 to
-// 1,200.
+// book.MaxMonths.
 func monthsField(f book.Fields, key string) (n int, ok bool) {
 	if f.Get(key) == "" {
 		return 0, false
 	}
-	if n, ok = f.Number(key); !ok || n < 0 || n > 1200 {
+	if n, ok = f.Number(key); !ok || n < 0 || n > book.MaxMonths {
 		return 0, false
 	}
 	return n, true

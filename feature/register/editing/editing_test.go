@@ -81,3 +81,41 @@ func TestErasingAPersonLeavesNoTrace(t *testing.T) {
 		t.Errorf("what is left is\n%s, and not\n%s", got, want)
 	}
 }
+
+func TestWhatCannotBeIsRefused(t *testing.T) {
+	w, s := newService(t)
+	w.AddRow(book.Contracts, "", "name", "line", "start", "2024-05-01", "expires", "2026-04-30")
+	w.AddRow(book.Contracts, "", "name", "stored", "start", "2024-05-01", "expires", "2020-01-01", "cost", "EUR -5.00")
+	nameless := w.AddRow(book.Vendors, "", "phone", "1").ID.String()
+	type values = map[string]string
+	for _, c := range []struct {
+		table, row string
+		values     values
+		refusal    string
+	}{
+		{book.Contracts, "", values{"seats": "3"}, "needs a name"},
+		{book.Contracts, "stored", values{"name": " \u00a0"}, "needs a name"},
+		{book.Vendors, "", values{"email": "a@b.example"}, "needs a name"},
+		{book.Contracts, "line", values{"expires": "2020-01-01"}, "expires (2020-01-01) cannot be before start (2024-05-01)"},
+		{book.Contracts, "line", values{"start": "2027-01-01"}, "cannot be before start"},
+		{book.Contracts, "line", values{"term_months": "99999"}, "more than 1200"},
+		{book.Contracts, "line", values{"renews_months": "1201"}, "more than 1200"},
+		{book.Contracts, "line", values{"notice": "9999 months"}, "more than 1200"},
+		{book.Contracts, "line", values{"cost": "-5 EUR"}, "negative"},
+		{book.Components, "", values{"name": "pc", "bought": "2025-01-01", "warranty_ends": "2024-01-01"}, "cannot be before bought"},
+		{book.People, "", values{"name": "Ann", "remote_days": "8"}, "more than 7"},
+		{book.Loans, "", values{"name": "loan", "shipped": "2026-01-01", "due": "2020-01-01"}, "cannot be before shipped"},
+
+		{book.Rules, "", values{"department": "Warehouse", "laptop": "no"}, ""},
+		{book.Components, "", values{"serial": "5CD1234XYZ"}, ""},
+		{book.Contracts, "line", values{"expires": "2024-05-01", "term_months": "1200", "cost": "0 EUR"}, ""},
+		{book.Contracts, "stored", values{"note": "it still opens", "cost": "EUR -5.00"}, ""},
+		{book.Vendors, nameless, values{"phone": "2"}, ""},
+	} {
+		_, err := s.Set(w.Ctx, &registerv1.SetRowRequest{Name: &registerv1.RowName{Table: c.table, Row: c.row}, Values: c.values})
+		isRefused := fault.KindOf(err) == fault.Invalid && strings.Contains(fmt.Sprint(err), c.refusal)
+		if c.refusal == "" && err != nil || c.refusal != "" && !isRefused {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

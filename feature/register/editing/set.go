@@ -191,12 +191,16 @@ func allIDs(words []string) bool {
 	return true
 }
 
-// checkFields refuses to leave a row empty. It also refuses a new tag, serial number, e-mail
+// checkFields refuses to leave a row empty, and what book.CheckEdit refuses. It also refuses a new tag, serial number, e-mail
 // address or name that another row has, where an import would then confuse the two rows.
 func (q request) checkFields(row *book.Row, fields book.Fields) error {
 	if fields == "" {
 		return fault.New(fault.Invalid, "a row needs at least one field").Try("name=NAME, or warren register remove")
 	}
+	if err := book.CheckEdit(q.Table(row.Table), book.Edit{Row: row, Fields: fields}); err != nil {
+		return err
+	}
+
 	var keys []string
 	switch row.Table {
 	case book.Components:

@@ -131,7 +131,9 @@ func (p *planner) readCells(l, next *line) {
 			if c.field.Type == book.Money {
 				reader = p.withCurrency(c, l.Line)
 			}
-			if stored, err := reader.read(cell); err != nil {
+			stored, err := reader.read(cell)
+			impossible := c.field.CheckValue(stored)
+			if err != nil {
 				code := string(c.field.Type)
 				if c.key == "email" {
 					code = "email"
@@ -140,6 +142,8 @@ func (p *planner) readCells(l, next *line) {
 				if c.role != "" { // an extra field keeps any text
 					l.values[c.key] = text
 				}
+			} else if impossible != nil && c.role == "" {
+				l.addProblem(c, "impossible", impossible)
 			} else if stored != "" {
 				l.values[c.key] = stored
 			}

@@ -12,6 +12,7 @@ import (
 	"warren/feature/register/sheet"
 	"warren/feature/register/store"
 	"warren/feature/register/value"
+	"warren/node/fault"
 )
 
 // These bound a preview: the characters of a text, the added rows and the changed rows that it
@@ -180,7 +181,7 @@ func (p *planner) settleRows() {
 	for _, g := range p.groups {
 		p.reconcile(g)
 		g.fields = p.fieldsOf(g, imply, false)
-		p.holdBackIfTooLong(g)
+		p.holdBackIfRefused(g)
 		if id, ok := book.ParseID(g.values["vendor"]); ok && !g.heldBack && p.missingVendors[id] != nil {
 			p.addedVendors = append(p.addedVendors, p.missingVendors[id])
 			delete(p.missingVendors, id)
@@ -193,14 +194,21 @@ func (p *planner) settleRows() {
 		if !g.heldBack {
 			p.resolveLinksToFile(g)
 			g.fields = p.fieldsOf(g, imply, true)
-			p.holdBackIfTooLong(g)
+			p.holdBackIfRefused(g)
 		}
 	}
 }
 
-func (p *planner) holdBackIfTooLong(g *group) {
-	if err := store.CheckSize(book.Edit{Row: g.row, Fields: g.fields}); err != nil {
+func (p *planner) holdBackIfRefused(g *group) {
+	edit := book.Edit{Row: g.row, Fields: g.fields}
+	if err := store.CheckSize(edit); err != nil {
 		p.holdBack(g, "too-long", "", err.Error())
+	} else if err := book.CheckEdit(p.table, edit); err != nil && !g.heldBack {
+		code := "impossible"
+		if err.Said.Code == fault.RowNameless {
+			code = "no-name"
+		}
+		p.holdBack(g, code, "", err.Message)
 	}
 }
 

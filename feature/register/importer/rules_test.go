@@ -135,6 +135,9 @@ func TestRules(t *testing.T) {
 		{"neither key nor name", "components", "Name,Model\n,M\n,M\n,N\n", "3 new", "model", []string{"M", "M", "N"}, nil},
 		{"a vendor gains an address", "vendors", "Name\nAcme\n---Name,Email\nacme,a@x.example\n", "1 changed", "name|email", []string{"Acme|a@x.example"}, nil},
 		{"customers are apart", "components", "Tag,Client\n1,firm-b\n1,\n1,Firm C\n1,-\n", "3 new; 4 held customer", "customer", []string{"", "firm-a", "firm-b"}, nil},
+		{"a contract that ends before it starts", "contracts", "Name,Start,Expires\na,2024-05-01,2020-01-01\nb,2024-05-01,2025-04-30\n", "1 new; 2 held impossible", "name", []string{"b"}, nil},
+		{"a row without a name", "vendors", "Name,Phone,Contact\nb,456,Bo\n,123,Al\n", "1 new; 3 held no-name", "name", []string{"b"}, nil},
+		{"a negative cost", "contracts", "Name,Cost\na,-5 EUR\n", "1 new; 2 Cost=-5 EUR", "name|cost", []string{"a|"}, nil},
 		{"a row that is too long", "runbooks", "Name,Text\na," + strings.Repeat("x", 70_000) + "\nb,x\n", "1 new; 2 held too-long", "name", []string{"b"}, nil},
 
 		// Links.

@@ -231,6 +231,10 @@ func adviceFor(code, heading string) string {
 		return "make the lines about one row agree, or give different things their own asset tag, serial number or e-mail address"
 	case code == "several-rows" || code == "several-names" || code == "other-contract":
 		return "give each line the ID of its row, as warren register export writes it"
+	case code == "no-name":
+		return "fill in the name, or choose its column with --map HEADING=name"
+	case code == "impossible":
+		return "correct the dates, terms and costs of those lines"
 	case code == "too-long":
 		return "shorten the longest cells, or leave their column out with --map HEADING=-"
 	}

@@ -115,6 +115,10 @@ func (q request) takeStep(ctx context.Context, t transition, req *registerv1.Loa
 		values[t.to] = q.today.String()
 	}
 
+	if err := q.checkDue(loan, values); err != nil {
+		return nil, err
+	}
+
 	response := &registerv1.LoanStepResponse{Freshness: q.Freshness}
 	component := q.lentComponent(loan)
 	switch t.to {
@@ -158,6 +162,16 @@ func (q request) takeStep(ctx context.Context, t transition, req *registerv1.Loa
 	edited.Fields = loanEdit.Fields
 	response.Loan = q.loanMessage(cmp.Or(q.register.Newest(loan.ID), &edited), newStaff(q.Book))
 	return response, nil
+}
+
+// checkDue refuses a due date that has passed, if a step sets it or ships the loan for the first time.
+func (q request) checkDue(loan *book.Row, values map[string]string) error {
+	due := loan.With(values).Date("due")
+	isSet := due != loan.Date("due")
+	if due != 0 && due < q.today && (isSet || values[shipped] != "") {
+		return fault.New(fault.Invalid, "the due date %s has passed", due).Try("a later --due").Says(fault.DuePassed, due.String())
+	}
+	return nil
 }
 
 // checkShippable refuses to ship a component that is no longer available to the loan. The component

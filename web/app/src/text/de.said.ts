@@ -145,6 +145,11 @@ export const said: Said = {
 	"no-codecs": ["Das Bild ist immer verlustfrei, weil die warren-Version des Geräts keine Video-Codecs enthält."],
 	"video-failed": (words) => [`Das Bild ist verlustfrei, weil Video auf dem Gerät fehlgeschlagen ist: ${words}.`],
 
+	"row-nameless": ["Ein Eintrag braucht einen Namen.", "Geben Sie einen ein."],
+	"value-impossible": (value) => [`„${value}“ ist nicht möglich.`, "Kosten können nicht negativ sein, eine Laufzeit oder Frist hat höchstens 1.200 Monate, und eine Woche hat 7 Tage."],
+	"dates-reversed": (from, to) => [`Das Ende (${to}) liegt vor dem Beginn (${from}).`, "Berichtigen Sie eines der beiden Daten."],
+	"due-passed": (date) => [`Der Rückgabetermin ${date} ist verstrichen.`, "Wählen Sie einen späteren."],
+
 	"no-mesh": ["Dieses Gerät ist noch in keinem Mesh.", "Erstellen Sie hier eines, oder treten Sie mit einem Einladungslink einem bei."],
 	waiting: (words) => [`Dieses Gerät wartet auf Genehmigung. Seine sechs Wörter sind: ${words}.`, "Ein Admin muss sie vergleichen und den Beitritt genehmigen."],
 	starting: ["Der warren-Dienst startet gerade.", later],

@@ -149,6 +149,11 @@ export const said = {
 	"no-codecs": ["The picture is always lossless, because this device's version of warren has no video codecs."],
 	"video-failed": (said) => [`The picture is lossless, because video failed on the device: ${said}.`],
 
+	"row-nameless": ["A row needs a name.", "Enter one."],
+	"value-impossible": (value) => [`“${value}” is not possible.`, "A cost cannot be negative, a term or period has at most 1,200 months, and a week has 7 days."],
+	"dates-reversed": (from, to) => [`The end (${to}) is before the beginning (${from}).`, "Correct one of the two dates."],
+	"due-passed": (date) => [`The due date ${date} has passed.`, "Choose a later one."],
+
 	"no-mesh": ["This machine is not in a mesh yet.", "Create one here, or join one with an invite link."],
 	waiting: (words) => [`This machine is waiting for approval. Its six words are: ${words}.`, "An admin has to compare them and approve it."],
 	starting: ["The node is starting.", later],

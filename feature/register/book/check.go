@@ -1,0 +1,90 @@
+package book
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"warren/feature/register/value"
+	"warren/node/fault"
+)
+
+// MaxMonths is the longest term or period, which is a hundred years.
+const MaxMonths = 1200
+
+// CheckValue refuses a value in its stored form that the field cannot have. Its error continues a sentence
+// as that of Parse does.
+func (f Field) CheckValue(stored string) error {
+	n, _ := strconv.Atoi(stored)
+	if f.Type == Period {
+		period, _ := value.ParsePeriod(stored)
+		n = period.Months
+	}
+
+	switch {
+	case f.Type == Money && strings.Contains(stored, "-"):
+		return errors.New("it is negative")
+	case (f.Type == Period || f.Type == Number && strings.HasSuffix(f.Key, "_months")) && n > MaxMonths:
+		return fmt.Errorf("it is more than %d months", MaxMonths)
+	case f.Type == Number && strings.HasSuffix(f.Key, "remote_days") && n > 7:
+		return errors.New("it is more than 7 days a week")
+	}
+	return nil
+}
+
+// CheckEdit refuses an edit that leaves a row without a name, or gives it a value or an order of dates that
+// cannot be. It judges only what the edit changes, so that a stored row can be corrected field by field.
+func CheckEdit(table Table, e Edit) *fault.Error {
+	isNew := e.Row.Fields == ""
+	if !hasName(e.Row, e.Fields) && (isNew || hasName(e.Row, e.Row.Fields)) {
+		return fault.New(fault.Invalid, "a row needs a name").Try("name=NAME").Says(fault.RowNameless)
+	}
+
+	changed := Differing(e.Row.Fields, e.Fields)
+	for _, key := range changed {
+		f, _ := table.Field(key)
+		if err := f.CheckValue(e.Fields.Get(key)); err != nil {
+			return fault.New(fault.Invalid, "%.60q does not fit the field %s: %w", e.Fields.Get(key), key, err).
+				Try("another value, or an empty one if it is not known").Says(fault.ValueImpossible, e.Fields.Get(key))
+		}
+	}
+	for _, pair := range orderedDates(table.Name) {
+		earlier := e.Fields.Date(pair[0])
+		later := e.Fields.Date(pair[1])
+		isChanged := slices.Contains(changed, pair[0]) || slices.Contains(changed, pair[1])
+		if isChanged && later != 0 && later < earlier {
+			return fault.New(fault.Invalid, "%s (%s) cannot be before %s (%s)", pair[1], later, pair[0], earlier).
+				Try("again after correcting one of the two dates").Says(fault.DatesReversed, earlier.String(), later.String())
+		}
+	}
+	return nil
+}
+
+// hasName reports whether the fields give a row a name, or something that stands for one in its table.
+func hasName(row *Row, fields Fields) bool {
+	keys := []string{"name"}
+	switch row.Table {
+	case Components:
+		keys = append(keys, "tag", "serial", "model")
+	case People:
+		keys = append(keys, "email")
+	case Rules: // one without a name is for every role
+		return true
+	}
+	return row.Facts.GetName() != "" || slices.ContainsFunc(keys, func(key string) bool { return fields.Get(key) != "" })
+}
+
+// orderedDates returns the pairs of a table's dates whose second cannot be before their first.
+func orderedDates(table string) [][2]string {
+	switch table {
+	case Contracts:
+		return [][2]string{{"start", "expires"}}
+	case Components:
+		return [][2]string{{"bought", "warranty_ends"}}
+	case Loans:
+		return [][2]string{{"requested", "due"}, {"shipped", "due"}}
+	}
+	return nil
+}
