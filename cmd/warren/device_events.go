@@ -73,9 +73,7 @@ func (a *app) searchEvents(ctx context.Context, c *client.Local, query, customer
 			return err
 		}
 	}
-	if events.GetMore() {
-		defer a.say("Only the newest %d events are listed; narrow the search for older ones.", allEvents)
-	}
+	defer a.sayEventsMissing(events)
 	out := []deviceEventJSON{}
 	rows := [][]string{}
 	for _, e := range events.GetEvents() {
@@ -95,6 +93,16 @@ func (a *app) searchEvents(ctx context.Context, c *client.Local, query, customer
 	return nil
 }
 
+// sayEventsMissing says from when on a list of events is whole, unless all of it is.
+func (a *app) sayEventsMissing(list *fleetv1.EventsResponse) {
+	if list.GetMore() {
+		a.say("Only the newest %d events are listed; narrow the search for older ones.", allEvents)
+	}
+	if until := client.EventsMissingUntil(list); until != 0 {
+		a.say("The list is whole only after %s. Some older events are missing.", clock(millis(until)))
+	}
+}
+
 // eventsOf asks for as many devices at a time as fit into a request.
 func eventsOf(ctx context.Context, c *client.Local, req *fleetv1.EventsRequest) (*fleetv1.EventsResponse, error) {
 	const atOnce = 20_000
@@ -109,6 +117,7 @@ func eventsOf(ctx context.Context, c *client.Local, req *fleetv1.EventsRequest) 
 		}
 		out.Events = append(out.Events, part.GetEvents()...)
 		out.More = out.GetMore() || part.GetMore()
+		out.DroppedUntil = max(out.GetDroppedUntil(), part.GetDroppedUntil())
 	}
 	slices.SortStableFunc(out.Events, func(a, b *fleetv1.DeviceEvent) int { return cmp.Compare(b.GetTime(), a.GetTime()) })
 	if limit := int(req.GetLimit()); len(out.Events) > limit {

@@ -23,6 +23,8 @@ const recentEvents, allEvents = 5, 10_000
 type describedJSON struct {
 	deviceJSON
 	Events []deviceEventJSON `json:"events"`
+	// EventsWholeAfter is absent unless older events are missing.
+	EventsWholeAfter *string `json:"events_whole_after,omitempty"`
 	// Values are a sensor's, by name.
 	Values map[string]float64 `json:"values,omitzero"`
 	// Linked is the name of a virtual machine's member, or of a member's virtual machine.
@@ -62,6 +64,9 @@ broker or a cloud account shows the state and the events of that source.`,
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
 			wanted := slices.DeleteFunc(slices.Clone(lists), func(l deviceList) bool { return !l.wanted && (l.flag != "events" || grep == "") })
 			d, err := a.describe(ctx, c, args[0], grep, a.json || len(wanted) > 0)
+			if slices.ContainsFunc(wanted, func(l deviceList) bool { return l.flag == "events" }) {
+				defer a.sayEventsMissing(d.events)
+			}
 			switch {
 			case err != nil:
 				return err
@@ -129,6 +134,7 @@ func firingAlerts(ctx context.Context, c *client.Local, hit *fleetv1.SearchHit) 
 
 func (d description) json() describedJSON {
 	out := describedJSON{deviceJSON: deviceOf(d.GetHit()), Events: []deviceEventJSON{}, Linked: d.GetLinked().GetName(), IsSource: d.GetIsSource(), Register: d.component}
+	out.EventsWholeAfter = stampOrNull(client.EventsMissingUntil(d.events))
 	if d.GetInventory().GetSensor() != nil {
 		out.Values = map[string]float64{}
 		maps.Copy(out.Values, d.GetHit().GetSummary().GetReadings().GetValues())

@@ -75,7 +75,7 @@ Compare versions with version().
 A machine does not match if the answer depends on a field that is unknown for
 it. The command says how many were left out for that reason.
 
-With --customer, --count-by does not count revoked machines.`,
+--count-by leaves out revoked machines, unless the search asks for them.`,
 		Example: `  warren devices --health
   warren devices --customer acme
   warren devices 'thinkpad berlin'
@@ -163,6 +163,9 @@ func (a *app) searchDevices(ctx context.Context, c *client.Local, req *fleetv1.S
 	}
 	switch {
 	case req.GetCountBy() != "":
+		if n := r.GetRevoked(); n > 0 && !a.json {
+			defer a.say("Left out %s.", count(uint64(n), "revoked machine"))
+		}
 		return a.printDeviceCounts(req.GetCountBy(), r.GetCounts())
 	case a.json:
 		return a.printDevicesJSON(r.GetHits())

@@ -264,7 +264,7 @@ func TestDeviceThatLiesOrFloods(t *testing.T) {
 			flood = append(flood, entry(i+2, time.Hour, &fleetv1.Event{Kind: "package.changed"}))
 		}
 		c.send("web", fleet.Events, 1, flood...)
-		same(t, "the oldest event", c.events("admin")[keepEvents:], []string{"eve 1s"})
+		same(t, "the oldest event", c.events("admin")[3*keepEvents:], []string{"eve 1s"})
 	})
 }
 

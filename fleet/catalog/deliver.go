@@ -54,7 +54,7 @@ func (c *Catalog) Deliver(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt
 	}
 	var err error
 	if lane == fleet.Events {
-		err = c.addEvents(m, listed.GetId(), mark, decodeEvents(b.GetStream(), fresh, now))
+		err = c.addEvents(m, listed.GetId(), mark, &fleetv1.CatalogLane{Events: decodeEvents(b.GetStream(), fresh, now)})
 	} else {
 		err = c.replaceInventory(m, listed, lane, mark, fresh[len(fresh)-1].GetBody())
 	}

@@ -18,11 +18,9 @@ import (
 )
 
 const (
-	// keepEvents is how many events of a machine are kept of each class: neither an upgrade
-	// nor a flood of syslog lines or logins may push out the admin who appeared.
-	keepEvents = 1000
 	// Events in one answer.
 	defaultEvents, maxEvents = 100, 10_000
+	maxEventOffset           = 100_000
 )
 
 // decodeEvents leaves out the entries that are bad.
@@ -36,17 +34,18 @@ func decodeEvents(stream uint64, entries []*fleetv1.Entry, now int64) []*fleetv1
 	return out
 }
 
-// addEvents stores those that are new, and completes mark. The caller holds m.files.
-func (c *Catalog) addEvents(m *machine, id string, mark *fleetv1.CatalogMark, more []*fleetv1.CatalogEvent) error {
+// addEvents stores the events of more that are new, and completes mark. The caller holds m.files.
+func (c *Catalog) addEvents(m *machine, id string, mark *fleetv1.CatalogMark, more *fleetv1.CatalogLane) error {
 	held, err := c.read(id, fleet.Events)
 	if err != nil {
 		return err
 	}
-	events := mergeEvents(held.GetEvents(), more)
+	events := mergeEvents(held.GetEvents(), more.GetEvents())
 	if fleet.SourceOf(id) != "" {
 		events = withoutRepeats(events)
 	}
-	events = newestOfEachClass(events)
+	dropped := mergeDropped(held, more)
+	events = eventsToKeep(events, dropped, c.clock.Earliest())
 	mark.Digest = 0
 	for _, e := range events {
 		h := fnv.New64a()
@@ -57,7 +56,7 @@ func (c *Catalog) addEvents(m *machine, id string, mark *fleetv1.CatalogMark, mo
 	if proto.Equal(mark, held.GetMark()) {
 		return nil
 	}
-	return c.store(m, id, fleet.Events, &fleetv1.CatalogLane{Mark: mark, Events: events})
+	return c.store(m, id, fleet.Events, &fleetv1.CatalogLane{Mark: mark, Events: events, DroppedUntil: dropped})
 }
 
 // mergeEvents returns the events of both lists, each once, the newest first.
@@ -79,35 +78,6 @@ func mergeEvents(held, more []*fleetv1.CatalogEvent) []*fleetv1.CatalogEvent {
 	return all
 }
 
-func classOf(e *fleetv1.Event) string {
-	switch {
-	case fleet.IsMessage(e), e.GetKind() == fleet.LoginFailed, e.GetKind() == fleet.LoginSucceeded:
-		return e.GetKind()
-	case e.GetKind() == fleet.LoginOmitted:
-		return fleet.LoginSucceeded
-	case fleet.IsLogin(e):
-		return "suspicious login"
-	case strings.HasPrefix(e.GetKind(), "ssh_key."): // any user can cause these
-		return "ssh_key"
-	case strings.HasPrefix(e.GetKind(), "package."):
-		return "package"
-	}
-	return ""
-}
-
-// newestOfEachClass takes events with the newest first, and gives those to keep with the oldest first.
-func newestOfEachClass(all []*fleetv1.CatalogEvent) (out []*fleetv1.CatalogEvent) {
-	kept := map[string]int{}
-	for _, e := range all {
-		if class := classOf(e.GetEvent()); kept[class] < keepEvents {
-			out = append(out, e)
-			kept[class]++
-		}
-	}
-	slices.Reverse(out)
-	return out
-}
-
 // mentions reports whether an event holds each of some words in lower case.
 func mentions(e *fleetv1.Event, words []string) bool {
 	if len(words) == 0 {
@@ -123,12 +93,16 @@ func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleet
 	if req.GetLimit() > maxEvents {
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "a lower limit", "at most %d events are given at once", maxEvents)
 	}
+	if req.GetOffset() > maxEventOffset {
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "a shorter period", "at most %d events can be skipped", maxEventOffset)
+	}
 	if len(req.GetText()) > maxText {
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "fewer words", "the text to look for may have at most %d bytes", maxText)
 	}
 	words := strings.Fields(strings.ToLower(req.GetText()))
-	limit := int(cmp.Or(req.GetLimit(), defaultEvents))
+	limit := int(req.GetOffset() + cmp.Or(req.GetLimit(), defaultEvents))
 	since := req.GetSince()
+	until := cmp.Or(req.GetUntil(), math.MaxInt64)
 	out := &fleetv1.EventsResponse{}
 	trim := func() {
 		slices.SortStableFunc(out.Events, func(a, b *fleetv1.DeviceEvent) int { return cmp.Compare(b.GetTime(), a.GetTime()) })
@@ -149,12 +123,18 @@ func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleet
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
-		for _, e := range slices.Backward(held.GetEvents()) {
-			if scope.HidesPast(listed, e.GetTime()) || req.GetPresentCustomer() && fleet.HadAnotherCustomer(listed, e.GetTime()) {
-				continue
+		isHidden := func(time int64) bool {
+			return scope.HidesPast(listed, time) || req.GetPresentCustomer() && fleet.HadAnotherCustomer(listed, time)
+		}
+		for class, time := range s.droppedOf(d.id, held) {
+			if time >= req.GetSince() && !isHidden(time) && wantsClass(req, class) {
+				out.DroppedUntil = max(out.GetDroppedUntil(), time)
 			}
-			isUnwanted := req.GetWithoutLogins() && fleet.IsLogin(e.GetEvent())
-			if e.GetTime() >= since && !isUnwanted && mentions(e.GetEvent(), words) {
+		}
+		for _, e := range slices.Backward(held.GetEvents()) {
+			isInPeriod := e.GetTime() >= since && e.GetTime() < until
+			if isInPeriod && !isHidden(e.GetTime()) && wantsClass(req, classOf(e.GetEvent())) && mentions(e.GetEvent(), words) {
+				out.Total++
 				out.Events = append(out.Events, &fleetv1.DeviceEvent{Node: d.id, Device: listed.GetName(), Time: e.GetTime(), Event: e.GetEvent()})
 			}
 		}
@@ -163,7 +143,12 @@ func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleet
 		}
 	}
 	trim()
+	out.Events = out.Events[min(int(req.GetOffset()), len(out.Events)):]
 	return out, nil
+}
+
+func wantsClass(req *fleetv1.EventsRequest, class string) bool {
+	return !(req.GetWithoutLogins() && isLoginClass(class)) && !(req.GetWithoutMessages() && isMessageClass(class))
 }
 
 // withEvents returns those of some devices in the scope that may have events since a time. No IDs

@@ -156,6 +156,9 @@ func (p *peer) copyLane(ctx context.Context, m *machine, listed *fleetv1.Machine
 		sanitise(e.GetEvent().ProtoReflect())
 		e.Time = p.local(e.GetTime())
 	}
+	for class, time := range theirs.GetDroppedUntil() {
+		theirs.DroppedUntil[class] = p.local(time)
+	}
 
 	m.files.Lock()
 	defer m.files.Unlock()
@@ -167,7 +170,7 @@ func (p *peer) copyLane(ctx context.Context, m *machine, listed *fleetv1.Machine
 	}
 	switch {
 	case lane == fleet.Events && mark != nil:
-		return p.addEvents(m, listed.GetId(), mark, theirs.GetEvents())
+		return p.addEvents(m, listed.GetId(), mark, theirs)
 	case ahead:
 		return p.store(m, listed.GetId(), lane, &fleetv1.CatalogLane{Mark: mark, Inventory: permitted(theirs.GetInventory(), listed.GetPrivate())})
 	}

@@ -210,7 +210,7 @@ func (c *Catalog) storeDevice(id string, b *fleetv1.Batch, polls []Poll) error {
 		}
 	}
 	if len(events) > 0 {
-		if err := c.addEvents(m, id, &fleetv1.CatalogMark{Stream: b.GetStream(), Sequence: events[len(events)-1].GetSequence()}, events); err != nil {
+		if err := c.addEvents(m, id, &fleetv1.CatalogMark{Stream: b.GetStream(), Sequence: events[len(events)-1].GetSequence()}, &fleetv1.CatalogLane{Events: events}); err != nil {
 			return err
 		}
 	}

@@ -89,7 +89,7 @@ const (
 	minorBurst     = 32 << 10
 	urgentBurst    = 512 << 10
 	// maxEvents bounds those that wait for the outbox.
-	maxEvents = 5000
+	maxEvents = 20_000
 )
 
 // New loads what the last run left in cfg.Dir, and starts nothing.

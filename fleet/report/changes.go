@@ -5,10 +5,12 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect/v2"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/internal/rpc"
 )
@@ -34,12 +36,16 @@ func (src Source) changes(ctx context.Context, s subject) (*table, error) {
 		},
 	}
 	changed := 0
-	incomplete := 0
+	var missingUntil int64
 	// Machines are asked for together, and in halves where one answer cannot hold it all.
 	for batches := slices.Collect(slices.Chunk(s.machines, 500)); len(batches) > 0; {
 		batch := batches[0]
 		batches = batches[1:]
-		answer, err := src.Catalog.Events(ctx, &fleetv1.EventsRequest{Nodes: ids(batch), Since: s.since.UnixMilli(), Limit: eventsPerCall, PresentCustomer: s.forCustomer, WithoutLogins: true})
+		req := &fleetv1.EventsRequest{
+			Nodes: ids(batch), Since: s.since.UnixMilli(), Until: s.until.UnixMilli(), Limit: eventsPerCall,
+			PresentCustomer: s.forCustomer, WithoutLogins: true, WithoutMessages: true,
+		}
+		answer, err := readEvents(ctx, src.Catalog, req)
 		if err != nil {
 			return nil, err
 		}
@@ -47,9 +53,7 @@ func (src Source) changes(ctx context.Context, s subject) (*table, error) {
 			batches = slices.Insert(batches, 0, batch[:half], batch[half:])
 			continue
 		}
-		if answer.GetMore() {
-			incomplete++
-		}
+		missingUntil = max(missingUntil, fleet.EventsMissingUntil(answer))
 		events := map[string][]*fleetv1.DeviceEvent{}
 		for _, e := range answer.GetEvents() {
 			if e.GetTime() < s.until.UnixMilli() && !fleet.IsMessage(e.GetEvent()) && !fleet.IsLogin(e.GetEvent()) {
@@ -69,13 +73,27 @@ func (src Source) changes(ctx context.Context, s subject) (*table, error) {
 		}
 	}
 	t.summary = s.T("%s on %s.", "%s auf %s.", s.Count(len(t.rows), "change", "Änderung", "Änderungen"), s.Machines(changed, true))
-	if changed == 0 {
+	if changed == 0 && missingUntil == 0 {
 		t.summary = s.T("No changes were reported by %s.", "Von %s wurden keine Änderungen gemeldet.", s.Machines(len(s.machines), true))
 	}
-	if incomplete > 0 {
-		t.summary += s.T(" The oldest changes of %s did not fit.", " Die ältesten Änderungen von %s fehlen aus Platzgründen.", s.Machines(incomplete, true))
+	if missingUntil != 0 {
+		t.summary = s.T("At least %s The list is whole only after %s, since older changes did not fit.", "Mindestens %s Vollständig ist die Liste erst nach %s; ältere Änderungen fehlen aus Platzgründen.",
+			t.summary, s.minute(time.UnixMilli(missingUntil).In(s.until.Location())))
 	}
 	return t, nil
+}
+
+// readEvents asks for events. Of a single machine it reads all pages.
+func readEvents(ctx context.Context, catalog fleetv1connect.CatalogServiceClient, req *fleetv1.EventsRequest) (*fleetv1.EventsResponse, error) {
+	all, err := catalog.Events(ctx, req)
+	for err == nil && len(req.GetNodes()) == 1 && all.GetMore() && len(all.GetEvents()) < int(all.GetTotal()) {
+		req.Offset = uint32(len(all.GetEvents()))
+		var page *fleetv1.EventsResponse
+		page, err = catalog.Events(ctx, req)
+		all.Events = append(all.Events, page.GetEvents()...)
+		all.More = page.GetMore()
+	}
+	return all, err
 }
 
 // change says an event in a few words. Machines say it in English, which stays for unknown kinds.

@@ -49,10 +49,16 @@ type Condition struct {
 	Failing []string `json:"failing,omitempty"`
 	// Certificates are when those expire that do so soon, by subject.
 	Certificates map[string]int64 `json:"certificates,omitempty"`
+	// Unlisted counts the parts and certificates for which Failing and Certificates have no room.
+	Unlisted int `json:"unlisted,omitempty"`
 	// Backups has one for each plan that covers the machine.
 	Backups []Backup `json:"backups,omitempty"`
-	// Unplanned marks a server that no backup plan covers, in a mesh that has a store.
+	// Unplanned marks a server that no backup plan covers, and that is not BackedUpElsewhere.
 	Unplanned bool `json:"unplanned,omitempty"`
+	// BackedUpElsewhere is what fleet.IsBackedUpElsewhere said of it.
+	BackedUpElsewhere bool `json:"backed_up_elsewhere,omitempty"`
+	// AcceptedRisks counts the vulnerabilities that would be open, had nobody accepted them.
+	AcceptedRisks uint32 `json:"accepted_risks,omitempty"`
 	// Vulnerabilities is nil if the mesh had no feed of advisories.
 	Vulnerabilities *Vulnerabilities `json:"vulnerabilities,omitempty"`
 }
@@ -101,7 +107,7 @@ func TakeNotes(ctx context.Context, catalog fleetv1connect.CatalogServiceClient,
 		}
 		c := conditionOf(held.GetSummary(), held.GetInventory(), now)
 		notes.Conditions[node] = c
-		events, err := catalog.Events(ctx, &fleetv1.EventsRequest{Nodes: []string{node}, Since: since.UnixMilli(), Limit: eventsPerCall, Text: ".changed"})
+		events, err := readEvents(ctx, catalog, &fleetv1.EventsRequest{Nodes: []string{node}, Since: since.UnixMilli(), Until: now.UnixMilli() + 1, Limit: eventsPerCall, Text: ".changed"})
 		if err != nil {
 			return notes, err
 		}
@@ -149,17 +155,25 @@ func conditionOf(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory, now time.Time
 			c.Failing = append(c.Failing, part.GetName())
 		}
 	}
+	c.Unlisted = max(0, len(c.Failing)-maxListed)
 	c.Failing = c.Failing[:min(len(c.Failing), maxListed)]
 	soonest := slices.SortedFunc(slices.Values(inv.GetCertificates()), func(a, b *fleetv1.WatchedCertificate) int {
 		return cmp.Compare(a.GetNotAfter(), b.GetNotAfter())
 	})
 	c.Certificates = map[string]int64{}
+	seen := map[string]bool{}
 	for _, cert := range soonest {
 		name := cmp.Or(cert.GetSubject(), cert.GetPath())
 		end := cert.GetNotAfter()
 		endsSoon := end != 0 && end < now.Add(Horizon).UnixMilli()
-		if endsSoon && len(c.Certificates) < maxListed && c.Certificates[name] == 0 {
+		if !endsSoon || seen[name] {
+			continue
+		}
+		seen[name] = true
+		if len(c.Certificates) < maxListed {
 			c.Certificates[name] = end / 1000
+		} else {
+			c.Unlisted++
 		}
 	}
 	return c

@@ -24,6 +24,8 @@ type fakeFleet struct {
 	found  fleetv1.SearchResponse
 	alerts []*fleetv1.Alert
 	events []*fleetv1.DeviceEvent
+	// droppedUntil is as in an EventsResponse.
+	droppedUntil int64
 }
 
 func (f *fakeFleet) List(context.Context, *fleetv1.ListAlertsRequest) (*fleetv1.ListAlertsResponse, error) {
@@ -34,8 +36,13 @@ func (f *fakeFleet) Events(_ context.Context, req *fleetv1.EventsRequest) (*flee
 	events := slices.DeleteFunc(slices.Clone(f.events), func(e *fleetv1.DeviceEvent) bool {
 		return e.GetTime() < req.GetSince() || !slices.Contains(req.GetNodes(), e.GetNode())
 	})
-	limit := min(len(events), int(req.GetLimit()))
-	return &fleetv1.EventsResponse{Events: events[:limit], More: limit < len(events)}, nil
+	end := min(len(events), int(req.GetOffset()+req.GetLimit()))
+	return &fleetv1.EventsResponse{Events: events[req.GetOffset():end], More: end < len(events), Total: uint32(len(events)), DroppedUntil: f.droppedUntil}, nil
+}
+
+func (f *fakeFleet) Inventory(context.Context, *fleetv1.InventoryRequest) (*fleetv1.InventoryResponse, error) {
+	failing := slices.Repeat([]*fleetv1.Disk{{Name: "sda", Health: "failing"}}, maxListed+2)
+	return &fleetv1.InventoryResponse{Inventory: &fleetv1.Inventory{Disks: failing}}, nil
 }
 
 type noSeries struct {
@@ -184,7 +191,19 @@ func TestChangesBeyondOneAnswer(t *testing.T) {
 	contains(t, f.text(t, "changes", "html"), "No changes were reported by 1 machine.")
 	change("b", eventsPerCall+1, day)
 	change("c", 2, day)
-	contains(t, f.text(t, "changes", "html"), "10002 changes on 2 machines. The oldest changes of 1 machine did not fit.", "nginx 1.22 -&gt; 1.24")
+	contains(t, f.text(t, "changes", "html"), "10003 changes on 2 machines.", "nginx 1.22 -&gt; 1.24")
+	f.events = f.events[len(f.events)-2:]
+	f.droppedUntil = noon.Add(-2 * day).UnixMilli()
+	contains(t, f.text(t, "changes", "html"), "At least 2 changes on 1 machine. The list is whole only after 20")
+}
+
+func TestNotesCountBeforeAnythingIsCut(t *testing.T) {
+	updated := &fleetv1.DeviceEvent{Node: "web", Time: noon.UnixMilli(), Event: &fleetv1.Event{Kind: "package.changed"}}
+	f := &fakeFleet{events: slices.Repeat([]*fleetv1.DeviceEvent{updated}, eventsPerCall+5)}
+	notes, err := TakeNotes(t.Context(), f, []string{"web"}, noon.Add(-day), noon)
+	if updates, unlisted := len(notes.Work["web"]), notes.Conditions["web"].Unlisted; err != nil || updates != eventsPerCall+5 || unlisted != 2 {
+		t.Errorf("%d updates and %d unlisted parts, %v", updates, unlisted, err)
+	}
 }
 
 func TestRefusals(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/fleet"
 	"warren/fleet/search"
 )
 
@@ -18,6 +19,9 @@ func SearchFields() []*fleetv1.SearchField { return search.Fields() }
 // SearchWarnings returns warnings about parts of a query that are valid but probably mistakes. It
 // needs no node.
 func SearchWarnings(query string) []string { return search.Warnings(query) }
+
+// EventsMissingUntil is fleet.EventsMissingUntil.
+func EventsMissingUntil(list *fleetv1.EventsResponse) int64 { return fleet.EventsMissingUntil(list) }
 
 // DeviceRecord converts a device to the record that searches use.
 func DeviceRecord(d *warrenv1.Device) *fleetv1.DeviceRecord {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -317,7 +318,12 @@ func (f *Finder) runSearch(ctx context.Context, req *fleetv1.SearchRequest, incl
 		return nil, err
 	}
 
-	out.Total = uint32(len(devices))
+	counted := devices
+	if !asksForRevoked(cmp.Or(f.Saved[req.GetQuery()], req.GetQuery()), req.GetCountBy()) {
+		counted = slices.DeleteFunc(slices.Clone(devices), func(d search.Device) bool { return d.Record.GetRevoked() })
+	}
+	out.Total = uint32(len(counted))
+	out.Revoked = uint32(len(devices) - len(counted))
 	out.Undecided = f.Undecided
 
 	// Have a controller search the device sets.
@@ -345,7 +351,7 @@ func (f *Finder) runSearch(ctx context.Context, req *fleetv1.SearchRequest, incl
 
 	// Merge both results into counts, or into one page sorted by name.
 	if counter != nil {
-		out.Counts, err = f.countDevices(ctx, counter, devices)
+		out.Counts, err = f.countDevices(ctx, counter, counted)
 		out.Counts = search.MergeCounts(out.GetCounts(), fromSets.GetCounts())
 	} else {
 		if len(fromSets.GetDevices()) > 0 {
@@ -361,6 +367,13 @@ func (f *Finder) runSearch(ctx context.Context, req *fleetv1.SearchRequest, incl
 		out.NoInventory = f.noInventoryReason()
 	}
 	return out, err
+}
+
+// asksForRevoked reports whether a search is to count revoked machines: its query names them, or it
+// counts by a field that sets them apart.
+func asksForRevoked(query, countBy string) bool {
+	field := strings.TrimPrefix(countBy, "device.")
+	return field == "revoked" || field == "state" || strings.Contains(strings.ToLower(query), "revoked")
 }
 
 func (f *Finder) countDevices(ctx context.Context, counter *search.Counter, devices []search.Device) ([]*fleetv1.SearchCount, error) {

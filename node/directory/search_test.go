@@ -56,6 +56,35 @@ func TestSearchSaysWhyThereIsNoInventory(t *testing.T) {
 	}
 }
 
+func TestCountsLeaveOutRevokedMachinesUnlessAsked(t *testing.T) {
+	t.Parallel()
+	w := hosttest.New(t)
+	w.RevokeNode(w.Device("gone", "gone"))
+	w.Device("web", "web")
+	const devices = `device.name != "hub"`
+	for _, c := range []struct {
+		query, countBy string
+		// want has the total, the revoked machines, the hits and the sum of the counts.
+		want [4]int
+	}{
+		{devices, "", [4]int{1, 1, 2, 0}},
+		{devices, "customer", [4]int{1, 1, 0, 1}},
+		{devices, "state", [4]int{2, 0, 0, 2}},
+		{devices, "device.revoked", [4]int{2, 0, 0, 2}},
+		{"device.revoked", "customer", [4]int{1, 0, 0, 1}},
+		{`device.state == "revoked"`, "", [4]int{1, 0, 1, 0}},
+	} {
+		r, err := w.Host.Devices.SearchThrough(t.Context(), fakeSummaries{}, &fleetv1.SearchRequest{Query: c.query, CountBy: c.countBy, RecordsOnly: true})
+		got := [4]int{int(r.GetTotal()), int(r.GetRevoked()), len(r.GetHits())}
+		for _, count := range r.GetCounts() {
+			got[3] += int(count.GetCount())
+		}
+		if err != nil || got != c.want {
+			t.Errorf("%+v: %v, %v", c, got, err)
+		}
+	}
+}
+
 func TestSearchGivesUpOnAControllerThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := hosttest.New(t).Host.Devices

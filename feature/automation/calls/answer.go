@@ -104,6 +104,9 @@ func (c Call) keepPage(answer protoreflect.Message, page Page) (rows int, more b
 
 	if c.paging == byOffset { // a search that only counts has a total and no rows
 		total := answer.Get(fieldOf(answer, "total")).Uint()
+		if uncounted := fieldOf(answer, "revoked"); uncounted != nil { // they are listed too
+			total += answer.Get(uncounted).Uint()
+		}
 		return list.Len(), list.Len() > 0 && uint64(page.Offset)+uint64(list.Len()) < total
 	}
 

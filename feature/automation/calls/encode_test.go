@@ -32,3 +32,13 @@ func TestALongListIsEncodedAsByTheLibraryAlone(t *testing.T) {
 		}
 	}
 }
+
+func TestPagesOfASearchReachItsRevokedMachines(t *testing.T) {
+	answer := &fleetv1.SearchResponse{Total: 1, Revoked: 1, Hits: []*fleetv1.SearchHit{{}}}
+	search := Call{List: "hits", paging: byOffset}
+	for offset, want := range []bool{true, false} {
+		if _, more := search.keepPage(answer.ProtoReflect(), Page{Offset: uint32(offset), Limit: 1}); more != want {
+			t.Errorf("after the page at %d, more is %t", offset, more)
+		}
+	}
+}

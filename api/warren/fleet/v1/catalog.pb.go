@@ -313,7 +313,8 @@ type SearchResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By name.
 	Hits []*SearchHit `protobuf:"bytes,1,rep,name=hits,proto3" json:"hits,omitempty"`
-	// How many match, whatever the limit.
+	// How many match, whatever the limit. Like the counts, it leaves out revoked machines unless the query
+	// has the word "revoked", or count_by is "revoked" or "state".
 	Total uint32 `protobuf:"varint,2,opt,name=total,proto3" json:"total,omitempty"`
 	// By value.
 	Counts []*SearchCount `protobuf:"bytes,3,rep,name=counts,proto3" json:"counts,omitempty"`
@@ -323,7 +324,9 @@ type SearchResponse struct {
 	NoInventory string `protobuf:"bytes,5,opt,name=no_inventory,json=noInventory,proto3" json:"no_inventory,omitempty"`
 	// Says in English that the devices without an agent are missing, or listed as they were
 	// last known. It is empty where a controller answered, or last said that there are none.
-	NoAgentless   string `protobuf:"bytes,6,opt,name=no_agentless,json=noAgentless,proto3" json:"no_agentless,omitempty"`
+	NoAgentless string `protobuf:"bytes,6,opt,name=no_agentless,json=noAgentless,proto3" json:"no_agentless,omitempty"`
+	// How many revoked machines match, and are not counted. They are among the hits.
+	Revoked       uint32 `protobuf:"varint,7,opt,name=revoked,proto3" json:"revoked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -398,6 +401,13 @@ func (x *SearchResponse) GetNoAgentless() string {
 		return x.NoAgentless
 	}
 	return ""
+}
+
+func (x *SearchResponse) GetRevoked() uint32 {
+	if x != nil {
+		return x.Revoked
+	}
+	return 0
 }
 
 type SearchHit struct {
@@ -1503,6 +1513,12 @@ type EventsRequest struct {
 	PresentCustomer bool `protobuf:"varint,5,opt,name=present_customer,json=presentCustomer,proto3" json:"present_customer,omitempty"`
 	// Leaves out logins. Older controllers ignore it.
 	WithoutLogins bool `protobuf:"varint,6,opt,name=without_logins,json=withoutLogins,proto3" json:"without_logins,omitempty"`
+	// Leaves out syslog lines, traps and log entries. Older controllers ignore this and the next two.
+	WithoutMessages bool `protobuf:"varint,7,opt,name=without_messages,json=withoutMessages,proto3" json:"without_messages,omitempty"`
+	// Only events before this time; 0 is no bound.
+	Until int64 `protobuf:"varint,8,opt,name=until,proto3" json:"until,omitempty"`
+	// That many of the newest are skipped; at most 100,000.
+	Offset        uint32 `protobuf:"varint,9,opt,name=offset,proto3" json:"offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1579,12 +1595,37 @@ func (x *EventsRequest) GetWithoutLogins() bool {
 	return false
 }
 
+func (x *EventsRequest) GetWithoutMessages() bool {
+	if x != nil {
+		return x.WithoutMessages
+	}
+	return false
+}
+
+func (x *EventsRequest) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
+func (x *EventsRequest) GetOffset() uint32 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
 type EventsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The newest first.
 	Events []*DeviceEvent `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
 	// Older ones were left out.
-	More          bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	More bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	// How many match, whatever the limit and the offset. Of several machines there may be more.
+	Total uint32 `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
+	// Events up to this time may be missing, because they are no longer kept; 0 if none is.
+	DroppedUntil  int64 `protobuf:"varint,4,opt,name=dropped_until,json=droppedUntil,proto3" json:"dropped_until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1631,6 +1672,20 @@ func (x *EventsResponse) GetMore() bool {
 		return x.More
 	}
 	return false
+}
+
+func (x *EventsResponse) GetTotal() uint32 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *EventsResponse) GetDroppedUntil() int64 {
+	if x != nil {
+		return x.DroppedUntil
+	}
+	return 0
 }
 
 type DeviceEvent struct {
@@ -2885,14 +2940,15 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\fwithout_many\x18\t \x01(\bR\vwithoutMany\x12\x1b\n" +
 	"\tonly_many\x18\n" +
 	" \x01(\bR\bonlyMany\x12\x14\n" +
-	"\x05brief\x18\v \x01(\bR\x05brief\"\xf0\x01\n" +
+	"\x05brief\x18\v \x01(\bR\x05brief\"\x8a\x02\n" +
 	"\x0eSearchResponse\x12.\n" +
 	"\x04hits\x18\x01 \x03(\v2\x1a.warren.fleet.v1.SearchHitR\x04hits\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\rR\x05total\x124\n" +
 	"\x06counts\x18\x03 \x03(\v2\x1c.warren.fleet.v1.SearchCountR\x06counts\x12\x1c\n" +
 	"\tundecided\x18\x04 \x01(\rR\tundecided\x12!\n" +
 	"\fno_inventory\x18\x05 \x01(\tR\vnoInventory\x12!\n" +
-	"\fno_agentless\x18\x06 \x01(\tR\vnoAgentless\"\xed\x01\n" +
+	"\fno_agentless\x18\x06 \x01(\tR\vnoAgentless\x12\x18\n" +
+	"\arevoked\x18\a \x01(\rR\arevoked\"\xed\x01\n" +
 	"\tSearchHit\x125\n" +
 	"\x06record\x18\x01 \x01(\v2\x1d.warren.fleet.v1.DeviceRecordR\x06record\x12H\n" +
 	"\x0finventory_state\x18\x02 \x01(\x0e2\x1f.warren.fleet.v1.InventoryStateR\x0einventoryState\x128\n" +
@@ -2997,17 +3053,22 @@ const file_warren_fleet_v1_catalog_proto_rawDesc = "" +
 	"\tinventory\x18\x02 \x01(\v2\x1a.warren.fleet.v1.InventoryR\tinventory\x12!\n" +
 	"\fno_inventory\x18\x03 \x01(\tR\vnoInventory\x125\n" +
 	"\x06linked\x18\x04 \x01(\v2\x1d.warren.fleet.v1.DeviceRecordR\x06linked\x12\x1b\n" +
-	"\tis_source\x18\x05 \x01(\bR\bisSource\"\xb7\x01\n" +
+	"\tis_source\x18\x05 \x01(\bR\bisSource\"\x90\x02\n" +
 	"\rEventsRequest\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x12\n" +
 	"\x04text\x18\x04 \x01(\tR\x04text\x12)\n" +
 	"\x10present_customer\x18\x05 \x01(\bR\x0fpresentCustomer\x12%\n" +
-	"\x0ewithout_logins\x18\x06 \x01(\bR\rwithoutLogins\"Z\n" +
+	"\x0ewithout_logins\x18\x06 \x01(\bR\rwithoutLogins\x12)\n" +
+	"\x10without_messages\x18\a \x01(\bR\x0fwithoutMessages\x12\x14\n" +
+	"\x05until\x18\b \x01(\x03R\x05until\x12\x16\n" +
+	"\x06offset\x18\t \x01(\rR\x06offset\"\x95\x01\n" +
 	"\x0eEventsResponse\x124\n" +
 	"\x06events\x18\x01 \x03(\v2\x1c.warren.fleet.v1.DeviceEventR\x06events\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"{\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\x12\x14\n" +
+	"\x05total\x18\x03 \x01(\rR\x05total\x12#\n" +
+	"\rdropped_until\x18\x04 \x01(\x03R\fdroppedUntil\"{\n" +
 	"\vDeviceEvent\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12\x12\n" +

@@ -345,7 +345,10 @@ type CatalogLane struct {
 	// In the lane "packages" it has only what a PackageList has.
 	Inventory *Inventory `protobuf:"bytes,2,opt,name=inventory,proto3" json:"inventory,omitempty"`
 	// The oldest first.
-	Events        []*CatalogEvent `protobuf:"bytes,3,rep,name=events,proto3" json:"events,omitempty"`
+	Events []*CatalogEvent `protobuf:"bytes,3,rep,name=events,proto3" json:"events,omitempty"`
+	// The time of the newest event that was dropped, or 0, for each class of events. Older controllers
+	// did not record it.
+	DroppedUntil  map[string]int64 `protobuf:"bytes,4,rep,name=dropped_until,json=droppedUntil,proto3" json:"dropped_until,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -397,6 +400,13 @@ func (x *CatalogLane) GetInventory() *Inventory {
 func (x *CatalogLane) GetEvents() []*CatalogEvent {
 	if x != nil {
 		return x.Events
+	}
+	return nil
+}
+
+func (x *CatalogLane) GetDroppedUntil() map[string]int64 {
+	if x != nil {
+		return x.DroppedUntil
 	}
 	return nil
 }
@@ -964,11 +974,15 @@ const file_warren_fleet_v1_catalog_store_proto_rawDesc = "" +
 	"\rkeeps_sources\x18\x05 \x01(\bR\fkeepsSources\"<\n" +
 	"\x12CatalogLaneRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
-	"\x04lane\x18\x02 \x01(\tR\x04lane\"\xb0\x01\n" +
+	"\x04lane\x18\x02 \x01(\tR\x04lane\"\xc6\x02\n" +
 	"\vCatalogLane\x120\n" +
 	"\x04mark\x18\x01 \x01(\v2\x1c.warren.fleet.v1.CatalogMarkR\x04mark\x128\n" +
 	"\tinventory\x18\x02 \x01(\v2\x1a.warren.fleet.v1.InventoryR\tinventory\x125\n" +
-	"\x06events\x18\x03 \x03(\v2\x1d.warren.fleet.v1.CatalogEventR\x06events\"\x84\x01\n" +
+	"\x06events\x18\x03 \x03(\v2\x1d.warren.fleet.v1.CatalogEventR\x06events\x12S\n" +
+	"\rdropped_until\x18\x04 \x03(\v2..warren.fleet.v1.CatalogLane.DroppedUntilEntryR\fdroppedUntil\x1a?\n" +
+	"\x11DroppedUntilEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x84\x01\n" +
 	"\fCatalogEvent\x12\x16\n" +
 	"\x06stream\x18\x01 \x01(\x06R\x06stream\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x12\n" +
@@ -1029,7 +1043,7 @@ func file_warren_fleet_v1_catalog_store_proto_rawDescGZIP() []byte {
 	return file_warren_fleet_v1_catalog_store_proto_rawDescData
 }
 
-var file_warren_fleet_v1_catalog_store_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_warren_fleet_v1_catalog_store_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_warren_fleet_v1_catalog_store_proto_goTypes = []any{
 	(*CatalogIndexRequest)(nil),   // 0: warren.fleet.v1.CatalogIndexRequest
 	(*CatalogIndex)(nil),          // 1: warren.fleet.v1.CatalogIndex
@@ -1045,43 +1059,45 @@ var file_warren_fleet_v1_catalog_store_proto_goTypes = []any{
 	(*OpenFinding)(nil),           // 11: warren.fleet.v1.OpenFinding
 	(*ClosedFindings)(nil),        // 12: warren.fleet.v1.ClosedFindings
 	nil,                           // 13: warren.fleet.v1.CatalogIndexEntry.LanesEntry
-	(*CatalogCursor)(nil),         // 14: warren.fleet.v1.CatalogCursor
-	(*LatestReadings)(nil),        // 15: warren.fleet.v1.LatestReadings
-	(*Inventory)(nil),             // 16: warren.fleet.v1.Inventory
-	(*Event)(nil),                 // 17: warren.fleet.v1.Event
+	nil,                           // 14: warren.fleet.v1.CatalogLane.DroppedUntilEntry
+	(*CatalogCursor)(nil),         // 15: warren.fleet.v1.CatalogCursor
+	(*LatestReadings)(nil),        // 16: warren.fleet.v1.LatestReadings
+	(*Inventory)(nil),             // 17: warren.fleet.v1.Inventory
+	(*Event)(nil),                 // 18: warren.fleet.v1.Event
 }
 var file_warren_fleet_v1_catalog_store_proto_depIdxs = []int32{
-	14, // 0: warren.fleet.v1.CatalogIndexRequest.after:type_name -> warren.fleet.v1.CatalogCursor
+	15, // 0: warren.fleet.v1.CatalogIndexRequest.after:type_name -> warren.fleet.v1.CatalogCursor
 	2,  // 1: warren.fleet.v1.CatalogIndex.machines:type_name -> warren.fleet.v1.CatalogIndexEntry
-	14, // 2: warren.fleet.v1.CatalogIndex.cursor:type_name -> warren.fleet.v1.CatalogCursor
-	15, // 3: warren.fleet.v1.CatalogIndexEntry.readings:type_name -> warren.fleet.v1.LatestReadings
+	15, // 2: warren.fleet.v1.CatalogIndex.cursor:type_name -> warren.fleet.v1.CatalogCursor
+	16, // 3: warren.fleet.v1.CatalogIndexEntry.readings:type_name -> warren.fleet.v1.LatestReadings
 	13, // 4: warren.fleet.v1.CatalogIndexEntry.lanes:type_name -> warren.fleet.v1.CatalogIndexEntry.LanesEntry
 	3,  // 5: warren.fleet.v1.CatalogLane.mark:type_name -> warren.fleet.v1.CatalogMark
-	16, // 6: warren.fleet.v1.CatalogLane.inventory:type_name -> warren.fleet.v1.Inventory
+	17, // 6: warren.fleet.v1.CatalogLane.inventory:type_name -> warren.fleet.v1.Inventory
 	6,  // 7: warren.fleet.v1.CatalogLane.events:type_name -> warren.fleet.v1.CatalogEvent
-	17, // 8: warren.fleet.v1.CatalogEvent.event:type_name -> warren.fleet.v1.Event
-	14, // 9: warren.fleet.v1.CatalogDevicesRequest.after:type_name -> warren.fleet.v1.CatalogCursor
-	9,  // 10: warren.fleet.v1.CatalogDevices.devices:type_name -> warren.fleet.v1.CatalogDevice
-	14, // 11: warren.fleet.v1.CatalogDevices.cursor:type_name -> warren.fleet.v1.CatalogCursor
-	16, // 12: warren.fleet.v1.CatalogDevice.inventory:type_name -> warren.fleet.v1.Inventory
-	3,  // 13: warren.fleet.v1.CatalogDevice.mark:type_name -> warren.fleet.v1.CatalogMark
-	3,  // 14: warren.fleet.v1.CatalogDevice.removed:type_name -> warren.fleet.v1.CatalogMark
-	6,  // 15: warren.fleet.v1.CatalogDevice.events:type_name -> warren.fleet.v1.CatalogEvent
-	16, // 16: warren.fleet.v1.CatalogDevice.desired:type_name -> warren.fleet.v1.Inventory
-	11, // 17: warren.fleet.v1.FindingHistory.open:type_name -> warren.fleet.v1.OpenFinding
-	12, // 18: warren.fleet.v1.FindingHistory.closed:type_name -> warren.fleet.v1.ClosedFindings
-	3,  // 19: warren.fleet.v1.CatalogIndexEntry.LanesEntry.value:type_name -> warren.fleet.v1.CatalogMark
-	0,  // 20: warren.fleet.v1.CatalogPeerService.Index:input_type -> warren.fleet.v1.CatalogIndexRequest
-	4,  // 21: warren.fleet.v1.CatalogPeerService.Lane:input_type -> warren.fleet.v1.CatalogLaneRequest
-	7,  // 22: warren.fleet.v1.CatalogPeerService.Devices:input_type -> warren.fleet.v1.CatalogDevicesRequest
-	1,  // 23: warren.fleet.v1.CatalogPeerService.Index:output_type -> warren.fleet.v1.CatalogIndex
-	5,  // 24: warren.fleet.v1.CatalogPeerService.Lane:output_type -> warren.fleet.v1.CatalogLane
-	8,  // 25: warren.fleet.v1.CatalogPeerService.Devices:output_type -> warren.fleet.v1.CatalogDevices
-	23, // [23:26] is the sub-list for method output_type
-	20, // [20:23] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	14, // 8: warren.fleet.v1.CatalogLane.dropped_until:type_name -> warren.fleet.v1.CatalogLane.DroppedUntilEntry
+	18, // 9: warren.fleet.v1.CatalogEvent.event:type_name -> warren.fleet.v1.Event
+	15, // 10: warren.fleet.v1.CatalogDevicesRequest.after:type_name -> warren.fleet.v1.CatalogCursor
+	9,  // 11: warren.fleet.v1.CatalogDevices.devices:type_name -> warren.fleet.v1.CatalogDevice
+	15, // 12: warren.fleet.v1.CatalogDevices.cursor:type_name -> warren.fleet.v1.CatalogCursor
+	17, // 13: warren.fleet.v1.CatalogDevice.inventory:type_name -> warren.fleet.v1.Inventory
+	3,  // 14: warren.fleet.v1.CatalogDevice.mark:type_name -> warren.fleet.v1.CatalogMark
+	3,  // 15: warren.fleet.v1.CatalogDevice.removed:type_name -> warren.fleet.v1.CatalogMark
+	6,  // 16: warren.fleet.v1.CatalogDevice.events:type_name -> warren.fleet.v1.CatalogEvent
+	17, // 17: warren.fleet.v1.CatalogDevice.desired:type_name -> warren.fleet.v1.Inventory
+	11, // 18: warren.fleet.v1.FindingHistory.open:type_name -> warren.fleet.v1.OpenFinding
+	12, // 19: warren.fleet.v1.FindingHistory.closed:type_name -> warren.fleet.v1.ClosedFindings
+	3,  // 20: warren.fleet.v1.CatalogIndexEntry.LanesEntry.value:type_name -> warren.fleet.v1.CatalogMark
+	0,  // 21: warren.fleet.v1.CatalogPeerService.Index:input_type -> warren.fleet.v1.CatalogIndexRequest
+	4,  // 22: warren.fleet.v1.CatalogPeerService.Lane:input_type -> warren.fleet.v1.CatalogLaneRequest
+	7,  // 23: warren.fleet.v1.CatalogPeerService.Devices:input_type -> warren.fleet.v1.CatalogDevicesRequest
+	1,  // 24: warren.fleet.v1.CatalogPeerService.Index:output_type -> warren.fleet.v1.CatalogIndex
+	5,  // 25: warren.fleet.v1.CatalogPeerService.Lane:output_type -> warren.fleet.v1.CatalogLane
+	8,  // 26: warren.fleet.v1.CatalogPeerService.Devices:output_type -> warren.fleet.v1.CatalogDevices
+	24, // [24:27] is the sub-list for method output_type
+	21, // [21:24] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_catalog_store_proto_init() }
@@ -1097,7 +1113,7 @@ func file_warren_fleet_v1_catalog_store_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_fleet_v1_catalog_store_proto_rawDesc), len(file_warren_fleet_v1_catalog_store_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -94,6 +94,7 @@ export const changes: Text["changes"] = {
 	all: "Alle Änderungen",
 	filter: "Änderungen filtern…",
 	none: "Auf diesem Gerät wurden keine Änderungen erfasst.",
+	wholeAfter: (time: string) => `Vollständig ist die Liste erst nach ${time}. Einige ältere Ereignisse fehlen.`,
 	older: "Ältere Änderungen finden Sie in einem Bericht",
 	added: (what) => `${what} ist hinzugekommen`,
 	removed: (what) => `${what} wurde entfernt`,

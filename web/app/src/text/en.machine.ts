@@ -93,6 +93,7 @@ export const changes = {
 	all: "All changes",
 	filter: "Filter changes…",
 	none: "No changes have been recorded on this machine.",
+	wholeAfter: (time: string) => `The list is whole only after ${time}. Some older events are missing.`,
 	older: "Create a report to see older changes",
 	added: (what: string) => `${what} was added`,
 	removed: (what: string) => `${what} was removed`,

@@ -7,6 +7,7 @@ import { eventLines } from "../../text/event";
 import { Answer } from "../../ui/Answer";
 import { More } from "../../ui/More";
 import { Card, Name, Search } from "../../ui/parts";
+import { EventsMissing } from "./EventsMissing";
 import { useEvents } from "./queries";
 import { useText } from "./text";
 
@@ -17,17 +18,18 @@ export function Changes({ id, name }: { id: string; name: string }): ReactElemen
 	const wanted = filter.trim().toLowerCase();
 	return (
 		<Answer of={useEvents(id, 2000)}>
-			{({ events, more }) => (
+			{(list) => (
 				<div className="stack">
 					<div className="bar">
 						<Search value={filter} set={setFilter} label={t.changes.filter} />
 					</div>
 					<Card flush>
-						<More rows={events.filter((e) => e.event && eventLines(e.event, t).toLowerCase().includes(wanted))} first={100}>
-							{(rows) => <Lines events={rows} none={events.length > 0 ? t.common.noMatch : t.changes.none} />}
+						<More rows={list.events.filter((e) => e.event && eventLines(e.event, t).toLowerCase().includes(wanted))} first={100}>
+							{(rows) => <Lines events={rows} none={list.events.length > 0 ? t.common.noMatch : t.changes.none} />}
 						</More>
+						<EventsMissing list={list} />
 					</Card>
-					{more && <a href={hrefWith("reports", { of: name, name: "changes" })}>{t.changes.older}</a>}
+					{list.more && <a href={hrefWith("reports", { of: name, name: "changes" })}>{t.changes.older}</a>}
 				</div>
 			)}
 		</Answer>

@@ -58,7 +58,7 @@ export const pageSize = 200;
 export function usePage(q: Question, offset: number, enabled: boolean): Polled<{ rows: Row[]; total: number; undecided: number }> {
 	const ask = async (call: CallOptions) => {
 		const answer = await search(q, { offset, limit: pageSize }, call);
-		return { rows: rowsOf(answer), total: answer.total, undecided: answer.undecided };
+		return { rows: rowsOf(answer), total: answer.total + answer.revoked, undecided: answer.undecided };
 	};
 	return useConfirmed(usePolled(["deviceSets", "page", q, offset], ask, { every: 10_000, keep: true, enabled }));
 }

@@ -9,6 +9,7 @@ import { word } from "../../../text/word";
 import { Answer } from "../../../ui/Answer";
 import { More } from "../../../ui/More";
 import { Badge, Card, Name, Search } from "../../../ui/parts";
+import { EventsMissing } from "../EventsMissing";
 import { useEvents } from "../queries";
 import { useText } from "../text";
 
@@ -27,12 +28,13 @@ export function Events({ id }: { id: string }): ReactElement {
 			</div>
 			<Card flush>
 				<Answer of={useEvents(id, most, text)}>
-					{({ events, more }) => (
+					{(list) => (
 						<>
-							<More rows={events} first={100}>
+							<More rows={list.events} first={100}>
 								{(rows) => <Lines events={rows} none={text === "" ? w.none : t.common.noMatch} />}
 							</More>
-							{more && <footer>{w.older(events.length)}</footer>}
+							{list.more && <footer>{w.older(list.events.length)}</footer>}
+							<EventsMissing list={list} />
 						</>
 					)}
 				</Answer>
