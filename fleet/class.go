@@ -27,6 +27,10 @@ func MayBeOff(m *fleetv1.Machine) bool {
 	return IsWorkplace(m) || m.GetAsleep() && !m.GetServer() && !declaredServer(m)
 }
 
+// IsBackedUpElsewhere reports whether a machine's signed tags say that something other than warren
+// backs it up.
+func IsBackedUpElsewhere(m *fleetv1.Machine) bool { return hasTag(m, "backup-elsewhere") }
+
 func declaredServer(m *fleetv1.Machine) bool {
 	return hasTag(m, "server") || m.GetRole() == "controller" || m.GetRole() == "gateway"
 }

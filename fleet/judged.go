@@ -30,12 +30,21 @@ const (
 // RequestWaiting is the alert of the group RequestAlerts.
 const RequestWaiting = "RequestWaiting"
 
-// JudgedAlert is an alert that holds, or that cannot be judged.
+// The reasons for which a judged alert ends without a cure.
+const (
+	RiskAccepted    = "risk accepted"
+	NoLongerPresent = "no longer present"
+)
+
+// JudgedAlert is an alert that holds, that cannot be judged, or that has ended without a cure.
 type JudgedAlert struct {
 	// Rule, Node and Thing identify it within its group. Node is empty for an alert about no device.
 	Rule, Node, Thing string
 	// Unknown says that the alert neither begins nor ends now. The fields below are then unused.
 	Unknown bool `json:",omitempty"`
+	// EndReason says that the alert is over although its cause was not cured, and why. The fields below
+	// are then unused.
+	EndReason string `json:",omitempty"`
 
 	Severity string `json:",omitempty"`
 	// Labels are added to those that every alert has.
@@ -43,6 +52,8 @@ type JudgedAlert struct {
 	Value  float64           `json:",omitempty"`
 	// Summary and Action are in English. Quote is foreign text, which follows the summary.
 	Summary, Action, Quote string `json:",omitempty"`
+	// Causes is for the node, which notes there what has kept the alert firing since it began.
+	Causes []string `json:"-"`
 	// Wait is how long it has to hold before it fires.
 	Wait time.Duration `json:",omitempty"`
 }
@@ -50,6 +61,11 @@ type JudgedAlert struct {
 // AsUnknown returns the same alert as one that cannot be judged.
 func (a JudgedAlert) AsUnknown() JudgedAlert {
 	return JudgedAlert{Rule: a.Rule, Node: a.Node, Thing: a.Thing, Unknown: true}
+}
+
+// EndedAs returns the same alert as one that is over for a reason.
+func (a JudgedAlert) EndedAs(reason string) JudgedAlert {
+	return JudgedAlert{Rule: a.Rule, Node: a.Node, Thing: a.Thing, EndReason: reason}
 }
 
 // Severities lists those that a saved search can alert with, the most severe first.

@@ -87,7 +87,8 @@ func newSnapshots(a *app) *cobra.Command {
 		Long: `List how the backups of machines stand. A backup is ok only if it is recent and
 complete, and its store has lately checked all data and restored samples.
 
-To begin, add a store and a plan. warren backup is for a controller's own state.`,
+To begin, add a store and a plan. warren backup is for a controller's own state.
+Give the tag backup-elsewhere to machines that are backed up in another way.`,
 		Example: `  warren snapshots stores add nas --on nas-1 --dir /srv/backups
   warren snapshots plans add files tag:server --path /srv --store nas
   warren snapshots take tag:server
@@ -106,6 +107,7 @@ To begin, add a store and a plan. warren backup is for a controller's own state.
 			a.say("warning: no controller answers, so this is what the machines in reach say")
 		}
 		if servers := list.GetUnplanned(); len(servers) > 0 && !a.json {
+			defer a.say("If a server is backed up in another way, give it the tag backup-elsewhere.")
 			defer a.say("warning: no plan covers %s: %s", count(uint64(len(servers)), "server"), printable(strings.Join(mapped(servers, (*snapshotv1.Server).GetDevice), ", ")))
 		}
 		switch {
@@ -121,7 +123,7 @@ To begin, add a store and a plan. warren backup is for a controller's own state.
 		}
 		return a.printSnapshotTable(list.GetRows())
 	})
-	cmd.AddCommand(newSnapshotsTake(a), newSnapshotsVerify(a), newSnapshotsFiles(a), newSnapshotsRestore(a), newSnapshotStores(a), newSnapshotPlans(a), newSnapshotsKey(a), newSnapshotsDelete(a))
+	cmd.AddCommand(newSnapshotsTake(a), newSnapshotsVerify(a), newSnapshotsAccept(a), newSnapshotsFiles(a), newSnapshotsRestore(a), newSnapshotStores(a), newSnapshotPlans(a), newSnapshotsKey(a), newSnapshotsDelete(a))
 	return cmd
 }
 
@@ -150,7 +152,7 @@ func snapshotCells(row *snapshotv1.Row) []string {
 	state := row.GetState()
 	if row.GetRetired() {
 		state = "retired, in " + row.GetStore()
-	} else if state == "ok" && row.GetShrunkFrom() != 0 {
+	} else if state == "ok" && row.GetShrunkFrom() != 0 { // from an older controller
 		state = "shrunk"
 	}
 	backupSize := "-"
@@ -185,7 +187,7 @@ func snapshotRemarks(row *snapshotv1.Row) (remarks []string) {
 		remarks = append(remarks, row.GetReason())
 	}
 	if row.GetShrunkFrom() != 0 {
-		remarks = append(remarks, fmt.Sprintf("the backup has shrunk from %s to %s", formatByteCount(row.GetShrunkFrom()), formatByteCount(row.GetBytes())))
+		remarks = append(remarks, fmt.Sprintf("%s; if no data was lost: warren snapshots accept %s --plan %s", shrinkage(row), row.GetDevice(), row.GetPlan()))
 	}
 	if target := row.GetMaxRestoreSeconds(); target != 0 && row.GetRestoreSeconds() > target {
 		remarks = append(remarks, fmt.Sprintf("a restore would take longer than the plan's %s", formatSeconds(target)))

@@ -3,11 +3,13 @@ package monitoring
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"warren/consensus/document"
 	"warren/feature/monitoring/program"
 	"warren/fleet"
+	"warren/fleet/report"
 	"warren/fleet/support"
 	"warren/mesh/identity"
 )
@@ -23,10 +25,23 @@ func (m *monitor) judges() []program.Judge {
 	}
 }
 
-func (m *monitor) listBackupAlerts(_ context.Context, now time.Time, _ []fleet.JudgedAlert) (alerts []fleet.JudgedAlert, _ error) {
+// listBackupAlerts ends the alerts of a plan that no longer covers its machine as no longer present, since
+// nothing was cured.
+func (m *monitor) listBackupAlerts(_ context.Context, now time.Time, held []fleet.JudgedAlert) (alerts []fleet.JudgedAlert, _ error) {
 	roster := m.controller.Roster()
 	for _, a := range m.backups.Alerts(now) {
 		alerts = append(alerts, a.Judged(roster.Machine(a.Node).GetName())...)
+	}
+	if len(held) == 0 {
+		return alerts, nil
+	}
+
+	planned := m.backups.Conditions(now)
+	for _, a := range held {
+		isPlanned := slices.ContainsFunc(planned[a.Node], func(b report.Backup) bool { return b.Plan == a.Thing })
+		if !isPlanned && a.EndReason == "" {
+			alerts = append(alerts, a.EndedAs(fleet.NoLongerPresent))
+		}
 	}
 	return alerts, nil
 }

@@ -171,6 +171,7 @@ func (m *monitor) sendNotes(ctx context.Context, back time.Duration, wanted func
 			if c := notes.Conditions[node]; c != nil {
 				c.Backups = backups[node]
 				c.Unplanned = unplanned[node]
+				c.BackedUpElsewhere = fleet.IsBackedUpElsewhere(m.controller.Roster().Machine(node))
 			}
 		}
 		if err := m.noteVulnerabilities(ctx, notes, nodes, since); err != nil {

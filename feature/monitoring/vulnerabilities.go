@@ -32,19 +32,30 @@ func (m *monitor) listAdvisoryAlerts(ctx context.Context, now time.Time, held []
 
 	alerts := m.listFeedAlerts(now)
 	cves := exploitedByMachine(found)
+	held = slices.DeleteFunc(slices.Clone(held), func(a fleet.JudgedAlert) bool { return a.Rule != fleet.VulnerabilityExploited || a.EndReason != "" })
+	earlierCauses := map[string][]string{}
+	for _, a := range held {
+		earlierCauses[a.Node] = a.Causes
+	}
 	compared := map[string]bool{}
 	alerting := map[string]bool{}
 	for i, machine := range found.GetMachines() {
-		compared[machine.GetId()] = machine.GetCompared()
-		if len(cves[i]) > 0 {
-			alerting[machine.GetId()] = true
-			alerts = append(alerts, exploitedAlert(machine, cves[i]))
+		id := machine.GetId()
+		compared[id] = machine.GetCompared()
+		alerting[id] = len(cves[i]) > 0
+		if alerting[id] {
+			a := exploitedAlert(machine, cves[i])
+			a.Causes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(cves[i], earlierCauses[id]))))
+			alerts = append(alerts, a)
 		}
 	}
 	for _, a := range held {
-		mayEnd := a.Rule == fleet.VulnerabilityExploited && !alerting[a.Node] && roster.Machine(a.Node) != nil
-		if mayEnd && (!compared[a.Node] || m.catalog.MayStillBeExploited(a.Node)) {
+		switch {
+		case alerting[a.Node], roster.Machine(a.Node) == nil:
+		case !compared[a.Node] || m.catalog.MayStillBeExploited(a.Node):
 			alerts = append(alerts, a.AsUnknown())
+		case m.isAnyCauseAccepted(a):
+			alerts = append(alerts, a.EndedAs(fleet.RiskAccepted))
 		}
 	}
 
@@ -52,6 +63,12 @@ func (m *monitor) listAdvisoryAlerts(ctx context.Context, now time.Time, held []
 		return alerts, fmt.Errorf("the alerts about vulnerabilities are out of date: %w", err)
 	}
 	return alerts, nil
+}
+
+// isAnyCauseAccepted reports whether a vulnerability for which an alert has fired is still there as an
+// accepted risk. A restart loses the causes, and any accepted vulnerability of the machine then counts.
+func (m *monitor) isAnyCauseAccepted(a fleet.JudgedAlert) bool {
+	return slices.ContainsFunc(m.catalog.AcceptedCVEs(a.Node), func(cve string) bool { return len(a.Causes) == 0 || slices.Contains(a.Causes, cve) })
 }
 
 // exploitedByMachine returns the CVEs of each machine of a report, which may be nil.
@@ -121,6 +138,7 @@ func (m *monitor) noteVulnerabilities(ctx context.Context, notes report.Notes, n
 		id := machine.GetId()
 		if c := notes.Conditions[id]; c != nil {
 			c.Vulnerabilities = report.VulnerabilitiesOf(machine)
+			c.AcceptedRisks = uint32(len(m.catalog.AcceptedCVEs(id)))
 		}
 
 		history, err := m.catalog.ClosedFindings(id)

@@ -37,6 +37,8 @@ type BackupAlert struct {
 	Reason string
 	// Unknown tells that the alert neither begins nor ends now. Without a Rule, that goes for all.
 	Unknown bool
+	// Accepted tells that the alert is over because somebody has accepted its cause.
+	Accepted bool
 }
 
 // Judged returns the alerts that a stands for. device is the name of its machine.
@@ -53,6 +55,9 @@ func (a BackupAlert) Judged(device string) []fleet.JudgedAlert {
 	judged := fleet.JudgedAlert{
 		Rule: a.Rule, Node: a.Node, Thing: a.Plan, Unknown: a.Unknown, Severity: "warning", Labels: map[string]string{"plan": a.Plan},
 		Summary: fmt.Sprintf("The backup %s of %s %s", a.Plan, device, what), Action: fmt.Sprintf(action, device), Quote: a.Reason,
+	}
+	if a.Accepted {
+		judged = judged.EndedAs(fleet.RiskAccepted)
 	}
 	if a.Rule == BackupUnverified {
 		judged.Wait = UnverifiedFor
@@ -72,7 +77,7 @@ func backupWords(rule string) (what, action string) {
 	case BackupPartial:
 		return "is incomplete", "Make what is missing readable or take it out of the plan, and then run: warren snapshots take %s"
 	case BackupShrunk:
-		return "is suddenly less than half its size", "Find out whether data was lost: warren snapshots files %s --times"
+		return "is suddenly less than half its size", "Find out whether data was lost: warren snapshots files %[1]s --times. If none was, run: warren snapshots accept %[1]s"
 	}
 	return "has not been verified for too long", "Check its store, and then run: warren snapshots verify %s"
 }

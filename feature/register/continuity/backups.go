@@ -35,6 +35,7 @@ func (c *chapter) writeBackups() {
 			backupsOf[r] = append(backupsOf[r], backup)
 			add(backup.GetDevice(), withRemarks(backup.GetPlan(), strings.Join(backup.GetPaths(), ", ")), c.describeStore(backup.GetStore(), withRemarks(backup.GetStoreDevice(), backup.GetStoreSite()), backup.GetLocation()),
 				c.translateState(c.backupState(backup)), c.backupTime(backup, backup.GetLastBackup()), c.backupTime(backup, backup.GetLastVerified()))
+			c.addShrunkGap(r, backup)
 		}
 	}
 	for _, r := range c.rows[book.Components] {
@@ -50,6 +51,17 @@ func (c *chapter) writeBackups() {
 			c.addBackupGaps(r, backupsOf[r])
 		}
 	}
+}
+
+// addShrunkGap adds a gap if one of the customer's backups has shrunk. r is its machine's row, or nil.
+func (c *chapter) addShrunkGap(r *book.Row, backup *snapshotv1.Row) {
+	isOwn := c.scope.Only || identity.CustomerCode(backup.GetCustomer()) == c.customer
+	if backup.GetShrunkFrom() == 0 || !isOwn {
+		return
+	}
+	c.addGap("shrunk_backup", backup.GetDevice(), r, c.T("The backup %s of %s is suddenly less than half its earlier size.",
+		"Die Sicherung %s von %s ist plötzlich weniger als halb so groß.", backup.GetPlan(), backup.GetDevice()),
+		c.T("Find out whether data was lost. Restore it, or accept the new size.", "Klären Sie, ob Daten verloren gegangen sind. Stellen Sie sie wieder her, oder akzeptieren Sie die neue Größe."))
 }
 
 // describeStore says where a store is. machine and location may be empty.
@@ -72,7 +84,11 @@ func (c *chapter) backupTime(b *snapshotv1.Row, ms int64) string {
 // backupState returns a backup's state. "ok" becomes "unknown" once the next backup was due, so
 // that an old copy does not show a backup as good.
 func (c *chapter) backupState(b *snapshotv1.Row) string {
-	if b.GetState() == "ok" && b.GetDue() != 0 && b.GetDue() < c.now.UnixMilli() {
+	restores := b.GetState() == "ok" || b.GetState() == "slow"
+	switch {
+	case restores && b.GetShrunkFrom() != 0: // an older version has kept it
+		return "shrunk"
+	case restores && b.GetDue() != 0 && b.GetDue() < c.now.UnixMilli():
 		return "unknown"
 	}
 	return b.GetState()
@@ -82,6 +98,7 @@ func (c *chapter) backupState(b *snapshotv1.Row) string {
 func (c *chapter) translateState(state string) string {
 	german := map[string]string{
 		"ok": "in Ordnung", "unverified": "ungeprüft", "partial": "unvollständig", "failed": "fehlgeschlagen", "overdue": "überfällig", "never": "noch nie", "unknown": "unbekannt",
+		"shrunk": "viel kleiner", "slow": "dauert zu lange",
 	}
 	return c.T("%[1]s", "%[2]s", state, cmp.Or(german[state], state))
 }
@@ -97,18 +114,13 @@ func (c *chapter) addBackupGaps(r *book.Row, backups []*snapshotv1.Row) {
 		c.addGap("no_backup", "", r, text, c.T("Add it to a backup plan, or enter its other backup in the register.", "Nehmen Sie ihn in einen Sicherungsplan auf, oder tragen Sie seine andere Sicherung im Register ein."))
 	}
 	for _, backup := range backups {
-		if state := c.backupState(backup); state != "ok" {
+		if state := c.backupState(backup); state != "ok" && state != "slow" && state != "shrunk" {
 			remedy := c.T("Look at its backups, and verify them.", "Sehen Sie sich die Sicherungen an, und prüfen Sie sie.")
 			if backup.GetReason() != "" {
 				remedy = c.T("Fix the cause, then take a backup and verify it.", "Beheben Sie die Ursache, sichern Sie dann, und prüfen Sie die Sicherung.")
 			}
 			c.addGap("bad_backup", "", r, c.T("The backup %s of the critical server %s is not known to restore: %s.",
 				"Die Sicherung %s des kritischen Servers %s ist nicht nachweislich wiederherstellbar: %s.", backup.GetPlan(), r.Name(), withRemarks(c.translateState(state), backup.GetReason())), remedy)
-		}
-		if backup.GetShrunkFrom() != 0 {
-			c.addGap("shrunk_backup", "", r, c.T("The backup %s of the critical server %s is suddenly less than half its earlier size.",
-				"Die Sicherung %s des kritischen Servers %s ist plötzlich weniger als halb so groß.", backup.GetPlan(), r.Name()),
-				c.T("Find out whether data was lost, while the earlier backups are still kept.", "Klären Sie, ob Daten verloren gegangen sind, solange es die früheren Sicherungen noch gibt."))
 		}
 		// A store on another machine counts as off-site, unless both are known to be at one site. So
 		// does a bucket, whichever member writes to it.

@@ -244,6 +244,16 @@ func TestBackupsOfCriticalServers(t *testing.T) {
 	f.wantGaps("backup drill unknown", "unknown backups")
 }
 
+func TestAShrunkBackupIsAGapAlsoOfAServerThatIsNotCritical(t *testing.T) {
+	f := newFirm(t)
+	f.server("db", "Paris")
+	for _, state := range []string{"shrunk", "ok"} { // a copy that an older version has kept says "ok"
+		f.in.kept.Backups.Rows = []*snapshotv1.Row{{Node: "db", Device: "db", Plan: "files", Customer: "acme", Store: "nas", State: state, Due: f.at(1), ShrunkFrom: 9}}
+		f.wantLines("backups", 4, "db|files|nas|shrunk")
+		f.wantGaps("shrunk bad_backup", "shrunk_backup db")
+	}
+}
+
 func TestBackupsOfAStoreThatHasNotReported(t *testing.T) {
 	f := newFirm(t)
 	f.server("db", "Paris", "critical", "yes")

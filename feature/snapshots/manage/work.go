@@ -108,6 +108,7 @@ func (s Service) Take(ctx context.Context, req *snapshotv1.ListRequest, stream s
 			if progress.GetState() == member.OK && row.GetDamaged() {
 				progress.Reason = member.Reason(fault.New(fault.Conflict, "the repository was found damaged, so this backup may not restore").Try("warren snapshots verify %s", machine.Name))
 			}
+			warnIfShrunk(progress, row, max(row.GetShrunkFrom(), row.GetBytes()))
 			send(progress)
 		})
 	})
@@ -126,6 +127,7 @@ func (s Service) Verify(ctx context.Context, req *snapshotv1.ListRequest, stream
 		}
 		result, err := store.Verify(ctx, permit)
 		if err == nil {
+			warnIfShrunk(result, row, row.GetShrunkFrom())
 			send(result)
 		}
 		return err

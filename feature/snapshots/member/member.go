@@ -356,4 +356,9 @@ const (
 	Failed     = "failed"
 	Overdue    = "overdue"
 	Never      = "never"
+	Shrunk     = "shrunk"
+	Slow       = "slow"
 )
+
+// HasShrunk reports whether a backup of some size is much smaller than one of an earlier size.
+func HasShrunk(size, earlier int64) bool { return size < earlier/2 }

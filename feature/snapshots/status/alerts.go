@@ -88,7 +88,7 @@ func (row activeRow) alerts(now time.Time) (alerts []report.BackupAlert) {
 		{name: report.BackupPartial, holds: state == member.Partial, unknown: failed || overdue || storeSilent, withReason: true},
 		{name: report.BackupShrunk, holds: row.GetShrunkFrom() > 0, unknown: storeSilent},
 		{
-			name: report.BackupUnverified, holds: state == member.Unverified && verificationLate,
+			name: report.BackupUnverified, holds: (state == member.Unverified || state == member.Shrunk) && verificationLate,
 			unknown: state != member.OK && (verificationLate || row.GetLastVerified() == 0), withReason: true,
 		},
 	}
@@ -102,10 +102,13 @@ func (row activeRow) alerts(now time.Time) (alerts []report.BackupAlert) {
 		}
 		alerts = append(alerts, alert)
 	}
+	if row.GetSizeAccepted() {
+		alerts = append(alerts, report.BackupAlert{Node: row.GetNode(), Plan: row.GetPlan(), Rule: report.BackupShrunk, Accepted: true})
+	}
 	return alerts
 }
 
-// Alerts lists all alerts about backups that hold or are unknown. An alert that is not listed is over.
+// Alerts lists all alerts about backups that hold, are unknown or were accepted. One that is not listed is over.
 func (c *Controller) Alerts(now time.Time) (alerts []report.BackupAlert) {
 	for row := range c.activeRows(now) {
 		alerts = append(alerts, row.alerts(now)...)
@@ -122,7 +125,7 @@ func (c *Controller) Conditions(now time.Time) map[string][]report.Backup {
 			backup.State = row.GetState()
 		}
 		for _, alert := range row.alerts(now) {
-			if !alert.Unknown {
+			if !alert.Unknown && !alert.Accepted {
 				backup.Alerts = append(backup.Alerts, alert.Rule)
 			}
 		}

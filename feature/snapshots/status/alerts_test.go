@@ -33,7 +33,9 @@ func TestWhichAlertsARowHas(t *testing.T) {
 	}{
 		{"ok", past, future, future, 0, ""},
 		{"ok", past, future, past, 0, ""},
-		{"ok", past, future, future, 9, "Shrunk"},
+		{"shrunk", past, future, future, 9, "Shrunk"},
+		{"shrunk", past, future, past, 9, "Shrunk Unverified"},
+		{"slow", past, future, future, 0, ""},
 		{"never", 0, future, future, 0, "Never? Unverified?"},
 		{"never", 0, past, past, 0, "Never Unverified?"},
 		{"overdue", past, past, future, 0, "Overdue Partial?"},

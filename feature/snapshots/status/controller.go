@@ -232,6 +232,7 @@ func (c *Controller) relay(w http.ResponseWriter, r *http.Request) {
 		snapshotv1connect.StoreServicePrepareProcedure, snapshotv1connect.StoreServiceVerifyProcedure,
 		snapshotv1connect.StoreServiceBrowseProcedure, snapshotv1connect.StoreServiceAdmitProcedure,
 		snapshotv1connect.StoreServiceListOwnersProcedure, snapshotv1connect.StoreServiceDeleteProcedure,
+		snapshotv1connect.StoreServiceAcceptProcedure,
 	}
 	if !adminFetchesCopy && !slices.Contains(callsWithPermit, path) {
 		controller.Refuse(w, r, fault.New(fault.Denied, "a controller does not pass that on to a store"))

@@ -153,7 +153,7 @@ func newRow(machine trust.Device, plan *snapshotv1.Plan, store signed.Store, rep
 		Plan: plan.GetName(), Paths: slices.Clone(plan.GetPaths()),
 		FirstBackup: holding.GetFirst(), LastBackup: holding.GetLast().GetTime(),
 		Files: holding.GetLast().GetFiles(), Bytes: holding.GetLast().GetBytes(), ShrunkFrom: holding.GetShrunkFrom(),
-		StoredBytes:  holding.GetStoredBytes(),
+		StoredBytes: holding.GetStoredBytes(), SizeAccepted: holding.GetLast().GetAccepted(),
 		LastVerified: holding.GetVerification().GetPassed(), RestoreSeconds: holding.GetVerification().GetRestoreSeconds(),
 		Damaged: holding.GetVerification().GetDamaged(), Unreadable: member.IsUnreadable(holding.GetVerification()),
 	}
@@ -189,6 +189,14 @@ type rowFacts struct {
 // setState fills in the row's State, Reason and Unreported.
 func (f rowFacts) setState(now time.Time) {
 	state, reason := f.stateAndReason(now)
+	target := f.row.GetMaxRestoreSeconds()
+	switch {
+	case f.row.GetShrunkFrom() != 0 && (state == member.OK || state == member.Unverified):
+		state = member.Shrunk
+	case state == member.OK && target != 0 && f.row.GetRestoreSeconds() > target:
+		state = member.Slow
+	}
+
 	const lossShownFor = 30 * 24 * time.Hour
 	if replaced := time.UnixMilli(f.holding.GetReplaced()); reason == "" && now.Sub(replaced) < lossShownFor {
 		reason = "the backups from before " + replaced.UTC().Format(time.DateOnly) + " have disappeared from the store"
@@ -198,7 +206,8 @@ func (f rowFacts) setState(now time.Time) {
 	f.row.Reason = fmt.Sprintf("%.1200s", reason)
 }
 
-// stateAndReason returns the worst state that applies to the row. The cases go from worst to best.
+// stateAndReason returns the worst state that applies to the row, apart from its size and speed.
+// The cases go from worst to best.
 func (f rowFacts) stateAndReason(now time.Time) (state, reason string) {
 	attempt := f.machine.GetAttempts()[f.plan.GetName()]
 	verification := f.holding.GetVerification()

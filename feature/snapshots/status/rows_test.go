@@ -18,6 +18,10 @@ func TestOnlyARecentCompleteAndVerifiedBackupIsOK(t *testing.T) {
 	}{
 		"all is well":             {func(*rowFacts) {}, "ok"},
 		"the machine is off":      {func(f *rowFacts) { f.machine = nil }, "ok"},
+		"much smaller":            {func(f *rowFacts) { f.row.ShrunkFrom = 9 }, "shrunk"},
+		"smaller, and unverified": {func(f *rowFacts) { f.row.ShrunkFrom, f.storeOffline = 9, true }, "shrunk"},
+		"smaller, and too old":    {func(f *rowFacts) { f.row.ShrunkFrom, f.row.Due = 9, ago(1) }, "overdue"},
+		"slow to restore":         {func(f *rowFacts) { f.row.RestoreSeconds, f.row.MaxRestoreSeconds = 61, 60 }, "slow"},
 		"too old":                 {func(f *rowFacts) { f.row.Due = ago(1) }, "overdue"},
 		"a path is missing":       {func(f *rowFacts) { f.holding.Last.Partial = "/srv does not exist" }, "partial"},
 		"never verified":          {func(f *rowFacts) { f.holding.Verification = nil }, "unverified"},

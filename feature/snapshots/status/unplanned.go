@@ -12,11 +12,13 @@ import (
 	"warren/mesh/identity"
 )
 
-// unplannedServers returns the servers that no plan covers, sorted by name.
+// unplannedServers returns the servers that no plan covers and that are not backed up in another
+// way, sorted by name.
 func (c *Controller) unplannedServers(set *signed.Set, now time.Time) (servers []*snapshotv1.Server) {
 	roster := c.host.Roster()
 	for machine := range c.member.Trust().Devices() {
-		if !signed.Managed(machine) || machine.Ended(now) || !isServer(roster.Machine(machine.ID.String())) {
+		listed := roster.Machine(machine.ID.String())
+		if !signed.Managed(machine) || machine.Ended(now) || !isServer(listed) || fleet.IsBackedUpElsewhere(listed) {
 			continue
 		}
 		if !slices.ContainsFunc(set.Plans, func(plan signed.Plan) bool { return plan.Selects(machine) }) {
@@ -34,14 +36,12 @@ func isServer(m *fleetv1.Machine) bool {
 	return slices.Contains(m.GetTags(), "server") || (m.GetRole() == "device" && !isPersonal)
 }
 
-// Unplanned returns the NodeIDs of the servers that no plan covers, for the monthly report. A mesh without
-// a store has none, since it backs up in some other way.
+// Unplanned returns the NodeIDs of the servers that no plan covers, for the monthly report.
 func (c *Controller) Unplanned(now time.Time) map[string]bool {
 	byNode := map[string]bool{}
-	if set, _ := c.documents(); len(set.Stores) > 0 {
-		for _, server := range c.unplannedServers(set, now) {
-			byNode[server.GetNode()] = true
-		}
+	set, _ := c.documents()
+	for _, server := range c.unplannedServers(set, now) {
+		byNode[server.GetNode()] = true
 	}
 	return byNode
 }

@@ -56,7 +56,8 @@ func retained(times []time.Time, keep *snapshotv1.Keep, now time.Time) []bool {
 }
 
 // expiredRuns returns the runs of one plan that its retention rule does not keep. It applies the rule
-// to complete, partial and interrupted runs separately, so that no run displaces a better one.
+// to complete, partial and interrupted runs separately, so that no run displaces a better one. While
+// the backups have shrunk, the last ones from before stay too.
 func expiredRuns(runs []*snapshotv1.Run, keep *snapshotv1.Keep, now time.Time) (expired []*snapshotv1.Run) {
 	var complete, partial, adopted []*snapshotv1.Run
 	for _, run := range runs {
@@ -76,8 +77,9 @@ func expiredRuns(runs []*snapshotv1.Run, keep *snapshotv1.Keep, now time.Time) (
 		for _, run := range group {
 			times = append(times, time.UnixMilli(run.GetTime()))
 		}
+		beforeShrinking := runsBeforeShrinking(group, shrunkFrom(runs))
 		for i, stays := range retained(times, keep, now) {
-			if !stays && group[i] != runs[len(runs)-1] {
+			if !stays && group[i] != runs[len(runs)-1] && !slices.Contains(beforeShrinking, group[i]) {
 				expired = append(expired, group[i])
 			}
 		}

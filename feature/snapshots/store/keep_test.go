@@ -83,17 +83,6 @@ func TestKeepingIsBoundedAndWhatExpiredStaysSo(t *testing.T) {
 	}
 }
 
-func TestAShrunkBackupStaysMarkedForThreeRuns(t *testing.T) {
-	l, now := &snapshotv1.Ledger{}, at("2026-01-01 00")
-	for i, c := range [][2]int64{{1000, 0}, {600, 0}, {200, 1000}, {200, 1000}, {200, 600}, {200, 0}} {
-		appendRun(l, &snapshotv1.Run{Bytes: c[0]}, "files", now)
-		appendRun(l, &snapshotv1.Run{Bytes: 1 << 30}, "other", now)
-		if got := holdings("own", l, 0)[0].GetShrunkFrom(); got != c[1] {
-			t.Errorf("run %d has shrunk from %d, want %d", i, got, c[1])
-		}
-	}
-}
-
 func TestABackupFromTheFutureDisplacesNoOther(t *testing.T) {
 	ledger := &snapshotv1.Ledger{}
 	arrivals := []string{"2024-12-31 02", "2025-12-31 02", "2031-06-01 02", "2026-06-02 02"}

@@ -225,19 +225,6 @@ func holdings(repositoryName string, ledger *snapshotv1.Ledger, usedBytes int64)
 	return result
 }
 
-// shrunkFrom returns the size of the largest recent run if the last run has less than half of it, and
-// otherwise 0. It looks at several earlier runs, so that one more small run does not end the alert.
-func shrunkFrom(runs []*snapshotv1.Run) (size int64) {
-	const comparedRuns = 3
-	last := len(runs) - 1
-	for _, earlier := range runs[max(0, last-comparedRuns):last] {
-		if runs[last].GetBytes() < earlier.GetBytes()/2 {
-			size = max(size, earlier.GetBytes())
-		}
-	}
-	return size
-}
-
 // openPassword returns the repository's password, and keeps the password file encrypted to this
 // machine and the current admins. If the repository does not exist, openPassword creates it if
 // mayCreate is set, and fails with errMissing otherwise.

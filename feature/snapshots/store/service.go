@@ -167,6 +167,7 @@ func appendRun(ledger *snapshotv1.Ledger, run *snapshotv1.Run, plan string, now 
 		}
 	}
 	ledger.Runs = append(ledger.Runs, run)
+	judgeSize(runsByPlan(ledger)[plan])
 }
 
 // Prepare implements StoreService. It sets a store's folder or bucket up before the admin signs the store.

@@ -11,7 +11,7 @@ import (
 )
 
 // noLongerPresent is the reason of an alert that ended with its thing or machine.
-const noLongerPresent = "no longer present"
+const noLongerPresent = fleet.NoLongerPresent
 
 // verdict is what a machine's newest reading says of a thing for which a default
 // rule no longer holds.

@@ -65,6 +65,7 @@ type instance struct {
 	switchedOff bool      // it is ending because its rule was switched off
 	removed     bool      // it is ending because its thing or machine is gone
 	grouped     bool      // it is ending because another alert counts its row
+	endReason   string    // that of a judged alert which is ending
 	excused     bool      // another alert stands for it
 	lapsed      bool      // the rule did not hold for it last time
 	reading     time.Time // the newest that matched

@@ -65,7 +65,8 @@ func (s *state) watchJudged(m *mesh, set *ruleSet, group string, listed map[stri
 	for id, in := range s.Active[key] {
 		a, isListed := listed[id]
 		in.Stale = a.Unknown
-		if !isListed {
+		in.endReason = a.EndReason
+		if !isListed || a.EndReason != "" {
 			s.end(m, in, now)
 		}
 	}
@@ -73,7 +74,7 @@ func (s *state) watchJudged(m *mesh, set *ruleSet, group string, listed map[stri
 	for id, a := range listed {
 		machine := m.Machine(a.Node)
 		isUnmonitored := a.Node != "" && (machine == nil || machine.GetPrivate())
-		if a.Unknown || isUnmonitored {
+		if a.Unknown || a.EndReason != "" || isUnmonitored {
 			continue
 		}
 

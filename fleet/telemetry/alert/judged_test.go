@@ -54,6 +54,17 @@ func TestAGroupOfJudgedAlertsEndsNoneOfAnother(t *testing.T) {
 	})
 }
 
+func TestAJudgedAlertSaysWhyItEndsWithoutACure(t *testing.T) {
+	story(t, func(t *testing.T, c *controller) {
+		exploited := fleet.JudgedAlert{Rule: fleet.VulnerabilityExploited, Node: idOf("web"), Severity: "critical", Summary: "web has a hole"}
+		c.judge(fleet.AdvisoryAlerts, exploited)
+		c.pass(time.Minute, "firing: web has a hole")
+		c.judge(fleet.AdvisoryAlerts, exploited.EndedAs(fleet.RiskAccepted))
+		c.pass(time.Minute, "resolved: web has a hole (risk accepted)")
+		c.pass(time.Minute)
+	})
+}
+
 func TestAJudgedAlertMayBeAboutNoDevice(t *testing.T) {
 	story(t, func(t *testing.T, c *controller) {
 		c.judge(fleet.AdvisoryAlerts, fleet.JudgedAlert{Rule: fleet.VulnerabilityFeedOld, Thing: "debian", Severity: "warning", Summary: "The feed is old"})

@@ -87,6 +87,7 @@ func (s *state) resolve(a *fleetv1.Alert, now time.Time) {
 func (s *state) end(m *mesh, in *instance, now time.Time) {
 	if in.Published {
 		a := in.alert(m, now)
+		a.ResolvedReason = in.endReason
 		if in.removed {
 			a.ResolvedReason = noLongerPresent
 		} else if in.switchedOff {

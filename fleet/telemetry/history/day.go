@@ -85,7 +85,9 @@ type Incident struct {
 	Until int64 `json:"until"`
 	Ended bool  `json:"ended,omitempty"`
 	// Removed tells that it ended because its machine or thing left, or its rule was switched off.
-	Removed        bool   `json:"removed,omitempty"`
+	Removed bool `json:"removed,omitempty"`
+	// Accepted tells that it ended because somebody accepted the risk. Removed is then set too.
+	Accepted       bool   `json:"accepted,omitempty"`
 	Acknowledged   int64  `json:"acknowledged,omitempty"`
 	AcknowledgedBy string `json:"acknowledged_by,omitempty"`
 }
@@ -217,6 +219,7 @@ func (i *Incident) absorb(next Incident) bool {
 		i.Until = next.Until
 		i.Ended = true
 		i.Removed = next.Removed
+		i.Accepted = next.Accepted
 	case !i.Ended:
 		i.Until = max(i.Until, next.Until)
 	}

@@ -165,6 +165,7 @@ func (h *History) recordIncidents(alerts []*fleetv1.Alert, now int64) {
 			h.acknowledge(&in.Incident, a, now)
 		}
 		in.Removed = m == nil || keyOf(m) != in.key || a.GetResolvedReason() != ""
+		in.Accepted = a.GetResolvedReason() == fleet.RiskAccepted
 		h.add(in, now)
 		h.ended[s] = in.Until
 	}

@@ -26,7 +26,7 @@ func (l language) word(english string) string {
 		"Was: ": "Zuvor: ", "Machines: ": "Geräte: ", "Site: ": "Standort: ", "Customer: ": "Kunde: ", "Started: ": "Beginn: ",
 		"Ended: ": "Ende: ", "Reason: ": "Grund: ", "Escalated: ": "Eskaliert: ", "What to do: ": "Was zu tun ist: ",
 		"Acknowledge: ": "Bestätigen: ", "Notification ": "Benachrichtigung ", "not acknowledged within ": "nicht bestätigt binnen ",
-		"Affects: ": "Betrifft: ", "and others": "und weitere", "grouped": "zusammengefasst",
+		"Affects: ": "Betrifft: ", "and others": "und weitere", "grouped": "zusammengefasst", fleet.RiskAccepted: "Risiko akzeptiert",
 		" at ": " bei ", "%d customers": "%d Kunden", " and elsewhere": " und anderswo", "Open in the console": "In der Konsole öffnen",
 		"Threshold: ": "Schwellenwert: ", "Device: ": "Gerät: ", "Priority: ": "Priorität: ", "From: ": "Von: ", "Assigned to: ": "Zugewiesen an: ", "Answer due: ": "Antwort fällig: ",
 		newTicket: "Neues Ticket", newReply: "Neue Antwort", alertedAgain: "Erneuter Alarm", missedDeadline: "Frist verpasst",

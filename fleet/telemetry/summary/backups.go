@@ -30,8 +30,25 @@ func (m *month) backedUp(tones ...string) []*machine {
 	})
 }
 
-func (m *month) unplannedServers() []*machine {
-	return m.computers(func(c *report.Condition) bool { return c != nil && c.Unplanned })
+// withoutPlan returns the computers that no plan covered at the end, and for which holds is true.
+func (m *month) withoutPlan(holds func(*machine) bool) []*machine {
+	all := m.computers(func(c *report.Condition) bool { return c != nil && len(c.Backups) == 0 })
+	return slices.DeleteFunc(all, func(d *machine) bool { return !holds(d) })
+}
+
+func backedUpElsewhere(d *machine) bool { return d.backedUpElsewhere }
+func unplannedServer(d *machine) bool   { return d.last.Unplanned && !d.backedUpElsewhere }
+
+// withoutKnownBackup returns the computers whose backups are unknown because no plan covers any
+// computer. Once some are said to be backed up in another way, only the other servers count.
+func (m *month) withoutKnownBackup() []*machine {
+	switch {
+	case len(m.backedUp(good, remarks, unknown, bad)) > 0:
+		return nil
+	case len(m.withoutPlan(backedUpElsewhere)) > 0:
+		return m.withoutPlan(unplannedServer)
+	}
+	return m.withoutPlan(func(*machine) bool { return true })
 }
 
 // judgeBackups adds to the reasons of a verdict.
@@ -43,7 +60,9 @@ func (m *month) judgeBackups(say func(holds bool, tone, sentence string)) {
 	of := func(list []*machine) string { return m.Machines(len(list), true) }
 	say(len(lacking) > 0, bad, m.T("Backups of %s have failed or are overdue.", "Die Datensicherung von %s ist fehlgeschlagen oder überfällig.", of(lacking)))
 	say(len(doubtful) > 0, remarks, m.T("Backups of %s are not known to restore in full.", "Bei %s ist nicht belegt, dass sich die Daten vollständig wiederherstellen lassen.", of(doubtful)))
-	unplanned := len(m.unplannedServers())
+	none := m.withoutKnownBackup()
+	say(len(none) > 0, unknown, m.T("We know of no backup of %s.", "Von %s ist uns keine Datensicherung bekannt.", of(none)))
+	unplanned := len(m.withoutPlan(unplannedServer))
 	say(unplanned > 0, remarks, m.T("Servers without a backup plan: %d.", "Server ohne Sicherungsplan: %d.", unplanned))
 	say(len(blind) > 0, unknown, m.T("The state of the backups of %s is unknown.", "Der Stand der Datensicherung von %s ist unbekannt.", of(blind)))
 	say(len(sound) > 0 && len(lacking)+len(doubtful)+len(blind) == 0, good,
@@ -54,21 +73,24 @@ func (m *month) backupIncidents() []incident {
 	return slices.DeleteFunc(slices.Clone(m.incidents), func(in incident) bool { return !slices.Contains(report.BackupRules(), in.Rule) })
 }
 
-// hasBackups is false where backup plans are not used, which leaves their section out.
+// hasBackups is false where the report has no computers, which leaves the section out.
 func (m *month) hasBackups() bool {
-	return len(m.backedUp(good, remarks, unknown, bad))+len(m.backupIncidents())+len(m.unplannedServers()) > 0
+	return len(m.computers(func(*report.Condition) bool { return true }))+len(m.backupIncidents()) > 0
 }
 
 func (m *month) backups(p *report.Page) {
 	p.Add("<h2>%s</h2>\n", m.T("Backups", "Datensicherung"))
 	alerts := m.backupIncidents()
-	servers := m.unplannedServers()
-	without := m.computers(func(c *report.Condition) bool { return c != nil && len(c.Backups) == 0 && !c.Unplanned })
+	servers := m.withoutPlan(unplannedServer)
+	elsewhere := m.withoutPlan(backedUpElsewhere)
+	without := m.withoutPlan(func(d *machine) bool { return !unplannedServer(d) && !backedUpElsewhere(d) })
 	blind := m.computers(func(c *report.Condition) bool { return c == nil })
 	paragraph(p, "",
 		m.T("A backup counts as verified once files from it were restored and found unchanged.", "Eine Sicherung gilt als geprüft, wenn Dateien daraus wiederhergestellt wurden und unverändert waren."),
 		when(len(servers) > 0, m.T("Servers without a backup plan (%d): %s.", "Server ohne Sicherungsplan (%d): %s.", len(servers), m.list(names(servers), maxRows))),
 		when(len(without) > 0, m.T("No backup plan covers: %s.", "Keinen Sicherungsplan gibt es für: %s.", m.list(names(without), maxRows))),
+		when(len(elsewhere) > 0, m.T("Backed up in another way, which this report does not check: %s.",
+			"Auf andere Weise gesichert, was dieser Bericht nicht prüft: %s.", m.list(names(elsewhere), maxRows))),
 		when(len(blind) > 0, m.T("Nothing is known of: %s.", "Keine Angaben gibt es zu: %s.", m.list(names(blind), maxRows))))
 	var rows [][]string
 	for _, tone := range []string{bad, unknown, remarks, good} {
@@ -94,6 +116,7 @@ func (m *month) backupState(b report.Backup) string {
 	}
 	return cmp.Or(strings.Join(titles, ", "),
 		when(b.State == "ok", m.T("In order", "In Ordnung")),
+		when(b.State == "slow", m.T("Slow to restore", "Wiederherstellung dauert zu lange")),
 		when(b.State == "never", m.T("First backup not yet due", "Erste Sicherung noch nicht fällig")),
 		when(b.State == "unverified", m.T("Not verified", "Nicht geprüft")),
 		m.T("Unknown", "Unbekannt"))

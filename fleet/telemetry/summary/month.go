@@ -9,6 +9,7 @@ import (
 	"time"
 
 	deskv1 "warren/api/warren/desk/v1"
+	"warren/fleet"
 	"warren/fleet/report"
 	"warren/fleet/telemetry/history"
 	"warren/mesh/identity"
@@ -59,6 +60,8 @@ type machine struct {
 	// present tells that it was still there at the end, and last is its condition then, or nil.
 	present bool
 	last    *report.Condition
+	// backedUpElsewhere tells that its tags say so today, or did at the end.
+	backedUpElsewhere bool
 }
 
 // uptime has seconds by state.
@@ -111,6 +114,7 @@ func (m *month) read(ctx context.Context, h *history.History, sel *selection) er
 			d.Name = listed.GetName()
 			d.Site = listed.GetSite()
 			d.Kind = history.KindOf(listed)
+			d.backedUpElsewhere = fleet.IsBackedUpElsewhere(listed)
 		}
 		m.settle(d)
 		if len(d.Spans)+len(d.Incidents) > 0 {
@@ -173,6 +177,7 @@ func (m *month) settle(d *machine) {
 			in.Until = to
 			in.Ended = false
 			in.Removed = false
+			in.Accepted = false
 		}
 		if in.Acknowledged > to && m.to.Before(m.now) {
 			in.Acknowledged = 0
@@ -190,6 +195,7 @@ func (m *month) settle(d *machine) {
 	d.present = d.Spans[len(d.Spans)-1].To == to
 	if n := len(d.conditions); d.present && n > 0 && d.conditions[n-1].Time >= m.to.Add(-maxAge).Unix() {
 		d.last = d.conditions[n-1]
+		d.backedUpElsewhere = d.backedUpElsewhere || d.last.BackedUpElsewhere
 	}
 }
 

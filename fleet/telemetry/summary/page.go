@@ -136,8 +136,8 @@ func (m *month) figures(p *report.Page) {
 	p.Add("<dl class=\"figures\">\n")
 	figure(m.tone(m.total), m.T("Availability", "Verfügbarkeit"), m.percent(m.total.percent()), m.T("target: %s", "Ziel: %s", m.percent(m.target)))
 	open, critical := m.open()
-	figure(cmp.Or(when(critical > 0, bad), when(open > 0, remarks), when(m.patchy(), unknown), good), m.T("Incidents", "Störungen"),
-		fmt.Sprint(len(m.incidents)), m.T("still open: %d", "noch offen: %d", open))
+	figure(cmp.Or(when(critical > 0, bad), when(open > 0, remarks), when(m.patchy() || m.cut, unknown), good), m.T("Incidents", "Störungen"),
+		when(m.cut, "≥\u00a0")+fmt.Sprint(len(m.incidents)), m.T("still open: %d", "noch offen: %d", open))
 	_, security := m.waiting()
 	blind, none := len(m.computers(updatesUnknown)) > 0, len(m.computers(func(*report.Condition) bool { return true })) == 0
 	note := m.T("security updates waiting:\u00a0%s", "offene Sicherheitsupdates:\u00a0%s", cmp.Or(
@@ -215,9 +215,16 @@ func (m *month) incidentList(p *report.Page) {
 		when(len(m.incidents) == 0, m.T("No incident was recorded.", "Es wurde keine Störung aufgezeichnet.")),
 		when(len(reactions) > 0, m.T("A technician acknowledged %d of %d, after %s on average.", "%d von %d hat ein Techniker bestätigt (im Mittel: %s).", len(reactions), len(m.incidents), mean(reactions))),
 		when(len(repairs) > 0, m.T("%d of %d ended, after %s on average.", "Behoben wurden %d von %d (im Mittel: %s).", len(repairs), len(m.incidents), mean(repairs))),
+		m.acceptedIncidents(),
 		when(m.cut, m.T("Some devices had more incidents on one day than are kept.", "Einzelne Geräte hatten an einem Tag mehr Störungen, als gespeichert werden.")),
 		m.atLeast())
 	m.incidentTable(p, slices.Clone(m.incidents))
+}
+
+// acceptedIncidents counts the incidents that ended because somebody accepted the risk. It is empty for none.
+func (m *month) acceptedIncidents() string {
+	n := len(slices.DeleteFunc(slices.Clone(m.incidents), func(in incident) bool { return !in.Accepted }))
+	return when(n > 0, m.T("Accepted as a risk, and not resolved: %s.", "Als Risiko akzeptiert und nicht behoben: %s.", m.Count(n, "incident", "Störung", "Störungen")))
 }
 
 // incidentTable lists the most important of some incidents, and reorders all.
@@ -233,7 +240,8 @@ func (m *month) incidentTable(p *report.Page, all []incident) {
 			strings.ReplaceAll(m.moment(in.Fired), " ", "\u00a0"), m.list(in.machines, 3),
 			joined(": ", cmp.Or(m.Rule(in.Rule), in.Rule), in.Thing) + when(in.Severity == "critical", m.T(" (critical)", " (kritisch)")),
 			cmp.Or(when(in.Acknowledged != 0, m.duration(in.Acknowledged-in.Fired)), dash),
-			cmp.Or(when(!in.Ended, m.T("still open", "noch offen")), when(in.Removed, m.T("withdrawn", "entfallen")), m.duration(in.Until-in.Fired)),
+			cmp.Or(when(!in.Ended, m.T("still open", "noch offen")), when(in.Accepted, m.T("risk accepted", "Risiko akzeptiert")),
+				when(in.Removed, m.T("withdrawn", "entfallen")), m.duration(in.Until-in.Fired)),
 		})
 	}
 	m.table(p, []string{
@@ -328,6 +336,8 @@ func (m *month) planning(p *report.Page) {
 	blind := m.computers(func(c *report.Condition) bool { return c == nil })
 	undated := m.withSupport(support.Unknown)
 	paragraph(p, "",
+		when(m.unlistedPlans() > 0, m.T("Further failing parts and expiring certificates that are not listed: %d.",
+			"Weitere defekte Teile und ablaufende Zertifikate, die nicht aufgeführt sind: %d.", m.unlistedPlans())),
 		when(len(rows) == 0, m.T("We know of no disk that is filling or failing, and no watched certificate that expires soon.",
 			"Uns ist kein volllaufender oder defekter Datenträger und kein bald ablaufendes überwachtes Zertifikat bekannt.")),
 		when(len(rows)+len(undated)+len(blind) == 0, m.T("No system is near its end of support.", "Kein System steht kurz vor dem Supportende.")),

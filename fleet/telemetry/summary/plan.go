@@ -66,6 +66,14 @@ func (m *month) plans() (out []plan) {
 	return out
 }
 
+// unlistedPlans counts what the conditions had no room for.
+func (m *month) unlistedPlans() (n int) {
+	for _, d := range m.where(func(d *machine) bool { return d.last != nil }) {
+		n += d.last.Unlisted
+	}
+	return n
+}
+
 // untilFull projects the growth of the fullest disk over the period. It is at most report.Horizon.
 func (d *machine) untilFull() time.Duration {
 	first := d.conditions[slices.IndexFunc(d.conditions, func(c *report.Condition) bool { return c.Mount == d.last.Mount })]

@@ -212,7 +212,7 @@ func (m *month) csv() []byte {
 	}
 	records := [][]string{{
 		"device", "site", "customer", "rule", "thing", "severity", "fired_utc", "acknowledged_utc", "acknowledged_by", "ended_utc",
-		"seconds_to_acknowledge", "seconds_to_resolve",
+		"seconds_to_acknowledge", "seconds_to_resolve", "outcome",
 	}}
 	for _, d := range m.machines {
 		for _, in := range d.Incidents {
@@ -220,6 +220,7 @@ func (m *month) csv() []byte {
 			records = append(records, []string{
 				d.Name, d.Site, d.Customer, in.Rule, in.Thing, in.Severity, stamp(in.Fired, true), stamp(in.Acknowledged, seen), in.AcknowledgedBy,
 				stamp(in.Until, in.Ended), since(in.Fired, in.Acknowledged, seen), since(in.Fired, in.Until, in.Ended && !in.Removed),
+				cmp.Or(when(!in.Ended, "open"), when(in.Accepted, fleet.RiskAccepted), when(in.Removed, "withdrawn"), "resolved"),
 			})
 		}
 	}

@@ -91,6 +91,7 @@ func (f *fakeMesh) fill(from, to time.Time) {
 		for _, m := range f.roster.GetMachines() {
 			r := &history.Row{Name: m.GetName(), Kind: history.KindOf(m), Named: b, Condition: &report.Condition{Time: b - 1, Score: new(uint32(100)), UpdatesKnown: true, OS: "debian", Version: "13"}}
 			r.Condition.Vulnerabilities = &report.Vulnerabilities{Known: true}
+			r.Condition.BackedUpElsewhere = true
 			next := a
 			for _, s := range within(nil, f.states[m.GetId()], a, b) {
 				r.Spans, next = history.Extend(history.Extend(r.Spans, history.Span{From: next, To: s.From, State: history.Up}), s), s.To
@@ -239,7 +240,7 @@ func TestACustomerHasOnlyTheDaysOnWhichAMachineWasTheirs(t *testing.T) {
 	page := f.november()
 	contains(t, page, `class="verdict good`, "Availability was 100%", "(2):</b> till, web", "at the end (1):</b> retired")
 	sheet := f.page("admin", &fleetv1.RenderReportRequest{Format: "csv"}, "acme")
-	contains(t, sheet, "\r\ntill,,acme,MachineDown,,critical,2025-11-06 23:00:00,2025-11-06 23:05:00,anna,2025-11-07 00:00:00,300,3600\r\n")
+	contains(t, sheet, "\r\ntill,,acme,MachineDown,,critical,2025-11-06 23:00:00,2025-11-06 23:05:00,anna,2025-11-07 00:00:00,300,3600,resolved\r\n")
 	asAnna := func(req *fleetv1.RenderSummaryRequest) string {
 		req.Request = &fleetv1.RenderReportRequest{Month: "2025-11"}
 		return f.render("anna", req)

@@ -65,6 +65,19 @@ func (m *month) unrecorded() float64 {
 // patchy tells that so much of the period is unrecorded that counts of it are lower bounds.
 func (m *month) patchy() bool { return m.unrecorded() > 100-m.target }
 
+// judgeAcceptedRisks adds to the reasons of a verdict.
+func (m *month) judgeAcceptedRisks(say func(holds bool, tone, sentence string)) {
+	incidents := m.acceptedIncidents()
+	say(incidents != "", remarks, incidents)
+
+	var vulnerabilities uint32
+	for _, d := range m.computers(func(c *report.Condition) bool { return c != nil }) {
+		vulnerabilities += d.last.AcceptedRisks
+	}
+	say(vulnerabilities > 0, remarks, m.T("Vulnerabilities that stay open as accepted risks, counted for each machine: %d.",
+		"Schwachstellen, die als akzeptierte Risiken offen bleiben, je Gerät gezählt: %d.", vulnerabilities))
+}
+
 func (m *month) verdict() verdict {
 	var v verdict
 	var tones []string
@@ -110,7 +123,7 @@ func (m *month) verdict() verdict {
 	say(!m.patchy() && len(blank) > 0, unknown, m.T("The state of %s was unknown most of the time.", "Der Zustand von %s war die meiste Zeit unbekannt.", m.Devices(len(blank), true)))
 
 	open, critical := m.open()
-	count := m.Count(len(m.incidents), "incident", "Störung", "Störungen")
+	count := when(m.cut, m.T("at least ", "mindestens ")) + m.Count(len(m.incidents), "incident", "Störung", "Störungen")
 	switch {
 	case len(m.incidents) == 0:
 		say(true, good, m.T("No incident was recorded.", "Es wurde keine Störung aufgezeichnet."))
@@ -122,6 +135,8 @@ func (m *month) verdict() verdict {
 		say(true, bad, m.T("We recorded %s, with %d still open at the end (%d critical).",
 			"Wir haben %s aufgezeichnet, davon am Ende noch offen: %d (kritisch: %d).", count, open, critical))
 	}
+	say(m.cut, unknown, m.T("There were more incidents than are kept.", "Es gab mehr Störungen, als gespeichert werden."))
+	m.judgeAcceptedRisks(say)
 
 	m.judgeBackups(say)
 	m.judgeTickets(say)
@@ -137,7 +152,7 @@ func (m *month) verdict() verdict {
 	say(len(partly) > 0, remarks, m.T("Some security checks gave no result on %s.", "Auf %s blieben einzelne Sicherheitsprüfungen ohne Ergebnis.", on(partly)))
 	m.judgeVulnerabilities(say)
 	m.judgeSupport(say)
-	plans := len(m.plans())
+	plans := len(m.plans()) + m.unlistedPlans()
 	say(plans > 0, remarks, m.T("We recommend planning for %s.", "Wir empfehlen, %s einzuplanen.", m.Count(plans, "item", "Punkt", "Punkte")))
 	near, past := m.due.countDates()
 	say(near == 1, remarks, m.T("One due date is coming up.", "Ein Termin steht an."))

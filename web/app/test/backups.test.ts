@@ -10,6 +10,7 @@ const of = (row: MessageInitShape<typeof RowSchema>, now = 1000): string => stan
 it("only a backup that is ok, has not shrunk and meets its targets is green", () => {
 	expect([of({}), of({ maxRestoreSeconds: 60n })]).toEqual(["ok ok", "ok ok"]);
 	expect(of({ shrunkFrom: 1n })).toBe("shrunk warn");
+	expect([of({ state: "shrunk", shrunkFrom: 1n }), of({ state: "slow", maxRestoreSeconds: 59n })]).toEqual(["shrunk warn", "slow warn"]);
 	expect(of({ maxRestoreSeconds: 59n })).toBe("slow warn");
 	expect(of({ maxRestoreSeconds: 59n, restoreSeconds: 0n })).toBe("unverified warn");
 	expect(of({}, 2001)).toBe("overdue bad");

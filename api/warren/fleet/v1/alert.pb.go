@@ -127,7 +127,7 @@ type Alert struct {
 	DefaultRule bool `protobuf:"varint,24,opt,name=default_rule,json=defaultRule,proto3" json:"default_rule,omitempty"`
 	// Of a resolved alert: "no longer present" where its thing or machine was removed,
 	// "switched off" where its rule was, "grouped" where an alert that counts rows has taken its
-	// place, and empty where it ended in any other way.
+	// place, "risk accepted" where somebody has accepted its cause, and empty where it ended in any other way.
 	ResolvedReason string `protobuf:"bytes,25,opt,name=resolved_reason,json=resolvedReason,proto3" json:"resolved_reason,omitempty"`
 	// Of a grouped alert: "switch" for a switch and what is behind it, "site" where everything
 	// at a site is down, "unpolled" for devices that nobody polls, which are not known to be

@@ -34,6 +34,7 @@ const (
 	Work_WORK_BROWSE      Work = 4
 	Work_WORK_RESTORE     Work = 5
 	Work_WORK_DELETE      Work = 6
+	Work_WORK_ACCEPT      Work = 7
 )
 
 // Enum value maps for Work.
@@ -46,6 +47,7 @@ var (
 		4: "WORK_BROWSE",
 		5: "WORK_RESTORE",
 		6: "WORK_DELETE",
+		7: "WORK_ACCEPT",
 	}
 	Work_value = map[string]int32{
 		"WORK_UNSPECIFIED": 0,
@@ -55,6 +57,7 @@ var (
 		"WORK_BROWSE":      4,
 		"WORK_RESTORE":     5,
 		"WORK_DELETE":      6,
+		"WORK_ACCEPT":      7,
 	}
 )
 
@@ -844,7 +847,7 @@ func (x *Ledger) GetReplaced() int64 {
 	return 0
 }
 
-// Run is one backup. All but the time is the machine's word.
+// Run is one backup. All but the time and the judgement of its size is the machine's word.
 type Run struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Plan  string                 `protobuf:"bytes,1,opt,name=plan,proto3" json:"plan,omitempty"`
@@ -858,7 +861,13 @@ type Run struct {
 	// The OS user who read the files.
 	User string `protobuf:"bytes,7,opt,name=user,proto3" json:"user,omitempty"`
 	// A hash of what the plan said to save.
-	Content       []byte `protobuf:"bytes,8,opt,name=content,proto3" json:"content,omitempty"`
+	Content []byte `protobuf:"bytes,8,opt,name=content,proto3" json:"content,omitempty"`
+	// The size that the plan's backups had before they shrank, or 0. Older stores did not record it.
+	ShrunkFrom *int64 `protobuf:"varint,9,opt,name=shrunk_from,json=shrunkFrom,proto3,oneof" json:"shrunk_from,omitempty"`
+	// Somebody has accepted the size of a later run, so no run is compared with this one.
+	Superseded bool `protobuf:"varint,10,opt,name=superseded,proto3" json:"superseded,omitempty"`
+	// Somebody has accepted the size of this run.
+	Accepted      bool `protobuf:"varint,11,opt,name=accepted,proto3" json:"accepted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -947,6 +956,27 @@ func (x *Run) GetContent() []byte {
 		return x.Content
 	}
 	return nil
+}
+
+func (x *Run) GetShrunkFrom() int64 {
+	if x != nil && x.ShrunkFrom != nil {
+		return *x.ShrunkFrom
+	}
+	return 0
+}
+
+func (x *Run) GetSuperseded() bool {
+	if x != nil {
+		return x.Superseded
+	}
+	return false
+}
+
+func (x *Run) GetAccepted() bool {
+	if x != nil {
+		return x.Accepted
+	}
+	return false
 }
 
 // Snapshot is one of restic's: the files of a run, or one dump.
@@ -1552,6 +1582,8 @@ type Permit struct {
 	KeepGoing     bool `protobuf:"varint,17,opt,name=keep_going,json=keepGoing,proto3" json:"keep_going,omitempty"`
 	ForgetMounts  bool `protobuf:"varint,18,opt,name=forget_mounts,json=forgetMounts,proto3" json:"forget_mounts,omitempty"`
 	NumericOwners bool `protobuf:"varint,19,opt,name=numeric_owners,json=numericOwners,proto3" json:"numeric_owners,omitempty"`
+	// For WORK_ACCEPT: the size of the backup that arrived at the time "at".
+	Bytes         int64 `protobuf:"varint,20,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1719,6 +1751,13 @@ func (x *Permit) GetNumericOwners() bool {
 	return false
 }
 
+func (x *Permit) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 var File_warren_snapshot_v1_snapshot_members_proto protoreflect.FileDescriptor
 
 const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
@@ -1797,7 +1836,7 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\breplaced\x18\x03 \x01(\x03R\breplaced\x1ab\n" +
 	"\x12VerificationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
-	"\x05value\x18\x02 \x01(\v2 .warren.snapshot.v1.VerificationR\x05value:\x028\x01\"\xdd\x01\n" +
+	"\x05value\x18\x02 \x01(\v2 .warren.snapshot.v1.VerificationR\x05value:\x028\x01\"\xcf\x02\n" +
 	"\x03Run\x12\x12\n" +
 	"\x04plan\x18\x01 \x01(\tR\x04plan\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12:\n" +
@@ -1806,7 +1845,15 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\x05bytes\x18\x05 \x01(\x03R\x05bytes\x12\x18\n" +
 	"\apartial\x18\x06 \x01(\tR\apartial\x12\x12\n" +
 	"\x04user\x18\a \x01(\tR\x04user\x12\x18\n" +
-	"\acontent\x18\b \x01(\fR\acontent\"P\n" +
+	"\acontent\x18\b \x01(\fR\acontent\x12$\n" +
+	"\vshrunk_from\x18\t \x01(\x03H\x00R\n" +
+	"shrunkFrom\x88\x01\x01\x12\x1e\n" +
+	"\n" +
+	"superseded\x18\n" +
+	" \x01(\bR\n" +
+	"superseded\x12\x1a\n" +
+	"\baccepted\x18\v \x01(\bR\bacceptedB\x0e\n" +
+	"\f_shrunk_from\"P\n" +
 	"\bSnapshot\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x124\n" +
 	"\asamples\x18\x02 \x03(\v2\x1a.warren.snapshot.v1.SampleR\asamples\"L\n" +
@@ -1864,7 +1911,7 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12)\n" +
 	"\x03run\x18\x02 \x01(\v2\x17.warren.snapshot.v1.RunR\x03run\x12\x1d\n" +
 	"\n" +
-	"read_error\x18\x03 \x01(\tR\treadError\"\x8f\x04\n" +
+	"read_error\x18\x03 \x01(\tR\treadError\"\xa5\x04\n" +
 	"\x06Permit\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x18\n" +
 	"\aexpires\x18\x02 \x01(\x03R\aexpires\x12,\n" +
@@ -1889,7 +1936,8 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\n" +
 	"keep_going\x18\x11 \x01(\bR\tkeepGoing\x12#\n" +
 	"\rforget_mounts\x18\x12 \x01(\bR\fforgetMounts\x12%\n" +
-	"\x0enumeric_owners\x18\x13 \x01(\bR\rnumericOwners*\x82\x01\n" +
+	"\x0enumeric_owners\x18\x13 \x01(\bR\rnumericOwners\x12\x14\n" +
+	"\x05bytes\x18\x14 \x01(\x03R\x05bytes*\x93\x01\n" +
 	"\x04Work\x12\x14\n" +
 	"\x10WORK_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fWORK_PREPARE\x10\x01\x12\r\n" +
@@ -1897,7 +1945,8 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\vWORK_VERIFY\x10\x03\x12\x0f\n" +
 	"\vWORK_BROWSE\x10\x04\x12\x10\n" +
 	"\fWORK_RESTORE\x10\x05\x12\x0f\n" +
-	"\vWORK_DELETE\x10\x062\xe7\x01\n" +
+	"\vWORK_DELETE\x10\x06\x12\x0f\n" +
+	"\vWORK_ACCEPT\x10\a2\xe7\x01\n" +
 	"\rStatusService\x12B\n" +
 	"\x04Sync\x12\x1a.warren.snapshot.v1.Report\x1a\x1e.warren.snapshot.v1.Assignment\x12I\n" +
 	"\x04List\x12\x1f.warren.snapshot.v1.ListRequest\x1a .warren.snapshot.v1.ListResponse\x12G\n" +
@@ -1907,7 +1956,7 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\x06Status\x12\x1b.warren.snapshot.v1.Nothing\x1a\x1a.warren.snapshot.v1.Report\x12<\n" +
 	"\x04Take\x12\x14.warren.v1.Statement\x1a\x1c.warren.snapshot.v1.Progress0\x01\x12?\n" +
 	"\aRestore\x12\x14.warren.v1.Statement\x1a\x1c.warren.snapshot.v1.Progress0\x01\x12W\n" +
-	"\rCompareOwners\x12(.warren.snapshot.v1.CompareOwnersRequest\x1a\x1c.warren.snapshot.v1.Progress2\xc9\x04\n" +
+	"\rCompareOwners\x12(.warren.snapshot.v1.CompareOwnersRequest\x1a\x1c.warren.snapshot.v1.Progress2\x86\x05\n" +
 	"\fStoreService\x12E\n" +
 	"\x05Begin\x12 .warren.snapshot.v1.BeginRequest\x1a\x1a.warren.snapshot.v1.Access\x12H\n" +
 	"\x06Finish\x12!.warren.snapshot.v1.FinishRequest\x1a\x1b.warren.snapshot.v1.Nothing\x128\n" +
@@ -1918,7 +1967,8 @@ const file_warren_snapshot_v1_snapshot_members_proto_rawDesc = "" +
 	"\x05Admit\x12\x14.warren.v1.Statement\x1a\x1a.warren.snapshot.v1.Backup\x12>\n" +
 	"\n" +
 	"ListOwners\x12\x14.warren.v1.Statement\x1a\x1a.warren.snapshot.v1.Owners\x12;\n" +
-	"\x06Delete\x12\x14.warren.v1.Statement\x1a\x1b.warren.snapshot.v1.NothingB*Z(warren/api/warren/snapshot/v1;snapshotv1b\x06proto3"
+	"\x06Delete\x12\x14.warren.v1.Statement\x1a\x1b.warren.snapshot.v1.Nothing\x12;\n" +
+	"\x06Accept\x12\x14.warren.v1.Statement\x1a\x1b.warren.snapshot.v1.NothingB*Z(warren/api/warren/snapshot/v1;snapshotv1b\x06proto3"
 
 var (
 	file_warren_snapshot_v1_snapshot_members_proto_rawDescOnce sync.Once
@@ -2028,25 +2078,27 @@ var file_warren_snapshot_v1_snapshot_members_proto_depIdxs = []int32{
 	36, // 45: warren.snapshot.v1.StoreService.Admit:input_type -> warren.v1.Statement
 	36, // 46: warren.snapshot.v1.StoreService.ListOwners:input_type -> warren.v1.Statement
 	36, // 47: warren.snapshot.v1.StoreService.Delete:input_type -> warren.v1.Statement
-	4,  // 48: warren.snapshot.v1.StatusService.Sync:output_type -> warren.snapshot.v1.Assignment
-	39, // 49: warren.snapshot.v1.StatusService.List:output_type -> warren.snapshot.v1.ListResponse
-	39, // 50: warren.snapshot.v1.StatusService.Copies:output_type -> warren.snapshot.v1.ListResponse
-	1,  // 51: warren.snapshot.v1.AgentService.Nudge:output_type -> warren.snapshot.v1.Nothing
-	5,  // 52: warren.snapshot.v1.AgentService.Status:output_type -> warren.snapshot.v1.Report
-	40, // 53: warren.snapshot.v1.AgentService.Take:output_type -> warren.snapshot.v1.Progress
-	40, // 54: warren.snapshot.v1.AgentService.Restore:output_type -> warren.snapshot.v1.Progress
-	40, // 55: warren.snapshot.v1.AgentService.CompareOwners:output_type -> warren.snapshot.v1.Progress
-	19, // 56: warren.snapshot.v1.StoreService.Begin:output_type -> warren.snapshot.v1.Access
-	1,  // 57: warren.snapshot.v1.StoreService.Finish:output_type -> warren.snapshot.v1.Nothing
-	19, // 58: warren.snapshot.v1.StoreService.Read:output_type -> warren.snapshot.v1.Access
-	1,  // 59: warren.snapshot.v1.StoreService.Prepare:output_type -> warren.snapshot.v1.Nothing
-	40, // 60: warren.snapshot.v1.StoreService.Verify:output_type -> warren.snapshot.v1.Progress
-	41, // 61: warren.snapshot.v1.StoreService.Browse:output_type -> warren.snapshot.v1.Folder
-	42, // 62: warren.snapshot.v1.StoreService.Admit:output_type -> warren.snapshot.v1.Backup
-	20, // 63: warren.snapshot.v1.StoreService.ListOwners:output_type -> warren.snapshot.v1.Owners
-	1,  // 64: warren.snapshot.v1.StoreService.Delete:output_type -> warren.snapshot.v1.Nothing
-	48, // [48:65] is the sub-list for method output_type
-	31, // [31:48] is the sub-list for method input_type
+	36, // 48: warren.snapshot.v1.StoreService.Accept:input_type -> warren.v1.Statement
+	4,  // 49: warren.snapshot.v1.StatusService.Sync:output_type -> warren.snapshot.v1.Assignment
+	39, // 50: warren.snapshot.v1.StatusService.List:output_type -> warren.snapshot.v1.ListResponse
+	39, // 51: warren.snapshot.v1.StatusService.Copies:output_type -> warren.snapshot.v1.ListResponse
+	1,  // 52: warren.snapshot.v1.AgentService.Nudge:output_type -> warren.snapshot.v1.Nothing
+	5,  // 53: warren.snapshot.v1.AgentService.Status:output_type -> warren.snapshot.v1.Report
+	40, // 54: warren.snapshot.v1.AgentService.Take:output_type -> warren.snapshot.v1.Progress
+	40, // 55: warren.snapshot.v1.AgentService.Restore:output_type -> warren.snapshot.v1.Progress
+	40, // 56: warren.snapshot.v1.AgentService.CompareOwners:output_type -> warren.snapshot.v1.Progress
+	19, // 57: warren.snapshot.v1.StoreService.Begin:output_type -> warren.snapshot.v1.Access
+	1,  // 58: warren.snapshot.v1.StoreService.Finish:output_type -> warren.snapshot.v1.Nothing
+	19, // 59: warren.snapshot.v1.StoreService.Read:output_type -> warren.snapshot.v1.Access
+	1,  // 60: warren.snapshot.v1.StoreService.Prepare:output_type -> warren.snapshot.v1.Nothing
+	40, // 61: warren.snapshot.v1.StoreService.Verify:output_type -> warren.snapshot.v1.Progress
+	41, // 62: warren.snapshot.v1.StoreService.Browse:output_type -> warren.snapshot.v1.Folder
+	42, // 63: warren.snapshot.v1.StoreService.Admit:output_type -> warren.snapshot.v1.Backup
+	20, // 64: warren.snapshot.v1.StoreService.ListOwners:output_type -> warren.snapshot.v1.Owners
+	1,  // 65: warren.snapshot.v1.StoreService.Delete:output_type -> warren.snapshot.v1.Nothing
+	1,  // 66: warren.snapshot.v1.StoreService.Accept:output_type -> warren.snapshot.v1.Nothing
+	49, // [49:67] is the sub-list for method output_type
+	31, // [31:49] is the sub-list for method input_type
 	31, // [31:31] is the sub-list for extension type_name
 	31, // [31:31] is the sub-list for extension extendee
 	0,  // [0:31] is the sub-list for field type_name
@@ -2058,6 +2110,7 @@ func file_warren_snapshot_v1_snapshot_members_proto_init() {
 		return
 	}
 	file_warren_snapshot_v1_snapshots_proto_init()
+	file_warren_snapshot_v1_snapshot_members_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -810,7 +810,7 @@ type Row struct {
 	Location    string `protobuf:"bytes,11,opt,name=location,proto3" json:"location,omitempty"`
 	// The repository's name in the store.
 	Repository string `protobuf:"bytes,12,opt,name=repository,proto3" json:"repository,omitempty"`
-	// "ok", "unverified", "partial", "failed", "overdue" or "never".
+	// "ok", "slow", "unverified", "shrunk", "partial", "failed", "overdue" or "never".
 	State string `protobuf:"bytes,13,opt,name=state,proto3" json:"state,omitempty"`
 	// What is wrong, in English.
 	Reason string `protobuf:"bytes,14,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -821,7 +821,7 @@ type Row struct {
 	Due   int64 `protobuf:"varint,17,opt,name=due,proto3" json:"due,omitempty"`
 	Files int64 `protobuf:"varint,18,opt,name=files,proto3" json:"files,omitempty"`
 	Bytes int64 `protobuf:"varint,19,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	// The size before, if the last backup has less than half of it.
+	// The size before, while the backups have less than half of it and nobody has accepted that.
 	ShrunkFrom int64 `protobuf:"varint,20,opt,name=shrunk_from,json=shrunkFrom,proto3" json:"shrunk_from,omitempty"`
 	// What the repository takes in the store.
 	StoredBytes int64 `protobuf:"varint,21,opt,name=stored_bytes,json=storedBytes,proto3" json:"stored_bytes,omitempty"`
@@ -845,7 +845,9 @@ type Row struct {
 	Misplaced bool `protobuf:"varint,31,opt,name=misplaced,proto3" json:"misplaced,omitempty"`
 	// These retired backups were selected only because their machine had the name and the customer of
 	// a selected one; for admins.
-	Namesake      bool `protobuf:"varint,32,opt,name=namesake,proto3" json:"namesake,omitempty"`
+	Namesake bool `protobuf:"varint,32,opt,name=namesake,proto3" json:"namesake,omitempty"`
+	// The last backup had shrunk, and somebody has accepted its size.
+	SizeAccepted  bool `protobuf:"varint,33,opt,name=size_accepted,json=sizeAccepted,proto3" json:"size_accepted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1100,6 +1102,13 @@ func (x *Row) GetMisplaced() bool {
 func (x *Row) GetNamesake() bool {
 	if x != nil {
 		return x.Namesake
+	}
+	return false
+}
+
+func (x *Row) GetSizeAccepted() bool {
+	if x != nil {
+		return x.SizeAccepted
 	}
 	return false
 }
@@ -2187,6 +2196,111 @@ func (*RemoveResponse) Descriptor() ([]byte, []int) {
 	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{23}
 }
 
+// AcceptRequest names the last backup by the fields of its Row. It fails if there is a newer one.
+type AcceptRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Plan          string                 `protobuf:"bytes,2,opt,name=plan,proto3" json:"plan,omitempty"`
+	LastBackup    int64                  `protobuf:"varint,3,opt,name=last_backup,json=lastBackup,proto3" json:"last_backup,omitempty"`
+	Bytes         int64                  `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcceptRequest) Reset() {
+	*x = AcceptRequest{}
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcceptRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcceptRequest) ProtoMessage() {}
+
+func (x *AcceptRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcceptRequest.ProtoReflect.Descriptor instead.
+func (*AcceptRequest) Descriptor() ([]byte, []int) {
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *AcceptRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *AcceptRequest) GetPlan() string {
+	if x != nil {
+		return x.Plan
+	}
+	return ""
+}
+
+func (x *AcceptRequest) GetLastBackup() int64 {
+	if x != nil {
+		return x.LastBackup
+	}
+	return 0
+}
+
+func (x *AcceptRequest) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+type AcceptResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcceptResponse) Reset() {
+	*x = AcceptResponse{}
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcceptResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcceptResponse) ProtoMessage() {}
+
+func (x *AcceptResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcceptResponse.ProtoReflect.Descriptor instead.
+func (*AcceptResponse) Descriptor() ([]byte, []int) {
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{25}
+}
+
 type DeleteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The machine's name, or the beginning of its ID.
@@ -2198,7 +2312,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[24]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2210,7 +2324,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[24]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2223,7 +2337,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{24}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DeleteRequest) GetDevice() string {
@@ -2252,7 +2366,7 @@ type DeleteResponse struct {
 
 func (x *DeleteResponse) Reset() {
 	*x = DeleteResponse{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[25]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2264,7 +2378,7 @@ func (x *DeleteResponse) String() string {
 func (*DeleteResponse) ProtoMessage() {}
 
 func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[25]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2277,7 +2391,7 @@ func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResponse.ProtoReflect.Descriptor instead.
 func (*DeleteResponse) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{25}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DeleteResponse) GetRepositories() []*Row {
@@ -2306,7 +2420,7 @@ type DrillRequest struct {
 
 func (x *DrillRequest) Reset() {
 	*x = DrillRequest{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[26]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2318,7 +2432,7 @@ func (x *DrillRequest) String() string {
 func (*DrillRequest) ProtoMessage() {}
 
 func (x *DrillRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[26]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2331,7 +2445,7 @@ func (x *DrillRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillRequest.ProtoReflect.Descriptor instead.
 func (*DrillRequest) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{26}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DrillRequest) GetStore() string {
@@ -2371,7 +2485,7 @@ type DrillRecord struct {
 
 func (x *DrillRecord) Reset() {
 	*x = DrillRecord{}
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[27]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2383,7 +2497,7 @@ func (x *DrillRecord) String() string {
 func (*DrillRecord) ProtoMessage() {}
 
 func (x *DrillRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[27]
+	mi := &file_warren_snapshot_v1_snapshots_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2396,7 +2510,7 @@ func (x *DrillRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillRecord.ProtoReflect.Descriptor instead.
 func (*DrillRecord) Descriptor() ([]byte, []int) {
-	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{27}
+	return file_warren_snapshot_v1_snapshots_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DrillRecord) GetTime() int64 {
@@ -2541,7 +2655,7 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\n" +
 	"StoreState\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x9a\a\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xbf\a\n" +
 	"\x03Row\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12\x1a\n" +
@@ -2585,7 +2699,8 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"unreadable\x18\x1e \x01(\bR\n" +
 	"unreadable\x12\x1c\n" +
 	"\tmisplaced\x18\x1f \x01(\bR\tmisplaced\x12\x1a\n" +
-	"\bnamesake\x18  \x01(\bR\bnamesake\"\x8a\x02\n" +
+	"\bnamesake\x18  \x01(\bR\bnamesake\x12#\n" +
+	"\rsize_accepted\x18! \x01(\bR\fsizeAccepted\"\x8a\x02\n" +
 	"\x0eControllerCopy\x12\x14\n" +
 	"\x05store\x18\x01 \x01(\tR\x05store\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\tR\x04file\x12\x12\n" +
@@ -2678,7 +2793,14 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\x05store\x18\x01 \x01(\tR\x05store\x12\x12\n" +
 	"\x04plan\x18\x02 \x01(\tR\x04plan\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\x10\n" +
-	"\x0eRemoveResponse\"@\n" +
+	"\x0eRemoveResponse\"n\n" +
+	"\rAcceptRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
+	"\x04plan\x18\x02 \x01(\tR\x04plan\x12\x1f\n" +
+	"\vlast_backup\x18\x03 \x01(\x03R\n" +
+	"lastBackup\x12\x14\n" +
+	"\x05bytes\x18\x04 \x01(\x03R\x05bytes\"\x10\n" +
+	"\x0eAcceptResponse\"@\n" +
 	"\rDeleteRequest\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"a\n" +
@@ -2703,13 +2825,14 @@ const file_warren_snapshot_v1_snapshots_proto_rawDesc = "" +
 	"\fmilliseconds\x18\b \x01(\x03R\fmilliseconds\x12,\n" +
 	"\x12needs_recovery_key\x18\t \x01(\bR\x10needsRecoveryKey\x12\x16\n" +
 	"\x06holder\x18\n" +
-	" \x01(\tR\x06holder2\xe5\x06\n" +
+	" \x01(\tR\x06holder2\xb6\a\n" +
 	"\x0fSnapshotService\x12I\n" +
 	"\x04List\x12\x1f.warren.snapshot.v1.ListRequest\x1a .warren.snapshot.v1.ListResponse\x12G\n" +
 	"\x04Take\x12\x1f.warren.snapshot.v1.ListRequest\x1a\x1c.warren.snapshot.v1.Progress0\x01\x12I\n" +
 	"\x06Verify\x12\x1f.warren.snapshot.v1.ListRequest\x1a\x1c.warren.snapshot.v1.Progress0\x01\x12@\n" +
 	"\x06Browse\x12\x1a.warren.snapshot.v1.Wanted\x1a\x1a.warren.snapshot.v1.Folder\x12M\n" +
-	"\aRestore\x12\".warren.snapshot.v1.RestoreRequest\x1a\x1c.warren.snapshot.v1.Progress0\x01\x12U\n" +
+	"\aRestore\x12\".warren.snapshot.v1.RestoreRequest\x1a\x1c.warren.snapshot.v1.Progress0\x01\x12O\n" +
+	"\x06Accept\x12!.warren.snapshot.v1.AcceptRequest\x1a\".warren.snapshot.v1.AcceptResponse\x12U\n" +
 	"\bSettings\x12#.warren.snapshot.v1.SettingsRequest\x1a$.warren.snapshot.v1.SettingsResponse\x12L\n" +
 	"\tSaveStore\x12$.warren.snapshot.v1.SaveStoreRequest\x1a\x19.warren.snapshot.v1.Store\x12O\n" +
 	"\bSavePlan\x12#.warren.snapshot.v1.SavePlanRequest\x1a\x1c.warren.snapshot.v1.Progress0\x01\x12O\n" +
@@ -2729,7 +2852,7 @@ func file_warren_snapshot_v1_snapshots_proto_rawDescGZIP() []byte {
 	return file_warren_snapshot_v1_snapshots_proto_rawDescData
 }
 
-var file_warren_snapshot_v1_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_warren_snapshot_v1_snapshots_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_warren_snapshot_v1_snapshots_proto_goTypes = []any{
 	(*Store)(nil),            // 0: warren.snapshot.v1.Store
 	(*Inheritance)(nil),      // 1: warren.snapshot.v1.Inheritance
@@ -2755,23 +2878,25 @@ var file_warren_snapshot_v1_snapshots_proto_goTypes = []any{
 	(*SavePlanRequest)(nil),  // 21: warren.snapshot.v1.SavePlanRequest
 	(*RemoveRequest)(nil),    // 22: warren.snapshot.v1.RemoveRequest
 	(*RemoveResponse)(nil),   // 23: warren.snapshot.v1.RemoveResponse
-	(*DeleteRequest)(nil),    // 24: warren.snapshot.v1.DeleteRequest
-	(*DeleteResponse)(nil),   // 25: warren.snapshot.v1.DeleteResponse
-	(*DrillRequest)(nil),     // 26: warren.snapshot.v1.DrillRequest
-	(*DrillRecord)(nil),      // 27: warren.snapshot.v1.DrillRecord
-	nil,                      // 28: warren.snapshot.v1.ListResponse.StoresEntry
-	nil,                      // 29: warren.snapshot.v1.SettingsResponse.DevicesEntry
-	(*v1.Scope)(nil),         // 30: warren.job.v1.Scope
+	(*AcceptRequest)(nil),    // 24: warren.snapshot.v1.AcceptRequest
+	(*AcceptResponse)(nil),   // 25: warren.snapshot.v1.AcceptResponse
+	(*DeleteRequest)(nil),    // 26: warren.snapshot.v1.DeleteRequest
+	(*DeleteResponse)(nil),   // 27: warren.snapshot.v1.DeleteResponse
+	(*DrillRequest)(nil),     // 28: warren.snapshot.v1.DrillRequest
+	(*DrillRecord)(nil),      // 29: warren.snapshot.v1.DrillRecord
+	nil,                      // 30: warren.snapshot.v1.ListResponse.StoresEntry
+	nil,                      // 31: warren.snapshot.v1.SettingsResponse.DevicesEntry
+	(*v1.Scope)(nil),         // 32: warren.job.v1.Scope
 }
 var file_warren_snapshot_v1_snapshots_proto_depIdxs = []int32{
 	1,  // 0: warren.snapshot.v1.Store.inheritances:type_name -> warren.snapshot.v1.Inheritance
-	30, // 1: warren.snapshot.v1.Plan.scope:type_name -> warren.job.v1.Scope
+	32, // 1: warren.snapshot.v1.Plan.scope:type_name -> warren.job.v1.Scope
 	3,  // 2: warren.snapshot.v1.Plan.dumps:type_name -> warren.snapshot.v1.Dump
 	4,  // 3: warren.snapshot.v1.Plan.keep:type_name -> warren.snapshot.v1.Keep
 	9,  // 4: warren.snapshot.v1.ListResponse.rows:type_name -> warren.snapshot.v1.Row
 	10, // 5: warren.snapshot.v1.ListResponse.controller_copies:type_name -> warren.snapshot.v1.ControllerCopy
-	27, // 6: warren.snapshot.v1.ListResponse.last_drill:type_name -> warren.snapshot.v1.DrillRecord
-	28, // 7: warren.snapshot.v1.ListResponse.stores:type_name -> warren.snapshot.v1.ListResponse.StoresEntry
+	29, // 6: warren.snapshot.v1.ListResponse.last_drill:type_name -> warren.snapshot.v1.DrillRecord
+	30, // 7: warren.snapshot.v1.ListResponse.stores:type_name -> warren.snapshot.v1.ListResponse.StoresEntry
 	7,  // 8: warren.snapshot.v1.ListResponse.unplanned:type_name -> warren.snapshot.v1.Server
 	10, // 9: warren.snapshot.v1.ListResponse.member_copies:type_name -> warren.snapshot.v1.ControllerCopy
 	12, // 10: warren.snapshot.v1.Progress.failures:type_name -> warren.snapshot.v1.Failure
@@ -2780,7 +2905,7 @@ var file_warren_snapshot_v1_snapshots_proto_depIdxs = []int32{
 	13, // 13: warren.snapshot.v1.RestoreRequest.wanted:type_name -> warren.snapshot.v1.Wanted
 	0,  // 14: warren.snapshot.v1.SettingsResponse.stores:type_name -> warren.snapshot.v1.Store
 	2,  // 15: warren.snapshot.v1.SettingsResponse.plans:type_name -> warren.snapshot.v1.Plan
-	29, // 16: warren.snapshot.v1.SettingsResponse.devices:type_name -> warren.snapshot.v1.SettingsResponse.DevicesEntry
+	31, // 16: warren.snapshot.v1.SettingsResponse.devices:type_name -> warren.snapshot.v1.SettingsResponse.DevicesEntry
 	0,  // 17: warren.snapshot.v1.SaveStoreRequest.store:type_name -> warren.snapshot.v1.Store
 	2,  // 18: warren.snapshot.v1.SavePlanRequest.plan:type_name -> warren.snapshot.v1.Plan
 	9,  // 19: warren.snapshot.v1.DeleteResponse.repositories:type_name -> warren.snapshot.v1.Row
@@ -2790,25 +2915,27 @@ var file_warren_snapshot_v1_snapshots_proto_depIdxs = []int32{
 	5,  // 23: warren.snapshot.v1.SnapshotService.Verify:input_type -> warren.snapshot.v1.ListRequest
 	13, // 24: warren.snapshot.v1.SnapshotService.Browse:input_type -> warren.snapshot.v1.Wanted
 	17, // 25: warren.snapshot.v1.SnapshotService.Restore:input_type -> warren.snapshot.v1.RestoreRequest
-	18, // 26: warren.snapshot.v1.SnapshotService.Settings:input_type -> warren.snapshot.v1.SettingsRequest
-	20, // 27: warren.snapshot.v1.SnapshotService.SaveStore:input_type -> warren.snapshot.v1.SaveStoreRequest
-	21, // 28: warren.snapshot.v1.SnapshotService.SavePlan:input_type -> warren.snapshot.v1.SavePlanRequest
-	22, // 29: warren.snapshot.v1.SnapshotService.Remove:input_type -> warren.snapshot.v1.RemoveRequest
-	26, // 30: warren.snapshot.v1.SnapshotService.Drill:input_type -> warren.snapshot.v1.DrillRequest
-	24, // 31: warren.snapshot.v1.SnapshotService.Delete:input_type -> warren.snapshot.v1.DeleteRequest
-	6,  // 32: warren.snapshot.v1.SnapshotService.List:output_type -> warren.snapshot.v1.ListResponse
-	11, // 33: warren.snapshot.v1.SnapshotService.Take:output_type -> warren.snapshot.v1.Progress
-	11, // 34: warren.snapshot.v1.SnapshotService.Verify:output_type -> warren.snapshot.v1.Progress
-	14, // 35: warren.snapshot.v1.SnapshotService.Browse:output_type -> warren.snapshot.v1.Folder
-	11, // 36: warren.snapshot.v1.SnapshotService.Restore:output_type -> warren.snapshot.v1.Progress
-	19, // 37: warren.snapshot.v1.SnapshotService.Settings:output_type -> warren.snapshot.v1.SettingsResponse
-	0,  // 38: warren.snapshot.v1.SnapshotService.SaveStore:output_type -> warren.snapshot.v1.Store
-	11, // 39: warren.snapshot.v1.SnapshotService.SavePlan:output_type -> warren.snapshot.v1.Progress
-	23, // 40: warren.snapshot.v1.SnapshotService.Remove:output_type -> warren.snapshot.v1.RemoveResponse
-	27, // 41: warren.snapshot.v1.SnapshotService.Drill:output_type -> warren.snapshot.v1.DrillRecord
-	25, // 42: warren.snapshot.v1.SnapshotService.Delete:output_type -> warren.snapshot.v1.DeleteResponse
-	32, // [32:43] is the sub-list for method output_type
-	21, // [21:32] is the sub-list for method input_type
+	24, // 26: warren.snapshot.v1.SnapshotService.Accept:input_type -> warren.snapshot.v1.AcceptRequest
+	18, // 27: warren.snapshot.v1.SnapshotService.Settings:input_type -> warren.snapshot.v1.SettingsRequest
+	20, // 28: warren.snapshot.v1.SnapshotService.SaveStore:input_type -> warren.snapshot.v1.SaveStoreRequest
+	21, // 29: warren.snapshot.v1.SnapshotService.SavePlan:input_type -> warren.snapshot.v1.SavePlanRequest
+	22, // 30: warren.snapshot.v1.SnapshotService.Remove:input_type -> warren.snapshot.v1.RemoveRequest
+	28, // 31: warren.snapshot.v1.SnapshotService.Drill:input_type -> warren.snapshot.v1.DrillRequest
+	26, // 32: warren.snapshot.v1.SnapshotService.Delete:input_type -> warren.snapshot.v1.DeleteRequest
+	6,  // 33: warren.snapshot.v1.SnapshotService.List:output_type -> warren.snapshot.v1.ListResponse
+	11, // 34: warren.snapshot.v1.SnapshotService.Take:output_type -> warren.snapshot.v1.Progress
+	11, // 35: warren.snapshot.v1.SnapshotService.Verify:output_type -> warren.snapshot.v1.Progress
+	14, // 36: warren.snapshot.v1.SnapshotService.Browse:output_type -> warren.snapshot.v1.Folder
+	11, // 37: warren.snapshot.v1.SnapshotService.Restore:output_type -> warren.snapshot.v1.Progress
+	25, // 38: warren.snapshot.v1.SnapshotService.Accept:output_type -> warren.snapshot.v1.AcceptResponse
+	19, // 39: warren.snapshot.v1.SnapshotService.Settings:output_type -> warren.snapshot.v1.SettingsResponse
+	0,  // 40: warren.snapshot.v1.SnapshotService.SaveStore:output_type -> warren.snapshot.v1.Store
+	11, // 41: warren.snapshot.v1.SnapshotService.SavePlan:output_type -> warren.snapshot.v1.Progress
+	23, // 42: warren.snapshot.v1.SnapshotService.Remove:output_type -> warren.snapshot.v1.RemoveResponse
+	29, // 43: warren.snapshot.v1.SnapshotService.Drill:output_type -> warren.snapshot.v1.DrillRecord
+	27, // 44: warren.snapshot.v1.SnapshotService.Delete:output_type -> warren.snapshot.v1.DeleteResponse
+	33, // [33:45] is the sub-list for method output_type
+	21, // [21:33] is the sub-list for method input_type
 	21, // [21:21] is the sub-list for extension type_name
 	21, // [21:21] is the sub-list for extension extendee
 	0,  // [0:21] is the sub-list for field type_name
@@ -2827,7 +2954,7 @@ func file_warren_snapshot_v1_snapshots_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_snapshot_v1_snapshots_proto_rawDesc), len(file_warren_snapshot_v1_snapshots_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   30,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

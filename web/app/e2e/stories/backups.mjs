@@ -1,5 +1,5 @@
 // Backups with real restic, from the empty page to a restored file, and then a list that is made up.
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BinaryWriter } from "@bufbuild/protobuf/wire";
 import { fakeCustomers, hostile } from "../fake.mjs";
@@ -65,6 +65,19 @@ async function takeLocked(s, page) {
 	await button(page, "Save").click();
 	await button(page, "Set a passphrase").waitFor();
 	await s.go(page, "#/backups");
+}
+
+/** A backup that has lost its data is marked until somebody accepts its size. */
+async function acceptShrunk(s, page, data) {
+	rmSync(join(data, "orders"), { recursive: true });
+	writeFileSync(join(data, "prices.txt"), "0");
+	await button(page, "Back up now: kiosk-1, shop").click();
+	await ends(page, "less than half its earlier size");
+	await row(page, "kiosk-1").getByText("Much smaller").waitFor();
+	await button(page, "Accept the size: kiosk-1, shop").click();
+	await dialog(page).getByText("has shrunk from 12 B to 1 B").waitFor();
+	await button(dialog(page), "Accept the size").click();
+	await row(page, "kiosk-1").locator(".badge.ok").waitFor();
 }
 
 /** The cards say which store does not work, and which plan covers no machine. */
@@ -210,6 +223,7 @@ export const backups = {
 		await inGerman(s, { backups: ".backup-rows table", [page.url().split("#/")[1]]: ".backup-entry" });
 
 		await page.getByRole("link", { name: "All backups" }).click();
+		await acceptShrunk(s, page, data);
 		await button(page, "Remove the plan shop").click();
 		await button(page, "Remove").click();
 		await page.getByLabel("Show backups that no plan continues (1)").check();

@@ -60,7 +60,7 @@ function Item({ alert: a, here, silence }: { alert: Alert; here?: boolean; silen
 	return (
 		<li className="still">
 			<span className={`tag ${tone}`}>
-				<Icon name={["switched off", "grouped"].includes(a.resolvedReason) ? "alerts" : resolved ? "check" : isFiring(a) ? "warn" : "sessions"} />
+				<Icon name={["switched off", "grouped", "risk accepted"].includes(a.resolvedReason) ? "alerts" : resolved ? "check" : isFiring(a) ? "warn" : "sessions"} />
 			</span>
 			<div>
 				<strong>
@@ -152,6 +152,7 @@ function Course({ alert: a }: { alert: Alert }): ReactElement {
 				</span>
 			)}
 			{a.resolvedReason === "no longer present" && <Badge>{w.gone}</Badge>}
+			{a.resolvedReason === "risk accepted" && <Badge tone="warn">{w.riskAccepted}</Badge>}
 			{a.resolvedReason === "grouped" && <Badge>{w.grouped}</Badge>}
 			{a.resolvedReason === "switched off" && <Badge tone="warn">{w.switchedOff}</Badge>}
 			{a.state === "pending" && <Badge>{w.pending}</Badge>}

@@ -67,6 +67,7 @@ export const alerts: Text["alerts"] = {
 	pending: "löst aus, wenn es anhält",
 	stale: "kein aktueller Messwert",
 	gone: "nicht mehr vorhanden",
+	riskAccepted: "Risiko akzeptiert",
 	grouped: "jetzt mit anderen zusammengefasst",
 	matchesSearch: (device, search) => [`${device} passt zur Suche ${search}`, "Wonach diese gespeicherte Suche sucht, zeigt die Seite „Geräte“."],
 	affects: (operations) => `betrifft ${operations || "eine kritische Komponente"}`,

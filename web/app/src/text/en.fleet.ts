@@ -67,6 +67,7 @@ export const alerts = {
 	pending: "pending: fires if it lasts",
 	stale: "no fresh reading",
 	gone: "no longer present",
+	riskAccepted: "risk accepted",
 	grouped: "now counted with others",
 	matchesSearch: (device: string, search: string): [string, string] => [`${device} matches the search ${search}`, "The page Devices shows what this saved search looks for."],
 	affects: (operations: string) => `affects ${operations || "a critical component"}`,

@@ -12,7 +12,7 @@ export function standing(r: Row, now: number): [state: string, tone: Tone] {
 	if (r.retired) {
 		return ["retired", "off"];
 	}
-	if (r.state !== "ok") {
+	if (!["ok", "slow", "shrunk"].includes(r.state)) {
 		return [r.state, r.state === "unverified" || (r.state === "never" && !late) ? "warn" : "bad"];
 	}
 	if (late) {

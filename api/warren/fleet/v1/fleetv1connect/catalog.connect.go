@@ -116,7 +116,8 @@ var (
 
 // SearchServiceClient is a client for the warren.fleet.v1.SearchService service.
 type SearchServiceClient interface {
-	// Search works without a controller unless the request needs inventory.
+	// Search works without a controller unless the request needs inventory. Without a selector it also
+	// lists revoked machines, but counts them apart.
 	Search(context.Context, *v1.SearchRequest) (*v1.SearchResponse, error)
 	// Fields lists what expressions can use.
 	Fields(context.Context, *v1.SearchFieldsRequest) (*v1.SearchFieldsResponse, error)
@@ -137,7 +138,8 @@ func NewSearchServiceClient(client *connect.Client) SearchServiceClient {
 
 // SearchServiceHandler is an implementation of the warren.fleet.v1.SearchService service.
 type SearchServiceHandler interface {
-	// Search works without a controller unless the request needs inventory.
+	// Search works without a controller unless the request needs inventory. Without a selector it also
+	// lists revoked machines, but counts them apart.
 	Search(context.Context, *v1.SearchRequest) (*v1.SearchResponse, error)
 	// Fields lists what expressions can use.
 	Fields(context.Context, *v1.SearchFieldsRequest) (*v1.SearchFieldsResponse, error)

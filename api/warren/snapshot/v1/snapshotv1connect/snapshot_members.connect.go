@@ -64,6 +64,8 @@ const (
 	StoreServiceListOwnersProcedure = "/warren.snapshot.v1.StoreService/ListOwners"
 	// StoreServiceDeleteProcedure is the procedure name of the StoreService's Delete RPC.
 	StoreServiceDeleteProcedure = "/warren.snapshot.v1.StoreService/Delete"
+	// StoreServiceAcceptProcedure is the procedure name of the StoreService's Accept RPC.
+	StoreServiceAcceptProcedure = "/warren.snapshot.v1.StoreService/Accept"
 )
 
 var (
@@ -544,6 +546,13 @@ var (
 			Procedure:  StoreServiceDeleteProcedure,
 		}
 	})
+	storeServiceAcceptSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshot_members_proto.Services().ByName("StoreService").Methods().ByName("Accept"),
+			Procedure:  StoreServiceAcceptProcedure,
+		}
+	})
 )
 
 // StoreServiceClient is a client for the warren.snapshot.v1.StoreService service.
@@ -563,6 +572,8 @@ type StoreServiceClient interface {
 	ListOwners(context.Context, *v11.Statement) (*v1.Owners, error)
 	// Delete removes the repository of a machine that has left, for an admin.
 	Delete(context.Context, *v11.Statement) (*v1.Nothing, error)
+	// Accept makes the size of a plan's last backup its normal one.
+	Accept(context.Context, *v11.Statement) (*v1.Nothing, error)
 }
 
 // NewStoreServiceClient constructs a client for the warren.snapshot.v1.StoreService service.
@@ -588,6 +599,8 @@ type StoreServiceHandler interface {
 	ListOwners(context.Context, *v11.Statement) (*v1.Owners, error)
 	// Delete removes the repository of a machine that has left, for an admin.
 	Delete(context.Context, *v11.Statement) (*v1.Nothing, error)
+	// Accept makes the size of a plan's last backup its normal one.
+	Accept(context.Context, *v11.Statement) (*v1.Nothing, error)
 }
 
 // RegisterStoreServiceHandler registers svc as the warren.snapshot.v1.StoreService implementation
@@ -604,6 +617,7 @@ func RegisterStoreServiceHandler(server *connect.Server, svc StoreServiceHandler
 		connect.Method{Spec: storeServiceAdmitSpec(), Handler: adapter.admit},
 		connect.Method{Spec: storeServiceListOwnersSpec(), Handler: adapter.listOwners},
 		connect.Method{Spec: storeServiceDeleteSpec(), Handler: adapter.delete},
+		connect.Method{Spec: storeServiceAcceptSpec(), Handler: adapter.accept},
 	)
 }
 
@@ -644,6 +658,10 @@ func (UnimplementedStoreServiceHandler) ListOwners(context.Context, *v11.Stateme
 
 func (UnimplementedStoreServiceHandler) Delete(context.Context, *v11.Statement) (*v1.Nothing, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StoreService.Delete is not implemented")
+}
+
+func (UnimplementedStoreServiceHandler) Accept(context.Context, *v11.Statement) (*v1.Nothing, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.StoreService.Accept is not implemented")
 }
 
 type storeServiceClient struct {
@@ -717,6 +735,14 @@ func (c *storeServiceClient) ListOwners(ctx context.Context, req *v11.Statement)
 func (c *storeServiceClient) Delete(ctx context.Context, req *v11.Statement) (*v1.Nothing, error) {
 	var res v1.Nothing
 	if err := c.client.CallUnary(ctx, storeServiceDeleteSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *storeServiceClient) Accept(ctx context.Context, req *v11.Statement) (*v1.Nothing, error) {
+	var res v1.Nothing
+	if err := c.client.CallUnary(ctx, storeServiceAcceptSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -826,6 +852,18 @@ func (h storeServiceHandler) delete(ctx context.Context, _ connect.Spec, stream 
 		return err
 	}
 	res, err := h.svc.Delete(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h storeServiceHandler) accept(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v11.Statement
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Accept(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -35,6 +35,8 @@ const (
 	SnapshotServiceBrowseProcedure = "/warren.snapshot.v1.SnapshotService/Browse"
 	// SnapshotServiceRestoreProcedure is the procedure name of the SnapshotService's Restore RPC.
 	SnapshotServiceRestoreProcedure = "/warren.snapshot.v1.SnapshotService/Restore"
+	// SnapshotServiceAcceptProcedure is the procedure name of the SnapshotService's Accept RPC.
+	SnapshotServiceAcceptProcedure = "/warren.snapshot.v1.SnapshotService/Accept"
 	// SnapshotServiceSettingsProcedure is the procedure name of the SnapshotService's Settings RPC.
 	SnapshotServiceSettingsProcedure = "/warren.snapshot.v1.SnapshotService/Settings"
 	// SnapshotServiceSaveStoreProcedure is the procedure name of the SnapshotService's SaveStore RPC.
@@ -83,6 +85,13 @@ var (
 			StreamType: connect.StreamTypeServer,
 			Schema:     v1.File_warren_snapshot_v1_snapshots_proto.Services().ByName("SnapshotService").Methods().ByName("Restore"),
 			Procedure:  SnapshotServiceRestoreProcedure,
+		}
+	})
+	snapshotServiceAcceptSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_snapshot_v1_snapshots_proto.Services().ByName("SnapshotService").Methods().ByName("Accept"),
+			Procedure:  SnapshotServiceAcceptProcedure,
 		}
 	})
 	snapshotServiceSettingsSpec = sync.OnceValue(func() connect.Spec {
@@ -138,6 +147,8 @@ type SnapshotServiceClient interface {
 	// Browse lists one folder of a backup.
 	Browse(context.Context, *v1.Wanted) (*v1.Folder, error)
 	Restore(context.Context, *v1.RestoreRequest) (SnapshotServiceRestoreClientStream, error)
+	// Accept declares that a backup which has shrunk is meant to be that small.
+	Accept(context.Context, *v1.AcceptRequest) (*v1.AcceptResponse, error)
 	// The following are for admins.
 	Settings(context.Context, *v1.SettingsRequest) (*v1.SettingsResponse, error)
 	SaveStore(context.Context, *v1.SaveStoreRequest) (*v1.Store, error)
@@ -246,6 +257,8 @@ type SnapshotServiceHandler interface {
 	// Browse lists one folder of a backup.
 	Browse(context.Context, *v1.Wanted) (*v1.Folder, error)
 	Restore(context.Context, *v1.RestoreRequest, SnapshotServiceRestoreServerStream) error
+	// Accept declares that a backup which has shrunk is meant to be that small.
+	Accept(context.Context, *v1.AcceptRequest) (*v1.AcceptResponse, error)
 	// The following are for admins.
 	Settings(context.Context, *v1.SettingsRequest) (*v1.SettingsResponse, error)
 	SaveStore(context.Context, *v1.SaveStoreRequest) (*v1.Store, error)
@@ -269,6 +282,7 @@ func RegisterSnapshotServiceHandler(server *connect.Server, svc SnapshotServiceH
 		connect.Method{Spec: snapshotServiceVerifySpec(), Handler: adapter.verify},
 		connect.Method{Spec: snapshotServiceBrowseSpec(), Handler: adapter.browse},
 		connect.Method{Spec: snapshotServiceRestoreSpec(), Handler: adapter.restore},
+		connect.Method{Spec: snapshotServiceAcceptSpec(), Handler: adapter.accept},
 		connect.Method{Spec: snapshotServiceSettingsSpec(), Handler: adapter.settings},
 		connect.Method{Spec: snapshotServiceSaveStoreSpec(), Handler: adapter.saveStore},
 		connect.Method{Spec: snapshotServiceSavePlanSpec(), Handler: adapter.savePlan},
@@ -361,6 +375,10 @@ func (UnimplementedSnapshotServiceHandler) Restore(context.Context, *v1.RestoreR
 	return connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.SnapshotService.Restore is not implemented")
 }
 
+func (UnimplementedSnapshotServiceHandler) Accept(context.Context, *v1.AcceptRequest) (*v1.AcceptResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.SnapshotService.Accept is not implemented")
+}
+
 func (UnimplementedSnapshotServiceHandler) Settings(context.Context, *v1.SettingsRequest) (*v1.SettingsResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.snapshot.v1.SnapshotService.Settings is not implemented")
 }
@@ -427,6 +445,14 @@ func (c *snapshotServiceClient) Restore(ctx context.Context, req *v1.RestoreRequ
 		return SnapshotServiceRestoreClientStream{}, err
 	}
 	return SnapshotServiceRestoreClientStream{stream: stream}, nil
+}
+
+func (c *snapshotServiceClient) Accept(ctx context.Context, req *v1.AcceptRequest) (*v1.AcceptResponse, error) {
+	var res v1.AcceptResponse
+	if err := c.client.CallUnary(ctx, snapshotServiceAcceptSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
 }
 
 func (c *snapshotServiceClient) Settings(ctx context.Context, req *v1.SettingsRequest) (*v1.SettingsResponse, error) {
@@ -525,6 +551,18 @@ func (h snapshotServiceHandler) restore(ctx context.Context, _ connect.Spec, str
 		return err
 	}
 	return h.svc.Restore(ctx, &req, SnapshotServiceRestoreServerStream{stream: stream})
+}
+
+func (h snapshotServiceHandler) accept(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.AcceptRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Accept(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
 }
 
 func (h snapshotServiceHandler) settings(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {

@@ -1,10 +1,12 @@
 import { type ReactElement, type ReactNode, useState } from "react";
 import { useCustomerNames } from "../../api/customers";
+import { refresh } from "../../api/polled";
 import { snapshots } from "../../api/snapshots";
 import type { Row } from "../../gen/snapshots_pb";
 import { href } from "../../lib/router";
 import { figure } from "../../lib/units";
 import { word } from "../../text/word";
+import { Confirm } from "../../ui/Dialog";
 import { type Cell, List } from "../../ui/List";
 import { Meter } from "../../ui/Meter";
 import { More } from "../../ui/More";
@@ -21,6 +23,8 @@ export function Rows({ rows, now }: { rows: Row[]; now: number }): ReactElement 
 	const { backupStates, lastBackup } = useWorkText().work;
 	const customerName = useCustomerNames();
 	const [task, setTask] = useState<Task>();
+	const [accepting, setAccepting] = useState<Row>();
+	const accept = ({ node, plan, lastBackup, bytes }: Row) => snapshots.accept({ node, plan, lastBackup, bytes }).then(() => refresh("backups"));
 	const size = (n: bigint): string => figure(n, "bytes", t.common.decimal);
 	const span = (seconds: bigint): string => figure(seconds, "seconds", t.common.decimal);
 	const when = (r: Row, ms: bigint): ReactNode => {
@@ -103,6 +107,11 @@ export function Rows({ rows, now }: { rows: Row[]; now: number }): ReactElement 
 				<div className="row-acts">
 					{!r.retired && action("take", r)}
 					{!r.retired && r.lastBackup > 0n && action("verify", r)}
+					{!r.retired && r.shrunkFrom > 0n && (
+						<Button slim aria-label={`${w.accept.verb}: ${name(r)}`} onClick={() => setAccepting(r)}>
+							{w.accept.verb}
+						</Button>
+					)}
 					{r.lastBackup > 0n && (
 						<a className="btn slim" aria-label={`${w.browse}: ${name(r)}`} href={href("backups", r.node, r.plan)}>
 							{w.browse}
@@ -118,6 +127,11 @@ export function Rows({ rows, now }: { rows: Row[]; now: number }): ReactElement 
 				{(some) => <List rows={some} id={(r) => [r.node, r.plan, r.store, r.repository].join()} cells={cells} />}
 			</More>
 			{task && <Work task={task} close={() => setTask(undefined)} />}
+			{accepting && (
+				<Confirm open danger close={() => setAccepting(undefined)} title={w.accept.title(name(accepting))} verb={w.accept.verb} act={() => accept(accepting)}>
+					<p>{w.accept.what(size(accepting.shrunkFrom), size(accepting.bytes))}</p>
+				</Confirm>
+			)}
 		</>
 	);
 }

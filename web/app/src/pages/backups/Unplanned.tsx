@@ -29,6 +29,7 @@ export function Unplanned({ servers }: { servers: Server[] }): ReactElement {
 			<More rows={servers} first={10}>
 				{(some) => <List rows={some} id={(server) => server.node} cells={cells} />}
 			</More>
+			<footer>{w.unplannedHint}</footer>
 		</Card>
 	);
 }
