@@ -61,6 +61,11 @@ func (h Host) Sockets() (out []*fleetv1.Listener, err error) {
 	return out, err
 }
 
+// SSHDSettings returns the arguments of all lines with a keyword in the settings of sshd.
+func (h Host) SSHDSettings(keyword string) ([]string, error) {
+	return h.machine().sshdSettings(sshdFolder, keyword)
+}
+
 // AcceptedFirewall is the digest in AcceptedFirewallFile, or on Windows in
 // AcceptedFirewallKey; empty where there is none.
 func (h Host) AcceptedFirewall() string { return h.machine().platform().acceptedFirewall() }

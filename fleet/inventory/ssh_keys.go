@@ -1,6 +1,8 @@
 package inventory
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
@@ -8,12 +10,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 )
@@ -21,19 +21,25 @@ import (
 const (
 	// keyNoun has facts of the form "OWNER FINGERPRINT": "TYPE COMMENT".
 	keyNoun = "ssh_key"
-	// The bounds are for each file, so that no user can crowd out another's keys.
+	// The bounds are for each file or pattern, so that no user can crowd out another's keys.
 	maxKeyFile    = 1 << 20
 	maxKeys       = 200
 	maxKeyComment = 80
+	// followsSettings is in the Kept of each reading that has followed Include and wildcards. It is no
+	// owner's name.
+	followsSettings = ":settings"
 )
 
 // keyFile is a file that sshd may take keys from.
 type keyFile struct {
 	// owner is the user whom its keys let in, or the file's path if it serves several users.
 	owner string
-	path  string
+	// path may have wildcards.
+	path string
 	// home is empty unless the file lies in the owner's home folder.
 	home string
+	// isConfigured tells that it is not among sshd's defaults.
+	isConfigured bool
 }
 
 // sshKeys reads the authorized_keys files of local accounts, and of other folders in /home,
@@ -48,41 +54,40 @@ func (m machine) sshKeys(_ context.Context, req request) (reading, error) {
 		users = append(users, []string{name, "", "", "", "", "/home/" + name, ""})
 	}
 
-	var files []keyFile
+	return m.readUsersKeys(sshdFolder, users, nil, req)
+}
+
+// readUsersKeys reads files, and those of users, which are rows of passwd(5). It looks at sshd's
+// defaults and at every AuthorizedKeysFile of its settings, whichever users that applies to.
+func (m machine) readUsersKeys(folder string, users [][]string, files []keyFile, req request) (reading, error) {
+	defaults := []string{".ssh/authorized_keys", ".ssh/authorized_keys2"}
+	configured, settingsErr := m.sshdSettings(folder, "AuthorizedKeysFile")
+
 	seen := map[string]bool{}
-	for _, pattern := range m.keyFilePatterns() {
+	for _, f := range files {
+		seen[f.path] = true
+	}
+	for _, pattern := range slices.Concat(defaults, configured) {
 		for _, u := range users {
 			f := keyFileOf(pattern, u[0], u[2], u[5])
-			if path.IsAbs(f.path) && !seen[f.path] {
+			f.isConfigured = !slices.Contains(defaults, pattern)
+			if pattern != "none" && isAbsolute(f.path) && !seen[f.path] {
 				seen[f.path] = true
 				files = append(files, f)
 			}
 		}
 	}
-	return m.readKeyFiles(files, req)
-}
 
-// keyFilePatterns are sshd's defaults, and every AuthorizedKeysFile of its settings, whichever
-// users that applies to.
-func (m machine) keyFilePatterns() []string {
-	patterns := []string{".ssh/authorized_keys", ".ssh/authorized_keys2"}
-	for _, file := range append(m.glob("/etc/ssh/sshd_config.d/*.conf"), m.path("/etc/ssh/sshd_config")) {
-		text, _ := os.ReadFile(file) // without sshd there is none
-		for line := range strings.Lines(string(text)) {
-			line = strings.TrimSpace(line)
-			const keyword = "AuthorizedKeysFile"
-			if len(line) > len(keyword) && strings.EqualFold(line[:len(keyword)], keyword) {
-				line, _, _ = strings.Cut(line[len(keyword):], " #")
-				patterns = append(patterns, strings.Fields(strings.NewReplacer("=", " ", `"`, "").Replace(line))...)
-			}
-		}
-	}
-	return slices.DeleteFunc(distinct(patterns), func(pattern string) bool { return pattern == "none" })
+	r, err := m.readKeyFiles(files, req)
+	return r, cmp.Or(err, settingsErr)
 }
 
 // keyFileOf fills in the tokens of sshd_config(5).
 func keyFileOf(pattern, user, uid, home string) keyFile {
-	if path.IsAbs(pattern) && !strings.Contains(pattern, "%") {
+	if rest, ok := strings.CutPrefix(pattern, "~/"); ok { // sshd takes its own home
+		pattern = "/root/" + rest
+	}
+	if isAbsolute(pattern) && !strings.Contains(pattern, "%") {
 		return keyFile{owner: pattern, path: pattern}
 	}
 
@@ -90,22 +95,24 @@ func keyFileOf(pattern, user, uid, home string) keyFile {
 	if strings.Contains(pattern, "%") {
 		name = strings.NewReplacer("%%", "%", "%h", home, "%u", user, "%U", uid).Replace(pattern)
 	}
-	if path.IsAbs(pattern) {
+	if isAbsolute(pattern) {
 		return keyFile{owner: user, path: path.Clean(name)}
 	}
-	if !path.IsAbs(name) {
+	if !isAbsolute(name) {
 		name = path.Join(home, name)
 	}
-	return keyFile{user, path.Clean(name), home}
+	return keyFile{owner: user, path: path.Clean(name), home: home}
 }
 
 // readKeyFiles keeps the earlier keys of an owner whose file cannot be read, or whose home is not
 // mounted. Kept names the owners whose files have been unreadable from the first reading on:
-// their keys are not new when they come into sight.
+// their keys are not new when they come into sight. Nor are those that an older version may not
+// have looked for.
 func (m machine) readKeyFiles(files []keyFile, req request) (reading, error) {
 	keys := factsOf(keyNoun)
 	keys.firstRead = map[string]bool{}
-	neverRead := map[string]string{}
+	neverRead := map[string]string{followsSettings: ""}
+	_, hasFollowed := req.last.Kept[followsSettings]
 	var firstErr error
 	for _, f := range files {
 		inFile, err := m.readKeyFile(f.path)
@@ -113,15 +120,14 @@ func (m machine) readKeyFiles(files []keyFile, req request) (reading, error) {
 		for fingerprint, description := range inFile {
 			subject := tidyText(f.owner + " " + fingerprint)
 			keys.values[subject] = description
-			keys.firstRead[subject] = wasNeverRead
+			keys.firstRead[subject] = wasNeverRead || f.isConfigured && !hasFollowed
 		}
 
-		isAbsent := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
-		if err == nil || isAbsent && (f.home == "" || m.has(f.home)) {
+		if err == nil || isAbsent(err) && (f.home == "" || m.has(f.home)) {
 			continue
 		}
 		keepKeys(f.owner, req.keys, keys.values)
-		if isAbsent {
+		if isAbsent(err) {
 			continue
 		}
 		if len(inFile) == 0 && (req.keys == nil || wasNeverRead) {
@@ -153,21 +159,14 @@ func keepKeys(owner string, earlier, present map[string]string) {
 	}
 }
 
-// readKeyFile gives the descriptions of the keys by their fingerprints, with an error also those
-// that it could read.
+// readKeyFile gives the descriptions of the keys in the files that match a pattern, by their
+// fingerprints. With an error it also gives those that it could read.
 func (m machine) readKeyFile(name string) (map[string]string, error) {
-	f, err := openUsersFile(m.path(name))
+	text, err := m.readMatching(name)
 	if errors.Is(err, fs.ErrPermission) {
-		return nil, obstacle{denied, "the node may not read " + filepath.ToSlash(name)}
-	} else if err != nil {
-		return nil, err
+		err = obstacle{denied, "the node may not read " + filepath.ToSlash(name)}
 	}
-	defer f.Close()
 
-	text, err := io.ReadAll(io.LimitReader(f, maxKeyFile+1))
-	if err != nil {
-		return nil, err
-	}
 	keys, isCut := parseKeys(string(text))
 	switch {
 	case isCut:
@@ -175,7 +174,30 @@ func (m machine) readKeyFile(name string) (map[string]string, error) {
 	case len(text) > maxKeyFile:
 		return keys, fmt.Errorf("%s is too large to be read", name)
 	}
-	return keys, nil
+	return keys, err
+}
+
+// readMatching joins the files that match a pattern, up to just over maxKeyFile bytes. It is
+// fs.ErrNotExist where there is none.
+func (m machine) readMatching(pattern string) ([]byte, error) {
+	names, firstErr := m.expand(pattern)
+	var text bytes.Buffer
+	for _, name := range names {
+		f, err := openUsersFile(m.path(name))
+		if err == nil {
+			_, err = text.ReadFrom(io.LimitReader(f, int64(maxKeyFile-text.Len())))
+			text.WriteByte('\n')
+			f.Close()
+		}
+		if !isAbsent(err) {
+			firstErr = cmp.Or(firstErr, err)
+		}
+	}
+
+	if text.Len() == 0 && firstErr == nil {
+		return nil, fs.ErrNotExist
+	}
+	return text.Bytes(), firstErr
 }
 
 // parseKeys takes every word that is a public key, wherever it stands in its line. So a key of a

@@ -60,6 +60,57 @@ func TestKeysAreFoundWhereSSHDLooks(t *testing.T) {
 	})
 }
 
+func TestKeysAreFoundUnderWildcardsAndInclude(t *testing.T) {
+	f := newFakeMachine(t)
+	f.write("/etc/ssh/sshd_config", "Include /etc/ssh/site/*.conf \"more settings\"\nAuthorizedKeysFile .ssh/authorized_keys .ssh/keys.d/*\n")
+	f.write("/etc/ssh/site/keys.conf", "Match User ann\r\n    AuthorizedKeysFile /etc/ssh/keys/%u\r\n")
+	f.write("/etc/ssh/more settings", "include=sshd_config\nINCLUDE = /opt/deep\n")
+	f.write("/opt/deep", "AuthorizedKeysFile '/srv/team keys/[!x]?/%u.pub' /srv/all/*\n")
+	f.sh("mkdir -p root home/ann/.ssh/keys.d/folder; mkfifo home/ann/.ssh/keys.d/pipe")
+	f.start()
+
+	for n, name := range []string{
+		annsKeys, "/home/ann/.ssh/keys.d/desk", "/etc/ssh/keys/ann", "/srv/team keys/a1/root.pub", "/srv/all/a",
+		"/home/ann/.ssh/keys.d/.desk.swp", "/srv/team keys/x1/root.pub",
+	} {
+		f.write(name, strings.TrimSpace(keyLine(n, "")))
+	}
+	f.write("/srv/all/b", keyLine(9, ""))
+	f.after(time.Minute)
+	equal(t, f.unread("ssh_keys"), "")
+	f.expectSeries(series.SSHKeyNew, things{
+		keyName("ann", 0): 1, keyName("ann", 1): 1, keyName("ann", 2): 1, keyName("root", 3): 1, keyName("/srv/all/*", 4): 1, keyName("/srv/all/*", 9): 1,
+	})
+
+	check(t, os.RemoveAll(f.path("/srv")))
+	f.after(time.Minute)
+	f.expectSeries(series.SSHKeyNew, things{keyName("ann", 0): 1, keyName("ann", 1): 1, keyName("ann", 2): 1})
+}
+
+func TestTheFilesOfAWildcardShareTheBoundsOfOneFile(t *testing.T) {
+	f := newFakeMachine(t)
+	f.write("/etc/ssh/sshd_config", "AuthorizedKeysFile .ssh/keys.d/*\n")
+	f.start()
+	for n := range maxKeys + 1 {
+		f.write(fmt.Sprint("/home/ann/.ssh/keys.d/", n), keyLine(n, ""))
+	}
+	f.after(time.Minute)
+	equal(t, f.unread("ssh_keys"), "unsupported: only the first 200 keys of /home/ann/.ssh/keys.d/* are watched")
+	equal(t, len(f.outbox.lane(fleet.Events)), maxKeys)
+}
+
+func TestKeysThatAnOlderVersionDidNotLookForAreNotNew(t *testing.T) {
+	f := newFakeMachine(t)
+	f.write("state/"+stateFile, `{"readings":{},"facts":{"ssh_key":{}}}`)
+	f.write("/etc/ssh/sshd_config", "AuthorizedKeysFile .ssh/keys.d/*\n")
+	f.write("/home/ann/.ssh/keys.d/old", keyLine(1, ""))
+	f.write(annsKeys, keyLine(2, ""))
+	f.start()
+	f.write("/home/ann/.ssh/keys.d/new", keyLine(3, ""))
+	f.start()
+	f.expectSeries(series.SSHKeyNew, things{keyName("ann", 2): 1, keyName("ann", 3): 1})
+}
+
 func TestAUserCanNeitherBlockTheReadingNorHideAnothersKey(t *testing.T) {
 	f := newFakeMachine(t)
 	f.sh("mkdir -p home/ann/.ssh; mkfifo ." + annsKeys + "; ln -s /dev/zero ." + annsKeys + "2")

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// windowsSSHKeys reads the files that OpenSSH for Windows reads by default.
+// windowsSSHKeys reads the files that OpenSSH for Windows reads.
 func windowsSSHKeys(_ context.Context, req request) (reading, error) {
 	data, err := windows.KnownFolderPath(windows.FOLDERID_ProgramData, 0)
 	if err != nil {
@@ -28,11 +28,13 @@ func readWindowsKeys(data, profiles string, req request) (reading, error) {
 		return reading{}, err
 	}
 
-	files := []keyFile{{owner: "Administrators", path: filepath.Join(data, "ssh", "administrators_authorized_keys")}}
+	var users [][]string
 	for _, folder := range folders {
 		if folder.Type().IsDir() { // "All Users" and "Default User" are links
-			files = append(files, keyFile{owner: folder.Name(), path: filepath.Join(profiles, folder.Name(), ".ssh", "authorized_keys")})
+			users = append(users, []string{folder.Name(), "", "", "", "", filepath.ToSlash(filepath.Join(profiles, folder.Name()))})
 		}
 	}
-	return machine{}.readKeyFiles(files, req)
+	settings := filepath.ToSlash(filepath.Join(data, "ssh"))
+	admins := keyFile{owner: "Administrators", path: settings + "/administrators_authorized_keys"}
+	return machine{}.readUsersKeys(settings, users, []keyFile{admins}, req)
 }

@@ -3,11 +3,11 @@
 package action
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -150,28 +150,18 @@ func (m machine) portsToKeep() (tcp, udp portSet, err error) {
 	for i := range meshPorts {
 		udp[meshPort+i] = true
 	}
-	for _, port := range m.sshdPorts() {
+	ports, settingsErr := m.sshdPorts()
+	for _, port := range ports {
 		tcp[port] = true
 	}
-	return tcp, udp, err
+	return tcp, udp, errors.Join(err, settingsErr)
 }
 
 // sshdPorts returns the ports that are configured in sshd_config(5).
-func (m machine) sshdPorts() (all []int) {
-	text := m.readText("/etc/ssh/sshd_config")
-	dropIns, _ := filepath.Glob(m.hostPath("/etc/ssh/sshd_config.d/*.conf"))
-	for _, file := range dropIns {
-		text += "\n" + m.readText("/etc/ssh/sshd_config.d/"+filepath.Base(file))
-	}
-
-	for line := range strings.Lines(strings.ToLower(text)) {
-		f := strings.Fields(strings.NewReplacer("=", " ", `"`, "").Replace(line))
-		namesPort := len(f) >= 2 && (f[0] == "port" || f[0] == "listenaddress")
-		if !namesPort {
-			continue
-		}
-
-		word := f[1]
+func (m machine) sshdPorts() (all []int, err error) {
+	ports, portsErr := m.SSHDSettings("Port")
+	addresses, addressesErr := m.SSHDSettings("ListenAddress")
+	for _, word := range slices.Concat(ports, addresses) {
 		if strings.Count(word, ":") == 1 || strings.Contains(word, "]:") {
 			i := strings.LastIndex(word, ":")
 			word = word[i+1:]
@@ -180,5 +170,5 @@ func (m machine) sshdPorts() (all []int) {
 			all = append(all, port)
 		}
 	}
-	return all
+	return all, cmp.Or(portsErr, addressesErr)
 }

@@ -32,7 +32,8 @@ func TestFirewallFixWithRealNftablesLocksNobodyOut(t *testing.T) {
 	if err := os.Symlink("/proc/self/net", f.hostPath("/proc/net")); err != nil {
 		t.Fatal(err)
 	}
-	f.put("/etc/ssh/sshd_config", "#Port 23\nPort 2222\nListenAddress ::24\n")
+	f.put("/etc/ssh/sshd_config", "#Port 23\nInclude site/*\nListenAddress ::24\n")
+	f.put("/etc/ssh/site/port", "Port 2222\n")
 	f.put("/etc/ssh/sshd_config.d/a.conf", "ListenAddress [::]:2200\n")
 	listen := func(address string) {
 		l, err := net.Listen("tcp", address)
