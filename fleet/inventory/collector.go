@@ -223,7 +223,7 @@ func (c *Collector) take(s *source, r result, now time.Time) {
 	if r.logins != nil {
 		events = c.takeLogins(r.logins, now)
 	}
-	if r.behind {
+	if r.behind || r.logins != nil && r.logins.IsWaiting() {
 		s.began = time.Time{}
 	}
 	for _, f := range r.facts {

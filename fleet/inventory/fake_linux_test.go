@@ -147,13 +147,21 @@ func (f *fakeMachine) unread(section string) string {
 	return ""
 }
 
+func (f *fakeMachine) events() (all []*fleetv1.Event) {
+	f.t.Helper()
+	for _, entry := range f.outbox.lane(fleet.Events) {
+		e := &fleetv1.Event{}
+		check(f.t, proto.Unmarshal(entry, e))
+		all = append(all, e)
+	}
+	return all
+}
+
 // expect checks the summaries of the events since its last call.
 func (f *fakeMachine) expect(want ...string) {
 	f.t.Helper()
 	var got []string
-	for _, entry := range f.outbox.lane(fleet.Events)[f.reported:] {
-		var e fleetv1.Event
-		check(f.t, proto.Unmarshal(entry, &e))
+	for _, e := range f.events()[f.reported:] {
 		got = append(got, e.GetSummary())
 	}
 	f.reported += len(got)

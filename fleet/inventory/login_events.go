@@ -77,14 +77,11 @@ func (m machine) learnNetworks(review *authlog.Review) {
 	})
 }
 
-// readJournal believes only what root's programs have sent to syslog, because anybody can log
-// under any name. The kernel vouches for _UID, while _COMM and _EXE are missing once a short
-// process has ended. The output is JSON, so that a line break in a message starts no entry.
 func (m machine) readJournal(ctx context.Context, review *authlog.Review) (behind bool, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 
-	args := []string{"--system", "--quiet", "--no-pager", "--output=json", "_UID=0", "_TRANSPORT=syslog", "SYSLOG_FACILITY=4", "SYSLOG_FACILITY=10"}
+	var args []string
 	start := review.History.Cursor
 	if review.Learning {
 		args = append(args, fmt.Sprint("--lines=", learntEntries))
@@ -100,36 +97,53 @@ func (m machine) readJournal(ctx context.Context, review *authlog.Review) (behin
 			stop()
 			return
 		}
-		addJournalEntry(review, line, start)
-	})
-	err = m.run(ctx, parse, "journalctl", append(args, "--output-fields=MESSAGE")...)
-	if err != nil && strings.Contains(err.Error(), "--output-fields") { // before systemd 236
-		err = m.run(ctx, parse, "journalctl", args...)
-	}
+		entry := parseJournalEntry(line)
+		if entry.Cursor == "" || entry.Cursor == start {
+			return
+		}
 
+		review.History.Cursor = entry.Cursor
+		if a, ok := entry.attempt(); ok {
+			review.Add(a)
+		}
+	})
+
+	err = m.queryJournal(ctx, parse, args...)
 	if err != nil && strings.Contains(err.Error(), "seek to cursor") {
 		review.History.Log = "" // the next reading starts afresh
 	}
 	return behind, pick(behind, nil, err)
 }
 
-// addJournalEntry moves the cursor to an entry, unless that is the one at which the reading starts.
-func addJournalEntry(review *authlog.Review, line []byte, start string) {
-	var entry struct {
-		Cursor       string `json:"__CURSOR"`
-		Microseconds string `json:"__REALTIME_TIMESTAMP"`
-		Message      string `json:"MESSAGE"`
+// queryJournal believes only what root's programs have sent to syslog, because anybody can log
+// under any name. The kernel vouches for _UID, while _COMM and _EXE are missing once a short
+// process has ended. The output is JSON, so that a line break in a message starts no entry.
+func (m machine) queryJournal(ctx context.Context, parse func(io.Reader) error, options ...string) error {
+	args := append([]string{"--system", "--quiet", "--no-pager", "--output=json", "_UID=0", "_TRANSPORT=syslog", "SYSLOG_FACILITY=4", "SYSLOG_FACILITY=10"}, options...)
+	err := m.run(ctx, parse, "journalctl", append(args, "--output-fields=MESSAGE,_PID")...)
+	if err != nil && strings.Contains(err.Error(), "--output-fields") { // before systemd 236
+		return m.run(ctx, parse, "journalctl", args...)
 	}
-	_ = json.Unmarshal(line, &entry) // a message that is not text is a list of bytes, and stays empty
-	if entry.Cursor == "" || entry.Cursor == start {
-		return
-	}
+	return err
+}
 
-	review.History.Cursor = entry.Cursor
-	if a, ok := authlog.ParseMessage(entry.Message); ok {
-		a.Time = time.UnixMicro(number(entry.Microseconds))
-		review.Add(a)
-	}
+type journalEntry struct {
+	Cursor       string `json:"__CURSOR"`
+	Microseconds string `json:"__REALTIME_TIMESTAMP"`
+	Process      string `json:"_PID"`
+	Message      string `json:"MESSAGE"`
+}
+
+func parseJournalEntry(line []byte) (entry journalEntry) {
+	_ = json.Unmarshal(line, &entry) // a message that is not text is a list of bytes, and stays empty
+	return entry
+}
+
+func (e journalEntry) attempt() (authlog.Attempt, bool) {
+	a, ok := authlog.ParseMessage(e.Message)
+	a.Time = time.UnixMicro(number(e.Microseconds))
+	a.Process = uint64(number(e.Process))
+	return a, ok
 }
 
 // filePosition is the cursor of a log file.

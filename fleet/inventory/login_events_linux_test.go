@@ -25,13 +25,19 @@ func (f *fakeMachine) appendTo(name, text string) {
 	f.write(name, string(before)+text)
 }
 
-// withJournal returns a function that logs messages to a fake of journalctl, which notes each call.
+// logged is a message of a certain process.
+type logged struct {
+	pid  int
+	text string
+}
+
+// withJournal returns a function that logs messages to a fake of journalctl, which notes each call
+// for events.
 func (f *fakeMachine) withJournal() (log func(messages ...any)) {
 	const file = "/var/log/journal/1/system.journal"
 	f.write("/run/systemd/journal/socket", "")
 	f.write(file, "")
-	f.programs["journalctl"] = `case "$*" in *json*) ;; *) exit 0;; esac
-		echo "$*" >>calls
+	f.programs["journalctl"] = `case "$*" in *--since=*) ;; *) echo "$*" >>calls;; esac
 		from=1
 		for arg; do case $arg in --cursor=*) from=${arg#*=};; esac; done
 		tail -n "+$from" .` + file
@@ -40,7 +46,12 @@ func (f *fakeMachine) withJournal() (log func(messages ...any)) {
 		var text []byte
 		for _, message := range messages {
 			entries++
-			line, _ := json.Marshal(map[string]any{"__CURSOR": fmt.Sprint(entries), "__REALTIME_TIMESTAMP": fmt.Sprint(f.now.UnixMicro()), "MESSAGE": message})
+			entry := map[string]any{"__CURSOR": fmt.Sprint(entries), "__REALTIME_TIMESTAMP": fmt.Sprint(f.now.UnixMicro()), "MESSAGE": message}
+			if m, ok := message.(logged); ok {
+				entry["_PID"] = fmt.Sprint(m.pid)
+				entry["MESSAGE"] = m.text
+			}
+			line, _ := json.Marshal(entry)
 			text = append(append(text, line...), '\n')
 		}
 		f.appendTo(file, string(text))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/inventory/internal/authlog"
 	"warren/fleet/series"
 )
 
@@ -79,7 +80,7 @@ func (m machine) sessions() (all []*fleetv1.Login, err error) {
 func (m machine) loginHistory(ctx context.Context, req request) (reading, error) {
 	since := req.now.Add(-time.Hour)
 	if m.has("/run/systemd/journal/socket") && (!m.has(utmpFile) || !m.has(btmpFile)) {
-		return m.journalLogins(ctx, since)
+		return m.journalLogins(ctx, since, req.now)
 	}
 	r := found(&fleetv1.Inventory{})
 	tally := func(metric, file string) error {
@@ -104,34 +105,25 @@ func (m machine) loginHistory(ctx context.Context, req request) (reading, error)
 	return r, err
 }
 
-// journalLogins believes only root's programs: anybody can log.
-func (m machine) journalLogins(ctx context.Context, since time.Time) (reading, error) {
+// journalLogins counts no refused key as a failure, as btmp has none either.
+func (m machine) journalLogins(ctx context.Context, since, now time.Time) (reading, error) {
 	var good, bad int
-	err := m.run(ctx, lines(func(line []byte) {
-		ok, failure := parseAuthMessage(string(line))
-		good += pick(ok, 1, 0)
-		bad += pick(failure, 1, 0)
-	}), "journalctl", "--system", "--quiet", "--no-pager", "--output=cat", fmt.Sprint("--since=@", since.Unix()), fmt.Sprint("--lines=", maxRecords),
-		"_UID=0", "SYSLOG_FACILITY=4", "SYSLOG_FACILITY=10")
+	tally := func(a authlog.Attempt) {
+		good += pick(a.Failed, 0, 1)
+		bad += pick(a.Failed && !a.GaveUp, 1, 0)
+	}
+
+	var merger authlog.Merger
+	err := m.queryJournal(ctx, lines(func(line []byte) {
+		if a, ok := parseJournalEntry(line).attempt(); ok {
+			merger.Add(a, tally)
+		}
+	}), fmt.Sprint("--since=@", since.Unix()), fmt.Sprint("--lines=", maxRecords))
 	if err != nil {
 		return reading{}, err
 	}
+	merger.Flush(now, tally)
 	return reading{Gauges: []gauge{count(series.LoginsLastHour, good), count(series.LoginsFailedLastHour, bad)}}, nil
-}
-
-// parseAuthMessage picks one message for each attempt, of the several that sshd
-// and PAM log.
-func parseAuthMessage(message string) (login, failure bool) {
-	if rest, ok := strings.CutPrefix(message, "pam_unix("); ok {
-		service, rest, _ := strings.Cut(rest, ":")
-		if !slices.Contains([]string{"login", "gdm-password", "lightdm", "sddm", "xrdp-sesman", "cockpit"}, service) {
-			return false, false
-		}
-		return strings.HasPrefix(rest, "session): session opened"), strings.HasPrefix(rest, "auth): authentication failure")
-	}
-	wrong := strings.HasPrefix(message, "Failed password for ") || strings.HasPrefix(message, "Failed keyboard-interactive")
-	return strings.HasPrefix(message, "Accepted ") && strings.Contains(message, " port "),
-		strings.HasPrefix(message, "Invalid user ") || wrong && !strings.Contains(message, " for invalid user ")
 }
 
 // utmp is one record of utmp(5).

@@ -145,9 +145,11 @@ func TestServicesFromFakeSystemctl(t *testing.T) {
 
 func TestLoginsFromFakeJournal(t *testing.T) {
 	f := newFakeMachine(t)
-	f.write("/run/systemd/journal/socket", "")
-	f.write("journal", authLog)
-	f.programs["journalctl"] = "cat journal"
+	log := f.withJournal()
+	for line := range strings.Lines(authLog) {
+		log(strings.TrimSpace(line))
+	}
+	f.now = f.now.Add(time.Minute)
 	f.start()
 	f.expectSeries(series.LoginsLastHour, things{"": 2})
 	f.expectSeries(series.LoginsFailedLastHour, things{"": 3})
@@ -292,7 +294,8 @@ func FuzzParsers(f *testing.F) {
 		text, rules := string(data), ruleset{}
 		parseUnit(text)
 		parseAptLine(text)
-		parseAuthMessage(text)
+		parseJournalEntry(data).attempt()
+		sshdArguments("Include "+text, "Include", sshdFolder)
 		parseScanLine(data)
 		_, _ = rules.parseNft(bytes.NewReader(data)), rules.parseIptables(bytes.NewReader(data))
 		rules.judge("")

@@ -9,7 +9,8 @@ import (
 	"unicode"
 )
 
-// Attempt is a login, or a try that has failed.
+// Attempt is a login, or a try that has failed. A log can tell of it several times, which a Merger
+// sorts out.
 type Attempt struct {
 	Time   time.Time
 	Failed bool
@@ -23,13 +24,21 @@ type Attempt struct {
 	Admin bool
 	// Routine marks a login that is an event only if it is suspicious, such as one to a file share.
 	Routine bool
+	// Process is the ID of the process that has logged it, or 0.
+	Process uint64
+	// GaveUp marks the end of a connection that never logged in. It is the only trace of a
+	// refused key, and follows the failures of a wrong password.
+	GaveUp bool
 
 	// port tells apart the connections of one origin.
 	port uint16
-	// gaveUp marks the end of a connection that never logged in. It is the only trace of a
-	// refused key, and follows the failures of a wrong password.
-	gaveUp bool
+	// module is that of PAM which has logged it.
+	module string
+	// passed marks a module's consent, which is no login yet.
+	passed bool
 }
+
+const sshInteractive = "ssh keyboard-interactive"
 
 // maxMessage bounds a message in bytes. sshd cuts its own at half of that.
 const maxMessage = 2048
@@ -39,8 +48,14 @@ func ParseMessage(message string) (Attempt, bool) {
 	if len(message) > maxMessage || strings.ContainsFunc(message, unicode.IsControl) {
 		return Attempt{}, false
 	}
-	if rest, ok := strings.CutPrefix(message, "pam_unix("); ok {
-		return parsePAM(rest)
+	if strings.HasPrefix(message, "pam_") {
+		return parsePAM(message)
+	}
+	if rest, ok := strings.CutPrefix(message, "FAILED LOGIN "); ok {
+		return parseFailedLogin(rest)
+	}
+	if rest, ok := strings.CutPrefix(strings.TrimPrefix(message, "error: "), "PAM: "); ok {
+		return parseVerdict(rest)
 	}
 
 	verb, rest, _ := strings.Cut(message, " ")
@@ -77,11 +92,20 @@ func parseFailed(text string) (Attempt, bool) {
 	a, user, ok := cutLastOrigin(text)
 	a.User = user
 	a.Method = sshMethod(method)
-	isPassword := a.Method == "ssh password" || a.Method == "ssh keyboard-interactive"
+	isPassword := a.Method == "ssh password" || a.Method == sshInteractive
 	if !ok || !isPassword || strings.HasPrefix(text, "invalid user ") {
 		return Attempt{}, false
 	}
 	return a, true
+}
+
+// parseVerdict reads "REASON for USER from HOST", which sshd writes for each wrong answer by
+// keyboard-interactive. At its default level, "Failed keyboard-interactive" is missing for the first three.
+func parseVerdict(text string) (Attempt, bool) {
+	who, host, hasHost := cutLast(text, " from ")
+	_, user, hasUser := cutLast(who, " for ")
+	isCounted := strings.Contains(text, " for illegal user ") // by the message "Invalid user"
+	return Attempt{Failed: true, User: user, Origin: ParseAddress(host), Method: sshInteractive}, hasHost && hasUser && !isCounted
 }
 
 // parseNotAllowed reads "USER from HOST not allowed because REASON". sshd writes it in place of
@@ -104,7 +128,7 @@ func parseGivingUp(message string) (Attempt, bool) {
 	a.User = user
 	a.Method = "ssh"
 	a.Failed = true
-	a.gaveUp = true
+	a.GaveUp = true
 	return a, ok
 }
 
@@ -117,15 +141,19 @@ func sshMethod(name string) string {
 // cutLastOrigin reads a failure whose text ends in " from ADDRESS port N", and gives what
 // precedes that. sshd writes the end itself, after the name that the stranger has chosen.
 func cutLastOrigin(text string) (a Attempt, before string, ok bool) {
-	const from = " from "
-	i := strings.LastIndex(text, from)
-	if i < 0 {
-		return Attempt{}, "", false
-	}
-
-	a, ok = parseOrigin(text[i+len(from):])
+	before, origin, _ := cutLast(text, " from ")
+	a, ok = parseOrigin(origin)
 	a.Failed = true
-	return a, text[:i], ok
+	return a, before, ok
+}
+
+// cutLast is strings.Cut at the last separator.
+func cutLast(text, separator string) (before, after string, found bool) {
+	i := strings.LastIndex(text, separator)
+	if i < 0 {
+		return text, "", false
+	}
+	return text[:i], text[i+len(separator):], true
 }
 
 // parseOrigin reads "ADDRESS port N" at the beginning of text. Before OpenSSH 7.3 some messages
@@ -144,37 +172,8 @@ func ParseAddress(text string) netip.Addr {
 	return address.WithZone("").Unmap()
 }
 
-// parsePAM reads what follows "pam_unix(", for the services at which people log in. sshd is not
-// among them, because its own messages tell more.
-func parsePAM(text string) (Attempt, bool) {
-	service, text, _ := strings.Cut(text, ":")
-	var a Attempt
-	switch service {
-	case "login":
-		a.Method = "console"
-	case "gdm-password", "gdm-fingerprint", "gdm-smartcard", "lightdm", "sddm":
-		a.Method = "desktop"
-	case "xrdp-sesman":
-		a.Method = "remote desktop"
-	case "cockpit":
-		a.Method = service
-	default:
-		return Attempt{}, false
-	}
-
-	if rest, ok := strings.CutPrefix(text, "session): session opened for user "); ok {
-		rest, _, _ = strings.Cut(rest, " by ")
-		a.User, _, _ = strings.Cut(rest, "(uid=")
-		return a, a.User != ""
-	}
-
-	a.Failed = true
-	_, rest, _ := strings.Cut(text, " rhost=")
-	host, rest, _ := strings.Cut(rest, " ")
-	_, a.User, _ = strings.Cut(rest, "user=")
-	a.Origin = ParseAddress(host)
-	return a, strings.HasPrefix(text, "auth): authentication failure;")
-}
+// IsSSHD reports whether a program is sshd, whose messages come from sshd-session since OpenSSH 9.8.
+func IsSSHD(program string) bool { return program == "sshd" || strings.HasPrefix(program, "sshd-") }
 
 // maxRepeats bounds what one line of a log file counts for.
 const maxRepeats = 100
@@ -197,12 +196,12 @@ func ParseLine(line string, now time.Time) (a Attempt, times int) {
 	}
 
 	a, ok = ParseMessage(message)
-	program, _, _ := strings.Cut(tag, "[")
-	isOfSSHD := program == "sshd" || strings.HasPrefix(program, "sshd-") // since OpenSSH 9.8 it is sshd-session
-	if !ok || strings.HasPrefix(a.Method, "ssh") && !isOfSSHD {
+	program, process, _ := strings.Cut(tag, "[")
+	if !ok || strings.HasPrefix(a.Method, "ssh") && !IsSSHD(program) {
 		return Attempt{}, 0
 	}
 	a.Time = at
+	a.Process, _ = strconv.ParseUint(strings.TrimSuffix(process, "]"), 10, 64) // not every program logs it
 	return a, max(0, min(times, maxRepeats))
 }
 

@@ -1,9 +1,9 @@
 // Package authlog reads attempts to log in from the messages of sshd and PAM, and decides
 // which of them are events and which are suspicious.
 //
-//	journal, log file, Security log ──> Attempt ──> Review ──> events, incidents
-//	                                                  ^ │
-//	                                                  History
+//	journal, log file, event log ──> Attempt ──> Merger ──> Review ──> events, incidents
+//	                                                         ^ │
+//	                                                         History
 //
 // Strangers choose the user names in these messages. So a message is recognised only by its
 // beginning, and the address is read from the end at which the stranger's text cannot stand.

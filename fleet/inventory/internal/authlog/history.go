@@ -13,6 +13,8 @@ type History struct {
 	// Log names the log that was read last, and Cursor how far. Both are the caller's.
 	Log    string `json:"log,omitempty"`
 	Cursor string `json:"cursor,omitempty"`
+	// SSHCursor is the caller's too, where sshd has a log of its own.
+	SSHCursor string `json:"ssh_cursor,omitempty"`
 	// Networks has the time of the last login for each user and network, as "ann 192.0.2.0/24".
 	Networks map[string]time.Time `json:"networks,omitempty"`
 	// Streaks are by originKey and by userKey.
@@ -26,14 +28,15 @@ type History struct {
 	Hour    time.Time      `json:"hour,omitzero"`
 	Told    map[string]int `json:"told,omitempty"`
 	Omitted uint32         `json:"omitted,omitempty"`
+
+	// merger is not saved, because it has the names that people have typed.
+	merger Merger
 }
 
 // streak counts failures between which less than streakPause has passed.
 type streak struct {
 	Count uint32    `json:"count"`
 	Last  time.Time `json:"last"`
-	// Port is that of the last failure's connection.
-	Port uint16 `json:"port,omitempty"`
 }
 
 // failures has the user, origin and method of the last of them.
@@ -57,6 +60,7 @@ func (h History) cloneAt(now time.Time) History {
 	h.Networks = cloneMap(h.Networks)
 	h.Streaks = cloneMap(h.Streaks)
 	h.Told = cloneMap(h.Told)
+	h.merger = h.merger.clone()
 	maps.DeleteFunc(h.Networks, func(_ string, last time.Time) bool { return now.Sub(last) > networkMemory })
 	// The log may be read late, so streaks are kept for longer than they last.
 	maps.DeleteFunc(h.Streaks, func(_ string, s streak) bool { return now.Sub(s.Last).Abs() > 2*streakPause })
@@ -81,7 +85,7 @@ func (h *History) extendStreak(key string, a Attempt) {
 	if key == "" {
 		return
 	}
-	extended := streak{Count: h.streakAt(key, a.Time).Count + 1, Last: a.Time, Port: a.port}
+	extended := streak{Count: h.streakAt(key, a.Time).Count + 1, Last: a.Time}
 	makeRoom(h.Streaks, func(a, b streak) int { return cmp.Or(cmp.Compare(a.Count, b.Count), a.Last.Compare(b.Last)) })
 	h.Streaks[key] = extended
 }

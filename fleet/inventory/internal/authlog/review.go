@@ -3,6 +3,7 @@ package authlog
 import (
 	"cmp"
 	"fmt"
+	"hash/crc32"
 	"net/netip"
 	"strings"
 	"time"
@@ -75,15 +76,22 @@ func accountKey(user string) string {
 	return strings.ToLower(user[strings.LastIndex(user, `\`)+1:])
 }
 
-// userKey keeps the attempts at the machine itself apart from those over the network.
-func userKey(a Attempt) string {
+// userKey keeps the attempts at the machine itself apart from those over the network. A name that
+// is not known may be of a directory's user, or a password. It gets a checksum that is too short to
+// tell which.
+func (r *Review) userKey(a Attempt) string {
+	name := accountKey(a.User)
+	if !r.exists[name] {
+		name = fmt.Sprintf("#%04x", uint16(crc32.ChecksumIEEE([]byte(name))))
+	}
+
 	switch {
 	case a.User == "":
 		return ""
 	case a.Method == "console" || a.Method == "desktop":
-		return "here as " + accountKey(a.User)
+		return "here as " + name
 	}
-	return "as " + accountKey(a.User)
+	return "as " + name
 }
 
 func (r *Review) beginHour() {
@@ -97,14 +105,28 @@ func (r *Review) beginHour() {
 	clear(h.Told)
 }
 
-// Add takes the next attempt.
+// Add takes the next message of an attempt.
 func (r *Review) Add(a Attempt) {
 	a.User = printable(a.User)
 	a.Method = printable(a.Method)
 	if a.Time.After(r.now) || a.Time.Unix() < 0 { // JSON cannot hold every time
 		a.Time = r.now
 	}
+	r.History.merger.Add(a, r.addMerged)
+}
 
+// Learn takes an attempt of the time before warren looked at its log, and only makes its network familiar.
+func (r *Review) Learn(a Attempt) {
+	learning := Review{History: r.History, Learning: true, now: r.now, isAdmin: r.isAdmin}
+	learning.History.merger = Merger{}
+	learning.Add(a)
+}
+
+// IsWaiting reports whether a failure waits for the rest of its messages, so that the log should be
+// read again soon, even if it has not changed.
+func (r *Review) IsWaiting() bool { return len(r.History.merger.held) > 0 }
+
+func (r *Review) addMerged(a Attempt) {
 	switch {
 	case !a.Failed:
 		r.addLogin(a)
@@ -121,9 +143,8 @@ func printable(text string) string {
 
 func (r *Review) addFailure(a Attempt) {
 	h := &r.History
-	if a.gaveUp && h.streakAt(originKey(a), a.Time).Port == a.port {
-		return
-	}
+	h.extendStreak(originKey(a), a)
+	h.extendStreak(r.userKey(a), a)
 
 	// What precedes a backslash is as unchecked as a name that does not exist.
 	a.User = a.User[strings.LastIndex(a.User, `\`)+1:]
@@ -131,8 +152,6 @@ func (r *Review) addFailure(a Attempt) {
 		a.User = ""
 	}
 
-	h.extendStreak(originKey(a), a)
-	h.extendStreak(userKey(a), a)
 	h.Failures = failures{h.Failures.Count + 1, a.User, a.Origin, a.Method}
 }
 
@@ -162,7 +181,7 @@ func (r *Review) addLogin(a Attempt) {
 		e.Summary += fmt.Sprintf(", after %d failures", failed)
 		r.addIncident(series.LoginAfterFailures, strings.TrimSuffix(a.User+"@"+e.GetOrigin(), "@"))
 		delete(h.Streaks, originKey(a))
-		delete(h.Streaks, userKey(a))
+		delete(h.Streaks, r.userKey(a))
 	}
 
 	if e.GetKind() != fleet.LoginSucceeded || !a.Routine {
@@ -178,7 +197,7 @@ func (r *Review) failuresBefore(a Attempt, isFamiliar bool) uint32 {
 	if a.Method == "ssh publickey" || isFamiliar {
 		return failed
 	}
-	return max(failed, r.History.streakAt(userKey(a), a.Time).Count)
+	return max(failed, r.History.streakAt(r.userKey(a), a.Time).Count)
 }
 
 func (r *Review) addIncident(metric, login string) {
@@ -204,8 +223,13 @@ func (r *Review) tellLogin(e *fleetv1.Event) {
 	r.Events = append(r.Events, e)
 }
 
-// Finish adds the event that counts the failures, if one is due.
+// Finish ends a reading, and adds the event that counts the failures if one is due.
 func (r *Review) Finish() {
+	r.History.merger.Flush(r.now, r.addMerged)
+	if r.Learning {
+		r.History.merger.held = nil
+	}
+
 	f := r.History.Failures
 	if f.Count == 0 || r.now.Sub(r.History.FailuresTold).Abs() < failuresEvery {
 		return

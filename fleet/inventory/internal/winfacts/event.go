@@ -22,7 +22,11 @@ type Event struct {
 		Time time.Time `xml:"SystemTime,attr"`
 	} `xml:"System>TimeCreated"`
 	Record uint64 `xml:"System>EventRecordID"`
-	Data   []struct {
+	// Writer has the SID of the account that wrote the event.
+	Writer struct {
+		UserID string `xml:",attr"`
+	} `xml:"System>Security"`
+	Data []struct {
 		Name  string `xml:",attr"`
 		Value string `xml:",chardata"`
 	} `xml:"EventData>Data"`
