@@ -64,6 +64,7 @@ func summarisePosture(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory) {
 	}
 	if f := s.GetInventory().GetFirewall(); f != nil {
 		f.Digest, f.AcceptedDigest = cut(f.GetDigest(), word), cut(f.GetAcceptedDigest(), word)
+		f.OpenOver = cut(f.GetOpenOver(), word)
 	}
 	if u := s.GetInventory().GetUpdates(); u != nil {
 		u.SecurityReason, u.StalestSource = cut(u.GetSecurityReason(), sentence), cut(u.GetStalestSource(), sentence)

@@ -10,34 +10,46 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/inventory/internal/netfilter"
+	"warren/fleet/posture"
 	"warren/fleet/series"
 )
 
 // AcceptedFirewallFile holds the digest of the rules that somebody has accepted.
 const AcceptedFirewallFile = "/etc/warren/firewall.accepted"
 
-// firewall asks nft, and iptables too if nft shows no filter: it cannot see legacy
-// tables, nor all that iptables puts into nftables.
+const (
+	// lastUplinks is a key of the firewall's Kept, and rejudgedAt one of its Seen.
+	lastUplinks = "uplinks"
+	rejudgedAt  = "rejudged"
+	// firewallOffMemory is a day longer than the rule FirewallOff remembers a firewall.
+	firewallOffMemory = 29 * day
+)
+
+// firewall tells whether strangers are refused, and sums up the rules. For the sum it asks nft, and
+// iptables too if nft shows no filter: it cannot see legacy tables, nor all that iptables puts into nftables.
 func (m machine) firewall(ctx context.Context, req request) (reading, error) {
-	rules := ruleset{}
-	err := m.run(ctx, rules.parseNft, "nft", "--json", "--stateless", "--terse", "list", "ruleset")
+	nft := newListing()
+	err := m.run(ctx, nft.parseNft, "nft", "--json", "--stateless", "--terse", "list", "ruleset")
 	if err != nil && causeOf(err) != unsupported {
 		return reading{}, err
 	}
-	f := rules.judge("nftables")
-	former := []string{rules.formerDigest()}
-	nftRules := rules
-	describe := func() []string { return m.describeNft(ctx, nftRules) }
+	f := nft.judge("nftables")
+	former := []string{nft.formerDigest()}
+	describe := func() []string { return m.describeNft(ctx, nft.ruleset) }
+
+	var iptables *listing
 	if !f.Enabled {
-		rules = ruleset{}
-		switch iptablesErr := m.run(ctx, rules.parseIptables, "iptables-save"); {
+		iptables = newListing()
+		switch iptablesErr := m.run(ctx, iptables.parseIptables, "iptables-save"); {
 		case iptablesErr == nil:
-			former = append(former, rules.formerDigest())
-			if other := rules.judge("iptables"); other.Enabled || err != nil {
+			former = append(former, iptables.formerDigest())
+			if other := iptables.judge("iptables"); other.Enabled || err != nil {
 				f = other
-				describe = func() []string { return rules.describe(nil) }
+				describe = func() []string { return iptables.describe(nil) }
 			}
 		case causeOf(iptablesErr) != unsupported:
 			return reading{}, iptablesErr
@@ -45,26 +57,73 @@ func (m machine) firewall(ctx context.Context, req request) (reading, error) {
 			return reading{}, lacking("neither nft nor iptables is installed")
 		}
 	}
+
+	uplinks, keptUplinks := m.uplinksOr(req.last.Kept[lastUplinks])
+	open, err := m.openFamily(ctx, uplinks, nft, iptables)
+	if err != nil {
+		return reading{}, err
+	}
+	f.OpenOver = pick(f.Enabled, open, "")
+	f.Enabled = open == ""
+
 	accepted := cmp.Or(m.acceptedFirewall(), req.last.Part.GetFirewall().GetAcceptedDigest())
 	if slices.Contains(former, accepted) {
 		f.Digest = accepted
 	}
-	return firewallReading(f, accepted, req, describe), nil
+	r := firewallReading(f, accepted, req, describe)
+	r.Kept[lastUplinks] = keptUplinks
+	return r, nil
 }
 
 // firewallReading calls describe for the texts of rules that it has not seen yet. describe is nil
 // for a firewall that does not show them.
 func firewallReading(f *fleetv1.Firewall, accepted string, req request, describe func() []string) reading {
-	f.AcceptedDigest = cmp.Or(accepted, req.last.Part.GetFirewall().GetAcceptedDigest(), pick(f.Enabled, f.Digest, ""))
+	f.AcceptedDigest = cmp.Or(accepted, req.last.Part.GetFirewall().GetAcceptedDigest(), pick(posture.Filters(f), f.Digest, ""))
 	kept, change := compareRules(f, req.last.Kept, describe)
 	rules := fact("firewall_rules", f.Digest)
 	rules.difference = change
 
-	r := found(&fleetv1.Inventory{Firewall: f}, fact("firewall", pick(f.Enabled, "on", "off")), rules)
+	seen := rejudged(f, req)
+	isQuiet := req.now.Sub(seen[rejudgedAt]).Abs() < firewallOffMemory
+	state := fact("firewall", pick(f.Enabled, "on", "off"))
+	state.firstRead = map[string]bool{"": isQuiet}
+
+	r := found(&fleetv1.Inventory{Firewall: f}, state, rules)
 	r.Kept = kept
-	r.Gauges = []gauge{boolean(series.FirewallEnabled, "", f.Enabled)}
+	r.Seen = seen
+	if !isQuiet {
+		r.Gauges = []gauge{boolean(series.FirewallEnabled, "", f.Enabled)}
+	}
 	return r
 }
+
+// rejudged returns the reading's Seen. Older versions took any rule that drops a packet for a firewall.
+// Where the same rules fail now, nobody has switched anything off, and rejudgedAt says since when. The
+// series then pauses until the rule FirewallOff has forgotten its 1, or the firewall is closed or removed.
+func rejudged(f *fleetv1.Firewall, req request) map[string]time.Time {
+	last := req.last.Part.GetFirewall()
+	_, wasStrict := req.last.Seen[rejudgedAt]
+	var since time.Time
+	switch {
+	case f.GetOpenOver() == "":
+	case !wasStrict && last.GetEnabled() && last.GetDigest() == f.GetDigest():
+		since = req.now
+	default:
+		since = req.last.Seen[rejudgedAt]
+	}
+	return map[string]time.Time{rejudgedAt: since}
+}
+
+// listing is what nft or iptables-save has printed.
+type listing struct {
+	ruleset
+	// filter lacks the chains of other programs, which close no port.
+	filter netfilter.Ruleset
+	// sets has "set" or "map" for those of nftables whose elements can decide a stranger's fate.
+	sets map[string]string
+}
+
+func newListing() *listing { return &listing{ruleset: ruleset{}, sets: map[string]string{}} }
 
 // ruleset has chains by table and name.
 type ruleset map[string]*chain
@@ -150,7 +209,8 @@ func hasAnyPrefix(s string, prefixes ...string) bool {
 }
 
 // judge looks at the machine's own rules that incoming packets can reach. An input chain
-// that has none and accepts all is left out, since other programs create it for theirs.
+// that has none and accepts all is left out, since other programs create it for theirs. Enabled
+// tells here only that some packets are dropped.
 func (s ruleset) judge(name string) *fleetv1.Firewall {
 	f := s.walk(ownRules)
 	f.Name = name
@@ -193,10 +253,10 @@ func (s ruleset) walk(counts func(name string, c *chain) (tally, bool)) *fleetv1
 
 // parseNft reads libnftables-json(5) one object at a time: a container host has
 // many thousands.
-func (s ruleset) parseNft(r io.Reader) error {
+func (s *listing) parseNft(r io.Reader) error {
 	type object struct {
 		Family, Table, Name, Chain, Hook, Policy string
-		Flags, Expr                              any
+		Flags, Expr, Type                   any
 		Handle                                   uint64
 	}
 	d := json.NewDecoder(r)
@@ -205,20 +265,32 @@ func (s ruleset) parseNft(r io.Reader) error {
 			return err
 		}
 	}
-	dormant := map[string]bool{}
+	dormant, mayBeDormant := map[string]bool{}, map[string]bool{}
 	for d.More() {
-		var item struct{ Table, Chain, Rule *object }
+		var item struct{ Table, Chain, Rule, Set, Map *object }
 		if err := d.Decode(&item); err != nil {
 			return err
 		}
 		if o := item.Table; o != nil {
 			dormant[o.Family+" "+o.Name] = strings.Contains(fmt.Sprint(o.Flags), "dormant")
+			flag, isOne := o.Flags.(string) // nft 1.0.6 prints another word in place of a table's only flag
+			mayBeDormant[o.Family+" "+o.Name] = isOne && flag != "owner" && flag != "persist"
+		}
+		if o := item.Map; o != nil {
+			s.sets[o.Family+" "+o.Table+" "+o.Name] = "map"
+		}
+		// Single addresses decide nothing about strangers in general, and lists of them can be long.
+		if o := item.Set; o != nil && (o.Type != "ipv4_addr" && o.Type != "ipv6_addr" || strings.Contains(fmt.Sprint(o.Flags), "interval")) {
+			s.sets[o.Family+" "+o.Table+" "+o.Name] = "set"
 		}
 		if o := item.Chain; o != nil {
 			table := o.Family + " " + o.Table
 			c := s.chain(table + " " + o.Name)
 			c.input = o.Hook == "input" && !dormant[table] && o.Family != "arp" && o.Family != "bridge"
 			c.add(o.Policy, ruleLine{text: pick(o.Policy == "", "", "policy "+o.Policy)}, tally{blocks: o.Policy == "drop"}, false)
+			if !dormant[table] && !mayBeDormant[table] && !foreignChain(table+" "+o.Name) {
+				s.filter.AddNftChain(table, o.Name, o.Hook, o.Policy)
+			}
 		}
 		if o := item.Rule; o != nil {
 			table := o.Family + " " + o.Table
@@ -228,6 +300,9 @@ func (s ruleset) parseNft(r io.Reader) error {
 			// nft does not show the name of an ipset. If no other rule blocks, iptables-save is asked.
 			banList := strings.Contains(text, "name:set type:match") && !strings.Contains(text, "accept:") && len(rule.jumps) == 0
 			s.chain(table+" "+o.Chain).add(text, ruleLine{text, o.Handle}, rule, banList || foreignRule(text))
+			if !foreignChain(table + " " + o.Chain) {
+				s.filter.AddNftRule(table, o.Chain, o.Expr)
+			}
 		}
 	}
 	return nil
@@ -251,10 +326,15 @@ func (t *tally) findVerdicts(table string, expr any) {
 	}
 }
 
-func (s ruleset) parseIptables(r io.Reader) error {
+func (s *listing) parseIptables(r io.Reader) error {
 	var table string
 	return lines(func(line []byte) {
-		switch f := strings.Fields(string(line)); {
+		f := strings.Fields(string(line))
+		if len(f) > 1 && !foreignChain(f[1]) {
+			s.filter.AddIptables(table, string(line))
+		}
+
+		switch {
 		case len(f) == 1:
 			table = f[0]
 		case len(f) == 0 || table != "*filter":

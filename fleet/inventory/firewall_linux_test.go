@@ -49,7 +49,7 @@ func withRules(t *testing.T, iptables string) (*fakeMachine, func(commands strin
 func TestRulesOfOtherProgramsAreNoFirewallAndNoDrift(t *testing.T) {
 	waittest.Long(t)
 	for _, c := range []struct{ iptables, own, change string }{
-		{"iptables-nft", "ipt -A INPUT -p tcp --dport 23 -j DROP", ""},
+		{"iptables-nft", "ipt -A INPUT -p tcp ! --dport 22 -j DROP", ""},
 		{"iptables-legacy", "ipt -P INPUT DROP", ""},
 		{"iptables-nft", "nft 'table inet own { chain in { type filter hook input priority 0; policy drop; }; }'", "nft add rule inet own in tcp dport 80 accept"},
 	} {

@@ -291,7 +291,7 @@ func FuzzParsers(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		text, rules := string(data), ruleset{}
+		text, rules := string(data), newListing()
 		parseUnit(text)
 		parseAptLine(text)
 		parseJournalEntry(data).attempt()

@@ -75,13 +75,18 @@ func firewall(m machine) verdict {
 		return verdict{}
 	case f.GetEnabled():
 		return found(pass, "%s filters incoming packets", f.GetName())
+	case f.GetOpenOver() != "":
+		return found(fail, "%s has rules, but lets %s connections to unused ports in", f.GetName(), f.GetOpenOver())
 	}
 	return found(fail, "incoming packets are not filtered")
 }
 
+// Filters reports whether a firewall drops any packets, so that its rules can drift.
+func Filters(f *fleetv1.Firewall) bool { return f.GetEnabled() || f.GetOpenOver() != "" }
+
 func firewallDrift(m machine) verdict {
 	switch f := m.GetFirewall(); {
-	case f != nil && !f.GetEnabled():
+	case f != nil && !Filters(f):
 		return found(notApplicable, "the firewall is off")
 	case f.GetAcceptedDigest() == "":
 		return verdict{}

@@ -44,6 +44,7 @@ func TestScoreAndReasons(t *testing.T) {
 	}{
 		{func(*inventory) {}, 100, nil},
 		{func(i *inventory) { i.Firewall.Enabled = false }, 83, []string{"!firewall FAIL: incoming packets are not filtered", "firewall-drift NOT_APPLICABLE: the firewall is off"}},
+		{func(i *inventory) { i.Firewall.Enabled = false; i.Firewall.OpenOver = "IPv6" }, 84, []string{"!firewall FAIL: nftables has rules, but lets IPv6 connections to unused ports in"}},
 		{func(i *inventory) { i.Firewall.Digest = "b" }, 94, []string{"!firewall-drift FAIL: the firewall's rules differ from the accepted ones"}},
 		{func(i *inventory) { i.Firewall = nil; unreadable(i, "firewall") }, 100, []string{"firewall UNKNOWN: needs root", "firewall-drift UNKNOWN: needs root"}},
 		{func(i *inventory) { i.DiskEncrypted = new(false) }, 89, []string{"disk-encryption FAIL: the root file system is not encrypted"}},

@@ -228,7 +228,7 @@ func summaryFields() []field {
 		{"reboot_required", "whether an update waits for a reboot", within(inv, func(i *inventory) *bool { return i.RebootRequired }).flag(deref)},
 		{"services_failed", "failed services", within(sum, func(s *summary) *uint32 { return s.ServicesFailed }).count(deref)},
 		{"firewall.name", "nftables, iptables, or the product on Windows", firewall.text((*fleetv1.Firewall).GetName)},
-		{"firewall.enabled", "whether incoming packets are filtered", firewall.flag((*fleetv1.Firewall).GetEnabled)},
+		{"firewall.enabled", "whether connections to unused ports are refused", firewall.flag((*fleetv1.Firewall).GetEnabled)},
 		{"firewall.rules", "rules for incoming packets", firewall.count((*fleetv1.Firewall).GetRules)},
 		{"antivirus.name", "virus scanner", scanner.text((*fleetv1.Antivirus).GetName)},
 		{"antivirus.running", "whether the scanner's daemon runs", scanner.flag((*fleetv1.Antivirus).GetRunning)},

@@ -154,7 +154,7 @@ var table = [...]Metric{
 	{38, LoginsFailedLastHour, Count, "", "Failed logins in the last hour."},
 	{39, AdminNew, Boolean, "user", "1 for a day after an account became an administrator."},
 	{40, ListenerNew, Boolean, "listener", "1 for a day after a listening port appeared."},
-	{41, FirewallEnabled, Boolean, "", "1 if a firewall filters incoming traffic."},
+	{41, FirewallEnabled, Boolean, "", "1 if a firewall refuses connections to unused ports."},
 	{42, VirusFindings, Count, "", "Findings of the virus scanner."},
 	{43, VirusSignaturesAge, Seconds, "", "Age of the virus scanner's signatures."},
 	{44, CertificateRemaining, Seconds, "certificate", "Time until the certificate expires; negative afterwards."},

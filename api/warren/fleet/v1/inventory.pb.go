@@ -2828,7 +2828,7 @@ type Firewall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "nftables", "iptables", or on Windows the product.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Some incoming packets are dropped or rejected.
+	// A stranger's new TCP connection to an unused port is refused.
 	Enabled bool `protobuf:"varint,2,opt,name=enabled,proto3" json:"enabled,omitempty"`
 	// How many rules incoming packets can meet.
 	Rules uint32 `protobuf:"varint,3,opt,name=rules,proto3" json:"rules,omitempty"`
@@ -2838,7 +2838,9 @@ type Firewall struct {
 	AcceptedDigest string `protobuf:"bytes,5,opt,name=accepted_digest,json=acceptedDigest,proto3" json:"accepted_digest,omitempty"`
 	// How the rules differ from the accepted ones, as in Event.difference. It is also empty
 	// where the machine no longer knows the accepted rules, or never did.
-	Drift         []string `protobuf:"bytes,6,rep,name=drift,proto3" json:"drift,omitempty"`
+	Drift []string `protobuf:"bytes,6,rep,name=drift,proto3" json:"drift,omitempty"`
+	// Where some packets are dropped and yet it is not enabled: "IPv4", or "IPv6" if only that is open.
+	OpenOver      string `protobuf:"bytes,7,opt,name=open_over,json=openOver,proto3" json:"open_over,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2913,6 +2915,13 @@ func (x *Firewall) GetDrift() []string {
 		return x.Drift
 	}
 	return nil
+}
+
+func (x *Firewall) GetOpenOver() string {
+	if x != nil {
+		return x.OpenOver
+	}
+	return ""
 }
 
 type PasswordRules struct {
@@ -4006,14 +4015,15 @@ const file_warren_fleet_v1_inventory_proto_rawDesc = "" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1a\n" +
 	"\bterminal\x18\x02 \x01(\tR\bterminal\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\tR\x04from\x12\x14\n" +
-	"\x05since\x18\x04 \x01(\x03R\x05since\"\xa5\x01\n" +
+	"\x05since\x18\x04 \x01(\x03R\x05since\"\xc2\x01\n" +
 	"\bFirewall\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aenabled\x18\x02 \x01(\bR\aenabled\x12\x14\n" +
 	"\x05rules\x18\x03 \x01(\rR\x05rules\x12\x16\n" +
 	"\x06digest\x18\x04 \x01(\tR\x06digest\x12'\n" +
 	"\x0faccepted_digest\x18\x05 \x01(\tR\x0eacceptedDigest\x12\x14\n" +
-	"\x05drift\x18\x06 \x03(\tR\x05drift\"p\n" +
+	"\x05drift\x18\x06 \x03(\tR\x05drift\x12\x1b\n" +
+	"\topen_over\x18\a \x01(\tR\bopenOver\"p\n" +
 	"\rPasswordRules\x12\x1d\n" +
 	"\n" +
 	"min_length\x18\x01 \x01(\rR\tminLength\x12,\n" +

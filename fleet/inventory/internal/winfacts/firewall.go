@@ -26,30 +26,39 @@ type Firewall struct {
 	Rules []string
 }
 
-// Judge calls the firewall enabled if each profile in use drops some incoming packets.
+// Judge calls the firewall enabled if each profile in use refuses connections to unused ports.
 // It asks inUse, for their names, only where that matters. The digest is the same on
 // every network.
 func (f Firewall) Judge(inUse func() ([]string, error)) (*fleetv1.Firewall, error) {
-	rules, blocked := f.incoming()
+	rules, actions := f.incoming()
 	digest := sha256.New()
 	fmt.Fprintln(digest, f.Profiles, rules)
 	out := &fleetv1.Firewall{Name: "Windows Firewall", Rules: uint32(len(rules)), Digest: fmt.Sprintf("%.6x", digest.Sum(nil))}
-	var open []string
+	var open, idle []string
 	for _, p := range f.Profiles {
-		letsAllIn := !p.Blocks && !blocked[p.Name] && !blocked[""]
-		if !p.On || letsAllIn {
+		has := func(action string) bool { return actions[p.Name+" "+action] || actions[" "+action] }
+		refuses := has("Block all") || p.Blocks && !has("Allow all") // a rule that blocks wins
+		if !p.On || !refuses {
 			open = append(open, p.Name)
 		}
+		if !p.On || !p.Blocks && !has("Block") {
+			idle = append(idle, p.Name)
+		}
 	}
-	if len(open) == 0 || len(open) == len(f.Profiles) {
-		out.Enabled = len(open) == 0
-		return out, nil
+
+	isMixed := func(names []string) bool { return len(names) > 0 && len(names) < len(f.Profiles) }
+	used := []string{"Domain", "Private", "Public"}
+	if isMixed(open) || isMixed(idle) {
+		var err error
+		if used, err = inUse(); err != nil {
+			return nil, err
+		}
 	}
-	used, err := inUse()
-	if err != nil {
-		return nil, err
+	isUsed := func(name string) bool { return slices.Contains(used, name) }
+	out.Enabled = !slices.ContainsFunc(open, isUsed)
+	if !out.Enabled && !slices.ContainsFunc(idle, isUsed) {
+		out.OpenOver = "IPv4"
 	}
-	out.Enabled = !slices.ContainsFunc(used, func(name string) bool { return slices.Contains(open, name) })
 	return out, nil
 }
 
@@ -68,11 +77,12 @@ func (f Firewall) Describe() (lines []string) {
 }
 
 // incoming returns the active rules for incoming packets, without what changes by itself:
-// the rules of Store apps, names, and versions in the paths of programs. blocked has
-// the profiles with a rule that blocks, and "" for a rule of all profiles.
-func (f Firewall) incoming() (rules []string, blocked map[string]bool) {
+// the rules of Store apps, names, and versions in the paths of programs. actions has
+// "PROFILE ACTION" for each rule, and also "PROFILE ACTION all" if it covers unused ports. The
+// profile is empty for a rule of all profiles.
+func (f Firewall) incoming() (rules []string, actions map[string]bool) {
 	version := regexp.MustCompile(`\d+(\.\d+){2,}`)
-	distinct, blocked := map[string]bool{}, map[string]bool{}
+	distinct, actions := map[string]bool{}, map[string]bool{}
 	for _, rule := range f.Rules {
 		fields := strings.Split(rule, "|")[1:]
 		if !slices.Contains(fields, "Dir=In") || !slices.Contains(fields, "Active=TRUE") {
@@ -103,9 +113,34 @@ func (f Firewall) incoming() (rules []string, blocked map[string]bool) {
 		if len(profiles) == 0 {
 			profiles = []string{""}
 		}
+		action := " Allow"
+		if slices.Contains(fields, "Action=Block") {
+			action = " Block"
+		}
 		for _, name := range profiles {
-			blocked[name] = blocked[name] || slices.Contains(fields, "Action=Block")
+			actions[name+action] = true
+			actions[name+action+" all"] = actions[name+action+" all"] || coversUnusedPorts(kept)
 		}
 	}
-	return slices.Sorted(maps.Keys(distinct)), blocked
+	return slices.Sorted(maps.Keys(distinct)), actions
+}
+
+// coversUnusedPorts reports whether a rule holds for TCP from everywhere, for every program and for
+// most ports.
+func coversUnusedPorts(fields []string) bool {
+	var namesPorts bool
+	var ports int
+	for _, field := range fields {
+		switch key, value, _ := strings.Cut(field, "="); {
+		case slices.Contains([]string{"Action", "Active", "Dir", "Profile", "Edge"}, key), field == "Protocol=6":
+		case strings.HasPrefix(key, "LPort"):
+			var first, last int
+			_, _ = fmt.Sscanf(value, "%d-%d", &first, &last) // a single port counts for none
+			ports += max(0, last-first)
+			namesPorts = true
+		default:
+			return false
+		}
+	}
+	return !namesPorts || ports > 1<<15
 }

@@ -66,7 +66,16 @@ func TestFirewallIsJudgedOnTheNetworksInUse(t *testing.T) {
 	f.Profiles[0].On, f.Profiles[1].Blocks = false, false
 	equal(t, []bool{enabled(f, "Public"), enabled(f, "Domain"), enabled(f, "Private"), enabled(f, "Public", "Domain")}, []bool{true, false, false, false})
 	f.Rules = []string{"v2.30|Action=Block|Active=TRUE|Dir=In|Profile=Domain|Profile=Private|LPort=23|"}
+	equal(t, []bool{enabled(f, "Private"), enabled(f, "Domain")}, []bool{false, false})
+	f.Rules = []string{"v2.30|Action=Block|Active=TRUE|Dir=In|Protocol=6|Profile=Domain|Profile=Private|Name=All|"}
 	equal(t, []bool{enabled(f, "Private"), enabled(f, "Domain")}, []bool{true, false})
+	for narrowing, want := range map[string]bool{
+		"": false, "Protocol=6|LPort2_10=1024-65535|": false, "Protocol=6|LPort=80|LPort2_10=5000-5020|": true, "Protocol=17|": true, "RA4=LocalSubnet|": true, `App=C:\a.exe|`: true,
+	} {
+		if enabled(firewall("v2.30|Action=Allow|Active=TRUE|Dir=In|"+narrowing), "Public") != want {
+			t.Errorf("beside a rule that allows %q, enabled is not %t", narrowing, want)
+		}
+	}
 
 	broken := func() ([]string, error) { return nil, errors.New("broken") }
 	if got, err := f.Judge(broken); err == nil {

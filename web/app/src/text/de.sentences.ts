@@ -20,6 +20,7 @@ const counts = {
 /** Of fleet/posture. */
 const posture = {
 	"%s filters incoming packets": "$1 filtert eingehende Pakete",
+	"%s has rules, but lets %s connections to unused ports in": "$1 hat Regeln, lässt aber $2-Verbindungen zu ungenutzten Ports herein",
 	"incoming packets are not filtered": "Eingehende Pakete werden nicht gefiltert",
 	"the firewall is off": "Die Firewall ist aus",
 	"the firewall's rules are the accepted ones": "Die Firewall hat die akzeptierten Regeln",

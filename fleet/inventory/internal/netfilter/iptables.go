@@ -1,0 +1,140 @@
+package netfilter
+
+import (
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// AddIptables takes a line that iptables-save has printed for a table.
+func (s *Ruleset) AddIptables(table, line string) {
+	words := splitWords(line)
+	switch {
+	case len(words) < 2:
+	case words[0] == ":INPUT" || words[0] == ":PREROUTING":
+		c := s.chain(table + " " + words[0][1:])
+		c.meets = func(packet) bool { return true }
+		c.drops = words[1] == "DROP"
+	case words[0] == "-A":
+		c := s.chain(table + " " + words[1])
+		c.rules = append(c.rules, func(p packet) (action, truth) { return applyIptables(table, words[2:], p) })
+	}
+}
+
+// splitWords keeps a quoted text together, with its quotes, so that it looks like no option.
+func splitWords(line string) []string {
+	var isQuoted, isEscaped bool
+	return strings.FieldsFunc(strings.Map(func(r rune) rune {
+		isQuoted = isQuoted != (r == '"' && !isEscaped)
+		isEscaped = r == '\\' && !isEscaped
+		if r == ' ' && isQuoted {
+			return '_'
+		}
+		return r
+	}, line), func(r rune) bool { return r == ' ' })
+}
+
+func applyIptables(table string, words []string, p packet) (action, truth) {
+	applies := yes
+	for len(words) > 0 && applies != no {
+		isNegated := words[0] == "!" && len(words) > 1
+		if isNegated {
+			words = words[1:]
+		}
+		end := 1 + slices.IndexFunc(words[1:], func(word string) bool { return word == "!" || strings.HasPrefix(word, "-") })
+		if end == 0 {
+			end = len(words)
+		}
+		option, values := words[0], append(slices.Clip(words[1:end]), "", "")
+		words = words[end:]
+
+		switch {
+		case option == "-j" || option == "-g":
+			return iptablesAction(table, option, values[0]), applies
+		case isNegated:
+			applies = min(applies, matchesOption(option, values, p).not())
+		default:
+			applies = min(applies, matchesOption(option, values, p))
+		}
+	}
+	return action{}, no
+}
+
+// iptablesAction takes a target such as LOG for a chain that does not exist, which returns.
+func iptablesAction(table, option, target string) action {
+	switch target {
+	case "ACCEPT", "NFQUEUE", "QUEUE", "SYNPROXY", "TPROXY", "DNAT", "REDIRECT":
+		return action{verdict: accepts}
+	case "DROP", "REJECT", "TARPIT":
+		return action{verdict: refuses}
+	case "RETURN":
+		return action{verdict: returns}
+	}
+	if option == "-g" {
+		return action{goesTo, table + " " + target}
+	}
+	return action{jumps, table + " " + target}
+}
+
+// matchesOption decides an option of iptables(8) or iptables-extensions(8). It takes at least two values.
+func matchesOption(option string, values []string, p packet) truth {
+	list := strings.Split(values[0], ",")
+	isInRange := func(address netip.Addr) truth {
+		first, last, _ := strings.Cut(values[0], "-")
+		return truthOf(isWithin(address, first, last))
+	}
+
+	switch option {
+	case "-m", "--comment":
+		return yes
+	case "-p":
+		return truthOf(slices.Contains([]string{"tcp", "6", "all"}, values[0]))
+	case "-i":
+		start, isWildcard := strings.CutSuffix(values[0], "+")
+		return truthOf(p.Interface == values[0] || isWildcard && strings.HasPrefix(p.Interface, start))
+	case "-s":
+		return truthOf(isInPrefix(p.source, values[0]))
+	case "-d":
+		return truthOf(isInPrefix(p.Address, values[0]))
+	case "--src-range":
+		return isInRange(p.source)
+	case "--dst-range":
+		return isInRange(p.Address)
+	case "--dport", "--dports", "--ctorigdstport":
+		return hasPort(list, p.port)
+	case "--sport", "--sports":
+		return hasPort(list, p.sourcePort)
+	case "--ports":
+		return max(hasPort(list, p.port), hasPort(list, p.sourcePort))
+	case "--tcp-flags":
+		if slices.Contains(list, "SYN") {
+			return truthOf(values[1] == "SYN")
+		}
+		return truthOf(values[1] == "NONE")
+	case "--state", "--ctstate":
+		return truthOf(slices.Contains(list, "NEW"))
+	case "--dst-type":
+		return truthOf(slices.Contains(list, "LOCAL"))
+	case "--src-type", "--pkt-type":
+		return truthOf(slices.Contains(list, "UNICAST") || values[0] == "unicast")
+	case "--mark":
+		value, _, _ := strings.Cut(values[0], "/")
+		return truthOf(value == "0x0")
+	case "--pol":
+		return truthOf(values[0] == "none")
+	case "-f", "--match-set", "--mac-source", "--rcheck", "--update", "--helper", "--uid-owner", "--source-country", "--src-cc", "--physdev-in", "--transparent":
+		return no
+	}
+	return maybe
+}
+
+// hasPort takes ports and ranges of the form FIRST:LAST.
+func hasPort(ports []string, port uint16) truth {
+	return truthOf(slices.ContainsFunc(ports, func(text string) bool {
+		bounds := strings.Split(text, ":")
+		first, _ := strconv.Atoi(bounds[0]) // iptables-save prints numbers
+		last, _ := strconv.Atoi(bounds[len(bounds)-1])
+		return first <= int(port) && int(port) <= last
+	}))
+}
