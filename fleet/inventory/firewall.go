@@ -256,7 +256,7 @@ func (s ruleset) walk(counts func(name string, c *chain) (tally, bool)) *fleetv1
 func (s *listing) parseNft(r io.Reader) error {
 	type object struct {
 		Family, Table, Name, Chain, Hook, Policy string
-		Flags, Expr, Type                   any
+		Flags, Expr, Type                        any
 		Handle                                   uint64
 	}
 	d := json.NewDecoder(r)

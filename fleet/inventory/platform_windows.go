@@ -16,6 +16,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/internal/winsys"
+	"warren/fleet/internal/wua"
 	"warren/fleet/inventory/internal/winfacts"
 )
 
@@ -81,7 +82,8 @@ func (*windowsMachine) operatingSystem() *fleetv1.OperatingSystem {
 // needsReboot ignores files that wait to be renamed: most machines always have some.
 func (*windowsMachine) needsReboot() bool {
 	const current = `SOFTWARE\Microsoft\Windows\CurrentVersion\`
-	return machineKey(current+`Component Based Servicing\RebootPending`).exists() || machineKey(current+`WindowsUpdate\Auto Update\RebootRequired`).exists()
+	isPending := machineKey(current+`Component Based Servicing\RebootPending`).exists() || machineKey(current+`WindowsUpdate\Auto Update\RebootRequired`).exists()
+	return isPending || winsys.AwaitsRestart(wua.Folder())
 }
 
 // justBooted tells that the services of Windows may not have started yet.

@@ -40,6 +40,9 @@ func TestMain(m *testing.M) {
 	first, rest, _ := strings.Cut(read("codes"), " ")
 	write("codes", rest)
 	code, _ := strconv.ParseUint(first, 0, 32)
+	if first == "restart" { // as winget since 1.7, which then ends with 0
+		fmt.Print(strings.Repeat("\r  ██▒▒ 50%", 1000), "\rStarten Sie den PC neu, um die Installation abzuschließen.\r\n")
+	}
 	switch {
 	case args[0] == "outdated", args[0] == "upgrade" && args[1] == "--source": // the file outdated has the outputs, between form feeds
 		output, later, hasLater := strings.Cut(read("outdated"), "\f")

@@ -17,5 +17,7 @@ func thisHost() host {
 
 func newAgent() updateAgent { return nil }
 
+func (host) programAwaitsRestart() bool { return false }
+
 // openTurn returns what jobs lock.
 func openTurn(dir string) (*os.File, error) { return os.Open(dir) }

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"warren/fleet/internal/winpkg"
+	"warren/fleet/internal/winsys"
 	"warren/fleet/internal/wua"
 )
 
@@ -29,6 +30,9 @@ func usualSources() sources {
 }
 
 func newAgent() updateAgent { return &wua.Agent{} }
+
+// programAwaitsRestart reports whether an installer has asked for a restart since the last boot.
+func (h host) programAwaitsRestart() bool { return winsys.AwaitsRestart(h.root) }
 
 func isolate(*exec.Cmd) {}
 

@@ -66,7 +66,7 @@ func (s *setup) installMSI(ctx context.Context, i installer) (err error) {
 	if err := s.msiexec(ctx, `/i "`+path+`"`, propertyWords(properties)); err != nil {
 		return err
 	}
-	if installedVersion(p.code) == "" && !s.needsRestart {
+	if installedVersion(p.code) == "" && s.restartsAsked == 0 {
 		// Some MSIs only wrap another installer, and leave the listing to that.
 		s.say("%s has not registered itself with Windows Installer, so the next run installs it again.", p.name)
 	}

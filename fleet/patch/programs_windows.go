@@ -53,7 +53,6 @@ func (from sources) applyWithPrograms(ctx context.Context, w *windowsUpdate) err
 
 	changes, unread := u.findChanges()
 	w.changes = append(w.changes, changes...)
-	w.programNeedsRestart = u.needsRestart
 	u.askForReading()
 	return errors.Join(err, unread)
 }
@@ -114,6 +113,8 @@ func (u *programUpdate) updateAll(ctx context.Context) (err error) {
 type chosenProgram struct {
 	*fleetv1.OutdatedProgram
 	version string
+	// needsRestart tells that its installer has asked for one.
+	needsRestart bool
 }
 
 func (p chosenProgram) packageName() string { return winpkg.PackageName(p.OutdatedProgram) }
@@ -180,10 +181,12 @@ func completeID(id string, known []string) string {
 func (u *programUpdate) updateWith(ctx context.Context, manager string, chosen []chosenProgram) error {
 	var updated []chosenProgram
 	err := each(ctx, chosen, func(ctx context.Context, p chosenProgram) error {
+		askedBefore := u.restartsAsked
 		if err := u.updateProgram(ctx, p); err != nil {
 			u.say("%s was not updated: %v.", p.packageName(), err)
 			return fmt.Errorf("update %s: %w", p.packageName(), err)
 		}
+		p.needsRestart = u.restartsAsked > askedBefore
 		updated = append(updated, p)
 		return nil
 	})
@@ -241,7 +244,7 @@ func (u *programUpdate) confirmWinget(ctx context.Context, updated []chosenProgr
 		switch {
 		case !isUnchanged:
 			u.unlisted = append(u.unlisted, change{Name: p.packageName(), Before: p.GetInstalled(), After: cmp.Or(p.version, p.GetAvailable())})
-		case u.needsRestart:
+		case p.needsRestart:
 			u.say("%s keeps its version until the restart.", p.packageName())
 		default:
 			err = errors.Join(err, fmt.Errorf("update %s: winget still finds version %s: remove that with warren software remove, or leave it out with --hold", p.packageName(), p.GetInstalled()))

@@ -119,7 +119,7 @@ func TestFakeManagersUpdateAllButHeldAndPinnedPrograms(t *testing.T) {
 	d := newOutdatedDesk(t)
 	d.choco.lists("7zip|1.0|2.0|false\r\nfirefox|1.0|2.0|false\r\ngit|1.0|2.0|true\r\n")
 	d.winget.lists(wingetTable("A.B", "A.B", "Mozilla.Firefox", "!Own.Updater"), wingetTable("Mozilla.Firefox", "!Own.Updater"))
-	d.winget.endsWith("0 0x8A150109")
+	d.winget.endsWith("0 restart")
 
 	d.apply(applyPrograms+" --security=true --hold=*firefox* --reboot=auto", "KB1 >title1, choco:7zip 1.0>2.0, winget:A.B 1>2",
 		"Held back: choco:firefox.", "Held back: winget:Mozilla.Firefox.", "Pinned: choco:git.", "Pinned: winget:Own.Updater.", noError)
@@ -133,6 +133,25 @@ func TestFakeManagersUpdateAllButHeldAndPinnedPrograms(t *testing.T) {
 	}
 
 	d.apply("patch.undo", "KB1 title1>", "programs are not undone (winget:A.B, choco:7zip)")
+}
+
+func TestARestartThatWingetNeedsLastsAndExcusesNoOtherProgram(t *testing.T) {
+	d := newOutdatedDesk(t)
+	d.updates.offered = nil
+	d.winget.lists(wingetTable("A.B"))
+	for _, code := range []string{"restart", "0x8A150109"} {
+		d.winget.endsWith("0 " + code)
+		d.apply(applyPrograms, "", "winget:A.B keeps its version until the restart", "This machine needs a reboot", noError)
+	}
+
+	d.winget.lists(wingetTable("A.B", "Stays.Old"))
+	d.winget.endsWith("0 restart")
+	d.apply(applyPrograms, "", "winget:A.B keeps its version until the restart", "update winget:Stays.Old: winget still finds version 1")
+
+	d.apply("patch.apply --reboot=auto", "", noError)
+	if d.updates.reboots != 1 {
+		t.Errorf("%d reboots by a later run", d.updates.reboots)
+	}
 }
 
 func TestFakeManagersUpdateOnlyNamedPrograms(t *testing.T) {

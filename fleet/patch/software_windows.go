@@ -33,8 +33,9 @@ type setup struct {
 	// scratch is a folder for administrators only, made on first use.
 	scratch string
 	// unlisted are changes to the managers' own lists, whose packages need not be programs.
-	unlisted     []change
-	needsRestart bool
+	unlisted []change
+	// restartsAsked counts the installers that need a restart.
+	restartsAsked int
 }
 
 // change does what the action's name says. One program that fails holds up no other.
@@ -68,7 +69,7 @@ func (from sources) change(ctx context.Context, r *run) error {
 		if len(changes) > 0 {
 			s.askForReading()
 		}
-		return s.needsRestart, errors.Join(err, unread)
+		return s.restartsAsked > 0, errors.Join(err, unread)
 	})
 }
 
@@ -152,7 +153,7 @@ func (s *setup) runUninstaller(ctx context.Context, path, args string) error {
 func (s *setup) awaitRemoval(ctx context.Context, p program) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.lockWait/5)
 	defer cancel()
-	for !s.needsRestart && p.listed() {
+	for s.restartsAsked == 0 && p.listed() {
 		if !retry.Pause(ctx, 250*time.Millisecond) {
 			return errors.New("its uninstaller reported success, but Windows still lists it: look at the machine")
 		}
@@ -184,9 +185,16 @@ func (s *setup) absent(ctx context.Context, all []program, name string) error {
 }
 
 // transact runs a program that changes the machine, and is not stopped by ctx. While
-// Windows Installer is busy, it tries again.
+// Windows Installer is busy, it tries again. Where winget tells of a restart only in words, it
+// gives the exit code that older versions had for that.
 func (s *setup) transact(ctx context.Context, path, args string, env ...string) (code uint32, err error) {
 	var tried time.Time
+	var restart winpkg.RestartWatcher
+	out := s.call.Stdout
+	if filepath.Base(path) == "winget.exe" {
+		out = io.MultiWriter(&restart, out)
+	}
+
 	waited := s.await(ctx, func() string {
 		if ctx.Err() != nil {
 			err = errStopped
@@ -194,7 +202,7 @@ func (s *setup) transact(ctx context.Context, path, args string, env ...string) 
 		}
 		if time.Since(tried) >= s.lockWait/40 {
 			if err = s.begin(); err == nil {
-				code, err = execute(context.WithoutCancel(ctx), s.call.Stdout, path, args, env...)
+				code, err = execute(context.WithoutCancel(ctx), out, path, args, env...)
 			}
 			tried = time.Now()
 			if err != nil || code != anotherInstallation && code != wingetAnotherInstallation {
@@ -206,6 +214,9 @@ func (s *setup) transact(ctx context.Context, path, args string, env ...string) 
 	if waited != nil {
 		return code, orStopped(ctx, waited)
 	}
+	if code == 0 && restart.Seen {
+		code = wingetRestartNeeded
+	}
 	return code, err
 }
 
@@ -215,14 +226,20 @@ func (s *setup) judge(path string, code uint32, err error) error {
 	switch {
 	case err != nil, code == 0:
 		return err
-	case code == restartNeeded, code == wingetRestartNeeded:
+	case code == restartNeeded:
 		s.say("%s has succeeded, and needs a restart to finish (%s): warren reboot does that.", name, winpkg.CodeText(code))
+	case code == wingetRestartNeeded:
+		s.say("%s has succeeded, and needs a restart to finish: warren reboot does that.", name)
 	case code == restartBegun, code == wingetRestartBegun:
 		s.say("%s has succeeded, and is restarting the machine of its own accord (%s).", name, winpkg.CodeText(code))
 	default:
 		return fmt.Errorf("%s ended with %s: %s", name, winpkg.CodeText(code), explain(code))
 	}
-	s.needsRestart = true
+
+	s.restartsAsked++
+	if err := winsys.MarkRestart(s.root); err != nil {
+		return fmt.Errorf("note that %s needs a restart, which warren reboot does: %w", name, err)
+	}
 	return nil
 }
 

@@ -230,7 +230,7 @@ func TestPackagesOfAFakeWinget(t *testing.T) {
 	at("1.9.0.0", "8wekyb3d8bbwe")
 	at("9.0.0.0", "stranger")
 	fake := at("1.24.0.0", "8wekyb3d8bbwe")
-	fake.endsWith("0x8A150109 0x8A150061 0xC0000135 0 0x8A150014")
+	fake.endsWith("restart 0x8A150061 0xC0000135 0 0x8A150014")
 	d.want(Install, "A.B=1.2", "", "needs a reboot", noError)
 	d.want(Install, "winget:A.B|choco:c", "", "A.B is already installed", "has no Chocolatey")
 	d.want(Install, "A.B", "", "exit code 0xC0000135", "Visual C++ Redistributable")

@@ -31,8 +31,6 @@ type windowsUpdate struct {
 	*run
 	agent   updateAgent
 	changes []change
-	// programNeedsRestart tells that the installer of a program has asked for a restart.
-	programNeedsRestart bool
 }
 
 // onWindows does what an action's name says.
@@ -57,7 +55,7 @@ func (r *run) onWindows(ctx context.Context, agent updateAgent) error {
 			err = work(ctx)
 			r.reportAll(w.changes) // at the end, since a run that is resumed tells them all
 		}
-		return agent.RebootRequired() || w.programNeedsRestart, err
+		return agent.RebootRequired() || r.programAwaitsRestart(), err
 	})
 }
 
