@@ -183,8 +183,8 @@ func updatesReading(u *fleetv1.Updates) reading {
 	u.Packages = slices.Clone(u.Packages[:min(len(u.Packages), maxUpdates)])
 	r := found(&fleetv1.Inventory{Updates: u})
 	r.Gauges = []gauge{count(series.UpdatesPending, int(u.Pending))}
-	if !u.SecurityUnknown || u.Security > 0 {
-		r.Gauges = append(r.Gauges, count(series.UpdatesSecurityPending, int(u.Security)))
+	if waiting := int(u.Security) + len(u.HeldSecurity); !u.SecurityUnknown || waiting > 0 {
+		r.Gauges = append(r.Gauges, count(series.UpdatesSecurityPending, waiting))
 	}
 	return r
 }

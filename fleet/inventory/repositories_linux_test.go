@@ -209,3 +209,11 @@ func FuzzPackageSources(f *testing.F) {
 		_, _ = apk{m.machine}.pending(t.Context()) // a version with a NUL cannot be passed to apk
 	})
 }
+
+// SecurityUpdatesPending goes by the series.
+func TestASecurityUpdateThatIsHeldBackIsWaitingToo(t *testing.T) {
+	for _, isUnknown := range []bool{false, true} {
+		r := updatesReading(&fleetv1.Updates{HeldSecurity: []string{"nginx"}, SecurityUnknown: isUnknown})
+		equal(t, r.Gauges, []gauge{count(series.UpdatesPending, 0), count(series.UpdatesSecurityPending, 1)})
+	}
+}
