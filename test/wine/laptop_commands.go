@@ -312,6 +312,7 @@ func vulnerabilities() []use {
 		{line: "patches feeds", want: "kev +current"},
 		{line: "patches feeds list", want: "kev +current"},
 		{line: "patches vulnerabilities", want: "unknown"},
+		{line: "patches feeds remove kev --yes", want: "is removed"},
 		{line: "patches accept CVE-2030-0001 --on box --until 7d --reason isolated --yes", want: "CVE-2030-0001"},
 	}
 }

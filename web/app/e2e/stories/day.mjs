@@ -282,6 +282,14 @@ async function vulnerabilities(s, page, warren) {
 	await page.getByLabel("Rows").selectOption("Machines");
 	await page.getByRole("searchbox").clear();
 	await s.show(page, "vulnerable-machines");
+
+	// An old list of CISA's makes the count of exploited findings a lower bound.
+	const old = { ...catalogue, dateReleased: "2020-01-01T00:00:00Z", vulnerabilities: [{ cveID: "CVE-0000-0001" }] };
+	warren("patches", "feeds", "import", "--force", s.file(JSON.stringify(old)));
+	await page.reload();
+	await row(page, "xray-pc").getByText("at least 1").waitFor();
+	warren("patches", "feeds", "import", s.file(JSON.stringify(catalogue)));
+
 	await link(page, "xray-pc").click();
 	await row(page, "CVE-0000-0001").getByText("1", { exact: true }).waitFor();
 	const [file] = await Promise.all([page.waitForEvent("download"), button(page, "CSV").click()]);
