@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/windows"
-	"tailscale.com/util/winutil"
 
+	"warren/internal/privilege"
 	"warren/session/files/winfs"
 )
 
@@ -92,7 +92,7 @@ func (p permissions) apply(path string) (finish func(), _ error) {
 	}
 
 	// Without this privilege, only oneself can become the owner.
-	if disable, err := winutil.EnableCurrentThreadPrivilege("SeRestorePrivilege"); err == nil {
+	if disable, err := privilege.Enable("SeRestorePrivilege"); err == nil {
 		defer disable()
 	}
 

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"warren/fleet/internal/winsys"
+	"warren/internal/privilege"
 )
 
 // shutdownLog is where an error message sends the user if the machine does not go down.
@@ -42,16 +43,7 @@ func enableShutdownPrivilege() error {
 		return errors.New("only root can take the machine down; try again with --user root")
 	}
 
-	var token windows.Token
-	err := windows.OpenProcessToken(windows.CurrentProcess(), windows.TOKEN_ADJUST_PRIVILEGES, &token)
-	if err == nil {
-		defer token.Close()
-		p := windows.Tokenprivileges{PrivilegeCount: 1, Privileges: [1]windows.LUIDAndAttributes{{Attributes: windows.SE_PRIVILEGE_ENABLED}}}
-		if err = windows.LookupPrivilegeValue(nil, windows.StringToUTF16Ptr("SeShutdownPrivilege"), &p.Privileges[0].Luid); err == nil {
-			err = windows.AdjustTokenPrivileges(token, false, &p, 0, nil, nil)
-		}
-	}
-	if err != nil {
+	if _, err := privilege.Enable("SeShutdownPrivilege"); err != nil {
 		return fmt.Errorf("get the right to take the machine down: %w", err)
 	}
 	return nil
