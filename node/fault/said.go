@@ -111,6 +111,7 @@ const (
 	ValueImpossible Code = "value-impossible" // the value
 	DatesReversed   Code = "dates-reversed"   // the beginning, the end
 	DuePassed       Code = "due-passed"       // the date
+	LoanOut         Code = "loan-out"         // the row, the loan
 )
 
 // NameHeld tells a joining machine that the name it asked for is still reserved.

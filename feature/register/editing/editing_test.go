@@ -119,3 +119,24 @@ func TestWhatCannotBeIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestABorrowerStaysWhileTheLoanIsOut(t *testing.T) {
+	w, s := newService(t)
+	ann := w.AddRow(book.People, "", "name", "Ann")
+	laptop := w.AddRow(book.Components, "", "name", "lt-1")
+	loan := w.AddRow(book.Loans, "", "name", "Loan 1", "person", ann.ID.String(), "component", laptop.ID.String(), "state", "shipped")
+	remove := func(row *book.Row) error {
+		_, err := s.Remove(w.Ctx, &registerv1.RemoveRowRequest{Name: &registerv1.RowName{Row: row.ID.String()}})
+		return err
+	}
+	for _, row := range []*book.Row{ann, laptop} {
+		if err := remove(row); fault.KindOf(err) != fault.Conflict {
+			t.Errorf("removing %s: %v", row.Name(), err)
+		}
+	}
+
+	w.Write(loan.Set(map[string]string{"state": "returned"}))
+	if err := remove(ann); err != nil {
+		t.Errorf("after the return: %v", err)
+	}
+}

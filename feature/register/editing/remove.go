@@ -8,6 +8,7 @@ import (
 
 	registerv1 "warren/api/warren/register/v1"
 	"warren/feature/register/book"
+	"warren/feature/register/loans"
 	"warren/feature/register/store"
 	"warren/node/fault"
 )
@@ -31,6 +32,11 @@ func (s service) Remove(ctx context.Context, req *registerv1.RemoveRowRequest) (
 	case row.Removed && !req.GetErase():
 		return nil, fault.New(fault.NotFound, "%.100q was removed already", row.Name()).Try("warren register undo %s %s", row.Table, row.ID)
 	}
+	if loan := q.loanThatIsOut(row); loan != nil && !req.GetErase() {
+		return nil, fault.New(fault.Conflict, "%.100q is part of %.100q, which is still out", row.Name(), loan.Name()).
+			Try("again after warren loans return %s", loan.ID).Says(fault.LoanOut, row.Name(), loan.Name())
+	}
+
 	change := store.Change{Cause: "remove"}
 	answer := &registerv1.RemoveRowResponse{Row: q.Message(row), Backlinks: uint32(len(q.Backlinks(row)))}
 	if req.GetErase() {
@@ -52,6 +58,18 @@ func (s service) Remove(ctx context.Context, req *registerv1.RemoveRowRequest) (
 		answer.Change = written.Change.String()
 	}
 	return answer, err
+}
+
+// loanThatIsOut returns a loan that was shipped and not returned, of which a row is the person or the
+// component. It returns nil if there is none.
+func (q request) loanThatIsOut(row *book.Row) *book.Row {
+	for _, link := range q.Backlinks(row) {
+		isPart := link.Row.Table == book.Loans && (link.Key == "person" || link.Key == "component")
+		if isPart && loans.IsOut(link.Row) {
+			return link.Row
+		}
+	}
+	return nil
 }
 
 // erasePersonEdits returns the edits that take a person out of other rows and their histories. They

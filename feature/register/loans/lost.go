@@ -152,7 +152,7 @@ func (l *loss) componentOf(d *trust.Device) *book.Row {
 		if r.Table == book.Components && r.Get("device") == id && r.Facts == nil {
 			return r
 		}
-		if r.Table == book.Loans && isOut(r) && l.joinedDevice(r) == id {
+		if r.Table == book.Loans && IsOut(r) && l.joinedDevice(r) == id {
 			return l.lentComponent(r)
 		}
 	}

@@ -113,7 +113,7 @@ func (q request) loanMessage(loan *book.Row, people staff) *registerv1.Loan {
 	message := &registerv1.Loan{
 		Row:           q.Message(loan),
 		Writable:      q.Rights.Write.Has(loan.Customer),
-		Overdue:       isOut(loan) && isPast("due"),
+		Overdue:       IsOut(loan) && isPast("due"),
 		InviteExpired: state == shipped && isPast("invite_ends"),
 	}
 	if person := q.First(loan, "person"); person != nil && state == requested {

@@ -35,8 +35,8 @@ func isOpen(loan *book.Row) bool {
 	return !slices.Contains([]string{declined, wiped, lost}, stateOf(loan))
 }
 
-// isOut reports whether a loan's machine is on its way to the borrower, or with them.
-func isOut(loan *book.Row) bool { return stateOf(loan) == shipped || stateOf(loan) == received }
+// IsOut reports whether a loan's machine is on its way to the borrower, or with them.
+func IsOut(loan *book.Row) bool { return stateOf(loan) == shipped || stateOf(loan) == received }
 
 // ComponentState returns the state that a loan in the given state gives its component. It is empty
 // where such a loan does not keep a component out of stock.

@@ -148,6 +148,7 @@ export const said: Said = {
 	"row-nameless": ["Ein Eintrag braucht einen Namen.", "Geben Sie einen ein."],
 	"value-impossible": (value) => [`„${value}“ ist nicht möglich.`, "Kosten können nicht negativ sein, eine Laufzeit oder Frist hat höchstens 1.200 Monate, und eine Woche hat 7 Tage."],
 	"dates-reversed": (from, to) => [`Das Ende (${to}) liegt vor dem Beginn (${from}).`, "Berichtigen Sie eines der beiden Daten."],
+	"loan-out": (row, loan) => [`${row} gehört zu „${loan}“, und das Gerät ist noch verliehen.`, "Markieren Sie die Ausleihe zuerst als zurückgegeben oder verloren."],
 	"due-passed": (date) => [`Der Rückgabetermin ${date} ist verstrichen.`, "Wählen Sie einen späteren."],
 
 	"no-mesh": ["Dieses Gerät ist noch in keinem Mesh.", "Erstellen Sie hier eines, oder treten Sie mit einem Einladungslink einem bei."],
