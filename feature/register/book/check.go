@@ -70,6 +70,8 @@ func hasName(row *Row, fields Fields) bool {
 		keys = append(keys, "tag", "serial", "model")
 	case People:
 		keys = append(keys, "email")
+	case Loans:
+		keys = append(keys, "person")
 	case Rules: // one without a name is for every role
 		return true
 	}

@@ -140,3 +140,12 @@ func TestABorrowerStaysWhileTheLoanIsOut(t *testing.T) {
 		t.Errorf("after the return: %v", err)
 	}
 }
+
+func TestATypedLoanGetsAName(t *testing.T) {
+	w, s := newService(t)
+	w.AddRow(book.People, "", "name", "Ann")
+	got, err := s.Set(w.Ctx, &registerv1.SetRowRequest{Name: &registerv1.RowName{Table: book.Loans}, Values: map[string]string{"person": "Ann"}})
+	if err != nil || !strings.HasPrefix(got.GetRow().GetName(), "Loan ") {
+		t.Errorf("%v, %v", got, err)
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	registerv1 "warren/api/warren/register/v1"
 	"warren/feature/register/book"
+	"warren/feature/register/loans"
 	"warren/feature/register/store"
 	"warren/mesh/identity"
 	"warren/node/fault"
@@ -34,6 +35,9 @@ func (s service) Set(ctx context.Context, req *registerv1.SetRowRequest) (*regis
 		return nil, err
 	}
 	answer := &registerv1.SetRowResponse{Added: req.GetName().GetRow() == ""}
+	if answer.GetAdded() && row.Table == book.Loans && values["person"] != "" && values["name"] == "" {
+		values["name"] = loans.NameOf(row.ID)
+	}
 	edit := row.Set(values)
 	if req.Revision != nil && req.GetRevision() != row.Revision {
 		edit = q.rowAtRevision(row, req.GetRevision(), values).Set(values)

@@ -27,6 +27,9 @@ const (
 	lost      = "lost"
 )
 
+// NameOf returns the name of a loan to which nobody has given one.
+func NameOf(id book.ID) string { return "Loan " + id.String()[1:7] }
+
 // stateOf returns a loan's state. A loan that was typed or imported without a state is a request.
 func stateOf(loan *book.Row) string { return cmp.Or(loan.Get("state"), requested) }
 
@@ -248,7 +251,7 @@ func (q request) newLoan(personName string, values map[string]string) (*book.Row
 		return nil, fault.New(fault.Conflict, "a request of %.100q waits already", person.Name()).Try("warren loans approve %s", pending.ID)
 	}
 	loan := book.NewRow(book.Loans, person.Customer)
-	values["name"] = "Loan " + loan.ID.String()[1:7]
+	values["name"] = NameOf(loan.ID)
 	values["person"] = person.ID.String()
 	return loan, nil
 }
