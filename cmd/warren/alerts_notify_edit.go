@@ -65,7 +65,7 @@ CODE:NAME, and they get only that customer's alerts or tickets.`,
 			case len(to) > 0, secretFile == "" && !a.interactive():
 				return fault.New(fault.Invalid, "the URL is a secret, so it is read from a file or asked for").Try("--secret-file FILE")
 			case secretFile != "":
-				to, err = a.readSecret(secretFile)
+				to, err = a.readURL(secretFile)
 			default:
 				fmt.Fprint(a.err, "URL: ")
 				to, err = a.unseen()
@@ -197,7 +197,7 @@ answer to their ticket has the Reply-To and the footer.`,
 			fields["smtp.password"] = ""
 		}
 		if secretFile != "" {
-			password, err := a.readSecret(secretFile)
+			password, err := a.readSecretLine(secretFile, "the password")
 			if err != nil {
 				return err
 			}

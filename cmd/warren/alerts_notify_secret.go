@@ -1,0 +1,49 @@
+package main
+
+import (
+	"bytes"
+	"regexp"
+	"unicode"
+
+	"warren/node/fault"
+)
+
+// readSecretLine reads a file that holds a secret of one line, and may have blank lines around it.
+func (a *app) readSecretLine(file, what string) ([]byte, error) {
+	text, err := a.readSecret(file)
+	if err != nil {
+		return nil, err
+	}
+
+	var lines [][]byte
+	for line := range bytes.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
+		if len(bytes.TrimFunc(line, isInvisible)) > 0 {
+			lines = append(lines, line)
+		}
+	}
+	if len(lines) != 1 {
+		return nil, fault.New(fault.Invalid, "the secret file %s has %d lines of text, but needs one", file, len(lines)).Try("a file with only %s", what)
+	}
+	return lines[0], nil
+}
+
+// isInvisible covers the zero-width characters that come along when text is copied from a web page.
+func isInvisible(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }
+
+// quotedURL matches a URL, and the quotes that cmd.exe's echo or a mail program puts around it.
+var quotedURL = regexp.MustCompile(`^["'<“„]?([a-zA-Z][a-zA-Z0-9+.-]*://.+?)["'>”“]?$`)
+
+// readURL reads a receiver's URL from a file. Its errors quote nothing of the file.
+func (a *app) readURL(file string) ([]byte, error) {
+	line, err := a.readSecretLine(file, "the URL")
+	if err != nil {
+		return nil, err
+	}
+
+	found := quotedURL.FindSubmatch(bytes.TrimFunc(line, isInvisible))
+	hasMoreWords := found != nil && bytes.HasPrefix(bytes.ToLower(found[1]), []byte("http")) && bytes.ContainsFunc(found[1], isInvisible)
+	if found == nil || hasMoreWords { // the URL of a chat service may have spaces in its options
+		return nil, fault.New(fault.Invalid, "the secret file %s holds no URL, or more than that", file).Try("a file with only the URL, which begins like https://")
+	}
+	return found[1], nil
+}
