@@ -165,9 +165,11 @@ func newSitesRename(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rename OLD NEW",
 		Short: "Rename a site",
-		Long: `Rename a site in its own record and in those of its members and sources.
-Addresses, grants and open connections stay as they are. The DNS names of its hosts
-get the new label, and the old ones stop working. Only admins can rename sites.`,
+		Long: `Rename a site in its own record, and in the members, sources, mandates, backup
+plans and settings of monitoring that name it. It is refused while a job, a grant
+or a search would lose the site. Addresses and open connections stay as they are.
+The DNS names of its hosts get the new label, and the old ones stop working. Only
+admins can rename sites.`,
 		Example:           `  warren gateway sites rename paris "Paris Nord"`,
 		Args:              exactArgs("OLD", "NEW"),
 		ValidArgsFunction: a.completeFromSites(siteLabel),

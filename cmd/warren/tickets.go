@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -53,7 +55,7 @@ A session or job appears in a ticket if its --reason has the ticket's id.`,
 	_ = cmd.RegisterFlagCompletionFunc("customer", a.completeCustomer) // the flag is there
 	a.completeFlag(cmd, "assignee", technicians)
 	a.completeFlag(cmd, "device", devices)
-	cmd.AddCommand(newTicketsShow(a), newTicketsOpen(a), newTicketsAsk(a), newTicketsMine(a), newTicketsReply(a),
+	cmd.AddCommand(newTicketsShow(a), newTicketsOpen(a), newTicketsSet(a), newTicketsAsk(a), newTicketsMine(a), newTicketsReply(a),
 		a.ticketChange("answer", "answer ID TEXT", "Answer the requester", "'Please restart the printer.'"),
 		a.ticketChange("note", "note ID TEXT", "Add a note that only technicians see", "'The toner is ordered.'"),
 		a.ticketChange("assigned", "assign ID [TECHNICIAN]", "Assign a ticket to a technician, or to nobody", "anna"),
@@ -128,6 +130,28 @@ An alert has one ticket, which is reopened if it was closed, and gives the title
 	return cmd
 }
 
+func newTicketsSet(a *app) *cobra.Command {
+	var mail string
+	cmd := &cobra.Command{
+		Use:   "set ID --mail ADDRESS",
+		Short: "Correct the address to which a ticket's answers are mailed",
+		Long: `Change the address to which a ticket's answers are mailed. Answers that were not
+delivered go to the new one. With an empty address, nothing more is mailed.`,
+		Example:           "  warren tickets set T-4F7K2M9QXA --mail ann@acme.example",
+		Args:              exactArgs("ID"),
+		ValidArgsFunction: a.completing(ticketIDs),
+	}
+	cmd.Flags().StringVar(&mail, "mail", "", "mail the answers to this `address`")
+	cmd.RunE = a.asking(func(ctx context.Context, c *client.Local, args []string) error {
+		if !cmd.Flags().Changed("mail") {
+			return fault.New(fault.Invalid, "there is nothing to change").Try("--mail ADDRESS")
+		}
+		t, err := c.Desk.Write(ctx, &deskv1.TicketEvent{Kind: "addressed", Ticket: argument(args, 0), Mail: validText(mail)})
+		return a.printOutcome(t, fmt.Sprintf("Answers are mailed to %s.", printable(cmp.Or(t.GetOpening().GetMail(), "nobody"))), err)
+	})
+	return cmd
+}
+
 // ticketChange is the command that writes one kind of event.
 func (a *app) ticketChange(kind, use, short, example string) *cobra.Command {
 	words := strings.Fields(use)
@@ -152,6 +176,9 @@ func (a *app) ticketChange(kind, use, short, example string) *cobra.Command {
 			}
 			if answers && t.GetNoMailServer() {
 				a.say("warning: nothing is mailed to %s, because the receivers file has no smtp section; an admin can add one", printable(t.GetOpening().GetMail()))
+			}
+			if answers && t.GetUndelivered() != "" {
+				a.warnOfUndelivered(t.GetId(), t.GetUndelivered())
 			}
 			return a.printWritten(t, err)
 		}),
@@ -201,6 +228,9 @@ type ticketJSON struct {
 	Timeline  []ticketEventJSON `json:"timeline"`
 	Severity  string            `json:"severity"`
 	Unsaved   bool              `json:"unsaved"`
+
+	Undelivered     string `json:"undelivered,omitempty"`
+	DeliveryUnknown bool   `json:"delivery_unknown,omitempty"`
 }
 
 type ticketEventJSON struct {
@@ -212,6 +242,7 @@ type ticketEventJSON struct {
 	Assignee string    `json:"assignee"`
 	Device   string    `json:"device"`
 	Recorded bool      `json:"recorded"`
+	Mail     string    `json:"mail,omitempty"`
 }
 
 func ticketOf(t *deskv1.Ticket) ticketJSON {
@@ -220,8 +251,9 @@ func ticketOf(t *deskv1.Ticket) ticketJSON {
 		ID: t.GetId(), Title: o.GetTitle(), State: t.GetState(), Customer: o.GetCustomer(), Device: o.GetDevice(), Requester: o.GetAuthor(),
 		Mail: o.GetMail(), Alert: o.GetAlert(), Assignee: t.GetAssignee(), Critical: t.GetCritical(), Crisis: t.GetCrisis(), Unsent: t.GetUnsent(),
 		Opened: time.UnixMilli(o.GetTime()).UTC(), Severity: t.GetSeverity(), Unsaved: t.GetUnsaved(),
+		Undelivered: t.GetUndelivered(), DeliveryUnknown: t.GetDeliveryUnknown(),
 		Timeline: nonNil(mapped(t.GetTimeline(), func(e *deskv1.TicketEvent) ticketEventJSON {
-			return ticketEventJSON{e.GetId(), e.GetKind(), time.UnixMilli(e.GetTime()).UTC(), e.GetAuthor(), e.GetText(), e.GetAssignee(), e.GetDevice(), e.GetRecorded()}
+			return ticketEventJSON{e.GetId(), e.GetKind(), time.UnixMilli(e.GetTime()).UTC(), e.GetAuthor(), e.GetText(), e.GetAssignee(), e.GetDevice(), e.GetRecorded(), e.GetMail()}
 		})),
 	}
 	if t.GetDeadline() != 0 {
@@ -242,6 +274,17 @@ func (t ticketJSON) state() string {
 	return t.State
 }
 
+// delivery says what is wrong with the mail to the requester, and is empty if nothing is.
+func (t ticketJSON) delivery() string {
+	switch {
+	case t.Undelivered != "":
+		return "an answer was not delivered: " + t.Undelivered
+	case t.DeliveryUnknown:
+		return "unknown, since the controller cannot tell at present"
+	}
+	return ""
+}
+
 // due is the deadline with what it follows from.
 func (t ticketJSON) due() string {
 	if t.Deadline == nil {
@@ -258,9 +301,16 @@ func (t ticketJSON) due() string {
 }
 
 func (a *app) warnOfTickets(list *deskv1.TicketList) {
-	for _, w := range list.GetWarnings() {
+	for _, w := range slices.Concat(list.GetWarnings(), list.GetNotes()) {
 		a.say("warning: %s", printable(w))
 	}
+	for _, id := range slices.Sorted(maps.Keys(list.GetUndelivered())) {
+		a.warnOfUndelivered(id, list.GetUndelivered()[id])
+	}
+}
+
+func (a *app) warnOfUndelivered(id, reason string) {
+	a.say("warning: an answer of ticket %[1]s is not sent yet: %[2]s; if the address is wrong: %[3]s tickets set %[1]s --mail ADDRESS", printable(id), printable(reason), a.self())
 }
 
 func (a *app) printQueue(list *deskv1.TicketList) error {
@@ -314,6 +364,9 @@ func (a *app) printOutcome(t *deskv1.Ticket, summary string, err error) error {
 
 func (a *app) printTicket(from *deskv1.Ticket) error {
 	t := ticketOf(from)
+	if t.Undelivered != "" {
+		a.warnOfUndelivered(t.ID, t.Undelivered)
+	}
 	if a.json {
 		return a.printJSON(t)
 	}
@@ -329,6 +382,7 @@ func (a *app) printTicket(from *deskv1.Ticket) error {
 		{"severity", t.Severity},
 		{"assignee", t.Assignee},
 		{"mail", t.Mail},
+		{"delivery", t.delivery()},
 	} {
 		if fact[1] != "" {
 			facts = append(facts, fact)
@@ -340,6 +394,8 @@ func (a *app) printTicket(from *deskv1.Ticket) error {
 		switch e.Kind {
 		case "assigned":
 			what += " to " + cmp.Or(e.Assignee, "nobody")
+		case "addressed":
+			what += " to " + cmp.Or(e.Mail, "nobody")
 		case "session":
 			what = e.Text + " session on " + e.Device
 			e.Text = ""

@@ -116,6 +116,9 @@ const AlwaysOffersSince = 19
 // after a restore.
 const HandBackSince = 19
 
+// TicketAddressesSince is the first format whose controllers mail a ticket's answers to a corrected address.
+const TicketAddressesSince = 19
+
 // NoticeSince is the first format whose members read "notice" in a grant.
 const NoticeSince = 19
 

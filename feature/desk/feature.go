@@ -70,11 +70,10 @@ func Feature(register Register, monitoring Monitoring) host.Feature {
 			if d.keeper == nil {
 				return []host.Part{own}, nil
 			}
-			notify := func(ctx context.Context) error { return d.keeper.notify(ctx, monitoring) }
 			return []host.Part{
 				own,
 				{Name: "tickets", On: host.OnController, Run: d.afterState(d.keeper.copyFromOthers), Problems: d.keeper.problems, Optional: true},
-				{Name: "ticket notifications", On: host.OnController, Run: d.afterState(notify), Optional: true},
+				{Name: "ticket notifications", On: host.OnController, Run: d.afterState(d.keeper.notify), Optional: true},
 			}, nil
 		},
 		Local: func(l host.Local) []host.Route {

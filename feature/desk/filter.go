@@ -29,9 +29,12 @@ func newFilter(req *deskv1.ListTicketsRequest, now time.Time) filter {
 
 // matches checks all conditions but that on the deadline.
 func (f filter) matches(t *deskv1.Ticket) bool {
+	return (f.req.GetAll() || t.GetState() != ticket.StateClosed) && f.matchesInAnyState(t)
+}
+
+func (f filter) matchesInAnyState(t *deskv1.Ticket) bool {
 	allows := func(wanted, value string) bool { return wanted == "" || wanted == value }
-	return (f.req.GetAll() || t.GetState() != ticket.StateClosed) &&
-		allows(f.req.GetCustomer(), t.GetOpening().GetCustomer()) &&
+	return allows(f.req.GetCustomer(), t.GetOpening().GetCustomer()) &&
 		allows(f.req.GetMachine(), t.GetOpening().GetMachine()) &&
 		allows(f.req.GetAssignee(), t.GetAssignee()) &&
 		f.matchesSearch(t)

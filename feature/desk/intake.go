@@ -123,12 +123,13 @@ func openOf(store *ticket.Store, node string) (n int) {
 	return n
 }
 
-// heldBack names the machines whose events wait because of the limits.
-func (k *keeper) heldBack() (names []string) {
+// heldBack names the machines whose events wait because of the limits, of those whose tickets a reader sees.
+func (k *keeper) heldBack(sees func(opening *deskv1.TicketEvent) bool) (names []string) {
 	k.intake.Lock()
 	defer k.intake.Unlock()
 	for node, from := range k.senders {
-		if m := k.host.Controller.Roster().Machine(node); from.heldBack && m != nil {
+		m := k.host.Controller.Roster().Machine(node)
+		if from.heldBack && m != nil && sees(&deskv1.TicketEvent{Machine: node, Customer: identity.CustomerCode(m.GetCustomer())}) {
 			names = append(names, m.GetName())
 		}
 	}
@@ -213,6 +214,8 @@ func (k *keeper) Alert(ctx context.Context, e *deskv1.TicketEvent) (*deskv1.Tick
 		return nil, fault.New(fault.Denied, "a controller signs only the alerts of its own notifier").Try("warren tickets open --alert ID")
 	}
 	e.Customer = identity.CustomerCode(e.GetCustomer())
+	severity := e.GetSeverity()
+	e.Severity = ""
 	signed, err := ticket.Sign(e, self.Mesh, self.Key.Signer())
 	if err != nil {
 		return nil, err
@@ -221,8 +224,8 @@ func (k *keeper) Alert(ctx context.Context, e *deskv1.TicketEvent) (*deskv1.Tick
 	if err != nil {
 		return nil, err
 	}
-	if err := k.noteSeverity(ctx, r); err != nil {
-		return nil, err
+	if e.GetKind() == ticket.Alerted {
+		r.Severity = severity
 	}
 	k.intake.Lock()
 	err = k.store(store, r)
@@ -234,28 +237,25 @@ func (k *keeper) Alert(ctx context.Context, e *deskv1.TicketEvent) (*deskv1.Tick
 	return &deskv1.TicketRecords{}, nil
 }
 
-// noteSeverity writes an alert's present severity beside an event that opens its ticket. It asks for
-// the alert with the rights of whoever has handed the event in.
+// noteSeverity writes an alert's present severity beside the event by which a technician opens its
+// ticket. It asks for the alert with that technician's rights.
 func (k *keeper) noteSeverity(ctx context.Context, r ticket.Record) error {
 	if r.Body.GetAlert() == "" || !ticket.Opens(r.Body.GetKind()) {
 		return nil
 	}
 
 	asking, call := connect.NewClientContext(ctx)
-	if r.Body.GetKind() == ticket.Alerted {
-		call.RequestHeader().Set(fleet.UnfilteredHeader, "1")
-	} else {
-		call.RequestHeader().Set(fleet.CallerHeader, rpc.RequestHeader(ctx).Get(fleet.CallerHeader))
-	}
+	call.RequestHeader().Set(fleet.CallerHeader, rpc.RequestHeader(ctx).Get(fleet.CallerHeader))
 	alerts := controller.Client(k.monitoring.HTTPClient(), fleetv1connect.NewAlertServiceClient)
 	found, err := alerts.List(asking, &fleetv1.ListAlertsRequest{Id: r.Body.GetAlert(), Limit: 1, MaxMachines: 1})
 	if err != nil {
 		return fault.New(fault.Unavailable, "the controller cannot tell the alert's severity: %w", err).Try("again in a moment")
 	}
-
-	for _, alert := range found.GetAlerts() {
-		r.Severity = alert.GetSeverity()
+	if len(found.GetAlerts()) == 0 {
+		return fault.New(fault.Unavailable, "this controller does not list the alert, so it cannot tell its severity").Try("again in a moment")
 	}
+
+	r.Severity = found.GetAlerts()[0].GetSeverity()
 	return nil
 }
 

@@ -3,7 +3,6 @@ package desk
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -23,7 +22,6 @@ import (
 	"warren/internal/rpc"
 	"warren/node/client"
 	"warren/node/controller"
-	"warren/node/fault"
 )
 
 const (
@@ -31,8 +29,8 @@ const (
 	maxLate       = 6 * 24 * time.Hour
 	notifyEvery   = 5 * time.Second
 	notifyTimeout = 2 * time.Minute
-	// stuckAfter is when a controller warns of a notification that another one has to send.
-	stuckAfter = 2 * time.Minute
+	// undeliveredWait is how long a reader of tickets waits for the notifier.
+	undeliveredWait = time.Second
 )
 
 // occasion is what the notifications of a ticket follow from.
@@ -45,22 +43,9 @@ type occasion struct {
 // progress is how far the notifications of one occasion have come.
 type progress struct {
 	occasion
-	done        bool
-	err         error
-	backoff     retry.Backoff
-	since, next time.Time
-}
-
-// trouble says why a ticket's notifications are not sent, and is empty while nothing is wrong.
-// Only the controller that sends learns of errors, so the others go by the time.
-func (p *progress) trouble(now time.Time) string {
-	switch {
-	case p.err != nil:
-		return fault.Of(p.err).Message
-	case !p.done && now.Sub(p.since) > stuckAfter:
-		return "the controller that sends it has not succeeded, and warren tickets on that machine says why"
-	}
-	return ""
+	done    bool
+	backoff retry.Backoff
+	next    time.Time
 }
 
 func (k *keeper) wake() {
@@ -97,44 +82,58 @@ func (k *keeper) occasions(store *ticket.Store, now time.Time) map[string]occasi
 
 // notify shows the notifier the ticket of every occasion, until it says that nothing is left to
 // send. Every controller does so, and their notifiers agree on which of them sends.
-func (k *keeper) notify(ctx context.Context, monitoring Monitoring) error {
+func (k *keeper) notify(ctx context.Context) error {
 	store, err := k.open()
 	if err != nil {
 		return err
 	}
-	notifier := deskv1connect.NewTicketNoticeServiceClient(rpc.Client(monitoring.HTTPClient(), controller.URL+"/peer/notify", client.Options()...))
 	tickets := map[string]*progress{}
 	for retry.PauseOrWake(ctx, notifyEvery, k.changed) {
 		recent, from := map[string]*progress{}, time.Now().Add(-maxLate).UnixMilli()
 		for id, o := range k.occasions(store, time.Now()) {
 			recent[id] = tickets[id]
 			if recent[id] == nil || recent[id].occasion != o {
-				recent[id] = &progress{occasion: o, since: time.Now(), backoff: retry.Backoff{First: notifyEvery, Max: 15 * time.Minute}}
+				recent[id] = &progress{occasion: o, backoff: retry.Backoff{First: notifyEvery, Max: 15 * time.Minute}}
 			}
 		}
 		tickets = recent
-		var failed []string
 		for _, id := range slices.Sorted(maps.Keys(tickets)) {
 			p := tickets[id]
 			if !p.done && time.Now().After(p.next) && ctx.Err() == nil {
 				sending, cancel := context.WithTimeout(ctx, notifyTimeout)
-				sending, call := connect.NewClientContext(sending)
-				call.RequestHeader().Set(fleet.UnfilteredHeader, "1")
-				answer, err := notifier.Notify(sending, k.notice(store, id, from))
+				answer, err := k.notifier().Notify(asController(sending), k.notice(store, id, from))
 				cancel()
 				p.done = answer.GetDone()
-				p.err = err
-				if err != nil {
+				if err != nil { // the notifier reports it
 					p.next = time.Now().Add(p.backoff.Next())
 				}
 			}
-			if why := p.trouble(time.Now()); why != "" && failed == nil {
-				failed = []string{fmt.Sprintf("a notification of ticket %s is not sent yet: %s", id, why)}
-			}
 		}
-		k.unsent.Store(&failed)
 	}
 	return nil
+}
+
+func (k *keeper) notifier() deskv1connect.TicketNoticeServiceClient {
+	return deskv1connect.NewTicketNoticeServiceClient(rpc.Client(k.monitoring.HTTPClient(), controller.URL+"/peer/notify", client.Options()...))
+}
+
+// asController returns the context for a call that this controller makes for itself.
+func asController(ctx context.Context) context.Context {
+	ctx, call := connect.NewClientContext(ctx)
+	call.RequestHeader().Set(fleet.UnfilteredHeader, "1")
+	return ctx
+}
+
+// undelivered asks the notifier why answers were not mailed. The reasons are by the ticket's id.
+func (k *keeper) undelivered(ctx context.Context) (reasons map[string]string, known bool) {
+	if len(k.host.Controller.Roster().OfKind(fleet.ReceiversDocument)) == 0 {
+		return nil, true
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, undeliveredWait)
+	defer cancel()
+	found, err := k.notifier().ListUndelivered(asController(ctx), &deskv1.ListUndeliveredRequest{})
+	return found.GetReasons(), err == nil
 }
 
 // mayMail is false if it is certain that no mail server is set up.
@@ -156,9 +155,13 @@ func (k *keeper) notice(store *ticket.Store, id string, from int64) *deskv1.Tick
 	n.Ticket = k.queued(n.GetTicket(), k.host.Controller.Roster(), termsCache{}).message()
 	dropRemovedAssignee(n.GetTicket(), k.host.Machine.Trust())
 	for i, r := range ordered {
-		if cmp.Or(r.GetClock(), r.GetReceived()) >= from && !ticket.Internal(r.Body.GetKind()) {
+		switch kind := r.Body.GetKind(); {
+		case ticket.Internal(kind):
+		case cmp.Or(r.GetClock(), r.GetReceived()) >= from:
 			n.Ticket.Timeline = append(n.Ticket.Timeline, r.Shown())
 			n.Closed = append(n.Closed, ticket.Fold(ordered[:i+1]).GetState() == ticket.StateClosed)
+		case kind == ticket.Answer, kind == ticket.Closed:
+			n.EarlierAnswers = append(n.EarlierAnswers, r.Shown())
 		}
 	}
 	var profile customerv1.Profile

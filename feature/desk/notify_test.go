@@ -18,21 +18,6 @@ func TestMailNeedsAServer(t *testing.T) {
 	}
 }
 
-func TestAControllerThatDoesNotSendWarnsOfANotificationThatIsStuck(t *testing.T) {
-	p := progress{since: time.Now()}
-	if got := p.trouble(p.since.Add(time.Second)); got != "" {
-		t.Errorf("a new notification gives the warning %q", got)
-	}
-	late := p.since.Add(2 * stuckAfter)
-	if p.trouble(late) == "" {
-		t.Error("an old notification gives no warning")
-	}
-	p.done = true
-	if got := p.trouble(late); got != "" {
-		t.Errorf("a notification that was sent gives the warning %q", got)
-	}
-}
-
 func TestADeadlineThatPassesIsAnOccasionHoweverOldTheTicketIs(t *testing.T) {
 	o := newOffice(t)
 	o.roster.Documents = []*fleetv1.Document{{Kind: fleet.ReceiversDocument}}

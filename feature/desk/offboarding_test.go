@@ -191,7 +191,7 @@ func TestAnErasureThatFailsIsReportedAndTriedAgain(t *testing.T) {
 		}
 		o.erase("acme")
 		for range 2 {
-			if warnings := fmt.Sprint(o.queue().GetWarnings()); !strings.Contains(warnings, "not erased yet") {
+			if warnings := fmt.Sprint(o.queue().GetNotes()); !strings.Contains(warnings, "not erased yet") {
 				t.Errorf("the queue warns %s", warnings)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -31,7 +32,7 @@ const usualListed, maxListed = 500, 20_000
 type keeper struct {
 	host     *host.Host
 	register Register
-	// monitoring knows the severities of alerts.
+	// monitoring has the alerts and the notifier.
 	monitoring Monitoring
 	// tickets is reached through open, which applies the erasures.
 	tickets  lazyStore
@@ -39,8 +40,8 @@ type keeper struct {
 	verifier ticket.Verifier
 	// changed wakes notify.
 	changed chan struct{}
-	// uncopied and unsent are what went wrong last in copyFromOthers and in notify.
-	uncopied, unsent atomic.Pointer[[]string]
+	// uncopied has the controllers that copyFromOthers has last failed to reach.
+	uncopied atomic.Pointer[[]string]
 
 	// intake is held from checking an event until it is stored.
 	intake  sync.Mutex
@@ -51,7 +52,6 @@ func newKeeper(h *host.Host, register Register, monitoring Monitoring) *keeper {
 	k := &keeper{host: h, register: register, monitoring: monitoring, changed: make(chan struct{}, 1), senders: map[string]*sender{}}
 	k.tickets.dir = h.Machine.Files.Dir().Tickets()
 	k.uncopied.Store(new([]string))
-	k.unsent.Store(new([]string))
 	return k
 }
 
@@ -162,7 +162,36 @@ func dropRemovedAssignee(t *deskv1.Ticket, log *trust.Log) {
 
 // Queue implements TicketStoreService.
 func (k *keeper) Queue(ctx context.Context, req *deskv1.ListTicketsRequest) (*deskv1.TicketList, error) {
-	return k.queue(k.readerOf(ctx), req, time.Now())
+	r := k.readerOf(ctx)
+	list, err := k.queue(r, req, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	return list, k.addUndelivered(ctx, r, req, list)
+}
+
+// addUndelivered says in a list which answers were not mailed. That includes closed tickets, since the
+// mail that closes one can fail too.
+func (k *keeper) addUndelivered(ctx context.Context, r reader, req *deskv1.ListTicketsRequest, list *deskv1.TicketList) error {
+	store, err := k.open()
+	if err != nil {
+		return err
+	}
+	reasons, known := k.undelivered(ctx)
+	if !known {
+		list.Notes = append(list.Notes, "the controller cannot tell at present whether answers were mailed")
+	}
+
+	wanted := newFilter(req, time.Now())
+	maps.DeleteFunc(reasons, func(id, _ string) bool {
+		t := store.Summary(id).Ticket
+		return t.GetOpening().GetMail() == "" || !r.sees(t.GetOpening()) || !wanted.matchesInAnyState(t)
+	})
+	list.Undelivered = reasons
+	for _, t := range list.GetTickets() {
+		t.Undelivered = reasons[t.GetId()]
+	}
+	return nil
 }
 
 func (k *keeper) queue(r reader, req *deskv1.ListTicketsRequest, now time.Time) (*deskv1.TicketList, error) {
@@ -203,8 +232,9 @@ func (k *keeper) queue(r reader, req *deskv1.ListTicketsRequest, now time.Time) 
 	if len(*k.uncopied.Load()) > 0 {
 		out.Warnings = append(out.Warnings, "another controller does not answer, so tickets that only it has are missing")
 	}
-	if !r.Confined() {
-		out.Warnings = append(out.Warnings, k.troubles(store)...)
+	out.Warnings = append(out.Warnings, k.gaps(store, func(opening *deskv1.TicketEvent) bool { return !r.Confined() || r.sees(opening) })...)
+	if err := k.eraser.failure(); err != nil && !r.Confined() {
+		out.Notes = append(out.Notes, fmt.Sprintf("tickets of a former customer are not erased yet: %v", err))
 	}
 	return out, nil
 }
@@ -248,7 +278,12 @@ func (k *keeper) Read(ctx context.Context, req *deskv1.TicketRequest) (*deskv1.S
 	}
 	out := &deskv1.StoredTicket{Ticket: k.queued(t, r.roster, termsCache{}).message(), Records: messages(records)}
 	out.Ticket.Timeline = work(k.host.Controller.State().Snapshot().Audit(), id, r)
-	out.Ticket.NoMailServer = t.GetOpening().GetMail() != "" && !mayMail(r.roster)
+	if t.GetOpening().GetMail() != "" {
+		reasons, known := k.undelivered(ctx)
+		out.Ticket.NoMailServer = !mayMail(r.roster)
+		out.Ticket.Undelivered = reasons[id]
+		out.Ticket.DeliveryUnknown = !known
+	}
 	return out, nil
 }
 
@@ -259,23 +294,19 @@ func messages(records []ticket.Record) (out []*deskv1.TicketRecord) {
 	return out
 }
 
-// troubles are what somebody has to see to, a sentence each. They may name any customer's things.
-func (k *keeper) troubles(store *ticket.Store) []string {
+// gaps says why tickets or events may be missing, a sentence each, as far as a reader sees them.
+func (k *keeper) gaps(store *ticket.Store, sees func(opening *deskv1.TicketEvent) bool) (out []string) {
 	var damaged []string
 	store.Each(func(id string, t ticket.Summary) {
-		if t.Damaged {
+		if t.Damaged && sees(t.GetOpening()) {
 			damaged = append(damaged, id)
 		}
 	})
-	out := slices.Clone(*k.unsent.Load())
 	slices.Sort(damaged)
 	if len(damaged) > 0 {
 		out = append(out, fmt.Sprintf("events may be missing from %s, whose files in %s are damaged", fault.FirstNames(damaged), k.tickets.dir))
 	}
-	if err := k.eraser.failure(); err != nil {
-		out = append(out, fmt.Sprintf("tickets of a former customer are not erased yet: %v", err))
-	}
-	if held := k.heldBack(); len(held) > 0 {
+	if held := k.heldBack(sees); len(held) > 0 {
 		out = append(out, fmt.Sprintf("%s has sent too many tickets, so further ones wait on that machine; answer or close some, or revoke it", fault.FirstNames(held)))
 	}
 	return out
@@ -283,7 +314,8 @@ func (k *keeper) troubles(store *ticket.Store) []string {
 
 // problems name nothing, since every local user may ask for the status.
 func (k *keeper) problems() []problem.Problem {
-	if store := k.tickets.opened.Load(); store == nil || len(k.troubles(store)) == 0 {
+	all := func(*deskv1.TicketEvent) bool { return true }
+	if store := k.tickets.opened.Load(); store == nil || len(k.gaps(store, all)) == 0 && k.eraser.failure() == nil {
 		return nil
 	}
 	const said = "the help desk needs attention, and warren tickets tells an admin why"

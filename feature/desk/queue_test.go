@@ -98,8 +98,10 @@ func TestAnAlertsSeverityCountsForItsTicket(t *testing.T) {
 	o.write(&event{Kind: ticket.Opened, Title: "Paper jam"})
 	fired := int64(0)
 	byReceiver := func() {
+		severity := o.alerts["a1"]
+		delete(o.alerts, "a1") // a new leader may send what it does not list yet
 		fired++
-		must(o.desk.controllers().Alert(t.Context(), &event{Kind: ticket.Alerted, Alert: "a1", Title: "Disk full", Time: fired}))
+		must(o.desk.controllers().Alert(t.Context(), &event{Kind: ticket.Alerted, Alert: "a1", Title: "Disk full", Time: fired, Severity: severity}))
 	}
 	byPerson := func() {
 		fired++

@@ -10,6 +10,7 @@ import (
 	deskv1 "warren/api/warren/desk/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/consensus/command"
 	"warren/feature/desk/ticket"
 	"warren/mesh/identity"
 	"warren/node/caller"
@@ -69,6 +70,8 @@ func (d *desk) checked(stored *deskv1.StoredTicket, err error) (*deskv1.Ticket, 
 	t.Crisis = said.GetCrisis()
 	t.Deadline = said.GetDeadline()
 	t.NoMailServer = said.GetNoMailServer()
+	t.Undelivered = said.GetUndelivered()
+	t.DeliveryUnknown = said.GetDeliveryUnknown()
 	for _, e := range said.GetTimeline() {
 		if e.GetKind() == "session" || e.GetKind() == "job" {
 			t.Timeline = insertByTime(t.GetTimeline(), e)
@@ -101,6 +104,8 @@ func (s deskService) Write(ctx context.Context, req *deskv1.TicketEvent) (*deskv
 	switch {
 	case e.GetKind() == ticket.Opened:
 		err = d.draftOpening(ctx, e, req)
+	case e.GetKind() == ticket.Addressed:
+		err = d.draftAddress(ctx, e, req)
 	case ticket.ByTechnician(e.GetKind()):
 		err = d.draftChange(ctx, e, req)
 	default:
@@ -140,6 +145,20 @@ func (d *desk) draftChange(ctx context.Context, e, req *deskv1.TicketEvent) erro
 		e.Heard = min(cmp.Or(req.GetHeard(), t.GetCalls()), t.GetCalls())
 	}
 	return nil
+}
+
+// draftAddress makes the note that changes a ticket's mail address. Its text is for older versions.
+func (d *desk) draftAddress(ctx context.Context, e, req *deskv1.TicketEvent) error {
+	if older := d.host.Machine.View.ControllersBefore(command.TicketAddressesSince); len(older) > 0 {
+		return fault.New(fault.Unavailable, "a ticket's address can be changed once every controller has this version of warren, but %s", fault.RunOlder(older)).
+			Because("early").Try("upgrade %s", older[0])
+	}
+
+	e.Kind = ticket.Note
+	e.Title = ticket.Addressed
+	e.Mail = req.GetMail()
+	e.Text = "Answers are mailed to " + cmp.Or(strings.TrimSpace(req.GetMail()), "nobody") + "."
+	return d.draftChange(ctx, e, req)
 }
 
 // draftOpening takes the customer from the machine, and both from the alert.

@@ -44,7 +44,7 @@ func (m *monitor) controllerParts() []host.Part {
 		{Name: "reports", On: host.OnController, Run: reports.Run, Optional: true},
 		{
 			Name: "telemetry", On: host.OnController, Run: m.runTelemetry, Roster: m.telemetry.Apply, Optional: true,
-			Problems: impaired(m.telemetry.Problems, unstored, m.jobs.Unstored, reports.Problems),
+			Problems: impaired(m.telemetry.Problems, unstored, m.jobs.Unstored),
 		},
 	}
 }

@@ -67,6 +67,7 @@ type monitor struct {
 	sampler *metrics.Sampler
 
 	longWindows longWindows
+	deliveries  deliveries
 
 	// These are nil but on controllers.
 	controller host.Controller
@@ -116,7 +117,7 @@ func Feature(jobs Jobs, backups Backups, telemetry *embedded.Image) (host.Featur
 	const minutesInWeek = 7 * 24 * 60
 	m := &monitor{jobs: jobs, backups: backups, image: telemetry}
 	return host.Feature{
-		Open: m.open, Parts: m.parts, Local: m.localRoutes, Peer: m.peerRoutes, Controller: m.controllerRoutes,
+		Open: m.open, Parts: m.parts, Local: m.localRoutes, Peer: m.peerRoutes, Controller: m.controllerRoutes, Problems: m.deliveryProblems,
 		Lanes: []controller.Lane{
 			{Lane: outbox.Lane{Name: fleet.Samples, MaxEntries: minutesInWeek, MaxBytes: 32 << 20}, Receive: m.receiveSamples},
 			{Lane: outbox.Lane{Name: fleet.Inventory, MaxEntries: 1, MaxBytes: outbox.MaxEntry}, Receive: m.receive, Private: true},

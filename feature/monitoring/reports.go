@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -48,12 +49,22 @@ func (s reportService) ListSchedules(ctx context.Context, _ *fleetv1.ListReportS
 	}
 	out := &fleetv1.ReportSchedules{}
 	known, unknown := s.receivers(ctx) // the schedules are listed in any case
+	failures, unasked := s.monitor.askFailures(ctx)
+	failed := map[string]*fleetv1.ReportOutcome{}
+	for _, r := range failures.GetReports() {
+		failed[r.GetSchedule()] = r
+	}
+
 	for _, doc := range docs {
-		schedule := scheduleOf(doc)
+		schedule := s.scheduleOf(doc)
 		if unknown != nil {
 			schedule.Problem = "its receivers cannot be checked: " + fault.Of(unknown).Message
 		} else if err := s.checkReceivers(ctx, known, schedule); err != nil {
 			schedule.Problem = fault.Of(err).Message
+		} else if r := failed[doc.GetName()]; r != nil {
+			schedule.Problem = r.GetError()
+		} else if unasked != nil {
+			schedule.Problem = "it is not known whether its last report was sent: " + fault.Of(unasked).Message
 		}
 		out.Schedules = append(out.Schedules, schedule)
 	}
@@ -85,6 +96,7 @@ func (s reportService) PutSchedule(ctx context.Context, req *fleetv1.ReportSched
 	req.Next = 0
 	req.Problem = ""
 	req.Revision = 0
+	req.Scheduled = 0
 	ifRevision := req.IfRevision
 	req.IfRevision = nil
 	if _, err := report.NewSchedule(req); err != nil {
@@ -115,8 +127,13 @@ func (s reportService) PutSchedule(ctx context.Context, req *fleetv1.ReportSched
 		return nil, err
 	}
 	var labels []string
+	req.Machines = map[string]string{}
 	for _, hit := range selected.GetHits() {
-		labels = append(labels, hit.GetRecord().GetCustomer())
+		r := hit.GetRecord()
+		labels = append(labels, r.GetCustomer())
+		if slices.Contains(req.GetSelector(), r.GetName()) {
+			req.Machines[r.GetName()] = r.GetId()
+		}
 	}
 	customer := cmp.Or(documents.OnlyCustomer(report.CustomerOf(req.GetSelector())), documents.OnlyCustomer(labels...))
 
@@ -128,7 +145,7 @@ func (s reportService) PutSchedule(ctx context.Context, req *fleetv1.ReportSched
 	if err != nil {
 		return nil, err
 	}
-	return scheduleOf(doc), nil
+	return s.scheduleOf(doc), nil
 }
 
 func (s reportService) DeleteSchedule(ctx context.Context, req *fleetv1.DeleteReportScheduleRequest) (*fleetv1.ReportSchedule, error) {
@@ -138,7 +155,7 @@ func (s reportService) DeleteSchedule(ctx context.Context, req *fleetv1.DeleteRe
 	}
 	switch {
 	case err == nil:
-		return scheduleOf(doc), nil
+		return s.scheduleOf(doc), nil
 	case fault.KindOf(err) == fault.NotFound:
 		return nil, fault.New(fault.NotFound, "there is no schedule named %q", req.GetName()).Try("warren report schedules")
 	}
@@ -147,13 +164,17 @@ func (s reportService) DeleteSchedule(ctx context.Context, req *fleetv1.DeleteRe
 
 // scheduleOf leaves Next at 0 for a schedule that this machine cannot read, which
 // can still be listed and removed.
-func scheduleOf(doc *fleetv1.DocumentVersion) *fleetv1.ReportSchedule {
+func (s reportService) scheduleOf(doc *fleetv1.DocumentVersion) *fleetv1.ReportSchedule {
 	out := &fleetv1.ReportSchedule{}
 	if proto.Unmarshal(doc.GetBody(), out) == nil {
 		if schedule, err := report.NewSchedule(out); err == nil {
 			out.Next = schedule.Next(time.Now()).UnixMilli()
 		}
 	}
+	report.FollowMachines(out, func(id string) string {
+		d, _ := s.monitor.devices.Live(id) // a machine that is gone has no name
+		return d.Name
+	})
 	out.Name = doc.GetName()
 	out.Author = doc.GetAuthor()
 	out.Revision = doc.GetUniqueRevision()

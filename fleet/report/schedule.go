@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -37,6 +38,17 @@ func NewSchedule(s *fleetv1.ReportSchedule) (Schedule, error) {
 		err = rpc.Refuse(connect.CodeInvalidArgument, "--to RECEIVER, with a mail receiver from warren alerts notify show", "the report has no receiver")
 	}
 	return Schedule{every: s.GetEvery(), hour: at.Hour(), minute: at.Minute(), zone: zone}, err
+}
+
+// FollowMachines gives the machines in a schedule's selector their present names. nameOf returns "" for the
+// ID of a machine that is gone, whose name may have passed to its successor.
+func FollowMachines(s *fleetv1.ReportSchedule, nameOf func(id string) string) {
+	for i, word := range s.GetSelector() {
+		if id := s.GetMachines()[word]; id != "" {
+			s.Selector[i] = cmp.Or(nameOf(id), word)
+		}
+	}
+	s.Machines = nil
 }
 
 // Next is the first time after now at which the report is due.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect/v2"
@@ -32,15 +31,11 @@ type SchedulerConfig struct {
 }
 
 // Scheduler mails the reports that are due.
-type Scheduler struct {
-	cfg      SchedulerConfig
-	problems atomic.Pointer[[]string]
-}
+type Scheduler struct{ cfg SchedulerConfig }
 
 // progress is how far one issue of a schedule has come.
 type progress struct {
-	sent     bool
-	err      error
+	done     bool
 	failures int
 	retry    time.Time
 }
@@ -56,14 +51,7 @@ const (
 )
 
 // NewScheduler starts nothing.
-func NewScheduler(cfg SchedulerConfig) *Scheduler {
-	s := &Scheduler{cfg: cfg}
-	s.problems.Store(new([]string))
-	return s
-}
-
-// Problems lists the schedules whose latest report was not sent, each as a sentence.
-func (s *Scheduler) Problems() []string { return slices.Clone(*s.problems.Load()) }
+func NewScheduler(cfg SchedulerConfig) *Scheduler { return &Scheduler{cfg} }
 
 // Run works until ctx ends.
 func (s *Scheduler) Run(ctx context.Context) error {
@@ -82,41 +70,39 @@ func (s *Scheduler) Run(ctx context.Context) error {
 func (s *Scheduler) check(ctx context.Context, before map[string]progress) map[string]progress {
 	roster := s.cfg.Roster()
 	after := map[string]progress{}
-	var problems []string
 	for _, doc := range roster.OfKind(fleet.ReportDocument) {
 		now := time.Now()
-		i, err := latestIssue(doc, now)
-		if err == nil && i.until.UnixMilli() > doc.GetTime() {
-			p := before[i.id]
-			if !p.sent && !now.Before(p.retry) && now.Sub(i.until) < maxLate {
-				if p.sent, p.err = s.send(ctx, roster, i); p.err != nil {
-					p.retry = now.Add(time.Minute << min(p.failures, 6))
-					p.failures++
-				}
-			}
-			after[i.id], err = p, p.err
+		i, err := LatestIssue(doc, now)
+		if err != nil || !i.IsOwed() { // the notifier reports a schedule that cannot be read
+			continue
 		}
-		if err != nil {
-			reason := err.Error()
-			if refusal, ok := errors.AsType[*connect.Error](err); ok {
-				reason = refusal.Message()
+
+		FollowMachines(i.ReportSchedule, func(id string) string { return roster.Machine(id).GetName() })
+		p := before[i.ID]
+		if !p.done && !now.Before(p.retry) && now.Sub(i.Due) < maxLate {
+			if p.done, err = s.sendAndNote(ctx, roster, i); err != nil {
+				p.retry = now.Add(time.Minute << min(p.failures, 6))
+				p.failures++
 			}
-			problems = append(problems, fmt.Sprintf("the scheduled report %q was not sent: %s; see warren report schedules", doc.GetName(), reason))
 		}
+		after[i.ID] = p
 	}
-	s.problems.Store(&problems)
 	return after
 }
 
-// issue is a schedule's report for one period.
-type issue struct {
+// Issue is a schedule's report for one period.
+type Issue struct {
 	*fleetv1.ReportSchedule
-	id           string
-	since, until time.Time
+	// ID is the same on every controller.
+	ID string
+	// Due is the end of the period.
+	Due   time.Time
+	since time.Time
 }
 
-func latestIssue(doc *fleetv1.Document, now time.Time) (issue, error) {
-	i := issue{ReportSchedule: &fleetv1.ReportSchedule{}}
+// LatestIssue returns the last issue of a schedule's document up to now.
+func LatestIssue(doc *fleetv1.Document, now time.Time) (Issue, error) {
+	i := Issue{ReportSchedule: &fleetv1.ReportSchedule{}}
 	if err := proto.Unmarshal(doc.GetBody(), i.ReportSchedule); err != nil {
 		return i, err
 	}
@@ -126,21 +112,55 @@ func latestIssue(doc *fleetv1.Document, now time.Time) (issue, error) {
 	}
 	i.Name = doc.GetName()
 	i.Author = doc.GetAuthor()
-	i.since, i.until = schedule.due(now, -1), schedule.due(now, 0)
-	i.id = fmt.Sprintf("%s/%d", i.GetName(), i.until.Unix())
+	i.Scheduled = cmp.Or(i.GetScheduled(), doc.GetTime())
+	i.since, i.Due = schedule.due(now, -1), schedule.due(now, 0)
+	i.ID = fmt.Sprintf("%s/%d", i.GetName(), i.Due.Unix())
 	return i, nil
+}
+
+// IsOwed reports whether the schedule existed when the issue was due.
+func (i Issue) IsOwed() bool { return i.Due.UnixMilli() > i.GetScheduled() }
+
+// Reason returns the text of an error, without the code that a refusal has.
+func Reason(err error) string {
+	if refusal, ok := errors.AsType[*connect.Error](err); ok {
+		return refusal.Message()
+	}
+	return err.Error()
+}
+
+// AuthorGone is why the schedule of a former technician is not sent.
+func AuthorGone(name string) error {
+	return fmt.Errorf("its author %s is no longer a technician, so another admin must schedule it again", name)
+}
+
+// sendAndNote is send, and tells the notifier the outcome, so that every controller can report it.
+func (s *Scheduler) sendAndNote(ctx context.Context, roster *fleet.Roster, i Issue) (done bool, _ error) {
+	notifier := fleetv1connect.NewNotifyServiceClient(rpc.Client(withHeader{s.cfg.Controller, fleet.UnfilteredHeader, "1"}, controllerURL))
+	sent, failure := s.send(ctx, roster, notifier, i)
+	if !sent && failure == nil { // another controller sends it
+		return false, nil
+	}
+
+	outcome := &fleetv1.ReportOutcome{Schedule: i.GetName(), Due: i.Due.UnixMilli()}
+	if failure != nil {
+		outcome.Error = Reason(failure)
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkEvery)
+	defer cancel()
+	_, err := notifier.NoteReport(ctx, outcome)
+	return sent && err == nil, cmp.Or(failure, err)
 }
 
 // send mails an issue where it is due from this controller, and reports whether
 // every receiver has it now.
-func (s *Scheduler) send(ctx context.Context, roster *fleet.Roster, i issue) (sent bool, failure error) {
+func (s *Scheduler) send(ctx context.Context, roster *fleet.Roster, notifier fleetv1connect.NotifyServiceClient, i Issue) (sent bool, failure error) {
 	ctx, cancel := context.WithTimeout(ctx, issueTimeout)
 	defer cancel()
-	notifier := fleetv1connect.NewNotifyServiceClient(rpc.Client(withHeader{s.cfg.Controller, fleet.UnfilteredHeader, "1"}, controllerURL))
 	var mail *fleetv1.MailReportRequest
 	sent = true
 	for _, receiver := range i.GetTo() {
-		answer, err := notifier.Mail(ctx, &fleetv1.MailReportRequest{Id: i.id, Receiver: receiver, DryRun: true})
+		answer, err := notifier.Mail(ctx, &fleetv1.MailReportRequest{Id: i.ID, Receiver: receiver, DryRun: true})
 		if answer.GetDue() {
 			err = s.checkReceiver(ctx, roster, notifier, i, receiver)
 		}
@@ -161,7 +181,7 @@ func (s *Scheduler) send(ctx context.Context, roster *fleet.Roster, i issue) (se
 
 // checkReceiver refuses a receiver whom the issue is not for. Routes and machines may have changed
 // since the schedule was signed.
-func (s *Scheduler) checkReceiver(ctx context.Context, roster *fleet.Roster, notifier fleetv1connect.NotifyServiceClient, i issue, name string) error {
+func (s *Scheduler) checkReceiver(ctx context.Context, roster *fleet.Roster, notifier fleetv1connect.NotifyServiceClient, i Issue, name string) error {
 	src, err := s.sourceFor(roster, i.GetAuthor())
 	if err != nil {
 		return err
@@ -177,7 +197,7 @@ func (s *Scheduler) checkReceiver(ctx context.Context, roster *fleet.Roster, not
 func (s *Scheduler) sourceFor(roster *fleet.Roster, name string) (Source, error) {
 	at := slices.IndexFunc(roster.GetReaders(), func(r *fleetv1.Reader) bool { return r.GetName() == name })
 	if at < 0 {
-		return Source{}, fmt.Errorf("its author %s is no longer a technician, so another admin must schedule it again", name)
+		return Source{}, AuthorGone(name)
 	}
 
 	author := withHeader{s.cfg.Controller, fleet.CallerHeader, roster.GetReaders()[at].GetNode()}
@@ -194,28 +214,28 @@ func (s *Scheduler) sourceFor(roster *fleet.Roster, name string) (Source, error)
 }
 
 // compose makes the mail of an issue.
-func (s *Scheduler) compose(ctx context.Context, roster *fleet.Roster, i issue) (*fleetv1.MailReportRequest, error) {
+func (s *Scheduler) compose(ctx context.Context, roster *fleet.Roster, i Issue) (*fleetv1.MailReportRequest, error) {
 	src, err := s.sourceFor(roster, i.GetAuthor())
 	if err != nil {
 		return nil, err
 	}
 	req := &fleetv1.RenderReportRequest{
 		Report: i.GetReport(), Selector: i.GetSelector(), Format: i.GetFormat(), Language: i.GetLanguage(),
-		Since: i.since.UnixMilli(), Timezone: i.until.Location().String(),
+		Since: i.since.UnixMilli(), Timezone: i.Due.Location().String(),
 	}
 	if i.GetReport() == Summary {
 		req.Since, req.Month = 0, i.since.Format(MonthLayout)
 	}
-	report, _, err := render(ctx, src, req, i.until, time.Now())
+	report, _, err := render(ctx, src, req, i.Due, time.Now())
 	if err != nil {
 		return nil, err
 	}
 	l := Language(report.GetLanguage())
 	often := map[string]string{"day": l.T("Daily", "Täglicher"), "week": l.T("Weekly", "Wöchentlicher"), "month": l.T("Monthly", "Monatlicher")}[i.GetEvery()]
 	mail := &fleetv1.MailReportRequest{
-		Id: i.id,
+		Id: i.ID,
 		Subject: l.T("[%s] %s %s report of %s: %[5]s", "[%s] %s %[6]s vom %[4]s: %[5]s",
-			roster.GetMesh(), often, i.GetReport(), i.until.Format(time.DateOnly), selectionWithName(roster, l, i.GetSelector()), report.GetTitle()),
+			roster.GetMesh(), often, i.GetReport(), i.Due.Format(time.DateOnly), selectionWithName(roster, l, i.GetSelector()), report.GetTitle()),
 	}
 	where := l.T("The report is too large to attach. A technician can save it with: warren report %s",
 		"Der Bericht ist zu groß für einen Anhang. Ein Techniker kann ihn so speichern: warren report %s", i.GetReport())

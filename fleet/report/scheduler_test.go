@@ -53,6 +53,7 @@ type fakeController struct {
 	mails          []*fleetv1.MailReportRequest
 	callers        []string
 	deskIsFor      []string
+	noted          *fleetv1.ReportOutcome
 }
 
 func (c *fakeController) Do(r *http.Request) (*http.Response, error) {
@@ -82,6 +83,11 @@ func (c *fakeController) Mail(_ context.Context, req *fleetv1.MailReportRequest)
 	return &fleetv1.MailReportResponse{Sent: true}, nil
 }
 
+func (c *fakeController) NoteReport(_ context.Context, req *fleetv1.ReportOutcome) (*fleetv1.NoteReportResponse, error) {
+	c.noted = req
+	return &fleetv1.NoteReportResponse{}, nil
+}
+
 func (c *fakeController) ListReceivers(context.Context, *fleetv1.ListReceiversRequest) (*fleetv1.ReceiverList, error) {
 	return &fleetv1.ReceiverList{Receivers: []*fleetv1.ReceiverState{{Name: "desk", Kind: "mail", Customers: c.deskIsFor}}}, nil
 }
@@ -99,7 +105,7 @@ func TestAScheduledSummaryCoversTheCalendarMonthBefore(t *testing.T) {
 	body, _ := proto.Marshal(&fleetv1.ReportSchedule{
 		Report: Summary, Selector: []string{"customer:ACME"}, To: []string{"desk"}, Every: "month", At: "00:30", Timezone: "Pacific/Auckland",
 	})
-	i, err := latestIssue(&fleetv1.Document{Name: "acme", Author: "ann", Body: body}, time.Date(2026, 2, 28, 12, 0, 0, 0, time.UTC))
+	i, err := LatestIssue(&fleetv1.Document{Name: "acme", Author: "ann", Body: body}, time.Date(2026, 2, 28, 12, 0, 0, 0, time.UTC))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,13 +144,13 @@ func TestScheduledReportIsSentOnceAsItsAuthor(t *testing.T) {
 		}()
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		expect := func(d time.Duration, mails int, problems string) {
+		expect := func(d time.Duration, mails int, failure string) {
 			t.Helper()
 			c.mu.Unlock()
 			time.Sleep(d)
 			synctest.Wait()
 			c.mu.Lock()
-			contains(t, fmt.Sprint(s.Problems()), problems)
+			contains(t, "["+c.noted.GetError()+"]", failure)
 			if len(c.mails) != mails {
 				t.Fatalf("%d mails by %v, want %d", len(c.mails), time.Now().UTC(), mails)
 			}
@@ -159,11 +165,11 @@ func TestScheduledReportIsSentOnceAsItsAuthor(t *testing.T) {
 		contains(t, c.mails[0].GetSubject(), "[home] Daily changes report of 2000-01-01: customer:acme (Acme Ltd)")
 		contains(t, string(c.mails[0].GetContent()), "1999-12-31 07:00 to 2000-01-01 07:00")
 		c.down = true
-		expect(day, 1, `"daily" was not sent: the mail server is down`)
+		expect(day, 1, "[the mail server is down]")
 		c.down = false
 		expect(2*time.Hour, 2, "[]")
 		c.deskIsFor = []string{"globex"}
-		expect(day, 2, `"daily" was not sent: the receiver "desk" is only for globex, and the report covers the customer acme`)
+		expect(day, 2, `the receiver "desk" is only for globex, and the report covers the customer acme`)
 		c.deskIsFor = []string{"acme", "globex"}
 		expect(2*time.Hour, 3, "[]")
 		c.roster.Readers = nil

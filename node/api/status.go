@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -132,9 +133,12 @@ func (s nodeService) Status(ctx context.Context, _ *warrenv1.StatusRequest) (*wa
 		})
 	}
 
+	// Both may wait for a controller, so they do it at the same time.
+	ofFeatures := make(chan []problem.Problem, 1)
+	go func() { ofFeatures <- s.local.Features.Problems(ctx) }()
 	whereabouts, backupProblems := s.local.Features.ControllerBackup(ctx)
 	out.ControllerBackup = whereabouts
-	addProblems(out, s.local.listProblems(ctx, backupProblems...))
+	addProblems(out, s.local.listProblems(ctx, slices.Concat(backupProblems, <-ofFeatures)...))
 	return out, nil
 }
 

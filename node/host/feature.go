@@ -53,6 +53,9 @@ type Feature struct {
 	Documents map[string]DocumentKind
 	// Offboarding is what the feature does when a customer or a technician leaves.
 	Offboarding Offboarding
+	// Problems returns what only the local caller may be told of in a status, unlike a part's problems,
+	// which every local user sees. It may ask a controller, for about two seconds.
+	Problems func(context.Context) []problem.Problem
 	// Examine adds checks to warren doctor. It must return within five seconds.
 	Examine func(context.Context) []*warrenv1.Finding
 	// Relaying reports whether the feature is forwarding packets, each of which leaves garbage. A
@@ -152,6 +155,16 @@ func (all Features) Sessions() (own, onHosts []session.Kind) {
 		}
 	}
 	return own, onHosts
+}
+
+// Problems returns the problems that all features have for the local caller.
+func (all Features) Problems(ctx context.Context) (out []problem.Problem) {
+	for _, f := range all {
+		if f.Problems != nil {
+			out = append(out, f.Problems(ctx)...)
+		}
+	}
+	return out
 }
 
 // Examine runs the checks of all features.

@@ -147,6 +147,16 @@ const (
 	GatewayFailedOver Code = "gateway-failed-over" // site, the gateway in use, the first one
 )
 
+// Problems with the delivery of alerts and reports.
+const (
+	ReceiverFailing Code = "receiver-failing" // name, why in English, the codes of the only customers that it is for
+	ReportUnsent    Code = "report-unsent"    // schedule, why in English
+	AlertsUnrouted  Code = "alerts-unrouted"  // the codes of the customers or nothing for all
+	OwnUnrouted     Code = "own-unrouted"
+	NotifyImpaired  Code = "notify-impaired"  // what is wrong in English
+	DeliveryUnknown Code = "delivery-unknown" // why in English
+)
+
 // Problems with the audit log.
 const (
 	AuditContradicted Code = "audit-contradicted" // controller

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -28,9 +29,25 @@ type mailbox struct {
 	server       *harness.Process
 }
 
+// strictMailbox is a handler of aiosmtpd that has no user called nobody.
+const strictMailbox = `from aiosmtpd import handlers
+class Mailbox(handlers.Mailbox):
+    async def handle_RCPT(self, server, session, envelope, address, options):
+        if address.startswith("nobody@"):
+            return "550 5.1.1 no such user"
+        envelope.rcpt_tos.append(address)
+        return "250 OK"
+`
+
 func (b *mailbox) start() {
 	b.t.Helper()
-	server, err := harness.Start(exec.CommandContext(b.t.Context(), "aiosmtpd", "-n", "-l", b.address, "-c", "aiosmtpd.handlers.Mailbox", b.dir))
+	dir := b.t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "strict.py"), []byte(strictMailbox), 0o600); err != nil {
+		b.t.Fatal(err)
+	}
+	cmd := exec.CommandContext(b.t.Context(), "aiosmtpd", "-n", "-l", b.address, "-c", "strict.Mailbox", b.dir)
+	cmd.Env = append(os.Environ(), "PYTHONPATH="+dir)
+	server, err := harness.Start(cmd)
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -98,7 +115,7 @@ func TestTicketMailIsSentOnceAlsoAcrossARestore(t *testing.T) {
 	hq.must("alerts", "notify", "add", "mail", "other", "other@example.com", "--alert", "DiskFailing")
 	hq.must("tickets", "open", "The provider's own")
 	hq.must("tickets", "answer", jam, "Please try again.")
-	texts := box.expect("ann@acme.example Jam", "queue@example.com New ticket: Jam at Acme Dental Ltd")
+	texts := box.expect("ann@acme.example Jam", "queue@example.com Jam at Acme Dental Ltd")
 	for _, want := range []string{"https://anna.example/console#/desk/" + jam, "Reply-To: <help@example.com>", "\nExample IT"} {
 		if !strings.Contains(texts, want) {
 			t.Errorf("the mails lack %q:\n%s", want, texts)
@@ -114,9 +131,55 @@ func TestTicketMailIsSentOnceAlsoAcrossARestore(t *testing.T) {
 	s.restore()
 	box.start()
 	hq.up()
-	box.expect("queue@example.com New ticket: Waiting at Acme Dental Ltd")
+	box.expect("queue@example.com Waiting at Acme Dental Ltd")
 	open("Later")
-	box.expect("queue@example.com New ticket: Later at Acme Dental Ltd")
+	box.expect("queue@example.com Later at Acme Dental Ltd")
+}
+
+func TestABouncedAnswerShowsOnItsTicketAndGoesToTheCorrectedAddress(t *testing.T) {
+	waittest.Long(t)
+	needtest.Programs(t, "aiosmtpd")
+	t.Parallel()
+	m := newMesh(t)
+	box := &mailbox{t: t, address: porttest.Address(t), dir: filepath.Join(m.dir, "maildir")}
+	box.start()
+	hq := m.found()
+	m.join(hq, "till")
+	hq.succeeds("alerts", "notify", "smtp", "--server", box.address, "--from", "warren@example.com")
+	jam := read[ticket](hq, "tickets", "open", "Jam", "--device", "hq", "--mail", "nobody@acme.example").ID
+	hq.must("tickets", "close", jam, "It prints again.")
+
+	hq.prints("an answer was not delivered: 550", "tickets", "show", jam)
+	if said := hq.run("tickets").Stderr; !strings.Contains(said, jam) {
+		t.Errorf("the queue does not name the closed ticket: %s", said)
+	}
+	if said := hq.run("tickets", "--device", "till").Stderr; strings.Contains(said, "warning") {
+		t.Errorf("another machine's tickets have a warning: %s", said)
+	}
+
+	hq.must("tickets", "set", jam, "--mail", "j.mueller@müller.example")
+	box.expect("j.mueller@xn--mller-kva.example Jam")
+	until(t, timeout, "the ticket has no warning", func() bool { return !strings.Contains(hq.run("tickets", "show", jam).Stdout, "delivery") })
+}
+
+func TestAnUnsentReportShowsOnAnAdminsOwnMachine(t *testing.T) {
+	waittest.Long(t)
+	needtest.Programs(t, "aiosmtpd")
+	t.Parallel()
+	m := newMesh(t)
+	box := &mailbox{t: t, address: porttest.Address(t), dir: filepath.Join(m.dir, "maildir")}
+	box.start()
+	hq := m.found()
+	anna := m.join(hq, "anna", "--role", "technician", "--admin")
+	anna.succeeds("alerts", "notify", "smtp", "--server", box.address, "--from", "warren@example.com")
+	anna.must("alerts", "notify", "add", "mail", "office", "nobody@acme.example", "--alert", "DiskFailing", "--yes")
+	soon := time.Now().UTC().Add(70 * time.Second).Format("15:04")
+	anna.must("report", "schedule", "daily", "inventory", "--to", "office", "--every", "day", "--at", soon, "--timezone", "UTC")
+
+	until(t, 3*time.Minute, "the status names the report", func() bool {
+		return strings.Contains(anna.run("status").Stdout, `the scheduled report "daily" was not sent: mail to "office" failed: recipient nobody@acme.example: 550`)
+	})
+	anna.prints("no such user", "report", "schedules", "--json")
 }
 
 func TestAReleasedControllerHoldsBackTicketMail(t *testing.T) {

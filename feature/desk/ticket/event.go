@@ -32,6 +32,9 @@ const (
 	Assigned = "assigned"
 	Closed   = "closed"
 	Reopened = "reopened"
+	// Addressed changes where answers are mailed to. It is signed as a Note with this word as its title,
+	// because a version that does not know a kind refuses the whole ticket.
+	Addressed = "addressed"
 )
 
 // Bounds of an event's texts, in bytes.
@@ -133,7 +136,7 @@ func check(e *deskv1.TicketEvent) error {
 		return fault.New(fault.Invalid, "the text is empty").Try("again with a text")
 	case e.GetMail() != "" && !plainAddress(e.GetMail()):
 		return fault.New(fault.Invalid, "%.80q is not a mail address", e.GetMail()).Try("one like ann@example.com")
-	case !ValidID(e.GetTicket()), e.GetId() != "", strings.ContainsFunc(e.GetText(), hostile),
+	case !ValidID(e.GetTicket()), e.GetId() != "", e.GetSeverity() != "", strings.ContainsFunc(e.GetText(), hostile),
 		slices.ContainsFunc([]string{e.GetTitle(), e.GetAuthor(), e.GetAssignee(), e.GetCustomer(), e.GetMachine(), e.GetDevice(), e.GetAlert(), e.GetMail()}, notOneLine):
 		return fault.New(fault.Invalid, "the ticket's event is malformed").Try("warren tickets --help")
 	}
@@ -150,6 +153,11 @@ type Record struct {
 	*deskv1.TicketRecord
 	Body *deskv1.TicketEvent
 	Hash [32]byte
+}
+
+// changesAddress reports whether the record is the note that stands for Addressed.
+func (r Record) changesAddress() bool {
+	return r.Body.GetKind() == Note && r.Body.GetTitle() == Addressed
 }
 
 // Signer is the key that has signed the event.

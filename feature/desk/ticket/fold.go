@@ -72,6 +72,9 @@ func Fold(ordered []Record) *deskv1.Ticket {
 				closed = max(closed, uint32(len(calls)))
 			}
 		}
+		if r.changesAddress() {
+			t.Opening.Mail = e.GetMail()
+		}
 		if ByTechnician(e.GetKind()) {
 			tended = e.GetKind() != Closed
 		}
@@ -107,6 +110,11 @@ func (r Record) Shown() *deskv1.TicketEvent {
 	e.Mesh = nil
 	e.Time = r.Time()
 	e.Id = hex.EncodeToString(r.Hash[:12])
+	if r.changesAddress() {
+		e.Kind = Addressed
+		e.Title = ""
+		e.Text = ""
+	}
 	return e
 }
 

@@ -34,8 +34,11 @@ type cluster struct {
 	dir      string
 	leader   string
 	machines []*fleetv1.Machine
-	alerts   map[string][]*fleetv1.Alert // as each controller sees them
-	mail     *mailServer
+	// revision counts the changes of file, and documents are the others in the roster.
+	revision  uint64
+	documents []*fleetv1.Document
+	alerts    map[string][]*fleetv1.Alert // as each controller sees them
+	mail      *mailServer
 
 	mu       sync.Mutex
 	running  map[string]*controller
@@ -77,6 +80,8 @@ func (c *cluster) roster(id string) *fleet.Roster {
 	r.Leader = c.leader
 	r.Controllers = []string{"a", "b", "c"}
 	r.Machines = c.machines
+	r.Documents[0].Revision += c.revision
+	r.Documents = append(r.Documents, c.documents...)
 	if id == c.isolated {
 		r.Leader = ""
 	}
@@ -106,19 +111,39 @@ func (c *cluster) start(ids ...string) {
 		}
 		n.Apply(c.roster(id))
 		if n.settings == nil {
-			c.t.Fatal(n.Problems())
+			c.t.Fatal(n.unreadable)
 		}
-		for _, r := range n.settings.receivers {
-			if m, ok := r.sender.(*mailer); ok {
-				m.server.dial = c.mail.dial
-			} else {
-				r.sender = fakeReceiver{c, id}
-			}
-		}
-		if n.settings.heartbeat != nil {
-			n.settings.heartbeat = fakeReceiver{c, id}
-		}
+		c.connect(id, n)
 		c.locked(func() { c.running[id] = run(c.t, n) })
+	}
+}
+
+// connect gives a controller's settings the cluster's mail server and fake receivers.
+func (c *cluster) connect(id string, n *Notifier) {
+	for _, r := range n.settings.receivers {
+		if m, ok := r.sender.(*mailer); ok {
+			m.server.dial = c.mail.dial
+		} else {
+			r.sender = fakeReceiver{c, id}
+		}
+	}
+	if n.settings.heartbeat != nil {
+		n.settings.heartbeat = fakeReceiver{c, id}
+	}
+}
+
+// rewrite gives the running controllers another receivers file.
+func (c *cluster) rewrite(file string) {
+	c.file = file
+	c.revision++
+	for id, n := range c.running {
+		n.mu.Lock()
+		n.evaluated = time.Time{} // so that it sends nothing before it has the fakes
+		n.mu.Unlock()
+		n.Apply(c.roster(id))
+		n.mu.Lock()
+		c.connect(id, n.Notifier)
+		n.mu.Unlock()
 	}
 }
 

@@ -129,10 +129,10 @@ func TestGreylistedRecipientGetsStartAndEndInOrder(t *testing.T) {
 				c.see(fires("disk", over))
 				c.expect(soon, "ann 2"+resolvedMail)
 				c.expect(3 * time.Minute)
-				contains(c.t, fmt.Sprint(c.running["a"].Problems()), `"desk"`, "recipient bob@example.com: 450")
+				contains(c.t, fmt.Sprint(c.running["a"].failures()), `"desk"`, "recipient bob@example.com: 450")
 				c.mail.refuse("bob", 0)
 				c.expect(10*time.Minute, "bob 1"+firingMail, "bob 2"+resolvedMail)
-				if problems := c.running["a"].Problems(); problems != nil {
+				if problems := c.running["a"].failures(); problems != nil {
 					c.t.Errorf("after recovery: %q", problems)
 				}
 				c.see(fires("disk"))
@@ -193,7 +193,7 @@ func TestRemovedRecipientGetsNothingMore(t *testing.T) {
 		c.mail.refuse("bob", 0)
 		c.start("a", "b", "c")
 		c.expect(5 * time.Minute)
-		if problems := c.running["b"].Problems(); problems != nil {
+		if problems := c.running["b"].failures(); problems != nil {
 			c.t.Errorf("%q", problems)
 		}
 	})

@@ -1,7 +1,6 @@
 package notify
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -51,17 +50,18 @@ func (p *parser) customerSettings(root *yaml.Node) *settings {
 }
 
 // withCustomers returns the mesh's settings with the receivers in these customers' files, in place of
-// those that it had of customers. Each problem is a sentence about a file that is not used.
-func (s *settings) withCustomers(files []*fleetv1.Document) (_ *settings, problems []string) {
+// those that it had of customers. unused says by the customer's code why a file is left out.
+func (s *settings) withCustomers(files []*fleetv1.Document) (_ *settings, unused map[string]string) {
+	unused = map[string]string{}
 	all := *s
 	all.receivers = slices.DeleteFunc(slices.Clone(s.receivers), func(r *receiver) bool { return r.customer != "" })
 	for _, file := range files {
 		own, result := parse(file.GetBody(), vocabulary{customer: file.GetName(), mesh: s, stored: time.UnixMilli(file.GetTime())})
 		if own == nil {
-			problems = append(problems, fmt.Sprintf("the receivers that managers have set for %s get nothing: %s", file.GetName(), result.GetErrors()[0].GetMessage()))
+			unused[file.GetName()] = result.GetErrors()[0].GetMessage()
 			continue
 		}
 		all.receivers = append(all.receivers, own.receivers...)
 	}
-	return &all, problems
+	return &all, unused
 }

@@ -27,7 +27,7 @@ func TestEscalation10AManagerRoutesOtherAlerts(t *testing.T) {
 		"smtp: {server: '127.0.0.1:1', from: warren@example.com}": `unknown key "smtp"`,
 	} {
 		c.Apply(withAcmeFile(sink.settings, file))
-		contains(t, strings.Join(c.Problems(), "\n"), reason)
+		contains(t, strings.Join(c.failures(), "\n"), reason)
 	}
 
 	c.Apply(withAcmeFile(sink.settings, mailToJo+"routes: [{to: jo}]"))

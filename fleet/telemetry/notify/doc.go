@@ -20,5 +20,8 @@
 // The help desk asks for the messages about a ticket until none is left. The journal
 // says which of them were sent, and by the same election one controller sends the rest.
 //
+// The journal also has the outcome of the last delivery to each receiver, of each scheduled report
+// and of the answers to each ticket. So any controller can say what does not arrive.
+//
 // The package does not decide what fires or what is silenced; package alert does.
 package notify

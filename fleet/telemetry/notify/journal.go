@@ -65,12 +65,16 @@ type outcome struct {
 	LastSuccess int64  `json:"last_success,omitempty"`
 	// Wait is how long the next attempt has to wait.
 	Wait time.Duration `json:"wait,omitempty"`
+	// Due is when the report was due, or when the answer was written, in Unix milliseconds.
+	Due int64 `json:"due,omitempty"`
 }
 
 const (
 	outcomeSubject = "outcome"
 	// retention is how long an entry is kept that nothing more will follow from.
 	retention = 7 * 24 * time.Hour
+	// outcomeRetention is how long it is known how a scheduled report or a ticket's answer went.
+	outcomeRetention = 90 * 24 * time.Hour
 )
 
 // openJournal skips lines that it cannot read: at worst a message is repeated.
@@ -134,6 +138,31 @@ func (j *journal) openBelow(prefix string) []string {
 	return out
 }
 
+// errorsOf returns the errors in a receiver's outcomes, by subject.
+func (j *journal) errorsOf(receiver string) map[string]string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	out := map[string]string{}
+	for subject, e := range j.entries[receiver] {
+		if e.Outcome != nil && e.Outcome.Error != "" {
+			out[subject] = e.Outcome.Error
+		}
+	}
+	return out
+}
+
+// rename copies the entries of a receiver, and of its recipients' queues, to its new name.
+func (j *journal) rename(from, to string) {
+	for _, e := range j.since(0) {
+		if name, _, _ := strings.Cut(e.Receiver, "/"); name == from {
+			copied := *e
+			copied.Receiver = to + strings.TrimPrefix(e.Receiver, from)
+			copied.source = ""
+			j.merge(copied)
+		}
+	}
+}
+
 // merge takes the entries that are newer than the journal's.
 func (j *journal) merge(entries ...entry) {
 	j.mu.Lock()
@@ -176,8 +205,12 @@ func (j *journal) expire(s *settings, now time.Time) {
 	defer j.mu.Unlock()
 	for name, subjects := range j.entries {
 		gone := s.receiver(name) == nil
+		kept := retention
+		if name == reportOutcomes || name == answerOutcomes {
+			kept = outcomeRetention
+		}
 		maps.DeleteFunc(subjects, func(_ string, e *entry) bool {
-			return now.Sub(e.Time) > retention && (gone || e.Alert == nil && e.Outcome == nil)
+			return now.Sub(e.Time) > kept && (gone || e.Alert == nil && e.Outcome == nil)
 		})
 	}
 }

@@ -9,9 +9,11 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	gomail "github.com/wneessen/go-mail"
 	"go.yaml.in/yaml/v3"
+	"golang.org/x/net/idna"
 )
 
 // mailer sends mail to a list of addresses.
@@ -45,6 +47,7 @@ func (p *parser) mailer(n *yaml.Node, server *smtpServer) *mailer {
 			p.fail(n.Line, "expected mail addresses, such as [ann@example.com, bob@example.com]")
 		}
 		for _, to := range list {
+			to = withASCIIDomain(to)
 			if !slices.ContainsFunc(m.to, func(a *mail.Address) bool { return strings.EqualFold(a.Address, to.Address) }) {
 				m.to = append(m.to, to)
 			}
@@ -54,6 +57,21 @@ func (p *parser) mailer(n *yaml.Node, server *smtpServer) *mailer {
 		p.fail(n.Line, `mail needs a server; add "smtp: {server: mail.example.com:587, from: warren@example.com}" to the file`)
 	}
 	return m
+}
+
+// withASCIIDomain writes an international domain in Punycode (RFC 5890), which every mail server takes.
+// A domain that has no such form stays as it is.
+func withASCIIDomain(a *mail.Address) *mail.Address {
+	at := strings.LastIndex(a.Address, "@") + 1
+	domain, err := idna.Lookup.ToASCII(a.Address[at:])
+	if err != nil || isASCII(a.Address[at:]) {
+		return a
+	}
+	return &mail.Address{Name: a.Name, Address: a.Address[:at] + domain}
+}
+
+func isASCII(text string) bool {
+	return !strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII })
 }
 
 func (m *mailer) addresses() []string {
@@ -66,8 +84,10 @@ func (m *mailer) addresses() []string {
 
 func (m *mailer) send(ctx context.Context, msg *message) error {
 	l := letter{id: msg.id, subject: msg.subject(), text: msg.text(maxMailText), date: time.Now().In(cmp.Or(msg.zone, time.UTC))}
-	if msg.ticket != nil {
+	if msg.ticket != nil { // Gmail keeps mails in one thread only while their subject is the same
 		l.thread = msg.ticket.GetId()
+		l.subject = msg.ticketSubject("")
+		l.text = msg.language.word(msg.ticket.heading) + "\n\n" + l.text
 	}
 	return m.mail(ctx, msg.among(m.addresses()), l)
 }
@@ -79,7 +99,9 @@ func (m *mailer) mail(ctx context.Context, to []string, l letter) error {
 	}
 	msg := gomail.NewMsg(gomail.WithNoDefaultUserAgent())
 	msg.FromMailAddress(m.server.from)
-	msg.ToMailAddress(m.to...)
+	// An address beyond ASCII in the header would make a server without SMTPUTF8 refuse the mail for all.
+	named := slices.DeleteFunc(slices.Clone(m.to), func(a *mail.Address) bool { return !isASCII(a.Address) && len(m.to) > 1 })
+	msg.ToMailAddress(named...)
 	if l.replyTo != nil {
 		msg.ReplyToMailAddress(l.replyTo)
 	}

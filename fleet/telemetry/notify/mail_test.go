@@ -246,3 +246,15 @@ func TestXOAUTH2AgainstAFakeTokenEndpoint(t *testing.T) {
 	s, _ = mustParse(t, file)
 	contains(t, fmt.Sprint(s.receivers[0].send(t.Context(), messageOf(fires("disk")))), "get an access token: invalid_client <hidden> has expired")
 }
+
+func TestEveryInternationalDomainIsSentInPunycode(t *testing.T) {
+	sink := newMailSink(t, "none", "")
+	s, _ := mustParse(t, strings.Replace(sink.settings, "warren@example.com", "warren@straße.example", 1)+"receivers: [{name: desk, mail: [ann@MÜLLER.example, jörg@example.com]}]")
+	contains(t, fmt.Sprint(s.receivers[0].send(t.Context(), messageOf(fires("disk")))), "some recipients only: recipient jörg@example.com")
+
+	got := <-sink.mails
+	contains(t, got, "Envelope-To: ann@xn--mller-kva.example\r\n", "From: <warren@xn--strae-oqa.example>")
+	if !isASCII(got) {
+		t.Errorf("a server without SMTPUTF8 has got:\n%s", got)
+	}
+}

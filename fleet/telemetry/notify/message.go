@@ -190,7 +190,7 @@ func (m *message) status() string {
 
 func (m *message) subject() string {
 	if m.ticket != nil {
-		return m.ticketSubject()
+		return m.ticketSubject(m.language.word(m.ticket.heading) + ": ")
 	}
 
 	what := m.alerts[0].title(m.language)

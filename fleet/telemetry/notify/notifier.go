@@ -55,7 +55,7 @@ type Notifier struct {
 	// customerFiles has the customers' files that settings includes, and unusedFiles says why any is
 	// left out.
 	customerFiles []*fleetv1.Document
-	unusedFiles   []string
+	unusedFiles   map[string]string // by the customer's code
 	alerts        map[string]*fleetv1.Alert
 	returned      map[string]int64 // when a grouped alert about each machine ended
 	evaluated     time.Time
@@ -110,6 +110,7 @@ func (n *Notifier) Apply(r *fleet.Roster) {
 		n.unreadable = ""
 		return
 	}
+	defer n.followRenames(n.settings)
 	files := r.OfKind(fleet.CustomerReceiversDocument)
 	sameFiles := slices.EqualFunc(files, n.customerFiles, func(a, b *fleetv1.Document) bool { return proto.Equal(a, b) })
 	n.customerFiles = files
@@ -137,6 +138,26 @@ func (n *Notifier) Apply(r *fleet.Roster) {
 	n.queues = map[string]*queue{}
 	n.nextBeat = time.Time{}
 	n.poke()
+}
+
+// followRenames gives a receiver that has only got another name what it was told and what waits for
+// it. It needs the mutex.
+func (n *Notifier) followRenames(before *settings) {
+	if before == nil || n.settings == nil || before == n.settings {
+		return
+	}
+
+	for _, old := range before.receivers {
+		if n.settings.receiver(old.name) != nil {
+			continue
+		}
+		for _, r := range n.settings.receivers {
+			if r.destination == old.destination && r.customer == old.customer && before.receiver(r.name) == nil {
+				n.journal.rename(old.name, r.name)
+				break
+			}
+		}
+	}
 }
 
 // Notify takes all current alerts after an evaluation, also when there are none. It
@@ -303,27 +324,10 @@ func (n *Notifier) stateOf(r *receiver) *fleetv1.ReceiverState {
 	return s
 }
 
-// Problems lists what keeps people from being notified, each as a sentence.
+// Problems lists what is wrong on this controller alone, each as a sentence. ListFailures has the rest.
 func (n *Notifier) Problems() []string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.unreadable != "" {
-		return []string{fmt.Sprintf("this controller sends no notifications, as it cannot read the receivers file (%s); upgrade it, or apply the file again", n.unreadable)}
-	}
-	if n.settings == nil {
-		return nil
-	}
-	out := slices.Clone(n.unusedFiles)
-	for _, r := range n.settings.receivers {
-		if reason := n.stateOf(r).GetError(); reason != "" {
-			out = append(out, fmt.Sprintf("notifications to %q fail: %s; once that is fixed, run warren alerts notify test", r.name, reason))
-		}
-	}
-	if reason := n.state(heartbeatQueue, "").GetError(); reason != "" {
-		out = append(out, "the heartbeat fails: "+reason+"; check its URL in the receivers file")
-	}
 	if err := n.journal.problem(); err != nil && !disk.Unwritable(err) {
-		out = append(out, fmt.Sprintf("notifications may be repeated after a restart, as their journal cannot be saved: %v; check this controller's disk", err))
+		return []string{fmt.Sprintf("notifications may be repeated after a restart, as their journal cannot be saved: %v; check this controller's disk", err)}
 	}
-	return out
+	return nil
 }

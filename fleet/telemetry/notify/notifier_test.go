@@ -200,10 +200,10 @@ func TestFailingReceiverHoldsUpNoOther(t *testing.T) {
 			c.see(fires("disk", over))
 			c.expect(soon, "b to boss: resolved disk")
 			c.expect(5 * time.Minute)
-			contains(c.t, fmt.Sprint(c.running["a"].Problems()), `"desk"`, reason)
+			contains(c.t, fmt.Sprint(c.running["a"].failures()), `"desk"`, reason)
 			c.respond(nil)
 			c.expect(2*time.Minute, "b to desk: firing disk", "b to desk: resolved disk")
-			if problems := c.running["a"].Problems(); problems != nil {
+			if problems := c.running["a"].failures(); problems != nil {
 				c.t.Errorf("after recovery: %q", problems)
 			}
 		})
@@ -257,7 +257,7 @@ func TestHeartbeatStopsWhenRulesStall(t *testing.T) {
 		c.expect(time.Minute, "a: heartbeat")
 		c.respond(refuse)
 		c.expect(2 * time.Minute)
-		contains(c.t, fmt.Sprint(c.running["c"].Problems()), "the heartbeat fails: answered 500")
+		contains(c.t, fmt.Sprint(c.running["c"].failures()), "the heartbeat fails: answered 500")
 		time.Sleep(evaluationOverdue)
 		c.respond(nil)
 		time.Sleep(5 * time.Minute)

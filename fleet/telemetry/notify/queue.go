@@ -123,7 +123,8 @@ func (n *Notifier) news(r *receiver, q *queue, now time.Time) (started, ended []
 		switch a := n.alerts[e.Subject]; {
 		case a.GetState() == resolved && n.overrules(e, a, a.GetResolvedAt(), now):
 			alert := new(*e.Alert) // where its machines have since gone to another customer
-			if part := narrow(a, r.routes); part != nil {
+			// A ticket stays with the customer for whom it was opened.
+			if part := narrow(a, r.routes); part != nil && !r.opensTickets() {
 				alert = r.language.notice(part)
 			}
 			alert.Start = e.Alert.Start
@@ -225,7 +226,8 @@ func (n *Notifier) prepare(r *receiver, q *queue, now time.Time) []*entry {
 		q.gathering = time.Time{}
 	}
 	for _, e := range slices.Concat(n.backlog(r.name, now)...) {
-		if n.alerts[e.Subject].GetSilencedUntil() != 0 || now.Sub(e.Time) > retention {
+		isSilenced := n.alerts[e.Subject].GetSilencedUntil() != 0 && !r.opensTickets()
+		if isSilenced || now.Sub(e.Time) > retention {
 			n.journal.merge(n.next(*e, nil, now))
 		}
 	}

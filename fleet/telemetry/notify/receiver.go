@@ -27,8 +27,9 @@ type receiver struct {
 	// that happened before ticketsSince.
 	getsTickets  bool
 	ticketsSince time.Time
-	// setup is a digest of its keys and of its mail server's.
-	setup string
+	// setup is a digest of its keys and of its mail server's, and destination one of those of its keys
+	// that a rename does not change.
+	setup, destination string
 	sender
 }
 
@@ -102,6 +103,7 @@ func (p *parser) receiver(n *yaml.Node, server *smtpServer) *receiver {
 		r.timeout = chatTimeout
 	}
 
+	r.destination = p.digestKeys(n, "name", receivers.TicketsSince)
 	r.setup = p.digestKeys(n)
 	if r.kind == "mail" && server != nil {
 		r.setup = digest(r.setup, server.setup)
@@ -110,12 +112,20 @@ func (p *parser) receiver(n *yaml.Node, server *smtpServer) *receiver {
 }
 
 // digestKeys changes with the keys and values of a mapping, but not with their order or comments.
-func (p *parser) digestKeys(n *yaml.Node) string {
+func (p *parser) digestKeys(n *yaml.Node, ignored ...string) string {
 	if len(p.result.GetErrors()) > 0 { // it may have any number of keys
 		return ""
 	}
-	return digest(fmt.Sprint(receivers.Fields(n)))
+	fields := receivers.Fields(n)
+	for _, key := range ignored {
+		delete(fields, key)
+	}
+	return digest(fmt.Sprint(fields))
 }
+
+// opensTickets reports whether the receiver is the help desk. A silence holds back only the start of an
+// alert from it, since an end that it missed would leave the ticket open.
+func (r *receiver) opensTickets() bool { return r.kind == "desk" }
 
 // ticketsSince reads the time that the machine which signed the file has put there. An older
 // version puts none, and the time of the file then stands in.

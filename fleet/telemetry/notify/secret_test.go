@@ -64,7 +64,7 @@ func TestTheSenderRefusesASecretForAnotherDestination(t *testing.T) {
 	moved.Documents[0].Revision = 3
 	moved.Documents = append(moved.Documents, r.Documents[1:]...)
 	c.Apply(fleet.NewRoster(moved))
-	contains(t, fmt.Sprint(c.Problems()), "sends no notifications", "was given for another server")
+	contains(t, fmt.Sprint(c.failures()), "sends no notifications", "was given for another server")
 }
 
 func TestAnAliasDoesNotCarryASecretElsewhere(t *testing.T) {

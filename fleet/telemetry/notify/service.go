@@ -40,6 +40,9 @@ func (s service) scope(ctx context.Context) fleet.Scope {
 	return s.roster.Scope(rpc.RequestHeader(ctx))
 }
 
+// isController reports whether a controller asks for itself, and no technician.
+func isController(caller fleet.Scope) bool { return caller.Name == "" && caller.All }
+
 // find is the receiver of that name, or all for an empty name, with the file's revision. It knows
 // only the eligible ones.
 func (s service) find(name string, eligible func(*receiver) bool) ([]*receiver, uint64, error) {
@@ -98,7 +101,7 @@ func (s service) ListReceivers(ctx context.Context, _ *fleetv1.ListReceiversRequ
 	roster := s.roster
 	if s.settings != nil {
 		for _, r := range s.settings.receivers {
-			if !scope.Confined() || r.isOnlyFor(scope) {
+			if r.isShownTo(scope) {
 				shown = append(shown, r)
 				out.Receivers = append(out.Receivers, s.stateOf(r))
 			}
@@ -119,9 +122,13 @@ func (s service) ListReceivers(ctx context.Context, _ *fleetv1.ListReceiversRequ
 	return out, nil
 }
 
-// isOnlyFor tells that every route to a receiver is for customers that the reader sees. The name
-// of any other receiver may be that of another customer.
-func (r *receiver) isOnlyFor(reader fleet.Scope) bool {
+// isShownTo reports whether the reader sees all customers, or all to whom the receiver's routes are
+// limited. The name of any other receiver may be that of another customer.
+func (r *receiver) isShownTo(reader fleet.Scope) bool {
+	if !reader.Confined() {
+		return true
+	}
+
 	hidden := func(label string) bool { return !reader.HasCustomer(label) }
 	return len(r.routes) > 0 && !slices.ContainsFunc(r.routes, func(to route) bool {
 		return len(to.customers) == 0 || slices.ContainsFunc(to.customers, hidden)
@@ -173,11 +180,11 @@ func (s service) Test(ctx context.Context, req *fleetv1.TestReceiversRequest) (*
 }
 
 func (s service) Mail(ctx context.Context, req *fleetv1.MailReportRequest) (*fleetv1.MailReportResponse, error) {
-	if scope := s.scope(ctx); scope.Name != "" || !scope.All {
+	if !isController(s.scope(ctx)) {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "warren report schedule --help", "only controllers send reports by mail")
 	}
 	name := req.GetReceiver()
-	subject := "report/" + req.GetId()
+	subject := reportSubject + req.GetId()
 	if s.journal.get(name, subject).Sequence > 0 {
 		return &fleetv1.MailReportResponse{Sent: true}, nil
 	}

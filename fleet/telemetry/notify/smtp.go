@@ -66,13 +66,13 @@ func (p *parser) smtp(n *yaml.Node) *smtpServer {
 	if err != nil || s.host == "" || strings.ContainsAny(s.host, "/@ ") {
 		p.fail(server.Line, "expected a host and a port, such as mail.example.com:587")
 	}
-	if s.from, err = mail.ParseAddress(p.text(from)); err != nil {
+	if s.from, err = parseAddress(p.text(from)); err != nil {
 		p.fail(from.Line, "expected a mail address, such as warren@example.com")
 	} else if s.oauth != nil && s.username == "" {
 		s.username = s.from.Address
 	}
 	if replyTo := f["reply_to"]; replyTo != nil {
-		if s.replyTo, err = mail.ParseAddress(p.text(replyTo)); err != nil {
+		if s.replyTo, err = parseAddress(p.text(replyTo)); err != nil {
 			p.fail(replyTo.Line, "expected one mail address, such as help@example.com")
 		}
 	}
@@ -102,6 +102,14 @@ func (p *parser) smtp(n *yaml.Node) *smtpServer {
 	}
 	s.setup = p.digestKeys(n)
 	return s
+}
+
+func parseAddress(text string) (*mail.Address, error) {
+	a, err := mail.ParseAddress(text)
+	if err != nil {
+		return nil, err
+	}
+	return withASCIIDomain(a), nil
 }
 
 func isLocal(host string) bool {
@@ -155,7 +163,12 @@ func (s *smtpServer) converse(ctx context.Context, secret string, to []string, b
 		return nil, fmt.Errorf("sender %s: %w", s.from.Address, err)
 	}
 	refused := partial{}
+	takesUTF8, _ := c.Extension("SMTPUTF8")
 	for _, recipient := range to {
+		if !takesUTF8 && !isASCII(recipient) {
+			refused[recipient] = &failure{reason: fmt.Sprintf("recipient %s: the mail server takes only addresses in ASCII", recipient), permanent: true}
+			continue
+		}
 		allow(commandTimeout)
 		err := c.Rcpt(path(recipient))
 		if reply, ok := errors.AsType[*textproto.Error](err); ok {

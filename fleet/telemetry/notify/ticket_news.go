@@ -103,13 +103,14 @@ func (s ticketService) composeNews(r *receiver, subject string, sequence uint64,
 	return ticketMessage{r.name, subject, send}
 }
 
-func (m *message) ticketSubject() string {
+// ticketSubject is the ticket's id and title, with a heading between them that may be empty.
+func (m *message) ticketSubject(heading string) string {
 	opening := m.ticket.GetOpening()
 	customer := ""
 	if code := identity.CustomerCode(opening.GetCustomer()); code != "" {
 		customer = m.language.word(" at ") + oneLine(cmp.Or(m.customers[code], code), maxCustomerName)
 	}
-	subject := fmt.Sprintf("[%s] %s: %s", m.ticket.GetId(), m.language.word(m.ticket.heading), opening.GetTitle())
+	subject := fmt.Sprintf("[%s] %s%s", m.ticket.GetId(), heading, opening.GetTitle())
 	return oneLine(subject, maxSubject-len(customer)) + customer
 }
 

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"bufio"
 	"fmt"
 	"net/mail"
 	"slices"
@@ -29,7 +30,7 @@ func since(ago time.Duration) string {
 	return "tickets: true, tickets_since: " + time.Now().Add(-ago).UTC().Format(time.RFC3339)
 }
 
-// expectMails shows a notice to the controller twice, and compares recipients and subjects in any order.
+// expectMails shows a notice to the controller twice, and compares recipients, subjects and first lines in any order.
 func expectMails(t *testing.T, c *controller, sink *mailSink, n *deskv1.TicketNotice, want ...string) {
 	t.Helper()
 	for range 2 {
@@ -42,7 +43,8 @@ func expectMails(t *testing.T, c *controller, sink *mailSink, n *deskv1.TicketNo
 		if err != nil {
 			t.Fatal(err)
 		}
-		got = append(got, m.Header.Get("Envelope-To")+" "+m.Header.Get("Subject"))
+		heading, _ := bufio.NewReader(m.Body).ReadString('\n') // the comparison tells
+		got = append(got, m.Header.Get("Envelope-To")+" "+m.Header.Get("Subject")+": "+strings.TrimSpace(heading))
 		if id, isOfTicket := strings.CutPrefix(m.Header.Get("Subject"), "[T-"); isOfTicket {
 			id, _, _ = strings.Cut(id, "]")
 			if thread := m.Header.Get("References"); !strings.HasPrefix(thread, "<T-"+id+"@") {
@@ -69,12 +71,12 @@ routes: [{to: [early, late, alerts]}, {to: bolt, customer: bolt}]`, since(9*time
 
 	n := noticeOf(eventAt("requested", 5*time.Hour), eventAt("answer", 3*time.Hour), eventAt("reply", 2*time.Hour), eventAt("closed", time.Hour))
 	expectMails(t, c, sink, n,
-		"early@example.com [T-1] New reply: Jam at acme", "early@example.com [T-1] New ticket: Jam at acme",
-		"jo@example.com [T-1] New reply: Jam at acme", "late@example.com [T-1] Neue Antwort: Jam bei acme")
+		"early@example.com [T-1] Jam at acme: New reply", "early@example.com [T-1] Jam at acme: New ticket",
+		"jo@example.com [T-1] Jam at acme: New reply", "late@example.com [T-1] Jam bei acme: Neue Antwort")
 
 	providers := eventAt("opened", time.Minute)
 	providers.Customer = ""
-	expectMails(t, c, sink, noticeOf(providers), "early@example.com [T-1] New ticket: Jam", "late@example.com [T-1] Neues Ticket: Jam")
+	expectMails(t, c, sink, noticeOf(providers), "early@example.com [T-1] Jam: New ticket", "late@example.com [T-1] Jam: Neues Ticket")
 
 	if c.settings.receiver("early").routed(fires("a"), time.Now()) != nil {
 		t.Error("a receiver of tickets gets an alert")
@@ -87,12 +89,12 @@ func TestAnAddressThatFailsHoldsUpNobodyAndCatchesUp(t *testing.T) {
 	asked := eventAt("requested", 2*time.Hour)
 
 	sink.greylist.Store(true)
-	expectMails(t, c, sink, noticeOf(asked), "ann@example.com [T-1] New ticket: Jam at acme")
+	expectMails(t, c, sink, noticeOf(asked), "ann@example.com [T-1] Jam at acme: New ticket")
 	replied := noticeOf(asked, eventAt("reply", time.Hour))
-	expectMails(t, c, sink, replied, "ann@example.com [T-1] New reply: Jam at acme")
+	expectMails(t, c, sink, replied, "ann@example.com [T-1] Jam at acme: New reply")
 
 	sink.greylist.Store(false)
-	expectMails(t, c, sink, replied, "bob@example.com [T-1] New reply: Jam at acme", "bob@example.com [T-1] New ticket: Jam at acme")
+	expectMails(t, c, sink, replied, "bob@example.com [T-1] Jam at acme: New reply", "bob@example.com [T-1] Jam at acme: New ticket")
 }
 
 func TestAMissedDeadlineIsReportedOnce(t *testing.T) {

@@ -25,6 +25,9 @@ const (
 	// ticketsQueue is the queue of all that is sent about tickets, and in the journal the
 	// receiver that stands for requesters. No receiver can have that name.
 	ticketsQueue = "/tickets"
+	// answerOutcomes is the receiver under which the journal says, by a ticket's id, why its oldest
+	// answer that is not mailed has failed.
+	answerOutcomes = "/answers"
 	// maxTicketTitle is the help desk's bound, in bytes, and maxTicketText is well below its.
 	maxTicketTitle, maxTicketText = 200, 4000
 )
@@ -43,7 +46,7 @@ func (d desk) send(ctx context.Context, m *message) error {
 		title := oneLine(cmp.Or(a.Annotations["summary"], a.Labels["alertname"]), maxTicketTitle)
 		e := &deskv1.TicketEvent{
 			Kind: "alerted", Time: a.Start.UnixMilli(), Alert: a.ID, Customer: a.Labels["customer"],
-			Title: cut(title, maxTicketTitle), Text: cut(a.Annotations["action"], maxTicketText),
+			Title: cut(title, maxTicketTitle), Text: cut(a.Annotations["action"], maxTicketText), Severity: a.Labels["severity"],
 		}
 		// An alert of several machines does not list them, since the ticket's readers may not read them all.
 		if len(a.Nodes) == 1 {
@@ -121,7 +124,7 @@ type ticketMessage struct {
 
 // Notify sends in order. A receiver that fails gets nothing later, and holds up nobody else.
 func (s ticketService) Notify(ctx context.Context, n *deskv1.TicketNotice) (*deskv1.TicketNoticeResponse, error) {
-	if scope := s.scope(ctx); scope.Name != "" || !scope.All || len(n.GetClosed()) != len(n.GetTicket().GetTimeline()) {
+	if !isController(s.scope(ctx)) || len(n.GetClosed()) != len(n.GetTicket().GetTimeline()) {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "warren tickets --help", "only a controller's help desk sends tickets")
 	}
 	s.mu.Lock()
@@ -165,6 +168,14 @@ func (s ticketService) Notify(ctx context.Context, n *deskv1.TicketNotice) (*des
 	return &deskv1.TicketNoticeResponse{Done: true}, nil
 }
 
+// ListUndelivered implements TicketNoticeService.
+func (s ticketService) ListUndelivered(ctx context.Context, _ *deskv1.ListUndeliveredRequest) (*deskv1.UndeliveredAnswers, error) {
+	if !isController(s.scope(ctx)) {
+		return nil, rpc.Refuse(connect.CodePermissionDenied, "warren tickets", "only a controller's help desk may list what was not mailed")
+	}
+	return &deskv1.UndeliveredAnswers{Reasons: s.journal.errorsOf(answerOutcomes)}, nil
+}
+
 // sendInOrder sends the messages of one receiver, until one reaches none of its recipients.
 func (s ticketService) sendInOrder(ctx context.Context, messages []ticketMessage, revision uint64) (failure error) {
 	for _, m := range messages {
@@ -202,14 +213,13 @@ func (s ticketService) unsent(settings *settings, n *deskv1.TicketNotice) (out [
 	t := n.GetTicket()
 	subject := func(e *deskv1.TicketEvent) string { return "ticket/" + e.GetId() }
 	sent := func(to string, e *deskv1.TicketEvent) bool { return s.journal.get(to, subject(e)).Sequence > 0 }
-	for _, e := range t.GetTimeline() {
+	failed := cmp.Or(s.journal.get(answerOutcomes, t.GetId()).Outcome, &outcome{})
+	waiting := slices.DeleteFunc(slices.Clone(n.GetEarlierAnswers()), func(e *deskv1.TicketEvent) bool { return failed.Error == "" || e.GetTime() < failed.Due })
+	for _, e := range slices.Concat(waiting, t.GetTimeline()) {
 		answers := e.GetKind() == "answer" || e.GetKind() == "closed"
 		canBeMailed := answers && settings.server != nil && t.GetOpening().GetMail() != ""
 		if canBeMailed && !sent(ticketsQueue, e) {
-			out = append(out, ticketMessage{ticketsQueue, subject(e), func(ctx context.Context) error {
-				m := &mailer{settings.server, []*mail.Address{{Address: t.GetOpening().GetMail()}}}
-				return m.mail(ctx, m.addresses(), settings.server.answerLetter(t, e, report.Language(n.GetLanguage())))
-			}})
+			out = append(out, ticketMessage{ticketsQueue, subject(e), func(ctx context.Context) error { return s.mailAnswer(ctx, settings.server, n, e) }})
 		}
 	}
 	for _, r := range settings.receivers {
@@ -235,6 +245,24 @@ func (s ticketService) unsent(settings *settings, n *deskv1.TicketNotice) (out [
 		}
 	}
 	return out
+}
+
+// mailAnswer mails an event to the requester, and notes the outcome for the ticket. The note leaves the
+// address out, because it is not erased with the ticket.
+func (s ticketService) mailAnswer(ctx context.Context, server *smtpServer, n *deskv1.TicketNotice, e *deskv1.TicketEvent) error {
+	t := n.GetTicket()
+	to := withASCIIDomain(&mail.Address{Address: t.GetOpening().GetMail()})
+	m := &mailer{server, []*mail.Address{to}}
+	err := m.mail(ctx, m.addresses(), server.answerLetter(t, e, report.Language(n.GetLanguage())))
+
+	switch {
+	case err != nil:
+		reason := strings.NewReplacer("recipient "+to.Address+": ", "", to.Address, "…").Replace(err.Error())
+		s.noteOutcome(answerOutcomes, t.GetId(), outcome{Due: e.GetTime(), Error: reason})
+	case s.journal.get(answerOutcomes, t.GetId()).Outcome != nil:
+		s.noteOutcome(answerOutcomes, t.GetId(), outcome{})
+	}
+	return err
 }
 
 // answerLetter is the mail to a requester.

@@ -131,7 +131,56 @@ func TestTheDeskIsToldOfAnAlertAndItsEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if e := got[0]; e.GetKind() != "alerted" || len(e.GetTitle()) > maxTicketTitle || e.GetMachine() != "node" || e.GetCustomer() != "acme" || got[1].GetKind() != "resolved" {
+	if e := got[0]; e.GetKind() != "alerted" || len(e.GetTitle()) > maxTicketTitle || e.GetMachine() != "node" || e.GetCustomer() != "acme" || e.GetSeverity() != "critical" || got[1].GetKind() != "resolved" {
 		t.Errorf("%v", got)
 	}
+}
+
+func TestTheDeskHearsOfAnEndUnderASilenceFromANewLeaderForItsFirstCustomer(t *testing.T) {
+	inCluster(t, "receivers: [{name: help, desk: true}]\nroutes: [{to: help}]", func(c *cluster) {
+		of := func(customer string) func(*fleetv1.Alert) { return func(a *fleetv1.Alert) { a.Customer = customer } }
+		c.see(fires("disk", of("acme")), fires("muted", silenced))
+		c.expect(soon, "b to help: firing disk")
+
+		c.kill("b")
+		c.leader = "c"
+		c.pass(time.Minute)
+		c.see(fires("disk", of("bolt"), silenced, over), fires("muted", silenced, over))
+		c.expect(time.Minute, "c to help: resolved disk")
+		if customer := c.attempt(1).alerts[0].Labels["customer"]; customer != "acme" {
+			c.t.Errorf("the end is for the ticket of %q", customer)
+		}
+	})
+}
+
+func TestABouncedAnswerIsListedUntilItReachesTheCorrectedAddress(t *testing.T) {
+	sink := newMailSink(t, "none", "")
+	node := alone(t, sink.settings).tickets(t, fleet.UnfilteredHeader)
+	undelivered := func() string {
+		t.Helper()
+		found, err := node.ListUndelivered(t.Context(), &deskv1.ListUndeliveredRequest{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return found.GetReasons()["T-1"]
+	}
+	asked, answer := eventAt("requested", time.Hour), eventAt("answer", time.Minute)
+	n := noticeOf(asked, answer)
+
+	for address, reason := range map[string]string{"gone@example.com": "no such user", "jürgen@example.com": "only addresses in ASCII"} {
+		n.Ticket.Opening.Mail = address
+		_, _ = node.Notify(t.Context(), n) // the list tells
+		if got := undelivered(); !strings.Contains(got, reason) || strings.Contains(got, address) {
+			t.Errorf("for %s the reason is %q", address, got)
+		}
+	}
+
+	// A week later the answer is no longer in the timeline, and one that was mailed before it is forgotten.
+	n.Ticket.Opening.Mail = "j.mueller@müller.example"
+	n.Ticket.Timeline, n.Closed = nil, nil
+	n.EarlierAnswers = []*deskv1.TicketEvent{eventAt("answer", 30*time.Minute), answer}
+	if _, err := node.Notify(t.Context(), n); err != nil || len(sink.mails) != 1 || undelivered() != "" {
+		t.Fatalf("%v, %d mails, and the reason is %q", err, len(sink.mails), undelivered())
+	}
+	contains(t, <-sink.mails, "Envelope-To: j.mueller@xn--mller-kva.example\r\n", "To: <j.mueller@xn--mller-kva.example>", answer.GetId())
 }

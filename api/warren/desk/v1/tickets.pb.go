@@ -32,7 +32,8 @@ type TicketEvent struct {
 	Ticket string                 `protobuf:"bytes,2,opt,name=ticket,proto3" json:"ticket,omitempty"`
 	// A machine signs "requested" and "reply". A controller signs "alerted" and "resolved". A
 	// technician signs "opened", "note", "answer", "assigned", "closed" and "reopened".
-	// Timelines also have "session" and "job", which come from the audit log.
+	// Timelines also have "session" and "job", which come from the audit log, and "addressed", which
+	// changes the ticket's mail address and is signed as a note with that word as its title.
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// By the author's clock. In a timeline it is when a controller took the event.
 	Time int64 `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`
@@ -57,7 +58,9 @@ type TicketEvent struct {
 	// Only in timelines: what tells the event from all others.
 	Id string `protobuf:"bytes,16,opt,name=id,proto3" json:"id,omitempty"`
 	// Only in timelines: the session was recorded.
-	Recorded      bool `protobuf:"varint,17,opt,name=recorded,proto3" json:"recorded,omitempty"`
+	Recorded bool `protobuf:"varint,17,opt,name=recorded,proto3" json:"recorded,omitempty"`
+	// Only from the notifier: the alert's severity. It is not signed.
+	Severity      string `protobuf:"bytes,18,opt,name=severity,proto3" json:"severity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -211,10 +214,17 @@ func (x *TicketEvent) GetRecorded() bool {
 	return false
 }
 
+func (x *TicketEvent) GetSeverity() string {
+	if x != nil {
+		return x.Severity
+	}
+	return ""
+}
+
 type Ticket struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// The event that has opened it. Its text is in the timeline.
+	// The event that has opened it, with the present mail address. Its text is in the timeline.
 	Opening *TicketEvent `protobuf:"bytes,2,opt,name=opening,proto3" json:"opening,omitempty"`
 	// "open", "answered" or "closed".
 	State    string `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
@@ -236,9 +246,13 @@ type Ticket struct {
 	// That of its alert when it last fired. It is empty for other tickets, and where it is not known.
 	Severity string `protobuf:"bytes,14,opt,name=severity,proto3" json:"severity,omitempty"`
 	// For the requester: their machine cannot write its copy to disk, and has it in memory.
-	Unsaved       bool `protobuf:"varint,15,opt,name=unsaved,proto3" json:"unsaved,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Unsaved bool `protobuf:"varint,15,opt,name=unsaved,proto3" json:"unsaved,omitempty"`
+	// For technicians: why an answer has not been mailed to the requester. It is empty if all were.
+	Undelivered string `protobuf:"bytes,16,opt,name=undelivered,proto3" json:"undelivered,omitempty"`
+	// For technicians: the controller cannot tell whether the answers were mailed.
+	DeliveryUnknown bool `protobuf:"varint,17,opt,name=delivery_unknown,json=deliveryUnknown,proto3" json:"delivery_unknown,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Ticket) Reset() {
@@ -376,6 +390,20 @@ func (x *Ticket) GetUnsaved() bool {
 	return false
 }
 
+func (x *Ticket) GetUndelivered() string {
+	if x != nil {
+		return x.Undelivered
+	}
+	return ""
+}
+
+func (x *Ticket) GetDeliveryUnknown() bool {
+	if x != nil {
+		return x.DeliveryUnknown
+	}
+	return false
+}
+
 type ListTicketsRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Customer string                 `protobuf:"bytes,1,opt,name=customer,proto3" json:"customer,omitempty"`
@@ -494,7 +522,11 @@ type TicketList struct {
 	// How many of total wait for an answer.
 	Open uint32 `protobuf:"varint,5,opt,name=open,proto3" json:"open,omitempty"`
 	// Whoever made the list knows search, machine, overdue and open. Older versions ignore them.
-	Filtered      bool `protobuf:"varint,6,opt,name=filtered,proto3" json:"filtered,omitempty"`
+	Filtered bool `protobuf:"varint,6,opt,name=filtered,proto3" json:"filtered,omitempty"`
+	// The values of Ticket.undelivered, by id. It has closed tickets too, also without all.
+	Undelivered map[string]string `protobuf:"bytes,7,rep,name=undelivered,proto3" json:"undelivered,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// What else needs attention, a sentence each. The list is complete all the same.
+	Notes         []string `protobuf:"bytes,8,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -569,6 +601,20 @@ func (x *TicketList) GetFiltered() bool {
 		return x.Filtered
 	}
 	return false
+}
+
+func (x *TicketList) GetUndelivered() map[string]string {
+	if x != nil {
+		return x.Undelivered
+	}
+	return nil
+}
+
+func (x *TicketList) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
 }
 
 type CountTicketsRequest struct {
@@ -1291,8 +1337,10 @@ type TicketNotice struct {
 	Language string `protobuf:"bytes,3,opt,name=language,proto3" json:"language,omitempty"`
 	// When the newest receivers file that the desk knows was stored. A notifier that lacks it waits.
 	ReceiversTime int64 `protobuf:"varint,4,opt,name=receivers_time,json=receiversTime,proto3" json:"receivers_time,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The answers from before the timeline. They are mailed only if an attempt at them has failed.
+	EarlierAnswers []*TicketEvent `protobuf:"bytes,5,rep,name=earlier_answers,json=earlierAnswers,proto3" json:"earlier_answers,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *TicketNotice) Reset() {
@@ -1353,6 +1401,13 @@ func (x *TicketNotice) GetReceiversTime() int64 {
 	return 0
 }
 
+func (x *TicketNotice) GetEarlierAnswers() []*TicketEvent {
+	if x != nil {
+		return x.EarlierAnswers
+	}
+	return nil
+}
+
 type TicketNoticeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Nothing is left to send, by this controller or another.
@@ -1398,11 +1453,92 @@ func (x *TicketNoticeResponse) GetDone() bool {
 	return false
 }
 
+type ListUndeliveredRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListUndeliveredRequest) Reset() {
+	*x = ListUndeliveredRequest{}
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListUndeliveredRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListUndeliveredRequest) ProtoMessage() {}
+
+func (x *ListUndeliveredRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListUndeliveredRequest.ProtoReflect.Descriptor instead.
+func (*ListUndeliveredRequest) Descriptor() ([]byte, []int) {
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{18}
+}
+
+type UndeliveredAnswers struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why, by the ticket's id.
+	Reasons       map[string]string `protobuf:"bytes,1,rep,name=reasons,proto3" json:"reasons,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UndeliveredAnswers) Reset() {
+	*x = UndeliveredAnswers{}
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndeliveredAnswers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndeliveredAnswers) ProtoMessage() {}
+
+func (x *UndeliveredAnswers) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_desk_v1_tickets_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndeliveredAnswers.ProtoReflect.Descriptor instead.
+func (*UndeliveredAnswers) Descriptor() ([]byte, []int) {
+	return file_warren_desk_v1_tickets_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *UndeliveredAnswers) GetReasons() map[string]string {
+	if x != nil {
+		return x.Reasons
+	}
+	return nil
+}
+
 var File_warren_desk_v1_tickets_proto protoreflect.FileDescriptor
 
 const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\n" +
-	"\x1cwarren/desk/v1/tickets.proto\x12\x0ewarren.desk.v1\x1a\x1dwarren/fleet/v1/catalog.proto\x1a\x19warren/v1/statement.proto\"\x93\x03\n" +
+	"\x1cwarren/desk/v1/tickets.proto\x12\x0ewarren.desk.v1\x1a\x1dwarren/fleet/v1/catalog.proto\x1a\x19warren/v1/statement.proto\"\xaf\x03\n" +
 	"\vTicketEvent\x12\x12\n" +
 	"\x04mesh\x18\x01 \x01(\fR\x04mesh\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\tR\x06ticket\x12\x12\n" +
@@ -1421,7 +1557,8 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\x05alert\x18\x0e \x01(\tR\x05alert\x12\x12\n" +
 	"\x04mail\x18\x0f \x01(\tR\x04mail\x12\x0e\n" +
 	"\x02id\x18\x10 \x01(\tR\x02id\x12\x1a\n" +
-	"\brecorded\x18\x11 \x01(\bR\brecorded\"\xc4\x03\n" +
+	"\brecorded\x18\x11 \x01(\bR\brecorded\x12\x1a\n" +
+	"\bseverity\x18\x12 \x01(\tR\bseverity\"\x91\x04\n" +
 	"\x06Ticket\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x125\n" +
 	"\aopening\x18\x02 \x01(\v2\x1b.warren.desk.v1.TicketEventR\aopening\x12\x14\n" +
@@ -1438,7 +1575,9 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\x06unsent\x18\f \x01(\bR\x06unsent\x12$\n" +
 	"\x0eno_mail_server\x18\r \x01(\bR\fnoMailServer\x12\x1a\n" +
 	"\bseverity\x18\x0e \x01(\tR\bseverity\x12\x18\n" +
-	"\aunsaved\x18\x0f \x01(\bR\aunsaved\"\xd8\x01\n" +
+	"\aunsaved\x18\x0f \x01(\bR\aunsaved\x12 \n" +
+	"\vundelivered\x18\x10 \x01(\tR\vundelivered\x12)\n" +
+	"\x10delivery_unknown\x18\x11 \x01(\bR\x0fdeliveryUnknown\"\xd8\x01\n" +
 	"\x12ListTicketsRequest\x12\x1a\n" +
 	"\bcustomer\x18\x01 \x01(\tR\bcustomer\x12\x1a\n" +
 	"\bassignee\x18\x02 \x01(\tR\bassignee\x12\x10\n" +
@@ -1447,7 +1586,7 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\x06search\x18\x05 \x01(\tR\x06search\x12\x18\n" +
 	"\amachine\x18\x06 \x01(\tR\amachine\x12\x18\n" +
 	"\aoverdue\x18\a \x01(\bR\aoverdue\x12\x16\n" +
-	"\x06device\x18\b \x01(\tR\x06device\"\xba\x01\n" +
+	"\x06device\x18\b \x01(\tR\x06device\"\xdf\x02\n" +
 	"\n" +
 	"TicketList\x120\n" +
 	"\atickets\x18\x01 \x03(\v2\x16.warren.desk.v1.TicketR\atickets\x12\x14\n" +
@@ -1455,7 +1594,12 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\aoverdue\x18\x03 \x01(\rR\aoverdue\x12\x1a\n" +
 	"\bwarnings\x18\x04 \x03(\tR\bwarnings\x12\x12\n" +
 	"\x04open\x18\x05 \x01(\rR\x04open\x12\x1a\n" +
-	"\bfiltered\x18\x06 \x01(\bR\bfiltered\"\x8b\x01\n" +
+	"\bfiltered\x18\x06 \x01(\bR\bfiltered\x12M\n" +
+	"\vundelivered\x18\a \x03(\v2+.warren.desk.v1.TicketList.UndeliveredEntryR\vundelivered\x12\x14\n" +
+	"\x05notes\x18\b \x03(\tR\x05notes\x1a>\n" +
+	"\x10UndeliveredEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8b\x01\n" +
 	"\x13CountTicketsRequest\x12\x16\n" +
 	"\x06reader\x18\x01 \x01(\tR\x06reader\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x03R\x04from\x12\x0e\n" +
@@ -1508,14 +1652,21 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\atickets\x18\x02 \x03(\v2*.warren.desk.v1.TicketDigests.TicketsEntryR\atickets\x1a:\n" +
 	"\fTicketsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01J\x04\b\x01\x10\x02\"\x99\x01\n" +
+	"\x05value\x18\x02 \x01(\x06R\x05value:\x028\x01J\x04\b\x01\x10\x02\"\xdf\x01\n" +
 	"\fTicketNotice\x12.\n" +
 	"\x06ticket\x18\x01 \x01(\v2\x16.warren.desk.v1.TicketR\x06ticket\x12\x16\n" +
 	"\x06closed\x18\x02 \x03(\bR\x06closed\x12\x1a\n" +
 	"\blanguage\x18\x03 \x01(\tR\blanguage\x12%\n" +
-	"\x0ereceivers_time\x18\x04 \x01(\x03R\rreceiversTime\"*\n" +
+	"\x0ereceivers_time\x18\x04 \x01(\x03R\rreceiversTime\x12D\n" +
+	"\x0fearlier_answers\x18\x05 \x03(\v2\x1b.warren.desk.v1.TicketEventR\x0eearlierAnswers\"*\n" +
 	"\x14TicketNoticeResponse\x12\x12\n" +
-	"\x04done\x18\x01 \x01(\bR\x04done2\xd1\x01\n" +
+	"\x04done\x18\x01 \x01(\bR\x04done\"\x18\n" +
+	"\x16ListUndeliveredRequest\"\x9b\x01\n" +
+	"\x12UndeliveredAnswers\x12I\n" +
+	"\areasons\x18\x01 \x03(\v2/.warren.desk.v1.UndeliveredAnswers.ReasonsEntryR\areasons\x1a:\n" +
+	"\fReasonsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x012\xd1\x01\n" +
 	"\vDeskService\x12F\n" +
 	"\x04List\x12\".warren.desk.v1.ListTicketsRequest\x1a\x1a.warren.desk.v1.TicketList\x12<\n" +
 	"\x03Get\x12\x1d.warren.desk.v1.TicketRequest\x1a\x16.warren.desk.v1.Ticket\x12<\n" +
@@ -1533,9 +1684,10 @@ const file_warren_desk_v1_tickets_proto_rawDesc = "" +
 	"\x05Fetch\x12\x1d.warren.desk.v1.TicketDigests\x1a\x1d.warren.desk.v1.TicketRecords\x12J\n" +
 	"\x04Copy\x12\x1d.warren.desk.v1.TicketRecords\x1a#.warren.desk.v1.CopyTicketsResponse\x12C\n" +
 	"\x05Alert\x12\x1b.warren.desk.v1.TicketEvent\x1a\x1d.warren.desk.v1.TicketRecords\x12J\n" +
-	"\x05Count\x12#.warren.desk.v1.CountTicketsRequest\x1a\x1c.warren.desk.v1.TicketCounts2c\n" +
+	"\x05Count\x12#.warren.desk.v1.CountTicketsRequest\x1a\x1c.warren.desk.v1.TicketCounts2\xc2\x01\n" +
 	"\x13TicketNoticeService\x12L\n" +
-	"\x06Notify\x12\x1c.warren.desk.v1.TicketNotice\x1a$.warren.desk.v1.TicketNoticeResponseB\"Z warren/api/warren/desk/v1;deskv1b\x06proto3"
+	"\x06Notify\x12\x1c.warren.desk.v1.TicketNotice\x1a$.warren.desk.v1.TicketNoticeResponse\x12]\n" +
+	"\x0fListUndelivered\x12&.warren.desk.v1.ListUndeliveredRequest\x1a\".warren.desk.v1.UndeliveredAnswersB\"Z warren/api/warren/desk/v1;deskv1b\x06proto3"
 
 var (
 	file_warren_desk_v1_tickets_proto_rawDescOnce sync.Once
@@ -1549,82 +1701,91 @@ func file_warren_desk_v1_tickets_proto_rawDescGZIP() []byte {
 	return file_warren_desk_v1_tickets_proto_rawDescData
 }
 
-var file_warren_desk_v1_tickets_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_warren_desk_v1_tickets_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_warren_desk_v1_tickets_proto_goTypes = []any{
-	(*TicketEvent)(nil),          // 0: warren.desk.v1.TicketEvent
-	(*Ticket)(nil),               // 1: warren.desk.v1.Ticket
-	(*ListTicketsRequest)(nil),   // 2: warren.desk.v1.ListTicketsRequest
-	(*TicketList)(nil),           // 3: warren.desk.v1.TicketList
-	(*CountTicketsRequest)(nil),  // 4: warren.desk.v1.CountTicketsRequest
-	(*TicketCounts)(nil),         // 5: warren.desk.v1.TicketCounts
-	(*TicketRequest)(nil),        // 6: warren.desk.v1.TicketRequest
-	(*TicketRecord)(nil),         // 7: warren.desk.v1.TicketRecord
-	(*TicketRecords)(nil),        // 8: warren.desk.v1.TicketRecords
-	(*CopyTicketsResponse)(nil),  // 9: warren.desk.v1.CopyTicketsResponse
-	(*StoredTicket)(nil),         // 10: warren.desk.v1.StoredTicket
-	(*ExportTicketsRequest)(nil), // 11: warren.desk.v1.ExportTicketsRequest
-	(*ExportedTickets)(nil),      // 12: warren.desk.v1.ExportedTickets
-	(*TicketIndexRequest)(nil),   // 13: warren.desk.v1.TicketIndexRequest
-	(*TicketIndex)(nil),          // 14: warren.desk.v1.TicketIndex
-	(*TicketDigests)(nil),        // 15: warren.desk.v1.TicketDigests
-	(*TicketNotice)(nil),         // 16: warren.desk.v1.TicketNotice
-	(*TicketNoticeResponse)(nil), // 17: warren.desk.v1.TicketNoticeResponse
-	nil,                          // 18: warren.desk.v1.TicketIndex.TicketsEntry
-	nil,                          // 19: warren.desk.v1.TicketDigests.TicketsEntry
-	(*v1.Statement)(nil),         // 20: warren.v1.Statement
-	(*v11.CatalogCursor)(nil),    // 21: warren.fleet.v1.CatalogCursor
+	(*TicketEvent)(nil),            // 0: warren.desk.v1.TicketEvent
+	(*Ticket)(nil),                 // 1: warren.desk.v1.Ticket
+	(*ListTicketsRequest)(nil),     // 2: warren.desk.v1.ListTicketsRequest
+	(*TicketList)(nil),             // 3: warren.desk.v1.TicketList
+	(*CountTicketsRequest)(nil),    // 4: warren.desk.v1.CountTicketsRequest
+	(*TicketCounts)(nil),           // 5: warren.desk.v1.TicketCounts
+	(*TicketRequest)(nil),          // 6: warren.desk.v1.TicketRequest
+	(*TicketRecord)(nil),           // 7: warren.desk.v1.TicketRecord
+	(*TicketRecords)(nil),          // 8: warren.desk.v1.TicketRecords
+	(*CopyTicketsResponse)(nil),    // 9: warren.desk.v1.CopyTicketsResponse
+	(*StoredTicket)(nil),           // 10: warren.desk.v1.StoredTicket
+	(*ExportTicketsRequest)(nil),   // 11: warren.desk.v1.ExportTicketsRequest
+	(*ExportedTickets)(nil),        // 12: warren.desk.v1.ExportedTickets
+	(*TicketIndexRequest)(nil),     // 13: warren.desk.v1.TicketIndexRequest
+	(*TicketIndex)(nil),            // 14: warren.desk.v1.TicketIndex
+	(*TicketDigests)(nil),          // 15: warren.desk.v1.TicketDigests
+	(*TicketNotice)(nil),           // 16: warren.desk.v1.TicketNotice
+	(*TicketNoticeResponse)(nil),   // 17: warren.desk.v1.TicketNoticeResponse
+	(*ListUndeliveredRequest)(nil), // 18: warren.desk.v1.ListUndeliveredRequest
+	(*UndeliveredAnswers)(nil),     // 19: warren.desk.v1.UndeliveredAnswers
+	nil,                            // 20: warren.desk.v1.TicketList.UndeliveredEntry
+	nil,                            // 21: warren.desk.v1.TicketIndex.TicketsEntry
+	nil,                            // 22: warren.desk.v1.TicketDigests.TicketsEntry
+	nil,                            // 23: warren.desk.v1.UndeliveredAnswers.ReasonsEntry
+	(*v1.Statement)(nil),           // 24: warren.v1.Statement
+	(*v11.CatalogCursor)(nil),      // 25: warren.fleet.v1.CatalogCursor
 }
 var file_warren_desk_v1_tickets_proto_depIdxs = []int32{
 	0,  // 0: warren.desk.v1.Ticket.opening:type_name -> warren.desk.v1.TicketEvent
 	0,  // 1: warren.desk.v1.Ticket.timeline:type_name -> warren.desk.v1.TicketEvent
 	1,  // 2: warren.desk.v1.TicketList.tickets:type_name -> warren.desk.v1.Ticket
-	20, // 3: warren.desk.v1.TicketRecord.event:type_name -> warren.v1.Statement
-	7,  // 4: warren.desk.v1.TicketRecords.records:type_name -> warren.desk.v1.TicketRecord
-	1,  // 5: warren.desk.v1.StoredTicket.ticket:type_name -> warren.desk.v1.Ticket
-	7,  // 6: warren.desk.v1.StoredTicket.records:type_name -> warren.desk.v1.TicketRecord
-	7,  // 7: warren.desk.v1.ExportedTickets.records:type_name -> warren.desk.v1.TicketRecord
-	21, // 8: warren.desk.v1.TicketIndexRequest.after:type_name -> warren.fleet.v1.CatalogCursor
-	18, // 9: warren.desk.v1.TicketIndex.tickets:type_name -> warren.desk.v1.TicketIndex.TicketsEntry
-	21, // 10: warren.desk.v1.TicketIndex.cursor:type_name -> warren.fleet.v1.CatalogCursor
-	19, // 11: warren.desk.v1.TicketDigests.tickets:type_name -> warren.desk.v1.TicketDigests.TicketsEntry
-	1,  // 12: warren.desk.v1.TicketNotice.ticket:type_name -> warren.desk.v1.Ticket
-	2,  // 13: warren.desk.v1.DeskService.List:input_type -> warren.desk.v1.ListTicketsRequest
-	6,  // 14: warren.desk.v1.DeskService.Get:input_type -> warren.desk.v1.TicketRequest
-	0,  // 15: warren.desk.v1.DeskService.Write:input_type -> warren.desk.v1.TicketEvent
-	6,  // 16: warren.desk.v1.RequestService.Mine:input_type -> warren.desk.v1.TicketRequest
-	0,  // 17: warren.desk.v1.RequestService.Send:input_type -> warren.desk.v1.TicketEvent
-	2,  // 18: warren.desk.v1.TicketStoreService.Queue:input_type -> warren.desk.v1.ListTicketsRequest
-	6,  // 19: warren.desk.v1.TicketStoreService.Read:input_type -> warren.desk.v1.TicketRequest
-	20, // 20: warren.desk.v1.TicketStoreService.Add:input_type -> warren.v1.Statement
-	11, // 21: warren.desk.v1.TicketStoreService.Export:input_type -> warren.desk.v1.ExportTicketsRequest
-	15, // 22: warren.desk.v1.TicketStoreService.Own:input_type -> warren.desk.v1.TicketDigests
-	13, // 23: warren.desk.v1.TicketStoreService.Index:input_type -> warren.desk.v1.TicketIndexRequest
-	15, // 24: warren.desk.v1.TicketStoreService.Fetch:input_type -> warren.desk.v1.TicketDigests
-	8,  // 25: warren.desk.v1.TicketStoreService.Copy:input_type -> warren.desk.v1.TicketRecords
-	0,  // 26: warren.desk.v1.TicketStoreService.Alert:input_type -> warren.desk.v1.TicketEvent
-	4,  // 27: warren.desk.v1.TicketStoreService.Count:input_type -> warren.desk.v1.CountTicketsRequest
-	16, // 28: warren.desk.v1.TicketNoticeService.Notify:input_type -> warren.desk.v1.TicketNotice
-	3,  // 29: warren.desk.v1.DeskService.List:output_type -> warren.desk.v1.TicketList
-	1,  // 30: warren.desk.v1.DeskService.Get:output_type -> warren.desk.v1.Ticket
-	1,  // 31: warren.desk.v1.DeskService.Write:output_type -> warren.desk.v1.Ticket
-	3,  // 32: warren.desk.v1.RequestService.Mine:output_type -> warren.desk.v1.TicketList
-	1,  // 33: warren.desk.v1.RequestService.Send:output_type -> warren.desk.v1.Ticket
-	3,  // 34: warren.desk.v1.TicketStoreService.Queue:output_type -> warren.desk.v1.TicketList
-	10, // 35: warren.desk.v1.TicketStoreService.Read:output_type -> warren.desk.v1.StoredTicket
-	10, // 36: warren.desk.v1.TicketStoreService.Add:output_type -> warren.desk.v1.StoredTicket
-	12, // 37: warren.desk.v1.TicketStoreService.Export:output_type -> warren.desk.v1.ExportedTickets
-	8,  // 38: warren.desk.v1.TicketStoreService.Own:output_type -> warren.desk.v1.TicketRecords
-	14, // 39: warren.desk.v1.TicketStoreService.Index:output_type -> warren.desk.v1.TicketIndex
-	8,  // 40: warren.desk.v1.TicketStoreService.Fetch:output_type -> warren.desk.v1.TicketRecords
-	9,  // 41: warren.desk.v1.TicketStoreService.Copy:output_type -> warren.desk.v1.CopyTicketsResponse
-	8,  // 42: warren.desk.v1.TicketStoreService.Alert:output_type -> warren.desk.v1.TicketRecords
-	5,  // 43: warren.desk.v1.TicketStoreService.Count:output_type -> warren.desk.v1.TicketCounts
-	17, // 44: warren.desk.v1.TicketNoticeService.Notify:output_type -> warren.desk.v1.TicketNoticeResponse
-	29, // [29:45] is the sub-list for method output_type
-	13, // [13:29] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	20, // 3: warren.desk.v1.TicketList.undelivered:type_name -> warren.desk.v1.TicketList.UndeliveredEntry
+	24, // 4: warren.desk.v1.TicketRecord.event:type_name -> warren.v1.Statement
+	7,  // 5: warren.desk.v1.TicketRecords.records:type_name -> warren.desk.v1.TicketRecord
+	1,  // 6: warren.desk.v1.StoredTicket.ticket:type_name -> warren.desk.v1.Ticket
+	7,  // 7: warren.desk.v1.StoredTicket.records:type_name -> warren.desk.v1.TicketRecord
+	7,  // 8: warren.desk.v1.ExportedTickets.records:type_name -> warren.desk.v1.TicketRecord
+	25, // 9: warren.desk.v1.TicketIndexRequest.after:type_name -> warren.fleet.v1.CatalogCursor
+	21, // 10: warren.desk.v1.TicketIndex.tickets:type_name -> warren.desk.v1.TicketIndex.TicketsEntry
+	25, // 11: warren.desk.v1.TicketIndex.cursor:type_name -> warren.fleet.v1.CatalogCursor
+	22, // 12: warren.desk.v1.TicketDigests.tickets:type_name -> warren.desk.v1.TicketDigests.TicketsEntry
+	1,  // 13: warren.desk.v1.TicketNotice.ticket:type_name -> warren.desk.v1.Ticket
+	0,  // 14: warren.desk.v1.TicketNotice.earlier_answers:type_name -> warren.desk.v1.TicketEvent
+	23, // 15: warren.desk.v1.UndeliveredAnswers.reasons:type_name -> warren.desk.v1.UndeliveredAnswers.ReasonsEntry
+	2,  // 16: warren.desk.v1.DeskService.List:input_type -> warren.desk.v1.ListTicketsRequest
+	6,  // 17: warren.desk.v1.DeskService.Get:input_type -> warren.desk.v1.TicketRequest
+	0,  // 18: warren.desk.v1.DeskService.Write:input_type -> warren.desk.v1.TicketEvent
+	6,  // 19: warren.desk.v1.RequestService.Mine:input_type -> warren.desk.v1.TicketRequest
+	0,  // 20: warren.desk.v1.RequestService.Send:input_type -> warren.desk.v1.TicketEvent
+	2,  // 21: warren.desk.v1.TicketStoreService.Queue:input_type -> warren.desk.v1.ListTicketsRequest
+	6,  // 22: warren.desk.v1.TicketStoreService.Read:input_type -> warren.desk.v1.TicketRequest
+	24, // 23: warren.desk.v1.TicketStoreService.Add:input_type -> warren.v1.Statement
+	11, // 24: warren.desk.v1.TicketStoreService.Export:input_type -> warren.desk.v1.ExportTicketsRequest
+	15, // 25: warren.desk.v1.TicketStoreService.Own:input_type -> warren.desk.v1.TicketDigests
+	13, // 26: warren.desk.v1.TicketStoreService.Index:input_type -> warren.desk.v1.TicketIndexRequest
+	15, // 27: warren.desk.v1.TicketStoreService.Fetch:input_type -> warren.desk.v1.TicketDigests
+	8,  // 28: warren.desk.v1.TicketStoreService.Copy:input_type -> warren.desk.v1.TicketRecords
+	0,  // 29: warren.desk.v1.TicketStoreService.Alert:input_type -> warren.desk.v1.TicketEvent
+	4,  // 30: warren.desk.v1.TicketStoreService.Count:input_type -> warren.desk.v1.CountTicketsRequest
+	16, // 31: warren.desk.v1.TicketNoticeService.Notify:input_type -> warren.desk.v1.TicketNotice
+	18, // 32: warren.desk.v1.TicketNoticeService.ListUndelivered:input_type -> warren.desk.v1.ListUndeliveredRequest
+	3,  // 33: warren.desk.v1.DeskService.List:output_type -> warren.desk.v1.TicketList
+	1,  // 34: warren.desk.v1.DeskService.Get:output_type -> warren.desk.v1.Ticket
+	1,  // 35: warren.desk.v1.DeskService.Write:output_type -> warren.desk.v1.Ticket
+	3,  // 36: warren.desk.v1.RequestService.Mine:output_type -> warren.desk.v1.TicketList
+	1,  // 37: warren.desk.v1.RequestService.Send:output_type -> warren.desk.v1.Ticket
+	3,  // 38: warren.desk.v1.TicketStoreService.Queue:output_type -> warren.desk.v1.TicketList
+	10, // 39: warren.desk.v1.TicketStoreService.Read:output_type -> warren.desk.v1.StoredTicket
+	10, // 40: warren.desk.v1.TicketStoreService.Add:output_type -> warren.desk.v1.StoredTicket
+	12, // 41: warren.desk.v1.TicketStoreService.Export:output_type -> warren.desk.v1.ExportedTickets
+	8,  // 42: warren.desk.v1.TicketStoreService.Own:output_type -> warren.desk.v1.TicketRecords
+	14, // 43: warren.desk.v1.TicketStoreService.Index:output_type -> warren.desk.v1.TicketIndex
+	8,  // 44: warren.desk.v1.TicketStoreService.Fetch:output_type -> warren.desk.v1.TicketRecords
+	9,  // 45: warren.desk.v1.TicketStoreService.Copy:output_type -> warren.desk.v1.CopyTicketsResponse
+	8,  // 46: warren.desk.v1.TicketStoreService.Alert:output_type -> warren.desk.v1.TicketRecords
+	5,  // 47: warren.desk.v1.TicketStoreService.Count:output_type -> warren.desk.v1.TicketCounts
+	17, // 48: warren.desk.v1.TicketNoticeService.Notify:output_type -> warren.desk.v1.TicketNoticeResponse
+	19, // 49: warren.desk.v1.TicketNoticeService.ListUndelivered:output_type -> warren.desk.v1.UndeliveredAnswers
+	33, // [33:50] is the sub-list for method output_type
+	16, // [16:33] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_warren_desk_v1_tickets_proto_init() }
@@ -1638,7 +1799,7 @@ func file_warren_desk_v1_tickets_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_desk_v1_tickets_proto_rawDesc), len(file_warren_desk_v1_tickets_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -600,6 +600,222 @@ func (x *MailReportResponse) GetDue() bool {
 	return false
 }
 
+type ReportOutcome struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The schedule's name, and when the issue was due in Unix milliseconds.
+	Schedule string `protobuf:"bytes,1,opt,name=schedule,proto3" json:"schedule,omitempty"`
+	Due      int64  `protobuf:"varint,2,opt,name=due,proto3" json:"due,omitempty"`
+	// Why it was not sent. Empty once every receiver has it.
+	Error         string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportOutcome) Reset() {
+	*x = ReportOutcome{}
+	mi := &file_warren_fleet_v1_notify_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportOutcome) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportOutcome) ProtoMessage() {}
+
+func (x *ReportOutcome) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_notify_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportOutcome.ProtoReflect.Descriptor instead.
+func (*ReportOutcome) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_notify_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ReportOutcome) GetSchedule() string {
+	if x != nil {
+		return x.Schedule
+	}
+	return ""
+}
+
+func (x *ReportOutcome) GetDue() int64 {
+	if x != nil {
+		return x.Due
+	}
+	return 0
+}
+
+func (x *ReportOutcome) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+type NoteReportResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NoteReportResponse) Reset() {
+	*x = NoteReportResponse{}
+	mi := &file_warren_fleet_v1_notify_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NoteReportResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NoteReportResponse) ProtoMessage() {}
+
+func (x *NoteReportResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_notify_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NoteReportResponse.ProtoReflect.Descriptor instead.
+func (*NoteReportResponse) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_notify_proto_rawDescGZIP(), []int{10}
+}
+
+type ListFailuresRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListFailuresRequest) Reset() {
+	*x = ListFailuresRequest{}
+	mi := &file_warren_fleet_v1_notify_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListFailuresRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListFailuresRequest) ProtoMessage() {}
+
+func (x *ListFailuresRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_notify_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListFailuresRequest.ProtoReflect.Descriptor instead.
+func (*ListFailuresRequest) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_notify_proto_rawDescGZIP(), []int{11}
+}
+
+type DeliveryFailures struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The receivers whose last delivery has failed.
+	Receivers []*ReceiverState `protobuf:"bytes,1,rep,name=receivers,proto3" json:"receivers,omitempty"`
+	// The schedules whose latest report was not sent, or whose next one cannot be. For admins only.
+	Reports []*ReportOutcome `protobuf:"bytes,2,rep,name=reports,proto3" json:"reports,omitempty"`
+	// What is wrong with the heartbeat or with a whole receivers file, each a sentence.
+	Settings []string `protobuf:"bytes,3,rep,name=settings,proto3" json:"settings,omitempty"`
+	// No route takes an alert of any device that the caller may read.
+	Nobody bool `protobuf:"varint,4,opt,name=nobody,proto3" json:"nobody,omitempty"`
+	// Otherwise, the codes of the customers of whose devices that is true. The empty code stands for
+	// the devices of no customer.
+	Unrouted      []string `protobuf:"bytes,5,rep,name=unrouted,proto3" json:"unrouted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeliveryFailures) Reset() {
+	*x = DeliveryFailures{}
+	mi := &file_warren_fleet_v1_notify_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeliveryFailures) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeliveryFailures) ProtoMessage() {}
+
+func (x *DeliveryFailures) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_fleet_v1_notify_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeliveryFailures.ProtoReflect.Descriptor instead.
+func (*DeliveryFailures) Descriptor() ([]byte, []int) {
+	return file_warren_fleet_v1_notify_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *DeliveryFailures) GetReceivers() []*ReceiverState {
+	if x != nil {
+		return x.Receivers
+	}
+	return nil
+}
+
+func (x *DeliveryFailures) GetReports() []*ReportOutcome {
+	if x != nil {
+		return x.Reports
+	}
+	return nil
+}
+
+func (x *DeliveryFailures) GetSettings() []string {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *DeliveryFailures) GetNobody() bool {
+	if x != nil {
+		return x.Nobody
+	}
+	return false
+}
+
+func (x *DeliveryFailures) GetUnrouted() []string {
+	if x != nil {
+		return x.Unrouted
+	}
+	return nil
+}
+
 var File_warren_fleet_v1_notify_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_notify_proto_rawDesc = "" +
@@ -643,12 +859,27 @@ const file_warren_fleet_v1_notify_proto_rawDesc = "" +
 	"\acontent\x18\b \x01(\fR\acontent\":\n" +
 	"\x12MailReportResponse\x12\x12\n" +
 	"\x04sent\x18\x01 \x01(\bR\x04sent\x12\x10\n" +
-	"\x03due\x18\x02 \x01(\bR\x03due2\xdf\x02\n" +
+	"\x03due\x18\x02 \x01(\bR\x03due\"S\n" +
+	"\rReportOutcome\x12\x1a\n" +
+	"\bschedule\x18\x01 \x01(\tR\bschedule\x12\x10\n" +
+	"\x03due\x18\x02 \x01(\x03R\x03due\x12\x14\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\"\x14\n" +
+	"\x12NoteReportResponse\"\x15\n" +
+	"\x13ListFailuresRequest\"\xda\x01\n" +
+	"\x10DeliveryFailures\x12<\n" +
+	"\treceivers\x18\x01 \x03(\v2\x1e.warren.fleet.v1.ReceiverStateR\treceivers\x128\n" +
+	"\areports\x18\x02 \x03(\v2\x1e.warren.fleet.v1.ReportOutcomeR\areports\x12\x1a\n" +
+	"\bsettings\x18\x03 \x03(\tR\bsettings\x12\x16\n" +
+	"\x06nobody\x18\x04 \x01(\bR\x06nobody\x12\x1a\n" +
+	"\bunrouted\x18\x05 \x03(\tR\bunrouted2\x8b\x04\n" +
 	"\rNotifyService\x12X\n" +
 	"\x05Check\x12&.warren.fleet.v1.CheckReceiversRequest\x1a'.warren.fleet.v1.CheckReceiversResponse\x12L\n" +
 	"\x04Test\x12%.warren.fleet.v1.TestReceiversRequest\x1a\x1d.warren.fleet.v1.ReceiverList\x12U\n" +
 	"\rListReceivers\x12%.warren.fleet.v1.ListReceiversRequest\x1a\x1d.warren.fleet.v1.ReceiverList\x12O\n" +
-	"\x04Mail\x12\".warren.fleet.v1.MailReportRequest\x1a#.warren.fleet.v1.MailReportResponseB$Z\"warren/api/warren/fleet/v1;fleetv1b\x06proto3"
+	"\x04Mail\x12\".warren.fleet.v1.MailReportRequest\x1a#.warren.fleet.v1.MailReportResponse\x12Q\n" +
+	"\n" +
+	"NoteReport\x12\x1e.warren.fleet.v1.ReportOutcome\x1a#.warren.fleet.v1.NoteReportResponse\x12W\n" +
+	"\fListFailures\x12$.warren.fleet.v1.ListFailuresRequest\x1a!.warren.fleet.v1.DeliveryFailuresB$Z\"warren/api/warren/fleet/v1;fleetv1b\x06proto3"
 
 var (
 	file_warren_fleet_v1_notify_proto_rawDescOnce sync.Once
@@ -662,7 +893,7 @@ func file_warren_fleet_v1_notify_proto_rawDescGZIP() []byte {
 	return file_warren_fleet_v1_notify_proto_rawDescData
 }
 
-var file_warren_fleet_v1_notify_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_warren_fleet_v1_notify_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_warren_fleet_v1_notify_proto_goTypes = []any{
 	(*CheckReceiversRequest)(nil),  // 0: warren.fleet.v1.CheckReceiversRequest
 	(*CheckReceiversResponse)(nil), // 1: warren.fleet.v1.CheckReceiversResponse
@@ -673,23 +904,33 @@ var file_warren_fleet_v1_notify_proto_goTypes = []any{
 	(*ReceiverState)(nil),          // 6: warren.fleet.v1.ReceiverState
 	(*MailReportRequest)(nil),      // 7: warren.fleet.v1.MailReportRequest
 	(*MailReportResponse)(nil),     // 8: warren.fleet.v1.MailReportResponse
+	(*ReportOutcome)(nil),          // 9: warren.fleet.v1.ReportOutcome
+	(*NoteReportResponse)(nil),     // 10: warren.fleet.v1.NoteReportResponse
+	(*ListFailuresRequest)(nil),    // 11: warren.fleet.v1.ListFailuresRequest
+	(*DeliveryFailures)(nil),       // 12: warren.fleet.v1.DeliveryFailures
 }
 var file_warren_fleet_v1_notify_proto_depIdxs = []int32{
-	2, // 0: warren.fleet.v1.CheckReceiversResponse.errors:type_name -> warren.fleet.v1.ReceiversError
-	6, // 1: warren.fleet.v1.ReceiverList.receivers:type_name -> warren.fleet.v1.ReceiverState
-	0, // 2: warren.fleet.v1.NotifyService.Check:input_type -> warren.fleet.v1.CheckReceiversRequest
-	3, // 3: warren.fleet.v1.NotifyService.Test:input_type -> warren.fleet.v1.TestReceiversRequest
-	4, // 4: warren.fleet.v1.NotifyService.ListReceivers:input_type -> warren.fleet.v1.ListReceiversRequest
-	7, // 5: warren.fleet.v1.NotifyService.Mail:input_type -> warren.fleet.v1.MailReportRequest
-	1, // 6: warren.fleet.v1.NotifyService.Check:output_type -> warren.fleet.v1.CheckReceiversResponse
-	5, // 7: warren.fleet.v1.NotifyService.Test:output_type -> warren.fleet.v1.ReceiverList
-	5, // 8: warren.fleet.v1.NotifyService.ListReceivers:output_type -> warren.fleet.v1.ReceiverList
-	8, // 9: warren.fleet.v1.NotifyService.Mail:output_type -> warren.fleet.v1.MailReportResponse
-	6, // [6:10] is the sub-list for method output_type
-	2, // [2:6] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	2,  // 0: warren.fleet.v1.CheckReceiversResponse.errors:type_name -> warren.fleet.v1.ReceiversError
+	6,  // 1: warren.fleet.v1.ReceiverList.receivers:type_name -> warren.fleet.v1.ReceiverState
+	6,  // 2: warren.fleet.v1.DeliveryFailures.receivers:type_name -> warren.fleet.v1.ReceiverState
+	9,  // 3: warren.fleet.v1.DeliveryFailures.reports:type_name -> warren.fleet.v1.ReportOutcome
+	0,  // 4: warren.fleet.v1.NotifyService.Check:input_type -> warren.fleet.v1.CheckReceiversRequest
+	3,  // 5: warren.fleet.v1.NotifyService.Test:input_type -> warren.fleet.v1.TestReceiversRequest
+	4,  // 6: warren.fleet.v1.NotifyService.ListReceivers:input_type -> warren.fleet.v1.ListReceiversRequest
+	7,  // 7: warren.fleet.v1.NotifyService.Mail:input_type -> warren.fleet.v1.MailReportRequest
+	9,  // 8: warren.fleet.v1.NotifyService.NoteReport:input_type -> warren.fleet.v1.ReportOutcome
+	11, // 9: warren.fleet.v1.NotifyService.ListFailures:input_type -> warren.fleet.v1.ListFailuresRequest
+	1,  // 10: warren.fleet.v1.NotifyService.Check:output_type -> warren.fleet.v1.CheckReceiversResponse
+	5,  // 11: warren.fleet.v1.NotifyService.Test:output_type -> warren.fleet.v1.ReceiverList
+	5,  // 12: warren.fleet.v1.NotifyService.ListReceivers:output_type -> warren.fleet.v1.ReceiverList
+	8,  // 13: warren.fleet.v1.NotifyService.Mail:output_type -> warren.fleet.v1.MailReportResponse
+	10, // 14: warren.fleet.v1.NotifyService.NoteReport:output_type -> warren.fleet.v1.NoteReportResponse
+	12, // 15: warren.fleet.v1.NotifyService.ListFailures:output_type -> warren.fleet.v1.DeliveryFailures
+	10, // [10:16] is the sub-list for method output_type
+	4,  // [4:10] is the sub-list for method input_type
+	4,  // [4:4] is the sub-list for extension type_name
+	4,  // [4:4] is the sub-list for extension extendee
+	0,  // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_notify_proto_init() }
@@ -703,7 +944,7 @@ func file_warren_fleet_v1_notify_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_fleet_v1_notify_proto_rawDesc), len(file_warren_fleet_v1_notify_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -430,12 +430,18 @@ type ReportSchedule struct {
 	Next   int64  `protobuf:"varint,10,opt,name=next,proto3" json:"next,omitempty"`
 	// As in RenderReportRequest.
 	Language string `protobuf:"bytes,11,opt,name=language,proto3" json:"language,omitempty"`
-	// In lists only: why a receiver would not get the report now, as a sentence.
+	// In lists only: why a receiver would not get the report now, or did not get the last one, as a sentence.
 	Problem string `protobuf:"bytes,12,opt,name=problem,proto3" json:"problem,omitempty"`
 	// In responses only. A number that no other version has.
 	Revision uint64 `protobuf:"varint,13,opt,name=revision,proto3" json:"revision,omitempty"`
 	// In requests only. Refuse unless this revision is in force; 0 stands for none.
-	IfRevision    *uint64 `protobuf:"varint,14,opt,name=if_revision,json=ifRevision,proto3,oneof" json:"if_revision,omitempty"`
+	IfRevision *uint64 `protobuf:"varint,14,opt,name=if_revision,json=ifRevision,proto3,oneof" json:"if_revision,omitempty"`
+	// Set where warren has signed it again after a rename: when it was first signed. Reports that
+	// were due since then are still sent.
+	Scheduled int64 `protobuf:"varint,15,opt,name=scheduled,proto3" json:"scheduled,omitempty"`
+	// Set by the node: the IDs of the machines that the selector names, by those names. With them a
+	// schedule follows a machine that is renamed by somebody who may not sign it.
+	Machines      map[string]string `protobuf:"bytes,16,rep,name=machines,proto3" json:"machines,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -566,6 +572,20 @@ func (x *ReportSchedule) GetIfRevision() uint64 {
 		return *x.IfRevision
 	}
 	return 0
+}
+
+func (x *ReportSchedule) GetScheduled() int64 {
+	if x != nil {
+		return x.Scheduled
+	}
+	return 0
+}
+
+func (x *ReportSchedule) GetMachines() map[string]string {
+	if x != nil {
+		return x.Machines
+	}
+	return nil
 }
 
 type ListReportSchedulesRequest struct {
@@ -733,7 +753,7 @@ const file_warren_fleet_v1_report_proto_rawDesc = "" +
 	"\bmachines\x18\x04 \x01(\rR\bmachines\x12\x18\n" +
 	"\asummary\x18\x05 \x01(\tR\asummary\x12\x14\n" +
 	"\x05title\x18\x06 \x01(\tR\x05title\x12\x1a\n" +
-	"\blanguage\x18\a \x01(\tR\blanguage\"\xf6\x02\n" +
+	"\blanguage\x18\a \x01(\tR\blanguage\"\x9c\x04\n" +
 	"\x0eReportSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06report\x18\x02 \x01(\tR\x06report\x12\x1a\n" +
@@ -750,7 +770,12 @@ const file_warren_fleet_v1_report_proto_rawDesc = "" +
 	"\aproblem\x18\f \x01(\tR\aproblem\x12\x1a\n" +
 	"\brevision\x18\r \x01(\x04R\brevision\x12$\n" +
 	"\vif_revision\x18\x0e \x01(\x04H\x00R\n" +
-	"ifRevision\x88\x01\x01B\x0e\n" +
+	"ifRevision\x88\x01\x01\x12\x1c\n" +
+	"\tscheduled\x18\x0f \x01(\x03R\tscheduled\x12I\n" +
+	"\bmachines\x18\x10 \x03(\v2-.warren.fleet.v1.ReportSchedule.MachinesEntryR\bmachines\x1a;\n" +
+	"\rMachinesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x0e\n" +
 	"\f_if_revision\"\x1c\n" +
 	"\x1aListReportSchedulesRequest\"P\n" +
 	"\x0fReportSchedules\x12=\n" +
@@ -781,7 +806,7 @@ func file_warren_fleet_v1_report_proto_rawDescGZIP() []byte {
 	return file_warren_fleet_v1_report_proto_rawDescData
 }
 
-var file_warren_fleet_v1_report_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_warren_fleet_v1_report_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_warren_fleet_v1_report_proto_goTypes = []any{
 	(*RenderReportRequest)(nil),         // 0: warren.fleet.v1.RenderReportRequest
 	(*RenderSummaryRequest)(nil),        // 1: warren.fleet.v1.RenderSummaryRequest
@@ -792,31 +817,33 @@ var file_warren_fleet_v1_report_proto_goTypes = []any{
 	(*ListReportSchedulesRequest)(nil),  // 6: warren.fleet.v1.ListReportSchedulesRequest
 	(*ReportSchedules)(nil),             // 7: warren.fleet.v1.ReportSchedules
 	(*DeleteReportScheduleRequest)(nil), // 8: warren.fleet.v1.DeleteReportScheduleRequest
+	nil,                                 // 9: warren.fleet.v1.ReportSchedule.MachinesEntry
 }
 var file_warren_fleet_v1_report_proto_depIdxs = []int32{
 	0,  // 0: warren.fleet.v1.RenderSummaryRequest.request:type_name -> warren.fleet.v1.RenderReportRequest
-	5,  // 1: warren.fleet.v1.ReportSchedules.schedules:type_name -> warren.fleet.v1.ReportSchedule
-	0,  // 2: warren.fleet.v1.ReportService.Render:input_type -> warren.fleet.v1.RenderReportRequest
-	6,  // 3: warren.fleet.v1.ReportService.ListSchedules:input_type -> warren.fleet.v1.ListReportSchedulesRequest
-	5,  // 4: warren.fleet.v1.ReportService.PutSchedule:input_type -> warren.fleet.v1.ReportSchedule
-	8,  // 5: warren.fleet.v1.ReportService.DeleteSchedule:input_type -> warren.fleet.v1.DeleteReportScheduleRequest
-	3,  // 6: warren.fleet.v1.ReportService.GetBranding:input_type -> warren.fleet.v1.GetBrandingRequest
-	2,  // 7: warren.fleet.v1.ReportService.PutBranding:input_type -> warren.fleet.v1.Branding
-	1,  // 8: warren.fleet.v1.SummaryService.Render:input_type -> warren.fleet.v1.RenderSummaryRequest
-	2,  // 9: warren.fleet.v1.SummaryService.CheckBranding:input_type -> warren.fleet.v1.Branding
-	4,  // 10: warren.fleet.v1.ReportService.Render:output_type -> warren.fleet.v1.RenderedReport
-	7,  // 11: warren.fleet.v1.ReportService.ListSchedules:output_type -> warren.fleet.v1.ReportSchedules
-	5,  // 12: warren.fleet.v1.ReportService.PutSchedule:output_type -> warren.fleet.v1.ReportSchedule
-	5,  // 13: warren.fleet.v1.ReportService.DeleteSchedule:output_type -> warren.fleet.v1.ReportSchedule
-	2,  // 14: warren.fleet.v1.ReportService.GetBranding:output_type -> warren.fleet.v1.Branding
-	2,  // 15: warren.fleet.v1.ReportService.PutBranding:output_type -> warren.fleet.v1.Branding
-	4,  // 16: warren.fleet.v1.SummaryService.Render:output_type -> warren.fleet.v1.RenderedReport
-	2,  // 17: warren.fleet.v1.SummaryService.CheckBranding:output_type -> warren.fleet.v1.Branding
-	10, // [10:18] is the sub-list for method output_type
-	2,  // [2:10] is the sub-list for method input_type
-	2,  // [2:2] is the sub-list for extension type_name
-	2,  // [2:2] is the sub-list for extension extendee
-	0,  // [0:2] is the sub-list for field type_name
+	9,  // 1: warren.fleet.v1.ReportSchedule.machines:type_name -> warren.fleet.v1.ReportSchedule.MachinesEntry
+	5,  // 2: warren.fleet.v1.ReportSchedules.schedules:type_name -> warren.fleet.v1.ReportSchedule
+	0,  // 3: warren.fleet.v1.ReportService.Render:input_type -> warren.fleet.v1.RenderReportRequest
+	6,  // 4: warren.fleet.v1.ReportService.ListSchedules:input_type -> warren.fleet.v1.ListReportSchedulesRequest
+	5,  // 5: warren.fleet.v1.ReportService.PutSchedule:input_type -> warren.fleet.v1.ReportSchedule
+	8,  // 6: warren.fleet.v1.ReportService.DeleteSchedule:input_type -> warren.fleet.v1.DeleteReportScheduleRequest
+	3,  // 7: warren.fleet.v1.ReportService.GetBranding:input_type -> warren.fleet.v1.GetBrandingRequest
+	2,  // 8: warren.fleet.v1.ReportService.PutBranding:input_type -> warren.fleet.v1.Branding
+	1,  // 9: warren.fleet.v1.SummaryService.Render:input_type -> warren.fleet.v1.RenderSummaryRequest
+	2,  // 10: warren.fleet.v1.SummaryService.CheckBranding:input_type -> warren.fleet.v1.Branding
+	4,  // 11: warren.fleet.v1.ReportService.Render:output_type -> warren.fleet.v1.RenderedReport
+	7,  // 12: warren.fleet.v1.ReportService.ListSchedules:output_type -> warren.fleet.v1.ReportSchedules
+	5,  // 13: warren.fleet.v1.ReportService.PutSchedule:output_type -> warren.fleet.v1.ReportSchedule
+	5,  // 14: warren.fleet.v1.ReportService.DeleteSchedule:output_type -> warren.fleet.v1.ReportSchedule
+	2,  // 15: warren.fleet.v1.ReportService.GetBranding:output_type -> warren.fleet.v1.Branding
+	2,  // 16: warren.fleet.v1.ReportService.PutBranding:output_type -> warren.fleet.v1.Branding
+	4,  // 17: warren.fleet.v1.SummaryService.Render:output_type -> warren.fleet.v1.RenderedReport
+	2,  // 18: warren.fleet.v1.SummaryService.CheckBranding:output_type -> warren.fleet.v1.Branding
+	11, // [11:19] is the sub-list for method output_type
+	3,  // [3:11] is the sub-list for method input_type
+	3,  // [3:3] is the sub-list for extension type_name
+	3,  // [3:3] is the sub-list for extension extendee
+	0,  // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_warren_fleet_v1_report_proto_init() }
@@ -832,7 +859,7 @@ func file_warren_fleet_v1_report_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_fleet_v1_report_proto_rawDesc), len(file_warren_fleet_v1_report_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

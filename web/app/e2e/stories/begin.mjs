@@ -87,6 +87,10 @@ export const begin = {
 		await s.show(page, "overview-key");
 		rmSync(file);
 		await page.reload();
+
+		// Nor while alerts go to nobody.
+		await headline.getByText("Nobody is notified of alerts yet").waitFor({ timeout: 90_000 });
+		s.warrenIn(state, "alerts", "notify", "add", "desk", "help");
 		await headline.getByText("Everything is working").waitFor({ timeout: 90_000 });
 		await visible(page, /^All \d checks passed$/);
 

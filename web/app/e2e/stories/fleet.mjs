@@ -40,7 +40,7 @@ async function overview(s, page) {
 	await card(page, "Least busy").getByRole("listitem").or(page.getByText("No online machine averages under")).first().waitFor();
 	const idle = await card(page, "Least busy").locator(".num").allInnerTexts();
 	assert(idle.every((share) => Number.parseFloat(share) <= 50), `among the least busy: ${idle}`);
-	await visible(page, nobody);
+	await finding(page, nobody);
 	await s.show(page, "overview-alert");
 	await card(page, "Health by site").getByRole("row", { name: /Bremen/ }).getByRole("link").last().click();
 	await listed(page, "kiosk-1");
@@ -207,7 +207,7 @@ async function receivers(s, page) {
 	await s.show(page, "receivers");
 	await tab(page, "Firing");
 	await visible(page, certificate);
-	assert((await page.getByText(nobody).count()) === 0, "the warning outlasts the first receiver");
+	await page.getByText(nobody).waitFor({ state: "detached" });
 
 	await s.go(page, "#/reports");
 	await button(page, "Send on a schedule").click();

@@ -32,6 +32,14 @@ export const tickets = {
 		await page.waitForURL(/#\/tickets\/T-/);
 		await visible(page, "Nothing is mailed to ann@acme.example");
 		await s.show(page, "desk-no-mail");
+		s.warren("alerts", "notify", "smtp", "--server", "127.0.0.1:1", "--from", "warren@example.com");
+		s.warren("tickets", "answer", page.url().split("/").at(-1), "It is ordered.");
+		await page.getByText("An answer was not delivered to").waitFor({ timeout: 60_000 });
+		await s.show(page, "desk-not-delivered");
+		await page.getByLabel("Requester's mail address").fill("");
+		await button(page, "Save the address").click();
+		await visible(page, "Mail address changed");
+		await page.getByText("An answer was not delivered to").waitFor({ state: "detached" });
 		await page.getByRole("link", { name: "All tickets" }).click();
 		await visible(page, `Printer ${markup}`);
 		await s.show(page, "desk");

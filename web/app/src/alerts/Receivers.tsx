@@ -1,17 +1,25 @@
 import type { ReactElement } from "react";
-import { useReceivers } from "../api/fleet";
-import { useWhoami } from "../api/queries";
+import { useStatus } from "../api/queries";
 import { href } from "../lib/router";
 import { useText } from "../text";
+import { problemWords } from "../text/problem";
 import { Note } from "../ui/parts";
 
-/** Warns an admin while alerts would reach nobody. */
-export function NoReceivers(): ReactElement | null {
-	const w = useText().receivers;
-	const receivers = useReceivers(useWhoami().data?.admin ?? false).data;
-	return receivers?.length === 0 ? (
-		<Note tone="warn">
-			{w.none}. <a href={href("alerts", "receivers")}>{w.add}</a>
-		</Note>
-	) : null;
+const ofDelivery = new Set(["receiver-failing", "alerts-unrouted", "own-unrouted", "notify-impaired"]);
+
+/** Warns while alerts do not reach those who should get them. */
+export function DeliveryProblems(): ReactElement {
+	const t = useText();
+	const problems = useStatus().data?.problems.filter((p) => ofDelivery.has(p.code)) ?? [];
+	return (
+		<>
+			{problems.map((p) => (
+				<Note key={`${p.code} ${p.args}`} tone="warn">
+					<a href={href("alerts", "receivers")}>
+						<bdi>{problemWords(p, t)[0]}</bdi>
+					</a>
+				</Note>
+			))}
+		</>
+	);
 }

@@ -63,6 +63,12 @@ export const problems: Problems = {
 	"secrets-exposed": (names, command) => ["Ändern Sie die Passwörter und Tokens in den Monitoring-Einstellungen", `Frühere Controller konnten sie lesen: ${names}. Wenden Sie die neuen mit ${command} an.`],
 	"register-copy": (reason) => ["Die Kopie des Registers auf diesem Gerät ist nicht aktuell", `Der Grund: ${reason}.`],
 	"long-window": (what, author, day) => [day === "" ? `Alarme von ${what} werden immer wieder für lange Zeit stummgeschaltet` : `Alarme von ${what} sind bis ${day} stummgeschaltet`, `${author} hat das eingestellt. Beenden Sie es unter Alarme, wenn es nicht so lange gelten soll.`],
+	"receiver-failing": (name, why) => [`Nachrichten an ${name} kommen nicht an`, `${why.replace(/\.$/, "")}. Senden Sie unter Alarme, Empfänger einen Test, sobald das behoben ist.`],
+	"report-unsent": (name, why) => [`Der geplante Bericht ${name} wird nicht gesendet`, `${why.replace(/\.$/, "")}. Ein Admin kann ihn unter Berichte ändern.`],
+	"alerts-unrouted": (customers) => [customers === "" ? "Über Alarme wird niemand benachrichtigt" : `Über die Alarme von ${customers} wird niemand benachrichtigt`, "Ein Admin oder ein Verwalter kann unter Alarme, Empfänger einen Empfänger mit einer Route anlegen."],
+	"own-unrouted": ["Über die Alarme von Geräten ohne Kunden wird niemand benachrichtigt", "Ein Admin kann unter Alarme, Empfänger eine Route anlegen, die nicht auf Kunden beschränkt ist."],
+	"notify-impaired": (what) => ["Die Benachrichtigungen laufen nur eingeschränkt", `${what.replace(/\.$/, "")}.`],
+	"delivery-unknown": (why) => ["Ob Alarme und Berichte ankommen, ist nicht bekannt", `${why.replace(/\.$/, "")}.`],
 	"token-ends": (name, time) => [`Das API-Token ${name} endet ${time}`, "Legen Sie mit warren api tokens add ein neues an, geben Sie es dem Programm, und entfernen Sie dann dieses."],
 	"older-members": (names) => ["Für einige Geräte gelten noch die Namen, Tags und Standorte von vor der letzten Änderung", `Hier läuft eine ältere Version von warren, die ein Update braucht: ${names}.`],
 

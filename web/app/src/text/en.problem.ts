@@ -67,6 +67,12 @@ export const problems = {
 	"secrets-exposed": (names, command) => ["Change the passwords and tokens in the monitoring settings", `Former controllers could read them: ${names}. Apply the new ones with ${command}.`],
 	"register-copy": (reason) => ["This machine's copy of the register is not current", `The reason: ${reason}.`],
 	"long-window": (what, author, day) => [day === "" ? `Alerts of ${what} are muted for long periods, again and again` : `Alerts of ${what} are muted until ${day}`, `${author} has set that. End it under Alerts, unless it is meant to last.`],
+	"receiver-failing": (name, why) => [`Messages to ${name} do not arrive`, `${why.replace(/\.$/, "")}. Once that is fixed, send a test under Alerts, Receivers.`],
+	"report-unsent": (name, why) => [`The scheduled report ${name} is not sent`, `${why.replace(/\.$/, "")}. An admin can change it under Reports.`],
+	"alerts-unrouted": (customers) => [customers === "" ? "Nobody is notified of alerts yet" : `Nobody is notified of the alerts of ${customers}`, "An admin or a manager can add a receiver with a route under Alerts, Receivers."],
+	"own-unrouted": ["Nobody is notified of the alerts of machines without a customer", "An admin can add a route that is not limited to customers under Alerts, Receivers."],
+	"notify-impaired": (what) => ["Notifications do not work fully", `${what.replace(/\.$/, "")}.`],
+	"delivery-unknown": (why) => ["It is not known whether alerts and reports arrive", `${why.replace(/\.$/, "")}.`],
 	"token-ends": (name, time) => [`The API token ${name} ends at ${time}`, "Add another with warren api tokens add, give it to its program, and then remove this one."],
 	"older-members": (names) => ["Some machines still use the names, tags and sites from before the last change", `These run an older version of warren and need an update: ${names}.`],
 

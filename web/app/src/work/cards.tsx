@@ -9,7 +9,7 @@ import { Badge, Card, Name, Time } from "../ui/parts";
 import { standing, tones } from "./backups";
 import { type Scope, useBackups, useQueue } from "./queries";
 import { useWorkText } from "./text";
-import { TicketState } from "./TicketState";
+import { TicketState, undeliveredBeyond } from "./TicketState";
 
 /** The first tickets of a scope's queue. */
 export function TicketsCard({ scope }: { scope: Scope }): ReactElement {
@@ -20,11 +20,11 @@ export function TicketsCard({ scope }: { scope: Scope }): ReactElement {
 	return (
 		<Card title={w.tickets} actions={<a href={hrefWith("tickets", { device: scope.device?.id })}>{w.allTickets}</a>} flush>
 			<Answer of={useQueue(scope)} rows={2}>
-				{({ tickets, total, warnings }) => (
+				{(list) => (
 					<>
-						{total === 0 && warnings.length === 0 && <p className="pad dim">{w.noTickets}</p>}
+						{list.total === 0 && list.warnings.length === 0 && <p className="pad dim">{w.noTickets}</p>}
 						<ul className="todo">
-							{tickets.map((ticket) => {
+							{list.tickets.map((ticket) => {
 								const { title = "", customer = "", device = "" } = ticket.opening ?? {};
 								const about = [showsCustomers && nameOf(customer), scope.device === undefined && device, ticket.assignee && `→ ${ticket.assignee}`].filter(Boolean).join(" · ");
 								return (
@@ -34,8 +34,13 @@ export function TicketsCard({ scope }: { scope: Scope }): ReactElement {
 								);
 							})}
 						</ul>
-						{total > tickets.length && <footer>{t.edit.more(total - tickets.length)}</footer>}
-						{warnings.map((warning) => (
+						{list.total > list.tickets.length && <footer>{t.edit.more(list.total - list.tickets.length)}</footer>}
+						{undeliveredBeyond(list, list.tickets).slice(0, 3).map((id) => (
+							<footer key={id}>
+								<a href={href("tickets", id)}>{w.undelivered(id)}</a>
+							</footer>
+						))}
+						{list.warnings.map((warning) => (
 							<footer key={warning}>
 								<bdi lang="en">{warning}</bdi>
 							</footer>

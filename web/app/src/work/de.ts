@@ -36,6 +36,8 @@ export const de: Words = {
 		overdue: "Überfällig",
 		criticalTicket: "Kritisch",
 		crisis: "Krisenzeiten",
+		notDelivered: "Nicht zugestellt",
+		undelivered: (id) => `Eine Antwort im Ticket ${id} wurde nicht zugestellt`,
 		due: "Antwort fällig",
 		backups: "Sicherungen",
 		allBackups: "Alle Sicherungen",

@@ -35,6 +35,8 @@ export const en = {
 		overdue: "Overdue",
 		criticalTicket: "Critical",
 		crisis: "Crisis times",
+		notDelivered: "Not delivered",
+		undelivered: (id: string) => `An answer in ticket ${id} was not delivered`,
 		due: "Answer due",
 		backups: "Backups",
 		allBackups: "All backups",

@@ -64,6 +64,9 @@ const (
 	TicketStoreServiceCountProcedure = "/warren.desk.v1.TicketStoreService/Count"
 	// TicketNoticeServiceNotifyProcedure is the procedure name of the TicketNoticeService's Notify RPC.
 	TicketNoticeServiceNotifyProcedure = "/warren.desk.v1.TicketNoticeService/Notify"
+	// TicketNoticeServiceListUndeliveredProcedure is the procedure name of the TicketNoticeService's
+	// ListUndelivered RPC.
+	TicketNoticeServiceListUndeliveredProcedure = "/warren.desk.v1.TicketNoticeService/ListUndelivered"
 )
 
 var (
@@ -96,7 +99,7 @@ type DeskServiceClient interface {
 	// Get verifies every event on this machine.
 	Get(context.Context, *v1.TicketRequest) (*v1.Ticket, error)
 	// Write signs an event. It takes ticket (or its beginning), kind, text, assignee and heard,
-	// and for a new ticket title, customer, device, alert and mail.
+	// and for a new ticket title, customer, device, alert and mail. The kind "addressed" takes mail.
 	Write(context.Context, *v1.TicketEvent) (*v1.Ticket, error)
 }
 
@@ -112,7 +115,7 @@ type DeskServiceHandler interface {
 	// Get verifies every event on this machine.
 	Get(context.Context, *v1.TicketRequest) (*v1.Ticket, error)
 	// Write signs an event. It takes ticket (or its beginning), kind, text, assignee and heard,
-	// and for a new ticket title, customer, device, alert and mail.
+	// and for a new ticket title, customer, device, alert and mail. The kind "addressed" takes mail.
 	Write(context.Context, *v1.TicketEvent) (*v1.Ticket, error)
 }
 
@@ -714,12 +717,21 @@ var (
 			Procedure:  TicketNoticeServiceNotifyProcedure,
 		}
 	})
+	ticketNoticeServiceListUndeliveredSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_desk_v1_tickets_proto.Services().ByName("TicketNoticeService").Methods().ByName("ListUndelivered"),
+			Procedure:  TicketNoticeServiceListUndeliveredProcedure,
+		}
+	})
 )
 
 // TicketNoticeServiceClient is a client for the warren.desk.v1.TicketNoticeService service.
 type TicketNoticeServiceClient interface {
 	// Notify sends each event of a timeline once, however many controllers are asked to.
 	Notify(context.Context, *v1.TicketNotice) (*v1.TicketNoticeResponse, error)
+	// ListUndelivered gives the tickets with an answer that the mail server has not taken.
+	ListUndelivered(context.Context, *v1.ListUndeliveredRequest) (*v1.UndeliveredAnswers, error)
 }
 
 // NewTicketNoticeServiceClient constructs a client for the warren.desk.v1.TicketNoticeService
@@ -733,6 +745,8 @@ func NewTicketNoticeServiceClient(client *connect.Client) TicketNoticeServiceCli
 type TicketNoticeServiceHandler interface {
 	// Notify sends each event of a timeline once, however many controllers are asked to.
 	Notify(context.Context, *v1.TicketNotice) (*v1.TicketNoticeResponse, error)
+	// ListUndelivered gives the tickets with an answer that the mail server has not taken.
+	ListUndelivered(context.Context, *v1.ListUndeliveredRequest) (*v1.UndeliveredAnswers, error)
 }
 
 // RegisterTicketNoticeServiceHandler registers svc as the warren.desk.v1.TicketNoticeService
@@ -741,6 +755,7 @@ func RegisterTicketNoticeServiceHandler(server *connect.Server, svc TicketNotice
 	adapter := ticketNoticeServiceHandler{svc: svc}
 	server.Register(
 		connect.Method{Spec: ticketNoticeServiceNotifySpec(), Handler: adapter.notify},
+		connect.Method{Spec: ticketNoticeServiceListUndeliveredSpec(), Handler: adapter.listUndelivered},
 	)
 }
 
@@ -749,6 +764,10 @@ type UnimplementedTicketNoticeServiceHandler struct{}
 
 func (UnimplementedTicketNoticeServiceHandler) Notify(context.Context, *v1.TicketNotice) (*v1.TicketNoticeResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.TicketNoticeService.Notify is not implemented")
+}
+
+func (UnimplementedTicketNoticeServiceHandler) ListUndelivered(context.Context, *v1.ListUndeliveredRequest) (*v1.UndeliveredAnswers, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.desk.v1.TicketNoticeService.ListUndelivered is not implemented")
 }
 
 type ticketNoticeServiceClient struct {
@@ -763,6 +782,14 @@ func (c *ticketNoticeServiceClient) Notify(ctx context.Context, req *v1.TicketNo
 	return &res, nil
 }
 
+func (c *ticketNoticeServiceClient) ListUndelivered(ctx context.Context, req *v1.ListUndeliveredRequest) (*v1.UndeliveredAnswers, error) {
+	var res v1.UndeliveredAnswers
+	if err := c.client.CallUnary(ctx, ticketNoticeServiceListUndeliveredSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
 type ticketNoticeServiceHandler struct{ svc TicketNoticeServiceHandler }
 
 func (h ticketNoticeServiceHandler) notify(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
@@ -771,6 +798,18 @@ func (h ticketNoticeServiceHandler) notify(ctx context.Context, _ connect.Spec, 
 		return err
 	}
 	res, err := h.svc.Notify(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h ticketNoticeServiceHandler) listUndelivered(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListUndeliveredRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListUndelivered(ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -34,6 +34,10 @@ const (
 	NotifyServiceListReceiversProcedure = "/warren.fleet.v1.NotifyService/ListReceivers"
 	// NotifyServiceMailProcedure is the procedure name of the NotifyService's Mail RPC.
 	NotifyServiceMailProcedure = "/warren.fleet.v1.NotifyService/Mail"
+	// NotifyServiceNoteReportProcedure is the procedure name of the NotifyService's NoteReport RPC.
+	NotifyServiceNoteReportProcedure = "/warren.fleet.v1.NotifyService/NoteReport"
+	// NotifyServiceListFailuresProcedure is the procedure name of the NotifyService's ListFailures RPC.
+	NotifyServiceListFailuresProcedure = "/warren.fleet.v1.NotifyService/ListFailures"
 )
 
 var (
@@ -65,6 +69,20 @@ var (
 			Procedure:  NotifyServiceMailProcedure,
 		}
 	})
+	notifyServiceNoteReportSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_notify_proto.Services().ByName("NotifyService").Methods().ByName("NoteReport"),
+			Procedure:  NotifyServiceNoteReportProcedure,
+		}
+	})
+	notifyServiceListFailuresSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_fleet_v1_notify_proto.Services().ByName("NotifyService").Methods().ByName("ListFailures"),
+			Procedure:  NotifyServiceListFailuresProcedure,
+		}
+	})
 )
 
 // NotifyServiceClient is a client for the warren.fleet.v1.NotifyService service.
@@ -81,6 +99,10 @@ type NotifyServiceClient interface {
 	// Mail sends a report once, however many controllers are asked to. It is for the
 	// controller's own node.
 	Mail(context.Context, *v1.MailReportRequest) (*v1.MailReportResponse, error)
+	// NoteReport records how an issue of a scheduled report went. It is for the controller's own node.
+	NoteReport(context.Context, *v1.ReportOutcome) (*v1.NoteReportResponse, error)
+	// ListFailures says what keeps messages from arriving, as far as the caller may know of it.
+	ListFailures(context.Context, *v1.ListFailuresRequest) (*v1.DeliveryFailures, error)
 }
 
 // NewNotifyServiceClient constructs a client for the warren.fleet.v1.NotifyService service.
@@ -103,6 +125,10 @@ type NotifyServiceHandler interface {
 	// Mail sends a report once, however many controllers are asked to. It is for the
 	// controller's own node.
 	Mail(context.Context, *v1.MailReportRequest) (*v1.MailReportResponse, error)
+	// NoteReport records how an issue of a scheduled report went. It is for the controller's own node.
+	NoteReport(context.Context, *v1.ReportOutcome) (*v1.NoteReportResponse, error)
+	// ListFailures says what keeps messages from arriving, as far as the caller may know of it.
+	ListFailures(context.Context, *v1.ListFailuresRequest) (*v1.DeliveryFailures, error)
 }
 
 // RegisterNotifyServiceHandler registers svc as the warren.fleet.v1.NotifyService implementation on
@@ -114,6 +140,8 @@ func RegisterNotifyServiceHandler(server *connect.Server, svc NotifyServiceHandl
 		connect.Method{Spec: notifyServiceTestSpec(), Handler: adapter.test},
 		connect.Method{Spec: notifyServiceListReceiversSpec(), Handler: adapter.listReceivers},
 		connect.Method{Spec: notifyServiceMailSpec(), Handler: adapter.mail},
+		connect.Method{Spec: notifyServiceNoteReportSpec(), Handler: adapter.noteReport},
+		connect.Method{Spec: notifyServiceListFailuresSpec(), Handler: adapter.listFailures},
 	)
 }
 
@@ -134,6 +162,14 @@ func (UnimplementedNotifyServiceHandler) ListReceivers(context.Context, *v1.List
 
 func (UnimplementedNotifyServiceHandler) Mail(context.Context, *v1.MailReportRequest) (*v1.MailReportResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.NotifyService.Mail is not implemented")
+}
+
+func (UnimplementedNotifyServiceHandler) NoteReport(context.Context, *v1.ReportOutcome) (*v1.NoteReportResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.NotifyService.NoteReport is not implemented")
+}
+
+func (UnimplementedNotifyServiceHandler) ListFailures(context.Context, *v1.ListFailuresRequest) (*v1.DeliveryFailures, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.fleet.v1.NotifyService.ListFailures is not implemented")
 }
 
 type notifyServiceClient struct {
@@ -167,6 +203,22 @@ func (c *notifyServiceClient) ListReceivers(ctx context.Context, req *v1.ListRec
 func (c *notifyServiceClient) Mail(ctx context.Context, req *v1.MailReportRequest) (*v1.MailReportResponse, error) {
 	var res v1.MailReportResponse
 	if err := c.client.CallUnary(ctx, notifyServiceMailSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *notifyServiceClient) NoteReport(ctx context.Context, req *v1.ReportOutcome) (*v1.NoteReportResponse, error) {
+	var res v1.NoteReportResponse
+	if err := c.client.CallUnary(ctx, notifyServiceNoteReportSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+func (c *notifyServiceClient) ListFailures(ctx context.Context, req *v1.ListFailuresRequest) (*v1.DeliveryFailures, error) {
+	var res v1.DeliveryFailures
+	if err := c.client.CallUnary(ctx, notifyServiceListFailuresSpec(), req, &res); err != nil {
 		return nil, err
 	}
 	return &res, nil
@@ -216,6 +268,30 @@ func (h notifyServiceHandler) mail(ctx context.Context, _ connect.Spec, stream c
 		return err
 	}
 	res, err := h.svc.Mail(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h notifyServiceHandler) noteReport(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ReportOutcome
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.NoteReport(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+func (h notifyServiceHandler) listFailures(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.ListFailuresRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.ListFailures(ctx, &req)
 	if err != nil {
 		return err
 	}

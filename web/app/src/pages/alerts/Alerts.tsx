@@ -2,7 +2,7 @@ import { Tabs } from "radix-ui";
 import { type ReactElement, useState } from "react";
 import { AlertList } from "../../alerts/AlertList";
 import { Caveats, NoAlerts } from "../../alerts/Caveats";
-import { NoReceivers } from "../../alerts/Receivers";
+import { DeliveryProblems } from "../../alerts/Receivers";
 import { isChecked } from "../../alerts/state";
 import { api } from "../../api/clients";
 import { useIsTechnician } from "../../api/fleet";
@@ -93,7 +93,7 @@ function Filtered({ first, state }: { first: string; state: "firing" | "pending"
 	const runnable = machines.filter((id) => members.has(id));
 	return (
 		<div className="stack">
-			<NoReceivers />
+			<DeliveryProblems />
 			<Lacking neededOnly />
 			<Caveats />
 			{all.length > 0 && (

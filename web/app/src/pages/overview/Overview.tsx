@@ -1,5 +1,4 @@
 import type { ReactElement } from "react";
-import { NoReceivers } from "../../alerts/Receivers";
 import { useAgentless, useDeviceSetSources } from "../../api/agentless";
 import { useListedOf } from "../../api/ofCustomer";
 import { useAudit, usePending, useStatus, useWhoami } from "../../api/queries";
@@ -41,7 +40,6 @@ function OfTechnician({ status, at }: { status: StatusResponse; at: number }): R
 				<WorkTiles scope={{ customer }} />
 				<MeshLine status={status} />
 			</Headline>
-			<NoReceivers />
 			<div className="cards top-aligned">
 				<TicketsCard scope={{ customer }} />
 				<Groups by={customer === "" ? "customer" : "site"} />

@@ -36,6 +36,9 @@ const forAdmins = new Set([
 
 export const isWrong = (p: Problem): boolean => p.severity !== "info";
 
+/** Whether a list of customers' codes has one. The empty list stands for all. */
+const isAmong = (code: string, codes = ""): boolean => codes === "" || codes.split(", ").includes(code);
+
 /** The problems that concern a customer: those of their machines and sites, and those of the provider's own, on which all depend. */
 export function problemsOf(problems: Problem[], code: string, members: Device[], sites: Pick<Site, "name" | "label">[]): Problem[] {
 	const customerOf = new Map(members.filter((d) => !d.revoked).map((d) => [d.name, customerCode(d.customer)]));
@@ -54,6 +57,10 @@ export function problemsOf(problems: Problem[], code: string, members: Device[],
 			case "site-unreachable":
 			case "gateway-failed-over":
 				return sites.some((s) => s.name === p.args[0] || s.label === p.args[0]) ? p : [];
+			case "receiver-failing":
+				return isAmong(code, p.args[2]) ? p : [];
+			case "alerts-unrouted":
+				return isAmong(code, p.args[0]) ? { ...p, args: [p.args[0] ? code : ""] } : [];
 			case "device-offline":
 			case "device-never-up":
 				return customerOf.get(p.target) === code ? p : [];
@@ -74,15 +81,21 @@ export function findingsOf(problems: Problem[], alerts: Polled<ListAlertsRespons
 	const down = new Set(firing.filter(isDown).flatMap((a) => (a.node === "" ? a.machines : [a]).flatMap((m) => (isAgentlessId(m.node) ? [] : m.device))));
 	const alerted = (p: Problem): boolean =>
 		p.code === "devices-offline" ? down.size >= Number(p.args[0]) : (p.code === "device-offline" || p.code === "controller-down") && down.has(p.target);
+	// An outage of the controllers is a finding already.
+	const isImplied = (p: Problem): boolean => p.code === "delivery-unknown" && doubtOf(alerts) === "unanswered";
 	const loud = firing.filter((a) => !isSilenced(a));
 	const silenced = firing.length - loud.length;
+	const wrong = problems.filter((p) => isWrong(p) && !alerted(p) && !isImplied(p));
+	const isUnrouted = (p: Problem): boolean => p.code === "alerts-unrouted" || p.code === "own-unrouted";
 	const all = [
-		...problems.filter((p) => isWrong(p) && !alerted(p)).map((p) => ofProblem(p, admin, t)),
+		...wrong.filter((p) => !isUnrouted(p)).map((p) => ofProblem(p, admin, t)),
 		...ofDoubt(alerts, problems, t),
 		...ofAlerts(loud.filter((a) => a.acknowledgedBy === ""), t),
 		...ofAlerts(loud.filter((a) => a.acknowledgedBy !== ""), t),
 		...ofAgentless(agentless, firing, t),
 		...ofSources(sources, firing, t),
+		// A missing route can last, and must not keep what is new out of the headline.
+		...wrong.filter(isUnrouted).map((p) => ofProblem(p, admin, t)),
 	];
 	if (silenced > 0) {
 		all.push({ key: "silenced", tone: "off", what: t.fleet.silenced(silenced), next: t.fleet.silencedHint, to: href("alerts") });
@@ -153,6 +166,13 @@ function pageAbout(p: Problem): string | undefined {
 			return hrefWith("devices", { state: "offline" });
 		case "long-window":
 			return href("alerts", "silences");
+		case "receiver-failing":
+		case "alerts-unrouted":
+		case "own-unrouted":
+		case "notify-impaired":
+			return href("alerts", "receivers");
+		case "report-unsent":
+			return href("reports");
 		case "site-unreachable":
 		case "gateway-failed-over":
 			return href("sites", p.args[0] ?? "");

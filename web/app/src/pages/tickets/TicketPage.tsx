@@ -1,4 +1,4 @@
-import { type ReactElement, useEffect, useRef } from "react";
+import { type ReactElement, useEffect, useRef, useState } from "react";
 import { usePolled } from "../../api/polled";
 import { useTechnicians, useWhoami } from "../../api/queries";
 import { deskService, writeEvent } from "../../api/tickets";
@@ -66,9 +66,9 @@ function About({ ticket }: { ticket: Ticket }): ReactElement {
 						[due, ticket.deadline > 0n && <Time ms={Number(ticket.deadline)} />],
 						[t.customers.one, customer && <CustomerLink label={customer} />],
 						[w.device, machine && (outside ? device : link)],
-						[w.mail, mail],
 					]}
 				/>
+				<Address key={mail} ticket={ticket} />
 				<Select label={w.assignee} value={ticket.assignee} options={options} set={(assignee) => void run(() => writeEvent({ kind: "assigned", ticket: ticket.id, assignee }))} />
 				{error !== null && <Fault error={error} />}
 				<p className="dim small">{w.work}</p>
@@ -76,6 +76,40 @@ function About({ ticket }: { ticket: Ticket }): ReactElement {
 				<a href={hrefWith("assist", { reason: ticket.id })}>{w.assist}</a>
 			</div>
 		</Card>
+	);
+}
+
+/** Where answers are mailed to, and whether they have arrived there. */
+function Address({ ticket }: { ticket: Ticket }): ReactElement {
+	const w = useText().tickets;
+	const saved = ticket.opening?.mail ?? "";
+	const [mail, setMail] = useState(saved);
+	const { busy, error, run } = useAct();
+	return (
+		<form
+			className="stack"
+			onSubmit={(e) => {
+				e.preventDefault();
+				void run(() => writeEvent({ kind: "addressed", ticket: ticket.id, mail }));
+			}}
+		>
+			{ticket.undelivered !== "" && (
+				<Note tone="bad">
+					<strong>{withBreaks(w.undelivered(saved))}</strong> <bdi lang="en">{ticket.undelivered}</bdi>
+					<p>{w.undeliveredHint}</p>
+				</Note>
+			)}
+			{ticket.deliveryUnknown && <Note tone="warn">{w.deliveryUnknown}</Note>}
+			<Field label={w.mail}>{(id) => <input id={id} className="input" inputMode="email" autoComplete="off" value={mail} onChange={(e) => setMail(e.target.value)} />}</Field>
+			{error !== null && <Fault error={error} />}
+			{mail.trim() !== saved && (
+				<div className="bar">
+					<Button type="submit" disabled={busy}>
+						{w.saveAddress}
+					</Button>
+				</div>
+			)}
+		</form>
 	);
 }
 
@@ -94,7 +128,7 @@ function Entry({ event: e }: { event: TicketEvent }): ReactElement {
 				</span>
 			</p>
 			<p className="lines" dir="auto">
-				{e.kind === "job" ? <a href={href("jobs", e.id)}>{e.id}</a> : e.kind === "assigned" ? `→ ${e.assignee || w.nobody}` : e.text}
+				{e.kind === "job" ? <a href={href("jobs", e.id)}>{e.id}</a> : e.kind === "assigned" ? `→ ${e.assignee || w.nobody}` : e.kind === "addressed" ? `→ ${e.mail || w.nobody}` : e.text}
 				{work && ` · ${e.device}`}
 			</p>
 			{e.recorded && (admin ? <a href={href("recordings", e.id)}>{t.common.playRecording}</a> : <p className="small dim">{w.wasRecorded}</p>)}

@@ -19,7 +19,7 @@ import { Button, Card, Empty, Field, Name, Note, PageHead, Search, TextField, Ti
 import { useTickets } from "../../work/queries";
 import { DeviceChip, useScope } from "../../work/scope";
 import { useWorkText } from "../../work/text";
-import { TicketState } from "../../work/TicketState";
+import { TicketState, undeliveredBeyond } from "../../work/TicketState";
 import { page } from "./page";
 import { TicketPage } from "./TicketPage";
 import { useText } from "./text";
@@ -76,7 +76,7 @@ function Queue(): ReactElement {
 function Table({ list, filter, isNarrowed }: { list: TicketList; filter: string; isNarrowed: boolean }): ReactElement {
 	const t = useText();
 	const w = t.tickets;
-	const { due } = useWorkText().work;
+	const { due, undelivered } = useWorkText().work;
 	const nameOf = useCustomerNames();
 	const hasCustomers = Boolean(useCustomers().data?.customers.length);
 	const narrow = useNarrow();
@@ -110,9 +110,14 @@ function Table({ list, filter, isNarrowed }: { list: TicketList; filter: string;
 	];
 	return (
 		<>
-			{list.warnings.map((warning) => (
+			{[...list.warnings, ...list.notes].map((warning) => (
 				<Note key={warning} tone="warn">
 					{w.incomplete} <bdi lang="en">{warning}</bdi>
+				</Note>
+			))}
+			{undeliveredBeyond(list, shown).map((id) => (
+				<Note key={id} tone="bad">
+					<a href={href("tickets", id)}>{undelivered(id)}</a>
 				</Note>
 			))}
 			{list.total > list.tickets.length && <Note>{w.omitted(list.tickets.length, list.total)}</Note>}
