@@ -1,8 +1,6 @@
 package feature
 
 import (
-	"cmp"
-	"context"
 	"slices"
 
 	"warren/api/warren/agentless/v1/agentlessv1connect"
@@ -57,16 +55,12 @@ func All() host.Features {
 	monitoringFeature, storage := monitoring.Feature(&f.jobs, &f.snapshots, images.Telemetry)
 	f.jobs.Agentless = agentless.Power{Poller: &f.agentless.Poller, Sources: &f.agentless.Sources}
 	f.jobs.Monitoring = storage
-	f.sites.Renamed = func(ctx context.Context, label, name string) error {
-		sourcesErr := f.agentless.Sources.FollowRename(ctx, label, name)
-		monitoringErr := storage.FollowRename(ctx, label, name)
-		return cmp.Or(sourcesErr, monitoringErr)
-	}
 
 	// The register, offboarding and quick support act for a person, so they call the services which
 	// that person's commands would call, with the same access checks.
 	localAPI := new(host.LocalAPI)
 	local := localAPI.Client()
+	f.sites.Invites = warrenv1connect.NewInviteServiceClient(local)
 	registerNeeds := register.Needs{
 		Monitoring: storage,
 		Jobs:       jobv1connect.NewJobServiceClient(local),           // served by jobs

@@ -57,7 +57,7 @@ func (m *member) openFeatures() {
 		},
 		Caller: callerKeys, Peers: peers, Documents: documentClient, Controllers: links,
 		Devices: &directory.Devices{View: m.view, Caller: callerKeys, Peers: peers, Documents: documentClient, Controllers: links, BackupStores: features.BackupStores},
-		Records: &records.Editor{View: m.view, Proposer: m.proposer, Documents: documentClient, Log: m.log.With("part", "api")},
+		Records: &records.Editor{View: m.view, Proposer: m.proposer, Documents: documentClient, Log: m.log.With("part", "api"), Renaming: features.Renaming},
 		Tunnel:  m.engine, Router: m.engine, Firewall: m.engine, LAN: localNetwork{m}, Passed: m.port.Passed(), Console: m.console,
 		Outbox: m.outbox, Activity: activity{m.power, m.auditor.queue, m.announceReboot}, Replan: m.converge, Features: features,
 	}

@@ -20,3 +20,10 @@ func (p *Policy) Names(name string) bool {
 		slices.ContainsFunc(p.Grants, inGrant) ||
 		slices.ContainsFunc(p.Customers, inCustomer)
 }
+
+// NamesSite reports whether a grant selects a customer's site by its name. A nil p names none.
+func (p *Policy) NamesSite(site, customer string) bool {
+	return p != nil && slices.ContainsFunc(siteLabels(site, customer), func(label string) bool {
+		return p.anyGrantUses(Selector{Kind: AtSite, Name: label})
+	})
+}

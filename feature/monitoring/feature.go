@@ -126,6 +126,7 @@ func Feature(jobs Jobs, backups Backups, telemetry *embedded.Image) (host.Featur
 		},
 		Documents:   map[string]host.DocumentKind{fleet.ReceiversDocument: m.settings.ReceiversKind()},
 		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: m.settings.Left, Signed: m.settings.Signed},
+		Renaming:    m.settings.Dependents,
 		LastSeen:    func(node string) time.Time { return m.catalog.LastSeen(node) },
 		Chassis:     func(node string) string { return Storage{m}.Hardware(node).GetChassis() },
 	}, Storage{m}

@@ -42,14 +42,6 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 	return c.List(ctx, req)
 }
 
-// FollowRename moves the thresholds of the site that had a label to its new name.
-func (s Storage) FollowRename(ctx context.Context, label, name string) error {
-	if err := s.m.settings.FollowRename(ctx, label, name); err != nil {
-		return fault.New(fault.KindOf(err), "the site was renamed, but its thresholds were not: %w", err).Try("warren alerts thresholds, then set them for the new name")
-	}
-	return nil
-}
-
 // Set implements ThresholdService.
 func (s thresholdService) Set(ctx context.Context, req *fleetv1.SetThresholdRequest) (*fleetv1.SetThresholdResponse, error) {
 	m := s.monitor

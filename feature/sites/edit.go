@@ -31,7 +31,7 @@ func (s siteService) Edit(ctx context.Context, req *gatewayv1.EditSiteRequest) (
 		return nil, err
 	}
 	var out *gatewayv1.EditSiteResponse
-	var label, renamed string
+	var dependents []records.Dependent
 	_, err = st.records.Amend(ctx, key, func(now view.Now) (records.Amendment, error) {
 		e := &siteEdit{log: now.Log, req: req, loopback: st.machine.Options.Loopback}
 		if now.Policy.HasBoundaries() {
@@ -45,20 +45,22 @@ func (s siteService) Edit(ctx context.Context, req *gatewayv1.EditSiteRequest) (
 		if req.GetShown() != "" && req.GetShown() != e.digest() {
 			return a, documents.Overtaken("somebody else has changed the site %q meanwhile", e.site.Name)
 		}
-		label = e.site.Label
-		renamed = e.renamed
 		after, err := a.Preview(now.Log)
 		if err != nil {
 			return a, err
+		}
+		if e.renamed != "" {
+			if dependents, err = st.records.Dependents(ctx, records.SiteRename(now.Log, after, e.site.Label, e.renamed)); err != nil {
+				return a, err
+			}
 		}
 		if out = st.siteEffect(now, after, e); req.GetDryRun() || !out.GetChanged() {
 			return records.Amendment{}, nil
 		}
 		return a, nil
 	})
-	wasRenamed := err == nil && renamed != "" && !req.GetDryRun()
-	if wasRenamed && st.Renamed != nil {
-		err = st.Renamed(ctx, label, renamed)
+	if err == nil && !req.GetDryRun() {
+		err = records.Follow(ctx, dependents)
 	}
 	if err != nil {
 		return nil, err

@@ -1,6 +1,9 @@
 package sites
 
 import (
+	"context"
+	"slices"
+
 	warrenv1 "warren/api/warren/v1"
 	"warren/mesh/identity"
 	"warren/node/fault"
@@ -32,4 +35,26 @@ func (e *siteEdit) rename(name string) error {
 		e.change = &warrenv1.SiteChange{Rename: &name}
 	}
 	return nil
+}
+
+// Invites lists the invites that the local caller may see.
+type Invites interface {
+	List(context.Context, *warrenv1.ListInvitesRequest) (*warrenv1.ListInvitesResponse, error)
+}
+
+// invitesTo lists the links that would go on putting machines at a renamed site. A link cannot be
+// changed. One that expires and needs approval does not count, since the approver is shown its site.
+func (st *Sites) invitesTo(ctx context.Context, r records.Rename) (dependents []records.Dependent, _ error) {
+	if !r.IsSite {
+		return nil, nil
+	}
+
+	all, err := st.Invites.List(ctx, &warrenv1.ListInvitesRequest{})
+	for _, invite := range all.GetInvites() {
+		isUnwatched := invite.GetState() == "open" && (invite.GetLasting() || !invite.GetApproval())
+		if isUnwatched && slices.Contains(r.Old, invite.GetSite()) {
+			dependents = append(dependents, records.Dependent{What: records.Describe("invite", invite.GetId())})
+		}
+	}
+	return dependents, err
 }

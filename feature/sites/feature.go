@@ -35,8 +35,8 @@ type Sessions interface {
 
 // Sites is the feature on one member. The zero value is ready for Feature.
 type Sites struct {
-	// Renamed is called once the site that had a label has another name. It may be nil.
-	Renamed func(ctx context.Context, label, name string) error
+	// Invites has to be set before a site is renamed.
+	Invites Invites
 
 	machine  *host.Machine
 	caller   caller.Keys
@@ -62,7 +62,8 @@ type Sites struct {
 func (st *Sites) Feature(sessions Sessions) host.Feature {
 	st.sessions = sessions
 	return host.Feature{
-		Open: st.open, Parts: st.parts, Local: st.localRoutes, Peer: st.peerRoutes, Sessions: st.hostKinds,
+		Renaming: st.invitesTo,
+		Open:     st.open, Parts: st.parts, Local: st.localRoutes, Peer: st.peerRoutes, Sessions: st.hostKinds,
 		Helper: runNamesHelper, Wants: st.wantExit, Gateways: st, Examine: st.examineFirewall,
 	}
 }

@@ -40,6 +40,7 @@ func (s *Snapshots) Feature() host.Feature {
 		Peer:         s.peerRoutes,
 		Controller:   func() []controller.Route { return s.status.Routes() }, // status is set only in open
 		Offboarding:  manage.Offboarding(&s.member),
+		Renaming:     manage.Service{Member: &s.member}.PlansAt,
 
 		ControllerBackup: s.controllerBackup,
 	}

@@ -28,10 +28,14 @@ const (
 var ErrNoItem = errors.New("there is no")
 
 // File is a receivers file as a YAML tree.
-type File struct{ document, root *yaml.Node }
+type File struct {
+	document, root *yaml.Node
+	// renamed has the names that Edit has given to receivers, by their former names.
+	renamed map[string]string
+}
 
 // Of is the file whose top node is root. Changes of the file change that tree.
-func Of(root *yaml.Node) *File { return &File{root, root} }
+func Of(root *yaml.Node) *File { return &File{document: root, root: root} }
 
 var blankLine = regexp.MustCompile(`(?m)^[ \t]+$`)
 
@@ -49,7 +53,7 @@ func Parse(text []byte) (*File, error) {
 		case document.Content[0].Kind != yaml.MappingNode:
 			return nil, errors.New(`the receivers file does not consist of "key: value" lines`)
 		default:
-			return &File{&document, document.Content[0]}, nil
+			return &File{document: &document, root: document.Content[0]}, nil
 		}
 	}
 }
@@ -169,6 +173,7 @@ func flatten(out map[string]string, prefix string, mapping *yaml.Node) map[strin
 // Edit makes changes in their order. The numbers of routes are those before the first.
 func (f *File) Edit(edits ...*fleetv1.ReceiversItem) error {
 	f.expand()
+	f.renamed = map[string]string{}
 	routes := list(get(f.root, Routes))
 	for _, e := range edits {
 		item := f.root
@@ -192,6 +197,7 @@ func (f *File) Edit(edits ...*fleetv1.ReceiversItem) error {
 			}
 			if name := e.GetFields()["name"]; e.GetRemove() || name != "" {
 				f.redirect(e.GetId(), name)
+				f.renamed[e.GetId()] = name
 			}
 		}
 		if e.GetRemove() {

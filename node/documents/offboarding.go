@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/consensus/document"
 	"warren/node/fault"
@@ -34,6 +36,17 @@ func (c *Client) Deleting(v *fleetv1.DocumentVersion) func(context.Context) erro
 	}
 }
 
+// SigningWith returns a function that is SignAnew for a document with another body.
+func (c *Client) SigningWith(v *fleetv1.DocumentVersion, body proto.Message) func(context.Context) error {
+	return func(ctx context.Context) (err error) {
+		changed := proto.CloneOf(v)
+		if changed.Body, err = proto.Marshal(body); err != nil {
+			return err
+		}
+		return c.SignAnew(ctx, changed)
+	}
+}
+
 // SignAnew signs a document again, which makes the local caller its author. It fails if the
 // document has changed since it was read.
 func (c *Client) SignAnew(ctx context.Context, v *fleetv1.DocumentVersion) error {
@@ -44,4 +57,11 @@ func (c *Client) SignAnew(ctx context.Context, v *fleetv1.DocumentVersion) error
 
 	_, err := c.Write(ctx, d, &v.Revision)
 	return err
+}
+
+// IsByAdmin reports whether the author of a version is an admin today. Only then can another admin sign it
+// again without making it count for more than it does.
+func (c *Client) IsByAdmin(v *fleetv1.DocumentVersion) bool {
+	author, _ := c.View.Now().Log.Technician(v.GetAuthorKey())
+	return author.Admin && !author.Revoked && !author.Ended(time.Now())
 }

@@ -18,6 +18,7 @@ import (
 	"warren/node/plan"
 	"warren/node/presence"
 	"warren/node/problem"
+	"warren/node/records"
 	"warren/session"
 )
 
@@ -53,6 +54,9 @@ type Feature struct {
 	Documents map[string]DocumentKind
 	// Offboarding is what the feature does when a customer or a technician leaves.
 	Offboarding Offboarding
+	// Renaming lists what the feature has that refers to a site or a machine which the local caller is
+	// about to rename. It changes nothing.
+	Renaming func(context.Context, records.Rename) ([]records.Dependent, error)
 	// Problems returns what only the local caller may be told of in a status, unlike a part's problems,
 	// which every local user sees. It may ask a controller, for about two seconds.
 	Problems func(context.Context) []problem.Problem
@@ -155,6 +159,21 @@ func (all Features) Sessions() (own, onHosts []session.Kind) {
 		}
 	}
 	return own, onHosts
+}
+
+// Renaming returns the dependents of a rename in all features.
+func (all Features) Renaming(ctx context.Context, r records.Rename) (out []records.Dependent, _ error) {
+	for _, f := range all {
+		if f.Renaming == nil {
+			continue
+		}
+		dependents, err := f.Renaming(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, dependents...)
+	}
+	return out, nil
 }
 
 // Problems returns the problems that all features have for the local caller.

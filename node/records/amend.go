@@ -31,6 +31,8 @@ type Editor struct {
 	Proposer  proposer.Proposer
 	Documents *documents.Client
 	Log       *slog.Logger
+	// Renaming lists the features' dependents of a rename. It may be nil.
+	Renaming func(context.Context, Rename) ([]Dependent, error)
 }
 
 // Settle is how long a write waits to appear in this machine's View, its copy of the mesh's state.

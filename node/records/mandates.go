@@ -118,6 +118,28 @@ func (e *Editor) AlignMandates(ctx context.Context, key ed25519.PrivateKey, p *p
 	})
 }
 
+// renamedMandates returns the mandates that list a renamed site, with its new name.
+func (e *Editor) renamedMandates(log *trust.Log, r Rename) (records []*warrenv1.MandateRecord) {
+	for _, t := range log.Technicians() {
+		m, manages := t.Mandate(r.Customer)
+		if sites, changed := r.InSites(m.Sites); manages && changed && !t.Revoked {
+			m.Sites = sites
+			records = append(records, MandateRecord(t, m, e.View.Now().Policy))
+		}
+	}
+	return records
+}
+
+func (e *Editor) renameInMandates(ctx context.Context, r Rename) error {
+	_, key, err := e.Documents.Caller.Admin(ctx)
+	if err != nil {
+		return err
+	}
+	return e.Append(ctx, func(log *trust.Log) ([]*warrenv1.Statement, error) {
+		return SignMandates(log, key, e.renamedMandates(log, r)...)
+	})
+}
+
 // SettleRevocation withdraws the mandates of revoked technicians, and preserves their past edits of
 // records. A machine that joins later rejects a revoked technician's edits unless an admin's edit
 // follows them, so SettleRevocation appends an edit that changes nothing.

@@ -59,8 +59,12 @@ func (s Service) Preview(ctx context.Context, req *warrenv1.PreviewRecordsReques
 		return nil, err
 	}
 
-	_, effect, err := m.draftAmendment(ctx, m.Editor.View.Now(), edit)
+	snapshot := m.Editor.View.Now()
+	a, effect, err := m.draftAmendment(ctx, snapshot, edit)
 	if err != nil {
+		return nil, err
+	}
+	if _, err := m.dependentsOf(ctx, a, snapshot.Log); err != nil {
 		return nil, err
 	}
 	return &warrenv1.PreviewRecordsResponse{Effect: effect, Shown: effectDigest(effect)}, nil
@@ -84,6 +88,7 @@ func (s Service) Change(ctx context.Context, req *warrenv1.ChangeRecordsRequest)
 	}
 
 	out := &warrenv1.ChangeRecordsResponse{}
+	var dependents []Dependent
 	out.Revision, err = m.Editor.Amend(ctx, key, func(snapshot view.Now) (a Amendment, err error) {
 		if a, out.Effect, err = m.draftAmendment(ctx, snapshot, edit); err != nil {
 			return a, err
@@ -91,12 +96,29 @@ func (s Service) Change(ctx context.Context, req *warrenv1.ChangeRecordsRequest)
 		if shown := req.GetShown(); shown != "" && shown != effectDigest(out.GetEffect()) {
 			return a, fault.New(fault.Conflict, "something has changed in the meantime, and the effect would differ from what was shown").Try("again")
 		}
-		return a, nil
+		dependents, err = m.dependentsOf(ctx, a, snapshot.Log)
+		return a, err
 	})
+	if err == nil {
+		err = Follow(ctx, dependents)
+	}
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
+}
+
+// dependentsOf lists what has to follow the renames in an amendment, for a caller who may sign it.
+func (m *Machines) dependentsOf(ctx context.Context, a Amendment, before *trust.Log) ([]Dependent, error) {
+	if who, _ := m.Caller.Who(ctx); !who.Admin && len(who.Mandates) == 0 {
+		return nil, nil
+	}
+
+	renames, err := renamesBy(a, before)
+	if err != nil {
+		return nil, err
+	}
+	return m.Editor.Dependents(ctx, renames...)
 }
 
 // resolveEdit returns a copy of e with NodeIDs in place of its selector, and with the customer's

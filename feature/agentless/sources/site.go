@@ -5,29 +5,31 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	agentlessv1 "warren/api/warren/agentless/v1"
+	"warren/consensus/document"
 	"warren/consensus/trust"
-	"warren/node/fault"
+	"warren/node/records"
 )
 
-// FollowRename signs the sources of a renamed site again, with the site's new name. label is the
-// site's former label. Until then the sources have lost the site's gateways, so the work goes on
-// even if the caller has gone.
-func (s *Sources) FollowRename(ctx context.Context, label, name string) error {
-	ctx = context.WithoutCancel(ctx)
-	all, err := s.List(ctx, "")
-	for _, l := range all {
-		if err != nil {
-			break
-		}
-		if trust.SiteLabel(l.Signed.GetSite()) != label || l.Signed.GetSite() == name {
+// sourcesAt lists the sources of a renamed site. Until they are signed again they have lost its gateways.
+func (s *Sources) sourcesAt(ctx context.Context, r records.Rename) (dependents []records.Dependent, _ error) {
+	if !r.IsSite {
+		return nil, nil
+	}
+
+	versions, err := s.documents.ListIfSupported(ctx, document.Source)
+	for _, v := range versions {
+		source := &agentlessv1.Source{}
+		isThere := proto.Unmarshal(v.GetBody(), source) == nil && trust.SiteLabel(source.GetSite()) == trust.SiteLabel(r.Old[0])
+		if !isThere || source.GetSite() == r.New {
 			continue
 		}
-		moved := proto.CloneOf(l.Signed.Source)
-		moved.Site = name
-		_, err = s.write(ctx, moved, l.GetRevision(), false)
+
+		source.Site = r.New
+		dependents = append(dependents, records.Dependent{What: records.Describe("source", v.GetName()), Follow: func(ctx context.Context) error {
+			_, err := s.write(ctx, source, v.GetRevision(), false)
+			return err
+		}})
 	}
-	if err != nil {
-		return fault.New(fault.KindOf(err), "the site was renamed, but not all of its sources: %w", err).Try("warren sources, then warren sources set NAME --site %q", name)
-	}
-	return nil
+	return dependents, err
 }

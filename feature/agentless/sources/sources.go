@@ -49,6 +49,7 @@ func (s *Sources) Feature() host.Feature {
 			return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterSourceServiceHandler).Handler(service{s}, l.Options(agentlessv1connect.SourceServiceKindsProcedure)))}
 		},
 		Offboarding: host.Offboarding{Signed: s.signedBy},
+		Renaming:    s.sourcesAt,
 	}
 }
 

@@ -71,10 +71,10 @@ func (e *Editor) fileEditedBy(ctx context.Context, req *fleetv1.EditReceiversReq
 	return e.fileOf(ctx, label)
 }
 
-// putFile is PutReceivers for the mesh's file, or for a customer's own, which has no secrets.
-func (e *Editor) putFile(ctx context.Context, customer string, text []byte, ifRevision *uint64, dryRun bool) (*fleetv1.ReceiversFile, error) {
+// putFile is putWithSchedules for the mesh's file, or for a customer's own, which has no secrets.
+func (e *Editor) putFile(ctx context.Context, customer string, text []byte, renamed map[string]string, ifRevision *uint64, dryRun bool) (*fleetv1.ReceiversFile, error) {
 	if customer == "" {
-		return e.PutReceivers(ctx, text, ifRevision, dryRun)
+		return e.putWithSchedules(ctx, text, renamed, ifRevision, dryRun)
 	}
 	w, err := e.NewWriter(ctx, document.Draft{Kind: document.CustomerReceivers, Name: customer, Customer: customer, Body: text})
 	if err != nil {

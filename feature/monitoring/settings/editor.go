@@ -21,7 +21,7 @@ func (e *Editor) ReceiversKind() host.DocumentKind {
 			if err != nil {
 				return nil, err
 			}
-			file, err := e.putFile(ctx, customer, text, ifRevision, dryRun)
+			file, err := e.putFile(ctx, customer, text, nil, ifRevision, dryRun)
 			return &fleetv1.PutDocumentResponse{
 				Revision: file.GetRevision(), Warnings: file.GetWarnings(), Before: file.GetBefore(), Text: file.GetText(), Unchanged: file.GetUnchanged(),
 			}, err

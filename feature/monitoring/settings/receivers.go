@@ -127,7 +127,7 @@ func (e *Editor) editReceivers(ctx context.Context, customer string, ifRevision 
 	if err == nil && changed {
 		var text string
 		if text, err = file.Text(); err == nil {
-			out, err = e.putFile(ctx, customer, []byte(text), &revision, dryRun)
+			out, err = e.putFile(ctx, customer, []byte(text), file.Renamed(), &revision, dryRun)
 		}
 	}
 	if err != nil {

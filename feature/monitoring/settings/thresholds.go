@@ -10,7 +10,6 @@ import (
 
 	customerv1 "warren/api/warren/customer/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/consensus/trust"
 	"warren/fleet"
@@ -121,26 +120,6 @@ func (e *Editor) managedThresholds(ctx context.Context, t trust.Technician) (ite
 	}
 
 	return items, err
-}
-
-// FollowRename moves the thresholds of the site that had a label to its new name.
-func (e *Editor) FollowRename(ctx context.Context, label, name string) error {
-	if len(e.View.ControllersBefore(command.CustomersSince)) > 0 { // then there are none
-		return nil
-	}
-	rename := func(all []*fleetv1.Adjustment) []*fleetv1.Adjustment {
-		for _, a := range all {
-			if site, ok := strings.CutPrefix(a.GetOn(), fleet.OnSite); ok && trust.SiteLabel(site) == label {
-				a.On = fleet.OnSite + name
-			}
-		}
-		return all
-	}
-	own, err := e.ListIfSupported(ctx, document.CustomerThresholds)
-	for _, v := range own {
-		err = cmp.Or(err, e.EditThresholds(ctx, v.GetName(), false, rename))
-	}
-	return cmp.Or(err, e.EditThresholds(ctx, "", false, rename))
 }
 
 // dropped is what dropCustomer removes.

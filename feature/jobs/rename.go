@@ -1,0 +1,37 @@
+package jobs
+
+import (
+	"context"
+	"slices"
+
+	jobv1 "warren/api/warren/job/v1"
+	"warren/consensus/command"
+	"warren/fleet/job"
+	"warren/fleet/job/dispatch"
+	"warren/node/records"
+)
+
+// jobsNaming lists the standing jobs that would lose machines by a rename. None can follow, since a job
+// runs with its author's rights and may need a second signature.
+func (js *Jobs) jobsNaming(ctx context.Context, r records.Rename) (dependents []records.Dependent, _ error) {
+	if len(js.machine.View.ControllersBefore(command.JobsSince)) > 0 { // then there are none
+		return nil, nil
+	}
+	stored, err := js.jobStore().List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed, ExtendedSchedules: true, ManyDevices: true})
+	if err != nil {
+		return nil, err
+	}
+
+	for _, one := range stored.GetJobs() {
+		listed, header, err := js.verifyJob(one)
+		if err != nil {
+			return nil, err
+		}
+		scope := header.GetScope()
+		losesSite := slices.ContainsFunc(scope.GetSites(), r.NamesSite) && !slices.Contains(scope.GetSites(), r.New)
+		if !dispatch.Ended(listed.GetState()) && (losesSite || r.Breaks(scope.GetFilter())) {
+			dependents = append(dependents, records.Dependent{What: "the job " + header.ID.Short()})
+		}
+	}
+	return dependents, nil
+}
