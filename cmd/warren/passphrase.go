@@ -147,9 +147,12 @@ func (a *app) printKey(k *warrenv1.KeyState) error {
 // keyPassphrase reads a passphrase from the file that flag has named, or asks for it.
 func (a *app) keyPassphrase(file, flag, intro string, twice bool) (string, error) {
 	switch {
-	case file == "-":
-		secret, err := a.readSecret(file)
-		return string(secret), err
+	case file == "-": // blank lines count, since a stored key may be sealed with them
+		text, err := a.readSettings(file)
+		if text = withoutLastLineEnd(text); err == nil && len(text) == 0 {
+			err = fault.New(fault.Invalid, "standard input has no passphrase").Try("%s FILE", flag)
+		}
+		return string(text), err
 	case file == "" && !a.interactive():
 		return "", fault.New(fault.Invalid, "this needs a passphrase, and there is no terminal to ask on").Try("%s FILE", flag)
 	case file == "":

@@ -37,3 +37,20 @@ func TestASecretsFileIsReadAsPeopleSaveIt(t *testing.T) {
 		}
 	}
 }
+
+func TestAPipedPassphraseKeepsItsBlankLines(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "input")
+	if err := os.WriteFile(path, []byte("correct horse\r\n\r\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	in, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer in.Close()
+
+	a := &app{streams: streams{in: in}}
+	if got, err := a.keyPassphrase("-", "--secret-file", "", false); got != "correct horse\n" {
+		t.Errorf("the passphrase is %q, %v", got, err)
+	}
+}

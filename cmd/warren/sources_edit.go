@@ -119,11 +119,15 @@ func (s *sourceFlags) applyOptions(a *app, source *agentlessv1.Source) (err erro
 	return err
 }
 
-// readSecret is readSecretText for a secret of which the line ends are no part. It makes them LF, and drops
-// the last.
+// readSecret is readSecretText for a secret of which the line ends are no part.
 func (a *app) readSecret(file string) ([]byte, error) {
 	text, err := a.readSecretText(file)
-	return bytes.TrimSuffix(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), []byte("\n")), err
+	return withoutLastLineEnd(text), err
+}
+
+// withoutLastLineEnd also makes the other line ends LF.
+func withoutLastLineEnd(text []byte) []byte {
+	return bytes.TrimSuffix(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), []byte("\n"))
 }
 
 // saveSource stores a source, and asks for its secret where that is needed and somebody is there.
