@@ -103,10 +103,11 @@ func firewallReading(f *fleetv1.Firewall, accepted string, req request, describe
 func rejudged(f *fleetv1.Firewall, req request) map[string]time.Time {
 	last := req.last.Part.GetFirewall()
 	_, wasStrict := req.last.Seen[rejudgedAt]
+	mayBeNewlyJudged := !wasStrict || f.GetOpenOver() == "IPv6" // which is judged once the machine has it
 	var since time.Time
 	switch {
 	case f.GetOpenOver() == "":
-	case !wasStrict && last.GetEnabled() && last.GetDigest() == f.GetDigest():
+	case mayBeNewlyJudged && last.GetEnabled() && last.GetDigest() == f.GetDigest():
 		since = req.now
 	default:
 		since = req.last.Seen[rejudgedAt]

@@ -129,3 +129,12 @@ func TestAStricterVerdictOnTheSameRulesIsNoSwitchingOff(t *testing.T) {
 	f.expect("the firewall was turned off")
 	f.expectSeries(series.FirewallEnabled, things{"": 0})
 }
+
+func TestANetworkWithIPv6SwitchesNoFirewallOff(t *testing.T) {
+	req := request{now: time.Now(), last: found(&fleetv1.Inventory{Firewall: &fleetv1.Firewall{Enabled: true, Digest: "same"}})}
+	req.last.Seen = rejudged(req.last.Part.GetFirewall(), req)
+	for digest, isQuiet := range map[string]bool{"same": true, "changed": false} {
+		since := rejudged(&fleetv1.Firewall{OpenOver: "IPv6", Digest: digest}, req)[rejudgedAt]
+		equal(t, since.Equal(req.now), isQuiet)
+	}
+}
