@@ -65,7 +65,7 @@ export const problems: Problems = {
 	"long-window": (what, author, day) => [day === "" ? `Alarme von ${what} werden immer wieder für lange Zeit stummgeschaltet` : `Alarme von ${what} sind bis ${day} stummgeschaltet`, `${author} hat das eingestellt. Beenden Sie es unter Alarme, wenn es nicht so lange gelten soll.`],
 	"receiver-failing": (name, why) => [`Nachrichten an ${name} kommen nicht an`, `${why.replace(/\.$/, "")}. Senden Sie unter Alarme, Empfänger einen Test, sobald das behoben ist.`],
 	"report-unsent": (name, why) => [`Der geplante Bericht ${name} wird nicht gesendet`, `${why.replace(/\.$/, "")}. Ein Admin kann ihn unter Berichte ändern.`],
-	"alerts-unrouted": (customers) => [customers === "" ? "Über Alarme wird niemand benachrichtigt" : `Über die Alarme von ${customers} wird niemand benachrichtigt`, "Ein Admin oder ein Verwalter kann unter Alarme, Empfänger einen Empfänger mit einer Route anlegen."],
+	"alerts-unrouted": (customers) => [customers === "" ? "Noch wird niemand über Alarme benachrichtigt" : `Über die Alarme von ${customers} wird niemand benachrichtigt`, "Ein Admin oder ein Verwalter kann unter Alarme, Empfänger einen Empfänger mit einer Route anlegen."],
 	"own-unrouted": ["Über die Alarme von Geräten ohne Kunden wird niemand benachrichtigt", "Ein Admin kann unter Alarme, Empfänger eine Route anlegen, die nicht auf Kunden beschränkt ist."],
 	"notify-impaired": (what) => ["Die Benachrichtigungen laufen nur eingeschränkt", `${what.replace(/\.$/, "")}.`],
 	"delivery-unknown": (why) => ["Ob Alarme und Berichte ankommen, ist nicht bekannt", `${why.replace(/\.$/, "")}.`],
