@@ -58,13 +58,13 @@ func (f *File) mailAddresses() map[string]string {
 }
 
 // EditSites passes the sites of each route that can be for a customer through edit, and reports whether
-// any have changed.
-func (f *File) EditSites(customer string, edit func(sites []string) ([]string, bool)) (changed bool) {
+// any have changed. It tells edit whether the route names customers.
+func (f *File) EditSites(customer string, edit func(sites []string, hasCustomers bool) ([]string, bool)) (changed bool) {
 	f.expand()
 	for _, route := range list(get(f.root, Routes)) {
 		customers := values(route, "customer")
 		isForIt := len(customers) == 0 || slices.ContainsFunc(customers, func(label string) bool { return identity.SameCustomer(label, customer) })
-		if sites, differ := edit(values(route, "site")); isForIt && differ {
+		if sites, differ := edit(values(route, "site"), len(customers) > 0); isForIt && differ {
 			set(route, "site", strings.Join(sites, "\n"))
 			changed = true
 		}

@@ -93,6 +93,10 @@ func (r Rename) IsStillUsed(word string) bool {
 	return false
 }
 
+// SelectsMore reports whether a site's new name is also the short name of a customer's site. A selector that
+// followed it would then cover that customer's machines too.
+func (r Rename) SelectsMore() bool { return r.IsSite && r.IsStillUsed(r.New) }
+
 // InSites returns a list of sites with the new name in place of the old, and whether that differs. An
 // old name that stands for another site too stays beside the new one.
 func (r Rename) InSites(sites []string) ([]string, bool) { return r.inWords(sites, "") }
@@ -199,7 +203,7 @@ func CheckFollow(what string, dependents []Dependent) error {
 		return nil
 	}
 	return fault.New(fault.Conflict, "%s cannot be renamed, because the new name cannot be put into %s", what, fault.FirstNames(stuck)).
-		Try("again after adding the new name there, or after ending or removing that")
+		Try("again after adding the new name there, or after ending or removing that; or a name that no other site has")
 }
 
 // Follow gives all dependents their new name. The rename is in force by then, so it goes on after an

@@ -47,7 +47,7 @@ func (s service) Replace(ctx context.Context, req *customerv1.ReplaceRequest) (*
 
 	r.planMembership()
 	essential := len(r.plan.items)
-	if err := cmp.Or(r.planFeatureItems(ctx), r.plan.checkShown(req.GetShown())); err != nil {
+	if err := cmp.Or(r.checkRename(ctx), r.planFeatureItems(ctx), r.plan.checkShown(req.GetShown())); err != nil {
 		return nil, err
 	}
 	if !req.GetDryRun() {
@@ -211,6 +211,17 @@ func (r *replacement) planMembership() {
 			return err
 		})
 	}
+}
+
+// checkRename finds what names a member by the name that it is to give up, before the old machine is revoked.
+// It tries a free name, since the old one is still taken.
+func (r *replacement) checkRename(ctx context.Context) error {
+	if r.claim != nil || r.successor.Name == r.old.Name {
+		return nil
+	}
+	edit := &warrenv1.RecordEdit{Devices: []string{r.successor.ID.String()}, Name: new(r.log().FreeName(r.old.Name, false))}
+	_, err := r.needs.Records.Preview(ctx, &warrenv1.PreviewRecordsRequest{Edit: edit})
+	return err
 }
 
 // recordEdit returns what the successor's record lacks of the old one's, and the same in words.

@@ -86,10 +86,17 @@ func (e *Editor) inThresholds(v *fleetv1.DocumentVersion, r records.Rename) []re
 }
 
 func (e *Editor) inRoutes(v *fleetv1.DocumentVersion, r records.Rename) []records.Dependent {
-	rename := func(file *receivers.File) (bool, error) { return file.EditSites(r.Customer, r.InSites), nil }
+	inRoute := func(sites []string, hasCustomers bool) ([]string, bool) {
+		rename := r
+		if !hasCustomers && v.GetName() == "" {
+			rename.Customer = "" // such a route matches only whole names
+		}
+		return rename.InSites(sites)
+	}
+	rename := func(file *receivers.File) (bool, error) { return file.EditSites(r.Customer, inRoute), nil }
 	file, err := receivers.Parse(v.GetBody())
 	isOfAnother := v.GetName() != "" && v.GetName() != r.Customer
-	if err != nil || isOfAnother || !file.EditSites(r.Customer, r.InSites) {
+	if err != nil || isOfAnother || !file.EditSites(r.Customer, inRoute) {
 		return nil
 	}
 
@@ -110,6 +117,9 @@ func (e *Editor) inWindow(v *fleetv1.DocumentVersion, r records.Rename) []record
 		return nil
 	}
 
+	if r.SelectsMore() {
+		return []records.Dependent{{What: records.Describe("maintenance window", v.GetName())}}
+	}
 	window.Sites = sites
 	window.Start = cmp.Or(window.GetStart(), v.GetTime())
 	return e.signedAgain("maintenance window", v, window)
@@ -121,11 +131,11 @@ func (e *Editor) inSchedule(v *fleetv1.DocumentVersion, r records.Rename) []reco
 		return nil
 	}
 	isExpression := func(word string) bool { return !strings.HasPrefix(word, "site:") && r.Breaks(word) }
-	if slices.ContainsFunc(schedule.GetSelector(), isExpression) {
+	selector, changed := r.InSelector(schedule.GetSelector())
+	if slices.ContainsFunc(schedule.GetSelector(), isExpression) || changed && r.SelectsMore() {
 		return []records.Dependent{{What: records.Describe("report schedule", v.GetName())}}
 	}
 
-	selector, changed := r.InSelector(schedule.GetSelector())
 	if followsItself := !r.IsSite && schedule.GetMachines()[r.Old[0]] != ""; followsItself || !changed {
 		return nil
 	}

@@ -30,7 +30,7 @@ func (s Service) PlansAt(ctx context.Context, r records.Rename) (dependents []re
 
 		plan.Scope.Sites = sites
 		d := records.Dependent{What: records.Describe("backup plan", v.GetName())}
-		if s.Host.Documents.IsByAdmin(v) {
+		if s.Host.Documents.IsByAdmin(v) && !r.SelectsMore() {
 			d.Follow = func(ctx context.Context) error {
 				defer s.SyncNow(ctx)
 				return s.Host.Documents.SigningWith(v, plan)(ctx)
