@@ -214,7 +214,9 @@ func (s ticketService) unsent(settings *settings, n *deskv1.TicketNotice) (out [
 	subject := func(e *deskv1.TicketEvent) string { return "ticket/" + e.GetId() }
 	sent := func(to string, e *deskv1.TicketEvent) bool { return s.journal.get(to, subject(e)).Sequence > 0 }
 	failed := cmp.Or(s.journal.get(answerOutcomes, t.GetId()).Outcome, &outcome{})
-	waiting := slices.DeleteFunc(slices.Clone(n.GetEarlierAnswers()), func(e *deskv1.TicketEvent) bool { return failed.Error == "" || e.GetTime() < failed.Due })
+	waiting := slices.DeleteFunc(slices.Clone(n.GetEarlierAnswers()), func(e *deskv1.TicketEvent) bool {
+		return failed.Error == "" || failed.Due == 0 || e.GetTime() < failed.Due
+	})
 	for _, e := range slices.Concat(waiting, t.GetTimeline()) {
 		answers := e.GetKind() == "answer" || e.GetKind() == "closed"
 		canBeMailed := answers && settings.server != nil && t.GetOpening().GetMail() != ""
