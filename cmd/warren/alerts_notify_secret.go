@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"regexp"
+	"slices"
 	"unicode"
 
 	"warren/node/fault"
@@ -31,7 +32,9 @@ func (a *app) readSecretLine(file, what string) ([]byte, error) {
 func isInvisible(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }
 
 // quotedURL matches a URL, and the quotes that cmd.exe's echo or a mail program puts around it.
-var quotedURL = regexp.MustCompile(`^["'<“„]?([a-zA-Z][a-zA-Z0-9+.-]*://.+?)["'>”“]?$`)
+var quotedURL = regexp.MustCompile(`^(?:["'<“„](` + anyURL + `)["'>”“]|(` + anyURL + `))$`)
+
+const anyURL = `[a-zA-Z][a-zA-Z0-9+.-]*://.+`
 
 // readURL reads a receiver's URL from a file. Its errors quote nothing of the file.
 func (a *app) readURL(file string) ([]byte, error) {
@@ -40,10 +43,13 @@ func (a *app) readURL(file string) ([]byte, error) {
 		return nil, err
 	}
 
-	found := quotedURL.FindSubmatch(bytes.TrimFunc(line, isInvisible))
-	hasMoreWords := found != nil && bytes.HasPrefix(bytes.ToLower(found[1]), []byte("http")) && bytes.ContainsFunc(found[1], isInvisible)
-	if found == nil || hasMoreWords { // the URL of a chat service may have spaces in its options
+	var url []byte
+	if found := quotedURL.FindSubmatch(bytes.TrimFunc(line, isInvisible)); found != nil {
+		url = slices.Concat(found[1], found[2])
+	}
+	hasMoreWords := bytes.HasPrefix(bytes.ToLower(url), []byte("http")) && bytes.ContainsFunc(url, isInvisible)
+	if url == nil || hasMoreWords { // the URL of a chat service may have spaces in its options
 		return nil, fault.New(fault.Invalid, "the secret file %s holds no URL, or more than that", file).Try("a file with only the URL, which begins like https://")
 	}
-	return found[1], nil
+	return url, nil
 }
