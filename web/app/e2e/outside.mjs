@@ -22,7 +22,7 @@ export function selfSigned(s, name) {
 }
 
 /** Starts a node. Its up starts it again on the same ports. */
-async function startNode(s, state, flags = [], env = {}) {
+export async function startNode(s, state, flags = [], env = {}) {
 	const ports = ["--listen", `:${await s.freePort()}`, "--console", `127.0.0.1:${await s.freePort()}`, "--clients-port", `${await s.freePort()}`];
 	const node = {
 		state,

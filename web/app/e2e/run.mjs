@@ -42,6 +42,7 @@ import { lines } from "./stories/lines.mjs";
 import { loans } from "./stories/loans.mjs";
 import { look } from "./stories/look.mjs";
 import { matrix } from "./stories/matrix.mjs";
+import { missing } from "./stories/missing.mjs";
 import { names } from "./stories/names.mjs";
 import { onCall } from "./stories/oncall.mjs";
 import { proposals } from "./stories/proposals.mjs";
@@ -73,7 +74,7 @@ import { oneBrowser, Story } from "./story.mjs";
 // Meshes that others bring: test/lab one where machines cannot meet directly,
 // test/wine one with Windows.
 const elsewhere = { via, rescue, notepad, ...quickSupportInLab };
-const stories = { ...look, ...work, ...desktop, ...wayland, ...typing, ...unattended, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...echo, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...day, ...lines, ...provider, ...boundaries, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...edits, ...removal, ...proposals, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...recordingsOffboarding, ...quickSupport, ...onCall };
+const stories = { ...look, ...work, ...desktop, ...wayland, ...typing, ...unattended, ...clips, ...hands, ...harm, ...sights, ...govern, ...honest, ...mates, ...edges, ...begin, ...german, ...resume, ...echo, ...recordings, ...watching, ...forwards, ...files, ...firefox, ...fleet, ...alerting, ...sites, ...jobs, ...scripts, ...agentless, ...sensors, ...vms, ...tickets, ...customers, ...week, ...day, ...lines, ...provider, ...boundaries, ...names, ...reports, ...readiness, ...matrix, ...people, ...forms, ...edits, ...removal, ...missing, ...proposals, ...crisis, ...due, ...register, ...loans, ...continuity, ...backups, ...everyday, ...recordingsOffboarding, ...quickSupport, ...onCall };
 
 const bin = resolve(process.env.WARREN_BIN ?? "../../bin/warren");
 // No story depends on this machine's updates.
@@ -98,7 +99,7 @@ function end() {
 }
 
 /** The stories that make a mesh of their own. */
-const alone = ["first", "week", "day", "lines", "provider", "boundaries", "names", "forms", "edits", "removal", "proposals", "assist", "assistOutages", "phones", "oncall"];
+const alone = ["first", "week", "day", "lines", "provider", "boundaries", "names", "forms", "edits", "removal", "missing", "proposals", "assist", "assistOutages", "phones", "oncall"];
 
 /** These tests get a new demo mesh, because earlier ones leave customers and rows in the register. */
 const needNewMesh = ["readiness", "continuity"];
