@@ -15,7 +15,10 @@ func (a *app) readSecretLine(file, what string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	return soleLine(text, file, what)
+}
 
+func soleLine(text []byte, file, what string) ([]byte, error) {
 	var lines [][]byte
 	for line := range bytes.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
 		if len(bytes.TrimFunc(line, isInvisible)) > 0 {
@@ -38,7 +41,11 @@ const anyURL = `[a-zA-Z][a-zA-Z0-9+.-]*://.+`
 
 // readURL reads a receiver's URL from a file. Its errors quote nothing of the file.
 func (a *app) readURL(file string) ([]byte, error) {
-	line, err := a.readSecretLine(file, "the URL")
+	text, err := a.readSettings(file) // not readSecret, which warns that spaces count
+	if err != nil {
+		return nil, err
+	}
+	line, err := soleLine(text, file, "the URL")
 	if err != nil {
 		return nil, err
 	}

@@ -32,4 +32,12 @@ func TestAURLIsReadAsPeopleSaveIt(t *testing.T) {
 			t.Errorf("%q gives the error %v", text, err)
 		}
 	}
+
+	file := filepath.Join(t.TempDir(), "url.txt")
+	if err := os.WriteFile(file, []byte(url+"'"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := new(app).readURL(file); string(got) != url+"'" {
+		t.Errorf("a URL that ends in a quote is read as %q, %v", got, err)
+	}
 }
