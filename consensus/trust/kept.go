@@ -115,8 +115,9 @@ func SignedBy(s *warrenv1.Statement, key []byte) bool {
 }
 
 // KeepReplacement calls Keep for the recovery key, if an entry of another history shows that it and
-// this log's admins have replaced it. It also keeps out whom that key has appointed since.
-func (l *Log) KeepReplacement(entry *warrenv1.Statement) *Log {
+// this log's admins have replaced it. It also keeps out whom that key has appointed since the
+// histories parted. restoredLen is the length that this log had at the restore, or 0 if it is unknown.
+func (l *Log) KeepReplacement(entry *warrenv1.Statement, restoredLen uint64) *Log {
 	decoded, err := decodeEntry(entry)
 	record := decoded.entry.GetRecoveryKey()
 	if err != nil || len(record.GetKey()) != ed25519.PublicKeySize || record.GetOriginal() != nil {
@@ -130,11 +131,16 @@ func (l *Log) KeepReplacement(entry *warrenv1.Statement) *Log {
 		return l
 	}
 
+	parted := decoded.entry.GetSequence()
+	if parent, _ := l.entries.get(sequenceKey(parted - 1)); restoredLen > 0 && !bytes.Equal(parent.hash[:], decoded.entry.GetParent()) {
+		parted = min(parted, restoredLen)
+	}
+
 	revoked := []*warrenv1.KeptRevocation{{Kind: kindRecoveryKey, Target: current.recovery, Replacement: entry}}
 	for t := range l.technicians.all(nil) {
 		// The key's holder chooses the time of an entry, but not its place in the log.
 		appointment := l.entryAt(t.Sequence)
-		isLater := t.Sequence >= decoded.entry.GetSequence() || SignedAt(appointment).After(SignedAt(entry))
+		isLater := t.Sequence >= parted || SignedAt(appointment).After(SignedAt(entry))
 		if isLater && SignedBy(appointment, current.recovery) {
 			revoked = append(revoked, &warrenv1.KeptRevocation{Kind: kindTechnician, Target: t.Key})
 		}

@@ -114,7 +114,7 @@ func TestALostReplacementOfTheRecoveryKeyIsKeptAndRepeated(t *testing.T) {
 	unverifiable := backup.KeepFrom(byLostAdmin).LostReplacement()
 	next, err := try(t, backup, unverifiable, hub)
 	refused(t, "a controller in place of an unknown admin", next, err, trust.ErrUnauthorised)
-	if backup.KeepReplacement(unverifiable.GetOriginal()) != backup {
+	if backup.KeepReplacement(unverifiable.GetOriginal(), backup.Len()) != backup {
 		t.Error("a report without a known admin's signature counts")
 	}
 }
@@ -129,18 +129,30 @@ func TestAnAdminWhomAReplacedKeyAppointsIsKeptOut(t *testing.T) {
 			t.Errorf("%s is revoked: %t", got.Name, got.Revoked)
 		}
 	}
+}
 
-	// The controller learns of the replacement only from a member, after a backdated appointment.
-	backup = add(t, backup, technician(ben, "ben", true), recovery)
-	lost = add(t, backup, recoveryRecord(nextRecovery), ann, recovery)
-	l, err := backup.Append(sign(t, backup.Draft(noon.Add(-time.Minute), technician(cat, "cat", true)), recovery))
+// The controller learns of the replacement only from a member, whose log it does not get.
+func TestABackdatedAdminOfAReplacedKeyIsKeptOut(t *testing.T) {
+	backup := add(t, running(t), technician(ben, "ben", true), recovery)
+	backdated, err := backup.Append(sign(t, backup.Draft(noon.Add(-time.Minute), technician(cat, "cat", true)), recovery))
 	if err != nil {
 		t.Fatal(err)
 	}
-	l = l.KeepReplacement(lost.Entries(backup.Len())[0])
-	for admin, want := range map[byte]bool{ben: false, cat: true} {
-		if got, _ := l.Technician(public(admin)); got.Revoked != want {
-			t.Errorf("on the controller, %s is revoked: %t", got.Name, got.Revoked)
+
+	for name, c := range map[string]struct {
+		beforeReplacement *trust.Log
+		keepsOut          bool
+	}{
+		"replaced right after the backup": {backup, true},
+		"replaced after another entry":    {add(t, backup, technician(stranger, "dan", false), ann), true},
+		"replaced after the appointment":  {backdated, false},
+	} {
+		lost := add(t, c.beforeReplacement, recoveryRecord(nextRecovery), ann, recovery)
+		l := backdated.KeepReplacement(lost.Entries(lost.Len() - 1)[0], backup.Len())
+		for admin, want := range map[byte]bool{ben: false, cat: c.keepsOut} {
+			if got, _ := l.Technician(public(admin)); got.Revoked != want {
+				t.Errorf("%s: %s is revoked: %t", name, got.Name, got.Revoked)
+			}
 		}
 	}
 }

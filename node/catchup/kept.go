@@ -40,9 +40,7 @@ func (c *Collector) noteKept(member identity.NodeID, reports []*warrenv1.KeptRev
 	var relevant []*warrenv1.KeptRevocation
 	for _, r := range reports {
 		if r.GetReplacement() != nil {
-			if err := c.cfg.View.KeepReplacement(r.GetReplacement()); err != nil {
-				c.cfg.Log.Error("replacement of the recovery key was not stored", "err", err)
-			}
+			c.keepReplacement(r.GetReplacement())
 		}
 		if r.GetKind() == kindInvite {
 			if !c.isRestoredInvite(r.GetTarget()) {
@@ -55,6 +53,16 @@ func (c *Collector) noteKept(member identity.NodeID, reports []*warrenv1.KeptRev
 		relevant = append(relevant, &warrenv1.KeptRevocation{Kind: r.GetKind(), Target: r.GetTarget(), Reporter: member[:]})
 	}
 	c.cfg.View.NoteKeptElsewhere(relevant)
+}
+
+func (c *Collector) keepReplacement(entry *warrenv1.Statement) {
+	var restoredLen uint64
+	if rescue := c.currentRescue(); trust.SignedAt(entry).Before(rescue.Time) { // an earlier restore has not lost it
+		restoredLen = rescue.Entries
+	}
+	if err := c.cfg.View.KeepReplacement(entry, restoredLen); err != nil {
+		c.cfg.Log.Error("replacement of the recovery key was not stored", "err", err)
+	}
 }
 
 // isRestoredInvite reports whether an invite is open, and older than the last restore. A member's

@@ -230,7 +230,7 @@ func (r *Restoration) Run(dir statedir.Files, recoveryKey ed25519.PrivateKey, ui
 	}
 
 	// Rescue has the node ask the members, at its next start, for changes since the backup.
-	rescue := statedir.Rescue{Time: now, Pending: true, DiscardNewer: r.DiscardNewer, Removed: deviceIDs(r.others)}
+	rescue := statedir.Rescue{Time: now, Entries: trustLog.Len(), Pending: true, DiscardNewer: r.DiscardNewer, Removed: deviceIDs(r.others)}
 	if !r.DiscardNewer {
 		rescue.Backup = r.Made
 	}

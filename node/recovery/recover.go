@@ -135,6 +135,6 @@ func (r *Recovery) Run(recoveryKey ed25519.PrivateKey, log *slog.Logger) error {
 
 	// Have the node ask the members at its next start.
 	removed := append(r.member.Rescue.Removed, deviceIDs(r.others)...)
-	r.member.Rescue = statedir.Rescue{Time: time.Now(), Pending: true, From: r.historySource, Removed: removed}
+	r.member.Rescue = statedir.Rescue{Time: time.Now(), Entries: r.cache.Now().Log.Len(), Pending: true, From: r.historySource, Removed: removed}
 	return r.files.SaveMember(r.member)
 }

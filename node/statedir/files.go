@@ -91,6 +91,8 @@ type Rescue struct {
 	Time time.Time `json:"time"`
 	// Backup is when the restored backup was made. It is zero if the admin has gone back on purpose.
 	Backup time.Time `json:"backup,omitzero"`
+	// Entries is the length of the trust log in the backup, or in the recovered controller.
+	Entries uint64 `json:"entries,omitempty"`
 	// Pending is set until most members have answered, or an admin has given up on them.
 	Pending bool `json:"pending,omitempty"`
 	// Answered are the IDs of the members that have answered while Pending is set.

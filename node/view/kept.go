@@ -29,8 +29,8 @@ func (c *Cache) KeepRevocationsOf(other *trust.Log) error {
 }
 
 // KeepReplacement keeps a replacement of the recovery key that a member reports, if it verifies.
-func (c *Cache) KeepReplacement(entry *warrenv1.Statement) error {
-	return c.keep(func(log *trust.Log) (*trust.Log, error) { return log.KeepReplacement(entry), nil })
+func (c *Cache) KeepReplacement(entry *warrenv1.Statement, restoredLen uint64) error {
+	return c.keep(func(log *trust.Log) (*trust.Log, error) { return log.KeepReplacement(entry, restoredLen), nil })
 }
 
 // KeepWithdrawal remembers that an invite is revoked, although the log does not say so: its inviter
