@@ -97,17 +97,19 @@ func firewallReading(f *fleetv1.Firewall, accepted string, req request, describe
 	return r
 }
 
-// rejudged returns the reading's Seen. Older versions took any rule that drops a packet for a firewall.
-// Where the same rules fail now, nobody has switched anything off, and rejudgedAt says since when. The
-// series then pauses until the rule FirewallOff has forgotten its 1, or the firewall is closed or removed.
+// rejudged returns the reading's Seen. Older versions took any rule that drops a packet for a firewall,
+// and IPv6 is judged only once the machine has it. Where the same rules fail now, nobody has switched
+// anything off, and rejudgedAt says since when. The series then pauses until the rule FirewallOff has
+// forgotten its 1, or the firewall is closed, opened further or removed.
 func rejudged(f *fleetv1.Firewall, req request) map[string]time.Time {
 	last := req.last.Part.GetFirewall()
 	_, wasStrict := req.last.Seen[rejudgedAt]
-	mayBeNewlyJudged := !wasStrict || f.GetOpenOver() == "IPv6" // which is judged once the machine has it
+	isIPv6New := f.GetOpenOver() == "IPv6" && !hasIPv6(req.last.Kept[lastUplinks])
+	hasOpenedIPv4 := f.GetOpenOver() == "IPv4" && last.GetOpenOver() == "IPv6"
 	var since time.Time
 	switch {
-	case f.GetOpenOver() == "":
-	case mayBeNewlyJudged && last.GetEnabled() && last.GetDigest() == f.GetDigest():
+	case f.GetOpenOver() == "", hasOpenedIPv4:
+	case (!wasStrict || isIPv6New) && last.GetEnabled() && last.GetDigest() == f.GetDigest():
 		since = req.now
 	default:
 		since = req.last.Seen[rejudgedAt]

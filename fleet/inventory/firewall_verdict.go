@@ -72,6 +72,13 @@ func (m machine) uplinksOr(last string) (all []netfilter.Uplink, text string) {
 	return all, string(data)
 }
 
+// hasIPv6 takes a text from uplinksOr.
+func hasIPv6(uplinks string) bool {
+	var all []netfilter.Uplink
+	_ = json.Unmarshal([]byte(uplinks), &all) // it is empty at first
+	return slices.ContainsFunc(all, func(u netfilter.Uplink) bool { return u.Address.Is6() })
+}
+
 // openFamily is "IPv4" or "IPv6" if strangers can connect to unused ports over it, and otherwise empty.
 // Where the rules of nft do not refuse them, those of iptables may. ipv4 has these if they have been read.
 func (m machine) openFamily(ctx context.Context, uplinks []netfilter.Uplink, nft, ipv4 *listing) (string, error) {

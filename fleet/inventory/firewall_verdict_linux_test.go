@@ -130,11 +130,30 @@ func TestAStricterVerdictOnTheSameRulesIsNoSwitchingOff(t *testing.T) {
 	f.expectSeries(series.FirewallEnabled, things{"": 0})
 }
 
-func TestANetworkWithIPv6SwitchesNoFirewallOff(t *testing.T) {
-	req := request{now: time.Now(), last: found(&fleetv1.Inventory{Firewall: &fleetv1.Firewall{Enabled: true, Digest: "same"}})}
-	req.last.Seen = rejudged(req.last.Part.GetFirewall(), req)
-	for digest, isQuiet := range map[string]bool{"same": true, "changed": false} {
-		since := rejudged(&fleetv1.Firewall{OpenOver: "IPv6", Digest: digest}, req)[rejudgedAt]
-		equal(t, since.Equal(req.now), isQuiet)
+func TestOnlyAFirstIPv6AddressSwitchesNoFirewallOff(t *testing.T) {
+	now := time.Now()
+	after := func(last *fleetv1.Firewall, address string, quietSince time.Time) request {
+		req := request{now: now, last: found(&fleetv1.Inventory{Firewall: last})}
+		req.last.Kept = map[string]string{lastUplinks: `[{"Address": "` + address + `"}]`}
+		req.last.Seen = map[string]time.Time{rejudgedAt: quietSince}
+		return req
+	}
+	closed := &fleetv1.Firewall{Enabled: true, Digest: "same"}
+	openOverIPv6 := &fleetv1.Firewall{OpenOver: "IPv6", Digest: "same"}
+
+	for name, c := range map[string]struct {
+		req     request
+		now     *fleetv1.Firewall
+		isQuiet bool
+	}{
+		"a first address":         {after(closed, "192.0.2.1", time.Time{}), openOverIPv6, true},
+		"the next reading":        {after(openOverIPv6, "2001:db8::1", now), openOverIPv6, true},
+		"other rules":             {after(closed, "192.0.2.1", time.Time{}), &fleetv1.Firewall{OpenOver: "IPv6", Digest: "changed"}, false},
+		"ip6tables was flushed":   {after(closed, "2001:db8::1", time.Time{}), openOverIPv6, false},
+		"IPv4 was opened as well": {after(openOverIPv6, "2001:db8::1", now), &fleetv1.Firewall{OpenOver: "IPv4", Digest: "changed"}, false},
+	} {
+		if isQuiet := rejudged(c.now, c.req)[rejudgedAt].Equal(now); isQuiet != c.isQuiet {
+			t.Errorf("%s: it is quiet: %t", name, isQuiet)
+		}
 	}
 }
