@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"errors"
 	"log/slog"
@@ -135,6 +136,7 @@ func (r *Recovery) Run(recoveryKey ed25519.PrivateKey, log *slog.Logger) error {
 
 	// Have the node ask the members at its next start.
 	removed := append(r.member.Rescue.Removed, deviceIDs(r.others)...)
-	r.member.Rescue = statedir.Rescue{Time: time.Now(), Entries: r.cache.Now().Log.Len(), Pending: true, From: r.historySource, Removed: removed}
+	entries := cmp.Or(r.member.Rescue.Entries, r.cache.Now().Log.Len())
+	r.member.Rescue = statedir.Rescue{Time: time.Now(), Entries: entries, Pending: true, From: r.historySource, Removed: removed}
 	return r.files.SaveMember(r.member)
 }

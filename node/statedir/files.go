@@ -91,7 +91,7 @@ type Rescue struct {
 	Time time.Time `json:"time"`
 	// Backup is when the restored backup was made. It is zero if the admin has gone back on purpose.
 	Backup time.Time `json:"backup,omitzero"`
-	// Entries is the length of the trust log in the backup, or in the recovered controller.
+	// Entries is the length of the trust log in the backup, or without one at the first recovery.
 	Entries uint64 `json:"entries,omitempty"`
 	// Pending is set until most members have answered, or an admin has given up on them.
 	Pending bool `json:"pending,omitempty"`
