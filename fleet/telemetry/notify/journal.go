@@ -73,7 +73,8 @@ const (
 	outcomeSubject = "outcome"
 	// retention is how long an entry is kept that nothing more will follow from.
 	retention = 7 * 24 * time.Hour
-	// outcomeRetention is how long it is known how a scheduled report or a ticket's answer went.
+	// outcomeRetention is how long it is known how a scheduled report went, or that a ticket's answer
+	// has been mailed after all.
 	outcomeRetention = 90 * 24 * time.Hour
 )
 
@@ -210,7 +211,8 @@ func (j *journal) expire(s *settings, now time.Time) {
 			kept = outcomeRetention
 		}
 		maps.DeleteFunc(subjects, func(_ string, e *entry) bool {
-			return now.Sub(e.Time) > kept && (gone || e.Alert == nil && e.Outcome == nil)
+			isBounce := name == answerOutcomes && e.Outcome != nil && e.Outcome.Error != ""
+			return !isBounce && now.Sub(e.Time) > kept && (gone || e.Alert == nil && e.Outcome == nil)
 		})
 	}
 }

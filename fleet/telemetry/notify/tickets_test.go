@@ -184,3 +184,17 @@ func TestABouncedAnswerIsListedUntilItReachesTheCorrectedAddress(t *testing.T) {
 	}
 	contains(t, <-sink.mails, "Envelope-To: j.mueller@xn--mller-kva.example\r\n", "To: <j.mueller@xn--mller-kva.example>", answer.GetId())
 }
+
+func TestABounceIsNotForgottenWithTime(t *testing.T) {
+	j := &journal{entries: map[string]map[string]*entry{}}
+	now := time.Now()
+	j.merge(
+		entry{Receiver: answerOutcomes, Subject: "T-1", Time: now, Outcome: &outcome{Error: "no such user"}},
+		entry{Receiver: answerOutcomes, Subject: "T-2", Time: now, Outcome: &outcome{}},
+	)
+
+	j.expire(&settings{}, now.Add(2*outcomeRetention))
+	if left := j.entries[answerOutcomes]; len(left) != 1 || left["T-1"] == nil {
+		t.Errorf("the journal has %v", left)
+	}
+}
