@@ -72,15 +72,24 @@ func (src Source) changes(ctx context.Context, s subject) (*table, error) {
 			return nil, rpc.Refuse(connect.CodeInvalidArgument, "a shorter period, or one site or customer at a time", "there are more than 100,000 changes, which is the limit of one report")
 		}
 	}
+	silent := len(slices.DeleteFunc(slices.Clone(s.machines), hasReported))
 	t.summary = s.T("%s on %s.", "%s auf %s.", s.Count(len(t.rows), "change", "Änderung", "Änderungen"), s.Machines(changed, true))
-	if changed == 0 && missingUntil == 0 {
+	if changed == 0 && missingUntil == 0 && silent == 0 {
 		t.summary = s.T("No changes were reported by %s.", "Von %s wurden keine Änderungen gemeldet.", s.Machines(len(s.machines), true))
 	}
 	if missingUntil != 0 {
 		t.summary = s.T("At least %s The list is whole only after %s, since older changes did not fit.", "Mindestens %s Vollständig ist die Liste erst nach %s; ältere Änderungen fehlen aus Platzgründen.",
 			t.summary, s.minute(time.UnixMilli(missingUntil).In(s.until.Location())))
 	}
+	if silent > 0 {
+		t.summary += " " + s.T("The changes of %s are unknown, since the controller has no inventory from there.",
+			"Die Änderungen von %s sind unbekannt, da der Controller von dort kein Inventar hat.", s.Machines(silent, true))
+	}
 	return t, nil
+}
+
+func hasReported(hit *fleetv1.SearchHit) bool {
+	return hit.GetInventoryState() != fleetv1.InventoryState_INVENTORY_STATE_NOTHING_YET
 }
 
 // readEvents asks for events. Of a single machine it reads all pages.

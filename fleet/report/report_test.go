@@ -189,6 +189,10 @@ func TestChangesBeyondOneAnswer(t *testing.T) {
 	contains(t, f.text(t, "changes", "html"), "No machine matches.")
 	change("a", 1, 31*day)
 	contains(t, f.text(t, "changes", "html"), "No changes were reported by 1 machine.")
+	lost := f.add("lost")
+	lost.InventoryState = fleetv1.InventoryState_INVENTORY_STATE_NOTHING_YET
+	contains(t, f.text(t, "changes", "html"), "0 changes on 0 machines. The changes of 1 machine are unknown")
+	lost.InventoryState = fleetv1.InventoryState_INVENTORY_STATE_REPORTED
 	change("b", eventsPerCall+1, day)
 	change("c", 2, day)
 	contains(t, f.text(t, "changes", "html"), "10003 changes on 2 machines.", "nginx 1.22 -&gt; 1.24")
