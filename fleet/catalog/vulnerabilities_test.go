@@ -3,6 +3,7 @@ package catalog
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -114,6 +115,8 @@ func TestASearchIsUndecidedOnlyWhereAnUncheckedPackageCouldChangeIt(t *testing.T
 		`"` + glibcHole + `" in device.cves`:                        "[web] []",
 		`has(device.cves) && !("` + glibcHole + `" in device.cves)`: "[db] []",
 		`!("` + haproxyHole + `" in device.cves)`:                   "[] [web db]",
+		`" ` + strings.ToLower(glibcHole) + `" in device.cves`:      "[web] []",
+		`!("` + strings.ToLower(haproxyHole) + `" in device.cves)`:  "[] [web db]",
 		`size(device.cves) == 0`:                                    "[] [db]",
 		`device.cves.size() >= 1`:                                   "[web] [db]",
 		`5 > size(device.cves)`:                                     "[] [web db]",

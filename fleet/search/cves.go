@@ -11,6 +11,8 @@ import (
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/common/types/ref"
 	"cel.dev/cel-go/common/types/traits"
+
+	"warren/fleet/vulnerability"
 )
 
 // cvesPath is the field of a machine's vulnerabilities, which is no part of its inventory's JSON.
@@ -126,27 +128,32 @@ func countLimit(counted, constant ast.Expr) (limit int64, ok bool) {
 // list ends in an unknown element unless it is complete, so that a loop decides only by what it has found.
 func (cves CVEs) list() ref.Val {
 	if cves.Complete {
-		return types.NewStringList(types.DefaultTypeAdapter, cves.Open)
+		return cveList{types.NewStringList(types.DefaultTypeAdapter, cves.Open), cves}
 	}
 
 	elements := make([]ref.Val, 0, len(cves.Open)+1)
 	for _, cve := range cves.Open {
 		elements = append(elements, types.String(cve))
 	}
-	return partialList{types.NewRefValList(types.DefaultTypeAdapter, append(elements, types.NewUnknown(0, nil))), cves}
+	return cveList{types.NewRefValList(types.DefaultTypeAdapter, append(elements, types.NewUnknown(0, nil))), cves}
 }
 
-// partialList is a list of CVEs that may lack some.
-type partialList struct {
+// cveList is a list of CVEs that may lack some, and that finds an ID as people type it.
+type cveList struct {
 	traits.Lister
 	cves CVEs
 }
 
 // Contains implements traits.Container.
-func (l partialList) Contains(element ref.Val) ref.Val {
-	cve, _ := element.(types.String)
-	_, found := slices.BinarySearch(l.cves.Open, string(cve))
-	if !found && (l.cves.MayHave == nil || l.cves.MayHave(string(cve))) {
+func (l cveList) Contains(element ref.Val) ref.Val {
+	typed, _ := element.(types.String)
+	cve, err := vulnerability.ParseID(string(typed))
+	if err != nil {
+		cve = string(typed)
+	}
+
+	_, found := slices.BinarySearch(l.cves.Open, cve)
+	if !found && !l.cves.Complete && (l.cves.MayHave == nil || l.cves.MayHave(cve)) {
 		return types.NewUnknown(0, nil)
 	}
 	return types.Bool(found)
