@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+	"unicode"
 
 	"warren/feature/register/value"
 	"warren/node/fault"
@@ -30,8 +32,16 @@ func (f Field) CheckValue(stored string) error {
 		return fmt.Errorf("it is more than %d months", MaxMonths)
 	case f.Type == Number && strings.HasSuffix(f.Key, "remote_days") && n > 7:
 		return errors.New("it is more than 7 days a week")
+	case f.Type == Date && slices.Contains([]string{"bought", "assessed", "reviewed"}, f.Key) && isInFuture(stored):
+		return errors.New("it is in the future")
 	}
 	return nil
+}
+
+// isInFuture allows for a person whose time zone is a day ahead of this machine's.
+func isInFuture(stored string) bool {
+	date, _ := value.ParseDate(stored)
+	return date > value.DateOf(time.Now())+1
 }
 
 // CheckEdit refuses an edit that leaves a row without a name, or gives it a value or an order of dates that
@@ -75,7 +85,8 @@ func hasName(row *Row, fields Fields) bool {
 	case Rules: // one without a name is for every role
 		return true
 	}
-	return row.Facts.GetName() != "" || slices.ContainsFunc(keys, func(key string) bool { return fields.Get(key) != "" })
+	isVisible := func(r rune) bool { return unicode.IsGraphic(r) && !unicode.IsSpace(r) }
+	return row.Facts.GetName() != "" || slices.ContainsFunc(keys, func(key string) bool { return strings.ContainsFunc(fields.Get(key), isVisible) })
 }
 
 // orderedDates returns the pairs of a table's dates whose second cannot be before their first.
@@ -86,7 +97,7 @@ func orderedDates(table string) [][2]string {
 	case Components:
 		return [][2]string{{"bought", "warranty_ends"}}
 	case Loans:
-		return [][2]string{{"requested", "due"}, {"shipped", "due"}}
+		return [][2]string{{"requested", "due"}, {"shipped", "due"}, {"shipped", "received"}, {"shipped", "returned"}}
 	}
 	return nil
 }

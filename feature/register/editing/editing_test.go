@@ -103,6 +103,10 @@ func TestWhatCannotBeIsRefused(t *testing.T) {
 		{book.Contracts, "line", values{"notice": "9999 months"}, "more than 1200"},
 		{book.Contracts, "line", values{"cost": "-5 EUR"}, "negative"},
 		{book.Components, "", values{"name": "pc", "bought": "2025-01-01", "warranty_ends": "2024-01-01"}, "cannot be before bought"},
+		{book.Components, "", values{"name": "pc", "bought": "2099-01-01"}, "in the future"},
+		{book.Runbooks, "", values{"name": "outage", "reviewed": "2099-01-01"}, "in the future"},
+		{book.Loans, "", values{"name": "loan", "shipped": "2026-01-01", "returned": "2020-01-01"}, "cannot be before shipped"},
+		{book.Vendors, "", values{"name": "\u200b"}, "needs a name"},
 		{book.People, "", values{"name": "Ann", "remote_days": "8"}, "more than 7"},
 		{book.Loans, "", values{"name": "loan", "shipped": "2026-01-01", "due": "2020-01-01"}, "cannot be before shipped"},
 

@@ -146,7 +146,7 @@ export const said: Said = {
 	"video-failed": (words) => [`Das Bild ist verlustfrei, weil Video auf dem Gerät fehlgeschlagen ist: ${words}.`],
 
 	"row-nameless": ["Ein Eintrag braucht einen Namen.", "Geben Sie einen ein."],
-	"value-impossible": (value) => [`„${value}“ ist nicht möglich.`, "Kosten können nicht negativ sein, eine Laufzeit oder Frist hat höchstens 1.200 Monate, und eine Woche hat 7 Tage."],
+	"value-impossible": (value) => [`„${value}“ ist nicht möglich.`, "Kosten können nicht negativ sein, eine Laufzeit oder Frist hat höchstens 1.200 Monate, eine Woche hat 7 Tage, und nichts wird in der Zukunft gekauft oder geprüft."],
 	"dates-reversed": (from, to) => [`Das Ende (${to}) liegt vor dem Beginn (${from}).`, "Berichtigen Sie eines der beiden Daten."],
 	"loan-out": (row, loan) => [`${row} gehört zu „${loan}“, und das Gerät ist noch verliehen.`, "Markieren Sie die Ausleihe zuerst als zurückgegeben oder verloren."],
 	"due-passed": (date) => [`Der Rückgabetermin ${date} ist verstrichen.`, "Wählen Sie einen späteren."],

@@ -150,7 +150,7 @@ export const said = {
 	"video-failed": (said) => [`The picture is lossless, because video failed on the device: ${said}.`],
 
 	"row-nameless": ["A row needs a name.", "Enter one."],
-	"value-impossible": (value) => [`“${value}” is not possible.`, "A cost cannot be negative, a term or period has at most 1,200 months, and a week has 7 days."],
+	"value-impossible": (value) => [`“${value}” is not possible.`, "A cost cannot be negative, a term or period has at most 1,200 months, a week has 7 days, and nothing is bought or checked in the future."],
 	"dates-reversed": (from, to) => [`The end (${to}) is before the beginning (${from}).`, "Correct one of the two dates."],
 	"loan-out": (row, loan) => [`${row} is part of “${loan}”, which is still out.`, "First mark the loan as returned or lost."],
 	"due-passed": (date) => [`The due date ${date} has passed.`, "Choose a later one."],
