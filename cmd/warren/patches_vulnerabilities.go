@@ -234,7 +234,7 @@ func (a *app) sumUpVulnerabilities(found *jobv1.KnownVulnerabilities, flags *vul
 	if n := report.GetHidden(); n > 0 {
 		a.say("Not shown, as accepted, unimportant or without a fix: %s. --all shows them.", count(uint64(n), "finding"))
 	}
-	if report.GetCveUnlisted() && len(report.GetFeeds()) > 0 {
+	if report.GetCveUnlisted() && slices.ContainsFunc(report.GetMachines(), machine.GetCompared) {
 		a.say("The feeds of these machines do not mention %s. Check the ID; a new one takes a day or more to get there.", printable(flags.filter.GetCve()))
 	}
 	a.sayFeedProblems(report.GetFeeds())

@@ -189,7 +189,7 @@ func (a *app) passwordToSeal(file string) (string, error) {
 		err = fault.New(fault.Invalid, "this needs the password, and there is no terminal to ask on").Try("--secret-file FILE")
 	}
 	if err == nil && (len(text) == 0 || !utf8.Valid(text)) {
-		err = fault.New(fault.Invalid, "the password is empty, or not text in UTF-8").Try("base64 for a binary key")
+		err = fault.New(fault.Invalid, "the password is empty, or not text in UTF-8").Try("again after saving the file as UTF-8, or base64 for a binary key")
 	}
 	return string(text), err
 }

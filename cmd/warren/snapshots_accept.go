@@ -41,7 +41,8 @@ func (a *app) acceptShrunkBackups(ctx context.Context, c *client.Local, req *sna
 	}
 	rows := slices.DeleteFunc(list.GetRows(), func(row *snapshotv1.Row) bool { return row.GetShrunkFrom() == 0 })
 	if len(rows) == 0 {
-		return fault.New(fault.Conflict, "no backup of %.200s has shrunk", strings.Join(req.GetSelector(), " ")).Try("warren snapshots")
+		ofPlan := onlyIf(req.GetPlan() != "", " under a plan named "+quoted(req.GetPlan()))
+		return fault.New(fault.Conflict, "no backup of %.200s%.200s has shrunk", strings.Join(req.GetSelector(), " "), ofPlan).Try("warren snapshots")
 	}
 	for _, row := range rows {
 		a.say("%s: %s.", printable(row.GetDevice()+", "+row.GetPlan()), shrinkage(row))
