@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/document"
 	"warren/consensus/state"
 	"warren/consensus/trust"
@@ -21,6 +22,7 @@ import (
 	"warren/node/host"
 	"warren/node/plan"
 	"warren/node/problem"
+	"warren/node/records"
 )
 
 // controllerHost implements host.Controller: the services that features, such as monitoring and
@@ -166,10 +168,12 @@ func (h *controllerHost) documentService() documents.Service {
 	return documents.Service{Keeper: h.documents, Roster: h.Roster, View: h.member.view, AwaitsMembers: h.AwaitsMembers, Unheard: h.unheard}
 }
 
-// listRoutes returns the route of the document store, and the features' routes.
+// listRoutes returns the routes of the core's services, and those of the features.
 func (h *controllerHost) listRoutes() []controller.Route {
 	path, store := rpc.Service(fleetv1connect.RegisterDocumentStoreServiceHandler).Handler(h.documentService(), controller.Options()...)
-	routes := []controller.Route{{Path: path, Access: controller.People, Handler: store}}
+	renames := records.RenameService{Roster: h.Roster, View: h.member.view, Dependents: h.member.cfg.Features.RenamingUnfiltered}
+	renamePath, renameHandler := rpc.Service(warrenv1connect.RegisterRenameServiceHandler).Handler(renames, controller.Options()...)
+	routes := []controller.Route{{Path: path, Access: controller.People, Handler: store}, {Path: renamePath, Access: controller.People, Handler: renameHandler}}
 	for _, f := range h.member.cfg.Features {
 		if f.Controller != nil {
 			routes = append(routes, f.Controller()...)

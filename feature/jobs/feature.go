@@ -82,7 +82,7 @@ func (js *Jobs) Feature() host.Feature {
 		Download: js.openPublished,
 
 		Offboarding: host.Offboarding{Replaced: js.jobsOfReplaced, Stage: host.AfterPolicy, Left: js.listProposalsOf},
-		Renaming:    js.jobsNaming,
+		Renaming:    js.jobsNaming, RenamingUnfiltered: js.allJobsNaming,
 	}
 }
 

@@ -5,19 +5,30 @@ import (
 	"slices"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/api/warren/job/v1/jobv1connect"
 	"warren/consensus/command"
 	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
+	"warren/node/controller"
 	"warren/node/records"
 )
 
 // jobsNaming lists the standing jobs that would lose machines by a rename. None can follow, since a job
 // runs with its author's rights and may need a second signature.
-func (js *Jobs) jobsNaming(ctx context.Context, r records.Rename) (dependents []records.Dependent, _ error) {
+func (js *Jobs) jobsNaming(ctx context.Context, r records.Rename) ([]records.Dependent, error) {
+	return js.jobsNamingIn(ctx, js.jobStore(), r)
+}
+
+// allJobsNaming is jobsNaming for all jobs that this controller has.
+func (js *Jobs) allJobsNaming(ctx context.Context, r records.Rename) ([]records.Dependent, error) {
+	return js.jobsNamingIn(ctx, controller.Client(unfiltered{js.Monitoring.HTTPClient()}, jobv1connect.NewJobStoreServiceClient), r)
+}
+
+func (js *Jobs) jobsNamingIn(ctx context.Context, store jobv1connect.JobStoreServiceClient, r records.Rename) (dependents []records.Dependent, _ error) {
 	if len(js.machine.View.ControllersBefore(command.JobsSince)) > 0 { // then there are none
 		return nil, nil
 	}
-	stored, err := js.jobStore().List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed, ExtendedSchedules: true, ManyDevices: true})
+	stored, err := store.List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed, ExtendedSchedules: true, ManyDevices: true})
 	if err != nil {
 		return nil, err
 	}

@@ -27,6 +27,7 @@ import (
 	"warren/node/fault"
 	"warren/node/host"
 	"warren/node/presence"
+	"warren/node/records"
 )
 
 // Jobs is what monitoring shows of the jobs on this machine.
@@ -127,8 +128,11 @@ func Feature(jobs Jobs, backups Backups, telemetry *embedded.Image) (host.Featur
 		Documents:   map[string]host.DocumentKind{fleet.ReceiversDocument: m.settings.ReceiversKind()},
 		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: m.settings.Left, Signed: m.settings.Signed},
 		Renaming:    m.settings.Dependents,
-		LastSeen:    func(node string) time.Time { return m.catalog.LastSeen(node) },
-		Chassis:     func(node string) string { return Storage{m}.Hardware(node).GetChassis() },
+		RenamingUnfiltered: func(_ context.Context, r records.Rename) ([]records.Dependent, error) {
+			return m.settings.DependentsIn(m.controller.Refresh(), r)
+		},
+		LastSeen: func(node string) time.Time { return m.catalog.LastSeen(node) },
+		Chassis:  func(node string) string { return Storage{m}.Hardware(node).GetChassis() },
 	}, Storage{m}
 }
 

@@ -114,6 +114,9 @@ const (
 	LoanOut         Code = "loan-out"         // the row, the loan
 )
 
+// NamedByHidden refuses a manager's rename of a machine.
+const NamedByHidden Code = "named-by-hidden" // name
+
 // NameHeld tells a joining machine that the name it asked for is still reserved.
 const NameHeld Code = "name-held" // name, a free name
 

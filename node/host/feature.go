@@ -56,7 +56,10 @@ type Feature struct {
 	Offboarding Offboarding
 	// Renaming lists what the feature has that refers to a site or a machine which the local caller is
 	// about to rename. It changes nothing.
-	Renaming func(context.Context, records.Rename) ([]records.Dependent, error)
+	Renaming Renaming
+	// RenamingUnfiltered is called on a controller for a manager's rename of a machine. It lists the
+	// dependents whoever may see them, and none of them is followed.
+	RenamingUnfiltered Renaming
 	// Problems returns what only the local caller may be told of in a status, unlike a part's problems,
 	// which every local user sees. It may ask a controller, for about two seconds.
 	Problems func(context.Context) []problem.Problem
@@ -97,6 +100,9 @@ type Feature struct {
 	// LocalAPI.Feature sets it.
 	localAPI *LocalAPI
 }
+
+// Renaming lists the dependents of a rename.
+type Renaming func(context.Context, records.Rename) ([]records.Dependent, error)
 
 // DocumentKind implements DocumentService for a kind that has a single document, which cannot be
 // read or written verbatim. The functions act for the local caller, and are called after Open.
@@ -162,12 +168,22 @@ func (all Features) Sessions() (own, onHosts []session.Kind) {
 }
 
 // Renaming returns the dependents of a rename in all features.
-func (all Features) Renaming(ctx context.Context, r records.Rename) (out []records.Dependent, _ error) {
+func (all Features) Renaming(ctx context.Context, r records.Rename) ([]records.Dependent, error) {
+	return all.dependents(ctx, r, func(f Feature) Renaming { return f.Renaming })
+}
+
+// RenamingUnfiltered returns the dependents of a rename that all features know on a controller.
+func (all Features) RenamingUnfiltered(ctx context.Context, r records.Rename) ([]records.Dependent, error) {
+	return all.dependents(ctx, r, func(f Feature) Renaming { return f.RenamingUnfiltered })
+}
+
+func (all Features) dependents(ctx context.Context, r records.Rename, hookOf func(Feature) Renaming) (out []records.Dependent, _ error) {
 	for _, f := range all {
-		if f.Renaming == nil {
+		list := hookOf(f)
+		if list == nil {
 			continue
 		}
-		dependents, err := f.Renaming(ctx, r)
+		dependents, err := list(ctx, r)
 		if err != nil {
 			return nil, err
 		}

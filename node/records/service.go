@@ -110,7 +110,8 @@ func (s Service) Change(ctx context.Context, req *warrenv1.ChangeRecordsRequest)
 
 // dependentsOf lists what has to follow the renames in an amendment, for a caller who may sign it.
 func (m *Machines) dependentsOf(ctx context.Context, a Amendment, before *trust.Log) ([]Dependent, error) {
-	if who, _ := m.Caller.Who(ctx); !who.Admin && len(who.Mandates) == 0 {
+	who, _ := m.Caller.Who(ctx)
+	if !who.Admin && len(who.Mandates) == 0 {
 		return nil, nil
 	}
 
@@ -118,7 +119,11 @@ func (m *Machines) dependentsOf(ctx context.Context, a Amendment, before *trust.
 	if err != nil {
 		return nil, err
 	}
-	return m.Editor.Dependents(ctx, renames...)
+	dependents, err := m.Editor.Dependents(ctx, renames...)
+	if err == nil && !who.Admin {
+		err = m.Editor.checkHiddenDependents(ctx, renames)
+	}
+	return dependents, err
 }
 
 // resolveEdit returns a copy of e with NodeIDs in place of its selector, and with the customer's

@@ -24,6 +24,95 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type CheckRenameRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name that the machine has now.
+	Device        string `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`
+	Name          string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckRenameRequest) Reset() {
+	*x = CheckRenameRequest{}
+	mi := &file_warren_v1_records_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckRenameRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckRenameRequest) ProtoMessage() {}
+
+func (x *CheckRenameRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_records_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckRenameRequest.ProtoReflect.Descriptor instead.
+func (*CheckRenameRequest) Descriptor() ([]byte, []int) {
+	return file_warren_v1_records_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *CheckRenameRequest) GetDevice() string {
+	if x != nil {
+		return x.Device
+	}
+	return ""
+}
+
+func (x *CheckRenameRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+type CheckRenameResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckRenameResponse) Reset() {
+	*x = CheckRenameResponse{}
+	mi := &file_warren_v1_records_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckRenameResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckRenameResponse) ProtoMessage() {}
+
+func (x *CheckRenameResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_warren_v1_records_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckRenameResponse.ProtoReflect.Descriptor instead.
+func (*CheckRenameResponse) Descriptor() ([]byte, []int) {
+	return file_warren_v1_records_proto_rawDescGZIP(), []int{1}
+}
+
 // RecordEdit is what a person asks for. What is unset stays as it is.
 type RecordEdit struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -48,7 +137,7 @@ type RecordEdit struct {
 
 func (x *RecordEdit) Reset() {
 	*x = RecordEdit{}
-	mi := &file_warren_v1_records_proto_msgTypes[0]
+	mi := &file_warren_v1_records_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -60,7 +149,7 @@ func (x *RecordEdit) String() string {
 func (*RecordEdit) ProtoMessage() {}
 
 func (x *RecordEdit) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_records_proto_msgTypes[0]
+	mi := &file_warren_v1_records_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -73,7 +162,7 @@ func (x *RecordEdit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordEdit.ProtoReflect.Descriptor instead.
 func (*RecordEdit) Descriptor() ([]byte, []int) {
-	return file_warren_v1_records_proto_rawDescGZIP(), []int{0}
+	return file_warren_v1_records_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *RecordEdit) GetDevices() []string {
@@ -148,7 +237,7 @@ type PreviewRecordsRequest struct {
 
 func (x *PreviewRecordsRequest) Reset() {
 	*x = PreviewRecordsRequest{}
-	mi := &file_warren_v1_records_proto_msgTypes[1]
+	mi := &file_warren_v1_records_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -160,7 +249,7 @@ func (x *PreviewRecordsRequest) String() string {
 func (*PreviewRecordsRequest) ProtoMessage() {}
 
 func (x *PreviewRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_records_proto_msgTypes[1]
+	mi := &file_warren_v1_records_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -173,7 +262,7 @@ func (x *PreviewRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRecordsRequest.ProtoReflect.Descriptor instead.
 func (*PreviewRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_records_proto_rawDescGZIP(), []int{1}
+	return file_warren_v1_records_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PreviewRecordsRequest) GetEdit() *RecordEdit {
@@ -194,7 +283,7 @@ type PreviewRecordsResponse struct {
 
 func (x *PreviewRecordsResponse) Reset() {
 	*x = PreviewRecordsResponse{}
-	mi := &file_warren_v1_records_proto_msgTypes[2]
+	mi := &file_warren_v1_records_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -206,7 +295,7 @@ func (x *PreviewRecordsResponse) String() string {
 func (*PreviewRecordsResponse) ProtoMessage() {}
 
 func (x *PreviewRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_records_proto_msgTypes[2]
+	mi := &file_warren_v1_records_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -219,7 +308,7 @@ func (x *PreviewRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewRecordsResponse.ProtoReflect.Descriptor instead.
 func (*PreviewRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_records_proto_rawDescGZIP(), []int{2}
+	return file_warren_v1_records_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PreviewRecordsResponse) GetEffect() *RecordEffect {
@@ -248,7 +337,7 @@ type ChangeRecordsRequest struct {
 
 func (x *ChangeRecordsRequest) Reset() {
 	*x = ChangeRecordsRequest{}
-	mi := &file_warren_v1_records_proto_msgTypes[3]
+	mi := &file_warren_v1_records_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -260,7 +349,7 @@ func (x *ChangeRecordsRequest) String() string {
 func (*ChangeRecordsRequest) ProtoMessage() {}
 
 func (x *ChangeRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_records_proto_msgTypes[3]
+	mi := &file_warren_v1_records_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -273,7 +362,7 @@ func (x *ChangeRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRecordsRequest.ProtoReflect.Descriptor instead.
 func (*ChangeRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_warren_v1_records_proto_rawDescGZIP(), []int{3}
+	return file_warren_v1_records_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ChangeRecordsRequest) GetEdit() *RecordEdit {
@@ -300,7 +389,7 @@ type ChangeRecordsResponse struct {
 
 func (x *ChangeRecordsResponse) Reset() {
 	*x = ChangeRecordsResponse{}
-	mi := &file_warren_v1_records_proto_msgTypes[4]
+	mi := &file_warren_v1_records_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -312,7 +401,7 @@ func (x *ChangeRecordsResponse) String() string {
 func (*ChangeRecordsResponse) ProtoMessage() {}
 
 func (x *ChangeRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_records_proto_msgTypes[4]
+	mi := &file_warren_v1_records_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -325,7 +414,7 @@ func (x *ChangeRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRecordsResponse.ProtoReflect.Descriptor instead.
 func (*ChangeRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_warren_v1_records_proto_rawDescGZIP(), []int{4}
+	return file_warren_v1_records_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ChangeRecordsResponse) GetEffect() *RecordEffect {
@@ -365,7 +454,7 @@ type RecordEffect struct {
 
 func (x *RecordEffect) Reset() {
 	*x = RecordEffect{}
-	mi := &file_warren_v1_records_proto_msgTypes[5]
+	mi := &file_warren_v1_records_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -377,7 +466,7 @@ func (x *RecordEffect) String() string {
 func (*RecordEffect) ProtoMessage() {}
 
 func (x *RecordEffect) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_records_proto_msgTypes[5]
+	mi := &file_warren_v1_records_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -390,7 +479,7 @@ func (x *RecordEffect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordEffect.ProtoReflect.Descriptor instead.
 func (*RecordEffect) Descriptor() ([]byte, []int) {
-	return file_warren_v1_records_proto_rawDescGZIP(), []int{5}
+	return file_warren_v1_records_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RecordEffect) GetRecords() []*RecordChange {
@@ -454,7 +543,7 @@ type RecordChange struct {
 
 func (x *RecordChange) Reset() {
 	*x = RecordChange{}
-	mi := &file_warren_v1_records_proto_msgTypes[6]
+	mi := &file_warren_v1_records_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -466,7 +555,7 @@ func (x *RecordChange) String() string {
 func (*RecordChange) ProtoMessage() {}
 
 func (x *RecordChange) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_records_proto_msgTypes[6]
+	mi := &file_warren_v1_records_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -479,7 +568,7 @@ func (x *RecordChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordChange.ProtoReflect.Descriptor instead.
 func (*RecordChange) Descriptor() ([]byte, []int) {
-	return file_warren_v1_records_proto_rawDescGZIP(), []int{6}
+	return file_warren_v1_records_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RecordChange) GetId() string {
@@ -516,7 +605,7 @@ type FieldChange struct {
 
 func (x *FieldChange) Reset() {
 	*x = FieldChange{}
-	mi := &file_warren_v1_records_proto_msgTypes[7]
+	mi := &file_warren_v1_records_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -528,7 +617,7 @@ func (x *FieldChange) String() string {
 func (*FieldChange) ProtoMessage() {}
 
 func (x *FieldChange) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_records_proto_msgTypes[7]
+	mi := &file_warren_v1_records_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -541,7 +630,7 @@ func (x *FieldChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
 func (*FieldChange) Descriptor() ([]byte, []int) {
-	return file_warren_v1_records_proto_rawDescGZIP(), []int{7}
+	return file_warren_v1_records_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FieldChange) GetField() string {
@@ -583,7 +672,7 @@ type AccessChange struct {
 
 func (x *AccessChange) Reset() {
 	*x = AccessChange{}
-	mi := &file_warren_v1_records_proto_msgTypes[8]
+	mi := &file_warren_v1_records_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -595,7 +684,7 @@ func (x *AccessChange) String() string {
 func (*AccessChange) ProtoMessage() {}
 
 func (x *AccessChange) ProtoReflect() protoreflect.Message {
-	mi := &file_warren_v1_records_proto_msgTypes[8]
+	mi := &file_warren_v1_records_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -608,7 +697,7 @@ func (x *AccessChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessChange.ProtoReflect.Descriptor instead.
 func (*AccessChange) Descriptor() ([]byte, []int) {
-	return file_warren_v1_records_proto_rawDescGZIP(), []int{8}
+	return file_warren_v1_records_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AccessChange) GetWho() string {
@@ -657,7 +746,11 @@ var File_warren_v1_records_proto protoreflect.FileDescriptor
 
 const file_warren_v1_records_proto_rawDesc = "" +
 	"\n" +
-	"\x17warren/v1/records.proto\x12\twarren.v1\x1a\x17warren/v1/meaning.proto\"\xb8\x02\n" +
+	"\x17warren/v1/records.proto\x12\twarren.v1\x1a\x17warren/v1/meaning.proto\"@\n" +
+	"\x12CheckRenameRequest\x12\x16\n" +
+	"\x06device\x18\x01 \x01(\tR\x06device\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"\x15\n" +
+	"\x13CheckRenameResponse\"\xb8\x02\n" +
 	"\n" +
 	"RecordEdit\x12\x18\n" +
 	"\adevices\x18\x01 \x03(\tR\adevices\x12\x17\n" +
@@ -712,7 +805,9 @@ const file_warren_v1_records_proto_rawDesc = "" +
 	"\x04text\x18\x06 \x01(\tR\x04text2\xac\x01\n" +
 	"\rRecordService\x12N\n" +
 	"\aPreview\x12 .warren.v1.PreviewRecordsRequest\x1a!.warren.v1.PreviewRecordsResponse\x12K\n" +
-	"\x06Change\x12\x1f.warren.v1.ChangeRecordsRequest\x1a .warren.v1.ChangeRecordsResponseB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
+	"\x06Change\x12\x1f.warren.v1.ChangeRecordsRequest\x1a .warren.v1.ChangeRecordsResponse2W\n" +
+	"\rRenameService\x12F\n" +
+	"\x05Check\x12\x1d.warren.v1.CheckRenameRequest\x1a\x1e.warren.v1.CheckRenameResponseB\x1fZ\x1dwarren/api/warren/v1;warrenv1b\x06proto3"
 
 var (
 	file_warren_v1_records_proto_rawDescOnce sync.Once
@@ -726,37 +821,41 @@ func file_warren_v1_records_proto_rawDescGZIP() []byte {
 	return file_warren_v1_records_proto_rawDescData
 }
 
-var file_warren_v1_records_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_warren_v1_records_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_warren_v1_records_proto_goTypes = []any{
-	(*RecordEdit)(nil),             // 0: warren.v1.RecordEdit
-	(*PreviewRecordsRequest)(nil),  // 1: warren.v1.PreviewRecordsRequest
-	(*PreviewRecordsResponse)(nil), // 2: warren.v1.PreviewRecordsResponse
-	(*ChangeRecordsRequest)(nil),   // 3: warren.v1.ChangeRecordsRequest
-	(*ChangeRecordsResponse)(nil),  // 4: warren.v1.ChangeRecordsResponse
-	(*RecordEffect)(nil),           // 5: warren.v1.RecordEffect
-	(*RecordChange)(nil),           // 6: warren.v1.RecordChange
-	(*FieldChange)(nil),            // 7: warren.v1.FieldChange
-	(*AccessChange)(nil),           // 8: warren.v1.AccessChange
-	(*RightChange)(nil),            // 9: warren.v1.RightChange
-	(*HandedKeys)(nil),             // 10: warren.v1.HandedKeys
+	(*CheckRenameRequest)(nil),     // 0: warren.v1.CheckRenameRequest
+	(*CheckRenameResponse)(nil),    // 1: warren.v1.CheckRenameResponse
+	(*RecordEdit)(nil),             // 2: warren.v1.RecordEdit
+	(*PreviewRecordsRequest)(nil),  // 3: warren.v1.PreviewRecordsRequest
+	(*PreviewRecordsResponse)(nil), // 4: warren.v1.PreviewRecordsResponse
+	(*ChangeRecordsRequest)(nil),   // 5: warren.v1.ChangeRecordsRequest
+	(*ChangeRecordsResponse)(nil),  // 6: warren.v1.ChangeRecordsResponse
+	(*RecordEffect)(nil),           // 7: warren.v1.RecordEffect
+	(*RecordChange)(nil),           // 8: warren.v1.RecordChange
+	(*FieldChange)(nil),            // 9: warren.v1.FieldChange
+	(*AccessChange)(nil),           // 10: warren.v1.AccessChange
+	(*RightChange)(nil),            // 11: warren.v1.RightChange
+	(*HandedKeys)(nil),             // 12: warren.v1.HandedKeys
 }
 var file_warren_v1_records_proto_depIdxs = []int32{
-	0,  // 0: warren.v1.PreviewRecordsRequest.edit:type_name -> warren.v1.RecordEdit
-	5,  // 1: warren.v1.PreviewRecordsResponse.effect:type_name -> warren.v1.RecordEffect
-	0,  // 2: warren.v1.ChangeRecordsRequest.edit:type_name -> warren.v1.RecordEdit
-	5,  // 3: warren.v1.ChangeRecordsResponse.effect:type_name -> warren.v1.RecordEffect
-	6,  // 4: warren.v1.RecordEffect.records:type_name -> warren.v1.RecordChange
-	8,  // 5: warren.v1.RecordEffect.access:type_name -> warren.v1.AccessChange
-	9,  // 6: warren.v1.RecordEffect.allowed:type_name -> warren.v1.RightChange
-	9,  // 7: warren.v1.RecordEffect.denied:type_name -> warren.v1.RightChange
-	10, // 8: warren.v1.RecordEffect.keys:type_name -> warren.v1.HandedKeys
-	7,  // 9: warren.v1.RecordChange.fields:type_name -> warren.v1.FieldChange
-	1,  // 10: warren.v1.RecordService.Preview:input_type -> warren.v1.PreviewRecordsRequest
-	3,  // 11: warren.v1.RecordService.Change:input_type -> warren.v1.ChangeRecordsRequest
-	2,  // 12: warren.v1.RecordService.Preview:output_type -> warren.v1.PreviewRecordsResponse
-	4,  // 13: warren.v1.RecordService.Change:output_type -> warren.v1.ChangeRecordsResponse
-	12, // [12:14] is the sub-list for method output_type
-	10, // [10:12] is the sub-list for method input_type
+	2,  // 0: warren.v1.PreviewRecordsRequest.edit:type_name -> warren.v1.RecordEdit
+	7,  // 1: warren.v1.PreviewRecordsResponse.effect:type_name -> warren.v1.RecordEffect
+	2,  // 2: warren.v1.ChangeRecordsRequest.edit:type_name -> warren.v1.RecordEdit
+	7,  // 3: warren.v1.ChangeRecordsResponse.effect:type_name -> warren.v1.RecordEffect
+	8,  // 4: warren.v1.RecordEffect.records:type_name -> warren.v1.RecordChange
+	10, // 5: warren.v1.RecordEffect.access:type_name -> warren.v1.AccessChange
+	11, // 6: warren.v1.RecordEffect.allowed:type_name -> warren.v1.RightChange
+	11, // 7: warren.v1.RecordEffect.denied:type_name -> warren.v1.RightChange
+	12, // 8: warren.v1.RecordEffect.keys:type_name -> warren.v1.HandedKeys
+	9,  // 9: warren.v1.RecordChange.fields:type_name -> warren.v1.FieldChange
+	3,  // 10: warren.v1.RecordService.Preview:input_type -> warren.v1.PreviewRecordsRequest
+	5,  // 11: warren.v1.RecordService.Change:input_type -> warren.v1.ChangeRecordsRequest
+	0,  // 12: warren.v1.RenameService.Check:input_type -> warren.v1.CheckRenameRequest
+	4,  // 13: warren.v1.RecordService.Preview:output_type -> warren.v1.PreviewRecordsResponse
+	6,  // 14: warren.v1.RecordService.Change:output_type -> warren.v1.ChangeRecordsResponse
+	1,  // 15: warren.v1.RenameService.Check:output_type -> warren.v1.CheckRenameResponse
+	13, // [13:16] is the sub-list for method output_type
+	10, // [10:13] is the sub-list for method input_type
 	10, // [10:10] is the sub-list for extension type_name
 	10, // [10:10] is the sub-list for extension extendee
 	0,  // [0:10] is the sub-list for field type_name
@@ -768,16 +867,16 @@ func file_warren_v1_records_proto_init() {
 		return
 	}
 	file_warren_v1_meaning_proto_init()
-	file_warren_v1_records_proto_msgTypes[0].OneofWrappers = []any{}
+	file_warren_v1_records_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_warren_v1_records_proto_rawDesc), len(file_warren_v1_records_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   11,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_warren_v1_records_proto_goTypes,
 		DependencyIndexes: file_warren_v1_records_proto_depIdxs,

@@ -19,7 +19,21 @@ import (
 )
 
 // Dependents lists the settings that refer to a renamed site or machine, among those that the caller may read.
-func (e *Editor) Dependents(ctx context.Context, r records.Rename) (dependents []records.Dependent, _ error) {
+func (e *Editor) Dependents(ctx context.Context, r records.Rename) ([]records.Dependent, error) {
+	return e.dependentsAmong(r, func(kind string) ([]*fleetv1.DocumentVersion, error) { return e.ListIfSupported(ctx, kind) })
+}
+
+// DependentsIn is Dependents for all settings in a controller's roster.
+func (e *Editor) DependentsIn(roster *fleet.Roster, r records.Rename) ([]records.Dependent, error) {
+	return e.dependentsAmong(r, func(kind string) (versions []*fleetv1.DocumentVersion, _ error) {
+		for _, d := range roster.OfKind(kind) {
+			versions = append(versions, &fleetv1.DocumentVersion{Kind: kind, Name: d.GetName(), Body: d.GetBody()})
+		}
+		return versions, nil
+	})
+}
+
+func (e *Editor) dependentsAmong(r records.Rename, list func(kind string) ([]*fleetv1.DocumentVersion, error)) (dependents []records.Dependent, _ error) {
 	for _, kind := range []struct {
 		name        string
 		onlyForSite bool
@@ -37,7 +51,7 @@ func (e *Editor) Dependents(ctx context.Context, r records.Rename) (dependents [
 		if kind.onlyForSite && !r.IsSite {
 			continue
 		}
-		versions, err := e.ListIfSupported(ctx, kind.name)
+		versions, err := list(kind.name)
 		if err != nil && fault.KindOf(err) != fault.Denied {
 			return nil, err
 		}

@@ -16,6 +16,8 @@ import (
 const (
 	// RecordServiceName is the fully-qualified name of the RecordService service.
 	RecordServiceName = "warren.v1.RecordService"
+	// RenameServiceName is the fully-qualified name of the RenameService service.
+	RenameServiceName = "warren.v1.RenameService"
 )
 
 // These constants are the procedure names of the RPCs defined in this package. They're exposed at
@@ -30,6 +32,8 @@ const (
 	RecordServicePreviewProcedure = "/warren.v1.RecordService/Preview"
 	// RecordServiceChangeProcedure is the procedure name of the RecordService's Change RPC.
 	RecordServiceChangeProcedure = "/warren.v1.RecordService/Change"
+	// RenameServiceCheckProcedure is the procedure name of the RenameService's Check RPC.
+	RenameServiceCheckProcedure = "/warren.v1.RenameService/Check"
 )
 
 var (
@@ -136,6 +140,78 @@ func (h recordServiceHandler) change(ctx context.Context, _ connect.Spec, stream
 		return err
 	}
 	res, err := h.svc.Change(ctx, &req)
+	if err != nil {
+		return err
+	}
+	return stream.Send(res)
+}
+
+var (
+	renameServiceCheckSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_v1_records_proto.Services().ByName("RenameService").Methods().ByName("Check"),
+			Procedure:  RenameServiceCheckProcedure,
+		}
+	})
+)
+
+// RenameServiceClient is a client for the warren.v1.RenameService service.
+type RenameServiceClient interface {
+	// Check fails with CONFLICT if anything would lose a machine by its new name. It does not say what,
+	// since that may be hidden from the manager.
+	Check(context.Context, *v1.CheckRenameRequest) (*v1.CheckRenameResponse, error)
+}
+
+// NewRenameServiceClient constructs a client for the warren.v1.RenameService service. Multiple
+// service clients may share a single connect.Client.
+func NewRenameServiceClient(client *connect.Client) RenameServiceClient {
+	return &renameServiceClient{client: client}
+}
+
+// RenameServiceHandler is an implementation of the warren.v1.RenameService service.
+type RenameServiceHandler interface {
+	// Check fails with CONFLICT if anything would lose a machine by its new name. It does not say what,
+	// since that may be hidden from the manager.
+	Check(context.Context, *v1.CheckRenameRequest) (*v1.CheckRenameResponse, error)
+}
+
+// RegisterRenameServiceHandler registers svc as the warren.v1.RenameService implementation on
+// server.
+func RegisterRenameServiceHandler(server *connect.Server, svc RenameServiceHandler) {
+	adapter := renameServiceHandler{svc: svc}
+	server.Register(
+		connect.Method{Spec: renameServiceCheckSpec(), Handler: adapter.check},
+	)
+}
+
+// UnimplementedRenameServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedRenameServiceHandler struct{}
+
+func (UnimplementedRenameServiceHandler) Check(context.Context, *v1.CheckRenameRequest) (*v1.CheckRenameResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, "warren.v1.RenameService.Check is not implemented")
+}
+
+type renameServiceClient struct {
+	client *connect.Client
+}
+
+func (c *renameServiceClient) Check(ctx context.Context, req *v1.CheckRenameRequest) (*v1.CheckRenameResponse, error) {
+	var res v1.CheckRenameResponse
+	if err := c.client.CallUnary(ctx, renameServiceCheckSpec(), req, &res); err != nil {
+		return nil, err
+	}
+	return &res, nil
+}
+
+type renameServiceHandler struct{ svc RenameServiceHandler }
+
+func (h renameServiceHandler) check(ctx context.Context, _ connect.Spec, stream connect.ServerStream) error {
+	var req v1.CheckRenameRequest
+	if err := stream.Receive(&req); err != nil {
+		return err
+	}
+	res, err := h.svc.Check(ctx, &req)
 	if err != nil {
 		return err
 	}

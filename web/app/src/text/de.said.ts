@@ -223,6 +223,10 @@ export const said: Said = {
 	"disk-full": (name) => [`Auf dem Gerät ist kein Platz mehr für „${name}“.`, "Geben Sie dort Speicherplatz frei oder wählen Sie einen Ordner auf einem anderen Laufwerk."],
 	"download-stopped": ["Der Browser hat den Download abgebrochen oder blockiert.", "Prüfen Sie seine Download-Liste und versuchen Sie es erneut."],
 
+	"named-by-hidden": (name) => [
+		`${name} lässt sich nicht umbenennen, weil eine gespeicherte Suche, ein Job, ein Zeitplan oder eine Alarmregel, die Sie nicht sehen, das Gerät nennt.`,
+		"Bitten Sie einen Admin, es umzubenennen.",
+	],
 	"bad-name": (name) => [name ? `Der Name „${name}“ ist nicht gültig.` : "Der Name fehlt.", "Verwenden Sie höchstens 63 Kleinbuchstaben, Ziffern und Bindestriche, am Anfang und Ende keinen Bindestrich."],
 	"bad-tag": (tag) => [`Das Tag „${tag}“ ist nicht gültig.`, "Verwenden Sie höchstens 63 Kleinbuchstaben, Ziffern und Bindestriche, am Anfang und Ende keinen Bindestrich."],
 	"name-held": (name, free) => [`Der Name ${name} ist noch für ein Gerät reserviert, das das Mesh verlassen hat.`, `Wählen Sie einen anderen: ${free} ist frei.`],

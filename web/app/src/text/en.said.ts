@@ -227,6 +227,7 @@ export const said = {
 	"disk-full": (name) => [`The device has no space left for “${name}”.`, "Free some space there, or choose a folder on another disk."],
 	"download-stopped": ["The browser cancelled or blocked the download.", "Check its list of downloads, then try again."],
 
+	"named-by-hidden": (name) => [`${name} cannot be renamed, because a saved search, job, schedule or alert rule that is hidden from you names it.`, "Ask an admin to rename it."],
 	"bad-name": (name) => [name ? `The name “${name}” is not valid.` : "The name is missing.", "Use up to 63 lowercase letters, digits and hyphens, with no hyphen at the start or end."],
 	"bad-tag": (tag) => [`The tag “${tag}” is not valid.`, "Use up to 63 lowercase letters, digits and hyphens, with no hyphen at the start or end."],
 	"name-held": (name, free) => [`The name ${name} is still reserved for a machine that left.`, `Choose another one: ${free} is free.`],
