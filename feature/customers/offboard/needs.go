@@ -67,7 +67,6 @@ type Nodes interface {
 
 // Records is the part of RecordService that gives a machine the name and tags of another.
 type Records interface {
-	Preview(context.Context, *warrenv1.PreviewRecordsRequest) (*warrenv1.PreviewRecordsResponse, error)
 	Change(context.Context, *warrenv1.ChangeRecordsRequest) (*warrenv1.ChangeRecordsResponse, error)
 }
 

@@ -12,6 +12,7 @@ import (
 	"warren/mesh/identity"
 	"warren/node/directory"
 	"warren/node/fault"
+	"warren/node/records"
 )
 
 // replacement gives a newer machine what an old one had.
@@ -213,14 +214,12 @@ func (r *replacement) planMembership() {
 	}
 }
 
-// checkRename finds what names a member by the name that it is to give up, before the old machine is revoked.
-// It tries a free name, since the old one is still taken.
+// checkRename finds what names the successor by the name that it is to give up, before the old machine is revoked.
 func (r *replacement) checkRename(ctx context.Context) error {
-	if r.claim != nil || r.successor.Name == r.old.Name {
+	if r.successor.Name == r.old.Name {
 		return nil
 	}
-	edit := &warrenv1.RecordEdit{Devices: []string{r.successor.ID.String()}, Name: new(r.log().FreeName(r.old.Name, false))}
-	_, err := r.needs.Records.Preview(ctx, &warrenv1.PreviewRecordsRequest{Edit: edit})
+	_, err := r.records.Dependents(ctx, records.Rename{Old: []string{r.successor.Name}, New: r.old.Name, Customer: identity.CustomerCode(r.old.Customer)})
 	return err
 }
 
