@@ -188,7 +188,7 @@ func (s scriptService) Prepare(ctx context.Context, req *jobv1.PrepareScriptRequ
 	}
 	work, err := script.Bind(v, req.GetParameters(), req.GetSecrets(), req.GetArgs())
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "%w", err).Try("warren script show %s", script.Label(v))
+		return nil, fault.New(fault.Invalid, "%w", err).Try("warren script show %s", script.Label(v)).Says(fault.ParametersRefused, err.Error())
 	}
 	byAdmin := slices.ContainsFunc(s.jobs.machine.Trust().Technicians(), func(t trust.Technician) bool { return t.Name == v.GetAuthor() && t.Admin && !t.Revoked })
 	return &jobv1.PreparedScript{
@@ -196,12 +196,13 @@ func (s scriptService) Prepare(ctx context.Context, req *jobv1.PrepareScriptRequ
 	}, nil
 }
 
-// checkParameters refuses the work of a library script whose parameters its header does not allow, and
+// checkParameters refuses the work of a script whose parameters its header does not allow, and
 // otherwise returns it with the header's defaults.
 func checkParameters(work *jobv1.Work) (*jobv1.Work, error) {
 	bound, err := script.Rebind(work)
 	if err != nil {
-		return nil, fault.New(fault.Invalid, "%s cannot be run: %w", work.GetScript().GetName(), err).Try("the parameters that the script's header declares")
+		return nil, fault.New(fault.Invalid, "%s cannot be run: %w", cmp.Or(work.GetScript().GetName(), "the script"), err).
+			Try("the parameters that the script's header declares").Says(fault.ParametersRefused, err.Error())
 	}
 	return bound, nil
 }

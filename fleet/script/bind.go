@@ -116,7 +116,10 @@ func unknownParameter(s *jobv1.LibraryScript, name string) error {
 	for _, p := range s.GetParameters() {
 		names = append(names, p.GetName())
 	}
-	return fmt.Errorf("the script has no parameter %.70q: it takes %s", name, cmp.Or(strings.Join(names, ", "), "none"))
+	if len(names) == 0 {
+		return fmt.Errorf("the script has no parameter %.70q: it takes none", name)
+	}
+	return fmt.Errorf("the script has no parameter %.70q: it takes %s", name, strings.Join(names, ", "))
 }
 
 // BindTest returns the work of one of a script's tests, and the values of its secrets.

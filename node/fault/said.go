@@ -117,6 +117,19 @@ const (
 // NamedByHidden refuses a manager's rename of a machine.
 const NamedByHidden Code = "named-by-hidden" // name
 
+// ParametersRefused says why a script does not take a job's parameters.
+const ParametersRefused Code = "parameters-refused" // the cause in English
+
+// Reasons why the size of a backup is not accepted.
+const (
+	NotShrunk     Code = "not-shrunk"
+	NewerBackup   Code = "newer-backup"
+	NoBackup      Code = "no-backup"
+	NoBackupGrant Code = "no-backup-grant" // verb, the machine's name, user
+	StoreOutdated Code = "store-outdated"  // its machine's name
+	StoreSilent   Code = "store-silent"
+)
+
 // NameHeld tells a joining machine that the name it asked for is still reserved.
 const NameHeld Code = "name-held" // name, a free name
 

@@ -22,7 +22,7 @@ func (s Service) Accept(ctx context.Context, req *snapshotv1.AcceptRequest) (*sn
 	}
 	rows := list.GetRows()
 	if len(rows) != 1 || rows[0].GetShrunkFrom() == 0 {
-		return nil, fault.New(fault.Conflict, "that backup is not marked as shrunk, so there is nothing to accept").Try("warren snapshots")
+		return nil, fault.New(fault.Conflict, "that backup is not marked as shrunk, so there is nothing to accept").Try("warren snapshots").Says(fault.NotShrunk)
 	}
 
 	row := rows[0]
@@ -37,7 +37,8 @@ func (s Service) Accept(ctx context.Context, req *snapshotv1.AcceptRequest) (*sn
 
 	_, err = store.Accept(ctx, permit)
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		return nil, fault.New(fault.Conflict, "%s runs a version of warren that cannot accept a size", row.GetStoreDevice()).Try("warren update %s", row.GetStoreDevice())
+		name := row.GetStoreDevice()
+		return nil, fault.New(fault.Conflict, "%s runs a version of warren that cannot accept a size", name).Try("warren update %s", name).Says(fault.StoreOutdated, name)
 	}
 	return &snapshotv1.AcceptResponse{}, err
 }

@@ -99,10 +99,11 @@ func (p Permit) Authorise(current view.Now, device identity.NodeID, verb policy.
 		return nil
 	}
 	if decision.Missing != "" {
-		return fault.New(fault.Denied, "%.400s", decision.WithMissing()).Try("ask an admin")
+		return fault.New(fault.Denied, "%.400s", decision.WithMissing()).Try("ask an admin").Says(fault.HoldsKeys, string(verb))
 	}
 	d, _ := current.Log.Device(device)
-	return fault.New(fault.Denied, "the policy does not let %s use %s on %s as %.64s", p.Author.Name, verb, d.Name, user).Try("ask an admin")
+	return fault.New(fault.Denied, "the policy does not let %s use %s on %s as %.64s", p.Author.Name, verb, d.Name, user).
+		Try("ask an admin").Says(fault.NoBackupGrant, string(verb), d.Name, user)
 }
 
 // AuthoriseDeletion returns the machine whose repository the permit names. It fails unless an admin has

@@ -247,7 +247,7 @@ func (c *Controller) relay(w http.ResponseWriter, r *http.Request) {
 		},
 		Transport: controller.RoundTripper(c.member.Do),
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
-			rpc.WriteError(w, r, fault.Wire(fault.New(fault.Unavailable, "the store does not answer").Try("again when its machine is online")))
+			rpc.WriteError(w, r, fault.Wire(fault.New(fault.Unavailable, "the store does not answer").Try("again when its machine is online").Says(fault.StoreSilent)))
 		},
 	}
 	proxy.ServeHTTP(w, r)

@@ -212,7 +212,7 @@ func (s *Stores) authorise(ctx context.Context, statement *warrenv1.Statement, w
 	current := s.member.Host.Machine.View.Now()
 	ownerID, _, validName := signed.ParseRepositoryName(req.GetRepository())
 	owner, _ := current.Log.Device(ownerID)
-	errNoBackup := fault.New(fault.NotFound, "the store has no such backup").Try("warren snapshots, which says why")
+	errNoBackup := fault.New(fault.NotFound, "the store has no such backup").Try("warren snapshots, which says why").Says(fault.NoBackup)
 	isCurrentRepository := signed.RepositoryName(owner) == req.GetRepository()
 	if !validName || (!isCurrentRepository && !req.Author.Admin) {
 		return req, errNoBackup

@@ -79,7 +79,7 @@ func runsBeforeShrinking(runs []*snapshotv1.Run, size int64) (before []*snapshot
 func acceptSize(runs []*snapshotv1.Run, time, size int64) error {
 	last := len(runs) - 1
 	if last < 0 || runs[last].GetTime() != time || runs[last].GetBytes() != size {
-		return fault.New(fault.Conflict, "the store has another backup as the last one, so nothing was accepted").Try("again after looking at that one")
+		return fault.New(fault.Conflict, "the store has another backup as the last one, so nothing was accepted").Try("again after looking at that one").Says(fault.NewerBackup)
 	}
 
 	for _, earlier := range runs[:last] {

@@ -1,8 +1,10 @@
 import "./browser";
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, it } from "vitest";
+import { de } from "../src/text/de";
 import { sentences } from "../src/text/de.sentences";
-import { inGerman } from "../src/text/sentences";
+import { saidOf } from "../src/text/said";
+import { inGerman } from "../src/text/translator";
 
 const sourceOf = (...folders: string[]): string =>
 	folders.flatMap((folder) => readdirSync(`../../${folder}`).flatMap((file) => (/(?<!_test)\.go$/.test(file) ? readFileSync(`../../${folder}/${file}`, "utf8") : []))).join("\n");
@@ -26,8 +28,14 @@ it("has German for each verdict of posture, each reason of an inventory and each
 	expect(untranslated(sourceOf("feature/customers"), /a\.note\("([^"]+)"/g)).toEqual([]);
 });
 
+it("has German for each refusal of a script's parameters", () => {
+	const [binding = ""] = readFileSync("../../fleet/script/bind.go", "utf8").split("func BindTest");
+	expect(untranslated(binding, /Errorf\("([^"]+)"/g)).toEqual([]);
+	expect(saidOf({ code: "parameters-refused", args: ["the parameter WHO is required"] }, de)?.[0]).toContain("Der Parameter WHO fehlt");
+});
+
 it("translates only what a node says", () => {
-	const source = sourceOf("fleet/posture", "fleet/inventory", "fleet/patch", "fleet/internal/winpkg", "node/diagnostics", "feature/customers", "fleet/vulnerability");
+	const source = sourceOf("fleet/posture", "fleet/inventory", "fleet/patch", "fleet/internal/winpkg", "node/diagnostics", "feature/customers", "fleet/vulnerability", "fleet/script");
 	const counted = /^(1|%d) [a-z ]+$/;
 	expect(Object.keys(sentences).filter((format) => !counted.test(format) && !format.split(verbs).every((part) => source.includes(part)))).toEqual([]);
 });

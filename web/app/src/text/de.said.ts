@@ -1,5 +1,6 @@
 import type { Said, Why } from "./en.said";
 import { moment } from "./moment";
+import { inGerman } from "./translator";
 
 const x11 = "Melden Sie sich dort an, oder starten Sie dort warren up --desktop-user NAME für einen virtuellen Bildschirm.";
 const later = "Versuchen Sie es gleich noch einmal.";
@@ -150,6 +151,15 @@ export const said: Said = {
 	"dates-reversed": (from, to) => [`Das Ende (${to}) liegt vor dem Beginn (${from}).`, "Berichtigen Sie eines der beiden Daten."],
 	"loan-out": (row, loan) => [`${row} gehört zu „${loan}“, und das Gerät ist noch verliehen.`, "Markieren Sie die Ausleihe zuerst als zurückgegeben oder verloren."],
 	"due-passed": (date) => [`Der Rückgabetermin ${date} ist verstrichen.`, "Wählen Sie einen späteren."],
+
+	"parameters-refused": (cause) => [`Das Skript lässt sich nicht ausführen: ${inGerman(cause)}.`, "Berichtigen Sie die Parameter."],
+
+	"not-shrunk": ["Diese Sicherung gilt nicht als viel kleiner, daher gibt es nichts zu akzeptieren."],
+	"newer-backup": ["Inzwischen ist eine weitere Sicherung eingetroffen, daher wurde nichts akzeptiert.", "Sehen Sie sich diese an, und versuchen Sie es erneut."],
+	"no-backup": ["Der Speicher hat diese Sicherung nicht.", "Den Grund nennt die Liste der Sicherungen."],
+	"no-backup-grant": (verb, name, user) => [`Die Richtlinie erlaubt Ihnen „${verb}“ als Benutzer ${user} auf ${name} nicht.`, policy],
+	"store-outdated": (name) => [`Die Version von warren auf ${name} kann keine Größe akzeptieren.`, "Aktualisieren Sie warren dort."],
+	"store-silent": ["Der Speicher antwortet nicht.", "Versuchen Sie es erneut, wenn sein Gerät online ist."],
 
 	"no-mesh": ["Dieses Gerät ist noch in keinem Mesh.", "Erstellen Sie hier eines, oder treten Sie mit einem Einladungslink einem bei."],
 	waiting: (words) => [`Dieses Gerät wartet auf Genehmigung. Seine sechs Wörter sind: ${words}.`, "Ein Admin muss sie vergleichen und den Beitritt genehmigen."],

@@ -1,4 +1,4 @@
-/** German for Go's format strings; see sentences.ts. test/sentences.test.ts compares the keys with the sources. */
+/** German for Go's format strings; see translator.ts. test/sentences.test.ts compares the keys with the sources. */
 
 const counts = {
 	"1 day": "1 Tag",
@@ -214,4 +214,16 @@ const vulnerabilities = {
 	"Microsoft names no fix for its build of Windows in %s": "Microsoft nennt in $1 keine Korrektur für diesen Windows-Build",
 };
 
-export const sentences: Record<string, string> = { ...counts, ...posture, ...inventory, ...checks, ...customers, ...vulnerabilities };
+/** Of fleet/script. */
+const parameters = {
+	"%s is a secret, and cannot be given as a parameter, which others can read": "$1 ist ein Geheimnis und darf kein Parameter sein, den andere lesen können",
+	"%s is not a secret: give it as a parameter": "$1 ist kein Geheimnis, sondern ein gewöhnlicher Parameter",
+	"the parameter %s is required": "Der Parameter $1 fehlt",
+	"the secret %s is required": "Das Geheimnis $1 fehlt",
+	"%s cannot be %.70q: it is one of %s": "$1 kann nicht $2 sein, sondern nur einer der Werte $3",
+	"%s is empty: leave it out to get its default": "$1 ist leer. Lassen Sie den Parameter weg, damit sein Standardwert gilt",
+	"the script has no parameter %.70q: it takes %s": "Es hat keinen Parameter $1, sondern nur $2",
+	"the script has no parameter %.70q: it takes none": "Es hat weder den Parameter $1 noch einen anderen",
+};
+
+export const sentences: Record<string, string> = { ...counts, ...posture, ...inventory, ...checks, ...customers, ...vulnerabilities, ...parameters };

@@ -155,6 +155,15 @@ export const said = {
 	"loan-out": (row, loan) => [`${row} is part of “${loan}”, which is still out.`, "First mark the loan as returned or lost."],
 	"due-passed": (date) => [`The due date ${date} has passed.`, "Choose a later one."],
 
+	"parameters-refused": (cause) => [`The script cannot be run: ${cause}.`, "Correct the parameters."],
+
+	"not-shrunk": ["This backup is not marked as much smaller, so there is nothing to accept."],
+	"newer-backup": ["Another backup has arrived meanwhile, so nothing was accepted.", "Look at that one, and try again."],
+	"no-backup": ["The store has no such backup.", "The list of backups says why."],
+	"no-backup-grant": (verb, name, user) => [`The policy does not allow you “${verb}” as user ${user} on ${name}.`, "Ask an admin."],
+	"store-outdated": (name) => [`The version of warren on ${name} cannot accept a size.`, "Update warren there."],
+	"store-silent": ["The store does not answer.", "Try again when its machine is online."],
+
 	"no-mesh": ["This machine is not in a mesh yet.", "Create one here, or join one with an invite link."],
 	waiting: (words) => [`This machine is waiting for approval. Its six words are: ${words}.`, "An admin has to compare them and approve it."],
 	starting: ["The node is starting.", later],
