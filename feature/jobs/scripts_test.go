@@ -41,7 +41,7 @@ func TestScriptsDoNotTrustTheController(t *testing.T) {
 	}
 }
 
-func TestEveryJobChecksTheParametersOfALibraryScript(t *testing.T) {
+func TestEveryJobChecksTheParametersThatItsScriptDeclares(t *testing.T) {
 	t.Parallel()
 	const text = `# --- warren
 # parameters:
@@ -66,7 +66,10 @@ echo "$WHO"`
 		{"free-disk-space.sh", nil, "WHO is required"}, // a starter script has no version
 		{"greet@1.sh", values{"WHO": "ann"}, "map[MODE:list TOKEN: WHO:ann]"},
 		{"greet@1.sh", values{"WHO": "ann", "MODE": "cancel", "TOKEN": ""}, "map[MODE:cancel TOKEN: WHO:ann]"},
-		{"local.sh", values{"ANY": "thing"}, "map[ANY:thing]"},
+		{"local.sh", values{"ANY": "thing"}, "WHO is required"},
+		{"", values{"WHO": "ann", "MODE": "bogus"}, `MODE cannot be "bogus"`},
+		{"local.sh", values{"WHO": "ann", "TOKEN": "plain"}, "TOKEN is a secret"},
+		{"local.sh", values{"WHO": "ann", "ANY": "thing"}, "map[ANY:thing MODE:list TOKEN: WHO:ann]"},
 	} {
 		work := &jobv1.Work{What: &jobv1.Work_Script{Script: &jobv1.Script{Name: c.name, Text: []byte(text)}}, Parameters: c.parameters}
 		d, err := jobsOf(w).draftJob(ctx, &jobv1.Spec{Selector: []string{"web"}, User: "root", Work: work}, false)
@@ -74,7 +77,7 @@ echo "$WHO"`
 		if err == nil {
 			got = fmt.Sprint(d.Work.GetParameters())
 		}
-		if !strings.Contains(got, c.want) || err != nil && fault.KindOf(err) != fault.Invalid {
+		if !strings.Contains(got, c.want) || err != nil && (fault.KindOf(err) != fault.Invalid || fault.Of(err).Said.Code != fault.ParametersRefused) {
 			t.Errorf("%+v: %s", c, got)
 		}
 	}

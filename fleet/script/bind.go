@@ -63,18 +63,12 @@ func Bind(s *jobv1.LibraryScript, values map[string]string, secrets, args []stri
 	return work, nil
 }
 
-// Rebind checks the work of a library script as Bind does, by the header in the work's own text, and gives
-// it with the defaults filled in. It needs no library, and returns any other work as it is.
+// Rebind checks the work of a script as Bind does, by the header in the work's own text, and gives it with
+// the defaults filled in. It needs no library, and returns work without a readable header as it is.
 func Rebind(work *jobv1.Work) (*jobv1.Work, error) {
-	program := work.GetScript()
-	extension := Extension(program.GetName())
-	label := strings.TrimSuffix(program.GetName(), extension)
-	if !versionedLabel.MatchString(label) && Starter(label) == nil {
+	s := declaredBy(work)
+	if s == nil {
 		return work, nil
-	}
-	s, err := Parse(extension, string(program.GetText()))
-	if err != nil {
-		return work, nil // the library has no such script, so a file only has a name like one
 	}
 
 	values := maps.Clone(work.GetParameters())
@@ -93,6 +87,30 @@ func Rebind(work *jobv1.Work) (*jobv1.Work, error) {
 	work = proto.CloneOf(work)
 	work.Parameters = bound.GetParameters()
 	return work, nil
+}
+
+// declaredBy returns what the header of a work's script declares, or nil. A file that is not from the
+// library takes further variables, and any of its parameters may be sealed.
+func declaredBy(work *jobv1.Work) *jobv1.LibraryScript {
+	program := work.GetScript()
+	text, err := Decode(program.GetText())
+	if err != nil {
+		return nil
+	}
+	extension := Extension(program.GetName())
+	s, err := Parse(extension, text)
+	if err != nil || !s.GetDeclared() {
+		return nil
+	}
+
+	label := strings.TrimSuffix(program.GetName(), extension)
+	if isFile := !versionedLabel.MatchString(label) && Starter(label) == nil; isFile {
+		s.Declared = false
+		s.Parameters = slices.DeleteFunc(s.GetParameters(), func(p *jobv1.ScriptParameter) bool {
+			return !p.GetSecret() && slices.Contains(work.GetSecrets(), p.GetName())
+		})
+	}
+	return s
 }
 
 // versionedLabel matches the Label of a script that is no starter script.
