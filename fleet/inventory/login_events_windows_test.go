@@ -24,6 +24,28 @@ func TestTheRealSecurityLogIsReadOrNamed(t *testing.T) {
 	}
 }
 
+func TestTheSecondKeyFileIsNotNewAfterAnUpgrade(t *testing.T) {
+	profiles := t.TempDir()
+	for _, name := range []string{`ann\.ssh\authorized_keys`, `bob\.ssh\authorized_keys2`} {
+		check(t, os.MkdirAll(filepath.Dir(filepath.Join(profiles, name)), 0o700))
+		check(t, os.WriteFile(filepath.Join(profiles, name), []byte("ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIA==\r\n"), 0o600))
+	}
+
+	req := request{keys: map[string]string{}}
+	for _, want := range [][]string{{"ann"}, {"ann", "bob"}} {
+		r, err := readWindowsKeys(t.TempDir(), profiles, req)
+		check(t, err)
+		var mayBeNew []string
+		for _, subject := range slices.Sorted(maps.Keys(r.facts[0].values)) {
+			if !r.facts[0].firstRead[subject] {
+				mayBeNew = append(mayBeNew, strings.Fields(subject)[0])
+			}
+		}
+		equal(t, mayBeNew, want)
+		req.last.Kept = r.Kept
+	}
+}
+
 func TestKeysOfOpenSSHForWindows(t *testing.T) {
 	data := t.TempDir()
 	profiles := t.TempDir()

@@ -38,8 +38,8 @@ type keyFile struct {
 	path string
 	// home is empty unless the file lies in the owner's home folder.
 	home string
-	// isConfigured tells that it is not among sshd's defaults.
-	isConfigured bool
+	// isNewlyWatched tells that an older version may not have read it.
+	isNewlyWatched bool
 }
 
 // sshKeys reads the authorized_keys files of local accounts, and of other folders in /home,
@@ -70,7 +70,7 @@ func (m machine) readUsersKeys(folder string, users [][]string, files []keyFile,
 	for _, pattern := range slices.Concat(defaults, configured) {
 		for _, u := range users {
 			f := keyFileOf(pattern, u[0], u[2], u[5])
-			f.isConfigured = !slices.Contains(defaults, pattern)
+			f.isNewlyWatched = !slices.Contains(defaults, pattern)
 			if pattern != "none" && isAbsolute(f.path) && !seen[f.path] {
 				seen[f.path] = true
 				files = append(files, f)
@@ -120,7 +120,7 @@ func (m machine) readKeyFiles(files []keyFile, req request) (reading, error) {
 		for fingerprint, description := range inFile {
 			subject := tidyText(f.owner + " " + fingerprint)
 			keys.values[subject] = description
-			keys.firstRead[subject] = wasNeverRead || f.isConfigured && !hasFollowed
+			keys.firstRead[subject] = wasNeverRead || f.isNewlyWatched && !hasFollowed
 		}
 
 		if err == nil || isAbsent(err) && (f.home == "" || m.has(f.home)) {

@@ -28,13 +28,15 @@ func readWindowsKeys(data, profiles string, req request) (reading, error) {
 		return reading{}, err
 	}
 
+	settings := filepath.ToSlash(filepath.Join(data, "ssh"))
+	files := []keyFile{{owner: "Administrators", path: settings + "/administrators_authorized_keys"}}
 	var users [][]string
 	for _, folder := range folders {
 		if folder.Type().IsDir() { // "All Users" and "Default User" are links
-			users = append(users, []string{folder.Name(), "", "", "", "", filepath.ToSlash(filepath.Join(profiles, folder.Name()))})
+			home := filepath.ToSlash(filepath.Join(profiles, folder.Name()))
+			users = append(users, []string{folder.Name(), "", "", "", "", home})
+			files = append(files, keyFile{owner: folder.Name(), path: home + "/.ssh/authorized_keys2", home: home, isNewlyWatched: true})
 		}
 	}
-	settings := filepath.ToSlash(filepath.Join(data, "ssh"))
-	admins := keyFile{owner: "Administrators", path: settings + "/administrators_authorized_keys"}
-	return machine{}.readUsersKeys(settings, users, []keyFile{admins}, req)
+	return machine{}.readUsersKeys(settings, users, files, req)
 }
