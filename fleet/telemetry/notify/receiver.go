@@ -124,7 +124,8 @@ func (p *parser) digestKeys(n *yaml.Node, ignored ...string) string {
 }
 
 // opensTickets reports whether the receiver is the help desk. A silence holds back only the start of an
-// alert from it, since an end that it missed would leave the ticket open.
+// alert that fires under it. An end that the desk missed would leave the ticket open. So could a start that
+// is dropped from the backlog, since a failed attempt may have opened the ticket.
 func (r *receiver) opensTickets() bool { return r.kind == "desk" }
 
 // ticketsSince reads the time that the machine which signed the file has put there. An older

@@ -153,6 +153,28 @@ func TestTheDeskHearsOfAnEndUnderASilenceFromANewLeaderForItsFirstCustomer(t *te
 	})
 }
 
+// A failed attempt may have opened the ticket, so dropping the start would leave that open.
+func TestAStartThatWaitsForTheDeskIsFollowedByItsEndUnderASilence(t *testing.T) {
+	inCluster(t, "receivers: [{name: help, desk: true}]\nroutes: [{to: help}]", func(c *cluster) {
+		c.respond(refuse)
+		c.see(fires("disk"))
+		c.expect(soon)
+		c.see(fires("disk", silenced))
+		c.expect(time.Minute)
+
+		c.kill("b")
+		c.leader = "c"
+		c.see(fires("disk", silenced, over))
+		c.expect(time.Minute)
+
+		c.respond(nil)
+		c.expect(2*time.Minute, "c to help: firing disk", "c to help: resolved disk")
+		if last := c.attempt(len(c.attempts) - 1); last.status() != resolved {
+			c.t.Error("the start has come after the end")
+		}
+	})
+}
+
 func TestABouncedAnswerIsListedUntilItReachesTheCorrectedAddress(t *testing.T) {
 	sink := newMailSink(t, "none", "")
 	node := alone(t, sink.settings).tickets(t, fleet.UnfilteredHeader)
