@@ -59,7 +59,7 @@ func (a *app) softwareCommand(action string, cmd *cobra.Command) *cobra.Command 
 	flags.add(cmd)
 	var properties []string
 	if action == "software.install" {
-		cmd.Flags().StringArrayVar(&properties, "property", nil, "give the MSIs the property `NAME=VALUE`, which every technician can read; may be repeated")
+		cmd.Flags().StringArrayVar(&properties, "property", nil, "give the MSIs the property `NAME=VALUE`, which all who may read the job see; may be repeated")
 	}
 	cmd.ValidArgsFunction = a.completeSelector
 	cmd.Args = func(cmd *cobra.Command, args []string) error {

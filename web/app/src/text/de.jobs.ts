@@ -180,7 +180,7 @@ export const de: JobText = {
 		install: "Eines je Zeile: ein Name, NAME=VERSION oder unter Windows eine MSI-Datei, choco:NAME oder winget:ID.",
 		uninstall: "Eines je Zeile. Unter Windows der Name des Programms, wie ihn das Inventar zeigt.",
 		properties: "MSI-Eigenschaften",
-		propertiesNote: "NAME=WERT je Zeile. Alle Techniker können sie lesen.",
+		propertiesNote: "NAME=WERT je Zeile. Wer den Job lesen darf, sieht sie.",
 	},
 	release: {
 		files: "Pakete von warren",

@@ -178,7 +178,7 @@ export const en = {
 		install: "One on each line: a name, NAME=VERSION, or on Windows an MSI, choco:NAME or winget:ID.",
 		uninstall: "One on each line. On Windows, a program's name as its inventory shows it.",
 		properties: "MSI properties",
-		propertiesNote: "NAME=VALUE on each line. Every technician can read them.",
+		propertiesNote: "NAME=VALUE on each line. Whoever may read the job sees them.",
 	},
 	release: {
 		files: "Packages of warren",

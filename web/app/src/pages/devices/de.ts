@@ -7,7 +7,7 @@ export const de: Words = {
 		fields: "Felder",
 		example: "Beispiel:",
 		save: "Suche speichern",
-		saveWhat: "Eine gespeicherte Suche ist eine Gruppe, die von selbst aktuell bleibt. Alle Techniker können sie verwenden, auch für Berichte und Wartungen.",
+		saveWhat: "Eine gespeicherte Suche ist eine Gruppe, die von selbst aktuell bleibt. Sie lässt sich auch für Berichte und Wartungen verwenden.",
 		replaces: "Das ersetzt die gespeicherte Suche mit diesem Namen.",
 		saved: (name) => `Suche als ${name} gespeichert`,
 		alert: "Alarm bei jedem Treffer",

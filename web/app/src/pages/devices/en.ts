@@ -6,7 +6,7 @@ export const en = {
 		fields: "Fields",
 		example: "Example:",
 		save: "Save search",
-		saveWhat: "A saved search is a group that keeps itself current. Every technician can use it, also for reports and maintenance.",
+		saveWhat: "A saved search is a group that keeps itself current. It can also be used for reports and maintenance.",
 		replaces: "This replaces the saved search with that name.",
 		saved: (name: string) => `Search saved as ${name}`,
 		alert: "Alert for each match",
