@@ -98,9 +98,9 @@ func (a *app) act(cmd *cobra.Command, selector []string, work *jobv1.Work, f *ac
 		case f.later() || p.GetNeedsApproval():
 			return a.createJob(ctx, c, spec, p)
 		case p.GetStore():
-			return a.follow(ctx, c, spec, p)
+			return a.follow(ctx, c, spec, p, f)
 		}
-		return a.runNow(ctx, c, spec, p, f.group)
+		return a.runNow(ctx, c, spec, p, f)
 	})(cmd, nil)
 }
 

@@ -29,6 +29,8 @@ type actFlags struct {
 	provide func(context.Context, *client.Local) error
 	// explain, if set, says what the job would change on its targets, before anybody is asked.
 	explain func(ctx context.Context, c *client.Local, targets []*jobv1.Result)
+	// observe, if set, is given the results of a job for which the command has waited.
+	observe func([]*jobv1.Result)
 	// library is the script that act has to fetch.
 	library *jobv1.ScriptRequest
 

@@ -21,7 +21,7 @@ const (
 
 // follow leaves a job to the controllers, shows its progress, and prints how it went.
 // Ctrl-C cancels it as it does a direct job, but an update goes on.
-func (a *app) follow(ctx context.Context, c *client.Local, spec *jobv1.Spec, p *jobv1.PreviewResponse) error {
+func (a *app) follow(ctx context.Context, c *client.Local, spec *jobv1.Spec, p *jobv1.PreviewResponse, f *actFlags) error {
 	ends := make(chan os.Signal, 1)
 	notifyEnds(ends)
 	defer signal.Stop(ends)
@@ -49,6 +49,9 @@ func (a *app) follow(ctx context.Context, c *client.Local, spec *jobv1.Spec, p *
 	}
 	j, results := r.GetJob(), append(r.GetResults(), refused...)
 	a.warnIf(r.GetWarning())
+	if f.observe != nil {
+		f.observe(results)
+	}
 	if a.json {
 		err = a.printJSON(jobResultsJSON{jobJSON: jobOf(j), Results: runResultsOf(results)})
 	} else {

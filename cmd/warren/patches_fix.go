@@ -30,8 +30,12 @@ func (a *app) fixVulnerabilities(cmd *cobra.Command, selector []string, filter *
 	}
 
 	var plan *jobv1.FixPlan
+	var before *jobv1.KnownVulnerabilities
 	err := a.asking(func(ctx context.Context, c *client.Local, _ []string) (err error) {
-		plan, err = c.Patches.PlanFix(ctx, &jobv1.VulnerabilityQuery{Selector: selector, Filter: filter})
+		query := &jobv1.VulnerabilityQuery{Selector: selector, Filter: filter}
+		if plan, err = c.Patches.PlanFix(ctx, query); len(plan.GetJobs()) > 0 {
+			before, err = c.Patches.Vulnerabilities(ctx, query)
+		}
 		return err
 	})(cmd, nil)
 	if err != nil {
@@ -45,12 +49,14 @@ func (a *app) fixVulnerabilities(cmd *cobra.Command, selector []string, filter *
 	}
 
 	var failure error
+	var results []*jobv1.Result
 	for i, job := range plan.GetJobs() {
 		a.sayFixJob(job)
 		action := &jobv1.Action{Name: job.GetAction().GetName(), Args: job.GetAction().GetArgs(), Options: maps.Clone(work.GetAction().GetOptions())}
 		maps.Copy(action.Options, job.GetAction().GetOptions())
 
 		jobFlags := *flags
+		jobFlags.observe = func(ofJob []*jobv1.Result) { results = append(results, ofJob...) }
 		jobFlags.reason = cmp.Or(flags.reason, "fixes "+firstNames(job.GetCves()))
 		if i > 0 && flags.name != "" {
 			jobFlags.name += "-windows"
@@ -63,7 +69,21 @@ func (a *app) fixVulnerabilities(cmd *cobra.Command, selector []string, filter *
 			break
 		}
 	}
-	return failure
+	return cmp.Or(failure, a.explainMissedFixes(before.GetReport(), results))
+}
+
+// explainMissedFixes fails if a job has succeeded on a machine without installing the fix.
+func (a *app) explainMissedFixes(before *fleetv1.VulnerabilityReport, results []*jobv1.Result) error {
+	missed := client.MissedFixes(before, results)
+	if len(missed) == 0 {
+		return nil
+	}
+
+	for _, fix := range missed {
+		a.say("%s is fixed in version %s, which the job did not install on %s.", printable(fix.CVE), printable(fix.Fixed), printable(firstNames(fix.Devices)))
+	}
+	return fault.New(fault.Conflict, "a published fix was not installed; a mirror can be days behind, and Ubuntu offers a new kernel series weeks after it lists it").
+		Try("again later, or check the machine's package sources; for a kernel, install the later series with warren software install")
 }
 
 func checkFixFlags(cmd *cobra.Command) error {

@@ -65,7 +65,7 @@ code is the command's own: 3 if it was denied, 6 if the device is offline, and
 }
 
 // runNow runs a direct job, shows it as it goes, and gives the exit code.
-func (a *app) runNow(ctx context.Context, c *client.Local, spec *jobv1.Spec, p *jobv1.PreviewResponse, group bool) error {
+func (a *app) runNow(ctx context.Context, c *client.Local, spec *jobv1.Spec, p *jobv1.PreviewResponse, f *actFlags) error {
 	ends := make(chan os.Signal, 1)
 	notifyEnds(ends)
 	defer signal.Stop(ends)
@@ -85,7 +85,7 @@ func (a *app) runNow(ctx context.Context, c *client.Local, spec *jobv1.Spec, p *
 			events <- stream.Msg()
 		}
 	}()
-	v := newRunView(a, p, group)
+	v := newRunView(a, p, f.group)
 	interrupt := v.watch(events, ends, func(first bool) {
 		if !first || !cancelled(ctx, c, v.job) {
 			leave() // which cancels too, but unseen
@@ -105,6 +105,9 @@ func (a *app) runNow(ctx context.Context, c *client.Local, spec *jobv1.Spec, p *
 	}
 	if err := v.report(spec); err != nil {
 		return err
+	}
+	if f.observe != nil {
+		f.observe(mapped(v.machines, func(m *runMachine) *jobv1.Result { return m.result }))
 	}
 	if interrupt != nil {
 		return exitCode(128 + signalNumber(interrupt))

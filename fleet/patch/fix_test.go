@@ -47,6 +47,49 @@ func TestAFixNamesPackagesOnLinuxAndGivesWindowsAJobOfItsOwn(t *testing.T) {
 	}
 }
 
+func TestAJobThatSucceedsMayHaveMissedTheFix(t *testing.T) {
+	const meta = "linux-image-generic-hwe-24.04"
+	type finding = fleetv1.VulnerabilityFinding
+	kernel := &finding{Source: "linux-hwe-6.14", Installed: "6.14.0-30.30", Fixed: "6.17", Updates: []string{meta}}
+	glibc := &finding{Source: "glibc", Installed: "1", Fixed: "3", Updates: []string{"libc6", "locales"}}
+	windows := &finding{Source: "windows", Fixed: "10.0.26100.4061"}
+	changed := func(name, before, after string) []*jobv1.Change {
+		return []*jobv1.Change{{Subject: name, Before: before, After: after}}
+	}
+
+	for name, c := range map[string]struct {
+		finding  *finding
+		changes  []*jobv1.Change
+		isMissed bool
+	}{
+		"no kernel is offered":           {kernel, nil, true},
+		"the old series has an update":   {kernel, changed(meta, "6.14.0-36.36", "6.14.0-37.37~24.04.1"), true},
+		"the metapackage has moved":      {kernel, changed(meta, "6.14.0-36.36", "6.17.0-14.14~24.04.1"), false},
+		"another package is updated":     {glibc, changed("vim", "1", "3"), true},
+		"the update is older":            {glibc, changed("libc6", "1", "2"), true},
+		"the fix is installed":           {glibc, changed("libc6", "1", "3"), false},
+		"it is installed beside the old": {glibc, changed("libc6", "1", "1, 3"), false},
+		"the package has other numbers":  {glibc, changed("locales", "0.1", "0.3"), false},
+		"the package is replaced":        {glibc, changed("libc6", "1", ""), false},
+		"Windows is offered nothing":     {windows, nil, true},
+		"Windows is updated":             {windows, changed("KB5058411", "", "installed"), false},
+	} {
+		c.finding.Cve = "CVE-1"
+		c.finding.State = "fixable"
+		c.finding.Machines = []uint32{0, 1, 2}
+		held := &finding{Cve: "CVE-2", State: "held", Updates: []string{"nginx"}, Machines: []uint32{0}}
+		results := []*jobv1.Result{{Node: "WEB", State: jobv1.State_STATE_DONE, Changes: c.changes}, {Node: "DB", State: jobv1.State_STATE_FAILED}}
+
+		var want []MissedFix
+		if c.isMissed {
+			want = []MissedFix{{CVE: "CVE-1", Fixed: c.finding.GetFixed(), Devices: []string{"web"}}}
+		}
+		if diff := cmp.Diff(want, MissedFixes(reportOn("web db later", c.finding, held), results)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
 func TestAFixTakesNoVersionOrOptionFromAController(t *testing.T) {
 	for _, name := range []string{"libc6=1.0", "--purge", ""} {
 		finding := &fleetv1.VulnerabilityFinding{State: "fixable", Updates: []string{name}, Machines: []uint32{0}}

@@ -18,8 +18,12 @@ echo "ok  the package is found"
 until_true says 'firing +critical +VulnerabilityExploited .*box' tech alerts
 echo "ok  and raises the alert"
 
-refused "a job finds no update yet" 0 'box' tech patches apply box --exploited --yes
+refused "a job finds no update yet" 5 'CVE-2030-0001 is fixed in version 1.1, which the job did not install on box' tech patches apply box --exploited --yes
 refused "which closes nothing" 0 'CVE-2030-0001' tech patches vulnerabilities box --by cve
+
+offer lab lock 1.0.1
+refused "nor does an update that is older than the fix" 5 'did not install on box' tech patches apply box --cve CVE-2030-0001 --yes --canary 1
+same "although it is installed" "$(box lock)" 1.0.1
 
 offer lab-security lock 1.1
 offer lab-security paint 2.0

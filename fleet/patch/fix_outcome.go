@@ -1,0 +1,65 @@
+package patch
+
+import (
+	"slices"
+	"strings"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	jobv1 "warren/api/warren/job/v1"
+	"warren/fleet/vulnerability"
+)
+
+// MissedFix is a published fix that a job has not installed.
+type MissedFix struct {
+	CVE string
+	// Fixed is the first version without the vulnerability.
+	Fixed   string
+	Devices []string
+}
+
+// MissedFixes compares the results of PlanFix's jobs with the report from before them. A job succeeds where
+// its packages are up to date, also if the machine's repositories do not offer the fix yet. Only the
+// machines on which it has succeeded are judged.
+func MissedFixes(report *fleetv1.VulnerabilityReport, results []*jobv1.Result) (missed []MissedFix) {
+	done := map[string]*jobv1.Result{}
+	for _, r := range results {
+		if r.GetState() == jobv1.State_STATE_DONE {
+			done[r.GetNode()] = r
+		}
+	}
+
+	for _, finding := range report.GetFindings() {
+		isPlanned := len(finding.GetUpdates()) > 0 || finding.GetSource() == vulnerability.WindowsSource
+		if finding.GetState() != vulnerability.Fixable || !isPlanned {
+			continue
+		}
+
+		var devices []string
+		for _, position := range finding.GetMachines() {
+			m := report.GetMachines()[position]
+			closes := func(c *jobv1.Change) bool { return mayClose(c, finding, m.GetFeed()) }
+			if r := done[m.GetId()]; r != nil && !slices.ContainsFunc(r.GetChanges(), closes) {
+				devices = append(devices, m.GetDevice())
+			}
+		}
+		if len(devices) > 0 {
+			missed = append(missed, MissedFix{CVE: finding.GetCve(), Fixed: finding.GetFixed(), Devices: devices})
+		}
+	}
+	return missed
+}
+
+// mayClose is false if a change is known not to close a finding. Findings have the versions of sources, and
+// a few packages, like the updates of Windows, are numbered in another way.
+func mayClose(c *jobv1.Change, finding *fleetv1.VulnerabilityFinding, feed string) bool {
+	if finding.GetSource() == vulnerability.WindowsSource {
+		return true
+	}
+	if !slices.Contains(finding.GetUpdates(), c.GetSubject()) {
+		return false
+	}
+
+	isNumberedAsSource := c.GetBefore() == finding.GetInstalled() || strings.HasPrefix(c.GetSubject(), "linux-image-")
+	hasFix := func(version string) bool { return vulnerability.HasFix(feed, version, finding.GetFixed()) }
+	return !isNumberedAsSource || c.GetAfter() == "" || slices.ContainsFunc(versionsOf(c.GetAfter()), hasFix)
+}
