@@ -294,6 +294,14 @@ async function vulnerabilities(s, page, warren) {
 	await row(page, "CVE-0000-0001").getByText("1", { exact: true }).waitFor();
 	const [file] = await Promise.all([page.waitForEvent("download"), button(page, "CSV").click()]);
 	assert(/^xray-pc,harbour,fixable,,CVE-0000-0001,/m.test(readFileSync(await file.path(), "utf8")), "the CSV lacks the finding");
+
+	await button(page, "Remove a feed").click();
+	await dialog(page).getByLabel("Feed", { exact: true }).selectOption("CISA KEV");
+	await s.show(page, "remove-feed");
+	await button(dialog(page), "Remove CISA KEV").click();
+	await visible(page, "since CISA's list is missing");
+	const left = JSON.parse(warren("patches", "feeds", "--json")).feeds.map((f) => f.name);
+	assert(left.includes("debian") && !left.includes("kev"), `the feeds that are left are ${left}`);
 }
 
 async function powerShellFields(s, page) {

@@ -1,11 +1,13 @@
-import { Fragment, type ReactElement } from "react";
+import { Fragment, type ReactElement, useState } from "react";
 import { feeds as feedService } from "../../api/patches";
 import { refresh, usePolled } from "../../api/polled";
 import type { Feed, VulnerabilityReport } from "../../gen/vulnerability_pb";
 import { useAct } from "../../lib/act";
 import { word } from "../../text/word";
 import { Answer } from "../../ui/Answer";
+import { Confirm } from "../../ui/Dialog";
 import { Button, Empty, Fault, Name, Note, Time } from "../../ui/parts";
+import { Select } from "../../ui/Select";
 import { page } from "./page";
 import { useJobText } from "./text";
 
@@ -63,6 +65,31 @@ export function FeedAges({ report }: { report: VulnerabilityReport }): ReactElem
 				))}
 				{w.notChecked} {partlyChecked > 0 && w.partlyChecked(partlyChecked)}
 			</p>
+		</>
+	);
+}
+
+/** The button by which an admin removes one of the feeds that the controllers hold. */
+export function RemoveFeed({ feeds }: { feeds: Feed[] }): ReactElement | null {
+	const w = useJobText().vulnerabilities;
+	const [name, setName] = useState<string>();
+	const held = feeds.filter((f) => f.asOf > 0n);
+	if (held.length === 0) {
+		return null;
+	}
+	const remove = async (): Promise<void> => {
+		await feedService.remove({ name });
+		await refresh("vulnerabilities");
+	};
+	return (
+		<>
+			<Button onClick={() => setName(held[0]?.name)}>{w.removeFeed}</Button>
+			{name !== undefined && (
+				<Confirm open close={() => setName(undefined)} title={w.removeFeed} verb={w.removeNamedFeed(word(w.feeds, name))} danger act={remove}>
+					<Select label={w.feed} value={name} set={setName} options={held.map((f) => [f.name, word(w.feeds, f.name)])} />
+					<p>{w.removeFeedWhat}</p>
+				</Confirm>
+			)}
 		</>
 	);
 }

@@ -12,7 +12,7 @@ import { Answer } from "../../ui/Answer";
 import { Chip } from "../../ui/Chip";
 import { Dialog } from "../../ui/Dialog";
 import { Button, Fault, Note, Search } from "../../ui/parts";
-import { FeedAges, NoFeeds } from "./Feeds";
+import { FeedAges, NoFeeds, RemoveFeed } from "./Feeds";
 import { FindingTable } from "./FindingTable";
 import { FixPlan } from "./FixPlan";
 import { useJobText } from "./text";
@@ -83,6 +83,7 @@ export function Vulnerabilities(): ReactElement {
 							<Button icon="save" disabled={busy} onClick={() => void run(save)}>
 								CSV
 							</Button>
+							{isAdmin && <RemoveFeed feeds={report.feeds} />}
 							{report.machines.some((m) => (m.exploited ?? 0) > 0) && <FixExploited selector={selector} />}
 						</div>
 						{error !== null && <Fault error={error} />}
