@@ -1,6 +1,7 @@
 package posture
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -165,7 +166,7 @@ func Judge(s *fleetv1.DeviceSummary, now time.Time) []*fleetv1.PostureCheck {
 		case private(m.Inventory):
 			check.Hint = "ask the machine's owner"
 		case v.byHand != "" || r.byHand != "":
-			check.Hint = v.byHand + r.byHand
+			check.Hint = cmp.Or(v.byHand, r.byHand)
 		case r.id == FirewallDrift:
 			check.Fixable = true
 			check.Hint = "restore the rules, or accept them with warren posture accept"

@@ -32,6 +32,19 @@ func judge(inv *fleetv1.Inventory) []*fleetv1.PostureCheck {
 	return Judge(s, now)
 }
 
+func TestHeldSecurityUpdatesHaveToBeReleasedFirst(t *testing.T) {
+	for _, pending := range []uint32{0, 1} {
+		inv := exemplary()
+		inv.Updates.Security = pending
+		inv.Updates.HeldSecurity = []string{"nginx"}
+		for _, check := range judge(inv) {
+			if check.GetId() == SecurityUpdates && check.GetHint() != "release the held packages, then run warren patches apply --security" {
+				t.Errorf("with %d others pending the hint is %q", pending, check.GetHint())
+			}
+		}
+	}
+}
+
 func TestScoreAndReasons(t *testing.T) {
 	type inventory = fleetv1.Inventory
 	unreadable := func(i *inventory, section string) {

@@ -57,10 +57,13 @@ func securityUpdates(m machine) verdict {
 	switch doubt := SecurityDoubt(u, m.now); {
 	case u == nil:
 		return verdict{}
-	case u.GetSecurity() > 0 && held != "":
-		return found(fail, "%s pending, and others are held back for %s", count(u.GetSecurity(), "security update"), held)
 	case held != "":
-		return found(fail, "security updates are held back for %s", held)
+		v := found(fail, "security updates are held back for %s", held)
+		if u.GetSecurity() > 0 {
+			v = found(fail, "%s pending, and others are held back for %s", count(u.GetSecurity(), "security update"), held)
+		}
+		v.byHand = "release the held packages, then run warren patches apply --security"
+		return v
 	case u.GetSecurity() > 0:
 		return found(fail, "%s pending", count(u.GetSecurity(), "security update"))
 	case windows(m.Inventory) && m.age(u.GetListsTime()) > MaxListAge:

@@ -167,7 +167,7 @@ func germanRules() map[string][2]string {
 		"OutlierMemory":          {"Die Belegung des Arbeitsspeichers von {device} weicht stark von den Geräten mit demselben Tag ab", look},
 		"OutlierDiskWrites":      {"Die Schreiblast von {device} weicht stark von den Geräten mit demselben Tag ab", look},
 		"OutlierTraffic":         {"Der Netzwerkverkehr von {device} weicht stark von den Geräten mit demselben Tag ab", look},
-		"SecurityUpdatesPending": {"Auf {device} stehen Sicherheitsupdates aus: {n}", "Installieren Sie sie."},
+		"SecurityUpdatesPending": {"Auf {device} stehen Sicherheitsupdates aus: {n}", "Geben Sie zurückgehaltene Pakete frei, falls es welche gibt, und installieren Sie die Updates."},
 		"SecurityUpdatesUnknown": {"Ob auf {device} Sicherheitsupdates ausstehen, ist unbekannt", "Den Grund nennt: warren patches"},
 		"RebootPending":          {"{device} braucht einen Neustart, um ein Update abzuschließen", "Starten Sie das Gerät bei Gelegenheit neu."},
 		"BackupMissing":          {"Die Sicherung {thing} von {device} ist seit {n} Stunden nicht gelaufen", "Lesen Sie ihr Protokoll, und starten Sie sie dann."},

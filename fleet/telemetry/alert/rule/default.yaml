@@ -495,7 +495,7 @@ groups:
           severity: warning
         annotations:
           summary: 'Security updates are waiting on {{ $labels.device }}: {{ printf "%.0f" $value }}'
-          action: 'Install them: warren patches apply {{ $labels.device }} --security'
+          action: 'Release any that warren patches lists as held back, then install them: warren patches apply {{ $labels.device }} --security'
 
       - alert: SecurityUpdatesUnknown
         expr: warren_updates_pending and warren_updates_lists_age_seconds unless warren_updates_security_pending

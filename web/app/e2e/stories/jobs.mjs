@@ -203,12 +203,13 @@ async function programs(s, page) {
 	const machine = (name, programs) => ({ record: { id: name, name }, os: "Windows 11", listsTime: time, programs });
 	const program = (name, program, pinned) => ({ name, program, pinned, installed: ["2.43.0"], available: "2.47.1", devices: ["kiosk-1"] });
 	await fake(page, "patch", "PatchService/Pending", "PendingPatchesSchema", {
-		machines: [machine("kiosk-1", { time, outdated: 1, pinned: 1 }), machine("kiosk-2", { time, unknown })],
+		machines: [machine("kiosk-1", { time, outdated: 1, pinned: 1 }), machine("kiosk-2", { time, unknown }), { ...machine("kiosk-3"), os: "Debian 12", heldSecurity: ["nginx"] }],
 		programs: [program("winget:Git.Git", "Git", false), program("choco:jq", hostile[2], true)],
 	});
 	await s.go(page, "#/patches/machines");
 	await page.reload();
 	await page.getByTitle(unknown).waitFor();
+	await visible(page, "security updates held back: nginx");
 	await s.show(page, "patches-windows");
 
 	await page.getByRole("tab", { name: "Programs" }).click();

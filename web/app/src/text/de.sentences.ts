@@ -82,6 +82,7 @@ const posture = {
 	"install the package clamav with warren software install": "Installieren Sie das Paket clamav",
 	"remove the files, and run warren posture scan": "Entfernen Sie die Dateien, und starten Sie warren posture scan",
 	"install them with warren patches apply --security": "Installieren Sie sie auf der Seite „Patches“",
+	"release the held packages, then run warren patches apply --security": "Geben Sie die zurückgehaltenen Pakete auf dem Gerät frei, und installieren Sie die Updates dann auf der Seite „Patches“",
 	"restart it with warren reboot": "Starten Sie das Gerät neu",
 	"check its rules, then switch it on in Windows Security": "Prüfen Sie ihre Regeln, und schalten Sie sie dann in Windows-Sicherheit ein",
 	"switch BitLocker on, or resume it": "Schalten Sie BitLocker ein, oder setzen Sie den Schutz fort",

@@ -85,7 +85,7 @@ tests:
           - exp_labels: {severity: warning, node: web, device: web}
             exp_annotations:
               summary: 'Security updates are waiting on web: 3'
-              action: 'Install them: warren patches apply web --security'
+              action: 'Release any that warren patches lists as held back, then install them: warren patches apply web --security'
 
   - name: security updates that cannot be counted
     interval: 1h

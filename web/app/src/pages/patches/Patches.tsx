@@ -112,6 +112,7 @@ function ByMachine({ machines, securityOnly }: { machines: MachinePatches[]; sec
 				cell: (m) => (
 					<span className="tags">
 						{m.rebootRequired && <Badge tone="warn">{w.rebootRequired}</Badge>}
+						{m.heldSecurity.length > 0 && <Name className="attention warn">{w.held(m.heldSecurity.join(", "))}</Name>}
 						{m.stale && <Badge tone="warn">{w.stale}</Badge>}
 						{m.oldKernels > 0 && <Badge tone="warn">{w.oldKernels(m.oldKernels)}</Badge>}
 						{m.securityReason !== "" && <Name>{`${t.state.unknown}: ${said(m.securityReason)}`}</Name>}

@@ -15,6 +15,7 @@ export const de: Words = {
 		where: "Steht aus auf",
 		lists: "Zuletzt geprüft",
 		rebootRequired: "Neustart nötig",
+		held: (packages) => `Sicherheitsupdates zurückgehalten: ${packages}`,
 		stale: "seit einer Woche ungeprüft",
 		oldKernels: (n) => `${n} ${n === 1 ? "alter" : "alte"} Kernel`,
 		installAll: (n) => `Alle aktualisieren (${n})`,

@@ -14,6 +14,7 @@ export const en = {
 		where: "Waiting on",
 		lists: "Last checked",
 		rebootRequired: "reboot needed",
+		held: (packages: string) => `security updates held back: ${packages}`,
 		stale: "not checked for a week",
 		oldKernels: (n: number) => `${n} old kernel${n === 1 ? "" : "s"}`,
 		installAll: (n: number) => `Update all (${n})`,
