@@ -163,10 +163,13 @@ const (
 	backupPlan      = "practice-files"
 )
 
+// TourFiles is the folder in the demo's directory that the tour backs up.
+const TourFiles = "generated-files"
+
 // planBackup adds a store, and a plan for generated files. It runs while there is one controller,
 // since the first plan copies restic to each. Where restic is missing, the tour goes on without it.
 func (t *tour) planBackup(ctx context.Context) error {
-	files := filepath.Join(t.cfg.Dir, "generated-files")
+	files := filepath.Join(t.cfg.Dir, TourFiles)
 	if err := os.Mkdir(files, 0o700); err != nil {
 		return err
 	}

@@ -269,6 +269,11 @@ func (a *app) introduceTour(s demo.Status) {
 	a.say("  5. Under Remote access, Quick support, make a link and open it as the guest.")
 	a.say("     Your browser warns first, since the tour signs its own certificate.")
 	a.say("  6. Under Automation, review the job that Ben has proposed, and sign it.")
+	if s.Tour.NoBackup == "" {
+		a.say("  7. Lose the practice's files, and back up again under Backups. The backup stays")
+		a.say("     shrunk until you restore them or accept its size:")
+		a.say("     rm %s/appointments-0*", quoted(filepath.Join(s.Dir, demo.TourFiles)))
+	}
 	a.say("")
 	a.say("The address works once, within five minutes. For a new one, in another terminal:")
 	a.say("  eval \"$(%s demo env%s)\"; %s console", exe, folder, exe)

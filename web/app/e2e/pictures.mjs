@@ -91,6 +91,26 @@ const pictures = {
 	},
 };
 
+/** These change the tour, and so come last. */
+const faultPictures = {
+	async undelivered(page, warren) {
+		const address = join(tourDir, "chat-address.txt");
+		writeFileSync(address, "http://127.0.0.1:1/");
+		warren("alerts", "notify", "add", "webhook", "team-chat", "--secret-file", address, "--yes");
+		await go(page, "overview");
+		await visible(page, /team-chat/);
+	},
+	async "backup-shrunk"(page, warren) {
+		const files = join(tourDir, "generated-files");
+		for (const name of readdirSync(files).slice(1)) {
+			rmSync(join(files, name));
+		}
+		warren("snapshots", "take", "dental-server");
+		await go(page, "backups");
+		await visible(page, "Accept the size");
+	},
+};
+
 /** The pictures of a phone under the technician's public name, by the names of their files. */
 async function phonePictures(browser, warren) {
 	const page = await browser.newPage({ ...android, locale: "en-GB", colorScheme: "light", ignoreHTTPSErrors: true });
@@ -143,16 +163,19 @@ async function takePictures(browser, status) {
 	};
 	await until("every machine has read its updates", updatesRead);
 
-	const taken = new Map();
-	for (const [name, open] of Object.entries(pictures)) {
-		await open(page);
-		await until(`${name} has loaded`, async () => (await page.locator(".skeleton").count()) === 0);
-		await page.mouse.move(0, 0);
-		await sleep(1500); // for the cards that load without a skeleton
-		taken.set(fileOf(name), await page.screenshot());
-		console.error(fileOf(name));
-	}
-	return new Map([...taken, ...(await phonePictures(browser, warren))]);
+	const takeAll = async (ways) => {
+		const taken = [];
+		for (const [name, open] of Object.entries(ways)) {
+			await open(page, warren);
+			await until(`${name} has loaded`, async () => (await page.locator(".skeleton").count()) === 0);
+			await page.mouse.move(0, 0);
+			await sleep(1500); // for the cards that load without a skeleton
+			taken.push([fileOf(name), await page.screenshot()]);
+			console.error(fileOf(name));
+		}
+		return taken;
+	};
+	return new Map([...(await takeAll(pictures)), ...(await phonePictures(browser, warren)), ...(await takeAll(faultPictures))]);
 }
 
 /** The names of the files in docs/screens that the README and the manual link to. */
