@@ -132,7 +132,7 @@ func (r Rename) inWords(words []string, prefix string) (out []string, changed bo
 	return out, !slices.Equal(out, words)
 }
 
-// Breaks reports whether a search or a rule file compares a site or a device with the old name, and
+// Breaks reports whether a search or a rule compares a site or a device with the old name, and
 // nowhere with the new one.
 func (r Rename) Breaks(text string) bool {
 	field := `device(?:\s*\.\s*name)?`
@@ -203,7 +203,7 @@ func CheckFollow(what string, dependents []Dependent) error {
 		return nil
 	}
 	return fault.New(fault.Conflict, "%s cannot be renamed, because the new name cannot be put into %s", what, fault.FirstNames(stuck)).
-		Try("again after adding the new name there, or after ending or removing that; or a name that no other site has")
+		Try("again after adding the new name there, or after ending or removing that; or another name")
 }
 
 // Follow gives all dependents their new name. The rename is in force by then, so it goes on after an

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"go.yaml.in/yaml/v3"
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -45,8 +46,8 @@ func (e *Editor) dependentsAmong(r records.Rename, list func(kind string) ([]*fl
 		{document.CustomerReceivers, true, e.inRoutes},
 		{fleet.SilenceDocument, true, e.inWindow},
 		{fleet.ReportDocument, false, e.inSchedule},
-		{fleet.SearchDocument, false, inText},
-		{fleet.RulesDocument, false, inText},
+		{fleet.SearchDocument, false, inSearch},
+		{fleet.RulesDocument, false, inRules},
 	} {
 		if kind.onlyForSite && !r.IsSite {
 			continue
@@ -62,16 +63,31 @@ func (e *Editor) dependentsAmong(r records.Rename, list func(kind string) ([]*fl
 	return dependents, nil
 }
 
-// inText finds the old name in a saved search or in the alert rules. Those are people's own text, which
-// warren does not rewrite.
-func inText(v *fleetv1.DocumentVersion, r records.Rename) []records.Dependent {
-	switch {
-	case !r.Breaks(string(v.GetBody())):
+// inSearch finds the old name in a saved search. Searches and rules are people's own text, which warren
+// does not rewrite.
+func inSearch(v *fleetv1.DocumentVersion, r records.Rename) []records.Dependent {
+	if !r.Breaks(string(v.GetBody())) {
 		return nil
-	case v.GetKind() == fleet.RulesDocument:
-		return []records.Dependent{{What: "the alert rules"}}
 	}
 	return []records.Dependent{{What: records.Describe("saved search", v.GetName())}}
+}
+
+func inRules(v *fleetv1.DocumentVersion, r records.Rename) (dependents []records.Dependent) {
+	var file struct {
+		Groups []struct {
+			Rules []struct{ Alert, Record, Expr string }
+		}
+	}
+	_ = yaml.Unmarshal(v.GetBody(), &file) // it was checked before it was signed
+
+	for _, group := range file.Groups {
+		for _, rule := range group.Rules {
+			if r.Breaks(rule.Expr) {
+				dependents = append(dependents, records.Dependent{What: records.Describe("alert rule", cmp.Or(rule.Alert, rule.Record))})
+			}
+		}
+	}
+	return dependents
 }
 
 func (e *Editor) inThresholds(v *fleetv1.DocumentVersion, r records.Rename) []records.Dependent {
