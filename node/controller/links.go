@@ -261,6 +261,9 @@ func readBody(r *http.Request) ([]byte, error) {
 	return body, err
 }
 
+// TooOld is the reason of an error if the controllers lack the route of a request.
+const TooOld = "controllers-too-old"
+
 // checkServed returns an error if the controller did not serve the request and another controller
 // might.
 func checkServed(res *http.Response) error {
@@ -271,7 +274,8 @@ func checkServed(res *http.Response) error {
 	case res.Header.Get(ServedHeader) != "": // a route has handled it, even if with an error
 		return nil
 	case res.StatusCode == http.StatusNotFound: // an older controller lacks the route
-		return fault.New(fault.Unavailable, "the controllers run a version of warren without monitoring, or too old for this").Try("again once one of them is upgraded")
+		return fault.New(fault.Unavailable, "the controllers run a version of warren without monitoring, or too old for this").
+			Because(TooOld).Try("again once one of them is upgraded")
 	default:
 		return fault.New(fault.Unavailable, "no controller is ready to answer").Try("warren status")
 	}

@@ -3,12 +3,10 @@ package records
 import (
 	"context"
 	"slices"
-	"strings"
-
-	"connectrpc.com/connect/v2"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/consensus/trust"
 	"warren/fleet"
 	"warren/internal/rpc"
 	"warren/mesh/identity"
@@ -31,11 +29,12 @@ type RenameService struct {
 // Check implements RenameService. Both names have to be the manager's to use, so that the answers
 // tell nothing of other customers' machines.
 func (s RenameService) Check(ctx context.Context, req *warrenv1.CheckRenameRequest) (*warrenv1.CheckRenameResponse, error) {
-	d, known := s.View.Now().Log.DeviceByName(req.GetDevice())
+	log := s.View.Now().Log
+	d, known := log.DeviceByName(req.GetDevice())
 	customer := identity.CustomerCode(d.Customer)
-	isManager := slices.Contains(s.Roster().Scope(rpc.RequestHeader(ctx)).Manages, customer)
-	isOwnName := identity.ValidName(req.GetName()) && strings.HasSuffix(req.GetName(), "-"+customer)
-	if !known || !isManager || !isOwnName {
+	caller, _ := log.TechnicianByName(s.Roster().Scope(rpc.RequestHeader(ctx)).Name)
+	allows := func(m trust.Mandate) bool { return m.Customer == customer && m.CheckName(req.GetName()) == nil }
+	if !known || !identity.ValidName(req.GetName()) || !slices.ContainsFunc(log.Mandates(caller.Key), allows) {
 		return nil, fault.New(fault.Denied, "the controller knows of no mandate by which you can rename %.70q to %.70q", req.GetDevice(), req.GetName()).
 			Try("again in a moment, or ask an admin")
 	}
@@ -59,7 +58,7 @@ func (e *Editor) checkHiddenDependents(ctx context.Context, renames []Rename) er
 		}
 		service := controller.Client(e.Documents.Controllers, warrenv1connect.NewRenameServiceClient)
 		_, err := service.Check(ctx, &warrenv1.CheckRenameRequest{Device: r.Old[0], Name: r.New})
-		if err != nil && connect.CodeOf(err) != connect.CodeUnimplemented {
+		if err != nil && fault.Of(err).Reason != controller.TooOld {
 			return err
 		}
 	}

@@ -106,3 +106,17 @@ func (u *format18Upgrade) checkServiceAccount() {
 	u.anna.prints("it was approved", "job", "logs", job)
 	u.proposal = u.bot.propose("acme-gw", "echo", "it was approved")
 }
+
+func TestAManagerRenamesAMachineBesideAnOlderController(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	u := meshOf(t, format18)
+	hq := u.found()
+	hq.must("customers", "add", "acme", "--yes")
+	u.join(hq, "till", "--customer", "acme")
+
+	u.at("jo").exe = u.now
+	jo := u.join(hq, "jo", "--role", "technician")
+	hq.succeeds("technicians", "grant", "jo", "--on", "customer:acme", "--manage", "--yes")
+	jo.succeeds("device", "set", "till", "--name", "shop-acme", "--yes")
+}

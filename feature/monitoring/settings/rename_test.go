@@ -18,11 +18,11 @@ func TestAControllerFindsWhatWouldLoseARenamedMachine(t *testing.T) {
 	}
 	e := Editor{hosttest.New(t).Host.Documents}
 	for d, want := range map[*fleetv1.Document]int{
-		schedule("without-ids", "till", nil):                           1,
-		schedule("expression", `device.name == "till"`, nil):           1,
-		schedule("with-ids", "till", map[string]string{"till": "ab"}):  0,
-		schedule("other", "web", nil):                                  0,
-		{Kind: fleet.RulesDocument, Body: []byte(`up{device="till"}`)}: 1,
+		schedule("without-ids", "till", nil):                                                                       1,
+		schedule("expression", `device.name == "till"`, nil):                                                       1,
+		schedule("with-ids", "till", map[string]string{"till": "ab"}):                                              0,
+		schedule("other", "web", nil):                                                                              0,
+		{Kind: fleet.RulesDocument, Body: []byte(`groups: [{rules: [{alert: Down, expr: 'up{device="till"}'}]}]`)}: 1,
 	} {
 		roster := fleet.NewRoster(&fleetv1.Roster{Documents: []*fleetv1.Document{d}})
 		if got, err := e.DependentsIn(roster, records.Rename{Old: []string{"till"}, New: "shop"}); err != nil || len(got) != want {
