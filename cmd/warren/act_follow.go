@@ -49,7 +49,7 @@ func (a *app) follow(ctx context.Context, c *client.Local, spec *jobv1.Spec, p *
 	}
 	j, results := r.GetJob(), append(r.GetResults(), refused...)
 	a.warnIf(r.GetWarning())
-	if f.observe != nil {
+	if f.observe != nil && r.GetWarning() == "" { // otherwise the results may lack their changes
 		f.observe(results)
 	}
 	if a.json {

@@ -82,8 +82,8 @@ func (a *app) explainMissedFixes(before *fleetv1.VulnerabilityReport, results []
 	for _, fix := range missed {
 		a.say("%s is fixed in version %s, which the job did not install on %s.", printable(fix.CVE), printable(fix.Fixed), printable(firstNames(fix.Devices)))
 	}
-	return fault.New(fault.Conflict, "a published fix was not installed; a mirror can be days behind, and Ubuntu offers a new kernel series weeks after it lists it").
-		Try("again later, or check the machine's package sources; for a kernel, install the later series with warren software install")
+	return fault.New(fault.Conflict, "a published fix was not installed; it may be there already, a mirror can be days behind, and Ubuntu offers a new kernel series weeks after it lists it").
+		Try("warren patches vulnerabilities in a few minutes, on Windows after a reboot; then check the machine's package sources, or install the later kernel series with warren software install")
 }
 
 func checkFixFlags(cmd *cobra.Command) error {

@@ -59,7 +59,7 @@ func mayClose(c *jobv1.Change, finding *fleetv1.VulnerabilityFinding, feed strin
 		return false
 	}
 
-	isNumberedAsSource := c.GetBefore() == finding.GetInstalled() || strings.HasPrefix(c.GetSubject(), "linux-image-")
+	isNumberedAsSource := slices.Contains(versionsOf(c.GetBefore()), finding.GetInstalled()) || strings.HasPrefix(c.GetSubject(), "linux-image-")
 	hasFix := func(version string) bool { return vulnerability.HasFix(feed, version, finding.GetFixed()) }
 	return !isNumberedAsSource || c.GetAfter() == "" || slices.ContainsFunc(versionsOf(c.GetAfter()), hasFix)
 }

@@ -69,6 +69,7 @@ func TestAJobThatSucceedsMayHaveMissedTheFix(t *testing.T) {
 		"the update is older":            {glibc, changed("libc6", "1", "2"), true},
 		"the fix is installed":           {glibc, changed("libc6", "1", "3"), false},
 		"it is installed beside the old": {glibc, changed("libc6", "1", "1, 3"), false},
+		"an older one is added to two":   {glibc, changed("libc6", "0, 1", "0, 1, 2"), true},
 		"the package has other numbers":  {glibc, changed("locales", "0.1", "0.3"), false},
 		"the package is replaced":        {glibc, changed("libc6", "1", ""), false},
 		"Windows is offered nothing":     {windows, nil, true},
