@@ -6,6 +6,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/mesh/gossip"
 	"warren/node/caller"
+	"warren/node/catchup"
 	"warren/node/fault"
 	"warren/node/view"
 )
@@ -61,6 +62,9 @@ func (s NewsService) Newer(ctx context.Context, req *warrenv1.NewerRequest) (*wa
 	}
 	v := s.view.Answer(req)
 	v.Facts = s.Facts()
+	if log := s.view.Now().Log; log.IsController(p.ID) { // a restored one takes this for the whole answer
+		v.Kept = catchup.KeptReports(log)
+	}
 	return v, nil
 }
 

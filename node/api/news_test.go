@@ -72,6 +72,22 @@ func TestNewerIsWhatThePeerLacks(t *testing.T) {
 	}
 }
 
+func TestOnlyAControllerLearnsOfAWithdrawnInviteWithTheLog(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	cam := w.Device("cam", "cam")
+	if err := w.View.KeepWithdrawal(make([]byte, 8)); err != nil {
+		t.Fatal(err)
+	}
+
+	for asker, want := range map[identity.NodeID]int{w.View.Now().Log.Controllers()[0]: 1, cam.ID: 0} {
+		v, err := NewNewsService(w.View, nil).Newer(from(t.Context(), asker), w.lacks())
+		if err != nil || len(v.GetKept()) != want {
+			t.Errorf("%s gets %v, %v", asker.Short(), v.GetKept(), err)
+		}
+	}
+}
+
 func TestNewerIsForPeersAndNotForEver(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

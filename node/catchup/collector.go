@@ -169,7 +169,7 @@ func (c *Collector) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		c.noteKept(c.cfg.Self, keptReports(c.cfg.View.Now().Log))
+		c.noteKept(c.cfg.Self, KeptReports(c.cfg.View.Now().Log))
 		c.finishRound(ctx)
 		c.forgetUnheard()
 
@@ -329,7 +329,11 @@ func (c *Collector) hasTailOf(member identity.NodeID) bool {
 // requestTail asks a member for its tail. The error is dropped, since a refusal is recorded for
 // Problems, and an unanswered request is repeated.
 func (c *Collector) requestTail(ctx context.Context, member identity.NodeID, position *warrenv1.NewerRequest) {
-	_ = c.fetchAndRecordTail(member, position, func(req *warrenv1.NewerRequest) (*warrenv1.View, error) { return c.cfg.Ask(ctx, member, req) })
+	_ = c.fetchAndRecordTail(member, position, func(req *warrenv1.NewerRequest) (*warrenv1.View, error) {
+		part, err := c.cfg.Ask(ctx, member, req)
+		c.noteKept(member, part.GetKept()) // the tail ends the wait for this member, whose offer may come later
+		return part, err
+	})
 }
 
 // fetchAndRecordTail fetches a machine's tail, and records either the tail or why it was refused.

@@ -21,8 +21,8 @@ const (
 	kindRecoveryKey = warrenv1.RevocationKind_REVOCATION_KIND_RECOVERY_KEY
 )
 
-// keptReports returns the kept revocations whose targets other machines still accept.
-func keptReports(log *trust.Log) (reports []*warrenv1.KeptRevocation) {
+// KeptReports returns the kept revocations whose targets other machines still accept.
+func KeptReports(log *trust.Log) (reports []*warrenv1.KeptRevocation) {
 	for _, r := range log.Kept() {
 		if log.StillAdmits(r) || r.GetKind() == kindRecoveryKey { // a key may have been replaced twice
 			reports = append(reports, &warrenv1.KeptRevocation{Kind: r.GetKind(), Target: r.GetTarget(), Replacement: r.GetReplacement()})

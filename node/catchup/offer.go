@@ -55,7 +55,7 @@ func OfferFor(snapshot view.Now, update *warrenv1.View) (_ *warrenv1.OfferMessag
 	offer := &warrenv1.OfferMessage{
 		Held:        snapshot.Request(),
 		Revocations: slices.DeleteFunc(snapshot.Log.Revocations(), func(s *warrenv1.Statement) bool { return controllerHas[identity.HashOf(s)] }),
-		Kept:        keptReports(snapshot.Log),
+		Kept:        KeptReports(snapshot.Log),
 	}
 	holdsMore := Exceeds(offer.GetHeld(), PositionOf(update)) || len(offer.GetRevocations())+len(offer.GetKept()) > 0
 	return offer, (holdsMore || update.GetAwaitsMembers()) && takesOffers

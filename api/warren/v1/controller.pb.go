@@ -406,7 +406,8 @@ type View struct {
 	// The sender was restored with --discard-newer. It counts only together with the
 	// sender's statements in resumed and restore_details.
 	DiscardsNewer bool `protobuf:"varint,22,opt,name=discards_newer,json=discardsNewer,proto3" json:"discards_newer,omitempty"`
-	// What this machine refuses although its log does not revoke it. Only a stored View has it.
+	// What this machine refuses although its log does not revoke it. Only a stored View has it,
+	// and a member's answer to a controller.
 	Kept []*KeptRevocation `protobuf:"bytes,23,rep,name=kept,proto3" json:"kept,omitempty"`
 	// What other members say that they refuse. It is sent to admins' machines, and only shown.
 	KeptElsewhere []*KeptRevocation `protobuf:"bytes,24,rep,name=kept_elsewhere,json=keptElsewhere,proto3" json:"kept_elsewhere,omitempty"`
