@@ -61,7 +61,7 @@ export function leftOver(page, english) {
 		const walk = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
 		while (walk.nextNode()) {
 			// What the node tells is not the pages' to translate, nor is what was typed.
-			if (!walk.currentNode.parentElement.closest(".name, .cm-editor, .xterm, script, code")) {
+			if (!walk.currentNode.parentElement.closest(".name, .phrase, .cm-editor, .xterm, script, code")) {
 				look(walk.currentNode.data);
 			}
 		}

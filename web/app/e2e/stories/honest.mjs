@@ -164,11 +164,12 @@ export const honest = {
 		await admitted.getByText(/ by /).waitFor();
 		await page.setViewportSize(desktop);
 
+		const start = Date.now() - 1000;
 		s.warren("shell", "kiosk-1", "-n", "--", "true");
 		await s.go(page, "#/sessions/history");
 		const rows = page.locator(".grid-row");
-		await rows.first().waitFor();
 		const began = (n) => rows.nth(n).locator("time").getAttribute("datetime");
+		await until("a row for the first session", async () => Date.parse(await began(0)) >= start, 60_000);
 		const before = await began(0);
 		s.warren("shell", "kiosk-1", "-n", "--", "true");
 		await until("a row for the new session", async () => (await began(0)) !== before, 60_000);
