@@ -177,7 +177,8 @@ on hq systemd-run -q -p StandardOutput=file:/root/mails python3 -u -m smtpd -n -
 readme hq 'warren alerts notify smtp --server mail.example.com:587 --from warren@example.com' 'Set the mail settings' mail.example.com:587 localhost:2525
 readme hq 'warren alerts notify add mail team it@example.com --tickets' 'team'
 on web-1 runuser -u nobody -- warren tickets ask 'The printer jams' >/dev/null 2>&1
-until_true says 'New ticket: The printer jams' on hq cat /root/mails
+until_true says 'Subject: \[T-\w+\] The printer jams' on hq cat /root/mails
+says 'New ticket' on hq cat /root/mails >/dev/null || fail "the mail does not say that the ticket is new"
 readme hq 'warren tickets' 'The printer jams'
 
 echo "systemd: backups"
