@@ -292,12 +292,16 @@ func TestAPollerThatDoesNotHoldASourceReportsOnlyWhatItHasDone(t *testing.T) {
 		y.want(t, 1, 1, "DONE")
 		y.pass(time.Hour)
 		polls := y.of(y.task)
+		var area string
 		for _, p := range polls {
+			if p.GetInventory() != nil { // a poll leaves out one that has not changed
+				area = p.GetInventory().GetArea()
+			}
 			if p.GetDevice() != y.order(0, "a").GetDevice() || p.GetState() != agentlessv1.PollState_POLL_STATE_UNSPECIFIED || len(p.GetSeries()) > 0 {
 				t.Error("it has reported ", p.Poll)
 			}
 		}
-		if open() != 0 || len(polls) == 0 || polls[len(polls)-1].GetInventory().GetArea() != "2.0" {
+		if open() != 0 || area != "2.0" {
 			t.Errorf("%d are open, after %v", open(), polls)
 		}
 	})
