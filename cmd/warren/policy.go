@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -41,6 +42,9 @@ func newPolicyShow(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := a.noteShown(ctx, c, "policy", "policy", r.GetRevision(), r.GetPolicy()); err != nil {
+				return err
+			}
 			if a.json {
 				return a.printJSON(struct {
 					Revision uint64 `json:"revision"`
@@ -49,9 +53,6 @@ func newPolicyShow(a *app) *cobra.Command {
 					Policy   string `json:"policy"`
 					Excerpt  bool   `json:"excerpt"`
 				}{r.GetRevision(), r.GetAuthor(), stamp(millis(r.GetTime())), string(r.GetPolicy()), r.GetExcerpt()})
-			}
-			if err := a.noteSaved(ctx, c, "policy", "policy", r.GetRevision(), r.GetPolicy()); err != nil {
-				return err
 			}
 			_, err = a.out.Write(r.GetPolicy())
 			return err
@@ -100,8 +101,8 @@ func newPolicyApply(a *app) *cobra.Command {
 the file and shows what it would newly allow and no longer allow. If there is a
 terminal it asks before it changes anything, unless you give --yes.
 
-It refuses the file if somebody else has changed the policy since you saved
-that file with show. To replace that change, give --if-revision.`,
+It refuses a file that would undo somebody else's change, so start from what
+show prints. To replace that change, give --if-revision.`,
 		Example: "  warren policy apply policy.hujson\n  warren policy apply --if-revision 4 policy.hujson",
 		Args:    exactArgs("FILE"),
 		RunE: a.asking(func(ctx context.Context, c *client.Local, args []string) error {
@@ -122,7 +123,7 @@ that file with show. To replace that change, give --if-revision.`,
 			}
 			a.notes(r)
 			saved, err := a.savedText(ctx, c, "policy", "policy")
-			if err == nil && saved.wasSaved() && revision == 0 && !diff.GetSameText() {
+			if err == nil && saved.isAdmin && revision == 0 && !diff.GetSameText() { // others are denied below
 				err = refuseOvertakenPolicy(ctx, c, saved, args[0], text, diff.GetRevision())
 			}
 			if err != nil {
@@ -157,7 +158,9 @@ func refuseOvertakenPolicy(ctx context.Context, c *client.Local, saved savedText
 	if err != nil {
 		return err
 	}
-	return saved.refuseOvertaken(file, text, mapped(r.GetRevisions(), func(p *warrenv1.PolicyRevision) signedRevision {
+	// The first policy is the default, which nobody wrote.
+	changes := slices.DeleteFunc(r.GetRevisions(), func(p *warrenv1.PolicyRevision) bool { return p.GetRevision() == 1 })
+	return saved.refuseOvertaken(file, text, mapped(changes, func(p *warrenv1.PolicyRevision) signedRevision {
 		return signedRevision{p.GetRevision(), p.GetAuthors()}
 	}), inForce)
 }

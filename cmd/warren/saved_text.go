@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"hash/crc32"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
-
-	"golang.org/x/term"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/internal/disk"
@@ -22,18 +20,19 @@ import (
 // maxSavedRevisions bounds the revisions that are remembered for each text.
 const maxSavedRevisions = 20
 
-// savedText remembers which revisions of the policy, or of a file of settings, this user has saved with
-// show. With that, apply can refuse an edited file that lacks somebody else's later change. The
-// revision is not in the text itself, since show prints the signed bytes.
+// savedText remembers which revisions of the policy, or of a file of settings, this user has got from
+// show or given to apply. With that, apply can refuse an edited file that lacks somebody else's later
+// change. The revision is not in the text itself, since show prints the signed bytes.
 type savedText struct {
 	*app
 	// verb leads to the text on the command line, and what is its name in a sentence.
 	verb, what string
 	// cacheFile stores revisions. It is "" if the user has no cache folder.
 	cacheFile string
-	// revisions are those that were saved, or applied since, with the oldest first.
+	// revisions are those that were shown or applied, with the oldest first.
 	revisions  []savedRevision
 	technician string
+	isAdmin    bool
 }
 
 type savedRevision struct {
@@ -52,7 +51,7 @@ type signedRevision struct {
 
 func (a *app) savedText(ctx context.Context, c *client.Local, verb, what string) (savedText, error) {
 	who, err := c.Console.Whoami(ctx, &warrenv1.WhoamiRequest{})
-	s := savedText{app: a, verb: verb, what: what, technician: who.GetTechnician()}
+	s := savedText{app: a, verb: verb, what: what, technician: who.GetTechnician(), isAdmin: who.GetAdmin()}
 	if cache, err := os.UserCacheDir(); err == nil {
 		s.cacheFile = filepath.Join(cache, "warren", "saved", who.GetNode()+" "+verb+".json")
 		stored, _ := os.ReadFile(s.cacheFile) // without the file, nothing was saved
@@ -61,30 +60,31 @@ func (a *app) savedText(ctx context.Context, c *client.Local, verb, what string)
 	return s, err
 }
 
-// noteSaved remembers the revision that show prints, if it goes to a file.
-func (a *app) noteSaved(ctx context.Context, c *client.Local, verb, what string, revision uint64, text []byte) error {
-	if !a.printsToFile() {
-		return nil
-	}
+// noteShown remembers the revision that show prints.
+func (a *app) noteShown(ctx context.Context, c *client.Local, verb, what string, revision uint64, text []byte) error {
 	s, err := a.savedText(ctx, c, verb, what)
-	if err == nil {
-		s.remember(revision, "/proc/self/fd/1", text) // only Linux tells the path
+	if err != nil {
+		return err
 	}
-	return err
+	if !a.printsToFile() {
+		s.remember(revision, "", text)
+	} else if !s.remember(revision, realPath("/proc/self/fd/1"), text) { // only Linux tells the path
+		s.say("note: your cache folder cannot be written. So that nobody's change is lost, apply this file with --if-revision %d.", revision)
+	}
+	return nil
 }
 
-// printsToFile also counts pipes on Windows, through which PowerShell redirects.
 func (a *app) printsToFile() bool {
 	out, ok := a.out.(*os.File)
 	if !ok {
 		return false
 	}
 	info, err := out.Stat()
-	return err == nil && info.Mode().IsRegular() || runtime.GOOS == "windows" && !term.IsTerminal(int(out.Fd()))
+	return err == nil && info.Mode().IsRegular()
 }
 
-func (s savedText) remember(revision uint64, file string, text []byte) {
-	path := realPath(file)
+// remember reports whether it could store the revision. path is "" if the text's file is not known.
+func (s savedText) remember(revision uint64, path string, text []byte) bool {
 	latest := savedRevision{Revision: revision, Lines: hashLines(text)}
 	var revisions []savedRevision
 	for _, earlier := range s.revisions {
@@ -101,9 +101,7 @@ func (s savedText) remember(revision uint64, file string, text []byte) {
 	revisions = append(revisions, latest)
 
 	stored, _ := json.Marshal(revisions[max(0, len(revisions)-maxSavedRevisions):]) // it has only numbers and strings
-	if s.cacheFile == "" || disk.Save(s.cacheFile, stored) != nil {
-		s.say("note: your cache folder cannot be written. So that nobody's change is lost, apply this file with --if-revision %d.", revision)
-	}
+	return s.cacheFile != "" && disk.Save(s.cacheFile, stored) == nil
 }
 
 // realPath returns the absolute path of a file without links, or "" if it has none.
@@ -113,9 +111,10 @@ func realPath(file string) string {
 	return resolved
 }
 
-// hashLines returns the checksums of a text's lines, whatever their spaces and line ends are.
+// hashLines returns the checksums of a text's lines, whatever their spaces and line ends are. A closing
+// brace also ends a line, since programs write JSON without line breaks.
 func hashLines(text []byte) (hashes []uint32) {
-	for line := range bytes.Lines(text) {
+	for line := range bytes.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '}' }) {
 		if words := bytes.Fields(line); len(words) > 0 {
 			hashes = append(hashes, crc32.ChecksumIEEE(bytes.Join(words, nil)))
 		}
@@ -138,41 +137,61 @@ func countDifferences(a, b []uint32) (count int) {
 	return count
 }
 
-// wasSaved reports whether the user has ever saved the text.
-func (s savedText) wasSaved() bool { return len(s.revisions) > 0 }
-
-// revisionOf returns the revision that a file comes from: the one that its text resembles most, and the
-// older one in a tie. Revisions from before the one that was last saved to that very file do not count.
+// revisionOf returns the remembered revision that a file comes from. If one was saved to that very file,
+// it is that one, or a later one whose changes the file has. Otherwise it is the one that the text
+// resembles most, and the older one in a tie.
 func (s savedText) revisionOf(file string, text []byte) uint64 {
 	path := realPath(file)
-	first := slices.IndexFunc(s.revisions, func(r savedRevision) bool { return slices.Contains(r.Files, path) })
 	lines := hashLines(text)
-	return slices.MinFunc(s.revisions[max(first, 0):], func(a, b savedRevision) int {
+	candidates := s.revisions
+	if i := slices.IndexFunc(candidates, func(r savedRevision) bool { return slices.Contains(r.Files, path) }); i >= 0 {
+		saved := candidates[i].Lines
+		edits := countDifferences(saved, lines)
+		candidates = slices.DeleteFunc(slices.Clone(candidates[i:]), func(later savedRevision) bool {
+			return countDifferences(saved, later.Lines)+countDifferences(later.Lines, lines) > edits
+		})
+	}
+	return slices.MinFunc(candidates, func(a, b savedRevision) int {
 		return countDifferences(a.Lines, lines) - countDifferences(b.Lines, lines)
 	}).Revision
 }
 
 // applied notes that a file, which the user may go on editing, is now in force.
 func (s savedText) applied(revision uint64, file string, text []byte) {
-	if s.wasSaved() {
-		s.remember(revision, file, text)
-	}
+	s.remember(revision, realPath(file), text) // if this fails, the history still has the user's revision
 }
 
-// refuseOvertaken fails if somebody else has signed a revision after the one that a file comes from. The
-// text must have been saved.
+// refuseOvertaken fails if somebody else has signed a revision after the one that a file comes from. If
+// none is remembered, that is the last one that the user signed. A user who signed none either replaces
+// the others' text as a whole, which takes --yes.
 func (s savedText) refuseOvertaken(file string, text []byte, history []signedRevision, inForce uint64) error {
-	saved := s.revisionOf(file, text)
+	var base uint64
+	for _, signed := range history {
+		if slices.Contains(signed.authors, s.technician) {
+			base = max(base, signed.revision)
+		}
+	}
+	if len(s.revisions) > 0 {
+		base = s.revisionOf(file, text)
+	} else if base == 0 && s.yes {
+		return nil
+	}
+
 	var others []string
 	for _, later := range history {
-		if later.revision > saved && !slices.Contains(later.authors, s.technician) {
+		if later.revision > base && !slices.Contains(later.authors, s.technician) {
 			others = append(others, later.authors...)
 		}
 	}
 	if len(others) == 0 {
 		return nil
 	}
+
 	slices.Sort(others)
-	return fault.New(fault.Conflict, "%s changed the %s after you had saved revision %d, and your file would undo that", strings.Join(slices.Compact(others), " and "), s.what, saved).
+	var since string
+	if base > 0 {
+		since = fmt.Sprintf(" after revision %d", base)
+	}
+	return fault.New(fault.Conflict, "%s changed the %s%s, and your file would undo that", strings.Join(slices.Compact(others), " and "), s.what, since).
 		Try("%s %s show > FILE, and make your change there; if your file is meant to replace their change, add --if-revision %d", s.self(), s.verb, inForce)
 }

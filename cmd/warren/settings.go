@@ -63,6 +63,11 @@ func (s settingsFile) newShow() *cobra.Command {
 			if s.note != nil && revision == 0 && !defaults {
 				s.note(ctx, c)
 			}
+			if revision == 0 && !defaults {
+				if err := s.noteShown(ctx, c, s.verb, s.what, v.GetRevision(), v.GetBody()); err != nil {
+					return err
+				}
+			}
 			if s.json {
 				return s.printJSON(struct {
 					Revision uint64 `json:"revision"`
@@ -73,11 +78,6 @@ func (s settingsFile) newShow() *cobra.Command {
 			}
 			if v == nil {
 				s.say("There are no %s yet. For an example: warren %s --help", s.what, s.verb)
-			}
-			if revision == 0 && !defaults {
-				if err := s.noteSaved(ctx, c, s.verb, s.what, v.GetRevision(), v.GetBody()); err != nil {
-					return err
-				}
 			}
 			_, err = s.out.Write(v.GetBody())
 			return err
@@ -192,8 +192,8 @@ func (s settingsFile) newApply() *cobra.Command {
 		Short: "Check a file and replace all " + s.what + " with it",
 		Long: "Check a file and replace all " + s.what + ` with it.
 
-It is refused if somebody else has changed them since you saved that file
-with show. To replace that change, give --if-revision.`,
+It is refused if it would undo somebody else's change, so start from what
+show prints. To replace that change, give --if-revision.`,
 		Example: fmt.Sprintf("  warren %s apply %s.yaml", s.verb, s.kind),
 		Args:    exactArgs("FILE"),
 	}
@@ -216,7 +216,7 @@ func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, r
 	if err != nil {
 		return err
 	}
-	if saved.wasSaved() && req.IfRevision == nil {
+	if req.IfRevision == nil {
 		if err := s.refuseOvertaken(ctx, c, saved, file, req); err != nil {
 			return inFile(file, err)
 		}
@@ -234,7 +234,7 @@ func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, r
 		return inFile(file, err)
 	}
 	if !req.GetDryRun() {
-		saved.applied(r.GetRevision(), file, req.GetBody())
+		saved.applied(r.GetRevision(), file, []byte(r.GetText())) // which is without secrets
 	}
 
 	changes := s.listChanges(ctx, c, r.GetBefore(), r.GetText())
