@@ -254,7 +254,7 @@ func newReportSchedules(a *app) *cobra.Command {
 			err = a.table([]string{"SCHEDULE", "REPORT", "MACHINES", "TO", "EVERY", "NEXT", "BY"}, rows)
 			for _, s := range out {
 				if s.Problem != "" {
-					a.say("warning: %s is not sent: %s. Change it with: %s report schedule", s.Name, printable(s.Problem), a.self())
+					a.say("warning: %s may not arrive: %s. Change it with: %s report schedule", s.Name, printable(s.Problem), a.self())
 				}
 			}
 			return err

@@ -2,7 +2,7 @@
 // more than the admin chose. It has a mesh of its own.
 import { readFileSync } from "node:fs";
 import { userInfo } from "node:os";
-import { assert, rows, until, visible } from "../story.mjs";
+import { assert, finding, rows, until, visible } from "../story.mjs";
 import { switchTo } from "./customers.mjs";
 import { fake } from "./jobs.mjs";
 import { button, dialog } from "./sensors.mjs";
@@ -162,9 +162,12 @@ async function reports(s, { admin, warren }) {
 	warren("alerts", "notify", "apply", s.file(receivers.replace("customer: globex", "customer: acme")), "--yes");
 	await until("the schedule has a problem", () => JSON.parse(warren("report", "schedules", "--json"))[0].problem);
 	await admin.reload();
-	await visible(admin, "This report is not sent");
+	await visible(admin, "This report may not arrive");
 	await s.show(admin, "schedule-refused");
 	await showAll(admin);
+	warren("alerts", "notify", "remove", "dental", "--yes");
+	await s.go(admin, "#/");
+	await finding(admin, /The scheduled report .* is not sent/);
 
 	// A new receiver gets the alerts of all customers only by a choice.
 	await s.go(admin, "#/alerts/receivers");

@@ -42,7 +42,7 @@ export function Schedules(): ReactElement {
 										</p>
 										{s.problem !== "" && (
 											<Note tone="bad">
-												<strong>{w.notSent}</strong> <bdi lang="en">{s.problem}</bdi>
+												<strong>{w.mayNotArrive}</strong> <bdi lang="en">{s.problem}</bdi>
 											</Note>
 										)}
 									</div>

@@ -59,7 +59,7 @@ export const de: Words = {
 		noSchedulesHint: "Jeder Bericht lässt sich täglich, wöchentlich oder monatlich per E-Mail senden.",
 		noMail: "Es gibt noch keinen E-Mail-Empfänger",
 		forOthers: (receiver, customers) => `${receiver} ist nur für ${customers} da und erhält keine Berichte über andere. Wählen Sie einen anderen Empfänger.`,
-		notSent: "Dieser Bericht wird nicht gesendet:",
+		mayNotArrive: "Dieser Bericht kommt womöglich nicht an:",
 		replaces: "Das ersetzt den geplanten Bericht mit diesem Namen.",
 		to: "Empfänger",
 		interval: "Wiederholung",

@@ -57,7 +57,7 @@ export const en = {
 		noSchedulesHint: "Any report can go out by mail every day, week or month.",
 		noMail: "There is no mail receiver yet",
 		forOthers: (receiver: string, customers: string) => `${receiver} is only for ${customers}, and gets no report about others. Choose another receiver.`,
-		notSent: "This report is not sent:",
+		mayNotArrive: "This report may not arrive:",
 		replaces: "This replaces the scheduled report with that name.",
 		to: "Receiver",
 		interval: "Repeat",
