@@ -120,3 +120,20 @@ func TestAManagerRenamesAMachineBesideAnOlderController(t *testing.T) {
 	hq.succeeds("technicians", "grant", "jo", "--on", "customer:acme", "--manage", "--yes")
 	jo.succeeds("device", "set", "till", "--name", "shop-acme", "--yes")
 }
+
+// The release did not check the parameters of a script from a file.
+func TestAJobOfTheReleaseIsCheckedBeforeItRunsAgain(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	u := meshOf(t, format18)
+	hq := u.found()
+	u.join(hq, "till")
+	script := u.file("greet.sh", "#!/bin/sh\n# --- warren\n# parameters:\n#   MOOD: {choices: [calm, loud]}\n# ---\necho $MOOD\n")
+	hq.succeeds("job", "create", "till", "--name", "greet", "--script", script, "--param", "MOOD=sad", "--yes")
+
+	hq.restartAs(u.now)
+	hq.prints("done", "job", "show", "greet")
+	if r := hq.run("job", "again", "greet", "--yes"); r.Code != 2 || !strings.Contains(r.Stderr, `MOOD cannot be "sad"`) {
+		t.Errorf("job again exited with %d: %s", r.Code, r.Stderr)
+	}
+}
