@@ -103,6 +103,10 @@ func newNotifyStatus(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if len(r.GetReceivers()) == 0 && !a.json && helper(ctx, c) != "" {
+				a.say("There are no receivers that you may see. An admin sees them all.")
+				return nil
+			}
 			return a.printReceivers(r)
 		}),
 	}

@@ -94,7 +94,7 @@ func problemsOfFailures(f *fleetv1.DeliveryFailures) (problems []problem.Problem
 
 	for _, r := range f.GetReceivers() {
 		add(problem.ReceiverFailing, r.GetName(), fmt.Sprintf("notifications to %q fail: %s", r.GetName(), r.GetError()),
-			"warren alerts notify test, once that is fixed", r.GetName(), r.GetError(), strings.Join(r.GetCustomers(), ", "))
+			"warren alerts notify test once that is fixed, as an admin or a manager", r.GetName(), r.GetError(), strings.Join(r.GetCustomers(), ", "))
 	}
 	for _, r := range f.GetReports() {
 		add(problem.ReportUnsent, r.GetSchedule(), fmt.Sprintf("the scheduled report %q %s", r.GetSchedule(), unsentWords(r)),

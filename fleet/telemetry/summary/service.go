@@ -191,7 +191,8 @@ func (s *selection) check() error {
 		}
 	}
 	if !s.readable && len(s.withheld) > 0 {
-		return rpc.Refuse(connect.CodePermissionDenied, "ask an admin for a grant", "you have no access to any of the selected machines")
+		return rpc.Refuse(connect.CodePermissionDenied, "ask an admin for a grant, or for the report if they were revoked or moved",
+			"you have no access to any of the selected machines")
 	}
 	return nil
 }
