@@ -25,28 +25,22 @@ func CustomerAt(m *fleetv1.Machine, at int64) string {
 	return m.GetCustomer()
 }
 
-// HadAnotherCustomer tells that at a time in Unix milliseconds a machine belonged to a customer
-// other than its present one.
-func HadAnotherCustomer(m *fleetv1.Machine, at int64) bool {
-	from := moveAfter(m, at).GetFrom()
-	return from != "" && !identity.SameCustomer(from, m.GetCustomer())
-}
-
 // HidesPast tells that at a time in Unix milliseconds a machine still belonged to an earlier
 // customer, whom the technician may not be shown. What it reported then stays with that customer.
 func (s Scope) HidesPast(m *fleetv1.Machine, at int64) bool {
 	move := moveAfter(m, at)
-	return move != nil && s.hidesFormer(move)
+	return move != nil && s.hidesFormer(m, move)
 }
 
 // HidesPastSince reports whether HidesPast holds for any time from the given one on.
 func (s Scope) HidesPastSince(m *fleetv1.Machine, from int64) bool {
 	return slices.ContainsFunc(m.GetMoves(), func(move *fleetv1.CustomerMove) bool {
-		return from < move.GetTime() && s.hidesFormer(move)
+		return from < move.GetTime() && s.hidesFormer(m, move)
 	})
 }
 
-// hidesFormer is false for the scopes of warren's own programs, which have no name.
-func (s Scope) hidesFormer(move *fleetv1.CustomerMove) bool {
-	return s.Name != "" && !s.HasCustomer(move.GetFrom())
+// hidesFormer hides no customer from the scopes of warren's own programs, which have no name.
+func (s Scope) hidesFormer(m *fleetv1.Machine, move *fleetv1.CustomerMove) bool {
+	wasAnothers := move.GetFrom() != "" && !identity.SameCustomer(move.GetFrom(), m.GetCustomer())
+	return s.PresentCustomer && wasAnothers || s.Name != "" && !s.HasCustomer(move.GetFrom())
 }

@@ -166,7 +166,11 @@ type Scope struct {
 	Name       string
 	Admin, All bool
 	// Manages has the codes of the customers for which they have a mandate.
-	Manages  []string
+	Manages []string
+	// PresentCustomer hides what a machine reported while it belonged to another customer than now, also
+	// from a technician who may see both.
+	PresentCustomer bool
+
 	machines map[string]bool
 	sources  map[string]bool
 

@@ -113,6 +113,7 @@ func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleet
 		}
 	}
 	scope := s.scope(ctx)
+	scope.PresentCustomer = req.GetPresentCustomer()
 	roster := s.currentRoster()
 	for _, d := range s.withEvents(req.GetNodes(), scope, since) {
 		listed := roster.Machine(d.id)
@@ -123,9 +124,7 @@ func (s service) Events(ctx context.Context, req *fleetv1.EventsRequest) (*fleet
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
-		isHidden := func(time int64) bool {
-			return scope.HidesPast(listed, time) || req.GetPresentCustomer() && fleet.HadAnotherCustomer(listed, time)
-		}
+		isHidden := func(time int64) bool { return scope.HidesPast(listed, time) }
 		for class, time := range s.droppedOf(d.id, held) {
 			if time >= req.GetSince() && !isHidden(time) && wantsClass(req, class) {
 				out.DroppedUntil = max(out.GetDroppedUntil(), time)

@@ -27,11 +27,8 @@ const (
 
 func (src Source) availability(ctx context.Context, s subject) (*table, error) {
 	measured := slices.DeleteFunc(slices.Clone(s.machines), workplace)
-	longest := s.longestMembership(measured)
-	shortened := len(measured) > 0 && longest < s.until.Sub(s.since)
-	if shortened {
-		s.since = s.until.Add(-longest)
-	}
+	var shortened string
+	s.since, shortened = s.sinceFirstJoined(measured)
 	t := &table{
 		title: s.T("Availability report", "Verfügbarkeitsbericht"), period: s.period(),
 		note: s.T("Availability is the time up out of the time up or down. Unknown is time after joining for which the controllers "+
@@ -75,10 +72,7 @@ func (src Source) availability(ctx context.Context, s subject) (*table, error) {
 			t.summary += s.T(" There is no record of %s of the time.", " Für %s der Zeit gibt es keine Aufzeichnung.", s.Decimal(percent(share).shown))
 		}
 	}
-	if shortened {
-		t.summary += s.T(" The report covers only the %s since the first machine in it joined.",
-			" Der Bericht umfasst nur die %s seit dem Beitritt des ersten Geräts.", duration(longest).shown)
-	}
+	t.summary += shortened
 	for _, warning := range warnings {
 		t.summary += s.T(" Warning: ", " Warnung: ") + strings.TrimSuffix(warning, ".") + "."
 	}
@@ -96,6 +90,17 @@ func workplace(hit *fleetv1.SearchHit) bool {
 // membership is how much of the period lies after a machine joined.
 func (s subject) membership(hit *fleetv1.SearchHit) time.Duration {
 	return min(s.until.Sub(s.since), s.until.Sub(time.UnixMilli(hit.GetRecord().GetJoined())))
+}
+
+// sinceFirstJoined returns the start of the period, which is not before the first of the machines has
+// joined, and a sentence for the summary if that shortens it.
+func (s subject) sinceFirstJoined(machines []*fleetv1.SearchHit) (since time.Time, sentence string) {
+	longest := s.longestMembership(machines)
+	if len(machines) == 0 || longest >= s.until.Sub(s.since) {
+		return s.since, ""
+	}
+	return s.until.Add(-longest), s.T(" The report covers only the %s since the first machine in it joined.",
+		" Der Bericht umfasst nur die %s seit dem Beitritt des ersten Geräts.", duration(longest).shown)
 }
 
 // longestMembership is at least a second.
@@ -140,11 +145,14 @@ func (src Source) uptimes(ctx context.Context, machines []*fleetv1.SearchHit, s 
 			step = polledStep
 		}
 		grid := fmt.Sprintf("(max by (node) (last_over_time(%s[%ds]))%s)[%ds:%ds]", up, lasts, known, period/time.Second, step/time.Second)
-		answer, err := src.Query.Query(ctx, &fleetv1.QueryRequest{End: s.until.UnixMilli(), Limit: uint32(len(batch)), Expressions: []string{
+		expressions := []string{
 			"count_over_time(" + grid + ")",
 			"sum_over_time(" + grid + ")",
 			fmt.Sprintf("sum by (node) (resets(%s[%ds]))", up, period/time.Second),
-		}})
+		}
+		answer, err := src.Query.Query(ctx, &fleetv1.QueryRequest{
+			Expressions: expressions, End: s.until.UnixMilli(), Limit: uint32(len(batch)), PresentCustomer: s.presentCustomer,
+		})
 		if err != nil {
 			return nil, nil, err
 		}

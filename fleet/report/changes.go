@@ -22,6 +22,7 @@ const (
 )
 
 func (src Source) changes(ctx context.Context, s subject) (*table, error) {
+	_, shortened := s.sinceFirstJoined(s.machines)
 	t := &table{
 		title: s.T("Changes report", "Änderungsbericht"), period: s.period(),
 		note: s.T("Each machine's newest change comes first. Private machines report no changes.",
@@ -43,7 +44,7 @@ func (src Source) changes(ctx context.Context, s subject) (*table, error) {
 		batches = batches[1:]
 		req := &fleetv1.EventsRequest{
 			Nodes: ids(batch), Since: s.since.UnixMilli(), Until: s.until.UnixMilli(), Limit: eventsPerCall,
-			PresentCustomer: s.forCustomer, WithoutLogins: true, WithoutMessages: true,
+			PresentCustomer: s.presentCustomer, WithoutLogins: true, WithoutMessages: true,
 		}
 		answer, err := readEvents(ctx, src.Catalog, req)
 		if err != nil {
@@ -85,6 +86,7 @@ func (src Source) changes(ctx context.Context, s subject) (*table, error) {
 		t.summary += " " + s.T("The changes of %s are unknown, since the controller has no inventory from there.",
 			"Die Änderungen von %s sind unbekannt, da der Controller von dort kein Inventar hat.", s.Machines(silent, true))
 	}
+	t.summary += shortened
 	return t, nil
 }
 

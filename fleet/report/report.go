@@ -32,8 +32,9 @@ type subject struct {
 	// machines are sorted by customer, site and name.
 	machines     []*fleetv1.SearchHit
 	since, until time.Time
-	// forCustomer tells that the selector is one customer, to whom the report may be sent.
-	forCustomer bool
+	// presentCustomer leaves out the time in which a machine was another customer's. It is set with any
+	// selector, since such a report may be sent to a customer.
+	presentCustomer bool
 	Language
 }
 
@@ -85,7 +86,7 @@ func Render(ctx context.Context, src Source, req *fleetv1.RenderReportRequest, n
 // periodOf is the subject without its machines. Its period ends at until, unless req names a month.
 func periodOf(req *fleetv1.RenderReportRequest, until time.Time) (s subject, err error) {
 	s = subject{since: until.Add(-defaultPeriod), until: until, Language: Language(strings.ToLower(req.GetLanguage()))}
-	s.forCustomer = CustomerOf(req.GetSelector()) != ""
+	s.presentCustomer = len(req.GetSelector()) > 0
 	if req.GetMonth()+req.GetUntil() != "" {
 		if req.GetReport() == "health" || req.GetReport() == "inventory" {
 			return s, rpc.Refuse(connect.CodeInvalidArgument, "the report summary, or leave out --month and --until", "the report %s shows only how things are now", req.GetReport())

@@ -201,6 +201,12 @@ func TestChangesBeyondOneAnswer(t *testing.T) {
 	contains(t, f.text(t, "changes", "html"), "At least 2 changes on 1 machine. The list is whole only after 20")
 }
 
+func TestChangesSayThatTheyCoverLessThanThePeriod(t *testing.T) {
+	f := &fakeFleet{}
+	f.add("new").Record.Joined = noon.Add(-5 * time.Minute).UnixMilli()
+	contains(t, f.text(t, "changes", "html"), "No changes were reported by 1 machine. The report covers only the 5 min since")
+}
+
 func TestNotesCountBeforeAnythingIsCut(t *testing.T) {
 	updated := &fleetv1.DeviceEvent{Node: "web", Time: noon.UnixMilli(), Event: &fleetv1.Event{Kind: "package.changed"}}
 	f := &fakeFleet{events: slices.Repeat([]*fleetv1.DeviceEvent{updated}, eventsPerCall+5)}

@@ -177,6 +177,7 @@ func (s *service) Query(ctx context.Context, req *fleetv1.QueryRequest) (*fleetv
 }
 
 func (s *service) chart(ctx context.Context, scope fleet.Scope, req *fleetv1.QueryRequest) (*fleetv1.QueryResponse, error) {
+	scope.PresentCustomer = req.GetPresentCustomer()
 	span := req.GetRangeMs()
 	step := req.GetStepMs()
 	end := cmp.Or(req.GetEnd(), time.Now().UnixMilli())

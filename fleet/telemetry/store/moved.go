@@ -18,7 +18,7 @@ const moveLag = 10_000
 // hidesPastSince reports whether one of the reader's machines has belonged to a hidden customer at
 // or after a time.
 func (q *querier) hidesPastSince(from int64) bool {
-	if q.scope.Name == "" || !q.scope.Confined() {
+	if seesAll := q.scope.Name == "" || !q.scope.Confined(); seesAll && !q.scope.PresentCustomer {
 		return false
 	}
 	return slices.ContainsFunc(q.view.GetMachines(), func(m *fleetv1.Machine) bool { return q.movedSince(m, from) })

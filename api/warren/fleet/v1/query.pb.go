@@ -35,9 +35,11 @@ type QueryRequest struct {
 	// 0 chooses one that gives about 360 points. At most 11,000 points.
 	StepMs int64 `protobuf:"varint,4,opt,name=step_ms,json=stepMs,proto3" json:"step_ms,omitempty"`
 	// The most series for each expression; 0 is 100.
-	Limit         uint32 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Limit uint32 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Leaves out what a machine reported while it belonged to another customer than now.
+	PresentCustomer bool `protobuf:"varint,6,opt,name=present_customer,json=presentCustomer,proto3" json:"present_customer,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *QueryRequest) Reset() {
@@ -103,6 +105,13 @@ func (x *QueryRequest) GetLimit() uint32 {
 		return x.Limit
 	}
 	return 0
+}
+
+func (x *QueryRequest) GetPresentCustomer() bool {
+	if x != nil {
+		return x.PresentCustomer
+	}
+	return false
 }
 
 type QueryResponse struct {
@@ -393,13 +402,14 @@ var File_warren_fleet_v1_query_proto protoreflect.FileDescriptor
 
 const file_warren_fleet_v1_query_proto_rawDesc = "" +
 	"\n" +
-	"\x1bwarren/fleet/v1/query.proto\x12\x0fwarren.fleet.v1\"\x8c\x01\n" +
+	"\x1bwarren/fleet/v1/query.proto\x12\x0fwarren.fleet.v1\"\xb7\x01\n" +
 	"\fQueryRequest\x12 \n" +
 	"\vexpressions\x18\x01 \x03(\tR\vexpressions\x12\x19\n" +
 	"\brange_ms\x18\x02 \x01(\x03R\arangeMs\x12\x10\n" +
 	"\x03end\x18\x03 \x01(\x03R\x03end\x12\x17\n" +
 	"\astep_ms\x18\x04 \x01(\x03R\x06stepMs\x12\x14\n" +
-	"\x05limit\x18\x05 \x01(\rR\x05limit\"\x8e\x01\n" +
+	"\x05limit\x18\x05 \x01(\rR\x05limit\x12)\n" +
+	"\x10present_customer\x18\x06 \x01(\bR\x0fpresentCustomer\"\x8e\x01\n" +
 	"\rQueryResponse\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x17\n" +
 	"\astep_ms\x18\x02 \x01(\x03R\x06stepMs\x12\x16\n" +
