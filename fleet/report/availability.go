@@ -32,9 +32,9 @@ func (src Source) availability(ctx context.Context, s subject) (*table, error) {
 	t := &table{
 		title: s.T("Availability report", "Verfügbarkeitsbericht"), period: s.period(),
 		note: s.T("Availability is the time up out of the time up or down. Unknown is time after joining for which the controllers "+
-			"have no record; it counts as neither. Maintenance counts as down. Private machines, desks and laptops are not measured.",
+			"have no record for this customer; it counts as neither. Maintenance counts as down. Private machines, desks and laptops are not measured.",
 			"Die Verfügbarkeit ist der Anteil der Zeit online an der Zeit online oder ausgefallen. Unbekannt ist Zeit nach dem Beitritt ohne "+
-				"Aufzeichnung; sie zählt zu keinem von beiden. Wartung zählt als Ausfall. Private Geräte, Arbeitsplätze und Laptops werden nicht gemessen."),
+				"Aufzeichnung für diesen Kunden; sie zählt zu keinem von beiden. Wartung zählt als Ausfall. Private Geräte, Arbeitsplätze und Laptops werden nicht gemessen."),
 		columns: []column{
 			{"availability_percent", s.T("Availability", "Verfügbarkeit"), true},
 			{"up_seconds", s.T("Up", "Online"), true},
