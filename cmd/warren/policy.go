@@ -123,7 +123,7 @@ show prints. To replace that change, give --if-revision.`,
 			}
 			a.notes(r)
 			saved, err := a.savedText(ctx, c, "policy", "policy")
-			if err == nil && saved.isAdmin && revision == 0 && !diff.GetSameText() { // others are denied below
+			if err == nil && saved.who.GetAdmin() && revision == 0 && !diff.GetSameText() { // others are denied below
 				err = refuseOvertakenPolicy(ctx, c, saved, args[0], text, diff.GetRevision())
 			}
 			if err != nil {

@@ -30,9 +30,8 @@ type savedText struct {
 	// cacheFile stores revisions. It is "" if the user has no cache folder.
 	cacheFile string
 	// revisions are those that were shown or applied, with the oldest first.
-	revisions  []savedRevision
-	technician string
-	isAdmin    bool
+	revisions []savedRevision
+	who       *warrenv1.WhoamiResponse
 }
 
 type savedRevision struct {
@@ -51,7 +50,7 @@ type signedRevision struct {
 
 func (a *app) savedText(ctx context.Context, c *client.Local, verb, what string) (savedText, error) {
 	who, err := c.Console.Whoami(ctx, &warrenv1.WhoamiRequest{})
-	s := savedText{app: a, verb: verb, what: what, technician: who.GetTechnician(), isAdmin: who.GetAdmin()}
+	s := savedText{app: a, verb: verb, what: what, who: who}
 	if cache, err := os.UserCacheDir(); err == nil {
 		s.cacheFile = filepath.Join(cache, "warren", "saved", who.GetNode()+" "+verb+".json")
 		stored, _ := os.ReadFile(s.cacheFile) // without the file, nothing was saved
@@ -137,28 +136,32 @@ func countDifferences(a, b []uint32) (count int) {
 	return count
 }
 
-// revisionOf returns the remembered revision that a file comes from. If one was saved to that very file,
-// it is that one, or a later one whose changes the file has. Otherwise it is the one that the text
-// resembles most, and the older one in a tie.
-func (s savedText) revisionOf(file string, text []byte) uint64 {
+// savedTo returns the index of the revision that a file was saved with, or -1.
+func (s savedText) savedTo(file string) int {
 	path := realPath(file)
-	lines := hashLines(text)
-	candidates := s.revisions
-	if i := slices.IndexFunc(candidates, func(r savedRevision) bool { return slices.Contains(r.Files, path) }); i >= 0 {
-		saved := candidates[i].Lines
-		edits := countDifferences(saved, lines)
-		candidates = slices.DeleteFunc(slices.Clone(candidates[i:]), func(later savedRevision) bool {
-			return countDifferences(saved, later.Lines)+countDifferences(later.Lines, lines) > edits
-		})
+	return slices.IndexFunc(s.revisions, func(r savedRevision) bool { return slices.Contains(r.Files, path) })
+}
+
+// revisionOf returns the remembered revision that a file comes from: the one that was saved to that very
+// file, or else the one that its text resembles most, and the older one in a tie.
+func (s savedText) revisionOf(file string, text []byte) uint64 {
+	if i := s.savedTo(file); i >= 0 {
+		return s.revisions[i].Revision
 	}
-	return slices.MinFunc(candidates, func(a, b savedRevision) int {
+	lines := hashLines(text)
+	return slices.MinFunc(s.revisions, func(a, b savedRevision) int {
 		return countDifferences(a.Lines, lines) - countDifferences(b.Lines, lines)
 	}).Revision
 }
 
-// applied notes that a file, which the user may go on editing, is now in force.
+// applied notes that a file, which the user may go on editing, is now in force. Its path counts only if
+// show has written there, since a pipe would replace the file unnoticed.
 func (s savedText) applied(revision uint64, file string, text []byte) {
-	s.remember(revision, realPath(file), text) // if this fails, the history still has the user's revision
+	var path string
+	if s.savedTo(file) >= 0 {
+		path = realPath(file)
+	}
+	s.remember(revision, path, text) // if this fails, the history still has the user's revision
 }
 
 // refuseOvertaken fails if somebody else has signed a revision after the one that a file comes from. If
@@ -167,7 +170,7 @@ func (s savedText) applied(revision uint64, file string, text []byte) {
 func (s savedText) refuseOvertaken(file string, text []byte, history []signedRevision, inForce uint64) error {
 	var base uint64
 	for _, signed := range history {
-		if slices.Contains(signed.authors, s.technician) {
+		if slices.Contains(signed.authors, s.who.GetTechnician()) {
 			base = max(base, signed.revision)
 		}
 	}
@@ -176,10 +179,13 @@ func (s savedText) refuseOvertaken(file string, text []byte, history []signedRev
 	} else if base == 0 && s.yes {
 		return nil
 	}
+	if base == 0 && inForce == 0 { // whatever others have signed meanwhile was reset
+		return nil
+	}
 
 	var others []string
 	for _, later := range history {
-		if later.revision > base && !slices.Contains(later.authors, s.technician) {
+		if later.revision > base && !slices.Contains(later.authors, s.who.GetTechnician()) {
 			others = append(others, later.authors...)
 		}
 	}

@@ -272,11 +272,17 @@ func (s settingsFile) apply(ctx context.Context, c *client.Local, file string, r
 // revision in force, so that no change can come between.
 func (s settingsFile) refuseOvertaken(ctx context.Context, c *client.Local, saved savedText, file string, req *fleetv1.PutDocumentRequest) error {
 	inForce, err := c.Documents.Put(ctx, &fleetv1.PutDocumentRequest{Kind: s.kind, Body: req.GetBody(), DryRun: true})
-	if err != nil || inForce.GetUnchanged() {
+	if err != nil || inForce.GetUnchanged() || inForce.GetBefore() == string(req.GetBody()) {
 		return err
 	}
 	req.IfRevision = new(inForce.GetRevision())
-	r, err := c.Documents.History(ctx, &fleetv1.DocumentHistoryRequest{Kind: s.kind})
+
+	history := &fleetv1.DocumentHistoryRequest{Kind: s.kind}
+	if mandates := saved.who.GetMandates(); !saved.who.GetAdmin() && len(mandates) > 0 { // a manager applies only their customer's receivers
+		history.Kind = client.CustomerReceivers
+		history.Name = mandates[0].GetCustomer()
+	}
+	r, err := c.Documents.History(ctx, history)
 	if err != nil {
 		return err
 	}

@@ -32,6 +32,9 @@ func (m Machine) Command(ctx context.Context, args ...string) *exec.Cmd {
 
 	cmd := exec.CommandContext(ctx, m.Binaries.choose(args), args...)
 	cmd.Env = append(os.Environ(), "WARREN_STATE=", "GORACE="+RaceOptions)
+	if m.Dir != "" {
+		cmd.Env = append(cmd.Env, "XDG_CACHE_HOME="+m.Dir+".cache")
+	}
 	cmd.SysProcAttr = KilledWithParent()
 	if m.Prepare != nil {
 		m.Prepare(cmd)

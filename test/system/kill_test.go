@@ -48,7 +48,8 @@ func (a *acknowledged) done(by *daemon, args ...string) (harness.Result, bool) {
 	for _, word := range []string{"EOF", "http2", "unavailable:", "Post \"", "canceled", "deadline", "connection reset", "broken pipe"} {
 		said = said && !strings.Contains(r.Stderr, word)
 	}
-	if r.Code != 6 || !said {
+	wasBehind := r.Code == 5 && slices.Contains(args, "--if-revision")
+	if r.Code != 6 && !wasBehind || !said {
 		a.mesh.t.Errorf("%s: warren %s, with a machine killed: %v\nwant exit code 6 and a sentence for people", by.name, strings.Join(args, " "), r)
 	}
 	return r, false
@@ -105,10 +106,20 @@ func replaces(a *acknowledged, by *daemon) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		a.mesh.t.Fatal(err)
 	}
-	if r, ok := a.done(by, "policy", "apply", file, "--json"); ok {
-		revision, _ := strconv.ParseUint(strings.TrimSuffix(strings.TrimSpace(between(r.Stdout, `"revision":`, "\n")), ","), 10, 64)
+
+	// Two admins replace each other's text on purpose.
+	shown, ok := a.done(by, "policy", "show", "--json")
+	if !ok {
+		return
+	}
+	if r, ok := a.done(by, "policy", "apply", file, "--if-revision", revisionIn(shown), "--json"); ok {
+		revision, _ := strconv.ParseUint(revisionIn(r), 10, 64)
 		a.policy = max(a.policy, revision)
 	}
+}
+
+func revisionIn(r harness.Result) string {
+	return strings.TrimSuffix(strings.TrimSpace(between(r.Stdout, `"revision":`, "\n")), ",")
 }
 
 func between(text, before, after string) string {
