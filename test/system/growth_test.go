@@ -146,7 +146,8 @@ func TestEndedGrantsLeaveAFullPolicy(t *testing.T) {
 		t.Error(shown)
 	}
 
-	s.hq.must("policy", "apply", s.file("full", text), "--yes")
+	s.hq.refused(5, "anna changed the policy", "policy", "apply", s.file("full", text), "--yes")
+	s.hq.must("policy", "apply", s.file("full", text), "--if-revision", "3", "--yes")
 	changed := s.file("changed", "// changed\n"+text)
 	s.hq.says("removes a grant that has ended", "policy", "apply", changed, "--yes")
 	s.hq.says("only by grants that have ended", "policy", "apply", changed, "--yes")
