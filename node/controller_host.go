@@ -94,6 +94,13 @@ func (h *controllerHost) State() *state.State {
 	return state.New()
 }
 
+// Confirmed implements host.Controller.
+func (h *controllerHost) Confirmed(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	return h.member.cluster.Confirmed(ctx)
+}
+
 // rosterInputs returns the data from which the next roster is built.
 func (h *controllerHost) rosterInputs() controller.Mesh {
 	m := h.member

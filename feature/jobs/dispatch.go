@@ -45,9 +45,10 @@ func (js *Jobs) openDispatch(c host.Controller) {
 		InForce: func() func(job.ID, uint32) bool { return js.dispatcher.InForce() },
 	})
 	js.dispatcher = dispatch.New(dispatch.Config{
-		Jobs:    func() (uint64, iter.Seq[dispatch.Document]) { return jobsIn(c.State().Snapshot().Jobs()) },
-		Changed: func() <-chan struct{} { return c.State().Watch() },
-		Members: (&jobMembers{view: js.machine.View}).now, Roster: withNewestDocuments(c), Results: js.results, Machines: machines{js}, Zone: time.Local, Log: js.machine.Log,
+		Jobs:      func() (uint64, iter.Seq[dispatch.Document]) { return jobsIn(c.State().Snapshot().Jobs()) },
+		Confirmed: c.Confirmed,
+		Changed:   func() <-chan struct{} { return c.State().Watch() },
+		Members:   (&jobMembers{view: js.machine.View}).now, Roster: withNewestDocuments(c), Results: js.results, Machines: machines{js}, Zone: time.Local, Log: js.machine.Log,
 		Match: func(ctx context.Context, filter string) (out []identity.NodeID, _ error) {
 			found, err := js.devices.SearchThrough(ctx, fleetv1connect.NewCatalogServiceClient(rpc.Client(own(), controller.URL)), &fleetv1.SearchRequest{Query: filter, RecordsOnly: true})
 			for _, hit := range found.GetHits() {

@@ -91,9 +91,9 @@ func (s jobService) PreviewMove(ctx context.Context, req *jobv1.PreviewMoveReque
 	}
 	ctx, stop := context.WithTimeout(ctx, directory.RequiredWait)
 	defer stop()
-	stored, err := js.jobStore().List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed, ExtendedSchedules: true, ManyDevices: true})
+	stored, err := js.allJobs(ctx, js.jobStore())
 	if err != nil {
-		return nil, js.jobsUnanswered(err)
+		return nil, err
 	}
 	out := &jobv1.PreviewMoveResponse{}
 	for _, one := range stored.GetJobs() {

@@ -202,7 +202,7 @@ func (js *Jobs) findNamesakes(ctx context.Context, d *jobDraft) (found namesakes
 		return found, js.jobsUnanswered(err)
 	}
 	if stored.GetWarning() != "" {
-		return found, fault.New(fault.Unavailable, "it is not certain which jobs there are: %s", stored.GetWarning()).Try("again when warren status shows a leader")
+		return found, uncertainJobs(stored)
 	}
 
 	for _, t := range d.matches {

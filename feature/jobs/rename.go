@@ -4,10 +4,8 @@ import (
 	"context"
 	"slices"
 
-	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/consensus/command"
-	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
 	"warren/node/controller"
 	"warren/node/records"
@@ -28,7 +26,7 @@ func (js *Jobs) jobsNamingIn(ctx context.Context, store jobv1connect.JobStoreSer
 	if len(js.machine.View.ControllersBefore(command.JobsSince)) > 0 { // then there are none
 		return nil, nil
 	}
-	stored, err := store.List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed, ExtendedSchedules: true, ManyDevices: true})
+	stored, err := js.allJobs(ctx, store)
 	if err != nil {
 		return nil, err
 	}

@@ -22,9 +22,9 @@ import (
 
 // jobsOfReplaced lists the jobs that have not ended, and that name a machine which is being replaced.
 func (js *Jobs) jobsOfReplaced(ctx context.Context, old trust.Device, successor identity.NodeID) (items []host.Item, _ error) {
-	stored, err := js.jobStore().List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed, ExtendedSchedules: true, ManyDevices: true})
+	stored, err := js.allJobs(ctx, js.jobStore())
 	if err != nil {
-		return nil, js.jobsUnanswered(err)
+		return nil, err
 	}
 
 	for _, one := range stored.GetJobs() {

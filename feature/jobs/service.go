@@ -16,6 +16,7 @@ import (
 	"warren/consensus/document"
 	"warren/fleet"
 	"warren/fleet/job"
+	"warren/fleet/job/dispatch"
 	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/directory"
@@ -41,6 +42,19 @@ func (js *Jobs) jobsUnanswered(err error) error {
 		return js.documents.HeldBack(document.Job, command.JobsSince)
 	}
 	return err
+}
+
+// allJobs lists the jobs for a decision that must not overlook any.
+func (js *Jobs) allJobs(ctx context.Context, store jobv1connect.JobStoreServiceClient) (*jobv1.StoredJobs, error) {
+	stored, err := store.List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed, ExtendedSchedules: true, ManyDevices: true})
+	if dispatch.IsIncomplete(stored.GetWarning()) {
+		return nil, uncertainJobs(stored)
+	}
+	return stored, js.jobsUnanswered(err)
+}
+
+func uncertainJobs(stored *jobv1.StoredJobs) error {
+	return fault.New(fault.Unavailable, "it is not certain which jobs there are: %s", stored.GetWarning()).Try("again when warren status shows a leader")
 }
 
 // nodeOf is the ID of a device, which may be revoked or have no agent; empty for none.

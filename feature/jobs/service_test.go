@@ -18,6 +18,7 @@ import (
 	"warren/node/caller"
 	"warren/node/fault"
 	"warren/node/host/hosttest"
+	"warren/node/records"
 )
 
 func TestJobsOfControllersAreVerified(t *testing.T) {
@@ -86,6 +87,31 @@ func TestOlderControllerCannotListOneCustomersJobs(t *testing.T) {
 	list, err = service.List(ctx, &jobv1.ListJobsRequest{Customer: "acme"})
 	if fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("the customer's list is %v, %v", list, err)
+	}
+}
+
+// warningStore answers with no job, and a warning.
+type warningStore struct {
+	jobv1connect.JobStoreServiceHandler
+	warning string
+}
+
+func (s warningStore) List(context.Context, *jobv1.ListJobsRequest) (*jobv1.StoredJobs, error) {
+	return &jobv1.StoredJobs{Warning: s.warning}, nil
+}
+
+func TestRenameIsRefusedWhileJobsMayBeMissing(t *testing.T) {
+	t.Parallel()
+	for warning, isRefused := range map[string]bool{
+		"no controller leads at the moment, so no job is handed out and the newest may be missing": true,
+		"jobs that the controllers do not have, as after a restore, were withdrawn":                false,
+	} {
+		w := hosttest.New(t)
+		_, w.Controller = rpc.Service(jobv1connect.RegisterJobStoreServiceHandler).Handler(warningStore{warning: warning})
+		_, err := jobsOf(w).jobsNaming(caller.As(t.Context(), 0), records.Rename{Old: []string{"till"}, New: "kiosk"})
+		if (err != nil) != isRefused {
+			t.Errorf("with the warning %q, the rename gives %v", warning, err)
+		}
 	}
 }
 

@@ -141,6 +141,9 @@ type Controller interface {
 	Unguarded() *http.Client
 	// State returns the replicated state, which is empty until the Raft log is open.
 	State() *state.State
+	// Confirmed waits briefly for State to have all that was committed before the call, and reports
+	// whether the leader has confirmed that.
+	Confirmed(context.Context) bool
 	// Documents returns the newest documents that this controller has seen, even after a restart
 	// without a quorum.
 	Documents() document.Set

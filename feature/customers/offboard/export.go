@@ -176,7 +176,7 @@ func (e *export) addJobs(ctx context.Context) error {
 	var results []*jobv1.Result
 	listed := map[string]bool{}
 	for _, id := range e.jobTargets {
-		list, err := e.needs.Jobs.List(ctx, &jobv1.ListJobsRequest{Device: id, Customer: e.code, Limit: job.MaxListed})
+		list, err := e.allJobs(ctx, id, e.code)
 		if err != nil {
 			return err
 		}

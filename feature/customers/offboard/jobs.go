@@ -13,15 +13,21 @@ import (
 	"warren/node/fault"
 )
 
+// allJobs lists the jobs, or those of a device and a customer. It fails if any may be missing.
+func (a *admin) allJobs(ctx context.Context, device, customer string) (*jobv1.ListJobsResponse, error) {
+	list, err := a.needs.Jobs.List(ctx, &jobv1.ListJobsRequest{Device: device, Customer: customer, Limit: job.MaxListed})
+	if warning := list.GetWarning(); dispatch.IsIncomplete(warning) || strings.Contains(warning, "only the jobs that were run from this machine") {
+		return nil, fault.New(fault.Unavailable, "%s", warning).Try("warren status")
+	}
+	return list, err
+}
+
 // standingJobs returns the jobs that controllers may still start, and the jobs that have stopped only
-// because their author was revoked. It fails if no controller has answered.
+// because their author was revoked.
 func (a *admin) standingJobs(ctx context.Context) ([]*jobv1.Job, error) {
-	list, err := a.needs.Jobs.List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed})
+	list, err := a.allJobs(ctx, "", "")
 	if err != nil {
 		return nil, err
-	}
-	if strings.Contains(list.GetWarning(), "only the jobs that were run from this machine") {
-		return nil, fault.New(fault.Unavailable, "%s", list.GetWarning()).Try("warren status")
 	}
 	return slices.DeleteFunc(list.GetJobs(), func(j *jobv1.Job) bool {
 		endedForGood := dispatch.Ended(j.GetState()) && j.GetReason() != dispatch.Orphaned

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -51,11 +50,7 @@ func allowedOwners(h *host.Host, member identity.NodeID) (_ policy.Owners, onDis
 // replicaRows returns the rows of this controller's replica, and whether the leader has confirmed
 // that they are the newest.
 func replicaRows(ctx context.Context, h *host.Host) (_ rows.Set, current bool) {
-	if cluster, ok := h.Records.Proposer.(interface{ Confirmed(context.Context) bool }); ok {
-		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-		defer cancel()
-		current = cluster.Confirmed(ctx)
-	}
+	current = h.Controller.Confirmed(ctx)
 	return h.Controller.State().Snapshot().Rows(), current
 }
 

@@ -55,7 +55,8 @@ func BenchmarkStandingJob(b *testing.B) {
 		s := dispatch.Service{Dispatcher: dispatch.New(dispatch.Config{
 			Jobs:    func() (uint64, iter.Seq[dispatch.Document]) { return 1, slices.Values(documents) },
 			Members: func() *dispatch.Members { return members }, Roster: func() *fleet.Roster { return roster }, Results: store, Zone: time.UTC, Log: log,
-			Devices: func(context.Context, *jobv1.Work, *jobv1.Scope) ([]*jobv1.Polled, error) { return all, nil },
+			Confirmed: func(context.Context) bool { return true },
+			Devices:   func(context.Context, *jobv1.Work, *jobv1.Scope) ([]*jobv1.Polled, error) { return all, nil },
 		})}
 		_, h := rpc.Service(jobv1connect.RegisterJobStoreServiceHandler).Handler(s)
 		client := jobv1connect.NewJobStoreServiceClient(rpc.Client(handler(func(*http.Request) http.Handler { return h }), "http://controller"))

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -34,6 +35,8 @@ const matchTTL = 30 * time.Second
 type Config struct {
 	// Jobs returns the documents of all jobs, and a number that changes whenever they do.
 	Jobs func() (sequence uint64, all iter.Seq[Document])
+	// Confirmed reports whether Jobs has all that was committed before the call. Only Service needs it.
+	Confirmed func(context.Context) bool
 	// Changed returns a channel that is closed when Jobs may have changed. A change of Members or
 	// the Roster is noticed within a second.
 	Changed func() <-chan struct{}
@@ -100,6 +103,8 @@ func (e *RefusedError) Error() string { return e.Reason }
 // Dispatcher hands out stored jobs and computes their progress. It is safe for concurrent use.
 type Dispatcher struct {
 	cfg Config
+	// hasReplayed is set once the jobs were confirmed. Until then, the controller may still be reading its log.
+	hasReplayed atomic.Bool
 
 	mu     sync.Mutex
 	jobSet *jobSet

@@ -58,6 +58,20 @@ func TestRestoreWithdrawsLaterJobs(t *testing.T) {
 		m.want(kept, "ACTIVE map[scheduled:2]")
 		m.wantWarning("owner", ": "+lost.ID.Short()+` "tidy" (from m0, m1)`)
 		m.wantWarning("bob", "")
+
+		// A warning would refuse the job that is created again.
+		if list, err := m.ask("owner").List(t.Context(), &jobv1.ListJobsRequest{NamesakesOf: "tidy"}); err != nil || list.GetWarning() != "" {
+			t.Errorf("the search for namesakes gives %q, %v", list.GetWarning(), err)
+		}
+	})
+}
+
+func TestListIsIncompleteUntilTheLogIsReplayed(t *testing.T) {
+	play(t, 1, func(m *mesh) {
+		m.isReplaying.Store(true)
+		m.wantWarning("bob", "still catching up on the jobs, so the newest may be missing")
+		m.isReplaying.Store(false)
+		m.wantWarning("bob", "")
 	})
 }
 

@@ -52,6 +52,7 @@ type mesh struct {
 	machines    []*machine
 	byID        map[identity.NodeID]*machine
 	calls       atomic.Int64
+	isReplaying atomic.Bool
 	members     atomic.Pointer[dispatch.Members]
 
 	mu       sync.Mutex
@@ -218,6 +219,7 @@ func (m *mesh) start(c *controller) {
 	})
 	p.Dispatcher = dispatch.New(dispatch.Config{
 		Jobs: m.jobs, Members: m.members.Load, Roster: c.roster.Load, Results: p.store, Machines: network{m}, Zone: time.UTC, Log: log,
+		Confirmed: func(context.Context) bool { return !m.isReplaying.Load() },
 		Changed: func() <-chan struct{} {
 			m.mu.Lock()
 			defer m.mu.Unlock()

@@ -30,7 +30,12 @@ const (
 	// maxListed limits the results in a list, and maxOutput the bytes of output and changes in one
 	// response.
 	maxListed, maxOutput = 5000, 16 << 20
+	// incomplete ends a warning about jobs that the controller may not have yet.
+	incomplete = "the newest may be missing"
 )
+
+// IsIncomplete reports whether the warning of a list says that the controller may not have all jobs.
+func IsIncomplete(warning string) bool { return strings.Contains(warning, incomplete) }
 
 // Service implements JobStoreService, through which technicians read jobs and their results. It
 // must be behind a guard that sets the request headers from which package fleet identifies the
@@ -53,12 +58,17 @@ type query struct {
 
 func (s Service) newQuery(ctx context.Context, device string) (*query, error) {
 	q := &query{Dispatcher: s.Dispatcher, now: time.Now(), response: &jobv1.StoredJobs{ExtendedSchedules: true, ManyDevices: true, WithCustomers: true}, outputBudget: maxOutput}
-	q.jobSet = s.currentJobs()
 	q.mesh = s.currentMesh()
 	q.reader = q.mesh.roster.Scope(rpc.RequestHeader(ctx))
-	if q.mesh.roster.GetLeader() == "" {
-		q.addWarning("no controller leads at the moment, so no job is handed out and the newest may be missing")
+	switch {
+	case q.mesh.roster.GetLeader() == "":
+		q.addWarning("no controller leads at the moment, so no job is handed out and " + incomplete)
+	case s.hasReplayed.Load() || s.cfg.Confirmed(ctx):
+		s.hasReplayed.Store(true)
+	default:
+		q.addWarning("the controller is still catching up on the jobs, so " + incomplete)
 	}
+	q.jobSet = s.currentJobs()
 
 	var err error
 	if isAgentless := fleet.SourceOf(device) != ""; isAgentless {
@@ -371,7 +381,7 @@ func (s Service) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv1.S
 	}
 
 	remediations := req.GetRemediations() || req.GetAlert() != ""
-	isUnfiltered := !remediations && req.GetDevice() == "" && req.GetCustomer() == ""
+	isUnfiltered := !remediations && req.GetDevice() == "" && req.GetCustomer() == "" && req.GetNamesakesOf() == ""
 	if q.isPrivileged() && isUnfiltered {
 		q.warnOfLost()
 	}
