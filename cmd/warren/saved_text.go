@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/internal/disk"
@@ -17,8 +19,12 @@ import (
 	"warren/node/fault"
 )
 
-// maxSavedRevisions bounds the revisions that are remembered for each text.
-const maxSavedRevisions = 20
+const (
+	// maxSavedRevisions bounds the revisions that are remembered for each text.
+	maxSavedRevisions = 20
+	// fileTimeLag is how far the time of a file that was just written can be behind the clock.
+	fileTimeLag = 16 * time.Millisecond
+)
 
 // savedText remembers which revisions of the policy, or of a file of settings, this user has got from
 // show or given to apply. With that, apply can refuse an edited file that lacks somebody else's later
@@ -36,6 +42,8 @@ type savedText struct {
 
 type savedRevision struct {
 	Revision uint64 `json:"revision"`
+	// Since is when the user first had its text. A file that was last written before cannot come from it.
+	Since time.Time `json:"since"`
 	// Files are the real paths of the files that last got this revision, where the system tells them.
 	Files []string `json:"files"`
 	// Lines are the result of hashLines.
@@ -59,15 +67,19 @@ func (a *app) savedText(ctx context.Context, c *client.Local, verb, what string)
 	return s, err
 }
 
-// noteShown remembers the revision that show prints.
+// noteShown remembers the revision that show prints to a file or a pipe.
 func (a *app) noteShown(ctx context.Context, c *client.Local, verb, what string, revision uint64, text []byte) error {
+	if isTerminal(a.out) {
+		return nil
+	}
+	since := time.Now().Add(-fileTimeLag)
 	s, err := a.savedText(ctx, c, verb, what)
 	if err != nil {
 		return err
 	}
 	if !a.printsToFile() {
-		s.remember(revision, "", text)
-	} else if !s.remember(revision, realPath("/proc/self/fd/1"), text) { // only Linux tells the path
+		s.remember(revision, since, "", text)
+	} else if !s.remember(revision, since, realPath("/proc/self/fd/1"), text) { // only Linux tells the path
 		s.say("note: your cache folder cannot be written. So that nobody's change is lost, apply this file with --if-revision %d.", revision)
 	}
 	return nil
@@ -83,14 +95,15 @@ func (a *app) printsToFile() bool {
 }
 
 // remember reports whether it could store the revision. path is "" if the text's file is not known.
-func (s savedText) remember(revision uint64, path string, text []byte) bool {
-	latest := savedRevision{Revision: revision, Lines: hashLines(text)}
+func (s savedText) remember(revision uint64, since time.Time, path string, text []byte) bool {
+	latest := savedRevision{Revision: revision, Since: since, Lines: hashLines(text)}
 	var revisions []savedRevision
 	for _, earlier := range s.revisions {
 		earlier.Files = slices.DeleteFunc(earlier.Files, func(other string) bool { return other == path })
 		if slices.Equal(earlier.Lines, latest.Lines) {
 			latest.Files = earlier.Files
-		} else {
+			latest.Since = earlier.Since
+		} else if earlier.Revision <= revision || revision == 0 { // a restore has discarded the others
 			revisions = append(revisions, earlier)
 		}
 	}
@@ -99,7 +112,7 @@ func (s savedText) remember(revision uint64, path string, text []byte) bool {
 	}
 	revisions = append(revisions, latest)
 
-	stored, _ := json.Marshal(revisions[max(0, len(revisions)-maxSavedRevisions):]) // it has only numbers and strings
+	stored, _ := json.Marshal(revisions[max(0, len(revisions)-maxSavedRevisions):]) // it has only numbers, strings and times
 	return s.cacheFile != "" && disk.Save(s.cacheFile, stored) == nil
 }
 
@@ -111,47 +124,59 @@ func realPath(file string) string {
 }
 
 // hashLines returns the checksums of a text's lines, whatever their spaces and line ends are. A closing
-// brace also ends a line, since programs write JSON without line breaks.
+// brace also ends a line, since programs write JSON without line breaks. Mere punctuation is left out.
 func hashLines(text []byte) (hashes []uint32) {
 	for line := range bytes.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '}' }) {
-		if words := bytes.Fields(line); len(words) > 0 {
-			hashes = append(hashes, crc32.ChecksumIEEE(bytes.Join(words, nil)))
+		if content := bytes.Trim(bytes.Join(bytes.Fields(line), nil), "{[],"); len(content) > 0 {
+			hashes = append(hashes, crc32.ChecksumIEEE(content))
 		}
 	}
 	return hashes
 }
 
-// countDifferences returns the number of lines that only one of two texts has.
-func countDifferences(a, b []uint32) (count int) {
-	surplus := map[uint32]int{}
-	for _, line := range a {
-		surplus[line]++
+// textChange is the step from one text to another, as results of hashLines.
+type textChange struct{ from, to []uint32 }
+
+// counts returns by how much the number of each run of n lines rises. n is 1 or 2.
+func (c textChange) counts(n int) map[[2]uint32]int {
+	counts := map[[2]uint32]int{}
+	for step, lines := range map[int][]uint32{-1: c.from, 1: c.to} {
+		for i := range len(lines) - n + 1 {
+			counts[[2]uint32{lines[i], lines[i+n-1]}] += step
+		}
 	}
-	for _, line := range b {
-		surplus[line]--
+	maps.DeleteFunc(counts, func(_ [2]uint32, count int) bool { return count == 0 })
+	return counts
+}
+
+// undoes reports whether c takes back any part of an earlier change. A change that only moves lines shows
+// in pairs of neighbours.
+func (c textChange) undoes(earlier textChange) bool {
+	n := 1
+	if len(earlier.counts(n)) == 0 {
+		n = 2
 	}
-	for _, n := range surplus {
-		count += max(n, -n)
+	own := c.counts(n)
+	for lines, count := range earlier.counts(n) {
+		if count*own[lines] < 0 {
+			return true
+		}
 	}
-	return count
+	return false
+}
+
+// writtenAt returns when a file was last written. Standard input is written now.
+func writtenAt(file string) time.Time {
+	if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
+		return info.ModTime()
+	}
+	return time.Now()
 }
 
 // savedTo returns the index of the revision that a file was saved with, or -1.
 func (s savedText) savedTo(file string) int {
 	path := realPath(file)
 	return slices.IndexFunc(s.revisions, func(r savedRevision) bool { return slices.Contains(r.Files, path) })
-}
-
-// revisionOf returns the remembered revision that a file comes from: the one that was saved to that very
-// file, or else the one that its text resembles most, and the older one in a tie.
-func (s savedText) revisionOf(file string, text []byte) uint64 {
-	if i := s.savedTo(file); i >= 0 {
-		return s.revisions[i].Revision
-	}
-	lines := hashLines(text)
-	return slices.MinFunc(s.revisions, func(a, b savedRevision) int {
-		return countDifferences(a.Lines, lines) - countDifferences(b.Lines, lines)
-	}).Revision
 }
 
 // applied notes that a file, which the user may go on editing, is now in force. Its path counts only if
@@ -161,43 +186,78 @@ func (s savedText) applied(revision uint64, file string, text []byte) {
 	if s.savedTo(file) >= 0 {
 		path = realPath(file)
 	}
-	s.remember(revision, path, text) // if this fails, the history still has the user's revision
+	s.remember(revision, writtenAt(file), path, text) // if this fails, the next apply is refused and says what to do
 }
 
-// refuseOvertaken fails if somebody else has signed a revision after the one that a file comes from. If
-// none is remembered, that is the last one that the user signed. A user who signed none either replaces
-// the others' text as a whole, which takes --yes.
+// sortOut returns those of some signed revisions that a file lacks, and those of which that cannot be
+// told. A file that show has written has all up to the revision that it got. Any other file has a revision
+// only if it was written after the user had that, and takes back none of its lines. To know those lines,
+// the user must have had an earlier text too.
+func (s savedText) sortOut(file string, text []byte, revisions []signedRevision) (lacking, uncertain []signedRevision) {
+	if i := s.savedTo(file); i >= 0 {
+		return slices.DeleteFunc(revisions, func(r signedRevision) bool { return r.revision <= s.revisions[i].Revision }), nil
+	}
+	if len(s.revisions) == 0 {
+		return revisions, nil
+	}
+
+	written := writtenAt(file)
+	edit := textChange{s.revisions[len(s.revisions)-1].Lines, hashLines(text)}
+	isUndone := make([]bool, len(s.revisions))
+	for i := 1; i < len(s.revisions); i++ {
+		isUndone[i] = edit.undoes(textChange{s.revisions[i-1].Lines, s.revisions[i].Lines})
+	}
+	for _, signed := range revisions {
+		i := slices.IndexFunc(s.revisions, func(r savedRevision) bool { return r.Revision >= signed.revision && !r.Since.After(written) })
+		switch {
+		case i == 0:
+			uncertain = append(uncertain, signed)
+		case i < 0 || isUndone[i]:
+			lacking = append(lacking, signed)
+		}
+	}
+	return lacking, uncertain
+}
+
+// refuseOvertaken fails if a file lacks a revision that somebody else has signed. If that is uncertain for
+// one since the user's own last revision, it asks where it can.
 func (s savedText) refuseOvertaken(file string, text []byte, history []signedRevision, inForce uint64) error {
-	var base uint64
+	var newest, lastOwn uint64
+	var byOthers []signedRevision
 	for _, signed := range history {
+		newest = max(newest, signed.revision)
 		if slices.Contains(signed.authors, s.who.GetTechnician()) {
-			base = max(base, signed.revision)
+			lastOwn = max(lastOwn, signed.revision)
+		} else {
+			byOthers = append(byOthers, signed)
 		}
 	}
-	if len(s.revisions) > 0 {
-		base = s.revisionOf(file, text)
-	} else if base == 0 && s.yes {
-		return nil
-	}
-	if base == 0 && inForce == 0 { // whatever others have signed meanwhile was reset
-		return nil
-	}
 
-	var others []string
-	for _, later := range history {
-		if later.revision > base && !slices.Contains(later.authors, s.who.GetTechnician()) {
-			others = append(others, later.authors...)
+	// A restore can discard revisions, and the defaults have no number of their own after a reset.
+	s.revisions = slices.DeleteFunc(slices.Clone(s.revisions), func(r savedRevision) bool { return r.Revision > max(newest, inForce) })
+	for i := range s.revisions {
+		if inForce == 0 && s.revisions[i].Revision == 0 {
+			s.revisions[i].Revision = newest
 		}
 	}
-	if len(others) == 0 {
+
+	lacking, uncertain := s.sortOut(file, text, byOthers)
+	if len(lacking) > 0 {
+		return fault.New(fault.Conflict, "%s changed the %s, and your file may undo that", authorsOf(lacking), s.what).
+			Try("%s %s show > FILE, and make your change there; if your file is meant to replace their change, add --if-revision %d", s.self(), s.verb, inForce)
+	}
+	uncertain = slices.DeleteFunc(uncertain, func(r signedRevision) bool { return r.revision < lastOwn })
+	if len(uncertain) == 0 || !s.interactive() {
 		return nil
 	}
+	return s.confirm(fmt.Sprintf("%s changed the %s. Did you make %s from what show printed since then?", authorsOf(uncertain), s.what, file))
+}
 
-	slices.Sort(others)
-	var since string
-	if base > 0 {
-		since = fmt.Sprintf(" after revision %d", base)
+func authorsOf(revisions []signedRevision) string {
+	var authors []string
+	for _, r := range revisions {
+		authors = append(authors, r.authors...)
 	}
-	return fault.New(fault.Conflict, "%s changed the %s%s, and your file would undo that", strings.Join(slices.Compact(others), " and "), s.what, since).
-		Try("%s %s show > FILE, and make your change there; if your file is meant to replace their change, add --if-revision %d", s.self(), s.verb, inForce)
+	slices.Sort(authors)
+	return strings.Join(slices.Compact(authors), " and ")
 }
