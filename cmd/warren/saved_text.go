@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -46,6 +47,8 @@ type savedRevision struct {
 	Since time.Time `json:"since"`
 	// Files are the real paths of the files that last got this revision, where the system tells them.
 	Files []string `json:"files"`
+	// AppliedFrom is the real path of the file that the user put in force as this revision.
+	AppliedFrom string `json:"applied_from"`
 	// Lines are the result of hashLines.
 	Lines []uint32 `json:"lines"`
 }
@@ -72,14 +75,14 @@ func (a *app) noteShown(ctx context.Context, c *client.Local, verb, what string,
 	if isTerminal(a.out) {
 		return nil
 	}
-	since := time.Now().Add(-fileTimeLag)
+	shown := savedRevision{Revision: revision, Since: time.Now().Add(-fileTimeLag), Lines: hashLines(text)}
 	s, err := a.savedText(ctx, c, verb, what)
 	if err != nil {
 		return err
 	}
 	if !a.printsToFile() {
-		s.remember(revision, since, "", text)
-	} else if !s.remember(revision, since, realPath("/proc/self/fd/1"), text) { // only Linux tells the path
+		s.remember(shown, "")
+	} else if !s.remember(shown, realPath("/proc/self/fd/1")) { // only Linux tells the path
 		s.say("note: your cache folder cannot be written. So that nobody's change is lost, apply this file with --if-revision %d.", revision)
 	}
 	return nil
@@ -95,15 +98,15 @@ func (a *app) printsToFile() bool {
 }
 
 // remember reports whether it could store the revision. path is "" if the text's file is not known.
-func (s savedText) remember(revision uint64, since time.Time, path string, text []byte) bool {
-	latest := savedRevision{Revision: revision, Since: since, Lines: hashLines(text)}
+func (s savedText) remember(latest savedRevision, path string) bool {
 	var revisions []savedRevision
 	for _, earlier := range s.revisions {
 		earlier.Files = slices.DeleteFunc(earlier.Files, func(other string) bool { return other == path })
-		if slices.Equal(earlier.Lines, latest.Lines) {
+		if earlier.Revision == latest.Revision && slices.Equal(earlier.Lines, latest.Lines) {
 			latest.Files = earlier.Files
 			latest.Since = earlier.Since
-		} else if earlier.Revision <= revision || revision == 0 { // a restore has discarded the others
+			latest.AppliedFrom = cmp.Or(latest.AppliedFrom, earlier.AppliedFrom)
+		} else if earlier.Revision < latest.Revision || latest.Revision == 0 { // a restore has discarded the others
 			revisions = append(revisions, earlier)
 		}
 	}
@@ -165,9 +168,13 @@ func (c textChange) undoes(earlier textChange) bool {
 	return false
 }
 
-// writtenAt returns when a file was last written. Standard input is written now.
-func writtenAt(file string) time.Time {
-	if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
+// writtenAt returns when a file was last written. A pipe is written now.
+func (a *app) writtenAt(file string) time.Time {
+	info, err := os.Stat(file)
+	if file == "-" {
+		info, err = a.in.Stat()
+	}
+	if err == nil && info.Mode().IsRegular() {
 		return info.ModTime()
 	}
 	return time.Now()
@@ -186,22 +193,28 @@ func (s savedText) applied(revision uint64, file string, text []byte) {
 	if s.savedTo(file) >= 0 {
 		path = realPath(file)
 	}
-	s.remember(revision, writtenAt(file), path, text) // if this fails, the next apply is refused and says what to do
+	latest := savedRevision{Revision: revision, Since: s.writtenAt(file), AppliedFrom: realPath(file), Lines: hashLines(text)}
+	s.remember(latest, path) // if this fails, the next apply is refused and says what to do
 }
 
 // sortOut returns those of some signed revisions that a file lacks, and those of which that cannot be
-// told. A file that show has written has all up to the revision that it got. Any other file has a revision
-// only if it was written after the user had that, and takes back none of its lines. To know those lines,
-// the user must have had an earlier text too.
+// told. A file has all up to the revision that show wrote there, or that it was applied as. Unless show
+// wrote it, it also has a later one if it was written after the user had that, and takes back none of its
+// lines. To know those lines, the user must have had an earlier text that differs visibly.
 func (s savedText) sortOut(file string, text []byte, revisions []signedRevision) (lacking, uncertain []signedRevision) {
 	if i := s.savedTo(file); i >= 0 {
-		return slices.DeleteFunc(revisions, func(r signedRevision) bool { return r.revision <= s.revisions[i].Revision }), nil
+		return s.revisions[i].laterOf(revisions), nil
+	}
+	for _, saved := range s.revisions {
+		if saved.AppliedFrom != "" && saved.AppliedFrom == realPath(file) {
+			revisions = saved.laterOf(revisions)
+		}
 	}
 	if len(s.revisions) == 0 {
 		return revisions, nil
 	}
 
-	written := writtenAt(file)
+	written := s.writtenAt(file)
 	edit := textChange{s.revisions[len(s.revisions)-1].Lines, hashLines(text)}
 	isUndone := make([]bool, len(s.revisions))
 	for i := 1; i < len(s.revisions); i++ {
@@ -210,25 +223,27 @@ func (s savedText) sortOut(file string, text []byte, revisions []signedRevision)
 	for _, signed := range revisions {
 		i := slices.IndexFunc(s.revisions, func(r savedRevision) bool { return r.Revision >= signed.revision && !r.Since.After(written) })
 		switch {
-		case i == 0:
-			uncertain = append(uncertain, signed)
 		case i < 0 || isUndone[i]:
 			lacking = append(lacking, signed)
+		case i == 0 || slices.Equal(s.revisions[i-1].Lines, s.revisions[i].Lines):
+			uncertain = append(uncertain, signed)
 		}
 	}
 	return lacking, uncertain
 }
 
-// refuseOvertaken fails if a file lacks a revision that somebody else has signed. If that is uncertain for
-// one since the user's own last revision, it asks where it can.
+func (r savedRevision) laterOf(revisions []signedRevision) []signedRevision {
+	return slices.DeleteFunc(revisions, func(signed signedRevision) bool { return signed.revision <= r.Revision })
+}
+
+// refuseOvertaken fails if a file lacks a revision that somebody else has signed. If that is uncertain, it
+// asks where it can.
 func (s savedText) refuseOvertaken(file string, text []byte, history []signedRevision, inForce uint64) error {
-	var newest, lastOwn uint64
+	var newest uint64
 	var byOthers []signedRevision
 	for _, signed := range history {
 		newest = max(newest, signed.revision)
-		if slices.Contains(signed.authors, s.who.GetTechnician()) {
-			lastOwn = max(lastOwn, signed.revision)
-		} else {
+		if !slices.Contains(signed.authors, s.who.GetTechnician()) {
 			byOthers = append(byOthers, signed)
 		}
 	}
@@ -244,9 +259,8 @@ func (s savedText) refuseOvertaken(file string, text []byte, history []signedRev
 	lacking, uncertain := s.sortOut(file, text, byOthers)
 	if len(lacking) > 0 {
 		return fault.New(fault.Conflict, "%s changed the %s, and your file may undo that", authorsOf(lacking), s.what).
-			Try("%s %s show > FILE, and make your change there; if your file is meant to replace their change, add --if-revision %d", s.self(), s.verb, inForce)
+			Try("%s %s show > FILE, and make your change there; if you did so, or mean to replace their change, add --if-revision %d", s.self(), s.verb, inForce)
 	}
-	uncertain = slices.DeleteFunc(uncertain, func(r signedRevision) bool { return r.revision < lastOwn })
 	if len(uncertain) == 0 || !s.interactive() {
 		return nil
 	}

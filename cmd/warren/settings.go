@@ -286,7 +286,7 @@ func (s settingsFile) refuseOvertaken(ctx context.Context, c *client.Local, save
 	if err != nil {
 		return err
 	}
-	return saved.refuseOvertaken(file, req.GetBody(), mapped(r.GetDocuments(), func(v *fleetv1.DocumentVersion) signedRevision {
+	return saved.refuseOvertaken(file, []byte(inForce.GetText()), mapped(r.GetDocuments(), func(v *fleetv1.DocumentVersion) signedRevision {
 		return signedRevision{v.GetRevision(), []string{v.GetAuthor()}}
 	}), inForce.GetRevision())
 }
