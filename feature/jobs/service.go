@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
@@ -17,10 +18,12 @@ import (
 	"warren/fleet"
 	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
+	"warren/internal/retry"
 	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/directory"
 	"warren/node/fault"
+	"warren/node/proposer"
 )
 
 // defaultJobs is how many jobs a list has.
@@ -44,17 +47,22 @@ func (js *Jobs) jobsUnanswered(err error) error {
 	return err
 }
 
-// allJobs lists the jobs for a decision that must not overlook any.
+// allJobs lists the jobs for a decision that must not overlook any. Like the change that follows, it
+// waits for a controller that has just started.
 func (js *Jobs) allJobs(ctx context.Context, store jobv1connect.JobStoreServiceClient) (*jobv1.StoredJobs, error) {
-	stored, err := store.List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed, ExtendedSchedules: true, ManyDevices: true})
-	if dispatch.IsIncomplete(stored.GetWarning()) {
-		return nil, uncertainJobs(stored)
+	for deadline := time.Now().Add(proposer.Patience); ; {
+		stored, err := store.List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed, ExtendedSchedules: true, ManyDevices: true})
+		if !dispatch.IsIncomplete(stored.GetWarning()) {
+			return stored, js.jobsUnanswered(err)
+		}
+		if time.Now().After(deadline) || !retry.Pause(ctx, time.Second) {
+			return nil, uncertainJobs(stored)
+		}
 	}
-	return stored, js.jobsUnanswered(err)
 }
 
 func uncertainJobs(stored *jobv1.StoredJobs) error {
-	return fault.New(fault.Unavailable, "it is not certain which jobs there are: %s", stored.GetWarning()).Try("again when warren status shows a leader")
+	return fault.New(fault.Unavailable, "it is not certain which jobs there are: %s", stored.GetWarning()).Try("again in a moment, then warren status")
 }
 
 // nodeOf is the ID of a device, which may be revoked or have no agent; empty for none.

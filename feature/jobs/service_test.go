@@ -108,7 +108,10 @@ func TestRenameIsRefusedWhileJobsMayBeMissing(t *testing.T) {
 	} {
 		w := hosttest.New(t)
 		_, w.Controller = rpc.Service(jobv1connect.RegisterJobStoreServiceHandler).Handler(warningStore{warning: warning})
-		_, err := jobsOf(w).jobsNaming(caller.As(t.Context(), 0), records.Rename{Old: []string{"till"}, New: "kiosk"})
+		js := jobsOf(w)
+		ctx, cancel := context.WithTimeout(caller.As(t.Context(), 0), 3*time.Second/2)
+		_, err := js.jobsNaming(ctx, records.Rename{Old: []string{"till"}, New: "kiosk"})
+		cancel()
 		if (err != nil) != isRefused {
 			t.Errorf("with the warning %q, the rename gives %v", warning, err)
 		}
