@@ -58,19 +58,32 @@ func (e *Editor) Profiles(ctx context.Context) (map[string]*customerv1.Profile, 
 	return out, err
 }
 
-// Customer looks a customer up by code or name, ignoring case, and returns its code.
+// Customer looks a customer up by code or name, ignoring case, and returns its code. It refuses a word that
+// fits several, unless it is exactly a code.
 func (e *Editor) Customer(ctx context.Context, query string) (string, error) {
 	query = strings.TrimPrefix(strings.TrimSpace(query), "customer:")
 	codes := e.Customers(ctx)
-	if code := identity.CustomerCode(query); slices.Contains(codes, code) {
-		return code, nil
+	if slices.Contains(codes, query) {
+		return query, nil
 	}
 
 	profiles, _ := e.Profiles(ctx) // after an error, only codes can be matched
+	var fitting, alike []string
 	for _, code := range codes {
-		if name := profiles[code].GetName(); name != "" && (strings.EqualFold(name, query) || identity.SameCustomer(name, query)) {
-			return code, nil
+		switch name := profiles[code].GetName(); {
+		case code == identity.CustomerCode(query), name != "" && strings.EqualFold(name, query):
+			fitting = append(fitting, code)
+		case name != "" && identity.SameCustomer(name, query):
+			alike = append(alike, code)
 		}
+	}
+	if len(fitting) == 0 {
+		fitting = alike
+	}
+	if len(fitting) == 1 {
+		return fitting[0], nil
+	} else if len(fitting) > 1 {
+		return "", fault.New(fault.Invalid, "%.130q fits the customers %s", query, fault.FirstNames(fitting)).Try("one of these codes")
 	}
 
 	missing := fault.New(fault.NotFound, "there is no customer %.130q", query)
