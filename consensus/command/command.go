@@ -119,6 +119,9 @@ const HandBackSince = 19
 // TicketAddressesSince is the first format whose controllers mail a ticket's answers to a corrected address.
 const TicketAddressesSince = 19
 
+// PresentCustomerSince is the first format whose controllers can limit a query to each machine's present customer.
+const PresentCustomerSince = 19
+
 // NoticeSince is the first format whose members read "notice" in a grant.
 const NoticeSince = 19
 

@@ -12,9 +12,12 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
+	"warren/consensus/command"
 	"warren/consensus/document"
+	"warren/consensus/trust"
 	"warren/fleet"
 	"warren/fleet/report"
+	"warren/mesh/identity"
 	"warren/node/controller"
 	"warren/node/documents"
 	"warren/node/fault"
@@ -33,13 +36,31 @@ func (s reportService) Render(ctx context.Context, req *fleetv1.RenderReportRequ
 		}
 	}
 	return report.Render(ctx, report.Source{
-		Mesh:      m.machine.MeshName,
-		Search:    m.devices.SearchAll,
-		Catalog:   controller.Client(m.controllers, fleetv1connect.NewCatalogServiceClient),
-		Query:     controller.Client(m.controllers, fleetv1connect.NewQueryServiceClient),
-		Alerts:    controller.Client(m.controllers, fleetv1connect.NewAlertServiceClient),
-		Summaries: controller.Client(m.controllers, fleetv1connect.NewSummaryServiceClient),
+		Mesh:       m.machine.MeshName,
+		Search:     m.devices.SearchAll,
+		Catalog:    controller.Client(m.controllers, fleetv1connect.NewCatalogServiceClient),
+		Query:      controller.Client(m.controllers, fleetv1connect.NewQueryServiceClient),
+		Alerts:     controller.Client(m.controllers, fleetv1connect.NewAlertServiceClient),
+		Summaries:  controller.Client(m.controllers, fleetv1connect.NewSummaryServiceClient),
+		CheckMoves: m.checkMoves,
 	}, req, time.Now())
+}
+
+// checkMoves implements that of report.Source.
+func (m *monitor) checkMoves(machines []*fleetv1.SearchHit, since time.Time) error {
+	older := m.machine.View.ControllersBefore(command.PresentCustomerSince)
+	if len(older) == 0 {
+		return nil
+	}
+	moves := m.machine.Trust().Moves()
+	for _, hit := range machines {
+		id, _ := identity.ParseNodeID(hit.GetRecord().GetId()) // a device without an agent has no moves
+		if slices.ContainsFunc(moves[id], func(move trust.Move) bool { return move.From != "" && move.Time.After(since) }) {
+			return fault.New(fault.Unavailable, "%s has changed its customer in this period, which the report can tell apart once every controller is upgraded, but %s",
+				hit.GetRecord().GetName(), fault.RunOlder(older)).Try("upgrade %s, or a shorter period", older[0])
+		}
+	}
+	return nil
 }
 
 func (s reportService) ListSchedules(ctx context.Context, _ *fleetv1.ListReportSchedulesRequest) (*fleetv1.ReportSchedules, error) {

@@ -43,6 +43,11 @@ func (src Source) availability(ctx context.Context, s subject) (*table, error) {
 			{"outages", s.T("Outages", "Ausfälle"), true},
 		},
 	}
+	if s.presentCustomer && src.CheckMoves != nil {
+		if err := src.CheckMoves(measured, s.since); err != nil {
+			return nil, err
+		}
+	}
 	uptimes, warnings, err := src.uptimes(ctx, measured, s)
 	if err != nil {
 		return nil, err

@@ -25,6 +25,8 @@ type Source struct {
 	Alerts  fleetv1connect.AlertServiceClient
 	// Summaries is needed only for the report Summary.
 	Summaries fleetv1connect.SummaryServiceClient
+	// CheckMoves fails if Query would count any machine's time with another customer. It may be nil.
+	CheckMoves func(machines []*fleetv1.SearchHit, since time.Time) error
 }
 
 // subject is what one report covers.

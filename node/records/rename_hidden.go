@@ -50,7 +50,7 @@ func (s RenameService) Check(ctx context.Context, req *warrenv1.CheckRenameReque
 	return &warrenv1.CheckRenameResponse{}, nil
 }
 
-// checkHiddenDependents has a controller check a manager's renames. One that is too old to do so refuses none.
+// checkHiddenDependents has a controller check a manager's renames.
 func (e *Editor) checkHiddenDependents(ctx context.Context, renames []Rename) error {
 	for _, r := range renames {
 		if r.IsSite {
@@ -58,7 +58,10 @@ func (e *Editor) checkHiddenDependents(ctx context.Context, renames []Rename) er
 		}
 		service := controller.Client(e.Documents.Controllers, warrenv1connect.NewRenameServiceClient)
 		_, err := service.Check(ctx, &warrenv1.CheckRenameRequest{Device: r.Old[0], Name: r.New})
-		if err != nil && fault.Of(err).Reason != controller.TooOld {
+		if err != nil && fault.Of(err).Reason == controller.TooOld {
+			return fault.New(fault.Unavailable, "the controllers are too old to tell whether anything that is hidden from you names %q", r.Old[0]).
+				Try("ask an admin to rename it, or to upgrade a controller")
+		} else if err != nil {
 			return err
 		}
 	}

@@ -107,18 +107,28 @@ func (u *format18Upgrade) checkServiceAccount() {
 	u.proposal = u.bot.propose("acme-gw", "echo", "it was approved")
 }
 
-func TestAManagerRenamesAMachineBesideAnOlderController(t *testing.T) {
+func TestWhatAnOlderControllerWouldGetWrongWaitsForItsUpgrade(t *testing.T) {
 	waittest.Long(t)
 	t.Parallel()
 	u := meshOf(t, format18)
 	hq := u.found()
 	hq.must("customers", "add", "acme", "--yes")
-	u.join(hq, "till", "--customer", "acme")
+	hq.must("customers", "add", "globex", "--yes")
+	u.join(hq, "till", "--customer", "globex")
+	hq.succeeds("device", "set", "till", "--customer", "acme", "--yes")
+	u.join(hq, "kiosk", "--customer", "acme")
 
 	u.at("jo").exe = u.now
 	jo := u.join(hq, "jo", "--role", "technician")
 	hq.succeeds("technicians", "grant", "jo", "--on", "customer:acme", "--manage", "--yes")
-	jo.succeeds("device", "set", "till", "--name", "shop-acme", "--yes")
+	jo.succeeds("report", "availability", "kiosk")
+	jo.refused(6, "till has changed its customer", "report", "availability", "customer:acme")
+	rename := []string{"device", "set", "till", "--name", "shop-acme", "--yes"}
+	until(t, timeout, "the rename is refused", func() bool { return strings.Contains(jo.run(rename...).Stderr, "too old to tell") })
+
+	hq.restartAs(u.now)
+	jo.succeeds(rename...)
+	jo.succeeds("report", "availability", "customer:acme")
 }
 
 // The release did not check the parameters of a script from a file.

@@ -19,7 +19,7 @@ const olderReceiverWarning = "an older warren has replaced files, which thereby 
 	"check who may read them, and update that machine"
 
 // modeGuard stands in front of a receiver of the previous release, which gives a replaced file the
-// source's mode. It ends the copy before that lets more people read or write a file.
+// source's mode and drops its ACL. It ends the copy before that may let more people read or write a file.
 type modeGuard struct {
 	target    string
 	placement placement
@@ -124,13 +124,21 @@ func (g *modeGuard) checkOffer(name string, source fs.FileMode) error {
 	}
 	g.replaces.Store(true)
 
-	const othersReadOrWrite = 0o066
-	if !existing.IsRegular() || source&^existing&othersReadOrWrite == 0 {
+	const othersReadOrWrite, readOrWrite = 0o066, 0o6
+	var harm string
+	switch {
+	case !existing.IsRegular():
+		return nil
+	case source&^existing&othersReadOrWrite != 0:
+		harm = fmt.Sprintf("change this file's mode from %03o to %03o", existing.Perm(), source.Perm())
+	case (existing>>3)&^existing&readOrWrite != 0: // SFTP shows no ACL, but its mask is in the group's bits
+		harm = fmt.Sprintf("drop any ACL of this file, whose mode is %03o", existing.Perm())
+	default:
 		return nil
 	}
 	return opensError{Failure{
 		Cause: InTheWay, AtTarget: true, Path: at,
-		Message: fmt.Sprintf("the copy has stopped, because the older warren there would change this file's mode from %03o to %03o", existing.Perm(), source.Perm()),
+		Message: "the copy has stopped, because the older warren there would " + harm,
 		Hint:    "again after updating that machine, or with --preserve to give the file the source's mode",
 	}}
 }
