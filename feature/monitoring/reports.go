@@ -42,22 +42,26 @@ func (s reportService) Render(ctx context.Context, req *fleetv1.RenderReportRequ
 		Query:      controller.Client(m.controllers, fleetv1connect.NewQueryServiceClient),
 		Alerts:     controller.Client(m.controllers, fleetv1connect.NewAlertServiceClient),
 		Summaries:  controller.Client(m.controllers, fleetv1connect.NewSummaryServiceClient),
-		CheckMoves: m.checkMoves,
+		CheckMoves: func(machines []*fleetv1.SearchHit, since time.Time) error { return m.checkMoves(ctx, machines, since) },
 	}, req, time.Now())
 }
 
-// checkMoves implements that of report.Source.
-func (m *monitor) checkMoves(machines []*fleetv1.SearchHit, since time.Time) error {
+// checkMoves implements that of report.Source. An older controller leaves out only the customers that the
+// caller may not see.
+func (m *monitor) checkMoves(ctx context.Context, machines []*fleetv1.SearchHit, since time.Time) error {
 	older := m.machine.View.ControllersBefore(command.PresentCustomerSince)
 	if len(older) == 0 {
 		return nil
 	}
-	moves := m.machine.Trust().Moves()
+	moves, visible := m.machine.Trust().Moves(), m.caller.Visible(ctx)
+	isCounted := func(move trust.Move) bool {
+		return move.From != "" && move.Time.After(since) && visible.Customer(move.From)
+	}
 	for _, hit := range machines {
 		id, _ := identity.ParseNodeID(hit.GetRecord().GetId()) // a device without an agent has no moves
-		if slices.ContainsFunc(moves[id], func(move trust.Move) bool { return move.From != "" && move.Time.After(since) }) {
+		if slices.ContainsFunc(moves[id], isCounted) {
 			return fault.New(fault.Unavailable, "%s has changed its customer in this period, which the report can tell apart once every controller is upgraded, but %s",
-				hit.GetRecord().GetName(), fault.RunOlder(older)).Try("upgrade %s, or a shorter period", older[0])
+				hit.GetRecord().GetName(), fault.RunOlder(older)).Try("upgrade %s", older[0])
 		}
 	}
 	return nil

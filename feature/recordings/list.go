@@ -106,7 +106,7 @@ func (s service) selected(ctx context.Context, selector []string) (*recordingv1.
 		switch {
 		case isCustomer && label != "":
 			code, err := s.host.Records.Customer(ctx, label)
-			if err != nil && !s.hasRecordings(ctx, identity.CustomerCode(label)) {
+			if err != nil && (fault.KindOf(err) != fault.NotFound || !s.hasRecordings(ctx, identity.CustomerCode(label))) {
 				return nil, err
 			}
 			ask.Customers = append(ask.Customers, cmp.Or(code, identity.CustomerCode(label)))

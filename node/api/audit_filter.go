@@ -120,7 +120,7 @@ func (f *auditFilter) narrowTo(codes []string, whole trust.Shown, ledger *warren
 // records of its revoked machines.
 func (m *Member) auditCustomer(ctx context.Context, name string) (string, error) {
 	code, err := m.Records.Customer(ctx, name)
-	if err != nil {
+	if fault.KindOf(err) == fault.NotFound {
 		for d := range m.visibleLog().Devices() {
 			if code := identity.CustomerCode(d.Customer); code != "" && code == identity.CustomerCode(name) {
 				return code, nil

@@ -71,6 +71,7 @@ func (e *Editor) Customer(ctx context.Context, query string) (string, error) {
 	var fitting, alike []string
 	for _, code := range codes {
 		switch name := profiles[code].GetName(); {
+		case profiles[query] != nil: // a former customer's code is no other's name
 		case code == identity.CustomerCode(query), name != "" && strings.EqualFold(name, query):
 			fitting = append(fitting, code)
 		case name != "" && identity.SameCustomer(name, query):

@@ -62,7 +62,10 @@ func TestACopyToAMemberOfFormat18OpensNoFile(t *testing.T) {
 	wantFile(private, 0o600)
 
 	// This is also the mode of a private file that an ACL opens to one reader.
-	hq.refused(5, "drop any ACL of this file", "cp", write(source+"/key", 0o640), "old:"+write(target+"/key", 0o640))
+	hq.refused(5, "drop any ACL of this file", "cp", write(source+"/key", 0o640), "old:"+write(target+"/old-key", 0o640))
+	for range 2 { // the second passes over the first's file, as a copy does that resumes
+		hq.must("cp", source+"/key", "old:"+target)
+	}
 
 	hq.must("cp", "--preserve", public, "old:"+private)
 	wantFile(public, 0o644)

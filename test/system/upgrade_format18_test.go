@@ -121,14 +121,17 @@ func TestWhatAnOlderControllerWouldGetWrongWaitsForItsUpgrade(t *testing.T) {
 	u.at("jo").exe = u.now
 	jo := u.join(hq, "jo", "--role", "technician")
 	hq.succeeds("technicians", "grant", "jo", "--on", "customer:acme", "--manage", "--yes")
-	jo.succeeds("report", "availability", "kiosk")
-	jo.refused(6, "till has changed its customer", "report", "availability", "customer:acme")
+	jo.succeeds("report", "availability", "customer:acme") // globex is hidden from jo anyway
+	u.at("ben").exe = u.now
+	ben := u.join(hq, "ben", "--role", "technician", "--admin")
+	ben.succeeds("report", "availability", "kiosk")
+	ben.refused(6, "till has changed its customer", "report", "availability", "customer:acme")
 	rename := []string{"device", "set", "till", "--name", "shop-acme", "--yes"}
 	until(t, timeout, "the rename is refused", func() bool { return strings.Contains(jo.run(rename...).Stderr, "too old to tell") })
 
 	hq.restartAs(u.now)
 	jo.succeeds(rename...)
-	jo.succeeds("report", "availability", "customer:acme")
+	ben.succeeds("report", "availability", "customer:acme")
 }
 
 // The release did not check the parameters of a script from a file.

@@ -46,7 +46,7 @@ func (s service) findCustomer(ctx context.Context, name string) (*customer, erro
 		return nil, err
 	}
 	code, lookupErr := a.records.Customer(ctx, name)
-	if code == "" { // a former customer has only a profile, which is stored under the code
+	if fault.KindOf(lookupErr) == fault.NotFound { // a former customer has only a profile, which is stored under the code
 		code = identity.CustomerCode(strings.TrimPrefix(name, "customer:"))
 	}
 	if code == "" {

@@ -70,7 +70,7 @@ func TestListIsIncompleteUntilTheLogIsReplayed(t *testing.T) {
 	play(t, 1, func(m *mesh) {
 		m.isReplaying.Store(true)
 		m.wantWarning("bob", "still catching up on the jobs, so the newest may be missing")
-		if _, err := m.ask("bob").Get(t.Context(), &jobv1.GetJobRequest{Job: "tidy"}); err == nil || strings.Contains(err.Error(), "there is no job") {
+		if _, err := m.ask("bob").Get(t.Context(), &jobv1.GetJobRequest{Job: "tidy"}); err == nil || !strings.Contains(err.Error(), "still catching up") {
 			t.Errorf("a job that may be in the log gives %v", err)
 		}
 		m.isReplaying.Store(false)

@@ -555,7 +555,7 @@ func (q *query) findJob(ctx context.Context, nameOrID string) (jobRef, *jobView,
 	}
 
 	if warning := q.response.GetWarning(); IsIncomplete(warning) {
-		return jobRef{}, nil, rpc.Refuse(connect.CodeUnavailable, "again in a moment, then warren status", "the job %.70q is not known: %s", nameOrID, warning)
+		return jobRef{}, nil, rpc.Refuse(connect.CodeNotFound, "again in a moment, or warren job list", "there is no job %.70q so far, but %s", nameOrID, warning)
 	}
 	return jobRef{}, nil, rpc.Refuse(connect.CodeNotFound, "warren job list", "there is no job %.70q", nameOrID)
 }

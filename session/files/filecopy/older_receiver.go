@@ -32,8 +32,8 @@ type modeGuard struct {
 
 type guardedFolder struct {
 	path string
-	// modes has the existing entries. It is nil if the folder cannot be listed.
-	modes map[string]fs.FileMode
+	// entries is nil if the folder cannot be listed.
+	entries map[string]fs.FileInfo
 }
 
 // opensError says that the receiver would have opened a file to more people.
@@ -68,14 +68,14 @@ func (g *modeGuard) relay(ctx context.Context, open func(context.Context) (*sftp
 		case t == frameLeave && len(g.folders) > 0:
 			g.folders = g.folders[:len(g.folders)-1]
 		case t == frameOffer:
-			err = g.checkOffer(in.readText(), in.readAttributes().mode)
+			err = g.checkOffer(in.readText(), in.readAttributes(), in.readCount())
 		}
 	}
 	return err
 }
 
-// findEntry returns the path that an entry of the current folder gets, and the mode of what is there.
-func (g *modeGuard) findEntry(name string) (at string, _ fs.FileMode, _ error) {
+// findEntry returns the path that an entry of the current folder gets, and what is there.
+func (g *modeGuard) findEntry(name string) (at string, _ fs.FileInfo, _ error) {
 	parent := guardedFolder{path: g.target}
 	if len(g.folders) > 0 {
 		parent = g.folders[len(g.folders)-1]
@@ -84,18 +84,15 @@ func (g *modeGuard) findEntry(name string) (at string, _ fs.FileMode, _ error) {
 	}
 	at = path.Join(parent.path, name)
 
-	mode, exists := parent.modes[name]
+	info, exists := parent.entries[name]
 	switch {
-	case exists && mode&fs.ModeSymlink == 0:
-		return at, mode, nil
-	case !exists && parent.modes != nil:
-		return at, 0, fs.ErrNotExist
+	case exists && info.Mode()&fs.ModeSymlink == 0:
+		return at, info, nil
+	case !exists && parent.entries != nil:
+		return at, nil, fs.ErrNotExist
 	}
 	info, err := g.files.Stat(at)
-	if err != nil {
-		return at, 0, err
-	}
-	return at, info.Mode(), nil
+	return at, info, err
 }
 
 func (g *modeGuard) enterFolder(name string) {
@@ -107,16 +104,16 @@ func (g *modeGuard) enterFolder(name string) {
 
 	entered := guardedFolder{path: at}
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
-		entered.modes = map[string]fs.FileMode{}
+		entered.entries = map[string]fs.FileInfo{}
 		for _, entry := range entries {
-			entered.modes[entry.Name()] = entry.Mode()
+			entered.entries[entry.Name()] = entry
 		}
 	}
 	g.folders = append(g.folders, entered)
 }
 
-func (g *modeGuard) checkOffer(name string, source fs.FileMode) error {
-	at, existing, err := g.findEntry(name)
+func (g *modeGuard) checkOffer(name string, offered attributes, size int64) error {
+	at, info, err := g.findEntry(name)
 	if _, isAnswer := errors.AsType[*sftp.StatusError](err); isAnswer || errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 		return nil // the receiver, which runs as the same user, finds no file either
 	} else if err != nil {
@@ -125,13 +122,15 @@ func (g *modeGuard) checkOffer(name string, source fs.FileMode) error {
 	g.replaces.Store(true)
 
 	const othersReadOrWrite, readOrWrite = 0o066, 0o6
+	source, existing := offered.mode, info.Mode()
+	isCopied := info.Size() == size && info.ModTime().Unix() == offered.modified.Unix() // as when a copy resumes
 	var harm string
 	switch {
 	case !existing.IsRegular():
 		return nil
 	case source&^existing&othersReadOrWrite != 0:
 		harm = fmt.Sprintf("change this file's mode from %03o to %03o", existing.Perm(), source.Perm())
-	case (existing>>3)&^existing&readOrWrite != 0: // SFTP shows no ACL, but its mask is in the group's bits
+	case !isCopied && (existing>>3)&^existing&readOrWrite != 0: // SFTP shows no ACL, but its mask is in the group's bits
 		harm = fmt.Sprintf("drop any ACL of this file, whose mode is %03o", existing.Perm())
 	default:
 		return nil
