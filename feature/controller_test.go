@@ -32,6 +32,8 @@ func (fakeState) Documents() document.Set { return document.Set{} }
 
 func (fakeState) Backup(context.Context) ([]byte, error) { return nil, nil }
 
+func (fakeState) Confirmed(context.Context) bool { return false }
+
 // controllerOf is hub with the routes and lanes of all features, and with their access
 // rules. Behind those is a fake that says for whom it was asked, and remembers who has
 // delivered.

@@ -103,6 +103,7 @@ func (w *world) State() *state.State     { return state.New() }
 func (w *world) Documents() document.Set { return w.set }
 
 func (w *world) Backup(context.Context) ([]byte, error) { return nil, nil }
+func (w *world) Confirmed(context.Context) bool         { return true }
 func (w *world) Catalog() *catalog.Catalog              { return w.catalog }
 
 func (w *world) DeliverSamples(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) {
