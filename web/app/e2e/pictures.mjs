@@ -162,6 +162,7 @@ async function takePictures(browser, status) {
 		return JSON.parse(warren("devices", "has(device.updates.pending)", "--json")).length === status.nodes.length;
 	};
 	await until("every machine has read its updates", updatesRead);
+	await page.reload(); // the tiles would take a while to notice
 
 	const takeAll = async (ways) => {
 		const taken = [];
