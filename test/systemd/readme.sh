@@ -23,6 +23,9 @@ readme_in_background() {
 # shows MACHINE PATTERN waits for that terminal to show a line, and close_terminal MACHINE ends it.
 shows() { until_true says "$2" on "$1" tmux capture-pane -p -J -S - -t readme; }
 close_terminal() { on "$1" tmux kill-session -t readme; }
+# example and example_in_background do the same for commands that only the manual shows.
+example() { readme "$@"; }
+example_in_background() { readme_in_background "$@"; }
 # not_run 'COMMAND' 'REASON'
 not_run() { echo "not run: $1: $2"; }
 hq() { on hq warren "$@"; }
@@ -31,8 +34,6 @@ not_run 'make demo' 'it needs the source tree, and the browser scenario of the t
 not_run 'make test' 'it is a stage of its own'
 not_run 'make build && sudo make install' 'test/install.sh runs it'
 not_run 'make dist' 'it has made the packages of this scenario'
-not_run 'warren demo' 'it runs on loopback without a service, as the browser scenarios do'
-not_run 'warren demo --devices 100' 'it uses no service or firewall, and make bench-scale runs as many nodes'
 
 number=10
 for name in hq web-1 web-2 nas-1 anna reception-pc billing; do
@@ -89,25 +90,25 @@ enrol anna '--role technician' --person anna
 
 echo "systemd: roll-outs and customers"
 cp -r dist dist-device "$work/hq/root/root"
-readme hq 'warren update --publish -- dist/* dist-device/*' '[Pp]ublished'
+example hq 'warren update --publish -- dist/* dist-device/*' '[Pp]ublished'
 refused "the install line" 0 '' on reception-pc bash -c "$(hq invite --no-approval --customer acme 2>&1 | grep '^sh -c') --name reception-pc"
 eventually says '^inventory +passed' hq doctor --on reception-pc
-readme hq 'warren doctor --on reception-pc' '5 passed, 0 failed'
+example hq 'warren doctor --on reception-pc' '5 passed, 0 failed'
 readme hq 'warren technicians grant anna --on customer:acme' 'anna'
-readme hq 'warren technicians grant anna --on customer:acme --manage --tag desk' 'anna'
+example hq 'warren technicians grant anna --on customer:acme --manage --tag desk' 'anna'
 until_true says '^reception-pc' on anna warren shell reception-pc --user lena -- hostname
 echo "ok  a technician and a device meet, and neither has an open port"
 readme hq 'warren report summary customer:acme --out acme.html' 'acme.html'
 on hq grep -q 'Acme Ltd' acme.html
-readme hq 'warren devices --format ansible' 'customer_acme'
+example hq 'warren devices --format ansible' 'customer_acme'
 
 echo "systemd: monitoring"
 until_true says web-1 hq query 'warren_firewall_enabled == 1'
 readme hq 'warren alerts' 'SEVERITY|[Nn]o alert'
-readme hq 'warren device web-1' '[Dd]ebian'
+example hq 'warren device web-1' '[Dd]ebian'
 hq gateway routes add 192.0.2.0/28 --site paris >/dev/null 2>&1
 readme hq 'warren discover paris' '192\.0\.2\.1 '
-readme hq 'warren discover adopt --all' '192\.0\.2\.1'
+example hq 'warren discover adopt --all' '192\.0\.2\.1'
 until_true says '192\.0\.2\.1.*online' hq sources
 
 echo "systemd: remote access"
@@ -118,16 +119,16 @@ cat >"$work/hq/root/root/policy.json" <<'POLICY'
 POLICY
 hq policy apply policy.json --yes >/dev/null 2>&1
 until_true on anna warren shell web-1 -- true
-readme_in_background anna 'warren shell web-1'
+example_in_background anna 'warren shell web-1'
 shows anna '@web-1'
 on anna tmux send-keys 'echo sudo $((6 * 7))' Enter
-readme_in_background hq 'warren sessions watch 1a2b3c4d' 1a2b3c4d "$(on anna warren shell --list | grep -Eo '^[0-9a-f]{8}')"
+example_in_background hq 'warren sessions watch 1a2b3c4d' 1a2b3c4d "$(on anna warren shell --list | grep -Eo '^[0-9a-f]{8}')"
 shows hq 'sudo 42'
 close_terminal hq
 on anna tmux send-keys exit Enter
 shows anna '^exit code 0'
 until_true says 'terminal.*complete' hq sessions recordings
-readme hq 'warren sessions recordings --search sudo' 'anna +web-1'
+example hq 'warren sessions recordings --search sudo' 'anna +web-1'
 
 head -c 5000000 /dev/urandom >"$work/hq/root/root/report.pdf"
 readme hq 'warren cp report.pdf web-1:' 'report.pdf|MB'
@@ -142,7 +143,7 @@ close_terminal hq
 echo "systemd: jobs"
 readme hq 'warren run tag:kiosk -- uptime' 'load average'
 echo 'touch /tmp/fixed' >"$work/hq/root/root/fix.sh"
-readme hq 'warren job create tag:laptop --when-online --script fix.sh' '[0-9a-f]{8}'
+example hq 'warren job create tag:laptop --when-online --script fix.sh' '[0-9a-f]{8}'
 until_true on web-1 test -e /tmp/fixed
 
 # shellcheck source=/dev/null
@@ -157,25 +158,25 @@ until_true says '^1.1$' on web-1 lock
 echo "systemd: vulnerabilities"
 work=$work/web-1 offer lab-security lock 1.2
 work=$work/hq advise 1.2
-readme hq 'warren patches feeds import all.zip kev.json' '^debian +current'
+example hq 'warren patches feeds import all.zip kev.json' '^debian +current'
 eventually says 'lock +1\.1 +1\.2' hq patches vulnerabilities --by cve
 readme hq 'warren patches vulnerabilities --by cve' '^CVE-2030-0001 +yes .*web-1'
-readme hq 'warren searches save unpatched "size(device.cves) > 0" --alert info' 'unpatched'
+example hq 'warren searches save unpatched "size(device.cves) > 0" --alert info' 'unpatched'
 until_true says 'web-1 matches the search unpatched' hq alerts
-readme hq 'warren patches apply tag:web --exploited' 'web-1'
+example hq 'warren patches apply tag:web --exploited' 'web-1'
 until_true says '^1.2$' on web-1 lock
 
 echo "systemd: the register"
 hq register set contracts --customer acme name=Fibre "end=$(date -d '+30 days' +%F)" >/dev/null 2>&1
 hq register export contracts contracts.xlsx 2>/dev/null
 hq register set contracts Fibre end=2099-01-01 >/dev/null 2>&1
-readme hq 'warren register import contracts contracts.xlsx' '1 '
+example hq 'warren register import contracts contracts.xlsx' '1 '
 readme hq 'warren due --within 90d' 'Fibre'
 
 echo "systemd: the help desk"
 on hq systemd-run -q -p StandardOutput=file:/root/mails python3 -u -m smtpd -n -c DebuggingServer 127.0.0.1:2525
-readme hq 'warren alerts notify smtp --server mail.example.com:587 --from warren@example.com' 'Set the mail settings' mail.example.com:587 localhost:2525
-readme hq 'warren alerts notify add mail team it@example.com --tickets' 'team'
+example hq 'warren alerts notify smtp --server mail.example.com:587 --from warren@example.com' 'Set the mail settings' mail.example.com:587 localhost:2525
+example hq 'warren alerts notify add mail team it@example.com --tickets' 'team'
 on web-1 runuser -u nobody -- warren tickets ask 'The printer jams' >/dev/null 2>&1
 until_true says 'Subject: \[T-\w+\] The printer jams' on hq cat /root/mails
 says 'New ticket' on hq cat /root/mails >/dev/null || fail "the mail does not say that the ticket is new"
@@ -202,7 +203,7 @@ hq snapshots restore web-1 /srv/shop/index.html --to web-1:/ --yes
 same "the file is back in its place" "$(on web-1 cat /srv/shop/index.html)" orders
 
 echo "systemd: a service account reads and proposes, and a person signs"
-readme hq 'warren invite --role technician --service-account' 'warren join'
+example hq 'warren invite --role technician --service-account' 'warren join'
 on billing sh -c 'mkdir -p /var/lib/warren && echo "api: 127.0.0.1:7781" >/var/lib/warren/warren.yaml'
 enrol billing '--role technician --service-account'
 hq technicians grant billing --on customer:acme --monitor read --yes >/dev/null 2>&1
@@ -215,7 +216,7 @@ until_true says '"open"' call job.v1.ProposalService/Create \
 	'{"key": "one", "reason": "a test", "script": "touch /tmp/proposed", "spec": {"selector": ["reception-pc"]}}'
 echo "ok  the service answers the API, and its token outlasts a restart"
 refused "the service account opens no shell" 3 'service account' on billing warren shell reception-pc -- true
-readme hq 'warren pending --requests' 'billing'
+example hq 'warren pending --requests' 'billing'
 on reception-pc test ! -e /tmp/proposed
 on hq script -qec "warren approve --request $(hq pending --requests | grep -Eo '^[0-9a-f]{8}')" /dev/null <<<y >/dev/null
 until_true on reception-pc test -e /tmp/proposed
@@ -239,7 +240,7 @@ openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=anna -addext subjectAltName=
 	-keyout "$work/anna/root/root/key.pem" -out "$work/anna/root/root/cert.pem" 2>/dev/null
 readme anna 'warren console publish --via hq' 'anna.help.example.org' hq 'hq --cert cert.pem --key key.pem'
 readme anna 'warren assist' 'https://anna.help.example.org'
-readme anna 'warren console pair my-phone' 'https://anna.help.example.org' my-phone 'my-phone --trust-ingress'
+example anna 'warren console pair my-phone' 'https://anna.help.example.org' my-phone 'my-phone --trust-ingress'
 until_true nsenter -t "$first" -n curl -fsS -m 20 --noproxy '*' --cacert "$work/anna/root/root/cert.pem" \
 	--resolve anna.help.example.org:443:192.0.2.10 https://anna.help.example.org/
 echo "ok  the guest's page comes through the ingress"
@@ -248,5 +249,5 @@ echo "systemd: a rescue"
 on web-1 sh -c 'for number in 10 13 14; do ip route add unreachable 192.0.2.$number; done' # hq, nas-1 and anna
 eventually says 'web-2 still hears it' on anna sh -c 'warren shell web-1 -- true 2>&1'
 keys='echo "on $(hostname)"; exit'
-readme anna 'warren shell web-1 --via web-2' 'on web-1'
+example anna 'warren shell web-1 --via web-2' 'on web-1'
 unset keys
