@@ -118,12 +118,18 @@ func checkDeadlines(p *customerv1.Profile) error {
 	return nil
 }
 
-// checkNameIsFree refuses a name that another current customer has, since people may type a name in
-// place of a code.
+// checkNameIsFree refuses a name that another current customer has, and a name that would be exactly
+// another's code, since people may type a name in place of a code.
 func checkNameIsFree(code, name string, profiles map[string]*customerv1.Profile) error {
 	for otherCode, p := range profiles {
-		if otherCode != code && p.GetOffboarded() == 0 && strings.EqualFold(p.GetName(), name) {
+		switch {
+		case otherCode == code || p.GetOffboarded() != 0:
+		case strings.EqualFold(p.GetName(), name):
 			return fault.New(fault.Conflict, "the customer %s is called %q already", otherCode, p.GetName()).Try("another name, or warren customers show %s", otherCode)
+		case otherCode == name:
+			return fault.New(fault.Conflict, "%q is the code of another customer", name).Try("another name")
+		case p.GetName() == code:
+			return fault.New(fault.Conflict, "%q is the name of the customer %s", code, otherCode).Try("another code, or warren customers set %s --name NAME", otherCode)
 		}
 	}
 	return nil
