@@ -90,9 +90,9 @@ func TestAsidesToTheRepositoryAreLeftOut(t *testing.T) {
 			t.Errorf("%s says %q, which leads nowhere", path, aside)
 		}
 	}
-	for _, want := range []string{"on a device's page. Watching", "enter a reason before"} {
-		if !strings.Contains(string(all[Root+"desktop"]), want) {
-			t.Errorf("the page on desktops does not say %q", want)
+	for page, want := range map[string]string{"agentless": "its switches have learnt. Of a Cisco", "scale": "from a benchmark, with"} {
+		if !strings.Contains(string(all[Root+page]), want) {
+			t.Errorf("the page %s does not say %q", page, want)
 		}
 	}
 }
