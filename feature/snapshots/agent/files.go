@@ -79,7 +79,7 @@ func (s *saver) savePaths(ctx context.Context, repo restic.Repository, paths []s
 		return s.machine.WithHostFiles(func() error { return checkRoutes(sources) })
 	}
 	var result restic.Result
-	err := withCheckedLinks(sources, repo, func() (err error) {
+	err := withCheckedLinks(sources, repo, func(repo restic.Repository) (err error) {
 		result, err = repo.Backup(ctx, s.label, resticPaths, s.excludes, s.reportProgress)
 		return err
 	})

@@ -95,10 +95,11 @@ func checkRoutes(sources []source) error {
 	return nil
 }
 
-// withCheckedLinks calls run where restic can follow only the links on the routes of the sources and of its
-// own files, if the system can enforce that. restic opens each file by its whole path, so it would follow a
-// link that takes the place of any folder that it has entered.
-func withCheckedLinks(sources []source, repo restic.Repository, run func() error) error {
+// withCheckedLinks calls run with a restic that can follow only the links on the routes of the sources and
+// of its own files. restic opens each file by its whole path, so it would follow a link that takes the place
+// of any folder that it has entered. The kernel prevents that where it can, also for a restic that is not
+// warren's build.
+func withCheckedLinks(sources []source, repo restic.Repository, run func(restic.Repository) error) error {
 	var links []staging.Link
 	for _, from := range sources {
 		links = append(links, from.route.Links...)
@@ -115,9 +116,10 @@ func withCheckedLinks(sources []source, repo restic.Repository, run func() error
 	slices.Sort(followed)
 
 	// A restic that is linked dynamically cannot start there, and fails with ELOOP.
-	err := detach.WithoutLinks(slices.Compact(followed), run)
+	err := detach.WithoutLinks(slices.Compact(followed), func() error { return run(repo) })
 	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.ELOOP) {
-		return run()
+		repo.BlocksLinks = true
+		return run(repo)
 	}
 	return err
 }

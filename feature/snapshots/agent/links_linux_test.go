@@ -109,18 +109,46 @@ func TestResticFollowsNoLinkThatReplacesAFolderInAPath(t *testing.T) {
 		return
 	}
 	w := newWorkbench(t)
-	w.sh(homeAndSecrets + `; mount --make-rshared /; cat /proc/self/mountinfo >mounts`)
-	// restic has listed the folder, and cannot open its last file while it waits to upload the first ones.
-	w.sh(`for n in $(seq 10 29); do head -c 8M /dev/urandom >bob/work/sub/$n; done`)
+	w.sh(`mount --make-rshared /; cat /proc/self/mountinfo >mounts`)
+	w.serveAndSwapFolder()
+	w.wantText(w.backUpBob(), "too many levels of symbolic links")
+	w.sh(`cmp /proc/self/mountinfo mounts`)
+}
+
+func TestResticFollowsNoLinkWhereTheKernelWould(t *testing.T) {
+	waittest.Long(t)
+	needtest.Root(t)
+	t.Parallel()
+	w := newWorkbench(t)
+	wrapper := w.repo.Program
+	w.serveAndSwapFolder()
+	// A script needs links to start, so restic runs as where the kernel does not block them.
+	w.sh(`printf '#!/bin/sh\nexec ` + w.repo.Program + ` "$@"' >` + wrapper)
+	w.repo.Program = wrapper
+
+	w.wantText(w.backUpBob(), "bob/work/sub/z/g: not a directory")
+	w.sh(`cd out/*$PWD/bob/work/sub; grep mine f; test "$(readlink l)" = mine`)
+}
+
+// serveAndSwapFolder replaces bob/work by a link once restic has listed bob/work/sub. restic cannot open
+// the folder's last entries while it waits to upload the first ones.
+func (w *workbench) serveAndSwapFolder() {
+	w.sh(homeAndSecrets + `; for n in $(seq 10 29); do head -c 8M /dev/urandom >bob/work/sub/$n; done
+		mkdir bob/work/sub/z hr/sub/z; echo mine >bob/work/sub/z/g; echo secret >hr/sub/z/g
+		ln -s mine bob/work/sub/l; ln -s secret hr/sub/l`)
 	swap := sync.OnceFunc(func() { w.sh(`mv bob/work bob/away; ln -s ../hr bob/work`) })
 	w.serveRepository(func(kind string) {
 		if kind == "data" {
 			swap()
 		}
 	})
+}
 
-	lacks := w.backUp(&snapshotv1.Plan{Paths: w.paths("bob", "bob/link", "other")})
+// backUpBob returns what the backup lacks. It has to have the files behind bob's checked link, and no secret.
+func (w *workbench) backUpBob() (lacks string) {
+	w.Helper()
+	lacks = w.backUp(&snapshotv1.Plan{Paths: w.paths("bob", "bob/link", "other")})
 	w.wantNoSecret()
-	w.wantText(lacks, "too many levels of symbolic links")
-	w.sh(`grep mine out/*$PWD/bob/link/sub/f; cmp /proc/self/mountinfo mounts`)
+	w.sh(`grep mine out/*$PWD/bob/link/sub/f`)
+	return lacks
 }

@@ -9,7 +9,9 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"net/url"
 	"path"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -86,6 +88,10 @@ func (r Repository) Backup(ctx context.Context, label Label, paths, excludes []s
 		args = append(args, "--exclude="+pattern)
 	}
 
+	if r.BlocksLinks {
+		r.variables = append(slices.Clip(r.variables), checkedFoldersVariable(paths))
+	}
+
 	list := strings.Join(paths, "\x00") + "\x00"
 	result, err := r.runWithProgress(ctx, strings.NewReader(list), progress, args...)
 	if r.Cache != "" && errors.Is(err, ErrFailed) && strings.Contains(err.Error(), r.Cache) { // its disk has failed meanwhile
@@ -93,6 +99,16 @@ func (r Repository) Backup(ctx context.Context, label Label, paths, excludes []s
 		return r.Backup(ctx, label, paths, excludes, progress)
 	}
 	return result, err
+}
+
+// checkedFoldersVariable names the folders of the paths, to which restic may follow links.
+func checkedFoldersVariable(paths []string) string {
+	var folders []string
+	for _, file := range paths {
+		folders = append(folders, filepath.Dir(file))
+	}
+	slices.Sort(folders)
+	return "RESTIC_WARREN_CHECKED=" + url.Values{"folder": slices.Compact(folders)}.Encode()
 }
 
 // BackupStream saves a stream as one file with the given name. restic takes any end of the stream

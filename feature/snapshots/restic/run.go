@@ -59,6 +59,9 @@ type Repository struct {
 	// ApproveSnapshot, if set, is called on another goroutine when restic has read everything. If it
 	// fails, the snapshot is not stored, and the run ends with its error.
 	ApproveSnapshot func() error
+	// BlocksLinks has Backup follow only the links on the way to its paths. That takes warren's build of
+	// restic for Linux: see tools/restic/added.
+	BlocksLinks bool
 
 	// errorOutput, if set, gets a copy of restic's standard error.
 	errorOutput io.Writer
