@@ -25,7 +25,7 @@ if [ ! -x "$kept" ]; then
 	chmod -R u+w "$copy"
 	cp added/* "$copy/restic/cmd/restic"
 	go mod edit -replace $module=./restic "$copy/go.mod"
-	# restic's own releases leave gRPC out too. Google's client does without it.
+	# As in restic's own releases, the backend for Google Cloud Storage is built without gRPC.
 	GOGC=off GOMEMLIMIT=1500MiB go build -C "$copy" -tags restic,disable_grpc_modules -ldflags "-s -w" -o "$kept.$$" $module/cmd/restic
 	mv "$kept.$$" "$kept"
 fi

@@ -30,7 +30,7 @@ scan() {
 scan . ./cmd/warren linux windows darwin
 scan fleet/telemetry . linux
 scan fleet/poller . linux
-scan tools/restic github.com/restic/restic/cmd/restic linux windows
+GOFLAGS="${GOFLAGS:-} -tags=disable_grpc_modules" scan tools/restic github.com/restic/restic/cmd/restic linux windows
 
 if [ ${#failed[@]} -gt 0 ]; then
 	echo "vulncheck: govulncheck did not pass ${failed[*]}; try: the fixed versions that it names" >&2

@@ -97,8 +97,8 @@ func checkRoutes(sources []source) error {
 
 // withCheckedLinks calls run with a restic that can follow only the links on the routes of the sources and
 // of its own files. restic opens each file by its whole path, so it would follow a link that takes the place
-// of any folder that it has entered. The kernel prevents that where it can, also for a restic that is not
-// warren's build.
+// of any folder that it has entered. The kernel prevents that where it can. Elsewhere, only warren's build of
+// restic does.
 func withCheckedLinks(sources []source, repo restic.Repository, run func(restic.Repository) error) error {
 	var links []staging.Link
 	for _, from := range sources {

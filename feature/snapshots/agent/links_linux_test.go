@@ -69,15 +69,12 @@ func TestNothingIsKeptOfAPathThatIsRedirectedWhileResticReads(t *testing.T) {
 	waittest.Long(t)
 	needtest.Root(t)
 	t.Parallel()
-	const (
-		swapLink   = `mv bob/link bob/away; ln -s ../hr bob/link; chown -h 4711 bob/link`
-		swapFolder = `mv bob/work bob/away; ln -s ../hr bob/work`
-	)
+	const swapLink = `mv bob/link bob/away; ln -s ../hr bob/link; chown -h 4711 bob/link`
 	for name, c := range map[string]struct{ path, before, after, lacks string }{
 		"a link":            {"bob/link", swapLink, "", "bob/link was left out, because the link"},
 		"a link, and back":  {"bob/link", swapLink, `mv -T bob/away bob/link`, "has changed during the backup"},
 		"by a second name":  {"bob/link", `ln -P bob/link bob/away; ln -sfn ../hr bob/link`, `rm bob/link; ln -P bob/away bob/link; rm bob/away`, "has changed during"},
-		"a folder and back": {"bob/work/sub", swapFolder, `rm bob/work; mv bob/away bob/work`, "has changed during the backup"},
+		"a folder and back": {"bob/work/sub", swapWorkForLink, `rm bob/work; mv bob/away bob/work`, "has changed during the backup"},
 		"a new release":     {"bob/link", `test $(readlink bob/link) = work || ln -sfn work bob/link`, "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -110,7 +107,7 @@ func TestResticFollowsNoLinkThatReplacesAFolderInAPath(t *testing.T) {
 	}
 	w := newWorkbench(t)
 	w.sh(`mount --make-rshared /; cat /proc/self/mountinfo >mounts`)
-	w.serveAndSwapFolder()
+	w.serveAndChangeFolder(swapWorkForLink)
 	w.wantText(w.backUpBob(), "too many levels of symbolic links")
 	w.sh(`cmp /proc/self/mountinfo mounts`)
 }
@@ -119,27 +116,36 @@ func TestResticFollowsNoLinkWhereTheKernelWould(t *testing.T) {
 	waittest.Long(t)
 	needtest.Root(t)
 	t.Parallel()
-	w := newWorkbench(t)
-	wrapper := w.repo.Program
-	w.serveAndSwapFolder()
-	// A script needs links to start, so restic runs as where the kernel does not block them.
-	w.sh(`printf '#!/bin/sh\nexec ` + w.repo.Program + ` "$@"' >` + wrapper)
-	w.repo.Program = wrapper
+	backUp := func(change string) (w *workbench, lacks string) {
+		w = newWorkbench(t)
+		wrapper := w.repo.Program
+		w.serveAndChangeFolder(change)
+		// A script needs links to start, so restic runs as where the kernel does not block them.
+		w.sh(`printf '#!/bin/sh\nexec ` + w.repo.Program + ` "$@"' >` + wrapper)
+		w.repo.Program = wrapper
+		return w, w.backUpBob()
+	}
 
-	w.wantText(w.backUpBob(), "bob/work/sub/z/g: not a directory")
-	w.sh(`cd out/*$PWD/bob/work/sub; grep mine f; test "$(readlink l)" = mine`)
+	w, lacks := backUp(swapWorkForLink)
+	w.wantText(lacks, "not a directory")
+
+	// A folder in the place of a folder, as after a deployment, is saved.
+	w, _ = backUp(`cp -a bob/work bob/new; mv bob/work bob/old; mv bob/new bob/work; rm -r bob/old`)
+	w.sh(`cd out/*$PWD/bob/work/sub; grep mine f; grep mine z/g; test "$(readlink l)" = mine`)
 }
 
-// serveAndSwapFolder replaces bob/work by a link once restic has listed bob/work/sub. restic cannot open
-// the folder's last entries while it waits to upload the first ones.
-func (w *workbench) serveAndSwapFolder() {
+const swapWorkForLink = `mv bob/work bob/away; ln -s ../hr bob/work`
+
+// serveAndChangeFolder runs a script once restic has listed bob/work/sub. restic cannot open the folder's
+// last entries while it waits to upload the first ones.
+func (w *workbench) serveAndChangeFolder(script string) {
 	w.sh(homeAndSecrets + `; for n in $(seq 10 29); do head -c 8M /dev/urandom >bob/work/sub/$n; done
 		mkdir bob/work/sub/z hr/sub/z; echo mine >bob/work/sub/z/g; echo secret >hr/sub/z/g
 		ln -s mine bob/work/sub/l; ln -s secret hr/sub/l`)
-	swap := sync.OnceFunc(func() { w.sh(`mv bob/work bob/away; ln -s ../hr bob/work`) })
+	change := sync.OnceFunc(func() { w.sh(script) })
 	w.serveRepository(func(kind string) {
 		if kind == "data" {
-			swap()
+			change()
 		}
 	})
 }

@@ -11,7 +11,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -22,22 +21,20 @@ import (
 // paths of a backup. warren has checked the links on the way to them.
 const checkedFoldersVariable = "RESTIC_WARREN_CHECKED"
 
+// init uses the hook by which restic's own tests wrap the file system of a backup.
 func init() {
 	if list, isSet := os.LookupEnv(checkedFoldersVariable); isSet {
 		backupFSTestHook = func(local fs.FS) fs.FS { return newLinklessFS(local, list) }
 	}
 }
 
-// linklessFS follows no symbolic link below the checked folders. restic opens each file by its whole path,
-// so it would follow a link that takes the place of a folder that it has entered.
+// linklessFS opens no file through a symbolic link below the checked folders. restic opens each file by its
+// whole path, so it would follow a link that takes the place of a folder that it has entered. Lstat is left
+// as it is, since restic calls it only to estimate the size of a backup.
 type linklessFS struct {
 	fs.FS
 	// checked has the checked folders and all folders above them.
 	checked map[string]bool
-
-	mu sync.Mutex
-	// last is the folder that was opened last. Most files are in the same folder as the one before.
-	last *os.File
 }
 
 func newLinklessFS(local fs.FS, list string) *linklessFS {
@@ -61,36 +58,22 @@ func newLinklessFS(local fs.FS, list string) *linklessFS {
 // attributes or the target of a link by name.
 func (l *linklessFS) OpenFile(name string, flag int, metadataOnly bool) (fs.File, error) {
 	path, base := filepath.Dir(name), filepath.Base(name)
-	if isTooLong := len(name) >= unix.PathMax; isTooLong || l.checked[path] { // no restore could write a longer one
+	isRefusedByKernel := len(name) >= unix.PathMax // such a file stays out, since no restore could write it
+	if isRefusedByKernel || l.checked[path] {
 		return l.FS.OpenFile(name, flag, metadataOnly)
 	}
 
-	folder, err := l.duplicateFolder(path)
+	// The folder is opened anew for each file. If a new folder has replaced it, the old one may be empty by now.
+	fd, err := l.openFolder(path)
 	if err != nil {
 		return nil, &os.PathError{Op: "open", Path: name, Err: err}
 	}
-	file, err := l.FS.OpenFile(fmt.Sprintf("/proc/self/fd/%d/%s", folder.Fd(), base), flag, metadataOnly)
+	folder := os.NewFile(uintptr(fd), path)
+	file, err := l.FS.OpenFile(fmt.Sprintf("/proc/self/fd/%d/%s", fd, base), flag, metadataOnly)
 	if err != nil {
 		return nil, errors.Join(err, folder.Close())
 	}
 	return fileInFolder{file, folder}, nil
-}
-
-// duplicateFolder returns a descriptor of a folder for the caller to close.
-func (l *linklessFS) duplicateFolder(path string) (*os.File, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.last == nil || l.last.Name() != path {
-		fd, err := l.openFolder(path)
-		if err != nil {
-			return nil, err
-		}
-		_ = l.last.Close() // nil at first
-		l.last = os.NewFile(uintptr(fd), path)
-	}
-
-	fd, err := unix.FcntlInt(l.last.Fd(), unix.F_DUPFD_CLOEXEC, 0)
-	return os.NewFile(uintptr(fd), path), err
 }
 
 // openFolder fails with ENOTDIR at a link below the checked folders.
