@@ -379,7 +379,7 @@ func (o *daemon) stillAnswers(earlier map[string]any) {
 	o.mesh.t.Helper()
 	for _, verb := range slices.Sorted(maps.Keys(earlier)) {
 		o.untilAnswer(verb, func(answer any, compact string) string {
-			if lack := lacks(answer, earlier[verb]); lack != "" {
+			if lack := lacks(answer, masked(earlier[verb])); lack != "" {
 				return fmt.Sprintf("the answer has lost %s\nbefore: %v\nnow: %s", lack, earlier[verb], compact)
 			}
 			return ""
@@ -412,10 +412,23 @@ func masked(value any) any {
 
 func changesByItself(object map[string]any, key string) bool {
 	switch key {
-	case "state", "states", "reason", "online", "unknown", "alerts", "warnings", "poller":
+	case "reason": // of a state, and not one that somebody has given
+		_, hasState := object["state"]
+		return hasState
+	case "state": // but not that of a ticket, an invite, a job or a loan
+		return object["requester"] == nil && object["inviter"] == nil && object["job"] == nil && object["person"] == nil
+	case "support_ends", "action": // they come from the build
+		return true
+	case "summary":
+		return object["labels"] != nil // an alert's comes from the build too
+	case "states", "online", "unknown", "alerts", "warnings", "poller":
 		return true
 	case "polled", "last_seen", "measured", "reported", "facts":
 		return true
+	case "last_attempt", "last_success": // a receiver is tried again
+		return true
+	case "session", "since": // a kept forward connects again
+		return object["lifetime"] != nil
 	case "joined": // each controller goes by its own clock
 		return true
 	case "time": // likewise for a sensor's event, but not for what is signed
