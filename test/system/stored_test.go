@@ -184,8 +184,8 @@ func (s *storedMesh) openEverything() {
 	s.checkBackups()
 }
 
-// checkHistory compares the seconds for which gw was up and down on its first day. Reports take them from
-// files of their own, which outlast the series.
+// checkHistory compares the seconds for which gw was up and down on its first day. The monthly report has
+// files of its own, which outlast the series.
 func (s *storedMesh) checkHistory() {
 	firstDay := s.Time.Add(-2 * oneDay).Format(time.DateOnly)
 	report := strings.Fields(s.at("hq").must("report", "availability", "gw", "--month", firstDay[:7], "--until", firstDay, "--format", "csv"))
@@ -196,6 +196,7 @@ func (s *storedMesh) checkHistory() {
 	if !strings.HasPrefix(row, s.Availability) || !strings.HasPrefix(row, "gw,") {
 		s.t.Errorf("the availability is %s, and was %s", row, s.Availability)
 	}
+	s.at("hq").prints("Availability was", "report", "summary", "customer:acme", "--month", firstDay[:7], "--until", firstDay, "--language", "en")
 }
 
 // checkBackups restores the backup that an admin has made. The recovery key opens those in the store.
