@@ -70,7 +70,11 @@ func zstdFrames(data []byte) iter.Seq[[]byte] {
 
 // zstdFrameLength returns 0 if data does not begin with a whole frame.
 func zstdFrameLength(data []byte) int {
-	const blockHeaderBytes, checksumBytes, repeatedByteBlock = 3, 4, 1
+	const (
+		blockHeaderBytes  = 3
+		checksumBytes     = 4
+		repeatedByteBlock = 1 // a type of block
+	)
 	var header zstd.Header
 	if header.Decode(data) != nil {
 		return 0
