@@ -163,7 +163,6 @@ func (m *member) converge() error {
 		Log: snapshot.Log, Policy: snapshot.Policy,
 		Keys: m.view.Facts().Keys, Endpoints: m.view.Facts().Endpoints, Now: time.Now(),
 		Vouched: m.latestCheckpointTime(), // the time according to the controllers
-		Older:   m.view.BeforePools,       // members too old for a large mesh's gossip pools
 	}, self)
 	if errors.Is(err, trust.ErrDamaged) {
 		return fault.New(fault.Internal, "%s: %w", m.files.View().LogDir(), err).Because("corrupt").

@@ -347,9 +347,8 @@ func (f *follower) followStream(ctx context.Context, controller proposer.Control
 		// Track each member's format, the newest version of the state's encoding that it can read.
 		switch {
 		case v.GetMore(): // nothing to do yet: formats come with the last message
-		case isInitial && len(v.GetFormats()) == 0:
-			const predatesFormats = 0
-			f.member.view.Heard(controller.Node, predatesFormats, time.Now())
+		case isInitial && len(v.GetFormats()) == 0: // the first release, which the status has to name
+			f.member.view.Heard(controller.Node, 0, time.Now())
 		case isInitial && !f.member.isController(): // the first View lists all formats
 			f.member.view.ForgetFormats()
 		}

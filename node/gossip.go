@@ -129,7 +129,7 @@ func (g *gossiper) applyPlan(snapshot view.Now, p plan.Plan) {
 			state.Peers = append(state.Peers, peer.ID)
 		}
 	} else {
-		state.Peers = slices.Concat(p.Pool.Members, p.Pool.Older) // Older run releases without pools
+		state.Peers = p.Pool.Members
 		state.Stranded = g.stranded.Load()
 		if !state.Stranded {
 			state.Quiet = p.Pool.Members // not probed, since the controllers report their presence
@@ -228,7 +228,7 @@ func (g *gossiper) peersFacts() []*warrenv1.Statement {
 	if pool == nil {
 		return g.node.view.Facts().All()
 	}
-	facts, _ := g.node.view.Facts().OfSince(slices.Concat(pool.Members, pool.Older, []identity.NodeID{g.node.key.ID()}), 0)
+	facts, _ := g.node.view.Facts().OfSince(slices.Concat(pool.Members, []identity.NodeID{g.node.key.ID()}), 0)
 	return facts
 }
 

@@ -237,11 +237,8 @@ func (g *gossiper) forwardSignsOfLife(ctx context.Context) error {
 
 // absentMachines returns the machines that are offline, each with the last metadata that it sent.
 func (g *gossiper) absentMachines() []gossip.Absentee {
-	pool := g.node.currentPlan().Pool
-	if pool == nil {
+	if g.node.currentPlan().Pool == nil {
 		return g.pool.Absent()
 	}
-
-	older := slices.DeleteFunc(g.pool.Absent(), func(a gossip.Absentee) bool { return !mesh.Among(pool.Older, a.ID) })
-	return append(older, g.node.presence.Asleep()...)
+	return g.node.presence.Asleep()
 }

@@ -9,7 +9,6 @@ import (
 	"warren/consensus/command"
 	"warren/consensus/trust"
 	"warren/internal/retry"
-	"warren/node/limits"
 	"warren/node/view"
 )
 
@@ -77,32 +76,24 @@ func (r *replica) reconcile(ctx context.Context) error {
 // that the new key can sign, and machines that never saw the replacement refuse the old key.
 func (r *replica) repeatLostReplacement(ctx context.Context) {
 	record := r.member.view.Now().Log.LostReplacement()
-	if record == nil || !r.AllRead(command.RepeatedReplacementSince) {
+	if record == nil || !r.allRead(command.RepeatedReplacementSince) {
 		return
 	}
 	// This fails if the restore has lost the admin who signed. The status then asks another admin.
 	_ = r.Enter(ctx, record, func(log *trust.Log) bool { return log.WasRecoveryKey(record.GetKey()) })
 }
 
-// compactAudit keeps the audit log from filling the replicated state. Once the log is half full, it
-// takes two steps, in separate calls:
-//  1. It raises the state's storage format to command.RecoverySince, so that the log retains
-//     records before any is displaced.
-//  2. It drops old hashes, once every member's release can read that format.
-//
-// Older releases cannot open the raised format. To leave time for a downgrade, the first step waits
-// a day after an upgrade, unless the state is filling up.
+// compactAudit drops old hashes, so that the audit log does not fill the replicated state.
 func (r *replica) compactAudit(ctx context.Context) error {
 	snapshot := r.State().Snapshot()
-	mayDowngrade := snapshot.Format() < command.RecoverySince && r.cluster.JustUpgraded() && snapshot.Filled() < limits.FillsUp
-	if !snapshot.Audit().HalfFull() || mayDowngrade {
+	if !snapshot.Audit().HalfFull() {
 		return nil
 	}
-	if snapshot.Format() < command.RecoverySince {
+	if snapshot.Format() < command.RecoverySince { // it would lose records, so this waits for no outdated member
 		return r.cluster.RaiseFormat(ctx, command.RecoverySince)
 	}
 
-	if !snapshot.Audit().CanShorten() || r.catchUp.Holding() || !r.AllRead(command.RecoverySince) {
+	if !snapshot.Audit().CanShorten() || r.catchUp.Holding() {
 		return nil
 	}
 	_, err := r.cluster.ProposeHere(ctx, &warrenv1.AuditShortened{})

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/command"
 	"warren/internal/retry"
 	"warren/node/host"
 	"warren/node/limits"
@@ -78,18 +77,11 @@ func (w *limitWatch) measureUsage() []problem.Problem {
 		w.backupTime = time.Now()
 	}
 
-	// Shortening the audit log would free space, but needs every member to read the format
-	// command.RecoverySince. Name the members that report an older format, or none.
-	var outdated []string
-	if snapshot.Audit().CanShorten() {
-		older, unreported := m.view.Unready(command.RecoverySince, m.key.ID())
-		outdated = slices.Concat(older, unreported)
-	}
 	grants := 0
 	if rules := m.view.Now().Policy; rules != nil {
 		grants = len(rules.Grants)
 	}
-	return slices.Concat(limits.OfStorage(snapshot.Filled(), outdated), limits.OfState(snapshot, grants, time.Now()), w.backup)
+	return slices.Concat(limits.OfStorage(snapshot.Filled()), limits.OfState(snapshot, grants, time.Now()), w.backup)
 }
 
 // fetchWarnings returns the controllers' warnings without duplicates, or the previous warnings if

@@ -239,7 +239,7 @@ func (m *member) openController() error {
 
 	m.cluster = &proposer.Cluster{
 		Remote: m.remoteProposer(), Self: m.key.ID(), IsController: m.isController, Fenced: m.isFenced,
-		Upgraded: m.noteUpgrade(), OnProbation: update.OnProbation,
+		Outdated: m.outdatedMembers, OnProbation: update.OnProbation,
 	}
 	m.proposer = m.cluster
 

@@ -13,9 +13,8 @@ import (
 )
 
 // Picture returns the presence of every peer, sorted by ID. In a large mesh it comes from the
-// controllers. Gossip supplies it for members whose release has no pools (Pool.Older), and for this
-// machine's pool while no controller responds. A zero Since means that the presence is unknown.
-// Callers share the result, and must not change it.
+// controllers, and from gossip for this machine's pool while no controller responds. A zero Since
+// means that the presence is unknown. Callers share the result, and must not change it.
 func (g *gossiper) Picture() []gossip.Member {
 	gossiped := g.pool.Picture()
 	if c := g.node.controller; c != nil {
@@ -81,13 +80,7 @@ func (s pictureSources) mergeWith(gossiped []gossip.Member) []gossip.Member {
 	out := make([]gossip.Member, len(s.plan.Mesh.Peers))
 	for i, peer := range s.plan.Mesh.Peers {
 		n, isGossipPeer := slices.BinarySearchFunc(gossiped, peer.ID, func(m gossip.Member, id identity.NodeID) int { return mesh.ByID(m.ID, id) })
-		useGossip := false
-		if isGossipPeer {
-			replacesControllers := s.stranded && !gossiped[n].Since.IsZero()
-			useGossip = replacesControllers || mesh.Among(s.plan.Pool.Older, peer.ID)
-		}
-
-		if useGossip {
+		if s.stranded && isGossipPeer && !gossiped[n].Since.IsZero() {
 			out[i] = gossiped[n]
 		} else {
 			out[i] = s.table.Get(peer.ID).Member(peer.ID)

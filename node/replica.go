@@ -155,21 +155,6 @@ func (r *replica) Enter(ctx context.Context, body any, done func(*trust.Log) boo
 // Needs returns the oldest format with which a member can read the trust log and the policy.
 func (r *replica) Needs() uint32 { return r.member.view.Now().Needs() }
 
-// noteUpgrade returns when this controller first ran its present version. On that first run, it
-// stores the time.
-func (m *member) noteUpgrade() time.Time {
-	membership := m.membership()
-	if membership.Version == m.cfg.Version && !membership.Upgraded.IsZero() && membership.Upgraded.Before(time.Now()) {
-		return membership.Upgraded
-	}
-
-	membership.Version = m.cfg.Version
-	membership.Upgraded = time.Now()
-	m.setMembership(membership)
-	_ = m.files.SaveMember(membership) // a failure only delays raising the format
-	return membership.Upgraded
-}
-
 // logFormat returns the format that a binary must support to open this controller's log. It returns
 // 0 on other machines.
 func (m *member) logFormat() uint32 {
@@ -183,8 +168,14 @@ func (m *member) logFormat() uint32 {
 	return r.State().Snapshot().Format()
 }
 
-// AllRead reports whether all members can read statements of the given format.
-func (r *replica) AllRead(format uint32) bool {
+// outdatedMembers returns the names of the members that are older than the previous release.
+func (m *member) outdatedMembers() []string {
+	older, _ := m.view.Unready(command.Previous, m.key.ID())
+	return older
+}
+
+// allRead reports whether all members can read statements of the given format.
+func (r *replica) allRead(format uint32) bool {
 	if r.Needs() >= format { // older members are locked out already
 		return true
 	}
@@ -207,9 +198,8 @@ func (r *replica) Learn(s *warrenv1.Statement) {
 	}
 }
 
-// First returns the state that a new member starts with: all of it if from is nil, and otherwise
-// the piece that begins at that entry of the trust log.
-func (r *replica) First(from *uint64) *warrenv1.View {
+// First returns the part of a new member's state that begins at the entry from of the trust log.
+func (r *replica) First(from uint64) *warrenv1.View {
 	if err := r.copyToView(); err != nil {
 		r.member.log.Warn("own view is behind", "err", err)
 	}
@@ -236,7 +226,7 @@ func (r *replica) run(ctx context.Context) error {
 func (r *replica) bootstrapCluster(ctx context.Context) error {
 	snapshot := r.member.view.Now()
 	c, err := command.New(&warrenv1.MeshFounded{
-		Entries: snapshot.Log.Entries(0), Policy: snapshot.PolicyText, Format: command.NewestWritten,
+		Entries: snapshot.Log.Entries(0), Policy: snapshot.PolicyText, Format: command.Previous,
 	})
 	if err != nil {
 		return err

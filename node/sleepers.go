@@ -60,13 +60,11 @@ func (m *member) trackSleepers(ctx context.Context) error {
 		// List the absent peers, and the online controllers that can be asked about them.
 		var absent, controllers []identity.NodeID
 		log := m.view.Now().Log
-		peers := pool.Picture()
+		var peers []gossip.Member
+		if m.currentPlan().Pool == nil { // in a large mesh the controllers report sleep anyway
+			peers = pool.Picture()
+		}
 		for _, peer := range peers {
-			// In a large mesh the controllers report sleep anyway, except for the peers in Older,
-			// whose release only gossips.
-			if p := m.currentPlan().Pool; p != nil && !mesh.Among(p.Older, peer.ID) {
-				continue
-			}
 			if !peer.Online {
 				absent = append(absent, peer.ID)
 			} else if log.IsController(peer.ID) {
@@ -80,9 +78,9 @@ func (m *member) trackSleepers(ctx context.Context) error {
 			askedAbout = about
 			due = time.Now().Add(absentInterval)
 			for _, id := range controllers {
-				// A controller that is too old for the request, or denies it, gets no early retry.
+				// A controller that denies the request gets no early retry.
 				err := m.gossip.fetchAbsent(ctx, id)
-				if err != nil && connect.CodeOf(err) != connect.CodeUnimplemented && connect.CodeOf(err) != connect.CodePermissionDenied {
+				if err != nil && connect.CodeOf(err) != connect.CodePermissionDenied {
 					due = time.Now().Add(absentRetry)
 				}
 			}

@@ -220,7 +220,7 @@ func (g *gossiper) visitMember(ctx context.Context, member identity.NodeID, pool
 	// no controller can. Changes are signed edits of members' records, counted beside the entries.
 	updates := stripControllerFields(m.view.Newer(view.Held{
 		Entries: min(peerPosition.GetEntries(), snapshot.Log.Len()), Policy: view.Hash(peerPosition.GetPolicy()),
-		Format: peerPosition.GetFormat(), Changes: peerPosition.GetChanges(), LastChange: view.Hash(peerPosition.GetLastChange()),
+		Changes: peerPosition.GetChanges(), LastChange: view.Hash(peerPosition.GetLastChange()),
 	}))
 	if proto.Size(updates) > maxVisitBytes {
 		updates = &warrenv1.View{FromSequence: peerPosition.GetEntries(), Revocations: updates.GetRevocations()}

@@ -17,9 +17,6 @@ func (a *app) renewExpired(ctx context.Context, c *client.Local, word string) er
 	}
 	name := printable(r.GetMachine().GetName())
 	a.say("The membership of %s expired at %s, and this machine's clock shows %s. A renewal gives it all its earlier access back.", name, clock(seconds(r.GetExpired())), clock(time.Now()))
-	if r.GetOlder() {
-		a.say("warning: %s last ran an older version of warren, which cannot read the renewal; upgrade its package on the machine itself", name)
-	}
 	if err := a.confirm("Is " + name + " still in the right hands?"); err != nil {
 		return err
 	}

@@ -316,9 +316,6 @@ func (a *app) sayLosses(r *recovery.Restoration) {
 	if old := r.DropCopies(); len(old) > 0 && !r.DiscardNewer {
 		a.say("warning: as far as the backup knows, the version of warren on %s drops its newer secrets and rows of the register. Upgrade or stop it there before you start this controller.", printable(fault.FirstNames(old)))
 	}
-	if old := r.TooOld(); len(old) > 0 {
-		a.say("warning: as far as the backup knows, the version of warren on %s is too old to remember a revocation that the controller does not get back; check warren technicians and warren devices afterwards", fault.FirstNames(old))
-	}
 }
 
 func (a *app) openBackup(file, passphrase, identity, recoveryFile string) (*recovery.Restoration, error) {

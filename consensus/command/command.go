@@ -85,10 +85,13 @@ const (
 //	   the controllers
 const Newest = 19
 
-// NewestWritten is the newest format that controllers write by default. A mesh goes higher only for
-// a command that requires it, because that keeps its controllers from going back to an older
-// release.
-const NewestWritten = ProvidersSince
+// Previous is the newest format of the previous release, which is the oldest one that this release
+// works beside. Controllers write it by default. A mesh goes higher only for a command that requires
+// it, because that keeps its controllers from going back to that release.
+const Previous = 18
+
+// PreviousRelease names that release for people.
+const PreviousRelease = "069cf475"
 
 // NamedKeyHoldersSince is the first format whose members let only a grant that names a machine lead to
 // the keys on it.
@@ -131,52 +134,17 @@ const LongRecordingsSince = 19
 // OwnersByNameSince is the first format whose members restore the owners of files by name.
 const OwnersByNameSince = 19
 
-// AutomationSince is the first format with service accounts, "monitor" in a grant, and proposed jobs.
-const AutomationSince = 18
-
-// SecuritySince is the first format whose controllers know vulnerabilities and searches that alert.
-const SecuritySince = 17
-
-// ProgramUpdatesSince is the first format whose members take the option programs of patch.apply.
-const ProgramUpdatesSince = 17
-
-// SettingChangesSince is the first format whose audit records name thresholds and receivers.
-const SettingChangesSince = 16
-
-// TicketMessagesSince is the first format whose controllers send tickets to mail and chat receivers.
-const TicketMessagesSince = 16
-
-// BlockSince is the first format whose members read "block" in a grant.
-const BlockSince = 15
-
-// RecoverySince is the first format whose members keep their revocations through a restore.
-const RecoverySince = 14
-
-// ProvidersSince is the first format with managers, unconfirmed machines and published packages.
-const ProvidersSince = 13
-
-// RecordingsSince is the first format whose members read "record" in a grant.
-const RecordingsSince = 12
-
-// PoolsSince is the first format whose members report their presence to the controllers and gossip
-// in small pools.
-const PoolsSince = 11
-
-// BadDaysSince is the first format with backups, secrets, crises and the help desk.
-const BadDaysSince = 10
-
-// CustomersSince is the first format with customers. The parts of it that members read may be used
-// only once every member has announced its support; see records.Editor.Gate.
-const CustomersSince = 9
-
-// RowsSince is the first format with the register.
-const RowsSince = 9
-
-// SitesSince is the first format with sites and WireGuard clients.
-const SitesSince = 6
-
-// JobsSince is the first format with jobs and scripts.
-const JobsSince = 7
+// These formats decide how a stored Raft log is replayed. No feature has to wait for them.
+const (
+	SitesSince          = 6
+	CustomersSince      = 9
+	RowsSince           = 9
+	BadDaysSince        = 10
+	ProvidersSince      = 13
+	RecoverySince       = 14
+	SettingChangesSince = 16
+	AutomationSince     = 18
+)
 
 // Format returns the first format that has the kind.
 func (k Kind) Format() uint32 {

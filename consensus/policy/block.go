@@ -1,9 +1,5 @@
 package policy
 
-// HasBlock reports whether any grant has the key "block", which releases before data format 15
-// cannot parse. p may be nil.
-func (p *Policy) HasBlock() bool { return p != nil && p.blocking }
-
 // canBlock reports whether the keyboard and mouse of this kind of target may ever be blocked.
 func (k targetKind) canBlock() bool { return k != kindBYOD && k != kindLAN }
 

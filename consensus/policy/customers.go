@@ -124,7 +124,3 @@ func (p *Policy) listedStaff(code string) []Selector {
 	}
 	return nil
 }
-
-// HasNewerWords reports whether the policy uses syntax that came with data format 9 or later, such
-// as "customers", "within" or "until". Older releases cannot parse it, and would allow nothing.
-func (p *Policy) HasNewerWords() bool { return p != nil && p.usesNewerSyntax }

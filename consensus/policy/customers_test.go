@@ -12,23 +12,6 @@ import (
 	"warren/consensus/trust"
 )
 
-func TestEveryNewWordIsNewer(t *testing.T) {
-	grant := func(more string) string { return `{"grants": [{"src": ["*"], "ip": ["*"], ` + more + `}]}` }
-	test := func(more string) string { return `{"tests": [{"src": "*", "ip": "icmp", ` + more + `}]}` }
-	for _, text := range []string{
-		`{"customers": {}}`, grant(`"dst": ["customer:a"]`), grant(`"dst": ["site:a"]`), grant(`"dst": ["*"], "within": "each"`),
-		grant(`"dst": ["*"], "across": false`), grant(`"dst": ["*"], "from": "2026-01-01"`), grant(`"dst": ["*"], "until": "2026-01-01"`),
-		test(`"deny": ["site:a"]`), test(`"deny": ["*"], "at": "2026-01-01"`), test(`"deny": ["*"], "within": ["a"]`),
-	} {
-		if !parse(t, text).HasNewerWords() {
-			t.Errorf("older members would be sent %s", text)
-		}
-	}
-	if parse(t, string(policy.Default("owner"))).HasNewerWords() {
-		t.Error("the default policy needs the newest format")
-	}
-}
-
 func TestCrossings(t *testing.T) {
 	p := parse(t, `{"grants": [
 		{"src": ["tag:web"], "dst": ["tag:db"], "ip": ["*"]},

@@ -55,7 +55,7 @@ func (p *Policy) Shown(v Visibility, dir Directory, sources ...Source) *Policy {
 		return slices.DeleteFunc(out, isHidden)
 	}
 
-	out := &Policy{hasBoundaries: p.hasBoundaries, usesNewerSyntax: p.usesNewerSyntax, recording: p.recording, monitoring: p.monitoring, byCode: map[string]int{}}
+	out := &Policy{hasBoundaries: p.hasBoundaries, recording: p.recording, monitoring: p.monitoring, byCode: map[string]int{}}
 	for _, c := range p.Customers {
 		if showsCustomer(c.Code) {
 			out.byCode[c.Code] = len(out.Customers)

@@ -11,10 +11,6 @@ import (
 // the customers in its "dst" report. It is no verb, since a verb connects machines. "write" adds
 // tickets, acknowledgements and short silences.
 
-// HasMonitor reports whether any grant has the key "monitor", which releases before data format 18
-// cannot parse. p may be nil.
-func (p *Policy) HasMonitor() bool { return p != nil && p.monitoring }
-
 // MonitorRights says what "monitor" gives a technician, and where they therefore may only watch. The
 // zero value is that of a person without such a grant, whom it does not restrict.
 type MonitorRights struct {
@@ -38,7 +34,7 @@ func (r MonitorRights) OnlyWatches(code string) bool {
 // Monitored returns the customers whose monitoring a grant lets a technician read at now. Unlike
 // Compiled.MonitorRights, it costs nothing for each device.
 func (p *Policy) Monitored(log trust.Records, t trust.Technician, now time.Time) Owners {
-	if !p.HasMonitor() || !Admits(log, t, now) {
+	if p == nil || !p.monitoring || !Admits(log, t, now) {
 		return Owners{}
 	}
 	return p.rightsIn(monitorArea, personOf(log, t), activeIn(log, now)).Read

@@ -110,8 +110,7 @@ func (p *Policy) Members(log trust.Records, now time.Time) (dir Directory, until
 
 // NextChange returns when the next grant begins or ends, or zero for never. p may be nil.
 func (p *Policy) NextChange(log trust.Records, now time.Time) (next time.Time) {
-	// "from" and "until" belong to the newer syntax, so a policy without it has no timed grant.
-	if usesNewerSyntax := p.HasNewerWords(); !usesNewerSyntax {
+	if p == nil {
 		return next
 	}
 

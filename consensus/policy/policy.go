@@ -28,14 +28,12 @@ type Policy struct {
 	// Customers are in the order of the text.
 	Customers []Customer
 
-	hasBoundaries   bool           // "customers" is present, which separates customers from each other
-	declaresTags    bool           // "tags" is present
-	usesNewerSyntax bool           // uses keys or selectors that releases before data format 9 cannot parse
-	recording       bool           // some grant has "record"
-	blocking        bool           // some grant has "block"
-	hasNotice       bool           // some grant has "notice"
-	monitoring      bool           // some grant has "monitor"
-	byCode          map[string]int // indexes in Customers
+	hasBoundaries bool           // "customers" is present, which separates customers from each other
+	declaresTags  bool           // "tags" is present
+	recording     bool           // some grant has "record"
+	hasNotice     bool           // some grant has "notice"
+	monitoring    bool           // some grant has "monitor"
+	byCode        map[string]int // indexes in Customers
 }
 
 // Group is a set of technicians under one name, written without "group:".

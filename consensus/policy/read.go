@@ -13,21 +13,12 @@ import (
 // collects mistakes in r.errs and carries on.
 func (r *reader) readPolicy(v *hujson.Value) {
 	r.readObject(v, "a policy",
-		r.newerField("customers", r.readCustomers),
+		field{"customers", r.readCustomers},
 		field{"groups", r.readGroups},
 		field{"tags", r.readTags},
 		field{"grants", func(v *hujson.Value) { r.readList(v, `"grants"`, mayBeEmpty, r.readGrant) }},
 		field{"tests", func(v *hujson.Value) { r.readList(v, `"tests"`, mayBeEmpty, r.readTest) }},
 	)
-}
-
-// newerField returns a field that releases before data format 9 cannot parse, and notes if the
-// policy uses it.
-func (r *reader) newerField(key string, read func(*hujson.Value)) field {
-	return field{key, func(v *hujson.Value) {
-		r.out.usesNewerSyntax = true
-		read(v)
-	}}
 }
 
 func (r *reader) readGroups(v *hujson.Value) {
@@ -103,28 +94,27 @@ func (r *reader) readGrant(v *hujson.Value) {
 			g.Clipboard = r.readClipboard(v)
 		}},
 		field{"ip", func(v *hujson.Value) { r.readList(v, `"ip"`, mustNotBeEmpty, r.portsReader(&g.IP)) }},
-		r.newerField("record", func(v *hujson.Value) {
+		field{"record", func(v *hujson.Value) {
 			record = v
 			g.Record = r.readRecord(v)
-		}),
-		r.newerField("register", func(v *hujson.Value) { g.Register = r.readAccess(v, registerArea) }),
-		r.newerField("within", r.withinReader(&g.Within)),
-		r.newerField("across", func(v *hujson.Value) { g.Across = r.readBool(v, `"across"`) }),
-		r.newerField("from", r.timeReader(&g.From, `"from"`)),
-		r.newerField("until", r.timeReader(&g.Until, `"until"`)),
-		r.newerField("block", func(v *hujson.Value) {
+		}},
+		field{"register", func(v *hujson.Value) { g.Register = r.readAccess(v, registerArea) }},
+		field{"within", r.withinReader(&g.Within)},
+		field{"across", func(v *hujson.Value) { g.Across = r.readBool(v, `"across"`) }},
+		field{"from", r.timeReader(&g.From, `"from"`)},
+		field{"until", r.timeReader(&g.Until, `"until"`)},
+		field{"block", func(v *hujson.Value) {
 			block = v
-			r.out.blocking = true
 			g.Block = r.readBool(v, `"block"`)
-		}),
-		r.newerField("monitor", func(v *hujson.Value) {
+		}},
+		field{"monitor", func(v *hujson.Value) {
 			r.out.monitoring = true
 			g.Monitor = r.readAccess(v, monitorArea)
-		}),
-		r.newerField("notice", func(v *hujson.Value) {
+		}},
+		field{"notice", func(v *hujson.Value) {
 			notice = v
 			g.NoticeOptional = r.readNotice(v)
-		}),
+		}},
 	) {
 		return
 	}
@@ -221,8 +211,8 @@ func (r *reader) readTest(v *hujson.Value) {
 		field{"deny", func(v *hujson.Value) {
 			r.readList(v, `"deny"`, mustNotBeEmpty, r.selectorReader(&t.Deny, destinationSide()))
 		}},
-		r.newerField("within", r.withinReader(&t.Within)),
-		r.newerField("at", r.timeReader(&t.At, `"at"`)),
+		field{"within", r.withinReader(&t.Within)},
+		field{"at", r.timeReader(&t.At, `"at"`)},
 	) || len(r.errs) > errorsBefore {
 		return
 	}

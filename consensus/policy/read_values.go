@@ -49,8 +49,6 @@ func (r *reader) selectorReader(into *[]Selector, side selectorSide) func(*hujso
 			return
 		}
 
-		// Older releases cannot parse "customer:" and "site:".
-		r.out.usesNewerSyntax = r.out.usesNewerSyntax || s.Kind == OfCustomer || s.Kind == AtSite
 		*into = append(*into, s)
 	}
 }

@@ -18,8 +18,7 @@ const (
 // Recorded reports whether the verb's sessions can be recorded: terminals, and those with a screen.
 func (v Verb) Recorded() bool { return v == Shell || v.Watches() }
 
-// HasRecord reports whether any grant has the key "record", which releases before data format 12
-// cannot parse. p may be nil.
+// HasRecord reports whether any grant has the key "record". p may be nil.
 func (p *Policy) HasRecord() bool { return p != nil && p.recording }
 
 func (r *reader) readRecord(v *hujson.Value) Record {

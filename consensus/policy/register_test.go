@@ -103,9 +103,6 @@ func TestMistakesInAGrantOfTheRegister(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", grant, err, want)
 		}
 	}
-	if !parse(t, `{"grants": [{"src": ["ben"], "dst": ["*"], "register": "read"}]}`).HasNewerWords() {
-		t.Error("older members would be sent the word")
-	}
 }
 
 func TestCompareTheRegister(t *testing.T) {

@@ -14,7 +14,6 @@ import (
 	"warren/api/warren/crisis/v1/crisisv1connect"
 	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
-	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/fleet/job"
 	"warren/internal/rpc"
@@ -66,8 +65,6 @@ func (s service) List(ctx context.Context, _ *crisisv1.ListCrisesRequest) (*cris
 	case err == nil:
 		c.last.Store(&crisisv1.Crises{Crises: all, AsOf: now})
 		return &crisisv1.Crises{Crises: all}, nil
-	case fault.KindOf(err) == fault.Invalid && len(c.documents.View.ControllersBefore(command.BadDaysSince)) > 0:
-		return &crisisv1.Crises{}, nil // none can have been started
 	case fault.KindOf(err) == fault.Unavailable && last != nil:
 		over := func(one *crisisv1.Crisis) bool { return one.GetUntil() <= now }
 		if known := slices.DeleteFunc(slices.Clone(last.GetCrises()), over); len(known) > 0 {

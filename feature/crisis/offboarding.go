@@ -10,7 +10,7 @@ import (
 
 // left lists the crisis of a customer who leaves. It ends after their jobs, which it may hold back.
 func (c *crises) left(ctx context.Context, customer host.Customer) (items []host.Item, _ error) {
-	all, err := c.documents.ListIfSupported(ctx, document.Crisis)
+	all, err := c.documents.List(ctx, document.Crisis)
 	if err != nil {
 		return nil, err
 	}

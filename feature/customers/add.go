@@ -16,7 +16,6 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/consensus/document"
 	"warren/consensus/policy"
-	"warren/internal/retry"
 	"warren/mesh/identity"
 	"warren/node/documents"
 	"warren/node/fault"
@@ -33,9 +32,6 @@ func (s service) Add(ctx context.Context, req *customerv1.AddCustomerRequest) (*
 	}
 	code, profile, err := parseAddRequest(req)
 	if err != nil {
-		return nil, err
-	}
-	if err := c.records.Gate(ctx, "customers can be added"); err != nil {
 		return nil, err
 	}
 	if req.GetReplace() && c.view.Now().Policy.Declares(code) {
@@ -210,7 +206,7 @@ func policyWithCustomers(now view.Now, codes []string) ([]byte, error) {
 // interrupted can be repeated.
 func (c *customers) signAddition(ctx context.Context, a *addition, key ed25519.PrivateKey) error {
 	for code, profile := range a.profiles {
-		if err := c.addProfileAfterUpgrade(ctx, code, profile); err != nil {
+		if err := c.addProfile(ctx, code, profile); err != nil {
 			return err
 		}
 	}
@@ -248,20 +244,4 @@ func (c *customers) addProfile(ctx context.Context, code string, profile *custom
 		return err
 	})
 	return err
-}
-
-// addProfileAfterUpgrade retries addProfile while the leader has yet to raise the format of the
-// replicated state. The leader does that some seconds after the last controller was upgraded.
-func (c *customers) addProfileAfterUpgrade(ctx context.Context, code string, profile *customerv1.Profile) error {
-	const maxAttempts = 20
-	for attempt := 1; ; attempt++ {
-		err := c.addProfile(ctx, code, profile)
-		tooEarly := err != nil && fault.Of(err).Reason == "early"
-		if !tooEarly || attempt == maxAttempts {
-			return err
-		}
-		if !retry.Pause(ctx, time.Second/2) {
-			return err
-		}
-	}
 }

@@ -10,26 +10,16 @@ import (
 
 	customerv1 "warren/api/warren/customer/v1"
 	deskv1 "warren/api/warren/desk/v1"
-	"warren/consensus/command"
 	"warren/feature/desk/ticket"
 	"warren/node/fault"
 	"warren/node/host"
 )
 
-// unlessTooOld drops the error of a call if all controllers are too old to have tickets.
-func (d *desk) unlessTooOld(err error) error {
-	older := d.host.Machine.View.ControllersBefore(command.BadDaysSince)
-	if len(older) == len(d.host.Machine.Trust().Controllers()) {
-		return nil
-	}
-	return err
-}
-
 // left counts a customer's tickets in one item, whose Id changes when one of them does.
 func (d *desk) left(ctx context.Context, customer host.Customer) ([]host.Item, error) {
 	list, err := d.controllers().Queue(ctx, &deskv1.ListTicketsRequest{Customer: customer.Code, All: true, Limit: maxListed})
 	if err != nil {
-		return nil, d.unlessTooOld(err)
+		return nil, err
 	}
 	if list.GetTotal() == 0 {
 		return nil, nil
@@ -46,7 +36,7 @@ func (d *desk) left(ctx context.Context, customer host.Customer) ([]host.Item, e
 func (d *desk) assignedTo(ctx context.Context, technician string) (items []host.Item, _ error) {
 	list, err := d.controllers().Queue(ctx, &deskv1.ListTicketsRequest{Assignee: technician, Limit: maxListed})
 	if err != nil {
-		return nil, d.unlessTooOld(err)
+		return nil, err
 	}
 
 	for _, t := range list.GetTickets() {
@@ -65,7 +55,7 @@ func (d *desk) assignedTo(ctx context.Context, technician string) (items []host.
 func (d *desk) export(ctx context.Context, customer host.Customer, archive host.Archive) error {
 	records, err := d.recordsOf(ctx, customer.Code)
 	if err != nil {
-		return d.unlessTooOld(err)
+		return err
 	}
 	var tickets []*deskv1.Ticket
 	for _, id := range slices.Sorted(maps.Keys(records)) {

@@ -149,9 +149,8 @@ func (d *desk) draftChange(ctx context.Context, e, req *deskv1.TicketEvent) erro
 
 // draftAddress makes the note that changes a ticket's mail address. Its text is for older versions.
 func (d *desk) draftAddress(ctx context.Context, e, req *deskv1.TicketEvent) error {
-	if older := d.host.Machine.View.ControllersBefore(command.TicketAddressesSince); len(older) > 0 {
-		return fault.New(fault.Unavailable, "a ticket's address can be changed once every controller has this version of warren, but %s", fault.RunOlder(older)).
-			Because("early").Try("upgrade %s", older[0])
+	if err := d.host.Machine.View.GateControllers(command.TicketAddressesSince, "a ticket's address can be changed"); err != nil {
+		return err
 	}
 
 	e.Kind = ticket.Note

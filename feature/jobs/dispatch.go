@@ -12,6 +12,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
+	"warren/consensus/command"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/fleet"
@@ -135,7 +136,7 @@ func (c *jobMembers) now() *dispatch.Members {
 		}
 		return ""
 	}
-	out.IgnoresKeys = c.view.BeforeNamedKeyHolders
+	out.IgnoresKeys = func(node identity.NodeID) bool { return !c.view.Reads(node, command.NamedKeyHoldersSince) }
 	for _, t := range v.Log.Technicians() {
 		out.Known[[32]byte(t.Key)] = t.Name
 	}

@@ -13,12 +13,12 @@ import (
 	"time"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/consensus/command"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
 	"warren/feature/jobs/direct"
 	"warren/fleet"
 	"warren/fleet/job"
-	"warren/fleet/patch"
 	"warren/mesh/identity"
 	"warren/node/caller"
 	"warren/node/client"
@@ -252,19 +252,13 @@ func (d *jobDraft) admit(devices []trust.Device, polled []job.Agentless) {
 			t.refusal = fault.New(fault.Denied, "the script belongs to the customer %s, and %s does not", code, t.Name).Try("customer:%s, or warren script set NAME --shared", code)
 		}
 		if t.refusal != nil && t.refusal == policyRefusal && d.readable == nil {
-			onlyForKeys := rules.Verb(d.author.Name, device.ID, policy.Run, as).Missing != "" && !d.jobs.machine.View.BeforeNamedKeyHolders(device.ID)
+			onlyForKeys := rules.Verb(d.author.Name, device.ID, policy.Run, as).Missing != "" && d.jobs.machine.View.Reads(device.ID, command.NamedKeyHoldersSince)
 			t.refusesItself = onlyForKeys || d.Continues != nil
 		}
 		d.matches = append(d.matches, t)
 	}
 	for _, t := range d.matches {
 		d.preview.Targets = append(d.preview.Targets, t.result())
-		if d.Work.GetAction().GetName() == patch.Apply && d.jobs.machine.View.BeforeKernelRemoval(t.ID) {
-			d.preview.TooOldForKernels = append(d.preview.TooOldForKernels, t.Name)
-		}
-		if patch.UpdatesPrograms(d.Work.GetAction()) && d.jobs.machine.View.BeforeProgramUpdates(t.ID) {
-			d.preview.TooOldForPrograms = append(d.preview.TooOldForPrograms, t.Name)
-		}
 	}
 	slices.SortStableFunc(d.preview.Targets, func(a, b *jobv1.Result) int { return strings.Compare(a.GetDevice(), b.GetDevice()) })
 	// The mesh depends on its controllers and a direct job on this machine, so they

@@ -13,7 +13,6 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
-	"warren/consensus/command"
 	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
 	"warren/internal/rpc"
@@ -50,7 +49,7 @@ func (js *Jobs) controllersWithout(ctx context.Context, wait time.Duration, has 
 		})
 	}
 	asking.Wait()
-	older = js.machine.View.ControllersBefore(command.JobsSince)
+
 	for i, id := range controllers {
 		switch name := js.targetName(id); {
 		case slices.Contains(older, name):

@@ -15,7 +15,6 @@ import (
 	customerv1 "warren/api/warren/customer/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
-	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/fleet/job"
 	"warren/mesh/identity"
@@ -71,9 +70,6 @@ func (p proposal) state() string {
 // readProposals returns those that the caller may read and that are at most maxAge old, unless that is 0.
 // hidden has the names of the others whose customer the caller sees.
 func (js *Jobs) readProposals(ctx context.Context, maxAge time.Duration) (all []proposal, hidden []string, _ error) {
-	if len(js.machine.View.ControllersBefore(command.AutomationSince)) > 0 { // then there are none
-		return nil, nil, js.caller.Reader(ctx)
-	}
 	requests, err := js.documents.ReadRecent(ctx, document.Request, maxAge)
 	if err != nil || len(requests.Versions) == 0 {
 		return nil, requests.TakenNames, err
@@ -100,9 +96,6 @@ func (js *Jobs) readProposals(ctx context.Context, maxAge time.Duration) (all []
 // readProposal returns the proposal with a whole id. Its request is nil if the caller is shown none, and
 // hidden then says whether there is one.
 func (js *Jobs) readProposal(ctx context.Context, id string) (p proposal, hidden bool, _ error) {
-	if len(js.machine.View.ControllersBefore(command.AutomationSince)) > 0 {
-		return p, false, js.documents.HeldBack(document.Request, command.AutomationSince)
-	}
 	request, err := js.documents.Read(ctx, document.Request, &id)
 	if err != nil || request.InForce() == nil {
 		return proposal{readAt: request.Now}, len(request.TakenNames) > 0, err

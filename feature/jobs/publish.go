@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/consensus/policy"
 	"warren/fleet/update"
@@ -88,9 +87,6 @@ func (s releaseService) InstallLines(ctx context.Context, req *jobv1.InstallLine
 // verifiedPublication returns what an admin in force has signed. It is empty if nothing is published.
 func (s releaseService) verifiedPublication(ctx context.Context) (*jobv1.Publication, error) {
 	publication := &jobv1.Publication{}
-	if len(s.jobs.machine.View.ControllersBefore(command.ProvidersSince)) > 0 {
-		return publication, nil
-	}
 	stored, err := s.jobs.documents.Read(ctx, document.Packages, new(string))
 	version := stored.InForce()
 	if err != nil || version == nil {

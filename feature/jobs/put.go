@@ -199,7 +199,7 @@ func (js *Jobs) findNamesakes(ctx context.Context, d *jobDraft) (found namesakes
 	name := d.Manifest.GetTerms().GetName()
 	stored, err := js.jobStore().List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed, ExtendedSchedules: true, ManyDevices: true, NamesakesOf: name})
 	if err != nil {
-		return found, js.jobsUnanswered(err)
+		return found, err
 	}
 	if stored.GetWarning() != "" {
 		return found, uncertainJobs(stored)

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"warren/api/warren/job/v1/jobv1connect"
-	"warren/consensus/command"
 	"warren/fleet/job/dispatch"
 	"warren/node/controller"
 	"warren/node/records"
@@ -23,9 +22,6 @@ func (js *Jobs) allJobsNaming(ctx context.Context, r records.Rename) ([]records.
 }
 
 func (js *Jobs) jobsNamingIn(ctx context.Context, store jobv1connect.JobStoreServiceClient, r records.Rename) (dependents []records.Dependent, _ error) {
-	if len(js.machine.View.ControllersBefore(command.JobsSince)) > 0 { // then there are none
-		return nil, nil
-	}
 	stored, err := js.allJobs(ctx, store)
 	if err != nil {
 		return nil, err

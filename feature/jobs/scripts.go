@@ -73,12 +73,8 @@ func (s scriptService) stored(ctx context.Context, name *string) (documents.Stor
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	stored, err := s.jobs.documents.Read(ctx, fleet.ScriptDocument, name)
-	switch {
-	case err == nil:
-	case ctx.Err() != nil:
+	if err != nil && ctx.Err() != nil {
 		err = fault.New(fault.Unavailable, "no controller answered within %s", wait).Try("warren status")
-	case fault.KindOf(err) == fault.Invalid: // an older controller does not know the kind
-		err = fault.New(fault.Unavailable, "%s", documents.NeedsJobs).Try("warren controllers")
 	}
 	return stored, err
 }

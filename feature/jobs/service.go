@@ -13,8 +13,6 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
-	"warren/consensus/command"
-	"warren/consensus/document"
 	"warren/fleet"
 	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
@@ -39,21 +37,13 @@ func (js *Jobs) jobStore() jobv1connect.JobStoreServiceClient {
 	return controller.Client(js.controllers, jobv1connect.NewJobStoreServiceClient)
 }
 
-// jobsUnanswered blames older controllers, if there are any.
-func (js *Jobs) jobsUnanswered(err error) error {
-	if fault.KindOf(err) == fault.Unavailable && len(js.machine.View.ControllersBefore(command.JobsSince)) > 0 {
-		return js.documents.HeldBack(document.Job, command.JobsSince)
-	}
-	return err
-}
-
 // allJobs lists the jobs for a decision that must not overlook any. Like the change that follows, it
 // waits for a controller that has just started.
 func (js *Jobs) allJobs(ctx context.Context, store jobv1connect.JobStoreServiceClient) (*jobv1.StoredJobs, error) {
 	for deadline := time.Now().Add(proposer.Patience); ; {
 		stored, err := store.List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed, ExtendedSchedules: true, ManyDevices: true})
 		if !dispatch.IsIncomplete(stored.GetWarning()) {
-			return stored, js.jobsUnanswered(err)
+			return stored, err
 		}
 		if time.Now().After(deadline) || !retry.Pause(ctx, time.Second) {
 			return nil, uncertainJobs(stored)
@@ -123,7 +113,7 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 	if err != nil && asking.Err() != nil {
 		err = fault.New(fault.Unavailable, "no controller answered within %s", wait).Try("warren status")
 	}
-	switch err = js.jobsUnanswered(err); {
+	switch {
 	case err == nil:
 		out.Warning = stored.GetWarning()
 	case len(own) == 0:
@@ -229,7 +219,7 @@ func (js *Jobs) heldJob(ctx context.Context, req *jobv1.GetJobRequest) (*heldJob
 	req.ManyDevices = true
 	stored, err := js.jobStore().Get(ctx, req)
 	if err != nil {
-		return nil, js.jobsUnanswered(err)
+		return nil, err
 	}
 	if len(stored.GetJobs()) != 1 {
 		return nil, unverifiedJob(errors.New("the answer has no job"))

@@ -73,7 +73,7 @@ func (js *Jobs) storeJob(ctx context.Context, d *jobDraft) (*jobv1.Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(d.checkControllers(ctx), js.checkDeviceSets(ctx, j), js.checkUndo(j)); err != nil {
+	if err := cmp.Or(d.checkControllers(ctx), js.checkDeviceSets(ctx, j)); err != nil {
 		return nil, err
 	}
 	draft := document.Draft{Kind: document.Job, Name: j.ID.String(), Customer: documents.OnlyCustomer(d.customerCodes()...)}

@@ -10,9 +10,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
-	"warren/consensus/command"
 	"warren/consensus/trust"
-	"warren/fleet/job"
 	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/client"
@@ -27,15 +25,6 @@ const (
 	// moreWitnesses is how many further members a controller asks.
 	moreWitnesses = 4
 )
-
-// checkUndo refuses to store a job that an older leader would hand to nobody.
-func (js *Jobs) checkUndo(j *job.Job) error {
-	if older := js.machine.View.ControllersBefore(command.BadDaysSince); j.Work.GetUndo() != nil && len(older) > 0 {
-		return fault.New(fault.Unavailable, "a job with an undo script needs this version of warren on every controller, but %s", fault.RunOlder(older)).
-			Because("early").Try("upgrade %s; warren run works without", older[0])
-	}
-	return nil
-}
 
 // reachable has members connect to this machine, since a firewall may let it call out and
 // nobody in.

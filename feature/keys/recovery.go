@@ -70,7 +70,7 @@ func (k *keys) repeatLostReplacements(ctx context.Context, adminKey ed25519.Priv
 		if record == nil {
 			return nil
 		}
-		if err := k.records.GateFormat(ctx, command.RepeatedReplacementSince, "a replacement of the recovery key that a restore has lost can be entered again"); err != nil {
+		if err := k.records.Gate(ctx, command.RepeatedReplacementSince, "a replacement of the recovery key that a restore has lost can be entered again"); err != nil {
 			return err
 		}
 		if err := k.records.Append(ctx, records.SigningEntry(record, adminKey)); err != nil {
@@ -218,9 +218,6 @@ func (s service) ReplaceRecoveryKey(ctx context.Context, req *warrenv1.ReplaceRe
 	}
 	oldKey, err := k.caller.Recovery(req.GetRecovery())
 	if err != nil {
-		return nil, err
-	}
-	if err := k.records.GateFormat(ctx, command.RecoverySince, "the recovery key can be replaced"); err != nil {
 		return nil, err
 	}
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/node/caller"
 	"warren/node/directory"
@@ -159,9 +158,6 @@ func (s service) List(ctx context.Context, _ *warrenv1.KeyRequest) (*warrenv1.Pr
 	self, err := k.caller.WhoAdmin(ctx)
 	if err != nil {
 		return nil, err
-	}
-	if len(k.caller.View.ControllersBefore(command.CustomersSince)) > 0 {
-		return nil, k.documents.HeldBack(document.KeyProtection, command.CustomersSince)
 	}
 	all, err := k.documents.List(ctx, document.KeyProtection)
 	out := &warrenv1.ProtectedKeys{}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -29,11 +28,6 @@ func (s reportService) Render(ctx context.Context, req *fleetv1.RenderReportRequ
 	m := s.monitor
 	if err := m.caller.Reader(ctx); err != nil {
 		return nil, err
-	}
-	if req.GetReport() == report.Summary {
-		if err := m.upgraded("summaries can be made"); err != nil {
-			return nil, err
-		}
 	}
 	return report.Render(ctx, report.Source{
 		Mesh:       m.machine.MeshName,
@@ -128,11 +122,6 @@ func (s reportService) PutSchedule(ctx context.Context, req *fleetv1.ReportSched
 		return nil, err
 	}
 	m := s.monitor
-	if req.GetReport() == report.Summary || report.Language(strings.ToLower(req.GetLanguage())) == report.German {
-		if err := m.upgraded("summaries and German reports can be scheduled"); err != nil {
-			return nil, err
-		}
-	}
 	if req.GetReport() == report.Summary {
 		var err error
 		if req.Timezone, err = m.summaryZone(ctx, s, req); err != nil {

@@ -134,7 +134,7 @@ func (s silenceService) silenceAlert(ctx context.Context, kind fleetv1.SilenceKi
 	}
 	alert, err := m.findAlert(ctx, req.GetAlert())
 	if err != nil {
-		return nil, m.documents.Refused(err)
+		return nil, err
 	}
 	if kind == fleetv1.SilenceKind_SILENCE_KIND_ACKNOWLEDGEMENT && alert.GetResolvedAt() != 0 {
 		return nil, fault.New(fault.Conflict, "alert %s is already resolved", alert.GetId()).Try("warren alerts")
@@ -232,14 +232,14 @@ func (s silenceService) Maintenance(ctx context.Context, req *fleetv1.Maintenanc
 	id := newSilenceID()
 	stored, err := m.documents.Read(ctx, fleet.SilenceDocument, &id)
 	if err != nil {
-		return nil, m.documents.Refused(err)
+		return nil, err
 	}
 	now := stored.Now
 	if req.GetEvery() != "" {
 		window.Every = req.GetEvery()
 		window.Zone = cmp.Or(req.GetZone(), "UTC")
 		window.DurationMs = cmp.Or(req.GetDurationMs(), defaultSilence.Milliseconds())
-		err = m.checkRecurrence(window, now)
+		err = checkRecurrence(window, now)
 	} else {
 		window.End = cmp.Or(req.GetStart(), now.UnixMilli()) + cmp.Or(req.GetDurationMs(), defaultSilence.Milliseconds())
 	}
@@ -260,8 +260,8 @@ func (s silenceService) Maintenance(ctx context.Context, req *fleetv1.Maintenanc
 	return kept.entry(m, m.agentless(ctx, kept), nil, now), nil
 }
 
-// checkRecurrence refuses a recurring window that makes no sense, or that a controller would ignore.
-func (m *monitor) checkRecurrence(window *fleetv1.Silence, now time.Time) error {
+// checkRecurrence refuses a recurring window that makes no sense.
+func checkRecurrence(window *fleetv1.Silence, now time.Time) error {
 	r, err := recurring.Read(window, now)
 	if err == nil {
 		err = r.Check()
@@ -269,7 +269,7 @@ func (m *monitor) checkRecurrence(window *fleetv1.Silence, now time.Time) error 
 	if err != nil {
 		return fault.New(fault.Invalid, "%v", err).Try("--every '0 22 * * sun' --for 2h --zone Europe/Berlin")
 	}
-	return m.upgraded("a maintenance window can recur")
+	return nil
 }
 
 // cover enters a selector into a window. Tags, sites and customers stay what they

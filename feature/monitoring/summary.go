@@ -20,7 +20,6 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
-	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/feature/monitoring/program"
 	"warren/fleet"
@@ -42,15 +41,6 @@ const (
 	// maxSummaryRequest has room for the IDs of 100,000 devices.
 	maxSummaryRequest = 8 << 20
 )
-
-// upgraded refuses what an older controller cannot do. what begins the sentence.
-func (m *monitor) upgraded(what string) error {
-	if older := m.machine.View.ControllersBefore(command.CustomersSince); len(older) > 0 {
-		return fault.New(fault.Unavailable, "%s once every controller has this version of warren, but %s", what, fault.RunOlder(older)).
-			Because("early").Try("upgrade %s", older[0])
-	}
-	return nil
-}
 
 // summaryZone is the time zone of a summary's schedule: the one given, else the customer's. It
 // first makes the summary, so that a mistyped selector is refused now and not next month.
@@ -86,9 +76,6 @@ func (s reportService) GetBranding(ctx context.Context, _ *fleetv1.GetBrandingRe
 func (s reportService) PutBranding(ctx context.Context, req *fleetv1.Branding) (*fleetv1.Branding, error) {
 	m := s.monitor
 	if _, err := m.caller.WhoAdmin(ctx); err != nil {
-		return nil, err
-	}
-	if err := m.upgraded("reports can have a name and a logo"); err != nil {
 		return nil, err
 	}
 	checked, err := controller.Client(m.controllers, fleetv1connect.NewSummaryServiceClient).CheckBranding(ctx, req)

@@ -36,9 +36,6 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 	if err != nil {
 		return nil, err
 	}
-	if err := s.monitor.upgraded("thresholds can be listed and set"); err != nil {
-		return nil, err
-	}
 	return c.List(ctx, req)
 }
 

@@ -31,7 +31,7 @@ type archive struct {
 
 // Archive implements RecordingService.
 func (s service) Archive(ctx context.Context, req *recordingv1.ArchiveRecordingsRequest, stream recordingv1connect.RecordingServiceArchiveServerStream) error {
-	if err := s.admit(ctx); err != nil || !s.hasStores() {
+	if err := s.admit(ctx); err != nil {
 		return err
 	}
 	out := bufio.NewWriterSize(sender(func(part []byte) error {

@@ -10,7 +10,6 @@ import (
 
 	recordingv1 "warren/api/warren/recording/v1"
 	"warren/api/warren/recording/v1/recordingv1connect"
-	"warren/consensus/command"
 	"warren/feature/recordings/store"
 	"warren/mesh/identity"
 	"warren/node/client"
@@ -118,10 +117,4 @@ func unanswered(err error) error {
 
 func (r *Recordings) storeOn(id identity.NodeID) recordingv1connect.RecordingStoreServiceClient {
 	return controller.Client(&http.Client{Transport: r.host.Controllers.To(id)}, recordingv1connect.NewRecordingStoreServiceClient)
-}
-
-// hasStores is false while all controllers are too old to keep recordings.
-func (r *Recordings) hasStores() bool {
-	machine := &r.host.Machine
-	return len(machine.View.ControllersBefore(command.RecordingsSince)) < len(machine.Trust().Controllers())
 }

@@ -27,7 +27,7 @@ func (s service) List(ctx context.Context, req *recordingv1.ListRecordingsReques
 	}
 	ask, err := s.selected(ctx, req.GetSelector())
 	out := &recordingv1.ListRecordingsResponse{}
-	if err != nil || ask == nil || !s.hasStores() {
+	if err != nil || ask == nil {
 		return out, err
 	}
 	ask.Before = req.GetPage()

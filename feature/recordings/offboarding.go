@@ -12,9 +12,6 @@ import (
 // left counts a customer's recordings in one item, whose Id changes when a new one is made. They are
 // not exported with the customer's other things, since they may show secrets: Archive saves them apart.
 func (r *Recordings) left(ctx context.Context, customer host.Customer) ([]host.Item, error) {
-	if !r.hasStores() {
-		return nil, nil
-	}
 	p, err := r.find(ctx, &recordingv1.FindRequest{Customers: []string{customer.Code}})
 	if err != nil || len(p.recordings) == 0 {
 		return nil, err

@@ -39,7 +39,7 @@ func (r *Recordings) verify(copies []copyOn) *verified {
 func (s service) named(ctx context.Context, word string) (*verified, error) {
 	prefix := strings.ToLower(word)
 	var p page
-	if word != "" && s.hasStores() {
+	if word != "" {
 		var err error
 		if p, err = s.find(ctx, &recordingv1.FindRequest{Prefix: prefix}); err != nil {
 			return nil, err

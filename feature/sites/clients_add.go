@@ -68,9 +68,6 @@ func (s clientService) Add(ctx context.Context, req *gatewayv1.AddClientRequest)
 	if !st.awaitClient(ctx, c) {
 		out.Warnings = append(out.Warnings, c.gateway.Name+" does not serve the client yet. It will once it hears from a controller.")
 	}
-	if older := st.machine.View.WithoutSites(false); len(older) > 0 {
-		out.Warnings = append(out.Warnings, "A client reaches only machines with this version of warren, but "+fault.RunOlder(older)+".")
-	}
 	return out, nil
 }
 
@@ -104,10 +101,6 @@ func (st *Sites) gatewayForClient(req *gatewayv1.AddClientRequest) (d trust.Devi
 			site = strconv.Quote(d.Site)
 		}
 		return d, fault.New(fault.Invalid, "%q is not a gateway", d.Name).Try("warren device set %s --gateway --site %s", d.Name, site)
-	case len(st.machine.View.WithoutSites(true)) > 0:
-		return d, st.records.Early(true)
-	case slices.Contains(st.machine.View.WithoutSites(false), d.Name):
-		return d, fault.New(fault.Unavailable, "gateway %q runs an older version of warren, which has no WireGuard clients", d.Name).Try("upgrade %s", d.Name)
 	case req.GetExit() && site.Exit == nil:
 		return d, fault.New(fault.Invalid, "gateway %q is not an exit", d.Name).Try("warren gateway exit enable --gateway %s", d.Name)
 	}

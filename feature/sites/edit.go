@@ -134,18 +134,14 @@ func (e *siteEdit) replaces() bool {
 // siteEffect says what an edit does.
 func (st *Sites) siteEffect(now view.Now, after *trust.Log, e *siteEdit) *gatewayv1.EditSiteResponse {
 	label := e.site.Label
-	renamed := e.renamed
-	if renamed != "" {
-		label = trust.SiteLabel(renamed)
+	if e.renamed != "" {
+		label = trust.SiteLabel(e.renamed)
 	}
 	was, _ := now.Log.Site(e.site.Label)
 	is, _ := after.Site(label)
 	out := &gatewayv1.EditSiteResponse{
 		Site: st.siteRecord(after.Unfiltered(), label), Changed: len(e.members) > 0 || !reflect.DeepEqual(was, is),
-		Behind: st.machine.View.WithoutSites(false), Shown: e.digest(), Replaces: e.replaces(),
-	}
-	if renamed != "" && !now.Policy.HasNewerWords() { // it knows no site by name
-		return out
+		Shown: e.digest(), Replaces: e.replaces(),
 	}
 	at := time.Now()
 	before, _ := policy.Members(now.Log, at)

@@ -159,7 +159,7 @@ func draftOf(name, customer string, body *fleetv1.Acceptance) document.Draft {
 // findEarlier returns the stored acceptances of a CVE that have any of the selected machines, and the IDs
 // of those machines. It leaves out the documents that are replaced anyway.
 func (s acceptanceService) findEarlier(ctx context.Context, cve string, selected map[string]bool, replacing []document.Draft) (earlier []*fleetv1.DocumentVersion, accepted map[string]bool, _ error) {
-	stored, err := s.documents.ListIfSupported(ctx, fleet.AcceptanceDocument)
+	stored, err := s.documents.List(ctx, fleet.AcceptanceDocument)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -203,7 +203,7 @@ func (s acceptanceService) withdraw(ctx context.Context, v *fleetv1.DocumentVers
 
 // listAcceptancesOf lists the acceptances of a customer who leaves.
 func (f *feature) listAcceptancesOf(ctx context.Context, customer host.Customer) (items []host.Item, _ error) {
-	stored, err := f.documents.ListIfSupported(ctx, fleet.AcceptanceDocument)
+	stored, err := f.documents.List(ctx, fleet.AcceptanceDocument)
 	for _, v := range stored {
 		if v.GetCustomer() != customer.Code {
 			continue
@@ -218,7 +218,7 @@ func (f *feature) listAcceptancesOf(ctx context.Context, customer host.Customer)
 
 // listAcceptancesBy lists the acceptances of a technician who leaves. They stay in force, and so hide findings.
 func (f *feature) listAcceptancesBy(ctx context.Context, technician string) (items []host.Item, _ error) {
-	stored, err := f.documents.ListIfSupported(ctx, fleet.AcceptanceDocument)
+	stored, err := f.documents.List(ctx, fleet.AcceptanceDocument)
 	for _, v := range stored {
 		var body fleetv1.Acceptance
 		if v.GetAuthor() != technician || proto.Unmarshal(v.GetBody(), &body) != nil {

@@ -36,10 +36,6 @@ func (s localFeeds) Put(ctx context.Context, req *fleetv1.PutFeedPartRequest) (*
 	if _, _, err := s.caller.Admin(ctx); err != nil {
 		return nil, err
 	}
-	if older := s.machine.View.ControllersBefore(command.SecuritySince); len(older) > 0 {
-		return nil, fault.New(fault.Unavailable, "feeds can be imported once every controller has this version of warren, but %s", fault.RunOlder(older)).
-			Because("early").Try("upgrade %s", older[0])
-	}
 	return controller.Client(s.controllers, fleetv1connect.NewFeedServiceClient).Put(ctx, req)
 }
 
@@ -69,9 +65,8 @@ func (s localFeeds) Remove(ctx context.Context, req *fleetv1.RemoveFeedRequest) 
 	if err != nil {
 		return nil, err
 	}
-	if older := s.machine.View.ControllersBefore(command.FeedRemovalSince); len(older) > 0 {
-		return nil, fault.New(fault.Unavailable, "feeds can be removed once every controller has this version of warren, but %s", fault.RunOlder(older)).
-			Because("early").Try("upgrade %s", older[0])
+	if err := s.machine.View.GateControllers(command.FeedRemovalSince, "feeds can be removed"); err != nil {
+		return nil, err
 	}
 
 	list, err := s.List(ctx, &fleetv1.ListFeedsRequest{})

@@ -61,7 +61,7 @@ func (s inviteService) Approve(ctx context.Context, req *warrenv1.ApproveRequest
 	if req.GetShown() != p.digest {
 		return nil, changedSinceShownError(req)
 	}
-	if a.duration, err = a.accessDuration(ctx, p, req.GetSeconds()); err != nil {
+	if a.duration, err = accessDuration(p, req.GetSeconds()); err != nil {
 		return nil, err
 	}
 	if err := a.checkReplaces(p, req.GetReplaces()); err != nil {
@@ -161,12 +161,6 @@ func (a approver) approveBatch(ctx context.Context, batch []pendingClaim, out *w
 // approveAtomically admits new machines or confirms members in one command, so all succeed or none.
 // batch must not mix the two kinds.
 func (a approver) approveAtomically(ctx context.Context, batch ...pendingClaim) (out []*warrenv1.ApproveResponse, _ error) {
-	if slices.ContainsFunc(batch, func(p pendingClaim) bool { return p.invite.ServiceAccount }) {
-		if err := a.gateServiceAccounts(ctx); err != nil { // an older machine may have joined since the invite
-			return nil, err
-		}
-	}
-
 	commit := a.admitNewcomers
 	if batch[0].unconfirmed {
 		commit = a.confirmMembers
@@ -210,9 +204,9 @@ func (a approver) checkClaim(log *trust.Log, p pendingClaim, isSource func(strin
 		return p, err
 	}
 
-	// Refuse a release that could not read the mesh's state. A format is a version of its encoding.
-	lacksTimeLimits := a.duration != 0 && p.claim.Format() < command.CustomersSince
-	if p.claim.Format() < a.View.Now().Needs() || lacksTimeLimits {
+	// Refuse a release that could not read the mesh's state. A request that is older than the previous
+	// release still counts otherwise, since its machine may have been updated while it waited.
+	if max(p.claim.Format(), command.Previous) < a.View.Now().Needs() {
 		return p, enrol.TooOld(p.claim.Name)
 	}
 	return p, records.CheckNewGateway(a.visibleLog(), p.claim.Name, p.invite)

@@ -3,8 +3,6 @@ package api
 import (
 	"context"
 
-	"connectrpc.com/connect/v2"
-
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
 	"warren/node/fault"
@@ -16,9 +14,6 @@ import (
 func readBackward(ctx context.Context, controller Way, before uint64, visit func(r *warrenv1.AuditRecord, raw []byte) (more bool)) error {
 	for before > 0 {
 		page, err := callWithTimeout(ctx, controller.Readable, &warrenv1.ReadableRequest{Sequence: before, Backward: true})
-		if connect.CodeOf(err) == connect.CodeUnimplemented { // an older controller retains nothing
-			return nil
-		}
 		if err != nil || len(page.GetRecords()) == 0 {
 			return err
 		}
@@ -54,11 +49,6 @@ func (s auditService) Export(ctx context.Context, req *warrenv1.ExportAuditReque
 	err := m.Audit.tryControllers(ctx, func(ctx context.Context, controller Way) error {
 		next := req.GetFrom()
 		page, err := callWithTimeout(ctx, controller.Readable, &warrenv1.ReadableRequest{Sequence: next})
-		if connect.CodeOf(err) == connect.CodeUnimplemented {
-			name := m.Devices.NameOf(controller.Node)
-			return fault.New(fault.Conflict, "controller %s runs an older version of warren", name).Try("warren update %s, or warren audit --limit 0 --json", name)
-		}
-
 		for _, raw := range page.GetRecords() {
 			r, err := audit.Decode(raw)
 			if err != nil || r.GetSequence() < next {

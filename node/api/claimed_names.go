@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 
-	"warren/consensus/command"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/enrol"
@@ -35,9 +34,9 @@ func (m *Member) freeNameFor(log *trust.Log, p pendingClaim, approvedBy trust.Te
 	}
 
 	// A taken name is replaced by a free one in a mesh with customers, and for installers'
-	// (lasting) links, unless the machine runs an older release that would refuse another name.
+	// (lasting) links.
 	mayRename := hasCustomers || p.invite.Lasting
-	if isMember || p.claim.Format() < command.CustomersSince || !mayRename {
+	if isMember || !mayRename {
 		return p.claim.Name
 	}
 	return enrol.FreeName(log, p.invite, p.claim.Name, hasCustomers)

@@ -299,13 +299,8 @@ func (s *ControllerService) checkMayPropose(peer peertls.Peer, c command.Command
 	if c.Kind == command.InviteClaimed || c.Kind == command.MeshFounded || c.Kind == command.FormatRaised {
 		return fault.New(fault.Denied, "a member does not order %s", c.Kind)
 	}
-	log := s.View.Now().Log
-	// A release without sites was not sent the latest changes, and so cannot add to them.
-	if c.Kind == command.MembersChanged && log.HasSiteChanges() && !s.View.ReadsSites(peer.ID) {
-		return fault.New(fault.Conflict, "the mesh has routes, hosts or WireGuard clients, so this version of warren can no longer change machines").
-			Because("format").Try("again after upgrading this machine to the version of the controllers")
-	}
 
+	log := s.View.Now().Log
 	t, ok := log.TechnicianOfNode(peer.ID)
 	hasTechnician := ok && !t.Revoked
 	if hasTechnician || log.IsController(peer.ID) {

@@ -69,7 +69,7 @@ func (s documentService) Put(ctx context.Context, req *fleetv1.PutDocumentReques
 	// A controller validates the text, and returns in checked.Shown a form without secrets.
 	checked, err := client.NewChecker(rpc.Client(m.Documents.Controllers, controller.URL, client.Options()...)).Check(ctx, req.GetKind(), text)
 	if err != nil {
-		return nil, m.Documents.Refused(err)
+		return nil, err
 	}
 	if req.GetKind() == client.Storage {
 		if err := m.checkStorageSupported(checked.Shown); err != nil {

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"strings"
 	"time"
 
@@ -22,7 +21,7 @@ const maxAccessDuration = 366 * 24 * time.Hour
 
 // accessDuration validates the requested length of a time-limited membership for p, a request to
 // join. Zero means that the membership does not end.
-func (m *Member) accessDuration(ctx context.Context, p pendingClaim, seconds int64) (time.Duration, error) {
+func accessDuration(p pendingClaim, seconds int64) (time.Duration, error) {
 	switch {
 	case seconds == 0:
 		return 0, nil
@@ -36,9 +35,7 @@ func (m *Member) accessDuration(ctx context.Context, p pendingClaim, seconds int
 	case p.invite.Role == invite.RoleController:
 		return 0, fault.New(fault.Invalid, "a controller cannot be let in for a time, since the mesh must not lose a voter to a date").Try("again without --for")
 	}
-
-	// Gate fails while any member runs a release without time limits.
-	return time.Duration(seconds) * time.Second, m.Records.Gate(ctx, "access can be given for a time")
+	return time.Duration(seconds) * time.Second, nil
 }
 
 // checkInheritedGrants refuses a machine whose name would give it the grants of a former

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/command"
 	"warren/consensus/trust"
 	"warren/node/directory"
 	"warren/node/fault"
@@ -28,15 +27,10 @@ func (s inviteService) RenewExpired(ctx context.Context, req *warrenv1.RenewExpi
 	if err != nil {
 		return nil, err
 	}
-	// Refuse while another member runs a release that cannot read late renewals.
-	if err := m.Records.GateFormat(ctx, command.RecoverySince, "an expired machine can be renewed"); err != nil {
-		return nil, err
-	}
 
 	out := &warrenv1.RenewExpiredResponse{
 		Machine: &warrenv1.ApproveResponse{Id: d.ID.String(), Name: d.Name, Addresses: directory.Addresses(m.visibleLog(), d)},
 		Expired: d.NotAfter.Unix(),
-		Older:   m.View.BeforeLateRenewals(d.ID), // the machine itself last ran such a release
 	}
 	if req.GetDryRun() {
 		return out, nil

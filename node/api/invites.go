@@ -11,7 +11,6 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/command"
 	"warren/consensus/invite"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
@@ -56,7 +55,7 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 	}
 
 	// Draft the invite, and the policy's grants for any services that its machines may reach.
-	inv, err := m.draftInvite(ctx, req, inviter)
+	inv, err := m.draftInvite(req, inviter)
 	if err != nil {
 		return nil, err
 	}
@@ -73,24 +72,12 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 	link := invite.Link{Mesh: m.visibleLog().Mesh(), Controllers: endpoints}
 	out.OutsideMandate = outsideMandates(inviter, inv) // warns a manager who could not approve the machines
 
-	// Gate and GateFormat fail while a machine runs a version that lacks the feature.
 	if !inv.GetLasting() && req.GetExpires() > int64(invite.MaxLifetime/time.Second) {
 		out.Unconfirmed = true // its machines are restricted until somebody confirms them
-		if err := m.Records.GateFormat(ctx, command.ProvidersSince, "a link without approval can last over seven days"); err != nil {
-			return nil, err
-		}
-	}
-	if inv.GetServiceAccount() {
-		if err := m.gateServiceAccounts(ctx); err != nil {
-			return nil, err
-		}
 	}
 	if inv.GetLasting() {
 		// Again is set if an existing invite is reused.
-		if link.ID, out.Again, err = m.findLastingInvite(ctx, inv, key); err == nil && !out.GetAgain() {
-			err = m.Records.Gate(ctx, "a link can last until it is revoked")
-		}
-		if err != nil {
+		if link.ID, out.Again, err = m.findLastingInvite(ctx, inv, key); err != nil {
 			return nil, err
 		}
 	}
@@ -130,13 +117,8 @@ func (s inviteService) Create(ctx context.Context, req *warrenv1.CreateInviteReq
 	return out, nil
 }
 
-// gateServiceAccounts fails while a member could not read a log that has a service account.
-func (m *Member) gateServiceAccounts(ctx context.Context) error {
-	return m.Records.GateFormat(ctx, command.AutomationSince, "a service account can join")
-}
-
 // draftInvite builds the invite that req asks for, without its ID, its key and its services.
-func (m *Member) draftInvite(ctx context.Context, req *warrenv1.CreateInviteRequest, t trust.Technician) (*warrenv1.Invite, error) {
+func (m *Member) draftInvite(req *warrenv1.CreateInviteRequest, t trust.Technician) (*warrenv1.Invite, error) {
 	level, err := supportOf(req)
 	if err != nil {
 		return nil, err
@@ -161,9 +143,6 @@ func (m *Member) draftInvite(ctx context.Context, req *warrenv1.CreateInviteRequ
 
 	inv.Uses = req.GetUses()
 	inv.NotAfter = now.Unix() + req.GetExpires()
-	if level != warrenv1.Support_SUPPORT_UNSPECIFIED {
-		return inv, m.Records.Gate(ctx, "an invite can have a level of support")
-	}
 	return inv, nil
 }
 
@@ -381,10 +360,6 @@ func (s inviteService) Revoke(ctx context.Context, req *warrenv1.RevokeInviteReq
 
 	if !t.Admin && !isOwnInvite {
 		return nil, fault.New(fault.Denied, "technician %q is not an admin, and can only revoke their own invites", t.Name).Try("warren invites, or ask an admin")
-	}
-	if older := m.View.ControllersBefore(command.ProvidersSince); !t.Admin && len(older) > 0 {
-		return nil, fault.New(fault.Unavailable, "technicians can revoke their own invites once every controller has this version of warren, but %s", fault.RunOlder(older)).
-			Because("early").Try("ask an admin to revoke it, or to upgrade %s", older[0])
 	}
 	if inviteID == nil {
 		return nil, fault.New(fault.NotFound, "there is no invite %q", req.GetId()).Try("warren invites")

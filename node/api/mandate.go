@@ -56,9 +56,6 @@ func (s policyService) SetMandate(ctx context.Context, req *warrenv1.SetMandateR
 	if _, err := sign(snapshot.Log); err != nil {
 		return nil, fault.Of(err).Try("warren technicians grant --help")
 	}
-	if err := m.Records.GateFormat(ctx, command.ProvidersSince, "a customer can have a manager"); err != nil {
-		return nil, err
-	}
 
 	out := &warrenv1.SetMandateResponse{Mandate: mandateMessage(mandate)}
 	if !req.GetWithdraw() {

@@ -109,27 +109,7 @@ func (s policyService) Apply(ctx context.Context, req *warrenv1.ApplyPolicyReque
 	// Refuse newer syntax while any member runs a release that cannot parse it, and would therefore
 	// allow nothing.
 	if proposed.HasNotice() {
-		if err := m.Records.GateFormat(ctx, command.NoticeSince, `a grant can have "notice"`); err != nil {
-			return nil, err
-		}
-	}
-	if proposed.HasMonitor() {
-		if err := m.Records.GateFormat(ctx, command.AutomationSince, `a grant can have "monitor"`); err != nil {
-			return nil, err
-		}
-	}
-	if proposed.HasBlock() {
-		if err := m.Records.GateFormat(ctx, command.BlockSince, `a grant can have "block"`); err != nil {
-			return nil, err
-		}
-	}
-	if recordsSessions := proposed.HasRecord(); recordsSessions {
-		if err := m.Records.GateFormat(ctx, command.RecordingsSince, `a grant can have "record"`); err != nil {
-			return nil, err
-		}
-	}
-	if usesNewerSyntax := proposed.HasNewerWords(); usesNewerSyntax {
-		if err := m.Records.Gate(ctx, "the policy can have customers, sites and periods"); err != nil {
+		if err := m.Records.Gate(ctx, command.NoticeSince, `a grant can have "notice"`); err != nil {
 			return nil, err
 		}
 	}

@@ -133,8 +133,7 @@ func (s nodeService) Revoke(ctx context.Context, req *warrenv1.RevokeRequest) (*
 		if err := sign(warrenv1.RevocationKind_REVOCATION_KIND_NODE, target.device.ID[:]); err != nil {
 			return nil, err
 		}
-		// Revoke a gateway's plain WireGuard clients too: members with older releases treat them
-		// as ordinary machines, and the gateway has their keys.
+		// Revoke a gateway's plain WireGuard clients too, since the gateway has their keys.
 		for _, d := range presence.ClientsIn(m.visibleLog()) {
 			if d.Client.Gateway != target.device.ID {
 				continue
@@ -299,8 +298,7 @@ func (m *Member) commitRevocations(ctx context.Context, revocations []*warrenv1.
 		}
 	}
 
-	// Send them singly. That also covers a refused batch: older controllers take only one at a
-	// time.
+	// Send them singly, so that those before a refused one count.
 	pace := rate.NewLimiter(callsPerSecond, callBurst/2) // a gateway may have hundreds of clients
 	for _, stmt := range revocations {
 		if err := pace.Wait(ctx); err != nil {

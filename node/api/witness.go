@@ -12,7 +12,6 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
 	"warren/consensus/state"
-	"warren/consensus/trust"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/peertls"
@@ -210,7 +209,7 @@ func (s WitnessService) Consistency(ctx context.Context, req *warrenv1.Consisten
 	}
 
 	proof, err := s.Replica.State().Snapshot().Audit().Consistency(req.GetFrom(), req.GetTo())
-	if errors.Is(err, audit.ErrDropped) { // older members would treat an empty proof as a forgery
+	if errors.Is(err, audit.ErrDropped) { // a member would treat an empty proof as a forgery
 		return nil, fault.New(fault.NotFound, "%w", err).Because(HashesDropped)
 	}
 	if err != nil {
@@ -282,54 +281,18 @@ func (s WitnessService) Readable(ctx context.Context, req *warrenv1.ReadableRequ
 // Records returns a page of consecutive records with a fresh checkpoint. A caller that verifies the
 // log also asks for the hashes of the older records. It implements WitnessService.
 func (s WitnessService) Records(ctx context.Context, req *warrenv1.RecordsRequest) (*warrenv1.RecordsResponse, error) {
-	id, err := s.authenticateReader(ctx)
-	if err != nil {
+	if _, err := s.authenticateReader(ctx); err != nil {
 		return nil, err
-	}
-	if s.isReaderTooOld(id, req) {
-		return nil, fault.New(fault.Conflict, "the audit log contains changes of machines, which the version of warren on this machine cannot read").
-			Because("format").Try("again after upgrading this machine to the version of the controllers")
 	}
 
 	snapshot, c, err := s.signCheckpoint(ctx)
 	if err != nil {
 		return nil, err
 	}
-	// Shortening merges old leaves into hashes of subtrees (levels), which older callers cannot
-	// use.
-	isShortened := snapshot.Audit().Base() > 0
-	if req.GetLeaves() && !req.GetReadsLevels() && isShortened {
-		return nil, fault.New(fault.Conflict, "the audit log has been shortened, so the version of warren on this machine cannot verify it").
-			Because("format").Try("again after upgrading this machine to the version of the controllers")
-	}
 
 	out := &warrenv1.RecordsResponse{Checkpoint: c.Statement}
 	pageOfRecords(out, snapshot.Audit(), req)
 	return out, nil
-}
-
-// isReaderTooOld reports whether the machine's version of warren would misread the records that req
-// selects. The oldest versions cannot read changes (edits of machines' names, tags and so on).
-// Later ones are sent changes only up to the first that involves a site.
-func (s WitnessService) isReaderTooOld(id identity.NodeID, req *warrenv1.RecordsRequest) bool {
-	log := s.View.Now().Log
-	hasChanges := log.Changed() > 0
-	if hasChanges && !s.View.Reads(id) {
-		return true
-	}
-
-	// Only a verifier asks for leaves. It would treat a new name that it was never sent as forged.
-	return req.GetLeaves() && !s.View.ReadsSites(id) && renamedSinceSites(log)
-}
-
-// renamedSinceSites reports whether a machine was renamed in a change that versions without sites
-// cannot read.
-func renamedSinceSites(log *trust.Log) bool {
-	return slices.ContainsFunc(log.Changes(log.ChangedBeforeSites()), func(s *warrenv1.Statement) bool {
-		var c warrenv1.Change
-		return proto.Unmarshal(s.GetPayload(), &c) == nil &&
-			slices.ContainsFunc(c.GetMembers(), func(m *warrenv1.MemberChange) bool { return m.Name != nil })
-	})
 }
 
 // pageOfRecords fills out with the part of the log that req selects.

@@ -11,7 +11,6 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
-	"warren/consensus/command"
 	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/fault"
@@ -40,11 +39,6 @@ const maxOffer = 16 << 20
 // last part, if the update had several). It returns the first message of an offer, and whether the
 // controller needs that offer.
 func OfferFor(snapshot view.Now, update *warrenv1.View) (_ *warrenv1.OfferMessage, needed bool) {
-	// Older controllers take no offers. Each reports the newest data format that it reads.
-	takesOffers := slices.ContainsFunc(update.GetFormats(), func(f *warrenv1.MemberFormat) bool {
-		return bytes.Equal(f.GetNode(), update.GetController()) && f.GetFormat() >= command.RecoverySince
-	})
-
 	controllerHas := map[[32]byte]bool{}
 	for _, s := range update.GetRevocations() {
 		controllerHas[identity.HashOf(s)] = true
@@ -58,7 +52,7 @@ func OfferFor(snapshot view.Now, update *warrenv1.View) (_ *warrenv1.OfferMessag
 		Kept:        KeptReports(snapshot.Log),
 	}
 	holdsMore := Exceeds(offer.GetHeld(), PositionOf(update)) || len(offer.GetRevocations())+len(offer.GetKept()) > 0
-	return offer, (holdsMore || update.GetAwaitsMembers()) && takesOffers
+	return offer, holdsMore || update.GetAwaitsMembers()
 }
 
 // Offer sends a controller the first message of an offer, and then as much of the log as it asks

@@ -274,7 +274,7 @@ func checkServed(res *http.Response) error {
 	case res.Header.Get(ServedHeader) != "": // a route has handled it, even if with an error
 		return nil
 	case res.StatusCode == http.StatusNotFound: // an older controller lacks the route
-		return fault.New(fault.Unavailable, "the controllers run a version of warren without monitoring, or too old for this").
+		return fault.New(fault.Unavailable, "the controllers run a version of warren that is too old for this").
 			Because(TooOld).Try("again once one of them is upgraded")
 	default:
 		return fault.New(fault.Unavailable, "no controller is ready to answer").Try("warren status")

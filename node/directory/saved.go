@@ -26,7 +26,7 @@ func (s Service) SavedSearches(ctx context.Context, _ *fleetv1.SavedSearchesRequ
 	if err != nil {
 		return nil, err
 	}
-	alerts, err := store.ListIfSupported(ctx, fleet.SearchAlertDocument)
+	alerts, err := store.List(ctx, fleet.SearchAlertDocument)
 	if err != nil {
 		return nil, err
 	}
@@ -188,10 +188,10 @@ func (dir *Devices) checkSearch(ctx context.Context, name, query string) error {
 func (dir *Devices) readSearch(ctx context.Context, name string) (search, alert *fleetv1.DocumentVersion, _ error) {
 	stored, err := dir.Documents.Read(ctx, fleet.SearchDocument, &name)
 	if err != nil {
-		return nil, nil, dir.Documents.Refused(err)
+		return nil, nil, err
 	}
 
-	alerts, err := dir.Documents.ListIfSupported(ctx, fleet.SearchAlertDocument)
+	alerts, err := dir.Documents.List(ctx, fleet.SearchAlertDocument)
 	return stored.InForce(), versionNamed(alerts, name), err
 }
 

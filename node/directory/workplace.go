@@ -38,7 +38,7 @@ func (dir *Devices) DescribeWorkplace(ctx context.Context, d trust.Device, keep 
 func (dir *Devices) hasBackupStore(ctx context.Context, id identity.NodeID) bool {
 	ctx, cancel := context.WithTimeout(ctx, OptionalWait)
 	defer cancel()
-	versions, err := dir.Documents.ListIfSupported(ctx, document.BackupStore)
+	versions, err := dir.Documents.List(ctx, document.BackupStore)
 	if err != nil {
 		return dir.IsKnownStore(id)
 	}

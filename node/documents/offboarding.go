@@ -14,17 +14,6 @@ import (
 // These helpers serve offboarding, which deletes or takes over the signed documents (settings) of a
 // departing customer or technician.
 
-// ListIfSupported returns the current documents of a kind. It returns nothing while any controller
-// is too old for the kind, since no such document can have been stored then.
-func (c *Client) ListIfSupported(ctx context.Context, kind string) ([]*fleetv1.DocumentVersion, error) {
-	rules, _ := document.KindOf(kind)
-	tooOld := c.View.ControllersBefore(rules.Since)
-	if len(tooOld) > 0 {
-		return nil, nil
-	}
-	return c.List(ctx, kind)
-}
-
 // Deleting returns a function that deletes a document, and that succeeds if it is already gone.
 func (c *Client) Deleting(v *fleetv1.DocumentVersion) func(context.Context) error {
 	return func(ctx context.Context) error {

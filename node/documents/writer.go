@@ -6,14 +6,12 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/consensus/state"
 	"warren/consensus/trust"
@@ -88,12 +86,14 @@ func (c *Client) NewWriter(ctx context.Context, d document.Draft) (*Writer, erro
 		return nil, err
 	case !known:
 		return nil, fault.New(fault.Invalid, "there are no documents of kind %.40q", d.Kind).Try("rules, receivers, storage, silence, search or report")
-	case kind.Since != 0 && len(c.View.ControllersBefore(kind.Since)) > 0: // a controller is too old
-		return nil, c.HeldBack(d.Kind, kind.Since)
 	case kind.Named && !identity.ValidName(d.Name):
 		return nil, fault.New(fault.Invalid, "a %s cannot be named %.70q", d.Kind, d.Name).Try("up to %d of a-z, 0-9 and '-'", identity.MaxName)
 	case len(d.Body) > kind.MaxBody:
 		return nil, fault.New(fault.Invalid, "a %s document may have at most %d KiB", d.Kind, kind.MaxBody>>10).Try("a shorter one")
+	}
+
+	if err := c.View.GateControllers(kind.Since, fmt.Sprintf("documents of kind %q can be stored", d.Kind)); err != nil {
+		return nil, err
 	}
 	return &Writer{client: c, Author: author, key: key, Kind: kind, Draft: d}, nil
 }
@@ -272,11 +272,14 @@ func (w *Writer) confirmWithLeader(ctx context.Context, old *fleetv1.DocumentVer
 
 // explainRefusal turns the reason why the draft was not written into an error for the user.
 func (w *Writer) explainRefusal(err error) error {
+	isOfMonitoring := w.Kind.Since == 0 // these kinds share a quota
 	switch {
-	case w.Kind.Since == 0: // one of the original kinds, which share their messages
-		return w.client.Refused(err)
-	case errors.Is(err, state.ErrEarly): // some controller is too old
-		return w.client.HeldBack(w.Draft.Kind, w.Kind.Since)
+	case errors.Is(err, state.ErrFull) && isOfMonitoring:
+		return fault.New(fault.Conflict, "there is no room for more silences, saved searches and report schedules").Because("full").
+			Try("again after removing some; warren alerts silences lists the silences")
+	case errors.Is(err, state.ErrOften) && isOfMonitoring:
+		return fault.New(fault.Conflict, "you have made too many changes in a short time").Because("often").
+			Try("again in a minute; warren alerts maintenance silences many machines at once")
 	case errors.Is(err, state.ErrDenied) && w.Kind.Delegable && !w.Author.Admin: // not this manager's customer
 		return caller.Refusal(trust.OutsideMandate(fmt.Sprintf("no mandate of %s covers the %s %s", w.Author.Name, w.Draft.Kind, w.Draft.Name)))
 	case errors.Is(err, state.ErrFull) && w.Kind.Job:
@@ -286,52 +289,6 @@ func (w *Writer) explainRefusal(err error) error {
 		return fault.New(fault.Conflict, "there is no room for more %ss", w.Draft.Kind).Because("full").Try("again after removing some")
 	case errors.Is(err, state.ErrOften):
 		return fault.New(fault.Conflict, "you have made too many changes in a short time").Because("often").Try("again in a minute")
-	}
-	return err
-}
-
-// NeedsJobs begins the message that names the controllers that are too old to store jobs.
-const NeedsJobs = "jobs and scripts can be stored once every controller has this version of warren"
-
-// HeldBack returns the error for a kind of document that some controller is too old to store. since
-// is the format version that introduced the kind.
-func (c *Client) HeldBack(kind string, since uint32) error {
-	needs := fmt.Sprintf("documents of kind %q can be stored once every controller has this version of warren", kind)
-	meanwhile := ""
-	if since == command.JobsSince {
-		needs = NeedsJobs
-		meanwhile = "; warren run works without"
-	}
-
-	if older := c.View.ControllersBefore(since); len(older) > 0 {
-		return fault.New(fault.Unavailable, "%s, but %s", needs, fault.RunOlder(older)).Because("early").Try("upgrade %s%s", older[0], meanwhile)
-	}
-	return fault.New(fault.Unavailable, "%s", needs).Because("early").Try("again in a moment; warren controllers lists them")
-}
-
-// NeedsDocuments begins the message that names the controllers that are too old to store documents.
-const NeedsDocuments = "alert rules, receivers, silences and other monitoring settings can be changed once every controller has this version of warren"
-
-// Refused turns the reason why a document was not written into an error for the user. Its wording
-// suits the original kinds of documents, which are the monitoring settings.
-func (c *Client) Refused(err error) error {
-	if err == nil {
-		return nil
-	}
-
-	older := c.View.ControllersBefore(command.DocumentChanged.Format())
-	isUnsupported := errors.Is(err, state.ErrEarly) || strings.Contains(err.Error(), command.ErrUnknownKind.Error()) // older controllers send the latter
-	switch {
-	case len(older) > 0 && (isUnsupported || fault.KindOf(err) == fault.Unavailable):
-		return fault.New(fault.Unavailable, "%s, but %s", NeedsDocuments, fault.RunOlder(older)).Because("early").Try("upgrade %s", older[0])
-	case isUnsupported:
-		return fault.New(fault.Unavailable, "%s", NeedsDocuments).Because("early").Try("again in a moment; warren controllers lists them")
-	case errors.Is(err, state.ErrFull):
-		return fault.New(fault.Conflict, "there is no room for more silences, saved searches and report schedules").Because("full").
-			Try("again after removing some; warren alerts silences lists the silences")
-	case errors.Is(err, state.ErrOften):
-		return fault.New(fault.Conflict, "you have made too many changes in a short time").Because("often").
-			Try("again in a minute; warren alerts maintenance silences many machines at once")
 	}
 	return err
 }

@@ -15,7 +15,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/command"
 	"warren/consensus/invite"
 	"warren/consensus/state"
 	"warren/consensus/store"
@@ -65,12 +64,9 @@ type Ledger interface {
 	Heard(node identity.NodeID, format uint32)
 	// Needs returns the oldest format version with which a machine can be a member.
 	Needs() uint32
-	// AllRead reports whether every member can read a statement of that format, so that none is
-	// locked out.
-	AllRead(format uint32) bool
-	// First returns the mesh's state for a newly admitted machine, as a View message: all of it if
-	// from is nil, and otherwise the part that begins with that entry of the trust log.
-	First(from *uint64) *warrenv1.View
+	// First returns the part of a newly admitted machine's state that begins at the entry from of the
+	// trust log.
+	First(from uint64) *warrenv1.View
 }
 
 // Server runs on a controller, and serves newcomers: machines that want to join with an invite. A
@@ -172,12 +168,6 @@ func (s *Server) Claim(ctx context.Context, req *warrenv1.ClaimRequest) (*warren
 		return nil, err
 	}
 
-	// Only newer versions can read an admission by a long-lived link, and an older machine may have
-	// joined since the link was made.
-	if row.Invite.Long() && !s.ledger.AllRead(command.ProvidersSince) {
-		return nil, fault.New(fault.Unavailable, "a link of over seven days works only while every member of the mesh runs a version of warren that knows such links").
-			Because("early").Try("ask an admin to upgrade the older members, or for a shorter link")
-	}
 	if err := s.checkName(row, claim); err != nil { // a committed claim with a taken name would wait for ever
 		return nil, err
 	}
@@ -189,9 +179,7 @@ func (s *Server) Claim(ctx context.Context, req *warrenv1.ClaimRequest) (*warren
 		return nil, explainRefusal(err)
 	}
 
-	if claim.Format() != 0 {
-		s.ledger.Heard(claim.Node, claim.Format())
-	}
+	s.ledger.Heard(claim.Node, claim.Format())
 	if !row.Invite.Approval {
 		if err := s.admitWithoutApproval(ctx, row, req.GetClaim(), claim); err != nil {
 			return nil, err
@@ -342,7 +330,7 @@ func (s *Server) Await(ctx context.Context, req *warrenv1.AwaitRequest) (*warren
 				return nil, err
 			}
 			s.ledger.Learn(claim.Claim.KeysStatement)
-			return &warrenv1.AwaitResponse{State: claim.State, View: s.ledger.First(req.Entries)}, nil
+			return &warrenv1.AwaitResponse{State: claim.State, View: s.ledger.First(req.GetEntries())}, nil
 		case claim.State == warrenv1.ClaimState_CLAIM_STATE_PENDING && s.isWithdrawn(id):
 			return nil, fault.Of(explainRefusal(state.ErrRevoked)).Try("warren leave, then join with a new link")
 		case claim.State != warrenv1.ClaimState_CLAIM_STATE_PENDING, req.GetNow():

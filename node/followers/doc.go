@@ -1,6 +1,6 @@
 // Package followers streams a controller's updates to the members that follow it.
 //
-//	view, facts, presence --+--> technicians, relays, older members: everything, at once
+//	view, facts, presence --+--> technicians and relays: everything, at once
 //	                        '--> Hub.Run --> the devices that a change concerns, at once
 //	                             a periodic flush --> every other device: the accumulated changes
 //

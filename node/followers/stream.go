@@ -97,6 +97,12 @@ func (h *Hub) Serve(ctx context.Context, member identity.NodeID, req *warrenv1.F
 		wait := s.watchUpdates()
 		v, hasUpdates := s.nextMessage(flush)
 		if hasUpdates {
+			if req.GetFormat() < command.Previous && len(v.GetEntries()) > 0 {
+				// An outdated member discards a whole message for one entry that it cannot read.
+				if err := send(&warrenv1.View{Revocations: v.GetRevocations(), Formats: v.GetFormats()}); err != nil {
+					return err
+				}
+			}
 			if err := send(v); err != nil {
 				return err
 			}
@@ -116,7 +122,7 @@ func (h *Hub) Serve(ctx context.Context, member identity.NodeID, req *warrenv1.F
 func (h *Hub) newStream(member identity.NodeID, req *warrenv1.FollowRequest) (*stream, error) {
 	s := &stream{hub: h, member: member, pooled: req.GetPooled(), woken: make(chan struct{}, 1), memberHas: view.Held{
 		Entries: req.GetEntries(), Policy: view.Hash(req.GetPolicy()),
-		Format: req.GetFormat(), Changes: req.GetChanges(), LastChange: view.Hash(req.GetLastChange()),
+		Changes: req.GetChanges(), LastChange: view.Hash(req.GetLastChange()),
 	}}
 	s.presence = h.cfg.Presence
 	if h.cfg.View.Now().Log.IsController(member) {
@@ -228,8 +234,7 @@ func (s *stream) nextMessage(flush bool) (message *warrenv1.View, hasUpdates boo
 		}
 	}
 	if first {
-		// This controller's format is always included, since a first message without any format
-		// marks an older controller.
+		// This controller's format is always included, since only the first release sends none.
 		message.Formats = append(message.Formats, &warrenv1.MemberFormat{Node: cfg.Self[:], Format: view.Format, Time: time.Now().UnixMilli()})
 	}
 
@@ -287,12 +292,9 @@ func (s *stream) addMachineUpdates(v *warrenv1.View, log *trust.Log) {
 		v.KeptElsewhere, s.cursors.keptRevocations = cfg.View.KeptElsewhere(s.cursors.keptRevocations)
 	}
 
-	switch {
-	case machineFilter != nil:
-		v.Formats, s.cursors.formats = cfg.View.FormatsOf(machineFilter, s.cursors.formats)
-	case isTechnician || log.IsController(s.member) || s.pooled:
+	if machineFilter == nil && (isTechnician || log.IsController(s.member)) {
 		v.Formats, s.cursors.formats = cfg.View.Formats(s.cursors.formats)
-	case s.memberHas.Format >= command.PoolsSince: // it has to learn when all controllers support pools
+	} else {
 		v.Formats, s.cursors.formats = cfg.View.FormatsOf(log.Controllers(), s.cursors.formats)
 	}
 }

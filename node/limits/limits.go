@@ -10,7 +10,6 @@ import (
 	"warren/consensus/rows"
 	"warren/consensus/state"
 	"warren/consensus/trust"
-	"warren/node/fault"
 	"warren/node/problem"
 )
 
@@ -26,22 +25,15 @@ const FillsUp = 60
 const newOnesRefused = "new ones are refused"
 
 // OfStorage returns a warning if the whole state is filling up. filled is its usage in percent.
-// outdated names the members whose old version keeps the audit log from dropping old hashes.
-func OfStorage(filled int, outdated []string) []problem.Problem {
+func OfStorage(filled int) []problem.Problem {
 	if filled < FillsUp {
 		return nil
 	}
 
-	hint := "warren register erase and warren script remove, for what you no longer need; or found a second mesh for new customers"
-	var names string
-	if len(outdated) > 0 {
-		names = fault.FirstNames(outdated)
-		hint = "upgrade or revoke " + names + ", so that the audit log can drop its old hashes"
-	}
-
 	return []problem.Problem{{
-		Code: problem.ControllersFull, Severity: problem.Warning, Args: []string{fmt.Sprint(filled), names}, Hint: hint,
+		Code: problem.ControllersFull, Severity: problem.Warning, Args: []string{fmt.Sprint(filled), ""}, // the previous release's console reads two
 		Summary: fmt.Sprintf("the controllers' storage for this mesh is %d %% full; from 75 %% on they refuse session records and newcomers", filled),
+		Hint:    "warren register erase and warren script remove, for what you no longer need; or found a second mesh for new customers",
 	}}
 }
 

@@ -32,8 +32,6 @@ type View struct {
 	// Vouched is the latest time that a controller has signed, unless it is far from Now. It keeps
 	// a slow local clock from extending memberships.
 	Vouched time.Time
-	// Older reports whether a member runs a release without gossip pools. It may be nil.
-	Older func(identity.NodeID) bool
 }
 
 // Self is the machine the plan is for.

@@ -37,9 +37,6 @@ type Pool struct {
 	Members []identity.NodeID
 	// Only lists the members to which there is a tunnel only because of the pool.
 	Only []identity.NodeID
-	// Older lists the peers whose release has no pools, and which therefore gossip with all their
-	// peers.
-	Older []identity.NodeID
 	// Unaware lists the peers that get updates about only some machines, so this machine asks the
 	// controllers to tell them about it. Technicians' machines and controllers get updates about
 	// all machines, and all machines get updates about them.
@@ -76,10 +73,9 @@ func (p *Pool) Covers(next *Pool) bool {
 	return !slices.ContainsFunc(next.Wanted, func(id identity.NodeID) bool { return !mesh.Among(p.Wanted, id) })
 }
 
-// addPool fills in the pool, unless the mesh is small or a controller's release has no pools.
+// addPool fills in the pool, unless the mesh is small.
 func (b *builder) addPool() {
-	lacksPools := func(id identity.NodeID) bool { return b.view.Older != nil && id != b.self.ID && b.view.Older(id) }
-	if b.census.machines <= OnePool || slices.ContainsFunc(b.view.Log.Controllers(), lacksPools) {
+	if b.census.machines <= OnePool {
 		return
 	}
 
@@ -91,14 +87,11 @@ func (b *builder) addPool() {
 		hasTechnician[t.Node] = true
 	}
 
-	// Add the core pool, and set aside the peers whose release has no pools.
+	// Add the core pool.
 	isCore := func(id identity.NodeID, roles []string) bool { return hasTechnician[id] || MayRelay(roles) }
 	selfIsCore := isCore(b.self.ID, b.self.Roles)
 	for i := range b.dir.Devices {
-		switch d := &b.dir.Devices[i]; {
-		case lacksPools(d.ID) && b.findPeer(d.ID) != nil:
-			p.Older = append(p.Older, d.ID)
-		case selfIsCore && isCore(d.ID, d.Roles) && b.findPeer(d.ID) != nil:
+		if d := &b.dir.Devices[i]; selfIsCore && isCore(d.ID, d.Roles) && b.findPeer(d.ID) != nil {
 			p.Members = append(p.Members, d.ID)
 		}
 	}
@@ -108,14 +101,13 @@ func (b *builder) addPool() {
 		if mesh.Among(pool, b.self.ID) {
 			p.Members = append(p.Members, pool...)
 		} else if hasTechnician[b.self.ID] {
-			pool = slices.DeleteFunc(pool, func(id identity.NodeID) bool { return b.findPeer(id) == nil || lacksPools(id) })
+			pool = slices.DeleteFunc(pool, func(id identity.NodeID) bool { return b.findPeer(id) == nil })
 			p.Others = append(p.Others, pool)
 		}
 	}
 
 	// Tidy the lists, and find the members that need a tunnel just for gossip.
-	p.Members = slices.DeleteFunc(mesh.Sorted(p.Members), func(id identity.NodeID) bool { return id == b.self.ID || lacksPools(id) })
-	p.Older = mesh.Sorted(p.Older)
+	p.Members = slices.DeleteFunc(mesh.Sorted(p.Members), func(id identity.NodeID) bool { return id == b.self.ID })
 	b.addPoolToDirectory(p.Members)
 	p.Only = slices.DeleteFunc(slices.Clone(p.Members), func(id identity.NodeID) bool {
 		return b.findPeer(id) != nil || slices.Contains(b.settings.Limited, id)

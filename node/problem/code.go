@@ -39,13 +39,10 @@ const (
 	LogDiffers     Code = "log-differs"     // name, entries
 	LogWentBack    Code = "log-went-back"   // name, entries now, entries before
 	LeftBehind     Code = "left-behind"     // name, time, then whichever remain of person, machine and grant
-	// Machines of an older version, which hold a feature back.
-	OlderControllers Code = "older-controllers" // names
-	OlderMembers     Code = "older-members"     // names
-	OlderMonitoring  Code = "older-monitoring"  // names of controllers
-	LockedOut        Code = "locked-out"        // names
-	OlderJobs        Code = "older-jobs"        // names of controllers
-	UnprotectedKeys  Code = "unprotected-keys"  // names
+	// Machines of an older version.
+	OlderMembers    Code = "older-members"    // names, the release that they need first
+	LockedOut       Code = "locked-out"       // names
+	UnprotectedKeys Code = "unprotected-keys" // names
 )
 
 // Problems with this machine.

@@ -29,8 +29,8 @@ type Cluster struct {
 	// Fenced reports whether a controller must stay out of the cluster although it is not revoked.
 	// It may be nil.
 	Fenced func(identity.NodeID) bool
-	// Upgraded is when this node first ran this version of warren.
-	Upgraded time.Time
+	// Outdated returns the names of the members that are older than the previous release. It may be nil.
+	Outdated func() []string
 	// OnProbation reports whether this node's upgrade may still be rolled back. It may be nil.
 	OnProbation func() bool
 

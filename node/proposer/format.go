@@ -3,48 +3,32 @@ package proposer
 import (
 	"context"
 	"errors"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
 	"warren/consensus/state"
+	"warren/node/fault"
 )
-
-// raiseAfter is how long after its upgrade a leader raises the format, the version of the commands
-// in the Raft log, even if no command needs that. Until then a manual upgrade can be undone.
-// Raising the format only on demand would require all controllers to be up at that moment.
-const raiseAfter = 24 * time.Hour
-
-// JustUpgraded reports whether the upgrade is so recent that the format is raised only on demand.
-func (c *Cluster) JustUpgraded() bool { return time.Since(c.Upgraded) <= raiseAfter }
 
 // ProposeHere is the leader's side of Propose. If the command is refused because it needs a newer
 // format (state.ErrEarly), ProposeHere raises the format and retries.
 func (c *Cluster) ProposeHere(ctx context.Context, body proto.Message) (uint64, error) {
 	if change, ok := body.(*warrenv1.DocumentChanged); ok {
-		body = &warrenv1.DocumentChanged{Change: change.GetChange(), Settings: c.describeSettings(ctx, change.GetDocument())}
+		body = &warrenv1.DocumentChanged{Change: change.GetChange(), Settings: c.describeSettings(change.GetDocument())}
 	}
 
 	for {
 		inForce := c.Store.State().Snapshot().Format()
 		revision, refusal := c.Local.Propose(ctx, body)
-		if !errors.Is(refusal, state.ErrEarly) {
+		if !errors.Is(refusal, state.ErrEarly) || inForce >= command.Newest {
 			return revision, refusal
 		}
 
-		// Try this release's default format first. Go beyond it one format at a time, because the
-		// controllers then cannot go back to an older release.
-		wanted := uint32(command.NewestWritten)
-		if inForce >= wanted {
-			wanted = min(inForce+1, command.Newest)
-		}
-		if err := c.RaiseFormat(ctx, wanted); err != nil {
+		// Try the default format first, because beyond it the controllers cannot go back.
+		if err := c.raiseFormatForAll(ctx, max(inForce+1, command.Previous)); err != nil {
 			return 0, err
-		}
-		if c.Store.State().Snapshot().Format() == inForce { // some controller is not ready
-			return 0, refusal
 		}
 	}
 }
@@ -58,19 +42,31 @@ func (c *Cluster) acceptedFormat() uint32 {
 	return command.Newest
 }
 
-// RaiseFormat enables the newest format, up to wanted, that every controller with a copy of the log
-// supports. It raises nothing while any of them does not respond.
+// raiseFormatForAll is RaiseFormat, but also waits for the members that are older than the previous
+// release. They would stop at the first entry of the trust log that they cannot read.
+func (c *Cluster) raiseFormatForAll(ctx context.Context, wanted uint32) error {
+	if c.Outdated != nil && c.Store.State().Snapshot().Format() < wanted {
+		if names := c.Outdated(); len(names) > 0 {
+			return withCause(fault.New(fault.Unavailable, "this can be done once every machine has warren %s or later, but %s", command.PreviousRelease, fault.RunOlder(names)).
+				Because("early").Try("update %s to that release, or warren revoke %s", names[0], names[0]), state.ErrEarly)
+		}
+	}
+	return c.RaiseFormat(ctx, wanted)
+}
+
+// RaiseFormat enables a format. The error is state.ErrEarly unless every controller with a copy of
+// the log says that it accepts the format.
 func (c *Cluster) RaiseFormat(ctx context.Context, wanted uint32) error {
-	inForce := c.Store.State().Snapshot().Format()
-	if inForce >= wanted {
+	snapshot := c.Store.State().Snapshot()
+	if snapshot.Format() >= wanted {
 		return nil
 	}
 
 	for _, v := range c.Store.Voters() {
-		s, _ := c.fetchProgress(ctx, v.Node) // without a response the format is 0
-		wanted = min(wanted, s.GetFormat())
-		if wanted <= inForce {
-			return nil
+		if progress, _ := c.fetchProgress(ctx, v.Node); progress.GetFormat() < wanted { // without a response it is 0
+			d, _ := snapshot.Log().Device(v.Node)
+			return withCause(fault.New(fault.Unavailable, "this can be done once every controller has this version of warren, but %s is down, is being updated or runs an older one", d.Name).
+				Because("early").Try("upgrade %s, or again in a few minutes", d.Name), state.ErrEarly)
 		}
 	}
 

@@ -2,7 +2,6 @@ package proposer
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -11,7 +10,6 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/audit"
 	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/consensus/trust"
@@ -26,7 +24,7 @@ import (
 //
 // The leader does this, as it stamps the time. The author could misstate the change, and controllers
 // of different versions might not read a YAML file alike.
-func (c *Cluster) describeSettings(ctx context.Context, doc *warrenv1.SignedDocument) []*warrenv1.SettingChange {
+func (c *Cluster) describeSettings(doc *warrenv1.SignedDocument) []*warrenv1.SettingChange {
 	var header warrenv1.DocumentHeader
 	if identity.Decode(doc.GetHeader(), identity.TypeDocument, &header) != nil {
 		return nil
@@ -39,7 +37,7 @@ func (c *Cluster) describeSettings(ctx context.Context, doc *warrenv1.SignedDocu
 	}
 
 	next, err := document.Open(&warrenv1.StoredDocument{Document: doc, Time: time.Now().UnixMilli()}, log)
-	if err != nil || !c.enableSettingChanges(ctx, isReceivers && hasTicketMessages(next.Body)) {
+	if err != nil || c.Store.State().Snapshot().Format() < command.SettingChangesSince {
 		return nil
 	}
 
@@ -51,23 +49,6 @@ func (c *Cluster) describeSettings(ctx context.Context, doc *warrenv1.SignedDocu
 		return compareThresholds(before, next, log)
 	}
 	return compareReceivers(before, next.Body)
-}
-
-func hasTicketMessages(text []byte) bool {
-	file, err := receivers.Parse(text)
-	return err == nil && file.HasTicketMessages()
-}
-
-// enableSettingChanges reports whether the format allows audit records to name settings, and raises
-// it if it can. A fuller record is no reason to keep a fresh upgrade from being undone, but a document
-// that the older version could not read is.
-func (c *Cluster) enableSettingChanges(ctx context.Context, needsThisVersion bool) bool {
-	founding, err := audit.Decode(c.Store.State().Snapshot().Audit().Record(0))
-	isFoundedByThisVersion := err == nil && founding.GetTime() >= c.Upgraded.UnixMilli()
-	if needsThisVersion || isFoundedByThisVersion || !c.JustUpgraded() {
-		_ = c.RaiseFormat(ctx, command.SettingChangesSince) // the document can be stored without
-	}
-	return c.Store.State().Snapshot().Format() >= command.SettingChangesSince
 }
 
 // compareReceivers names receivers and keys but no values, since those are addresses and secrets.

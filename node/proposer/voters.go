@@ -9,6 +9,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
+	"warren/consensus/state"
 	"warren/consensus/store"
 	"warren/consensus/trust"
 	"warren/internal/retry"
@@ -233,8 +234,8 @@ func (c *Cluster) Reconcile(ctx context.Context) error {
 		errs = append(errs, c.Store.AddReplica(ctx, id))
 	}
 
-	if !c.JustUpgraded() { // until then, the upgrade can still be undone
-		errs = append(errs, c.RaiseFormat(ctx, command.NewestWritten))
+	if err := c.raiseFormatForAll(ctx, command.Previous); !errors.Is(err, state.ErrEarly) {
+		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }

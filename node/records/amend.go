@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/command"
 	"warren/consensus/state"
 	"warren/consensus/trust"
 	"warren/node/documents"
@@ -123,17 +122,10 @@ func (e *Editor) Amend(ctx context.Context, key ed25519.PrivateKey, draft func(v
 		changes := after.Changes(changeCount - resendCount)
 		revision, err = e.Propose(ctx, &warrenv1.MembersChanged{Entries: amendment.Entries, Changes: changes})
 
-		// Only a stale change is retried. Three other errors mean that a controller is too old.
-		hasSiteChanges := after.HasSiteChanges()
-		isFirstSiteChange := hasSiteChanges && snapshot.Log.ChangedBeforeSites() == changeCount
 		switch {
 		case err == nil:
 			return revision, nil
-		case errors.Is(err, state.ErrEarly), strings.Contains(err.Error(), command.ErrUnknownKind.Error()): // an older controller sends the latter
-			return 0, e.Early(hasSiteChanges)
-		case errors.Is(err, state.ErrInvalid) && isFirstSiteChange:
-			return 0, e.Early(hasSiteChanges) // it verified here, so the leader cannot read it
-		case !errors.Is(err, state.ErrStale):
+		case !errors.Is(err, state.ErrStale): // only a stale change is retried
 			return 0, err
 		}
 
@@ -161,25 +153,6 @@ func (a Amendment) Sign(log *trust.Log, key ed25519.PrivateKey) (*trust.Log, err
 		}
 	}
 	return log, err
-}
-
-// Early returns the error for a change that not every controller's version supports yet. sites
-// selects the message for sites and WireGuard clients instead of machines.
-func (e *Editor) Early(sites bool) error {
-	const controllersOnly = true
-	what := "machines can be changed"
-	older := e.View.Older(controllersOnly)
-	if sites {
-		what = "routes, hosts and WireGuard clients can be added"
-		older = e.View.WithoutSites(controllersOnly)
-	}
-
-	if len(older) == 0 {
-		return fault.New(fault.Unavailable, "%s once every controller has this version of warren", what).
-			Because("early").Try("again in a moment; warren controllers lists them")
-	}
-	return fault.New(fault.Unavailable, "%s once every controller has this version of warren, but %s", what, fault.RunOlder(older)).
-		Because("early").Try("upgrade %s", older[0])
 }
 
 // Unchangeable converts the trust log's rejection of a change into an error for the user.

@@ -51,13 +51,6 @@ func (m *Machines) effectOf(snapshot view.Now, after *trust.Log, visible policy.
 			out.Keys = append(out.Keys, HandedKeysOf(snapshot.Policy.KeysReachedOn(d, membersAfter))...)
 		}
 	}
-
-	// List the machines that should deny access now, but whose version is too old for the change.
-	for _, name := range m.Editor.View.Behind() {
-		if slices.ContainsFunc(diff.Denied, func(c policy.Change) bool { return slices.Contains(c.On, name) }) {
-			out.Behind = append(out.Behind, name)
-		}
-	}
 	return out
 }
 

@@ -33,10 +33,6 @@ func (e *Editor) Append(ctx context.Context, sign func(*trust.Log) ([]*warrenv1.
 		}
 
 		_, err = e.Propose(ctx, &warrenv1.EntriesAppended{Entries: entries})
-		if errors.Is(err, state.ErrEarly) {
-			return fault.New(fault.Unavailable, "this needs every controller to be up, with this version of warren and no update under way").
-				Because("early").Try("again in a few minutes; warren controllers lists them")
-		}
 		if !errors.Is(err, state.ErrStale) {
 			return err
 		}

@@ -126,10 +126,6 @@ func (r *Restoration) Removed() []string { return deviceNames(r.others) }
 // LeavesNoAdmin reports whether every admin's key was on a controller, and the backup has none.
 func (r *Restoration) LeavesNoAdmin() bool { return !r.isAdmin && !AdminOutlivesControllers(r.Log()) }
 
-// TooOld returns the names of the members that, according to the backup, run a release that can
-// forget a revocation when a restore rolls the trust log back.
-func (r *Restoration) TooOld() []string { return deviceNames(r.membersBefore(command.RecoverySince)) }
-
 // DropCopies returns the names of the technicians' machines that, according to the backup, run a
 // release that drops its newer secrets and rows when it meets a restored controller.
 func (r *Restoration) DropCopies() []string {

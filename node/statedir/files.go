@@ -80,9 +80,6 @@ type Member struct {
 	OwnerUID int `json:"owner_uid,omitempty"`
 	// Rescue is set only on a controller that was restored or recovered.
 	Rescue Rescue `json:"rescue,omitzero"`
-	// Version is the version of warren that a controller has run since the time Upgraded.
-	Version  string    `json:"version,omitempty"`
-	Upgraded time.Time `json:"upgraded,omitzero"`
 }
 
 // Rescue describes the work that remains for the node after a controller's restore or recovery.

@@ -15,19 +15,14 @@ import (
 // changes. This file selects the changes that another machine lacks, and applies received changes.
 
 // Format is the newest format (schema version) of the replicated state that this release can read.
-// A member reports it when it subscribes to a controller, and is sent nothing in a newer format.
+// A member reports it when it subscribes to a controller.
 const Format = command.Newest
-
-// changesSince is the first format with changes of members' records.
-const changesSince = 4
 
 // Held describes how much of the replicated state a machine has, so that only the rest is sent.
 type Held struct {
 	// Entries is the length of its trust log, and Policy is the hash of its policy text.
 	Entries uint64
 	Policy  [32]byte
-	// Format is the newest format that it reads. Changes of records need format 4.
-	Format uint32
 	// Changes counts its signed changes of records, and LastChange is the hash of the newest.
 	Changes    uint64
 	LastChange [32]byte
@@ -42,21 +37,10 @@ func (h Held) changesIn(log *trust.Log) uint64 {
 	return h.Changes
 }
 
-// missingChanges returns the changes of log that the machine lacks, up to the first that it cannot
-// read. The changes form a hash chain, so it could not verify later ones.
+// missingChanges returns the changes of log that the machine lacks, and the number of the first.
 func (h Held) missingChanges(log *trust.Log) (from uint64, changes []*warrenv1.Statement) {
-	end := log.Changed()
-	switch {
-	case h.Format < changesSince:
-		end = 0
-	case h.Format < command.SitesSince:
-		end = log.ChangedBeforeSites() // stop at the first change that needs the newer format
-	}
-
-	if from = h.changesIn(log); from >= end {
-		return end, nil
-	}
-	return from, log.Changes(from)[:end-from]
+	from = h.changesIn(log)
+	return from, log.Changes(from)
 }
 
 // applyChanges applies the new changes in v to log, up to the first invalid one. The error is

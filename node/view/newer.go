@@ -5,27 +5,26 @@ import (
 	"crypto/sha256"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/command"
 )
 
 // This file builds the View messages that bring another machine up to date. A View can carry the
 // trust log's entries and revocations, its changes (signed edits of records), the policy text, and
 // facts (members' signed keys and endpoints). A Held says how much of these the receiver already
-// has, and the newest format (schema version) that it can read.
+// has.
 
 // Whole returns the cache's entire contents as one View.
 func (c *Cache) Whole() *warrenv1.View {
 	const inParts = false
-	v := c.updatesFor(Held{Format: Format}, inParts)
+	v := c.updatesFor(Held{}, inParts)
 	v.Facts = c.facts.All()
 	return v
 }
 
-// Newer returns the updates that the receiver lacks, without facts. From format 11 on, a long log
-// is sent in parts. Each part but the last has More set, and neither changes nor policy.
+// Newer returns the updates that the receiver lacks, without facts. A long log is sent in parts.
+// Each part but the last has More set, and neither changes nor policy.
 func (c *Cache) Newer(receiver Held) *warrenv1.View {
-	readsParts := receiver.Format >= command.PoolsSince
-	return c.updatesFor(receiver, readsParts)
+	const inParts = true
+	return c.updatesFor(receiver, inParts)
 }
 
 // Answer returns the response to a peer's request for updates, without facts. A peer that is ahead,
@@ -35,7 +34,7 @@ func (c *Cache) Answer(req *warrenv1.NewerRequest) *warrenv1.View {
 	log := c.Now().Log
 	v := c.Newer(Held{
 		Entries: min(peerEntries, log.Len()), Policy: Hash(req.GetPolicy()),
-		Format: req.GetFormat(), Changes: req.GetChanges(), LastChange: Hash(req.GetLastChange()),
+		Changes: req.GetChanges(), LastChange: Hash(req.GetLastChange()),
 	})
 	peerHasPrefix := peerEntries > 0 && peerEntries <= log.Len() && log.Contains(Hash(req.GetHead()), peerEntries-1)
 	if !peerHasPrefix {
@@ -66,17 +65,11 @@ func (n Now) Request() *warrenv1.NewerRequest {
 	}
 }
 
-// First returns the initial View for a joining machine: all of it if from is nil, or else the part
-// that begins at that entry. Changes of records are sent later, when the machine follows a
-// controller and reports its format.
-func (c *Cache) First(from *uint64) *warrenv1.View {
-	var receiver Held
-	if from != nil {
-		receiver.Entries = *from
-	}
-
-	inParts := from != nil
-	v := c.updatesFor(receiver, inParts)
+// First returns the part of a joining machine's initial View that begins at the entry from. Changes
+// of records are sent later, when the machine follows a controller.
+func (c *Cache) First(from uint64) *warrenv1.View {
+	v := c.Newer(Held{Entries: from})
+	v.Changes = nil
 	if v.GetMore() { // the facts come with the last part
 		return v
 	}

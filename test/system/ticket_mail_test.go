@@ -116,7 +116,7 @@ func TestTicketMailIsSentOnceAlsoAcrossARestore(t *testing.T) {
 	hq.must("tickets", "open", "The provider's own")
 	hq.must("tickets", "answer", jam, "Please try again.")
 	texts := box.expect("ann@acme.example Jam", "queue@example.com Jam at Acme Dental Ltd")
-	for _, want := range []string{"https://anna.example/console#/desk/" + jam, "Reply-To: <help@example.com>", "\nExample IT"} {
+	for _, want := range []string{"https://anna.example/console#/tickets/" + jam, "Reply-To: <help@example.com>", "\nExample IT"} {
 		if !strings.Contains(texts, want) {
 			t.Errorf("the mails lack %q:\n%s", want, texts)
 		}

@@ -16,7 +16,7 @@ import (
 // a change, so its secret stays sealed, and a manager's source stays confined to its customer's pollers.
 func (s *Sources) signedBy(ctx context.Context, technician string) (items []host.Item, _ error) {
 	for _, kind := range []string{document.Profile, document.Source} {
-		versions, err := s.documents.ListIfSupported(ctx, kind)
+		versions, err := s.documents.List(ctx, kind)
 		if err != nil {
 			return nil, err
 		}

@@ -5,8 +5,6 @@ import (
 	"context"
 	"slices"
 
-	"connectrpc.com/connect/v2"
-
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	fleetv1 "warren/api/warren/fleet/v1"
@@ -21,16 +19,6 @@ func (s *Sources) controllerProgram() agentlessv1connect.ProgramServiceClient {
 	return controller.Client(s.controllers, agentlessv1connect.NewProgramServiceClient)
 }
 
-// explainOldController turns the answer of a controller that is too old for sources into an error
-// that says what to upgrade. It returns other errors unchanged.
-func (s *Sources) explainOldController(err error) error {
-	if connect.CodeOf(err) != connect.CodeUnimplemented {
-		return err
-	}
-	kind, _ := document.KindOf(document.Source)
-	return s.documents.HeldBack(document.Source, kind.Since)
-}
-
 // profiles lists the stored SNMP profiles and the built-in profiles that they do not replace,
 // sorted by name.
 func (s *Sources) profiles(ctx context.Context) ([]*agentlessv1.ListedProfile, error) {
@@ -39,7 +27,7 @@ func (s *Sources) profiles(ctx context.Context) ([]*agentlessv1.ListedProfile, e
 	}
 	builtIn, err := s.controllerProgram().BuiltInProfiles(ctx, &agentlessv1.BuiltInProfilesRequest{})
 	if err != nil {
-		return nil, s.explainOldController(err)
+		return nil, err
 	}
 	stored, err := s.documents.List(ctx, document.Profile)
 	if err != nil {
@@ -73,7 +61,7 @@ func (s *Sources) saveProfile(ctx context.Context, p *agentlessv1.Profile) (*age
 	}
 	checked, err := s.controllerProgram().CheckProfile(ctx, p)
 	if err != nil {
-		return nil, s.explainOldController(err)
+		return nil, err
 	}
 	w.IfRevision = p.IfRevision
 	v, err := w.Write(ctx)

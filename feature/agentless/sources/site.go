@@ -17,7 +17,7 @@ func (s *Sources) sourcesAt(ctx context.Context, r records.Rename) (dependents [
 		return nil, nil
 	}
 
-	versions, err := s.documents.ListIfSupported(ctx, document.Source)
+	versions, err := s.documents.List(ctx, document.Source)
 	for _, v := range versions {
 		source := &agentlessv1.Source{}
 		isThere := proto.Unmarshal(v.GetBody(), source) == nil && trust.SiteLabel(source.GetSite()) == trust.SiteLabel(r.Old[0])

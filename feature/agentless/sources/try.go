@@ -84,5 +84,5 @@ func (s *Sources) pollByFirstAble(ctx context.Context, source *agentlessv1.Sourc
 	case firstErr == nil:
 		return nil, fault.New(fault.Unavailable, "the source %s has no poller left", source.GetName()).Try("warren sources set %s --poller NODE", source.GetName())
 	}
-	return nil, s.explainOldController(firstErr)
+	return nil, firstErr
 }

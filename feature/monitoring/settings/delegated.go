@@ -80,19 +80,14 @@ func (e *Editor) putFile(ctx context.Context, customer string, text []byte, rena
 	if err != nil {
 		return nil, err
 	}
-	file, unreadable := receivers.Parse(text)
-	if unreadable == nil {
-		if err := e.checkControllersRead(file); err != nil {
-			return nil, err
-		}
-	}
 	checker := client.NewChecker(rpc.Client(e.Controllers, controller.URL, client.Options()...))
 	checked, err := checker.CheckReceivers(ctx, &fleetv1.CheckReceiversRequest{Text: text, Customer: customer})
 	if err != nil {
 		return nil, err
 	}
-	if unreadable != nil {
-		return nil, fault.New(fault.Invalid, "%w", unreadable).Try("again after saving it as UTF-8")
+	file, err := receivers.Parse(text)
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "%w", err).Try("again after saving it as UTF-8")
 	}
 
 	old, err := e.receiversInForce(ctx, customer)
@@ -140,7 +135,7 @@ func (e *Editor) managedReceivers(ctx context.Context, manager trust.Technician)
 // dropOwnDocuments deletes what the managers of a customer wrote, and counts it.
 func (e *Editor) dropOwnDocuments(ctx context.Context, code string, dryRun bool) (found int, _ error) {
 	for _, kind := range []string{document.CustomerThresholds, document.CustomerReceivers} {
-		all, err := e.ListIfSupported(ctx, kind)
+		all, err := e.List(ctx, kind)
 		if err != nil {
 			return 0, err
 		}

@@ -7,31 +7,10 @@ import (
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	customerv1 "warren/api/warren/customer/v1"
-	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/fleet/receivers"
 	"warren/mesh/identity"
-	"warren/node/fault"
 )
-
-// checkControllersRead refuses a file that some controller could not read, because that one would
-// then send no alerts at all.
-func (e *Editor) checkControllersRead(file *receivers.File) error {
-	for _, addition := range []struct {
-		isUsed bool
-		since  uint32
-		needs  string
-	}{
-		{file.HasKey("desk") || file.HasKey("tickets"), command.BadDaysSince, "receivers can have the keys desk and tickets once every controller has the help desk"},
-		{file.HasKey("console"), command.RecordingsSince, "receivers can have the key console once every controller has this version of warren"},
-		{file.HasTicketMessages(), command.TicketMessagesSince, "mail and chat can get tickets, and smtp can have reply_to and footer, once every controller has this version of warren"},
-	} {
-		if older := e.View.ControllersBefore(addition.since); addition.isUsed && len(older) > 0 {
-			return fault.New(fault.Invalid, "%s, but %s", addition.needs, fault.RunOlder(older)).Because("early").Try("upgrade the controllers")
-		}
-	}
-	return nil
-}
 
 // prepareFile brings a valid file into the form that controllers act on. customer is the code of the
 // customer whose own file it is, or empty.
@@ -62,7 +41,7 @@ func (e *Editor) listPlaces(ctx context.Context, only string) (*receivers.Places
 		}
 	}
 
-	sources, err := e.ListIfSupported(ctx, document.Source)
+	sources, err := e.List(ctx, document.Source)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +52,7 @@ func (e *Editor) listPlaces(ctx context.Context, only string) (*receivers.Places
 		}
 	}
 
-	profiles, err := e.ListIfSupported(ctx, document.Customer)
+	profiles, err := e.List(ctx, document.Customer)
 	for _, v := range profiles {
 		var profile customerv1.Profile
 		if proto.Unmarshal(v.GetBody(), &profile) == nil && profile.GetOffboarded() == 0 && isWanted(v.GetName()) {

@@ -13,7 +13,6 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/fleet"
 	"warren/fleet/receivers"
@@ -67,7 +66,7 @@ type fileInForce struct {
 func (e *Editor) receiversInForce(ctx context.Context, customer string) (fileInForce, error) {
 	stored, err := e.Read(ctx, receiversKind(customer), &customer)
 	if err != nil {
-		return fileInForce{}, e.Refused(err)
+		return fileInForce{}, err
 	}
 	v := stored.InForce()
 	file, err := receivers.Parse(v.GetBody())
@@ -139,7 +138,7 @@ func (e *Editor) editReceivers(ctx context.Context, customer string, ifRevision 
 
 // PutReceivers checks and signs a receivers file, whose secrets it seals singly. The text may
 // have placeholders. It is this machine that edits the text, so a controller cannot change what
-// is signed. While a controller is too old for single secrets, the file is sealed whole.
+// is signed.
 func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint64, dryRun bool) (*fleetv1.ReceiversFile, error) {
 	w, err := e.NewWriter(ctx, document.Draft{Kind: fleet.ReceiversDocument, Body: text})
 	if err != nil {
@@ -155,44 +154,25 @@ func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 	if err := documents.CheckRevision(fleet.ReceiversDocument, "", old.version, ifRevision); err != nil {
 		return nil, err
 	}
-	file, unreadable := receivers.Parse(text)
-	whole := len(e.View.ControllersBefore(command.CustomersSince)) > 0
-	isWholeFile := unreadable == nil && whole
-	if isWholeFile && (len(file.Names()) > 0 || file.HasKey("language")) {
-		older := e.View.ControllersBefore(command.CustomersSince)
-		return nil, fault.New(fault.Invalid, "hidden secrets can be kept, and a language chosen, once every controller has this version of warren, but %s", fault.RunOlder(older)).
-			Because("early").Try("a file with the real secrets and no language, or upgrade the controllers")
-	}
-	if unreadable == nil {
-		if err := e.checkControllersRead(file); err != nil {
-			return nil, err
-		}
-	}
 	checked, err := client.NewChecker(rpc.Client(e.Controllers, controller.URL, client.Options()...)).Check(ctx, fleet.ReceiversDocument, text)
 	if err != nil {
-		return nil, e.Refused(err)
+		return nil, err
 	}
 	out := &fleetv1.ReceiversFile{Before: old.text, Text: checked.Shown, Warnings: checked.Warnings}
-	put := func(secret []byte) (*fleetv1.ReceiversFile, error) {
+	put := func() (*fleetv1.ReceiversFile, error) {
 		w.Draft.Body = []byte(out.GetText())
-		w.Draft.Secret = secret
+		w.Draft.Secret = w.Draft.Body
 		v, err := w.Write(ctx)
 		out.Revision = v.GetRevision()
 		return out, err
 	}
-	if unreadable != nil {
-		return nil, fault.New(fault.Invalid, "%w", unreadable).Try("again after saving it as UTF-8")
+	file, err := receivers.Parse(text)
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "%w", err).Try("again after saving it as UTF-8")
 	}
 
 	if err := e.prepareFile(ctx, file, "", old); err != nil {
 		return nil, err
-	}
-	withSecrets, err := file.Text()
-	if err != nil {
-		return nil, err
-	}
-	if whole {
-		return put([]byte(withSecrets))
 	}
 
 	file.Inherit(old.File, revision)
@@ -221,16 +201,12 @@ func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 		w.ComparesBody = true
 	}
 	if dryRun || out.GetUnchanged() {
-		return put([]byte(out.GetText()))
+		return put()
 	}
-	err = e.putSecrets(ctx, secrets, slices.Contains(keeps, receivers.WholeName(revision)), revision)
-	if err != nil && fault.Of(err).Reason == "early" && len(keeps) == 0 { // the controllers have only just been upgraded
-		out.Text = checked.Shown
-		return put([]byte(withSecrets))
-	} else if err != nil {
+	if err := e.putSecrets(ctx, secrets, slices.Contains(keeps, receivers.WholeName(revision)), revision); err != nil {
 		return nil, err
 	}
-	if _, err := put([]byte(out.GetText())); err != nil {
+	if _, err := put(); err != nil {
 		return nil, err
 	}
 	if err := e.deleteSecrets(ctx, old.Names()); err != nil {
@@ -292,9 +268,6 @@ func (e *Editor) keepWhole(ctx context.Context, revision uint64) error {
 // deleteSecrets deletes those that the file in force does not name. Unless the file before it
 // did, a new one is left: another admin may be about to name it.
 func (e *Editor) deleteSecrets(ctx context.Context, namedBefore []string) error {
-	if len(e.View.ControllersBefore(command.CustomersSince)) > 0 {
-		return nil
-	}
 	stored, err := e.Read(ctx, fleet.ReceiverSecretDocument, nil)
 	if err != nil || len(stored.Versions) == 0 {
 		return err

@@ -21,7 +21,7 @@ import (
 
 // Dependents lists the settings that refer to a renamed site or machine, among those that the caller may read.
 func (e *Editor) Dependents(ctx context.Context, r records.Rename) ([]records.Dependent, error) {
-	return e.dependentsAmong(r, func(kind string) ([]*fleetv1.DocumentVersion, error) { return e.ListIfSupported(ctx, kind) })
+	return e.dependentsAmong(r, func(kind string) ([]*fleetv1.DocumentVersion, error) { return e.List(ctx, kind) })
 }
 
 // DependentsIn is Dependents for all settings in a controller's roster.

@@ -17,7 +17,7 @@ import (
 // the successor.
 func (r rows) rowOfReplaced(ctx context.Context, old trust.Device, successor identity.NodeID) ([]host.Item, error) {
 	b, err := r.open(ctx)
-	if err != nil || b == nil {
+	if err != nil {
 		return nil, err
 	}
 	row := findComponent(b, old)

@@ -7,7 +7,6 @@ import (
 	"strconv"
 
 	customerv1 "warren/api/warren/customer/v1"
-	"warren/consensus/command"
 	"warren/feature/register/book"
 	"warren/feature/register/export"
 	"warren/feature/register/store"
@@ -24,8 +23,7 @@ func Feature(register *store.Register) host.Feature {
 	return host.Feature{Offboarding: host.Offboarding{Stage: host.AfterPolicy, Left: r.left, Export: r.export, Replaced: r.rowOfReplaced}}
 }
 
-// open returns a Book that the controllers have just confirmed. It returns no Book and no error while
-// a controller is too old for the register, since there can be no rows then.
+// open returns a Book that the controllers have just confirmed.
 func (r rows) open(ctx context.Context) (*book.Book, error) {
 	b, err := r.register.Open(ctx)
 	if err != nil {
@@ -35,16 +33,13 @@ func (r rows) open(ctx context.Context) (*book.Book, error) {
 	if stale == "" {
 		return b, nil
 	}
-	if len(r.register.Host.Machine.View.ControllersBefore(command.RowsSince)) > 0 {
-		return nil, nil
-	}
 	return nil, fault.New(fault.Unavailable, "the customer's rows of the register are not known: %s", stale).Try("%s", store.StaleHint(stale))
 }
 
 // export writes a CSV file for each table in which a customer has rows, as "warren register export" does.
 func (r rows) export(ctx context.Context, customer host.Customer, write host.Archive) error {
 	b, err := r.open(ctx)
-	if err != nil || b == nil {
+	if err != nil {
 		return err
 	}
 	tables := map[string][]*book.Row{}
@@ -69,7 +64,7 @@ func (r rows) export(ctx context.Context, customer host.Customer, write host.Arc
 // history.
 func (r rows) left(ctx context.Context, customer host.Customer) ([]host.Item, error) {
 	b, err := r.open(ctx)
-	if err != nil || b == nil {
+	if err != nil {
 		return nil, err
 	}
 	var revision uint64

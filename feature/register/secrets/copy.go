@@ -19,7 +19,6 @@ import (
 	registerv1 "warren/api/warren/register/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
-	"warren/consensus/command"
 	"warren/consensus/document"
 	"warren/consensus/trust"
 	"warren/feature/register/store"
@@ -154,10 +153,6 @@ func (c *localCopy) update(ctx context.Context, idle bool) error {
 // has changed.
 func (c *localCopy) fetch(ctx context.Context, idle bool) error {
 	h := &c.register.Host
-	if len(h.Machine.View.ControllersBefore(command.BadDaysSince)) > 0 && len(c.secrets) == 0 {
-		c.file.Confirmed = time.Now().UnixMilli() // no secret can exist yet
-		return nil
-	}
 	if !h.Controllers.Reachable() && c.file.GetConfirmed() != 0 {
 		return errNoController
 	}

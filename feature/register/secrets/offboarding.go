@@ -10,7 +10,7 @@ import (
 
 // secretsOfCustomer lists the secrets of a customer who leaves, each with the step that deletes it.
 func (k *keeper) secretsOfCustomer(ctx context.Context, customer host.Customer) (items []host.Item, _ error) {
-	versions, err := k.Host.Documents.ListIfSupported(ctx, document.Secret)
+	versions, err := k.Host.Documents.List(ctx, document.Secret)
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,6 @@ import (
 	registerv1 "warren/api/warren/register/v1"
 	"warren/api/warren/register/v1/registerv1connect"
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/command"
 	"warren/consensus/policy"
 	"warren/consensus/rows"
 	"warren/internal/disk"
@@ -201,8 +200,6 @@ func (c *localCopy) fromControllers(ctx context.Context, have snapshot) (snapsho
 		restore := machine.LastRestore()
 		restored := max(restore.UnixMilli(), answer.GetRestored())
 		switch {
-		case err != nil && len(machine.View.ControllersBefore(command.RowsSince)) > 0:
-			return have, fmt.Errorf("the register needs this version of warren on every controller, but %s", fault.RunOlder(machine.View.ControllersBefore(command.RowsSince)))
 		case err != nil:
 			return have, errors.New("no controller answers")
 		case (restored != next.restored || answer.GetSequence() < next.sequence) && next.sequence > 0 && !answer.GetCurrent():

@@ -126,7 +126,7 @@ func (r *Register) Open(ctx context.Context) (*book.Book, error) {
 	fetching.Go(func() { devices = r.Facts(ctx) })
 	signed, freshness := r.copy.refresh(ctx)
 	fetching.Wait()
-	if freshness.GetConfirmed() == 0 && signed.Sequence() == 0 && !r.hasOldController() {
+	if freshness.GetConfirmed() == 0 && signed.Sequence() == 0 {
 		return nil, fault.New(fault.Unavailable, "this machine has no copy of the register yet, and %s", freshness.GetStale()).Try("warren status")
 	}
 

@@ -74,9 +74,6 @@ func (r *Register) Write(ctx context.Context, change Change) (Written, error) {
 	if err != nil {
 		return result, err
 	}
-	if r.hasOldController() {
-		return result, r.oldControllerError()
-	}
 	rights := r.Host.Machine.View.RegisterRights(technician)
 	for _, e := range change.Edits {
 		if err := cmp.Or(MayWrite(rights, e.Row.Customer), CheckSize(e)); err != nil {
@@ -215,21 +212,6 @@ func nextVersion(e book.Edit, history []rows.Version) (_ rows.DraftRow, changes 
 	return next, merged != current.Fields || erasesHistory, nil
 }
 
-// hasOldController reports whether some controller is too old for the register.
-func (r *Register) hasOldController() bool {
-	return len(r.Host.Machine.View.ControllersBefore(command.RowsSince)) > 0
-}
-
-// oldControllerError returns the error for a write while some controller is too old for the
-// register.
-func (r *Register) oldControllerError() *fault.Error {
-	const needs = "the register can be written once every controller has this version of warren"
-	if older := r.Host.Machine.View.ControllersBefore(command.RowsSince); len(older) > 0 {
-		return fault.New(fault.Unavailable, "%s, but %s", needs, fault.RunOlder(older)).Because("early").Try("upgrade %s", older[0])
-	}
-	return fault.New(fault.Unavailable, needs).Because("early").Try("again in a moment; warren controllers lists them")
-}
-
 // explainWriteError tells people why a change stopped. If the change took several commands, it also
 // says how many rows were written, and how to finish or undo the change.
 func (r *Register) explainWriteError(err error, written Written, severalCommands bool) error {
@@ -237,8 +219,6 @@ func (r *Register) explainWriteError(err error, written Written, severalCommands
 	switch {
 	case errors.As(err, new(*Conflict)):
 		failure = fault.New(fault.Conflict, "%w", err).Try("again, after looking at the row")
-	case errors.Is(err, state.ErrEarly):
-		failure = r.oldControllerError()
 	case errors.Is(err, state.ErrFull):
 		failure = fault.New(fault.Conflict, "the register is full: with their history, rows may take %d MiB", rows.MaxBytes>>20).Because("full").
 			Try("warren register erase, for rows that you no longer need")

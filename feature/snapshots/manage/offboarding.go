@@ -27,11 +27,11 @@ func Offboarding(m *member.Member) host.Offboarding {
 
 // customerItems lists a customer's plans, the stores on their machines, and where their backups remain.
 func (s Service) customerItems(ctx context.Context, customer host.Customer) ([]host.Item, error) {
-	stores, err := s.Host.Documents.ListIfSupported(ctx, document.BackupStore)
+	stores, err := s.Host.Documents.List(ctx, document.BackupStore)
 	if err != nil {
 		return nil, err
 	}
-	plans, err := s.Host.Documents.ListIfSupported(ctx, document.BackupPlan)
+	plans, err := s.Host.Documents.List(ctx, document.BackupPlan)
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +161,7 @@ func (s Service) keptBackups(ctx context.Context, customer string) (kept []*snap
 // exportLocations writes into the archive where a customer's backups are, since the mesh forgets that
 // when their stores are removed.
 func (s Service) exportLocations(ctx context.Context, customer host.Customer, archive host.Archive) error {
-	stores, err := s.Host.Documents.ListIfSupported(ctx, document.BackupStore)
+	stores, err := s.Host.Documents.List(ctx, document.BackupStore)
 	if err != nil || len(stores) == 0 {
 		return err
 	}
@@ -176,7 +176,7 @@ func (s Service) exportLocations(ctx context.Context, customer host.Customer, ar
 // change, so no store has to be in reach.
 func (s Service) signedBy(ctx context.Context, technician string) (items []host.Item, _ error) {
 	for _, kind := range []string{document.BackupProgram, document.BackupStore, document.BackupPlan} {
-		all, err := s.Host.Documents.ListIfSupported(ctx, kind)
+		all, err := s.Host.Documents.List(ctx, kind)
 		if err != nil {
 			return nil, err
 		}

@@ -17,7 +17,7 @@ func (s Service) PlansAt(ctx context.Context, r records.Rename) (dependents []re
 		return nil, nil
 	}
 
-	plans, err := s.Host.Documents.ListIfSupported(ctx, document.BackupPlan)
+	plans, err := s.Host.Documents.List(ctx, document.BackupPlan)
 	for _, v := range plans {
 		plan := &snapshotv1.Plan{}
 		if proto.Unmarshal(v.GetBody(), plan) != nil {

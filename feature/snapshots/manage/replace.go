@@ -26,7 +26,7 @@ import (
 // itemsOfReplaced lists the stores that have backups of a machine which is being replaced, and the plans
 // that name it.
 func (s Service) itemsOfReplaced(ctx context.Context, old trust.Device, successor identity.NodeID) (items []host.Item, _ error) {
-	if stores, err := s.Host.Documents.ListIfSupported(ctx, document.BackupStore); err != nil || len(stores) == 0 {
+	if stores, err := s.Host.Documents.List(ctx, document.BackupStore); err != nil || len(stores) == 0 {
 		return nil, err
 	}
 	if err := s.syncWithAny(ctx); err != nil {

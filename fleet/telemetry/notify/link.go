@@ -51,8 +51,7 @@ func (c consoleURL) alert(id string) string {
 	return c.page("alerts/" + url.PathEscape(id))
 }
 
-// ticket uses the address that consoles of every version know.
-func (c consoleURL) ticket(id string) string { return c.page("desk/" + url.PathEscape(id)) }
+func (c consoleURL) ticket(id string) string { return c.page("tickets/" + url.PathEscape(id)) }
 
 // link leads to the message's ticket or alert, or to the list if it has several alerts.
 func (m *message) link() string {

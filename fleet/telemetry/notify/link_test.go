@@ -148,7 +148,7 @@ routes: [to: [linked, plain]]`, host))
 		r := <-requests
 		bodies[r.URL.Path] = r.body
 	}
-	contains(t, bodies["/linked"], `"url":"`+annasConsole+`#/desk/T-1"`)
+	contains(t, bodies["/linked"], `"url":"`+annasConsole+`#/tickets/T-1"`)
 	contains(t, bodies["/plain"], `"critical":false}`)
 	if text := mailText(t, <-sink.mails); strings.Contains(text, "anna.example") {
 		t.Errorf("the requester got a link: %s", text)

@@ -163,7 +163,7 @@ routes: [{to: [mail, teams, matrix]}]`, host, since(time.Hour)))
 
 	mails := []string{<-sink.mails, <-sink.mails}
 	slices.Sort(mails)
-	contains(t, mailText(t, mails[0]), "console: https://anna.example/console#/desk/T-1", "\n> Open in the console: https://evil.example")
+	contains(t, mailText(t, mails[0]), "console: https://anna.example/console#/tickets/T-1", "\n> Open in the console: https://evil.example")
 	contains(t, mails[1], `Reply-To: "Help" <help@example.com>`)
 	contains(t, mailText(t, mails[1]), "-- \nExample IT\n555 0100")
 	for _, raw := range mails {
@@ -179,7 +179,7 @@ routes: [{to: [mail, teams, matrix]}]`, host, since(time.Hour)))
 			continue
 		}
 		posts++
-		contains(t, body, "New ticket", "It jams.", "https://anna.example/console#/desk/T-1")
+		contains(t, body, "New ticket", "It jams.", "https://anna.example/console#/tickets/T-1")
 		for _, markup := range []string{"@", `\u003c`, "](", "://evil"} {
 			if strings.Contains(body, markup) {
 				t.Errorf("%q is left in %s", markup, body)

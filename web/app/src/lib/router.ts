@@ -8,7 +8,7 @@ export interface Route {
 	query: URLSearchParams;
 }
 
-/** Earlier addresses of pages, which bookmarks and mails still have. */
+/** The address of a ticket in the mails of 069cf475. */
 const renamed = new Map([["desk", "tickets"]]);
 
 export function parseRoute(hash: string): Route {
