@@ -97,7 +97,6 @@ func (c *customers) carryOver(ctx context.Context, now view.Now, a *addition) ([
 	}
 	a.note("From now on a technician sees only the customers on which they have a grant, and a machine only its own.")
 	a.note("Such a technician no longer sees other people's scripts and saved searches, until an admin shares them or gives them to a customer.")
-	a.note("Machines with an older version of warren can no longer join.")
 	return codes, nil
 }
 

@@ -2,13 +2,9 @@ package desk
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	deskv1 "warren/api/warren/desk/v1"
 	"warren/feature/desk/ticket"
@@ -66,35 +62,3 @@ func (f filter) count(list *deskv1.TicketList, state string, deadline int64) {
 }
 
 func (f filter) limit() int { return int(min(cmp.Or(f.req.GetLimit(), usualListed), maxListed)) }
-
-// askQueue gets a list from a controller. An older controller ignores some filters and does not count
-// the open tickets, so this machine then does both with that controller's whole queue.
-func (d *desk) askQueue(ctx context.Context, req *deskv1.ListTicketsRequest) (*deskv1.TicketList, error) {
-	list, err := d.controllers().Queue(ctx, req)
-	if err != nil || list.GetFiltered() {
-		return list, err
-	}
-
-	if int(list.GetTotal()) > len(list.GetTickets()) {
-		whole := proto.CloneOf(req)
-		whole.Limit = maxListed
-		list, err = d.controllers().Queue(ctx, whole)
-		if err != nil {
-			return nil, err
-		}
-	}
-
-	out := &deskv1.TicketList{Filtered: true, Warnings: list.GetWarnings()}
-	if int(list.GetTotal()) > len(list.GetTickets()) {
-		out.Warnings = append(out.Warnings, fmt.Sprintf("only the first %d tickets are searched and counted until the controller is upgraded", maxListed))
-	}
-	wanted := newFilter(req, time.Now())
-	for _, t := range list.GetTickets() {
-		if wanted.matches(t) && wanted.matchesDeadline(t.GetDeadline()) {
-			out.Tickets = append(out.Tickets, t)
-			wanted.count(out, t.GetState(), t.GetDeadline())
-		}
-	}
-	out.Tickets = out.GetTickets()[:min(len(out.GetTickets()), wanted.limit())]
-	return out, nil
-}

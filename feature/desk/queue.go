@@ -200,7 +200,7 @@ func (k *keeper) queue(r reader, req *deskv1.ListTicketsRequest, now time.Time) 
 		return nil, err
 	}
 	var all []queued
-	out := &deskv1.TicketList{Filtered: true}
+	out := &deskv1.TicketList{Filtered: true} // without it, 069cf475 filters the list itself
 	cache := termsCache{}
 	wanted := newFilter(req, now)
 	store.Each(func(_ string, t ticket.Summary) {

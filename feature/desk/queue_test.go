@@ -14,7 +14,6 @@ import (
 
 	customerv1 "warren/api/warren/customer/v1"
 	deskv1 "warren/api/warren/desk/v1"
-	"warren/api/warren/desk/v1/deskv1connect"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/feature/desk/ticket"
@@ -45,17 +44,7 @@ func (a fakeAlerts) HTTPClient() *http.Client {
 	})}
 }
 
-// olderStore is a controller that knows neither the newer filters nor the count of open tickets.
-type olderStore struct{ *keeper }
-
-func (s olderStore) Queue(_ context.Context, req *deskv1.ListTicketsRequest) (*deskv1.TicketList, error) {
-	roster := s.host.Controller.Roster()
-	admin := reader{roster.ScopeOf(roster.GetReaders()[0].GetName()), roster}
-	list, err := s.queue(admin, &deskv1.ListTicketsRequest{All: req.GetAll(), Limit: req.GetLimit()}, time.Now())
-	return &deskv1.TicketList{Tickets: list.GetTickets(), Total: list.GetTotal(), Overdue: list.GetOverdue()}, err
-}
-
-func TestFiltersAndCountsHoldAlsoWithAnOlderController(t *testing.T) {
+func TestFiltersAndCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newOffice(t)
 		pc := o.machine("acme-pc", "acme")
@@ -64,26 +53,23 @@ func TestFiltersAndCountsHoldAlsoWithAnOlderController(t *testing.T) {
 		o.write(&event{Kind: ticket.Opened, Title: "Büro: no printer", Device: "acme-pc"})
 		o.write(&event{Kind: ticket.Answer, Text: "yes", Ticket: o.write(&event{Kind: ticket.Opened, Title: "New printer?"}).GetId()})
 
-		_, older := rpc.Service(deskv1connect.RegisterTicketStoreServiceHandler).Handler(olderStore{o.desk.keeper}, controller.Options()...)
-		for _, o.World.Controller = range []http.Handler{o.store, older} {
-			for req, want := range map[*deskv1.ListTicketsRequest]string{
-				{Limit: 1}:                            "3 2 1 Printer jams",
-				{Search: " PRINTER  bÜro ", Limit: 1}: "1 1 0 Büro: no printer",
-				{Search: "printer toner"}:             "0 0 0",
-				{Search: late[:9]}:                    "1 1 1 Printer jams",
-				{Search: strings.ToLower(late[2:9])}:  "1 1 1 Printer jams",
-				{Machine: pc}:                         "1 1 0 Büro: no printer",
-				{Device: "acme-pc"}:                   "1 1 0 Büro: no printer",
-				{Overdue: true}:                       "1 1 1 Printer jams",
-			} {
-				list := must(o.technician().List(as(hosttest.Technician), req))
-				got := fmt.Sprint(list.GetTotal(), list.GetOpen(), list.GetOverdue())
-				for _, found := range list.GetTickets() {
-					got += " " + found.GetOpening().GetTitle()
-				}
-				if got != want {
-					t.Errorf("%v gives %q, want %q", req, got, want)
-				}
+		for req, want := range map[*deskv1.ListTicketsRequest]string{
+			{Limit: 1}:                            "3 2 1 Printer jams",
+			{Search: " PRINTER  bÜro ", Limit: 1}: "1 1 0 Büro: no printer",
+			{Search: "printer toner"}:             "0 0 0",
+			{Search: late[:9]}:                    "1 1 1 Printer jams",
+			{Search: strings.ToLower(late[2:9])}:  "1 1 1 Printer jams",
+			{Machine: pc}:                         "1 1 0 Büro: no printer",
+			{Device: "acme-pc"}:                   "1 1 0 Büro: no printer",
+			{Overdue: true}:                       "1 1 1 Printer jams",
+		} {
+			list := must(o.technician().List(as(hosttest.Technician), req))
+			got := fmt.Sprint(list.GetTotal(), list.GetOpen(), list.GetOverdue())
+			for _, found := range list.GetTickets() {
+				got += " " + found.GetOpening().GetTitle()
+			}
+			if got != want {
+				t.Errorf("%v gives %q, want %q", req, got, want)
 			}
 		}
 	})

@@ -39,7 +39,7 @@ func (s deskService) List(ctx context.Context, req *deskv1.ListTicketsRequest) (
 	if err != nil {
 		return nil, err
 	}
-	return d.askQueue(ctx, req)
+	return d.controllers().Queue(ctx, req)
 }
 
 // Get implements DeskService.

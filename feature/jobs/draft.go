@@ -119,7 +119,6 @@ func (js *Jobs) completeDraft(ctx context.Context, d *jobDraft, spec *jobv1.Spec
 	if err := d.check(); err != nil {
 		return nil, err
 	}
-	d.Work = withoutNeedlessForce(d.Work, selection.polled)
 	d.Passwords = passwordsOf(d.Work, selection.polled, js.machine.Trust())
 	d.admit(selection.devices, selection.polled)
 	if len(d.Polled) > 0 {

@@ -34,7 +34,7 @@ func (m machines) call(ctx context.Context, node identity.NodeID, do func(jobv1c
 	defer runner.Close()
 	switch err = do(runner); {
 	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		return dispatch.ErrOlder
+		return &dispatch.RefusedError{Reason: "it does not serve the call for this job", Hint: "upgrade warren on that machine"}
 	case !rpc.IsRemote(err):
 		return err
 	case fault.KindOf(err) == fault.Denied, fault.KindOf(err) == fault.Invalid:

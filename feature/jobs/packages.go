@@ -5,8 +5,6 @@ import (
 	"net/http"
 	"slices"
 
-	"connectrpc.com/connect/v2"
-
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/internal/rpc"
@@ -35,11 +33,7 @@ func (s packageService) Write(ctx context.Context, req *jobv1.WritePackageReques
 	if err != nil || !slices.Contains(s.jobs.controllers.Controllers(), id) {
 		return nil, fault.New(fault.NotFound, "%.40q is not a controller", req.GetController()).Try("warren controllers")
 	}
-	r, err := s.jobs.packagesOn(id).Write(ctx, req)
-	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		return nil, fault.New(fault.Conflict, "it runs a version of warren that keeps no packages").Try("again after upgrading it by hand")
-	}
-	return r, err
+	return s.jobs.packagesOn(id).Write(ctx, req)
 }
 
 // Read implements PackageService. A package is not found only if all controllers say so.

@@ -119,7 +119,7 @@ func (js *Jobs) draftProposed(ctx context.Context, p proposal) (*jobDraft, job.I
 	if err != nil {
 		return nil, job.ID{}, err
 	}
-	return d, trial.ID, cmp.Or(d.checkControllers(ctx), js.checkDeviceSets(ctx, trial))
+	return d, trial.ID, nil
 }
 
 // selectProposed returns the targets of a proposal. It fails unless all are still what the proposer could name.

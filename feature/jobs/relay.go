@@ -85,7 +85,7 @@ func (r relay) Cancel(ctx context.Context, req *jobv1.CancelRunsRequest) (*jobv1
 	return runner.Cancel(ctx, req)
 }
 
-// Describe implements RunnerService.
+// Describe implements RunnerService. Only 069cf475 asks for it.
 func (r relay) Describe(ctx context.Context, req *jobv1.DescribeRunnerRequest) (*jobv1.DescribeRunnerResponse, error) {
 	runner, err := r.link(ctx)
 	if err != nil {

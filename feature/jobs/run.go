@@ -29,10 +29,6 @@ func (s runService) Preview(ctx context.Context, spec *jobv1.Spec) (*jobv1.Previ
 	if err != nil {
 		return nil, err
 	}
-	if err := d.checkControllers(ctx); err != nil {
-		return nil, err
-	}
-	d.markOlderTargets(ctx)
 	d.preview.Store = d.preview.GetStore() || d.meetsCrisis(ctx)
 	return d.preview, nil
 }

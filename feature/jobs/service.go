@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -107,6 +106,7 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 	}
 	asking, stop := context.WithTimeout(ctx, wait)
 	defer stop()
+	// Without these two, a controller of 069cf475 leaves some jobs out.
 	req.ExtendedSchedules = true
 	req.ManyDevices = true
 	stored, err := js.jobStore().List(asking, req)
@@ -121,13 +121,6 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 	default:
 		out.Warning = "only the jobs that were run from this machine are listed: " + fault.Of(err).Message
 	}
-	if len(stored.GetJobs()) > 0 && !stored.GetWithCustomers() {
-		// A mesh has boundaries only once all its controllers limit a list to a customer.
-		if req.GetCustomer() != "" && !js.machine.View.Now().Policy.HasBoundaries() {
-			return nil, fault.New(fault.Unavailable, "the controller is too old to list the jobs of one customer").Try("upgrade warren on the controllers, or list the jobs of all customers")
-		}
-		out.CustomersUnknown = js.hasCustomers()
-	}
 	for _, one := range stored.GetJobs() {
 		j, _, err := js.verifyJob(one)
 		if err != nil {
@@ -139,10 +132,6 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 	}
 	if since := req.GetAttentionSince(); since != 0 {
 		out.Jobs = slices.DeleteFunc(out.Jobs, func(j *jobv1.Job) bool { return !job.NeedsAttention(j, j, since) })
-		// An older controller ignores the filter, so its limit may have cut off what matters.
-		if limit := int(cmp.Or(req.GetLimit(), defaultJobs)); len(stored.GetJobs()) >= limit && len(out.GetJobs()) < limit {
-			out.Warning = cmp.Or(out.GetWarning(), fmt.Sprintf("only the newest %d jobs were looked at; upgrade warren on the controllers", limit))
-		}
 	}
 	// Of a job that this node still has, controllers add only earlier versions.
 	versions := map[string]uint32{}
@@ -216,7 +205,7 @@ type heldJob struct {
 }
 
 func (js *Jobs) heldJob(ctx context.Context, req *jobv1.GetJobRequest) (*heldJob, error) {
-	req.ManyDevices = true
+	req.ManyDevices = true // without it, a controller of 069cf475 refuses a large job
 	stored, err := js.jobStore().Get(ctx, req)
 	if err != nil {
 		return nil, err

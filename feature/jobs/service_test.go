@@ -11,7 +11,6 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
-	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
 	"warren/fleet/job"
 	"warren/internal/rpc"
@@ -48,45 +47,6 @@ func TestJobsOfControllersAreVerified(t *testing.T) {
 		if _, _, err := js.verifyJob(forged); fault.KindOf(err) != fault.Conflict {
 			t.Errorf("a forged job: %v", err)
 		}
-	}
-}
-
-// olderStore answers with one job whatever is asked, as controllers did before they knew customers.
-type olderStore struct {
-	jobv1connect.JobStoreServiceHandler
-	signed *jobv1.SignedJob
-}
-
-func (s olderStore) List(context.Context, *jobv1.ListJobsRequest) (*jobv1.StoredJobs, error) {
-	return &jobv1.StoredJobs{Jobs: []*jobv1.StoredJob{{Signed: s.signed}}}, nil
-}
-
-func TestOlderControllerCannotListOneCustomersJobs(t *testing.T) {
-	t.Parallel()
-	w := hosttest.New(t)
-	mesh := w.Log().Mesh()
-	j, err := job.Draft{
-		Manifest: &jobv1.Manifest{Mesh: mesh[:], Version: 1, User: "root", Scope: &jobv1.Scope{Tags: []string{"shop"}}},
-		Work:     &jobv1.Work{What: &jobv1.Work_Command{Command: &jobv1.Command{Argv: []string{"true"}}}},
-	}.Sign(w.Owner)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, w.Controller = rpc.Service(jobv1connect.RegisterJobStoreServiceHandler).Handler(olderStore{signed: j.Signed})
-	service, ctx := jobService{jobsOf(w)}, caller.As(t.Context(), 0)
-
-	list, err := service.List(ctx, &jobv1.ListJobsRequest{})
-	if err != nil || len(list.GetJobs()) != 1 || list.GetCustomersUnknown() {
-		t.Errorf("without customers, the list is %v, %v", list, err)
-	}
-	w.Device("till", "device", func(d *warrenv1.DeviceRecord) { d.Customer = "acme" })
-	list, err = service.List(ctx, &jobv1.ListJobsRequest{})
-	if err != nil || len(list.GetJobs()) != 1 || !list.GetCustomersUnknown() {
-		t.Errorf("with a customer, the list is %v, %v", list, err)
-	}
-	list, err = service.List(ctx, &jobv1.ListJobsRequest{Customer: "acme"})
-	if fault.KindOf(err) != fault.Unavailable {
-		t.Errorf("the customer's list is %v, %v", list, err)
 	}
 }
 

@@ -73,9 +73,6 @@ func (js *Jobs) storeJob(ctx context.Context, d *jobDraft) (*jobv1.Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(d.checkControllers(ctx), js.checkDeviceSets(ctx, j)); err != nil {
-		return nil, err
-	}
 	draft := document.Draft{Kind: document.Job, Name: j.ID.String(), Customer: documents.OnlyCustomer(d.customerCodes()...)}
 	kind, _ := document.KindOf(draft.Kind)
 	if draft.Body, err = proto.Marshal(j.Signed); err != nil {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"connectrpc.com/connect/v2"
-
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	jobv1 "warren/api/warren/job/v1"
@@ -42,8 +40,6 @@ func (s patchService) Vulnerabilities(ctx context.Context, query *jobv1.Vulnerab
 
 	out.Report, err = catalog.Vulnerabilities(ctx, req)
 	switch {
-	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		return nil, fault.New(fault.Unavailable, "the controller runs a version of warren that knows no vulnerabilities").Try("again after upgrading every controller")
 	case err != nil:
 		return nil, err
 	case !answersRequest(out.GetReport(), req):

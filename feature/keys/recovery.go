@@ -45,9 +45,6 @@ func (s service) Recover(ctx context.Context, req *warrenv1.RecoverRequest) (*wa
 	if err == nil {
 		err = k.appointAdmin(ctx, req, recoveryKey)
 	}
-	if err != nil && fault.Of(err).Reason == "no-technician" {
-		return nil, fault.New(fault.Unavailable, "the controller's version of warren is too old to take this from here").Try("again after upgrading the controllers")
-	}
 	return out, err
 }
 

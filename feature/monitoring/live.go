@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"time"
 
-	"connectrpc.com/connect/v2"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 
@@ -105,9 +104,6 @@ func liveEnded(ctx context.Context, name string, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		return fault.New(fault.Unavailable, "device %q runs an older version of warren, which has no live view", name).
-			Try("upgrade warren on that machine").Says(fault.NotOffered, "top")
 	case rpc.IsRemote(err):
 		return fault.FromWire(err)
 	}

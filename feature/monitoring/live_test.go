@@ -92,7 +92,6 @@ func TestLiveViewSaysWhyItEnded(t *testing.T) {
 	s, viewer, req := watched(t, w, w.Device("web", "web"), "ping")
 	_, live := rpc.Service(fleetv1connect.RegisterLiveServiceHandler).Handler(s, host.PeerOptions(host.MaxPeerMessage)...)
 	for want, config := range map[fault.Code]*http.Server{
-		fault.NotOffered: peertls.Server(http.NewServeMux(), nil),
 		fault.NoGrant: peertls.Server(live, func(ctx context.Context, _ net.Conn) context.Context {
 			return peertls.WithPeer(ctx, peertls.Peer{ID: viewer})
 		}),

@@ -28,7 +28,7 @@ func sensorLimitRule(rules []*fleetv1.RuleThreshold, alert, value string) (*flee
 	template := named(alert)
 	switch {
 	case template < 0:
-		return nil, fault.New(fault.Unavailable, "the controller's version of warren has no limits on the values of sensors").Try("again after upgrading the controllers")
+		return nil, fault.New(fault.Unavailable, "the controller does not list the alert %s", alert).Try("warren controllers")
 	case value == "" || !identity.ValidText(value, series.MaxLabelLength):
 		return nil, fault.New(fault.Invalid, "%s needs the name of the sensor's value", alert).Try("%s:temperature; warren device SENSOR lists its values", alert)
 	}

@@ -17,7 +17,6 @@ import (
 	"warren/gateway/clients"
 	"warren/mesh/identity"
 	"warren/node/api"
-	"warren/node/caller"
 	"warren/node/fault"
 	"warren/node/followers"
 	"warren/node/peertls"
@@ -72,18 +71,6 @@ func TestGatewayPreparesClientsForAdminsOnly(t *testing.T) {
 	for ctx, want := range map[context.Context]fault.Kind{t.Context(): fault.Denied, w.CalledBy("kiosk"): fault.Denied, admin: fault.Invalid} {
 		if _, err := g.Prepare(ctx, &gatewayv1.PrepareClientRequest{Wireguard: []byte("short")}); fault.KindOf(err) != want {
 			t.Errorf("got %v, want %v", err, want)
-		}
-	}
-}
-
-func TestOlderVersionsHoldClientsBack(t *testing.T) {
-	w, c := withPhone(t)
-	for _, old := range []identity.NodeID{c.gateway.ID, w.Self} {
-		w.View.Heard(old, 5, time.Now())
-		d, _ := w.Log().Device(old)
-		_, err := clientService{sitesOf(w)}.Add(caller.As(t.Context(), 0), &gatewayv1.AddClientRequest{Name: "tablet"})
-		if err == nil || fault.Of(err).Hint != "upgrade "+d.Name {
-			t.Errorf("with an old %s: %v", d.Name, err)
 		}
 	}
 }

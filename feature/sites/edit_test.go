@@ -60,7 +60,7 @@ func (w *world) mustEditSite(text string) *gatewayv1.Site {
 
 func TestSiteEditsRefused(t *testing.T) {
 	t.Parallel()
-	w, _, o := editing(t)
+	w, _, _ := editing(t)
 	w.MemberAt("gw", "gateway", "Paris")
 	for text, want := range map[string]fault.Kind{
 		``:                                       fault.Invalid,
@@ -78,11 +78,6 @@ func TestSiteEditsRefused(t *testing.T) {
 	}
 	if _, err := w.trySiteEdit(4712, addLAN); fault.KindOf(err) != fault.Denied {
 		t.Errorf("another user: %v", err)
-	}
-	w.View.Heard(w.Self, 5, time.Now())
-	o.Refuse = []error{state.ErrInvalid}
-	if _, err := w.trySiteEdit(0, addLAN); fault.KindOf(err) != fault.Unavailable || !strings.Contains(err.Error(), "hub runs an older one") {
-		t.Errorf("with an older controller: %v", err)
 	}
 	if w.Log().Changed() != 0 {
 		t.Error("something was signed")

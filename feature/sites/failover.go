@@ -6,8 +6,6 @@ import (
 	"net"
 	"net/netip"
 
-	"connectrpc.com/connect/v2"
-
 	gatewayv1 "warren/api/warren/gateway/v1"
 	"warren/consensus/trust"
 	"warren/gateway/failover"
@@ -43,9 +41,6 @@ func (st *Sites) connectGateway(id identity.NodeID) (failover.Ask, func()) {
 	c, hangUp := client.NewGatewayState(func(ctx context.Context) (net.Conn, error) { return st.tunnel.Dial(ctx, "tcp", at) })
 	return func(ctx context.Context) (map[string]gatewayv1.Reach, error) {
 		state, err := reach.Ask(ctx, c, id, false)
-		if connect.CodeOf(err) == connect.CodeUnimplemented {
-			err = nil // an older version, which serves nothing
-		}
 		return reach.Networks(state), err
 	}, hangUp
 }

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect/v2"
-
 	gatewayv1 "warren/api/warren/gateway/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
@@ -85,9 +83,6 @@ func (st *Sites) probeThrough(ctx context.Context, gateway trust.Device, h *dire
 		c, done := client.NewPeerHosts(func(ctx context.Context) (net.Conn, error) { return st.peers.Dial(ctx, gateway) })
 		defer done()
 		reply, err = c.Probe(ctx, ask)
-	}
-	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		err = fault.New(fault.Conflict, "the gateway %s runs a version of warren that serves no hosts", gateway.Name).Try("upgrade warren on %s", gateway.Name)
 	}
 	out.answers = reply.GetAnswers()
 	out.rtt += time.Duration(reply.GetRttMicroseconds()) * time.Microsecond

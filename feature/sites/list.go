@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect/v2"
 	"golang.org/x/sync/errgroup"
 
 	gatewayv1 "warren/api/warren/gateway/v1"
@@ -27,7 +26,6 @@ import (
 const (
 	stateReady = "ready"
 	stateNoLAN = "no-lan"
-	stateOlder = "older"
 )
 
 const (
@@ -207,8 +205,6 @@ func (st *Sites) askGateway(ctx context.Context, seen presence.Sight, d trust.De
 		out.Mode = state.GetMode()
 		out.PublicAddress = state.GetPublicAddress()
 		out.Troubles = state.GetTroubles()
-	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		out.State = stateOlder
 	case seen.Alone():
 		return nil
 	default:

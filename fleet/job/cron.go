@@ -14,17 +14,16 @@ const (
 	cronFields   = 5
 )
 
-// parseCron parses a cron expression: five fields, or a word such as @daily. extended reports
-// whether the expression needs the extended syntax (#, L or W).
-func parseCron(every string) (s cron.Schedule, extended bool, err error) {
+// parseCron parses a cron expression: five fields, or a word such as @daily.
+func parseCron(every string) (s cron.Schedule, err error) {
 	if len(every) > maxReason || strings.Contains(every, "TZ=") || strings.HasPrefix(every, "@every") {
-		return nil, false, invalidf("%.40q is not a schedule: use five cron fields, or a word such as @daily", every)
+		return nil, invalidf("%.40q is not a schedule: use five cron fields, or a word such as @daily", every)
 	}
 
 	// As in crontab(5), a day and a weekday are alternatives.
 	const plain = cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor | cron.DowOrDom
 	if s, err = cron.MustNewParser(plain).Parse("TZ=UTC " + every); err == nil {
-		return s, false, nil
+		return s, nil
 	}
 
 	if fields := strings.Fields(every); len(fields) == cronFields {
@@ -36,11 +35,11 @@ func parseCron(every string) (s cron.Schedule, extended bool, err error) {
 		}
 		fields[weekdayField] = strings.Join(weekdays, ",")
 		if s, err = cron.MustNewParser(plain | cron.Extended).Parse("TZ=UTC " + strings.Join(fields, " ")); err == nil {
-			return s, true, nil
+			return s, nil
 		}
 	}
 
-	return nil, false, invalidf("%.40q is not a schedule: use five cron fields (minute, hour, day, month, weekday), such as \"0 2 * * 2#2\" for the second Tuesday or \"0 2 * * 6L\" for the last Saturday, or a word such as @daily", every)
+	return nil, invalidf("%.40q is not a schedule: use five cron fields (minute, hour, day, month, weekday), such as \"0 2 * * 2#2\" for the second Tuesday or \"0 2 * * 6L\" for the last Saturday, or a word such as @daily", every)
 }
 
 // CheckNewCron refuses a schedule that crontab(5) would run on other days than warren does. In
@@ -49,7 +48,7 @@ func parseCron(every string) (s cron.Schedule, extended bool, err error) {
 // such a schedule keep their meaning.
 func CheckNewCron(every string) error {
 	fields := strings.Fields(every)
-	parsed, _, _ := parseCron(every) // ParseSchedule reports what is malformed
+	parsed, _ := parseCron(every) // ParseSchedule reports what is malformed
 	spec, ok := parsed.(*cron.SpecSchedule)
 	if !ok || len(fields) != cronFields {
 		return nil

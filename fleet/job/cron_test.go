@@ -28,8 +28,8 @@ func TestDaysOfTheMonth(t *testing.T) {
 			run = s.Next(run)
 			got = append(got, wallClock(run).Format("Mon 2 Jan"))
 		}
-		if strings.Join(got, ", ") != want || s.Extended() == strings.Contains(every, "/") {
-			t.Errorf("%q: %q, extended %t; want %s", every, got, s.Extended(), want)
+		if strings.Join(got, ", ") != want {
+			t.Errorf("%q: %q; want %s", every, got, want)
 		}
 	}
 	for _, every := range []string{"0 2 * * 2#0", "0 2 * * 2#6", "0 2 * * 8L", "0 2 * * L", "0 2 * * 1-5L", "0 2 * * #2", "0 2 * * 2#2L", "L 2 * * *", "second Tuesday"} {

@@ -20,7 +20,7 @@ import (
 
 // PasswordsOption, followed by a poller's NodeID, is the name of an option of the SensorSet action.
 // Its value holds the settings that are passwords: a Secrets message, sealed to that poller, in
-// base64. Older pollers refuse the option.
+// base64.
 const PasswordsOption = "passwords."
 
 // hiddenPassword replaces a password in the arguments of SensorSet.

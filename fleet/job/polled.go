@@ -28,7 +28,7 @@ const (
 	SensorForget = "sensor.forget"
 	// VMResize has the option "size" (an instance type), or "cpus" and "memory" (in MiB) or one
 	// of them. Only with "stop" set to "true" may it stop the machine, which it then starts again.
-	// A stop that can destroy something also needs "force", which older pollers refuse.
+	// A stop that can destroy something also needs "force".
 	VMResize = "vm.resize"
 	// VMTag has arguments KEY=VALUE or KEY, and the option "remove" with keys on separate lines.
 	VMTag = "vm.tag"

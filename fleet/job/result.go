@@ -19,7 +19,7 @@ const TimedOut = "timed out"
 const HeldBack = "a crisis holds it back"
 
 // RestartNotice is queued among its results by a machine that starts with unfinished jobs, so that
-// the leading controller asks which jobs it has. It is not a result, so older controllers drop it.
+// the leading controller asks which jobs it has. It is not a result.
 const RestartNotice = "restarted"
 
 // Over reports whether s is a final state of a run.

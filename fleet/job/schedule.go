@@ -22,8 +22,6 @@ type Schedule struct {
 	every  cron.Schedule
 	window *window
 	zone   string
-
-	extended bool
 }
 
 // ParseSchedule checks s, which may be nil. The zone is looked up by Zone.
@@ -38,7 +36,7 @@ func ParseSchedule(s *jobv1.Schedule) (out Schedule, err error) {
 	}
 
 	if every := s.GetEvery(); every != "" {
-		if out.every, out.extended, err = parseCron(every); err != nil {
+		if out.every, err = parseCron(every); err != nil {
 			return out, err
 		}
 	}
@@ -104,9 +102,6 @@ func wallClock(minute uint64) time.Time {
 
 // Recurs reports whether the job is recurring, and so has numbered runs.
 func (s Schedule) Recurs() bool { return s.every != nil }
-
-// Extended reports whether the cron expression has #, L or W, which older members cannot read.
-func (s Schedule) Extended() bool { return s.extended }
 
 // Next returns the number of a recurring job's first run after a minute, or 0 if there is none.
 func (s Schedule) Next(after uint64) uint64 {

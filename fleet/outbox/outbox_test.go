@@ -27,7 +27,6 @@ const day = 24 * time.Hour
 type fakeController struct {
 	before func(context.Context, *fleetv1.Batch) error // fails a call
 	flaky  bool                                        // loses every fifth answer
-	older  bool                                        // ignores Batch.after
 
 	mu    sync.Mutex
 	calls int
@@ -54,8 +53,8 @@ func (c *fakeController) Deliver(ctx context.Context, b *fleetv1.Batch) (*fleetv
 			last = s.sequence
 		}
 	}
-	if !c.older && b.After != nil && b.GetAfter() != last {
-		return &fleetv1.Receipt{Sequence: last, ChecksAfter: true}, nil
+	if b.After != nil && b.GetAfter() != last {
+		return &fleetv1.Receipt{Sequence: last}, nil
 	}
 	for _, e := range b.GetEntries() {
 		if e.GetSequence() > last {
@@ -69,7 +68,7 @@ func (c *fakeController) Deliver(ctx context.Context, b *fleetv1.Batch) (*fleetv
 			return nil, errors.New("connection reset")
 		}
 	}
-	return &fleetv1.Receipt{Sequence: last, ChecksAfter: !c.older}, nil
+	return &fleetv1.Receipt{Sequence: last}, nil
 }
 
 func (c *fakeController) want(t *testing.T, want ...string) {
@@ -303,20 +302,18 @@ func TestFolderRestoredFromCopy(t *testing.T) {
 }
 
 func TestControllerThatLostEntriesIsRefilled(t *testing.T) {
-	for _, older := range []bool{false, true} {
-		onMachine(t, func(t *testing.T, m *machine) {
-			c := &fakeController{older: older}
-			crash := func() { c.mu.Lock(); c.held = c.held[:1]; c.mu.Unlock() }
-			defer m.connect(c)()
-			m.put("a", "b")
-			crash()
-			m.put("c")
-			c.want(t, "a", "b", "c")
-			crash()
-			time.Sleep(2 * recheck)
-			c.want(t, "a", "b", "c")
-		})
-	}
+	onMachine(t, func(t *testing.T, m *machine) {
+		c := &fakeController{}
+		crash := func() { c.mu.Lock(); c.held = c.held[:1]; c.mu.Unlock() }
+		defer m.connect(c)()
+		m.put("a", "b")
+		crash()
+		m.put("c")
+		c.want(t, "a", "b", "c")
+		crash()
+		time.Sleep(2 * recheck)
+		c.want(t, "a", "b", "c")
+	})
 }
 
 func TestAReadingTakesOneCall(t *testing.T) {

@@ -84,7 +84,7 @@ func TestIdleMachineSendsUnder2kBAMinute(t *testing.T) {
 		must(t, o.Put(fleet.Samples, []byte(body)))
 		for _, l := range o.lanes {
 			if l.name == fleet.Samples || minute%int(recheck/time.Minute) == 0 {
-				delivery := &feed{lane: l, to: client} // it asks first, as it does with an older controller
+				delivery := &feed{lane: l, to: client} // it asks first, as it does after a failure
 				_, err := delivery.sendNext(t.Context())
 				must(t, err)
 			}

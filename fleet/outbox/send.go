@@ -91,17 +91,15 @@ func (l *lane) send(ctx context.Context, to fleetv1connect.DeliveryServiceClient
 type feed struct {
 	*lane
 	to fleetv1connect.DeliveryServiceClient
-	// last is the receipt of the last call, or nil if that has failed. It came at lastAt.
-	last   *fleetv1.Receipt
-	lastAt time.Time
+	// last is the receipt of the last call, or nil if that has failed.
+	last *fleetv1.Receipt
 }
 
 // sendNext sends the first batch that the controller lacks. A controller that has lost entries in a
 // crash would take the next one for the end of a gap, and its receipt would hide the loss. So the
 // sender asks first, or has the controller check its last receipt.
 func (f *feed) sendNext(ctx context.Context) (more bool, err error) {
-	// After a long time the controller may have been replaced by an older release.
-	if f.last.GetChecksAfter() && time.Since(f.lastAt) < recheck {
+	if f.last != nil {
 		had := f.last.GetSequence()
 		if entries, more, _ := f.after(had); len(entries) > 0 { // reading fails again below
 			has, err := f.deliver(ctx, &fleetv1.Batch{Entries: entries, After: &had})
@@ -148,7 +146,6 @@ func (f *feed) deliver(ctx context.Context, batch *fleetv1.Batch) (uint64, error
 	}
 
 	f.last = receipt
-	f.lastAt = time.Now()
 	return receipt.GetSequence(), nil
 }
 

@@ -3,14 +3,7 @@ package patch
 import (
 	"slices"
 	"strings"
-
-	jobv1 "warren/api/warren/job/v1"
 )
-
-// UpdatesPrograms reports whether an action is patch.apply with the option programs.
-func UpdatesPrograms(a *jobv1.Action) bool {
-	return a.GetName() == Apply && a.GetOptions()["programs"] == "true"
-}
 
 // namesManager reports whether a package is written as choco:NAME or winget:ID.
 func namesManager(p spec) bool {

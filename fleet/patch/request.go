@@ -185,7 +185,7 @@ func parseOptions(a *jobv1.Action, known ...string) (request, error) {
 			}
 			r.security = a.GetOptions()["security"] == "true"
 			r.removeOldKernels = a.GetOptions()["remove-old-kernels"] == "true"
-			r.updatePrograms = UpdatesPrograms(a)
+			r.updatePrograms = a.GetOptions()["programs"] == "true"
 		case "reboot":
 			if r.reboot = value == "auto"; !r.reboot && value != "never" {
 				return r, fmt.Errorf("reboot is auto or never, not %.40q", value)

@@ -32,7 +32,7 @@ func SecurityDoubt(u *fleetv1.Updates, now time.Time) string {
 	if old := OldLists(u, now); old != "" || !u.GetSecurityUnknown() {
 		return old
 	}
-	// Older machines give no reason, and older controllers drop it.
+	// An inventory that an earlier release has stored has no reason.
 	if u.GetPending() == 0 {
 		return cmp.Or(u.GetSecurityReason(), "warren on the machine or on the controllers is too old to say whether security updates are pending")
 	}

@@ -134,11 +134,6 @@ func (f *File) Items() []*fleetv1.ReceiversItem {
 	return out
 }
 
-// HasKey reports whether a receiver has a key. Older controllers refuse those that they do not know.
-func (f *File) HasKey(key string) bool {
-	return slices.ContainsFunc(list(get(f.root, Receivers)), func(n *yaml.Node) bool { return find(n, key) >= 0 })
-}
-
 // isBloated reports whether aliases make the file far larger than a text can be. Controllers read the
 // files of managers, which must not keep them busy.
 func (f *File) isBloated() bool {

@@ -36,9 +36,6 @@ func TestAReceiverKeepsItsStartUnlessItGetsMoreTickets(t *testing.T) {
 		if got := f.Items()[1].GetFields()[TicketsSince]; got != want {
 			t.Errorf("%s: got %q, want %q", file, got, want)
 		}
-		if got := f.HasTicketMessages(); got != (want != "") {
-			t.Errorf("%s: needs new controllers is %v", file, got)
-		}
 	}
 }
 

@@ -16,14 +16,6 @@ func sendsTicketsToPeople(receiver *yaml.Node) bool {
 	return get(receiver, "tickets") != nil && get(receiver, "webhook") == nil
 }
 
-// HasTicketMessages reports whether the file sends tickets to mail or chat, or says more about the
-// mail to requesters. Older controllers refuse such a file.
-func (f *File) HasTicketMessages() bool {
-	smtp := get(f.root, "smtp")
-	hasMailSettings := get(smtp, "reply_to") != nil || get(smtp, "footer") != nil
-	return hasMailSettings || slices.ContainsFunc(list(get(f.root, Receivers)), sendsTicketsToPeople)
-}
-
 // DateTickets sets TicketsSince, whatever the file had there. A receiver keeps the time that it has in
 // the file in force, unless it now gets the tickets of more customers. The others start now.
 func (f *File) DateTickets(inForce *File, now time.Time) {

@@ -14,9 +14,9 @@ import (
 // Name is the action's name. Its argument is the version, and each option a package:
 // "amd64.deb" is "SHA256:SIZE". "downgrade" is "true" where an older version is meant.
 //
-// The zip for Windows is "windowsamd64.tar". Older members fail a job that has a format
-// which they do not know, but pass over a package for another architecture. For the same reason
-// a small package is "smallamd64.deb".
+// The zip for Windows is "windowsamd64.tar". A member fails a job that has a format which it
+// does not know, but passes over a package for another architecture. For the same reason a small
+// package is "smallamd64.deb". 069cf475 asks for these spellings.
 const Name = "warren.update"
 
 const (

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
@@ -186,9 +185,5 @@ func (r controllerSweepService) Kept(ctx context.Context, req *agentlessv1.KeptR
 	}
 	remote, hangUp := client.PeerService(func(ctx context.Context) (net.Conn, error) { return r.peers.Dial(ctx, poller) }, agentlessv1connect.NewSweepServiceClient)
 	defer hangUp()
-	kept, err := remote.Kept(ctx, req)
-	if connect.CodeOf(err) == connect.CodeUnimplemented { // an older member has swept nothing
-		return &agentlessv1.KeptSweep{}, nil
-	}
-	return kept, err
+	return remote.Kept(ctx, req)
 }

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"connectrpc.com/connect/v2"
-
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	"warren/feature/agentless/signed"
@@ -16,9 +14,6 @@ import (
 	"warren/node/peertls"
 	"warren/node/records"
 )
-
-// tooOld is why a member that does not know the pollers' routes cannot poll.
-const tooOld = "its version of warren is too old, and has to be upgraded"
 
 func cannotPoll(name, why string) error {
 	return fault.New(fault.Unavailable, "%s cannot poll: %s", name, why).Try("another poller, with --poller")
@@ -47,11 +42,7 @@ func (s relayService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceReq
 	}
 	remote, hangUp := client.PeerService(s.peerPort(id), agentlessv1connect.NewRelayServiceClient)
 	defer hangUp()
-	poll, err := remote.PollOnce(ctx, req)
-	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		return nil, cannotPoll(poller.Name, tooOld)
-	}
-	return poll, err
+	return remote.PollOnce(ctx, req)
 }
 
 // nudge asks a member to follow the controllers. It returns why the member cannot poll, or "" if it
@@ -65,14 +56,12 @@ func (p *Poller) nudge(ctx context.Context, id identity.NodeID) string {
 		defer hangUp()
 		member = remote
 	}
-	res, err := member.Nudge(ctx, &agentlessv1.NudgeRequest{})
+	res, _ := member.Nudge(ctx, &agentlessv1.NudgeRequest{}) // after an error, there is no reason
 	why := res.GetUnable()
-	switch {
-	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		why = tooOld
-	case why == "":
+	if why == "" {
 		return ""
-	case !identity.ValidText(why, 200):
+	}
+	if !identity.ValidText(why, 200) {
 		why = "it gives no readable reason"
 	}
 	d, _ := p.machine.Trust().Device(id)

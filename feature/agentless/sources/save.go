@@ -39,9 +39,6 @@ func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agen
 		return nil, err
 	}
 	draft, err := s.buildSource(ctx, req)
-	if err == nil {
-		err = s.checkControllers(ctx, draft)
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
@@ -67,7 +66,7 @@ func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
 		return nil, err
 	}
 	res, err := c.Statuses(ctx, &agentlessv1.StatusesRequest{Name: name})
-	if err != nil && connect.CodeOf(err) != connect.CodeUnimplemented { // an older controller has no sources
+	if err != nil {
 		return nil, err
 	}
 	log := s.view.Now().Log

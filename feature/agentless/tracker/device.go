@@ -213,7 +213,7 @@ func (t *Tracker) judge(d *device, roster *fleet.Roster, now time.Time) verdict 
 		t.rebuildBy(overdueAt)
 		return unknown(false, "waiting for a poll by %s", pollerNames)
 	case d.newest.time.IsZero():
-		return unknown(true, "no poll has been reported by %s, which may run an older version of warren", pollerNames)
+		return unknown(true, "no poll has been reported by %s", pollerNames)
 	}
 	return unknown(true, "the last poll is too old: nothing has come from %s since %s", pollerNames, d.newest.time.UTC().Format("2006-01-02 15:04 MST"))
 }

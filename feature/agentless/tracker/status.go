@@ -15,7 +15,7 @@ type statusService struct{ *Tracker }
 // Statuses implements StatusService.
 func (s statusService) Statuses(ctx context.Context, req *agentlessv1.StatusesRequest) (_ *agentlessv1.StatusesResponse, err error) {
 	scope := scopeOf(ctx, s.controller.Roster())
-	out := &agentlessv1.StatusesResponse{Many: true} // this controller supports device sets
+	out := &agentlessv1.StatusesResponse{Many: true} // 069cf475 asks for it before it saves a source with a device set
 	var versions []*document.Version
 	s.mu.Lock()
 	for _, d := range s.ordered {

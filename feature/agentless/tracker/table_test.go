@@ -56,7 +56,7 @@ func TestWithoutAPollerADeviceIsUnknownAndSaysWhy(t *testing.T) {
 		w.is("windows", "unknown : desk does not run Linux (unpolled)")
 		w.is("silent", "unknown : waiting for a poll by gw2")
 		w.wait(4 * time.Minute)
-		w.is("silent", "unknown : no poll has been reported by gw2, which may run an older version of warren (unpolled)")
+		w.is("silent", "unknown : no poll has been reported by gw2 (unpolled)")
 		w.start()
 		w.is("switch", "unknown : waiting for a poll by gw1, gw2")
 		w.full = true

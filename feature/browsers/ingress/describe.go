@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect/v2"
-
 	browserv1 "warren/api/warren/browser/v1"
 	"warren/api/warren/browser/v1/browserv1connect"
 	"warren/consensus/trust"
@@ -40,8 +38,6 @@ func (r *Router) Ask(ctx context.Context, ingress trust.Device) (*browserv1.Desc
 	defer done()
 	answer, err := service.Describe(ctx, &browserv1.DescribeRequest{})
 	switch {
-	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		return nil, fault.New(fault.Conflict, "%s runs a version of warren that cannot be an ingress", ingress.Name).Try("upgrade it")
 	case err != nil:
 		return nil, err
 	case !wellFormed(answer):

@@ -5,8 +5,6 @@ import (
 	"net"
 	"strconv"
 
-	"connectrpc.com/connect/v2"
-
 	browserv1 "warren/api/warren/browser/v1"
 	"warren/consensus/trust"
 	"warren/feature/browsers/turnserver"
@@ -50,10 +48,7 @@ func (r *Router) HoldRoomAt(ctx context.Context, ingress trust.Device, request *
 	service, done := r.serviceOf(ingress)
 	defer done()
 	answer, err := service.HoldRoom(ctx, request)
-	switch {
-	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		return nil, fault.New(fault.Conflict, "the ingress %s runs a version of warren without TURN", ingress.Name).Try("upgrade it")
-	case err != nil && ctx.Err() != nil:
+	if err != nil && ctx.Err() != nil {
 		return nil, fault.New(fault.Unavailable, "the ingress %s does not answer", ingress.Name).Try("warren ping %s", ingress.Name)
 	}
 	return answer, err

@@ -165,9 +165,9 @@ func (a *admin) planRevocations(members []trust.Device, p *plan) (targets revoca
 	return targets
 }
 
-// revoke proposes revocations to the controllers in batches. If they take no batch, because they are
-// down or too old, it falls back to revokeOneByOne. recorded reports whether the controllers have all
-// the revocations.
+// revoke proposes revocations to the controllers in batches. If they take no batch, as when they are
+// down, it falls back to revokeOneByOne. recorded reports whether the controllers have all the
+// revocations.
 func (a *admin) revoke(ctx context.Context, targets revocations, reason string) (recorded bool, _ error) {
 	statements, err := a.signRevocations(targets, reason)
 	if err != nil {

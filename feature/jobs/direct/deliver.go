@@ -76,9 +76,9 @@ func (d *delivery) result(ctx context.Context) *jobv1.Result {
 			return r
 		case ctx.Err() != nil:
 			return d.unknown(context.Cause(ctx))
-		case connect.CodeOf(err) == connect.CodeUnimplemented:
+		case connect.CodeOf(err) == connect.CodeUnimplemented: // it counts as unavailable, but has run nothing
 			return outcome(jobv1.State_STATE_FAILED,
-				fault.New(fault.Unavailable, "it runs an older version of warren, which has no jobs").Try("upgrade warren on %s", d.machine.Name))
+				fault.New(fault.Unavailable, "it does not serve the call for this job").Try("upgrade warren on %s", d.machine.Name))
 		case d.sent.IsZero():
 			return unreached(d.machine, err)
 		case !client.Interrupted(err):

@@ -83,7 +83,7 @@ func (r *restore) run(ctx context.Context) error {
 func (r *restore) keepsExisting() bool { return r.incomplete && !r.permit.GetKeepGoing() }
 
 // sendOutcome ends the stream of a restore that has run. One with failures ends with an error and not
-// with a state, since older callers take every state for success.
+// with a state, since the caller takes every state for success.
 func (r *restore) sendOutcome() error {
 	outcome := &snapshotv1.Progress{
 		Files: r.report.Files, Bytes: r.report.Bytes, TotalBytes: r.fetched.TotalBytes, Skipped: r.report.Skipped,

@@ -6,8 +6,6 @@ import (
 	"crypto/ed25519"
 	"slices"
 
-	"connectrpc.com/connect/v2"
-
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/consensus/trust"
 	"warren/mesh/identity"
@@ -99,8 +97,5 @@ func (s Service) deleteRepository(ctx context.Context, key ed25519.PrivateKey, r
 	}
 
 	_, err = store.Delete(ctx, permit)
-	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		return fault.New(fault.Conflict, "%s runs a version of warren that cannot delete backups", row.GetStoreDevice()).Try("warren update %s", row.GetStoreDevice())
-	}
 	return err
 }

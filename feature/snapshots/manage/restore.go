@@ -150,7 +150,7 @@ func noteOnPartial(backup *snapshotv1.Backup) string {
 func (s Service) followRestore(ctx context.Context, target trust.Device, permit *warrenv1.Statement, send func(*snapshotv1.Progress)) error {
 	from, err := rpc.Open(s.AgentClient(target.ID).Restore(ctx, permit))
 	if err != nil {
-		return explainOldVersion(err, target.Name)
+		return err
 	}
 
 	var outcome *snapshotv1.Progress

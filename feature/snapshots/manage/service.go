@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect/v2"
 	"golang.org/x/sync/errgroup"
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
@@ -191,13 +190,4 @@ func (s Service) routeToStore(ctx context.Context, storeNode string) (_ rpc.HTTP
 func (s Service) storeClient(ctx context.Context, storeNode string) (snapshotv1connect.StoreServiceClient, error) {
 	httpClient, baseURL, err := s.routeToStore(ctx, storeNode)
 	return snapshotv1connect.NewStoreServiceClient(rpc.Client(httpClient, baseURL, client.Options()...)), err
-}
-
-// explainOldVersion replaces the error of a member whose version of warren has no backups by one that
-// says so. It returns any other error as it is.
-func explainOldVersion(err error, machineName string) error {
-	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		return fault.New(fault.Conflict, "%s runs a version of warren without backups", machineName).Try("warren update %s", machineName)
-	}
-	return err
 }

@@ -109,7 +109,7 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 		return nil, err
 	}
 	draft.Revision = nil
-	draft.Inheritances = nil // an older store refuses a permit that has them
+	draft.Inheritances = nil // they are taken from the old document below
 	storeMachine, err := s.Host.Devices.Live(draft.GetNode())
 	if err != nil {
 		return nil, err
@@ -147,7 +147,7 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 		_, err = storeClient.Prepare(ctx, permit)
 	}
 	if err != nil {
-		return nil, explainOldVersion(err, storeMachine.Name)
+		return nil, err
 	}
 	draft.Inheritances = old.GetInheritances()
 	return draft, s.signDocument(ctx, document.BackupStore, draft.GetName(), revision, draft, storeMachine.Customer)

@@ -83,7 +83,7 @@ func forwardProgress(from *rpc.Stream[snapshotv1.Progress], machineName string, 
 		}
 	}
 	if err := from.Err(); err != nil {
-		return explainOldVersion(err, machineName)
+		return err
 	}
 	return fault.New(fault.Unavailable, "%s has stopped without a result", machineName).Try("again")
 }
@@ -101,7 +101,7 @@ func (s Service) Take(ctx context.Context, req *snapshotv1.ListRequest, stream s
 		}
 		from, err := rpc.Open(s.AgentClient(machine.ID).Take(ctx, permit))
 		if err != nil {
-			return explainOldVersion(err, machine.Name)
+			return err
 		}
 		return forwardProgress(from, machine.Name, func(progress *snapshotv1.Progress) {
 			// restic does not upload data that the repository's index lists, even if that data is damaged.

@@ -9,8 +9,8 @@ import (
 // DamageHint is the advice for backups that cannot be read.
 const DamageHint = `check the store's disk or bucket, then see "A damaged repository" in the manual's page Backups`
 
-// These begin the two errors of a verification that has read all data. Ledgers and older stores tell
-// them from the others only by these words.
+// These begin the two errors of a verification that has read all data. Ledgers tell them
+// from the others only by these words.
 const (
 	NotPruned = "old backups were not removed"
 	NoSample  = "no sample could be compared"

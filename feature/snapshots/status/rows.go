@@ -234,7 +234,7 @@ func (f rowFacts) stateAndReason(now time.Time) (state, reason string) {
 		}
 		return member.Unverified, reason
 	case f.row.GetLastBackup() == 0 && f.machine == nil:
-		return member.Never, "the machine has not confirmed the plan: it may be off, or run an older version of warren"
+		return member.Never, "the machine has not confirmed the plan: it may be off"
 	case f.row.GetLastBackup() == 0:
 		return member.Never, ""
 	case late:

@@ -88,7 +88,7 @@ func (s *session) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if err != nil {
 		s.fail(w, err)
-		// A target of an older version does not say what it could not read.
+		// The target may end without saying what it could not read.
 		if s.rights == reading && (errors.Is(err, fs.ErrNotExist) || restic.Refusal(w.Header()) != nil) {
 			s.noteUnreadable(r.Context(), err)
 		}

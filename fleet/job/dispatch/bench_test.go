@@ -62,7 +62,7 @@ func BenchmarkStandingJob(b *testing.B) {
 		client := jobv1connect.NewJobStoreServiceClient(rpc.Client(handler(func(*http.Request) http.Handler { return h }), "http://controller"))
 		b.Run(fmt.Sprint("get/", n), func(b *testing.B) {
 			for b.Loop() {
-				got, err := client.Get(b.Context(), &jobv1.GetJobRequest{Job: j.ID.String(), Limit: 100, ManyDevices: true})
+				got, err := client.Get(b.Context(), &jobv1.GetJobRequest{Job: j.ID.String(), Limit: 100})
 				must(err)
 				if int(got.GetMore()) != n-100 {
 					b.Fatalf("%d more", got.GetMore())
@@ -71,13 +71,13 @@ func BenchmarkStandingJob(b *testing.B) {
 		})
 		b.Run(fmt.Sprint("list/", n), func(b *testing.B) {
 			for b.Loop() {
-				_, err := client.List(b.Context(), &jobv1.ListJobsRequest{ManyDevices: true})
+				_, err := client.List(b.Context(), &jobv1.ListJobsRequest{})
 				must(err)
 			}
 		})
 		b.Run(fmt.Sprint("list-of-a-sensor/", n), func(b *testing.B) {
 			for b.Loop() {
-				_, err := client.List(b.Context(), &jobv1.ListJobsRequest{Device: all[7].GetDevice(), ManyDevices: true})
+				_, err := client.List(b.Context(), &jobv1.ListJobsRequest{Device: all[7].GetDevice()})
 				must(err)
 			}
 		})

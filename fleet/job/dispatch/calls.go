@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -272,9 +271,9 @@ func (l *leader) finishBatch(batch []*call, now time.Time) {
 		mem = &jobMemory{}
 	}
 
-	// A refusal, and an older version's lack of the RPC, count as responses.
+	// A refusal counts as a response.
 	var refused *RefusedError
-	noResponse := first.err != nil && !errors.As(first.err, &refused) && !errors.Is(first.err, ErrOlder)
+	noResponse := first.err != nil && !errors.As(first.err, &refused)
 	for _, c := range batch {
 		if c.isStatusQuery {
 			setInMap(&mem.queried, c.priorResult, true)
@@ -352,11 +351,6 @@ func (l *leader) recordSubmission(c *call, refused *RefusedError, mem *jobMemory
 	case refused != nil:
 		result = &jobv1.Result{State: jobv1.State_STATE_DENIED, Reason: refused.Reason, Hint: refused.Hint}
 		finding = jobv1.Finding_FINDING_REFUSED
-	case c.err != nil: // ErrOlder, the only other error that is a response
-		result = &jobv1.Result{State: jobv1.State_STATE_FAILED, Reason: ErrOlder.Error(), Hint: "upgrade warren on that machine"}
-		finding = jobv1.Finding_FINDING_OLDER
-	case c.stored.Schedule.Extended() && strings.Contains(result.GetReason(), "is not a schedule"): // the message of older versions
-		result.Reason = OlderSchedule
 	}
 
 	wasNotAccepted := c.err != nil || result.GetState() > jobv1.State_STATE_FAILED // such as denied or skipped

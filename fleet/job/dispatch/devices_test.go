@@ -2,7 +2,6 @@ package dispatch_test
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -47,13 +46,10 @@ func TestThousandsOfSensorsTakeFewCalls(t *testing.T) {
 		if calls := m.calls.Load(); calls > int64(n/job.MaxRuns+2) {
 			t.Errorf("%d calls", calls)
 		}
-		got, err := m.ask("ann").Get(t.Context(), &jobv1.GetJobRequest{Job: j.ID.String(), Limit: 5, ManyDevices: true})
+		got, err := m.ask("ann").Get(t.Context(), &jobv1.GetJobRequest{Job: j.ID.String(), Limit: 5})
 		m.must(err)
 		if len(got.GetResults()) != 5 || int(got.GetMore()) != n-5 || len(got.GetJobs()[0].GetSigned().GetPacked()) > 0 {
 			t.Errorf("with a limit: %d results and %d more", len(got.GetResults()), got.GetMore())
-		}
-		if _, err := m.ask("ann").Get(t.Context(), &jobv1.GetJobRequest{Job: j.ID.String()}); err == nil || !strings.Contains(err.Error(), "your version") {
-			t.Errorf("an older technician is told: %v", err)
 		}
 	})
 }
@@ -129,15 +125,10 @@ func TestAStandingJobReachesEachSensorOnceWhoeverPolls(t *testing.T) {
 		m.want(j, "ACTIVE map[done:6]")
 		m.wantStarts(j, 4, 2)
 
-		one, err := m.ask("ann").List(t.Context(), &jobv1.ListJobsRequest{Device: m.sensors[0].GetDevice(), ManyDevices: true})
+		one, err := m.ask("ann").List(t.Context(), &jobv1.ListJobsRequest{Device: m.sensors[0].GetDevice()})
 		m.must(err)
 		if len(one.GetResults()) != 1 {
 			t.Errorf("the jobs of a sensor: %v", one)
-		}
-		older, err := m.ask("ann").List(t.Context(), &jobv1.ListJobsRequest{})
-		m.must(err)
-		if len(older.GetJobs()) > 0 || !strings.Contains(older.GetWarning(), "cannot read its scope") {
-			t.Errorf("an older technician gets %v", older)
 		}
 	})
 }

@@ -284,19 +284,19 @@ func TestSecondSigner(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	play(t, 3, func(m *mesh) {
-		m.machines[0].older = true
+		m.machines[0].refusesCalls = true
 		m.machines[1].lag = 1
 		m.machines[2].lag = 1000
 		once := m.create(nil, nil)
 		standing, forbidden := m.create(nil, &jobv1.Scope{All: true}), m.store(m.draft(nil, nil), "bob")
 		m.wait(time.Hour)
-		m.want(once, "FAILED map[denied:1 done:1 failed:1]")
+		m.want(once, "FAILED map[denied:2 done:1]")
 		m.want(forbidden, "FAILED map[denied:3]")
-		if n := m.calls.Load(); n > 30 {
+		if n := m.calls.Load(); n > 40 { // two machines are asked again while they may lack the policy
 			t.Errorf("%d calls", n)
 		}
 		for _, one := range m.machines {
-			one.with(func() { one.older, one.lag = false, 0 })
+			one.with(func() { one.refusesCalls, one.lag = false, 0 })
 			one.connect()
 		}
 		m.wait(time.Minute)

@@ -71,8 +71,8 @@ type Members struct {
 	IgnoresKeys func(identity.NodeID) bool
 }
 
-// Machines calls the RunnerService of machines. After an error other than ErrUnreached, ErrOlder
-// or a RefusedError, the machine may or may not have acted.
+// Machines calls the RunnerService of machines. After an error other than ErrUnreached or a
+// RefusedError, the machine may or may not have acted.
 type Machines interface {
 	// Submit hands over a run and returns its state, without waiting for its end.
 	Submit(context.Context, identity.NodeID, *jobv1.SubmitRequest) (*jobv1.Result, error)
@@ -82,18 +82,11 @@ type Machines interface {
 	// Withdraw takes at least one ID.
 	Withdraw(context.Context, identity.NodeID, ...job.ID) error
 	// ListHeld returns all stored jobs that the machine holds; the caller may modify the response.
-	// It returns ErrOlder if the machine lacks this call, even though it may be able to run jobs.
 	ListHeld(context.Context, identity.NodeID) (*jobv1.HeldJobs, error)
 }
 
-// Errors of Machines, after which the machine has done nothing.
-var (
-	ErrUnreached = errors.New("the machine cannot take the call now")
-	ErrOlder     = errors.New("its version of warren runs no jobs")
-)
-
-// OlderSchedule is the reason shown for a machine that cannot read an extended schedule.
-const OlderSchedule = "its version of warren is older, and cannot read a schedule with #, L or W"
+// ErrUnreached is an error of Machines, after which the machine has done nothing.
+var ErrUnreached = errors.New("the machine cannot take the call now")
 
 // RefusedError means that a machine has received a call and refused it.
 type RefusedError struct{ Reason, Hint string }

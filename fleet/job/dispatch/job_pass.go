@@ -438,6 +438,7 @@ func (p jobPass) shouldRetry(t target) bool {
 	if e == nil || !t.wanted || t.crisisUntil != 0 {
 		return false
 	}
+	// Only results that an earlier release has stored have FINDING_OLDER.
 	wasAccepted := e.State <= jobv1.State_STATE_FAILED && e.Finding != jobv1.Finding_FINDING_OLDER
 	if wasAccepted {
 		return false

@@ -7,7 +7,6 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
-	"warren/fleet/job/dispatch"
 )
 
 func daily() *jobv1.Terms { return &jobv1.Terms{Schedule: &jobv1.Schedule{Every: "@daily"}} }
@@ -103,31 +102,5 @@ func TestGatewaysAndControllersGoLast(t *testing.T) {
 			m.wait(10 * time.Minute)
 		}
 		m.want(j, "DONE map[done:4]")
-	})
-}
-
-func TestOlderMembersAndAnExtendedSchedule(t *testing.T) {
-	play(t, 2, func(m *mesh) {
-		older := m.machines[0]
-		older.plainCron = true
-		j := m.create(&jobv1.Terms{Schedule: &jobv1.Schedule{Every: "0 2 * * 2#2"}}, nil)
-		m.wait(time.Minute)
-		m.want(j, "ACTIVE map[denied:1 scheduled:1]")
-		r, err := m.ask("owner").Get(t.Context(), &jobv1.GetJobRequest{Job: j.ID.Short(), Device: older.id.String()})
-		m.must(err)
-		if r.GetResults()[0].GetReason() != dispatch.OlderSchedule {
-			t.Errorf("%v", r.GetResults())
-		}
-		for _, reads := range []bool{true, false} {
-			r, err := m.ask("owner").List(t.Context(), &jobv1.ListJobsRequest{ExtendedSchedules: reads})
-			m.must(err)
-			if (len(r.GetJobs()) == 1) != reads || (r.GetWarning() == "") != reads {
-				t.Errorf("a node that reads it (%t) gets %v", reads, r)
-			}
-		}
-		older.with(func() { older.plainCron = false })
-		older.connect()
-		m.wait(time.Minute)
-		m.want(j, "ACTIVE map[scheduled:2]")
 	})
 }

@@ -73,7 +73,7 @@ type storedJob struct {
 	undoAfter time.Duration
 	// agentlessWork is set if the job has a scope of devices without an agent. Such work is small.
 	agentlessWork *jobv1.Work
-	// packed is true if the targets are compressed, so that older members cannot read them.
+	// packed is true if the targets are compressed.
 	packed      bool
 	statusCache atomic.Pointer[cachedStatus]
 	zone        *time.Location

@@ -81,8 +81,8 @@ func findHeldRun(runs []*results.Entry) (key results.Key, result *results.Entry,
 }
 
 // ranAfter reports whether run is a recurring run or a check that the machine reported after the
-// entry of the job's hand-over, which may be nil. An older machine shows in no other way that it
-// holds a job.
+// entry of the job's hand-over, which may be nil. Between surveys, a machine shows in no other way
+// that it holds a job.
 func ranAfter(run, handOver *results.Entry) bool {
 	isRecurring := run.Run != 0 && run.Alert == ""
 	// A result with a finding is the leader's conclusion, not the machine's report.

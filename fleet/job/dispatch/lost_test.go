@@ -43,15 +43,15 @@ func (m *mesh) wantWarning(who, want string) {
 
 func TestRestoreWithdrawsLaterJobs(t *testing.T) {
 	play(t, 2, func(m *mesh) {
-		older := m.machines[1]
-		older.with(func() { older.cannotList = true })
+		unsurveyed := m.machines[1]
+		unsurveyed.with(func() { unsurveyed.cannotList = true })
 		kept := m.create(daily(), nil)
 		restore := m.backUp()
 		terms := daily()
 		terms.Name = "tidy"
 		lost := m.create(terms, nil)
 		m.wait(time.Minute)
-		older.runByItself(lost)
+		unsurveyed.runByItself(lost)
 
 		restore()
 		m.wantGone(lost)
@@ -127,13 +127,13 @@ func TestRestoreRevivesNoEndedJob(t *testing.T) {
 	}
 }
 
-func TestRestoreShowsWhatOlderMachinesHaveCancelled(t *testing.T) {
+func TestRestoreShowsWhatUnsurveyedMachinesHaveCancelled(t *testing.T) {
 	play(t, 1, func(m *mesh) {
-		older := m.machines[0]
-		older.with(func() { older.cannotList = true })
+		unsurveyed := m.machines[0]
+		unsurveyed.with(func() { unsurveyed.cannotList = true })
 		j := m.create(daily(), nil)
 		m.wait(time.Minute)
-		older.runByItself(j)
+		unsurveyed.runByItself(j)
 		restore := m.backUp()
 		m.cancel(j)
 		m.wait(time.Minute)

@@ -38,10 +38,9 @@ type machine struct {
 	since   time.Time
 	// takes is how long a run lasts. The others say how the machine misbehaves; lose is
 	// how many answers get lost, and lag how many jobs it refuses first.
-	takes        time.Duration
-	fails, older bool
-	lose, lag    int
-	plainCron    bool // it refuses #, L and W in the words of the versions before them
+	takes               time.Duration
+	fails, refusesCalls bool
+	lose, lag           int
 	// connects is how long it takes to connect to it. With hangs, it then reads no request.
 	connects time.Duration
 	hangs    bool
@@ -53,7 +52,7 @@ type machine struct {
 	// headers are those of the standing jobs, and endedBy has what it shows of ended versions.
 	headers map[job.ID]job.Header
 	endedBy map[job.ID]*warrenv1.Statement
-	// surveys counts the calls of ListHeld, which it lacks with cannotList.
+	// surveys counts the calls of ListHeld, which it refuses with cannotList.
 	surveys                          int
 	cannotList, refusesCancellations bool
 	outbox                           []*fleetv1.Entry
@@ -224,8 +223,6 @@ func (m *machine) submit(req *jobv1.SubmitRequest, j job.Accepted, err error) *j
 	case m.lag > 0:
 		m.lag--
 		return &jobv1.Result{State: jobv1.State_STATE_DENIED}
-	case m.plainCron && j.Schedule.Extended():
-		return &jobv1.Result{State: jobv1.State_STATE_DENIED, Reason: `"0 2 * * 2#2" is not a schedule: use five cron fields`}
 	case m.cancelled[j.ID] >= j.GetVersion():
 		return &jobv1.Result{State: jobv1.State_STATE_CANCELLED}
 	case m.headers[j.ID].GetVersion() > j.GetVersion():
@@ -312,8 +309,8 @@ func (n network) call(ctx context.Context, id identity.NodeID, do func(*machine)
 		switch {
 		case err != nil || m.offline:
 			err = dispatch.ErrUnreached
-		case m.older:
-			err = dispatch.ErrOlder
+		case m.refusesCalls:
+			err = &dispatch.RefusedError{Reason: "no"}
 		default:
 			do(m)
 			if m.lose > 0 {
@@ -388,8 +385,8 @@ func (n network) ListHeld(_ context.Context, id identity.NodeID) (*jobv1.HeldJob
 	switch {
 	case m.offline:
 		return nil, dispatch.ErrUnreached
-	case m.older || m.cannotList:
-		return nil, dispatch.ErrOlder
+	case m.refusesCalls || m.cannotList:
+		return nil, &dispatch.RefusedError{Reason: "no"}
 	}
 
 	held := &jobv1.HeldJobs{}

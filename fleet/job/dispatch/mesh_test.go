@@ -351,7 +351,7 @@ func (m *mesh) ask(who string) jobv1connect.JobStoreServiceClient {
 
 func (m *mesh) get(j *job.Job) *jobv1.StoredJobs {
 	m.t.Helper()
-	r, err := m.ask("owner").Get(m.t.Context(), &jobv1.GetJobRequest{Job: j.ID.String(), Output: true, ManyDevices: true})
+	r, err := m.ask("owner").Get(m.t.Context(), &jobv1.GetJobRequest{Job: j.ID.String(), Output: true})
 	m.must(err)
 	return r
 }

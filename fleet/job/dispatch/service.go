@@ -57,7 +57,9 @@ type query struct {
 }
 
 func (s Service) newQuery(ctx context.Context, device string) (*query, error) {
-	q := &query{Dispatcher: s.Dispatcher, now: time.Now(), response: &jobv1.StoredJobs{ExtendedSchedules: true, ManyDevices: true, WithCustomers: true}, outputBudget: maxOutput}
+	// 069cf475 asks for these fields, and takes a controller without them for too old.
+	response := &jobv1.StoredJobs{ExtendedSchedules: true, ManyDevices: true, WithCustomers: true}
+	q := &query{Dispatcher: s.Dispatcher, now: time.Now(), response: response, outputBudget: maxOutput}
 	q.mesh = s.currentMesh()
 	q.reader = q.mesh.roster.Scope(rpc.RequestHeader(ctx))
 	switch {
@@ -414,15 +416,6 @@ func (s Service) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv1.S
 			continue
 		}
 
-		if v.GetScope().GetAgentless() && !req.GetManyDevices() {
-			q.addWarning("job " + v.ID.Short() + " is left out, because your version of warren cannot read its scope")
-			continue
-		}
-		if v.Schedule.Extended() && !req.GetExtendedSchedules() {
-			q.addWarning("job " + v.ID.Short() + " is left out, because your version of warren cannot read its schedule")
-			continue
-		}
-
 		var rows []row
 		if remediations {
 			rows = q.runsForAlert(v, req.GetAlert())
@@ -471,9 +464,6 @@ func (s Service) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.Stor
 		return nil, err
 	}
 
-	if j := ref.stored; j != nil && j.isLarge() && !req.GetManyDevices() {
-		return nil, rpc.Refuse(connect.CodeUnavailable, "upgrade warren on this machine", "your version of warren cannot read the targets of job %s", j.ID.Short())
-	}
 	// Add the signed work and targets, if the reader may see them.
 	if j := ref.stored; j != nil && q.mayReadWork(v) && !v.hasHiddenCustomer {
 		if err := proto.Unmarshal(j.doc.Job.Body, v.GetSigned()); err != nil {

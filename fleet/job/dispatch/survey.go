@@ -130,9 +130,6 @@ func (d *Dispatcher) surveyMachine(ctx context.Context, node identity.NodeID) er
 	callCtx, stop := context.WithTimeout(ctx, callTimeout)
 	defer stop()
 	response, err := d.cfg.Machines.ListHeld(callCtx, node)
-	if errors.Is(err, ErrOlder) { // its version of warren cannot list its jobs
-		return d.repeatCancellations(ctx, node, d.guessCancelled(node))
-	}
 	if err != nil {
 		return err
 	}
@@ -165,22 +162,6 @@ func (d *Dispatcher) surveyMachine(ctx context.Context, node identity.NodeID) er
 	return errors.Join(err, d.repeatCancellations(ctx, node, cancelled))
 }
 
-// guessCancelled returns the cancelled jobs that a machine which cannot be surveyed would hold
-// again after a restore.
-func (d *Dispatcher) guessCancelled(node identity.NodeID) map[*storedJob][]job.ID {
-	cancelled := map[*storedJob][]job.ID{}
-	for _, j := range d.currentJobs().newestFirst {
-		if !j.cancelled || j.Expired(time.Now()) {
-			continue
-		}
-		resultsJob := results.Job{ID: j.ID}
-		if slices.ContainsFunc(d.cfg.Results.On(resultsJob, node), wasTakenBack) || slices.Contains(d.cfg.Results.Pollers(resultsJob), node) {
-			cancelled[j] = []job.ID{j.ID}
-		}
-	}
-	return cancelled
-}
-
 // repeatCancellations sends a machine the cancellations of jobs. The machine refuses a cancellation
 // if it does not know the signer as an admin. That job is then withdrawn by its IDs in the map.
 func (d *Dispatcher) repeatCancellations(ctx context.Context, node identity.NodeID, jobs map[*storedJob][]job.ID) error {
@@ -192,7 +173,7 @@ func (d *Dispatcher) repeatCancellations(ctx context.Context, node identity.Node
 		}
 		stop()
 
-		if err != nil && !errors.Is(err, ErrOlder) { // a version that runs no jobs has nothing to cancel
+		if err != nil {
 			return err
 		}
 	}

@@ -1,7 +1,6 @@
 package dispatch_test
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -63,23 +62,20 @@ func TestRolledBackMachineLosesACancelledJob(t *testing.T) {
 		},
 	}
 	for name, event := range events {
-		for _, older := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s, older=%t", name, older), func(t *testing.T) {
-				play(t, 2, func(m *mesh) {
-					one := m.machines[0]
-					one.with(func() { one.cannotList = older })
-					j := m.create(daily(), nil)
-					m.wait(time.Minute)
-					m.machines[1].disconnect() // so the leader remembers whom it has told
-					m.cancel(j)
-					m.wait(time.Minute)
+		t.Run(name, func(t *testing.T) {
+			play(t, 2, func(m *mesh) {
+				one := m.machines[0]
+				j := m.create(daily(), nil)
+				m.wait(time.Minute)
+				m.machines[1].disconnect() // so the leader remembers whom it has told
+				m.cancel(j)
+				m.wait(time.Minute)
 
-					one.rollBack(j)
-					event(m, one, j)
-					m.wantGone(j)
-				})
+				one.rollBack(j)
+				event(m, one, j)
+				m.wantGone(j)
 			})
-		}
+		})
 	}
 }
 

@@ -18,7 +18,7 @@ const noLongerPresent = fleet.NoLongerPresent
 type verdict int
 
 const (
-	// unjudged is for users' own rules, and for machines too old to say what they left out.
+	// unjudged is for users' own rules, and for readings that do not say what they left out.
 	unjudged verdict = iota
 	recovered
 	removed

@@ -53,7 +53,7 @@ func (e *Engine) serveJudged(w http.ResponseWriter, r *http.Request) {
 }
 
 func judgedID(group string, a fleet.JudgedAlert) string {
-	if group == fleet.BackupAlerts { // silences and older controllers know these alerts by such IDs
+	if group == fleet.BackupAlerts { // stored silences and 069cf475 know these alerts by such IDs
 		group = "backup"
 	}
 	return alertID(a.Rule, group, a.Node, a.Thing)

@@ -181,7 +181,7 @@ func (r *runner) judge(ctx context.Context, each *rule.Rule, now time.Time) (aga
 
 // evidence names a series that a machine has whenever it has measured what the
 // rule is about. Some series exist only while something is wrong. It serves where
-// findings do not: for users' own rules, and for older machines.
+// findings do not: for users' own rules, and for readings that have none.
 func evidence(r *rule.Rule) string {
 	name := r.Metrics[0]
 	switch _, ours := series.Lookup(name); {

@@ -48,7 +48,7 @@ func (h *History) serveDay(w http.ResponseWriter, r *http.Request) {
 }
 
 // Fill merges the days since a time that the other controllers know differently, the newest first.
-// It passes over a controller that does not answer, or is too old to have a history.
+// It passes over a controller that does not answer.
 func (h *History) Fill(ctx context.Context, since time.Time) {
 	roster := h.Roster()
 	for _, peer := range roster.GetControllers() {

@@ -11,8 +11,7 @@ import (
 // A message that only some of a receiver's recipients got counts as delivered, and
 // is deferred for each of the others: it is copied to a queue of that recipient's
 // own. Later messages join that queue until it is empty, so that an alert's end
-// never overtakes its start. To the journal such a queue is one more receiver,
-// which older controllers keep and pass on without acting on it.
+// never overtakes its start. To the journal such a queue is one more receiver.
 //
 // All functions of this file but deliverDeferred need the Notifier's mutex.
 

@@ -59,7 +59,7 @@ type entry struct {
 type outcome struct {
 	// Revision is the revision of the receivers file.
 	Revision uint64 `json:"revision"`
-	// Setup is the receiver's at the time. Older controllers note none.
+	// Setup is the receiver's at the time. Journals of earlier releases have none.
 	Setup       string `json:"setup,omitempty"`
 	Error       string `json:"error,omitempty"`
 	LastSuccess int64  `json:"last_success,omitempty"`

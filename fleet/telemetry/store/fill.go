@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"slices"
 	"time"
 
@@ -76,8 +75,7 @@ func (s *Store) runFill(ctx context.Context) {
 func (f *filler) fill(ctx context.Context, v *view, until int64) (failed error) {
 	maps.DeleteFunc(f.compared, func(peer string, _ map[int64]int64) bool { return !slices.Contains(v.GetControllers(), peer) })
 	for _, peer := range v.peers {
-		// A controller of an older version has no series.
-		if err := f.fillFrom(ctx, peer, until); err != nil && !errors.Is(err, peers.StatusError(http.StatusNotFound)) {
+		if err := f.fillFrom(ctx, peer, until); err != nil {
 			failed = fmt.Errorf("copy from %s: %w", v.Machine(peer).GetName(), err)
 		}
 		f.saveState(fillFile, f.compared)

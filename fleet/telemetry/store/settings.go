@@ -163,7 +163,7 @@ func (s *Settings) setMaxSize(v string) (err error) {
 	return nil
 }
 
-// setPrimary takes no "false", which older controllers would refuse as well.
+// setPrimary takes no "false", which a controller of 069cf475 would refuse as well.
 func (r *Remote) setPrimary(v string) error {
 	if r.Primary = v == "true"; !r.Primary {
 		return errors.New("primary can only be true; to switch it off, remove the line")
