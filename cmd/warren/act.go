@@ -164,9 +164,6 @@ func (a *app) sayPreview(spec *jobv1.Spec, p *jobv1.PreviewResponse) {
 	if p.GetStops() > 0 {
 		a.say("The resize needs a stop: %s will be shut down, and started again afterwards.", count(uint64(p.GetStops()), noun))
 	}
-	if old := p.GetTooOldForPrograms(); len(old) > 0 {
-		a.say("warning: warren is too old for --programs on %s, where the job installs nothing; try: warren update", some(old, 0))
-	}
 	when, rollout, _ := termWords(spec.GetTerms())
 	if t := spec.GetTerms(); t.GetSchedule() != nil || t.GetCheck() != nil || t.GetTrigger() != nil {
 		a.say("When: %s.", printable(strings.Join(when, ", ")))

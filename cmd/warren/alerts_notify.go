@@ -36,7 +36,7 @@ func (a *app) sayCustomersReceivers(ctx context.Context, c *client.Local) {
 	if helper(ctx, c) != "" {
 		return
 	}
-	files, _ := c.Documents.List(ctx, &fleetv1.ListDocumentsRequest{Kind: client.CustomerReceivers}) // an older controller has none
+	files, _ := c.Documents.List(ctx, &fleetv1.ListDocumentsRequest{Kind: client.CustomerReceivers}) // it is only a note
 	for _, file := range files.GetDocuments() {
 		a.say("note: the customer %s also has receivers of its own, last changed by %s:", file.GetName(), printable(file.GetAuthor()))
 		a.sayEach(mapped(strings.Split(strings.TrimSpace(string(file.GetBody())), "\n"), printable))

@@ -112,11 +112,6 @@ until it is ended.`,
 			req.DurationMs = terms.milliseconds()
 			req.Reason = terms.reason
 			req.DryRun = dry
-			if every != "" || dry { // a node that lacks thresholds would set an ordinary window at once
-				if _, err := c.Thresholds.List(ctx, &fleetv1.ListThresholdsRequest{}); err != nil && fault.Of(err).Reason != "early" {
-					return err
-				}
-			}
 			e, err := c.Silences.Maintenance(ctx, req)
 			if err != nil {
 				return err

@@ -34,7 +34,7 @@ func (a *app) approveReplacing(ctx context.Context, c *client.Local, successor, 
 	req := &customerv1.ReplaceRequest{Successor: cmp.Or(claim.GetId(), validText(successor)), ClaimShown: claim.GetShown(), Old: validText(old), DryRun: true}
 	preview, err := c.Offboarding.Replace(ctx, req)
 	if err != nil {
-		return client.ExplainOlder(err)
+		return err
 	}
 
 	a.sayItems(fmt.Sprintf("%.8s takes the place of %s (%.8s):", preview.GetSuccessor(), printable(cmp.Or(preview.GetPerson(), preview.GetName())), preview.GetOld()), preview.GetItems())

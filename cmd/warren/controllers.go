@@ -180,7 +180,7 @@ func (a *app) sayWhoMayBeStranded(ctx context.Context, c *client.Local, controll
 	}
 
 	if len(away) > 0 {
-		a.say("These machines are not online, and may know only %s: %s. Give its address to another controller, which they then verify and follow. Those with an older version of warren cannot, so start them first.", controller, printable(fault.FirstNames(away)))
+		a.say("These machines are not online, and may know only %s: %s. Give its address to another controller, which they then verify and follow.", controller, printable(fault.FirstNames(away)))
 	}
 	if len(links) > 0 {
 		a.say("Links and installers that name no other controller stop working. Replace those of these open invites: %s.", fault.FirstNames(links))

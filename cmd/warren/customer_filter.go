@@ -40,7 +40,7 @@ type customerView struct {
 // the same as for one that does not exist.
 func (f *customerFilter) resolve(ctx context.Context, c *client.Local) (customerView, error) {
 	if !f.cmd.Flags().Changed("customer") {
-		// An older node fails here, and has no customers. The list itself meets any other error.
+		// The list itself meets any error.
 		r, _ := c.Customers.List(ctx, &customerv1.ListCustomersRequest{OnlyBoundaries: true})
 		return customerView{column: r.GetBoundaries()}, nil
 	}

@@ -46,8 +46,7 @@ func newCustomersAdd(a *app) *cobra.Command {
 name can be changed, and is kept on the controllers.
 
 The first customer makes customers boundaries of access and of data. The command
-then shows what becomes of the labels, sites and grants that you have, and asks.
-Every machine has to run this version of warren by then.`,
+then shows what becomes of the labels, sites and grants that you have, and asks.`,
 		Example:           "  warren customers add acme --name 'Acme Ltd'\n  warren customers add mueller --name 'Müller GmbH' --language de",
 		Args:              exactArgs("CODE"),
 		ValidArgsFunction: cobra.NoFileCompletions,

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	gatewayv1 "warren/api/warren/gateway/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
 	"warren/node/fault"
@@ -35,7 +34,7 @@ type editedJSON struct {
 	Access      []string           `json:"access"`
 	Allowed     []changeJSON       `json:"allowed"`
 	Denied      []changeJSON       `json:"denied"`
-	Behind      []string           `json:"behind"`
+	Behind      []string           `json:"behind"` // always empty, and kept for programs that read it
 	StoppedJobs []stoppedJobJSON   `json:"stopped_jobs,omitempty"`
 	MovedStores []movedStoreJSON   `json:"moved_stores,omitempty"`
 	Keys        []string           `json:"keys,omitempty"`
@@ -125,11 +124,6 @@ func tagEdits(words []string) (add, remove []string, err error) {
 
 // setDevices shows what an edit does, asks, and has it signed.
 func (a *app) setDevices(ctx context.Context, c *client.Local, edit *warrenv1.RecordEdit, dry bool) error {
-	if edit.Gateway != nil { // a node without sites would make the rest of the edit and report success
-		if _, err := c.Sites.List(ctx, &gatewayv1.ListSitesRequest{RecordsOnly: true}); err != nil {
-			return err
-		}
-	}
 	p, err := c.Records.Preview(ctx, &warrenv1.PreviewRecordsRequest{Edit: edit})
 	if err != nil {
 		return err
@@ -206,7 +200,7 @@ func (a *app) warnOfSpelling(ctx context.Context, c *client.Local, e *warrenv1.R
 func editedOf(e *warrenv1.RecordEffect, revision uint64, dry bool) editedJSON {
 	out := editedJSON{
 		DryRun: dry, Revision: revision, Records: []recordChangeJSON{}, Access: []string{},
-		Allowed: changesOf(e.GetAllowed()), Denied: changesOf(e.GetDenied()), Behind: nonNil(e.GetBehind()),
+		Allowed: changesOf(e.GetAllowed()), Denied: changesOf(e.GetDenied()), Behind: []string{},
 		Keys: mapped(e.GetKeys(), (*warrenv1.HandedKeys).GetText),
 	}
 	for _, r := range e.GetRecords() {
@@ -243,15 +237,4 @@ func (a *app) printEffect(w io.Writer, e *warrenv1.RecordEffect) {
 	for _, keys := range e.GetKeys() {
 		fmt.Fprintf(w, "warning: a grant has the new name, so %s\n", printable(keys.GetText()))
 	}
-	if old := e.GetBehind(); len(old) > 0 {
-		fmt.Fprintf(w, "%s an older version of warren: access that this takes away stays possible there until you upgrade\n", runs(old))
-	}
-}
-
-func runs(names []string) string {
-	list := some(names, 0)
-	if len(names) == 1 {
-		return list + " runs"
-	}
-	return list + " run"
 }

@@ -164,7 +164,7 @@ func (d description) missing() *fault.Error {
 		if d.agentless() {
 			return fault.New(fault.Unavailable, "nothing yet: no poller has read the device").Try("warren sources test %s", d.GetHit().GetRecord().GetAgentless().GetSource())
 		}
-		return fault.New(fault.Unavailable, "nothing yet: the machine has only just joined, or runs an older version of warren").Try("again in a minute")
+		return fault.New(fault.Unavailable, "nothing yet: the machine has only just joined").Try("again in a minute")
 	}
 }
 

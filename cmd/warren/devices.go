@@ -246,7 +246,7 @@ func (a *app) printSearchFields() error {
 	return a.table([]string{"FIELD", "TYPE", "MEANING"}, rows)
 }
 
-// stateWords say how a machine is; a node of an older version knows two states.
+// stateWords say how a machine is.
 func stateWords(d *fleetv1.DeviceRecord) string {
 	switch {
 	case d.GetRevoked():
@@ -263,8 +263,6 @@ func stateWords(d *fleetv1.DeviceRecord) string {
 		return "asleep"
 	case d.GetAgentless().GetStopped() && d.GetState() == "offline":
 		return "stopped"
-	case d.GetState() == "":
-		return onlineWord(d.GetOnline())
 	}
 	return strings.ReplaceAll(d.GetState(), "-", " ")
 }

@@ -20,13 +20,13 @@ type siteEditJSON struct {
 	Changed        bool     `json:"changed"`
 	Access         []string `json:"access"`
 	SuggestedGrant string   `json:"suggested_grant"`
-	Behind         []string `json:"behind"`
+	Behind         []string `json:"behind"` // always empty, and kept for programs that read it
 }
 
 func siteEditOf(req *gatewayv1.EditSiteRequest, r *gatewayv1.EditSiteResponse) siteEditJSON {
 	return siteEditJSON{
 		Site: r.GetSite().GetName(), Label: r.GetSite().GetLabel(), DryRun: req.GetDryRun(), Changed: r.GetChanged(),
-		Access: nonNil(r.GetAccess()), SuggestedGrant: r.GetSuggestedGrant(), Behind: nonNil(r.GetBehind()),
+		Access: nonNil(r.GetAccess()), SuggestedGrant: r.GetSuggestedGrant(), Behind: []string{},
 	}
 }
 
@@ -99,9 +99,6 @@ func (a *app) sayEdited(r *gatewayv1.EditSiteResponse) {
 	if grant := r.GetSuggestedGrant(); grant != "" {
 		a.say("Nobody can reach it until a grant in the policy names it, for example:\n  %s", grant)
 		a.say(`Next: warren policy show > policy.hujson, add it to "grants", then warren policy apply policy.hujson`)
-	}
-	if old := r.GetBehind(); len(old) > 0 {
-		a.say("warning: %s an older version of warren, which gets no routes or hosts, and no later changes of names and tags; try: upgrade %s", runs(old), old[0])
 	}
 }
 

@@ -85,8 +85,6 @@ func (g gatewayJSON) stateWords() string {
 		return "serving"
 	case g.State == "no-lan":
 		return "LAN unreachable"
-	case g.State == "older":
-		return "needs an upgrade"
 	}
 	return strings.ReplaceAll(g.State, "-", " ")
 }

@@ -72,8 +72,7 @@ until you let it in with warren approve.`,
 		switch f := cmd.Flags(); {
 		case req.GetLasting() && (f.Changed("uses") || f.Changed("expires") && !never):
 			return fault.New(fault.Invalid, "a lasting link has no end and no number of uses").Try("--lasting without --uses and --expires")
-		case req.GetLasting():
-			req.Uses = 0 // which a node of an older version refuses
+		case req.GetLasting(): // it has no end
 		case expires.span <= 0:
 			return fault.New(fault.Invalid, "--expires %s is not in the future", time.Duration(expires.span)).Try("--expires 1h")
 		default:
@@ -85,9 +84,6 @@ until you let it in with warren approve.`,
 		r, err := c.Invites.Create(ctx, req)
 		if err != nil {
 			return err
-		}
-		if req.GetServiceAccount() && !r.GetServiceAccount() { // the link is for a person, so nobody is shown it
-			return fault.New(fault.Unavailable, "the running node is too old to invite a service account").Try("again after restarting it")
 		}
 		if r.GetUnconfirmed() {
 			defer a.sayLongLink(r.GetId())

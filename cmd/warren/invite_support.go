@@ -10,7 +10,6 @@ import (
 	gatewayv1 "warren/api/warren/gateway/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/node/client"
-	"warren/node/fault"
 )
 
 // confirmSupport shows what an invite's services match and the grants that they add, and asks.
@@ -21,11 +20,8 @@ func (a *app) confirmSupport(ctx context.Context, c *client.Local, req *warrenv1
 	dry := proto.CloneOf(req)
 	dry.DryRun = true
 	r, err := c.Invites.Create(ctx, dry)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case r.GetLink() != "": // it has ignored the dry run and the level, and nobody gets to see that link
-		return fault.New(fault.Unavailable, "the running node is older than this program, and knows no levels of support").Try("restart it")
 	}
 
 	if err := a.sayMatchingHosts(ctx, c, req.GetServices(), req.GetCustomer()); err != nil || len(r.GetGrants()) == 0 {

@@ -52,9 +52,6 @@ listed for each of them, and counts all its machines.`,
 				r.Jobs = r.GetJobs()[:min(int64(len(r.GetJobs())), int64(last))]
 			}
 			a.warnIf(r.GetWarning())
-			if view.column && r.GetCustomersUnknown() {
-				a.say("note: the controller is too old to name the customers of its jobs. Upgrade warren there.")
-			}
 			if a.json {
 				return a.printJSON(nonNil(mapped(r.GetJobs(), jobOf)))
 			}

@@ -6,15 +6,12 @@ import (
 	"os/signal"
 	"path"
 	"strings"
-	"sync"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/feature/jobs/scriptsource"
-	"warren/internal/retry"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -62,14 +59,11 @@ The exit code is 1 if a script could not be imported.`,
 				return err
 			}
 			var report []importedJSON
-			notice := sync.OnceFunc(func() { a.say("The controllers take about 10 scripts a second, so this takes a moment.") })
 			if len(files) > scriptsAtOnce {
-				notice()
+				a.say("The controllers take about 10 scripts a second, so this takes a moment.")
 			}
 			for _, f := range files {
-				line, err := paced(ctx, notice, func() (importedJSON, error) {
-					return a.importFile(ctx, c, f, &jobv1.PutScriptRequest{DryRun: dry, TakeOver: takeOver, Customer: code})
-				})
+				line, err := a.importFile(ctx, c, f, &jobv1.PutScriptRequest{DryRun: dry, TakeOver: takeOver, Customer: code})
 				if err != nil {
 					if len(report) > 0 {
 						a.say("The import stopped at %s. Repeat it to go on from there.", printable(f.Path))
@@ -91,22 +85,6 @@ The exit code is 1 if a script could not be imported.`,
 
 // scriptsAtOnce is how many scripts a controller takes before its rate limit applies.
 const scriptsAtOnce = 100
-
-// paced repeats a call that a controller has turned away for its rate limit, each second
-// for up to a minute. Controllers up to format 9 refuse such a call instead of delaying it.
-// All versions of controllers say that in the same words.
-func paced[T any](ctx context.Context, waiting func(), call func() (T, error)) (T, error) {
-	for tries := 1; ; tries++ {
-		result, err := call()
-		if tries == 60 || fault.KindOf(err) != fault.Unavailable || !strings.Contains(err.Error(), "too many requests") {
-			return result, err
-		}
-		waiting()
-		if !retry.Pause(ctx, time.Second) {
-			return result, ctx.Err()
-		}
-	}
-}
 
 // importFile returns an error only where the next file would fare no better.
 func (a *app) importFile(ctx context.Context, c *client.Local, f scriptsource.File, req *jobv1.PutScriptRequest) (importedJSON, error) {

@@ -109,9 +109,8 @@ func allCommands(a *app) commandGroups {
 		daily: commands(newTickets),
 	}, {
 		topic: "monitoring", title: "Monitoring",
-		daily:   commands(newAlerts, newReport),
-		other:   commands(newTop, newQuery, newPosture, newStorage),
-		related: []string{"tickets"},
+		daily: commands(newAlerts, newReport),
+		other: commands(newTop, newQuery, newPosture, newStorage),
 	}, {
 		topic: "customers", title: "Customers",
 		daily: commands(newCustomers),
@@ -133,14 +132,12 @@ func allCommands(a *app) commandGroups {
 		other: commands(newAssist, newSocks, newForwards, newProxy, newSSHConfig, newSessions),
 	}, {
 		topic: "automation", title: "Automation",
-		daily:   commands(newRun, newJob),
-		other:   commands(newScript, newService, newProcess, newReboot, newShutdown, newWake, newSoftware, newUpdate, newAPI),
-		related: []string{"patches"},
+		daily: commands(newRun, newJob),
+		other: commands(newScript, newService, newProcess, newReboot, newShutdown, newWake, newSoftware, newUpdate, newAPI),
 	}, {
 		topic: "register", title: "Register",
-		daily:   commands(newRegister, newDue),
-		other:   commands(newAssess, newLoans, newSecrets, newCrisis),
-		related: []string{"snapshots", "continuity"},
+		daily: commands(newRegister, newDue),
+		other: commands(newAssess, newLoans, newSecrets, newCrisis),
 	}, {
 		topic: "administration", title: "Administration",
 		daily: commands(newInvite, newApprove, newPolicy),

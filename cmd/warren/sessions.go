@@ -114,7 +114,7 @@ func openSession(ctx context.Context, c *client.Local, word string) (string, err
 	if err != nil {
 		return "", err
 	}
-	list, _ := c.Forwards.List(ctx, &warrenv1.ListForwardsRequest{}) // an older node has none
+	list, _ := c.Forwards.List(ctx, &warrenv1.ListForwardsRequest{}) // without them, a session is still found
 	return matchSession(r.GetSessions(), list.GetForwards(), word)
 }
 

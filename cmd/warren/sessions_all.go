@@ -54,7 +54,7 @@ func (a *app) listEverywhere(ctx context.Context, c *client.Local, req *warrenv1
 // sayUnknown names the machines whose sessions are not known, by the reason.
 func (a *app) sayUnknown(unknown map[string]string) {
 	words := map[string]string{
-		"offline": "offline", "silent": "no answer", "no-access": "the policy gives you no access", "older": "an older version of warren", "failed": "an error there",
+		"offline": "offline", "silent": "no answer", "no-access": "the policy gives you no access", "failed": "an error there",
 	}
 	names := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(unknown)) {

@@ -229,11 +229,8 @@ the second. An admin needs neither the first machine nor a controller.`,
 	return cmd
 }
 
-// planAndStore says which copy of a backup was taken. An older node does not tell.
+// planAndStore says which copy of a backup was taken.
 func planAndStore(plan, store string) string {
-	if store == "" {
-		return ""
-	}
 	return printable(fmt.Sprintf(" (plan %s, store %s)", plan, store))
 }
 

@@ -179,11 +179,6 @@ func (a *app) printStatus(s *warrenv1.StatusResponse, waiting []claimant) error 
 			a.printProblem(&b, p)
 		}
 	}
-	if len(s.GetProblems()) == 0 { // a node of an older version has sentences only
-		for _, w := range s.GetWarnings() {
-			fmt.Fprintf(&b, "  warning      %s\n", printable(w))
-		}
-	}
 	_, err := fmt.Fprint(a.out, b.String())
 	return err
 }

@@ -195,8 +195,8 @@ func newTechniciansReplaceRecoveryKey(a *app) *cobra.Command {
 		Use:   "replace-recovery-key FILE",
 		Short: "Replace the mesh's recovery key",
 		Long: `Write a new recovery key to FILE, and make the old one invalid. This needs an
-admin and the old key together, and this version of warren on every machine.
-FILE has to be new, and outside the state folder.
+admin and the old key together. FILE has to be new, and outside the state
+folder.
 
 Backups that were made before still open with the old key, and only with that or
 an admin's key. The secrets that are sealed to the old key are listed, and have
@@ -236,7 +236,6 @@ func (a *app) replaceRecoveryKey(ctx context.Context, c *client.Local, oldSeed [
 	}
 	a.say("Older backups still open with the old key, and not with the new one.")
 	a.say("Each admin who has a passphrase has to set it again. Until then only the old key resets a forgotten one.")
-	a.say("Afterwards no machine can go back to an earlier version of warren.")
 	secrets = a.saySecretsToSealAgain(ctx, c)
 	if dry {
 		a.say("Would write a new recovery key to %s.", file)

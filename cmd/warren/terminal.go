@@ -156,7 +156,7 @@ func (t *localTerminal) finished(err error) error {
 	case t.shell.ID() != "":
 		f = f.Try("%s", t.resumeCommand())
 	default:
-		f = fault.New(fault.Unavailable, "the session was lost: %w; it cannot be resumed, because a node runs an older warren or the device could not hold it", err).Try("again")
+		f = fault.New(fault.Unavailable, "the session was lost: %w; it cannot be resumed, because the device could not hold it", err).Try("again")
 	}
 	t.app.say("%s", fault.Format(f))
 	return lost

@@ -37,10 +37,6 @@ A session or job appears in a ticket if its --reason has the ticket's id.`,
 			if err != nil {
 				return ifDenied(err, "warren tickets mine for your own tickets")
 			}
-			needsFilter := req.GetSearch() != "" || req.GetDevice() != "" || req.GetOverdue()
-			if needsFilter && !list.GetFiltered() {
-				return fault.New(fault.Unavailable, "the node on this machine is too old for --search, --device and --overdue").Try("restart it with this version of warren")
-			}
 			return a.printQueue(list)
 		}),
 	}

@@ -99,7 +99,7 @@ func (a *app) upload(ctx context.Context, c *client.Local, release client.Releas
 			if !a.json {
 				a.say("Uploaded %s to %s.", size(uint64(release.Size)), name)
 			}
-		case f.Kind == fault.Denied, f.Reason == client.OlderNode:
+		case f.Kind == fault.Denied:
 			return err
 		case len(list.GetControllers()) == 1:
 			return fault.New(f.Kind, "upload to %s: %w", name, err)

@@ -43,7 +43,7 @@ func hostFault(t destination, err error) error {
 	case fault.NotMet:
 		return fault.New(fault.Denied, "the policy grants you nothing on %s", t.host).Because("refused").Says(fault.NoGrant)
 	case fault.OfferRefused:
-		return f.Try("upgrade warren on the gateway %s; if it is up to date, its log gives the reason", t.device.Name)
+		return f.Try("the log of the gateway %s, which gives the reason", t.device.Name)
 	default:
 		return t.host.Unreachable([]error{err})
 	}

@@ -6,7 +6,6 @@ import (
 	"net"
 	"sync"
 
-	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
@@ -93,10 +92,6 @@ func (ss *Sessions) locateDevice(ctx context.Context, device, neighbour trust.De
 	defer done()
 
 	res, err := service.Locate(ctx, ss.locateRequest(device))
-	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		return false, fault.New(fault.Conflict, "%s runs an older version of warren, which cannot pass a tunnel on", neighbour.Name).
-			Try("upgrade warren on %s, or choose another neighbour", neighbour.Name)
-	}
 	if err != nil {
 		return false, dialFault(ctx, neighbour, err)
 	}

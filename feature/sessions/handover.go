@@ -10,8 +10,6 @@ import (
 	"slices"
 	"time"
 
-	"connectrpc.com/connect/v2"
-
 	holderv1 "warren/api/warren/holder/v1"
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/auditqueue"
@@ -43,12 +41,7 @@ func (s oversight) HandOver(ctx context.Context, req *warrenv1.HandOverRequest) 
 	}
 	c, done := ss.oversightOf(d)
 	defer done()
-	out, err := c.HandOver(ctx, ask)
-	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		return nil, fault.New(fault.Conflict, "device %q runs an older version of warren, whose terminals cannot be handed over", d.Name).
-			Try("upgrade warren on %s", d.Name)
-	}
-	return out, err
+	return c.HandOver(ctx, ask)
 }
 
 // handOverClaim is what a technician signs to hand a terminal over. It has no time in it: only the

@@ -45,7 +45,7 @@ type outgoing struct {
 // ends with the session, and its cause says why. Close the session.
 func (ss *Sessions) begin(ctx context.Context, to destination, ask client.SessionRequest) (context.Context, *outgoing, error) {
 	ctx, end := context.WithCancelCause(ctx)
-	dial := broker.DialConfig{Verb: ask.Verb, OSUser: ask.User, Reason: ask.Reason, Payload: ask.Payload, Patient: ask.Patient, OnlyTCP: ask.Transport == session.TCP}
+	dial := broker.DialConfig{Verb: ask.Verb, OSUser: ask.User, Reason: ask.Reason, Payload: ask.Payload, Patient: ask.Patient}
 	if ask.Transport != session.WebRTC {
 		dial.Attach = ss.attacher(to.device)
 	}
@@ -227,11 +227,6 @@ func (ss *Sessions) dialPeer(ctx context.Context, d trust.Device, ask broker.Dia
 
 // dialFault explains an error of broker.Dial.
 func dialFault(ctx context.Context, d trust.Device, err error) error {
-	if errors.Is(err, broker.ErrNoTCP) {
-		return fault.New(fault.Conflict, "device %q runs an older version of warren, which carries sessions over WebRTC only", d.Name).
-			Try("again without --transport, or upgrade warren on %s", d.Name)
-	}
-
 	err = client.SessionFault(err)
 	if fault.KindOf(err) == fault.Unavailable && ctx.Err() != nil {
 		return fault.New(fault.Unavailable, "device %q does not answer", d.Name).Try("warren ping %s", d.Name).Says(fault.DeviceSilent, d.Name)

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect/v2"
 	"golang.org/x/sync/errgroup"
 
 	warrenv1 "warren/api/warren/v1"
@@ -169,8 +168,6 @@ func (ss *Sessions) sessionsOn(ctx context.Context, d trust.Device) (_ []*warren
 	switch kind := fault.KindOf(err); {
 	case err == nil:
 		return answer.GetSessions(), ""
-	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		return nil, "older"
 	case kind == fault.Denied:
 		return nil, "no-access"
 	case kind == fault.Unavailable || ctx.Err() != nil:
@@ -207,12 +204,7 @@ func (s oversight) End(ctx context.Context, req *warrenv1.EndAnySessionRequest) 
 	}
 	c, done := ss.oversightOf(d)
 	defer done()
-	out, err := c.End(ctx, ask)
-	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		return nil, fault.New(fault.Conflict, "device %q runs an older version of warren, on which sessions can only be ended there", d.Name).
-			Try("warren sessions kill on that machine, or upgrade warren there")
-	}
-	return out, err
+	return c.End(ctx, ask)
 }
 
 // reach finds a device, and the way to it.

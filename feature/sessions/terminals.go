@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect/v2"
-
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
 	"warren/feature/sessions/terminal"
@@ -159,10 +157,7 @@ func (ss *Sessions) askTerminals(ctx context.Context, d trust.Device) (*warrenv1
 	c, done := client.NewPeerTerminals(func(ctx context.Context) (net.Conn, error) { return ss.peers.Dial(ctx, d) })
 	defer done()
 	answer, err := c.List(ctx, &warrenv1.ListTerminalsRequest{})
-	switch {
-	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		return nil, terminal.TooOld(d.Name)
-	case err != nil && ctx.Err() != nil:
+	if err != nil && ctx.Err() != nil {
 		return nil, fault.New(fault.Unavailable, "device %q does not answer", d.Name).Try("warren ping %s", d.Name).Says(fault.DeviceSilent, d.Name)
 	}
 	return answer, err

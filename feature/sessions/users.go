@@ -6,10 +6,7 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"time"
 	"unicode"
-
-	"connectrpc.com/connect/v2"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/policy"
@@ -163,8 +160,7 @@ func ownName(ctx context.Context) string {
 func (ss *Sessions) usersOn(ctx context.Context, d trust.Device, verb string) (*warrenv1.ListUsersResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
-	t, err := ss.caller.Who(ctx)
-	if err != nil {
+	if _, err := ss.caller.Who(ctx); err != nil {
 		return nil, err
 	}
 	if !policy.Verb(verb).TakesUser() {
@@ -184,8 +180,6 @@ func (ss *Sessions) usersOn(ctx context.Context, d trust.Device, verb string) (*
 	defer done()
 	list, err := c.List(ctx, req)
 	switch {
-	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		return ss.grantedUsers(ctx, t, d, req)
 	case err != nil && ctx.Err() != nil:
 		return nil, fault.New(fault.Unavailable, "device %q does not answer", d.Name).Try("warren ping %s", d.Name).Says(fault.DeviceSilent, d.Name)
 	case err != nil:
@@ -193,26 +187,6 @@ func (ss *Sessions) usersOn(ctx context.Context, d trust.Device, verb string) (*
 	}
 	list.Users = slices.DeleteFunc(list.Users, func(name string) bool { return !isUserName(name) })
 	return list, nil
-}
-
-// grantedUsers is the list for a device that is too old to give one.
-func (ss *Sessions) grantedUsers(ctx context.Context, t trust.Technician, d trust.Device, req *warrenv1.ListUsersRequest) (*warrenv1.ListUsersResponse, error) {
-	now := ss.machine.View.Now()
-	members, _ := policy.Members(now.Log, time.Now())
-	granted := session.Plan{Technicians: []session.Technician{{Key: t.Key, Node: ss.machine.ID}}}
-	for _, g := range policy.Compile(now.Policy, members).Sessions(d.ID) {
-		if slices.Contains(g.Verbs, policy.Verb(req.GetVerb())) {
-			granted.Grants = append(granted.Grants, session.Grant{Technician: g.Technician.Key, Verbs: []string{req.GetVerb()}, Users: g.Users})
-		}
-	}
-	list, err := peerUsers{
-		Plan: func() session.Plan { return granted }, Names: func() []string { return nil },
-		Find: func(session.Request) (account.Account, error) { return account.Account{}, nil },
-	}.listFor(ctx, ss.machine.ID, req)
-	if err == nil {
-		list.Unchecked = true
-	}
-	return list, err
 }
 
 // withUsers adds to the refusal of a user those that the device would let in.
@@ -245,9 +219,6 @@ func chooseUser(list *warrenv1.ListUsersResponse) string {
 	names := strings.Join(users, ", ")
 	if len(users) < len(list.GetUsers()) {
 		names += " and others"
-	}
-	if list.GetUnchecked() {
-		return "--user NAME, where the policy allows " + names
 	}
 	return "--user NAME, where you can choose " + names
 }

@@ -3,7 +3,7 @@ package client
 import "warren/node/fault"
 
 // RoleClient is the role that lists show for a stock WireGuard client. Its record has
-// the role device, which older members can read.
+// the role device.
 const RoleClient = "client"
 
 // NoSessions returns the error for an attempt to open a session on a stock WireGuard client.

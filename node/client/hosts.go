@@ -17,13 +17,10 @@ func NewPeerHosts(dial PeerDial) (gatewayv1connect.PeerHostServiceClient, func()
 	return PeerService(dial, gatewayv1connect.NewPeerHostServiceClient)
 }
 
-// FindHost returns the adopted host with that name. It returns nil if there is no such host, or if
-// the node is too old to know hosts.
+// FindHost returns the adopted host with that name. It returns nil if there is no such host.
 func (l *Local) FindHost(ctx context.Context, name string) (*gatewayv1.FindHostResponse, error) {
 	found, err := l.Hosts.Find(ctx, &gatewayv1.FindHostRequest{Host: strings.ToValidUTF8(name, "?")})
-	isOlderNode := err != nil && fault.Of(err).Reason == OlderNode
-	isUnknown := err == nil && found.GetHost() == ""
-	if isOlderNode || isUnknown {
+	if err == nil && found.GetHost() == "" {
 		return nil, nil
 	}
 	return found, err

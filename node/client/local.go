@@ -136,7 +136,7 @@ func NewLocal(d platform.Dir) *Local {
 	audit := newClient(rpc.ReadLimit(maxMessage))
 	// A new service uses withRestartHint, because an upgraded node lacks it until it is restarted.
 	withRestartHint := newClient(rpc.InterceptCalls(func(ctx context.Context, _ string, next func(context.Context) error) error {
-		return ExplainOlder(next(ctx))
+		return explainOlder(next(ctx))
 	}))
 
 	*l = Local{
@@ -164,7 +164,7 @@ func NewLocal(d platform.Dir) *Local {
 		Posture:     fleetv1connect.NewPostureServiceClient(withRestartHint),
 		Receivers:   fleetv1connect.NewReceiverServiceClient(withRestartHint),
 		Reports:     fleetv1connect.NewReportServiceClient(plain),
-		Search:      newSearchClient(plain),
+		Search:      fleetv1connect.NewSearchServiceClient(withRestartHint),
 		Sharing:     fleetv1connect.NewSharingServiceClient(plain),
 		Silences:    fleetv1connect.NewSilenceServiceClient(plain),
 		Thresholds:  fleetv1connect.NewThresholdServiceClient(withRestartHint),
@@ -220,9 +220,9 @@ func NewLocal(d platform.Dir) *Local {
 	return l
 }
 
-// ExplainOlder replaces an Unimplemented error, which comes from an older node, with an error that
+// explainOlder replaces an Unimplemented error, which comes from an older node, with an error that
 // asks the user to restart the node.
-func ExplainOlder(err error) error {
+func explainOlder(err error) error {
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
 		return restartNeeded()
 	}

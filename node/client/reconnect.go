@@ -28,7 +28,7 @@ func Interrupted(err error) bool {
 }
 
 // SameDevice returns an Opener that is pinned to the device of s, even if the device is renamed or
-// another device takes its name. If s does not know its device's ID, as with an older node,
+// another device takes its name. If s does not know its device's ID, as on an adopted host,
 // SameDevice returns o.
 func SameDevice(o Opener, s Session) Opener {
 	if known, ok := s.(interface{ DeviceID() string }); ok && known.DeviceID() != "" {

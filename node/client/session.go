@@ -27,10 +27,6 @@ const (
 	AttachPath = "/warren.v1/attach" // opens a side connection
 )
 
-// OlderNode is the error reason used when this machine's node has not been restarted since an
-// upgrade.
-const OlderNode = "older-node"
-
 // nodeSilenceTimeout returns how long a CLI command waits for a sign of life from its own node.
 func nodeSilenceTimeout() time.Duration { return 30 * time.Second }
 
@@ -146,7 +142,7 @@ func (l *Local) dialRaw(ctx context.Context, path string, request proto.Message)
 
 func restartNeeded() error {
 	return fault.New(fault.Conflict, "this machine's node is running an older version of warren").
-		Try("restart it: " + platform.RestartService).Because(OlderNode)
+		Try("restart it: " + platform.RestartService).Because("older-node")
 }
 
 // explainNodeLost reports a lost connection to the local socket as a stopped node.

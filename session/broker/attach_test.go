@@ -78,25 +78,3 @@ func TestSideConnectionsBelongToTheirSession(t *testing.T) {
 		t.Error("a revoked session takes a connection")
 	}
 }
-
-// older is a device that says nothing of TCP.
-type older struct{ *sessiontest.Pair }
-
-func (o older) Hello(ctx context.Context, r *warrenv1.HelloRequest) (*warrenv1.HelloResponse, error) {
-	hello, err := o.Pair.Hello(ctx, r)
-	return &warrenv1.HelloResponse{Nonce: hello.GetNonce()}, err
-}
-
-func TestOlderDeviceGetsWebRTC(t *testing.T) {
-	p := sessiontest.NewPair(t, echo{})
-	cfg := p.Config("echo", "", nil)
-	cfg.Signal = older{p}
-	cfg.Attach = func(context.Context, *warrenv1.AttachRequest) (session.Conn, error) {
-		return nil, errors.New("TCP was tried")
-	}
-	c, err := broker.Dial(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.Close()
-}

@@ -246,5 +246,5 @@ func (b *Broker) Hello(_ context.Context, from identity.NodeID, r *warrenv1.Hell
 	}
 
 	value := b.nonces.issue(from, technician, r.GetId(), now)
-	return &warrenv1.HelloResponse{Nonce: value[:], Tcp: true}, nil
+	return &warrenv1.HelloResponse{Nonce: value[:], Tcp: true}, nil // the previous release reads Tcp
 }

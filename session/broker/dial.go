@@ -18,9 +18,6 @@ import (
 // reply. Each holds the fingerprint of its signer's certificate, which then authenticates the
 // connection over WebRTC or TCP.
 
-// ErrNoTCP says that a device's version carries sessions over WebRTC only.
-var ErrNoTCP = errors.New("the device does not carry sessions over TCP")
-
 // Signal is the signalling channel that carries the hello and the offer to the device. It need not
 // protect the messages from being altered.
 type Signal interface {
@@ -52,11 +49,9 @@ type DialConfig struct {
 	Signal Signal
 	// Hello may be nil. Otherwise it was sent when Signal began to connect, and Signal has connected.
 	Hello *EarlyHello
-	// Attach opens TCP connections to the device. If it is set and the device supports TCP, the
-	// session uses TCP, and otherwise WebRTC.
+	// Attach opens TCP connections to the device. If it is set, the session uses TCP, and otherwise
+	// WebRTC.
 	Attach Attacher
-	// OnlyTCP makes Dial fail on a device without TCP support, instead of using WebRTC.
-	OnlyTCP bool
 	// Patient makes a session over TCP wait four times as long before a silent peer counts as lost.
 	Patient bool
 	// Now is the clock; nil is time.Now.
@@ -158,11 +153,8 @@ func Dial(ctx context.Context, cfg DialConfig) (*Conn, error) {
 		return nil, err
 	}
 
-	if cfg.Attach != nil && hello.GetTcp() {
+	if cfg.Attach != nil {
 		return cfg.dialTCP(ctx, signedOffer, cert)
-	}
-	if cfg.OnlyTCP {
-		return nil, ErrNoTCP
 	}
 	return cfg.dialWebRTC(ctx, signedOffer, cert)
 }

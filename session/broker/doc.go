@@ -18,9 +18,8 @@
 //	   Conn.Stream  <======================> Kind.Serve
 //
 // Hub is the single UDP socket that a node uses for all sessions, as technician and as device. If
-// DialConfig.Attach is set and the device supports it, one TCP connection replaces ICE and SCTP,
-// and TLS replaces DTLS. The Hub also carries an EarlyHello, which usually makes the call of Hello
-// needless.
+// DialConfig.Attach is set, one TCP connection replaces ICE and SCTP, and TLS replaces DTLS. The Hub
+// also carries an EarlyHello, which usually makes the call of Hello needless.
 //
 // A nonce can be used only once. Apply ends sessions that are no longer granted within a second.
 // Run returns when every session has ended. A slow reader makes Send block instead of filling

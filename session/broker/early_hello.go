@@ -20,7 +20,7 @@ const (
 )
 
 // EarlyHello is a hello that travels as a datagram while the signalling channel is still being
-// connected, which saves a round trip. Older devices ignore it.
+// connected, which saves a round trip.
 type EarlyHello struct {
 	path   *path // receives the response; its tag is the hello's ID
 	device netip.AddrPort

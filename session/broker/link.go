@@ -187,7 +187,7 @@ func (l *link) connect(ctx context.Context, r role, p peer) error {
 	if err := l.gatherer.Gather(); err != nil {
 		return fmt.Errorf("start link: %w", err)
 	}
-	if err := l.addCandidates(p.credentials); err != nil {
+	if err := l.shortcut.arm(l.path, l.local, p.credentials); err != nil {
 		return fmt.Errorf("start link: %w", err)
 	}
 
@@ -220,24 +220,6 @@ func (l *link) connect(ctx context.Context, r role, p peer) error {
 		return unreachableError("sctp", err)
 	}
 	return l.openChannel(ctx, r)
-}
-
-// addCandidates tells the ICE agent the other side's addresses.
-func (l *link) addCandidates(remote credentials) error {
-	if remote.skipsChecks {
-		return l.shortcut.arm(l.path, l.local, remote)
-	}
-
-	for _, a := range remote.candidates {
-		candidate := &webrtc.ICECandidate{
-			Foundation: "warren", Priority: hostPriority, Component: 1, Typ: webrtc.ICECandidateTypeHost,
-			Protocol: webrtc.ICEProtocolUDP, Address: a.Addr().String(), Port: a.Port(),
-		}
-		if err := l.ice.AddRemoteCandidate(candidate); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // openChannel sets up the link's only data channel. The device opens it and may write at once,

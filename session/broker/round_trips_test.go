@@ -17,8 +17,6 @@ type distantSignal struct {
 
 	roundTrip   time.Duration
 	answerDelay time.Duration // in addition
-	// isOlder hides the announcements that an older member neither sends nor reads.
-	isOlder bool
 }
 
 func (s distantSignal) Hello(ctx context.Context, r *warrenv1.HelloRequest) (*warrenv1.HelloResponse, error) {
@@ -27,17 +25,9 @@ func (s distantSignal) Hello(ctx context.Context, r *warrenv1.HelloRequest) (*wa
 }
 
 func (s distantSignal) Open(ctx context.Context, r *warrenv1.OpenRequest) (*warrenv1.OpenResponse, error) {
-	if s.isOlder {
-		r.Transport.SkipsChecks = false
-	}
-
 	time.Sleep(s.roundTrip / 2)
 	response, err := s.Signal.Open(ctx, r)
 	time.Sleep(s.roundTrip/2 + s.answerDelay)
-
-	if err == nil && s.isOlder {
-		response.Transport.SkipsChecks = false
-	}
 	return response, err
 }
 
@@ -66,7 +56,6 @@ func TestRoundTripsToOpenASession(t *testing.T) {
 		"hello lost once": {outage: 5 * ms, want: 5},
 		"hello lost":      {outage: 100 * ms, want: 6},
 		"answer late":     {signal: distantSignal{answerDelay: 2 * link.RoundTrip}, want: 7},
-		"older member":    {signal: distantSignal{isOlder: true}, outage: 100 * ms, want: 8},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onLink(t, link, 1, func(t *testing.T, p shapedPair) {

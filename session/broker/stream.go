@@ -23,8 +23,7 @@ const (
 	// endMark begins the text message that ends a stream; a reason may follow.
 	// Everything else travels in binary messages.
 	endMark = "end"
-	// unavailableMark precedes the reason of an end that is not a refusal. Older versions print it
-	// as a space.
+	// unavailableMark precedes the reason of an end that is not a refusal.
 	unavailableMark = "\x01"
 )
 

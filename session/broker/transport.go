@@ -31,8 +31,6 @@ type credentials struct {
 	ufrag      string
 	password   string
 	candidates []netip.AddrPort
-	// skipsChecks is false for older versions.
-	skipsChecks bool
 }
 
 // newCredentials returns random credentials for the session that uses p.
@@ -45,13 +43,13 @@ func newCredentials(p *path) credentials {
 
 	return credentials{
 		tag: p.tag, ufrag: hex.EncodeToString(ufrag[:]), password: hex.EncodeToString(password[:]),
-		candidates: []netip.AddrPort{p.hub.address}, skipsChecks: true,
+		candidates: []netip.AddrPort{p.hub.address},
 	}
 }
 
 // encode returns the credentials in their wire form.
 func (c credentials) encode() *warrenv1.Transport {
-	t := &warrenv1.Transport{Ufrag: c.ufrag, Password: c.password, SkipsChecks: c.skipsChecks}
+	t := &warrenv1.Transport{Ufrag: c.ufrag, Password: c.password, SkipsChecks: true} // the previous release reads SkipsChecks
 	for _, a := range c.candidates {
 		t.Candidates = append(t.Candidates, a.String())
 	}
@@ -69,7 +67,7 @@ func decodeTransport(t *warrenv1.Transport, allow func(netip.Addr) bool) (creden
 		return credentials{}, fmt.Errorf("password of the wrong form: %w", errTransport)
 	}
 
-	c := credentials{tag: getTag(ufrag), ufrag: t.GetUfrag(), password: t.GetPassword(), skipsChecks: t.GetSkipsChecks()}
+	c := credentials{tag: getTag(ufrag), ufrag: t.GetUfrag(), password: t.GetPassword()}
 	if c.tag&tagMark != tagMark {
 		return credentials{}, fmt.Errorf("name %q has no tag: %w", t.GetUfrag(), errTransport)
 	}

@@ -9,9 +9,8 @@
 //
 // Variables are set in the same order as by Debian's sshd: the technician's, the account's,
 // /etc/environment, /etc/default/locale. The device's locale therefore wins. Both sides omit
-// LC_ variables that a device does not accept, since older devices would refuse the
-// session. A virtual desktop gets neither XDG_RUNTIME_DIR nor the user's bus, or its
-// programs would open on that user's Wayland screen.
+// LC_ variables that a device does not accept. A virtual desktop gets neither XDG_RUNTIME_DIR nor
+// the user's bus, or its programs would open on that user's Wayland screen.
 //
 // The package does not read the node's own environment. Package session/pam runs PAM's modules.
 package login

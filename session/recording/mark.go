@@ -28,7 +28,7 @@ const (
 //	terminal recording ID of customer CODE
 //	terminal recording ID has 12 chunks with the hash HASH and is cut short
 //
-// One remark may follow the hash, behind a semicolon, where older releases ignore it.
+// One remark may follow the hash, behind a semicolon.
 type Mark struct {
 	Kind, ID string // Kind is "terminal", "command" or "desktop"
 	// Customer is only in the mark that opens a recording.

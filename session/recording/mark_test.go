@@ -7,7 +7,7 @@ import (
 	"warren/session"
 )
 
-func TestARemarkLeavesTheMarkAsOlderReleasesReadIt(t *testing.T) {
+func TestARemarkLeavesTheMarkUnchanged(t *testing.T) {
 	plain := Mark{Kind: session.CommandRecording, ID: strings.Repeat("0a", 16), Head: [32]byte{1}, Chunks: 3}
 	withInput := plain
 	withInput.OmittedInput = 19
@@ -19,8 +19,8 @@ func TestARemarkLeavesTheMarkAsOlderReleasesReadIt(t *testing.T) {
 		if got, ok := ParseMark(note); !ok || got != mark {
 			t.Errorf("%q is read as %+v", note, got)
 		}
-		if older, _, _ := strings.Cut(note, ";"); older != plain.String() {
-			t.Errorf("an older release reads %q", older)
+		if before, _, _ := strings.Cut(note, ";"); before != plain.String() {
+			t.Errorf("the text before the remark is %q", before)
 		}
 	}
 }

@@ -91,7 +91,7 @@ func TestTilesArePredictedOnSlowLinksAndOnlyOnRequest(t *testing.T) {
 		want    bool
 	}{
 		{"slow link", slow, true, true},
-		{"older page", slow, false, false},
+		{"codec not offered", slow, false, false},
 		{"fast link", session.Pace{Rate: 6e6, RoundTrip: 150 * time.Millisecond}, true, false},
 		{"short path", session.Pace{Rate: 1e6, RoundTrip: 2 * time.Millisecond}, true, false},
 	} {

@@ -85,7 +85,7 @@ func (r *recorder) addPointer(at image.Point) {
 }
 
 // addFrame records the frame that the encoder has just made. A predicted frame is recorded with
-// zstd, so that a replay can begin at any seek point, and older releases can play it.
+// zstd, so that a replay can begin at any seek point.
 func (r *recorder) addFrame(encoder *tiles.Encoder, isVideo bool) {
 	if r.sink == nil {
 		return

@@ -154,8 +154,8 @@ func (c *Client) Acked(ctx context.Context, ch Channel, n int) error {
 
 	ack := frame{kind: frameAck, channel: ch, offset: offset}.encode()
 	if ch == Stdout {
-		// The first acknowledgement is sent twice, which tells the device's throttle that this
-		// client accepts a wide window.
+		// The first acknowledgement is sent twice, which tells a device of the previous release
+		// that this client accepts a wide window.
 		c.widenOnce.Do(func() {
 			r.widen()
 			_ = c.sendMessage(ctx, ack) // the next call reports a failure
@@ -205,7 +205,7 @@ func (c *Client) CloseStdin(ctx context.Context) error {
 }
 
 // CloseStdout tells the device that nobody reads stdout any more. A process without a terminal gets
-// SIGPIPE at its next write. A device with an older version ends the session instead.
+// SIGPIPE at its next write.
 func (c *Client) CloseStdout(ctx context.Context) error {
 	return c.sendMessage(ctx, frame{kind: frameStdoutEnd}.encode())
 }

@@ -25,8 +25,7 @@ const (
 	frameAck      frameKind = 7 // channel 1, offset 8: all earlier bytes are consumed
 	frameExit     frameKind = 8 // code 4, stdout 8, stderr 8, name of the signal
 
-	// Older versions know none of the following kinds. A held terminal outlives its session, in a
-	// process called the holder.
+	// A held terminal outlives its session, in a process called the holder.
 	frameStdoutEnd frameKind = 9  // nobody reads stdout any more
 	frameAttached  frameKind = 10 // a ShellAttached: the offsets at which a held terminal continues
 	frameHangUp    frameKind = 11 // ends a held terminal

@@ -30,10 +30,10 @@ type holdingDevice struct {
 	user    string
 	key     []byte // of the technician who opens next
 	name    string // likewise
-	// older makes the next technician's side one that knows no announcements.
-	older   bool
-	link    *fakeLink // nil is a stream without a pacer
-	running sync.WaitGroup
+	// unsubscribed makes the next technician's side one that asks for no announcements.
+	unsubscribed bool
+	link         *fakeLink // nil is a stream without a pacer
+	running      sync.WaitGroup
 }
 
 func must[T any](v T, err error) T {
@@ -98,7 +98,7 @@ func (d *holdingDevice) attach(r *warrenv1.ShellRequest) *attachment {
 		a.locked(func() { a.output.Write(p) })
 		_ = a.Acked(d.t.Context(), Stdout, len(p))
 	}}
-	if !d.older {
+	if !d.unsubscribed {
 		out.State = func(s *warrenv1.TerminalState) { a.locked(func() { a.states = append(a.states, s) }) }
 	}
 	a.Client = NewClient(technician, out)

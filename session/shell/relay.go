@@ -31,7 +31,7 @@ func (ts *Terminals) serveSession(ctx context.Context, s session.Stream, link se
 	defer trySignal(ts.recheck)
 	c, reply, err := ts.openInHolder(ctx, r, req, a)
 	switch {
-	case req.watch && TooNew(err): // the holder's version does not know watching
+	case req.watch && tooNew(err): // the holder's version does not know watching
 		return &session.EndError{Reason: reasonOlderHolder}
 	case err != nil && req.resume == nil: // a new terminal, which will not be resumable
 		ts.log.Warn("terminal cannot be resumed", "session", r.ID.String(), "err", err)

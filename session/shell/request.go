@@ -31,8 +31,8 @@ const (
 // unknownFields is the text with which every version refuses a request with newer fields.
 const unknownFields = "the device's version does not know all that was asked for"
 
-// TooNew reports whether a device refused a request for fields it does not know.
-func TooNew(err error) bool { return err != nil && strings.Contains(err.Error(), unknownFields) }
+// tooNew reports whether a holder refused a request for fields it does not know.
+func tooNew(err error) bool { return err != nil && strings.Contains(err.Error(), unknownFields) }
 
 // Holds reports whether a payload asks for a held terminal, which outlives its session.
 func Holds(payload []byte) bool {

@@ -54,9 +54,6 @@ type throttle struct {
 	acks      []timedAck // those of the last few round trips, and the one before them
 	// caughtUpAt is when so little was unread that no acknowledgement was due.
 	caughtUpAt time.Time
-	// wide is set once the client has repeated an acknowledgement, which says that it accepts more
-	// than Window. Older devices ignore the repetition.
-	wide bool
 }
 
 type timedAck struct {
@@ -98,11 +95,8 @@ func (t *throttle) recordAck(offset uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
-	switch n := len(t.acks); {
-	case n == 0 || offset > t.acks[n-1].offset:
+	if n := len(t.acks); n == 0 || offset > t.acks[n-1].offset {
 		t.acks = append(t.acks, timedAck{time.Now(), offset})
-	case offset == t.acks[n-1].offset:
-		t.wide = true
 	}
 	t.renewCredit()
 }
@@ -123,7 +117,7 @@ func (t *throttle) unreadLimit(pace session.Pace) int {
 	for len(t.acks) > 1 && time.Since(t.acks[1].at) > period {
 		t.acks = t.acks[1:]
 	}
-	if !t.wide {
+	if len(t.acks) == 0 { // the client accepts more than Window from its first acknowledgement on
 		return Window
 	}
 

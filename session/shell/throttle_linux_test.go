@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	warrenv1 "warren/api/warren/v1"
 	"warren/internal/waittest"
 	"warren/session"
 )
@@ -80,27 +79,5 @@ func TestAWideWindowIsReplayedWhole(t *testing.T) {
 	}
 	if got := append(first.output.Bytes(), second.output.Bytes()...); !bytes.Equal(got, want) {
 		t.Errorf("%d of %d bytes arrived, or they differ", len(got), len(want))
-	}
-}
-
-func TestAnOlderClientKeepsTheUsualWindow(t *testing.T) {
-	d := newHoldingDevice(t, limits{})
-	d.link = &fakeLink{pace: session.Pace{Rate: 1e6, RoundTrip: time.Hour}}
-	a := d.attach(&warrenv1.ShellRequest{Argv: []string{"yes"}})
-	a.widenOnce.Do(func() {})
-
-	for a.output.Len() < 4*Window {
-		if f := must(a.receiveFrame(t.Context())); f.kind == frameStdout {
-			if err := a.deliverOutput(f); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-
-	w := d.holding.get(a.at.GetTerminal()).bridge.sendWindows[Stdout]
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.credit.window != Window {
-		t.Errorf("the window is %d", w.credit.window)
 	}
 }

@@ -32,7 +32,7 @@ const (
 
 // Reasons for refusing a watcher.
 const (
-	reasonUnannounced = session.ReasonNotWatched + "the owner's version of warren cannot tell them that somebody watches; ask them to upgrade it"
+	reasonUnannounced = session.ReasonNotWatched + "the owner cannot be told that somebody watches; again once they have reconnected"
 	reasonOlderHolder = session.ReasonNotWatched + "it is still held by an older version of warren; a new terminal, once all on that device have ended"
 	reasonCrowded     = session.ReasonNotWatched + "it has 8 watchers already; again when one of them has left"
 )

@@ -181,13 +181,13 @@ func TestNobodyWatchesUnannounced(t *testing.T) {
 	d.runs(back)
 	back.isTold(t, "anna [carl] [bob]")
 
-	d.older = true
-	older := d.resume(first, 0, 0)
-	d.older = false
-	_ = older.Write(ctx, []byte("secret"))
+	d.unsubscribed = true
+	unsubscribed := d.resume(first, 0, 0)
+	d.unsubscribed = false
+	_ = unsubscribed.Write(ctx, []byte("secret"))
 	carl.endsFor(t, reasonUnannounced)
-	d.runs(older)
-	older.shows(t, "secret")
+	d.runs(unsubscribed)
+	unsubscribed.shows(t, "secret")
 	if strings.Contains(carl.text(), "secret") {
 		t.Errorf("the watcher saw %q", carl.text())
 	}
@@ -220,7 +220,7 @@ func TestWatchersHearThatTheTerminalIsGone(t *testing.T) {
 	d := newHoldingDevice(t, limits{})
 	anna := d.as("anna").start("cat")
 	bobs := d.runs(d.as("bob").watch(anna))
-	d.older = true // as is the side that attaches only to hang up
+	d.unsubscribed = true // as is the side that attaches only to hang up
 	_ = d.as("anna").resume(anna, 0, 0).HangUp(t.Context())
 	if got := <-bobs; !errors.Is(got.err, ErrGone) {
 		t.Errorf("the watcher got %+v", got)

@@ -45,7 +45,7 @@ func (f Follower) Run(ctx context.Context, list []*warrenv1.Forward) error {
 			}
 			started = list
 		}
-		err = cmp.Or(client.ExplainOlder(events.Err()), error(errStopped))
+		err = cmp.Or(events.Err(), error(errStopped))
 		if heard && ctx.Err() == nil && client.Interrupted(err) {
 			f.Event(&warrenv1.ForwardEvent{Warning: errStopped.Error() + "; waiting for it to start again"})
 		}

@@ -82,12 +82,10 @@ func (t *tester) runJob(ctx context.Context, work *jobv1.Work) (string, error) {
 
 // judgeRun returns nil for a run that is done.
 func judgeRun(r *jobv1.Result) error {
-	switch {
-	case r.GetState() == jobv1.State_STATE_DONE:
+	if r.GetState() == jobv1.State_STATE_DONE {
 		return nil
-	case strings.HasPrefix(r.GetHint(), "upgrade warren"): // released versions say it in no other way
-		return skipped("the machine runs an older version of warren")
-	case r.GetState() == jobv1.State_STATE_DENIED:
+	}
+	if r.GetState() == jobv1.State_STATE_DENIED {
 		return skipped(r.GetReason())
 	}
 	return errors.New(cmp.Or(r.GetReason(), client.RunWord(r.GetState())))

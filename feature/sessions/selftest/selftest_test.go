@@ -19,7 +19,7 @@ func TestOnlyAnAnswerPasses(t *testing.T) {
 	_, unread := judgeSections([]*fleetv1.UnreadSection{{Section: "disks", Cause: "failed"}})
 	_, pending := judgeSections([]*fleetv1.UnreadSection{{Section: "disks", Cause: "pending"}})
 	_, unknown := judgeSections([]*fleetv1.UnreadSection{{Section: "disks", Cause: "a later cause"}})
-	older := judgeRun(&jobv1.Result{State: jobv1.State_STATE_FAILED, Hint: "upgrade warren on till"})
+	denied := judgeRun(&jobv1.Result{State: jobv1.State_STATE_DENIED, Reason: "no grant"})
 	broken := judgeRun(&jobv1.Result{State: jobv1.State_STATE_FAILED})
 	for name, c := range map[string]struct {
 		answers []error
@@ -28,7 +28,7 @@ func TestOnlyAnAnswerPasses(t *testing.T) {
 		"each kind":            {[]error{nil, skipped("no display"), fault.New(fault.Denied, "no grant"), errors.New("broken")}, []Outcome{Passed, NotTried, NotTried, Failed}},
 		"offline at first":     {[]error{offline, nil}, []Outcome{NotTried, NotTried}},
 		"offline in the midst": {[]error{nil, offline}, []Outcome{Passed, Failed}},
-		"jobs":                 {[]error{older, broken}, []Outcome{NotTried, Failed}},
+		"jobs":                 {[]error{denied, broken}, []Outcome{NotTried, Failed}},
 		"a section is pending": {[]error{pending}, []Outcome{NotTried}},
 		"an unknown cause":     {[]error{unknown}, []Outcome{NotTried}},
 		"a section has failed": {[]error{unread}, []Outcome{Failed}},

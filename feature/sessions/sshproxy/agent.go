@@ -4,7 +4,6 @@ import (
 	"context"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/node/fault"
 	"warren/session/shell"
 )
 
@@ -17,9 +16,6 @@ func (s *server) agentSocket(ctx context.Context) (string, error) {
 			return "", err
 		}
 		listener, err := s.open(ctx, shell.Verb, "ssh agent", payload)
-		if shell.TooNew(err) {
-			return "", fault.New(fault.Conflict, "%s runs an older version of warren", s.Device).Try("upgrade it")
-		}
 		if err != nil {
 			return "", err
 		}

@@ -27,9 +27,9 @@ import (
 
 // fakeDevice runs the real kinds in this process, without nodes or a policy.
 type fakeDevice struct {
-	old  bool // refuses what the first release did not know
-	open atomic.Int32
-	cuts sync.Map // by verb, what loses its last session
+	refusesAgent bool
+	open         atomic.Int32
+	cuts         sync.Map // by verb, what loses its last session
 }
 
 type fakeSession struct {
@@ -51,8 +51,8 @@ func (s *fakeSession) Connect(ctx context.Context, label []byte) (session.Conn, 
 
 func (d *fakeDevice) OpenSession(ctx context.Context, r client.SessionRequest) (client.Session, error) {
 	var asked warrenv1.ShellRequest
-	if d.old && proto.Unmarshal(r.Payload, &asked) == nil && (len(asked.GetCommand())+len(asked.GetModes()) > 0 || asked.GetAgentListener()) {
-		return nil, fault.New(fault.Invalid, "the device's version does not know all that was asked for")
+	if d.refusesAgent && proto.Unmarshal(r.Payload, &asked) == nil && asked.GetAgentListener() {
+		return nil, fault.New(fault.Denied, "the device refuses an agent")
 	}
 	kind := map[string]session.Kind{shell.Verb: shell.New(), forward.Verb: forward.New(forward.Network{})}[r.Verb]
 	technician, device, cut := sessiontest.Pipe()

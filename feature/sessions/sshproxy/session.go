@@ -170,9 +170,6 @@ func (c *sessionChannel) runSFTP(ctx context.Context) error {
 	defer cancel()
 	s, err := c.open(ctx, files.Verb, "sftp", files.SFTPRequest())
 	if err != nil {
-		if f := fault.Of(err); f.Said.Code == fault.NotOffered {
-			return f.Try("upgrade warren on the device, or use scp -O or rsync")
-		}
 		return err
 	}
 	defer s.Close()

@@ -108,13 +108,13 @@ func TestOverlongCommandIsRefused(t *testing.T) {
 	}
 }
 
-func TestOldDeviceRunsCommandsWithoutAgent(t *testing.T) {
-	s := newSession(t, &fakeDevice{old: true})
+func TestCommandRunsWithoutARefusedAgent(t *testing.T) {
+	s := newSession(t, &fakeDevice{refusesAgent: true})
 	_, err := s.SendRequest("auth-agent-req@openssh.com", true, nil)
 	check(t, err)
 	out, err := s.CombinedOutput(`echo "a  b" | tr a c`)
 	check(t, err)
-	if !strings.Contains(string(out), "c  b\n") || !strings.Contains(string(out), "the agent is not forwarded: web-1 runs an older version") {
+	if !strings.Contains(string(out), "c  b\n") || !strings.Contains(string(out), "the agent is not forwarded: the device refuses an agent") {
 		t.Errorf("%s", out)
 	}
 }

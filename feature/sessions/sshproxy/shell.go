@@ -49,25 +49,10 @@ func (c *sessionChannel) runShell(ctx context.Context) (shell.Exit, error) {
 	return exit, err
 }
 
-// openShell opens the session, and rewrites the request for an older device.
 func (c *sessionChannel) openShell(ctx context.Context) (client.Session, error) {
-	r := c.request
-	payload, err := shell.Payload(r)
+	payload, err := shell.Payload(c.request)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err).Try("send the script on standard input: ssh %s sh < FILE", c.Device)
-	}
-	s, err := c.open(ctx, shell.Verb, "ssh", payload)
-	if !shell.TooNew(err) {
-		return s, err
-	}
-	if len(r.GetCommand()) > 0 {
-		r.Argv = []string{"/bin/sh", "-c", `exec "$SHELL" -c "$0"`, string(r.GetCommand())}
-	}
-	r.Command = nil
-	r.Modes = nil
-	delete(r.GetEnvironment(), "GIT_PROTOCOL")
-	if payload, err = shell.Payload(r); err != nil {
-		return nil, fault.New(fault.Invalid, "%s runs an older version of warren, which cannot run this command", c.Device).Try("upgrade it")
 	}
 	return c.open(ctx, shell.Verb, "ssh", payload)
 }
@@ -98,8 +83,8 @@ func (c *sessionChannel) control(ctx context.Context, process *shell.Client, r *
 		name, ok := parseString(r.Payload)
 		return ok && process.Signal(ctx, name) == nil
 	case "eow@openssh.com":
-		if c.request.GetTerminal() || len(c.request.GetArgv()) > 0 {
-			// Neither a terminal nor an older device can close only the output.
+		if c.request.GetTerminal() {
+			// A terminal cannot close only its output.
 			return c.ch.Close() == nil
 		}
 		return process.CloseStdout(ctx) == nil

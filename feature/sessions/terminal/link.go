@@ -30,7 +30,7 @@ type remote interface {
 // Link is one session to a shell. Close it.
 type Link struct {
 	remote
-	// Session is nil in a verb whose node runs an older version, and on a host.
+	// Session is nil on a host.
 	Session client.Session
 	// Attached is nil unless the device holds the terminal.
 	Attached *warrenv1.ShellAttached
@@ -57,31 +57,14 @@ func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out
 	if transport == "" && open.GetTerminal() {
 		transport = session.WebRTC
 	}
-	ask := func() (client.Session, error) {
-		payload, err := shell.Payload(request)
-		if err != nil {
-			return nil, fault.New(fault.Invalid, "%w", err)
-		}
-		return node.OpenSession(ctx, client.SessionRequest{
-			Device: open.GetDevice(), Verb: shell.Verb, User: open.GetUser(), Reason: open.GetReason(), Payload: payload, Moved: moved,
-			Transport: transport, Detail: detail, Via: open.GetVia(),
-		})
+	payload, err := shell.Payload(request)
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "%w", err)
 	}
-	s, err := ask()
-	if local, ok := node.(*client.Local); ok && err != nil && fault.Of(err).Reason == client.OlderNode && request.GetResume() == nil {
-		return openThroughOlderNode(ctx, local, open, out)
-	}
-	if shell.TooNew(err) {
-		if request.GetWatch() {
-			return nil, fault.New(fault.Conflict, "device %q runs an older version of warren, whose terminals cannot be watched", open.GetDevice()).
-				Try("upgrade warren on %s", open.GetDevice())
-		}
-		if request.GetResume() != nil {
-			return nil, TooOld(open.GetDevice())
-		}
-		request.Hold = false
-		s, err = ask()
-	}
+	s, err := node.OpenSession(ctx, client.SessionRequest{
+		Device: open.GetDevice(), Verb: shell.Verb, User: open.GetUser(), Reason: open.GetReason(), Payload: payload, Moved: moved,
+		Transport: transport, Detail: detail, Via: open.GetVia(),
+	})
 	if err != nil && request.GetResume() != nil && fault.Of(err).Said.Code == fault.NoGrantUser {
 		return nil, fault.Of(err).Try("ask an admin for that grant; a terminal keeps the user that it was opened as")
 	}
@@ -103,12 +86,6 @@ func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out
 // the user.
 func OnHost(cfg hostshell.Config) *Link {
 	return &Link{remote: hostshell.NewTerminal(cfg), close: func() {}, device: cfg.Host}
-}
-
-// TooOld is the fault of a device whose version holds no terminals.
-func TooOld(device string) error {
-	return fault.New(fault.NotFound, "device %q runs an older version of warren, whose terminals cannot be resumed", device).
-		Try("upgrade warren on %s", device).Says(fault.TerminalGone)
 }
 
 // Run is shell.Client's. With the exit code in hand it releases a held terminal.

@@ -17,7 +17,6 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/internal/waittest"
 	"warren/node/client"
-	"warren/node/fault"
 	"warren/session"
 	"warren/session/holder"
 	"warren/session/sessiontest"
@@ -34,8 +33,7 @@ func TestMain(m *testing.M) {
 // fakeNode opens sessions in memory, on the real kind and a real holder process.
 type fakeNode struct {
 	kind    *shell.Kind
-	old     bool // refuses what older devices do not know
-	cuts    int  // how many more sessions break
+	cuts    int // how many more sessions break
 	running sync.WaitGroup
 }
 
@@ -48,9 +46,6 @@ func newFakeNode(t *testing.T) *fakeNode {
 }
 
 func (n *fakeNode) OpenSession(ctx context.Context, r client.SessionRequest) (client.Session, error) {
-	if n.old && shell.Holds(r.Payload) {
-		return nil, fault.New(fault.Invalid, "the device's version does not know all that was asked for: invalid request")
-	}
 	me, err := user.Current()
 	if err != nil {
 		return nil, err
@@ -135,14 +130,18 @@ func TestFiftyCutsLoseNothing(t *testing.T) {
 	}
 }
 
-func TestOldDevice(t *testing.T) {
+func TestUnheldTerminalEndsWithItsSession(t *testing.T) {
 	n := newFakeNode(t)
-	n.old = true
-	if code, err := New(config(n, "exit 3")).Run(waittest.Context(t)); code != 3 {
+	unheld := func(script string) *Shell {
+		cfg := config(n, script)
+		cfg.Open.Hold = false
+		return New(cfg)
+	}
+	if code, err := unheld("exit 3").Run(waittest.Context(t)); code != 3 {
 		t.Errorf("exit code %d, %v", code, err)
 	}
 	n.cuts = 1
-	s := New(config(n, "yes"))
+	s := unheld("yes")
 	if _, err := s.Run(waittest.Context(t)); !errors.Is(err, session.ErrLost) || s.ID() != "" {
 		t.Errorf("%v, terminal %q", err, s.ID())
 	}

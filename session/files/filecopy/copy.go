@@ -148,7 +148,7 @@ func (c *Copy) readReplies(in *frameReader, startSender func(targetLineage fileI
 			return result, err
 		case t == frameReady && !senderStarted:
 			c.placement = placement(in.readCount())
-			in.replies = startSender(fileIDs(in.readOptionalText()), in.readOptionalFlag())
+			in.replies = startSender(fileIDs(in.readText()), in.readOptionalFlag())
 		case (t == frameAnswer || t == frameCancel) && senderStarted:
 			in.replies.begin(t).putBytes(in.rest).end() // forward it to the sender
 		case t == frameStatus:

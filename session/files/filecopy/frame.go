@@ -252,15 +252,7 @@ func (r *frameReader) readText() string {
 	return string(r.readBytes(int(n)))
 }
 
-// readOptionalText reads a trailing string, which older versions do not send.
-func (r *frameReader) readOptionalText() string {
-	if len(r.rest) == 0 {
-		return ""
-	}
-	return r.readText()
-}
-
-// readOptionalFlag reads a trailing flag, which older versions do not send.
+// readOptionalFlag reads a trailing flag, which the previous release does not send.
 func (r *frameReader) readOptionalFlag() bool { return len(r.rest) > 0 && r.readFlag() }
 
 func (r *frameReader) readAttributes() attributes {

@@ -147,7 +147,7 @@ func FuzzReceive(f *testing.F) {
 
 func FuzzReplies(f *testing.F) {
 	f.Add([]byte(script{}.with(func(w *frameWriter) {
-		w.begin(frameReady).putNumber(1).end()
+		w.begin(frameReady).putNumber(1).putText("").end()
 		answer{state: hasPart, length: 3}.writeFrame(w)
 		Status{Files: 1}.writeFrame(w)
 		Failure{Path: "a"}.writeFrame(w)

@@ -111,8 +111,8 @@ func readEndpointJob(r *frameReader) (job endpointJob, _ error) {
 			job.Follow = r.readFlag()
 			job.IntoFolder = r.readFlag()
 			job.Count = r.readFlag()
-			job.lineage = fileIDs(r.readOptionalText())
-			if r.readOptionalFlag() {
+			job.lineage = fileIDs(r.readText())
+			if r.readFlag() {
 				job.takenNames = taken
 			}
 			job.Preserve = r.readOptionalFlag()

@@ -184,10 +184,10 @@ func (r *receiver) handleEntry(ctx context.Context, t frameType) error {
 	// Each frame ends with the origin: the source's file IDs, if the sender is on this machine.
 	switch t {
 	case frameEnter:
-		r.enterFolder(parent, name, attrs, fileIDs(r.in.readOptionalText()))
+		r.enterFolder(parent, name, attrs, fileIDs(r.in.readText()))
 	case frameLink:
 		target := r.in.readText()
-		origin := fileIDs(r.in.readOptionalText())
+		origin := fileIDs(r.in.readText())
 		if r.in.err == nil {
 			r.createLink(parent, name, target, attrs, origin)
 		}
@@ -195,7 +195,7 @@ func (r *receiver) handleEntry(ctx context.Context, t frameType) error {
 		if r.queuedFiles == fileWindow {
 			return protocolError("too many offers")
 		}
-		r.handleOffer(ctx, parent, name, r.in.readCount(), attrs, fileIDs(r.in.readOptionalText()))
+		r.handleOffer(ctx, parent, name, r.in.readCount(), attrs, fileIDs(r.in.readText()))
 	}
 	return r.in.err
 }

@@ -107,7 +107,7 @@ func (f Failure) writeFrame(w *frameWriter) {
 }
 
 func readFailure(r *frameReader) Failure {
-	return Failure{Cause(r.readCount()), r.readFlag(), r.readText(), r.readText(), r.readOptionalText()}
+	return Failure{Cause(r.readCount()), r.readFlag(), r.readText(), r.readText(), r.readText()}
 }
 
 // causeError is an error that does not come from the system.

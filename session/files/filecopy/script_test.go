@@ -24,18 +24,20 @@ var worstAttributes = attributes{0o777 | fs.ModeSetuid | fs.ModeSetgid | fs.Mode
 func (s script) bare(t frameType) script { return s.with(func(w *frameWriter) { w.begin(t).end() }) }
 
 func (s script) enter(name string) script {
-	return s.with(func(w *frameWriter) { w.begin(frameEnter).putText(name).putAttributes(worstAttributes).end() })
+	return s.with(func(w *frameWriter) {
+		w.begin(frameEnter).putText(name).putAttributes(worstAttributes).putText("").end()
+	})
 }
 
 func (s script) link(name, target string) script {
 	return s.with(func(w *frameWriter) {
-		w.begin(frameLink).putText(name).putAttributes(worstAttributes).putText(target).end()
+		w.begin(frameLink).putText(name).putAttributes(worstAttributes).putText(target).putText("").end()
 	})
 }
 
 func (s script) offer(name string) script {
 	return s.with(func(w *frameWriter) {
-		w.begin(frameOffer).putText(name).putAttributes(worstAttributes).putNumber(4).end()
+		w.begin(frameOffer).putText(name).putAttributes(worstAttributes).putNumber(4).putText("").end()
 	})
 }
 

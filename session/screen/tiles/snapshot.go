@@ -38,7 +38,7 @@ func (e *Encoder) Snapshot(videoRegion image.Rectangle) iter.Seq[[]byte] {
 	}
 }
 
-// StandaloneFrame returns the last frame in a form that every release can decode without the
+// StandaloneFrame returns the last frame in a form that can be decoded without the
 // predicted frames before it. The result is valid until the next frame is made.
 func (e *Encoder) StandaloneFrame() []byte {
 	if e.frame.Codec != CodecPredicted {
