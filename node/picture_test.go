@@ -14,10 +14,8 @@ import (
 
 func TestThePictureIsMadeAgainOnlyAfterAChange(t *testing.T) {
 	peer := identity.NodeID{1}
-	planOf := func(pool plan.Pool) *plan.Plan {
-		return &plan.Plan{Mesh: mesh.Config{Peers: []mesh.Peer{{ID: peer}}}, Pool: &pool}
-	}
-	sources := pictureSources{plan: planOf(plan.Pool{}), table: heartbeat.NewTable(identity.MeshID{})}
+	pooled := &plan.Plan{Mesh: mesh.Config{Peers: []mesh.Peer{{ID: peer}}}, Pool: &plan.Pool{}}
+	sources := pictureSources{plan: pooled, table: heartbeat.NewTable(identity.MeshID{})}
 	gossiped := []gossip.Member{{ID: peer, Since: time.Now()}}
 
 	var cache pictureCache
@@ -38,8 +36,8 @@ func TestThePictureIsMadeAgainOnlyAfterAChange(t *testing.T) {
 	expect("without a controller", false)
 	sources.stranded = false
 	expect("with a controller again", true)
-	sources.plan = planOf(plan.Pool{Older: []identity.NodeID{peer}})
-	expect("for an older member", false)
+	sources.stranded = true
+	expect("without a controller again", false)
 	gossiped = []gossip.Member{{ID: peer, Online: true, Since: time.Now()}}
 	expect("after news from gossip", true)
 }

@@ -103,11 +103,12 @@ func TestJobsWaitForTheirFormat(t *testing.T) {
 		return m.Document(m.Log(), set, document.Draft{Kind: kind, Name: "a"}, m.Key("founder"))
 	}
 	founding := m.Founding()
-	founding.Format = command.JobsSince - 1
+	jobs, _ := document.KindOf(document.Job)
+	founding.Format = jobs.Since - 1
 	apply(founding, nil)
 	apply(named(document.Set{}, "script"), state.ErrEarly)
 	apply(named(document.Set{}, document.Job), state.ErrEarly)
-	apply(&warrenv1.FormatRaised{Format: command.JobsSince}, nil)
+	apply(&warrenv1.FormatRaised{Format: jobs.Since}, nil)
 	apply(named(document.Set{}, "script"), nil)
 	for _, kind := range []string{document.Job, document.JobApproval, document.JobCancellation} {
 		apply(named(s.Snapshot().Jobs(), kind), nil)

@@ -121,6 +121,9 @@ func (js *Jobs) completeDraft(ctx context.Context, d *jobDraft, spec *jobv1.Spec
 	}
 	d.Passwords = passwordsOf(d.Work, selection.polled, js.machine.Trust())
 	d.admit(selection.devices, selection.polled)
+	if err := d.checkOutdatedGoFirst(); err != nil {
+		return nil, err
+	}
 	if len(d.Polled) > 0 {
 		if err := job.CheckPolled(d.Manifest, d.Work); err != nil {
 			return nil, fault.Of(jobFault(err)).Try("--at, or leave out %s", d.Polled[0].GetName())

@@ -9,11 +9,13 @@ import (
 	"warren/api/warren/job/v1/jobv1connect"
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
+	"warren/consensus/command"
 	"warren/consensus/trust"
 	"warren/fleet/job/runner"
 	"warren/fleet/patch"
 	"warren/fleet/update"
 	"warren/node/client"
+	"warren/node/fault"
 	"warren/node/platform"
 	"warren/node/platform/service"
 )
@@ -28,6 +30,23 @@ func permitUpdate(a *jobv1.Action) error {
 		return &runner.Refusal{Reason: r.Reason, Hint: r.Hint}
 	}
 	return nil
+}
+
+// checkOutdatedGoFirst refuses to update other machines while a member is older than the previous
+// release, since that would leave it further behind.
+func (d *jobDraft) checkOutdatedGoFirst() error {
+	action, machine := d.Work.GetAction(), d.jobs.machine
+	if action.GetName() != update.Name || action.GetOptions()[update.DowngradeOption] != "" {
+		return nil
+	}
+
+	outdated := machine.View.ShownBefore(command.Previous, machine.ID)
+	isUpToDate := func(t jobTarget) bool { return !slices.Contains(outdated, t.Name) }
+	if len(outdated) == 0 || !slices.ContainsFunc(d.matches, isUpToDate) {
+		return nil
+	}
+	return fault.New(fault.Unavailable, "other machines can be updated once every machine has warren %s or later, but %s", command.PreviousRelease, fault.RunOlder(outdated)).
+		Because("early").Try("warren update %s -- FILE, with the package of %s; or warren revoke %[1]s", outdated[0], command.PreviousRelease)
 }
 
 // updatedNode is the node as an update sees it, from another process.

@@ -213,7 +213,7 @@ func TestDowngradeHasToBeSigned(t *testing.T) {
 		if m.admit(m.t.Context(), a, nodePID) == nil {
 			t.Error("the node would accept it")
 		}
-		a.Options[downgradeOption] = "true"
+		a.Options[DowngradeOption] = "true"
 		m.says(a, "updated to 0.9")
 		m.at("0.9")
 	})
@@ -223,7 +223,7 @@ func TestNoGoingBackToAProgramThatCannotReadTheMesh(t *testing.T) {
 	play(t, "", func(m *fakeMachine) {
 		m.reach.Needs = 9
 		a := m.release("0.9", programOf("0.9", "works"))
-		a.Options[downgradeOption] = "true"
+		a.Options[DowngradeOption] = "true"
 		m.says(a, "nothing was changed: that version cannot read this mesh's policy")
 		m.at("1.0")
 		m.says(m.release("1.1", programOf("1.1", "works")), "updated to 1.1")

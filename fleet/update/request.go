@@ -12,17 +12,19 @@ import (
 )
 
 // Name is the action's name. Its argument is the version, and each option a package:
-// "amd64.deb" is "SHA256:SIZE". "downgrade" is "true" where an older version is meant.
+// "amd64.deb" is "SHA256:SIZE".
 //
 // The zip for Windows is "windowsamd64.tar". A member fails a job that has a format which it
 // does not know, but passes over a package for another architecture. For the same reason a small
 // package is "smallamd64.deb". 069cf475 asks for these spellings.
 const Name = "warren.update"
 
+// DowngradeOption is "true" where an older version is meant.
+const DowngradeOption = "downgrade"
+
 const (
-	downgradeOption = "downgrade"
-	windowsPrefix   = "windows"
-	smallPrefix     = "small"
+	windowsPrefix = "windows"
+	smallPrefix   = "small"
 )
 
 type request struct {
@@ -52,7 +54,7 @@ func Request(packages []Package, downgrade bool) (*jobv1.Action, error) {
 		a.Options[key] = value
 	}
 	if downgrade {
-		a.Options[downgradeOption] = "true"
+		a.Options[DowngradeOption] = "true"
 	}
 	return a, nil
 }
@@ -64,7 +66,7 @@ func parse(a *jobv1.Action) (r request, err error) {
 	r.version = a.GetArgs()[0]
 	for _, key := range slices.Sorted(maps.Keys(a.GetOptions())) {
 		value := a.GetOptions()[key]
-		if key == downgradeOption && value == "true" {
+		if key == DowngradeOption && value == "true" {
 			r.downgrade = true
 			continue
 		}

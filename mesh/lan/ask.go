@@ -52,11 +52,11 @@ func (b *Beacon) Ask(ctx context.Context, q Query) []*warrenv1.Statement {
 }
 
 // sendQuery multicasts a query, in case the member has a new address. It also sends it to the known
-// addresses, and there as an ordinary query too, which older versions respond to.
+// addresses.
 func (b *Beacon) sendQuery(q Query) {
 	b.sendCall(&warrenv1.Call{Asked: q.Member[:], Statements: q.Statements}, b.transport.send)
 	for _, endpoint := range q.Endpoints {
-		b.sendCall(&warrenv1.Call{Asked: q.Member[:], Statements: q.Statements, Question: true}, b.unicastTo(endpoint.Addr()))
+		b.sendCall(&warrenv1.Call{Asked: q.Member[:], Statements: q.Statements}, b.unicastTo(endpoint.Addr()))
 	}
 }
 

@@ -31,6 +31,7 @@ import (
 	"warren/node/followers"
 	"warren/node/peertls"
 	"warren/node/proposer"
+	"warren/node/view"
 )
 
 // leader is a world whose hub serves members on a real node port, with a
@@ -261,7 +262,7 @@ func TestFollowTellsWhatIsNewAndARevokedMachineOnlyThat(t *testing.T) {
 	t.Parallel()
 	c := newController(t)
 	cam := c.Device("cam", "cam")
-	stream, err := rpc.Open(c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{}))
+	stream, err := rpc.Open(c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{Format: view.Format}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -292,7 +293,7 @@ func TestFollowTellsWhatIsNewAndARevokedMachineOnlyThat(t *testing.T) {
 
 	// Who comes back later is told as well, and a stranger nothing.
 	for name, want := range map[string]int{"cam": 1, "stranger": 0} {
-		stream, err := rpc.Open(c.as(c.Node(name)).Follow(c.patient(), &warrenv1.FollowRequest{}))
+		stream, err := rpc.Open(c.as(c.Node(name)).Follow(c.patient(), &warrenv1.FollowRequest{Format: view.Format}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -318,7 +319,7 @@ func TestAControllerStatesItsOwnFormatOnly(t *testing.T) {
 	if _, err := c.View.Merge(&warrenv1.View{FromSequence: c.Log().Len(), Controller: other[:]}); err != nil {
 		t.Fatal(err)
 	}
-	stream, err := rpc.Open(c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{}))
+	stream, err := rpc.Open(c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{Format: view.Format}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -338,7 +339,7 @@ func TestWhoMovesIsToldWithoutTheRevoked(t *testing.T) {
 	c.RevokeNode(c.Device("gone", "gone"))
 	c.Device("cam", "cam")
 	box := c.Device("box", "box")
-	stream, err := rpc.Open(c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{}))
+	stream, err := rpc.Open(c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{Format: view.Format}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -387,7 +388,7 @@ func TestAMemberThatComesBackIsSentWhatItLacks(t *testing.T) {
 	}
 	state(endpoints("box", 1))
 	follow := func(digest []byte, own ...*warrenv1.Statement) (first int, next func() int) {
-		stream, err := rpc.Open(c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{FactsDigest: digest, Facts: own}))
+		stream, err := rpc.Open(c.as(c.Node("cam")).Follow(c.patient(), &warrenv1.FollowRequest{Format: view.Format, FactsDigest: digest, Facts: own}))
 		if err != nil {
 			t.Fatal(err)
 		}

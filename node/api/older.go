@@ -18,16 +18,16 @@ func (m *Member) outdatedVersionProblems() (out []problem.Problem) {
 		return nil
 	}
 
-	outdated := m.shownMembersBefore(command.Previous)
+	outdated := m.View.ShownBefore(command.Previous, m.Self)
 	if len(outdated) > 0 {
 		out = append(out, problem.Problem{
 			Code: problem.OlderMembers, Severity: problem.Warning, Args: []string{strings.Join(outdated, ", "), command.PreviousRelease},
 			Summary: "only revocations are sure to reach a machine with a version of warren before " + command.PreviousRelease + ", and " + fault.RunOlder(outdated),
-			Hint:    "update " + outdated[0] + " to " + command.PreviousRelease + " first, with warren update " + outdated[0] + " FILE or by installing that release's package on the machine itself",
+			Hint:    "update " + outdated[0] + " to " + command.PreviousRelease + " first, with warren update " + outdated[0] + " -- FILE, or by installing that release's package on the machine itself",
 		})
 	}
 
-	lockedOut := slices.DeleteFunc(m.shownMembersBefore(m.View.Now().Needs()), func(name string) bool { return slices.Contains(outdated, name) })
+	lockedOut := slices.DeleteFunc(m.View.ShownBefore(m.View.Now().Needs(), m.Self), func(name string) bool { return slices.Contains(outdated, name) })
 	if len(lockedOut) > 0 {
 		out = append(out, problem.Problem{
 			Code: problem.LockedOut, Severity: problem.Critical, Args: []string{strings.Join(lockedOut, ", ")},
@@ -36,16 +36,6 @@ func (m *Member) outdatedVersionProblems() (out []problem.Problem) {
 		})
 	}
 	return out
-}
-
-// shownMembersBefore returns the names of the members that the user may see, and that have reported
-// an older format.
-func (m *Member) shownMembersBefore(format uint32) []string {
-	older, _ := m.View.Unready(format, m.Self)
-	return slices.DeleteFunc(older, func(name string) bool {
-		_, shown := m.visibleLog().DeviceByName(name)
-		return !shown
-	})
 }
 
 // checkStorageSupported refuses settings that a controller could not read. settings is the text as a

@@ -5,67 +5,76 @@ import (
 	"testing"
 	"time"
 
+	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
-	"warren/consensus/document"
-	"warren/consensus/state"
-	"warren/node/caller"
 	"warren/node/fault"
 	"warren/node/problem"
 )
 
-func TestDocumentsNameTheOlderController(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.WithDocuments("search", "tills")
-	w.View.Heard(w.Device("cam", "cam").ID, 4, time.Now())
-	if found := w.member().outdatedVersionProblems(); found != nil {
-		t.Errorf("a device is named: %v", found)
-	}
-	w.View.Heard(w.Self, 4, time.Now())
-	w.Refuse(state.ErrEarly)
-	_, err := w.Host.Documents.Write(caller.As(t.Context(), 0), document.Draft{Kind: "search", Name: "tills"}, nil)
-	if fault.KindOf(err) != fault.Unavailable || !strings.HasSuffix(err.Error(), "but hub runs an older one") || len(w.member().outdatedVersionProblems()) != 1 {
-		t.Errorf("%v; problems %v", err, w.member().outdatedVersionProblems())
-	}
+func expireMembership(r *warrenv1.DeviceRecord) {
+	r.NotBefore = time.Now().AddDate(0, 0, -100).Unix()
+	r.NotAfter = time.Now().AddDate(0, 0, -30).Unix()
 }
 
-func TestJobsNameTheOlderController(t *testing.T) {
+func TestOneProblemNamesEachOutdatedMember(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.WithDocuments("search", "tills")
-	w.View.Heard(w.Device("cam", "cam").ID, command.JobsSince-1, time.Now())
-	if found := w.member().outdatedVersionProblems(); found != nil {
-		t.Errorf("a device is named: %v", found)
-	}
-	w.View.Heard(w.Self, command.JobsSince-1, time.Now())
-	for _, kind := range []string{"job", "script"} {
-		_, err := w.Host.Documents.Write(caller.As(t.Context(), 0), document.Draft{Kind: kind, Name: "a"}, nil)
-		if fault.KindOf(err) != fault.Unavailable || !strings.HasSuffix(err.Error(), "but hub runs an older one") {
-			t.Errorf("a %s: %v", kind, err)
-		}
-	}
-	if found := w.member().outdatedVersionProblems(); len(found) != 1 || found[0].Code != problem.OlderJobs {
+	cam, box := w.Device("cam", "cam"), w.Device("box", "box")
+	w.View.Heard(cam.ID, 0, time.Now())
+	w.View.Heard(box.ID, command.Previous-1, time.Now())
+	w.View.Heard(w.Device("till", "till").ID, command.Previous, time.Now())
+
+	found := w.member().outdatedVersionProblems()
+	if len(found) != 1 || found[0].Code != problem.OlderMembers || !strings.HasSuffix(found[0].Summary, "box, cam run an older one") || !strings.Contains(found[0].Hint, "box to 069cf475") {
 		t.Errorf("the problems are %v", found)
 	}
-	if _, err := w.Host.Documents.Write(caller.As(t.Context(), 0), document.Draft{Kind: "search", Name: "tills"}, nil); err != nil {
-		t.Errorf("a search is held back too: %v", err)
+
+	w.View.Heard(cam.ID, command.Previous, time.Now().Add(time.Second))
+	w.View.Heard(box.ID, command.Newest, time.Now().Add(time.Second))
+	if found := w.member().outdatedVersionProblems(); found != nil {
+		t.Errorf("after their updates: %v", found)
 	}
 }
 
-func TestAPrimaryStorageWaitsForOlderControllers(t *testing.T) {
+func TestTheNextFormatWaitsForEveryMemberThatCanBeUpdated(t *testing.T) {
 	t.Parallel()
 	w, _, _ := editing(t)
 	m, _ := w.local.joinedMember()
-	const plain, primary = "remote:\n  write: http://a.example\n", "remote:\n  write: http://a.example\n  primary: true\n"
-	w.View.Heard(m.Self, command.PoolsSince-1, time.Now())
-	if err := m.checkStorageSupported(primary); fault.KindOf(err) != fault.Unavailable || !strings.Contains(err.Error(), "hub runs an older one") {
+	gate := func() error { return m.Records.Gate(t.Context(), command.Newest, "it works") }
+	refused := func(words string) {
+		t.Helper()
+		if err := gate(); fault.KindOf(err) != fault.Unavailable || !strings.Contains(fault.Format(err), words) {
+			t.Errorf("got %v, want %q", err, words)
+		}
+	}
+
+	w.View.Heard(w.Device("drawer", "drawer", expireMembership).ID, command.Previous-1, time.Now()) // it cannot read a renewal
+	laptop := w.Device("laptop", "laptop", expireMembership)
+	refused("but no version is known of laptop;")
+	w.View.Heard(laptop.ID, command.Previous, time.Now())
+	refused("but laptop runs an older one; try: warren approve laptop")
+
+	w.View.Heard(laptop.ID, command.Newest, time.Now().Add(time.Second))
+	if err := gate(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestTheRetentionOfRecordingsWaitsForOlderControllers(t *testing.T) {
+	t.Parallel()
+	w, _, _ := editing(t)
+	m, _ := w.local.joinedMember()
+	const plain, retention = "retention: 30d\n", "retention: 30d\nrecordings: audit\n"
+	w.View.Heard(m.Self, command.Previous, time.Now())
+	if err := m.checkStorageSupported(retention); fault.KindOf(err) != fault.Unavailable || !strings.Contains(err.Error(), "hub runs an older one") {
 		t.Errorf("with an older controller: %v", err)
 	}
 	if err := m.checkStorageSupported(plain); err != nil {
 		t.Errorf("settings that it can read: %v", err)
 	}
-	w.View.Heard(m.Self, command.PoolsSince, time.Now().Add(time.Second))
-	if err := m.checkStorageSupported(primary); err != nil {
+
+	w.View.Heard(m.Self, command.Newest, time.Now().Add(time.Second))
+	if err := m.checkStorageSupported(retention); err != nil {
 		t.Errorf("after its upgrade: %v", err)
 	}
 }

@@ -5,10 +5,8 @@ import (
 	"crypto/sha256"
 	"strings"
 	"testing"
-	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/command"
 	"warren/consensus/policy"
 	"warren/consensus/state"
 	"warren/consensus/trust"
@@ -100,49 +98,18 @@ func TestEditThatWasOvertaken(t *testing.T) {
 	}
 }
 
-// Machines of an older version are named where they matter.
-func TestOlderMembersAreNamed(t *testing.T) {
+func TestAnEditSaysWhoGainsAccess(t *testing.T) {
 	t.Parallel()
-	w, s, o := editing(t)
-	cam, box := w.Device("cam", "cam"), w.Device("box", "box")
-	text := []byte(`{"grants": [{"src": ["*"], "dst": ["tag:lobby"], "verbs": ["shell"]}]}`)
-	edit := func(e *warrenv1.RecordEdit) *warrenv1.RecordEffect {
-		t.Helper()
-		r, err := s.Change(caller.As(t.Context(), 0), &warrenv1.ChangeRecordsRequest{Edit: e})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return r.GetEffect()
-	}
-	w.policy(text)
-	both := []string{"cam", "box"}
-	if e := edit(&warrenv1.RecordEdit{Devices: both, AddTags: []string{"lobby"}}); len(e.GetAccess()) != 1 ||
-		e.GetAccess()[0].GetText() != "hub may now open shells on 2 more machines" && e.GetAccess()[0].GetText() != "owner may now open shells on 2 more machines" {
-		t.Errorf("access %v", e.GetAccess())
-	}
-	w.View.Heard(cam.ID, 0, time.Now())
-	w.View.Heard(box.ID, command.Newest, time.Now())
-	e := edit(&warrenv1.RecordEdit{Devices: both, RemoveTags: []string{"lobby"}})
-	if len(e.GetBehind()) != 1 || e.GetBehind()[0] != "cam" {
-		t.Errorf("it still holds on %q", e.GetBehind())
-	}
-	r, _ := w.local.joinedMember()
-	if found := r.outdatedVersionProblems(); len(found) != 1 || !strings.HasSuffix(found[0].Summary, "cam runs an older one") {
-		t.Errorf("problems are %v", found)
-	}
-	w.View.Heard(cam.ID, command.Newest, time.Now().Add(time.Second))
-	if found := r.outdatedVersionProblems(); found != nil {
-		t.Errorf("after its update: %v", found)
-	}
+	w, s, _ := editing(t)
+	w.Device("cam", "cam")
+	w.Device("box", "box")
+	w.policy([]byte(`{"grants": [{"src": ["*"], "dst": ["tag:lobby"], "verbs": ["shell"]}]}`))
 
-	// An older controller: nothing is written, and it is named.
-	w.View.Heard(r.Self, 0, time.Now())
-	for _, refusal := range []error{state.ErrEarly, fault.New(fault.Invalid, "the command: kind 13 version 1: %w", command.ErrUnknownKind)} {
-		o.Refuse = []error{refusal}
-		_, err := s.Change(caller.As(t.Context(), 0), &warrenv1.ChangeRecordsRequest{Edit: &warrenv1.RecordEdit{Devices: both, AddTags: []string{"x"}}})
-		if fault.KindOf(err) != fault.Unavailable || !strings.Contains(err.Error(), "hub runs an older one") {
-			t.Errorf("%v", err)
-		}
+	edit := &warrenv1.RecordEdit{Devices: []string{"cam", "box"}, AddTags: []string{"lobby"}}
+	r, err := s.Change(caller.As(t.Context(), 0), &warrenv1.ChangeRecordsRequest{Edit: edit})
+	access := r.GetEffect().GetAccess()
+	if err != nil || len(access) != 1 || !strings.HasSuffix(access[0].GetText(), " may now open shells on 2 more machines") {
+		t.Errorf("access %v, %v", access, err)
 	}
 }
 

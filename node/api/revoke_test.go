@@ -81,9 +81,9 @@ func TestRevokeAController(t *testing.T) {
 func TestALaptopAndItsTechnicianAreOneCommand(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		older bool
-		want  []int
-	}{"current controllers": {false, []int{2}}, "older controllers": {true, []int{1, 1}}} {
+		refusesBatch bool
+		want         []int
+	}{"accepted": {false, []int{2}}, "refused": {true, []int{1, 1}}} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			laptop := w.Device("laptop", "laptop")
@@ -91,8 +91,8 @@ func TestALaptopAndItsTechnicianAreOneCommand(t *testing.T) {
 			var taken []int
 			w.Order = func(body proto.Message) (uint64, error) {
 				revoked, _ := body.(*warrenv1.Revoked)
-				if tt.older && len(revoked.GetMore()) > 0 {
-					return 0, proposer.Fault(state.ErrEarly)
+				if tt.refusesBatch && len(revoked.GetMore()) > 0 {
+					return 0, proposer.Fault(state.ErrInvalid)
 				}
 				taken = append(taken, 1+len(revoked.GetMore()))
 				return 0, nil

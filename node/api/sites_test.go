@@ -3,31 +3,11 @@ package api
 import (
 	"strings"
 	"testing"
-	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/consensus/command"
 	"warren/node/caller"
 	"warren/node/fault"
-	"warren/node/peertls"
 )
-
-// It cannot sign on top of changes that it is not sent, however often it tries.
-func TestOlderAdminIsToldToUpgrade(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.MemberAt("gw", "gateway", "Paris")
-	admin := peertls.Peer{ID: w.Self}
-	w.View.Heard(admin.ID, 5, time.Now())
-	s, change := ControllerService{View: w.View}, command.Command{Kind: command.MembersChanged}
-	if err := s.checkMayPropose(admin, change); err != nil {
-		t.Errorf("without sites: %v", err)
-	}
-	w.Change(nil, &warrenv1.SiteChange{Site: "Paris", Routes: []*warrenv1.RouteRecord{{Prefix: "192.168.1.0/24", Virtual: "198.18.0.0/24"}}})
-	if err := s.checkMayPropose(admin, change); fault.KindOf(err) != fault.Conflict {
-		t.Errorf("with a site: %v", err)
-	}
-}
 
 func TestExplainFindsHostsAndAddresses(t *testing.T) {
 	w := newWorld(t)

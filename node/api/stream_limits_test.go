@@ -10,6 +10,7 @@ import (
 	"warren/internal/rpc"
 	"warren/mesh/identity"
 	"warren/node/fault"
+	"warren/node/view"
 )
 
 func TestTheOldestOfTooManyFollowsEnds(t *testing.T) {
@@ -19,7 +20,7 @@ func TestTheOldestOfTooManyFollowsEnds(t *testing.T) {
 	c.Device("box", "box")
 	follow := func(name string) (next func() error) {
 		t.Helper()
-		stream, err := rpc.Open(c.as(c.Node(name)).Follow(c.patient(), &warrenv1.FollowRequest{}))
+		stream, err := rpc.Open(c.as(c.Node(name)).Follow(c.patient(), &warrenv1.FollowRequest{Format: view.Format}))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,7 +16,6 @@ import (
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/node/proposer"
-	"warren/node/records"
 )
 
 // ordered is a Replica that one cluster orders for.
@@ -262,30 +261,4 @@ func (p *pages) Records(_ context.Context, req *warrenv1.RecordsRequest) (*warre
 	out := &warrenv1.RecordsResponse{Checkpoint: s.Statement}
 	pageOfRecords(out, p.log, req)
 	return out, nil
-}
-
-// An older admin would take the name for forged that it was not sent.
-func TestOlderAdminVerifiesUntilAMachineIsRenamed(t *testing.T) {
-	c := newController(t)
-	hub, err := c.Home.NodeKey()
-	if err != nil {
-		t.Fatal(err)
-	}
-	id, witness := hub.ID(), c.asWitness(hub)
-	c.View.Heard(id, 5, time.Now())
-	for i, a := range []records.Amendment{
-		{Sites: []*warrenv1.SiteChange{{Site: "Paris", Exit: &warrenv1.ExitRecord{}}}},
-		{Members: []*warrenv1.MemberChange{{Node: id[:], Name: new("hq")}}},
-	} {
-		log, err := a.Sign(c.Log(), c.Owner)
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.Merge(&warrenv1.View{Changes: log.Changes(0)})
-		_, list := witness.Records(c.patient(), &warrenv1.RecordsRequest{})
-		_, verify := witness.Records(c.patient(), &warrenv1.RecordsRequest{Leaves: true})
-		if list != nil || (verify != nil) != (i == 1) {
-			t.Errorf("after change %d: list %v, verify %v", i, list, verify)
-		}
-	}
 }

@@ -55,7 +55,7 @@ func (d deliveryService) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fl
 	if err != nil {
 		return nil, err
 	}
-	return &fleetv1.Receipt{Sequence: receipt.GetSequence(), ChecksAfter: true}, nil
+	return &fleetv1.Receipt{Sequence: receipt.GetSequence(), ChecksAfter: true}, nil // without it, 069cf475 asks before each batch
 }
 
 // receiveInOrder stores a batch, unless its sender is wrong about what the lane holds. The receipt

@@ -37,7 +37,7 @@ func TestAKindOfALaterFormatNamesTheOlderController(t *testing.T) {
 	t.Parallel()
 	w := hosttest.New(t)
 	w.View.Heard(w.Self, command.Newest, time.Now())
-	err := w.Host.Documents.HeldBack("probe", command.Newest+1)
+	err := w.View.GateControllers(command.Newest+1, `documents of kind "probe" can be stored`)
 	if got, want := fault.Format(err), `warren: documents of kind "probe" can be stored once every controller has this version of warren, but hub runs an older one; try: upgrade hub`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

@@ -243,8 +243,8 @@ func TestANewcomerIsInOnlyBySignedRecord(t *testing.T) {
 	w, foreign := newWorld(t), newWorld(t)
 	for name, lie := range map[string]func(*warrenv1.AwaitResponse){
 		"no view":             func(r *warrenv1.AwaitResponse) { r.State = admitted },
-		"a view without it":   func(r *warrenv1.AwaitResponse) { r.State, r.View = admitted, w.First(nil) },
-		"another mesh's view": func(r *warrenv1.AwaitResponse) { r.State, r.View = admitted, foreign.First(nil) },
+		"a view without it":   func(r *warrenv1.AwaitResponse) { r.State, r.View = admitted, w.First(0) },
+		"another mesh's view": func(r *warrenv1.AwaitResponse) { r.State, r.View = admitted, foreign.First(0) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			h, k := newHome(t), w.invite()

@@ -254,22 +254,6 @@ func TestNamesOfARenamedMachine(t *testing.T) {
 	}
 }
 
-func TestALongLinkLocksNoOlderMemberOut(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.must(&warrenv1.FormatRaised{Format: command.Newest})
-	k := w.invite(func(i *warrenv1.Invite) { i.Approval, i.NotAfter = false, i.GetNotBefore()+30*24*3600 })
-	free, _ := w.log().FreeIPv4(identity.NodeID{1})
-	address := func(c *warrenv1.Claim) { c.Ipv4 = free.AsSlice() }
-	w.hasOlderMember = true
-	_, err := w.joins(newJoiner(t, here), k, "pc", address)
-	refused(t, err, fault.Unavailable, "early")
-	w.hasOlderMember = false
-	if _, err := w.joins(newJoiner(t, here), k, "pc", address); err != nil || !w.log().HasProviderRecords() {
-		t.Error(err)
-	}
-}
-
 func TestFailedAttemptsAreFiveAMinute(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

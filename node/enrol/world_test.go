@@ -34,8 +34,6 @@ import (
 // world is a founded mesh, its one controller's replica without Raft, and the
 // Server there.
 type world struct {
-	hasOlderMember bool
-
 	t      testing.TB
 	mesh   identity.MeshID
 	files  statedir.Files
@@ -128,8 +126,6 @@ func (w *world) Enter(ctx context.Context, body any, done func(*trust.Log) bool)
 
 func (w *world) Needs() uint32 { return 0 }
 
-func (w *world) AllRead(uint32) bool { return !w.hasOlderMember }
-
 func (w *world) Heard(identity.NodeID, uint32) {}
 
 func (w *world) Learn(s *warrenv1.Statement) {
@@ -138,7 +134,7 @@ func (w *world) Learn(s *warrenv1.Statement) {
 	w.learnt = append(w.learnt, s)
 }
 
-func (w *world) First(*uint64) *warrenv1.View {
+func (w *world) First(uint64) *warrenv1.View {
 	s := w.state.Snapshot()
 	return &warrenv1.View{
 		Mesh: w.mesh[:], Entries: s.Log().Entries(0), Revocations: s.Log().Revocations(), Policy: s.Policy(), Revision: s.Revision(),

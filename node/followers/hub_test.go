@@ -3,6 +3,7 @@ package followers_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/netip"
 	"sync"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/command"
 	"warren/consensus/trust"
 	"warren/mesh/gossip"
 	"warren/mesh/heartbeat"
@@ -123,6 +125,24 @@ func TestCostFollowsChange(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestAnOutdatedMemberGetsRevocationsInAMessageOfTheirOwn(t *testing.T) {
+	w := hosttest.New(t)
+	cam := w.Device("cam", "cam")
+	w.RevokeNode(w.Device("stolen", "stolen"))
+	hub := followers.New(followers.Config{Self: w.Self, View: w.View})
+
+	for format, hasEntries := range map[uint32]bool{0: false, command.Previous - 1: false, command.Previous: true} {
+		var first *warrenv1.View
+		_ = hub.Serve(t.Context(), cam.ID, &warrenv1.FollowRequest{Format: format}, func() error { return nil }, func(v *warrenv1.View) error {
+			first = v
+			return io.EOF // which ends the stream
+		})
+		if len(first.GetRevocations()) != 1 || len(first.GetEntries()) > 0 != hasEntries {
+			t.Errorf("format %d is first sent %d revocations and %d entries", format, len(first.GetRevocations()), len(first.GetEntries()))
+		}
+	}
 }
 
 func TestEveryControllerTellsRevocations(t *testing.T) {

@@ -97,7 +97,7 @@ func (h *Hub) Serve(ctx context.Context, member identity.NodeID, req *warrenv1.F
 		wait := s.watchUpdates()
 		v, hasUpdates := s.nextMessage(flush)
 		if hasUpdates {
-			if req.GetFormat() < command.Previous && len(v.GetEntries()) > 0 {
+			if req.GetFormat() < command.Previous && len(v.GetEntries()) > 0 && len(v.GetRevocations()) > 0 {
 				// An outdated member discards a whole message for one entry that it cannot read.
 				if err := send(&warrenv1.View{Revocations: v.GetRevocations(), Formats: v.GetFormats()}); err != nil {
 					return err

@@ -31,7 +31,7 @@ func OfStorage(filled int) []problem.Problem {
 	}
 
 	return []problem.Problem{{
-		Code: problem.ControllersFull, Severity: problem.Warning, Args: []string{fmt.Sprint(filled), ""}, // the previous release's console reads two
+		Code: problem.ControllersFull, Severity: problem.Warning, Args: []string{fmt.Sprint(filled)},
 		Summary: fmt.Sprintf("the controllers' storage for this mesh is %d %% full; from 75 %% on they refuse session records and newcomers", filled),
 		Hint:    "warren register erase and warren script remove, for what you no longer need; or found a second mesh for new customers",
 	}}

@@ -57,11 +57,11 @@ func TestAQuotaWarnsBeforeItRefusesAndUntilThereIsRoom(t *testing.T) {
 	}
 }
 
-func TestAFullStateNamesTheMembersToUpgrade(t *testing.T) {
-	if found := OfStorage(FillsUp-1, []string{"pc"}); found != nil {
+func TestAFullStateSaysHowToMakeRoom(t *testing.T) {
+	if found := OfStorage(FillsUp - 1); found != nil {
 		t.Error(found)
 	}
-	if found := fmt.Sprint(OfStorage(FillsUp, []string{"pc"})); !strings.Contains(found, "upgrade or revoke pc") {
+	if found := fmt.Sprint(OfStorage(FillsUp)); !strings.Contains(found, "warren register erase") {
 		t.Error(found)
 	}
 }

@@ -113,18 +113,7 @@ func TestWhoKeepsOnePool(t *testing.T) {
 		t.Errorf("a small mesh has the pool %+v", p.Pool)
 	}
 	w, view = sited(t, plan.OnePool+1)
-	older := func(name string) map[identity.NodeID]plan.Plan {
-		view.Older = func(id identity.NodeID) bool { return id == w.ids[name] }
-		return plansOf(t, w, view)
-	}
-	if older("hq")[w.ids["n-0"]].Pool != nil {
-		t.Error("an older controller would hear no heartbeat")
-	}
-	if p := older("laptop")[w.ids["n-0"]].Pool; !slices.Equal(p.Older, []identity.NodeID{w.ids["laptop"]}) {
-		t.Errorf("with an older laptop: %+v", p)
-	}
-	plans := older("n-1")
-	if p := plans[w.ids["n-0"]].Pool; p.Has(w.ids["n-1"]) || len(p.Older) > 0 || len(plans[w.ids["hq"]].Pool.Older) != 1 {
-		t.Errorf("with an older device: %+v", p)
+	if p := plansOf(t, w, view)[w.ids["n-0"]]; p.Pool == nil || !p.Mesh.Large {
+		t.Error("a larger mesh has no pools")
 	}
 }

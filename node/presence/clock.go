@@ -16,8 +16,7 @@ import (
 const clockTimeout = 2 * time.Second
 
 // WithClock explains a refusal that a wrong clock may have caused. It asks the device for its time,
-// and adds that to the error if the clocks differ. It also works with older devices, and with
-// devices that state no reason.
+// and adds that to the error if the clocks differ. It also works with devices that state no reason.
 func (t *Tracker) WithClock(ctx context.Context, d trust.Device, refusal error) error {
 	if d.ID == t.cfg.Self {
 		return refusal

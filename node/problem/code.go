@@ -16,7 +16,7 @@ const (
 	OneVoter         Code = "one-voter"
 	TwoVoters        Code = "two-voters"
 	NearLimit        Code = "near-limit"       // Limit.Word, percent, Limit.Whose
-	ControllersFull  Code = "controllers-full" // percent, the members to upgrade
+	ControllersFull  Code = "controllers-full" // percent
 	FewOpenFiles     Code = "few-open-files"   // the limit, the number needed
 )
 

@@ -3,6 +3,7 @@ package proposer_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -69,29 +70,32 @@ func TestLeaderRaisesTheFormat(t *testing.T) {
 			t.Error("who is no controller is in the cluster")
 		}
 	}
-	if got := s.State().Snapshot().Format(); got != command.NewestWritten {
-		t.Errorf("the format is %d, want %d", got, command.NewestWritten)
+	if got := s.State().Snapshot().Format(); got != command.Previous {
+		t.Errorf("the format is %d, want %d", got, command.Previous)
 	}
 }
 
-// checkFormatIsHeldBack checks that a young leader raises nothing without need, and one on probation nothing at all.
+// checkFormatIsHeldBack checks that a leader raises nothing beside an outdated member, or on probation.
 func checkFormatIsHeldBack(t *testing.T, m *statetest.Mesh, cluster *proposer.Cluster) {
 	ctx := waittest.Context(t)
 	inForce := func() uint32 { return cluster.Store.State().Snapshot().Format() }
 	before := inForce()
 
-	cluster.Upgraded = time.Now()
-	if err := cluster.Reconcile(ctx); err != nil || inForce() != before {
-		t.Fatalf("a leader that was just upgraded has format %d: %v", inForce(), err)
+	change := &warrenv1.MembersChanged{Changes: m.Founding().GetEntries()}
+
+	cluster.Outdated = func() []string { return []string{"till"} }
+	_, refusal := cluster.Propose(ctx, change)
+	if err := cluster.Reconcile(ctx); err != nil || !errors.Is(refusal, state.ErrEarly) || !strings.Contains(refusal.Error(), "till runs an older one") || inForce() != before {
+		t.Fatalf("beside an outdated member the format is %d: %v, %v", inForce(), err, refusal)
 	}
 
-	cluster.Upgraded = time.Time{}
+	cluster.Outdated = nil
 	cluster.OnProbation = func() bool { return true }
 	defer func() { cluster.OnProbation = nil }()
 	if offered := cluster.Standing().GetFormat(); offered != before {
 		t.Errorf("a controller on probation offers format %d to another leader, want %d", offered, before)
 	}
-	_, refusal := cluster.Propose(ctx, &warrenv1.MembersChanged{Changes: m.Founding().GetEntries()})
+	_, refusal = cluster.Propose(ctx, change)
 	if err := cluster.Reconcile(ctx); err != nil || !errors.Is(refusal, state.ErrEarly) || inForce() != before {
 		t.Fatalf("a leader on probation has format %d: %v, %v", inForce(), err, refusal)
 	}

@@ -33,10 +33,10 @@ func tagsOf(t *testing.T, c *view.Cache, name string) []string {
 }
 
 // has is what a machine tells of what it holds.
-func has(c *view.Cache, format uint32) view.Held {
+func has(c *view.Cache) view.Held {
 	now := c.Now()
 	return view.Held{
-		Entries: now.Log.Len(), Policy: now.PolicyHash(), Format: format, Changes: now.Log.Changed(), LastChange: now.Log.LastChange(),
+		Entries: now.Log.Len(), Policy: now.PolicyHash(), Changes: now.Log.Changed(), LastChange: now.Log.LastChange(),
 	}
 }
 
@@ -47,12 +47,13 @@ func TestChangesTravelAndStay(t *testing.T) {
 	var a, b, c disk
 	ahead := openOn(t, m, &a)
 	behind := openOn(t, m, &b)
-	old := openOn(t, m, &c)
+	newcomer := openOn(t, m, &c)
 	m.change("owner", "cam", "one")
 	if err := ahead.Adopt(m.Log, m.policy, 5, view.Standing{}); err != nil {
 		t.Fatal(err)
 	}
-	merge(t, behind, ahead.Newer(view.Held{Format: view.Format}))
+	merge(t, newcomer, ahead.First(0))
+	merge(t, behind, ahead.Newer(view.Held{}))
 	if got := tagsOf(t, behind, "cam"); !slices.Equal(got, []string{"one"}) {
 		t.Errorf("cam bears %q", got)
 	}
@@ -60,33 +61,23 @@ func TestChangesTravelAndStay(t *testing.T) {
 		t.Errorf("from disk cam bears %q", got)
 	}
 
-	// An older member gets all else, and no byte of what it cannot read.
-	v := ahead.Newer(view.Held{Format: 3})
-	if len(v.GetChanges()) != 0 {
-		t.Error("a member of format 3 was sent changes")
-	}
-	merge(t, old, v)
-	if got := tagsOf(t, old, "cam"); len(got) != 0 || old.Now().Log.Head() != m.Head() {
-		t.Errorf("cam bears %q there", got)
-	}
-
 	// Only what is new goes out.
 	m.change("owner", "cam", "two")
 	if err := ahead.Adopt(m.Log, m.policy, 6, view.Standing{}); err != nil {
 		t.Fatal(err)
 	}
-	v = ahead.Newer(has(behind, view.Format))
+	v := ahead.Newer(has(behind))
 	if len(v.GetChanges()) != 1 || v.GetFromChange() != 1 {
 		t.Errorf("%d changes from %d", len(v.GetChanges()), v.GetFromChange())
 	}
-	// Updated, the old one catches up: it is further in the log than the entry
+	// The newcomer catches up: it is further in the log than the entry
 	// the changes were signed on.
-	if _, err := old.Merge(v); !errors.Is(err, view.ErrGap) {
+	if _, err := newcomer.Merge(v); !errors.Is(err, view.ErrGap) {
 		t.Errorf("with a gap before: %v", err)
 	}
-	merge(t, old, ahead.Newer(has(old, view.Format)))
+	merge(t, newcomer, ahead.Newer(has(newcomer)))
 	merge(t, behind, v)
-	for _, c := range []*view.Cache{old, behind} {
+	for _, c := range []*view.Cache{newcomer, behind} {
 		if got := tagsOf(t, c, "cam"); !slices.Equal(got, []string{"two"}) {
 			t.Errorf("cam bears %q", got)
 		}
@@ -128,39 +119,5 @@ func TestBadChangesKeepNothingOut(t *testing.T) {
 	}
 	if got := tagsOf(t, c, "cam"); !slices.Equal(got, []string{"ours"}) || !errors.Is(c.Now().Astray, view.ErrFork) {
 		t.Errorf("cam bears %q, %v", got, c.Now().Astray)
-	}
-}
-
-func TestOlderMembersGetChangesUpToTheFirstSite(t *testing.T) {
-	t.Parallel()
-	m := founded(t, "one")
-	m.device("cam", "device")
-	ahead, old := openOn(t, m, &disk{}), openOn(t, m, &disk{})
-	m.change("owner", "cam", "before")
-	c := m.DraftChange(noon)
-	c.Sites = []*warrenv1.SiteChange{{Site: "Paris", Exit: &warrenv1.ExitRecord{}}}
-	s, err := trust.SignChange(c, person("owner"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if m.Log, err = m.Amend(nil, s); err != nil {
-		t.Fatal(err)
-	}
-	m.change("owner", "cam", "after")
-	if err := ahead.Adopt(m.Log, m.policy, 5, view.Standing{}); err != nil {
-		t.Fatal(err)
-	}
-	merge(t, old, ahead.Newer(view.Held{Format: 5}))
-	merge(t, old, ahead.Newer(has(old, 5)))
-	if now := old.Now(); now.Log.Changed() != 1 || now.Astray != nil {
-		t.Errorf("a member of format 5 holds %d changes, %v", now.Log.Changed(), now.Astray)
-	}
-	ahead.Heard(node(t, "cam").ID(), 5, noon)
-	if got := ahead.Behind(); !slices.Equal(got, []string{"cam"}) {
-		t.Errorf("behind are %q", got)
-	}
-	merge(t, old, ahead.Newer(has(old, view.Format)))
-	if got := tagsOf(t, old, "cam"); got[0] != "after" || len(old.Now().Log.Sites()) != 1 {
-		t.Errorf("after its upgrade cam bears %q", got)
 	}
 }

@@ -7,9 +7,15 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
-	"warren/consensus/document"
+	"warren/mesh/identity"
 	"warren/node/view"
 )
+
+// outdatedIn returns the names of the members that are older than the previous release.
+func outdatedIn(c *view.Cache) []string {
+	older, _ := c.Unready(command.Previous, identity.NodeID{})
+	return older
+}
 
 // What members say of the format they read is told on between controllers, the
 // newest word counts, and it outlasts a restart.
@@ -27,15 +33,15 @@ func TestFormatsOfMembers(t *testing.T) {
 		one.Heard(node(t, name).ID(), 0, now)
 	}
 	one.Heard(node(t, "box").ID(), view.Format, now)
-	if got := one.Older(false); !slices.Equal(got, []string{"cam", "hub"}) || !slices.Equal(one.Older(true), []string{"hub"}) {
-		t.Errorf("older are %q, controllers %q", got, one.Older(true))
+	if got := outdatedIn(one); !slices.Equal(got, []string{"cam", "hub"}) || !slices.Equal(one.ControllersBefore(command.Previous), []string{"hub"}) {
+		t.Errorf("older are %q, controllers %q", got, one.ControllersBefore(command.Previous))
 	}
-	if one.Reads(node(t, "cam").ID()) || !one.Reads(node(t, "box").ID()) || !one.Reads(node(t, "nobody").ID()) {
+	if one.Reads(node(t, "cam").ID(), view.Format) || !one.Reads(node(t, "box").ID(), view.Format) || !one.Reads(node(t, "nobody").ID(), view.Format) {
 		t.Error("it is not known who reads what")
 	}
 	news, told := one.Formats(0)
 	merge(t, two, &warrenv1.View{FromSequence: m.Len(), Formats: news})
-	if got := two.Older(false); !slices.Equal(got, []string{"cam", "hub"}) {
+	if got := outdatedIn(two); !slices.Equal(got, []string{"cam", "hub"}) {
 		t.Errorf("the other controller knows %q", got)
 	}
 	if news, _ := one.Formats(told); len(news) != 0 {
@@ -47,13 +53,13 @@ func TestFormatsOfMembers(t *testing.T) {
 	news, _ = two.Formats(0)
 	merge(t, one, &warrenv1.View{FromSequence: m.Len(), Formats: news})
 	one.Heard(node(t, "cam").ID(), 0, now.Add(time.Second))
-	if got := one.Older(false); !slices.Equal(got, []string{"hub"}) {
+	if got := outdatedIn(one); !slices.Equal(got, []string{"hub"}) {
 		t.Errorf("older are %q", got)
 	}
 	if err := one.Save(); err != nil {
 		t.Fatal(err)
 	}
-	if got := openOn(t, m, &a).Older(false); !slices.Equal(got, []string{"hub"}) {
+	if got := outdatedIn(openOn(t, m, &a)); !slices.Equal(got, []string{"hub"}) {
 		t.Errorf("after a restart older are %q", got)
 	}
 }
@@ -70,23 +76,8 @@ func TestAnUpgradeCountsAfterAClockWasAhead(t *testing.T) {
 
 	c.Heard(cam, view.Format, time.Now())
 	merge(t, c, &warrenv1.View{FromSequence: m.Len(), Formats: stale})
-	if !c.Reads(cam) {
+	if !c.Reads(cam, view.Format) {
 		t.Error("the word from the future hides the upgrade")
-	}
-}
-
-// Format 4 reads all that members are sent: only a controller of it holds anything back.
-func TestOnlyControllersHoldDocumentsBack(t *testing.T) {
-	t.Parallel()
-	m := founded(t, "one")
-	m.device("cam", "device")
-	c := openOn(t, m, &disk{})
-	merge(t, c, m.whole(0))
-	for _, name := range []string{"hub", "cam"} {
-		c.Heard(node(t, name).ID(), 4, time.Now())
-	}
-	if got := c.ControllersBefore(command.DocumentChanged.Format()); !slices.Equal(got, []string{"hub"}) || c.Older(false) != nil || !c.Reads(node(t, "cam").ID()) {
-		t.Errorf("without documents are %q, older %q", got, c.Older(false))
 	}
 }
 
@@ -108,12 +99,12 @@ func TestUpgradeIsNotMissed(t *testing.T) {
 	one.Heard(cam, 0, now.Add(-time.Hour))
 	old, _ := one.Formats(0)
 	merge(t, two, &warrenv1.View{FromSequence: m.Len(), Formats: old})
-	if got := two.Older(false); got != nil {
+	if got := outdatedIn(two); got != nil {
 		t.Errorf("an older word made %q older", got)
 	}
 	news, _ := two.Formats(0)
 	merge(t, one, &warrenv1.View{FromSequence: m.Len(), Formats: news})
-	if got := one.Older(false); got != nil {
+	if got := outdatedIn(one); got != nil {
 		t.Errorf("still older: %q", got)
 	}
 
@@ -136,25 +127,8 @@ func TestFormatsBeforeTheLog(t *testing.T) {
 	c, hub := openOn(t, m, &disk{}), node(t, "hub").ID()
 	c.Heard(hub, 0, time.Now())
 	merge(t, c, m.whole(0))
-	if got := c.Older(true); !slices.Equal(got, []string{"hub"}) {
+	if got := c.ControllersBefore(command.Previous); !slices.Equal(got, []string{"hub"}) {
 		t.Errorf("older are %q", got)
-	}
-}
-
-func TestFormat7HoldsOnlySourcesBack(t *testing.T) {
-	t.Parallel()
-	m := founded(t, "one")
-	m.device("cam", "device")
-	c := openOn(t, m, &disk{})
-	merge(t, c, m.whole(0))
-	for _, name := range []string{"hub", "cam"} {
-		c.Heard(node(t, name).ID(), 7, time.Now())
-	}
-	if got := slices.Concat(c.Older(false), c.WithoutSites(false), c.Behind(), c.ControllersBefore(command.JobsSince)); len(got) > 0 {
-		t.Errorf("%q count as outdated", got)
-	}
-	if kind, _ := document.KindOf(document.Source); !slices.Equal(c.ControllersBefore(kind.Since), []string{"hub"}) {
-		t.Errorf("sources wait for %q", c.ControllersBefore(kind.Since))
 	}
 }
 

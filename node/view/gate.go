@@ -21,7 +21,7 @@ func (n Now) Needs() uint32 {
 	return command.Previous
 }
 
-// Unready returns the names of the members, other than self, that a feature with this format has to
+// Unready returns the sorted names of the members, other than self, that a feature with this format has to
 // wait for: those that have reported an older format, and those that have reported none. An expired
 // member counts, since it can still be renewed and updated from afar.
 func (c *Cache) Unready(format uint32, self identity.NodeID) (older, unknown []string) {
@@ -46,7 +46,20 @@ func (c *Cache) Unready(format uint32, self identity.NodeID) (older, unknown []s
 			older = append(older, d.Name)
 		}
 	}
+
+	slices.Sort(older)
+	slices.Sort(unknown)
 	return older, unknown
+}
+
+// ShownBefore returns the names of the members that have reported an older format, as far as the
+// user of the machine self may see them.
+func (c *Cache) ShownBefore(format uint32, self identity.NodeID) []string {
+	older, _ := c.Unready(format, self)
+	return slices.DeleteFunc(older, func(name string) bool {
+		_, isShown := c.Shown(self).DeviceByName(name)
+		return !isShown
+	})
 }
 
 // ControllersBefore returns the names of the controllers that have reported an older format.

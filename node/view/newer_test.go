@@ -20,7 +20,7 @@ func TestANewcomerToALargeMeshGetsOnlyTheControllersFacts(t *testing.T) {
 		c, v := openOn(t, m, &disk{}), m.whole(0)
 		v.Facts = facts
 		merge(t, c, v)
-		if got := len(c.First(nil).GetFacts()); got != want {
+		if got := len(c.First(0).GetFacts()); got != want {
 			t.Errorf("among %d machines a newcomer gets %d statements, want %d", machines, got, want)
 		}
 	}

@@ -106,7 +106,7 @@ func filled(t testing.TB, m *mesh) *folder {
 
 func partsOf(c *view.Cache, from uint64) (parts []*warrenv1.View) {
 	for more := true; more; {
-		v := c.Newer(view.Held{Entries: from, Format: view.Format})
+		v := c.Newer(view.Held{Entries: from})
 		parts = append(parts, v)
 		from = v.GetFromSequence() + uint64(len(v.GetEntries()))
 		more = v.GetMore()
@@ -146,9 +146,6 @@ func TestLongLogComesInPartsAndStaysOnDisk(t *testing.T) {
 	m.replace([]byte(`{"grants": []}`)) // the last part folds the revocation
 	m.revoke("till")
 	source := holding(t, m)
-	if v := source.Newer(view.Held{Format: 10}); v.GetMore() || uint64(len(v.GetEntries())) != m.Len() {
-		t.Errorf("an older member is sent %d of %d entries", len(v.GetEntries()), m.Len())
-	}
 	parts, f := partsOf(source, 0), newFolder(t)
 	c := f.open(t, m)
 	_, kept := cost(func() {
