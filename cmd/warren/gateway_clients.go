@@ -140,7 +140,6 @@ func newClientsRemove(a *app) *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
 		Use:               "remove NAME",
-		Aliases:           []string{"revoke"},
 		Short:             "Revoke a client for good",
 		Long:              "Revoke a client. Its tunnel ends at once, and its configuration never works again.",
 		Example:           "  warren gateway clients remove anna-phone --reason 'left in a taxi'",

@@ -16,9 +16,8 @@ import (
 
 func newScript(a *app) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "script",
-		Aliases: []string{"scripts"},
-		Short:   "Keep scripts in the mesh's library",
+		Use:   "script",
+		Short: "Keep scripts in the mesh's library",
 		Long: `The library holds scripts that technicians can read and run. Each version is
 signed by its author. A comment at the top of the file declares a description,
 parameters and tests; the starter scripts show how.

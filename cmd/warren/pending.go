@@ -192,8 +192,8 @@ signs the job as yours. --yes needs --digest, which --dry-run shows.`,
 			if replaces != "" {
 				return a.approveReplacing(ctx, c, args[0], replaces, bulk.dry)
 			}
-			if err := checkStay(ctx, c, cmd, stay); err != nil {
-				return err
+			if cmd.Flags().Changed("for") && stay.seconds() < 1 { // that would let somebody in without an end
+				return fault.New(fault.Invalid, "--for needs at least one second").Try("--for 4h")
 			}
 			claim, err := findClaim(ctx, c.Invites.Pending, args[0])
 			if err != nil && fault.KindOf(err) == fault.NotFound && stay == 0 {
@@ -270,19 +270,6 @@ func (a *app) printApproved(r *warrenv1.ApproveResponse) error {
 		NeedsGrant bool   `json:"needs_grant"`
 		Until      string `json:"until"`
 	}{r.GetId(), r.GetName(), nonNil(r.GetAddresses()), r.GetPerson(), r.GetOffer() != nil, stamp(seconds(r.GetUntil()))})
-}
-
-// checkStay refuses a --for that would let somebody in without an end: one below a second, or
-// one that a node from before an upgrade would ignore.
-func checkStay(ctx context.Context, c *client.Local, cmd *cobra.Command, stay span) error {
-	if !cmd.Flags().Changed("for") {
-		return nil
-	}
-	if stay.seconds() < 1 {
-		return fault.New(fault.Invalid, "--for needs at least one second").Try("--for 4h")
-	}
-	_, err := c.Keys.Get(ctx, &warrenv1.KeyRequest{}) // it came with the same version
-	return err
 }
 
 func newReject(a *app) *cobra.Command {

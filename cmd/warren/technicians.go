@@ -146,15 +146,6 @@ sessions are closed.`,
 			if err != nil {
 				return err
 			}
-			if from+until != "" && !strings.Contains(r.GetText(), `"from": `) && !strings.Contains(r.GetText(), `"until": `) {
-				return fault.New(fault.Unavailable, "the running node is too old to give a grant a start or an end").Try("again after restarting it")
-			}
-			if req.GetRegister() != "" && !strings.Contains(r.GetText(), `"register": `) {
-				return fault.New(fault.Unavailable, "the running node is too old to grant the register").Try("again after restarting it")
-			}
-			if req.GetMonitor() != "" && !strings.Contains(r.GetText(), `"monitor": `) {
-				return fault.New(fault.Unavailable, "the running node is too old for --monitor").Try("again after restarting it")
-			}
 			held := r.GetHeld()
 			notes := append(r.GetNotes(), grantNotes(ctx, c, req, r.GetText())...)
 			a.notes(&warrenv1.ApplyPolicyResponse{Notes: notes})

@@ -1722,7 +1722,7 @@ type RecordsRequest struct {
 	Since int64 `protobuf:"varint,4,opt,name=since,proto3" json:"since,omitempty"`
 	// The newest of these where there are more than count.
 	Newest bool `protobuf:"varint,5,opt,name=newest,proto3" json:"newest,omitempty"`
-	// The caller reads the levels in the answer.
+	// The caller reads the levels in the answer. Only 069cf475 reads this.
 	ReadsLevels   bool `protobuf:"varint,6,opt,name=reads_levels,json=readsLevels,proto3" json:"reads_levels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -390,8 +390,7 @@ type View struct {
 	// who says format 4 or more when it follows is sent any.
 	Changes    []*Statement `protobuf:"bytes,15,rep,name=changes,proto3" json:"changes,omitempty"`
 	FromChange uint64       `protobuf:"varint,16,opt,name=from_change,json=fromChange,proto3" json:"from_change,omitempty"`
-	// Members that follow with an older format than the newest, as far as the
-	// sender heard.
+	// The newest format that each member reads, as far as the sender has heard.
 	Formats []*MemberFormat `protobuf:"bytes,17,rep,name=formats,proto3" json:"formats,omitempty"`
 	// Controllers that resumed an older state (Resumed), in the first View that a
 	// member is sent.
@@ -1324,7 +1323,7 @@ func (x *RenewResponse) GetRevision() uint64 {
 
 type LedgerRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Leaves out the claims that are decided, which stay for 30 days. Older controllers send them.
+	// Leaves out the claims that are decided, which stay for 30 days.
 	PendingOnly   bool `protobuf:"varint,1,opt,name=pending_only,json=pendingOnly,proto3" json:"pending_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

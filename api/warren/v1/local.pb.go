@@ -2182,7 +2182,7 @@ type CreateInviteResponse struct {
 	Unconfirmed bool `protobuf:"varint,10,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`
 	// The inviter is a manager, and no mandate of theirs has its customer, tags and site.
 	OutsideMandate bool `protobuf:"varint,11,opt,name=outside_mandate,json=outsideMandate,proto3" json:"outside_mandate,omitempty"`
-	// As in the request, which an older node would ignore.
+	// As in the request. Only 069cf475 reads this.
 	ServiceAccount bool `protobuf:"varint,12,opt,name=service_account,json=serviceAccount,proto3" json:"service_account,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -3268,9 +3268,7 @@ type RenewExpiredResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Machine *ApproveResponse       `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
 	// The end of the old record, in Unix seconds.
-	Expired int64 `protobuf:"varint,2,opt,name=expired,proto3" json:"expired,omitempty"`
-	// The machine last ran a version that cannot read the renewal.
-	Older         bool `protobuf:"varint,3,opt,name=older,proto3" json:"older,omitempty"`
+	Expired       int64 `protobuf:"varint,2,opt,name=expired,proto3" json:"expired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3317,13 +3315,6 @@ func (x *RenewExpiredResponse) GetExpired() int64 {
 		return x.Expired
 	}
 	return 0
-}
-
-func (x *RenewExpiredResponse) GetOlder() bool {
-	if x != nil {
-		return x.Older
-	}
-	return false
 }
 
 type RejectRequest struct {
@@ -5092,11 +5083,10 @@ const file_warren_v1_local_proto_rawDesc = "" +
 	"\tconfirmed\x18\a \x01(\bR\tconfirmed\"F\n" +
 	"\x13RenewExpiredRequest\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x17\n" +
-	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"|\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"s\n" +
 	"\x14RenewExpiredResponse\x124\n" +
 	"\amachine\x18\x01 \x01(\v2\x1a.warren.v1.ApproveResponseR\amachine\x12\x18\n" +
-	"\aexpired\x18\x02 \x01(\x03R\aexpired\x12\x14\n" +
-	"\x05older\x18\x03 \x01(\bR\x05older\"\x1f\n" +
+	"\aexpired\x18\x02 \x01(\x03R\aexpiredJ\x04\b\x03\x10\x04R\x05older\"\x1f\n" +
 	"\rRejectRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"4\n" +
 	"\x0eRejectResponse\x12\x0e\n" +

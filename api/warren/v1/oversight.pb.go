@@ -83,7 +83,7 @@ type OverseeResponse struct {
 	// By session ID, the name of the machine that serves it.
 	ServedBy map[string]string `protobuf:"bytes,2,rep,name=served_by,json=servedBy,proto3" json:"served_by,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// By name, the machines whose sessions are not known, and why: "offline", "silent",
-	// "no-access", "older" or "failed".
+	// "no-access" or "failed".
 	Unknown map[string]string `protobuf:"bytes,3,rep,name=unknown,proto3" json:"unknown,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// How many machines have answered.
 	Answered      uint32 `protobuf:"varint,4,opt,name=answered,proto3" json:"answered,omitempty"`

@@ -82,7 +82,7 @@ type HelloResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 32 bytes, good once and for 60 s.
 	Nonce []byte `protobuf:"bytes,1,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	// The device also carries sessions over TCP.
+	// The device also carries sessions over TCP. Only 069cf475 reads this.
 	Tcp           bool `protobuf:"varint,2,opt,name=tcp,proto3" json:"tcp,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -142,7 +142,7 @@ type Transport struct {
 	Candidates []string `protobuf:"bytes,3,rep,name=candidates,proto3" json:"candidates,omitempty"`
 	// Instead of all that: a connection to the peer port follows (AttachRequest).
 	Tcp bool `protobuf:"varint,4,opt,name=tcp,proto3" json:"tcp,omitempty"`
-	// The sender does not wait for ICE's checks if the other side sets this too.
+	// The sender does not wait for ICE's checks if the other side sets this too. Only 069cf475 reads this.
 	SkipsChecks   bool `protobuf:"varint,6,opt,name=skips_checks,json=skipsChecks,proto3" json:"skips_checks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

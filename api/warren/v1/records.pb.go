@@ -443,9 +443,6 @@ type RecordEffect struct {
 	Denied  []*RightChange `protobuf:"bytes,4,rep,name=denied,proto3" json:"denied,omitempty"`
 	// How many machines there are, so that "all" can be said.
 	Devices uint32 `protobuf:"varint,5,opt,name=devices,proto3" json:"devices,omitempty"`
-	// Names of machines on which a right that is taken away still holds, for they
-	// run an older version of warren.
-	Behind []string `protobuf:"bytes,6,rep,name=behind,proto3" json:"behind,omitempty"`
 	// The keys that come within somebody's reach, because a grant has a machine's new name.
 	Keys          []*HandedKeys `protobuf:"bytes,7,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -515,13 +512,6 @@ func (x *RecordEffect) GetDevices() uint32 {
 		return x.Devices
 	}
 	return 0
-}
-
-func (x *RecordEffect) GetBehind() []string {
-	if x != nil {
-		return x.Behind
-	}
-	return nil
 }
 
 func (x *RecordEffect) GetKeys() []*HandedKeys {
@@ -779,15 +769,14 @@ const file_warren_v1_records_proto_rawDesc = "" +
 	"\x05shown\x18\x02 \x01(\tR\x05shown\"d\n" +
 	"\x15ChangeRecordsResponse\x12/\n" +
 	"\x06effect\x18\x01 \x01(\v2\x17.warren.v1.RecordEffectR\x06effect\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x04R\brevision\"\xb1\x02\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\"\xa7\x02\n" +
 	"\fRecordEffect\x121\n" +
 	"\arecords\x18\x01 \x03(\v2\x17.warren.v1.RecordChangeR\arecords\x12/\n" +
 	"\x06access\x18\x02 \x03(\v2\x17.warren.v1.AccessChangeR\x06access\x120\n" +
 	"\aallowed\x18\x03 \x03(\v2\x16.warren.v1.RightChangeR\aallowed\x12.\n" +
 	"\x06denied\x18\x04 \x03(\v2\x16.warren.v1.RightChangeR\x06denied\x12\x18\n" +
-	"\adevices\x18\x05 \x01(\rR\adevices\x12\x16\n" +
-	"\x06behind\x18\x06 \x03(\tR\x06behind\x12)\n" +
-	"\x04keys\x18\a \x03(\v2\x15.warren.v1.HandedKeysR\x04keys\"b\n" +
+	"\adevices\x18\x05 \x01(\rR\adevices\x12)\n" +
+	"\x04keys\x18\a \x03(\v2\x15.warren.v1.HandedKeysR\x04keysJ\x04\b\x06\x10\aR\x06behind\"b\n" +
 	"\fRecordChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12.\n" +

@@ -1927,8 +1927,7 @@ type ScreenChoice struct {
 	// 0 is no bound.
 	MaxKbitS uint32 `protobuf:"varint,2,opt,name=max_kbit_s,json=maxKbitS,proto3" json:"max_kbit_s,omitempty"`
 	// The viewer decodes tiles of codec 3, which the device then uses on a slow
-	// link. It is not part of the request, in which older devices refuse unknown
-	// fields.
+	// link.
 	DecodesPredicted bool `protobuf:"varint,3,opt,name=decodes_predicted,json=decodesPredicted,proto3" json:"decodes_predicted,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache

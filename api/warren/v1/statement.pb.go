@@ -3033,8 +3033,7 @@ type Offer struct {
 	Request []byte `protobuf:"bytes,11,opt,name=request,proto3" json:"request,omitempty"`
 	// Unix milliseconds.
 	Time int64 `protobuf:"varint,12,opt,name=time,proto3" json:"time,omitempty"`
-	// The adopted host behind the device, a gateway, that the session is for. Older
-	// devices refuse an offer that has one.
+	// The adopted host behind the device, a gateway, that the session is for.
 	Host          string `protobuf:"bytes,13,opt,name=host,proto3" json:"host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -92,9 +92,7 @@ type ListUsersResponse struct {
 	// The preferred one first, if it is among them, and root last.
 	Users []string `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty"`
 	// The list was cut at its limit.
-	More bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
-	// The device is too old to tell, so users are those that the grants name.
-	Unchecked     bool `protobuf:"varint,3,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
+	More          bool `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -143,13 +141,6 @@ func (x *ListUsersResponse) GetMore() bool {
 	return false
 }
 
-func (x *ListUsersResponse) GetUnchecked() bool {
-	if x != nil {
-		return x.Unchecked
-	}
-	return false
-}
-
 var File_warren_v1_users_proto protoreflect.FileDescriptor
 
 const file_warren_v1_users_proto_rawDesc = "" +
@@ -158,11 +149,10 @@ const file_warren_v1_users_proto_rawDesc = "" +
 	"\x10ListUsersRequest\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x12\n" +
 	"\x04verb\x18\x02 \x01(\tR\x04verb\x12\x1c\n" +
-	"\tpreferred\x18\x03 \x01(\tR\tpreferred\"[\n" +
+	"\tpreferred\x18\x03 \x01(\tR\tpreferred\"N\n" +
 	"\x11ListUsersResponse\x12\x14\n" +
 	"\x05users\x18\x01 \x03(\tR\x05users\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1c\n" +
-	"\tunchecked\x18\x03 \x01(\bR\tunchecked2P\n" +
+	"\x04more\x18\x02 \x01(\bR\x04moreJ\x04\b\x03\x10\x04R\tunchecked2P\n" +
 	"\vUserService\x12A\n" +
 	"\x04List\x12\x1b.warren.v1.ListUsersRequest\x1a\x1c.warren.v1.ListUsersResponse2T\n" +
 	"\x0fPeerUserService\x12A\n" +

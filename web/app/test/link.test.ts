@@ -82,7 +82,7 @@ it("a program that took the node's port gets no input and shows no output", () =
 	expect(socket().typed).toBe("secret");
 });
 
-it("an older device gets a new shell, without the input of the old one", () => {
+it("a terminal that is not held gets a new shell, without the input of the old one", () => {
 	const { link, screen } = connected(false);
 	link.type(Buffer.from("rm "));
 	socket().cut();

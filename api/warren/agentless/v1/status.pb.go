@@ -72,7 +72,7 @@ type StatusesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By name. Each has document in place of source, pollers and author.
 	Sources []*SourceStatus `protobuf:"bytes,1,rep,name=sources,proto3" json:"sources,omitempty"`
-	// The controller knows device sets. An older one would drop their polls.
+	// The controller knows device sets. Only 069cf475 reads this.
 	Many          bool `protobuf:"varint,2,opt,name=many,proto3" json:"many,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

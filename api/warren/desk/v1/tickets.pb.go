@@ -521,7 +521,7 @@ type TicketList struct {
 	Warnings []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// How many of total wait for an answer.
 	Open uint32 `protobuf:"varint,5,opt,name=open,proto3" json:"open,omitempty"`
-	// Whoever made the list knows search, machine, overdue and open. Older versions ignore them.
+	// Whoever made the list knows search, machine, overdue and open. Only 069cf475 reads this.
 	Filtered bool `protobuf:"varint,6,opt,name=filtered,proto3" json:"filtered,omitempty"`
 	// The values of Ticket.undelivered, by id. It has closed tickets too, also without all.
 	Undelivered map[string]string `protobuf:"bytes,7,rep,name=undelivered,proto3" json:"undelivered,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`

@@ -829,7 +829,7 @@ type DeviceSummary struct {
 	Users []string `protobuf:"bytes,10,rep,name=users,proto3" json:"users,omitempty"`
 	// Absent where it is unknown whether there are any; 0 also without a scanner.
 	VirusFindings *uint32 `protobuf:"varint,11,opt,name=virus_findings,json=virusFindings,proto3,oneof" json:"virus_findings,omitempty"`
-	// Of the sections that posture is judged by. Older controllers leave their causes out.
+	// Of the sections that posture is judged by.
 	Unread []*UnreadSection `protobuf:"bytes,12,rep,name=unread,proto3" json:"unread,omitempty"`
 	// Of a device without an agent, which the trust log does not list.
 	Record *DeviceRecord `protobuf:"bytes,13,opt,name=record,proto3" json:"record,omitempty"`
@@ -1511,9 +1511,9 @@ type EventsRequest struct {
 	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
 	// Leaves out what a machine reported while it belonged to another customer than now.
 	PresentCustomer bool `protobuf:"varint,5,opt,name=present_customer,json=presentCustomer,proto3" json:"present_customer,omitempty"`
-	// Leaves out logins. Older controllers ignore it.
+	// Leaves out logins.
 	WithoutLogins bool `protobuf:"varint,6,opt,name=without_logins,json=withoutLogins,proto3" json:"without_logins,omitempty"`
-	// Leaves out syslog lines, traps and log entries. Older controllers ignore this and the next two.
+	// Leaves out syslog lines, traps and log entries.
 	WithoutMessages bool `protobuf:"varint,7,opt,name=without_messages,json=withoutMessages,proto3" json:"without_messages,omitempty"`
 	// Only events before this time; 0 is no bound.
 	Until int64 `protobuf:"varint,8,opt,name=until,proto3" json:"until,omitempty"`
@@ -2189,7 +2189,7 @@ func (x *CatalogCursor) GetVersion() uint64 {
 type SummariesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	After *CatalogCursor         `protobuf:"bytes,1,opt,name=after,proto3" json:"after,omitempty"`
-	// Leaves out the members. Older controllers send them nevertheless.
+	// Leaves out the members.
 	AgentlessOnly bool `protobuf:"varint,2,opt,name=agentless_only,json=agentlessOnly,proto3" json:"agentless_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

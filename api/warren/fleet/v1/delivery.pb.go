@@ -34,7 +34,7 @@ type Batch struct {
 	// By rising sequence number. There are gaps where a full lane made room.
 	Entries []*Entry `protobuf:"bytes,4,rep,name=entries,proto3" json:"entries,omitempty"`
 	// If set, the controller stores the entries only if this is the newest entry that
-	// it holds. That saves asking first. Older controllers ignore it.
+	// it holds. That saves asking first.
 	After         *uint64 `protobuf:"varint,5,opt,name=after,proto3,oneof" json:"after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -171,7 +171,7 @@ type Receipt struct {
 	// The newest entry of that stream that the controller holds; 0 is none. It may
 	// go back after a crash: the sender goes on from there.
 	Sequence uint64 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	// The controller honours Batch.after.
+	// The controller honours Batch.after. Only 069cf475 reads this.
 	ChecksAfter   bool `protobuf:"varint,2,opt,name=checks_after,json=checksAfter,proto3" json:"checks_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

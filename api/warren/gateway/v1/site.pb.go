@@ -238,7 +238,7 @@ type Gateway struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// "ready", "no-lan" (it misses one of the routes), "offline", "older" (version),
+	// "ready", "no-lan" (it misses one of the routes), "offline",
 	// "no-access" (this machine may not meet it) or "unknown".
 	State string `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
 	// "kernel" or "userspace".
@@ -916,8 +916,6 @@ type EditSiteResponse struct {
 	Access []string `protobuf:"bytes,3,rep,name=access,proto3" json:"access,omitempty"`
 	// A line for the policy, where no grant names what was added.
 	SuggestedGrant string `protobuf:"bytes,4,opt,name=suggested_grant,json=suggestedGrant,proto3" json:"suggested_grant,omitempty"`
-	// Members whose version is too old to learn of it.
-	Behind []string `protobuf:"bytes,5,rep,name=behind,proto3" json:"behind,omitempty"`
 	// What access says, as fields.
 	AccessChanges []*v1.AccessChange `protobuf:"bytes,6,rep,name=access_changes,json=accessChanges,proto3" json:"access_changes,omitempty"`
 	// A digest of the site's record before the edit.
@@ -984,13 +982,6 @@ func (x *EditSiteResponse) GetSuggestedGrant() string {
 		return x.SuggestedGrant
 	}
 	return ""
-}
-
-func (x *EditSiteResponse) GetBehind() []string {
-	if x != nil {
-		return x.Behind
-	}
-	return nil
 }
 
 func (x *EditSiteResponse) GetAccessChanges() []*v1.AccessChange {
@@ -1092,16 +1083,15 @@ const file_warren_gateway_v1_site_proto_rawDesc = "" +
 	"clear_tags\x18\x05 \x01(\bR\tclearTags\x12!\n" +
 	"\fclear_probes\x18\x06 \x01(\bR\vclearProbes\x12\x14\n" +
 	"\x05shown\x18\x11 \x01(\tR\x05shownB\x06\n" +
-	"\x04edit\"\xa4\x02\n" +
+	"\x04edit\"\x9a\x02\n" +
 	"\x10EditSiteResponse\x12+\n" +
 	"\x04site\x18\x01 \x01(\v2\x17.warren.gateway.v1.SiteR\x04site\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\bR\achanged\x12\x16\n" +
 	"\x06access\x18\x03 \x03(\tR\x06access\x12'\n" +
-	"\x0fsuggested_grant\x18\x04 \x01(\tR\x0esuggestedGrant\x12\x16\n" +
-	"\x06behind\x18\x05 \x03(\tR\x06behind\x12>\n" +
+	"\x0fsuggested_grant\x18\x04 \x01(\tR\x0esuggestedGrant\x12>\n" +
 	"\x0eaccess_changes\x18\x06 \x03(\v2\x17.warren.v1.AccessChangeR\raccessChanges\x12\x14\n" +
 	"\x05shown\x18\a \x01(\tR\x05shown\x12\x1a\n" +
-	"\breplaces\x18\b \x01(\bR\breplaces2\xb1\x01\n" +
+	"\breplaces\x18\b \x01(\bR\breplacesJ\x04\b\x05\x10\x06R\x06behind2\xb1\x01\n" +
 	"\vSiteService\x12Q\n" +
 	"\x04List\x12#.warren.gateway.v1.ListSitesRequest\x1a$.warren.gateway.v1.ListSitesResponse\x12O\n" +
 	"\x04Edit\x12\".warren.gateway.v1.EditSiteRequest\x1a#.warren.gateway.v1.EditSiteResponseB(Z&warren/api/warren/gateway/v1;gatewayv1b\x06proto3"

@@ -557,13 +557,9 @@ type PreviewResponse struct {
 	// How many virtual machines a resize has to stop, which takes its option "stop".
 	Stops uint32 `protobuf:"varint,8,opt,name=stops,proto3" json:"stops,omitempty"`
 	// The job is for JobService.Create, since it is too large or lasts too long for Run.
-	Store bool `protobuf:"varint,9,opt,name=store,proto3" json:"store,omitempty"`
-	// The names of the targets whose warren may be too old for patch.apply's option remove-old-kernels.
-	TooOldForKernels []string `protobuf:"bytes,10,rep,name=too_old_for_kernels,json=tooOldForKernels,proto3" json:"too_old_for_kernels,omitempty"`
-	// The names of the targets whose warren is too old for the option programs, if the job has it.
-	TooOldForPrograms []string `protobuf:"bytes,11,rep,name=too_old_for_programs,json=tooOldForPrograms,proto3" json:"too_old_for_programs,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	Store         bool `protobuf:"varint,9,opt,name=store,proto3" json:"store,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PreviewResponse) Reset() {
@@ -657,20 +653,6 @@ func (x *PreviewResponse) GetStore() bool {
 		return x.Store
 	}
 	return false
-}
-
-func (x *PreviewResponse) GetTooOldForKernels() []string {
-	if x != nil {
-		return x.TooOldForKernels
-	}
-	return nil
-}
-
-func (x *PreviewResponse) GetTooOldForPrograms() []string {
-	if x != nil {
-		return x.TooOldForPrograms
-	}
-	return nil
 }
 
 type RunRequest struct {
@@ -1168,15 +1150,14 @@ type ListJobsRequest struct {
 	// Only remediations, with the runs that any alert has started.
 	Remediations bool `protobuf:"varint,4,opt,name=remediations,proto3" json:"remediations,omitempty"`
 	// Set by the node that asks a controller: it reads schedules with #, L and W.
-	// An older node is not sent such jobs, since one would fail its whole list.
+	// A controller of 069cf475 leaves such jobs out otherwise.
 	ExtendedSchedules bool `protobuf:"varint,5,opt,name=extended_schedules,json=extendedSchedules,proto3" json:"extended_schedules,omitempty"`
 	// Likewise: it reads packed targets, and scopes of devices without an agent.
 	ManyDevices bool `protobuf:"varint,6,opt,name=many_devices,json=manyDevices,proto3" json:"many_devices,omitempty"`
-	// Only those for the customer with this code. Controllers before format 9 ignore it,
-	// and a node refuses their answer.
+	// Only those for the customer with this code.
 	Customer string `protobuf:"bytes,7,opt,name=customer,proto3" json:"customer,omitempty"`
 	// Only those that wait for approval, and the failed ones that may have run since this time.
-	// 0 is all jobs. Older controllers ignore it, and the node filters their answer.
+	// 0 is all jobs.
 	AttentionSince int64 `protobuf:"varint,8,opt,name=attention_since,json=attentionSince,proto3" json:"attention_since,omitempty"`
 	// Set by the node that asks a controller: the name for StoredJobs.hidden_namesake_on.
 	NamesakesOf   string `protobuf:"bytes,9,opt,name=namesakes_of,json=namesakesOf,proto3" json:"namesakes_of,omitempty"`
@@ -1284,11 +1265,9 @@ type ListJobsResponse struct {
 	// With a device or an alert: the runs in question, without output.
 	Results []*Result `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
 	// Why the list may be incomplete.
-	Warning string `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
-	// Machines have customers, but the controller is too old to fill in those of its jobs.
-	CustomersUnknown bool `protobuf:"varint,4,opt,name=customers_unknown,json=customersUnknown,proto3" json:"customers_unknown,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	Warning       string `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListJobsResponse) Reset() {
@@ -1340,13 +1319,6 @@ func (x *ListJobsResponse) GetWarning() string {
 		return x.Warning
 	}
 	return ""
-}
-
-func (x *ListJobsResponse) GetCustomersUnknown() bool {
-	if x != nil {
-		return x.CustomersUnknown
-	}
-	return false
 }
 
 type GetJobRequest struct {
@@ -1682,7 +1654,7 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\tagentless\x18\t \x01(\bR\tagentless\x1a:\n" +
 	"\fSecretsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf4\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcb\x02\n" +
 	"\x0fPreviewResponse\x12/\n" +
 	"\atargets\x18\x01 \x03(\v2\x15.warren.job.v1.ResultR\atargets\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x12\n" +
@@ -1694,10 +1666,8 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"everything\x18\a \x01(\bR\n" +
 	"everything\x12\x14\n" +
 	"\x05stops\x18\b \x01(\rR\x05stops\x12\x14\n" +
-	"\x05store\x18\t \x01(\bR\x05store\x12-\n" +
-	"\x13too_old_for_kernels\x18\n" +
-	" \x03(\tR\x10tooOldForKernels\x12/\n" +
-	"\x14too_old_for_programs\x18\v \x03(\tR\x11tooOldForPrograms\"M\n" +
+	"\x05store\x18\t \x01(\bR\x05storeJ\x04\b\n" +
+	"\x10\vJ\x04\b\v\x10\fR\x13too_old_for_kernelsR\x14too_old_for_programs\"M\n" +
 	"\n" +
 	"RunRequest\x12'\n" +
 	"\x04spec\x18\x01 \x01(\v2\x13.warren.job.v1.SpecR\x04spec\x12\x16\n" +
@@ -1758,12 +1728,11 @@ const file_warren_job_v1_job_proto_rawDesc = "" +
 	"\fmany_devices\x18\x06 \x01(\bR\vmanyDevices\x12\x1a\n" +
 	"\bcustomer\x18\a \x01(\tR\bcustomer\x12'\n" +
 	"\x0fattention_since\x18\b \x01(\x03R\x0eattentionSince\x12!\n" +
-	"\fnamesakes_of\x18\t \x01(\tR\vnamesakesOf\"\xb2\x01\n" +
+	"\fnamesakes_of\x18\t \x01(\tR\vnamesakesOf\"\x9e\x01\n" +
 	"\x10ListJobsResponse\x12&\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x12.warren.job.v1.JobR\x04jobs\x12/\n" +
 	"\aresults\x18\x02 \x03(\v2\x15.warren.job.v1.ResultR\aresults\x12\x18\n" +
-	"\awarning\x18\x03 \x01(\tR\awarning\x12+\n" +
-	"\x11customers_unknown\x18\x04 \x01(\bR\x10customersUnknown\"\xd3\x01\n" +
+	"\awarning\x18\x03 \x01(\tR\awarningJ\x04\b\x04\x10\x05R\x11customers_unknown\"\xd3\x01\n" +
 	"\rGetJobRequest\x12\x10\n" +
 	"\x03job\x18\x01 \x01(\tR\x03job\x12\x16\n" +
 	"\x06device\x18\x02 \x01(\tR\x06device\x12\x16\n" +

@@ -147,18 +147,6 @@ export function JobDialog({ task, close }: { task: Task; close: () => void }): R
 						</>
 					)}
 					{form.when === "repeat" && !form.continuous && !shown.preview.single && <Note>{w.fixedList}</Note>}
-					{form.kind === "patch" && form.removeOldKernels && shown.preview.tooOldForKernels.length > 0 && (
-						<Note tone="warn">
-							<strong>{w.tooOldForKernels}</strong>
-							<Machines names={shown.preview.tooOldForKernels} />
-						</Note>
-					)}
-					{shown.preview.tooOldForPrograms.length > 0 && (
-						<Note tone="warn">
-							<strong>{w.tooOldForPrograms}</strong>
-							<Machines names={shown.preview.tooOldForPrograms} />
-						</Note>
-					)}
 					{task.note && <Note>{task.note}</Note>}
 					{form.kind === "shutdown" && !task.agentless && <Note tone="warn">{w.shutdownWarning}</Note>}
 				</>

@@ -5,7 +5,7 @@ import type { Tone } from "../ui/parts";
 type Seen = Pick<Device, "online" | "revoked" | "state"> & Partial<Pick<Device, "role" | "asleep" | "mayBeOff" | "removed" | "final">>;
 export type State = keyof Text["state"];
 
-/** How a machine is, as seen from this node; one of an older version knows two states. */
+/** How a machine is, as seen from this node. */
 export function stateOf(d: Seen): State {
 	if (d.revoked) {
 		return "revoked";

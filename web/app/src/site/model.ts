@@ -40,7 +40,7 @@ export function hostPage(name: string): string | undefined {
 export const allows = (verbs: readonly string[] | undefined, ...wanted: string[]): boolean =>
 	verbs?.some((v) => wanted.includes(v.split(" ")[0] ?? "")) ?? false;
 
-export type Health = "ready" | "degraded" | "no-lan" | "offline" | "older" | "expired" | "no-access" | "no-gateway" | "unknown";
+export type Health = "ready" | "degraded" | "no-lan" | "offline" | "expired" | "no-access" | "no-gateway" | "unknown";
 
 /** A site is only called down when every gateway is known to be. */
 export function healthOf({ gateways, routes, hosts, exit }: Site): Health | undefined {
@@ -54,7 +54,7 @@ export function healthOf({ gateways, routes, hosts, exit }: Site): Health | unde
 	if (some("ready") || routes.some((r) => r.servedBy !== "")) {
 		return "degraded";
 	}
-	return (["unknown", "no-access", "no-lan", "older", "expired", "offline"] as const).find(some) ?? "unknown";
+	return (["unknown", "no-access", "no-lan", "expired", "offline"] as const).find(some) ?? "unknown";
 }
 
 /** The tone of a site's health, a gateway's state or a client's. */
@@ -64,7 +64,6 @@ export function toneOfState(state: string | undefined): Tone {
 		case "connected":
 			return "ok";
 		case "degraded":
-		case "older":
 		case "expired":
 			return "warn";
 		case "no-lan":

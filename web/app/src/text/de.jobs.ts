@@ -127,9 +127,7 @@ export const de: JobText = {
 	hold: "Zurückhalten",
 	securityOnly: "Nur Sicherheitsupdates",
 	removeOldKernels: "Alte Kernel entfernen",
-	tooOldForKernels: "Diese Geräte haben ein älteres warren und lehnen einen Job vielleicht ab, der alte Kernel entfernt:",
 	updatePrograms: "Unter Windows auch Programme mit winget und Chocolatey aktualisieren",
-	tooOldForPrograms: "Diese Geräte haben ein älteres warren und installieren nichts in einem Job, der Programme aktualisiert:",
 	fixedList: "Diese Liste von Geräten ist fest. Geräte, die später dazukommen, sind nicht erfasst.",
 	patchWords: {
 		install: (securityOnly, names) => `${names === "" ? "Alle " : ""}${securityOnly ? "Sicherheitsupdates" : "Updates"} ${names === "" ? "" : `von ${names} `}installieren`,

@@ -38,7 +38,7 @@ export const problems: Problems = {
 	"old-controller-backup": (day, why) => [`Die neueste Sicherung des Controllers auf einem anderen Gerät ist vom ${day}`, `Bringen Sie ein eigenes Gerät mit aktueller Version online, oder legen Sie auf einem einen Speicher für Sicherungen an${why && ` (${why})`}.`],
 	"one-voter": ["Geben Sie einem weiteren Controller das Stimmrecht", "Nur einer ist stimmberechtigt. Solange er ausgefallen ist, lässt sich nichts ändern."],
 	"two-voters": ["Bei zwei stimmberechtigten Controllern darf keiner ausfallen", "Fügen Sie einen dritten hinzu."],
-	"controllers-full": (percent, outdated) => [`Der Speicher der Controller ist zu ${percent} % voll`, `Ab 75 % werden neue Geräte und Einträge zu Sitzungen abgelehnt. ${outdated ? `Aktualisieren oder sperren Sie ${outdated}, damit das Protokoll kleiner werden kann.` : "Löschen Sie Zeilen des Registers und Skripte, die Sie nicht mehr brauchen."}`],
+	"controllers-full": (percent) => [`Der Speicher der Controller ist zu ${percent} % voll`, "Ab 75 % werden neue Geräte und Einträge zu Sitzungen abgelehnt. Löschen Sie Zeilen des Registers und Skripte, die Sie nicht mehr brauchen."],
 	"near-limit": (word, percent, whose) => [`${whose ? `${whose}: ` : ""}Die Obergrenze für ${limits[word]?.[0] ?? word} ist zu ${percent} % erreicht`, limits[word]?.[1] ?? "An der Obergrenze werden neue abgelehnt. Entfernen Sie, was Sie nicht mehr brauchen."],
 	"few-open-files": (limit, needed) => [`Dieser Controller darf nur ${limit} Dateien und Verbindungen öffnen`, `Seine Geräte können ${needed} brauchen. Erhöhen Sie das harte Limit (LimitNOFILE in systemd) und starten Sie warren neu.`],
 
@@ -51,14 +51,11 @@ export const problems: Problems = {
 	copied: (name, one, other) => [`Zwei Geräte laufen als ${name}, eines unter ${one} und eines unter ${other}`, "Eines ist eine Kopie des anderen. Führen Sie auf der Kopie warren leave --local aus, und lassen Sie sie mit einer eigenen Einladung beitreten."],
 	"log-differs": (name, entries) => [`${name} hat einen anderen Verlauf des Mesh, mit ${entries} Einträgen`, "Vergleichen Sie warren status auf anderen Geräten, und sperren Sie das Gerät, das abweicht."],
 	"log-went-back": (name, now, before) => [`${name} fehlt ein Teil vom Verlauf des Mesh: Es hat ${now} Einträge und hatte ${before}`, "Seine Festplatte wurde auf einen älteren Stand zurückgesetzt, oder jemand hält Neuigkeiten von ihm fern."],
-	"older-controllers": (names) => ["Aktualisieren Sie alle Controller, um Namen, Tags und Standorte zu bearbeiten", `Hier läuft eine ältere Version von warren: ${names}.`],
 	"locked-out": (names) => ["Aktualisieren Sie warren auf Geräten, die zu einer älteren Version zurückgekehrt sind", `Diese können die Richtlinie nicht lesen, erlauben deshalb nichts und müssen vor Ort aktualisiert werden: ${names}.`],
 	"unprotected-keys": (names) => [
 		"Aktualisieren Sie die Geräte, auf denen Schlüssel liegen",
 		`Hier liegt der Schlüssel einer Person oder eines Controllers oder ein Backup solcher Geräte, und es ist nicht bekannt, dass warren ihn dort vor Freigaben mit Platzhaltern schützt: ${names}.`,
 	],
-	"older-jobs": (names) => ["Aktualisieren Sie alle Controller, um Jobs zu planen und Skripte zu speichern", `Hier läuft eine ältere Version von warren: ${names}.`],
-	"older-monitoring": (names) => ["Aktualisieren Sie alle Controller, um Alarmregeln, Empfänger und Stummschaltungen zu ändern", `Hier läuft eine ältere Version von warren: ${names}.`],
 	"secrets-unreadable": (command) => ["Dieser Controller kann einige Monitoring-Einstellungen noch nicht lesen", `Starten Sie die anderen Controller, oder wenden Sie die Datei erneut an: ${command}.`],
 	"secrets-exposed": (names, command) => ["Ändern Sie die Passwörter und Tokens in den Monitoring-Einstellungen", `Frühere Controller konnten sie lesen: ${names}. Wenden Sie die neuen mit ${command} an.`],
 	"register-copy": (reason) => ["Die Kopie des Registers auf diesem Gerät ist nicht aktuell", `Der Grund: ${reason}.`],
@@ -70,7 +67,7 @@ export const problems: Problems = {
 	"notify-impaired": (what) => ["Die Benachrichtigungen laufen nur eingeschränkt", `${what.replace(/\.$/, "")}.`],
 	"delivery-unknown": (why) => ["Ob Alarme und Berichte ankommen, ist nicht bekannt", `${why.replace(/\.$/, "")}.`],
 	"token-ends": (name, time) => [`Das API-Token ${name} endet ${time}`, "Legen Sie mit warren api tokens add ein neues an, geben Sie es dem Programm, und entfernen Sie dann dieses."],
-	"older-members": (names) => ["Für einige Geräte gelten noch die Namen, Tags und Standorte von vor der letzten Änderung", `Hier läuft eine ältere Version von warren, die ein Update braucht: ${names}.`],
+	"older-members": (names, release) => [`Aktualisieren Sie warren auf ${names} zuerst auf ${release}`, "Eine ältere Version erhält nur Sperrungen zuverlässig. Verwenden Sie warren update mit dem Paket dieser Version, oder installieren Sie das Paket vor Ort."],
 
 	"cannot-join": ["Dieses Gerät ist noch nicht beigetreten und versucht es weiter", "Prüfen Sie Netzwerk und Proxy mit warren doctor."],
 	"waits-for-approval": ["Dieses Gerät wartet auf Genehmigung", "Ein Admin muss seine sechs Wörter vergleichen und den Beitritt genehmigen."],

@@ -179,7 +179,6 @@ const customers = {
 	"From now on a technician sees only the customers on which they have a grant, and a machine only its own.": "Techniker sehen von nun an nur die Kunden, für die sie eine Freigabe haben, und ein Gerät nur den eigenen.",
 	"Such a technician no longer sees other people's scripts and saved searches, until an admin shares them or gives them to a customer.":
 		"Diese Techniker sehen Skripte und gespeicherte Suchen anderer erst wieder, wenn ein Admin sie teilt oder einem Kunden zuordnet.",
-	"Machines with an older version of warren can no longer join.": "Geräte mit einer älteren Version von warren können nicht mehr beitreten.",
 	"The code %s was that of %q, who was offboarded. Reports on %[1]s will include their history.": "Das Kürzel $1 gehörte dem früheren Kunden $2. Berichte über $1 enthalten auch dessen Verlauf.",
 	"The label %q is replaced by %s. Standing jobs, windows, routes of alerts and invites that name it have to be made anew.":
 		"Die Bezeichnung $1 wird durch $2 ersetzt. Dauerhafte Jobs, Wartungsfenster, Alarmwege und Einladungen, die sie nennen, müssen neu angelegt werden.",

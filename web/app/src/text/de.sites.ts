@@ -6,7 +6,6 @@ export const sites: Text["sites"] = {
 		degraded: "eingeschränkt",
 		"no-lan": "LAN nicht erreichbar",
 		offline: "offline",
-		older: "Update nötig",
 		"no-access": "kein Zugriff",
 		"no-gateway": "kein Gateway",
 		unknown: "unbekannt",

@@ -81,7 +81,6 @@ export const de: Text = {
 		storesMove: "Diese Sicherungen gingen samt Passwörtern an einen anderen Kunden. Verlegen Sie zuerst ihren Speicher.",
 		storesUnknown: "Es ist nicht bekannt, ob auf diesen Geräten Sicherungen liegen.",
 		jobsUnknown: "Es ist nicht bekannt, welche Jobs enden, weil kein Controller geantwortet hat.",
-		behind: (names) => `Auf diesen Geräten läuft eine ältere Version von warren. Bis zum Update bleibt dort erlaubt, was Sie entziehen: ${names}.`,
 		selected: (n) => `${n} ausgewählt`,
 		select: (name) => `${name} auswählen`,
 		all: (n) => `Alle ${n} auswählen`,

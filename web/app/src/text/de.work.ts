@@ -8,7 +8,6 @@ export const terminal: Text["terminal"] = {
 	userNote: "Leer lassen, um Ihren eigenen Namen zu verwenden.",
 	chooseUser: "Wählen Sie, als welcher Benutzer Sie arbeiten",
 	moreUsers: "Das Gerät hat noch weitere Benutzer.",
-	usersUnchecked: "Diese erlaubt die Richtlinie. Auf dem Gerät läuft eine ältere Version von warren, die nicht sagen kann, welche davon es gibt.",
 	windowsUserNote: "Unter Windows: root für SYSTEM, oder jemand, der angemeldet ist. Leer steht für Ihren eigenen Namen.",
 	open: "Öffnen",
 	closeWhat: "Dadurch endet die Sitzung und alles, was darin läuft.",

@@ -125,9 +125,7 @@ export const en = {
 	hold: "Hold back",
 	securityOnly: "Security updates only",
 	removeOldKernels: "Remove old kernels",
-	tooOldForKernels: "These machines have an older warren, and may refuse a job that removes old kernels:",
 	updatePrograms: "On Windows, also update programs with winget and Chocolatey",
-	tooOldForPrograms: "These machines have an older warren, and install nothing in a job that updates programs:",
 	fixedList: "This list of machines is fixed. Machines that join or match later are not covered.",
 	patchWords: {
 		install: (securityOnly: boolean, names: string) => (names === "" ? `Install all ${securityOnly ? "security " : ""}updates` : `Install the ${securityOnly ? "security " : ""}updates of ${names}`),

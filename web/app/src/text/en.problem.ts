@@ -42,7 +42,7 @@ export const problems = {
 	"old-controller-backup": (day, why) => [`The newest backup of the controller on another machine is of ${day}`, `Bring an up-to-date machine of your own online, or add a store for backups on one${why && ` (${why})`}.`],
 	"one-voter": ["Make another controller a voter", "Only one is a voter now, and while it is down, nothing can be changed."],
 	"two-voters": ["With two voters, no controller may fail", "Add a third controller."],
-	"controllers-full": (percent, outdated) => [`The controllers' storage is ${percent} % full`, `At 75 %, new machines and session records are refused. ${outdated ? `Upgrade or revoke ${outdated}, so that the audit log can shrink.` : "Erase rows of the register and scripts that you no longer need."}`],
+	"controllers-full": (percent) => [`The controllers' storage is ${percent} % full`, "At 75 %, new machines and session records are refused. Erase rows of the register and scripts that you no longer need."],
 	"near-limit": (word, percent, whose) => [`${whose ? `${whose}: ` : ""}${percent} % of the limit on ${limits[word]?.[0] ?? word} is used`, limits[word]?.[1] ?? "At the limit, new ones are refused. Remove those that you no longer need."],
 	"few-open-files": (limit, needed) => [`This controller may open only ${limit} files and connections`, `Its machines can need ${needed}. Raise the hard limit (LimitNOFILE in systemd), then restart warren.`],
 
@@ -55,14 +55,11 @@ export const problems = {
 	copied: (name, one, other) => [`Two machines are running as ${name}, one at ${one} and one at ${other}`, "One is a copy of the other. On the copy, run warren leave --local, then let it join with an invite of its own."],
 	"log-differs": (name, entries) => [`${name} has a different history of the mesh, with ${entries} entries`, "Compare warren status on other machines, and revoke the machine that is wrong."],
 	"log-went-back": (name, now, before) => [`${name} has lost part of the mesh's history: it has ${now} entries and had ${before}`, "Its disk was restored to an older state, or somebody is withholding updates from it."],
-	"older-controllers": (names) => ["Update all controllers to edit names, tags and sites", `These run an older version of warren: ${names}.`],
 	"locked-out": (names) => ["Update warren on machines that have gone back to an older version", `These cannot read the policy, so they allow nothing and have to be updated on the spot: ${names}.`],
 	"unprotected-keys": (names) => [
 		"Update the devices that hold keys",
 		`These hold a person's or a controller's key, or backups of such devices, and are not known to run a version of warren that keeps wildcard grants from it: ${names}.`,
 	],
-	"older-jobs": (names) => ["Update all controllers to schedule jobs and save scripts", `These run an older version of warren: ${names}.`],
-	"older-monitoring": (names) => ["Update all controllers to change alert rules, receivers and silences", `These run an older version of warren: ${names}.`],
 	"secrets-unreadable": (command) => ["This controller cannot read some monitoring settings yet", `Start the other controllers, or apply the file again: ${command}.`],
 	"secrets-exposed": (names, command) => ["Change the passwords and tokens in the monitoring settings", `Former controllers could read them: ${names}. Apply the new ones with ${command}.`],
 	"register-copy": (reason) => ["This machine's copy of the register is not current", `The reason: ${reason}.`],
@@ -74,7 +71,7 @@ export const problems = {
 	"notify-impaired": (what) => ["Notifications do not work fully", `${what.replace(/\.$/, "")}.`],
 	"delivery-unknown": (why) => ["It is not known whether alerts and reports arrive", `${why.replace(/\.$/, "")}.`],
 	"token-ends": (name, time) => [`The API token ${name} ends at ${time}`, "Add another with warren api tokens add, give it to its program, and then remove this one."],
-	"older-members": (names) => ["Some machines still use the names, tags and sites from before the last change", `These run an older version of warren and need an update: ${names}.`],
+	"older-members": (names, release) => [`Update warren to ${release} first on ${names}`, "Only revocations are sure to reach an older version. Use warren update with that release's package, or install the package on the machine itself."],
 
 	"cannot-join": ["This machine has not joined yet, and keeps trying", "Check its network and its proxy with warren doctor."],
 	"waits-for-approval": ["This machine is waiting for approval", "An admin has to compare its six words and approve it."],

@@ -4,7 +4,6 @@ export const sites = {
 		degraded: "needs attention",
 		"no-lan": "LAN unreachable",
 		offline: "offline",
-		older: "needs an update",
 		"no-access": "no access",
 		"no-gateway": "no gateway",
 		unknown: "unknown",

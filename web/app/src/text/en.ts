@@ -82,7 +82,6 @@ export const en = {
 		storesMove: "These backups and their passwords would pass to another customer. Move their store first.",
 		storesUnknown: "It is not known whether these machines hold backups.",
 		jobsUnknown: "It is not known which jobs stop, because no controller answered.",
-		behind: (names: string) => `These machines run an older version of warren. Until they are updated, they still allow what you take away: ${names}.`,
 		selected: (n: number) => `${n} selected`,
 		select: (name: string) => `Select ${name}`,
 		all: (n: number) => `Select all ${n}`,

@@ -6,7 +6,6 @@ export const terminal = {
 	userNote: "Leave this empty to use your own name.",
 	chooseUser: "Choose the user to work as",
 	moreUsers: "The device has more users than these.",
-	usersUnchecked: "The policy allows these. The device runs an older version of warren, and cannot tell which of them it has.",
 	windowsUserNote: "On Windows: root for SYSTEM, or somebody who is logged in. Empty means your own name.",
 	open: "Open",
 	closeWhat: "This ends the session and everything running in it.",

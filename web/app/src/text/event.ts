@@ -5,7 +5,7 @@ import { word } from "./word";
 
 type Said = Pick<Event, "kind" | "subject" | "before" | "after" | "summary"> & Partial<Pick<Event, "origin" | "method" | "count">>;
 
-/** An older controller keeps only the English summary of a login. */
+/** Events that an earlier release has stored have only the English summary of a login. */
 function loginWords({ kind, subject, summary, origin, method, count = 0 }: Said, t: Text): string {
 	const w = t.changes.logins;
 	if (kind === "login.omitted" && count > 0) {

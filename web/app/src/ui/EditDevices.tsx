@@ -177,7 +177,6 @@ function Effect({ effect: e, many }: { effect: RecordEffect; many: boolean }): R
 			<KeyWarnings keys={e.keys} />
 			<StoppedJobs records={e.records} />
 			<MovedStores records={e.records} />
-			{e.behind.length > 0 && <Note tone="warn">{t.edit.behind(e.behind.join(", "))}</Note>}
 		</div>
 	);
 }

@@ -42,7 +42,7 @@ function UserChoice({ choose, ...target }: Target & { choose: (user: string) => 
 					</Button>
 				))}
 			</div>
-			{(offered.unchecked || offered.more) && <p className="small dim">{offered.more ? t.terminal.moreUsers : t.terminal.usersUnchecked}</p>}
+			{offered.more && <p className="small dim">{t.terminal.moreUsers}</p>}
 		</>
 	);
 }

@@ -96,17 +96,17 @@ type RunnerServiceClient interface {
 	// Leaving the stream does not end the run.
 	Submit(context.Context, *v1.SubmitRequest) (RunnerServiceSubmitClientStream, error)
 	// SubmitMany hands a poller runs of one job for devices without an agent. The answer
-	// has the state of each, in their order. Older machines lack the call.
+	// has the state of each, in their order.
 	SubmitMany(context.Context, *v1.SubmitManyRequest) (*v1.Results, error)
 	Cancel(context.Context, *v1.CancelRunsRequest) (*v1.CancelRunsResponse, error)
 	// Withdraw makes the machine forget a standing or recurring job that it no
 	// longer matches. It is for controllers, and ends nothing that runs, except a run on
 	// one of a source's many devices whose command has not gone out.
 	Withdraw(context.Context, *v1.WithdrawRequest) (*v1.WithdrawResponse, error)
-	// Describe says which jobs the machine can read. Older machines lack the call.
+	// Describe says which jobs the machine can read. Only 069cf475 asks.
 	Describe(context.Context, *v1.DescribeRunnerRequest) (*v1.DescribeRunnerResponse, error)
 	// ListHeld tells a controller what the machine has of stored jobs, in as many messages
-	// as that takes. Older machines lack the call.
+	// as that takes.
 	ListHeld(context.Context, *v1.ListHeldRequest) (RunnerServiceListHeldClientStream, error)
 }
 
@@ -163,17 +163,17 @@ type RunnerServiceHandler interface {
 	// Leaving the stream does not end the run.
 	Submit(context.Context, *v1.SubmitRequest, RunnerServiceSubmitServerStream) error
 	// SubmitMany hands a poller runs of one job for devices without an agent. The answer
-	// has the state of each, in their order. Older machines lack the call.
+	// has the state of each, in their order.
 	SubmitMany(context.Context, *v1.SubmitManyRequest) (*v1.Results, error)
 	Cancel(context.Context, *v1.CancelRunsRequest) (*v1.CancelRunsResponse, error)
 	// Withdraw makes the machine forget a standing or recurring job that it no
 	// longer matches. It is for controllers, and ends nothing that runs, except a run on
 	// one of a source's many devices whose command has not gone out.
 	Withdraw(context.Context, *v1.WithdrawRequest) (*v1.WithdrawResponse, error)
-	// Describe says which jobs the machine can read. Older machines lack the call.
+	// Describe says which jobs the machine can read. Only 069cf475 asks.
 	Describe(context.Context, *v1.DescribeRunnerRequest) (*v1.DescribeRunnerResponse, error)
 	// ListHeld tells a controller what the machine has of stored jobs, in as many messages
-	// as that takes. Older machines lack the call.
+	// as that takes.
 	ListHeld(context.Context, *v1.ListHeldRequest, RunnerServiceListHeldServerStream) error
 }
 

@@ -6,7 +6,7 @@ export const de: Words = {
 	inventory: {
 		title: "Inventar",
 		missing: {
-			nothingYet: ["Dieses Gerät hat noch nichts gemeldet", "Es meldet sich innerhalb einer Minute, sobald es online ist. Läuft dort eine ältere Version von warren, aktualisieren Sie sie."],
+			nothingYet: ["Dieses Gerät hat noch nichts gemeldet", "Es meldet sich innerhalb einer Minute, sobald es online ist."],
 			notAsked: ["Der Besitzer wurde noch nicht gefragt", "Dieses private Gerät sendet nichts, bis sein Besitzer zustimmt: in seiner Konsole oder mit warren sharing on."],
 			notShared: ["Der Besitzer teilt keine Systemangaben", "Nur er kann das ändern, auf dem Gerät selbst."],
 			noAccess: ["Sie können Inventar und Messwerte dieses Geräts nicht sehen", "Jeder Zugriff darauf außer Ping schließt sie ein."],

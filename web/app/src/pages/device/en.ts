@@ -5,7 +5,7 @@ export const en = {
 	inventory: {
 		title: "Inventory",
 		missing: {
-			nothingYet: ["This machine has not reported yet", "It reports within a minute of coming online. If it runs an older version of warren, update it."],
+			nothingYet: ["This machine has not reported yet", "It reports within a minute of coming online."],
 			notAsked: ["The owner has not been asked yet", "This private machine sends nothing until its owner agrees, in their console or with warren sharing on."],
 			notShared: ["The owner does not share system details", "Only they can change that, on the machine itself."],
 			noAccess: ["You cannot see this machine's inventory and readings", "Any access to it other than ping includes them."],

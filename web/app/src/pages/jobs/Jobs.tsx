@@ -15,7 +15,7 @@ import { Answer } from "../../ui/Answer";
 import { Chip } from "../../ui/Chip";
 import { type Cell, List } from "../../ui/List";
 import { More } from "../../ui/More";
-import { Card, Empty, Name, Note, PageHead, Search, Time } from "../../ui/parts";
+import { Card, Empty, Name, PageHead, Search, Time } from "../../ui/parts";
 import { partJobs } from "../../work/jobs";
 import { failedJobDays, useJobsToAttend } from "../../work/queries";
 import { useScope } from "../../work/scope";
@@ -74,7 +74,6 @@ function All(): ReactElement {
 			/>
 			<Caveats outage={w.outage} />
 			{!outage && <Warning text={list.data?.warning} />}
-			{list.data?.customersUnknown && <Note>{w.customersUnknown}</Note>}
 			<Proposals scope={scope} />
 			{attended && (
 				<div className="bar">

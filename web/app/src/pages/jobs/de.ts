@@ -34,7 +34,6 @@ export const de: Words = {
 	newest: (n) => `Die letzten ${n} Jobs. Ältere zeigt: warren job list`,
 	noneFor: (customer) => `Noch keine Jobs für ${customer}`,
 	alsoFor: (n) => `auch für ${n === 1 ? "einen weiteren Kunden" : `${n} weitere Kunden`}`,
-	customersUnknown: "Der Controller ist zu alt, um die Kunden seiner Jobs zu nennen. Aktualisieren Sie warren dort.",
 	views: { open: "Offen", standing: "Dauerhaft", failed: "Mit Fehlern" },
 	created: "Erstellt",
 	next: "Nächster Lauf",

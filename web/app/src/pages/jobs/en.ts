@@ -33,7 +33,6 @@ export const en = {
 	newest: (n: number) => `The latest ${n} jobs. For older ones, run: warren job list`,
 	noneFor: (customer: string) => `No jobs for ${customer} yet`,
 	alsoFor: (n: number) => `also for ${n} other customer${n === 1 ? "" : "s"}`,
-	customersUnknown: "The controller is too old to name the customers of its jobs. Upgrade warren there.",
 	views: { open: "Open", standing: "Standing", failed: "Failed" },
 	created: "Created",
 	next: "Next run",

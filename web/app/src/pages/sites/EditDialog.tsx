@@ -101,7 +101,6 @@ function Effect({ effect: e }: { effect: EditSiteResponse }): ReactElement {
 					</ul>
 				</Note>
 			)}
-			{e.behind.length > 0 && <Note tone="warn">{t.sites.behind(e.behind.join(", "))}</Note>}
 		</>
 	);
 }

@@ -13,7 +13,6 @@ export const de: Words = {
 		advice: {
 			offline: (name) => `${name} antwortet nicht. Prüfen Sie Stromversorgung und Internetanschluss.`,
 			"no-lan": (name) => `${name} ist online, erreicht aber eines seiner Subnetze nicht. Prüfen Sie Kabel und Switch.`,
-			older: (name) => `Auf ${name} läuft eine Version von warren, die keinen Standort anbinden kann. Aktualisieren Sie sie.`,
 			"no-access": (name) => `Die Richtlinie erlaubt diesem Gerät keine Verbindung zu ${name}. Der Status ist daher unbekannt.`,
 		},
 		reports: (name) => `${name} meldet:`,
@@ -28,7 +27,6 @@ export const de: Words = {
 		actions: "Aktionen",
 		replaces: "Das gibt es an diesem Standort schon. Ihre Angaben ersetzen die bisherigen Einstellungen.",
 		unchanged: "Dadurch würde sich nichts ändern.",
-		behind: (names) => `Diese Geräte erfahren erst nach einem Update von warren von der Änderung: ${names}.`,
 		saved: (name) => `${name} geändert`,
 		remove: "Entfernen",
 		removeIt: (name) => `${name} entfernen`,

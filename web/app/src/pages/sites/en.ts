@@ -13,7 +13,6 @@ export const en = {
 		advice: {
 			offline: (name: string) => `${name} does not answer. Check its power and its internet connection.`,
 			"no-lan": (name: string) => `${name} is online but cannot reach one of its subnets. Check its cable and the switch.`,
-			older: (name: string) => `${name} runs a version of warren that cannot serve a site. Update it.`,
 			"no-access": (name: string) => `The policy does not let this machine connect to ${name}, so its status is unknown.`,
 		} as Record<string, (name: string) => string>,
 		reports: (name: string) => `${name} reports:`,
@@ -28,7 +27,6 @@ export const en = {
 		actions: "Actions",
 		replaces: "The site has this already. What you have filled in replaces its settings.",
 		unchanged: "This would change nothing.",
-		behind: (names: string) => `These machines learn of the change only after warren is updated on them: ${names}.`,
 		saved: (name: string) => `${name} updated`,
 		remove: "Remove",
 		removeIt: (name: string) => `Remove ${name}`,
