@@ -13,7 +13,7 @@
 #   login    a terminal beside one of sshd; closed accounts, a broken PAM, a hung directory
 #   intruder logins through sshd, a new key and a changed firewall, as events and alerts
 #   package  the deb of dist/: installed, joined, upgraded, removed, purged
-#   upgrade  an older deb and rpm, upgraded from within a terminal of their node
+#   upgrade  the previous release's deb and rpm, upgraded from within a terminal of their node
 #   begin    the deb on a machine in no mesh: a page founds one, the service takes over
 #   rpm      the rpm of dist/, by Debian's rpm: its scripts, run by rpm
 #   line     the install line: an altered download, then from nothing to a monitored machine

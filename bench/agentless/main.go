@@ -16,9 +16,6 @@ import (
 	"warren/internal/releasetest"
 )
 
-// withoutPollers is the last commit whose members cannot poll.
-const withoutPollers = "94ad4b9a1b6364c51d5b1b088c4a829d8f2b63e9"
-
 type options struct {
 	warren, before, out, only, inside string
 	quick                             bool
@@ -30,7 +27,7 @@ type options struct {
 func main() {
 	o := options{every: time.Minute, switches: 40, probes: 1000}
 	flag.StringVar(&o.warren, "warren", "bin/warren", "the binary to measure")
-	flag.StringVar(&o.before, "before", "", "a binary that has no pollers (default: one is built)")
+	flag.StringVar(&o.before, "before", "", "the binary to compare an idle member with (default: the previous release)")
 	flag.StringVar(&o.out, "out", "docs/measured", "the folder for the pages")
 	flag.StringVar(&o.only, "only", "", "measure only the polls or only the sensors")
 	flag.BoolVar(&o.quick, "quick", false, "poll a fifth of the sources five times as often, or a fifth of the sensors, and write no page")
@@ -94,7 +91,7 @@ func enter(ctx context.Context, o options, part string) (err error) {
 		return errors.New("network namespaces need root")
 	}
 	if o.before == "" && part == "polls" {
-		if o.before, err = releasetest.Build(ctx, ".", withoutPollers); err != nil {
+		if o.before, err = releasetest.Build(ctx, ".", releasetest.Previous); err != nil {
 			return err
 		}
 	}

@@ -66,7 +66,7 @@ func (b *bench) page(ctx context.Context) string {
 		}
 	}
 	p.AtMost("a member that polls nothing: poller programs", "%.0f", programs, 0)
-	p.AtMost(fmt.Sprintf("its CPU (%.2f against %.2f at commit %.7s)", b.percent(now), b.percent(before), withoutPollers), "%+.2f %% of a core", b.percent(now)-b.percent(before), 0.05)
+	p.AtMost(fmt.Sprintf("its CPU (%.2f against %.2f in the previous release)", b.percent(now), b.percent(before)), "%+.2f %% of a core", b.percent(now)-b.percent(before), 0.05)
 	p.AtMost(fmt.Sprintf("its anonymous memory (%.1f against %.1f)", now.anonymous, before.anonymous), "%+.1f MB", now.anonymous-before.anonymous, 2)
 
 	p.Line("\n## Beside the exporters\n\nAll poll the same targets during the same %.0f seconds. Memory is the mean resident size. "+

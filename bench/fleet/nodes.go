@@ -14,8 +14,6 @@ import (
 )
 
 const (
-	// unmonitored is the last commit without monitoring.
-	unmonitored = "09f459a817edfa78f642d7f2c9f26100e7cd99e2"
 	// pairs is how many devices of each build are compared.
 	pairs = 3
 	// settle covers the first inventory, with its call of the package manager.
@@ -27,13 +25,13 @@ type nodes struct {
 	options
 	mesh *benchmesh.Mesh
 
-	with, without      cost
+	current, previous  cost
 	breach, dead, live time.Duration
 }
 
 func measureNodes(ctx context.Context, o options, p *page) (failure error) {
 	n := &nodes{options: o}
-	before, err := releasetest.Build(ctx, ".", unmonitored)
+	before, err := releasetest.Build(ctx, ".", releasetest.Previous)
 	if err != nil {
 		return err
 	}
@@ -60,7 +58,7 @@ func measureNodes(ctx context.Context, o options, p *page) (failure error) {
 	if err != nil {
 		return err
 	}
-	n.with, n.without = mean(costs[:pairs]), mean(costs[pairs:])
+	n.current, n.previous = mean(costs[:pairs]), mean(costs[pairs:])
 	fmt.Println("measuring the live view and alerts")
 	if err := n.timeLiveView(ctx); err != nil {
 		return fmt.Errorf("live view: %w", err)

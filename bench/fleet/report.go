@@ -12,13 +12,13 @@ import (
 type page struct{ *benchmesh.Page }
 
 func (p *page) nodes(n *nodes) {
-	p.TargetSection("Real nodes", fmt.Sprintf("A demo with three controllers on loopback. %d devices of this build and %[1]d of commit %.7s, which has no monitoring, idle side by side for %s; their means are compared.", pairs, unmonitored, n.idle))
-	more := func(what, unit string, with, without, limit float64) {
-		p.Under(fmt.Sprintf("%s (%.2f against %.2f)", what, with, without), "%+.2f "+unit, with-without, limit)
+	p.TargetSection("Real nodes", fmt.Sprintf("A demo with three controllers on loopback. %d devices of this build and %[1]d of the previous release idle side by side for %s; their means are compared.", pairs, n.idle))
+	more := func(what, unit string, current, previous, limit float64) {
+		p.Under(fmt.Sprintf("%s (%.2f against %.2f)", what, current, previous), "%+.2f "+unit, current-previous, limit)
 	}
-	more("resident memory", "MB", n.with.memory, n.without.memory, 5)
-	more("CPU, with the programs that it runs", "%% of a core", n.with.cpu, n.without.cpu, 0.1)
-	more("sent to each controller over TCP, with headers", "kB a minute", n.with.sent, n.without.sent, 2)
+	more("resident memory", "MB", n.current.memory, n.previous.memory, 5)
+	more("CPU, with the programs that it runs", "%% of a core", n.current.cpu, n.previous.cpu, 0.1)
+	more("sent to each controller over TCP, with headers", "kB a minute", n.current.sent, n.previous.sent, 2)
 	p.Under(fmt.Sprintf("a new process to `warren top`, worst of %d", repeats), "%.2f s", n.live.Seconds(), 2)
 	p.Under("a breach just after a reading to the webhook", "%.0f s", n.breach.Seconds(), 120)
 	p.Under("`kill -9` of a device to the webhook", "%.0f s", n.dead.Seconds(), 45)

@@ -9,10 +9,7 @@ import (
 	"warren/internal/releasetest"
 )
 
-// format13 is the last release whose sockets are all the kernel's.
-const format13 = "f34fbf473a598436490048cbe43ed943f0d58eb6"
-
-// firewallStep compares today's program with that release, and with itself behind host firewalls.
+// firewallStep compares today's program with the previous release, and with itself behind host firewalls.
 func firewallStep() step {
 	var rows []rowMaker
 	for _, work := range []struct{ what, figure, unit string }{
@@ -22,10 +19,10 @@ func firewallStep() step {
 		{"output without a terminal", "_pipe", "MB/s"},
 	} {
 		rows = append(rows,
-			rowMaker{"no host firewall: " + work.what, faster("open"+work.figure, "released"+work.figure, "format 13", work.unit, 0.9)},
+			rowMaker{"no host firewall: " + work.what, faster("open"+work.figure, "released"+work.figure, "the previous release", work.unit, 0.9)},
 			rowMaker{"host firewalls: " + work.what, faster("firewalled"+work.figure, "open"+work.figure, "no firewall", work.unit, noTarget)})
 	}
-	rows = append(rows, rowMaker{"no host firewall: a device's memory after one command", faster("open_mb", "released_mb", "format 13", "MB", noTarget)})
+	rows = append(rows, rowMaker{"no host firewall: a device's memory after one command", faster("open_mb", "released_mb", "the previous release", "MB", noTarget)})
 
 	s := labStep("firewall", rows...)
 	s.limit = 30 * time.Minute // the release may have to be built
@@ -43,7 +40,7 @@ func (r *run) addReleaseToTools(ctx context.Context) error {
 	if err := r.buildTools(ctx); err != nil {
 		return err
 	}
-	released, err := releasetest.Build(ctx, ".", format13)
+	released, err := releasetest.Build(ctx, ".", releasetest.Previous)
 	if err != nil {
 		return err
 	}

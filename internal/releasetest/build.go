@@ -15,6 +15,9 @@ import (
 	"warren/internal/retry"
 )
 
+// Previous is the commit of the previous release, whose members this build works beside.
+const Previous = "069cf475f8f541c0f11af88a12eae96f9f9e9d3c"
+
 // ErrNoHistory tells that the clone is too shallow.
 var ErrNoHistory = errors.New("this clone does not reach back that far; try: git fetch --unshallow")
 

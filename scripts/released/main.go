@@ -9,11 +9,11 @@ import (
 )
 
 func main() {
-	if len(os.Args) != 2 {
-		fmt.Fprintln(os.Stderr, "usage: go run ./scripts/released COMMIT")
-		os.Exit(2)
+	commit := releasetest.Previous
+	if len(os.Args) > 1 {
+		commit = os.Args[1]
 	}
-	program, err := releasetest.Build(context.Background(), ".", os.Args[1])
+	program, err := releasetest.Build(context.Background(), ".", commit)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "released:", err)
 		os.Exit(1)

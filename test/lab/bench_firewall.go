@@ -9,10 +9,10 @@ import (
 )
 
 // benchFirewall measures what passing host firewalls costs. Three meshes take turns: one of the
-// release that could not pass them, one without firewalls, and one behind firewalls.
+// previous release, one without firewalls, and one behind firewalls.
 func benchFirewall() scenario {
 	return scenario{
-		id: "bench-firewall", about: "rates with and without host firewalls, beside the release of format 13", limit: 15 * time.Minute, bench: true,
+		id: "bench-firewall", about: "rates with and without host firewalls, beside the previous release", limit: 15 * time.Minute, bench: true,
 		run: func(t *runner) {
 			uploads := (&contest{runner: t}).copies()
 			defer uploads.remove()

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"warren/internal/releasetest"
 	"warren/internal/waittest"
 	"warren/test/harness"
 )
@@ -120,17 +121,15 @@ func awaitNoProblem(o *daemon, codesOrSeverities ...string) {
 	})
 }
 
-// The only member that is up runs the release of format 13, which offers nothing by itself.
+// The only member that is up runs the previous release.
 func TestARestoredControllerCatchesUp(t *testing.T) {
 	s := newRestoreScenario(t)
-	s.at("pc").exe = meshOf(t, format13).exe
+	s.at("pc").exe = meshOf(t, releasetest.Previous).exe
 	pc := s.join(s.hq, "pc")
 	anna, _ := s.revokeBobAfterABackup(pc)
 	anna.stop()
 
-	if said := s.restore(); !strings.Contains(said, "warren on pc is too old to remember") {
-		t.Errorf("restore does not name exactly the old member: %s", said)
-	}
+	s.restore()
 	s.hq.up()
 	s.hq.prints("after the backup", "policy", "show")
 	if !hasRevokedBob(s.hq) || !hasRevokedBob(pc) {

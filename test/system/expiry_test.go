@@ -13,10 +13,6 @@ func (o *daemon) expiryOf(device string) string {
 
 func TestAnExpiredMachineComesBack(t *testing.T) {
 	s := newRestoreScenario(t)
-	old := meshOf(t, format13).exe
-	s.at("drawer").exe = old
-	drawer := s.join(s.hq, "drawer")
-	drawer.stop()
 	laptop := s.join(s.hq, "laptop")
 	anna := s.join(s.hq, "anna", "--role", "technician", "--admin")
 	s.join(s.hq, "stolen").stop()
@@ -44,22 +40,12 @@ func TestAnExpiredMachineComesBack(t *testing.T) {
 	s.hq.run("approve", "--all", "--yes")
 	s.hq.refused(4, "was revoked", "approve", "stolen", "--yes")
 	s.hq.refused(4, "let in for a time", "approve", "guest", "--yes")
-	s.at("older").exe = s.shiftedProgram(old, 420*oneDay)
-	older := s.join(s.hq, "older")
-	s.hq.refused(6, "upgrade older", "approve", "laptop", "--yes")
 	if s.hq.expiryOf("laptop") != expired {
 		t.Error("a refusal or approve --all has renewed the laptop")
 	}
 
-	drawer.exe = older.exe // it is back, and must not hold the others up
-	drawer.up()
-	s.applyPolicy("the drawer is in contact", drawer)
-	older.restartAs(s.hq.exe)
 	s.hq.succeeds("approve", "laptop", "--yes")
 	s.hq.succeeds("shell", "laptop", "--", "true")
-	s.hq.says("upgrade its package", "approve", "drawer", "--yes")
-	drawer.restartAs(s.hq.exe)
-	s.hq.succeeds("shell", "drawer", "--", "true")
 
 	anna.exe = s.hq.exe
 	anna.up()
@@ -125,26 +111,4 @@ func TestARenewalIsRetriedAndSurvivesARestore(t *testing.T) {
 	s.restore()
 	s.hq.up()
 	s.hq.succeeds("shell", "gateway", "--", "true")
-}
-
-// No machine has new addresses here, so none has another reason to sign the time.
-func TestAnOlderMachineThatHasExpiredTooBlocksNoRenewal(t *testing.T) {
-	s := newRestoreScenario(t)
-	s.at("older").exe = meshOf(t, format13).exe
-	older := s.join(s.hq, "older")
-	laptop := s.join(s.hq, "laptop")
-	older.stop()
-	s.travel(100, s.hq, laptop)
-	older.exe = s.shiftedProgram(older.exe, 100*oneDay)
-	older.up()
-	s.applyPolicy("the older machine is in contact", older)
-	s.hq.succeeds("approve", "laptop", "--yes")
-}
-
-func TestAClockThatIsAheadLocksNoOlderMemberOut(t *testing.T) {
-	s := newRestoreScenario(t)
-	s.at("pc").exe = meshOf(t, format13).exe
-	s.join(s.hq, "pc")
-	s.travel(100, s.hq)
-	until(t, timeout, "pc holds the format back", func() bool { return strings.Contains(s.hq.run("approve", "pc").Stderr, "upgrade pc") })
 }

@@ -17,6 +17,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/audit"
 	"warren/consensus/store"
+	"warren/internal/releasetest"
 	"warren/internal/waittest"
 	"warren/mesh/identity"
 	"warren/node/platform"
@@ -64,9 +65,9 @@ type verifiedLog struct {
 	Outdated   int `json:"outdated_checkpoints"`
 }
 
-func TestTheAuditLogIsShortenedOnceAllAreUpgraded(t *testing.T) {
+func TestTheAuditLogIsShortened(t *testing.T) {
 	s := newRestoreScenario(t)
-	s.at("older").exe = meshOf(t, format13).exe
+	s.at("older").exe = meshOf(t, releasetest.Previous).exe
 	older := s.join(s.hq, "older", "--role", "technician", "--admin")
 	drawer := s.join(s.hq, "drawer")
 	s.hq.succeeds("shell", "drawer", "--reason", "long ago", "--", "true")
@@ -83,13 +84,7 @@ func TestTheAuditLogIsShortenedOnceAllAreUpgraded(t *testing.T) {
 	s.hq.prints("mesh founded", "audit", "--person", "owner")
 
 	s.addRoutineRecords(audit.KeepHashes)
-	s.applyPolicy("an older member is left", older)
-	older.succeeds("audit", "verify")
-	if v := verify(); v.Outdated > 0 || v.HashesOnly == 0 {
-		t.Errorf("with an older member: %+v", v)
-	}
-
-	older.restartAs(s.hq.exe)
+	s.applyPolicy("the hashes are full", older)
 	until(t, timeout, "old hashes are dropped", func() bool { return verify().Outdated > 0 })
 	drawer.up()
 	awaitProblem(drawer, "audit-gap")
@@ -108,25 +103,6 @@ func TestTheAuditLogIsShortenedOnceAllAreUpgraded(t *testing.T) {
 	older.refused(5, "without --from", "audit", "export", "--from", "999999")
 	older.says("was restored", "audit", "export", "--from", fmt.Sprint(v.Size))
 	drawer.refused(3, "technician", "audit", "export")
-}
-
-func TestAnOlderControllerRecordsCountedRuns(t *testing.T) {
-	s := newRestoreScenario(t)
-	s.hq.restartAs(meshOf(t, format13).exe)
-	pc := s.join(s.hq, "pc")
-	s.applyPolicy("jobs are allowed", pc)
-	marks := filepath.Join(s.dir, "marks")
-	created := read[struct{ ID string }](s.hq, "job", "create", "pc", "--every", "* * * * *", "--yes", "--", "sh", "-c", "printf x >>"+marks)
-	for runs := range 3 {
-		until(t, timeout, "the job runs again", func() bool {
-			text, _ := os.ReadFile(marks)
-			return len(text) > runs
-		})
-	}
-
-	s.hq.must("job", "cancel", created.ID, "--yes")
-	s.hq.prints(" UTC, ", "audit")
-	s.hq.succeeds("audit", "verify")
 }
 
 func TestEndedGrantsLeaveAFullPolicy(t *testing.T) {
@@ -155,8 +131,7 @@ func TestEndedGrantsLeaveAFullPolicy(t *testing.T) {
 
 func TestARetiredMachinesBackupsAreDeleted(t *testing.T) {
 	s := newRestoreScenario(t)
-	s.at("nas").exe = meshOf(t, format13).exe
-	nas := s.join(s.hq, "nas")
+	s.join(s.hq, "nas")
 	bob := s.join(s.hq, "bob", "--role", "technician")
 	s.join(s.hq, "pc")
 	folder := filepath.Join(s.dir, "store")
@@ -168,8 +143,6 @@ func TestARetiredMachinesBackupsAreDeleted(t *testing.T) {
 	s.hq.refused(5, "still in the mesh", "snapshots", "delete", "pc", "--yes")
 	s.hq.must("revoke", "pc", "--reason", "retired", "--yes")
 	bob.refused(3, "admin", "snapshots", "delete", "pc", "--yes")
-	s.hq.refused(5, "update nas", "snapshots", "delete", "pc", "--yes")
-	nas.restartAs(s.exe)
 	s.hq.says("Would delete", "snapshots", "delete", "pc", "--dry-run")
 	s.hq.refused(2, "--yes", "snapshots", "delete", "pc")
 	if _, err := os.Stat(repository); err != nil {

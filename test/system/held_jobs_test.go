@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"warren/internal/releasetest"
 	"warren/internal/waittest"
 )
 
@@ -87,40 +88,29 @@ func awaitJobOutput(o *daemon, words string, args ...string) {
 func TestARolledBackMachineStopsACancelledCheck(t *testing.T) {
 	waittest.Long(t)
 	t.Parallel()
-	for _, name := range []string{"current", "older"} {
-		t.Run(name, func(t *testing.T) {
-			m := newMesh(t)
-			hq := m.found()
-			if name == "older" {
-				m.at(name).exe = meshOf(t, format13).exe
-			}
-			device := m.join(hq, name)
-			agree(t, hq, device)
-			check := startEndlessCheck(hq, name, "watch")
+	m := newMesh(t)
+	hq := m.found()
+	device := m.join(hq, "till")
+	agree(t, hq, device)
+	check := startEndlessCheck(hq, "till", "watch")
 
-			device.stop()
-			rollBack := copyForRollback(device)
-			device.up()
-			until(t, timeout, "the check runs again", check.isRunning)
-			hq.must("job", "cancel", "watch")
-			check.awaitEnd()
-			awaitJobOutput(hq, `"cancelled": 1`, "show", "watch", "--json")
+	device.stop()
+	rollBack := copyForRollback(device)
+	device.up()
+	until(t, timeout, "the check runs again", check.isRunning)
+	hq.must("job", "cancel", "watch")
+	check.awaitEnd()
+	awaitJobOutput(hq, `"cancelled": 1`, "show", "watch", "--json")
 
-			cancelled := check.readPID()
-			if name == "older" {
-				device.stop()
-			} else {
-				device.crash() // which gossip has no time to notice
-			}
-			rollBack()
-			_ = hq.proc.Signal(syscall.SIGSTOP) // so that the check is seen before it is ended
-			device.up()
-			until(t, timeout, "the check has come back", func() bool { return check.readPID() != cancelled && check.readPID() > 0 })
-			_ = hq.proc.Signal(syscall.SIGCONT)
-			check.awaitEnd()
-			hq.must("job", "cancel", "watch")
-		})
-	}
+	cancelled := check.readPID()
+	device.crash() // which gossip has no time to notice
+	rollBack()
+	_ = hq.proc.Signal(syscall.SIGSTOP) // so that the check is seen before it is ended
+	device.up()
+	until(t, timeout, "the check has come back", func() bool { return check.readPID() != cancelled && check.readPID() > 0 })
+	_ = hq.proc.Signal(syscall.SIGCONT)
+	check.awaitEnd()
+	hq.must("job", "cancel", "watch")
 }
 
 func TestARestoredControllerWithdrawsLaterJobs(t *testing.T) {
@@ -129,7 +119,7 @@ func TestARestoredControllerWithdrawsLaterJobs(t *testing.T) {
 	m := newMesh(t)
 	hq := m.found()
 	anna := m.join(hq, "anna", "--role", "technician", "--admin")
-	m.at("older").exe = meshOf(t, format13).exe
+	m.at("older").exe = meshOf(t, releasetest.Previous).exe
 	older := m.join(hq, "older")
 	agree(t, hq, anna, older, m.join(hq, "till"))
 	kept := startEndlessCheck(hq, "till", "kept")
@@ -156,11 +146,9 @@ func TestARestoredControllerWithdrawsLaterJobs(t *testing.T) {
 	direct := startEndlessRun(anna, "till")
 	hq.must("restore", "--passphrase-file", pass, file, "--yes")
 	hq.up()
-	older.stop() // a start makes it send its results again
-	older.up()
 
 	later.awaitEnd()
-	for _, words := range []string{`"later" (from till)`, `"yearly" (from till)`, "(from older)"} {
+	for _, words := range []string{`"later" (from till)`, `"yearly" (from till)`, `"steady" (from older)`} {
 		awaitJobOutput(hq, words, "list")
 	}
 	awaitJobOutput(hq, `"state": "stopped"`, "show", "regretted", "--json")

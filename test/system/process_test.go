@@ -51,7 +51,7 @@ func TestMain(m *testing.M) {
 type mesh struct {
 	t   *testing.T
 	exe string
-	old bool // exe is the oldest release, which has no --person
+	old bool // exe is the first release, which has no --person
 	dir string
 
 	mu       sync.Mutex

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"warren/internal/releasetest"
 )
 
 func heldBackups(o *daemon) []string {
@@ -99,7 +101,7 @@ func TestARebuildFromAnOlderBackupWithAReplacedKey(t *testing.T) {
 func TestAMemberOfFormat18BesideARebuiltController(t *testing.T) {
 	s := newRestoreScenario(t)
 	key := s.takeRecoveryKey()
-	s.at("anna").exe = meshOf(t, format18).exe
+	s.at("anna").exe = meshOf(t, releasetest.Previous).exe
 	anna := s.join(s.hq, "anna", "--role", "technician", "--admin")
 
 	// It changes a secret that is sealed to the recovery key, which then has to be sealed again.

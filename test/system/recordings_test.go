@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"warren/internal/needtest"
+	"warren/internal/releasetest"
 	"warren/internal/waittest"
 )
 
@@ -309,7 +310,7 @@ func TestOffboardingErasesNoRecordingThatItCannotSave(t *testing.T) {
 func TestAnUpgradedMeshKeepsRecordingsFor30DaysUntilThatIsChanged(t *testing.T) {
 	waittest.Long(t)
 	t.Parallel()
-	u := meshOf(t, format18)
+	u := meshOf(t, releasetest.Previous)
 	u.hq = u.found()
 	u.to(u.hq)
 	saysThirtyDays := func() bool { return strings.Contains(u.hq.run("storage", "show").Stderr, "deleted after 30 days") }
@@ -321,25 +322,4 @@ func TestAnUpgradedMeshKeepsRecordingsFor30DaysUntilThatIsChanged(t *testing.T) 
 	if saysThirtyDays() {
 		t.Error("a reset has brought the 30 days back")
 	}
-}
-
-func TestAnOlderMemberHoldsBackRecord(t *testing.T) {
-	waittest.Long(t)
-	t.Parallel()
-	u := meshOf(t, format9)
-	u.hq = u.found()
-	laptop := u.join(u.hq, "laptop")
-	if got := u.hq.run("policy", "apply", u.file("policy", recordPolicy("true"))); got.Code != 2 {
-		t.Errorf("the older version reads the word: %v", got)
-	}
-	u.to(u.hq)
-	until(t, timeout, "the laptop is named", func() bool {
-		r := u.hq.run("policy", "apply", u.file("policy", recordPolicy("true")))
-		return r.Code == 6 && strings.Contains(r.Stderr, `a grant can have "record" once every machine has this version of warren, but laptop runs an older one`)
-	})
-	u.to(laptop)
-	u.hq.appliesRecord("true")
-	agree(t, u.hq, laptop)
-	u.hq.prints("upgraded", "shell", "laptop", "--", "echo", "upgraded")
-	u.hq.findsRecording("upgraded", "complete")
 }

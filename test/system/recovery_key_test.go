@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"warren/internal/releasetest"
 )
 
 // takeRecoveryKey moves the key off hq, as its founder is told to.
@@ -31,7 +33,7 @@ func (o *daemon) says(words string, args ...string) {
 func TestTheRecoveryKeyReplacesAStolenAdmin(t *testing.T) {
 	s := newRestoreScenario(t)
 	key := s.takeRecoveryKey()
-	s.at("pc").exe = meshOf(t, format13).exe
+	s.at("pc").exe = meshOf(t, releasetest.Previous).exe
 	pc := s.join(s.hq, "pc")
 	spare := s.join(s.hq, "spare")
 	thief := s.join(s.hq, "anna", "--role", "technician", "--admin")
@@ -155,17 +157,12 @@ func TestADefaultMeshSurvivesItsOnlyController(t *testing.T) {
 	awaitProblem(s.hq, "part-failed") // the only store has stopped, so the controller has no backups
 }
 
-func TestTheRecoveryKeyIsReplacedOnceAllAreUpgraded(t *testing.T) {
+func TestTheRecoveryKeyIsReplaced(t *testing.T) {
 	s := newRestoreScenario(t)
 	oldKey, newKey := s.takeRecoveryKey(), filepath.Join(s.dir, "new.txt")
-	s.at("pc").exe = meshOf(t, format13).exe
+	s.at("pc").exe = meshOf(t, releasetest.Previous).exe
 	pc := s.join(s.hq, "pc")
 	replace := []string{"technicians", "replace-recovery-key", newKey, "--recovery-key", oldKey, "--yes"}
-	s.hq.refused(6, "upgrade pc", replace...)
-
-	pc.stop()
-	pc.exe = ""
-	pc.up()
 	s.hq.succeeds(append(replace, "--dry-run")...)
 	s.hq.says("Older backups still open with the old key", replace...)
 	s.applyPolicy("after the replacement", pc)

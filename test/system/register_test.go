@@ -3,7 +3,6 @@
 package system
 
 import (
-	"crypto/rand"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -69,17 +68,4 @@ func TestTheRegisterOutlivesTheControllers(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(till.dir, "register")); err == nil {
 		t.Error("a device holds a copy")
 	}
-}
-
-// writesRow adds a vendor once every controller can take it, and is told until then which cannot.
-func (u *upgrade) writesRow() {
-	u.t.Helper()
-	if !u.runs(u.anna) {
-		return
-	}
-	early := slices.ContainsFunc(u.controllers, func(o *daemon) bool { return !u.runs(o) })
-	until(u.t, timeout, "anna writes a row, or is told which controller to upgrade", func() bool {
-		r := u.anna.run("register", "set", "vendors", "name=Vendor "+rand.Text())
-		return r.Code == 0 && !early || r.Code == 6 && early && strings.Contains(r.Stderr, "try: upgrade hq")
-	})
 }

@@ -151,30 +151,3 @@ func (r request) decideOnly(ctx context.Context, h host.Host) (string, error) {
 	_, err = h.Documents.Write(ctx, document.Draft{Kind: document.RequestDecision, Name: r.ID, Body: body, Expires: time.UnixMilli(stored.InForce().GetExpires())}, nil)
 	return decision.GetJob(), err
 }
-
-func TestAnOlderMemberHoldsBackServiceAccounts(t *testing.T) {
-	waittest.Long(t)
-	t.Parallel()
-	u := meshOf(t, format13)
-	u.hq = u.found()
-	laptop := u.join(u.hq, "laptop")
-	u.to(u.hq)
-
-	invite := []string{"invite", "--role", "technician", "--service-account"}
-	grant := []string{"technicians", "grant", "owner", "--on", "*", "--monitor", "read", "--yes"}
-	for _, args := range [][]string{invite, grant} {
-		until(t, timeout, "the laptop is named", func() bool {
-			r := u.hq.run(args...)
-			return r.Code == 6 && strings.Contains(r.Stderr, "once every machine has this version of warren, but laptop runs an older one")
-		})
-	}
-
-	// Only controllers hold a request, so it needs no other member to be new.
-	u.hq.propose("laptop", "true")
-	u.hq.prints("still works", "shell", "laptop", "--", "echo", "still works")
-
-	u.to(laptop)
-	for _, args := range [][]string{invite, grant} {
-		until(t, timeout, "it is allowed", func() bool { return u.hq.run(args...).Code == 0 })
-	}
-}

@@ -106,28 +106,3 @@ func TestALeakedLinkIsUsed1000Times(t *testing.T) {
 	})
 	hq.must("audit", "verify")
 }
-
-func TestAManagerIsRefusedBesideFormat9(t *testing.T) {
-	waittest.Long(t)
-	t.Parallel()
-	u := meshOf(t, format9)
-	old, late := u.at("old"), u.at("late")
-	old.exe, late.exe = u.exe, u.exe
-	u.exe = u.now
-	hq := u.found()
-	jo := u.join(hq, "jo", "--role", "technician")
-	u.join(hq, old.name)
-	hq.must("customers", "add", "acme", "--yes")
-	manage := []string{"technicians", "grant", "jo", "--on", "customer:acme", "--manage", "--yes"}
-	hq.refused(6, "old runs an older one", manage...)
-	hq.refused(6, "old runs an older one", "invite", "--no-approval", "--expires", "30d")
-	// A withdrawal is only for the controllers.
-	jo.must("invites", "revoke", read[madeInvite](jo, "invite").ID)
-	hq.prints("hello", "shell", "old", "--", "echo", "hello")
-
-	old.stop()
-	old.exe = u.now
-	old.up()
-	until(t, timeout, "jo is made a manager", func() bool { return hq.run(manage...).Code == 0 })
-	late.refused(5, "too old", "join", read[madeInvite](hq, "invite").Link, "--yes", "--no-wait")
-}

@@ -117,27 +117,3 @@ func TestAControllerOfAForkedLogIsAStranger(t *testing.T) {
 	agree(t, s.hq, forked)
 	pc.refused(3, "has not shown a log that continues", "controllers", "find", fmt.Sprintf("127.0.0.1:%d", forked.port))
 }
-
-func TestOlderMembersFollowTheSuccessorIfOnlineOrOnceUpgraded(t *testing.T) {
-	s := newRestoreScenario(t)
-	current := s.hq.exe
-	for _, name := range []string{"pc", "server"} {
-		s.at(name).exe = meshOf(t, format13).exe
-	}
-	pc := s.join(s.hq, "pc")
-	pc.stop()
-	server := s.join(s.hq, "server")
-	anna, successor := s.replaceController()
-	server.prints("hq-2", "controllers")
-	anna.succeeds("shell", "server", "--", "true")
-
-	for _, o := range []*daemon{anna, server, successor} {
-		o.stop()
-	}
-	successor.port = s.hq.port
-	successor.up()
-	pc.exe = current
-	pc.port = porttest.Port(t)
-	pc.up()
-	pc.prints("hq-2", "controllers")
-}

@@ -9,7 +9,6 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/needtest"
 	"warren/internal/power/powertest"
 	"warren/internal/waittest"
 )
@@ -129,32 +128,4 @@ func TestSessionsAndJobsKeepAMachineAwake(t *testing.T) {
 	desk.logind.Await("block sleep", delayLock)
 	hq.must("job", "cancel", job.ID, "--yes")
 	desk.logind.Await(delayLock)
-}
-
-func TestSleepAndUsersAmongOlderMembers(t *testing.T) {
-	waittest.Long(t)
-	t.Parallel()
-	needtest.Root(t)
-	u := meshOf(t, format7)
-	hq := u.found()
-	old := u.join(hq, "old")
-	u.at("anna").exe, u.at("desk").exe = u.now, u.now
-	anna := u.join(hq, "anna", "--role", "technician", "--admin")
-	desk := u.joinSleeper(hq, "desk", "desktop")
-	desk.finds("hq", "online", false)
-	anna.finds("desk", "online", false)
-
-	// The older controller reads past the announcement, and passes it on.
-	desk.sleep()
-	anna.finds("desk", "offline", true)
-	hq.finds("desk", "offline", false)
-	desk.signal(syscall.SIGCONT)
-	desk.logind.PrepareForSleep(false)
-	hq.finds("desk", "online", false)
-	anna.finds("desk", "online", false)
-
-	// An older device lists no users, so those of the grant are named.
-	hq.apply(`{"grants": [{"src": ["role:admin"], "dst": ["*"], "verbs": ["shell"], "users": ["deploy"]}]}`)
-	waittest.Until(t, "both have the policy", func() bool { return old.policyRevision() == 2 && anna.policyRevision() == 2 })
-	anna.refused(3, "try: --user NAME, where the policy allows deploy, or", "shell", "old", "--", "true")
 }

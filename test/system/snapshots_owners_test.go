@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"warren/internal/needtest"
+	"warren/internal/releasetest"
 	"warren/internal/restictest"
 	"warren/internal/waittest"
 )
@@ -41,7 +42,7 @@ func TestAnOlderTargetIsKnownToRestoreNumbers(t *testing.T) {
 	waittest.Long(t)
 	restictest.Program(t)
 	t.Parallel()
-	u := meshOf(t, format18)
+	u := meshOf(t, releasetest.Previous)
 	u.hq = u.found()
 	u.join(u.hq, "older")
 	u.to(u.hq)

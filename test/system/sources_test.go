@@ -7,14 +7,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
-
-	"warren/test/harness"
 )
 
 // service is a web server that counts the requests for each path.
@@ -78,42 +74,4 @@ func (o *daemon) shows(name, state, reason string) (s polledSource) {
 		return err == nil && s.State == state && strings.Contains(s.Reason, reason)
 	})
 	return s
-}
-
-// addsSource is refused until all controllers run this build, and says which to upgrade.
-// From then on a poller of this build polls, and an older one does once it is upgraded.
-func (u *upgrade) addsSource() {
-	u.t.Helper()
-	if !u.runs(u.anna) || runtime.GOOS != "linux" {
-		return
-	}
-	kiosk, web := u.devices[0], u.devices[1]
-	if u.polled == nil {
-		u.polled = newService(u.t)
-	}
-	adds := func(name string, flags ...string) harness.Result {
-		return u.anna.run(append([]string{"sources", "add", "http", name, u.polled.URL + "/" + name, "--every", "1s", "--poller", web.name}, flags...)...)
-	}
-	switch {
-	case slices.ContainsFunc(u.controllers, func(o *daemon) bool { return !u.runs(o) }):
-		until(u.t, timeout, "anna is told which controller to upgrade", func() bool {
-			r := adds("early")
-			return r.Code == 6 && strings.Contains(r.Stderr, "try: upgrade hq")
-		})
-	case !u.runs(web):
-		until(u.t, timeout, "the controllers take sources", func() bool { return adds("shared", "--poller", kiosk.name).Code == 0 })
-		if r := adds("waiting"); r.Code != 0 {
-			u.t.Fatal(r)
-		}
-		if by := u.anna.shows("shared", "online", "").Poller; by != kiosk.name {
-			u.t.Errorf("the source is polled by %s", by)
-		}
-		u.anna.shows("waiting", "unknown", "")
-		u.anna.refused(6, "too old", "sources", "test", "waiting")
-		if n := u.polled.count("/waiting"); n > 0 {
-			u.t.Errorf("the source of an older poller was polled %d times", n)
-		}
-	default:
-		u.anna.shows("waiting", "online", "")
-	}
 }

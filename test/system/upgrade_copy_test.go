@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"warren/internal/releasetest"
 	"warren/internal/waittest"
 )
 
@@ -17,7 +18,7 @@ func TestACopyToAMemberOfFormat18OpensNoFile(t *testing.T) {
 	t.Parallel()
 	m := newMesh(t)
 	hq := m.found()
-	m.at("old").exe = meshOf(t, format18).exe
+	m.at("old").exe = meshOf(t, releasetest.Previous).exe
 	m.join(hq, "old")
 	m.join(hq, "web")
 

@@ -3,74 +3,101 @@
 package system
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
+	warrenv1 "warren/api/warren/v1"
+	"warren/node/client"
+	"warren/node/platform"
+
+	"warren/internal/releasetest"
 	"warren/internal/waittest"
 )
 
-// A laptop that is switched off during an upgrade holds back everything that it could not read,
-// although no controller of this build has ever heard from it.
-func TestOlderMemberHoldsBackNewWords(t *testing.T) {
+func TestWhatAnOlderControllerWouldGetWrongWaitsForItsUpgrade(t *testing.T) {
 	waittest.Long(t)
 	t.Parallel()
-	u := meshOf(t, format7)
-	old := u.exe
-	u.hq = u.found()
-	u.anna = u.join(u.hq, "anna", "--role", "technician", "--admin")
-	laptop, gone := u.join(u.hq, "laptop", "--customer", "Acme"), u.join(u.hq, "gone")
-	gateway := u.join(u.hq, "gw", "--role", "gateway", "--site", "Paris")
-	agree(t, u.hq, u.anna, laptop, gone, gateway)
-	u.hq.must("gateway", "clients", "add", "phone", "--endpoint", "127.0.0.1:51820")
-	link := read[struct{ Link string }](u.hq, "invite", "--uses", "2").Link
-	waits := u.at("waits")
-	claim := read[struct{ ID string }](waits, "join", link, "--name", "waits", "--yes", "--no-wait")
-	laptop.stop()
-	gone.stop()
-	for _, o := range []*daemon{u.hq, u.anna, gateway} {
-		u.to(o)
+	u := meshOf(t, releasetest.Previous)
+	hq := u.found()
+	hq.must("customers", "add", "acme", "--yes")
+	hq.must("customers", "add", "globex", "--yes")
+	u.join(hq, "till", "--customer", "globex")
+	hq.succeeds("device", "set", "till", "--customer", "acme", "--yes")
+	u.join(hq, "kiosk", "--customer", "acme")
+
+	u.at("jo").exe = u.now
+	jo := u.join(hq, "jo", "--role", "technician")
+	hq.succeeds("technicians", "grant", "jo", "--on", "customer:acme", "--manage", "--yes")
+	jo.succeeds("report", "availability", "customer:acme") // globex is hidden from jo anyway
+	u.at("ben").exe = u.now
+	ben := u.join(hq, "ben", "--role", "technician", "--admin")
+	ben.succeeds("report", "availability", "kiosk")
+	ben.refused(6, "till has changed its customer", "report", "availability", "customer:acme")
+	rename := []string{"device", "set", "till", "--name", "shop-acme", "--yes"}
+	until(t, timeout, "the rename is refused", func() bool { return strings.Contains(jo.run(rename...).Stderr, "too old to tell") })
+
+	hq.restartAs(u.now)
+	jo.succeeds(rename...)
+	ben.succeeds("report", "availability", "customer:acme")
+}
+
+// The release did not check the parameters of a script from a file.
+func TestAJobOfTheReleaseIsCheckedBeforeItRunsAgain(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	u := meshOf(t, releasetest.Previous)
+	hq := u.found()
+	u.join(hq, "till")
+	script := u.file("greet.sh", "#!/bin/sh\n# --- warren\n# parameters:\n#   MOOD: {choices: [calm, loud]}\n# ---\necho $MOOD\n")
+	hq.succeeds("job", "create", "till", "--name", "greet", "--script", script, "--param", "MOOD=sad", "--yes")
+
+	hq.restartAs(u.now)
+	hq.prints("done", "job", "show", "greet")
+	if r := hq.run("job", "again", "greet", "--yes"); r.Code != 2 || !strings.Contains(r.Stderr, `MOOD cannot be "sad"`) {
+		t.Errorf("job again exited with %d: %s", r.Code, r.Stderr)
+	}
+}
+
+func TestAnUpgradedControllerCanGoBack(t *testing.T) {
+	waittest.Long(t)
+	t.Parallel()
+	old := meshOf(t, releasetest.Previous).exe
+	m := newMesh(t)
+	m.at("hq").exe = old
+	s := restoreScenario{m, m.found()}
+	s.hq.restartAs("")
+	pc := s.join(s.hq, "pc")
+	s.hq.succeeds("alerts", "thresholds", "set", "DiskFull", "90")
+	s.hq.prints("DiskFull for everything not set -> 90", "audit") // which needs the format to be raised
+	s.applyPolicy("by the new version", pc)
+	s.hq.succeeds("run", "pc", "--", "true")
+	if onController, onDevice := s.hq.neededFormat(), pc.neededFormat(); onController != 18 || onDevice != 18 {
+		t.Errorf("a downgrade needs format %d on the controller and %d on a device", onController, onDevice)
 	}
 
-	file := filepath.Join(u.dir, "policy.hujson")
-	if err := os.WriteFile(file, []byte(`{"grants": [{"src": ["role:admin"], "dst": ["*", "site:paris"], "verbs": ["*"], "users": ["*", "root"]}]}`), 0o600); err != nil {
-		t.Fatal(err)
+	s.hq.restartAs(old)
+	pc.restartAs(old)
+	s.hq.leads()
+	s.applyPolicy("by the old version", pc)
+	s.hq.succeeds("run", "pc", "--", "true")
+	s.hq.succeeds("audit", "verify")
+
+	// A recovery leaves nothing but a snapshot, which the old version has to read too.
+	s.hq.restartAs("")
+	s.recoverController()
+	s.hq.leads()
+	s.hq.restartAs(old)
+	s.hq.leads()
+	s.applyPolicy("after the new version's snapshot", pc)
+}
+
+// neededFormat is what warren update asks of a version before it stops the node.
+func (o *daemon) neededFormat() uint32 {
+	c := client.NewLocal(platform.Dir(o.dir))
+	defer c.Close()
+	status, err := c.Node.Status(o.mesh.t.Context(), &warrenv1.StatusRequest{})
+	if err != nil {
+		o.mesh.t.Fatal(err)
 	}
-	heldBack := func(words string) {
-		t.Helper()
-		until(t, timeout, "anna is told that "+words, func() bool {
-			return strings.Contains(u.anna.run("customers", "add", "acme", "--dry-run").Stderr, "but "+words+";")
-		})
-		u.anna.refused(6, words, "customers", "add", "acme", "--yes")
-		u.anna.refused(6, words, "policy", "apply", file, "--yes")
-		u.anna.refused(6, words, "technicians", "grant", "anna", "--on", "customer:acme", "--yes")
-		u.anna.refused(6, words, "invite", "--lasting")
-		u.anna.refused(6, words, "invite", "--owner-device", "--support", "screen")
-	}
-	heldBack("no version is known of gone, laptop")
-	u.anna.must("revoke", "gone", "--reason", "lost", "--yes")
-	laptop.up()
-	heldBack("laptop runs an older one")
-	u.shell("laptop")
-
-	// Its word outlasts the laptop's going off again, and a restart of the controller.
-	u.to(laptop)
-	until(t, timeout, "the laptop has said its version", func() bool { return u.anna.run("customers", "add", "acme", "--dry-run").Code == 0 })
-	laptop.stop()
-	u.hq.stop()
-	u.hq.up()
-	until(t, timeout, "the customer is added", func() bool { return u.hq.run("customers", "add", "acme", "--yes").Code == 0 })
-	laptop.up()
-	u.shell("laptop")
-
-	u.hq.refused(5, "too old for this mesh", "approve", claim.ID, "--yes")
-	u.at("late").refused(5, "too old for this mesh", "join", link, "--name", "late", "--yes", "--no-wait")
-
-	laptop.stop()
-	laptop.exe = old
-	laptop.up()
-	until(t, timeout, "anna hears that the laptop went back", func() bool {
-		return strings.Contains(u.anna.must("status"), "allows nothing: laptop runs an older one")
-	})
+	return status.GetNeedsFormat()
 }

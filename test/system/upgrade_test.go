@@ -14,14 +14,9 @@ import (
 
 	"warren/internal/needtest"
 	"warren/internal/releasetest"
-	"warren/internal/restictest"
 	"warren/internal/waittest"
 	"warren/test/harness"
 )
-
-// oldest is the commit whose members, state folders, backups and links every
-// later build has to work with.
-const oldest = "1daef6043f718911199e51bcd227b9a32189b20e"
 
 // upgrade is a mesh on the way from an earlier build to this one.
 type upgrade struct {
@@ -32,8 +27,6 @@ type upgrade struct {
 	// members are all that stay, the controllers and devices among them too.
 	members, controllers, devices []*daemon
 	guests, changes               int
-	// polled is the target of its sources.
-	polled *service
 }
 
 // meshOf has no machines yet. They will run the build of that commit.
@@ -49,13 +42,12 @@ func meshOf(t *testing.T, commit string) *upgrade {
 	}
 	m := newMesh(t)
 	u := &upgrade{mesh: m, now: m.exe}
-	m.exe, m.old = exe, commit == oldest
+	m.exe = exe
 	return u
 }
 
 // upgradeChecks are what works at every step, whichever builds the machines run: a verb
-// that has to do so gets a line here. Those that older members do not know ask
-// u.runs.
+// that has to do so gets a line here. Those that the previous release does not know ask u.runs.
 func upgradeChecks() []upgradeCheck {
 	return []upgradeCheck{
 		{"shells", (*upgrade).opensShells},
@@ -66,10 +58,6 @@ func upgradeChecks() []upgradeCheck {
 		{"a change of records", (*upgrade).changesRecords},
 		{"a signed document", (*upgrade).signsDocument},
 		{"a route", (*upgrade).addsRoute},
-		{"a source", (*upgrade).addsSource},
-		{"backups", (*upgrade).addsBackups},
-		{"published packages", (*upgrade).publishesPackages},
-		{"a search that alerts", (*upgrade).savesAlertingSearch},
 	}
 }
 
@@ -102,22 +90,13 @@ func (u *upgrade) shell(device string) {
 	}
 }
 
-// opensTerminalAndCopies wants a terminal between any two builds. A copy needs this
-// build at both ends, and says which device to upgrade.
 func (u *upgrade) opensTerminalAndCopies() {
 	u.t.Helper()
 	for _, d := range u.devices {
 		if out := u.anna.must("shell", "-t", d.name, "--", "tty"); !strings.Contains(out, "/dev/") {
 			u.t.Errorf("the terminal on %s is %q", d.name, out)
 		}
-		if !u.runs(u.anna) {
-			continue
-		}
 		copied := filepath.Join(u.t.TempDir(), "copied")
-		if !u.runs(d) {
-			u.anna.refused(3, "upgrade warren on "+d.name, "cp", "doc.go", d.name+":"+copied)
-			continue
-		}
 		u.anna.must("cp", "doc.go", d.name+":"+copied)
 		if got, err := os.ReadFile(copied); !strings.Contains(string(got), "package system") {
 			u.t.Errorf("the copy on %s: %q, %v", d.name, got, err)
@@ -125,17 +104,10 @@ func (u *upgrade) opensTerminalAndCopies() {
 	}
 }
 
-// runsCommand works on the devices of this build, whatever the controllers run, and
-// says which to upgrade.
 func (u *upgrade) runsCommand() {
 	u.t.Helper()
-	if !u.runs(u.anna) {
-		return
-	}
 	for _, d := range u.devices {
-		if !u.runs(d) {
-			u.anna.refused(6, "upgrade warren on "+d.name, "run", d.name, "--", "true")
-		} else if out := u.anna.must("run", d.name, "--", "echo", "hello"); out != "hello\n" {
+		if out := u.anna.must("run", d.name, "--", "echo", "hello"); out != "hello\n" {
 			u.t.Errorf("the command on %s printed %q", d.name, out)
 		}
 	}
@@ -178,52 +150,28 @@ func (u *upgrade) changesPolicy() {
 	u.opensShells()
 }
 
-// changesRecords is refused until all controllers run this build. From then on
-// the machines that do go by the change, and the others miss nothing else.
 func (u *upgrade) changesRecords() {
 	u.t.Helper()
-	if !u.runs(u.anna) {
-		return
-	}
 	web := u.devices[1]
-	if slices.ContainsFunc(u.controllers, func(o *daemon) bool { return !u.runs(o) }) {
-		u.anna.refused(6, "once every controller has this version of warren", "device", "set", web.name, "--tag", "+early", "--yes")
-		return
-	}
 	u.changes++
 	tag := fmt.Sprintf("step-%d", u.changes)
 	until(u.t, timeout, "the controllers take changes of records", func() bool {
 		return u.anna.run("device", "set", web.name, "--tag", "+"+tag, "--yes").Code == 0
 	})
 	for _, o := range u.members {
-		bears := func() bool { return slices.Contains(read[struct{ Tags []string }](o, "device", web.name).Tags, tag) }
-		if u.runs(o) {
-			until(u.t, timeout, o.name+" knows the tag", bears)
-		} else if bears() {
-			u.t.Errorf("%s was sent what it cannot read", o.name)
-		}
+		until(u.t, timeout, o.name+" knows the tag", func() bool {
+			return slices.Contains(read[struct{ Tags []string }](o, "device", web.name).Tags, tag)
+		})
 	}
-	if older := !u.runs(web); older != strings.Contains(u.anna.must("status"), web.name+" runs an older one") {
-		u.t.Errorf("an older member is there: %t; anna's status says %s", older, u.anna.must("status"))
+	if status := u.anna.must("status"); strings.Contains(status, "runs an older one") {
+		u.t.Errorf("the status calls the previous release outdated: %s", status)
 	}
 	u.opensShells()
 }
 
-// signsDocument is refused until all controllers run this build, and says which to
-// upgrade. Older devices hold nothing back.
 func (u *upgrade) signsDocument() {
 	u.t.Helper()
-	if !u.runs(u.anna) {
-		return
-	}
 	window := []string{"alerts", "maintenance", u.devices[1].name, "--reason", "upgrade"}
-	if slices.ContainsFunc(u.controllers, func(o *daemon) bool { return !u.runs(o) }) {
-		until(u.t, timeout, "anna is told which controller to upgrade", func() bool {
-			r := u.anna.run(window...)
-			return r.Code == 6 && strings.Contains(r.Stderr, "try: upgrade hq")
-		})
-		return
-	}
 	until(u.t, timeout, "the controllers take documents", func() bool { return u.anna.run(window...).Code == 0 })
 	if list := u.anna.must("alerts", "silences"); !strings.Contains(list, "upgrade") {
 		u.t.Errorf("the window is not listed: %s", list)
@@ -232,27 +180,14 @@ func (u *upgrade) signsDocument() {
 	u.opensShells()
 }
 
-// addsRoute is refused until all controllers run this build. From then on it names the
-// older members, which are not sent it and go on working.
 func (u *upgrade) addsRoute() {
 	u.t.Helper()
-	if !u.runs(u.anna) {
-		return
-	}
 	lan := fmt.Sprintf("127.9.%d.0/24", u.changes)
-	if slices.ContainsFunc(u.controllers, func(o *daemon) bool { return !u.runs(o) }) {
-		u.anna.refused(6, "once every controller has this version of warren", "gateway", "routes", "add", lan)
-		return
-	}
-	behind := read[struct{ Behind []string }](u.anna, "gateway", "routes", "add", lan).Behind
+	u.anna.must("gateway", "routes", "add", lan)
 	for _, o := range u.members {
-		if u.runs(o) {
-			until(u.t, timeout, o.name+" knows the route", func() bool {
-				return slices.Contains(read[struct{ Routes []string }](o, "device", "kiosk").Routes, lan)
-			})
-		} else if !slices.Contains(behind, o.name) {
-			u.t.Errorf("%s is not among the older members %q", o.name, behind)
-		}
+		until(u.t, timeout, o.name+" knows the route", func() bool {
+			return slices.Contains(read[struct{ Routes []string }](o, "device", "kiosk").Routes, lan)
+		})
 	}
 	u.anna.must("audit", "verify")
 	u.opensShells()
@@ -285,20 +220,27 @@ func (u *upgrade) to(o *daemon) {
 	o.up()
 }
 
-// A mesh that the oldest build made is upgraded one machine at a time, and at
+// restartAs starts the node again with another program; empty is this version.
+func (o *daemon) restartAs(exe string) {
+	o.mesh.t.Helper()
+	o.stop()
+	o.exe = exe
+	o.up()
+}
+
+// A mesh that the previous release made is upgraded one machine at a time, and at
 // every step people go on working. What that build wrote opens whole: the state
 // folders of every role, a machine that waits for its approval, a link, a
 // backup.
 func TestRollingUpgrade(t *testing.T) {
 	waittest.Long(t)
 	t.Parallel()
-	restictest.Program(t)
-	u := meshOf(t, oldest)
+	u := meshOf(t, releasetest.Previous)
 	m := u.mesh
 	u.hq = m.found()
 	u.controllers = append(m.grow(u.hq, "hq-2", "hq-3"), u.hq)
 	u.anna = m.join(u.hq, "anna", "--role", "technician", "--admin")
-	agree(t, slices.Concat(u.controllers, []*daemon{u.anna})...) // the oldest build gives up on a controller that does not know anna yet
+	agree(t, slices.Concat(u.controllers, []*daemon{u.anna})...)
 	kiosk, web := m.join(u.anna, "kiosk", "--tag", "kiosk", "--role", "gateway", "--site", "Paris"), m.join(u.anna, "web")
 	u.devices = []*daemon{kiosk, web}
 	u.members = append([]*daemon{u.anna, kiosk, web}, u.controllers...)
@@ -328,7 +270,7 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 	agree(t, u.members...)
 
-	// What the oldest build left half done.
+	// What the release left half done.
 	waits.exe = u.now
 	u.anna.must("approve", claim.ID, "--yes")
 	waits.up()

@@ -4,8 +4,6 @@ package system
 
 import (
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -31,42 +29,6 @@ func (o *daemon) opensTerminal(device string) (*talk, string) {
 	s := o.talkThrough("shell", device, "-t", "--", "cat")
 	s.types("first words")
 	return s, read[[]struct{ ID string }](o, "shell", device, "--list")[0].ID
-}
-
-func TestWatchingAndHandingOverAmongOlderMembers(t *testing.T) {
-	waittest.Long(t)
-	t.Parallel()
-	u := meshOf(t, format9)
-	u.hq = u.found()
-	older, till := u.join(u.hq, "older", "--role", "technician", "--admin"), u.join(u.hq, "till")
-	u.to(u.hq)
-	older.prints("reached", "shell", "till", "--", "echo", "reached")
-	terminal, id := older.opensTerminal("till")
-	u.hq.prints(id[:8], "sessions", "--all")
-	u.hq.refused(5, "with a current warren", "sessions", "watch", id)
-
-	// The holder outlives the device's upgrade.
-	u.to(till)
-	terminal.types("second words")
-	u.hq.prints(`"terminal"`, "sessions", "--all", "--json")
-	u.hq.refused(5, "still held by an older version", "sessions", "watch", id)
-	u.hq.refused(5, "held by an older version", "sessions", "hand-over", id, "--to", "owner")
-	terminal.types("third words")
-	u.hq.must("sessions", "end", id)
-	until(t, timeout, "the older holder ends", func() bool {
-		_, err := os.Stat(filepath.Join(till.dir, "holder.sock"))
-		return err != nil
-	})
-
-	// An older technician cannot be watched, but is told who takes the terminal, and can accept one.
-	terminal, id = older.opensTerminal("till")
-	u.hq.refused(5, "cannot tell them that somebody watches", "sessions", "watch", id)
-	u.hq.must("sessions", "hand-over", id, "--to", "owner")
-	terminal.shows("the terminal now belongs to owner")
-	u.hq.must("sessions", "hand-over", id, "--to", "older")
-	terminal = older.talkThrough("shell", "till", "--resume", id)
-	terminal.shows("first words")
-	terminal.types("back again")
 }
 
 func TestRecordingsNameTheColleagueWhoseWorkTheyShow(t *testing.T) {

@@ -52,14 +52,6 @@ func TestADeviceWithAWrongClock(t *testing.T) {
 	awaitNoProblem(pc, "critical")
 }
 
-func TestTheClockOfAnOlderDeviceIsNamed(t *testing.T) {
-	s := newRestoreScenario(t)
-	s.at("pc").exe = meshOf(t, format13).exe
-	pc := s.join(s.hq, "pc")
-	pc.restartAs(s.shiftedProgram(pc.exe, -fiveYears*oneDay))
-	s.hq.blamesClock("shell", "pc", "--", "true")
-}
-
 func TestAControllerWithAnEmptyBattery(t *testing.T) {
 	s := newRestoreScenario(t)
 	s.join(s.hq, "pc")

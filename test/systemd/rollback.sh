@@ -1,10 +1,9 @@
-# The only controller of a mesh runs a released version, and is updated to the deb of dist/. The new
+# The only controller of a mesh runs the previous release, and is updated to the deb of dist/. The new
 # version leads, makes a change and keeps crashing on probation. Read by test/systemd.sh.
 # shellcheck shell=bash
 
-format9=ee2e3e5764a4935d68de8ee16210d35e39221451
-format13=f34fbf473a598436490048cbe43ed943f0d58eb6
-format18=069cf475f8f541c0f11af88a12eae96f9f9e9d3c
+released=$(go run ./scripts/released)
+previous=$("$released" version --format)
 newest=$(bin/warren version --format)
 cp "$(ls dist/*_"$(dpkg --print-architecture)".deb)" "$work/root/opt/new.deb"
 
@@ -22,31 +21,24 @@ crash_unless_it_reads() {
 	[ "$reads" = "$1" ]
 }
 wait_for_job() { box timeout 400 warren job show "$1" --wait; }
+replace_key() { box warren technicians replace-recovery-key "/root/$1" --recovery-key /var/lib/warren/recovery.txt --yes; }
 
-# rolls_back_to FORMAT COMMIT
-rolls_back_to() {
-	local format=$1 job
-	install -m 755 "$(go run ./scripts/released "$2")" "$work/root/usr/local/bin/warren"
-	box warren init --name own --node box >/dev/null 2>&1
-	box warren install --now >/dev/null 2>&1
-	until_true leads_with "$format"
+install -m 755 "$released" "$work/root/usr/local/bin/warren"
+box warren init --name own --node box >/dev/null 2>&1
+box warren install --now >/dev/null 2>&1
+until_true leads_with "$previous"
 
-	job=$(box warren update box --yes -- /opt/new.deb 2>/dev/null)
-	until_true leads_with "$newest"
-	box warren device set box --tag +probation --yes >/dev/null 2>&1
-	until_true crash_unless_it_reads "$format"
+job=$(box warren update box --yes -- /opt/new.deb 2>/dev/null)
+until_true leads_with "$newest"
+box warren device set box --tag +probation --yes >/dev/null 2>&1
+refused "a controller on probation does not raise the format" 6 'is being updated' replace_key early.txt
+until_true crash_unless_it_reads "$previous"
 
-	until_true leads_with "$format"
-	refused "a controller that has led is rolled back to format $format" 1 'rolled back' wait_for_job "$job"
-	refused "... keeps the change that the new version has made" 0 probation box warren devices --json
-	refused "... and has a whole audit log" 0 '"ok": true' box warren audit verify --json
+until_true leads_with "$previous"
+refused "a controller that has led is rolled back" 1 'rolled back' wait_for_job "$job"
+refused "... keeps the change that the new version has made" 0 probation box warren devices --json
+refused "... and has a whole audit log" 0 '"ok": true' box warren audit verify --json
 
-	job=$(box warren update box --yes -- /opt/new.deb 2>/dev/null)
-	refused "... and can be updated again" 0 'warren was updated' wait_for_job "$job"
-	box warren uninstall --yes 2>/dev/null
-	box rm -rf /var/lib/warren /usr/local/bin/warren
-}
-
-rolls_back_to 9 "$format9"
-rolls_back_to 13 "$format13"
-rolls_back_to 18 "$format18"
+job=$(box warren update box --yes -- /opt/new.deb 2>/dev/null)
+refused "... can be updated again" 0 'warren was updated' wait_for_job "$job"
+refused "... and raises the format afterwards" 0 'new recovery key' replace_key new.txt

@@ -15,7 +15,7 @@ release() {
 }
 # broken VERSION COMMAND is a release whose node does that.
 broken() {
-	printf '#!/bin/sh\ncase "$*" in version*) echo '\''{"version": "v%s"}'\'' ;; *" up "*) %s ;; esac\n' "$1" "$2" >"$work/program"
+	printf '#!/bin/sh\ncase "$*" in *--format) echo 1000 ;; version*) echo '\''{"version": "v%s"}'\'' ;; *" up "*) %s ;; esac\n' "$1" "$2" >"$work/program"
 	release "$1" "$work/program"
 }
 go build -ldflags "-s -w -X main.version=v90.0.0" -o "$work/program" ./cmd/warren
@@ -133,21 +133,12 @@ refused "a controller updates itself" 0 'warren was updated' box timeout 400 war
 same "... and rpm agrees with what is installed" "$(box rpm --verify --nodeps warren | grep -v /usr/share/ || true)$(left)" ""
 [ "$(runs)" != v90.0.0 ] || fail "the controller still runs v90.0.0"
 
-# The controller on probation keeps its format, so a change that needs a newer one has to wait.
+# A fake of a version before the previous release.
 box rpm --erase --nodeps --noscripts warren
 box systemctl stop warren
 box dpkg -i /opt/first.deb >/dev/null
 box systemctl start warren
 until_true own_leader
-replace_key() { box warren technicians replace-recovery-key "/root/$1" --recovery-key /var/lib/warren/recovery.txt --yes; }
-job=$(box warren update box --yes -- /opt/90.0.0.deb 2>/dev/null)
-runs_new() { [ "$(runs 2>/dev/null)" = v90.0.0 ] && own_leader; }
-until_true runs_new
-refused "a controller on probation does not raise the format" 6 'no update under way' replace_key early.txt
-refused "... passes" 0 'warren was updated' box timeout 400 warren job show "$job" --wait
-refused "... and raises it afterwards" 0 'new recovery key' replace_key new.txt
-
-# A fake of a version that reads format 13.
 printf '#!/bin/sh\ncase "$*" in *--format) echo 13 ;; *) echo '\''{"version": "v89.0.0"}'\'' ;; esac\n' >"$work/program"
 release 89.0.0 "$work/program"
 before=$(pid)

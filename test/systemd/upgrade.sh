@@ -1,33 +1,30 @@
-# An older version's packages, upgraded from within a terminal of the node that
+# The previous release's packages, upgraded from within a terminal of the node that
 # they run. Read by test/systemd.sh.
 # shellcheck shell=bash
 
-oldest=1daef60
-if ! git cat-file -e "$oldest^{commit}" 2>/dev/null; then
-	skip_scenario "this clone does not reach back to commit $oldest, whose packages are upgraded; try: git fetch --unshallow"
+previous=069cf475
+if ! git cat-file -e "$previous^{commit}" 2>/dev/null; then
+	skip_scenario "this clone does not reach back to commit $previous, whose packages are upgraded; try: git fetch --unshallow"
 	return
 fi
-# Made once, without pages and codecs: they have no part in this.
-old=$PWD/bin/lab/$oldest
+# They are made once, without pages and codecs: they have no part in this.
+old=$PWD/bin/lab/$previous
 if [ ! -e "$old/done" ]; then
-	echo "systemd: making the packages of $oldest in bin/lab (once)"
+	echo "systemd: making the packages of $previous in bin/lab (once)"
 	rm -rf "$old"
 	mkdir -p "$old/source"
-	git archive "$oldest" | tar -x -C "$old/source"
+	git archive "$previous" | tar -x -C "$old/source"
+	released=$(go run ./scripts/released)
 	(
 		cd "$old/source"
 		rm web/app/package-lock.json
 		for arch in amd64 arm64; do # dist makes both, and only this machine's is installed
-			mkdir -p "bin/dist/$arch"
-			[ "$arch" = "$(dpkg --print-architecture)" ] || continue
-			CGO_ENABLED=0 go build -tags=ts_omit_cloud -trimpath -buildvcs=false -ldflags "-s -w -X main.version=$oldest" -o "bin/dist/$arch/warren" ./cmd/warren
+			install -D "$released" "bin/dist/$arch/warren"
 		done
-		cp -n "bin/dist/$(dpkg --print-architecture)/warren" bin/dist/amd64/ || true
-		cp -n "bin/dist/$(dpkg --print-architecture)/warren" bin/dist/arm64/ || true
-		go run ./scripts/dist -version "$oldest" -epoch "$(git log -1 --format=%ct "$oldest")" -nfpm "$OLDPWD/.bin/nfpm"
+		go run ./scripts/dist -version "$previous" -epoch "$(git -C "$OLDPWD" log -1 --format=%ct "$previous")" -nfpm "$OLDPWD/.bin/nfpm"
 		mv dist/*"_$(dpkg --print-architecture).deb" ../warren.deb
 		mv dist/*"$(uname -m).rpm" ../warren.rpm
-	) >"$old.log" 2>&1 || { tail -n 20 "$old.log" >&2; fail "the packages of $oldest could not be made"; }
+	) >"$old.log" 2>&1 || { tail -n 20 "$old.log" >&2; fail "the packages of $previous could not be made"; }
 	rm -rf "$old/source"
 	touch "$old/done"
 fi

@@ -3,7 +3,6 @@
 package system
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -14,61 +13,76 @@ import (
 	"time"
 
 	"warren/internal/mqtttest"
+	"warren/internal/releasetest"
+	"warren/internal/restictest"
 	"warren/internal/simulated"
 	"warren/internal/waittest"
-	"warren/test/harness"
 )
 
-// format9 is the release with sources, sensors, customers and the register.
-const format9 = "ee2e3e5764a4935d68de8ee16210d35e39221451"
-
-const format9Policy = `{
+const upgradePolicy = `{
 	"customers": {"acme": {}, "bolt": {}},
 	"grants": [
 		{"src": ["role:admin"], "dst": ["*"], "verbs": ["*"], "users": ["*", "root"]},
 		// Ben works for Acme alone.
-		{"src": ["ben"], "dst": ["customer:acme"], "verbs": ["*"], "users": ["*", "root"]},
+		{"src": ["ben"], "dst": ["customer:acme"], "record": "required", "verbs": ["*"], "users": ["*", "root"]},
 		{"src": ["ben"], "dst": ["customer:acme"], "register": "write"},
 	],
 }`
 
-// format9Upgrade is a mesh that a release has made, and filled with what format 9 can hold.
-type format9Upgrade struct {
+// filledUpgrade is a mesh that the previous release has made, and filled with all that it can hold.
+type filledUpgrade struct {
 	*upgrade
 	// hq2 is the second controller, and ben is a technician for the customer acme alone.
 	hq2, ben *daemon
 	// Each customer has one machine, which polls a service that demands a token. Acme's
-	// also listens to the sensors.
+	// also listens to the sensors of broker.
 	acmePoller, boltPoller   *daemon
 	acmeService, boltService *service
+	broker                   string
 	// policy is the text of the policy that the release applies.
 	policy string
+	ticket string
+	// savedFile is in the backup plan of acme-gw, and firstBackup is when the release backed it up.
+	savedFile, firstBackup string
+	// bot reads the machines of acme, with a token that the release has made.
+	bot serviceAccount
+	// proposal is the bot's job that waits for the next step's approval.
+	proposal request
 	// step counts the calls of keepsWorking, so that each call writes new values.
 	step int
 }
 
-// A mesh of format 9 with customers, sources, sensors and register rows is upgraded one
-// machine at a time. Old and new machines work together at every step, and every list says
-// all that it said before. A backup that the release made restores with this build.
-func TestUpgradeFromFormat9(t *testing.T) {
+// A filled mesh is upgraded one machine at a time. Old and new machines work together at every step, and
+// every list says all that it said before. A backup that the release made restores with this build.
+func TestUpgradeFromPreviousRelease(t *testing.T) {
 	waittest.Long(t)
 	t.Parallel()
-	u := &format9Upgrade{upgrade: meshOf(t, format9), policy: format9Policy}
-	u.fill()
-	u.upgradeInTurn(backedUpLists(), u.keepsWorking)
-}
-
-func (u *format9Upgrade) fill() {
-	u.t.Helper()
+	restictest.Program(t)
+	u := &filledUpgrade{upgrade: meshOf(t, releasetest.Previous), policy: upgradePolicy}
 	u.addMachines()
 	u.addSources()
 	u.addSensors()
 	u.addRows()
+	u.addCustomerServices()
+	u.addAutomation()
+
+	u.upgradeInTurn(u.backedUpLists(), func() {
+		u.step++
+		u.checkPollsAndRows()
+		u.checkCustomerServices()
+		u.checkUnprotectedKeys()
+		u.checkNoticeWaits()
+		if u.runs(u.hq2) { // until a controller is upgraded, only the release takes part in these
+			u.checkFileBackups()
+			u.checkServiceAccount()
+			u.anna.prints("debian", "patches", "feeds", "--json")
+		}
+	})
 }
 
 // upgradeInTurn upgrades all machines, and calls keepsWorking for each mixture of builds. Then it
 // restores a controller from the release's backup, and compares the lists that a backup holds.
-func (u *format9Upgrade) upgradeInTurn(backedUp map[string][]string, keepsWorking func()) {
+func (u *filledUpgrade) upgradeInTurn(backedUp map[string][]string, keepsWorking func()) {
 	t := u.t
 	inBackup := u.anna.answers(backedUp)
 	withSensors := u.anna.answers(sensorLists())
@@ -106,7 +120,7 @@ func (u *format9Upgrade) upgradeInTurn(backedUp map[string][]string, keepsWorkin
 	u.acmePoller.up()
 
 	t.Log("An old admin and an old poller work with new controllers.")
-	u.writesInNewerFormat()
+	u.checkProbesAreAnswered()
 	keepsWorking()
 	u.sealsSecret(u.hq, u.acmePoller)
 	u.sealsSecret(u.anna, u.boltPoller)
@@ -141,7 +155,7 @@ func (u *format9Upgrade) upgradeInTurn(backedUp map[string][]string, keepsWorkin
 	restored.succeeds("audit", "verify")
 }
 
-func (u *format9Upgrade) addMachines() {
+func (u *filledUpgrade) addMachines() {
 	u.t.Helper()
 	u.hq = u.found()
 	u.hq.succeeds("customers", "add", "acme", "--name", "Acme Ltd", "--contact", "Ann", "--yes")
@@ -157,14 +171,14 @@ func (u *format9Upgrade) addMachines() {
 	u.anna.apply(u.policy)
 }
 
-func (u *format9Upgrade) addSources() {
+func (u *filledUpgrade) addSources() {
 	u.t.Helper()
 	u.acmeService = u.addPrivateSource(u.anna, "acme-vault", u.acmePoller)
 	u.boltService = u.addPrivateSource(u.anna, "bolt-vault", u.boltPoller)
 }
 
 // addPrivateSource has an admin seal a token to a poller, and waits for a poll with that token.
-func (u *format9Upgrade) addPrivateSource(admin *daemon, name string, poller *daemon) *service {
+func (u *filledUpgrade) addPrivateSource(admin *daemon, name string, poller *daemon) *service {
 	u.t.Helper()
 	web := newService(u.t)
 	token := u.file("token", serviceToken+"\n")
@@ -175,7 +189,7 @@ func (u *format9Upgrade) addPrivateSource(admin *daemon, name string, poller *da
 
 // addSensors adds two sensors. The first keeps reporting. The second gets a setting and then
 // falls asleep, so all that is known of it later was saved by the release.
-func (u *format9Upgrade) addSensors() {
+func (u *filledUpgrade) addSensors() {
 	u.t.Helper()
 	broker := mqtttest.Start(u.t)
 	sensors, err := simulated.New(broker.Client(u.t), 2)
@@ -186,7 +200,8 @@ func (u *format9Upgrade) addSensors() {
 	u.t.Cleanup(reporting.Wait)
 	reporting.Go(func() { sensors.Run(u.t.Context(), time.Second/2) })
 
-	source := []string{"sources", "add", "mqtt", "plant", broker.URL(), "--every", "1s", "--site", "Paris", "--tag", "plant"}
+	u.broker = broker.URL()
+	source := []string{"sources", "add", "mqtt", "plant", u.broker, "--every", "1s", "--site", "Paris", "--tag", "plant"}
 	u.anna.must(slices.Concat(source, simulated.Flags())...)
 	u.anna.sees(`warren_sensor_value{name="interval"} == 30`, "s00001.plant", "s00002.plant")
 	u.anna.succeeds("sensors", "set", "s00002.plant", "interval=60", "--yes")
@@ -194,7 +209,7 @@ func (u *format9Upgrade) addSensors() {
 	sensors.With(simulated.Name(1), func(s *simulated.Sensor) { s.Asleep = true })
 }
 
-func (u *format9Upgrade) addRows() {
+func (u *filledUpgrade) addRows() {
 	u.t.Helper()
 	add := func(customer, table string, fields ...string) {
 		u.t.Helper()
@@ -213,7 +228,7 @@ func (u *format9Upgrade) addRows() {
 
 // backedUpLists are verbs whose answers come from what a backup holds. Each has the texts by
 // which its answer, as compact JSON, shows that the release has filled it.
-func backedUpLists() map[string][]string {
+func (u *filledUpgrade) backedUpLists() map[string][]string {
 	return map[string][]string{
 		"policy show":                      {"Ben works for Acme alone"},
 		"customers show bolt":              {`"name":"Bolt GmbH"`, `"availability_target":99.9`, `"machines":2`},
@@ -223,7 +238,13 @@ func backedUpLists() map[string][]string {
 		"register show contracts Fibre":    {`"amount":"189.00"`, `"Room":"12"`, `"contact":"Carl"`, `"name":"acme-gw"`},
 		"register history contracts":       {`"after":"Carl"`, `"effect":"removed"`},
 		"register show components acme-gw": {`"holder":"Ann Acme"`},
-		"audit --limit 0":                  {"mesh founded", "acme-vault", "plant"},
+		"audit --limit 0":                  {"mesh founded", "acme-vault", "plant", "acceptance " + strings.ToLower(acceptedCVE)},
+		"secrets":                          {`"name":"safe"`, `"ben"`},
+		"tickets show " + u.ticket:         {"The printer jams", "Since today."},
+		"snapshots plans":                  {u.savedFile},
+		"technicians":                      {`"customer":"acme"`, `"service_account":true`},
+		"alerts thresholds":                {"acme-gw", "98"},
+		"searches":                         {"tag:unmatched", `"info"`},
 	}
 }
 
@@ -246,11 +267,10 @@ func historyLists(end time.Time) map[string][]string {
 	}
 }
 
-// keepsWorking checks that polls, sensors, rows, shells and the audit log work between the
+// checkPollsAndRows checks that polls, sensors, rows, shells and the audit log work between the
 // builds that the machines run now, and that ben still sees only his customer.
-func (u *format9Upgrade) keepsWorking() {
+func (u *filledUpgrade) checkPollsAndRows() {
 	u.t.Helper()
-	u.step++
 	u.acmeService.isPolled("/private", 1, timeout, "by acme-gw")
 	u.boltService.isPolled("/private", 1, timeout, "by bolt-srv")
 	for _, source := range []string{"acme-vault", "bolt-vault", "plant"} {
@@ -283,14 +303,18 @@ func (u *format9Upgrade) keepsWorking() {
 	u.anna.succeeds("audit", "verify")
 }
 
-// writesInNewerFormat stores a document that format 9 lacks. Old members have to go on without it.
-func (u *format9Upgrade) writesInNewerFormat() {
+// checkProbesAreAnswered has the old admin do what the release does only after the new controllers and
+// machines have said that they know it.
+func (u *filledUpgrade) checkProbesAreAnswered() {
 	u.t.Helper()
-	u.hq.succeeds("secrets", "add", "router", "--customer", "acme", "--secret-file", u.file("password", "hunter2"))
+	u.anna.succeeds("job", "create", "bolt-srv", "--name", "last-day", "--every", "0 2 L 2 *", "--yes", "--", "true")
+	u.anna.prints(`"scheduled": 1`, "job", "show", "last-day", "--json")
+	u.anna.succeeds(slices.Concat([]string{"sources", "add", "mqtt", "probe", u.broker, "--site", "Paris", "--dry-run"}, simulated.Flags())...)
+	u.anna.succeeds("sensors", "set", "s00001.plant", "interval=99", "--when-online", "--yes")
 }
 
 // sealsSecret checks that a poller opens a secret that an admin of the other build has sealed.
-func (u *format9Upgrade) sealsSecret(admin, poller *daemon) {
+func (u *filledUpgrade) sealsSecret(admin, poller *daemon) {
 	u.t.Helper()
 	if u.runs(admin) == u.runs(poller) {
 		u.t.Fatalf("%s and %s run the same build", admin.name, poller.name)
@@ -302,139 +326,11 @@ func (u *format9Upgrade) sealsSecret(admin, poller *daemon) {
 
 // rewordsPolicy checks that a policy that this build has signed reaches the old members. It
 // returns the old admin's answer.
-func (u *format9Upgrade) rewordsPolicy() map[string]any {
+func (u *filledUpgrade) rewordsPolicy() map[string]any {
 	u.t.Helper()
 	const comment = "Ben still works for Acme alone"
 	earlier := u.acmePoller.policyRevision()
 	u.hq.apply(strings.Replace(u.policy, "Ben works for Acme alone", comment, 1))
 	until(u.t, timeout, "the old poller has the policy", func() bool { return u.acmePoller.policyRevision() > earlier })
 	return u.anna.answers(map[string][]string{"policy show": {comment}})
-}
-
-// succeeds repeats a verb until it works. After a restart, controllers need a moment to elect a leader.
-func (o *daemon) succeeds(args ...string) {
-	o.mesh.t.Helper()
-	o.untilNoComplaint(args, func(harness.Result) string { return "" })
-}
-
-// untilNoComplaint repeats a verb until it works and complaint returns "" for its result. If
-// that never happens, the test's log has the last reason.
-func (o *daemon) untilNoComplaint(args []string, complaint func(harness.Result) string) {
-	t := o.mesh.t
-	t.Helper()
-	var reason string
-	defer func() {
-		if reason != "" {
-			t.Log(reason)
-		}
-	}()
-	until(t, timeout, fmt.Sprintf("%s: warren %s", o.name, strings.Join(args, " ")), func() bool {
-		r := o.run(args...)
-		if r.Code != 0 {
-			reason = r.String()
-		} else {
-			reason = complaint(r)
-		}
-		return reason == ""
-	})
-}
-
-// untilAnswer is untilNoComplaint for the JSON that a verb prints, with its changing values masked.
-func (o *daemon) untilAnswer(verb string, complaint func(answer any, compact string) string) {
-	o.mesh.t.Helper()
-	o.untilNoComplaint(append([]string{"--json"}, strings.Fields(verb)...), func(r harness.Result) string {
-		var answer any
-		if err := json.Unmarshal([]byte(r.Stdout), &answer); err != nil {
-			return err.Error()
-		}
-		answer = masked(answer)
-		compact, err := json.Marshal(answer)
-		if err != nil {
-			return err.Error()
-		}
-		return complaint(answer, string(compact))
-	})
-}
-
-// answers waits until each verb's answer has all of its texts, and returns the answers by verb.
-func (o *daemon) answers(textsByVerb map[string][]string) map[string]any {
-	o.mesh.t.Helper()
-	all := map[string]any{}
-	for verb, texts := range textsByVerb {
-		o.untilAnswer(verb, func(answer any, compact string) string {
-			for _, text := range texts {
-				if !strings.Contains(compact, text) {
-					return fmt.Sprintf("the answer lacks %s: %s", text, compact)
-				}
-			}
-			all[verb] = answer
-			return ""
-		})
-	}
-	return all
-}
-
-// stillAnswers waits until each verb's answer has every key and value of its earlier answer.
-func (o *daemon) stillAnswers(earlier map[string]any) {
-	o.mesh.t.Helper()
-	for _, verb := range slices.Sorted(maps.Keys(earlier)) {
-		o.untilAnswer(verb, func(answer any, compact string) string {
-			if lack := lacks(answer, masked(earlier[verb])); lack != "" {
-				return fmt.Sprintf("the answer has lost %s\nbefore: %v\nnow: %s", lack, earlier[verb], compact)
-			}
-			return ""
-		})
-	}
-}
-
-// masked replaces, in a JSON value, what changes by itself: who is up, when it was last heard,
-// and what the host reports. The keys stay. A null becomes a text, so that lacks can tell it
-// from a key that is missing.
-func masked(value any) any {
-	switch value := value.(type) {
-	case nil:
-		return "(null)"
-	case []any:
-		for i, element := range value {
-			value[i] = masked(element)
-		}
-	case map[string]any:
-		for key, member := range value {
-			if changesByItself(value, key) {
-				value[key] = "(changes)"
-			} else {
-				value[key] = masked(member)
-			}
-		}
-	}
-	return value
-}
-
-func changesByItself(object map[string]any, key string) bool {
-	switch key {
-	case "reason": // of a state, and not one that somebody has given
-		_, hasState := object["state"]
-		return hasState
-	case "state": // but not that of a ticket, an invite, a job or a loan
-		return object["requester"] == nil && object["inviter"] == nil && object["job"] == nil && object["person"] == nil
-	case "support_ends", "action": // they come from the build
-		return true
-	case "summary":
-		return object["labels"] != nil // an alert's comes from the build too
-	case "states", "online", "unknown", "alerts", "warnings", "poller":
-		return true
-	case "polled", "last_seen", "measured", "reported", "facts":
-		return true
-	case "last_attempt", "last_success": // a receiver is tried again
-		return true
-	case "session", "since": // a kept forward connects again
-		return object["lifetime"] != nil
-	case "joined": // each controller goes by its own clock
-		return true
-	case "time": // likewise for a sensor's event, but not for what is signed
-		return object["summary"] != nil
-	case "values": // a sensor's latest values, but not the samples of a series
-		return object["metric"] == nil
-	}
-	return false
 }
