@@ -37,7 +37,7 @@ func TestAMachineThatSleptThroughAnUpgradeCanBeUpdated(t *testing.T) {
 	notice := []string{"policy", "apply", s.file("notice", noticePolicy), "--yes"}
 	awaitProblem(s.hq, "members-expired")
 	s.hq.leads()
-	s.hq.refused(6, "warren approve laptop, whose membership has expired", notice...)
+	s.hq.refused(6, "approve laptop, whose membership has expired", notice...)
 
 	laptop.exe = s.shiftedProgram(old, days*oneDay)
 	laptop.up()
@@ -77,7 +77,7 @@ func TestAnOutdatedMemberIsNamedAndGetsRevocations(t *testing.T) {
 	serviceAccount := []string{"invite", "--role", "technician", "--service-account"}
 	u.hq.leads()
 	u.hq.refused(6, "update till to that release", serviceAccount...)
-	u.hq.refused(6, "warren update till", "update", "*", "--yes", "--", u.fakePackage())
+	u.hq.refused(6, "update till -- FILE", "update", "true", "--yes", "--", u.fakePackage())
 	u.hq.deliversUpdate("till")
 	u.at("late").exe = outdated
 	u.at("late").refused(5, "too old", "join", read[madeInvite](u.hq, "invite").Link, "--yes", "--no-wait")
