@@ -31,15 +31,13 @@ const (
 // it expires or an input changes. The inputs come from the view, the local copy of the mesh's
 // state:
 //   - the agreed state, which is the trust log (who is a member) and the access policy;
-//   - facts, which are the keys and endpoints that members announce;
-//   - formats, which say how new each member's software is.
+//   - facts, which are the keys and endpoints that members announce.
 //
-// It reacts to the agreed state at once, and to the other two at most once every factsPause.
+// It reacts to the agreed state at once, and to facts at most once every factsPause.
 func (m *member) replanOnChange(ctx context.Context) error {
 	for {
 		agreedChanged := m.view.Watch()
 		factsChanged := m.view.Facts().Watch()
-		formatsChanged := m.view.WatchFormats()
 
 		began := time.Now()
 		plannedFrom := m.view.Now()
@@ -71,8 +69,6 @@ func (m *member) replanOnChange(ctx context.Context) error {
 					continue
 				}
 			case <-factsChanged:
-				retry.PauseOrWake(ctx, pause-time.Since(plannedAt), agreedChanged)
-			case <-formatsChanged:
 				retry.PauseOrWake(ctx, pause-time.Since(plannedAt), agreedChanged)
 			}
 			break

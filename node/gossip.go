@@ -119,8 +119,8 @@ func (g *gossiper) applyPlan(snapshot view.Now, p plan.Plan) {
 
 	state := gossip.State{
 		Head: gossip.Head{Hash: snapshot.Log.Head(), Entries: snapshot.Log.Len()}, Revocations: snapshot.Log.Revocations(),
-		// Changes are signed edits of members' records. Releases without sites cannot read the
-		// later ones, which are therefore also counted separately.
+		// Changes are signed edits of members' records. Gossip's metadata counts those from the
+		// first change of a site or a client on separately.
 		Changes: snapshot.Log.Changed(), SinceSites: snapshot.Log.Changed() - snapshot.Log.ChangedBeforeSites(),
 	}
 

@@ -7,6 +7,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
+	"warren/consensus/state"
 	"warren/consensus/trust"
 	"warren/internal/retry"
 	"warren/node/view"
@@ -73,10 +74,11 @@ func (r *replica) reconcile(ctx context.Context) error {
 }
 
 // repeatLostReplacement enters a replacement of the recovery key again that a restore has lost, so
-// that the new key can sign, and machines that never saw the replacement refuse the old key.
+// that the new key can sign, and machines that never saw the replacement refuse the old key. It waits
+// for no expired machine, since no admin may be left who could renew or revoke one.
 func (r *replica) repeatLostReplacement(ctx context.Context) {
 	record := r.member.view.Now().Log.LostReplacement()
-	if record == nil || !r.allRead(command.RepeatedReplacementSince) {
+	if record == nil || !r.member.view.AllUnexpiredRead(command.RepeatedReplacementSince, r.member.key.ID()) {
 		return
 	}
 	// This fails if the restore has lost the admin who signed. The status then asks another admin.
@@ -89,8 +91,12 @@ func (r *replica) compactAudit(ctx context.Context) error {
 	if !snapshot.Audit().HalfFull() {
 		return nil
 	}
-	if snapshot.Format() < command.RecoverySince { // it would lose records, so this waits for no outdated member
-		return r.cluster.RaiseFormat(ctx, command.RecoverySince)
+
+	// Below this format a full log displaces what people did, so the raise waits for no outdated member.
+	if err := r.cluster.RaiseFormat(ctx, command.RecoverySince); errors.Is(err, state.ErrEarly) {
+		return nil
+	} else if err != nil {
+		return err
 	}
 
 	if !snapshot.Audit().CanShorten() || r.catchUp.Holding() {

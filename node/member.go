@@ -239,7 +239,7 @@ func (m *member) openController() error {
 
 	m.cluster = &proposer.Cluster{
 		Remote: m.remoteProposer(), Self: m.key.ID(), IsController: m.isController, Fenced: m.isFenced,
-		Outdated: m.outdatedMembers, OnProbation: update.OnProbation,
+		HasOutdatedMembers: m.hasOutdatedMembers, RaiseInterval: 30 * time.Second, OnProbation: update.OnProbation,
 	}
 	m.proposer = m.cluster
 

@@ -168,19 +168,10 @@ func (m *member) logFormat() uint32 {
 	return r.State().Snapshot().Format()
 }
 
-// outdatedMembers returns the names of the members that are older than the previous release.
-func (m *member) outdatedMembers() []string {
+// hasOutdatedMembers reports whether a member is older than the previous release.
+func (m *member) hasOutdatedMembers() bool {
 	older, _ := m.view.Unready(command.Previous, m.key.ID())
-	return older
-}
-
-// allRead reports whether all members can read statements of the given format.
-func (r *replica) allRead(format uint32) bool {
-	if r.Needs() >= format { // older members are locked out already
-		return true
-	}
-	older, unreported := r.member.view.Unready(format, r.member.key.ID())
-	return len(older)+len(unreported) == 0
+	return len(older) > 0
 }
 
 // Heard records the newest format that a new member can read.

@@ -128,7 +128,7 @@ windows:
 	go run ./scripts/typecheck darwin ./...
 
 # The long tests that the gate runs. The upgrade is that from the newest released format.
-PROMISES := TestUpgradeFromPreviousRelease|TestWhatEachReleaseStoredOpens|TestNobodySeesAnotherCustomer|TestEverythingGoesOnWithoutControllers|TestEvilControllerIsFoundOut|TestRestoreFromBackup
+PROMISES := TestUpgradeFromPreviousRelease|TestAMachineThatSleptThroughAnUpgradeCanBeUpdated|TestWhatEachReleaseStoredOpens|TestNobodySeesAnotherCustomer|TestEverythingGoesOnWithoutControllers|TestEvilControllerIsFoundOut|TestRestoreFromBackup
 promises: test-packages build .bin/gotestsum
 	@$(BUILT) WARREN_TEST_ALL=1 $(SHORT_TEST) ./test/system -count 1 -run '^($(PROMISES))$$'
 

@@ -171,7 +171,6 @@ func newScriptRemove(a *app) *cobra.Command {
 	var dry bool
 	cmd := &cobra.Command{
 		Use:               "remove NAME",
-		Aliases:           []string{"rm"},
 		Short:             "Remove a script with all its versions",
 		Long:              "Remove a script with all its versions. Jobs that are signed already go on.",
 		Example:           "  warren script remove tidy",

@@ -20,8 +20,8 @@ import (
 // after. A record's Statement field normally holds the hash of the signed statement behind it.
 
 // changeValue is the name of a record's last value if that value, instead of the Statement field,
-// holds the hash of the signed change. Members that run older versions receive no changes once the
-// mesh has a site or a client, and would treat a record as forged if they lack its Statement.
+// holds the hash of the signed change. Stored logs have this form from the first change of a site or
+// a client on, and every controller has to derive the same bytes.
 const changeValue = "change"
 
 // Changed returns the audit records of the signed change s, which took the trust log from before
@@ -42,7 +42,7 @@ func Changed(before, after *trust.Log, s *warrenv1.Statement) ([]*warrenv1.Audit
 	}
 
 	for _, change := range payload.GetSites() {
-		r := newRecord(warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED, s) // older members cannot decode a new act
+		r := newRecord(warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED, s) // stored logs have this act for sites
 		r.Target = &warrenv1.AuditParty{Kind: warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_SITE, Name: change.GetSite()}
 		name := cmp.Or(change.GetRename(), change.GetSite())
 		oldSite, _ := before.Site(change.GetSite())
@@ -57,8 +57,8 @@ func Changed(before, after *trust.Log, s *warrenv1.Statement) ([]*warrenv1.Audit
 		r.Actors = signerParties(before, s)
 
 		// From the first change of a site or a client on, move the hash: see changeValue.
-		hiddenFromOlderMembers := payload.GetSequence() >= after.ChangedBeforeSites()
-		if hiddenFromOlderMembers {
+		isSinceSites := payload.GetSequence() >= after.ChangedBeforeSites()
+		if isSinceSites {
 			r.After = append(r.After, namedValues(changeValue, hex.EncodeToString(r.GetStatement()))...)
 			r.Statement = nil
 		}
@@ -66,8 +66,8 @@ func Changed(before, after *trust.Log, s *warrenv1.Statement) ([]*warrenv1.Audit
 	return out, nil
 }
 
-// restoreChange undoes the encoding that Changed uses for the sake of older members: it restores
-// the record's real act and its Statement field.
+// restoreChange undoes the encoding that Changed uses: it restores the record's real act and its
+// Statement field.
 func restoreChange(r *warrenv1.AuditRecord) {
 	if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED && r.GetTarget().GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_SITE {
 		r.Act = warrenv1.AuditAct_AUDIT_ACT_SITE_CHANGED

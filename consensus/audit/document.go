@@ -15,9 +15,9 @@ import (
 // Document returns the audit record of a new revision of a signed document, such as the alert rules
 // or a job. s is the signed statement that contains the header h.
 //
-// Older releases treat a record with an unknown act (kind of action) as a forgery, and look a
-// policy's statement up in the trust log. So the record is encoded as "policy replaced" with an
-// empty Statement field, and has the statement's hash as its target's ID. Shown undoes this.
+// The record has the act (kind of action) "policy replaced", an empty Statement field, and the
+// statement's hash as its target's ID. Stored logs have this form, and every controller has to
+// derive the same bytes. Shown undoes it.
 func Document(log *trust.Log, h *warrenv1.DocumentHeader, s *warrenv1.Statement) *warrenv1.AuditRecord {
 	hash := identity.HashOf(s)
 	r := &warrenv1.AuditRecord{
@@ -66,8 +66,8 @@ func AddSettings(r *warrenv1.AuditRecord, changes []*warrenv1.SettingChange) {
 	r.After = append(after, r.After...)
 }
 
-// Shown prepares a decoded record for display, in place, and returns it. A record that was encoded
-// for the sake of older versions gets back its real act and its Statement field.
+// Shown prepares a decoded record for display, in place, and returns it. A record that Document or
+// Changed has encoded gets back its real act and its Statement field.
 func Shown(r *warrenv1.AuditRecord) *warrenv1.AuditRecord {
 	if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_POLICY_REPLACED && len(r.GetStatement()) == 0 &&
 		r.GetTarget().GetKind() == warrenv1.AuditPartyKind_AUDIT_PARTY_KIND_DOCUMENT {

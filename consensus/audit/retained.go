@@ -94,9 +94,9 @@ func (l Log) AppendRetaining(record []byte, now time.Time) Log {
 	return next
 }
 
-// RoomToRetain returns how many bytes the retained records may take. While members with older
-// versions prevent the log from dropping old hashes, these hashes count against the limit, so that
-// retained records do not fill the replicated state.
+// RoomToRetain returns how many bytes the retained records may take. Old hashes that the log has
+// not dropped in time count against the limit, so that retained records do not fill the replicated
+// state.
 func (l Log) RoomToRetain() int {
 	overdue := int(max(0, l.size-l.base-2*KeepHashes)) * hashSize
 	return max(MaxRetained-overdue, MaxRetained/4)

@@ -9,8 +9,8 @@ import (
 )
 
 // A device reports each run of a job in a signed note, and the audit log need not retain routine
-// runs. Older controllers reject a note with a new field, so the device marks a routine run in the
-// session ID, and puts the number of repeats into the note's Cause text.
+// runs. The device marks a routine run in the session ID, and puts the number of repeats into the
+// note's Cause text. Stored notes have this form, and controllers reject a field they do not know.
 const (
 	runVerb     = "run"
 	routineMark = "auto"

@@ -190,7 +190,7 @@ func (v *verifier) checkRecord(at uint64, raw []byte) {
 		return
 	}
 
-	restoreChange(r) // undoes the encoding for older releases
+	restoreChange(r) // undoes the encoding of Changed
 	if isChange(r.GetAct()) {
 		v.indexChange(at, r)
 		return

@@ -345,8 +345,8 @@ func (s Set) AddKey(statement *warrenv1.Statement, log *trust.Log) (Set, error) 
 	return next, nil
 }
 
-// Snapshot returns the set in its stored form. The result is nil before the first document, so that
-// older versions can still read the state.
+// Snapshot returns the set in its stored form. The result is nil before the first document, as in
+// the stored snapshots of such a mesh.
 func (s Set) Snapshot() *warrenv1.DocumentSnapshot {
 	if s.sequence == 0 {
 		return nil

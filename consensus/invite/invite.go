@@ -155,7 +155,7 @@ func Open(s *warrenv1.Statement, mesh identity.MeshID, log Log) (Invite, error) 
 }
 
 // Newer reports whether the invite uses a feature that needs format 9 (a schema version) of the
-// mesh's state. Older releases refuse such an invite.
+// mesh's state. That decides how a stored Raft log is replayed.
 func (i Invite) Newer() bool { return i.Lasting || i.Support != warrenv1.Support_SUPPORT_UNSPECIFIED }
 
 // Long reports whether the invite has an end, but lasts longer than MaxLifetime. The machines that

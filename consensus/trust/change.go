@@ -23,7 +23,7 @@ import (
 const MaxMembers = 256
 
 // changeChain holds the changes, and the indexes derived from them. Entries do not depend on
-// changes, so the log reads the same for a member whose release does not support changes.
+// changes, so the log verifies without them.
 type changeChain struct {
 	head        [32]byte        // hash of the newest change
 	list        tree[chainLink] // by sequence
@@ -100,7 +100,7 @@ func SignChange(c *warrenv1.Change, keys ...ed25519.PrivateKey) (*warrenv1.State
 func (l *Log) Changed() uint64 { return uint64(l.changes.list.len()) }
 
 // ChangedBeforeSites returns the number of changes before the first that edits a site or a stock
-// WireGuard client. A member whose release supports neither can verify only that many.
+// WireGuard client. Audit records, packed logs and gossip's metadata depend on that number.
 func (l *Log) ChangedBeforeSites() uint64 { return l.changes.beforeSites }
 
 // HasSiteChanges reports whether any change has a site or a client.

@@ -326,6 +326,5 @@ func (l *Log) InviteUses(invite []byte) []identity.NodeID {
 	return slices.Collect(l.inviteUses.all(invite))
 }
 
-// HasNewerRecords reports whether any record sets Final or Support. Releases that read only data
-// formats before 9 refuse the log from that entry on.
+// HasNewerRecords reports whether any record sets Final or Support. Such a log needs format 9.
 func (l *Log) HasNewerRecords() bool { return l.newerRecords }

@@ -23,10 +23,9 @@
 // on what came before it. A revoked key can never be used again.
 //
 // A member's name, tags, site, customer, owner, gateway role and routes are changed by a second
-// chain of signed statements beside the log (Amend). A member of an older version skips these
-// changes and loses nothing else. Log.Device returns a record with all changes applied. The same
-// chain holds the sites, with their routes, hosts and exits, and marks devices as stock WireGuard
-// clients.
+// chain of signed statements beside the log (Amend). The log verifies without these changes.
+// Log.Device returns a record with all changes applied. The same chain holds the sites, with their
+// routes, hosts and exits, and marks devices as stock WireGuard clients.
 //
 // A mandate makes a technician the manager of one customer. A manager signs the original records
 // and the changes of that customer's plain devices, and vouches for nothing else.

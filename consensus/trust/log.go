@@ -63,7 +63,7 @@ type Log struct {
 	size    int             // of the entries, in bytes
 	signed  time.Time       // see Signed
 
-	// These flags are set once the log has a kind of entry that older releases refuse.
+	// These flags are set once the log has a kind of entry that needs a certain format.
 	newerRecords    bool // a machine that cannot be renewed, or has a support level
 	providerRecords bool // a mandate, or a machine admitted by a long-lived invite link
 	recoveryRecords bool // a new recovery key, or the renewal of an expired machine

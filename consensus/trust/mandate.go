@@ -194,6 +194,5 @@ func (w *writer) applyMandate(r *warrenv1.MandateRecord) error {
 }
 
 // HasProviderRecords reports whether the log has a mandate, or a machine that a long-lived invite
-// link has admitted. Releases that read only data formats before 13 refuse the log from that entry
-// on.
+// link has admitted. Such a log needs format 13.
 func (l *Log) HasProviderRecords() bool { return l.providerRecords }

@@ -23,8 +23,8 @@ var ErrDamaged = errors.New("the stored trust log is damaged")
 // packFormat is the version of the packed files' layout. Files of another version count as damaged.
 const packFormat = 1
 
-// serviceAccountsPackFormat has the same layout. It keeps older releases from reading the files, since
-// they would take a service account for a person.
+// serviceAccountsPackFormat has the same layout. The stored files of a log with a service account
+// have this number.
 const serviceAccountsPackFormat = 2
 
 // File is one file of a packed log. Only Pack writes to it.
@@ -80,8 +80,7 @@ func (l *Log) packedTrees() (large, small []packable) {
 		&l.technicians, &l.technicianNames, &l.technicianNodes, &l.controllers, &l.gateways,
 		&l.sites.byLabel, &l.sites.names, &l.sites.lans, &l.sites.virtual, &l.sites.removed, &l.sites.retired,
 	}
-	// Only a service provider's log has these trees. Other logs keep the layout that older releases
-	// read.
+	// Only a service provider's log has these trees. The stored files of other logs lack them.
 	if l.providerRecords {
 		small = append(small, &l.mandates, &l.vouchedChanges, &l.changes.byMandate)
 	}
@@ -98,7 +97,7 @@ func (l *Log) codeFields(c *coder) {
 	c.codePrefix(&l.ipv4)
 	c.codeTimes(&l.signed)
 	c.codeFlags(&l.newerRecords, &l.providerRecords, &l.recoveryRecords, &l.serviceAccounts)
-	if l.recoveryRecords { // other logs keep the layout that older releases read
+	if l.recoveryRecords { // the stored files of other logs lack the list
 		codeList(c, &l.replacedKeys)
 	}
 

@@ -151,8 +151,8 @@ func (w *writer) addTechnician(m *warrenv1.TechnicianRecord) error {
 	return nil
 }
 
-// HasServiceAccounts reports whether the log has a service account, revoked or not. Releases before
-// format 18 cannot read such a log.
+// HasServiceAccounts reports whether the log has a service account, revoked or not. Such a log
+// needs format 18.
 func (l *Log) HasServiceAccounts() bool { return l.serviceAccounts }
 
 func (l *Log) isNodeKey(key ed25519.PublicKey) bool {
@@ -298,7 +298,7 @@ func (w *writer) addDevice(d Device) error {
 		return fmt.Errorf("%w: device name %s", ErrDuplicate, d.Name)
 	}
 
-	// Note if the record uses a feature that older releases refuse.
+	// Note if the record uses a feature that needs a certain format.
 	w.newerRecords = w.newerRecords || d.Final || d.Support != warrenv1.Support_SUPPORT_UNSPECIFIED
 	w.providerRecords = w.providerRecords || d.Unconfirmed
 

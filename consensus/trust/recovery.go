@@ -178,5 +178,5 @@ func (l *Log) entryAt(sequence uint64) *warrenv1.Statement {
 }
 
 // HasRecoveryRecords reports whether the log has a new recovery key, or the renewal of an expired
-// machine. Releases that read only data formats before 14 refuse such entries.
+// machine. Such a log needs format 14.
 func (l *Log) HasRecoveryRecords() bool { return l.recoveryRecords }

@@ -151,7 +151,7 @@ func (w *writer) applyLateRenewal(m *warrenv1.LateRenewal) error {
 	}
 
 	w.extendLife(d)
-	w.recoveryRecords = true // notes that older releases cannot read the log from here on
+	w.recoveryRecords = true // the log needs format 14 from here on
 	return nil
 }
 

@@ -40,7 +40,7 @@ func (d *jobDraft) checkOutdatedGoFirst() error {
 		return nil
 	}
 
-	outdated := machine.View.ShownBefore(command.Previous, machine.ID)
+	outdated := machine.View.ShownOlderThan(command.Previous, machine.ID)
 	isUpToDate := func(t jobTarget) bool { return !slices.Contains(outdated, t.Name) }
 	if len(outdated) == 0 || !slices.ContainsFunc(d.matches, isUpToDate) {
 		return nil

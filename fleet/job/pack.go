@@ -13,7 +13,7 @@ import (
 
 const (
 	// packThreshold is the number of targets without an agent from which a job stores their leaves
-	// compressed. Smaller jobs stay readable for older members.
+	// compressed. Smaller jobs gain little from that.
 	packThreshold = 1000
 	// maxLeaf is the largest size of such a target's encoded leaf, in bytes.
 	maxLeaf = 384

@@ -90,8 +90,7 @@ type State struct {
 	Policy uint64
 	// Changes is the number of stored changes, which are admins' signed edits of members' records.
 	Changes uint64
-	// SinceSites is how many of those changes are unreadable for warren releases that predate
-	// sites.
+	// SinceSites is how many of those changes come from the first change of a site or a client on.
 	SinceSites uint64
 	// Revocations are all stored revocations, with the newest last. They must not be modified.
 	Revocations []*warrenv1.Statement

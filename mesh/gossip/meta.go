@@ -64,12 +64,11 @@ type Told struct {
 	// minutes old.
 	Facts [8]byte
 	// Changes counts the changes (admins' signed edits of members' records) that the member holds.
-	// It is zero for releases that predate them.
 	Changes uint64
-	// SinceSites is how many of those changes are unreadable for releases that predate sites. They
-	// are counted in a separate field on the wire, or those releases would keep asking for them.
+	// SinceSites is how many of those changes come from the first change of a site or a client on.
+	// They are counted in a separate field of the signed bytes, which 069cf475 reads.
 	SinceSites uint64
-	// Power has the flags for sleep and reboot. It is zero for releases that do not announce sleep.
+	// Power has the flags for sleep and reboot.
 	Power Power
 }
 

@@ -181,7 +181,7 @@ func (p *Pool) currentMeta() Told {
 		Head:        state.Head,
 		Policy:      state.Policy,
 		Changes:     state.Changes,    // the number of signed edits of members' records
-		SinceSites:  state.SinceSites, // how many of those old releases cannot read
+		SinceSites:  state.SinceSites, // how many of those are counted apart on the wire
 		Power:       power,
 		Revoked:     uint32(len(state.Revocations)),
 		Revocations: state.revocationDigest,

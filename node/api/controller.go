@@ -126,15 +126,7 @@ func (s *ControllerService) admitFollower(ctx context.Context, req *warrenv1.Fol
 		s.Holds(peer.ID, &warrenv1.NewerRequest{Entries: req.GetEntries(), Head: req.GetHead(), Changes: req.GetChanges(), LastChange: req.GetLastChange(), Format: req.GetFormat()})
 	}
 
-	checkMember := func() error {
-		log := s.View.Now().Log
-		// An expiry may be due to a jump of this controller's clock. Recording the format again,
-		// with the present time, shows that the member is still in contact.
-		if d, _ := log.Device(peer.ID); d.Expired(time.Now()) {
-			s.View.Heard(peer.ID, req.GetFormat(), time.Now())
-		}
-		return mustBeMember(log, peer.ID)
-	}
+	checkMember := func() error { return mustBeMember(s.View.Now().Log, peer.ID) }
 	return &follower{ctx: ctx, id: peer.ID, checkMember: checkMember, send: stream.Send, leave: leave}, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/consensus/command"
 	"warren/consensus/trust"
 	"warren/node/directory"
 	"warren/node/fault"
@@ -26,6 +27,10 @@ func (s inviteService) RenewExpired(ctx context.Context, req *warrenv1.RenewExpi
 	_, key, err := m.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if !m.View.Reads(d.ID, command.Previous) {
+		return nil, fault.New(fault.Conflict, "%s last ran a version of warren before %s, which cannot read a renewal", d.Name, command.PreviousRelease).
+			Try("install a newer package on the machine itself, let it reach a controller, and approve it then")
 	}
 
 	out := &warrenv1.RenewExpiredResponse{

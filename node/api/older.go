@@ -18,16 +18,16 @@ func (m *Member) outdatedVersionProblems() (out []problem.Problem) {
 		return nil
 	}
 
-	outdated := m.View.ShownBefore(command.Previous, m.Self)
+	outdated := m.View.ShownOlderThan(command.Previous, m.Self)
 	if len(outdated) > 0 {
 		out = append(out, problem.Problem{
 			Code: problem.OlderMembers, Severity: problem.Warning, Args: []string{strings.Join(outdated, ", "), command.PreviousRelease},
-			Summary: "only revocations are sure to reach a machine with a version of warren before " + command.PreviousRelease + ", and " + fault.RunOlder(outdated),
+			Summary: "this version of warren works beside " + command.PreviousRelease + " or later, but " + fault.RunOlder(outdated) + ", which a change of the policy can lock out",
 			Hint:    "update " + outdated[0] + " to " + command.PreviousRelease + " first, with warren update " + outdated[0] + " -- FILE, or by installing that release's package on the machine itself",
 		})
 	}
 
-	lockedOut := slices.DeleteFunc(m.View.ShownBefore(m.View.Now().Needs(), m.Self), func(name string) bool { return slices.Contains(outdated, name) })
+	lockedOut := slices.DeleteFunc(m.View.ShownOlderThan(m.View.Now().Needs(), m.Self), func(name string) bool { return slices.Contains(outdated, name) })
 	if len(lockedOut) > 0 {
 		out = append(out, problem.Problem{
 			Code: problem.LockedOut, Severity: problem.Critical, Args: []string{strings.Join(lockedOut, ", ")},

@@ -7,6 +7,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/command"
+	"warren/node/caller"
 	"warren/node/fault"
 	"warren/node/problem"
 )
@@ -25,7 +26,7 @@ func TestOneProblemNamesEachOutdatedMember(t *testing.T) {
 	w.View.Heard(w.Device("till", "till").ID, command.Previous, time.Now())
 
 	found := w.member().outdatedVersionProblems()
-	if len(found) != 1 || found[0].Code != problem.OlderMembers || !strings.HasSuffix(found[0].Summary, "box, cam run an older one") || !strings.Contains(found[0].Hint, "box to 069cf475") {
+	if len(found) != 1 || found[0].Code != problem.OlderMembers || !strings.Contains(found[0].Summary, "box, cam run an older one") || !strings.Contains(found[0].Hint, "box to 069cf475") {
 		t.Errorf("the problems are %v", found)
 	}
 
@@ -54,8 +55,31 @@ func TestTheNextFormatWaitsForEveryMemberThatCanBeUpdated(t *testing.T) {
 	w.View.Heard(laptop.ID, command.Previous, time.Now())
 	refused("but laptop runs an older one; try: warren approve laptop")
 
+	if !w.View.AllUnexpiredRead(command.Newest, m.Self) {
+		t.Error("an expired machine would keep the recovery key from signing")
+	}
+
 	w.View.Heard(laptop.ID, command.Newest, time.Now().Add(time.Second))
 	if err := gate(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAnOutdatedMemberIsRenewedOnlyAfterItsUpdate(t *testing.T) {
+	t.Parallel()
+	w, _, _ := editing(t)
+	drawer := w.Device("drawer", "drawer", expireMembership)
+	renew := func() error {
+		_, err := inviteService{}.RenewExpired(w.admit(caller.As(t.Context(), 0)), &warrenv1.RenewExpiredRequest{Device: "drawer", DryRun: true})
+		return err
+	}
+
+	w.View.Heard(drawer.ID, command.Previous-1, time.Now())
+	if err := renew(); fault.KindOf(err) != fault.Conflict || !strings.Contains(fault.Format(err), "on the machine itself") {
+		t.Errorf("before its update: %v", err)
+	}
+	w.View.Heard(drawer.ID, command.Previous, time.Now().Add(time.Second))
+	if err := renew(); err != nil {
 		t.Error(err)
 	}
 }

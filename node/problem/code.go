@@ -1,7 +1,7 @@
 package problem
 
 // Code identifies a kind of problem for programs, and selects the message that the web console
-// shows in the user's language. Codes are only ever added, and keep their meaning. A code's
+// shows in the user's language. A code keeps its meaning, and is never used again. A code's
 // trailing comment lists its Problem.Args, separated by commas; a test of the console parses these
 // comments.
 type Code string

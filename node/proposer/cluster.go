@@ -29,13 +29,17 @@ type Cluster struct {
 	// Fenced reports whether a controller must stay out of the cluster although it is not revoked.
 	// It may be nil.
 	Fenced func(identity.NodeID) bool
-	// Outdated returns the names of the members that are older than the previous release. It may be nil.
-	Outdated func() []string
+	// HasOutdatedMembers reports whether a member is older than the previous release. It may be nil.
+	HasOutdatedMembers func() bool
+	// RaiseInterval is the least time between two tries of Reconcile to raise the format, each of which
+	// may wait for a controller that is down.
+	RaiseInterval time.Duration
 	// OnProbation reports whether this node's upgrade may still be rolled back. It may be nil.
 	OnProbation func() bool
 
 	leaderConn   leaderConn
 	membershipMu sync.Mutex // allows one change of the cluster's membership at a time
+	lastRaise    time.Time  // when Reconcile last tried to raise the format; guarded by membershipMu
 }
 
 // Propose implements Proposer. When it returns, the local replica has the change, unless this

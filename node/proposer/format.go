@@ -27,7 +27,7 @@ func (c *Cluster) ProposeHere(ctx context.Context, body proto.Message) (uint64, 
 		}
 
 		// Try the default format first, because beyond it the controllers cannot go back.
-		if err := c.raiseFormatForAll(ctx, max(inForce+1, command.Previous)); err != nil {
+		if err := c.raiseUnlessOutdated(ctx, max(inForce+1, command.Previous)); err != nil {
 			return 0, err
 		}
 	}
@@ -42,14 +42,13 @@ func (c *Cluster) acceptedFormat() uint32 {
 	return command.Newest
 }
 
-// raiseFormatForAll is RaiseFormat, but also waits for the members that are older than the previous
+// raiseUnlessOutdated is RaiseFormat, but also waits for the members that are older than the previous
 // release. They would stop at the first entry of the trust log that they cannot read.
-func (c *Cluster) raiseFormatForAll(ctx context.Context, wanted uint32) error {
-	if c.Outdated != nil && c.Store.State().Snapshot().Format() < wanted {
-		if names := c.Outdated(); len(names) > 0 {
-			return withCause(fault.New(fault.Unavailable, "this can be done once every machine has warren %s or later, but %s", command.PreviousRelease, fault.RunOlder(names)).
-				Because("early").Try("update %s to that release, or warren revoke %s", names[0], names[0]), state.ErrEarly)
-		}
+func (c *Cluster) raiseUnlessOutdated(ctx context.Context, wanted uint32) error {
+	if c.Store.State().Snapshot().Format() < wanted && c.HasOutdatedMembers != nil && c.HasOutdatedMembers() {
+		// The message has no names, since the caller may not see every customer's machines.
+		return withCause(fault.New(fault.Unavailable, "this can be done once every machine has warren %s or later", command.PreviousRelease).
+			Because("early").Try("warren status on an admin's machine, which names those to update"), state.ErrEarly)
 	}
 	return c.RaiseFormat(ctx, wanted)
 }

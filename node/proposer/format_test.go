@@ -83,13 +83,13 @@ func checkFormatIsHeldBack(t *testing.T, m *statetest.Mesh, cluster *proposer.Cl
 
 	change := &warrenv1.MembersChanged{Changes: m.Founding().GetEntries()}
 
-	cluster.Outdated = func() []string { return []string{"till"} }
+	cluster.HasOutdatedMembers = func() bool { return true }
 	_, refusal := cluster.Propose(ctx, change)
-	if err := cluster.Reconcile(ctx); err != nil || !errors.Is(refusal, state.ErrEarly) || !strings.Contains(refusal.Error(), "till runs an older one") || inForce() != before {
+	if err := cluster.Reconcile(ctx); err != nil || !errors.Is(refusal, state.ErrEarly) || !strings.Contains(refusal.Error(), "069cf475 or later") || inForce() != before {
 		t.Fatalf("beside an outdated member the format is %d: %v, %v", inForce(), err, refusal)
 	}
 
-	cluster.Outdated = nil
+	cluster.HasOutdatedMembers = nil
 	cluster.OnProbation = func() bool { return true }
 	defer func() { cluster.OnProbation = nil }()
 	if offered := cluster.Standing().GetFormat(); offered != before {

@@ -201,7 +201,7 @@ func (c *Cluster) checkQuorum(ctx context.Context, name string, remaining []iden
 
 // Reconcile makes the cluster's membership match the trust log, on the leader. It adds new
 // controllers as non-voting replicas, unless a recovery has fenced them off, and removes machines
-// that are no longer controllers. It also raises the format once an upgrade has settled.
+// that are no longer controllers. It also raises the format to that of the previous release.
 func (c *Cluster) Reconcile(ctx context.Context) error {
 	c.membershipMu.Lock()
 	defer c.membershipMu.Unlock()
@@ -234,8 +234,11 @@ func (c *Cluster) Reconcile(ctx context.Context) error {
 		errs = append(errs, c.Store.AddReplica(ctx, id))
 	}
 
-	if err := c.raiseFormatForAll(ctx, command.Previous); !errors.Is(err, state.ErrEarly) {
-		errs = append(errs, err)
+	if time.Since(c.lastRaise) >= c.RaiseInterval {
+		c.lastRaise = time.Now()
+		if err := c.raiseUnlessOutdated(ctx, command.Previous); !errors.Is(err, state.ErrEarly) {
+			errs = append(errs, err)
+		}
 	}
 	return errors.Join(errs...)
 }

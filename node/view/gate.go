@@ -52,9 +52,20 @@ func (c *Cache) Unready(format uint32, self identity.NodeID) (older, unknown []s
 	return older, unknown
 }
 
-// ShownBefore returns the names of the members that have reported an older format, as far as the
+// AllUnexpiredRead reports whether the format is in use, or every member that has not expired reads it.
+func (c *Cache) AllUnexpiredRead(format uint32, self identity.NodeID) bool {
+	snapshot := c.Now()
+	older, unknown := c.Unready(format, self)
+	isUnexpired := func(name string) bool {
+		d, _ := snapshot.Log.DeviceByName(name)
+		return !d.Expired(time.Now())
+	}
+	return snapshot.Needs() >= format || !slices.ContainsFunc(slices.Concat(older, unknown), isUnexpired)
+}
+
+// ShownOlderThan returns the names of the members that have reported an older format, as far as the
 // user of the machine self may see them.
-func (c *Cache) ShownBefore(format uint32, self identity.NodeID) []string {
+func (c *Cache) ShownOlderThan(format uint32, self identity.NodeID) []string {
 	older, _ := c.Unready(format, self)
 	return slices.DeleteFunc(older, func(name string) bool {
 		_, isShown := c.Shown(self).DeviceByName(name)

@@ -72,11 +72,11 @@ func TestAnOutdatedMemberIsNamedAndGetsRevocations(t *testing.T) {
 	agree(t, u.hq, till)
 	u.hq.restartAs(u.now)
 
-	u.hq.prints("before 069cf475, and till runs an older one", "status")
+	u.hq.prints("069cf475 or later, but till runs an older one", "status")
 	u.hq.prints("update till to 069cf475 first", "status")
 	serviceAccount := []string{"invite", "--role", "technician", "--service-account"}
 	u.hq.leads()
-	u.hq.refused(6, "update till to that release", serviceAccount...)
+	u.hq.refused(6, "once every machine has warren 069cf475 or later", serviceAccount...)
 	u.hq.refused(6, "update till -- FILE", "update", "true", "--yes", "--", u.fakePackage())
 	u.hq.deliversUpdate("till")
 	u.at("late").exe = outdated

@@ -386,8 +386,7 @@ type View struct {
 	Leader     []byte `protobuf:"bytes,9,opt,name=leader,proto3" json:"leader,omitempty"`
 	// The controllers that vote, NodeIDs; empty where the sender does not know.
 	Voters [][]byte `protobuf:"bytes,14,rep,name=voters,proto3" json:"voters,omitempty"`
-	// Changes of members' records, and the sequence of the first of them. Only
-	// who says format 4 or more when it follows is sent any.
+	// Changes of members' records, and the sequence of the first of them.
 	Changes    []*Statement `protobuf:"bytes,15,rep,name=changes,proto3" json:"changes,omitempty"`
 	FromChange uint64       `protobuf:"varint,16,opt,name=from_change,json=fromChange,proto3" json:"from_change,omitempty"`
 	// The newest format that each member reads, as far as the sender has heard.
@@ -399,8 +398,7 @@ type View struct {
 	// that follows with pooled set.
 	Presence    []*MemberPresence `protobuf:"bytes,19,rep,name=presence,proto3" json:"presence,omitempty"`
 	Checkpoints []*Statement      `protobuf:"bytes,20,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
-	// The sender holds further entries, which come next. Only who says format 11 or
-	// more is sent a long log in parts.
+	// The sender holds further entries, which come next.
 	More bool `protobuf:"varint,21,opt,name=more,proto3" json:"more,omitempty"`
 	// The sender was restored with --discard-newer. It counts only together with the
 	// sender's statements in resumed and restore_details.
