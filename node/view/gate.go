@@ -81,7 +81,8 @@ func (c *Cache) ControllersBefore(format uint32) (names []string) {
 	}
 
 	for _, id := range log.Controllers() {
-		if d, _ := log.Device(id); !c.Reads(id, format) {
+		if !c.Reads(id, format) {
+			d, _ := log.Device(id)
 			names = append(names, d.Name)
 		}
 	}
