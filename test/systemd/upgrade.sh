@@ -20,6 +20,9 @@ if [ ! -e "$old/done" ]; then
 		rm web/app/package-lock.json
 		for arch in amd64 arm64; do # dist makes both, and only this machine's is installed
 			install -D "$released" "bin/dist/$arch/warren"
+			for program in telemetry poller; do # dist reads only their lists of modules
+				install -D "$OLDPWD/bin/$program/$arch" "bin/$program/$arch"
+			done
 		done
 		go run ./scripts/dist -version "$previous" -epoch "$(git -C "$OLDPWD" log -1 --format=%ct "$previous")" -nfpm "$OLDPWD/.bin/nfpm"
 		mv dist/*"_$(dpkg --print-architecture).deb" ../warren.deb
