@@ -268,6 +268,9 @@ func (w *Witness) Settle(q Question, proof [][]byte, from identity.NodeID) error
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.isLost(q.Held) || w.isLost(q.Told) { // a resumption has arrived while the proof was fetched
+		return nil
+	}
 	if err != nil {
 		if from == q.Told.Node {
 			defer w.pruneReceived()
