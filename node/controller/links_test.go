@@ -47,7 +47,7 @@ func TestTheFirstControllerThatCanAnswers(t *testing.T) {
 	for want, controllers := range map[string][]http.HandlerFunc{
 		"the question":          {nil, older, loading, echo},
 		"no controller answers": {nil, nil},
-		"too old for this":    {older, nil},
+		"too old for this":      {older, nil},
 		"still loading":         {loading, nil},
 	} {
 		for _, path := range []string{"/api/v1/query", "/warren.fleet.v1.QueryService/Any"} {
