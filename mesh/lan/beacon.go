@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/throttle"
 	"warren/mesh/identity"
 )
 
@@ -71,7 +72,7 @@ type Beacon struct {
 	sealer    sealer // encrypts announcements with a key derived from the mesh ID
 	senderID  []byte // random; identifies our own announcements when they loop back
 	transport transport
-	limiter   *sourceLimiter
+	limiter   *throttle.Limiter[netip.Addr]
 	queried   chan struct{} // signals that a query needs a response
 	queries   chan Query    // from Ask to sendLoop
 	awaited   awaitedMembers
@@ -226,7 +227,7 @@ func (b *Beacon) sendCall(call *warrenv1.Call, send func(datagram []byte)) {
 
 // receiveDatagram handles an incoming announcement. It never responds to a non-member.
 func (b *Beacon) receiveDatagram(from netip.Addr, datagram []byte) {
-	if !b.limiter.allow(from, time.Now()) {
+	if !b.limiter.Allow(from) {
 		return
 	}
 	announcement, err := b.sealer.openDatagram(datagram)

@@ -234,31 +234,29 @@ func TestStrangers(t *testing.T) {
 	})
 }
 
-func TestMeter(t *testing.T) {
-	now := time.Now()
+func TestMeter(t *testing.T) { synctest.Test(t, testMeter) }
+
+func testMeter(t *testing.T) {
 	m := newSourceLimiter()
 	flood := netip.MustParseAddr("192.168.1.66")
 	passed := 0
 	for range 10_000 {
-		if m.allow(flood, now) {
+		if m.Allow(flood) {
 			passed++
 		}
 	}
 	if passed != perSourceBurst {
 		t.Errorf("%d of one source passed, want %d", passed, perSourceBurst)
 	}
-	if !m.allow(netip.MustParseAddr("192.168.1.50"), now) {
+	if !m.Allow(netip.MustParseAddr("192.168.1.50")) {
 		t.Error("another source has to wait for the flood")
 	}
 	for i := range 100_000 {
-		if m.allow(netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}), now) {
+		if m.Allow(netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)})) {
 			passed++
 		}
 	}
 	if passed > perSourceBurst+totalBurst {
 		t.Errorf("%d passed in all", passed)
-	}
-	if len(m.sources) > maxSources {
-		t.Errorf("%d sources are remembered", len(m.sources))
 	}
 }

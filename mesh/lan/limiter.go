@@ -2,8 +2,9 @@ package lan
 
 import (
 	"net/netip"
-	"sync"
 	"time"
+
+	"warren/internal/throttle"
 
 	"golang.org/x/time/rate"
 )
@@ -16,29 +17,11 @@ const (
 	maxSources                    = 1024
 )
 
-// sourceLimiter rate-limits received datagrams by source address.
-type sourceLimiter struct {
-	mu      sync.Mutex
-	total   *rate.Limiter
-	sources map[netip.Addr]*rate.Limiter
-}
-
-func newSourceLimiter() *sourceLimiter {
-	return &sourceLimiter{total: rate.NewLimiter(totalRate, totalBurst), sources: map[netip.Addr]*rate.Limiter{}}
-}
-
-func (s *sourceLimiter) allow(from netip.Addr, now time.Time) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-
-	l := s.sources[from]
-	if l == nil {
-		if len(s.sources) >= maxSources {
-			clear(s.sources)
-		}
-		l = rate.NewLimiter(perSourceRate, perSourceBurst)
-		s.sources[from] = l
+// newSourceLimiter returns the limiter of received datagrams. It goes by whole addresses, since all
+// IPv6 machines of a LAN share one network.
+func newSourceLimiter() *throttle.Limiter[netip.Addr] {
+	return &throttle.Limiter[netip.Addr]{
+		Interval: time.Second / perSourceRate, Burst: perSourceBurst, MaxKeys: maxSources,
+		Total: rate.NewLimiter(totalRate, totalBurst),
 	}
-
-	return l.AllowN(now, 1) && s.total.AllowN(now, 1)
 }

@@ -7,14 +7,15 @@ import (
 	"net/netip"
 	"sync"
 	"syscall"
+	"time"
 
-	"golang.org/x/time/rate"
 	"tailscale.com/net/udprelay"
 	"tailscale.com/net/udprelay/endpoint"
 	"tailscale.com/types/key"
 	"tailscale.com/types/views"
 	"tailscale.com/util/usermetric"
 
+	"warren/internal/throttle"
 	"warren/mesh/internal/loopback"
 )
 
@@ -50,9 +51,10 @@ type packetRelay struct {
 	// The library expires a pair whose members do not connect.
 	liveVNIs func() map[uint32]bool
 
-	mu         sync.Mutex                 // guards the following
-	requesters map[[32]byte]*rate.Limiter // by WireGuard key
-	pairs      map[key.SortedPairOfDiscoPublic]allocation
+	requests throttle.Limiter[[32]byte] // by WireGuard key
+
+	mu    sync.Mutex // guards pairs
+	pairs map[key.SortedPairOfDiscoPublic]allocation
 }
 
 // allocation is a pair that the library serves, with the WireGuard key of the member that requested
@@ -85,7 +87,10 @@ func openPacketRelay(cfg Config) (*packetRelay, error) {
 		return nil, fmt.Errorf("open packet relay: %w", err)
 	}
 
-	r := &packetRelay{cfg: cfg, server: server, requesters: map[[32]byte]*rate.Limiter{}, pairs: map[key.SortedPairOfDiscoPublic]allocation{}}
+	r := &packetRelay{
+		cfg: cfg, server: server, pairs: map[key.SortedPairOfDiscoPublic]allocation{},
+		requests: throttle.Limiter[[32]byte]{Interval: time.Second / requestRate, Burst: requestBurst, MaxKeys: maxRequesters},
+	}
 	r.liveVNIs = r.sessionVNIs
 	if cfg.Loopback {
 		// The library listens on all addresses, so confine its sockets to this machine afterwards.
@@ -121,7 +126,7 @@ func (r *packetRelay) allocatePair(from [32]byte, a, b key.DiscoPublic) (endpoin
 	defer r.mu.Unlock()
 
 	pair := key.NewSortedPairOfDiscoPublic(a, b)
-	if !r.allowRequest(from) || !r.hasCapacity(from, pair) {
+	if !r.requests.Allow(from) || !r.hasCapacity(from, pair) {
 		return endpoint.ServerEndpoint{}, errBusy
 	}
 
@@ -169,16 +174,4 @@ func (r *packetRelay) advertisedAddresses() []netip.Addr {
 		return []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1})}
 	}
 	return r.cfg.Addresses()
-}
-
-func (r *packetRelay) allowRequest(from [32]byte) bool {
-	l, ok := r.requesters[from]
-	if !ok {
-		if len(r.requesters) >= maxRequesters {
-			clear(r.requesters)
-		}
-		l = rate.NewLimiter(requestRate, requestBurst)
-		r.requesters[from] = l
-	}
-	return l.Allow()
 }

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"testing"
 
-	"golang.org/x/time/rate"
 	"tailscale.com/types/key"
 	"tailscale.com/types/views"
 )
@@ -29,12 +28,9 @@ func TestRelayHoldsSoManyPairs(t *testing.T) {
 		}
 		return live
 	}
+	r.requests.Interval = 0
 	ask := func(from byte, a, b key.DiscoPublic) error {
-		by := [32]byte{from}
-		if r.requesters[by] == nil {
-			r.requesters[by] = rate.NewLimiter(rate.Inf, 0)
-		}
-		_, err := r.allocatePair(by, a, b)
+		_, err := r.allocatePair([32]byte{from}, a, b)
 		return err
 	}
 	// Most of a member's pairs are made without asking, which is quicker.

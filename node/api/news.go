@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"time"
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/mesh/gossip"
@@ -37,7 +38,7 @@ type NewsService struct {
 
 // NewNewsService serves the state in v, and the last gossip metadata of the absent machines.
 func NewNewsService(v *view.Cache, absent func() []gossip.Absentee) NewsService {
-	return NewsService{Facts: v.Facts().All, view: v, absent: absent, rates: newRates(newerPerSecond, newerBurst, newerWait), slots: make(chan struct{}, newerConcurrency)}
+	return NewsService{Facts: v.Facts().All, view: v, absent: absent, rates: newRates(time.Second/newerPerSecond, newerBurst, newerWait), slots: make(chan struct{}, newerConcurrency)}
 }
 
 // Newer returns the state that is newer than the caller's position. It implements NewsService.

@@ -2,12 +2,10 @@ package api
 
 import (
 	"context"
-	"sync"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"warren/internal/retry"
+	"warren/internal/throttle"
 	"warren/mesh/identity"
 	"warren/node/fault"
 )
@@ -25,21 +23,20 @@ const (
 
 // Rates limits each member's calls and open streams.
 type Rates struct {
-	perSecond   rate.Limit
-	burst       int
+	calls       throttle.Limiter[identity.NodeID]
 	longestWait time.Duration
-
-	mu      sync.Mutex
-	members map[identity.NodeID]*rate.Limiter
 
 	follows, heartbeats streamSet
 }
 
 // NewRates returns a Rates with a controller's default limits.
-func NewRates() *Rates { return newRates(callsPerSecond, callBurst, longestWait) }
+func NewRates() *Rates { return newRates(time.Second/callsPerSecond, callBurst, longestWait) }
 
-func newRates(perSecond rate.Limit, burst int, longestWait time.Duration) *Rates {
-	return &Rates{perSecond: perSecond, burst: burst, longestWait: longestWait, members: map[identity.NodeID]*rate.Limiter{}}
+func newRates(interval time.Duration, burst int, longestWait time.Duration) *Rates {
+	return &Rates{
+		calls:       throttle.Limiter[identity.NodeID]{Interval: interval, Burst: burst, MaxKeys: maxLimiters},
+		longestWait: longestWait,
+	}
 }
 
 // Allow counts a call of a member and waits for its turn. It refuses a call that
@@ -58,20 +55,8 @@ func (r *Rates) Allow(ctx context.Context, id identity.NodeID) error {
 // reserveTurn takes the member's next turn and returns the time until then, unless that is too
 // long.
 func (r *Rates) reserveTurn(id identity.NodeID) (wait time.Duration, ok bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-
-	l := r.members[id]
-	if l == nil {
-		if len(r.members) >= maxLimiters {
-			clear(r.members)
-		}
-		l = rate.NewLimiter(r.perSecond, r.burst)
-		r.members[id] = l
-	}
-
 	now := time.Now()
-	turn := l.ReserveN(now, 1)
+	turn := r.calls.Bucket(id).ReserveN(now, 1)
 	wait = turn.DelayFrom(now)
 	if wait > r.longestWait {
 		turn.CancelAt(now)

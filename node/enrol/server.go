@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
-	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
@@ -19,6 +19,7 @@ import (
 	"warren/consensus/state"
 	"warren/consensus/store"
 	"warren/consensus/trust"
+	"warren/internal/throttle"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/peertls"
@@ -84,9 +85,10 @@ type Server struct {
 	claims chan struct{} // semaphore for the claims that are being committed
 	sends  chan struct{} // semaphore for the Views that are being sent
 
+	failures throttle.Limiter[netip.Addr]
+
 	mu     sync.Mutex
 	nonces map[identity.NodeID]issuedNonce
-	failed map[string]*rate.Limiter // limits failed attempts, by source address
 }
 
 type issuedNonce struct {
@@ -98,7 +100,8 @@ type issuedNonce struct {
 func NewServer(mesh identity.MeshID, ledger Ledger, log *slog.Logger) *Server {
 	return &Server{
 		mesh: mesh, ledger: ledger, log: log, now: time.Now, claims: make(chan struct{}, claimsAtOnce), sends: make(chan struct{}, sendsAtOnce),
-		nonces: map[identity.NodeID]issuedNonce{}, failed: map[string]*rate.Limiter{},
+		nonces:   map[identity.NodeID]issuedNonce{},
+		failures: throttle.Limiter[netip.Addr]{Interval: time.Minute / 5, Burst: 5, MaxKeys: maxSources},
 	}
 }
 
@@ -462,7 +465,7 @@ func (s *Server) acceptCaller(ctx context.Context) (peertls.Peer, error) {
 	if !ok {
 		return peer, fault.New(fault.Denied, "the caller did not prove its key")
 	}
-	if s.isThrottled(peer) && !s.isKnownMachine(peer.ID) {
+	if s.failures.Exhausted(peertls.SourceOf(peer.Address.String())) && !s.isKnownMachine(peer.ID) {
 		return peer, fault.New(fault.Unavailable, "too many failed attempts from %s", peer.Address.Addr()).Try("again in a minute")
 	}
 	return peer, s.ledger.Current(ctx)
@@ -477,30 +480,10 @@ func (s *Server) isKnownMachine(id identity.NodeID) bool {
 	return slices.ContainsFunc(s.stateSnapshot().Pending(), func(c state.ClaimRow) bool { return c.Claim.Node == id })
 }
 
-func (s *Server) isThrottled(peer peertls.Peer) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	l := s.failed[peer.Address.Addr().String()]
-	return l != nil && l.Tokens() < 1
-}
-
 // countFailure counts a failed attempt and returns err. Each address is allowed five a minute.
 func (s *Server) countFailure(peer peertls.Peer, err error) error {
-	from := peer.Address.Addr().String()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.failed) >= maxSources {
-		clear(s.failed)
-	}
-
-	l := s.failed[from]
-	if l == nil {
-		l = rate.NewLimiter(rate.Every(time.Minute/5), 5)
-		s.failed[from] = l
-	}
-
-	l.Allow()
-	s.log.Debug("newcomer was refused", "from", from, "err", err)
+	s.failures.Allow(peertls.SourceOf(peer.Address.String()))
+	s.log.Debug("newcomer was refused", "from", peer.Address.Addr().String(), "err", err)
 	return err
 }
 

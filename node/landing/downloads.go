@@ -10,6 +10,9 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"warren/internal/throttle"
+	"warren/node/peertls"
 )
 
 // DownloadPath, followed by a package's SHA-256, is the URL path of a published package.
@@ -32,7 +35,7 @@ const (
 type Downloads struct {
 	open     func(sum string) (fs.File, error)
 	fallback http.Handler
-	limiter  addressLimiter
+	limiter  throttle.Limiter[netip.Addr]
 
 	mu      sync.Mutex
 	running map[netip.Addr]int
@@ -45,13 +48,14 @@ type Downloads struct {
 func NewDownloads(open func(sum string) (fs.File, error), fallback http.Handler) *Downloads {
 	return &Downloads{
 		open: open, fallback: fallback,
-		limiter: addressLimiter{gap: downloadGap, burst: downloadsAtOnce},
+		limiter: throttle.Limiter[netip.Addr]{Interval: downloadGap, Burst: downloadsAtOnce, MaxKeys: maxSources},
 		running: map[netip.Addr]int{},
 	}
 }
 
 func (d *Downloads) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	sum, isDownload := strings.CutPrefix(r.RequestURI, DownloadPath)
+	from := peertls.SourceOf(r.RemoteAddr)
 	switch {
 	case !isDownload:
 		d.fallback.ServeHTTP(w, r)
@@ -60,13 +64,12 @@ func (d *Downloads) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Allow", "GET")
 		http.Error(w, "packages can only be downloaded here", http.StatusMethodNotAllowed)
 		return
-	case !d.limiter.allow(r.RemoteAddr):
+	case !d.limiter.Allow(from):
 		w.Header().Set("Retry-After", "60")
 		http.Error(w, "too many downloads from your address; try again in a minute", http.StatusTooManyRequests)
 		return
 	}
 
-	from := sourceOf(r.RemoteAddr)
 	if !d.acquireSlot(from) {
 		http.Error(w, "too many downloads are running; try again in a minute", http.StatusServiceUnavailable)
 		return

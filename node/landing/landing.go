@@ -8,14 +8,27 @@ import (
 	"fmt"
 	"html"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"warren/internal/throttle"
+	"warren/node/peertls"
 )
 
 // Path is the URL path of an invite link, without its fragment.
 const Path = "/j"
+
+const (
+	// The limits on page requests from one address allow for reloads, and for an office behind one
+	// NAT.
+	pagesPerMinute = 60
+	pageBurst      = 30
+	// maxSources is how many addresses a limiter remembers.
+	maxSources = 4096
+)
 
 //go:embed pages
 var files embed.FS
@@ -27,7 +40,7 @@ func supportedLanguages() []string { return []string{"en", "de"} }
 type Page struct {
 	pages          map[string][]byte // by language
 	securityPolicy string
-	limiter        addressLimiter
+	limiter        throttle.Limiter[netip.Addr]
 }
 
 // New renders the page in each language for the named mesh. id is a prefix of the mesh's ID, by
@@ -41,7 +54,7 @@ func New(mesh, id string) (*Page, error) {
 	hash := sha256.Sum256(style)
 	p := &Page{
 		pages:   map[string][]byte{},
-		limiter: addressLimiter{gap: time.Minute / pagesPerMinute, burst: pageBurst},
+		limiter: throttle.Limiter[netip.Addr]{Interval: time.Minute / pagesPerMinute, Burst: pageBurst, MaxKeys: maxSources},
 		securityPolicy: "default-src 'none'; style-src 'sha256-" + base64.StdEncoding.EncodeToString(hash[:]) +
 			"'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
 	}
@@ -84,7 +97,7 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.Set("Allow", "GET, HEAD")
 		http.Error(w, "this page is there to be read", http.StatusMethodNotAllowed)
 		return
-	case !p.limiter.allow(r.RemoteAddr):
+	case !p.limiter.Allow(peertls.SourceOf(r.RemoteAddr)):
 		h.Set("Retry-After", "10")
 		http.Error(w, "too many requests from your address; try again in a moment", http.StatusTooManyRequests)
 		return

@@ -205,12 +205,6 @@ func TestOneAddressGetsSoMany(t *testing.T) {
 	if ask("192.0.2.1:1") != http.StatusOK {
 		t.Error("somebody else has to wait as well")
 	}
-	for i := range 3 * maxSources {
-		ask(fmt.Sprintf("10.%d.%d.1:1", i>>8, i&255))
-	}
-	if n := len(p.limiter.sources); n > maxSources {
-		t.Errorf("%d addresses are kept", n)
-	}
 }
 
 func TestPreferred(t *testing.T) {

@@ -3,8 +3,6 @@ package console
 import (
 	"net"
 	"sync"
-
-	"golang.org/x/time/rate"
 )
 
 // Limits on open connections to the web console, which every user of this machine can reach. They
@@ -127,31 +125,4 @@ type limitedConn struct {
 func (c *limitedConn) Close() error {
 	defer c.slot.release()
 	return c.Conn.Close()
-}
-
-// userRateLimits limits the rate of requests without a bearer token. Each local user has a separate
-// limiter, so that no user can use up another's allowance.
-type userRateLimits struct {
-	limit rate.Limit
-
-	mu     sync.Mutex
-	byUser map[int]*rate.Limiter
-}
-
-// maxRateLimiters limits how many users' limiters are remembered.
-const maxRateLimiters = 64
-
-func (u *userRateLimits) allow(owner int) bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-
-	l := u.byUser[owner]
-	if l == nil {
-		if len(u.byUser) >= maxRateLimiters {
-			clear(u.byUser)
-		}
-		l = rate.NewLimiter(u.limit, anonymousBurst)
-		u.byUser[owner] = l
-	}
-	return l.Allow()
 }

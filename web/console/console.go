@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 
+	"warren/internal/throttle"
 	"warren/node/api"
 	"warren/node/fault"
 	"warren/node/host"
@@ -67,7 +68,7 @@ type Server struct {
 	setupProcedures    map[string]bool // the procedures of setupAPI
 	setupAPI           http.Handler    // replaces api while this machine is in no mesh
 	authenticatedLimit *rate.Limiter
-	anonymousLimits    *userRateLimits
+	anonymousLimits    throttle.Limiter[int]       // by local user, so that none can use up another's allowance
 	sessions           func() (host.Opener, error) // returns the opener of sessions on devices
 	downloads          sync.Map                    // *pendingDownload, by URL path
 
@@ -105,8 +106,9 @@ func New(cfg Config) (*Server, error) {
 	s := &Server{
 		cfg: cfg, port: int(n), keys: newKeyring(cfg.Key, cfg.Now), listening: make(chan struct{}),
 		hosts:              []string{"localhost:" + port, "127.0.0.1:" + port, "[::1]:" + port},
-		authenticatedLimit: rate.NewLimiter(authenticatedRate, authenticatedBurst), anonymousLimits: &userRateLimits{limit: anonymousRate, byUser: map[int]*rate.Limiter{}},
-		procedures: sync.OnceValue(cfg.Local.Procedures), setupProcedures: map[string]bool{}, api: cfg.Local.Services(), sessions: cfg.Local.Sessions,
+		authenticatedLimit: rate.NewLimiter(authenticatedRate, authenticatedBurst),
+		anonymousLimits:    throttle.Limiter[int]{Interval: time.Second / anonymousRate, Burst: anonymousBurst, MaxKeys: 64},
+		procedures:         sync.OnceValue(cfg.Local.Procedures), setupProcedures: map[string]bool{}, api: cfg.Local.Services(), sessions: cfg.Local.Sessions,
 	}
 
 	if s.pages, err = listPages(cfg.Pages); err != nil {

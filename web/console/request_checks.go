@@ -251,7 +251,7 @@ func (s *Server) checkRateLimit(w http.ResponseWriter, r *http.Request, authenti
 	if authenticated && s.authenticatedLimit.Allow() {
 		return true
 	}
-	if !authenticated && s.anonymousLimits.allow(ownerOf(r.Context())) {
+	if !authenticated && s.anonymousLimits.Allow(ownerOf(r.Context())) {
 		return true
 	}
 

@@ -54,7 +54,7 @@ func TestEveryRouteByEveryCaller(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, true)
 	got := w.caught()
-	w.console.anonymousLimits.limit = rate.Inf
+	w.console.anonymousLimits.Interval = 0
 	w.console.authenticatedLimit.SetLimit(rate.Inf)
 	old := w.enter(technician, 1)
 	w.pass(bearerLifetime)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/node/peertls"
 )
 
 // signalQueue holds an offer and all its candidates.
@@ -66,13 +67,13 @@ func (rs *Rooms) findSeat(h hello, remote string) (_ *room, _ *seat, refusal str
 			return r, &r.guest, ""
 		}
 	}
-	guesses := rs.guesses.Bucket(remote)
-	if guesses.Tokens() < 1 {
+	from := peertls.SourceOf(remote)
+	if rs.guesses.Exhausted(from) {
 		return nil, nil, throttled
 	}
 	index := slices.IndexFunc(rs.all, func(r *room) bool { return sameSecret(h.Words, r.words) })
 	if index < 0 {
-		guesses.Allow()
+		rs.guesses.Allow(from)
 		return nil, nil, unknownLink
 	}
 	r := rs.all[index]

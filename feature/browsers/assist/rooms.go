@@ -2,10 +2,12 @@ package assist
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
 	"google.golang.org/protobuf/proto"
 
 	browserv1 "warren/api/warren/browser/v1"
@@ -14,8 +16,8 @@ import (
 	"warren/consensus/auditqueue"
 	"warren/consensus/trust"
 	"warren/feature/browsers/publish"
-	"warren/feature/browsers/throttle"
 	"warren/internal/retry"
+	"warren/internal/throttle"
 	"warren/node/host"
 	"warren/session"
 )
@@ -54,7 +56,7 @@ type Config struct {
 type Rooms struct {
 	cfg     Config
 	created chan *room
-	guesses throttle.Limiter
+	guesses throttle.Limiter[netip.Addr]
 
 	mu  sync.Mutex
 	all []*room // the oldest first
@@ -62,7 +64,10 @@ type Rooms struct {
 
 // New starts nothing.
 func New(cfg Config) *Rooms {
-	return &Rooms{cfg: cfg, created: make(chan *room), guesses: throttle.Limiter{Interval: 10 * time.Second, Burst: 10}}
+	return &Rooms{
+		cfg: cfg, created: make(chan *room),
+		guesses: throttle.Limiter[netip.Addr]{Interval: 10 * time.Second, Burst: 10, MaxKeys: 4096, Total: rate.NewLimiter(25, 2500)},
+	}
 }
 
 // Run looks after each room until ctx ends, and then ends them all.

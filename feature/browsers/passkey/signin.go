@@ -8,18 +8,22 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"tailscale.com/tstime/rate"
+
 	browserv1 "warren/api/warren/browser/v1"
 	"warren/api/warren/browser/v1/browserv1connect"
-	"warren/feature/browsers/throttle"
 	"warren/internal/rpc"
+	"warren/internal/throttle"
 	"warren/node/caller"
 	"warren/node/fault"
 	"warren/node/host"
+	"warren/node/peertls"
 )
 
 const (
@@ -33,12 +37,12 @@ const (
 func (s *Store) SignInRoute() (string, http.Handler) {
 	path, service := rpc.Service(browserv1connect.RegisterSignInServiceHandler).
 		Handler(signInService{s}, fault.Conversion(), rpc.ReadLimit(maxCredential), rpc.Uncompressed())
-	attempts := &throttle.Limiter{Interval: time.Second, Burst: 20}
+	attempts := &throttle.Limiter[netip.Addr]{Interval: time.Second, Burst: 20, MaxKeys: 4096, Total: rate.NewLimiter(250, 5000)}
 	return path, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case !s.Offered():
 			http.NotFound(w, r)
-		case !attempts.Bucket(r.RemoteAddr).Allow():
+		case !attempts.Allow(peertls.SourceOf(r.RemoteAddr)):
 			rpc.WriteError(w, r, fault.Wire(fault.New(fault.Unavailable, "too many attempts from your address").Try("again in a minute").Says(fault.TooManyRequests)))
 		default:
 			r.Body = http.MaxBytesReader(w, r.Body, maxCredential)
