@@ -1,11 +1,10 @@
 package main
 
 import (
-	"strings"
-
 	"github.com/spf13/cobra"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/internal/shellword"
 	"warren/node/fault"
 )
 
@@ -41,9 +40,9 @@ func (v *actionCommand) attach(a *app, cmd *cobra.Command) *cobra.Command {
 		case v.operand == "" || v.optional || len(action.Args) > 0:
 		case last > 0:
 			return fault.New(fault.Invalid, "%s is missing: it follows --", v.operand).
-				Try("%s %s -- %s", path, strings.Join(mapped(selector[:last], quoted), " "), quoted(selector[last]))
+				Try("%s %s -- %s", path, shellword.Quote(selector[:last]...), shellword.Quote(selector[last]))
 		default:
-			return fault.New(fault.Invalid, "%s is missing", v.operand).Try("%s %s -- %s", path, quoted(selector[0]), v.operand)
+			return fault.New(fault.Invalid, "%s is missing", v.operand).Try("%s %s -- %s", path, shellword.Quote(selector[0]), v.operand)
 		}
 		if v.prepare != nil {
 			if err := v.prepare(action); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/feature/sessions/transfer"
+	"warren/internal/shellword"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -167,7 +168,7 @@ func withGroupHint(target transfer.Location, err error) error {
 	if !slices.Contains([]string{"tag", "site", "customer"}, kind) || !strings.Contains(err.Error(), "no device "+strconv.Quote(kind)) {
 		return err
 	}
-	return fault.Of(err).Try("a second colon, as in %s", quoted(kind+":"+target.Path+":"))
+	return fault.Of(err).Try("a second colon, as in %s", shellword.Quote(kind+":"+target.Path+":"))
 }
 
 func selectedNames(ctx context.Context, c *client.Local, selector []string) (names []string, _ error) {

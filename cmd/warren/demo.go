@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"warren/demo"
+	"warren/internal/shellword"
 	"warren/internal/simulated"
 	"warren/node/fault"
 	"warren/node/platform"
@@ -80,7 +81,7 @@ Next: in another terminal, run the third example.`,
 				if a.json {
 					return a.printJSON(map[string]string{"WARREN_STATE": state})
 				}
-				_, err = fmt.Fprintf(a.out, "export WARREN_STATE=%s\n", quoted(state))
+				_, err = fmt.Fprintf(a.out, "export WARREN_STATE=%s\n", shellword.Quote(state))
 				return err
 			},
 		},
@@ -149,7 +150,7 @@ func demoDirFlag(s demo.Status) string {
 	if s.Dir == demo.DefaultDir() {
 		return ""
 	}
-	return " --dir " + quoted(s.Dir)
+	return " --dir " + shellword.Quote(s.Dir)
 }
 
 // tryThis says what the demo is good for.
@@ -212,11 +213,11 @@ func (a *app) tryThis(s demo.Status) {
 	a.say("  # see how ready the firm is for remote work, and which laptops it would have to buy")
 	a.say("  %s report readiness; %s loans what-if --people 20", exe, exe)
 	a.say("  # back up the log of %s to a store on hq-2, and have the store prove that it restores", one)
-	a.say("  %s snapshots stores add nas --on hq-2 --dir %s", exe, quoted(filepath.Join(s.Dir, "store")))
-	a.say("  %s snapshots plans add log %s --store nas --path %s", exe, one, quoted(filepath.Join(s.Dir, one+".log")))
+	a.say("  %s snapshots stores add nas --on hq-2 --dir %s", exe, shellword.Quote(filepath.Join(s.Dir, "store")))
+	a.say("  %s snapshots plans add log %s --store nas --path %s", exe, one, shellword.Quote(filepath.Join(s.Dir, one+".log")))
 	a.say("  %s snapshots take %s; %s snapshots verify %s; %s snapshots", exe, one, exe, one, exe)
 	a.say("  # ask for help as the person at %s, and see the desk's queue and the continuity plan", one)
-	a.say("  %s --state %s tickets ask 'The printer jams'; %s tickets; %s continuity", exe, quoted(filepath.Join(s.Dir, one)), exe, exe)
+	a.say("  %s --state %s tickets ask 'The printer jams'; %s tickets; %s continuity", exe, shellword.Quote(filepath.Join(s.Dir, one)), exe, exe)
 	if other != demo.TechnicianNode {
 		a.say("  # see what is wrong: a certificate on %s expires soon", one)
 		a.say("  %s alerts", exe)
@@ -225,7 +226,7 @@ func (a *app) tryThis(s demo.Status) {
 	}
 	if slices.ContainsFunc(s.Nodes, func(n demo.Node) bool { return n.Name == demo.JuniorNode }) {
 		a.say("  # see both customers, and then what a technician sees who works for only one")
-		a.say("  %s customers; %s --state %s devices", exe, exe, quoted(filepath.Join(s.Dir, demo.JuniorNode)))
+		a.say("  %s customers; %s --state %s devices", exe, exe, shellword.Quote(filepath.Join(s.Dir, demo.JuniorNode)))
 		a.say("  # preview a grant on your own machine, which no wildcard gives: it says whose key that hands over")
 		a.say("  %s technicians grant %s --on %s --dry-run", exe, demo.JuniorNode, demo.TechnicianNode)
 	}
@@ -272,7 +273,7 @@ func (a *app) introduceTour(s demo.Status) {
 	if s.Tour.NoBackup == "" {
 		a.say("  7. Lose the practice's files, and back up again under Backups. The backup stays")
 		a.say("     shrunk until you restore them or accept its size:")
-		a.say("     rm %s/appointments-0*", quoted(filepath.Join(s.Dir, demo.TourFiles)))
+		a.say("     rm %s/appointments-0*", shellword.Quote(filepath.Join(s.Dir, demo.TourFiles)))
 	}
 	a.say("")
 	a.say("The address works once, within five minutes. For a new one, in another terminal:")

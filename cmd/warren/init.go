@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"warren/demo"
+	"warren/internal/shellword"
 	"warren/node/enrol"
 	"warren/node/fault"
 	"warren/node/platform"
@@ -47,7 +48,7 @@ Next: start the node with warren up, then add machines with warren invite.`,
 		Example: "  warren init --name home\n  warren init --name acme --node hq-1 --person anna",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 && params.Mesh == "" {
-				return fault.New(fault.Invalid, "unexpected argument %q", args[0]).Try("warren init --name %s", quoted(args[0]))
+				return fault.New(fault.Invalid, "unexpected argument %q", args[0]).Try("warren init --name %s", shellword.Quote(args[0]))
 			}
 			return noArgs(cmd, args)
 		},

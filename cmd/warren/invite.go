@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/shellword"
 	"warren/node/client"
 	"warren/node/enrol"
 	"warren/node/fault"
@@ -146,14 +147,14 @@ until you let it in with warren approve.`,
 // sayInstall tells how a machine is installed with a link and nobody at the keyboard.
 func (a *app) sayInstall(link string) {
 	a.say("")
-	a.say("On Linux:    sudo warren install --now --invite %s", quoted(link))
+	a.say("On Linux:    sudo warren install --now --invite %s", shellword.Quote(link))
 	a.say(`On Windows:  msiexec /i FILE.msi /qn INVITE="%s"`, link)
 }
 
 // joining is the command that uses a link, as the owner of the machine types it.
 // It is joined as this one runs: as a service of the system, or as a user's own.
 func (a *app) joining(link string) string {
-	line := "warren join " + quoted(link)
+	line := "warren join " + shellword.Quote(link)
 	if d, err := a.dir(); err == nil && d.System() && runtime.GOOS != "windows" {
 		return "sudo " + line
 	}

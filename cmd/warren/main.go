@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"warren/feature"
+	"warren/internal/shellword"
 	"warren/node/fault"
 )
 
@@ -104,7 +105,7 @@ func forFolder(root *cobra.Command, hint string) string {
 		return hint
 	}
 	for _, c := range root.Commands() {
-		hint = strings.ReplaceAll(hint, "warren "+c.Name(), "warren --state "+quoted(state)+" "+c.Name())
+		hint = strings.ReplaceAll(hint, "warren "+c.Name(), "warren --state "+shellword.Quote(state)+" "+c.Name())
 	}
 	return hint
 }

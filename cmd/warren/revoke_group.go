@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	customerv1 "warren/api/warren/customer/v1"
+	"warren/internal/shellword"
 	"warren/node/client"
 )
 
@@ -43,7 +44,7 @@ func (a *app) revokeShown(ctx context.Context, c *client.Local, selector, reason
 		return nil, err
 	}
 	if code, ok := strings.CutPrefix(selector, "customer:"); ok {
-		a.say("Their invites, jobs and sources stay. To export and end everything: %s customers offboard %s", a.self(), quoted(printable(code)))
+		a.say("Their invites, jobs and sources stay. To export and end everything: %s customers offboard %s", a.self(), shellword.Quote(printable(code)))
 	}
 	if !a.yes {
 		a.sayWhatStopsWithGroup(ctx, c, r)

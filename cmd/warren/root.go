@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
+	"warren/internal/shellword"
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/node/platform"
@@ -247,7 +248,7 @@ func (a *app) self() string {
 		s = "sudo " + s
 	}
 	if a.state != "" {
-		s += " --state " + quoted(a.state)
+		s += " --state " + shellword.Quote(a.state)
 	}
 	return s
 }

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/internal/shellword"
 	"warren/node/client"
 )
 
@@ -297,7 +298,7 @@ func (v *runView) report(spec *jobv1.Spec) error {
 	}
 	notFound := func(r *jobv1.Result) bool { return r.GetExit() == 127 }
 	if argv := spec.GetWork().GetCommand().GetArgv(); isLine(argv) && slices.ContainsFunc(results, notFound) {
-		v.say("warren: a command runs without a shell; try: -- sh -c %s", printable(quoted(strings.TrimSpace(argv[0]))))
+		v.say("warren: a command runs without a shell; try: -- sh -c %s", printable(shellword.Quote(strings.TrimSpace(argv[0]))))
 	}
 	return nil
 }

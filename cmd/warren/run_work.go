@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/internal/shellword"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -63,9 +64,9 @@ func (a *app) workOf(cmd *cobra.Command, args []string, w *workFlags, f *actFlag
 		script.Args = argv
 		work.What = &jobv1.Work_Script{Script: script}
 	case len(argv) == 0 && len(selector) > 1:
-		return nil, nil, fault.New(fault.Invalid, "there is no command: it follows --").Try("%s %s -- %s", verb, quoted(selector[0]), strings.Join(mapped(selector[1:], quoted), " "))
+		return nil, nil, fault.New(fault.Invalid, "there is no command: it follows --").Try("%s %s -- %s", verb, shellword.Quote(selector[0]), shellword.Quote(selector[1:]...))
 	case len(argv) == 0 || argv[0] == "":
-		return nil, nil, fault.New(fault.Invalid, "there is nothing to run").Try("%s %s -- CMD, or --script FILE", verb, quoted(selector[0]))
+		return nil, nil, fault.New(fault.Invalid, "there is nothing to run").Try("%s %s -- CMD, or --script FILE", verb, shellword.Quote(selector[0]))
 	default:
 		work.What = &jobv1.Work_Command{Command: &jobv1.Command{Argv: argv}}
 	}
@@ -107,7 +108,7 @@ func (a *app) readScript(path string) (*jobv1.Script, error) {
 	if path != "-" {
 		f, err := os.Open(path)
 		if errors.Is(err, fs.ErrNotExist) && !strings.ContainsAny(path, `./\`) {
-			return nil, fault.Of(unread(path, err)).Try("its full path, or --library %s for a script of the library", quoted(path))
+			return nil, fault.Of(unread(path, err)).Try("its full path, or --library %s for a script of the library", shellword.Quote(path))
 		}
 		if err != nil {
 			return nil, unread(path, err)

@@ -15,6 +15,7 @@ import (
 	recordingv1 "warren/api/warren/recording/v1"
 	"warren/internal/disk"
 	"warren/internal/rpc"
+	"warren/internal/shellword"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -273,7 +274,7 @@ The file is not encrypted, and only you can read it.`,
 
 func (a *app) exportRecording(ctx context.Context, c *client.Local, word, path string) error {
 	if path == "" {
-		return fault.New(fault.Invalid, "--out is missing").Try("warren sessions export %s --out session.cast", quoted(word))
+		return fault.New(fault.Invalid, "--out is missing").Try("warren sessions export %s --out session.cast", shellword.Quote(word))
 	}
 	r, err := c.Recordings.Get(ctx, &recordingv1.GetRecordingRequest{Id: word})
 	if err != nil {

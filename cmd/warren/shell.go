@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/shellword"
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/node/platform"
@@ -133,12 +134,12 @@ func deviceAndCommand(args []string) (device string, argv []string) {
 
 // again is how a person types what was meant.
 func (f shellFlags) again(device string, argv []string) string {
-	words := []string{"warren", "shell", quoted(device)}
+	words := []string{"warren", "shell", shellword.Quote(device)}
 	if f.user != "" {
-		words = append(words, "--user", quoted(f.user))
+		words = append(words, "--user", shellword.Quote(f.user))
 	}
 	if f.via != "" {
-		words = append(words, "--via", quoted(f.via))
+		words = append(words, "--via", shellword.Quote(f.via))
 	}
 	if f.tty {
 		words = append(words, "-t")
@@ -153,7 +154,7 @@ func (f shellFlags) again(device string, argv []string) string {
 		words = append(words, "sh", "-c")
 	}
 	for _, word := range argv {
-		words = append(words, quoted(word))
+		words = append(words, shellword.Quote(word))
 	}
 	return strings.Join(words, " ")
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,7 +75,7 @@ func (f shellFlags) sshArgs(proxy, host string, argv []string) []string {
 	}
 	args = append(args, "--", host)
 	for _, word := range argv { // sshd hands them to a shell
-		args = append(args, cmp.Or(shellword.POSIX(word), "''"))
+		args = append(args, shellword.POSIX(word))
 	}
 	return args
 }

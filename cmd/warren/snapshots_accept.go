@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
+	"warren/internal/shellword"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -41,7 +42,7 @@ func (a *app) acceptShrunkBackups(ctx context.Context, c *client.Local, req *sna
 	}
 	rows := slices.DeleteFunc(list.GetRows(), func(row *snapshotv1.Row) bool { return row.GetShrunkFrom() == 0 })
 	if len(rows) == 0 {
-		ofPlan := onlyIf(req.GetPlan() != "", " under a plan named "+quoted(req.GetPlan()))
+		ofPlan := onlyIf(req.GetPlan() != "", " under a plan named "+shellword.Quote(req.GetPlan()))
 		return fault.New(fault.Conflict, "no backup of %.200s%.200s has shrunk", strings.Join(req.GetSelector(), " "), ofPlan).Try("warren snapshots")
 	}
 	for _, row := range rows {

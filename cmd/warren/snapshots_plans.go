@@ -357,6 +357,6 @@ func (a *app) sayPlanSaved(plan *snapshotv1.Plan, machines int64) {
 		return
 	}
 	a.say("Plan %s saves %s.", plan.GetName(), printable(strings.Join(planContents(plan), ", ")))
-	selector := strings.Join(mapped(plan.GetSelector(), shellword.Quote), " ")
+	selector := shellword.Quote(plan.GetSelector()...)
 	a.say("It covers %s. To back up now: %s snapshots take %s", count(uint64(max(0, machines)), "machine"), a.self(), printable(selector))
 }

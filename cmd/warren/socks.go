@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"warren/feature/sessions/forwards"
+	"warren/internal/shellword"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -36,7 +37,7 @@ func socksArgs(cmd *cobra.Command, args []string) error {
 	if len(args) == 1 {
 		port := args[0][strings.Index(args[0], ":")+1:]
 		if _, err := strconv.ParseUint(port, 10, 16); err == nil {
-			return fault.New(fault.Invalid, "DEVICE is missing").Try("warren socks DEVICE %s", quoted(args[0]))
+			return fault.New(fault.Invalid, "DEVICE is missing").Try("warren socks DEVICE %s", shellword.Quote(args[0]))
 		}
 	}
 	return exactArgs("DEVICE", "[BIND:]PORT")(cmd, args)

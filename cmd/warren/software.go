@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/internal/shellword"
 	"warren/node/fault"
 )
 
@@ -67,7 +68,7 @@ func (a *app) softwareCommand(action string, cmd *cobra.Command) *cobra.Command 
 		case len(args) == 0 || dash == 0:
 			return fault.New(fault.Invalid, "SELECTOR is missing").Try("%s --help", cmd.CommandPath())
 		case dash < 0 || dash == len(args):
-			return fault.New(fault.Invalid, "PACKAGE is missing: packages come after --").Try("%s %s -- PACKAGE", cmd.CommandPath(), quoted(args[0]))
+			return fault.New(fault.Invalid, "PACKAGE is missing: packages come after --").Try("%s %s -- PACKAGE", cmd.CommandPath(), shellword.Quote(args[0]))
 		}
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/feature/sessions/terminal"
+	"warren/internal/shellword"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -193,13 +194,13 @@ func (t *localTerminal) left(why, result error) error {
 func (t *localTerminal) resumeCommand() string {
 	command := resumeCommand(t.app.self(), t.open.GetDevice(), t.shell.ID())
 	if via := t.open.GetVia(); via != "" {
-		command += " --via " + quoted(via)
+		command += " --via " + shellword.Quote(via)
 	}
 	return command
 }
 
 func resumeCommand(program, device, id string) string {
-	return fmt.Sprintf("%s shell %s --resume %s", program, quoted(device), short(id))
+	return fmt.Sprintf("%s shell %s --resume %s", program, shellword.Quote(device), short(id))
 }
 
 // tidy undoes what a program that did not finish has done to this terminal.

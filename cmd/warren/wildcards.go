@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"warren/feature/sessions/transfer"
+	"warren/internal/shellword"
 	"warren/node/fault"
 )
 
@@ -46,7 +47,7 @@ func expandWildcards(sources []string) (expanded []string, _ error) {
 			}
 		}
 		if len(expanded) == before {
-			return nil, fault.New(fault.NotFound, "no file matches %s", source).Try("dir %s", quoted(cmp.Or(dir, ".")))
+			return nil, fault.New(fault.NotFound, "no file matches %s", source).Try("dir %s", shellword.Quote(cmp.Or(dir, ".")))
 		}
 	}
 	return expanded, nil

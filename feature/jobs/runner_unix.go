@@ -7,6 +7,7 @@ import (
 
 	"warren/fleet/job"
 	"warren/fleet/job/runner"
+	"warren/internal/shellword"
 	"warren/session"
 	"warren/session/account"
 	"warren/session/detach"
@@ -33,7 +34,7 @@ func (js *Jobs) runAs(a account.Account) (runner.User, error) {
 
 	user := runner.User{UID: int(a.UID), Environment: v.List(), Start: start, Home: a.Home}
 	if a.Restricted() {
-		user.Restrict = func(argv []string) []string { return a.ThroughShell(account.ShellLine(argv...)) }
+		user.Restrict = func(argv []string) []string { return a.ThroughShell(shellword.POSIX(argv...)) }
 	}
 	return user, nil
 }

@@ -1,2 +1,2 @@
-// Package shellword quotes the words of a command line that is shown for a person to type.
+// Package shellword quotes words for a shell: in command lines that a shell runs, and in those that are shown for a person to type.
 package shellword

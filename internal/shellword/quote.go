@@ -5,16 +5,26 @@ import (
 	"strings"
 )
 
-// Quote is a word as a person types it into this system's shell.
-func Quote(word string) string {
+// Quote joins words to a command line as a person types it into this system's shell.
+func Quote(words ...string) string {
 	if runtime.GOOS == "windows" {
-		return windowsQuoted(word)
+		return joinQuoted(words, windowsQuoted)
 	}
-	return POSIX(word)
+	return POSIX(words...)
 }
 
-// POSIX is a word for sh.
-func POSIX(word string) string {
+// POSIX joins words to a command line for sh, and quotes them where necessary.
+func POSIX(words ...string) string { return joinQuoted(words, posixQuoted) }
+
+func joinQuoted(words []string, quote func(string) string) string {
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = quote(word)
+	}
+	return strings.Join(quoted, " ")
+}
+
+func posixQuoted(word string) string {
 	if isPlain(word, "/.-_") {
 		return word
 	}
@@ -33,9 +43,9 @@ func windowsQuoted(word string) string {
 	return `"` + word + `"`
 }
 
-// isPlain tells that a word has only ASCII letters, digits and the signs.
+// isPlain reports whether a word is not empty, and has only ASCII letters, digits and the signs.
 func isPlain(word, signs string) bool {
-	return !strings.ContainsFunc(word, func(r rune) bool {
+	return word != "" && !strings.ContainsFunc(word, func(r rune) bool {
 		isNoLetter := (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
 		return !strings.ContainsRune(signs, r) && (r < '0' || r > '9') && isNoLetter
 	})

@@ -8,6 +8,7 @@ func TestWordsAreQuotedForWindowsShells(t *testing.T) {
 		`C:\ProgramData\warren`:  `C:\ProgramData\warren`,
 		`C:\Users\Jürgen O'Hara`: `"C:\Users\Jürgen O'Hara"`,
 		`D:\it's $5`:             `'D:\it''s $5'`,
+		``:                       `""`,
 	} {
 		if got := windowsQuoted(word); got != want {
 			t.Errorf("got %s, want %s", got, want)

@@ -47,15 +47,3 @@ func (a Account) ThroughShell(line string) []string {
 	}
 	return []string{a.Shell, "-c", line}
 }
-
-// ShellLine joins words to a command line for a POSIX shell, and quotes them where necessary.
-func ShellLine(words ...string) string {
-	quoted := make([]string, len(words))
-	for i, word := range words {
-		quoted[i] = word
-		if word == "" || strings.Trim(word, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-/") != "" {
-			quoted[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-	}
-	return strings.Join(quoted, " ")
-}

@@ -3,7 +3,6 @@
 package account
 
 import (
-	"os/exec"
 	"testing"
 )
 
@@ -15,12 +14,5 @@ func TestOnlyOrdinaryShellsAndRootAreUnrestricted(t *testing.T) {
 	}
 	if (Account{Name: "root", Shell: "/bin/rbash"}).Restricted() {
 		t.Error("root is restricted")
-	}
-}
-
-func TestShellLineKeepsEveryWord(t *testing.T) {
-	out, err := exec.CommandContext(t.Context(), "sh", "-c", ShellLine("printf", "[%s]", "", "a b", "it's", "a$(id)b", "*", "x\ny")).Output()
-	if want := "[][a b][it's][a$(id)b][*][x\ny]"; string(out) != want {
-		t.Errorf("got %q and %v, want %q", out, err, want)
 	}
 }

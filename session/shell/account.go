@@ -3,6 +3,7 @@ package shell
 import (
 	"fmt"
 
+	"warren/internal/shellword"
 	"warren/session"
 	"warren/session/account"
 )
@@ -26,5 +27,5 @@ func (k *Kind) Admit(r session.Request) error {
 
 // commandHint returns the end of an error message that suggests a warren shell command.
 func (a runAs) commandHint(args string) string {
-	return fmt.Sprintf("; try: warren shell %s --user %s %s", a.device, account.ShellLine(a.Name), args)
+	return fmt.Sprintf("; try: warren shell %s --user %s %s", a.device, shellword.POSIX(a.Name), args)
 }

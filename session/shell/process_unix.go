@@ -19,6 +19,7 @@ import (
 	"github.com/creack/pty"
 	"golang.org/x/sys/unix"
 
+	"warren/internal/shellword"
 	"warren/session"
 	"warren/session/account"
 	"warren/session/pam"
@@ -305,7 +306,7 @@ func (a runAs) shellLineHint(argv []string) string {
 	if len(argv) != 1 || len(argv[0]) > 1000 || !strings.ContainsAny(argv[0], " \t\n;&|<>$`*?") {
 		return ""
 	}
-	return a.commandHint("-- sh -c " + account.ShellLine(argv[0]))
+	return a.commandHint("-- sh -c " + shellword.POSIX(argv[0]))
 }
 
 func fileExists(path string) bool {

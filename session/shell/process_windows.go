@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"warren/internal/shellword"
 	"warren/session"
 	"warren/session/account"
 )
@@ -277,10 +278,7 @@ func (a runAs) shellLineHint(argv []string) string {
 		return ""
 	}
 
-	words := "-- cmd /c"
-	for _, word := range argv[:min(len(argv), 8)] {
-		words += " " + account.ShellLine(word)
-	}
+	words := "-- cmd /c " + shellword.POSIX(argv[:min(len(argv), 8)]...)
 	if len(argv) > 8 || len(words) > 1000 {
 		words = "-- cmd /c ..."
 	}

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
@@ -87,11 +86,7 @@ func recordStream(s session.Stream, recorder session.Recorder, req request) *rec
 		r.recordSize(req.columns, req.rows)
 	}
 
-	var words []string
-	for _, word := range req.argv {
-		words = append(words, shellword.Quote(word))
-	}
-	if command := cmp.Or(req.command, strings.Join(words, " ")); command != "" {
+	if command := cmp.Or(req.command, shellword.Quote(req.argv...)); command != "" {
 		recorder.Add(session.EventCommand, []byte(command))
 	}
 	return r

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/shellword"
 	"warren/session"
 	"warren/session/account"
 )
@@ -122,7 +123,7 @@ func decodeRequest(b []byte) (request, error) {
 
 // throughShell rewrites a request and its payload so that the user's login shell runs the command.
 func throughShell(req request, payload []byte, user account.Account) (request, []byte, error) {
-	line := cmp.Or(req.command, account.ShellLine(req.argv...))
+	line := cmp.Or(req.command, shellword.POSIX(req.argv...))
 	if line == "" {
 		return req, payload, nil
 	}

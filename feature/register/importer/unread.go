@@ -8,6 +8,7 @@ import (
 	"warren/feature/register/due"
 	"warren/feature/register/sheet"
 	"warren/feature/register/value"
+	"warren/internal/shellword"
 )
 
 // topics lists the words by which a heading seems to bear on money, dates, or who has a thing. A
@@ -199,11 +200,10 @@ func hasUnknownRemark(heading string) bool {
 
 // mapArgument returns HEADING=TARGET for --map, quoted for a shell.
 func mapArgument(heading, target string) string {
-	argument := heading + "=" + target
-	if strings.ContainsFunc(heading, func(r rune) bool { return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') }) {
-		return "'" + strings.ReplaceAll(argument, "'", `'\''`) + "'"
+	if shellword.Quote(heading) == heading {
+		return heading + "=" + target
 	}
-	return argument
+	return shellword.Quote(heading + "=" + target)
 }
 
 // explainAllHeld adds a note on what to do about a file of which no line is imported.

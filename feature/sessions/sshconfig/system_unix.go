@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"syscall"
+
+	"warren/internal/shellword"
 )
 
 const (
@@ -18,12 +20,7 @@ const (
 )
 
 // shellWord quotes s for a command line that ssh expands and hands to a shell.
-func shellWord(s string) string {
-	if !needsQuotes(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(escapeTokens(s), "'", `'\''`) + "'"
-}
+func shellWord(s string) string { return shellword.POSIX(escapeTokens(s)) }
 
 // Dynamic reports whether devices that join later work by their short names. No
 // way to write an apostrophe in Match exec suits all versions of OpenSSH.
