@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/term"
 
+	"warren/internal/safetext"
 	"warren/node/fault"
 )
 
@@ -138,14 +139,7 @@ func wrap(text string, room int) (lines []string) {
 }
 
 // printable keeps what machines say of themselves from driving the terminal.
-func printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return unicode.ReplacementChar
-	}, s)
-}
+func printable(s string) string { return safetext.Printable(s, unicode.ReplacementChar) }
 
 // say writes a line for people to stderr.
 func (a *app) say(format string, args ...any) { fmt.Fprintf(a.err, format+"\n", args...) }

@@ -6,10 +6,9 @@ import (
 	"fmt"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/safetext"
 	"warren/mesh/identity"
 )
 
@@ -56,20 +55,7 @@ func SignNote(m *warrenv1.Note, key identity.NodeKey) (*warrenv1.Statement, erro
 
 // sanitiseText replaces the unprintable characters of s, and truncates it to limit bytes.
 func sanitiseText(s string, limit int) string {
-	s = strings.Map(func(r rune) rune {
-		if r == utf8.RuneError || !unicode.IsPrint(r) {
-			return '?'
-		}
-		return r
-	}, s)
-
-	if len(s) > limit {
-		s = s[:limit]
-		for s != "" && !utf8.ValidString(s) {
-			s = s[:len(s)-1]
-		}
-	}
-	return s
+	return safetext.Cut(strings.ReplaceAll(safetext.Printable(s, '?'), "\ufffd", "?"), limit)
 }
 
 // OpenNote verifies that s is a well-formed note of mesh, signed only by the device that it names.

@@ -12,6 +12,7 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/consensus/command"
 	"warren/feature/desk/ticket"
+	"warren/internal/safetext"
 	"warren/mesh/identity"
 	"warren/node/caller"
 	"warren/node/client"
@@ -183,7 +184,7 @@ func (d *desk) draftOpening(ctx context.Context, e, req *deskv1.TicketEvent) (er
 		e.Device = a.GetDevice()
 		label = a.GetCustomer()
 		summary := cmp.Or(a.GetSummary(), a.GetName())
-		e.Title = cmp.Or(e.GetTitle(), strings.ToValidUTF8(summary[:min(len(summary), ticket.MaxTitle)], ""))
+		e.Title = cmp.Or(e.GetTitle(), safetext.Cut(summary, ticket.MaxTitle))
 		e.Text = cmp.Or(e.GetText(), a.GetAction())
 	case req.GetDevice() != "":
 		if e.Machine, e.Device, label, err = d.findDevice(ctx, req.GetDevice()); err != nil {

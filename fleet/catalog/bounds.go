@@ -13,6 +13,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/fleet/internal/wire"
+	"warren/internal/safetext"
 )
 
 const (
@@ -125,16 +126,12 @@ func sanitised(v protoreflect.Value) protoreflect.Value {
 
 // Text makes what a device says short and free of control characters.
 func Text(s string) string {
-	const ellipsis = "…"
-	if len(s) > maxText {
-		s = strings.ToValidUTF8(s[:maxText-len(ellipsis)], "") + ellipsis
-	}
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.Is(unicode.Bidi_Control, r) {
 			return ' '
 		}
 		return r
-	}, s)
+	}, safetext.Shorten(s, maxText))
 }
 
 // permitted is what may be kept of an inventory, which may be nil. The signed record

@@ -12,6 +12,7 @@ import (
 	"warren/fleet/posture"
 	"warren/fleet/search"
 	"warren/fleet/series"
+	"warren/internal/safetext"
 )
 
 // Bounds of the lists in a summary: their entries, and the bytes of each.
@@ -57,24 +58,23 @@ func summariseAddresses(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory) {
 // summaries fits into a message.
 func summarisePosture(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory) {
 	const word, sentence = 16, 80
-	cut := func(text string, bytes int) string { return strings.ToValidUTF8(text[:min(len(text), bytes)], "") }
 	posture.Summarise(s, inv)
 	for i, u := range s.GetUnread() {
-		s.Unread[i] = &fleetv1.UnreadSection{Section: u.GetSection(), Cause: cut(u.GetCause(), word), Reason: cut(u.GetReason(), sentence)}
+		s.Unread[i] = &fleetv1.UnreadSection{Section: u.GetSection(), Cause: safetext.Cut(u.GetCause(), word), Reason: safetext.Cut(u.GetReason(), sentence)}
 	}
 	if f := s.GetInventory().GetFirewall(); f != nil {
-		f.Digest, f.AcceptedDigest = cut(f.GetDigest(), word), cut(f.GetAcceptedDigest(), word)
-		f.OpenOver = cut(f.GetOpenOver(), word)
+		f.Digest, f.AcceptedDigest = safetext.Cut(f.GetDigest(), word), safetext.Cut(f.GetAcceptedDigest(), word)
+		f.OpenOver = safetext.Cut(f.GetOpenOver(), word)
 	}
 	if u := s.GetInventory().GetUpdates(); u != nil {
-		u.SecurityReason, u.StalestSource = cut(u.GetSecurityReason(), sentence), cut(u.GetStalestSource(), sentence)
+		u.SecurityReason, u.StalestSource = safetext.Cut(u.GetSecurityReason(), sentence), safetext.Cut(u.GetStalestSource(), sentence)
 		held := inv.GetUpdates().GetHeldSecurity()
 		for _, name := range held[:min(len(held), posture.MaxHeldNamed+1)] { // one more shows that there are more
-			u.HeldSecurity = append(u.HeldSecurity, cut(name, maxBriefText))
+			u.HeldSecurity = append(u.HeldSecurity, safetext.Cut(name, maxBriefText))
 		}
 	}
 	if r := s.GetInventory().GetScreenLockRules(); r != nil {
-		r.Desktop = cut(r.GetDesktop(), word)
+		r.Desktop = safetext.Cut(r.GetDesktop(), word)
 	}
 }
 

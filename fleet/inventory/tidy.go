@@ -3,7 +3,8 @@ package inventory
 import (
 	"cmp"
 	"strings"
-	"unicode"
+
+	"warren/internal/safetext"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
@@ -57,11 +58,5 @@ func tidyMessage(m protoreflect.Message, limit int) (err error) {
 // tidyText gives one short line of valid UTF-8, without which a message cannot be
 // encoded. It is a copy, so that it keeps no file's contents alive.
 func tidyText(s string) string {
-	s = strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return ' '
-		}
-		return r
-	}, s)
-	return strings.Clone(strings.TrimSpace(strings.ToValidUTF8(s[:min(len(s), maxText)], "")))
+	return strings.Clone(strings.TrimSpace(safetext.Cut(safetext.WithoutControls(s), maxText)))
 }

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	jobv1 "warren/api/warren/job/v1"
+	"warren/internal/safetext"
 )
 
 // TimedOut is the reason of a run whose work has taken longer than its timeout.
@@ -95,11 +95,7 @@ func Summary(w *jobv1.Work) string {
 	for _, word := range words {
 		line = append(append(line, quoteWord(word)...), ' ')
 		if len(line) > maxLength+1 {
-			end := maxLength - len("...")
-			for !utf8.RuneStart(line[end]) {
-				end--
-			}
-			return string(line[:end]) + "..."
+			return safetext.Cut(string(line), maxLength-len("...")) + "..."
 		}
 	}
 	return strings.TrimSuffix(string(line), " ")

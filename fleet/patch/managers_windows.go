@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"warren/fleet/internal/winpkg"
+	"warren/internal/safetext"
 )
 
 // installPackage never tries the second manager after the first: the same name may be
@@ -69,7 +70,7 @@ func chocoVersion(ctx context.Context, path, name string) (string, error) {
 		code, err = execute(ctx, &out, path, args)
 	}
 	if err == nil && code != 0 {
-		err = fmt.Errorf("choco cannot list its packages (%s): %.300s", winpkg.CodeText(code), printable(out.String()))
+		err = fmt.Errorf("choco cannot list its packages (%s): %.300s", winpkg.CodeText(code), safetext.WithoutControls(out.String()))
 	}
 	for line := range strings.Lines(out.String()) {
 		if id, version, ok := strings.Cut(strings.TrimSpace(line), "|"); ok && strings.EqualFold(id, name) {

@@ -19,6 +19,7 @@ import (
 	"warren/fleet/internal/winpkg"
 	"warren/fleet/internal/winsys"
 	"warren/internal/disk"
+	"warren/internal/safetext"
 )
 
 // logLines is how much of Windows Installer's log a failure shows.
@@ -164,7 +165,7 @@ func (s *setup) msiexec(ctx context.Context, order, properties string) error {
 			return strings.TrimSpace(line) == "" || strings.HasPrefix(line, "Property(")
 		})
 		for _, line := range lines[max(0, len(lines)-logLines):] {
-			s.say("%.500s", printable(line))
+			s.say("%.500s", safetext.WithoutControls(line))
 		}
 	}
 	return err
@@ -221,7 +222,7 @@ func property(db uint32, name string) string {
 	if msiCall("MsiRecordGetStringW", uintptr(record), 1, uintptr(unsafe.Pointer(&value)), uintptr(unsafe.Pointer(&size))) != nil {
 		return ""
 	}
-	return printable(windows.UTF16ToString(value[:]))
+	return safetext.WithoutControls(windows.UTF16ToString(value[:]))
 }
 
 // installedVersion is empty for a product that is not installed.

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"golang.org/x/sys/windows/registry"
 
@@ -18,6 +17,7 @@ import (
 	"warren/fleet/internal/winsys"
 	"warren/fleet/inventory"
 	"warren/internal/retry"
+	"warren/internal/safetext"
 )
 
 // sources are where a Windows machine gets software from.
@@ -285,15 +285,5 @@ func text(k registry.Key, name string) string {
 	if kind == registry.EXPAND_SZ {
 		value, _ = registry.ExpandString(value)
 	}
-	return strings.TrimSpace(printable(value))
-}
-
-// printable is one line of valid UTF-8.
-func printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return ' '
-		}
-		return r
-	}, s)
+	return strings.TrimSpace(safetext.WithoutControls(value))
 }

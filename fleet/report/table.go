@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/internal/safetext"
 )
 
 // table is a report before it is given a format.
@@ -154,13 +155,6 @@ func csvLine(cells []string) string {
 	return strings.Join(out, ",") + "\r\n"
 }
 
-func printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsGraphic(r) {
-			return r
-		}
-		return ' '
-	}, s)
-}
+func printable(s string) string { return safetext.Printable(s, ' ') }
 
 func (c cell) onPage() string { return cmp.Or(c.shown, c.value, "–") }

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"warren/internal/safetext"
 	"warren/mesh/identity"
 )
 
@@ -69,7 +70,7 @@ func synopsis(lines []string) (text string, ofFunction bool) {
 		}
 	}
 	if text = strings.Join(words, " "); len(text) > maxDescription {
-		text = strings.ToValidUTF8(text[:maxDescription-len("...")], "") + "..."
+		text = safetext.Cut(text, maxDescription-len("...")) + "..."
 	}
 	if !identity.ValidText(text, maxDescription) {
 		return "", false

@@ -5,7 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"unicode"
+
+	"warren/internal/safetext"
 )
 
 // complaintNumber marks a sample whose label is a failing check's name, a space and what
@@ -22,9 +23,9 @@ func AppendComplaints(reading []byte, complaints map[string]string) []byte {
 	samples, _ := Decode(reading) // it accepts what Encode writes
 	names := slices.Sorted(maps.Keys(complaints))
 	for _, name := range names[:min(len(names), MaxPerMetric, MaxSamples-len(samples))] {
-		label := name + " " + oneLine(complaints[name])
+		label := name + " " + safetext.Line(complaints[name])
 		if len(label) > MaxLabelLength {
-			label = strings.ToValidUTF8(label[:MaxLabelLength-len("...")], "") + "..."
+			label = safetext.Cut(label, MaxLabelLength-len("...")) + "..."
 		}
 		reading = binary.AppendUvarint(reading, complaintNumber<<numberShift|labelled|formInteger)
 		reading = append(binary.AppendUvarint(reading, uint64(len(label))), label...)
@@ -55,12 +56,8 @@ func Complaints(b []byte) map[string]string {
 		}
 		b = b[n:]
 		if name, line, ok := strings.Cut(label, " "); ok && head>>numberShift == complaintNumber {
-			complaints[name] = oneLine(line)
+			complaints[name] = safetext.Line(line)
 		}
 	}
 	return complaints
-}
-
-func oneLine(text string) string {
-	return strings.Join(strings.FieldsFunc(strings.ToValidUTF8(text, "?"), func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
 }

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"warren/fleet"
+	"warren/internal/safetext"
 )
 
 // The limits of one reading.
@@ -175,5 +176,5 @@ func LabelValue(thing string) string {
 		return thing
 	}
 	sum := fmt.Sprintf("~%08x", crc32.ChecksumIEEE([]byte(thing)))
-	return strings.ToValidUTF8(text[:min(len(text), MaxLabelLength-len(sum))], "") + sum
+	return safetext.Cut(text, MaxLabelLength-len(sum)) + sum
 }

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+
+	"warren/internal/safetext"
 )
 
 // Limits on the number and length of the lines that a Journal keeps.
@@ -60,7 +62,7 @@ type ring struct {
 func (r *ring) Write(line []byte) (int, error) {
 	text := string(line)
 	if len(text) > maxLineLength {
-		text = strings.ToValidUTF8(text[:maxLineLength], "") + "...\n"
+		text = safetext.Cut(text, maxLineLength) + "...\n"
 	}
 
 	r.mu.Lock()

@@ -1,8 +1,11 @@
 package fault
 
 import (
+	"fmt"
 	"strings"
-	"unicode"
+	"unicode/utf8"
+
+	"warren/internal/safetext"
 )
 
 // maxText bounds the printed text of an error, in runes, because part of it may come from a remote
@@ -33,22 +36,10 @@ func Format(err error) string {
 }
 
 func oneLine(s string) string {
-	var b strings.Builder
-	for n, r := range []rune(strings.TrimSpace(s)) {
-		switch {
-		case n == maxText:
-			b.WriteString("...")
-			return b.String()
-		case r == '\n':
-			b.WriteString("; ")
-		case r == '\r': // dropped
-		case r == '\t':
-			b.WriteByte(' ')
-		case unicode.IsPrint(r):
-			b.WriteRune(r)
-		default:
-			b.WriteRune(unicode.ReplacementChar)
-		}
+	s = strings.TrimSpace(s)
+	if utf8.RuneCountInString(s) > maxText {
+		s = fmt.Sprintf("%.*s...", maxText, s)
 	}
-	return b.String()
+	s = strings.NewReplacer("\n", "; ", "\r", "", "\t", " ").Replace(s)
+	return safetext.Printable(s, utf8.RuneError)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/safetext"
 	"warren/session"
 )
 
@@ -30,7 +31,7 @@ type channel interface {
 
 // endWith ends s, and sends the other side the reason, which may be empty.
 func endWith(ctx context.Context, s channel, reason string) {
-	s.End(ctx, []byte(endMark+truncateString(reason, session.MaxReason)))
+	s.End(ctx, []byte(endMark+safetext.Cut(reason, session.MaxReason)))
 }
 
 // endWithin is endWith with a time limit.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"warren/internal/safetext"
 	"warren/mesh/identity"
 	"warren/session"
 )
@@ -217,7 +218,7 @@ func (e Event) withOffer(o offer) Event {
 	e.Technician = o.technician
 	e.Verb = o.verb
 	e.OSUser = o.user
-	e.Reason = sanitiseText([]byte(o.reason))
+	e.Reason = safetext.Printable(o.reason, ' ')
 	return e
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/safetext"
 	"warren/mesh/identity"
 	"warren/session"
 )
@@ -115,7 +116,7 @@ func (b *Broker) acceptOffer(ctx context.Context, from identity.NodeID, o offer,
 
 	request := session.Request{
 		ID: o.session, Verb: o.verb, OSUser: o.user, Technician: technician.Name, TechnicianKey: o.technician, TechnicianNode: o.node,
-		From: technician.Address, Reason: sanitiseText([]byte(o.reason)), Payload: o.request, Rights: rights, Host: host,
+		From: technician.Address, Reason: safetext.Printable(o.reason, ' '), Payload: o.request, Rights: rights, Host: host,
 	}
 	if admitter, ok := kind.(session.Admitter); ok {
 		if err := admitter.Admit(request); err != nil {

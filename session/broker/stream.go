@@ -8,8 +8,8 @@ import (
 	"os"
 	"sync"
 	"time"
-	"unicode"
 
+	"warren/internal/safetext"
 	"warren/session"
 )
 
@@ -184,7 +184,7 @@ func (s *stream) endError() error {
 func parseEndMessage(text []byte) error {
 	if len(text) > len(endMark) && len(text) <= len(endMark)+session.MaxReason && string(text[:len(endMark)]) == endMark {
 		reason, unavailable := bytes.CutPrefix(text[len(endMark):], []byte(unavailableMark))
-		return &session.EndError{Reason: sanitiseText(reason), Unavailable: unavailable}
+		return &session.EndError{Reason: safetext.Printable(string(reason), ' '), Unavailable: unavailable}
 	}
 	return io.EOF
 }
@@ -196,18 +196,3 @@ func encodeEndReason(e *session.EndError) string {
 	}
 	return e.Reason
 }
-
-// sanitiseText replaces unprintable characters with spaces, so that untrusted text can neither
-// control a terminal nor reverse the direction of writing.
-func sanitiseText(b []byte) string {
-	out := make([]rune, 0, len(b))
-	for _, r := range string(b) {
-		if !unicode.IsPrint(r) {
-			r = ' '
-		}
-		out = append(out, r)
-	}
-	return string(out)
-}
-
-func truncateString(s string, n int) string { return s[:min(len(s), n)] }

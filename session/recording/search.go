@@ -3,9 +3,9 @@ package recording
 import (
 	"bytes"
 	"strings"
-	"unicode"
 
 	recordingv1 "warren/api/warren/recording/v1"
+	"warren/internal/safetext"
 	"warren/session"
 	"warren/session/vt"
 )
@@ -68,11 +68,6 @@ func (s *Search) searchLine(line []byte) {
 		line = lower
 	}
 	shown := line[max(0, at-margin):min(len(line), at+len(s.text)+margin)]
-	printable := strings.Map(func(r rune) rune {
-		if unicode.IsGraphic(r) {
-			return r
-		}
-		return -1
-	}, strings.ToValidUTF8(string(shown), ""))
+	printable := safetext.Printable(strings.ToValidUTF8(string(shown), ""), ' ')
 	s.matches = append(s.matches, &recordingv1.Match{Millis: s.millis, Line: strings.TrimSpace(printable)})
 }

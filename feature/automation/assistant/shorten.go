@@ -9,6 +9,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"warren/internal/safetext"
 )
 
 const (
@@ -107,7 +109,7 @@ func (p *part) findIn(value any, path string, replace func(any)) {
 	switch v := value.(type) {
 	case string:
 		if len(v) >= minCutText {
-			consider(strings.ToValidUTF8(v[:len(v)/2], ""))
+			consider(safetext.Cut(v, len(v)/2))
 		}
 	case []any:
 		if len(v) > 1 {

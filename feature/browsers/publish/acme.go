@@ -19,6 +19,7 @@ import (
 	"golang.org/x/crypto/acme"
 
 	"warren/feature/browsers/caa"
+	"warren/internal/safetext"
 	"warren/node/fault"
 )
 
@@ -93,7 +94,7 @@ func (s *site) register(ctx context.Context) (account caa.Account, terms string,
 	}
 	directory, err := client.Discover(ctx)
 	if err != nil {
-		return account, "", fault.New(fault.Unavailable, "no ACME directory can be read at %s: %.300s", s.Directory, oneLine(err.Error())).
+		return account, "", fault.New(fault.Unavailable, "no ACME directory can be read at %s: %.300s", s.Directory, safetext.Line(err.Error())).
 			Try("check --acme and this machine's connection; a private authority's root has to be among the system's")
 	}
 	if directory.ExternalAccountRequired {
@@ -194,7 +195,7 @@ func (s *site) explain(err error) error {
 	}
 	refusal, ok := errors.AsType[*acme.Error](err)
 	if !ok {
-		return fault.New(fault.Unavailable, "the request to the certificate authority failed: %.300s", oneLine(err.Error())).
+		return fault.New(fault.Unavailable, "the request to the certificate authority failed: %.300s", safetext.Line(err.Error())).
 			Try("check that this machine reaches %s", s.Directory)
 	}
 	hint := "repeat warren console publish with its flags"
@@ -206,9 +207,5 @@ func (s *site) explain(err error) error {
 	case "dns", "connection", "tls", "unauthorized", "malformed":
 		hint = "create the DNS records, run the ingress with --listen-tls 443, and open that port"
 	}
-	return fault.New(fault.Unavailable, "the certificate authority says: %.300s", oneLine(refusal.Detail)).Try("%s", hint)
-}
-
-func oneLine(text string) string {
-	return strings.Join(strings.Fields(strings.ToValidUTF8(text, "?")), " ")
+	return fault.New(fault.Unavailable, "the certificate authority says: %.300s", safetext.Line(refusal.Detail)).Try("%s", hint)
 }

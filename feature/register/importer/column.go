@@ -11,6 +11,7 @@ import (
 	"warren/feature/register/book"
 	"warren/feature/register/sheet"
 	"warren/feature/register/value"
+	"warren/internal/safetext"
 	"warren/mesh/identity"
 	"warren/node/fault"
 )
@@ -175,7 +176,7 @@ func headingText(text string) string {
 	if text = book.Clean(text); strings.ContainsAny(text, "\n\t") {
 		text = strings.Join(strings.Fields(text), " ")
 	}
-	return strings.TrimSpace(strings.ToValidUTF8(text[:min(len(text), maxKey)], ""))
+	return strings.TrimSpace(safetext.Cut(text, maxKey))
 }
 
 // reserveUnique returns text, with a number after it if text is in taken, and adds the result to
@@ -183,7 +184,7 @@ func headingText(text string) string {
 func reserveUnique(text string, taken map[string]bool) string {
 	candidate := text
 	for n := 2; taken[candidate]; n++ {
-		candidate = fmt.Sprintf("%s %d", strings.ToValidUTF8(text[:min(len(text), maxKey-5)], ""), n)
+		candidate = fmt.Sprintf("%s %d", safetext.Cut(text, maxKey-5), n)
 	}
 	taken[candidate] = true
 	return candidate

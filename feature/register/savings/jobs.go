@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"google.golang.org/protobuf/proto"
 
@@ -19,6 +18,7 @@ import (
 	"warren/feature/register/book"
 	"warren/feature/register/value"
 	"warren/fleet/job"
+	"warren/internal/safetext"
 	"warren/internal/shellword"
 )
 
@@ -238,12 +238,9 @@ func cutWord(summary string) (word, rest string) {
 // commandLine quotes words for this machine's shell. It returns "" if a word has a character that
 // cannot be printed.
 func commandLine(words []string) string {
-	quoted := make([]string, len(words))
-	for i, word := range words {
-		if strings.ContainsFunc(word, func(r rune) bool { return !unicode.IsPrint(r) }) {
-			return ""
-		}
-		quoted[i] = cmp.Or(shellword.Quote(word), `""`)
+	line := shellword.Quote(words...)
+	if safetext.Printable(line, ' ') != line {
+		return ""
 	}
-	return strings.Join(quoted, " ")
+	return line
 }

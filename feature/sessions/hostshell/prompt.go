@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"unicode"
+
+	"warren/internal/safetext"
 )
 
 // maxAnswer bounds what is typed at a prompt, in characters.
@@ -31,13 +33,11 @@ type prompter struct {
 
 // say prints text, which may be the host's, without its control characters.
 func (p prompter) say(text string) {
-	text = strings.Map(func(r rune) rune {
-		if r != '\n' && r != '\t' && !unicode.IsGraphic(r) {
-			return -1
-		}
-		return r
-	}, text)
-	_, _ = io.WriteString(p.out, strings.ReplaceAll(text, "\n", "\r\n")) // the next read fails too
+	lines := strings.Split(strings.ReplaceAll(text, "\r", ""), "\n")
+	for i, line := range lines {
+		lines[i] = safetext.Printable(line, ' ')
+	}
+	_, _ = io.WriteString(p.out, strings.Join(lines, "\r\n")) // the next read fails too
 }
 
 func (p prompter) ask(question string, echo bool) (string, error) {

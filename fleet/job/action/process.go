@@ -11,6 +11,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
+	"warren/internal/safetext"
 )
 
 // processSelector is an argument of the action process.kill: a pid, a name, or a pid that must have
@@ -166,11 +167,4 @@ func (m machine) killProcesses(ctx context.Context, c job.Call) error {
 }
 
 // maskUnprintable replaces unprintable characters in untrusted text with question marks.
-func maskUnprintable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if strconv.IsPrint(r) {
-			return r
-		}
-		return '?'
-	}, s)
-}
+func maskUnprintable(s string) string { return safetext.Printable(s, '?') }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/hex"
 	"slices"
-	"strings"
 
 	"connectrpc.com/connect/v2"
 	"google.golang.org/protobuf/proto"
@@ -13,6 +12,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
 	"warren/internal/rpc"
+	"warren/internal/safetext"
 	"warren/mesh/identity"
 )
 
@@ -145,10 +145,10 @@ func sanitiseResult(stored *jobv1.StoredResult, node identity.NodeID) (incoming,
 
 	r.Node = node.String()
 	r.Device = ""
-	r.Reason = truncateText(r.GetReason(), maxText)
-	r.Hint = truncateText(r.GetHint(), maxText)
-	r.Summary = truncateText(r.GetSummary(), maxText)
-	r.Alert = truncateText(r.GetAlert(), maxAlert)
+	r.Reason = safetext.Cut(r.GetReason(), maxText)
+	r.Hint = safetext.Cut(r.GetHint(), maxText)
+	r.Summary = safetext.Cut(r.GetSummary(), maxText)
+	r.Alert = safetext.Cut(r.GetAlert(), maxAlert)
 
 	r.StdoutSize = max(r.GetStdoutSize(), uint64(len(r.GetStdout())))
 	r.StderrSize = max(r.GetStderrSize(), uint64(len(r.GetStderr())))
@@ -200,8 +200,6 @@ func idOf(m *jobv1.Manifest) (id job.ID) {
 	copy(id[:], m.GetId())
 	return id
 }
-
-func truncateText(s string, limit int) string { return strings.ToValidUTF8(s[:min(len(s), limit)], "") }
 
 // clipOutput shortens output to maxOutput bytes by removing its middle.
 func clipOutput(output []byte) []byte {

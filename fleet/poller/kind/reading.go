@@ -5,12 +5,12 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/series"
 	"warren/fleet/source"
+	"warren/internal/safetext"
 )
 
 // maxText bounds a text from a device, in bytes. Controllers keep no more than this.
@@ -104,16 +104,7 @@ func (r *Reading) Found(format string, args ...any) {
 // Text makes a device's text safe to show: valid UTF-8 on one line, without control characters. A
 // text that is too long is cut, and ends in an ellipsis.
 func Text(s string) string {
-	s = strings.TrimSpace(strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return ' '
-		}
-		return r
-	}, s))
-	if len(s) > maxText {
-		return strings.ToValidUTF8(s[:maxText-len("…")], "") + "…"
-	}
-	return s
+	return safetext.Shorten(strings.TrimSpace(safetext.Printable(s, ' ')), maxText)
 }
 
 // Redact hides each line of a secret in s. A line under 8 bytes is hidden only where it stands as a

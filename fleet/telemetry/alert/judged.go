@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"strings"
 	"time"
-	"unicode"
 
 	"warren/fleet"
+	"warren/internal/safetext"
 )
 
 // This file keeps the state of the alerts that the node judges; see fleet.JudgedAlert.
@@ -115,9 +114,9 @@ func (s *state) watchJudged(m *mesh, set *ruleSet, group string, listed map[stri
 // judgedAnnotations makes one short line of the alert's quote.
 func judgedAnnotations(a fleet.JudgedAlert) map[string]string {
 	annotations := map[string]string{"summary": a.Summary, "action": a.Action}
-	words := strings.FieldsFunc(a.Quote, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
-	if len(words) == 0 {
+	quote := safetext.Line(a.Quote)
+	if quote == "" {
 		return annotations
 	}
-	return quoting(annotations, fmt.Sprintf("%.300s", strings.Join(words, " ")))
+	return quoting(annotations, fmt.Sprintf("%.300s", quote))
 }

@@ -8,6 +8,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/internal/safetext"
 )
 
 // language is the language of a receiver's messages. The zero value is English.
@@ -42,7 +43,7 @@ func (l language) word(english string) string {
 func (l language) notice(a *fleetv1.Alert) *notice {
 	n := newNotice(a)
 	if names := operationNames(a, l); names != "" {
-		n.Annotations["operations"] = clip(names, maxPairs/2)
+		n.Annotations["operations"] = safetext.Shorten(names, maxPairs/2)
 	}
 	if l == german && a.GetRow() != "" {
 		n.Annotations["summary"], n.Annotations["action"] = germanDeadline(a)
@@ -86,7 +87,7 @@ func (l language) notice(a *fleetv1.Alert) *notice {
 			summary += " (Schwellenwert " + threshold + ")"
 		}
 	}
-	n.Annotations["summary"], n.Annotations["action"] = clip(summary, maxPairs/2), words[1]
+	n.Annotations["summary"], n.Annotations["action"] = safetext.Shorten(summary, maxPairs/2), words[1]
 	return n
 }
 

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
 
 	"golang.org/x/sync/errgroup"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
+	"warren/internal/safetext"
 	"warren/mesh/identity"
 )
 
@@ -140,13 +140,13 @@ func bounded(own, standard map[string]string) map[string]string {
 	out := map[string]string{}
 	room := maxPairs
 	for _, k := range slices.Sorted(maps.Keys(own)) {
-		if v := clip(own[k], maxPairs/2); len(k)+len(v) <= room {
+		if v := safetext.Shorten(own[k], maxPairs/2); len(k)+len(v) <= room {
 			out[k], room = v, room-len(k)-len(v)
 		}
 	}
 	for k, v := range standard {
 		if v != "" {
-			out[k] = clip(v, maxPairs/2)
+			out[k] = safetext.Shorten(v, maxPairs/2)
 		}
 	}
 	return out
@@ -199,7 +199,7 @@ func (m *message) subject() string {
 		for _, a := range m.alerts {
 			names = append(names, a.Labels["alertname"])
 		}
-		what = fmt.Sprintf(m.language.word("%d alerts (%s)"), len(m.alerts), clip(strings.Join(slices.Compact(names), ", "), 80))
+		what = fmt.Sprintf(m.language.word("%d alerts (%s)"), len(m.alerts), safetext.Shorten(strings.Join(slices.Compact(names), ", "), 80))
 	}
 	status := strings.ToUpper(m.language.word(cmp.Or(m.alerts[0].Reason, m.status())))
 	customers := m.subjectCustomers()
@@ -263,17 +263,8 @@ func (n *notice) text(zone *time.Location, l language, customers customerNames) 
 	return b.String()
 }
 
-func clip(s string, limit int) string {
-	if len(s) > limit {
-		s = s[:limit] + "…"
-	}
-	return strings.ToValidUTF8(s, "")
-}
-
 // oneLine keeps what a device or a server wrote from passing for lines of ours.
-func oneLine(s string, limit int) string {
-	return strings.Join(strings.FieldsFunc(clip(s, limit), func(r rune) bool { return r == ' ' || !unicode.IsGraphic(r) }), " ")
-}
+func oneLine(s string, limit int) string { return safetext.Line(safetext.Shorten(s, limit)) }
 
 func digest(parts ...string) string {
 	sum := sha256.Sum256([]byte(strings.Join(parts, "\x00")))

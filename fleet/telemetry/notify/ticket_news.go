@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	deskv1 "warren/api/warren/desk/v1"
+	"warren/internal/safetext"
 	"warren/mesh/identity"
 )
 
@@ -142,7 +143,7 @@ func (m *message) ticketText(limit int) string {
 		quote.WriteString("> " + oneLine(written, limit) + "\n")
 	}
 	if quote.Len() > 0 {
-		b.WriteString("\n" + clip(quote.String(), max(limit-b.Len(), 0)))
+		b.WriteString("\n" + safetext.Shorten(quote.String(), max(limit-b.Len(), 0)))
 	}
 	return b.String()
 }

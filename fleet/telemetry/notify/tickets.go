@@ -17,6 +17,7 @@ import (
 	deskv1 "warren/api/warren/desk/v1"
 	"warren/fleet/report"
 	"warren/internal/rpc"
+	"warren/internal/safetext"
 )
 
 const (
@@ -46,7 +47,7 @@ func (d desk) send(ctx context.Context, m *message) error {
 		title := oneLine(cmp.Or(a.Annotations["summary"], a.Labels["alertname"]), maxTicketTitle)
 		e := &deskv1.TicketEvent{
 			Kind: "alerted", Time: a.Start.UnixMilli(), Alert: a.ID, Customer: a.Labels["customer"],
-			Title: cut(title, maxTicketTitle), Text: cut(a.Annotations["action"], maxTicketText), Severity: a.Labels["severity"],
+			Title: safetext.Cut(title, maxTicketTitle), Text: safetext.Cut(a.Annotations["action"], maxTicketText), Severity: a.Labels["severity"],
 		}
 		// An alert of several machines does not list them, since the ticket's readers may not read them all.
 		if len(a.Nodes) == 1 {
@@ -63,8 +64,6 @@ func (d desk) send(ctx context.Context, m *message) error {
 	}
 	return nil
 }
-
-func cut(text string, most int) string { return strings.ToValidUTF8(text[:min(len(text), most)], "") }
 
 // ticketHook is a webhook that gets tickets in place of alerts.
 type ticketHook struct {

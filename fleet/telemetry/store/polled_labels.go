@@ -4,14 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/prometheus/prometheus/model/labels"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/fleet/series"
 	report "warren/fleet/source"
+	"warren/internal/safetext"
 )
 
 // polledLabels returns the labels under which a series from a poller is stored for the device
@@ -24,7 +23,7 @@ func polledLabels(b *labels.ScratchBuilder, s *agentlessv1.Series, id, device st
 	case "", "ALERTS", "ALERTS_FOR_STATE", ledgerName, series.Up, series.Unpolled, series.Silent, series.Time, series.ClockOffset:
 		return none, errors.New("its name is empty or reserved")
 	}
-	if strings.HasPrefix(name, "warren:") || !printable(name) {
+	if strings.HasPrefix(name, "warren:") || hasControls(name) {
 		return none, errors.New("its name is reserved or not printable")
 	}
 	if len(pairs)%2 != 0 || len(pairs) > 2*report.MaxLabels {
@@ -42,7 +41,7 @@ func polledLabels(b *labels.ScratchBuilder, s *agentlessv1.Series, id, device st
 		switch {
 		case text == "", label == deviceLabel && text == device:
 			continue
-		case label == "", !printable(label), !printable(text):
+		case label == "", hasControls(label), hasControls(text):
 			return none, errors.New("a label is not printable")
 		case strings.HasPrefix(label, "__"), fromRoster(label) && (builtIn || label != deviceLabel),
 			// With these, two series would be one alert, and a default rule would fail.
@@ -62,6 +61,5 @@ func polledLabels(b *labels.ScratchBuilder, s *agentlessv1.Series, id, device st
 	return l, nil
 }
 
-func printable(text string) bool {
-	return utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl)
-}
+// hasControls reports whether a text has a control character, or is not UTF-8.
+func hasControls(text string) bool { return safetext.WithoutControls(text) != text }

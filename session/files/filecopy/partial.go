@@ -8,11 +8,11 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"strings"
 	"time"
 
 	"warren/internal/disk"
 	"warren/internal/retry"
+	"warren/internal/safetext"
 )
 
 const (
@@ -39,7 +39,7 @@ type partialFile struct {
 // hiddenName returns a name that is unique to key, and short enough for any file system.
 func hiddenName(name, key string) string {
 	h := sha256.Sum256([]byte(key))
-	return "." + strings.ToValidUTF8(name[:min(len(name), 64)], "") + "." + hex.EncodeToString(h[:6]) + partialSuffix
+	return "." + safetext.Cut(name, 64) + "." + hex.EncodeToString(h[:6]) + partialSuffix
 }
 
 // createPartial creates the partial file for the name final, and replaces a stale one.

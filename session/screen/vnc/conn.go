@@ -7,10 +7,9 @@ import (
 	"image"
 	"io"
 	"net"
-	"strings"
 	"time"
-	"unicode"
 
+	"warren/internal/safetext"
 	"warren/session/screen"
 	"warren/session/screen/words"
 )
@@ -100,7 +99,7 @@ func (c *conn) skip(n int) {
 	}
 }
 
-// readString reads a length-prefixed string, and drops its unprintable characters.
+// readString reads a length-prefixed string, as one printable line.
 func (c *conn) readString() string {
 	n := c.readUint32()
 	if n > maxString {
@@ -108,12 +107,7 @@ func (c *conn) readString() string {
 		return ""
 	}
 
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return -1
-	}, string(c.readBytes(int(n))))
+	return safetext.Line(string(c.readBytes(int(n))))
 }
 
 // send writes one message of fixed-size values and slices of them.

@@ -2,7 +2,8 @@ package words
 
 import (
 	"fmt"
-	"strings"
+
+	"warren/internal/safetext"
 )
 
 // Code identifies a translatable message that a desktop session shows to the technician. The
@@ -146,7 +147,7 @@ const maxArg = 200
 func (c Code) Say(args ...string) Sentence {
 	for i, a := range args {
 		if len(a) > maxArg {
-			args[i] = strings.ToValidUTF8(a[:maxArg], "")
+			args[i] = safetext.Cut(a, maxArg)
 		}
 	}
 	return Sentence{c, args}

@@ -11,6 +11,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/fleet/series"
+	"warren/internal/safetext"
 )
 
 // Review goes through the attempts that are new in a log, the oldest first.
@@ -107,8 +108,8 @@ func (r *Review) beginHour() {
 
 // Add takes the next message of an attempt.
 func (r *Review) Add(a Attempt) {
-	a.User = printable(a.User)
-	a.Method = printable(a.Method)
+	a.User = copyName(a.User)
+	a.Method = copyName(a.Method)
 	if a.Time.After(r.now) || a.Time.Unix() < 0 { // JSON cannot hold every time
 		a.Time = r.now
 	}
@@ -135,10 +136,9 @@ func (r *Review) addMerged(a Attempt) {
 	}
 }
 
-// printable returns a short copy of a text, which keeps no line of the log alive.
-func printable(text string) string {
-	text = strings.ToValidUTF8(text[:min(len(text), maxName)], "?")
-	return strings.Clone(strings.Join(strings.Fields(text), " "))
+// copyName returns a short, printable copy of a name, which keeps no line of the log alive.
+func copyName(name string) string {
+	return strings.Clone(safetext.Line(strings.ToValidUTF8(name[:min(len(name), maxName)], "?")))
 }
 
 func (r *Review) addFailure(a Attempt) {
