@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -16,6 +15,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/internal/rpc"
+	"warren/internal/textfile"
 	"warren/node/enrol"
 	"warren/node/fault"
 	"warren/node/platform"
@@ -122,15 +122,8 @@ func (a *app) snapshot(cmd *cobra.Command) (part []byte, stale bool, err error) 
 // finger would lock the file for good.
 func (a *app) passphrase(file string, twice bool) (string, error) {
 	if file != "" {
-		text, err := readSmall(file)
-		if err != nil {
-			return "", err
-		}
-		line, _, _ := strings.Cut(strings.TrimPrefix(string(text), "\ufeff"), "\n")
-		if line = strings.TrimSuffix(line, "\r"); line == "" {
-			return "", fault.New(fault.Invalid, "%s has no passphrase in its first line", file).Try("write one there")
-		}
-		return line, nil
+		text, _, err := readPassphrase(file, twice)
+		return text, err
 	}
 	if !a.interactive() {
 		return "", fault.New(fault.Invalid, "this needs a passphrase, and there is no terminal to ask on").Try("--passphrase-file FILE")
@@ -152,6 +145,28 @@ func (a *app) passphrase(file string, twice bool) (string, error) {
 		}
 	}
 	return text, nil
+}
+
+// readPassphrase returns the first line of a file, as text and as the bytes that the file has. Only
+// a new passphrase has to be text, since a stored key or backup may be sealed with any bytes.
+func readPassphrase(file string, isNew bool) (text, undecoded string, err error) {
+	content, err := readSmall(file)
+	if err == nil && isNew {
+		_, err = decodeFile(file, content)
+	}
+	if err != nil {
+		return "", "", err
+	}
+
+	if text = firstLineOf(textfile.ByMark(content)); text == "" {
+		return "", "", fault.New(fault.Invalid, "%s has no passphrase in its first line", file).Try("write one there")
+	}
+	return text, firstLineOf(content), nil
+}
+
+func firstLineOf(content []byte) string {
+	line, _, _ := strings.Cut(string(content), "\n")
+	return strings.TrimSuffix(line, "\r")
 }
 
 // unseen reads a line that the terminal does not show. Whatever signal ends this
@@ -195,18 +210,6 @@ func readSmall(path string) ([]byte, error) {
 		return nil, fault.New(fault.Invalid, "%s is too large for a key or passphrase", path).Try("another file")
 	}
 	return text, nil
-}
-
-// unread says why a file that a person named cannot be had.
-func unread(file string, err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return fault.New(fault.NotFound, "there is no file %s", file).Try("its full path")
-	}
-	var path *fs.PathError
-	if errors.As(err, &path) { // its text has the name again
-		err = path.Err
-	}
-	return fault.New(fault.Invalid, "cannot read %s: %w", file, err).Try("another file")
 }
 
 func newRestore(a *app) *cobra.Command {
@@ -329,6 +332,7 @@ func (a *app) openBackup(file, passphrase, identity, recoveryFile string) (*reco
 		if keys.Identities, err = readSmall(identity); err != nil {
 			return nil, err
 		}
+		keys.Identities = textfile.ByMark(keys.Identities)
 	case !bytes.HasPrefix(raw, []byte("age-encryption.org/")):
 		return nil, fault.New(fault.Invalid, "%s is not a warren backup", file).Try("a file that warren backup wrote")
 	case !recovery.NeedsPassphrase(raw) && recoveryFile != "":
@@ -337,8 +341,12 @@ func (a *app) openBackup(file, passphrase, identity, recoveryFile string) (*reco
 		}
 	case !recovery.NeedsPassphrase(raw):
 		return nil, fault.New(fault.Invalid, "this backup was made for an age recipient").Try("--identity FILE, or --recovery-key FILE for one from a store")
+	case passphrase != "":
+		if keys.Passphrase, keys.Undecoded, err = readPassphrase(passphrase, false); err != nil {
+			return nil, err
+		}
 	default:
-		if keys.Passphrase, err = a.passphrase(passphrase, false); err != nil {
+		if keys.Passphrase, err = a.passphrase("", false); err != nil {
 			return nil, err
 		}
 	}

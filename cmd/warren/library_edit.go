@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,18 +21,11 @@ const takeOverUsage = "as an admin, replace somebody else's script and become it
 
 // scriptFile reads a file for the library, or standard input for "-", which has no name.
 func (a *app) scriptFile(path string) (name string, content []byte, err error) {
-	in := a.in
 	if path != "-" {
-		if in, err = os.Open(path); err != nil {
-			return "", nil, unread(path, err)
-		}
-		defer in.Close()
 		name = printable(filepath.Base(path))
 	}
-	if content, err = io.ReadAll(io.LimitReader(in, client.MaxScriptFile+1)); err != nil {
-		return "", nil, unread(path, err)
-	}
-	return name, content, nil
+	content, err = a.readInput(path, client.MaxScriptFile)
+	return name, content, err
 }
 
 func (a *app) putScript(ctx context.Context, c *client.Local, req *jobv1.PutScriptRequest) error {

@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"io"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -221,21 +219,12 @@ func (a *app) policyResult(file, word string, r *warrenv1.ApplyPolicyResponse, a
 const maxPolicy = 896 << 10
 
 func readPolicy(a *app, file string) ([]byte, error) {
-	var r io.Reader = a.in
-	if file != "-" {
-		f, err := os.Open(file)
-		if err != nil {
-			return nil, unread(file, err)
-		}
-		defer f.Close()
-		r = f
-	}
-	text, err := io.ReadAll(io.LimitReader(r, maxPolicy+1))
+	content, err := a.readInput(file, maxPolicy)
 	if err != nil {
-		return nil, unread(file, err)
+		return nil, err
 	}
-	if len(text) > maxPolicy {
+	if len(content) > maxPolicy {
 		return nil, fault.New(fault.Invalid, "policy file %s is larger than %s", file, size(maxPolicy)).Try("groups and tags instead of names")
 	}
-	return client.PolicyText(text), nil
+	return decodeFile(file, content)
 }

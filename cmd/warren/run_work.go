@@ -2,10 +2,7 @@ package main
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +13,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/internal/shellword"
+	"warren/internal/textfile"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -103,30 +101,28 @@ func checkSecretNames(names []string) error {
 
 // readScript reads a file, or standard input for "-".
 func (a *app) readScript(path string) (*jobv1.Script, error) {
-	script := &jobv1.Script{}
-	in := a.in
-	if path != "-" {
-		f, err := os.Open(path)
-		if errors.Is(err, fs.ErrNotExist) && !strings.ContainsAny(path, `./\`) {
-			return nil, fault.Of(unread(path, err)).Try("its full path, or --library %s for a script of the library", shellword.Quote(path))
-		}
-		if err != nil {
-			return nil, unread(path, err)
-		}
-		defer f.Close()
-		script.Name = printable(filepath.Base(path))
-		in = f
-	}
-	var err error
-	switch script.Text, err = io.ReadAll(io.LimitReader(in, client.MaxWork+1)); {
+	content, err := a.readInput(path, client.MaxWork)
+	// A script may hold an archive, or be in a code page of Windows, so it is signed as it is. Machines
+	// have to read it as its byte order mark says.
+	isMisread := !bytes.Equal(textfile.DecodeStored(content), bytes.TrimLeft(textfile.ByMark(content), "\ufeff"))
+	switch {
+	case fault.KindOf(err) == fault.NotFound && !strings.ContainsAny(path, `./\`):
+		return nil, fault.Of(err).Try("its full path, or --library %s for a script of the library", shellword.Quote(path))
 	case err != nil:
-		return nil, unread(path, err)
-	case len(script.GetText()) == 0:
+		return nil, err
+	case len(content) == 0:
 		return nil, fault.New(fault.Invalid, "the script is empty").Try("another file")
-	case bytes.HasPrefix(script.GetText(), []byte("\x7fELF")):
+	case bytes.HasPrefix(content, []byte("\x7fELF")):
 		return nil, fault.New(fault.Invalid, "%s is a compiled program, not a script", path).Try("warren cp, then run it from there")
-	case len(script.GetText()) > client.MaxWork:
+	case len(content) > client.MaxWork:
 		return nil, fault.New(fault.Invalid, "a script may have at most %d KiB", client.MaxWork>>10).Try("warren cp, then run it from there")
+	case isMisread:
+		return nil, fault.New(fault.Invalid, "%s is not UTF-8 text", path).Try("save the file as UTF-8")
+	}
+
+	script := &jobv1.Script{Text: content}
+	if path != "-" {
+		script.Name = printable(filepath.Base(path))
 	}
 	return script, nil
 }

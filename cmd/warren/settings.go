@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -396,28 +394,6 @@ func (s settingsFile) newReset() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "show what would happen, change nothing")
 	return cmd
-}
-
-// readSettings returns the text of a file, or of standard input for "-", in UTF-8.
-func (a *app) readSettings(file string) ([]byte, error) {
-	var r io.Reader = a.in
-	if file != "-" {
-		f, err := os.Open(file)
-		if err != nil {
-			return nil, unread(file, err)
-		}
-		defer f.Close()
-		r = f
-	}
-	raw, err := io.ReadAll(io.LimitReader(r, 2*maxSettings+4)) // one character too many, in UTF-16
-	if err != nil {
-		return nil, unread(file, err)
-	}
-	text := client.PolicyText(raw)
-	if len(text) > maxSettings {
-		return nil, fault.New(fault.Invalid, "%s is larger than %d KiB", file, maxSettings>>10).Try("a shorter file")
-	}
-	return text, nil
 }
 
 // inFile puts the file's name before what is wrong in it.

@@ -228,7 +228,6 @@ func parseSize(text string) (int64, error) {
 // of AWS's console.
 func parseAccessKey(text string) ([]byte, error) {
 	var parts []string
-	text = strings.TrimPrefix(text, "\ufeff")
 	for _, name := range []string{"aws_access_key_id", "aws_secret_access_key"} {
 		for _, match := range regexp.MustCompile(`(?i)\b`+name+`\s*=\s*["']?([^\s"']+)`).FindAllStringSubmatch(text, -1) {
 			parts = append(parts, match[1])

@@ -7,7 +7,7 @@ import (
 
 func TestAnAccessKeyIsReadAsPeopleSaveIt(t *testing.T) {
 	for _, text := range []string{
-		"AKIA1\nse/cr+et", "\ufeffAKIA1\r\nse/cr+et\r\n", "AKIA1:se/cr+et", "\ufeffAccess key ID,Secret access key\r\nAKIA1,se/cr+et\r\n",
+		"AKIA1\nse/cr+et", "AKIA1\r\nse/cr+et\r\n", "AKIA1:se/cr+et", "Access key ID,Secret access key\r\nAKIA1,se/cr+et\r\n",
 		"[default]\naws_secret_access_key = se/cr+et\naws_access_key_id=AKIA1\nregion = eu-west-1\n",
 		"export AWS_ACCESS_KEY_ID='AKIA1'\nexport AWS_SECRET_ACCESS_KEY=\"se/cr+et\"\n",
 	} {

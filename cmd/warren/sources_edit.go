@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -110,9 +109,6 @@ func (s *sourceFlags) applyOptions(a *app, source *agentlessv1.Source) (err erro
 			text, unread := a.readSettings(value)
 			value = string(text)
 			err = cmp.Or(err, unread)
-			if !utf8.ValidString(value) {
-				err = fault.New(fault.Invalid, "the file of --%s is not text", flag.Name).Try("a file in UTF-8, such as PEM")
-			}
 		}
 		source.Options[flag.Name] = value
 	})

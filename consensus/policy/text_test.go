@@ -1,47 +1,11 @@
 package policy_test
 
 import (
-	"bytes"
-	"encoding/binary"
 	"strings"
 	"testing"
-	"unicode/utf16"
 
 	"warren/consensus/policy"
 )
-
-// Editors on Windows save the same text in four other ways.
-func TestTextOfFiles(t *testing.T) {
-	want := "{\r\n  // für Anna 🐇\r\n  \"grants\": []\r\n}\r\n"
-	encoded := func(order binary.AppendByteOrder, mark string) []byte {
-		out := []byte(mark)
-		for _, unit := range utf16.Encode([]rune(want)) {
-			out = order.AppendUint16(out, unit)
-		}
-		return out
-	}
-	for name, file := range map[string][]byte{
-		"UTF-8":                   []byte(want),
-		"UTF-8 with a mark":       []byte("\xef\xbb\xbf" + want),
-		"UTF-16LE with a mark":    encoded(binary.LittleEndian, "\xff\xfe"),
-		"UTF-16BE with a mark":    encoded(binary.BigEndian, "\xfe\xff"),
-		"UTF-16LE without a mark": encoded(binary.LittleEndian, ""),
-		"UTF-16BE without a mark": encoded(binary.BigEndian, ""),
-	} {
-		text := policy.Text(bytes.Clone(file))
-		if string(text) != want {
-			t.Errorf("%s: got %q", name, text)
-		}
-		if _, err := policy.Parse(text); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-	for _, file := range []string{"", "{", "\xff", "\xff\xfe{", "\xff\xfe", "{\"f\xfcr\": 1}"} {
-		if got := string(policy.Text([]byte(file))); got != file && file != "\xff\xfe" || file == "\xff\xfe" && got != "" {
-			t.Errorf("%q reads as %q", file, got)
-		}
-	}
-}
 
 // A Windows account is written with two backslashes; who writes one is told so,
 // whatever letter stands behind it.

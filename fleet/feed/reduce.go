@@ -15,8 +15,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/fleet/internal/textfile"
 	"warren/internal/nesting"
+	"warren/internal/textfile"
 )
 
 // The limits of what is read, in bytes.
@@ -70,6 +70,8 @@ func Reduce(ctx context.Context, source Source) ([]*fleetv1.FeedPart, error) {
 	switch {
 	case len(text) == 0:
 		err = errors.New("it is empty")
+	case bytes.IndexByte(text, 0) >= 0:
+		err = errors.New("it is neither a zip nor UTF-8 text; download it again, or save it as UTF-8")
 	case text[0] == '<':
 		part, err = reduceCVRF(text, source.Now)
 	case text[0] == '{':
@@ -104,7 +106,7 @@ func readText(source Source, gzipped bool) (_ []byte, err error) {
 	case len(text) > MaxText:
 		return nil, tooLarge
 	}
-	return bytes.TrimSpace(textfile.WithoutMark(text)), nil
+	return bytes.TrimSpace(textfile.ByMark(text)), nil
 }
 
 // describeDamage words a decoder's error. An unexpected EOF is not passed on, because it would be

@@ -113,6 +113,12 @@ func TestTextFeedsWorkAsPeopleSaveThem(t *testing.T) {
 			digests = append(digests, parts[0].GetHeader().GetDigest())
 			equal(t, "the index of "+text[:20], digests[len(digests)-1], digests[0])
 		}
+
+		unmarked := asUTF16(text)[2:]
+		_, err := Reduce(t.Context(), Source{ReaderAt: bytes.NewReader(unmarked), Size: int64(len(unmarked)), Now: c.now})
+		if err == nil || !strings.Contains(err.Error(), "save it as UTF-8") {
+			t.Errorf("%.20q in UTF-16 without a mark: %v", text, err)
+		}
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/fleet/internal/textfile"
 )
 
 // Language is the language that a script is written in.
@@ -23,7 +22,7 @@ const (
 
 // LanguageOf detects a script's language from its first line, or else from its file name.
 func LanguageOf(s *jobv1.Script) Language {
-	text := textfile.Plain(s.GetText())
+	text := ScriptText(s.GetText())
 	line, _, _ := bytes.Cut(text, []byte("\n"))
 	firstLine := strings.ToLower(strings.TrimSpace(string(line)))
 

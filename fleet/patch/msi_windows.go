@@ -15,11 +15,11 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"warren/fleet/internal/textfile"
 	"warren/fleet/internal/winpkg"
 	"warren/fleet/internal/winsys"
 	"warren/internal/disk"
 	"warren/internal/safetext"
+	"warren/internal/textfile"
 )
 
 // logLines is how much of Windows Installer's log a failure shows.
@@ -161,11 +161,11 @@ func (s *setup) msiexec(ctx context.Context, order, properties string) error {
 	code, err := s.transact(ctx, path, order+` /qn /norestart /liwe "`+log+`" REBOOT=ReallySuppress`+properties)
 	if err = s.judge(path, code, err); err != nil {
 		data, _ := os.ReadFile(log) // it may have failed before it wrote one
-		lines := slices.DeleteFunc(strings.Split(string(textfile.Plain(data)), "\n"), func(line string) bool {
+		lines := slices.DeleteFunc(strings.Split(string(textfile.ByMark(data)), "\n"), func(line string) bool {
 			return strings.TrimSpace(line) == "" || strings.HasPrefix(line, "Property(")
 		})
 		for _, line := range lines[max(0, len(lines)-logLines):] {
-			s.say("%.500s", safetext.WithoutControls(line))
+			s.say("%.500s", safetext.Line(line))
 		}
 	}
 	return err

@@ -69,7 +69,7 @@ func TestAHeaderIsReadHoweverItWasSaved(t *testing.T) {
 	for how, file := range map[string][]byte{
 		"plain": []byte(sample), "Notepad": []byte("\ufeff" + crlf), "CR": []byte(strings.ReplaceAll(sample, "\n", "\r")),
 		"mixed":    []byte(strings.Replace(crlf, "\r\n", "\n", 3)),
-		"UTF-16LE": inUTF16("\ufeff"+crlf, binary.LittleEndian), "UTF-16BE": inUTF16("\ufeff"+sample, binary.BigEndian), "no mark": inUTF16(sample, binary.LittleEndian),
+		"UTF-16LE": inUTF16("\ufeff"+crlf, binary.LittleEndian), "UTF-16BE": inUTF16("\ufeff"+sample, binary.BigEndian),
 	} {
 		if got, err := read("Greet.SH", file); err != nil || !proto.Equal(got, want) {
 			t.Errorf("%s: %v, %v", how, got, err)
@@ -81,13 +81,21 @@ func TestAHeaderIsReadHoweverItWasSaved(t *testing.T) {
 	}
 }
 
+func TestASignedScriptWithoutAMarkKeepsItsHeader(t *testing.T) {
+	signed := &jobv1.Script{Name: "greet.sh", Text: inUTF16(sample, binary.LittleEndian)}
+	if s := declaredBy(&jobv1.Work{What: &jobv1.Work_Script{Script: signed}}); len(s.GetParameters()) == 0 {
+		t.Errorf("the script declares %v", s)
+	}
+}
+
 func TestMistakesNameTheirLine(t *testing.T) {
 	header := func(lines ...string) string {
 		return "#!/bin/sh\n# --- warren\n# " + strings.Join(lines, "\n# ") + "\n# ---\ntrue\n"
 	}
 	for text, want := range map[string]string{
 		" \n":                           "is empty",
-		"\x7fELF\x00\x00\x00":           "not text",
+		"\x7fELF\x00\x00\x00":           "not UTF-8 text",
+		"t\x00r\x00u\x00e\x00":          "save the file as UTF-8",
 		"true\necho caf\xe9\n":          "line 2 is not UTF-8",
 		"true\nrm x\r# harmless\n":      "line 2 has the control character U+000D",
 		"echo \u202e":                   "line 1 has the control character U+202E",

@@ -1,15 +1,14 @@
 package script
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"path"
 	"strings"
 	"unicode/utf8"
 
-	"warren/fleet/internal/textfile"
 	"warren/fleet/job"
+	"warren/internal/textfile"
 	"warren/mesh/identity"
 )
 
@@ -25,22 +24,30 @@ const (
 // ErrTooLarge is the error of a script beyond MaxText.
 var ErrTooLarge = fmt.Errorf("a script of the library may have at most %d KiB", MaxText>>10)
 
-var errNoText = errors.New("the file is not text")
-
-// Decode turns a file as any editor saves it into UTF-8 with LF line ends.
+// Decode turns a file that is handed in into UTF-8 with LF line ends.
 func Decode(file []byte) (string, error) {
 	if len(file) > MaxFile {
 		return "", ErrTooLarge
 	}
-	if len(file)%2 == 1 && bytes.IndexByte(file, 0) >= 0 { // UTF-16 would lose its last byte
-		return "", errNoText
+	text, err := textfile.Decode(file)
+	if err != nil {
+		return "", err
 	}
-	text := string(textfile.Plain(file))
-	lines := strings.Split(text, "\n")
+	return decodeSigned(text)
+}
+
+// decodeSigned is Decode for the script of a job.
+func decodeSigned(script []byte) (string, error) {
+	script, err := textfile.Decode(job.ScriptText(script))
+	if err != nil {
+		return "", err
+	}
+
+	lines := strings.Split(string(script), "\n")
 	for i, line := range lines {
 		lines[i] = strings.TrimRight(line, "\r")
 	}
-	text = strings.Join(lines, "\n")
+	text := strings.Join(lines, "\n")
 	return text, checkText(text)
 }
 
@@ -50,13 +57,8 @@ func checkText(text string) error {
 		return errors.New("the script is empty")
 	case len(text) > MaxText:
 		return ErrTooLarge
-	case strings.ContainsRune(text, 0):
-		return errNoText
 	}
 	for i, line := range strings.Split(text, "\n") {
-		if !utf8.ValidString(line) {
-			return fmt.Errorf("line %d is not UTF-8: save the file as UTF-8", i+1)
-		}
 		if at := strings.IndexFunc(line, conceals); at >= 0 {
 			r, _ := utf8.DecodeRuneInString(line[at:])
 			return fmt.Errorf("line %d has the control character %U, which can hide code from its readers: write it as an escape", i+1, r)

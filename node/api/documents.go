@@ -6,8 +6,8 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/consensus/document"
-	"warren/consensus/policy"
 	"warren/internal/rpc"
+	"warren/internal/textfile"
 	"warren/node/client"
 	"warren/node/controller"
 	"warren/node/fault"
@@ -56,7 +56,10 @@ func (s documentService) History(ctx context.Context, req *fleetv1.DocumentHisto
 // Put implements DocumentService.
 func (s documentService) Put(ctx context.Context, req *fleetv1.PutDocumentRequest) (*fleetv1.PutDocumentResponse, error) {
 	m := memberOf(ctx)
-	text := policy.Text(req.GetBody())
+	text, err := textfile.Decode(req.GetBody())
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "%w", err)
+	}
 	if kind, ok := s.features.DocumentKind(req.GetKind()); ok {
 		return kind.Put(ctx, text, req.IfRevision, req.GetDryRun())
 	}

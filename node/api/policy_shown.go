@@ -7,6 +7,7 @@ import (
 
 	"warren/consensus/policy"
 	"warren/consensus/trust"
+	"warren/internal/textfile"
 	"warren/node/fault"
 	"warren/node/view"
 )
@@ -59,8 +60,9 @@ func (s shownPolicy) grantText(i int) string {
 // and so would end the separation between them, it adds the current customers to text and p, and
 // sets customersAdded.
 func (s shownPolicy) parseReplacement(file []byte) (text []byte, p *policy.Policy, customersAdded bool, err error) {
-	text = policy.Text(file)
-	p, err = policy.Parse(text)
+	if text, err = textfile.Decode(file); err == nil {
+		p, err = policy.Parse(text)
+	}
 	// HasBoundaries reports whether a policy declares customers.
 	customersAdded = err == nil && s.rules.HasBoundaries() && !p.HasBoundaries()
 	if customersAdded {

@@ -5,9 +5,6 @@ import (
 	"warren/node/fault"
 )
 
-// PolicyText returns the text of a policy file, whichever encoding its editor saved it in.
-func PolicyText(file []byte) []byte { return policy.Text(file) }
-
 // TakesUser reports whether a policy verb, such as "shell", acts as an OS user of the machine.
 func TakesUser(verb string) bool { return policy.Verb(verb).TakesUser() }
 

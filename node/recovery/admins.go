@@ -17,6 +17,7 @@ import (
 	"warren/consensus/archive"
 	"warren/consensus/policy"
 	"warren/consensus/trust"
+	"warren/internal/textfile"
 	"warren/node/statedir"
 )
 
@@ -102,7 +103,7 @@ func IdentityOfFile(text []byte) ([]byte, error) {
 		return nil, err
 	}
 	identity, err := Identity(key)
-	return append(identity, regexp.MustCompile(`(?m)^mesh id \w+`).Find(policy.Text(text))...), err
+	return append(identity, regexp.MustCompile(`(?m)^mesh id \w+`).Find(textfile.ByMark(text))...), err
 }
 
 // Identity encodes a key in OpenSSH's format, which Keys.Read and the age tool accept.

@@ -3,6 +3,7 @@ package recovery
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"strings"
 
 	"filippo.io/age"
@@ -50,6 +51,9 @@ func (l Locks) Write(b *warrenv1.Backup) ([]byte, error) {
 // passphrase.
 type Keys struct {
 	Passphrase string
+	// Undecoded is the first line of the passphrase's file as that has it. Releases up to 069cf475
+	// encrypted with these bytes, even if they were UTF-16.
+	Undecoded string
 	// Identities is the text of an age identity file.
 	Identities []byte
 }
@@ -68,7 +72,11 @@ func (k Keys) Read(file []byte) (*Restoration, error) {
 		}
 		identities = list
 	} else {
-		for _, text := range []string{k.Passphrase, byteOrderMark + k.Passphrase} {
+		passphrases := []string{k.Passphrase, byteOrderMark + k.Passphrase}
+		if k.Undecoded != "" && !slices.Contains(passphrases, k.Undecoded) {
+			passphrases = append(passphrases, k.Undecoded)
+		}
+		for _, text := range passphrases {
 			i, err := age.NewScryptIdentity(text)
 			if err != nil {
 				return nil, fault.New(fault.Invalid, "the passphrase: %w", err)

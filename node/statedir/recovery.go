@@ -10,8 +10,8 @@ import (
 	"strings"
 	"unicode"
 
-	"warren/consensus/policy"
 	"warren/internal/disk"
+	"warren/internal/textfile"
 	"warren/node/fault"
 	"warren/node/platform"
 )
@@ -45,7 +45,7 @@ func (f Files) DeleteRecoveryCopy() error { return platform.RemoveAll(f.dir.Reco
 // key may be on one line or several, with any separators between its groups.
 func ReadRecoveryKey(text []byte) (ed25519.PrivateKey, error) {
 	// Convert the text to UTF-8, and try each line, each paragraph and each run of 13 groups.
-	plain := strings.ReplaceAll(string(policy.Text(text)), "\r", "")
+	plain := strings.ReplaceAll(string(textfile.ByMark(text)), "\r", "")
 	amidText := regexp.MustCompile(`(\w{4}-){12}\w{4}`).FindAllString(plain, -1)
 	for _, part := range slices.Concat(strings.Split(plain, "\n"), strings.Split(plain, "\n\n"), amidText) {
 		if seed := parseSeed(part); len(seed) == ed25519.SeedSize {
@@ -54,7 +54,7 @@ func ReadRecoveryKey(text []byte) (ed25519.PrivateKey, error) {
 	}
 
 	return nil, fault.New(fault.Invalid, "this file contains no recovery key, which has 13 groups of four letters and digits").
-		Try("the file with the recovery key that you saved when the mesh was created")
+		Try("the file with the recovery key that you saved when the mesh was created, as UTF-8 text")
 }
 
 // parseSeed decodes a text that consists only of groups of four base32 characters.

@@ -9,6 +9,7 @@ import (
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/consensus/document"
+	"warren/internal/textfile"
 	"warren/node/controller"
 	"warren/node/fault"
 )
@@ -55,11 +56,15 @@ func (s *Sources) profiles(ctx context.Context) ([]*agentlessv1.ListedProfile, e
 }
 
 func (s *Sources) saveProfile(ctx context.Context, p *agentlessv1.Profile) (*agentlessv1.ListedProfile, error) {
-	w, err := s.documents.NewWriter(ctx, document.Draft{Kind: document.Profile, Name: p.GetName(), Body: p.GetText()})
+	text, err := textfile.Decode(p.GetText())
+	if err != nil {
+		return nil, fault.New(fault.Invalid, "%w", err)
+	}
+	w, err := s.documents.NewWriter(ctx, document.Draft{Kind: document.Profile, Name: p.GetName(), Body: text})
 	if err != nil {
 		return nil, err
 	}
-	checked, err := s.controllerProgram().CheckProfile(ctx, p)
+	checked, err := s.controllerProgram().CheckProfile(ctx, &agentlessv1.Profile{Name: p.GetName(), Text: text})
 	if err != nil {
 		return nil, err
 	}

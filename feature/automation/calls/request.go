@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"warren/internal/nesting"
+	"warren/internal/textfile"
 	"warren/node/fault"
 )
 
@@ -57,7 +58,7 @@ func newMessage(schema protoreflect.MessageDescriptor) proto.Message {
 // Decode reads the JSON of a request strictly. The keys in own are not the schema's: their values are
 // decoded into the pointers there. An empty body is an empty request.
 func (c Call) Decode(body []byte, own map[string]any) (proto.Message, error) {
-	body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff")))
+	body = bytes.TrimSpace(textfile.ByMark(body))
 	req := newMessage(c.descriptor().Input())
 	if len(body) == 0 {
 		return req, nil

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"tailscale.com/tstime/rate"
+	"golang.org/x/time/rate"
 
 	browserv1 "warren/api/warren/browser/v1"
 	"warren/api/warren/browser/v1/browserv1connect"

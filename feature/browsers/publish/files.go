@@ -8,9 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
+	"warren/internal/textfile"
 	"warren/node/fault"
 )
 
@@ -89,9 +87,9 @@ func readPEM(path string) ([]byte, error) {
 	if len(data) == 0 {
 		return nil, fault.New(fault.Invalid, "%s is empty", path).Try("copy the file again")
 	}
-	text, _, err := transform.String(unicode.BOMOverride(transform.Nop), string(data))
-	if err != nil || !strings.Contains(text, "-----BEGIN ") {
-		return nil, fault.New(fault.Invalid, "%s is not in PEM form", path).Try("convert it with openssl x509, pkey or pkcs12")
+	text := string(textfile.ByMark(data))
+	if !strings.Contains(text, "-----BEGIN ") {
+		return nil, fault.New(fault.Invalid, "%s is not in PEM form", path).Try("convert it with openssl x509, pkey or pkcs12, or save it as UTF-8")
 	}
 	var tidy []byte
 	for line := range strings.Lines(strings.NewReplacer("\r", "\n", "\ufeff", "", "-----BEGIN ", "\n-----BEGIN ").Replace(text)) {

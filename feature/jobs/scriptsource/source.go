@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"warren/fleet/script"
+	"warren/internal/textfile"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -178,7 +179,7 @@ func (e entry) file() File {
 		}
 		return skip("it cannot be read: " + err.Error())
 	}
-	start := bytes.TrimLeft(bytes.ReplaceAll(content[:min(len(content), 16)], []byte{0}, nil), "\ufeff\xff\xfe")
+	start := textfile.DecodeStored(content[:min(len(content), 16)]) // a script that is refused for its encoding is a fault
 	if meant = meant || bytes.HasPrefix(start, []byte("#!")); !meant {
 		return skip("it is not a .sh, .ps1, .cmd or .bat file, and has no #! line")
 	}

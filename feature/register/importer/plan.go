@@ -96,8 +96,8 @@ func makePlan(b *book.Book, table book.Table, file *sheet.File, opts options) (p
 	if err != nil {
 		return plan{}, err
 	}
-	if file.Encoding == "Windows-1252" {
-		p.note("encoding", "", file.Encoding, "the file is not UTF-8, so it is read as Windows-1252")
+	if file.Windows1252 {
+		p.note("encoding", "", "Windows-1252", "the file is not UTF-8, so it is read as Windows-1252")
 	}
 	head := p.headerAt(chosenSheet.Lines, headerIndex)
 	if err := p.mapColumns(head.Line, chosenSheet.Lines[head.last+1:], file.Format == "xlsx"); err != nil {

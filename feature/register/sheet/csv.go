@@ -2,17 +2,21 @@ package sheet
 
 import (
 	"bytes"
-	"encoding/binary"
 	"slices"
 	"strings"
-	"unicode/utf16"
 	"unicode/utf8"
 
+	"golang.org/x/text/encoding/charmap"
+
+	"warren/internal/textfile"
 	"warren/node/fault"
 )
 
 func readCSV(data []byte) (*File, error) {
-	text, encoding := decode(data)
+	text, isWindows1252, err := decodeCSV(data)
+	if err != nil {
+		return nil, err
+	}
 	text = strings.TrimRight(strings.TrimLeft(text, "\ufeff"), "\x00\x1a") // Ctrl-Z ended files under DOS
 	if err := refuseOtherFormats(data, text); err != nil {
 		return nil, err
@@ -48,7 +52,7 @@ func readCSV(data []byte) (*File, error) {
 			lines = append(lines, Line{Number: line.Number, Cells: slices.Clone(cells), Width: line.Width})
 		}
 	}
-	return &File{Format: "csv", Encoding: encoding, Separator: s.separator, Sheets: []Sheet{{Lines: lines}}}, nil
+	return &File{Format: "csv", Windows1252: isWindows1252, Separator: s.separator, Sheets: []Sheet{{Lines: lines}}}, nil
 }
 
 // separatorHint reads a first line such as sep=; by which a file names its separator for Excel.
@@ -70,60 +74,19 @@ func csvCell(field string) Cell {
 	return textCell(field)
 }
 
-// decode converts a file to UTF-8, and names the encoding that it had. The byte-order mark decides.
-// Without one, zero bytes at every second position mean UTF-16, and invalid UTF-8 means
-// Windows-1252.
-func decode(data []byte) (text, encoding string) {
-	var zeros [2]int
-	start := data[:min(len(data), 1024)]
-	for i, c := range start {
-		if c == 0 {
-			zeros[i%2]++
-		}
+// decodeCSV converts a file to UTF-8. One that has no byte order mark and is not UTF-8 is read as
+// Windows-1252, in which Excel saves CSV in western Europe and the Americas.
+func decodeCSV(data []byte) (_ string, isWindows1252 bool, err error) {
+	text := textfile.ByMark(data)
+	switch hasMark := !bytes.Equal(text, data); {
+	case utf8.Valid(text):
+		return string(text), false, nil
+	case hasMark:
+		_, err = textfile.Decode(data)
+		return "", false, fault.New(fault.Invalid, "%w", err).Try(saveAs)
 	}
-	starts := func(mark string) bool { return bytes.HasPrefix(data, []byte(mark)) }
-	switch {
-	case starts("\xff\xfe\x00\x00"):
-		return decodeWide(data, 4, binary.LittleEndian), "UTF-32"
-	case starts("\x00\x00\xfe\xff"):
-		return decodeWide(data, 4, binary.BigEndian), "UTF-32"
-	case starts("\xff\xfe"), zeros[1] > len(start)/8+4*zeros[0]:
-		return decodeWide(data, 2, binary.LittleEndian), "UTF-16"
-	case starts("\xfe\xff"), zeros[0] > len(start)/8+4*zeros[1]:
-		return decodeWide(data, 2, binary.BigEndian), "UTF-16"
-	case starts("\xef\xbb\xbf"), utf8.Valid(data):
-		return strings.ToValidUTF8(string(data), "\ufffd"), "UTF-8"
-	}
-	// Windows-1252 differs from Latin-1, and so from Unicode, only from 0x80 to 0x9f.
-	high := []rune("€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ")
-	var b strings.Builder
-	b.Grow(len(data))
-	for _, c := range data {
-		if c >= 0x80 && c <= 0x9f {
-			b.WriteRune(high[c-0x80])
-		} else {
-			b.WriteRune(rune(c))
-		}
-	}
-	return b.String(), "Windows-1252"
-}
-
-// decodeWide decodes UTF-16 if size is 2, and UTF-32 if it is 4.
-func decodeWide(data []byte, size int, order binary.ByteOrder) string {
-	var b strings.Builder
-	b.Grow(len(data) / size)
-	for ; len(data) >= size; data = data[size:] {
-		r := rune(order.Uint16(data))
-		if size == 4 {
-			r = rune(order.Uint32(data))
-		} else if utf16.IsSurrogate(r) && len(data) >= 4 {
-			if r = utf16.DecodeRune(r, rune(order.Uint16(data[2:]))); r != utf8.RuneError {
-				data = data[2:]
-			}
-		}
-		b.WriteRune(r)
-	}
-	return b.String()
+	text, err = charmap.Windows1252.NewDecoder().Bytes(data)
+	return string(text), true, err
 }
 
 const saveAs = "open it in a spreadsheet program and save it as .xlsx or as CSV"
@@ -160,7 +123,7 @@ func refuseOtherFormats(data []byte, text string) error {
 		}
 	}
 	if controls > 2+len(start)/50 || bytes.HasPrefix(data, []byte("\x1f\x8b")) {
-		return fault.New(fault.Invalid, "the file is neither text nor a workbook").Try("unpack it if it is an archive, or save the list as .xlsx or as CSV")
+		return fault.New(fault.Invalid, "the file is neither text nor a workbook").Try("unpack it if it is an archive, or save the list as .xlsx or as CSV in UTF-8")
 	}
 	return nil
 }

@@ -54,17 +54,18 @@ func TestEncodings(t *testing.T) {
 	for _, r := range "\ufeff" + text {
 		utf32 = binary.LittleEndian.AppendUint32(utf32, uint32(r))
 	}
-	for data, encoding := range map[string]string{
-		text: "UTF-8", "\ufeff" + text: "UTF-8", "\ufeff\ufeff" + text + "\x1a": "UTF-8", strings.Replace(text, "ö", "o\u0308", 1): "UTF-8",
-		"Name\tOrt\r\n\x84\x80\x93\tK\xf6ln\r\n":    "Windows-1252",
-		inUTF16(binary.LittleEndian, "\ufeff"+text): "UTF-16", inUTF16(binary.BigEndian, "\ufeff"+text): "UTF-16",
-		inUTF16(binary.LittleEndian, text): "UTF-16", inUTF16(binary.BigEndian, text): "UTF-16",
-		string(utf32): "UTF-32",
+	const windows1252 = "Name\tOrt\r\n\x84\x80\x93\tK\xf6ln\r\n"
+	for _, data := range []string{
+		text, "\ufeff" + text, "\ufeff\ufeff" + text + "\x1a", strings.Replace(text, "ö", "o\u0308", 1), windows1252,
+		inUTF16(binary.LittleEndian, "\ufeff"+text), inUTF16(binary.BigEndian, "\ufeff"+text), string(utf32),
 	} {
-		if f := mustRead(t, []byte(data)); f.Encoding != encoding || shown(f.Sheets[0]) != want {
-			t.Errorf("%q is %s in %s", data, shown(f.Sheets[0]), f.Encoding)
+		if f := mustRead(t, []byte(data)); f.Windows1252 != (data == windows1252) || shown(f.Sheets[0]) != want {
+			t.Errorf("%q is %s, in Windows-1252: %t", data, shown(f.Sheets[0]), f.Windows1252)
 		}
 	}
+	mustRefuse(t, []byte(inUTF16(binary.LittleEndian, text)), "neither text")
+	mustRefuse(t, []byte(inUTF16(binary.BigEndian, text)), "neither text")
+	mustRefuse(t, []byte("\ufeff"+windows1252), "line 2 is not UTF-8")
 	if got := shown(mustRead(t, []byte(inUTF16(binary.LittleEndian, "\ufeff見本,🙂"))).Sheets[0]); got != "1:見本|🙂" {
 		t.Error(got)
 	}

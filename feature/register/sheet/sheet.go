@@ -28,8 +28,8 @@ const (
 type File struct {
 	// Format is "csv" or "xlsx".
 	Format string
-	// Encoding is "UTF-8", "UTF-16", "UTF-32" or "Windows-1252"; empty for a workbook.
-	Encoding string
+	// Windows1252 says that a CSV file was read in that encoding.
+	Windows1252 bool
 	// Separator is 0 for a workbook.
 	Separator byte
 	// Sheets are in the workbook's order. A CSV file has one, without a name.

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"warren/fleet/internal/textfile"
 	"warren/fleet/job"
 )
 
@@ -40,7 +39,7 @@ func (r *Runner) checkScript(j job.Accepted) error {
 	}
 
 	variables := mergeEnvironment(user.Environment, j.Work.GetParameters())
-	text := textfile.Plain(j.Work.GetScript().GetText())
+	text := job.ScriptText(j.Work.GetScript().GetText())
 	words, err := interpreterOf(j.Work.GetScript(), text, variables)
 	if err != nil {
 		return err

@@ -8,7 +8,8 @@ import (
 	"unicode/utf8"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/fleet/internal/textfile"
+	"warren/fleet/job"
+	"warren/internal/textfile"
 )
 
 // On Windows, a script's arguments, and for PowerShell its path, are passed in these environment
@@ -74,7 +75,7 @@ func isASCIIAlphanumeric(r rune) bool {
 // powerShellText returns a script as UTF-8 with a byte-order mark, without which Windows PowerShell
 // reads a file as ANSI. Line endings are kept, so that a script's signature stays valid.
 func powerShellText(text []byte, fromANSI func([]byte) []byte) []byte {
-	if text = textfile.WithoutMark(text); !utf8.Valid(text) {
+	if text = textfile.DecodeStored(text); !utf8.Valid(text) {
 		text = fromANSI(text)
 	}
 	return append([]byte("\ufeff"), text...)
@@ -92,7 +93,7 @@ func batchName(s *jobv1.Script) string {
 // batchText returns a script as UTF-8 without a byte-order mark, which cmd would read as a command,
 // and with CRLF line endings, without which cmd misses labels.
 func batchText(text []byte, fromANSI func([]byte) []byte) []byte {
-	if text = textfile.Plain(text); !utf8.Valid(text) {
+	if text = job.ScriptText(text); !utf8.Valid(text) {
 		text = fromANSI(text)
 	}
 	if bytes.HasPrefix(text, []byte("#!")) {

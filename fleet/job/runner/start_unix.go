@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/fleet/internal/textfile"
 	"warren/fleet/job"
 )
 
@@ -46,7 +45,7 @@ func (r *Runner) startWork(user User, work *jobv1.Work, variables []string, _ st
 func (r *Runner) commandFor(user User, work *jobv1.Work, variables []string, journalAt string) (argv []string, program, journal *os.File, err error) {
 	switch what := work.GetWhat().(type) {
 	case *jobv1.Work_Script:
-		text := textfile.Plain(what.Script.GetText())
+		text := job.ScriptText(what.Script.GetText())
 		if argv, err = interpreterOf(what.Script, text, variables); err != nil {
 			return nil, nil, nil, err
 		}

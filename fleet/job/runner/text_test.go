@@ -10,7 +10,6 @@ import (
 	"time"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/fleet/internal/textfile"
 	"warren/fleet/job"
 )
 
@@ -121,7 +120,7 @@ func FuzzMask(f *testing.F) {
 
 func FuzzText(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if words := parseShebang(textfile.Plain(text)); words[0] == "" || strings.ContainsAny(strings.Join(words, ""), "\x00\n") {
+		if words := parseShebang(job.ScriptText(text)); words[0] == "" || strings.ContainsAny(strings.Join(words, ""), "\x00\n") {
 			t.Errorf("interpreter %q", words)
 		}
 		if word := sanitiseWord(string(text)); strings.ContainsAny(word, " \n*$'\"\\;") || strings.Contains(word, "..") || strings.HasPrefix(word, "-") {

@@ -1,13 +1,12 @@
 package aws
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"strings"
-	"unicode/utf16"
+
+	"warren/internal/textfile"
 
 	"github.com/aws/smithy-go/aws-http-auth/credentials"
 )
@@ -15,7 +14,7 @@ import (
 // readCredentials returns a profile's keys from a credentials or config file of the AWS CLI.
 // Without a name it takes "default", or else the only profile with keys. No error quotes the file.
 func readCredentials(file []byte, name string) (credentials.Credentials, error) {
-	profiles := readProfiles(decodeText(file))
+	profiles := readProfiles(string(textfile.ByMark(file)))
 	profile := profiles[cmp.Or(name, "default")]
 	if name == "" && !hasCredentials(profile) {
 		found := 0
@@ -90,18 +89,4 @@ func readProfiles(text string) map[string]map[string]string {
 		}
 	}
 	return profiles
-}
-
-// decodeText undoes what editors on Windows do to a file: a byte order mark, and UTF-16.
-func decodeText(file []byte) string {
-	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} {
-		if rest, found := bytes.CutPrefix(file, []byte(mark)); found {
-			var units []uint16
-			for ; len(rest) > 1; rest = rest[2:] {
-				units = append(units, order.Uint16(rest))
-			}
-			return string(utf16.Decode(units))
-		}
-	}
-	return strings.TrimPrefix(string(file), "\ufeff")
 }

@@ -40,6 +40,7 @@ func TestAProfileIsReadAsPeopleSaveIt(t *testing.T) {
 		"UTF-16":             inUTF16("\ufeff"+replaced("\n", "\r\n"), binary.LittleEndian),
 		"UTF-16, big-endian": inUTF16("\ufeff"+cooler, binary.BigEndian),
 		"UTF-16, no mark":    inUTF16(cooler, binary.LittleEndian),
+		"UTF-16 and a byte":  inUTF16(cooler, binary.LittleEndian) + "\n",
 		"Latin-1":            replaced("ü", "\xfc"),
 		"tabs":               replaced("  ", "\t"),
 		"a tab and spaces":   replaced("    ", "\t  ", "  - ", "\t- ", "  v", "\tv"),

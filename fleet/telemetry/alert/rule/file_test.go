@@ -14,13 +14,11 @@ func TestFilesAreReadAsEditorsSaveThem(t *testing.T) {
 	windows := strings.ReplaceAll(small, "\n", "\r\n")
 	files := []string{"\ufeff" + windows, strings.ReplaceAll(small, "\n", "\r")}
 	for _, order := range []unicode.Endianness{unicode.LittleEndian, unicode.BigEndian} {
-		for _, mark := range []unicode.BOMPolicy{unicode.UseBOM, unicode.IgnoreBOM} {
-			file, err := unicode.UTF16(order, mark).NewEncoder().String(windows)
-			if err != nil {
-				t.Fatal(err)
-			}
-			files = append(files, file)
+		file, err := unicode.UTF16(order, unicode.UseBOM).NewEncoder().String(windows)
+		if err != nil {
+			t.Fatal(err)
 		}
+		files = append(files, file)
 	}
 	for _, file := range files {
 		if f, err := Parse([]byte(file)); err != nil || f.Text != small || len(f.Rules) != 1 {
@@ -39,7 +37,8 @@ func TestFaultyFilesAreRefusedWithTheCause(t *testing.T) {
 		"line 1: this line is a Markdown code fence": "```yaml\n" + small + "```\n",
 		"line 5: this line has a non-breaking space": edit("expr: ", "expr:\u00a0"),
 		"line 3: this line has a non-breaking space": edit("    rules", "\u00a0\u00a0rules"),
-		"line 2: the file is not UTF-8":              edit("ü", "\xfc"),
+		"line 1 is not UTF-8":                        strings.Join(strings.Split(small, ""), "\x00"),
+		"line 2 is not UTF-8":                        edit("ü", "\xfc"),
 		`line 5: unknown key "exp"`:                  edit("expr", "exp"),
 		`line 5: group "büro", rule 1, "Down"`:       edit("== 0", "=="),
 		"line 4: expected a list":                    edit("- alert", "  alert"),

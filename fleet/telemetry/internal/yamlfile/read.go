@@ -1,7 +1,6 @@
 package yamlfile
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -9,10 +8,10 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"unicode/utf8"
+
+	"warren/internal/textfile"
 
 	"go.yaml.in/yaml/v3"
-	"golang.org/x/text/encoding/unicode"
 )
 
 // Error is a mistake in one line.
@@ -28,28 +27,17 @@ var ErrEmpty = errors.New("the file is empty")
 
 const maxErrors = 10
 
-// Text is a file as UTF-8 with Unix line ends and no byte-order mark, however an
-// editor saved it. limit is in bytes.
+// Text returns a file as UTF-8 with Unix line ends and no byte order mark. limit is in bytes.
 func Text(file []byte, limit int) (string, error) {
 	if len(file) > limit {
 		return "", fmt.Errorf("the file is larger than %d KiB", limit>>10)
 	}
-	if len(file) >= 2 && (file[0] >= 0xfe || file[0] == 0 || file[1] == 0) {
-		order := unicode.LittleEndian
-		if file[0] == 0 {
-			order = unicode.BigEndian
-		}
-		var err error
-		if file, err = unicode.UTF16(order, unicode.UseBOM).NewDecoder().Bytes(file); err != nil {
-			return "", fmt.Errorf("read the file as UTF-16: %w", err)
-		}
+	text, err := textfile.Decode(file)
+	if err != nil {
+		return "", err
 	}
-	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(bytes.TrimPrefix(file, []byte("\ufeff"))))
-	lines := strings.Split(text, "\n")
+	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n")
 	for i, line := range lines {
-		if !utf8.ValidString(line) || strings.ContainsRune(line, 0) {
-			return "", &Error{i + 1, "the file is not UTF-8 text; save it as UTF-8"}
-		}
 		if strings.Trim(line, " \t") == "" && strings.Contains(line, "\t") {
 			lines[i] = "" // YAML would take it for indentation
 		}

@@ -27,7 +27,9 @@ async function add(s, page) {
 	// This form is only looked at: nothing is tested or saved.
 	await field(page, "Kind").selectOption("aws");
 	await field(page, "Region").waitFor();
-	await choose("[default]\naws_access_key_id = a\naws_secret_access_key = b\n");
+	await choose(Buffer.from("Köln", "latin1"));
+	await page.getByText("Save it as UTF-8 text").waitFor();
+	await choose(Buffer.from("\ufeff[default]\r\naws_access_key_id = a\r\naws_secret_access_key = b\r\n", "utf16le"));
 	await until("the lines are counted", async () => (await field(page, "Secret").inputValue()) === "3 lines, not shown");
 	await s.show(page, "source-form-aws");
 

@@ -33,7 +33,7 @@ export const de: Words = {
 		lines: (n) => `${n} Zeilen, verborgen`,
 		discard: "Verwerfen",
 		fromFile: (field) => `${field} aus einer Datei…`,
-		badFile: "Diese Datei ist nicht lesbar oder größer als 8 KiB.",
+		badFile: "Diese Datei ist nicht lesbar. Speichern Sie sie als UTF-8-Text mit höchstens 8 KiB.",
 		second: "Privacy-Passwort",
 		secondNote: "Nur wenn es vom Passwort abweicht.",
 		dropSecret: "Gespeichertes Geheimnis entfernen",

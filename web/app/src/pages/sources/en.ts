@@ -29,7 +29,7 @@ export const en = {
 		lines: (n: number) => `${n} lines, not shown`,
 		discard: "Discard",
 		fromFile: (field: string) => `${field} from a file…`,
-		badFile: "That file cannot be read, or has more than 8 KiB.",
+		badFile: "That file cannot be read. Save it as UTF-8 text of at most 8 KiB.",
 		second: "Privacy password",
 		secondNote: "Only if it differs from the password.",
 		dropSecret: "Remove the stored secret",

@@ -1,4 +1,5 @@
 import { type ClipboardEvent, type ReactElement, type ReactNode, useRef, useState } from "react";
+import { decodeText } from "../../files/encoding";
 import { type Kind, type Option, OptionType } from "../../gen/source_pb";
 import { Check } from "../../jobs/fields";
 import { Button, Field, TextField } from "../../ui/parts";
@@ -80,7 +81,9 @@ function FromFile({ label, set, children }: { label: string; set: (text: string)
 	const input = useRef<HTMLInputElement>(null);
 	const [refused, setRefused] = useState(false);
 	const read = async (file: File | undefined): Promise<void> => {
-		const text = file && file.size <= mostBytes ? await file.text().catch(() => undefined) : undefined;
+		const bytes = file && file.size <= mostBytes ? await file.arrayBuffer().catch(() => undefined) : undefined;
+		const decoded = bytes && decodeText(new Uint8Array(bytes));
+		const text = decoded?.format.encoding === "ISO-8859-1" ? undefined : decoded?.text;
 		setRefused(file !== undefined && text === undefined);
 		if (text !== undefined) {
 			set(text);
