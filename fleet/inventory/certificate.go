@@ -18,7 +18,6 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/series"
-	"warren/internal/textfile"
 )
 
 const maxCertificate = 1 << 20
@@ -105,7 +104,8 @@ type certificate struct {
 }
 
 func parseCertificate(data []byte) (subject string, notAfter time.Time, err error) {
-	blocks := pemCertificate.FindAllSubmatch(textfile.ByMark(data), -1)
+	text := bytes.ReplaceAll(data, []byte{0}, nil) // PEM is ASCII, so this undoes UTF-16
+	blocks := pemCertificate.FindAllSubmatch(text, -1)
 	all := make([]certificate, max(1, len(blocks)))
 	for i := range all {
 		if len(blocks) > 0 {

@@ -14,6 +14,8 @@ import (
 // format is what a number format says about the meaning of a number.
 type format struct {
 	date, clock, percent, scientific bool
+	// elapsed says that the clock counts on beyond 24 hours, as with [h]:mm.
+	elapsed bool
 	// mask is a pattern of digits such as 000000 or "INV-"0000, with a zero byte for each digit.
 	mask string
 	// decimals is the number of decimal places that are shown even as zeros, as in the version
@@ -33,7 +35,9 @@ func builtInFormat(id int) string {
 		return "0%"
 	case id == 11 || id == 48:
 		return "0.00E+00"
-	case id >= 18 && id <= 21, id == 32 || id == 33, id >= 45 && id <= 47:
+	case id == 46:
+		return "[h]:mm"
+	case id >= 18 && id <= 21, id == 32 || id == 33, id == 45 || id == 47:
 		return "h:mm"
 	case id >= 14 && id <= 22, id >= 27 && id <= 36, id >= 50 && id <= 58:
 		return "yyyy-mm-dd"
@@ -46,6 +50,7 @@ func builtInFormat(id int) string {
 func parseFormat(code string) *format {
 	// symbols collects the placeholders, such as 0 and yyyy, and literal the text that is shown as it is.
 	var symbols, literal, mask strings.Builder
+	f := new(format)
 	for rest := code[:min(len(code), 255)]; rest != "" && rest[0] != ';'; {
 		c := rest[0]
 		text := ""
@@ -55,6 +60,7 @@ func parseFormat(code string) *format {
 			text, rest, _ = strings.Cut(rest, `"`)
 		case c == '[': // a colour, a condition, hours that have passed, or [$€-407]
 			text, rest, _ = strings.Cut(rest, "]")
+			f.elapsed = f.elapsed || strings.Trim(text, "hHmMsS") == ""
 			if strings.HasPrefix(text, "$") {
 				text, _, _ = strings.Cut(text[1:], "-")
 			} else {
@@ -77,7 +83,6 @@ func parseFormat(code string) *format {
 		literal.WriteString(text)
 		mask.WriteString(text)
 	}
-	f := new(format)
 	pattern := strings.ToLower(symbols.String())
 	// The zeros in ss.00 are fractions of a second, and do not make the format a number's.
 	beforeFraction, _, _ := strings.Cut(pattern, "s.")
@@ -144,6 +149,9 @@ func (f *format) numberCell(stored string, epoch1904 bool) (_ Cell, ok bool) {
 	case f.date && day != 0:
 		return Cell{Text: day.String() + " " + formatClock(math.Mod(seconds, secondsInDay)), Kind: Date}, true
 	case f.clock && !f.date && n >= 0 && n < 1e6:
+		if !f.elapsed {
+			seconds = math.Mod(seconds, secondsInDay)
+		}
 		return Cell{Text: formatClock(seconds)}, true
 	case f.percent && math.Abs(n) < 1e12:
 		return Cell{Text: formatDecimal(n*100) + "%"}, true

@@ -26,9 +26,8 @@ type tag struct {
 }
 
 // walkXML calls visit for each tag of an XML document; an empty element is visited as a start and
-// an end. It takes the place of encoding/xml, which is several times slower and would hold text of
-// any length in memory. It expands no entities that the document defines, and checks only that all
-// elements are closed.
+// an end. It takes the place of encoding/xml, which would hold text of any length in memory. It
+// expands no entities that the document defines, and checks only that all elements are closed.
 func walkXML(r io.Reader, visit func(*tag) error) error {
 	s := bufio.NewScanner(r)
 	s.Buffer(make([]byte, 32<<10), maxToken)

@@ -70,7 +70,7 @@ func (w *workbook) read(data []byte) (*File, error) {
 			w.epoch1904 = w.epoch1904 || t.boolAttribute("date1904")
 		case string(t.name) == "sheet" && len(sheetParts) == maxParts:
 			return tooLarge("%d sheets", maxParts)
-		case string(t.name) == "sheet":
+		case string(t.name) == "sheet" && t.attribute("id") != "": // a module of macros has no part
 			hidden := strings.HasSuffix(t.attribute("state"), "idden") // or veryHidden
 			file.Sheets = append(file.Sheets, Sheet{Name: tidy(unescape(t.attribute("name"))), Hidden: hidden})
 			sheetParts = append(sheetParts, byID[t.attribute("id")])

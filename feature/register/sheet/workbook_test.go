@@ -82,6 +82,16 @@ func TestCellsOfAWorkbook(t *testing.T) {
 	mustRefuse(t, parts{rows: `<row><c r="XFD1"><v>7</v></c></row>`}.zipped(), "columns")
 }
 
+func TestWhatIsNoValueIsNotReadAsOne(t *testing.T) {
+	f := mustRead(t, parts{
+		properties: `<x:sheet name="Module" r:id=""/>`,
+		rows:       `<row><c><v>1.5</v><extLst><ext><t:v>99</t:v></ext></extLst></c><c t="b"><v>FALSE</v></c><c t="b"><v>#REF!</v></c></row>`,
+	}.zipped())
+	if got, want := shown(f.Sheets[0]), "1:1.5<n>|FALSE|#REF!<error>"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestNumberFormats(t *testing.T) {
 	for _, c := range [][3]string{
 		{"General", "42", "42<n>"},
@@ -106,6 +116,8 @@ func TestNumberFormats(t *testing.T) {
 		{"yyyy-mm-dd hh:mm:ss.000", "46115.5", "2026-04-03 12:00<d>"},
 		{"yyyy-mm-dd", "0", "0<n>"},
 		{"[h]:mm", "1.5", "36:00"},
+		{builtInFormat(46), "1.5", "36:00"},
+		{"[Red]h:mm", "46115.25", "06:00"},
 	} {
 		if got, _ := parseFormat(c[0]).numberCell(c[1], false); shown(Sheet{Lines: []Line{{Cells: []Cell{got}}}}) != "0:"+c[2] {
 			t.Errorf("%s as %s is %+v, want %s", c[1], c[0], got, c[2])

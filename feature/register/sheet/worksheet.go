@@ -13,6 +13,8 @@ type worksheet struct {
 	*workbook
 	lines []Line
 	line  Line
+	// extensionDepth counts the open extLst elements, whose content belongs to other programs.
+	extensionDepth int
 
 	// These fields describe the cell that is being read. cellType is its attribute t, and stored
 	// the content of its element v.
@@ -32,9 +34,19 @@ func (w *workbook) readSheet(part string) ([]Line, error) {
 }
 
 func (s *worksheet) visit(t *tag) error {
-	if t.end {
+	switch isExtension := string(t.name) == "extLst"; {
+	case isExtension && t.end:
+		s.extensionDepth--
+		return nil
+	case isExtension:
+		s.extensionDepth++
+		return nil
+	case s.extensionDepth > 0:
+		return nil
+	case t.end:
 		return s.visitEnd(t)
 	}
+
 	switch string(t.name) {
 	case "row":
 		s.line = Line{Number: max(parseDigits(t.rawAttribute("r")), s.line.Number+1), Hidden: t.boolAttribute("hidden"), Cells: s.line.Cells[:0]}
@@ -104,7 +116,7 @@ func (s *worksheet) finishCell() (Cell, error) {
 		return Cell{Text: tidy(unescape(text)), Kind: Error}, nil
 	case s.cellType == "b" && (text == "0" || text == "false"):
 		return Cell{Text: "FALSE"}, nil
-	case s.cellType == "b":
+	case s.cellType == "b" && (text == "1" || text == "true"):
 		return Cell{Text: "TRUE"}, nil
 	case s.cellType == "d":
 		return isoDateCell(tidy(unescape(text))), nil
