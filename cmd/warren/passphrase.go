@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	warrenv1 "warren/api/warren/v1"
+	"warren/internal/textfile"
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/node/passphrase"
@@ -148,9 +149,13 @@ func (a *app) printKey(k *warrenv1.KeyState) error {
 func (a *app) keyPassphrase(file, flag, intro string, twice bool) (string, error) {
 	switch {
 	case file == "-": // blank lines count, since a stored key may be sealed with them
-		text, err := a.readSettings(file)
-		if text = withoutLastLineEnd(text); err == nil && len(text) == 0 {
-			err = fault.New(fault.Invalid, "standard input has no passphrase").Try("%s FILE", flag)
+		content, err := a.readInput(file, maxSettings)
+		if err == nil && twice {
+			_, err = decodeFile(file, content)
+		}
+		text := withoutLastLineEnd(textfile.ByMark(content))
+		if err == nil && (len(text) == 0 || len(content) > maxSettings) {
+			err = fault.New(fault.Invalid, "standard input has no passphrase, or far more than one").Try("%s FILE", flag)
 		}
 		return string(text), err
 	case file == "" && !a.interactive():

@@ -102,9 +102,6 @@ func checkSecretNames(names []string) error {
 // readScript reads a file, or standard input for "-".
 func (a *app) readScript(path string) (*jobv1.Script, error) {
 	content, err := a.readInput(path, client.MaxWork)
-	// A script may hold an archive, or be in a code page of Windows, so it is signed as it is. Machines
-	// have to read it as its byte order mark says.
-	isMisread := !bytes.Equal(textfile.DecodeStored(content), bytes.TrimLeft(textfile.ByMark(content), "\ufeff"))
 	switch {
 	case fault.KindOf(err) == fault.NotFound && !strings.ContainsAny(path, `./\`):
 		return nil, fault.Of(err).Try("its full path, or --library %s for a script of the library", shellword.Quote(path))
@@ -116,7 +113,7 @@ func (a *app) readScript(path string) (*jobv1.Script, error) {
 		return nil, fault.New(fault.Invalid, "%s is a compiled program, not a script", path).Try("warren cp, then run it from there")
 	case len(content) > client.MaxWork:
 		return nil, fault.New(fault.Invalid, "a script may have at most %d KiB", client.MaxWork>>10).Try("warren cp, then run it from there")
-	case isMisread:
+	case !isReadByItsMark(content):
 		return nil, fault.New(fault.Invalid, "%s is not UTF-8 text", path).Try("save the file as UTF-8")
 	}
 
@@ -125,6 +122,13 @@ func (a *app) readScript(path string) (*jobv1.Script, error) {
 		script.Name = printable(filepath.Base(path))
 	}
 	return script, nil
+}
+
+// isReadByItsMark reports whether machines will read a script as its byte order mark says, which they
+// do not with UTF-16 that lacks one. A script is signed undecoded, since it may hold an archive or be
+// in a code page of Windows.
+func isReadByItsMark(script []byte) bool {
+	return bytes.Equal(textfile.DecodeStored(script), bytes.TrimLeft(textfile.ByMark(script), "\ufeff"))
 }
 
 // secretValues takes each from the environment, or asks for it.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"warren/node/fault"
-
 	"filippo.io/age"
+
+	"warren/node/fault"
 )
 
 func TestASecretsFileIsReadAsPeopleSaveIt(t *testing.T) {

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	continuityv1 "warren/api/warren/continuity/v1"
+	"warren/internal/textfile"
 	"warren/node/client"
 	"warren/node/fault"
 )
@@ -188,7 +190,8 @@ func (a *app) passwordToSeal(file string) (string, error) {
 	default:
 		err = fault.New(fault.Invalid, "this needs the password, and there is no terminal to ask on").Try("--secret-file FILE")
 	}
-	if err == nil && (len(text) == 0 || !utf8.Valid(text)) {
+	_, isNotText := errors.AsType[*textfile.Error](err)
+	if isNotText || err == nil && (len(text) == 0 || !utf8.Valid(text)) {
 		err = fault.New(fault.Invalid, "the password is empty, or not text in UTF-8").Try("again after saving the file as UTF-8, or base64 for a binary key")
 	}
 	return string(text), err

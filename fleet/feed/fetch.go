@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/vulnerability"
 	"warren/internal/retry"
+	"warren/internal/safetext"
 	"warren/internal/webproxy"
 )
 
@@ -87,7 +87,7 @@ func (f Fetcher) fetch(ctx context.Context, feed string, settings *fleetv1.FeedS
 		Feed: feed, Time: max(now.UnixMilli(), f.Store.attempt(feed).GetTime()+1), Next: now.Add(fetchEvery).UnixMilli(), Settings: settings.GetSigned(),
 	}
 	if err != nil {
-		attempt.Error = fmt.Sprintf("%.400s", strings.Join(strings.Fields(strings.ToValidUTF8(messageOf(err), "")), " "))
+		attempt.Error = fmt.Sprintf("%.400s", safetext.Line(messageOf(err)))
 		f.Store.cfg.Log.Warn("a feed was not fetched", "name", feed, "err", err)
 	}
 	if _, failed := errors.AsType[downloadError](err); failed {

@@ -71,7 +71,7 @@ func Reduce(ctx context.Context, source Source) ([]*fleetv1.FeedPart, error) {
 	case len(text) == 0:
 		err = errors.New("it is empty")
 	case bytes.IndexByte(text, 0) >= 0:
-		err = errors.New("it is neither a zip nor UTF-8 text; download it again, or save it as UTF-8")
+		err = fmt.Errorf("%w; if it is text, save it as UTF-8", errUnknownFormat)
 	case text[0] == '<':
 		part, err = reduceCVRF(text, source.Now)
 	case text[0] == '{':

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"strings"
 
-	"warren/internal/safetext"
-
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"warren/internal/safetext"
 )
 
 const (

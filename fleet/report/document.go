@@ -13,6 +13,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/internal/rpc"
+	"warren/internal/safetext"
 )
 
 // Document is a report of several tables, whose content a feature has worked out itself.
@@ -64,14 +65,14 @@ func (d Document) text() []byte {
 	var b bytes.Buffer
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, line := range append([]string{d.Summary}, d.Warnings...) {
-		fmt.Fprintln(w, printable(line))
+		fmt.Fprintln(w, safetext.Typeset(line))
 	}
 	for _, s := range d.Sections {
-		fmt.Fprintf(w, "\n%s\n", printable(s.Title))
+		fmt.Fprintf(w, "\n%s\n", safetext.Typeset(s.Title))
 		for i, row := range append([][]string{s.Heading}, s.Rows...) {
 			cells := make([]string, len(row))
 			for j, c := range row {
-				cells[j] = cmp.Or(printable(c), "-")
+				cells[j] = cmp.Or(safetext.Typeset(c), "-")
 				if i == 0 {
 					cells[j] = strings.ToUpper(cells[j])
 				}
@@ -79,7 +80,7 @@ func (d Document) text() []byte {
 			fmt.Fprintf(w, "  %s\n", strings.Join(cells, "\t"))
 		}
 		if s.Note != "" {
-			fmt.Fprintf(w, "  %s\n", printable(s.Note))
+			fmt.Fprintf(w, "  %s\n", safetext.Typeset(s.Note))
 		}
 	}
 	_ = w.Flush() // a buffer takes everything

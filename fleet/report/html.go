@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"warren/internal/safetext"
 	"warren/mesh/identity"
 )
 
@@ -23,7 +24,7 @@ type Page struct{ bytes.Buffer }
 func (p *Page) Add(markup string, texts ...string) {
 	args := make([]any, len(texts))
 	for i, s := range texts {
-		args[i] = html.EscapeString(printable(s))
+		args[i] = html.EscapeString(safetext.Typeset(s))
 	}
 	fmt.Fprintf(p, markup, args...)
 }

@@ -122,7 +122,7 @@ func CSV(records [][]string, numeric ...int) []byte {
 	// These would lose digits as numbers: 0042, 1.20, 12E4, a long serial number.
 	lossy := regexp.MustCompile(`^(0\d+|\d+\.\d*0|\d+[eE]\d+|\d{12,})$`)
 	literal := func(s string) string {
-		if s = printable(s); lossy.MatchString(s) {
+		if s = safetext.Typeset(s); lossy.MatchString(s) {
 			return "'" + s
 		}
 		return formula.ReplaceAllString(s, "$1'$2")
@@ -154,7 +154,5 @@ func csvLine(cells []string) string {
 	}
 	return strings.Join(out, ",") + "\r\n"
 }
-
-func printable(s string) string { return safetext.Printable(s, ' ') }
 
 func (c cell) onPage() string { return cmp.Or(c.shown, c.value, "–") }

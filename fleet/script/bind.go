@@ -93,7 +93,7 @@ func Rebind(work *jobv1.Work) (*jobv1.Work, error) {
 // library takes further variables, and any of its parameters may be sealed.
 func declaredBy(work *jobv1.Work) *jobv1.LibraryScript {
 	program := work.GetScript()
-	text, err := decodeSigned(program.GetText())
+	text, err := normalise(program.GetText())
 	if err != nil {
 		return nil
 	}

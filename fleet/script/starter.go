@@ -47,7 +47,7 @@ func Starter(name string) *jobv1.LibraryScript {
 
 // starterOf is the starter script that work is, under whatever name, or nil.
 func starterOf(w *jobv1.Work) *jobv1.LibraryScript {
-	text, err := decodeSigned(w.GetScript().GetText())
+	text, err := normalise(w.GetScript().GetText())
 	if err != nil {
 		return nil
 	}

@@ -33,17 +33,12 @@ func Decode(file []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return decodeSigned(text)
+	return normalise(text)
 }
 
-// decodeSigned is Decode for the script of a job.
-func decodeSigned(script []byte) (string, error) {
-	script, err := textfile.Decode(job.ScriptText(script))
-	if err != nil {
-		return "", err
-	}
-
-	lines := strings.Split(string(script), "\n")
+// normalise returns a script as machines read it, with LF line ends throughout, and checks it.
+func normalise(script []byte) (string, error) {
+	lines := strings.Split(string(job.ScriptText(script)), "\n")
 	for i, line := range lines {
 		lines[i] = strings.TrimRight(line, "\r")
 	}
@@ -57,6 +52,8 @@ func checkText(text string) error {
 		return errors.New("the script is empty")
 	case len(text) > MaxText:
 		return ErrTooLarge
+	case !utf8.ValidString(text):
+		return errors.New("the script is not UTF-8 text")
 	}
 	for i, line := range strings.Split(text, "\n") {
 		if at := strings.IndexFunc(line, conceals); at >= 0 {

@@ -23,7 +23,7 @@ func AppendComplaints(reading []byte, complaints map[string]string) []byte {
 	samples, _ := Decode(reading) // it accepts what Encode writes
 	names := slices.Sorted(maps.Keys(complaints))
 	for _, name := range names[:min(len(names), MaxPerMetric, MaxSamples-len(samples))] {
-		label := name + " " + safetext.Line(complaints[name])
+		label := name + " " + safetext.Line(strings.ToValidUTF8(complaints[name], "?"))
 		if len(label) > MaxLabelLength {
 			label = safetext.Cut(label, MaxLabelLength-len("...")) + "..."
 		}

@@ -7,15 +7,14 @@ import (
 
 // Printable replaces each character that unicode.IsPrint rejects, so that the text can neither drive
 // a terminal, nor begin a line, nor change the direction of writing. Bytes that are not UTF-8 become
-// U+FFFD.
+// U+FFFD. A negative replacement drops the character.
 func Printable(text string, replacement rune) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return replacement
-	}, text)
+	return replaceUnless(unicode.IsPrint, text, replacement)
 }
+
+// Typeset is Printable for documents. It keeps the typographic spaces, such as the non-breaking one,
+// and replaces the rest by plain ones.
+func Typeset(text string) string { return replaceUnless(unicode.IsGraphic, text, ' ') }
 
 // Line returns the printable words of a text, with one space between them.
 func Line(text string) string {
@@ -25,11 +24,15 @@ func Line(text string) string {
 // WithoutControls replaces only control characters, by spaces. It is for names and paths that are
 // stored or compared, in which a non-breaking space or a joiner has to stay.
 func WithoutControls(text string) string {
+	return replaceUnless(func(r rune) bool { return !unicode.IsControl(r) }, text, ' ')
+}
+
+func replaceUnless(keep func(rune) bool, text string, replacement rune) string {
 	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return ' '
+		if keep(r) {
+			return r
 		}
-		return r
+		return replacement
 	}, text)
 }
 

@@ -12,6 +12,7 @@ func TestFilters(t *testing.T) {
 	for got, want := range map[string]string{
 		Printable(text, '?'):  " Köln?[2J???b?c\ufffd ",
 		Line(text):            "Köln [2J b c\ufffd",
+		Typeset(text):         " Köln [2J   b\u00a0c\ufffd ",
 		WithoutControls(text): " Köln [2J  \u202eb\u00a0c\ufffd ",
 		Cut("Köln", 2):        "K",
 		Shorten("Köln", 5):    "Köln",

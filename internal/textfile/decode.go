@@ -10,19 +10,26 @@ import (
 	"golang.org/x/text/transform"
 )
 
+// Error names the first line of a file that is not text. It quotes nothing, since the file may hold a
+// secret.
+type Error struct{ Line int }
+
+func (e *Error) Error() string {
+	return fmt.Sprintf("line %d is not UTF-8 text; save the file as UTF-8", e.Line)
+}
+
 // Decode returns the text of a file that a person hands in, in UTF-8 and without its byte order mark.
-// For a file that is not text in that encoding, the error names the line and says how to save the
-// file. It quotes nothing, since the file may hold a secret.
+// Its error is an *Error.
 func Decode(file []byte) ([]byte, error) {
 	text := ByMark(file)
-	endsInHalfACharacter := len(file)%2 == 1 && bytes.IndexByte(file, 0) >= 0
+	endsInHalfACharacter := len(file)%2 == 1 && !utf8.Valid(file)
 
 	number := 0
 	for line := range bytes.Lines(text) {
 		number++
 		isText := utf8.Valid(line) && bytes.IndexByte(line, 0) < 0
 		if !isText || endsInHalfACharacter && !bytes.HasSuffix(line, []byte("\n")) {
-			return nil, fmt.Errorf("line %d is not UTF-8 text; save the file as UTF-8", number)
+			return nil, &Error{number}
 		}
 	}
 	return text, nil

@@ -37,6 +37,7 @@ func TestOtherFilesAreRefusedWithTheirLine(t *testing.T) {
 		"a\x00\n\x00":          "line 1 ", // UTF-16 without a mark
 		"\x00a\x00\n":          "line 1 ",
 		"\xff\xfea\x00\n\x00b": "line 2 ", // cut off
+		"\xff\xfe\x71\x67\n":   "line 1 ",
 	} {
 		text, err := Decode([]byte(file))
 		if err == nil || !strings.HasPrefix(err.Error(), line) || !strings.HasSuffix(err.Error(), "save the file as UTF-8") {

@@ -2,6 +2,6 @@
 //
 // A Limiter has a token bucket for each key, and remembers the keys that were used last, which bounds
 // its memory. Somebody with more addresses than it remembers escapes the limit for each, so a limit
-// on guesses also sets a total. Tailscale's keyed limiter does not serve here: it cannot be asked
+// on guesses at a short secret also sets a total. Tailscale's keyed limiter does not serve here: it cannot be asked
 // without being charged, which a limit on failures needs.
 package throttle

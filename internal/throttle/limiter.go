@@ -1,6 +1,7 @@
 package throttle
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -14,7 +15,7 @@ type Limiter[Key comparable] struct {
 	// Interval is zero for no limit.
 	Interval time.Duration
 	Burst    int
-	// MaxKeys is how many keys are remembered.
+	// MaxKeys is how many keys are remembered, 4,096 by default.
 	MaxKeys int
 	// Total, unless nil, limits the attempts of all keys together. An attempt that exceeds its key's
 	// limit does not count towards it.
@@ -31,7 +32,7 @@ func (l *Limiter[Key]) Allow(key Key) bool {
 
 // Exhausted reports whether Allow would refuse, and counts nothing.
 func (l *Limiter[Key]) Exhausted(key Key) bool {
-	return l.Bucket(key).Tokens() < 1 || l.Total != nil && l.Total.Tokens() < 1
+	return l.Interval > 0 && l.Bucket(key).Tokens() < 1 || l.Total != nil && l.Total.Tokens() < 1
 }
 
 // Bucket returns a key's own token bucket.
@@ -39,7 +40,7 @@ func (l *Limiter[Key]) Bucket(key Key) *rate.Limiter {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.buckets == nil {
-		l.buckets, _ = simplelru.NewLRU(max(l.MaxKeys, 1), nil) // it refuses only a size below 1
+		l.buckets, _ = simplelru.NewLRU(cmp.Or(l.MaxKeys, 4096), nil) // it refuses only a size below 1
 	}
 
 	remembered, _ := l.buckets.Get(key)

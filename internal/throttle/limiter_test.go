@@ -60,7 +60,8 @@ func TestTheTotalBoundsManyKeysButOneCannotUseItUp(t *testing.T) {
 }
 
 func TestTheZeroValueLimitsNothing(t *testing.T) {
-	if got := countAllowed(new(Limiter[int]), 100, func(int) int { return 0 }); got != 100 {
+	l := new(Limiter[int])
+	if got := countAllowed(l, 100, func(int) int { return 0 }); got != 100 || l.Exhausted(0) {
 		t.Errorf("%d attempts are allowed", got)
 	}
 }

@@ -4,9 +4,9 @@ import (
 	"net/netip"
 	"time"
 
-	"warren/internal/throttle"
-
 	"golang.org/x/time/rate"
+
+	"warren/internal/throttle"
 )
 
 // These limit the received datagrams per second, from one source and in total, and the number of

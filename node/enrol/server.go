@@ -30,9 +30,8 @@ const AwaitTime = 20 * time.Second
 
 // Limits on the memory and work that non-members can demand of a Server.
 const (
-	nonceTime  = 10 * time.Minute
-	maxNonces  = 4096
-	maxSources = 4096
+	nonceTime = 10 * time.Minute
+	maxNonces = 4096
 	// claimTries bounds the proposals of one claim. Each may take as long as a leader election.
 	claimTries = 2
 	// claimsAtOnce keeps each claim's wait for the leader short. The others wait for their turn.
@@ -101,7 +100,7 @@ func NewServer(mesh identity.MeshID, ledger Ledger, log *slog.Logger) *Server {
 	return &Server{
 		mesh: mesh, ledger: ledger, log: log, now: time.Now, claims: make(chan struct{}, claimsAtOnce), sends: make(chan struct{}, sendsAtOnce),
 		nonces:   map[identity.NodeID]issuedNonce{},
-		failures: throttle.Limiter[netip.Addr]{Interval: time.Minute / 5, Burst: 5, MaxKeys: maxSources},
+		failures: throttle.Limiter[netip.Addr]{Interval: time.Minute / 5, Burst: 5},
 	}
 }
 
@@ -480,7 +479,8 @@ func (s *Server) isKnownMachine(id identity.NodeID) bool {
 	return slices.ContainsFunc(s.stateSnapshot().Pending(), func(c state.ClaimRow) bool { return c.Claim.Node == id })
 }
 
-// countFailure counts a failed attempt and returns err. Each address is allowed five a minute.
+// countFailure counts a failed attempt and returns err. Each address, or IPv6 network, is
+// allowed five a minute.
 func (s *Server) countFailure(peer peertls.Peer, err error) error {
 	s.failures.Allow(peertls.SourceOf(peer.Address.String()))
 	s.log.Debug("newcomer was refused", "from", peer.Address.Addr().String(), "err", err)

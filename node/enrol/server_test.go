@@ -254,6 +254,26 @@ func TestNamesOfARenamedMachine(t *testing.T) {
 	}
 }
 
+func TestFailedAttemptsCountForAWholeIPv6Network(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		k := w.invite()
+		wrong := k
+		wrong.id[0] ^= 1
+		for i := range 5 {
+			_, err := w.greet(newJoiner(t, fmt.Sprintf("[2001:db8::%d]:5000", i)), wrong)
+			refused(t, err, fault.Denied, "unknown")
+		}
+
+		_, err := w.greet(newJoiner(t, "[2001:db8::99]:5000"), k)
+		refused(t, err, fault.Unavailable, "")
+		if _, err := w.greet(newJoiner(t, "[2001:db8:0:1::1]:5000"), k); err != nil {
+			t.Errorf("another network pays for it: %v", err)
+		}
+	})
+}
+
 func TestFailedAttemptsAreFiveAMinute(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -48,7 +48,7 @@ type Downloads struct {
 func NewDownloads(open func(sum string) (fs.File, error), fallback http.Handler) *Downloads {
 	return &Downloads{
 		open: open, fallback: fallback,
-		limiter: throttle.Limiter[netip.Addr]{Interval: downloadGap, Burst: downloadsAtOnce, MaxKeys: maxSources},
+		limiter: throttle.Limiter[netip.Addr]{Interval: downloadGap, Burst: downloadsAtOnce},
 		running: map[netip.Addr]int{},
 	}
 }

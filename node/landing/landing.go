@@ -26,8 +26,6 @@ const (
 	// NAT.
 	pagesPerMinute = 60
 	pageBurst      = 30
-	// maxSources is how many addresses a limiter remembers.
-	maxSources = 4096
 )
 
 //go:embed pages
@@ -54,7 +52,7 @@ func New(mesh, id string) (*Page, error) {
 	hash := sha256.Sum256(style)
 	p := &Page{
 		pages:   map[string][]byte{},
-		limiter: throttle.Limiter[netip.Addr]{Interval: time.Minute / pagesPerMinute, Burst: pageBurst, MaxKeys: maxSources},
+		limiter: throttle.Limiter[netip.Addr]{Interval: time.Minute / pagesPerMinute, Burst: pageBurst},
 		securityPolicy: "default-src 'none'; style-src 'sha256-" + base64.StdEncoding.EncodeToString(hash[:]) +
 			"'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
 	}

@@ -51,8 +51,8 @@ func (l Locks) Write(b *warrenv1.Backup) ([]byte, error) {
 // passphrase.
 type Keys struct {
 	Passphrase string
-	// Undecoded is the first line of the passphrase's file as that has it. Releases up to 069cf475
-	// encrypted with these bytes, even if they were UTF-16.
+	// Undecoded holds the raw bytes of the first line of the passphrase's file. Releases up to 069cf475
+	// encrypted with those, even if they were UTF-16.
 	Undecoded string
 	// Identities is the text of an age identity file.
 	Identities []byte
@@ -68,7 +68,7 @@ func (k Keys) Read(file []byte) (*Restoration, error) {
 	if len(k.Identities) > 0 {
 		list, err := parseIdentities(k.Identities)
 		if err != nil {
-			return nil, fault.New(fault.Invalid, "the age identity: %w", err)
+			return nil, fault.New(fault.Invalid, "the age identity: %w", err).Try("the key's own file, saved as UTF-8")
 		}
 		identities = list
 	} else {

@@ -107,7 +107,7 @@ func New(cfg Config) (*Server, error) {
 		cfg: cfg, port: int(n), keys: newKeyring(cfg.Key, cfg.Now), listening: make(chan struct{}),
 		hosts:              []string{"localhost:" + port, "127.0.0.1:" + port, "[::1]:" + port},
 		authenticatedLimit: rate.NewLimiter(authenticatedRate, authenticatedBurst),
-		anonymousLimits:    throttle.Limiter[int]{Interval: time.Second / anonymousRate, Burst: anonymousBurst, MaxKeys: 64},
+		anonymousLimits:    throttle.Limiter[int]{Interval: time.Second / anonymousRate, Burst: anonymousBurst},
 		procedures:         sync.OnceValue(cfg.Local.Procedures), setupProcedures: map[string]bool{}, api: cfg.Local.Services(), sessions: cfg.Local.Sessions,
 	}
 

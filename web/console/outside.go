@@ -18,7 +18,6 @@ import (
 	"warren/api/warren/gateway/v1/gatewayv1connect"
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/internal/retry"
-	"warren/internal/throttle"
 	"warren/node/host"
 )
 
@@ -89,8 +88,7 @@ func (s *Server) Outside(signIns host.SignIns) http.Handler {
 		// terminals recognise this node.
 		keys:               newKeyring(s.keys.computeMAC("warren console outside v1\x00", nil), s.cfg.Now),
 		authenticatedLimit: rate.NewLimiter(authenticatedRate, authenticatedBurst),
-		// Invalid tokens are not throttled, so that a signed-out phone always gets status 401.
-		anonymousLimits: throttle.Limiter[int]{},
+		// anonymousLimits is not set, so that a signed-out phone always gets status 401.
 	}}
 
 	for path, p := range s.pages {

@@ -64,9 +64,10 @@ type Rooms struct {
 
 // New starts nothing.
 func New(cfg Config) *Rooms {
+	// A link's four words have only 32 bits, so the guesses of all addresses together are limited too.
 	return &Rooms{
 		cfg: cfg, created: make(chan *room),
-		guesses: throttle.Limiter[netip.Addr]{Interval: 10 * time.Second, Burst: 10, MaxKeys: 4096, Total: rate.NewLimiter(25, 2500)},
+		guesses: throttle.Limiter[netip.Addr]{Interval: 10 * time.Second, Burst: 10, Total: rate.NewLimiter(25, 2500)},
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"fmt"
 	"net/http/httptest"
 	"slices"
 	"strings"
@@ -124,6 +125,22 @@ func TestGuessingIsThrottled(t *testing.T) {
 		f.expect(technician, "")
 		time.Sleep(11 * time.Second)
 		f.expect(newcomer, "")
+	})
+}
+
+func TestManyAddressesGetBoundedGuesses(t *testing.T) {
+	w := hosttest.New(t)
+	synctest.Test(t, func(t *testing.T) {
+		f := start(t, w)
+		answered := 0
+		for i := range 10_000 {
+			if _, answer := f.admit(hello{Words: "a-b-c-d", Key: rand.Text()}, fmt.Sprintf("[2001:db8:%x::1]:1", i)); answer.Over == unknownLink {
+				answered++
+			}
+		}
+		if answered != 2500 {
+			t.Errorf("%d guesses are answered", answered)
+		}
 	})
 }
 

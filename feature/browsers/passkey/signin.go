@@ -37,7 +37,7 @@ const (
 func (s *Store) SignInRoute() (string, http.Handler) {
 	path, service := rpc.Service(browserv1connect.RegisterSignInServiceHandler).
 		Handler(signInService{s}, fault.Conversion(), rpc.ReadLimit(maxCredential), rpc.Uncompressed())
-	attempts := &throttle.Limiter[netip.Addr]{Interval: time.Second, Burst: 20, MaxKeys: 4096, Total: rate.NewLimiter(250, 5000)}
+	attempts := &throttle.Limiter[netip.Addr]{Interval: time.Second, Burst: 20, Total: rate.NewLimiter(250, 5000)}
 	return path, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case !s.Offered():

@@ -179,7 +179,8 @@ func (e entry) file() File {
 		}
 		return skip("it cannot be read: " + err.Error())
 	}
-	start := textfile.DecodeStored(content[:min(len(content), 16)]) // a script that is refused for its encoding is a fault
+	// A #! line is also found in UTF-16 without a mark, so that such a script is refused, not skipped.
+	start := textfile.DecodeStored(content[:min(len(content), 16)])
 	if meant = meant || bytes.HasPrefix(start, []byte("#!")); !meant {
 		return skip("it is not a .sh, .ps1, .cmd or .bat file, and has no #! line")
 	}

@@ -82,7 +82,7 @@ func decodeCSV(data []byte) (_ string, isWindows1252 bool, err error) {
 	case utf8.Valid(text):
 		return string(text), false, nil
 	case hasMark:
-		_, err = textfile.Decode(data)
+		_, err = textfile.Decode(data) // it names the line
 		return "", false, fault.New(fault.Invalid, "%w", err).Try(saveAs)
 	}
 	text, err = charmap.Windows1252.NewDecoder().Bytes(data)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"warren/fleet/job"
+	"warren/internal/safetext"
 )
 
 // scriptCheck is a shell script whose arguments are a home folder and programs. It fails unless
@@ -74,7 +75,7 @@ func (r *Runner) checkScript(j job.Accepted) error {
 	}
 
 	message, _ := io.ReadAll(io.NewSectionReader(output, 0, 300)) // only used in the error message
-	return errors.New(cmp.Or(strings.Join(strings.Fields(strings.ToValidUTF8(string(message), "?")), " "), state.String()))
+	return errors.New(cmp.Or(safetext.Line(string(message)), state.String()))
 }
 
 // programsOf returns the program in a script's #! line and, if that is env, the program that env

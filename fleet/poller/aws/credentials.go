@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strings"
 
-	"warren/internal/textfile"
-
 	"github.com/aws/smithy-go/aws-http-auth/credentials"
+
+	"warren/internal/textfile"
 )
 
 // readCredentials returns a profile's keys from a credentials or config file of the AWS CLI.

@@ -44,10 +44,10 @@ type desk struct{ helpDesk }
 
 func (d desk) send(ctx context.Context, m *message) error {
 	for _, a := range m.alerts {
-		title := oneLine(cmp.Or(a.Annotations["summary"], a.Labels["alertname"]), maxTicketTitle)
+		title := safetext.Line(safetext.Cut(cmp.Or(a.Annotations["summary"], a.Labels["alertname"]), maxTicketTitle))
 		e := &deskv1.TicketEvent{
 			Kind: "alerted", Time: a.Start.UnixMilli(), Alert: a.ID, Customer: a.Labels["customer"],
-			Title: safetext.Cut(title, maxTicketTitle), Text: safetext.Cut(a.Annotations["action"], maxTicketText), Severity: a.Labels["severity"],
+			Title: title, Text: safetext.Cut(a.Annotations["action"], maxTicketText), Severity: a.Labels["severity"],
 		}
 		// An alert of several machines does not list them, since the ticket's readers may not read them all.
 		if len(a.Nodes) == 1 {

@@ -99,7 +99,7 @@ func (c *conn) skip(n int) {
 	}
 }
 
-// readString reads a length-prefixed string, as one printable line.
+// readString reads a length-prefixed string, and drops its unprintable characters.
 func (c *conn) readString() string {
 	n := c.readUint32()
 	if n > maxString {
@@ -107,7 +107,7 @@ func (c *conn) readString() string {
 		return ""
 	}
 
-	return safetext.Line(string(c.readBytes(int(n))))
+	return safetext.Printable(string(c.readBytes(int(n))), -1)
 }
 
 // send writes one message of fixed-size values and slices of them.

@@ -4,9 +4,9 @@ import (
 	"image"
 	"math"
 	"strconv"
-	"strings"
 	"sync"
 
+	"warren/internal/safetext"
 	"warren/session/screen"
 	"warren/session/screen/copies"
 	"warren/session/screen/raster"
@@ -60,7 +60,7 @@ func arrangeMonitors(monitors []compositor.Monitor) (size image.Point, placed []
 		place := m.Place.Min.Sub(logicalBounds.Min)
 		corner := image.Pt(int(math.Round(float64(place.X)*scale)), int(math.Round(float64(place.Y)*scale)))
 		bounds := image.Rectangle{Max: m.Size}.Add(corner)
-		name := strings.ToValidUTF8(m.Name[:min(len(m.Name), maxName)], "")
+		name := safetext.Cut(m.Name, maxName)
 		placed = append(placed, screen.Monitor{Name: name, Bounds: bounds, Primary: m.Primary})
 		size = image.Pt(max(size.X, bounds.Max.X), max(size.Y, bounds.Max.Y))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/jezek/xgb/dpms"
 	"github.com/jezek/xgb/xproto"
 
+	"warren/internal/safetext"
 	"warren/session/screen"
 )
 
@@ -54,7 +55,7 @@ func (d *Display) monitorName(a xproto.Atom) string {
 	if err != nil {
 		return "monitor"
 	}
-	return strings.ToValidUTF8(r.Name[:min(len(r.Name), maxMonitorName)], "")
+	return safetext.Cut(r.Name, maxMonitorName)
 }
 
 // isXwayland reports whether the server is Xwayland. Older versions lack the XWAYLAND extension,

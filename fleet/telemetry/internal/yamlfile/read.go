@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"warren/internal/textfile"
-
 	"go.yaml.in/yaml/v3"
+
+	"warren/internal/textfile"
 )
 
 // Error is a mistake in one line.
@@ -33,8 +33,8 @@ func Text(file []byte, limit int) (string, error) {
 		return "", fmt.Errorf("the file is larger than %d KiB", limit>>10)
 	}
 	text, err := textfile.Decode(file)
-	if err != nil {
-		return "", err
+	if notText, ok := errors.AsType[*textfile.Error](err); ok {
+		return "", &Error{notText.Line, "the file is not UTF-8 text; save it as UTF-8"}
 	}
 	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n")
 	for i, line := range lines {

@@ -1,6 +1,7 @@
 import { type ReactElement, useState } from "react";
 import { refresh } from "../../api/polled";
 import { sourceService } from "../../api/sources";
+import { decodeText } from "../../files/encoding";
 import type { ListedProfile } from "../../gen/sources_pb";
 import { EditButton } from "../../site/parts";
 import { Answer } from "../../ui/Answer";
@@ -21,7 +22,7 @@ export function Profiles(): ReactElement {
 	const listed = answer.data ?? [];
 	const [draft, setDraft] = useState<{ name: string; text: string; listed: ListedProfile[] }>();
 	const [removing, setRemoving] = useState<string>();
-	const open = (p: ListedProfile): void => setDraft({ name: p.author === "" ? "" : nameOf(p), text: new TextDecoder().decode(p.profile?.text), listed });
+	const open = (p: ListedProfile): void => setDraft({ name: p.author === "" ? "" : nameOf(p), text: decodeText(p.profile?.text ?? new Uint8Array())?.text ?? "", listed });
 	// Only what was listed when the dialog opened may be replaced.
 	const save = ({ name, text, listed: opened }: NonNullable<typeof draft>): Promise<unknown> =>
 		sourceService.saveProfile({ name: name.trim(), text: new TextEncoder().encode(text), ifRevision: opened.find((p) => nameOf(p) === name.trim())?.revision ?? 0n });
