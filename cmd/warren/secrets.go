@@ -192,7 +192,7 @@ func (a *app) passwordToSeal(file string) (string, error) {
 	}
 	_, isNotText := errors.AsType[*textfile.Error](err)
 	if isNotText || err == nil && (len(text) == 0 || !utf8.Valid(text)) {
-		err = fault.New(fault.Invalid, "the password is empty, or not text in UTF-8").Try("again after saving the file as UTF-8, or base64 for a binary key")
+		err = fault.New(fault.Invalid, "the password is empty, or not text in UTF-8").Try("save the file as UTF-8, or a binary key as base64")
 	}
 	return string(text), err
 }
