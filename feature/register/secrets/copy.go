@@ -68,6 +68,9 @@ type localCopy struct {
 	register *store.Register
 	loading  sync.Once
 	latest   atomic.Pointer[snapshot]
+	// hasWritten makes the next update ask a controller even if none counts as reachable. One has just
+	// taken a version from this machine, and the copy may be its only other place.
+	hasWritten atomic.Bool
 
 	// updating is a lock that can be waited for with a context. It is held while the copy is
 	// brought up to date, and guards the fields below.
@@ -141,6 +144,10 @@ func (c *localCopy) refresh(ctx context.Context, idle bool) ([]secret, *register
 // update fetches the secrets, and hands back those that the controllers have lost. It returns the
 // reason why the copy may be stale, or nil. The caller holds c.updating.
 func (c *localCopy) update(ctx context.Context, idle bool) error {
+	if !c.hasWritten.Swap(false) && !c.register.Host.Controllers.Reachable() && c.file.GetConfirmed() != 0 {
+		return errNoController
+	}
+
 	stale := c.fetch(ctx, idle)
 	answered := stale == nil || errors.Is(stale, store.ErrAwaitsMembers)
 	if answered && c.handBack(ctx) {
@@ -153,9 +160,6 @@ func (c *localCopy) update(ctx context.Context, idle bool) error {
 // has changed.
 func (c *localCopy) fetch(ctx context.Context, idle bool) error {
 	h := &c.register.Host
-	if !h.Controllers.Reachable() && c.file.GetConfirmed() != 0 {
-		return errNoController
-	}
 	read := controller.Client(h.Controllers, fleetv1connect.NewDocumentStoreServiceClient).Read
 	restore := h.Machine.LastRestore()
 	restored := restore.UnixMilli()

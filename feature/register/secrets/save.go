@@ -78,6 +78,7 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 	if err != nil {
 		return nil, err
 	}
+	call.copy.hasWritten.Store(true)
 	call.copy.refresh(ctx, false)
 	saved := call.describe(secret{sealed: next, doc: &document.Version{Author: call.caller.Name, Time: time.Now()}}, nil)
 	saved.Revision = written.GetUniqueRevision()

@@ -214,6 +214,7 @@ func (s service) Remove(ctx context.Context, req *continuityv1.SecretRequest) (*
 	if _, err := writer.Write(ctx); err != nil {
 		return nil, err
 	}
+	call.copy.hasWritten.Store(true)
 	call.copy.refresh(ctx, false)
 	return call.describe(old, nil), nil
 }

@@ -230,3 +230,15 @@ func TestTheCopyIsKeptUnaskedUntilTheTechnicianIsRemoved(t *testing.T) {
 	w.Revoke(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, w.Owner[ed25519.SeedSize:])
 	runUntil("the copy is deleted", false)
 }
+
+func TestASavedSecretReachesTheCopyWhileNoControllerIsFollowed(t *testing.T) {
+	w := newWorld(t)
+	w.Host.Controllers.Reachable = func() bool { return false } // as just after a controller's restart
+	w.save(&continuityv1.SaveSecretRequest{Create: true, Password: "only here"})
+
+	w.Controller = nil
+	w.restart()
+	if held, _ := w.service.keeper.copy.refresh(w.Ctx, false); len(held) != 1 {
+		t.Errorf("the copy has %d secrets", len(held))
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	registerv1 "warren/api/warren/register/v1"
@@ -26,6 +27,9 @@ import (
 // localCopy is this machine's copy of the signed rows.
 type localCopy struct {
 	host *host.Host
+	// hasWritten makes the next update ask a controller even if none counts as reachable. One has just
+	// taken rows from this machine, and the copy may be their only other place.
+	hasWritten atomic.Bool
 
 	// updating is a lock that can be waited for with a context. It is held while the copy is
 	// brought up to date, and guards the next four fields.
@@ -190,7 +194,7 @@ func (c *localCopy) fromReplica(ctx context.Context, have snapshot) (snapshot, e
 // controllers were restored, it fetches all rows again, and returns have unless all of them arrive.
 // After a restore, all batches of have count as lost until recoverLost has compared them.
 func (c *localCopy) fromControllers(ctx context.Context, have snapshot) (snapshot, error) {
-	if !c.host.Controllers.Reachable() && !have.confirmed.IsZero() {
+	if !c.hasWritten.Swap(false) && !c.host.Controllers.Reachable() && !have.confirmed.IsZero() {
 		return have, errors.New("no controller answers")
 	}
 	machine := &c.host.Machine

@@ -182,3 +182,21 @@ func TestAChangeWhoseOutcomeIsUnknownIsWrittenOnce(t *testing.T) {
 		t.Errorf("%d rows: %v", written.Rows, err)
 	}
 }
+
+func TestAWrittenRowReachesTheCopyWhileNoControllerIsFollowed(t *testing.T) {
+	w := storetest.New(t)
+	w.Book()
+	isFollowed := true
+	w.Host.Controllers.Reachable = func() bool { return isFollowed }
+	w.Order = func(m proto.Message) (uint64, error) {
+		isFollowed = false
+		return w.Take(m)
+	}
+	w.AddRow(book.Vendors, "", "name", "only here")
+
+	w.Controller = nil
+	w.Reopen()
+	if b := w.Book(); count(b) != 1 {
+		t.Errorf("the copy has %d rows", count(b))
+	}
+}

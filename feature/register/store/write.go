@@ -93,6 +93,7 @@ func (r *Register) Write(ctx context.Context, change Change) (Written, error) {
 			change.Progress(done)
 		}
 	}
+	r.copy.hasWritten.Store(true)
 	r.copy.refresh(ctx)
 	return result, nil
 }
