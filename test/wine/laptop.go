@@ -18,6 +18,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -77,6 +78,8 @@ func (l *laptop) unpack() error {
 		return err
 	}
 	err = errors.Join(os.MkdirAll(file("Skripte"), 0o700), os.WriteFile(file("warren.exe"), program, 0o700))
+	// The machine that is backed up runs Linux, so its restic lies beside the program under that name.
+	err = errors.Join(err, os.Symlink(filepath.Join(filepath.Dir(l.program), "restic"), file("restic-linux-"+runtime.GOARCH)))
 	for name, content := range papers() {
 		err = errors.Join(err, os.WriteFile(file(name), []byte(strings.ReplaceAll(content, "\n", "\r\n")), 0o600))
 	}
@@ -88,7 +91,7 @@ func (l *laptop) command(ctx context.Context, args ...string) *exec.Cmd {
 	l.ran = append(l.ran, strings.Join(args, " "))
 	cmd := exec.CommandContext(ctx, "wine", append([]string{`C:\` + laptopFolder + `\warren.exe`}, args...)...)
 	cmd.Dir = file("")
-	cmd.Env = append(os.Environ(), `WARREN_STATE=C:\users\`+l.user+`\AppData\Local\warren`, `EDITOR=cmd /c editor.cmd`, "VISUAL=", "WARREN_RESTIC=Z:"+filepath.Dir(l.program))
+	cmd.Env = append(os.Environ(), `WARREN_STATE=C:\users\`+l.user+`\AppData\Local\warren`, `EDITOR=cmd /c editor.cmd`, "VISUAL=")
 	return cmd
 }
 
