@@ -78,7 +78,7 @@ linters:
       rules:
         templates:
           list-mode: lax
-          files: ["$all", "!$test", "!${config-path}/fleet/telemetry/**", "!${config-path}/fleet/poller/**"]
+          files: ["$all", "!$test", "!${config-path}/programs/telemetry/**", "!${config-path}/programs/poller/**"]
           deny:
             - pkg: text/template
               desc: it calls methods by name, so that the linker keeps all there are; 13 MB of binary, 20 MB of memory
@@ -173,7 +173,7 @@ linters:
         path: ^(cmd|scripts|test|bench)/
       - linters: [forbidigo]
         text: only main ends the process
-        path: ^(cmd/warren|fleet/telemetry|fleet/poller|(scripts|test|bench)/[a-z]+)/main\.go$
+        path: ^(cmd/warren|programs/telemetry|programs/poller|(scripts|test|bench)/[a-z]+)/main\.go$
       # Tests wait, print, keep tables, and may die.
       - path: (_test\.go$|/[a-z]+test/|/testdata/)
         linters: [containedctx, forbidigo, gochecknoglobals, noctx]

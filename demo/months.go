@@ -39,7 +39,7 @@ type pastIncident struct {
 }
 
 // dayRow, daySpan and dayIncident are a part of the format of a controller's history files.
-// It is defined in fleet/telemetry/history, which belongs to another module.
+// It is defined in programs/telemetry/history, which belongs to another module.
 type dayRow struct {
 	Name      string                   `json:"name"`
 	Site      string                   `json:"site"`

@@ -1,9 +1,9 @@
 // Package fleet is the subsystem for what warren knows of the machines it manages, and
-// does to many of them: inventory, metrics, search, alerts, reports and jobs.
+// does to many of them: inventory, metrics, search, reports and jobs.
 //
 //	every machine  inventory, metrics ──> outbox ──> each controller
 //	controllers    catalog: inventories and events
-//	               telemetry, a program of its own: series, rules, notification
+//	               programs/telemetry: series, rules, notification
 //	technicians    search, report <── any one controller
 //	               job ──> each machine, directly or through the leader
 //

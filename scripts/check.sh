@@ -48,7 +48,7 @@ form)
 lint)
 	step "lint of the console" "mend the findings above" scripts/lint-console.sh
 	# govet is one of the linters.
-	for module in . fleet/telemetry fleet/poller; do
+	for module in . programs/telemetry programs/poller; do
 		step "lint of the module in $module" "mend the findings above" env -C "$module" golangci-lint run --allow-parallel-runners ./...
 	done
 	;;

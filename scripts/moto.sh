@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs moto, which imitates AWS for the tests of fleet/poller/aws, from conda-forge into
+# Installs moto, which imitates AWS for the tests of programs/poller/aws, from conda-forge into
 # .bin/moto. Debian has no package of it. Without micromamba it only says so.
 set -euo pipefail
 cd "$(dirname "$0")/.."

@@ -14,7 +14,7 @@ declare -A packages
 for pattern in "${patterns[@]}"; do
 	pattern=./${pattern#./}
 	own=yes
-	for module in ./fleet/telemetry ./fleet/poller; do
+	for module in ./programs/telemetry ./programs/poller; do
 		if [[ $pattern/ == "$module"/* ]]; then
 			packages[$module]+=" .${pattern#"$module"}"
 			own=

@@ -73,7 +73,7 @@ test-go:
 	@$(SHORT_TEST) "./consensus/store ./session/... $$(go list ./... | grep -vxE '$(WHOLE_PRODUCT)')" -short
 
 test-telemetry test-poller: test-%:
-	@cd fleet/$* && $(SHORT_TEST) ./... -short $(TAGS),omit_vsphere_simulator
+	@cd programs/$* && $(SHORT_TEST) ./... -short $(TAGS),omit_vsphere_simulator
 
 MAIN_SCRIPTS := ^TestScripts$$/^(help|init|up|status|invite|join|approve|devices|policy|revoke|shell|cp|forward|run|query)$$
 test-scripts:
@@ -89,7 +89,7 @@ test-restic:
 		awk '/ .*internal\/restictest/ { print $$1 }' | grep -vxE '$(WHOLE_PRODUCT)')" -short
 
 test-vsphere:
-	@cd fleet/poller && $(SHORT_TEST) ./vsphere -short
+	@cd programs/poller && $(SHORT_TEST) ./vsphere -short
 
 test-node: test-packages build .bin/gotestsum
 	@$(BUILT) $(SHORT_TEST) './test/cli ./test/system' -short -count 1 -skip '$(MAIN_SCRIPTS)'
@@ -187,7 +187,7 @@ race-node: full-tools race-binary
 	@$(RACE_BINARIES) $(RACE_TEST) ./test/system $(LONG_FLAGS) -race -count 1 -parallel 1 -run '$(STORIES)'
 
 race-telemetry race-poller: race-%: full-tools build
-	@cd fleet/$* && $(RACE_TEST) ./... $(LONG_FLAGS) -race
+	@cd programs/$* && $(RACE_TEST) ./... $(LONG_FLAGS) -race
 
 wine-short: full-packages build
 	$(NO_UPDATES) go run ./test/wine -short

@@ -28,8 +28,8 @@ scan() {
 	done
 }
 scan . ./cmd/warren linux windows darwin
-scan fleet/telemetry . linux
-scan fleet/poller . linux
+scan programs/telemetry . linux
+scan programs/poller . linux
 GOFLAGS="${GOFLAGS:-} -tags=disable_grpc_modules" scan tools/restic github.com/restic/restic/cmd/restic linux windows
 
 if [ ${#failed[@]} -gt 0 ]; then

@@ -67,7 +67,7 @@ func TestReportsInGerman(t *testing.T) {
 }
 
 func TestEveryDefaultRuleHasPlainWords(t *testing.T) {
-	rules, err := os.ReadFile("../telemetry/alert/rule/default.yaml")
+	rules, err := os.ReadFile("../../programs/telemetry/alert/rule/default.yaml")
 	names := regexp.MustCompile(`- alert: (\w+)`).FindAllSubmatch(rules, -1)
 	if len(names) == 0 {
 		t.Fatal("no rules: ", err)

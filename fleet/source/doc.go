@@ -3,7 +3,7 @@
 //
 //	admin ── Check, Seal ──> document ──> poller ── Unseal, poll ── Encode ──> controller
 //
-// The kinds are implemented in the poller program, fleet/poller, which no node links. Their
+// The kinds are implemented in the poller program, programs/poller, which no node links. Their
 // descriptions in the folder kinds are generated from there by make generate.
 //
 // A secret is sealed to one poller's key, for one source with its destination. It cannot be

@@ -47,7 +47,7 @@ func partsOf(binary string) ([]part, error) {
 // withEmbedded adds what only the programs that the binary carries packed are made of.
 func withEmbedded(parts []part, arch string) ([]part, error) {
 	for _, program := range []string{"telemetry", "poller"} {
-		more, err := goParts(filepath.Join("bin", program, arch), filepath.Join("fleet", program))
+		more, err := goParts(filepath.Join("bin", program, arch), filepath.Join("programs", program))
 		if err != nil {
 			return nil, err
 		}

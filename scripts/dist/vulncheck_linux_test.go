@@ -64,7 +64,7 @@ func TestAReleaseStopsOnAFindingOrWithoutADatabase(t *testing.T) {
 		"github.com/prometheus/prometheus": "github.com/prometheus/prometheus/promql",
 		"github.com/gosnmp/gosnmp":         "github.com/gosnmp/gosnmp",
 		"github.com/restic/chunker":        "github.com/restic/chunker",
-	}), "did not pass ./go.mod fleet/telemetry/go.mod fleet/poller/go.mod tools/restic/go.mod")
+	}), "did not pass ./go.mod programs/telemetry/go.mod programs/poller/go.mod tools/restic/go.mod")
 
 	clean := databaseOf(t, map[string]string{"example.com/unused": "example.com/unused"})
 	if out, err := runMake(t, "vulncheck", "GOVULNDB=file://"+clean); err != nil || !strings.Contains(out, "no known vulnerability") {

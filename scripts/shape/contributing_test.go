@@ -14,7 +14,7 @@ func TestContributingNamesOnlyFilesThatExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	named := regexp.MustCompile("[`(]((?:\\.ci|api|bench|cmd|consensus|docs|feature|fleet|gateway|internal|mesh|node|scripts|session|test|web)/[\\w./-]+)[`)]").FindAllSubmatch(text, -1)
+	named := regexp.MustCompile("[`(]((?:\\.ci|api|bench|cmd|consensus|docs|feature|fleet|gateway|internal|mesh|node|programs|scripts|session|test|web)/[\\w./-]+)[`)]").FindAllSubmatch(text, -1)
 	if len(named) < 50 {
 		t.Fatalf("only %d paths were recognised", len(named))
 	}

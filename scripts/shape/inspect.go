@@ -22,13 +22,13 @@ const (
 
 // subsystems are the folders that must explain themselves.
 func subsystems() []string {
-	return []string{"consensus", "fleet", "gateway", "mesh", "node", "session", "web"}
+	return []string{"consensus", "fleet", "gateway", "mesh", "node", "programs/poller", "programs/telemetry", "session", "web"}
 }
 
 func skipped(dir string) bool {
 	base := path.Base(dir)
 	return dir == "tools" || dir == "bin" || dir == "dist" || base == "testdata" || base == "node_modules" ||
-		dir == "fleet/telemetry/omit/kubernetes/util" || // the name of a library that it stands in for
+		dir == "programs/telemetry/omit/kubernetes/util" || // the name of a library that it stands in for
 		(strings.HasPrefix(base, ".") && base != ".")
 }
 

@@ -25,7 +25,7 @@ const purePackages = "consensus/audit$ consensus/command consensus/document cons
 	"consensus/rows consensus/state consensus/trust mesh/filter mesh/identity node/plan"
 
 // importRules holds the layers: cmd -> feature, web -> node -> {session, gateway, fleet, mesh,
-// consensus} -> mesh/identity, api, internal.
+// consensus} -> mesh/identity, api, internal. The embedded programs stand on fleet alone.
 func importRules() []importRule {
 	const (
 		subsystemFolders  = "consensus fleet gateway mesh session"
@@ -39,6 +39,7 @@ func importRules() []importRule {
 		{in: "feature", deny: "warren/node$ warren/node/api", testsExempt: true, reason: "a feature gets the core through node/host"},
 		{in: "node", deny: "warren/feature warren/web warren/demo", testsExempt: true, reason: "imports point down; declare what the core needs in node/host or node.Config"},
 		{in: subsystemFolders, deny: "warren/node warren/feature warren/web", reason: "imports point down; node or a feature passes in what a subsystem needs"},
+		{in: "programs", deny: "warren", allow: "warren/programs warren/fleet warren/mesh/identity warren/api warren/internal", reason: "an embedded program knows neither the core nor the trust log; its node sends it what it needs"},
 		{in: "mesh/identity$", deny: "warren", allow: "warren/api warren/mesh/identity", reason: "every subsystem imports mesh/identity, so it knows only api"},
 		{in: "internal", except: "internal/telemetrytest", deny: "warren", allow: "warren/internal", reason: "everything may import internal, so it imports nothing else of warren"},
 		{in: "internal/telemetrytest", deny: "warren", allow: "warren/internal warren/fleet$", reason: "this helper needs only the headers that the root of fleet names"},

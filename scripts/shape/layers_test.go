@@ -39,6 +39,8 @@ func TestImportsThatOnlySomeFilesMayHave(t *testing.T) {
 		{"warren/mesh/identity", "cmd/warren/a_test.go", "consensus/a.go"},
 		{"warren/internal/disk warren/mesh", "mesh/identity/a.go", "mesh/gossip/a.go"},
 		{"warren/fleet", "internal/disk/a.go", "internal/telemetrytest/a.go"},
+		{"warren/node/host warren/feature warren/consensus/policy warren/mesh/gossip", "programs/poller/a.go programs/telemetry/a_test.go", "web/a.go"},
+		{"warren/fleet/series warren/mesh/identity", "internal/disk/a.go", "programs/telemetry/a.go"},
 		{"warren/fleet/job", "internal/telemetrytest/a.go", "fleet/a.go"},
 		{"warren/mesh/engine", "feature/a.go node/host/a.go node/presence/a.go", "node/a.go"},
 		{"os/exec syscall golang.org/x/sys/unix net/http math/rand/v2 golang.org/x/sync/errgroup", "node/plan/a.go consensus/audit/a.go", "node/plan/a_test.go"},

@@ -81,7 +81,7 @@ describe("the overview's findings", () => {
 
 describe("the words of an alert", () => {
 	it("are German for every default rule", () => {
-		const names = [...readFileSync("../../fleet/telemetry/alert/rule/default.yaml", "utf8").matchAll(/- alert: (\w+)/g)].map((m) => m[1] ?? "");
+		const names = [...readFileSync("../../programs/telemetry/alert/rule/default.yaml", "utf8").matchAll(/- alert: (\w+)/g)].map((m) => m[1] ?? "");
 		expect(names).toContain("MachineDown");
 		for (const name of [...names, "ControllerCutOff", "ControllerOverloaded", "PrimaryStorageFailing"]) {
 			expect(alertWords(alert(name, { defaultRule: true }), de)[0]).toContain("till-1");

@@ -1,0 +1,322 @@
+package aws
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"warren/fleet/series"
+	"warren/fleet/source"
+	"warren/programs/poller/internal/cloud"
+	"warren/programs/poller/kind"
+
+	agentlessv1 "warren/api/warren/agentless/v1"
+)
+
+// instancesPath is the path of the instances in an answer to DescribeInstances.
+const instancesPath = "reservationSet/item/instancesSet/item"
+
+// Kind describes the kind "aws".
+func Kind() kind.Kind {
+	return kind.Kind{
+		Kind: &agentlessv1.Kind{
+			Name: "aws", Help: "Reads the EC2 instances of an AWS region with their CloudWatch metrics, and starts, stops, resizes and tags them.",
+			Target: agentlessv1.TargetForm_TARGET_FORM_REGION, Example: "eu-west-1", Secret: "a credentials file of the AWS CLI", NeedsSecret: true,
+			Many: true, Actions: cloud.Actions(),
+			Options: slices.Concat([]*agentlessv1.Option{
+				{Name: "profile", Type: kind.TextOption, Help: "the profile in the credentials file, if not the default or the only one", BindsSecret: true},
+				{
+					Name: "endpoint", Type: kind.TextOption, Help: "call this URL instead of the region's EC2 and CloudWatch", BindsSecret: true,
+					Pattern: `https?://[^\s@?#]+`, Form: "a URL such as https://aws.example.com",
+				},
+				{Name: "no-cloudwatch", Type: kind.FlagOption, Help: "go without the series from CloudWatch, which AWS charges for"},
+				kind.MaxDevices(),
+			}, kind.TLSOptions(), []*agentlessv1.Option{kind.Timeout()}),
+		},
+		Class: "vm", Timeout: cloud.Timeout, Overruns: true,
+		Hosts: func(s kind.Source) (hosts []string, _ error) {
+			for _, name := range []string{"ec2", "monitoring"} {
+				serviceURL, err := endpoint(s, name)
+				if err != nil {
+					return nil, err
+				}
+				hosts = append(hosts, serviceURL.Hostname())
+			}
+			return hosts, nil
+		},
+		Open: func(s kind.Source) (kind.Prober, error) {
+			provider, err := open(s)
+			if err != nil {
+				return nil, err
+			}
+			return cloud.New(s, provider), nil
+		},
+	}
+}
+
+// endpoint returns the URL of a service in the source's region.
+func endpoint(s kind.Source, service string) (*url.URL, error) {
+	region := s.GetTarget()
+	domain := "amazonaws.com"
+	switch partition, _, _ := strings.Cut(region, "-"); partition {
+	case "cn":
+		domain = "amazonaws.com.cn"
+	case "eusc":
+		domain = "amazonaws.eu"
+	}
+	given := cmp.Or(s.Option("endpoint"), "https://"+service+"."+region+"."+domain)
+	t, err := source.ParseTarget(&agentlessv1.Kind{Target: agentlessv1.TargetForm_TARGET_FORM_URL}, given)
+	if err != nil {
+		return nil, fmt.Errorf("--endpoint cannot be used: %w", err)
+	}
+	t.URL.Path = cmp.Or(t.URL.Path, "/")
+	return t.URL, nil
+}
+
+// region implements cloud.Provider.
+type region struct {
+	ec2 *service
+	// watch is nil if the source does not use CloudWatch.
+	watch *cloudWatch
+	// types holds the instance types by name. Polls change it under mu, and orders read it under
+	// mu.
+	mu    sync.Mutex
+	types map[string]instanceType
+	// checks holds the last status checks by instance.
+	checks map[string]checks
+	// detailed holds the instances that report to CloudWatch each minute.
+	detailed map[string]bool
+}
+
+type instanceType struct {
+	cpus, memory int // memory is in MiB
+	// xen types report no EBS metrics, and only types with an instance store report other disks.
+	// store means that the type has an instance store, and noStore that it has none. Neither is set
+	// if AWS has not said.
+	xen, store, noStore bool
+}
+
+// checks is the outcome of an instance's status checks, in the terms of cloud.Instance.
+type checks struct{ fault, warning, transitional string }
+
+func open(s kind.Source) (*region, error) {
+	keys, err := readCredentials(s.Secret, s.Option("profile"))
+	if err != nil {
+		return nil, err
+	}
+	ec2 := &service{name: "ec2", prefix: "ec2", version: "2016-11-15"}
+	watch := &service{name: "monitoring", prefix: "cloudwatch", version: "2010-08-01"}
+	for _, api := range []*service{ec2, watch} {
+		api.region = s.GetTarget()
+		api.keys = keys
+		if api.url, err = endpoint(s, api.name); err == nil {
+			api.Client, err = cloud.NewClient(s, api.url, keys.SessionToken, keys.SecretAccessKey, keys.AccessKeyID)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	r := &region{ec2: ec2, types: map[string]instanceType{}}
+	if !s.Flag("no-cloudwatch") {
+		r.watch = &cloudWatch{service: watch, now: time.Now, points: map[query]point{}}
+	}
+	return r, nil
+}
+
+func (a *region) Release(context.Context) {
+	a.ec2.Close()
+	if a.watch != nil {
+		a.watch.Close()
+	}
+}
+
+func (a *region) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, error) {
+	var list []cloud.Instance
+	groups := map[string][]string{} // the IDs of each instance's security groups
+	detailed := map[string]bool{}
+	err := a.ec2.list(ctx, "DescribeInstances", instancesPath, url.Values{"MaxResults": {"500"}}, func(item *cloud.Element) {
+		i := describe(item)
+		list = append(list, i)
+		detailed[i.Key] = item.Text("monitoring/state") == "enabled"
+		groups[i.Key] = append(item.Texts("groupSet/item/groupId"), item.Texts("networkInterfaceSet/item/groupSet/item/groupId")...)
+	})
+	if err != nil {
+		r.Add(series.BilledCalls, a.watch.pruneAndCountBilled()) // Measure, which usually adds this, is not called after an error
+		return nil, err
+	}
+	a.detailed = detailed
+	if err := a.readChecks(ctx); err != nil {
+		r.Unread("status_checks", err)
+	}
+	if err := a.readTypes(ctx, list); err != nil {
+		r.Unread("instance_types", err)
+	}
+	portsByGroup, err := a.openPorts(ctx)
+	if err != nil {
+		r.Unread("security_groups", err)
+	}
+	for n := range list {
+		i := &list[n]
+		t := a.types[i.Size.Type]
+		i.Size.CPUs = cmp.Or(i.Size.CPUs, t.cpus)
+		i.Size.Memory = t.memory
+		if i.State == cloud.Running {
+			i.Fault = a.checks[i.Key].fault
+			i.Warning = a.checks[i.Key].warning
+			i.Transitional = a.checks[i.Key].transitional
+		}
+		i.StopRisk = stopRisk(*i, t)
+		if err == nil && !slices.ContainsFunc(groups[i.Key], func(id string) bool { return portsByGroup[id] == nil }) {
+			i.OpenPorts = []string{}
+			for _, id := range groups[i.Key] {
+				i.OpenPorts = append(i.OpenPorts, portsByGroup[id]...)
+			}
+		}
+	}
+	return list, nil
+}
+
+// describe converts an item of DescribeInstances.
+func describe(item *cloud.Element) cloud.Instance {
+	id := item.Text("instanceId")
+	size := item.Text("instanceType")
+	i := cloud.Instance{
+		Key: id, Ref: id, Serial: id, Vendor: "Amazon EC2", Model: size, Hostname: item.Text("privateDnsName"), Tags: map[string]string{},
+		Size: cloud.Size{Type: size, CPUs: item.Int("cpuOptions/coreCount") * item.Int("cpuOptions/threadsPerCore")}, ResizeStops: true,
+		Zone: item.Text("placement/availabilityZone"), Host: item.Text("placement/hostId"), State: cloud.Unknown,
+	}
+	switch state := item.Text("instanceState/name"); state {
+	case cloud.Running, cloud.Stopping, cloud.Stopped, cloud.Terminated:
+		i.State = state
+	case "pending":
+		i.State = cloud.Starting
+	case "shutting-down":
+		i.State = cloud.Stopping
+	default:
+		i.Fault = cloud.Unlisted("its state", state)
+	}
+	switch code := item.Text("stateReason/code"); code {
+	case "", "Client.UserInitiatedShutdown", "Client.UserInitiatedHibernate", "Client.InstanceInitiatedShutdown", "Client.InstanceTerminated":
+	default:
+		if i.State != cloud.Running && i.State != cloud.Starting {
+			i.Fault = "AWS has stopped it: " + code
+		}
+	}
+	for _, tag := range item.All("tagSet/item") {
+		i.Tags[tag.Text("key")] = tag.Text("value")
+	}
+	i.Name = cmp.Or(i.Tags["Name"], id)
+	nics := item.All("networkInterfaceSet/item")
+	slices.SortStableFunc(nics, func(a, b *cloud.Element) int {
+		return a.Int("attachment/deviceIndex") - b.Int("attachment/deviceIndex")
+	})
+	for _, nic := range nics {
+		i.Interfaces = append(i.Interfaces, cloud.Interface{Name: nic.Text("networkInterfaceId"), MAC: nic.Text("macAddress"), Addresses: slices.Concat(
+			nic.Texts("privateIpAddress"), nic.Texts("privateIpAddressesSet/item/privateIpAddress"), nic.Texts("association/publicIp"),
+			nic.Texts("privateIpAddressesSet/item/association/publicIp"), nic.Texts("ipv6AddressesSet/item/ipv6Address"),
+		)})
+	}
+	if len(nics) == 0 {
+		i.Interfaces = []cloud.Interface{{}}
+	}
+	i.Interfaces[0].Addresses = append(i.Interfaces[0].Addresses, item.Text("privateIpAddress"), item.Text("ipAddress"))
+	return i
+}
+
+// readChecks reads the status checks of all instances. If it fails, the last result stays in force.
+func (a *region) readChecks(ctx context.Context) error {
+	all := map[string]checks{}
+	err := a.ec2.list(ctx, "DescribeInstanceStatus", "instanceStatusSet/item", url.Values{"MaxResults": {"1000"}}, func(item *cloud.Element) {
+		var c checks
+		for _, check := range [][2]string{{"systemStatus", "system"}, {"instanceStatus", "instance"}, {"attachedEbsStatus", "attached EBS"}} {
+			switch status := item.Text(check[0] + "/status"); status {
+			case "", "ok", "not-applicable":
+			case "initializing":
+				c.transitional = status
+			case "impaired":
+				c.fault = cmp.Or(c.fault, "its "+check[1]+" status check fails")
+			default:
+				c.warning = cmp.Or(c.warning, cloud.Unlisted("its "+check[1]+" status check", status))
+			}
+		}
+		all[item.Text("instanceId")] = c
+	})
+	if err == nil {
+		a.checks = all
+	}
+	return err
+}
+
+// readTypes reads the instance types in list that are not known yet.
+func (a *region) readTypes(ctx context.Context, list []cloud.Instance) error {
+	wanted := map[string]bool{}
+	for _, i := range list {
+		if _, known := a.types[i.Size.Type]; !known && i.Size.Type != "" {
+			wanted[i.Size.Type] = true
+		}
+	}
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(wanted)), 100) {
+		params := url.Values{"Filter.1.Name": {"instance-type"}} // unlike InstanceType.N, a filter may name one that is retired
+		for n, name := range names {
+			params.Set(fmt.Sprint("Filter.1.Value.", n+1), name)
+		}
+		found := map[string]instanceType{}
+		err := a.ec2.list(ctx, "DescribeInstanceTypes", "instanceTypeSet/item", params, func(item *cloud.Element) {
+			found[item.Text("instanceType")] = instanceType{
+				cpus: item.Int("vCpuInfo/defaultVCpus"), memory: item.Int("memoryInfo/sizeInMiB"),
+				xen: item.Text("hypervisor") == "xen", noStore: item.Text("instanceStorageSupported") == "false",
+				store: item.Text("instanceStorageSupported") == "true",
+			}
+		})
+		if err != nil {
+			return err
+		}
+		a.mu.Lock()
+		for _, name := range names {
+			a.types[name] = found[name]
+		}
+		a.mu.Unlock()
+	}
+	return nil
+}
+
+// openPorts returns the ports that each security group opens to everybody. The list of a group that
+// was read is never nil.
+func (a *region) openPorts(ctx context.Context) (map[string][]string, error) {
+	open := map[string][]string{}
+	err := a.ec2.list(ctx, "DescribeSecurityGroups", "securityGroupInfo/item", url.Values{"MaxResults": {"500"}}, func(group *cloud.Element) {
+		ports := []string{}
+		for _, rule := range group.All("ipPermissions/item") {
+			if slices.Contains(rule.Texts("ipRanges/item/cidrIp"), "0.0.0.0/0") || slices.Contains(rule.Texts("ipv6Ranges/item/cidrIpv6"), "::/0") {
+				ports = append(ports, portsOf(rule))
+			}
+		}
+		open[group.Text("groupId")] = ports
+	})
+	return open, err
+}
+
+// portsOf writes a rule as "tcp/22", "udp/500-600", "icmp", "protocol 50" or "all".
+func portsOf(rule *cloud.Element) string {
+	protocol := rule.Text("ipProtocol")
+	from := rule.Int("fromPort")
+	to := rule.Int("toPort")
+	protocolNames := map[string]string{"-1": "all", "1": "icmp", "6": "tcp", "17": "udp", "58": "icmpv6"}
+	protocol = cmp.Or(protocolNames[protocol], protocol)
+	switch protocol {
+	case "all", "icmp", "icmpv6":
+		return protocol
+	case "tcp", "udp":
+		if from == to {
+			return fmt.Sprintf("%s/%d", protocol, from)
+		}
+		return fmt.Sprintf("%s/%d-%d", protocol, from, to)
+	}
+	return "protocol " + protocol
+}

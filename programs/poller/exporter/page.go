@@ -1,0 +1,133 @@
+package exporter
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+
+	"warren/fleet/series"
+	"warren/fleet/source"
+	"warren/programs/poller/kind"
+)
+
+// The limits of a page in bytes, after decompression. maxKept bounds the lines that are parsed.
+const (
+	maxPage = 32 << 20
+	maxKept = 4 << 20
+	maxLine = 64 << 10
+)
+
+// page is what an exporter has answered.
+type page struct {
+	families map[string]*dto.MetricFamily
+	// samples counts all samples that were seen, and omitted those that are over a limit.
+	samples, omitted int
+	// cut means that the end of the page was not read.
+	cut bool
+}
+
+// parse reads the text format. It keeps the comments from the library, which therefore takes each
+// line as a series of its own, as Prometheus does, and groups nothing into histograms and
+// summaries.
+func parse(body io.Reader) (page, error) {
+	var (
+		p       page
+		kept    bytes.Buffer
+		numbers []int // the line number in the page of each kept line
+		lines   = bufio.NewReaderSize(body, maxLine)
+		size    int
+		ended   bool
+	)
+	for number := 1; !ended && !p.cut; number++ {
+		line, err := lines.ReadSlice('\n')
+		if errors.Is(err, bufio.ErrBufferFull) {
+			return page{}, fmt.Errorf("the answer is not in Prometheus' text format: line %d is longer than %d KiB", number, maxLine>>10)
+		}
+		ended = errors.Is(err, io.EOF)
+		if err != nil && !ended {
+			return page{}, err
+		}
+		size += len(line)
+		p.cut = size > maxPage
+		line = bytes.TrimSpace(line)
+		if len(line) == 0 || line[0] == '#' {
+			continue
+		}
+		p.samples++
+		if p.samples > source.MaxSeries || kept.Len() > maxKept {
+			p.omitted++
+			continue
+		}
+		kept.Write(line)
+		kept.WriteByte('\n')
+		numbers = append(numbers, number)
+	}
+	parser := expfmt.NewTextParser(model.LegacyValidation)
+	var err error
+	if p.families, err = parser.TextToMetricFamilies(&kept); err != nil {
+		var malformed expfmt.ParseError // its text quotes the page, so only the line number is used
+		errors.As(err, &malformed)
+		return page{}, fmt.Errorf("the answer is not in Prometheus' text format: line %d is malformed", numbers[min(max(malformed.Line, 1), len(numbers))-1])
+	}
+	return p, nil
+}
+
+// addTo adds the page's series to r, with the labels job and instance.
+func (p page) addTo(r *kind.Reading, job, instance string) {
+	if p.cut {
+		r.Unread("series", fmt.Errorf("only the first %d MiB of the page were read", maxPage>>20))
+		r.Found("Only the first %d MiB of the page were read.", maxPage>>20)
+	}
+	var refused []string
+	r.Omitted["series"] += p.omitted
+	for _, name := range slices.Sorted(maps.Keys(p.families)) {
+		if isReserved(name) {
+			refused = append(refused, name)
+			continue
+		}
+		for _, m := range p.families[name].GetMetric() {
+			labels := append(labelsOf(m), "instance", instance, "job", job)
+			tooLong := slices.ContainsFunc(m.GetLabel(), func(l *dto.LabelPair) bool { return len(l.GetName()) > series.MaxLabelLength })
+			if tooLong || len(name) > series.MaxLabelLength || len(labels) > 2*source.MaxLabels {
+				r.Omitted["series"]++
+				continue
+			}
+			r.Add(name, m.GetUntyped().GetValue(), labels...)
+		}
+	}
+	if len(refused) > 0 {
+		r.Found("These names are reserved, so their series are left out: %s.", strings.Join(refused, ", "))
+	}
+}
+
+func isReserved(name string) bool {
+	return strings.HasPrefix(name, "warren_") || strings.HasPrefix(name, "__") ||
+		slices.Contains([]string{"up", "ALERTS", "ALERTS_FOR_STATE", "scrape_duration_seconds", "scrape_samples_scraped"}, name)
+}
+
+// labelsOf returns a sample's labels as names and values. It leaves out empty labels, and renames
+// reserved ones as Prometheus does without honor_labels.
+func labelsOf(m *dto.Metric) []string {
+	labels := make([]string, 0, 2*len(m.GetLabel())+4)
+	for _, l := range m.GetLabel() {
+		name := l.GetName()
+		if strings.HasPrefix(name, "__") || slices.Contains([]string{"job", "instance", "node", "site", "customer", "tags"}, name) {
+			for slices.ContainsFunc(m.GetLabel(), func(other *dto.LabelPair) bool { return other.GetName() == name }) {
+				name = "exported_" + name
+			}
+		}
+		if l.GetValue() != "" {
+			labels = append(labels, name, l.GetValue())
+		}
+	}
+	return labels
+}

@@ -1,0 +1,188 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet/series"
+	"warren/programs/poller/kind"
+)
+
+// maxParts bounds the parts of one server.
+const maxParts = 1000
+
+// Health is the health of a part. A greater value is worse.
+type Health int
+
+// The levels of health.
+const (
+	Unknown Health = iota
+	OK
+	Warning
+	Failed
+)
+
+func (h Health) String() string { return [...]string{"unknown", "ok", "warning", "failed"}[h] }
+
+// The kinds of parts, as fleetv1.Component names them. A Disk is listed among the inventory's disks
+// instead of its components.
+const (
+	System      = "system"
+	Processor   = "processor"
+	Memory      = "memory"
+	Fan         = "fan"
+	Supply      = "power supply"
+	Battery     = "battery"
+	Temperature = "temperature"
+	Disk        = "disk"
+	Array       = "array"
+)
+
+// Part is a part of a server that is present and enabled, or whose absence is a fault.
+type Part struct {
+	Kind, Name string
+	Health     Health
+	Detail     string
+	// Unlisted is a state that the part reports, and whose meaning warren does not know.
+	Unlisted string
+	// Covers is set for an array or a redundancy group, to the kind of the parts that it is made
+	// of.
+	Covers string
+	// Reading is in degrees Celsius for a Temperature and in revolutions a minute for a Fan;
+	// nil where there is none.
+	Reading *float64
+	// Disk holds further details of a part of the kind Disk. It may be nil.
+	Disk *fleetv1.Disk
+}
+
+// State is what one poll has found.
+type State struct {
+	Hardware *fleetv1.Hardware
+	// Power is "on", "off", or empty where unknown.
+	Power string
+	Watts *float64
+	Parts []Part
+	// Partial says that some of the parts could not be read.
+	Partial bool
+}
+
+// Reporter reports the polls of one server. The zero value is ready.
+type Reporter struct {
+	// failing holds the names of the parts that were not healthy when their health was last known.
+	failing map[string]bool
+	// removable holds the power supplies, fans and disks as they were last seen, by name.
+	removable map[string]Part
+}
+
+// Report adds s to r.
+func (rep *Reporter) Report(r *kind.Reading, s State) {
+	hardware := s.Hardware
+	hardware.Vendor = kind.Text(hardware.GetVendor())
+	hardware.Model = kind.Text(hardware.GetModel())
+	hardware.Serial = kind.Text(hardware.GetSerial())
+	hardware.Firmware = kind.Text(hardware.GetFirmware())
+	hardware.Cpu = kind.Text(hardware.GetCpu())
+	r.Inventory.Hardware = hardware
+	r.Inventory.Equipment = &fleetv1.Equipment{Power: s.Power}
+	r.Found("The server is %s with the serial number %s.", cmp.Or(strings.TrimSpace(hardware.GetVendor()+" "+hardware.GetModel()), "of an unknown model"), cmp.Or(hardware.GetSerial(), "unknown"))
+	if s.Power != "" {
+		r.AddBool(series.PowerOn, s.Power == "on")
+		r.Found("It is switched %s.", s.Power)
+	}
+	if finite(s.Watts) {
+		r.Add(series.PowerWatts, *s.Watts)
+		r.Found("It draws %.0f W.", *s.Watts)
+	}
+	counts := map[string]int{}
+	failing := map[string]bool{}
+	var nowUnknown []string
+	r.Omitted["component"] = max(0, len(s.Parts)-maxParts)
+	s.Parts = withUniqueNames(s.Parts[:min(len(s.Parts), maxParts)])
+	for _, p := range s.Parts {
+		counts[p.Kind]++
+	}
+	removed := rep.trackRemovedParts(s)
+	for _, p := range slices.Concat(s.Parts, removed) {
+		p.addTo(r)
+		switch {
+		case p.Health > OK:
+			failing[p.Name] = true
+			r.Found("The health of %s is: %s.", p.Name, p.Health)
+		case p.Health == Unknown && rep.failing[p.Name]:
+			failing[p.Name] = true
+			nowUnknown = append(nowUnknown, p.Name)
+		}
+	}
+	rep.failing = failing
+	if len(nowUnknown) > 0 { // an unread section keeps their alerts from ending
+		r.Unread("health", fmt.Errorf("not well before, and unknown now: %s", strings.Join(nowUnknown, ", ")))
+	}
+	r.Found("Temperatures: %d. Fans: %d. Power supplies: %d. Disks: %d.", counts[Temperature], counts[Fan], counts[Supply], counts[Disk])
+}
+
+// withUniqueNames returns the parts with texts that are safe to show. It numbers parts that would
+// have the same name.
+func withUniqueNames(parts []Part) (unique []Part) {
+	taken := map[string]int{}
+	for _, p := range parts {
+		p.Name = series.LabelValue(cmp.Or(kind.Text(p.Name), p.Kind))
+		p.Detail = kind.Text(p.Detail)
+		name := p.Name
+		for taken[p.Name] > 0 {
+			taken[name]++
+			p.Name = series.LabelValue(fmt.Sprintf("%s #%d", name, taken[name]))
+		}
+		taken[p.Name]++
+		unique = append(unique, p)
+	}
+	return unique
+}
+
+func finite(v *float64) bool { return v != nil && !math.IsNaN(*v) && !math.IsInf(*v, 0) }
+
+// addTo adds the part's inventory entry and series to r.
+func (p Part) addTo(r *kind.Reading) {
+	if p.Unlisted != "" {
+		Problem(r, kind.Unlisted(p.Name+": state", p.Unlisted))
+	}
+	if p.Kind == Disk {
+		disk := cmp.Or(p.Disk, &fleetv1.Disk{})
+		disk.Name = p.Name
+		disk.Model = kind.Text(disk.GetModel())
+		disk.Serial = kind.Text(disk.GetSerial())
+		disk.HealthDetail = p.Detail
+		disk.Health = [...]string{"", "ok", "failing", "failing"}[p.Health]
+		if p.Health != Unknown {
+			r.AddBool(series.DiskFailing, p.Health > OK, "disk", p.Name)
+		}
+		r.Inventory.Disks = append(r.Inventory.Disks, disk)
+		return
+	}
+	equipment := r.Inventory.GetEquipment()
+	equipment.Components = append(equipment.Components, &fleetv1.Component{Kind: p.Kind, Name: p.Name, Health: p.Health.String(), Detail: p.Detail})
+	switch {
+	case p.Health == Unknown:
+	case p.Kind == Array:
+		r.AddBool(series.ArrayDegraded, p.Health > OK, "array", p.Name)
+	default:
+		r.Add(series.ComponentFailing, float64(p.Health-OK), "component", p.Name)
+	}
+	switch {
+	case !finite(p.Reading):
+	case p.Kind == Temperature:
+		r.Add(series.SensorCelsius, *p.Reading, "sensor", p.Name)
+	case p.Kind == Fan:
+		r.Add(series.FanRPM, *p.Reading, "fan", p.Name)
+	}
+}
+
+// Problem reports a state whose meaning is not known. It is called after Report.
+func Problem(r *kind.Reading, text string) {
+	r.Problem(kind.Warning, text)
+	r.Found("It reports: %s.", text)
+	r.Inventory.Equipment.Faults = append(r.Inventory.Equipment.Faults, kind.Text(text))
+}

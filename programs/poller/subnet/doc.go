@@ -1,0 +1,16 @@
+// Package subnet is the kind of source that finds the devices on a LAN. One poll is one sweep:
+//
+//	ARP, and mDNS and SSDP by multicast ──> each address ──────────────> merge ──> Reading.Hosts
+//	(on the poller's own links)             ping, TCP ports, SNMP, IPMI,
+//	                                        mDNS, SSDP, then HTTP
+//
+// With CAP_NET_RAW, only the addresses of a link that answer ARP are examined. Without it, and
+// on a routed subnet, every address is, slowly enough for the kernel's neighbour table.
+//
+// A sweep contacts only addresses of its subnet, and follows no redirect. It sends no text to
+// port 9100, where a printer would print it.
+//
+// makers.gz is made of the IEEE Registration Authority's public listing of MAC address blocks,
+// as Debian's package ieee-data 20220827.1 has it. To renew it, install that package and run
+// go test -C programs/poller ./subnet -run TestMakers -update.
+package subnet

@@ -1,0 +1,250 @@
+package alert
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect/v2"
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	fleetv1 "warren/api/warren/fleet/v1"
+	"warren/fleet"
+	"warren/fleet/series"
+	"warren/internal/rpc"
+	"warren/programs/telemetry/alert/rule"
+	"warren/programs/telemetry/alert/unittest"
+)
+
+const (
+	testTimeout  = time.Minute
+	maxRuleFiles = 100
+)
+
+// caller returns what the caller may read, and the mesh that says so.
+func (e *Engine) caller(ctx context.Context) (fleet.Scope, *mesh) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.mesh.Scope(rpc.RequestHeader(ctx)), e.mesh
+}
+
+// List returns the alerts of the machines that the caller may read. A silence or an
+// acknowledgement that has just been made is in them.
+func (e *Engine) List(ctx context.Context, req *fleetv1.ListAlertsRequest) (*fleetv1.ListAlertsResponse, error) {
+	e.mu.Lock()
+	shown := e.silencesShown
+	e.mu.Unlock()
+	select {
+	case <-shown:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	scope, mesh := e.caller(ctx)
+	current := e.published.Load()
+	readsAll := mesh.ReadsAll(scope)
+	out := &fleetv1.ListAlertsResponse{Problems: confinedProblems(e.problems(readsAll), scope)}
+	if !current.evaluatedAt.IsZero() {
+		out.EvaluatedAt = current.evaluatedAt.UnixMilli()
+	}
+	confined := mesh.withoutHiddenReasons(scope)
+	if req.GetActionable() {
+		e.mu.Lock()
+		out.Alerts = e.actionable(scope, time.Now())
+		e.mu.Unlock()
+		for i, a := range out.GetAlerts() {
+			out.Alerts[i] = confined(a)
+		}
+		slices.SortFunc(out.Alerts, func(a, b *fleetv1.Alert) int { return strings.Compare(a.GetId(), b.GetId()) })
+		return out, nil
+	}
+	for _, m := range mesh.GetMachines() {
+		isWithheld := !scope.Has(m.GetId()) && scope.HasCustomer(m.GetCustomer()) && !m.GetPrivate()
+		if isWithheld && (req.GetNode() == "" || req.GetNode() == m.GetId()) {
+			out.Withheld++
+		}
+	}
+	out.SwitchedOff = e.switchedOff(mesh, scope, req.GetNode())
+	for _, a := range current.alerts {
+		if a.GetRow() != "" {
+			if !scope.HasRegister(a.GetCustomer()) {
+				continue
+			}
+		} else if !readsAll {
+			a = visible(counting(a, mesh.count(current.unpolled[a.GetId()], scope)), scope)
+		}
+		if a == nil || mesh.endedForAnother(a, scope) || !strings.HasPrefix(a.GetId(), req.GetId()) || req.GetNode() != "" && !concerns(a, req.GetNode()) {
+			continue
+		}
+		switch a.GetState() {
+		case firing:
+			out.Firing++
+		case pending:
+			out.Pending++
+		case resolved:
+			out.Resolved++
+		}
+		if req.GetLimit() == 0 || uint32(len(out.Alerts)) < req.GetLimit() {
+			out.Alerts = append(out.Alerts, shortened(withReadableOperations(confined(a), scope), int(req.GetMaxMachines()), req.GetNode()))
+		}
+	}
+	return out, nil
+}
+
+// visible is as much of an alert as lies within a scope that lacks some device, or nil.
+// An alert about no machine may be computed from any, and needs them all.
+func visible(a *fleetv1.Alert, scope fleet.Scope) *fleetv1.Alert {
+	if a.GetNode() != "" && scope.Has(a.GetNode()) {
+		return a
+	}
+	if a.GetCause() == sourceCause { // rights are the same for all devices of a source
+		if len(a.GetMachines()) > 0 && scope.Has(a.GetMachines()[0].GetNode()) {
+			return a
+		}
+		return nil
+	}
+	if !slices.ContainsFunc(a.GetMachines(), func(m *fleetv1.AlertMachine) bool { return scope.Has(m.GetNode()) }) {
+		return nil
+	}
+	a = proto.CloneOf(a)
+	a.Machines = slices.DeleteFunc(a.Machines, func(m *fleetv1.AlertMachine) bool { return !scope.Has(m.GetNode()) })
+	describeOutage(a)
+	return a
+}
+
+// shortened is an alert with at most limit machines, unless that is 0. It keeps the one with an ID.
+func shortened(a *fleetv1.Alert, limit int, node string) *fleetv1.Alert {
+	all := a.GetMachines()
+	if limit == 0 || len(all) <= limit {
+		return a
+	}
+	out := &fleetv1.Alert{}
+	a.ProtoReflect().Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		out.ProtoReflect().Set(f, v) // which copies no machine, as a clone would
+		return true
+	})
+	out.Machines = slices.Clone(all[:limit])
+	out.MoreMachines = uint32(len(all) - limit)
+	if node != "" {
+		if i := slices.IndexFunc(all, func(m *fleetv1.AlertMachine) bool { return m.GetNode() == node }); i >= limit {
+			out.Machines[limit-1] = all[i]
+		}
+	}
+	return out
+}
+
+func concerns(a *fleetv1.Alert, node string) bool {
+	return a.GetNode() == node || slices.ContainsFunc(a.GetMachines(), func(m *fleetv1.AlertMachine) bool { return m.GetNode() == node })
+}
+
+// GetRules returns the rule file in force, or the default one.
+func (e *Engine) GetRules(ctx context.Context, req *fleetv1.GetRulesRequest) (*fleetv1.GetRulesResponse, error) {
+	if req.GetDefaults() {
+		return &fleetv1.GetRulesResponse{Text: e.defaults.Text}, nil
+	}
+	set := e.inForce()
+	if set == nil {
+		return nil, rpc.Refuse(connect.CodeUnavailable, "again in a few seconds", "the controller has not loaded its rules yet")
+	}
+	e.mu.Lock()
+	d := set.document
+	e.mu.Unlock()
+	if scope, _ := e.caller(ctx); scope.Confined() && d != nil {
+		return &fleetv1.GetRulesResponse{Text: rulesWithheld + e.defaults.Text, Revision: d.GetRevision(), Author: d.GetAuthor(), Time: d.GetTime()}, nil
+	}
+	return &fleetv1.GetRulesResponse{Text: set.Text, Revision: d.GetRevision(), Author: d.GetAuthor(), Time: d.GetTime(), Lacking: e.lacking(ctx, set.File), WithDefaults: set.WithDefaults}, nil
+}
+
+const rulesHint = "warren alerts rules show, for a valid file to compare with"
+
+// CheckRules reads a rule file without putting it in force.
+func (e *Engine) CheckRules(ctx context.Context, req *fleetv1.CheckRulesRequest) (*fleetv1.CheckRulesResponse, error) {
+	file, err := rule.Parse(req.GetContent())
+	if err != nil {
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, rulesHint, "%w", err)
+	}
+	out := &fleetv1.CheckRulesResponse{Groups: uint32(len(file.Groups)), Warnings: file.Warnings(e.recentMetrics(ctx)...)}
+	out.Warnings = append(out.Warnings, lackingWarning(e.lacking(ctx, file))...)
+	for _, r := range file.Rules {
+		if r.Alert != "" {
+			out.AlertingRules++
+		} else {
+			out.RecordingRules++
+		}
+	}
+	return out, nil
+}
+
+// recentMetrics names the metrics that were stored within a day, for a caller who
+// may know them all. If they cannot be read, the caller gets a warning too many.
+func (e *Engine) recentMetrics(ctx context.Context) []string {
+	if scope, mesh := e.caller(ctx); !mesh.ReadsAll(scope) {
+		return nil
+	}
+	q, err := e.cfg.Storage.Querier(time.Now().Add(-24*time.Hour).UnixMilli(), time.Now().UnixMilli())
+	if err != nil {
+		return nil
+	}
+	defer q.Close()
+	// Series of machines are known, or else recorded by rules that this file replaces. Those of
+	// devices without an agent, whose IDs have 40 digits, may have any name.
+	// Sensors and virtual machines have only warren's own.
+	names, _, _ := q.LabelValues(ctx, model.MetricNameLabel, nil, labels.MustNewMatcher(labels.MatchRegexp, "node", "|.{40}"),
+		labels.MustNewMatcher(labels.MatchNotRegexp, series.ClassLabel, series.SensorClass+"|"+series.VMClass))
+	return names
+}
+
+// TestRules runs unit tests, one file at a time. It is for admins, since a template
+// is a program that cannot be interrupted.
+func (e *Engine) TestRules(ctx context.Context, req *fleetv1.TestRulesRequest) (*fleetv1.TestRulesResponse, error) {
+	const hint = "a test file in promtool's format, as docs/alerts.md shows"
+	if scope, _ := e.caller(ctx); !scope.Admin {
+		return nil, rpc.Refuse(connect.CodePermissionDenied, "promtool test rules FILE, or ask an admin", "only an admin may run rule tests on a controller")
+	}
+	tests, err := unittest.Parse(req.GetContent())
+	if err != nil {
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, hint, "%w", err)
+	}
+	groups, err := e.groupsToTest(tests, req.GetRuleFiles())
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case e.testing <- struct{}{}:
+		defer func() { <-e.testing }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	ctx, cancel := context.WithTimeout(ctx, testTimeout)
+	defer cancel()
+	failures, err := tests.Run(ctx, groups)
+	if ctx.Err() != nil {
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "a longer evaluation_interval, or fewer tests in one file", "the tests did not finish in time")
+	} else if err != nil {
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, hint, "%w", err)
+	}
+	return &fleetv1.TestRulesResponse{Checks: uint32(tests.Checks()), Failures: failures}, nil
+}
+
+func (e *Engine) groupsToTest(tests *unittest.File, files []*fleetv1.NamedRuleFile) ([]*rule.Group, error) {
+	switch {
+	case len(files) > maxRuleFiles:
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "a narrower pattern", "rule_files names more than %d files", maxRuleFiles)
+	case len(files) == 0 && len(tests.RuleFiles) > 0:
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "paths relative to the test file", "rule_files matches no file")
+	case len(files) == 0:
+		return e.inForce().Groups, nil
+	}
+	var groups []*rule.Group
+	for _, named := range files {
+		file, err := rule.Parse(named.GetContent())
+		if err != nil {
+			return nil, rpc.Refuse(connect.CodeInvalidArgument, rulesHint, "%s: %w", named.GetName(), err)
+		}
+		groups = append(groups, file.Groups...)
+	}
+	return groups, nil
+}
