@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"warren/internal/faulttest"
+	"warren/internal/testing/faulttest"
 )
 
 // wan stands in for the tunnels of a mesh. A packet takes the latencies of both its ends, and one

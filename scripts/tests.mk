@@ -26,7 +26,7 @@ LONG_TEST := $(NEW_SEED) WARREN_TEST_ALL=1 $(GOTEST)
 LONG_FLAGS := -shuffle=on -timeout 90m
 # Tests that run this program need -count 1, because Go's cache of results does not see its sources.
 BUILT := WARREN_TEST_BINARY="$(CURDIR)/bin/warren"
-# Where a test lacks a program, it notes that in this file (internal/needtest). The name
+# Where a test lacks a program, it notes that in this file (internal/testing/needtest). The name
 # is new each time, so that Go never takes such a package's result from its cache.
 MISSING = WARREN_TEST_MISSING="$$(mktemp)"; export WARREN_TEST_MISSING; trap 'rm -f "$$WARREN_TEST_MISSING"' EXIT
 
@@ -86,7 +86,7 @@ test-rest: test-packages build .bin/gotestsum
 
 test-restic:
 	@$(SHORT_TEST) "$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | \
-		awk '/ .*internal\/restictest/ { print $$1 }' | grep -vxE '$(WHOLE_PRODUCT)')" -short
+		awk '/ .*internal\/testing\/restictest/ { print $$1 }' | grep -vxE '$(WHOLE_PRODUCT)')" -short
 
 test-vsphere:
 	@cd programs/poller && $(SHORT_TEST) ./vsphere -short

@@ -4,7 +4,7 @@ import (
 	"io"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 )
 

@@ -12,7 +12,7 @@ fail() {
 	exit 1
 }
 
-# eventually repeats a command for two minutes, as internal/waittest does.
+# eventually repeats a command for two minutes, as internal/testing/waittest does.
 eventually() {
 	local deadline=$((SECONDS + 120))
 	until "$@" >"$dir/said" 2>&1; do

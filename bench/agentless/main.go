@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"warren/bench/benchmesh"
-	"warren/internal/releasetest"
+	"warren/internal/testing/releasetest"
 )
 
 type options struct {

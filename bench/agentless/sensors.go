@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"warren/bench/benchmesh"
-	"warren/internal/mqtttest"
 	"warren/internal/retry"
 	"warren/internal/simulated"
+	"warren/internal/testing/mqtttest"
 )
 
 const (

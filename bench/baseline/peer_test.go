@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/needtest"
-	"warren/internal/porttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/porttest"
+	"warren/internal/testing/waittest"
 )
 
 // TestSSH logs in and runs a command.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 func TestProcessorTimesAreReadAfterANameWithSpaces(t *testing.T) {

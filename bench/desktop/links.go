@@ -11,8 +11,8 @@ import (
 	"github.com/jezek/xgb/xproto"
 
 	"warren/bench/benchmesh"
-	"warren/internal/linktest"
 	"warren/internal/retry"
+	"warren/internal/testing/linktest"
 )
 
 // The targets on the bad link, in milliseconds.

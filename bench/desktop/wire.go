@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/internal/linktest"
 	"warren/internal/retry"
+	"warren/internal/testing/linktest"
 )
 
 // shaperPair holds the two directions of a wire.

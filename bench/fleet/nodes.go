@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"warren/bench/benchmesh"
-	"warren/internal/releasetest"
 	"warren/internal/retry"
+	"warren/internal/testing/releasetest"
 	"warren/test/harness"
 )
 

@@ -13,7 +13,7 @@ import (
 	"warren/fleet"
 	"warren/fleet/series"
 	"warren/internal/rpc"
-	"warren/internal/telemetrytest"
+	"warren/internal/testing/telemetrytest"
 )
 
 const (

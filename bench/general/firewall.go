@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"warren/internal/releasetest"
+	"warren/internal/testing/releasetest"
 )
 
 // firewallStep compares today's program with the previous release, and with itself behind host firewalls.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"warren/bench/benchmesh"
-	"warren/internal/linktest"
+	"warren/internal/testing/linktest"
 )
 
 // linkTargets are ratios to ssh's time, or noTarget.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/faulttest"
+	"warren/internal/testing/faulttest"
 	"warren/test/harness"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"warren/cmd/warren/manual"
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 	"warren/node/fault"
 )
 

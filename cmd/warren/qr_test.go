@@ -17,7 +17,7 @@ import (
 
 	"github.com/creack/pty"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 // shownQR is what a terminal of that width gets for the QR code of text.

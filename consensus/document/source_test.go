@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"warren/consensus/document"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 func TestOnlyAdminsWriteSourcesAndProfiles(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"warren/consensus/invite"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // copying is what happens to a link between two people. Each gives back a text

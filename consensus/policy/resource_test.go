@@ -12,7 +12,7 @@ import (
 
 	"warren/consensus/policy"
 	"warren/consensus/trust"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh/identity"
 )
 

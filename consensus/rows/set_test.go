@@ -16,7 +16,7 @@ import (
 	"warren/consensus/rows"
 	"warren/consensus/state/statetest"
 	"warren/consensus/trust"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh/identity"
 )
 

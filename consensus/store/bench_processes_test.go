@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/faulttest"
+	"warren/internal/testing/faulttest"
 )
 
 // TestBenchThreeControllers gives make bench its figures of three controllers

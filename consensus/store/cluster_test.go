@@ -11,7 +11,7 @@ import (
 
 	"warren/consensus/state/statetest"
 	"warren/consensus/store/storetest"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh/identity"
 )
 

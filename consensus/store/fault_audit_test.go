@@ -16,8 +16,8 @@ import (
 	"warren/consensus/state"
 	"warren/consensus/state/statetest"
 	"warren/consensus/trust"
-	"warren/internal/faulttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/waittest"
 	"warren/mesh/identity"
 )
 

@@ -19,7 +19,7 @@ import (
 
 	"warren/consensus/state/statetest"
 	"warren/consensus/trust"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // processes are controllers as processes, and who talks to them.

@@ -18,8 +18,8 @@ import (
 
 	"warren/consensus/state/statetest"
 	"warren/consensus/store/storetest"
-	"warren/internal/faulttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/waittest"
 )
 
 // faultFolder names the folder that the child of TestFaultR11Folder opens.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/faulttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/waittest"
 )
 
 // ledger is what was acknowledged, for whoever reads meanwhile.

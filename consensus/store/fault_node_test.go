@@ -25,7 +25,7 @@ import (
 	"warren/consensus/command"
 	"warren/consensus/state"
 	"warren/consensus/state/statetest"
-	"warren/internal/faulttest"
+	"warren/internal/testing/faulttest"
 	"warren/mesh/identity"
 )
 

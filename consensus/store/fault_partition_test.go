@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/faulttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/waittest"
 )
 
 // TestFaultR04Partition cuts the leader off and joins it again, in turns. While

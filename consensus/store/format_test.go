@@ -8,7 +8,7 @@ import (
 	"warren/consensus/state"
 	"warren/consensus/state/statetest"
 	"warren/consensus/store/storetest"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // What not every controller knows is refused before it is in the log.

@@ -18,8 +18,8 @@ import (
 
 	"warren/consensus/state/statetest"
 	"warren/consensus/store/storetest"
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 // smallDisk is a file system of its own, which can be filled and emptied.

@@ -18,8 +18,8 @@ import (
 	"warren/consensus/state/statetest"
 	"warren/consensus/store/storetest"
 	"warren/consensus/trust"
-	"warren/internal/faulttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/waittest"
 )
 
 // childFolder names the folder of the child process of TestKill.

@@ -7,7 +7,7 @@ import (
 	"warren/consensus/state"
 	"warren/consensus/state/statetest"
 	"warren/consensus/store/storetest"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh/identity"
 )
 

@@ -18,7 +18,7 @@ import (
 	"warren/consensus/state"
 	"warren/consensus/state/statetest"
 	"warren/consensus/store/storetest"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // populate makes a folder with a founded mesh and that many further commands

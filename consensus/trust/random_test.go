@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"warren/consensus/trust"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh/identity"
 )
 

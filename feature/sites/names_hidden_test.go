@@ -12,7 +12,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/feature/sites/resolver"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 func TestOtherCustomersLeaveTheHostsFile(t *testing.T) {

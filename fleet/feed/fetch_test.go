@@ -19,8 +19,8 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/internal/fakefeed"
-	"warren/internal/proxytest"
-	"warren/internal/waittest"
+	"warren/internal/testing/proxytest"
+	"warren/internal/testing/waittest"
 	"warren/internal/webproxy"
 )
 

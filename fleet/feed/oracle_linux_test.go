@@ -14,9 +14,9 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/internal/fakefeed"
-	"warren/internal/faulttest"
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 // randomVersion returns a version in which the parts that are hard to order are frequent.

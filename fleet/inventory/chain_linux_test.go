@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"warren/fleet/series"
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 func TestAChainExpiresWithItsFirstLink(t *testing.T) {

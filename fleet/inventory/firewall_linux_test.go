@@ -7,8 +7,8 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 // otherPrograms are commands that leave rules of the shape that those programs have.

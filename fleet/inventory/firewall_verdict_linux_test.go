@@ -11,9 +11,9 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/series"
-	"warren/internal/needtest"
-	"warren/internal/netnstest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/waittest"
 )
 
 // TestTheFirewallsVerdictIsTheKernels loads each case of testdata/firewalls.txt, and has a stranger

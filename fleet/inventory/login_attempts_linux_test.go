@@ -10,9 +10,9 @@ import (
 
 	"warren/fleet"
 	"warren/fleet/series"
-	"warren/internal/needtest"
-	"warren/internal/netnstest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/waittest"
 )
 
 const (

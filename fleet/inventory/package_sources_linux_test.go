@@ -6,7 +6,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 // dpkgEntry is a stanza of dpkg's status file with further lines.

@@ -10,8 +10,8 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/series"
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 // confined runs what follows without a network and with $ROOT read-only, as the

@@ -12,8 +12,8 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/posture"
 	"warren/fleet/series"
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 // newAptMachine has the real apt, and no source yet.

@@ -20,7 +20,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/fleet/series"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 const (

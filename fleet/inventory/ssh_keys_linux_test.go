@@ -13,7 +13,7 @@ import (
 
 	"warren/fleet"
 	"warren/fleet/series"
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 const annsKeys = "/home/ann/.ssh/authorized_keys"

@@ -10,7 +10,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/series"
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 func TestASectionThatStopsBeingReadableIsReported(t *testing.T) {

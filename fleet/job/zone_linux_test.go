@@ -7,7 +7,7 @@ import (
 	"time"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 func TestZonesThatTheSystemLacks(t *testing.T) {

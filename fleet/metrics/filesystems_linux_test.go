@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 // mountsOf lists the volumes of a fake machine, the broken ones with a "!".

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // debian has the real apt and dpkg, and a repository with two suites.

@@ -6,7 +6,7 @@ import (
 
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/inventory"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // updates are those that the inventory would have.

@@ -20,8 +20,8 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/inventory"
 	"warren/fleet/job"
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 // privateRoot is a folder that stands for a machine. Its programs are shell scripts,

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"warren/fleet/job"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 func TestPacman(t *testing.T) {

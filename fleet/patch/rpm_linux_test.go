@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // newRPMRoot has nginx, vim, kernel-tools and tool in version 1, and a repository with

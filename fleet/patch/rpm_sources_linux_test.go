@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // withEachRPMManager runs a story on a machine of newRPMRoot whose repository is "test".

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 func TestPageHasRulesForPrinting(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 // privateRoot is a folder that a starter script takes for the whole machine. Of this

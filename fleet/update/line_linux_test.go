@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 // linesFrom returns the lines for controllers that each serve packages in one way.

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/internal/executable"
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 func TestDpkgRecordsAnUpdateOnANoexecVar(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 func TestAnRPMThatDemandsSignaturesTakesTheSignedHash(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 // The values are HMAC-SHA256 under a seed of 32 sevens.

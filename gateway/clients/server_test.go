@@ -18,7 +18,7 @@ import (
 
 	"warren/gateway"
 	"warren/gateway/clients/clientstest"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh/identity"
 )
 

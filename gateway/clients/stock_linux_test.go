@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/internal/needtest"
-	"warren/internal/netnstest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/waittest"
 )
 
 // stockUp brings up $1 with wg-quick and wireguard-go. Its packets leave from 127.0.0.1.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"warren/gateway"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 func served() gateway.Plan {

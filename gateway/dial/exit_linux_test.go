@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"warren/gateway"
-	"warren/internal/netnstest"
+	"warren/internal/testing/netnstest"
 )
 
 // As in the kernel: see TestExit in package subnet.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/netnstest"
-	"warren/internal/waittest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/waittest"
 )
 
 func TestTheTableReturnsAfterItsNftIsKilled(t *testing.T) {

@@ -19,8 +19,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/gateway"
-	"warren/internal/netnstest"
-	"warren/internal/waittest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/waittest"
 )
 
 // networks are those of one family; a host's number completes them. The gateway is 1

@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/gateway"
-	"warren/internal/needtest"
-	"warren/internal/netnstest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/waittest"
 )
 
 func TestTranslation(t *testing.T) {

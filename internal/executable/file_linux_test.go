@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 // harden runs the test again in namespaces of its own, with a value of vm.memfd_noexec and a folder

@@ -8,7 +8,7 @@ import (
 	"github.com/godbus/dbus/v5"
 
 	"warren/internal/power/powertest"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 const delay = "delay sleep"

@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/mqtttest"
 	"warren/internal/simulated"
-	"warren/internal/waittest"
+	"warren/internal/testing/mqtttest"
+	"warren/internal/testing/waittest"
 )
 
 func TestSensorsObeyThroughARealBroker(t *testing.T) {

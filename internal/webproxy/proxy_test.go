@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/proxytest"
-	"warren/internal/waittest"
+	"warren/internal/testing/proxytest"
+	"warren/internal/testing/waittest"
 	"warren/internal/webproxy"
 )
 

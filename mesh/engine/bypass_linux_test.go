@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/netnstest"
-	"warren/internal/waittest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/waittest"
 	"warren/mesh"
 	"warren/mesh/filter"
 )

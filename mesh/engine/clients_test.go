@@ -12,7 +12,7 @@ import (
 	gstack "gvisor.dev/gvisor/pkg/tcpip/stack"
 	"tailscale.com/net/packet"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh"
 	"warren/mesh/filter"
 	"warren/mesh/identity"

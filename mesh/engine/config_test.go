@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh"
 	"warren/mesh/identity"
 )

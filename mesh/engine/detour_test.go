@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh"
 )
 

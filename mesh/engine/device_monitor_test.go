@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // TestAutoWithoutAUsableDevice starts where the kernel gives a process no

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // silencingProxy stands before a relay and can fall silent: it keeps its connections and

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // TestRunLeavesNoGoroutines counts what an engine that has carried traffic

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 // site is a machine behind a router of its own.

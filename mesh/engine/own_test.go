@@ -5,7 +5,7 @@ package engine
 import (
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // hears asks until p has heard n datagrams at its gossip port.

@@ -9,7 +9,7 @@ import (
 
 	"tailscale.com/types/key"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // TestRestartWithTheSameKeysReconnects lets the side that did not restart

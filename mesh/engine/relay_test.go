@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh"
 	"warren/mesh/identity"
 	"warren/mesh/relay"

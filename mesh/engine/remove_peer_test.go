@@ -8,7 +8,7 @@ import (
 	"tailscale.com/ipn/ipnstate"
 	"tailscale.com/tailcfg"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // A peer that keeps our receiving goroutine busy with what it has to answer

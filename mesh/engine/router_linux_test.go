@@ -12,8 +12,8 @@ import (
 
 	"tailscale.com/wgengine/router"
 
-	"warren/internal/netnstest"
-	"warren/internal/waittest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/waittest"
 	"warren/mesh"
 	"warren/mesh/identity"
 )

@@ -11,7 +11,7 @@ import (
 	"tailscale.com/net/packet"
 	"tailscale.com/wgengine/netstack/gro"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh/filter"
 )
 

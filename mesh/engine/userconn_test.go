@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // TestSocketsSpeakLikeThoseOfNet compares errors as programs do.

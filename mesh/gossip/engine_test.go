@@ -11,7 +11,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh"
 	"warren/mesh/engine"
 	"warren/mesh/filter"

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/internal/faulttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/waittest"
 	"warren/mesh/identity"
 )
 

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/faulttest"
 	"warren/internal/retry"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/waittest"
 )
 
 // TestFlood: one who sends without measure is cut short, and the pool does not

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"warren/internal/faulttest"
+	"warren/internal/testing/faulttest"
 	"warren/mesh"
 	"warren/mesh/identity"
 )

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/internal/faulttest"
+	"warren/internal/testing/faulttest"
 	"warren/mesh/gossip"
 	"warren/mesh/identity"
 )

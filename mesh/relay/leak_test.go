@@ -8,7 +8,7 @@ import (
 
 	"tailscale.com/types/key"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // The HTTP server's goroutine holds its buffers and a deep stack.

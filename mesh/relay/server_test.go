@@ -23,7 +23,7 @@ import (
 	"tailscale.com/types/key"
 	"tailscale.com/types/logger"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh"
 	"warren/mesh/relay"
 )

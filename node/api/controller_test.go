@@ -22,7 +22,7 @@ import (
 	"warren/consensus/store/storetest"
 	"warren/consensus/trust"
 	"warren/internal/rpc"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh"
 	"warren/mesh/identity"
 	"warren/node/client"

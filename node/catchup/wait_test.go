@@ -7,7 +7,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/catchup"
 	"warren/node/host/hosttest"
 	"warren/node/statedir"

@@ -19,7 +19,7 @@ import (
 	"github.com/pion/ice/v4"
 	"github.com/pion/webrtc/v4"
 
-	"warren/internal/porttest"
+	"warren/internal/testing/porttest"
 	"warren/node/fault"
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/faulttest"
 	"warren/internal/retry"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/waittest"
 	"warren/mesh/heartbeat"
 	"warren/mesh/identity"
 	"warren/node/followers"

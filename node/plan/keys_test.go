@@ -12,8 +12,8 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/policy"
-	"warren/internal/faulttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/waittest"
 	"warren/node/plan"
 	"warren/session"
 )

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/internal/disk"
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 	"warren/node/fault"
 )
 

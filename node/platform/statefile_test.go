@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/fault"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/caller"
 	"warren/node/fault"
 	"warren/node/host/hosttest"

@@ -13,7 +13,7 @@ import (
 	"warren/consensus/state/statetest"
 	"warren/consensus/store"
 	"warren/consensus/store/storetest"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh/identity"
 	"warren/node/proposer"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/faulttest"
+	"warren/internal/testing/faulttest"
 	"warren/node/fault"
 	"warren/node/platform"
 	"warren/node/statedir"

@@ -13,9 +13,9 @@ import (
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/api/warren/agentless/v1/agentlessv1connect"
 	"warren/fleet"
-	"warren/internal/netnstest"
 	"warren/internal/rpc"
-	"warren/internal/waittest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/waittest"
 	"warren/programs/poller/kind/kindtest"
 )
 

@@ -16,10 +16,10 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/fleet"
 	"warren/fleet/series"
-	"warren/internal/needtest"
 	"warren/internal/rpc"
-	"warren/internal/telemetrytest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/telemetrytest"
+	"warren/internal/testing/waittest"
 )
 
 func TestMain(m *testing.M) {

@@ -12,8 +12,8 @@ import (
 
 	"warren/fleet/update"
 	"warren/fleet/update/updatetest"
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 // privateRoots defines the shell functions apt SIZE and dnf SIZE, which install warren from a

@@ -11,8 +11,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"warren/internal/restictest"
-	"warren/internal/waittest"
+	"warren/internal/testing/restictest"
+	"warren/internal/testing/waittest"
 )
 
 // TestResticPackage packs this system's restic under all three names, and reads what nfpm is told.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 // databaseOf returns a folder with an invented vulnerability in every version of each package, by module.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"warren/fleet/update"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/scripts/msi/msitest"
 )
 

@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 // runSample runs those tests of testdata/sample that match pattern, as the gate would.

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 // newClone returns a git repository, and a function that runs stages in it with a record.

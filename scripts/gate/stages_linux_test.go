@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 func TestEveryStageRunsAndTheSummaryNamesEveryFailure(t *testing.T) {

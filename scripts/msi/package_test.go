@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/scripts/msi"
 	"warren/scripts/msi/msitest"
 )

@@ -1,3 +1,3 @@
 // Command released builds warren as of an earlier commit, and prints the program's path. It is
-// internal/releasetest for shell scripts, which run it in the root of the clone.
+// internal/testing/releasetest for shell scripts, which run it in the root of the clone.
 package main

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"warren/internal/releasetest"
+	"warren/internal/testing/releasetest"
 )
 
 func main() {

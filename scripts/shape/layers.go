@@ -41,9 +41,9 @@ func importRules() []importRule {
 		{in: subsystemFolders, deny: "warren/node warren/feature warren/web", reason: "imports point down; node or a feature passes in what a subsystem needs"},
 		{in: "programs", deny: "warren", allow: "warren/programs warren/fleet warren/mesh/identity warren/api warren/internal", reason: "an embedded program knows neither the core nor the trust log; its node sends it what it needs"},
 		{in: "mesh/identity$", deny: "warren", allow: "warren/api warren/mesh/identity", reason: "every subsystem imports mesh/identity, so it knows only api"},
-		{in: "internal", except: "internal/telemetrytest", deny: "warren", allow: "warren/internal", reason: "everything may import internal, so it imports nothing else of warren"},
-		{in: "internal/telemetrytest", deny: "warren", allow: "warren/internal warren/fleet$", reason: "this helper needs only the headers that the root of fleet names"},
-		{except: "scripts test bench", deny: "warren/scripts warren/test warren/bench", reason: "those folders build, test and measure the product; what unit tests share belongs in internal"},
+		{in: "internal", except: "internal/testing/telemetrytest", deny: "warren", allow: "warren/internal", reason: "everything may import internal, so it imports nothing else of warren"},
+		{in: "internal/testing/telemetrytest", deny: "warren", allow: "warren/internal warren/fleet$", reason: "this helper needs only the headers that the root of fleet names"},
+		{except: "scripts test bench", deny: "warren/scripts warren/test warren/bench", reason: "those folders build, test and measure the product; what unit tests share belongs in internal/testing"},
 
 		{in: "feature node/host node/presence", deny: "warren/mesh/engine", reason: "each importer compiles the tunnel library's generic types again; use host.Tunnel or host.Router"},
 		{in: purePackages, deny: "os syscall golang.org/x/sys net/http math/rand golang.org/x/sync/errgroup", testsExempt: true, reason: "a pure package gives the same answer on every machine; pass values in"},

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 // findAll returns the first group of each match of pattern in a file. There has to be one.

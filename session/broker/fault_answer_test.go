@@ -6,7 +6,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/faulttest"
+	"warren/internal/testing/faulttest"
 	"warren/mesh/identity"
 	"warren/session"
 )

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/faulttest"
+	"warren/internal/testing/faulttest"
 )
 
 // TestFaultS05Offers: a signed offer of which a bit was flipped, a field was

@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/internal/faulttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 	"warren/session/sessiontest"
 )

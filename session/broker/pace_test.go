@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/internal/linktest"
+	"warren/internal/testing/linktest"
 )
 
 // These tests run real SCTP over modelled links, in virtual time. The losses follow from fixed

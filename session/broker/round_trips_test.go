@@ -7,7 +7,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/linktest"
+	"warren/internal/testing/linktest"
 	"warren/session/broker"
 )
 

@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh/identity"
 	"warren/session"
 	"warren/session/broker"

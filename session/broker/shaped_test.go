@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/linktest"
+	"warren/internal/testing/linktest"
 	"warren/session"
 	"warren/session/sessiontest"
 )

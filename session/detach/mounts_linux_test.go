@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 // TestFiles runs itself in mount and process namespaces of its own, in which a

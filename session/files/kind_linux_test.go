@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 	"warren/session/account"
 	"warren/session/files/filecopy"

@@ -16,7 +16,7 @@ import (
 
 	"github.com/pkg/sftp"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 	"warren/session/files/filecopy"
 	"warren/session/sessiontest"

@@ -11,8 +11,8 @@ import (
 
 	"github.com/pkg/sftp"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 )
 

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 	"warren/session/broker"
 	"warren/session/sessiontest"

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/netnstest"
-	"warren/internal/waittest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/waittest"
 )
 
 func TestAnswersLeaveFromTheAddressThatWasAsked(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 func program(*testing.T) string { return "/proc/self/exe" }

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 func TestMain(m *testing.M) {

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session/account"
 	"warren/session/namedpipe"
 )

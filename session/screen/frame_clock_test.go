@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/faulttest"
+	"warren/internal/testing/faulttest"
 )
 
 // TestBeat: pictures of a film are grabbed as they come, and no more than 32 a

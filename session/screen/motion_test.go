@@ -12,8 +12,8 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 	"warren/session/screen"
 	"warren/session/screen/codec"

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 )
 

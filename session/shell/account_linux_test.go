@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 	"warren/session"
 	"warren/session/account"
 )

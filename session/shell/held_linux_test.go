@@ -16,7 +16,7 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 	"warren/session/holder"
 	"warren/session/sessiontest"

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 	"warren/session/account"
 )

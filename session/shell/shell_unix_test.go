@@ -22,7 +22,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 	"warren/session/sessiontest"
 	"warren/session/shell"

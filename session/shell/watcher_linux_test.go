@@ -11,7 +11,7 @@ import (
 
 	holderv1 "warren/api/warren/holder/v1"
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 )
 

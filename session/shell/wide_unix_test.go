@@ -5,7 +5,7 @@ package shell_test
 import (
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session/sessiontest"
 	"warren/session/shell"
 )

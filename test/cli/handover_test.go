@@ -14,8 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 // The questions of init and join, as patterns.

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/netnstest"
-	"warren/internal/proxytest"
-	"warren/internal/waittest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/proxytest"
+	"warren/internal/testing/waittest"
 	"warren/test/harness"
 )
 

@@ -5,7 +5,7 @@ package cli
 import (
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"warren/internal/buckettest"
+	"warren/internal/testing/buckettest"
 )
 
 // startBucket runs an S3 server. $BUCKET is the URL of its empty bucket, and its access key is in

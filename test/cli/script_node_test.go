@@ -13,8 +13,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"warren/internal/porttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/porttest"
+	"warren/internal/testing/waittest"
 	"warren/test/harness"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"warren/internal/mqtttest"
-	"warren/internal/proxmoxtest"
 	"warren/internal/simulated"
+	"warren/internal/testing/mqtttest"
+	"warren/internal/testing/proxmoxtest"
 )
 
 // sourced is what the sources of a script poll.

@@ -14,10 +14,10 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"warren/internal/needtest"
-	"warren/internal/porttest"
-	"warren/internal/restictest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/porttest"
+	"warren/internal/testing/restictest"
+	"warren/internal/testing/waittest"
 	"warren/test/harness"
 )
 

@@ -16,9 +16,9 @@ import (
 	"github.com/creack/pty"
 	"golang.org/x/sys/unix"
 
-	"warren/internal/needtest"
-	"warren/internal/porttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/porttest"
+	"warren/internal/testing/waittest"
 	"warren/test/harness"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"warren/bench/baseline"
-	"warren/internal/linktest"
+	"warren/internal/testing/linktest"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"warren/bench/baseline"
-	"warren/internal/linktest"
+	"warren/internal/testing/linktest"
 )
 
 // lossyContest has both clients behind the same link, with a round trip of 100 ms.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 // programs builds what is to be run, as it is delivered.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/internal/linktest"
+	"warren/internal/testing/linktest"
 )
 
 // link joins a second bridge to the internet, through this process:

@@ -5,7 +5,7 @@ package main
 import (
 	"time"
 
-	"warren/internal/linktest"
+	"warren/internal/testing/linktest"
 )
 
 const counterPort = 7000

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 	"warren/test/harness"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // runsPoller reports whether the node has a poller program among its children.

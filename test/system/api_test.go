@@ -19,8 +19,8 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/feature/automation/calls"
-	"warren/internal/porttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/porttest"
+	"warren/internal/testing/waittest"
 	"warren/node/client"
 )
 

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/platform"
 	"warren/node/statedir"
 )

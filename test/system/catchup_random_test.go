@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/faulttest"
+	"warren/internal/testing/faulttest"
 )
 
 // randomHistory is a mesh to which events happen in a random order.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/releasetest"
-	"warren/internal/waittest"
+	"warren/internal/testing/releasetest"
+	"warren/internal/testing/waittest"
 	"warren/test/harness"
 )
 

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // test/clients has the clients, and what they do.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"warren/consensus/invite"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/test/harness"
 )
 

@@ -24,9 +24,9 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/api/warren/v1/warrenv1connect"
-	"warren/internal/porttest"
 	"warren/internal/rpc"
-	"warren/internal/waittest"
+	"warren/internal/testing/porttest"
+	"warren/internal/testing/waittest"
 	"warren/test/harness"
 )
 

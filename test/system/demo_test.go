@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"warren/demo"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh/identity"
 	"warren/node/platform"
 	"warren/node/statedir"

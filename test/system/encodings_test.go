@@ -12,7 +12,7 @@ import (
 	agentlessv1 "warren/api/warren/agentless/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/node/platform"

@@ -19,7 +19,7 @@ import (
 	"warren/api/warren/v1/warrenv1connect"
 	"warren/consensus/audit"
 	"warren/internal/rpc"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh/identity"
 	"warren/node/client"
 	"warren/node/fault"

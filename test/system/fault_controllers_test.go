@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"warren/consensus/invite"
-	"warren/internal/faulttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/waittest"
 	"warren/test/harness"
 )
 

@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/faulttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/waittest"
 	ports "warren/mesh"
 	"warren/mesh/engine"
 	"warren/mesh/identity"

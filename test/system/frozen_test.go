@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 // apart runs a test again in a process that has mounts of its own, and tells

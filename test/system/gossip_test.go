@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/porttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/porttest"
+	"warren/internal/testing/waittest"
 	overlay "warren/mesh"
 	"warren/test/harness"
 )

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/releasetest"
-	"warren/internal/waittest"
+	"warren/internal/testing/releasetest"
+	"warren/internal/testing/waittest"
 )
 
 // endlessWork is a command that runs until it is ended, so that its process shows whether a

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/faulttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/waittest"
 	"warren/test/harness"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 // TestLandingPage opens what is behind an invite link, as a browser does: it

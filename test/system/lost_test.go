@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/porttest"
+	"warren/internal/testing/porttest"
 )
 
 // lostRow is a row of the manual's page "When something is lost", and a mesh to try it in.

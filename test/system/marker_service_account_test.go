@@ -17,8 +17,8 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/document"
 	"warren/feature/automation/calls"
-	"warren/internal/restictest"
-	"warren/internal/waittest"
+	"warren/internal/testing/restictest"
+	"warren/internal/testing/waittest"
 	"warren/node/fault"
 	"warren/node/host"
 )

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/mqtttest"
 	"warren/internal/simulated"
-	"warren/internal/waittest"
+	"warren/internal/testing/mqtttest"
+	"warren/internal/testing/waittest"
 )
 
 // killPoller kills the node's poller program, and waits for the next.

@@ -29,9 +29,9 @@ import (
 
 	"warren/feature/browsers/passkey/passkeytest"
 	"warren/feature/browsers/turnserver"
-	"warren/internal/certtest"
-	"warren/internal/porttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/certtest"
+	"warren/internal/testing/porttest"
+	"warren/internal/testing/waittest"
 )
 
 const whoami = "/warren.v1.ConsoleService/Whoami"

@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/faulttest"
-	"warren/internal/porttest"
-	"warren/internal/restictest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/porttest"
+	"warren/internal/testing/restictest"
+	"warren/internal/testing/waittest"
 	"warren/session/sessiontest"
 	"warren/test/harness"
 )

@@ -21,10 +21,10 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/certtest"
-	"warren/internal/needtest"
-	"warren/internal/porttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/certtest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/porttest"
+	"warren/internal/testing/waittest"
 	"warren/test/harness"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/host"
 )
 

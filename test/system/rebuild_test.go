@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/releasetest"
+	"warren/internal/testing/releasetest"
 )
 
 func heldBackups(o *daemon) []string {

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/releasetest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/releasetest"
+	"warren/internal/testing/waittest"
 )
 
 type recorded struct {

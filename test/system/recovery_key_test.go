@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/releasetest"
+	"warren/internal/testing/releasetest"
 )
 
 // takeRecoveryKey moves the key off hq, as its founder is told to.

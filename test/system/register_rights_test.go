@@ -13,7 +13,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/rows"
 	"warren/feature/register/book"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/fault"
 	"warren/node/host"
 )

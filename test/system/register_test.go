@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/test/harness"
 )
 

@@ -19,7 +19,7 @@ import (
 	"warren/consensus/trust"
 	"warren/feature"
 	"warren/gateway/clients"
-	"warren/internal/porttest"
+	"warren/internal/testing/porttest"
 	"warren/mesh/identity"
 	"warren/node"
 	"warren/node/enrol"

@@ -21,7 +21,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/consensus/document"
 	"warren/fleet/job"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/caller"
 	"warren/node/host"
 )

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/enrol"
 	"warren/node/platform"
 	"warren/node/statedir"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"warren/internal/porttest"
+	"warren/internal/testing/porttest"
 )
 
 // replaceController makes a new machine the only controller, and anna an admin.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"warren/internal/power/powertest"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 const delayLock = "delay sleep"

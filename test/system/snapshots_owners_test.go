@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/releasetest"
-	"warren/internal/restictest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/releasetest"
+	"warren/internal/testing/restictest"
+	"warren/internal/testing/waittest"
 )
 
 // The machine gets its first plan only when its disk has no room for restic.

@@ -13,10 +13,10 @@ import (
 
 	"warren/fleet/update/updatetest"
 	"warren/internal/fakefeed"
-	"warren/internal/mqtttest"
-	"warren/internal/netnstest"
-	"warren/internal/restictest"
 	"warren/internal/simulated"
+	"warren/internal/testing/mqtttest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/restictest"
 )
 
 const (

@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"warren/api/warren/fleet/v1/fleetv1connect"
-	"warren/internal/needtest"
-	"warren/internal/netnstest"
-	"warren/internal/restictest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/restictest"
+	"warren/internal/testing/waittest"
 )
 
 // What a release stores has paths and ports in it. So it is made and opened in the same place, in

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 type ticket struct {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/releasetest"
-	"warren/internal/waittest"
+	"warren/internal/testing/releasetest"
+	"warren/internal/testing/waittest"
 )
 
 func TestACopyToAMemberOfFormat18OpensNoFile(t *testing.T) {

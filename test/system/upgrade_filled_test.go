@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/mqtttest"
-	"warren/internal/releasetest"
-	"warren/internal/restictest"
 	"warren/internal/simulated"
-	"warren/internal/waittest"
+	"warren/internal/testing/mqtttest"
+	"warren/internal/testing/releasetest"
+	"warren/internal/testing/restictest"
+	"warren/internal/testing/waittest"
 )
 
 const upgradePolicy = `{

@@ -10,8 +10,8 @@ import (
 	"warren/node/client"
 	"warren/node/platform"
 
-	"warren/internal/releasetest"
-	"warren/internal/waittest"
+	"warren/internal/testing/releasetest"
+	"warren/internal/testing/waittest"
 )
 
 func TestWhatAnOlderControllerWouldGetWrongWaitsForItsUpgrade(t *testing.T) {

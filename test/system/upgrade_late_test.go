@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"warren/fleet/update/updatetest"
-	"warren/internal/releasetest"
-	"warren/internal/restictest"
-	"warren/internal/waittest"
+	"warren/internal/testing/releasetest"
+	"warren/internal/testing/restictest"
+	"warren/internal/testing/waittest"
 )
 
 // A laptop of the previous release sleeps through an upgrade until its membership has expired. The next

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/needtest"
-	"warren/internal/releasetest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/releasetest"
+	"warren/internal/testing/waittest"
 	"warren/test/harness"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"warren/internal/fakefeed"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 func TestAnAcceptanceAndASearchAlertOutlastTheirAuthorAndARestore(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 func (s *talk) shows(text string) {

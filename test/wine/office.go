@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"warren/internal/retry"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // timeout bounds each command and each wait. Wine is slow on a busy machine.

@@ -15,7 +15,7 @@ import (
 	"github.com/coder/websocket"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/node/host"

@@ -18,8 +18,8 @@ import (
 	"github.com/coder/websocket"
 
 	"warren/api/warren/v1/warrenv1connect"
-	"warren/internal/porttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/porttest"
+	"warren/internal/testing/waittest"
 )
 
 // TestRunEndsWhole: whatever hangs on it, the console ends with its context and

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh/identity"
 )
 

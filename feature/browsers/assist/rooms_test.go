@@ -20,7 +20,7 @@ import (
 	"warren/consensus/auditqueue"
 	"warren/consensus/trust"
 	"warren/feature/browsers/publish"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/caller"
 	"warren/node/fault"
 	"warren/node/host"

@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
-	"warren/internal/needtest"
-	"warren/internal/porttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/porttest"
+	"warren/internal/testing/waittest"
 )
 
 func TestCheck(t *testing.T) {

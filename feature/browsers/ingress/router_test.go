@@ -10,7 +10,7 @@ import (
 	"time"
 
 	browserv1 "warren/api/warren/browser/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/fault"
 	"warren/node/host/hosttest"
 	"warren/node/peertls"

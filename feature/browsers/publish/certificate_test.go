@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/text/encoding/unicode"
 
-	"warren/internal/certtest"
+	"warren/internal/testing/certtest"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"github.com/pion/turn/v5"
 
 	browserv1 "warren/api/warren/browser/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/mesh/identity"
 	"warren/node/fault"
 )

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	deskv1 "warren/api/warren/desk/v1"
-	"warren/internal/faulttest"
+	"warren/internal/testing/faulttest"
 	"warren/mesh/identity"
 	"warren/node/fault"
 	"warren/node/host/hosttest"

@@ -14,7 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"warren/fleet/script"
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 	"warren/node/fault"
 )
 

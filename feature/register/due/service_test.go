@@ -14,7 +14,7 @@ import (
 	registerv1 "warren/api/warren/register/v1"
 	"warren/feature/register/book"
 	"warren/feature/register/store/storetest"
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 	"warren/node/fault"
 )
 

@@ -15,7 +15,7 @@ import (
 	"warren/feature/register/book"
 	"warren/feature/register/due"
 	"warren/feature/register/value"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // hard is one of the files that are easy to misread, by the beginning of its name.

@@ -18,7 +18,7 @@ import (
 	"warren/feature/register/export"
 	"warren/feature/register/sheet"
 	"warren/feature/register/store"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/fault"
 )
 

@@ -21,7 +21,7 @@ import (
 	"warren/consensus/document"
 	"warren/feature/register/store/storetest"
 	"warren/internal/rpc"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/fault"
 	"warren/node/host"
 )

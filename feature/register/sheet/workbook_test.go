@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"warren/feature/register/value"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // zipped takes names and contents in turn.

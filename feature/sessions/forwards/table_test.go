@@ -12,8 +12,8 @@ import (
 	"time"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/porttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/porttest"
+	"warren/internal/testing/waittest"
 	"warren/node/fault"
 	"warren/session"
 	"warren/session/forward"

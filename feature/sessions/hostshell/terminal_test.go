@@ -16,7 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/client"
 	"warren/node/fault"
 	"warren/session"

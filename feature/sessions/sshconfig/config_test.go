@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 	"warren/node/fault"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 	"warren/session/forward"
 )

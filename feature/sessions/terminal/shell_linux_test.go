@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/client"
 	"warren/session"
 	"warren/session/holder"

@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"testing"
 
-	"warren/internal/netnstest"
-	"warren/internal/waittest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 )
 

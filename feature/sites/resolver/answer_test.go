@@ -17,7 +17,7 @@ import (
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/state/statetest"
 	"warren/consensus/trust"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 func must[T any](v T, err error) T {

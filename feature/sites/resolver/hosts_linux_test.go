@@ -18,7 +18,7 @@ import (
 
 	warrenv1 "warren/api/warren/v1"
 	"warren/consensus/trust"
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/feature/snapshots/restic"
-	"warren/internal/faulttest"
-	"warren/internal/netnstest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/waittest"
 )
 
 func TestEveryPathHasToYieldAFile(t *testing.T) {

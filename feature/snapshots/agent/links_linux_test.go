@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
-	"warren/internal/needtest"
-	"warren/internal/netnstest"
-	"warren/internal/restictest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/restictest"
+	"warren/internal/testing/waittest"
 )
 
 // serveRepository has restic use the repository by its REST protocol, as with a store. before is called

@@ -14,9 +14,9 @@ import (
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/feature/snapshots/restic"
-	"warren/internal/needtest"
-	"warren/internal/netnstest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/waittest"
 )
 
 // withOwnAccounts gives the test's mount namespace an /etc whose changes stay in memory.

@@ -13,7 +13,7 @@ import (
 
 	snapshotv1 "warren/api/warren/snapshot/v1"
 	"warren/feature/snapshots/restic"
-	"warren/internal/faulttest"
+	"warren/internal/testing/faulttest"
 )
 
 // entry is what the test compares of a file, a folder or a link.

@@ -15,10 +15,10 @@ import (
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/restic"
 	"warren/feature/snapshots/staging"
-	"warren/internal/needtest"
-	"warren/internal/netnstest"
-	"warren/internal/restictest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/restictest"
+	"warren/internal/testing/waittest"
 	"warren/node/host"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"warren/internal/buckettest"
+	"warren/internal/testing/buckettest"
 )
 
 func TestFolderIsABackend(t *testing.T) {

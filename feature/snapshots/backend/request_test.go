@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"warren/internal/buckettest"
+	"warren/internal/testing/buckettest"
 )
 
 // behindFake returns a client of a real server. A fake in front of it answers a request with the status and

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/restictest"
+	"warren/internal/testing/restictest"
 )
 
 // The fake restic fails as the real one does where a file system refuses an attribute.

@@ -22,8 +22,8 @@ import (
 	"warren/feature/snapshots/member"
 	"warren/feature/snapshots/restic"
 	"warren/feature/snapshots/signed"
-	"warren/internal/restictest"
-	"warren/internal/waittest"
+	"warren/internal/testing/restictest"
+	"warren/internal/testing/waittest"
 )
 
 // openIn is a session on the repository of that name in a folder.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"warren/fleet/inventory"
-	"warren/internal/needtest"
-	"warren/internal/netnstest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/waittest"
 )
 
 func TestFirewallFixWithRealNftablesLocksNobodyOut(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 func TestFindingsOfRealClamscanReachTheInventory(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 func TestFoldersThatAreNeverErased(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/windows/svc/mgr"
 
 	"warren/fleet/internal/winsys"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // TestMain makes this program the few others that the tests need.

@@ -9,7 +9,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet"
 	"warren/fleet/job"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // broker is the ID of the source that ann may read.

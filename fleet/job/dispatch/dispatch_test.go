@@ -15,8 +15,8 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
 	"warren/fleet/job/dispatch"
-	"warren/internal/faulttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/waittest"
 )
 
 func whenOnline() *jobv1.Terms { return &jobv1.Terms{Schedule: &jobv1.Schedule{WhenOnline: true}} }

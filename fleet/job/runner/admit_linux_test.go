@@ -14,7 +14,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 	"warren/mesh/identity"
 )
 

@@ -17,8 +17,8 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet"
 	"warren/fleet/job"
-	"warren/internal/faulttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/waittest"
 )
 
 // victimVariable makes the test binary a node that is there to be killed.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 // fakeCodePage knows two letters of code page 850, and one of 1252.

@@ -25,7 +25,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet"
 	"warren/fleet/job"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // broker is a machine with a fake for the poller program. A sensor gets its command while it is

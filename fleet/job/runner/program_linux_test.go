@@ -13,9 +13,9 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
-	"warren/internal/faulttest"
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 const untilGo = "echo $$ >started; until [ -e go ]; do sleep 0.02; done; "

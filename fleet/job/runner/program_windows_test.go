@@ -14,7 +14,7 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/internal/winsys"
 	"warren/fleet/job"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // prepareTests makes this program the few that the tests' jobs run.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // startFakeReboot returns once the reboot is announced, with the count of standing announcements.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	jobv1 "warren/api/warren/job/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // awaitLogged waits until the audit log has been told exactly this, and forgets it. A star marks what is routine.

@@ -8,7 +8,7 @@ import (
 
 	jobv1 "warren/api/warren/job/v1"
 	"warren/fleet/job"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // day is a time in the first days of 2030, in Tokyo.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"warren/fleet/job"
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 func (m *machine) says(j *job.Job) string {

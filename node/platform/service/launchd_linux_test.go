@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 	"warren/node/fault"
 	"warren/node/platform"
 )

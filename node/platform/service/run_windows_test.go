@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/windows"
 	"golang.org/x/sys/windows/svc"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/node/platform"
 )
 

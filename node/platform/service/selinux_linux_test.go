@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 func TestAProgramThatSELinuxWouldNotStartIsRefused(t *testing.T) {

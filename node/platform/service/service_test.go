@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 	"warren/node/fault"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"warren/fleet/series"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/programs/poller/internal/cloud"
 	"warren/programs/poller/internal/cloud/cloudtest"
 	"warren/programs/poller/kind/kindtest"

@@ -18,7 +18,7 @@ import (
 
 	"warren/fleet/series"
 	"warren/fleet/source"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/programs/poller/kind"
 	"warren/programs/poller/kind/kindtest"
 )

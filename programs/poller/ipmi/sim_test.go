@@ -12,8 +12,8 @@ import (
 	"sync"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 	"warren/programs/poller/kind/kindtest"
 )
 

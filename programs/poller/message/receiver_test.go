@@ -20,8 +20,8 @@ import (
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/fleet"
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 	"warren/programs/poller/kind"
 	"warren/programs/poller/kind/kindtest"
 )

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"warren/internal/mqtttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/mqtttest"
+	"warren/internal/testing/waittest"
 	"warren/programs/poller/kind/kindtest"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
-	"warren/internal/mqtttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/mqtttest"
+	"warren/internal/testing/waittest"
 	"warren/programs/poller/kind"
 	"warren/programs/poller/kind/kindtest"
 )

@@ -20,9 +20,9 @@ import (
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	"warren/fleet/source"
-	"warren/internal/mqtttest"
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/mqtttest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 	"warren/programs/poller/kind/kindtest"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	agentlessv1 "warren/api/warren/agentless/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/internal/mqtttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/mqtttest"
+	"warren/internal/testing/waittest"
 	"warren/programs/poller/kind"
 )
 

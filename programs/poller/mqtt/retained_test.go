@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"warren/fleet/series"
-	"warren/internal/mqtttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/mqtttest"
+	"warren/internal/testing/waittest"
 	"warren/programs/poller/kind/kindtest"
 )
 

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"warren/fleet/series"
-	"warren/internal/netnstest"
+	"warren/internal/testing/netnstest"
 	"warren/programs/poller/kind"
 	"warren/programs/poller/kind/kindtest"
 )

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"warren/internal/proxmoxtest"
+	"warren/internal/testing/proxmoxtest"
 	"warren/programs/poller/internal/cloud"
 	"warren/programs/poller/internal/cloud/cloudtest"
 	"warren/programs/poller/kind/kindtest"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/proxmoxtest"
+	"warren/internal/testing/proxmoxtest"
 	"warren/programs/poller/internal/cloud"
 	"warren/programs/poller/internal/cloud/cloudtest"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/gosnmp/gosnmp"
 
 	"warren/fleet/source"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/programs/poller/kind"
 	"warren/programs/poller/kind/kindtest"
 	"warren/programs/poller/snmp/snmptest"

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 	"warren/programs/poller/kind/kindtest"
 	"warren/programs/poller/snmp/snmptest"
 )

@@ -23,9 +23,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	agentlessv1 "warren/api/warren/agentless/v1"
-	"warren/internal/needtest"
-	"warren/internal/netnstest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/netnstest"
+	"warren/internal/testing/waittest"
 	"warren/programs/poller/kind"
 	"warren/programs/poller/kind/kindtest"
 )

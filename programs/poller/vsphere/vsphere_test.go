@@ -24,7 +24,7 @@ import (
 	"github.com/vmware/govmomi/vim25/types"
 
 	"warren/fleet/series"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/programs/poller/internal/cloud"
 	"warren/programs/poller/internal/cloud/cloudtest"
 	"warren/programs/poller/kind/kindtest"

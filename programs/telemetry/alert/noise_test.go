@@ -10,7 +10,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"warren/fleet/series"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/programs/telemetry/alert/internal/memstore"
 )
 

@@ -14,7 +14,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/fleet/series"
-	"warren/internal/faulttest"
+	"warren/internal/testing/faulttest"
 )
 
 const overloaded = "Controller hq is overloaded, so it cannot tell which machines are down"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/programs/telemetry/alert/rule"
 )
 

@@ -15,7 +15,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/fleet/series"
-	"warren/internal/faulttest"
+	"warren/internal/testing/faulttest"
 	"warren/programs/telemetry/store"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"warren/fleet"
 	"warren/fleet/series"
-	"warren/internal/faulttest"
+	"warren/internal/testing/faulttest"
 )
 
 func TestChunksGiveTheSamplesThatRulesRead(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"warren/fleet"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 func (c *controller) fill() {

@@ -18,9 +18,9 @@ import (
 
 	"warren/fleet"
 	"warren/fleet/series"
-	"warren/internal/needtest"
-	"warren/internal/telemetrytest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/telemetrytest"
+	"warren/internal/testing/waittest"
 )
 
 func (c *controller) forwardOnce() error { return c.forward(c.mesh.Context(), c.view.Load(), true) }

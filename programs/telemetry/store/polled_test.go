@@ -16,9 +16,9 @@ import (
 	"warren/fleet"
 	"warren/fleet/series"
 	report "warren/fleet/source"
-	"warren/internal/needtest"
-	"warren/internal/telemetrytest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/telemetrytest"
+	"warren/internal/testing/waittest"
 )
 
 const (

@@ -21,9 +21,9 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/fleet/series"
-	"warren/internal/needtest"
-	"warren/internal/telemetrytest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/telemetrytest"
+	"warren/internal/testing/waittest"
 )
 
 // primary is a controller whose primary storage is a real process, behind a proxy that can fail.

@@ -13,7 +13,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet"
 	"warren/fleet/series"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 func TestControllersKeepWhatRulesReadAndWhatIsUnsent(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // forwardDropping forwards to a storage that acknowledges everything, but drops some series.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"warren/fleet"
-	"warren/internal/telemetrytest"
-	"warren/internal/waittest"
+	"warren/internal/testing/telemetrytest"
+	"warren/internal/testing/waittest"
 )
 
 func (c *controller) remoteWrite(age time.Duration, labels ...string) error {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 	"warren/scripts/msi"
 )
 

@@ -20,9 +20,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
-	"warren/internal/faulttest"
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 const (

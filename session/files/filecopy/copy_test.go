@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 func TestTreeWithOddNames(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 // hasOwnMounts reports whether the test runs in a mount namespace of its own. If not, it runs the

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // cutAfter breaks the connection once a partial file has n bytes.

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 func holds(t *testing.T, path, want string) {

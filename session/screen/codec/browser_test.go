@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 )
 
 // TestBrowserDecodes: Chromium shows what was encoded, in its colours.

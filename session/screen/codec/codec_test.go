@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 // build compiles the helper with flags of its own; without a compiler or the

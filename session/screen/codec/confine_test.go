@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // attempts are what sandbox/tries.h has the helper do.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // TestHelperIsReplaced: crash, hang, nonsense. The next picture is a key, and

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 	"warren/session/screen"
 	"warren/session/screen/words"
 	"warren/session/screen/x11"

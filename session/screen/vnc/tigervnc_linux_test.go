@@ -17,8 +17,8 @@ import (
 	"github.com/jezek/xgb/xproto"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 	"warren/session/screen"
 	"warren/session/screen/keys"

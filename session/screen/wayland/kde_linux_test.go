@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 	"warren/session/screen/keys"
 	"warren/session/screen/words"

@@ -7,7 +7,7 @@ import (
 	"os"
 	"sync"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session/screen/wayland/wire"
 )
 

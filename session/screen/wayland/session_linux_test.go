@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 	"warren/session/screen"
 	"warren/session/screen/copies"

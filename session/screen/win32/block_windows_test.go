@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 	"warren/session/screen"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 	"unsafe"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // Wine turns no monitor off, but it counts input as Windows does.

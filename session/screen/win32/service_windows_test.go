@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/windows/svc"
 	"golang.org/x/sys/windows/svc/mgr"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session/screen"
 )
 

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 	"warren/session/screen"
 	"warren/session/screen/copies"

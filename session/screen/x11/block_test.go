@@ -10,7 +10,7 @@ import (
 
 	"github.com/jezek/xgb/composite"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 )
 
 // The browser test "safeguards" has a person whose keys and mouse are blocked.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session/screen"
 )
 

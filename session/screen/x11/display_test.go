@@ -6,7 +6,7 @@ import (
 	"image"
 	"testing"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session/screen"
 )
 

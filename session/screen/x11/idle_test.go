@@ -9,7 +9,7 @@ import (
 
 	"github.com/jezek/xgb/xproto"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 )
 

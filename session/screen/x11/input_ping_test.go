@@ -11,7 +11,7 @@ import (
 
 	"github.com/jezek/xgb/xproto"
 
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 )
 

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 // TestWhoseDisplay: a display's owner is whom its server runs as, and where

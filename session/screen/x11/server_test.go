@@ -16,7 +16,7 @@ import (
 
 	"github.com/jezek/xgb/xproto"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 	"warren/session/screen"
 )
 

@@ -22,8 +22,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 	"warren/session/screen"
 	"warren/session/screen/screentest"

@@ -14,7 +14,7 @@ import (
 	"github.com/jezek/xgb/xproto"
 
 	warrenv1 "warren/api/warren/v1"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/session"
 	"warren/session/screen"
 	"warren/session/screen/codec"

@@ -113,7 +113,7 @@ export class Story {
 		return child;
 	}
 
-	/** A port with three free ones behind it, reserved until the story ends, as internal/porttest describes. */
+	/** A port with three free ones behind it, reserved until the story ends, as internal/testing/porttest describes. */
 	async freePort() {
 		for (;;) {
 			const first = 12_000 + 5 * Math.floor(Math.random() * 1600);

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 	"warren/node/fault"
 	"warren/session/files/sftpserver"
 )

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/faulttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/faulttest"
+	"warren/internal/testing/waittest"
 )
 
 func describe(a Attempt, ok bool) string {

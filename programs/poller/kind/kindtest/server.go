@@ -7,9 +7,9 @@ import (
 	"syscall"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/porttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/porttest"
+	"warren/internal/testing/waittest"
 )
 
 // FreeAddress returns a loopback address with a port on which nothing listens, by TCP or by UDP.

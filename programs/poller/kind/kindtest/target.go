@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/porttest"
 	"warren/internal/retry"
+	"warren/internal/testing/porttest"
 )
 
 // answer is what a bad target does with a request. send fails once the poller has gone.

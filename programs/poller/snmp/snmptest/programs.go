@@ -14,8 +14,8 @@ import (
 
 	"github.com/gosnmp/gosnmp"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 	"warren/programs/poller/kind/kindtest"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/waittest"
 	"warren/programs/telemetry/alert/rule"
 )
 

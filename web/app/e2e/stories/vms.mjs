@@ -9,7 +9,7 @@ import { button, card, dialog, done, field, inGerman, removedAtEnd, row, sign, t
 
 async function standIn(s) {
 	const program = s.folder();
-	const built = spawnSync("go", ["build", "-o", program, "warren/internal/proxmoxtest/standin"], { encoding: "utf8" });
+	const built = spawnSync("go", ["build", "-o", program, "warren/internal/testing/proxmoxtest/standin"], { encoding: "utf8" });
 	assert(built.status === 0, `the stand-in does not compile: ${built.error ?? built.stderr}`);
 	const child = spawn(program, { stdio: ["pipe", "pipe", "inherit"] });
 	s.children.push(child);

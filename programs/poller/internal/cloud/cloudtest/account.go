@@ -13,7 +13,7 @@ import (
 	agentlessv1 "warren/api/warren/agentless/v1"
 	fleetv1 "warren/api/warren/fleet/v1"
 	"warren/fleet/series"
-	"warren/internal/waittest"
+	"warren/internal/testing/waittest"
 	"warren/programs/poller/kind"
 	"warren/programs/poller/kind/kindtest"
 )

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/porttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/porttest"
+	"warren/internal/testing/waittest"
 )
 
 // The server's only access key. The secret contains / and +, as AWS's secrets do.

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"warren/internal/needtest"
-	"warren/internal/porttest"
 	"warren/internal/retry"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/porttest"
 )
 
 // program is not on the PATH of ordinary users.

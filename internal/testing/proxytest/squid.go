@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/porttest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/porttest"
+	"warren/internal/testing/waittest"
 )
 
 // User and Password are what the proxy wants.

@@ -13,9 +13,9 @@ import (
 	"sync"
 	"testing"
 
-	"warren/internal/needtest"
-	"warren/internal/releasetest"
-	"warren/internal/waittest"
+	"warren/internal/testing/needtest"
+	"warren/internal/testing/releasetest"
+	"warren/internal/testing/waittest"
 )
 
 // program prints the two files that the Makefile makes.

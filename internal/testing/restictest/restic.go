@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 // Folder returns the repository's folder bin if it holds restic, and "" otherwise.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"warren/internal/needtest"
+	"warren/internal/testing/needtest"
 )
 
 // Enter runs a top-level test again, in a process with an empty network. It is true

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"warren/fleet"
-	"warren/internal/porttest"
+	"warren/internal/testing/porttest"
 )
 
 // Server is a process that answers the Prometheus HTTP API. It is also a

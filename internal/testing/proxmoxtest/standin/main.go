@@ -7,7 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 
-	"warren/internal/proxmoxtest"
+	"warren/internal/testing/proxmoxtest"
 )
 
 func main() {
