@@ -115,17 +115,3 @@ func (r *Roster) Devices() iter.Seq[*fleetv1.Machine] {
 		}
 	}
 }
-
-// withSources adds to a technician's scope the sources that they may read.
-func (r *Roster) withSources(s Scope) Scope {
-	if r.Agentless != nil {
-		s.sources = r.Agentless.readableSources[s.Name]
-		s.operatedSources = r.Agentless.operatedSources[s.Name]
-	}
-	return s
-}
-
-// HasSource reports whether the devices of the source with an ID are in the scope. Admins read
-// every source, and so does a caller who is not filtered. Anybody else needs a grant, even
-// if they read every machine.
-func (s Scope) HasSource(id string) bool { return s.Admin || s.All && s.Name == "" || s.sources[id] }

@@ -4,17 +4,10 @@ import (
 	"slices"
 
 	fleetv1 "warren/api/warren/fleet/v1"
-	"warren/mesh/identity"
 )
 
 // UnknownDate is the kind of a fleetv1.Deadline that cannot be worked out.
 const UnknownDate = "unknown"
-
-// HasRegister reports whether the rows of the customer with that label may be read. Only
-// technicians may.
-func (s Scope) HasRegister(label string) bool {
-	return s.everyRegister || slices.Contains(s.registers, identity.CustomerCode(label))
-}
 
 // Operations returns those that an alert's device or machines affect, each once. shown tells
 // whose may be named.
