@@ -25,7 +25,8 @@ const purePackages = "consensus/audit$ consensus/command consensus/document cons
 	"consensus/rows consensus/state consensus/trust mesh/filter mesh/identity node/plan"
 
 // importRules holds the layers: cmd -> feature, web -> node -> {session, gateway, fleet, mesh,
-// consensus} -> mesh/identity, api, internal. The embedded programs stand on fleet alone.
+// consensus} -> mesh/identity, api, internal. The embedded programs import only fleet and what is
+// below it.
 func importRules() []importRule {
 	const (
 		subsystemFolders  = "consensus fleet gateway mesh session"
