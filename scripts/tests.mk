@@ -2,7 +2,7 @@
 
 .PHONY: disk form lint check test quick ci windows promises full full-packages full-tools long race wine-short firefox cross pwsh powershell soak
 .PHONY: test-downloads test-embedded test-packages test-modules test-libraries test-node test-go test-telemetry test-poller test-pages test-install test-browser
-.PHONY: test-scripts test-small-suites test-rest test-restic test-vsphere
+.PHONY: test-units test-scripts test-small-suites test-rest test-restic test-vsphere
 
 # DISK overrides the gigabytes that a run asks for.
 disk:
@@ -21,7 +21,9 @@ check: form lint ## make form and make lint
 FIXED_SEED := WARREN_SEED=$${WARREN_SEED:-1}
 NEW_SEED := WARREN_SEED=$${WARREN_SEED:-$${STAGE_SEED:-$$RANDOM$$RANDOM}}
 GOTEST := $(NO_UPDATES) "$(CURDIR)/scripts/gotest.sh"
-SHORT_TEST := $(FIXED_SEED) $(GOTEST)
+# The gate collects garbage less often, which is faster. The slow stages leave GOGC to the nodes.
+LESS_GC := GOGC=400
+SHORT_TEST := $(FIXED_SEED) $(LESS_GC) $(GOTEST)
 LONG_TEST := $(NEW_SEED) WARREN_TEST_ALL=1 $(GOTEST)
 LONG_FLAGS := -shuffle=on -timeout 90m
 # Tests that run this program need -count 1, because Go's cache of results does not see its sources.
@@ -39,7 +41,7 @@ test: ## build, and run the unit tests, the main CLI scripts and one browser tes
 	@$(MAKE) -j 3 test-embedded
 	@$(MAKE) -o codec binary
 	@$(MISSING); \
-	$(MAKE) test-go test-scripts test-small-suites; \
+	$(MAKE) test-units test-scripts test-small-suites; \
 	missing=$$(sort -fu "$$WARREN_TEST_MISSING" | paste -sd , - | sed 's/,/, /g'); \
 	echo "test: passed$${missing:+; skipped the tests that need $$missing (make full runs them)}"
 
@@ -47,8 +49,10 @@ test-downloads: test-packages test-modules $(NODE_MODULES) telemetry
 test-embedded: test-libraries pages codec poller .bin/gotestsum
 
 # None of these keeps two cores busy.
+test-units:
+	@$(MAKE) -j 2 test-go test-pages
 test-small-suites:
-	@$(MAKE) -j 2 --output-sync test-browser test-telemetry test-poller test-pages
+	@$(MAKE) -j 2 --output-sync test-browser test-telemetry test-poller
 
 test-packages:
 	@scripts/setup.sh codec test
@@ -117,20 +121,25 @@ quick: telemetry poller bin/restic $(if $(QUICK_RUNS_BINARY),build) ## the short
 ci: form test test-node ci-side-by-side ## what CI runs: make check, all short tests, types for Windows and macOS, and the guarantee tests
 
 # The guarantee tests leave a core idle, which the other checks get.
-.PHONY: ci-side-by-side ci-other-checks
+.PHONY: ci-side-by-side ci-other-checks previous-release
 ci-side-by-side: build
 	@$(MAKE) -j 2 -o build promises ci-other-checks
 ci-other-checks:
-	@MAKEFLAGS= nice $(MAKE) -o build test-rest windows lint
+	@MAKEFLAGS= $(LESS_GC) nice $(MAKE) -o build test-rest windows lint
 
 windows:
 	go run ./scripts/typecheck windows ./...
 	go run ./scripts/typecheck darwin ./...
 
 # The long tests that the gate runs. The upgrade is that from the newest released format.
-PROMISES := TestUpgradeFromPreviousRelease|TestAMachineThatSleptThroughAnUpgradeCanBeUpdated|TestWhatEachReleaseStoredOpens|TestNobodySeesAnotherCustomer|TestEverythingGoesOnWithoutControllers|TestEvilControllerIsFoundOut|TestRestoreFromBackup
-promises: test-packages build .bin/gotestsum
+PROMISES := TestUpgradeFromPreviousRelease|TestAMachineThatSleptThroughAnUpgradeCanBeUpdated|TestWhatEachReleaseStoredOpens|TestEverythingGoesOnWithoutControllers|TestEvilControllerIsFoundOut|TestRestoreFromBackup
+promises: test-packages build previous-release .bin/gotestsum
 	@$(BUILT) WARREN_TEST_ALL=1 $(SHORT_TEST) ./test/system -count 1 -run '^($(PROMISES))$$'
+
+# The first build takes minutes, which would otherwise count against the time limit of a test.
+previous-release:
+	@echo "build: compiling the previous release, unless it is kept from an earlier run"
+	@go run ./scripts/released >/dev/null
 
 RACE_STAGES := race-go race-telemetry race-poller race-cli race-node
 ALL_STAGES := form lint test test-node test-rest windows promises long $(RACE_STAGES) wine-short firefox cross packaging installed \

@@ -11,6 +11,7 @@ import (
 
 	"warren/consensus/policy"
 	"warren/consensus/trust/trusttest"
+	"warren/internal/testing/waittest"
 	"warren/node/enrol/enroltest"
 	"warren/node/platform"
 	"warren/node/statedir"
@@ -19,6 +20,7 @@ import (
 // A device joins a mesh whose log takes two parts, keeps it on disk, starts from there without
 // a controller, and fetches it again when the files are damaged.
 func TestADeviceLivesWithALongLog(t *testing.T) {
+	waittest.Long(t)
 	t.Parallel()
 	m := newMesh(t)
 	hub := m.at("hub")

@@ -458,7 +458,7 @@ func TestNobodySeesAnotherCustomer(t *testing.T) {
 	t.Logf("an admin finds the marker on %d routes", len(admin.found))
 }
 
-// A manager's sweeps have a mesh of their own, which keeps them out of the time that CI has.
+// A manager's sweeps have a mesh of their own, because they change it.
 func TestAManagerSeesNoOtherCustomer(t *testing.T) {
 	waittest.Long(t)
 	t.Parallel()
