@@ -213,7 +213,8 @@ func (d *desktop) runSway() {
 	d.compositor = d.start("env", "-u", "SWAYSOCK", "sway", "-D", "noscanout", "-c", filepath.Join(d.root, "sway.conf"))
 	d.listens("wayland-1")
 	d.env = append(d.env, "SWAYSOCK="+d.await(fmt.Sprintf("sway-ipc.*.%d.sock", d.compositor.cmd.Process.Pid)))
-	d.run("swaymsg", "-t", "get_version")
+	// The socket's file is there a moment before sway listens on it.
+	waittest.Until(d.t, "sway answers", func() bool { return d.command("swaymsg", "-t", "get_version").Run() == nil })
 
 	// This pointer stands for a mouse. sway 1.7 can crash when its last one goes while Xwayland asks for it.
 	mouse, err := wire.Dial(d.t.Context(), d.socket, func(wire.Global) {})
