@@ -8,77 +8,88 @@ import (
 	"warren/mesh/identity"
 )
 
-// How long an earlier gateway has to be steady to get a network back.
+// The bounds of the hold time: how long a preferred gateway must answer steadily before it gets a
+// network back.
 const (
 	minHold = 15 * time.Second
 	maxHold = 8 * time.Minute
 )
 
-// silent ranks below everything that a gateway can say.
-const silent gatewayv1.Reach = -1
+// reachSilent is the reach of a gateway that does not answer. It ranks below every reach that a
+// gateway can report.
+const reachSilent gatewayv1.Reach = -1
 
 // candidate is what is known of one gateway for one network.
 type candidate struct {
 	id identity.NodeID
-	stated
-	// pending: it still has time for its first answer.
+	reportedReach
+	// pending is true while the gateway still has time to give its first answer.
 	pending bool
-	// online: it answers now, and has for a while. That shows that the silence of
-	// another gateway is not this machine's own link failing, or coming back.
+	// online is true if the gateway answers now and has done so for a while. That shows that
+	// another gateway's silence is not caused by this machine's own link failing or coming back.
 	online bool
 }
 
-func (c candidate) reaches() bool { return c.reach >= gatewayv1.Reach_REACH_QUIET }
+func (c candidate) reachesNetwork() bool { return c.reach >= gatewayv1.Reach_REACH_QUIET }
 
-// mayReplace reports whether c, which ranks higher, has really been doing better.
+// mayReplace reports whether c, which reports a better reach than current, has done so reliably
+// enough to take over.
 func (c candidate) mayReplace(current candidate, now time.Time) bool {
 	switch current.reach {
-	case silent:
+	case reachSilent:
 		return c.online
-	case gatewayv1.Reach_REACH_QUIET: // either may be the first to notice a host that wakes
-		return now.Sub(c.since) >= silence
+	case gatewayv1.Reach_REACH_QUIET:
+		// Either gateway may be the first to notice a host that wakes up, so a short lead means
+		// nothing.
+		return now.Sub(c.since) >= silenceTimeout
 	default:
 		return true
 	}
 }
 
-// choice is where one network's packets go.
+// choice records which gateway gets one network's packets.
 type choice struct {
-	gateway       identity.NodeID
-	used, changed time.Time
-	hold          time.Duration
+	gateway               identity.NodeID
+	lastUsed, lastChanged time.Time
+	holdTime              time.Duration
 }
 
-// update chooses among all, which are in the order of preference.
-func (c *choice) update(all []candidate, now time.Time) identity.NodeID {
-	at := max(0, slices.IndexFunc(all, func(g candidate) bool { return g.id == c.gateway }))
-	current := all[at]
+// chooseGateway returns the gateway to use now, and remembers it. The candidates are in the order
+// of preference.
+func (c *choice) chooseGateway(candidates []candidate, now time.Time) identity.NodeID {
+	currentIndex := max(0, slices.IndexFunc(candidates, func(g candidate) bool { return g.id == c.gateway }))
+	current := candidates[currentIndex]
 	c.gateway = current.id
 	if current.pending {
 		return c.gateway
 	}
+
+	// Fail over to a gateway that reaches the network better.
 	best := current
-	for _, g := range all {
+	for _, g := range candidates {
 		if g.reach > best.reach && g.mayReplace(current, now) {
 			best = g
 		}
 	}
 	if best.id != current.id {
-		if now.Sub(c.changed) > maxHold {
-			c.hold = 0
+		if now.Sub(c.lastChanged) > maxHold {
+			c.holdTime = 0
 		}
 		c.gateway = best.id
-		c.changed = now
-		c.hold = min(max(2*c.hold, minHold), maxHold)
+		c.lastChanged = now
+		c.holdTime = min(max(2*c.holdTime, minHold), maxHold)
 		return c.gateway
 	}
-	for _, g := range all[:at] {
-		isAsGood := g.reaches() && g.online && g.reach >= current.reach
-		if isAsGood && now.Sub(g.since) >= max(c.hold, minHold) {
+
+	// Fail back to a preferred gateway that has been steady for the hold time.
+	for _, g := range candidates[:currentIndex] {
+		isAsGood := g.reachesNetwork() && g.online && g.reach >= current.reach
+		if isAsGood && now.Sub(g.since) >= max(c.holdTime, minHold) {
 			c.gateway = g.id
-			c.changed = now
+			c.lastChanged = now
 			break
 		}
 	}
+
 	return c.gateway
 }

@@ -10,28 +10,30 @@ import (
 )
 
 const (
-	askEvery = time.Second
-	// askOnlyGatewayEvery is enough for a status where there is nothing to choose.
-	askOnlyGatewayEvery = 10 * time.Second
-	// silence is how long after its last answer a gateway is given up.
-	silence = 3 * time.Second
+	pollInterval = time.Second
+	// soleGatewayPollInterval applies to a network's only gateway: there is nothing to choose, and
+	// the answers only feed the status.
+	soleGatewayPollInterval = 10 * time.Second
+	// silenceTimeout is how long after its last answer a gateway counts as down.
+	silenceTimeout = 3 * time.Second
 )
 
-// poller asks one gateway again and again.
+// poller asks one gateway at regular intervals how well it reaches its networks.
 type poller struct {
-	id    identity.NodeID
-	every time.Duration
-	stop  context.CancelFunc
+	id       identity.NodeID
+	interval time.Duration
+	stop     context.CancelFunc
 
-	mu       sync.Mutex // guards the following
-	heard    time.Time  // its last answer
-	due      time.Time  // when it is silent without another
-	returned time.Time  // its first answer after a silence
-	networks map[string]stated
+	mu             sync.Mutex // guards the following
+	lastAnswer     time.Time
+	silentAt       time.Time // when the gateway counts as down unless it answers again
+	answeringSince time.Time // the time of its first answer after a silence
+	networks       map[string]reportedReach
 }
 
-// stated is what a gateway has said of a network, without a break, since then.
-type stated struct {
+// reportedReach is a gateway's latest answer about a network, and the time since which it has given
+// that answer without a break.
+type reportedReach struct {
 	reach gatewayv1.Reach
 	since time.Time
 }
@@ -39,50 +41,54 @@ type stated struct {
 func (p *poller) run(ctx context.Context, connect func(identity.NodeID) (Ask, func())) {
 	ask, hangUp := connect(p.id)
 	defer func() { hangUp() }()
+
 	for ctx.Err() == nil {
-		again := time.After(p.every)
-		call, cancel := context.WithTimeout(ctx, silence)
-		networks, err := ask(call)
+		nextPoll := time.After(p.interval)
+		callCtx, cancel := context.WithTimeout(ctx, silenceTimeout)
+		networks, err := ask(callCtx)
 		cancel()
 		if err == nil {
-			p.note(networks, time.Now())
-		} else { // TCP would back off for minutes
+			p.recordAnswer(networks, time.Now())
+		} else { // Use a new connection, because TCP would back off for minutes on the old one.
 			hangUp()
 			ask, hangUp = connect(p.id)
 		}
+
 		select {
 		case <-ctx.Done():
-		case <-again:
+		case <-nextPoll:
 		}
 	}
 }
 
-func (p *poller) note(networks map[string]gatewayv1.Reach, now time.Time) {
+func (p *poller) recordAnswer(networks map[string]gatewayv1.Reach, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	before := p.networks
-	if !now.Before(p.due) {
-		before = nil
-		p.returned = now
+
+	previous := p.networks
+	if !now.Before(p.silentAt) {
+		previous = nil
+		p.answeringSince = now
 	}
-	p.heard, p.due = now, now.Add(p.every-askEvery+silence)
-	p.networks = make(map[string]stated, len(networks))
+	p.lastAnswer, p.silentAt = now, now.Add(p.interval-pollInterval+silenceTimeout)
+
+	p.networks = make(map[string]reportedReach, len(networks))
 	for id, reach := range networks {
-		p.networks[id] = stated{reach, now}
-		if was, ok := before[id]; ok && was.reach == reach {
-			p.networks[id] = was
+		p.networks[id] = reportedReach{reach, now}
+		if last, ok := previous[id]; ok && last.reach == reach {
+			p.networks[id] = last
 		}
 	}
 }
 
-func (p *poller) candidate(network string, now time.Time) candidate {
+func (p *poller) candidateFor(network string, now time.Time) candidate {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !now.Before(p.due) || p.heard.IsZero() {
-		return candidate{id: p.id, stated: stated{reach: silent}, pending: now.Before(p.due)}
+	if !now.Before(p.silentAt) || p.lastAnswer.IsZero() {
+		return candidate{id: p.id, reportedReach: reportedReach{reach: reachSilent}, pending: now.Before(p.silentAt)}
 	}
 	return candidate{
-		id: p.id, stated: p.networks[network],
-		online: now.Sub(p.heard) < askEvery*3/2 && now.Sub(p.returned) >= silence,
+		id: p.id, reportedReach: p.networks[network],
+		online: now.Sub(p.lastAnswer) < pollInterval*3/2 && now.Sub(p.answeringSince) >= silenceTimeout,
 	}
 }

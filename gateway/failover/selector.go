@@ -17,31 +17,34 @@ const (
 	decideEvery = 200 * time.Millisecond
 )
 
-// Router sends a network's packets to one gateway. No method blocks.
+// Router sends each network's packets to the chosen gateway. No method blocks.
 type Router interface {
+	// Prefer routes the network through the gateway from now on.
 	Prefer(network string, gateway identity.NodeID)
-	// Used are the networks that were sent a packet since the last call.
+	// Used returns the networks that were sent a packet since the last call.
 	Used() []string
-	// FirstUse receives when Used has something to say.
+	// FirstUse returns a channel that receives when Used has a network to report.
 	FirstUse() <-chan struct{}
 }
 
-// Ask gets from one gateway how well it reaches its networks, by their IDs.
+// Ask asks one gateway how well it reaches its networks. The keys are network IDs.
 type Ask func(context.Context) (map[string]gatewayv1.Reach, error)
 
-// Config is what a Selector works with.
+// Config holds the dependencies of a Selector.
 type Config struct {
 	Router Router
-	// Connect does not block. After an error the Selector hangs up and connects again.
+	// Connect returns functions to ask a gateway and to close the connection. It must not block.
+	// After an error the Selector hangs up and connects again.
 	Connect func(gateway identity.NodeID) (ask Ask, hangUp func())
 }
 
-// Status is how a network in use is served.
+// Status tells which gateway serves a network that is in use.
 type Status struct {
 	Network string
-	// Gateway gets its packets; First would if all were well.
+	// Gateway gets the network's packets now. Preferred would get them if all gateways were
+	// healthy.
 	Gateway, First identity.NodeID
-	// Unreachable tells that no gateway both answers and reaches it.
+	// Unreachable is true if no gateway both answers and reaches the network.
 	Unreachable bool
 }
 
@@ -49,7 +52,7 @@ type Status struct {
 type Selector struct {
 	cfg Config
 
-	// Run alone uses these.
+	// Only Run's goroutine uses these fields.
 	choices map[string]*choice
 	pollers map[identity.NodeID]*poller
 	polling sync.WaitGroup
@@ -59,119 +62,126 @@ type Selector struct {
 	status   []Status
 }
 
-// New starts nothing.
+// New returns a Selector that does nothing until Run is called.
 func New(cfg Config) *Selector {
 	return &Selector{cfg: cfg, choices: map[string]*choice{}, pollers: map[identity.NodeID]*poller{}}
 }
 
-// Apply sets the gateways of each network, the first choice first. It keeps the map.
+// Apply sets the gateways of each network, in the order of preference. It keeps the map.
 func (s *Selector) Apply(networks map[string][]identity.NodeID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.networks = networks
 }
 
-// Status tells about the networks in use, sorted. The slice is read only.
+// Status returns the networks in use, sorted by ID. The caller must not change the slice.
 func (s *Selector) Status() []Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.status
 }
 
-// Run chooses until ctx ends.
+// Run polls the gateways and routes each network until ctx ends.
 func (s *Selector) Run(ctx context.Context) error {
 	defer s.polling.Wait()
+
 	for {
 		var (
-			again <-chan time.Time
-			used  <-chan struct{}
+			nextDecision <-chan time.Time
+			firstUse     <-chan struct{}
 		)
-		s.decide(ctx, time.Now())
+		s.chooseGateways(ctx, time.Now())
 		if len(s.pollers) > 0 {
-			again = time.After(decideEvery)
+			nextDecision = time.After(decideEvery)
 		} else {
-			used = s.cfg.Router.FirstUse()
+			firstUse = s.cfg.Router.FirstUse()
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-again:
-		case <-used:
+		case <-nextDecision:
+		case <-firstUse:
 		}
 	}
 }
 
-func (s *Selector) decide(ctx context.Context, now time.Time) {
-	active := s.inUse(now)
-	s.poll(ctx, active)
+func (s *Selector) chooseGateways(ctx context.Context, now time.Time) {
+	active := s.activeNetworks(now)
+	s.syncPollers(ctx, active)
+
 	var status []Status
 	for _, id := range slices.Sorted(maps.Keys(active)) {
 		c := s.choices[id]
-		var all []candidate
+		var candidates []candidate
 		for _, g := range active[id] {
-			all = append(all, s.pollers[g].candidate(id, now))
+			candidates = append(candidates, s.pollers[g].candidateFor(id, now))
 		}
-		if before := c.gateway; c.update(all, now) != before {
+		if previous := c.gateway; c.chooseGateway(candidates, now) != previous {
 			s.cfg.Router.Prefer(id, c.gateway)
 		}
 		status = append(status, Status{
-			Network: id, Gateway: c.gateway, First: all[0].id,
-			Unreachable: !slices.ContainsFunc(all, func(g candidate) bool { return g.pending || g.reaches() }),
+			Network: id, Gateway: c.gateway, First: candidates[0].id,
+			Unreachable: !slices.ContainsFunc(candidates, func(g candidate) bool { return g.pending || g.reachesNetwork() }),
 		})
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status = status
 }
 
-// inUse returns the gateways of the networks to watch. An idle network keeps its
-// choice, so that its connections survive.
-func (s *Selector) inUse(now time.Time) map[string][]identity.NodeID {
+// activeNetworks returns the gateways of each network that was used recently. An idle network keeps
+// its choice of gateway, so that its connections survive.
+func (s *Selector) activeNetworks(now time.Time) map[string][]identity.NodeID {
 	for _, id := range s.cfg.Router.Used() {
 		if s.choices[id] == nil {
 			s.choices[id] = &choice{}
 		}
 		c := s.choices[id]
-		if now.Sub(c.used) >= inUseFor && !c.gateway.IsZero() {
+		if now.Sub(c.lastUsed) >= inUseFor && !c.gateway.IsZero() {
 			s.cfg.Router.Prefer(id, c.gateway) // the network may have gone and come back meanwhile
 		}
-		c.used = now
+		c.lastUsed = now
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	active := map[string][]identity.NodeID{}
 	for id, c := range s.choices {
 		if gateways := s.networks[id]; len(gateways) == 0 {
 			delete(s.choices, id)
-		} else if now.Sub(c.used) < inUseFor {
+		} else if now.Sub(c.lastUsed) < inUseFor {
 			active[id] = gateways
 		}
 	}
 	return active
 }
 
-// poll keeps one poller running for each gateway of the active networks.
-func (s *Selector) poll(ctx context.Context, active map[string][]identity.NodeID) {
-	want := map[identity.NodeID]time.Duration{}
+// syncPollers keeps one poller running for each gateway of the active networks.
+func (s *Selector) syncPollers(ctx context.Context, active map[string][]identity.NodeID) {
+	intervals := map[identity.NodeID]time.Duration{}
 	for _, gateways := range active {
 		for _, g := range gateways {
 			if len(gateways) > 1 {
-				want[g] = askEvery
-			} else if want[g] == 0 {
-				want[g] = askOnlyGatewayEvery
+				intervals[g] = pollInterval
+			} else if intervals[g] == 0 {
+				intervals[g] = soleGatewayPollInterval
 			}
 		}
 	}
+
 	for g, p := range s.pollers {
-		if want[g] != p.every {
+		if intervals[g] != p.interval {
 			p.stop()
 			delete(s.pollers, g)
 		}
 	}
-	for g, every := range want {
+
+	for g, interval := range intervals {
 		if s.pollers[g] == nil {
 			ctx, stop := context.WithCancel(ctx)
-			p := &poller{id: g, every: every, stop: stop, due: time.Now().Add(silence)}
+			p := &poller{id: g, interval: interval, stop: stop, silentAt: time.Now().Add(silenceTimeout)}
 			s.pollers[g] = p
 			s.polling.Go(func() { p.run(ctx, s.cfg.Connect) })
 		}
