@@ -7,7 +7,7 @@
 //	consensus/rows -> store (copy, rights) -> book -> editing, importer, due, assess, ...
 //	                  facts ----------------^
 //
-// The register runs on the technician's machine, so it opens while the controllers are down.
-// Only its alerts are worked out on controllers. Needs lists what it uses of other features, and
-// DESIGN.md has the reasons for its design.
+// The register runs on the technician's machine, so it is available while the controllers are down.
+// Only its alerts are worked out on controllers. The type Needs lists the services of other
+// features that the register uses. DESIGN.md has the reasons for the design.
 package register

@@ -19,13 +19,13 @@ import (
 	"warren/node/host"
 )
 
-// Needs is what the register uses of other features and of the kernel's local services.
+// Needs lists the services of other features and of the node's core that the register uses.
 type Needs struct {
 	// Monitoring raises the register's alerts on controllers.
 	Monitoring alerting.Monitoring
 
-	// Loans ship machines and secure lost ones through these services. Assessment also looks up
-	// the jobs that components link to.
+	// Package loans uses these services to ship machines and to secure lost ones. Package assess
+	// also uses Jobs, to look up the jobs that components link to.
 	Invites loans.Invites
 	Nodes   loans.Nodes
 	Records loans.Records
@@ -41,22 +41,22 @@ type Needs struct {
 // Features returns the parts of the register for one node.
 func Features(needs Needs) host.Features {
 	collector := new(facts.Collector)
-	r := &store.Register{Facts: collector.Readable}
+	register := &store.Register{Facts: collector.Readable}
 	return host.Features{
 		collector.Feature(),
-		r.Feature(),
-		editing.Feature(r),
-		importer.Feature(r),
-		export.Feature(r),
-		due.Feature(r),
-		alerting.Feature(r, needs.Monitoring),
-		impact.Feature(r),
-		assess.Feature(r, needs.Jobs),
-		savings.Feature(r),
-		access.Feature(r),
-		loans.Feature(r, loans.Needs{Invites: needs.Invites, Nodes: needs.Nodes, Records: needs.Records, Runs: needs.Runs, Jobs: needs.Jobs}),
-		secrets.Feature(r),
-		continuity.Feature(r, continuity.Needs{Snapshots: needs.Snapshots, Crises: needs.Crises, Secrets: needs.Secrets}),
-		offboarding.Feature(r),
+		register.Feature(),
+		editing.Feature(register),
+		importer.Feature(register),
+		export.Feature(register),
+		due.Feature(register),
+		alerting.Feature(register, needs.Monitoring),
+		impact.Feature(register),
+		assess.Feature(register, needs.Jobs),
+		savings.Feature(register),
+		access.Feature(register),
+		loans.Feature(register, loans.Needs{Invites: needs.Invites, Nodes: needs.Nodes, Records: needs.Records, Runs: needs.Runs, Jobs: needs.Jobs}),
+		secrets.Feature(register),
+		continuity.Feature(register, continuity.Needs{Snapshots: needs.Snapshots, Crises: needs.Crises, Secrets: needs.Secrets}),
+		offboarding.Feature(register),
 	}
 }
