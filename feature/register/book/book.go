@@ -10,10 +10,12 @@ import (
 	"warren/consensus/rows"
 )
 
-// Book holds the rows that one person may read. Its methods may be called from any goroutine.
+// Book holds the rows that one person, its reader, may read. Its methods may be called from any
+// goroutine.
 type Book struct {
 	*contents
-	// Freshness says how current the rows are. Every answer passes it on.
+	// Freshness says how current the rows are. Every API response that is made from the Book
+	// includes it.
 	Freshness *registerv1.Freshness
 }
 
@@ -25,8 +27,9 @@ type contents struct {
 	signed rows.Set
 	tables map[string]Table
 	rows   []Row
-	// indexByID maps a row's ID to its index in rows. Where a typed row stands for a device, the
-	// device's automaticID maps to that row too, so that earlier links stay valid.
+	// indexByID maps a row's ID to its index in rows. If a typed row stands for a device, the
+	// device's automaticID maps to that row too, so that earlier links to the automatic component
+	// stay valid.
 	indexByID map[ID]int32
 	// indexByDevice maps a device's ID to the index of its component in rows.
 	indexByDevice map[string]int32
@@ -36,25 +39,27 @@ type contents struct {
 	nameHashes func() []nameHashes
 }
 
-// Backlink is a link as its target sees it: the row that has the link, and the key of the field.
+// Backlink is an incoming link: Row is the row that has the link, and Key names the field that
+// holds it.
 type Backlink struct {
 	Row *Row
 	Key string
 }
 
 // New makes the Book of a person with the given rights. It leaves out the rows and devices that the
-// rights do not let them read.
+// person may not read.
 func New(signed rows.Set, devices []*registerv1.Facts, rights policy.RegisterRights) *Book {
 	return NewWithJoins(signed, devices, rights, nil)
 }
 
 // NewWithJoins is like New, and also shows a shipped loan as received once a machine has joined
-// with the loan's invite. joins may be nil.
-func NewWithJoins(signed rows.Set, devices []*registerv1.Facts, rights policy.RegisterRights, joins Joins) *Book {
+// with the loan's invite. findJoin may be nil.
+func NewWithJoins(signed rows.Set, devices []*registerv1.Facts, rights policy.RegisterRights, findJoin Joins) *Book {
 	c := &contents{Rights: rights, signed: signed, tables: map[string]Table{}, indexByDevice: map[string]int32{}}
 	for _, name := range TableNames() {
 		c.tables[name], _ = TableOf(name)
 	}
+
 	capacity := len(devices)
 	for range signed.All() {
 		capacity++
@@ -67,43 +72,47 @@ func NewWithJoins(signed rows.Set, devices []*registerv1.Facts, rights policy.Re
 			c.rows = append(c.rows, RowOf(id, newest))
 		}
 	}
-	readable := slices.DeleteFunc(slices.Clone(devices), func(d *registerv1.Facts) bool { return !rights.Read.Has(d.GetCustomer()) })
-	lent := c.receiveLoans(joins)
-	c.addDevices(readable, lent)
+
+	readableDevices := slices.DeleteFunc(slices.Clone(devices), func(d *registerv1.Facts) bool { return !rights.Read.Has(d.GetCustomer()) })
+	lentByDevice := c.receiveLoans(findJoin)
+	c.addDevices(readableDevices, lentByDevice)
+
 	b := &Book{contents: c}
 	c.backlinks = sync.OnceValue(b.findBacklinks)
 	c.nameHashes = sync.OnceValue(b.hashAllNames)
 	return b
 }
 
-// addDevices gives each device a component of the device's own customer. It takes the first of
-// these that stands for no other device yet:
+// addDevices gives each device a component that belongs to the device's customer. It chooses the
+// first of these components that does not stand for another device yet:
 //
 //  1. the component that was lent, if the device joined with a loan's invite;
 //  2. the component whose device field names the device, or else the row with its automaticID;
 //  3. the only component with the device's serial number, unless two devices report that number;
 //  4. a new automatic component.
 //
-// lent maps a device's ID to the index of the lent component. addDevices overwrites the slice
-// devices.
-func (c *contents) addDevices(devices []*registerv1.Facts, lent map[string]int32) {
+// lentByDevice maps a device's ID to the index of the lent component in c.rows. addDevices
+// overwrites the elements of devices.
+func (c *contents) addDevices(devices []*registerv1.Facts, lentByDevice map[string]int32) {
 	// A key is a device's ID or a serial number, within one customer.
 	type key struct{ customer, value string }
-	// sameSerial counts the devices, and lists the components, that have one serial number.
-	type sameSerial struct {
+	// serialGroup counts the devices, and lists the components, that share one serial number.
+	type serialGroup struct {
 		devices int
 		rows    []int32
 	}
+
 	byDeviceField := map[key]int32{}
-	bySerial := map[key]*sameSerial{}
+	bySerial := map[key]*serialGroup{}
 	for _, d := range devices {
 		if k := (key{d.GetCustomer(), SerialKey(d.GetSerial())}); k.value != "" {
 			if bySerial[k] == nil {
-				bySerial[k] = &sameSerial{}
+				bySerial[k] = &serialGroup{}
 			}
 			bySerial[k].devices++
 		}
 	}
+
 	for i := range c.rows {
 		if r := &c.rows[i]; r.Table == Components {
 			if device := r.Get("device"); device != "" {
@@ -112,14 +121,15 @@ func (c *contents) addDevices(devices []*registerv1.Facts, lent map[string]int32
 			if len(bySerial) == 0 {
 				continue
 			}
-			if same := bySerial[key{r.Customer, Fold(r.Get("serial"))}]; same != nil {
-				same.rows = append(same.rows, int32(i))
+			if group := bySerial[key{r.Customer, Fold(r.Get("serial"))}]; group != nil {
+				group.rows = append(group.rows, int32(i))
 			}
 		}
 	}
 
+	// Apply the rules in order. Each step leaves the unmatched devices to the next.
 	devices = c.attachEach(devices, func(d *registerv1.Facts) (int32, bool) {
-		i, found := lent[d.GetDevice()]
+		i, found := lentByDevice[d.GetDevice()]
 		return i, found
 	})
 	devices = c.attachEach(devices, func(d *registerv1.Facts) (int32, bool) {
@@ -129,33 +139,34 @@ func (c *contents) addDevices(devices []*registerv1.Facts, lent map[string]int32
 		}
 		return i, found
 	})
+
 	for _, d := range devices {
-		same := bySerial[key{d.GetCustomer(), SerialKey(d.GetSerial())}]
-		unique := same != nil && same.devices == 1 && len(same.rows) == 1
-		if unique && c.rows[same.rows[0]].Facts == nil {
-			c.attach(same.rows[0], d)
+		group := bySerial[key{d.GetCustomer(), SerialKey(d.GetSerial())}]
+		isUnique := group != nil && group.devices == 1 && len(group.rows) == 1
+		if isUnique && c.rows[group.rows[0]].Facts == nil {
+			c.attachDevice(group.rows[0], d)
 		} else {
 			c.addAutomatic(d)
 		}
 	}
 }
 
-// attachEach attaches each device to the row whose index find returns, unless that row stands
-// for another device. It returns the devices that are left, in the array of devices.
+// attachEach attaches each device to the row whose index find returns, unless that row stands for
+// another device. It returns the unmatched devices, and reuses the array of devices for them.
 func (c *contents) attachEach(devices []*registerv1.Facts, find func(*registerv1.Facts) (index int32, found bool)) []*registerv1.Facts {
-	left := devices[:0]
+	unmatched := devices[:0]
 	for _, d := range devices {
 		if i, found := find(d); found && c.rows[i].Facts == nil {
-			c.attach(i, d)
+			c.attachDevice(i, d)
 		} else {
-			left = append(left, d)
+			unmatched = append(unmatched, d)
 		}
 	}
-	return left
+	return unmatched
 }
 
-// attach makes the typed row at index i stand for the device d.
-func (c *contents) attach(i int32, d *registerv1.Facts) {
+// attachDevice makes the typed row at index i stand for the device d.
+func (c *contents) attachDevice(i int32, d *registerv1.Facts) {
 	c.rows[i].Facts = d
 	c.indexByDevice[d.GetDevice()] = i
 	if _, taken := c.indexByID[automaticID(d)]; !taken {
@@ -164,7 +175,7 @@ func (c *contents) attach(i int32, d *registerv1.Facts) {
 }
 
 // addAutomatic appends the automatic component of d. It adds nothing if a signed row has that
-// component's ID, since that row stands for another device now.
+// component's ID, because such a row has been attached to another device.
 func (c *contents) addAutomatic(d *registerv1.Facts) {
 	r := Automatic(d)
 	if history := c.signed.History(r.ID); len(history) > 0 {
@@ -173,6 +184,7 @@ func (c *contents) addAutomatic(d *registerv1.Facts) {
 		}
 		r.Revision = history[0].Revision
 	}
+
 	i := int32(len(c.rows))
 	c.indexByID[r.ID] = i
 	c.indexByDevice[d.GetDevice()] = i
@@ -183,7 +195,7 @@ func (c *contents) addAutomatic(d *registerv1.Facts) {
 // version of warren knows has no fields.
 func (b *Book) Table(name string) Table { return b.tables[name] }
 
-// Rows returns the rows of a table, or all rows if table is empty. Their order is fixed, and has no
+// Rows returns the rows of a table, or all rows if table is "". Their order is fixed, and has no
 // meaning.
 func (b *Book) Rows(table string) iter.Seq[*Row] {
 	return func(yield func(*Row) bool) {
@@ -203,29 +215,31 @@ func (b *Book) Row(id ID) *Row {
 	return nil
 }
 
-// OfDevice returns the component that stands for the device with an ID, or nil.
-func (b *Book) OfDevice(device string) *Row {
-	if i, ok := b.indexByDevice[device]; ok {
+// ComponentOfDevice returns the component that stands for a device, or nil.
+func (b *Book) OfDevice(deviceID string) *Row {
+	if i, ok := b.indexByDevice[deviceID]; ok {
 		return &b.rows[i]
 	}
 	return nil
 }
 
-// MayLink reports whether a row of a customer may link to the row to. The target has to belong to
-// the same customer or to the provider.
-func MayLink(customer string, to *Row) bool { return to.Customer == customer || to.Customer == "" }
+// MayLink reports whether a customer's row may link to target. The target has to belong to the same
+// customer or to the provider.
+func MayLink(customer string, target *Row) bool {
+	return target.Customer == customer || target.Customer == ""
+}
 
 // Linked returns the rows that a field of r links to, without those that are removed or hidden.
 func (b *Book) Linked(r *Row, key string) (linked []*Row) {
 	for _, id := range r.IDs(key) {
-		if to := b.Row(id); to != nil && MayLink(r.Customer, to) {
-			linked = append(linked, to)
+		if target := b.Row(id); target != nil && MayLink(r.Customer, target) {
+			linked = append(linked, target)
 		}
 	}
 	return linked
 }
 
-// First returns the first row that Linked returns, or nil.
+// FirstLinked returns the first row that Linked returns, or nil.
 func (b *Book) First(r *Row, key string) *Row {
 	if all := b.Linked(r, key); len(all) > 0 {
 		return all[0]
@@ -234,13 +248,13 @@ func (b *Book) First(r *Row, key string) *Row {
 }
 
 // Backlinks returns the links to a row. The caller must not change the slice.
-func (b *Book) Backlinks(to *Row) []Backlink { return b.backlinks()[to.ID] }
+func (b *Book) Backlinks(target *Row) []Backlink { return b.backlinks()[target.ID] }
 
 func (b *Book) findBacklinks() map[ID][]Backlink {
 	byTarget := map[ID][]Backlink{}
 	for r := range b.Rows("") {
-		for key, to := range b.Links(r) {
-			byTarget[to.ID] = append(byTarget[to.ID], Backlink{r, key})
+		for key, target := range b.Links(r) {
+			byTarget[target.ID] = append(byTarget[target.ID], Backlink{r, key})
 		}
 	}
 	return byTarget
@@ -256,8 +270,8 @@ func (b *Book) Links(r *Row) iter.Seq2[string, *Row] {
 			if f, _ := b.tables[r.Table].Field(key); !f.IsLink() {
 				continue
 			}
-			for _, id := range idsIn(text) {
-				if to := b.Row(id); to != nil && MayLink(r.Customer, to) && !yield(key, to) {
+			for _, id := range parseIDs(text) {
+				if target := b.Row(id); target != nil && MayLink(r.Customer, target) && !yield(key, target) {
 					return
 				}
 			}

@@ -13,11 +13,11 @@ import (
 	"warren/node/fault"
 )
 
-// MaxMonths is the longest term or period, which is a hundred years.
+// MaxMonths is the length of the longest allowed term or period: a hundred years.
 const MaxMonths = 1200
 
-// CheckValue refuses a value in its stored form that the field cannot have. Its error continues a sentence
-// as that of Parse does.
+// CheckValue returns an error if a value, given in its stored form, is impossible for the field.
+// The error's text is a clause such as "it is negative", for use in a longer message.
 func (f Field) CheckValue(stored string) error {
 	n, _ := strconv.Atoi(stored)
 	if f.Type == Period {
@@ -38,14 +38,16 @@ func (f Field) CheckValue(stored string) error {
 	return nil
 }
 
-// isInFuture allows for a person whose time zone is a day ahead of this machine's.
+// isInFuture reports whether a stored date is later than tomorrow. The extra day allows for a
+// person whose time zone is ahead of this machine's.
 func isInFuture(stored string) bool {
 	date, _ := value.ParseDate(stored)
 	return date > value.DateOf(time.Now())+1
 }
 
-// CheckEdit refuses an edit that leaves a row without a name, or gives it a value or an order of dates that
-// cannot be. It judges only what the edit changes, so that a stored row can be corrected field by field.
+// CheckEdit refuses an edit that leaves a row without a name, sets an impossible value, or puts two
+// dates in the wrong order. It checks only the fields that the edit changes, so that a stored row
+// can be corrected field by field.
 func CheckEdit(table Table, e Edit) *fault.Error {
 	isNew := e.Row.Fields == ""
 	if !hasName(e.Row, e.Fields) && (isNew || hasName(e.Row, e.Row.Fields)) {
@@ -60,6 +62,7 @@ func CheckEdit(table Table, e Edit) *fault.Error {
 				Try("another value, or an empty one if it is not known").Says(fault.ValueImpossible, e.Fields.Get(key))
 		}
 	}
+
 	for _, pair := range orderedDates(table.Name) {
 		earlier := e.Fields.Date(pair[0])
 		later := e.Fields.Date(pair[1])
@@ -72,7 +75,8 @@ func CheckEdit(table Table, e Edit) *fault.Error {
 	return nil
 }
 
-// hasName reports whether the fields give a row a name, or something that stands for one in its table.
+// hasName reports whether row would have a name if it had the given fields. Some tables accept
+// another field, such as a serial number, in place of the name.
 func hasName(row *Row, fields Fields) bool {
 	keys := []string{"name"}
 	switch row.Table {
@@ -82,14 +86,16 @@ func hasName(row *Row, fields Fields) bool {
 		keys = append(keys, "email")
 	case Loans:
 		keys = append(keys, "person")
-	case Rules: // one without a name is for every role
+	case Rules: // a rule without a name applies to every role
 		return true
 	}
+
 	isVisible := func(r rune) bool { return unicode.IsGraphic(r) && !unicode.IsSpace(r) }
 	return row.Facts.GetName() != "" || slices.ContainsFunc(keys, func(key string) bool { return strings.ContainsFunc(fields.Get(key), isVisible) })
 }
 
-// orderedDates returns the pairs of a table's dates whose second cannot be before their first.
+// orderedDates returns the pairs of date fields in a table whose order is fixed: the second date
+// must not be before the first.
 func orderedDates(table string) [][2]string {
 	switch table {
 	case Contracts:

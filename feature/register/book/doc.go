@@ -5,6 +5,7 @@
 // reads no clock and makes no calls. A row's fields are one string, which the Book shares with
 // the signed rows, so a Book of 50,000 rows is made in milliseconds.
 //
-// The tables are plain data in table.go. The controllers do not know them, so a field can be
-// added there without a new format, and every edit keeps the fields that it does not know.
+// The tables are described as plain data in table.go. The controllers do not know these
+// descriptions, so a field can be added without a new storage format. An edit preserves any fields
+// of a row that this version of warren does not know.
 package book

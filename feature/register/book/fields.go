@@ -15,6 +15,7 @@ import (
 // strings.
 type Fields string
 
+// keyEnd and valueEnd are the ASCII unit and record separators.
 const keyEnd, valueEnd = "\x1f", "\x1e"
 
 // Get returns the value of a field, or "" if there is no such field.
@@ -43,13 +44,14 @@ func (f Fields) All() iter.Seq2[string, string] {
 // Map returns the fields in a new map.
 func (f Fields) Map() map[string]string { return maps.Collect(f.All()) }
 
-// With returns a copy of f in which the given values are set. They have to be in their stored form.
+// With returns a copy of f with the given values set. The values have to be in their stored form.
 // An empty value clears its field.
 func (f Fields) With(values map[string]string) Fields {
 	all := f.Map()
 	for key, text := range values {
 		all[Clean(key)] = Clean(text)
 	}
+
 	var b strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		if key != "" && all[key] != "" {
@@ -75,16 +77,16 @@ func (f Fields) Money(key string) (m value.Money) {
 	return m
 }
 
-// Number returns the number in a field. ok tells the number 0 from a field without a number.
+// Number returns the number in a field. ok is false if the field is empty or holds no number.
 func (f Fields) Number(key string) (n int, ok bool) {
 	n, err := strconv.Atoi(f.Get(key))
 	return n, err == nil
 }
 
 // IDs returns the IDs of the rows that a field links to.
-func (f Fields) IDs(key string) []ID { return idsIn(f.Get(key)) }
+func (f Fields) IDs(key string) []ID { return parseIDs(f.Get(key)) }
 
-func idsIn(text string) (ids []ID) {
+func parseIDs(text string) (ids []ID) {
 	for word := range strings.FieldsSeq(text) {
 		if id, ok := ParseID(word); ok {
 			ids = append(ids, id)
@@ -103,11 +105,12 @@ func JoinIDs(ids ...ID) string {
 	return strings.Join(slices.Compact(words), " ")
 }
 
-// Differing returns the sorted keys whose values differ between a and b.
+// DifferingKeys returns the sorted keys whose values differ between a and b.
 func Differing(a, b Fields) (keys []string) {
 	if a == b {
 		return nil
 	}
+
 	both := a.Map()
 	maps.Insert(both, b.All())
 	for _, key := range slices.Sorted(maps.Keys(both)) {
@@ -118,9 +121,9 @@ func Differing(a, b Fields) (keys []string) {
 	return keys
 }
 
-// Merge is a three-way merge: it applies the changes from base to mine onto theirs. Where theirs
-// has changed the same field to another value, their value stays, and the key is listed in
-// conflicts.
+// Merge is a three-way merge: it applies the changes from base to mine onto theirs. If mine and
+// theirs have changed a field to different values, the value in theirs stays, and the field's key
+// is listed in conflicts.
 func Merge(base, mine, theirs Fields) (merged Fields, conflicts []string) {
 	values := map[string]string{}
 	for _, key := range Differing(base, mine) {

@@ -12,7 +12,7 @@ import (
 
 // Scope chooses rows by their customer. The zero Scope includes all customers and the provider.
 type Scope struct {
-	// Only says that one customer was chosen, whose code is Customer.
+	// OneCustomer limits the scope to the customer whose code is Customer.
 	Only     bool
 	Customer string
 }
@@ -23,7 +23,7 @@ func ScopeOf(customer string) Scope { return Scope{true, customer} }
 // Has reports whether the scope includes a customer's rows.
 func (s Scope) Has(customer string) bool { return !s.Only || customer == s.Customer }
 
-// In returns the rows of a table that are within a scope. An empty table means all tables.
+// RowsIn returns the rows of a table that are within a scope. The table "" means all tables.
 func (b *Book) In(s Scope, table string) iter.Seq[*Row] {
 	return func(yield func(*Row) bool) {
 		for r := range b.Rows(table) {
@@ -34,20 +34,20 @@ func (b *Book) In(s Scope, table string) iter.Seq[*Row] {
 	}
 }
 
-// Find returns the one row that a word names. It tries the word as an ID, then as an asset tag,
-// serial number or e-mail address, then as the name of a row or of its device. Letter case and
-// spacing do not count. An empty table means all tables.
-func (b *Book) Find(s Scope, table, word string) (*Row, error) {
-	if id, ok := ParseID(word); ok {
+// Find returns the only row that name identifies. It tries name as an ID, then as an asset tag,
+// serial number or e-mail address, then as the name of a row or of its device. It ignores letter
+// case and white space. The table "" means all tables.
+func (b *Book) Find(s Scope, table, name string) (*Row, error) {
+	if id, ok := ParseID(name); ok {
 		if r := b.Row(id); r != nil && s.Has(r.Customer) && (table == "" || r.Table == table) {
 			return r, nil
 		}
 	}
-	return FindAmong(b.Candidates(s, table, word), table, word)
+	return FindAmong(b.Candidates(s, table, name), table, name)
 }
 
-// nameHashes are the hashes of the five texts by which Find knows a row. Comparing them is much
-// faster than reading each row's text, which lies all over the memory.
+// nameHashes are the hashes of the five texts by which Find can identify a row. Comparing them is
+// much faster than reading the rows' fields, which are scattered in memory.
 type nameHashes [5]uint16
 
 func hashNames(r *Row) nameHashes {
@@ -75,12 +75,12 @@ func (b *Book) hashAllNames() []nameHashes {
 	return all
 }
 
-// Candidates returns the rows of a table and scope that have a word as their name, asset tag,
-// serial number, e-mail address or device's name. It compares only hashes, so it may return a few
-// other rows too.
-func (b *Book) Candidates(s Scope, table, word string) iter.Seq[*Row] {
+// Candidates returns the rows of a table and scope whose name, asset tag, serial number, e-mail
+// address or device name equals name. It compares only hashes, so it may return a few other rows
+// too.
+func (b *Book) Candidates(s Scope, table, name string) iter.Seq[*Row] {
 	return func(yield func(*Row) bool) {
-		hash := hashFolded(Clean(word))
+		hash := hashFolded(Clean(name))
 		for i, hashes := range b.nameHashes() {
 			if !slices.Contains(hashes[:], hash) {
 				continue
@@ -92,20 +92,20 @@ func (b *Book) Candidates(s Scope, table, word string) iter.Seq[*Row] {
 	}
 }
 
-// FindAmong returns the only row among the given rows that a word names. It matches as Find does,
-// except that it knows no IDs. table serves only for the error message.
-func FindAmong(among iter.Seq[*Row], table, word string) (*Row, error) {
+// FindAmong returns the only candidate that name identifies. It matches as Find does, except that
+// it does not match IDs. table is used only in the error message.
+func FindAmong(candidates iter.Seq[*Row], table, name string) (*Row, error) {
 	var byIdentifier, byName []*Row
-	if folded := Fold(Clean(word)); folded != "" {
-		for r := range among {
+	if folded := Fold(Clean(name)); folded != "" {
+		for r := range candidates {
 			hasIdentifier := false
-			hasName := r.Facts != nil && sameFolded(r.Facts.GetName(), folded)
+			hasName := r.Facts != nil && foldsTo(r.Facts.GetName(), folded)
 			for key, text := range r.All() {
 				switch key {
 				case "name":
-					hasName = hasName || sameFolded(text, folded)
+					hasName = hasName || foldsTo(text, folded)
 				case "tag", "serial", "email":
-					hasIdentifier = hasIdentifier || sameFolded(text, folded)
+					hasIdentifier = hasIdentifier || foldsTo(text, folded)
 				}
 			}
 			if hasIdentifier {
@@ -115,32 +115,34 @@ func FindAmong(among iter.Seq[*Row], table, word string) (*Row, error) {
 			}
 		}
 	}
+
 	found := byIdentifier
 	if len(found) == 0 {
 		found = byName
 	}
 	switch len(found) {
 	case 0:
-		return nil, fault.New(fault.NotFound, "there is no %.100q among the %s", word, cmp.Or(table, "rows of the register")).
+		return nil, fault.New(fault.NotFound, "there is no %.100q among the %s", name, cmp.Or(table, "rows of the register")).
 			Try("warren register search WORD")
 	case 1:
 		return found[0], nil
 	}
+
 	var choices []string
 	for _, r := range found[:min(len(found), 5)] {
 		details := []string{r.Table, r.Customer, r.Get("tag"), r.Get("email")}
 		details = slices.DeleteFunc(details, func(s string) bool { return s == "" })
 		choices = append(choices, r.ID.String()+" ("+strings.Join(details, ", ")+")")
 	}
-	return nil, fault.New(fault.Invalid, "%.100q names %d rows", word, len(found)).Try("one of their IDs: %s", strings.Join(choices, ", "))
+	return nil, fault.New(fault.Invalid, "%.100q names %d rows", name, len(found)).Try("one of their IDs: %s", strings.Join(choices, ", "))
 }
 
-// FindLink returns the row that a word names as the target of the link field f, in a row of a
-// customer. It looks among that customer's rows first, and then among the provider's.
-func (b *Book) FindLink(customer string, f Field, word string) (*Row, error) {
-	r, err := b.Find(ScopeOf(customer), f.To, word)
+// FindLink returns the row that name identifies as the target of the link field f in a customer's
+// row. It looks among that customer's rows first, and then among the provider's.
+func (b *Book) FindLink(customer string, f Field, name string) (*Row, error) {
+	r, err := b.Find(ScopeOf(customer), f.To, name)
 	if customer != "" && err != nil && fault.KindOf(err) == fault.NotFound {
-		return b.Find(ScopeOf(""), f.To, word)
+		return b.Find(ScopeOf(""), f.To, name)
 	}
 	return r, err
 }

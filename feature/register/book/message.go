@@ -11,6 +11,7 @@ func (b *Book) Message(r *Row) *registerv1.Row {
 	if r == nil {
 		return nil
 	}
+
 	message := &registerv1.Row{
 		Id: r.ID.String(), Table: r.Table, Customer: r.Customer, Name: r.Name(), Fields: r.Map(), Names: map[string]string{},
 		Revision: r.Revision, Facts: r.Facts, Automatic: r.Automatic,
@@ -19,25 +20,27 @@ func (b *Book) Message(r *Row) *registerv1.Row {
 		message.Time = r.Batch.Time.UnixMilli()
 		message.Author = r.Batch.Author
 	}
+
 	for key := range b.Links(r) {
 		for _, id := range r.IDs(key) {
-			if to := b.Row(id); to != nil && MayLink(r.Customer, to) {
-				message.Names[id.String()] = to.Name()
+			if target := b.Row(id); target != nil && MayLink(r.Customer, target) {
+				message.Names[id.String()] = target.Name()
 			}
 		}
 	}
 	return message
 }
 
-// Shown returns a field's value as people read it, with the names of linked rows in place of their
-// IDs.
+// DisplayValue returns a field's value as people read it, with the names of linked rows in place of
+// their IDs.
 func (b *Book) Shown(r *Row, key string) string {
 	if f, _ := b.tables[r.Table].Field(key); !f.IsLink() {
 		return r.Get(key)
 	}
+
 	var names []string
-	for _, to := range b.Linked(r, key) {
-		names = append(names, to.Name())
+	for _, target := range b.Linked(r, key) {
+		names = append(names, target.Name())
 	}
 	return strings.Join(names, ", ")
 }

@@ -11,11 +11,13 @@ import (
 )
 
 // Parse returns the stored form of a text that somebody typed into the field, which must not be a
-// link field. Its error completes the sentence "the value cannot be read: ...".
+// link field. An error's text is a clause such as "it is not a whole number", for use in a longer
+// message.
 func (f Field) Parse(text string) (string, error) {
 	if text = Clean(text); text == "" {
 		return "", nil
 	}
+
 	switch f.Type {
 	case Date:
 		return storedForm(value.ParseDate(text))
@@ -50,7 +52,7 @@ func (f Field) Parse(text string) (string, error) {
 	}
 }
 
-// storedForm turns the results of a parser into the results of Parse.
+// storedForm returns the string form of a parsed value, or passes the parser's error on.
 func storedForm[T fmt.Stringer](v T, err error) (string, error) {
 	if err != nil {
 		return "", err

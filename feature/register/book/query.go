@@ -16,13 +16,13 @@ type Query struct {
 	Scope Scope
 	// Table is empty for all tables.
 	Table string
-	// Search has words that must all occur in a row's values, its facts or the names of the rows
-	// that it links to. Letter case and diacritics do not count.
+	// Search holds words that must all occur in a row's values, its facts or the names of the rows
+	// that it links to. Letter case and diacritics are ignored.
 	Search string
-	// Where maps keys to the values that the fields must have, as people type them. An empty value
-	// asks for an empty field.
+	// Where maps a field's key to the value that the field must have, written as people type it. An
+	// empty value matches an empty field.
 	Where map[string]string
-	// Sort is a field's key, or empty for the name. Empty fields come last.
+	// Sort is the key of the field to sort by, or "" to sort by name. Empty fields come last.
 	Sort       string
 	Descending bool
 }
@@ -40,13 +40,14 @@ func (b *Book) Select(q Query) ([]*Row, error) {
 	if filter := b.searchFilter(q.Search); filter != nil {
 		filters = append(filters, filter)
 	}
+
 	var found []*Row
 	for r := range b.In(q.Scope, q.Table) {
 		if passesAll(r, filters) {
 			found = append(found, r)
 		}
 	}
-	b.sort(found, q)
+	b.sortRows(found, q)
 	return found, nil
 }
 
@@ -65,30 +66,34 @@ func (b *Book) fieldFilter(q Query, key, text string) (func(*Row) bool, error) {
 	switch {
 	case Clean(text) == "":
 		return func(r *Row) bool { return r.Get(key) == "" }, nil
-	case key == "device": // the facts also cover a row that was matched by its serial number
+	case key == "device": // the facts also name the device of a row that was matched by its serial number
 		return func(r *Row) bool { return r.Facts.GetDevice() == text }, nil
 	case f.IsLink():
-		to, err := b.Find(Scope{}, f.To, text)
+		target, err := b.Find(Scope{}, f.To, text)
 		if err != nil && q.Scope.Only {
-			to, err = b.FindLink(q.Scope.Customer, f, text)
+			target, err = b.FindLink(q.Scope.Customer, f, text)
 		}
-		return func(r *Row) bool { return slices.Contains(b.Linked(r, key), to) }, err
+		return func(r *Row) bool { return slices.Contains(b.Linked(r, key), target) }, err
 	}
+
 	want, err := f.Parse(text)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%.60q does not fit the field %s: %w", text, key, err)
 	}
 	want = Fold(want)
-	return func(r *Row) bool { return sameFolded(r.Get(key), want) || key == "kind" && sameFolded(r.Kind(), want) }, nil
+	return func(r *Row) bool { return foldsTo(r.Get(key), want) || key == "kind" && foldsTo(r.Kind(), want) }, nil
 }
 
-// sort orders rows in place by q.Sort, then by name, then by ID.
-func (b *Book) sort(rows []*Row, q Query) {
+// sortRows orders rows in place by q.Sort, then by name, then by ID.
+func (b *Book) sortRows(rows []*Row, q Query) {
 	type sortable struct {
-		row        *Row
+		row *Row
+		// text is the sort key of the field q.Sort. name breaks ties.
 		name, text string
-		number     int64
+		// number is the amount if q.Sort is a money field.
+		number int64
 	}
+
 	f, _ := b.tables[q.Table].Field(q.Sort)
 	entries := make([]sortable, len(rows))
 	var sortKey []byte
@@ -111,6 +116,7 @@ func (b *Book) sort(rows []*Row, q Query) {
 		entry.text = string(sortKey)
 		entries[i] = entry
 	}
+
 	slices.SortFunc(entries, func(x, y sortable) int {
 		order := cmp.Or(strings.Compare(x.text, y.text), cmp.Compare(x.number, y.number))
 		if q.Descending || x.text == "" || y.text == "" { // reversing puts an empty field last
@@ -121,6 +127,7 @@ func (b *Book) sort(rows []*Row, q Query) {
 		}
 		return cmp.Or(CompareText(x.name, y.name), cmp.Compare(x.row.ID, y.row.ID))
 	})
+
 	for i, entry := range entries {
 		rows[i] = entry.row
 	}
@@ -133,7 +140,8 @@ func CompareText(a, b string) int {
 	return bytes.Compare(appendSortKey(x[:0], a), appendSortKey(y[:0], b))
 }
 
-// appendSortKey appends text in lower case, with the length of each number before its digits.
+// appendSortKey appends text in lower case. It puts the length of each number before the number's
+// digits, so that a comparison of bytes orders numbers by their value.
 func appendSortKey(out []byte, text string) []byte {
 	for text != "" {
 		if digits := leadingDigits(text); digits != "" {

@@ -12,7 +12,7 @@ import (
 // ID identifies a row or a change.
 type ID = rows.ID
 
-// ParseID reads what ID.String wrote.
+// ParseID parses an ID in the form that ID.String returns.
 func ParseID(text string) (ID, bool) { return rows.ParseID(text) }
 
 // Row is one version of a row. The rows that a Book returns are shared, and must not be changed.
@@ -25,7 +25,7 @@ type Row struct {
 	// Automatic says that nobody has typed the row: it stands for a device, and its Fields are
 	// copied from the device's facts.
 	Automatic bool
-	// Removed is set only in a row's History.
+	// Removed marks the version that removed the row. A Book has such versions only in its History.
 	Removed bool
 	// Batch says who wrote this version, and when. It is nil for a row that nobody has written.
 	Batch *rows.Batch
@@ -33,7 +33,7 @@ type Row struct {
 	Facts *registerv1.Facts
 }
 
-// NewRow returns an empty row that is still to be written. Other rows of the same change can link
+// NewRow returns an empty row that has not been written yet. Other rows of the same change can link
 // to its ID.
 func NewRow(table, customer string) *Row {
 	return &Row{ID: rows.NewID(), Table: table, Customer: customer}
@@ -56,14 +56,14 @@ func (r *Row) Name() string {
 func (r *Row) Kind() string { return cmp.Or(r.Get("kind"), r.Facts.GetKind()) }
 
 // automaticID derives the ID of a device's component from the device. The ID is the same on every
-// machine, so the component can be linked to before it is written, and two people who write it at
-// once write one row.
+// machine. Other rows can therefore link to the component before it is written, and two people who
+// write it at the same time write the same row.
 func automaticID(d *registerv1.Facts) ID {
 	sum := sha256.Sum256([]byte("warren/component/" + d.GetCustomer() + "/" + d.GetDevice()))
 	return ID(binary.BigEndian.Uint64(sum[:]))
 }
 
-// Automatic returns the component of a device about which nobody has typed anything.
+// AutomaticRow returns the component of a device about which nobody has typed anything.
 func Automatic(d *registerv1.Facts) Row {
 	return Row{ID: automaticID(d), Table: Components, Customer: d.GetCustomer(), Automatic: true, Facts: d, Fields: Fields("").With(map[string]string{
 		"name": d.GetName(), "kind": d.GetKind(), "serial": d.GetSerial(), "manufacturer": d.GetManufacturer(), "model": d.GetModel(),
@@ -71,16 +71,17 @@ func Automatic(d *registerv1.Facts) Row {
 	})}
 }
 
-// Edit is what a change does to one row.
+// Edit is the part of a change that affects one row.
 type Edit struct {
-	// Row is the version that the editor saw: a row of a Book or of its History, or a NewRow.
+	// Row is the version that the editor saw. It comes from a Book, from Book.History or from
+	// NewRow.
 	Row *Row
 	// Fields are all the fields that the row is to have, unless Remove is set.
 	Fields Fields
 	Remove bool
-	// Erase drops the row's earlier versions for good.
+	// Erase permanently drops the row's earlier versions.
 	Erase bool
 }
 
-// Set returns the edit that sets the given values in r. They have to be in their stored form.
+// Set returns the edit that sets the given values in r. The values have to be in their stored form.
 func (r *Row) Set(values map[string]string) Edit { return Edit{Row: r, Fields: r.With(values)} }

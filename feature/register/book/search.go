@@ -13,11 +13,12 @@ import (
 // searchFilter returns a filter for the rows that contain every word of text, or nil if text has no
 // words. The filter reuses a buffer, so only one goroutine may call it.
 func (b *Book) searchFilter(text string) func(*Row) bool {
-	wanted, _ := appendPlain(nil, Clean(text), false)
-	words := bytes.Fields(wanted)
+	plainText, _ := appendPlain(nil, Clean(text), false)
+	words := bytes.Fields(plainText)
 	if len(words) == 0 {
 		return nil
 	}
+
 	var rowText []byte
 	return func(r *Row) bool {
 		rowText = b.appendSearchable(rowText[:0], r)
@@ -35,6 +36,7 @@ func (b *Book) appendSearchable(out []byte, r *Row) []byte {
 			out = appendSpellings(out, text)
 		}
 	}
+
 	if f := r.Facts; f != nil {
 		for _, text := range []string{f.GetName(), f.GetSerial(), f.GetManufacturer(), f.GetModel(), f.GetOs(), f.GetHolder(), f.GetSite()} {
 			out = appendSpellings(out, text)
@@ -43,7 +45,8 @@ func (b *Book) appendSearchable(out []byte, r *Row) []byte {
 	return out
 }
 
-// appendSpellings appends a line for each spelling of a text: München is munchen and muenchen.
+// appendSpellings appends one line for each plain spelling of a text. For example, "München" gives
+// "munchen" and "muenchen".
 func appendSpellings(out []byte, text string) []byte {
 	out, hasUmlaut := appendPlain(out, text, false)
 	if hasUmlaut {
@@ -52,8 +55,9 @@ func appendSpellings(out []byte, text string) []byte {
 	return append(out, '\n')
 }
 
-// appendPlain appends text in lower case and without diacritics. With spellOut, ä becomes ae.
-func appendPlain(out []byte, text string, spellOut bool) (_ []byte, hasUmlaut bool) {
+// appendPlain appends text in lower case and without diacritics, and reports whether text has an
+// umlaut. If expandUmlauts is set, ä becomes ae instead of a, and likewise for ö and ü.
+func appendPlain(out []byte, text string, expandUmlauts bool) (_ []byte, hasUmlaut bool) {
 	for i, r := range text {
 		if r < utf8.RuneSelf {
 			if 'A' <= r && r <= 'Z' {
@@ -62,10 +66,11 @@ func appendPlain(out []byte, text string, spellOut bool) (_ []byte, hasUmlaut bo
 			out = append(out, byte(r))
 			continue
 		}
+
 		out = appendBaseLetter(out, r, norm.NFD.PropertiesString(text[i:]).Decomposition())
 		if strings.ContainsRune("äöüÄÖÜ", r) {
 			hasUmlaut = true
-			if spellOut {
+			if expandUmlauts {
 				out = append(out, 'e')
 			}
 		}
@@ -77,6 +82,7 @@ func appendPlain(out []byte, text string, spellOut bool) (_ []byte, hasUmlaut bo
 // decomposition of r, if it has one. The marks of scripts such as Japanese and Devanagari stay,
 // because they make different letters.
 func appendBaseLetter(out []byte, r rune, decomposed []byte) []byte {
+	// Accents are the characters of the Unicode block Combining Diacritical Marks.
 	isAccent := func(r rune) bool { return r >= 0x300 && r <= 0x36f }
 	if last, _ := utf8.DecodeLastRune(decomposed); isAccent(last) {
 		r, _ = utf8.DecodeRune(decomposed)
@@ -84,6 +90,7 @@ func appendBaseLetter(out []byte, r rune, decomposed []byte) []byte {
 	if isAccent(r) {
 		return out
 	}
+
 	// Unicode does not decompose these letters.
 	switch r = unicode.ToLower(r); r {
 	case 'ß':

@@ -26,10 +26,11 @@ func TableNames() []string {
 	return []string{Components, Vendors, Contracts, People, Loans, Decisions, Runbooks, Rules}
 }
 
-// Type says what a field holds.
+// Type is the type of a field's value.
 type Type string
 
-// The types of fields. Long is text of several lines.
+// The types of fields. Long is text of several lines. Link holds the ID of one row, and Links the
+// IDs of any number of rows.
 const (
 	Text   Type = "text"
 	Long   Type = "long"
@@ -48,9 +49,9 @@ type Field struct {
 	Key     string
 	Type    Type
 	Choices []string
-	// To is the table that a link field points into. It is empty if any table will do.
+	// To is the table whose rows a link field may point to. If it is "", any table is allowed.
 	To string
-	// Listed fields are the columns of lists.
+	// Listed fields appear as columns in lists of rows.
 	Listed bool
 	// Internal fields are filled in by warren.
 	Internal bool
@@ -75,9 +76,9 @@ func (t Table) Field(key string) (_ Field, known bool) {
 	return Field{Key: key, Type: Text}, false
 }
 
-// TableOf looks a table up by its name, or by another word that people use for it.
-func TableOf(word string) (Table, error) {
-	name := strings.ToLower(word)
+// TableOf looks a table up by its name or by an alias, such as "licences" or "person".
+func TableOf(nameOrAlias string) (Table, error) {
+	name := strings.ToLower(nameOrAlias)
 	switch name {
 	case "licences", "licenses", "licence", "license":
 		name = Contracts
@@ -90,29 +91,33 @@ func TableOf(word string) (Table, error) {
 			name += "s"
 		}
 	}
+
 	specific := specificFields(name)
 	if specific == nil {
-		missing := fault.New(fault.Invalid, "the register has no table %.60q", word)
-		if near := identity.Nearest(word, TableNames()); near != "" {
-			return Table{}, missing.Try("%s", near)
+		notFound := fault.New(fault.Invalid, "the register has no table %.60q", nameOrAlias)
+		if suggestion := identity.Nearest(nameOrAlias, TableNames()); suggestion != "" {
+			return Table{}, notFound.Try("%s", suggestion)
 		}
-		return Table{}, missing.Try("one of %s", strings.Join(TableNames(), ", "))
+		return Table{}, notFound.Try("one of %s", strings.Join(TableNames(), ", "))
 	}
-	first := []Field{listed(plain("name", Text))}
-	last := []Field{
-		choice("owner", "team", "provider", "automation"),
-		link("links", Links, ""),
-		plain("reference", Text), // the row's ID in another system
-		plain("note", Long),
+
+	leading := []Field{listed(field("name", Text))}
+	trailing := []Field{
+		choiceField("owner", "team", "provider", "automation"),
+		linkField("links", Links, ""),
+		field("reference", Text), // the row's ID in another system
+		field("note", Long),
 	}
-	return Table{name, slices.Concat(first, specific, last)}, nil
+	return Table{name, slices.Concat(leading, specific, trailing)}, nil
 }
 
-func plain(key string, t Type) Field { return Field{Key: key, Type: t} }
+func field(key string, t Type) Field { return Field{Key: key, Type: t} }
 
-func choice(key string, words ...string) Field { return Field{Key: key, Type: Choice, Choices: words} }
+func choiceField(key string, choices ...string) Field {
+	return Field{Key: key, Type: Choice, Choices: choices}
+}
 
-func link(key string, t Type, to string) Field { return Field{Key: key, Type: t, To: to} }
+func linkField(key string, t Type, table string) Field { return Field{Key: key, Type: t, To: table} }
 
 func listed(f Field) Field {
 	f.Listed = true
@@ -124,116 +129,118 @@ func internal(f Field) Field {
 	return f
 }
 
-// specificFields returns the fields of a table apart from those that every table has, or nil for an
-// unknown table.
+// specificFields returns the fields of a table, without the fields that all tables share. It
+// returns nil for an unknown table.
 func specificFields(table string) []Field {
 	switch table {
 	case Components:
 		return []Field{
-			listed(choice("kind", "laptop", "desktop", "server", "phone", "tablet", "network device", "printer", "hardware",
+			listed(choiceField("kind", "laptop", "desktop", "server", "phone", "tablet", "network device", "printer", "hardware",
 				"software", "network application", "service", "cdn", "identity provider", "operation", "other")),
-			plain("category", Text),
-			listed(plain("tag", Text)),
-			listed(plain("serial", Text)),
-			plain("manufacturer", Text),
-			listed(plain("model", Text)),
-			listed(choice("state", "in use", "in stock", "reserved", "to wipe", "ordered", "in repair", "retired", "lost")),
-			listed(link("holder", Link, People)),
-			plain("department", Text),
-			listed(plain("location", Text)),
-			link("vendor", Link, Vendors),
-			link("contract", Links, Contracts),
-			plain("bought", Date),
-			plain("cost", Money),
-			plain("warranty_ends", Date),
-			link("needs", Links, ""),
-			plain("address", Text), // where its users reach it: HOST:PORT or a URL
-			plain("job", Text),     // the job that automates it
-			internal(plain("device", Text)),
-			internal(link("loan", Link, Loans)), // the loan under which it is out now
-			// What a guest's browser has said about the device, and when.
-			internal(plain("browser_report", Text)),
-			internal(plain("reported", Date)),
+			field("category", Text),
+			listed(field("tag", Text)),
+			listed(field("serial", Text)),
+			field("manufacturer", Text),
+			listed(field("model", Text)),
+			listed(choiceField("state", "in use", "in stock", "reserved", "to wipe", "ordered", "in repair", "retired", "lost")),
+			listed(linkField("holder", Link, People)),
+			field("department", Text),
+			listed(field("location", Text)),
+			linkField("vendor", Link, Vendors),
+			linkField("contract", Links, Contracts),
+			field("bought", Date),
+			field("cost", Money),
+			field("warranty_ends", Date),
+			linkField("needs", Links, ""),
+			field("address", Text), // where users reach the component: HOST:PORT or a URL
+			field("job", Text),     // the job that automates the component
+			internal(field("device", Text)),
+			internal(linkField("loan", Link, Loans)), // the loan under which the component is currently lent
+			// The description of the device that a guest's browser has reported, and its date.
+			internal(field("browser_report", Text)),
+			internal(field("reported", Date)),
 
 			// The fields of the assessment.
-			plain("critical", Bool),
-			plain("compatible", Bool),
-			link("conflicts_with", Links, Components),
-			plain("manageable", Bool),
-			choice("automatable", "yes", "partly", "no"),
-			plain("reachable", Bool),
-			internal(plain("assessed", Date)),
-			internal(plain("for_model", Text)),
-			internal(plain("probe", Text)), // the last connection from a user's machine
+			field("critical", Bool),
+			field("compatible", Bool),
+			linkField("conflicts_with", Links, Components),
+			field("manageable", Bool),
+			choiceField("automatable", "yes", "partly", "no"),
+			field("reachable", Bool),
+			internal(field("assessed", Date)),
+			// for_model lists the questions that the component answers for all machines of its
+			// model.
+			internal(field("for_model", Text)),
+			internal(field("probe", Text)), // the last test connection from a user's machine
 
 			// The fields of the continuity plan.
-			plain("backup", Text), // where its backup is, if warren does not make it
-			plain("update_within", Period),
+			field("backup", Text), // where the backup is, if warren does not make it
+			field("update_within", Period),
 		}
 	case Vendors:
 		return []Field{
-			listed(plain("contact", Text)), listed(plain("email", Text)), listed(plain("phone", Text)), listed(plain("website", Text)),
-			plain("account", Text), plain("engage", Long),
+			listed(field("contact", Text)), listed(field("email", Text)), listed(field("phone", Text)), listed(field("website", Text)),
+			field("account", Text), field("engage", Long),
 		}
 	case Contracts:
 		return []Field{
-			listed(choice("kind", "contract", "licence")),
-			listed(link("vendor", Link, Vendors)),
-			plain("manufacturer", Text),
-			plain("category", Text),
-			plain("department", Text),
-			listed(plain("start", Date)),
-			plain("term_months", Number),
-			plain("renews_months", Number),
-			plain("notice", Period),
-			listed(plain("expires", Date)),
-			plain("cancelled", Date), // when notice was given
-			listed(plain("cost", Money)),
-			listed(choice("billed", "once", "monthly", "quarterly", "half-yearly", "yearly")),
-			listed(plain("seats", Number)),
-			plain("program", Text), // the installed programs that take a seat
-			plain("maintained", Bool),
-			plain("service_level", Text),
-			plain("contact", Text),
-			internal(plain("fingerprint", Text)), // tells imported licences apart by their keys, which are not stored
+			listed(choiceField("kind", "contract", "licence")),
+			listed(linkField("vendor", Link, Vendors)),
+			field("manufacturer", Text),
+			field("category", Text),
+			field("department", Text),
+			listed(field("start", Date)),
+			field("term_months", Number),
+			field("renews_months", Number),
+			field("notice", Period),
+			listed(field("expires", Date)),
+			field("cancelled", Date), // when notice was given
+			listed(field("cost", Money)),
+			listed(choiceField("billed", "once", "monthly", "quarterly", "half-yearly", "yearly")),
+			listed(field("seats", Number)),
+			field("program", Text), // the installed programs that use up a seat
+			field("maintained", Bool),
+			field("service_level", Text),
+			field("contact", Text),
+			internal(field("fingerprint", Text)), // tells imported licences apart by their keys, which are not stored
 		}
 	case People:
 		return []Field{
-			listed(plain("email", Text)), listed(plain("phone", Text)), listed(plain("role", Text)), listed(plain("department", Text)),
-			listed(plain("location", Text)), listed(plain("remote_days", Number)), plain("emergency", Bool),
+			listed(field("email", Text)), listed(field("phone", Text)), listed(field("role", Text)), listed(field("department", Text)),
+			listed(field("location", Text)), listed(field("remote_days", Number)), field("emergency", Bool),
 		}
 	case Loans:
 		return []Field{
-			listed(link("person", Link, People)),
-			listed(link("component", Link, Components)),
-			listed(choice("state", "requested", "approved", "declined", "shipped", "received", "returned", "wiped", "lost")),
-			listed(plain("due", Date)),
-			choice("method", "pickup", "courier", "vendor"),
-			plain("address", Long),
-			plain("tracking", Text),
-			internal(plain("invite", Text)),
-			internal(plain("invite_ends", Date)),
+			listed(linkField("person", Link, People)),
+			listed(linkField("component", Link, Components)),
+			listed(choiceField("state", "requested", "approved", "declined", "shipped", "received", "returned", "wiped", "lost")),
+			listed(field("due", Date)),
+			choiceField("method", "pickup", "courier", "vendor"),
+			field("address", Long),
+			field("tracking", Text),
+			internal(field("invite", Text)),
+			internal(field("invite_ends", Date)),
 
 			// The day on which the loan reached each state.
-			internal(plain("requested", Date)), internal(plain("approved", Date)), internal(plain("declined", Date)), internal(plain("shipped", Date)),
-			internal(plain("received", Date)), internal(plain("returned", Date)), internal(plain("wiped", Date)), internal(plain("lost", Date)),
+			internal(field("requested", Date)), internal(field("approved", Date)), internal(field("declined", Date)), internal(field("shipped", Date)),
+			internal(field("received", Date)), internal(field("returned", Date)), internal(field("wiped", Date)), internal(field("lost", Date)),
 		}
 	case Decisions:
 		return []Field{
-			listed(choice("action", "keep", "replace", "consolidate", "virtualise", "improve remote access", "automate")),
-			listed(link("about", Links, "")),
-			listed(plain("responsible", Text)),
-			listed(plain("due", Date)),
-			listed(choice("state", "proposed", "approved", "in progress", "done", "rejected")),
-			plain("reason", Long),
+			listed(choiceField("action", "keep", "replace", "consolidate", "virtualise", "improve remote access", "automate")),
+			listed(linkField("about", Links, "")),
+			listed(field("responsible", Text)),
+			listed(field("due", Date)),
+			listed(choiceField("state", "proposed", "approved", "in progress", "done", "rejected")),
+			field("reason", Long),
 		}
 	case Runbooks:
 		return []Field{
-			listed(link("about", Links, "")), listed(plain("site", Text)), listed(plain("reviewed", Date)), plain("text", Long),
-			link("key_holders", Links, People), plain("access", Long), // how to get to the site's hardware
+			listed(linkField("about", Links, "")), listed(field("site", Text)), listed(field("reviewed", Date)), field("text", Long),
+			linkField("key_holders", Links, People), field("access", Long), // how to get to the site's hardware
 		}
 	case Rules: // a rule's name is the role
-		return []Field{listed(plain("department", Text)), listed(plain("laptop", Bool)), listed(plain("min_remote_days", Number))}
+		return []Field{listed(field("department", Text)), listed(field("laptop", Bool)), listed(field("min_remote_days", Number))}
 	}
 	return nil
 }

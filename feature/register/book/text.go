@@ -33,8 +33,8 @@ func Fold(text string) string {
 	}, text)
 }
 
-// sameFolded reports whether Fold(text) == folded, without making a string.
-func sameFolded(text, folded string) bool {
+// foldsTo reports whether Fold(text) == folded, without allocating a string.
+func foldsTo(text, folded string) bool {
 	for _, r := range text {
 		if !unicode.IsSpace(r) {
 			var ok bool

@@ -8,7 +8,8 @@ import (
 	"warren/consensus/rows"
 )
 
-// maxUpdates is the number of changed rows above which making a new Book is as quick as Updated.
+// maxUpdates is the most changed rows that Updated accepts. With more, making a new Book is as
+// quick.
 const maxUpdates = 1000
 
 // Updated returns the Book for newer signed rows, with the same devices, rights and joins as b. It
@@ -19,6 +20,7 @@ func (b *Book) Updated(signed rows.Set) *Book {
 	c.signed = signed
 	c.rows = append(make([]Row, 0, len(b.rows)+1), b.rows...)
 	c.indexByID = maps.Clone(b.indexByID)
+
 	var changed []int32
 	for id := range signed.Differing(b.signed) {
 		history := signed.History(id)
@@ -26,18 +28,20 @@ func (b *Book) Updated(signed rows.Set) *Book {
 		if needsRebuild || len(changed) == maxUpdates {
 			return nil
 		}
+
 		r := RowOf(id, history[0])
 		if !c.Rights.Read.Has(r.Customer) {
 			continue
 		}
-		before := b.signed.History(id)
-		existed := len(before) > 0 && !before[0].Removed()
-		i, known := c.indexByID[id]
+
+		oldHistory := b.signed.History(id)
+		existed := len(oldHistory) > 0 && !oldHistory[0].Removed()
+		i, isIndexed := c.indexByID[id]
 		switch {
-		case known && existed && matchSameDevices(&c.rows[i], &r):
+		case isIndexed && existed && matchSameDevices(&c.rows[i], &r):
 			r.Facts = c.rows[i].Facts
 			c.rows[i] = r
-		case !known && len(before) == 0 && r.Get("device") == "" && r.Get("serial") == "": // a new row that can match no device
+		case !isIndexed && len(oldHistory) == 0 && r.Get("device") == "" && r.Get("serial") == "": // a new row that can match no device
 			i = int32(len(c.rows))
 			c.indexByID[id] = i
 			c.rows = append(c.rows, r)
@@ -46,18 +50,21 @@ func (b *Book) Updated(signed rows.Set) *Book {
 		}
 		changed = append(changed, i)
 	}
+
 	hashes := slices.Grow(slices.Clone(b.nameHashes()), len(changed))[:len(c.rows)]
 	for _, i := range changed {
 		hashes[i] = hashNames(&c.rows[i])
 	}
+
 	next := &Book{contents: &c}
 	c.backlinks = sync.OnceValue(next.findBacklinks)
 	c.nameHashes = func() []nameHashes { return hashes }
 	return next
 }
 
-// matchSameDevices reports whether two versions of a row agree in all that addDevices looks at.
+// matchSameDevices reports whether two versions of a row match the same devices. It compares every
+// field that addDevices uses.
 func matchSameDevices(a, b *Row) bool {
-	inSameTable := a.Customer == b.Customer && a.Table == b.Table
-	return inSameTable && a.Get("serial") == b.Get("serial") && a.Get("device") == b.Get("device")
+	sameTableAndCustomer := a.Customer == b.Customer && a.Table == b.Table
+	return sameTableAndCustomer && a.Get("serial") == b.Get("serial") && a.Get("device") == b.Get("device")
 }
