@@ -5,7 +5,8 @@
 //	inventories, posture  --> remote machines without encryption or a screen lock
 //	the register          --> which machines are laptops, or on loan
 //
-// The report needs neither a controller nor the right to read the register. What it lacks without
-// them is shown as unknown, and named at its top. The paths are those from this machine, since no
-// member tells others about its own paths.
+// The report needs neither a controller nor the right to read the register. Any value that is
+// unavailable without them is shown as unknown, and a warning at the top of the report says so. The
+// report shows only the network paths from this machine, because no member tells others about its
+// own paths.
 package access

@@ -39,144 +39,160 @@ func Feature(r *store.Register) host.Feature {
 	}}
 }
 
-// survey holds the inputs of one report.
-type survey struct {
+// reportInputs holds the inputs of one report.
+type reportInputs struct {
 	scope    book.Scope
 	language report.Language
 	self     identity.NodeID
-	// log, members and rules lack the customers that are hidden from the caller.
-	log     trust.Shown
-	members policy.Directory
-	rules   *policy.Policy
-	paths   map[identity.NodeID]presence.Path
+	// trustLog, members and rules leave out the customers that are hidden from the caller.
+	trustLog trust.Shown
+	members  policy.Directory
+	rules    *policy.Policy
+	// paths maps a peer's ID to the network path from this machine to that peer.
+	paths map[identity.NodeID]presence.Path
 	// summaries and register are nil if they cannot be read.
 	summaries *search.Summaries
 	register  *book.Book
 	warnings  []string
 }
 
+// Render implements AccessReportService.
 func (s service) Render(ctx context.Context, req *registerv1.AccessReportRequest) (*registerv1.AccessReportResponse, error) {
-	r := s.register
-	if _, err := r.Host.Caller.Who(ctx); err != nil {
+	register := s.register
+	if _, err := register.Host.Caller.Who(ctx); err != nil {
 		return nil, err
 	}
-	v := &survey{self: r.Host.Machine.ID}
+
+	inputs := &reportInputs{self: register.Host.Machine.ID}
 	var err error
-	if v.language, err = report.ParseLanguage(req.GetLanguage()); err != nil {
+	if inputs.language, err = report.ParseLanguage(req.GetLanguage()); err != nil {
 		return nil, err
 	}
-	if word := strings.TrimSpace(req.GetCustomer()); word != "" {
-		code, err := r.Customer(ctx, word)
-		v.scope = book.ScopeOf(code)
+	if customer := strings.TrimSpace(req.GetCustomer()); customer != "" {
+		code, err := register.Customer(ctx, customer)
+		inputs.scope = book.ScopeOf(code)
 		if err != nil {
 			return nil, err
 		}
 	}
-	if err := v.gather(ctx, r); err != nil {
+
+	if err := inputs.loadAll(ctx, register); err != nil {
 		return nil, err
 	}
-	answer := &registerv1.AccessReportResponse{Reach: v.reach(), Machines: v.machines(), Warnings: v.warnings}
-	if v.register != nil {
-		answer.Freshness = v.register.Freshness
+
+	response := &registerv1.AccessReportResponse{Reach: inputs.listRights(), Machines: inputs.describeMachines(), Warnings: inputs.warnings}
+	if inputs.register != nil {
+		response.Freshness = inputs.register.Freshness
 	}
-	answer.Report, err = v.document(answer).Render(req.GetFormat(), v.language, r.Host.Machine.MeshName, time.Now())
-	return answer, err
+	response.Report, err = inputs.buildDocument(response).Render(req.GetFormat(), inputs.language, register.Host.Machine.MeshName, time.Now())
+	return response, err
 }
 
-// gather fills in the survey. It adds a warning for each input that it cannot get, and fails only
-// without the policy.
-func (v *survey) gather(ctx context.Context, r *store.Register) error {
-	now := r.Host.Machine.View.Now()
-	visible := r.Host.Caller.Visible(ctx)
-	if now.PolicyErr != nil {
+// loadAll fetches the inputs. It fails only if the policy cannot be read. For any other input that
+// is unavailable, it adds a warning.
+func (in *reportInputs) loadAll(ctx context.Context, register *store.Register) error {
+	current := register.Host.Machine.View.Now()
+	visible := register.Host.Caller.Visible(ctx)
+	if current.PolicyErr != nil {
 		return fault.New(fault.Unavailable, "this machine cannot read the policy").Try("warren doctor")
 	}
-	v.log = view.ShownTo(now.Log, visible)
-	v.members, _ = policy.Members(v.log, time.Now())
-	v.rules = now.Policy
+
+	in.trustLog = view.ShownTo(current.Log, visible)
+	in.members, _ = policy.Members(in.trustLog, time.Now())
+	in.rules = current.Policy
 	if !visible.All {
-		v.rules = now.Policy.Shown(visible, v.members)
+		in.rules = current.Policy.Shown(visible, in.members)
 	}
 
 	var fetching sync.WaitGroup
 	var inventoryErr, registerErr error
-	fetching.Go(func() { v.summaries, inventoryErr = r.Host.Devices.Finder(ctx).Summaries(ctx) })
-	fetching.Go(func() { v.register, registerErr = r.Open(ctx) })
-	v.paths = map[identity.NodeID]presence.Path{}
-	for _, p := range r.Host.Peers.Look(ctx) {
-		v.paths[p.ID] = p
+	fetching.Go(func() { in.summaries, inventoryErr = register.Host.Devices.Finder(ctx).Summaries(ctx) })
+	fetching.Go(func() { in.register, registerErr = register.Open(ctx) })
+	in.paths = map[identity.NodeID]presence.Path{}
+	for _, p := range register.Host.Peers.Look(ctx) {
+		in.paths[p.ID] = p
 	}
 	fetching.Wait()
 
-	l := v.language
+	l := in.language
 	if inventoryErr != nil {
-		v.summaries = nil
-		v.warnings = append(v.warnings, l.T("No controller answers, so encryption and screen locks are unknown.",
+		in.summaries = nil
+		in.warnings = append(in.warnings, l.T("No controller answers, so encryption and screen locks are unknown.",
 			"Kein Controller antwortet, daher sind Verschlüsselung und Bildschirmsperren unbekannt."))
 	}
 	if registerErr != nil {
-		v.warnings = append(v.warnings, l.T("Loans are left out, because the register cannot be read: %s.",
+		in.warnings = append(in.warnings, l.T("Loans are left out, because the register cannot be read: %s.",
 			"Ausleihen fehlen, weil das Register nicht gelesen werden kann: %s.", fault.Of(registerErr).Message))
-	} else if stale := v.register.Freshness.GetStale(); stale != "" {
-		v.warnings = append(v.warnings, l.T("Loans are from this machine's copy of the register, which may be old: %s.",
+	} else if stale := in.register.Freshness.GetStale(); stale != "" {
+		in.warnings = append(in.warnings, l.T("Loans are from this machine's copy of the register, which may be old: %s.",
 			"Die Ausleihen stammen aus der Kopie des Registers auf diesem Gerät, die veraltet sein kann: %s.", stale))
 	}
 	return nil
 }
 
-// reach returns all that the policy allows, now or at a later time, on the machines, hosts and
-// routes in the scope.
-func (v *survey) reach() (rights []*registerv1.Reach) {
+// listRights returns every right that the policy grants, now or at a later time, on the machines,
+// hosts and routes in the scope.
+func (in *reportInputs) listRights() (rights []*registerv1.Reach) {
 	customerByName := map[string]string{}
-	for _, d := range v.members.Devices {
+	for _, d := range in.members.Devices {
 		customerByName[d.Name] = identity.CustomerCode(d.Customer)
 	}
-	for _, r := range v.members.Resources {
+	for _, r := range in.members.Resources {
 		for _, id := range r.Gateways {
-			gateway, _ := v.log.Device(id)
+			gateway, _ := in.trustLog.Device(id)
 			customerByName[r.String()] = cmp.Or(customerByName[r.String()], identity.CustomerCode(gateway.Customer))
 		}
 	}
-	for _, allowed := range policy.Compare(nil, v.rules, v.members).Allowed {
-		on := slices.DeleteFunc(allowed.On, func(name string) bool { return !v.scope.Has(customerByName[name]) })
-		if allowed.Later || allowed.OfRegister() || allowed.OfMonitor() || len(on) == 0 {
+
+	// Compared with no policy at all, every right shows up as newly allowed.
+	for _, allowed := range policy.Compare(nil, in.rules, in.members).Allowed {
+		targets := slices.DeleteFunc(allowed.On, func(name string) bool { return !in.scope.Has(customerByName[name]) })
+		// Skip rights that are about future members, the register or monitoring, or are out of
+		// scope.
+		if allowed.Later || allowed.OfRegister() || allowed.OfMonitor() || len(targets) == 0 {
 			continue
 		}
-		who := allowed.Who
-		if allowed.IP != nil && v.scope.Customer != "" { // the report may go to the customer, so it names no other customer's machines
-			who = slices.DeleteFunc(who, func(name string) bool { return customerByName[name] != "" && !v.scope.Has(customerByName[name]) })
-			if len(who) < len(allowed.Who) {
-				who = append(who, v.language.T("(another customer)", "(ein anderer Kunde)"))
+
+		holders := allowed.Who
+		// The report may go to the customer, so it must not name another customer's machines.
+		if allowed.IP != nil && in.scope.Customer != "" {
+			holders = slices.DeleteFunc(holders, func(name string) bool { return customerByName[name] != "" && !in.scope.Has(customerByName[name]) })
+			if len(holders) < len(allowed.Who) {
+				holders = append(holders, in.language.T("(another customer)", "(ein anderer Kunde)"))
 			}
 		}
+
 		rights = append(rights, &registerv1.Reach{
-			Who: who, Right: allowed.Right(), Packets: allowed.IP != nil, On: on, From: max(0, allowed.Period.From.UnixMilli()), Until: max(0, allowed.Period.Until.UnixMilli()),
+			Who: holders, Right: allowed.Right(), Packets: allowed.IP != nil, On: targets, From: max(0, allowed.Period.From.UnixMilli()), Until: max(0, allowed.Period.Until.UnixMilli()),
 		})
 	}
 	return rights
 }
 
-// machines describes each machine in the scope, sorted by name.
-func (v *survey) machines() (machines []*registerv1.ReachedMachine) {
-	lent := v.lentDevices()
+// describeMachines returns a description of each machine in the scope, sorted by name.
+func (in *reportInputs) describeMachines() (machines []*registerv1.ReachedMachine) {
+	lent := in.lentDevices()
 	now := time.Now()
-	for _, d := range v.members.Devices {
+	for _, d := range in.members.Devices {
 		m := &registerv1.ReachedMachine{Name: d.Name, Customer: identity.CustomerCode(d.Customer)}
-		if !v.scope.Has(m.GetCustomer()) {
+		if !in.scope.Has(m.GetCustomer()) {
 			continue
 		}
+
 		var summary *fleetv1.DeviceSummary
-		if v.summaries != nil {
-			summary = v.summaries.ByNode[d.ID.String()]
+		if in.summaries != nil {
+			summary = in.summaries.ByNode[d.ID.String()]
 		}
 		for _, check := range posture.Judge(summary, now) {
 			switch check.GetId() {
 			case posture.DiskEncryption:
-				m.Encryption = verdict(check)
+				m.Encryption = formatVerdict(check)
 			case posture.ScreenLock:
-				m.ScreenLock = verdict(check)
+				m.ScreenLock = formatVerdict(check)
 			}
 		}
+
+		// Note why the machine counts as remote, if it does.
 		switch {
 		case d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD:
 			m.Remote = "private"
@@ -184,19 +200,21 @@ func (v *survey) machines() (machines []*registerv1.ReachedMachine) {
 			m.Remote = "client"
 		case lent[d.ID.String()]:
 			m.Remote = "loan"
-		case v.isPortable(d.ID.String(), summary):
+		case in.isPortable(d.ID.String(), summary):
 			m.Remote = "laptop"
 		case d.Site == "":
 			m.Remote = "no site"
 		}
-		v.addPath(m, &d)
+
+		in.addPath(m, &d)
 		machines = append(machines, m)
 	}
+
 	slices.SortFunc(machines, func(a, b *registerv1.ReachedMachine) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	return machines
 }
 
-func verdict(check *fleetv1.PostureCheck) string {
+func formatVerdict(check *fleetv1.PostureCheck) string {
 	switch check.GetState() {
 	case fleetv1.PostureState_POSTURE_STATE_PASS:
 		return "yes"
@@ -210,14 +228,15 @@ func verdict(check *fleetv1.PostureCheck) string {
 }
 
 // lentDevices returns the IDs of the devices that are out on loan.
-func (v *survey) lentDevices() map[string]bool {
+func (in *reportInputs) lentDevices() map[string]bool {
 	lent := map[string]bool{}
-	if v.register == nil {
+	if in.register == nil {
 		return lent
 	}
-	for loan := range v.register.Rows(book.Loans) {
+
+	for loan := range in.register.Rows(book.Loans) {
 		state := loan.Get("state")
-		component := v.register.First(loan, "component")
+		component := in.register.First(loan, "component")
 		if component != nil && (state == "shipped" || state == "received") {
 			lent[component.Facts.GetDevice()] = true
 		}
@@ -226,33 +245,33 @@ func (v *survey) lentDevices() map[string]bool {
 }
 
 // isPortable reports whether a device is a laptop or a tablet, by its inventory or by the register.
-func (v *survey) isPortable(device string, summary *fleetv1.DeviceSummary) bool {
+func (in *reportInputs) isPortable(deviceID string, summary *fleetv1.DeviceSummary) bool {
 	kinds := []string{facts.KindOf(summary)}
-	if v.register != nil {
-		if component := v.register.OfDevice(device); component != nil {
+	if in.register != nil {
+		if component := in.register.OfDevice(deviceID); component != nil {
 			kinds = append(kinds, component.Kind())
 		}
 	}
 	return slices.Contains(kinds, "laptop") || slices.Contains(kinds, "tablet")
 }
 
-// addPath fills in how this machine reaches the machine d.
-func (v *survey) addPath(m *registerv1.ReachedMachine, d *policy.Device) {
-	switch p, asked := v.paths[d.ID]; {
-	case d.ID == v.self:
+// addPath fills in the path by which this machine reaches the machine d.
+func (in *reportInputs) addPath(m *registerv1.ReachedMachine, d *policy.Device) {
+	switch p, hasPath := in.paths[d.ID]; {
+	case d.ID == in.self:
 		m.Path = "self"
 	case d.Client != nil:
 		m.Path = "gateway"
-		m.Via = v.machineName(d.Client.Gateway)
-	case !asked || !p.Asked():
+		m.Via = in.machineName(d.Client.Gateway)
+	case !hasPath || !p.Asked():
 		m.Path = "unknown"
 	case !p.Online:
 		m.Path = "none"
 	case p.Pong.Kind == mesh.PathMemberUDP || p.Pong.Kind == mesh.PathMemberTLS:
 		m.Path = "relayed"
 		m.RoundTripMs = presence.Milliseconds(p.Pong.RTT)
-		if relay, ok := v.log.DeviceByName(p.Pong.Via); ok {
-			m.Via = v.machineName(relay.ID)
+		if relay, ok := in.trustLog.DeviceByName(p.Pong.Via); ok {
+			m.Via = in.machineName(relay.ID)
 		}
 	default:
 		m.Path = "direct"
@@ -260,10 +279,10 @@ func (v *survey) addPath(m *registerv1.ReachedMachine, d *policy.Device) {
 	}
 }
 
-// machineName returns a machine's name, or "" if the machine is hidden or belongs to another
-// customer than the report's.
-func (v *survey) machineName(id identity.NodeID) string {
-	if d, _ := v.log.Device(id); d.Customer == "" || v.scope.Has(identity.CustomerCode(d.Customer)) {
+// machineName returns a machine's name. It returns "" if the machine is hidden from the caller, or
+// belongs to a customer outside the report's scope.
+func (in *reportInputs) machineName(id identity.NodeID) string {
+	if d, _ := in.trustLog.Device(id); d.Customer == "" || in.scope.Has(identity.CustomerCode(d.Customer)) {
 		return d.Name
 	}
 	return ""

@@ -144,7 +144,7 @@ func TestARelayIsNamedUnlessItIsAnotherCustomers(t *testing.T) {
 	far, _ := w.Log().DeviceByName("book")
 	for relay, want := range map[string]string{"tower": "relayed tower 42", "rival": "relayed  42"} {
 		path := presence.Path{Online: true, Pong: mesh.Pong{Kind: mesh.PathMemberTLS, Via: relay, RTT: 42 * time.Millisecond}}
-		v, m := &survey{log: w.Log().Unfiltered(), scope: book.ScopeOf("acme"), paths: map[identity.NodeID]presence.Path{far.ID: path}}, &registerv1.ReachedMachine{}
+		v, m := &reportInputs{trustLog: w.Log().Unfiltered(), scope: book.ScopeOf("acme"), paths: map[identity.NodeID]presence.Path{far.ID: path}}, &registerv1.ReachedMachine{}
 		v.addPath(m, &policy.Device{ID: far.ID})
 		if got := fmt.Sprintf("%s %s %g", m.GetPath(), m.GetVia(), m.GetRoundTripMs()); got != want {
 			t.Errorf("got %q, want %q", got, want)
