@@ -41,7 +41,7 @@ func Feature(r *store.Register, m Monitoring) host.Feature {
 		run := func(ctx context.Context) error {
 			c := r.Host.Controller
 			w := &watcher{
-				joins:      r.Joined,
+				findJoin:   r.Joined,
 				monitoring: m, confirmedRows: r.Signed, roster: c.Roster,
 				replicaRows: func() rows.Set { return c.State().Snapshot().Rows() },
 			}
@@ -51,22 +51,24 @@ func Feature(r *store.Register, m Monitoring) host.Feature {
 	}}
 }
 
-// watcher makes digests. It is for one goroutine.
+// watcher keeps the digest up to date. It is not safe for concurrent use.
 type watcher struct {
 	monitoring Monitoring
-	// replicaRows is cheap. confirmedRows asks the leader, and may return newer rows from before a
-	// restart.
+	// replicaRows returns the rows of this controller's replicated state, and is cheap.
+	// confirmedRows asks the leader for confirmation. After a restart, it may return saved rows
+	// that are newer than the replica's.
 	replicaRows   func() rows.Set
 	confirmedRows func(context.Context) (rows.Set, *registerv1.Freshness)
 	roster        func() *fleet.Roster
-	joins         book.Joins
+	findJoin      book.Joins
 
 	// The last digest, and the inputs that it was made of.
 	digest  *fleetv1.RegisterDigest
 	rows    rows.Set
 	today   value.Date
 	devices []device
-	// needsDevices is the result of linksDevices for rows. While it is false, devices is empty.
+	// needsDevices caches the result of dependsOnDevices for rows. While it is false, devices is
+	// empty.
 	needsDevices bool
 }
 
@@ -77,14 +79,16 @@ type device struct{ id, name, customer, serial, member string }
 func (w *watcher) run(ctx context.Context, watch func() <-chan struct{}) error {
 	for {
 		changed := watch()
-		began := time.Now()
-		w.update(ctx, value.DateOf(began))
-		// The pause keeps a long import from being evaluated after each of its batches.
-		minPause := min(time.Second+4*time.Since(began), 10*time.Second)
+		start := time.Now()
+		w.updateDigest(ctx, value.DateOf(start))
+
+		// The pause keeps the digest from being remade after each batch of a long import.
+		minPause := min(time.Second+4*time.Since(start), 10*time.Second)
 		maxWait := time.Minute
 		if !w.digest.GetConfirmed() {
 			maxWait = 10 * time.Second
 		}
+
 		if !retry.Pause(ctx, minPause) {
 			return nil
 		}
@@ -94,8 +98,9 @@ func (w *watcher) run(ctx context.Context, watch func() <-chan struct{}) error {
 	}
 }
 
-// update makes the digest for a day, and gives it to monitoring if it differs from the last one.
-func (w *watcher) update(ctx context.Context, today value.Date) {
+// updateDigest makes the digest for today, and passes it to monitoring if it differs from the last
+// digest.
+func (w *watcher) updateDigest(ctx context.Context, today value.Date) {
 	signed := w.rows
 	confirmed := w.digest.GetConfirmed()
 	if !confirmed || w.replicaRows() != signed || today != w.today && signed.Size() > 0 {
@@ -103,13 +108,15 @@ func (w *watcher) update(ctx context.Context, today value.Date) {
 		signed, freshness = w.confirmedRows(ctx)
 		confirmed = freshness.GetStale() == ""
 	}
+
 	if signed != w.rows {
-		w.needsDevices = linksDevices(signed)
+		w.needsDevices = dependsOnDevices(signed)
 	}
 	var devices []device
 	if w.needsDevices {
 		devices = w.listDevices()
 	}
+
 	next := &fleetv1.RegisterDigest{}
 	switch {
 	case signed.Size() == 0: // an empty register has an empty digest
@@ -119,20 +126,23 @@ func (w *watcher) update(ctx context.Context, today value.Date) {
 		}
 		next = proto.CloneOf(w.digest)
 	default:
-		next = makeDigest(signed, devices, w.joins, today)
+		next = makeDigest(signed, devices, w.findJoin, today)
 	}
+
 	next.Confirmed = confirmed
 	w.rows = signed
 	w.today = today
 	w.devices = devices
+
 	if !proto.Equal(next, w.digest) {
 		w.digest = next
 		w.monitoring.ApplyRegister(next)
 	}
 }
 
-// linksDevices reports whether some row could need or lend the component of a device.
-func linksDevices(signed rows.Set) bool {
+// dependsOnDevices reports whether the digest depends on the devices, because some row could need
+// or lend a device's component.
+func dependsOnDevices(signed rows.Set) bool {
 	for id, history := range signed.All() {
 		if r := book.RowOf(id, history[0]); isCriticalOrOperation(&r) || r.Table == book.Loans && !r.Removed {
 			return true
@@ -141,14 +151,15 @@ func linksDevices(signed rows.Set) bool {
 	return false
 }
 
-// listDevices returns the devices that are components, which is all but sensors and sources, sorted
-// by ID.
+// listDevices returns the devices that are components, sorted by ID. Sensors and sources are not
+// components.
 func (w *watcher) listDevices() (devices []device) {
 	add := func(m *fleetv1.Machine) {
 		if record := m.GetPolled().GetRecord(); !m.GetPolled().GetIsSource() && record.GetClass() != series.SensorClass {
 			devices = append(devices, device{m.GetId(), m.GetName(), m.GetCustomer(), w.monitoring.Hardware(m.GetId()).GetSerial(), record.GetMember()})
 		}
 	}
+
 	roster := w.roster()
 	for m := range roster.Devices() {
 		add(m)
@@ -160,51 +171,56 @@ func (w *watcher) listDevices() (devices []device) {
 	return devices
 }
 
-// mergeDevices returns the facts of devices. Like package facts, it takes a member, the virtual
-// machine that it runs on and its management controller for one device. partOf maps the ID of
-// each device that was merged to the ID of its member.
-func mergeDevices(devices []device) (facts []*registerv1.Facts, partOf map[string]string) {
+// mergeDevices returns the facts of devices. Like package facts, it treats a member, the virtual
+// machine that it runs on and its management controller as one device. mergedInto maps the ID of
+// each merged device to the ID of its member.
+func mergeDevices(devices []device) (facts []*registerv1.Facts, mergedInto map[string]string) {
 	// A key is a member's ID or its serial number, within one customer.
-	type key struct{ customer, word string }
+	type key struct{ customer, value string }
 	members := map[key]*registerv1.Facts{}
-	partOf = map[string]string{}
+	mergedInto = map[string]string{}
+
 	for _, agentless := range []bool{false, true} { // the members come first
 		for _, d := range devices {
 			if (fleet.SourceOf(d.id) != "") != agentless {
 				continue
 			}
-			code := identity.CustomerCode(d.customer)
+
+			customer := identity.CustomerCode(d.customer)
 			serial := book.SerialKey(d.serial)
-			if member := cmp.Or(members[key{code, d.member}], members[key{code, serial}]); agentless && member != nil {
+			if member := cmp.Or(members[key{customer, d.member}], members[key{customer, serial}]); agentless && member != nil {
 				member.Serial = cmp.Or(member.GetSerial(), d.serial)
-				partOf[d.id] = member.GetDevice()
+				mergedInto[d.id] = member.GetDevice()
 				continue
 			}
-			f := &registerv1.Facts{Device: d.id, Name: d.name, Customer: code, Serial: d.serial}
+
+			f := &registerv1.Facts{Device: d.id, Name: d.name, Customer: customer, Serial: d.serial}
 			facts = append(facts, f)
 			if !agentless {
-				members[key{code, d.id}] = f
-				members[key{code, cmp.Or(serial, d.id)}] = f
+				members[key{customer, d.id}] = f
+				members[key{customer, cmp.Or(serial, d.id)}] = f
 			}
 		}
 	}
-	return facts, partOf
+	return facts, mergedInto
 }
 
 // makeDigest makes the digest of all customers' rows for a day.
-func makeDigest(signed rows.Set, devices []device, joins book.Joins, today value.Date) *fleetv1.RegisterDigest {
-	facts, partOf := mergeDevices(devices)
-	b := book.NewWithJoins(signed, facts, policy.RegisterRights{Read: policy.Owners{All: true}}, joins)
-	byDevice := impacts(b)
-	for id, member := range partOf {
-		if same := byDevice[member]; same != nil {
-			byDevice[id] = same
+func makeDigest(signed rows.Set, devices []device, findJoin book.Joins, today value.Date) *fleetv1.RegisterDigest {
+	facts, mergedInto := mergeDevices(devices)
+	b := book.NewWithJoins(signed, facts, policy.RegisterRights{Read: policy.Owners{All: true}}, findJoin)
+
+	byDevice := deviceImpacts(b)
+	for id, member := range mergedInto {
+		if memberImpact := byDevice[member]; memberImpact != nil {
+			byDevice[id] = memberImpact
 		}
 	}
+
 	items := due.Items(b, book.Scope{}, today, today+outlookDays)
 	return &fleetv1.RegisterDigest{
-		Deadlines: deadlines(b, items, today, due.Soon, maxDeadlines),
-		Outlook:   deadlines(b, items, today, outlookDays, maxOutlook),
+		Deadlines: listDeadlines(b, items, today, due.Soon, maxDeadlines),
+		Outlook:   listDeadlines(b, items, today, outlookDays, maxOutlook),
 		Impacts:   byDevice,
 	}
 }

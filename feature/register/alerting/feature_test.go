@@ -58,7 +58,7 @@ func (c *controller) on(day string) *fleetv1.RegisterDigest {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	c.update(c.Ctx, today)
+	c.updateDigest(c.Ctx, today)
 	return c.sent[len(c.sent)-1]
 }
 
@@ -103,11 +103,11 @@ func TestTheDigestIsBoundedAndNamesNoPerson(t *testing.T) {
 	c.AddRow(book.Components, "acme", "name", "theirs", "warranty_ends", "2027-02-14")
 	d := c.on("2027-01-15")
 	for _, list := range [][]*fleetv1.Deadline{d.GetDeadlines(), d.GetOutlook()} {
-		if text := fmt.Sprint(list); len(list) != maxOfKind+4 || strings.Contains(text, "Zofia") || !strings.Contains(text, "lt-1") || len(text) > 8000 {
+		if text := fmt.Sprint(list); len(list) != maxPerKind+4 || strings.Contains(text, "Zofia") || !strings.Contains(text, "lt-1") || len(text) > 8000 {
 			t.Fatalf("%d deadlines: %s", len(list), text)
 		}
 	}
-	if rest := d.GetDeadlines()[maxOfKind]; rest.GetCount() != 300-maxOfKind || rest.GetDate() != "2027-01-17" {
+	if rest := d.GetDeadlines()[maxPerKind]; rest.GetCount() != 300-maxPerKind || rest.GetDate() != "2027-01-17" {
 		t.Errorf("the rest is %v", rest)
 	}
 }
@@ -158,7 +158,7 @@ func TestImpactsAgreeWithWalkingUpFromEachDevice(t *testing.T) {
 	}
 	w.Write(edits...)
 	b, cut := w.Book(), 0
-	got := impacts(b)
+	got := deviceImpacts(b)
 	for r := range b.Rows(book.Components) {
 		e := impact.Graph{Book: b}.Effect(r)
 		var want, names []string
