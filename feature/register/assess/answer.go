@@ -17,7 +17,7 @@ import (
 
 // Answer implements AssessService.
 func (s service) Answer(ctx context.Context, req *registerv1.AnswerRequest) (*registerv1.AnswerResponse, error) {
-	g, err := s.open(ctx, req.GetCustomer())
+	g, err := s.openGraph(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
@@ -25,10 +25,12 @@ func (s service) Answer(ctx context.Context, req *registerv1.AnswerRequest) (*re
 	if err != nil {
 		return nil, err
 	}
-	var e evidence
+
+	var found evidence
 	if req.GetAccept() {
-		e = s.gatherEvidence(ctx, g, components)
+		found = s.gatherEvidence(ctx, g, components)
 	}
+
 	response := &registerv1.AnswerResponse{Freshness: g.Book.Freshness}
 	change := store.Change{Cause: "edit"}
 	inheritors := map[*book.Row]bool{}
@@ -38,30 +40,37 @@ func (s service) Answer(ctx context.Context, req *registerv1.AnswerRequest) (*re
 			return nil, err
 		}
 		if req.GetAccept() {
-			e.addSuggestions(r, values)
+			found.addSuggestions(r, values)
 		}
-		var claimed []string
-		if !req.GetAll() { // accept --all takes each machine's own evidence, which says nothing of its model
-			claimed = g.models.claim(r, values)
+
+		var claimedForModel []string
+		// With --all, the answers come from each machine's own evidence, which says nothing about
+		// its model.
+		if !req.GetAll() {
+			claimedForModel = g.models.claimQuestions(r, values)
 		}
-		// An answer that the row has already is left out, unless it now holds for the whole model.
-		maps.DeleteFunc(values, func(key, text string) bool { return r.Get(key) == text && !slices.Contains(claimed, key) })
+		// Leave out an answer that the row has already, unless it is about to apply to the whole
+		// model.
+		maps.DeleteFunc(values, func(key, text string) bool { return r.Get(key) == text && !slices.Contains(claimedForModel, key) })
 		if len(values) == 0 {
 			continue
 		}
+
 		response.Rows++
 		response.Answers += uint32(len(values))
-		for _, machine := range g.models.inheritors(r, values) {
+		for _, machine := range g.models.findInheritors(r, values) {
 			inheritors[machine] = true
 		}
 		values[forModelField] = g.models.forModelValue(r, values)
 		values["assessed"] = value.DateOf(time.Now()).String()
 		change.Edits = append(change.Edits, r.Set(values))
 	}
+
 	for _, r := range components {
 		delete(inheritors, r)
 	}
 	response.SameModel = uint32(len(inheritors))
+
 	if req.GetDryRun() || len(change.Edits) == 0 {
 		return response, nil
 	}
@@ -75,11 +84,12 @@ func (s service) Answer(ctx context.Context, req *registerv1.AnswerRequest) (*re
 	return response, nil
 }
 
-// addSuggestions adds to values the suggested answer to each open question about r that values lacks.
+// addSuggestions adds the suggested answer to values for each open question about r that values
+// does not contain yet.
 func (e evidence) addSuggestions(r *book.Row, values map[string]string) {
 	for _, key := range questionsOf(r) {
-		if _, typed := values[key]; !typed && e.models.answer(r, key) == "" {
-			values[key] = e.question(r, key).GetSuggestion()
+		if _, typed := values[key]; !typed && e.models.effectiveAnswer(r, key) == "" {
+			values[key] = e.describeQuestion(r, key).GetSuggestion()
 		}
 	}
 }
@@ -90,6 +100,7 @@ func rowsToAnswer(g graph, req *registerv1.AnswerRequest) (rows []*book.Row, _ e
 	hasAnswers := len(req.GetAnswers()) > 0
 	allWithDetails := req.GetAll() && (len(names) > 0 || hasAnswers)
 	nothingNamed := !req.GetAll() && len(names) == 0
+
 	switch {
 	case !req.GetAccept() && !hasAnswers:
 		return nil, fault.New(fault.Invalid, "no answer is given").Try("critical=yes")
@@ -107,6 +118,7 @@ func rowsToAnswer(g graph, req *registerv1.AnswerRequest) (rows []*book.Row, _ e
 		}
 		return rows, nil
 	}
+
 	for _, name := range names {
 		r, err := findAssessable(g, name)
 		if err != nil {
@@ -133,12 +145,13 @@ func parseAnswers(g graph, r *book.Row, req *registerv1.AnswerRequest) (map[stri
 		text := typed[key]
 		switch {
 		case key == "conflicts_with" && r.Table == book.Components && !impact.IsOperation(r):
-			links, err := conflictLinks(g.Book, r, field, text)
+			links, err := parseConflictLinks(g.Book, r, field, text)
 			if err != nil {
 				return nil, err
 			}
 			values[key] = links
-			// A conflict answers the question of compatibility, unless somebody has done so.
+			// A conflict implies that the component is not compatible, unless somebody has answered
+			// that question.
 			if links != "" && typed[compatible] == "" && r.Get(compatible) == "" {
 				values[compatible] = no
 			}
@@ -153,21 +166,24 @@ func parseAnswers(g graph, r *book.Row, req *registerv1.AnswerRequest) (map[stri
 			}
 			values[key] = answer
 		}
-		if current := g.models.answer(r, key); req.GetOnlyOpen() && current != "" && current != values[key] {
+
+		if current := g.models.effectiveAnswer(r, key); req.GetOnlyOpen() && current != "" && current != values[key] {
 			return nil, fault.New(fault.Conflict, "%s has been answered with %s for %.100q meanwhile", key, current, r.Name()).Try("warren assess questions %s", r.ID)
 		}
 	}
 	return values, nil
 }
 
-// conflictLinks returns the stored links to the components that text names, with commas between the names.
-func conflictLinks(b *book.Book, r *book.Row, field book.Field, text string) (string, error) {
+// parseConflictLinks returns the stored form of the links to the components that text names. The
+// names are separated by commas.
+func parseConflictLinks(b *book.Book, r *book.Row, field book.Field, text string) (string, error) {
 	var ids []book.ID
 	for name := range strings.SplitSeq(text, ",") {
 		name = strings.TrimSpace(name)
 		if name == "" {
 			continue
 		}
+
 		other, err := b.FindLink(r.Customer, field, name)
 		if err != nil {
 			return "", err

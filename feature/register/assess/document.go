@@ -18,9 +18,9 @@ type readinessReport struct {
 	response *registerv1.ReadinessResponse
 }
 
-func (p readinessReport) document() report.Document {
+func (p readinessReport) buildDocument() report.Document {
 	d := report.Document{
-		Name: "readiness", Title: p.T("Readiness for remote work", "Bereitschaft für mobile Arbeit"), Summary: p.summary(), Warnings: p.warnings(),
+		Name: "readiness", Title: p.T("Readiness for remote work", "Bereitschaft für mobile Arbeit"), Summary: p.formatSummary(), Warnings: p.listWarnings(),
 		Sections: []report.Section{p.operationSection(), p.undecidedSection(), p.decisionSection(), p.conflictSection(), p.stepSection()},
 		Sheet: report.Section{
 			Heading: []string{"operation", "customer", "critical", "percent", "ready", "not_ready", "unknown", "held_back_by", "not_assessed", "warning"},
@@ -30,6 +30,7 @@ func (p readinessReport) document() report.Document {
 	if p.scope.Only {
 		d.Selection = cmp.Or(p.scope.Customer, p.T("own firm", "eigene Firma"))
 	}
+
 	for _, scored := range p.response.GetOperations() {
 		var isCritical, percent string
 		if scored.GetOperation().GetCritical() {
@@ -40,20 +41,22 @@ func (p readinessReport) document() report.Document {
 		}
 		d.Sheet.Rows = append(d.Sheet.Rows, []string{
 			scored.GetOperation().GetName(), scored.GetOperation().GetCustomer(), isCritical, percent,
-			fmt.Sprint(scored.GetReady()), fmt.Sprint(scored.GetNotReady()), fmt.Sprint(scored.GetUnknown()), p.heldBackBy(scored), p.unassessed(scored), "",
+			fmt.Sprint(scored.GetReady()), fmt.Sprint(scored.GetNotReady()), fmt.Sprint(scored.GetUnknown()), p.blockerNames(scored), p.unassessedNames(scored), "",
 		})
 	}
+
 	for _, warning := range d.Warnings {
 		d.Sheet.Rows = append(d.Sheet.Rows, append(make([]string, len(d.Sheet.Heading)-1), warning))
 	}
 	return d
 }
 
-func (p readinessReport) summary() string {
+func (p readinessReport) formatSummary() string {
 	operations := p.response.GetOperations()
 	if len(operations) == 0 {
 		return p.T("The register has no business operation yet, so readiness is not known.", "Das Register hat noch keinen Geschäftsprozess; die Bereitschaft ist daher unbekannt.")
 	}
+
 	var fullyReady, heldBack, notKnown int
 	for _, scored := range operations {
 		switch {
@@ -65,6 +68,7 @@ func (p readinessReport) summary() string {
 			fullyReady++
 		}
 	}
+
 	text := p.T("%d of %s can be carried out remotely in full.", "Vollständig aus der Ferne möglich: %d von %s.",
 		fullyReady, p.Count(len(operations), "business operation", "Geschäftsprozess", "Geschäftsprozessen"))
 	if heldBack > 0 {
@@ -76,14 +80,17 @@ func (p readinessReport) summary() string {
 	return text
 }
 
-func (p readinessReport) warnings() []string {
+// listWarnings returns the warnings about a stale copy of the register, and about lists that were
+// cut short.
+func (p readinessReport) listWarnings() []string {
 	r := p.response
 	warnings := store.StaleWarnings(p.Language, r.GetFreshness())
-	warnIfCut := func(listed int, total uint32, what string) {
+	warnIfCut := func(listed int, total uint32, noun string) {
 		if int(total) > listed {
-			warnings = append(warnings, p.T("This report has the first %d of %d %s.", "Dieser Bericht nennt die ersten %d von %d %s.", listed, total, what))
+			warnings = append(warnings, p.T("This report has the first %d of %d %s.", "Dieser Bericht nennt die ersten %d von %d %s.", listed, total, noun))
 		}
 	}
+
 	warnIfCut(len(r.GetOperations()), r.GetTotalOperations(), p.T("business operations", "Geschäftsprozessen"))
 	warnIfCut(len(r.GetUndecided()), r.GetTotalUndecided(), p.T("obstacles without a decision", "Hindernissen ohne Entscheidung"))
 	warnIfCut(len(r.GetDecisions()), r.GetTotalDecisions(), p.T("decisions", "Entscheidungen"))
@@ -99,7 +106,8 @@ func (p readinessReport) withCustomer(name, customer string) string {
 	return name
 }
 
-// joinNames joins names with commas. If they are fewer than total, it says how many more there are.
+// joinNames joins names with commas. If there are fewer names than total, it adds how many more
+// there are.
 func (p readinessReport) joinNames(names []string, total uint32) string {
 	text := strings.Join(names, ", ")
 	if more := int(total) - len(names); more > 0 {
@@ -108,8 +116,8 @@ func (p readinessReport) joinNames(names []string, total uint32) string {
 	return text
 }
 
-// heldBackBy names the rows that an operation needs and that are not ready.
-func (p readinessReport) heldBackBy(scored *registerv1.OperationReadiness) string {
+// blockerNames lists the rows that an operation needs and that are not ready.
+func (p readinessReport) blockerNames(scored *registerv1.OperationReadiness) string {
 	var names []string
 	for _, blocker := range scored.GetBlockers() {
 		names = append(names, blocker.GetComponent().GetName())
@@ -117,8 +125,8 @@ func (p readinessReport) heldBackBy(scored *registerv1.OperationReadiness) strin
 	return p.joinNames(names, scored.GetNotReady())
 }
 
-// unassessed names the rows that an operation needs and whose readiness is unknown.
-func (p readinessReport) unassessed(scored *registerv1.OperationReadiness) string {
+// unassessedNames lists the rows that an operation needs and whose readiness is unknown.
+func (p readinessReport) unassessedNames(scored *registerv1.OperationReadiness) string {
 	var names []string
 	for _, row := range scored.GetUnassessed() {
 		names = append(names, row.GetName())
@@ -137,11 +145,13 @@ func (p readinessReport) operationSection() report.Section {
 		Note: p.T("Readiness is the share of all that an operation needs which can be both managed and reached remotely. What nobody has assessed does not count as ready.",
 			"Die Bereitschaft ist der Anteil dessen, was ein Prozess braucht und aus der Ferne verwaltet und erreicht werden kann. Was niemand bewertet hat, gilt nicht als bereit."),
 	}
+
 	for _, scored := range p.response.GetOperations() {
 		name := p.withCustomer(scored.GetOperation().GetName(), scored.GetOperation().GetCustomer())
 		if scored.GetOperation().GetCritical() {
 			name += p.T(" (critical)", " (kritisch)")
 		}
+
 		score := p.Decimal(fmt.Sprint(scored.GetPercent(), "%"))
 		switch {
 		case scored.Percent == nil:
@@ -149,11 +159,12 @@ func (p readinessReport) operationSection() report.Section {
 		case scored.GetUnknown() > 0:
 			score = p.T("at least %s", "mindestens %s", score)
 		}
-		unassessed := p.unassessed(scored)
+
+		unassessed := p.unassessedNames(scored)
 		if scored.Percent == nil && scored.GetUnknown() == 0 {
 			unassessed = p.T("what it needs is not recorded", "was er braucht, ist nicht erfasst")
 		}
-		s.Rows = append(s.Rows, []string{name, score, p.heldBackBy(scored), unassessed})
+		s.Rows = append(s.Rows, []string{name, score, p.blockerNames(scored), unassessed})
 	}
 	return s
 }
@@ -208,6 +219,7 @@ func (p readinessReport) stepSection() report.Section {
 		"hardware":   p.T("People who should have a laptop and have one", "Personen, denen ein Laptop zusteht und die einen haben"),
 		"continuity": p.T("Critical operations that have a runbook", "Kritische Prozesse mit einer Anleitung"),
 	}
+
 	for _, step := range p.response.GetSteps() {
 		done := ""
 		if step.GetTotal() > 0 {
@@ -220,7 +232,7 @@ func (p readinessReport) stepSection() report.Section {
 
 // translate returns a reason, a proposal or a decision's state in the report's language.
 func (p readinessReport) translate(key string) string {
-	words, known := map[string][2]string{
+	translations, known := map[string][2]string{
 		manageable:              {"cannot be managed remotely", "nicht aus der Ferne verwaltbar"},
 		reachable:               {"cannot be reached remotely", "nicht aus der Ferne erreichbar"},
 		"retired":               {"retired", "ausgemustert"},
@@ -234,8 +246,9 @@ func (p readinessReport) translate(key string) string {
 		"done":                  {"done", "erledigt"},
 		"rejected":              {"rejected", "abgelehnt"},
 	}[key]
+
 	if !known {
 		return key
 	}
-	return p.T(words[0], words[1])
+	return p.T(translations[0], translations[1])
 }

@@ -15,34 +15,38 @@ import (
 	"warren/node/fault"
 )
 
-// maxEvidenceAgeDays is how long a contact with a device or a probe suggests an answer.
+// maxEvidenceAgeDays is the age up to which a contact with a device, or a probe, leads to a
+// suggested answer.
 const maxEvidenceAgeDays = 90
 
-// jobLookupTimeout bounds the wait for all linked jobs, so that the questions open without controllers.
+// jobLookupTimeout bounds the total wait for all linked jobs, so that the questions can be shown
+// while no controller answers.
 const jobLookupTimeout = 3 * time.Second
 
-// evidence holds what is known today about some components, apart from people's answers.
+// evidence holds the observations from which answers about some components are suggested.
 type evidence struct {
 	book   *book.Book
-	models models
+	models modelIndex
 	today  value.Date
 	// jobs maps the value of a component's field "job" to that job.
 	jobs map[string]*linkedJob
 }
 
-// linkedJob is what is known of the job that a component names.
+// linkedJob is the state of the job that a component names in its field "job".
 type linkedJob struct {
-	// status becomes the evidence of an AssessmentQuestion: "job" for a job in good order, and
-	// else "job-ended", "job-missing" or "job-unknown".
+	// status becomes the Evidence of an AssessmentQuestion. It is "job" for a job in good order,
+	// and otherwise "job-ended", "job-missing" or "job-unknown".
 	status  string
 	lastRun value.Date
 }
 
-// gatherEvidence looks up each job that one of the components names, once.
+// gatherEvidence returns the evidence about components. It looks up each job that they name, and
+// each job only once.
 func (s service) gatherEvidence(ctx context.Context, g graph, components []*book.Row) evidence {
 	e := evidence{book: g.Book, models: g.models, today: value.DateOf(time.Now()), jobs: map[string]*linkedJob{}}
 	ctx, cancel := context.WithTimeout(ctx, jobLookupTimeout)
 	defer cancel()
+
 	var lookups errgroup.Group
 	lookups.SetLimit(8)
 	for _, component := range components {
@@ -50,6 +54,7 @@ func (s service) gatherEvidence(ctx context.Context, g graph, components []*book
 		if name == "" || e.jobs[name] != nil {
 			continue
 		}
+
 		job := &linkedJob{status: "job-unknown"}
 		e.jobs[name] = job
 		if ctx.Err() == nil {
@@ -59,6 +64,7 @@ func (s service) gatherEvidence(ctx context.Context, g graph, components []*book
 			})
 		}
 	}
+
 	_ = lookups.Wait() // no lookup returns an error
 	return e
 }
@@ -71,11 +77,13 @@ func (s service) lookUpJob(ctx context.Context, name string) (job linkedJob) {
 	case err != nil:
 		return linkedJob{status: "job-unknown"}
 	}
+
 	for _, result := range found.GetResults() {
 		if result.GetStarted() != 0 {
 			job.lastRun = max(job.lastRun, dateOf(result.GetStarted()))
 		}
 	}
+
 	switch found.GetJob().GetState() {
 	case jobv1.JobState_JOB_STATE_FAILED, jobv1.JobState_JOB_STATE_STOPPED, jobv1.JobState_JOB_STATE_CANCELLED, jobv1.JobState_JOB_STATE_EXPIRED:
 		job.status = "job-ended"
@@ -85,20 +93,21 @@ func (s service) lookUpJob(ctx context.Context, name string) (job linkedJob) {
 	return job
 }
 
-func dateOf(millis int64) value.Date { return value.DateOf(time.UnixMilli(millis)) }
+func dateOf(unixMillis int64) value.Date { return value.DateOf(time.UnixMilli(unixMillis)) }
 
-// question returns one question about a row, with its answer and its evidence.
-func (e evidence) question(r *book.Row, key string) *registerv1.AssessmentQuestion {
-	q := &registerv1.AssessmentQuestion{Key: key, Answer: e.models.answer(r, key)}
+// describeQuestion returns one question about a row, with its answer and its evidence.
+func (e evidence) describeQuestion(r *book.Row, key string) *registerv1.AssessmentQuestion {
+	q := &registerv1.AssessmentQuestion{Key: key, Answer: e.models.effectiveAnswer(r, key)}
 	if q.GetAnswer() != r.Get(key) {
-		q.AnsweredBy = e.models.representative(r, key).Name()
+		q.AnsweredBy = e.models.representativeFor(r, key).Name()
 	}
+
 	if r.Table != book.Components {
 		return q
 	}
 	switch key {
 	case compatible:
-		if names := e.conflicts(r); len(names) > 0 {
+		if names := e.conflictNames(r); len(names) > 0 {
 			q.Evidence = "conflict"
 			q.Subject = fault.FirstNames(names)
 		}
@@ -109,7 +118,7 @@ func (e evidence) question(r *book.Row, key string) *registerv1.AssessmentQuesti
 			q.Evidence = job.status
 			q.Subject = r.Get("job")
 			q.Date = job.lastRun.String()
-			// Only a person can tell that a job covers all that the component needs.
+			// Only a person can tell whether a job automates everything, so never suggest yes.
 			if job.status == "job" {
 				q.Suggestion = partly
 			}
@@ -118,14 +127,15 @@ func (e evidence) question(r *book.Row, key string) *registerv1.AssessmentQuesti
 		if p, ok := lastProbe(r); ok {
 			q.Evidence = p.outcome
 			q.Subject = p.from
-			e.suggest(q, p.date, p.suggestion())
+			e.suggestIfRecent(q, p.date, p.suggestedAnswer())
 		}
 	}
 	return q
 }
 
-// conflicts returns the names of the components that r conflicts with, whichever row has the link.
-func (e evidence) conflicts(r *book.Row) (names []string) {
+// conflictNames returns the names of the components that r conflicts with. The link may be in
+// either of the two rows.
+func (e evidence) conflictNames(r *book.Row) (names []string) {
 	for _, other := range e.book.Linked(r, "conflicts_with") {
 		names = append(names, other.Name())
 	}
@@ -138,8 +148,8 @@ func (e evidence) conflicts(r *book.Row) (names []string) {
 	return slices.Compact(names)
 }
 
-// addManageability adds to q the evidence in the facts of a component's device, which may be nil. It
-// never suggests no, because a device without an agent may be managed by other means.
+// addManageability adds to q the evidence from the facts of a component's device. facts may be nil.
+// It never suggests no, because a device without an agent may be managed by other means.
 func (e evidence) addManageability(q *registerv1.AssessmentQuestion, facts *registerv1.Facts) {
 	q.Subject = facts.GetName()
 	switch {
@@ -157,15 +167,17 @@ func (e evidence) addManageability(q *registerv1.AssessmentQuestion, facts *regi
 	default:
 		q.Evidence = "agent"
 	}
+
 	if facts.GetState() == "online" {
-		e.suggest(q, e.today, yes)
+		e.suggestIfRecent(q, e.today, yes)
 	} else if facts.GetLastContact() != 0 {
-		e.suggest(q, dateOf(facts.GetLastContact()), yes)
+		e.suggestIfRecent(q, dateOf(facts.GetLastContact()), yes)
 	}
 }
 
-// suggest gives q the date of its evidence, and suggests an answer unless that evidence is too old.
-func (e evidence) suggest(q *registerv1.AssessmentQuestion, date value.Date, answer string) {
+// suggestIfRecent records the date of the evidence in q, and suggests answer unless the evidence is
+// too old.
+func (e evidence) suggestIfRecent(q *registerv1.AssessmentQuestion, date value.Date, answer string) {
 	q.Date = date.String()
 	q.Outdated = e.today-date > maxEvidenceAgeDays
 	if !q.GetOutdated() {

@@ -9,7 +9,8 @@ import (
 	"warren/feature/register/impact"
 )
 
-// forModelField lists the questions that a machine answers for its whole model.
+// forModelField is the key of the field that lists the questions which a machine answers for its
+// whole model.
 const forModelField = "for_model"
 
 // model groups one customer's laptops, or desktops, of the same manufacturer and model.
@@ -21,20 +22,22 @@ type model struct {
 	representatives map[string]*book.Row
 }
 
-// models maps each laptop and desktop to its model. Private machines and machines whose model is
-// unknown have no entry.
-type models map[*book.Row]*model
+// modelIndex maps each laptop and desktop to its model. Private machines and machines whose model
+// is unknown have no entry.
+type modelIndex map[*book.Row]*model
 
-func indexModels(b *book.Book) models {
+func indexModels(b *book.Book) modelIndex {
 	type modelKey struct{ customer, kind, manufacturer, name string }
 	byKey := map[modelKey]*model{}
-	index := models{}
+	index := modelIndex{}
+
 	for r := range b.Rows(book.Components) {
 		kind := r.Kind()
 		isPC := kind == "laptop" || kind == "desktop"
 		if !isPC || r.Facts.GetPrivate() {
 			continue
 		}
+
 		name := cmp.Or(r.Get("model"), r.Facts.GetModel())
 		manufacturer := cmp.Or(r.Get("manufacturer"), r.Facts.GetManufacturer())
 		// SerialKey also drops placeholders such as "unknown", which name no model.
@@ -42,62 +45,68 @@ func indexModels(b *book.Book) models {
 		if key.name == "" {
 			continue
 		}
+
 		m := byKey[key]
 		if m == nil {
 			m = &model{name: name, representatives: map[string]*book.Row{}}
 			byKey[key] = m
 		}
-		m.add(r)
+		m.addMachine(r)
 		index[r] = m
 	}
 	return index
 }
 
-func (m *model) add(r *book.Row) {
+func (m *model) addMachine(r *book.Row) {
 	if !impact.Gone(r) {
 		m.machines = append(m.machines, r)
 	}
+
 	for question := range strings.FieldsSeq(r.Get(forModelField)) {
 		if r.Get(question) == "" {
 			continue
 		}
-		// Two people may have answered at once. Every reader picks the machine with the lowest ID.
+		// Two people may have answered at the same time. Choosing the lowest ID makes all readers
+		// agree on one machine.
 		if other := m.representatives[question]; other == nil || r.ID < other.ID {
 			m.representatives[question] = r
 		}
 	}
 }
 
-// isInherited reports whether the other machines of a model inherit an answer. Being critical raises a
-// machine's alerts, so it has to be said of each machine.
+// isInherited reports whether the other machines of a model inherit an answer. They inherit every
+// answer except critical=yes. That answer makes a machine's alerts more urgent, so it has to be
+// given for each machine.
 func isInherited(question, answer string) bool { return question != critical || answer != yes }
 
-// representative returns the machine that answers a question for the model of r, or nil.
-func (ms models) representative(r *book.Row, question string) *book.Row {
-	if m := ms[r]; m != nil {
+// representativeFor returns the machine that answers a question for the model of r, or nil.
+func (mi modelIndex) representativeFor(r *book.Row, question string) *book.Row {
+	if m := mi[r]; m != nil {
 		return m.representatives[question]
 	}
 	return nil
 }
 
-// answer returns the row's own answer, or else the answer that it inherits from its model, or "".
-func (ms models) answer(r *book.Row, question string) string {
+// effectiveAnswer returns the row's own answer, or else the answer that the row inherits from its
+// model, or "".
+func (mi modelIndex) effectiveAnswer(r *book.Row, question string) string {
 	if own := r.Get(question); own != "" {
 		return own
 	}
-	if from := ms.representative(r, question); from != nil && isInherited(question, from.Get(question)) {
-		return from.Get(question)
+	if representative := mi.representativeFor(r, question); representative != nil && isInherited(question, representative.Get(question)) {
+		return representative.Get(question)
 	}
 	return ""
 }
 
-// claim makes r the representative of its model for each answered question that has none yet, and
-// returns those questions. It changes only the index.
-func (ms models) claim(r *book.Row, answers map[string]string) (claimed []string) {
-	m := ms[r]
+// claimQuestions makes r the representative of its model for each answered question that has no
+// representative yet, and returns those questions. It changes only the index, and writes no row.
+func (mi modelIndex) claimQuestions(r *book.Row, answers map[string]string) (claimed []string) {
+	m := mi[r]
 	if m == nil {
 		return nil
 	}
+
 	for _, question := range questionsOf(r) {
 		if answers[question] != "" && m.representatives[question] == nil {
 			m.representatives[question] = r
@@ -107,27 +116,29 @@ func (ms models) claim(r *book.Row, answers map[string]string) (claimed []string
 	return claimed
 }
 
-// forModelValue returns the value of forModelField that r gets together with these answers: the
-// questions for which r is the representative, without those whose answer is being removed.
-func (ms models) forModelValue(r *book.Row, answers map[string]string) string {
+// forModelValue returns the value to store in the forModelField of r together with these answers.
+// The value lists the questions for which r is the representative, except those whose answer is
+// being removed.
+func (mi modelIndex) forModelValue(r *book.Row, answers map[string]string) string {
 	var questions []string
 	for _, question := range questionsOf(r) {
 		answer, given := answers[question]
 		removed := given && answer == ""
-		if ms.representative(r, question) == r && !removed {
+		if mi.representativeFor(r, question) == r && !removed {
 			questions = append(questions, question)
 		}
 	}
 	return strings.Join(questions, " ")
 }
 
-// inheritors returns the machines that inherit one of the new answers of r, once for each such answer.
-func (ms models) inheritors(r *book.Row, answers map[string]string) (machines []*book.Row) {
+// findInheritors returns the machines that inherit one of the new answers of r. A machine appears
+// once for each answer that it inherits.
+func (mi modelIndex) findInheritors(r *book.Row, answers map[string]string) (machines []*book.Row) {
 	for question, answer := range answers {
-		if ms.representative(r, question) != r || !isInherited(question, answer) {
+		if mi.representativeFor(r, question) != r || !isInherited(question, answer) {
 			continue
 		}
-		for _, machine := range ms[r].machines {
+		for _, machine := range mi[r].machines {
 			if machine.Get(question) == "" {
 				machines = append(machines, machine)
 			}
@@ -136,32 +147,36 @@ func (ms models) inheritors(r *book.Row, answers map[string]string) (machines []
 	return machines
 }
 
-// questionCount counts the questions about rows. The machines of one model count as one row.
-type questionCount struct {
-	models models
-	// openByModel has the open questions that were counted already, for each model that add has seen.
+// questionCounter counts the open questions and all questions about a set of rows. The machines of
+// one model count as one row.
+type questionCounter struct {
+	models modelIndex
+	// openByModel maps each model that countRow has seen to its open questions that have been
+	// counted already.
 	openByModel map[*model][]string
 	open, total uint32
 }
 
-func newQuestionCount(ms models) *questionCount {
-	return &questionCount{models: ms, openByModel: map[*model][]string{}}
+func newQuestionCounter(models modelIndex) *questionCounter {
+	return &questionCounter{models: models, openByModel: map[*model][]string{}}
 }
 
-// add counts a row, and returns the open questions that have to be asked about it. A row that is
-// retired or lost has no questions.
-func (c *questionCount) add(r *book.Row) (open []string) {
+// countRow counts the questions about a row, and returns the open questions that have to be asked
+// about it. A row that is retired or lost has no questions.
+func (c *questionCounter) countRow(r *book.Row) (open []string) {
 	if impact.Gone(r) {
 		return nil
 	}
+
 	m := c.models[r]
 	countedBefore, modelSeen := c.openByModel[m]
 	questions := questionsOf(r)
 	if !modelSeen {
 		c.total += uint32(len(questions))
 	}
+
 	open = slices.DeleteFunc(questions, func(question string) bool {
-		return r.Get(question) != "" || c.models.representative(r, question) != nil || slices.Contains(countedBefore, question)
+		return r.Get(question) != "" || c.models.representativeFor(r, question) != nil || slices.Contains(countedBefore, question)
 	})
 	c.open += uint32(len(open))
 	if m != nil {

@@ -21,30 +21,32 @@ import (
 	"warren/session/forward"
 )
 
-// probeTimeout is longer than a device tries to connect, so reaching it means that the device is silent.
+// probeTimeout is longer than a device keeps trying to connect. If it expires, the device itself
+// has not answered.
 const probeTimeout = 25 * time.Second
 
-// connected is the one outcome of a probe that is no failure.
-const connected = "connected"
+// outcomeConnected is the only successful outcome of a probe.
+const outcomeConnected = "connected"
 
-// probe is one attempt to connect to a component. Its String is the value of the field "probe".
+// probe is one attempt to connect to a component. Its String method returns the form that is stored
+// in the component's field "probe".
 type probe struct {
 	date    value.Date
 	outcome string
-	to      forward.Address
+	target  forward.Address
 	// from is the name of the machine that tried to connect.
 	from string
 }
 
 func (p probe) String() string {
-	return fmt.Sprintf("%s %s %s from %s", p.date, p.outcome, p.to, p.from)
+	return fmt.Sprintf("%s %s %s from %s", p.date, p.outcome, p.target, p.from)
 }
 
-// suggestion returns the answer to "reachable" that the outcome suggests. It is empty for an outcome
-// that only a newer version knows.
-func (p probe) suggestion() string {
+// suggestedAnswer returns the answer to "reachable" that the outcome suggests. It returns "" for an
+// outcome that only a newer version of warren knows.
+func (p probe) suggestedAnswer() string {
 	switch p.outcome {
-	case connected:
+	case outcomeConnected:
 		return yes
 	case "refused", "unresolved", "unreachable", "timeout":
 		return no
@@ -52,8 +54,8 @@ func (p probe) suggestion() string {
 	return ""
 }
 
-// lastProbe returns the probe that a component has stored. ok is false if there is none, or if the
-// component has another address now.
+// lastProbe returns the probe that is stored in a component. ok is false if there is none, or if
+// the component's address has changed since the probe.
 func lastProbe(component *book.Row) (_ probe, ok bool) {
 	words := strings.SplitN(component.Get("probe"), " ", 5) // DATE OUTCOME ADDRESS from MACHINE
 	if len(words) < 5 {
@@ -63,11 +65,12 @@ func lastProbe(component *book.Row) (_ probe, ok bool) {
 	if err != nil {
 		return probe{}, false
 	}
+
 	address, ok := parseTarget(component.Get("address"))
 	if !ok || address.String() != words[2] {
 		return probe{}, false
 	}
-	return probe{date: date, outcome: words[1], to: address, from: words[4]}, true
+	return probe{date: date, outcome: words[1], target: address, from: words[4]}, true
 }
 
 // parseTarget reads HOST:PORT, or a URL with a port or a well-known scheme.
@@ -79,13 +82,14 @@ func parseTarget(address string) (forward.Address, bool) {
 	if err != nil {
 		return forward.Address{}, false
 	}
+
 	ports := map[string]string{"http": "80", "https": "443", "ssh": "22", "sftp": "22", "smb": "445", "rdp": "3389", "vnc": "5900"}
 	return forward.ParseTarget(net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), ports[u.Scheme])))
 }
 
 // Probe implements AssessService.
 func (s service) Probe(ctx context.Context, req *registerv1.ProbeComponentRequest) (*registerv1.ProbeComponentResponse, error) {
-	g, err := s.open(ctx, req.GetCustomer())
+	g, err := s.openGraph(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
@@ -93,69 +97,78 @@ func (s service) Probe(ctx context.Context, req *registerv1.ProbeComponentReques
 	if err != nil {
 		return nil, err
 	}
+
 	if err := store.MayWrite(g.Book.Rights, component.Customer); err != nil {
 		return nil, err
 	}
-	to, ok := parseTarget(component.Get("address"))
+	target, ok := parseTarget(component.Get("address"))
 	if !ok {
 		return nil, fault.New(fault.Invalid, "%.100q has no address to connect to, which is HOST:PORT or a URL", component.Name()).
 			Try("warren register set components %s address=HOST:PORT", component.ID)
 	}
+
 	machine, err := s.register.Host.Devices.Live(req.GetDevice())
 	if err != nil {
 		return nil, err
 	}
-	// The row will name the machine, so it must not be another customer's.
+	// The component's row will name the machine, so the machine must not belong to another
+	// customer.
 	if code := identity.CustomerCode(machine.Customer); code != "" && code != component.Customer {
 		return nil, fault.New(fault.Invalid, "%q and %.100q do not belong to the same customer", machine.Name, component.Name()).Try("a machine of one of its users")
 	}
 	if component.Facts.GetDevice() == machine.ID.String() {
 		return nil, fault.New(fault.Invalid, "a connection from %q to itself says nothing about its users", machine.Name).Try("a machine of one of its users")
 	}
-	p := probe{date: value.DateOf(time.Now()), to: to, from: machine.Name}
+
+	p := probe{date: value.DateOf(time.Now()), target: target, from: machine.Name}
 	p.outcome, err = tryConnection(ctx, s.register.Host.Features.Opener(), machine.ID.String(), p)
 	if err != nil {
 		return nil, err
 	}
+
 	edit := component.Set(map[string]string{"probe": p.String()})
 	if _, err := s.register.Write(ctx, store.Change{Cause: "edit", Edits: []book.Edit{edit}}); err != nil {
 		cause := fault.Of(err)
 		return nil, fault.New(cause.Kind, "the outcome (%s) was not stored: %s", p.outcome, cause.Message).Try("%s", cmp.Or(cause.Hint, "the same again"))
 	}
+
 	probed := &book.Row{Table: component.Table, Fields: edit.Fields}
-	question := evidence{today: p.date}.question(probed, reachable)
-	question.Answer = g.models.answer(component, reachable)
+	question := evidence{today: p.date}.describeQuestion(probed, reachable)
+	question.Answer = g.models.effectiveAnswer(component, reachable)
 	return &registerv1.ProbeComponentResponse{
-		Component: impact.Brief(component), Address: to.String(), Freshness: g.Book.Freshness,
+		Component: impact.Brief(component), Address: target.String(), Freshness: g.Book.Freshness,
 		Reachable: question,
 	}, nil
 }
 
-// tryConnection makes a device open one TCP connection and close it again, in a forward session with
-// the caller's rights. If the device has not tried to connect, it returns an error and no outcome.
+// tryConnection makes a device open one TCP connection and close it again. It uses a forward
+// session with the caller's rights. If the device did not get as far as trying to connect, it
+// returns an error and no outcome.
 func tryConnection(ctx context.Context, opener client.Opener, device string, p probe) (outcome string, _ error) {
-	request := forward.Request{Address: p.to}
+	request := forward.Request{Address: p.target}
 	payload, err := request.Payload()
 	if err != nil {
 		return "", err
 	}
-	session, err := opener.OpenSession(ctx, client.SessionRequest{Device: device, Verb: forward.Verb, Payload: payload, Detail: "probe of " + p.to.String()})
+
+	session, err := opener.OpenSession(ctx, client.SessionRequest{Device: device, Verb: forward.Verb, Payload: payload, Detail: "probe of " + p.target.String()})
 	if err != nil {
 		return "", err
 	}
 	defer session.Close()
+
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	tunnel, err := forward.Start(ctx, session, request)
 	if err != nil {
 		return p.failureOutcome(err)
 	}
-	conn, err := tunnel.Dial(ctx, p.to)
+	conn, err := tunnel.Dial(ctx, p.target)
 	if err != nil {
 		return p.failureOutcome(err)
 	}
 	_ = conn.Close() // nothing was written
-	return connected, nil
+	return outcomeConnected, nil
 }
 
 // failureOutcome returns the outcome for a connection that has failed with err. It returns an error
@@ -167,9 +180,9 @@ func (p probe) failureOutcome(err error) (outcome string, _ error) {
 	case outcomes[failure] != "":
 		return outcomes[failure], nil
 	case failure == forward.NotGranted || failure == forward.Reserved:
-		return "", fault.New(fault.Denied, "%s has not tried %s: %w", p.from, p.to, failure).Try("warren policy show")
+		return "", fault.New(fault.Denied, "%s has not tried %s: %w", p.from, p.target, failure).Try("warren policy show")
 	case reportedByDevice:
-		return "", fault.New(fault.Unavailable, "%s could not tell whether it reaches %s: %w", p.from, p.to, failure).Try("the same again")
+		return "", fault.New(fault.Unavailable, "%s could not tell whether it reaches %s: %w", p.from, p.target, failure).Try("the same again")
 	case errors.As(err, new(*fault.Error)):
 		return "", err
 	}

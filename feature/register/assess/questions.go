@@ -10,10 +10,10 @@ import (
 	"warren/feature/register/impact"
 )
 
-// maxComponents is the most components in one request or response.
+// maxComponents is the maximum number of components in one request or response.
 const maxComponents = 1000
 
-// The questions, by the keys of their fields.
+// The five questions. Each constant is the key of the field that holds the answer.
 const (
 	critical    = "critical"
 	compatible  = "compatible"
@@ -29,8 +29,10 @@ const (
 	no     = "no"
 )
 
-// questionsOf returns the questions that apply to a row. An operation is only critical or not: the rest
-// follows from what it needs. A vendor, a person or a runbook can only be reached or not.
+// questionsOf returns the questions that apply to a row. An operation has only the question
+// "critical", since its readiness follows from the rows that it needs. Rows that are neither
+// components nor contracts, such as vendors, people and runbooks, have only the question
+// "reachable".
 func questionsOf(r *book.Row) []string {
 	switch {
 	case impact.IsOperation(r):
@@ -41,8 +43,8 @@ func questionsOf(r *book.Row) []string {
 	return []string{critical, compatible, manageable, automatable, reachable}
 }
 
-// rowsNeededBy returns the rows that count for the scores of some operations, in the order of the
-// operations. firstNeededBy maps each of those rows to the first operation that needs it.
+// rowsNeededBy returns the rows that count for the scores of the given operations, in the order of
+// the operations. firstNeededBy maps each of those rows to the first operation that needs it.
 func rowsNeededBy(g graph, operations []*book.Row) (needed []*book.Row, firstNeededBy map[*book.Row]*book.Row) {
 	firstNeededBy = map[*book.Row]*book.Row{}
 	visited := map[*book.Row]bool{}
@@ -53,6 +55,7 @@ func rowsNeededBy(g graph, operations []*book.Row) (needed []*book.Row, firstNee
 					visited[r] = true
 					queue = append(queue, r)
 				}
+
 				if firstNeededBy[r] != nil || !countsForScore(key, r) {
 					continue
 				}
@@ -67,9 +70,10 @@ func rowsNeededBy(g graph, operations []*book.Row) (needed []*book.Row, firstNee
 	return needed, firstNeededBy
 }
 
-// countsForScore reports whether a row that an operation needs is part of that operation's score. key
-// is the field that links to the row. Another operation counts through the rows that it needs, and
-// counts itself only if it is retired or lost, or if its needs are not recorded.
+// countsForScore reports whether a row that an operation needs is part of that operation's score.
+// key is the key of the field that links to the row. If the row is another operation, the rows that
+// it needs normally count in its place. It counts itself only if it is retired or lost, or if its
+// needs are not recorded.
 func countsForScore(key string, r *book.Row) bool {
 	if impact.IsOperation(r) {
 		return impact.Gone(r) || r.Get("needs") == ""
@@ -77,14 +81,14 @@ func countsForScore(key string, r *book.Row) bool {
 	return r.Table == book.Components || key == "needs" || impact.IsLicence(r)
 }
 
-// subjects are the rows to assess, in the order in which their questions matter.
+// subjects are the rows to assess. The groups are in the order in which their questions are asked.
 type subjects struct {
 	// operations are the business operations, the critical ones first.
 	operations []*book.Row
 	// needed and firstNeededBy are the results of rowsNeededBy for the operations.
 	needed        []*book.Row
 	firstNeededBy map[*book.Row]*book.Row
-	// others are the rows that no operation needs, in no order.
+	// others are the rows that no operation needs, unsorted.
 	others []*book.Row
 }
 
@@ -101,13 +105,15 @@ func allSubjects(g graph) (s subjects) {
 			s.others = append(s.others, r)
 		}
 	}
+
 	impact.Sort(s.operations)
 	s.needed, s.firstNeededBy = rowsNeededBy(g, s.operations)
 	s.others = slices.DeleteFunc(s.others, func(r *book.Row) bool { return s.firstNeededBy[r] != nil })
 	return s
 }
 
-// subjectsOfRow returns one row as the subjects, with the rows that it needs if it is an operation.
+// subjectsOfRow returns the subjects for a request about one row: the row itself and, if it is an
+// operation, the rows that it needs.
 func subjectsOfRow(g graph, r *book.Row) subjects {
 	if !impact.IsOperation(r) {
 		return subjects{others: []*book.Row{r}}
@@ -117,45 +123,49 @@ func subjectsOfRow(g graph, r *book.Row) subjects {
 	return s
 }
 
-func (s subjects) all() []*book.Row { return slices.Concat(s.operations, s.needed, s.others) }
+func (s subjects) allRows() []*book.Row { return slices.Concat(s.operations, s.needed, s.others) }
 
 // Questions implements AssessService.
 func (s service) Questions(ctx context.Context, req *registerv1.QuestionsRequest) (*registerv1.QuestionsResponse, error) {
-	g, err := s.open(ctx, req.GetCustomer())
+	g, err := s.openGraph(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
-	var named *book.Row
+
+	var requested *book.Row
 	var toAssess subjects
 	if req.GetRow() == "" {
 		toAssess = allSubjects(g)
 	} else {
-		named, err = findAssessable(g, req.GetRow())
+		requested, err = findAssessable(g, req.GetRow())
 		if err != nil {
 			return nil, err
 		}
-		toAssess = subjectsOfRow(g, named)
+		toAssess = subjectsOfRow(g, requested)
 	}
 	impact.Sort(toAssess.others)
 
-	count := newQuestionCount(g.models)
+	counter := newQuestionCounter(g.models)
 	var listed []*book.Row
-	// The machines of a model share their questions. askOnly has the open questions that are asked
-	// about such a machine; its other open questions are left to the rest of its model.
-	askOnly := map[*book.Row][]string{}
-	for _, r := range toAssess.all() {
+
+	// The machines of a model share their questions, so each open question is asked about only one
+	// of them. openByMachine maps such a machine to the open questions that are asked about it.
+	openByMachine := map[*book.Row][]string{}
+
+	for _, r := range toAssess.allRows() {
 		if req.GetWritable() && !g.Book.Rights.Write.Has(r.Customer) {
 			continue
 		}
-		open := count.add(r)
-		if len(open) > 0 || r == named {
+		open := counter.countRow(r)
+		if len(open) > 0 || r == requested {
 			listed = append(listed, r)
 		}
-		if len(open) > 0 && r != named && g.models[r] != nil {
-			askOnly[r] = open
+		if len(open) > 0 && r != requested && g.models[r] != nil {
+			openByMachine[r] = open
 		}
 	}
-	response := &registerv1.QuestionsResponse{TotalOpen: count.open, TotalComponents: uint32(len(listed)), Freshness: g.Book.Freshness}
+
+	response := &registerv1.QuestionsResponse{TotalOpen: counter.open, TotalComponents: uint32(len(listed)), Freshness: g.Book.Freshness}
 	limit := min(cmp.Or(req.GetLimit(), maxComponents), maxComponents)
 	page := listed[min(req.GetOffset(), response.GetTotalComponents()):]
 	page = page[:min(uint32(len(page)), limit)]
@@ -171,8 +181,8 @@ func (s service) Questions(ctx context.Context, req *registerv1.QuestionsRequest
 			assessment.Machines = uint32(len(m.machines))
 		}
 		for _, key := range questionsOf(r) {
-			question := e.question(r, key)
-			if question.GetAnswer() != "" || askOnly[r] == nil || slices.Contains(askOnly[r], key) {
+			question := e.describeQuestion(r, key)
+			if question.GetAnswer() != "" || openByMachine[r] == nil || slices.Contains(openByMachine[r], key) {
 				assessment.Questions = append(assessment.Questions, question)
 			}
 		}

@@ -14,13 +14,15 @@ import (
 	"warren/fleet/report"
 )
 
-// The most entries in each list of a response. maxOperations also bounds the time that a response
+// These limits bound the lists of a response. maxOperations also bounds the time that a response
 // takes, since each operation costs one walk through the graph.
 const (
 	maxOperations = 500
-	maxBlockers   = 10
-	maxDecisions  = 500
-	maxFindings   = 100
+	// maxBlockers bounds the blockers of one operation, and also its unassessed rows.
+	maxBlockers  = 10
+	maxDecisions = 500
+	// maxFindings bounds the blockers without a decision, and also the conflicts.
+	maxFindings = 100
 )
 
 // Readiness implements AssessService.
@@ -29,28 +31,32 @@ func (s service) Readiness(ctx context.Context, req *registerv1.ReadinessRequest
 	if err != nil {
 		return nil, err
 	}
-	g, err := s.open(ctx, req.GetCustomer())
+	g, err := s.openGraph(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
-	response := readiness(g)
+
+	response := computeReadiness(g)
 	if req.GetFormat() != "" {
-		document := readinessReport{language, g.Scope, response}.document()
+		document := readinessReport{language, g.Scope, response}.buildDocument()
 		response.Rendered, err = document.Render(req.GetFormat(), language, s.register.Host.Machine.MeshName, time.Now())
 	}
 	return response, err
 }
 
-// readiness scores the operations of a scope, and lists the obstacles, decisions and conflicts.
-func readiness(g graph) *registerv1.ReadinessResponse {
+// computeReadiness scores the operations in the scope, and lists the blockers, decisions and
+// conflicts.
+func computeReadiness(g graph) *registerv1.ReadinessResponse {
 	b := g.Book
 	toAssess := allSubjects(g)
 	operations := toAssess.operations
-	response := &registerv1.ReadinessResponse{Steps: progress(g, toAssess), TotalOperations: uint32(len(operations)), Freshness: b.Freshness}
+	response := &registerv1.ReadinessResponse{Steps: stepProgress(g, toAssess), TotalOperations: uint32(len(operations)), Freshness: b.Freshness}
+
 	scores := scorer{graph: g, nodes: make(map[nodeKey]*scoreNode, len(toAssess.needed))}
 	for _, operation := range operations[:min(len(operations), maxOperations)] {
-		response.Operations = append(response.Operations, scores.score(operation))
+		response.Operations = append(response.Operations, scores.scoreOperation(operation))
 	}
+
 	for _, r := range toAssess.needed {
 		if len(notReadyReasons(g, r)) > 0 && decisionAbout(g, r) == nil {
 			response.TotalUndecided++
@@ -74,6 +80,7 @@ func readiness(g graph) *registerv1.ReadinessResponse {
 			}
 		}
 	}
+
 	sortDecisions(b, decisions)
 	impact.Sort(conflicts)
 	response.Decisions, response.TotalDecisions = firstMessages(b, decisions, maxDecisions)
@@ -81,19 +88,20 @@ func readiness(g graph) *registerv1.ReadinessResponse {
 	return response
 }
 
-// sortDecisions orders decisions by their state, as the table lists the states, and then by the day
-// on which they are due.
+// sortDecisions orders decisions by state, in the order of the field's choices, and then by due
+// date.
 func sortDecisions(b *book.Book, decisions []*book.Row) {
-	const never = math.MaxInt32 >> 8 // later than any date, and leaves room for the state
+	// noDueDate is later than any date, yet small enough to share one int with the state.
+	const noDueDate = math.MaxInt32 >> 8
 	states, _ := b.Table(book.Decisions).Field("state")
 	impact.SortBy(decisions, func(decision *book.Row) int {
 		state := max(slices.Index(states.Choices, decision.Get("state")), 0)
-		due := cmp.Or(int(decision.Date("due")), never)
-		return state*(never+1) + due
+		due := cmp.Or(int(decision.Date("due")), noDueDate)
+		return state*(noDueDate+1) + due
 	})
 }
 
-// firstMessages returns up to limit rows as the API shows them, and the number of all rows.
+// firstMessages returns the API messages of the first limit rows, and the total number of rows.
 func firstMessages(b *book.Book, rows []*book.Row, limit int) (messages []*registerv1.Row, total uint32) {
 	for _, r := range rows[:min(len(rows), limit)] {
 		messages = append(messages, b.Message(r))
@@ -101,8 +109,8 @@ func firstMessages(b *book.Book, rows []*book.Row, limit int) (messages []*regis
 	return messages, uint32(len(rows))
 }
 
-// progress says how far each of the four steps towards remote work has come.
-func progress(g graph, toAssess subjects) []*registerv1.ReadinessStep {
+// stepProgress returns the progress of each of the four steps towards remote work.
+func stepProgress(g graph, toAssess subjects) []*registerv1.ReadinessStep {
 	mapped := &registerv1.ReadinessStep{Name: "map", Total: uint32(len(toAssess.operations))}
 	continuity := &registerv1.ReadinessStep{Name: "continuity"}
 	for _, operation := range toAssess.operations {
@@ -117,9 +125,9 @@ func progress(g graph, toAssess subjects) []*registerv1.ReadinessStep {
 		}
 	}
 
-	questions := newQuestionCount(g.models)
-	for _, r := range toAssess.all() {
-		questions.add(r)
+	questions := newQuestionCounter(g.models)
+	for _, r := range toAssess.allRows() {
+		questions.countRow(r)
 	}
 	assessed := &registerv1.ReadinessStep{Name: "assess", Done: questions.total - questions.open, Total: questions.total}
 
@@ -146,33 +154,35 @@ func readinessQuestions(r *book.Row) []string {
 	return slices.DeleteFunc(questionsOf(r), func(key string) bool { return key != manageable && key != reachable })
 }
 
-// isReady reports whether a row has questions on which its readiness depends, and yes answers all of them.
+// isReady reports whether all of a row's readiness questions are answered with yes. A row without
+// such questions is not ready.
 func isReady(g graph, r *book.Row) bool {
 	questions := readinessQuestions(r)
 	for _, key := range questions {
-		if g.models.answer(r, key) != yes {
+		if g.models.effectiveAnswer(r, key) != yes {
 			return false
 		}
 	}
 	return len(questions) > 0
 }
 
-// notReadyReasons says why a row is not ready for remote work: "retired", "lost", or the questions that
-// are answered with no. It is empty for a row that is ready, and for one whose readiness is unknown.
+// notReadyReasons returns the reasons why a row is not ready for remote work: "retired", "lost", or
+// the questions that are answered with no. The result is empty for a row that is ready, and for a
+// row whose readiness is unknown.
 func notReadyReasons(g graph, r *book.Row) (reasons []string) {
 	if impact.Gone(r) {
 		return []string{r.Get("state")}
 	}
 	for _, key := range readinessQuestions(r) {
-		if g.models.answer(r, key) == no {
+		if g.models.effectiveAnswer(r, key) == no {
 			reasons = append(reasons, key)
 		}
 	}
 	return reasons
 }
 
-// describeBlocker returns the reasons, the proposal and any decision for a row, which has to be one
-// that is not ready.
+// describeBlocker returns the reasons why a row is not ready, a proposed action, and any decision
+// about the row. The row must have at least one reason in notReadyReasons.
 func describeBlocker(g graph, r *book.Row) *registerv1.ReadinessBlocker {
 	reasons := notReadyReasons(g, r)
 	proposal := "replace"
@@ -185,14 +195,16 @@ func describeBlocker(g graph, r *book.Row) *registerv1.ReadinessBlocker {
 	return &registerv1.ReadinessBlocker{Component: impact.Brief(r), Reasons: reasons, Proposal: proposal, Decision: impact.Brief(decisionAbout(g, r))}
 }
 
-// decisionAbout returns the decision that deals with a component which is not ready, or nil. A decision
-// that is done has evidently not helped, unless it was to keep the component as it is.
+// decisionAbout returns the decision that addresses a component which is not ready, or nil.
+// Rejected decisions do not count. Nor does a decision that is done, since it has evidently not
+// helped, unless its action was to keep the component.
 func decisionAbout(g graph, r *book.Row) *book.Row {
 	for _, link := range g.Book.Backlinks(r) {
 		decision := link.Row
 		if decision.Table != book.Decisions || link.Key != "about" {
 			continue
 		}
+
 		inScope := g.Scope.Has(decision.Customer) || decision.Customer == ""
 		state := decision.Get("state")
 		doneInVain := state == "done" && decision.Get("action") != "keep"

@@ -19,8 +19,8 @@ type service struct {
 	jobs     Jobs
 }
 
-// Jobs is the part of JobService that looks up the job which a component links to. It answers with
-// the rights of the local caller of the context.
+// Jobs is the part of JobService that looks up a component's linked job. It answers with the rights
+// of the local caller in the context.
 type Jobs interface {
 	Get(context.Context, *jobv1.GetJobRequest) (*jobv1.GetJobResponse, error)
 }
@@ -33,15 +33,15 @@ func Feature(r *store.Register, jobs Jobs) host.Feature {
 	}}
 }
 
-// graph holds what one request works with: the dependencies between the caller's rows, and the
-// models of the laptops and desktops.
+// graph holds the inputs of one request: the dependencies between the rows that the caller may
+// read, and the models of the laptops and desktops.
 type graph struct {
 	impact.Graph
-	models models
+	models modelIndex
 }
 
-// open reads the register for the local caller of ctx.
-func (s service) open(ctx context.Context, customer string) (g graph, err error) {
+// openGraph reads the register for the local caller in ctx.
+func (s service) openGraph(ctx context.Context, customer string) (g graph, err error) {
 	g.Book, g.Scope, err = s.register.OpenFor(ctx, customer)
 	if err != nil {
 		return g, err
@@ -50,8 +50,8 @@ func (s service) open(ctx context.Context, customer string) (g graph, err error)
 	return g, nil
 }
 
-// findRow finds the row of a table that has a name. A customer's operations may need the provider's
-// rows, so it finds those within any customer's scope too.
+// findRow returns the row of a table that name identifies. Within one customer's scope it also
+// finds the provider's rows, because the customer's operations may need them.
 func findRow(g graph, table, name string) (*book.Row, error) {
 	if g.Scope.Only {
 		return g.Book.FindLink(g.Scope.Customer, book.Field{To: table}, name)
@@ -59,13 +59,14 @@ func findRow(g graph, table, name string) (*book.Row, error) {
 	return g.Book.Find(g.Scope, table, name)
 }
 
-// findAssessable finds the row with a name among the rows that have questions: a component, or else
-// a licence or a row that another row needs.
+// findAssessable returns the row that name identifies among the rows that can be assessed. It looks
+// for a component first, and then for a licence or a row that another row needs.
 func findAssessable(g graph, name string) (*book.Row, error) {
 	component, componentErr := findRow(g, book.Components, name)
 	if fault.KindOf(componentErr) != fault.NotFound {
 		return component, componentErr
 	}
+
 	for _, table := range book.TableNames() {
 		r, err := findRow(g, table, name)
 		if fault.KindOf(err) == fault.NotFound {
