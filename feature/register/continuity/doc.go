@@ -4,7 +4,10 @@
 //	the secrets' copy ---------------------------------------------+--> sections and gaps --> page, text, HTML
 //	controllers: customers, backups, essential jobs --> a file ----+
 //
-// Nobody writes the plan, and nothing in it needs a controller. What comes from controllers is read
-// every few minutes and kept on disk, and the plan says how old each part is. A part that was never
-// read is a gap of its own, and nothing is concluded from it.
+// The plan is computed, not written by hand, and it can be opened without a controller. The inputs
+// that come from the controllers are fetched every few minutes and cached on disk. The plan says
+// how old each input is. An input that was never fetched is reported as a gap, and the plan draws
+// no conclusions from it.
+//
+// A gap is anything that the plan lacks, such as a key holder or a backup.
 package continuity

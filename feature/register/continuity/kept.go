@@ -20,14 +20,16 @@ import (
 	"warren/node/fault"
 )
 
-const keptFile = "continuity"
+// cacheFile is the name of the file that holds the controllers' last answers.
+const cacheFile = "continuity"
 
-// The parts of the plan, named by where their data comes from.
+// The parts of the plan's input, named after their sources. The freshness of each part is tracked
+// separately.
 const (
 	registerPart = "register"
 	secretsPart  = "secrets"
 
-	// These parts are fetched from the controllers, and kept in keptFile.
+	// These parts are fetched from the controllers, and cached in cacheFile.
 	customersPart = "customers"
 	backupsPart   = "backups"
 	updatesPart   = "updates"
@@ -35,35 +37,37 @@ const (
 
 var errNoController = errors.New("no controller answers")
 
-// keeper holds the controllers' last answers, in memory and in a file.
-type keeper struct {
+// answerCache holds the controllers' last answers, in memory and in a file.
+type answerCache struct {
 	*store.Register
 
 	mu sync.Mutex
-	// kept is replaced, never changed.
-	kept *continuityv1.Kept
+	// answers is replaced as a whole, and never modified. It is nil until the first refresh.
+	answers *continuityv1.Kept
 }
 
-// fetcher fetches one part of the plan, and puts the answer into that part's field of a message.
+// fetcher fetches one part of the plan's input, and stores it in that part's field of the message.
 type fetcher func(context.Context, *continuityv1.Kept) error
 
-// fetchers returns a fetcher for each part that comes from the controllers.
-func (k *keeper) fetchers(needs Needs) map[string]fetcher {
+// newFetchers returns a fetcher for each part that comes from the controllers, by the part's name.
+func (c *answerCache) newFetchers(needs Needs) map[string]fetcher {
 	return map[string]fetcher{
 		customersPart: func(ctx context.Context, into *continuityv1.Kept) (err error) {
-			into.Customers, err = k.Host.Records.Profiles(ctx)
+			into.Customers, err = c.Host.Records.Profiles(ctx)
 			return err
 		},
 		backupsPart: func(ctx context.Context, into *continuityv1.Kept) (err error) {
 			into.Backups, err = needs.Snapshots.List(ctx, &snapshotv1.ListRequest{})
-			if into.GetBackups().GetWithoutController() { // such a list lacks the machines that are out of reach
+			// Such a list is incomplete: it lacks the machines that this node cannot reach.
+			if into.GetBackups().GetWithoutController() {
 				return errNoController
 			}
 			return err
 		},
 		updatesPart: func(ctx context.Context, into *continuityv1.Kept) (err error) {
 			into.Crises, err = needs.Crises.List(ctx, &crisisv1.ListCrisesRequest{})
-			if into.GetCrises().GetAsOf() != 0 { // the node has answered from its own memory
+			// AsOf is set if the node has answered from its own memory, without a controller.
+			if into.GetCrises().GetAsOf() != 0 {
 				return errNoController
 			}
 			return err
@@ -71,76 +75,85 @@ func (k *keeper) fetchers(needs Needs) map[string]fetcher {
 	}
 }
 
-// refreshIfDue fetches the crises, which the node then remembers for any technician. For a reader
-// of the register it also refreshes all parts, if the crises have changed or the copy is old. It
-// returns false if it should be called again soon.
-func (k *keeper) refreshIfDue(ctx context.Context, fetchers map[string]fetcher) (done bool) {
+// refreshIfDue fetches the crises, so that the node remembers them, whatever its technician's
+// rights. If the technician may read the register, it also refreshes all parts when the crises have
+// changed, the cache is old, or a backup of the controllers is expected. It returns false if it
+// should be called again soon.
+func (c *answerCache) refreshIfDue(ctx context.Context, fetchers map[string]fetcher) (done bool) {
 	fetched := &continuityv1.Kept{}
 	gotCrises := false
-	if k.Host.Controllers.Reachable() {
+	if c.Host.Controllers.Reachable() {
 		err := fetchers[updatesPart](ctx, fetched)
 		gotCrises = err == nil
 	}
-	if _, err := k.Rights(ctx); err != nil {
+
+	if _, err := c.Rights(ctx); err != nil {
 		return false
 	}
-	k.mu.Lock()
-	old := k.kept
-	k.mu.Unlock()
-	isRecent := time.Since(time.UnixMilli(old.GetRead()[backupsPart])).Abs() < keepEvery
+
+	c.mu.Lock()
+	old := c.answers
+	c.mu.Unlock()
+	isRecent := time.Since(time.UnixMilli(old.GetRead()[backupsPart])).Abs() < refreshInterval
 	crisesChanged := gotCrises && !proto.Equal(fetched.GetCrises(), old.GetCrises())
-	if isRecent && !crisesChanged && !k.awaitsControllerBackup(old) {
+	if isRecent && !crisesChanged && !c.awaitsControllerBackup(old) {
 		return true
 	}
-	k.Facts(ctx) // this also saves the facts to disk
-	kept, parts := k.refresh(ctx, fetchers, directory.RequiredWait)
-	return parts[backupsPart].GetStale() == "" && !k.awaitsControllerBackup(kept)
+
+	c.Facts(ctx) // this also saves the facts to disk
+	answers, freshness := c.refresh(ctx, fetchers, directory.RequiredWait)
+	return freshness[backupsPart].GetStale() == "" && !c.awaitsControllerBackup(answers)
 }
 
-// awaitsControllerBackup reports whether this is an admin's machine beside the controllers, and its copy
-// lists no backup of them. One usually follows within seconds, and the copy must not deny it for minutes.
-func (k *keeper) awaitsControllerBackup(kept *continuityv1.Kept) bool {
-	machine := &k.Host.Machine
+// awaitsControllerBackup reports whether this is an admin's machine that is not a controller, and
+// answers lists no backup that would survive the loss of a controller. Such a backup usually
+// appears within seconds, and the cache must not claim for minutes that there is none.
+func (c *answerCache) awaitsControllerBackup(answers *continuityv1.Kept) bool {
+	machine := &c.Host.Machine
 	technician, _ := machine.Trust().TechnicianOfNode(machine.ID)
-	copies := slices.Concat(kept.GetBackups().GetControllerCopies(), kept.GetBackups().GetMemberCopies())
-	hasOne := slices.ContainsFunc(copies, func(b *snapshotv1.ControllerCopy) bool { return !b.GetOnOnlyController() })
-	return technician.Admin && !machine.Trust().IsController(machine.ID) && !hasOne
+	copies := slices.Concat(answers.GetBackups().GetControllerCopies(), answers.GetBackups().GetMemberCopies())
+	hasBackup := slices.ContainsFunc(copies, func(b *snapshotv1.ControllerCopy) bool { return !b.GetOnOnlyController() })
+	return technician.Admin && !machine.Trust().IsController(machine.ID) && !hasBackup
 }
 
-// refresh runs all fetchers for the local caller of ctx, and keeps the last good answer for each
-// part. It returns those answers, and the freshness of each part.
-func (k *keeper) refresh(ctx context.Context, fetchers map[string]fetcher, wait time.Duration) (*continuityv1.Kept, map[string]*registerv1.Freshness) {
-	ctx, cancel := context.WithTimeout(ctx, wait)
+// refresh runs all fetchers for the local caller in ctx, and caches the last good answer for each
+// part. It returns the cached answers, and the freshness of each part by the part's name.
+func (c *answerCache) refresh(ctx context.Context, fetchers map[string]fetcher, timeout time.Duration) (*continuityv1.Kept, map[string]*registerv1.Freshness) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	visible := k.Host.Caller.Visible(ctx)
-	answers := &continuityv1.Kept{}
-	failures := map[string]*error{}
+
+	visible := c.Host.Caller.Visible(ctx)
+	fetched := &continuityv1.Kept{}
+	errByPart := map[string]*error{}
 	var fetching sync.WaitGroup
 	for part, fetch := range fetchers {
-		failure := new(errNoController)
-		failures[part] = failure
-		if k.Host.Controllers.Reachable() {
-			fetching.Go(func() { *failure = fetch(ctx, answers) })
+		fetchErr := new(errNoController)
+		errByPart[part] = fetchErr
+		if c.Host.Controllers.Reachable() {
+			fetching.Go(func() { *fetchErr = fetch(ctx, fetched) })
 		}
 	}
 	fetching.Wait()
 
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.kept == nil {
-		k.kept = &continuityv1.Kept{}
-		k.LoadKept(keptFile, k.kept)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.answers == nil {
+		c.answers = &continuityv1.Kept{}
+		c.LoadKept(cacheFile, c.answers)
 	}
-	old := k.kept
+
+	old := c.answers
 	next := &continuityv1.Kept{Scope: fmt.Sprint(visible.All, visible.Customers), Read: map[string]int64{}}
-	if !visible.All && old.GetScope() != next.GetScope() { // the old answers may be about a customer who is hidden now
+	// The old answers may be about a customer who has since been hidden from the caller.
+	if !visible.All && old.GetScope() != next.GetScope() {
 		old = nil
 	}
 	maps.Copy(next.Read, old.GetRead())
-	parts := map[string]*registerv1.Freshness{}
-	for part, failure := range failures {
+
+	freshness := map[string]*registerv1.Freshness{}
+	for part, fetchErr := range errByPart {
 		stale := ""
-		switch err := *failure; {
+		switch err := *fetchErr; {
 		case err == nil:
 			next.Read[part] = time.Now().UnixMilli()
 		case errors.Is(err, context.DeadlineExceeded):
@@ -148,20 +161,23 @@ func (k *keeper) refresh(ctx context.Context, fetchers map[string]fetcher, wait 
 		default:
 			stale = fault.Of(err).Message
 		}
-		parts[part] = &registerv1.Freshness{Confirmed: next.GetRead()[part], Stale: stale}
+		freshness[part] = &registerv1.Freshness{Confirmed: next.GetRead()[part], Stale: stale}
 	}
-	from := func(part string) *continuityv1.Kept {
-		if *failures[part] == nil {
-			return answers
+
+	// Use the new answer for each part that was fetched, and the old answer for the others.
+	sourceOf := func(part string) *continuityv1.Kept {
+		if *errByPart[part] == nil {
+			return fetched
 		}
 		return old
 	}
-	next.Customers = from(customersPart).GetCustomers()
-	next.Backups = from(backupsPart).GetBackups()
-	next.Crises = from(updatesPart).GetCrises()
-	if !proto.Equal(k.kept, next) {
-		k.kept = next
-		k.Keep(keptFile, next)
+	next.Customers = sourceOf(customersPart).GetCustomers()
+	next.Backups = sourceOf(backupsPart).GetBackups()
+	next.Crises = sourceOf(updatesPart).GetCrises()
+
+	if !proto.Equal(c.answers, next) {
+		c.answers = next
+		c.Keep(cacheFile, next)
 	}
-	return next, parts
+	return next, freshness
 }

@@ -7,13 +7,13 @@ import (
 	"warren/fleet/report"
 )
 
-// maxWidth is what a report's indentation leaves of 80 columns.
+// maxWidth is the width of a terminal, 80 columns, minus a report's indentation.
 const maxWidth = 78
 
-// narrow turns a table that is too wide for a terminal into one column: each row's first cell, and
-// below it the other cells with their headings. A table of one column, such as a runbook, stays as
-// it is.
-func narrow(s report.Section) report.Section {
+// fitToTerminal turns a table that is too wide for a terminal into a single column. Each row
+// becomes its first cell, followed by the other cells on lines of their own, each with its heading.
+// A table that has only one column, such as a runbook, stays as it is.
+func fitToTerminal(s report.Section) report.Section {
 	width := 2 * (len(s.Heading) - 1)
 	for i, heading := range s.Heading {
 		widest := utf8.RuneCountInString(heading)
@@ -22,24 +22,26 @@ func narrow(s report.Section) report.Section {
 		}
 		width += widest
 	}
+
 	if width <= maxWidth || len(s.Heading) == 1 {
 		return s
 	}
+
 	narrowed := report.Section{Title: s.Title, Heading: s.Heading[:1]}
 	for _, row := range s.Rows {
-		narrowed.Rows = append(narrowed.Rows, wrap("", row[0])...)
+		narrowed.Rows = append(narrowed.Rows, wrapText("", row[0])...)
 		for i, cell := range row {
 			if i > 0 && cell != "" {
-				narrowed.Rows = append(narrowed.Rows, wrap("  ", s.Heading[i]+": "+cell)...)
+				narrowed.Rows = append(narrowed.Rows, wrapText("  ", s.Heading[i]+": "+cell)...)
 			}
 		}
 	}
 	return narrowed
 }
 
-// wrap breaks text between words, into rows of one cell. The rows after the first are indented
-// twice.
-func wrap(indent, text string) (rows [][]string) {
+// wrapText breaks text between words, and returns each line as a table row with one cell. The lines
+// after the first are indented twice.
+func wrapText(indent, text string) (rows [][]string) {
 	line := indent
 	for i, word := range strings.Fields(text) {
 		switch {

@@ -9,7 +9,7 @@ import (
 )
 
 // Needs are the local services that the plan is made from. Each answers with the rights of the
-// local caller of the context.
+// local caller in the context.
 type Needs struct {
 	Snapshots Snapshots
 	Crises    Crises

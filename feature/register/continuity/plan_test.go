@@ -30,11 +30,11 @@ type firm struct {
 func newFirm(t *testing.T) *firm {
 	f := &firm{World: storetest.New(t, "acme", "globex"), t: t}
 	f.in = inputs{
-		now: time.Date(2027, 1, 10, 12, 0, 0, 0, time.UTC), scope: book.ScopeOf("acme"), customers: []string{"acme", "globex"}, admin: true, seesAll: true,
-		kept: &continuityv1.Kept{Backups: &snapshotv1.ListResponse{}}, parts: map[string]*registerv1.Freshness{},
+		now: time.Date(2027, 1, 10, 12, 0, 0, 0, time.UTC), scope: book.ScopeOf("acme"), customers: []string{"acme", "globex"}, isAdmin: true, seesAllCustomers: true,
+		cached: &continuityv1.Kept{Backups: &snapshotv1.ListResponse{}}, freshness: map[string]*registerv1.Freshness{},
 	}
 	for _, part := range []string{registerPart, secretsPart, customersPart, backupsPart, updatesPart} {
-		f.in.parts[part] = &registerv1.Freshness{Confirmed: f.at(0)}
+		f.in.freshness[part] = &registerv1.Freshness{Confirmed: f.at(0)}
 	}
 	return f
 }
@@ -63,7 +63,7 @@ func (f *firm) server(name, site string, fields ...string) *book.Row {
 func (f *firm) plan() *continuityv1.ContinuityPlan {
 	f.t.Helper()
 	f.in.book = f.Book()
-	plan, err := compose(f.in)
+	plan, err := composePlan(f.in)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -123,7 +123,7 @@ func TestOrderOfRecovery(t *testing.T) {
 	f.wantLines("recovery", 2, "1|power", "2|directory", "2|dns", "3|db", "4|billing", "5|archive")
 	f.wantLines("access", 1, "Lyon")
 	f.in.site = "Rome"
-	if _, err := compose(f.in); fault.KindOf(err) != fault.NotFound {
+	if _, err := composePlan(f.in); fault.KindOf(err) != fault.NotFound {
 		t.Errorf("an unknown site: %v", err)
 	}
 }
@@ -135,7 +135,7 @@ func TestStoresComeBeforeTheirMachines(t *testing.T) {
 	f.server("anna", "Paris", "kind", "server")
 	f.Devices[len(f.Devices)-1].Role = "technician"
 	for _, name := range []string{"db", "dns", "nas"} {
-		f.in.kept.Backups.Rows = append(f.in.kept.Backups.Rows, &snapshotv1.Row{Node: name, StoreNode: "nas"})
+		f.in.cached.Backups.Rows = append(f.in.cached.Backups.Rows, &snapshotv1.Row{Node: name, StoreNode: "nas"})
 	}
 	f.wantLines("recovery", 3, "1|dns|no", "2|nas|no", "3|db|yes")
 	f.wantGaps("cycle")
@@ -143,7 +143,7 @@ func TestStoresComeBeforeTheirMachines(t *testing.T) {
 
 func TestWideTablesBreakBetweenWords(t *testing.T) {
 	long := strings.Repeat("word ", 14)
-	got := narrow(report.Section{Heading: []string{"Machine", "Plan", "Where"}, Rows: [][]string{{"db", "", long + "last"}}})
+	got := fitToTerminal(report.Section{Heading: []string{"Machine", "Plan", "Where"}, Rows: [][]string{{"db", "", long + "last"}}})
 	if diff := cmp.Diff([][]string{{"db"}, {"  Where: " + strings.TrimSpace(long)}, {"    last"}}, got.Rows); diff != "" {
 		t.Error(diff)
 	}
@@ -151,7 +151,7 @@ func TestWideTablesBreakBetweenWords(t *testing.T) {
 
 func TestANewCrisisRefreshesTheCopy(t *testing.T) {
 	f := newFirm(t)
-	k := &keeper{Register: f.Register}
+	k := &answerCache{Register: f.Register}
 	crises := &crisisv1.Crises{}
 	asked := 0
 	questions := map[string]fetcher{
@@ -163,8 +163,8 @@ func TestANewCrisisRefreshesTheCopy(t *testing.T) {
 	k.refreshIfDue(f.Ctx, questions)
 	crises = &crisisv1.Crises{Crises: []*crisisv1.Crisis{{Reason: "flood"}}}
 	k.refreshIfDue(f.Ctx, questions)
-	if asked != 2 || len(k.kept.GetCrises().GetCrises()) != 1 {
-		t.Errorf("after %d refreshes the copy has %v", asked, k.kept.GetCrises())
+	if asked != 2 || len(k.answers.GetCrises().GetCrises()) != 1 {
+		t.Errorf("after %d refreshes the copy has %v", asked, k.answers.GetCrises())
 	}
 }
 
@@ -182,9 +182,9 @@ func TestEveryGapCanBeClosed(t *testing.T) {
 		{Name: "wifi", Customer: "acme", Needs: 1, Readers: []string{"anna"}, ExposedTo: []string{"eve"}},
 		{Name: "theirs", Customer: "globex", Needs: 2},
 	}
-	f.in.kept.Backups.ControllerCopies, f.in.kept.Backups.LastDrill = []*snapshotv1.ControllerCopy{{Store: "vault", Time: f.at(-1)}}, &snapshotv1.DrillRecord{Time: f.at(-9000)}
+	f.in.cached.Backups.ControllerCopies, f.in.cached.Backups.LastDrill = []*snapshotv1.ControllerCopy{{Store: "vault", Time: f.at(-1)}}, &snapshotv1.DrillRecord{Time: f.at(-9000)}
 	job := &crisisv1.EssentialJob{Title: "patch", Deadline: f.at(-1), State: "running", Done: 1, Targets: 2}
-	f.in.kept.Crises = &crisisv1.Crises{Crises: []*crisisv1.Crisis{{Customer: "acme", Reason: "flood", Essential: []*crisisv1.EssentialJob{job}}}}
+	f.in.cached.Crises = &crisisv1.Crises{Crises: []*crisisv1.Crisis{{Customer: "acme", Reason: "flood", Essential: []*crisisv1.EssentialJob{job}}}}
 	f.wantGaps("", "old_drill", "no_phone Kim", "no_access Paris", "no_engagement Fibre", "no_backup db", "secret_locked root", "secret_exposed wifi", "update_late patch", "no_update_deadline")
 
 	f.Write(kim.Set(map[string]string{"phone": "101"}), db.Set(map[string]string{"update_within": "2 days", "backup": "tapes"}))
@@ -193,8 +193,8 @@ func TestEveryGapCanBeClosed(t *testing.T) {
 	f.in.secrets[0].Readers = []string{"anna", "ben"}
 	f.in.secrets[1].ExposedTo = nil
 	job.Deadline = f.at(1)
-	f.in.kept.Backups.LastDrill.Time = f.at(-24)
-	backups := f.in.kept.GetBackups()
+	f.in.cached.Backups.LastDrill.Time = f.at(-24)
+	backups := f.in.cached.GetBackups()
 	backups.ControllerCopies[0].OnOnlyController = true
 	f.wantGaps("", "no_controller_backup")
 	backups.MemberCopies = []*snapshotv1.ControllerCopy{{StoreDevice: "db", Time: f.at(-49)}}
@@ -233,14 +233,14 @@ func TestBackupsOfCriticalServers(t *testing.T) {
 		b.Customer = "acme"
 		b.Site = "acme/Paris"
 		b.StoreNode = "nas"
-		f.in.kept.Backups.Rows = append(f.in.kept.Backups.Rows, b)
+		f.in.cached.Backups.Rows = append(f.in.cached.Backups.Rows, b)
 	}
 	f.component("billing", "kind", "operation", "critical", "yes", "needs", ids(f.server("bare", "Paris")))
 	f.server("spare", "Paris", "kind", "server")
 	f.wantGaps("no_backup bad_backup on_site", "no_backup bare", "backup_on_site near", "bad_backup old", "bad_backup torn")
 	f.wantGaps("shrunk", "shrunk_backup wiped")
 
-	f.in.kept.Backups, f.in.parts[backupsPart] = nil, &registerv1.Freshness{Stale: "no controller answers"}
+	f.in.cached.Backups, f.in.freshness[backupsPart] = nil, &registerv1.Freshness{Stale: "no controller answers"}
 	f.wantGaps("backup drill unknown", "unknown backups")
 }
 
@@ -248,7 +248,7 @@ func TestAShrunkBackupIsAGapAlsoOfAServerThatIsNotCritical(t *testing.T) {
 	f := newFirm(t)
 	f.server("db", "Paris")
 	for _, state := range []string{"shrunk", "ok"} { // a copy that an older version has kept says "ok"
-		f.in.kept.Backups.Rows = []*snapshotv1.Row{{Node: "db", Device: "db", Plan: "files", Customer: "acme", Store: "nas", State: state, Due: f.at(1), ShrunkFrom: 9}}
+		f.in.cached.Backups.Rows = []*snapshotv1.Row{{Node: "db", Device: "db", Plan: "files", Customer: "acme", Store: "nas", State: state, Due: f.at(1), ShrunkFrom: 9}}
 		f.wantLines("backups", 4, "db|files|nas|shrunk")
 		f.wantGaps("shrunk bad_backup", "shrunk_backup db")
 	}
@@ -257,7 +257,7 @@ func TestAShrunkBackupIsAGapAlsoOfAServerThatIsNotCritical(t *testing.T) {
 func TestBackupsOfAStoreThatHasNotReported(t *testing.T) {
 	f := newFirm(t)
 	f.server("db", "Paris", "critical", "yes")
-	f.in.kept.Backups.Rows = []*snapshotv1.Row{
+	f.in.cached.Backups.Rows = []*snapshotv1.Row{
 		{Node: "db", Device: "db", Customer: "acme", Plan: "files", State: "unverified", Reason: "nas has not reported", Unreported: true},
 		{Node: "db", Device: "db", Customer: "acme", Plan: "new", State: "never"},
 	}
@@ -283,9 +283,11 @@ func TestAnswersAreKeptWithTheirAge(t *testing.T) {
 		}
 		return failure
 	}
-	restart := func() { f.in.kept, f.in.parts = (&keeper{Register: f.Register}).refresh(f.Ctx, questions, time.Minute) }
+	restart := func() {
+		f.in.cached, f.in.freshness = (&answerCache{Register: f.Register}).refresh(f.Ctx, questions, time.Minute)
+	}
 	restart()
-	read := f.in.parts[backupsPart].GetConfirmed()
+	read := f.in.freshness[backupsPart].GetConfirmed()
 	failure = fault.New(fault.Unavailable, "down")
 	restart()
 	restart()
