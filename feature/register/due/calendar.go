@@ -13,10 +13,10 @@ import (
 	"warren/feature/register/value"
 )
 
-// withLaterTerms adds to items the notice deadlines of later terms, up to the day until, because a
-// calendar file is not fetched again. It adds at most limit deadlines, and counts the rest. It
-// returns the items sorted.
-func withLaterTerms(items []Item, until value.Date, limit int) (_ []Item, omitted int) {
+// addLaterDeadlines adds to items the notice deadlines of the contracts' later terms, up to the day
+// until. A calendar file needs them because it is imported once and not fetched again. The function
+// adds at most limit deadlines, and counts the rest as omitted. It returns the items sorted.
+func addLaterDeadlines(items []Item, until value.Date, limit int) (_ []Item, omitted int) {
 	maxLen := len(items) + limit
 	for i := 0; i < len(items); i++ { // this also visits the items that it appends
 		if item := items[i]; item.Kind == Notice && item.Date != 0 {
@@ -29,14 +29,15 @@ func withLaterTerms(items []Item, until value.Date, limit int) (_ []Item, omitte
 			}
 		}
 	}
-	slices.SortFunc(items, byDate)
+
+	slices.SortFunc(items, compareByDate)
 	return items, omitted
 }
 
-// calendar returns items, which must have a date, as all-day events of RFC 5545. The same rows give
-// the same bytes. The UID of an event that does not recur lacks its date, so that a calendar
-// program moves the event when the date changes.
-func calendar(b *book.Book, items []Item) []byte {
+// encodeCalendar returns an iCalendar file (RFC 5545) with an all-day event for each item. Every
+// item must have a date. The same rows always give the same bytes. The UID of an event that does
+// not recur leaves out the date, so that a calendar program moves the event when the date changes.
+func encodeCalendar(b *book.Book, items []Item) []byte {
 	const dateLayout, timeLayout = "20060102", "20060102T150405Z"
 	var out bytes.Buffer
 	write := func(lines ...string) {
@@ -44,18 +45,21 @@ func calendar(b *book.Book, items []Item) []byte {
 			writeFolded(&out, line)
 		}
 	}
+
 	write("BEGIN:VCALENDAR", "VERSION:2.0", "PRODID:-//warren//register//EN", "CALSCALE:GREGORIAN", "X-WR-CALNAME:warren: what is due")
 	for _, item := range items {
 		uid := fmt.Sprintf("%s-%s", item.Row.ID, item.Kind)
-		changed := time.Unix(0, 0)
+		modifiedAt := time.Unix(0, 0)
 		if item.Row.Batch != nil {
-			changed = item.Row.Batch.Time
+			modifiedAt = item.Row.Batch.Time
 		}
+
 		title, description := item.eventTexts()
 		title += item.PublicName(b)
 		if item.Row.Customer != "" {
 			title += " (" + item.Row.Customer + ")"
 		}
+
 		switch item.Kind { // these kinds recur with each term, so the UID names the term
 		case Notice:
 			uid += "-" + item.Contract.NoticeEnds.Time().Format(dateLayout)
@@ -63,7 +67,8 @@ func calendar(b *book.Book, items []Item) []byte {
 			uid += "-" + item.Date.Time().Format(dateLayout)
 		default:
 		}
-		write("BEGIN:VEVENT", "UID:"+uid+"@warren", "DTSTAMP:"+changed.UTC().Format(timeLayout), fmt.Sprint("SEQUENCE:", item.Row.Revision),
+
+		write("BEGIN:VEVENT", "UID:"+uid+"@warren", "DTSTAMP:"+modifiedAt.UTC().Format(timeLayout), fmt.Sprint("SEQUENCE:", item.Row.Revision),
 			"DTSTART;VALUE=DATE:"+item.Date.Time().Format(dateLayout), "DURATION:P1D", "TRANSP:TRANSPARENT", "SUMMARY:"+escapeText(title),
 			"DESCRIPTION:"+escapeText(fmt.Sprintf("%swarren register show %s %s", description, item.Row.Table, item.Row.ID)))
 		if item.Kind == Notice {
@@ -71,6 +76,7 @@ func calendar(b *book.Book, items []Item) []byte {
 		}
 		write("END:VEVENT")
 	}
+
 	write("END:VCALENDAR")
 	return out.Bytes()
 }
@@ -113,8 +119,8 @@ func escapeText(text string) string {
 	return b.String()
 }
 
-// writeFolded writes a content line in parts of at most 75 bytes, and splits no character (RFC
-// 5545, section 3.1).
+// writeFolded writes a content line, folded into lines of at most 75 bytes. It never splits a
+// character (RFC 5545, section 3.1).
 func writeFolded(out *bytes.Buffer, line string) {
 	for room := 75; len(line) > room; room = 74 {
 		for !utf8.RuneStart(line[room]) {

@@ -8,50 +8,52 @@ import (
 	"warren/feature/register/value"
 )
 
-// Contract is where a contract or licence stands on one day. A date that does not exist, or
-// cannot be worked out, is zero.
+// Contract is the state of a contract or licence on one day. A date that does not exist, or cannot
+// be worked out, is zero.
 type Contract struct {
 	// Ends is the last day of the current term, or of the contract if it was cancelled.
 	Ends value.Date
 	// Renews says that the contract goes on after Ends unless somebody gives notice.
 	Renews bool
-	// RenewalUnknown says that no field reports whether the contract renews. Renews is then false.
+	// RenewalUnknown is set if no field says whether the contract renews. Renews is then false.
 	RenewalUnknown bool
-	// Notice is the next day by which notice can be given, and NoticeEnds the contract's last
-	// day if that is done.
+	// Notice is the next deadline for giving notice. NoticeEnds is the contract's last day if
+	// notice is given by then.
 	Notice, NoticeEnds value.Date
 	// Missed is the notice deadline of the current term, once that deadline has passed.
 	Missed value.Date
-	// Missing are the keys of the fields without which a date cannot be worked out.
+	// Missing lists the keys of the fields that have to be filled in before a date can be worked
+	// out.
 	Missing []string
 
 	// Cancelled says that notice was given.
 	Cancelled bool
-	// Ended says that Ends has passed, and Future that the start is still to come.
+	// Ended says that Ends has passed. Future says that the contract has not started yet.
 	Ended, Future bool
 
-	// Yearly is the recurring cost of a year, whether or not the contract runs. It is zero for a
-	// cost that is paid once. It is also zero if the cost or its interval is missing, and then
-	// CostUnknown is set.
+	// Yearly is the recurring cost per year, whether or not the contract is running. It is zero for
+	// a cost that is paid once. It is also zero if the cost or its billing interval is missing, and
+	// then CostUnknown is set.
 	Yearly      value.Money
 	CostUnknown bool
 }
 
-// Runs reports whether the contract has begun and is not known to have ended.
+// IsRunning reports whether the contract has begun and is not known to have ended.
 func (c Contract) Runs() bool { return !c.Ended && !c.Future }
 
-// ContractOf works out where a contract stands on a day, from the fields of its row.
+// ContractOf works out the state of a contract on the day today, from the fields of its row.
 func ContractOf(f book.Fields, today value.Date) Contract {
-	cancelled := f.Date("cancelled")
-	c := Contract{Cancelled: cancelled != 0, Future: f.Date("start") > today}
+	cancelledOn := f.Date("cancelled")
+	c := Contract{Cancelled: cancelledOn != 0, Future: f.Date("start") > today}
 	c.Yearly, c.CostUnknown = yearlyCost(f)
 
 	renewalMonths, renewalKnown := monthsField(f, "renews_months")
 	extra := renewalFieldsOf(f)
-	if extra.never {
+	if extra.neverRenews {
 		renewalMonths = 0
 		renewalKnown = true
 	}
+
 	var notice value.Period
 	var err error
 	noticeText := f.Get("notice")
@@ -59,7 +61,9 @@ func ContractOf(f book.Fields, today value.Date) Contract {
 		notice, err = value.ParsePeriod(noticeText)
 	}
 	noticeKnown := noticeText != "" && err == nil
-	// A notice period or an extra field suggests a renewal, even where nobody has said for how long.
+
+	// A notice period or an extra field suggests a renewal, even if the length of the later terms
+	// is unknown.
 	c.Renews = !c.Cancelled && (renewalMonths > 0 || !renewalKnown && (noticeText != "" || extra.renews))
 	c.RenewalUnknown = !c.Cancelled && !c.Renews && !renewalKnown && !isPerpetual(f)
 
@@ -68,39 +72,41 @@ func ContractOf(f book.Fields, today value.Date) Contract {
 	if t.start == 0 {
 		return c
 	}
+
 	switch {
 	case renewalMonths == 0:
-		c.Ends = t.end(0)
+		c.Ends = t.lastDayOf(0)
 		if c.Renews {
 			c.fillFirstTerm(t, notice, noticeKnown, today)
 		}
 	case c.Cancelled && noticeKnown:
-		c.Ends = t.end(t.firstCancellable(cancelled, notice))
-	case c.Cancelled && f.Date("expires") >= cancelled:
-		c.Ends = t.end(0)
+		c.Ends = t.lastDayOf(t.firstCancellable(cancelledOn, notice))
+	case c.Cancelled && f.Date("expires") >= cancelledOn:
+		c.Ends = t.lastDayOf(0)
 	case c.Cancelled:
 		c.Missing = []string{"notice"}
 	case !noticeKnown:
-		c.Ends = t.end(t.termOn(today))
+		c.Ends = t.lastDayOf(t.termOn(today))
 		c.Missing = []string{"notice"}
 	default:
 		current := t.termOn(today)
 		cancellable := t.firstCancellable(today, notice)
-		c.Ends = t.end(current)
-		c.Notice = t.deadline(cancellable, notice)
-		c.NoticeEnds = t.end(cancellable)
+		c.Ends = t.lastDayOf(current)
+		c.Notice = t.noticeDeadline(cancellable, notice)
+		c.NoticeEnds = t.lastDayOf(cancellable)
 		if cancellable > current {
-			c.Missed = t.deadline(current, notice)
+			c.Missed = t.noticeDeadline(current, notice)
 		}
 	}
+
 	c.Ended = c.Ends != 0 && c.Ends < today
 	return c
 }
 
-// fillFirstTerm completes a contract that renews for an unknown time, so that only the dates of its
-// first term can be worked out.
+// fillFirstTerm fills in the notice dates of a contract that renews for an unknown length of time.
+// Only the dates of its first term can be worked out.
 func (c *Contract) fillFirstTerm(t terms, notice value.Period, noticeKnown bool, today value.Date) {
-	switch deadline := t.deadline(0, notice); {
+	switch deadline := t.noticeDeadline(0, notice); {
 	case noticeKnown && deadline >= today:
 		c.Notice = deadline
 		c.NoticeEnds = c.Ends
@@ -113,8 +119,8 @@ func (c *Contract) fillFirstTerm(t terms, notice value.Period, noticeKnown bool,
 	c.Missing = []string{"renews_months"}
 }
 
-// monthsField reads a field that counts months. ok is false unless it holds a number from 0 to
-// book.MaxMonths.
+// monthsField reads a field that holds a number of months. ok is false unless the number is between
+// 0 and book.MaxMonths.
 func monthsField(f book.Fields, key string) (n int, ok bool) {
 	if f.Get(key) == "" {
 		return 0, false
@@ -125,7 +131,8 @@ func monthsField(f book.Fields, key string) (n int, ok bool) {
 	return n, true
 }
 
-// yearlyCost returns the recurring cost of a year, and whether the cost or its interval is unknown.
+// yearlyCost returns the recurring cost per year, and whether the cost or its billing interval is
+// unknown.
 func yearlyCost(f book.Fields) (_ value.Money, unknown bool) {
 	cost := f.Money("cost")
 	var billsPerYear int64
@@ -141,7 +148,8 @@ func yearlyCost(f book.Fields) (_ value.Money, unknown bool) {
 	case "yearly":
 		billsPerYear = 1
 	}
-	const maxMinor = math.MaxInt64 >> 22 // so that the sum of a full register cannot overflow
+
+	const maxMinor = math.MaxInt64 >> 22 // This bound keeps the sum over a full register from overflowing.
 	isOutOfRange := cost.Minor > maxMinor || cost.Minor < -maxMinor
 	if billsPerYear == 0 || cost.Currency == "" || isOutOfRange {
 		return value.Money{}, true
@@ -150,20 +158,23 @@ func yearlyCost(f book.Fields) (_ value.Money, unknown bool) {
 	return cost, false
 }
 
-// terms describes the terms of one contract, which are numbered from 0. All are counted from the
-// same start, so that a short month does not shift the later terms.
+// terms describes the terms of one contract, which are numbered from 0. The end of every term is
+// counted from the same start, so that a short month does not shift the later terms.
 type terms struct {
 	start                      value.Date
 	firstMonths, renewalMonths int // the length of the first term, and of each later one
-	// overlap is 1 if a term's end comes from a renewal date, which may also be the next term's
-	// first day. Notice deadlines are then a day earlier, so that they hold either way.
+	// overlap is 1 if the terms are derived from a renewal date, and otherwise 0. A renewal date
+	// may mean the last day of a term or the first day of the next. Notice deadlines are then set a
+	// day earlier, so that they hold either way.
 	overlap value.Date
 }
 
-// termsOf works out a contract's terms. The result has no start if the contract has no end, or
-// lacks the fields that missing names. The field expires overrules the start and the term, since
-// that is how an extension is written down. Without it, a renewal date in an extra field does the
-// same.
+// termsOf works out a contract's terms. The result has a zero start if the contract has no end, or
+// if fields are lacking. missing lists the keys of those fields.
+//
+// The field "expires" overrules "start" and "term_months", because people record an extension by
+// changing "expires". If that field is empty, a renewal date in an extra field overrules them in
+// the same way.
 func termsOf(f book.Fields, renewalMonths int, extra renewalFields) (_ terms, missing []string) {
 	start := f.Date("start")
 	if expires := f.Date("expires"); expires != 0 {
@@ -172,13 +183,15 @@ func termsOf(f book.Fields, renewalMonths int, extra renewalFields) (_ terms, mi
 				return terms{start: start, firstMonths: months, renewalMonths: renewalMonths}, nil
 			}
 		}
-		// A first term of no months ends on the day before its start.
+		// A first term of zero months ends on the day before its start, which is the day of expiry.
 		return terms{start: expires + 1, renewalMonths: renewalMonths}, nil
 	}
+
 	firstMonths, termKnown := monthsField(f, "term_months")
 	if termKnown && firstMonths == 0 {
 		firstMonths = renewalMonths
 	}
+
 	if extra.date != 0 && f.Get("expires") == "" {
 		if termKnown && start != 0 {
 			if months, whole := wholeMonths(start, extra.date-1); whole {
@@ -187,15 +200,17 @@ func termsOf(f book.Fields, renewalMonths int, extra renewalFields) (_ terms, mi
 		}
 		return terms{start: extra.date + 1, renewalMonths: renewalMonths, overlap: 1}, nil
 	}
+
 	perpetual := renewalMonths == 0 && isPerpetual(f)
 	switch {
-	case f.Get("expires") != "": // it cannot be read
+	case f.Get("expires") != "": // the field is set, but holds no valid date
 		return terms{}, []string{"expires"}
 	case perpetual && !extra.mentioned, termKnown && firstMonths == 0:
 		return terms{}, nil
 	case start == 0:
 		missing = append(missing, "start")
 	}
+
 	if !termKnown {
 		missing = append(missing, "term_months")
 	}
@@ -205,12 +220,12 @@ func termsOf(f book.Fields, renewalMonths int, extra renewalFields) (_ terms, mi
 	return terms{start: start, firstMonths: firstMonths, renewalMonths: renewalMonths}, nil
 }
 
-// wholeMonths returns the length in months of a term from start to lastDay, and whether that is
+// wholeMonths returns the length in months of a term from start to lastDay, and whether the term is
 // a whole number of months.
 func wholeMonths(start, lastDay value.Date) (months int, whole bool) {
 	monthly := terms{start: start, renewalMonths: 1}
 	months = monthly.termOn(lastDay)
-	return months, monthly.end(months) == lastDay
+	return months, monthly.lastDayOf(months) == lastDay
 }
 
 // isPerpetual reports whether a row is a licence without an end, a term, a notice period or a
@@ -221,39 +236,41 @@ func isPerpetual(f book.Fields) bool {
 	return isBoughtOnce && f.Get("expires") == "" && f.Get("term_months") == "" && f.Get("notice") == ""
 }
 
-// end returns the last day of a term. That is the day before the start plus all the months so far,
-// or the last day of that month if the month is too short.
-func (t terms) end(term int) value.Date {
-	day, short := addMonths(t.start, t.firstMonths+term*t.renewalMonths)
-	if short {
+// lastDayOf returns the last day of a term. It adds the months of all terms up to this one to the
+// start, and goes back one day. If the resulting month is too short to have the start's day, the
+// term ends on that month's last day.
+func (t terms) lastDayOf(term int) value.Date {
+	day, clamped := addMonths(t.start, t.firstMonths+term*t.renewalMonths)
+	if clamped {
 		return day
 	}
 	return day - 1
 }
 
-// deadline returns the last day for notice to the end of a term. That is the day before the next
-// term's first day minus the notice period.
-func (t terms) deadline(term int, notice value.Period) value.Date {
-	day, _ := addMonths(t.end(term)+1-t.overlap, -notice.Months)
+// noticeDeadline returns the last day on which notice can be given to end the contract with a term.
+// It counts the notice period back from the next term's first day, and goes back one more day.
+func (t terms) noticeDeadline(term int, notice value.Period) value.Date {
+	day, _ := addMonths(t.lastDayOf(term)+1-t.overlap, -notice.Months)
 	return day - value.Date(notice.Days) - 1
 }
 
-// termOn returns the first term that has not ended before a day. t.renewalMonths must not be 0.
+// termOn returns the number of the first term that ends on or after day. t.renewalMonths must not
+// be 0.
 func (t terms) termOn(day value.Date) int {
 	fromYear, fromMonth, _ := t.start.Time().Date()
 	year, month, _ := day.Time().Date()
 	term := max(0, ((year-fromYear)*12+int(month-fromMonth)-t.firstMonths)/t.renewalMonths)
-	for t.end(term) < day {
+	for t.lastDayOf(term) < day {
 		term++
 	}
 	return term
 }
 
-// firstCancellable returns the first term to whose end notice can still be given on a day.
+// firstCancellable returns the number of the first term whose notice deadline is on or after day.
 func (t terms) firstCancellable(day value.Date, notice value.Period) int {
 	earliest, _ := addMonths(day+value.Date(notice.Days), notice.Months)
 	term := max(0, t.termOn(earliest)-1)
-	for t.deadline(term, notice) < day {
+	for t.noticeDeadline(term, notice) < day {
 		term++
 	}
 	return term
@@ -261,15 +278,15 @@ func (t terms) firstCancellable(day value.Date, notice value.Period) int {
 
 // LastDay returns the last day of a term or a warranty that begins on start.
 func LastDay(start value.Date, length value.Period) value.Date {
-	return terms{start: start, firstMonths: length.Months}.end(0) + value.Date(length.Days)
+	return terms{start: start, firstMonths: length.Months}.lastDayOf(0) + value.Date(length.Days)
 }
 
-// addMonths adds n months to a date. If the resulting month is too short for the day, it returns
-// that month's last day, and short is true.
-func addMonths(d value.Date, n int) (_ value.Date, short bool) {
+// addMonths adds n months to a date. If the resulting month is too short for the date's day, it
+// returns that month's last day, and clamped is true.
+func addMonths(d value.Date, n int) (_ value.Date, clamped bool) {
 	year, month, day := d.Time().Date()
-	if to := time.Date(year, month+time.Month(n), day, 0, 0, 0, 0, time.UTC); to.Day() == day {
-		return value.DateOf(to), false
+	if shifted := time.Date(year, month+time.Month(n), day, 0, 0, 0, 0, time.UTC); shifted.Day() == day {
+		return value.DateOf(shifted), false
 	}
 	return value.DateOf(time.Date(year, month+time.Month(n)+1, 0, 0, 0, 0, 0, time.UTC)), true
 }

@@ -14,8 +14,10 @@ import (
 // Kind says what happens on an Item's date.
 type Kind string
 
-// The kinds of items. A Renewal is listed only if it is too late for notice, or the deadline is
-// unknown.
+// The kinds of items. Notice is a deadline for giving notice, and Renewal is the last day of a term
+// after which the contract renews. A Renewal is listed only if it is too late for notice, or if the
+// deadline is unknown. The other kinds are the end of a contract, licence or warranty, and the due
+// date of a loan or decision.
 const (
 	Notice   Kind = "notice"
 	Renewal  Kind = "renewal"
@@ -27,7 +29,7 @@ const (
 )
 
 const (
-	// Soon is how many days ahead the alerts look, and the list does by default.
+	// SoonDays is how many days ahead the alerts look. It is also the default for the list.
 	Soon = 30
 	// lingerDays is how many days the end of a contract, licence or warranty stays listed. Loans
 	// and decisions stay until somebody closes them.
@@ -38,22 +40,23 @@ const (
 type Item struct {
 	Kind Kind
 	Row  *book.Row
-	// Date is zero if it is unknown. Missing then has the keys of the fields that are needed to
-	// work it out.
+	// Date is zero if it is unknown. Missing then lists the keys of the fields that are needed to
+	// work the date out.
 	Date    value.Date
 	Missing []string
-	// Contract is nil for a row of another table.
+	// Contract is nil unless Row is a contract.
 	Contract *Contract
 }
 
 // Items returns the items that are overdue today, then those that are due up to the day until, and
 // last those whose date is unknown. Items of one date are ordered by the row's ID.
-func Items(b *book.Book, s book.Scope, today, until value.Date) (items []Item) {
+func Items(b *book.Book, scope book.Scope, today, until value.Date) (items []Item) {
 	add := func(item Item, earliest value.Date) {
 		if item.Date == 0 || earliest <= item.Date && item.Date <= until {
 			items = append(items, item)
 		}
 	}
+
 	// An empty field gives no item. A field that cannot be read gives an item with an unknown date.
 	addField := func(kind Kind, r *book.Row, key string, earliest value.Date) {
 		item := Item{Kind: kind, Row: r, Date: r.Date(key)}
@@ -65,7 +68,8 @@ func Items(b *book.Book, s book.Scope, today, until value.Date) (items []Item) {
 		}
 		add(item, earliest)
 	}
-	for r := range b.In(s, "") {
+
+	for r := range b.In(scope, "") {
 		switch r.Table {
 		case book.Contracts:
 			for _, item := range contractItems(r, today) {
@@ -85,29 +89,31 @@ func Items(b *book.Book, s book.Scope, today, until value.Date) (items []Item) {
 			}
 		}
 	}
-	slices.SortFunc(items, byDate)
+
+	slices.SortFunc(items, compareByDate)
 	return items
 }
 
-// byDate orders items by date, with unknown dates last.
-func byDate(a, b Item) int {
+// compareByDate orders items by date, with unknown dates last.
+func compareByDate(a, b Item) int {
 	if (a.Date == 0) != (b.Date == 0) {
 		return cmp.Compare(b.Date, a.Date)
 	}
 	return cmp.Or(cmp.Compare(a.Date, b.Date), cmp.Compare(a.Row.ID, b.Row.ID), cmp.Compare(a.Kind, b.Kind))
 }
 
+// contractItems returns the next dates of the contract r, as seen from today.
 func contractItems(r *book.Row, today value.Date) (items []Item) {
 	c := ContractOf(r.Fields, today)
 	endKind := End
 	if r.Get("kind") == "licence" {
 		endKind = Licence
 	}
+
 	switch {
 	case c.Renews:
 		items = append(items, Item{Notice, r, c.Notice, c.Missing, &c})
-		// A renewal is not worth an item of its own if the next deadline for notice follows soon
-		// after it.
+		// A renewal gets no item of its own if the next notice deadline follows soon after it.
 		if c.Ends != 0 && (c.Notice == 0 || c.Notice > c.Ends+lingerDays+1) {
 			items = append(items, Item{Renewal, r, c.Ends, nil, &c})
 		}
@@ -117,8 +123,8 @@ func contractItems(r *book.Row, today value.Date) (items []Item) {
 	return items
 }
 
-// Name returns the name under which lists show the item. A loan without a name is called after its
-// component.
+// Name returns the name under which lists show the item. A loan without a name takes the name of
+// its component.
 func (it Item) Name(b *book.Book) string {
 	if it.Kind == Loan && it.Row.Get("name") == "" {
 		return it.PublicName(b)
@@ -126,8 +132,8 @@ func (it Item) Name(b *book.Book) string {
 	return Shorten(it.Row.Name())
 }
 
-// PublicName is like Name, for alerts and calendar files, from which a person cannot be erased. It
-// never uses a loan's own name, which is often the borrower's.
+// PublicName is like Name, but never uses a loan's own name, which is often the borrower's. It is
+// for alerts and calendar files, from which a person cannot be erased later.
 func (it Item) PublicName(b *book.Book) string {
 	if it.Kind != Loan {
 		return Shorten(it.Row.Name())
@@ -138,7 +144,7 @@ func (it Item) PublicName(b *book.Book) string {
 	return it.Row.ID.String()
 }
 
-// Shorten makes a name one line of at most 100 characters.
+// ShortenName turns a name into one line of at most 100 characters.
 func Shorten(name string) string {
 	const maxRunes = 100
 	name = strings.Join(strings.Fields(name), " ")
@@ -148,10 +154,10 @@ func Shorten(name string) string {
 	return name
 }
 
-// Costs adds up what the running contracts cost a year, by currency, and counts the running
-// contracts whose cost is unknown.
-func Costs(b *book.Book, s book.Scope, today value.Date) (sums value.Sum, unknown int) {
-	for r := range b.In(s, book.Contracts) {
+// YearlyCosts adds up the yearly costs of the running contracts, by currency. It also counts the
+// running contracts whose cost is unknown.
+func Costs(b *book.Book, scope book.Scope, today value.Date) (sums value.Sum, unknown int) {
+	for r := range b.In(scope, book.Contracts) {
 		switch c := ContractOf(r.Fields, today); {
 		case !c.Runs():
 		case c.CostUnknown:

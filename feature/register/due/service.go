@@ -16,7 +16,7 @@ import (
 	"warren/node/host"
 )
 
-// maxItems bounds the items of a list, and maxDays how far ahead it looks.
+// maxItems bounds the number of items in a list, and maxDays bounds how far ahead a list looks.
 const maxItems, maxDays = 10_000, 3660
 
 // service implements DueService.
@@ -29,17 +29,18 @@ func Feature(r *store.Register) host.Feature {
 	}}
 }
 
-// request is the caller's Book and the days that one call is about, with the answer that is being
-// built.
+// request holds the state of one call: the caller's Book, the range of days that the call is about,
+// and the response that is being built.
 type request struct {
 	*book.Book
 	scope        book.Scope
 	today, until value.Date
 	limit        int
-	answer       *registerv1.DueResponse
+	response     *registerv1.DueResponse
 }
 
-func (s service) open(ctx context.Context, req *registerv1.DueRequest) (q request, err error) {
+// openRequest checks the parameters of a call, and opens the caller's Book.
+func (s service) openRequest(ctx context.Context, req *registerv1.DueRequest) (q request, err error) {
 	q.today = value.DateOf(time.Now())
 	if req.GetOn() != "" {
 		if q.today, err = value.ParseDate(req.GetOn()); err != nil {
@@ -51,36 +52,40 @@ func (s service) open(ctx context.Context, req *registerv1.DueRequest) (q reques
 	}
 	q.until = q.today + value.Date(req.GetWithinDays())
 	q.limit = int(min(cmp.Or(req.GetLimit(), maxItems), maxItems))
+
 	q.Book, q.scope, err = s.register.OpenFor(ctx, req.GetCustomer())
 	if err == nil {
-		q.answer = &registerv1.DueResponse{Today: q.today.String(), Freshness: q.Freshness}
+		q.response = &registerv1.DueResponse{Today: q.today.String(), Freshness: q.Freshness}
 	}
 	return q, err
 }
 
 // List implements DueService.
 func (s service) List(ctx context.Context, req *registerv1.DueRequest) (*registerv1.DueResponse, error) {
-	q, err := s.open(ctx, req)
+	q, err := s.openRequest(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	dated, unknown := q.countItems(Items(q.Book, q.scope, q.today, q.until))
-	q.answer.Months = map[string]uint32{}
-	for _, it := range dated[q.answer.GetOverdue():] {
-		q.answer.Months[it.Date.Time().Format("2006-01")]++
+
+	dated, undated := q.countItems(Items(q.Book, q.scope, q.today, q.until))
+	q.response.Months = map[string]uint32{}
+	for _, it := range dated[q.response.GetOverdue():] {
+		q.response.Months[it.Date.Time().Format("2006-01")]++
 	}
+
 	q.addItems(q.applyLimit(dated))
-	q.addItems(q.applyLimit(unknown))
+	q.addItems(q.applyLimit(undated))
 	q.addCosts()
-	return q.answer, nil
+	return q.response, nil
 }
 
 // Contracts implements DueService.
 func (s service) Contracts(ctx context.Context, req *registerv1.DueRequest) (*registerv1.DueResponse, error) {
-	q, err := s.open(ctx, req)
+	q, err := s.openRequest(ctx, req)
 	if err != nil {
 		return nil, err
 	}
+
 	rows := q.In(q.scope, book.Contracts)
 	if req.GetRow() != "" {
 		r, err := q.Find(q.scope, book.Contracts, req.GetRow())
@@ -91,6 +96,7 @@ func (s service) Contracts(ctx context.Context, req *registerv1.DueRequest) (*re
 	} else {
 		q.addCosts()
 	}
+
 	var running, ended []Item
 	for r := range rows {
 		if c := ContractOf(r.Fields, q.today); c.Ended {
@@ -99,59 +105,64 @@ func (s service) Contracts(ctx context.Context, req *registerv1.DueRequest) (*re
 			running = append(running, Item{"", r, cmp.Or(c.Notice, c.Ends), c.Missing, &c})
 		}
 	}
-	slices.SortFunc(running, byDate)
-	slices.SortFunc(ended, func(a, b Item) int { return byDate(b, a) })
+
+	slices.SortFunc(running, compareByDate)
+	slices.SortFunc(ended, func(a, b Item) int { return compareByDate(b, a) })
+
 	running = q.applyLimit(running)
 	q.limit -= len(running)
 	q.addItems(running)
 	q.addItems(q.applyLimit(ended))
-	return q.answer, nil
+	return q.response, nil
 }
 
 // Calendar implements DueService.
 func (s service) Calendar(ctx context.Context, req *registerv1.DueRequest) (*registerv1.DueResponse, error) {
-	q, err := s.open(ctx, req)
+	q, err := s.openRequest(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	items, omitted := withLaterTerms(Items(q.Book, q.scope, q.today, q.until), q.until, q.limit)
+
+	items, omitted := addLaterDeadlines(Items(q.Book, q.scope, q.today, q.until), q.until, q.limit)
 	dated, _ := q.countItems(items)
-	q.answer.Omitted = uint32(omitted)
-	q.answer.Dated += q.answer.GetOmitted()
-	q.answer.Calendar = calendar(q.Book, q.applyLimit(dated))
-	return q.answer, nil
+	q.response.Omitted = uint32(omitted)
+	q.response.Dated += q.response.GetOmitted()
+	q.response.Calendar = encodeCalendar(q.Book, q.applyLimit(dated))
+	return q.response, nil
 }
 
-// countItems divides sorted items into those with a date and those without, and puts their numbers
-// into the answer.
-func (q request) countItems(items []Item) (dated, unknown []Item) {
+// countItems splits sorted items into those with a date and those without. It also records the
+// numbers of dated, overdue and undated items in the response.
+func (q request) countItems(items []Item) (dated, undated []Item) {
 	for _, it := range items {
 		switch {
 		case it.Date == 0:
-			q.answer.Unknown++
+			q.response.Unknown++
 		case it.Date < q.today:
-			q.answer.Overdue++
+			q.response.Overdue++
 		}
 	}
-	n := len(items) - int(q.answer.GetUnknown())
-	q.answer.Dated = uint32(n)
+
+	n := len(items) - int(q.response.GetUnknown())
+	q.response.Dated = uint32(n)
 	return items[:n], items[n:]
 }
 
-// applyLimit returns at most q.limit items, and counts the others in the answer as omitted.
+// applyLimit returns the first q.limit items, and counts the others as omitted in the response.
 func (q request) applyLimit(items []Item) []Item {
-	q.answer.Omitted += uint32(max(0, len(items)-q.limit))
+	q.response.Omitted += uint32(max(0, len(items)-q.limit))
 	return items[:min(len(items), q.limit)]
 }
 
-// addItems adds sorted items to the answer, and orders the items of each day by name.
+// addItems adds items, which must be sorted by date, to the response. It orders the items of each
+// day by name.
 func (q request) addItems(items []Item) {
-	dayStart := len(q.answer.GetItems())
+	dayStart := len(q.response.GetItems())
 	for i, it := range items {
-		q.answer.Items = append(q.answer.Items, q.message(it))
+		q.response.Items = append(q.response.Items, q.itemMessage(it))
 		if i+1 == len(items) || items[i+1].Date != it.Date {
-			slices.SortStableFunc(q.answer.Items[dayStart:], func(a, b *registerv1.DueItem) int { return book.CompareText(a.GetName(), b.GetName()) })
-			dayStart = len(q.answer.GetItems())
+			slices.SortStableFunc(q.response.Items[dayStart:], func(a, b *registerv1.DueItem) int { return book.CompareText(a.GetName(), b.GetName()) })
+			dayStart = len(q.response.GetItems())
 		}
 	}
 }
@@ -159,12 +170,13 @@ func (q request) addItems(items []Item) {
 func (q request) addCosts() {
 	sums, unknown := Costs(q.Book, q.scope, q.today)
 	for _, sum := range sums {
-		q.answer.Yearly = append(q.answer.Yearly, sum.String())
+		q.response.Yearly = append(q.response.Yearly, sum.String())
 	}
-	q.answer.UnknownCosts = uint32(unknown)
+	q.response.UnknownCosts = uint32(unknown)
 }
 
-func (q request) message(item Item) *registerv1.DueItem {
+// itemMessage converts an item to its message in the local API.
+func (q request) itemMessage(item Item) *registerv1.DueItem {
 	r := item.Row
 	message := &registerv1.DueItem{
 		Kind: string(item.Kind), Date: item.Date.String(), Missing: item.Missing, Table: r.Table, Row: r.ID.String(), Customer: r.Customer,
@@ -173,6 +185,7 @@ func (q request) message(item Item) *registerv1.DueItem {
 	if item.Date != 0 {
 		message.Days = int32(item.Date - q.today)
 	}
+
 	partyKey := "vendor"
 	switch item.Kind {
 	case Warranty:
@@ -184,6 +197,7 @@ func (q request) message(item Item) *registerv1.DueItem {
 	default:
 	}
 	message.Party = Shorten(q.Shown(r, partyKey))
+
 	if c := item.Contract; c != nil {
 		message.Term = &registerv1.ContractTerm{
 			Ends: c.Ends.String(), Renews: c.Renews, Notice: c.Notice.String(), NoticeEnds: c.NoticeEnds.String(), Missed: c.Missed.String(),
