@@ -1,5 +1,5 @@
 // Package editing lists, searches, edits, erases and undoes the rows of every table.
 //
-// Nothing here knows one table from another, except that erasing a person also takes their
-// name out of other rows.
+// The same code serves all tables. Only a few rules depend on the table. For example, erasing a
+// person also removes their name from other rows, and a loan's step can only be undone as a whole.
 package editing

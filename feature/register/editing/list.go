@@ -10,28 +10,31 @@ import (
 	"warren/feature/register/book"
 )
 
-// maxPage is the most rows that one message has.
-const maxPage = 1000
+// maxPageRows is the maximum number of rows in one message.
+const maxPageRows = 1000
 
+// List implements RegisterService.
 func (s service) List(ctx context.Context, req *registerv1.ListRowsRequest) (*registerv1.ListRowsResponse, error) {
 	q, found, err := s.selectRows(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	limit := min(cmp.Or(req.GetLimit(), maxPage), maxPage)
-	return q.page(window(found, req.GetOffset(), limit), len(found)), nil
+	limit := min(cmp.Or(req.GetLimit(), maxPageRows), maxPageRows)
+	return q.pageResponse(sliceRows(found, req.GetOffset(), limit), len(found)), nil
 }
 
+// ListAll implements RegisterService.
 func (s service) ListAll(ctx context.Context, req *registerv1.ListRowsRequest, stream registerv1connect.RegisterServiceListAllServerStream) error {
 	q, found, err := s.selectRows(ctx, req)
 	if err != nil {
 		return err
 	}
+
 	limit := cmp.Or(req.GetLimit(), uint32(len(found)))
-	rest := window(found, req.GetOffset(), limit)
+	rest := sliceRows(found, req.GetOffset(), limit)
 	for {
-		n := min(len(rest), maxPage/4) // this many fit into one message, however long the rows are
-		if err := stream.Send(q.page(rest[:n], len(found))); err != nil {
+		n := min(len(rest), maxPageRows/4) // this many fit into one message, however long the rows are
+		if err := stream.Send(q.pageResponse(rest[:n], len(found))); err != nil {
 			return err
 		}
 		if n == len(rest) {
@@ -42,7 +45,7 @@ func (s service) ListAll(ctx context.Context, req *registerv1.ListRowsRequest, s
 }
 
 func (s service) selectRows(ctx context.Context, req *registerv1.ListRowsRequest) (request, []*book.Row, error) {
-	q, err := s.open(ctx, req.GetTable(), req.GetCustomer())
+	q, err := s.openRequest(ctx, req.GetTable(), req.GetCustomer())
 	if err != nil {
 		return q, nil, err
 	}
@@ -52,16 +55,16 @@ func (s service) selectRows(ctx context.Context, req *registerv1.ListRowsRequest
 	return q, found, err
 }
 
-// window returns at most limit rows, from offset on.
-func window(all []*book.Row, offset, limit uint32) []*book.Row {
+// sliceRows returns at most limit rows, starting at offset.
+func sliceRows(all []*book.Row, offset, limit uint32) []*book.Row {
 	all = all[min(int(offset), len(all)):]
 	return slices.Clip(all[:min(int(limit), len(all))])
 }
 
-func (q request) page(rows []*book.Row, total int) *registerv1.ListRowsResponse {
-	answer := &registerv1.ListRowsResponse{Total: uint32(total), Freshness: q.Freshness}
+func (q request) pageResponse(rows []*book.Row, total int) *registerv1.ListRowsResponse {
+	response := &registerv1.ListRowsResponse{Total: uint32(total), Freshness: q.Freshness}
 	for _, r := range rows {
-		answer.Rows = append(answer.Rows, q.Message(r))
+		response.Rows = append(response.Rows, q.Message(r))
 	}
-	return answer
+	return response
 }

@@ -33,7 +33,8 @@ type request struct {
 	table book.Table
 }
 
-func (s service) open(ctx context.Context, table, customer string) (q request, err error) {
+// openRequest looks up the table, which may be "" for all tables, and opens the caller's Book.
+func (s service) openRequest(ctx context.Context, table, customer string) (q request, err error) {
 	if table != "" {
 		if q.table, err = book.TableOf(table); err != nil {
 			return q, err
@@ -49,51 +50,57 @@ func (q request) includes(v rows.Version) bool {
 	return q.scope.Has(v.Customer) && (q.table.Name == "" || v.Table == q.table.Name)
 }
 
-// findEvenRemoved is like Find, but also finds a removed row, with the fields that it had last.
-func (q request) findEvenRemoved(word string) (*book.Row, error) {
-	row, err := q.Find(q.scope, q.table.Name, word)
+// findIncludingRemoved is like Find, but also finds a removed row. Such a row is returned with the
+// fields that it had before its removal.
+func (q request) findIncludingRemoved(name string) (*book.Row, error) {
+	row, err := q.Find(q.scope, q.table.Name, name)
 	if err == nil || fault.KindOf(err) != fault.NotFound {
 		return row, err
 	}
+
 	var removed []*book.Row
 	for id, history := range q.Histories() {
 		if newest := history[0]; newest.Removed() && q.includes(newest) {
 			last := book.RowOf(id, history[min(1, len(history)-1)])
 			last.Removed = true
-			if id.String() == word {
+			if id.String() == name {
 				return &last, nil
 			}
 			removed = append(removed, &last)
 		}
 	}
-	return book.FindAmong(slices.Values(removed), q.table.Name, word)
+	return book.FindAmong(slices.Values(removed), q.table.Name, name)
 }
 
+// Tables implements RegisterService.
 func (s service) Tables(ctx context.Context, req *registerv1.TablesRequest) (*registerv1.TablesResponse, error) {
-	q, err := s.open(ctx, "", req.GetCustomer())
+	q, err := s.openRequest(ctx, "", req.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
+
 	counts := map[string]uint32{}
 	for r := range q.In(q.scope, "") {
 		counts[r.Table]++
 	}
-	answer := &registerv1.TablesResponse{Writable: q.register.Writable(ctx, q.Book), Freshness: q.Freshness}
+
+	response := &registerv1.TablesResponse{Writable: q.register.Writable(ctx, q.Book), Freshness: q.Freshness}
 	for _, name := range book.TableNames() {
 		table := &registerv1.Table{Name: name, Rows: counts[name]}
 		for _, f := range q.Table(name).Fields {
 			table.Fields = append(table.Fields, &registerv1.Field{Key: f.Key, Type: string(f.Type), Choices: f.Choices, To: f.To, Listed: f.Listed, Internal: f.Internal})
 		}
-		answer.Tables = append(answer.Tables, table)
+		response.Tables = append(response.Tables, table)
 	}
-	return answer, nil
+	return response, nil
 }
 
-// maxBacklinks is the most backlinks that one answer lists.
+// maxBacklinks is the maximum number of backlinks in one response.
 const maxBacklinks = 200
 
+// Get implements RegisterService.
 func (s service) Get(ctx context.Context, req *registerv1.GetRowRequest) (*registerv1.GetRowResponse, error) {
-	q, err := s.open(ctx, req.GetName().GetTable(), req.GetName().GetCustomer())
+	q, err := s.openRequest(ctx, req.GetName().GetTable(), req.GetName().GetCustomer())
 	if err != nil {
 		return nil, err
 	}
@@ -101,13 +108,14 @@ func (s service) Get(ctx context.Context, req *registerv1.GetRowRequest) (*regis
 	if err != nil {
 		return nil, err
 	}
+
 	links := q.Backlinks(row)
-	answer := &registerv1.GetRowResponse{Row: q.Message(row), TotalBacklinks: uint32(len(links)), Writable: q.Rights.Write.Has(row.Customer), Freshness: q.Freshness}
-	for _, l := range links[:min(len(links), maxBacklinks)] {
-		answer.Backlinks = append(answer.Backlinks, &registerv1.Backlink{Key: l.Key, Row: q.Message(l.Row)})
+	response := &registerv1.GetRowResponse{Row: q.Message(row), TotalBacklinks: uint32(len(links)), Writable: q.Rights.Write.Has(row.Customer), Freshness: q.Freshness}
+	for _, link := range links[:min(len(links), maxBacklinks)] {
+		response.Backlinks = append(response.Backlinks, &registerv1.Backlink{Key: link.Key, Row: q.Message(link.Row)})
 	}
-	slices.SortFunc(answer.Backlinks, func(a, b *registerv1.Backlink) int {
+	slices.SortFunc(response.Backlinks, func(a, b *registerv1.Backlink) int {
 		return book.CompareText(a.GetRow().GetName(), b.GetRow().GetName())
 	})
-	return answer, nil
+	return response, nil
 }

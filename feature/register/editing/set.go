@@ -15,11 +15,12 @@ import (
 	"warren/node/fault"
 )
 
-// maxKey bounds the key of an extra field, in bytes.
-const maxKey = 100
+// maxKeyLen is the maximum length of an extra field's key, in bytes.
+const maxKeyLen = 100
 
+// Set implements RegisterService.
 func (s service) Set(ctx context.Context, req *registerv1.SetRowRequest) (*registerv1.SetRowResponse, error) {
-	q, err := s.open(ctx, req.GetName().GetTable(), req.GetName().GetCustomer())
+	q, err := s.openRequest(ctx, req.GetName().GetTable(), req.GetName().GetCustomer())
 	if err != nil {
 		return nil, err
 	}
@@ -30,40 +31,51 @@ func (s service) Set(ctx context.Context, req *registerv1.SetRowRequest) (*regis
 	if err := store.MayWrite(q.Rights, row.Customer); err != nil {
 		return nil, err
 	}
+
 	values, err := q.parseValues(row, req)
 	if err != nil {
 		return nil, err
 	}
-	answer := &registerv1.SetRowResponse{Added: req.GetName().GetRow() == ""}
-	if answer.GetAdded() && row.Table == book.Loans && values["person"] != "" && values["name"] == "" {
+	response := &registerv1.SetRowResponse{Added: req.GetName().GetRow() == ""}
+	if response.GetAdded() && row.Table == book.Loans && values["person"] != "" && values["name"] == "" {
 		values["name"] = loans.NameOf(row.ID)
 	}
+
 	edit := row.Set(values)
+	// If the caller has edited an older revision, base the edit on that revision, so that Write
+	// merges it with the newer changes.
 	if req.Revision != nil && req.GetRevision() != row.Revision {
 		edit = q.rowAtRevision(row, req.GetRevision(), values).Set(values)
 	}
 	if err := q.checkFields(row, row.With(values)); err != nil {
 		return nil, err
 	}
+
+	// Conflicts in single fields are reported in the response, not as an error.
 	written, err := q.register.Write(ctx, store.Change{Cause: "edit", Edits: []book.Edit{edit}})
 	conflict, isConflict := errors.AsType[*store.Conflict](err)
-	fieldsConflict := isConflict && len(conflict.Keys) > 0
-	if err != nil && !fieldsConflict {
+	hasFieldConflicts := isConflict && len(conflict.Keys) > 0
+	if err != nil && !hasFieldConflicts {
 		return nil, err
 	}
 	if written.Rows > 0 {
-		answer.Change = written.Change.String()
+		response.Change = written.Change.String()
 	}
-	if fieldsConflict {
+
+	if hasFieldConflicts {
 		mine := &book.Row{Table: row.Table, Customer: row.Customer, Fields: edit.Fields}
 		for _, key := range conflict.Keys {
-			answer.Conflicts = append(answer.Conflicts, &registerv1.Conflict{
+			response.Conflicts = append(response.Conflicts, &registerv1.Conflict{
 				Key: key, Mine: q.Shown(mine, key), Theirs: q.Shown(&conflict.Theirs, key), Author: conflict.Theirs.Batch.Author,
 			})
 		}
 	}
+
+	// Return the row as it is after the write. Prefer the version in this machine's copy of the
+	// register. In case the copy could not be brought up to date, derive the row from the edit
+	// first.
 	current := *row
-	if written.Rows > 0 { // in case the copy could not be brought up to date
+	if written.Rows > 0 {
 		current.Fields = row.With(values)
 		current.Revision = row.Revision + 1
 		current.Automatic = false
@@ -72,14 +84,14 @@ func (s service) Set(ctx context.Context, req *registerv1.SetRowRequest) (*regis
 		current = *signed
 		current.Facts = row.Facts
 	}
-	answer.Row = q.Message(&current)
-	return answer, nil
+	response.Row = q.Message(&current)
+	return response, nil
 }
 
-// rowToSet returns the row that a word names, or a new row if word is empty.
-func (q request) rowToSet(ctx context.Context, word string) (*book.Row, error) {
-	if word != "" {
-		return q.Find(q.scope, q.table.Name, word)
+// rowToSet returns the row that name identifies, or a new row if name is empty.
+func (q request) rowToSet(ctx context.Context, name string) (*book.Row, error) {
+	if name != "" {
+		return q.Find(q.scope, q.table.Name, name)
 	}
 	if q.table.Name == "" {
 		return nil, fault.New(fault.Invalid, "a new row needs a table").Try("one of %s", strings.Join(book.TableNames(), ", "))
@@ -89,8 +101,8 @@ func (q request) rowToSet(ctx context.Context, word string) (*book.Row, error) {
 }
 
 // rowAtRevision returns a row as it was at an earlier revision. If that version is no longer kept,
-// it makes one up in which the keys of values hold a placeholder, so that each of those fields
-// counts as changed by somebody else.
+// it returns a substitute. In the substitute, every field that values sets holds a placeholder, so
+// that a merge treats the field as changed by somebody else.
 func (q request) rowAtRevision(row *book.Row, revision uint32, values map[string]string) *book.Row {
 	for _, old := range q.History(row.ID) {
 		if old.Revision == revision && !old.Removed {
@@ -100,17 +112,18 @@ func (q request) rowAtRevision(row *book.Row, revision uint32, values map[string
 	if row.Facts != nil && revision == 0 {
 		return new(book.Automatic(row.Facts))
 	}
+
 	old := *row
-	unknown := map[string]string{}
+	placeholders := map[string]string{}
 	for key := range values {
-		unknown[key] = "\ufffd"
+		placeholders[key] = "\ufffd"
 	}
 	old.Revision = revision
-	old.Fields = row.With(unknown)
+	old.Fields = row.With(placeholders)
 	return &old
 }
 
-// parseValues converts the values of a request from what people type to their stored form.
+// parseValues converts the values of a request from the form that people type to their stored form.
 func (q request) parseValues(row *book.Row, req *registerv1.SetRowRequest) (map[string]string, error) {
 	table := q.Table(row.Table)
 	values := map[string]string{}
@@ -118,6 +131,7 @@ func (q request) parseValues(row *book.Row, req *registerv1.SetRowRequest) (map[
 		key := book.Clean(typedKey)
 		text := req.GetValues()[typedKey]
 		f, known := table.Field(strings.NewReplacer("-", "_", " ", "_").Replace(strings.ToLower(key)))
+
 		var err error
 		switch {
 		case !known:
@@ -138,55 +152,59 @@ func (q request) parseValues(row *book.Row, req *registerv1.SetRowRequest) (map[
 	return values, nil
 }
 
-// checkExtraKey refuses a key that cannot name an extra field. Unless the key is known to be
-// intended, it also refuses one that looks like a misspelling of a field of the table.
+// checkExtraKey refuses a key that cannot name an extra field. Unless intended is set, it also
+// refuses a key that looks like a misspelling of one of the table's fields.
 func checkExtraKey(table book.Table, key string, intended bool) error {
-	if key == "" || len(key) > maxKey || strings.ContainsAny(key, "\n\t") {
-		return fault.New(fault.Invalid, "%.60q cannot name a field", key).Try("one line of up to %d letters", maxKey)
+	if key == "" || len(key) > maxKeyLen || strings.ContainsAny(key, "\n\t") {
+		return fault.New(fault.Invalid, "%.60q cannot name a field", key).Try("one line of up to %d letters", maxKeyLen)
 	}
+
 	var keys []string
 	for _, f := range table.Fields {
 		keys = append(keys, f.Key)
 	}
-	if near := identity.Nearest(key, keys); near != "" && !intended {
-		return fault.New(fault.Invalid, "%s have no field %q", table.Name, key).Try("%s, or --extra to keep it as an extra field", near)
+	if similar := identity.Nearest(key, keys); similar != "" && !intended {
+		return fault.New(fault.Invalid, "%s have no field %q", table.Name, key).Try("%s, or --extra to keep it as an extra field", similar)
 	}
 	return nil
 }
 
-// parseLinks returns the stored form of the links that text names. The IDs that row links to
-// already are accepted as they are, even if their rows are hidden from the caller.
+// parseLinks returns the stored form of the links that text names. IDs that row already links to
+// are accepted without a lookup, even if their rows are hidden from the caller.
 func (q request) parseLinks(row *book.Row, f book.Field, text string) (string, error) {
-	words := []string{book.Clean(text)}
-	if _, err := q.FindLink(row.Customer, f, words[0]); err != nil && f.Type == book.Links {
-		// The text is not the name of one row, so it is a list: of names with commas, or of IDs with spaces.
-		words = strings.Split(words[0], ",")
-		if spaced := strings.Fields(text); len(words) == 1 && allIDs(spaced) {
-			words = spaced
+	names := []string{book.Clean(text)}
+	if _, err := q.FindLink(row.Customer, f, names[0]); err != nil && f.Type == book.Links {
+		// The text is not the name of one row, so it is a list: either names separated by commas,
+		// or IDs separated by spaces.
+		names = strings.Split(names[0], ",")
+		if spaced := strings.Fields(text); len(names) == 1 && areAllIDs(spaced) {
+			names = spaced
 		}
 	}
+
 	var ids []book.ID
-	for _, word := range words {
-		if word = strings.TrimSpace(word); word == "" {
+	for _, name := range names {
+		if name = strings.TrimSpace(name); name == "" {
 			continue
 		}
-		if id, ok := book.ParseID(word); ok && slices.Contains(row.IDs(f.Key), id) {
+		if id, ok := book.ParseID(name); ok && slices.Contains(row.IDs(f.Key), id) {
 			ids = append(ids, id)
 			continue
 		}
-		to, err := q.FindLink(row.Customer, f, word)
+
+		target, err := q.FindLink(row.Customer, f, name)
 		if err != nil {
 			return "", err
 		}
-		if to.ID == row.ID {
+		if target.ID == row.ID {
 			return "", fault.New(fault.Invalid, "%.100q cannot link to itself", row.Name())
 		}
-		ids = append(ids, to.ID)
+		ids = append(ids, target.ID)
 	}
 	return book.JoinIDs(ids...), nil
 }
 
-func allIDs(words []string) bool {
+func areAllIDs(words []string) bool {
 	for _, word := range words {
 		if _, ok := book.ParseID(word); !ok {
 			return false
@@ -195,8 +213,9 @@ func allIDs(words []string) bool {
 	return true
 }
 
-// checkFields refuses to leave a row empty, and what book.CheckEdit refuses. It also refuses a new tag, serial number, e-mail
-// address or name that another row has, where an import would then confuse the two rows.
+// checkFields checks the fields that row is about to get. It refuses an empty row, and any edit
+// that book.CheckEdit refuses. It also refuses a new asset tag, serial number, e-mail address or
+// name that another row has already, if an import would then confuse the two rows.
 func (q request) checkFields(row *book.Row, fields book.Fields) error {
 	if fields == "" {
 		return fault.New(fault.Invalid, "a row needs at least one field").Try("name=NAME, or warren register remove")
@@ -205,18 +224,19 @@ func (q request) checkFields(row *book.Row, fields book.Fields) error {
 		return err
 	}
 
-	var keys []string
+	var uniqueKeys []string
 	switch row.Table {
 	case book.Components:
-		keys = []string{"tag", "serial"}
+		uniqueKeys = []string{"tag", "serial"}
 	case book.People:
-		keys = []string{"email"}
+		uniqueKeys = []string{"email"}
 	}
 	isNew := row.Fields == ""
-	if isNew && !slices.ContainsFunc(keys, func(key string) bool { return fields.Get(key) != "" }) {
-		keys = []string{"name"} // nothing else tells the new row from another of the same name
+	if isNew && !slices.ContainsFunc(uniqueKeys, func(key string) bool { return fields.Get(key) != "" }) {
+		uniqueKeys = []string{"name"} // only its name tells the new row from others
 	}
-	for _, key := range keys {
+
+	for _, key := range uniqueKeys {
 		text := fields.Get(key)
 		isPlaceholder := key != "name" && book.SerialKey(text) == ""
 		if text == row.Get(key) || text == "" || isPlaceholder {
