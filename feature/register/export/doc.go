@@ -1,6 +1,6 @@
 // Package export writes a table of the register as CSV or as a workbook.
 //
-// The columns are id, customer, the table's fields and then its extra fields. Importing the file
-// changes nothing: each line finds its row by the ID, and a link has the ID of its row wherever
-// the name alone would not find it.
+// The columns are id, customer, the table's fields and then its extra fields. Importing an exported
+// file changes nothing. Each line identifies its row by the ID, and a link includes its target's ID
+// wherever the name alone would not identify the target.
 package export

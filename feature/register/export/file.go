@@ -11,10 +11,11 @@ import (
 	"warren/node/fault"
 )
 
-// maxCells bounds the memory of an export in which many rows have extra fields of their own.
+// maxCells bounds the memory that an export takes. Each distinct extra field adds a column, so rows
+// with different extra fields can make a very wide file.
 const maxCells = 4 * sheet.MaxCells
 
-// File returns the given rows of one table as a file in the format "csv" or "xlsx".
+// Encode returns the given rows of one table as a file in the format "csv" or "xlsx".
 func File(b *book.Book, rows []*book.Row, table book.Table, format string) ([]byte, error) {
 	if format != "csv" && format != "xlsx" {
 		return nil, fault.New(fault.Invalid, "%.20q is no format of an export", format).Try("csv or xlsx")
@@ -24,16 +25,19 @@ func File(b *book.Book, rows []*book.Row, table book.Table, format string) ([]by
 		return nil, fault.New(fault.Invalid, "%d rows with %d different fields are too many for one file", len(rows), len(fields)).
 			Try("one customer at a time, or a search")
 	}
+
 	file := sheet.Table{Name: table.Name, Columns: []sheet.Column{{Heading: "id"}, {Heading: "customer"}}}
 	indexByKey := map[string]int{}
 	for i, f := range fields {
 		indexByKey[f.Key] = i
 		file.Columns = append(file.Columns, sheet.Column{Heading: f.Key, Kind: columnKind(f)})
 	}
+
 	names := indexNames(b)
 	for _, r := range rows {
 		cells := make([]string, len(file.Columns))
 		cells[0] = r.ID.String()
+		// "-" stands for the provider.
 		cells[1] = cmp.Or(r.Customer, "-")
 		for key, text := range r.All() {
 			i := indexByKey[key]
@@ -44,6 +48,7 @@ func File(b *book.Book, rows []*book.Row, table book.Table, format string) ([]by
 		}
 		file.Rows = append(file.Rows, cells)
 	}
+
 	if format == "csv" {
 		return file.CSV(), nil
 	}
@@ -77,11 +82,11 @@ func columnKind(f book.Field) sheet.Kind {
 	}
 }
 
-// nameKey is a text by which Book.Find finds rows of a customer. table is "" for a search in all
-// tables.
-type nameKey struct{ customer, table, folded string }
+// nameKey is a name, in the form that book.Fold returns, by which Book.Find can identify a
+// customer's row. table is "" for a search in all tables.
+type nameKey struct{ customer, table, foldedName string }
 
-// nameIndex has the one row that each text finds, or nil for a text that fits several rows.
+// nameIndex maps each name to the only row that it identifies, or to nil if the name is ambiguous.
 type nameIndex map[nameKey]*book.Row
 
 func indexNames(b *book.Book) nameIndex {
@@ -92,6 +97,7 @@ func indexNames(b *book.Book) nameIndex {
 			if text == "" {
 				continue
 			}
+
 			for _, key := range [...]nameKey{{r.Customer, r.Table, text}, {r.Customer, "", text}} {
 				if other, taken := index[key]; !taken {
 					index[key] = r
@@ -104,22 +110,24 @@ func indexNames(b *book.Book) nameIndex {
 	return index
 }
 
-// linkCell returns the cell for the link field f of r, which links to the rows linked. A link gets
-// its row's ID unless an import would find that row by its name alone.
-func (index nameIndex) linkCell(r *book.Row, f book.Field, linked []*book.Row) string {
-	links := make([]sheet.Link, len(linked))
-	for i, to := range linked {
-		name := to.Name()
+// linkCell returns the text of the cell for the link field f of r, which links to targets. A link
+// includes its target's ID, unless an import would find the target by its name alone.
+func (index nameIndex) linkCell(r *book.Row, f book.Field, targets []*book.Row) string {
+	links := make([]sheet.Link, len(targets))
+	for i, target := range targets {
+		name := target.Name()
 		found, customerHasName := index[nameKey{r.Customer, f.To, book.Fold(name)}]
 		if !customerHasName && f.To != book.Vendors { // an import finds a vendor by name only among the customer's own vendors
 			found = index[nameKey{"", f.To, book.Fold(name)}]
 		}
+
 		_, looksLikeID := book.ParseID(name)
 		links[i].Name = name
-		if found != to || looksLikeID || strings.ContainsAny(name, ",;[\n") {
-			links[i].ID = to.ID.String()
+		if found != target || looksLikeID || strings.ContainsAny(name, ",;[\n") {
+			links[i].ID = target.ID.String()
 		}
 	}
+
 	slices.SortStableFunc(links, func(a, b sheet.Link) int { return book.CompareText(a.Name, b.Name) })
 	return sheet.JoinLinks(links)
 }

@@ -22,9 +22,10 @@ func Feature(r *store.Register) host.Feature {
 	}}
 }
 
-// chunkSize bounds the bytes of the file in one message.
+// chunkSize is the maximum number of the file's bytes in one message.
 const chunkSize = 1 << 20
 
+// Export implements ExportService.
 func (s service) Export(ctx context.Context, req *registerv1.ExportRowsRequest, stream registerv1connect.ExportServiceExportServerStream) error {
 	query := req.GetRows()
 	table, err := book.TableOf(query.GetTable())
@@ -35,16 +36,19 @@ func (s service) Export(ctx context.Context, req *registerv1.ExportRowsRequest, 
 	if err != nil {
 		return err
 	}
+
 	rows, err := b.Select(book.Query{
 		Scope: scope, Table: table.Name, Search: query.GetSearch(), Where: query.GetWhere(), Sort: query.GetSort(), Descending: query.GetDescending(),
 	})
 	if err != nil {
 		return err
 	}
+
 	file, err := File(b, rows, table, req.GetFormat())
 	if err != nil {
 		return err
 	}
+
 	for content := range slices.Chunk(file, chunkSize) {
 		if err := stream.Send(&registerv1.ExportRowsResponse{Content: content, Rows: uint32(len(rows)), Freshness: b.Freshness}); err != nil {
 			return err
