@@ -19,17 +19,18 @@ import (
 	"warren/node/presence"
 )
 
-// compose returns the current facts. What no controller has answered lately, it takes from c.facts.
-// The caller holds c.mu.
-func (c *Collector) compose() []*registerv1.Facts {
+// composeFacts returns the current facts. Without a recent answer from a controller, it takes the
+// hardware details and the agentless devices from c.facts. The caller holds c.mu.
+func (c *Collector) composeFacts() []*registerv1.Facts {
 	previous := make(map[string]*registerv1.Facts, len(c.facts))
 	for _, f := range c.facts {
 		previous[f.GetDevice()] = f
 	}
-	answered := time.Since(c.answer.at) < answerLifetime
-	facts := c.memberFacts(previous, answered)
-	if answered {
-		facts = withAgentless(facts, c.answer)
+
+	hasRecentAnswer := time.Since(c.answer.receivedAt) < answerLifetime
+	facts := c.memberFacts(previous, hasRecentAnswer)
+	if hasRecentAnswer {
+		facts = appendAgentless(facts, c.answer)
 	} else {
 		for _, f := range c.facts {
 			if f.GetRole() == fleet.RoleAgentless {
@@ -39,39 +40,44 @@ func (c *Collector) compose() []*registerv1.Facts {
 			}
 		}
 	}
-	keepContacts := time.Since(c.contactsAt) < answerLifetime
-	if !keepContacts {
-		c.contactsAt = time.Now()
+
+	// Keep the facts stable: reuse the old times of last contact, and the old pointers.
+	freezeContacts := time.Since(c.contactsUpdatedAt) < answerLifetime
+	if !freezeContacts {
+		c.contactsUpdatedAt = time.Now()
 	}
 	for i, f := range facts {
 		old := previous[f.GetDevice()]
-		// A gateway forgets its handshakes when it restarts.
+		// A gateway forgets its handshakes when it restarts, so never move the last contact back.
 		f.LastContact = max(f.GetLastContact(), old.GetLastContact())
-		if keepContacts && old.GetState() == f.GetState() && old.GetLastContact() != 0 {
+		if freezeContacts && old.GetState() == f.GetState() && old.GetLastContact() != 0 {
 			f.LastContact = old.GetLastContact()
 		}
 		if old != nil && proto.Equal(old, f) {
 			facts[i] = old
 		}
 	}
+
 	return facts
 }
 
-// memberFacts returns the facts of the members. Their hardware comes from the controller's answer
-// if answered is set, and otherwise from the previous facts, which are by device ID.
-func (c *Collector) memberFacts(previous map[string]*registerv1.Facts, answered bool) (facts []*registerv1.Facts) {
+// memberFacts returns the facts of the members. Their hardware details come from the controller's
+// answer if hasRecentAnswer is set, and otherwise from previous, which maps a device's ID to its
+// earlier facts.
+func (c *Collector) memberFacts(previous map[string]*registerv1.Facts, hasRecentAnswer bool) (facts []*registerv1.Facts) {
 	log := c.host.Machine.Shown()
 	sight := c.host.Peers.Sight()
 	for d := range log.Devices() {
 		if d.Revoked {
 			continue
 		}
+
 		f := factsOfRecord(client.DeviceRecord(directory.Describe(log, d, sight)))
 		switch old := previous[f.GetDevice()]; {
 		case d.Client != nil:
 			f.Kind = clientKind(d.Name, d.Tags)
 			f.LastContact = sight.Handshake(d.ID) * 1000
-		case answered:
+		case hasRecentAnswer:
 			addSummary(f, c.answer.summaries.ByNode[f.GetDevice()])
 		case old != nil:
 			f.Kind = old.GetKind()
@@ -81,6 +87,7 @@ func (c *Collector) memberFacts(previous map[string]*registerv1.Facts, answered 
 			f.Os = old.GetOs()
 			f.Virtual = old.GetVirtual()
 		}
+
 		if d.Client == nil && sight.Online(d) {
 			f.LastContact = time.Now().UnixMilli()
 		}
@@ -89,20 +96,21 @@ func (c *Collector) memberFacts(previous map[string]*registerv1.Facts, answered 
 	return facts
 }
 
-// withAgentless returns members followed by the devices without an agent. The virtual machine that
-// a member runs on, and a server with the serial number of exactly one member, are not added: they
-// complete that member's facts.
-func withAgentless(members []*registerv1.Facts, answer controllerAnswer) []*registerv1.Facts {
+// appendAgentless appends the agentless devices to members. Two kinds of device are merged into a
+// member's facts instead: the virtual machine that the member runs on, and a server that shares its
+// serial number with exactly one member.
+func appendAgentless(members []*registerv1.Facts, answer controllerAnswer) []*registerv1.Facts {
 	// A key is a device's ID or a serial number, within one customer.
-	type key struct{ customer, word string }
+	type key struct{ customer, value string }
 	byID := map[key]*registerv1.Facts{}
 	bySerial := map[key][]*registerv1.Facts{}
 	for _, f := range members {
 		byID[key{f.GetCustomer(), f.GetDevice()}] = f
-		if k := (key{f.GetCustomer(), book.SerialKey(f.GetSerial())}); k.word != "" {
+		if k := (key{f.GetCustomer(), book.SerialKey(f.GetSerial())}); k.value != "" {
 			bySerial[k] = append(bySerial[k], f)
 		}
 	}
+
 	var summaries []*fleetv1.DeviceSummary
 	for _, id := range slices.Sorted(maps.Keys(answer.summaries.ByNode)) {
 		summaries = append(summaries, answer.summaries.ByNode[id])
@@ -110,21 +118,24 @@ func withAgentless(members []*registerv1.Facts, answer controllerAnswer) []*regi
 	for _, hit := range answer.setDevices {
 		summaries = append(summaries, hit.GetSummary())
 	}
+
 	for _, s := range summaries {
 		polled := s.GetRecord().GetAgentless()
 		if polled == nil || classOf(s) == "sensor" || polled.GetKind() == "subnet" {
 			continue
 		}
+
 		f := factsOfRecord(s.GetRecord())
 		addSummary(f, s)
 		member := byID[key{f.GetCustomer(), polled.GetMember()}]
-		if same := bySerial[key{f.GetCustomer(), book.SerialKey(f.GetSerial())}]; member == nil && len(same) == 1 && f.GetKind() == "server" {
-			member = same[0]
+		if sameSerial := bySerial[key{f.GetCustomer(), book.SerialKey(f.GetSerial())}]; member == nil && len(sameSerial) == 1 && f.GetKind() == "server" {
+			member = sameSerial[0]
 		}
 		if member == nil {
 			members = append(members, f)
 			continue
 		}
+
 		member.Kind = f.GetKind()
 		member.Virtual = member.GetVirtual() || f.GetVirtual()
 		member.Serial = cmp.Or(member.GetSerial(), f.GetSerial())
@@ -141,7 +152,7 @@ func factsOfRecord(d *fleetv1.DeviceRecord) *registerv1.Facts {
 	}
 }
 
-// addSummary completes f with a summary, which may be nil.
+// addSummary completes f with the details in a summary, which may be nil.
 func addSummary(f *registerv1.Facts, s *fleetv1.DeviceSummary) {
 	hardware := s.GetInventory().GetHardware()
 	system := s.GetInventory().GetOs()
@@ -154,8 +165,8 @@ func addSummary(f *registerv1.Facts, s *fleetv1.DeviceSummary) {
 	f.Virtual = hardware.GetVirtual() || classOf(s) == "vm"
 }
 
-// withoutPlaceholder returns text, or "" if it is a placeholder that makers leave in fields which
-// they do not use.
+// withoutPlaceholder returns the cleaned text, or "" if text is a placeholder that manufacturers
+// leave in unused fields.
 func withoutPlaceholder(text string) string {
 	switch book.SerialKey(text) {
 	case "", "systemmanufacturer", "systemproductname", "o.e.m.", "type1productconfigid":
@@ -168,8 +179,11 @@ func classOf(s *fleetv1.DeviceSummary) string {
 	return cmp.Or(s.GetInventory().GetClass(), s.GetRecord().GetAgentless().GetClass())
 }
 
-// KindOf returns the kind of component that a summary describes. s may be nil. The tags laptop and desk
-// overrule what a machine reports, unless it is also tagged as a server. A portable one may stand on a desk.
+// KindOf returns the kind of component that a summary describes. s may be nil.
+//
+// The tags "laptop" and "desk" overrule the kind that a computer reports, with two exceptions. A
+// computer that is also tagged "server" keeps its reported kind. So does a laptop or tablet, since
+// it may well stand on a desk.
 func KindOf(s *fleetv1.DeviceSummary) string {
 	reported := reportedKind(s)
 	isPortable := reported == "laptop" || reported == "tablet"
@@ -186,7 +200,7 @@ func KindOf(s *fleetv1.DeviceSummary) string {
 	return reported
 }
 
-// reportedKind is the kind by a device's class and hardware.
+// reportedKind returns the kind that follows from a device's class and hardware, ignoring its tags.
 func reportedKind(s *fleetv1.DeviceSummary) string {
 	hardware := s.GetInventory().GetHardware()
 	switch class := classOf(s); {
@@ -196,7 +210,7 @@ func reportedKind(s *fleetv1.DeviceSummary) string {
 		return class
 	case class == "vm", hardware.GetVirtual():
 		return "server"
-	case class != "": // other classes are plain hardware, so that a UPS is no laptop for having a battery
+	case class != "": // Other classes are plain hardware, so that a UPS's battery does not make it a laptop.
 	case slices.Contains([]string{"laptop", "desktop", "server", "tablet"}, hardware.GetChassis()):
 		return hardware.GetChassis()
 	case s.GetReadings() != nil && s.GetReadings().Battery != nil:
@@ -205,9 +219,10 @@ func reportedKind(s *fleetv1.DeviceSummary) string {
 	return "hardware"
 }
 
-// clientKind takes a stock WireGuard client for a phone, unless its name or a tag says tablet.
+// clientKind returns the kind of a stock WireGuard client: "tablet" if its name or a tag suggests a
+// tablet, and otherwise "phone".
 func clientKind(name string, tags []string) string {
-	if words := name + " " + strings.Join(tags, " "); strings.Contains(words, "tablet") || strings.Contains(words, "ipad") {
+	if labels := name + " " + strings.Join(tags, " "); strings.Contains(labels, "tablet") || strings.Contains(labels, "ipad") {
 		return "tablet"
 	}
 	return "phone"

@@ -1,16 +1,18 @@
-// Package facts says what is known of each device that is a component of the register: every
-// member, and every device without an agent that is no sensor.
+// Package facts collects what warren knows of each device that is a component of the register.
+// Those devices are the members, and all agentless devices except sensors.
 //
-//	trust log, presence  --> members, as they are now  --+
-//	a controller         --> inventories, other devices -+--> Facts --> a file
-//	                                                     ^-- the last known --'
+//	trust log, presence  --> current members            --+
+//	a controller         --> inventories, other devices --+--> Facts --> cache file
+//	                                                      ^-- last known facts --'
 //
-// A member, the virtual machine that it runs on and its management controller are one device.
+// A member, the virtual machine that it runs on and its management controller count as one device.
 //
-// Readable waits only a moment for controllers and gateways. What they have not answered by then
-// comes from their last answer, or after a restart from the file. The file has only the customers
-// whose rows this machine may hold. A technician whose access has an end date gets no file.
+// Collector.Readable waits only briefly for controllers and gateways. If they have not answered by
+// then, it uses their last answers, or after a restart the cache file. The file holds only the
+// facts of customers whose rows this machine may hold. A technician whose access has an end date
+// gets no file.
 //
-// A device's Facts keep the same pointer until they change, and its last contact moves at most once
-// a minute while its state stays the same, so that a new Book seldom has to be made.
+// A new Book has to be made whenever facts change, so the facts are kept stable. A device's Facts
+// keep the same pointer until their content changes. While a device's state stays the same, its
+// time of last contact advances at most once a minute.
 package facts

@@ -15,23 +15,25 @@ import (
 	"warren/internal/disk"
 )
 
-// file has the last known Facts, each after its length.
-type file struct {
+// cacheFile stores the last known Facts on disk, as length-prefixed protobuf messages.
+type cacheFile struct {
 	path string
 	// facts are the content of the file.
 	facts []*registerv1.Facts
-	// exists is true even if the file holds nothing that can be read.
+	// exists is true if the file is on disk, even if its content is unreadable.
 	exists bool
 }
 
-// openFile reads the file up to the first damage. A controller can supply the rest again.
-func openFile(path string) file {
-	f := file{path: path}
+// openCacheFile reads the file up to the first damaged message. A controller can supply the rest
+// again.
+func openCacheFile(path string) cacheFile {
+	f := cacheFile{path: path}
 	in, err := os.Open(path)
 	if err != nil {
 		return f
 	}
 	defer in.Close()
+
 	f.exists = true
 	for r := bufio.NewReader(in); ; {
 		deviceFacts := &registerv1.Facts{}
@@ -43,9 +45,9 @@ func openFile(path string) file {
 }
 
 // save replaces the file if facts differ from its content. It deletes the file if there are no
-// facts, or if onDisk is false.
-func (f *file) save(facts []*registerv1.Facts, onDisk bool) error {
-	if !onDisk || len(facts) == 0 {
+// facts, or if mayStore is false.
+func (f *cacheFile) save(facts []*registerv1.Facts, mayStore bool) error {
+	if !mayStore || len(facts) == 0 {
 		if !f.exists {
 			return nil
 		}
@@ -56,21 +58,24 @@ func (f *file) save(facts []*registerv1.Facts, onDisk bool) error {
 		f.exists = false
 		return nil
 	}
+
 	if slices.Equal(f.facts, facts) {
 		return nil
 	}
+
 	var data bytes.Buffer
 	for _, deviceFacts := range facts {
 		if _, err := protodelim.MarshalTo(&data, deviceFacts); err != nil {
 			return err
 		}
 	}
+
 	err := os.MkdirAll(filepath.Dir(f.path), 0o700)
 	if err == nil {
 		err = disk.Replace(f.path, data.Bytes(), 0o600, disk.NoSync)
 	}
 	if err != nil && disk.Unwritable(err) { // the node itself reports an unwritable disk
-		return f.deleteUnlessWithin(facts)
+		return f.deleteUnlessSubsetOf(facts)
 	}
 	if err == nil {
 		f.facts = facts
@@ -79,10 +84,10 @@ func (f *file) save(facts []*registerv1.Facts, onDisk bool) error {
 	return err
 }
 
-// deleteUnlessWithin is for a file that cannot be replaced. It leaves the old file for a time
-// without a network, unless the file has a device that facts lacks, which the technician may no
-// longer be allowed to read.
-func (f *file) deleteUnlessWithin(facts []*registerv1.Facts) error {
+// deleteUnlessSubsetOf is the fallback for a file that cannot be replaced. If the file has a device
+// that is not in facts, it deletes the file, because the technician may have lost the right to read
+// about that device. Otherwise the old file stays, since it is still useful without a network.
+func (f *cacheFile) deleteUnlessSubsetOf(facts []*registerv1.Facts) error {
 	type key struct{ customer, device string }
 	readable := map[key]bool{}
 	for _, d := range facts {
