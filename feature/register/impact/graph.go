@@ -8,7 +8,7 @@ import (
 	"warren/feature/register/book"
 )
 
-// Graph is the dependencies among the rows of a Book.
+// Graph is the graph of dependencies among the rows of a Book.
 type Graph struct {
 	Book *book.Book
 	// Scope limits the rows that NeededBy returns. It does not limit Needs, since a row may always
@@ -17,6 +17,7 @@ type Graph struct {
 }
 
 // Edges returns the neighbours of a row in one direction, each with the key of the linking field.
+// Graph.Needs and Graph.NeededBy are the two directions.
 type Edges func(*book.Row) iter.Seq2[string, *book.Row]
 
 // IsOperation reports whether a row is a business operation.
@@ -28,18 +29,20 @@ func IsLicence(r *book.Row) bool {
 	return r.Table == book.Contracts && (r.Get("kind") == "licence" || r.Get("seats") != "" || r.Get("program") != "")
 }
 
-// Gone reports whether a row is a component that is retired or lost.
+// IsGone reports whether a row is a component that is retired or lost.
 func Gone(r *book.Row) bool {
 	state := r.Get("state")
 	return r.Table == book.Components && (state == "retired" || state == "lost")
 }
 
-// isOwnedHardware reports whether a row is hardware that runs without its vendor. A server, or a
-// component of no clear kind, counts as rented until something shows that it was bought.
+// isOwnedHardware reports whether a row is hardware that the firm owns, and that therefore runs
+// without its vendor. A server, or a component of no clear kind, counts as rented unless one of its
+// fields shows that it was bought.
 func isOwnedHardware(r *book.Row) bool {
 	if r.Table != book.Components || r.Facts.GetVirtual() {
 		return false
 	}
+
 	switch r.Kind() {
 	case "laptop", "desktop", "phone", "tablet", "network device", "printer", "hardware":
 		return true
@@ -52,7 +55,7 @@ func isOwnedHardware(r *book.Row) bool {
 // isSupplierField reports whether the field with this key links to a row's vendor or contract.
 func isSupplierField(key string) bool { return key == "contract" || key == "vendor" }
 
-// dependsThrough reports whether r stops when a row stops that its field with this key links to.
+// dependsThrough reports whether r depends on the rows that its field key links to.
 func dependsThrough(r *book.Row, key string) bool {
 	return (key == "needs" || isSupplierField(key) && !isOwnedHardware(r)) && !Gone(r)
 }
@@ -60,8 +63,8 @@ func dependsThrough(r *book.Row, key string) bool {
 // Needs returns the rows that r directly depends on.
 func (g Graph) Needs(r *book.Row) iter.Seq2[string, *book.Row] {
 	return func(yield func(string, *book.Row) bool) {
-		for key, to := range g.Book.Links(r) {
-			if dependsThrough(r, key) && !yield(key, to) {
+		for key, target := range g.Book.Links(r) {
+			if dependsThrough(r, key) && !yield(key, target) {
 				return
 			}
 		}
@@ -79,27 +82,28 @@ func (g Graph) NeededBy(r *book.Row) iter.Seq2[string, *book.Row] {
 	}
 }
 
-// Missing returns the IDs in the field needs of r whose rows are removed or hidden. A retired or
-// lost component misses nothing.
+// MissingNeeds returns the IDs in the "needs" field of r whose rows are removed or hidden. The
+// result is empty for a retired or lost component.
 func (g Graph) Missing(r *book.Row) []book.ID {
 	return slices.DeleteFunc(r.IDs("needs"), func(id book.ID) bool {
-		to := g.Book.Row(id)
-		return Gone(r) || to != nil && book.MayLink(r.Customer, to)
+		target := g.Book.Row(id)
+		return Gone(r) || target != nil && book.MayLink(r.Customer, target)
 	})
 }
 
 // Step is a row that a walk has reached.
 type Step struct {
 	Row *book.Row
-	// From is the index of the step that led here, and Key is the field that links the two rows.
+	// From is the index of the step from which the walk reached this row, and Key is the key of the
+	// field that links the two rows.
 	From int
 	Key  string
 	// Depth is the number of links from the start.
 	Depth int
 }
 
-// Walk returns one step for each row that can be reached from start, the nearest first. The first
-// step is start itself.
+// Walk searches the graph breadth first. It returns one step for each row that can be reached from
+// start, the nearest first. The first step is start itself.
 func Walk(start *book.Row, next Edges) []Step {
 	steps := []Step{{Row: start}}
 	seen := map[*book.Row]bool{start: true}
@@ -122,7 +126,7 @@ type Effect struct {
 	Operations []*book.Row
 }
 
-// Effect returns what the failure of a row of the Book means. A row of the provider's can stop
+// Effect returns the effect of the failure of r. If r belongs to the provider, its failure can stop
 // operations of any customer in the Scope.
 func (g Graph) Effect(r *book.Row) Effect { return effectOf(Walk(r, g.NeededBy)) }
 
@@ -137,7 +141,7 @@ func effectOf(stopped []Step) (e Effect) {
 	return e
 }
 
-// Critical reports whether a row is marked as critical.
+// IsCritical reports whether a row is marked as critical.
 func Critical(r *book.Row) bool { return r.Get("critical") == "yes" }
 
 // Sort puts the critical rows before the others, and orders both parts by name.
@@ -157,35 +161,39 @@ func SortBy(rows []*book.Row, rank func(*book.Row) int) {
 		rank int
 		name string
 	}
+
 	entries := make([]sortable, len(rows))
 	for i, r := range rows {
 		entries[i] = sortable{r, rank(r), r.Name()}
 	}
+
 	slices.SortFunc(entries, func(a, b sortable) int {
 		if a.rank != b.rank {
 			return cmp.Compare(a.rank, b.rank)
 		}
 		return cmp.Or(book.CompareText(a.name, b.name), cmp.Compare(a.row.ID, b.row.ID))
 	})
-	for i, s := range entries {
-		rows[i] = s.row
+
+	for i, entry := range entries {
+		rows[i] = entry.row
 	}
 }
 
-// findCycles returns at most maxCycles of the cycles that can be reached from start. In each cycle
-// a row leads to the next, and the last row to the first. Of cycles that share rows, it returns at
-// least one.
+// findCycles returns up to maxCycles cycles that can be reached from start. In each cycle, every
+// row leads to the next, and the last row leads to the first. If several cycles share rows, it may
+// return only one of them.
 func findCycles(start *book.Row, next Edges) (found [][]*book.Row) {
 	const finished = -1
 	var path []*book.Row
-	indexInPath := map[*book.Row]int{} // finished once the row has left the path
+	indexInPath := map[*book.Row]int{} // holds finished for a row that has left the path
+
 	var visit func(*book.Row)
 	visit = func(r *book.Row) {
 		indexInPath[r] = len(path)
 		path = append(path, r)
-		for _, to := range next(r) {
-			if index, seen := indexInPath[to]; !seen {
-				visit(to)
+		for _, neighbour := range next(r) {
+			if index, seen := indexInPath[neighbour]; !seen {
+				visit(neighbour)
 			} else if index != finished && len(found) < maxCycles {
 				found = append(found, slices.Clone(path[index:]))
 			}
@@ -193,6 +201,7 @@ func findCycles(start *book.Row, next Edges) (found [][]*book.Row) {
 		indexInPath[r] = finished
 		path = path[:len(path)-1]
 	}
+
 	visit(start)
 	return found
 }

@@ -13,12 +13,12 @@ import (
 	"warren/node/host"
 )
 
-// These bound one answer: the rows of each list, the cycles, and the rows that are named of a
-// cycle.
+// These limits bound one response: the rows in each list, the number of cycles, and the rows that
+// are listed for each cycle.
 const (
-	maxRows    = 1000
-	maxCycles  = 10
-	maxInCycle = 20
+	maxRows         = 1000
+	maxCycles       = 10
+	maxRowsPerCycle = 20
 )
 
 // service implements ImpactService.
@@ -31,6 +31,7 @@ func Feature(r *store.Register) host.Feature {
 	}}
 }
 
+// Get implements ImpactService.
 func (s service) Get(ctx context.Context, req *registerv1.GetImpactRequest) (_ *registerv1.GetImpactResponse, err error) {
 	var table book.Table
 	if name := req.GetName().GetTable(); name != "" {
@@ -42,8 +43,9 @@ func (s service) Get(ctx context.Context, req *registerv1.GetImpactRequest) (_ *
 	if err != nil {
 		return nil, err
 	}
-	// With a customer, the row may also be the provider's: what stops at this customer if our data
-	// centre fails?
+
+	// A request for one customer may also name a row of the provider, to ask what stops at that
+	// customer if, say, the provider's data centre fails.
 	var row *book.Row
 	if scope.Only {
 		row, err = b.FindLink(scope.Customer, book.Field{To: table.Name}, req.GetName().GetRow())
@@ -53,11 +55,12 @@ func (s service) Get(ctx context.Context, req *registerv1.GetImpactRequest) (_ *
 	if err != nil {
 		return nil, err
 	}
+
 	limit := int(min(cmp.Or(req.GetLimit(), maxRows), maxRows))
-	return Graph{b, scope}.describe(row, limit), nil
+	return Graph{b, scope}.describeImpact(row, limit), nil
 }
 
-// Brief returns the short message by which the local API names a row, or nil for a nil row.
+// Brief returns a row's short description for the local API, or nil for a nil row.
 func Brief(r *book.Row) *registerv1.Dependency {
 	if r == nil {
 		return nil
@@ -65,66 +68,73 @@ func Brief(r *book.Row) *registerv1.Dependency {
 	return &registerv1.Dependency{Id: r.ID.String(), Table: r.Table, Name: r.Name(), Customer: r.Customer, Kind: r.Kind(), Critical: Critical(r)}
 }
 
-// briefs returns the Brief of at most limit rows, and the number of all rows.
-func briefs(rows []*book.Row, limit int) (messages []*registerv1.Dependency, total uint32) {
+// firstBriefs returns the Briefs of the first limit rows, and the total number of rows.
+func firstBriefs(rows []*book.Row, limit int) (messages []*registerv1.Dependency, total uint32) {
 	for _, r := range rows[:min(len(rows), limit)] {
 		messages = append(messages, Brief(r))
 	}
 	return messages, uint32(len(rows))
 }
 
-func (g Graph) describe(row *book.Row, limit int) *registerv1.GetImpactResponse {
+// describeImpact builds the response about row, with at most limit rows in each list.
+func (g Graph) describeImpact(row *book.Row, limit int) *registerv1.GetImpactResponse {
 	stopped := Walk(row, g.NeededBy)
 	needed := Walk(row, g.Needs)
 	effect := effectOf(stopped)
-	answer := &registerv1.GetImpactResponse{
+
+	response := &registerv1.GetImpactResponse{
 		Row: Brief(row), Critical: effect.Critical, Freshness: g.Book.Freshness,
 		Stops: preorderTree(stopped, limit), TotalStops: uint32(len(stopped) - 1), Needs: preorderTree(needed, limit), TotalNeeds: uint32(len(needed) - 1),
 	}
-	answer.Operations, answer.TotalOperations = briefs(effect.Operations, limit)
-	answer.Unsupported, answer.TotalUnsupported = briefs(g.unsupported(stopped), limit)
+	response.Operations, response.TotalOperations = firstBriefs(effect.Operations, limit)
+	response.Unsupported, response.TotalUnsupported = firstBriefs(g.unsupportedHardware(stopped), limit)
+
 	missing := map[book.ID]bool{}
 	for _, s := range needed {
 		for _, id := range g.Missing(s.Row) {
 			missing[id] = true
 		}
 	}
-	answer.Missing = uint32(len(missing))
+	response.Missing = uint32(len(missing))
+
 	for _, cycle := range g.cyclesAround(row) {
 		message := &registerv1.DependencyCycle{}
-		message.Rows, message.Length = briefs(cycle, maxInCycle)
-		answer.Cycles = append(answer.Cycles, message)
+		message.Rows, message.Length = firstBriefs(cycle, maxRowsPerCycle)
+		response.Cycles = append(response.Cycles, message)
 	}
-	return answer
+	return response
 }
 
-// unsupported returns the hardware that goes on running, but whose vendor or contract is among the
-// stopped rows.
-func (g Graph) unsupported(stopped []Step) (hardware []*book.Row) {
+// unsupportedHardware returns the hardware that goes on running, but whose vendor or contract is
+// among the stopped rows.
+func (g Graph) unsupportedHardware(stopped []Step) (hardware []*book.Row) {
 	seen := make(map[*book.Row]bool, len(stopped))
 	for _, s := range stopped {
 		seen[s.Row] = true
 	}
+
 	for _, s := range stopped {
-		for _, l := range g.Book.Backlinks(s.Row) {
-			isNewDependant := isSupplierField(l.Key) && !seen[l.Row]
-			if isNewDependant && g.Scope.Has(l.Row.Customer) && !Gone(l.Row) {
-				seen[l.Row] = true
-				hardware = append(hardware, l.Row)
+		for _, link := range g.Book.Backlinks(s.Row) {
+			isNewDependant := isSupplierField(link.Key) && !seen[link.Row]
+			if isNewDependant && g.Scope.Has(link.Row.Customer) && !Gone(link.Row) {
+				seen[link.Row] = true
+				hardware = append(hardware, link.Row)
 			}
 		}
 	}
+
 	Sort(hardware)
 	return hardware
 }
 
-// cyclesAround returns the cycles among the rows that a row needs and the rows that need it. Each
-// cycle runs in the direction of the needs, and begins with its lowest ID.
+// cyclesAround returns the cycles among the rows that row needs and among the rows that need row.
+// In each cycle, every row needs the next one, and the row with the lowest ID comes first.
 func (g Graph) cyclesAround(row *book.Row) (cycles [][]*book.Row) {
 	amongDependants := findCycles(row, g.NeededBy)
 	for _, cycle := range amongDependants {
 		slices.Reverse(cycle)
 	}
+
 	for _, cycle := range append(amongDependants, findCycles(row, g.Needs)...) {
 		first := slices.Index(cycle, slices.MinFunc(cycle, func(a, b *book.Row) int { return cmp.Compare(a.ID, b.ID) }))
 		cycle = slices.Concat(cycle[first:], cycle[:first])
@@ -136,8 +146,10 @@ func (g Graph) cyclesAround(row *book.Row) (cycles [][]*book.Row) {
 }
 
 // preorderTree returns at most limit steps of a walk as a tree in preorder, without the walk's
-// start. The branches that lead to an operation come first, and are the last to be cut.
+// start. The branches that lead to an operation come first, and are the last to be cut off by the
+// limit.
 func preorderTree(steps []Step, limit int) (nodes []*registerv1.Dependency) {
+	// Rank the steps by whether they lead to an operation.
 	const toOperation, other = 0, 1
 	rank := slices.Repeat([]int{other}, len(steps))
 	for i, s := range slices.Backward(steps) {
@@ -146,8 +158,9 @@ func preorderTree(steps []Step, limit int) (nodes []*registerv1.Dependency) {
 			rank[s.From] = toOperation
 		}
 	}
-	// A step's parent comes earlier in steps and has no higher rank, so it is kept whenever the
-	// step is.
+
+	// Choose the steps to keep, the lower rank first. A step's parent comes earlier in steps and
+	// has no higher rank, so the parent is kept whenever the step is.
 	children := map[int][]int{}
 	for _, wanted := range []int{toOperation, other} {
 		for i := 1; i < len(steps) && limit > 0; i++ {
@@ -158,6 +171,7 @@ func preorderTree(steps []Step, limit int) (nodes []*registerv1.Dependency) {
 			}
 		}
 	}
+
 	var emit func(parent int)
 	emit = func(parent int) {
 		slices.SortFunc(children[parent], func(a, b int) int {
