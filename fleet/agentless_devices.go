@@ -10,27 +10,29 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// RoleAgentless is the role of a device that runs no node, and that a poller reports on.
+// RoleAgentless is the role of a device that runs no node. A poller reports on such a device.
 const RoleAgentless = "agentless"
 
-// The lanes of pollers. Each entry is a report of package source.
+// The outbox lanes in which pollers report. Each entry is a report as package source defines it.
 const (
 	PolledSamples     Lane = "polled-samples"
 	PolledInventories Lane = "polled-inventories"
 	PolledEvents      Lane = "polled-events"
 )
 
-// The lengths of IDs, in hexadecimal digits. That of a device differs from a NodeID's.
+// The lengths of source and device IDs, in hexadecimal digits. A device ID has a different length
+// than a NodeID, so the two can be told apart.
 const SourceIDLength, deviceIDLength = 16, 40
 
-// DeviceID is the ID of a source's device. key tells the devices of one source apart, and
-// is empty where the source is a single device.
+// DeviceID returns the ID of one of a source's devices. The result begins with the source's ID. key
+// distinguishes the devices of one source, and is empty if the source is a single device.
 func DeviceID(source, key string) string {
 	sum := sha256.Sum256([]byte(source + key))
 	return (source + hex.EncodeToString(sum[:]))[:deviceIDLength]
 }
 
-// SourceOf returns the ID of a device's source, or "" if id is not that of a device without an agent.
+// SourceOf returns the ID of a device's source. It returns "" if id is not the ID of a device
+// without an agent, such as a member's NodeID.
 func SourceOf(id string) string {
 	if len(id) != deviceIDLength || strings.Trim(id, "0123456789abcdef") != "" {
 		return ""
@@ -38,14 +40,15 @@ func SourceOf(id string) string {
 	return id[:SourceIDLength]
 }
 
-// Agentless is the table of the devices without an agent, and of who may read them. It is
-// immutable, so the same pointer means the same devices. A nil table is empty.
+// Agentless is the table of the devices without an agent, and of the technicians who may read them.
+// It is immutable, so the same pointer means the same devices. A nil table is empty.
 //
-// The table has a small part, with a row for each source, and the device sets. A device set is the
-// sensors or virtual machines behind one broker or account; the row of such a source stands for the
-// broker or account itself.
+// The table has two parts: the source list, with one row for each source, and the device sets. A
+// device set holds the sensors or virtual machines behind one broker or account. The row of such a
+// source stands for the broker or account itself.
 type Agentless struct {
-	wire    *fleetv1.AgentlessDevices
+	sourceList *fleetv1.AgentlessDevices
+	// devices maps a device ID to its row in sourceList.
 	devices map[string]*fleetv1.Machine
 	// sourceRows and sets are keyed by the ID of a source that has a device set.
 	sourceRows map[string]*fleetv1.Machine
@@ -54,25 +57,29 @@ type Agentless struct {
 	hosts map[string]string
 	// readableSources maps a technician's name to the IDs of the sources that they may read.
 	readableSources map[string]map[string]bool
-	// operatedSources has those of them that a technician with "monitor" would read without it too.
+	// operatedSources is the subset of readableSources that a technician could read even without a
+	// "monitor" grant. See Scope.Operates.
 	operatedSources map[string]map[string]bool
 }
 
-// NewAgentless indexes m, which must not change afterwards.
-func NewAgentless(m *fleetv1.AgentlessDevices) *Agentless { return (*Agentless)(nil).Next(m) }
+// NewAgentless returns a table without device sets. sourceList must not change afterwards.
+func NewAgentless(sourceList *fleetv1.AgentlessDevices) *Agentless {
+	return (*Agentless)(nil).Next(sourceList)
+}
 
-// Next returns a table that has m as its small part, and keeps the device sets of the sources that
-// are still in m.
-func (a *Agentless) Next(m *fleetv1.AgentlessDevices) *Agentless {
+// Next returns a table with a new source list. It keeps the device sets of the sources that are
+// still listed.
+func (a *Agentless) Next(sourceList *fleetv1.AgentlessDevices) *Agentless {
 	next := &Agentless{
-		wire: m, devices: make(map[string]*fleetv1.Machine, len(m.GetDevices())), readableSources: map[string]map[string]bool{},
+		sourceList: sourceList, devices: make(map[string]*fleetv1.Machine, len(sourceList.GetDevices())), readableSources: map[string]map[string]bool{},
 		sourceRows: map[string]*fleetv1.Machine{}, sets: map[string]*deviceSet{}, hosts: map[string]string{},
 		operatedSources: map[string]map[string]bool{},
 	}
-	for _, d := range m.GetDevices() {
+
+	for _, d := range sourceList.GetDevices() {
 		next.devices[d.GetId()] = d
 		if d.GetPolled().GetIsSource() {
-			source, _ := locate(d.GetId())
+			source, _ := locateDevice(d.GetId())
 			next.sourceRows[source] = d
 			next.sets[source] = cmp.Or(a.allSets()[source], &deviceSet{})
 		}
@@ -80,22 +87,24 @@ func (a *Agentless) Next(m *fleetv1.AgentlessDevices) *Agentless {
 	if a != nil {
 		next.hosts = a.hosts
 	}
-	for _, reader := range m.GetReaders() {
+
+	for _, reader := range sourceList.GetReaders() {
 		next.readableSources[reader.GetName()] = setOf(reader.GetMachines())
 		next.operatedSources[reader.GetName()] = setOf(reader.GetMonitor().GetOperated())
 	}
 	return next
 }
 
-// Wire returns the small part. It is the same pointer until the small part changes.
+// SourceList returns the row of each source, and the technicians who may read them. The result is
+// the same pointer until the list changes.
 func (a *Agentless) Wire() *fleetv1.AgentlessDevices {
 	if a == nil {
 		return nil
 	}
-	return a.wire
+	return a.sourceList
 }
 
-// With returns a copy of r that has a as its table of devices without an agent.
+// WithAgentless returns a copy of r that has a as its table of devices without an agent.
 func (r *Roster) With(a *Agentless) *Roster {
 	out := *r
 	out.Agentless = a

@@ -5,12 +5,14 @@ import (
 	"warren/mesh/identity"
 )
 
-// CrisisDocument is a crisisv1.Declaration. A roster has it until it expires. Its customer is
-// a code, or "*" for everybody.
+// CrisisDocument is the kind of document whose body is a crisisv1.Declaration. A roster contains
+// the document until it expires. The document's customer is a customer's code, or "*" for
+// everybody.
 const CrisisDocument = "crisis"
 
-// InCrisis reports whether a crisis is in force for the customer with that label or code, which is
-// empty for what belongs to no customer. A crisis for everybody covers them all.
+// InCrisis reports whether a crisis is in force for a customer, given by label or code. An empty
+// customer stands for the devices that belong to no customer; only a crisis for everybody covers
+// those.
 func (r *Roster) InCrisis(customer string) bool {
 	for _, d := range r.GetDocuments() {
 		if d.GetKind() == CrisisDocument && CrisisCovers(d, customer) {
@@ -20,7 +22,7 @@ func (r *Roster) InCrisis(customer string) bool {
 	return false
 }
 
-// CrisisCovers is InCrisis for one crisis.
+// CrisisCovers reports whether one crisis document applies to a customer, given as for InCrisis.
 func CrisisCovers(crisis *fleetv1.Document, customer string) bool {
 	return crisis.GetCustomer() == "*" || customer != "" && identity.SameCustomer(crisis.GetCustomer(), customer)
 }

@@ -7,8 +7,9 @@ import (
 	"warren/mesh/identity"
 )
 
-// moveAfter is the first move of a machine after a time in Unix milliseconds, or nil.
-func moveAfter(m *fleetv1.Machine, at int64) *fleetv1.CustomerMove {
+// firstMoveAfter returns a machine's first change of customer after the time at, in Unix
+// milliseconds. It returns nil if there is none.
+func firstMoveAfter(m *fleetv1.Machine, at int64) *fleetv1.CustomerMove {
 	for _, move := range m.GetMoves() {
 		if at < move.GetTime() {
 			return move
@@ -17,30 +18,34 @@ func moveAfter(m *fleetv1.Machine, at int64) *fleetv1.CustomerMove {
 	return nil
 }
 
-// CustomerAt is the label of the customer that a machine had at a time in Unix milliseconds.
+// CustomerAt returns the label of the customer that a machine belonged to at the given time, in
+// Unix milliseconds.
 func CustomerAt(m *fleetv1.Machine, at int64) string {
-	if move := moveAfter(m, at); move != nil {
+	if move := firstMoveAfter(m, at); move != nil {
 		return move.GetFrom()
 	}
 	return m.GetCustomer()
 }
 
-// HidesPast tells that at a time in Unix milliseconds a machine still belonged to an earlier
-// customer, whom the technician may not be shown. What it reported then stays with that customer.
+// HidesPast reports whether the data that a machine reported at the given time, in Unix
+// milliseconds, is hidden from this scope. Such data stays with the customer that the machine
+// belonged to then, so it is hidden if that former customer is.
 func (s Scope) HidesPast(m *fleetv1.Machine, at int64) bool {
-	move := moveAfter(m, at)
-	return move != nil && s.hidesFormer(m, move)
+	move := firstMoveAfter(m, at)
+	return move != nil && s.hidesFormerCustomer(m, move)
 }
 
-// HidesPastSince reports whether HidesPast holds for any time from the given one on.
+// HidesPastSince reports whether HidesPast is true for any time at or after from.
 func (s Scope) HidesPastSince(m *fleetv1.Machine, from int64) bool {
 	return slices.ContainsFunc(m.GetMoves(), func(move *fleetv1.CustomerMove) bool {
-		return from < move.GetTime() && s.hidesFormer(m, move)
+		return from < move.GetTime() && s.hidesFormerCustomer(m, move)
 	})
 }
 
-// hidesFormer hides no customer from the scopes of warren's own programs, which have no name.
-func (s Scope) hidesFormer(m *fleetv1.Machine, move *fleetv1.CustomerMove) bool {
-	wasAnothers := move.GetFrom() != "" && !identity.SameCustomer(move.GetFrom(), m.GetCustomer())
-	return s.PresentCustomer && wasAnothers || s.Name != "" && !s.HasCustomer(move.GetFrom())
+// hidesFormerCustomer reports whether the scope hides the customer that m belonged to before move.
+// Unless PresentCustomer is set, nothing is hidden from warren's own programs, whose scopes have no
+// name.
+func (s Scope) hidesFormerCustomer(m *fleetv1.Machine, move *fleetv1.CustomerMove) bool {
+	hadOtherCustomer := move.GetFrom() != "" && !identity.SameCustomer(move.GetFrom(), m.GetCustomer())
+	return s.PresentCustomer && hadOtherCustomer || s.Name != "" && !s.HasCustomer(move.GetFrom())
 }

@@ -10,10 +10,10 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// deviceSet is the sensors or virtual machines behind one broker or account. It is immutable once
-// it is in a table. The devices are divided into shards by the two digits of their ID that follow
-// the source's ID, and each shard is sorted by ID. A change copies only its shard, and successive
-// tables share all other shards.
+// deviceSet holds the sensors or virtual machines behind one broker or account. It is immutable
+// once it is in an Agentless table. The devices are divided into shards by the two digits of their
+// ID that follow the source's ID, and each shard is sorted by ID. A change copies only its shard,
+// and successive tables share all other shards.
 type deviceSet struct {
 	shards [shardCount][]*fleetv1.Machine
 	count  int
@@ -30,8 +30,9 @@ func (s *deviceSet) shard(i int) []*fleetv1.Machine {
 	return s.shards[i]
 }
 
-// locate returns the source and the shard of a device's ID. The source is empty for a member's ID.
-func locate(id string) (source string, shard int) {
+// locateDevice returns the source ID and the shard number of a device ID. The source is empty if id
+// is a member's NodeID.
+func locateDevice(id string) (source string, shard int) {
 	if len(id) != deviceIDLength {
 		return "", 0
 	}
@@ -43,7 +44,7 @@ func searchShard(shard []*fleetv1.Machine, id string) (int, bool) {
 	return slices.BinarySearchFunc(shard, id, func(m *fleetv1.Machine, id string) int { return strings.Compare(m.GetId(), id) })
 }
 
-// Device returns the row with an ID, or nil.
+// Device returns the row with the given ID, from the source list or a device set, or nil.
 func (a *Agentless) Device(id string) *fleetv1.Machine {
 	if a == nil {
 		return nil
@@ -51,7 +52,8 @@ func (a *Agentless) Device(id string) *fleetv1.Machine {
 	if m := a.devices[id]; m != nil {
 		return m
 	}
-	source, n := locate(id)
+
+	source, n := locateDevice(id)
 	shard := a.sets[source].shard(n)
 	if i, found := searchShard(shard, id); found {
 		return shard[i]
@@ -65,11 +67,11 @@ func (a *Agentless) Source(device string) *fleetv1.Machine {
 	if a == nil {
 		return nil
 	}
-	source, _ := locate(device)
+	source, _ := locateDevice(device)
 	return a.sourceRows[source]
 }
 
-// Host returns the virtual machine on which the member with a NodeID runs, or nil.
+// Host returns the virtual machine on which a member runs, or nil. member is a NodeID.
 func (a *Agentless) Host(member string) *fleetv1.Machine {
 	if a == nil {
 		return nil
@@ -77,7 +79,7 @@ func (a *Agentless) Host(member string) *fleetv1.Machine {
 	return a.Device(a.hosts[member])
 }
 
-// Count returns the size of the device set of the source with an ID.
+// Count returns the number of devices in a source's device set.
 func (a *Agentless) Count(source string) int {
 	if a == nil || a.sets[source] == nil {
 		return 0
@@ -85,7 +87,7 @@ func (a *Agentless) Count(source string) int {
 	return a.sets[source].count
 }
 
-// DevicesOfSet yields the device set of the source with an ID, in the order of the devices' IDs.
+// DevicesOfSet yields the devices of a source's device set, in the order of their IDs.
 func (a *Agentless) DevicesOfSet(source string) iter.Seq[*fleetv1.Machine] {
 	return func(yield func(*fleetv1.Machine) bool) {
 		if a.Count(source) == 0 {
@@ -121,20 +123,22 @@ func (a *Agentless) allSets() map[string]*deviceSet {
 	return a.sets
 }
 
-// With returns a table in which the devices with the IDs in removed have left their device sets,
-// and rows are added or replaced. It ignores a device whose source has no row.
+// WithChanges returns a table with changed device sets: the devices whose IDs are in removed are
+// taken out, and rows are added or replaced. It ignores a device whose source has no row.
 func (a *Agentless) With(rows []*fleetv1.Machine, removed []string) *Agentless {
 	if a == nil || len(rows)+len(removed) == 0 {
 		return a
 	}
+
 	next := *a
 	next.sets = maps.Clone(a.sets)
 	edit := tableEdit{table: &next, copiedShards: map[string]*[shardCount]bool{}}
+
 	for _, id := range removed {
-		edit.put(id, nil)
+		edit.putRow(id, nil)
 	}
 	for _, row := range rows {
-		edit.put(row.GetId(), row)
+		edit.putRow(row.GetId(), row)
 	}
 	return &next
 }
@@ -148,12 +152,13 @@ type tableEdit struct {
 	copiedHosts  bool
 }
 
-// put stores the row of a device, or removes the device if row is nil.
-func (e *tableEdit) put(id string, row *fleetv1.Machine) {
-	source, n := locate(id)
+// putRow stores the row of a device, or removes the device if row is nil.
+func (e *tableEdit) putRow(id string, row *fleetv1.Machine) {
+	source, n := locateDevice(id)
 	if e.table.sets[source] == nil {
 		return
 	}
+
 	set := e.writableSet(source, n)
 	var old *fleetv1.Machine
 	switch i, found := searchShard(set.shards[n], id); {
@@ -168,15 +173,18 @@ func (e *tableEdit) put(id string, row *fleetv1.Machine) {
 		set.shards[n] = slices.Insert(set.shards[n], i, row)
 		set.count++
 	}
+
 	e.updateHost(id, old.GetPolled().GetRecord().GetMember(), row.GetPolled().GetRecord().GetMember())
 }
 
-// writableSet returns the set of a source, in which one shard may then be changed.
+// writableSet returns a source's set, copied as far as needed so that the caller may change the
+// given shard.
 func (e *tableEdit) writableSet(source string, shard int) *deviceSet {
 	if e.copiedShards[source] == nil {
 		e.copiedShards[source] = &[shardCount]bool{}
 		e.table.sets[source] = new(*e.table.sets[source])
 	}
+
 	set := e.table.sets[source]
 	if !e.copiedShards[source][shard] {
 		e.copiedShards[source][shard] = true
@@ -185,7 +193,8 @@ func (e *tableEdit) writableSet(source string, shard int) *deviceSet {
 	return set
 }
 
-// updateHost records which member runs on a virtual machine. An empty NodeID is no member.
+// updateHost records that newMember runs on a virtual machine in place of oldMember. Either NodeID
+// may be empty, for no member.
 func (e *tableEdit) updateHost(vm, oldMember, newMember string) {
 	if oldMember == newMember {
 		return
@@ -194,6 +203,7 @@ func (e *tableEdit) updateHost(vm, oldMember, newMember string) {
 		e.table.hosts = maps.Clone(e.table.hosts)
 		e.copiedHosts = true
 	}
+
 	if e.table.hosts[oldMember] == vm {
 		delete(e.table.hosts, oldMember)
 	}
@@ -202,11 +212,13 @@ func (e *tableEdit) updateHost(vm, oldMember, newMember string) {
 	}
 }
 
-// Changes yields the old and the new row of each device of a device set that differs between an
-// earlier table and this table. The old row is nil for a new device, and the new row for a removed
-// device. If one table descends from the other, the cost is about proportional to the changes.
+// Changes compares the device sets with those of an earlier table, and yields the old and the new
+// row of each device that differs. The old row is nil for a new device, and the new row is nil for
+// a removed device. If one table descends from the other, the cost is about proportional to the
+// changes.
 func (a *Agentless) Changes(before *Agentless) iter.Seq2[*fleetv1.Machine, *fleetv1.Machine] {
 	return func(yield func(oldRow, newRow *fleetv1.Machine) bool) {
+		// First come the sets whose source is gone, and then the sets that are new or have changed.
 		for source, oldSet := range before.allSets() {
 			if a.allSets()[source] != nil {
 				continue
@@ -215,6 +227,7 @@ func (a *Agentless) Changes(before *Agentless) iter.Seq2[*fleetv1.Machine, *flee
 				return
 			}
 		}
+
 		for source, newSet := range a.allSets() {
 			oldSet := before.allSets()[source]
 			if oldSet == newSet {
@@ -236,6 +249,7 @@ func (s *deviceSet) yieldChanges(next *deviceSet, yield func(oldRow, newRow *fle
 		if len(oldRows) > 0 && len(newRows) > 0 && &oldRows[0] == &newRows[0] {
 			continue // both sets share this shard
 		}
+
 		for len(oldRows)+len(newRows) > 0 {
 			var oldRow, newRow *fleetv1.Machine
 			switch {
@@ -251,6 +265,7 @@ func (s *deviceSet) yieldChanges(next *deviceSet, yield func(oldRow, newRow *fle
 			default:
 				newRow = newRows[0]
 			}
+
 			if oldRow != nil {
 				oldRows = oldRows[1:]
 			}

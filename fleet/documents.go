@@ -9,7 +9,7 @@ import (
 // The kinds of documents that people sign.
 const (
 	RulesDocument     = "rules"     // a Prometheus rule file
-	ReceiversDocument = "receivers" // who is told of alerts; sealed to the controllers
+	ReceiversDocument = "receivers" // the recipients of alerts; sealed to the controllers
 	StorageDocument   = "storage"   // retention and remote storage; sealed to the controllers
 	SilenceDocument   = "silence"   // a silence, a maintenance window or an acknowledgement
 	SearchDocument    = "search"    // a saved search
@@ -21,14 +21,15 @@ const (
 	FeedsDocument          = "feeds"           // a fleetv1.FeedSettings
 	AcceptanceDocument     = "acceptance"      // a fleetv1.Acceptance
 	ThresholdsDocument     = "thresholds"      // a fleetv1.Adjustments
-	ReceiverSecretDocument = "receiver-secret" // what a placeholder in the receivers file stands for
+	ReceiverSecretDocument = "receiver-secret" // the secret behind a placeholder in the receivers file
 
-	// A customer's own thresholds and receivers, which its managers write, under the customer's code.
+	// A customer's own thresholds and receivers. The customer's managers write these documents, and
+	// each is named by the customer's code.
 	CustomerThresholdsDocument = "customer-thresholds"
 	CustomerReceiversDocument  = "customer-receivers"
 )
 
-// OfKind lists the documents of one kind.
+// DocumentsOfKind returns the documents of one kind.
 func (r *Roster) OfKind(kind string) []*fleetv1.Document {
 	var out []*fleetv1.Document
 	for _, d := range r.GetDocuments() {
@@ -39,8 +40,8 @@ func (r *Roster) OfKind(kind string) []*fleetv1.Document {
 	return out
 }
 
-// ReceiversTime is when the newest receivers file was stored, be it the mesh's or a customer's, in
-// Unix milliseconds.
+// ReceiversTime returns when the newest receivers file was stored, in Unix milliseconds. Both the
+// mesh's file and the customers' own files count.
 func (r *Roster) ReceiversTime() int64 {
 	var newest int64
 	for _, d := range r.GetDocuments() {
@@ -51,7 +52,8 @@ func (r *Roster) ReceiversTime() int64 {
 	return newest
 }
 
-// ReadDocument fills body from the document of that kind and name, and reports whether there is one.
+// ReadDocument decodes the document of the given kind and name into body. It reports whether the
+// document exists and could be decoded.
 func (r *Roster) ReadDocument(kind, name string, body proto.Message) bool {
 	for _, d := range r.OfKind(kind) {
 		if d.GetName() == name {

@@ -7,52 +7,59 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// Reach is what a job or a silence applies to.
+// Targets describes the devices that a job or a silence applies to.
 type Reach struct {
 	// IDs identify machines and devices without an agent.
 	IDs    []string
 	Groups Groups
-	// All is every device.
+	// All selects every device.
 	All bool
-	// Author limits Groups and All to the devices that they may read.
+	// Author limits Groups and All to the devices that the job's or silence's author may read.
 	Author Scope
-	// Signed is when it was made, in Unix milliseconds. The customers that the machines in IDs had
-	// then count too.
+	// Signed is when the job or silence was made, in Unix milliseconds. The customers that the
+	// machines in IDs belonged to at that time count as targeted too.
 	Signed int64
 }
 
-// Hidden reports whether something names or covers a customer that a reader may not be shown. Its
-// name, reason and targets may then tell of that customer. Of a device that is gone nobody knows
-// whose it was, so it counts as hidden.
-func (r *Roster) Hidden(reader Scope, reach Reach) bool {
+// CoversHiddenCustomer reports whether targets name or include a customer that the reader may not
+// see. The name, reason and targets of the job or silence could then reveal that customer. A device
+// that no longer exists counts as hidden, because its customer is unknown.
+func (r *Roster) Hidden(reader Scope, targets Reach) bool {
 	if !reader.Confined() {
 		return false
 	}
-	hidden := func(label string) bool { return !reader.HasCustomer(label) }
-	site := func(name string) bool {
+
+	isHidden := func(label string) bool { return !reader.HasCustomer(label) }
+	isHiddenSite := func(name string) bool {
 		code, _, ok := strings.Cut(name, "/")
-		return ok && hidden(code)
+		return ok && isHidden(code)
 	}
-	device := func(id string) bool {
+	isHiddenDevice := func(id string) bool {
 		m := r.Machine(id)
-		return m == nil || hidden(m.GetCustomer()) || reader.HidesPast(m, reach.Signed)
+		return m == nil || isHidden(m.GetCustomer()) || reader.HidesPast(m, targets.Signed)
 	}
-	g := reach.Groups
-	if slices.ContainsFunc(g.Customers, hidden) || slices.ContainsFunc(g.Sites, site) || slices.ContainsFunc(reach.IDs, device) {
+
+	// Check the customers, sites and devices that are named.
+	g := targets.Groups
+	if slices.ContainsFunc(g.Customers, isHidden) || slices.ContainsFunc(g.Sites, isHiddenSite) || slices.ContainsFunc(targets.IDs, isHiddenDevice) {
 		return true
 	}
-	if !reach.All && len(g.Tags)+len(g.Sites) == 0 {
+
+	// Check the devices that are selected by All or by a group.
+	if !targets.All && len(g.Tags)+len(g.Sites) == 0 {
 		return false
 	}
 	for m := range r.Devices() {
-		if reach.Author.Has(m.GetId()) && (reach.All || g.Match(m.GetTags(), m.GetSite(), m.GetCustomer())) && hidden(m.GetCustomer()) {
+		if targets.Author.Has(m.GetId()) && (targets.All || g.Match(m.GetTags(), m.GetSite(), m.GetCustomer())) && isHidden(m.GetCustomer()) {
 			return true
 		}
 	}
 	return false
 }
 
-// HiddenSilence is Hidden for a silence or a maintenance window. Its author may always see it.
+// IsSilenceHidden reports whether a silence or a maintenance window must be hidden from the reader,
+// because it concerns a customer or a register that the reader may not see. It is never hidden from
+// its author. signed is in Unix milliseconds.
 func (r *Roster) HiddenSilence(reader Scope, s *fleetv1.Silence, author string, signed int64) bool {
 	if s.Register != nil && reader.Name != author {
 		return !reader.HasRegister(s.GetRegister())
@@ -60,6 +67,7 @@ func (r *Roster) HiddenSilence(reader Scope, s *fleetv1.Silence, author string, 
 	if !reader.Confined() || reader.Name == author {
 		return false
 	}
+
 	g := GroupsOf(s)
 	all := len(s.GetMachines())+len(g.Tags)+len(g.Sites)+len(g.Customers) == 0
 	return r.Hidden(reader, Reach{IDs: s.GetMachines(), Groups: g, All: all, Author: r.ScopeOf(author), Signed: signed})

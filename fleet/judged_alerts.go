@@ -2,16 +2,18 @@ package fleet
 
 import "time"
 
-// A judged alert is one that a controller's node works out itself, because it needs what the
-// telemetry program lacks: backup plans, inventories or advisories. The node sends the program a
-// complete list for each group, and an alert that is missing from the list is over. Judged alerts
-// hold beside any rule file, and need no reading of a machine that is switched off.
+// A computed alert is an alert that a controller's node works out itself, because it depends on
+// data that the telemetry program lacks: backup plans, inventories or advisories. The node sends
+// the program a complete list for each group of alerts, and an alert that is missing from the list
+// is over. Computed alerts apply in addition to any rule file. They need no readings, so they also
+// work for a machine that is switched off.
 
-// JudgedAlertsPath, followed by a group, is where the telemetry program takes (POST) and gives (GET)
-// that group's alerts as a JSON array. Only its own node can reach it.
+// ComputedAlertsPath, followed by a group, is the URL path at which the telemetry program accepts
+// (POST) and returns (GET) that group's alerts as a JSON array. Only the program's own node can
+// reach it.
 const JudgedAlertsPath = "/alerts/judged/"
 
-// The groups of judged alerts.
+// The groups of computed alerts.
 const (
 	BackupAlerts   = "backups"
 	SearchAlerts   = "searches"
@@ -20,53 +22,60 @@ const (
 	RequestAlerts  = "requests"
 )
 
-// The alerts of the groups SupportAlerts and AdvisoryAlerts.
+// The rule names of the alerts in the groups SupportAlerts and AdvisoryAlerts.
 const (
 	SupportEnded           = "SupportEnded"
 	VulnerabilityExploited = "VulnerabilityExploited"
 	VulnerabilityFeedOld   = "VulnerabilityFeedOld"
 )
 
-// RequestWaiting is the alert of the group RequestAlerts.
+// RequestWaiting is the rule name of the alerts in the group RequestAlerts.
 const RequestWaiting = "RequestWaiting"
 
-// The reasons for which a judged alert ends without a cure.
+// The reasons for which a computed alert can end although its cause was not fixed.
 const (
 	RiskAccepted    = "risk accepted"
 	NoLongerPresent = "no longer present"
 )
 
-// JudgedAlert is an alert that holds, that cannot be judged, or that has ended without a cure.
+// ComputedAlert is one entry in a group's list. It describes an active alert, unless Unknown or
+// EndReason is set.
 type JudgedAlert struct {
-	// Rule, Node and Thing identify it within its group. Node is empty for an alert about no device.
+	// Rule, Node and Thing identify the alert within its group. Node is empty if the alert is not
+	// about a device. Thing is the alert's subject, such as a backup plan or a feed, and may be
+	// empty.
 	Rule, Node, Thing string
-	// Unknown says that the alert neither begins nor ends now. The fields below are then unused.
+	// Unknown means that the condition cannot be evaluated now, so the alert neither begins nor
+	// ends. The fields below are then unused.
 	Unknown bool `json:",omitempty"`
-	// EndReason says that the alert is over although its cause was not cured, and why. The fields below
-	// are then unused.
+	// EndReason, if set, says why the alert is over although its cause was not fixed. The fields
+	// below are then unused.
 	EndReason string `json:",omitempty"`
 
 	Severity string `json:",omitempty"`
-	// Labels are added to those that every alert has.
+	// Labels are added to the labels that every alert has.
 	Labels map[string]string `json:",omitempty"`
 	Value  float64           `json:",omitempty"`
-	// Summary and Action are in English. Quote is foreign text, which follows the summary.
+	// Summary and Action are in English. Quote is text from outside warren, and is shown after the
+	// summary.
 	Summary, Action, Quote string `json:",omitempty"`
-	// Causes is for the node, which notes there what has kept the alert firing since it began.
+	// Causes lists everything that has kept the alert firing since it began, such as CVEs. Only the
+	// node uses this field.
 	Causes []string `json:"-"`
-	// Wait is how long it has to hold before it fires.
+	// Wait is how long the condition has to hold before the alert fires.
 	Wait time.Duration `json:",omitempty"`
 }
 
-// AsUnknown returns the same alert as one that cannot be judged.
+// AsUnknown returns the entry which says that this alert cannot be evaluated now.
 func (a JudgedAlert) AsUnknown() JudgedAlert {
 	return JudgedAlert{Rule: a.Rule, Node: a.Node, Thing: a.Thing, Unknown: true}
 }
 
-// EndedAs returns the same alert as one that is over for a reason.
+// EndedAs returns the entry which says that this alert is over, for the given reason.
 func (a JudgedAlert) EndedAs(reason string) JudgedAlert {
 	return JudgedAlert{Rule: a.Rule, Node: a.Node, Thing: a.Thing, EndReason: reason}
 }
 
-// Severities lists those that a saved search can alert with, the most severe first.
+// Severities returns the severities that the alert of a saved search can have, the most severe
+// first.
 func Severities() []string { return []string{"critical", "warning", "info"} }

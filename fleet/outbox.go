@@ -1,9 +1,10 @@
 package fleet
 
-// Lane is one kind of what a machine reports. Lanes do not wait for each other.
+// Lane names one kind of report that a machine sends. Each lane is a separate queue, so lanes do
+// not wait for each other.
 type Lane string
 
-// The lanes of monitoring and jobs. Each feature declares the bounds of its own.
+// The lanes of monitoring and jobs. The feature that uses a lane declares its size limits.
 const (
 	Samples   Lane = "samples"
 	Inventory Lane = "inventory"
@@ -14,13 +15,15 @@ const (
 	PolledResults Lane = "polled-results"
 )
 
-// Outbox takes what a machine reports and brings it to the controllers.
+// Outbox queues a machine's reports and delivers them to the controllers.
 type Outbox interface {
-	// Put returns once the entry is on disk; from then on it arrives, each
-	// controller counts it once, and within its lane in order. It does not wait
-	// for a controller. Where the lane is full its oldest entries make room; the
-	// inventory and packages lanes keep only the newest. While the disk fails, entries
-	// wait in memory. A lane that is declared lossless returns an error in both cases.
-	// Safe for concurrent use; the caller may reuse entry.
+	// Put queues an entry, and returns once it is on disk. It does not wait for a controller. Each
+	// controller then gets the entry exactly once, and in order within its lane.
+	//
+	// If the lane is full, its oldest entries are dropped; the inventory and packages lanes keep
+	// only the newest entry. While the disk fails, entries wait in memory. In a lane that is
+	// declared lossless, Put returns an error in both cases instead.
+	//
+	// Put is safe for concurrent use, and the caller may reuse entry.
 	Put(lane Lane, entry []byte) error
 }

@@ -8,47 +8,51 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// SameRecord reports whether two rows agree in all that is signed about a machine.
+// SameRecord reports whether two rows agree in all the fields that come from a machine's signed
+// record.
 func SameRecord(a, b *fleetv1.Machine) bool {
 	return a == b || a.GetId() == b.GetId() && a.GetName() == b.GetName() && a.GetRole() == b.GetRole() && a.GetSite() == b.GetSite() &&
 		a.GetCustomer() == b.GetCustomer() && a.GetPrivate() == b.GetPrivate() && slices.Equal(a.GetTags(), b.GetTags()) &&
 		len(a.GetMoves()) == len(b.GetMoves())
 }
 
-// SameRecords reports whether r descends from an earlier roster, which may be nil, with no change to
-// its machines but in presence and addresses.
+// SameRecords reports whether r descends from before, and the signed records of its machines are
+// unchanged. Presence and addresses may differ. before may be nil.
 func (r *Roster) SameRecords(before *Roster) bool { return before != nil && r.index == before.index }
 
-// Changes yields each machine as it was in an earlier roster and as it is in this one, where the
-// two are different pointers. One of both is nil for a machine that is new or removed.
+// Changes compares the machines with those of an earlier roster, by pointer, and yields the old and
+// the new row of each machine that differs. The old row is nil for a new machine, and the new row
+// is nil for a removed machine.
 func (r *Roster) Changes(before *Roster) iter.Seq2[*fleetv1.Machine, *fleetv1.Machine] {
-	return func(yield func(was, is *fleetv1.Machine) bool) {
-		old := before.GetMachines()
+	return func(yield func(oldRow, newRow *fleetv1.Machine) bool) {
+		oldRows := before.GetMachines()
 		added := 0
-		for i, is := range r.GetMachines() {
-			if i < len(old) && old[i] == is {
+		for i, newRow := range r.GetMachines() {
+			if i < len(oldRows) && oldRows[i] == newRow {
 				continue
 			}
-			was := before.member(is.GetId())
-			if was == nil {
+			oldRow := before.findMember(newRow.GetId())
+			if oldRow == nil {
 				added++
 			}
-			if was != is && !yield(was, is) {
+			if oldRow != newRow && !yield(oldRow, newRow) {
 				return
 			}
 		}
-		if len(old)+added == len(r.GetMachines()) {
+
+		// The counts show whether any machine was removed.
+		if len(oldRows)+added == len(r.GetMachines()) {
 			return
 		}
-		for _, was := range old {
-			if r.member(was.GetId()) == nil && !yield(was, nil) {
+		for _, oldRow := range oldRows {
+			if r.findMember(oldRow.GetId()) == nil && !yield(oldRow, nil) {
 				return
 			}
 		}
 	}
 }
 
-// Diff is what Patch needs to make r of an earlier roster.
+// Diff returns the changes with which Patch turns before into r.
 func (r *Roster) Diff(before *Roster) *fleetv1.RosterChanges {
 	out := &fleetv1.RosterChanges{
 		Roster: withoutLists(r.Roster), SameReaders: slices.Equal(r.GetReaders(), before.GetReaders()),
@@ -60,76 +64,85 @@ func (r *Roster) Diff(before *Roster) *fleetv1.RosterChanges {
 	if !out.GetSameDocuments() {
 		out.Roster.Documents = r.GetDocuments()
 	}
-	for was, is := range r.Changes(before) {
-		if is == nil {
-			out.Removed = append(out.Removed, was.GetId())
+
+	for oldRow, newRow := range r.Changes(before) {
+		if newRow == nil {
+			out.Removed = append(out.Removed, oldRow.GetId())
 		} else {
-			out.Roster.Machines = append(out.Roster.Machines, is)
+			out.Roster.Machines = append(out.Roster.Machines, newRow)
 		}
 	}
 	return out
 }
 
-// Patch is r with the changes that Diff found. It keeps the machines sorted by name.
-func (r *Roster) Patch(c *fleetv1.RosterChanges) *Roster {
-	next := withoutLists(c.GetRoster())
-	reordered := false
+// Patch returns a new roster, which is r with the changes from Diff applied. It keeps the machines
+// sorted by name.
+func (r *Roster) Patch(changes *fleetv1.RosterChanges) *Roster {
+	next := withoutLists(changes.GetRoster())
+	needsSort := false
 	next.Machines = slices.Clone(r.GetMachines())
-	next.Readers = c.GetRoster().GetReaders()
-	next.Documents = c.GetRoster().GetDocuments()
-	if c.GetSameReaders() {
+	next.Readers = changes.GetRoster().GetReaders()
+	next.Documents = changes.GetRoster().GetDocuments()
+	if changes.GetSameReaders() {
 		next.Readers = r.GetReaders()
 	}
-	if c.GetSameDocuments() {
+	if changes.GetSameDocuments() {
 		next.Documents = r.GetDocuments()
 	}
-	for _, m := range c.GetRoster().GetMachines() {
-		if i, known := r.index.at[m.GetId()]; known {
+
+	for _, m := range changes.GetRoster().GetMachines() {
+		if i, known := r.index.positions[m.GetId()]; known {
 			next.Machines[i] = m
-			reordered = reordered || m.GetName() != r.GetMachines()[i].GetName()
+			needsSort = needsSort || m.GetName() != r.GetMachines()[i].GetName()
 		} else {
 			next.Machines = append(next.Machines, m)
-			reordered = true
+			needsSort = true
 		}
 	}
-	for _, id := range c.GetRemoved() {
-		if i, known := r.index.at[id]; known {
+
+	for _, id := range changes.GetRemoved() {
+		if i, known := r.index.positions[id]; known {
 			next.Machines[i] = nil
 		}
 	}
 	next.Machines = slices.DeleteFunc(next.Machines, func(m *fleetv1.Machine) bool { return m == nil })
-	if reordered {
+
+	if needsSort {
 		slices.SortStableFunc(next.Machines, func(a, b *fleetv1.Machine) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	}
 	return r.Next(next)
 }
 
+// withoutLists returns a copy of r without its machines, readers and documents.
 func withoutLists(r *fleetv1.Roster) *fleetv1.Roster {
 	return &fleetv1.Roster{Mesh: r.GetMesh(), Self: r.GetSelf(), Leader: r.GetLeader(), Controllers: r.GetControllers(), Overloaded: r.GetOverloaded()}
 }
 
-// Diff returns the changes with which Patch turns the source rows of before into those of a.
+// Diff returns the changes with which Patch turns the source list of before into that of a. It
+// counts the unchanged rows at the start and at the end, and includes only the rows between them.
 func (a *Agentless) Diff(before *Agentless) *fleetv1.AgentlessDevices {
 	out := &fleetv1.AgentlessDevices{Readers: a.Wire().GetReaders()}
-	was := before.Wire().GetDevices()
-	is := a.Wire().GetDevices()
-	for len(was) > 0 && len(is) > 0 && was[0] == is[0] {
-		was = was[1:]
-		is = is[1:]
+	oldRows := before.Wire().GetDevices()
+	newRows := a.Wire().GetDevices()
+
+	for len(oldRows) > 0 && len(newRows) > 0 && oldRows[0] == newRows[0] {
+		oldRows = oldRows[1:]
+		newRows = newRows[1:]
 		out.SameFirst++
 	}
-	for len(was) > 0 && len(is) > 0 && was[len(was)-1] == is[len(is)-1] {
-		was = was[:len(was)-1]
-		is = is[:len(is)-1]
+	for len(oldRows) > 0 && len(newRows) > 0 && oldRows[len(oldRows)-1] == newRows[len(newRows)-1] {
+		oldRows = oldRows[:len(oldRows)-1]
+		newRows = newRows[:len(newRows)-1]
 		out.SameLast++
 	}
-	out.Devices = is
+
+	out.Devices = newRows
 	return out
 }
 
-// Patch is a with the changes that Diff found.
-func (a *Agentless) Patch(c *fleetv1.AgentlessDevices) *Agentless {
-	was := a.Wire().GetDevices()
-	rows := slices.Concat(was[:c.GetSameFirst()], c.GetDevices(), was[len(was)-int(c.GetSameLast()):])
-	return a.Next(&fleetv1.AgentlessDevices{Devices: rows, Readers: c.GetReaders()})
+// Patch returns a new table, which is a with the changes from Diff applied.
+func (a *Agentless) Patch(changes *fleetv1.AgentlessDevices) *Agentless {
+	oldRows := a.Wire().GetDevices()
+	rows := slices.Concat(oldRows[:changes.GetSameFirst()], changes.GetDevices(), oldRows[len(oldRows)-int(changes.GetSameLast()):])
+	return a.Next(&fleetv1.AgentlessDevices{Devices: rows, Readers: changes.GetReaders()})
 }

@@ -7,26 +7,29 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// What an adjustment of a rule is on begins with one of these, or is empty for everything.
+// An adjustment changes an alert rule's threshold, or switches the rule off or on. Its field On
+// names its target, and begins with one of these prefixes. An empty On means all devices.
 const (
 	OnCustomer = "customer:"
 	OnSite     = "site:"
 	OnDevice   = "device:"
 )
 
-// The alerts about the limits that people set on the values of sensors. Their adjustments have the
-// name of the value after a colon: "SensorHigh:temperature".
+// The alerts that fire when a sensor's value crosses a limit that people have set. In an
+// adjustment, the alert's name is followed by a colon and the value's name:
+// "SensorHigh:temperature".
 const (
 	SensorHigh = "SensorHigh"
 	SensorLow  = "SensorLow"
 )
 
-// SensorLimit splits the rule of such an adjustment, whose alert may be in any case. The alert is
-// empty for other rules.
+// ParseSensorLimit splits a rule name such as "SensorHigh:temperature" into the alert and the
+// value's name. The alert is matched without regard to case. Both results are empty for other
+// rules.
 func SensorLimit(rule string) (alert, value string) {
-	before, value, _ := strings.Cut(rule, ":")
+	prefix, value, _ := strings.Cut(rule, ":")
 	for _, alert := range []string{SensorHigh, SensorLow} {
-		if strings.EqualFold(before, alert) {
+		if strings.EqualFold(prefix, alert) {
 			return alert, value
 		}
 	}
@@ -36,7 +39,7 @@ func SensorLimit(rule string) (alert, value string) {
 // SwitchedOff is the reason of an alert that ended because its rule was switched off.
 const SwitchedOff = "switched off"
 
-// Setting describes an adjustment: "off", "on", or its threshold with a unit.
+// FormatAdjustment returns "off", "on", or the adjustment's threshold with the given unit.
 func Setting(a *fleetv1.Adjustment, unit string) string {
 	switch {
 	case a.GetOff():
@@ -47,7 +50,7 @@ func Setting(a *fleetv1.Adjustment, unit string) string {
 	return Quantity(a.GetValue(), unit)
 }
 
-// Quantity writes a threshold with its unit.
+// FormatQuantity returns a threshold with its unit, as in "90%" or "5 min".
 func Quantity(value float64, unit string) string {
 	if unit != "" && unit != "%" {
 		unit = " " + unit

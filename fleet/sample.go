@@ -2,10 +2,10 @@ package fleet
 
 // Sample is one reading of one series of a machine.
 type Sample struct {
-	// Name is the metric's, as Prometheus writes them.
+	// Name is the name of the metric, in Prometheus's style.
 	Name string
-	// Thing is the value of the metric's one label, where it has one: a mount
-	// point, a service, a disk.
+	// LabelValue is the value of the metric's only label: a mount point, a service or a disk. It is
+	// empty if the metric has no label.
 	Thing string
 	Value float64
 }

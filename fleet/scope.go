@@ -8,35 +8,42 @@ import (
 	"warren/mesh/identity"
 )
 
-// Scope is the machines that somebody may read. The zero value has none.
+// Scope describes the machines, sources, customers and registers that a caller may read. The zero
+// value allows nothing.
 type Scope struct {
-	// Name is the technician's; empty where none asks.
-	Name       string
+	// Name is the technician's name. It is empty if the caller is not a technician.
+	Name string
+	// Admin is true for an admin. All is true if the caller may read every member.
 	Admin, All bool
-	// Manages has the codes of the customers for which they have a mandate.
+	// Manages lists the codes of the customers for which the technician has a mandate.
 	Manages []string
-	// PresentCustomer hides what a machine reported while it belonged to another customer than now, also
-	// from a technician who may see both.
+	// PresentCustomer hides the data that a machine reported while it belonged to a former
+	// customer, even from a technician who may see both customers.
 	PresentCustomer bool
 
+	// machines and sources hold the IDs of the readable members and sources.
 	machines map[string]bool
 	sources  map[string]bool
 
 	everyCustomer bool
 	customers     []string // sorted codes
 	everyRegister bool
-	registers     []string
+	// registers lists the codes of the customers whose register is readable.
+	registers []string
 
-	// monitor is nil unless "monitor" applies to them. Only then are the two sets of IDs used.
+	// monitor is nil unless the rules of the policy's "monitor" grant apply to the technician. Only
+	// then are operated and operatedSources used: they hold the IDs of the members and sources for
+	// which Operates is true.
 	monitor                   *fleetv1.MonitorRights
 	operated, operatedSources map[string]bool
 }
 
-// Confined tells that some customers have to be hidden. It is false until the mesh has customers.
+// Confined reports whether some customers must be hidden from the caller. It is false until the
+// mesh has customers.
 func (s Scope) Confined() bool { return !s.everyCustomer }
 
-// HasCustomer reports whether the customer with that label may be shown. Every technician is
-// shown what has none.
+// HasCustomer reports whether the caller may see the customer with the given label. The empty label
+// stands for everything that belongs to no customer, which every technician may see.
 func (s Scope) HasCustomer(label string) bool {
 	if s.everyCustomer || label == "" {
 		return s.everyCustomer || s.Name != ""
@@ -45,7 +52,8 @@ func (s Scope) HasCustomer(label string) bool {
 	return found
 }
 
-// Has reports whether the machine or the device without an agent that has an ID is among them.
+// Has reports whether the caller may read the member or the device without an agent that has the
+// given ID.
 func (s Scope) Has(id string) bool {
 	if source := SourceOf(id); source != "" {
 		return s.HasSource(source)
@@ -53,28 +61,28 @@ func (s Scope) Has(id string) bool {
 	return s.All || s.machines[id]
 }
 
-// HasSource reports whether the devices of the source with an ID are in the scope. Admins read
-// every source, and so does a caller who is not filtered. Anybody else needs a grant, even
-// if they read every machine.
+// HasSource reports whether the caller may read the devices of the source with the given ID. Admins
+// and unfiltered callers (see UnfilteredHeader) read every source. Other technicians need a grant,
+// even if they may read every member.
 func (s Scope) HasSource(id string) bool { return s.Admin || s.All && s.Name == "" || s.sources[id] }
 
-// HasRegister reports whether the rows of the customer with that label may be read. Only
-// technicians may.
+// HasRegister reports whether the caller may read the register of the customer with the given
+// label. Only technicians can have that right.
 func (s Scope) HasRegister(label string) bool {
 	return s.everyRegister || slices.Contains(s.registers, identity.CustomerCode(label))
 }
 
-// A controller's node says in these headers who asks. It drops what the caller
-// put there.
+// A controller's node sets these headers to identify the caller of a request. It drops any values
+// that the caller has put there.
 const (
 	// CallerHeader is the NodeID of the machine that a request comes from.
 	CallerHeader = "Warren-Caller"
-	// UnfilteredHeader is set where the caller may read everything although no
-	// technician asks: another controller, or a program that an ip grant lets in.
+	// UnfilteredHeader is set if the caller is not a technician but may read everything. Such a
+	// caller is another controller, or a program that an "ip" grant of the policy lets in.
 	UnfilteredHeader = "Warren-Unfiltered"
 )
 
-// Scope is what the sender of a request with these headers may read.
+// Scope returns the scope of the caller that a request's headers identify.
 func (r *Roster) Scope(h http.Header) Scope {
 	if h.Get(UnfilteredHeader) != "" {
 		return Scope{All: true, everyCustomer: true}
@@ -82,7 +90,7 @@ func (r *Roster) Scope(h http.Header) Scope {
 	return r.withSources(r.scopes[h.Get(CallerHeader)])
 }
 
-// ScopeOf is what the technician of that name may read.
+// ScopeOf returns the scope of the named technician, or the zero Scope if there is none.
 func (r *Roster) ScopeOf(name string) Scope {
 	for _, s := range r.scopes {
 		if s.Name == name {
@@ -92,7 +100,7 @@ func (r *Roster) ScopeOf(name string) Scope {
 	return Scope{}
 }
 
-// withSources adds to a technician's scope the sources that they may read.
+// withSources returns a technician's scope with their rights on sources filled in.
 func (r *Roster) withSources(s Scope) Scope {
 	if r.Agentless != nil {
 		s.sources = r.Agentless.readableSources[s.Name]
@@ -101,14 +109,15 @@ func (r *Roster) withSources(s Scope) Scope {
 	return s
 }
 
-// ReadsAll reports whether a scope has every machine and every device without an agent. That is
-// needed for whatever a rule may have computed from any of them.
+// ReadsAll reports whether a scope includes every member and every device without an agent. A
+// caller needs that to see the result of a rule, which may have been computed from any device.
 func (r *Roster) ReadsAll(s Scope) bool {
 	return s.Admin || s.All && (s.Name == "" ||
 		!slices.ContainsFunc(r.Agentless.Wire().GetDevices(), func(d *fleetv1.Machine) bool { return !s.Has(d.GetId()) }))
 }
 
-func scopesOf(readers []*fleetv1.Reader) map[string]Scope {
+// scopesByNode maps the NodeID of each reader's machine to the reader's scope.
+func scopesByNode(readers []*fleetv1.Reader) map[string]Scope {
 	scopes := make(map[string]Scope, len(readers))
 	for _, reader := range readers {
 		s := Scope{Name: reader.GetName(), Admin: reader.GetAdmin(), All: reader.GetAll(), machines: make(map[string]bool, len(reader.GetMachines()))}
@@ -119,6 +128,7 @@ func scopesOf(readers []*fleetv1.Reader) map[string]Scope {
 		s.Manages = reader.GetManages()
 		s.monitor = reader.GetMonitor()
 		s.operated = setOf(s.monitor.GetOperated())
+
 		for _, id := range reader.GetMachines() {
 			s.machines[id] = true
 		}

@@ -8,13 +8,16 @@ import (
 	"warren/mesh/identity"
 )
 
-// A verb on a machine lets a technician read it, silence its alerts and write its tickets. A grant of
-// "monitor" separates these rights: "read" gives only the first, and "write" a part of the others.
+// A policy that grants a technician a verb (such as "shell") on a machine also lets them read its
+// data, silence its alerts and write its tickets. A "monitor" grant gives these rights separately:
+// "monitor": "read" allows only reading, and "monitor": "write" adds a part of the other two
+// rights.
 
 // MaxMonitorSilence is the longest silence that "monitor": "write" allows.
 const MaxMonitorSilence = 24 * time.Hour
 
-// Operates reports whether the technician reads the device with an ID by a verb or as a manager.
+// Operates reports whether the technician may read a device because they have a verb on it or
+// manage its customer, and not merely through a "monitor" grant.
 func (s Scope) Operates(id string) bool {
 	if s.monitor == nil {
 		return s.Has(id)
@@ -25,31 +28,36 @@ func (s Scope) Operates(id string) bool {
 	return s.operated[id]
 }
 
-// WorksFor reports whether the technician may change those things of a visible customer that are about
-// no device, because they do not only watch that customer.
+// WorksFor reports whether the technician does more than watch the customer with the given label,
+// whom they must be allowed to see. They may then change the customer's items that are not tied to
+// a device.
 func (s Scope) WorksFor(label string) bool {
 	m := s.monitor
-	onlyWatches := m.GetObserver() || hasCustomer(m.GetRead(), label) && !hasCustomer(m.GetWorks(), label)
+	onlyWatches := m.GetObserver() || containsCustomer(m.GetRead(), label) && !containsCustomer(m.GetWorks(), label)
 	return !onlyWatches
 }
 
-// WritesMonitor reports whether the technician has "monitor": "write" on the customer with a label.
-func (s Scope) WritesMonitor(label string) bool { return hasCustomer(s.monitor.GetWrite(), label) }
+// WritesMonitor reports whether the technician has "monitor": "write" on the customer with the
+// given label.
+func (s Scope) WritesMonitor(label string) bool { return containsCustomer(s.monitor.GetWrite(), label) }
 
-// Monitors reports whether the technician may have devices that they read but do not operate.
+// HasMonitorRights reports whether the rules of the "monitor" grant apply to the technician. There
+// may then be devices that they read but do not operate.
 func (s Scope) Monitors() bool { return s.monitor != nil }
 
-// MonitorWriteAllows reports whether "monitor": "write" is enough for a silence that was signed at a
-// time in Unix milliseconds.
+// MonitorWriteAllows reports whether "monitor": "write" is enough to sign a silence. It is enough
+// for an acknowledgement, and for a plain silence of up to MaxMonitorSilence. signed is the time of
+// the signature, in Unix milliseconds.
 func MonitorWriteAllows(silence *fleetv1.Silence, signed int64) bool {
-	// The end was worked out by another controller's clock, a moment before the signature.
+	// The silence's end was computed from another controller's clock, a moment before the
+	// signature.
 	const tolerance = 5 * time.Minute
 	isShort := silence.GetEnd()-signed <= (MaxMonitorSilence + tolerance).Milliseconds()
 	kind := silence.GetKind()
 	return kind == fleetv1.SilenceKind_SILENCE_KIND_ACKNOWLEDGEMENT || kind == fleetv1.SilenceKind_SILENCE_KIND_SILENCE && isShort
 }
 
-func hasCustomer(set *fleetv1.CustomerSet, label string) bool {
+func containsCustomer(set *fleetv1.CustomerSet, label string) bool {
 	return set.GetAll() || len(set.GetCodes()) > 0 && slices.Contains(set.GetCodes(), identity.CustomerCode(label))
 }
 
@@ -61,13 +69,13 @@ func setOf(ids []string) map[string]bool {
 	return set
 }
 
-// MaySilence reports whether the technician's silence, signed at a time in Unix milliseconds, holds
-// for a device of the customer with a label.
+// MaySilence reports whether the technician's silence takes effect on the device with the given ID.
+// label is the device's customer, and signed is when the silence was signed, in Unix milliseconds.
 func (s Scope) MaySilence(id, label string, silence *fleetv1.Silence, signed int64) bool {
 	return s.Operates(id) || s.Has(id) && s.WritesMonitor(label) && MonitorWriteAllows(silence, signed)
 }
 
-// MaySilenceRow is MaySilence for an alert about a row of that customer's register.
+// MaySilenceRow is like MaySilence, for an alert about a row in the customer's register.
 func (s Scope) MaySilenceRow(label string, silence *fleetv1.Silence, signed int64) bool {
 	return s.HasRegister(label) && (s.WorksFor(label) || s.WritesMonitor(label) && MonitorWriteAllows(silence, signed))
 }

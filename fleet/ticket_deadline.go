@@ -7,17 +7,18 @@ import (
 	customerv1 "warren/api/warren/customer/v1"
 )
 
-// How many hours the answer to a ticket may take, unless the customer has deadlines of its own.
+// The default deadlines for answering a ticket, in hours. A customer's profile may set its own.
 const (
 	usualAnswerHours    = 24
 	criticalAnswerHours = 4
-	// A crisis speeds up what is critical at the cost of the rest.
+	// In a crisis, critical tickets are due sooner and all others later.
 	crisisAnswerHours         = 72
 	crisisCriticalAnswerHours = 1
 )
 
-// AnswerTime is how long the answer to a customer's ticket may take. profile may be nil. A crisis
-// never extends a deadline that was agreed, and a critical ticket is never due later than another.
+// AnswerTime returns how long the answer to a customer's ticket may take. profile may be nil. A
+// crisis never extends a deadline that the profile sets, and a critical ticket is never due later
+// than an ordinary one.
 func AnswerTime(profile *customerv1.Profile, critical, crisis bool) time.Duration {
 	hours := cmp.Or(profile.GetAnswerHours(), usualAnswerHours)
 	switch {
