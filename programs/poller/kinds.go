@@ -20,8 +20,8 @@ import (
 	"warren/programs/poller/web"
 )
 
-// kinds returns all kinds of sources.
-func kinds() []kind.Kind {
+// allKinds returns all kinds of sources.
+func allKinds() []kind.Kind {
 	return []kind.Kind{
 		message.WithSyslog(ping.Kind()),
 		message.WithSyslog(tcp.Kind()),

@@ -16,15 +16,15 @@ import (
 var update = flag.Bool("update", false, "write the descriptions of the kinds")
 
 func TestNodesHaveTheDescriptionOfEveryKind(t *testing.T) {
-	for _, k := range kinds() {
+	for _, k := range allKinds() {
 		if *update {
 			write(t, k.Kind)
 		} else if !proto.Equal(source.KindOf(k.GetName()), k.Kind) {
 			t.Errorf("fleet/source/kinds/%s.json is out of date; try: make generate", k.GetName())
 		}
 	}
-	if described := len(source.Kinds()); !*update && described != len(kinds()) {
-		t.Errorf("%d kinds are described, and there are %d", described, len(kinds()))
+	if described := len(source.Kinds()); !*update && described != len(allKinds()) {
+		t.Errorf("%d kinds are described, and there are %d", described, len(allKinds()))
 	}
 }
 
@@ -44,7 +44,7 @@ func write(t *testing.T, k *agentlessv1.Kind) {
 // The command line has one flag for each name.
 func TestOptionsOfOneNameHaveOneType(t *testing.T) {
 	seen := map[string]*agentlessv1.Option{}
-	for _, k := range kinds() {
+	for _, k := range allKinds() {
 		for _, o := range k.GetOptions() {
 			if other := seen[o.GetName()]; other != nil && (other.GetType() != o.GetType() || other.GetList() != o.GetList()) {
 				t.Errorf("--%s of %s has another type in another kind", o.GetName(), k.GetName())

@@ -12,9 +12,10 @@ import (
 )
 
 func main() {
-	// Most of the memory is taken by long-lived sources, and the collector's default would double
-	// it. Polls mostly wait, and each further processor costs memory and wake-ups.
+	// Long-lived sources take most of the memory, and the garbage collector's default would double
+	// that amount. Polls mostly wait, and each further processor costs memory and wake-ups.
 	debug.SetGCPercent(40)
 	runtime.GOMAXPROCS(min(runtime.GOMAXPROCS(0), 2))
+
 	os.Exit(child.Main(serve))
 }

@@ -10,6 +10,7 @@ import (
 	"warren/programs/poller/snmp"
 )
 
+// CheckProfile validates an SNMP profile and returns it with its summary.
 func (s *service) CheckProfile(_ context.Context, p *agentlessv1.Profile) (*agentlessv1.Profile, error) {
 	summary, err := snmp.CheckProfile(p.GetText())
 	if err != nil {
@@ -18,6 +19,7 @@ func (s *service) CheckProfile(_ context.Context, p *agentlessv1.Profile) (*agen
 	return &agentlessv1.Profile{Name: p.GetName(), Text: p.GetText(), Summary: summary}, nil
 }
 
+// BuiltInProfiles returns the SNMP profiles that are compiled into the program.
 func (s *service) BuiltInProfiles(context.Context, *agentlessv1.BuiltInProfilesRequest) (*agentlessv1.BuiltInProfilesResponse, error) {
 	return &agentlessv1.BuiltInProfilesResponse{Profiles: snmp.BuiltInProfiles()}, nil
 }

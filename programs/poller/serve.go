@@ -19,13 +19,14 @@ import (
 	"warren/programs/poller/snmp"
 )
 
-// serve polls and answers the node until ctx ends.
+// serve polls the sources and answers the node's calls until ctx ends.
 func serve(ctx context.Context, listener net.Listener, _ string, node *http.Client, log *slog.Logger) error {
-	queue := scheduler.NewQueue(log)
-	s := &service{kinds: kinds(), queue: queue}
-	s.polls = scheduler.New(s.kinds, queue, log)
+	reports := scheduler.NewQueue(log)
+	s := &service{kinds: allKinds(), reports: reports}
+	s.polls = scheduler.New(s.kinds, reports, log)
 	s.polls.Recall = agentlessv1connect.NewRecallServiceClient(rpc.Client(node, "http://node")).Recall
-	s.messages = message.New(message.Config{Report: func(p *agentlessv1.Poll) { queue.Add(p, 0) }, Client: snmp.Credentials, Log: log})
+	s.messages = message.New(message.Config{Report: func(p *agentlessv1.Poll) { reports.Add(p, 0) }, Client: snmp.Credentials, Log: log})
+
 	mux := http.NewServeMux()
 	mux.Handle(rpc.Service(agentlessv1connect.RegisterProgramServiceHandler).Handler(s, rpc.CompressFrom(math.MaxInt)))
 
@@ -36,39 +37,47 @@ func serve(ctx context.Context, listener net.Listener, _ string, node *http.Clie
 	return g.Wait()
 }
 
-// service implements ProgramService.
+// service implements ProgramService, the API through which the node controls this program.
 type service struct {
-	kinds    []kind.Kind
-	queue    *scheduler.Queue
-	polls    *scheduler.Scheduler
+	kinds   []kind.Kind
+	reports *scheduler.Queue
+	polls   *scheduler.Scheduler
+	// messages receives syslog messages and SNMP traps.
 	messages *message.Receiver
 }
 
+// Apply replaces all sources that the program works on.
 func (s *service) Apply(_ context.Context, work *agentlessv1.Work) (*agentlessv1.ApplyResponse, error) {
 	s.polls.Apply(work)
 	s.messages.Apply(s.kinds, work.GetTasks())
 	return &agentlessv1.ApplyResponse{}, nil
 }
 
+// Reports streams the queued reports to the node.
 func (s *service) Reports(ctx context.Context, _ *agentlessv1.ReportsRequest, stream agentlessv1connect.ProgramServiceReportsServerStream) error {
-	return s.queue.Stream(ctx, func(encoded []byte) error {
+	return s.reports.Stream(ctx, func(encoded []byte) error {
 		report := &agentlessv1.Report{}
-		report.ProtoReflect().SetUnknown(encoded) // unknown fields are sent as they are, so the report is not encoded twice
+		// The queue holds encoded reports. Protobuf sends unknown fields as they are, so storing
+		// the bytes there avoids a second encoding.
+		report.ProtoReflect().SetUnknown(encoded)
 		return stream.Send(report)
 	})
 }
 
-func (s *service) Test(ctx context.Context, r *agentlessv1.TestRequest) (*agentlessv1.Poll, error) {
-	poll := s.polls.Test(ctx, r.GetTask())
-	poll.Findings = append(poll.Findings, s.messages.Check(ctx, s.kinds, r.GetTask())...)
+// Test polls a source once and returns the result, without queueing a report.
+func (s *service) Test(ctx context.Context, req *agentlessv1.TestRequest) (*agentlessv1.Poll, error) {
+	poll := s.polls.Test(ctx, req.GetTask())
+	poll.Findings = append(poll.Findings, s.messages.Check(ctx, s.kinds, req.GetTask())...)
 	return poll, nil
 }
 
-func (s *service) Act(ctx context.Context, r *agentlessv1.ActRequest) (*agentlessv1.ActResponse, error) {
-	done, err := s.polls.Act(ctx, r.GetTask(), r.GetAction())
+// Act carries out an action on a source that is a single device.
+func (s *service) Act(ctx context.Context, req *agentlessv1.ActRequest) (*agentlessv1.ActResponse, error) {
+	done, err := s.polls.Act(ctx, req.GetTask(), req.GetAction())
 	return &agentlessv1.ActResponse{Done: done}, err
 }
 
-func (s *service) Carry(ctx context.Context, node agentlessv1connect.ProgramServiceCarryServerStream) error {
-	return s.polls.Carry(ctx, node.Receive, node.Send)
+// Carry carries out the node's orders for sensors and VMs until the stream ends.
+func (s *service) Carry(ctx context.Context, stream agentlessv1connect.ProgramServiceCarryServerStream) error {
+	return s.polls.Carry(ctx, stream.Receive, stream.Send)
 }
