@@ -11,7 +11,7 @@ import (
 	"warren/fleet/series"
 )
 
-// Certificate records when the certificate of the server at address stops being valid. sent and
+// AddCertificate records when the certificate of the server at address stops being valid. sent and
 // chains are the values that Source.TLS passes to its callback.
 //
 // A chain is valid until the first of its certificates expires, and clients accept any valid chain,
@@ -20,20 +20,23 @@ func (r *Reading) Certificate(address string, sent []*x509.Certificate, chains [
 	if len(chains) == 0 {
 		chains = [][]*x509.Certificate{unverifiedChain(sent)}
 	}
+
 	byExpiry := func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
 	var firstToExpire []*x509.Certificate
 	for _, chain := range chains {
 		firstToExpire = append(firstToExpire, slices.MinFunc(chain, byExpiry))
 	}
-	limiting := slices.MaxFunc(firstToExpire, byExpiry)
-	subject := Text(cmp.Or(limiting.Subject.CommonName, limiting.Subject.String(), address))
-	r.Add(series.CertificateRemaining, float64(limiting.NotAfter.Unix()-time.Now().Unix()), "certificate", address)
-	r.Inventory.Certificates = append(r.Inventory.Certificates, &fleetv1.WatchedCertificate{Path: address, Subject: subject, NotAfter: limiting.NotAfter.UnixMilli()})
+	limitingCert := slices.MaxFunc(firstToExpire, byExpiry)
+
+	subject := Text(cmp.Or(limitingCert.Subject.CommonName, limitingCert.Subject.String(), address))
+	r.Add(series.CertificateRemaining, float64(limitingCert.NotAfter.Unix()-time.Now().Unix()), "certificate", address)
+	r.Inventory.Certificates = append(r.Inventory.Certificates, &fleetv1.WatchedCertificate{Path: address, Subject: subject, NotAfter: limitingCert.NotAfter.UnixMilli()})
+
 	verb := "expires"
-	if time.Now().After(limiting.NotAfter) {
+	if time.Now().After(limitingCert.NotAfter) {
 		verb = "expired"
 	}
-	r.Found("The certificate of %s %s on %s.", subject, verb, limiting.NotAfter.UTC().Format(time.DateOnly))
+	r.Found("The certificate of %s %s on %s.", subject, verb, limitingCert.NotAfter.UTC().Format(time.DateOnly))
 }
 
 // unverifiedChain builds a chain from the server's own certificate by following the names of

@@ -14,42 +14,49 @@ const maxKeyBytes = 256
 // Change says what has happened to a device, and thereby how soon it has to be reported.
 type Change uint8
 
-// The kinds of change. Where a device has several before it is reported, the highest counts.
+// The kinds of change. If a device changes several times before it is reported, the highest value
+// counts.
 const (
 	// NoChange means that the device is only reported again at the usual pace.
 	NoChange Change = iota
-	// Values means that readings have changed. They are reported within the source's interval.
+	// ValuesChanged means that readings have changed. They are reported within the source's
+	// interval.
 	Values
 	// Urgent means that the state or the inventory has changed, or that there is an event.
 	Urgent
 	// Gone means that the device has been removed.
 	Gone
-	// Left means that the device has been removed and may return. It is read once more.
+	// Left means that the device has been removed and may return. The scheduler reads it one last
+	// time.
 	Left
 )
 
 // Devices lists the devices of one device set. The kind marks the devices that have changed, and
-// the scheduler collects these marks. Its methods may be called from any goroutine, and call no
-// other code, so the caller may hold locks.
+// the scheduler collects these marks. A device's key is the string by which the kind identifies it
+// within the source.
+//
+// The methods may be called from any goroutine. They call no other code, so the caller may hold
+// locks.
 type Devices struct {
-	sourceID string
-	limit    int
+	sourceID   string
+	maxDevices int
 	// Changes is signalled when TakeChanges has something to return.
 	Changes chan struct{}
 	// PollRequested is signalled when the source should be polled at once.
 	PollRequested chan struct{}
 
+	// mu guards the following fields.
 	mu               sync.Mutex
 	idByKey, keyByID map[string]string
-	// changes holds, by key, what has happened since the last call of TakeChanges.
+	// changes maps a device's key to its change since the last call of TakeChanges.
 	changes map[string]Change
-	// refused holds the keys that MarkChanged has rejected, up to limit of them.
+	// refused holds the keys that MarkChanged has rejected, at most maxDevices of them.
 	refused map[string]bool
 }
 
-func newDevices(sourceID string, limit int) *Devices {
+func newDevices(sourceID string, maxDevices int) *Devices {
 	return &Devices{
-		sourceID: sourceID, limit: limit, Changes: make(chan struct{}, 1), PollRequested: make(chan struct{}, 1),
+		sourceID: sourceID, maxDevices: maxDevices, Changes: make(chan struct{}, 1), PollRequested: make(chan struct{}, 1),
 		idByKey: map[string]string{}, keyByID: map[string]string{}, changes: map[string]Change{}, refused: map[string]bool{},
 	}
 }
@@ -60,13 +67,15 @@ func newDevices(sourceID string, limit int) *Devices {
 func (d *Devices) MarkChanged(key string, change Change) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+
 	if _, known := d.idByKey[key]; !known {
-		if len(d.idByKey) >= d.limit || key == "" || len(key) > maxKeyBytes || Text(key) != key {
-			if len(d.refused) < d.limit {
+		if len(d.idByKey) >= d.maxDevices || key == "" || len(key) > maxKeyBytes || Text(key) != key {
+			if len(d.refused) < d.maxDevices {
 				d.refused[key[:min(len(key), maxKeyBytes)]] = true
 			}
 			return false
 		}
+
 		id := fleet.DeviceID(d.sourceID, key)
 		d.idByKey[key] = id
 		d.keyByID[id] = key
@@ -74,32 +83,33 @@ func (d *Devices) MarkChanged(key string, change Change) bool {
 		delete(d.refused, key)
 		change = Urgent
 	}
+
 	if change > d.changes[key] {
 		d.changes[key] = change
-		signal(d.Changes)
+		wakeReader(d.Changes)
 	}
 	return true
 }
 
 // Remove takes a device out of the set, and has it removed from the controllers' lists.
-func (d *Devices) Remove(key string) { d.remove(key, Gone) }
+func (d *Devices) Remove(key string) { d.removeDevice(key, Gone) }
 
 // Leave is like Remove, but the controllers keep the device's desired settings and events in case
 // it returns.
-func (d *Devices) Leave(key string) { d.remove(key, Left) }
+func (d *Devices) Leave(key string) { d.removeDevice(key, Left) }
 
-func (d *Devices) remove(key string, change Change) {
+func (d *Devices) removeDevice(key string, change Change) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	delete(d.keyByID, d.idByKey[key])
 	delete(d.idByKey, key)
 	d.changes[key] = change
-	signal(d.Changes)
+	wakeReader(d.Changes)
 }
 
 // PollAgain asks for the source to be polled at once. A kind calls it when its connection has come
 // up or gone down.
-func (d *Devices) PollAgain() { signal(d.PollRequested) }
+func (d *Devices) PollAgain() { wakeReader(d.PollRequested) }
 
 // TakeChanges returns the changes since the last call, by key, and forgets them.
 func (d *Devices) TakeChanges() map[string]Change {
@@ -132,8 +142,8 @@ func (d *Devices) Count() (kept, refused int) {
 	return len(d.idByKey), len(d.refused)
 }
 
-// signal wakes the reader of c, which has a buffer of one. It never blocks.
-func signal(c chan<- struct{}) {
+// wakeReader signals the reader of c, which has a buffer of one. It never blocks.
+func wakeReader(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

@@ -18,9 +18,9 @@ import (
 // refuses all other hosts. It also refuses the metadata addresses of clouds, even if an allowed
 // name resolves to one.
 type Dialer struct {
-	target     source.Target
-	extraHosts []string                      // from Kind.Hosts
-	lastEnds   atomic.Pointer[[2]netip.Addr] // the local and the remote address of the last connection
+	target        source.Target
+	extraHosts    []string                      // from Kind.Hosts
+	lastEndpoints atomic.Pointer[[2]netip.Addr] // the local and the remote address of the last connection
 }
 
 // DialContext works like net.Dialer.DialContext. TCP falls back from IPv6 to IPv4. UDP cannot tell
@@ -33,6 +33,7 @@ func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.
 	if err := d.CheckHost(host); err != nil {
 		return nil, err
 	}
+
 	dialer := net.Dialer{KeepAlive: -1, FallbackDelay: 250 * time.Millisecond, Control: destination.Control}
 	var conn net.Conn
 	if network == "udp" {
@@ -54,7 +55,10 @@ func (d *Dialer) Connect(ctx context.Context, network, address string) (_ net.Co
 	if err != nil {
 		return nil, nil, err
 	}
-	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) }) // it may be closed by then
+
+	// The deadline in the past interrupts reads and writes. Setting it fails only if conn is
+	// closed.
+	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	return conn, func() {
 		stop()
 		conn.Close()
@@ -66,15 +70,15 @@ func (d *Dialer) CheckHost(host string) error {
 	isHost := func(h string) bool { return strings.EqualFold(host, h) }
 	address, err := netip.ParseAddr(host)
 	inSubnet := err == nil && d.target.Subnet.Contains(address)
-	named := isHost(d.target.Host) || slices.ContainsFunc(d.extraHosts, isHost)
-	if host == "" || !(named || inSubnet) {
+	isNamed := isHost(d.target.Host) || slices.ContainsFunc(d.extraHosts, isHost)
+	if host == "" || !(isNamed || inSubnet) {
 		return fmt.Errorf("%.80q is not the host that the source names", host)
 	}
 	return destination.CheckHost(host)
 }
 
 // Resolve returns the addresses of the source's host, IPv4 first. It is for kinds that open their
-// own socket, which also have to call RecordEnds.
+// own socket. Those kinds also have to call RecordEndpoints.
 func (d *Dialer) Resolve(ctx context.Context) (v4 []netip.Addr, _ error) {
 	all, err := net.DefaultResolver.LookupNetIP(ctx, "ip", d.target.Host)
 	var v6 []netip.Addr
@@ -91,16 +95,16 @@ func (d *Dialer) Resolve(ctx context.Context) (v4 []netip.Addr, _ error) {
 	return append(v4, v6...), err
 }
 
-// RecordEnds records the two ends of a connection.
+// RecordEndpoints records the local and the remote address of a connection.
 func (d *Dialer) RecordEnds(local, remote netip.Addr) {
-	d.lastEnds.Store(&[2]netip.Addr{local, remote})
+	d.lastEndpoints.Store(&[2]netip.Addr{local, remote})
 }
 
-// LastEnds returns the two ends of the last connection. Both are invalid before the first
-// connection.
+// LastEndpoints returns the local and the remote address of the last connection. Both are invalid
+// before the first connection.
 func (d *Dialer) LastEnds() (local, remote netip.Addr) {
-	if ends := d.lastEnds.Load(); ends != nil {
-		return ends[0], ends[1]
+	if endpoints := d.lastEndpoints.Load(); endpoints != nil {
+		return endpoints[0], endpoints[1]
 	}
 	return local, remote
 }

@@ -19,6 +19,7 @@ func Handshake(ctx context.Context, conn net.Conn, config *tls.Config) (*tls.Con
 		certificateRequested = true
 		return &tls.Certificate{}, nil
 	}
+
 	secure := tls.Client(conn, config)
 	err := secure.HandshakeContext(ctx)
 	if err != nil && certificateRequested && ctx.Err() == nil {

@@ -17,10 +17,10 @@ type Kind struct {
 	// Class is the class of a device that does not report a more specific one.
 	Class string
 	// Timeout bounds one poll, unless the option "timeout" says otherwise. It is shortened to fit
-	// the interval, unless Overruns is set.
+	// the interval, unless MayOverrun is set.
 	Timeout time.Duration
-	// Overruns lets a poll outlast the interval, which delays the next one. Such a kind gives
-	// up on a silent device by itself.
+	// MayOverrun lets a poll outlast the interval, which delays the next poll. A kind that sets it
+	// must give up on a silent device by itself.
 	Overruns bool
 	// Hosts returns the hosts that a source may dial if its target names none, as with a cloud's
 	// region. It may be nil.
@@ -29,25 +29,25 @@ type Kind struct {
 	Open func(Source) (Prober, error)
 }
 
-// Prober polls one source. One goroutine calls it at a time, and it may keep what it needs
-// for the next poll, such as counters. Only a Listener keeps a connection open between polls.
+// Prober polls one source. Only one goroutine calls it at a time. It may keep state for the next
+// poll, such as counters, but only a Listener keeps a connection open between polls.
 type Prober interface {
 	// Poll fills in r, and returns soon after ctx ends. An error tells people why the device is
-	// offline, and never contains the secret. What r holds at that point is reported too.
+	// offline, and never contains the secret. The content of r is reported even after an error.
 	Poll(ctx context.Context, r *Reading) error
 }
 
-// Actor is a Prober of a kind that has actions.
+// Actor is implemented by the Prober of a kind that has actions.
 type Actor interface {
 	// Act carries out one of the kind's actions, and returns a sentence that says what was done.
 	Act(ctx context.Context, action string) (string, error)
 }
 
-// ErrUnable is wrapped by a Poll that fails through the poller's own fault, such as a missing
-// privilege. The device is then unknown, and not offline.
+// ErrUnable marks a poll that fails through the poller's own fault, such as a missing privilege. If
+// Poll's error wraps it, the device's state is unknown instead of offline.
 var ErrUnable = errors.New("the poller cannot poll it")
 
-// Source is what a kind polls.
+// Source is a source's definition, together with everything that a kind needs to poll it.
 type Source struct {
 	*agentlessv1.Source
 	Target source.Target
@@ -66,6 +66,7 @@ func (k Kind) Source(task *agentlessv1.Task, profiles []*agentlessv1.Profile) (S
 	if err := source.Check(k.Kind, task.GetSource()); err != nil {
 		return Source{}, err
 	}
+
 	target, err := source.ParseTarget(k.Kind, task.GetSource().GetTarget())
 	s := Source{Source: task.GetSource(), Target: target, Secret: task.GetSecret(), Dialer: &Dialer{target: target}, Profiles: profiles, kind: k.Kind}
 	if k.GetMany() {

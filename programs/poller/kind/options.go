@@ -24,17 +24,18 @@ const (
 	FileOption     = agentlessv1.OptionType_OPTION_TYPE_FILE
 )
 
-// Timeout is an option that every kind has.
+// Timeout returns the option "timeout", which every kind has.
 func Timeout() *agentlessv1.Option {
 	return &agentlessv1.Option{Name: "timeout", Type: DurationOption, Help: "how long one poll may take"}
 }
 
-// Username is the option of kinds that log in.
+// Username returns the option "username", for kinds that log in.
 func Username() *agentlessv1.Option {
 	return &agentlessv1.Option{Name: "username", Type: TextOption, Help: "the user to log in as", BindsSecret: true}
 }
 
-// MaxDevices is an option that every kind with device sets has.
+// MaxDevices returns the option that limits the size of a device set. Every kind with device sets
+// has it.
 func MaxDevices() *agentlessv1.Option {
 	return &agentlessv1.Option{
 		Name: source.MaxDevicesOption, Type: NumberOption, Default: "20000", Help: "how many devices the source may have",
@@ -54,7 +55,7 @@ func TLSOptions() []*agentlessv1.Option {
 	}
 }
 
-// ServerName is a further option that Source.TLS reads.
+// ServerName returns an option that Source.TLS also reads, but that TLSOptions leaves out.
 func ServerName() *agentlessv1.Option {
 	return &agentlessv1.Option{
 		Name: "server-name", Type: TextOption, Help: "the name to ask for and to expect in the certificate, if not the target's", BindsSecret: true,
@@ -62,10 +63,10 @@ func ServerName() *agentlessv1.Option {
 	}
 }
 
-// TLS returns the configuration for a source's connections. The callback seen, which may be nil,
-// gets the certificates that each server has sent and the chains that were verified, also if the
-// certificates are then refused.
-func (s Source) TLS(seen func(sent []*x509.Certificate, chains [][]*x509.Certificate)) (*tls.Config, error) {
+// TLS returns the configuration for a source's connections. If onCertificates is not nil, each
+// handshake calls it with the certificates that the server has sent and the chains that were
+// verified, even if the certificates are then refused.
+func (s Source) TLS(onCertificates func(sent []*x509.Certificate, chains [][]*x509.Certificate)) (*tls.Config, error) {
 	var roots *x509.CertPool
 	if pem := s.Option("ca"); pem != "" {
 		roots = x509.NewCertPool()
@@ -73,14 +74,16 @@ func (s Source) TLS(seen func(sent []*x509.Certificate, chains [][]*x509.Certifi
 			return nil, errors.New("the file given as --ca holds no certificate in PEM")
 		}
 	}
+
 	pinned := strings.ToLower(strings.ReplaceAll(s.Option("fingerprint"), ":", ""))
-	name := cmp.Or(s.Option("server-name"), s.Target.Host)
+	serverName := cmp.Or(s.Option("server-name"), s.Target.Host)
 	verify := func(c tls.ConnectionState) error {
 		leaf := c.PeerCertificates[0]
-		options := x509.VerifyOptions{DNSName: name, Roots: roots, Intermediates: x509.NewCertPool()}
+		options := x509.VerifyOptions{DNSName: serverName, Roots: roots, Intermediates: x509.NewCertPool()}
 		for _, intermediate := range c.PeerCertificates[1:] {
 			options.Intermediates.AddCert(intermediate)
 		}
+
 		var chains [][]*x509.Certificate
 		var err error
 		switch fingerprint := fmt.Sprintf("%x", sha256.Sum256(leaf.Raw)); {
@@ -88,15 +91,17 @@ func (s Source) TLS(seen func(sent []*x509.Certificate, chains [][]*x509.Certifi
 			err = fmt.Errorf("the certificate has another fingerprint: %s", fingerprint)
 		case pinned == "" && !s.Flag("insecure"):
 			if chains, err = leaf.Verify(options); err != nil {
-				err = explainUntrusted(err, name, fingerprint)
+				err = explainUntrusted(err, serverName, fingerprint)
 			}
 		}
-		if seen != nil {
-			seen(c.PeerCertificates, chains)
+
+		if onCertificates != nil {
+			onCertificates(c.PeerCertificates, chains)
 		}
 		return err
 	}
-	config := &tls.Config{ServerName: name, InsecureSkipVerify: true, VerifyConnection: verify} //nolint:forbidigo // verify checks the chain or the fingerprint
+
+	config := &tls.Config{ServerName: serverName, InsecureSkipVerify: true, VerifyConnection: verify} //nolint:forbidigo // verify checks the chain or the fingerprint
 	// IIS and Apache renegotiate for some paths. The server has to keep its certificate.
 	config.Renegotiation = tls.RenegotiateFreelyAsClient
 	if s.Flag("insecure") { // old printers and management controllers speak nothing newer
@@ -110,16 +115,16 @@ func (s Source) TLS(seen func(sent []*x509.Certificate, chains [][]*x509.Certifi
 
 // explainUntrusted says why a certificate was refused. It keeps the reason short, so that the
 // fingerprint at the end survives the limit of Text.
-func explainUntrusted(err error, name, fingerprint string) error {
+func explainUntrusted(err error, serverName, fingerprint string) error {
 	var invalid x509.CertificateInvalidError
-	why := "it is self-signed, or its issuer is unknown"
+	reason := "it is self-signed, or its issuer is unknown"
 	switch {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired && time.Now().After(invalid.Cert.NotAfter):
 		return fmt.Errorf("the certificate expired on %s; renew it", invalid.Cert.NotAfter.UTC().Format(time.DateOnly))
 	case errors.As(err, new(x509.HostnameError)):
-		why = fmt.Sprintf("it is not for the name %.60s", name)
+		reason = fmt.Sprintf("it is not for the name %.60s", serverName)
 	case !errors.As(err, new(x509.UnknownAuthorityError)):
-		why = fmt.Sprintf("%.90s", strings.TrimPrefix(err.Error(), "x509: "))
+		reason = fmt.Sprintf("%.90s", strings.TrimPrefix(err.Error(), "x509: "))
 	}
-	return fmt.Errorf("the certificate is not trusted (%s); if it is the right one, set --fingerprint %s", why, fingerprint)
+	return fmt.Errorf("the certificate is not trusted (%s); if it is the right one, set --fingerprint %s", reason, fingerprint)
 }

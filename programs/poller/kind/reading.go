@@ -16,20 +16,20 @@ import (
 // maxText bounds a text from a device, in bytes. Controllers keep no more than this.
 const maxText = 256
 
-// Reading collects what one poll finds. The scheduler adds warren_agentless_up, and also
+// Reading collects the results of one poll. The scheduler adds warren_agentless_up, and also
 // warren_probe_seconds unless the kind has added it.
 type Reading struct {
 	Series []*agentlessv1.Series
-	// Inventory is never nil. It is reported only when it changes, so it holds nothing that
-	// changes with each poll. Its texts go through Text.
+	// Inventory is never nil. It is reported only when it changes, so it must hold nothing that
+	// changes with each poll. Kinds pass each of its strings through Text.
 	Inventory *fleetv1.Inventory
 	Events    []*fleetv1.Event
 	// Findings are the sentences that the test of a source shows.
 	Findings []string
 	// Hosts are the hosts that a sweep of a subnet has found.
 	Hosts []*agentlessv1.Host
-	// Omitted counts what was left out because of a limit, by its kind, such as "interface" or
-	// "series".
+	// Omitted counts the items that were left out because of a limit. The key is the type of item,
+	// such as "interface" or "series".
 	Omitted map[string]int
 }
 
@@ -40,10 +40,12 @@ func NewReading() *Reading {
 
 // Add adds a sample. labels alternates between names and values. Add keeps and changes the slice.
 func (r *Reading) Add(name string, value float64, labels ...string) {
-	if len(r.Series) >= source.MaxSeries-100 { // the rest is room for the series that count what was omitted
+	// The last 100 places are kept for the series that report the counts in Omitted.
+	if len(r.Series) >= source.MaxSeries-100 {
 		r.Omitted["series"]++
 		return
 	}
+
 	for i := 1; i < len(labels); i += 2 {
 		labels[i] = series.LabelValue(labels[i])
 	}
@@ -68,35 +70,37 @@ const (
 	Critical Severity = 2
 )
 
-// Problem reports a state that is not known to be healthy, and that has no metric of its own. Its
-// alert reads "DEVICE: problem", and ends with the first complete reading that lacks the problem.
+// AddProblem reports a state that is not known to be healthy, and that has no metric of its own.
+// The resulting alert reads "DEVICE: text", and ends with the first complete reading that lacks the
+// problem.
+//
 // The text identifies the alert, so it must hold nothing that changes from poll to poll. A text
 // that is reported twice counts as one problem, with the higher severity.
-func (r *Reading) Problem(severity Severity, problem string) {
-	problem = series.LabelValue(Text(problem))
+func (r *Reading) Problem(severity Severity, text string) {
+	text = series.LabelValue(Text(text))
 	for _, s := range r.Series {
-		if s.GetName() == series.DeviceProblem && slices.Contains(s.GetLabels(), problem) {
+		if s.GetName() == series.DeviceProblem && slices.Contains(s.GetLabels(), text) {
 			s.Value = max(s.GetValue(), float64(severity))
 			return
 		}
 	}
-	r.Add(series.DeviceProblem, float64(severity), "problem", problem)
+	r.Add(series.DeviceProblem, float64(severity), "problem", text)
 }
 
-// Unlisted returns the text of the problem for a value whose meaning warren does not know. what
-// names the enumeration, such as "output status".
-func Unlisted(what, value string) string {
-	return fmt.Sprintf("%s %.60s is not known to be healthy", what, value)
+// UnknownValueText returns the text of the problem for a value whose meaning warren does not know.
+// enumName names the enumeration, such as "output status".
+func Unlisted(enumName, value string) string {
+	return fmt.Sprintf("%s %.60s is not known to be healthy", enumName, value)
 }
 
-// Unread records that the device answers, but that one section of it could not be read. A series
-// that is missing from such a reading ends none of the device's alerts.
-func (r *Reading) Unread(section string, why error) {
-	r.Inventory.Unread = append(r.Inventory.Unread, &fleetv1.UnreadSection{Section: section, Cause: "failed", Reason: Text(why.Error())})
+// MarkUnread records that the device answers, but that one section of its data could not be read. A
+// series that is missing from such a reading ends none of the device's alerts.
+func (r *Reading) Unread(section string, reason error) {
+	r.Inventory.Unread = append(r.Inventory.Unread, &fleetv1.UnreadSection{Section: section, Cause: "failed", Reason: Text(reason.Error())})
 	r.Add(series.SectionUnreadable, 1, "section", section)
 }
 
-// Found adds a sentence to the findings that the test of a source shows.
+// AddFinding adds a sentence to the findings that the test of a source shows.
 func (r *Reading) Found(format string, args ...any) {
 	r.Findings = append(r.Findings, Text(fmt.Sprintf(format, args...)))
 }
@@ -108,7 +112,7 @@ func Text(s string) string {
 }
 
 // Redact hides each line of a secret in s. A line under 8 bytes is hidden only where it stands as a
-// whole word, since a gap in a known word would give it away.
+// whole word, since a gap inside a known word would let readers guess the line.
 func Redact(s string, secret []byte) string {
 	for line := range strings.Lines(strings.TrimPrefix(string(secret), "\ufeff")) {
 		switch line = strings.TrimSpace(line); {
