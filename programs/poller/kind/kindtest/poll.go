@@ -16,7 +16,7 @@ type Device struct {
 	Target, Secret string
 	Options        map[string]string
 	Profiles       []*agentlessv1.Profile
-	// OnlyConnects tells Run that the kind sends nothing, so that any open port is online.
+	// OnlyConnects tells Run that the kind sends nothing, so that any open port counts as online.
 	OnlyConnects bool
 }
 
@@ -64,8 +64,8 @@ func Values(r *kind.Reading) map[string]float64 {
 	return values
 }
 
-// Outcome returns what the test of a source would show: the error and then the findings, one on
-// each line.
+// Outcome returns the text that the test of a source would show: the error and then the findings,
+// one on each line.
 func Outcome(r *kind.Reading, err error) string {
 	if err != nil {
 		return strings.Join(append([]string{err.Error()}, r.Findings...), "\n")

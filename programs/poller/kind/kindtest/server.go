@@ -22,11 +22,13 @@ func Serve(t *testing.T, address, program string, args ...string) {
 	if _, err := exec.LookPath(program); err != nil {
 		program = "/usr/sbin/" + program
 	}
+
 	output, err := os.Create(t.TempDir() + "/output")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer output.Close()
+
 	cmd := exec.CommandContext(t.Context(), program, args...)
 	cmd.Stdout = output
 	cmd.Stderr = output
@@ -34,6 +36,7 @@ func Serve(t *testing.T, address, program string, args ...string) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+
 	t.Cleanup(func() {
 		_ = cmd.Wait() // it was killed
 		if t.Failed() {
@@ -41,6 +44,7 @@ func Serve(t *testing.T, address, program string, args ...string) {
 			t.Logf("%s said:\n%s", program, printed)
 		}
 	})
+
 	waittest.Until(t, program+" listens", func() bool {
 		conn, err := net.Dial("tcp", address)
 		if err == nil {

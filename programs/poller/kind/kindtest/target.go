@@ -13,19 +13,20 @@ import (
 	"warren/internal/testing/porttest"
 )
 
-// answer is what a bad target does with a request. send fails once the poller has gone.
-type answer func(ctx context.Context, request []byte, send func([]byte) error)
+// responder is a bad target's reaction to a request. send fails once the poller has hung up.
+type responder func(ctx context.Context, request []byte, send func([]byte) error)
 
-// badTargets returns the ways in which a target can misbehave, by name. A nil answer means that
+// badTargets returns the ways in which a target can misbehave, by name. A nil responder means that
 // nothing listens.
-func badTargets() map[string]answer {
-	repeat := func(piece []byte, pause time.Duration) answer {
+func badTargets() map[string]responder {
+	repeat := func(piece []byte, pause time.Duration) responder {
 		return func(ctx context.Context, _ []byte, send func([]byte) error) {
 			for send(piece) == nil && retry.Pause(ctx, pause) {
 			}
 		}
 	}
-	return map[string]answer{
+
+	return map[string]responder{
 		"closed":  nil,
 		"silent":  func(context.Context, []byte, func([]byte) error) {},
 		"slow":    repeat([]byte{0x30}, 20*time.Millisecond),
@@ -37,56 +38,61 @@ func badTargets() map[string]answer {
 	}
 }
 
-// listen runs a bad target on one port of loopback, by TCP and by UDP, until the test ends.
-func listen(t testing.TB, answer answer) netip.AddrPort {
+// serveBadTarget runs a bad target on one loopback port, by TCP and by UDP, until the test ends.
+func serveBadTarget(t testing.TB, respond responder) netip.AddrPort {
 	address := netip.MustParseAddrPort(porttest.Address(t))
-	if answer == nil {
+	if respond == nil {
 		return address
 	}
-	stream, err := net.Listen("tcp4", address.String())
+
+	tcpListener, err := net.Listen("tcp4", address.String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	packets, err := net.ListenPacket("udp4", address.String())
+	udpConn, err := net.ListenPacket("udp4", address.String())
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	hangUp := func() {
+	shutDown := func() {
 		stop()
-		stream.Close()
-		packets.Close()
+		tcpListener.Close()
+		udpConn.Close()
 		running.Wait()
 	}
-	t.Cleanup(hangUp)
+	t.Cleanup(shutDown)
+
 	running.Go(func() {
-		for conn, err := stream.Accept(); err == nil; conn, err = stream.Accept() {
+		for conn, err := tcpListener.Accept(); err == nil; conn, err = tcpListener.Accept() {
 			context.AfterFunc(ctx, func() { conn.Close() })
 			running.Go(func() {
 				request := make([]byte, 4<<10)
 				n, _ := conn.Read(request)
-				answer(ctx, request[:n], func(b []byte) error {
+				respond(ctx, request[:n], func(b []byte) error {
 					_, err := conn.Write(b)
 					return err
 				})
 			})
 		}
 	})
+
 	running.Go(func() {
 		for {
 			request := make([]byte, 4<<10)
-			n, from, err := packets.ReadFrom(request)
+			n, from, err := udpConn.ReadFrom(request)
 			if err != nil {
 				return
 			}
 			running.Go(func() {
-				answer(ctx, request[:n], func(b []byte) error {
-					_, err := packets.WriteTo(b, from)
+				respond(ctx, request[:n], func(b []byte) error {
+					_, err := udpConn.WriteTo(b, from)
 					return err
 				})
 			})
 		}
 	})
+
 	return address
 }
