@@ -27,8 +27,8 @@ const (
 	keepMissing = time.Hour
 	// keepAllMissing replaces keepMissing while the list is empty.
 	keepAllMissing = 24 * time.Hour
-	// throttleGrace is how long the last list stays in force while polls are throttled. It always
-	// survives the first throttled poll.
+	// throttleGrace is how long the last list stays valid while polls are throttled. The first
+	// throttled poll always keeps the list, however old it is.
 	throttleGrace = 3 * time.Minute
 	// maxEvents bounds the events of one instance that wait to be reported.
 	maxEvents = 300
@@ -42,8 +42,8 @@ const (
 type Values map[string]float64
 
 // Provider is the API of a cloud or a hypervisor. One goroutine at a time calls List and then
-// Measure, while other goroutines call Machine. A section that cannot be read is recorded with
-// r.Unread.
+// Measure, while other goroutines call Machine. List and Measure record a section that they cannot
+// read with r.MarkUnread.
 type Provider interface {
 	// List returns all instances, or an error.
 	List(ctx context.Context, r *kind.Reading) ([]Instance, error)
@@ -59,67 +59,75 @@ type Provider interface {
 type Account struct {
 	provider Provider
 	devices  *kind.Devices
-	// orderSlots holds a value for each order that is under way.
+	// orderSlots is a semaphore that limits how many orders are under way.
 	orderSlots chan struct{}
-	// gate is a lock that guards users, the number of running polls and orders. It is held while
-	// the provider is released.
-	gate  chan struct{}
-	users int
+
+	// usersLock is a channel used as a mutex. It guards users, the number of running polls and
+	// orders, and is also held during Provider.Release.
+	usersLock chan struct{}
+	users     int
+
 	// listedAt is when a poll last got a list, and throttled is whether a poll has been throttled
 	// since then.
 	listedAt  time.Time
 	throttled bool
-	// lastProblems are the source's problems at the last list. A throttled poll repeats them.
+	// lastProblems are the source's problems as of the last successful list. A throttled poll
+	// reports them again.
 	lastProblems []*agentlessv1.Series
 
 	mu      sync.Mutex
 	entries map[string]*entry // by key
-	// keyByRef maps the references in the last list to keys. It is nil unless the provider's
-	// machines are Copyable.
+	// keyByRef maps each Instance.Ref in the last list to the instance's key. It is nil unless the
+	// provider's machines are Copyable.
 	keyByRef map[string]string
 }
 
-// entry is what is known of one instance.
+// entry is the Account's record of one instance.
 type entry struct {
 	// ref is Instance.Ref. It is empty while the instance is known only from a controller.
 	ref         string
 	name, fault string
+
 	// These three are copied from Instance.
 	fingerprint, warning, whyUnknown string
-	// transitional is the state that should not last, if any, and transitionalSince is when it began.
+	// transitional names the current state if that state should not last, and is otherwise empty.
+	// transitionalSince is when the state began.
 	transitional      string
 	transitionalSince time.Time
 	inventory         *fleetv1.Inventory
 	values            Values
 	events            []*fleetv1.Event
-	// missingSince is when the provider stopped listing the instance, or zero. removeAt is when it
-	// is then removed.
+
+	// missingSince is when the provider stopped listing the instance, or zero. removeAt is when the
+	// missing instance will be removed.
 	missingSince, removeAt time.Time
-	// hasHistory means that the instance was recalled or has changed, so that a difference to the
-	// controllers' inventory is no event.
+
+	// hasHistory means that the instance has been recalled or has changed. After that, a difference
+	// from the controllers' inventory causes no event.
 	hasHistory bool
-	// ignoreRecall means that the instance was recalled before or has had a resize, so that a
-	// recall may be out of date about its identity and its resize.
+	// ignoreRecall means that the instance has been recalled before, or has had a resize. A further
+	// recall may then be out of date about the machine's identity and its resize.
 	ignoreRecall bool
-	resize       resizeState
-	resizeSince  time.Time
-	// New returns the prober of a source whose API is p.
+
+	resize      resizeState
+	resizeSince time.Time
 }
 
-// New makes the prober of a source.
+// New returns the prober of a source whose API is p.
 func New(s kind.Source, p Provider) *Account {
-	return &Account{provider: p, devices: s.Devices, orderSlots: make(chan struct{}, maxOrders), gate: make(chan struct{}, 1), entries: map[string]*entry{}}
+	return &Account{provider: p, devices: s.Devices, orderSlots: make(chan struct{}, maxOrders), usersLock: make(chan struct{}, 1), entries: map[string]*entry{}}
 }
 
-// acquire keeps the provider's logins and connections open until release is called. The last user
-// releases the provider.
-func (a *Account) acquire(ctx context.Context) (release func()) {
-	a.gate <- struct{}{}
+// acquireProvider keeps the provider's logins and connections open until release is called. The
+// last user to call release closes them.
+func (a *Account) acquireProvider(ctx context.Context) (release func()) {
+	a.usersLock <- struct{}{}
 	a.users++
-	<-a.gate
+	<-a.usersLock
+
 	return func() {
-		a.gate <- struct{}{}
-		defer func() { <-a.gate }()
+		a.usersLock <- struct{}{}
+		defer func() { <-a.usersLock }()
 		a.users--
 		if a.users == 0 {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), Overtime)
@@ -131,21 +139,24 @@ func (a *Account) acquire(ctx context.Context) (release func()) {
 
 // Poll lists the instances, and then measures those that run.
 func (a *Account) Poll(ctx context.Context, r *kind.Reading) error {
-	release := a.acquire(ctx)
+	release := a.acquireProvider(ctx)
 	defer release()
+
 	list, err := a.provider.List(ctx, r)
 	inGrace := !a.throttled || time.Since(a.listedAt) < throttleGrace
 	if IsThrottled(err) && !a.listedAt.IsZero() && inGrace {
 		a.throttled = true
 		r.Unread("machines", err)
-		for _, s := range a.lastProblems {
-			r.Series = append(r.Series, proto.CloneOf(s))
+		// Repeat the problems of the last list, so that their alerts do not end.
+		for _, problem := range a.lastProblems {
+			r.Series = append(r.Series, proto.CloneOf(problem))
 		}
 		return nil
 	}
 	if err != nil {
 		return err
 	}
+
 	running, missing := a.applyList(list, !a.listedAt.IsZero(), r)
 	a.listedAt = time.Now()
 	a.throttled = false
@@ -155,6 +166,7 @@ func (a *Account) Poll(ctx context.Context, r *kind.Reading) error {
 			a.lastProblems = append(a.lastProblems, proto.CloneOf(s))
 		}
 	}
+
 	switch {
 	case len(list) > 0:
 		r.Found("Machines: %d. Running: %d. No longer listed: %d.", len(list), len(running), missing)
@@ -164,10 +176,12 @@ func (a *Account) Poll(ctx context.Context, r *kind.Reading) error {
 	default:
 		r.Found("No machine is listed. If there should be some, check the target and the permissions of the credentials.")
 	}
+
 	values := a.provider.Measure(ctx, r, running)
 	for _, unread := range r.Inventory.GetUnread() {
 		r.Found("Not read (%s): %s.", unread.GetSection(), unread.GetReason())
 	}
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, instance := range running {
@@ -180,11 +194,12 @@ func (a *Account) Poll(ctx context.Context, r *kind.Reading) error {
 }
 
 // applyList updates the entries from the provider's list. It returns the running instances, and how
-// many known instances the list lacks. listedBefore is false for the first list, whose instances
+// many known instances the list lacks. hasListedBefore is false for the first list, whose instances
 // are not announced as new.
-func (a *Account) applyList(list []Instance, listedBefore bool, r *kind.Reading) (running []Instance, missing int) {
+func (a *Account) applyList(list []Instance, hasListedBefore bool, r *kind.Reading) (running []Instance, missing int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	a.assignKeys(list)
 	seen := make(map[string]bool, len(list))
 	for _, instance := range list {
@@ -201,33 +216,39 @@ func (a *Account) applyList(list []Instance, listedBefore bool, r *kind.Reading)
 			}
 		}
 		seen[instance.Key] = true
+
 		if e == nil {
 			e = &entry{}
 			a.entries[instance.Key] = e
-			if listedBefore {
+			if hasListedBefore {
 				e.addEvents(&fleetv1.Event{Kind: "vm.added", Summary: "virtual machine appeared"})
 			}
 		}
+
 		if e.update(instance) {
 			a.devices.MarkChanged(instance.Key, kind.Urgent)
 		}
 		if instance.State == Running {
 			running = append(running, instance)
 		}
-		// The problem belongs to the source, since a device that is unknown has no series and no
-		// alerts.
+
+		// Report the problem on the source, since a device in the state unknown has no series and
+		// no alerts.
 		if e.transitional == Unknown && time.Since(e.transitionalSince) >= unknownGrace {
 			r.Problem(kind.Warning, "the provider does not know the state of "+e.name)
 		}
 	}
-	keep := keepMissing
+
+	// Mark the instances that the list lacks as missing. Remove those that were terminated or have
+	// been missing for too long.
+	retention := keepMissing
 	if len(list) == 0 {
-		keep = keepAllMissing
+		retention = keepAllMissing
 	}
 	for key, e := range a.entries {
 		switch {
 		case seen[key]:
-		case e.inventory.GetVm().GetState() == Terminated, !e.missingSince.IsZero() && time.Since(e.missingSince) >= keep:
+		case e.inventory.GetVm().GetState() == Terminated, !e.missingSince.IsZero() && time.Since(e.missingSince) >= retention:
 			delete(a.entries, key)
 			a.devices.Remove(key)
 		default:
@@ -236,23 +257,24 @@ func (a *Account) applyList(list []Instance, listedBefore bool, r *kind.Reading)
 				e.markMissing()
 				a.devices.MarkChanged(key, kind.Urgent)
 			}
-			e.removeAt = e.missingSince.Add(keep)
+			e.removeAt = e.missingSince.Add(retention)
 		}
 	}
 	return running, missing
 }
 
-// update replaces the entry by what the provider says now, and adds events for the differences. It
-// returns true if the change has to be reported at once.
+// update replaces the entry's content by the provider's current description, and adds events for
+// the differences. It returns true if the change has to be reported at once.
 func (e *entry) update(instance Instance) bool {
-	now := instance.inventory()
-	before := e.inventory
+	current := instance.toInventory()
+	previous := e.inventory
 	if instance.Tags == nil {
-		now.Vm.Tags = before.GetVm().GetTags()
+		current.Vm.Tags = previous.GetVm().GetTags()
 	}
 	if instance.State != Running {
 		e.values = nil
 	}
+
 	if transitional := instance.transitionalState(); transitional != e.transitional {
 		e.transitional = transitional
 		e.transitionalSince = time.Now()
@@ -261,33 +283,38 @@ func (e *entry) update(instance Instance) bool {
 	if instance.Fault == "" && isInTransition && time.Since(e.transitionalSince) > maxTransitional {
 		instance.Fault = fmt.Sprintf("it has been in the state %s for over %.0f minutes", e.transitional, maxTransitional.Minutes())
 	}
+
 	name := kind.Text(cmp.Or(instance.Name, e.name, instance.Key))
 	fault := kind.Text(instance.Fault)
 	appeared := e.ref == "" || !e.missingSince.IsZero()
-	changed := appeared || name != e.name || fault != e.fault || instance.Warning != e.warning || !proto.Equal(before, now)
+	changed := appeared || name != e.name || fault != e.fault || instance.Warning != e.warning || !proto.Equal(previous, current)
 	if e.endsInterruptedResize(instance.State) {
 		e.setResize(resizeFinished)
 		changed = true
 	}
+
 	e.fingerprint = instance.Fingerprint
 	e.warning = instance.Warning
 	e.whyUnknown = instance.WhyUnknown
-	if changed && before != nil {
-		e.addEvents(changeEvents(before.GetVm(), now.GetVm())...)
+	if changed && previous != nil {
+		e.addEvents(changeEvents(previous.GetVm(), current.GetVm())...)
 		e.hasHistory = true
 	}
+
 	e.ref = instance.Ref
 	e.name = name
 	e.fault = fault
-	e.inventory = now
+	e.inventory = current
 	e.missingSince = time.Time{}
 	return changed
 }
 
 // markMissing records that the provider no longer lists the instance.
 func (e *entry) markMissing() {
-	if was := e.inventory.GetVm().GetState(); was != Unknown || e.ref != "" { // otherwise an earlier poller has reported the event
-		e.addEvents(&fleetv1.Event{Kind: "vm.removed", Before: was, Summary: "virtual machine is no longer listed by its provider"})
+	// A recalled instance whose state is Unknown gets no event, since an earlier poller has
+	// reported it.
+	if lastState := e.inventory.GetVm().GetState(); lastState != Unknown || e.ref != "" {
+		e.addEvents(&fleetv1.Event{Kind: "vm.removed", Before: lastState, Summary: "virtual machine is no longer listed by its provider"})
 	}
 	e.inventory.Vm.State = Unknown
 	e.inventory.Vm.OpenPortsKnown = false
@@ -310,10 +337,12 @@ func (a *Account) Read(key string, r *kind.Reading) kind.Status {
 	if e == nil {
 		return kind.Status{Name: key, State: agentlessv1.PollState_POLL_STATE_UNKNOWN, Reason: "it has been removed"}
 	}
+
 	r.Inventory = proto.CloneOf(e.inventory)
 	r.Events = e.events
 	e.events = nil
 	r.Inventory.Vm.ResizeUnfinished = e.resize != resizeFinished
+
 	status := e.status()
 	if status.State == agentlessv1.PollState_POLL_STATE_ONLINE {
 		if e.warning != "" {
@@ -323,6 +352,7 @@ func (a *Account) Read(key string, r *kind.Reading) kind.Status {
 			r.Problem(kind.Warning, "a resize was interrupted, and the machine may still shut down")
 		}
 	}
+
 	if state := e.inventory.GetVm().GetState(); status.State != agentlessv1.PollState_POLL_STATE_UNKNOWN && state != Unknown {
 		r.AddBool(series.PowerOn, state == Running)
 		addExposedPorts(r)
@@ -330,6 +360,7 @@ func (a *Account) Read(key string, r *kind.Reading) kind.Status {
 	for _, metric := range slices.Sorted(maps.Keys(e.values)) {
 		r.Add(metric, e.values[metric])
 	}
+
 	for _, nic := range e.inventory.GetInterfaces() {
 		if status.Address == "" && len(nic.GetAddresses()) > 0 {
 			status.Address, _, _ = strings.Cut(nic.GetAddresses()[0], "/")
@@ -338,27 +369,28 @@ func (a *Account) Read(key string, r *kind.Reading) kind.Status {
 	return status
 }
 
-// status maps the instance's state to that of a device. A machine that somebody has stopped is
-// offline, but raises no alert.
+// status converts the instance's state to the status of a device. A machine that somebody has
+// stopped is offline, but raises no alert.
 func (e *entry) status() kind.Status {
 	s := kind.Status{Name: e.name, State: agentlessv1.PollState_POLL_STATE_OFFLINE}
-	unknown := func(why string) {
+	setUnknown := func(reason string) {
 		s.State = agentlessv1.PollState_POLL_STATE_UNKNOWN
-		s.Reason = why
+		s.Reason = reason
 	}
+
 	switch state := e.inventory.GetVm().GetState(); {
 	case !e.missingSince.IsZero():
-		unknown("its provider no longer lists it; unless it returns, it is removed on " + e.removeAt.UTC().Format("2006-01-02 at 15:04 UTC"))
+		setUnknown("its provider no longer lists it; unless it returns, it is removed on " + e.removeAt.UTC().Format("2006-01-02 at 15:04 UTC"))
 	case e.ref == "":
-		unknown("this poller has not seen it yet")
+		setUnknown("this poller has not seen it yet")
 	case e.fault != "":
 		s.Reason = e.fault
 	case state == Running:
 		s.State = agentlessv1.PollState_POLL_STATE_ONLINE
 	case state == Starting:
-		unknown("it is starting")
+		setUnknown("it is starting")
 	case state == Unknown:
-		unknown(cmp.Or(e.whyUnknown, "its provider does not know its state"))
+		setUnknown(cmp.Or(e.whyUnknown, "its provider does not know its state"))
 	case e.resize == resizeInterrupted:
 		s.Reason = "a resize has stopped it and could not start it again; try: warren wake"
 	default:
@@ -369,10 +401,11 @@ func (e *entry) status() kind.Status {
 }
 
 // Recall implements kind.DeviceSet. It records an instance that the controllers know, so that this
-// poller notices when it has changed or vanished.
+// poller notices when the instance has changed or vanished.
 func (a *Account) Recall(known *agentlessv1.KnownDevice) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	inv := known.GetInventory()
 	key := inv.GetOrigin().GetKey()
 	if known.GetGone() {
@@ -382,6 +415,7 @@ func (a *Account) Recall(known *agentlessv1.KnownDevice) {
 		}
 		return
 	}
+
 	a.rekeyMistakenCopy(inv)
 	switch e := a.entries[key]; {
 	case e == nil:
@@ -397,6 +431,7 @@ func (a *Account) Recall(known *agentlessv1.KnownDevice) {
 			a.devices.MarkChanged(key, kind.Urgent)
 		}
 	}
+
 	e := a.entries[key]
 	if e == nil {
 		return
@@ -412,9 +447,9 @@ func (a *Account) Recall(known *agentlessv1.KnownDevice) {
 	e.ignoreRecall = true
 }
 
-// lookUp returns the provider's reference for an instance, and the identity of the machine that had
-// it in the last list. It fails if the instance was not in that list.
-func (a *Account) lookUp(key string) (string, identity, error) {
+// lookUpRef returns the provider's reference for an instance, and the instance's identity as of the
+// last list. It fails if the instance was not in that list.
+func (a *Account) lookUpRef(key string) (string, identity, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if e := a.entries[key]; e != nil && e.ref != "" && e.missingSince.IsZero() {

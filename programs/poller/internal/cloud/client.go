@@ -20,12 +20,12 @@ import (
 )
 
 const (
-	// Overtime is how long logging in or out may go on after a poll's time has run out.
+	// LoginGrace is how long logging in or out may go on after a poll's time has run out.
 	Overtime = 4 * time.Second
 	// maxCalls is how many calls to one server run at once.
 	maxCalls = 8
-	// maxAnswerBytes bounds the body of one answer.
-	maxAnswerBytes = 32 << 20
+	// maxResponseBytes bounds the body of one response.
+	maxResponseBytes = 32 << 20
 	// maxPages and maxItems bound a list that comes in pages.
 	maxPages = 1000
 	maxItems = 100_000
@@ -33,18 +33,19 @@ const (
 	connectTimeout = 10 * time.Second
 	// callTimeout bounds a whole call.
 	callTimeout = 45 * time.Second
-	// retries is how often a reading call is repeated while it is throttled.
-	retries = 3
+	// maxRetries is how often a read-only call is repeated while it is throttled.
+	maxRetries = 3
 )
 
-// Refusal is a provider's answer that it has not done what was asked.
+// Refusal is an error that means that the provider has certainly not carried out the call.
 type Refusal struct {
 	// Code is the provider's name for the error.
 	Code string
-	// Why is warren's message, which says what to do. Detail is the provider's own text, which only
-	// jobs show.
+	// Message is warren's own text, which tells the user what to do. Detail is the provider's text,
+	// which is shown only in the results of jobs.
 	Why, Detail string
-	Throttled   bool
+	// Throttled means that the provider has refused the call because calls come too often.
+	Throttled bool
 }
 
 func (r *Refusal) Error() string { return r.Why }
@@ -60,12 +61,12 @@ func CodeOf(err error) string {
 	return ""
 }
 
-// ErrOverloaded is wrapped by the error for an answer that asks for a pause without saying whether
-// the call was carried out. A proxy also answers this way when it loses its server after delivering
-// the call.
+// ErrOverloaded marks a response that asks for a pause without saying whether the call was carried
+// out. A proxy also responds this way when it loses its server after delivering the call. The text
+// is the advice that ends the wrapping error's message.
 var ErrOverloaded = errors.New("if that lasts, check its health, or poll less often with --every")
 
-// IsThrottled reports whether a reading call should be repeated after a pause.
+// IsThrottled reports whether err means that a read-only call should be repeated after a pause.
 func IsThrottled(err error) bool {
 	if r, ok := errors.AsType[*Refusal](err); ok && r.Throttled {
 		return true
@@ -85,11 +86,11 @@ func withDetail(err error) error {
 type Client struct {
 	source    kind.Source
 	http      *http.Client
-	callSlots chan struct{} // holds a value for each call that is running
+	callSlots chan struct{} // a semaphore that limits the running calls
 	secrets   []string
 }
 
-// Answer is a server's response, with its whole body.
+// Response is a server's response, with its whole body.
 type Answer struct {
 	Status int
 	// Reason is the status line's text.
@@ -98,12 +99,13 @@ type Answer struct {
 	Body    []byte
 }
 
-// NewClient returns a client for the server at a URL. secrets are the texts that Quote hides.
+// NewClient returns a client for the server at a URL. secrets are the texts that Sanitise hides.
 func NewClient(s kind.Source, server *url.URL, secrets ...string) (*Client, error) {
-	port, _ := strconv.ParseUint(server.Port(), 10, 16) // without one, errors name only the host
+	port, _ := strconv.ParseUint(server.Port(), 10, 16) // without a port, errors name only the host
 	s.Target.Host = server.Hostname()
 	s.Target.Port = uint16(port)
 	config, err := s.TLS(nil)
+
 	transport := &http.Transport{
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, connectTimeout)
@@ -111,13 +113,15 @@ func NewClient(s kind.Source, server *url.URL, secrets ...string) (*Client, erro
 			return s.Dialer.DialContext(ctx, network, address)
 		},
 		TLSClientConfig: config, TLSHandshakeTimeout: connectTimeout, MaxIdleConnsPerHost: maxCalls, MaxResponseHeaderBytes: 256 << 10,
-		IdleConnTimeout: 2 * time.Second, // so that no command meets a connection which the server is just closing
+		// short, so that no command is sent on a connection that the server is just closing
+		IdleConnTimeout: 2 * time.Second,
 	}
+
 	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	return &Client{source: s, http: &http.Client{Transport: transport, CheckRedirect: noRedirect}, callSlots: make(chan struct{}, maxCalls), secrets: secrets}, err
 }
 
-// Do makes one call. Its errors are for people, and quote nothing that the server has sent.
+// Do makes one call. Its errors are worded for users, and quote nothing that the server has sent.
 func (c *Client) Do(req *http.Request) (Answer, error) {
 	select {
 	case c.callSlots <- struct{}{}:
@@ -125,29 +129,33 @@ func (c *Client) Do(req *http.Request) (Answer, error) {
 	case <-req.Context().Done():
 		return Answer{}, c.source.Explain(req.Context().Err())
 	}
+
 	ctx, cancel := context.WithTimeout(req.Context(), callTimeout)
 	defer cancel()
 	req.Header.Set("User-Agent", "warren")
 	res, err := c.http.Do(req.WithContext(ctx))
 	if err != nil {
-		return Answer{}, c.explain(cmp.Or(ctx.Err(), errors.Unwrap(err), err))
+		return Answer{}, c.explainError(cmp.Or(ctx.Err(), errors.Unwrap(err), err))
 	}
 	defer res.Body.Close()
-	body, cut, err := fetch.ReadAll(res.Body, maxAnswerBytes)
+
+	body, truncated, err := fetch.ReadAll(res.Body, maxResponseBytes)
 	switch {
 	case err != nil:
-		return Answer{}, c.explain(cmp.Or(ctx.Err(), err))
-	case cut:
-		return Answer{}, fmt.Errorf("the answer is longer than %d MiB; check the address, or let the credentials see fewer machines", maxAnswerBytes>>20)
+		return Answer{}, c.explainError(cmp.Or(ctx.Err(), err))
+	case truncated:
+		return Answer{}, fmt.Errorf("the answer is longer than %d MiB; check the address, or let the credentials see fewer machines", maxResponseBytes>>20)
 	}
+
 	_, reason, _ := strings.Cut(res.Status, " ")
 	return Answer{Status: res.StatusCode, Reason: reason, Cookies: res.Cookies(), Body: body}, nil
 }
 
-// explain turns the error of a call into a message for people that quotes nothing from the server.
-func (c *Client) explain(err error) error {
-	if plain := c.source.Explain(err); plain != err || strings.HasPrefix(err.Error(), "the certificate ") { //nolint:errorlint // Explain returns other errors unchanged
-		return plain
+// explainError turns the error of a call into a message for users that quotes nothing from the
+// server.
+func (c *Client) explainError(err error) error {
+	if explained := c.source.Explain(err); explained != err || strings.HasPrefix(err.Error(), "the certificate ") { //nolint:errorlint // Explain returns other errors unchanged
+		return explained
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		return fmt.Errorf("%s does not speak TLS", c.source.Target.Host)
@@ -158,7 +166,7 @@ func (c *Client) explain(err error) error {
 	return fmt.Errorf("%s cannot be reached, or does not answer in HTTP; check the address", c.source.Target.Host)
 }
 
-// Quote makes a server's text safe to show.
+// Sanitise makes a server's text safe to show, and hides the secrets in it.
 func (c *Client) Quote(text string) string {
 	return kind.Text(kind.Redact(text, []byte(strings.Join(c.secrets, "\n"))))
 }
@@ -166,9 +174,9 @@ func (c *Client) Quote(text string) string {
 // Close ends the connections. The Client can be used again.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// Unexpected returns the error for an answer that the named API does not define. It is a Refusal
-// only for a status from 300 to 499 other than a timeout, since only those say that a command was
-// not carried out.
+// UnexpectedError returns the error for a response that the named API does not define. The error is
+// a Refusal only for a status from 300 to 499 other than a timeout, since only those statuses show
+// that a command was not carried out.
 func (a Answer) Unexpected(api string) error {
 	status := strings.TrimSpace(fmt.Sprint(a.Status, " ", http.StatusText(a.Status)))
 	switch {
@@ -184,17 +192,17 @@ func (a Answer) Unexpected(api string) error {
 	return &Refusal{Code: strconv.Itoa(a.Status), Why: fmt.Sprintf("the server answers %s; check that the address is that of %s", status, api)}
 }
 
-// Malformed returns the error for an answer that cannot be parsed.
+// MalformedError returns the error for a response of the named API that cannot be parsed.
 func Malformed(api string) error {
 	return fmt.Errorf("the answer is malformed; check that the address is that of %s", api)
 }
 
-// RetryThrottled makes a reading call, and repeats it a few times while it is throttled.
+// RetryThrottled makes a read-only call, and repeats it a few times while it is throttled.
 func RetryThrottled[T any](ctx context.Context, call func() (T, error)) (T, error) {
 	backoff := retry.Backoff{First: 250 * time.Millisecond, Max: 2 * time.Second}
 	for attempt := 0; ; attempt++ {
 		result, err := call()
-		if !IsThrottled(err) || attempt == retries {
+		if !IsThrottled(err) || attempt == maxRetries {
 			return result, err
 		}
 		if !backoff.Wait(ctx) {
@@ -203,8 +211,8 @@ func RetryThrottled[T any](ctx context.Context, call func() (T, error)) (T, erro
 	}
 }
 
-// Pages calls read for each page of a list, beginning with the empty token, until a page names no
-// next token. It fails if the list is too long or the tokens repeat.
+// ForEachPage calls read for each page of a list, beginning with the empty token, until a page
+// names no next token. It fails if the list is too long or the tokens repeat.
 func Pages(read func(token string) (items int, next string, _ error)) error {
 	seen := map[string]bool{}
 	total := 0
@@ -214,6 +222,7 @@ func Pages(read func(token string) (items int, next string, _ error)) error {
 		if err != nil || next == "" {
 			return err
 		}
+
 		seen[token] = true
 		token = next
 		if len(seen) >= maxPages || total > maxItems {
@@ -223,8 +232,9 @@ func Pages(read func(token string) (items int, next string, _ error)) error {
 	return errors.New("the pages of the list go round in a circle; check the address, and any proxy before it")
 }
 
-// Each calls do for the items, a few at a time. After the first error it starts no further calls.
-func Each[T any](ctx context.Context, items []T, do func(T) error) error {
+// ForEachParallel calls fn for each item, a few at a time. After the first error it starts no
+// further calls.
+func Each[T any](ctx context.Context, items []T, fn func(T) error) error {
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(maxCalls / 2)
 	for _, item := range items {
@@ -232,7 +242,7 @@ func Each[T any](ctx context.Context, items []T, do func(T) error) error {
 			if groupCtx.Err() != nil {
 				return errors.New("the time of the poll has run out; raise --timeout")
 			}
-			return do(item)
+			return fn(item)
 		})
 	}
 	return group.Wait()

@@ -11,32 +11,34 @@ import (
 	"warren/programs/poller/kind"
 )
 
-// addExposedPorts adds the series for the open ports of the reading's inventory. Their number is
-// left out unless all ports are known, so that no alert ends for lack of a reading.
+// addExposedPorts adds a series for each sensitive open port in the reading's inventory, and one
+// for their number. It leaves the number out unless all open ports are known, so that incomplete
+// data ends no alert.
 func addExposedPorts(r *kind.Reading) {
 	vm := r.Inventory.GetVm()
 	if !vm.GetOpenPortsKnown() {
 		return
 	}
 
-	exposed := slices.DeleteFunc(slices.Clone(vm.GetOpenPorts()), func(open string) bool { return !isSensitive(open) })
+	exposed := slices.DeleteFunc(slices.Clone(vm.GetOpenPorts()), func(portRange string) bool { return !isSensitive(portRange) })
 	for _, port := range exposed {
 		r.AddBool(series.PortExposed, true, "port", port)
 	}
 
-	isCut := slices.ContainsFunc(r.Inventory.GetUnread(), func(u *fleetv1.UnreadSection) bool { return u.GetSection() == "open_ports" })
-	if !isCut {
+	isTruncated := slices.ContainsFunc(r.Inventory.GetUnread(), func(u *fleetv1.UnreadSection) bool { return u.GetSection() == "open_ports" })
+	if !isTruncated {
 		r.Add(series.PortsExposed, float64(len(exposed)))
 	}
 }
 
-// isSensitive reports whether an entry of open_ports includes a port for administration or a database.
-func isSensitive(open string) bool {
-	protocol, ports, _ := strings.Cut(open, "/")
+// isSensitive reports whether a range of open ports, such as "tcp/22", "udp/500-600" or "all",
+// includes a port for administration or a database.
+func isSensitive(portRange string) bool {
+	protocol, ports, _ := strings.Cut(portRange, "/")
 	first, last, _ := strings.Cut(ports, "-")
 	from, _ := strconv.Atoi(first)
 	to, _ := strconv.Atoi(cmp.Or(last, first))
-	return open == "all" || slices.ContainsFunc(sensitivePorts(protocol), func(port int) bool { return from <= port && port <= to })
+	return portRange == "all" || slices.ContainsFunc(sensitivePorts(protocol), func(port int) bool { return from <= port && port <= to })
 }
 
 func sensitivePorts(protocol string) []int {

@@ -9,10 +9,11 @@ import (
 	"warren/programs/poller/kind"
 )
 
-// errReplaced is wrapped by the error of an order whose reference has passed to another machine.
+// errReplaced marks the error of an order whose Instance.Ref has come to mean another machine.
 var errReplaced = errors.New("another machine has taken its place")
 
-// identity holds what distinguishes a machine from others. An empty field is not known.
+// identity holds the attributes that distinguish a machine from others. An empty field is not
+// known.
 type identity struct{ name, serial, fingerprint string }
 
 func (i Instance) identity() identity {
@@ -23,22 +24,25 @@ func (e *entry) identity() identity {
 	return identity{name: e.name, serial: e.inventory.GetHardware().GetSerial(), fingerprint: e.fingerprint}
 }
 
-// differ reports whether two values are both known and not equal.
-func differ(a, b string) bool { return a != "" && b != "" && a != b }
+// knownToDiffer reports whether two values are both known and not equal.
+func knownToDiffer(a, b string) bool { return a != "" && b != "" && a != b }
 
-// confirmAndLearn checks that the machine which was just read is the one that the order is for, and
-// fills in the serial and the fingerprint if they were not known. A different name fails the check
-// until a command has gone out, and after that only if neither serial nor fingerprint is known.
-func (id *identity) confirmAndLearn(now identity, commanded bool) error {
-	mayRename := commanded && id.serial+id.fingerprint != ""
+// verifyAndComplete checks that current, the machine that was just read, is the machine that id
+// describes. It then fills in id's serial and fingerprint if they were not known.
+//
+// A different name fails the check, with one exception: once a command has been sent, the name may
+// change if id has a serial or a fingerprint.
+func (id *identity) verifyAndComplete(current identity, commandSent bool) error {
+	mayRename := commandSent && id.serial+id.fingerprint != ""
 	switch {
-	case differ(id.name, now.name) && !mayRename:
-		return fmt.Errorf("it has been renamed or %w, since the provider now calls it %.60q", errReplaced, now.name)
-	case differ(id.serial, now.serial), differ(id.fingerprint, now.fingerprint):
+	case knownToDiffer(id.name, current.name) && !mayRename:
+		return fmt.Errorf("it has been renamed or %w, since the provider now calls it %.60q", errReplaced, current.name)
+	case knownToDiffer(id.serial, current.serial), knownToDiffer(id.fingerprint, current.fingerprint):
 		return fmt.Errorf("%w, since its UUID or MAC address has changed", errReplaced)
 	}
-	id.serial = cmp.Or(id.serial, now.serial)
-	id.fingerprint = cmp.Or(id.fingerprint, now.fingerprint)
+
+	id.serial = cmp.Or(id.serial, current.serial)
+	id.fingerprint = cmp.Or(id.fingerprint, current.fingerprint)
 	return nil
 }
 
@@ -51,83 +55,92 @@ func (id identity) isSame(other identity) bool {
 	return id.name == other.name || sameFingerprint
 }
 
-// reference returns the provider's reference as the inventory has it. It is empty unless the
-// machine is Copyable. e may be nil.
-func (e *entry) reference() string {
+// storedRef returns the Instance.Ref that is stored in the entry's inventory. It is empty unless
+// the machine is Copyable. e may be nil.
+func (e *entry) storedRef() string {
 	if e == nil {
 		return ""
 	}
 	return e.inventory.GetVm().GetReference()
 }
 
-// assignKeys makes the keys in a list unique, for providers whose copies of a machine can have the
-// key of their original. A copy gets its reference as its key, for as long as it exists. Of new
-// machines that share a key, the first counts as the original. The caller holds a.mu.
+// assignKeys makes the keys in list unique. With some providers, the copy of a machine can have the
+// same key as the original. Such a copy uses its Ref as its key for as long as it exists. If
+// several new machines share a key, the first counts as the original. The caller holds a.mu.
 func (a *Account) assignKeys(list []Instance) {
 	if len(list) == 0 || !list[0].Copyable {
 		return
 	}
-	previousKeys := make(map[string]string, len(a.entries))
+
+	previousKeyByRef := make(map[string]string, len(a.entries))
 	for key, e := range a.entries {
-		if previousKeys[e.reference()] == "" || e.missingSince.IsZero() {
-			previousKeys[e.reference()] = key
+		if previousKeyByRef[e.storedRef()] == "" || e.missingSince.IsZero() {
+			previousKeyByRef[e.storedRef()] = key
 		}
 	}
-	keys := make(map[string]string, len(list))
+
+	keyByRef := make(map[string]string, len(list))
 	taken := make(map[string]bool, len(list))
 	// First, machines that are known keep their keys.
 	for _, instance := range list {
-		switch asCopy := a.entries[instance.Ref]; {
-		case asCopy != nil && asCopy.identity().isSame(instance.identity()):
-			keys[instance.Ref] = instance.Ref
-		case a.entries[instance.Key].reference() == instance.Ref:
-			keys[instance.Ref] = instance.Key
-		case instance.Key == instance.Ref: // its UUID cannot be read now
-			keys[instance.Ref] = cmp.Or(previousKeys[instance.Ref], instance.Ref)
+		switch copyEntry := a.entries[instance.Ref]; {
+		case copyEntry != nil && copyEntry.identity().isSame(instance.identity()):
+			keyByRef[instance.Ref] = instance.Ref
+		case a.entries[instance.Key].storedRef() == instance.Ref:
+			keyByRef[instance.Ref] = instance.Key
+		case instance.Key == instance.Ref: // the provider cannot read the machine's key at the moment
+			keyByRef[instance.Ref] = cmp.Or(previousKeyByRef[instance.Ref], instance.Ref)
 		}
-		taken[keys[instance.Ref]] = true
+		taken[keyByRef[instance.Ref]] = true
 	}
-	// Then each new machine gets its own key, unless that belongs to another machine.
+
+	// Then each new machine gets the key that the provider gave it, unless another machine owns
+	// that key.
 	for n, instance := range list {
-		if keys[instance.Ref] == "" {
-			keys[instance.Ref] = instance.Key
-			// A machine that is registered again gets a new reference, and keeps its name.
+		if keyByRef[instance.Ref] == "" {
+			keyByRef[instance.Ref] = instance.Key
+			// The owner may be this same machine: a machine that is registered again gets a new
+			// Ref, but keeps its name.
 			owner := a.entries[instance.Key]
-			ownedByOther := owner.reference() != "" && owner.name != kind.Text(instance.Name)
+			ownedByOther := owner.storedRef() != "" && owner.name != kind.Text(instance.Name)
 			if taken[instance.Key] || ownedByOther {
-				keys[instance.Ref] = instance.Ref
+				keyByRef[instance.Ref] = instance.Ref
 			}
-			taken[keys[instance.Ref]] = true
+			taken[keyByRef[instance.Ref]] = true
 		}
-		list[n].Key = keys[instance.Ref]
+		list[n].Key = keyByRef[instance.Ref]
 	}
-	a.keyByRef = keys
+	a.keyByRef = keyByRef
 }
 
-// rekeyMistakenCopy corrects a first poll that came before the recall of a device, and has
-// therefore given a copy the key of its original. The caller holds a.mu.
+// rekeyMistakenCopy corrects the key of a copied machine. If the first poll comes before the
+// controllers' records are recalled, it may give a copy the key of the original. known is the
+// inventory of the recalled device. The caller holds a.mu.
 func (a *Account) rekeyMistakenCopy(known *fleetv1.Inventory) {
 	key := known.GetOrigin().GetKey()
 	recalled := identity{name: known.GetOrigin().GetName(), serial: known.GetHardware().GetSerial()}
-	if e := a.entries[key]; e != nil { // the original is recalled
+
+	if e := a.entries[key]; e != nil { // The recalled device may be the original, whose key a copy has taken.
 		hasReference := !e.ignoreRecall && e.ref != ""
-		if hasReference && differ(e.reference(), known.GetVm().GetReference()) && e.name != recalled.name {
-			a.moveToReference(key)
+		if hasReference && knownToDiffer(e.storedRef(), known.GetVm().GetReference()) && e.name != recalled.name {
+			a.rekeyToRef(key)
 		}
 		return
 	}
-	mistakenKey := a.keyByRef[key] // the copy is recalled
+
+	// The recalled device may be a copy, which is stored under the key of its original.
+	mistakenKey := a.keyByRef[key]
 	e := a.entries[mistakenKey]
 	if e == nil || !e.identity().isSame(recalled) {
 		return
 	}
-	if moved := a.moveToReference(mistakenKey); moved {
+	if moved := a.rekeyToRef(mistakenKey); moved {
 		a.devices.Remove(mistakenKey)
 	}
 }
 
-// moveToReference makes an entry's reference its key. It returns false if the device set is full.
-func (a *Account) moveToReference(key string) bool {
+// rekeyToRef moves an entry from key to its Ref. It returns false if the device set is full.
+func (a *Account) rekeyToRef(key string) bool {
 	e := a.entries[key]
 	if !a.devices.MarkChanged(e.ref, kind.Urgent) {
 		return false

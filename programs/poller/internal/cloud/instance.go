@@ -36,25 +36,25 @@ type Instance struct {
 	// Key identifies the machine for its whole life. Ref is the reference that the provider's calls
 	// take, which can change or pass to another machine.
 	Key, Ref, Name string
-	// Copyable means that with this provider a copy of a machine can have the Key of its original.
-	// Where such a provider cannot read a Key, it gives the Ref instead.
+	// Copyable means that with this provider the copy of a machine can have the same Key as the
+	// original. If such a provider cannot read a machine's Key, it sets Key to Ref.
 	Copyable bool
 	// Fingerprint, like Serial, distinguishes the machine from another one that gets its Ref later.
 	Fingerprint string
 	State       string
 	// Fault says why the machine is down or impaired although nobody has asked for that. Warning
-	// says what else is not known to be healthy while it runs.
+	// describes a lesser condition of a running machine that is not known to be healthy.
 	Fault, Warning string
 	// Transitional is the provider's word for a state that is healthy only if it does not last.
 	Transitional string
-	// WhyUnknown explains the state Unknown. It is set where the provider reports the cause as a
-	// problem of the source.
+	// WhyUnknown explains the state Unknown. It is set only if the provider also reports the cause
+	// as a problem of the source.
 	WhyUnknown string
 	Size       Size
-	// ResizeStops means that the machine has to be stopped to grow, and HotPlug that some growth
-	// needs no stop.
+	// ResizeStops means that the machine has to be stopped to grow. HotPlug means that at least
+	// some growth needs no stop.
 	ResizeStops, HotPlug bool
-	// StopRisk says what a stop can destroy.
+	// StopRisk describes the damage that stopping the machine can do. It is empty if there is none.
 	StopRisk              string
 	Zone, Host            string
 	Vendor, Model, Serial string
@@ -83,6 +83,7 @@ func (s Size) String() string {
 	if s.Type != "" {
 		return kind.Text(s.Type)
 	}
+
 	var parts []string
 	if s.CPUs > 0 {
 		parts = append(parts, fmt.Sprintf("%d vCPU", s.CPUs))
@@ -102,13 +103,14 @@ func (s Size) satisfies(want Size) bool {
 	return s == Size{cmp.Or(want.Type, s.Type), cmp.Or(want.CPUs, s.CPUs), cmp.Or(want.Memory, s.Memory)}
 }
 
-// Unlisted returns the Fault or Warning for a provider's word that is not listed as healthy.
-func Unlisted(what, word string) string {
-	return fmt.Sprintf("%s is %.40q, which is not known to be healthy", what, word)
+// UnknownValueText returns the Fault or Warning for a provider's value that is not known to be
+// healthy. subject says what has the value, such as "its state".
+func Unlisted(subject, value string) string {
+	return fmt.Sprintf("%s is %.40q, which is not known to be healthy", subject, value)
 }
 
-// transitionalState returns the name of the instance's state if that should not last, and otherwise
-// "".
+// transitionalState returns the name of the instance's state if the state should not last.
+// Otherwise it returns "".
 func (i Instance) transitionalState() string {
 	unexplained := i.State == Unknown && i.Fault == "" && i.WhyUnknown == ""
 	if i.State == Starting || i.State == Stopping || unexplained {
@@ -117,8 +119,8 @@ func (i Instance) transitionalState() string {
 	return i.Transitional
 }
 
-// inventory describes i in texts that are safe to show.
-func (i Instance) inventory() *fleetv1.Inventory {
+// toInventory converts i to an inventory whose texts are safe to show.
+func (i Instance) toInventory() *fleetv1.Inventory {
 	vm := &fleetv1.VirtualMachine{
 		State: cmp.Or(i.State, Unknown), Size: i.Size.String(), Zone: kind.Text(i.Zone), Host: kind.Text(i.Host),
 		OpenPortsKnown: i.OpenPorts != nil, ResizeStops: i.ResizeStops && i.State != Stopped, Tags: map[string]string{},
@@ -127,17 +129,20 @@ func (i Instance) inventory() *fleetv1.Inventory {
 	if i.Copyable {
 		vm.Reference = kind.Text(i.Ref)
 	}
+
 	inv := &fleetv1.Inventory{Vm: vm, Hostname: kind.Text(i.Hostname), Hardware: &fleetv1.Hardware{
 		Vendor: kind.Text(i.Vendor), Model: kind.Text(i.Model), Serial: kind.Text(i.Serial), Virtual: true,
 		Cores: uint32(max(i.Size.CPUs, 0)), MemoryBytes: uint64(max(i.Size.Memory, 0)) << 20,
 	}}
-	for _, key := range truncate(inv, "tags", maxListed, slices.Sorted(maps.Keys(i.Tags))) {
+
+	for _, key := range truncateList(inv, "tags", maxListed, slices.Sorted(maps.Keys(i.Tags))) {
 		vm.Tags[kind.Text(key)] = kind.Text(i.Tags[key])
 	}
-	for _, port := range truncate(inv, "open_ports", maxPorts, slices.Compact(slices.Sorted(slices.Values(i.OpenPorts)))) {
+	for _, port := range truncateList(inv, "open_ports", maxPorts, slices.Compact(slices.Sorted(slices.Values(i.OpenPorts)))) {
 		vm.OpenPorts = append(vm.OpenPorts, kind.Text(port))
 	}
-	for _, nic := range truncate(inv, "interfaces", maxListed, i.Interfaces) {
+
+	for _, nic := range truncateList(inv, "interfaces", maxListed, i.Interfaces) {
 		adapter := &fleetv1.NetworkInterface{Name: kind.Text(nic.Name), Mac: kind.Text(strings.ToLower(nic.MAC)), Up: i.State == Running}
 		for _, text := range nic.Addresses {
 			prefix, err := netip.ParsePrefix(text)
@@ -150,14 +155,14 @@ func (i Instance) inventory() *fleetv1.Inventory {
 				adapter.Addresses = append(adapter.Addresses, prefix.String())
 			}
 		}
-		adapter.Addresses = truncate(inv, "addresses", maxListed, adapter.Addresses)
+		adapter.Addresses = truncateList(inv, "addresses", maxListed, adapter.Addresses)
 		inv.Interfaces = append(inv.Interfaces, adapter)
 	}
 	return inv
 }
 
-// truncate cuts a list to its limit, and records the cut in the inventory as an unread section.
-func truncate[T any](inv *fleetv1.Inventory, section string, limit int, list []T) []T {
+// truncateList cuts a list to its limit, and records the cut in the inventory as an unread section.
+func truncateList[T any](inv *fleetv1.Inventory, section string, limit int, list []T) []T {
 	if len(list) > limit {
 		inv.Unread = append(inv.Unread, &fleetv1.UnreadSection{Section: section, Cause: "failed", Reason: fmt.Sprintf("only the first %d are kept", limit)})
 	}
@@ -167,29 +172,30 @@ func truncate[T any](inv *fleetv1.Inventory, section string, limit int, list []T
 // changeEvents returns an event for each difference in state, size and tags between two
 // descriptions of a machine.
 func changeEvents(before, after *fleetv1.VirtualMachine) (events []*fleetv1.Event) {
-	compare := func(subject, was, now string) {
-		if was != now && was != "" && now != "" {
-			events = append(events, &fleetv1.Event{Kind: "vm.changed", Subject: subject, Before: was, After: now, Summary: kind.Text(subject + " " + was + " -> " + now)})
+	addIfChanged := func(subject, oldValue, newValue string) {
+		if oldValue != newValue && oldValue != "" && newValue != "" {
+			events = append(events, &fleetv1.Event{Kind: "vm.changed", Subject: subject, Before: oldValue, After: newValue, Summary: kind.Text(subject + " " + oldValue + " -> " + newValue)})
 		}
 	}
-	compare("state", before.GetState(), after.GetState())
-	compare("size", before.GetSize(), after.GetSize())
+	addIfChanged("state", before.GetState(), after.GetState())
+	addIfChanged("size", before.GetSize(), after.GetSize())
+
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(before.GetTags())), maps.Keys(after.GetTags()))
 	slices.Sort(keys)
 	for _, key := range slices.Compact(keys) {
-		was, had := before.GetTags()[key]
-		now, has := after.GetTags()[key]
-		e := &fleetv1.Event{Subject: key, Before: was, After: now}
+		oldValue, had := before.GetTags()[key]
+		newValue, has := after.GetTags()[key]
+		e := &fleetv1.Event{Subject: key, Before: oldValue, After: newValue}
 		switch {
 		case !had:
 			e.Kind = "tag.added"
-			e.Summary = "tag " + strings.TrimSuffix(key+"="+now, "=") + " added"
+			e.Summary = "tag " + strings.TrimSuffix(key+"="+newValue, "=") + " added"
 		case !has:
 			e.Kind = "tag.removed"
-			e.Summary = "tag " + strings.TrimSuffix(key+"="+was, "=") + " removed"
-		case was != now:
+			e.Summary = "tag " + strings.TrimSuffix(key+"="+oldValue, "=") + " removed"
+		case oldValue != newValue:
 			e.Kind = "tag.changed"
-			e.Summary = "tag " + key + " " + was + " -> " + now
+			e.Summary = "tag " + key + " " + oldValue + " -> " + newValue
 		default:
 			continue
 		}

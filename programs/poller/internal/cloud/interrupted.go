@@ -30,7 +30,8 @@ func (e *entry) setResize(state resizeState) {
 	e.ignoreRecall = true
 }
 
-// recordResize sets the state of an instance's resize, and has it reported.
+// recordResize sets the state of an instance's resize, and marks the instance to be reported at
+// once.
 func (a *Account) recordResize(key string, state resizeState) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -51,8 +52,8 @@ func (a *Account) clearInterrupted(key string) {
 }
 
 // hasStarted reports whether a change of state shows that the machine has started after a stop.
-func hasStarted(before, now string) bool {
-	return now == Running && (before == Stopped || before == Starting)
+func hasStarted(before, after string) bool {
+	return after == Running && (before == Stopped || before == Starting)
 }
 
 // endsInterruptedResize reports whether the machine's new state ends an interrupted resize. A
@@ -65,7 +66,8 @@ func (e *entry) endsInterruptedResize(state string) bool {
 	return hasStarted(e.inventory.GetVm().GetState(), state) || neverStopped
 }
 
-// inheritsResize reports whether an earlier poller has left a resize unfinished.
-func (e *entry) inheritsResize(known *fleetv1.VirtualMachine) bool {
-	return !e.ignoreRecall && known.GetResizeUnfinished() && !hasStarted(known.GetState(), e.inventory.GetVm().GetState())
+// inheritsResize reports whether the recalled record shows that an earlier poller has left a resize
+// unfinished.
+func (e *entry) inheritsResize(recalled *fleetv1.VirtualMachine) bool {
+	return !e.ignoreRecall && recalled.GetResizeUnfinished() && !hasStarted(recalled.GetState(), e.inventory.GetVm().GetState())
 }

@@ -14,10 +14,11 @@ import (
 // The actions of a virtual machine.
 const (
 	On = "on"
-	// Shutdown asks the operating system, and Off cuts the power.
+	// Shutdown asks the operating system to shut down, and Off cuts the power.
 	Shutdown = "shutdown"
 	Off      = "off"
-	// Reset asks the operating system to reboot where the provider can, and is hard otherwise.
+	// Reset asks the operating system to reboot if the provider can do that, and is a hard reset
+	// otherwise.
 	Reset  = "reset"
 	Resize = "resize"
 	Tag    = "tag"
@@ -34,34 +35,34 @@ const (
 )
 
 // Machine is one instance as it has just been read. Each of its commands returns when the provider
-// has accepted it. The error is a *Refusal if the provider has certainly not accepted it.
+// has accepted the command. The error is a *Refusal if the provider has certainly not accepted it.
 type Machine interface {
 	Instance() Instance
-	// Power switches the machine on or off, or resets it. how is a sentence that names the method,
-	// where there is more than one.
-	Power(ctx context.Context, action string) (_ Task, how string, _ error)
-	// Fits refuses a size that the machine cannot have. live says whether it can get the size while
-	// it runs.
+	// Power switches the machine on or off, or resets it. If the provider has several ways to do
+	// so, method is a sentence that tells the user which way was used.
+	Power(ctx context.Context, action string) (_ Task, method string, _ error)
+	// Fits returns an error if the machine cannot have the wanted size. live reports whether the
+	// machine can be resized while it runs.
 	Fits(ctx context.Context, want Size) (live bool, _ error)
 	Resize(ctx context.Context, want Size) (Task, error)
 	Tags(ctx context.Context) (map[string]string, error)
 	Tag(ctx context.Context, set map[string]string, remove []string) error
 }
 
-// Task asks whether the provider has finished a command. An error with finished set is the
-// command's failure; any other error only means that the question failed. A Task is nil where the
-// provider has no tasks.
+// Task asks whether the provider has finished a command. If finished is true, an error means that
+// the command has failed. Otherwise an error only means that the query has failed. A Task is nil if
+// the provider has no tasks.
 type Task func(context.Context) (finished bool, _ error)
 
-// order is an order that is under way.
+// order is the state of a kind.Order that is being carried out.
 type order struct {
 	*Account
 	kind.Order
 	ref string
-	// signedFor identifies the machine as the last poll before the order saw it. The scheduler has
-	// checked its name against the job.
-	signedFor identity
-	// machine and current are the results of the last refresh.
+	// expected is the machine's identity as of the last poll before the order. The scheduler has
+	// checked its name against the signed job.
+	expected identity
+	// machine and current are the results of the last call of refreshMachine.
 	machine Machine
 	current Instance
 	// commandSent means that this process has sent a command of the order, which the provider has
@@ -70,60 +71,67 @@ type order struct {
 }
 
 // Carry implements kind.DeviceSet. It carries out an order, and has the source polled afterwards.
-func (a *Account) Carry(ctx context.Context, given kind.Order) (string, error) {
-	if given.Sent && given.Action == Resize && given.Options["stop"] == "true" {
-		a.recordResize(given.Key, resizeInterrupted) // until the machine is seen to run with its new size
+func (a *Account) Carry(ctx context.Context, request kind.Order) (string, error) {
+	if request.Sent && request.Action == Resize && request.Options["stop"] == "true" {
+		// The resize counts as interrupted until the machine is seen to run with its new size.
+		a.recordResize(request.Key, resizeInterrupted)
 	}
-	ref, signedFor, err := a.lookUp(given.Key)
+
+	ref, expected, err := a.lookUpRef(request.Key)
 	if err != nil {
 		return "", err
 	}
+
 	select {
 	case a.orderSlots <- struct{}{}:
 		defer func() { <-a.orderSlots }()
 	case <-ctx.Done():
 		return "", errors.New("the job ended while other machines had their turn")
 	}
-	release := a.acquire(ctx)
+	release := a.acquireProvider(ctx)
 	defer release()
 	defer a.devices.PollAgain()
-	o := &order{Account: a, Order: given, ref: ref, signedFor: signedFor}
-	switch err := repeatWhileThrottled(ctx, func() error { return o.refresh(ctx) }); {
+
+	o := &order{Account: a, Order: request, ref: ref, expected: expected}
+	switch err := repeatWhileThrottled(ctx, func() error { return o.refreshMachine(ctx) }); {
 	case errors.Is(err, errReplaced) && !o.Sent:
 		return "", fmt.Errorf("nothing was sent: %w; check it with warren vms, and run the job again", err)
 	case err != nil:
 		return "", fmt.Errorf("the machine cannot be read: %w", withDetail(err))
 	}
+
 	switch o.Action {
 	case On, Off, Shutdown, Reset:
-		outcome, err := o.power(ctx, o.Action)
+		outcome, err := o.switchPower(ctx, o.Action)
 		if err == nil {
 			a.clearInterrupted(o.Key)
 		}
 		return outcome, err
 	case Resize:
-		return o.resize(ctx)
+		return o.changeSize(ctx)
 	case Tag:
-		return o.tag(ctx)
+		return o.changeTags(ctx)
 	}
 	return "", fmt.Errorf("a virtual machine has no action %.40q", o.Action)
 }
 
-// refresh reads the machine, and fails if it is not the one that the order was signed for.
-func (o *order) refresh(ctx context.Context) error {
-	if ref, _, err := o.lookUp(o.Key); err == nil { // it may have moved to another host
+// refreshMachine reads the machine, and fails if it is not the one that the order was signed for.
+func (o *order) refreshMachine(ctx context.Context) error {
+	if ref, _, err := o.lookUpRef(o.Key); err == nil { // the machine may have moved to another host
 		o.ref = ref
 	}
 	m, err := o.provider.Machine(ctx, o.ref)
 	if err != nil {
 		return err
 	}
-	now := m.Instance()
-	if err := o.signedFor.confirmAndLearn(now.identity(), o.commandSent || o.Sent); err != nil {
+
+	current := m.Instance()
+	if err := o.expected.verifyAndComplete(current.identity(), o.commandSent || o.Sent); err != nil {
 		return err
 	}
+
 	o.machine = m
-	o.current = now
+	o.current = current
 	return nil
 }
 
@@ -147,32 +155,36 @@ func repeatWhileThrottled(ctx context.Context, call func() error) error {
 // the outcome open.
 var errUnconfirmed = errors.New("the command was sent, and may or may not have been carried out")
 
-// send records a command on disk and then sends it. It does nothing if the command may have been
-// sent before a restart.
-func (o *order) send(ctx context.Context, command func() (Task, error)) (Task, error) {
+// sendCommand records a command on disk and then sends it. It does nothing if the command may have
+// been sent before a restart.
+func (o *order) sendCommand(ctx context.Context, command func() (Task, error)) (Task, error) {
 	if o.Sent {
 		return nil, nil
 	}
+
 	var task Task
-	repeated := false
+	isRetry := false
 	err := repeatWhileThrottled(ctx, func() (err error) {
-		if repeated { // minutes may have passed
-			if err := o.refresh(ctx); err != nil {
+		if isRetry { // minutes may have passed since the machine was read
+			if err := o.refreshMachine(ctx); err != nil {
 				return fmt.Errorf("the command was throttled, and not sent again: %w", err)
 			}
 		}
-		repeated = true
-		first := !o.commandSent
-		if first {
+		isRetry = true
+
+		isFirstCommand := !o.commandSent
+		if isFirstCommand {
 			if err := o.Record(ctx, true); err != nil {
 				return fmt.Errorf("nothing was sent: %w", err)
 			}
 		}
+
 		task, err = command()
 		_, refused := errors.AsType[*Refusal](err)
-		o.commandSent = !first || !refused
+		o.commandSent = !isFirstCommand || !refused
 		if !o.commandSent {
-			_ = o.Record(ctx, false) // if this fails, a restart only reports doubt
+			// If this fails, a restart only reports that the command may have been sent.
+			_ = o.Record(ctx, false)
 		}
 		if err != nil && !refused {
 			return fmt.Errorf("%w: %w", errUnconfirmed, err)
@@ -182,9 +194,9 @@ func (o *order) send(ctx context.Context, command func() (Task, error)) (Task, e
 	return task, err
 }
 
-// await waits for a task, which may be nil, and then refreshes the machine until reached returns
-// true. goal describes that state for the error.
-func (o *order) await(ctx context.Context, task Task, goal string, reached func() bool) error {
+// awaitState waits for a task, which may be nil, and then refreshes the machine until reached
+// returns true. goal names the awaited state in the error.
+func (o *order) awaitState(ctx context.Context, task Task, goal string, reached func() bool) error {
 	backoff := retry.Backoff{First: 100 * time.Millisecond, Max: 5 * time.Second}
 	began := time.Now()
 	for {
@@ -199,8 +211,9 @@ func (o *order) await(ctx context.Context, task Task, goal string, reached func(
 				task = nil
 			}
 		}
+
 		if task == nil {
-			err = o.refresh(ctx)
+			err = o.refreshMachine(ctx)
 			if errors.Is(err, errReplaced) {
 				return err
 			}
@@ -208,37 +221,41 @@ func (o *order) await(ctx context.Context, task Task, goal string, reached func(
 				return nil
 			}
 		}
+
 		if time.Since(began) < stepTimeout && backoff.Wait(ctx) { // a failed refresh does not mean that the command has failed
 			continue
 		}
-		why := fmt.Sprintf("the machine is not %s after %s, and was last seen %s", goal, time.Since(began).Round(time.Second), o.current.State)
+
+		message := fmt.Sprintf("the machine is not %s after %s, and was last seen %s", goal, time.Since(began).Round(time.Second), o.current.State)
 		if o.Sent {
-			why = "the poller was restarted and has sent nothing again; " + why
+			message = "the poller was restarted and has sent nothing again; " + message
 		}
 		if err != nil && ctx.Err() == nil {
-			return fmt.Errorf("%s: %w", why, withDetail(err))
+			return fmt.Errorf("%s: %w", message, withDetail(err))
 		}
-		return errors.New(why)
+		return errors.New(message)
 	}
 }
 
-// awaitSettled waits while the machine is starting or stopping, when providers refuse most
-// commands.
+// awaitSettled waits while the machine is starting or stopping, since providers refuse most
+// commands in those states.
 func (o *order) awaitSettled(ctx context.Context) error {
 	settled := func() bool { return o.current.State != Starting && o.current.State != Stopping }
 	if settled() {
 		return nil
 	}
-	return o.await(ctx, nil, "running or stopped", settled)
+	return o.awaitState(ctx, nil, "running or stopped", settled)
 }
 
-// power carries out On, Off, Shutdown or Reset, and waits for the resulting state.
-func (o *order) power(ctx context.Context, action string) (string, error) {
-	if action != Off || o.current.State != Stopping { // Off must not wait, since it is how a shutdown that hangs is ended
+// switchPower carries out On, Off, Shutdown or Reset, and waits for the resulting state.
+func (o *order) switchPower(ctx context.Context, action string) (string, error) {
+	// Off must not wait for a stopping machine, since Off is the way to end a shutdown that hangs.
+	if action != Off || o.current.State != Stopping {
 		if err := o.awaitSettled(ctx); err != nil {
 			return "", err
 		}
 	}
+
 	goal := Running
 	if action == Off || action == Shutdown {
 		goal = Stopped
@@ -253,19 +270,21 @@ func (o *order) power(ctx context.Context, action string) (string, error) {
 	case state != Running && (action == Reset || action == Shutdown):
 		return "", fmt.Errorf("the machine is %s, so nothing was sent; warren wake starts it", state)
 	}
-	var how string
-	task, err := o.send(ctx, func() (task Task, err error) {
-		task, how, err = o.machine.Power(ctx, action)
+
+	var method string
+	task, err := o.sendCommand(ctx, func() (task Task, err error) {
+		task, method, err = o.machine.Power(ctx, action)
 		return task, err
 	})
 	if err != nil {
 		return "", err
 	}
+
 	wasStarting := false
-	err = o.await(ctx, task, goal, func() bool {
+	err = o.awaitState(ctx, task, goal, func() bool {
 		wasStarting = wasStarting || o.current.State == Starting
-		fellBack := wasStarting && o.current.State == Stopped
-		return o.current.State == goal || fellBack
+		stoppedAgain := wasStarting && o.current.State == Stopped
+		return o.current.State == goal || stoppedAgain
 	})
 	switch {
 	case err != nil && action == Shutdown && !errors.Is(err, errReplaced):
@@ -275,21 +294,23 @@ func (o *order) power(ctx context.Context, action string) (string, error) {
 	case o.current.State != goal:
 		return "", errors.New(strings.TrimSuffix("the machine has stopped again instead of starting: "+kind.Text(o.current.Fault), ": "))
 	}
-	done := map[string]string{On: "The machine has been started.", Shutdown: "The machine has shut down.", Off: "The machine has been switched off."}
-	return strings.TrimSpace(done[action] + " " + how), nil
+
+	outcomes := map[string]string{On: "The machine has been started.", Shutdown: "The machine has shut down.", Off: "The machine has been switched off."}
+	return strings.TrimSpace(outcomes[action] + " " + method), nil
 }
 
-// tag sets and removes tags. It sends only the differences to the machine's current tags.
-func (o *order) tag(ctx context.Context) (string, error) {
+// changeTags sets and removes tags. It sends only the differences from the machine's current tags.
+func (o *order) changeTags(ctx context.Context) (string, error) {
 	tags, err := o.machine.Tags(ctx)
 	if err != nil {
 		return "", withDetail(err)
 	}
-	asked := map[string]string{}
+
+	requested := map[string]string{}
 	set := map[string]string{}
 	for _, arg := range o.Args {
 		key, value, _ := strings.Cut(arg, "=")
-		asked[key] = value
+		requested[key] = value
 		if key == "" {
 			return "", errors.New("a tag needs a key; write KEY=VALUE or KEY")
 		}
@@ -297,22 +318,24 @@ func (o *order) tag(ctx context.Context) (string, error) {
 			set[key] = value
 		}
 	}
+
 	var remove []string
 	for key := range strings.SplitSeq(o.Options["remove"], "\n") {
-		if _, both := asked[key]; both {
+		if _, both := requested[key]; both {
 			return "", fmt.Errorf("the tag %.60q cannot be both set and removed", key)
 		}
 		if _, has := tags[key]; has {
 			remove = append(remove, key)
 		}
 	}
+
 	if len(set)+len(remove) == 0 {
 		return "The machine had these tags already.", nil
 	}
 	if o.Sent {
 		return "", errors.New("the poller was restarted before the tags were changed; run the job again")
 	}
-	if _, err := o.send(ctx, func() (Task, error) { return nil, o.machine.Tag(ctx, set, remove) }); err != nil {
+	if _, err := o.sendCommand(ctx, func() (Task, error) { return nil, o.machine.Tag(ctx, set, remove) }); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("Tags set: %d. Tags removed: %d.", len(set), len(remove)), nil

@@ -12,21 +12,22 @@ import (
 // no answer has taken effect.
 const confirmWait = 15 * time.Second
 
-// ErrNoTypes refuses the name of a size for a hypervisor's machine.
+// ErrNoTypes is the error for resizing a hypervisor's machine to a named instance type.
 var ErrNoTypes = errors.New("this machine has no instance types; give --cpus or --memory instead of --to")
 
 // parseSize returns the size that the options of a resize ask for.
 func parseSize(options map[string]string) (Size, error) {
 	want := Size{Type: options["size"]}
-	for name, into := range map[string]*int{"cpus": &want.CPUs, "memory": &want.Memory} {
+	for name, field := range map[string]*int{"cpus": &want.CPUs, "memory": &want.Memory} {
 		if text := options[name]; text != "" {
 			n, err := strconv.ParseInt(text, 10, 32)
-			*into = int(n)
+			*field = int(n)
 			if err != nil || n <= 0 {
 				return want, fmt.Errorf("--%s is not a number from 1 on", name)
 			}
 		}
 	}
+
 	typeAndNumbers := want.Type != "" && (want.CPUs != 0 || want.Memory != 0)
 	if want == (Size{}) || typeAndNumbers {
 		return want, errors.New("a resize needs either --to, or --cpus and --memory or one of them")
@@ -34,9 +35,9 @@ func parseSize(options map[string]string) (Size, error) {
 	return want, nil
 }
 
-// resize changes the machine's size. It stops the machine only if it has to and the order allows
-// it.
-func (o *order) resize(ctx context.Context) (string, error) {
+// changeSize carries out a resize. It stops the machine only if that is necessary and the order
+// allows it.
+func (o *order) changeSize(ctx context.Context) (string, error) {
 	want, err := parseSize(o.Options)
 	if err == nil {
 		err = o.awaitSettled(ctx)
@@ -44,11 +45,14 @@ func (o *order) resize(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	before := o.current.Size
 	state := o.current.State
 	mayStop := o.Options["stop"] == "true"
 	switch {
-	case o.Sent && (!before.satisfies(want) || mayStop && state != Running): // whether the machine ran before is not known
+	case o.Sent && (!before.satisfies(want) || mayStop && state != Running):
+		// After a restart of the poller, it is not known whether the machine was running before the
+		// resize.
 		return "", fmt.Errorf("the poller was restarted during the resize, and the machine is %s with the size %s; warren wake starts it, and a new job resizes it", state, before)
 	case before.satisfies(want):
 		if o.Sent && mayStop {
@@ -58,6 +62,7 @@ func (o *order) resize(ctx context.Context) (string, error) {
 	case state != Running && state != Stopped:
 		return "", fmt.Errorf("the state of the machine is %s, so it cannot be resized", state)
 	}
+
 	live, err := o.machine.Fits(ctx, want)
 	switch {
 	case err != nil:
@@ -72,6 +77,7 @@ func (o *order) resize(ctx context.Context) (string, error) {
 	case !mayStop:
 		return "", errors.New("this resize has to stop the machine, so nothing was done; allow that with --stop")
 	}
+
 	if err := o.resizeWithRestart(ctx, want); err != nil {
 		return "", err
 	}
@@ -80,30 +86,34 @@ func (o *order) resize(ctx context.Context) (string, error) {
 
 // applySize sends the resize command, and waits until the machine has the size.
 func (o *order) applySize(ctx context.Context, want Size) error {
-	task, err := o.send(ctx, func() (Task, error) { return o.machine.Resize(ctx, want) })
+	task, err := o.sendCommand(ctx, func() (Task, error) { return o.machine.Resize(ctx, want) })
 	if err != nil {
 		return err
 	}
-	return o.await(ctx, task, "resized", func() bool { return o.current.Size.satisfies(want) })
+	return o.awaitState(ctx, task, "resized", func() bool { return o.current.Size.satisfies(want) })
 }
 
 // resizeWithRestart shuts the machine down, changes its size, and starts it again whether or not
-// the change has succeeded. If the machine does not start with the new size, it gets the old size
-// back.
+// the change has succeeded. If the machine does not start with the new size, the old size is
+// restored.
 func (o *order) resizeWithRestart(ctx context.Context, want Size) error {
 	if ctx.Err() != nil {
 		return errors.New("the job ended before anything was sent")
 	}
-	// The steps go on after ctx has ended, so that the machine is not left off. stepTimeout bounds each.
+
+	// The steps go on after ctx has ended, so that the machine is not left switched off.
+	// stepTimeout bounds each step.
 	detached := context.WithoutCancel(ctx)
 	before := o.current.Size
 	o.recordResize(o.Key, resizeUnderWay)
 	outcome := resizeInterrupted
 	defer func() { o.recordResize(o.Key, outcome) }()
-	_, err := o.power(detached, Shutdown)
+
+	// Shut the machine down. If the command got no answer, wait to see whether the machine stops.
+	_, err := o.switchPower(detached, Shutdown)
 	if errors.Is(err, errUnconfirmed) {
 		isStopped := func() bool { return o.current.State == Stopped }
-		if awaitErr := o.await(detached, nil, Stopped, isStopped); awaitErr == nil {
+		if awaitErr := o.awaitState(detached, nil, Stopped, isStopped); awaitErr == nil {
 			err = nil
 		}
 	}
@@ -113,6 +123,8 @@ func (o *order) resizeWithRestart(ctx context.Context, want Size) error {
 		}
 		return fmt.Errorf("the size was not changed: %w", err)
 	}
+
+	// Change the size, unless the job has ended in the meantime.
 	resizeErr := errors.New("the job ended")
 	if ctx.Err() == nil {
 		resizeErr = o.applySize(detached, want)
@@ -120,7 +132,7 @@ func (o *order) resizeWithRestart(ctx context.Context, want Size) error {
 	if errors.Is(resizeErr, errUnconfirmed) {
 		confirmCtx, cancel := context.WithTimeout(detached, confirmWait)
 		defer cancel()
-		if err := o.await(confirmCtx, nil, "resized", func() bool { return o.current.Size.satisfies(want) }); err == nil || errors.Is(err, errReplaced) {
+		if err := o.awaitState(confirmCtx, nil, "resized", func() bool { return o.current.Size.satisfies(want) }); err == nil || errors.Is(err, errReplaced) {
 			resizeErr = err
 		}
 	}
@@ -128,17 +140,21 @@ func (o *order) resizeWithRestart(ctx context.Context, want Size) error {
 		outcome = resizeFinished
 		return fmt.Errorf("the machine was shut down, and then %w", resizeErr)
 	}
-	_, err = o.power(detached, On)
+
+	// Start the machine again. If that fails, the host may have no room for the new size, so try
+	// the old size.
+	_, err = o.switchPower(detached, On)
 	startFailed := err != nil && !errors.Is(err, errUnconfirmed)
-	if startFailed && resizeErr == nil && o.current.State == Stopped { // the host may have no room for the new size
+	if startFailed && resizeErr == nil && o.current.State == Stopped {
 		if before.Type != "" {
 			before = Size{Type: before.Type}
 		}
 		if revertErr := o.applySize(detached, before); revertErr == nil {
 			resizeErr = fmt.Errorf("it did not start with the new size: %w", err)
-			_, err = o.power(detached, On)
+			_, err = o.switchPower(detached, On)
 		}
 	}
+
 	if err == nil {
 		outcome = resizeFinished
 	}

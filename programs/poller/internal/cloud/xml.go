@@ -10,7 +10,7 @@ import (
 	"warren/internal/nesting"
 )
 
-// maxElements bounds an XML document.
+// maxElements bounds the number of elements in an XML document.
 const maxElements = 500_000
 
 // Element is an element of an XML document, without its namespace. Its methods take paths, which
@@ -25,16 +25,17 @@ type Element struct {
 }
 
 // ParseXML returns the root of a document, or nil if the document is malformed or over the limits.
-// It replaces control characters and invalid UTF-8, which vSphere passes on from people and guests.
+// It replaces control characters and invalid UTF-8, which vSphere passes on from users and guests.
 func ParseXML(document []byte) *Element {
 	document = bytes.Map(func(r rune) rune {
-		control := r < ' ' && r != '\t' && r != '\n' && r != '\r'
-		if control || r == 0xfffe || r == 0xffff {
+		isControl := r < ' ' && r != '\t' && r != '\n' && r != '\r'
+		if isControl || r == 0xfffe || r == 0xffff {
 			return utf8.RuneError
 		}
 		return r
 	}, document)
-	var open []*Element
+
+	var stack []*Element
 	var text []byte
 	decoder := nesting.XML(document, maxElements)
 	for {
@@ -50,21 +51,21 @@ func ParseXML(document []byte) *Element {
 					e.Type = a.Value
 				}
 			}
-			if len(open) > 0 {
-				parent := open[len(open)-1]
+			if len(stack) > 0 {
+				parent := stack[len(stack)-1]
 				parent.Children = append(parent.Children, e)
 			}
-			open = append(open, e)
+			stack = append(stack, e)
 			text = text[:0]
 		case xml.CharData:
 			text = append(text, t...)
 		case xml.EndElement:
-			e := open[len(open)-1]
+			e := stack[len(stack)-1]
 			if e.Children == nil {
 				e.text = string(bytes.TrimSpace(text))
 			}
-			open = open[:len(open)-1]
-			if len(open) == 0 {
+			stack = stack[:len(stack)-1]
+			if len(stack) == 0 {
 				return e
 			}
 		}
@@ -79,6 +80,7 @@ func (e *Element) All(path string) (found []*Element) {
 	if path == "" {
 		return []*Element{e}
 	}
+
 	name, rest, _ := strings.Cut(path, "/")
 	for _, child := range e.Children {
 		if child.Name == name {
@@ -88,7 +90,7 @@ func (e *Element) All(path string) (found []*Element) {
 	return found
 }
 
-// One returns the first element at a path, or nil.
+// First returns the first element at a path, or nil.
 func (e *Element) One(path string) *Element {
 	if all := e.All(path); len(all) > 0 {
 		return all[0]
