@@ -38,7 +38,7 @@ func Open(t testing.TB, k kind.Kind, d kindtest.Device) *Account {
 	return &Account{DeviceSet: p.(kind.DeviceSet), Source: s, T: t}
 }
 
-// Online polls, and ends the test unless the source is online.
+// ExpectOnline polls, and ends the test unless the source is online.
 func (a *Account) Online() *kind.Reading {
 	a.T.Helper()
 	r, err := kindtest.Poll(a.T, a.DeviceSet)
@@ -48,7 +48,7 @@ func (a *Account) Online() *kind.Reading {
 	return r
 }
 
-// Offline polls, and expects an error that contains text.
+// ExpectOffline polls, and expects an error that contains text.
 func (a *Account) Offline(text string) {
 	a.T.Helper()
 	if _, err := kindtest.Poll(a.T, a.DeviceSet); err == nil || !strings.Contains(err.Error(), text) {
@@ -58,7 +58,7 @@ func (a *Account) Offline(text string) {
 	}
 }
 
-// Machine is what is reported of one virtual machine.
+// Machine holds everything that is reported about one virtual machine.
 type Machine struct {
 	kind.Status
 	*fleetv1.Inventory
@@ -75,9 +75,11 @@ func (a *Account) Machine(key string) Machine {
 	if !slices.Contains(a.Devices.Keys(), key) {
 		a.T.Fatalf("there is no machine %s among %q", key, a.Devices.Keys())
 	}
+
 	r := kind.NewReading()
 	m := Machine{Status: a.Read(key, r)}
 	kindtest.CheckReading(a.T.(*testing.T), r, "")
+
 	m.Inventory = r.Inventory
 	m.Values = kindtest.Values(r)
 	m.Problems = Problems(r)
@@ -87,8 +89,8 @@ func (a *Account) Machine(key string) Machine {
 	return m
 }
 
-// Expect reads a machine, and checks that "STATE: REASON" begins with want. The state is "online",
-// "offline", "unknown", or "stopped" for a machine that is offline without an alert.
+// ExpectState reads a machine, and checks that "STATE: REASON" begins with want. The state is
+// "online", "offline", "unknown", or "stopped" for a machine that is offline without an alert.
 func (a *Account) Expect(key, want string) Machine {
 	a.T.Helper()
 	m := a.Machine(key)
@@ -96,6 +98,7 @@ func (a *Account) Expect(key, want string) Machine {
 	if m.Stopped && state == "offline" {
 		state = "stopped"
 	}
+
 	if got := state + ": " + m.Reason; !strings.HasPrefix(got, want) {
 		a.T.Errorf("%s is %q, want %q", key, got, want)
 	}
@@ -109,6 +112,7 @@ func (a *Account) Order(key, action string, words ...string) kind.Order {
 		a.Records = append(a.Records, sent)
 		return nil
 	}}
+
 	for _, word := range words {
 		if name, value, _ := strings.Cut(word, "="); strings.HasPrefix(name, "--") {
 			o.Options[name[2:]] = value
@@ -119,7 +123,7 @@ func (a *Account) Order(key, action string, words ...string) kind.Order {
 	return o
 }
 
-// Does carries out an order, which has to succeed with an outcome that contains text.
+// ExpectSuccess carries out an order, which has to succeed with an outcome that contains text.
 func (a *Account) Does(o kind.Order, text string) {
 	a.T.Helper()
 	if outcome, err := a.Carry(a.T.Context(), o); err != nil || !strings.Contains(outcome, text) {
@@ -127,7 +131,7 @@ func (a *Account) Does(o kind.Order, text string) {
 	}
 }
 
-// Fails carries out an order, which has to fail with an error that contains text.
+// ExpectFailure carries out an order, which has to fail with an error that contains text.
 func (a *Account) Fails(o kind.Order, text string) {
 	a.T.Helper()
 	if outcome, err := a.Carry(a.T.Context(), o); err == nil || !strings.Contains(err.Error(), text) {
@@ -153,7 +157,7 @@ func Problems(r *kind.Reading) (text string) {
 	return text
 }
 
-// Known returns what a controller would recall of a machine now.
+// KnownDevice returns the record that a controller would have of a machine in its current state.
 func (a *Account) Known(key string) *agentlessv1.KnownDevice {
 	a.T.Helper()
 	m := a.Machine(key)
@@ -168,8 +172,8 @@ func Serve(t testing.TB, handler http.HandlerFunc) string {
 	return server.URL
 }
 
-// BadReplies checks the errors that a kind gives for servers that answer every call badly. deviceAt
-// returns the source for a server's URL.
+// CheckBadReplies checks the errors that a kind gives for servers that answer every call badly.
+// deviceAt returns the source for a server's URL.
 func BadReplies(t *testing.T, k kind.Kind, deviceAt func(url string) kindtest.Device) {
 	for name, c := range map[string]struct {
 		status     int

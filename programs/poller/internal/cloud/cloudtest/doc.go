@@ -1,2 +1,2 @@
-// Package cloudtest drives the kinds of virtual machines in tests, as the scheduler does.
+// Package cloudtest lets tests drive the kinds that poll virtual machines, as the scheduler does.
 package cloudtest
