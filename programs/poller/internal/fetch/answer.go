@@ -18,32 +18,33 @@ var (
 	fieldName  = regexp.MustCompile("^[A-Za-z0-9!#$%&'*+.^_`|~-]+$")
 )
 
-// roundTrip sends a request on conn, and reads the header of its final answer.
+// roundTrip sends a request on conn, and reads the header of the final response.
 func roundTrip(conn net.Conn, request *http.Request) (*http.Response, error) {
 	if err := request.Write(conn); err != nil {
 		return nil, err
 	}
+
 	limited := &io.LimitedReader{R: conn, N: maxHeader}
 	buffered := bufio.NewReader(limited)
 	for {
-		answer, err := readAnswer(buffered, request)
+		response, err := readResponse(buffered, request)
 		switch {
 		case limited.N == 0:
 			return nil, fmt.Errorf("the answer is not HTTP, or its header is longer than %d KiB", maxHeader>>10)
 		case err != nil:
-			return nil, withoutQuotes(err, "the answer is not HTTP")
-		case answer.StatusCode/100 != 1: // informational answers precede the final one
+			return nil, sanitiseError(err, "the answer is not HTTP")
+		case response.StatusCode/100 != 1: // informational (1xx) responses precede the final one
 			limited.N = math.MaxInt64
-			return answer, nil
+			return response, nil
 		}
 	}
 }
 
-// readAnswer reads a header as tolerantly as curl does, repairs it, and lets package http parse the
-// result and read the body. That package would refuse a whole answer for one odd line, to protect
-// connections that are used again.
-func readAnswer(from *bufio.Reader, request *http.Request) (*http.Response, error) {
-	line, err := from.ReadString('\n')
+// readResponse reads a header as tolerantly as curl does, and repairs it. It then lets net/http
+// parse the repaired header and read the body. On its own, net/http would refuse a whole response
+// for one odd line, in order to protect connections that are reused.
+func readResponse(reader *bufio.Reader, request *http.Request) (*http.Response, error) {
+	line, err := reader.ReadString('\n')
 	status := statusLine.FindStringSubmatch(line)
 	switch {
 	case status == nil && (err == nil || line != ""):
@@ -51,10 +52,13 @@ func readAnswer(from *bufio.Reader, request *http.Request) (*http.Response, erro
 	case err != nil:
 		return nil, err
 	}
-	header, err := readHeader(from)
+
+	header, err := readHeader(reader)
 	if err != nil {
 		return nil, err
 	}
+
+	// Leave one unambiguous statement of how the body is framed.
 	if strings.Contains(strings.ToLower(strings.Join(header.Values("Transfer-Encoding"), ",")), "chunked") {
 		header.Set("Transfer-Encoding", "chunked")
 		header.Del("Content-Length")
@@ -67,28 +71,30 @@ func readAnswer(from *bufio.Reader, request *http.Request) (*http.Response, erro
 	}
 	header.Del("Trailer")
 
-	var mended bytes.Buffer
-	fmt.Fprintf(&mended, "HTTP/1.1 %s\r\n", status[1])
-	_ = header.Write(&mended) // a buffer takes everything
-	mended.WriteString("\r\n")
-	if status[1][0] == '1' { // an informational answer has no body, and the next answer has to stay in the reader
-		return http.ReadResponse(bufio.NewReader(&mended), request)
+	var repaired bytes.Buffer
+	fmt.Fprintf(&repaired, "HTTP/1.1 %s\r\n", status[1])
+	_ = header.Write(&repaired) // writing to a buffer cannot fail
+	repaired.WriteString("\r\n")
+	// An informational (1xx) response has no body, and the next response has to stay in reader.
+	if status[1][0] == '1' {
+		return http.ReadResponse(bufio.NewReader(&repaired), request)
 	}
-	return http.ReadResponse(bufio.NewReader(io.MultiReader(&mended, from)), request)
+	return http.ReadResponse(bufio.NewReader(io.MultiReader(&repaired, reader)), request)
 }
 
 // readHeader reads header fields up to the empty line. It drops control characters, and lines that
 // are not fields.
-func readHeader(from *bufio.Reader) (http.Header, error) {
+func readHeader(reader *bufio.Reader) (http.Header, error) {
 	header := http.Header{}
 	for {
-		line, err := from.ReadString('\n')
+		line, err := reader.ReadString('\n')
 		if err != nil {
 			return nil, err
 		}
 		if strings.Trim(line, "\r\n") == "" {
 			return header, nil
 		}
+
 		var clean []byte
 		for _, b := range []byte(line) {
 			if b >= ' ' && b != 0x7f || b == '\t' {

@@ -31,7 +31,7 @@ const (
 	headerName   = `[A-Za-z0-9_-]+` // a regular expression
 )
 
-// Secret is the description of the secret, for the kinds that use this package.
+// Secret describes the secret to users, for the kinds that use this package.
 const Secret = "the password, or without --username a bearer token"
 
 // Options returns a kind's own options, followed by the options that a Client reads.
@@ -57,11 +57,12 @@ type Client struct {
 	// Expects reports whether a status counts as success. A redirect that is expected is not
 	// followed.
 	Expects func(status int) bool
-	// ContentType is the content type of the answer whose body is being read.
+	// ContentType is the content type of the response whose body is being read.
 	ContentType string
 
 	source kind.Source
 	tls    *tls.Config
+
 	// The remaining fields belong to the running call of Fetch.
 	reading    *kind.Reading
 	phaseTimes [len(phaseNames)]time.Duration
@@ -71,11 +72,11 @@ type Client struct {
 
 // The phases of a request, as indexes into phaseNames.
 const (
-	resolving = iota
-	connecting
-	handshaking
-	waiting
-	transferring
+	phaseResolve = iota
+	phaseConnect
+	phaseTLS
+	phaseWait
+	phaseTransfer
 )
 
 var phaseNames = [...]string{"resolve", "connect", "tls", "wait", "transfer"} //nolint:gochecknoglobals // never written
@@ -86,17 +87,20 @@ func New(s kind.Source) (*Client, error) {
 		URL: s.Target.URL, Method: http.MethodGet, Header: http.Header{"User-Agent": {"warren"}}, source: s,
 		Expects: func(status int) bool { return status/100 == 2 },
 	}
-	given := http.Header{}
+
+	sourceHeader := http.Header{}
 	for _, line := range s.List("header") {
 		name, value, _ := strings.Cut(line, ":")
-		given.Add(name, strings.TrimSpace(value))
+		sourceHeader.Add(name, strings.TrimSpace(value))
 	}
-	for name, values := range given {
+	for name, values := range sourceHeader {
 		c.Header[name] = values
 	}
+
 	if s.Option("username") == "" && strings.ContainsFunc(string(s.Secret), unicode.IsControl) {
 		return nil, errors.New("the secret cannot be sent in a header, since it has a line break or another control character")
 	}
+
 	var err error
 	c.tls, err = s.TLS(func(sent []*x509.Certificate, chains [][]*x509.Certificate) {
 		if len(c.reading.Inventory.GetCertificates()) == 0 { // after a redirect, the same certificate is seen again
@@ -112,7 +116,8 @@ func (c *Client) SetDefaultHeader(name, value string) {
 }
 
 // Fetch makes the request, and calls read with the body if the status is expected. It adds the
-// status, the time of each phase and the certificate's expiry to r. Its errors are for people.
+// status, the time of each phase and the certificate's expiry to r. Its errors are worded for
+// users.
 func (c *Client) Fetch(ctx context.Context, r *kind.Reading, read func(body io.Reader) error) error {
 	c.reading = r
 	c.phaseTimes = [len(phaseNames)]time.Duration{}
@@ -121,12 +126,13 @@ func (c *Client) Fetch(ctx context.Context, r *kind.Reading, read func(body io.R
 		c.reading = nil
 		c.cookies = nil
 	}()
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{DNSDone: func(httptrace.DNSDoneInfo) { c.endPhase(resolving) }})
+
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{DNSDone: func(httptrace.DNSDoneInfo) { c.endPhase(phaseResolve) }})
 	target := c.URL
 	method := c.Method
 	for range maxRedirects + 1 {
 		status, next, err := c.exchange(ctx, method, target, true, read)
-		if status == 0 && refusedLocally(err, "unexpected message") { // the server has answered in the middle of a renegotiation
+		if status == 0 && isLocalAlert(err, "unexpected message") { // the server has answered in the middle of a renegotiation
 			status, next, err = c.exchange(ctx, method, target, false, read)
 		}
 		if next != nil {
@@ -136,6 +142,7 @@ func (c *Client) Fetch(ctx context.Context, r *kind.Reading, read func(body io.R
 			}
 			continue
 		}
+
 		if status != 0 {
 			r.Add(series.ProbeHTTPStatus, float64(status))
 			for i, name := range phaseNames {
@@ -154,17 +161,18 @@ func (c *Client) endPhase(phase int) {
 	c.phaseStart = now
 }
 
-// exchange makes one request on a connection of its own. status is 0 if no answer came, and next is
-// the URL of a redirect to follow.
-func (c *Client) exchange(ctx context.Context, method string, target *url.URL, renegotiate bool, read func(io.Reader) error) (status int, next *url.URL, err error) {
-	conn, hangUp, err := c.source.Dialer.Connect(ctx, "tcp", net.JoinHostPort(target.Hostname(), port(target)))
+// exchange makes one request on a connection of its own. status is 0 if no response came, and next
+// is the URL of a redirect to follow.
+func (c *Client) exchange(ctx context.Context, method string, target *url.URL, allowRenegotiation bool, read func(io.Reader) error) (status int, next *url.URL, err error) {
+	conn, hangUp, err := c.source.Dialer.Connect(ctx, "tcp", net.JoinHostPort(target.Hostname(), portOf(target)))
 	if err != nil {
 		return 0, nil, err
 	}
 	defer hangUp()
-	c.endPhase(connecting)
+	c.endPhase(phaseConnect)
+
 	if target.Scheme == "https" {
-		if renegotiate {
+		if allowRenegotiation {
 			conn, err = kind.Handshake(ctx, conn, c.tls)
 		} else {
 			conn, err = handshakeWithoutRenegotiation(ctx, conn, c.tls)
@@ -172,34 +180,37 @@ func (c *Client) exchange(ctx context.Context, method string, target *url.URL, r
 		if err != nil {
 			return 0, nil, err
 		}
-		c.endPhase(handshaking)
+		c.endPhase(phaseTLS)
 	}
-	answer, err := roundTrip(conn, c.request(method, target)) //nolint:bodyclose // that would read an endless body; the connection is closed
+
+	response, err := roundTrip(conn, c.newRequest(method, target)) //nolint:bodyclose // that would read an endless body; the connection is closed
 	if err != nil {
 		return 0, nil, err
 	}
-	c.endPhase(waiting)
-	status = answer.StatusCode
+	c.endPhase(phaseWait)
+	status = response.StatusCode
+
 	if !c.Expects(status) {
-		c.keepCookies(answer)
-		next, err = c.redirect(answer)
+		c.storeCookies(response)
+		next, err = c.redirectTarget(response)
 		return status, next, err
 	}
+
 	c.reading.Found("The server answers with the status %s.", statusText(status))
-	defer c.endPhase(transferring)
-	c.ContentType = answer.Header.Get("Content-Type")
-	body := io.Reader(answer.Body)
-	if strings.EqualFold(answer.Header.Get("Content-Encoding"), "gzip") && answer.Body != http.NoBody {
+	defer c.endPhase(phaseTransfer)
+	c.ContentType = response.Header.Get("Content-Type")
+	body := io.Reader(response.Body)
+	if strings.EqualFold(response.Header.Get("Content-Encoding"), "gzip") && response.Body != http.NoBody {
 		if body, err = gzip.NewReader(body); err != nil {
-			return status, nil, withoutQuotes(err, "the answer is not compressed as it says")
+			return status, nil, sanitiseError(err, "the answer is not compressed as it says")
 		}
 	}
 	return status, nil, read(bodyReader{body})
 }
 
-// request builds the request for a URL. It adds the secret only for the source's own port, and for
-// port 443 if the source has port 80.
-func (c *Client) request(method string, target *url.URL) *http.Request {
+// newRequest builds the request for a URL. It adds the secret only for the source's own port, and
+// for port 443 if the source has port 80.
+func (c *Client) newRequest(method string, target *url.URL) *http.Request {
 	r := &http.Request{Method: method, URL: target, Header: c.Header.Clone(), Host: c.Header.Get("Host"), Close: true}
 	if c.Body != "" && method == c.Method {
 		r.Body = io.NopCloser(strings.NewReader(c.Body))
@@ -208,28 +219,29 @@ func (c *Client) request(method string, target *url.URL) *http.Request {
 	for _, cookie := range c.cookies {
 		r.AddCookie(cookie)
 	}
+
 	secret := string(c.source.Secret)
 	user := c.source.Option("username")
-	header := c.source.Option("secret-header")
-	samePort := port(target) == port(c.URL)
-	upgraded := port(c.URL) == "80" && port(target) == "443"
+	secretHeader := c.source.Option("secret-header")
+	samePort := portOf(target) == portOf(c.URL)
+	upgraded := portOf(c.URL) == "80" && portOf(target) == "443"
 	switch {
 	case !samePort && !upgraded: // another service gets no secret
 	case user != "":
 		r.SetBasicAuth(user, secret)
-	case secret != "" && header != "":
-		r.Header.Set(header, secret)
+	case secret != "" && secretHeader != "":
+		r.Header.Set(secretHeader, secret)
 	case secret != "":
 		r.Header.Set("Authorization", "Bearer "+secret)
 	}
 	return r
 }
 
-// keepCookies stores an answer's cookies for the following redirects, since login pages redirect in
-// a circle until their cookie comes back. It needs no cookie jar, since redirects stay on one host
-// and never leave HTTPS.
-func (c *Client) keepCookies(answer *http.Response) {
-	for _, cookie := range answer.Cookies() {
+// storeCookies stores a response's cookies for the following redirects, since login pages redirect
+// in a circle until their cookie comes back. No cookie jar is needed, since redirects stay on one
+// host and never leave HTTPS.
+func (c *Client) storeCookies(response *http.Response) {
+	for _, cookie := range response.Cookies() {
 		c.cookies = slices.DeleteFunc(c.cookies, func(old *http.Cookie) bool { return old.Name == cookie.Name })
 		if cookie.MaxAge >= 0 && len(c.cookies) < maxCookies {
 			c.cookies = append(c.cookies, cookie)
@@ -237,23 +249,26 @@ func (c *Client) keepCookies(answer *http.Response) {
 	}
 }
 
-// redirect returns the URL to which an answer with an unexpected status leads. It returns an error
-// if the answer is no redirect, or one that may not be followed.
-func (c *Client) redirect(answer *http.Response) (*url.URL, error) {
-	from := answer.Request.URL
-	wrongStatus := "wrong status: the server answers " + statusText(answer.StatusCode)
-	to, err := answer.Location()
+// redirectTarget returns the URL to which a response with an unexpected status redirects. It
+// returns an error if the response is not a redirect, or if the redirect may not be followed.
+func (c *Client) redirectTarget(response *http.Response) (*url.URL, error) {
+	from := response.Request.URL
+	wrongStatus := "wrong status: the server answers " + statusText(response.StatusCode)
+	to, err := response.Location()
 	switch {
-	case answer.StatusCode == http.StatusUnauthorized || answer.StatusCode == http.StatusForbidden:
+	case response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden:
 		return nil, errors.New(wrongStatus + "; check --username and the secret")
-	case answer.StatusCode/100 != 3 || err != nil:
+	case response.StatusCode/100 != 3 || err != nil:
 		return nil, errors.New(wrongStatus)
 	}
-	// A server that was asked under another name by the header Host redirects to that name.
-	if named := (&url.URL{Host: c.Header.Get("Host")}).Hostname(); named != "" && strings.EqualFold(to.Hostname(), named) {
-		to.Host = net.JoinHostPort(from.Hostname(), port(to))
+
+	// If the source sets the Host header, the server redirects to the name in that header. Replace
+	// that name by the host that was dialled.
+	if virtualHost := (&url.URL{Host: c.Header.Get("Host")}).Hostname(); virtualHost != "" && strings.EqualFold(to.Hostname(), virtualHost) {
+		to.Host = net.JoinHostPort(from.Hostname(), portOf(to))
 	}
-	sameOrigin := to.Scheme == from.Scheme && port(to) == port(from)
+
+	sameOrigin := to.Scheme == from.Scheme && portOf(to) == portOf(from)
 	upgrade := from.Scheme == "http" && to.Scheme == "https"
 	if !strings.EqualFold(to.Hostname(), from.Hostname()) || !(sameOrigin || upgrade) {
 		return nil, fmt.Errorf("%s and redirects to %.10s://%.80s, which the source does not name; make that the target", wrongStatus, to.Scheme, to.Host)
@@ -261,8 +276,8 @@ func (c *Client) redirect(answer *http.Response) (*url.URL, error) {
 	return to, nil
 }
 
-// port returns the port of a URL, or the default of its scheme.
-func port(u *url.URL) string {
+// portOf returns the port of a URL, or the default of its scheme.
+func portOf(u *url.URL) string {
 	if u.Scheme == "https" {
 		return cmp.Or(u.Port(), "443")
 	}
@@ -273,9 +288,9 @@ func statusText(status int) string {
 	return strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status))
 }
 
-// withoutQuotes returns an error of the connection unchanged. It replaces any other error, which
-// may quote the answer.
-func withoutQuotes(err error, replacement string) error {
+// sanitiseError returns a connection error unchanged. Any other error may quote the server's
+// response, so it is replaced by an error with the text replacement.
+func sanitiseError(err error, replacement string) error {
 	isCutOff := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 	if err == nil || isCutOff || errors.As(err, new(*net.OpError)) {
 		return err
@@ -283,16 +298,16 @@ func withoutQuotes(err error, replacement string) error {
 	return errors.New(replacement)
 }
 
-// bodyReader reads the body of an answer, with errors that quote nothing of it.
+// bodyReader reads the body of a response. Its errors never quote the body.
 type bodyReader struct{ io.Reader }
 
 func (b bodyReader) Read(p []byte) (int, error) {
 	n, err := b.Reader.Read(p)
-	return n, withoutQuotes(err, "the body of the answer is malformed")
+	return n, sanitiseError(err, "the body of the answer is malformed")
 }
 
-// ReadAll reads at most limit bytes. cut says whether there were more.
-func ReadAll(body io.Reader, limit int) (text []byte, cut bool, err error) {
+// ReadAll reads at most limit bytes. truncated reports whether the body was longer.
+func ReadAll(body io.Reader, limit int) (text []byte, truncated bool, err error) {
 	text, err = io.ReadAll(io.LimitReader(body, int64(limit)+1))
 	return text[:min(len(text), limit)], len(text) > limit, err
 }

@@ -9,19 +9,19 @@ import (
 	"warren/programs/poller/kind"
 )
 
-// maxDeclined bounds the requests to renegotiate that come in a row.
-const maxDeclined = 8
+// maxDeclinedRenegotiations bounds how often in a row a server may ask to renegotiate.
+const maxDeclinedRenegotiations = 8
 
-// refusedLocally reports whether package tls has ended a connection with the named alert. It
-// compares texts, since the package does not export the alert's type.
-func refusedLocally(err error, alert string) bool {
-	failure, ok := errors.AsType[*net.OpError](err)
-	return ok && failure.Op == "local error" && failure.Err.Error() == "tls: "+alert
+// isLocalAlert reports whether err says that crypto/tls has sent the named alert to the server. It
+// compares texts, since crypto/tls does not export the alert's type.
+func isLocalAlert(err error, alert string) bool {
+	opErr, ok := errors.AsType[*net.OpError](err)
+	return ok && opErr.Op == "local error" && opErr.Err.Error() == "tls: "+alert
 }
 
 // handshakeWithoutRenegotiation makes conn a TLS client for one request. The client declines a
-// server's request to renegotiate, as RFC 5246 allows. It is for servers that send their answer in
-// the middle of a renegotiation, which OpenSSL accepts and package tls does not.
+// server's request to renegotiate, as RFC 5246 allows. This is for servers that send their response
+// in the middle of a renegotiation, which OpenSSL accepts and crypto/tls does not.
 func handshakeWithoutRenegotiation(ctx context.Context, conn net.Conn, config *tls.Config) (net.Conn, error) {
 	config = config.Clone()
 	config.Renegotiation = tls.RenegotiateNever
@@ -32,14 +32,14 @@ func handshakeWithoutRenegotiation(ctx context.Context, conn net.Conn, config *t
 	return decliningConn{secure}, nil
 }
 
-// decliningConn goes on reading after package tls has declined to renegotiate, which that package
-// reports as an error.
+// decliningConn goes on reading after crypto/tls has declined to renegotiate. crypto/tls reports
+// that as an error of Read.
 type decliningConn struct{ net.Conn }
 
 func (d decliningConn) Read(b []byte) (int, error) {
-	for range maxDeclined {
+	for range maxDeclinedRenegotiations {
 		n, err := d.Conn.Read(b)
-		if !refusedLocally(err, "no renegotiation") {
+		if !isLocalAlert(err, "no renegotiation") {
 			return n, err
 		}
 	}
