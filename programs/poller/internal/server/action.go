@@ -10,21 +10,21 @@ const (
 	On = "on"
 	// Off cuts the power.
 	Off = "off"
-	// Reset is hard, since a server that hangs would ignore a request.
+	// Reset is a hard reset, since a server that hangs would ignore a request to restart.
 	Reset = "reset"
-	// Shutdown asks the operating system, as the power button does.
+	// Shutdown asks the operating system to shut down, as the power button does.
 	Shutdown = "shutdown"
 )
 
 // Actions returns all actions of a server.
 func Actions() []string { return []string{On, Off, Reset, Shutdown} }
 
-// ErrOff refuses to reset a server that is off, since some servers would take the reset as a
-// request to start.
+// ErrOff is the error for resetting a server that is off. The reset is not sent, since some servers
+// would take it as a request to start.
 var ErrOff = errors.New("the server is switched off, so nothing was sent; warren wake switches it on")
 
-// AlreadyDone returns a sentence that says so if the power is already as the action would leave it.
-// Otherwise it returns "".
+// AlreadyDone returns a sentence for the user if the server is already in the power state that the
+// action leads to. Otherwise it returns "". power is "on", "off", or empty if unknown.
 func AlreadyDone(action, power string) string {
 	alreadyOn := power == "on" && action == On
 	alreadyOff := power == "off" && (action == Off || action == Shutdown)
@@ -34,8 +34,8 @@ func AlreadyDone(action, power string) string {
 	return ""
 }
 
-// Sent returns the sentences for a command that the management controller has accepted: what was
-// sent, and its effect.
+// DescribeSent describes a command that the management controller has accepted, and the command's
+// effect. power is the server's power state before the command.
 func Sent(action, power, command string) string {
 	effect := AlreadyDone(action, power)
 	if effect == "" {
@@ -49,7 +49,7 @@ func Sent(action, power, command string) string {
 	return "Sent " + command + ". " + effect
 }
 
-// Unconfirmed returns the error for a command that got no answer.
-func Unconfirmed(command string, why error) error {
-	return fmt.Errorf("%s was sent, and may or may not have been carried out: %w", command, why)
+// UnconfirmedError returns the error for a command that got no answer.
+func Unconfirmed(command string, cause error) error {
+	return fmt.Errorf("%s was sent, and may or may not have been carried out: %w", command, cause)
 }

@@ -1,3 +1,3 @@
-// Package server holds what the kinds redfish and ipmi share: how the parts, the power and the
-// event log of a server are reported, and how often a refused login is tried again.
+// Package server holds the code that the kinds redfish and ipmi share. It reports the parts, the
+// power and the event log of a physical server, and spaces out attempts after a refused login.
 package server

@@ -15,14 +15,14 @@ const (
 	// MaxEntries bounds the entries of any later poll.
 	MaxEntries = 100
 
-	// countWindow is how long a new entry counts in series.Messages.
+	// countWindow is how long a new entry is counted in the metric series.Messages.
 	countWindow = 15 * time.Minute
 )
 
 // Entry is an entry of a server's event log.
 type Entry struct {
-	// ID and Time are the server's own. With them controllers recognise an entry that a
-	// second poller reports again.
+	// ID and Time come from the server. Controllers use them to recognise an entry that a second
+	// poller reports again.
 	ID, Time string
 	// Severity is "critical", "warning" or "info".
 	Severity, Text string
@@ -30,7 +30,7 @@ type Entry struct {
 
 // Log reports the entries of one server's event log. The zero value is ready.
 type Log struct {
-	// Begun means that the log has been read before, so that further entries are new.
+	// ReadBefore means that the log has been read at least once, so that further entries are new.
 	Begun  bool
 	recent []recentEntry
 }
@@ -41,9 +41,9 @@ type recentEntry struct {
 	at       time.Time
 }
 
-// Add reports entries, oldest first, as events, and adds the counts of recent entries. It is called
-// after each successful reading of the log. The entries of the first reading are old, and are not
-// counted.
+// Add adds the entries, which must be oldest first, to r as events. It also adds the number of
+// recent entries for each severity. Call it after each successful reading of the log. The entries
+// of the first reading are old, so they are not counted as recent.
 func (l *Log) Add(r *kind.Reading, entries []Entry) {
 	for _, e := range entries {
 		if e.Time != "" {
@@ -55,10 +55,11 @@ func (l *Log) Add(r *kind.Reading, entries []Entry) {
 		}
 	}
 	l.Begun = true
-	l.recent = slices.DeleteFunc(l.recent, func(c recentEntry) bool { return time.Since(c.at) >= countWindow })
+
+	l.recent = slices.DeleteFunc(l.recent, func(e recentEntry) bool { return time.Since(e.at) >= countWindow })
 	counts := map[string]float64{}
-	for _, c := range l.recent {
-		counts[c.severity]++
+	for _, e := range l.recent {
+		counts[e.severity]++
 	}
 	for _, severity := range []string{"critical", "warning", "info"} {
 		r.Add(series.Messages, counts[severity], "kind", severity)

@@ -15,7 +15,8 @@ const (
 // ErrRefused means that the management controller has refused a login.
 var ErrRefused = errors.New("login refused: the user name or the password is wrong, or the account is locked")
 
-// Logins spaces out failed logins, so that polls do not lock the account. The zero value is ready.
+// LoginBackoff spaces out failed logins, so that polls do not lock the account. The zero value is
+// ready.
 type Logins struct {
 	lastErr     error
 	pause       time.Duration
@@ -30,13 +31,13 @@ func (l *Logins) CheckPause() error {
 	return nil
 }
 
-// Failed records a failed login and begins a pause. It returns its argument.
-func (l *Logins) Failed(why error) error {
+// RecordFailure records a failed login and begins a pause. It returns err.
+func (l *Logins) Failed(err error) error {
 	l.pause = min(max(3*l.pause, firstPause), maxPause)
-	l.lastErr = why
+	l.lastErr = err
 	l.nextAttempt = time.Now().Add(l.pause)
-	return why
+	return err
 }
 
-// Succeeded forgets the failures.
+// Reset forgets the failures. Call it after a successful login.
 func (l *Logins) Succeeded() { *l = Logins{} }

@@ -42,24 +42,25 @@ const (
 	Array       = "array"
 )
 
-// Part is a part of a server that is present and enabled, or whose absence is a fault.
+// Part is a hardware part of a server. It is either present and enabled, or absent in a way that
+// counts as a fault.
 type Part struct {
 	Kind, Name string
 	Health     Health
 	Detail     string
-	// Unlisted is a state that the part reports, and whose meaning warren does not know.
+	// UnknownState is a state that the part reports, and whose meaning warren does not know.
 	Unlisted string
-	// Covers is set for an array or a redundancy group, to the kind of the parts that it is made
-	// of.
+	// MemberKind is set only if the part is an array or a redundancy group. It is the kind of the
+	// group's members, such as Disk.
 	Covers string
-	// Reading is in degrees Celsius for a Temperature and in revolutions a minute for a Fan;
-	// nil where there is none.
+	// Reading is in degrees Celsius for a Temperature and in revolutions a minute for a Fan. It is
+	// nil if the part has no reading.
 	Reading *float64
 	// Disk holds further details of a part of the kind Disk. It may be nil.
 	Disk *fleetv1.Disk
 }
 
-// State is what one poll has found.
+// State is the state of a server as one poll has found it.
 type State struct {
 	Hardware *fleetv1.Hardware
 	// Power is "on", "off", or empty where unknown.
@@ -70,7 +71,8 @@ type State struct {
 	Partial bool
 }
 
-// Reporter reports the polls of one server. The zero value is ready.
+// Reporter turns the States of one server into readings, and remembers failed and removed parts
+// from poll to poll. The zero value is ready.
 type Reporter struct {
 	// failing holds the names of the parts that were not healthy when their health was last known.
 	failing map[string]bool
@@ -78,7 +80,7 @@ type Reporter struct {
 	removable map[string]Part
 }
 
-// Report adds s to r.
+// Report adds the server's inventory, series and findings to r.
 func (rep *Reporter) Report(r *kind.Reading, s State) {
 	hardware := s.Hardware
 	hardware.Vendor = kind.Text(hardware.GetVendor())
@@ -89,22 +91,25 @@ func (rep *Reporter) Report(r *kind.Reading, s State) {
 	r.Inventory.Hardware = hardware
 	r.Inventory.Equipment = &fleetv1.Equipment{Power: s.Power}
 	r.Found("The server is %s with the serial number %s.", cmp.Or(strings.TrimSpace(hardware.GetVendor()+" "+hardware.GetModel()), "of an unknown model"), cmp.Or(hardware.GetSerial(), "unknown"))
+
 	if s.Power != "" {
 		r.AddBool(series.PowerOn, s.Power == "on")
 		r.Found("It is switched %s.", s.Power)
 	}
-	if finite(s.Watts) {
+	if isFinite(s.Watts) {
 		r.Add(series.PowerWatts, *s.Watts)
 		r.Found("It draws %.0f W.", *s.Watts)
 	}
-	counts := map[string]int{}
+
+	countByKind := map[string]int{}
 	failing := map[string]bool{}
 	var nowUnknown []string
 	r.Omitted["component"] = max(0, len(s.Parts)-maxParts)
 	s.Parts = withUniqueNames(s.Parts[:min(len(s.Parts), maxParts)])
 	for _, p := range s.Parts {
-		counts[p.Kind]++
+		countByKind[p.Kind]++
 	}
+
 	removed := rep.trackRemovedParts(s)
 	for _, p := range slices.Concat(s.Parts, removed) {
 		p.addTo(r)
@@ -118,31 +123,32 @@ func (rep *Reporter) Report(r *kind.Reading, s State) {
 		}
 	}
 	rep.failing = failing
-	if len(nowUnknown) > 0 { // an unread section keeps their alerts from ending
+
+	if len(nowUnknown) > 0 { // Marking a section as unread keeps the alerts of these parts from ending.
 		r.Unread("health", fmt.Errorf("not well before, and unknown now: %s", strings.Join(nowUnknown, ", ")))
 	}
-	r.Found("Temperatures: %d. Fans: %d. Power supplies: %d. Disks: %d.", counts[Temperature], counts[Fan], counts[Supply], counts[Disk])
+	r.Found("Temperatures: %d. Fans: %d. Power supplies: %d. Disks: %d.", countByKind[Temperature], countByKind[Fan], countByKind[Supply], countByKind[Disk])
 }
 
 // withUniqueNames returns the parts with texts that are safe to show. It numbers parts that would
 // have the same name.
 func withUniqueNames(parts []Part) (unique []Part) {
-	taken := map[string]int{}
+	nameCounts := map[string]int{}
 	for _, p := range parts {
 		p.Name = series.LabelValue(cmp.Or(kind.Text(p.Name), p.Kind))
 		p.Detail = kind.Text(p.Detail)
 		name := p.Name
-		for taken[p.Name] > 0 {
-			taken[name]++
-			p.Name = series.LabelValue(fmt.Sprintf("%s #%d", name, taken[name]))
+		for nameCounts[p.Name] > 0 {
+			nameCounts[name]++
+			p.Name = series.LabelValue(fmt.Sprintf("%s #%d", name, nameCounts[name]))
 		}
-		taken[p.Name]++
+		nameCounts[p.Name]++
 		unique = append(unique, p)
 	}
 	return unique
 }
 
-func finite(v *float64) bool { return v != nil && !math.IsNaN(*v) && !math.IsInf(*v, 0) }
+func isFinite(v *float64) bool { return v != nil && !math.IsNaN(*v) && !math.IsInf(*v, 0) }
 
 // addTo adds the part's inventory entry and series to r.
 func (p Part) addTo(r *kind.Reading) {
@@ -162,6 +168,7 @@ func (p Part) addTo(r *kind.Reading) {
 		r.Inventory.Disks = append(r.Inventory.Disks, disk)
 		return
 	}
+
 	equipment := r.Inventory.GetEquipment()
 	equipment.Components = append(equipment.Components, &fleetv1.Component{Kind: p.Kind, Name: p.Name, Health: p.Health.String(), Detail: p.Detail})
 	switch {
@@ -171,8 +178,9 @@ func (p Part) addTo(r *kind.Reading) {
 	default:
 		r.Add(series.ComponentFailing, float64(p.Health-OK), "component", p.Name)
 	}
+
 	switch {
-	case !finite(p.Reading):
+	case !isFinite(p.Reading):
 	case p.Kind == Temperature:
 		r.Add(series.SensorCelsius, *p.Reading, "sensor", p.Name)
 	case p.Kind == Fan:
@@ -180,7 +188,8 @@ func (p Part) addTo(r *kind.Reading) {
 	}
 }
 
-// Problem reports a state whose meaning is not known. It is called after Report.
+// AddProblem reports a state whose meaning is not known, as a warning. It must be called after
+// Report.
 func Problem(r *kind.Reading, text string) {
 	r.Problem(kind.Warning, text)
 	r.Found("It reports: %s.", text)

@@ -8,10 +8,11 @@ import (
 // trackRemovedParts updates rep.removable from a poll. It returns the parts that were pulled out
 // and still count as faults, since a server that lacks a part has not recovered.
 //
-// A part that had failed counts until its array or redundancy group is known to be healthy. A
-// healthy power supply counts too, unless the server reports on the redundancy of its supplies.
+// A part that had failed counts as a fault until its array or redundancy group is known to be
+// healthy. A power supply that was healthy counts too, unless the server reports on the redundancy
+// of its supplies.
 func (rep *Reporter) trackRemovedParts(s State) (removed []Part) {
-	last := rep.removable
+	previous := rep.removable
 	rep.removable = map[string]Part{}
 	for _, p := range s.Parts {
 		isRemovable := p.Kind == Supply || p.Kind == Fan || p.Kind == Disk
@@ -19,13 +20,16 @@ func (rep *Reporter) trackRemovedParts(s State) (removed []Part) {
 			rep.removable[p.Name] = p
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(last)) {
-		p := last[name]
+
+	for _, name := range slices.Sorted(maps.Keys(previous)) {
+		p := previous[name]
 		_, present := rep.removable[name]
 		groupHealth := healthOfGroups(s.Parts, p.Kind)
 		switch {
 		case present, len(rep.removable) >= maxParts:
-		case s.Partial, s.Power == "off" && p.Health <= OK: // a server that is off hides many sensors
+		case s.Partial, s.Power == "off" && p.Health <= OK:
+			// The part may only be hidden: the poll is incomplete, or the server is off and lists
+			// fewer sensors.
 			rep.removable[name] = p
 		case p.Health > OK && groupHealth != OK, p.Kind == Supply && groupHealth == Unknown:
 			p = Part{Kind: p.Kind, Name: name, Health: max(p.Health, Warning), Detail: "it has been removed"}
@@ -37,19 +41,19 @@ func (rep *Reporter) trackRemovedParts(s State) (removed []Part) {
 }
 
 // healthOfGroups returns the worst health of the arrays or redundancy groups for a kind of part. If
-// that is unknown, it returns the system's health, except for power supplies: a healthy system may
-// still have lost its second supply.
+// their health is unknown, it returns the system's health instead. Power supplies have no such
+// fallback, since a healthy system may still have lost its second supply.
 func healthOfGroups(parts []Part, kind string) Health {
-	var groups, system Health
+	var groupHealth, systemHealth Health
 	for _, p := range parts {
 		if p.Covers == kind {
-			groups = max(groups, p.Health)
+			groupHealth = max(groupHealth, p.Health)
 		} else if p.Name == "System" {
-			system = p.Health
+			systemHealth = p.Health
 		}
 	}
-	if groups == Unknown && kind != Supply {
-		return system
+	if groupHealth == Unknown && kind != Supply {
+		return systemHealth
 	}
-	return groups
+	return groupHealth
 }
