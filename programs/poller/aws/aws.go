@@ -19,7 +19,7 @@ import (
 	agentlessv1 "warren/api/warren/agentless/v1"
 )
 
-// instancesPath is the path of the instances in an answer to DescribeInstances.
+// instancesPath is the path of the instances in a response to DescribeInstances.
 const instancesPath = "reservationSet/item/instancesSet/item"
 
 // Kind describes the kind "aws".
@@ -42,7 +42,7 @@ func Kind() kind.Kind {
 		Class: "vm", Timeout: cloud.Timeout, Overruns: true,
 		Hosts: func(s kind.Source) (hosts []string, _ error) {
 			for _, name := range []string{"ec2", "monitoring"} {
-				serviceURL, err := endpoint(s, name)
+				serviceURL, err := endpointURL(s, name)
 				if err != nil {
 					return nil, err
 				}
@@ -51,7 +51,7 @@ func Kind() kind.Kind {
 			return hosts, nil
 		},
 		Open: func(s kind.Source) (kind.Prober, error) {
-			provider, err := open(s)
+			provider, err := newRegion(s)
 			if err != nil {
 				return nil, err
 			}
@@ -60,8 +60,8 @@ func Kind() kind.Kind {
 	}
 }
 
-// endpoint returns the URL of a service in the source's region.
-func endpoint(s kind.Source, service string) (*url.URL, error) {
+// endpointURL returns the URL of a service in the source's region.
+func endpointURL(s kind.Source, service string) (*url.URL, error) {
 	region := s.GetTarget()
 	domain := "amazonaws.com"
 	switch partition, _, _ := strings.Cut(region, "-"); partition {
@@ -70,8 +70,9 @@ func endpoint(s kind.Source, service string) (*url.URL, error) {
 	case "eusc":
 		domain = "amazonaws.eu"
 	}
-	given := cmp.Or(s.Option("endpoint"), "https://"+service+"."+region+"."+domain)
-	t, err := source.ParseTarget(&agentlessv1.Kind{Target: agentlessv1.TargetForm_TARGET_FORM_URL}, given)
+
+	rawURL := cmp.Or(s.Option("endpoint"), "https://"+service+"."+region+"."+domain)
+	t, err := source.ParseTarget(&agentlessv1.Kind{Target: agentlessv1.TargetForm_TARGET_FORM_URL}, rawURL)
 	if err != nil {
 		return nil, fmt.Errorf("--endpoint cannot be used: %w", err)
 	}
@@ -79,102 +80,110 @@ func endpoint(s kind.Source, service string) (*url.URL, error) {
 	return t.URL, nil
 }
 
-// region implements cloud.Provider.
+// region is one region of one AWS account. It implements cloud.Provider.
 type region struct {
 	ec2 *service
-	// watch is nil if the source does not use CloudWatch.
-	watch *cloudWatch
-	// types holds the instance types by name. Polls change it under mu, and orders read it under
-	// mu.
+	// cloudWatch is nil if the source does not use CloudWatch.
+	cloudWatch *cloudWatch
+	// mu guards types, which holds the instance types by name. Only polls change the map, so they
+	// may read it without the lock.
 	mu    sync.Mutex
 	types map[string]instanceType
-	// checks holds the last status checks by instance.
-	checks map[string]checks
-	// detailed holds the instances that report to CloudWatch each minute.
-	detailed map[string]bool
+	// checksByID maps an instance's ID to the result of its last status checks.
+	checksByID map[string]statusChecks
+	// detailedMonitoring holds the IDs of the instances that report to CloudWatch each minute.
+	detailedMonitoring map[string]bool
 }
 
+// instanceType describes an EC2 instance type, such as t3.large.
 type instanceType struct {
 	cpus, memory int // memory is in MiB
-	// xen types report no EBS metrics, and only types with an instance store report other disks.
-	// store means that the type has an instance store, and noStore that it has none. Neither is set
-	// if AWS has not said.
-	xen, store, noStore bool
+	// isXen means that the type runs on Xen. hasStore means that the type has an instance store,
+	// and lacksStore that it has none. Both are false if AWS has not said.
+	isXen, hasStore, lacksStore bool
 }
 
-// checks is the outcome of an instance's status checks, in the terms of cloud.Instance.
-type checks struct{ fault, warning, transitional string }
+// statusChecks is the outcome of an instance's status checks. Its fields are those of
+// cloud.Instance.
+type statusChecks struct{ fault, warning, transitional string }
 
-func open(s kind.Source) (*region, error) {
+func newRegion(s kind.Source) (*region, error) {
 	keys, err := readCredentials(s.Secret, s.Option("profile"))
 	if err != nil {
 		return nil, err
 	}
-	ec2 := &service{name: "ec2", prefix: "ec2", version: "2016-11-15"}
-	watch := &service{name: "monitoring", prefix: "cloudwatch", version: "2010-08-01"}
-	for _, api := range []*service{ec2, watch} {
+
+	ec2 := &service{name: "ec2", iamPrefix: "ec2", version: "2016-11-15"}
+	monitoring := &service{name: "monitoring", iamPrefix: "cloudwatch", version: "2010-08-01"}
+	for _, api := range []*service{ec2, monitoring} {
 		api.region = s.GetTarget()
 		api.keys = keys
-		if api.url, err = endpoint(s, api.name); err == nil {
+		if api.url, err = endpointURL(s, api.name); err == nil {
 			api.Client, err = cloud.NewClient(s, api.url, keys.SessionToken, keys.SecretAccessKey, keys.AccessKeyID)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
+
 	r := &region{ec2: ec2, types: map[string]instanceType{}}
 	if !s.Flag("no-cloudwatch") {
-		r.watch = &cloudWatch{service: watch, now: time.Now, points: map[query]point{}}
+		r.cloudWatch = &cloudWatch{service: monitoring, now: time.Now, points: map[query]point{}}
 	}
 	return r, nil
 }
 
 func (a *region) Release(context.Context) {
 	a.ec2.Close()
-	if a.watch != nil {
-		a.watch.Close()
+	if a.cloudWatch != nil {
+		a.cloudWatch.Close()
 	}
 }
 
 func (a *region) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, error) {
 	var list []cloud.Instance
-	groups := map[string][]string{} // the IDs of each instance's security groups
+	groupsByInstance := map[string][]string{} // the IDs of each instance's security groups
 	detailed := map[string]bool{}
-	err := a.ec2.list(ctx, "DescribeInstances", instancesPath, url.Values{"MaxResults": {"500"}}, func(item *cloud.Element) {
-		i := describe(item)
+	err := a.ec2.forEachItem(ctx, "DescribeInstances", instancesPath, url.Values{"MaxResults": {"500"}}, func(item *cloud.Element) {
+		i := parseInstance(item)
 		list = append(list, i)
 		detailed[i.Key] = item.Text("monitoring/state") == "enabled"
-		groups[i.Key] = append(item.Texts("groupSet/item/groupId"), item.Texts("networkInterfaceSet/item/groupSet/item/groupId")...)
+		groupsByInstance[i.Key] = append(item.Texts("groupSet/item/groupId"), item.Texts("networkInterfaceSet/item/groupSet/item/groupId")...)
 	})
 	if err != nil {
-		r.Add(series.BilledCalls, a.watch.pruneAndCountBilled()) // Measure, which usually adds this, is not called after an error
+		// Measure usually adds this series, but is not called after an error.
+		r.Add(series.BilledCalls, a.cloudWatch.pruneAndCountBilled())
 		return nil, err
 	}
-	a.detailed = detailed
-	if err := a.readChecks(ctx); err != nil {
+
+	a.detailedMonitoring = detailed
+	if err := a.readStatusChecks(ctx); err != nil {
 		r.Unread("status_checks", err)
 	}
 	if err := a.readTypes(ctx, list); err != nil {
 		r.Unread("instance_types", err)
 	}
-	portsByGroup, err := a.openPorts(ctx)
+	portsByGroup, err := a.readOpenPorts(ctx)
 	if err != nil {
 		r.Unread("security_groups", err)
 	}
+
 	for n := range list {
 		i := &list[n]
 		t := a.types[i.Size.Type]
 		i.Size.CPUs = cmp.Or(i.Size.CPUs, t.cpus)
 		i.Size.Memory = t.memory
 		if i.State == cloud.Running {
-			i.Fault = a.checks[i.Key].fault
-			i.Warning = a.checks[i.Key].warning
-			i.Transitional = a.checks[i.Key].transitional
+			i.Fault = a.checksByID[i.Key].fault
+			i.Warning = a.checksByID[i.Key].warning
+			i.Transitional = a.checksByID[i.Key].transitional
 		}
 		i.StopRisk = stopRisk(*i, t)
-		if err == nil && !slices.ContainsFunc(groups[i.Key], func(id string) bool { return portsByGroup[id] == nil }) {
+
+		// OpenPorts stays nil, which means unknown, unless all of the instance's groups were read.
+		if err == nil && !slices.ContainsFunc(groupsByInstance[i.Key], func(id string) bool { return portsByGroup[id] == nil }) {
 			i.OpenPorts = []string{}
-			for _, id := range groups[i.Key] {
+			for _, id := range groupsByInstance[i.Key] {
 				i.OpenPorts = append(i.OpenPorts, portsByGroup[id]...)
 			}
 		}
@@ -182,8 +191,8 @@ func (a *region) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, e
 	return list, nil
 }
 
-// describe converts an item of DescribeInstances.
-func describe(item *cloud.Element) cloud.Instance {
+// parseInstance converts an item of DescribeInstances.
+func parseInstance(item *cloud.Element) cloud.Instance {
 	id := item.Text("instanceId")
 	size := item.Text("instanceType")
 	i := cloud.Instance{
@@ -191,6 +200,7 @@ func describe(item *cloud.Element) cloud.Instance {
 		Size: cloud.Size{Type: size, CPUs: item.Int("cpuOptions/coreCount") * item.Int("cpuOptions/threadsPerCore")}, ResizeStops: true,
 		Zone: item.Text("placement/availabilityZone"), Host: item.Text("placement/hostId"), State: cloud.Unknown,
 	}
+
 	switch state := item.Text("instanceState/name"); state {
 	case cloud.Running, cloud.Stopping, cloud.Stopped, cloud.Terminated:
 		i.State = state
@@ -201,6 +211,8 @@ func describe(item *cloud.Element) cloud.Instance {
 	default:
 		i.Fault = cloud.Unlisted("its state", state)
 	}
+
+	// Any reason for a stop other than these means that AWS itself has stopped the instance.
 	switch code := item.Text("stateReason/code"); code {
 	case "", "Client.UserInitiatedShutdown", "Client.UserInitiatedHibernate", "Client.InstanceInitiatedShutdown", "Client.InstanceTerminated":
 	default:
@@ -208,10 +220,12 @@ func describe(item *cloud.Element) cloud.Instance {
 			i.Fault = "AWS has stopped it: " + code
 		}
 	}
+
 	for _, tag := range item.All("tagSet/item") {
 		i.Tags[tag.Text("key")] = tag.Text("value")
 	}
 	i.Name = cmp.Or(i.Tags["Name"], id)
+
 	nics := item.All("networkInterfaceSet/item")
 	slices.SortStableFunc(nics, func(a, b *cloud.Element) int {
 		return a.Int("attachment/deviceIndex") - b.Int("attachment/deviceIndex")
@@ -229,11 +243,13 @@ func describe(item *cloud.Element) cloud.Instance {
 	return i
 }
 
-// readChecks reads the status checks of all instances. If it fails, the last result stays in force.
-func (a *region) readChecks(ctx context.Context) error {
-	all := map[string]checks{}
-	err := a.ec2.list(ctx, "DescribeInstanceStatus", "instanceStatusSet/item", url.Values{"MaxResults": {"1000"}}, func(item *cloud.Element) {
-		var c checks
+// readStatusChecks reads the status checks of all instances. If it fails, the last result stays in
+// force.
+func (a *region) readStatusChecks(ctx context.Context) error {
+	all := map[string]statusChecks{}
+	err := a.ec2.forEachItem(ctx, "DescribeInstanceStatus", "instanceStatusSet/item", url.Values{"MaxResults": {"1000"}}, func(item *cloud.Element) {
+		var c statusChecks
+		// Each pair is the check's XML element and its name for users.
 		for _, check := range [][2]string{{"systemStatus", "system"}, {"instanceStatus", "instance"}, {"attachedEbsStatus", "attached EBS"}} {
 			switch status := item.Text(check[0] + "/status"); status {
 			case "", "ok", "not-applicable":
@@ -247,8 +263,9 @@ func (a *region) readChecks(ctx context.Context) error {
 		}
 		all[item.Text("instanceId")] = c
 	})
+
 	if err == nil {
-		a.checks = all
+		a.checksByID = all
 	}
 	return err
 }
@@ -261,22 +278,26 @@ func (a *region) readTypes(ctx context.Context, list []cloud.Instance) error {
 			wanted[i.Size.Type] = true
 		}
 	}
+
 	for names := range slices.Chunk(slices.Sorted(maps.Keys(wanted)), 100) {
-		params := url.Values{"Filter.1.Name": {"instance-type"}} // unlike InstanceType.N, a filter may name one that is retired
+		// Unlike the parameter InstanceType.N, a filter may name a type that is retired.
+		params := url.Values{"Filter.1.Name": {"instance-type"}}
 		for n, name := range names {
 			params.Set(fmt.Sprint("Filter.1.Value.", n+1), name)
 		}
+
 		found := map[string]instanceType{}
-		err := a.ec2.list(ctx, "DescribeInstanceTypes", "instanceTypeSet/item", params, func(item *cloud.Element) {
+		err := a.ec2.forEachItem(ctx, "DescribeInstanceTypes", "instanceTypeSet/item", params, func(item *cloud.Element) {
 			found[item.Text("instanceType")] = instanceType{
 				cpus: item.Int("vCpuInfo/defaultVCpus"), memory: item.Int("memoryInfo/sizeInMiB"),
-				xen: item.Text("hypervisor") == "xen", noStore: item.Text("instanceStorageSupported") == "false",
-				store: item.Text("instanceStorageSupported") == "true",
+				isXen: item.Text("hypervisor") == "xen", lacksStore: item.Text("instanceStorageSupported") == "false",
+				hasStore: item.Text("instanceStorageSupported") == "true",
 			}
 		})
 		if err != nil {
 			return err
 		}
+
 		a.mu.Lock()
 		for _, name := range names {
 			a.types[name] = found[name]
@@ -286,24 +307,25 @@ func (a *region) readTypes(ctx context.Context, list []cloud.Instance) error {
 	return nil
 }
 
-// openPorts returns the ports that each security group opens to everybody. The list of a group that
-// was read is never nil.
-func (a *region) openPorts(ctx context.Context) (map[string][]string, error) {
-	open := map[string][]string{}
-	err := a.ec2.list(ctx, "DescribeSecurityGroups", "securityGroupInfo/item", url.Values{"MaxResults": {"500"}}, func(group *cloud.Element) {
+// readOpenPorts maps the ID of each security group to the ports that it opens to everybody. The
+// list of a group that was read is never nil.
+func (a *region) readOpenPorts(ctx context.Context) (map[string][]string, error) {
+	portsByGroup := map[string][]string{}
+	err := a.ec2.forEachItem(ctx, "DescribeSecurityGroups", "securityGroupInfo/item", url.Values{"MaxResults": {"500"}}, func(group *cloud.Element) {
 		ports := []string{}
 		for _, rule := range group.All("ipPermissions/item") {
 			if slices.Contains(rule.Texts("ipRanges/item/cidrIp"), "0.0.0.0/0") || slices.Contains(rule.Texts("ipv6Ranges/item/cidrIpv6"), "::/0") {
-				ports = append(ports, portsOf(rule))
+				ports = append(ports, formatPorts(rule))
 			}
 		}
-		open[group.Text("groupId")] = ports
+		portsByGroup[group.Text("groupId")] = ports
 	})
-	return open, err
+	return portsByGroup, err
 }
 
-// portsOf writes a rule as "tcp/22", "udp/500-600", "icmp", "protocol 50" or "all".
-func portsOf(rule *cloud.Element) string {
+// formatPorts formats a security group's rule as "tcp/22", "udp/500-600", "icmp", "protocol 50" or
+// "all".
+func formatPorts(rule *cloud.Element) string {
 	protocol := rule.Text("ipProtocol")
 	from := rule.Int("fromPort")
 	to := rule.Int("toPort")

@@ -114,11 +114,11 @@ func TestOnlyTheRegionsHostsOrTheEndpointMayBeDialled(t *testing.T) {
 
 // botocore 1.43.107 gives this signature for the same request, which is not sent.
 func TestTheSignatureIsThatOfBotocore(t *testing.T) {
-	r, err := open(kindtest.Device{Target: "eu-west-1", Secret: file}.Source(t, Kind()))
+	r, err := newRegion(kindtest.Device{Target: "eu-west-1", Secret: file}.Source(t, Kind()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	req, err := r.ec2.request(t.Context(), "CreateTags", url.Values{"Tag.1.Value": {"a b/ü"}}, time.Date(2026, 1, 2, 4, 4, 5, 0, time.FixedZone("CET", 3600)))
+	req, err := r.ec2.newRequest(t.Context(), "CreateTags", url.Values{"Tag.1.Value": {"a b/ü"}}, time.Date(2026, 1, 2, 4, 4, 5, 0, time.FixedZone("CET", 3600)))
 	const want = "AWS4-HMAC-SHA256 Credential=AKIDEXAMPLE/20260102/eu-west-1/ec2/aws4_request, SignedHeaders=host;x-amz-date;x-amz-security-token, " +
 		"Signature=093d14a35e75b06e83fd41b79c4d28a9e88e731fd6aaf753b5d90170b7cae6e4"
 	if err != nil || req.Header.Get("Authorization") != want {
@@ -209,7 +209,7 @@ func TestLatePointsLeaveNoGapsAndAreCounted(t *testing.T) {
 			member := fmt.Sprintf("MetricDataQueries.member.%d.", n)
 			times := ""
 			values := ""
-			for at := began.Truncate(period).Add(-time.Hour); !at.Add(15*time.Minute).After(now) && at.Before(last); at = at.Add(period) {
+			for at := began.Truncate(metricPeriod).Add(-time.Hour); !at.Add(15*time.Minute).After(now) && at.Before(last); at = at.Add(metricPeriod) {
 				value := map[string]float64{"CPUUtilization Average": 40, "EBSReadBytes Sum": 300 * (at.Sub(began).Round(time.Minute).Minutes() + 100)}
 				if v, has := value[p.Get(member+"MetricStat.Metric.MetricName")+" "+p.Get(member+"MetricStat.Stat")]; has && !at.Before(from) {
 					times, values = "<member>"+at.Format(time.RFC3339)+"</member>"+times, fmt.Sprint("<member>", v, "</member>", values)
@@ -221,8 +221,8 @@ func TestLatePointsLeaveNoGapsAndAreCounted(t *testing.T) {
 	})
 	k := Kind()
 	k.Open = func(s kind.Source) (kind.Prober, error) {
-		r, err := open(s)
-		r.watch.now = func() time.Time { return now }
+		r, err := newRegion(s)
+		r.cloudWatch.now = func() time.Time { return now }
 		return cloud.New(s, r), err
 	}
 	a := cloudtest.Open(t, k, at(f.url))

@@ -16,29 +16,29 @@ import (
 )
 
 const (
-	// period is the period of EC2's basic monitoring, and how often an instance's metrics are
+	// metricPeriod is the period of EC2's basic monitoring, and how often an instance's metrics are
 	// requested.
-	period = 5 * time.Minute
-	// window is how far back a request goes, and the age at which a point no longer counts.
-	window = 30 * time.Minute
+	metricPeriod = 5 * time.Minute
+	// maxPointAge is how far back a request goes, and the age at which a point no longer counts.
+	maxPointAge = 30 * time.Minute
 	// maxQueries is how many queries one call of GetMetricData takes.
 	maxQueries = 500
 )
 
-// cloudWatch keeps the newest point of each metric of the instances that run.
+// cloudWatch keeps the newest data point of each metric of the running instances.
 type cloudWatch struct {
 	*service
 	now func() time.Time
-	// askedAt is when each instance's metrics were last requested.
-	askedAt map[string]time.Time
-	points  map[query]point
+	// requestedAt maps an instance's ID to the time when its metrics were last requested.
+	requestedAt map[string]time.Time
+	points      map[query]point
 	// lastErr is the error of the last request, or nil.
 	lastErr error
 	// billed holds the calls of the last hour.
 	billed []billedCall
 }
 
-// query is one of CloudWatch's metrics of one instance, and the series that it adds to.
+// query names a CloudWatch metric of one instance, and the warren series that the metric adds to.
 type query struct{ instance, metric, series string }
 
 type point struct {
@@ -51,56 +51,65 @@ type billedCall struct {
 	metrics int
 }
 
-// queriesOf returns the queries for an instance. It leaves out the metrics that its type does not
-// have, since they would be billed too.
+// queriesOf returns the queries for an instance. It leaves out the metrics that the instance's type
+// does not have, since AWS would bill them too. Xen types report no EBS metrics, and the Disk
+// metrics cover only an instance store.
 func queriesOf(id string, t instanceType) []query {
 	all := []query{{id, "CPUUtilization", series.CPUUsed}, {id, "NetworkIn", series.NetworkReceived}, {id, "NetworkOut", series.NetworkSent}}
-	if !t.xen {
+	if !t.isXen {
 		all = append(all, query{id, "EBSReadBytes", series.DiskRead}, query{id, "EBSWriteBytes", series.DiskWritten})
 	}
-	if t.xen || !t.noStore {
+	if t.isXen || !t.lacksStore {
 		all = append(all, query{id, "DiskReadBytes", series.DiskRead}, query{id, "DiskWriteBytes", series.DiskWritten})
 	}
 	return all
 }
 
+// Measure requests the metrics that are due, and returns the newest values of all running
+// instances.
 func (a *region) Measure(ctx context.Context, r *kind.Reading, running []cloud.Instance) map[string]cloud.Values {
-	w := a.watch
+	w := a.cloudWatch
 	defer func() { r.Add(series.BilledCalls, w.pruneAndCountBilled()) }()
 	if w == nil {
 		return nil
 	}
+
+	// Collect the queries of the instances that are due.
 	var due []query
 	now := w.now()
 	metricsPerHour := 0
-	askedAt := make(map[string]time.Time, len(running))
+	requestedAt := make(map[string]time.Time, len(running))
 	values := make(map[string]cloud.Values, len(running))
 	for _, i := range running {
 		queries := queriesOf(i.Key, a.types[i.Size.Type])
-		metricsPerHour += len(queries) * int(time.Hour/period)
-		askedAt[i.Key] = w.askedAt[i.Key]
+		metricsPerHour += len(queries) * int(time.Hour/metricPeriod)
+		requestedAt[i.Key] = w.requestedAt[i.Key]
 		values[i.Key] = cloud.Values{}
-		if now.Sub(askedAt[i.Key]) >= period {
-			askedAt[i.Key] = now
+		if now.Sub(requestedAt[i.Key]) >= metricPeriod {
+			requestedAt[i.Key] = now
 			due = append(due, queries...)
 		}
 	}
-	w.askedAt = askedAt
+	w.requestedAt = requestedAt
+
 	if len(due) > 0 || len(running) == 0 {
 		w.lastErr = nil
 	}
 	for queries := range slices.Chunk(due, maxQueries) {
-		if w.lastErr = w.fetchPoints(ctx, queries, a.detailed, now); w.lastErr != nil {
+		if w.lastErr = w.fetchPoints(ctx, queries, a.detailedMonitoring, now); w.lastErr != nil {
 			break
 		}
 	}
+
+	// Add up the points of each series, and forget the points that no longer count.
 	for q, p := range w.points {
-		if ofInstance := values[q.instance]; ofInstance != nil && now.Sub(p.at) <= window {
-			ofInstance[q.series] += p.value
+		if instanceValues := values[q.instance]; instanceValues != nil && now.Sub(p.at) <= maxPointAge {
+			instanceValues[q.series] += p.value
 		} else {
 			delete(w.points, q)
 		}
 	}
+
 	if w.lastErr != nil {
 		r.Unread("cloudwatch", fmt.Errorf("%w, or set --no-cloudwatch", w.lastErr))
 	}
@@ -108,61 +117,67 @@ func (a *region) Measure(ctx context.Context, r *kind.Reading, running []cloud.I
 	return values
 }
 
-// fetchPoints requests queries, and stores the newest point of each.
+// fetchPoints sends the queries to CloudWatch, and stores the newest point of each. detailed holds
+// the IDs of the instances that report each minute.
 func (w *cloudWatch) fetchPoints(ctx context.Context, queries []query, detailed map[string]bool, now time.Time) error {
 	end := now.UTC().Truncate(time.Minute).Add(time.Minute)
-	params := url.Values{"StartTime": {end.Add(-window).Format(time.RFC3339)}, "EndTime": {end.Format(time.RFC3339)}}
+	params := url.Values{"StartTime": {end.Add(-maxPointAge).Format(time.RFC3339)}, "EndTime": {end.Format(time.RFC3339)}}
+
 	byID := map[string]query{}
-	divisors := map[query]float64{}      // turn a point into the series' unit
-	latestStart := map[query]time.Time{} // of a period whose point counts
+	divisors := map[query]float64{}      // dividing a point by this gives the series' unit
+	latestStart := map[query]time.Time{} // a point whose period starts later is ignored
 	for n, q := range queries {
 		stat := "Sum"
-		divisor := period.Seconds()
+		divisor := metricPeriod.Seconds()
 		switch {
 		case q.series == series.CPUUsed:
 			stat = "Average"
 			divisor = 100
-		case detailed[q.instance]: // its newest period lacks some minutes, so a sum would be too low
+		case detailed[q.instance]: // the newest period lacks some minutes, so a sum would be too low
 			stat = "Average"
 			divisor = time.Minute.Seconds()
 		}
+
 		id := fmt.Sprint("m", n)
 		member := fmt.Sprintf("MetricDataQueries.member.%d.", n+1)
 		byID[id] = q
 		divisors[q] = divisor
 		latestStart[q] = end
 		if stat == "Sum" { // a sum is too low until its period is over
-			latestStart[q] = now.Add(-period)
+			latestStart[q] = now.Add(-metricPeriod)
 		}
 		for name, value := range map[string]string{
-			"Id": id, "MetricStat.Stat": stat, "MetricStat.Period": fmt.Sprint(period.Seconds()),
+			"Id": id, "MetricStat.Stat": stat, "MetricStat.Period": fmt.Sprint(metricPeriod.Seconds()),
 			"MetricStat.Metric.Namespace": "AWS/EC2", "MetricStat.Metric.MetricName": q.metric,
 			"MetricStat.Metric.Dimensions.member.1.Name": "InstanceId", "MetricStat.Metric.Dimensions.member.1.Value": q.instance,
 		} {
 			params.Set(member+name, value)
 		}
 	}
-	var withheld error
+
+	var statusErr error
 	err := cloud.Pages(func(token string) (int, string, error) {
 		if token != "" {
 			params.Set("NextToken", token)
 		}
-		answer, err := w.read(ctx, "GetMetricData", params)
-		page := answer.One("GetMetricDataResult")
+		response, err := w.callWithRetry(ctx, "GetMetricData", params)
+		page := response.One("GetMetricDataResult")
 		if page == nil {
 			return 0, "", cmp.Or(err, cloud.Malformed("AWS"))
 		}
+
 		w.billed = append(w.billed, billedCall{at: now, metrics: len(queries)})
 		results := page.All("MetricDataResults/member")
 		for _, result := range results {
 			if status := result.Text("StatusCode"); status != "" && status != "Complete" && status != "PartialData" {
-				withheld = fmt.Errorf("CloudWatch answers %.40s for some metrics; check the IAM policy", w.Quote(status))
+				statusErr = fmt.Errorf("CloudWatch answers %.40s for some metrics; check the IAM policy", w.Quote(status))
 			}
 			q, known := byID[result.Text("Id")]
 			times := result.Texts("Timestamps/member")
 			values := result.Texts("Values/member")
 			for n := 0; known && n < min(len(times), len(values)); n++ {
-				at, _ := time.Parse(time.RFC3339, times[n]) // the zero time is too old
+				// a malformed time gives the zero time, which is too old to count
+				at, _ := time.Parse(time.RFC3339, times[n])
 				value, err := strconv.ParseFloat(values[n], 64)
 				isValid := err == nil && value >= 0 && !math.IsInf(value, 0)
 				if isValid && !at.After(latestStart[q]) && !at.Before(w.points[q].at) {
@@ -172,11 +187,11 @@ func (w *cloudWatch) fetchPoints(ctx context.Context, queries []query, detailed 
 		}
 		return len(results), page.Text("NextToken"), nil
 	})
-	return cmp.Or(err, withheld)
+	return cmp.Or(err, statusErr)
 }
 
 // pruneAndCountBilled forgets the calls that are over an hour old, and returns how many metrics the
-// others have requested. w may be nil.
+// remaining calls have requested. w may be nil.
 func (w *cloudWatch) pruneAndCountBilled() (metrics float64) {
 	if w == nil {
 		return 0

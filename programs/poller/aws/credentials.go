@@ -11,8 +11,9 @@ import (
 	"warren/internal/textfile"
 )
 
-// readCredentials returns a profile's keys from a credentials or config file of the AWS CLI.
-// Without a name it takes "default", or else the only profile with keys. No error quotes the file.
+// readCredentials returns a profile's keys from a credentials or config file of the AWS CLI. If
+// name is empty, it takes the profile "default", or else the only profile with keys. No error
+// quotes the file.
 func readCredentials(file []byte, name string) (credentials.Credentials, error) {
 	profiles := readProfiles(string(textfile.ByMark(file)))
 	profile := profiles[cmp.Or(name, "default")]
@@ -28,6 +29,7 @@ func readCredentials(file []byte, name string) (credentials.Credentials, error) 
 			return credentials.Credentials{}, errors.New("the credentials file has several profiles and no default; choose one with --profile")
 		}
 	}
+
 	c := credentials.Credentials{
 		AccessKeyID: profile["aws_access_key_id"], SecretAccessKey: profile["aws_secret_access_key"],
 		SessionToken: cmp.Or(profile["aws_session_token"], profile["aws_security_token"]),
@@ -46,14 +48,15 @@ func readCredentials(file []byte, name string) (credentials.Credentials, error) 
 }
 
 // hasCredentials reports whether a profile is meant to give credentials. That includes a damaged
-// profile, since falling back to the next one might use another account.
+// profile, since falling back to another profile might use another account.
 func hasCredentials(profile map[string]string) bool {
-	_, id := profile["aws_access_key_id"]
-	_, secret := profile["aws_secret_access_key"]
-	return id || secret || indirectSource(profile) != ""
+	_, hasID := profile["aws_access_key_id"]
+	_, hasSecret := profile["aws_secret_access_key"]
+	return hasID || hasSecret || indirectSource(profile) != ""
 }
 
-// indirectSource says where a profile without keys of its own gets them, or returns "".
+// indirectSource names the place from which a profile without keys of its own gets its credentials.
+// It returns "" if the profile names none.
 func indirectSource(profile map[string]string) string {
 	switch {
 	case profile["role_arn"] != "":
@@ -66,8 +69,8 @@ func indirectSource(profile map[string]string) string {
 	return ""
 }
 
-// readProfiles returns the settings of each profile. Settings before the first heading belong to
-// the default profile.
+// readProfiles parses the file into a map from each profile's name to its settings. Settings before
+// the first heading belong to the default profile.
 func readProfiles(text string) map[string]map[string]string {
 	profiles := map[string]map[string]string{}
 	name := "default"
@@ -80,6 +83,7 @@ func readProfiles(text string) map[string]map[string]string {
 			if profiles[name] == nil {
 				profiles[name] = map[string]string{}
 			}
+
 			value := line[separator+1:]
 			for _, comment := range []string{" #", " ;", "\t#", "\t;"} {
 				value, _, _ = strings.Cut(value, comment)

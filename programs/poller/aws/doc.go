@@ -10,7 +10,7 @@
 // missing. Calls use the Query protocol with Signature Version 4. The credentials come from the
 // source's secret; nothing reads the environment or asks a metadata service.
 //
-// CloudWatch's points come 5 to 10 minutes late, and each metric that is asked for is billed.
-// So an instance is asked about every five minutes, over the last half hour, and its newest
-// point is reported until it is older than that.
+// CloudWatch's data points arrive 5 to 10 minutes late, and AWS bills each metric that is
+// requested. An instance's metrics are therefore requested only every five minutes, for the last
+// half hour. The newest point is reported until it is half an hour old.
 package aws

@@ -31,7 +31,7 @@ func startMoto(t *testing.T) string {
 
 func TestAgainstMoto(t *testing.T) {
 	device := at(startMoto(t))
-	admin, err := open(device.Source(t, Kind()))
+	admin, err := newRegion(device.Source(t, Kind()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func TestAgainstMoto(t *testing.T) {
 	id, nameless := web.Text("instanceId"), call(admin.ec2, "RunInstances", run).Text("instancesSet/item/instanceId")
 	for metric, value := range map[string]string{"CPUUtilization": "25", "NetworkIn": "3000", "NetworkOut": "6000", "EBSReadBytes": "9000", "EBSWriteBytes": "300"} {
 		point := "&MetricName=" + metric + "&Value=" + value + "&Dimensions.member.1.Name=InstanceId&Dimensions.member.1.Value=" + id + "&Timestamp=" + time.Now().UTC().Add(-9*time.Minute).Format(time.RFC3339)
-		call(admin.watch.service, "PutMetricData", "Namespace=AWS/EC2"+strings.ReplaceAll(point, "&", "&MetricData.member.1."))
+		call(admin.cloudWatch.service, "PutMetricData", "Namespace=AWS/EC2"+strings.ReplaceAll(point, "&", "&MetricData.member.1."))
 	}
 
 	a := cloudtest.Open(t, Kind(), device)

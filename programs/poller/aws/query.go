@@ -20,14 +20,14 @@ import (
 // service is one API of AWS in one region.
 type service struct {
 	*cloud.Client
-	// name is the service's name in signatures, and prefix is its name in IAM policies.
-	name, prefix, version, region string
-	url                           *url.URL
-	keys                          credentials.Credentials
+	// name is the service's name in signatures, and iamPrefix is its name in IAM policies.
+	name, iamPrefix, version, region string
+	url                              *url.URL
+	keys                             credentials.Credentials
 }
 
-// request builds a signed call of the Query protocol.
-func (s *service) request(ctx context.Context, action string, params url.Values, now time.Time) (*http.Request, error) {
+// newRequest builds a signed request of the Query protocol.
+func (s *service) newRequest(ctx context.Context, action string, params url.Values, now time.Time) (*http.Request, error) {
 	form := url.Values{"Action": {action}, "Version": {s.version}}
 	maps.Copy(form, params)
 	body := form.Encode()
@@ -35,31 +35,35 @@ func (s *service) request(ctx context.Context, action string, params url.Values,
 	if err != nil {
 		return nil, err
 	}
+
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded; charset=utf-8")
 	sum := sha256.Sum256([]byte(body))
 	err = sigv4.New().SignRequest(&sigv4.SignRequestInput{Request: req, PayloadHash: sum[:], Credentials: s.keys, Service: s.name, Region: s.region, Time: now})
 	return req, err
 }
 
-// call makes a call once, and returns the root of the answer. The error is a *cloud.Refusal if AWS
-// has certainly done nothing.
+// call makes a call once, and returns the root of the response. The error is a *cloud.Refusal if
+// AWS has certainly done nothing.
 func (s *service) call(ctx context.Context, action string, params url.Values) (*cloud.Element, error) {
-	req, err := s.request(ctx, action, params, time.Now())
+	req, err := s.newRequest(ctx, action, params, time.Now())
 	if err != nil {
 		return nil, err
 	}
-	answer, err := s.Do(req)
+	response, err := s.Do(req)
 	if err != nil {
 		return nil, err
 	}
-	root := cloud.ParseXML(answer.Body)
-	if answer.Status == http.StatusOK && root != nil && root.Name == action+"Response" {
+
+	root := cloud.ParseXML(response.Body)
+	if response.Status == http.StatusOK && root != nil && root.Name == action+"Response" {
 		return root, nil
 	}
+
 	failure := cmp.Or(root.One("Errors/Error"), root.One("Error"))
 	if failure.Text("Code") == "" {
-		return nil, answer.Unexpected("AWS")
+		return nil, response.Unexpected("AWS")
 	}
+
 	code := fmt.Sprintf("%.60s", s.Quote(failure.Text("Code")))
 	refusal := &cloud.Refusal{Code: code, Why: fmt.Sprintf("AWS refuses %s with %s", action, code)}
 	switch code {
@@ -71,12 +75,12 @@ func (s *service) call(ctx context.Context, action string, params url.Values) (*
 	case "AuthFailure", "InvalidClientTokenId", "SignatureDoesNotMatch", "UnrecognizedClientException", "InvalidAccessKeyId":
 		refusal.Why = "AWS does not accept the credentials (" + code + "); check that the key is active, the region enabled and the poller's clock right, or give new ones with warren sources set --secret-file"
 	case "UnauthorizedOperation", "AccessDenied", "AccessDeniedException":
-		refusal.Why = fmt.Sprintf("access denied; allow %s:%s in the IAM policy of the credentials", s.prefix, action)
+		refusal.Why = fmt.Sprintf("access denied; allow %s:%s in the IAM policy of the credentials", s.iamPrefix, action)
 	case "ServiceUnavailable", "Unavailable":
 		return nil, fmt.Errorf("AWS answers %s; %w", code, cloud.ErrOverloaded)
 	default:
-		// Of the server's own errors, only a lack of capacity says that nothing was done.
-		serverError := answer.Status >= http.StatusInternalServerError && !strings.HasPrefix(code, "Insufficient")
+		// Among the server's own errors, only a lack of capacity shows that nothing was done.
+		serverError := response.Status >= http.StatusInternalServerError && !strings.HasPrefix(code, "Insufficient")
 		if serverError || strings.Contains(code, "Internal") {
 			return nil, fmt.Errorf("AWS has failed with %s; check the AWS Health Dashboard", code)
 		}
@@ -85,25 +89,26 @@ func (s *service) call(ctx context.Context, action string, params url.Values) (*
 	return nil, refusal
 }
 
-// read makes a reading call, which is repeated while it is throttled.
-func (s *service) read(ctx context.Context, action string, params url.Values) (*cloud.Element, error) {
+// callWithRetry makes a read-only call, and repeats it while it is throttled.
+func (s *service) callWithRetry(ctx context.Context, action string, params url.Values) (*cloud.Element, error) {
 	return cloud.RetryThrottled(ctx, func() (*cloud.Element, error) { return s.call(ctx, action, params) })
 }
 
-// list calls each for the items at the path set, on all pages of one of EC2's lists.
-func (s *service) list(ctx context.Context, action, set string, params url.Values, each func(*cloud.Element)) error {
+// forEachItem calls fn for the items at itemPath, on all pages of one of EC2's lists.
+func (s *service) forEachItem(ctx context.Context, action, itemPath string, params url.Values, fn func(*cloud.Element)) error {
 	return cloud.Pages(func(token string) (int, string, error) {
 		if token != "" {
 			params.Set("NextToken", token)
 		}
-		page, err := s.read(ctx, action, params)
-		name, below, _ := strings.Cut(set, "/")
-		if err != nil || page.One(name) == nil {
+		page, err := s.callWithRetry(ctx, action, params)
+		setName, subPath, _ := strings.Cut(itemPath, "/")
+		if err != nil || page.One(setName) == nil {
 			return 0, "", cmp.Or(err, cloud.Malformed("AWS"))
 		}
-		items := page.One(name).All(below)
+
+		items := page.One(setName).All(subPath)
 		for _, item := range items {
-			each(item)
+			fn(item)
 		}
 		return len(items), page.Text("nextToken"), nil
 	})
