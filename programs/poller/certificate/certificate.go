@@ -19,18 +19,18 @@ func Kind() kind.Kind {
 			Target: agentlessv1.TargetForm_TARGET_FORM_HOST_PORT, Port: 443, Example: "mail.example.com:993",
 			Options: append(kind.TLSOptions(), kind.ServerName(), kind.Timeout()),
 		},
-		Class: "service", Timeout: 10 * time.Second, Open: open,
+		Class: "service", Timeout: 10 * time.Second, Open: newProber,
 	}
 }
 
 type prober struct {
 	kind.Source
 	config *tls.Config
-	// reading belongs to the poll that is running.
+	// reading is the Reading of the running poll, to which the TLS callback adds the certificate.
 	reading *kind.Reading
 }
 
-func open(s kind.Source) (_ kind.Prober, err error) {
+func newProber(s kind.Source) (_ kind.Prober, err error) {
 	p := &prober{Source: s}
 	p.config, err = s.TLS(func(sent []*x509.Certificate, chains [][]*x509.Certificate) {
 		p.reading.Certificate(s.Target.Address(), sent, chains)
@@ -41,11 +41,13 @@ func open(s kind.Source) (_ kind.Prober, err error) {
 func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 	p.reading = r
 	defer func() { p.reading = nil }()
+
 	conn, err := p.Dialer.DialContext(ctx, "tcp", p.Target.Address())
 	if err != nil {
 		return p.Explain(err)
 	}
 	defer conn.Close()
+
 	secure, err := kind.Handshake(ctx, conn, p.config)
 	if errors.Is(err, kind.ErrClientCertificate) {
 		r.Found("The server wants a client certificate, so the handshake ended after it had shown its own.")
@@ -54,6 +56,7 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 		return p.Explain(err)
 	}
 	defer secure.Close()
+
 	r.Found("The server speaks %s.", tls.VersionName(secure.ConnectionState().Version))
 	return nil
 }
