@@ -20,9 +20,10 @@ import (
 )
 
 const (
-	// resendAfter is how long a question by UDP waits before it is sent again.
+	// resendAfter is how long to wait for an answer over UDP before the question is sent again.
 	resendAfter = time.Second
-	// maxDatagram is room for a server that ignores the limit of 512 bytes.
+	// maxDatagram is the size of the receive buffer. It leaves room for a server that ignores the
+	// limit of 512 bytes.
 	maxDatagram = 4 << 10
 )
 
@@ -38,21 +39,22 @@ func Kind() kind.Kind {
 				kind.Timeout(),
 			},
 		},
-		Class: "service", Timeout: 5 * time.Second, Open: open,
+		Class: "service", Timeout: 5 * time.Second, Open: newProber,
 	}
 }
 
 type prober struct {
 	kind.Source
-	name       string
+	queryName  string
 	recordType uint16
 }
 
-func open(s kind.Source) (kind.Prober, error) {
+func newProber(s kind.Source) (kind.Prober, error) {
 	query := s.Option("query")
 	if query == "" && s.Option("expect") != "" {
 		return nil, errors.New("--expect needs --query")
 	}
+
 	if query == "" {
 		return prober{s, ".", dns.TypeNS}, nil
 	}
@@ -66,13 +68,14 @@ func open(s kind.Source) (kind.Prober, error) {
 }
 
 func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
-	answer, err := p.ask(ctx, "udp")
+	answer, err := p.sendQuery(ctx, "udp")
 	if err == nil && answer.Truncated {
-		answer, err = p.ask(ctx, "tcp")
+		answer, err = p.sendQuery(ctx, "tcp")
 	}
 	if err != nil {
 		return p.Explain(err)
 	}
+
 	code := cmp.Or(dns.RcodeToString[answer.Rcode], strconv.Itoa(answer.Rcode))
 	query := p.Option("query")
 	typeName := dns.TypeToString[p.recordType]
@@ -80,6 +83,7 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 		r.Found("The server answers (%s). Set --query to check that it resolves a name.", code)
 		return nil
 	}
+
 	var records []string
 	for _, rr := range answer.Answer {
 		if rr.Header().Rrtype == p.recordType {
@@ -94,9 +98,10 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 	case len(records) == 0:
 		return fmt.Errorf("wrong answer: the server has no %s record for %s", typeName, query)
 	}
+
 	slices.Sort(records)
 	for _, expected := range p.List("expect") {
-		if !slices.ContainsFunc(records, func(got string) bool { return p.matches(got, expected) }) {
+		if !slices.ContainsFunc(records, func(got string) bool { return p.recordMatches(got, expected) }) {
 			return fmt.Errorf("wrong answer: %.60q is not among the %s records of %s, which are %s", expected, typeName, query, strings.Join(records, ", "))
 		}
 	}
@@ -113,9 +118,9 @@ func recordText(rr dns.RR) string {
 	return strings.TrimSuffix(strings.TrimPrefix(rr.String(), rr.Header().String()), ".")
 }
 
-// matches reports whether a record's text is the expected one. For an MX or SRV record, the name
-// alone is enough.
-func (p prober) matches(got, expected string) bool {
+// recordMatches reports whether a record's text is the expected one. For an MX or SRV record, the
+// host name alone is enough.
+func (p prober) recordMatches(got, expected string) bool {
 	if p.recordType == dns.TypeTXT {
 		return got == expected
 	}
@@ -125,9 +130,9 @@ func (p prober) matches(got, expected string) bool {
 	return strings.HasSuffix(strings.ToLower(" "+got), strings.ToLower(" "+strings.TrimSuffix(expected, ".")))
 }
 
-// ask sends the question, repeats it over UDP, and waits for its answer. It ignores any other
-// packet.
-func (p prober) ask(ctx context.Context, network string) (*dns.Msg, error) {
+// sendQuery sends the question and waits for its answer, ignoring any other packet. Over UDP it
+// resends the question until ctx ends.
+func (p prober) sendQuery(ctx context.Context, network string) (*dns.Msg, error) {
 	socket, err := p.Dialer.DialContext(ctx, network, p.Target.Address())
 	if err != nil {
 		return nil, err
@@ -135,18 +140,21 @@ func (p prober) ask(ctx context.Context, network string) (*dns.Msg, error) {
 	defer socket.Close()
 	stop := context.AfterFunc(ctx, func() { socket.Close() })
 	defer stop()
+
 	conn := &dns.Conn{Conn: socket, UDPSize: maxDatagram}
-	question := new(dns.Msg).SetQuestion(p.name, p.recordType)
+	question := new(dns.Msg).SetQuestion(p.queryName, p.recordType)
 	gotOtherPacket := false
-	for err = os.ErrDeadlineExceeded; ctx.Err() == nil; { // as if the last attempt had timed out, so the question is sent
+	// Start as if an earlier attempt had timed out, so that the first round sends the question.
+	for err = os.ErrDeadlineExceeded; ctx.Err() == nil; {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			if err := conn.WriteMsg(question); err != nil {
 				return nil, cmp.Or(ctx.Err(), err)
 			}
 			if network == "udp" {
-				_ = conn.SetReadDeadline(time.Now().Add(resendAfter)) // it fails only once ctx has ended
+				_ = conn.SetReadDeadline(time.Now().Add(resendAfter)) // this fails only once ctx has ended
 			}
 		}
+
 		var answer *dns.Msg
 		switch answer, err = conn.ReadMsg(); {
 		case answer != nil && (err == nil || answer.Truncated) && answer.Response && answer.Id == question.Id:
@@ -158,6 +166,7 @@ func (p prober) ask(ctx context.Context, network string) (*dns.Msg, error) {
 			return nil, err
 		}
 	}
+
 	if gotOtherPacket {
 		return nil, fmt.Errorf("what %s answers is not DNS", p.Target.Address())
 	}

@@ -1,6 +1,6 @@
-// Package dns is the kind of source that asks a DNS server, which is the target.
+// Package dns is the kind of source that queries a DNS server. The source's target is the server.
 //
-// With a query, the server is online while it gives a record of the type asked for, and every
-// record that is expected. Without a query it is asked for the root's name servers, and any answer
-// counts, since a server may rightly refuse that question.
+// If the option "query" is set, the server is online while its answer has a record of the requested
+// type, and all the records that the option "expect" lists. Otherwise the server is asked for the
+// root's name servers, and any answer counts, since a server may rightly refuse that question.
 package dns
