@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// nodeJob is the label job of a node_exporter, as its users' dashboards expect it.
+	// nodeJob is the value of the label "job" for a node_exporter, which its users' dashboards
+	// expect.
 	nodeJob = "node"
 	// nodePort is the registered port of node_exporter.
 	nodePort = 9100
@@ -28,7 +29,7 @@ func Kind() kind.Kind {
 				Name: "job", Type: kind.TextOption, Help: `the label job of its series, if not "node" for a node_exporter and else the source's name`,
 			}),
 		},
-		Class: "service", Timeout: 10 * time.Second, Open: open,
+		Class: "service", Timeout: 10 * time.Second, Open: newProber,
 	}
 }
 
@@ -36,15 +37,16 @@ type prober struct {
 	kind.Source
 	client *fetch.Client
 	// isNodeExporter says whether the last page came from a node_exporter. Before the first page,
-	// the port decides.
+	// it is guessed from the port.
 	isNodeExporter bool
 }
 
-func open(s kind.Source) (kind.Prober, error) {
+func newProber(s kind.Source) (kind.Prober, error) {
 	client, err := fetch.New(s)
 	if err != nil {
 		return nil, err
 	}
+
 	target := *client.URL
 	target.Path = cmp.Or(target.Path, "/metrics")
 	client.URL = &target
@@ -57,18 +59,20 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 	var scraped page
 	began := time.Now()
 	err := p.client.Fetch(ctx, r, func(body io.Reader) (err error) {
-		scraped, err = parse(body)
+		scraped, err = parsePage(body)
 		return err
 	})
 	if err == nil {
 		p.isNodeExporter = scraped.families["node_exporter_build_info"] != nil
 	}
+
 	job := p.GetName()
 	instance := p.Target.Address()
 	if p.isNodeExporter {
 		job = nodeJob
 	}
 	job = cmp.Or(p.Option("job"), job)
+
 	r.AddBool("up", err == nil, "instance", instance, "job", job)
 	r.Add("scrape_duration_seconds", time.Since(began).Seconds(), "instance", instance, "job", job)
 	r.Add("scrape_samples_scraped", float64(scraped.samples), "instance", instance, "job", job)

@@ -143,9 +143,9 @@ func TestUpKeepsItsJobWhenTheExporterDies(t *testing.T) {
 
 func TestAMalformedPageCountsForNothing(t *testing.T) {
 	for text, want := range map[string]string{
-		"# HELP a\na 1\n\nb{c=open-sesame} 2\n":  "line 4 is malformed",
-		"<html>":                                 "line 1 is malformed",
-		"a 1\n" + strings.Repeat("b", 2*maxLine): "line 2 is longer than 64 KiB",
+		"# HELP a\na 1\n\nb{c=open-sesame} 2\n": "line 4 is malformed",
+		"<html>":                                "line 1 is malformed",
+		"a 1\n" + strings.Repeat("b", 2*maxLineBytes): "line 2 is longer than 64 KiB",
 	} {
 		r, err := kindtest.Poll(t, kindtest.Open(t, Kind(), kindtest.Device{Target: serve(t, text).URL}))
 		if err == nil || !strings.HasSuffix(err.Error(), want) || len(scraped(r)) != 2 {
@@ -165,7 +165,7 @@ func TestWhatIsOverALimitIsCounted(t *testing.T) {
 	for i := range samples - 1 {
 		fmt.Fprintf(&text, "a{i=\"%d\"} 1\n", i)
 	}
-	text.WriteString(strings.Repeat("#"+strings.Repeat(" ", 1<<10)+"\n", maxPage>>10))
+	text.WriteString(strings.Repeat("#"+strings.Repeat(" ", 1<<10)+"\n", maxPageBytes>>10))
 	r, err := kindtest.Poll(t, kindtest.Open(t, Kind(), kindtest.Device{Target: serve(t, text.String()).URL}))
 	if kept := len(scraped(r)) - 2; err != nil || kept+r.Omitted["series"] < samples || kept < source.MaxSeries-200 || len(r.Series) > source.MaxSeries {
 		t.Errorf("%d are kept and %v omitted: %v", kept, r.Omitted, err)
@@ -178,7 +178,7 @@ func TestWhatIsOverALimitIsCounted(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	f.Add([]byte("# TYPE a summary\na{quantile=\"0.5\"} 1\na_sum 2\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		p, err := parse(bytes.NewReader(text))
+		p, err := parsePage(bytes.NewReader(text))
 		if err != nil {
 			return
 		}

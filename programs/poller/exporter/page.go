@@ -19,79 +19,85 @@ import (
 	"warren/programs/poller/kind"
 )
 
-// The limits of a page in bytes, after decompression. maxKept bounds the lines that are parsed.
+// The limits of a page, after decompression. maxKeptBytes bounds the total size of the lines that
+// are parsed.
 const (
-	maxPage = 32 << 20
-	maxKept = 4 << 20
-	maxLine = 64 << 10
+	maxPageBytes = 32 << 20
+	maxKeptBytes = 4 << 20
+	maxLineBytes = 64 << 10
 )
 
-// page is what an exporter has answered.
+// page is an exporter's parsed response.
 type page struct {
 	families map[string]*dto.MetricFamily
-	// samples counts all samples that were seen, and omitted those that are over a limit.
+	// samples counts all samples that were seen. omitted counts those that were dropped because of
+	// a limit.
 	samples, omitted int
-	// cut means that the end of the page was not read.
-	cut bool
+	// truncated means that the end of the page was not read.
+	truncated bool
 }
 
-// parse reads the text format. It keeps the comments from the library, which therefore takes each
-// line as a series of its own, as Prometheus does, and groups nothing into histograms and
-// summaries.
-func parse(body io.Reader) (page, error) {
+// parsePage reads Prometheus' text format. It removes the comment lines before package expfmt sees
+// them. Without the TYPE comments, expfmt takes each line as a series of its own, as Prometheus
+// does, and groups nothing into histograms and summaries.
+func parsePage(body io.Reader) (page, error) {
 	var (
-		p       page
-		kept    bytes.Buffer
-		numbers []int // the line number in the page of each kept line
-		lines   = bufio.NewReaderSize(body, maxLine)
-		size    int
-		ended   bool
+		p           page
+		kept        bytes.Buffer
+		lineNumbers []int // the line number in the page of each kept line
+		reader      = bufio.NewReaderSize(body, maxLineBytes)
+		size        int
+		atEOF       bool
 	)
-	for number := 1; !ended && !p.cut; number++ {
-		line, err := lines.ReadSlice('\n')
+
+	for lineNumber := 1; !atEOF && !p.truncated; lineNumber++ {
+		line, err := reader.ReadSlice('\n')
 		if errors.Is(err, bufio.ErrBufferFull) {
-			return page{}, fmt.Errorf("the answer is not in Prometheus' text format: line %d is longer than %d KiB", number, maxLine>>10)
+			return page{}, fmt.Errorf("the answer is not in Prometheus' text format: line %d is longer than %d KiB", lineNumber, maxLineBytes>>10)
 		}
-		ended = errors.Is(err, io.EOF)
-		if err != nil && !ended {
+		atEOF = errors.Is(err, io.EOF)
+		if err != nil && !atEOF {
 			return page{}, err
 		}
 		size += len(line)
-		p.cut = size > maxPage
+		p.truncated = size > maxPageBytes
+
 		line = bytes.TrimSpace(line)
 		if len(line) == 0 || line[0] == '#' {
 			continue
 		}
 		p.samples++
-		if p.samples > source.MaxSeries || kept.Len() > maxKept {
+		if p.samples > source.MaxSeries || kept.Len() > maxKeptBytes {
 			p.omitted++
 			continue
 		}
 		kept.Write(line)
 		kept.WriteByte('\n')
-		numbers = append(numbers, number)
+		lineNumbers = append(lineNumbers, lineNumber)
 	}
+
 	parser := expfmt.NewTextParser(model.LegacyValidation)
 	var err error
 	if p.families, err = parser.TextToMetricFamilies(&kept); err != nil {
 		var malformed expfmt.ParseError // its text quotes the page, so only the line number is used
 		errors.As(err, &malformed)
-		return page{}, fmt.Errorf("the answer is not in Prometheus' text format: line %d is malformed", numbers[min(max(malformed.Line, 1), len(numbers))-1])
+		return page{}, fmt.Errorf("the answer is not in Prometheus' text format: line %d is malformed", lineNumbers[min(max(malformed.Line, 1), len(lineNumbers))-1])
 	}
 	return p, nil
 }
 
 // addTo adds the page's series to r, with the labels job and instance.
 func (p page) addTo(r *kind.Reading, job, instance string) {
-	if p.cut {
-		r.Unread("series", fmt.Errorf("only the first %d MiB of the page were read", maxPage>>20))
-		r.Found("Only the first %d MiB of the page were read.", maxPage>>20)
+	if p.truncated {
+		r.Unread("series", fmt.Errorf("only the first %d MiB of the page were read", maxPageBytes>>20))
+		r.Found("Only the first %d MiB of the page were read.", maxPageBytes>>20)
 	}
-	var refused []string
+
+	var reservedNames []string
 	r.Omitted["series"] += p.omitted
 	for _, name := range slices.Sorted(maps.Keys(p.families)) {
 		if isReserved(name) {
-			refused = append(refused, name)
+			reservedNames = append(reservedNames, name)
 			continue
 		}
 		for _, m := range p.families[name].GetMetric() {
@@ -104,8 +110,9 @@ func (p page) addTo(r *kind.Reading, job, instance string) {
 			r.Add(name, m.GetUntyped().GetValue(), labels...)
 		}
 	}
-	if len(refused) > 0 {
-		r.Found("These names are reserved, so their series are left out: %s.", strings.Join(refused, ", "))
+
+	if len(reservedNames) > 0 {
+		r.Found("These names are reserved, so their series are left out: %s.", strings.Join(reservedNames, ", "))
 	}
 }
 
@@ -114,8 +121,8 @@ func isReserved(name string) bool {
 		slices.Contains([]string{"up", "ALERTS", "ALERTS_FOR_STATE", "scrape_duration_seconds", "scrape_samples_scraped"}, name)
 }
 
-// labelsOf returns a sample's labels as names and values. It leaves out empty labels, and renames
-// reserved ones as Prometheus does without honor_labels.
+// labelsOf returns a sample's labels as alternating names and values. It leaves out empty labels,
+// and renames reserved ones as Prometheus does without honor_labels.
 func labelsOf(m *dto.Metric) []string {
 	labels := make([]string, 0, 2*len(m.GetLabel())+4)
 	for _, l := range m.GetLabel() {
