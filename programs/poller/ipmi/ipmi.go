@@ -17,7 +17,7 @@ import (
 	"warren/programs/poller/kind"
 )
 
-// commandWait is how long a controller may take to confirm an action.
+// commandWait is how long the management controller may take to confirm an action.
 const commandWait = 20 * time.Second
 
 // Kind describes the kind "ipmi".
@@ -40,11 +40,11 @@ func Kind() kind.Kind {
 type prober struct {
 	kind.Source
 	// suites are the cipher suites to try, beginning with the one that worked last.
-	suites   [2]types.CipherSuiteID
-	logins   server.Logins
-	reporter server.Reporter
-	records  repository
-	log      eventLog
+	suites       [2]types.CipherSuiteID
+	loginBackoff server.Logins
+	reporter     server.Reporter
+	repository   sdrRepository
+	log          eventLog
 }
 
 // Poll implements kind.Prober.
@@ -52,23 +52,27 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 	return p.withSession(ctx, types.PrivilegeLevelUser, func(c *client.Client) error {
 		status, err := c.GetChassisStatus(ctx)
 		if err != nil {
-			return fmt.Errorf("the power state cannot be read: %w", p.explain(ctx, err))
+			return fmt.Errorf("the power state cannot be read: %w", p.explainError(ctx, err))
 		}
+
 		state := server.State{Hardware: &fleetv1.Hardware{}, Power: powerOf(status), Parts: []server.Part{chassisPart(status)}}
-		read := func(section string, do func() error) {
-			if err := catchPanic(do); err != nil && !isUnsupported(err) {
-				r.Unread(section, p.explain(ctx, err))
-				r.Found("Not all of its %s could be read: %v.", strings.ReplaceAll(section, "_", " "), p.explain(ctx, err))
+		readSection := func(section string, read func() error) {
+			if err := catchPanic(read); err != nil && !isUnsupported(err) {
+				r.Unread(section, p.explainError(ctx, err))
+				r.Found("Not all of its %s could be read: %v.", strings.ReplaceAll(section, "_", " "), p.explainError(ctx, err))
 			}
 		}
-		read("hardware", func() error { return readHardware(ctx, c, state.Hardware) })
+
+		readSection("hardware", func() error { return readHardware(ctx, c, state.Hardware) })
 		unreadBefore := len(r.Inventory.GetUnread())
-		read("sensors", func() error { return p.readSensors(ctx, c, &state) })
+		readSection("sensors", func() error { return p.readSensors(ctx, c, &state) })
 		state.Partial = len(r.Inventory.GetUnread()) > unreadBefore
-		read("event_log", func() error { return p.readLog(ctx, c, r) })
-		if drawn, err := c.GetDCMIPowerReading(ctx); err == nil && drawn.PowerMeasurementActive { // many controllers lack it
-			state.Watts = new(float64(drawn.CurrentPower))
+		readSection("event_log", func() error { return p.readLog(ctx, c, r) })
+		// many controllers cannot measure power
+		if powerReading, err := c.GetDCMIPowerReading(ctx); err == nil && powerReading.PowerMeasurementActive {
+			state.Watts = new(float64(powerReading.CurrentPower))
 		}
+
 		p.reporter.Report(r, state)
 		return nil
 	})
@@ -81,12 +85,12 @@ func powerOf(status *chassis.GetChassisStatusResponse) string {
 	return "off"
 }
 
-// chassisPart returns the part that stands for the whole system, which fails with any fault of the
-// chassis.
+// chassisPart returns the part that stands for the whole system. The part has failed if the chassis
+// reports any fault.
 func chassisPart(status *chassis.GetChassisStatusResponse) server.Part {
 	var faults []string
-	for i, set := range []bool{status.PowerFault, status.PowerOverload, status.PowerControlFault, status.CollingFanFault, status.DriveFault} {
-		if set {
+	for i, isSet := range []bool{status.PowerFault, status.PowerOverload, status.PowerControlFault, status.CollingFanFault, status.DriveFault} {
+		if isSet {
 			faults = append(faults, []string{"power fault", "power overload", "power control fault", "cooling fault", "drive fault"}[i])
 		}
 	}
@@ -96,14 +100,16 @@ func chassisPart(status *chassis.GetChassisStatusResponse) server.Part {
 	return server.Part{Kind: server.System, Name: "System", Health: server.OK}
 }
 
-// readHardware fills in h. The firmware is the controller's, since IPMI does not give the server's.
-// In the FRU data, the product takes precedence over the board.
+// readHardware fills in h. The firmware version is that of the management controller, since IPMI
+// does not give the server's. In the FRU data, the product area takes precedence over the chassis
+// and board areas.
 func readHardware(ctx context.Context, c *client.Client, h *fleetv1.Hardware) error {
 	id, err := c.GetDeviceID(ctx)
 	if err != nil {
 		return err
 	}
 	h.Firmware = fmt.Sprintf("%d.%02d", id.MajorFirmwareRevision, id.MinorFirmwareRevision)
+
 	fru, err := c.GetFRU(ctx, 0, "")
 	if _, refused := types.IsResponseError(err); refused || (err != nil && !id.SupportFRUInventory) {
 		return nil // the server has no FRU data
@@ -111,25 +117,26 @@ func readHardware(ctx context.Context, c *client.Client, h *fleetv1.Hardware) er
 	if err != nil {
 		return err
 	}
-	text := func(format types.TypeLength, raw []byte) string { return kind.Text(types.FRUFieldString(format, raw)) }
+
+	decode := func(format types.TypeLength, raw []byte) string { return kind.Text(types.FRUFieldString(format, raw)) }
 	if area := fru.ProductInfoArea; area != nil {
-		h.Vendor = text(area.ManufacturerTypeLength, area.Manufacturer)
-		h.Serial = text(area.SerialNumberTypeLength, area.SerialNumber)
-		h.Model = cmp.Or(text(area.NameTypeLength, area.Name), text(area.PartModelTypeLength, area.PartModel))
+		h.Vendor = decode(area.ManufacturerTypeLength, area.Manufacturer)
+		h.Serial = decode(area.SerialNumberTypeLength, area.SerialNumber)
+		h.Model = cmp.Or(decode(area.NameTypeLength, area.Name), decode(area.PartModelTypeLength, area.PartModel))
 	}
 	if area := fru.ChassisInfoArea; area != nil {
-		h.Serial = cmp.Or(h.GetSerial(), text(area.SerialNumberTypeLength, area.SerialNumber))
+		h.Serial = cmp.Or(h.GetSerial(), decode(area.SerialNumberTypeLength, area.SerialNumber))
 	}
 	if area := fru.BoardInfoArea; area != nil {
-		h.Vendor = cmp.Or(h.GetVendor(), text(area.ManufacturerTypeLength, area.Manufacturer))
-		h.Model = cmp.Or(h.GetModel(), text(area.ProductNameTypeLength, area.ProductName))
-		h.Serial = cmp.Or(h.GetSerial(), text(area.SerialNumberTypeLength, area.SerialNumber))
+		h.Vendor = cmp.Or(h.GetVendor(), decode(area.ManufacturerTypeLength, area.Manufacturer))
+		h.Model = cmp.Or(h.GetModel(), decode(area.ProductNameTypeLength, area.ProductName))
+		h.Serial = cmp.Or(h.GetSerial(), decode(area.SerialNumberTypeLength, area.SerialNumber))
 	}
 	return nil
 }
 
 // Act implements kind.Actor.
-func (p *prober) Act(ctx context.Context, action string) (done string, err error) {
+func (p *prober) Act(ctx context.Context, action string) (outcome string, err error) {
 	command, known := map[string]struct {
 		code chassis.ChassisControl
 		name string
@@ -140,31 +147,34 @@ func (p *prober) Act(ctx context.Context, action string) (done string, err error
 	if !known {
 		return "", fmt.Errorf("there is no action %q", action)
 	}
+
 	err = p.withSession(ctx, types.PrivilegeLevelOperator, func(c *client.Client) error {
 		power := ""
-		sent := "the IPMI command " + command.name
+		description := "the IPMI command " + command.name
 		if status, err := c.GetChassisStatus(ctx); err == nil {
 			power = powerOf(status)
 		}
-		done = server.AlreadyDone(action, power)
+		outcome = server.AlreadyDone(action, power)
 		switch {
 		case action == server.Reset && power == "off":
 			return server.ErrOff
-		case action == server.Shutdown && power == "off": // the button would switch it on
+		case action == server.Shutdown && power == "off":
+			// A soft shutdown presses the power button, which would switch the server on.
 			return nil
 		}
+
 		// The packet is not repeated, or a slow controller might reset the server twice.
 		_, err := c.WithRetry(0).WithTimeout(commandWait).ChassisControl(ctx, command.code)
 		switch _, refused := types.IsResponseError(err); {
 		case err == nil:
-			done = server.Sent(action, power, sent)
-		case done != "": // the power was as wanted already, so the failure does not matter
+			outcome = server.Sent(action, power, description)
+		case outcome != "": // the server was already in the wanted state, so the failure does not matter
 		case refused:
-			return p.explain(ctx, err)
+			return p.explainError(ctx, err)
 		default:
-			return server.Unconfirmed(sent, p.explain(ctx, err))
+			return server.Unconfirmed(description, p.explainError(ctx, err))
 		}
 		return nil
 	})
-	return done, err
+	return outcome, err
 }

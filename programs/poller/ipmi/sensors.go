@@ -16,33 +16,36 @@ import (
 	"warren/programs/poller/internal/server"
 )
 
-// maxRecords bounds the repository of sensor data records.
+// maxRecords bounds how many sensor data records are read.
 const maxRecords = 1000
 
-// repository is what has been read of the sensor data records.
-type repository struct {
-	// version is made from what the controller says about the repository. It changes when the
-	// records do.
+// sdrRepository caches the controller's sensor data records (SDR), which describe its sensors.
+type sdrRepository struct {
+	// version is made from the repository's record count and its times of change. It changes when
+	// the records do.
 	version string
 	sensors []types.Sensor
-	// next is the ID of the record to go on with, so that a slow controller is read over several
-	// polls. count is how many have been read.
+	// next is the ID of the next record to read, so that a slow controller can be read over several
+	// polls. count is how many records have been read.
 	next, count uint16
-	err         error // of the first record that could not be parsed
+	err         error // the error of the first record that could not be parsed
 }
 
-// lastRecord asks for the last record. As the ID of the next record, it means that there is none.
+// lastRecord is the record ID that requests the last record. As the ID of the next record, it means
+// that there is none.
 const lastRecord = 0xffff
 
-// read reads the records that are still missing. It starts over if the repository has changed.
-func (repo *repository) read(ctx context.Context, c *client.Client) error {
+// readMissing reads the records that are still missing. It starts over if the repository has
+// changed.
+func (repo *sdrRepository) readMissing(ctx context.Context, c *client.Client) error {
 	info, err := c.GetSDRRepoInfo(ctx)
 	if err != nil {
 		return err
 	}
 	if version := fmt.Sprint(info.RecordCount, info.MostRecentAdditionTime.Unix(), info.MostRecentEraseTime.Unix()); version != repo.version {
-		*repo = repository{version: version}
+		*repo = sdrRepository{version: version}
 	}
+
 	for ; info.RecordCount > 0 && repo.next != lastRecord; repo.count++ {
 		if repo.count == maxRecords {
 			return fmt.Errorf("only %d sensor data records are read", maxRecords)
@@ -52,21 +55,23 @@ func (repo *repository) read(ctx context.Context, c *client.Client) error {
 			return fmt.Errorf("a sensor data record is missing: %v", err) //nolint:errorlint // it must not pass for a controller without sensors
 		}
 		repo.next = record.NextRecordID
-		addErr := catchPanic(func() error { return repo.add(record.RecordData) })
+		addErr := catchPanic(func() error { return repo.addRecord(record.RecordData) })
 		repo.err = cmp.Or(repo.err, addErr)
 	}
 	return repo.err
 }
 
-// add parses a record, and keeps it if it describes a sensor that is not known yet.
-func (repo *repository) add(record []byte) error {
+// addRecord parses a record, and keeps it if it describes a sensor that is not known yet.
+func (repo *sdrRepository) addRecord(record []byte) error {
 	if t := types.SDRRecordType(record[3]); t != types.SDRRecordTypeFullSensor && t != types.SDRRecordTypeCompactSensor {
 		return nil
 	}
+
 	sdr, err := types.ParseSDR(record, 0)
 	if err != nil {
 		return errMalformed
 	}
+
 	s := types.Sensor{HasAnalogReading: sdr.HasAnalogReading()}
 	if r := sdr.Full; r != nil {
 		s.GeneratorID = r.GeneratorID
@@ -85,6 +90,7 @@ func (repo *repository) add(record []byte) error {
 		s.SensorType = r.SensorType
 		s.EventReadingType = r.SensorEventReadingType
 	}
+
 	s.Name = strings.Trim(s.Name, "\x00 ")
 	if !slices.ContainsFunc(repo.sensors, func(other types.Sensor) bool { return other.GeneratorID == s.GeneratorID && other.Number == s.Number }) {
 		repo.sensors = append(repo.sensors, s)
@@ -92,30 +98,32 @@ func (repo *repository) add(record []byte) error {
 	return nil
 }
 
-// wholeServer matches the names of sensors that measure what all of a server draws.
-var wholeServer = regexp.MustCompile(`(?i)consum|total|system|sys.?p|meter|^(pwr|power)( in(put)?)?$`)
+// totalPowerName matches the names of sensors that measure the power draw of the whole server.
+var totalPowerName = regexp.MustCompile(`(?i)consum|total|system|sys.?p|meter|^(pwr|power)( in(put)?)?$`)
 
 // readSensors reads the sensors of the management controller itself into state.
 func (p *prober) readSensors(ctx context.Context, c *client.Client, state *server.State) error {
-	firstErr := p.records.read(ctx, c)
-	for _, s := range p.records.sensors {
-		kind := kindOf(s.SensorType)
+	firstErr := p.repository.readMissing(ctx, c)
+	for _, s := range p.repository.sensors {
+		kind := partKindOf(s.SensorType)
 		measuresWatts := s.HasAnalogReading && s.SensorUnit.BaseUnit == types.SensorUnitType_Watts
 		needsBridging := uint8(s.GeneratorID.OwnerID()) != types.BMC_SA
 		if needsBridging || (kind == "" && !measuresWatts) {
 			continue
 		}
+
 		commandContext := (&client.CommandContext{}).WithResponderLUN(uint8(s.GeneratorID.LUN()))
 		reading, err := c.GetSensorReading(client.WithCommandContext(ctx, commandContext), s.Number)
 		if _, answered := types.IsResponseError(err); err != nil && !answered {
 			return err
 		}
+
 		switch {
 		case isUnsupported(err), err == nil && reading.SensorScanningDisabled:
 		case err != nil:
 			firstErr = cmp.Or(firstErr, err)
 		case measuresWatts:
-			if !reading.ReadingUnavailable && state.Watts == nil && wholeServer.MatchString(s.Name) {
+			if !reading.ReadingUnavailable && state.Watts == nil && totalPowerName.MatchString(s.Name) {
 				state.Watts = new(s.ConvertReading(reading.Reading))
 			}
 		default:
@@ -127,9 +135,9 @@ func (p *prober) readSensors(ctx context.Context, c *client.Client, state *serve
 	return firstErr
 }
 
-// kindOf returns the kind of part that a sensor watches, or "" if the sensor says nothing about a
-// part's health.
-func kindOf(t types.SensorType) string {
+// partKindOf returns the kind of part that a sensor watches, or "" if the sensor says nothing about
+// a part's health.
+func partKindOf(t types.SensorType) string {
 	return map[types.SensorType]string{
 		types.SensorTypeTemperature: server.Temperature, types.SensorTypeVoltage: server.System, types.SensorTypeFan: server.Fan,
 		types.SensorTypeProcessor: server.Processor, types.SensorTypePowerSupply: server.Supply, types.SensorTypePowerUnit: server.Supply,
@@ -138,15 +146,15 @@ func kindOf(t types.SensorType) string {
 }
 
 // partOf returns the part that a sensor's reading describes. present is false for a part that is
-// absent, and for a voltage that is in order.
+// absent, and for a healthy voltage, which is not worth listing.
 func partOf(s types.Sensor, reading *sensor.GetSensorReadingResponse) (p server.Part, present bool) {
-	p = server.Part{Kind: kindOf(s.SensorType), Name: s.Name}
+	p = server.Part{Kind: partKindOf(s.SensorType), Name: s.Name}
 	present = true
 	switch {
 	case reading.ReadingUnavailable:
 	case s.IsThreshold():
 		p.Health = server.OK
-		p.Reading = valueOf(s, reading.Reading)
+		p.Reading = convertReading(s, reading.Reading)
 		isNonRecoverable := reading.Above_UNR || reading.Below_LNR
 		isCritical := reading.Above_UCR || reading.Below_LCR
 		if isNonRecoverable || isCritical {
@@ -159,18 +167,21 @@ func partOf(s types.Sensor, reading *sensor.GetSensorReadingResponse) (p server.
 	default:
 		present = applyDiscreteStates(&p, s, reading.ActiveStates.TrueEvents())
 	}
-	if s.EventReadingType == redundancy {
+
+	if s.EventReadingType == redundancyReading {
 		p.Covers = p.Kind
 	}
 	isWorthListing := p.Kind != server.System || p.Health > server.OK || p.Unlisted != ""
 	return p, present && isWorthListing
 }
 
-// valueOf returns a reading in degrees Celsius or revolutions a minute, and nil for any other unit.
-func valueOf(s types.Sensor, raw uint8) *float64 {
+// convertReading converts a raw reading to degrees Celsius or revolutions a minute. It returns nil
+// for any other unit.
+func convertReading(s types.Sensor, raw uint8) *float64 {
 	if !s.HasAnalogReading || s.SensorUnit.Percentage || s.Threshold.LinearizationFunc.IsNonLinear() {
 		return nil
 	}
+
 	value := s.ConvertReading(raw)
 	switch s.SensorUnit.BaseUnit {
 	case types.SensorUnitType_DegreesC, types.SensorUnitType_RPM:
@@ -184,16 +195,16 @@ func valueOf(s types.Sensor, raw uint8) *float64 {
 	}
 }
 
-// stateMasks sorts the states of a discrete sensor by their meaning, with one bit for each state's
-// offset. present is the state that says that the part is there, if the sensor has one.
+// stateMasks classifies the states of a discrete sensor. In each mask, bit n stands for the state
+// with offset n. present marks the state "the part is there", if the sensor has such a state.
 type stateMasks struct{ present, healthy, warning, failed uint16 }
 
-// redundancy is the reading type of a sensor that watches a group of parts.
-const redundancy types.EventReadingType = 0x0b
+// redundancyReading is the reading type of a sensor that watches a group of parts.
+const redundancyReading types.EventReadingType = 0x0b
 
-// statesOf returns the meaning of a sensor's states, by tables 42-2 and 42-3 of IPMI 2.0. known is
-// false for a sensor whose states are defined by its maker.
-func statesOf(t types.SensorType, r types.EventReadingType) (s stateMasks, known bool) {
+// stateMasksOf returns the meaning of a sensor's states, from tables 42-2 and 42-3 of IPMI 2.0.
+// known is false for a sensor whose states are defined by its maker.
+func stateMasksOf(t types.SensorType, r types.EventReadingType) (s stateMasks, known bool) {
 	if r == types.EventReadingTypeSensorSpecific {
 		s, known = map[types.SensorType]stateMasks{
 			types.SensorTypeProcessor:   {present: 0x80, healthy: 0x280, warning: 0x1500, failed: 0x87f},
@@ -205,16 +216,18 @@ func statesOf(t types.SensorType, r types.EventReadingType) (s stateMasks, known
 		}[t]
 		return s, known
 	}
+
 	s, known = map[types.EventReadingType]stateMasks{
-		0x04:       {healthy: 0x01, warning: 0x02},                // predictive failure
-		0x05:       {healthy: 0x01, warning: 0x02},                // limit exceeded
-		0x07:       {healthy: 0x181, warning: 0x12, failed: 0x6c}, // severity
-		redundancy: {healthy: 0x01, warning: 0xde, failed: 0x20},
+		0x04:              {healthy: 0x01, warning: 0x02},                // predictive failure
+		0x05:              {healthy: 0x01, warning: 0x02},                // limit exceeded
+		0x07:              {healthy: 0x181, warning: 0x12, failed: 0x6c}, // severity
+		redundancyReading: {healthy: 0x01, warning: 0xde, failed: 0x20},
 	}[r]
 	return s, known
 }
 
-func (s stateMasks) health(active uint16) server.Health {
+// healthOf returns the health that follows from a bit set of active states.
+func (s stateMasks) healthOf(active uint16) server.Health {
 	switch {
 	case active&s.failed != 0:
 		return server.Failed
@@ -227,19 +240,20 @@ func (s stateMasks) health(active uint16) server.Health {
 // applyDiscreteStates sets the health of p from the offsets of a sensor's active states. It returns
 // whether the part is present.
 func applyDiscreteStates(p *server.Part, s types.Sensor, offsets []uint8) (present bool) {
-	meaning, known := statesOf(s.SensorType, s.EventReadingType)
+	masks, known := stateMasksOf(s.SensorType, s.EventReadingType)
 	var active uint16
-	var words []string
+	var descriptions []string
 	for _, offset := range offsets {
 		state := uint16(1) << offset
 		active |= state
-		if meaning.health(state) > server.OK {
-			words = append(words, s.EventString(offset))
-		} else if meaning.healthy&state == 0 {
+		if masks.healthOf(state) > server.OK {
+			descriptions = append(descriptions, s.EventString(offset))
+		} else if masks.healthy&state == 0 {
 			p.Unlisted = cmp.Or(p.Unlisted, strconv.Itoa(int(offset)))
 		}
 	}
-	p.Health = meaning.health(active)
-	p.Detail = strings.Join(words, ", ")
-	return known && (meaning.present == 0 || active != 0)
+
+	p.Health = masks.healthOf(active)
+	p.Detail = strings.Join(descriptions, ", ")
+	return known && (masks.present == 0 || active != 0)
 }
