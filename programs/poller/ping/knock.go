@@ -10,34 +10,36 @@ import (
 	"time"
 )
 
-// echoPort is the port of TCP's echo service, which hosts hardly ever run, so a knock disturbs
-// nothing.
+// echoPort is the port of TCP's echo service. Hosts hardly ever run that service, so connecting to
+// the port disturbs nothing.
 const echoPort = 7
 
-// resolveOnOwnSubnet resolves the source's host, and returns whether all its addresses are in
-// subnets of the poller. If so, it records the first as the device's address.
+// resolveOnOwnSubnet resolves the source's host, and reports whether all its addresses are in
+// subnets of the poller. If so, it records the first address as the device's address.
 func (p prober) resolveOnOwnSubnet(ctx context.Context) bool {
 	addresses, _ := p.Dialer.Resolve(ctx)
-	own, _ := net.InterfaceAddrs()
+	ownAddresses, _ := net.InterfaceAddrs()
 	for _, to := range addresses {
-		if !slices.ContainsFunc(own, func(a net.Addr) bool {
+		if !slices.ContainsFunc(ownAddresses, func(a net.Addr) bool {
 			subnet, ok := a.(*net.IPNet)
 			return ok && subnet.Contains(to.AsSlice())
 		}) {
 			return false
 		}
 	}
+
 	if len(addresses) > 0 {
 		p.Dialer.RecordEnds(netip.Addr{}, addresses[0])
 	}
 	return len(addresses) > 0
 }
 
-// knock is a TCP handshake with the echo port, for which a refusal counts as an answer too.
-func (p prober) knock(ctx context.Context, deadline time.Time) (time.Duration, error) {
+// knockEchoPort stands in for an ICMP ping. It returns how long the host takes to accept or to
+// refuse a TCP connection to the echo port.
+func (p prober) knockEchoPort(ctx context.Context, deadline time.Time) (time.Duration, error) {
 	began := time.Now()
 	p.Target.Port = echoPort
-	if _, err := p.handshake(ctx, deadline); err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
+	if _, err := p.timeHandshake(ctx, deadline); err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
 		return 0, err
 	}
 	return time.Since(began), nil

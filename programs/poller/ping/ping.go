@@ -13,7 +13,7 @@ import (
 	"warren/programs/poller/kind"
 )
 
-const timeout = 3 * time.Second
+const defaultTimeout = 3 * time.Second
 
 // Kind describes the kind "ping".
 func Kind() kind.Kind {
@@ -26,7 +26,7 @@ func Kind() kind.Kind {
 				kind.Timeout(),
 			},
 		},
-		Class: "other", Timeout: timeout,
+		Class: "other", Timeout: defaultTimeout,
 		Open: func(s kind.Source) (kind.Prober, error) { return prober{s}, nil },
 	}
 }
@@ -34,10 +34,12 @@ func Kind() kind.Kind {
 type prober struct{ kind.Source }
 
 func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
-	ping := p.handshake
-	knocks := false
+	// Choose how to ping: by TCP if the target has a port, and otherwise by ICMP if that is
+	// allowed.
+	ping := p.timeHandshake
+	isKnocking := false
 	if p.Target.Port == 0 {
-		socket, err := openEcho(ctx, p.Dialer)
+		socket, err := openEchoSocket(ctx, p.Dialer)
 		switch {
 		case err == nil:
 			defer socket.file.Close()
@@ -45,49 +47,53 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 			defer stop()
 			ping = socket.ping
 		case errors.Is(err, errForbidden) && p.resolveOnOwnSubnet(ctx):
-			ping = p.knock
-			knocks = true
+			ping = p.knockEchoPort
+			isKnocking = true
 			r.Found("The poller may not send pings, so it knocks on TCP port %d.", echoPort)
 		default:
 			return p.Explain(err)
 		}
 	}
+
 	var (
 		count    = p.Number("count")
 		answered int
 		total    time.Duration
-		failure  error
+		firstErr error
 	)
 	end, _ := ctx.Deadline()
-	end = cmp.Or(end, time.Now().Add(timeout))
-	for left := count; left > 0; left-- {
-		// Each ping gets its share of the time, and the next one follows its answer at once.
-		took, err := ping(ctx, time.Now().Add(time.Until(end)/time.Duration(left)))
+	end = cmp.Or(end, time.Now().Add(defaultTimeout))
+	for remaining := count; remaining > 0; remaining-- {
+		// Each ping gets an equal share of the remaining time. The next ping starts as soon as this
+		// one is answered.
+		roundTrip, err := ping(ctx, time.Now().Add(time.Until(end)/time.Duration(remaining)))
 		if err != nil {
-			failure = cmp.Or(failure, err)
+			firstErr = cmp.Or(firstErr, err)
 			continue
 		}
 		answered++
-		total += took
+		total += roundTrip
 	}
+
 	r.Add(series.ProbeLoss, float64(count-answered)/float64(count))
 	switch {
 	case answered > 0:
 		r.Add(series.ProbeSeconds, total.Seconds()/float64(answered))
 		r.Found("%d of %d pings were answered, in %.2f ms on average.", answered, count, total.Seconds()*1000/float64(answered))
 		return nil
-	case knocks:
-		return fmt.Errorf("%w. The poller knocks on TCP port %d, which a firewall may drop, since %w", p.Explain(failure), echoPort, errForbidden)
-	case p.Target.Port == 0 && (errors.Is(failure, os.ErrDeadlineExceeded) || errors.Is(failure, os.ErrClosed)):
+	case isKnocking:
+		return fmt.Errorf("%w. The poller knocks on TCP port %d, which a firewall may drop, since %w", p.Explain(firstErr), echoPort, errForbidden)
+	case p.Target.Port == 0 && (errors.Is(firstErr, os.ErrDeadlineExceeded) || errors.Is(firstErr, os.ErrClosed)):
 		return fmt.Errorf("timeout: %s has answered no ping; it is switched off, or a firewall drops ICMP", p.Target.Host)
 	}
-	return p.Explain(failure)
+	return p.Explain(firstErr)
 }
 
-// handshake returns how long a TCP handshake with the target takes.
-func (p prober) handshake(ctx context.Context, deadline time.Time) (time.Duration, error) {
+// timeHandshake returns how long a TCP handshake with the target takes.
+func (p prober) timeHandshake(ctx context.Context, deadline time.Time) (time.Duration, error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
+
 	began := time.Now()
 	conn, err := p.Dialer.DialContext(ctx, "tcp", p.Target.Address())
 	if err != nil {
