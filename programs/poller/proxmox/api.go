@@ -18,36 +18,38 @@ import (
 
 const product = "Proxmox VE"
 
-// The codes of this package's refusals.
+// The values of cloud.Refusal.Code in this package.
 const (
 	codeDenied = "denied"
 	codeFailed = "failed"
 )
 
-// readToken finds a token's ID and secret in what people paste: the header, ID=SECRET, both on
-// lines of their own, the table or JSON that pveum prints, or only the secret beside --username.
-func readToken(pasted, username string) (id, secret string, _ error) {
+// parseToken finds an API token's ID and secret in the text that a user has pasted. It accepts the
+// Authorization header, ID=SECRET, the two on separate lines, the table or JSON that pveum prints,
+// or the secret alone if username holds the ID.
+func parseToken(pasted, username string) (id, secret string, _ error) {
 	idPattern := regexp.MustCompile(`[^\s"'=:/|│\x{feff}]+@[A-Za-z][\w.-]*![A-Za-z][\w.-]*`)
 	pasted = strings.ReplaceAll(strings.TrimPrefix(pasted, "\ufeff"), "PVEAPIToken=", "")
 	id = cmp.Or(idPattern.FindString(pasted), idPattern.FindString(username))
 	rest := idPattern.ReplaceAllString(pasted, "")
 	uuid := regexp.MustCompile(`(?i)\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b`).FindString(rest)
 	secret = cmp.Or(uuid, strings.Trim(rest, "=:\"' \t\r\n"))
+
 	if id == "" || secret == "" || strings.ContainsFunc(id+secret, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
 		return "", "", errors.New("the secret is not an API token; write it as USER@REALM!NAME=SECRET, or give USER@REALM!NAME as --username")
 	}
 	return id, secret, nil
 }
 
-// api calls one cluster.
+// api is a client for the REST API of one cluster.
 type api struct {
 	*cloud.Client
-	base, authorization string
+	baseURL, authorization string
 }
 
-// call makes a call once, and returns the answer's data.
+// call makes a call once, and returns the member "data" of the response.
 func (a *api) call(ctx context.Context, method, path string, form url.Values) (gjson.Result, error) {
-	req, err := http.NewRequestWithContext(ctx, method, a.base+path, strings.NewReader(form.Encode()))
+	req, err := http.NewRequestWithContext(ctx, method, a.baseURL+path, strings.NewReader(form.Encode()))
 	if err != nil {
 		return gjson.Result{}, err
 	}
@@ -55,36 +57,40 @@ func (a *api) call(ctx context.Context, method, path string, form url.Values) (g
 	if method != http.MethodGet {
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
-	answer, err := a.Do(req)
+
+	response, err := a.Do(req)
 	if err != nil {
 		return gjson.Result{}, err
 	}
+
 	var body gjson.Result
-	if json.Valid(answer.Body) { // unlike gjson, this bounds the depth
-		body = gjson.ParseBytes(answer.Body)
+	if json.Valid(response.Body) { // unlike gjson, json.Valid limits the nesting depth
+		body = gjson.ParseBytes(response.Body)
 	}
-	message := cmp.Or(body.Get("message").Str, answer.Reason)
+	message := cmp.Or(body.Get("message").Str, response.Reason)
 	detail := a.Quote(message + " " + body.Get("errors").Raw)
-	// A 500 is a refusal where it gives a reason, unless that is a timeout.
-	refuses := message != http.StatusText(answer.Status) && !strings.Contains(message, "got timeout")
+
+	// The status 500 counts as a refusal if it comes with a reason other than a timeout.
+	givesReason := message != http.StatusText(response.Status) && !strings.Contains(message, "got timeout")
 	switch data := body.Get("data"); {
-	case answer.Status == http.StatusOK && data.Exists():
+	case response.Status == http.StatusOK && data.Exists():
 		return data, nil
-	case answer.Status == http.StatusUnauthorized:
+	case response.Status == http.StatusUnauthorized:
 		err = cloud.Refuse("the API token is wrong, has expired or was removed; give a new one with warren sources set --secret-file")
-	case answer.Status == http.StatusForbidden:
+	case response.Status == http.StatusForbidden:
 		err = &cloud.Refusal{Code: codeDenied, Why: "permission denied; give the privilege to both the API token and its user", Detail: detail}
-	case answer.Status == http.StatusBadRequest, answer.Status == http.StatusInternalServerError && data.Exists() && refuses:
-		err = &cloud.Refusal{Code: codeFailed, Why: fmt.Sprintf("%s refuses the call with the status %d; its system log says why", product, answer.Status), Detail: detail}
-	case answer.Status >= 595: // Proxmox's own statuses for a call that it passes on to another node
+	case response.Status == http.StatusBadRequest, response.Status == http.StatusInternalServerError && data.Exists() && givesReason:
+		err = &cloud.Refusal{Code: codeFailed, Why: fmt.Sprintf("%s refuses the call with the status %d; its system log says why", product, response.Status), Detail: detail}
+	case response.Status >= 595:
+		// Proxmox uses these statuses when a call that it passes on to another node fails.
 		err = errors.New("the guest's node does not answer; check the cluster")
 	default:
-		err = answer.Unexpected(product)
+		err = response.Unexpected(product)
 	}
 	return gjson.Result{}, err
 }
 
-// get makes a reading call, which is repeated while it is throttled.
+// get makes a read-only call, and repeats it while it is throttled.
 func (a *api) get(ctx context.Context, path string) (gjson.Result, error) {
 	return cloud.RetryThrottled(ctx, func() (gjson.Result, error) { return a.call(ctx, http.MethodGet, path, nil) })
 }

@@ -22,12 +22,12 @@ import (
 // shutdownWait is how long Proxmox waits for a guest to shut down, in seconds.
 const shutdownWait = "540"
 
-// machine implements cloud.Machine.
+// machine is a guest as it has just been read. It implements cloud.Machine.
 type machine struct {
 	*api
 	// path is /nodes/NODE/TYPE/VMID.
 	path, node     string
-	container      bool
+	isContainer    bool
 	status, config map[string]gjson.Result
 }
 
@@ -42,44 +42,49 @@ func (c *cluster) Machine(ctx context.Context, path string) (cloud.Machine, erro
 // set.
 func (a *api) readMachine(ctx context.Context, path string, withStatus bool) (machine, error) {
 	parts := strings.Split(path, "/")
-	m := machine{api: a, path: path, node: parts[2], container: parts[3] == "lxc"}
-	object := func(below string) (map[string]gjson.Result, error) {
-		data, err := a.get(ctx, path+below)
+	m := machine{api: a, path: path, node: parts[2], isContainer: parts[3] == "lxc"}
+	getObject := func(subPath string) (map[string]gjson.Result, error) {
+		data, err := a.get(ctx, path+subPath)
 		if err != nil || !data.IsObject() {
 			return nil, cmp.Or(err, cloud.Malformed(product))
 		}
 		return data.Map(), nil
 	}
+
 	var err error
-	m.config, err = object("/config?current=1")
+	m.config, err = getObject("/config?current=1")
 	if err != nil || !withStatus {
 		return m, err
 	}
-	m.status, err = object("/status/current")
+
+	m.status, err = getObject("/status/current")
 	if err != nil {
 		return m, err
 	}
-	// With these two, the status has the fields of an entry in the cluster's list.
+
+	// With these two fields, the status has the same fields as an entry in the cluster's list.
 	m.status["vmid"] = gjson.Parse(parts[4])
 	m.status["tags"] = m.config["tags"]
 	return m, nil
 }
 
 func (m machine) Instance() cloud.Instance {
-	i := describe(strings.Split(m.path, "/")[3], m.node, m.status)
+	i := parseInstance(strings.Split(m.path, "/")[3], m.node, m.status)
 	i.Size.CPUs = cmp.Or(int(m.config["cores"].Int()), i.Size.CPUs)
-	if !m.container {
-		i.Size.CPUs = cmp.Or(int(m.config["vcpus"].Int()), m.sockets()*cmp.Or(int(m.config["cores"].Int()), 1))
+	if !m.isContainer {
+		i.Size.CPUs = cmp.Or(int(m.config["vcpus"].Int()), m.socketCount()*cmp.Or(int(m.config["cores"].Int()), 1))
 	}
 	memory, _ := strconv.Atoi(parseProperties(m.config["memory"].String(), "current")["current"]) // the setting is absent if it has its default
 	i.Size.Memory = cmp.Or(memory, i.Size.Memory)
+
 	i.Name = cmp.Or(i.Name, m.config["name"].Str, m.config["hostname"].Str)
 	i.StopRisk = cmp.Or(i.StopRisk, m.diskRisk())
 	m.addConfigDetails(&i)
 	return i
 }
 
-// diskRisk names a disk in QEMU's snapshot mode, whose changes last only while the machine runs.
+// diskRisk returns a warning if a disk is in QEMU's snapshot mode, where changes last only while
+// the machine runs. Otherwise it returns "".
 func (m machine) diskRisk() string {
 	for _, name := range slices.Sorted(maps.Keys(m.config)) {
 		isDisk := slices.Contains([]string{"ide", "sata", "scsi", "virtio"}, strings.TrimRight(name, "0123456789"))
@@ -94,20 +99,24 @@ func (m machine) diskRisk() string {
 func (m machine) addConfigDetails(i *cloud.Instance) {
 	i.Hostname = m.config["hostname"].Str
 	i.Interfaces = nil
-	i.ResizeStops = !m.container && (!m.canHotPlugMemory() || m.pluggableCPUs() <= i.Size.CPUs)
-	i.HotPlug = m.container || m.canHotPlugMemory() || m.pluggableCPUs() > i.Size.CPUs
+	i.ResizeStops = !m.isContainer && (!m.canHotPlugMemory() || m.pluggableCPUs() <= i.Size.CPUs)
+	i.HotPlug = m.isContainer || m.canHotPlugMemory() || m.pluggableCPUs() > i.Size.CPUs
+
 	bios := parseProperties(m.config["smbios1"].Str, "")
 	if serial, err := base64.StdEncoding.DecodeString(bios["serial"]); bios["base64"] == "1" && err == nil {
 		bios["serial"] = string(serial)
 	}
 	i.Serial = cmp.Or(bios["serial"], bios["uuid"])
+
 	for _, name := range slices.Sorted(maps.Keys(m.config)) {
 		if _, err := strconv.Atoi(strings.TrimPrefix(name, "net")); err != nil {
 			continue
 		}
 		nic := cloud.Interface{Name: name}
 		settings := parseProperties(m.config[name].Str, "")
-		for _, key := range slices.Sorted(maps.Keys(settings)) { // a virtual machine's MAC address is under the name of its model
+		// A virtual machine's MAC address is stored under the name of the adapter's model, so try
+		// every key.
+		for _, key := range slices.Sorted(maps.Keys(settings)) {
 			if _, err := net.ParseMAC(settings[key]); err == nil {
 				nic.MAC = settings[key]
 			} else if (key == "ip" || key == "ip6") && strings.Contains(settings[key], "/") {
@@ -116,16 +125,17 @@ func (m machine) addConfigDetails(i *cloud.Instance) {
 		}
 		i.Interfaces = append(i.Interfaces, nic)
 	}
+
 	i.Fingerprint = ""
-	if len(i.Interfaces) > 0 { // a container has no UUID
+	if len(i.Interfaces) > 0 { // A container has no UUID, so the first MAC address serves as the fingerprint.
 		i.Fingerprint = strings.ToLower(i.Interfaces[0].MAC)
 	}
 }
 
-func (m machine) sockets() int { return max(int(m.config["sockets"].Int()), 1) }
+func (m machine) socketCount() int { return max(int(m.config["sockets"].Int()), 1) }
 
-func (m machine) canHotPlug(what string) bool {
-	return slices.Contains(strings.Split(m.config["hotplug"].Str, ","), what)
+func (m machine) canHotPlug(resource string) bool {
+	return slices.Contains(strings.Split(m.config["hotplug"].Str, ","), resource)
 }
 
 func (m machine) canHotPlugMemory() bool { return m.canHotPlug("memory") && m.config["numa"].Bool() }
@@ -135,13 +145,13 @@ func (m machine) pluggableCPUs() int {
 	if !m.canHotPlug("cpu") {
 		return 0
 	}
-	return m.sockets() * cmp.Or(int(m.config["cores"].Int()), 1)
+	return m.socketCount() * cmp.Or(int(m.config["cores"].Int()), 1)
 }
 
 func (m machine) Power(ctx context.Context, action string) (cloud.Task, string, error) {
 	command := "start"
 	form := url.Values{}
-	how := ""
+	method := ""
 	switch {
 	case action == cloud.Off:
 		command = "stop"
@@ -151,55 +161,61 @@ func (m machine) Power(ctx context.Context, action string) (cloud.Task, string, 
 	case action == cloud.Reset:
 		command = "reboot"
 		form = url.Values{"timeout": {shutdownWait}}
-		how = "The operating system has shut down, and the machine has been started again."
-	case m.status["status"].Str == "running": // the action is On, so it is paused
+		method = "The operating system has shut down, and the machine has been started again."
+	case m.status["status"].Str == "running":
+		// The action is On, and QEMU is already running, so the guest is paused.
 		command = "resume"
 	}
-	id, err := m.call(ctx, http.MethodPost, m.path+"/status/"+command, form)
-	if err != nil || id.Str == "" {
-		return nil, how, err
+
+	taskID, err := m.call(ctx, http.MethodPost, m.path+"/status/"+command, form)
+	if err != nil || taskID.Str == "" {
+		return nil, method, err
 	}
+
 	return func(ctx context.Context) (bool, error) {
-		task, err := m.call(ctx, http.MethodGet, "/nodes/"+m.node+"/tasks/"+url.PathEscape(id.Str)+"/status", nil)
+		task, err := m.call(ctx, http.MethodGet, "/nodes/"+m.node+"/tasks/"+url.PathEscape(taskID.Str)+"/status", nil)
 		finished := task.Get("status").Str == "stopped"
 		outcome := task.Get("exitstatus").Str
 		if finished && outcome != "OK" && !strings.HasPrefix(outcome, "WARNINGS") {
 			err = &cloud.Refusal{Why: "the task has failed in " + product, Detail: m.Quote(outcome)}
 		}
 		return finished, err
-	}, how, nil
+	}, method, nil
 }
 
 func (m machine) Fits(_ context.Context, want cloud.Size) (bool, error) {
-	now := m.Instance().Size
-	cpus := cmp.Or(want.CPUs, now.CPUs)
-	memory := cmp.Or(want.Memory, now.Memory)
+	current := m.Instance().Size
+	cpus := cmp.Or(want.CPUs, current.CPUs)
+	memory := cmp.Or(want.Memory, current.Memory)
 	switch balloon := int(m.config["balloon"].Int()); {
 	case want.Type != "":
 		return false, cloud.ErrNoTypes
 	case memory < max(balloon, 16):
 		return false, cloud.Refuse("the machine's minimum memory is %d MiB; ask for more, or lower that in %s", max(balloon, 16), product)
 	}
-	// Taking something from a running guest needs its consent, so only growth counts as live.
-	cpusFit := cpus == now.CPUs || (cpus > now.CPUs && cpus <= m.pluggableCPUs())
-	memoryFits := memory == now.Memory || (memory > now.Memory && m.canHotPlugMemory())
-	return m.container || (cpusFit && memoryFits), nil
+
+	// Taking resources from a running guest needs the guest's cooperation, so only growth can be
+	// done live.
+	cpusFit := cpus == current.CPUs || (cpus > current.CPUs && cpus <= m.pluggableCPUs())
+	memoryFits := memory == current.Memory || (memory > current.Memory && m.canHotPlugMemory())
+	return m.isContainer || (cpusFit && memoryFits), nil
 }
 
 func (m machine) Resize(ctx context.Context, want cloud.Size) (cloud.Task, error) {
-	now := m.Instance()
+	current := m.Instance()
 	form := url.Values{}
-	if want.Memory != 0 && want.Memory != now.Size.Memory {
+	if want.Memory != 0 && want.Memory != current.Size.Memory {
 		form.Set("memory", strconv.Itoa(want.Memory))
 	}
+
 	switch cpus := want.CPUs; {
-	case cpus == 0 || cpus == now.Size.CPUs:
-	case m.container:
+	case cpus == 0 || cpus == current.Size.CPUs:
+	case m.isContainer:
 		form.Set("cores", strconv.Itoa(cpus))
 	case cpus <= m.pluggableCPUs():
 		form.Set("vcpus", strconv.Itoa(cpus))
 	default:
-		sockets := m.sockets()
+		sockets := m.socketCount()
 		if cpus%sockets != 0 {
 			sockets = 1
 			form.Set("sockets", "1")
@@ -209,10 +225,14 @@ func (m machine) Resize(ctx context.Context, want cloud.Size) (cloud.Task, error
 			form.Set("vcpus", strconv.Itoa(cpus))
 		}
 	}
-	changed := strings.Join(slices.Sorted(maps.Keys(form)), ",")
-	err := m.configure(ctx, form)
-	if cloud.CodeOf(err) == codeFailed && now.State == cloud.Running { // otherwise what could not be plugged in would take effect at the next start
-		_, _ = m.call(ctx, http.MethodPut, m.path+"/config", url.Values{"revert": {changed}}) // the first error says more
+
+	changedSettings := strings.Join(slices.Sorted(maps.Keys(form)), ",")
+	err := m.updateConfig(ctx, form)
+	// Revert the settings that could not be hot-plugged, or they would take effect at the next
+	// start.
+	if cloud.CodeOf(err) == codeFailed && current.State == cloud.Running {
+		// the first error is the more useful one
+		_, _ = m.call(ctx, http.MethodPut, m.path+"/config", url.Values{"revert": {changedSettings}})
 	}
 	return nil, err
 }
@@ -221,9 +241,9 @@ func (m machine) Tags(context.Context) (map[string]string, error) { return m.Ins
 
 func (m machine) Tag(ctx context.Context, set map[string]string, remove []string) error {
 	tags := m.Instance().Tags
-	valid := regexp.MustCompile(`^\w[\w+.-]*$`)
+	validTag := regexp.MustCompile(`^\w[\w+.-]*$`)
 	for key, value := range set {
-		if value != "" || !valid.MatchString(key) {
+		if value != "" || !validTag.MatchString(key) {
 			return cloud.Refuse("a tag in %s is one word without a value, of letters, digits and _+.-, such as env-prod", product)
 		}
 		tags[key] = ""
@@ -231,15 +251,16 @@ func (m machine) Tag(ctx context.Context, set map[string]string, remove []string
 	for _, key := range remove {
 		delete(tags, key)
 	}
+
 	if len(tags) == 0 {
-		return m.configure(ctx, url.Values{"delete": {"tags"}})
+		return m.updateConfig(ctx, url.Values{"delete": {"tags"}})
 	}
-	return m.configure(ctx, url.Values{"tags": {strings.Join(slices.Sorted(maps.Keys(tags)), ";")}})
+	return m.updateConfig(ctx, url.Values{"tags": {strings.Join(slices.Sorted(maps.Keys(tags)), ";")}})
 }
 
-// configure changes the configuration. Proxmox refuses that if somebody else has changed it since
-// it was read.
-func (m machine) configure(ctx context.Context, form url.Values) error {
+// updateConfig changes the guest's configuration. It sends the digest that was read, so Proxmox
+// refuses the call if somebody else has changed the configuration in the meantime.
+func (m machine) updateConfig(ctx context.Context, form url.Values) error {
 	if digest := m.config["digest"].Str; digest != "" {
 		form.Set("digest", digest)
 	}

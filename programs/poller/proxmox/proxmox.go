@@ -23,14 +23,15 @@ import (
 )
 
 const (
-	// detailsEvery is how often a guest's details are read.
-	detailsEvery = 10 * time.Minute
-	// addressEvery replaces detailsEvery while a guest runs without a known address.
-	addressEvery = 2 * time.Minute
-	// detailsBudget is for how long one poll starts to read the details of further guests.
+	// detailsInterval is how often a guest's details are read.
+	detailsInterval = 10 * time.Minute
+	// noAddressInterval replaces detailsInterval while a guest runs without a known address.
+	noAddressInterval = 2 * time.Minute
+	// detailsBudget limits the time that one poll spends on details. After it, no further guest is
+	// begun.
 	detailsBudget = 15 * time.Second
 
-	// listLag is how long the cluster's list may take to show what an order has done.
+	// listLag is how long the cluster's list may take to show the effect of an order.
 	listLag = 30 * time.Second
 )
 
@@ -47,52 +48,55 @@ func Kind() kind.Kind {
 		},
 		Class: "vm", Timeout: cloud.Timeout, Overruns: true,
 		Open: func(s kind.Source) (kind.Prober, error) {
-			id, secret, err := readToken(string(s.Secret), s.Option("username"))
+			id, secret, err := parseToken(string(s.Secret), s.Option("username"))
 			if err != nil {
 				return nil, err
 			}
+
 			prefix, _, _ := strings.Cut(s.Target.URL.Path, "/api2")
 			base := url.URL{Scheme: s.Target.URL.Scheme, Host: s.Target.URL.Host, Path: strings.TrimSuffix(prefix, "/") + "/api2/json"}
 			client, err := cloud.NewClient(s, &base, secret)
 			return cloud.New(s, &cluster{
-				api: &api{Client: client, base: base.String(), authorization: "PVEAPIToken=" + id + "=" + secret}, orderedAt: map[string]time.Time{},
+				api: &api{Client: client, baseURL: base.String(), authorization: "PVEAPIToken=" + id + "=" + secret}, orderedAt: map[string]time.Time{},
 			}), err
 		},
 	}
 }
 
-// cluster implements cloud.Provider.
+// cluster is a Proxmox VE cluster or a single node. It implements cloud.Provider.
 type cluster struct {
 	*api
 	// guests holds the guests of the last list, by key.
 	guests map[string]*guest
 	// templates holds the IDs of templates. They have to be remembered, since the list does not
-	// mark those on a node that is offline.
+	// mark templates whose node is offline.
 	templates map[int64]bool
-	// agentsDenied is set if the token was not allowed to ask guest agents at the last attempt.
-	agentsDenied error
+	// agentAccessErr is set if the token was not allowed to ask guest agents at the last attempt.
+	agentAccessErr error
 
 	mu sync.Mutex
 	// orderedAt is when an order last read each guest, by the guest's path.
 	orderedAt map[string]time.Time
 }
 
-// guest is what is kept of one guest between polls.
+// guest is the state of one virtual machine or container that is kept between polls.
 type guest struct {
 	cloud.Instance
-	// stateKnown means that the guest's state has been known at some time, and stoppedOnPurpose
-	// that it was then stopped without a fault.
+	// stateKnown means that some poll has learned the guest's state. stoppedOnPurpose means that
+	// the last known state was Stopped, without a fault.
 	stateKnown, stoppedOnPurpose bool
-	// diskRisk is what the guest's configuration adds to StopRisk.
+	// diskRisk is the risk of a stop that follows from the guest's disks. It is used if StopRisk is
+	// empty.
 	diskRisk string
 	// detailsReadAt is when the guest's details were last read, and detailsErr is why the last
 	// attempt failed.
 	detailsReadAt time.Time
 	detailsErr    error
-	// counters holds the counters by metric, as they were at uptime. values holds the resulting
-	// series.
+	// counters holds the guest's cumulative counters by metric. values holds the measurements to
+	// report, including the counters' rates.
 	counters, values cloud.Values
-	uptime           float64
+	// uptime is the guest's uptime in seconds when the counters were sampled.
+	uptime float64
 }
 
 func (c *cluster) Release(context.Context) { c.Close() }
@@ -102,20 +106,21 @@ func (c *cluster) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, 
 	if err != nil || !resources.IsArray() {
 		return nil, cmp.Or(err, cloud.Malformed(product))
 	}
-	nodes := readNodes(resources, r)
+
+	nodeStates := readNodes(resources, r)
 	var all []*guest
 	guests := map[string]*guest{}
 	templates := map[int64]bool{}
 	resources.ForEach(func(_, item gjson.Result) bool {
 		fields := item.Map()
 		id := fields["vmid"].Int()
-		hiddenTemplate := c.templates[id] && fields["status"].Str == unknown
-		if fields["template"].Bool() || hiddenTemplate {
+		isUnmarkedTemplate := c.templates[id] && fields["status"].Str == statusUnknown
+		if fields["template"].Bool() || isUnmarkedTemplate {
 			templates[id] = true
 		} else if typ := fields["type"].Str; typ == "qemu" || typ == "lxc" {
-			i := describe(typ, fields["node"].Str, fields)
+			i := parseInstance(typ, fields["node"].Str, fields)
 			g := cmp.Or(c.guests[i.Key], &guest{})
-			i = g.applyNodeState(i, cmp.Or(nodes[i.Host], online))
+			i = g.applyNodeState(i, cmp.Or(nodeStates[i.Host], nodeOnline))
 			g.update(i, fields)
 			if guests[i.Key] == nil {
 				guests[i.Key] = g
@@ -126,8 +131,9 @@ func (c *cluster) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, 
 	})
 	c.guests = guests
 	c.templates = templates
-	reachable := slices.DeleteFunc(slices.Clone(all), func(g *guest) bool { return nodes[g.Host] == offline })
-	c.readDetails(ctx, r, reachable, c.pruneOrdered())
+
+	reachable := slices.DeleteFunc(slices.Clone(all), func(g *guest) bool { return nodeStates[g.Host] == nodeOffline })
+	c.readDetails(ctx, r, reachable, c.pruneRecentOrders())
 	list := make([]cloud.Instance, len(all))
 	for n, g := range all {
 		list[n] = g.Instance
@@ -136,29 +142,30 @@ func (c *cluster) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, 
 	return list, nil
 }
 
-// pruneOrdered forgets the orders that are older than listLag, and returns a copy of the rest of
-// c.orderedAt.
-func (c *cluster) pruneOrdered() map[string]time.Time {
+// pruneRecentOrders deletes the entries of c.orderedAt that are older than listLag, and returns a
+// copy of the remaining entries.
+func (c *cluster) pruneRecentOrders() map[string]time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	maps.DeleteFunc(c.orderedAt, func(_ string, at time.Time) bool { return time.Since(at) > listLag })
 	return maps.Clone(c.orderedAt)
 }
 
-// describe converts an entry of the cluster's list, or a guest's own status, which has most of the
-// same fields.
-func describe(typ, node string, fields map[string]gjson.Result) cloud.Instance {
+// parseInstance converts an entry of the cluster's list, or a guest's own status, which has most of
+// the same fields. typ is "qemu" or "lxc".
+func parseInstance(typ, node string, fields map[string]gjson.Result) cloud.Instance {
 	key := fmt.Sprintf("%s/%d", typ, fields["vmid"].Int())
 	i := cloud.Instance{
 		Key: key, Ref: "/nodes/" + url.PathEscape(node) + "/" + key, Name: strings.Clone(fields["name"].Str), Host: strings.Clone(node), Tags: map[string]string{},
 		Size:   cloud.Size{CPUs: int(cmp.Or(fields["maxcpu"].Float(), fields["cpus"].Float())), Memory: int(fields["maxmem"].Int() >> 20)},
 		Vendor: "Proxmox", Model: map[string]string{"qemu": "QEMU virtual machine", "lxc": "LXC container"}[typ], ResizeStops: typ == "qemu",
 	}
+
 	for tag := range strings.FieldsFuncSeq(strings.Clone(fields["tags"].Str), func(r rune) bool { return strings.ContainsRune(";, ", r) }) {
 		i.Tags[tag] = ""
 	}
-	readRunState(&i, fields)
-	readHA(&i, typ, fields)
+	applyRunState(&i, fields)
+	applyHAState(&i, typ, fields)
 	return i
 }
 
@@ -169,6 +176,7 @@ func (g *guest) update(i cloud.Instance, fields map[string]gjson.Result) {
 	if i.State != g.State || i.Size != g.Size || identityChanged {
 		g.detailsReadAt = time.Time{}
 	}
+
 	if g.Key != "" {
 		i.Interfaces = g.Interfaces
 		i.Serial = g.Serial
@@ -179,7 +187,8 @@ func (g *guest) update(i cloud.Instance, fields map[string]gjson.Result) {
 		i.Size = cloud.Size{CPUs: cmp.Or(i.Size.CPUs, g.Size.CPUs), Memory: cmp.Or(i.Size.Memory, g.Size.Memory)}
 	}
 	g.Instance = i
-	// The counters are as old as the uptime beside them, so the uptime serves as their clock.
+
+	// The counters were sampled together with the uptime, so the uptime serves as their clock.
 	uptime := fields["uptime"].Float()
 	values := cloud.Values{}
 	counters := cloud.Values{}
@@ -191,6 +200,7 @@ func (g *guest) update(i cloud.Instance, fields map[string]gjson.Result) {
 	if used > 0 && total > 0 {
 		values[series.MemoryUsed] = min(float64(used)/float64(total), 1)
 	}
+
 	for name, metric := range map[string]string{"diskread": series.DiskRead, "diskwrite": series.DiskWritten, "netin": series.NetworkReceived, "netout": series.NetworkSent} {
 		if !fields[name].Exists() {
 			continue
@@ -202,31 +212,34 @@ func (g *guest) update(i cloud.Instance, fields map[string]gjson.Result) {
 			values[metric] = rate
 		}
 	}
+
 	g.uptime = uptime
 	g.values = values
 	g.counters = counters
 }
 
-// readDetails reads the details of the guests that are due, the oldest first. A guest in orderedAt
-// is always due.
+// readDetails reads the details of the guests that are due, the oldest details first. A guest in
+// orderedAt is always due.
 func (c *cluster) readDetails(ctx context.Context, r *kind.Reading, guests []*guest, orderedAt map[string]time.Time) {
 	var due []*guest
 	for _, g := range guests {
 		if _, wasOrdered := orderedAt[g.Ref]; wasOrdered {
 			g.detailsReadAt = time.Time{}
 		}
-		every := detailsEvery
+		interval := detailsInterval
 		hasAddress := slices.ContainsFunc(g.Interfaces, func(nic cloud.Interface) bool { return len(nic.Addresses) > 0 })
 		if g.State == cloud.Running && !hasAddress {
-			every = addressEvery
+			interval = noAddressInterval
 		}
-		if time.Since(g.detailsReadAt) >= every {
+		if time.Since(g.detailsReadAt) >= interval {
 			due = append(due, g)
 		}
 	}
+
 	slices.SortStableFunc(due, func(a, b *guest) int {
 		return cmp.Or(a.detailsReadAt.Compare(b.detailsReadAt), orderedAt[b.Ref].Compare(orderedAt[a.Ref]))
 	})
+
 	began := time.Now()
 	firstErr := cloud.Each(ctx, due, func(g *guest) error {
 		if time.Since(began) > detailsBudget {
@@ -238,18 +251,20 @@ func (c *cluster) readDetails(ctx context.Context, r *kind.Reading, guests []*gu
 		} else if cloud.IsThrottled(g.detailsErr) {
 			return g.detailsErr
 		} else {
-			g.detailsReadAt = time.Now().Add(-detailsEvery) // it is tried again after the others
+			// The guest stays due, and is tried again after the others.
+			g.detailsReadAt = time.Now().Add(-detailsInterval)
 		}
 		return nil
 	})
+
 	for _, g := range guests {
 		firstErr = cmp.Or(firstErr, g.detailsErr)
 	}
 	if firstErr != nil {
 		r.Unread("configurations", firstErr)
 	}
-	if c.agentsDenied != nil { // the privilege is optional, so this raises no alert
-		r.Inventory.Unread = append(r.Inventory.Unread, &fleetv1.UnreadSection{Section: "addresses", Cause: "denied", Reason: c.agentsDenied.Error()})
+	if c.agentAccessErr != nil { // the privilege is optional, so this raises no alert
+		r.Inventory.Unread = append(r.Inventory.Unread, &fleetv1.UnreadSection{Section: "addresses", Cause: "denied", Reason: c.agentAccessErr.Error()})
 	}
 }
 
@@ -260,26 +275,32 @@ func (c *cluster) readGuest(ctx context.Context, g *guest, withStatus bool) erro
 	if err != nil {
 		return err
 	}
+
 	if withStatus {
 		g.Instance = m.Instance()
 		g.rememberState(g.Instance)
 	}
 	m.addConfigDetails(&g.Instance)
 	g.diskRisk = m.diskRisk()
+
+	// Ask a running guest for its IP addresses. A virtual machine needs a guest agent for that.
 	path := g.Ref + "/interfaces"
-	if !m.container {
+	if !m.isContainer {
 		path = g.Ref + "/agent/network-get-interfaces"
 	}
 	hasAgent := parseProperties(m.config["agent"].String(), "enabled")["enabled"] == "1"
-	if g.State != cloud.Running || (!m.container && !hasAgent) {
+	if g.State != cloud.Running || (!m.isContainer && !hasAgent) {
 		return nil
 	}
-	found, err := c.get(ctx, path) // this fails while the agent does not run, which is no error
-	if !m.container {
-		found = found.Get("result")
+
+	// This call fails while the guest agent does not run, which does not count as an error.
+	interfaces, err := c.get(ctx, path)
+	if !m.isContainer {
+		interfaces = interfaces.Get("result")
 		c.recordAgentAccess(err)
 	}
-	for _, reported := range found.Array() {
+
+	for _, reported := range interfaces.Array() {
 		mac := cmp.Or(reported.Get("hardware-address").Str, reported.Get("hwaddr").Str)
 		if n := slices.IndexFunc(g.Interfaces, func(nic cloud.Interface) bool { return strings.EqualFold(nic.MAC, mac) }); n >= 0 {
 			nic := &g.Interfaces[n]
@@ -292,13 +313,14 @@ func (c *cluster) readGuest(ctx context.Context, g *guest, withStatus bool) erro
 	return nil
 }
 
-// recordAgentAccess records whether the token may ask guest agents, by the outcome of such a call.
-func (c *cluster) recordAgentAccess(outcome error) {
+// recordAgentAccess records whether the token may ask guest agents. err is the result of such a
+// call.
+func (c *cluster) recordAgentAccess(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.agentsDenied = nil
-	if cloud.CodeOf(outcome) == codeDenied {
-		c.agentsDenied = errors.New("the API token may not ask guest agents for IP addresses; give it VM.GuestAgent.Audit, or VM.Monitor before Proxmox VE 9")
+	c.agentAccessErr = nil
+	if cloud.CodeOf(err) == codeDenied {
+		c.agentAccessErr = errors.New("the API token may not ask guest agents for IP addresses; give it VM.GuestAgent.Audit, or VM.Monitor before Proxmox VE 9")
 	}
 }
 

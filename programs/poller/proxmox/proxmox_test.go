@@ -195,12 +195,12 @@ func TestTokensAsPeoplePasteThem(t *testing.T) {
 		{"TOKEN_ID=" + id + "\nTOKEN_SECRET='" + secret + "'"},
 		{secret, id},
 	} {
-		if gotID, gotSecret, err := readToken(c[0], c[1]); gotID != id || gotSecret != secret {
+		if gotID, gotSecret, err := parseToken(c[0], c[1]); gotID != id || gotSecret != secret {
 			t.Errorf("%q gives %q, %q, %v", c, gotID, gotSecret, err)
 		}
 	}
 	for _, c := range [][2]string{{secret}, {id}, {"a password", "root@pam"}} {
-		if _, _, err := readToken(c[0], c[1]); err == nil || strings.Contains(err.Error(), c[0]) {
+		if _, _, err := parseToken(c[0], c[1]); err == nil || strings.Contains(err.Error(), c[0]) {
 			t.Errorf("%q gives %v", c, err)
 		}
 	}
@@ -209,7 +209,7 @@ func TestTokensAsPeoplePasteThem(t *testing.T) {
 func FuzzReadToken(f *testing.F) {
 	f.Add(proxmoxtest.Token)
 	f.Fuzz(func(t *testing.T, pasted string) {
-		if id, secret, err := readToken(pasted, ""); err == nil && (secret == "" || strings.ContainsAny(id+secret, "\r\n\x00")) {
+		if id, secret, err := parseToken(pasted, ""); err == nil && (secret == "" || strings.ContainsAny(id+secret, "\r\n\x00")) {
 			t.Errorf("%q and %q do not fit in a header", id, secret)
 		}
 	})

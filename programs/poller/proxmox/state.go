@@ -11,27 +11,27 @@ import (
 	"github.com/tidwall/gjson"
 )
 
-// The states of a node. A node and its guests are unknown when its pvestatd has been silent for
-// five minutes.
+// The states of a node. A node and its guests have the status "unknown" when the node's pvestatd
+// has been silent for five minutes.
 const (
-	online  = "online"
-	offline = "offline"
-	unknown = "unknown"
+	nodeOnline    = "online"
+	nodeOffline   = "offline"
+	statusUnknown = "unknown"
 )
 
-// readNodes returns the state of each node by its name, and reports a problem for each that is not
-// online.
+// readNodes returns the state of each node by its name, and reports a problem for each node that is
+// not online.
 func readNodes(resources gjson.Result, r *kind.Reading) map[string]string {
 	states := map[string]string{}
 	for _, node := range resources.Get(`#(type=="node")#`).Array() {
 		name := node.Get("node").Str
-		states[name] = cmp.Or(node.Get("status").Str, unknown)
+		states[name] = cmp.Or(node.Get("status").Str, statusUnknown)
 		subject := "the node " + kind.Text(name)
 		switch states[name] {
-		case online:
-		case offline:
+		case nodeOnline:
+		case nodeOffline:
 			r.Problem(kind.Critical, subject+" is offline")
-		case unknown:
+		case statusUnknown:
 			r.Problem(kind.Warning, subject+" is in the state unknown, so its guests are not monitored; check its service pvestatd")
 		default:
 			r.Problem(kind.Warning, fmt.Sprintf("%s is in the state %.40q, which is not known to be healthy", subject, states[name]))
@@ -40,10 +40,10 @@ func readNodes(resources gjson.Result, r *kind.Reading) map[string]string {
 	return states
 }
 
-// readRunState sets an instance's state from a guest's status. For a virtual machine that is not
-// stopped, that is QEMU's RunState.
-func readRunState(i *cloud.Instance, fields map[string]gjson.Result) {
-	switch status := cmp.Or(fields["qmpstatus"].Str, fields["status"].Str, unknown); status {
+// applyRunState sets an instance's state from a guest's status. For a virtual machine that is not
+// stopped, the status is QEMU's RunState.
+func applyRunState(i *cloud.Instance, fields map[string]gjson.Result) {
+	switch status := cmp.Or(fields["qmpstatus"].Str, fields["status"].Str, statusUnknown); status {
 	case "running", "colo":
 		i.State = cloud.Running
 	case "finish-migrate", "postmigrate", "inmigrate", "save-vm", "restore-vm":
@@ -61,7 +61,7 @@ func readRunState(i *cloud.Instance, fields map[string]gjson.Result) {
 	case "io-error", "internal-error", "guest-panicked", "watchdog", "debug":
 		i.State = cloud.Suspended
 		i.Fault = "QEMU has halted it: " + status
-	case unknown:
+	case statusUnknown:
 		i.State = cloud.Unknown
 	default:
 		i.State = cloud.Unknown
@@ -69,8 +69,9 @@ func readRunState(i *cloud.Instance, fields map[string]gjson.Result) {
 	}
 }
 
-// readHA adds what the state of a guest's service in the HA manager means for the instance.
-func readHA(i *cloud.Instance, typ string, fields map[string]gjson.Result) {
+// applyHAState sets an instance's Fault, Transitional and StopRisk from the guest's state in the
+// high availability (HA) manager.
+func applyHAState(i *cloud.Instance, typ string, fields map[string]gjson.Result) {
 	state := cmp.Or(fields["hastate"].Str, fields["ha"].Get("state").Str)
 	switch state {
 	case "", "stopped", "enabled", "disabled", "ignored", "migrate", "relocate":
@@ -83,14 +84,15 @@ func readHA(i *cloud.Instance, typ string, fields map[string]gjson.Result) {
 	default:
 		i.Fault = "its high availability is in the state " + state
 	}
+
 	managed := fields["ha"].Get("managed").Bool() || (state != "" && state != "ignored")
 	if managed && typ == "qemu" {
 		i.StopRisk = "high availability cuts its power if it has not shut down after 9 minutes"
 	}
 }
 
-// rememberState records the guest's last known state, which decides what it means if the guest's
-// node fails.
+// rememberState records the guest's last known state. If the guest's node fails later, that state
+// decides whether the guest counts as faulty.
 func (g *guest) rememberState(i cloud.Instance) {
 	if i.State != cloud.Unknown {
 		g.stateKnown = true
@@ -98,22 +100,23 @@ func (g *guest) rememberState(i cloud.Instance) {
 	}
 }
 
-// applyNodeState corrects an entry of the cluster's list by the state of its node, and remembers
-// the guest's state while that can be trusted. Once a node has been silent for five minutes, its
-// entries lose their names, states and template flags.
+// applyNodeState corrects an entry of the cluster's list according to the state of its node. It
+// also remembers the guest's state while the list can be trusted. Once a node has been silent for
+// five minutes, the entries of its guests lose their names, states and template flags.
 func (g *guest) applyNodeState(i cloud.Instance, nodeState string) cloud.Instance {
-	if nodeState != offline || !g.stateKnown {
+	if nodeState != nodeOffline || !g.stateKnown {
 		g.rememberState(i)
 	}
+
 	switch {
-	case nodeState == offline && g.stoppedOnPurpose: // nothing that should run is lost
+	case nodeState == nodeOffline && g.stoppedOnPurpose: // the guest was not meant to run, so it has no fault
 		i.State = cloud.Stopped
-	case nodeState == offline && g.stateKnown:
+	case nodeState == nodeOffline && g.stateKnown:
 		i.State = cloud.Unknown
 		i.Fault = "its node " + i.Host + " does not respond"
-	case nodeState == offline: // it may be stopped, or a template
+	case nodeState == nodeOffline: // the guest may be stopped, or may be a template
 		i.WhyUnknown = "its node " + i.Host + " is offline"
-	case nodeState != online && i.State == cloud.Unknown:
+	case nodeState != nodeOnline && i.State == cloud.Unknown:
 		i.WhyUnknown = "its node " + i.Host + " does not report its state"
 	}
 	return i
