@@ -22,11 +22,12 @@ import (
 )
 
 const (
+	// maxBody bounds the document, in bytes.
 	maxBody = 1 << 20
-	// maxValues and maxDepth bound what a source without paths takes.
+	// maxValues and maxDepth limit how much of the document a source without paths collects.
 	maxValues = 1000
 	maxDepth  = 16
-	// maxShown is how many values a test shows.
+	// maxShown is how many values the test of a source shows.
 	maxShown = 20
 )
 
@@ -41,16 +42,17 @@ func Kind() kind.Kind {
 				Pattern: `[^=]+=.+`, Form: "NAME=PATH",
 			}),
 		},
-		Class: "service", Timeout: 10 * time.Second, Open: open,
+		Class: "service", Timeout: 10 * time.Second, Open: newProber,
 	}
 }
 
 type prober struct {
-	client       *fetch.Client
+	client *fetch.Client
+	// The value at paths[i] is reported under the name names[i].
 	names, paths []string
 }
 
-func open(s kind.Source) (_ kind.Prober, err error) {
+func newProber(s kind.Source) (_ kind.Prober, err error) {
 	p := &prober{}
 	for _, value := range s.List("value") {
 		name, path, _ := strings.Cut(value, "=")
@@ -60,6 +62,7 @@ func open(s kind.Source) (_ kind.Prober, err error) {
 		p.names = append(p.names, name)
 		p.paths = append(p.paths, path)
 	}
+
 	if p.client, err = fetch.New(s); err == nil {
 		p.client.SetDefaultHeader("Accept", "application/json")
 	}
@@ -68,36 +71,41 @@ func open(s kind.Source) (_ kind.Prober, err error) {
 
 func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 	return p.client.Fetch(ctx, r, func(body io.Reader) error {
-		text, cut, err := fetch.ReadAll(body, maxBody)
-		if cut {
+		text, truncated, err := fetch.ReadAll(body, maxBody)
+		if truncated {
 			return fmt.Errorf("the document is larger than the %d MiB that can be read", maxBody>>20)
 		}
 		if err != nil {
 			return err
 		}
-		return p.read(text, r)
+		return p.parseDocument(text, r)
 	})
 }
 
-func (p *prober) read(text []byte, r *kind.Reading) error {
+// parseDocument adds the values at the source's paths to r, or all values if the source has no
+// paths.
+func (p *prober) parseDocument(text []byte, r *kind.Reading) error {
 	document := strings.TrimPrefix(string(text), "\ufeff")
-	if !json.Valid([]byte(document)) { // unlike gjson, this bounds the nesting
+	if !json.Valid([]byte(document)) { // unlike gjson, json.Valid limits the nesting depth
 		return errors.New("the answer is not a JSON document")
 	}
+
 	values := collector{reading: r}
 	if len(p.paths) == 0 {
 		values.addAll(gjson.Parse(document), "", 0)
 		r.Found("The document has %d numbers and booleans.", values.count+r.Omitted["value"])
 	}
+
 	var missing []string
 	for i, path := range p.paths {
-		if value, ok := number(gjson.Get(document, path)); ok {
+		if value, ok := parseNumber(gjson.Get(document, path)); ok {
 			values.add(p.names[i], value)
 		} else {
 			missing = append(missing, path)
 			r.Found("%s is missing: the document has no number at %s.", p.names[i], path)
 		}
 	}
+
 	if len(missing) > 0 {
 		r.Unread("values", fmt.Errorf("the document has no number at %s", strings.Join(missing, ", ")))
 	}
@@ -118,11 +126,12 @@ func (c *collector) add(name string, value float64) {
 	}
 }
 
-// addAll adds the numbers and booleans in v, which lies at the given path and depth.
+// addAll adds the numbers and booleans in v, which lies at the given path and depth. It skips
+// strings, even those that hold a number.
 func (c *collector) addAll(v gjson.Result, path string, depth int) {
-	value, ok := number(v)
+	value, isNumber := parseNumber(v)
 	switch nested := v.Type == gjson.JSON; {
-	case !nested && (!ok || v.Type == gjson.String):
+	case !nested && (!isNumber || v.Type == gjson.String):
 	case !nested && c.count >= maxValues, nested && depth >= maxDepth:
 		c.reading.Omitted["value"]++
 	case !nested:
@@ -138,9 +147,9 @@ func (c *collector) addAll(v gjson.Result, path string, depth int) {
 	}
 }
 
-// number returns a value as a finite number, and whether it is one. Booleans and numbers in strings
-// count.
-func number(v gjson.Result) (float64, bool) {
+// parseNumber converts v to a number, and reports whether the result is valid and finite. It also
+// accepts booleans, and strings that hold a number.
+func parseNumber(v gjson.Result) (float64, bool) {
 	value := v.Float()
 	ok := v.Type == gjson.Number || v.IsBool()
 	if v.Type == gjson.String {

@@ -88,7 +88,7 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		for _, p := range []*prober{{}, {names: []string{"a"}, paths: []string{"sensors.#(id==1).temp"}}} {
 			r := kind.NewReading()
-			if err := p.read(text, r); err != nil && len(r.Series) > 0 || len(r.Series) > maxValues {
+			if err := p.parseDocument(text, r); err != nil && len(r.Series) > 0 || len(r.Series) > maxValues {
 				t.Fatal(len(r.Series), err)
 			}
 			for _, s := range r.Series {
