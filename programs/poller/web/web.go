@@ -43,7 +43,7 @@ func Kind() kind.Kind {
 				&agentlessv1.Option{Name: "body", Type: kind.TextOption, Help: "the body of the request, which is stored openly"},
 			),
 		},
-		Class: "service", Timeout: 10 * time.Second, Open: open,
+		Class: "service", Timeout: 10 * time.Second, Open: newProber,
 	}
 }
 
@@ -53,11 +53,12 @@ type prober struct {
 	pattern *regexp.Regexp
 }
 
-func open(s kind.Source) (kind.Prober, error) {
+func newProber(s kind.Source) (kind.Prober, error) {
 	client, err := fetch.New(s)
 	if err != nil {
 		return nil, err
 	}
+
 	client.Method = s.Option("method")
 	client.Body = s.Option("body")
 	expected := s.Option("status")
@@ -65,6 +66,7 @@ func open(s kind.Source) (kind.Prober, error) {
 		digits := strconv.Itoa(status)
 		return len(digits) == 3 && (strings.Contains(expected, digits) || strings.Contains(expected, digits[:1]+"xx"))
 	}
+
 	p := &prober{client: client, text: s.Option("text")}
 	if s.Option("pattern") != "" {
 		p.pattern, err = regexp.Compile(s.Option("pattern"))
@@ -77,22 +79,24 @@ func open(s kind.Source) (kind.Prober, error) {
 
 func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 	return p.client.Fetch(ctx, r, func(body io.Reader) error {
-		text, cut, err := fetch.ReadAll(body, maxBody)
-		if (p.text != "" || p.pattern != nil) && !p.matches(text) {
-			text = inUTF8(text, p.client.ContentType)
+		text, truncated, err := fetch.ReadAll(body, maxBody)
+		// If the raw bytes do not match, the page may be in another character set.
+		if (p.text != "" || p.pattern != nil) && !p.hasExpectedText(text) {
+			text = toUTF8(text, p.client.ContentType)
 		}
-		where := "the body"
-		if cut {
-			where = fmt.Sprintf("the first %d MiB of the body", maxBody>>20)
-			r.Found("Only %s was read.", where)
+
+		searchedPart := "the body"
+		if truncated {
+			searchedPart = fmt.Sprintf("the first %d MiB of the body", maxBody>>20)
+			r.Found("Only %s was read.", searchedPart)
 		}
 		switch {
 		case err != nil:
 			return err
 		case !bytes.Contains(text, []byte(p.text)):
-			return fmt.Errorf("wrong text: %s does not contain %.80q", where, p.text)
+			return fmt.Errorf("wrong text: %s does not contain %.80q", searchedPart, p.text)
 		case p.pattern != nil && !p.pattern.Match(text):
-			return fmt.Errorf("wrong text: %s does not match %.80q", where, p.pattern)
+			return fmt.Errorf("wrong text: %s does not match %.80q", searchedPart, p.pattern)
 		case p.text != "" || p.pattern != nil:
 			r.Found("The body has the expected text.")
 		}
@@ -100,12 +104,12 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 	})
 }
 
-func (p *prober) matches(text []byte) bool {
+func (p *prober) hasExpectedText(text []byte) bool {
 	return bytes.Contains(text, []byte(p.text)) && (p.pattern == nil || p.pattern.Match(text))
 }
 
-// inUTF8 converts a page to UTF-8 from the character set that a browser would assume.
-func inUTF8(page []byte, contentType string) []byte {
+// toUTF8 converts a page to UTF-8 from the character set that a browser would assume.
+func toUTF8(page []byte, contentType string) []byte {
 	encoding, _, _ := charset.DetermineEncoding(page, contentType)
 	if decoded, err := encoding.NewDecoder().Bytes(page); err == nil {
 		return decoded
