@@ -8,9 +8,9 @@
 // The source is online if its machines can be listed. If another part fails, only its data is
 // missing.
 //
-// Polls and orders that run at the same time share one login, which the last of them ends. A
-// login that could not be ended is used again, so there is never a second one. After a refused
-// password there is a pause, since vSphere locks accounts.
+// Polls and orders that run at the same time share one login, and the last of them logs out. If
+// logging out fails, the login is used again, so there is never a second one. After a refused
+// password, further logins wait for a while, since vSphere locks accounts.
 //
-// A tag is shown as CATEGORY=NAME, and as NAME alone where its category has the same name.
+// A tag is shown as CATEGORY=NAME, or as NAME alone if its category has the same name.
 package vsphere

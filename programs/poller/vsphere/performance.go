@@ -21,50 +21,56 @@ const (
 	machinesPerQuery = 50
 )
 
-// counter is a performance counter. Its values times factor give the values of the named series.
+// counter describes a performance counter. Multiplying its values by factor gives the values of the
+// named series.
 type counter struct {
 	series string
 	factor float64
 }
 
-func (c *center) Measure(ctx context.Context, r *kind.Reading, running []cloud.Instance) map[string]cloud.Values {
+// Measure returns the averages of the last minute for the running machines.
+func (p *provider) Measure(ctx context.Context, r *kind.Reading, running []cloud.Instance) map[string]cloud.Values {
 	if len(running) == 0 {
 		return nil
 	}
-	if err := c.readCounters(ctx); err != nil {
+	if err := p.loadCounterIDs(ctx); err != nil {
 		r.Unread("performance", err)
 		return nil
 	}
-	var metrics string
-	for _, id := range slices.Sorted(maps.Keys(c.counters)) {
-		metrics += "<metricId>" + element("counterId", id) + element("instance", "") + "</metricId>"
+
+	var metricIDs string
+	for _, id := range slices.Sorted(maps.Keys(p.counters)) {
+		metricIDs += "<metricId>" + xmlElement("counterId", id) + xmlElement("instance", "") + "</metricId>"
 	}
+
 	var mu sync.Mutex
 	values := make(map[string]cloud.Values, len(running))
-	ask := func(batch []cloud.Instance) error {
+	queryBatch := func(batch []cloud.Instance) error {
 		var specs strings.Builder
-		keys := map[string]string{}
+		keyByRef := map[string]string{}
 		for _, i := range batch {
-			keys[i.Ref] = i.Key
-			specs.WriteString("<querySpec>" + refElement("entity", vmType, i.Ref) + element("maxSample", samplesPerMinute) + metrics + element("intervalId", sampleSeconds) + "</querySpec>")
+			keyByRef[i.Ref] = i.Key
+			specs.WriteString("<querySpec>" + xmlRef("entity", vmType, i.Ref) + xmlElement("maxSample", samplesPerMinute) + metricIDs + xmlElement("intervalId", sampleSeconds) + "</querySpec>")
 		}
-		answer, err := c.read(ctx, "QueryPerf", "perfManager", specs.String())
+
+		response, err := p.queryManager(ctx, "QueryPerf", "perfManager", specs.String())
 		mu.Lock()
 		defer mu.Unlock()
-		for _, entity := range answer.All("returnval") {
-			values[keys[entity.Text("entity")]] = c.valuesOf(entity)
+		for _, entity := range response.All("returnval") {
+			values[keyByRef[entity.Text("entity")]] = p.averageSamples(entity)
 		}
 		return err
 	}
-	err := cloud.Each(ctx, slices.Collect(slices.Chunk(running, machinesPerQuery)), func(batch []cloud.Instance) error { return askSkippingDeleted(batch, ask) })
+
+	err := cloud.Each(ctx, slices.Collect(slices.Chunk(running, machinesPerQuery)), func(batch []cloud.Instance) error { return querySkippingDeleted(batch, queryBatch) })
 	if err != nil {
 		r.Unread("performance", err)
 	}
 	return values
 }
 
-// valuesOf averages the samples of one machine in an answer to QueryPerf.
-func (c *center) valuesOf(entity *cloud.Element) cloud.Values {
+// averageSamples averages the samples of one machine in a response to QueryPerf.
+func (p *provider) averageSamples(entity *cloud.Element) cloud.Values {
 	values := cloud.Values{}
 	for _, metric := range entity.All("value") {
 		var sum, count float64
@@ -74,26 +80,29 @@ func (c *center) valuesOf(entity *cloud.Element) cloud.Values {
 				count++
 			}
 		}
-		if perfCounter, known := c.counters[metric.Text("id/counterId")]; known && count > 0 {
+		if perfCounter, known := p.counters[metric.Text("id/counterId")]; known && count > 0 {
 			values[perfCounter.series] = sum / count * perfCounter.factor
 		}
 	}
 	return values
 }
 
-// readCounters finds the IDs of the counters once, since they differ between servers.
-func (c *center) readCounters(ctx context.Context) error {
-	if len(c.counters) > 0 {
+// loadCounterIDs fills p.counters on first use. The IDs have to be looked up, since they differ
+// between servers.
+func (p *provider) loadCounterIDs(ctx context.Context) error {
+	if len(p.counters) > 0 {
 		return nil
 	}
-	content, err := c.serviceContent(ctx)
+
+	content, err := p.serviceContent(ctx)
 	if err != nil {
 		return err
 	}
-	manager, err := c.retrieveOne(ctx, "PerformanceManager", content.Text("perfManager"), "perfCounter")
+	manager, err := p.retrieveOne(ctx, "PerformanceManager", content.Text("perfManager"), "perfCounter")
 	if err != nil {
 		return err
 	}
+
 	const (
 		hundredthsOfPercent = 1e-4
 		kibibytes           = 1024
@@ -103,13 +112,14 @@ func (c *center) readCounters(ctx context.Context) error {
 		"virtualDisk.read": {series.DiskRead, kibibytes}, "virtualDisk.write": {series.DiskWritten, kibibytes},
 		"net.received": {series.NetworkReceived, kibibytes}, "net.transmitted": {series.NetworkSent, kibibytes},
 	}
-	c.counters = map[string]counter{}
+
+	p.counters = map[string]counter{}
 	for _, info := range manager.properties["perfCounter"].All("PerfCounterInfo") {
 		if found, isWanted := wanted[info.Text("groupInfo/key")+"."+info.Text("nameInfo/key")]; isWanted && info.Text("rollupType") == "average" {
-			c.counters[info.Text("key")] = found
+			p.counters[info.Text("key")] = found
 		}
 	}
-	if len(c.counters) == 0 {
+	if len(p.counters) == 0 {
 		return cloud.Refuse("%s names no performance counters; check the user's permissions", product)
 	}
 	return nil

@@ -256,7 +256,7 @@ func TestLoginsNeverPileUp(t *testing.T) {
 	a.Online()
 	a.Online()
 	expect("while they cannot be ended", "[1 2 1 2]")
-	expiry := fault(codeExpired)
+	expiry := fault(codeLoginExpired)
 	expiry.once = true
 	l.replace(map[string]answer{"CreateContainerView": expiry})
 	a.Online()
