@@ -2,7 +2,7 @@ package series
 
 import "slices"
 
-// What controllers work out of a device without an agent.
+// The metrics that controllers derive for a device without an agent.
 const (
 	Unpolled = "warren_agentless_unpolled"
 	Silent   = "warren_sensor_silent"
@@ -17,13 +17,13 @@ const (
 
 // BuiltIn lists the metrics of machines, and those of devices without an agent.
 func BuiltIn() []Metric {
-	return slices.Concat(table[:], Polled(), []Metric{
+	return slices.Concat(machineMetrics[:], Polled(), []Metric{
 		{0, Unpolled, Boolean, "", "1 while none of the device's pollers polls it."},
 		{0, Silent, Boolean, "", "1 while a sensor has been quiet for too long, or is reported to be away."},
 	})
 }
 
-// LookupBuiltIn finds one of them by its full name.
+// LookupBuiltIn returns the metric of BuiltIn that has the given full name.
 func LookupBuiltIn(name string) (Metric, bool) {
 	if m, ok := Lookup(name); ok {
 		return m, true

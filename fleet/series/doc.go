@@ -1,5 +1,6 @@
-// Package series names the time series of a machine, and writes one reading of
-// them in two formats: a compact one for the outbox, and Prometheus' text.
+// Package series names the time series of a machine. It also writes a reading, which is the
+// machine's samples at one moment, in two formats: a compact one for the outbox, and Prometheus'
+// text format.
 //
 // In the compact format a reading is its samples, one after the other:
 //
@@ -9,12 +10,11 @@
 //	         form 1: a varint, in ten-thousandths
 //	         form 2: a float64, little endian
 //
-// Values are kept exactly. A reader skips numbers that it does not know, so
-// machines may be newer than their controllers. A reading carries no date: the
-// outbox tells its age.
+// Values are kept exactly. A reader skips metric numbers that it does not know, so machines may be
+// newer than their controllers. A reading carries no timestamp, because the outbox reports its age.
 //
-// A reading has room for MaxPerMetric series of a name. A Limiter keeps the worst, and
-// adds a sample that says how many it left out.
+// A reading has room for MaxPerMetric series of each metric. A Limiter keeps the series with the
+// worst values, and adds a sample that says how many it left out.
 //
 // A new metric takes the next number in metric.go.
 package series

@@ -17,12 +17,13 @@ import (
 
 // The limits of one reading.
 const (
-	MaxSamples     = 1000 // known and unknown ones together
-	MaxPerMetric   = 64   // series of one name
+	MaxSamples     = 1000 // including samples of unknown metrics
+	MaxPerMetric   = 64   // series of one metric
 	MaxLabelLength = 200  // bytes of Sample.Thing
 )
 
-// The low bits of a sample's first number.
+// The layout of a sample's header, which is metricNumber<<numberShift | labelled | form. The form
+// says how the sample's value is encoded.
 const (
 	formInteger = 0
 	formDecimal = 1
@@ -31,25 +32,28 @@ const (
 	labelled    = 4
 	numberShift = 3
 
+	// A value in formDecimal is stored in ten-thousandths.
 	decimalScale = 10_000
 )
 
 var errMalformed = errors.New("the reading is malformed")
 
-// Encode writes a reading that Decode accepts. It repairs label values that are
-// too long or not text, and leaves out samples that Decode would skip. A
-// Limiter chooses better which ones, and reports them.
+// Encode returns samples as a reading in the compact format, which Decode accepts. It repairs label
+// values that are too long or are not text, and leaves out the samples that Decode would skip.
+// Callers with too many series should use a Limiter first, which keeps the worst series and reports
+// how many it left out.
 func Encode(samples []fleet.Sample) []byte {
 	out := make([]byte, 0, 8*len(samples))
-	for _, s := range clean(samples) {
-		head := table[byName(s.Name)].number << numberShift
-		form, n := formOf(s.Value)
+	for _, s := range sanitiseSamples(samples) {
+		header := machineMetrics[indexByName(s.Name)].number << numberShift
+		form, n := chooseForm(s.Value)
 		if s.Thing == "" {
-			out = binary.AppendUvarint(out, head|form)
+			out = binary.AppendUvarint(out, header|form)
 		} else {
-			out = binary.AppendUvarint(out, head|labelled|form)
+			out = binary.AppendUvarint(out, header|labelled|form)
 			out = append(binary.AppendUvarint(out, uint64(len(s.Thing))), s.Thing...)
 		}
+
 		if form == formFloat {
 			out = binary.LittleEndian.AppendUint64(out, math.Float64bits(s.Value))
 		} else {
@@ -59,8 +63,9 @@ func Encode(samples []fleet.Sample) []byte {
 	return out
 }
 
-// formOf picks the first form that holds v exactly, and gives the varint for it.
-func formOf(v float64) (uint64, int64) {
+// chooseForm returns the first form that holds v exactly, and the integer that stands for v in that
+// form. The integer is unused for formFloat.
+func chooseForm(v float64) (uint64, int64) {
 	if v == math.Trunc(v) && math.Abs(v) < 1<<53 {
 		return formInteger, int64(v)
 	}
@@ -70,39 +75,46 @@ func formOf(v float64) (uint64, int64) {
 	return formFloat, 0
 }
 
-// Decode reads a reading from a machine that need not be honest. It refuses one
-// that is malformed or past MaxSamples or MaxLabelLength. It skips a sample that
-// is unknown, not finite, repeated or past MaxPerMetric, or whose label is missing
-// or not called for. Label values are UTF-8 without control characters.
+// Decode returns the samples of an encoded reading, which is untrusted input. The label values that
+// it returns are UTF-8 without control characters.
+//
+// Decode returns an error if the reading is malformed, or exceeds MaxSamples or MaxLabelLength. It
+// skips a sample that is of an unknown metric, is not finite, is a duplicate or exceeds
+// MaxPerMetric. It also skips a sample that lacks its metric's label, or has a label although its
+// metric has none.
 func Decode(b []byte) ([]fleet.Sample, error) {
 	r := reading{samples: make([]fleet.Sample, 0, min(len(b)/2, 64))}
 	for count := 0; len(b) > 0; count++ {
 		if count == MaxSamples {
 			return nil, fmt.Errorf("the reading has more than %d samples", MaxSamples)
 		}
-		head, n := binary.Uvarint(b)
+
+		header, n := binary.Uvarint(b)
 		if n <= 0 {
 			return nil, errMalformed
 		}
 		b = b[n:]
-		var thing string
-		if head&labelled != 0 {
+
+		var label string
+		if header&labelled != 0 {
 			var err error
-			if thing, b, err = cutLabel(b); err != nil {
+			if label, b, err = cutLabel(b); err != nil {
 				return nil, err
 			}
 		}
-		value, n := readValue(b, head&formMask)
+
+		value, n := readValue(b, header&formMask)
 		if n <= 0 {
 			return nil, errMalformed
 		}
 		b = b[n:]
-		r.add(byNumber(head>>numberShift), thing, value)
+		r.addIfValid(indexByNumber(header>>numberShift), label, value)
 	}
 	return r.samples, nil
 }
 
-func cutLabel(b []byte) (thing string, rest []byte, err error) {
+// cutLabel returns the length-prefixed label value at the start of b, and the bytes after it.
+func cutLabel(b []byte) (label string, rest []byte, err error) {
 	length, n := binary.Uvarint(b)
 	if length > MaxLabelLength {
 		return "", nil, fmt.Errorf("a label of the reading is longer than %d bytes", MaxLabelLength)
@@ -110,14 +122,16 @@ func cutLabel(b []byte) (thing string, rest []byte, err error) {
 	if n <= 0 || int(length) > len(b)-n {
 		return "", nil, errMalformed
 	}
-	thing = string(b[n:][:length])
-	if !utf8.ValidString(thing) || strings.ContainsFunc(thing, unicode.IsControl) {
+
+	label = string(b[n:][:length])
+	if !utf8.ValidString(label) || strings.ContainsFunc(label, unicode.IsControl) {
 		return "", nil, errors.New("a label of the reading is not text")
 	}
-	return thing, b[n:][length:], nil
+	return label, b[n:][length:], nil
 }
 
-// readValue also tells how many bytes it took: 0 or less where there is no value.
+// readValue returns the value at the start of b, and its length in bytes. The length is 0 or less
+// if b does not start with a valid value.
 func readValue(b []byte, form uint64) (float64, int) {
 	v, n := binary.Varint(b)
 	switch {
@@ -131,50 +145,56 @@ func readValue(b []byte, form uint64) (float64, int) {
 	return 0, 0
 }
 
-// reading collects the samples that a machine may report.
+// reading collects the valid samples of one reading, up to its limits.
 type reading struct {
 	samples []fleet.Sample
-	counts  [len(table)]int
+	// counts holds the number of samples of each metric, by its index in machineMetrics.
+	counts [len(machineMetrics)]int
 }
 
-// add takes a sample of table[i], if it is one of them.
-func (r *reading) add(i int, thing string, value float64) {
+// addIfValid adds a sample of machineMetrics[i], unless the sample is invalid, is a duplicate or
+// exceeds a limit. A negative i stands for an unknown metric.
+func (r *reading) addIfValid(i int, label string, value float64) {
 	if i < 0 || math.IsNaN(value) || math.IsInf(value, 0) {
 		return
 	}
-	m := &table[i]
-	isInvalid := m.number == 0 || (m.Label == "") != (thing == "")
+
+	m := &machineMetrics[i]
+	isInvalid := m.number == 0 || (m.Label == "") != (label == "")
 	if isInvalid || r.counts[i] == MaxPerMetric || len(r.samples) == MaxSamples {
 		return
 	}
-	if r.counts[i] > 0 && slices.ContainsFunc(r.samples, func(s fleet.Sample) bool { return s.Name == m.Name && s.Thing == thing }) {
+	if r.counts[i] > 0 && slices.ContainsFunc(r.samples, func(s fleet.Sample) bool { return s.Name == m.Name && s.Thing == label }) {
 		return
 	}
+
 	r.counts[i]++
-	r.samples = append(r.samples, fleet.Sample{Name: m.Name, Thing: thing, Value: value})
+	r.samples = append(r.samples, fleet.Sample{Name: m.Name, Thing: label, Value: value})
 }
 
-// clean is samples as they will come out of Decode.
-func clean(samples []fleet.Sample) []fleet.Sample {
+// sanitiseSamples returns samples as Decode would return them: with repaired label values, and
+// without the samples that it skips.
+func sanitiseSamples(samples []fleet.Sample) []fleet.Sample {
 	r := reading{samples: make([]fleet.Sample, 0, len(samples))}
 	for _, s := range samples {
-		r.add(byName(s.Name), LabelValue(s.Thing), s.Value)
+		r.addIfValid(indexByName(s.Name), LabelValue(s.Thing), s.Value)
 	}
 	return r.samples
 }
 
-// LabelValue is thing as a label carries it. One that had to be shortened or
-// repaired ends in a checksum, so that different things stay different series.
-func LabelValue(thing string) string {
+// LabelValue returns raw as a valid label value. A value that had to be shortened or repaired ends
+// in a checksum of raw, so that different inputs still give different series.
+func LabelValue(raw string) string {
 	text := strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {
 			return utf8.RuneError
 		}
 		return r
-	}, thing)
-	if text == thing && len(text) <= MaxLabelLength {
-		return thing
+	}, raw)
+	if text == raw && len(text) <= MaxLabelLength {
+		return raw
 	}
-	sum := fmt.Sprintf("~%08x", crc32.ChecksumIEEE([]byte(thing)))
-	return safetext.Cut(text, MaxLabelLength-len(sum)) + sum
+
+	checksum := fmt.Sprintf("~%08x", crc32.ChecksumIEEE([]byte(raw)))
+	return safetext.Cut(text, MaxLabelLength-len(checksum)) + checksum
 }

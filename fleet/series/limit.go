@@ -11,30 +11,34 @@ import (
 )
 
 const (
-	// Worst is how many series of a metric are certain to survive a cut: the worst
-	// ones. All metrics together fit into MaxSamples with so many each, or with MaxIncidents.
+	// KeptWorst is how many of a metric's series a Limiter keeps in any case, beginning with the
+	// worst value. A reading fits into MaxSamples if every metric has at most KeptWorst series, or
+	// MaxIncidents where that limit applies.
 	Worst = 48
-	// MaxIncidents is how many series a machine gives of each metric of recent logins or keys.
+	// MaxIncidents is the most series that a machine reports for each metric about recent logins or
+	// keys.
 	MaxIncidents = 10
-	// recoveryFor is how long a thing competes with its earlier value for the other
-	// places, so that controllers get to see that it has recovered.
-	recoveryFor = 2 * time.Hour
+	// recoveryPeriod is how long a Limiter remembers the worst value of a series. The room beyond
+	// KeptWorst goes to the series with the worst remembered values, so that controllers see them
+	// recover.
+	recoveryPeriod = 2 * time.Hour
 )
 
-// Limiter cuts the successive readings of one machine to what Decode accepts. The
-// zero value is ready; it is for one goroutine.
+// Limiter trims the successive readings of one machine to the limits that Decode accepts. The zero
+// value is ready to use. It is not safe for concurrent use.
 type Limiter struct {
-	peaks map[key]peak
+	peaks map[seriesKey]peak
 }
 
-type key struct{ name, thing string }
+type seriesKey struct{ name, label string }
 
+// peak is the worst recent value of a series, and the time when the series last had it.
 type peak struct {
 	badness float64
 	at      time.Time
 }
 
-// RankedBy names the metric whose values decide which series of name survive a cut.
+// RankedBy returns the metric whose values decide which series of the named metric a Limiter keeps.
 func RankedBy(name string) string {
 	switch name {
 	case DiskSize, DiskFree:
@@ -45,6 +49,7 @@ func RankedBy(name string) string {
 	return name
 }
 
+// badness returns a rank for the value of s. A higher rank is worse.
 func badness(s fleet.Sample) float64 {
 	if s.Name == CertificateRemaining {
 		return -s.Value
@@ -52,67 +57,80 @@ func badness(s fleet.Sample) float64 {
 	return math.Abs(s.Value) // exit codes of Windows can be negative
 }
 
-// Fit keeps the worst series of each metric that has too many, and adds Omitted. It
-// leaves room for one more sample, and may change samples.
+// Fit keeps the worst series of each metric that has too many, and adds Omitted samples that count
+// the others. It leaves room for one more sample. It may modify the samples slice.
 func (l *Limiter) Fit(samples []fleet.Sample, now time.Time) []fleet.Sample {
-	maps.DeleteFunc(l.peaks, func(_ key, p peak) bool { return now.Sub(p.at) > recoveryFor })
+	maps.DeleteFunc(l.peaks, func(_ seriesKey, p peak) bool { return now.Sub(p.at) > recoveryPeriod })
 	if len(samples) <= MaxPerMetric {
 		return samples
 	}
+
 	if l.peaks == nil {
-		l.peaks = map[key]peak{}
+		l.peaks = map[seriesKey]peak{}
 	}
 	for _, s := range samples {
-		switch s.Name { // these recover by having a value again
+		// Unreadable and read-only mounts, and unreadable certificates, recover by reporting a
+		// value again. Give their series the worst possible peak, so that the value is kept when it
+		// returns.
+		switch s.Name {
 		case MountUnreadable, MountReadOnly:
-			l.peaks[key{DiskUsed, s.Thing}] = peak{math.Inf(1), now}
+			l.peaks[seriesKey{DiskUsed, s.Thing}] = peak{math.Inf(1), now}
 		case CertificateUnreadable:
-			l.peaks[key{CertificateRemaining, s.Thing}] = peak{math.Inf(1), now}
+			l.peaks[seriesKey{CertificateRemaining, s.Thing}] = peak{math.Inf(1), now}
 		}
 	}
-	out := l.cut(slices.Clone(samples), MaxPerMetric, now)
+
+	out := l.trimSeries(slices.Clone(samples), MaxPerMetric, now)
 	if len(out) >= MaxSamples {
-		return l.cut(samples, Worst, now)
+		return l.trimSeries(samples, Worst, now)
 	}
 	return out
 }
 
-func (l *Limiter) cut(samples []fleet.Sample, limit int, now time.Time) []fleet.Sample {
+// trimSeries keeps at most limit series of each metric. It appends an Omitted sample for each kind
+// of label, such as "mount", that has lost series.
+func (l *Limiter) trimSeries(samples []fleet.Sample, limit int, now time.Time) []fleet.Sample {
 	byMetric := map[string][]fleet.Sample{}
 	for _, s := range samples {
 		byMetric[s.Name] = append(byMetric[s.Name], s)
 	}
-	dropped := map[key]bool{}
+
+	dropped := map[seriesKey]bool{}
+	// omitted maps the name of a label to the number of series that were left out.
 	omitted := map[string]int{}
-	for name, all := range byMetric {
+	for name, group := range byMetric {
 		m, _ := Lookup(name)
-		if len(all) <= limit || m.Label == "" || RankedBy(name) != name {
+		if len(group) <= limit || m.Label == "" || RankedBy(name) != name {
 			continue
 		}
-		l.rank(all, now)
-		for _, s := range all[limit:] {
-			dropped[key{name, s.Thing}] = true
+		l.rankSamples(group, now)
+		for _, s := range group[limit:] {
+			dropped[seriesKey{name, s.Thing}] = true
 		}
-		omitted[m.Label] = max(omitted[m.Label], len(all)-limit)
+		omitted[m.Label] = max(omitted[m.Label], len(group)-limit)
 	}
-	samples = slices.DeleteFunc(samples, func(s fleet.Sample) bool { return dropped[key{RankedBy(s.Name), s.Thing}] })
-	for _, kind := range slices.Sorted(maps.Keys(omitted)) {
-		samples = append(samples, fleet.Sample{Name: Omitted, Thing: kind, Value: float64(omitted[kind])})
+
+	samples = slices.DeleteFunc(samples, func(s fleet.Sample) bool { return dropped[seriesKey{RankedBy(s.Name), s.Thing}] })
+	for _, labelName := range slices.Sorted(maps.Keys(omitted)) {
+		samples = append(samples, fleet.Sample{Name: Omitted, Thing: labelName, Value: float64(omitted[labelName])})
 	}
 	return samples
 }
 
-// rank sorts the samples of one metric: the worst first, then those that were worst of late.
-func (l *Limiter) rank(all []fleet.Sample, now time.Time) {
-	for _, s := range all {
-		if p, known := l.peaks[key{s.Name, s.Thing}]; !known || badness(s) >= p.badness {
-			l.peaks[key{s.Name, s.Thing}] = peak{badness(s), now}
+// rankSamples updates the peaks from the samples of one metric, and sorts the samples. The
+// KeptWorst samples with the worst current values come first. The rest follow in the order of their
+// peaks.
+func (l *Limiter) rankSamples(samples []fleet.Sample, now time.Time) {
+	for _, s := range samples {
+		if p, known := l.peaks[seriesKey{s.Name, s.Thing}]; !known || badness(s) >= p.badness {
+			l.peaks[seriesKey{s.Name, s.Thing}] = peak{badness(s), now}
 		}
 	}
-	slices.SortFunc(all, func(a, b fleet.Sample) int {
+
+	slices.SortFunc(samples, func(a, b fleet.Sample) int {
 		return cmp.Or(cmp.Compare(badness(b), badness(a)), cmp.Compare(len(a.Thing), len(b.Thing)), cmp.Compare(a.Thing, b.Thing))
 	})
-	slices.SortStableFunc(all[Worst:], func(a, b fleet.Sample) int {
-		return cmp.Compare(l.peaks[key{b.Name, b.Thing}].badness, l.peaks[key{a.Name, a.Thing}].badness)
+	slices.SortStableFunc(samples[Worst:], func(a, b fleet.Sample) int {
+		return cmp.Compare(l.peaks[seriesKey{b.Name, b.Thing}].badness, l.peaks[seriesKey{a.Name, a.Thing}].badness)
 	})
 }

@@ -39,7 +39,7 @@ func TestACutKeepsTheWorstAndIsReported(t *testing.T) {
 		at   time.Duration
 		bad  float64
 		kept bool
-	}{{0, 0.1, false}, {time.Minute, 0.99, true}, {2 * time.Minute, 0.1, true}, {recoveryFor, 0.1, true}, {2 * recoveryFor, 0.1, false}} {
+	}{{0, 0.1, false}, {time.Minute, 0.99, true}, {2 * time.Minute, 0.1, true}, {recoveryPeriod, 0.1, true}, {2 * recoveryPeriod, 0.1, false}} {
 		got := fit(step.at, step.bad)
 		for _, name := range []string{DiskUsed, DiskFree, CertificateRemaining, CheckStatus, CheckValue} {
 			if _, kept := values(got, name)[last]; kept != step.kept || len(values(got, name)) != MaxPerMetric {

@@ -2,10 +2,10 @@ package series
 
 import "slices"
 
-// Metric describes the series of one name. All are gauges.
+// Metric describes the series that share one name. All metrics are gauges.
 type Metric struct {
-	// number stands for the name on disk and on the wire. It is 0 for what no
-	// machine may say of itself.
+	// number stands for the name on disk and on the wire. It is 0 for a metric that no machine may
+	// report about itself.
 	number uint64
 	Name   string
 	Unit   Unit
@@ -15,7 +15,7 @@ type Metric struct {
 	Help  string
 }
 
-// Unit is what a metric is measured in.
+// Unit is a metric's unit of measurement.
 type Unit string
 
 // The units.
@@ -30,7 +30,7 @@ const (
 	Celsius        Unit = "celsius"
 )
 
-// What package metrics measures. Rates are means since the previous reading.
+// The metrics that package metrics measures. Rates are averages since the previous reading.
 const (
 	CPUUsed         = "warren_cpu_used_ratio"
 	CPUIOWait       = "warren_cpu_iowait_ratio"
@@ -67,7 +67,7 @@ const (
 	Settled         = "warren_readings_settled"
 )
 
-// What package inventory finds out.
+// The metrics that package inventory collects.
 const (
 	UpdatesPending         = "warren_updates_pending"
 	UpdatesSecurityPending = "warren_updates_security_pending"
@@ -98,22 +98,23 @@ const (
 	VirusProtection        = "warren_virus_protection_enabled"
 )
 
-// What the checks among a machine's jobs say.
+// The metrics that hold the results of a machine's check jobs.
 const (
 	CheckStatus = "warren_check_status"
 	CheckValue  = "warren_check_value"
 )
 
-// What controllers work out.
+// The metrics that controllers derive for a machine.
 const (
 	Up          = "warren_up"
 	ClockOffset = "warren_clock_offset_seconds"
 )
 
-// table has every metric. A number is never changed or used again.
+// machineMetrics describes every metric of machines. A metric's number must never be changed or
+// reused.
 //
 //nolint:gochecknoglobals // never written
-var table = [...]Metric{
+var machineMetrics = [...]Metric{
 	{1, CPUUsed, Ratio, "", "Share of CPU time spent working, over all cores."},
 	{2, CPUIOWait, Ratio, "", "Share of CPU time spent idle while waiting for a disk."},
 	{3, CPUSteal, Ratio, "", "Share of CPU time that the hypervisor gave to other guests."},
@@ -180,25 +181,26 @@ var table = [...]Metric{
 	{0, ClockOffset, Seconds, "", "How far the machine's clock is ahead of the controller's."},
 }
 
-// All lists every metric.
-func All() []Metric { return slices.Clone(table[:]) }
+// All returns every metric of machines.
+func All() []Metric { return slices.Clone(machineMetrics[:]) }
 
-// Lookup finds a metric by its full name.
+// Lookup returns the metric of machines that has the given full name.
 func Lookup(name string) (Metric, bool) {
-	if i := byName(name); i >= 0 {
-		return table[i], true
+	if i := indexByName(name); i >= 0 {
+		return machineMetrics[i], true
 	}
 	return Metric{}, false
 }
 
-// byName and byNumber give an index into table, or -1.
-func byName(name string) int {
-	return slices.IndexFunc(table[:], func(m Metric) bool { return m.Name == name })
+// indexByName returns the index of a metric in machineMetrics, or -1.
+func indexByName(name string) int {
+	return slices.IndexFunc(machineMetrics[:], func(m Metric) bool { return m.Name == name })
 }
 
-func byNumber(number uint64) int {
+// indexByNumber returns the index of a metric in machineMetrics, or -1.
+func indexByNumber(number uint64) int {
 	if number == 0 {
 		return -1
 	}
-	return slices.IndexFunc(table[:], func(m Metric) bool { return m.number == number })
+	return slices.IndexFunc(machineMetrics[:], func(m Metric) bool { return m.number == number })
 }

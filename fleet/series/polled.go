@@ -1,7 +1,7 @@
 package series
 
-// What pollers report of devices without an agent. Where a machine has a metric with the same
-// meaning, such as DiskUsed or CertificateRemaining, they use that one.
+// The metrics that pollers report for devices without an agent. Where machines have a metric with
+// the same meaning, such as DiskUsed or CertificateRemaining, pollers use that metric instead.
 const (
 	AgentlessUp  = "warren_agentless_up"
 	ProbeSeconds = "warren_probe_seconds"
@@ -54,7 +54,8 @@ const (
 	PortsExposed  = "warren_ports_exposed"
 )
 
-// Polled describes those metrics. They travel by name, so they have no number.
+// Polled describes the metrics that only pollers report. These metrics are sent by name, so their
+// number is 0.
 func Polled() []Metric {
 	return []Metric{
 		{0, AgentlessUp, Boolean, "", "1 if the device has answered its poll as it should, 0 if not; absent while nobody polls it."},

@@ -31,7 +31,7 @@ func TestNumbersKeepTheirMeaning(t *testing.T) {
 	}
 	var got strings.Builder
 	for i, m := range All() {
-		if byNumber(m.number) == i {
+		if indexByNumber(m.number) == i {
 			fmt.Fprintln(&got, m.number, m.Name)
 		}
 	}
