@@ -12,10 +12,11 @@ import (
 	"warren/mesh/identity"
 )
 
-// AreaSetting is the setting by which people say where a sensor is. It is never sent.
+// AreaSetting names the setting in which users record where a sensor is. It is never sent to the
+// sensor.
 const AreaSetting = "area"
 
-// SecretValue is what inventories have in place of a setting that its sensor marks as a password.
+// SecretValue replaces, in inventories, the value of a setting that the sensor marks as a password.
 const SecretValue = "[secret]"
 
 // MaxDevicesOption is the option that limits the size of a source's device set.
@@ -31,27 +32,29 @@ func MaxDevices(k *agentlessv1.Kind, s *agentlessv1.Source) int {
 	return n
 }
 
-// DeviceNames returns the two names that a device of a device set can have. The device has the
-// usual name, LABEL.SOURCE, unless a device that was known earlier has taken it. The distinct name
-// adds six digits of the device's ID to the label.
+// DeviceNames returns the two names that a device of a device set can have. The usual name is
+// LABEL.SOURCE. The device gets the distinct name instead if an earlier device has taken the usual
+// one. The distinct name adds six digits of the device's ID to the label.
 func DeviceNames(s *agentlessv1.Source, origin *fleetv1.Origin) (usual, distinct string) {
 	label := identity.Label(cmp.Or(origin.GetName(), origin.GetKey()))
 	suffix := "-" + fleet.DeviceID(s.GetId(), origin.GetKey())[fleet.SourceIDLength:][:6]
 	return label + "." + s.GetName(), identity.Suffixed(label, suffix) + "." + s.GetName()
 }
 
-// MergeDesired copies the desired value of each setting from one inventory into another, if it was
-// asked for later than the value there. Pollers and controllers merge alike, so a desired value
-// outlasts a change of poller.
+// MergeDesired copies the desired value of each sensor setting from one inventory into another,
+// unless the destination's value was asked for at the same time or later. Pollers and controllers
+// both merge in this way, so a desired value survives a change of poller.
 func MergeDesired(into, from *fleetv1.Inventory) {
 	for _, incoming := range from.GetSensor().GetSettings() {
 		if incoming.GetAsked() == 0 || into.GetSensor() == nil {
 			continue
 		}
+
 		i, found := slices.BinarySearchFunc(into.Sensor.Settings, incoming.GetName(), func(s *fleetv1.Setting, name string) int { return strings.Compare(s.GetName(), name) })
 		if !found {
 			into.Sensor.Settings = slices.Insert(into.Sensor.Settings, i, &fleetv1.Setting{Name: incoming.GetName()})
 		}
+
 		if setting := into.Sensor.Settings[i]; setting.GetAsked() < incoming.GetAsked() {
 			setting.Desired = incoming.GetDesired()
 			setting.Asked = incoming.GetAsked()

@@ -13,32 +13,33 @@ import (
 )
 
 //go:embed all:kinds
-var described embed.FS
+var kindFiles embed.FS
 
 //nolint:gochecknoglobals // never written
-var kinds = sync.OnceValue(func() (out []*agentlessv1.Kind) {
-	names, _ := fs.Glob(described, "kinds/*.json")
+var loadKinds = sync.OnceValue(func() (out []*agentlessv1.Kind) {
+	names, _ := fs.Glob(kindFiles, "kinds/*.json")
 	for _, name := range names {
 		kind := &agentlessv1.Kind{}
-		if text, err := described.ReadFile(name); err == nil && protojson.Unmarshal(text, kind) == nil {
+		if text, err := kindFiles.ReadFile(name); err == nil && protojson.Unmarshal(text, kind) == nil {
 			out = append(out, kind)
 		}
 	}
 	return out
 })
 
-// Kinds describes every kind, by name. The descriptions are shared, and must not be changed.
-func Kinds() []*agentlessv1.Kind { return kinds() }
+// Kinds returns the descriptions of all kinds of source, sorted by name. The descriptions are
+// shared, and must not be changed.
+func Kinds() []*agentlessv1.Kind { return loadKinds() }
 
-// KindOf is the description of one kind, or nil.
+// KindOf returns the description of the named kind, or nil.
 func KindOf(name string) *agentlessv1.Kind {
-	if i := slices.IndexFunc(kinds(), func(k *agentlessv1.Kind) bool { return k.GetName() == name }); i >= 0 {
-		return kinds()[i]
+	if i := slices.IndexFunc(loadKinds(), func(k *agentlessv1.Kind) bool { return k.GetName() == name }); i >= 0 {
+		return loadKinds()[i]
 	}
 	return nil
 }
 
-// OptionOf is the option of a kind that has a name, or nil.
+// OptionOf returns the named option of kind k, or nil.
 func OptionOf(k *agentlessv1.Kind, name string) *agentlessv1.Option {
 	if i := slices.IndexFunc(k.GetOptions(), func(o *agentlessv1.Option) bool { return o.GetName() == name }); i >= 0 {
 		return k.GetOptions()[i]
@@ -46,7 +47,7 @@ func OptionOf(k *agentlessv1.Kind, name string) *agentlessv1.Option {
 	return nil
 }
 
-// Value is what a source says of an option, or else the option's default.
+// OptionValue returns the value that s sets for the named option, or else the option's default.
 func Value(k *agentlessv1.Kind, s *agentlessv1.Source, name string) string {
 	return cmp.Or(s.GetOptions()[name], OptionOf(k, name).GetDefault())
 }

@@ -13,48 +13,54 @@ import (
 
 // The limits of reports.
 const (
-	// MaxReport is in bytes before compression.
+	// MaxReport is the maximum size of a report in bytes, before compression.
 	MaxReport = 8 << 20
-	// MaxSeries bounds one poll of one device. A poller reports what it leaves out.
+	// MaxSeries is the maximum number of series in one poll of one device. A poller reports how
+	// many series it left out.
 	MaxSeries = 10_000
-	// MaxLabels bounds the labels of one series.
+	// MaxLabels is the maximum number of labels of one series.
 	MaxLabels = 30
-	// maxValues bounds the fields and list entries of a report.
+	// maxValues is the maximum number of fields and list entries in a report.
 	maxValues = 300_000
 )
 
-// Encode makes a report an entry of the outbox.
+// Encode marshals and compresses a report, to be queued in the outbox.
 func Encode(r *agentlessv1.Report) ([]byte, error) {
-	plain, err := proto.Marshal(r)
+	marshalled, err := proto.Marshal(r)
 	if err != nil {
 		return nil, err
 	}
-	if tooLarge(plain) {
+	if isTooLarge(marshalled) {
 		return nil, errTooLarge
 	}
-	return s2.Encode(nil, plain), nil
+	return s2.Encode(nil, marshalled), nil
 }
 
 var errTooLarge = errors.New("the report is too large")
 
-func tooLarge(plain []byte) bool {
-	const smallestValue = 2 // bytes
-	return len(plain) > MaxReport ||
-		len(plain) > maxValues*smallestValue && wire.CountValues(plain, new(agentlessv1.Report).ProtoReflect().Descriptor()) > maxValues
+// isTooLarge reports whether a marshalled report exceeds MaxReport or maxValues. It counts the
+// values only if the report is long enough to hold too many.
+func isTooLarge(marshalled []byte) bool {
+	const minValueSize = 2 // bytes
+	return len(marshalled) > MaxReport ||
+		len(marshalled) > maxValues*minValueSize && wire.CountValues(marshalled, new(agentlessv1.Report).ProtoReflect().Descriptor()) > maxValues
 }
 
-// Decode reads an entry from a poller that need not be honest. It checks only the size.
+// Decode returns the report in an outbox entry that Encode has made. The entry is untrusted input.
+// Decode checks the report's size, but not its content.
 func Decode(entry []byte) (*agentlessv1.Report, error) {
 	if size, err := s2.DecodedLen(entry); err != nil || size > MaxReport {
 		return nil, errors.New("the report is malformed or too large")
 	}
-	plain, err := s2.Decode(nil, entry)
+
+	marshalled, err := s2.Decode(nil, entry)
 	if err != nil {
 		return nil, fmt.Errorf("the report is malformed: %w", err)
 	}
-	if tooLarge(plain) {
+	if isTooLarge(marshalled) {
 		return nil, errTooLarge
 	}
+
 	r := &agentlessv1.Report{}
-	return r, proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(plain, r)
+	return r, proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(marshalled, r)
 }

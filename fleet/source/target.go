@@ -15,23 +15,25 @@ import (
 	"warren/internal/destination"
 )
 
-// MaxSweepBits is the size of the largest subnet: 2^12 addresses, which is a /20.
+// MaxSweepBits is the number of host bits in the largest subnet that can be a target: 2^12
+// addresses, which is a /20.
 const MaxSweepBits = 12
 
-// Target is where a source is polled.
+// Target is the parsed address at which a source is polled.
 type Target struct {
-	// Host is a name or an IP address without brackets. A subnet and a region have none.
+	// Host is a DNS name, or an IP address without brackets. It is empty if the target is a subnet
+	// or a cloud region.
 	Host string
 	Port uint16
-	// URL and Subnet are set for kinds of that form.
+	// URL is set if the target is a URL or a broker's address, and Subnet is set if it is a subnet.
 	URL    *url.URL
 	Subnet netip.Prefix
 }
 
-// Address is HOST:PORT.
+// Address returns the target as HOST:PORT.
 func (t Target) Address() string { return net.JoinHostPort(t.Host, strconv.Itoa(int(t.Port))) }
 
-// ParseTarget reads a target in the form that its kind has. It resolves no name.
+// ParseTarget parses text in the form of target that kind k expects. It does not resolve names.
 func ParseTarget(k *agentlessv1.Kind, text string) (Target, error) {
 	switch k.GetTarget() {
 	case agentlessv1.TargetForm_TARGET_FORM_SUBNET:
@@ -47,6 +49,9 @@ func ParseTarget(k *agentlessv1.Kind, text string) (Target, error) {
 		return Target{}, nil
 	default:
 	}
+
+	// The remaining forms are a host with a port. The port may be left out if the kind has a
+	// default or needs none.
 	if strings.Contains(text, "://") {
 		return Target{}, errors.New("expected a host, not a URL")
 	}
@@ -54,14 +59,15 @@ func ParseTarget(k *agentlessv1.Kind, text string) (Target, error) {
 	if err != nil {
 		host, port = strings.TrimSuffix(strings.TrimPrefix(text, "["), "]"), strconv.Itoa(int(k.GetPort()))
 	}
-	number, badPort := strconv.ParseUint(port, 10, 16)
+
+	portNumber, portErr := strconv.ParseUint(port, 10, 16)
 	switch {
-	case badPort != nil, err == nil && number == 0:
+	case portErr != nil, err == nil && portNumber == 0:
 		return Target{}, errors.New("the port has to be from 1 to 65535")
-	case number == 0 && k.GetTarget() == agentlessv1.TargetForm_TARGET_FORM_HOST_PORT:
+	case portNumber == 0 && k.GetTarget() == agentlessv1.TargetForm_TARGET_FORM_HOST_PORT:
 		return Target{}, errors.New("the port is missing")
 	}
-	return Target{Host: host, Port: uint16(number)}, checkHost(host)
+	return Target{Host: host, Port: uint16(portNumber)}, checkHost(host)
 }
 
 func parseURL(text string) (Target, error) {
@@ -72,17 +78,20 @@ func parseURL(text string) (Target, error) {
 	if u.User != nil {
 		return Target{}, errors.New("a password in the URL would be stored openly, so give it as the secret")
 	}
+
 	port, _ := strconv.ParseUint(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]), 10, 16) // ParseURL has checked it
 	return Target{Host: u.Hostname(), Port: uint16(port), URL: u}, checkHost(u.Hostname())
 }
 
-// parseBroker reads a broker's address as the URL of a web server, and restores its scheme.
+// parseBroker parses the address of an MQTT broker. It parses the address as an HTTP URL, and then
+// restores the scheme.
 func parseBroker(text string) (Target, error) {
 	scheme, rest, _ := strings.Cut(text, "://")
-	port, known := map[string]uint16{"mqtt": 1883, "mqtts": 8883}[strings.ToLower(scheme)]
+	defaultPort, known := map[string]uint16{"mqtt": 1883, "mqtts": 8883}[strings.ToLower(scheme)]
 	if !known {
 		return Target{}, errors.New("expected an address that begins with mqtt:// or mqtts://")
 	}
+
 	t, err := parseURL("http://" + rest)
 	switch {
 	case err != nil:
@@ -90,8 +99,9 @@ func parseBroker(text string) (Target, error) {
 	case strings.Trim(t.URL.RequestURI(), "/") != "":
 		return Target{}, errors.New("a broker's address has no path; give topics with --topic")
 	case t.URL.Port() == "":
-		t.Port = port
+		t.Port = defaultPort
 	}
+
 	t.URL.Scheme = strings.ToLower(scheme)
 	return t, nil
 }
@@ -107,6 +117,7 @@ func parseSubnet(text string) (Target, error) {
 	return Target{Subnet: p.Masked()}, checkHost(p.Addr().String())
 }
 
+// checkHost returns an error unless host is an IP address or a DNS name that may be polled.
 func checkHost(host string) error {
 	if a, err := netip.ParseAddr(host); err == nil {
 		if a = a.Unmap(); a.IsUnspecified() || a.IsMulticast() || a == netip.AddrFrom4([4]byte{255, 255, 255, 255}) {
@@ -114,6 +125,7 @@ func checkHost(host string) error {
 		}
 		return destination.CheckHost(host)
 	}
+
 	name := strings.ToLower(strings.TrimSuffix(host, "."))
 	labels := strings.Split(name, ".")
 	for _, label := range labels {
@@ -122,7 +134,8 @@ func checkHost(host string) error {
 			return errors.New("expected an IP address or a DNS name, which is written in ASCII")
 		}
 	}
-	// Resolvers read "2852039166" and "0xa9fea9fe" as addresses.
+
+	// Resolvers take names such as "2852039166" and "0xa9fea9fe" for IP addresses.
 	if _, err := strconv.ParseUint(labels[len(labels)-1], 0, 64); err == nil || strings.Trim(name, "0123456789.") == "" {
 		return errors.New("it is not a valid IP address")
 	}
