@@ -1,14 +1,15 @@
-// Package changefeed lets a controller copy what has changed on another.
+// Package changefeed lets one controller, the copier, copy the changes of another, the source.
 //
 //	source   Journal ── Since(cursor) ──> page, next cursor
 //	                                        │
 //	copier   Follow <── stores the page <───┘
 //
 // The source gives each change a version, and its Journal keeps the latest version of each key.
-// Versions count within an epoch, which changes when the source restarts. The copier holds a
-// Cursor for each source, and asks for the pages after it. A cursor of another epoch starts at the
-// beginning, so neither side keeps anything on disk for this.
+// Versions count within an epoch, which changes when the source restarts. The copier holds a Cursor
+// for each source, and asks for the pages of changes after that cursor. If the cursor is from
+// another epoch, the source starts again at the beginning. Neither side therefore keeps cursors or
+// versions on disk.
 //
-// A cursor moves only when everything up to it is stored. What a page holds, how it travels and
-// how it is merged is up to the caller.
+// A cursor advances only when every change up to it is stored. The caller decides what a page
+// contains, how it is sent and how it is merged.
 package changefeed

@@ -5,9 +5,10 @@ import "sort"
 // Journal lists keys in the order of their latest change. The zero value is empty. It is not safe
 // for concurrent use.
 type Journal[K comparable] struct {
-	// changes are in the order of versions. One is outdated unless latest has its version.
+	// changes is sorted by version. An entry is outdated if its version is not its key's in latest.
 	changes []Change[K]
-	latest  map[K]uint64
+	// latest maps a key to the version of its last change.
+	latest map[K]uint64
 }
 
 // Change says that a key has changed.
@@ -16,19 +17,20 @@ type Change[K comparable] struct {
 	Version uint64
 }
 
-// Add records a change. Its version must be greater than Version.
+// Add records a change of key. version must be greater than j.Version().
 func (j *Journal[K]) Add(key K, version uint64) {
 	if j.latest == nil {
 		j.latest = map[K]uint64{}
 	}
 	j.latest[key] = version
 	j.changes = append(j.changes, Change[K]{key, version})
+	// Drop the outdated entries once they are the majority.
 	if len(j.changes) > 2*len(j.latest) {
 		j.changes = j.Since(0, len(j.changes))
 	}
 }
 
-// Forget drops a key. Copiers are not told.
+// Forget removes key from the journal. Copiers do not learn of the removal.
 func (j *Journal[K]) Forget(key K) { delete(j.latest, key) }
 
 // Version returns the version of the last change, or 0.
@@ -39,8 +41,8 @@ func (j *Journal[K]) Version() uint64 {
 	return j.changes[len(j.changes)-1].Version
 }
 
-// Since returns the latest change of each key that has changed after a version, the oldest first and
-// up to a limit.
+// Since returns the latest change of each key that has changed after version. It returns at most
+// limit changes, the oldest first.
 func (j *Journal[K]) Since(version uint64, limit int) (changes []Change[K]) {
 	start := sort.Search(len(j.changes), func(i int) bool { return j.changes[i].Version > version })
 	for _, c := range j.changes[start:] {
