@@ -14,7 +14,8 @@ import (
 	"warren/internal/nesting"
 )
 
-// cvrfDocument has the elements of one month of Microsoft's feed that are used. Its format is CVRF 1.1.
+// cvrfDocument is one month of Microsoft's feed, in the format CVRF 1.1. It has only the elements
+// that warren uses.
 type cvrfDocument struct {
 	XMLName  xml.Name
 	ID       string `xml:"DocumentTracking>Identification>ID"`
@@ -50,12 +51,14 @@ type cvrfRemediation struct {
 	FixedBuild  string   `xml:"FixedBuild"`
 }
 
-// monthIDLayout is how Microsoft names a month.
+// monthIDLayout is the time layout of Microsoft's ID for a month.
 const monthIDLayout = "2006-Jan"
 
-// ErrNoWindows is the error for a month that has nothing on Windows, as each has until its second Tuesday.
+// ErrNoWindows is the error for a month that lists no vulnerability of Windows. That is normal
+// until the month's second Tuesday.
 var ErrNoWindows = errors.New("it has no vulnerability of Windows")
 
+// reduceCVRF builds the part for one month of Microsoft's feed.
 func reduceCVRF(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 	var document cvrfDocument
 	err := nesting.XML(text, maxItems).Decode(&document)
@@ -71,15 +74,15 @@ func reduceCVRF(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 		return nil, fmt.Errorf("its ID is %.40q, and not a month such as 2026-May", document.ID)
 	}
 
-	products := map[string]string{}
+	productNames := map[string]string{}
 	for _, product := range document.Products {
-		products[product.ID] = vulnerability.WindowsProduct(product.Name)
+		productNames[product.ID] = vulnerability.WindowsProduct(product.Name)
 	}
 
 	var index vulnerability.IndexBuilder
 	header := &fleetv1.FeedPartHeader{Feed: vulnerability.MSRC, Release: month.Format(vulnerability.MonthLayout)}
 	for i := range document.Vulnerabilities {
-		if document.Vulnerabilities[i].addTo(&index, products) {
+		if document.Vulnerabilities[i].addTo(&index, productNames) {
 			header.Records++
 		}
 	}
@@ -95,20 +98,21 @@ func reduceCVRF(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 	return newPart(header, index.Index())
 }
 
-// addTo adds an entry for each fix of each product, and reports whether Windows is affected. products has
-// the names that vulnerability.WindowsProduct gives, by Microsoft's IDs.
-func (v *cvrfVulnerability) addTo(index *vulnerability.IndexBuilder, products map[string]string) (affectsWindows bool) {
+// addTo adds an entry to index for each fix of each affected Windows product, and reports whether
+// there is such a product. productNames maps Microsoft's product IDs to the names from
+// vulnerability.WindowsProduct, which are empty for other products.
+func (v *cvrfVulnerability) addTo(index *vulnerability.IndexBuilder, productNames map[string]string) (affectsWindows bool) {
 	if !vulnerability.IsCVE(v.CVE) { // an advisory such as ADV990001, which asks for no update
 		return false
 	}
 
 	for _, status := range v.Statuses {
 		for _, id := range status.Products {
-			if status.Type != "Known Affected" || products[id] == "" {
+			if status.Type != "Known Affected" || productNames[id] == "" {
 				continue
 			}
-			for _, entry := range v.entriesOf(id) {
-				index.Add(products[id], entry)
+			for _, entry := range v.entriesFor(id) {
+				index.Add(productNames[id], entry)
 			}
 			affectsWindows = true
 		}
@@ -116,17 +120,18 @@ func (v *cvrfVulnerability) addTo(index *vulnerability.IndexBuilder, products ma
 	return affectsWindows
 }
 
-// entriesOf returns an entry for each fix of the product with an ID, or one without a fix.
-func (v *cvrfVulnerability) entriesOf(product string) (entries []vulnerability.Entry) {
+// entriesFor returns an entry for each fix of a product. If the product has no fix, it returns a
+// single entry that names none.
+func (v *cvrfVulnerability) entriesFor(productID string) (entries []vulnerability.Entry) {
 	template := vulnerability.Entry{CVE: v.CVE}
 	for _, threat := range v.Threats {
-		if threat.Type == "Severity" && slices.Contains(threat.Products, product) {
+		if threat.Type == "Severity" && slices.Contains(threat.Products, productID) {
 			template.Urgency = vulnerability.ParseUrgency(threat.Description)
 		}
 	}
 
 	for _, fix := range v.Remediations {
-		if fix.Type != "Vendor Fix" || !slices.Contains(fix.Products, product) {
+		if fix.Type != "Vendor Fix" || !slices.Contains(fix.Products, productID) {
 			continue
 		}
 
@@ -135,7 +140,7 @@ func (v *cvrfVulnerability) entriesOf(product string) (entries []vulnerability.E
 		if strings.Trim(entry.Advisory, "0123456789") == "" {
 			entry.Advisory = "KB" + entry.Advisory
 		}
-		// Some builds are followed by invisible characters.
+		// Microsoft sometimes appends invisible characters to a build number.
 		entry.Fixed = fmt.Sprintf("%.64s", strings.TrimFunc(fix.FixedBuild, func(r rune) bool { return !unicode.IsDigit(r) }))
 		if strings.Contains(strings.ToLower(fix.SubType), "hotpatch") {
 			entry.Flags = vulnerability.Hotpatch

@@ -20,40 +20,41 @@ import (
 )
 
 const (
-	// stallLimit is how long a server may send nothing, and downloadLimit how long one file may take.
-	stallLimit    = 2 * time.Minute
-	downloadLimit = 6 * time.Hour
-	maxRedirects  = 5
-	// indexOfMonths stands for Microsoft's list of its months where other downloads have a feed's name.
-	indexOfMonths = "months"
+	// stallTimeout is how long a server may send nothing, and downloadTimeout is how long one file
+	// may take.
+	stallTimeout    = 2 * time.Minute
+	downloadTimeout = 6 * time.Hour
+	maxRedirects    = 5
+	// monthIndexFeed is passed in place of a feed's name to download Microsoft's index of months.
+	monthIndexFeed = "months"
 )
 
-// downloadError is a failure to get a file, as opposed to a fault in the file. Its text has no URL,
-// since every technician may read it.
+// downloadError is a failure to download a file, as opposed to a fault in the file's content. Its
+// text contains no URL, since every technician may read it.
 type downloadError struct{ error }
 
 func (e downloadError) Unwrap() error { return e.error }
 
 var errMissing = errors.New("the server does not have the file")
 
-// messageOf returns an error's text without the code of a refusal.
-func messageOf(err error) string {
-	if refusal, ok := errors.AsType[*connect.Error](err); ok {
-		return refusal.Message()
+// errorMessage returns the text of err, without the status code if err is a Connect error.
+func errorMessage(err error) string {
+	if rpcErr, ok := errors.AsType[*connect.Error](err); ok {
+		return rpcErr.Message()
 	}
 	return err.Error()
 }
 
-// downloader gets one file at a time.
+// downloader downloads one file at a time.
 type downloader struct {
 	client *http.Client
-	// file is the path at which a download is kept while it is read.
-	file string
-	// isWanted turns false when a download is to be given up.
+	// tempPath is where a download is kept while it is read.
+	tempPath string
+	// isWanted is called during a download, which is abandoned as soon as isWanted returns false.
 	isWanted func() bool
 }
 
-func newDownloader(dial func(ctx context.Context, network, address string) (net.Conn, error), file string, isWanted func() bool) *downloader {
+func newDownloader(dial func(ctx context.Context, network, address string) (net.Conn, error), tempPath string, isWanted func() bool) *downloader {
 	transport := &http.Transport{
 		DialContext:         dial,
 		TLSHandshakeTimeout: time.Minute,
@@ -64,21 +65,22 @@ func newDownloader(dial func(ctx context.Context, network, address string) (net.
 		}
 		return nil
 	}
-	return &downloader{client: &http.Client{Transport: transport, CheckRedirect: checkRedirect}, file: file, isWanted: isWanted}
+	return &downloader{client: &http.Client{Transport: transport, CheckRedirect: checkRedirect}, tempPath: tempPath, isWanted: isWanted}
 }
 
-// dial connects through the proxy or directly, as the node's own connections do.
+// dial connects to a feed's server, through the web proxy or directly, by the same rules as the
+// node's own connections.
 func (f Fetcher) dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
 	host, _, _ := net.SplitHostPort(address)
 	if err := destination.CheckHost(host); err != nil {
 		return nil, err
 	}
 
-	proxied, direct := f.Proxy.Ways(address)
-	if proxied {
+	tryProxy, tryDirect := f.Proxy.Ways(address)
+	if tryProxy {
 		conn, err = f.Proxy.Dial(ctx, address)
 	}
-	if conn != nil || !direct {
+	if conn != nil || !tryDirect {
 		return conn, err
 	}
 
@@ -89,33 +91,33 @@ func (f Fetcher) dial(ctx context.Context, network, address string) (conn net.Co
 	return dialer.DialContext(ctx, network, address)
 }
 
-// get downloads a file of a feed, and calls read with it.
-func (d *downloader) get(ctx context.Context, url, feed string, read func(Source) error) error {
-	if err := os.MkdirAll(filepath.Dir(d.file), 0o700); err != nil {
+// download saves the file at url to d.tempPath, calls read with it, and deletes it.
+func (d *downloader) download(ctx context.Context, url, feed string, read func(Source) error) error {
+	if err := os.MkdirAll(filepath.Dir(d.tempPath), 0o700); err != nil {
 		return downloadError{err}
 	}
-	file, err := os.OpenFile(d.file, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
+	file, err := os.OpenFile(d.tempPath, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return downloadError{err}
 	}
-	defer func() { _ = os.Remove(d.file) }() // the next download replaces it
+	defer func() { _ = os.Remove(d.tempPath) }() // if this fails, the next download overwrites the file
 	defer file.Close()
 
-	size, err := d.copyTo(ctx, file, url, feed)
+	size, err := d.copyBody(ctx, file, url, feed)
 	if err != nil {
 		return err
 	}
 	return read(Source{ReaderAt: file, Size: size, Now: time.Now()})
 }
 
-// copyTo writes the body at a URL to a file, and returns its size.
-func (d *downloader) copyTo(ctx context.Context, file io.Writer, url, feed string) (size int64, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, downloadLimit)
+// copyBody writes the response body of url to file, and returns its size.
+func (d *downloader) copyBody(ctx context.Context, file io.Writer, url, feed string) (size int64, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, downloadTimeout)
 	defer cancel()
-	stall := time.AfterFunc(stallLimit, cancel)
-	defer stall.Stop()
+	stallTimer := time.AfterFunc(stallTimeout, cancel)
+	defer stallTimer.Stop()
 
-	res, err := d.request(ctx, url, feed)
+	res, err := d.sendRequest(ctx, url, feed)
 	if err != nil {
 		return 0, downloadError{fmt.Errorf("%s could not be downloaded: %w", path.Base(url), err)}
 	}
@@ -130,10 +132,10 @@ func (d *downloader) copyTo(ctx context.Context, file io.Writer, url, feed strin
 			return 0, downloadError{errors.New("the settings have changed")}
 		}
 
-		const step = 256 << 10
-		n, err := io.CopyN(file, res.Body, step)
+		const chunkSize = 256 << 10
+		n, err := io.CopyN(file, res.Body, chunkSize)
 		size += n
-		stall.Reset(stallLimit)
+		stallTimer.Reset(stallTimeout)
 		if errors.Is(err, io.EOF) && size <= limit {
 			return size, nil
 		}
@@ -144,23 +146,24 @@ func (d *downloader) copyTo(ctx context.Context, file io.Writer, url, feed strin
 	return 0, fmt.Errorf("%s has over %d MiB", path.Base(url), limit>>20)
 }
 
-// request returns a successful response.
-func (d *downloader) request(ctx context.Context, address, feed string) (*http.Response, error) {
+// sendRequest sends a GET request, and returns the response if its status is 200 OK.
+func (d *downloader) sendRequest(ctx context.Context, address, feed string) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, errors.New("its URL is malformed")
 	}
 	req.Header.Set("User-Agent", "warren")
-	switch feed { // Microsoft's server has both in either format
+	switch feed { // Microsoft's server offers the months and their index both as XML and as JSON.
 	case vulnerability.MSRC:
 		req.Header.Set("Accept", "application/xml")
-	case indexOfMonths:
+	case monthIndexFeed:
 		req.Header.Set("Accept", "application/json")
 	}
 
 	res, err := d.client.Do(req)
-	if withURL, ok := errors.AsType[*url.Error](err); ok {
-		err = withURL.Err
+	// Remove the URL from the error; see downloadError.
+	if urlErr, ok := errors.AsType[*url.Error](err); ok {
+		err = urlErr.Err
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w; check that the leading controller can reach the server", err)

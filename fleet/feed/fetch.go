@@ -16,22 +16,26 @@ import (
 )
 
 const (
-	// lookEvery is how often the Fetcher looks whether a feed is due.
-	lookEvery = 2 * time.Second
-	// A feed is fetched every fetchEvery, and after retryAfter if it could not be downloaded.
-	fetchEvery = 24 * time.Hour
-	retryAfter = time.Hour
-	// monthsKept is how many months of Microsoft's feed are fetched. Updates are cumulative, so older months
-	// add findings only to a machine that has lacked updates for longer.
+	// checkInterval is how often the Fetcher checks whether a feed is due.
+	checkInterval = 2 * time.Second
+	// fetchInterval is the time between two fetches of a feed, and retryDelay is the time after a
+	// failed download.
+	fetchInterval = 24 * time.Hour
+	retryDelay    = time.Hour
+	// monthsKept is how many months of Microsoft's feed are fetched. Updates are cumulative, so
+	// older months would add findings only for a machine that has gone without updates for even
+	// longer.
 	monthsKept = 48
-	// monthsRevised is how many months are fetched again each time if no index says which were revised.
-	monthsRevised = 3
+	// monthsRefetched is how many recent months are downloaded again on every fetch if Microsoft's
+	// index does not say when they were revised.
+	monthsRefetched = 3
 )
 
-// Fetcher downloads the feeds that the mesh needs, while the settings say so. It runs on the leader.
+// Fetcher downloads the feeds that the mesh needs, as long as the feed settings enable fetching. It
+// runs on the leader.
 type Fetcher struct {
 	Store *Store
-	// InUse returns the feeds of the systems that the mesh's machines run.
+	// InUse returns the names of the feeds for the operating systems that the mesh's machines run.
 	InUse func() []string
 	// Proxy may be nil.
 	Proxy *webproxy.Proxy
@@ -39,72 +43,77 @@ type Fetcher struct {
 	Loopback bool
 }
 
-// Run fetches until ctx ends.
+// Run fetches each feed when it is due, until ctx ends.
 func (f Fetcher) Run(ctx context.Context) error {
-	for retry.Pause(ctx, lookEvery) {
-		if !f.settings().GetFetch() {
+	for retry.Pause(ctx, checkInterval) {
+		if !f.currentSettings().GetFetch() {
 			continue
 		}
 		// The small feeds come first.
 		for _, feed := range slices.Concat([]string{vulnerability.KEV, vulnerability.EPSS}, f.InUse()) {
-			if settings := f.settings(); settings.GetFetch() && isDue(f.Store.attempt(feed), settings, time.Now()) {
-				f.fetch(ctx, feed, settings)
+			if settings := f.currentSettings(); settings.GetFetch() && isDue(f.Store.lastAttempt(feed), settings, time.Now()) {
+				f.fetchFeed(ctx, feed, settings)
 			}
 		}
 	}
 	return nil
 }
 
-func (f Fetcher) settings() *fleetv1.FeedSettings { return SettingsOf(f.Store.cfg.Roster()) }
+func (f Fetcher) currentSettings() *fleetv1.FeedSettings { return SettingsOf(f.Store.cfg.Roster()) }
 
-// isDue reports whether a feed is to be fetched, after a last attempt that may be nil.
+// isDue reports whether a feed should be fetched: because the settings have changed since the last
+// attempt, or because the time for the next attempt has come. last is nil if there has been no
+// attempt.
 func isDue(last *fleetv1.FeedAttempt, settings *fleetv1.FeedSettings, now time.Time) bool {
 	wait := time.UnixMilli(last.GetNext()).Sub(now)
-	clockWentBack := wait > fetchEvery+clockSlack
+	clockWentBack := wait > fetchInterval+clockSlack
 	return last.GetSettings() != settings.GetSigned() || wait <= 0 || clockWentBack
 }
 
-// fetch downloads and stores one feed, and notes the attempt. It stops early if the settings change.
-func (f Fetcher) fetch(ctx context.Context, feed string, settings *fleetv1.FeedSettings) {
-	d := newDownloader(f.dial, f.Store.path(downloadFile), func() bool { return f.settings().GetSigned() == settings.GetSigned() })
+// fetchFeed downloads and stores one feed, and records the attempt. It stops early if the settings
+// change.
+func (f Fetcher) fetchFeed(ctx context.Context, feed string, settings *fleetv1.FeedSettings) {
+	d := newDownloader(f.dial, f.Store.filePath(downloadFile), func() bool { return f.currentSettings().GetSigned() == settings.GetSigned() })
 	defer d.client.CloseIdleConnections()
 
 	var err error
 	if feed == vulnerability.MSRC {
 		err = f.fetchMonths(ctx, d, settings.GetMirror())
 	} else {
-		err = f.fetchFile(ctx, d, feed, locate(feed, settings.GetMirror()))
+		err = f.fetchFile(ctx, d, feed, feedURLs(feed, settings.GetMirror()))
 	}
 	if ctx.Err() != nil {
 		return
 	}
-	if feed == vulnerability.EPSS && settings.GetMirror() != "" && errors.Is(err, errMissing) { // it is optional
+	// A mirror need not have the EPSS scores.
+	if feed == vulnerability.EPSS && settings.GetMirror() != "" && errors.Is(err, errMissing) {
 		err = nil
 	}
 
 	now := time.Now()
 	attempt := &fleetv1.FeedAttempt{
-		Feed: feed, Time: max(now.UnixMilli(), f.Store.attempt(feed).GetTime()+1), Next: now.Add(fetchEvery).UnixMilli(), Settings: settings.GetSigned(),
+		Feed: feed, Time: max(now.UnixMilli(), f.Store.lastAttempt(feed).GetTime()+1), Next: now.Add(fetchInterval).UnixMilli(), Settings: settings.GetSigned(),
 	}
 	if err != nil {
-		attempt.Error = fmt.Sprintf("%.400s", safetext.Line(messageOf(err)))
+		attempt.Error = fmt.Sprintf("%.400s", safetext.Line(errorMessage(err)))
 		f.Store.cfg.Log.Warn("a feed was not fetched", "name", feed, "err", err)
 	}
-	if _, failed := errors.AsType[downloadError](err); failed {
-		attempt.Next = now.Add(retryAfter).UnixMilli()
+	if _, isDownloadError := errors.AsType[downloadError](err); isDownloadError {
+		attempt.Next = now.Add(retryDelay).UnixMilli()
 	}
-	f.Store.noteAttempt(attempt)
+	f.Store.recordAttempt(attempt)
 }
 
-// locate returns the URLs at which a feed of one file may be. A mirror has each publisher's file name,
-// with or without the folder osv.
-func locate(feed, mirror string) []string {
+// feedURLs returns the URLs to try for a feed that consists of one file. A mirror uses the
+// publisher's file names, and may keep the OSV files in a folder named osv.
+func feedURLs(feed, mirror string) []string {
 	var publisher, name string
 	switch feed {
 	case vulnerability.KEV:
 		publisher = "https://www.cisa.gov/sites/default/files/feeds"
 		name = "/known_exploited_vulnerabilities.json"
-		if mirror == "" { // CISA's site refuses many hosting networks, and its repository does not
+		// CISA's site blocks many hosting networks, so fall back to its repository on GitHub.
+		if mirror == "" {
 			return []string{publisher + name, "https://raw.githubusercontent.com/cisagov/kev-data/main" + name}
 		}
 	case vulnerability.EPSS:
@@ -121,11 +130,11 @@ func locate(feed, mirror string) []string {
 	return []string{cmp.Or(mirror, publisher) + name}
 }
 
-// fetchParts returns the parts of the file at the first of some URLs that has a usable one. Otherwise it
-// returns the first failure that says more than that a file is missing.
+// fetchParts tries the URLs in order, and returns the parts of the first usable file. If all URLs
+// fail, it returns the first error other than errMissing, or else errMissing.
 func fetchParts(ctx context.Context, d *downloader, feed string, urls []string) (parts []*fleetv1.FeedPart, failure error) {
 	for _, url := range urls {
-		err := d.get(ctx, url, feed, func(source Source) (err error) {
+		err := d.download(ctx, url, feed, func(source Source) (err error) {
 			if parts, err = Reduce(ctx, source); err != nil {
 				return fmt.Errorf("the download was not used: %w", err)
 			}
@@ -141,7 +150,8 @@ func fetchParts(ctx context.Context, d *downloader, feed string, urls []string) 
 	return nil, failure
 }
 
-// fetchFile stores every part of a file that it can, and returns the first failure.
+// fetchFile downloads a file from one of the URLs, and stores its parts. If the store refuses a
+// part, fetchFile goes on with the others, and returns the first error.
 func (f Fetcher) fetchFile(ctx context.Context, d *downloader, feed string, urls []string) error {
 	parts, err := fetchParts(ctx, d, feed, urls)
 	if err != nil {
@@ -152,15 +162,17 @@ func (f Fetcher) fetchFile(ctx context.Context, d *downloader, feed string, urls
 	if len(parts) == 0 {
 		return errors.New("the download is another feed")
 	}
+
 	for _, part := range parts {
-		_, refusal := f.Store.Put(part, false, time.Now())
-		err = cmp.Or(err, refusal)
+		_, putErr := f.Store.Put(part, false, time.Now())
+		err = cmp.Or(err, putErr)
 	}
 	return err
 }
 
-// fetchMonths stores the months of Microsoft's feed that are missing or were revised, the newest first.
-// The months are counted and not taken from the index, which at times lacks one.
+// fetchMonths downloads and stores the months of Microsoft's feed that are missing or have been
+// revised, the newest first. It counts back through the calendar instead of following Microsoft's
+// index, which sometimes lacks a month.
 func (f Fetcher) fetchMonths(ctx context.Context, d *downloader, mirror string) (failure error) {
 	const publisher = "https://api.msrc.microsoft.com/cvrf/v3.0"
 	indexURL := publisher + "/updates"
@@ -169,16 +181,16 @@ func (f Fetcher) fetchMonths(ctx context.Context, d *downloader, mirror string) 
 		indexURL = mirror + "/msrc/updates.json"
 		monthURL = func(id string) string { return mirror + "/msrc/" + id + ".xml" }
 	}
-	revised := readRevisions(ctx, d, indexURL)
+	revisedAt := fetchRevisionTimes(ctx, d, indexURL)
 
 	now := time.Now().UTC()
-	holdsAny := false
-	for back := range monthsKept {
-		month := time.Date(now.Year(), now.Month()-time.Month(back), 1, 0, 0, 0, 0, time.UTC)
+	hasAnyMonth := false
+	for monthsAgo := range monthsKept {
+		month := time.Date(now.Year(), now.Month()-time.Month(monthsAgo), 1, 0, 0, 0, 0, time.UTC)
 		id := month.Format(monthIDLayout)
-		held := f.Store.header(vulnerability.MSRC, month.Format(vulnerability.MonthLayout))
-		holdsAny = holdsAny || held != nil
-		isOutdated := held == nil || revised[id] > held.GetAsOf() || revised[id] == 0 && back < monthsRevised
+		stored := f.Store.storedHeader(vulnerability.MSRC, month.Format(vulnerability.MonthLayout))
+		hasAnyMonth = hasAnyMonth || stored != nil
+		isOutdated := stored == nil || revisedAt[id] > stored.GetAsOf() || revisedAt[id] == 0 && monthsAgo < monthsRefetched
 		if !isOutdated {
 			continue
 		}
@@ -187,30 +199,31 @@ func (f Fetcher) fetchMonths(ctx context.Context, d *downloader, mirror string) 
 		_, isUnreachable := errors.AsType[downloadError](err)
 		switch {
 		case err == nil:
-			holdsAny = true
+			hasAnyMonth = true
 		case errors.Is(err, errMissing), errors.Is(err, ErrNoWindows):
 		case isUnreachable:
 			return fmt.Errorf("%s: %w", id, err)
 		default:
-			failure = cmp.Or(failure, fmt.Errorf("%s: %s", id, messageOf(err)))
+			failure = cmp.Or(failure, fmt.Errorf("%s: %s", id, errorMessage(err)))
 		}
 	}
 
-	if !holdsAny {
+	if !hasAnyMonth {
 		return cmp.Or(failure, error(downloadError{errors.New("the server has none of the last months")}))
 	}
 	return failure
 }
 
-// readRevisions returns when each month was last revised, by its ID. It returns none if the index cannot be read.
-func readRevisions(ctx context.Context, d *downloader, url string) map[string]int64 {
+// fetchRevisionTimes downloads Microsoft's index of months. It returns a map from a month's ID to
+// the time of its last revision in Unix milliseconds, or nil if the index cannot be read.
+func fetchRevisionTimes(ctx context.Context, d *downloader, url string) map[string]int64 {
 	var index struct {
 		Months []struct {
 			ID      string `json:"ID"`
 			Revised string `json:"CurrentReleaseDate"`
 		} `json:"value"`
 	}
-	err := d.get(ctx, url, indexOfMonths, func(source Source) error {
+	err := d.download(ctx, url, monthIndexFeed, func(source Source) error {
 		text, err := readText(source, false)
 		if err != nil {
 			return err
@@ -221,9 +234,9 @@ func readRevisions(ctx context.Context, d *downloader, url string) map[string]in
 		return nil
 	}
 
-	revised := map[string]int64{}
+	revisedAt := map[string]int64{}
 	for _, month := range index.Months {
-		revised[month.ID] = max(parseDate(month.Revised).UnixMilli(), 0)
+		revisedAt[month.ID] = max(parseDate(month.Revised).UnixMilli(), 0)
 	}
-	return revised
+	return revisedAt
 }

@@ -72,11 +72,11 @@ func (c *controller) fetch(feed, mirror string, proxy *webproxy.Proxy) *fleetv1.
 	settings := &fleetv1.FeedSettings{Fetch: true, Mirror: mirror, Signed: 1}
 	c.now = time.Now()
 	c.configure(settings)
-	Fetcher{Store: c.Store, Proxy: proxy, Loopback: true}.fetch(c.t.Context(), feed, settings)
-	if _, err := os.Stat(c.path(downloadFile)); err == nil {
+	Fetcher{Store: c.Store, Proxy: proxy, Loopback: true}.fetchFeed(c.t.Context(), feed, settings)
+	if _, err := os.Stat(c.filePath(downloadFile)); err == nil {
 		c.t.Error("the download is left on the disk")
 	}
-	return c.attempt(feed)
+	return c.lastAttempt(feed)
 }
 
 func TestNothingIsFetchedUntilAnAdminTurnsItOn(t *testing.T) {
@@ -106,7 +106,7 @@ func TestOnlyTheFeedsInUseAreFetched(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var fetching sync.WaitGroup
 	fetching.Go(func() { _ = Fetcher{Store: c.Store, InUse: func() []string { return []string{"debian"} }}.Run(ctx) })
-	waittest.Until(t, "the feed is fetched", func() bool { return c.attempt("debian") != nil })
+	waittest.Until(t, "the feed is fetched", func() bool { return c.lastAttempt("debian") != nil })
 	cancel()
 	fetching.Wait()
 
@@ -160,7 +160,7 @@ func TestAFailedDownloadKeepsTheFeedAndSaysWhy(t *testing.T) {
 		server.Close()
 
 		shown := c.Status(c.now)[0].GetError()
-		retriesSoon := time.Until(time.UnixMilli(attempt.GetNext())) <= retryAfter
+		retriesSoon := time.Until(time.UnixMilli(attempt.GetNext())) <= retryDelay
 		if !strings.Contains(shown, fault.why) || strings.Contains(shown, "private-name") || retriesSoon != fault.retriesSoon {
 			t.Errorf("the error is %q, want %q; it retries soon: %t", shown, fault.why, retriesSoon)
 		}
@@ -231,7 +231,7 @@ func TestANodeOnLoopbackAsksNoOtherMachine(t *testing.T) {
 }
 
 func TestCISAsListIsAlsoFetchedFromItsOwnCopy(t *testing.T) {
-	addresses := locate("kev", "")
+	addresses := feedURLs("kev", "")
 	if len(addresses) != 2 || !strings.Contains(addresses[1], "/cisagov/kev-data/") {
 		t.Errorf("the list is looked for at %q", addresses)
 	}
@@ -244,7 +244,7 @@ func TestCISAsListIsAlsoFetchedFromItsOwnCopy(t *testing.T) {
 		}))
 		c := newController(t)
 		f := Fetcher{Store: c.Store, Loopback: true}
-		d := newDownloader(f.dial, c.path(downloadFile), func() bool { return true })
+		d := newDownloader(f.dial, c.filePath(downloadFile), func() bool { return true })
 
 		if err := f.fetchFile(t.Context(), d, "kev", []string{fakeSite.URL + "/kev.json", ownCopy.URL + "/gone.json"}); err == nil || errors.Is(err, errMissing) {
 			t.Errorf("with status %d and no copy, the error is %v", status, err)

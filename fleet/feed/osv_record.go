@@ -12,7 +12,8 @@ import (
 	"warren/fleet/vulnerability"
 )
 
-// osvRecord has the fields of the OSV schema (https://ossf.github.io/osv-schema) that are used.
+// osvRecord has those fields of the OSV schema (https://ossf.github.io/osv-schema) that warren
+// uses.
 type osvRecord struct {
 	ID        string        `json:"id"`
 	Summary   string        `json:"summary"`
@@ -53,17 +54,20 @@ type osvEvent struct {
 	LastAffected string `json:"last_affected"`
 }
 
-// identify returns the CVEs that a record is about, which are none if it is withdrawn or announces no security
-// update. advisory is the record's ID, or empty if it is the distribution's own record of one CVE.
-func (record *osvRecord) identify() (cves []string, advisory string) {
-	if record.Withdrawn != "" || strings.HasPrefix(record.ID, "LSN-") { // a live patch has no version of the package
+// cvesAndAdvisory returns the CVEs that a record is about, and the ID of its advisory. There are no
+// CVEs if the record is withdrawn or announces no security update. advisory is empty for a tracker
+// record, which is the distribution's own record of one CVE.
+func (record *osvRecord) cvesAndAdvisory() (cves []string, advisory string) {
+	// LSN records are live patches, which name no package version.
+	if record.Withdrawn != "" || strings.HasPrefix(record.ID, "LSN-") {
 		return nil, ""
 	}
 	if own := cvesAmong([]string{record.ID}); len(own) > 0 {
 		return own, ""
 	}
 
-	// "related" also lists vulnerabilities that the record is not about, unless the other fields are missing.
+	// "related" can list vulnerabilities that the record is not about, so use it only if the other
+	// fields name no CVE.
 	cves = cvesAmong(slices.Concat(record.Upstream, record.Aliases))
 	if len(cves) == 0 {
 		cves = cvesAmong(record.Related)
@@ -74,7 +78,8 @@ func (record *osvRecord) identify() (cves []string, advisory string) {
 	return cves, fmt.Sprintf("%.64s", record.ID)
 }
 
-// cvesAmong returns the CVEs in a list of IDs, each once. They may stand behind "DEBIAN-" or "UBUNTU-".
+// cvesAmong returns the CVEs in a list of IDs, sorted and without duplicates. It removes the
+// prefixes "DEBIAN-" and "UBUNTU-".
 func cvesAmong(ids []string) (cves []string) {
 	for _, id := range ids {
 		if cve := strings.TrimPrefix(strings.TrimPrefix(id, "DEBIAN-"), "UBUNTU-"); vulnerability.IsCVE(cve) {
@@ -85,13 +90,14 @@ func cvesAmong(ids []string) (cves []string) {
 	return slices.Compact(cves)
 }
 
-// modules returns the streams that the summary of one of AlmaLinux's records names, as in "Important:
-// nodejs:18 security update". Without any it returns one empty name.
-func (record *osvRecord) modules(feed string) (streams []string) {
+// moduleStreams returns the module streams that the summary of an AlmaLinux record names, such as
+// nodejs:18 in "Important: nodejs:18 security update". If there are none, it returns one empty
+// string.
+func (record *osvRecord) moduleStreams(feed string) (streams []string) {
 	for word := range strings.FieldsSeq(record.Summary) {
 		word, _, _ = strings.Cut(word, "/") // a package can follow, as in "httpd:2.4/mod_http2"
 		word = strings.TrimRight(word, ",:")
-		isStream := feed == vulnerability.AlmaLinux && strings.Count(word, ":") == 1 && word != record.ID && len(word) <= maxWord
+		isStream := feed == vulnerability.AlmaLinux && strings.Count(word, ":") == 1 && word != record.ID && len(word) <= maxNameLength
 		if isStream {
 			streams = append(streams, word)
 		}
@@ -102,28 +108,30 @@ func (record *osvRecord) modules(feed string) (streams []string) {
 	return streams
 }
 
-// urgencyOf returns the maker's urgency for a package, or else the rating of the record's CVSS score.
+// urgencyOf returns the urgency that the distribution gives to an affected package, or else the
+// rating of the record's CVSS score.
 func (record *osvRecord) urgencyOf(affected *osvAffected) vulnerability.Urgency {
-	almaLinuxWord, _, _ := strings.Cut(record.Summary, ":") // as in "Important: glibc security update"
-	words := []string{affected.Specific.Urgency, affected.Specific.Priority, almaLinuxWord}
+	almaLinuxRating, _, _ := strings.Cut(record.Summary, ":") // as in "Important: glibc security update"
+	ratings := []string{affected.Specific.Urgency, affected.Specific.Priority, almaLinuxRating}
 	var vectors []string
 	for _, severity := range slices.Concat(affected.Severity, record.Severity) {
 		if severity.Type == "CVSS_V3" {
 			vectors = append(vectors, severity.Score)
 		} else {
-			words = append(words, severity.Score)
+			ratings = append(ratings, severity.Score)
 		}
 	}
 
-	for _, word := range words {
-		if urgency := vulnerability.ParseUrgency(word); urgency != vulnerability.Unrated {
+	for _, rating := range ratings {
+		if urgency := vulnerability.ParseUrgency(rating); urgency != vulnerability.Unrated {
 			return urgency
 		}
 	}
 	return vulnerability.ParseUrgency(rateVector(cmp.Or(vectors...)))
 }
 
-// rateVector returns a word such as "HIGH" for a vector of CVSS 3.0 or 3.1, or "" for any other text.
+// rateVector returns the rating, such as "HIGH", of a CVSS 3.0 or 3.1 vector. It returns "" for any
+// other text.
 func rateVector(vector string) string {
 	score := -1.0
 	if parsed, err := cvss31.ParseVector(vector); err == nil {
@@ -132,20 +140,21 @@ func rateVector(vector string) string {
 		score = parsed.BaseScore()
 	}
 
-	rating, _ := cvss31.Rating(score) // it is empty for -1
+	rating, _ := cvss31.Rating(score) // the rating is empty for -1
 	return rating
 }
 
-// ranges returns a copy of template for each range of affected versions.
-func (affected *osvAffected) ranges(template vulnerability.Entry) (entries []vulnerability.Entry) {
+// rangeEntries returns a copy of template for each range of affected versions, with the range's
+// versions filled in.
+func (affected *osvAffected) rangeEntries(template vulnerability.Entry) (entries []vulnerability.Entry) {
 	for _, r := range affected.Ranges {
 		if r.Type != "ECOSYSTEM" {
 			continue
 		}
 
-		isOpen := false
+		isRangeOpen := false
 		for _, event := range r.Events {
-			if event.Introduced != "" || !isOpen {
+			if event.Introduced != "" || !isRangeOpen {
 				entries = append(entries, template)
 			}
 			last := &entries[len(entries)-1]
@@ -154,7 +163,7 @@ func (affected *osvAffected) ranges(template vulnerability.Entry) (entries []vul
 			}
 			last.Fixed = event.Fixed
 			last.LastAffected = event.LastAffected
-			isOpen = event.Fixed == "" && event.LastAffected == ""
+			isRangeOpen = event.Fixed == "" && event.LastAffected == ""
 		}
 	}
 	return entries

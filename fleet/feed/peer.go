@@ -19,11 +19,11 @@ import (
 )
 
 const (
-	copyEvery = 10 * time.Second
-	// How long another controller may take for its changes, and for a part.
-	changesWait, partWait = 5 * time.Second, 10 * time.Minute
-	changesPerPage        = 500
-	// MaxMessage bounds a message that has a part.
+	copyInterval = 10 * time.Second
+	// The timeouts of a request to another controller for its changes, and for one part.
+	changesTimeout, partTimeout = 5 * time.Second, 10 * time.Minute
+	changesPerPage              = 500
+	// MaxMessage is the maximum size in bytes of a message that contains a part.
 	MaxMessage = MaxIndex + 1<<20
 )
 
@@ -35,10 +35,12 @@ func (s *Store) PeerHandler() (path string, _ http.Handler) {
 	return rpc.Service(fleetv1connect.RegisterFeedPeerServiceHandler).Handler(peerService{s}, rpc.ReadLimit(4<<10))
 }
 
-// Changes implements FeedPeerService.
+// Changes implements FeedPeerService. It returns the headers of the parts that have changed after
+// the caller's cursor, and the fetch attempts if those have changed.
 func (s peerService) Changes(_ context.Context, req *fleetv1.FeedChangesRequest) (*fleetv1.FeedChanges, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	out := &fleetv1.FeedChanges{Cursor: changefeed.Resume(req.GetAfter(), s.epoch)}
 	changes := s.journal.Since(out.GetCursor().GetVersion(), changesPerPage)
 	out.More = len(changes) == changesPerPage
@@ -53,31 +55,33 @@ func (s peerService) Changes(_ context.Context, req *fleetv1.FeedChangesRequest)
 	return out, nil
 }
 
-// Part implements FeedPeerService.
+// Part implements FeedPeerService. It returns one stored part.
 func (s peerService) Part(_ context.Context, req *fleetv1.FeedPartRequest) (*fleetv1.FeedPart, error) {
-	if s.header(req.GetFeed(), req.GetRelease()) == nil {
+	if s.storedHeader(req.GetFeed(), req.GetRelease()) == nil {
 		return nil, connect.NewError(connect.CodeNotFound, "this controller has no such part of a feed")
 	}
 
-	part, err := s.read(fileOf(req.GetFeed(), req.GetRelease()))
+	part, err := s.readPart(partFileName(req.GetFeed(), req.GetRelease()))
 	if err != nil {
 		s.damaged.Store(true)
 	}
 	return part, err
 }
 
-// Run copies from the other controllers until ctx ends.
+// Run copies new parts from the other controllers, and drops removed parts, until ctx ends.
 func (s *Store) Run(ctx context.Context) error {
+	// cursors maps a controller's ID to the position in its changes. Clearing it makes the next
+	// round compare all parts again.
 	cursors := map[string]*changefeed.Cursor{}
-	var settingsSeen int64
+	var lastSigned int64
 	for {
 		if s.damaged.Swap(false) {
-			s.scan()
-			clear(cursors) // the lost part has not changed on the others
+			s.scanFiles()
+			clear(cursors) // the other controllers will not report the lost part as a change
 		}
-		if signed := SettingsOf(s.cfg.Roster()).GetSigned(); signed != settingsSeen {
-			settingsSeen = signed
-			clear(cursors) // after a removal, a part that was refused as older is wanted
+		if signed := SettingsOf(s.cfg.Roster()).GetSigned(); signed != lastSigned {
+			lastSigned = signed
+			clear(cursors) // after a removal, a part that was refused as too old is needed again
 		}
 		s.DropRemoved()
 
@@ -92,18 +96,20 @@ func (s *Store) Run(ctx context.Context) error {
 			}
 		}
 
-		if !retry.Pause(ctx, copyEvery) {
+		if !retry.Pause(ctx, copyInterval) {
 			return nil
 		}
 	}
 }
 
+// copyFrom copies the parts and fetch attempts that have changed on a controller since cursor, and
+// returns the new cursor.
 func (s *Store) copyFrom(ctx context.Context, controller string, cursor *changefeed.Cursor) (*changefeed.Cursor, error) {
 	peer := fleetv1connect.NewFeedPeerServiceClient(rpc.Client(s.cfg.Peers, "http://"+controller, rpc.ReadLimit(MaxMessage)))
 	return changefeed.Follow(cursor, func(after *changefeed.Cursor) (changefeed.Page, error) {
-		asking, cancel := context.WithTimeout(ctx, changesWait)
+		callCtx, cancel := context.WithTimeout(ctx, changesTimeout)
 		defer cancel()
-		page, err := peer.Changes(asking, &fleetv1.FeedChangesRequest{After: after})
+		page, err := peer.Changes(callCtx, &fleetv1.FeedChangesRequest{After: after})
 		if err != nil {
 			return nil, err
 		}
@@ -114,21 +120,21 @@ func (s *Store) copyFrom(ctx context.Context, controller string, cursor *changef
 			}
 		}
 		for _, attempt := range page.GetAttempts() {
-			if isPartName(attempt.GetFeed(), "") && attempt.GetTime() > s.attempt(attempt.GetFeed()).GetTime() {
-				s.noteAttempt(attempt)
+			if isPartName(attempt.GetFeed(), "") && attempt.GetTime() > s.lastAttempt(attempt.GetFeed()).GetTime() {
+				s.recordAttempt(attempt)
 			}
 		}
 		return page, nil
 	})
 }
 
-// copyPart fetches and stores another controller's part, if it is to replace the one here.
+// copyPart fetches and stores another controller's part, if that part should replace the local one.
 func (s *Store) copyPart(ctx context.Context, peer fleetv1connect.FeedPeerServiceClient, announced *fleetv1.FeedPartHeader) error {
-	if !s.wants(announced) {
+	if !s.shouldCopy(announced) {
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, partWait)
+	ctx, cancel := context.WithTimeout(ctx, partTimeout)
 	defer cancel()
 	part, err := peer.Part(ctx, &fleetv1.FeedPartRequest{Feed: announced.GetFeed(), Release: announced.GetRelease()})
 	if err == nil {
@@ -138,18 +144,18 @@ func (s *Store) copyPart(ctx context.Context, peer fleetv1connect.FeedPeerServic
 		return err
 	}
 
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	if !s.wants(part.GetHeader()) {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	if !s.shouldCopy(part.GetHeader()) {
 		return nil
 	}
-	return s.write(part)
+	return s.writePart(part)
 }
 
-// wants reports whether another controller's part comes after the held one, and may replace it. All
-// controllers order parts alike, so they end up with the same.
-func (s *Store) wants(theirs *fleetv1.FeedPartHeader) bool {
-	ours := s.header(theirs.GetFeed(), theirs.GetRelease())
+// shouldCopy reports whether another controller's part is newer than the local one, and may replace
+// it. All controllers order parts in the same way, so they end up with the same parts.
+func (s *Store) shouldCopy(theirs *fleetv1.FeedPartHeader) bool {
+	ours := s.storedHeader(theirs.GetFeed(), theirs.GetRelease())
 	order := cmp.Or(
 		cmp.Compare(theirs.GetForced(), ours.GetForced()), cmp.Compare(theirs.GetAsOf(), ours.GetAsOf()),
 		cmp.Compare(theirs.GetFetched(), ours.GetFetched()), bytes.Compare(theirs.GetDigest(), ours.GetDigest()),

@@ -19,44 +19,48 @@ import (
 	"warren/internal/textfile"
 )
 
-// The limits of what is read, in bytes.
+// The size limits of feeds, in bytes.
 const (
-	// MaxArchive bounds a zip of OSV records, and maxUnpacked its records together.
+	// MaxArchive limits a zip of OSV records, and maxUnpacked limits all its records once unpacked.
 	MaxArchive  = 4 << 30
 	maxUnpacked = 64 << 30
-	// MaxText bounds any other file, also once it is unpacked, and one record of a zip.
+	// MaxText limits any other file, both before and after unpacking. It also limits one record of
+	// a zip.
 	MaxText = 64 << 20
-	// MaxIndex bounds the index of one part, and maxIndexes those of one file together.
+	// MaxIndex limits the index of one part, and maxIndexes limits all indexes from one file
+	// together.
 	MaxIndex   = 48 << 20
 	maxIndexes = 128 << 20
-	// maxWord bounds a name or a version.
-	maxWord = 256
+	// maxNameLength limits a name or a version.
+	maxNameLength = 256
 )
 
-// maxItems bounds the elements of an XML file, and the values of a JSON file or record. A CSV file
-// may have twice as many cells.
+// maxItems limits the number of elements in an XML file, and of values in a JSON file or record. A
+// CSV file may have twice as many cells.
 const maxItems = 2_000_000
 
-// clockSlack is how far a date inside a feed may lie ahead. A later one does not count, since it would keep
-// the feed from ever being stale or replaced.
+// clockSlack is how far in the future a date inside a feed may be. A later date is ignored, since
+// it would keep the feed from ever becoming stale or being replaced.
 const clockSlack = 48 * time.Hour
 
-// Source is a file of a feed.
+// Source is a feed's file, as input to Reduce.
 type Source struct {
 	io.ReaderAt
 	Size int64
 	// Now is the present time.
 	Now time.Time
-	// Progress, unless nil, is called with the number of each record of a zip.
-	Progress func(done, all int)
+	// Progress, unless nil, is called before each record of a zip is read.
+	Progress func(done, total int)
 }
 
 var errUnknownFormat = errors.New("it is none of these: a zip of OSV records, Microsoft's CVRF as XML, CISA's KEV as JSON, EPSS scores, or the dates of endoflife.date")
 
-// Reduce reads a file, and returns its parts. Its errors say what is wrong with "it", the file.
+// Reduce reads a feed's file, and returns its parts. In the text of its errors, "it" means the
+// file.
 func Reduce(ctx context.Context, source Source) ([]*fleetv1.FeedPart, error) {
 	var magic [2]byte
-	_, _ = source.ReadAt(magic[:], 0) // reading fails again below
+	_, _ = source.ReadAt(magic[:], 0) // a read error will occur again below
+	// A zip starts with "PK", and a gzip file with the bytes 1f 8b.
 	if string(magic[:]) == "PK" {
 		return reduceOSV(ctx, source)
 	}
@@ -85,7 +89,8 @@ func Reduce(ctx context.Context, source Source) ([]*fleetv1.FeedPart, error) {
 	return []*fleetv1.FeedPart{part}, nil
 }
 
-// readText returns a file as UTF-8, without a byte-order mark and surrounding space.
+// readText returns the content of a file as UTF-8, without a byte-order mark or surrounding white
+// space.
 func readText(source Source, gzipped bool) (_ []byte, err error) {
 	tooLarge := fmt.Errorf("it has over %d MiB, and only a zip of OSV records may be that large", MaxText>>20)
 	if source.Size > MaxText {
@@ -109,8 +114,8 @@ func readText(source Source, gzipped bool) (_ []byte, err error) {
 	return bytes.TrimSpace(textfile.ByMark(text)), nil
 }
 
-// describeDamage words a decoder's error. An unexpected EOF is not passed on, because it would be
-// shown as a connection that broke off.
+// describeDamage turns a decoder's error into an error for the user. It does not wrap an unexpected
+// EOF, because that would be shown as a connection that broke off.
 func describeDamage(err error) error {
 	switch text := err.Error(); {
 	case errors.Is(err, nesting.ErrTooDeep), errors.Is(err, nesting.ErrTooWide):
@@ -121,7 +126,8 @@ func describeDamage(err error) error {
 	return fmt.Errorf("it is damaged or cut short: %w", err)
 }
 
-// decodeJSON is json.Unmarshal within the limits.
+// decodeJSON is like json.Unmarshal, but refuses text that is nested too deeply or has more than
+// maxItems values.
 func decodeJSON(text []byte, into any) error {
 	if err := nesting.CheckJSON(text, maxItems); err != nil {
 		return err
@@ -129,21 +135,23 @@ func decodeJSON(text []byte, into any) error {
 	return json.Unmarshal(text, into)
 }
 
-// newestDate finds the age of a feed.
+// newestDate tracks the newest date inside a feed, which gives the feed's age.
 type newestDate struct {
-	now    time.Time
+	now time.Time
+	// newest is in Unix milliseconds.
 	newest int64
 }
 
-// add takes a date of the feed into account. A malformed one does not count.
+// add updates the newest date. It ignores a date that is malformed, or is more than clockSlack in
+// the future.
 func (d *newestDate) add(text string) {
 	if t := parseDate(text); t.Sub(d.now) < clockSlack {
 		d.newest = max(d.newest, t.UnixMilli())
 	}
 }
 
-// parseDate reads a date that begins with its year, with any separators, and with or without a time and a
-// zone. It gives zero for anything else.
+// parseDate parses a date in the order year, month, day, with any separators. A time and a zone are
+// optional. It returns the zero time for any other text.
 func parseDate(text string) time.Time {
 	if t, err := time.Parse(time.RFC3339, text); err == nil {
 		return t
@@ -164,7 +172,8 @@ func parseDate(text string) time.Time {
 	return time.Time{}
 }
 
-// newPart encodes an index, and completes its header.
+// newPart encodes an index as a part, and fills in the digest and the feed's record count in its
+// header.
 func newPart(header *fleetv1.FeedPartHeader, index *fleetv1.FeedIndex) (*fleetv1.FeedPart, error) {
 	if header.GetAsOf() <= 0 {
 		return nil, errors.New("it has no date that is not in the future, so its age is unknown; check this machine's clock")

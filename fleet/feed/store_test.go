@@ -38,7 +38,7 @@ func TestControllersEndUpWithTheSameParts(t *testing.T) {
 
 		a.imports(withFix(a.now, "2"))
 		b.imports(withFix(a.now.Add(-day), "3"))
-		a.noteAttempt(&fleetv1.FeedAttempt{Feed: "ubuntu", Time: 1, Error: "it failed"})
+		a.recordAttempt(&fleetv1.FeedAttempt{Feed: "ubuntu", Time: 1, Error: "it failed"})
 		agreeOn("2")
 		equal(t, "the failure that the other controller shows", b.Status(b.now)[1].GetError(), "it failed")
 
@@ -76,7 +76,7 @@ func TestADamagedPartIsUnknownAndCopiedAgain(t *testing.T) {
 		go b.copyFor(time.Minute)
 		time.Sleep(time.Second)
 
-		path := b.path(fileOf("debian", "12"))
+		path := b.filePath(partFileName("debian", "12"))
 		content, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)

@@ -20,7 +20,8 @@ import (
 
 // This file reads the feeds that are plain tables: KEV, EPSS, and the dates of endoflife.date.
 
-// jsonTable has the fields of CISA's KEV, and those of endoflife.date's /api/v1/products/full.
+// jsonTable combines the fields of two JSON formats: CISA's KEV, and endoflife.date's
+// /api/v1/products/full.
 type jsonTable struct {
 	Released        string      `json:"dateReleased"`
 	Count           json.Number `json:"count"`
@@ -43,11 +44,14 @@ type jsonTable struct {
 		} `json:"releases"`
 	} `json:"result"`
 
-	// These show a file that is near to a feed.
+	// These fields identify two formats that users may mistake for a feed: a single OSV record, and
+	// CVRF as JSON.
 	OSVRanges json.RawMessage `json:"affected"`
 	CVRFTitle json.RawMessage `json:"DocumentTitle"`
 }
 
+// reduceJSON builds the part for a JSON file, which is either CISA's KEV or the dates of
+// endoflife.date.
 func reduceJSON(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 	var table jsonTable
 	err := decodeJSON(text, &table)
@@ -73,14 +77,16 @@ func reduceJSON(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 	dates.date.add(table.Generated)
 	for _, product := range table.Products {
 		for _, r := range product.Releases {
-			dates.add(supportRow{product.Name, r.Cycle, r.Released, r.End, r.ExtendedEnd, r.Latest.Name})
+			dates.addRelease(supportRow{product.Name, r.Cycle, r.Released, r.End, r.ExtendedEnd, r.Latest.Name})
 		}
 	}
-	return dates.part()
+	return dates.buildPart()
 }
 
+// reduceKEV builds the part for CISA's catalogue of known exploited vulnerabilities.
 func reduceKEV(table *jsonTable, now time.Time) (*fleetv1.FeedPart, error) {
-	if announced, _ := table.Count.Float64(); announced > float64(len(table.Vulnerabilities)) { // it is 0 if the count is missing
+	// announced is 0 if the count is missing.
+	if announced, _ := table.Count.Float64(); announced > float64(len(table.Vulnerabilities)) {
 		return nil, fmt.Errorf("it is cut short: it announces %.0f vulnerabilities, and has %d", announced, len(table.Vulnerabilities))
 	}
 	if table.Released != "" && parseDate(table.Released).IsZero() {
@@ -108,8 +114,9 @@ type csvTable struct {
 	columns []string
 }
 
-// eachRow calls take with a function that gives the row's cell in a column, which is empty if there is none.
-func (t csvTable) eachRow(take func(cell func(column string) string) error) error {
+// forEachRow calls visit for each remaining row. visit's argument returns the row's cell in the
+// named column, or "" if there is no such column.
+func (t csvTable) forEachRow(visit func(cell func(column string) string) error) error {
 	var row []string
 	cell := func(column string) string {
 		if i := slices.Index(t.columns, column); i >= 0 {
@@ -125,13 +132,15 @@ func (t csvTable) eachRow(take func(cell func(column string) string) error) erro
 		} else if err != nil {
 			return describeDamage(err)
 		}
-		if err := take(cell); err != nil {
+		if err := visit(cell); err != nil {
 			line, _ := t.reader.FieldPos(0)
 			return fmt.Errorf("its line %d %w", line, err)
 		}
 	}
 }
 
+// reduceCSV builds the part for a CSV file, which has either EPSS scores or the dates of
+// endoflife.date.
 func reduceCSV(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 	if bytes.Count(text, []byte(",")) > 2*maxItems {
 		return nil, fmt.Errorf("%w: over %d cells", nesting.ErrTooWide, 2*maxItems)
@@ -160,20 +169,21 @@ func reduceCSV(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 	}
 
 	dates := newSupportDates(now)
-	err = table.eachRow(func(cell func(string) string) error {
-		dates.add(supportRow{cell("product"), cell("releasecycle"), cell("releasedate"), cell("eol"), cell("eoes"), cell("latest")})
+	err = table.forEachRow(func(cell func(string) string) error {
+		dates.addRelease(supportRow{cell("product"), cell("releasecycle"), cell("releasedate"), cell("eol"), cell("eoes"), cell("latest")})
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	return dates.part()
+	return dates.buildPart()
 }
 
-// reduceEPSS reads scores. Their first line is as in "#model_version:v2025.03.14,score_date:2026-01-04T12:55:00Z".
+// reduceEPSS builds the part for EPSS scores. It takes their date from the first line of text,
+// which looks like "#model_version:v2025.03.14,score_date:2026-01-04T12:55:00Z".
 func reduceEPSS(table csvTable, text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 	index := &fleetv1.FeedIndex{}
-	err := table.eachRow(func(cell func(string) string) error {
+	err := table.forEachRow(func(cell func(string) string) error {
 		score, err := strconv.ParseFloat(cell("epss"), 64)
 		packed, ok := vulnerability.PackScore(cell("cve"), score)
 		if err != nil || !ok {
@@ -191,20 +201,20 @@ func reduceEPSS(table csvTable, text []byte, now time.Time) (*fleetv1.FeedPart, 
 	slices.Sort(index.Scores)
 
 	firstLine, _, _ := bytes.Cut(text, []byte("\n"))
-	_, scored, found := strings.Cut(string(firstLine), "score_date:")
+	_, scoreDate, found := strings.Cut(string(firstLine), "score_date:")
 	if !found {
 		return nil, errors.New("it lacks its first line, which begins with # and has the date of the scores")
 	}
-	scored, _, _ = strings.Cut(scored, ",")
+	scoreDate, _, _ = strings.Cut(scoreDate, ",")
 	date := newestDate{now: now}
-	date.add(strings.TrimSpace(scored))
+	date.add(strings.TrimSpace(scoreDate))
 	return newPart(&fleetv1.FeedPartHeader{Feed: vulnerability.EPSS, AsOf: date.newest, Records: uint32(len(index.GetScores()))}, index)
 }
 
 // supportRow is one release in endoflife.date.
 type supportRow struct{ product, cycle, released, end, extendedEnd, latest string }
 
-// supportDates builds the part with the ends of support.
+// supportDates builds the part that says when support for each operating system release ends.
 type supportDates struct {
 	ends support.Table
 	date newestDate
@@ -214,21 +224,22 @@ func newSupportDates(now time.Time) *supportDates {
 	return &supportDates{ends: support.Table{}, date: newestDate{now: now}}
 }
 
-// add takes a release, unless it is no operating system that warren knows or has no date.
-func (d *supportDates) add(row supportRow) {
+// addRelease records the end of a release's support. It skips a release that has no end date, or is
+// not of an operating system that warren knows.
+func (d *supportDates) addRelease(row supportRow) {
 	end := parseDate(row.end)
-	if row.product == "debian" { // its extended support, LTS, is free
+	if row.product == "debian" { // Debian's extended support, LTS, is free
 		end = parseDate(row.extendedEnd)
 	}
 
 	key := support.Key(row.product, row.cycle, row.latest)
-	if key != "" && len(key) <= maxWord && end.UnixMilli() > 0 {
+	if key != "" && len(key) <= maxNameLength && end.UnixMilli() > 0 {
 		d.ends[key] = end.UnixMilli()
 		d.date.add(row.released)
 	}
 }
 
-func (d *supportDates) part() (*fleetv1.FeedPart, error) {
+func (d *supportDates) buildPart() (*fleetv1.FeedPart, error) {
 	if len(d.ends) == 0 {
 		return nil, errors.New("it has no operating system with an end of support in the form 2028-06-30")
 	}
