@@ -1,15 +1,15 @@
-// Package metrics measures what a machine does.
+// Package metrics measures a machine's use of its processors, memory, disks and network.
 //
 //	Sampler  a reading each minute ──> fleet.Outbox, /metrics
-//	Live     a frame each second, with processes ──> whoever watches
+//	Live     a frame each second, with processes ──> a technician's live view
 //
-// Rates and ratios of time are means since the previous reading. What the system
-// does not tell is left out, never reported as zero. A file system that does not
-// answer is reported as unreadable, and holds nothing else up.
+// Rates and shares of time are averages since the previous reading. A value that the system does
+// not provide is left out, never reported as zero. A file system that does not answer is reported
+// as unreadable, and does not block the other measurements.
 //
-// Processes are read only while somebody watches, and their arguments and
-// environment never. Who may watch is the node's decision.
+// Processes are read only while somebody watches the live view. Their arguments and environment are
+// never read. The node decides who may watch.
 //
-// On Linux it reads processes and mounts without gopsutil: one file for each process,
-// and the superblock's options for each mount.
+// On Linux the package reads processes and mounts without gopsutil, so that it reads only one file
+// for each process, and sees the superblock's options for each mount.
 package metrics

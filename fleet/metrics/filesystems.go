@@ -16,41 +16,46 @@ import (
 )
 
 const (
-	// mountTimeout is how long a reading waits for mountsAtOnce file systems.
-	mountTimeout = 5 * time.Second
-	mountsAtOnce = 64
-	// maxHanging bounds the threads that are stuck in the kernel.
+	// mountTimeout is how long a reading waits for one batch of mountBatchSize mounts.
+	mountTimeout   = 5 * time.Second
+	mountBatchSize = 64
+	// maxHanging limits the number of threads that can be stuck in the kernel on unresponsive
+	// mounts.
 	maxHanging = 1024
 )
 
 // volume is a mounted file system.
 type volume struct {
-	point string
-	// id tells it from one that was mounted there earlier, and may still hang.
+	mountPoint string
+	// id distinguishes the volume from an earlier one at the same mount point, which may still
+	// hang.
 	id string
-	// broken tells that errors have made it read-only, as far as /proc and /sys show.
+	// broken is true if /proc and /sys show that errors have made the file system read-only.
 	broken bool
-	// probe asks the file system itself, and overrules broken. It may hang, and may be nil.
+	// probe asks the file system itself whether it is broken. Its result overrides volume.broken.
+	// It may hang, and may be nil.
 	probe func() (broken bool)
 }
 
-func (v volume) key() string { return v.id + " " + v.point }
+func (v volume) key() string { return v.id + " " + v.mountPoint }
 
-// filesystems measures mounts that may hang, as those of a dead file server do.
-type filesystems struct {
+// mountMeter measures the usage of mounts. It copes with mounts that hang, as those of a dead file
+// server do.
+type mountMeter struct {
 	usage func(mount string) (*disk.UsageStat, error)
-	// measured has the mounts that have answered since they were mounted.
+	// measured is true for each mount point that has been measured successfully since it was
+	// mounted.
 	measured map[string]bool
 
 	mu      sync.Mutex
-	pending map[string]bool // the keys of the volumes that have not answered yet
+	pending map[string]bool // the keys of the volumes whose query is still running
 }
 
-// errNoSize is for the single files that are mounted into containers, and for file
-// systems that tell no size.
+// errNoSize is the error for a single file that is mounted into a container, and for a file system
+// that reports no size.
 var errNoSize = errors.New("the mount has no size")
 
-func usage(mount string) (*disk.UsageStat, error) {
+func readUsage(mount string) (*disk.UsageStat, error) {
 	if filepath.VolumeName(mount) != "" {
 		mount += `\` // "C:" alone is the current folder on that drive
 	}
@@ -59,6 +64,7 @@ func usage(mount string) (*disk.UsageStat, error) {
 	} else if !info.IsDir() {
 		return nil, errNoSize
 	}
+
 	u, err := disk.Usage(mount)
 	if err == nil && u.Total == 0 {
 		return nil, errNoSize
@@ -66,95 +72,109 @@ func usage(mount string) (*disk.UsageStat, error) {
 	return u, err
 }
 
-type answer struct {
+// volumeResult is the result of querying one volume.
+type volumeResult struct {
 	usage  *disk.UsageStat
 	err    error
 	broken bool
 }
 
-func (f *filesystems) read(ctx context.Context, volumes []volume) (r reading) {
+// readSamples returns the samples for the volumes: their usage, or that they are unreadable or
+// broken.
+func (m *mountMeter) readSamples(ctx context.Context, volumes []volume) (r reading) {
 	measured := make(map[string]bool, len(volumes))
-	for some := range slices.Chunk(volumes, mountsAtOnce) {
-		for i, a := range f.ask(ctx, some) {
-			v := some[i]
-			measured[v.point] = a.err == nil || f.measured[v.point]
+	for batch := range slices.Chunk(volumes, mountBatchSize) {
+		for i, result := range m.queryVolumes(ctx, batch) {
+			v := batch[i]
+			measured[v.mountPoint] = result.err == nil || m.measured[v.mountPoint]
 			switch {
-			case a.err == nil:
-				r.addUsage(v.point, a.usage)
-			case measured[v.point]:
-				r.addOf(series.MountUnreadable, v.point, 1)
-			case errors.Is(a.err, errNoSize), errors.Is(a.err, fs.ErrNotExist): // or another mount hides it
-			case errors.Is(a.err, fs.ErrPermission):
-				r.addOf(series.MountUnreadable, v.point, 0)
+			case result.err == nil:
+				r.addUsage(v.mountPoint, result.usage)
+			case measured[v.mountPoint]:
+				r.addLabelled(series.MountUnreadable, v.mountPoint, 1)
+			case errors.Is(result.err, errNoSize), errors.Is(result.err, fs.ErrNotExist):
+				// Report nothing, since the mount has no size or another mount hides it.
+			case errors.Is(result.err, fs.ErrPermission):
+				// The value 0 means that the node has never been allowed to measure the mount.
+				r.addLabelled(series.MountUnreadable, v.mountPoint, 0)
 			default:
-				r.addOf(series.MountUnreadable, v.point, 1)
+				r.addLabelled(series.MountUnreadable, v.mountPoint, 1)
 			}
-			if a.broken {
-				r.addOf(series.MountReadOnly, v.point, 1)
+			if result.broken {
+				r.addLabelled(series.MountReadOnly, v.mountPoint, 1)
 			}
 		}
 	}
-	f.measured = measured
+
+	m.measured = measured
 	return r
 }
 
-// ask returns an answer for each volume, which is an error for one that hangs.
-func (f *filesystems) ask(ctx context.Context, volumes []volume) []answer {
+// queryVolumes queries the volumes concurrently, and returns a result for each. The result for a
+// volume that does not answer within mountTimeout has the error os.ErrDeadlineExceeded.
+func (m *mountMeter) queryVolumes(ctx context.Context, volumes []volume) []volumeResult {
 	ctx, cancel := context.WithTimeout(ctx, mountTimeout)
 	defer cancel()
-	answers := make([]answer, len(volumes))
+
+	results := make([]volumeResult, len(volumes))
+	// Each goroutine sends a function that stores its result, so that only this goroutine writes to
+	// results.
 	done := make(chan func(), len(volumes))
-	asked := 0
+	started := 0
 	for i, v := range volumes {
-		answers[i] = answer{err: os.ErrDeadlineExceeded, broken: v.broken}
-		if !f.begin(v) {
+		results[i] = volumeResult{err: os.ErrDeadlineExceeded, broken: v.broken}
+		if !m.markPending(v) {
 			continue
 		}
-		asked++
-		// The system call cannot be interrupted, so nobody waits for this goroutine.
-		// There is at most one for each mount.
+		started++
+		// The system call cannot be interrupted, so this goroutine may outlive queryVolumes. There
+		// is at most one such goroutine for each mount.
 		go func() {
-			u, err := f.usage(v.point)
+			u, err := m.usage(v.mountPoint)
 			broken := v.broken
 			if v.probe != nil {
 				broken = v.probe()
 			}
-			f.mu.Lock()
-			delete(f.pending, v.key())
-			f.mu.Unlock()
-			done <- func() { answers[i] = answer{u, err, broken} }
+
+			m.mu.Lock()
+			delete(m.pending, v.key())
+			m.mu.Unlock()
+			done <- func() { results[i] = volumeResult{u, err, broken} }
 		}()
 	}
-	for range asked {
+
+	for range started {
 		select {
-		case note := <-done:
-			note()
+		case storeResult := <-done:
+			storeResult()
 		case <-ctx.Done():
-			return answers
+			return results
 		}
 	}
-	return answers
+	return results
 }
 
-// begin notes that a volume is being asked, unless it has yet to answer.
-func (f *filesystems) begin(v volume) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.pending[v.key()] || len(f.pending) >= maxHanging {
+// markPending marks v as being queried, and returns true. It returns false if an earlier query of v
+// is still running, or if too many queries hang.
+func (m *mountMeter) markPending(v volume) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.pending[v.key()] || len(m.pending) >= maxHanging {
 		return false
 	}
-	if f.pending == nil {
-		f.pending = map[string]bool{}
+
+	if m.pending == nil {
+		m.pending = map[string]bool{}
 	}
-	f.pending[v.key()] = true
+	m.pending[v.key()] = true
 	return true
 }
 
 func (r *reading) addUsage(mount string, u *disk.UsageStat) {
-	r.addOf(series.DiskSize, mount, float64(u.Total))
-	r.addOf(series.DiskFree, mount, float64(u.Free))
-	r.addOf(series.DiskUsed, mount, ratio(float64(u.Used), float64(u.Used+u.Free)))
+	r.addLabelled(series.DiskSize, mount, float64(u.Total))
+	r.addLabelled(series.DiskFree, mount, float64(u.Free))
+	r.addLabelled(series.DiskUsed, mount, ratio(float64(u.Used), float64(u.Used+u.Free)))
 	if u.InodesTotal > 0 {
-		r.addOf(series.DiskInodesUsed, mount, ratio(float64(u.InodesUsed), float64(u.InodesTotal)))
+		r.addLabelled(series.DiskInodesUsed, mount, ratio(float64(u.InodesUsed), float64(u.InodesTotal)))
 	}
 }

@@ -22,11 +22,11 @@ func mountsOf(t *testing.T, files map[string]string) (points []string) {
 	if err := os.CopyFS(root, tree); err != nil {
 		t.Fatal(err)
 	}
-	for _, v := range realMounts(root) {
+	for _, v := range readVolumes(root) {
 		if v.broken {
-			v.point += "!"
+			v.mountPoint += "!"
 		}
-		points = append(points, v.point)
+		points = append(points, v.mountPoint)
 	}
 	return points
 }
@@ -93,8 +93,8 @@ func TestRealExt4TurnsReadOnlyAfterAnError(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	for when, want := range map[string]bool{"before": false, "after": true} {
-		all := realMounts(filepath.Join(dir, when))
-		if i := slices.IndexFunc(all, func(v volume) bool { return strings.HasPrefix(v.point, dir) }); i < 0 || all[i].broken != want {
+		all := readVolumes(filepath.Join(dir, when))
+		if i := slices.IndexFunc(all, func(v volume) bool { return strings.HasPrefix(v.mountPoint, dir) }); i < 0 || all[i].broken != want {
 			t.Errorf("%s the error: %+v", when, all)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/shirou/gopsutil/v4/mem"
 )
 
-// memory is in bytes.
-func memory(ctx context.Context) (total, available float64, ok bool) {
+// readMemory returns the total and the available memory, in bytes.
+func readMemory(ctx context.Context) (total, available float64, ok bool) {
 	m, err := mem.VirtualMemoryWithContext(ctx)
 	if err != nil || m.Total == 0 {
 		return 0, 0, false
@@ -19,8 +19,8 @@ func memory(ctx context.Context) (total, available float64, ok bool) {
 	return float64(m.Total), float64(min(m.Available+shrinkableARC(string(arcstats), m.Total), m.Total)), true
 }
 
-// shrinkableARC is how much of its cache ZFS gives up when programs need memory.
-// Linux counts that as used.
+// shrinkableARC returns how many bytes of its cache (the ARC) ZFS gives up when programs need
+// memory. Linux counts those bytes as used. total is the size of the machine's memory.
 func shrinkableARC(arcstats string, total uint64) uint64 {
 	stats := map[string]uint64{}
 	for line := range strings.Lines(arcstats) {
@@ -28,7 +28,9 @@ func shrinkableARC(arcstats string, total uint64) uint64 {
 			stats[f[0]], _ = strconv.ParseUint(f[2], 10, 63)
 		}
 	}
-	// A container with a limit of its own sees the host's cache, and gains nothing by it.
+
+	// A container with its own memory limit sees the host's cache, but gains no memory when that
+	// shrinks.
 	if stats["memory_all_bytes"] > total+total/10 || stats["size"] > total {
 		return 0
 	}

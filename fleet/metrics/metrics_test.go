@@ -41,11 +41,11 @@ func TestRatesIgnoreNewDevicesAndResets(t *testing.T) {
 		interfaces: []net.IOCountersStat{{Name: "eth0", BytesRecv: 5, BytesSent: 70, Errin: 1}, {Name: "eth1", BytesSent: 1e12}},
 	}
 	var r reading
-	r.addActivity(now.since(counters{at: before.at}))
+	r.addActivity(now.activitySince(counters{at: before.at}))
 	if len(r) > 0 {
 		t.Errorf("with nothing to compare: %v", r)
 	}
-	r.addActivity(now.since(before))
+	r.addActivity(now.activitySince(before))
 	if diff := cmp.Diff(map[string]float64{
 		series.CPUUsed: 0.5, series.CPUIOWait: 0.2, series.CPUSteal: 0.1, series.CPUCores: 2,
 		series.DiskRead: 200, series.DiskWritten: 5, series.DiskBusy: 0.25,
@@ -59,9 +59,9 @@ func TestHangingMountHoldsNothingUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked atomic.Int32
 		back := make(chan struct{})
-		mounts := []volume{{point: "/nfs"}, {point: "/"}}
+		mounts := []volume{{mountPoint: "/nfs"}, {mountPoint: "/"}}
 		began := time.Now()
-		f := filesystems{usage: func(mount string) (*disk.UsageStat, error) {
+		f := mountMeter{usage: func(mount string) (*disk.UsageStat, error) {
 			if mount == "/nfs" {
 				asked.Add(1)
 				<-back
@@ -70,20 +70,20 @@ func TestHangingMountHoldsNothingUp(t *testing.T) {
 		}}
 		want := map[string]float64{series.DiskSize + "/": 100, series.DiskFree + "/": 20, series.DiskUsed + "/": 0.75, series.MountUnreadable + "/nfs": 1}
 		for range 3 {
-			if diff := cmp.Diff(want, f.read(t.Context(), mounts).values()); diff != "" {
+			if diff := cmp.Diff(want, f.readSamples(t.Context(), mounts).values()); diff != "" {
 				t.Error(diff)
 			}
 		}
 		if asked.Load() != 1 || time.Since(began) != mountTimeout {
 			t.Errorf("asked %d times, waited %v", asked.Load(), time.Since(began))
 		}
-		f.read(t.Context(), []volume{{point: "/nfs", id: "mounted anew"}})
+		f.readSamples(t.Context(), []volume{{mountPoint: "/nfs", id: "mounted anew"}})
 		if asked.Load() != 2 {
 			t.Error("a new mount waits for the one that it has replaced")
 		}
 		close(back)
 		synctest.Wait()
-		if got := f.read(t.Context(), mounts); len(got) != 6 {
+		if got := f.readSamples(t.Context(), mounts); len(got) != 6 {
 			t.Errorf("after it is back: %v", got)
 		}
 	})
@@ -92,20 +92,20 @@ func TestHangingMountHoldsNothingUp(t *testing.T) {
 func TestMountsThatFailAreReported(t *testing.T) {
 	errs := map[string]error{"/stale": syscall.EIO, "/private": fs.ErrPermission, "/file": errNoSize, "/hidden": fs.ErrNotExist, "/share": nil}
 	var mounts []volume
-	for i := range 2 * mountsAtOnce {
-		mounts = append(mounts, volume{point: fmt.Sprint("/", i)})
+	for i := range 2 * mountBatchSize {
+		mounts = append(mounts, volume{mountPoint: fmt.Sprint("/", i)})
 	}
 	for point := range errs {
-		mounts = append(mounts, volume{point: point, broken: point == "/stale"})
+		mounts = append(mounts, volume{mountPoint: point, broken: point == "/stale"})
 	}
-	f := filesystems{usage: func(mount string) (*disk.UsageStat, error) { return &disk.UsageStat{Total: 1, Used: 1}, errs[mount] }}
-	if got := f.read(t.Context(), mounts).values(); got[series.DiskUsed+"/share"] != 1 {
+	f := mountMeter{usage: func(mount string) (*disk.UsageStat, error) { return &disk.UsageStat{Total: 1, Used: 1}, errs[mount] }}
+	if got := f.readSamples(t.Context(), mounts).values(); got[series.DiskUsed+"/share"] != 1 {
 		t.Errorf("the last mounts are not measured: %v", got)
 	}
 	errs["/share"] = fs.ErrPermission // its password has expired
 	if diff := cmp.Diff(map[string]float64{
 		series.MountUnreadable + "/stale": 1, series.MountReadOnly + "/stale": 1, series.MountUnreadable + "/private": 0, series.MountUnreadable + "/share": 1,
-	}, f.read(t.Context(), mounts[2*mountsAtOnce:]).values()); diff != "" {
+	}, f.readSamples(t.Context(), mounts[2*mountBatchSize:]).values()); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -120,12 +120,12 @@ func TestTheCacheOfZFSIsAvailable(t *testing.T) {
 }
 
 func TestProcessTable(t *testing.T) {
-	table := processTable{count: func(uint32) (uint32, uint32, bool) { return descriptorBudget, 0, true }}
-	rows := table.update(time.Unix(10, 0), []process{{id: processID{1, 1}, cpuSeconds: 50}, {id: processID{2, 1}, cpuSeconds: 50}})
+	table := processTable{countDescriptors: func(uint32) (uint32, uint32, bool) { return descriptorBudget, 0, true }}
+	rows := table.buildRows(time.Unix(10, 0), []process{{id: processID{1, 1}, cpuSeconds: 50}, {id: processID{2, 1}, cpuSeconds: 50}})
 	if rows[0].Sockets == nil || rows[1].Sockets != nil {
 		t.Errorf("the budget is for one process: %v", rows)
 	}
-	rows = leading(table.update(time.Unix(12, 0), []process{{id: processID{1, 1}, cpuSeconds: 53}, {id: processID{2, 9}, cpuSeconds: 1, name: "a\xff"}}), 2)
+	rows = topProcesses(table.buildRows(time.Unix(12, 0), []process{{id: processID{1, 1}, cpuSeconds: 53}, {id: processID{2, 9}, cpuSeconds: 1, name: "a\xff"}}), 2)
 	if rows[0].GetCpu() != 1.5 || rows[1].GetCpu() != 0.5 || rows[0].Sockets == nil || rows[1].Sockets == nil || rows[1].GetName() != "a\uFFFD" {
 		t.Errorf("two seconds later, with pid 2 used again: %v", rows)
 	}
@@ -133,7 +133,7 @@ func TestProcessTable(t *testing.T) {
 
 func TestFrameHasTheFirstByEachColumn(t *testing.T) {
 	var got []uint32
-	for _, r := range leading([]*fleetv1.LiveProcess{
+	for _, r := range topProcesses([]*fleetv1.LiveProcess{
 		{Pid: 1},
 		{Pid: 2, Memory: 1},
 		{Pid: 3, Memory: 9},

@@ -9,14 +9,15 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// Counting open files takes a system call for each. So a count stands for some
-// seconds, and a frame stops counting at a budget and leaves the rest to the next.
+// Counting a process's open files takes one system call for each file. A count is therefore reused
+// for descriptorMaxAge. Each frame also stops counting after descriptorBudget descriptors, and
+// leaves the remaining processes to the next frame.
 const (
-	descriptorAge    = 3 * time.Second
+	descriptorMaxAge = 3 * time.Second
 	descriptorBudget = 20_000
 )
 
-// process is what the system says of one.
+// process is the system's report of one process.
 type process struct {
 	id                processID
 	name, user, state string
@@ -25,59 +26,66 @@ type process struct {
 	threads           uint32
 }
 
-// processID tells a process from a later one with the same pid.
+// processID distinguishes a process from a later one with the same pid.
 type processID struct {
 	pid     uint32
 	started uint64
 }
 
-// processTable follows processes from frame to frame.
+// processTable tracks processes from one frame to the next.
 type processTable struct {
-	count func(pid uint32) (sockets, files uint32, ok bool)
-	at    time.Time
-	known map[processID]history
+	countDescriptors func(pid uint32) (sockets, files uint32, ok bool)
+	lastUpdate       time.Time
+	known            map[processID]processHistory
 }
 
-type history struct {
+// processHistory is what a processTable remembers of one process. sockets and files are nil if they
+// are unknown.
+type processHistory struct {
 	cpuSeconds     float64
-	counted        time.Time
+	countedAt      time.Time
 	sockets, files *uint32
 }
 
-// update returns a row for each process, with its use of the processor since the
+// buildRows updates the table, and returns a row for each process with its CPU use since the
 // previous call.
-func (t *processTable) update(now time.Time, processes []process) []*fleetv1.LiveProcess {
-	slices.SortFunc(processes, func(a, b process) int { return t.known[a.id].counted.Compare(t.known[b.id].counted) })
-	known := make(map[processID]history, len(processes))
+func (t *processTable) buildRows(now time.Time, processes []process) []*fleetv1.LiveProcess {
+	// Spend the budget first on the processes with the oldest counts.
+	slices.SortFunc(processes, func(a, b process) int { return t.known[a.id].countedAt.Compare(t.known[b.id].countedAt) })
+
+	known := make(map[processID]processHistory, len(processes))
 	rows := make([]*fleetv1.LiveProcess, len(processes))
-	budget, seconds := descriptorBudget, max(now.Sub(t.at), time.Millisecond).Seconds()
+	budget, seconds := descriptorBudget, max(now.Sub(t.lastUpdate), time.Millisecond).Seconds()
 	for i, p := range processes {
-		h := t.known[p.id]
-		if budget > 0 && now.Sub(h.counted) >= descriptorAge {
-			h.counted = now
-			h.sockets = nil
-			h.files = nil
-			if sockets, files, ok := t.count(p.id.pid); ok {
-				h.sockets = &sockets
-				h.files = &files
+		history := t.known[p.id]
+		if budget > 0 && now.Sub(history.countedAt) >= descriptorMaxAge {
+			history.countedAt = now
+			history.sockets = nil
+			history.files = nil
+			if sockets, files, ok := t.countDescriptors(p.id.pid); ok {
+				history.sockets = &sockets
+				history.files = &files
 				budget -= int(sockets + files)
 			}
 		}
+
 		rows[i] = &fleetv1.LiveProcess{
-			Pid: p.id.pid, Name: text(p.name), User: text(p.user), State: p.state,
-			Cpu: round(max(p.cpuSeconds-h.cpuSeconds, 0) / seconds), Memory: float64(p.memory),
-			Threads: p.threads, Sockets: h.sockets, Files: h.files,
+			Pid: p.id.pid, Name: validUTF8(p.name), User: validUTF8(p.user), State: p.state,
+			Cpu: roundValue(max(p.cpuSeconds-history.cpuSeconds, 0) / seconds), Memory: float64(p.memory),
+			Threads: p.threads, Sockets: history.sockets, Files: history.files,
 		}
-		h.cpuSeconds = p.cpuSeconds
-		known[p.id] = h
+		history.cpuSeconds = p.cpuSeconds
+		known[p.id] = history
 	}
-	t.at = now
+
+	t.lastUpdate = now
 	t.known = known
 	return rows
 }
 
-// leading keeps the rows that are among the first n by any column, busiest first.
-func leading(rows []*fleetv1.LiveProcess, n int) []*fleetv1.LiveProcess {
+// topProcesses returns the rows that are among the first n in the order of any column, sorted with
+// the busiest first.
+func topProcesses(rows []*fleetv1.LiveProcess, n int) []*fleetv1.LiveProcess {
 	type row = *fleetv1.LiveProcess
 	slices.SortFunc(rows, func(a, b row) int {
 		return cmp.Or(cmp.Compare(b.GetCpu(), a.GetCpu()), cmp.Compare(b.GetMemory(), a.GetMemory()), cmp.Compare(a.GetPid(), b.GetPid()))
@@ -85,6 +93,7 @@ func leading(rows []*fleetv1.LiveProcess, n int) []*fleetv1.LiveProcess {
 	if len(rows) <= n {
 		return rows
 	}
+
 	keep := map[row]bool{}
 	for _, order := range []func(a, b row) int{
 		func(a, b row) int { return cmp.Compare(b.GetCpu(), a.GetCpu()) },
@@ -100,8 +109,10 @@ func leading(rows []*fleetv1.LiveProcess, n int) []*fleetv1.LiveProcess {
 			keep[r] = true
 		}
 	}
+
 	return slices.DeleteFunc(rows, func(r row) bool { return !keep[r] })
 }
 
-// text is s as protobuf takes it: the kernel's names are any bytes.
-func text(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
+// validUTF8 returns s as valid UTF-8, which protobuf requires. The kernel's names can contain any
+// bytes.
+func validUTF8(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }

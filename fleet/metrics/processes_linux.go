@@ -11,21 +11,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readProcesses reads one file of each process.
+// readProcesses lists the processes. It reads only /proc/PID/stat for each.
 func readProcesses(context.Context) []process {
-	all := pids()
-	users := map[uint32]string{}
-	out := make([]process, 0, len(all))
-	for _, pid := range all {
+	allPIDs := listPIDs()
+	userNames := map[uint32]string{}
+	out := make([]process, 0, len(allPIDs))
+	for _, pid := range allPIDs {
 		var dir unix.Stat_t
 		p, ok := parseStat(readText("/proc/" + pid + "/stat"))
 		if !ok || unix.Stat("/proc/"+pid, &dir) != nil {
-			continue // it has just ended
+			continue // the process has just ended
 		}
-		if users[dir.Uid] == "" {
-			users[dir.Uid] = userName(dir.Uid)
+
+		if userNames[dir.Uid] == "" {
+			userNames[dir.Uid] = userName(dir.Uid)
 		}
-		p.user = users[dir.Uid]
+		p.user = userNames[dir.Uid]
 		out = append(out, p)
 	}
 	return out
@@ -39,8 +40,8 @@ func userName(uid uint32) string {
 	return number
 }
 
-// parseStat reads the format of proc_pid_stat(5). A process chooses its own name,
-// brackets and line breaks included.
+// parseStat parses the content of /proc/PID/stat; see proc_pid_stat(5). A process chooses its own
+// name, which may contain brackets and line breaks.
 func parseStat(stat string) (process, bool) {
 	const (
 		// These are the numbers of the fields in proc(5).
@@ -53,12 +54,14 @@ func parseStat(stat string) (process, bool) {
 
 		ticksPerSecond = 100 // USER_HZ
 	)
+
 	head, rest, _ := strings.Cut(stat, " (")
 	pid, err := strconv.ParseUint(head, 10, 32)
 	end := strings.LastIndex(rest, ") ")
 	if err != nil || end < 0 {
 		return process{}, false
 	}
+
 	var fields [rss + 1]string
 	for i, tail := state, rest[end+2:]; i <= rss; i++ {
 		fields[i], tail, _ = strings.Cut(tail, " ")
@@ -88,8 +91,9 @@ func stateName(letter string) string {
 	return "sleeping"
 }
 
-// countDescriptors reads the links and follows none, so no file system is asked.
-// Of very many it reads an even sample, and estimates the sockets' share.
+// countDescriptors counts the open sockets and other files of a process. It reads the links in
+// /proc/PID/fd without following them, so it touches no other file system. If there are more than
+// descriptorBudget links, it reads an evenly spaced sample, and estimates the share of sockets.
 func countDescriptors(pid uint32) (sockets, files uint32, ok bool) {
 	const prefix = "socket:"
 	dir, err := os.Open(fmt.Sprintf("/proc/%d/fd", pid))
@@ -101,6 +105,7 @@ func countDescriptors(pid uint32) (sockets, files uint32, ok bool) {
 	if err != nil {
 		return 0, 0, false
 	}
+
 	var link [len(prefix)]byte
 	fd := int(dir.Fd())
 	step := 1 + len(names)/descriptorBudget
@@ -110,7 +115,7 @@ func countDescriptors(pid uint32) (sockets, files uint32, ok bool) {
 		switch {
 		case os.IsPermission(err):
 			return 0, 0, false
-		case err != nil: // closed meanwhile
+		case err != nil: // the descriptor has just been closed
 		case string(link[:n]) == prefix:
 			sockets += weight
 		default:

@@ -11,10 +11,10 @@ import (
 func readProcesses(context.Context) []process {
 	all, _ := winsys.Processes()
 	out := make([]process, len(all))
-	users := map[string]string{}
+	namesBySID := map[string]string{}
 	for i, p := range all {
 		out[i] = process{
-			id: processID{p.PID, p.Started}, name: p.Name, user: userOf(p.PID, users), state: "sleeping",
+			id: processID{p.PID, p.Started}, name: p.Name, user: processUser(p.PID, namesBySID), state: "sleeping",
 			cpuSeconds: p.CPU.Seconds(), memory: p.WorkingSet, threads: p.Threads,
 		}
 		switch {
@@ -29,14 +29,15 @@ func readProcesses(context.Context) []process {
 	return out
 }
 
-// userOf is empty for a process that may not be asked. names has the accounts that
-// were looked up, by SID.
-func userOf(pid uint32, names map[string]string) string {
+// processUser returns the account name of a process, or "" if the process may not be queried.
+// namesBySID caches the accounts that have been looked up.
+func processUser(pid uint32, namesBySID map[string]string) string {
 	p, err := windows.OpenProcess(windows.PROCESS_QUERY_LIMITED_INFORMATION, false, pid)
 	if err != nil {
 		return ""
 	}
 	defer func() { _ = windows.CloseHandle(p) }()
+
 	var token windows.Token
 	if windows.OpenProcessToken(p, windows.TOKEN_QUERY, &token) != nil {
 		return ""
@@ -46,16 +47,17 @@ func userOf(pid uint32, names map[string]string) string {
 	if err != nil {
 		return ""
 	}
+
 	sid := user.User.Sid.String()
-	if names[sid] == "" {
-		names[sid] = sid
+	if namesBySID[sid] == "" {
+		namesBySID[sid] = sid
 		if name, _, _, err := user.User.Sid.LookupAccount(""); err == nil {
-			names[sid] = name
+			namesBySID[sid] = name
 		}
 	}
-	return names[sid]
+	return namesBySID[sid]
 }
 
-// countDescriptors has no source: Windows counts a process's files and sockets only
-// together with all its other handles.
+// countDescriptors always fails, because Windows counts a process's files and sockets only together
+// with all its other handles.
 func countDescriptors(uint32) (sockets, files uint32, ok bool) { return 0, 0, false }

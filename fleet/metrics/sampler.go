@@ -17,17 +17,18 @@ import (
 	"warren/internal/retry"
 )
 
-// Config is what a Sampler needs.
+// Config configures a Sampler.
 type Config struct {
 	Outbox fleet.Outbox
-	// More gives samples to add to each reading. It must not block, and may be nil.
-	// It gives series.Settled as 0 while its samples are incomplete.
+	// ExtraSamples returns samples to add to each reading. It must not block, and may be nil. While
+	// its samples are incomplete, it includes series.Settled with the value 0.
 	More func() []fleet.Sample
-	// Early gets a value when the next reading should not wait for its turn. It may be nil.
+	// A value on SampleNow makes the Sampler take the next reading early. SampleNow may be nil.
 	Early <-chan struct{}
-	// Every is the time between readings; zero is a minute.
+	// Interval is the time between readings. Zero means a minute.
 	Every time.Duration
-	// WithHostFiles calls a function outside the service's view of the files. It may be nil.
+	// WithHostFiles calls a function with the host's view of the file system, in place of the
+	// restricted view of the node's service. It may be nil.
 	WithHostFiles func(func() error) error
 	// Log may be nil.
 	Log *slog.Logger
@@ -35,46 +36,49 @@ type Config struct {
 
 // Sampler takes readings of this machine, and serves the latest to Prometheus.
 type Sampler struct {
-	cfg         Config
-	filesystems filesystems
-	limiter     series.Limiter
-	latest      atomic.Pointer[reading]
-	ready       chan struct{} // closed once there is a latest
+	cfg     Config
+	mounts  mountMeter
+	limiter series.Limiter
+	latest  atomic.Pointer[reading]
+	ready   chan struct{} // closed once latest is set
 }
 
-// New starts nothing.
+// New returns a Sampler. It takes no readings until Run is called.
 func New(cfg Config) *Sampler {
 	cfg.Every = cmp.Or(cfg.Every, time.Minute)
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "metrics")
-	return &Sampler{cfg: cfg, filesystems: filesystems{usage: withPurgeableSpace(cfg.usageOnHost, askMacCapacity)}, ready: make(chan struct{})}
+	return &Sampler{cfg: cfg, mounts: mountMeter{usage: withPurgeableSpace(cfg.readUsageOnHost, askMacCapacity)}, ready: make(chan struct{})}
 }
 
-// Run puts a reading into the outbox after a second, then one each interval, until ctx ends.
-// The first interval is cut short at random, so that machines which start together report at
-// different moments. A reading that is asked for early begins a new interval. Run may be called
-// again after it has returned.
+// Run puts a reading into the outbox after a second, and then one every interval, until ctx ends.
+// The first interval is shortened at random, so that machines which start together report at
+// different moments. An early reading begins a new interval. Run may be called again after it has
+// returned.
 func (s *Sampler) Run(ctx context.Context) error {
 	before := readCounters(ctx)
-	next := time.NewTimer(min(time.Second, s.cfg.Every))
-	defer next.Stop()
-	shortest := min(2*time.Second, s.cfg.Every) // rates over a shorter time are mostly noise
-	for wait := shortest + rand.N(s.cfg.Every-shortest+1); ; wait = s.cfg.Every {
+	timer := time.NewTimer(min(time.Second, s.cfg.Every))
+	defer timer.Stop()
+
+	minInterval := min(2*time.Second, s.cfg.Every) // rates over a shorter time are mostly noise
+	for wait := minInterval + rand.N(s.cfg.Every-minInterval+1); ; wait = s.cfg.Every {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-next.C:
+		case <-timer.C:
 		case <-s.cfg.Early:
-			if !retry.Pause(ctx, shortest) {
+			if !retry.Pause(ctx, minInterval) {
 				return nil
 			}
 		}
-		next.Reset(wait)
+
+		timer.Reset(wait)
 		now := readCounters(ctx)
-		r := s.read(ctx, now.since(before))
+		r := s.takeReading(ctx, now.activitySince(before))
 		if ctx.Err() != nil {
 			return nil // the reading may be incomplete
 		}
 		before = now
+
 		if s.latest.Swap(&r) == nil {
 			close(s.ready)
 		}
@@ -84,73 +88,79 @@ func (s *Sampler) Run(ctx context.Context) error {
 	}
 }
 
-// ServeHTTP answers with the latest reading. Just after the start it waits for
-// the first.
+// ServeHTTP serves the latest reading in Prometheus' text format. Just after the start, it waits
+// for the first reading.
 func (s *Sampler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	const patience = 8 * time.Second // Prometheus gives up after 10
+	const maxWait = 8 * time.Second // Prometheus gives up after 10 seconds
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		w.Header().Set("Allow", "GET, HEAD")
 		http.Error(w, "metrics can only be read; use GET", http.StatusMethodNotAllowed)
 		return
 	}
+
 	select {
 	case <-s.ready:
 		w.Header().Set("Content-Type", series.TextContentType)
-		_, _ = w.Write(series.Text(*s.latest.Load())) // fails where the caller has left
-	case <-time.After(patience):
+		_, _ = w.Write(series.Text(*s.latest.Load())) // fails only if the client has gone
+	case <-time.After(maxWait):
 		http.Error(w, "there is no reading yet; try again in a moment", http.StatusServiceUnavailable)
 	case <-r.Context().Done():
 	}
 }
 
-// reading is the samples of one moment.
+// reading holds the samples that were taken at one moment.
 type reading []fleet.Sample
 
-func (r *reading) add(name string, value float64) { r.addOf(name, "", value) }
+func (r *reading) add(name string, value float64) { r.addLabelled(name, "", value) }
 
-func (r *reading) addOf(name, thing string, value float64) {
-	*r = append(*r, fleet.Sample{Name: name, Thing: thing, Value: value})
+func (r *reading) addLabelled(name, label string, value float64) {
+	*r = append(*r, fleet.Sample{Name: name, Thing: label, Value: value})
 }
 
-func (s *Sampler) read(ctx context.Context, a activity) reading {
+// takeReading measures the machine, and returns the complete reading, trimmed to the limits of
+// package series.
+func (s *Sampler) takeReading(ctx context.Context, a activity) reading {
 	r := make(reading, 0, 64)
 	r.addActivity(a)
-	if l := loadAverages(ctx); len(l) == 3 {
-		r.add(series.Load1, l[0])
-		r.add(series.Load5, l[1])
-		r.add(series.Load15, l[2])
+	if loads := loadAverages(ctx); len(loads) == 3 {
+		r.add(series.Load1, loads[0])
+		r.add(series.Load5, loads[1])
+		r.add(series.Load15, loads[2])
 	}
-	if total, available, ok := memory(ctx); ok {
+	if total, available, ok := readMemory(ctx); ok {
 		r.add(series.MemoryTotal, total)
 		r.add(series.MemoryAvailable, available)
 		r.add(series.MemoryUsed, ratio(total-available, total))
 	}
-	if total, used, ok := swap(ctx); ok {
+	if total, used, ok := readSwap(ctx); ok {
 		r.add(series.SwapTotal, total)
 		r.add(series.SwapUsed, used)
 	}
-	seconds, err := host.UptimeWithContext(ctx)
+	uptimeSeconds, err := host.UptimeWithContext(ctx)
 	if err == nil {
-		r.add(series.Uptime, float64(seconds))
+		r.add(series.Uptime, float64(uptimeSeconds))
 	}
-	r.addSystem(ctx)
-	volumes := mountPoints(ctx)
-	r = append(r, s.filesystems.read(ctx, volumes)...)
+
+	r.addSystemTotals(ctx)
+	volumes := listVolumes(ctx)
+	r = append(r, s.mounts.readSamples(ctx, volumes)...)
 	if s.cfg.More != nil {
 		r = append(r, s.cfg.More()...)
 	}
-	r.settle(len(volumes) > 0 && time.Duration(seconds)*time.Second >= bootFor)
+
+	r.addSettled(len(volumes) > 0 && time.Duration(uptimeSeconds)*time.Second >= bootSettleTime)
 	r = s.limiter.Fit(r, time.Now())
-	// Last, since controllers compare it with the moment of Put.
+	// Add the time last, since controllers compare it with the moment of Outbox.Put.
 	r.add(series.Time, float64(time.Now().UnixMilli())/1000)
 	return r
 }
 
-// bootFor is how long after a boot shares and pools may still be getting mounted.
-const bootFor = 3 * time.Minute
+// bootSettleTime is how long after a boot network shares and storage pools may still be getting
+// mounted.
+const bootSettleTime = 3 * time.Minute
 
-// settle adds series.Settled, unless the reading has it already.
-func (r *reading) settle(settled bool) {
+// addSettled adds series.Settled, unless the reading already has it from Config.ExtraSamples.
+func (r *reading) addSettled(settled bool) {
 	switch {
 	case slices.ContainsFunc(*r, func(s fleet.Sample) bool { return s.Name == series.Settled }):
 	case settled:
@@ -160,6 +170,7 @@ func (r *reading) settle(settled bool) {
 	}
 }
 
+// addActivity adds the CPU use, and the totals over all disks and all interfaces.
 func (r *reading) addActivity(a activity) {
 	if len(a.cores) > 0 {
 		r.add(series.CPUUsed, a.used)
@@ -169,6 +180,7 @@ func (r *reading) addActivity(a activity) {
 		}
 		r.add(series.CPUCores, float64(len(a.cores)))
 	}
+
 	if len(a.disks) > 0 {
 		var read, written, busy float64
 		for _, d := range a.disks {
@@ -180,14 +192,15 @@ func (r *reading) addActivity(a activity) {
 		r.add(series.DiskWritten, written)
 		r.add(series.DiskBusy, busy)
 	}
+
 	if len(a.interfaces) > 0 {
 		var received, sent float64
-		for _, n := range a.interfaces {
-			received += n.GetReceiveRate()
-			sent += n.GetSendRate()
+		for _, nic := range a.interfaces {
+			received += nic.GetReceiveRate()
+			sent += nic.GetSendRate()
 		}
 		r.add(series.NetworkReceived, received)
 		r.add(series.NetworkSent, sent)
-		r.add(series.NetworkErrors, round(a.networkErrors))
+		r.add(series.NetworkErrors, roundValue(a.networkErrors))
 	}
 }

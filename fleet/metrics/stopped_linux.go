@@ -13,15 +13,16 @@ import (
 )
 
 // absentAttribute is an extended attribute that no file has. Reading or removing it changes
-// nothing, and the error reports whether the file system still works.
+// nothing, but the error shows whether the file system still works.
 const absentAttribute = "user.warren.absent"
 
-// broken reports whether /proc and /sys below root show that errors have stopped the file system.
-func (m mount) broken(root string, all []mount) bool {
+// isBroken reports whether errors have stopped the file system or made it read-only, as far as
+// /proc and /sys below root show. allMounts are the mounts that this process sees.
+func (m mount) isBroken(root string, allMounts []mount) bool {
 	switch {
-	case !m.onDisk() && m.kind != "ubifs":
+	case !m.isOnDisk() && m.fsType != "ubifs":
 		return false
-	case m.markedStopped():
+	case m.isMarkedStopped():
 		return true
 	case !hasOption(m.superOptions, "ro"):
 		return m.mayStopSilently(root) && m.hadFatalErrorSinceBoot(root)
@@ -29,31 +30,35 @@ func (m mount) broken(root string, all []mount) bool {
 		return true
 	}
 
-	// People make a mount read-only along with its superblock, errors the superblock
-	// alone. The service has its own copies of the mounts, so those of init count.
-	same := func(other mount) bool { return other.device == m.device }
-	if ofInit := parseMounts(readText(root + "/proc/1/mountinfo")); slices.ContainsFunc(ofInit, same) {
-		all = ofInit
+	// The superblock is read-only. When a person does that, the mount becomes read-only too,
+	// whereas an error changes only the superblock. The node's service has its own read-only copies
+	// of the mounts, so look at the mounts of init instead.
+	isSameDevice := func(other mount) bool { return other.device == m.device }
+	if initMounts := parseMounts(readText(root + "/proc/1/mountinfo")); slices.ContainsFunc(initMounts, isSameDevice) {
+		allMounts = initMounts
 	}
 	mountedWith := func(option string) bool {
-		return slices.ContainsFunc(all, func(other mount) bool { return same(other) && hasOption(other.options, option) })
+		return slices.ContainsFunc(allMounts, func(other mount) bool { return isSameDevice(other) && hasOption(other.options, option) })
 	}
-	if m.kind == "btrfs" { // it often has a read-only subvolume or snapshot mounted beside the others
+	// btrfs often has a read-only subvolume or snapshot mounted beside the writable ones.
+	if m.fsType == "btrfs" {
 		return mountedWith("rw")
 	}
 	return !mountedWith("ro")
 }
 
-// markedStopped looks for the options that a stopped ext4 has since Linux 6.15.
-func (m mount) markedStopped() bool {
+// isMarkedStopped reports whether the superblock has one of the options that mark a stopped ext4
+// since Linux 6.15.
+func (m mount) isMarkedStopped() bool {
 	return hasOption(m.superOptions, "emergency_ro") || hasOption(m.superOptions, "shutdown")
 }
 
-// mayStopSilently reports whether errors may leave no trace in mountinfo. That began for ext4 in
-// Linux 6.12, and was backported to older kernels such as Debian's 6.1.
+// mayStopSilently reports whether errors could stop the file system without a trace in mountinfo.
+// ext4 behaves like that from Linux 6.12 until 6.15, and the change was backported to older kernels
+// such as Debian's 6.1.
 func (m mount) mayStopSilently(root string) bool {
-	isOtherKind := m.kind != "ext4" && m.kind != "ext3"
-	if isOtherKind || hasOption(m.superOptions, "ro") || m.markedStopped() {
+	isOtherType := m.fsType != "ext4" && m.fsType != "ext3"
+	if isOtherType || hasOption(m.superOptions, "ro") || m.isMarkedStopped() {
 		return false
 	}
 	var major, minor int
@@ -61,30 +66,33 @@ func (m mount) mayStopSilently(root string) bool {
 	return major < 6 || major == 6 && minor < 15
 }
 
-// hadFatalErrorSinceBoot reports whether an ext4 that is set to stop on errors has had one. That
-// stays true when it is mounted again without a repair.
+// hadFatalErrorSinceBoot reports whether an ext4 that is set to stop on errors has had an error
+// since the boot. The result stays true if the file system is mounted again without a repair.
 func (m mount) hadFatalErrorSinceBoot(root string) bool {
-	last := m.ext4Number(root, "last_error_time")
-	if last == 0 {
+	lastErrorTime := m.ext4Number(root, "last_error_time")
+	if lastErrorTime == 0 {
 		return false
 	}
 
 	_, rest, _ := strings.Cut(readText(root+"/proc/stat"), "\nbtime ")
-	boot, known := firstNumber(rest)
+	bootTime, known := firstNumber(rest)
 	options := readText(root + "/proc/fs/ext4/" + m.blockName(root) + "/options")
-	return known && last >= boot && strings.Contains(options, "errors=remount-ro")
+	return known && lastErrorTime >= bootTime && strings.Contains(options, "errors=remount-ro")
 }
 
-// probe asks the file system at point whether it has stopped. Without a clear answer it returns
-// presumed.
-func (m mount) probe(root, point string, presumed bool) bool {
-	if !slices.Contains([]string{"ext3", "ext4", "xfs"}, m.kind) {
-		return presumed
+// probeStopped asks the file system that is mounted at point whether it has stopped. Without a
+// clear answer it returns fallback.
+func (m mount) probeStopped(root, point string, fallback bool) bool {
+	if !slices.Contains([]string{"ext3", "ext4", "xfs"}, m.fsType) {
+		return fallback
 	}
-	// The service's own mounts are read-only, and its private folders hide those below /tmp.
+
+	// onHost is the mount point as init sees it. The node's service sees its own mounts as
+	// read-only, and its private /tmp hides the mounts below /tmp.
 	onHost := root + "/proc/1/root" + point
 
-	// After a shutdown they fail even this read, while ext4 still tells its free space.
+	// A file system that has shut down fails even this read, although ext4 then still reports its
+	// free space.
 	_, err := unix.Getxattr(point, absentAttribute, nil)
 	if errors.Is(err, unix.ENOENT) {
 		_, err = unix.Getxattr(onHost, absentAttribute, nil)
@@ -93,10 +101,11 @@ func (m mount) probe(root, point string, presumed bool) bool {
 		return true
 	}
 
-	// A transaction may wake the disk, so only a file system that has had errors is asked for one.
+	// Removing the attribute starts a transaction, which may wake the disk. So try it only on a
+	// file system that has had errors.
 	hasJournal := m.ext4Number(root, "journal_task") > 0
 	if !hasJournal || m.ext4Number(root, "errors_count") == 0 || !m.mayStopSilently(root) {
-		return presumed
+		return fallback
 	}
 	for _, path := range []string{point, onHost} {
 		if !m.isMountedWritableAt(path) {
@@ -109,7 +118,7 @@ func (m mount) probe(root, point string, presumed bool) bool {
 			return false
 		}
 	}
-	return presumed
+	return fallback
 }
 
 func (m mount) isMountedWritableAt(path string) bool {
@@ -122,13 +131,14 @@ func (m mount) isMountedWritableAt(path string) bool {
 	return device == m.device && system.Flags&unix.ST_RDONLY == 0
 }
 
-// ext4Number reads one of ext4's files in /sys. It returns 0 if there is no such number.
+// ext4Number returns the number in the named file of the file system's folder in /sys/fs/ext4, or 0
+// if there is none.
 func (m mount) ext4Number(root, name string) float64 {
 	n, _ := firstNumber(readText(root + "/sys/fs/ext4/" + m.blockName(root) + "/" + name))
 	return n
 }
 
-// blockName is the kernel's name of the device, such as "dm-0".
+// blockName returns the kernel's name for the mount's block device, such as "dm-0".
 func (m mount) blockName(root string) string {
 	target, _ := os.Readlink(root + "/sys/dev/block/" + m.device)
 	return filepath.Base(cmp.Or(target, m.source))

@@ -14,10 +14,10 @@ import (
 	"warren/fleet/series"
 )
 
-// diskCounters has whole disks only: partitions, RAID and volumes would count the
-// same bytes again.
+// diskCounters returns the counters of whole disks only. Partitions, RAID arrays and logical
+// volumes would count the same bytes again.
 func diskCounters(ctx context.Context) map[string]disk.IOCountersStat {
-	names := slices.DeleteFunc(list("/sys/block"), func(name string) bool { return !exists("/sys/block/" + name + "/device") })
+	names := slices.DeleteFunc(listDir("/sys/block"), func(name string) bool { return !pathExists("/sys/block/" + name + "/device") })
 	if len(names) == 0 {
 		return nil
 	}
@@ -25,24 +25,26 @@ func diskCounters(ctx context.Context) map[string]disk.IOCountersStat {
 	return disks
 }
 
-// outwardInterfaces keeps the network cards: bridges, bonds and tunnels would count
-// the same bytes again. A container has none, and keeps all but loopback.
-func outwardInterfaces(all []net.IOCountersStat) []net.IOCountersStat {
-	cards := slices.DeleteFunc(slices.Clone(all), func(n net.IOCountersStat) bool { return !exists("/sys/class/net/" + n.Name + "/device") })
+// externalInterfaces keeps only the network cards, since bridges, bonds and tunnels would count the
+// same bytes again. A container has no cards, so there it keeps all interfaces but loopback.
+func externalInterfaces(all []net.IOCountersStat) []net.IOCountersStat {
+	cards := slices.DeleteFunc(slices.Clone(all), func(n net.IOCountersStat) bool { return !pathExists("/sys/class/net/" + n.Name + "/device") })
 	if len(cards) > 0 {
 		return cards
 	}
 	return slices.DeleteFunc(all, func(n net.IOCountersStat) bool { return n.Name == "lo" })
 }
 
-// addSystem adds the kernel's own totals; no process or socket is visited.
-func (r *reading) addSystem(ctx context.Context) {
+// addSystemTotals adds the numbers of connections, processes, threads and open files, and the
+// temperature. It uses the kernel's own totals, and inspects no single process or socket.
+func (r *reading) addSystemTotals(ctx context.Context) {
 	if tcp, err := net.ProtoCountersWithContext(ctx, []string{"tcp"}); err == nil && len(tcp) == 1 {
 		r.add(series.TCPConnections, float64(tcp[0].Stats["CurrEstab"]))
 	}
-	if n := len(pids()); n > 0 {
+	if n := len(listPIDs()); n > 0 {
 		r.add(series.Processes, float64(n))
 	}
+
 	_, threads, _ := strings.Cut(readText("/proc/loadavg"), "/")
 	if n, ok := firstNumber(threads); ok {
 		r.add(series.Threads, n)
@@ -50,37 +52,39 @@ func (r *reading) addSystem(ctx context.Context) {
 	if n, ok := firstNumber(readText("/proc/sys/fs/file-nr")); ok {
 		r.add(series.OpenFiles, n)
 	}
-	if celsius := temperature("/sys/class"); celsius > 0 {
+	if celsius := readTemperature("/sys/class"); celsius > 0 {
 		r.add(series.Temperature, celsius)
 	}
 }
 
-// temperature returns the temperature of the hottest thermal zone or processor, or 0. Other sensors
-// are left alone: asking a disk or a graphics card can wake it.
-func temperature(class string) float64 {
-	const implausible = 125 // sensors that are not connected say 127 or more
-	files, _ := filepath.Glob(class + "/thermal/thermal_zone*/temp")
-	for _, chip := range list(class + "/hwmon") {
-		dir := class + "/hwmon/" + chip
+// readTemperature returns the temperature of the hottest thermal zone or processor in degrees
+// Celsius, or 0. It leaves other sensors alone, because reading the sensor of a disk or a graphics
+// card can wake the device. classDir is /sys/class except in tests.
+func readTemperature(classDir string) float64 {
+	const implausible = 125 // disconnected sensors report 127 or more
+	files, _ := filepath.Glob(classDir + "/thermal/thermal_zone*/temp")
+	for _, chip := range listDir(classDir + "/hwmon") {
+		dir := classDir + "/hwmon/" + chip
 		if name := strings.TrimSpace(readText(dir + "/name")); name == "coretemp" || name == "k10temp" {
 			files = append(files, dir+"/temp1_input")
 		}
 	}
+
 	var hottest float64
 	for _, f := range files {
-		if milli, ok := firstNumber(readText(f)); ok && milli/1000 < implausible {
-			hottest = max(hottest, milli/1000)
+		if milliCelsius, ok := firstNumber(readText(f)); ok && milliCelsius/1000 < implausible {
+			hottest = max(hottest, milliCelsius/1000)
 		}
 	}
 	return hottest
 }
 
-func pids() []string {
-	return slices.DeleteFunc(list("/proc"), func(name string) bool { return name[0] < '0' || name[0] > '9' })
+func listPIDs() []string {
+	return slices.DeleteFunc(listDir("/proc"), func(name string) bool { return name[0] < '0' || name[0] > '9' })
 }
 
-// list returns the names in a folder, and none where it cannot be read.
-func list(dir string) []string {
+// listDir returns the names in a folder, or nil if the folder cannot be read.
+func listDir(dir string) []string {
 	f, err := os.Open(dir)
 	if err != nil {
 		return nil
@@ -90,13 +94,13 @@ func list(dir string) []string {
 	return names
 }
 
-// readText is empty for a file that cannot be read.
+// readText returns the content of a file, or "" if the file cannot be read.
 func readText(path string) string {
 	b, _ := os.ReadFile(path)
 	return string(b)
 }
 
-func exists(path string) bool {
+func pathExists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
 }

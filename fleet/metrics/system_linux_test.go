@@ -177,7 +177,7 @@ func TestTemperatureOfFakeSensors(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if got := temperature(dir); got != 55.5 {
+	if got := readTemperature(dir); got != 55.5 {
 		t.Errorf("got %v", got)
 	}
 }
@@ -201,7 +201,7 @@ func BenchmarkReading(b *testing.B) {
 	b.ReportAllocs()
 	var size int
 	for b.Loop() {
-		size = len(series.Encode(s.read(b.Context(), readCounters(b.Context()).since(before))))
+		size = len(series.Encode(s.takeReading(b.Context(), readCounters(b.Context()).activitySince(before))))
 	}
 	b.ReportMetric(float64(size), "B/reading")
 }

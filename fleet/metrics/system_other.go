@@ -19,35 +19,38 @@ func diskCounters(ctx context.Context) map[string]disk.IOCountersStat {
 	return disks
 }
 
-func outwardInterfaces(all []net.IOCountersStat) []net.IOCountersStat {
+// externalInterfaces leaves out loopback and tunnels.
+func externalInterfaces(all []net.IOCountersStat) []net.IOCountersStat {
 	return slices.DeleteFunc(all, func(n net.IOCountersStat) bool {
 		return n.Name == "lo0" || strings.HasPrefix(n.Name, "utun")
 	})
 }
 
-func (r *reading) addSystem(ctx context.Context) {
+func (r *reading) addSystemTotals(ctx context.Context) {
 	if pids, err := psutil.PidsWithContext(ctx); err == nil {
 		r.add(series.Processes, float64(len(pids)))
 	}
 }
 
-func mountPoints(ctx context.Context) []volume {
+// listVolumes returns one volume for each writable file system that can fill up.
+func listVolumes(ctx context.Context) []volume {
 	partitions, _ := disk.PartitionsWithContext(ctx, false)
-	var points []volume
-	seen := map[string]bool{}
+	var volumes []volume
+	seenDevices := map[string]bool{}
 	for _, p := range partitions {
-		// The hidden volumes of macOS share their free space with the one that has the users' files.
+		// The hidden volumes of macOS share their free space with the volume that holds the users'
+		// files.
 		hidden := slices.Contains(p.Opts, "nobrowse") && p.Mountpoint != "/System/Volumes/Data"
 		isStorage := p.Fstype != "devfs" && p.Fstype != "autofs"
-		if !seen[p.Device] && !hidden && !slices.Contains(p.Opts, "ro") && isStorage {
-			seen[p.Device] = true
-			points = append(points, volume{point: p.Mountpoint})
+		if !seenDevices[p.Device] && !hidden && !slices.Contains(p.Opts, "ro") && isStorage {
+			seenDevices[p.Device] = true
+			volumes = append(volumes, volume{mountPoint: p.Mountpoint})
 		}
 	}
-	return points
+	return volumes
 }
 
-// readProcesses leaves empty what it may not read.
+// readProcesses lists the processes. It leaves empty the fields that it is not allowed to read.
 func readProcesses(ctx context.Context) []process {
 	all, _ := psutil.ProcessesWithContext(ctx)
 	var out []process
@@ -56,20 +59,21 @@ func readProcesses(ctx context.Context) []process {
 		if err != nil {
 			continue
 		}
+
 		started, _ := p.CreateTimeWithContext(ctx)
 		threads, _ := p.NumThreadsWithContext(ctx)
-		one := process{id: processID{uint32(p.Pid), uint64(started)}, name: name, threads: uint32(threads)}
-		one.user, _ = p.UsernameWithContext(ctx)
+		proc := process{id: processID{uint32(p.Pid), uint64(started)}, name: name, threads: uint32(threads)}
+		proc.user, _ = p.UsernameWithContext(ctx)
 		if t, err := p.TimesWithContext(ctx); err == nil {
-			one.cpuSeconds = t.User + t.System
+			proc.cpuSeconds = t.User + t.System
 		}
 		if m, err := p.MemoryInfoWithContext(ctx); err == nil {
-			one.memory = m.RSS
+			proc.memory = m.RSS
 		}
-		out = append(out, one)
+		out = append(out, proc)
 	}
 	return out
 }
 
-// countDescriptors has no cheap source on these systems.
+// countDescriptors always fails, because these systems have no cheap way to count descriptors.
 func countDescriptors(uint32) (sockets, files uint32, ok bool) { return 0, 0, false }

@@ -15,20 +15,20 @@ func (c *counters) readCores(ctx context.Context) { c.cores, _ = cpu.TimesWithCo
 
 func interfaceCounters(ctx context.Context) []net.IOCountersStat {
 	all, _ := net.IOCountersWithContext(ctx, true)
-	return outwardInterfaces(all)
+	return externalInterfaces(all)
 }
 
-// loadAverages are over 1, 5 and 15 minutes; nil where unknown.
+// loadAverages returns the load averages over 1, 5 and 15 minutes, or nil if they are unknown.
 func loadAverages(ctx context.Context) []float64 {
 	l, err := load.AvgWithContext(ctx)
 	if err != nil {
 		return nil
 	}
-	return []float64{round(l.Load1), round(l.Load5), round(l.Load15)}
+	return []float64{roundValue(l.Load1), roundValue(l.Load5), roundValue(l.Load15)}
 }
 
-// swap is in bytes.
-func swap(ctx context.Context) (total, used float64, ok bool) {
+// readSwap returns the total and the used swap space, in bytes.
+func readSwap(ctx context.Context) (total, used float64, ok bool) {
 	m, err := mem.SwapMemoryWithContext(ctx)
 	if err != nil {
 		return 0, 0, false

@@ -25,17 +25,17 @@ var (
 func (c *counters) readCores(ctx context.Context) {
 	var err error
 	if c.cores, err = cpu.TimesWithContext(ctx, true); err != nil {
-		c.cores = coresOfGroup()
+		c.cores = readGroupCores()
 	}
 	for i := range c.cores {
-		c.cores[i].Irq = 0 // it is part of System
+		c.cores[i].Irq = 0 // interrupt time is already part of System
 	}
 	c.waitsUnknown = true
 }
 
-// coresOfGroup reads the up to 64 processors of the node's group. gopsutil reads all
-// groups, but by a call that is not documented.
-func coresOfGroup() (cores []cpu.TimesStat) {
+// readGroupCores returns the times of the up to 64 processors in the node's processor group. It is
+// the fallback for gopsutil, which reads all groups but uses an undocumented call.
+func readGroupCores() (cores []cpu.TimesStat) {
 	var all [64]struct { // SYSTEM_PROCESSOR_PERFORMANCE_INFORMATION
 		idle, kernel, user int64
 		_                  [3]int64
@@ -44,17 +44,19 @@ func coresOfGroup() (cores []cpu.TimesStat) {
 	if windows.NtQuerySystemInformation(windows.SystemProcessorPerformanceInformation, unsafe.Pointer(&all), uint32(unsafe.Sizeof(all)), &size) != nil {
 		return nil
 	}
+
+	// The times count 100 ns, and kernel time includes idle time.
 	for i, t := range all[:min(uintptr(size)/unsafe.Sizeof(all[0]), 64)] {
 		cores = append(cores, cpu.TimesStat{CPU: fmt.Sprint("cpu", i), User: float64(t.user) / 1e7, System: float64(t.kernel-t.idle) / 1e7, Idle: float64(t.idle) / 1e7})
 	}
 	return cores
 }
 
-// loadAverages has no source: Windows keeps none.
+// loadAverages returns nil, because Windows keeps no load averages.
 func loadAverages(context.Context) []float64 { return nil }
 
-// swap is the page files.
-func swap(ctx context.Context) (total, used float64, ok bool) {
+// readSwap returns the total and the used size of the page files, in bytes.
+func readSwap(ctx context.Context) (total, used float64, ok bool) {
 	files, err := mem.SwapDevicesWithContext(ctx)
 	for _, f := range files {
 		total += float64(f.UsedBytes + f.FreeBytes)
@@ -63,7 +65,8 @@ func swap(ctx context.Context) (total, used float64, ok bool) {
 	return total, used, err == nil
 }
 
-// diskCounters are kept by the partition manager, which asks no disk for them.
+// diskCounters returns the counters of each disk. They come from the partition manager, which does
+// not access the disk to answer.
 func diskCounters(context.Context) map[string]disk.IOCountersStat {
 	const ioctlDiskPerformance, size = 0x70020, 88
 	disks := map[string]disk.IOCountersStat{}
@@ -75,8 +78,8 @@ func diskCounters(context.Context) map[string]disk.IOCountersStat {
 	return disks
 }
 
-// parseDiskPerformance reads DISK_PERFORMANCE, whose times count 100 ns. IoTime starts
-// anywhere, and grows while the disk is not idle.
+// parseDiskPerformance parses a DISK_PERFORMANCE structure, whose times count 100 ns. The IoTime of
+// the result starts at an arbitrary value, and grows while the disk is not idle.
 func parseDiskPerformance(b []byte) disk.IOCountersStat {
 	const (
 		bytesRead    = 0
@@ -84,47 +87,52 @@ func parseDiskPerformance(b []byte) disk.IOCountersStat {
 		idleTime     = 32
 		queryTime    = 56
 	)
-	at := func(offset int) uint64 { return binary.LittleEndian.Uint64(b[offset:]) }
-	return disk.IOCountersStat{ReadBytes: at(bytesRead), WriteBytes: at(bytesWritten), IoTime: (at(queryTime) - at(idleTime)) / 10_000}
+	fieldAt := func(offset int) uint64 { return binary.LittleEndian.Uint64(b[offset:]) }
+	return disk.IOCountersStat{ReadBytes: fieldAt(bytesRead), WriteBytes: fieldAt(bytesWritten), IoTime: (fieldAt(queryTime) - fieldAt(idleTime)) / 10_000}
 }
 
-// interfaceCounters has the network cards: filters, switches and tunnels would count the
-// same bytes again. A container has none, and keeps all but loopback and filters.
+// interfaceCounters returns the counters of the network cards only, since filters, switches and
+// tunnels would count the same bytes again. A container has no cards, so there it returns all
+// interfaces but loopback and filters.
 func interfaceCounters(context.Context) []net.IOCountersStat {
 	const (
-		hardware   = 1
-		filter     = 2
-		notPresent = 6
+		hardwareFlag     = 1
+		filterFlag       = 2
+		statusNotPresent = 6
 	)
 	var table *windows.MibIfTable2
 	if windows.GetIfTable2Ex(windows.MibIfTableNormal, &table) != nil {
 		return nil
 	}
 	defer windows.FreeMibTable(unsafe.Pointer(table))
+
 	var cards, others []net.IOCountersStat
 	rows := unsafe.Slice(&table.Table[0], table.NumEntries)
 	for i := range rows {
 		row := &rows[i]
 		n := net.IOCountersStat{Name: windows.UTF16ToString(row.Alias[:]), BytesRecv: row.InOctets, BytesSent: row.OutOctets, Errin: row.InErrors, Errout: row.OutErrors}
 		switch flags := row.InterfaceAndOperStatusFlags; {
-		case flags&filter != 0 || row.Type == windows.IF_TYPE_SOFTWARE_LOOPBACK || row.OperStatus == notPresent:
-		case flags&hardware != 0:
+		case flags&filterFlag != 0 || row.Type == windows.IF_TYPE_SOFTWARE_LOOPBACK || row.OperStatus == statusNotPresent:
+		case flags&hardwareFlag != 0:
 			cards = append(cards, n)
 		default:
 			others = append(others, n)
 		}
 	}
+
 	if len(cards) > 0 {
 		return cards
 	}
 	return others
 }
 
-// addSystem adds the kernel's own totals; no process or socket is visited.
-func (r *reading) addSystem(context.Context) {
+// addSystemTotals adds the numbers of connections, processes and threads. It uses the kernel's own
+// totals, and inspects no single process or socket.
+func (r *reading) addSystemTotals(context.Context) {
 	if n, ok := establishedConnections(); ok {
 		r.add(series.TCPConnections, float64(n))
 	}
+
 	var info struct { // PERFORMANCE_INFORMATION
 		size                  uint32
 		_                     [10]uintptr
@@ -138,6 +146,7 @@ func (r *reading) addSystem(context.Context) {
 }
 
 func establishedConnections() (n uint32, ok bool) {
+	// currEstab is the index of dwCurrEstab in MIB_TCPSTATS.
 	const currEstab = 8
 	for _, family := range []uintptr{windows.AF_INET, windows.AF_INET6} {
 		var stats [15]uint32 // MIB_TCPSTATS
@@ -149,10 +158,10 @@ func establishedConnections() (n uint32, ok bool) {
 	return n, ok
 }
 
-func mountPoints(context.Context) (points []volume) {
+func listVolumes(context.Context) (out []volume) {
 	volumes, _ := winsys.Volumes()
 	for _, v := range volumes {
-		points = append(points, volume{point: v.Mount})
+		out = append(out, volume{mountPoint: v.Mount})
 	}
-	return points
+	return out
 }

@@ -18,7 +18,7 @@ import (
 func TestReadingOfWindows(t *testing.T) {
 	before := readCounters(t.Context())
 	before.at = before.at.Add(-time.Second)
-	got := New(Config{}).read(t.Context(), readCounters(t.Context()).since(before)).values()
+	got := New(Config{}).takeReading(t.Context(), readCounters(t.Context()).activitySince(before)).values()
 	drive := winsys.SystemDrive()
 	for _, name := range []string{series.CPUCores, series.MemoryTotal, series.Processes, series.Threads, series.DiskSize + drive} {
 		if got[name] <= 0 {
@@ -63,7 +63,7 @@ func TestDiskIsBusyWhileNotIdle(t *testing.T) {
 		binary.LittleEndian.PutUint64(b[56:], today+uint64(seconds)*second)
 		return counters{at: time.Unix(seconds, 0), disks: map[string]disk.IOCountersStat{"PhysicalDrive0": parseDiskPerformance(b)}}
 	}
-	if d := at(60, 7000, 145).since(at(0, 1000, 100)).disks[0]; d.GetBusy() != 0.25 || d.GetReadRate() != 100 {
+	if d := at(60, 7000, 145).activitySince(at(0, 1000, 100)).disks[0]; d.GetBusy() != 0.25 || d.GetReadRate() != 100 {
 		t.Errorf("got %v", d)
 	}
 }
