@@ -2,26 +2,27 @@
 //
 //	Put ──> lane: segment files, oldest first ──> Send, one for each controller
 //
-// An entry stays after it was delivered, until its lane is full. The outbox does
-// not record who has what: the controller says or confirms that for every batch, so
-// one that is new, was away or lost data in a crash is filled in the same way.
+// Each kind of entry has its own queue, called a lane. An entry stays in its lane after delivery,
+// until the lane is full. The outbox does not record which controller has which entries. Instead,
+// the controller states or confirms its position for every batch. A controller that is new, was
+// away or lost data in a crash therefore catches up in the same way.
 //
-// Put returns when the entry is on disk. A record that a crash tore is dropped at
-// the next start. While the disk is full or read-only, new entries are held and
-// sent from memory, and written when that works again. A lossless lane refuses
-// an entry instead, and also when it is full of entries that no controller has.
+// Put returns when the entry is on disk. A record that a crash left incomplete is dropped at the
+// next start. While the disk is full or read-only, new entries are kept in memory and sent from
+// there, and they are written once the disk works again. A lossless lane refuses the entry instead.
+// It also refuses an entry while it is full of entries that no controller has.
 //
-// A segment is a file of Lane.Batch and is sent as one batch, so there is no index, and one
-// segment of each lane is in memory. The name of a full one summarises it, so that a start
-// reads two headers of it and not the whole backlog.
+// A segment is a file of about Lane.BatchSize bytes, and is sent as one batch. The outbox therefore
+// needs no index, and keeps only one segment of each lane in memory. The file name of a full
+// segment contains a summary, so that Open reads only two record headers of each file and not the
+// whole backlog.
 //
-// Sequence numbers rise within a stream, with gaps. They follow the time of day,
-// so a state folder that was restored from a copy does not repeat any. Where the
-// clock is behind as well, the controller's receipt shows it, and the entries put
-// since the start are numbered again. Those are lost if the node restarts, or reaches a
-// new controller, before it reaches one that knew it.
+// Sequence numbers rise within a stream, with gaps. They follow the time of day, so a state folder
+// that was restored from a backup does not repeat any. If the clock is behind as well, a
+// controller's receipt reveals the repetition, and the entries that were put since the start get
+// new numbers. Those entries are lost if the node restarts, or reaches a new controller, before it
+// reaches a controller that has its earlier entries.
 //
-// Entries are sent with their age, not their date. Ages are measured by the time
-// since boot, which nobody sets; the time of day tells only how long the machine
-// was off.
+// Entries are sent with their age, not with a date. Ages are measured by the time since boot, which
+// nobody can set. The time of day is used only to work out how long the machine was off.
 package outbox

@@ -19,45 +19,50 @@ import (
 )
 
 const (
-	// maxUnsaved is how many bytes a lane holds in memory while the disk fails.
+	// maxUnsaved is how many bytes a lane holds in memory while it cannot write to disk.
 	maxUnsaved = 2 << 20
-	// maxFailedReads is how often a segment is tried before it counts as lost.
+	// maxFailedReads is how often reading a segment may fail before the segment counts as lost.
 	maxFailedReads = 10
-	// maxReceipt keeps a lying controller from using up the sequence numbers.
+	// maxReceipt is the highest sequence number that a controller may acknowledge. It keeps a lying
+	// controller from using up the sequence numbers.
 	maxReceipt = 1 << 62
-	// renumberMargin, a day's worth of sequence numbers, also clears those that
-	// only other controllers have seen.
+	// renumberMargin is how far renumberEntries skips ahead: a day's worth of sequence numbers. The
+	// margin also skips the numbers that only other controllers have seen.
 	renumberMargin = 24 * 3600 * 1_000_000
 )
 
-// lane is the queue for one kind of entries.
+// lane is the queue for one kind of entry.
 type lane struct {
 	name                 fleet.Lane
 	maxEntries, maxBytes int
-	batch                int           // the size of a full segment
-	quiet                time.Duration // in place of recheck
+	batchSize            int           // the bytes in a full segment
+	idleRecheck          time.Duration // overrides recheckInterval, unless 0
 	lossless             bool
 	dir                  string
-	stream               uint64
-	times                *timeline
-	log                  *slog.Logger
-	failure              atomic.Pointer[error]
+	// stream is a random ID for this lane's run of sequence numbers.
+	stream   uint64
+	timeline *timeline
+	log      *slog.Logger
+	// saveErr is set while entries cannot be written to disk.
+	saveErr atomic.Pointer[error]
 
 	// mu guards the lane's files too. It is never held across the network.
-	mu       sync.Mutex
-	segments []*segment // oldest first
-	last     uint64     // no higher sequence number is in use
-	// Entries up to settled keep their numbers: a controller may hold them.
-	settled uint64
-	// delivered ends the newest full segment that a controller has. Only lossless lanes keep it.
-	delivered uint64
-	changed   chan struct{} // closed at the next put or Recheck
+	mu           sync.Mutex
+	segments     []*segment // oldest first
+	lastSequence uint64     // no higher sequence number is in use
+	// Entries up to settledUpTo are never renumbered, because a controller may hold them.
+	settledUpTo uint64
+	// deliveredUpTo is the last sequence number of the newest full segment that a controller has.
+	// Only lossless lanes track it.
+	deliveredUpTo uint64
+	changed       chan struct{} // closed at the next put or Recheck
 }
 
-// load reads the folder, and removes the files that are of no use.
-func (l *lane) load() {
+// loadFiles reads the lane's folder, and removes the files that are of no use.
+func (l *lane) loadFiles() {
 	l.stream = rand.Uint64() | 1
 	l.changed = make(chan struct{})
+
 	files, err := os.ReadDir(l.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		l.log.Warn("queued entries could not be read", "error", err)
@@ -67,18 +72,21 @@ func (l *lane) load() {
 		case segmentSuffix:
 			l.loadSegment(path)
 		case disk.TempSuffix:
-			_ = os.Remove(path) // else the next start does
+			_ = os.Remove(path) // on failure, the next start tries again
 		}
 	}
-	l.settled = l.last
+
+	l.settledUpTo = l.lastSequence
 	if l.lossless {
 		l.loadDelivered()
 	}
-	l.trim()
+	l.trimToLimits()
 }
 
+// loadSegment appends the segment in a file to the lane. It removes a file that has no valid
+// record, or whose sequence numbers do not follow those of the previous segment.
 func (l *lane) loadSegment(path string) {
-	s, records := skim(path)
+	s, records := loadFromSummary(path)
 	if s == nil {
 		data, err := os.ReadFile(path)
 		if err != nil {
@@ -86,148 +94,159 @@ func (l *lane) loadSegment(path string) {
 			return
 		}
 		var size int
-		records, size = parse(data)
-		s = &segment{path: path, count: len(records), size: size, data: data[:size], saved: size}
+		records, size = parseRecords(data)
+		s = &segment{path: path, count: len(records), size: size, data: data[:size], savedSize: size}
 		if size < len(data) {
 			l.log.Warn("damaged end of a file was dropped", "path", path)
-			s.saved = 0
+			s.savedSize = 0
 		}
 	}
-	if len(records) == 0 || records[0].sequence <= l.last {
-		_ = os.Remove(path) // else the next start does
+
+	if len(records) == 0 || records[0].sequence <= l.lastSequence {
+		_ = os.Remove(path) // on failure, the next start tries again
 		return
 	}
+
 	for _, r := range records {
-		l.times.observe(r.at)
+		l.timeline.observeStamp(r.at)
 		l.stream = r.stream
-		l.last = r.sequence
-		s.last = r.sequence
+		l.lastSequence = r.sequence
+		s.lastSequence = r.sequence
 	}
 	l.segments = append(l.segments, s)
-	l.release()
+	l.releaseFullSegments()
 }
 
-// growing is the segment that takes the next entry, or nil.
-func (l *lane) growing() *segment {
+// growingSegment returns the segment that takes the next entry, or nil if a new segment is needed.
+func (l *lane) growingSegment() *segment {
 	if n := len(l.segments); n > 0 {
-		if s := l.segments[n-1]; s.data != nil && s.size < l.batch && s.count < l.maxEntries {
+		if s := l.segments[n-1]; s.data != nil && s.size < l.batchSize && s.count < l.maxEntries {
 			return s
 		}
 	}
 	return nil
 }
 
-// release frees the memory of the segments that are complete and saved.
-func (l *lane) release() {
-	growing := l.growing()
+// releaseFullSegments frees the memory of the segments that are full and saved, and adds a summary
+// to their file names.
+func (l *lane) releaseFullSegments() {
+	growing := l.growingSegment()
 	for _, s := range l.segments {
-		if s != growing && s.data != nil && s.saved == s.size {
-			s.summarise()
+		if s != growing && s.data != nil && s.savedSize == s.size {
+			s.addSummary()
 			s.data = nil
 		}
 	}
 }
 
-func (l *lane) put(body []byte) error {
+func (l *lane) putEntry(body []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.lossless && !l.hasRoom(len(body)) {
 		return ErrBacklog
 	}
-	now := l.times.now()
-	// The random step keeps two copies of a folder apart whose clock is behind.
-	l.last = max(l.last, uint64(max(now.wall, 0))*1000) + 1 + rand.Uint64N(1<<20)
-	s := l.growing()
+
+	now := l.timeline.stampNow()
+	// Sequence numbers follow the time of day in microseconds. The random step keeps two copies of
+	// a state folder from using the same numbers while their clock is behind.
+	l.lastSequence = max(l.lastSequence, uint64(max(now.wall, 0))*1000) + 1 + rand.Uint64N(1<<20)
+	s := l.growingSegment()
 	if s == nil {
-		s = &segment{path: filepath.Join(l.dir, fmt.Sprintf("%016x%s", l.last, segmentSuffix))}
+		s = &segment{path: filepath.Join(l.dir, fmt.Sprintf("%016x%s", l.lastSequence, segmentSuffix))}
 		l.segments = append(l.segments, s)
 	}
+
 	before := *s
-	s.add(record{stream: l.stream, sequence: l.last, at: now, body: body})
+	s.addRecord(record{stream: l.stream, sequence: l.lastSequence, at: now, body: body})
 	if l.lossless {
-		if err := s.save(); err != nil {
-			l.takeBack(before)
+		if err := s.saveFile(); err != nil {
+			l.undoPut(before)
 			return err
 		}
 	}
-	l.save()
-	l.trim()
+
+	l.saveSegments()
+	l.trimToLimits()
 	l.wakeSenders()
 	return nil
 }
 
-// wakeSenders needs l.mu.
+// wakeSenders wakes the senders that wait for new entries. The caller holds l.mu.
 func (l *lane) wakeSenders() {
 	close(l.changed)
 	l.changed = make(chan struct{})
 }
 
-// save writes what is in memory only. The newest goes first, so that the files'
-// numbers rise even if a crash interrupts their renumbering.
-func (l *lane) save() {
-	defer l.release()
+// saveSegments writes the entries that are only in memory, and updates l.saveErr. It writes the
+// newest segment first, so that sequence numbers still rise from file to file if a crash interrupts
+// a renumbering.
+func (l *lane) saveSegments() {
+	defer l.releaseFullSegments()
 	for _, s := range slices.Backward(l.segments) {
-		if err := s.save(); err != nil {
-			if l.failure.Swap(new(err)) == nil {
+		if err := s.saveFile(); err != nil {
+			if l.saveErr.Swap(new(err)) == nil {
 				l.log.Warn("entries could not be written and stay in memory", "error", err)
 			}
 			return
 		}
 	}
-	if l.failure.Swap(nil) != nil {
+
+	if l.saveErr.Swap(nil) != nil {
 		l.log.Info("entries were written to disk again")
 	}
 }
 
-// trim drops the oldest segments of a lane that is past one of its limits.
-func (l *lane) trim() {
-	var entries, size, held int // of the newer segments
+// trimToLimits drops the oldest segments of a lane that exceeds one of its limits.
+func (l *lane) trimToLimits() {
+	var entries, size, inMemory int // totals of the segments that are newer than s
 	for i := len(l.segments) - 1; i >= 0; i-- {
 		s := l.segments[i]
-		// A file stays until what replaces it is on disk.
-		hasFile := s.data == nil || s.saved > 0
-		replaced := (entries >= l.maxEntries || size >= l.maxBytes) && (!hasFile || l.failure.Load() == nil)
-		if replaced || s.data != nil && held >= maxUnsaved {
-			_ = os.Remove(s.path) // else the next start does
+		// A segment's file is kept until the newer entries that displace it are on disk.
+		hasFile := s.data == nil || s.savedSize > 0
+		isDisplaced := (entries >= l.maxEntries || size >= l.maxBytes) && (!hasFile || l.saveErr.Load() == nil)
+		if isDisplaced || s.data != nil && inMemory >= maxUnsaved {
+			_ = os.Remove(s.path) // on failure, the next start tries again
 			l.segments = slices.Delete(l.segments, i, i+1)
 			continue
 		}
+
 		entries += s.count
 		size += s.size
-		held += len(s.data)
+		inMemory += len(s.data)
 	}
 }
 
-// poll gives a failed disk another try, and reports whether there are entries. The
-// channel is closed at the next put.
-func (l *lane) poll() (filled bool, changed <-chan struct{}) {
+// flushAndCheck tries again to write any unsaved entries, and reports whether the lane has entries.
+// The returned channel is closed at the next put or Recheck.
+func (l *lane) flushAndCheck() (hasEntries bool, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.save()
+	l.saveSegments()
 	return len(l.segments) > 0, l.changed
 }
 
-// after is one batch of the entries that follow a sequence number; more tells
-// that there are others behind it.
-func (l *lane) after(sequence uint64) (entries []*fleetv1.Entry, more bool, err error) {
+// batchAfter returns one batch of the entries after a sequence number. more reports whether further
+// entries follow the batch.
+func (l *lane) batchAfter(sequence uint64) (entries []*fleetv1.Entry, more bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i, s := range l.segments {
-		if s.last <= sequence {
+		if s.lastSequence <= sequence {
 			continue
 		}
-		records, err := s.records()
+		records, err := s.readRecords()
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && s.failedReads < maxFailedReads {
 			return nil, false, err
 		}
-		if err == nil && len(records) < s.count { // the start has checked only the headers
+		if err == nil && len(records) < s.count { // Open may have checked only two headers of the file.
 			l.log.Warn("damaged end of a file was dropped", "path", s.path)
 			s.count = len(records)
 		}
-		now := l.times.now()
+
+		now := l.timeline.stampNow()
 		for _, r := range records {
 			if r.sequence > sequence {
-				entries = append(entries, &fleetv1.Entry{Sequence: r.sequence, AgeMs: l.times.age(r.at, now), Body: r.body})
+				entries = append(entries, &fleetv1.Entry{Sequence: r.sequence, AgeMs: l.timeline.ageMillis(r.at, now), Body: r.body})
 			}
 		}
 		if len(entries) > 0 {
@@ -237,56 +256,61 @@ func (l *lane) after(sequence uint64) (entries []*fleetv1.Entry, more bool, err 
 	return nil, false, nil
 }
 
-// acknowledge takes a controller's receipt. One that names no entry here comes
-// from a time that the folder has forgotten: it was restored from a copy, or the
-// entry never reached the disk. New entries below it would pass for delivered, so
-// they move above it.
-func (l *lane) acknowledge(receipt uint64) error {
+// applyReceipt takes note that a controller holds the entries up to the sequence number receipt.
+//
+// A receipt can name an entry that this lane does not know, because the folder was restored from a
+// backup or the entry never reached the disk. New entries with lower numbers would then wrongly
+// count as delivered, so applyReceipt renumbers them above the receipt.
+func (l *lane) applyReceipt(receipt uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if receipt <= l.settled {
+	if receipt <= l.settledUpTo {
 		return nil
 	}
-	hidden := false
+
+	needsRenumbering := false
 	for _, s := range l.segments {
-		if s.last <= l.settled {
+		if s.lastSequence <= l.settledUpTo {
 			continue
 		}
-		records, _ := s.records() // what cannot be read is not sent either
+		records, _ := s.readRecords() // unreadable records are not sent either
 		for _, r := range records {
 			if r.sequence == receipt {
-				l.settled = receipt
+				l.settledUpTo = receipt
 				return nil
 			}
-			hidden = hidden || l.settled < r.sequence && r.sequence < receipt
+			needsRenumbering = needsRenumbering || l.settledUpTo < r.sequence && r.sequence < receipt
 		}
 	}
-	if receipt > max(l.last, maxReceipt) {
+
+	if receipt > max(l.lastSequence, maxReceipt) {
 		return fmt.Errorf("the controller acknowledged entry %d, which cannot exist", receipt)
 	}
-	l.last = max(l.last, receipt)
-	if hidden {
-		l.renumber()
+	l.lastSequence = max(l.lastSequence, receipt)
+	if needsRenumbering {
+		l.renumberEntries()
 	}
 	return nil
 }
 
-// renumber gives the entries that are not settled numbers above all others.
-func (l *lane) renumber() {
-	l.last += renumberMargin
+// renumberEntries gives the entries after l.settledUpTo new sequence numbers, above all that are in
+// use.
+func (l *lane) renumberEntries() {
+	l.lastSequence += renumberMargin
 	for _, s := range l.segments {
-		if s.last <= l.settled {
+		if s.lastSequence <= l.settledUpTo {
 			continue
 		}
-		records, _ := s.records() // what cannot be read is not sent either
+		records, _ := s.readRecords() // unreadable records are not sent either
 		*s = segment{path: s.path}
 		for _, r := range records {
-			if r.sequence > l.settled {
-				l.last++
-				r.sequence = l.last
+			if r.sequence > l.settledUpTo {
+				l.lastSequence++
+				r.sequence = l.lastSequence
 			}
-			s.add(r)
+			s.addRecord(r)
 		}
 	}
-	l.save()
+
+	l.saveSegments()
 }

@@ -13,22 +13,22 @@ import (
 // MaxEntry is the size of the largest entry, in bytes.
 const MaxEntry = 3 << 20
 
-// Lane bounds what waits of one kind of entries.
+// Lane configures the queue for one kind of entry.
 type Lane struct {
 	Name                 fleet.Lane
 	MaxEntries, MaxBytes int
-	// Batch is how many bytes fill a file and go out at once; 0 is the usual 32 kB. A backlog
-	// is sent at up to one batch a second.
+	// BatchSize is how many bytes fill a segment file, and so are sent at once. 0 means 32 kB. A
+	// backlog is sent at up to one batch a second.
 	Batch int
-	// Quiet is how long a lane without new entries waits before it asks a controller
-	// what it holds; 0 is the usual time.
+	// IdleRecheck is how long a lane without new entries waits before it asks a controller which
+	// entries the controller holds. 0 means two minutes.
 	Quiet time.Duration
-	// Lossless makes Put refuse an entry that it cannot write to disk, or that would displace one
-	// that no controller has yet.
+	// Lossless makes Put refuse an entry that cannot be written to disk, or that would displace an
+	// entry that no controller has yet.
 	Lossless bool
 }
 
-// Config is what an Outbox needs.
+// Config configures an Outbox.
 type Config struct {
 	// Dir is a folder for this Outbox alone. It is created when needed.
 	Dir   string
@@ -40,49 +40,51 @@ type Config struct {
 // Outbox implements fleet.Outbox. It keeps no file open.
 type Outbox struct{ lanes []*lane }
 
-// Open takes up whatever can be read in cfg.Dir.
-func Open(cfg Config) *Outbox { return open(cfg, systemClock()) }
+// Open returns the outbox in cfg.Dir, with all entries that can be read there.
+func Open(cfg Config) *Outbox { return openWithClock(cfg, systemClock()) }
 
-func open(cfg Config, c clock) *Outbox {
+func openWithClock(cfg Config, c clock) *Outbox {
 	o := &Outbox{}
 	log := cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "outbox")
-	times := &timeline{clock: c}
-	for _, bounds := range cfg.Lanes {
-		l := &lane{name: bounds.Name, maxEntries: bounds.MaxEntries, maxBytes: bounds.MaxBytes, batch: cmp.Or(bounds.Batch, segmentSize), quiet: bounds.Quiet, lossless: bounds.Lossless}
+	sharedTimeline := &timeline{clock: c}
+
+	for _, laneCfg := range cfg.Lanes {
+		l := &lane{name: laneCfg.Name, maxEntries: laneCfg.MaxEntries, maxBytes: laneCfg.MaxBytes, batchSize: cmp.Or(laneCfg.Batch, defaultSegmentSize), idleRecheck: laneCfg.Quiet, lossless: laneCfg.Lossless}
 		o.lanes = append(o.lanes, l)
 		l.dir = filepath.Join(cfg.Dir, string(l.name))
-		l.times = times
+		l.timeline = sharedTimeline
 		l.log = log.With("lane", l.name)
-		l.load()
+		l.loadFiles()
 	}
-	times.start()
+
+	sharedTimeline.identifyBoot()
 	return o
 }
 
-// Put implements fleet.Outbox. A disk that takes no writes is an error only in a lossless lane:
-// see Err.
+// Put implements fleet.Outbox. If the entry cannot be written to disk, only a lossless lane returns
+// an error. Other lanes keep the entry in memory; see Err.
 func (o *Outbox) Put(name fleet.Lane, entry []byte) error {
-	l, err := o.lane(name)
+	l, err := o.findLane(name)
 	if err != nil {
 		return err
 	}
 	if len(entry) > MaxEntry {
 		return fmt.Errorf("an entry of %d bytes is too large for the outbox, which takes %d", len(entry), MaxEntry)
 	}
-	return l.put(entry)
+	return l.putEntry(entry)
 }
 
-// Err tells why some entries are in memory only. It is nil when all are on disk.
+// Err returns the reason why some entries are only in memory, or nil if all entries are on disk.
 func (o *Outbox) Err() error {
 	for _, l := range o.lanes {
-		if err := l.failure.Load(); err != nil {
+		if err := l.saveErr.Load(); err != nil {
 			return *err
 		}
 	}
 	return nil
 }
 
-func (o *Outbox) lane(name fleet.Lane) (*lane, error) {
+func (o *Outbox) findLane(name fleet.Lane) (*lane, error) {
 	for _, l := range o.lanes {
 		if l.name == name {
 			return l, nil

@@ -110,7 +110,7 @@ func (m *machine) boot() {
 }
 
 func (m *machine) start() {
-	m.Outbox = open(Config{Dir: m.dir, Lanes: lanes()}, clock{
+	m.Outbox = openWithClock(Config{Dir: m.dir, Lanes: lanes()}, clock{
 		bootID: m.boots, uptime: func() time.Duration { return time.Since(m.booted) },
 		now: func() time.Time { return time.Now().Add(m.skew) },
 	})
@@ -191,7 +191,7 @@ func TestCutOffFor72HoursAndKilled(t *testing.T) {
 				if off := s.dated.Sub(began.Add(time.Duration(i) * time.Minute)); off.Abs() > 5*time.Millisecond {
 					t.Fatalf("sample %d is dated %v off", i, off)
 				}
-				if perSecond[s.arrived.Unix()] += len(s.body); perSecond[s.arrived.Unix()] > 2*segmentSize {
+				if perSecond[s.arrived.Unix()] += len(s.body); perSecond[s.arrived.Unix()] > 2*defaultSegmentSize {
 					t.Fatalf("flooded at sample %d", i)
 				}
 			}
@@ -203,7 +203,7 @@ func TestCutOffFor72HoursAndKilled(t *testing.T) {
 		for _, s := range m.lanes[0].segments {
 			memory += cap(s.data)
 		}
-		if memory > 2*segmentSize {
+		if memory > 2*defaultSegmentSize {
 			t.Errorf("%d bytes are held in memory", memory)
 		}
 	})
@@ -211,8 +211,8 @@ func TestCutOffFor72HoursAndKilled(t *testing.T) {
 
 func TestALaneWithLargeBatchesCatchesUpSooner(t *testing.T) {
 	onMachine(t, func(t *testing.T, m *machine) {
-		m.lanes[0].batch = 16 * segmentSize
-		all := numbered(32, segmentSize)
+		m.lanes[0].batchSize = 16 * defaultSegmentSize
+		all := numbered(32, defaultSegmentSize)
 		m.put(all...)
 		c := m.feed(&fakeController{})
 		c.want(t, all...)
@@ -268,7 +268,7 @@ func TestTornTailIsDropped(t *testing.T) {
 
 func TestDamagedFilesHoldNothingUp(t *testing.T) {
 	onMachine(t, func(t *testing.T, m *machine) {
-		all := numbered(5, segmentSize)
+		all := numbered(5, defaultSegmentSize)
 		m.put(all...)
 		files := m.files()
 		must(t, errors.Join(os.WriteFile(files[1], make([]byte, 4096), 0o600), os.Remove(files[2]), os.Remove(files[3]), os.Mkdir(files[3], 0o700)))
@@ -311,7 +311,7 @@ func TestControllerThatLostEntriesIsRefilled(t *testing.T) {
 		m.put("c")
 		c.want(t, "a", "b", "c")
 		crash()
-		time.Sleep(2 * recheck)
+		time.Sleep(2 * recheckInterval)
 		c.want(t, "a", "b", "c")
 	})
 }
@@ -420,8 +420,8 @@ func TestResultsCostAnIdleMachineLittle(t *testing.T) {
 
 func TestFullLaneDropsTheOldest(t *testing.T) {
 	onMachine(t, func(t *testing.T, m *machine) {
-		m.lanes[0].maxBytes = 3 * segmentSize
-		all := numbered(6, segmentSize)
+		m.lanes[0].maxBytes = 3 * defaultSegmentSize
+		all := numbered(6, defaultSegmentSize)
 		m.put(all...)
 		m.start()
 		m.feed(&fakeController{}).want(t, all[3:]...)
@@ -467,7 +467,7 @@ func TestWorksFromMemoryWhileTheDiskFails(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	f.Add(record{stream: 1, sequence: 2, at: stamp{3, 4, 5}, body: []byte("a")}.appendTo(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		records, size := parse(b)
+		records, size := parseRecords(b)
 		var again []byte
 		for _, r := range records {
 			again = r.appendTo(again)

@@ -45,7 +45,7 @@ func TestKilledProcessLosesNothingThatItPut(t *testing.T) {
 	}
 	_ = child.Wait() // it was killed
 	c := &fakeController{}
-	samples := &feed{lane: Open(Config{Dir: dir, Lanes: lanes()}).lanes[0], to: c}
+	samples := &sender{lane: Open(Config{Dir: dir, Lanes: lanes()}).lanes[0], controller: c}
 	for more := true; more; {
 		more, err = samples.sendNext(t.Context())
 		must(t, err)
@@ -83,8 +83,8 @@ func TestIdleMachineSendsUnder2kBAMinute(t *testing.T) {
 	for minute, body := range numbered(minutes, 250) {
 		must(t, o.Put(fleet.Samples, []byte(body)))
 		for _, l := range o.lanes {
-			if l.name == fleet.Samples || minute%int(recheck/time.Minute) == 0 {
-				delivery := &feed{lane: l, to: client} // it asks first, as it does after a failure
+			if l.name == fleet.Samples || minute%int(recheckInterval/time.Minute) == 0 {
+				delivery := &sender{lane: l, controller: client} // it asks first, as it does after a failure
 				_, err := delivery.sendNext(t.Context())
 				must(t, err)
 			}

@@ -9,33 +9,36 @@ import (
 	"warren/internal/disk"
 )
 
-// segment is one file of a lane, small enough to be read and sent whole. The file
-// is a run of records, little endian:
+// segment is one file of a lane, small enough to be read and sent whole. The file is a sequence of
+// records in this little-endian format:
 //
 //	uint32  CRC-32 of the rest of the record
 //	uint32  length of the body
 //	uint64  stream, sequence number, boot, uptime, time of day
 //	        body
 type segment struct {
-	path        string
-	last        uint64 // its highest sequence number
+	path         string
+	lastSequence uint64
+	// count is the number of records, and size is their length in bytes.
 	count, size int
 
-	// data is the content, held while the segment grows or is not saved.
+	// data is the segment's content. It is nil once the segment is full and saved.
 	data []byte
-	// saved is the size of the file, where that is the beginning of data; else 0.
-	saved       int
+	// savedSize is the size of the file if the file is a prefix of data. Otherwise it is 0.
+	savedSize   int
 	failedReads int
 }
 
 const (
 	headerSize = 48
-	// A segment takes no more records once it has so many bytes, unless its lane says otherwise.
-	segmentSize = 32 << 10
+	// defaultSegmentSize is the size in bytes at which a segment is full, unless its lane sets
+	// another.
+	defaultSegmentSize = 32 << 10
 
 	segmentSuffix = ".seg"
 )
 
+// record is one entry as it is stored.
 type record struct {
 	stream, sequence uint64
 	at               stamp
@@ -54,9 +57,9 @@ func (r record) appendTo(b []byte) []byte {
 	return b
 }
 
-// parse returns the records before the first damaged one, and their size. Their
-// bodies point into b.
-func parse(b []byte) (records []record, size int) {
+// parseRecords returns the records in b up to the first damaged one, and their total size in bytes.
+// The records' bodies point into b.
+func parseRecords(b []byte) (records []record, size int) {
 	le := binary.LittleEndian
 	for len(b) >= headerSize {
 		r, length := parseHeader(b)
@@ -67,6 +70,7 @@ func parse(b []byte) (records []record, size int) {
 		if crc32.ChecksumIEEE(b[4:end]) != le.Uint32(b) {
 			break
 		}
+
 		r.body = b[headerSize:end:end]
 		records = append(records, r)
 		b = b[end:]
@@ -75,7 +79,8 @@ func parse(b []byte) (records []record, size int) {
 	return records, size
 }
 
-// parseHeader returns a record without its body, and the length of that. It checks nothing.
+// parseHeader returns the record at the start of b without its body, and the length of the body. It
+// does not verify the checksum.
 func parseHeader(b []byte) (r record, length int64) {
 	le := binary.LittleEndian
 	return record{
@@ -84,14 +89,14 @@ func parseHeader(b []byte) (r record, length int64) {
 	}, int64(le.Uint32(b[4:]))
 }
 
-func (s *segment) add(r record) {
+func (s *segment) addRecord(r record) {
 	s.data = r.appendTo(s.data)
-	s.last = r.sequence
+	s.lastSequence = r.sequence
 	s.count++
 	s.size = len(s.data)
 }
 
-func (s *segment) records() ([]record, error) {
+func (s *segment) readRecords() ([]record, error) {
 	data := s.data
 	if data == nil {
 		var err error
@@ -101,22 +106,24 @@ func (s *segment) records() ([]record, error) {
 		}
 		s.failedReads = 0
 	}
-	records, _ := parse(data)
+	records, _ := parseRecords(data)
 	return records, nil
 }
 
-// save brings the file up to date.
-func (s *segment) save() error {
-	if s.data == nil || s.saved == s.size {
+// saveFile brings the segment's file up to date. It appends the new records if it can, and rewrites
+// the whole file otherwise.
+func (s *segment) saveFile() error {
+	if s.data == nil || s.savedSize == s.size {
 		return nil
 	}
-	if s.saved == 0 || disk.Append(s.path, s.data[s.saved:]) != nil {
-		s.saved = 0
+
+	if s.savedSize == 0 || disk.Append(s.path, s.data[s.savedSize:]) != nil {
+		s.savedSize = 0
 		if err := disk.Save(s.path, s.data); err != nil {
 			return err
 		}
 		_ = disk.SyncPath(filepath.Dir(s.path)) // not every system can sync a folder
 	}
-	s.saved = s.size
+	s.savedSize = s.size
 	return nil
 }

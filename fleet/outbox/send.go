@@ -16,36 +16,36 @@ import (
 )
 
 const (
-	// A backlog goes out with a pause after each batch: pace, and yield times as
-	// long as the batch took. A busy controller or a thin link so gets less.
-	pace  = time.Second
-	yield = 4
-	// recheck is how often a quiet lane asks whether the controller still has all.
-	recheck = 2 * time.Minute
+	// While a backlog is sent, each batch is followed by a pause of minBatchPause plus pauseFactor
+	// times the duration of the call. A busy controller or a slow link therefore gets less traffic.
+	minBatchPause = time.Second
+	pauseFactor   = 4
+	// recheckInterval is how often an idle lane asks whether the controller still has all its
+	// entries.
+	recheckInterval = 2 * time.Minute
 
 	minBackoff = 500 * time.Millisecond
 	maxBackoff = 30 * time.Second
 
-	// A call may take callTimeout, and as long as its bytes need at slowestLink
-	// bytes a second.
-	callTimeout = 30 * time.Second
-	slowestLink = 4 << 10
+	// A call may take callTimeout, plus the time to send its batch at minBytesPerSecond.
+	callTimeout       = 30 * time.Second
+	minBytesPerSecond = 4 << 10
 )
 
 var errNotStored = errors.New("the controller stored nothing of the batch")
 
-// Send feeds one controller until ctx ends, and then returns nil. It retries
-// whatever fails. Run it once for each controller.
-func (o *Outbox) Send(ctx context.Context, to fleetv1connect.DeliveryServiceClient) error {
+// Send delivers the entries of all lanes to one controller until ctx ends, and then returns nil. It
+// retries after any failure. Run it once for each controller.
+func (o *Outbox) Send(ctx context.Context, controller fleetv1connect.DeliveryServiceClient) error {
 	var wg sync.WaitGroup
 	for _, l := range o.lanes {
-		wg.Go(func() { l.send(ctx, to) })
+		wg.Go(func() { l.runSender(ctx, controller) })
 	}
 	wg.Wait()
 	return nil
 }
 
-// Recheck has every quiet lane ask now whether the controllers still have all of it.
+// Recheck makes every idle lane ask at once whether the controllers still have all its entries.
 func (o *Outbox) Recheck() {
 	for _, l := range o.lanes {
 		l.mu.Lock()
@@ -54,102 +54,116 @@ func (o *Outbox) Recheck() {
 	}
 }
 
-func (l *lane) send(ctx context.Context, to fleetv1connect.DeliveryServiceClient) {
+// runSender delivers the lane's entries to one controller until ctx ends.
+func (l *lane) runSender(ctx context.Context, controller fleetv1connect.DeliveryServiceClient) {
 	backoff := retry.Backoff{First: minBackoff, Max: maxBackoff}
-	quiet := cmp.Or(l.quiet, recheck)
-	unknown := recheck
-	delivery := &feed{lane: l, to: to}
+	idleWait := cmp.Or(l.idleRecheck, recheckInterval)
+	unknownLaneWait := recheckInterval
+	s := &sender{lane: l, controller: controller}
+
 	for ctx.Err() == nil {
-		filled, changed := l.poll()
-		if !filled {
-			pause(ctx, recheck, changed)
+		hasEntries, changed := l.flushAndCheck()
+		if !hasEntries {
+			pauseWithJitter(ctx, recheckInterval, changed)
 			continue
 		}
+
 		started := time.Now()
-		switch more, err := delivery.sendNext(ctx); {
-		case connect.CodeOf(err) == connect.CodeUnimplemented: // until it is upgraded
-			pause(ctx, unknown, nil)
-			unknown = min(2*unknown, quiet, time.Hour)
+		switch more, err := s.sendNext(ctx); {
+		case connect.CodeOf(err) == connect.CodeUnimplemented:
+			// The controller does not know this lane until it is upgraded.
+			pauseWithJitter(ctx, unknownLaneWait, nil)
+			unknownLaneWait = min(2*unknownLaneWait, idleWait, time.Hour)
 		case err != nil:
 			l.log.Debug("delivery failed", "error", err)
 			backoff.Wait(ctx)
 		case more:
 			backoff.Reset()
-			pause(ctx, min(pace+yield*time.Since(started), recheck), nil)
+			pauseWithJitter(ctx, min(minBatchPause+pauseFactor*time.Since(started), recheckInterval), nil)
 		default:
 			backoff.Reset()
-			if l.failure.Load() != nil { // poll tries the disk again
-				pause(ctx, recheck, changed)
+			if l.saveErr.Load() != nil { // Wake up in time for flushAndCheck to try the disk again.
+				pauseWithJitter(ctx, recheckInterval, changed)
 			} else {
-				pause(ctx, quiet, changed)
+				pauseWithJitter(ctx, idleWait, changed)
 			}
 		}
 	}
 }
 
-// feed is the delivery of one lane to one controller.
-type feed struct {
+// sender delivers one lane to one controller.
+type sender struct {
 	*lane
-	to fleetv1connect.DeliveryServiceClient
-	// last is the receipt of the last call, or nil if that has failed.
-	last *fleetv1.Receipt
+	controller fleetv1connect.DeliveryServiceClient
+	// lastReceipt is the receipt from the last call, or nil if that call failed.
+	lastReceipt *fleetv1.Receipt
 }
 
-// sendNext sends the first batch that the controller lacks. A controller that has lost entries in a
-// crash would take the next one for the end of a gap, and its receipt would hide the loss. So the
-// sender asks first, or has the controller check its last receipt.
-func (f *feed) sendNext(ctx context.Context) (more bool, err error) {
-	if f.last != nil {
-		had := f.last.GetSequence()
-		if entries, more, _ := f.after(had); len(entries) > 0 { // reading fails again below
-			has, err := f.deliver(ctx, &fleetv1.Batch{Entries: entries, After: &had})
-			if err != nil || has == entries[len(entries)-1].GetSequence() {
+// sendNext sends the first batch that the controller lacks, and reports whether more entries are
+// waiting.
+//
+// A controller may have lost entries in a crash. Since sequence numbers have gaps, it would accept
+// the next batch, and its receipt would hide the loss. The sender therefore either asks for the
+// controller's position first, or makes the batch conditional on the position in the last receipt.
+func (s *sender) sendNext(ctx context.Context) (more bool, err error) {
+	// Try with one call: the controller stores the batch only if the last receipt is still right.
+	if s.lastReceipt != nil {
+		oldPosition := s.lastReceipt.GetSequence()
+		// If reading fails here, it fails again below, where the error is returned.
+		if entries, more, _ := s.batchAfter(oldPosition); len(entries) > 0 {
+			newPosition, err := s.deliverBatch(ctx, &fleetv1.Batch{Entries: entries, After: &oldPosition})
+			if err != nil || newPosition == entries[len(entries)-1].GetSequence() {
 				return more, err
 			}
 		}
 	}
 
-	had, err := f.deliver(ctx, &fleetv1.Batch{})
+	// An empty batch asks for the controller's position.
+	oldPosition, err := s.deliverBatch(ctx, &fleetv1.Batch{})
 	if err != nil {
 		return false, err
 	}
-	entries, more, err := f.after(had)
+	entries, more, err := s.batchAfter(oldPosition)
 	if len(entries) == 0 {
 		return false, err
 	}
-	has, err := f.deliver(ctx, &fleetv1.Batch{Entries: entries})
+
+	newPosition, err := s.deliverBatch(ctx, &fleetv1.Batch{Entries: entries})
 	if err != nil {
 		return false, err
 	}
-	if has <= had {
+	if newPosition <= oldPosition {
 		return false, errNotStored
 	}
-	return more || has != entries[len(entries)-1].GetSequence(), nil
+	return more || newPosition != entries[len(entries)-1].GetSequence(), nil
 }
 
-// deliver fills in the batch's lane and stream, sends it, and returns the receipt's sequence number.
-func (f *feed) deliver(ctx context.Context, batch *fleetv1.Batch) (uint64, error) {
-	batch.Lane = string(f.name)
-	batch.Stream = f.stream
-	f.last = nil
-	ctx, cancel := context.WithTimeout(ctx, callTimeout+time.Duration(proto.Size(batch)/slowestLink)*time.Second)
+// deliverBatch fills in the batch's lane and stream, and sends the batch. It returns the
+// controller's position: the sequence number of the newest entry that the controller holds.
+func (s *sender) deliverBatch(ctx context.Context, batch *fleetv1.Batch) (uint64, error) {
+	batch.Lane = string(s.name)
+	batch.Stream = s.stream
+	s.lastReceipt = nil
+
+	ctx, cancel := context.WithTimeout(ctx, callTimeout+time.Duration(proto.Size(batch)/minBytesPerSecond)*time.Second)
 	defer cancel()
-	receipt, err := f.to.Deliver(ctx, batch)
+	receipt, err := s.controller.Deliver(ctx, batch)
 	if err != nil {
 		return 0, err
 	}
-	if err := f.acknowledge(receipt.GetSequence()); err != nil {
+
+	if err := s.applyReceipt(receipt.GetSequence()); err != nil {
 		return 0, err
 	}
-	if f.lossless {
-		f.noteDelivered(receipt.GetSequence())
+	if s.lossless {
+		s.recordDelivered(receipt.GetSequence())
 	}
 
-	f.last = receipt
+	s.lastReceipt = receipt
 	return receipt.GetSequence(), nil
 }
 
-// pause waits for d, give or take a quarter, or until wake is closed.
-func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) {
+// pauseWithJitter waits for d, give or take a quarter, or until wake is closed.
+func pauseWithJitter(ctx context.Context, d time.Duration, wake <-chan struct{}) {
 	retry.PauseOrWake(ctx, retry.Jitter(d), wake)
 }

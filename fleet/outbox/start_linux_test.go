@@ -22,7 +22,7 @@ func bytesRead(t *testing.T) (n int) {
 
 func TestAStartDoesNotReadFullSegments(t *testing.T) {
 	onMachine(t, func(t *testing.T, m *machine) {
-		all := numbered(41, segmentSize/4)
+		all := numbered(41, defaultSegmentSize/4)
 		m.put(all[:18]...)
 		m.boot() // in the middle of a segment
 		m.put(all[18:]...)
@@ -37,29 +37,29 @@ func TestAStartDoesNotReadFullSegments(t *testing.T) {
 			}
 			after := m.lanes[0]
 			for i, s := range before.segments {
-				if got := after.segments[i]; got.count != s.count || got.size != s.size || got.last != s.last {
-					t.Errorf("segment %d has %d entries of %d bytes up to %d", i, got.count, got.size, got.last)
+				if got := after.segments[i]; got.count != s.count || got.size != s.size || got.lastSequence != s.lastSequence {
+					t.Errorf("segment %d has %d entries of %d bytes up to %d", i, got.count, got.size, got.lastSequence)
 				}
 			}
-			if after.stream != before.stream || after.last != before.last || after.times.boots[0].last != before.times.boots[0].last {
+			if after.stream != before.stream || after.lastSequence != before.lastSequence || after.timeline.boots[0].last != before.timeline.boots[0].last {
 				t.Error("the stream, the sequence number or the end of the first boot has changed")
 			}
 		}
-		expect(2 * segmentSize)
+		expect(2 * defaultSegmentSize)
 		for _, path := range m.files() { // as older versions have named them
 			must(t, os.Rename(path, filepath.Join(filepath.Dir(path), filepath.Base(path)[:16]+segmentSuffix)))
 		}
-		expect(12 * segmentSize)
-		expect(2 * segmentSize)
+		expect(12 * defaultSegmentSize)
+		expect(2 * defaultSegmentSize)
 		m.feed(&fakeController{}).want(t, all...)
 	})
 }
 
 func TestAFullSegmentWhoseFirstOrLastRecordIsDamagedHoldsNothingUp(t *testing.T) {
 	onMachine(t, func(t *testing.T, m *machine) {
-		all := numbered(6, segmentSize/2)
+		all := numbered(6, defaultSegmentSize/2)
 		m.put(all...)
-		for i, offset := range []int{0, headerSize + segmentSize/2} {
+		for i, offset := range []int{0, headerSize + defaultSegmentSize/2} {
 			data, err := os.ReadFile(m.files()[i])
 			must(t, err)
 			data[offset+23] = 0x7f // the highest byte of its sequence number

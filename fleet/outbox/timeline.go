@@ -8,48 +8,52 @@ import (
 	"time"
 )
 
-// clock is the system's time.
+// clock provides the system's time of day, its uptime, and an ID for the current boot.
 type clock struct {
 	bootID uint32
-	uptime func() time.Duration // since that boot, sleep included
+	uptime func() time.Duration // time since the boot, including sleep
 	now    func() time.Time
 }
 
-// processClock is for systems that do not name their boots: there every start of
-// the node counts as one.
+// processClock returns a clock for systems that provide no boot ID. It counts every start of the
+// node as a boot.
 func processClock() clock {
 	started := time.Now()
 	return clock{bootID: rand.Uint32(), uptime: func() time.Duration { return time.Since(started) }, now: time.Now}
 }
 
-// stamp is a moment by both clocks, in milliseconds.
+// stamp is one moment, both as uptime and as time of day (wall), in milliseconds.
 type stamp struct {
-	boot         uint64 // a count of boots in the high half, the bootID in the low
+	boot         uint64 // high 32 bits: a count of boots; low 32 bits: the bootID
 	uptime, wall int64
 }
 
-// booted is the time of day of the boot, as the clock was set at that moment.
-func (s stamp) booted() int64 { return s.wall - s.uptime }
+// bootTime returns the time of day at which the machine booted, according to the clock's setting at
+// the moment s.
+func (s stamp) bootTime() int64 { return s.wall - s.uptime }
 
-// boot is the earliest and the latest moment known of one.
-type boot struct{ first, last stamp }
+// bootSpan holds the earliest and the latest known moment of one boot.
+type bootSpan struct{ first, last stamp }
 
-// timeline works out ages across reboots and changes of the time of day.
+// timeline calculates the ages of entries across reboots and changes to the time of day.
 type timeline struct {
-	clock   clock
-	current uint64
+	clock clock
+	// currentBoot is the value of stamp.boot for new stamps.
+	currentBoot uint64
 
 	mu    sync.Mutex
-	boots []boot // oldest first
+	boots []bootSpan // oldest first
 }
 
-func (t *timeline) observe(s stamp) {
+// observeStamp extends the span of the stamp's boot to include the stamp.
+func (t *timeline) observeStamp(s stamp) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	i, found := slices.BinarySearchFunc(t.boots, s.boot, func(b boot, n uint64) int { return cmp.Compare(b.first.boot, n) })
+
+	i, found := slices.BinarySearchFunc(t.boots, s.boot, func(b bootSpan, n uint64) int { return cmp.Compare(b.first.boot, n) })
 	switch {
 	case !found:
-		t.boots = slices.Insert(t.boots, i, boot{s, s})
+		t.boots = slices.Insert(t.boots, i, bootSpan{s, s})
 	case s.uptime < t.boots[i].first.uptime:
 		t.boots[i].first = s
 	case s.uptime >= t.boots[i].last.uptime:
@@ -57,42 +61,47 @@ func (t *timeline) observe(s stamp) {
 	}
 }
 
-// start numbers this boot, after all stamps on disk have been observed.
-func (t *timeline) start() {
+// identifyBoot sets t.currentBoot, which is a new number if the machine has rebooted since the
+// newest stamp. It must be called after all stamps on disk have been observed.
+func (t *timeline) identifyBoot() {
 	var last stamp
 	if n := len(t.boots); n > 0 {
 		last = t.boots[n-1].last
 	}
-	t.current = last.boot
+
+	t.currentBoot = last.boot
 	if uint32(last.boot) != t.clock.bootID || t.clock.uptime().Milliseconds() < last.uptime {
-		t.current = (last.boot>>32+1)<<32 | uint64(t.clock.bootID)
+		t.currentBoot = (last.boot>>32+1)<<32 | uint64(t.clock.bootID)
 	}
-	t.now()
+	t.stampNow()
 }
 
-func (t *timeline) now() stamp {
-	s := stamp{boot: t.current, uptime: t.clock.uptime().Milliseconds(), wall: t.clock.now().UnixMilli()}
-	t.observe(s)
+// stampNow returns a stamp for the present moment, and adds it to the timeline.
+func (t *timeline) stampNow() stamp {
+	s := stamp{boot: t.currentBoot, uptime: t.clock.uptime().Milliseconds(), wall: t.clock.now().UnixMilli()}
+	t.observeStamp(s)
 	return s
 }
 
-// age is the milliseconds from then until now.
-func (t *timeline) age(then, now stamp) uint64 {
+// ageMillis returns the milliseconds from then until now, including the time during which the
+// machine was off.
+func (t *timeline) ageMillis(then, now stamp) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	age := now.uptime - then.uptime
 	for i := len(t.boots) - 1; i > 0 && t.boots[i].first.boot > then.boot; i-- {
-		age += t.boots[i-1].last.uptime + downtime(t.boots[i-1], t.boots[i])
+		age += t.boots[i-1].last.uptime + downtimeBetween(t.boots[i-1], t.boots[i])
 	}
 	return uint64(max(age, 0))
 }
 
-// downtime is how long the machine was off between two boots. The readings next
-// to the gap share their error, if they have one. Where they make no sense, the
-// machine woke up without the time, and may have been told it since.
-func downtime(before, after boot) int64 {
-	if off := after.first.booted() - before.last.wall; off >= 0 {
+// downtimeBetween returns how many milliseconds the machine was off between two boots. It prefers
+// the two stamps next to the gap, because a wrong clock is then equally wrong in both. If they give
+// a negative result, the machine booted without knowing the time. Its clock may have been set
+// since, so the latest stamp is used instead.
+func downtimeBetween(before, after bootSpan) int64 {
+	if off := after.first.bootTime() - before.last.wall; off >= 0 {
 		return off
 	}
-	return max(after.last.booted()-before.last.wall, 0)
+	return max(after.last.bootTime()-before.last.wall, 0)
 }

@@ -14,7 +14,8 @@ func systemClock() clock {
 	}
 	return clock{bootID: crc32.ChecksumIEEE([]byte(id)), now: time.Now, uptime: func() time.Duration {
 		var t unix.Timespec
-		_ = unix.ClockGettime(unix.CLOCK_MONOTONIC_RAW, &t) // unlike Go's clock, it goes on while the Mac sleeps
+		// Unlike Go's clock, this clock keeps running while the Mac sleeps.
+		_ = unix.ClockGettime(unix.CLOCK_MONOTONIC_RAW, &t)
 		return time.Duration(t.Nano())
 	}}
 }
