@@ -7,13 +7,14 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// What the checks ask for.
+// The thresholds of the checks.
 const (
 	MinPasswordLength = 12
-	MaxIdle           = 15 * time.Minute
+	// MaxIdle is the longest time that a screen may stay idle before it locks.
+	MaxIdle = 15 * time.Minute
 	// maxSignatureAge matches the threshold of the default alert.
 	maxSignatureAge = 3 * day
-	// maxSilence is how long the inventory of a machine that is off passes checks.
+	// maxSilence is how long after a machine was last seen its inventory can still pass checks.
 	maxSilence = 7 * day
 
 	day = 24 * time.Hour
@@ -26,181 +27,189 @@ const (
 	notApplicable = fleetv1.PostureState_POSTURE_STATE_NOT_APPLICABLE
 )
 
-// machine is what the checks look at. Its inventory has no lists.
+// machine is the input of the checks. Its inventory is the summary's, which leaves out the lists.
 type machine struct {
 	*fleetv1.Inventory
-	findings *uint32
-	now      time.Time
+	// virusFindings is the number of infected files, or nil if that is unknown.
+	virusFindings *uint32
+	now           time.Time
 }
 
-// verdict is zero where the inventory lacks what the check needs.
+// verdict is the result of one check. The zero value means that the inventory lacks the data for
+// the check.
 type verdict struct {
 	state  fleetv1.PostureState
 	reason string
-	// byHand is what to do about a failure that posture.fix cannot mend.
-	byHand string
+	// manualFix tells the user what to do about a failure that posture.fix cannot mend.
+	manualFix string
 }
 
-func found(state fleetv1.PostureState, format string, args ...any) verdict {
+func verdictf(state fleetv1.PostureState, format string, args ...any) verdict {
 	return verdict{state: state, reason: fmt.Sprintf(format, args...)}
 }
 
-// flag judges an optional field that should have the value good.
-func flag(value *bool, good bool, passed, failed string) verdict {
+// judgeFlag judges an optional boolean field, which passes if it equals want.
+func judgeFlag(value *bool, want bool, passReason, failReason string) verdict {
 	switch {
 	case value == nil:
 		return verdict{}
-	case *value == good:
-		return verdict{state: pass, reason: passed}
+	case *value == want:
+		return verdict{state: pass, reason: passReason}
 	}
-	return verdict{state: fail, reason: failed}
+	return verdict{state: fail, reason: failReason}
 }
 
-func count(n uint32, thing string) string {
+// formatCount returns n with a noun in the singular or plural, such as "3 days".
+func formatCount(n uint32, noun string) string {
 	if n != 1 {
-		thing += "s"
+		noun += "s"
 	}
-	return fmt.Sprint(n, " ", thing)
+	return fmt.Sprint(n, " ", noun)
 }
 
-func (m machine) age(unixMilli int64) time.Duration {
+func (m machine) ageOf(unixMilli int64) time.Duration {
 	return max(0, m.now.Sub(time.UnixMilli(unixMilli)))
 }
 
-func days(d time.Duration) string { return count(uint32(d/day), "day") }
+func formatDays(d time.Duration) string { return formatCount(uint32(d/day), "day") }
 
-func firewall(m machine) verdict {
+func checkFirewall(m machine) verdict {
 	switch f := m.GetFirewall(); {
 	case f == nil:
 		return verdict{}
 	case f.GetEnabled():
-		return found(pass, "%s filters incoming packets", f.GetName())
+		return verdictf(pass, "%s filters incoming packets", f.GetName())
 	case f.GetOpenOver() != "":
-		return found(fail, "%s has rules, but lets %s connections to unused ports in", f.GetName(), f.GetOpenOver())
+		return verdictf(fail, "%s has rules, but lets %s connections to unused ports in", f.GetName(), f.GetOpenOver())
 	}
-	return found(fail, "incoming packets are not filtered")
+	return verdictf(fail, "incoming packets are not filtered")
 }
 
-// Filters reports whether a firewall drops any packets, so that its rules can drift.
+// FiltersPackets reports whether a firewall drops any packets. Only then can its rules drift from
+// the accepted ones.
 func Filters(f *fleetv1.Firewall) bool { return f.GetEnabled() || f.GetOpenOver() != "" }
 
-func firewallDrift(m machine) verdict {
+func checkFirewallDrift(m machine) verdict {
 	switch f := m.GetFirewall(); {
 	case f != nil && !Filters(f):
-		return found(notApplicable, "the firewall is off")
+		return verdictf(notApplicable, "the firewall is off")
 	case f.GetAcceptedDigest() == "":
 		return verdict{}
 	case f.GetAcceptedDigest() == f.GetDigest():
-		return found(pass, "the firewall's rules are the accepted ones")
+		return verdictf(pass, "the firewall's rules are the accepted ones")
 	}
-	return found(fail, "the firewall's rules differ from the accepted ones")
+	return verdictf(fail, "the firewall's rules differ from the accepted ones")
 }
 
-func diskEncryption(m machine) verdict {
-	if windows(m.Inventory) {
-		return flag(m.DiskEncrypted, true, "BitLocker protects the system drive", "BitLocker does not protect the system drive")
+func checkDiskEncryption(m machine) verdict {
+	if isWindows(m.Inventory) {
+		return judgeFlag(m.DiskEncrypted, true, "BitLocker protects the system drive", "BitLocker does not protect the system drive")
 	}
-	if macOS(m.Inventory) {
-		return flag(m.DiskEncrypted, true, "FileVault protects the startup disk", "FileVault does not protect the startup disk")
+	if isMacOS(m.Inventory) {
+		return judgeFlag(m.DiskEncrypted, true, "FileVault protects the startup disk", "FileVault does not protect the startup disk")
 	}
-	return flag(m.DiskEncrypted, true, "the root file system is encrypted", "the root file system is not encrypted")
+	return judgeFlag(m.DiskEncrypted, true, "the root file system is encrypted", "the root file system is not encrypted")
 }
 
-// lacksScanner is false where that is unknown.
-func (m machine) lacksScanner() bool { return m.GetAntivirus() == nil && m.findings != nil }
+// lacksScanner reports whether the machine is known to have no virus scanner.
+func (m machine) lacksScanner() bool { return m.GetAntivirus() == nil && m.virusFindings != nil }
 
-func virusScanner(m machine) verdict {
+func checkVirusScanner(m machine) verdict {
 	switch av := m.GetAntivirus(); {
 	case m.lacksScanner():
-		return found(fail, "no virus scanner is installed")
+		return verdictf(fail, "no virus scanner is installed")
 	case av == nil:
 		return verdict{}
-	case windows(m.Inventory):
-		return flag(&av.Running, true, av.GetName()+" protects in real time", av.GetName()+" does not protect in real time")
+	case isWindows(m.Inventory):
+		return judgeFlag(&av.Running, true, av.GetName()+" protects in real time", av.GetName()+" does not protect in real time")
 	case av.GetRunning():
-		return found(pass, "%s is installed, and its daemon runs", av.GetName())
+		return verdictf(pass, "%s is installed, and its daemon runs", av.GetName())
 	default:
-		return found(pass, "%s is installed, and scans on demand", av.GetName())
+		return verdictf(pass, "%s is installed, and scans on demand", av.GetName())
 	}
 }
 
-func virusSignatures(m machine) verdict {
+func checkVirusSignatures(m machine) verdict {
 	av := m.GetAntivirus()
-	built := av.GetSignaturesTime()
+	signaturesTime := av.GetSignaturesTime()
+
 	switch {
 	case m.lacksScanner():
-		return found(notApplicable, "there is no virus scanner")
+		return verdictf(notApplicable, "there is no virus scanner")
 	case av != nil && av.SignaturesCurrent != nil && av.GetSignaturesCurrent():
-		return found(pass, "%s calls its signatures current", av.GetName())
+		return verdictf(pass, "%s calls its signatures current", av.GetName())
 	case av != nil && av.SignaturesCurrent != nil:
 		return verdict{fail, av.GetName() + " calls its signatures out of date", "update them in that program"}
-	case built == 0 && m.findings == nil: // they may be unreadable too
+	case signaturesTime == 0 && m.virusFindings == nil:
+		// The findings could not be read, so the signatures may be unreadable too, and not missing.
 		return verdict{}
-	case built == 0:
-		return found(fail, "the virus scanner has no signatures")
-	case time.UnixMilli(built).Sub(m.now) > day:
-		return found(unknown, "the virus signatures are dated in the future")
-	case m.age(built) > maxSignatureAge:
-		return found(fail, "the virus signatures are %s old", days(m.age(built)))
+	case signaturesTime == 0:
+		return verdictf(fail, "the virus scanner has no signatures")
+	case time.UnixMilli(signaturesTime).Sub(m.now) > day:
+		return verdictf(unknown, "the virus signatures are dated in the future")
+	case m.ageOf(signaturesTime) > maxSignatureAge:
+		return verdictf(fail, "the virus signatures are %s old", formatDays(m.ageOf(signaturesTime)))
 	}
-	return found(pass, "the virus signatures are at most %s old", days(maxSignatureAge))
+	return verdictf(pass, "the virus signatures are at most %s old", formatDays(maxSignatureAge))
 }
 
-func virusFindings(m machine) verdict {
+func checkVirusFindings(m machine) verdict {
 	switch {
 	case m.lacksScanner():
-		return found(notApplicable, "there is no virus scanner")
-	case m.findings == nil:
+		return verdictf(notApplicable, "there is no virus scanner")
+	case m.virusFindings == nil:
 		return verdict{}
-	case *m.findings > 0:
-		return found(fail, "the virus scanner reports %s", count(*m.findings, "infected file"))
+	case *m.virusFindings > 0:
+		return verdictf(fail, "the virus scanner reports %s", formatCount(*m.virusFindings, "infected file"))
 	case m.GetAntivirus().GetSignaturesTime() == 0:
-		return found(unknown, "a scanner without signatures finds nothing")
+		return verdictf(unknown, "a scanner without signatures finds nothing")
 	}
-	return found(pass, "the virus scanner's logs name no infected file")
+	return verdictf(pass, "the virus scanner's logs name no infected file")
 }
 
-func passwordRules(m machine) verdict {
+func checkPasswordRules(m machine) verdict {
 	switch p := m.GetPasswordRules(); {
 	case p == nil:
 		return verdict{}
 	case p.GetMinLength() < MinPasswordLength:
-		return found(fail, "new passwords need only %s, not %d", count(p.GetMinLength(), "character"), MinPasswordLength)
-	case windows(m.Inventory):
-		return found(pass, "new passwords need %d characters; Windows does not tell whether an old one is empty", p.GetMinLength())
+		return verdictf(fail, "new passwords need only %s, not %d", formatCount(p.GetMinLength(), "character"), MinPasswordLength)
+	case isWindows(m.Inventory):
+		return verdictf(pass, "new passwords need %d characters; Windows does not tell whether an old one is empty", p.GetMinLength())
 	case p.EmptyPasswords == nil:
 		return verdict{}
 	case p.GetEmptyPasswords() > 0:
-		return verdict{fail, count(p.GetEmptyPasswords(), "account") + " with an empty password", "find them with passwd -Sa, and set a password or lock them"}
+		return verdict{fail, formatCount(p.GetEmptyPasswords(), "account") + " with an empty password", "find them with passwd -Sa, and set a password or lock them"}
 	default:
-		return found(pass, "new passwords need %d characters, and none is empty", p.GetMinLength())
+		return verdictf(pass, "new passwords need %d characters, and none is empty", p.GetMinLength())
 	}
 }
 
-func screenLock(m machine) verdict {
-	if private(m.Inventory) {
-		return flag(m.ScreenLock, true, "the owner's idle screen locks", "the owner's idle screen does not lock")
+func checkScreenLock(m machine) verdict {
+	if isPrivate(m.Inventory) {
+		return judgeFlag(m.ScreenLock, true, "the owner's idle screen locks", "the owner's idle screen does not lock")
 	}
-	r := m.GetScreenLockRules()
-	idle := time.Duration(r.GetIdleSeconds()) * time.Second
-	after := fmt.Sprintf("%s locks an idle screen after %s", r.GetDesktop(), count(uint32((idle+time.Minute-1)/time.Minute), "minute"))
+
+	lockRules := m.GetScreenLockRules()
+	idle := time.Duration(lockRules.GetIdleSeconds()) * time.Second
+	locksAfter := fmt.Sprintf("%s locks an idle screen after %s", lockRules.GetDesktop(), formatCount(uint32((idle+time.Minute-1)/time.Minute), "minute"))
+
 	switch {
-	case r == nil:
+	case lockRules == nil:
 		return verdict{}
-	case r.GetDesktop() == "":
-		return found(notApplicable, "no desktop is installed")
-	case idle == 0 && windows(m.Inventory):
-		return found(fail, "no policy makes Windows lock an idle screen")
+	case lockRules.GetDesktop() == "":
+		return verdictf(notApplicable, "no desktop is installed")
+	case idle == 0 && isWindows(m.Inventory):
+		return verdictf(fail, "no policy makes Windows lock an idle screen")
 	case idle == 0:
-		return found(fail, "%s does not lock an idle screen", r.GetDesktop())
+		return verdictf(fail, "%s does not lock an idle screen", lockRules.GetDesktop())
 	case idle > MaxIdle:
-		return found(fail, "%s, not within %.0f", after, MaxIdle.Minutes())
-	case !r.GetEnforced():
-		return found(fail, "%s, but users can switch that off", after)
+		return verdictf(fail, "%s, not within %.0f", locksAfter, MaxIdle.Minutes())
+	case !lockRules.GetEnforced():
+		return verdictf(fail, "%s, but users can switch that off", locksAfter)
 	}
-	return found(pass, "%s", after)
+	return verdictf(pass, "%s", locksAfter)
 }
 
-func reboot(m machine) verdict {
-	return flag(m.RebootRequired, false, "no update waits for a reboot", "an update waits for a reboot")
+func checkReboot(m machine) verdict {
+	return judgeFlag(m.RebootRequired, false, "no update waits for a reboot", "an update waits for a reboot")
 }

@@ -150,7 +150,7 @@ func TestOnlyAFreshReadingPasses(t *testing.T) {
 		return ids
 	}
 	for _, cause := range []string{"failed", "pending"} {
-		for _, r := range rules() {
+		for _, r := range defaultRules() {
 			inv := exemplary()
 			inv.Unread = []*fleetv1.UnreadSection{{Section: r.section, Cause: cause, Reason: "why"}}
 			if got := states(judge(inv), unknown); !slices.Contains(got, r.id) {
