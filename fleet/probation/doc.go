@@ -1,10 +1,10 @@
-// Package probation decides whether a machine keeps a change that may have cut it off.
-// Updates of warren use it, and jobs that have an undo script.
+// Package probation decides whether a machine keeps a change that may have cut it off from the
+// mesh. It is used by updates of warren, and by jobs that have an undo script.
 //
-//	change ─> wait until all is well ─> it stays so ─> keep
-//	                 │ limit                │ silence
-//	                 └──────────────────────┴────────> revert
+//	change ─> wait until healthy ─> check that it still answers ─> keep
+//	                 │ time limit                │ no answer
+//	                 └───────────────────────────┴───────────────> revert
 //
-// The caller says what "well" is, keeps on disk how far it has come, and reverts. It
-// is the machine itself, since nobody else may be able to reach it.
+// The caller defines what healthy means, records its progress on disk, and reverts the change. The
+// caller runs on the changed machine itself, since no other machine may be able to reach it.
 package probation

@@ -10,46 +10,52 @@ import (
 )
 
 const (
-	// Unless it is told otherwise, a machine has Limit to become well, and then has to
-	// answer for Steady.
-	Limit  = 2 * time.Minute
+	// Limit is the default time that a machine has to become healthy.
+	Limit = 2 * time.Minute
+	// Steady is the default time after which a healthy machine must still answer.
 	Steady = 15 * time.Second
-	// MaxRestarts ends a probation early.
+	// MaxRestarts is the number of restarts at which a probation fails early.
 	MaxRestarts = 3
 )
 
-// Reading is one look at what is on probation.
+// Reading is the result of one health check of the subject: the machine or program that is on
+// probation.
 type Reading struct {
-	// Lack is what is wrong, as the rest of a sentence about it; empty is nothing.
+	// Problem says what is wrong, as a phrase that continues a sentence about the subject, such as
+	// "could not be reached". It is empty if the subject is healthy.
 	Lack string
-	// Silent tells that it gave no answer at all.
+	// Silent is true if the subject gave no answer at all.
 	Silent bool
-	// Restarted tells that earlier readings no longer count.
+	// Restarted is true if the subject has restarted, so that earlier readings do not count.
 	Restarted bool
 }
 
-// Await looks once a second until nothing is lacking, and there is still an answer steady
-// later. Otherwise its error is the rest of a sentence too, or that of ctx. An error of
-// look ends it at once.
-func Await(ctx context.Context, limit, steady time.Duration, look func(context.Context) (Reading, error)) error {
-	var since time.Time
+// Await calls check once a second. It returns nil if the subject becomes healthy within limit, and
+// then still answers after a further wait of steady.
+//
+// Otherwise Await returns an error whose text continues a sentence about the subject, as
+// Reading.Problem does. An error from check or ctx is returned at once, unchanged.
+func Await(ctx context.Context, limit, steady time.Duration, check func(context.Context) (Reading, error)) error {
+	var healthySince time.Time
 	for began := time.Now(); ; {
-		r, err := look(ctx)
+		reading, err := check(ctx)
 		if err != nil {
 			return err
 		}
-		if r.Restarted {
-			since = time.Time{}
+
+		if reading.Restarted {
+			healthySince = time.Time{}
 		}
-		if r.Lack == "" && since.IsZero() {
-			since = time.Now()
+		if reading.Lack == "" && healthySince.IsZero() {
+			healthySince = time.Now()
 		}
-		switch late := time.Since(began) - limit; {
-		case !since.IsZero() && !r.Silent && time.Since(since) >= steady:
+
+		switch pastLimit := time.Since(began) - limit; {
+		case !healthySince.IsZero() && !reading.Silent && time.Since(healthySince) >= steady:
 			return nil
-		case since.IsZero() && late > 0:
-			return fmt.Errorf("%s within %d s", r.Lack, limit/time.Second)
-		case late > 2*steady:
+		case healthySince.IsZero() && pastLimit > 0:
+			return fmt.Errorf("%s within %d s", reading.Lack, limit/time.Second)
+		case pastLimit > 2*steady:
 			return errors.New("stopped answering")
 		case !retry.Pause(ctx, time.Second):
 			return ctx.Err()
