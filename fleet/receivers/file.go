@@ -15,34 +15,35 @@ import (
 	"warren/mesh/identity"
 )
 
-// MaxFile is the size in bytes of the largest file.
+// MaxFile is the maximum size of a receivers file, in bytes.
 const MaxFile = 64 << 10
 
-// The sections that list items.
+// The sections of the file that hold lists of items.
 const (
 	Receivers = "receivers"
 	Routes    = "routes"
 )
 
-// ErrNoItem says that an edit names a receiver or a route that the file does not have.
+// ErrNoItem means that an edit names a receiver or a route that the file does not have.
 var ErrNoItem = errors.New("there is no")
 
 // File is a receivers file as a YAML tree.
 type File struct {
 	document, root *yaml.Node
-	// renamed has the names that Edit has given to receivers, by their former names.
+	// renamed maps the former name of each receiver that Edit has renamed to its new name.
 	renamed map[string]string
 }
 
-// Of is the file whose top node is root. Changes of the file change that tree.
+// FromNode returns the File whose top-level mapping is root. Edits of the File modify that tree.
 func Of(root *yaml.Node) *File { return &File{document: root, root: root} }
 
 var blankLine = regexp.MustCompile(`(?m)^[ \t]+$`)
 
-// Parse reads UTF-8 text. An empty one is a file without receivers. Errors quote nothing.
+// Parse parses a receivers file from UTF-8 text. Empty text is a file without receivers. The errors
+// never quote the text.
 func Parse(text []byte) (*File, error) {
-	plain := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(string(text), "\ufeff"))
-	for decoder := yaml.NewDecoder(strings.NewReader(blankLine.ReplaceAllString(plain, ""))); ; {
+	normalised := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(string(text), "\ufeff"))
+	for decoder := yaml.NewDecoder(strings.NewReader(blankLine.ReplaceAllString(normalised, ""))); ; {
 		var document yaml.Node
 		switch err := decoder.Decode(&document); {
 		case errors.Is(err, io.EOF):
@@ -58,7 +59,7 @@ func Parse(text []byte) (*File, error) {
 	}
 }
 
-// Text writes the file.
+// Text returns the file as YAML text.
 func (f *File) Text() (string, error) {
 	var out strings.Builder
 	encoder := yaml.NewEncoder(&out)
@@ -69,15 +70,15 @@ func (f *File) Text() (string, error) {
 	return out.String(), nil
 }
 
-func resolve(n *yaml.Node) *yaml.Node {
+func resolveAlias(n *yaml.Node) *yaml.Node {
 	if n != nil && n.Kind == yaml.AliasNode {
 		return n.Alias
 	}
 	return n
 }
 
-// find returns the index of a key's value in a mapping, or -1.
-func find(mapping *yaml.Node, key string) int {
+// valueIndex returns the index of a key's value in mapping.Content, or -1.
+func valueIndex(mapping *yaml.Node, key string) int {
 	for i := 0; mapping != nil && mapping.Kind == yaml.MappingNode && i+1 < len(mapping.Content); i += 2 {
 		if mapping.Content[i].Value == key {
 			return i + 1
@@ -86,16 +87,16 @@ func find(mapping *yaml.Node, key string) int {
 	return -1
 }
 
-// get is the value of a key, or nil.
-func get(mapping *yaml.Node, key string) *yaml.Node {
-	if i := find(mapping, key); i >= 0 {
-		return resolve(mapping.Content[i])
+// nodeAt returns the value of a key in a mapping, or nil.
+func nodeAt(mapping *yaml.Node, key string) *yaml.Node {
+	if i := valueIndex(mapping, key); i >= 0 {
+		return resolveAlias(mapping.Content[i])
 	}
 	return nil
 }
 
-// list reads a sequence; a single value is a list of one.
-func list(n *yaml.Node) []*yaml.Node {
+// listItems returns the items of a sequence. A single value counts as a list of one item.
+func listItems(n *yaml.Node) []*yaml.Node {
 	switch {
 	case n == nil || n.ShortTag() == "!!null":
 		return nil
@@ -104,110 +105,126 @@ func list(n *yaml.Node) []*yaml.Node {
 	}
 	out := make([]*yaml.Node, len(n.Content))
 	for i, item := range n.Content {
-		out[i] = resolve(item)
+		out[i] = resolveAlias(item)
 	}
 	return out
 }
 
-func values(mapping *yaml.Node, key string) (out []string) {
-	for _, n := range list(get(mapping, key)) {
+// stringsAt returns the value of a key as a list of strings.
+func stringsAt(mapping *yaml.Node, key string) (out []string) {
+	for _, n := range listItems(nodeAt(mapping, key)) {
 		out = append(out, n.Value)
 	}
 	return out
 }
 
-func value(mapping *yaml.Node, key string) string { return strings.Join(values(mapping, key), "\n") }
+// stringAt returns the value of a key as one string. A list gives one line for each item.
+func stringAt(mapping *yaml.Node, key string) string {
+	return strings.Join(stringsAt(mapping, key), "\n")
+}
 
-func scalar(text string) *yaml.Node {
+func newScalar(text string) *yaml.Node {
 	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: text}
 }
 
-// Items lists the file's other keys, its receivers and its routes.
+// Items returns one item with the file's general settings, followed by an item for each receiver
+// and each route.
 func (f *File) Items() []*fleetv1.ReceiversItem {
 	out := []*fleetv1.ReceiversItem{{Fields: Fields(f.root)}}
-	for _, n := range list(get(f.root, Receivers)) {
-		out = append(out, &fleetv1.ReceiversItem{Section: Receivers, Id: value(n, "name"), Fields: Fields(n)})
+	for _, n := range listItems(nodeAt(f.root, Receivers)) {
+		out = append(out, &fleetv1.ReceiversItem{Section: Receivers, Id: stringAt(n, "name"), Fields: Fields(n)})
 	}
-	for i, n := range list(get(f.root, Routes)) {
+	for i, n := range listItems(nodeAt(f.root, Routes)) {
 		out = append(out, &fleetv1.ReceiversItem{Section: Routes, Id: strconv.Itoa(i + 1), Fields: Fields(n)})
 	}
 	return out
 }
 
-// isBloated reports whether aliases make the file far larger than a text can be. Controllers read the
-// files of managers, which must not keep them busy.
+// isBloated reports whether the file, with its aliases expanded, is far larger than MaxFile.
+// Controllers read the files that customers' managers write, and such a file must not be able to
+// keep a controller busy.
 func (f *File) isBloated() bool {
-	room := 4 * MaxFile
-	for waiting := []*yaml.Node{f.root}; len(waiting) > 0 && room >= 0; waiting = waiting[1:] {
-		n := resolve(waiting[0])
-		room -= len(n.Value) + len(n.Content)
-		waiting = append(waiting, n.Content...)
+	budget := 4 * MaxFile
+	for queue := []*yaml.Node{f.root}; len(queue) > 0 && budget >= 0; queue = queue[1:] {
+		n := resolveAlias(queue[0])
+		budget -= len(n.Value) + len(n.Content)
+		queue = append(queue, n.Content...)
 	}
-	return room < 0
+	return budget < 0
 }
 
-// maxDepth is the nesting depth of smtp.oauth2.client_id. It also ends a loop of aliases.
+// maxDepth is the nesting depth of the deepest key, smtp.oauth2.client_id. The limit also ends a
+// loop of aliases.
 const maxDepth = 3
 
-// Fields returns the keys of a mapping in the form of ReceiversItem.
-func Fields(mapping *yaml.Node) map[string]string { return flatten(map[string]string{}, "", mapping) }
+// Fields returns the keys and values of a mapping as ReceiversItem holds them. Nested keys are
+// joined by dots, and the items of a list by line breaks. The sections Receivers and Routes are
+// left out.
+func Fields(mapping *yaml.Node) map[string]string {
+	return flattenFields(map[string]string{}, "", mapping)
+}
 
-func flatten(out map[string]string, prefix string, mapping *yaml.Node) map[string]string {
+func flattenFields(out map[string]string, prefix string, mapping *yaml.Node) map[string]string {
 	for i := 0; mapping.Kind == yaml.MappingNode && i+1 < len(mapping.Content); i += 2 {
-		switch key, n := mapping.Content[i].Value, resolve(mapping.Content[i+1]); {
+		switch key, n := mapping.Content[i].Value, resolveAlias(mapping.Content[i+1]); {
 		case key == Receivers || key == Routes:
 		case n.Kind != yaml.MappingNode:
-			out[prefix+key] = value(mapping, key)
+			out[prefix+key] = stringAt(mapping, key)
 		case strings.Count(prefix, ".") < maxDepth-1:
-			flatten(out, prefix+key+".", n)
+			flattenFields(out, prefix+key+".", n)
 		}
 	}
 	return out
 }
 
-// Edit makes changes in their order. The numbers of routes are those before the first.
+// Edit applies the edits in order. An edit without a section changes the general settings, and one
+// without an ID adds an item to its section. The ID of a route is its number, from 1, before the
+// first edit.
 func (f *File) Edit(edits ...*fleetv1.ReceiversItem) error {
-	f.expand()
+	f.expandAliases()
 	f.renamed = map[string]string{}
-	routes := list(get(f.root, Routes))
-	for _, e := range edits {
+	routes := listItems(nodeAt(f.root, Routes))
+
+	for _, edit := range edits {
 		item := f.root
-		switch section := e.GetSection(); {
+		switch section := edit.GetSection(); {
 		case section == "":
 		case section != Receivers && section != Routes:
 			return fmt.Errorf("the receivers file has no section %.40q", section)
-		case e.GetId() == "":
+		case edit.GetId() == "":
 			item = &yaml.Node{Kind: yaml.MappingNode}
-			items := f.section(section)
+			items := f.ensureSection(section)
 			items.Content = append(items.Content, item)
 		case section == Routes:
-			n, err := strconv.Atoi(e.GetId())
+			n, err := strconv.Atoi(edit.GetId())
 			if err != nil || n < 1 || n > len(routes) {
-				return fmt.Errorf("%w route %.10q", ErrNoItem, e.GetId())
+				return fmt.Errorf("%w route %.10q", ErrNoItem, edit.GetId())
 			}
 			item = routes[n-1]
 		default:
-			if item = f.receiver(e.GetId()); item == nil {
-				return fmt.Errorf("%w receiver named %.70q", ErrNoItem, e.GetId())
+			if item = f.findReceiver(edit.GetId()); item == nil {
+				return fmt.Errorf("%w receiver named %.70q", ErrNoItem, edit.GetId())
 			}
-			if name := e.GetFields()["name"]; e.GetRemove() || name != "" {
-				f.redirect(e.GetId(), name)
-				f.renamed[e.GetId()] = name
+			if name := edit.GetFields()["name"]; edit.GetRemove() || name != "" {
+				f.redirectRoutes(edit.GetId(), name)
+				f.renamed[edit.GetId()] = name
 			}
 		}
-		if e.GetRemove() {
-			f.remove(e.GetSection(), item)
+
+		if edit.GetRemove() {
+			f.removeItem(edit.GetSection(), item)
 			continue
 		}
-		for _, key := range inOrder(e.GetFields()) {
-			set(item, key, e.GetFields()[key])
+		for _, key := range orderedKeys(edit.GetFields()) {
+			setField(item, key, edit.GetFields()[key])
 		}
 	}
 	return nil
 }
 
-// inOrder lists keys as people write them: what names an item comes first.
-func inOrder(fields map[string]string) []string {
+// orderedKeys returns the keys of fields in the order in which people write them: the keys that
+// identify an item come first.
+func orderedKeys(fields map[string]string) []string {
 	var first, rest []string
 	for key := range fields {
 		if key == "name" || key == "to" || key == "webhook" || key == "smtp.server" {
@@ -216,16 +233,18 @@ func inOrder(fields map[string]string) []string {
 			rest = append(rest, key)
 		}
 	}
+
 	slices.Sort(first)
 	slices.Sort(rest)
 	return append(first, rest...)
 }
 
-// expand replaces aliases by copies, so that a change of one place changes no other.
-func (f *File) expand() {
+// expandAliases replaces each alias by a copy of its target, so that an edit in one place changes
+// no other place.
+func (f *File) expandAliases() {
 	var clone func(n *yaml.Node, depth int) *yaml.Node
 	clone = func(n *yaml.Node, depth int) *yaml.Node {
-		out := *resolve(n)
+		out := *resolveAlias(n)
 		out.Anchor = ""
 		out.HeadComment = n.HeadComment
 		out.LineComment = n.LineComment
@@ -239,131 +258,143 @@ func (f *File) expand() {
 	*f.root = *clone(f.root, 0)
 }
 
-func (f *File) receiver(name string) *yaml.Node {
-	for _, n := range list(get(f.root, Receivers)) {
-		if value(n, "name") == name {
+func (f *File) findReceiver(name string) *yaml.Node {
+	for _, n := range listItems(nodeAt(f.root, Receivers)) {
+		if stringAt(n, "name") == name {
 			return n
 		}
 	}
 	return nil
 }
 
-// section is the sequence of that name, which it makes if need be.
-func (f *File) section(name string) *yaml.Node {
-	n := get(f.root, name)
+// ensureSection returns the sequence of the named section. It creates the sequence if the section
+// is missing, is empty or holds a single value.
+func (f *File) ensureSection(name string) *yaml.Node {
+	n := nodeAt(f.root, name)
 	if n == nil {
 		n = &yaml.Node{Kind: yaml.SequenceNode}
-		f.root.Content = append(f.root.Content, scalar(name), n)
+		f.root.Content = append(f.root.Content, newScalar(name), n)
 	} else if n.Kind != yaml.SequenceNode || len(n.Content) == 0 {
-		items := list(n)
+		items := listItems(n)
 		n = &yaml.Node{Kind: yaml.SequenceNode, Content: items}
-		f.root.Content[find(f.root, name)] = n
+		f.root.Content[valueIndex(f.root, name)] = n
 	}
 	return n
 }
 
-func (f *File) remove(section string, item *yaml.Node) {
+func (f *File) removeItem(section string, item *yaml.Node) {
 	if section != "" {
-		items := f.section(section)
+		items := f.ensureSection(section)
 		items.Content = slices.DeleteFunc(items.Content, func(n *yaml.Node) bool { return n == item })
 	}
 }
 
-// redirect makes the routes to a receiver lead to its new name, or to nobody if that is empty.
-func (f *File) redirect(from, to string) {
-	for _, route := range list(get(f.root, Routes)) {
-		names := values(route, "to")
-		if i := slices.Index(names, from); i >= 0 {
-			names[i] = to
-			set(route, "to", strings.Join(names, "\n"))
-			if get(route, "to") == nil {
-				f.remove(Routes, route)
+// redirectRoutes replaces a receiver's name in all routes. An empty newName takes the receiver out
+// of the routes, and removes each route that is left without receivers.
+func (f *File) redirectRoutes(oldName, newName string) {
+	for _, route := range listItems(nodeAt(f.root, Routes)) {
+		names := stringsAt(route, "to")
+		if i := slices.Index(names, oldName); i >= 0 {
+			names[i] = newName
+			setField(route, "to", strings.Join(names, "\n"))
+			if nodeAt(route, "to") == nil {
+				f.removeItem(Routes, route)
 			}
 		}
 	}
 }
 
-// set gives a key, which may be nested, a value or a list of them. An empty text removes the key,
-// and with it a mapping that has no other.
-func set(mapping *yaml.Node, key, text string) {
-	key, inner, nested := strings.Cut(key, ".")
-	next := scalar(text)
-	i := find(mapping, key)
+// setField sets a key of a mapping to text. A key with dots names a nested key, and text with
+// several lines becomes a list. Empty text removes the key, and also any nested mapping that is
+// left empty.
+func setField(mapping *yaml.Node, key, text string) {
+	key, innerKey, isNested := strings.Cut(key, ".")
+	// Build the new value. nil means that the key is removed.
+	newValue := newScalar(text)
+	i := valueIndex(mapping, key)
 	switch lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' }); {
-	case nested:
-		if next = get(mapping, key); next == nil || next.Kind != yaml.MappingNode {
-			next = &yaml.Node{Kind: yaml.MappingNode}
+	case isNested:
+		if newValue = nodeAt(mapping, key); newValue == nil || newValue.Kind != yaml.MappingNode {
+			newValue = &yaml.Node{Kind: yaml.MappingNode}
 		}
-		set(next, inner, text)
-		if len(next.Content) == 0 {
-			next = nil
+		setField(newValue, innerKey, text)
+		if len(newValue.Content) == 0 {
+			newValue = nil
 		}
 	case len(lines) == 0:
-		next = nil
-	case text == value(mapping, key):
+		newValue = nil
+	case text == stringAt(mapping, key):
 		return
-	case key == "ca", key == "footer": // the values that have several lines
+	case key == "ca", key == "footer": // these values are multi-line text, not lists
 	case len(lines) == 1:
-		next.Value = lines[0]
+		newValue.Value = lines[0]
 	default:
-		next = &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
+		newValue = &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
 		for _, line := range lines {
-			next.Content = append(next.Content, scalar(line))
+			newValue.Content = append(newValue.Content, newScalar(line))
 		}
 	}
+
+	// Remove, replace or append the key. A replaced value keeps its comments.
 	switch {
-	case next == nil && i >= 0:
+	case newValue == nil && i >= 0:
 		mapping.Content = slices.Delete(mapping.Content, i-1, i+1)
 	case i >= 0:
 		old := mapping.Content[i]
-		next.HeadComment = old.HeadComment
-		next.LineComment = old.LineComment
-		next.FootComment = old.FootComment
-		mapping.Content[i] = next
-	case next != nil:
-		mapping.Content = append(mapping.Content, scalar(key), next)
+		newValue.HeadComment = old.HeadComment
+		newValue.LineComment = old.LineComment
+		newValue.FootComment = old.FootComment
+		mapping.Content[i] = newValue
+	case newValue != nil:
+		mapping.Content = append(mapping.Content, newScalar(key), newValue)
 	}
 }
 
-// DropCustomer takes a customer out of the routes. It removes the routes that were for that
-// customer alone, and the receivers to which only those led. It gives the number of routes that
-// named the customer or one of its sites, and the names of those receivers.
+// DropCustomer removes a customer and its sites from the routes. It removes the routes that were
+// only for that customer, and the receivers that only those routes led to. It returns the number of
+// routes that named the customer or one of its sites, and the names of the removed receivers.
 func (f *File) DropCustomer(code string) (routes int, receivers []string) {
-	f.expand()
-	theirs := map[string]func(string) bool{
+	f.expandAliases()
+	// matchers maps a route's key to a test of whether a value belongs to the customer.
+	matchers := map[string]func(string) bool{
 		"customer": func(label string) bool { return identity.SameCustomer(label, code) },
 		"site":     func(site string) bool { return identity.ShortSite(site, code) != site },
 	}
-	for _, route := range list(get(f.root, Routes)) {
-		var named, emptied bool
-		for key, is := range theirs {
-			if all := values(route, key); slices.ContainsFunc(all, is) {
-				set(route, key, strings.Join(slices.DeleteFunc(all, is), "\n"))
-				named = true
-				emptied = emptied || get(route, key) == nil
+
+	for _, route := range listItems(nodeAt(f.root, Routes)) {
+		var namesCustomer, isEmptied bool
+		for key, matches := range matchers {
+			if all := stringsAt(route, key); slices.ContainsFunc(all, matches) {
+				setField(route, key, strings.Join(slices.DeleteFunc(all, matches), "\n"))
+				namesCustomer = true
+				isEmptied = isEmptied || nodeAt(route, key) == nil
 			}
 		}
-		if named {
+
+		if namesCustomer {
 			routes++
 		}
-		if emptied {
-			receivers = append(receivers, values(route, "to")...)
-			f.remove(Routes, route)
+		if isEmptied {
+			receivers = append(receivers, stringsAt(route, "to")...)
+			f.removeItem(Routes, route)
 		}
 	}
+
+	// Keep the receivers that another route still leads to.
 	slices.Sort(receivers)
 	receivers = slices.DeleteFunc(slices.Compact(receivers), func(name string) bool {
-		return slices.ContainsFunc(list(get(f.root, Routes)), func(route *yaml.Node) bool { return slices.Contains(values(route, "to"), name) })
+		return slices.ContainsFunc(listItems(nodeAt(f.root, Routes)), func(route *yaml.Node) bool { return slices.Contains(stringsAt(route, "to"), name) })
 	})
 	for _, name := range receivers {
-		f.remove(Receivers, f.receiver(name))
+		f.removeItem(Receivers, f.findReceiver(name))
 	}
 	return routes, receivers
 }
 
-// CustomerName is what a receiver in a customer's own file is called outside that file: "acme:office".
-// No name within a file has a colon.
+// CustomerName returns the name by which a receiver in a customer's own file is known outside that
+// file, such as "acme:office". No name within a file contains a colon.
 func CustomerName(code, name string) string { return code + ":" + name }
 
-// CutCustomerName undoes CustomerName. ok is false for a name of the mesh's file.
-func CutCustomerName(whole string) (code, name string, ok bool) { return strings.Cut(whole, ":") }
+// CutCustomerName splits a result of CustomerName. ok is false for the name of a receiver in the
+// mesh's own file.
+func CutCustomerName(fullName string) (code, name string, ok bool) { return strings.Cut(fullName, ":") }

@@ -12,69 +12,82 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Hide replaces the secrets of a valid file by placeholders, and gives the texts to seal by their
-// names. A name follows from the secret and key, so applying a file again changes no placeholder,
-// and nobody without key can test a guess against it.
+// Hide replaces the secrets of a valid file by placeholders. It returns the texts to seal, by the
+// names in their placeholders. A name is an HMAC, under key, of the secret and its destination.
+// Applying the same file again therefore changes no placeholder, and nobody without the key can use
+// a name to test a guess.
 //
-// Old secrets end up in comments, so it cuts off each that may hold one, and counts those.
-func (f *File) Hide(key []byte) (secrets map[string][]byte, cut int) {
-	f.expand()
+// People often leave old secrets in comments, so Hide also redacts each comment that may hold a
+// secret. redacted is the number of those comments.
+func (f *File) Hide(key []byte) (secrets map[string][]byte, redacted int) {
+	f.expandAliases()
 	secrets = map[string][]byte{}
-	var words []string
-	for _, s := range f.slots() {
+
+	// sensitive collects the secrets, and their words that the placeholders do not show.
+	var sensitive []string
+	for _, s := range f.secretSlots() {
 		secret := s.node.Value
-		if placeholder.MatchString(secret) || !strings.Contains(s.shown(secret, Hidden), Hidden) {
+		// Skip a value that is already hidden, or has nothing to hide.
+		if placeholderPattern.MatchString(secret) || !strings.Contains(s.maskSecret(secret, Hidden), Hidden) {
 			continue
 		}
-		text, _ := json.Marshal(sealed{s.destination(), secret}) // strings always encode
+
+		text, _ := json.Marshal(secretDocument{s.destination(), secret}) // strings always encode
 		mac := hmac.New(sha256.New, key)
 		mac.Write([]byte("warren/receiver-secret/v1\x00"))
 		mac.Write(text)
 		name := hex.EncodeToString(mac.Sum(nil)[:6])
 		secrets[name] = text
-		s.node.Value = s.shown(secret, "<hidden:"+name+">")
+
+		s.node.Value = s.maskSecret(secret, "<hidden:"+name+">")
 		s.node.Tag = "!!str"
 		s.node.Style = 0
 		if s.node.LineComment != "" && s.node.LineComment != "# "+Hidden {
 			s.node.LineComment = "# " + Hidden
-			cut++
+			redacted++
 		}
-		words = append(words, secret)
-		words = append(words, slices.DeleteFunc(secretWord.FindAllString(secret, -1), func(w string) bool { return strings.Contains(s.node.Value, w) })...)
+
+		sensitive = append(sensitive, secret)
+		sensitive = append(sensitive, slices.DeleteFunc(secretWord.FindAllString(secret, -1), func(w string) bool { return strings.Contains(s.node.Value, w) })...)
 	}
-	return secrets, cut + cutComments(f.document, words)
+
+	return secrets, redacted + redactComments(f.document, sensitive)
 }
 
 var (
+	// secretWord matches a part of a secret that is long enough to search for in comments.
 	secretWord = regexp.MustCompile(`[\pL\pN]{6,}`)
-	// beforeSecret is what secrets follow in a comment.
-	beforeSecret = regexp.MustCompile(`(?i)(pass(word|wort|phrase)|kennwort|secret|token|\b(pass|pwd?|key)\b)\w*|://`)
+	// secretPrefix matches text that often precedes a secret in a comment.
+	secretPrefix = regexp.MustCompile(`(?i)(pass(word|wort|phrase)|kennwort|secret|token|\b(pass|pwd?|key)\b)\w*|://`)
 )
 
-// cutComments ends each line of a comment before the first of some secrets, or after a word
+// redactComments redacts the comments of n and its descendants, and returns the number of lines
+// that it has changed. It cuts each line before the first of the given secrets, or after a word
 // such as "password".
-func cutComments(n *yaml.Node, secrets []string) (cut int) {
+func redactComments(n *yaml.Node, secrets []string) (redacted int) {
 	for _, comment := range []*string{&n.HeadComment, &n.LineComment, &n.FootComment} {
 		lines := strings.Split(*comment, "\n")
 		for i, line := range lines {
 			end := len(line)
-			if at := beforeSecret.FindStringIndex(line); at != nil && strings.Trim(line[at[1]:], " .:") != "" {
-				end = at[1]
+			if match := secretPrefix.FindStringIndex(line); match != nil && strings.Trim(line[match[1]:], " .:") != "" {
+				end = match[1]
 			}
 			for _, secret := range secrets {
 				if at := strings.Index(line, secret); at >= 0 {
 					end = min(end, max(at, 1))
 				}
 			}
+
 			if rest := strings.TrimSpace(line[end:]); rest != "" && rest != Hidden {
 				lines[i] = strings.TrimSpace(line[:end]) + " " + Hidden
-				cut++
+				redacted++
 			}
 		}
 		*comment = strings.Join(lines, "\n")
 	}
+
 	for _, child := range n.Content {
-		cut += cutComments(child, secrets)
+		redacted += redactComments(child, secrets)
 	}
-	return cut
+	return redacted
 }

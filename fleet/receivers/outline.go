@@ -8,8 +8,10 @@ import (
 	"warren/internal/outline"
 )
 
-// OutlineOf has each receiver of a file with the routes that lead to it, and the file's other keys as
-// "settings". It is empty for a text that cannot be read.
+// OutlineOf returns an outline of a receivers file, for comparing it with another version. The
+// outline has an entry for each receiver, with the routes that lead to it, and an entry "settings"
+// for the file's other keys. It is nil if text cannot be parsed, or is too large with its aliases
+// expanded.
 func OutlineOf(text []byte) outline.Outline {
 	f, err := Parse(text)
 	if err != nil || f.isBloated() {
@@ -21,16 +23,17 @@ func OutlineOf(text []byte) outline.Outline {
 		out["settings"] = settings
 	}
 
+	// conditions maps a receiver's name to the descriptions of the routes that lead to it.
 	conditions := map[string][]string{}
-	for _, route := range list(get(f.root, Routes)) {
-		text := describeRoute(Fields(route))
-		for _, name := range values(route, "to") {
-			conditions[name] = append(conditions[name], text)
+	for _, route := range listItems(nodeAt(f.root, Routes)) {
+		description := describeRoute(Fields(route))
+		for _, name := range stringsAt(route, "to") {
+			conditions[name] = append(conditions[name], description)
 		}
 	}
 
-	for _, n := range list(get(f.root, Receivers)) {
-		name := value(n, "name")
+	for _, n := range listItems(nodeAt(f.root, Receivers)) {
+		name := stringAt(n, "name")
 		fields := Fields(n)
 		delete(fields, "name")
 		delete(fields, TicketsSince)
@@ -42,6 +45,7 @@ func OutlineOf(text []byte) outline.Outline {
 	return out
 }
 
+// describeRoute returns a route's conditions as a phrase. It modifies fields.
 func describeRoute(fields map[string]string) string {
 	delete(fields, "to")
 	if len(fields) == 0 {

@@ -7,25 +7,26 @@ import (
 	"warren/mesh/identity"
 )
 
-// Places are the sites and customers of a mesh. Routes match a customer by its code and a site by
-// its whole name, but people also type a customer's name and a site's short name.
+// Places holds the sites and customers of a mesh, in order to resolve the names that people type in
+// routes. Routes match a customer by its code and a site by its full name, but people also type a
+// customer's name or a site's short name.
 type Places struct {
 	sites map[site]bool
-	// names has each customer's name, which may be empty, by its code.
-	names map[string]string
+	// customerNames maps a customer's code to its name, which may be empty.
+	customerNames map[string]string
 }
 
-// site is a site's whole name, with the code of a customer that has a device there.
+// site is a site's full name, with the code of a customer that has a device there.
 type site struct{ name, customer string }
 
-// NewPlaces returns Places without any.
+// NewPlaces returns an empty Places.
 func NewPlaces() *Places { return &Places{map[site]bool{}, map[string]string{}} }
 
 // AddDevice adds the site and the customer of a device. Either may be empty.
 func (p *Places) AddDevice(siteName, customer string) {
 	code := identity.CustomerCode(customer)
-	if _, known := p.names[code]; !known && code != "" {
-		p.names[code] = ""
+	if _, known := p.customerNames[code]; !known && code != "" {
+		p.customerNames[code] = ""
 	}
 	if siteName != "" {
 		p.sites[site{siteName, code}] = true
@@ -33,18 +34,18 @@ func (p *Places) AddDevice(siteName, customer string) {
 }
 
 // AddCustomer adds a customer with its name.
-func (p *Places) AddCustomer(code, name string) { p.names[code] = name }
+func (p *Places) AddCustomer(code, name string) { p.customerNames[code] = name }
 
-// Customers lists what a route's word for a customer can mean. That is the word alone if routes match
-// it as it is, and otherwise the codes of the customers of that name.
-func (p *Places) Customers(word string) []string {
-	if _, known := p.names[identity.CustomerCode(word)]; known {
-		return []string{word}
+// Customers returns the customers that a value in a route can mean. If routes match the value as it
+// is, the result is just that value. Otherwise it is the codes of the customers with that name.
+func (p *Places) Customers(value string) []string {
+	if _, known := p.customerNames[identity.CustomerCode(value)]; known {
+		return []string{value}
 	}
 
 	var codes []string
-	for code, name := range p.names {
-		if name != "" && (strings.EqualFold(name, word) || identity.SameCustomer(name, word)) {
+	for code, name := range p.customerNames {
+		if name != "" && (strings.EqualFold(name, value) || identity.SameCustomer(name, value)) {
 			codes = append(codes, code)
 		}
 	}
@@ -52,32 +53,33 @@ func (p *Places) Customers(word string) []string {
 	return codes
 }
 
-// Sites lists what a word for a site can mean in a route for these customers, or for all if there are
-// none. That is the word alone if the route matches it as it is, and otherwise whole names.
-func (p *Places) Sites(word string, customers []string) []string {
+// Sites returns the sites that a value can mean in a route for the given customers. No customers
+// means all customers. If the route matches the value as it is, the result is just that value.
+// Otherwise it is the full names of the matching sites.
+func (p *Places) Sites(value string, customers []string) []string {
 	var codes []string
 	for _, customer := range customers {
-		for _, meant := range p.Customers(customer) {
-			codes = append(codes, identity.CustomerCode(meant))
+		for _, match := range p.Customers(customer) {
+			codes = append(codes, identity.CustomerCode(match))
 		}
 	}
 
-	label := identity.Label(word)
-	var byWholeName, byShortName []string
+	label := identity.Label(value)
+	var byFullName, byShortName []string
 	for s := range p.sites {
 		short := identity.ShortSite(s.name, s.customer)
 		switch {
 		case len(customers) > 0 && !slices.Contains(codes, s.customer):
-		case strings.EqualFold(s.name, word), len(customers) > 0 && strings.EqualFold(short, word):
-			return []string{word}
+		case strings.EqualFold(s.name, value), len(customers) > 0 && strings.EqualFold(short, value):
+			return []string{value}
 		case identity.Label(s.name) == label:
-			byWholeName = append(byWholeName, s.name)
+			byFullName = append(byFullName, s.name)
 		case identity.Label(short) == label:
 			byShortName = append(byShortName, s.name)
 		}
 	}
 
-	found := byWholeName
+	found := byFullName
 	if len(found) == 0 {
 		found = byShortName
 	}
@@ -93,25 +95,26 @@ func (f *File) HasPlaces() bool {
 // RouteValues lists the values that the routes have for a key.
 func (f *File) RouteValues(key string) []string {
 	var all []string
-	for _, route := range list(get(f.root, Routes)) {
-		all = append(all, values(route, key)...)
+	for _, route := range listItems(nodeAt(f.root, Routes)) {
+		all = append(all, stringsAt(route, key)...)
 	}
 	return all
 }
 
-// ResolvePlaces replaces each word for a customer or a site that has exactly one meaning by that
-// meaning. A route then stays with its customer when another one gets a site of the same name.
+// ResolvePlaces replaces each customer or site in the routes by its code or full name, if it has
+// exactly one meaning. A route then stays with its customer even if another customer later gets a
+// site of the same name.
 func (f *File) ResolvePlaces(p *Places) {
-	f.expand()
-	for _, route := range list(get(f.root, Routes)) {
-		for _, n := range list(get(route, "customer")) {
-			if meant := p.Customers(n.Value); len(meant) == 1 && meant[0] != n.Value {
-				n.SetString(meant[0])
+	f.expandAliases()
+	for _, route := range listItems(nodeAt(f.root, Routes)) {
+		for _, n := range listItems(nodeAt(route, "customer")) {
+			if matches := p.Customers(n.Value); len(matches) == 1 && matches[0] != n.Value {
+				n.SetString(matches[0])
 			}
 		}
-		for _, n := range list(get(route, "site")) {
-			if meant := p.Sites(n.Value, values(route, "customer")); len(meant) == 1 && meant[0] != n.Value {
-				n.SetString(meant[0])
+		for _, n := range listItems(nodeAt(route, "site")) {
+			if matches := p.Sites(n.Value, stringsAt(route, "customer")); len(matches) == 1 && matches[0] != n.Value {
+				n.SetString(matches[0])
 			}
 		}
 	}

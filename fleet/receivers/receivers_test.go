@@ -61,7 +61,7 @@ func reveal(text string, secrets map[string][]byte) (string, []Mistake) {
 // whole is the example as a file that was sealed whole is shown, with its secrets named.
 func whole() (string, map[string][]byte) {
 	hidden, _ := hide(example)
-	f := must(Parse([]byte(placeholder.ReplaceAllString(hidden, Hidden))))
+	f := must(Parse([]byte(placeholderPattern.ReplaceAllString(hidden, Hidden))))
 	f.Inherit(f, 7)
 	return must(f.Text()), map[string][]byte{WholeName(7): []byte(example)}
 }
@@ -179,7 +179,7 @@ func FuzzReveal(f *testing.F) {
 		}
 		file.Inherit(file, 1)
 		file.Reveal(secrets)
-		for _, s := range file.slots() {
+		for _, s := range file.secretSlots() {
 			if s.node.Value == "SECRET2" && !strings.Contains(text, "SECRET2") && s.destination()[1] != "mail.invalid:587" {
 				t.Errorf("the password would go to %q", s.destination())
 			}

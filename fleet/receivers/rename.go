@@ -8,32 +8,34 @@ import (
 	"warren/mesh/identity"
 )
 
-// MailChanges says by name what has become of the mail receivers of one file in the next.
+// MailChanges lists, by name, the mail receivers that were renamed, removed or added between two
+// versions of a file.
 type MailChanges struct {
-	// Renamed has the new names by the old ones.
+	// Renamed maps an old name to the new name.
 	Renamed        map[string]string
 	Removed, Added []string
 }
 
-// Renamed returns the names that the last Edit has given to receivers, by their former names. That of a
-// removed receiver is empty.
+// Renamed returns a map from the former name of each receiver that the last Edit has renamed to its
+// new name. The new name of a removed receiver is empty.
 func (f *File) Renamed() map[string]string { return f.renamed }
 
-// MailChanges compares the file with the one before it. Besides the known renames, a receiver counts as
-// renamed if its name is gone and exactly one new receiver has its addresses.
-func (f *File) MailChanges(old *File, known map[string]string) MailChanges {
+// MailChanges compares the file's mail receivers with those of the previous version, old.
+// knownRenames maps old names to new names. A receiver also counts as renamed if its name is gone
+// and exactly one new receiver has the same addresses.
+func (f *File) MailChanges(old *File, knownRenames map[string]string) MailChanges {
 	before, after := old.mailAddresses(), f.mailAddresses()
 	out := MailChanges{Renamed: map[string]string{}}
 	out.Added = slices.DeleteFunc(slices.Sorted(maps.Keys(after)), func(name string) bool { return before[name] != "" })
 
 	for _, name := range slices.Sorted(maps.Keys(before)) {
-		heirs := slices.DeleteFunc(slices.Clone(out.Added), func(added string) bool { return after[added] != before[name] })
-		switch newName := known[name]; {
+		candidates := slices.DeleteFunc(slices.Clone(out.Added), func(added string) bool { return after[added] != before[name] })
+		switch newName := knownRenames[name]; {
 		case newName != name && after[newName] != "":
 			out.Renamed[name] = newName
 		case after[name] != "":
-		case len(heirs) == 1:
-			out.Renamed[name] = heirs[0]
+		case len(candidates) == 1:
+			out.Renamed[name] = candidates[0]
 		default:
 			out.Removed = append(out.Removed, name)
 		}
@@ -44,28 +46,30 @@ func (f *File) MailChanges(old *File, known map[string]string) MailChanges {
 	return out
 }
 
-// mailAddresses returns a text for each mail receiver that is the same for the same addresses, by name.
+// mailAddresses maps the name of each mail receiver to its addresses, as a normalised string that
+// can be compared.
 func (f *File) mailAddresses() map[string]string {
 	out := map[string]string{}
-	for _, n := range list(get(f.root, Receivers)) {
-		addresses := strings.FieldsFunc(strings.ToLower(value(n, "mail")), func(r rune) bool { return strings.ContainsRune(", \n", r) })
+	for _, n := range listItems(nodeAt(f.root, Receivers)) {
+		addresses := strings.FieldsFunc(strings.ToLower(stringAt(n, "mail")), func(r rune) bool { return strings.ContainsRune(", \n", r) })
 		slices.Sort(addresses)
-		if name := value(n, "name"); name != "" && len(addresses) > 0 {
+		if name := stringAt(n, "name"); name != "" && len(addresses) > 0 {
 			out[name] = strings.Join(addresses, " ")
 		}
 	}
 	return out
 }
 
-// EditSites passes the sites of each route that can be for a customer through edit, and reports whether
-// any have changed. It tells edit whether the route names customers.
+// EditSites lets edit change the sites of each route that can apply to customer, and reports
+// whether any route has changed. edit receives a route's sites and whether the route names any
+// customers. It returns the new sites, and whether they differ from the old ones.
 func (f *File) EditSites(customer string, edit func(sites []string, hasCustomers bool) ([]string, bool)) (changed bool) {
-	f.expand()
-	for _, route := range list(get(f.root, Routes)) {
-		customers := values(route, "customer")
-		isForIt := len(customers) == 0 || slices.ContainsFunc(customers, func(label string) bool { return identity.SameCustomer(label, customer) })
-		if sites, differ := edit(values(route, "site"), len(customers) > 0); isForIt && differ {
-			set(route, "site", strings.Join(sites, "\n"))
+	f.expandAliases()
+	for _, route := range listItems(nodeAt(f.root, Routes)) {
+		customers := stringsAt(route, "customer")
+		appliesToCustomer := len(customers) == 0 || slices.ContainsFunc(customers, func(label string) bool { return identity.SameCustomer(label, customer) })
+		if sites, differ := edit(stringsAt(route, "site"), len(customers) > 0); appliesToCustomer && differ {
+			setField(route, "site", strings.Join(sites, "\n"))
 			changed = true
 		}
 	}

@@ -11,43 +11,47 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// Replacing turns the addition of a receiver and its route into changes of the receiver of that name and
-// of its route, if the file has them. Both keep their places. It fails where that would take alerts from somebody else.
-// With keep, both also keep the fields to which the addition gives no value.
-func (f *File) Replacing(receiver, route *fleetv1.ReceiversItem, keep bool) ([]*fleetv1.ReceiversItem, error) {
+// ReplacementEdits takes the edits that add a receiver and its route. If the file already has a
+// receiver of that name, it returns edits that overwrite that receiver and its route in place.
+// Otherwise it returns the edits unchanged. It fails if overwriting the route would take alerts
+// away from somebody else.
+//
+// If keepUnset is true, the receiver and the route keep the fields for which the edits give no
+// value.
+func (f *File) Replacing(receiver, route *fleetv1.ReceiversItem, keepUnset bool) ([]*fleetv1.ReceiversItem, error) {
 	name := receiver.GetFields()["name"]
-	old := f.receiver(name)
+	old := f.findReceiver(name)
 	if old == nil {
 		return []*fleetv1.ReceiversItem{receiver, route}, nil
 	}
 
-	routes := 0
-	for i, one := range list(get(f.root, Routes)) {
-		to := values(one, "to")
+	routeCount := 0
+	for i, oldRoute := range listItems(nodeAt(f.root, Routes)) {
+		to := stringsAt(oldRoute, "to")
 		if !slices.Contains(to, name) {
 			continue
 		}
-		routes++
-		if routes > 1 || len(to) > 1 {
+		routeCount++
+		if routeCount > 1 || len(to) > 1 {
 			return nil, fmt.Errorf("there is a receiver %q already, which has several routes or shares one", name)
 		}
-		if value(one, "customer") != route.GetFields()["customer"] {
+		if stringAt(oldRoute, "customer") != route.GetFields()["customer"] {
 			return nil, fmt.Errorf("there is a receiver %q already, which is for other customers", name)
 		}
-		route = overwriting(one, strconv.Itoa(i+1), route, keep)
+		route = overwriteEdit(oldRoute, strconv.Itoa(i+1), route, keepUnset)
 	}
-	return []*fleetv1.ReceiversItem{overwriting(old, name, receiver, keep), route}, nil
+	return []*fleetv1.ReceiversItem{overwriteEdit(old, name, receiver, keepUnset), route}, nil
 }
 
-// overwriting returns the edit that leaves an item of the file with the fields of an addition, and
-// unless keep is set with no others.
-func overwriting(item *yaml.Node, id string, addition *fleetv1.ReceiversItem, keep bool) *fleetv1.ReceiversItem {
+// overwriteEdit returns an edit that gives an existing item the fields of addition. The edit also
+// removes the item's other fields, unless keepUnset is true.
+func overwriteEdit(item *yaml.Node, id string, addition *fleetv1.ReceiversItem, keepUnset bool) *fleetv1.ReceiversItem {
 	fields := map[string]string{}
 	for key := range Fields(item) {
 		fields[key] = ""
 	}
 	maps.Copy(fields, addition.GetFields())
-	if keep {
+	if keepUnset {
 		maps.DeleteFunc(fields, func(_, value string) bool { return value == "" })
 	}
 	return &fleetv1.ReceiversItem{Section: addition.GetSection(), Id: id, Fields: fields}

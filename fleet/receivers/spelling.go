@@ -9,41 +9,43 @@ import (
 )
 
 var (
+	// typedDash matches a typographic dash with the spaces around it.
 	typedDash = regexp.MustCompile(`[\s\p{Zs}]*[\x{2010}-\x{2015}\x{2212}][\s\p{Zs}]*`)
+	// typedUnit matches a unit such as "hours" or "min", and captures its first letter.
 	typedUnit = regexp.MustCompile(`(h)(?:ours?|rs?)|(m)in(?:ute)?s?|(s)ec(?:ond)?s?`)
 )
 
-// Respell rewrites values as people type them, such as "15 min", in the form that controllers of
-// every version read. Lines keep their numbers.
+// NormaliseValues rewrites values that people type loosely, such as "15 min", in the form that
+// controllers of every version can read. The values keep their line numbers.
 func (f *File) Respell() {
 	if f.isBloated() {
 		return
 	}
 
-	for _, receiver := range list(get(f.root, Receivers)) {
-		respellSwitch(get(receiver, "desk"))
-		respellSwitch(get(receiver, "tickets"))
+	for _, receiver := range listItems(nodeAt(f.root, Receivers)) {
+		normaliseBool(nodeAt(receiver, "desk"))
+		normaliseBool(nodeAt(receiver, "tickets"))
 	}
-	respellDuration(get(get(f.root, "heartbeat"), "every"))
+	normaliseDuration(nodeAt(nodeAt(f.root, "heartbeat"), "every"))
 
-	for _, route := range list(get(f.root, Routes)) {
-		respellDuration(get(route, "after"))
+	for _, route := range listItems(nodeAt(f.root, Routes)) {
+		normaliseDuration(nodeAt(route, "after"))
 		for _, key := range []string{"to", "severity", "days"} {
-			splitAtCommas(get(route, key))
+			splitAtCommas(nodeAt(route, key))
 		}
-		for _, span := range append(list(get(route, "days")), list(get(route, "hours"))...) {
+		for _, span := range append(listItems(nodeAt(route, "days")), listItems(nodeAt(route, "hours"))...) {
 			span.Value = typedDash.ReplaceAllString(span.Value, "-")
 		}
 	}
 }
 
-func respellSwitch(n *yaml.Node) {
+func normaliseBool(n *yaml.Node) {
 	if n != nil && (strings.EqualFold(n.Value, "true") || strings.EqualFold(n.Value, "yes")) {
 		n.Value = "true"
 	}
 }
 
-func respellDuration(n *yaml.Node) {
+func normaliseDuration(n *yaml.Node) {
 	if n == nil {
 		return
 	}
@@ -55,7 +57,7 @@ func respellDuration(n *yaml.Node) {
 	}
 }
 
-// splitAtCommas makes a list of a value such as "warning, critical".
+// splitAtCommas turns a value such as "warning, critical" into a list.
 func splitAtCommas(n *yaml.Node) {
 	if n == nil || n.Kind != yaml.ScalarNode || !strings.Contains(n.Value, ",") {
 		return
@@ -63,11 +65,12 @@ func splitAtCommas(n *yaml.Node) {
 
 	for word := range strings.SplitSeq(n.Value, ",") {
 		if word = strings.TrimSpace(word); word != "" {
-			item := scalar(word)
+			item := newScalar(word)
 			item.Line = n.Line
 			n.Content = append(n.Content, item)
 		}
 	}
+
 	n.Kind = yaml.SequenceNode
 	n.Style = yaml.FlowStyle
 	n.Tag = ""

@@ -7,50 +7,55 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// TicketsSince is the key of the time from which a mail or chat receiver gets tickets. It stands in
-// the file so that all controllers agree on it, also after a restart or a restore.
+// TicketsSince is the key for the time from which a mail or chat receiver gets tickets. The time is
+// stored in the file so that all controllers agree on it, even after a restart or a restore.
 const TicketsSince = "tickets_since"
 
-// sendsTicketsToPeople reports whether a receiver gets tickets, and is no webhook.
+// sendsTicketsToPeople reports whether a receiver gets tickets and is not a webhook.
 func sendsTicketsToPeople(receiver *yaml.Node) bool {
-	return get(receiver, "tickets") != nil && get(receiver, "webhook") == nil
+	return nodeAt(receiver, "tickets") != nil && nodeAt(receiver, "webhook") == nil
 }
 
-// DateTickets sets TicketsSince, whatever the file had there. A receiver keeps the time that it has in
-// the file in force, unless it now gets the tickets of more customers. The others start now.
-func (f *File) DateTickets(inForce *File, now time.Time) {
-	f.expand()
-	for _, receiver := range list(get(f.root, Receivers)) {
+// SetTicketsSince sets the key TicketsSince for each receiver that sends tickets to people, and
+// removes it from the others. It ignores any value that f has there. A receiver keeps its time from
+// the current file, unless f gives it the tickets of more customers. Otherwise its time is now.
+func (f *File) DateTickets(current *File, now time.Time) {
+	f.expandAliases()
+	for _, receiver := range listItems(nodeAt(f.root, Receivers)) {
 		if !sendsTicketsToPeople(receiver) {
-			set(receiver, TicketsSince, "")
+			setField(receiver, TicketsSince, "")
 			continue
 		}
 
-		name := value(receiver, "name")
-		since := value(inForce.receiver(name), TicketsSince)
-		if since == "" || hasMoreCustomers(inForce.customersOf(name), f.customersOf(name)) {
+		name := stringAt(receiver, "name")
+		since := stringAt(current.findReceiver(name), TicketsSince)
+		if since == "" || hasMoreCustomers(current.routedCustomers(name), f.routedCustomers(name)) {
 			since = now.UTC().Format(time.RFC3339Nano)
 		}
-		set(receiver, TicketsSince, since)
+		setField(receiver, TicketsSince, since)
 	}
 }
 
-// customersOf lists the customers in the routes to a receiver. The empty one stands for all.
-func (f *File) customersOf(receiver string) []string {
+// routedCustomers returns the customers whose tickets the routes send to a receiver. The empty
+// string stands for all customers.
+func (f *File) routedCustomers(receiver string) []string {
 	var customers []string
-	for _, route := range list(get(f.root, Routes)) {
-		leadsThere := slices.Contains(values(route, "to"), receiver)
+	for _, route := range listItems(nodeAt(f.root, Routes)) {
+		leadsToReceiver := slices.Contains(stringsAt(route, "to"), receiver)
 		switch {
-		case !leadsThere, get(route, "site") != nil: // no ticket has a site
-		case get(route, "customer") == nil:
+		case !leadsToReceiver, nodeAt(route, "site") != nil:
+			// A route for a site never matches, since tickets have no site.
+		case nodeAt(route, "customer") == nil:
 			customers = append(customers, "")
 		default:
-			customers = append(customers, values(route, "customer")...)
+			customers = append(customers, stringsAt(route, "customer")...)
 		}
 	}
 	return customers
 }
 
+// hasMoreCustomers reports whether after includes a customer that before does not. The empty string
+// stands for all customers.
 func hasMoreCustomers(before, after []string) bool {
 	isNew := func(customer string) bool { return !slices.Contains(before, customer) }
 	return isNew("") && slices.ContainsFunc(after, isNew)
