@@ -10,76 +10,87 @@ import (
 	"warren/fleet/job"
 )
 
-// Window is the times of one recurring window.
+// Window is the parsed schedule of one recurring maintenance window.
 type Window struct {
-	every    string
-	schedule job.Schedule
-	zone     *time.Location
-	duration time.Duration
-	from     time.Time
+	scheduleText string
+	schedule     job.Schedule
+	zone         *time.Location
+	duration     time.Duration
+	// The window is never open before notBefore.
+	notBefore time.Time
 }
 
-// Period is one time that a window is open. The zero value is none.
+// Period is one stretch of time during which a window is open. The zero value means no period.
 type Period struct{ Start, End time.Time }
 
-// Read takes a window that has a schedule, and when it was signed. It is not open before that.
-func Read(window *fleetv1.Silence, signed time.Time) (*Window, error) {
-	r := &Window{every: window.GetEvery(), duration: time.Duration(window.GetDurationMs()) * time.Millisecond, from: signed}
-	if window.GetStart() != 0 {
-		r.from = time.UnixMilli(window.GetStart())
+// Parse returns the Window of a silence that has a schedule. The window is never open before the
+// silence's start or, if the silence has no start, before the time when it was signed.
+func Read(silence *fleetv1.Silence, signed time.Time) (*Window, error) {
+	w := &Window{scheduleText: silence.GetEvery(), duration: time.Duration(silence.GetDurationMs()) * time.Millisecond, notBefore: signed}
+	if silence.GetStart() != 0 {
+		w.notBefore = time.UnixMilli(silence.GetStart())
 	}
+
 	var err error
-	if r.schedule, err = job.ParseSchedule(&jobv1.Schedule{Every: r.every, Zone: window.GetZone()}); err != nil {
+	if w.schedule, err = job.ParseSchedule(&jobv1.Schedule{Every: w.scheduleText, Zone: silence.GetZone()}); err != nil {
 		return nil, err
 	}
-	if !r.schedule.Recurs() || r.duration <= 0 {
+	if !w.schedule.Recurs() || w.duration <= 0 {
 		return nil, errors.New("a recurring window needs a schedule and a duration")
 	}
-	if r.zone, err = r.schedule.Zone(time.UTC); err != nil {
+	if w.zone, err = w.schedule.Zone(time.UTC); err != nil {
 		return nil, err
 	}
-	return r, nil
+	return w, nil
 }
 
-// Check refuses a new window that would never open, or never close.
-func (r *Window) Check() error {
-	if err := job.CheckNewCron(r.every); err != nil {
+// Check returns an error if a new window would never open, or never close.
+func (w *Window) Check() error {
+	if err := job.CheckNewCron(w.scheduleText); err != nil {
 		return err
 	}
-	run := r.schedule.Next(job.Minute(r.from.In(r.zone)))
-	if run == 0 {
-		return fmt.Errorf("the schedule %.40q never comes", r.every)
+
+	// An opening is a wall-clock minute since 1970, as in job.Schedule. 0 means that there is none.
+	opening := w.schedule.Next(job.Minute(w.notBefore.In(w.zone)))
+	if opening == 0 {
+		return fmt.Errorf("the schedule %.40q never comes", w.scheduleText)
 	}
-	const looked = 2000 // more than a day of minutes
-	for range looked {
-		next := r.schedule.Next(run)
-		if next == 0 || float64(next-run) > r.duration.Minutes() {
+
+	const maxOpenings = 2000 // enough for more than a day, even at one opening a minute
+	// The window closes if any two successive openings are further apart than its duration.
+	for range maxOpenings {
+		next := w.schedule.Next(opening)
+		if next == 0 || float64(next-opening) > w.duration.Minutes() {
 			return nil
 		}
-		run = next
+		opening = next
 	}
 	return errors.New("the window would never close, since it lasts until it opens again")
 }
 
-// Around returns the last period that has begun, and the next.
-func (r *Window) Around(now time.Time) (last, next Period) {
-	// A day more covers any change of the clocks.
-	first := job.Minute(r.from.Add(-r.duration - 24*time.Hour).In(r.zone))
-	minute := job.Minute(now.In(r.zone))
-	if r.from.After(now) {
-		minute = job.Minute(r.from.In(r.zone))
+// Around returns the last period that has begun by now, and the next period. Either can be the zero
+// Period.
+func (w *Window) Around(now time.Time) (last, next Period) {
+	// Find the latest opening, or else the first. The extra day in earliest covers any change of
+	// the clocks.
+	earliest := job.Minute(w.notBefore.Add(-w.duration - 24*time.Hour).In(w.zone))
+	minute := job.Minute(now.In(w.zone))
+	if w.notBefore.After(now) {
+		minute = job.Minute(w.notBefore.In(w.zone))
 	}
-	run := r.schedule.Latest(first, minute)
-	if run == 0 {
-		run = r.schedule.Next(minute)
+	opening := w.schedule.Latest(earliest, minute)
+	if opening == 0 {
+		opening = w.schedule.Next(minute)
 	}
-	for ; run != 0; run = r.schedule.Next(run) {
-		start := job.When(run, r.zone)
-		p := Period{start, start.Add(r.duration)}
-		if start.Before(r.from) {
-			p.Start = r.from
+
+	for ; opening != 0; opening = w.schedule.Next(opening) {
+		start := job.When(opening, w.zone)
+		p := Period{start, start.Add(w.duration)}
+		if start.Before(w.notBefore) {
+			p.Start = w.notBefore
 		}
 		switch {
+		// Skip a period that ends before the window takes effect.
 		case !p.End.After(p.Start):
 		case p.Start.After(now):
 			return last, p
@@ -90,22 +101,24 @@ func (r *Window) Around(now time.Time) (last, next Period) {
 	return last, Period{}
 }
 
-// OpenShare is the share of the time in which the window is open, from its next period on. It
-// looks at five weeks or 200 periods, whichever ends first.
-func (r *Window) OpenShare(now time.Time) float64 {
-	const mostPeriods, horizon = 200, 35 * 24 * time.Hour
-	first := r.schedule.Next(job.Minute(now.In(r.zone)))
-	run := first
+// OpenShare returns the share of time, from 0 to 1, during which the window is open. It measures
+// from the next opening on, over five weeks or 200 periods, whichever ends first.
+func (w *Window) OpenShare(now time.Time) float64 {
+	const maxPeriods, horizon = 200, 35 * 24 * time.Hour
+	first := w.schedule.Next(job.Minute(now.In(w.zone)))
+	opening := first
 	var open, elapsed time.Duration
-	for range mostPeriods {
-		if run == 0 || elapsed >= horizon {
+
+	for range maxPeriods {
+		if opening == 0 || elapsed >= horizon {
 			break
 		}
-		if run = r.schedule.Next(run); run != 0 {
-			open += r.duration
-			elapsed = job.When(run, r.zone).Sub(job.When(first, r.zone))
+		if opening = w.schedule.Next(opening); opening != 0 {
+			open += w.duration
+			elapsed = job.When(opening, w.zone).Sub(job.When(first, w.zone))
 		}
 	}
+
 	if elapsed <= 0 {
 		return 0
 	}
