@@ -16,18 +16,19 @@ import (
 //	-iot-lts  IoT Enterprise LTSC
 //	-sac      a server of the semi-annual or annual channel
 
-// Key returns the key of a row of endoflife.date, or "" if its product is no system that warren knows.
-// latest is the row's newest version, which for Windows has the build number.
+// Key returns the key for a row of endoflife.date, or "" if the row's product is not an operating
+// system that warren knows. latest is the row's newest version, which for Windows contains the
+// build number.
 func Key(product, cycle, latest string) string {
 	switch product {
 	case "windows":
-		key := "windows " + buildOf(latest)
+		key := "windows " + buildNumber(latest)
 		if parts := strings.SplitN(cycle, "-", 3); len(parts) == 3 { // as in "11-24h2-e-lts"
 			key += "-" + parts[2]
 		}
 		return key
 	case "windows-server":
-		key := "windows-server " + buildOf(latest)
+		key := "windows-server " + buildNumber(latest)
 		if strings.HasSuffix(cycle, "-sac") || strings.HasSuffix(cycle, "-ac") {
 			key += "-sac"
 		}
@@ -38,8 +39,9 @@ func Key(product, cycle, latest string) string {
 	return ""
 }
 
-// identify returns the name of a system's release, and its keys with the most exact one first.
-func identify(system *fleetv1.OperatingSystem) (name string, keys []string) {
+// identifyRelease returns the display name of a system's release, and the keys under which to look
+// it up, the most exact key first.
+func identifyRelease(system *fleetv1.OperatingSystem) (name string, keys []string) {
 	major, rest, _ := strings.Cut(system.GetVersion(), ".")
 	minor, _, _ := strings.Cut(rest, ".")
 	majorMinor := major + "." + cmp.Or(minor, "0")
@@ -82,12 +84,13 @@ func identify(system *fleetv1.OperatingSystem) (name string, keys []string) {
 		}
 		return release("macOS", "macos", major)
 	case "windows":
-		return strings.TrimPrefix(fullName, "Microsoft "), windowsKeys(fullName, buildOf(system.GetVersion()))
+		return strings.TrimPrefix(fullName, "Microsoft "), windowsKeys(fullName, buildNumber(system.GetVersion()))
 	}
 	return fullName, nil
 }
 
-// windowsKeys takes a name such as "Windows 11 Pro 24H2". Windows' registry has it in English.
+// windowsKeys returns the keys of a Windows release, the most exact key first. name is a product
+// name such as "Windows 11 Pro 24H2", which Windows' registry always has in English.
 func windowsKeys(name, build string) []string {
 	has := func(word string) bool { return strings.Contains(name, word) }
 	client := "windows " + build
@@ -101,7 +104,7 @@ func windowsKeys(name, build string) []string {
 		return []string{client + "-iot-lts", client + "-e-lts"}
 	case has("LTS"):
 		return []string{client + "-e-lts"}
-	case has(" Pro"), has(" Home"): // Pro Education ends with Pro
+	case has(" Pro"), has(" Home"): // support for Pro Education ends together with Pro
 		return []string{client + "-w", client}
 	case has(" Enterprise"), has(" Education"):
 		return []string{client + "-e", client}
@@ -109,8 +112,8 @@ func windowsKeys(name, build string) []string {
 	return []string{client}
 }
 
-// buildOf returns the build number in a version such as "10.0.26100".
-func buildOf(version string) string {
+// buildNumber returns the build number in a version such as "10.0.26100".
+func buildNumber(version string) string {
 	if parts := strings.Split(version, "."); len(parts) >= 3 {
 		return parts[2]
 	}

@@ -19,32 +19,33 @@ const (
 
 const (
 	day = 24 * time.Hour
-	// notice is how long before its end a release counts as Ending.
-	notice = 365 * day
+	// noticePeriod is how long before the end of its support a release counts as Ending.
+	noticePeriod = 365 * day
 )
 
-// builtIn has a line for each release, with its key and the last day of its support.
+// builtInEnds has a line for each release, with its key and the last day of its support.
 //
 //go:embed ends.txt
-var builtIn string
+var builtInEnds string
 
 // Release is one release of an operating system.
 type Release struct {
-	// Name is for people: "Debian 12", "Windows 11 Pro 24H2".
+	// Name is the display name, such as "Debian 12" or "Windows 11 Pro 24H2".
 	Name string
 	// End is the start of the last day of support in UTC. It is zero where that day is unknown.
 	End time.Time
 }
 
-// Of returns the release of a system, which may be nil. importedEnd is what Table.End gives for it.
+// ReleaseOf returns the release of an operating system. system may be nil. importedEnd is the
+// result of Table.End for the system; if it is 0, the built-in date applies.
 func Of(system *fleetv1.OperatingSystem, importedEnd int64) Release {
-	name, keys := identify(system)
+	name, keys := identifyRelease(system)
 	if importedEnd != 0 {
 		return Release{Name: name, End: time.UnixMilli(importedEnd).UTC()}
 	}
 
 	for _, key := range keys {
-		if _, rest, found := strings.Cut(builtIn, "\n"+key+" "); found {
+		if _, rest, found := strings.Cut(builtInEnds, "\n"+key+" "); found {
 			end, _ := time.Parse(time.DateOnly, rest[:len(time.DateOnly)]) // a test parses every line
 			return Release{Name: name, End: end}
 		}
@@ -52,25 +53,25 @@ func Of(system *fleetv1.OperatingSystem, importedEnd int64) Release {
 	return Release{Name: name}
 }
 
-// OfSummary returns the release of the system that a machine has reported.
+// ReleaseOfSummary returns the release of the operating system that a machine has reported.
 func OfSummary(s *fleetv1.DeviceSummary) Release {
 	return Of(s.GetInventory().GetOs(), s.GetImportedSupportEnd())
 }
 
 // State returns the release's state at a time.
 func (r Release) State(now time.Time) string {
-	switch left := r.End.Add(day).Sub(now); {
+	switch remaining := r.End.Add(day).Sub(now); {
 	case r.End.IsZero():
 		return Unknown
-	case left <= 0:
+	case remaining <= 0:
 		return Ended
-	case left <= notice:
+	case remaining <= noticePeriod:
 		return Ending
 	}
 	return Supported
 }
 
-// Table holds imported ends of support in Unix milliseconds, by the keys that Key makes.
+// Table maps the key of a release (see Key) to its imported end of support, in Unix milliseconds.
 type Table map[string]int64
 
 // End returns the imported end of a system's support, or 0 if the table lacks its release.
@@ -79,7 +80,7 @@ func (t Table) End(system *fleetv1.OperatingSystem) int64 {
 		return 0
 	}
 
-	_, keys := identify(system)
+	_, keys := identifyRelease(system)
 	for _, key := range keys {
 		if end := t[key]; end != 0 {
 			return end

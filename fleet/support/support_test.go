@@ -90,7 +90,7 @@ func TestAnImportedDateCountsBeforeTheBuiltInOne(t *testing.T) {
 
 func TestEveryBuiltInLineIsAKeyAndADate(t *testing.T) {
 	seen := map[string]bool{}
-	for line := range strings.Lines(builtIn) {
+	for line := range strings.Lines(builtInEnds) {
 		if strings.HasPrefix(line, "#") {
 			continue
 		}
