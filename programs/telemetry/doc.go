@@ -4,9 +4,8 @@
 //
 //	warren-telemetry --dir DIR --peers SOCKET
 //
-// File descriptor 3 is a listening socket, on which it speaks HTTP/1.1 and
-// unencrypted HTTP/2. It authenticates nobody: only the node can connect, and says
-// in headers who asks. SOCKET is where the node passes requests on to other
-// controllers. It logs JSON lines to standard error, and ends when standard input
-// closes.
+// File descriptor 3 is a listening socket, on which the program speaks HTTP/1.1 and unencrypted
+// HTTP/2. The program authenticates nobody: only the node can connect, and the node names the
+// caller in headers. On SOCKET, the node takes requests that it passes on to other controllers. The
+// program logs JSON lines to standard error, and ends when standard input closes.
 package main
