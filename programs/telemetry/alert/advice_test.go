@@ -14,7 +14,7 @@ func TestAdviceFitsTheReasonOfAFailedPoll(t *testing.T) {
 	annotations := func(class, reason string, isDefault bool) map[string]string {
 		device := &fleetv1.Machine{Name: "shop", Polled: &fleetv1.PolledDevice{Record: &fleetv1.AgentlessRecord{Class: class, Reason: reason}}}
 		in := &instance{Rule: rule.DeviceDown, DefaultRule: isDefault, Annotations: map[string]string{"action": ofTheRule}}
-		return annotationsFor(device, in, true, "")
+		return polledAnnotations(device, in, true, "")
 	}
 	for reason, want := range map[string]string{
 		"wrong status: the server answers 503 Service Unavailable":                           "service",

@@ -14,37 +14,40 @@ import (
 )
 
 const (
-	clockOff = "ClockOff"
-	// sameOffset is how far apart, in seconds, clocks may be and still agree.
-	sameOffset = 60
+	clockOffRule = "ClockOff"
+	// clockToleranceSeconds is how far apart two clocks may be and still count as agreeing.
+	clockToleranceSeconds = 60
 )
 
-// blameOwnClock replaces the matches of ClockOff with one about this controller, if more than
-// crowdSize machines, and most of those that are online, agree on another time than it has.
-// Machines that disagree with those keep their own.
-func (m *mesh) blameOwnClock(matches []rule.Match) []rule.Match {
+// blameOwnClock takes the matches of the rule ClockOff and checks whether this controller's own
+// clock is the wrong one. That is the case if more than maxUngrouped machines, and more than half
+// of the online machines, have about the same offset. Their matches are then replaced by one match
+// about this controller. Machines with a different offset keep their matches.
+func (m *meshView) blameOwnClock(matches []rule.Match) []rule.Match {
 	self := m.Machine(m.GetSelf())
-	if len(matches) <= crowdSize || self == nil {
+	if len(matches) <= maxUngrouped || self == nil {
 		return matches
 	}
+
 	median := slices.SortedFunc(slices.Values(matches), func(a, b rule.Match) int { return cmp.Compare(a.Value, b.Value) })[len(matches)/2]
-	rest := slices.DeleteFunc(slices.Clone(matches), func(match rule.Match) bool { return math.Abs(match.Value-median.Value) <= sameOffset })
-	agreeing := len(matches) - len(rest)
-	reporting := 0
+	disagreeing := slices.DeleteFunc(slices.Clone(matches), func(match rule.Match) bool { return math.Abs(match.Value-median.Value) <= clockToleranceSeconds })
+	agreeing := len(matches) - len(disagreeing)
+	onlineCount := 0
 	for _, machine := range m.GetMachines() {
-		if online(machine) && !machine.GetPrivate() {
-			reporting++
+		if isOnline(machine) && !machine.GetPrivate() {
+			onlineCount++
 		}
 	}
-	if agreeing <= crowdSize || 2*agreeing <= reporting {
+	if agreeing <= maxUngrouped || 2*agreeing <= onlineCount {
 		return matches
 	}
-	own := rule.Match{Series: labels.FromStrings("node", self.GetId()), Value: median.Value, Labels: maps.Clone(median.Labels)}
-	maps.DeleteFunc(own.Labels, func(name, _ string) bool { return ofMachine(name) })
-	own.Labels["node"], own.Labels["device"] = self.GetId(), self.GetName()
-	own.Annotations = map[string]string{
+
+	selfMatch := rule.Match{Series: labels.FromStrings("node", self.GetId()), Value: median.Value, Labels: maps.Clone(median.Labels)}
+	maps.DeleteFunc(selfMatch.Labels, func(name, _ string) bool { return isMachineLabel(name) })
+	selfMatch.Labels["node"], selfMatch.Labels["device"] = self.GetId(), self.GetName()
+	selfMatch.Annotations = map[string]string{
 		"summary": fmt.Sprintf("The clock of %s differs from that of most machines by %s", self.GetName(), time.Duration(min(median.Value, math.MaxInt32))*time.Second),
 		"action":  "Check time synchronisation on this controller.",
 	}
-	return append(rest, own)
+	return append(disagreeing, selfMatch)
 }

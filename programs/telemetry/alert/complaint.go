@@ -12,59 +12,62 @@ import (
 	"warren/programs/telemetry/alert/rule"
 )
 
-// Listen passes readings on to store, and notes what the failing checks in each machine's
-// newest one say. That stays in memory: every reading repeats it.
+// ObserveDeliveries returns a handler that passes the machines' readings on to store. The handler
+// also remembers the output of the failing checks in each machine's newest reading. That output is
+// kept only in memory, since every reading repeats it.
 func (e *Engine) Listen(store fleetv1connect.DeliveryServiceHandler) fleetv1connect.DeliveryServiceHandler {
-	return listener{e, store}
+	return deliveryObserver{e, store}
 }
 
-type listener struct {
+type deliveryObserver struct {
 	engine *Engine
 	store  fleetv1connect.DeliveryServiceHandler
 }
 
 // Deliver implements DeliveryService.
-func (l listener) Deliver(ctx context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) {
-	receipt, err := l.store.Deliver(ctx, b)
-	switch entries := b.GetEntries(); {
+func (o deliveryObserver) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
+	receipt, err := o.store.Deliver(ctx, batch)
+	switch entries := batch.GetEntries(); {
 	case err != nil || len(entries) == 0:
-	case b.GetLane() == string(fleet.PolledSamples):
-		l.engine.pollsArrived()
+	case batch.GetLane() == string(fleet.PolledSamples):
+		o.engine.recheckPresenceAfterPolls()
 	default:
-		if said := series.Complaints(entries[len(entries)-1].GetBody()); len(said) > 0 {
-			l.engine.complaints.Store(b.GetNode(), said)
+		if outputByCheck := series.Complaints(entries[len(entries)-1].GetBody()); len(outputByCheck) > 0 {
+			o.engine.checkOutputs.Store(batch.GetNode(), outputByCheck)
 		} else {
-			l.engine.complaints.Delete(b.GetNode())
+			o.engine.checkOutputs.Delete(batch.GetNode())
 		}
 	}
 	return receipt, err
 }
 
-// pollsArrived evaluates the rules about presence again if that has just changed, since the
-// roster may have overtaken the poll that changed it.
-func (e *Engine) pollsArrived() {
-	const overtakenBy = 30 * time.Second
+// recheckPresenceAfterPolls is called when poll results have been stored. If a polled device's
+// presence has just changed, it triggers the rules about presence again, because the roster may
+// have arrived before the poll that caused the change.
+func (e *Engine) recheckPresenceAfterPolls() {
+	const maxPollDelay = 30 * time.Second
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if time.Since(e.mesh.lastPolled) < overtakenBy {
-		e.rules.wakePresence()
+	if time.Since(e.mesh.lastPolledChange) < maxPollDelay {
+		e.rules.wakePresenceGroups()
 	}
 }
 
-// quoteChecks gives each match about a failing check its line.
-func (e *Engine) quoteChecks(matches []rule.Match) {
+// addCheckOutputs adds the output of a failing check to the annotations of each match about that
+// check.
+func (e *Engine) addCheckOutputs(matches []rule.Match) {
 	for i, match := range matches {
-		held, _ := e.complaints.Load(match.Series.Get("node"))
-		said, _ := held.(map[string]string)
-		if line := said[match.Series.Get("check")]; line != "" {
-			matches[i].Annotations = quoting(match.Annotations, line)
+		stored, _ := e.checkOutputs.Load(match.Series.Get("node"))
+		outputByCheck, _ := stored.(map[string]string)
+		if line := outputByCheck[match.Series.Get("check")]; line != "" {
+			matches[i].Annotations = withOutput(match.Annotations, line)
 		}
 	}
 }
 
-// quoting is a copy of annotations with a line as "output" and at the end of the summary. The
-// line is added after templates are expanded, so it is never run as one.
-func quoting(annotations map[string]string, line string) map[string]string {
+// withOutput returns a copy of annotations that has line as "output" and at the end of the summary.
+// The line is added after the templates are expanded, so it is never run as a template.
+func withOutput(annotations map[string]string, line string) map[string]string {
 	out := map[string]string{"output": line}
 	maps.Copy(out, annotations)
 	if out["summary"] != "" {

@@ -106,8 +106,8 @@ func (c *controller) notify(alerts []*fleetv1.Alert) {
 	defer c.mu.Unlock()
 	c.alerts = alerts
 	for _, a := range alerts {
-		if a.State == firing && !c.open[a.Id] && a.SilencedUntil == 0 || a.State == resolved && c.open[a.Id] {
-			c.open[a.Id] = a.State == firing
+		if a.State == stateFiring && !c.open[a.Id] && a.SilencedUntil == 0 || a.State == stateResolved && c.open[a.Id] {
+			c.open[a.Id] = a.State == stateFiring
 			c.news = append(c.news, a.State+": "+a.Summary)
 			if a.ResolvedReason != "" {
 				c.news[len(c.news)-1] += " (" + a.ResolvedReason + ")"
@@ -180,7 +180,7 @@ func (c *controller) deliver(age time.Duration) {
 	c.sequence++
 	roster := fleet.NewRoster(c.roster)
 	for name, samples := range c.readings {
-		if m := roster.Machine(idOf(name)); online(m) && !m.Private {
+		if m := roster.Machine(idOf(name)); isOnline(m) && !m.Private {
 			body := series.Encode(append([]fleet.Sample{{Name: series.Uptime, Value: 1}}, samples...))
 			must(c.store.Deliver(context.Background(), &fleetv1.Batch{
 				Node: m.Id, Lane: string(fleet.Samples), Stream: 1,
@@ -206,7 +206,7 @@ func (c *controller) pass(d time.Duration, want ...string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if diff := cmp.Diff(want, c.news); diff != "" {
-		c.t.Fatalf("news (-want +got):\n%s\nproblems: %q", diff, c.engine.problems(true))
+		c.t.Fatalf("news (-want +got):\n%s\nproblems: %q", diff, c.engine.listProblems(true))
 	}
 	c.news = nil
 }

@@ -10,57 +10,70 @@ import (
 )
 
 const (
-	cutOffFor = 10 * time.Second
-	// lostAtOnce is how far apart a controller notices losses that have one cause.
-	lostAtOnce = 30 * time.Second
-	// reconnectGrace lets the other machines be seen again after the first.
+	// cutOffDelay is how long a controller must be cut off before its alert fires.
+	cutOffDelay = 10 * time.Second
+	// commonLossWindow is how far apart a controller may notice the losses of machines that have
+	// one cause.
+	commonLossWindow = 30 * time.Second
+	// reconnectGrace is how long the other machines get to reappear after the first one is back.
 	reconnectGrace = time.Minute
 )
 
-// watchContact raises and ends the alert that this controller is cut off.
-func (s *state) watchContact(m *mesh, now time.Time) {
+// updateCutOffAlert raises and ends the alert that this controller has lost contact with all other
+// machines.
+func (s *state) updateCutOffAlert(m *meshView, now time.Time) {
 	self := m.Machine(m.GetSelf())
 	connected := self == nil || len(m.GetMachines()) == 1 ||
-		slices.ContainsFunc(m.GetMachines(), func(other *fleetv1.Machine) bool { return other != self && online(other) })
+		slices.ContainsFunc(m.GetMachines(), func(other *fleetv1.Machine) bool { return other != self && isOnline(other) })
+
 	switch {
 	case s.CutOff == nil:
-		if connected || m.GetOverloaded() || !lostEverybody(m, self, now) {
+		if connected || m.GetOverloaded() || !isOwnNetworkSuspect(m, self, now) {
 			return
 		}
-		s.CutOff = s.ownAlert(m, rule.CutOff, "is cut off: it has lost contact with every other machine",
+		s.CutOff = s.newSelfAlert(m, rule.CutOff, "is cut off: it has lost contact with every other machine",
 			"Check the network connection and the firewall of the controller.", now)
 	case connected:
-		s.end(m, s.CutOff, now)
+		s.endInstance(m, s.CutOff, now)
 		s.CutOff = nil
-		s.reconnected = now
-	case !s.CutOff.firing() && now.Sub(later(s.CutOff.Since, m.maintenanceEnd(self, now))) >= cutOffFor:
+		s.reconnectedAt = now
+	case !s.CutOff.isFiring() && now.Sub(laterOf(s.CutOff.Since, m.maintenanceEnd(self, now))) >= cutOffDelay:
 		s.CutOff.Fired = now
 		s.changed = true
 	}
 }
 
-// unsure reports whether machines may look down only because of this controller's network.
-func (s *state) unsure(now time.Time) bool {
-	return s.CutOff != nil || now.Sub(s.reconnected) < reconnectGrace
+// mayBeCutOff reports whether machines may seem to be down only because of this controller's own
+// network.
+func (s *state) mayBeCutOff(now time.Time) bool {
+	return s.CutOff != nil || now.Sub(s.reconnectedAt) < reconnectGrace
 }
 
-// lostEverybody reports whether a controller that sees nobody is the likelier cause.
-// It is not if it has lost one machine, or the devices of one other place.
-func lostEverybody(m *mesh, self *fleetv1.Machine, now time.Time) bool {
-	var last int64
+// isOwnNetworkSuspect is called when this controller sees no other machine. It reports whether the
+// controller's own network is the likelier cause. That is not so if the controller has lost only
+// one machine, or only the devices of one other place.
+func isOwnNetworkSuspect(m *meshView, self *fleetv1.Machine, now time.Time) bool {
+	// Find the machines that went offline unexpectedly, and at about the same time as the last one.
+	var latestLoss int64
 	var lost []*fleetv1.Machine
 	for _, other := range m.GetMachines() {
-		if offline(other) && !fleet.MayBeOff(other) && !isRebooting(other, now) && !known(m.Agentless.Host(other.GetId())) &&
+		if isOffline(other) && !fleet.MayBeOff(other) && !isRebooting(other, now) && !isPresenceKnown(m.Agentless.Host(other.GetId())) &&
 			!m.maintenanceEnd(other, now).After(time.UnixMilli(other.GetSince())) {
 			lost = append(lost, other)
-			last = max(last, other.GetSince())
+			latestLoss = max(latestLoss, other.GetSince())
 		}
 	}
-	lost = slices.DeleteFunc(lost, func(other *fleetv1.Machine) bool { return last-other.GetSince() > lostAtOnce.Milliseconds() })
-	// Losses that were reported while somebody was still in sight stay what they are.
-	if len(lost) < 2 || now.Sub(m.lastLoss) > lostAtOnce {
+	lost = slices.DeleteFunc(lost, func(other *fleetv1.Machine) bool {
+		return latestLoss-other.GetSince() > commonLossWindow.Milliseconds()
+	})
+
+	// Losses that were noticed while some machine was still online are real outages.
+	if len(lost) < 2 || now.Sub(m.lastLoss) > commonLossWindow {
 		return false
 	}
+
+	// Look for a place that has all the lost machines but not this controller. A lost controller
+	// rules that explanation out.
 	return !slices.ContainsFunc(placesOf(lost[0]), func(p place) bool {
 		return !slices.Contains(placesOf(self), p) && !slices.ContainsFunc(lost, func(other *fleetv1.Machine) bool {
 			return other.GetRole() == "controller" || !slices.Contains(placesOf(other), p)

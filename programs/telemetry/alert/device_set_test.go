@@ -80,7 +80,7 @@ func TestABrokerThatIsDownIsOneAlert(t *testing.T) {
 			d.reports(reading(series.SensorDrift, 1, "setting", "interval"))
 		}
 		c.pass(minute)
-		if a := c.list(&fleetv1.ListAlertsRequest{}); len(a) != 3 || a[2].State != pending || len(a[2].Machines) != 28 {
+		if a := c.list(&fleetv1.ListAlertsRequest{}); len(a) != 3 || a[2].State != statePending || len(a[2].Machines) != 28 {
 			t.Fatalf("want the pending alerts as one, got %v", a)
 		}
 		plant.dead = true

@@ -9,31 +9,36 @@ import (
 	"warren/fleet"
 )
 
-// devices is the row of each source, with what alerts look up in them. It is immutable.
-type devices struct {
-	of     *fleetv1.AgentlessDevices
-	named  map[string]*fleetv1.Machine
+// deviceIndex indexes the roster's table of devices without an agent. That table has one row for
+// each polled source, and leaves out the sensors and virtual machines behind a source. A
+// deviceIndex is immutable.
+type deviceIndex struct {
+	table  *fleetv1.AgentlessDevices
+	byName map[string]*fleetv1.Machine
 	bySite map[string][]*fleetv1.Machine
-	// links go both ways, and include those of members.
+	// links maps the ID of a device or member to the IDs of its neighbours in the network. Each
+	// link is entered in both directions.
 	links map[string][]string
-	// byPollers has the IDs of the devices, by the result of pollersOf.
+	// byPollers maps a result of pollersOf to the IDs of the devices that have those pollers.
 	byPollers map[string][]string
 }
 
-// next is d itself until the devices change.
-func (d *devices) next(a *fleet.Agentless) *devices {
-	if a.Wire() == d.of {
+// updatedFor returns the index of agentless. It returns d itself if the table has not changed.
+func (d *deviceIndex) updatedFor(agentless *fleet.Agentless) *deviceIndex {
+	if agentless.Wire() == d.table {
 		return d
 	}
-	out := &devices{
-		of: a.Wire(), named: make(map[string]*fleetv1.Machine, len(d.named)), bySite: map[string][]*fleetv1.Machine{},
+
+	out := &deviceIndex{
+		table: agentless.Wire(), byName: make(map[string]*fleetv1.Machine, len(d.byName)), bySite: map[string][]*fleetv1.Machine{},
 		links: map[string][]string{}, byPollers: map[string][]string{},
 	}
-	for _, device := range a.Wire().GetDevices() {
+	for _, device := range agentless.Wire().GetDevices() {
 		id := device.GetId()
 		site := device.GetSite()
 		pollers := pollersOf(device)
-		out.named[device.GetName()] = device
+
+		out.byName[device.GetName()] = device
 		if !device.GetPolled().GetIsSource() { // a broker or an account may be anywhere
 			out.bySite[site] = append(out.bySite[site], device)
 		}
@@ -44,6 +49,7 @@ func (d *devices) next(a *fleet.Agentless) *devices {
 			}
 		}
 	}
+
 	return out
 }
 
@@ -52,10 +58,12 @@ func pollersOf(device *fleetv1.Machine) string {
 	return strings.Join(slices.Sorted(slices.Values(device.GetPolled().GetPollers())), " ")
 }
 
-func polled(m *fleetv1.Machine) bool { return fleet.SourceOf(m.GetId()) != "" }
+// isPolled reports whether m is a device without an agent.
+func isPolled(m *fleetv1.Machine) bool { return fleet.SourceOf(m.GetId()) != "" }
 
-// switchRank is 2 for a switch, a router or a firewall, 1 for an SNMP device with links that may
-// forward too, such as a Linux bridge or an access point, and 0 for anything else.
+// switchRank says how likely m is to forward other devices' traffic. It returns 2 for a switch, a
+// router or a firewall. It returns 1 for an SNMP device with links that may forward too, such as a
+// Linux bridge or an access point, and 0 for anything else.
 func switchRank(m *fleetv1.Machine) int {
 	switch r := m.GetPolled().GetRecord(); {
 	case slices.Contains([]string{"switch", "router", "firewall"}, r.GetClass()):
@@ -68,10 +76,10 @@ func switchRank(m *fleetv1.Machine) int {
 
 func isSwitch(m *fleetv1.Machine) bool { return switchRank(m) > 0 }
 
-// interval is the time between a device's polls, and 0 for a member.
-func interval(m *fleetv1.Machine) time.Duration {
+// pollInterval returns the time between a device's polls, or 0 for a member.
+func pollInterval(m *fleetv1.Machine) time.Duration {
 	return time.Duration(m.GetPolled().GetEveryMs()) * time.Millisecond
 }
 
-// nextPoll is how long after one poll of a device the next is expected to be known.
-func nextPoll(m *fleetv1.Machine) time.Duration { return interval(m) * 5 / 4 }
+// nextPollDelay returns how long after one poll of a device the result of the next is expected.
+func nextPollDelay(m *fleetv1.Machine) time.Duration { return pollInterval(m) * 5 / 4 }

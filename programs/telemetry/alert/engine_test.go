@@ -92,7 +92,7 @@ func TestAnAlertEndsWhenItsSeriesIsGone(t *testing.T) {
 		c.reports("web", series.ServicesFailed, "", 0)
 		c.readings["db"] = nil
 		c.pass(minute, "resolved: nginx has failed on web")
-		c.pass(unmeasuredFor, "resolved: The virus scanner found malware on db")
+		c.pass(missingSeriesGrace, "resolved: The virus scanner found malware on db")
 	})
 }
 
@@ -142,7 +142,7 @@ func TestStatesSurviveACrash(t *testing.T) {
 		c.pass(minute, "resolved: Busy on web")
 		crash()
 		c.pass(second)
-		if a := c.only(); a.State != resolved {
+		if a := c.only(); a.State != stateResolved {
 			t.Errorf("got %v", a)
 		}
 	})

@@ -10,150 +10,169 @@ import (
 	"warren/programs/telemetry/alert/rule"
 )
 
-// noLongerPresent is the reason of an alert that ended with its thing or machine.
+// noLongerPresent is the reason of an alert that ended because its thing or its machine was
+// removed.
 const noLongerPresent = fleet.NoLongerPresent
 
-// verdict is what a machine's newest reading says of a thing for which a default
-// rule no longer holds.
+// verdict is what a machine's newest reading says about a thing, such as a mount or a service, that
+// has stopped matching a default rule.
 type verdict int
 
 const (
-	// unjudged is for users' own rules, and for readings that do not say what they left out.
-	unjudged verdict = iota
-	recovered
-	removed
-	unread
+	// verdictNone is for users' own rules, and for readings that do not say what they left out.
+	verdictNone verdict = iota
+	// verdictRecovered means that the thing was read and is fine.
+	verdictRecovered
+	// verdictRemoved means that the thing does not exist any more.
+	verdictRemoved
+	// verdictUnread means that the thing was not read, so its alert stays.
+	verdictUnread
 )
 
-// subject says which series tell what has become of the things that a metric is about.
-// A series without a label speaks for all things.
-type subject struct {
-	// read is there when the thing was read.
-	read string
-	// exists is there when the thing still exists, though read is missing.
-	exists string
-	// gone is there when the thing was removed.
-	gone string
-	// whole names the metric that is 1 while the array of a polled device's disk is degraded.
-	whole string
-	// section is the part of the inventory that finds the things.
+// relatedMetrics names the metrics that show what has become of the things that a rule's metric is
+// about. A series without the label that names a thing applies to all things.
+type relatedMetrics struct {
+	// readMetric has a series if the thing was read.
+	readMetric string
+	// existsMetric has a series if the thing still exists, although readMetric has none.
+	existsMetric string
+	// removedMetric has a series if the thing was removed.
+	removedMetric string
+	// arrayMetric is 1 while the array of a polled device's disk is degraded.
+	arrayMetric string
+	// section is the section of the inventory that finds the things.
 	section string
-	// removable tells that a thing which nothing mentions has been removed.
-	removable bool
+	// absenceMeansRemoved is set if a thing for which none of the metrics has a series counts as
+	// removed.
+	absenceMeansRemoved bool
 }
 
-func subjectOf(metric string) subject {
+func relatedMetricsOf(metric string) relatedMetrics {
 	switch metric {
 	case series.DiskUsed, series.DiskFree, series.DiskInodesUsed:
-		return subject{read: metric, exists: series.MountUnreadable, removable: true}
+		return relatedMetrics{readMetric: metric, existsMetric: series.MountUnreadable, absenceMeansRemoved: true}
 	case series.MountUnreadable, series.MountReadOnly:
-		return subject{read: series.DiskUsed, exists: series.MountUnreadable, removable: true}
+		return relatedMetrics{readMetric: series.DiskUsed, existsMetric: series.MountUnreadable, absenceMeansRemoved: true}
 	case series.CertificateRemaining, series.CertificateUnreadable:
-		return subject{read: series.CertificateRemaining, exists: series.CertificateUnreadable, section: "certificates", removable: true}
+		return relatedMetrics{readMetric: series.CertificateRemaining, existsMetric: series.CertificateUnreadable, section: "certificates", absenceMeansRemoved: true}
 	case series.DiskFailing:
-		return subject{read: metric, whole: series.ArrayDegraded, section: "disk_health", removable: true}
+		return relatedMetrics{readMetric: metric, arrayMetric: series.ArrayDegraded, section: "disk_health", absenceMeansRemoved: true}
 	case series.ArrayDegraded:
-		return subject{read: metric, section: "arrays", removable: true}
+		return relatedMetrics{readMetric: metric, section: "arrays", absenceMeansRemoved: true}
 	case series.BackupAge:
-		return subject{read: metric, section: "backups", removable: true}
+		return relatedMetrics{readMetric: metric, section: "backups", absenceMeansRemoved: true}
 	case series.CheckStatus:
-		return subject{read: metric, removable: true}
+		return relatedMetrics{readMetric: metric, absenceMeansRemoved: true}
 	case series.VirusFindings:
-		return subject{read: metric, section: "antivirus", removable: true}
+		return relatedMetrics{readMetric: metric, section: "antivirus", absenceMeansRemoved: true}
 	case series.VirusSignaturesAge:
-		return subject{read: metric, exists: series.VirusFindings, section: "antivirus", removable: true}
+		return relatedMetrics{readMetric: metric, existsMetric: series.VirusFindings, section: "antivirus", absenceMeansRemoved: true}
 	case series.ServiceFailed:
-		return subject{read: series.ServicesFailed, gone: series.ServiceRemoved}
+		return relatedMetrics{readMetric: series.ServicesFailed, removedMetric: series.ServiceRemoved}
 	case series.SupplyRemaining:
-		return subject{read: series.SupplyLow}
+		return relatedMetrics{readMetric: series.SupplyLow}
 	case series.SensorUnusual:
-		return subject{read: series.SensorValue}
+		return relatedMetrics{readMetric: series.SensorValue}
 	case series.InterfaceUp:
-		return subject{read: metric, exists: series.InterfaceUplink}
+		return relatedMetrics{readMetric: metric, existsMetric: series.InterfaceUplink}
 	case series.InterfaceErrors:
-		return subject{read: metric, exists: series.InterfaceUp}
+		return relatedMetrics{readMetric: metric, existsMetric: series.InterfaceUp}
 	case series.PortExposed:
-		return subject{read: series.PortsExposed}
+		return relatedMetrics{readMetric: series.PortsExposed}
 	case series.AdminNew, series.ListenerNew, series.SectionUnreadable, series.Omitted,
 		series.LoginAfterFailures, series.LoginNewNetwork, series.SSHKeyNew:
-		return subject{read: series.Uptime}
+		return relatedMetrics{readMetric: series.Uptime}
 	}
-	return subject{read: metric}
+	return relatedMetrics{readMetric: metric}
 }
 
-// findings are the parts of some machines' newest readings that one rule's alerts end by.
-type findings struct {
+// evidence holds the values from machines' newest readings that decide whether the alerts of one
+// rule end.
+type evidence struct {
+	// metric is the first metric that the rule reads.
 	metric string
-	subject
-	// values are by metric, node and the value of the metric's label.
+	relatedMetrics
+	// values is keyed by metric, then by node, and then by thing, which is the value of the
+	// metric's label.
 	values map[string]map[string]map[string]float64
-	// overtaken has the nodes of which a reading arrived during the evaluation.
-	overtaken map[string]bool
+	// hasNewerReading is true for the nodes from which a reading arrived during the evaluation.
+	hasNewerReading map[string]bool
 }
 
-// find is called after the rule's evaluation, with the times of the readings before it.
-func (r *runner) find(ctx context.Context, each *rule.Rule, nodes, devices map[string]bool, before map[string]time.Time, now time.Time) (*findings, error) {
-	f := &findings{metric: each.Metrics[0], subject: subjectOf(each.Metrics[0]), values: map[string]map[string]map[string]float64{}, overtaken: map[string]bool{}}
-	all := maps.Clone(nodes)
-	maps.Copy(all, devices)
-	for _, name := range []string{series.Settled, series.Omitted, series.SectionUnreadable, f.metric, f.read, f.exists, f.gone, f.whole} {
-		m, known := series.LookupBuiltIn(name)
-		if !known || f.values[name] != nil {
+// collectEvidence queries the evidence for the rule r on the given machines and polled devices. It
+// is called after r has been evaluated. readingTimes holds the time of each machine's newest
+// reading before that evaluation.
+func (gr *groupRunner) collectEvidence(ctx context.Context, r *rule.Rule, nodes, devices map[string]bool, readingTimes map[string]time.Time, now time.Time) (*evidence, error) {
+	e := &evidence{metric: r.Metrics[0], relatedMetrics: relatedMetricsOf(r.Metrics[0]), values: map[string]map[string]map[string]float64{}, hasNewerReading: map[string]bool{}}
+	allIDs := maps.Clone(nodes)
+	maps.Copy(allIDs, devices)
+
+	for _, name := range []string{series.Settled, series.Omitted, series.SectionUnreadable, e.metric, e.readMetric, e.existsMetric, e.removedMetric, e.arrayMetric} {
+		metric, known := series.LookupBuiltIn(name)
+		if !known || e.values[name] != nil {
 			continue
 		}
-		vector, err := r.evaluator.Query(ctx, ofNodes(name, all), now)
+		vector, err := gr.evaluator.Query(ctx, nodeSelector(name, allIDs), now)
 		if err != nil {
 			return nil, err
 		}
+
 		byNode := map[string]map[string]float64{}
 		for _, sample := range vector {
 			node := sample.Metric.Get("node")
 			if byNode[node] == nil {
 				byNode[node] = map[string]float64{}
 			}
-			byNode[node][sample.Metric.Get(m.Label)] = sample.F
+			byNode[node][sample.Metric.Get(metric.Label)] = sample.F
 		}
-		f.values[name] = byNode
+		e.values[name] = byNode
 	}
-	after, err := r.newest(ctx, series.Uptime, nodes, now)
-	for node, at := range after {
-		f.overtaken[node] = !at.Equal(before[node])
+
+	newTimes, err := gr.latestSampleTimes(ctx, series.Uptime, nodes, now)
+	for node, at := range newTimes {
+		e.hasNewerReading[node] = !at.Equal(readingTimes[node])
 	}
-	return f, err
+	return e, err
 }
 
-func (f *findings) has(metric, node, thing string) bool {
-	_, named := f.values[metric][node][thing]
-	_, all := f.values[metric][node][""]
-	return named || all
+// hasSeries reports whether metric has a series on node that is about thing, or about all things.
+func (e *evidence) hasSeries(metric, node, thing string) bool {
+	_, forThing := e.values[metric][node][thing]
+	_, forAll := e.values[metric][node][""]
+	return forThing || forAll
 }
 
-// judge takes the number of the machine's things for which the rule still holds. f may be nil.
-func (f *findings) judge(in *instance, holding int) verdict {
-	if f != nil && fleet.SourceOf(in.Node) != "" {
-		return f.judgePoll(in)
+// verdictFor returns the verdict on an instance that has stopped matching. stillMatching is the
+// number of things on the same machine that the rule still matches. e may be nil.
+func (e *evidence) verdictFor(in *instance, stillMatching int) verdict {
+	if e != nil && fleet.SourceOf(in.Node) != "" {
+		return e.verdictForPoll(in)
 	}
-	if f == nil || !f.has(series.Settled, in.Node, "") {
-		return unjudged
+	if e == nil || !e.hasSeries(series.Settled, in.Node, "") {
+		return verdictNone
 	}
-	m, _ := series.Lookup(f.metric)
-	thing := in.Labels[m.Label]
-	cut := m.Label != "" && f.has(series.Omitted, in.Node, m.Label)
-	// A cut keeps the worst. If they are not all bad, it has hidden nothing bad.
-	hidden := cut && (holding >= series.Worst || len(f.values[f.exists][in.Node]) >= series.Worst || series.RankedBy(f.metric) != f.metric)
-	settled := f.values[series.Settled][in.Node][""] == 1
-	read := f.has(f.read, in.Node, thing)
+
+	metric, _ := series.Lookup(e.metric)
+	thing := in.Labels[metric.Label]
+	isTruncated := metric.Label != "" && e.hasSeries(series.Omitted, in.Node, metric.Label)
+	// A machine with too many things reports only the worst ones. If those are not all bad, it has
+	// omitted nothing bad.
+	mayBeOmitted := isTruncated && (stillMatching >= series.Worst || len(e.values[e.existsMetric][in.Node]) >= series.Worst || series.RankedBy(e.metric) != e.metric)
+	// A machine is not settled while it is starting.
+	isSettled := e.values[series.Settled][in.Node][""] == 1
+	wasRead := e.hasSeries(e.readMetric, in.Node, thing)
+
 	switch {
-	case f.has(f.gone, in.Node, thing):
-		return removed
-	case read && f.read == f.metric:
-		return recovered
-	case hidden, f.metric == series.SectionUnreadable && !settled:
-		return unread
-	case read:
-		return recovered
-	case !f.removable, !settled, f.has(f.exists, in.Node, thing), f.has(series.SectionUnreadable, in.Node, f.section):
-		return unread
+	case e.hasSeries(e.removedMetric, in.Node, thing):
+		return verdictRemoved
+	case wasRead && e.readMetric == e.metric:
+		return verdictRecovered
+	case mayBeOmitted, e.metric == series.SectionUnreadable && !isSettled:
+		return verdictUnread
+	case wasRead:
+		return verdictRecovered
+	case !e.absenceMeansRemoved, !isSettled, e.hasSeries(e.existsMetric, in.Node, thing), e.hasSeries(series.SectionUnreadable, in.Node, e.section):
+		return verdictUnread
 	}
-	return removed
+	return verdictRemoved
 }

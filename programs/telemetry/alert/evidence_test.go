@@ -30,7 +30,7 @@ func TestAShareThatStopsAnsweringStaysFull(t *testing.T) {
 			c.says(root, of(series.DiskUsed, "/nas", 0.99))
 			c.pass(minute, "firing: "+full)
 			c.says(root, hanging)
-			c.pass(2*unmeasuredFor, "firing: "+hangs)
+			c.pass(2*missingSeriesGrace, "firing: "+hangs)
 			c.says(root, of(series.Settled, "", 0)) // after a boot
 			c.pass(3 * minute)
 			if !c.alerts[0].Stale {
@@ -140,13 +140,13 @@ func TestDefaultRulesEndOnlyOnAReadingOfTheirThing(t *testing.T) {
 				c.hasten(name)
 				c.wait(5 * minute)
 				c.says(one.unread...)
-				c.wait(unmeasuredFor + 11*minute)
-				if c.state(name) != firing {
+				c.wait(missingSeriesGrace + 11*minute)
+				if c.state(name) != stateFiring {
 					t.Fatalf("without a reading it is %q", c.state(name))
 				}
 				c.says(one.last...)
 				c.wait(12 * minute)
-				if c.state(name) != resolved+one.reason {
+				if c.state(name) != stateResolved+one.reason {
 					t.Errorf("in the end it is %q", c.state(name))
 				}
 			})
@@ -168,11 +168,11 @@ func TestAMountThatIsCutOffIsNotTakenForGone(t *testing.T) {
 		c.wait(minute)
 		id := c.only().Id
 		crowd(0.99)
-		if c.state(id) != firing || c.state("SeriesOmitted") != firing {
+		if c.state(id) != stateFiring || c.state("SeriesOmitted") != stateFiring {
 			t.Errorf("behind fuller ones it is %q, and the cut %q", c.state(id), c.state("SeriesOmitted"))
 		}
 		crowd(0.5)
-		if c.state(id) != resolved+noLongerPresent {
+		if c.state(id) != stateResolved+noLongerPresent {
 			t.Errorf("missing among emptier ones it is %q", c.state(id))
 		}
 	})

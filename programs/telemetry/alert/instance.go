@@ -17,99 +17,107 @@ import (
 )
 
 const (
-	// freshFor is how long a reading speaks for its machine: one may be missed.
-	freshFor = 150 * time.Second
-	// unmeasuredFor is how long an alert outlives a series that fresh readings lack,
-	// where no verdict says why. A machine that has just started does not know its
-	// updates or disks yet.
-	unmeasuredFor = 15 * time.Minute
-	// timerSlack keeps a late timer from costing an alert a whole interval.
+	// maxReadingAge is how long a machine's reading counts as fresh. It allows for one missed
+	// reading.
+	maxReadingAge = 150 * time.Second
+	// missingSeriesGrace is how long an alert stays when fresh readings lack its series and no
+	// verdict says why. A machine that has just started does not know its updates or disks yet.
+	missingSeriesGrace = 15 * time.Minute
+	// timerSlack keeps a slightly inexact timer from delaying an alert by a whole interval.
 	timerSlack = 500 * time.Millisecond
-	// A machine is reported down once no other has gone offline for settleFor, so
-	// that an outage is seen whole. That delays it by maxSettle at most.
-	settleFor = 5 * time.Second
-	maxSettle = 8 * time.Second
+	// A machine is reported down only once no other has gone offline for settleTime, so that an
+	// outage is seen as a whole. That delays the alert by maxSettleDelay at most.
+	settleTime     = 5 * time.Second
+	maxSettleDelay = 8 * time.Second
 )
 
-// instance is one rule holding for one machine and thing.
+// instance is the state of one alert: one rule matching one machine and one thing, such as a mount
+// or a service. Its exported fields are saved in the state file.
 type instance struct {
 	period
 	ID, Rule, Node, Thing string
 	Labels, Annotations   map[string]string
 	Value                 float64
 	DefaultRule           bool `json:",omitzero"`
-	// PendingFrom is where "for" counts from.
+	// PendingFrom is the time from which the rule's "for" counts.
 	PendingFrom time.Time
-	// Matched is when the rule last held.
+	// Matched is when the rule last matched.
 	Matched time.Time
-	// Cleared is since when fresh readings have not matched.
+	// Cleared is the time since which fresh readings have not matched.
 	Cleared time.Time `json:",omitzero"`
-	Stale   bool      `json:",omitzero"`
+	// Stale is set while there is no fresh data that confirms or ends the alert.
+	Stale bool `json:",omitzero"`
 	// Unread is set while the machine's readings are fresh, but lack its thing.
 	Unread bool `json:",omitzero"`
-	// Published is set once it has been listed as firing on its own.
+	// Published is set once the instance has been published as a firing alert of its own.
 	Published bool `json:",omitzero"`
-	// Down is set where it says that its machine is down.
+	// Down is set if the alert says that its machine is down.
 	Down bool `json:",omitzero"`
-	// Unpolled is set where it says that nobody polls its device. It is listed only in a group.
+	// Unpolled is set if the alert says that nobody polls its device. Such an instance is published
+	// only as part of an outage.
 	Unpolled bool `json:",omitzero"`
-	// Outage is the id of the alert that stands for it.
+	// Outage is the ID of the grouped alert that the instance is part of, if any.
 	Outage string `json:",omitzero"`
-	// Straggler is set where it has outlasted an outage.
+	// Straggler is set if the instance has remained after its outage ended.
 	Straggler bool `json:",omitzero"`
-	// Stopped is when its member's virtual machine last counted as stopped on purpose.
+	// Stopped is when the machine's virtual machine last counted as stopped on purpose.
 	Stopped time.Time `json:",omitzero"`
-	// Limit is the threshold that held, unless that was the rule's own.
-	Limit *limit `json:",omitzero"`
+	// Limit is the adjusted threshold that applied, or nil if the rule's own applied.
+	Limit *adjustedLimit `json:",omitzero"`
 
-	switchedOff bool      // it is ending because its rule was switched off
-	removed     bool      // it is ending because its thing or machine is gone
-	grouped     bool      // it is ending because another alert counts its row
-	endReason   string    // that of a judged alert which is ending
-	excused     bool      // another alert stands for it
-	lapsed      bool      // the rule did not hold for it last time
-	reading     time.Time // the newest that matched
-	due         time.Time // when it will fire if nothing changes
+	switchedOff     bool      // it is ending because its rule was switched off
+	removed         bool      // it is ending because its thing or machine is gone
+	grouped         bool      // it is ending because a grouped alert counts its register row
+	endReason       string    // why it is ending, if it is an alert that the node decides
+	suppressed      bool      // it does not fire, because something else explains it
+	stoppedMatching bool      // the rule did not match it in the last evaluation
+	matchedReading  time.Time // the time of the newest reading that matched
+	firesAt         time.Time // when it will fire if nothing changes
 }
 
 // evaluation is the outcome of one alerting rule at one time.
 type evaluation struct {
-	set       *ruleSet
+	rules     *ruleSet
 	rule      *rule.Rule
 	isDefault bool
 	now       time.Time
 	matches   []rule.Match
-	// For the machines that had an alert already: the time of the last reading,
-	// and of the last sample of the rule's evidence.
-	readings, measured map[string]time.Time
-	// devices are those without an agent whose polls were looked up.
-	devices map[string]bool
-	// good has the time of the last poll for those devices without an agent that answered it.
-	good map[string]time.Time
-	// findings is nil unless it is a default rule that has alerts.
-	findings *findings
+	// These two maps are keyed by the IDs of the machines that already had an alert. readingTimes
+	// holds the time of the newest reading or poll. measuredTimes holds the time of the newest
+	// sample of the rule's measurementMetric, or its equivalent for a polled device.
+	readingTimes, measuredTimes map[string]time.Time
+	// lookedUpDevices is the set of devices without an agent whose polls were looked up.
+	lookedUpDevices map[string]bool
+	// goodPollTimes holds the time of the newest poll of each of those devices, if that poll
+	// succeeded.
+	goodPollTimes map[string]time.Time
+	// evidence is nil unless the rule is a default rule that has alerts.
+	evidence *evidence
 }
 
+// alertID derives an alert's ID from its identifying parts, in the same way on every controller.
 func alertID(parts ...string) string {
 	sum := sha256.Sum256([]byte(strings.Join(parts, "\xff")))
 	return hex.EncodeToString(sum[:8])
 }
 
-// ofMachine reports whether a label comes from the roster.
-func ofMachine(label string) bool {
+// isMachineLabel reports whether a label describes the machine, and so comes from the roster.
+func isMachineLabel(label string) bool {
 	return label == "node" || label == "device" || label == "site" || label == "customer" || label == "tags"
 }
 
-// identify leaves out of an alert's id all that can change about a machine.
-func identify(r *rule.Rule, machine *fleetv1.Machine, inDeviceSet bool, of labels.Labels) (id, thing string) {
+// identifyAlert returns the ID of the alert for a matching series, and the thing that the alert is
+// about. The ID leaves out all labels that can change for a machine, such as its name or its site.
+func identifyAlert(r *rule.Rule, machine *fleetv1.Machine, inDeviceSet bool, seriesLabels labels.Labels) (id, thing string) {
 	parts := []string{r.Key, machine.GetId()}
 	var things []string
-	of.Range(func(l labels.Label) {
+	seriesLabels.Range(func(l labels.Label) {
 		if inDeviceSet && l.Name == series.ClassLabel {
 			return
 		}
-		exporters := l.Name == "device" && polled(machine) && l.Value != machine.GetName()
-		if l.Name != model.MetricNameLabel && (machine == nil || !ofMachine(l.Name) || exporters) {
+		// An exporter uses the label "device" for a disk or an interface.
+		isExporterDevice := l.Name == "device" && isPolled(machine) && l.Value != machine.GetName()
+		if l.Name != model.MetricNameLabel && (machine == nil || !isMachineLabel(l.Name) || isExporterDevice) {
 			parts = append(parts, l.Name, l.Value)
 			things = append(things, l.Value)
 		}
@@ -117,210 +125,237 @@ func identify(r *rule.Rule, machine *fleetv1.Machine, inDeviceSet bool, of label
 	return alertID(parts...), strings.Join(things, ", ")
 }
 
-// update moves a rule's instances on by one evaluation. It reports whether some can be judged only
-// by another, which looks up their polls.
-func (s *state) update(m *mesh, ev evaluation) (again bool) {
-	if m.GetOverloaded() && aboutAbsence(ev.rule) {
+// applyEvaluation creates, fires and ends the instances of a rule according to one evaluation. It
+// reports whether some instances need a second evaluation, which looks up their polls.
+func (s *state) applyEvaluation(m *meshView, ev evaluation) (needsSecondPass bool) {
+	if m.GetOverloaded() && isAboutAbsence(ev.rule) {
 		return false
 	}
+
 	active := s.Active[ev.rule.Key]
 	if active == nil {
 		active = map[string]*instance{}
 		s.Active[ev.rule.Key] = active
 	}
+
 	matched := make(map[string]bool, len(ev.matches))
-	holding := map[string]int{}
+	matchesByNode := map[string]int{}
 	var lostPollers map[string]string
 	if ev.rule.ReadsUnpolled() && len(ev.matches) > 0 {
-		lostPollers = s.lostPollers(m)
+		lostPollers = s.findLostPollers(m)
 	}
+
+	// Create or refresh an instance for each match.
 	for _, match := range ev.matches {
 		machine, revoked := m.machineOf(match.Series)
 		down := machine != nil && ev.rule.ReadsPresence() && !ev.rule.ReadsUnpolled() && match.Value == 0
-		inSet := m.Agentless.InDeviceSet(machine.GetId())
-		if revoked || machine.GetPrivate() || down && leftOut(machine, ev.rule.Key) || stopped(machine) || inSet && (down || ev.rule.ReadsSilent()) && !offline(machine) {
+		inDeviceSet := m.Agentless.InDeviceSet(machine.GetId())
+		if revoked || machine.GetPrivate() || down && isExemptFromDown(machine, ev.rule.Key) || isStopped(machine) || inDeviceSet && (down || ev.rule.ReadsSilent()) && !isOffline(machine) {
 			continue
 		}
-		id, thing := identify(ev.rule, machine, inSet, match.Series)
-		if down && isRebooting(machine, ev.now) && !active[id].firesNow() {
+
+		id, thing := identifyAlert(ev.rule, machine, inDeviceSet, match.Series)
+		if down && isRebooting(machine, ev.now) && !active[id].existsAndFires() {
 			continue
 		}
 		matched[id] = true
-		holding[machine.GetId()]++
+		matchesByNode[machine.GetId()]++
+
 		in := active[id]
-		isActive := in != nil && (in.firing() || in.Outage != "")
-		if isActive && m.hostStopped(in) {
-			s.end(m, in, ev.now)
+		isActive := in != nil && (in.isFiring() || in.Outage != "")
+		if isActive && m.isHostStopped(in) {
+			s.endInstance(m, in, ev.now)
 			in = nil
 		}
 		isNew := in == nil
 		if isNew {
 			since := ev.now
-			if down && offline(machine) && machine.GetSince() > 0 {
+			if down && isOffline(machine) && machine.GetSince() > 0 {
 				since = time.UnixMilli(min(machine.GetSince(), since.UnixMilli()))
 			}
-			in = &instance{period: s.begin(id, since), ID: id, Rule: ev.rule.Key, Node: machine.GetId(), Thing: thing, PendingFrom: ev.now}
+			in = &instance{period: s.beginPeriod(id, since), ID: id, Rule: ev.rule.Key, Node: machine.GetId(), Thing: thing, PendingFrom: ev.now}
 			active[id] = in
 		}
-		quoted := in.Annotations["output"]
+
+		lastOutput := in.Annotations["output"]
 		in.Labels = match.Labels
 		in.Annotations = match.Annotations
-		in.Value = finite(match.Value)
+		in.Value = toFinite(match.Value)
 		in.Down = down
 		in.DefaultRule = ev.isDefault
 		in.adviseOnBtrfs()
 		in.Limit = nil
-		if len(ev.set.adjusted[ev.rule.Adjusted()]) > 0 {
-			in.Limit = ev.set.limitOf(ev.rule, in.machine(m))
+		if len(ev.rules.adjustmentsByRule[ev.rule.Adjusted()]) > 0 {
+			in.Limit = ev.rules.limitOf(ev.rule, in.machineIn(m))
 		}
+
 		s.changed = s.changed || !in.Cleared.IsZero()
 		in.Matched = ev.now
 		in.Cleared = time.Time{}
-		in.reading = ev.readings[in.Node]
-		in.Stale = !isNew && !ev.fresh(machine)
+		in.matchedReading = ev.readingTimes[in.Node]
+		in.Stale = !isNew && !ev.hasFreshData(machine)
 		in.Unread = false
 		in.removed = false
-		in.lapsed = false
-		if polled(machine) {
-			in.Unpolled, in.Annotations = ev.rule.ReadsUnpolled(), annotationsFor(machine, in, down || ev.rule.ReadsSilent(), quoted)
+		in.stoppedMatching = false
+
+		if isPolled(machine) {
+			in.Unpolled, in.Annotations = ev.rule.ReadsUnpolled(), polledAnnotations(machine, in, down || ev.rule.ReadsSilent(), lastOutput)
 			// A poll that fails may still have read something, such as an expired certificate.
-			in.Stale = in.Stale && !in.Unpolled && (!offline(machine) || in.reading.IsZero())
+			in.Stale = in.Stale && !in.Unpolled && (!isOffline(machine) || in.matchedReading.IsZero())
 		}
-		if inSet {
-			in.Stale = !online(machine) && !down && !ev.rule.ReadsSilent()
+		if inDeviceSet {
+			in.Stale = !isOnline(machine) && !down && !ev.rule.ReadsSilent()
 		}
-		if m.hostStopped(in) {
+		if m.isHostStopped(in) {
 			s.changed = s.changed || in.Stopped.IsZero()
 			in.Since = ev.now
 			in.Stopped = ev.now
 		}
-		if (polled(machine) || down) && !in.firing() {
-			// The wait starts again when the excuse ends, so that the next poll can come first.
-			excused := s.excuses(m, in, lostPollers, ev.now)
-			if excused || in.excused {
+
+		if (isPolled(machine) || down) && !in.isFiring() {
+			// The wait starts again when the suppression ends, so that the next poll can come
+			// first.
+			suppressed := s.isSuppressed(m, in, lostPollers, ev.now)
+			if suppressed || in.suppressed {
 				in.PendingFrom = ev.now
 			}
-			in.excused = excused
+			in.suppressed = suppressed
 		}
-		if !in.firing() && !in.excused && s.ready(m, in, ev) {
+		if !in.isFiring() && !in.suppressed && s.isReadyToFire(m, in, ev) {
 			in.Fired = ev.now
 			s.changed = true
 		}
 	}
+
+	// End the instances that have stopped matching, unless they have to be kept.
 	for id, in := range active {
 		if matched[id] {
 			continue
 		}
 		machine := m.Machine(in.Node)
-		cleared := in.Cleared
-		in.lapsed = true
-		if ev.set.switchedOff(m, in) {
+		previousCleared := in.Cleared
+		in.stoppedMatching = true
+
+		if ev.rules.isSwitchedOff(m, in) {
 			s.switchOff(m, in, ev.now)
-		} else if m.Agentless.InDeviceSet(in.Node) && !ev.devices[in.Node] && judgeable(ev.rule, machine) {
-			again = true
-		} else if in.over(machine, ev, ev.findings.judge(in, holding[in.Node])) {
-			s.end(m, in, ev.now)
+		} else if m.Agentless.InDeviceSet(in.Node) && !ev.lookedUpDevices[in.Node] && canPollEndAlert(ev.rule, machine) {
+			needsSecondPass = true
+		} else if in.hasEnded(machine, ev, ev.evidence.verdictFor(in, matchesByNode[in.Node])) {
+			s.endInstance(m, in, ev.now)
 		}
-		s.changed = s.changed || !cleared.Equal(in.Cleared)
+		s.changed = s.changed || !previousCleared.Equal(in.Cleared)
 	}
-	return again
+
+	return needsSecondPass
 }
 
-// finite is the nearest number that JSON can carry.
-func finite(v float64) float64 {
+// toFinite returns the number nearest to v that JSON can carry, and 0 for NaN.
+func toFinite(v float64) float64 {
 	if math.IsNaN(v) {
 		return 0
 	}
 	return max(-math.MaxFloat64, min(v, math.MaxFloat64))
 }
 
-// fresh reports whether the evaluation says anything about a machine as it is now.
-func (ev evaluation) fresh(machine *fleetv1.Machine) bool {
+// hasFreshData reports whether the evaluation is based on the machine's present state.
+func (ev evaluation) hasFreshData(machine *fleetv1.Machine) bool {
 	switch {
 	case machine == nil:
 		return true
 	case ev.rule.ReadsSilent():
-		return known(machine)
+		return isPresenceKnown(machine)
 	case ev.rule.ReadsPresence():
-		return online(machine) || offline(machine) && !ev.measured[machine.GetId()].IsZero()
-	case polled(machine):
-		at, good := ev.good[machine.GetId()]
-		return online(machine) && good && at.Equal(ev.readings[machine.GetId()])
+		return isOnline(machine) || isOffline(machine) && !ev.measuredTimes[machine.GetId()].IsZero()
+	case isPolled(machine):
+		at, good := ev.goodPollTimes[machine.GetId()]
+		return isOnline(machine) && good && at.Equal(ev.readingTimes[machine.GetId()])
 	case ev.rule.ReadsSamples():
-		return !offline(machine) && ev.now.Sub(ev.readings[machine.GetId()]) <= freshFor
+		return !isOffline(machine) && ev.now.Sub(ev.readingTimes[machine.GetId()]) <= maxReadingAge
 	}
-	return online(machine)
+	return isOnline(machine)
 }
 
-// readsSamples reports whether the rule goes by what a machine reports, or by a device's polls.
-func (ev evaluation) readsSamples(machine *fleetv1.Machine) bool {
-	return ev.rule.ReadsSamples() || polled(machine) && !ev.rule.ReadsPresence() && !ev.rule.ReadsSilent()
+// readsReportedData reports whether the rule reads data that the machine reports or that its polls
+// return, and not just its presence.
+func (ev evaluation) readsReportedData(machine *fleetv1.Machine) bool {
+	return ev.rule.ReadsSamples() || isPolled(machine) && !ev.rule.ReadsPresence() && !ev.rule.ReadsSilent()
 }
 
-// ready reports whether a pending instance that still matches is to fire.
-func (s *state) ready(m *mesh, in *instance, ev evaluation) bool {
-	machine := in.machine(m)
-	hold := ev.wait(in)
-	in.due = in.PendingFrom.Add(hold)
+// isReadyToFire reports whether a pending instance that still matches should fire now. It also sets
+// in.firesAt.
+func (s *state) isReadyToFire(m *meshView, in *instance, ev evaluation) bool {
+	machine := in.machineIn(m)
+	pendingTime := ev.pendingTime(in)
+	in.firesAt = in.PendingFrom.Add(pendingTime)
 	if end := m.maintenanceEnd(machine, ev.now); !end.IsZero() {
-		// What happened in a window has to pass out of the rule's sight first.
-		in.due = later(in.due, end.Add(min(ev.rule.Range+hold, maxAftermath)))
-		if in.Node != "" && ev.readsSamples(machine) && !in.reading.After(end) {
+		// Samples from a maintenance window must first leave the time range that the rule reads.
+		in.firesAt = laterOf(in.firesAt, end.Add(min(ev.rule.Range+pendingTime, maxDelayAfterWindow)))
+		if in.Node != "" && ev.readsReportedData(machine) && !in.matchedReading.After(end) {
 			return false
 		}
 	}
-	if s.Overloaded != nil && polled(machine) && aboutAbsence(ev.rule) {
-		return false // the polls that have waited come first
+
+	if s.Overloaded != nil && isPolled(machine) && isAboutAbsence(ev.rule) {
+		return false // the polls that are waiting must be stored first
 	}
+
 	if in.Down {
-		if s.CutOff != nil || !online(machine) && !offline(machine) {
+		if s.CutOff != nil || !isOnline(machine) && !isOffline(machine) {
 			return false
 		}
-		if wait := m.lastLoss.Add(settleFor).Sub(in.due); wait > 0 && !polled(machine) {
-			in.due = in.due.Add(min(wait, maxSettle))
+		if wait := m.lastLoss.Add(settleTime).Sub(in.firesAt); wait > 0 && !isPolled(machine) {
+			in.firesAt = in.firesAt.Add(min(wait, maxSettleDelay))
 		}
-		in.due = later(later(in.due, s.reconnected.Add(reconnectGrace)), m.hostDue(in))
+		in.firesAt = laterOf(laterOf(in.firesAt, s.reconnectedAt.Add(reconnectGrace)), m.hostWaitEnd(in))
 	}
-	due, ok := m.polledDue(in, machine, ev)
-	in.due = later(in.due, due)
-	return ok && !ev.now.Add(timerSlack).Before(in.due)
+
+	pollsDue, ok := m.pollWaitEnd(in, machine, ev)
+	in.firesAt = laterOf(in.firesAt, pollsDue)
+	return ok && !ev.now.Add(timerSlack).Before(in.firesAt)
 }
 
-// over reports whether an instance that no longer matches has ended.
-func (in *instance) over(machine *fleetv1.Machine, ev evaluation, v verdict) bool {
-	if ev.findings != nil && ev.findings.overtaken[in.Node] {
-		return false // the rule and the findings may have seen different readings
+// hasEnded reports whether an instance that has stopped matching should end now. It also updates
+// the instance's staleness, and the time since which it is clear.
+func (in *instance) hasEnded(machine *fleetv1.Machine, ev evaluation, v verdict) bool {
+	if ev.evidence != nil && ev.evidence.hasNewerReading[in.Node] {
+		return false // the rule and the evidence may have seen different readings
 	}
-	in.Unread = v == unread
-	in.removed = v == removed
-	if in.Stale = in.Unread || !ev.fresh(machine); in.Stale {
+
+	in.Unread = v == verdictUnread
+	in.removed = v == verdictRemoved
+	if in.Stale = in.Unread || !ev.hasFreshData(machine); in.Stale {
 		in.Cleared = time.Time{}
-		// A wait of days goes on over a night; one of minutes does not.
-		return !in.firing() && ev.now.Sub(in.Matched) >= ev.wait(in)
+		// Without fresh data, a firing instance stays. A pending one stays for the length of its
+		// "for", so a wait of days survives a night offline, and a wait of minutes does not.
+		return !in.isFiring() && ev.now.Sub(in.Matched) >= ev.pendingTime(in)
 	}
-	var keep time.Duration
-	if in.firing() {
-		keep = time.Duration(ev.rule.KeepFiringFor)
+
+	var keepFor time.Duration
+	if in.isFiring() {
+		keepFor = time.Duration(ev.rule.KeepFiringFor)
 	}
-	if offline(machine) && sensor(machine) {
-		keep = max(keep, seriesLag)
+	if isOffline(machine) && isSensor(machine) {
+		keepFor = max(keepFor, seriesLag)
 	}
-	if machine != nil && ev.readsSamples(machine) {
-		if in.firing() && ev.readings[in.Node].Equal(in.reading) {
+	if machine != nil && ev.readsReportedData(machine) {
+		if in.isFiring() && ev.readingTimes[in.Node].Equal(in.matchedReading) {
+			// There has been no newer reading since the last match.
 			return false
 		}
-		if in.Stale = v == unjudged && ev.measured[in.Node].IsZero(); in.Stale {
-			keep = max(keep, unmeasuredFor)
+		if in.Stale = v == verdictNone && ev.measuredTimes[in.Node].IsZero(); in.Stale {
+			keepFor = max(keepFor, missingSeriesGrace)
 		}
 	}
+
 	if in.Cleared.IsZero() {
 		in.Cleared = ev.now
 	}
-	return ev.now.Add(timerSlack).Sub(in.Cleared) >= keep
+	return ev.now.Add(timerSlack).Sub(in.Cleared) >= keepFor
 }
 
-// machine is the instance's machine, or else what its labels say of one.
-func (in *instance) machine(m *mesh) *fleetv1.Machine {
+// machineIn returns the instance's machine from the roster. If the roster has none, it makes one up
+// from the instance's labels.
+func (in *instance) machineIn(m *meshView) *fleetv1.Machine {
 	if machine := m.Machine(in.Node); machine != nil {
 		return machine
 	}
@@ -334,9 +369,10 @@ func (in *instance) machine(m *mesh) *fleetv1.Machine {
 	return &fleetv1.Machine{Id: in.Node, Name: name, Site: in.Labels["site"], Customer: in.Labels["customer"]}
 }
 
-func (in *instance) alert(m *mesh, now time.Time) *fleetv1.Alert {
-	machine := in.machine(m)
-	a := in.period.alert(in.ID, in.Labels)
+// toAlert returns the instance as the alert that is published.
+func (in *instance) toAlert(m *meshView, now time.Time) *fleetv1.Alert {
+	machine := in.machineIn(m)
+	a := in.period.newAlert(in.ID, in.Labels)
 	a.Node = in.Node
 	a.Device = machine.GetName()
 	a.Site = machine.GetSite()
@@ -345,6 +381,7 @@ func (in *instance) alert(m *mesh, now time.Time) *fleetv1.Alert {
 	a.Value = in.Value
 	a.Stale = in.Stale
 	a.DefaultRule = in.DefaultRule
+
 	a.Annotations, a.Action = in.Annotations, in.Annotations["action"]
 	a.Summary = strings.TrimSpace(cmp.Or(in.Annotations["summary"], in.Annotations["description"]))
 	if a.Summary == "" {
@@ -356,22 +393,24 @@ func (in *instance) alert(m *mesh, now time.Time) *fleetv1.Alert {
 			a.Summary += ": " + a.Thing
 		}
 	}
+
 	if in.Rule == registerKey {
 		a.Row = strings.TrimSuffix(in.Labels["table"]+"/"+in.Labels["row"], "/")
 	}
-	in.Limit.describe(a)
-	m.weigh(a)
+	in.Limit.addToAlert(a)
+	m.addImpact(a)
 	m.markSilenced(a, in.period, now, machine)
 	return a
 }
 
-func (p period) alert(id string, labels map[string]string) *fleetv1.Alert {
+// newAlert returns an alert with the state and the times of p.
+func (p period) newAlert(id string, labels map[string]string) *fleetv1.Alert {
 	a := &fleetv1.Alert{
 		Id: id, Name: labels[model.AlertNameLabel], Severity: cmp.Or(labels["severity"], "warning"),
-		Labels: labels, State: pending, Since: p.Since.UnixMilli(),
+		Labels: labels, State: statePending, Since: p.Since.UnixMilli(),
 	}
-	if p.firing() {
-		a.State, a.FiredAt = firing, p.Fired.UnixMilli()
+	if p.isFiring() {
+		a.State, a.FiredAt = stateFiring, p.Fired.UnixMilli()
 	}
 	return a
 }

@@ -11,62 +11,67 @@ import (
 	"warren/internal/safetext"
 )
 
-// This file keeps the state of the alerts that the node judges; see fleet.JudgedAlert.
+// This file keeps the state of the alerts that the node decides, such as those about backups. The
+// node sends a complete list for each group of such alerts; see fleet.JudgedAlert.
 
 const (
-	// ruleless begins the key of the instances that have no rule. A group's name follows it.
-	ruleless = "\x00"
-	// maxJudged bounds the list of one group, in bytes.
-	maxJudged = 256 << 20
+	// rulelessPrefix begins the key in state.Active of instances that have no rule. The name of
+	// their group follows it.
+	rulelessPrefix = "\x00"
+	// maxNodeAlertsBytes bounds the list of one group.
+	maxNodeAlertsBytes = 256 << 20
 )
 
-// takeJudged replaces a group's list. Until the first, its alerts stay as they were saved.
-func (e *Engine) takeJudged(w http.ResponseWriter, r *http.Request) {
-	var all []fleet.JudgedAlert
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxJudged)).Decode(&all); err != nil {
+// receiveNodeAlerts replaces the list of one group. Until the node has sent the first list, the
+// group's alerts stay as they were saved.
+func (e *Engine) receiveNodeAlerts(w http.ResponseWriter, r *http.Request) {
+	var alerts []fleet.JudgedAlert
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxNodeAlertsBytes)).Decode(&alerts); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
 
 	group := r.PathValue("group")
-	byID := make(map[string]fleet.JudgedAlert, len(all))
-	for _, a := range all {
-		byID[judgedID(group, a)] = a
+	byID := make(map[string]fleet.JudgedAlert, len(alerts))
+	for _, a := range alerts {
+		byID[nodeAlertID(group, a)] = a
 	}
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.judged[group] = byID
+	e.nodeAlerts[group] = byID
 	e.wake.send()
 }
 
-// serveJudged tells a node that has just started which alerts of a group were saved.
-func (e *Engine) serveJudged(w http.ResponseWriter, r *http.Request) {
-	var held []fleet.JudgedAlert
+// serveNodeAlerts tells a node that has just started which alerts of a group were saved.
+func (e *Engine) serveNodeAlerts(w http.ResponseWriter, r *http.Request) {
+	var saved []fleet.JudgedAlert
 	e.mu.Lock()
-	for _, in := range e.state.Active[ruleless+r.PathValue("group")] {
-		held = append(held, fleet.JudgedAlert{Rule: in.Labels["alertname"], Node: in.Node, Thing: in.Thing, Unknown: true})
+	for _, in := range e.state.Active[rulelessPrefix+r.PathValue("group")] {
+		saved = append(saved, fleet.JudgedAlert{Rule: in.Labels["alertname"], Node: in.Node, Thing: in.Thing, Unknown: true})
 	}
 	e.mu.Unlock()
-	_ = json.NewEncoder(w).Encode(held) // the node asks again
+	_ = json.NewEncoder(w).Encode(saved) // on failure, the node asks again
 }
 
-func judgedID(group string, a fleet.JudgedAlert) string {
-	if group == fleet.BackupAlerts { // stored silences and 069cf475 know these alerts by such IDs
+func nodeAlertID(group string, a fleet.JudgedAlert) string {
+	// Stored silences, and the version at commit 069cf475, use IDs made from the name "backup".
+	if group == fleet.BackupAlerts {
 		group = "backup"
 	}
 	return alertID(a.Rule, group, a.Node, a.Thing)
 }
 
-// watchJudged raises the alerts of a group that are listed, and ends the others.
-func (s *state) watchJudged(m *mesh, set *ruleSet, group string, listed map[string]fleet.JudgedAlert, now time.Time) {
-	key := ruleless + group
+// updateNodeAlerts raises the alerts that the node has listed for a group, and ends the group's
+// other alerts. listed is keyed by alert ID.
+func (s *state) updateNodeAlerts(m *meshView, rules *ruleSet, group string, listed map[string]fleet.JudgedAlert, now time.Time) {
+	key := rulelessPrefix + group
 	for id, in := range s.Active[key] {
 		a, isListed := listed[id]
 		in.Stale = a.Unknown
 		in.endReason = a.EndReason
 		if !isListed || a.EndReason != "" {
-			s.end(m, in, now)
+			s.endInstance(m, in, now)
 		}
 	}
 
@@ -88,12 +93,12 @@ func (s *state) watchJudged(m *mesh, set *ruleSet, group string, listed map[stri
 		}
 		maps.Copy(in.Labels, a.Labels)
 		maps.DeleteFunc(in.Labels, func(_, value string) bool { return value == "" })
-		if set.switchedOff(m, in) {
+		if rules.isSwitchedOff(m, in) {
 			continue
 		}
 
 		if isNew {
-			in.period = s.begin(id, now)
+			in.period = s.beginPeriod(id, now)
 			if s.Active[key] == nil {
 				s.Active[key] = map[string]*instance{}
 			}
@@ -101,22 +106,23 @@ func (s *state) watchJudged(m *mesh, set *ruleSet, group string, listed map[stri
 		}
 		in.Matched = now
 		in.Value = a.Value
-		in.Annotations = judgedAnnotations(a)
+		in.Annotations = nodeAlertAnnotations(a)
 
-		waits := now.Sub(in.PendingFrom) < a.Wait || m.maintenanceEnd(in.machine(m), now).After(now)
-		if !in.firing() && !waits {
+		mustWait := now.Sub(in.PendingFrom) < a.Wait || m.maintenanceEnd(in.machineIn(m), now).After(now)
+		if !in.isFiring() && !mustWait {
 			in.Fired = now
 			s.changed = true
 		}
 	}
 }
 
-// judgedAnnotations makes one short line of the alert's quote.
-func judgedAnnotations(a fleet.JudgedAlert) map[string]string {
+// nodeAlertAnnotations returns the annotations of an alert. Its quote, which is foreign text, is
+// reduced to one short line.
+func nodeAlertAnnotations(a fleet.JudgedAlert) map[string]string {
 	annotations := map[string]string{"summary": a.Summary, "action": a.Action}
 	quote := safetext.Line(a.Quote)
 	if quote == "" {
 		return annotations
 	}
-	return quoting(annotations, fmt.Sprintf("%.300s", quote))
+	return withOutput(annotations, fmt.Sprintf("%.300s", quote))
 }

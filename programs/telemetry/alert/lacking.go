@@ -13,49 +13,55 @@ import (
 	"warren/programs/telemetry/alert/rule"
 )
 
-// lacking lists the newer default rules that a file does not name.
-func (e *Engine) lacking(ctx context.Context, file *rule.File) (out []*fleetv1.LackingRule) {
-	scope, m := e.caller(ctx)
-	watched := len(m.devices.named) > 0 && m.ReadsAll(scope)
-	var sources, sensors bool
-	for _, row := range m.devices.named {
-		sources = sources || row.GetPolled().GetIsSource()
+// lackingRules lists the newer default rules that file lacks. It marks a rule as needed if the mesh
+// has devices that the rule would watch, but only for a caller who may read all devices.
+func (e *Engine) lackingRules(ctx context.Context, file *rule.File) (out []*fleetv1.LackingRule) {
+	scope, m := e.callerScope(ctx)
+	mayBeNeeded := len(m.devices.byName) > 0 && m.ReadsAll(scope)
+	var hasSources, hasSensors bool
+	for _, row := range m.devices.byName {
+		hasSources = hasSources || row.GetPolled().GetIsSource()
 		for device := range m.Agentless.DevicesOfSet(fleet.SourceOf(row.GetId())) {
-			sensors = sensors || sensor(device)
-			break // all are of one class
+			hasSensors = hasSensors || isSensor(device)
+			break // all devices of a set have the same class
 		}
 	}
+
 	evaluator := rule.Evaluator{Engine: e.cfg.Query, Storage: e.cfg.Storage}
-	finds := func(selection string) bool {
-		vector, err := evaluator.Query(ctx, "count("+selection+")", time.Now())
+	hasSeries := func(selector string) bool {
+		vector, err := evaluator.Query(ctx, "count("+selector+")", time.Now())
 		return len(vector) > 0 || err != nil
 	}
-	reported := func(metric string) bool { return finds(metric + `{class!="sensor"}`) }
+	isReported := func(metric string) bool { return hasSeries(metric + `{class!="sensor"}`) }
+
 	for _, r := range file.Lacking(e.defaults) {
 		metrics := r.Metrics
 		if slices.Contains(metrics, series.InterfaceUplink) {
 			metrics = []string{series.InterfaceUplink} // such a rule watches only uplinks
 		}
-		needed := watched
+
+		needed := mayBeNeeded
 		switch {
-		case !watched:
+		case !mayBeNeeded:
 		case r.Alert == rule.SourceDown:
-			needed = sources
-		case strings.HasPrefix(r.Alert, "Outlier"): // these only inform, so their absence is worth no warning
+			needed = hasSources
+		case strings.HasPrefix(r.Alert, "Outlier"):
+			// These rules only inform, so their absence needs no warning.
 			needed = false
 		case slices.Contains(metrics, series.VirusProtection): // a scanner that only scans on request cannot be switched off
-			needed = finds(series.VirusProtection + " == 1")
+			needed = hasSeries(series.VirusProtection + " == 1")
 		case strings.HasPrefix(r.Alert, "Sensor"):
-			needed = sensors
+			needed = hasSensors
 		case !r.ReadsPresence():
-			needed = slices.ContainsFunc(metrics, reported)
+			needed = slices.ContainsFunc(metrics, isReported)
 		}
 		out = append(out, &fleetv1.LackingRule{Name: r.Alert, Needed: needed})
 	}
 	return out
 }
 
-// lackingWarning has one sentence if rules are lacking that there is a use for.
+// lackingWarning returns one warning that names the lacking rules that are needed, or nil if there
+// are none.
 func lackingWarning(lacking []*fleetv1.LackingRule) []string {
 	var names []string
 	for _, r := range lacking {

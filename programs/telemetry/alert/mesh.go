@@ -15,96 +15,108 @@ import (
 	"warren/programs/telemetry/alert/rule"
 )
 
-// mesh is a roster with what alerts look up in it. It is immutable.
-type mesh struct {
+// meshView is a roster together with the indexes that alerts need. It is immutable.
+type meshView struct {
 	*fleet.Roster
-	named    map[string]string    // the NodeIDs
-	silences map[string][]silence // and acknowledgements, by alert
-	windows  []silence
-	// windowsDue is when a recurring window opens, after which its next time has to be entered.
-	windowsDue time.Time
-	devices    *devices
-	// setDevicesByName indexes all device sets. Only a rule that drops the IDs of devices needs it.
-	setDevicesByName func() map[string]*fleetv1.Machine
-	// lastPolled is when the presence of a device without an agent last changed, except a sensor's.
-	lastPolled time.Time
+	idByName           map[string]string    // the machines' NodeIDs
+	silences           map[string][]silence // silences and acknowledgements, by alert ID
+	maintenanceWindows []silence
+	// nextWindowStart is when the next recurring maintenance window opens. The view must then be
+	// rebuilt, to add the following occurrence of that window.
+	nextWindowStart time.Time
+	devices         *deviceIndex
+	// deviceSetsByName returns the devices of all device sets, by name. It builds the index on
+	// first use, since only a rule that drops the devices' IDs needs it.
+	deviceSetsByName func() map[string]*fleetv1.Machine
+	// lastPolledChange is when the presence of a polled device other than a sensor last changed.
+	lastPolledChange time.Time
 	// lastLoss is when a machine that should be up last went offline.
 	lastLoss time.Time
 	// register is nil until the node has sent a digest.
 	register *fleetv1.RegisterDigest
 }
 
-// next is the mesh after a new roster.
-func (m *mesh) next(roster *fleet.Roster, now time.Time) *mesh {
-	out := &mesh{Roster: roster, named: m.named, lastLoss: m.lastLoss, register: m.register}
+// updatedFor returns the view that follows m when roster is applied.
+func (m *meshView) updatedFor(roster *fleet.Roster, now time.Time) *meshView {
+	out := &meshView{Roster: roster, idByName: m.idByName, lastLoss: m.lastLoss, register: m.register}
 	if !roster.SameRecords(m.Roster) {
-		out.named = make(map[string]string, len(roster.GetMachines()))
+		out.idByName = make(map[string]string, len(roster.GetMachines()))
 		for _, machine := range roster.GetMachines() {
-			out.named[machine.GetName()] = machine.GetId()
+			out.idByName[machine.GetName()] = machine.GetId()
 		}
 	}
-	for was, is := range roster.Changes(m.Roster) {
-		if offline(is) && !fleet.MayBeOff(is) && !offline(was) {
+
+	for before, after := range roster.Changes(m.Roster) {
+		if isOffline(after) && !fleet.MayBeOff(after) && !isOffline(before) {
 			out.lastLoss = now
 		}
 	}
-	out.devices = m.devices.next(roster.Agentless)
-	out.lastPolled = m.lastPolled
-	differs := func(was, is *fleetv1.Machine) bool {
-		return is.GetPresence() != was.GetPresence() || is.GetPolled().GetUnpolled() != was.GetPolled().GetUnpolled() || stopped(is) != stopped(was)
+
+	out.devices = m.devices.updatedFor(roster.Agentless)
+	out.lastPolledChange = m.lastPolledChange
+	presenceChanged := func(before, after *fleetv1.Machine) bool {
+		return after.GetPresence() != before.GetPresence() || after.GetPolled().GetUnpolled() != before.GetPolled().GetUnpolled() || isStopped(after) != isStopped(before)
 	}
-	if out.devices != m.devices && slices.ContainsFunc(out.devices.of.GetDevices(), func(is *fleetv1.Machine) bool { return differs(m.Machine(is.GetId()), is) }) {
-		out.lastPolled = now
+	if out.devices != m.devices && slices.ContainsFunc(out.devices.table.GetDevices(), func(device *fleetv1.Machine) bool { return presenceChanged(m.Machine(device.GetId()), device) }) {
+		out.lastPolledChange = now
 	}
-	for was, is := range roster.Agentless.Changes(m.Agentless) {
-		if is != nil && !sensor(is) && differs(was, is) {
-			out.lastPolled = now
+	for before, after := range roster.Agentless.Changes(m.Agentless) {
+		if after != nil && !isSensor(after) && presenceChanged(before, after) {
+			out.lastPolledChange = now
 			break
 		}
 	}
-	out.setDevicesByName = sync.OnceValue(func() map[string]*fleetv1.Machine {
-		named := map[string]*fleetv1.Machine{}
+
+	out.deviceSetsByName = sync.OnceValue(func() map[string]*fleetv1.Machine {
+		byName := map[string]*fleetv1.Machine{}
 		for device := range roster.Agentless.DevicesOfAllSets() {
-			named[device.GetName()] = device
+			byName[device.GetName()] = device
 		}
-		return named
+		return byName
 	})
-	out.readSilences(m.windows, now)
+
+	out.readSilences(m.maintenanceWindows, now)
 	return out
 }
 
-func (m *mesh) presenceDiffers(before *mesh) bool {
-	for was, is := range m.Changes(before.Roster) {
-		if is != nil && (is.GetPresence() != was.GetPresence() || is.GetAsleep() != was.GetAsleep() || fleet.MayBeOff(is) != fleet.MayBeOff(was)) {
+// presenceDiffers reports whether anything has changed since before that the rules about presence
+// depend on.
+func (m *meshView) presenceDiffers(before *meshView) bool {
+	for old, current := range m.Changes(before.Roster) {
+		if current != nil && (current.GetPresence() != old.GetPresence() || current.GetAsleep() != old.GetAsleep() || fleet.MayBeOff(current) != fleet.MayBeOff(old)) {
 			return true
 		}
 	}
-	return !m.lastPolled.Equal(before.lastPolled) || m.GetOverloaded() != before.GetOverloaded()
+	return !m.lastPolledChange.Equal(before.lastPolledChange) || m.GetOverloaded() != before.GetOverloaded()
 }
 
-var nodeID = regexp.MustCompile(`^[0-9a-f]{32,}$`)
+var nodeIDPattern = regexp.MustCompile(`^[0-9a-f]{32,}$`)
 
-// machineOf finds the machine that a series is about, by name if the rule has
-// aggregated the NodeID away.
-func (m *mesh) machineOf(series labels.Labels) (machine *fleetv1.Machine, revoked bool) {
+// machineOf returns the machine that a series is about, or nil. It goes by the machine's name if
+// the rule has aggregated the NodeID away. revoked is true if the series has a NodeID that is not
+// in the roster.
+func (m *meshView) machineOf(series labels.Labels) (machine *fleetv1.Machine, revoked bool) {
 	if node := series.Get("node"); node != "" {
 		machine = m.Machine(node)
-		return machine, machine == nil && nodeID.MatchString(node)
+		return machine, machine == nil && nodeIDPattern.MatchString(node)
 	}
+
 	name := series.Get("device")
-	if machine = cmp.Or(m.Machine(m.named[name]), m.devices.named[name]); machine == nil && strings.Contains(name, ".") {
-		machine = m.setDevicesByName()[name]
+	if machine = cmp.Or(m.Machine(m.idByName[name]), m.devices.byName[name]); machine == nil && strings.Contains(name, ".") {
+		machine = m.deviceSetsByName()[name]
 	}
 	return machine, false
 }
 
-func online(m *fleetv1.Machine) bool  { return m.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE }
-func offline(m *fleetv1.Machine) bool { return m.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE }
+func isOnline(m *fleetv1.Machine) bool { return m.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE }
 
-// leftOut reports whether a rule on presence leaves out a machine that is down. MachineDown leaves
-// out all that may be off. Somebody's own rule can be meant for a desk or laptop, such as one that
-// has been away for a month, so it leaves out only those of technicians and those that sleep.
-func leftOut(m *fleetv1.Machine, ruleKey string) bool {
+func isOffline(m *fleetv1.Machine) bool { return m.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE }
+
+// isExemptFromDown reports whether a rule about presence ignores the machine m when m is down.
+// MachineDown ignores all machines that may be switched off. A user's own rule can be meant for a
+// desktop or laptop, such as one that has been away for a month. So such a rule ignores only
+// technicians' machines, and sleeping machines that are not servers.
+func isExemptFromDown(m *fleetv1.Machine, ruleKey string) bool {
 	if ruleKey == rule.MachineDown {
 		return fleet.MayBeOff(m)
 	}

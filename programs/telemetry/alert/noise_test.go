@@ -79,11 +79,11 @@ func TestAWeekOfNoiseRaisesNothingAndASpikeRaisesOne(t *testing.T) {
 		// The first week is history for the hourly rules.
 		for _, r := range runners {
 			if at%max(r.group.Interval, 10*minute) == 0 && (at >= week || r.group.Interval == time.Hour) {
-				r.evaluate(t.Context(), now, false)
+				r.evaluateGroup(t.Context(), now, false)
 			}
 		}
 		c.engine.publish(now)
-		if problems := c.engine.problems(true); problems != nil || at <= spike && c.news != nil {
+		if problems := c.engine.listProblems(true); problems != nil || at <= spike && c.news != nil {
 			t.Fatalf("after %v: %q, problems %q", at, c.news, problems)
 		}
 	}

@@ -6,14 +6,14 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// Alerts returns all alerts as they were last published; they must not be changed. Until the
-// rules have been evaluated, known is false.
+// Alerts returns all alerts as they were last published. The caller must not change them. known is
+// false until the rules have been evaluated.
 func (e *Engine) Alerts() (alerts []*fleetv1.Alert, known bool) {
 	current := e.published.Load()
 	return current.alerts, !current.evaluatedAt.IsZero()
 }
 
-// Maintenance returns a test for whether a window is in force for a machine at a time.
+// Maintenance returns a function that reports whether a machine is in a maintenance window at now.
 func (e *Engine) Maintenance(now time.Time) func(*fleetv1.Machine) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -21,7 +21,8 @@ func (e *Engine) Maintenance(now time.Time) func(*fleetv1.Machine) bool {
 	return func(machine *fleetv1.Machine) bool { return m.maintenanceEnd(machine, now).After(now) }
 }
 
-// CutOff tells that this controller has lost everybody, so that an absence proves nothing.
+// CutOff reports whether this controller has lost contact with all other machines. A machine that
+// seems offline may then well be up.
 func (e *Engine) CutOff() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()

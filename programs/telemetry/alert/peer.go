@@ -13,43 +13,47 @@ import (
 	"warren/programs/telemetry/internal/peers"
 )
 
-// A controller that was new, off or out of reach sees an alert later than it began.
-// By itself it could not tell an acknowledgement of this firing from one of an
-// earlier firing, and would wait out the rule's "for" again. So it asks the others.
+// A controller that was new, switched off or out of reach first sees an alert some time after the
+// alert began. By itself, it could not tell an acknowledgement of this firing from one of an
+// earlier firing, and it would wait out the rule's "for" again. So it asks the other controllers
+// for the alert's onset: the time at which the alert began.
 
 const (
-	onsetsPath = "/peer/alerts/onsets"
-	askEvery   = 5 * time.Second
-	// catchUpFor is how long after its start a controller asks about all alerts.
-	catchUpFor = 15 * time.Minute
-	// One that has no answer to go by asks again after askAgain.
-	askAgain  = time.Minute
-	maxOnsets = 32 << 20 // bytes
+	onsetsPath  = "/peer/alerts/onsets"
+	askInterval = 5 * time.Second
+	// catchUpPeriod is how long after its start a controller asks about all alerts.
+	catchUpPeriod = 15 * time.Minute
+	// repeatInterval is how long a controller waits before it repeats a question.
+	repeatInterval  = time.Minute
+	maxMessageBytes = 32 << 20
 )
 
-// onsets answers a list of alerts' ids, by the clock of the controller that is asked.
-type onsets struct {
+// onsetsAnswer is a controller's answer to a list of alert IDs. All times are by that controller's
+// clock.
+type onsetsAnswer struct {
 	Now time.Time `json:"now"`
-	// Started is since when it has watched without a break.
+	// Started is the time since which that controller has been watching without a break.
 	Started time.Time        `json:"started"`
 	Alerts  map[string]onset `json:"alerts"`
 }
 
+// onset holds the start times of one alert, as in period and instance.
 type onset struct {
 	Since       time.Time `json:"since"`
 	PendingFrom time.Time `json:"pending_from,omitzero"`
 	PreviousEnd time.Time `json:"previous_end,omitzero"`
 }
 
-// occurrence is an instance or an outage. Outages have no "for".
+// occurrence points to the times of an instance or an outage. An outage has no "for", so its
+// pendingFrom points to a dummy.
 type occurrence struct {
 	*period
 	pendingFrom *time.Time
 }
 
-// occurrences returns those that have not ended, by id.
-func (s *state) occurrences(yield func(string, occurrence) bool) {
-	for in := range s.instances {
+// allOccurrences iterates over the instances and outages that have not ended, with their IDs.
+func (s *state) allOccurrences(yield func(string, occurrence) bool) {
+	for in := range s.allInstances {
 		if !yield(in.ID, occurrence{&in.period, &in.PendingFrom}) {
 			return
 		}
@@ -61,106 +65,119 @@ func (s *state) occurrences(yield func(string, occurrence) bool) {
 	}
 }
 
-// Register adds what the node and other controllers call to mux.
+// Register adds to mux the endpoints that the node and the other controllers call.
 func (e *Engine) Register(mux *http.ServeMux) {
 	mux.HandleFunc(http.MethodPost+" "+stalePath, e.serveStale)
-	mux.HandleFunc(http.MethodPost+" "+fleet.JudgedAlertsPath+"{group}", e.takeJudged)
-	mux.HandleFunc(http.MethodGet+" "+fleet.JudgedAlertsPath+"{group}", e.serveJudged)
+	mux.HandleFunc(http.MethodPost+" "+fleet.JudgedAlertsPath+"{group}", e.receiveNodeAlerts)
+	mux.HandleFunc(http.MethodGet+" "+fleet.JudgedAlertsPath+"{group}", e.serveNodeAlerts)
+
 	mux.HandleFunc(http.MethodPost+" "+onsetsPath, func(w http.ResponseWriter, r *http.Request) {
 		var ids []string
-		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxOnsets)).Decode(&ids); err != nil {
+		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxMessageBytes)).Decode(&ids); err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
 		slices.Sort(ids)
+
 		e.mu.Lock()
-		answer := onsets{Now: time.Now(), Started: later(e.started, e.lastBlind), Alerts: map[string]onset{}}
-		for id, o := range e.state.occurrences {
+		answer := onsetsAnswer{Now: time.Now(), Started: laterOf(e.started, e.lastImpaired), Alerts: map[string]onset{}}
+		for id, o := range e.state.allOccurrences {
 			if _, asked := slices.BinarySearch(ids, id); asked {
 				answer.Alerts[id] = onset{o.Since, *o.pendingFrom, o.PreviousEnd}
 			}
 		}
 		e.mu.Unlock()
-		_ = json.NewEncoder(w).Encode(answer) // the peer asks again
+
+		_ = json.NewEncoder(w).Encode(answer) // on failure, the peer asks again
 	})
 }
 
-// catchUp asks the other controllers about doubtful and stale alerts until ctx ends.
-func (e *Engine) catchUp(ctx context.Context) {
-	answered := map[string]time.Time{} // when each last listed its stale alerts
-	for retry.Pause(ctx, askEvery) {
-		ids, m := e.doubtful(time.Now())
+// catchUpWithPeers asks the other controllers for their stale alerts, and for the onsets that this
+// controller is unsure of, until ctx ends.
+func (e *Engine) catchUpWithPeers(ctx context.Context) {
+	lastStaleAnswer := map[string]time.Time{} // by controller
+	for retry.Pause(ctx, askInterval) {
+		ids, m := e.takeUncertainOnsets(time.Now())
 		for _, peer := range m.GetControllers() {
-			if peer == m.GetSelf() || offline(m.Machine(peer)) {
+			if peer == m.GetSelf() || isOffline(m.Machine(peer)) {
 				continue
 			}
+
 			var stale staleAlerts
-			if time.Since(e.started) < catchUpFor && time.Since(answered[peer]) >= askAgain && e.ask(ctx, peer, stalePath, nil, &stale) == nil {
-				answered[peer] = time.Now()
+			if time.Since(e.started) < catchUpPeriod && time.Since(lastStaleAnswer[peer]) >= repeatInterval && e.askPeer(ctx, peer, stalePath, nil, &stale) == nil {
+				lastStaleAnswer[peer] = time.Now()
 				e.adoptStale(stale, time.Now())
 			}
-			// Without an answer an alert stays unacknowledged, which errs on the side of telling.
-			var answer onsets
-			if len(ids) > 0 && e.ask(ctx, peer, onsetsPath, ids, &answer) == nil {
-				e.backdate(answer, time.Now())
+
+			// Without an answer, an alert stays unacknowledged, which errs on the side of
+			// notifying.
+			var answer onsetsAnswer
+			if len(ids) > 0 && e.askPeer(ctx, peer, onsetsPath, ids, &answer) == nil {
+				e.adoptEarlierOnsets(answer, time.Now())
 			}
 		}
 	}
 }
 
-// doubtful lists the alerts that may be older than they seem, and notes that they
-// are asked about.
-func (e *Engine) doubtful(now time.Time) (ids []string, _ *mesh) {
+// takeUncertainOnsets returns the IDs of the alerts that may be older than they seem, and the
+// current mesh. It marks those alerts as asked about, so that it does not return them again for
+// repeatInterval.
+func (e *Engine) takeUncertainOnsets(now time.Time) (ids []string, _ *meshView) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for id, o := range e.state.occurrences {
-		early := now.Sub(e.started) < catchUpFor && !o.Since.Before(e.started)
-		unmatched := !e.mesh.acknowledged(id, *o.period, now) && slices.ContainsFunc(e.mesh.silences[id], func(s silence) bool {
+
+	for id, o := range e.state.allOccurrences {
+		beganDuringCatchUp := now.Sub(e.started) < catchUpPeriod && !o.Since.Before(e.started)
+		hasUnmatchedAck := !e.mesh.isAcknowledged(id, *o.period, now) && slices.ContainsFunc(e.mesh.silences[id], func(s silence) bool {
 			return s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_ACKNOWLEDGEMENT
 		})
-		if (early || unmatched) && now.Sub(o.asked) >= askAgain {
+		if (beganDuringCatchUp || hasUnmatchedAck) && now.Sub(o.askedAt) >= repeatInterval {
 			ids = append(ids, id)
-			o.asked = now
+			o.askedAt = now
 		}
 	}
 	return ids, e.mesh
 }
 
-func (m *mesh) acknowledged(id string, p period, now time.Time) bool {
-	return slices.ContainsFunc(m.silences[id], func(s silence) bool { return s.acknowledges(p, now) })
+func (m *meshView) isAcknowledged(id string, p period, now time.Time) bool {
+	return slices.ContainsFunc(m.silences[id], func(s silence) bool { return s.acknowledgesPeriod(p, now) })
 }
 
-func (e *Engine) ask(ctx context.Context, peer, path string, ids []string, answer any) error {
+func (e *Engine) askPeer(ctx context.Context, peer, path string, ids []string, answer any) error {
 	body, err := json.Marshal(ids)
 	if err != nil {
 		return err
 	}
-	return peers.Post(ctx, e.cfg.Peers, peer, path, body, askEvery, peers.JSON(answer, maxOnsets))
+	return peers.Post(ctx, e.cfg.Peers, peer, path, body, askInterval, peers.JSON(answer, maxMessageBytes))
 }
 
-// backdate takes over earlier onsets from a controller that knows better. One that
-// has just returned does not: its alert may have ended and begun again meanwhile.
-func (e *Engine) backdate(peer onsets, now time.Time) {
-	if now.Sub(peer.Now).Abs() > controllerLag {
+// adoptEarlierOnsets moves the start of alerts back to the times that a peer reports, where the
+// peer knows better. A peer that has just returned does not know better: its alert may have ended
+// and begun again while it was away. The answer of a peer whose clock differs too much is ignored.
+func (e *Engine) adoptEarlierOnsets(peer onsetsAnswer, now time.Time) {
+	if now.Sub(peer.Now).Abs() > maxControllerLag {
 		return
 	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for id, own := range e.state.occurrences {
-		theirs, known := peer.Alerts[id]
-		if !known || !theirs.Since.Before(own.Since) || theirs.Since.Before(own.PreviousEnd) {
+	for id, local := range e.state.allOccurrences {
+		remote, known := peer.Alerts[id]
+		if !known || !remote.Since.Before(local.Since) || remote.Since.Before(local.PreviousEnd) {
 			continue
 		}
-		earlier := *own.period
-		earlier.Since, earlier.PreviousEnd = theirs.Since, later(own.PreviousEnd, theirs.PreviousEnd)
-		missed := theirs.Since.Before(e.started) && peer.Started.Before(e.started)
-		witnessed := !theirs.Since.Before(peer.Started) && e.mesh.acknowledged(id, earlier, now)
-		if !missed && !witnessed {
+
+		earlier := *local.period
+		earlier.Since, earlier.PreviousEnd = remote.Since, laterOf(local.PreviousEnd, remote.PreviousEnd)
+		beganBeforeStart := remote.Since.Before(e.started) && peer.Started.Before(e.started)
+		peerSawAckedOnset := !remote.Since.Before(peer.Started) && e.mesh.isAcknowledged(id, earlier, now)
+		if !beganBeforeStart && !peerSawAckedOnset {
 			continue
 		}
-		*own.period, e.state.changed = earlier, true
-		if theirs.PendingFrom.Before(*own.pendingFrom) {
-			*own.pendingFrom = theirs.PendingFrom
+
+		*local.period, e.state.changed = earlier, true
+		if remote.PendingFrom.Before(*local.pendingFrom) {
+			*local.pendingFrom = remote.PendingFrom
 		}
 		e.wake.send()
 	}

@@ -86,8 +86,8 @@ func TestAControllerThatWasAwayOrHasAWrongClockBackdatesNothing(t *testing.T) {
 		c.roster.Documents[0].Time = yesterday.UnixMilli()
 		c.pass(second)
 		old := map[string]onset{a.Id: {Since: yesterday}}
-		c.engine.backdate(onsets{Now: now, Started: now, Alerts: old}, now)
-		c.engine.backdate(onsets{Now: yesterday, Started: yesterday, Alerts: old}, now)
+		c.engine.adoptEarlierOnsets(onsetsAnswer{Now: now, Started: now, Alerts: old}, now)
+		c.engine.adoptEarlierOnsets(onsetsAnswer{Now: yesterday, Started: yesterday, Alerts: old}, now)
 		c.pass(second)
 		if got := c.only(); got.Since != a.Since || got.AcknowledgedBy != "" {
 			t.Error(got)

@@ -14,151 +14,171 @@ import (
 	"warren/programs/telemetry/alert/rule"
 )
 
-// maxSwitchWait is the longest that the alert of a member waits for a poll of its switch.
+// maxSwitchWait is the longest that a member's down alert waits for a poll of the member's switch.
 const maxSwitchWait = 90 * time.Second
 
-// silentSwitch is how long the poll of a switch that answers nothing takes to fail and arrive.
-const silentSwitch = 12 * time.Second
+// deadSwitchPollTime is how long it takes until the poll of a dead switch has failed and its result
+// has arrived.
+const deadSwitchPollTime = 12 * time.Second
 
-// polledDue is when a pending instance may fire at the earliest, as far as polls decide that.
-// It is not ok while the instance has to wait for something other than time.
-func (m *mesh) polledDue(in *instance, machine *fleetv1.Machine, ev evaluation) (due time.Time, ok bool) {
+// pollWaitEnd returns the earliest time at which a pending instance may fire, as far as that
+// depends on polls. ok is false while the instance has to wait for a change of its device's
+// presence.
+func (m *meshView) pollWaitEnd(in *instance, machine *fleetv1.Machine, ev evaluation) (end time.Time, ok bool) {
 	switch {
-	case in.Down && (family(in.Rule) == rule.MachineDown || in.Rule == rule.SourceDown):
-		return m.downDue(in, machine, ev), !polled(machine) || offline(machine)
-	case !polled(machine) || in.Unpolled:
-		return due, true
-	case ev.isDefault && !online(machine) && !offline(machine):
-		return due, false
+	case in.Down && (groupingKey(in.Rule) == rule.MachineDown || in.Rule == rule.SourceDown):
+		return m.downWaitEnd(in, machine, ev), !isPolled(machine) || isOffline(machine)
+	case !isPolled(machine) || in.Unpolled:
+		return end, true
+	case ev.isDefault && !isOnline(machine) && !isOffline(machine):
+		return end, false
 	case in.Rule == rule.UplinkDown:
-		return in.PendingFrom.Add(nextPoll(machine)), true // the other end is polled meanwhile
+		// Wait until the device at the other end has been polled too.
+		return in.PendingFrom.Add(nextPollDelay(machine)), true
 	}
-	return due, true
+	return end, true
 }
 
-// excuses reports whether another alert stands for a pending instance: that of its pollers, of its
-// source, of what it is linked with, or of the device at the other end of its uplink. The reboot of
-// a poller, or of the member on a virtual machine, excuses it too.
-func (s *state) excuses(m *mesh, in *instance, lostPollers map[string]string, now time.Time) bool {
+// isSuppressed reports whether a pending instance must not fire because another alert explains it.
+// That can be the alert of the device's pollers, of its source, of the linked member or virtual
+// machine, or of the device at the other end of its uplink. A reboot of a poller, or of the member
+// on a virtual machine, also suppresses the instance. lostPollers is the result of findLostPollers.
+func (s *state) isSuppressed(m *meshView, in *instance, lostPollers map[string]string, now time.Time) bool {
 	device := m.Machine(in.Node)
 	switch {
 	case in.Unpolled:
-		return lostPollers[pollersOf(device)] != "" || s.unsure(now) || m.anyRebooting(now, device.GetPolled().GetPollers()...)
+		return lostPollers[pollersOf(device)] != "" || s.mayBeCutOff(now) || m.anyRebooting(now, device.GetPolled().GetPollers()...)
 	case in.Down:
-		return m.hostStopped(in) || s.reportedByLinkedAlert(m, in) || m.anyRebooting(now, device.GetPolled().GetRecord().GetMember())
+		return m.isHostStopped(in) || s.reportedByLinkedAlert(m, in) || m.anyRebooting(now, device.GetPolled().GetRecord().GetMember())
 	case m.Agentless.InDeviceSet(in.Node):
-		return !known(device)
+		return !isPresenceKnown(device)
 	}
+
 	return in.Rule == rule.UplinkDown && slices.ContainsFunc(m.devices.links[in.Node], func(id string) bool {
 		other := m.Machine(id)
-		return polled(other) && offline(other) && time.UnixMilli(other.GetSince()).Sub(in.Since).Abs() <= window(device, other)
+		return isPolled(other) && isOffline(other) && time.UnixMilli(other.GetSince()).Sub(in.Since).Abs() <= commonCauseWindow(device, other)
 	})
 }
 
-// downDue lets a single failed poll pass, and the switches in front of a machine be polled.
-func (m *mesh) downDue(in *instance, machine *fleetv1.Machine, ev evaluation) time.Time {
+// downWaitEnd returns when the alert that a machine is down may fire. It waits long enough that a
+// single failed poll raises no alert, and that the switches in front of the machine are polled.
+func (m *meshView) downWaitEnd(in *instance, machine *fleetv1.Machine, ev evaluation) time.Time {
 	since := in.Since
-	wait := nextPoll(machine)
-	longest := maxSwitchWait
-	if polled(machine) {
+	wait := nextPollDelay(machine)
+	maxWait := maxSwitchWait
+
+	if isPolled(machine) {
 		if machine.GetSince() > 0 {
 			since = time.UnixMilli(min(machine.GetSince(), ev.now.UnixMilli()))
 		}
-		if member := m.Machine(machine.GetPolled().GetRecord().GetMember()); online(member) {
-			since = later(since, time.UnixMilli(member.GetSince())) // it may be back before the next poll
+		if member := m.Machine(machine.GetPolled().GetRecord().GetMember()); isOnline(member) {
+			// The member may be back before the next poll of its virtual machine.
+			since = laterOf(since, time.UnixMilli(member.GetSince()))
 		}
-		// The first failure may have come an interval after the death, and the alert is due
-		// within three. Until then it waits for a second poll that is slow to arrive.
-		longest = interval(machine) * 7 / 4
-		if ev.now.Add(timerSlack).Sub(since) >= wait && ev.readings[in.Node].Sub(since) < interval(machine)/2 {
-			wait = longest
+		// The first failed poll may have come one interval after the device died, and the alert is
+		// due within three intervals. Until then, the alert waits for a second poll that is slow to
+		// arrive.
+		maxWait = pollInterval(machine) * 7 / 4
+		if ev.now.Add(timerSlack).Sub(since) >= wait && ev.readingTimes[in.Node].Sub(since) < pollInterval(machine)/2 {
+			wait = maxWait
 		}
 	}
+
 	for _, id := range m.devices.links[in.Node] {
-		if other := m.Machine(id); isSwitch(other) && (online(other) || offline(other)) && nextPoll(other) <= longest {
-			wait = max(wait, nextPoll(other), min(interval(other)+silentSwitch, interval(other)*7/4, longest))
+		if other := m.Machine(id); isSwitch(other) && (isOnline(other) || isOffline(other)) && nextPollDelay(other) <= maxWait {
+			wait = max(wait, nextPollDelay(other), min(pollInterval(other)+deadSwitchPollTime, pollInterval(other)*7/4, maxWait))
 		}
 	}
 	return since.Add(wait)
 }
 
-// lookUpPolls adds the newest poll of each device to an evaluation, before the rule is evaluated.
-func (r *runner) lookUpPolls(ctx context.Context, ev *evaluation, ids map[string]bool) error {
-	polls, err := r.times(ctx, "timestamp("+pollsOf(ids)+")", ids, ev.now)
+// lookUpPolls adds to ev the times of the newest poll and the newest measurement of each device in
+// ids. It is called before the rule is evaluated.
+func (gr *groupRunner) lookUpPolls(ctx context.Context, ev *evaluation, ids map[string]bool) error {
+	polls, err := gr.queryTimes(ctx, "timestamp("+pollSelector(ids)+")", ids, ev.now)
 	if err != nil {
 		return err
 	}
-	maps.Copy(ev.readings, polls)
-	if len(ev.rule.Metrics) > 0 && !ev.rule.ReadsPresence() && !onlyWhileWrong(ev.rule.Metrics[0]) {
+	maps.Copy(ev.readingTimes, polls)
+
+	if len(ev.rule.Metrics) > 0 && !ev.rule.ReadsPresence() && !existsOnlyOnFault(ev.rule.Metrics[0]) {
 		if _, builtIn := series.LookupBuiltIn(ev.rule.Metrics[0]); builtIn {
-			polls, err = r.newest(ctx, ev.rule.Metrics[0], ids, ev.now)
+			polls, err = gr.latestSampleTimes(ctx, ev.rule.Metrics[0], ids, ev.now)
 		}
 	}
-	maps.Copy(ev.measured, polls)
+	maps.Copy(ev.measuredTimes, polls)
 	return err
 }
 
-// pollsOf selects the series that has a sample for each poll, for at least these devices or sources.
-func pollsOf(ids map[string]bool) string {
+// pollSelector returns a selector for the series that have one sample for each poll. It covers at
+// least the devices and sources in ids.
+func pollSelector(ids map[string]bool) string {
 	selector := `{__name__=~"` + series.AgentlessUp + "|" + series.SourceUp + `",`
-	return selector + cmp.Or(strings.TrimPrefix(ofNodes("", ids), "{"), "}")
+	return selector + cmp.Or(strings.TrimPrefix(nodeSelector("", ids), "{"), "}")
 }
 
-func onlyWhileWrong(metric string) bool {
+// existsOnlyOnFault reports whether a metric has series only while something is wrong.
+func existsOnlyOnFault(metric string) bool {
 	return slices.Contains([]string{series.PrinterFault, series.DeviceProblem, series.Messages, series.Omitted, series.SectionUnreadable, series.Silent}, metric)
 }
 
-// goodPolls returns the time of the newest poll for the devices that have answered it. Since it
-// is called last, another time than before means that the rule may have seen another poll.
-func (r *runner) goodPolls(ctx context.Context, ids map[string]bool, now time.Time) (map[string]time.Time, error) {
+// queryGoodPolls returns the time of the newest poll of each device, if that poll succeeded. It is
+// called after the rule's evaluation, so a time that differs from that of lookUpPolls means that
+// the rule may have seen another poll.
+func (gr *groupRunner) queryGoodPolls(ctx context.Context, ids map[string]bool, now time.Time) (map[string]time.Time, error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	up := pollsOf(ids)
-	return r.times(ctx, "timestamp("+up+") and "+up+" == 1", ids, now)
+	up := pollSelector(ids)
+	return gr.queryTimes(ctx, "timestamp("+up+") and "+up+" == 1", ids, now)
 }
 
-// judgePoll is judge for a device whose newest poll was good.
-func (f *findings) judgePoll(in *instance) verdict {
-	m, _ := series.LookupBuiltIn(f.metric)
-	thing := in.Labels[m.Label]
-	value, read := f.values[f.metric][in.Node][thing]
+// verdictForPoll is verdictFor for a polled device whose newest poll succeeded.
+func (e *evidence) verdictForPoll(in *instance) verdict {
+	metric, _ := series.LookupBuiltIn(e.metric)
+	thing := in.Labels[metric.Label]
+	value, wasRead := e.values[e.metric][in.Node][thing]
+
 	switch {
-	case f.metric == series.InterfaceUp && read && value == 0 && !f.has(f.exists, in.Node, thing):
-		return unread // the port is still down, and only the memory that it is an uplink is lost
-	case f.metric == series.DeviceProblem && !read && (len(f.values[series.SectionUnreadable][in.Node]) > 0 || f.values[series.Omitted][in.Node]["series"] > 0):
-		return unread
-	case f.metric == series.DiskFailing && !read && slices.Contains(slices.Collect(maps.Values(f.values[f.whole][in.Node])), 1):
-		return unread // pulling a failed disk does not mend its array
-	case read, f.has(f.read, in.Node, thing), onlyWhileWrong(f.metric) && f.metric != series.PrinterFault:
-		return recovered
-	case len(f.values[series.Omitted][in.Node])+len(f.values[series.SectionUnreadable][in.Node]) > 0,
-		f.has(f.exists, in.Node, thing), m.Label == "", f.metric == series.PortExposed,
-		f.metric == series.SensorDrift, f.metric == series.SensorUnusual, f.metric == series.SensorValue: // the sensor has not said it again
-		return unread
-	case f.metric == series.PrinterFault:
-		return recovered
+	case e.metric == series.InterfaceUp && wasRead && value == 0 && !e.hasSeries(e.existsMetric, in.Node, thing):
+		return verdictUnread // the port is still down; it has only stopped being known as an uplink
+	case e.metric == series.DeviceProblem && !wasRead && (len(e.values[series.SectionUnreadable][in.Node]) > 0 || e.values[series.Omitted][in.Node]["series"] > 0):
+		return verdictUnread
+	case e.metric == series.DiskFailing && !wasRead && slices.Contains(slices.Collect(maps.Values(e.values[e.arrayMetric][in.Node])), 1):
+		return verdictUnread // pulling a failed disk does not mend its array
+	case wasRead, e.hasSeries(e.readMetric, in.Node, thing), existsOnlyOnFault(e.metric) && e.metric != series.PrinterFault:
+		return verdictRecovered
+	case len(e.values[series.Omitted][in.Node])+len(e.values[series.SectionUnreadable][in.Node]) > 0,
+		e.hasSeries(e.existsMetric, in.Node, thing), metric.Label == "", e.metric == series.PortExposed,
+		e.metric == series.SensorDrift, e.metric == series.SensorUnusual, e.metric == series.SensorValue:
+		// For a sensor, a missing series means only that it has not reported the value again.
+		return verdictUnread
+	case e.metric == series.PrinterFault:
+		return verdictRecovered
 	}
-	return removed
+	return verdictRemoved
 }
 
-// annotationsFor adapts an alert's texts to a device without an agent. The rules that members
-// share with such devices stay as they are, since a firm's copy of a default rule counts as its
-// own once the two differ.
-func annotationsFor(device *fleetv1.Machine, in *instance, isAway bool, lastReason string) map[string]string {
+// polledAnnotations adapts an alert's texts to a device without an agent. The default rules cannot
+// do that themselves: they must stay unchanged, since a user's copy of a default rule stops
+// counting as a default rule once the two differ. lastReason is the reason that the alert has
+// quoted so far.
+func polledAnnotations(device *fleetv1.Machine, in *instance, isDownOrSilent bool, lastReason string) map[string]string {
 	out := in.Annotations
-	// The roster may say that it is back before the series does.
+	// The roster may say that the device is back, and so have no reason, before the series does.
 	reason := cmp.Or(device.GetPolled().GetRecord().GetReason(), lastReason)
 	if in.DefaultRule {
-		out = adapted(device, in, reason)
+		out = adaptDefaultTexts(device, in, reason)
 	}
-	if isAway && reason != "" {
-		return quoting(out, strings.TrimPrefix(reason, "silent: ")) // as the summary says already
+	if isDownOrSilent && reason != "" {
+		return withOutput(out, strings.TrimPrefix(reason, "silent: ")) // the summary already says "silent"
 	}
 	return out
 }
 
-func adapted(device *fleetv1.Machine, in *instance, reason string) map[string]string {
+// adaptDefaultTexts returns a copy of the annotations of a default rule's alert, reworded for a
+// polled device. reason is why the device's last poll failed.
+func adaptDefaultTexts(device *fleetv1.Machine, in *instance, reason string) map[string]string {
 	const ownPage = "on the management page of the device."
 	out := maps.Clone(in.Annotations)
 	switch in.Rule {
@@ -178,7 +198,7 @@ func adapted(device *fleetv1.Machine, in *instance, reason string) map[string]st
 		}
 	case "ArrayDegraded":
 		out["action"] = "Check the backup, then find the failed disk " + ownPage
-	case "SeriesOmitted": // its summary adds an "s" to the kind of what is omitted
+	case "SeriesOmitted": // the rule's summary adds an "s" to the kind of the omitted things
 		out["summary"] = strings.Replace(out["summary"], "too many seriess:", "too many series:", 1)
 		out["action"] = "What is left out raises no alerts. Poll less of the device, or silence this."
 		if device.GetPolled().GetIsSource() && in.Thing == "device" {

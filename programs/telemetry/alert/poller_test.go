@@ -101,7 +101,7 @@ func (c *controller) poll() bool {
 		presence, reason := d.Presence, d.Polled.Record.Reason
 		poll := &agentlessv1.Poll{Device: d.Id, State: agentlessv1.PollState_POLL_STATE_ONLINE, Series: d.series}
 		switch {
-		case p.stopped, d.of != nil && !online(d.of.Machine):
+		case p.stopped, d.of != nil && !isOnline(d.of.Machine):
 			presence = fleetv1.Presence_PRESENCE_UNSPECIFIED
 		case time.Now().Unix()%int64(d.Polled.EveryMs/1000) != d.phase:
 		case d.dead:

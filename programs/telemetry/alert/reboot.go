@@ -16,6 +16,6 @@ func isRebooting(machine *fleetv1.Machine, now time.Time) bool {
 }
 
 // anyRebooting reports whether one of the machines with these IDs is rebooting.
-func (m *mesh) anyRebooting(now time.Time, ids ...string) bool {
+func (m *meshView) anyRebooting(now time.Time, ids ...string) bool {
 	return slices.ContainsFunc(ids, func(id string) bool { return isRebooting(m.Machine(id), now) })
 }

@@ -51,7 +51,7 @@ func TestDueIsAStateThatOnlyConfirmedRowsEnd(t *testing.T) {
 		c.pass(time.Minute)
 		c.digest(false)
 		c.pass(time.Minute)
-		if a := c.only(); a.State != firing || !a.Stale || a.Since != first.Since || a.AcknowledgedBy != "bob" {
+		if a := c.only(); a.State != stateFiring || !a.Stale || a.Since != first.Since || a.AcknowledgedBy != "bob" {
 			t.Errorf("after a restart without rows: %v", a)
 		}
 		c.digest(true)

@@ -18,194 +18,215 @@ import (
 
 const (
 	ruleTimeout = 2 * time.Minute
-	// Changes of presence cause an evaluation only after a pause. Where thousands of machines come
-	// or go, it is presenceYield times as long as the last evaluation took, within these bounds.
-	presencePause, longestPresencePause = time.Second, 5 * time.Second
-	presenceYield                       = 9
-	// maxNamedNodes is where selecting all machines gets cheaper than naming some.
+	// A group with rules about presence pauses after each evaluation, before a change of presence
+	// can trigger the next. The pause is presencePauseFactor times as long as the evaluation took,
+	// within these bounds. That limits the load when thousands of machines come or go.
+	minPresencePause, maxPresencePause = time.Second, 5 * time.Second
+	presencePauseFactor                = 9
+	// maxNamedNodes is the most nodes that a selector names. Beyond that, selecting all machines is
+	// cheaper.
 	maxNamedNodes = 200
 )
 
-// runner evaluates one group. Each has its own goroutine, so that a slow rule
-// delays no other group.
-type runner struct {
+// groupRunner evaluates one group of rules. Each groupRunner has its own goroutine, so that a slow
+// rule delays no other group.
+type groupRunner struct {
 	engine    *Engine
-	set       *ruleSet
+	rules     *ruleSet
 	group     *rule.Group
 	evaluator rule.Evaluator
 }
 
-func (e *Engine) newRunner(set *ruleSet, g *rule.Group) *runner {
-	return &runner{e, set, g, rule.Evaluator{Engine: e.cfg.Query, Storage: e.cfg.Storage}}
+func (e *Engine) newGroupRunner(rules *ruleSet, g *rule.Group) *groupRunner {
+	return &groupRunner{e, rules, g, rule.Evaluator{Engine: e.cfg.Query, Storage: e.cfg.Storage}}
 }
 
-// run evaluates at once, and then at multiples of the interval, as the other
-// controllers do. Rules about presence are also evaluated when it changes, and
+// run evaluates the group at once, and then at multiples of its interval, at the same times as the
+// other controllers. Rules about presence are also evaluated when a machine's presence changes, and
 // when one of their alerts is due to fire.
-func (r *runner) run(ctx context.Context) {
-	var last time.Time
+func (gr *groupRunner) run(ctx context.Context) {
+	var lastTick time.Time
 	for ctx.Err() == nil {
 		now := time.Now()
-		tick := now.Truncate(r.group.Interval)
-		next := r.evaluate(ctx, now, tick.Equal(last))
-		last = tick
-		if r.set.presence[r.group] != nil {
-			retry.Pause(ctx, min(max(presenceYield*time.Since(now), presencePause), longestPresencePause))
+		tick := now.Truncate(gr.group.Interval)
+		next := gr.evaluateGroup(ctx, now, tick.Equal(lastTick))
+		lastTick = tick
+
+		if gr.rules.presenceSignals[gr.group] != nil {
+			retry.Pause(ctx, min(max(presencePauseFactor*time.Since(now), minPresencePause), maxPresencePause))
 		}
-		pause := min(time.Until(next), r.group.Interval) // the clock may have been set back meanwhile
-		retry.PauseOrWake(ctx, pause, r.set.presence[r.group])
+		pause := min(time.Until(next), gr.group.Interval) // the clock may have been set back meanwhile
+		retry.PauseOrWake(ctx, pause, gr.rules.presenceSignals[gr.group])
 	}
 }
 
-// evaluate goes through the group once, and tells when it is next due.
-func (r *runner) evaluate(ctx context.Context, now time.Time, presenceOnly bool) time.Time {
-	e := r.engine
+// evaluateGroup evaluates the group's rules once, or with presenceOnly just those about presence.
+// It returns when the group is next due.
+func (gr *groupRunner) evaluateGroup(ctx context.Context, now time.Time, presenceOnly bool) time.Time {
+	e := gr.engine
 	failures := map[*rule.Rule]error{}
 	timings := map[*rule.Rule]timing{}
-	for _, each := range r.group.Rules {
-		if !presenceOnly || each.ReadsPresence() {
+	for _, r := range gr.group.Rules {
+		if !presenceOnly || r.ReadsPresence() {
 			began := time.Now()
-			failures[each] = r.evaluateRule(ctx, each, now)
-			timings[each] = timing{began, time.Since(began)}
+			failures[r] = gr.evaluateRule(ctx, r, now)
+			timings[r] = timing{began, time.Since(began)}
 		}
 	}
-	next := now.Truncate(r.group.Interval).Add(r.group.Interval)
+
+	next := now.Truncate(gr.group.Interval).Add(gr.group.Interval)
 	if ctx.Err() != nil {
 		return next
 	}
+
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	maps.Copy(r.set.timings, timings)
-	for each, err := range failures {
+	maps.Copy(gr.rules.timings, timings)
+	for r, err := range failures {
 		if err != nil {
-			r.set.failures[each] = strings.ToValidUTF8(fmt.Sprintf("%.500v", err), "\ufffd")
+			gr.rules.failures[r] = strings.ToValidUTF8(fmt.Sprintf("%.500v", err), "\ufffd")
 			continue
 		}
-		delete(r.set.failures, each)
-		if !each.ReadsPresence() {
+		delete(gr.rules.failures, r)
+		// Come back early if a pending alert about presence is due to fire.
+		if !r.ReadsPresence() {
 			continue
 		}
-		for _, in := range e.state.Active[each.Key] {
-			if !in.firing() && in.due.After(now) && in.due.Before(next) {
-				next = in.due
+		for _, in := range e.state.Active[r.Key] {
+			if !in.isFiring() && in.firesAt.After(now) && in.firesAt.Before(next) {
+				next = in.firesAt
 			}
 		}
 	}
-	delete(r.set.unevaluated, r.group)
-	if len(r.set.unevaluated) == 0 {
+
+	delete(gr.rules.unevaluated, gr.group)
+	if len(gr.rules.unevaluated) == 0 {
 		e.evaluatedAt = now
 	}
 	e.wake.send()
 	return next
 }
 
-func (r *runner) evaluateRule(ctx context.Context, each *rule.Rule, now time.Time) error {
+// evaluateRule evaluates one rule and stores the series that it produces. For an alerting rule,
+// that is the series ALERTS.
+func (gr *groupRunner) evaluateRule(ctx context.Context, r *rule.Rule, now time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, ruleTimeout)
 	defer cancel()
-	if each.Record != "" {
-		return r.evaluator.Record(ctx, each, now)
+	if r.Record != "" {
+		return gr.evaluator.Record(ctx, r, now)
 	}
-	again, err := r.judge(ctx, each, now)
-	if again && err == nil {
-		_, err = r.judge(ctx, each, now)
+
+	needsSecondPass, err := gr.evaluateAlerts(ctx, r, now)
+	if needsSecondPass && err == nil {
+		_, err = gr.evaluateAlerts(ctx, r, now)
 	}
 	if err != nil {
 		return err
 	}
+
 	var samples promql.Vector
-	r.engine.mu.Lock()
-	for _, in := range r.engine.state.Active[each.Key] {
-		if !in.resting() {
-			samples = append(samples, rule.AlertSample(in.Labels, in.firing()))
+	gr.engine.mu.Lock()
+	for _, in := range gr.engine.state.Active[r.Key] {
+		if !in.isStoppedOnPurpose() {
+			samples = append(samples, rule.AlertSample(in.Labels, in.isFiring()))
 		}
 	}
-	r.engine.mu.Unlock()
-	return r.evaluator.Write(ctx, each, samples, now)
+	gr.engine.mu.Unlock()
+	return gr.evaluator.Write(ctx, r, samples, now)
 }
 
-// judge evaluates an alerting rule and updates its instances. It passes on the result of that.
-func (r *runner) judge(ctx context.Context, each *rule.Rule, now time.Time) (again bool, err error) {
-	e := r.engine
+// evaluateAlerts evaluates an alerting rule and updates its instances. It reports whether some
+// instances need a second evaluation, which looks up their polls.
+func (gr *groupRunner) evaluateAlerts(ctx context.Context, r *rule.Rule, now time.Time) (needsSecondPass bool, err error) {
+	e := gr.engine
+
+	// Find the machines and the polled devices that already have an alert of this rule.
 	nodes := map[string]bool{}
 	devices := map[string]bool{}
 	e.mu.Lock()
-	for _, in := range e.state.Active[each.Key] {
+	for _, in := range e.state.Active[r.Key] {
 		switch {
 		case in.Node == "":
 		case fleet.SourceOf(in.Node) == "":
 			nodes[in.Node] = true
-		case e.mesh.needsPolls(each, in):
+		case e.mesh.needsPolls(r, in):
 			devices[in.Node] = true
 		}
 	}
 	e.mu.Unlock()
 
-	// Readings are looked up first: one that arrives meanwhile must not count as
+	// The times of the readings are looked up first: a reading that arrives later must not count as
 	// seen by the rule.
-	result := evaluation{set: r.set, rule: each, isDefault: r.set.isDefault[each.Key], now: now, devices: devices, readings: map[string]time.Time{}, measured: map[string]time.Time{}}
-	if each.ReadsSamples() {
-		if result.readings, err = r.newest(ctx, series.Uptime, nodes, now); err != nil {
+	result := evaluation{rules: gr.rules, rule: r, isDefault: gr.rules.isDefault[r.Key], now: now, lookedUpDevices: devices, readingTimes: map[string]time.Time{}, measuredTimes: map[string]time.Time{}}
+	if r.ReadsSamples() {
+		if result.readingTimes, err = gr.latestSampleTimes(ctx, series.Uptime, nodes, now); err != nil {
 			return false, err
 		}
 	}
-	if each.ReadsSamples() || each.ReadsPresence() {
-		if result.measured, err = r.newest(ctx, evidence(each), nodes, now); err != nil {
+	if r.ReadsSamples() || r.ReadsPresence() {
+		if result.measuredTimes, err = gr.latestSampleTimes(ctx, measurementMetric(r), nodes, now); err != nil {
 			return false, err
 		}
 	}
-	if err := r.lookUpPolls(ctx, &result, devices); err != nil {
+	if err := gr.lookUpPolls(ctx, &result, devices); err != nil {
 		return false, err
 	}
-	if result.matches, err = r.matches(ctx, each, now); err != nil {
+
+	if result.matches, err = gr.adjustedMatches(ctx, r, now); err != nil {
 		return false, err
 	}
-	if result.isDefault && (each.ReadsSamples() && len(nodes) > 0 || !each.ReadsPresence() && len(devices) > 0) {
-		if result.findings, err = r.find(ctx, each, nodes, devices, result.readings, now); err != nil {
+
+	if result.isDefault && (r.ReadsSamples() && len(nodes) > 0 || !r.ReadsPresence() && len(devices) > 0) {
+		if result.evidence, err = gr.collectEvidence(ctx, r, nodes, devices, result.readingTimes, now); err != nil {
 			return false, err
 		}
 	}
-	if !each.ReadsPresence() {
-		if result.good, err = r.goodPolls(ctx, devices, now); err != nil {
+	if !r.ReadsPresence() {
+		if result.goodPollTimes, err = gr.queryGoodPolls(ctx, devices, now); err != nil {
 			return false, err
 		}
 	}
 
-	e.quoteChecks(result.matches)
+	e.addCheckOutputs(result.matches)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if result.isDefault && each.Alert == clockOff {
+	if result.isDefault && r.Alert == clockOffRule {
 		result.matches = e.mesh.blameOwnClock(result.matches)
 	}
-	return e.rules == r.set && e.state.update(e.mesh, result), nil
+	return e.rules == gr.rules && e.state.applyEvaluation(e.mesh, result), nil
 }
 
-// evidence names a series that a machine has whenever it has measured what the
-// rule is about. Some series exist only while something is wrong. It serves where
-// findings do not: for users' own rules, and for readings that have none.
-func evidence(r *rule.Rule) string {
+// measurementMetric returns a metric that a machine reports whenever it has measured what the rule
+// is about. That is not always the rule's own metric, since some series exist only while something
+// is wrong. It is used where there is no verdict: for users' own rules, and for readings that do
+// not say what they left out.
+func measurementMetric(r *rule.Rule) string {
 	name := r.Metrics[0]
-	switch _, ours := series.Lookup(name); {
+	switch _, isWarrenMetric := series.Lookup(name); {
 	case r.ReadsPresence():
 		return series.Up
-	case !ours, name == series.CheckStatus, name == series.MountUnreadable, name == series.MountReadOnly,
+	case !isWarrenMetric, name == series.CheckStatus, name == series.MountUnreadable, name == series.MountReadOnly,
 		name == series.CertificateUnreadable, name == series.DiskOverheated, name == series.ServiceRemoved:
 		return series.Uptime
 	}
-	return subjectOf(name).read
+	return relatedMetricsOf(name).readMetric
 }
 
-// newest returns the time of a metric's current sample for those nodes that have one.
-func (r *runner) newest(ctx context.Context, metric string, nodes map[string]bool, now time.Time) (map[string]time.Time, error) {
-	return r.times(ctx, "max by (node) (timestamp("+ofNodes(metric, nodes)+"))", nodes, now)
+// latestSampleTimes returns the time of the current sample of metric, for each of the nodes that
+// has one.
+func (gr *groupRunner) latestSampleTimes(ctx context.Context, metric string, nodes map[string]bool, now time.Time) (map[string]time.Time, error) {
+	return gr.queryTimes(ctx, "max by (node) (timestamp("+nodeSelector(metric, nodes)+"))", nodes, now)
 }
 
-// times evaluates an expression that gives a time for some nodes.
-func (r *runner) times(ctx context.Context, expr string, nodes map[string]bool, now time.Time) (map[string]time.Time, error) {
+// queryTimes evaluates an expression whose values are Unix seconds, and returns the time for each
+// of the nodes that it has a value for.
+func (gr *groupRunner) queryTimes(ctx context.Context, expr string, nodes map[string]bool, now time.Time) (map[string]time.Time, error) {
 	out := map[string]time.Time{}
 	if len(nodes) == 0 {
 		return out, nil
 	}
-	vector, err := r.evaluator.Query(ctx, expr, now)
+
+	vector, err := gr.evaluator.Query(ctx, expr, now)
 	for _, sample := range vector {
 		if node := sample.Metric.Get("node"); nodes[node] {
 			out[node] = time.UnixMilli(int64(sample.F * 1000))
@@ -214,8 +235,8 @@ func (r *runner) times(ctx context.Context, expr string, nodes map[string]bool, 
 	return out, err
 }
 
-// ofNodes selects the series of a metric for at least these nodes.
-func ofNodes(metric string, nodes map[string]bool) string {
+// nodeSelector returns a selector for the series of metric that covers at least the given nodes.
+func nodeSelector(metric string, nodes map[string]bool) string {
 	if len(nodes) > maxNamedNodes {
 		return metric
 	}

@@ -14,10 +14,10 @@ import (
 const largeFleet = 10_000
 
 // runners are those of the rules in force, for a test that evaluates by itself.
-func (c *controller) runners() []*runner {
-	var out []*runner
+func (c *controller) runners() []*groupRunner {
+	var out []*groupRunner
 	for _, g := range c.engine.rules.Groups {
-		out = append(out, c.engine.newRunner(c.engine.rules, g))
+		out = append(out, c.engine.newGroupRunner(c.engine.rules, g))
 	}
 	return out
 }
@@ -42,7 +42,7 @@ func TestARuleOverItsLimitFails(t *testing.T) {
 	story(t, func(t *testing.T, c *controller) {
 		c.rules("{alert: Everything, expr: warren_up}\n  limit: 2")
 		c.pass(second)
-		if p := c.engine.problems(true); len(p) != 1 || !strings.Contains(p[0], "matches 3 series") {
+		if p := c.engine.listProblems(true); len(p) != 1 || !strings.Contains(p[0], "matches 3 series") {
 			t.Errorf("problems: %q", p)
 		}
 	})
@@ -71,7 +71,7 @@ func BenchmarkDefaultRules(b *testing.B) {
 	for _, r := range c.runners() {
 		b.Run(fmt.Sprint(r.group.Name, "-every-", r.group.Interval), func(b *testing.B) {
 			for b.Loop() {
-				r.evaluate(b.Context(), now, false)
+				r.evaluateGroup(b.Context(), now, false)
 			}
 		})
 	}

@@ -31,7 +31,7 @@ func TestVirusProtectionThatCannotBeReadStaysOff(t *testing.T) {
 		c.says(of(series.VirusProtection, "", 0))
 		c.pass(8*minute, "firing: "+text)
 		c.says()
-		c.pass(2 * unmeasuredFor)
+		c.pass(2 * missingSeriesGrace)
 		c.says(of(series.VirusProtection, "", 1))
 		c.pass(2*minute, "resolved: "+text)
 	})
@@ -44,7 +44,7 @@ func TestAPortStaysExposedWhileTheSecurityGroupsAreUnknown(t *testing.T) {
 		all[0].reports(reading(series.PortExposed, 1, "port", "tcp/5432"), reading(series.PortsExposed, 1))
 		c.pass(2*minute, "firing: "+text)
 		all[0].reports(reading(series.PowerOn, 1))
-		c.pass(2 * unmeasuredFor)
+		c.pass(2 * missingSeriesGrace)
 		all[0].reports(reading(series.PortsExposed, 0))
 		c.pass(2*minute, "resolved: "+text)
 	})
@@ -70,7 +70,7 @@ func TestAnOutlierIsFlaggedWithoutItsPeersNamesAndEnds(t *testing.T) {
 		}
 		for _, r := range c.runners() {
 			if at%time.Hour == 0 {
-				r.evaluate(t.Context(), now, false)
+				r.evaluateGroup(t.Context(), now, false)
 			}
 		}
 		c.engine.publish(now)

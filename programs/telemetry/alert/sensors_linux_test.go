@@ -121,7 +121,7 @@ func benchmarkSensors(b *testing.B, n int) {
 	aMinuteOfRules := func() {
 		for _, r := range runners {
 			for range minute / r.group.Interval {
-				r.evaluate(b.Context(), time.Now(), false)
+				r.evaluateGroup(b.Context(), time.Now(), false)
 			}
 		}
 	}
@@ -147,7 +147,7 @@ func benchmarkSensors(b *testing.B, n int) {
 		measure(b, "a-minute-of-rules"+suffix, aMinuteOfRules)
 		measure(b, "publish"+suffix, func() { c.engine.publish(time.Now()) })
 		measure(b, "list"+suffix, func() { c.list(&fleetv1.ListAlertsRequest{MaxMachines: 100}) })
-		if problems := c.engine.problems(true); len(problems) > 0 {
+		if problems := c.engine.listProblems(true); len(problems) > 0 {
 			b.Fatal(problems)
 		}
 	}
@@ -164,7 +164,7 @@ func benchmarkSensors(b *testing.B, n int) {
 	measure(b, "a-poll-of-each", func() { deliver(0) })
 	bodies = sensorReports(rows, 1)
 	refresh()
-	for in := range c.engine.state.instances {
+	for in := range c.engine.state.allInstances {
 		in.PendingFrom = in.PendingFrom.Add(-minute)
 	}
 	refresh()

@@ -43,7 +43,7 @@ func TestASilenceHoldsUntilItsEnd(t *testing.T) {
 		c.silence("ann", plainSilence, 2*minute, &fleetv1.Silence{Alert: c.only().Id, Reason: "moving"})
 		c.silence("bob", plainSilence, time.Hour, &fleetv1.Silence{Alert: c.only().Id})
 		c.pass(110 * second)
-		if a := c.only(); a.State != firing || a.SilencedBy != "ann" || a.Reason != "moving" {
+		if a := c.only(); a.State != stateFiring || a.SilencedBy != "ann" || a.Reason != "moving" {
 			t.Errorf("got %v", a)
 		}
 		c.pass(30*second, "firing: db is down")

@@ -123,7 +123,7 @@ func flap(t *testing.T, random *rand.Rand, lasts int) {
 			synctest.Wait()
 		}
 		news := c.told()
-		fired := slices.DeleteFunc(slices.Clone(news), func(s string) bool { return !strings.HasPrefix(s, firing) })
+		fired := slices.DeleteFunc(slices.Clone(news), func(s string) bool { return !strings.HasPrefix(s, stateFiring) })
 		if len(fired) < flapping/2 || len(fired) > flaps || len(news) != 2*len(fired) {
 			t.Errorf("%d outages of sites made %d alerts, of which %d ended:\n%s", flaps, len(fired), len(news)-len(fired), strings.Join(news, "\n"))
 		}
@@ -152,7 +152,7 @@ func TestAControllerWhoseClockJumpsHasOneAlert(t *testing.T) {
 				c.deliver(0)
 				for _, r := range c.runners() {
 					for _, each := range r.group.Rules {
-						if each.Alert == clockOff || each.ReadsPresence() {
+						if each.Alert == clockOffRule || each.ReadsPresence() {
 							if err := r.evaluateRule(t.Context(), each, time.Now()); err != nil {
 								t.Fatal(err)
 							}

@@ -19,7 +19,7 @@ import (
 	"warren/programs/telemetry/alert/rule"
 )
 
-// Thresholds answers the part of ThresholdService that controllers have.
+// Thresholds returns the part of ThresholdService that controllers implement.
 func (e *Engine) Thresholds() fleetv1connect.ThresholdServiceHandler {
 	return thresholdService{engine: e}
 }
@@ -29,10 +29,10 @@ type thresholdService struct {
 	engine *Engine
 }
 
-// List implements ThresholdService.
+// List returns the rules with their thresholds, and the adjustments that the caller may see.
 func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsRequest) (*fleetv1.ListThresholdsResponse, error) {
-	scope, m := s.engine.caller(ctx)
-	set := s.engine.inForce()
+	scope, m := s.engine.callerScope(ctx)
+	set := s.engine.currentRules()
 	machine := m.Machine(req.GetNode())
 	switch {
 	case scope.Name == "" && !scope.All:
@@ -42,15 +42,18 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 	case req.GetNode() != "" && (machine == nil || !scope.Has(req.GetNode())):
 		return nil, rpc.Refuse(connect.CodeNotFound, "warren devices", "that is no device whose alerts you may read")
 	}
+
+	// List the rules, including the alerts that have no rule in the file.
 	rules := map[string]*fleetv1.RuleThreshold{rule.Due: {Rule: rule.Due}, rule.DueUnknown: {Rule: rule.DueUnknown}}
 	for _, name := range report.JudgedRules() {
 		rules[name] = &fleetv1.RuleThreshold{Rule: name}
 	}
 	for _, name := range []string{fleet.SensorHigh, fleet.SensorLow} {
-		rules[name] = sensorLimitOf(name)
+		rules[name] = newSensorThreshold(name)
 	}
-	for _, r := range set.written.Rules {
-		// People's own rules may be named after a customer.
+	for _, r := range set.asWritten.Rules {
+		// A user's own rule may be named after a customer, so a confined reader sees only default
+		// rules.
 		isSkipped := r.Alert == "" || rules[r.Alert].GetName() != ""
 		if isSkipped || !s.engine.defaultNames[r.Alert] && scope.Confined() {
 			continue
@@ -60,53 +63,60 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 			rules[r.Alert] = &fleetv1.RuleThreshold{Rule: r.Alert, Name: t.Name, Unit: t.Unit, DefaultValue: t.Default, Min: t.Min, Max: t.Max}
 		}
 	}
-	shown := m.showing(scope)
-	for name, all := range set.adjusted {
+
+	// Add the adjustments to their rules.
+	forReader := m.adjustmentPresenter(scope)
+	for name, all := range set.adjustmentsByRule {
 		for _, a := range all {
-			if a = shown(a); a == nil || all.overridden(a) {
+			if a = forReader(a); a == nil || all.isOverridden(a) {
 				continue
 			}
 			if _, value := fleet.SensorLimit(name); value != "" && rules[name] == nil {
-				rules[name] = sensorLimitOf(name)
+				rules[name] = newSensorThreshold(name)
 			}
 			if rules[name] == nil && a.GetOn() == "" && scope.Confined() {
 				continue
 			}
 			if rules[name] == nil {
-				rules[name] = &fleetv1.RuleThreshold{Rule: name, Missing: !set.names[name]}
+				rules[name] = &fleetv1.RuleThreshold{Rule: name, Missing: !set.alertNames[name]}
 			}
 			rules[name].Adjustments = append(rules[name].Adjustments, a)
 		}
 		if r := rules[name]; r != nil {
 			slices.SortFunc(r.GetAdjustments(), widestFirst)
-			if a := all.holding(machine); machine != nil && a != nil && (a.GetOff() || r.GetName() != "") {
-				r.Holds = shown(a)
+			if a := all.effectiveFor(machine); machine != nil && a != nil && (a.GetOff() || r.GetName() != "") {
+				r.Holds = forReader(a)
 			}
 		}
 	}
+
 	return &fleetv1.ListThresholdsResponse{
 		Rules: slices.SortedFunc(maps.Values(rules), func(a, b *fleetv1.RuleThreshold) int { return cmp.Compare(a.GetRule(), b.GetRule()) }),
 	}, nil
 }
 
-// overridden tells that a manager has set another value in the place of an admin's adjustment, which
-// is as showing gives it.
-func (all adjustments) overridden(a *fleetv1.Adjustment) bool {
+// isOverridden reports whether a is an admin's adjustment that a manager has replaced with another
+// for the same target. a must have been prepared by adjustmentPresenter, which fills in its
+// customer.
+func (all adjustments) isOverridden(a *fleetv1.Adjustment) bool {
 	return !a.GetDelegated() && a.GetCustomer() != "" && all[adjustmentKey{a.GetCustomer(), a.GetOn()}] != nil
 }
 
-func sensorLimitOf(name string) *fleetv1.RuleThreshold {
+func newSensorThreshold(name string) *fleetv1.RuleThreshold {
 	return &fleetv1.RuleThreshold{Rule: name, Name: "value", Min: -rule.MaxLimit, Max: rule.MaxLimit, SensorLimit: true}
 }
 
-// showing returns a function that makes of an adjustment what a reader is shown, which may be nil.
-func (m *mesh) showing(scope fleet.Scope) func(*fleetv1.Adjustment) *fleetv1.Adjustment {
-	sites := map[string]string{} // the customer of each at which the reader may see something
+// adjustmentPresenter returns a function that prepares an adjustment for a reader with this scope.
+// That function returns a copy with the target's name and the customer filled in, or nil if the
+// reader may not see the adjustment.
+func (m *meshView) adjustmentPresenter(scope fleet.Scope) func(*fleetv1.Adjustment) *fleetv1.Adjustment {
+	customerBySite := map[string]string{} // only the sites where the reader may see something
 	for d := range m.Devices() {
-		if _, seen := sites[d.GetSite()]; !seen && scope.HasCustomer(d.GetCustomer()) {
-			sites[d.GetSite()] = d.GetCustomer()
+		if _, seen := customerBySite[d.GetSite()]; !seen && scope.HasCustomer(d.GetCustomer()) {
+			customerBySite[d.GetSite()] = d.GetCustomer()
 		}
 	}
+
 	return func(a *fleetv1.Adjustment) *fleetv1.Adjustment {
 		target := a.GetOn()
 		customer := ""
@@ -115,7 +125,7 @@ func (m *mesh) showing(scope fleet.Scope) func(*fleetv1.Adjustment) *fleetv1.Adj
 		case fleet.OnCustomer:
 			customer = name
 		case fleet.OnSite:
-			customer, visible = sites[name]
+			customer, visible = customerBySite[name]
 			visible = visible || !scope.Confined()
 		case fleet.OnDevice:
 			device := m.Machine(name)
@@ -123,11 +133,13 @@ func (m *mesh) showing(scope fleet.Scope) func(*fleetv1.Adjustment) *fleetv1.Adj
 			customer = device.GetCustomer()
 			visible = device != nil && scope.Has(name)
 		}
+
 		if a.GetDelegated() {
 			// A site can have machines of several customers, and a device may have moved.
 			visible = strings.HasPrefix(a.GetOn(), fleet.OnSite) || visible && identity.SameCustomer(customer, a.GetCustomer())
 			customer = a.GetCustomer()
 		}
+
 		if !visible || !scope.HasCustomer(customer) {
 			return nil
 		}
@@ -137,32 +149,36 @@ func (m *mesh) showing(scope fleet.Scope) func(*fleetv1.Adjustment) *fleetv1.Adj
 	}
 }
 
-// switchedOff lists the rules that are switched off for a device, or else for any that a reader
-// may see, once for each customer.
-func (e *Engine) switchedOff(m *mesh, scope fleet.Scope, node string) (out []*fleetv1.Adjustment) {
-	set := e.inForce()
-	nothingIsAdjusted := set == nil || len(set.adjusted) == 0
+// switchedOffRules lists the rules that are switched off for the device node. If node is empty, it
+// lists those that are switched off for any device in scope. Each rule appears once for each
+// customer.
+func (e *Engine) switchedOffRules(m *meshView, scope fleet.Scope, node string) (out []*fleetv1.Adjustment) {
+	set := e.currentRules()
+	nothingIsAdjusted := set == nil || len(set.adjustmentsByRule) == 0
 	if nothingIsAdjusted || node != "" && !scope.Has(node) {
 		return nil
 	}
-	shown := m.showing(scope)
-	for name, all := range set.adjusted {
-		if !set.names[name] {
+
+	forReader := m.adjustmentPresenter(scope)
+	for name, all := range set.adjustmentsByRule {
+		if !set.alertNames[name] {
 			continue
 		}
 		if node != "" {
-			all = adjustments{{}: all.holding(m.Machine(node))}
+			all = adjustments{{}: all.effectiveFor(m.Machine(node))}
 		}
 		for _, a := range all {
 			if !a.GetOff() || a.GetOn() == "" && scope.Confined() && !e.defaultNames[name] {
 				continue
 			}
-			if a = shown(a); a != nil && !all.overridden(a) {
-				// A site or a device of the provider's own is not everything.
+			if a = forReader(a); a != nil && !all.isOverridden(a) {
+				// A site or a device of the provider has no customer either, so Off marks the
+				// adjustments that are for all machines.
 				out = append(out, &fleetv1.Adjustment{Rule: name, Customer: a.GetCustomer(), Off: a.GetOn() == ""})
 			}
 		}
 	}
+
 	slices.SortFunc(out, func(a, b *fleetv1.Adjustment) int {
 		return cmp.Or(cmp.Compare(a.GetRule(), b.GetRule()), cmp.Compare(a.GetCustomer(), b.GetCustomer()))
 	})

@@ -64,7 +64,7 @@ func TestTheNearestAdjustmentWins(t *testing.T) {
 			a := adjustment("", words.Replace(text))
 			all[adjustmentKey{on: a.On}] = a
 		}
-		if got := all.holding(machine); (got == nil) != (want == "") || got != nil && !proto.Equal(got, adjustment("", words.Replace(want))) {
+		if got := all.effectiveFor(machine); (got == nil) != (want == "") || got != nil && !proto.Equal(got, adjustment("", words.Replace(want))) {
 			t.Errorf("with %q: %v holds, want %q", set, got, want)
 		}
 	}
@@ -86,7 +86,7 @@ func TestEscalation10AManagersThresholdsHoldOnlyForTheirCustomer(t *testing.T) {
 	for machine, want := range map[*fleetv1.Machine]float64{
 		{Id: "a", Customer: "acme"}: 97, {Id: "b", Customer: "beta", Site: "Rack"}: 80, {Id: "c", Site: "Rack"}: 80,
 	} {
-		if got := all.holding(machine); got.GetValue() != want {
+		if got := all.effectiveFor(machine); got.GetValue() != want {
 			t.Errorf("for %v holds %v, want %v", machine, got, want)
 		}
 	}
@@ -241,10 +241,10 @@ func BenchmarkThresholds(b *testing.B) {
 		c.adjust("DiskFull", set...)
 		c.apply()
 		runners := c.runners()
-		health := runners[slices.IndexFunc(runners, func(r *runner) bool { return r.group.Name == "health" })]
+		health := runners[slices.IndexFunc(runners, func(r *groupRunner) bool { return r.group.Name == "health" })]
 		b.Run(fmt.Sprint(len(set), "-adjustments"), func(b *testing.B) {
 			for b.Loop() {
-				health.evaluate(b.Context(), time.Now(), false)
+				health.evaluateGroup(b.Context(), time.Now(), false)
 			}
 		})
 	}

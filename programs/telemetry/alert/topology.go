@@ -11,7 +11,7 @@ import (
 	"warren/programs/telemetry/alert/rule"
 )
 
-// What an outage can be put down to. Machines that merely went down together have no cause.
+// The causes of an outage. An outage of machines that merely went down together has no cause.
 const (
 	switchCause   = "switch"
 	siteCause     = "site"
@@ -22,80 +22,93 @@ const (
 // reconnectTime is how long a member gets to be seen again once its switch is back.
 const reconnectTime = 30 * time.Second
 
-// family is the key of the rule under which a rule's alerts are grouped.
-func family(key string) string {
-	if key == rule.DeviceDown {
+// groupingKey returns the key of the rule under which a rule's alerts are grouped. It puts members
+// and polled devices that are down into the same groups.
+func groupingKey(ruleKey string) string {
+	if ruleKey == rule.DeviceDown {
 		return rule.MachineDown
 	}
-	return key
+	return ruleKey
 }
 
 func bySince(a, b *instance) int {
 	return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Node, b.Node))
 }
 
-// window is how far apart two machines may be seen to go down by one cause.
-func window(a, b *fleetv1.Machine) time.Duration { return max(together, 2*interval(a), 2*interval(b)) }
+// commonCauseWindow returns how far apart in time two machines may be seen to go down when the
+// cause is the same.
+func commonCauseWindow(a, b *fleetv1.Machine) time.Duration {
+	return max(maxOutageGap, 2*pollInterval(a), 2*pollInterval(b))
+}
 
-// groupByCause makes one alert of each dead switch with what is down behind it, and of each site
-// where everything is down. Both need a device without an agent among those that are down.
-func (s *state) groupByCause(m *mesh, now time.Time) {
+// groupByCause makes one alert of each dead switch and the machines that are down behind it, and
+// one alert of each site where everything is down. In both cases, a device without an agent must be
+// among those that are down.
+func (s *state) groupByCause(m *meshView, now time.Time) {
 	if m.Agentless == nil {
 		return
 	}
-	families := map[string]map[string]*instance{}
-	for in := range s.instances {
-		if s.groupable(m, in, now) {
-			key := family(in.Rule)
-			if families[key] == nil {
-				families[key] = map[string]*instance{}
+
+	// downByRule is keyed by groupingKey and then by machine ID.
+	downByRule := map[string]map[string]*instance{}
+	for in := range s.allInstances {
+		if s.isGroupable(m, in, now) {
+			key := groupingKey(in.Rule)
+			if downByRule[key] == nil {
+				downByRule[key] = map[string]*instance{}
 			}
-			families[key][in.Node] = in
+			downByRule[key][in.Node] = in
 		}
 	}
-	for _, down := range families {
-		// The order is the same on every controller.
-		all := slices.SortedFunc(maps.Values(down), bySince)
+
+	for _, down := range downByRule {
+		// Sort the instances, so that every controller forms the same groups.
+		sorted := slices.SortedFunc(maps.Values(down), bySince)
 		seen := map[string]bool{}
-		sites := map[place]bool{}
-		for _, in := range all {
+		seenSites := map[place]bool{}
+		for _, in := range sorted {
 			if isSwitch(m.Machine(in.Node)) && !seen[in.Node] {
-				s.groupSwitch(m, m.connected(in, down, seen), now)
+				s.groupBehindSwitch(m, m.linkedFailures(in, down, seen), now)
 			}
 		}
-		for _, in := range all {
+
+		for _, in := range sorted {
 			device := m.Machine(in.Node)
-			if p := (place{Customer: device.GetCustomer(), Site: device.GetSite()}); polled(device) && p.Site != "" && !sites[p] {
-				sites[p] = true
-				s.groupSite(m, p, all, now)
+			if p := (place{Customer: device.GetCustomer(), Site: device.GetSite()}); isPolled(device) && p.Site != "" && !seenSites[p] {
+				seenSites[p] = true
+				s.groupDeadSite(m, p, sorted, now)
 			}
 		}
 	}
 }
 
-// connected returns those that went down along with first and are linked to it through each other.
-func (m *mesh) connected(first *instance, down map[string]*instance, seen map[string]bool) []*instance {
-	set := []*instance{first}
+// linkedFailures returns first and the instances in down that are linked to it, directly or through
+// each other, and went down at about the same time. It adds their machines' IDs to seen.
+func (m *meshView) linkedFailures(first *instance, down map[string]*instance, seen map[string]bool) []*instance {
+	linked := []*instance{first}
 	seen[first.Node] = true
-	for i := 0; i < len(set); i++ {
-		in := set[i]
+	for i := 0; i < len(linked); i++ {
+		in := linked[i]
 		for _, id := range m.devices.links[in.Node] {
-			if other := down[id]; other != nil && !seen[id] && other.Since.Sub(in.Since).Abs() <= window(m.Machine(in.Node), m.Machine(id)) {
-				set = append(set, other)
+			if other := down[id]; other != nil && !seen[id] && other.Since.Sub(in.Since).Abs() <= commonCauseWindow(m.Machine(in.Node), m.Machine(id)) {
+				linked = append(linked, other)
 				seen[id] = true
 			}
 		}
 	}
-	return set
+	return linked
 }
 
-// head is the switch of a set that is nearest to what still works, or else has the most links.
-func (m *mesh) head(set []*instance) *instance {
+// findHeadSwitch returns the instance of the switch that the others are most likely behind: the
+// switch nearest to the working network, or else the one with the most links.
+func (m *meshView) findHeadSwitch(instances []*instance) *instance {
+	// nearness is 2 next to a switch or poller that is online, 1 next to any other online device,
+	// and otherwise 0.
 	nearness := func(in *instance) (n int) {
 		device := m.Machine(in.Node)
 		for _, id := range m.devices.links[in.Node] {
 			switch other := m.Machine(id); {
-			case !online(other):
+			case !isOnline(other):
 			case isSwitch(other), slices.Contains(device.GetPolled().GetPollers(), id):
 				return 2
 			default:
@@ -104,7 +117,8 @@ func (m *mesh) head(set []*instance) *instance {
 		}
 		return n
 	}
-	return slices.MaxFunc(set, func(a, b *instance) int {
+
+	return slices.MaxFunc(instances, func(a, b *instance) int {
 		return cmp.Or(
 			cmp.Compare(switchRank(m.Machine(a.Node)), switchRank(m.Machine(b.Node))),
 			cmp.Compare(nearness(a), nearness(b)),
@@ -113,78 +127,89 @@ func (m *mesh) head(set []*instance) *instance {
 	})
 }
 
-func (s *state) groupSwitch(m *mesh, set []*instance, now time.Time) {
-	if len(set) < 2 {
+// groupBehindSwitch puts the instances of linked machines that are down into one outage.
+func (s *state) groupBehindSwitch(m *meshView, instances []*instance, now time.Time) {
+	if len(instances) < 2 {
 		return
 	}
-	head := m.head(set)
-	o := s.outageAmong(set, func(o *outage) bool { return o.Cause != "" })
+
+	head := m.findHeadSwitch(instances)
+	o := s.oldestOutageOf(instances, func(o *outage) bool { return o.Cause != "" })
 	if o == nil {
-		if !slices.ContainsFunc(set, (*instance).firing) {
+		if !slices.ContainsFunc(instances, (*instance).isFiring) {
 			return
 		}
-		o = s.beginOutage(alertID(family(head.Rule), switchCause, head.Node), place{}, head, set, now)
+		o = s.beginOutage(alertID(groupingKey(head.Rule), switchCause, head.Node), place{}, head, instances, now)
 		o.Cause = switchCause
 	}
-	// An outage whose switch is back gets no other: it ends, and what is still down alerts again.
-	if o.Head == "" || slices.ContainsFunc(set, func(in *instance) bool { return in.Node == o.Head }) {
+
+	// If an outage's switch is back, no other switch takes its place. The outage ends, and the
+	// machines that are still down alert again.
+	if o.Head == "" || slices.ContainsFunc(instances, func(in *instance) bool { return in.Node == o.Head }) {
 		o.Head = head.Node
 	}
-	s.gather(m, o, set)
+	s.moveIntoOutage(m, o, instances)
 }
 
-func (s *state) groupSite(m *mesh, p place, down []*instance, now time.Time) {
-	if _, dark := m.siteState(p); !dark {
+// groupDeadSite puts those instances in down that are at the site p into one outage, if everything
+// there is down.
+func (s *state) groupDeadSite(m *meshView, p place, down []*instance, now time.Time) {
+	if _, allDown := m.siteState(p); !allDown {
 		return
 	}
-	set := slices.DeleteFunc(slices.Clone(down), func(in *instance) bool { return !p.holds(m.Machine(in.Node)) })
-	if len(set) < 2 {
+	atSite := slices.DeleteFunc(slices.Clone(down), func(in *instance) bool { return !p.containsMachine(m.Machine(in.Node)) })
+	if len(atSite) < 2 {
 		return
 	}
+
 	o := cmp.Or(
-		s.outageAmong(set, func(o *outage) bool { return o.Cause == siteCause }),
-		s.outageAmong(set, func(o *outage) bool { return o.Place.Address == "" }))
+		s.oldestOutageOf(atSite, func(o *outage) bool { return o.Cause == siteCause }),
+		s.oldestOutageOf(atSite, func(o *outage) bool { return o.Place.Address == "" }))
 	if o == nil {
-		if !slices.ContainsFunc(set, (*instance).firing) {
+		if !slices.ContainsFunc(atSite, (*instance).isFiring) {
 			return
 		}
-		last := set[len(set)-1]
-		o = s.beginOutage(alertID(family(last.Rule), "outage", "", p.Customer, p.Site), p, last, set, now)
+		last := atSite[len(atSite)-1]
+		o = s.beginOutage(alertID(groupingKey(last.Rule), "outage", "", p.Customer, p.Site), p, last, atSite, now)
 	}
+
 	if o.Cause != siteCause {
 		o.Cause = siteCause
 		o.Place = p
 		s.changed = true
 	}
-	s.gather(m, o, set)
+	s.moveIntoOutage(m, o, atSite)
 }
 
-// holds reports whether a machine is at a site. One without a customer is at everybody's.
-func (p place) holds(m *fleetv1.Machine) bool {
+// containsMachine reports whether m is at the site p. The customers need not agree if either of the
+// two has no customer.
+func (p place) containsMachine(m *fleetv1.Machine) bool {
 	customersAgree := m.GetCustomer() == p.Customer || m.GetCustomer() == "" || p.Customer == ""
 	return m.GetSite() == p.Site && customersAgree
 }
 
-// siteState reports whether something at a site is online, and whether nothing there can be.
-func (m *mesh) siteState(p place) (lit, dark bool) {
-	dark = true
+// siteState reports whether any machine at the site p is online, and whether all of them are
+// offline or without a poller. It ignores machines that may be switched off.
+func (m *meshView) siteState(p place) (anyOnline, allDown bool) {
+	allDown = true
 	for _, list := range [][]*fleetv1.Machine{m.devices.bySite[p.Site], m.GetMachines()} {
 		for _, machine := range list {
 			switch {
-			case !p.holds(machine) || fleet.MayBeOff(machine):
-			case online(machine):
+			case !p.containsMachine(machine) || fleet.MayBeOff(machine):
+			case isOnline(machine):
 				return true, false
-			case !offline(machine) && !machine.GetPolled().GetUnpolled():
-				dark = false
+			case !isOffline(machine) && !machine.GetPolled().GetUnpolled():
+				allDown = false
 			}
 		}
 	}
-	return false, dark
+	return false, allDown
 }
 
-// outageAmong is the oldest fitting outage that one of a set belongs to, or nil.
-func (s *state) outageAmong(set []*instance, fits func(*outage) bool) (oldest *outage) {
-	for _, in := range set {
+// oldestOutageOf returns the oldest outage that one of the instances belongs to and for which fits
+// returns true, or nil.
+func (s *state) oldestOutageOf(instances []*instance, fits func(*outage) bool) (oldest *outage) {
+	for _, in := range instances {
 		if o := s.Outages[in.Outage]; o != nil && fits(o) && (oldest == nil || cmp.Or(o.Since.Compare(oldest.Since), cmp.Compare(o.ID, oldest.ID)) < 0) {
 			oldest = o
 		}
@@ -192,35 +217,40 @@ func (s *state) outageAmong(set []*instance, fits func(*outage) bool) (oldest *o
 	return oldest
 }
 
-// beginOutage starts one that is named after first, and has no members yet.
-func (s *state) beginOutage(id string, p place, first *instance, set []*instance, now time.Time) *outage {
+// beginOutage starts a firing outage that has no members yet, unless one with this id exists. It
+// returns the outage.
+func (s *state) beginOutage(id string, p place, first *instance, instances []*instance, now time.Time) *outage {
 	if o := s.Outages[id]; o != nil {
 		return o
 	}
-	o := newOutage(id, p, first, set)
-	o.period = s.begin(id, first.Since)
+	o := newOutage(id, p, first, instances)
+	o.period = s.beginPeriod(id, first.Since)
 	o.Fired, s.Outages[id] = now, o
 	return o
 }
 
-func newOutage(id string, p place, first *instance, set []*instance) *outage {
+// newOutage returns an outage with the rule, name and severity of first. Of the other labels, it
+// keeps those that all the instances share and that do not describe a machine.
+func newOutage(id string, p place, first *instance, instances []*instance) *outage {
 	o := &outage{
-		ID: id, Rule: family(first.Rule), Place: p, DefaultRule: first.DefaultRule,
+		ID: id, Rule: groupingKey(first.Rule), Place: p, DefaultRule: first.DefaultRule,
 		Labels: maps.Clone(first.Labels), Members: map[string]*fleetv1.AlertMachine{},
 	}
 	maps.DeleteFunc(o.Labels, func(name, value string) bool {
-		return ofMachine(name) || name != "severity" && name != "alertname" &&
-			slices.ContainsFunc(set, func(in *instance) bool { return in.Labels[name] != value })
+		return isMachineLabel(name) || name != "severity" && name != "alertname" &&
+			slices.ContainsFunc(instances, func(in *instance) bool { return in.Labels[name] != value })
 	})
 	return o
 }
 
-// gather moves a set into an outage. Another that loses all its members vanishes unresolved.
-func (s *state) gather(m *mesh, o *outage, set []*instance) {
-	for _, in := range set {
+// moveIntoOutage makes the instances members of o. Another outage that thereby loses all its
+// members disappears without being listed as resolved.
+func (s *state) moveIntoOutage(m *meshView, o *outage, instances []*instance) {
+	for _, in := range instances {
 		if in.Outage == o.ID {
 			continue
 		}
+
 		if old := s.Outages[in.Outage]; old != nil {
 			if old.Head == in.Node {
 				o.Head = cmp.Or(o.Head, old.Head)
@@ -228,39 +258,41 @@ func (s *state) gather(m *mesh, o *outage, set []*instance) {
 			delete(old.Members, in.Node)
 			if len(old.Members) == 0 {
 				delete(s.Outages, old.ID)
-				delete(s.Resolved, old.ID) // the end of an earlier occurrence would pass for this one's
+				// The end of an earlier occurrence would be mistaken for the end of this one.
+				delete(s.Resolved, old.ID)
 			}
 		}
+
 		in.Outage = o.ID
 		s.changed = true
-		o.Members[in.Node] = member(m.Machine(in.Node), in.Since.UnixMilli())
+		o.Members[in.Node] = newOutageMember(m.Machine(in.Node), in.Since.UnixMilli())
 	}
 }
 
-// recovers reports whether an outage is over, although some of its machines may still be down.
-func (o *outage) recovers(m *mesh, now time.Time) bool {
+// isOver reports whether an outage is over, although some of its machines may still be down.
+func (o *outage) isOver(m *meshView, now time.Time) bool {
 	switch o.Cause {
 	case switchCause:
-		return !slices.Contains(o.down, o.Head)
+		return !slices.Contains(o.downIDs, o.Head)
 	case siteCause:
-		lit, _ := m.siteState(o.Place)
-		return lit || len(o.down) == 0
+		anyOnline, _ := m.siteState(o.Place)
+		return anyOnline || len(o.downIDs) == 0
 	case unpolledCause:
-		return len(o.down) == 0
+		return len(o.downIDs) == 0
 	case sourceCause:
-		if len(o.down) > crowdSize || len(o.down) > 0 && now.Sub(o.Fired) < crowdTime {
+		if len(o.downIDs) > maxUngrouped || len(o.downIDs) > 0 && now.Sub(o.Fired) < sourceGroupWindow {
 			return false
 		}
 	}
-	return 2*len(o.down) <= len(o.Members)
+	return 2*len(o.downIDs) <= len(o.Members)
 }
 
-// patience is how long the machines that are still down get to return from an outage that is over.
-func (o *outage) patience(m *mesh) (longest time.Duration) {
-	for _, node := range o.down {
+// gracePeriod returns how long an outage that is over waits for the machines that are still down.
+func (o *outage) gracePeriod(m *meshView) (longest time.Duration) {
+	for _, node := range o.downIDs {
 		switch machine := m.Machine(node); {
-		case polled(machine):
-			longest = max(longest, 2*interval(machine))
+		case isPolled(machine):
+			longest = max(longest, 2*pollInterval(machine))
 		case o.Cause == switchCause:
 			longest = max(longest, reconnectTime)
 		default:

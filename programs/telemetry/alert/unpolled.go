@@ -13,89 +13,96 @@ import (
 	"warren/fleet"
 )
 
-// lostPollers finds the sets of pollers of which none is online, and one has an alert for being
-// down. For each it gives the one that went down last.
-func (s *state) lostPollers(m *mesh) map[string]string {
+// findLostPollers finds the sets of pollers in which no poller is online and at least one has an
+// alert for being down. It maps each such set, in the form that pollersOf returns, to the ID of the
+// poller that went down last.
+func (s *state) findLostPollers(m *meshView) map[string]string {
 	if len(m.devices.byPollers) == 0 {
 		return nil
 	}
-	down := map[string]time.Time{}
-	for in := range s.instances {
-		if in.Down && !in.excused && !in.resting() {
-			down[in.Node] = in.Since
+
+	downSince := map[string]time.Time{}
+	for in := range s.allInstances {
+		if in.Down && !in.suppressed && !in.isStoppedOnPurpose() {
+			downSince[in.Node] = in.Since
 		}
 	}
+
 	out := map[string]string{}
-	for set := range m.devices.byPollers {
-		pollers := strings.Fields(set)
-		if slices.ContainsFunc(pollers, func(id string) bool { return online(m.Machine(id)) }) {
+	for pollerSet := range m.devices.byPollers {
+		pollers := strings.Fields(pollerSet)
+		if slices.ContainsFunc(pollers, func(id string) bool { return isOnline(m.Machine(id)) }) {
 			continue
 		}
 		for _, id := range pollers {
-			if down[id].After(down[out[set]]) {
-				out[set] = id
+			if downSince[id].After(downSince[out[pollerSet]]) {
+				out[pollerSet] = id
 			}
 		}
 	}
 	return out
 }
 
-// groupUnpolled makes one alert of the devices that share their pollers, or that are at one
-// site and have none.
-func (s *state) groupUnpolled(m *mesh, key string, now time.Time) {
-	sets := map[place][]*instance{}
-	for _, in := range s.Active[key] {
-		if in.Unpolled && in.Outage == "" && in.firing() {
+// groupUnpolled groups the alerts about devices that nobody polls. It makes one alert of the
+// devices that have the same pollers, and one of the devices at a site that have no pollers at all.
+func (s *state) groupUnpolled(m *meshView, ruleKey string, now time.Time) {
+	byPlace := map[place][]*instance{}
+	for _, in := range s.Active[ruleKey] {
+		if in.Unpolled && in.Outage == "" && in.isFiring() {
 			device := m.Machine(in.Node)
 			p := place{Pollers: pollersOf(device)}
 			if p.Pollers == "" {
 				p.Site = device.GetSite()
 			}
-			sets[p] = append(sets[p], in)
+			byPlace[p] = append(byPlace[p], in)
 		}
 	}
-	for p, set := range sets {
-		id := alertID(key, unpolledCause, p.Pollers, p.Site)
+
+	for p, instances := range byPlace {
+		id := alertID(ruleKey, unpolledCause, p.Pollers, p.Site)
 		o := s.Outages[id]
 		if o == nil {
-			o = s.beginOutage(id, p, slices.MinFunc(set, bySince), set, now)
+			o = s.beginOutage(id, p, slices.MinFunc(instances, bySince), instances, now)
 			o.Cause = unpolledCause
 		}
-		s.gather(m, o, set)
+		s.moveIntoOutage(m, o, instances)
 	}
 }
 
-// noteUnpolled says in the alerts of lost pollers how many devices are left without one. It
-// gives these devices, or their sources, by the alert's id.
-func (s *state) noteUnpolled(m *mesh, alerts map[string]*fleetv1.Alert) map[string][]string {
-	lost := s.lostPollers(m)
+// addUnpolledCounts states in the alert of each lost poller how many devices are left without a
+// poller. It returns the IDs of these devices, or of their sources, by alert ID.
+func (s *state) addUnpolledCounts(m *meshView, alerts map[string]*fleetv1.Alert) map[string][]string {
+	lost := s.findLostPollers(m)
 	for _, o := range s.Outages {
-		delete(lost, o.Place.Pollers) // they had their own alert before
+		delete(lost, o.Place.Pollers) // these devices already have an alert of their own
 	}
 	if len(lost) == 0 {
 		return nil
 	}
+
 	out := map[string][]string{}
-	for in := range s.instances {
+	for in := range s.allInstances {
 		if !in.Down || fleet.SourceOf(in.Node) != "" {
 			continue
 		}
-		for set, poller := range lost {
+		for pollerSet, poller := range lost {
 			id := in.ID
 			if in.Outage != "" {
 				id = in.Outage
 			}
-			if poller == in.Node && alerts[id] != nil && alerts[id].GetState() != resolved {
-				out[id] = append(out[id], m.devices.byPollers[set]...)
+			if poller == in.Node && alerts[id] != nil && alerts[id].GetState() != stateResolved {
+				out[id] = append(out[id], m.devices.byPollers[pollerSet]...)
 			}
 		}
 	}
+
 	for id, devices := range out {
-		setUnpolled(alerts[id], m.count(devices, fleet.Scope{All: true}))
+		setUnpolled(alerts[id], m.countDevices(devices, fleet.Scope{All: true}))
 	}
 	return out
 }
 
+// unpolledSentence returns the end of a summary that mentions n devices without a poller.
 func unpolledSentence(n uint32) string {
 	switch n {
 	case 0:
@@ -106,7 +113,7 @@ func unpolledSentence(n uint32) string {
 	return fmt.Sprintf("; %d devices are left without a poller", n)
 }
 
-// setUnpolled replaces an alert's count of such devices, also in its summary.
+// setUnpolled replaces an alert's count of devices without a poller, and updates its summary.
 func setUnpolled(a *fleetv1.Alert, n int) {
 	a.Summary = strings.TrimSuffix(a.GetSummary(), unpolledSentence(a.GetUnpolled()))
 	a.Unpolled = uint32(n)
@@ -117,8 +124,9 @@ func setUnpolled(a *fleetv1.Alert, n int) {
 	}
 }
 
-// count says how many devices in a scope some IDs stand for.
-func (m *mesh) count(ids []string, scope fleet.Scope) (n int) {
+// countDevices returns how many devices in scope the IDs stand for. The ID of a source with a
+// device set stands for all devices in that set.
+func (m *meshView) countDevices(ids []string, scope fleet.Scope) (n int) {
 	for _, id := range ids {
 		switch {
 		case !scope.Has(id):
@@ -131,8 +139,9 @@ func (m *mesh) count(ids []string, scope fleet.Scope) (n int) {
 	return n
 }
 
-// counting is an alert that counts n unpolled devices.
-func counting(a *fleetv1.Alert, n int) *fleetv1.Alert {
+// withUnpolledCount returns a with a count of n devices without a poller. It copies a if the count
+// differs.
+func withUnpolledCount(a *fleetv1.Alert, n int) *fleetv1.Alert {
 	if n != int(a.GetUnpolled()) {
 		a = proto.CloneOf(a)
 		setUnpolled(a, n)
