@@ -5,10 +5,11 @@ import (
 	"reflect"
 )
 
-// formerDiskSummary is what DiskFull says in the copies that people have made of older default rules.
+// formerDiskSummary is the summary of DiskFull in older default rules, and so in the copies that
+// people have made of those.
 const formerDiskSummary = "{{ $labels.mount }} on {{ $labels.device }} is {{ $value | humanizePercentage }} full"
 
-// IsCopyOf reports whether a rule is a default rule that nobody has changed.
+// IsCopyOf reports whether r is an unchanged copy of the default rule original.
 func (r *Rule) IsCopyOf(original *Rule) bool {
 	written := r.Rule
 	if written.Alert == "DiskFull" && written.Annotations["summary"] == formerDiskSummary {

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	// maxMatches applies to the rules of a group that sets no limit.
-	maxMatches   = 50_000
-	maxExpansion = 4 << 10 // bytes
-	alertsMetric = "ALERTS"
+	// maxMatches is how many series a rule may match if its group sets no limit.
+	maxMatches        = 50_000
+	maxExpansionBytes = 4 << 10 // the longest label or annotation
+	alertsMetric      = "ALERTS"
 )
 
 // Storage holds the series that rules read and record.
@@ -33,8 +33,8 @@ type Storage interface {
 	storage.Appendable
 }
 
-// Evaluator evaluates rules, and remembers of each what it gave last. It is for
-// one goroutine.
+// Evaluator evaluates rules, and remembers the last result of each rule. It is not safe for
+// concurrent use.
 type Evaluator struct {
 	Engine  promql.QueryEngine
 	Storage Storage
@@ -42,19 +42,22 @@ type Evaluator struct {
 	ExternalLabels map[string]string
 	ExternalURL    url.URL
 
-	matched map[*Rule]map[uint64]Match
-	written map[*Rule]map[uint64]labels.Labels
+	// These hold each rule's last matches and the series that it last wrote, by the hash of their
+	// labels.
+	lastMatches map[*Rule]map[uint64]Match
+	lastWritten map[*Rule]map[uint64]labels.Labels
 }
 
 // Match is a series for which an alerting rule holds. Its maps are immutable.
 type Match struct {
-	// Series is the labels that the expression gave.
+	// Series holds the labels that the expression returned.
 	Series labels.Labels
 	Value  float64
 	// Labels and Annotations are the alert's, with templates expanded.
 	Labels, Annotations map[string]string
 
-	// volatile is set where a template depends on more than Series and Value.
+	// volatile is set if a template depends on more than Series and Value, so that its expansion
+	// cannot be reused.
 	volatile bool
 }
 
@@ -65,6 +68,7 @@ func (e *Evaluator) Query(ctx context.Context, expr string, at time.Time) (promq
 		return nil, err
 	}
 	defer q.Close()
+
 	result := budget.Exec(ctx, q)
 	if result.Err != nil {
 		return nil, result.Err
@@ -75,62 +79,72 @@ func (e *Evaluator) Query(ctx context.Context, expr string, at time.Time) (promq
 	return result.Vector()
 }
 
-func (e *Evaluator) result(ctx context.Context, r *Rule, now time.Time) (promql.Vector, error) {
+// queryRule evaluates the expression of r, and checks the number of results against the rule's
+// limit.
+func (e *Evaluator) queryRule(ctx context.Context, r *Rule, now time.Time) (promql.Vector, error) {
 	vector, err := e.Query(ctx, r.Expr, r.Due(now))
-	return vector, cmp.Or(err, r.bound(vector))
+	return vector, cmp.Or(err, r.checkLimit(vector))
 }
 
-// Due is the time for which the rule's expression is evaluated now.
-func (r *Rule) Due(now time.Time) time.Time { return now.Add(-r.offset) }
+// QueryTime returns the time at which an evaluation at now queries the series: now, less the
+// group's query_offset.
+func (r *Rule) Due(now time.Time) time.Time { return now.Add(-r.queryOffset) }
 
-func (r *Rule) bound(vector promql.Vector) error {
-	if len(vector) > r.limit {
-		return fmt.Errorf("it matches %d series, and its group's limit is %d", len(vector), r.limit)
+func (r *Rule) checkLimit(vector promql.Vector) error {
+	if len(vector) > r.matchLimit {
+		return fmt.Errorf("it matches %d series, and its group's limit is %d", len(vector), r.matchLimit)
 	}
 	return nil
 }
 
 // Matches evaluates an alerting rule.
 func (e *Evaluator) Matches(ctx context.Context, r *Rule, now time.Time) ([]Match, error) {
-	vector, err := e.result(ctx, r, now)
+	vector, err := e.queryRule(ctx, r, now)
 	if err != nil {
 		return nil, err
 	}
 	return e.MatchesOf(ctx, r, vector, now)
 }
 
-// MatchesOf makes matches of the series for which an alerting rule holds.
+// MatchesOf turns vector, the samples for which the alerting rule r holds, into matches.
 func (e *Evaluator) MatchesOf(ctx context.Context, r *Rule, vector promql.Vector, now time.Time) ([]Match, error) {
-	if err := r.bound(vector); err != nil {
+	if err := r.checkLimit(vector); err != nil {
 		return nil, err
 	}
+
 	out := make([]Match, 0, len(vector))
 	matched := make(map[uint64]Match, len(vector))
 	for _, sample := range vector {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		// Templates cost far more than the query, and most values stay the same.
+
+		// Templates cost far more than the query and most values stay the same, so reuse the last
+		// match where possible.
 		hash := sample.Metric.Hash()
-		m, ok := e.matched[r][hash]
+		m, ok := e.lastMatches[r][hash]
 		isUncached := !ok || m.volatile
 		if isUncached || m.Value != sample.F || !labels.Equal(m.Series, sample.Metric) {
-			m = e.expand(ctx, r, sample, now)
+			m = e.newMatch(ctx, r, sample, now)
 		}
 		matched[hash] = m
 		out = append(out, m)
 	}
-	if e.matched == nil {
-		e.matched = map[*Rule]map[uint64]Match{}
+
+	if e.lastMatches == nil {
+		e.lastMatches = map[*Rule]map[uint64]Match{}
 	}
-	e.matched[r] = matched
+	e.lastMatches[r] = matched
 	return out, nil
 }
 
-func (e *Evaluator) expand(ctx context.Context, r *Rule, sample promql.Sample, now time.Time) Match {
+// newMatch returns the match for one sample, with the templates of the rule's labels and
+// annotations expanded. A template that fails expands to its error message.
+func (e *Evaluator) newMatch(ctx context.Context, r *Rule, sample promql.Sample, now time.Time) Match {
 	const variables = "{{$labels := .Labels}}{{$value := .Value}}{{$externalLabels := .ExternalLabels}}{{$externalURL := .ExternalURL}}"
 	m := Match{Series: sample.Metric, Value: sample.F, Labels: sample.Metric.Map(), Annotations: map[string]string{}}
 	data := template.AlertTemplateData(sample.Metric.Map(), e.ExternalLabels, e.ExternalURL.String(), sample)
+
 	expand := func(text string) string {
 		if strings.Contains(text, "{{") {
 			m.volatile = m.volatile || strings.Contains(text, "query") || strings.Contains(text, "now")
@@ -140,8 +154,9 @@ func (e *Evaluator) expand(ctx context.Context, r *Rule, sample promql.Sample, n
 				text = fmt.Sprintf("<%v>", err)
 			}
 		}
-		return strings.ToValidUTF8(text[:min(len(text), maxExpansion)], "\ufffd")
+		return strings.ToValidUTF8(text[:min(len(text), maxExpansionBytes)], "\ufffd")
 	}
+
 	delete(m.Labels, model.MetricNameLabel)
 	for name, text := range r.Labels {
 		if m.Labels[name] = expand(text); m.Labels[name] == "" {
@@ -157,10 +172,11 @@ func (e *Evaluator) expand(ctx context.Context, r *Rule, sample promql.Sample, n
 
 // Record evaluates a recording rule and stores the result.
 func (e *Evaluator) Record(ctx context.Context, r *Rule, now time.Time) error {
-	vector, err := e.result(ctx, r, now)
+	vector, err := e.queryRule(ctx, r, now)
 	if err != nil {
 		return err
 	}
+
 	for i, sample := range vector {
 		if sample.H != nil {
 			return errors.New("native histograms cannot be recorded")
@@ -171,28 +187,30 @@ func (e *Evaluator) Record(ctx context.Context, r *Rule, now time.Time) error {
 		}
 		vector[i].Metric = b.Labels()
 	}
+
 	return e.Write(ctx, r, vector, now)
 }
 
-// AlertSample is the sample of the series ALERTS for an alert with these labels.
-func AlertSample(of map[string]string, firing bool) promql.Sample {
-	b := labels.NewBuilder(labels.FromMap(of)).Set(model.MetricNameLabel, alertsMetric).Set("alertstate", "pending")
+// AlertSample returns the sample of the series ALERTS for an alert with the given labels.
+func AlertSample(alertLabels map[string]string, firing bool) promql.Sample {
+	b := labels.NewBuilder(labels.FromMap(alertLabels)).Set(model.MetricNameLabel, alertsMetric).Set("alertstate", "pending")
 	if firing {
 		b.Set("alertstate", "firing")
 	}
 	return promql.Sample{Metric: b.Labels(), F: 1}
 }
 
-// Write stores the samples that a rule gives now, and ends the series that it no
-// longer gives.
+// Write stores vector as the rule's current result. It marks as stale the series that the rule
+// wrote last time and that vector lacks.
 func (e *Evaluator) Write(ctx context.Context, r *Rule, vector promql.Vector, now time.Time) error {
-	if len(vector)+len(e.written[r]) == 0 {
+	if len(vector)+len(e.lastWritten[r]) == 0 {
 		return nil
 	}
 	if vector.ContainsSameLabelset() {
 		return errors.New("several of its results have the same labels")
 	}
-	at := now.Add(-r.offset).UnixMilli()
+
+	at := now.Add(-r.queryOffset).UnixMilli()
 	written := make(map[uint64]labels.Labels, len(vector))
 	batch := e.Storage.Appender(ctx)
 	for _, sample := range vector {
@@ -201,18 +219,22 @@ func (e *Evaluator) Write(ctx context.Context, r *Rule, vector promql.Vector, no
 		}
 		written[sample.Metric.Hash()] = sample.Metric
 	}
-	for hash, ended := range e.written[r] {
+
+	for hash, ended := range e.lastWritten[r] {
 		if _, ok := written[hash]; !ok {
-			// Refused where the series goes on, by another rule or after a rename.
+			// The storage refuses the marker if the series continues, through another rule or after
+			// a rename.
 			_, _ = batch.Append(0, ended, at, math.Float64frombits(value.StaleNaN))
 		}
 	}
+
 	if err := batch.Commit(); err != nil {
 		return fmt.Errorf("store its result: %w", err)
 	}
-	if e.written == nil {
-		e.written = map[*Rule]map[uint64]labels.Labels{}
+
+	if e.lastWritten == nil {
+		e.lastWritten = map[*Rule]map[uint64]labels.Labels{}
 	}
-	e.written[r] = written
+	e.lastWritten[r] = written
 	return nil
 }

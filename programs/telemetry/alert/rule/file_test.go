@@ -49,7 +49,7 @@ func TestFaultyFilesAreRefusedWithTheCause(t *testing.T) {
 		"second YAML document":                       small + "---\n" + small,
 		"larger than 256 KiB":                        small + strings.Repeat("#", MaxFileSize),
 		"more than 1000 rules":                       small + strings.Repeat("      - {alert: A, expr: a}\n", maxRules),
-		"longer than 16 KiB":                         edit("0", strings.Repeat("(", maxExpression)),
+		"longer than 16 KiB":                         edit("0", strings.Repeat("(", maxExpressionBytes)),
 	} {
 		if _, err := Parse([]byte(file)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

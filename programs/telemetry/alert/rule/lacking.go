@@ -6,24 +6,26 @@ import (
 	"strings"
 )
 
-// laterDefaults finds the comment in which the default rules list those that earlier versions
-// did not have. A copy keeps the comment, so a rule that was taken out of it is still named.
-var laterDefaults = regexp.MustCompile(`(?m)^# Newer rules:.*(\n#   .*)*`)
+// newerRulesComment matches the comment in default.yaml that lists the rules which earlier versions
+// did not have. A user's copy of the file keeps that comment. So if the user deletes such a rule on
+// purpose, the copy still names it, and Lacking does not report it.
+var newerRulesComment = regexp.MustCompile(`(?m)^# Newer rules:.*(\n#   .*)*`)
 
-var word = regexp.MustCompile(`\w+`)
+var wordPattern = regexp.MustCompile(`\w+`)
 
-// Lacking lists the newer rules of defaults that f names nowhere, and for which it has no
-// rule with the same expression.
+// Lacking returns the newer default rules that f is missing. A rule is not missing if the text of f
+// mentions its name anywhere, or if f has an alerting rule with the same expression.
 func (f *File) Lacking(defaults *File) []*Rule {
 	if f.WithDefaults {
 		return nil
 	}
-	newer := word.FindAllString(laterDefaults.FindString(defaults.Text), -1)
-	named := word.FindAllString(f.Text, -1)
-	return slices.DeleteFunc(slices.Clone(defaults.Rules), func(d *Rule) bool {
-		return !slices.Contains(newer, d.Alert) || slices.Contains(named, d.Alert) ||
+
+	newerNames := wordPattern.FindAllString(newerRulesComment.FindString(defaults.Text), -1)
+	fileWords := wordPattern.FindAllString(f.Text, -1)
+	return slices.DeleteFunc(slices.Clone(defaults.Rules), func(defaultRule *Rule) bool {
+		return !slices.Contains(newerNames, defaultRule.Alert) || slices.Contains(fileWords, defaultRule.Alert) ||
 			slices.ContainsFunc(f.Rules, func(r *Rule) bool {
-				return r.Alert != "" && (r.Query() == d.Query() || r.Query() == strings.Replace(d.Query(), `{class!="sensor"}`, "", 1))
+				return r.Alert != "" && (r.Query() == defaultRule.Query() || r.Query() == strings.Replace(defaultRule.Query(), `{class!="sensor"}`, "", 1))
 			})
 	})
 }

@@ -15,19 +15,23 @@ import (
 )
 
 const (
-	// MaxLimit bounds a limit on a sensor's value, above and below zero.
+	// MaxLimit is the largest absolute value that a limit on a sensor's value may have.
 	MaxLimit = 1e12
-	// limitSteadiness keeps a value that hovers at its limit from alerting again and again.
-	limitSteadiness = 5 * time.Minute
+	// limitKeepFiringFor keeps a value that hovers at its limit from alerting again and again.
+	limitKeepFiringFor = 5 * time.Minute
 )
 
-// WithLimits is f with one more group, which has a rule for each limit on a sensor's value among
-// the adjusted rules. Such a rule matches nothing until an adjustment gives it a threshold.
-func (f *File) WithLimits(adjusted []string) *File {
+// WithSensorLimits returns f with an additional group of rules for the limits on sensors' values.
+// adjustedNames are the names of the rules that people have adjusted, and each name that stands for
+// such a limit gets a rule. The rule matches nothing until an adjustment gives it a threshold. f
+// itself is not changed.
+func (f *File) WithLimits(adjustedNames []string) *File {
 	group := &Group{Name: "sensor limits", Interval: defaultInterval}
-	for _, key := range slices.Sorted(slices.Values(adjusted)) {
-		if alert, value := fleet.SensorLimit(key); value != "" {
-			if r, err := limitRule(key, alert, value); err == nil { // a name that is no UTF-8 matches no series
+	for _, key := range slices.Sorted(slices.Values(adjustedNames)) {
+		if alert, valueName := fleet.SensorLimit(key); valueName != "" {
+			// A name that is not UTF-8 gives an error. It would match no series, so it needs no
+			// rule.
+			if r, err := newLimitRule(key, alert, valueName); err == nil {
 				group.Rules = append(group.Rules, r)
 			}
 		}
@@ -35,13 +39,17 @@ func (f *File) WithLimits(adjusted []string) *File {
 	if len(group.Rules) == 0 {
 		return f
 	}
-	with := *f
-	with.Groups = slices.Concat(f.Groups, []*Group{group})
-	with.Rules = slices.Concat(f.Rules, group.Rules)
-	return &with
+
+	extended := *f
+	extended.Groups = slices.Concat(f.Groups, []*Group{group})
+	extended.Rules = slices.Concat(f.Rules, group.Rules)
+	return &extended
 }
 
-func limitRule(key, alert, value string) (*Rule, error) {
+// newLimitRule returns the rule for an upper or lower limit on the sensor value called valueName.
+// alert is fleet.SensorHigh or fleet.SensorLow. The default threshold is infinite, so that no value
+// exceeds it.
+func newLimitRule(key, alert, valueName string) (*Rule, error) {
 	limit := &Threshold{Name: "value", Default: math.Inf(1), Min: -MaxLimit, Max: MaxLimit, operator: ">"}
 	side := "above"
 	if alert == fleet.SensorLow {
@@ -49,10 +57,11 @@ func limitRule(key, alert, value string) (*Rule, error) {
 		limit.operator = "<"
 		side = "below"
 	}
+
 	r, err := newRule(parser.NewParser(parser.Options{}), rulefmt.RuleGroup{}, rulefmt.Rule{
 		Alert:         alert,
-		Expr:          fmt.Sprintf("%s{name=%q} %s %v", series.SensorValue, value, limit.operator, limit.Default),
-		KeepFiringFor: model.Duration(limitSteadiness),
+		Expr:          fmt.Sprintf("%s{name=%q} %s %v", series.SensorValue, valueName, limit.operator, limit.Default),
+		KeepFiringFor: model.Duration(limitKeepFiringFor),
 		Labels:        map[string]string{"severity": "warning"},
 		Annotations: map[string]string{
 			"summary": "{{ $labels.name }} of {{ $labels.device }} is {{ $value }}, " + side + " its limit",
@@ -62,16 +71,18 @@ func limitRule(key, alert, value string) (*Rule, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r.Key = key
 	r.Metrics = []string{series.SensorValue}
 	r.sensorLimit = limit
 	return r, nil
 }
 
-// IsSensorLimit tells that the rule comes from WithLimits.
+// IsSensorLimit reports whether the rule comes from WithSensorLimits.
 func (r *Rule) IsSensorLimit() bool { return r.sensorLimit != nil }
 
-// Adjusted is the name by which adjustments refer to the rule.
+// AdjustmentName returns the name by which adjustments, the thresholds that people set, refer to
+// the rule.
 func (r *Rule) Adjusted() string {
 	if r.IsSensorLimit() {
 		return r.Key

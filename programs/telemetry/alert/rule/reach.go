@@ -10,9 +10,10 @@ import (
 	"github.com/prometheus/prometheus/promql/parser"
 )
 
-// Reach is how far back the file's rules read a metric, beyond the five minutes that any selector
-// looks back. It is the longest duration where an expression does not tell.
-func (f *File) Reach(metric string) (reach time.Duration) {
+// Lookback returns how far back the file's rules read a metric, beyond the five minutes that any
+// selector looks back. It returns the largest possible duration if an expression has no fixed
+// limit, as with the @ modifier.
+func (f *File) Reach(metric string) (longest time.Duration) {
 	excludes := func(m *labels.Matcher) bool { return m.Name == model.MetricNameLabel && !m.Matches(metric) }
 	for _, r := range f.Rules {
 		parser.Inspect(r.expr, func(node parser.Node, path []parser.Node) error {
@@ -20,24 +21,26 @@ func (f *File) Reach(metric string) (reach time.Duration) {
 			if !ok || slices.ContainsFunc(selector.LabelMatchers, excludes) {
 				return nil
 			}
-			back := r.offset + selector.OriginalOffset
-			open := selector.Timestamp != nil || selector.OriginalOffsetExpr != nil
+
+			lookback := r.queryOffset + selector.OriginalOffset
+			unbounded := selector.Timestamp != nil || selector.OriginalOffsetExpr != nil
 			for _, outer := range path {
 				switch outer := outer.(type) {
 				case *parser.MatrixSelector:
-					back += outer.Range
-					open = open || outer.RangeExpr != nil
+					lookback += outer.Range
+					unbounded = unbounded || outer.RangeExpr != nil
 				case *parser.SubqueryExpr:
-					back += outer.Range + outer.OriginalOffset
-					open = open || outer.Timestamp != nil || outer.RangeExpr != nil || outer.OriginalOffsetExpr != nil
+					lookback += outer.Range + outer.OriginalOffset
+					unbounded = unbounded || outer.Timestamp != nil || outer.RangeExpr != nil || outer.OriginalOffsetExpr != nil
 				}
 			}
-			reach = max(reach, back)
-			if open {
-				reach = math.MaxInt64
+
+			longest = max(longest, lookback)
+			if unbounded {
+				longest = math.MaxInt64
 			}
 			return nil
 		})
 	}
-	return reach
+	return longest
 }

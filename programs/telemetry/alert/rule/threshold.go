@@ -8,26 +8,31 @@ import (
 
 // Threshold is the one number of a default rule that people may set.
 type Threshold struct {
-	// Name says what it measures. Default, Min and Max are in Unit.
+	// Name says which quantity the threshold limits. Default, Min and Max are in Unit.
 	Name, Unit        string
 	Default, Min, Max float64
-	// Wait is the length of one Unit where the threshold is the rule's "for", and else 0.
+	// Wait is the duration of one Unit if the threshold sets the rule's "for". It is 0 if the
+	// threshold is a number in the expression.
 	Wait time.Duration
-	// Release is how far below the threshold an alert that is firing ends, in Unit.
+	// Hysteresis is how far below the threshold, in Unit, the value must fall for a firing alert to
+	// end.
 	Release float64
-	// Indirect is set where the value of a match is not what the threshold is compared with.
+	// Indirect is set if the expression compares the threshold with something other than the value
+	// that it returns.
 	Indirect bool
 
-	// operator comes before the threshold in the expression.
+	// operator is the comparison that precedes the threshold in the expression.
 	operator string
 }
 
-// ThresholdOf returns the threshold of a rule that has the name and the expression of one of
-// defaults, or that is a limit on a sensor's value. It is nil for any other.
+// ThresholdOf returns the adjustable threshold of r, or nil if r has none. Only two kinds of rule
+// can have one: a rule with the same name and expression as a rule in defaults, and a limit on a
+// sensor's value.
 func ThresholdOf(r *Rule, defaults *File) *Threshold {
 	if r.IsSensorLimit() {
 		return r.sensorLimit
 	}
+
 	const day = 24 * time.Hour
 	t, known := map[string]Threshold{
 		"DiskFull":             {Name: "used", Unit: "%", Default: 95, Min: 1, Max: 100, operator: ">", Release: 2},
@@ -54,6 +59,7 @@ func ThresholdOf(r *Rule, defaults *File) *Threshold {
 		"SecurityUpdatesPending": {Name: "time waiting", Unit: "d", Max: 90, Wait: day},
 		"RebootPending":          {Name: "time waiting", Unit: "d", Max: 90, Wait: day},
 	}[r.Alert]
+
 	for _, d := range defaults.Rules {
 		if known && d.Alert == r.Alert && d.Query() == r.Query() {
 			if t.Wait != 0 {
@@ -65,8 +71,8 @@ func ThresholdOf(r *Rule, defaults *File) *Threshold {
 	return nil
 }
 
-// plain is a threshold as the expression has it.
-func (t *Threshold) plain(value float64) float64 {
+// toExprUnit converts a threshold from t.Unit to the number that stands in the expression.
+func (t *Threshold) toExprUnit(value float64) float64 {
 	switch t.Unit {
 	case "%":
 		return value / 100
@@ -76,18 +82,18 @@ func (t *Threshold) plain(value float64) float64 {
 	return value
 }
 
-// Exceeds reports whether the value of a match is beyond a threshold.
-func (t *Threshold) Exceeds(sample, value float64) bool {
+// Exceeds reports whether sample, the value of a match, is beyond threshold, which is in t.Unit.
+func (t *Threshold) Exceeds(sample, threshold float64) bool {
 	switch t.operator {
 	case "<":
-		return sample < t.plain(value)
+		return sample < t.toExprUnit(threshold)
 	case ">=":
-		return sample >= t.plain(value)
+		return sample >= t.toExprUnit(threshold)
 	}
-	return sample > t.plain(value)
+	return sample > t.toExprUnit(threshold)
 }
 
-// Wider is that one of two thresholds which gives more matches.
+// Wider returns whichever of the thresholds a and b gives more matches.
 func (t *Threshold) Wider(a, b float64) float64 {
 	if t.operator == "<" {
 		return max(a, b)
@@ -95,13 +101,17 @@ func (t *Threshold) Wider(a, b float64) float64 {
 	return min(a, b)
 }
 
-// Expr is the expression of its rule with another threshold.
-func (t *Threshold) Expr(r *Rule, value float64) string {
-	written := func(value float64) string { return t.operator + " " + strconv.FormatFloat(t.plain(value), 'f', -1, 64) }
-	// Prometheus prints every spelling of a number alike.
-	pairs := []string{written(t.Default), written(value)}
+// Expr returns the expression of r, the rule that t belongs to, with threshold in place of the
+// default.
+func (t *Threshold) Expr(r *Rule, threshold float64) string {
+	comparison := func(value float64) string {
+		return t.operator + " " + strconv.FormatFloat(t.toExprUnit(value), 'f', -1, 64)
+	}
+	// Replacing text is safe, because r.Query prints a number the same way however the file spells
+	// it.
+	pairs := []string{comparison(t.Default), comparison(threshold)}
 	if t.Release != 0 {
-		pairs = append(pairs, written(t.Default-t.Release), written(value-t.Release))
+		pairs = append(pairs, comparison(t.Default-t.Release), comparison(threshold-t.Release))
 	}
 	return strings.NewReplacer(pairs...).Replace(r.Query())
 }

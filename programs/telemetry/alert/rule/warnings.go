@@ -11,12 +11,12 @@ import (
 	"warren/fleet/series"
 )
 
-// Warnings lists what is valid but probably not meant. written are the names of
-// the metrics that arrive by remote write or from exporters.
-func (f *File) Warnings(written ...string) []string {
-	known := append([]string{alertsMetric}, written...)
+// Warnings describes the parts of the file that are valid but probably mistakes. externalMetrics
+// names the metrics that arrive by remote write or from exporters.
+func (f *File) Warnings(externalMetrics ...string) []string {
+	known := append([]string{alertsMetric}, externalMetrics...)
 	for _, m := range series.BuiltIn() {
-		if m.Name != series.Time { // which is stored as an offset
+		if m.Name != series.Time { // a machine's time is stored only as an offset
 			known = append(known, m.Name)
 		}
 	}
@@ -25,6 +25,7 @@ func (f *File) Warnings(written ...string) []string {
 			known = append(known, r.Record)
 		}
 	}
+
 	var out []string
 	watchesPresence := false
 	for _, r := range f.Rules {
@@ -32,10 +33,11 @@ func (f *File) Warnings(written ...string) []string {
 			out = append(out, fmt.Sprintf("rule %q has the severity %q; the usual ones are critical, warning and info", r.Name(), s))
 		}
 		for _, name := range r.unknownMetrics(known) {
-			out = append(out, fmt.Sprintf("rule %q reads %s, which no machine reports%s", r.Name(), name, alternative(name)))
+			out = append(out, fmt.Sprintf("rule %q reads %s, which no machine reports%s", r.Name(), name, adviceForMetric(name)))
 		}
 		watchesPresence = watchesPresence || r.Alert != "" && slices.Contains(r.Metrics, series.Up)
 	}
+
 	if !watchesPresence {
 		out = append(out, "no alert reads warren_up: this file replaces the default rules, so machines that are down will not be reported")
 	}
@@ -55,8 +57,9 @@ func (r *Rule) unknownMetrics(known []string) []string {
 	return out
 }
 
-// alternative says what to do about a metric that nobody reports.
-func alternative(name string) string {
+// adviceForMetric returns the end of a warning, which says what to do about a metric that no
+// machine reports.
+func adviceForMetric(name string) string {
 	switch {
 	case strings.HasPrefix(name, "warren"):
 		return ""
