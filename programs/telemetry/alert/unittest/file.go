@@ -18,6 +18,7 @@ import (
 	"warren/programs/telemetry/internal/yamlfile"
 )
 
+// maxSteps bounds how often one test evaluates the rules.
 const maxSteps = 100_000
 
 // File is a file of unit tests.
@@ -29,6 +30,7 @@ type File struct {
 	Tests     []test         `yaml:"tests"`
 }
 
+// test is one set of input series with the checks that run against it.
 type test struct {
 	Name           string            `yaml:"name"`
 	Interval       model.Duration    `yaml:"interval"`
@@ -40,6 +42,7 @@ type test struct {
 	ExternalURL    string            `yaml:"external_url"`
 }
 
+// alertCheck lists the alerts with one name that are expected to be firing at a time.
 type alertCheck struct {
 	At   model.Duration `yaml:"eval_time"`
 	Name string         `yaml:"alertname"`
@@ -51,6 +54,7 @@ type wantedAlert struct {
 	Annotations map[string]string `yaml:"exp_annotations"`
 }
 
+// queryCheck lists the samples that an expression is expected to give at a time.
 type queryCheck struct {
 	At   model.Duration `yaml:"eval_time"`
 	Expr string         `yaml:"expr"`
@@ -62,17 +66,20 @@ type wantedSample struct {
 	Value  float64
 }
 
+// inputSeries is a series' labels, and its values in promtool's notation.
 type inputSeries struct{ Series, Values string }
 
 // repetition finds the counts in values such as "1+2x30".
 var repetition = regexp.MustCompile(`x\s*(\d+)`)
 
-// Parse reads a test file as it was saved. Its errors are for people.
+// Parse parses and checks a test file, in any encoding that package yamlfile accepts. Its errors
+// are worded for people.
 func Parse(content []byte) (*File, error) {
 	text, err := yamlfile.Text(content, rule.MaxFileSize)
 	if err != nil {
 		return nil, err
 	}
+
 	f := &File{}
 	if err := yamlfile.Unmarshal(text, f); err != nil {
 		if strings.Contains("\n"+text, "\ngroups:") {
@@ -83,6 +90,7 @@ func Parse(content []byte) (*File, error) {
 	if f.Checks() == 0 {
 		return nil, errors.New("the file has no alert_rule_test and no promql_expr_test")
 	}
+
 	f.Step = cmp.Or(f.Step, model.Duration(time.Minute))
 	for i := range f.Tests {
 		t := &f.Tests[i]
@@ -91,10 +99,12 @@ func Parse(content []byte) (*File, error) {
 		if slices.ContainsFunc(t.Alerts, func(c alertCheck) bool { return c.Name == "" }) {
 			return nil, fmt.Errorf("test %q has an alert_rule_test without an alertname", t.Name)
 		}
-		if t.length()/f.Step > maxSteps {
+		if t.lastCheckTime()/f.Step > maxSteps {
 			return nil, fmt.Errorf("test %q takes more than %d evaluations; raise evaluation_interval", t.Name, maxSteps)
 		}
-		// Counted here, since Prometheus' parser allocates whatever is asked for.
+
+		// The samples are counted before parsing, since Prometheus' parser allocates any number of
+		// them.
 		samples := 0.0
 		for _, in := range t.Input {
 			for _, found := range repetition.FindAllStringSubmatch(in.Values, -1) {
@@ -109,7 +119,7 @@ func Parse(content []byte) (*File, error) {
 	return f, nil
 }
 
-// Checks counts the file's expectations.
+// Checks returns the number of alert checks and query checks in the file.
 func (f *File) Checks() int {
 	n := 0
 	for _, t := range f.Tests {
@@ -118,7 +128,8 @@ func (f *File) Checks() int {
 	return n
 }
 
-func (t *test) length() model.Duration {
+// lastCheckTime returns the time of the test's last check, counted from the test's start.
+func (t *test) lastCheckTime() model.Duration {
 	var last model.Duration
 	for _, c := range t.Alerts {
 		last = max(last, c.At)
@@ -129,7 +140,8 @@ func (t *test) length() model.Duration {
 	return last
 }
 
-func (t *test) start() (time.Time, error) {
+// startTime parses the test's start_timestamp. The default is the Unix epoch.
+func (t *test) startTime() (time.Time, error) {
 	if seconds, err := strconv.ParseUint(cmp.Or(t.Start, "0"), 10, 33); err == nil {
 		return time.Unix(int64(seconds), 0), nil
 	}
@@ -140,7 +152,8 @@ func (t *test) start() (time.Time, error) {
 	return start, nil
 }
 
-func (in inputSeries) load(store *memstore.Store, start time.Time, interval model.Duration) error {
+// addTo adds the series' values to store, one for each interval from start on.
+func (in inputSeries) addTo(store *memstore.Store, start time.Time, interval model.Duration) error {
 	promQL := parser.NewParser(parser.Options{})
 	series, err := promQL.ParseMetric(in.Series)
 	if err != nil {
@@ -153,6 +166,7 @@ func (in inputSeries) load(store *memstore.Store, start time.Time, interval mode
 	if err != nil {
 		return err
 	}
+
 	for i, v := range values {
 		if v.Omitted {
 			continue
