@@ -20,18 +20,20 @@ const MaxSamples = 2_000_000
 
 // Store is a set of series. The zero value is empty; it is safe for concurrent use.
 type Store struct {
-	mu       sync.Mutex
-	byLabels map[string]*entry
-	entries  []*entry
-	samples  int
+	mu          sync.Mutex
+	byLabels    map[string]*entry
+	entries     []*entry
+	sampleCount int
 }
 
+// entry is one series with its samples, in order of time.
 type entry struct {
-	name string
+	metricName string
 	promql.Series
 }
 
-// NewEngine makes a query engine whose subqueries take step unless they name one.
+// NewEngine returns a query engine that evaluates subqueries at intervals of step, unless they name
+// a step of their own.
 func NewEngine(step time.Duration) *promql.Engine {
 	return promql.NewEngine(promql.EngineOpts{
 		MaxSamples: MaxSamples, Timeout: 10 * time.Minute, EnableAtModifier: true, EnableNegativeOffset: true,
@@ -40,13 +42,15 @@ func NewEngine(step time.Duration) *promql.Engine {
 	})
 }
 
-// Add stores a sample at a time in Unix milliseconds, unless the series has one there.
+// Add stores a sample, unless the series already has one at that time. at is in Unix milliseconds.
 func (s *Store) Add(series labels.Labels, at int64, value float64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.samples == MaxSamples {
+
+	if s.sampleCount == MaxSamples {
 		return fmt.Errorf("there are more than %d samples", MaxSamples)
 	}
+
 	var buffer [256]byte
 	key := series.Bytes(buffer[:0])
 	e := s.byLabels[string(key)]
@@ -58,23 +62,25 @@ func (s *Store) Add(series labels.Labels, at int64, value float64) error {
 		s.byLabels[string(key)] = e
 		s.entries = append(s.entries, e)
 	}
-	i := e.index(at)
+
+	i := e.searchTime(at)
 	if i < len(e.Floats) && e.Floats[i].T == at {
 		return nil
 	}
 	e.Floats = slices.Insert(e.Floats, i, promql.FPoint{T: at, F: value})
-	s.samples++
+	s.sampleCount++
 	return nil
 }
 
-// index finds the first sample at or after a time.
-func (e *entry) index(at int64) int {
+// searchTime returns the index of the first sample at or after the time at.
+func (e *entry) searchTime(at int64) int {
 	return sort.Search(len(e.Floats), func(i int) bool { return e.Floats[i].T >= at })
 }
 
 // Appender returns an appender of which only Append, Commit and Rollback may be called.
 func (s *Store) Appender(context.Context) storage.Appender { return appender{store: s} }
 
+// appender writes each sample to the store at once, so Commit and Rollback do nothing.
 type appender struct {
 	storage.Appender
 	store *Store
@@ -87,7 +93,8 @@ func (a appender) Append(_ storage.SeriesRef, series labels.Labels, at int64, va
 func (appender) Commit() error   { return nil }
 func (appender) Rollback() error { return nil }
 
-// Querier returns a querier for the query engine, whose hints name the time range.
+// Querier returns a querier for the query engine. It ignores the time range, because the engine
+// repeats that in the hints for Select.
 func (s *Store) Querier(_, _ int64) (storage.Querier, error) {
 	return querier{storage.NoopQuerier(), s}, nil
 }
@@ -97,26 +104,29 @@ type querier struct {
 	store *Store
 }
 
+// Select returns a copy of the matching series, cut to the time range in hints.
 func (q querier) Select(_ context.Context, _ bool, hints *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
 	q.store.mu.Lock()
 	defer q.store.mu.Unlock()
+
 	set := &seriesSet{SeriesSet: storage.EmptySeriesSet()}
 	for _, e := range q.store.entries {
-		if !slices.ContainsFunc(matchers, e.fails) {
-			points := slices.Clone(e.Floats[e.index(hints.Start):e.index(hints.End+1)])
+		if !slices.ContainsFunc(matchers, e.failsMatcher) {
+			points := slices.Clone(e.Floats[e.searchTime(hints.Start):e.searchTime(hints.End+1)])
 			set.rest = append(set.rest, promql.Series{Metric: e.Metric, Floats: points})
 		}
 	}
 	return set
 }
 
-func (e *entry) fails(m *labels.Matcher) bool {
+func (e *entry) failsMatcher(m *labels.Matcher) bool {
 	if m.Name == model.MetricNameLabel {
-		return !m.Matches(e.name)
+		return !m.Matches(e.metricName)
 	}
 	return !m.Matches(e.Metric.Get(m.Name))
 }
 
+// seriesSet iterates over the series that Select has found.
 type seriesSet struct {
 	storage.SeriesSet
 	current promql.Series
