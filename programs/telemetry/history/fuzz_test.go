@@ -13,7 +13,7 @@ func FuzzDecode(f *testing.F) {
 		if _, err := w.Write(text); err != nil || w.Close() != nil {
 			t.Fatal(err)
 		}
-		theirs, err := decode(file.Bytes(), nil)
+		theirs, err := decodeDay(file.Bytes(), nil)
 		if err != nil {
 			return
 		}
@@ -21,7 +21,7 @@ func FuzzDecode(f *testing.F) {
 		ours.merge(theirs, nil)
 		again, err := ours.encode()
 		if err == nil {
-			_, err = decode(again, nil)
+			_, err = decodeDay(again, nil)
 		}
 		if err != nil {
 			t.Errorf("what was merged cannot be saved and read: %v", err)

@@ -79,9 +79,9 @@ func (c *fakeController) change(web func(*fleetv1.Machine)) {
 // pass lets seconds go by while the controllers record.
 func pass(seconds int, all ...*fakeController) {
 	for range seconds / 10 {
-		time.Sleep(recordEvery)
+		time.Sleep(recordInterval)
 		for _, c := range all {
-			c.catchUp()
+			c.recordUntilNow()
 		}
 	}
 }
@@ -237,7 +237,7 @@ func TestControllersFillEachOthersGaps(t *testing.T) {
 		pass(100, a, b)
 		a.restart(0)
 		pass(200, b) // while a does not look
-		if err := os.WriteFile(b.path(dateOf(midnight)), []byte("damaged"), 0o600); err != nil {
+		if err := os.WriteFile(b.filePath(dateOf(midnight)), []byte("damaged"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		b.Fill(t.Context(), time.Time{})
@@ -245,14 +245,14 @@ func TestControllersFillEachOthersGaps(t *testing.T) {
 		want := []Span{span(0, 100, Up), span(secondsInDay+100, secondsInDay+200, Up), span(secondsInDay+200, secondsInDay+400, Down)}
 		same(t, want, a.all().Rows[acme].Spans)
 		same(t, want, b.all().Rows[acme].Spans)
-		same(t, a.digest(dateOf(midnight)), b.digest(dateOf(midnight)))
+		same(t, a.fileDigest(dateOf(midnight)), b.fileDigest(dateOf(midnight)))
 	})
 }
 
 func TestItIsBounded(t *testing.T) {
 	h := New(Config{Dir: t.TempDir()})
 	for i := range int64(keepDays) {
-		if err := os.WriteFile(h.path(dateOf(midnight+i*secondsInDay)), nil, 0o600); err != nil {
+		if err := os.WriteFile(h.filePath(dateOf(midnight+i*secondsInDay)), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -264,10 +264,10 @@ func TestItIsBounded(t *testing.T) {
 	if err := h.Merge("2099-01-01", &Day{Rows: map[Key]*Row{acme: flapping}}); err != nil { // as by a clock that has jumped
 		t.Fatal(err)
 	}
-	if all := h.dates(); len(all) != keepDays || all[0] != "2000-01-02" {
+	if all := h.savedDates(); len(all) != keepDays || all[0] != "2000-01-02" {
 		t.Errorf("%d days are kept, from %s on", len(all), all[0])
 	}
-	day, err := h.load("2099-01-01", nil)
+	day, err := h.loadDay("2099-01-01", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -309,15 +309,15 @@ func TestRostersThatComeAsChangesGiveTheSameHistory(t *testing.T) {
 		for second := range 600 {
 			time.Sleep(time.Second)
 			if second%10 == 0 {
-				whole.catchUp()
-				patched.catchUp()
+				whole.recordUntilNow()
+				patched.recordUntilNow()
 			}
 			for range random.IntN(3) {
 				whole.change(func(m *fleetv1.Machine) { m.Presence = fleetv1.Presence(random.IntN(3)) })
 				changes := patched.Roster().Diff(patched.Roster())
 				changes.Roster.Machines = whole.Roster().GetMachines()[:1]
 				patched.Apply(patched.Roster().Patch(changes))
-				shortcuts += len(patched.ahead)
+				shortcuts += len(patched.recordedAhead)
 			}
 		}
 		same(t, whole.all().Rows[acme].Spans, patched.all().Rows[acme].Spans)
