@@ -12,18 +12,21 @@ import (
 )
 
 const (
-	// MaxBytes bounds what one expression makes.
+	// MaxBytes bounds the memory for the labels and series that one expression creates.
 	MaxBytes = 64 << 20
-	// maxSeriesBytes bounds the labels of one series that is given a label.
+	// maxSeriesBytes bounds the labels of a series to which label_join or label_replace adds a
+	// label.
 	maxSeriesBytes = 16 << 10
-	// meterFunction is unknown to the parser, so no expression can name it.
+	// meterFunction is the name of the PromQL function that calls a meter. The parser does not know
+	// it, so no user's expression can call it.
 	meterFunction = "warren:meter"
 )
 
 // ErrExceeded is the error for an expression that would take too much memory.
 var ErrExceeded = errors.New("the expression is too large")
 
-// meters has a func(promql.Vector) error for each wrapped parser.Expr of the running queries.
+// meters maps each metered parser.Expr of the running queries to its meter, a func(promql.Vector)
+// error. A meter is given the samples of each step, and fails once the query is over budget.
 var meters sync.Map //nolint:gochecknoglobals // the engine gives a function nothing but its arguments
 
 func init() { //nolint:gochecknoinits // engines read this table without a lock
@@ -37,21 +40,22 @@ func init() { //nolint:gochecknoinits // engines read this table without a lock
 }
 
 // MakesLabels reports whether a statement can give a series a label that no stored series has.
-func MakesLabels(statement parser.Statement) (found bool) {
+func MakesLabels(statement parser.Statement) (makesLabels bool) {
 	var hasAbsent, hasJoin bool
 	parser.Inspect(statement, func(node parser.Node, _ []parser.Node) error {
 		switch n := node.(type) {
 		case *parser.Call:
-			found = found || setsLabel(n)
+			makesLabels = makesLabels || setsLabel(n)
 			hasAbsent = hasAbsent || n.Func.Name == "absent" || n.Func.Name == "absent_over_time"
 		case *parser.AggregateExpr:
-			found = found || n.Op == parser.COUNT_VALUES
+			makesLabels = makesLabels || n.Op == parser.COUNT_VALUES
 		case *parser.BinaryExpr:
 			hasJoin = hasJoin || isJoin(n)
 		}
 		return nil
 	})
-	return found || hasAbsent && hasJoin // absent makes only one series, of its selector's labels
+
+	return makesLabels || hasAbsent && hasJoin // absent makes only one series, of its selector's labels
 }
 
 func setsLabel(call *parser.Call) bool {
@@ -63,19 +67,21 @@ func isJoin(e *parser.BinaryExpr) bool {
 	return e.VectorMatching != nil && (e.VectorMatching.Card == parser.CardManyToOne || e.VectorMatching.Card == parser.CardOneToMany)
 }
 
-// Exec runs a query like its own Exec, but fails with ErrExceeded before it makes too much.
+// Exec is like q.Exec, but fails with ErrExceeded before the query creates too many labels or
+// series.
 func Exec(ctx context.Context, q promql.Query) *promql.Result {
 	if !MakesLabels(q.Statement()) {
 		return q.Exec(ctx)
 	}
 
-	a := &account{inputs: map[*parser.Expr]func(promql.Vector) error{}}
+	a := &account{meterByInput: map[*parser.Expr]func(promql.Vector) error{}}
 	parser.Inspect(q.Statement(), func(node parser.Node, _ []parser.Node) error {
 		a.addMeters(node)
 		return nil
 	})
 
-	for input, meter := range a.inputs {
+	// Wrap each metered input in a call of meterFunction.
+	for input, meter := range a.meterByInput {
 		meters.Store(*input, meter)
 		defer meters.Delete(*input)
 		*input = &parser.Call{
@@ -84,19 +90,22 @@ func Exec(ctx context.Context, q promql.Query) *promql.Result {
 			PosRange: (*input).PositionRange(),
 		}
 	}
+
 	return q.Exec(ctx)
 }
 
-// account adds up what one query makes. The engine evaluates a query in one goroutine.
+// account adds up the bytes of the labels and series that one query creates. It needs no lock,
+// because the engine evaluates a query in one goroutine.
 type account struct {
-	// inputs has the meter for each place in the statement that needs one. It is called once a step.
-	inputs map[*parser.Expr]func(promql.Vector) error
-	spent  int64
+	// meterByInput maps each place in the syntax tree that needs a meter to that meter. A meter is
+	// called once for each step.
+	meterByInput map[*parser.Expr]func(promql.Vector) error
+	spentBytes   int64
 }
 
 func (a *account) charge(bytes int64) error {
-	a.spent += bytes
-	if a.spent > MaxBytes {
+	a.spentBytes += bytes
+	if a.spentBytes > MaxBytes {
 		return fmt.Errorf("%w: the labels and series that it makes would take over %d MiB", ErrExceeded, MaxBytes>>20)
 	}
 	return nil

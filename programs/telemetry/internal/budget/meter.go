@@ -19,12 +19,12 @@ const (
 	valueBytes = 330
 )
 
-// addMeters meters the inputs of a node, if it makes labels or series.
+// addMeters adds meters to the inputs of a syntax node, if the node creates labels or series.
 func (a *account) addMeters(node parser.Node) {
 	switch n := node.(type) {
 	case *parser.Call:
 		if setsLabel(n) {
-			a.inputs[&n.Args[0]] = forNewSeries(func(series labels.Labels) error { return a.chargeLabel(n, series) })
+			a.meterByInput[&n.Args[0]] = oncePerSeries(func(series labels.Labels) error { return a.chargeLabel(n, series) })
 		}
 	case *parser.AggregateExpr:
 		if n.Op == parser.COUNT_VALUES {
@@ -37,8 +37,8 @@ func (a *account) addMeters(node parser.Node) {
 	}
 }
 
-// forNewSeries returns a meter that calls charge once for each series.
-func forNewSeries(charge func(labels.Labels) error) func(promql.Vector) error {
+// oncePerSeries returns a meter that calls charge when it sees a series for the first time.
+func oncePerSeries(charge func(labels.Labels) error) func(promql.Vector) error {
 	seen := map[uint64]bool{}
 	return func(step promql.Vector) error {
 		for _, sample := range step {
@@ -53,16 +53,18 @@ func forNewSeries(charge func(labels.Labels) error) func(promql.Vector) error {
 	}
 }
 
-// chargeLabel charges for what label_join or label_replace makes of a series, at most.
+// chargeLabel charges for the largest set of labels that a call of label_join or label_replace can
+// make from series.
 func (a *account) chargeLabel(call *parser.Call, series labels.Labels) error {
-	name, text := literal(call.Args[1]), literal(call.Args[2])
+	// text is the separator of label_join, or the replacement of label_replace.
+	name, text := stringLiteral(call.Args[1]), stringLiteral(call.Args[2])
 	size := len(name)
 	if call.Func.Name == "label_join" {
 		for _, source := range call.Args[3:] {
-			size += len(series.Get(literal(source))) + len(text)
+			size += len(series.Get(stringLiteral(source))) + len(text)
 		}
 	} else { // each $1 of the replacement can stand for the whole source
-		size += len(text) + strings.Count(text, "$")*len(series.Get(literal(call.Args[3])))
+		size += len(text) + strings.Count(text, "$")*len(series.Get(stringLiteral(call.Args[3])))
 	}
 
 	size += int(series.ByteSize()) - len(series.Get(name))
@@ -72,89 +74,98 @@ func (a *account) chargeLabel(call *parser.Call, series labels.Labels) error {
 	return a.charge(int64(size))
 }
 
-// literal returns a string argument. The engine has removed parentheses around it.
-func literal(e parser.Expr) string { return e.(*parser.StringLiteral).Val }
+// stringLiteral returns the value of a string argument. The engine has already removed any
+// parentheses around it.
+func stringLiteral(e parser.Expr) string { return e.(*parser.StringLiteral).Val }
 
-// reservation is the room for the points of the series that one node adds.
+// reservation tracks the memory that the engine reserves for the points of the series that one
+// operation adds. charged is the number of bytes that have been charged so far.
 type reservation struct{ series, steps, charged int64 }
 
-// growth returns the bytes that have been added since the last call.
-func (r *reservation) growth() int64 {
+// takeGrowth returns by how many bytes the reservation has grown since the last call.
+func (r *reservation) takeGrowth() int64 {
 	before := r.charged
 	r.charged = r.series * min(r.steps, maxReservedSteps) * pointBytes
 	return r.charged - before
 }
 
-// meterCountValues charges for a series for each value of each group.
+// meterCountValues meters count_values, which creates one series for each distinct value in each
+// group.
 func (a *account) meterCountValues(e *parser.AggregateExpr) {
-	type result struct{ group, value uint64 }
-	seen := map[result]bool{}
-	groupOf := grouping(e.Grouping, !e.Without)
-	var room reservation
+	type outputSeries struct{ group, value uint64 }
+	seen := map[outputSeries]bool{}
+	groupOf := groupHasher(e.Grouping, !e.Without)
+	var reserved reservation
 
-	a.inputs[&e.Expr] = func(step promql.Vector) error {
+	a.meterByInput[&e.Expr] = func(step promql.Vector) error {
 		for _, sample := range step {
-			r := result{groupOf(sample.Metric), math.Float64bits(sample.F)}
-			if seen[r] && sample.H == nil {
+			output := outputSeries{groupOf(sample.Metric), math.Float64bits(sample.F)}
+			if seen[output] && sample.H == nil {
 				continue
 			}
-			seen[r] = true
-			room.series++
-			if err := a.charge(int64(sample.Metric.ByteSize()) + int64(len(literal(e.Param))) + valueBytes); err != nil {
+			seen[output] = true
+			reserved.series++
+			if err := a.charge(int64(sample.Metric.ByteSize()) + int64(len(stringLiteral(e.Param))) + valueBytes); err != nil {
 				return err
 			}
 		}
-		room.steps++
-		return a.charge(room.growth())
+
+		reserved.steps++
+		return a.charge(reserved.takeGrowth())
 	}
 }
 
-// meterJoin charges for each pair of series that match. Over time, a series of the "many" side can
-// meet several of the "one" side, and each but the first adds a series to the result.
+// meterJoin meters a join, charging for each pair of matching series. Over time, a series of the
+// "many" side can match several series of the "one" side, and each match after the first adds a
+// series to the result.
 func (a *account) meterJoin(e *parser.BinaryExpr) {
-	type side struct{ series, bytes int64 }
+	type sideTotals struct{ series, bytes int64 }
+	// many and one are the indexes of the two sides.
 	const many, one = 0, 1
-	groups := map[uint64][2]side{}
-	groupOf := grouping(e.VectorMatching.MatchingLabels, e.VectorMatching.On)
-	added := func(g [2]side) int64 { return g[many].series * max(g[one].series-1, 0) }
-	var room reservation
+	// groups is keyed by the hash of the matching labels.
+	groups := map[uint64][2]sideTotals{}
+	groupOf := groupHasher(e.VectorMatching.MatchingLabels, e.VectorMatching.On)
+	extraSeries := func(g [2]sideTotals) int64 { return g[many].series * max(g[one].series-1, 0) }
+	var reserved reservation
 
 	inputs := [2]*parser.Expr{many: &e.LHS, one: &e.RHS}
 	if e.VectorMatching.Card == parser.CardOneToMany {
 		slices.Reverse(inputs[:])
 	}
-	for this, input := range inputs {
-		chargePairs := forNewSeries(func(series labels.Labels) error {
+
+	for side, input := range inputs {
+		chargePairs := oncePerSeries(func(series labels.Labels) error {
 			key, size := groupOf(series), int64(series.ByteSize())
 			g := groups[key]
-			room.series -= added(g)
-			g[this].series++
-			g[this].bytes += size
-			room.series += added(g)
+			reserved.series -= extraSeries(g)
+			g[side].series++
+			g[side].bytes += size
+			reserved.series += extraSeries(g)
 			groups[key] = g
 
-			other := g[1-this]
+			other := g[1-side]
 			return a.charge(other.series*size + other.bytes)
 		})
 
 		var steps int64
-		a.inputs[input] = func(step promql.Vector) error {
+		a.meterByInput[input] = func(step promql.Vector) error {
 			if err := chargePairs(step); err != nil {
 				return err
 			}
 			steps++
-			room.steps = max(room.steps, steps)
-			return a.charge(room.growth())
+			reserved.steps = max(reserved.steps, steps)
+			return a.charge(reserved.takeGrowth())
 		}
 	}
 }
 
-// grouping returns a function that hashes only the named labels of a series, or all but those.
-func grouping(names []string, only bool) func(labels.Labels) uint64 {
+// groupHasher returns a function that hashes the labels of a series: only the named labels if
+// onlyNamed is true, and otherwise all labels except those.
+func groupHasher(names []string, onlyNamed bool) func(labels.Labels) uint64 {
 	names = slices.Sorted(slices.Values(names))
 	var buffer []byte
 	return func(series labels.Labels) (hash uint64) {
-		if only {
+		if onlyNamed {
 			hash, buffer = series.HashForLabels(buffer, names...)
 		} else {
 			hash, buffer = series.HashWithoutLabels(buffer, names...)

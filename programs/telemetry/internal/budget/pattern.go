@@ -9,15 +9,16 @@ import (
 )
 
 const (
-	// instructionBytes is about what it takes to compile and run one instruction of a pattern.
+	// instructionBytes is roughly the memory needed to compile and run one instruction of a
+	// pattern.
 	instructionBytes = 512
-	// captureBytes is what each group adds to that.
+	// captureBytes is the memory that each capture group adds to each instruction.
 	captureBytes = 16
 )
 
-// CheckPatterns refuses expressions whose regular expressions would together take too much memory,
-// as x{1000} compiles to a thousand instructions. It takes every string for a regular expression,
-// and leaves all other faults to the parser.
+// CheckPatterns refuses PromQL expressions whose regular expressions would together take too much
+// memory. A short pattern can be costly: x{1000} compiles to a thousand instructions. CheckPatterns
+// treats every string literal as a regular expression, and leaves all other faults to the parser.
 func CheckPatterns(expressions ...string) error {
 	var bytes int64
 	for _, expression := range expressions {
@@ -36,24 +37,26 @@ func CheckPatterns(expressions ...string) error {
 	return nil
 }
 
-// patternBytes estimates what the repetitions and groups of a quoted pattern take.
+// patternBytes estimates the memory that the repetitions and capture groups of a quoted pattern
+// take.
 func patternBytes(quoted string) int64 {
-	text, _ := strutil.Unquote(quoted) // the parser refuses what has no text
+	text, _ := strutil.Unquote(quoted) // the parser refuses a string that cannot be unquoted
 	pattern, err := syntax.Parse("(?:"+text+")", syntax.Perl)
 	if err != nil {
 		return 0
 	}
-	size := instructions(pattern)
+	size := countInstructions(pattern)
 	return max(size-int64(len(text)), 0)*instructionBytes + size*int64(pattern.MaxCap())*captureBytes
 }
 
-func instructions(pattern *syntax.Regexp) int64 {
+// countInstructions estimates to how many instructions a pattern compiles.
+func countInstructions(pattern *syntax.Regexp) int64 {
 	size := int64(1)
 	if pattern.Op == syntax.OpLiteral {
 		size = int64(len(pattern.Rune))
 	}
 	for _, sub := range pattern.Sub {
-		size += instructions(sub)
+		size += countInstructions(sub)
 	}
 	return size * int64(max(pattern.Min, pattern.Max, 1))
 }
