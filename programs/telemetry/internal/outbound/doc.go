@@ -1,8 +1,8 @@
-// Package outbound is how a controller reaches HTTP servers outside the mesh:
-// receivers, token endpoints, the heartbeat and remote storage.
+// Package outbound lets a controller reach HTTP servers outside the mesh: receivers of
+// notifications, token endpoints, the heartbeat URL and remote storage.
 //
-// One rule holds for all. The proxy of the environment is used, no redirect is
-// followed, and link-local and cloud metadata addresses are refused, when a file is
-// checked and again once a name is resolved. Behind a proxy it is the proxy that
-// resolves names.
+// The same rules hold for all of them. Requests use the proxy that the environment names, and
+// follow no redirects. Link-local and cloud metadata addresses are refused twice: when a settings
+// file is checked, and when a host name has been resolved. Behind a proxy, the proxy resolves the
+// names.
 package outbound
