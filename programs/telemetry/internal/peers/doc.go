@@ -1,6 +1,6 @@
-// Package peers is how the telemetry program calls those of other controllers: a POST
-// to the controller's ID as host name, which the node carries through the mesh.
+// Package peers lets the telemetry program call the telemetry programs of other controllers. A call
+// is a POST with the controller's ID as the host name, and the node carries it through the mesh.
 //
-// Every call has a time limit and is made once. The alerts, the notifier and the store
-// each decide when to ask again, and how to merge the answer.
+// Every call has a time limit and is never retried here. The callers decide when to ask again, and
+// how to merge the answer.
 package peers
