@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Format is a kind of YAML file, as a sentence names it.
+// Format is a kind of YAML file. Its value describes that kind in error messages.
 type Format string
 
 // The formats that warren reads.
@@ -18,40 +18,43 @@ const (
 	Storage   Format = "a settings file for warren storage"
 )
 
-// Expect refuses a file that is plainly of another format, in one sentence. Its
-// keys would otherwise each be reported as a mistake.
+// Expect returns a one-sentence error if the file clearly has a format other than want. Without
+// this check, each of the file's keys would be reported as a separate mistake.
 func Expect(root *yaml.Node, want Format) error {
-	if got := formatOf(root); got != "" && got != want {
+	if got := guessFormat(root); got != "" && got != want {
 		return fmt.Errorf("this is %s, not %s", got, want)
 	}
 	return nil
 }
 
-// formatOf is empty for a file that it does not recognise.
-func formatOf(root *yaml.Node) Format {
-	top := mapping(root)
+// guessFormat recognises a file by its top-level keys. It returns "" for a file that it does not
+// recognise.
+func guessFormat(root *yaml.Node) Format {
+	topLevel := valuesByKey(root)
 	has := func(keys ...string) bool {
-		return slices.ContainsFunc(keys, func(key string) bool { return top[key] != nil })
+		return slices.ContainsFunc(keys, func(key string) bool { return topLevel[key] != nil })
 	}
+
 	switch {
 	case has("routes", "smtp", "heartbeat") && !has("groups", "retention", "remote"):
 		return Receivers
-	case mapping(top["route"])["receiver"] != nil, has("inhibit_rules"), hasIntegrations(top["receivers"]):
+	case valuesByKey(topLevel["route"])["receiver"] != nil, has("inhibit_rules"), hasIntegrations(topLevel["receivers"]):
 		return "a configuration file of Prometheus Alertmanager"
 	case has("scrape_configs", "alerting", "remote_write"):
 		return "the configuration file of a Prometheus server"
 	case has("apiVersion") && has("kind"):
 		return "a Kubernetes manifest"
-	case has("groups") && len(top) == 1:
+	case has("groups") && len(topLevel) == 1:
 		return Rules
 	}
 	return ""
 }
 
-// hasIntegrations finds keys such as email_configs in a list of receivers.
+// hasIntegrations reports whether a list of receivers has Alertmanager's keys, such as
+// email_configs.
 func hasIntegrations(receivers *yaml.Node) bool {
 	return receivers != nil && slices.ContainsFunc(receivers.Content, func(receiver *yaml.Node) bool {
-		for key := range mapping(receiver) {
+		for key := range valuesByKey(receiver) {
 			if strings.HasSuffix(key, "_configs") {
 				return true
 			}
@@ -60,8 +63,9 @@ func hasIntegrations(receivers *yaml.Node) bool {
 	})
 }
 
-// mapping is empty for any other node, and for nil.
-func mapping(n *yaml.Node) map[string]*yaml.Node {
+// valuesByKey returns the entries of a mapping node. The result is empty for any other node, and
+// for nil.
+func valuesByKey(n *yaml.Node) map[string]*yaml.Node {
 	out := map[string]*yaml.Node{}
 	if n != nil && n.Kind == yaml.MappingNode {
 		for pair := range slices.Chunk(n.Content, 2) {

@@ -14,7 +14,7 @@ import (
 	"warren/internal/textfile"
 )
 
-// Error is a mistake in one line.
+// Error is a mistake in one line of a file. Lines count from 1.
 type Error struct {
 	Line   int
 	Reason string
@@ -22,30 +22,35 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.Reason) }
 
-// ErrEmpty is a file with nothing but comments.
+// ErrEmpty is the error for a file that has nothing but comments.
 var ErrEmpty = errors.New("the file is empty")
 
+// maxErrors is how many mistakes one error message lists.
 const maxErrors = 10
 
-// Text returns a file as UTF-8 with Unix line ends and no byte order mark. limit is in bytes.
-func Text(file []byte, limit int) (string, error) {
-	if len(file) > limit {
-		return "", fmt.Errorf("the file is larger than %d KiB", limit>>10)
+// Text returns a file's content as UTF-8 with Unix line ends and no byte order mark. It refuses a
+// file that is larger than maxBytes.
+func Text(file []byte, maxBytes int) (string, error) {
+	if len(file) > maxBytes {
+		return "", fmt.Errorf("the file is larger than %d KiB", maxBytes>>10)
 	}
+
 	text, err := textfile.Decode(file)
 	if notText, ok := errors.AsType[*textfile.Error](err); ok {
 		return "", &Error{notText.Line, "the file is not UTF-8 text; save it as UTF-8"}
 	}
+
 	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n")
 	for i, line := range lines {
 		if strings.Trim(line, " \t") == "" && strings.Contains(line, "\t") {
-			lines[i] = "" // YAML would take it for indentation
+			lines[i] = "" // YAML would take the tab for indentation
 		}
 	}
 	return strings.Join(lines, "\n"), nil
 }
 
-// Root is the top node of the one YAML document of text.
+// Root parses text and returns the top node of its YAML document. It is an error if text has no
+// document, or more than one.
 func Root(text string) (root *yaml.Node, _ error) {
 	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
 		var doc yaml.Node
@@ -56,7 +61,8 @@ func Root(text string) (root *yaml.Node, _ error) {
 			}
 			return root, nil
 		case err != nil:
-			return nil, cmp.Or(strayCharacter(text, true), explainSyntax(err))
+			return nil, cmp.Or(checkStrayCharacters(text, true), explainSyntaxError(err))
+		// Skip an empty document.
 		case len(doc.Content) == 0 || doc.Content[0].ShortTag() == "!!null":
 		case root != nil:
 			return nil, &Error{doc.Line, `a second YAML document starts here; remove the "---" and merge the two`}
@@ -75,18 +81,20 @@ func Unmarshal(text string, v any) error {
 	decoder := yaml.NewDecoder(strings.NewReader(text))
 	decoder.KnownFields(true)
 	if err := decoder.Decode(v); err != nil {
-		return Explain(text, explainValue(text, err))
+		return Explain(text, explainValueError(text, err))
 	}
 	return nil
 }
 
-// Explain replaces an error about what well-formed text says with its invisible
-// cause, if there is one.
-func Explain(text string, err error) error { return cmp.Or(strayCharacter(text, false), err) }
+// Explain takes an error about the content of text, which is well-formed YAML. If text has a stray
+// character that is the likely cause, Explain returns an error about that character, and otherwise
+// err.
+func Explain(text string, err error) error { return cmp.Or(checkStrayCharacters(text, false), err) }
 
-// strayCharacter finds what pasting leaves behind. In well-formed text a tab is part
-// of a value.
-func strayCharacter(text string, malformed bool) error {
+// checkStrayCharacters returns an error for the first line with a leftover from pasting: a tab as
+// indentation, a non-breaking space or a Markdown code fence. Tabs count only if the text is
+// malformed YAML, because in well-formed YAML a tab is part of a value.
+func checkStrayCharacters(text string, malformed bool) error {
 	for i, line := range strings.Split(text, "\n") {
 		switch rest := strings.TrimLeft(line, " "); {
 		case strings.HasPrefix(rest, "#"):
@@ -101,6 +109,7 @@ func strayCharacter(text string, malformed bool) error {
 	return nil
 }
 
+// These patterns match the errors that come from decoding YAML.
 var (
 	syntaxError = regexp.MustCompile(`^yaml: line (\d+): (.*)`)
 	badDuration = regexp.MustCompile(`duration( string:)? ".*"$`)
@@ -108,9 +117,10 @@ var (
 	wrongType   = regexp.MustCompile(`cannot unmarshal !!\w+ (.*)into (\S+)`)
 )
 
-func explainSyntax(err error) error {
+// explainSyntaxError rewords a syntax error of the YAML library for people.
+func explainSyntaxError(err error) error {
 	reason := strings.TrimPrefix(err.Error(), "yaml: ")
-	if strings.Contains(reason, "unknown anchor") { // which it would quote
+	if strings.Contains(reason, "unknown anchor") { // the library's message would quote the value
 		return errors.New("a value starts with * but names no anchor; put it in quotes")
 	}
 	if m := syntaxError.FindStringSubmatch(err.Error()); m != nil {
@@ -120,7 +130,10 @@ func explainSyntax(err error) error {
 	return errors.New("not valid YAML: " + reason)
 }
 
-func explainValue(text string, err error) error {
+// explainValueError rewords an error from decoding the values in text for people: a bad duration,
+// an unknown key or a wrong type.
+func explainValueError(text string, err error) error {
+	// The error for a bad duration has no line number, so search the text for the value.
 	_, duration, _ := strings.Cut(badDuration.FindString(err.Error()), `"`)
 	duration = strings.TrimSuffix(duration, `"`)
 	for i, line := range strings.Split(text, "\n") {
@@ -128,10 +141,12 @@ func explainValue(text string, err error) error {
 			return &Error{i + 1, err.Error() + "; write it like 90s, 5m, 2h or 1d"}
 		}
 	}
+
 	mismatch, ok := errors.AsType[*yaml.TypeError](err)
 	if !ok {
 		return errors.New(strings.TrimPrefix(err.Error(), "yaml: "))
 	}
+
 	message := strings.Join(mismatch.Errors[:min(len(mismatch.Errors), maxErrors)], "\n")
 	message = unknownKey.ReplaceAllString(message, `unknown key "$1"`)
 	return errors.New(wrongType.ReplaceAllStringFunc(message, func(s string) string {
