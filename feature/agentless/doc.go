@@ -1,4 +1,5 @@
-// Package agentless monitors what cannot run warren: switches, printers, servers and services.
+// Package agentless monitors devices that cannot run warren: switches, printers, servers and
+// services. An admin signs a source, which says what to poll, and machines called pollers poll it.
 //
 //	admin's node           controller                        poller's node       its program
 //
@@ -6,6 +7,6 @@
 //	discovery ── request ─> polling (relays) ───────────────>    |  <── reports ──
 //	searches, alerts <───── tracker, catalogue, telemetry <── outbox
 //
-// Package signed and records.Pollers have the rules by which all three nodes decide.
-// programs/poller/DESIGN.md gives the reasons.
+// Package signed and records.Pollers have the access rules, which all three nodes apply.
+// programs/poller/DESIGN.md explains the design.
 package agentless

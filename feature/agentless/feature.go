@@ -8,7 +8,7 @@ import (
 	"warren/node/host"
 )
 
-// Agentless is monitoring without an agent, for one node.
+// Agentless holds one node's features for monitoring devices without an agent.
 type Agentless struct {
 	Sources   sources.Sources
 	Poller    polling.Poller
@@ -16,11 +16,13 @@ type Agentless struct {
 	Discovery discovery.Discovery
 }
 
-// Features connects the parts for technicians, controllers and pollers, and returns them.
+// Features connects the features for technicians, controllers and pollers to each other, and
+// returns them.
 func (a *Agentless) Features(storage tracker.Storage) host.Features {
 	a.Discovery.Sources = &a.Sources
 	a.Poller.Swept = a.Discovery.Swept
 	a.Tracker.CannotPoll = a.Poller.CannotPoll
+
 	return host.Features{
 		a.Sources.Feature(),
 		a.Poller.Feature(),
