@@ -18,79 +18,90 @@ import (
 	"warren/node/fault"
 )
 
-// Adopt implements DiscoveryService. If a single address cannot be adopted, that is the call's
-// error. With several, each problem is listed in the response.
-func (x service) Adopt(ctx context.Context, req *agentlessv1.AdoptRequest) (*agentlessv1.AdoptResponse, error) {
-	single := len(req.GetAddresses()) == 1
+// Adopt implements DiscoveryService. It adds a source for each host that the request selects, so
+// that the host gets polled. If the request has a single address, a failure is returned as the
+// error. Otherwise each problem is listed in the response.
+func (svc service) Adopt(ctx context.Context, req *agentlessv1.AdoptRequest) (*agentlessv1.AdoptResponse, error) {
+	isSingleAddress := len(req.GetAddresses()) == 1
 	switch {
 	case req.GetAll() == (len(req.GetAddresses()) > 0):
 		return nil, fault.New(fault.Invalid, "either addresses or --all are needed").Try("warren discover adopt 10.1.0.2")
-	case !single && (req.GetName() != "" || len(req.GetOptions()) > 0):
+	case !isSingleAddress && (req.GetName() != "" || len(req.GetOptions()) > 0):
 		return nil, fault.New(fault.Invalid, "a name or a login is for a single address").Try("one command for each")
 	case req.GetKind() != "" && !targetsOneHost(source.KindOf(req.GetKind())):
 		return nil, fault.New(fault.Invalid, "a host cannot be adopted as the kind %.40q", req.GetKind()).Try("warren sources kinds")
 	}
-	s, err := x.surveyForAdmin(ctx, req.GetSite())
+
+	s, err := svc.surveyForAdmin(ctx, req.GetSite())
 	if err != nil {
 		return nil, err
 	}
-	hosts, err := s.candidates(ctx, req)
+	hosts, err := s.hostsToAdopt(ctx, req)
 	if err != nil {
 		return nil, err
 	}
+
 	out := &agentlessv1.AdoptResponse{}
-	for _, n := range s.subnets {
-		if problem := errorText(cmp.Or(n.refusal, n.failure)); problem != "" {
-			out.Adopted = append(out.Adopted, &agentlessv1.Adopted{Address: n.prefix.String(), Problem: problem})
+	for _, lan := range s.subnets {
+		if problem := errorText(cmp.Or(lan.unsweepableErr, lan.sweepErr)); problem != "" {
+			out.Adopted = append(out.Adopted, &agentlessv1.Adopted{Address: lan.prefix.String(), Problem: problem})
 		}
 	}
-	// Once the controllers refuse, for example because of the author's quota, the rest is not tried.
-	var refusal error
+
+	// Once the controllers are unavailable or refuse, for example because of the author's quota,
+	// the remaining hosts are not tried.
+	var unavailableErr error
 	for _, h := range hosts {
-		save, err := sourceFor(h, req)
-		err = cmp.Or(err, refusal)
+		save, err := saveRequestFor(h, req)
+		err = cmp.Or(err, unavailableErr)
 		if err == nil {
 			_, err = s.Sources.Save(ctx, save)
 			if fault.KindOf(err) == fault.Unavailable {
-				refusal = err
+				unavailableErr = err
 			}
 		}
-		if err != nil && single {
+		if err != nil && isSingleAddress {
 			return nil, err
 		}
+
 		draft := save.GetSource()
 		out.Adopted = append(out.Adopted, &agentlessv1.Adopted{Address: h.GetHost().GetAddress(), Name: draft.GetName(), Kind: draft.GetKind(), Target: draft.GetTarget(), Problem: errorText(err)})
 	}
 	return out, nil
 }
 
-// candidates returns the hosts that a request is about. It first sweeps the subnets or addresses
-// that have not been swept yet, or not with the SNMP community that the request brings.
-func (s *survey) candidates(ctx context.Context, req *agentlessv1.AdoptRequest) (out []foundHost, err error) {
+// hostsToAdopt returns the hosts that a request selects. It first sweeps (scans) the subnets or
+// addresses that have not been swept yet, or not with the SNMP community in the request.
+func (s *survey) hostsToAdopt(ctx context.Context, req *agentlessv1.AdoptRequest) (out []foundHost, err error) {
+	// The request's secret is an SNMP community, unless it comes with a user name or another kind.
 	var community []byte
 	if req.GetOptions()["username"] == "" && cmp.Or(req.GetKind(), "snmp") == "snmp" {
 		community = req.GetSecret()
 	}
+
 	if !req.GetAll() {
-		if s.subnets, err = s.subnetsHolding(ctx, req.GetAddresses(), community); err != nil {
+		if s.subnets, err = s.subnetsForAddresses(ctx, req.GetAddresses(), community); err != nil {
 			return nil, err
 		}
 	}
-	s.forEachSweepable(func(n *subnet) {
+
+	s.forEachSweepable(func(lan *subnet) {
 		if req.GetAll() && len(community) == 0 {
-			s.fetchLastSweep(ctx, n)
+			s.fetchLastSweep(ctx, lan)
 		}
-		if n.lastSweep.GetTime() == 0 {
-			s.sweep(ctx, n, community)
+		if lan.lastSweep.GetTime() == 0 {
+			s.sweepNow(ctx, lan, community)
 		}
 	})
 	if err := s.errIfNoneUsable(); err != nil {
 		return nil, err
 	}
-	all, err := s.hosts(ctx)
+
+	all, err := s.foundHosts(ctx)
 	if err != nil || req.GetAll() {
 		return slices.DeleteFunc(all, func(h foundHost) bool { return h.GetMember() != "" || len(h.GetSources()) > 0 }), err
 	}
+
 	for _, a := range req.GetAddresses() {
 		i := slices.IndexFunc(all, func(h foundHost) bool { return slices.Contains(addressesOf(h.GetHost()), a) })
 		if i < 0 {
@@ -103,83 +114,92 @@ func (s *survey) candidates(ctx context.Context, req *agentlessv1.AdoptRequest) 
 	return out, nil
 }
 
-// subnetsHolding returns the subnets that hold some addresses. If the last sweep does not tell what
-// an address is, a subnet of that single address is returned instead, so that the next sweep sends
-// the community to no other host.
-func (s *survey) subnetsHolding(ctx context.Context, addresses []string, community []byte) (out []*subnet, _ error) {
-	recalled := map[*subnet]bool{}
+// subnetsForAddresses returns the subnets that contain the given addresses. If a subnet's last
+// sweep has not identified the host at an address, a subnet of that single address is returned
+// instead. Sweeping it then sends the community to no other host.
+func (s *survey) subnetsForAddresses(ctx context.Context, addresses []string, community []byte) (out []*subnet, _ error) {
+	fetched := map[*subnet]bool{}
 	for _, text := range addresses {
-		a, err := netip.ParseAddr(text)
-		if err != nil || !a.Is4() {
+		address, err := netip.ParseAddr(text)
+		if err != nil || !address.Is4() {
 			return nil, fault.New(fault.Invalid, "%.50q is not an IPv4 address", text).Try("one that warren discover lists")
 		}
-		holders := slices.DeleteFunc(slices.Clone(s.subnets), func(n *subnet) bool { return !n.prefix.Contains(a) })
-		if len(holders) == 0 {
-			return nil, fault.New(fault.NotFound, "no signed route or subnet holds %s", a).Try("warren sources add KIND NAME %s", a)
+
+		containing := slices.DeleteFunc(slices.Clone(s.subnets), func(n *subnet) bool { return !n.prefix.Contains(address) })
+		if len(containing) == 0 {
+			return nil, fault.New(fault.NotFound, "no signed route or subnet holds %s", address).Try("warren sources add KIND NAME %s", address)
 		}
-		n := holders[0]
-		if slices.ContainsFunc(holders, func(other *subnet) bool {
-			return trust.SiteLabel(other.source.GetSite()) != trust.SiteLabel(n.source.GetSite())
+		lan := containing[0]
+		if slices.ContainsFunc(containing, func(other *subnet) bool {
+			return trust.SiteLabel(other.source.GetSite()) != trust.SiteLabel(lan.source.GetSite())
 		}) {
-			return nil, fault.New(fault.Invalid, "several sites have the address %s", a).Try("again with --site")
+			return nil, fault.New(fault.Invalid, "several sites have the address %s", address).Try("again with --site")
 		}
-		if !recalled[n] && n.refusal == nil {
-			s.fetchLastSweep(ctx, n)
-			recalled[n] = true
+
+		if !fetched[lan] && lan.unsweepableErr == nil {
+			s.fetchLastSweep(ctx, lan)
+			fetched[lan] = true
 		}
-		identified := slices.ContainsFunc(n.lastSweep.GetHosts(), func(k *agentlessv1.KeptHost) bool {
-			h := k.GetHost()
+
+		identified := slices.ContainsFunc(lan.lastSweep.GetHosts(), func(kept *agentlessv1.KeptHost) bool {
+			h := kept.GetHost()
+			// A host that was not found to speak SNMP may still do so with the request's community.
 			kindIsSettled := len(community) == 0 || h.GetKind() == "snmp" || source.KindOf(h.GetKind()).GetNeedsSecret()
 			return kindIsSettled && slices.Contains(addressesOf(h), text)
 		})
 		if !identified {
-			single := netip.PrefixFrom(a, a.BitLen())
-			n = &subnet{prefix: single, source: n.draftSource(subnetKind, single.String())}
+			single := netip.PrefixFrom(address, address.BitLen())
+			lan = &subnet{prefix: single, source: lan.draftSource(subnetKind, single.String())}
 		}
-		if !slices.Contains(out, n) {
-			out = append(out, n)
+
+		if !slices.Contains(out, lan) {
+			out = append(out, lan)
 		}
 	}
 	return out, nil
 }
 
-// sourceFor returns the request that saves a source for a host. It also returns the request
+// saveRequestFor returns the request that saves a source for a host. It returns the request even
 // together with an error, so that the caller can list what was proposed.
-func sourceFor(f foundHost, req *agentlessv1.AdoptRequest) (*agentlessv1.SaveRequest, error) {
-	h := f.GetHost()
+func saveRequestFor(found foundHost, req *agentlessv1.AdoptRequest) (*agentlessv1.SaveRequest, error) {
+	h := found.GetHost()
 	address := h.GetAddress()
 	kind := source.KindOf(cmp.Or(req.GetKind(), h.GetKind()))
-	s := f.subnet.draftSource(kind.GetName(), h.GetTarget())
-	s.Name = cmp.Or(req.GetName(), f.GetName())
-	s.Tags = req.GetTags()
-	s.Options = map[string]string{}
+
+	draft := found.subnet.draftSource(kind.GetName(), h.GetTarget())
+	draft.Name = cmp.Or(req.GetName(), found.GetName())
+	draft.Tags = req.GetTags()
+	draft.Options = map[string]string{}
 	if kind.GetName() == h.GetKind() {
-		maps.Copy(s.Options, h.GetOptions())
+		maps.Copy(draft.Options, h.GetOptions())
 	} else {
-		s.Target = targetOf(kind, h)
+		draft.Target = guessTarget(kind, h)
 	}
-	maps.Copy(s.Options, req.GetOptions())
-	save := &agentlessv1.SaveRequest{Source: s, DryRun: req.GetDryRun()}
-	// A community goes only to SNMP, and a password only to the one host that it was given for.
-	if len(req.GetSecret()) > 0 && (kind.GetName() == "snmp" || s.GetOptions()["username"] != "") {
+	maps.Copy(draft.Options, req.GetOptions())
+
+	save := &agentlessv1.SaveRequest{Source: draft, DryRun: req.GetDryRun()}
+	// A community is used only for SNMP, and a password only for the one host that it was given
+	// for.
+	if len(req.GetSecret()) > 0 && (kind.GetName() == "snmp" || draft.GetOptions()["username"] != "") {
 		save.Secret = req.GetSecret()
 	}
-	target, _ := source.ParseTarget(kind, s.GetTarget())
+
+	target, _ := source.ParseTarget(kind, draft.GetTarget())
 	switch explicit := req.GetKind() != "" || req.GetName() != ""; {
-	case f.GetMember() != "" && !explicit:
-		return save, fault.New(fault.Conflict, "%s is the member %s", address, f.GetMember()).Try("--kind, to poll it as well")
-	case len(f.GetSources()) > 0 && !explicit:
-		return save, fault.New(fault.Conflict, "%s is polled already, by %s", address, strings.Join(f.GetSources(), ", ")).Try("--kind, to poll it in another way too")
+	case found.GetMember() != "" && !explicit:
+		return save, fault.New(fault.Conflict, "%s is the member %s", address, found.GetMember()).Try("--kind, to poll it as well")
+	case len(found.GetSources()) > 0 && !explicit:
+		return save, fault.New(fault.Conflict, "%s is polled already, by %s", address, strings.Join(found.GetSources(), ", ")).Try("--kind, to poll it in another way too")
 	case kind == nil && h.GetKind() != "":
 		return save, fault.New(fault.Invalid, "%s needs the kind %.40q, which this machine does not know", address, h.GetKind()).Try("again after upgrading it")
 	case kind == nil:
 		return save, fault.New(fault.Invalid, "%s answers nothing that could be polled", address).Try("again once its firewall lets ping through")
-	case target.Host != address: // a poller has proposed the target, and the admin is about to sign it
+	case target.Host != address: // A poller has proposed the target, so check it before the admin signs it.
 		return save, fault.New(fault.Invalid, "%s has no target for the kind %s", address, kind.GetName()).Try("warren sources add %s NAME TARGET", kind.GetName())
 	case save.Secret == nil && kind.GetNeedsSecret():
 		return save, fault.New(fault.Invalid, "%s needs a login for %s", address, kind.GetName()).Because(client.SecretNeeded).
 			Try("warren discover adopt %s --username USER --secret-file FILE", address)
-	case save.Secret == nil && kind.GetName() == "snmp" && f.subnet.lastSweep.GetSecret():
+	case save.Secret == nil && kind.GetName() == "snmp" && found.subnet.lastSweep.GetSecret():
 		return save, fault.New(fault.Invalid, "%s needs the community that it was found with", address).Because(client.SecretNeeded).Try("again with --secret-file FILE")
 	}
 	return save, nil
@@ -190,9 +210,9 @@ func targetsOneHost(kind *agentlessv1.Kind) bool {
 	return kind != nil && kind.GetName() != subnetKind && kind.GetTarget() != agentlessv1.TargetForm_TARGET_FORM_REGION
 }
 
-// targetOf makes up a target for a host that is adopted as another kind than the sweep has
-// proposed.
-func targetOf(kind *agentlessv1.Kind, h *agentlessv1.Host) string {
+// guessTarget returns a likely target for a host that is adopted as a different kind of source from
+// the one that the sweep has proposed.
+func guessTarget(kind *agentlessv1.Kind, h *agentlessv1.Host) string {
 	switch ports := h.GetPorts(); {
 	case kind.GetTarget() == agentlessv1.TargetForm_TARGET_FORM_URL:
 		u, err := url.Parse(kind.GetExample())

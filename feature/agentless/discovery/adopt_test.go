@@ -62,7 +62,7 @@ func TestAdoptOne(t *testing.T) {
 
 func TestEveryKindOfHostGetsATarget(t *testing.T) {
 	for _, k := range source.Kinds() {
-		text := targetOf(k, &agentlessv1.Host{Address: "192.168.1.2", Ports: []uint32{22}})
+		text := guessTarget(k, &agentlessv1.Host{Address: "192.168.1.2", Ports: []uint32{22}})
 		if target, err := source.ParseTarget(k, text); targetsOneHost(k) && (err != nil || target.Host != "192.168.1.2") {
 			t.Errorf("%s: %q, %v", k.GetName(), text, err)
 		}

@@ -16,7 +16,7 @@ import (
 	"warren/node/presence"
 )
 
-// Sources is what discovery needs of sources.Sources.
+// Sources has the methods of sources.Sources that discovery needs.
 type Sources interface {
 	List(ctx context.Context, name string) ([]sources.Listed, error)
 	Taken(context.Context) (func(name string) bool, error)
@@ -26,7 +26,9 @@ type Sources interface {
 	PollStored(ctx context.Context, name string) (*agentlessv1.TryResponse, error)
 }
 
-// Discovery is one node's part in sweeping subnets. With Sources set, it is ready for Feature.
+// Discovery is the feature that sweeps (scans) subnets for hosts. On an admin's node it serves the
+// commands, on a poller it keeps the results, and on a controller it forwards requests between the
+// two. Set Sources before calling Feature.
 type Discovery struct {
 	Sources Sources
 
@@ -68,10 +70,10 @@ func (d *Discovery) Feature() host.Feature {
 // service implements DiscoveryService.
 type service struct{ discovery *Discovery }
 
-// surveyForAdmin is newSurvey, and refuses a caller who is no admin.
-func (s service) surveyForAdmin(ctx context.Context, site string) (*survey, error) {
-	if _, err := s.discovery.caller.WhoAdmin(ctx); err != nil {
+// surveyForAdmin calls newSurvey if the caller is an admin, and returns an error otherwise.
+func (svc service) surveyForAdmin(ctx context.Context, site string) (*survey, error) {
+	if _, err := svc.discovery.caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
-	return s.discovery.newSurvey(ctx, site)
+	return svc.discovery.newSurvey(ctx, site)
 }

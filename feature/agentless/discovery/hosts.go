@@ -21,13 +21,15 @@ type foundHost struct {
 	subnet *subnet
 }
 
-// hosts returns the hosts of the last sweeps, by site and address. Each has a proposed name, the
-// sources that already poll it, and the member that it is, if any.
-func (s *survey) hosts(ctx context.Context) (out []foundHost, _ error) {
-	if !slices.ContainsFunc(s.subnets, func(n *subnet) bool { return len(n.lastSweep.GetHosts()) > 0 }) {
+// foundHosts returns the hosts that the last sweeps have found, sorted by site and address. For
+// each host it proposes a name, and looks up the sources that already poll it. If the host is a
+// member of the mesh, it also gives that member's name.
+func (s *survey) foundHosts(ctx context.Context) (out []foundHost, _ error) {
+	if !slices.ContainsFunc(s.subnets, func(lan *subnet) bool { return len(lan.lastSweep.GetHosts()) > 0 }) {
 		return nil, nil
 	}
-	taken, err := s.Sources.Taken(ctx)
+
+	isTaken, err := s.Sources.Taken(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -35,32 +37,35 @@ func (s *survey) hosts(ctx context.Context) (out []foundHost, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	allocator := nameAllocator{taken: taken, given: map[string]bool{}}
+
+	allocator := nameAllocator{isTaken: isTaken, allocated: map[string]bool{}}
 	type siteAddress struct{ site, address string }
 	listed := map[siteAddress]bool{}
-	for _, n := range s.subnets {
-		pollers := records.Pollers(n.source, s.log)
-		sourcesByAddress := s.sourcesByAddress(n, pollers)
-		for _, kept := range n.lastSweep.GetHosts() {
+	for _, lan := range s.subnets {
+		pollers := records.Pollers(lan.source, s.log)
+		sourcesByAddress := s.sourcesByAddress(lan, pollers)
+		for _, kept := range lan.lastSweep.GetHosts() {
 			h := kept.GetHost()
-			key := siteAddress{trust.SiteLabel(n.source.GetSite()), h.GetAddress()}
+			key := siteAddress{trust.SiteLabel(lan.source.GetSite()), h.GetAddress()}
 			address, _ := netip.ParseAddr(h.GetAddress())
-			inLastSweep := kept.GetLastSeen() == n.lastSweep.GetTime()
-			if !inLastSweep || !n.prefix.Contains(address) || listed[key] {
+			inLastSweep := kept.GetLastSeen() == lan.lastSweep.GetTime()
+			if !inLastSweep || !lan.prefix.Contains(address) || listed[key] {
 				continue
 			}
 			listed[key] = true
-			discovered := &agentlessv1.DiscoveredHost{Host: h, Site: n.source.GetSite(), FirstSeen: kept.GetFirstSeen(), LastSeen: kept.GetLastSeen()}
+
+			discovered := &agentlessv1.DiscoveredHost{Host: h, Site: lan.source.GetSite(), FirstSeen: kept.GetFirstSeen(), LastSeen: kept.GetLastSeen()}
 			discovered.Name = allocator.allocateForHost(h)
 			for _, a := range addressesOf(h) {
 				discovered.Sources = append(discovered.Sources, sourcesByAddress[a]...)
 			}
+
 			for _, key := range append(addressesOf(h), h.GetMac()) {
-				if i := slices.IndexFunc(members[key], func(m *member) bool { return m.matchesHost(h, n, pollers) }); i >= 0 {
+				if i := slices.IndexFunc(members[key], func(m *member) bool { return m.matchesHost(h, lan, pollers) }); i >= 0 {
 					discovered.Member = members[key][i].Name
 				}
 			}
-			out = append(out, foundHost{discovered, n})
+			out = append(out, foundHost{discovered, lan})
 		}
 	}
 	return out, nil
@@ -70,31 +75,33 @@ func containsDevice(list []trust.Device, d trust.Device) bool {
 	return slices.ContainsFunc(list, func(other trust.Device) bool { return other.ID == d.ID })
 }
 
-// sourcesByAddress returns the names of the sources that poll an address in a subnet, by that
-// address. Other networks may use the same addresses, so a source counts only if it shares its site
-// or a poller with the subnet.
-func (s *survey) sourcesByAddress(n *subnet, pollers []trust.Device) map[string][]string {
+// sourcesByAddress maps each address in a subnet to the names of the sources that poll it. pollers
+// are the subnet's pollers. Other networks may use the same addresses, so a source counts only if
+// it shares its site or a poller with the subnet.
+func (s *survey) sourcesByAddress(lan *subnet, pollers []trust.Device) map[string][]string {
 	names := map[string][]string{}
-	for _, l := range s.sources {
-		target, _ := source.ParseTarget(source.KindOf(l.Signed.GetKind()), l.Signed.GetTarget())
-		a, err := netip.ParseAddr(target.Host)
+	for _, listed := range s.sources {
+		target, _ := source.ParseTarget(source.KindOf(listed.Signed.GetKind()), listed.Signed.GetTarget())
+		address, err := netip.ParseAddr(target.Host)
+		// The target is a name, so use the address that was polled last.
 		if err != nil {
-			a, _ = netip.ParseAddr(l.GetAddress())
+			address, _ = netip.ParseAddr(listed.GetAddress())
 		}
-		if l.Signed.GetKind() == subnetKind || !n.prefix.Contains(a) {
+		if listed.Signed.GetKind() == subnetKind || !lan.prefix.Contains(address) {
 			continue
 		}
-		site := trust.SiteLabel(l.Signed.GetSite())
-		sameSite := site != "" && site == trust.SiteLabel(n.source.GetSite())
+
+		site := trust.SiteLabel(listed.Signed.GetSite())
+		sameSite := site != "" && site == trust.SiteLabel(lan.source.GetSite())
 		pollsSubnet := func(d trust.Device) bool { return containsDevice(pollers, d) }
-		if sameSite || slices.ContainsFunc(records.Pollers(l.Signed.Source, s.log), pollsSubnet) {
-			names[a.String()] = append(names[a.String()], l.Signed.GetName())
+		if sameSite || slices.ContainsFunc(records.Pollers(listed.Signed.Source, s.log), pollsSubnet) {
+			names[address.String()] = append(names[address.String()], listed.Signed.GetName())
 		}
 	}
 	return names
 }
 
-// member is a machine of the mesh, as a LAN sees it.
+// member is a machine of the mesh, with its IP and MAC addresses.
 type member struct {
 	trust.Device
 	addresses, macs []string
@@ -105,16 +112,19 @@ func (s *survey) membersByAddress(ctx context.Context) (map[string][]*member, er
 	all, _, err := s.devices.Finder(ctx).Summarised(ctx, nil, "telling members from other hosts needs their inventories")
 	out := map[string][]*member{}
 	for _, d := range all {
-		id, _ := identity.ParseNodeID(d.Record.GetId()) // no device has the zero ID
+		id, _ := identity.ParseNodeID(d.Record.GetId()) // a malformed ID matches no device
 		device, ok := s.log.Device(id)
 		if !ok {
 			continue
 		}
+
 		m := &member{Device: device, addresses: slices.Clone(d.Summary.GetIps()), macs: d.Summary.GetMacs()}
-		published, _ := s.machine.View.Facts().Endpoints(id) // none if the two may not meet
+		// This machine gets no endpoints of a member that it may not connect to.
+		published, _ := s.machine.View.Facts().Endpoints(id)
 		for _, e := range published.Addresses {
 			m.addresses = append(m.addresses, e.Addr().String())
 		}
+
 		for _, key := range slices.Concat(m.addresses, m.macs) {
 			out[key] = append(out[key], m)
 		}
@@ -122,50 +132,52 @@ func (s *survey) membersByAddress(ctx context.Context) (map[string][]*member, er
 	return out, err
 }
 
-// matchesHost reports whether a host is this member. Many sites use the same IP addresses, and
-// virtual interfaces the same MAC addresses. So one of the two suffices only if the member can be
-// in that LAN.
-func (m *member) matchesHost(h *agentlessv1.Host, n *subnet, pollers []trust.Device) bool {
+// matchesHost reports whether a host in a subnet is this member. Many sites use the same IP
+// addresses, and virtual interfaces often have the same MAC addresses. So a match of only one of
+// the two counts only if the member could be in that LAN.
+func (m *member) matchesHost(h *agentlessv1.Host, lan *subnet, pollers []trust.Device) bool {
 	hasAddress := slices.ContainsFunc(addressesOf(h), func(a string) bool { return slices.Contains(m.addresses, a) })
-	near := m.Site == "" || trust.SiteLabel(m.Site) == trust.SiteLabel(n.source.GetSite()) || containsDevice(pollers, m.Device)
+	couldBeInLAN := m.Site == "" || trust.SiteLabel(m.Site) == trust.SiteLabel(lan.source.GetSite()) || containsDevice(pollers, m.Device)
 	if h.GetMac() != "" && len(m.macs) > 0 {
-		return slices.Contains(m.macs, h.GetMac()) && (near || hasAddress)
+		return slices.Contains(m.macs, h.GetMac()) && (couldBeInLAN || hasAddress)
 	}
-	return near && hasAddress
+	return couldBeInLAN && hasAddress
 }
 
 // nameAllocator gives out names for new sources, each name once.
 type nameAllocator struct {
-	taken func(string) bool
-	given map[string]bool
+	isTaken   func(string) bool
+	allocated map[string]bool
 }
 
-// allocateForHost gives out a name after the host's own name, or after its class and address if it
+// allocateForHost gives out a name based on the host's own name, or on its class and address if it
 // has no useful name.
-func (n nameAllocator) allocateForHost(h *agentlessv1.Host) string {
-	own, _, _ := strings.Cut(h.GetName(), ".")
-	own = trust.SiteLabel(own)
-	onlyDigits := strings.Trim(own, "0123456789") == ""
-	if onlyDigits || slices.Contains([]string{"localhost", "true", "false"}, own) {
+func (a nameAllocator) allocateForHost(h *agentlessv1.Host) string {
+	wanted, _, _ := strings.Cut(h.GetName(), ".")
+	wanted = trust.SiteLabel(wanted)
+	onlyDigits := strings.Trim(wanted, "0123456789") == ""
+	if onlyDigits || slices.Contains([]string{"localhost", "true", "false"}, wanted) {
 		class := cmp.Or(h.GetClass(), "other")
-		own = strings.Replace(class, "other", "host", 1) + "-" + h.GetAddress()
+		wanted = strings.Replace(class, "other", "host", 1) + "-" + h.GetAddress()
 	}
-	return n.allocate(own, h.GetAddress())
+	return a.allocateName(wanted, h.GetAddress())
 }
 
-// allocate gives out a valid, unused name that begins like wanted. If that is in use, it appends
-// the address, and then a number.
-func (n nameAllocator) allocate(wanted, address string) string {
+// allocateName gives out a valid, unused name based on wanted. If wanted is in use, it appends the
+// address, and then a number.
+func (a nameAllocator) allocateName(wanted, address string) string {
 	wanted = trust.SiteLabel(wanted)
 	wanted = strings.TrimRight(wanted[:min(len(wanted), 40)], "-")
+
 	name := wanted
 	suffix := "-" + strings.ReplaceAll(address, ".", "-")
-	for i := 1; n.taken(name) || n.given[name]; i++ {
+	for i := 1; a.isTaken(name) || a.allocated[name]; i++ {
 		name = strings.TrimSuffix(wanted, suffix) + suffix
 		if i > 1 {
 			name += fmt.Sprint("-", i)
 		}
 	}
-	n.given[name] = true
+
+	a.allocated[name] = true
 	return name
 }

@@ -41,7 +41,7 @@ func TestWhatIsANewArrival(t *testing.T) {
 		{"those that were off return", 0, pollOf(online, "2 b", "3 c", "5 f 4"), ""},
 		{"another device at a known address", 0, pollOf(online, "2 g"), "2"},
 		{"the MAC address is not seen", 0, pollOf(online, "2"), ""},
-		{"months pass", keepHostsFor, pollOf(online, "2"), ""},
+		{"months pass", hostRetention, pollOf(online, "2"), ""},
 		{"one that was forgotten", 0, pollOf(online, "2", "9 a"), "9"},
 	} {
 		var arrivals []*agentlessv1.Host
@@ -76,7 +76,7 @@ func TestArrivalsAreEventsAcrossRestarts(t *testing.T) {
 	}
 	r.events = nil
 	r.Swept(subnet, pollOf(online, many...))
-	if len(r.events) != maxArrivals+1 || !strings.HasSuffix(r.events[maxArrivals], ": 150") {
+	if len(r.events) != maxNewHostEvents+1 || !strings.HasSuffix(r.events[maxNewHostEvents], ": 150") {
 		t.Errorf("%d events: %q", len(r.events), r.events)
 	}
 
