@@ -27,54 +27,58 @@ import (
 )
 
 const (
-	// nudgeCheckEvery is how often a controller looks for pollers that do not follow it.
-	nudgeCheckEvery = time.Second
+	// nudgeCheckInterval is how often a controller looks for pollers that do not follow it.
+	nudgeCheckInterval = time.Second
 	// maxNudgePause is the longest pause between two nudges of a member.
 	maxNudgePause = 15 * time.Second
-	// nudgesAtOnce bounds the nudges under way.
-	nudgesAtOnce = 64
-	// assignmentSize is the size in bytes beyond which further documents go into the next message.
-	assignmentSize = 256 << 10
+	// maxConcurrentNudges limits how many nudges are under way at a time.
+	maxConcurrentNudges = 64
+	// assignmentSplitSize is the size in bytes beyond which further documents go into the next message.
+	assignmentSplitSize = 256 << 10
 )
 
-// dispatcher gives pollers their documents, on a controller.
+// dispatcher runs on a controller, and sends each poller its documents: its sources and all SNMP
+// profiles. A poller "follows" the controller by keeping a call of Follow open. The dispatcher
+// "nudges" a poller that has no such call, which asks the poller to open one.
 type dispatcher struct {
 	controller host.Controller
 	view       *view.Cache
 	// nudge asks a member to follow the controllers. It returns why the member cannot poll, or ""
 	// if it can or has not answered.
 	nudge func(context.Context, identity.NodeID) string
-	// changed fires when the assignments are replaced, and stopped is closed when run returns.
+	// changed fires when the assignments are replaced. stopped is closed when run returns.
 	changed wake.Signal
 	stopped chan struct{}
 
-	cacheMu sync.Mutex
-	index   signed.Index
-	cached  *assignments
+	cacheMu           sync.Mutex
+	sourceIndex       signed.Index
+	cachedAssignments *assignments
 
 	mu sync.Mutex
 	// followStreams counts the open calls of Follow by each member.
 	followStreams map[identity.NodeID]int
-	absent        map[identity.NodeID]*absentPoller
+	// absent has the pollers that have no open call of Follow.
+	absent map[identity.NodeID]*absentPoller
 }
 
 // assignments say which documents go to which poller. They are immutable.
 type assignments struct {
-	set      document.Set
-	log      *trust.Log
-	sources  map[identity.NodeID][]*document.Version
-	profiles []*document.Version
-	// floor returns the highest position that the set has forgotten. No document up to that
-	// position can come any more.
-	floor func() uint64
+	documents       document.Set
+	log             *trust.Log
+	sourcesByPoller map[identity.NodeID][]*document.Version
+	profiles        []*document.Version
+	// forgottenUpTo returns the position (see positionOf) up to which the controllers have
+	// forgotten deleted documents. No new document can have a position that low.
+	forgottenUpTo func() uint64
 }
 
 // absentPoller is a poller that does not follow this controller.
 type absentPoller struct {
 	backoff   retry.Backoff
-	due       time.Time
+	nextNudge time.Time
 	nudging   bool
-	whyUnable string
+	// unableReason is why the poller cannot poll, according to its last answer to a nudge.
+	unableReason string
 }
 
 // currentAssignments returns the assignments that follow from the newest documents and trust log.
@@ -82,52 +86,60 @@ type absentPoller struct {
 func (d *dispatcher) currentAssignments() *assignments {
 	d.cacheMu.Lock()
 	defer d.cacheMu.Unlock()
-	set := d.controller.Documents()
+
+	documents := d.controller.Documents()
 	log := d.view.Now().Log
-	if d.cached != nil && d.cached.set.Sequence() == set.Sequence() && d.cached.log == log {
-		return d.cached
+	if d.cachedAssignments != nil && d.cachedAssignments.documents.Sequence() == documents.Sequence() && d.cachedAssignments.log == log {
+		return d.cachedAssignments
 	}
-	t := &assignments{set: set, log: log, sources: map[identity.NodeID][]*document.Version{}}
-	t.floor = sync.OnceValue(func() uint64 { return set.Snapshot().GetFloor() })
-	type place struct{ site, named, delegatedTo string }
-	pollers := map[place][]trust.Device{} // thousands of sources share a few
-	for _, s := range d.index.Sources(set) {
-		at := place{site: s.GetSite(), named: strings.Join(s.GetPollers(), " ")}
+
+	next := &assignments{documents: documents, log: log, sourcesByPoller: map[identity.NodeID][]*document.Version{}}
+	next.forgottenUpTo = sync.OnceValue(func() uint64 { return documents.Snapshot().GetFloor() })
+
+	// pollerChoice has the fields of a source that decide who its pollers are.
+	type pollerChoice struct{ site, named, delegatedTo string }
+	pollers := map[pollerChoice][]trust.Device{} // a cache, since thousands of sources share a few choices
+	for _, s := range d.sourceIndex.Sources(documents) {
+		choice := pollerChoice{site: s.GetSite(), named: strings.Join(s.GetPollers(), " ")}
 		if s.GetDelegated() {
-			at.delegatedTo = s.GetCustomer()
+			choice.delegatedTo = s.GetCustomer()
 		}
-		if _, known := pollers[at]; !known {
-			pollers[at] = records.Pollers(s.Source, log)
+		if _, known := pollers[choice]; !known {
+			pollers[choice] = records.Pollers(s.Source, log)
 		}
-		for _, poller := range pollers[at] {
-			t.sources[poller.ID] = append(t.sources[poller.ID], s.Version)
+		for _, poller := range pollers[choice] {
+			next.sourcesByPoller[poller.ID] = append(next.sourcesByPoller[poller.ID], s.Version)
 		}
 	}
-	for v := range set.Newest() {
+
+	for v := range documents.Newest() {
 		if v.Kind == document.Profile && !v.Deleted {
-			t.profiles = append(t.profiles, v)
+			next.profiles = append(next.profiles, v)
 		}
 	}
-	d.cached = t
+
+	d.cachedAssignments = next
 	d.changed.Raise()
-	return t
+	return next
 }
 
 // run keeps the assignments current and nudges pollers, until ctx ends.
 func (d *dispatcher) run(ctx context.Context) error {
 	defer close(d.stopped)
 	var nudges errgroup.Group
-	nudges.SetLimit(nudgesAtOnce)
+	nudges.SetLimit(maxConcurrentNudges)
+
 	for {
 		stateChanged := d.controller.State().Watch()
 		trustChanged := d.view.Watch()
 		d.nudgeAbsent(ctx, &nudges)
+
 		select {
 		case <-ctx.Done():
 			return nudges.Wait()
 		case <-stateChanged:
 		case <-trustChanged:
-		case <-time.After(nudgeCheckEvery):
+		case <-time.After(nudgeCheckInterval):
 		}
 	}
 }
@@ -135,58 +147,69 @@ func (d *dispatcher) run(ctx context.Context) error {
 // nudgeAbsent starts a nudge for each poller that does not follow this controller, unless the
 // poller is offline, is being nudged, or was nudged too recently.
 func (d *dispatcher) nudgeAbsent(ctx context.Context, nudges *errgroup.Group) {
-	t := d.currentAssignments()
+	current := d.currentAssignments()
 	roster := d.controller.Roster()
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	maps.DeleteFunc(d.absent, func(id identity.NodeID, _ *absentPoller) bool { return t.sources[id] == nil || d.followStreams[id] > 0 })
-	for id := range t.sources {
+	maps.DeleteFunc(d.absent, func(id identity.NodeID, _ *absentPoller) bool {
+		return current.sourcesByPoller[id] == nil || d.followStreams[id] > 0
+	})
+
+	for id := range current.sourcesByPoller {
 		if d.followStreams[id] > 0 {
 			continue
 		}
+
 		absent := d.absent[id]
 		if absent == nil {
-			absent = &absentPoller{backoff: retry.Backoff{First: nudgeCheckEvery / 2, Max: maxNudgePause}}
+			absent = &absentPoller{backoff: retry.Backoff{First: nudgeCheckInterval / 2, Max: maxNudgePause}}
 			d.absent[id] = absent
 		}
+
 		if roster.Machine(id.String()).GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE {
 			absent.backoff.Reset()
-			absent.due = time.Time{}
-		} else if !absent.nudging && !time.Now().Before(absent.due) {
+			absent.nextNudge = time.Time{}
+		} else if !absent.nudging && !time.Now().Before(absent.nextNudge) {
 			absent.nudging = nudges.TryGo(func() error {
-				unable := d.nudge(ctx, id)
+				reason := d.nudge(ctx, id)
 				d.mu.Lock()
 				defer d.mu.Unlock()
 				absent.nudging = false
-				absent.whyUnable = unable
-				absent.due = time.Now().Add(absent.backoff.Next())
+				absent.unableReason = reason
+				absent.nextNudge = time.Now().Add(absent.backoff.Next())
 				return nil
 			})
 		}
 	}
 }
 
-func (d *dispatcher) cannotPoll(id identity.NodeID) string {
+// unableReasonOf returns the reason that an absent poller has given why it cannot poll, or "".
+func (d *dispatcher) unableReasonOf(id identity.NodeID) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if a := d.absent[id]; a != nil {
-		return a.whyUnable
+		return a.unableReason
 	}
 	return ""
 }
 
-// Follow implements AssignmentService.
+// Follow implements AssignmentService. It sends the caller the documents that it lacks, and then
+// every change.
 func (d *dispatcher) Follow(ctx context.Context, req *agentlessv1.FollowRequest, stream agentlessv1connect.AssignmentServiceFollowServerStream) error {
 	from, _ := peertls.PeerFrom(ctx)
-	d.countStreams(from.ID, 1)
-	defer d.countStreams(from.ID, -1)
+	d.adjustStreamCount(from.ID, 1)
+	defer d.adjustStreamCount(from.ID, -1)
+
 	held := map[string]uint64{}
 	maps.Copy(held, req.GetHeld())
+
 	for first := true; ; first = false {
 		changed := d.changed.Watch()
 		if err := d.currentAssignments().sendChanges(from.ID, held, first, stream.Send); err != nil {
 			return err
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -197,79 +220,90 @@ func (d *dispatcher) Follow(ctx context.Context, req *agentlessv1.FollowRequest,
 	}
 }
 
-func (d *dispatcher) countStreams(id identity.NodeID, n int) {
+func (d *dispatcher) adjustStreamCount(id identity.NodeID, delta int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.followStreams[id] += n
+	d.followStreams[id] += delta
 	if d.followStreams[id] == 0 {
 		delete(d.followStreams, id)
 	}
 }
 
-// sendChanges sends a member the difference between its assigned documents and held, and brings
-// held up to date. held has the position of each document that the member has, by key. If there is
-// no difference, it sends a message only if always is set.
-func (t *assignments) sendChanges(to identity.NodeID, held map[string]uint64, always bool, send func(*agentlessv1.Assignment) error) error {
+// sendChanges sends a member the difference between the documents that are assigned to it and those
+// that it holds. held maps the key of each document that the member holds to its position, and is
+// updated to match. If there is no difference, a message is sent only if sendIfEmpty is set.
+func (a *assignments) sendChanges(member identity.NodeID, held map[string]uint64, sendIfEmpty bool, send func(*agentlessv1.Assignment) error) error {
 	var assigned []*document.Version
-	if d, ok := t.log.Device(to); ok && records.CanPoll(d) {
-		assigned = slices.Concat(t.profiles, t.sources[to])
+	if d, ok := a.log.Device(member); ok && records.CanPoll(d) {
+		assigned = slices.Concat(a.profiles, a.sourcesByPoller[member])
 	}
+
+	// Send the new and changed documents.
 	message := &agentlessv1.Assignment{}
 	size := 0
-	ended := maps.Clone(held)
+	unassigned := maps.Clone(held)
 	for _, v := range assigned {
-		key := keyOf(v.Kind, v.Name)
-		delete(ended, key)
-		if held[key] == position(v.DocumentHeader) {
+		key := documentKey(v.Kind, v.Name)
+		delete(unassigned, key)
+		if held[key] == positionOf(v.DocumentHeader) {
 			continue
 		}
-		if size > assignmentSize {
+
+		if size > assignmentSplitSize {
 			if err := send(message); err != nil {
 				return err
 			}
 			message = &agentlessv1.Assignment{}
 			size = 0
 		}
+
 		stored, err := proto.Marshal(v.Public())
 		if err != nil {
 			return err
 		}
 		message.Documents = append(message.Documents, stored)
 		size += len(stored)
-		held[key] = position(v.DocumentHeader)
+		held[key] = positionOf(v.DocumentHeader)
 	}
-	for key, last := range ended {
-		resolved := t.addEnded(key, last, message)
+
+	// Say what has become of the held documents that are not assigned any more.
+	for key, heldPosition := range unassigned {
+		resolved := a.addEnded(key, heldPosition, message)
 		if resolved {
 			delete(held, key)
 		}
 	}
-	if !always && proto.Size(message) == 0 {
+
+	if !sendIfEmpty && proto.Size(message) == 0 {
 		return nil
 	}
 	message.Complete = true
 	return send(message)
 }
 
-// addEnded adds to message what became of a document that a member holds at a position, but is no
-// longer assigned. It adds only a header, since the body of a source goes to its pollers alone. It
-// returns false if this controller has not seen the held revision yet, and so cannot say.
-func (t *assignments) addEnded(key string, held uint64, message *agentlessv1.Assignment) bool {
+// addEnded handles a document that a member holds but that is no longer assigned to it. It adds to
+// message the header of the newer revision, or a note that the document is forgotten. It never adds
+// a body, since only the pollers of a source may get that. It returns false if this controller has
+// not seen the member's revision yet, and so cannot say what became of it.
+func (a *assignments) addEnded(key string, heldPosition uint64, message *agentlessv1.Assignment) bool {
 	kind, name, _ := strings.Cut(key, "/")
 	if kind != document.Source && kind != document.Profile {
 		return true
 	}
-	switch versions := t.set.History(kind, name); {
-	case len(versions) > 0 && position(versions[0].DocumentHeader) > held:
+
+	switch versions := a.documents.History(kind, name); {
+	case len(versions) > 0 && positionOf(versions[0].DocumentHeader) > heldPosition:
 		message.Ended = append(message.Ended, versions[0].Public().GetDocument().GetHeader())
 		return true
-	case len(versions) > 0: // the member's own trust log tells it that it is no poller
-		return position(versions[0].DocumentHeader) == held
-	case held <= t.floor():
+	case len(versions) > 0:
+		// Nothing newer exists. If the revision is the same, the member's own trust log tells it
+		// that it is no longer a poller.
+		return positionOf(versions[0].DocumentHeader) == heldPosition
+	case heldPosition <= a.forgottenUpTo():
 		if message.Forgotten == nil {
 			message.Forgotten = map[string]uint64{}
 		}
-		message.Forgotten[key] = held
+		message.Forgotten[key] = heldPosition
 		return true
 	}
 	return false

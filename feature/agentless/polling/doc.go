@@ -1,4 +1,5 @@
-// Package polling gives sources to their pollers, and runs the poller program there.
+// Package polling gives sources (the addresses, subnets, brokers and accounts that an admin wants
+// monitored) to the machines that poll them, and runs the poller program on those machines.
 //
 //	controller                 poller                                    other pollers
 //
@@ -7,15 +8,18 @@
 //	relay ─────── PollOnce ──> runner <── work ───────┘
 //	tracker <──── outbox <──── reports
 //
-// A member that holds no source calls no controller, and has no timer, file or program. A controller
-// nudges a member that ought to poll but does not follow that controller's assignments.
+// A poller follows each controller: it keeps a stream open, on which the controller sends the
+// poller's signed documents. A member that holds no source calls no controller, and has no timer,
+// file or program. If such a member ought to poll, a controller nudges it, which means that it asks
+// the member to open the stream.
 //
 // A poller verifies every document itself and keeps it on disk, so that it works without
 // controllers. A controller can withhold a revision, but cannot forge a revision or bring an
 // older one back. Secrets stay sealed on disk, and pass only between pollers of the same source.
 //
-// One poller polls a source at a time, as long as its pollers hear each other. Another takes
-// over after five seconds of silence. Where they are cut off from each other, each polls.
+// The pollers of a source agree on a lease, so only one of them polls it as long as they can reach
+// each other. Another poller takes over after five seconds of silence. Pollers that are cut off
+// from each other all poll.
 //
-// The package dials no device, and knows no kind: that is the program's work.
+// This package connects to no device and speaks no device protocol. The poller program does that.
 package polling

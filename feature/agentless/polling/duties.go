@@ -19,24 +19,25 @@ import (
 	"warren/node/records"
 )
 
-// triesAtOnce bounds the polls of devices that another poller finds offline.
-const triesAtOnce = 8
+// maxConcurrentProbes limits how many polls probeOffline runs at a time.
+const maxConcurrentProbes = 8
 
-// A review goes through all sources, so a burst of changes is taken in a few steps: each review
-// is followed by reviewPause for each source, up to maxReviewPause.
-const reviewPause, maxReviewPause = 2 * time.Millisecond, 2 * time.Second
+// Rebuilding the duties goes through all sources, so each rebuild is followed by a pause that grows
+// with their number. A burst of changes then causes only a few rebuilds.
+const rebuildPausePerSource, maxRebuildPause = 2 * time.Millisecond, 2 * time.Second
 
-// duties are the sources that this machine is a poller of, by its own trust log. They are immutable.
+// duties are the sources that this machine may poll according to its own trust log. A value is
+// immutable.
 type duties struct {
 	byName, byID map[string]*entry
 	profiles     []*agentlessv1.Profile
 	// missingSecrets are the names of the sources whose secret this machine lacks.
 	missingSecrets []string
-	// peers are the other pollers.
+	// peers are the other pollers of these sources.
 	peers []identity.NodeID
 
-	// The duties were derived from this count of the store's changes, this trust log, and whether
-	// the program is broken.
+	// The inputs from which the duties were built: the store's change counter, the trust log, and
+	// whether the poller program was broken.
 	storeChanges  uint64
 	log           *trust.Log
 	programBroken bool
@@ -46,137 +47,157 @@ func isPollerOf(s *agentlessv1.Source, id identity.NodeID, log *trust.Log) bool 
 	return slices.ContainsFunc(records.Pollers(s, log), func(d trust.Device) bool { return d.ID == id })
 }
 
-// task turns the source into a task for the poller program, with the unsealed secret in place of
-// the sealed copies. held tells that this machine has the lease, and is to poll on schedule.
-func (e *entry) task(held bool) *agentlessv1.Task {
+// toTask turns the source into a task for the poller program, with the unsealed secret in place of
+// the sealed copies. If holdsLease is set, the program polls the source on schedule.
+func (e *entry) toTask(holdsLease bool) *agentlessv1.Task {
 	s := e.Source.Source
 	if s.GetSecret() != nil {
 		s = proto.CloneOf(s)
 		s.Secret = nil
 	}
-	return &agentlessv1.Task{Source: s, Secret: e.secret, Held: held}
+	return &agentlessv1.Task{Source: s, Secret: e.secret, Held: holdsLease}
 }
 
-// loop turns documents and leases into the program's work. One goroutine runs it.
-type loop struct {
+// mainLoop decides which of the stored sources this machine polls, and gives those to the poller
+// program. Pollers that share a source agree on who holds its lease, and only the holder polls it.
+// One goroutine runs the loop.
+type mainLoop struct {
 	*Poller
-	// followers run Poller.follow for each controller, and heartbeats Poller.sendHeartbeats for
-	// each other poller.
-	followers, heartbeats perMember
-	// tries are the polls of tryOffline that are under way.
-	tries errgroup.Group
-	// toTry are the names of the sources that wait for room in tries.
-	toTry []string
+	// followers runs Poller.followController for each controller. heartbeats runs
+	// Poller.sendHeartbeats for each other poller.
+	followers, heartbeats memberWorkers
+	// probes runs the polls that probeOffline has started.
+	probes errgroup.Group
+	// pendingProbes has the names of the sources that wait for a free slot in probes.
+	pendingProbes []string
 	// held has the names of the sources whose lease this machine holds.
 	held map[string]bool
-	// keepsForeignSource is set while this machine keeps a source that it is no poller of by its
-	// trust log, which may be behind.
-	keepsForeignSource bool
-	// reportedUnknown is when each source that cannot be polled was last reported.
-	reportedUnknown map[string]time.Time
-	// nextReview is when changes of the store are looked at again.
-	nextReview time.Time
+	// hasUnassignedSource is set while the store has a source that this machine's trust log does
+	// not let it poll. The source is kept because that log may be out of date.
+	hasUnassignedSource bool
+	// lastUnknownReport maps the name of each source that cannot be polled to the time when it was
+	// last reported as unknown.
+	lastUnknownReport map[string]time.Time
+	// nextRebuild is the earliest time at which a change of the store rebuilds the duties.
+	nextRebuild time.Time
 }
 
-// run returns when ctx ends. Without sources it waits for a nudge, and for nothing else.
-func (l *loop) run(ctx context.Context) {
-	l.tries.SetLimit(triesAtOnce)
+// run calls reconcile whenever the loop is woken, until ctx ends. A machine without sources sets no
+// timer, and sleeps until a controller asks it to fetch some.
+func (l *mainLoop) run(ctx context.Context) {
+	l.probes.SetLimit(maxConcurrentProbes)
 	defer func() {
 		l.followers.runOnly(ctx, nil)
 		l.heartbeats.runOnly(ctx, nil)
-		_ = l.tries.Wait()
+		_ = l.probes.Wait()
 	}()
+
 	for {
-		due := l.step(ctx)
+		due := l.reconcile(ctx)
 		select {
 		case <-ctx.Done():
 			return
 		case <-l.wake:
 		case <-timerAt(due):
-		case done := <-l.stepRequests:
-			l.nextReview = time.Time{}
-			l.step(ctx)
+		case done := <-l.reconcileRequests:
+			l.nextRebuild = time.Time{}
+			l.reconcile(ctx)
 			close(done)
 		}
 	}
 }
 
-// step brings the duties, the leases, the program's work and the connections to other machines up
-// to date. It returns when it has to be called again; the zero time is never.
-func (l *loop) step(ctx context.Context) time.Time {
+// reconcile brings the duties, the leases, the program's work and the connections to other machines
+// up to date. It returns when it has to be called again, or the zero time if no timer is needed.
+func (l *mainLoop) reconcile(ctx context.Context) time.Time {
 	restored := l.store.applyRestore(l.machine.Restored())
 	if restored {
-		l.followers.runOnly(ctx, nil) // they start again below, and list the documents again
+		// The followers restart below, and tell the controllers again what the store holds.
+		l.followers.runOnly(ctx, nil)
 	}
-	broken := cmp.Or(l.Image.Missing(), l.runner.broken())
-	before := l.duties.Load()
-	d := before
+
+	// Rebuild the duties if one of their inputs has changed.
+	programErr := cmp.Or(l.Image.Missing(), l.runner.brokenErr())
+	previous := l.duties.Load()
+	d := previous
 	log := l.machine.Trust()
-	reviewDue := l.store.changedSince(d.storeChanges) && !time.Now().Before(l.nextReview)
-	if reviewDue || d.log != log || d.programBroken != (broken != nil) {
-		d = l.review(before, log, broken != nil)
-		l.nextReview = time.Now().Add(min(time.Duration(len(d.byName))*reviewPause, maxReviewPause))
+	rebuildDue := l.store.changedSince(d.storeChanges) && !time.Now().Before(l.nextRebuild)
+	if rebuildDue || d.log != log || d.programBroken != (programErr != nil) {
+		d = l.rebuildDuties(previous, log, programErr != nil)
+		l.nextRebuild = time.Now().Add(min(time.Duration(len(d.byName))*rebuildPausePerSource, maxRebuildPause))
 		l.duties.Store(d)
-		l.unsaved.Raise()
-		if !slices.Equal(d.peers, before.peers) {
+		l.saveNeeded.Raise()
+		if !slices.Equal(d.peers, previous.peers) {
 			if err := l.replan(); err != nil {
 				l.log.Warn("the other pollers were not added to the plan", "err", err)
 			}
 		}
 	}
+
+	// Advance the leases. The program has to stop polling a source before the other pollers hear
+	// that its lease is free.
 	now := time.Now()
-	settled := l.leases.settle(now)
+	decision := l.leases.advanceAll(now)
 	if l.store.changedSince(d.storeChanges) {
-		if now.Before(l.nextReview) {
-			settled.wakeAt(l.nextReview, now)
+		if now.Before(l.nextRebuild) {
+			decision.wakeAt(l.nextRebuild, now)
 		} else {
 			l.wakeLoop()
 		}
 	}
-	if d != before || !maps.Equal(settled.held, l.held) {
-		l.held = settled.held
-		l.runner.apply(ctx, d.work(settled.held))
-	}
-	l.leases.publish()
-	l.heartbeats.runOnly(ctx, d.peers)
-	l.reportUnknown(ctx, d, broken, &settled, now)
-	l.tryOffline(ctx, d, settled.try)
 
+	if d != previous || !maps.Equal(decision.held, l.held) {
+		l.held = decision.held
+		l.runner.setWork(ctx, d.programWork(decision.held))
+	}
+	l.leases.publishChanges()
+	l.heartbeats.runOnly(ctx, d.peers)
+
+	l.reportUnknown(ctx, d, programErr, &decision, now)
+	l.probeOffline(ctx, d, decision.toProbe)
+
+	// Follow the controllers while there are sources, and for a while after a nudge.
 	var controllers []identity.NodeID
 	switch nudgedUntil := l.nudgedUntil.Load(); {
 	case len(d.byName) > 0:
 		controllers = d.log.Controllers()
 	case nudgedUntil != nil && now.Before(*nudgedUntil):
 		controllers = d.log.Controllers()
-		settled.wakeAt(*nudgedUntil, now)
+		decision.wakeAt(*nudgedUntil, now)
 	}
-	if old := l.refusedWithLog.Load(); old != nil && old != d.log {
-		cleared := l.refusedWithLog.CompareAndSwap(old, nil)
+	if refusingLog := l.refusedWithLog.Load(); refusingLog != nil && refusingLog != d.log {
+		cleared := l.refusedWithLog.CompareAndSwap(refusingLog, nil)
 		if cleared {
-			l.followers.runOnly(ctx, nil) // fetch again, since the newer log may know the refused author
+			// Fetch again, since the newer log may know the author of the refused document.
+			l.followers.runOnly(ctx, nil)
 		}
 	}
 	l.followers.runOnly(ctx, controllers)
-	l.watchesTrustLog.Store(len(controllers) > 0 || l.keepsForeignSource)
+
+	l.watchesTrustLog.Store(len(controllers) > 0 || l.hasUnassignedSource)
 	if l.watchesTrustLog.Load() && l.machine.Trust() != d.log {
 		l.wakeLoop()
 	}
-	return settled.due
+	return decision.nextWake
 }
 
-// review derives the duties from the stored documents and passes them to the leases. It drops a
-// source from the store if the trust log has ended this machine's duty for that revision.
-func (l *loop) review(before *duties, log *trust.Log, broken bool) *duties {
-	documents, changes := l.store.documents()
-	d := &duties{byName: map[string]*entry{}, byID: map[string]*entry{}, storeChanges: changes, log: log, programBroken: broken}
+// rebuildDuties derives the duties from the stored documents, and passes them to the leases. If the
+// trust log no longer lets this machine poll a source that it had as a duty, and the source itself
+// is unchanged, the source is dropped from the store.
+func (l *mainLoop) rebuildDuties(previous *duties, log *trust.Log, programBroken bool) *duties {
+	documents, changes := l.store.activeDocuments()
+	d := &duties{byName: map[string]*entry{}, byID: map[string]*entry{}, storeChanges: changes, log: log, programBroken: programBroken}
 	candidacies := map[string]candidacy{}
-	l.keepsForeignSource = false
+	l.hasUnassignedSource = false
+
 	for _, e := range documents {
+		// An entry without a source is an SNMP profile.
 		if e.Source.Source == nil {
 			d.profiles = append(d.profiles, &agentlessv1.Profile{Name: e.Version.Name, Text: e.Version.Body})
 			continue
 		}
-		c := candidacy{position: e.position(), able: e.problem == nil && !broken}
+
+		c := candidacy{position: e.position(), able: e.problem == nil && !programBroken}
 		for _, poller := range records.Pollers(e.Source.Source, log) {
 			c.pollers = append(c.pollers, poller.ID)
 		}
@@ -188,85 +209,91 @@ func (l *loop) review(before *duties, log *trust.Log, broken bool) *duties {
 			if e.lacksSecret {
 				d.missingSecrets = append(d.missingSecrets, name)
 			}
-		case before.byName[name] == e:
-			l.store.drop(e)
+		case previous.byName[name] == e:
+			l.store.dropSource(e)
 			l.wakeLoop()
 		default:
-			l.keepsForeignSource = true
+			l.hasUnassignedSource = true
 		}
 	}
+
 	slices.SortFunc(d.profiles, func(a, b *agentlessv1.Profile) int { return strings.Compare(a.GetName(), b.GetName()) })
-	d.peers = l.leases.apply(candidacies, time.Now())
+	d.peers = l.leases.setSources(candidacies, time.Now())
 	return d
 }
 
-// work returns what the poller program is to do: a task for each source that this machine can poll.
-// held has the names of the sources whose lease it holds.
-func (d *duties) work(held map[string]bool) *agentlessv1.Work {
+// programWork returns the input for the poller program: a task for each source that this machine
+// can poll. held has the names of the sources whose lease this machine holds.
+func (d *duties) programWork(held map[string]bool) *agentlessv1.Work {
 	work := &agentlessv1.Work{Profiles: d.profiles}
 	for _, name := range slices.Sorted(maps.Keys(d.byName)) {
 		if e := d.byName[name]; e.problem == nil {
-			work.Tasks = append(work.Tasks, e.task(held[name]))
+			work.Tasks = append(work.Tasks, e.toTask(held[name]))
 		}
 	}
 	return work
 }
 
-// reportUnknown reports as unknown, once in each interval, the sources whose lease this machine
-// holds although it cannot poll them. It holds such a lease only if no other poller can poll the
-// source either.
-func (l *loop) reportUnknown(ctx context.Context, d *duties, broken error, settled *settlement, now time.Time) {
+// reportUnknown reports the state unknown, once in each interval, for each source whose lease this
+// machine holds although it cannot poll the source. That happens only if no other poller can poll
+// the source either. It adds the time of the next report to decision.
+func (l *mainLoop) reportUnknown(ctx context.Context, d *duties, programErr error, decision *leaseDecision, now time.Time) {
 	var polls []*agentlessv1.Poll
 	var programProblem *fault.Error
-	if broken != nil {
-		programProblem = programFault(broken)
+	if programErr != nil {
+		programProblem = programFault(programErr)
 	}
-	reportedUnknown := map[string]time.Time{}
-	for name := range settled.held {
+
+	lastReport := map[string]time.Time{}
+	for name := range decision.held {
 		e := d.byName[name]
-		why := cmp.Or(e.problem, programProblem)
-		if why == nil {
+		problem := cmp.Or(e.problem, programProblem)
+		if problem == nil {
 			continue
 		}
-		every := min(max(source.Every(e.Source.Source), time.Second), source.RepeatEvery)
-		reportedUnknown[name] = l.reportedUnknown[name]
-		if now.Sub(reportedUnknown[name]) >= every {
-			reportedUnknown[name] = now
-			polls = append(polls, l.unknownPoll(e, why))
+
+		interval := min(max(source.Every(e.Source.Source), time.Second), source.RepeatEvery)
+		lastReport[name] = l.lastUnknownReport[name]
+		if now.Sub(lastReport[name]) >= interval {
+			lastReport[name] = now
+			polls = append(polls, l.unknownPoll(e, problem))
 		}
-		settled.wakeAt(reportedUnknown[name].Add(every), now)
+		decision.wakeAt(lastReport[name].Add(interval), now)
 	}
-	l.reportedUnknown = reportedUnknown
+
+	l.lastUnknownReport = lastReport
 	if len(polls) > 0 {
-		l.reporter.add(ctx, polls)
+		l.reporter.queuePolls(ctx, polls)
 	}
 }
 
 // unknownPoll returns the poll that says why this machine cannot poll a source.
-func (p *Poller) unknownPoll(e *entry, why *fault.Error) *agentlessv1.Poll {
-	reason := p.machine.Name() + " cannot poll it: " + why.Message
-	if why.Hint != "" {
-		reason += "; try: " + why.Hint
+func (p *Poller) unknownPoll(e *entry, problem *fault.Error) *agentlessv1.Poll {
+	reason := p.machine.Name() + " cannot poll it: " + problem.Message
+	if problem.Hint != "" {
+		reason += "; try: " + problem.Hint
 	}
 	return &agentlessv1.Poll{Device: e.Device(), State: agentlessv1.PollState_POLL_STATE_UNKNOWN, Reason: reason}
 }
 
-// tryOffline polls once each source that another poller finds offline, so that this machine takes
-// over if it alone reaches the device. Sources for which there is no room now wait for a later
-// step.
-func (l *loop) tryOffline(ctx context.Context, d *duties, names []string) {
+// probeOffline polls each of the named sources once. Their lease holders find their devices
+// offline, so this machine takes over a source whose device it can reach. Sources beyond
+// maxConcurrentProbes wait for a later call.
+func (l *mainLoop) probeOffline(ctx context.Context, d *duties, names []string) {
 	for _, name := range names {
-		if !slices.Contains(l.toTry, name) {
-			l.toTry = append(l.toTry, name)
+		if !slices.Contains(l.pendingProbes, name) {
+			l.pendingProbes = append(l.pendingProbes, name)
 		}
 	}
+
 	var waiting []string
-	for _, name := range l.toTry {
+	for _, name := range l.pendingProbes {
 		e := d.byName[name]
 		if e == nil || e.problem != nil {
 			continue
 		}
-		started := l.tries.TryGo(func() error {
+
+		started := l.probes.TryGo(func() error {
 			defer l.wakeLoop()
 			if poll, _ := l.pollOnce(ctx, e); poll.GetState() == agentlessv1.PollState_POLL_STATE_ONLINE {
 				l.leases.recordReached(name)
@@ -277,5 +304,5 @@ func (l *loop) tryOffline(ctx context.Context, d *duties, names []string) {
 			waiting = append(waiting, name)
 		}
 	}
-	l.toTry = waiting
+	l.pendingProbes = waiting
 }

@@ -4,7 +4,7 @@ package polling
 
 import "embed"
 
-// Empty but for a placeholder until make build has built the program.
+// built holds the compressed poller program. It has only a placeholder until "make build" has run.
 //
 //go:embed all:built/arm64
 var built embed.FS

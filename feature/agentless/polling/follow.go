@@ -16,58 +16,65 @@ import (
 )
 
 const (
-	// nudgeLasts is how long a member that was nudged follows the controllers without a source.
-	nudgeLasts = time.Minute
-	// relistEvery is how often this machine tells a controller again which documents it holds.
-	// Meanwhile another controller may have sent a source that the first knows to be deleted.
-	relistEvery = 10 * time.Minute
-	// catchUpTime bounds the wait for a controller's newest documents.
-	catchUpTime = 5 * time.Second
+	// followAfterNudge is how long a member without sources keeps following the controllers after
+	// one of them has asked it to (a nudge).
+	followAfterNudge = time.Minute
+	// relistInterval is how often this machine tells a controller again which documents it holds.
+	// In the meantime, another controller may have sent it a source that this controller knows to
+	// be deleted.
+	relistInterval = 10 * time.Minute
+	// catchUpTimeout bounds the wait for a controller's newest documents.
+	catchUpTimeout = 5 * time.Second
 )
 
-// follow receives this machine's documents from one controller, until ctx ends. A poller follows
-// all controllers, so that a controller that is behind or withholds something does no harm.
-func (p *Poller) follow(ctx context.Context, id identity.NodeID) {
+// followController receives this machine's documents from one controller, until ctx ends. A poller
+// follows all controllers, so a controller that is behind or withholds a document does no harm.
+func (p *Poller) followController(ctx context.Context, id identity.NodeID) {
 	backoff := retry.Backoff{First: 500 * time.Millisecond, Max: time.Minute}
 	for ctx.Err() == nil {
 		nudged := p.nudged.Watch()
-		done := p.store.trackController(id)
+		untrack := p.store.trackController(id)
 		var err error
-		for again := true; again; {
-			stream, cancel := context.WithTimeout(ctx, retry.Jitter(relistEvery))
-			err = p.fetch(stream, id, func() bool {
+		for relist := true; relist; {
+			streamCtx, cancel := context.WithTimeout(ctx, retry.Jitter(relistInterval))
+			err = p.fetchDocuments(streamCtx, id, func() bool {
 				backoff.Reset()
 				return true
 			})
-			again = stream.Err() != nil && ctx.Err() == nil // it is only time to list the documents again
+			// Open a new stream at once if this one has only reached relistInterval.
+			relist = streamCtx.Err() != nil && ctx.Err() == nil
 			cancel()
 		}
-		done()
+
+		untrack()
 		p.wakeLoop()
 		p.log.Debug("sources were not fetched", "node", id.Short(), "err", err)
 		retry.PauseOrWake(ctx, retry.Jitter(backoff.Next()), nudged)
 	}
 }
 
-// fetch asks a controller for the documents that this machine lacks, and stores them. Each time
-// that the controller has sent everything, keepWaiting decides whether to wait for more.
-func (p *Poller) fetch(ctx context.Context, id identity.NodeID, keepWaiting func() bool) error {
+// fetchDocuments asks a controller for the documents that this machine lacks, and stores them. Each
+// time that the controller has sent everything, keepWaiting decides whether to wait for more.
+func (p *Poller) fetchDocuments(ctx context.Context, id identity.NodeID, keepWaiting func() bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	req := &agentlessv1.FollowRequest{Held: map[string]uint64{}}
-	documents, _ := p.store.documents()
+	documents, _ := p.store.activeDocuments()
 	for key, e := range documents {
 		req.Held[key] = e.position()
 	}
+
 	httpClient := &http.Client{Transport: p.controllers.To(id)}
 	stream, err := rpc.Open(controller.Client(httpClient, agentlessv1connect.NewAssignmentServiceClient).Follow(ctx, req))
 	if err != nil {
 		return err
 	}
 	defer func() {
-		cancel() // Close alone would read to the end
+		cancel() // Close alone would read the stream to its end
 		_ = stream.Close()
 	}()
+
 	for stream.Receive() {
 		log := p.machine.Trust()
 		if err := p.store.applyAssignment(id, stream.Msg(), log, time.Now()); err != nil {
@@ -82,34 +89,36 @@ func (p *Poller) fetch(ctx context.Context, id identity.NodeID, keepWaiting func
 	return stream.Err()
 }
 
-// catchUp fetches what a controller has now, if it answers.
+// catchUp fetches a controller's current documents once. A failure is only logged.
 func (p *Poller) catchUp(ctx context.Context, id identity.NodeID) {
-	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	if err := p.fetch(ctx, id, func() bool { return false }); err != nil {
+	if err := p.fetchDocuments(ctx, id, func() bool { return false }); err != nil {
 		p.log.Debug("sources were not fetched", "node", id.Short(), "err", err)
 	}
 }
 
-// nudgeService answers controllers on the peer port.
+// nudgeService serves controllers on the node-to-node API (the peer port).
 type nudgeService struct{ *Poller }
 
-// Nudge implements NudgeService.
+// Nudge implements NudgeService. It makes this machine follow the controllers, or answers why it
+// cannot poll.
 func (s nudgeService) Nudge(ctx context.Context, _ *agentlessv1.NudgeRequest) (*agentlessv1.NudgeResponse, error) {
 	if _, err := s.callingController(ctx); err != nil {
 		return nil, err
 	}
-	if why := s.whyUnable(); why != "" {
-		return &agentlessv1.NudgeResponse{Unable: why}, nil
+	if reason := s.unableReason(); reason != "" {
+		return &agentlessv1.NudgeResponse{Unable: reason}, nil
 	}
-	until := time.Now().Add(nudgeLasts)
+
+	until := time.Now().Add(followAfterNudge)
 	s.nudgedUntil.Store(&until)
 	s.wakeLoop()
 	s.nudged.Raise()
 	return &agentlessv1.NudgeResponse{}, nil
 }
 
-// callingController returns the ID of the caller on the peer port, and an error unless it is a
+// callingController returns the ID of the calling node, and an error unless that node is a
 // controller.
 func (p *Poller) callingController(ctx context.Context) (identity.NodeID, error) {
 	from, _ := peertls.PeerFrom(ctx)

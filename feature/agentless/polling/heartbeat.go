@@ -17,17 +17,16 @@ import (
 )
 
 const (
-	// maxHeartbeat bounds a message between pollers, in bytes. It has room for the leases or the
-	// names of as many sources as there can be.
-	maxHeartbeat = 2 << 20
-	// minBeatGap is the least time between two heartbeats to one poller.
-	minBeatGap = 50 * time.Millisecond
-	// secretsAtOnce bounds one request for secrets.
-	secretsAtOnce = 500
+	// maxHeartbeatSize limits a message between pollers, in bytes. It has room for the leases or
+	// the names of the maximum number of sources.
+	maxHeartbeatSize = 2 << 20
+	// minHeartbeatGap is the least time between two heartbeats to one poller.
+	minHeartbeatGap      = 50 * time.Millisecond
+	maxSecretsPerRequest = 500
 )
 
-// peerPort returns a dialer for the peer port of another member.
-func (p *Poller) peerPort(id identity.NodeID) client.PeerDial {
+// peerDialer returns a dialer for another member's node-to-node API (its peer port).
+func (p *Poller) peerDialer(id identity.NodeID) client.PeerDial {
 	return func(ctx context.Context) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 		defer cancel()
@@ -38,29 +37,32 @@ func (p *Poller) peerPort(id identity.NodeID) client.PeerDial {
 // sendHeartbeats exchanges heartbeats with another poller until ctx ends. Between heartbeats it
 // fetches missing secrets from that poller.
 func (p *Poller) sendHeartbeats(ctx context.Context, peerID identity.NodeID) {
-	peerClient, hangUp := client.PeerService(p.peerPort(peerID), agentlessv1connect.NewLeaseServiceClient)
+	peerClient, hangUp := client.PeerService(p.peerDialer(peerID), agentlessv1connect.NewLeaseServiceClient)
 	defer hangUp()
-	backoff := retry.Backoff{First: 2 * minBeatGap, Max: beatEvery}
+
+	backoff := retry.Backoff{First: 2 * minHeartbeatGap, Max: heartbeatInterval}
 	for ctx.Err() == nil {
 		published := p.leases.published.Watch()
-		if due := p.leases.nextBeat(peerID); time.Now().Before(due) {
+		if due := p.leases.nextHeartbeatAt(peerID); time.Now().Before(due) {
 			p.fetchSecrets(ctx, peerID, peerClient)
 			retry.PauseOrWake(ctx, time.Until(due), published)
-		} else if err := p.exchange(ctx, peerID, peerClient); err != nil {
-			hangUp() // it may have restarted
+		} else if err := p.exchangeHeartbeat(ctx, peerID, peerClient); err != nil {
+			hangUp() // the peer may have restarted
 			backoff.Wait(ctx)
 		} else {
 			backoff.Reset()
-			retry.Pause(ctx, minBeatGap)
+			retry.Pause(ctx, minHeartbeatGap)
 		}
 	}
 }
 
-// exchange sends one heartbeat to another poller, and takes in the answer.
-func (p *Poller) exchange(ctx context.Context, peerID identity.NodeID, peerClient agentlessv1connect.LeaseServiceClient) error {
+// exchangeHeartbeat sends one heartbeat to another poller, and records the heartbeat that comes
+// back.
+func (p *Poller) exchangeHeartbeat(ctx context.Context, peerID identity.NodeID, peerClient agentlessv1connect.LeaseServiceClient) error {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	own := p.leases.heartbeat(peerID)
+
+	own := p.leases.heartbeatFor(peerID)
 	if own == nil {
 		return errNoCommonSource()
 	}
@@ -68,7 +70,8 @@ func (p *Poller) exchange(ctx context.Context, peerID identity.NodeID, peerClien
 	if err != nil {
 		return err
 	}
-	changed := p.leases.receive(peerID, theirs, time.Now())
+
+	changed := p.leases.recordHeartbeat(peerID, theirs, time.Now())
 	if changed {
 		p.wakeLoop()
 	}
@@ -79,16 +82,17 @@ func (p *Poller) exchange(ctx context.Context, peerID identity.NodeID, peerClien
 func (p *Poller) fetchSecrets(ctx context.Context, from identity.NodeID, peerClient agentlessv1connect.LeaseServiceClient) {
 	req := &agentlessv1.SecretsRequest{}
 	for _, name := range p.duties.Load().missingSecrets {
-		if len(req.Sources) < secretsAtOnce && p.leases.peerCanPoll(from, name) {
+		if len(req.Sources) < maxSecretsPerRequest && p.leases.peerCanPoll(from, name) {
 			req.Sources = append(req.Sources, name)
 		}
 	}
 	if len(req.GetSources()) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*beatEvery)
+
+	ctx, cancel := context.WithTimeout(ctx, 2*heartbeatInterval)
 	defer cancel()
-	res, _ := peerClient.Secrets(ctx, req) // it is asked again after the next heartbeat
+	res, _ := peerClient.Secrets(ctx, req) // a failed request is repeated after the next heartbeat
 	for name, sealed := range res.GetSealed() {
 		p.store.acceptSecret(name, sealed)
 	}
@@ -99,33 +103,37 @@ func errNoCommonSource() error {
 	return fault.New(fault.Denied, "the two machines poll no source together")
 }
 
-// leaseService answers the other pollers.
+// leaseService serves the other pollers of this machine's sources.
 type leaseService struct{ *Poller }
 
 // Exchange implements LeaseService. Pollers that share a source swap heartbeats through it, and so
 // agree which of them polls that source.
 func (s leaseService) Exchange(ctx context.Context, theirs *agentlessv1.Heartbeat) (*agentlessv1.Heartbeat, error) {
 	from, _ := peertls.PeerFrom(ctx)
-	changed := s.leases.receive(from.ID, theirs, time.Now())
+	changed := s.leases.recordHeartbeat(from.ID, theirs, time.Now())
 	if changed {
 		s.wakeLoop()
 	}
-	if own := s.leases.heartbeat(from.ID); own != nil {
+
+	if own := s.leases.heartbeatFor(from.ID); own != nil {
 		return own, nil
 	}
 	return nil, errNoCommonSource()
 }
 
-// Secrets implements LeaseService.
+// Secrets implements LeaseService. It returns the secrets of the requested sources, sealed to the
+// caller's key. It leaves out the sources that the caller may not poll.
 func (s leaseService) Secrets(ctx context.Context, req *agentlessv1.SecretsRequest) (*agentlessv1.SecretsResponse, error) {
 	from, _ := peertls.PeerFrom(ctx)
-	if len(req.GetSources()) > secretsAtOnce {
-		return nil, fault.New(fault.Invalid, "at most %d secrets are passed at once", secretsAtOnce)
+	if len(req.GetSources()) > maxSecretsPerRequest {
+		return nil, fault.New(fault.Invalid, "at most %d secrets are passed at once", maxSecretsPerRequest)
 	}
+
 	out := &agentlessv1.SecretsResponse{Sealed: map[string][]byte{}}
 	sources := s.duties.Load().byName
 	log := s.machine.Trust()
 	caller, _ := log.Device(from.ID)
+
 	for _, name := range req.GetSources() {
 		e := sources[name]
 		if e == nil || e.secret == nil || !isPollerOf(e.Source.Source, from.ID, log) {

@@ -34,21 +34,21 @@ func TestPollersThatHearEachOtherNeverBothPoll(t *testing.T) {
 			if has {
 				sources["printer"] = candidacy{pollers: ids, able: able}
 			}
-			all[i].apply(sources, now)
+			all[i].setSources(sources, now)
 		}
 		settle := func(i int) {
-			polling[i] = all[i].settle(now).held["printer"]
-			all[i].publish()
+			polling[i] = all[i].advanceAll(now).held["printer"]
+			all[i].publishChanges()
 			if n := len(slices.DeleteFunc(slices.Clone(polling[:]), func(p bool) bool { return !p })); n > 1 {
 				t.Fatalf("seed %d: %v poll", seed, polling)
 			}
 		}
 		round := func() {
-			now = now.Add(beatEvery)
+			now = now.Add(heartbeatInterval)
 			for from := range all {
 				for to := range all {
 					if from != to {
-						all[to].receive(ids[from], all[from].heartbeat(ids[to]), now)
+						all[to].recordHeartbeat(ids[from], all[from].heartbeatFor(ids[to]), now)
 					}
 				}
 				settle(from)
@@ -76,10 +76,10 @@ func TestPollersThatHearEachOtherNeverBothPoll(t *testing.T) {
 			case n < 40:
 				settle(i)
 			case n < 70 && i != j:
-				mail = append(mail, letter{i, j, all[i].heartbeat(ids[j])})
+				mail = append(mail, letter{i, j, all[i].heartbeatFor(ids[j])})
 			case len(mail) > 0:
 				l := mail[r.IntN(len(mail))]
-				all[l.to].receive(ids[l.from], l.beat, now)
+				all[l.to].recordHeartbeat(ids[l.from], l.beat, now)
 			}
 		}
 		best := 0
@@ -106,25 +106,25 @@ func TestSourcesAreSharedAndAQuietHeartbeatNamesNone(t *testing.T) {
 	}
 	pair, held := []*leases{newLeases(ids[0]), newLeases(ids[1])}, [2]int{}
 	for _, l := range pair {
-		l.apply(sources, now)
+		l.setSources(sources, now)
 	}
 	for range 5 {
 		for i, l := range pair {
-			held[i] = len(l.settle(now).held)
-			l.publish()
-			pair[1-i].receive(ids[i], l.heartbeat(ids[1-i]), now)
+			held[i] = len(l.advanceAll(now).held)
+			l.publishChanges()
+			pair[1-i].recordHeartbeat(ids[i], l.heartbeatFor(ids[1-i]), now)
 		}
 	}
 	if held[0]+held[1] != len(sources) || min(held[0], held[1]) < 400 {
 		t.Errorf("they hold %v", held)
 	}
-	if beat := pair[0].heartbeat(ids[1]); beat.GetLeases() != nil || pair[1].receive(ids[0], beat, now.Add(beatEvery)) {
+	if beat := pair[0].heartbeatFor(ids[1]); beat.GetLeases() != nil || pair[1].recordHeartbeat(ids[0], beat, now.Add(heartbeatInterval)) {
 		t.Errorf("a heartbeat without news has %d sources, or counts as news", len(beat.GetLeases().GetSources()))
 	}
 
 	// One that was stopped for a minute does not take the other for dead.
-	pair[0].settle(now)
-	if n := len(pair[0].settle(now.Add(time.Minute)).held); n != held[0] {
+	pair[0].advanceAll(now)
+	if n := len(pair[0].advanceAll(now.Add(time.Minute)).held); n != held[0] {
 		t.Errorf("after a stall it holds %d, and held %d", n, held[0])
 	}
 }

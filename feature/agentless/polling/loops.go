@@ -17,33 +17,35 @@ func timerAt(t time.Time) <-chan time.Time {
 	return time.After(time.Until(t))
 }
 
-// perMember runs one goroutine for each of a changing set of members. It is not safe for concurrent
+// memberWorkers runs one goroutine for each of a changing set of members. It is not safe for concurrent
 // use.
-type perMember struct {
-	run     func(context.Context, identity.NodeID)
-	running map[identity.NodeID]func()
+type memberWorkers struct {
+	run func(context.Context, identity.NodeID)
+	// stopFuncs has a function for each member, which ends its goroutine and waits for it.
+	stopFuncs map[identity.NodeID]func()
 }
 
 // runOnly starts a goroutine for each of ids that has none. It ends the goroutines of all other
 // members, and waits for them.
-func (m *perMember) runOnly(ctx context.Context, ids []identity.NodeID) {
-	for id, stop := range m.running {
+func (m *memberWorkers) runOnly(ctx context.Context, ids []identity.NodeID) {
+	for id, stop := range m.stopFuncs {
 		if !slices.Contains(ids, id) {
 			stop()
-			delete(m.running, id)
+			delete(m.stopFuncs, id)
 		}
 	}
-	if m.running == nil {
-		m.running = map[identity.NodeID]func(){}
+
+	if m.stopFuncs == nil {
+		m.stopFuncs = map[identity.NodeID]func(){}
 	}
 	for _, id := range ids {
-		if m.running[id] == nil {
+		if m.stopFuncs[id] == nil {
 			ctx, cancel := context.WithCancel(ctx)
-			var wait sync.WaitGroup
-			wait.Go(func() { m.run(ctx, id) })
-			m.running[id] = func() {
+			var wg sync.WaitGroup
+			wg.Go(func() { m.run(ctx, id) })
+			m.stopFuncs[id] = func() {
 				cancel()
-				wait.Wait()
+				wg.Wait()
 			}
 		}
 	}

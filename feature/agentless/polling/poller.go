@@ -37,19 +37,23 @@ const (
 	saveRetryPause = 10 * time.Second
 )
 
-// Poller is one node's part in polling. It is ready for Feature once it has its Image.
+// Poller is the polling feature of one node. On a machine that has sources it runs the poller
+// program, and on a controller it also sends the sources to their pollers. Set Image before calling
+// Feature.
 type Poller struct {
 	Image *embedded.Image
-	// Swept is called with every poll of a source of the kind "subnet", scheduled or not. It may be
-	// nil. Other reports wait until it returns.
+	// OnSweep is called with every poll of a source of the kind "subnet", scheduled or not. It may
+	// be nil. Other reports wait until it returns.
 	Swept func(*agentlessv1.Source, *agentlessv1.Poll)
 
 	machine     host.Machine
 	controllers *controller.Links
 	peers       *presence.Tracker
 	dial        func(context.Context, trust.Device) (net.Conn, error)
-	replan      func() error
-	log         *slog.Logger
+	// replan makes the node compute its network plan again, which adds tunnels to new fellow
+	// pollers.
+	replan func() error
+	log    *slog.Logger
 
 	store    *store
 	leases   *leases
@@ -59,32 +63,33 @@ type Poller struct {
 	dispatcher *dispatcher
 
 	duties atomic.Pointer[duties]
-	// A send on wake has the loop take a step. So does a channel sent on stepRequests, which the
-	// loop closes after the step.
-	wake         chan struct{}
-	stepRequests chan chan struct{}
-	// watchesTrustLog tells that the loop wants to hear of a new trust log.
+	// A send on wake makes the main loop reconcile. So does a channel sent on reconcileRequests,
+	// which the loop closes when it has finished.
+	wake              chan struct{}
+	reconcileRequests chan chan struct{}
+	// watchesTrustLog is set while a new trust log has to wake the main loop.
 	watchesTrustLog atomic.Bool
-	// nudged fires when a controller nudges this machine, which then follows the controllers until
-	// nudgedUntil even without a source.
+	// nudged fires when a controller asks this machine to fetch its sources (a nudge). The machine
+	// then keeps its streams to the controllers open until nudgedUntil, even if it has no source.
 	nudged      wake.Signal
 	nudgedUntil atomic.Pointer[time.Time]
-	// refusedWithLog is the trust log by which a document was last refused. With a newer log the
-	// documents are fetched again.
+	// refusedWithLog is the trust log that was current when a document last failed verification.
+	// Once there is a newer log, the documents are fetched again.
 	refusedWithLog atomic.Pointer[trust.Log]
-	// unsaved fires when the store may have something to save, and saveErr is the outcome of the
+	// saveNeeded fires when the store may have something to save. saveErr is the outcome of the
 	// last attempt.
-	unsaved wake.Signal
-	saveErr atomic.Pointer[error]
+	saveNeeded wake.Signal
+	saveErr    atomic.Pointer[error]
 }
 
-// NewImage returns the poller program for one node.
+// NewImage returns the embedded poller program for one node.
 func NewImage() *embedded.Image { return embedded.NewImage(programName, built) }
 
 // Feature returns polling as a feature of one node.
 func (p *Poller) Feature() host.Feature {
 	return host.Feature{
 		Open: p.open, Parts: p.parts, Peer: p.peerRoutes, Controller: p.controllerRoutes,
+		// Ask for tunnels to the other pollers, even if the policy grants no access between them.
 		Wants: func(self *plan.Self) { self.Limited = append(self.Limited, p.duties.Load().peers...) },
 	}
 }
@@ -99,20 +104,23 @@ func (p *Poller) open(h host.Host) {
 	p.Image.InUse = func() bool { return len(p.duties.Load().byName) > 0 }
 	p.log = m.Log.With("part", programName)
 	p.wake = make(chan struct{}, 1)
-	p.stepRequests = make(chan chan struct{})
+	p.reconcileRequests = make(chan chan struct{})
 	p.duties.Store(&duties{})
+
 	p.store = newStore(m.Files.Dir().Fleet("sources"), m.Key, p.log)
-	p.store.load(m.Trust())
+	p.store.loadFromDisk(m.Trust())
 	p.store.applyRestore(m.Restored())
 	p.leases = newLeases(m.ID)
 	p.reporter = &reporter{outbox: h.Outbox, log: p.log, queue: make(chan queuedPolls, 16)}
+
 	programRoutes := http.NewServeMux()
 	programRoutes.Handle(rpc.Service(agentlessv1connect.RegisterRecallServiceHandler).Handler(recallService{p}, rpc.CompressFrom(math.MaxInt)))
 	embeddedProgram := embedded.Program{Image: p.Image, Dir: m.Files.Dir().Fleet(programName), Peers: programRoutes, Log: p.log}
-	p.runner = &runner{start: embeddedProgram.Run, report: p.report, onBrokenChange: p.wakeLoop, log: p.log}
+	p.runner = &runner{runProgram: embeddedProgram.Run, onReport: p.forwardReport, onBrokenChange: p.wakeLoop, log: p.log}
+
 	if h.Controller != nil {
 		p.dispatcher = &dispatcher{
-			controller: h.Controller, view: m.View, nudge: p.nudge, stopped: make(chan struct{}),
+			controller: h.Controller, view: m.View, nudge: p.nudgeMember, stopped: make(chan struct{}),
 			followStreams: map[identity.NodeID]int{}, absent: map[identity.NodeID]*absentPoller{},
 		}
 	}
@@ -120,11 +128,11 @@ func (p *Poller) open(h host.Host) {
 
 func (p *Poller) parts() ([]host.Part, error) {
 	return []host.Part{
-		{Name: programName, Run: p.run, Problems: p.problems, Apply: func(now view.Now, _ plan.Plan) error {
+		{Name: programName, Run: p.run, Problems: p.problems, Apply: func(current view.Now, _ plan.Plan) error {
 			if !p.watchesTrustLog.Load() {
 				return nil
 			}
-			if p.duties.Load().log != now.Log || p.store.lastRestore() < p.machine.Restored() {
+			if p.duties.Load().log != current.Log || p.store.lastRestore() < p.machine.Restored() {
 				p.wakeLoop()
 			}
 			return nil
@@ -134,10 +142,11 @@ func (p *Poller) parts() ([]host.Part, error) {
 }
 
 func (p *Poller) peerRoutes() []host.Route {
-	leases := host.Service(rpc.Service(agentlessv1connect.RegisterLeaseServiceHandler).Handler(leaseService{p}, host.PeerOptions(maxHeartbeat)...))
-	leases.Limited = true
+	leaseRoute := host.Service(rpc.Service(agentlessv1connect.RegisterLeaseServiceHandler).Handler(leaseService{p}, host.PeerOptions(maxHeartbeatSize)...))
+	// Other pollers may call the lease service without a grant in the policy.
+	leaseRoute.Limited = true
 	return []host.Route{
-		leases,
+		leaseRoute,
 		host.Service(rpc.Service(agentlessv1connect.RegisterNudgeServiceHandler).Handler(nudgeService{p}, host.PeerOptions(host.MaxPeerMessage)...)),
 		host.Service(rpc.Service(agentlessv1connect.RegisterRelayServiceHandler).Handler(onceService{p}, host.PeerOptions(host.MaxPeerMessage)...)),
 	}
@@ -161,12 +170,14 @@ func (p *Poller) run(ctx context.Context) error {
 	reporting.Go(p.reporter.run)
 	working.Go(func() { p.runner.run(ctx) })
 	working.Go(func() { p.keepSaved(ctx) })
-	l := &loop{Poller: p, followers: perMember{run: p.follow}, heartbeats: perMember{run: p.sendHeartbeats}}
+
+	l := &mainLoop{Poller: p, followers: memberWorkers{run: p.followController}, heartbeats: memberWorkers{run: p.sendHeartbeats}}
 	l.run(ctx)
+
 	working.Wait()
 	close(p.reporter.queue)
 	reporting.Wait()
-	p.save()
+	p.saveDocuments()
 	return nil
 }
 
@@ -177,12 +188,12 @@ func (p *Poller) wakeLoop() {
 	}
 }
 
-// awaitStep has the loop take a step, and returns when the program's work reflects all that the
-// store has now.
-func (p *Poller) awaitStep(ctx context.Context) error {
+// awaitReconcile makes the main loop reconcile, and returns when the program's work reflects all
+// that the store has now.
+func (p *Poller) awaitReconcile(ctx context.Context) error {
 	done := make(chan struct{})
 	select {
-	case p.stepRequests <- done:
+	case p.reconcileRequests <- done:
 		<-done
 		return nil
 	case <-ctx.Done():
@@ -190,51 +201,57 @@ func (p *Poller) awaitStep(ctx context.Context) error {
 	}
 }
 
-// keepSaved writes documents apart from the loop, so that a slow disk delays no poll.
+// keepSaved writes changed documents to disk until ctx ends. It runs outside the main loop, so that
+// a slow disk delays no poll.
 func (p *Poller) keepSaved(ctx context.Context) {
 	for ctx.Err() == nil {
-		unsaved := p.unsaved.Watch()
-		saved := p.save()
+		saveNeeded := p.saveNeeded.Watch()
+		saved := p.saveDocuments()
 		if !saved {
 			retry.Pause(ctx, saveRetryPause)
 			continue
 		}
+
 		select {
 		case <-ctx.Done():
-		case <-unsaved:
+		case <-saveNeeded:
 		}
 	}
 }
 
-// save writes the changed documents, keeps the error for problems, and reports success.
-func (p *Poller) save() bool {
-	err := p.store.save()
+// saveDocuments writes the changed documents, and reports whether it succeeded. It keeps the error
+// for the problems method.
+func (p *Poller) saveDocuments() bool {
+	err := p.store.saveChanged()
 	p.saveErr.Store(&err)
 	return err == nil
 }
 
-// report takes a report of the poller program. It tells the leases and Swept of the polls of the
-// sources themselves, and queues all polls for the outbox.
-func (p *Poller) report(ctx context.Context, r *agentlessv1.Report) {
+// forwardReport queues all polls in a report of the poller program for the outbox. It also passes
+// each poll of a source itself, as opposed to a device in its device set, to the leases and
+// OnSweep.
+func (p *Poller) forwardReport(ctx context.Context, r *agentlessv1.Report) {
 	sources := p.duties.Load().byID
 	for _, poll := range r.GetPolls() {
 		e := sources[fleet.SourceOf(poll.GetDevice())]
 		if e == nil || poll.GetState() == agentlessv1.PollState_POLL_STATE_UNSPECIFIED || poll.GetDevice() != e.Device() {
 			continue
 		}
+
 		if !poll.GetRepeated() {
-			p.notifySwept(e, poll)
+			p.notifySweep(e, poll)
 		}
 		changed := p.leases.recordPoll(e.GetName(), poll.GetState() == agentlessv1.PollState_POLL_STATE_OFFLINE)
 		if changed {
 			p.wakeLoop()
 		}
 	}
-	p.reporter.add(ctx, r.GetPolls())
+
+	p.reporter.queuePolls(ctx, r.GetPolls())
 }
 
-// whyUnable returns why this machine can poll no source at all, or "" if it can poll.
-func (p *Poller) whyUnable() string {
+// unableReason returns why this machine can poll no source at all, or "" if it can poll.
+func (p *Poller) unableReason() string {
 	self, _ := p.machine.Trust().Device(p.machine.ID)
 	switch {
 	case !records.CanPoll(self):
@@ -247,11 +264,14 @@ func (p *Poller) whyUnable() string {
 	return ""
 }
 
+// problems warns that the poller program keeps failing or, if it does not, that the documents
+// cannot be saved.
 func (p *Poller) problems() []problem.Problem {
-	err := p.runner.broken()
-	if p.Image.Missing() != nil { // which is a problem of its own
+	err := p.runner.brokenErr()
+	if p.Image.Missing() != nil { // a missing program is reported as a separate problem
 		err = nil
 	}
+
 	effect := "this machine polls no source"
 	if saveErr := p.saveErr.Load(); err == nil && saveErr != nil {
 		err = *saveErr
@@ -260,9 +280,10 @@ func (p *Poller) problems() []problem.Problem {
 	if err == nil {
 		return nil
 	}
-	why := fault.Of(err).Message
+
+	reason := fault.Of(err).Message
 	return []problem.Problem{{
-		Code: problem.PartFailed, Severity: problem.Warning, Target: programName, Args: []string{programName, why},
-		Summary: programName + " does not work: " + why + "; " + effect + ", and keeps trying", Hint: "warren doctor",
+		Code: problem.PartFailed, Severity: problem.Warning, Target: programName, Args: []string{programName, reason},
+		Summary: programName + " does not work: " + reason + "; " + effect + ", and keeps trying", Hint: "warren doctor",
 	}}
 }

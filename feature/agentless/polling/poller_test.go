@@ -48,10 +48,10 @@ func TestOnePollsAndTheOtherTakesOverWithoutAController(t *testing.T) {
 		s.hub.stop()
 		died := time.Now()
 		first.stop()
-		if got := s.during(peerTimeout-beatEvery-10*time.Millisecond-time.Since(died), "shop"); len(got) > 0 {
+		if got := s.during(peerTimeout-heartbeatInterval-10*time.Millisecond-time.Since(died), "shop"); len(got) > 0 {
 			t.Errorf("%q polled before the first had been silent for long", got)
 		}
-		if got := s.during(beatEvery+10*time.Millisecond, "shop"); len(got) == 0 {
+		if got := s.during(heartbeatInterval+10*time.Millisecond, "shop"); len(got) == 0 {
 			t.Error("nobody took over")
 		}
 		s.polledBy("shop", second)
@@ -86,7 +86,7 @@ func TestPollersThatAreCutOffFromEachOtherBothPoll(t *testing.T) {
 			t.Errorf("it was polled by %q", got)
 		}
 		s.partition(first, second, false)
-		time.Sleep(2 * beatEvery)
+		time.Sleep(2 * heartbeatInterval)
 		s.polledBy("shop", first)
 	})
 }
@@ -124,7 +124,7 @@ func TestAMemberThatPollsNothingPaysNothing(t *testing.T) {
 		})
 
 		s.remove("shop")
-		time.Sleep(2 * nudgeLasts)
+		time.Sleep(2 * followAfterNudge)
 		s.hub.stop()
 		s.hub.start()
 		s.with(func() { clear(s.requests) })

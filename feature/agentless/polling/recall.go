@@ -8,8 +8,8 @@ import (
 	"warren/node/controller"
 )
 
-// recallService passes the poller program's requests for the known devices of a device set on to a
-// controller.
+// recallService lets the poller program ask which sensors or virtual machines of a source are
+// already known. It forwards each request to a controller.
 type recallService struct{ *Poller }
 
 // Recall implements RecallService.

@@ -15,21 +15,24 @@ import (
 	"warren/node/records"
 )
 
-func cannotPoll(name, why string) error {
-	return fault.New(fault.Unavailable, "%s cannot poll: %s", name, why).Try("another poller, with --poller")
+func errCannotPoll(pollerName, reason string) error {
+	return fault.New(fault.Unavailable, "%s cannot poll: %s", pollerName, reason).Try("another poller, with --poller")
 }
 
-// relayService passes technicians' requests on to pollers, on a controller.
+// relayService runs on a controller, and forwards a technician's request for a single poll to the
+// poller that the request names.
 type relayService struct{ *Poller }
 
 // PollOnce implements RelayService.
 func (s relayService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceRequest) (*agentlessv1.Poll, error) {
 	log := s.machine.Trust()
-	r, _, err := signed.OpenRequest(req.GetRequest(), log, time.Now())
+	request, _, err := signed.OpenRequest(req.GetRequest(), log, time.Now())
 	if err != nil {
 		return nil, err
 	}
-	id, _ := identity.ParseNodeID(r.GetPoller()) // no device has the zero ID
+
+	// A malformed ID becomes the zero ID, which no device has.
+	id, _ := identity.ParseNodeID(request.GetPoller())
 	poller, ok := log.Device(id)
 	switch {
 	case !ok || !records.CanPoll(poller):
@@ -37,49 +40,54 @@ func (s relayService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceReq
 	case id == s.machine.ID:
 		return onceService(s).PollOnce(peertls.WithPeer(ctx, peertls.Peer{ID: id}), req)
 	}
+
 	if _, err := s.peers.ReachOnline(ctx, poller); err != nil {
 		return nil, err
 	}
-	remote, hangUp := client.PeerService(s.peerPort(id), agentlessv1connect.NewRelayServiceClient)
+	remote, hangUp := client.PeerService(s.peerDialer(id), agentlessv1connect.NewRelayServiceClient)
 	defer hangUp()
 	return remote.PollOnce(ctx, req)
 }
 
-// nudge asks a member to follow the controllers. It returns why the member cannot poll, or "" if it
-// can or has not answered.
-func (p *Poller) nudge(ctx context.Context, id identity.NodeID) string {
+// nudgeMember asks a member to fetch its sources from the controllers. It returns why the member
+// cannot poll, or "" if it can or has not answered.
+func (p *Poller) nudgeMember(ctx context.Context, id identity.NodeID) string {
 	ctx, cancel := context.WithTimeout(peertls.WithPeer(ctx, peertls.Peer{ID: p.machine.ID}), peerTimeout)
 	defer cancel()
+
 	var member agentlessv1connect.NudgeServiceClient = nudgeService{p}
 	if id != p.machine.ID {
-		remote, hangUp := client.PeerService(p.peerPort(id), agentlessv1connect.NewNudgeServiceClient)
+		remote, hangUp := client.PeerService(p.peerDialer(id), agentlessv1connect.NewNudgeServiceClient)
 		defer hangUp()
 		member = remote
 	}
-	res, _ := member.Nudge(ctx, &agentlessv1.NudgeRequest{}) // after an error, there is no reason
-	why := res.GetUnable()
-	if why == "" {
+
+	res, _ := member.Nudge(ctx, &agentlessv1.NudgeRequest{}) // an error leaves the reason empty
+	reason := res.GetUnable()
+	if reason == "" {
 		return ""
 	}
-	if !identity.ValidText(why, 200) {
-		why = "it gives no readable reason"
+
+	if !identity.ValidText(reason, 200) {
+		reason = "it gives no readable reason"
 	}
 	d, _ := p.machine.Trust().Device(id)
-	return fmt.Sprintf("%s cannot poll: %s", d.Name, why)
+	return fmt.Sprintf("%s cannot poll: %s", d.Name, reason)
 }
 
-// CannotPoll returns, on a controller, why the poller with a NodeID cannot poll at all, such as "gw
-// cannot poll: it does not run Linux". It returns "" if the poller can, or has not said.
+// UnableReasonOf returns why the poller with the given NodeID cannot poll at all, such as "gw
+// cannot poll: it does not run Linux". It returns "" if the poller can poll or has given no reason,
+// and if this machine is not a controller.
 func (p *Poller) CannotPoll(node string) string {
 	id, err := identity.ParseNodeID(node)
 	if err != nil || p.dispatcher == nil {
 		return ""
 	}
-	return p.dispatcher.cannotPoll(id)
+	return p.dispatcher.unableReasonOf(id)
 }
 
-// profileService answers requests about SNMP profiles on a controller, by asking the poller
-// program, which alone can read them.
+// profileService answers requests about SNMP profiles on a controller. It forwards them to the
+// poller program, since only that program can parse profiles.
 type profileService struct {
 	agentlessv1connect.UnimplementedProgramServiceHandler
 	runner *runner
@@ -87,10 +95,12 @@ type profileService struct {
 
 // CheckProfile implements ProgramService.
 func (s profileService) CheckProfile(ctx context.Context, req *agentlessv1.Profile) (*agentlessv1.Profile, error) {
-	return withProgram(ctx, s.runner, func(c program) (*agentlessv1.Profile, error) { return c.CheckProfile(ctx, req) })
+	return withProgram(ctx, s.runner, func(c programClient) (*agentlessv1.Profile, error) { return c.CheckProfile(ctx, req) })
 }
 
 // BuiltInProfiles implements ProgramService.
 func (s profileService) BuiltInProfiles(ctx context.Context, req *agentlessv1.BuiltInProfilesRequest) (*agentlessv1.BuiltInProfilesResponse, error) {
-	return withProgram(ctx, s.runner, func(c program) (*agentlessv1.BuiltInProfilesResponse, error) { return c.BuiltInProfiles(ctx, req) })
+	return withProgram(ctx, s.runner, func(c programClient) (*agentlessv1.BuiltInProfilesResponse, error) {
+		return c.BuiltInProfiles(ctx, req)
+	})
 }

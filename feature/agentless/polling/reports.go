@@ -17,29 +17,30 @@ import (
 )
 
 const (
-	// flushGap is the least time between two entries of a lane, unless they are large: each costs
-	// a write to the disk, and a delivery to every controller.
-	flushGap = time.Second
+	// minFlushInterval is the least time between two flushes, unless flushSize is reached. Each
+	// flush costs a write to the disk, and a delivery to every controller.
+	minFlushInterval = time.Second
 	// flushSize is the size in bytes, before compression, at which waiting polls are flushed at
 	// once.
 	flushSize = 512 << 10
 )
 
-// reporter gathers polls, and writes them to the lanes of the outbox.
+// reporter collects polls, and writes them in batches to the outbox, which delivers them to the
+// controllers. The outbox has separate queues (lanes) for samples, inventories and events.
 type reporter struct {
 	outbox fleet.Outbox
 	log    *slog.Logger
 	queue  chan queuedPolls
 }
 
-// queuedPolls are polls, and the time from which their ages count.
+// queuedPolls are polls that were queued together. The age in each poll is relative to queuedAt.
 type queuedPolls struct {
-	polls []*agentlessv1.Poll
-	at    time.Time
+	polls    []*agentlessv1.Poll
+	queuedAt time.Time
 }
 
-// add queues polls. It blocks while the queue is full, until ctx ends.
-func (r *reporter) add(ctx context.Context, polls []*agentlessv1.Poll) {
+// queuePolls queues polls for the outbox. It blocks while the queue is full, until ctx ends.
+func (r *reporter) queuePolls(ctx context.Context, polls []*agentlessv1.Poll) {
 	select {
 	case r.queue <- queuedPolls{polls, time.Now()}:
 	case <-ctx.Done():
@@ -49,38 +50,40 @@ func (r *reporter) add(ctx context.Context, polls []*agentlessv1.Poll) {
 // run writes queued polls until the queue is closed, and returns when all are in the outbox.
 func (r *reporter) run() {
 	var (
-		waiting        []queuedPolls
-		size           int
-		lastFlush, due time.Time
+		waiting              []queuedPolls
+		waitingSize          int
+		lastFlush, nextFlush time.Time
 	)
+
 	for open := true; open; {
-		var a queuedPolls
+		var batch queuedPolls
 		select {
-		case a, open = <-r.queue:
-			waiting = append(waiting, a)
-			due = lastFlush.Add(flushGap)
-			size += proto.Size(&agentlessv1.Report{Polls: a.polls})
-			if open && size < flushSize && time.Now().Before(due) {
+		case batch, open = <-r.queue:
+			waiting = append(waiting, batch)
+			nextFlush = lastFlush.Add(minFlushInterval)
+			waitingSize += proto.Size(&agentlessv1.Report{Polls: batch.polls})
+			if open && waitingSize < flushSize && time.Now().Before(nextFlush) {
 				continue
 			}
-		case <-timerAt(due):
+		case <-timerAt(nextFlush):
 		}
-		r.flush(waiting)
+
+		r.flushPolls(waiting)
 		waiting = nil
-		size = 0
+		waitingSize = 0
 		lastFlush = time.Now()
-		due = time.Time{}
+		nextFlush = time.Time{}
 	}
 }
 
-// flush splits each poll into its samples, its inventory and its events, and writes each part to
+// flushPolls splits each poll into its samples, its inventory and its events, and writes each part to
 // its lane.
-func (r *reporter) flush(waiting []queuedPolls) {
+func (r *reporter) flushPolls(waiting []queuedPolls) {
 	var samples, inventories, events []*agentlessv1.Poll
-	for _, a := range waiting {
-		for _, p := range a.polls {
+	for _, batch := range waiting {
+		for _, p := range batch.polls {
 			device := p.GetDevice()
-			age := p.GetAgeMs() + uint32(time.Since(a.at).Milliseconds())
+			age := p.GetAgeMs() + uint32(time.Since(batch.queuedAt).Milliseconds())
 			if p.GetState() != agentlessv1.PollState_POLL_STATE_UNSPECIFIED || len(p.GetSeries()) > 0 {
 				samples = append(samples, &agentlessv1.Poll{
 					Device: device, AgeMs: age, State: p.GetState(), Reason: p.GetReason(), Address: p.GetAddress(), Series: p.GetSeries(),
@@ -95,16 +98,19 @@ func (r *reporter) flush(waiting []queuedPolls) {
 			}
 		}
 	}
-	r.put(fleet.PolledSamples, samples)
-	r.put(fleet.PolledInventories, inventories)
-	r.put(fleet.PolledEvents, events)
+
+	r.writeToLane(fleet.PolledSamples, samples)
+	r.writeToLane(fleet.PolledInventories, inventories)
+	r.writeToLane(fleet.PolledEvents, events)
 }
 
-// put writes polls to a lane as one entry, and halves them until they fit.
-func (r *reporter) put(lane fleet.Lane, polls []*agentlessv1.Poll) {
+// writeToLane writes polls to a lane as one entry. If they do not fit, it writes each half
+// separately.
+func (r *reporter) writeToLane(lane fleet.Lane, polls []*agentlessv1.Poll) {
 	if len(polls) == 0 {
 		return
 	}
+
 	entry, err := source.Encode(&agentlessv1.Report{Polls: polls})
 	switch {
 	case err == nil && len(entry) <= outbox.MaxEntry:
@@ -112,36 +118,37 @@ func (r *reporter) put(lane fleet.Lane, polls []*agentlessv1.Poll) {
 			r.log.Error("readings were lost", "lane", lane, "err", err)
 		}
 	case len(polls) > 1:
-		r.put(lane, polls[:len(polls)/2])
-		r.put(lane, polls[len(polls)/2:])
+		r.writeToLane(lane, polls[:len(polls)/2])
+		r.writeToLane(lane, polls[len(polls)/2:])
 	default:
-		r.putOversized(lane, polls[0])
+		r.writeOversized(lane, polls[0])
 	}
 }
 
-// putOversized writes a single poll that fits no entry. Several events are split. Of samples only
-// the state is kept, with a count of the omitted series. An inventory or a single event is replaced
-// by a warning event.
-func (r *reporter) putOversized(lane fleet.Lane, p *agentlessv1.Poll) {
-	part := func(events ...*fleetv1.Event) *agentlessv1.Poll {
+// writeOversized writes as much as it can of a single poll that is too large for an entry. A poll
+// with several events is split in two. A poll with samples is reduced to the device's state and a
+// count of the omitted series. An inventory or a single event is replaced by a warning event.
+func (r *reporter) writeOversized(lane fleet.Lane, p *agentlessv1.Poll) {
+	newPoll := func(events ...*fleetv1.Event) *agentlessv1.Poll {
 		return &agentlessv1.Poll{Device: p.GetDevice(), AgeMs: p.GetAgeMs(), Events: events}
 	}
+
 	switch events := p.GetEvents(); {
 	case len(events) > 1:
-		r.put(lane, []*agentlessv1.Poll{part(events[:len(events)/2]...), part(events[len(events)/2:]...)})
+		r.writeToLane(lane, []*agentlessv1.Poll{newPoll(events[:len(events)/2]...), newPoll(events[len(events)/2:]...)})
 	case lane == fleet.PolledSamples:
-		state := part()
-		state.State = p.GetState()
-		state.Reason = fmt.Sprintf("%.500s", p.GetReason())
-		state.Address = fmt.Sprintf("%.64s", p.GetAddress())
-		state.Series = []*agentlessv1.Series{{Name: series.Omitted, Labels: []string{"kind", "series"}, Value: float64(len(p.GetSeries()))}}
-		r.put(lane, []*agentlessv1.Poll{state})
+		stateOnly := newPoll()
+		stateOnly.State = p.GetState()
+		stateOnly.Reason = fmt.Sprintf("%.500s", p.GetReason())
+		stateOnly.Address = fmt.Sprintf("%.64s", p.GetAddress())
+		stateOnly.Series = []*agentlessv1.Series{{Name: series.Omitted, Labels: []string{"kind", "series"}, Value: float64(len(p.GetSeries()))}}
+		r.writeToLane(lane, []*agentlessv1.Poll{stateOnly})
 	default:
-		what := "an event"
+		omitted := "an event"
 		if lane == fleet.PolledInventories {
-			what = "the inventory"
+			omitted = "the inventory"
 		}
-		summary := fmt.Sprintf("%s was left out, since it is larger than %d MiB", what, outbox.MaxEntry>>20)
-		r.put(fleet.PolledEvents, []*agentlessv1.Poll{part(&fleetv1.Event{Kind: "log", Severity: "warning", Summary: summary})})
+		summary := fmt.Sprintf("%s was left out, since it is larger than %d MiB", omitted, outbox.MaxEntry>>20)
+		r.writeToLane(fleet.PolledEvents, []*agentlessv1.Poll{newPoll(&fleetv1.Event{Kind: "log", Severity: "warning", Summary: summary})})
 	}
 }

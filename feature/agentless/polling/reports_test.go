@@ -30,10 +30,10 @@ func TestReportsAreSplitOverTheLanesAndCutsAreReported(t *testing.T) {
 			{Device: "a", State: online, Series: up, Inventory: inventory, Hosts: []*agentlessv1.Host{{Name: "found"}}},
 			{Device: "b", AgeMs: 5, Events: []*fleetv1.Event{{Kind: "trap"}}},
 		} {
-			s.hub.report(t.Context(), &agentlessv1.Report{Polls: []*agentlessv1.Poll{p}})
+			s.hub.forwardReport(t.Context(), &agentlessv1.Report{Polls: []*agentlessv1.Poll{p}})
 		}
 		time.Sleep(time.Minute)
-		s.hub.report(t.Context(), &agentlessv1.Report{Polls: []*agentlessv1.Poll{
+		s.hub.forwardReport(t.Context(), &agentlessv1.Report{Polls: []*agentlessv1.Poll{
 			{Device: "c", State: online, Series: []*agentlessv1.Series{{Name: huge}}, Inventory: &fleetv1.Inventory{Class: huge}, Events: events},
 		}})
 		s.hub.stop()
@@ -70,7 +70,7 @@ func TestEachSweepIsPassedOnOnce(t *testing.T) {
 		gw.stop()
 		polls := len(s.polls["lan"])
 		gw.reporter.queue = make(chan queuedPolls, 1)
-		gw.report(t.Context(), &agentlessv1.Report{Polls: []*agentlessv1.Poll{
+		gw.forwardReport(t.Context(), &agentlessv1.Report{Polls: []*agentlessv1.Poll{
 			{Device: fleet.DeviceID(lan.GetId(), ""), State: agentlessv1.PollState_POLL_STATE_ONLINE, Repeated: true},
 		}})
 		if len(swept) != polls || polls == 0 || <-swept != "lan" {

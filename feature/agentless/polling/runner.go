@@ -23,25 +23,27 @@ import (
 const (
 	// programTimeout is how long the program may take to start, or to accept its work.
 	programTimeout = 30 * time.Second
-	// idleLinger is how long the program runs on after its last call if it has no sources.
+	// idleLinger is how long a program without sources keeps running after its last call.
 	idleLinger = 3 * time.Second
-	// steadyAfter is how long the program has to run for its earlier failures to be forgotten.
-	steadyAfter = time.Minute
+	// failureResetAfter is how long the program has to run for its earlier failures to be forgotten.
+	failureResetAfter = time.Minute
 	// brokenAfterFailures is the number of failures in a row from which the program counts as broken.
 	brokenAfterFailures = 2
-	// callsAtOnce bounds the one-off calls.
-	callsAtOnce = 32
+	// maxConcurrentCalls limits how many calls of withProgram are under way at a time.
+	maxConcurrentCalls = 32
 )
 
-type program = agentlessv1connect.ProgramServiceClient
+type programClient = agentlessv1connect.ProgramServiceClient
 
-// runner runs the poller program while there are tasks or one-off calls.
+// runner keeps the poller program running as a child process, as long as there are sources to poll
+// or calls of withProgram.
 type runner struct {
-	// start is embedded.Program.Run.
-	start func(context.Context, func(context.Context, http.RoundTripper) error) error
-	// report takes the program's reports, and onBrokenChange is called when the result of broken
-	// may have changed.
-	report         func(context.Context, *agentlessv1.Report)
+	// runProgram is embedded.Program.Run. It starts the program, and calls the given function with
+	// a connection to it.
+	runProgram func(context.Context, func(context.Context, http.RoundTripper) error) error
+	// onReport is called with each report of the program. onBrokenChange is called when the result
+	// of brokenErr may have changed.
+	onReport       func(context.Context, *agentlessv1.Report)
 	onBrokenChange func()
 	log            *slog.Logger
 	// changed fires when runnerState changes.
@@ -52,38 +54,41 @@ type runner struct {
 }
 
 type runnerState struct {
-	// work is what the program should have, and accepted what the running program has accepted.
-	work, accepted *agentlessv1.Work
-	// program is nil while none runs.
-	program program
-	// calls counts the calls of withProgram that are under way.
-	calls int
-	// failures counts the failures in a row. failure is the last, and is nil again once a program
-	// has accepted its work.
+	// wantedWork has the sources that the program should have. acceptedWork is the last work that
+	// the running program has accepted, and nil if it is not ready for calls.
+	wantedWork, acceptedWork *agentlessv1.Work
+	// program is nil while the program is not running.
+	program programClient
+	// activeCalls counts the calls of withProgram that are under way.
+	activeCalls int
+	// failures counts the failures in a row. lastErr is the last failure, and becomes nil again
+	// once a program has accepted its work.
 	failures int
-	failure  error
+	lastErr  error
 }
 
-func (s runnerState) needed() bool { return len(s.work.GetTasks()) > 0 || s.calls > 0 }
+func (s runnerState) needsProgram() bool {
+	return len(s.wantedWork.GetTasks()) > 0 || s.activeCalls > 0
+}
 
-func (r *runner) update(change func(*runnerState)) {
+func (r *runner) updateState(change func(*runnerState)) {
 	r.mu.Lock()
 	change(&r.runnerState)
 	r.mu.Unlock()
 	r.changed.Raise()
 }
 
-func (r *runner) state() runnerState {
+func (r *runner) currentState() runnerState {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.runnerState
 }
 
-// await blocks until wanted is true of the state, and returns that state.
-func (r *runner) await(ctx context.Context, wanted func(runnerState) bool) (runnerState, error) {
+// awaitState blocks until the state meets a condition, and returns that state.
+func (r *runner) awaitState(ctx context.Context, condition func(runnerState) bool) (runnerState, error) {
 	for {
 		changed := r.changed.Watch()
-		if s := r.state(); wanted(s) {
+		if s := r.currentState(); condition(s) {
 			return s, nil
 		}
 		select {
@@ -94,86 +99,96 @@ func (r *runner) await(ctx context.Context, wanted func(runnerState) bool) (runn
 	}
 }
 
-// broken returns why the program keeps failing, or nil.
-func (r *runner) broken() error {
-	if s := r.state(); s.failures >= brokenAfterFailures {
-		return s.failure
+// brokenErr returns why the program keeps failing, or nil.
+func (r *runner) brokenErr() error {
+	if s := r.currentState(); s.failures >= brokenAfterFailures {
+		return s.lastErr
 	}
 	return nil
 }
 
-// apply replaces the work, and returns when no program runs with earlier work.
-func (r *runner) apply(ctx context.Context, work *agentlessv1.Work) {
-	r.update(func(s *runnerState) { s.work = work })
-	_, _ = r.await(ctx, func(s runnerState) bool { return s.program == nil || s.accepted == work }) // fails only when ctx ends
+// setWork replaces the wanted work. It returns once the program has accepted the new work, or is
+// not running.
+func (r *runner) setWork(ctx context.Context, work *agentlessv1.Work) {
+	r.updateState(func(s *runnerState) { s.wantedWork = work })
+	_, _ = r.awaitState(ctx, func(s runnerState) bool { return s.program == nil || s.acceptedWork == work }) // fails only when ctx ends
 }
 
 // run starts the program whenever it is needed, with back-off after failures, until ctx ends.
 func (r *runner) run(ctx context.Context) {
 	backoff := retry.Backoff{First: 500 * time.Millisecond, Max: 30 * time.Second}
 	for {
-		if _, err := r.await(ctx, runnerState.needed); err != nil {
+		if _, err := r.awaitState(ctx, runnerState.needsProgram); err != nil {
 			return
 		}
-		began := time.Now()
-		err := r.start(ctx, r.drive)
+
+		startedAt := time.Now()
+		err := r.runProgram(ctx, r.superviseProgram)
 		if ctx.Err() != nil {
 			return
 		}
-		if err == nil || time.Since(began) >= steadyAfter {
+
+		if err == nil || time.Since(startedAt) >= failureResetAfter {
 			backoff.Reset()
-			r.update(func(s *runnerState) { s.failures = 0 })
+			r.updateState(func(s *runnerState) { s.failures = 0 })
 		}
+
 		if err == nil {
-			r.update(func(s *runnerState) {
+			r.updateState(func(s *runnerState) {
 				s.program = nil
-				s.accepted = nil
+				s.acceptedWork = nil
 			})
 			continue
 		}
+
 		r.log.Warn("the poller program failed and starts again", "err", err)
-		r.update(func(s *runnerState) {
+		r.updateState(func(s *runnerState) {
 			s.program = nil
-			s.accepted = nil
-			s.failure = err
+			s.acceptedWork = nil
+			s.lastErr = err
 			s.failures++
 		})
 		r.onBrokenChange()
+
 		backoff.Wait(ctx)
-		r.update(func(s *runnerState) {
-			if !s.needed() {
+		// Forget the failures if nothing needs the program any more.
+		r.updateState(func(s *runnerState) {
+			if !s.needsProgram() {
 				s.failures = 0
-				s.failure = nil
+				s.lastErr = nil
 			}
 		})
 	}
 }
 
-// drive gives a running program its work and takes its reports, until it is not needed.
-func (r *runner) drive(ctx context.Context, transport http.RoundTripper) error {
+// superviseProgram gives a running program its work and receives its reports, until the program
+// fails or is no longer needed.
+func (r *runner) superviseProgram(ctx context.Context, transport http.RoundTripper) error {
 	c := agentlessv1connect.NewProgramServiceClient(rpc.Client(&http.Client{Transport: transport}, "http://poller", client.Options()...))
-	running, stop := context.WithCancel(ctx)
+	groupCtx, stop := context.WithCancel(ctx)
 	defer stop()
-	g, running := errgroup.WithContext(running)
+	g, groupCtx := errgroup.WithContext(groupCtx)
+
 	listening := make(chan struct{})
-	g.Go(func() error { return r.receiveReports(running, c, listening) })
+	g.Go(func() error { return r.receiveReports(groupCtx, c, listening) })
 	g.Go(func() error {
 		select {
-		case <-running.Done():
+		case <-groupCtx.Done():
 			return nil
 		case <-time.After(programTimeout):
 			return errors.New("the poller program does not answer")
 		case <-listening:
 		}
-		err := r.sendWork(running, c)
+		err := r.sendWork(groupCtx, c)
 		if err == nil {
 			stop()
 		}
 		return err
 	})
+
 	err := g.Wait()
-	// If the program has died, ctx ends soon, and r.start returns the program's own error, which
-	// says more than the broken connection.
+	// If the program has died, ctx ends soon. Return nil in that case, so that runProgram returns
+	// the program's own error, which says more than the broken connection.
 	if err != nil && !retry.Pause(ctx, time.Second) {
 		return nil
 	}
@@ -182,18 +197,19 @@ func (r *runner) drive(ctx context.Context, transport http.RoundTripper) error {
 
 // receiveReports passes the program's reports on until ctx ends or the stream breaks. It closes
 // listening after the first message, which only shows that the program is up.
-func (r *runner) receiveReports(ctx context.Context, c program, listening chan<- struct{}) error {
+func (r *runner) receiveReports(ctx context.Context, c programClient, listening chan<- struct{}) error {
 	stream, err := rpc.Open(c.Reports(ctx, &agentlessv1.ReportsRequest{}))
 	if err == nil {
 		defer stream.Close()
 		if stream.Receive() {
 			close(listening)
 			for stream.Receive() {
-				r.report(ctx, stream.Msg())
+				r.onReport(ctx, stream.Msg())
 			}
 		}
 		err = stream.Err()
 	}
+
 	switch {
 	case ctx.Err() != nil:
 		return nil
@@ -205,29 +221,32 @@ func (r *runner) receiveReports(ctx context.Context, c program, listening chan<-
 
 // sendWork gives the program its work whenever that changes. It returns nil when ctx ends, or when
 // the program has not been needed for idleLinger.
-func (r *runner) sendWork(ctx context.Context, c program) error {
-	r.update(func(s *runnerState) { s.program = c })
+func (r *runner) sendWork(ctx context.Context, c programClient) error {
+	r.updateState(func(s *runnerState) { s.program = c })
 	for {
 		changed := r.changed.Watch()
-		state := r.state()
-		if state.accepted != state.work {
+		state := r.currentState()
+
+		if state.acceptedWork != state.wantedWork {
 			callCtx, cancel := context.WithTimeout(ctx, programTimeout)
-			_, err := c.Apply(callCtx, state.work)
+			_, err := c.Apply(callCtx, state.wantedWork)
 			cancel()
 			if err != nil {
 				return fmt.Errorf("the poller program does not take its sources: %w", err)
 			}
-			r.update(func(s *runnerState) {
-				s.accepted = state.work
-				s.failure = nil
+			r.updateState(func(s *runnerState) {
+				s.acceptedWork = state.wantedWork
+				s.lastErr = nil
 			})
-			if state.failure != nil || state.accepted == nil { // a program that starts may have been missing
+			// Until this start, the program may have counted as broken or missing.
+			if state.lastErr != nil || state.acceptedWork == nil {
 				r.onBrokenChange()
 			}
 			continue
 		}
+
 		var idle <-chan time.Time
-		if !state.needed() {
+		if !state.needsProgram() {
 			idle = time.After(idleLinger)
 		}
 		select {
@@ -235,13 +254,13 @@ func (r *runner) sendWork(ctx context.Context, c program) error {
 			return nil
 		case <-changed:
 		case <-idle:
-			r.update(func(s *runnerState) {
+			r.updateState(func(s *runnerState) {
 				state = *s
-				if !s.needed() {
-					s.accepted = nil // so that no call begins
+				if !s.needsProgram() {
+					s.acceptedWork = nil // keeps withProgram from starting a call
 				}
 			})
-			if !state.needed() {
+			if !state.needsProgram() {
 				return nil
 			}
 		}
@@ -249,22 +268,23 @@ func (r *runner) sendWork(ctx context.Context, c program) error {
 }
 
 // withProgram starts the poller program if need be, and keeps it running while use calls it.
-func withProgram[T any](ctx context.Context, r *runner, use func(program) (*T, error)) (*T, error) {
+func withProgram[T any](ctx context.Context, r *runner, use func(programClient) (*T, error)) (*T, error) {
 	var calls int
-	r.update(func(s *runnerState) {
-		s.calls++
-		calls = s.calls
+	r.updateState(func(s *runnerState) {
+		s.activeCalls++
+		calls = s.activeCalls
 	})
-	defer r.update(func(s *runnerState) { s.calls-- })
-	if calls > callsAtOnce {
-		return nil, fault.New(fault.Unavailable, "the poller is busy with %d other requests", callsAtOnce).Try("again in a moment")
+	defer r.updateState(func(s *runnerState) { s.activeCalls-- })
+	if calls > maxConcurrentCalls {
+		return nil, fault.New(fault.Unavailable, "the poller is busy with %d other requests", maxConcurrentCalls).Try("again in a moment")
 	}
-	s, err := r.await(ctx, func(s runnerState) bool { return s.accepted != nil || s.failure != nil })
+
+	s, err := r.awaitState(ctx, func(s runnerState) bool { return s.acceptedWork != nil || s.lastErr != nil })
 	if err != nil {
 		return nil, err
 	}
-	if s.failure != nil {
-		return nil, programFault(s.failure)
+	if s.lastErr != nil {
+		return nil, programFault(s.lastErr)
 	}
 	return use(s.program)
 }

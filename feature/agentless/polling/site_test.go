@@ -145,7 +145,7 @@ func (m *member) start() {
 		h.Controller = s
 	}
 	p.open(h)
-	p.dial, p.runner.start = m.connect, m.program
+	p.dial, p.runner.runProgram = m.connect, m.program
 
 	mux, port := http.NewServeMux(), peertls.NewPipe()
 	for _, r := range p.peerRoutes() {

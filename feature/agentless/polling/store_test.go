@@ -90,7 +90,7 @@ func TestASourceThatWasDeletedBeforeItCameDoesNotStay(t *testing.T) {
 		s.save(shop("shop"))
 		time.Sleep(2 * time.Second)
 		_ = gw.gets(assignment(deleted))
-		time.Sleep(2 * relistEvery)
+		time.Sleep(2 * relistInterval)
 		gw.holds("shop http://shop.invalid/")
 	})
 }
@@ -106,7 +106,7 @@ func TestAPrivateMachineNeverPolls(t *testing.T) {
 		src.Pollers = []string{laptop.key.ID().String()}
 		_ = laptop.gets(assignment(s.save(src)))
 		laptop.holds()
-		if why := s.hub.nudge(t.Context(), laptop.key.ID()); why != "laptop cannot poll: it is a private machine" {
+		if why := s.hub.nudgeMember(t.Context(), laptop.key.ID()); why != "laptop cannot poll: it is a private machine" {
 			t.Errorf("to a nudge it says %q", why)
 		}
 	})
@@ -216,8 +216,8 @@ func TestSourcesArePolledWhileTheDiskFails(t *testing.T) {
 		}
 		time.Sleep(saveRetryPause + time.Second)
 		again := newStore(gw.store.dir, gw.key, gw.log)
-		again.load(s.Log())
-		if held, _ := again.documents(); len(gw.problems()) > 0 || held["source/shop"] == nil {
+		again.loadFromDisk(s.Log())
+		if held, _ := again.activeDocuments(); len(gw.problems()) > 0 || held["source/shop"] == nil {
 			t.Errorf("it has saved %q, and has the problems %v", slices.Collect(maps.Keys(held)), gw.problems())
 		}
 	})
