@@ -6,15 +6,16 @@ import (
 	"warren/consensus/document"
 )
 
-// Index keeps the sources of a controller's documents decoded. The zero value is ready, and
+// Index caches the decoded sources of a controller's documents. The zero value is ready to use, and
 // it is safe for concurrent use.
 type Index struct {
-	mu       sync.Mutex
+	mu sync.Mutex
+	// sequence identifies the set of documents from which sources was decoded.
 	sequence uint64
 	sources  []Source
 }
 
-// Sources returns the sources in force in set, sorted by name. The list is shared, and must not be
+// Sources returns the current sources in set, sorted by name. The list is shared, and must not be
 // changed. An unchanged source has the same pointers in every list.
 func (x *Index) Sources(set document.Set) []Source {
 	x.mu.Lock()
@@ -22,19 +23,23 @@ func (x *Index) Sources(set document.Set) []Source {
 	if set.Sequence() == x.sequence {
 		return x.sources
 	}
-	known := x.sources
+
+	previous := x.sources
 	x.sequence = set.Sequence()
-	x.sources = make([]Source, 0, len(known)+1)
+	x.sources = make([]Source, 0, len(previous)+1)
 	for v := range set.Newest() {
 		if v.Kind != document.Source {
 			continue
 		}
-		for len(known) > 0 && known[0].Version.Name < v.Name {
-			known = known[1:]
+
+		// Both lists are sorted by name. Reuse a source that is unchanged, and decode the others.
+		// Decoding fails for a deleted or malformed source, which is left out.
+		for len(previous) > 0 && previous[0].Version.Name < v.Name {
+			previous = previous[1:]
 		}
-		if len(known) > 0 && known[0].Version.Hash == v.Hash {
-			x.sources = append(x.sources, known[0])
-		} else if s, err := FromDocument(v); err == nil { // else it is deleted, or not what warren writes
+		if len(previous) > 0 && previous[0].Version.Hash == v.Hash {
+			x.sources = append(x.sources, previous[0])
+		} else if s, err := FromDocument(v); err == nil {
 			x.sources = append(x.sources, s)
 		}
 	}

@@ -17,20 +17,21 @@ import (
 	"warren/mesh/identity"
 )
 
-// Source is one verified revision of a source. It is immutable.
+// Source is one verified revision of a source, which is a document that says what to poll. It is
+// immutable.
 type Source struct {
 	*agentlessv1.Source
-	Version *document.Version
-	device  string
+	Version  *document.Version
+	deviceID string
 }
 
 // Open verifies an encoded StoredDocument, and returns the source in it.
 func Open(stored []byte, log *trust.Log) (Source, error) {
-	var m warrenv1.StoredDocument
-	if err := proto.Unmarshal(stored, &m); err != nil {
+	var decoded warrenv1.StoredDocument
+	if err := proto.Unmarshal(stored, &decoded); err != nil {
 		return Source{}, err
 	}
-	v, err := document.Open(&m, log)
+	v, err := document.Open(&decoded, log)
 	if err != nil {
 		return Source{}, err
 	}
@@ -47,19 +48,20 @@ func FromDocument(v *document.Version) (Source, error) {
 	if err := proto.Unmarshal(v.Body, s.Source); err != nil {
 		return s, fmt.Errorf("read %s: %w", v.Title(), err)
 	}
-	s.device = fleet.DeviceID(s.GetId(), "")
+
+	s.deviceID = fleet.DeviceID(s.GetId(), "")
 	if s.GetName() != v.Name || len(s.GetId()) != fleet.SourceIDLength || fleet.SourceOf(s.Device()) == "" {
 		return s, errors.New(v.Title() + " has another name or a malformed ID")
 	}
 	return s, nil
 }
 
-// Device is the ID of the source's device.
+// Device returns the ID of the source's device.
 func (s Source) Device() string {
-	if s.device == "" { // a draft
+	if s.deviceID == "" { // a draft, which did not come from FromDocument
 		return fleet.DeviceID(s.GetId(), "")
 	}
-	return s.device
+	return s.deviceID
 }
 
 // MayRead reports whether a technician may see a source and its devices.
@@ -67,8 +69,9 @@ func MayRead(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv
 	return MayOperate(p, log, t, s, now) || p.Monitored(log, t, now).Has(identity.CustomerCode(s.GetCustomer()))
 }
 
-// MayOperate reports whether a technician may read a source by a verb or as a manager, which also lets
-// them poll it and silence its devices.
+// MayOperate reports whether a technician may poll a source and silence its devices' alerts, in
+// addition to reading it. That is true for admins, for the managers of its customer, and for
+// technicians who have any right on it other than ping. A monitoring grant is not enough.
 func MayOperate(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv1.Source, now time.Time) bool {
 	return t.Manages(s.GetCustomer()) || hasVerb(p, log, t, s, now, func(v policy.Verb) bool { return v != policy.Ping })
 }
@@ -78,8 +81,9 @@ func MayAct(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv1
 	return hasVerb(p, log, t, s, now, func(v policy.Verb) bool { return v == policy.Run })
 }
 
-// hasVerb reports whether a technician in force is an admin, or has a verb on the source that
-// suffices.
-func hasVerb(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv1.Source, now time.Time, suffices func(policy.Verb) bool) bool {
-	return policy.Admits(log, t, now) && (t.Admin || slices.ContainsFunc(p.OnSource(log, t, s, now), suffices))
+// hasVerb reports whether a technician has a verb (a right such as "run") on a source for which
+// isSufficient is true. An admin has every verb, and a technician whom the policy does not admit
+// has none.
+func hasVerb(p *policy.Policy, log *trust.Log, t trust.Technician, s *agentlessv1.Source, now time.Time, isSufficient func(policy.Verb) bool) bool {
+	return policy.Admits(log, t, now) && (t.Admin || slices.ContainsFunc(p.OnSource(log, t, s, now), isSufficient))
 }
