@@ -14,30 +14,34 @@ import (
 	"warren/node/records"
 )
 
-// assignCustomerAndPollers is assignPollers, and in a mesh with customers also settles the draft's
-// customer and checks that its pollers may serve that customer. A new source without a customer
-// gets the customer of its site or of its pollers. before is nil for a new source.
-func (s *Sources) assignCustomerAndPollers(ctx context.Context, draft, before *agentlessv1.Source, pollers []string) (err error) {
-	now := s.view.Now()
+// assignCustomerAndPollers calls assignPollers. In a mesh with customers it also sets the draft's
+// customer, and checks that its pollers may serve that customer. A new source without a customer
+// gets the customer of its site or of its pollers. previous is the stored revision, or nil for a
+// new source.
+func (s *Sources) assignCustomerAndPollers(ctx context.Context, draft, previous *agentlessv1.Source, pollerNames []string) (err error) {
+	current := s.view.Now()
 	log := s.view.Shown(s.caller.Self)
-	if !now.Policy.HasBoundaries() {
-		return assignPollers(draft, pollers, before == nil, log)
+	if !current.Policy.HasBoundaries() {
+		return assignPollers(draft, pollerNames, previous == nil, log)
 	}
-	if before != nil && draft.GetSite() == before.GetSite() && !identity.SameCustomer(draft.GetCustomer(), before.GetCustomer()) {
+
+	if previous != nil && draft.GetSite() == previous.GetSite() && !identity.SameCustomer(draft.GetCustomer(), previous.GetCustomer()) {
 		// The source moves to another customer, and so to that customer's site of the same name.
-		draft.Site = identity.ShortSite(draft.GetSite(), before.GetCustomer())
+		draft.Site = identity.ShortSite(draft.GetSite(), previous.GetCustomer())
 	}
 	if draft.Site, draft.Customer, err = s.records.Place(ctx, draft.GetSite(), draft.GetCustomer()); err != nil {
 		return err
 	}
-	if len(pollers) == 0 && draft.GetSite() == "" && draft.GetCustomer() != "" {
+	if len(pollerNames) == 0 && draft.GetSite() == "" && draft.GetCustomer() != "" {
 		draft.Site = defaultSite(hostOf(draft), log, func(d trust.Device) bool { return identity.SameCustomer(d.Customer, draft.GetCustomer()) })
 	}
-	if err := assignPollers(draft, pollers, before == nil, log); err != nil {
+
+	if err := assignPollers(draft, pollerNames, previous == nil, log); err != nil {
 		return err
 	}
+
 	for _, d := range records.Pollers(draft, log) {
-		if before == nil {
+		if previous == nil {
 			draft.Customer = cmp.Or(draft.GetCustomer(), identity.CustomerCode(d.Customer))
 		}
 		if !records.PollerFitsCustomer(d.Customer, draft) {
@@ -48,38 +52,43 @@ func (s *Sources) assignCustomerAndPollers(ctx context.Context, draft, before *a
 	return nil
 }
 
-// withUniqueName renames a customer's new source from NAME to NAME-CODE if something of another
-// customer is called NAME, or if a manager adds it. It does not change req, but returns a copy.
+// withUniqueName returns req with a customer's new source renamed from NAME to NAME-CODE, where
+// CODE is the customer's code. It does that if another customer uses NAME, or if the caller is a
+// manager. It never changes req itself, but renames a copy.
 func (s *Sources) withUniqueName(ctx context.Context, req *agentlessv1.SaveRequest) (*agentlessv1.SaveRequest, error) {
-	now := s.view.Now()
-	given := req.GetSource()
-	if !now.Policy.HasBoundaries() || req.GetRevision() != 0 || !identity.ValidName(given.GetName()) {
+	current := s.view.Now()
+	requested := req.GetSource()
+	if !current.Policy.HasBoundaries() || req.GetRevision() != 0 || !identity.ValidName(requested.GetName()) {
 		return req, nil
 	}
+
 	who, err := s.caller.WhoManager(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if !who.Admin {
-		return s.forManager(ctx, who, req)
+		return s.withManagerCustomer(ctx, who, req)
 	}
-	code, err := s.customerOf(ctx, given)
+
+	code, err := s.customerOf(ctx, requested)
 	if err != nil {
 		return nil, err
 	}
-	if code == "" || !s.records.OthersHave(ctx, given.GetName(), code, false) {
+	if code == "" || !s.records.OthersHave(ctx, requested.GetName(), code, false) {
 		return req, nil
 	}
+
 	req = proto.CloneOf(req)
-	req.Source.Name = identity.Suffixed(given.GetName(), "-"+code)
+	req.Source.Name = identity.Suffixed(requested.GetName(), "-"+code)
 	return req, nil
 }
 
-// customerOf returns the code of the customer that a new source names, or else of its site or pollers.
-func (s *Sources) customerOf(ctx context.Context, given *agentlessv1.Source) (string, error) {
-	_, code, err := s.records.Place(ctx, given.GetSite(), given.GetCustomer())
-	for _, word := range given.GetPollers() {
-		d, _ := directory.Find(s.view.Shown(s.caller.Self), word) // assignPollers refuses an unknown poller
+// customerOf returns the customer code for a new source: that of the customer that the source
+// names, or else of its site or its pollers.
+func (s *Sources) customerOf(ctx context.Context, requested *agentlessv1.Source) (string, error) {
+	_, code, err := s.records.Place(ctx, requested.GetSite(), requested.GetCustomer())
+	for _, pollerName := range requested.GetPollers() {
+		d, _ := directory.Find(s.view.Shown(s.caller.Self), pollerName) // assignPollers refuses an unknown poller
 		code = cmp.Or(code, identity.CustomerCode(d.Customer))
 	}
 	return code, err

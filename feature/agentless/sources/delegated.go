@@ -13,9 +13,10 @@ import (
 	"warren/node/records"
 )
 
-// forManager completes a manager's request for a new source with their customer, and with its code at
-// the end of the name. It does not change req, but returns a copy.
-func (s *Sources) forManager(ctx context.Context, manager trust.Technician, req *agentlessv1.SaveRequest) (*agentlessv1.SaveRequest, error) {
+// withManagerCustomer completes a manager's request for a new source. A manager is a technician
+// with a mandate for a customer. The result is a copy of req in which the source belongs to that
+// customer, and its name ends in the customer's code.
+func (s *Sources) withManagerCustomer(ctx context.Context, manager trust.Technician, req *agentlessv1.SaveRequest) (*agentlessv1.SaveRequest, error) {
 	code, err := s.customerOf(ctx, req.GetSource())
 	if err != nil {
 		return nil, err
@@ -24,14 +25,15 @@ func (s *Sources) forManager(ctx context.Context, manager trust.Technician, req 
 	if err != nil {
 		return nil, err
 	}
+
 	req = proto.CloneOf(req)
 	req.Source.Customer = mandate.Customer
 	req.Source.Name = mandate.Suffixed(req.GetSource().GetName())
 	return req, nil
 }
 
-// mayChange refuses a source that lies outside the mandates of somebody who is no admin.
-func mayChange(who trust.Technician, s *agentlessv1.Source) error {
+// checkMayChange returns an error unless who is an admin, or has a mandate that covers the source.
+func checkMayChange(who trust.Technician, s *agentlessv1.Source) error {
 	if who.Admin {
 		return nil
 	}
@@ -42,22 +44,25 @@ func mayChange(who trust.Technician, s *agentlessv1.Source) error {
 	return caller.Refusal(document.CheckDelegatedSource(s, mandate))
 }
 
-// delegate decides whether the managers of a draft's customer may change it from now on. That is so
-// for what a manager saves. An admin ends it by giving the source a secret, another customer, or a
-// poller that is not the customer's. before is nil for a new source.
-func delegate(who trust.Technician, draft, before *agentlessv1.Source, newSecret bool, log trust.Records) error {
-	foreign := func(d trust.Device) bool { return !records.IsOwnPoller(d, draft.GetCustomer()) }
-	ownPollers := !slices.ContainsFunc(records.Pollers(draft, log), foreign)
+// setDelegated sets draft.Delegated, which lets the managers of the source's customer change it. A
+// source that a manager saves is always delegated. It stays so when an admin saves it, unless the
+// admin gives it a new secret, another customer, or a poller that is not the customer's. previous
+// is the stored revision, or nil for a new source.
+func setDelegated(who trust.Technician, draft, previous *agentlessv1.Source, hasNewSecret bool, log trust.Records) error {
+	isForeign := func(d trust.Device) bool { return !records.IsOwnPoller(d, draft.GetCustomer()) }
+	onlyOwnPollers := !slices.ContainsFunc(records.Pollers(draft, log), isForeign)
 	if who.Admin {
-		draft.Delegated = before.GetDelegated() && ownPollers && !newSecret && draft.GetCustomer() == before.GetCustomer()
+		draft.Delegated = previous.GetDelegated() && onlyOwnPollers && !hasNewSecret && draft.GetCustomer() == previous.GetCustomer()
 		return nil
 	}
-	if !ownPollers {
+
+	if !onlyOwnPollers {
 		return caller.Refusal(trust.OutsideMandate("only the customer's own gateways and devices poll the sources that a manager adds"))
 	}
+
 	draft.Delegated = true
-	if before == nil {
+	if previous == nil {
 		draft.Id = document.DelegatedSourceID(draft)
 	}
-	return mayChange(who, draft)
+	return checkMayChange(who, draft)
 }

@@ -12,9 +12,10 @@ import (
 	"warren/node/host"
 )
 
-// signedBy lists the profiles and sources that a technician has saved last. Each is signed again without
-// a change, so its secret stays sealed, and a manager's source stays confined to its customer's pollers.
-func (s *Sources) signedBy(ctx context.Context, technician string) (items []host.Item, _ error) {
+// itemsSignedBy lists the SNMP profiles and sources whose newest revision is by a departing
+// technician. Ending an item makes the admin sign the same content again. A source's secret
+// therefore stays sealed, and a manager's source stays confined to its customer's pollers.
+func (s *Sources) itemsSignedBy(ctx context.Context, technician string) (items []host.Item, _ error) {
 	for _, kind := range []string{document.Profile, document.Source} {
 		versions, err := s.documents.List(ctx, kind)
 		if err != nil {
@@ -27,6 +28,8 @@ func (s *Sources) signedBy(ctx context.Context, technician string) (items []host
 			}
 
 			id := fmt.Sprintf("%s.%s.%d", kind, v.GetName(), v.GetRevision())
+			// The note "pollers" is a code for which the CLI and the console have their own
+			// wording.
 			shown := &customerv1.OffboardingItem{Kind: kind, Name: v.GetName(), Id: id, Note: "pollers"}
 			var source agentlessv1.Source
 			if kind == document.Source && proto.Unmarshal(v.GetBody(), &source) == nil {

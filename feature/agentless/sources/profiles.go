@@ -14,18 +14,19 @@ import (
 	"warren/node/fault"
 )
 
-// controllerProgram returns a client of a controller's poller program, since this machine may have
-// no such program.
+// controllerProgram returns a client for the poller program on a controller. Only that program can
+// parse SNMP profiles, and this machine may not have it.
 func (s *Sources) controllerProgram() agentlessv1connect.ProgramServiceClient {
 	return controller.Client(s.controllers, agentlessv1connect.NewProgramServiceClient)
 }
 
-// profiles lists the stored SNMP profiles and the built-in profiles that they do not replace,
-// sorted by name.
-func (s *Sources) profiles(ctx context.Context) ([]*agentlessv1.ListedProfile, error) {
+// listProfiles returns the stored and the built-in SNMP profiles, sorted by name. A stored profile
+// hides a built-in profile of the same name.
+func (s *Sources) listProfiles(ctx context.Context) ([]*agentlessv1.ListedProfile, error) {
 	if err := s.caller.Reader(ctx); err != nil {
 		return nil, err
 	}
+
 	builtIn, err := s.controllerProgram().BuiltInProfiles(ctx, &agentlessv1.BuiltInProfilesRequest{})
 	if err != nil {
 		return nil, err
@@ -34,6 +35,7 @@ func (s *Sources) profiles(ctx context.Context) ([]*agentlessv1.ListedProfile, e
 	if err != nil {
 		return nil, err
 	}
+
 	var out []*agentlessv1.ListedProfile
 	for _, v := range stored {
 		p := listedProfile(v)
@@ -44,17 +46,20 @@ func (s *Sources) profiles(ctx context.Context) ([]*agentlessv1.ListedProfile, e
 		}
 		out = append(out, p)
 	}
+
 	for _, p := range builtIn.GetProfiles() {
 		if !slices.ContainsFunc(stored, func(v *fleetv1.DocumentVersion) bool { return v.GetName() == p.GetName() }) {
 			out = append(out, &agentlessv1.ListedProfile{Profile: p})
 		}
 	}
+
 	slices.SortFunc(out, func(a, b *agentlessv1.ListedProfile) int {
 		return cmp.Compare(a.GetProfile().GetName(), b.GetProfile().GetName())
 	})
 	return out, nil
 }
 
+// saveProfile signs and stores a profile, once a controller's poller program has accepted it.
 func (s *Sources) saveProfile(ctx context.Context, p *agentlessv1.Profile) (*agentlessv1.ListedProfile, error) {
 	text, err := textfile.Decode(p.GetText())
 	if err != nil {
@@ -64,10 +69,12 @@ func (s *Sources) saveProfile(ctx context.Context, p *agentlessv1.Profile) (*age
 	if err != nil {
 		return nil, err
 	}
+
 	checked, err := s.controllerProgram().CheckProfile(ctx, &agentlessv1.Profile{Name: p.GetName(), Text: text})
 	if err != nil {
 		return nil, err
 	}
+
 	w.IfRevision = p.IfRevision
 	v, err := w.Write(ctx)
 	out := listedProfile(v)
@@ -80,6 +87,7 @@ func (s *Sources) removeProfile(ctx context.Context, name string, dryRun bool) (
 	if err != nil {
 		return nil, err
 	}
+
 	v, err := s.documents.Get(ctx, document.Profile, name)
 	switch {
 	case fault.KindOf(err) == fault.NotFound:

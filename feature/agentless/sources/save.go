@@ -30,7 +30,7 @@ func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agen
 	var old *Listed
 	req, err := s.withUniqueName(ctx, req)
 	if err == nil {
-		req, old, err = s.replacing(ctx, req)
+		req, old, err = s.resolveReplace(ctx, req)
 	}
 	if err == nil {
 		err = checkName(req, s.view.Now().Log)
@@ -38,6 +38,7 @@ func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agen
 	if err != nil {
 		return nil, err
 	}
+
 	draft, err := s.buildSource(ctx, req)
 	if err != nil {
 		return nil, err
@@ -46,10 +47,12 @@ func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agen
 		old.Unchanged = true
 		return old.SourceStatus, nil
 	}
-	v, err := s.write(ctx, draft, req.GetRevision(), req.GetDryRun())
+
+	v, err := s.writeSource(ctx, draft, req.GetRevision(), req.GetDryRun())
 	if err != nil {
 		return nil, err
 	}
+
 	status := &agentlessv1.SourceStatus{
 		Revision: v.GetRevision(), Author: v.GetAuthor(), Time: v.GetTime(), State: "unknown", Reason: "it has not been polled yet",
 		Device: fleet.DeviceID(draft.GetId(), ""), UniqueRevision: v.GetUniqueRevision(),
@@ -61,9 +64,9 @@ func (s *Sources) Save(ctx context.Context, req *agentlessv1.SaveRequest) (*agen
 	return status, nil
 }
 
-// write signs and stores a source, if its current revision is the given revision. That is 0 for a
-// new source.
-func (s *Sources) write(ctx context.Context, draft *agentlessv1.Source, revision uint64, dryRun bool) (*fleetv1.DocumentVersion, error) {
+// writeSource signs and stores a source, provided that its stored revision is ifRevision. For a new
+// source, ifRevision is 0.
+func (s *Sources) writeSource(ctx context.Context, draft *agentlessv1.Source, ifRevision uint64, dryRun bool) (*fleetv1.DocumentVersion, error) {
 	doc, err := s.documents.SourceDraft(draft)
 	if err != nil {
 		return nil, err
@@ -72,18 +75,19 @@ func (s *Sources) write(ctx context.Context, draft *agentlessv1.Source, revision
 	if err != nil {
 		return nil, err
 	}
-	w.IfRevision = &revision
+
+	w.IfRevision = &ifRevision
 	w.DryRun = dryRun
 	return w.Write(ctx)
 }
 
 func checkName(req *agentlessv1.SaveRequest, log *trust.Log) error {
 	name := req.GetSource().GetName()
-	switch holder := records.Names(log)[name]; {
+	switch usedBy := records.Names(log)[name]; {
 	case !identity.ValidName(name) || name == "true" || name == "false":
 		return fault.New(fault.Invalid, "a source cannot be called %.70q", name).Try("1 to %d of a-z, 0-9 and -, such as core-switch", identity.MaxName)
-	case holder != "" && req.GetRevision() == 0:
-		return fault.New(fault.Conflict, "%q is the name of %s", name, holder).Try("another name, such as %s-%s", name, req.GetSource().GetKind())
+	case usedBy != "" && req.GetRevision() == 0:
+		return fault.New(fault.Conflict, "%q is the name of %s", name, usedBy).Try("another name, such as %s-%s", name, req.GetSource().GetKind())
 	}
 	return nil
 }
@@ -95,44 +99,50 @@ func (s *Sources) buildSource(ctx context.Context, req *agentlessv1.SaveRequest)
 	if err != nil {
 		return nil, err
 	}
-	var before *agentlessv1.Source
+
+	var previous *agentlessv1.Source
 	if req.GetRevision() != 0 {
-		old, err := s.get(ctx, req.GetSource().GetName())
+		old, err := s.getByName(ctx, req.GetSource().GetName())
 		if fault.KindOf(err) == fault.NotFound {
 			err = documents.CheckRevision(document.Source, req.GetSource().GetName(), nil, &req.Revision)
 		}
 		if err != nil {
 			return nil, err
 		}
-		before = old.Signed.Source
-		if err := mayChange(who, before); err != nil {
+		previous = old.Signed.Source
+		if err := checkMayChange(who, previous); err != nil {
 			return nil, err
 		}
 	}
-	given := req.GetSource()
+
+	requested := req.GetSource()
 	log := s.view.Now().Log
-	kind := source.KindOf(given.GetKind())
+	kind := source.KindOf(requested.GetKind())
 	built := &agentlessv1.Source{
-		Id: cmp.Or(before.GetId(), hex.EncodeToString(randomBytes(fleet.SourceIDLength/2))), Name: given.GetName(), Kind: given.GetKind(),
-		Target: strings.TrimSpace(given.GetTarget()), Site: strings.TrimSpace(given.GetSite()), Customer: strings.TrimSpace(given.GetCustomer()),
-		Tags: slices.Compact(slices.Sorted(slices.Values(given.GetTags()))), Options: maps.Clone(given.GetOptions()),
-		EveryMs: cmp.Or(given.GetEveryMs(), uint32(source.UsualEvery(kind).Milliseconds())), Added: cmp.Or(before.GetAdded(), time.Now().UnixMilli()),
+		Id: cmp.Or(previous.GetId(), hex.EncodeToString(randomBytes(fleet.SourceIDLength/2))), Name: requested.GetName(), Kind: requested.GetKind(),
+		Target: strings.TrimSpace(requested.GetTarget()), Site: strings.TrimSpace(requested.GetSite()), Customer: strings.TrimSpace(requested.GetCustomer()),
+		Tags: slices.Compact(slices.Sorted(slices.Values(requested.GetTags()))), Options: maps.Clone(requested.GetOptions()),
+		EveryMs: cmp.Or(requested.GetEveryMs(), uint32(source.UsualEvery(kind).Milliseconds())), Added: cmp.Or(previous.GetAdded(), time.Now().UnixMilli()),
 	}
 	maps.DeleteFunc(built.Options, func(_, value string) bool { return value == "" })
+
 	if err := source.Check(kind, built); err != nil {
 		return nil, err
 	}
 	if err := checkLabels(built); err != nil {
 		return nil, err
 	}
-	if err := s.assignCustomerAndPollers(ctx, built, before, given.GetPollers()); err != nil {
+
+	if err := s.assignCustomerAndPollers(ctx, built, previous, requested.GetPollers()); err != nil {
 		return nil, err
 	}
-	if err := delegate(who, built, before, len(req.GetSecret()) > 0, log); err != nil {
+	if err := setDelegated(who, built, previous, len(req.GetSecret()) > 0, log); err != nil {
 		return nil, err
 	}
-	if req.Secret == nil && before.GetSecret() != nil {
-		return built, keepSecret(built, before, log)
+
+	// An absent secret keeps the stored one, whereas an empty secret removes it.
+	if req.Secret == nil && previous.GetSecret() != nil {
+		return built, keepSecret(built, previous, log)
 	}
 	id, err := s.secretID(ctx, req, built.GetId())
 	if err != nil {
@@ -157,16 +167,17 @@ func checkLabels(s *agentlessv1.Source) error {
 	return nil
 }
 
-// assignPollers sets the pollers of a source from the words that name them, and its site. A source
-// with neither gets the site that defaultSite finds. A new source without a customer gets the
-// customer that all gateways of its site have. It is an error if no machine could poll the source.
-func assignPollers(s *agentlessv1.Source, pollers []string, isNew bool, log trust.Shown) error {
-	for _, word := range pollers {
-		d, err := directory.Find(log, word)
+// assignPollers sets the pollers and the site of a source. pollerNames has the names or IDs that
+// the user gave. A source with neither pollers nor a site gets the site that defaultSite finds. A
+// new source without a customer gets the customer of its site's gateways, if they all have the
+// same. It is an error if no machine could poll the source.
+func assignPollers(s *agentlessv1.Source, pollerNames []string, isNew bool, log trust.Shown) error {
+	for _, nameOrID := range pollerNames {
+		d, err := directory.Find(log, nameOrID)
 		switch {
 		case err != nil:
 			return err
-		case d.Gone() && !isNew && word == d.ID.String(): // a former poller is dropped without an error
+		case d.Gone() && !isNew && nameOrID == d.ID.String(): // a former poller is dropped without an error
 		case d.Unconfirmed:
 			return fault.New(fault.Invalid, "%s cannot be a poller while it is unconfirmed", d.Name).Try("warren approve %s", d.Name)
 		case !records.CanPoll(d):
@@ -178,44 +189,49 @@ func assignPollers(s *agentlessv1.Source, pollers []string, isNew bool, log trus
 	if len(s.GetPollers()) > source.MaxPollers {
 		return fault.New(fault.Invalid, "a source can have at most %d pollers", source.MaxPollers).Try("two, of which one polls at a time")
 	}
-	if len(pollers) == 0 && s.GetSite() == "" {
+
+	if len(pollerNames) == 0 && s.GetSite() == "" {
 		s.Site = defaultSite(hostOf(s), log, func(trust.Device) bool { return true })
 	}
 	gateways := log.Gateways(trust.SiteLabel(s.GetSite()))
 	if len(gateways) > 0 {
-		s.Site = gateways[0].Site // as its machines spell it, so that site:S selects both
+		// Use the gateways' spelling, so that the selector site:S matches them and the source.
+		s.Site = gateways[0].Site
 		mixedCustomers := slices.ContainsFunc(gateways, func(d trust.Device) bool { return d.Customer != gateways[0].Customer })
 		if isNew && !mixedCustomers {
 			s.Customer = cmp.Or(s.GetCustomer(), gateways[0].Customer)
 		}
 	}
+
 	switch {
 	case len(records.Pollers(s, log)) > 0:
 		return nil
-	case s.GetSite() == "" || len(pollers) > 0:
+	case s.GetSite() == "" || len(pollerNames) > 0:
 		return fault.New(fault.Invalid, "the source has no poller").Try("--site S, whose gateways then poll, or --poller NODE")
 	}
 	return fault.New(fault.Invalid, "the site %q has no gateway that could poll", s.GetSite()).Try("--poller NODE, or warren gateway --help")
 }
 
 // defaultSite returns the label of the only site with a route to host, or else of the only site
-// with a gateway, or else "". It considers only the gateways for which fits is true.
-func defaultSite(host string, log trust.Records, fits func(gateway trust.Device) bool) string {
+// with a gateway, or else "". It considers only the gateways for which isEligible is true.
+func defaultSite(host string, log trust.Records, isEligible func(gateway trust.Device) bool) string {
 	address, _ := netip.ParseAddr(host)
-	var routed, all []string
+	var sitesWithRoute, allSites []string
 	for d := range log.Devices() {
 		label := trust.SiteLabel(d.Site)
-		isUnsuitable := !d.IsGateway() || d.Revoked || !fits(d)
-		if isUnsuitable || slices.Contains(all, label) {
+		isUnsuitable := !d.IsGateway() || d.Revoked || !isEligible(d)
+		if isUnsuitable || slices.Contains(allSites, label) {
 			continue
 		}
-		all = append(all, label)
+
+		allSites = append(allSites, label)
 		site, _ := log.Site(label)
 		if _, ok := site.RouteOf(address); ok {
-			routed = append(routed, label)
+			sitesWithRoute = append(sitesWithRoute, label)
 		}
 	}
-	for _, sites := range [][]string{routed, all} {
+
+	for _, sites := range [][]string{sitesWithRoute, allSites} {
 		if len(sites) == 1 {
 			return sites[0]
 		}
@@ -223,14 +239,14 @@ func defaultSite(host string, log trust.Records, fits func(gateway trust.Device)
 	return ""
 }
 
-// hostOf is the name or address that a source polls; empty for a subnet.
+// hostOf returns the host name or address that a source polls, or "" for a subnet.
 func hostOf(s *agentlessv1.Source) string {
 	target, _ := source.ParseTarget(source.KindOf(s.GetKind()), s.GetTarget())
 	return target.Host
 }
 
-// sealSecret seals a secret to each of the source's pollers. An empty secret means that the source
-// has none.
+// sealSecret encrypts a secret for each of the source's pollers, and stores the copies in s. An
+// empty secret means that the source has none.
 func sealSecret(s *agentlessv1.Source, kind *agentlessv1.Kind, id, secret []byte, log *trust.Log) (err error) {
 	switch {
 	case len(secret) == 0 && kind.GetNeedsSecret():
@@ -242,6 +258,7 @@ func sealSecret(s *agentlessv1.Source, kind *agentlessv1.Kind, id, secret []byte
 	case len(secret) > source.MaxSecret:
 		return fault.New(fault.Invalid, "a secret can have at most %d bytes", source.MaxSecret).Try("a file that holds only %s", kind.GetSecret())
 	}
+
 	s.Secret = &agentlessv1.Secret{Id: id, Sealed: map[string][]byte{}}
 	for _, d := range records.Pollers(s, log) {
 		if s.Secret.Sealed[d.ID.String()], err = source.Seal(s, d.Key, secret); err != nil {
@@ -251,29 +268,31 @@ func sealSecret(s *agentlessv1.Source, kind *agentlessv1.Kind, id, secret []byte
 	return nil
 }
 
-// keepSecret copies the sealed secret from the previous revision, since this machine cannot open it
-// to seal it again. At least one poller has to stay, which then passes the secret on to new
-// pollers.
-func keepSecret(s, before *agentlessv1.Source, log *trust.Log) error {
-	s.Secret = &agentlessv1.Secret{Id: before.GetSecret().GetId(), Sealed: map[string][]byte{}}
-	if s.GetDelegated() != before.GetDelegated() {
+// keepSecret copies the sealed secret from the previous revision, since this machine cannot decrypt
+// it to seal it again. At least one former poller has to stay, which then passes the secret on to
+// the new pollers.
+func keepSecret(s, previous *agentlessv1.Source, log *trust.Log) error {
+	s.Secret = &agentlessv1.Secret{Id: previous.GetSecret().GetId(), Sealed: map[string][]byte{}}
+	if s.GetDelegated() != previous.GetDelegated() {
 		return fault.New(fault.Invalid, "a manager gave the secret, and it is bound to their customer's own pollers").Because(client.SecretNeeded).Try("again with --secret-file FILE")
 	}
-	if source.Binding(s) != source.Binding(before) {
+	if source.Binding(s) != source.Binding(previous) {
 		return fault.New(fault.Invalid, "the secret is bound to the target, the user and the certificate, and one of them changes").Because(client.SecretNeeded).Try("again with --secret-file FILE")
 	}
-	formerPollers := records.Pollers(before, log)
+
+	formerPollers := records.Pollers(previous, log)
 	holderStays := false
 	for _, d := range records.Pollers(s, log) {
-		if sealed := before.GetSecret().GetSealed()[d.ID.String()]; sealed != nil {
+		if sealed := previous.GetSecret().GetSealed()[d.ID.String()]; sealed != nil {
 			s.Secret.Sealed[d.ID.String()] = sealed
 			holderStays = true
 		}
-		// A former poller without a sealed copy may have been passed the secret by another.
+		// A former poller without a sealed copy may have received the secret from another poller.
 		if slices.ContainsFunc(formerPollers, func(f trust.Device) bool { return f.ID == d.ID }) {
 			holderStays = true
 		}
 	}
+
 	if !holderStays {
 		return fault.New(fault.Invalid, "none of the pollers that hold the secret stays").Because(client.SecretNeeded).Try("again with --secret-file FILE")
 	}

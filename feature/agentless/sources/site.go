@@ -11,23 +11,25 @@ import (
 	"warren/node/records"
 )
 
-// sourcesAt lists the sources of a renamed site. Until they are signed again they have lost its gateways.
-func (s *Sources) sourcesAt(ctx context.Context, r records.Rename) (dependents []records.Dependent, _ error) {
-	if !r.IsSite {
+// sourcesOfRenamedSite lists the sources that still have the old name of a renamed site. Each comes
+// with a function that signs the source again with the new name. Until that has run, the site's
+// gateways do not poll the source.
+func (s *Sources) sourcesOfRenamedSite(ctx context.Context, rename records.Rename) (dependents []records.Dependent, _ error) {
+	if !rename.IsSite {
 		return nil, nil
 	}
 
 	versions, err := s.documents.List(ctx, document.Source)
 	for _, v := range versions {
 		source := &agentlessv1.Source{}
-		isThere := proto.Unmarshal(v.GetBody(), source) == nil && trust.SiteLabel(source.GetSite()) == trust.SiteLabel(r.Old[0])
-		if !isThere || source.GetSite() == r.New {
+		hasOldSite := proto.Unmarshal(v.GetBody(), source) == nil && trust.SiteLabel(source.GetSite()) == trust.SiteLabel(rename.Old[0])
+		if !hasOldSite || source.GetSite() == rename.New {
 			continue
 		}
 
-		source.Site = r.New
+		source.Site = rename.New
 		dependents = append(dependents, records.Dependent{What: records.Describe("source", v.GetName()), Follow: func(ctx context.Context) error {
-			_, err := s.write(ctx, source, v.GetRevision(), false)
+			_, err := s.writeSource(ctx, source, v.GetRevision(), false)
 			return err
 		}})
 	}

@@ -24,8 +24,9 @@ import (
 	"warren/node/view"
 )
 
-// Sources lists and changes sources with the rights of the local caller in each call's context. The
-// zero value is ready for Feature.
+// Sources lists and changes sources, which are the signed documents that say what to poll. Each
+// method acts with the rights of the local user in its context. The zero value is ready for
+// Feature.
 type Sources struct {
 	view        *view.Cache
 	caller      caller.Keys
@@ -47,12 +48,12 @@ func (s *Sources) Feature() host.Feature {
 		Local: func(l host.Local) []host.Route {
 			return []host.Route{host.Service(rpc.Service(agentlessv1connect.RegisterSourceServiceHandler).Handler(service{s}, l.Options(agentlessv1connect.SourceServiceKindsProcedure)))}
 		},
-		Offboarding: host.Offboarding{Signed: s.signedBy},
-		Renaming:    s.sourcesAt,
+		Offboarding: host.Offboarding{Signed: s.itemsSignedBy},
+		Renaming:    s.sourcesOfRenamedSite,
 	}
 }
 
-// Listed is a source that this machine has verified, with what a controller says of it.
+// Listed is a source whose signature this machine has verified, with its status from a controller.
 type Listed struct {
 	*agentlessv1.SourceStatus
 	Signed signed.Source
@@ -69,9 +70,10 @@ func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	log := s.view.Now().Log
 	shown := s.view.Shown(s.caller.Self)
-	memberNames := records.Names(shown)
+	usedNames := records.Names(shown)
 	var out []Listed
 	for _, status := range res.GetSources() {
 		source, err := signed.Open(status.GetDocument(), log)
@@ -81,19 +83,21 @@ func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
 		if err != nil {
 			return nil, fault.New(fault.Conflict, "a controller sent a source that this machine cannot verify: %w", err).Try("again in a moment, then warren audit verify")
 		}
+
 		v := source.Version
 		status.Revision = v.Revision
 		status.UniqueRevision = v.UniqueRevision()
 		status.Author = v.Author
 		status.Time = v.Time.UnixMilli()
 		describeSource(status, source.Source, shown)
+
 		if author, _ := log.Technician(v.Signer()); author.Revoked {
 			status.Warnings = append(status.Warnings, fmt.Sprintf("its author %s was revoked, so no new poller takes it; sign it again with: warren sources set %s", v.Author, v.Name))
 		} else if !author.Admin && !v.DelegatedTo(author) {
 			status.Warnings = append(status.Warnings, fmt.Sprintf("no mandate of its author %s covers it any more, so no new poller takes it; sign it again with: warren sources set %s", v.Author, v.Name))
 		}
-		if holder := memberNames[v.Name]; holder != "" {
-			status.Warnings = append(status.Warnings, fmt.Sprintf("%s has the same name, so a grant on that name covers both", holder))
+		if usedBy := usedNames[v.Name]; usedBy != "" {
+			status.Warnings = append(status.Warnings, fmt.Sprintf("%s has the same name, so a grant on that name covers both", usedBy))
 		}
 		out = append(out, Listed{status, source})
 	}
@@ -103,7 +107,8 @@ func (s *Sources) List(ctx context.Context, name string) ([]Listed, error) {
 	return out, nil
 }
 
-// describeSource fills in the source, without its sealed secrets, and the names of its pollers.
+// describeSource sets the source in a status, without its sealed secrets, and the names of its
+// pollers. It removes the encoded document.
 func describeSource(status *agentlessv1.SourceStatus, source *agentlessv1.Source, log trust.Shown) {
 	status.Document = nil
 	status.Pollers = nil
@@ -116,21 +121,21 @@ func describeSource(status *agentlessv1.SourceStatus, source *agentlessv1.Source
 	}
 }
 
-// filterByHost keeps the sources that poll an adopted host's address, and that belong to its site
-// or have a poller there. It overwrites the slice that it is given.
-func filterByHost(all []Listed, h *directory.Host, log trust.Shown) []Listed {
+// filterByHost keeps the sources that poll an adopted host's address, and that belong to the host's
+// site or have a poller there. It filters all in place.
+func filterByHost(all []Listed, adopted *directory.Host, log trust.Shown) []Listed {
 	return slices.DeleteFunc(all, func(l Listed) bool {
-		inSite := trust.SiteLabel(l.Signed.GetSite()) == h.Site || slices.ContainsFunc(records.Pollers(l.Signed.Source, log), func(d trust.Device) bool {
-			return trust.SiteLabel(d.Site) == h.Site
+		inSite := trust.SiteLabel(l.Signed.GetSite()) == adopted.Site || slices.ContainsFunc(records.Pollers(l.Signed.Source, log), func(d trust.Device) bool {
+			return trust.SiteLabel(d.Site) == adopted.Site
 		})
-		address := h.Address.String()
+		address := adopted.Address.String()
 		pollsAddress := hostOf(l.Signed.Source) == address || l.GetAddress() == address
 		return !inSite || !pollsAddress
 	})
 }
 
-// Taken returns a function that reports whether a name is in use, so that a new source cannot have
-// it.
+// Taken returns a function that reports whether a name is already in use, so that a new source
+// cannot have it.
 func (s *Sources) Taken(ctx context.Context) (func(name string) bool, error) {
 	all, err := s.List(ctx, "")
 	taken := records.Names(s.view.Now().Log)
@@ -146,9 +151,10 @@ func (s *Sources) Remove(ctx context.Context, name string, dryRun bool) (*agentl
 	if err != nil {
 		return nil, err
 	}
-	removed, err := s.get(ctx, name)
+
+	removed, err := s.getByName(ctx, name)
 	if err == nil {
-		err = mayChange(who, removed.Signed.Source)
+		err = checkMayChange(who, removed.Signed.Source)
 	}
 	if err == nil && !dryRun {
 		_, err = s.documents.Delete(ctx, document.Source, name)
@@ -156,8 +162,8 @@ func (s *Sources) Remove(ctx context.Context, name string, dryRun bool) (*agentl
 	return removed.SourceStatus, err
 }
 
-// get returns the source with a name, or an error.
-func (s *Sources) get(ctx context.Context, name string) (Listed, error) {
+// getByName returns the source with the given name, or an error.
+func (s *Sources) getByName(ctx context.Context, name string) (Listed, error) {
 	if strings.TrimSpace(name) == "" {
 		return Listed{}, fault.New(fault.Invalid, "the name of the source is missing").Try("warren sources")
 	}

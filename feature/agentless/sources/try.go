@@ -17,7 +17,8 @@ import (
 	"warren/node/records"
 )
 
-// PollOnce has a poller poll a draft of a source once, without storing it. Admins and managers may.
+// PollOnce makes a poller poll a draft (a source that has not been saved) once. The caller must be
+// an admin or a manager.
 func (s *Sources) PollOnce(ctx context.Context, draft *agentlessv1.Source, secret []byte) (*agentlessv1.TryResponse, error) {
 	return s.tryDraft(ctx, &agentlessv1.SaveRequest{Source: draft, Secret: secret})
 }
@@ -26,6 +27,7 @@ func (s *Sources) tryDraft(ctx context.Context, req *agentlessv1.SaveRequest) (*
 	req = proto.CloneOf(req)
 	req.Source = cmp.Or(req.GetSource(), &agentlessv1.Source{})
 	req.Source.Name = cmp.Or(req.GetSource().GetName(), "test")
+
 	req, err := s.withUniqueName(ctx, req)
 	if err != nil {
 		return nil, err
@@ -34,39 +36,43 @@ func (s *Sources) tryDraft(ctx context.Context, req *agentlessv1.SaveRequest) (*
 	if err != nil {
 		return nil, err
 	}
+
 	holdsSecret := func(d trust.Device) bool { return draft.GetSecret().GetSealed()[d.ID.String()] != nil }
-	return s.pollByFirstAble(ctx, draft, holdsSecret, &agentlessv1.Request{What: &agentlessv1.Request_Draft{Draft: draft}})
+	return s.askPollersInTurn(ctx, draft, holdsSecret, &agentlessv1.Request{What: &agentlessv1.Request_Draft{Draft: draft}})
 }
 
-// PollStored has a poller poll a stored source once. The source's current poller is asked first.
+// PollStored makes a poller poll a stored source once. The source's current poller is asked first.
 func (s *Sources) PollStored(ctx context.Context, name string) (*agentlessv1.TryResponse, error) {
-	stored, err := s.get(ctx, name)
+	stored, err := s.getByName(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	polls := func(d trust.Device) bool { return d.Name == stored.GetPoller() }
-	return s.pollByFirstAble(ctx, stored.Signed.Source, polls, &agentlessv1.Request{What: &agentlessv1.Request_Name{Name: name}})
+	isCurrentPoller := func(d trust.Device) bool { return d.Name == stored.GetPoller() }
+	return s.askPollersInTurn(ctx, stored.Signed.Source, isCurrentPoller, &agentlessv1.Request{What: &agentlessv1.Request_Name{Name: name}})
 }
 
-// pollByFirstAble sends a request to the pollers of a source in turn, the preferred pollers first,
-// and returns the first poll that finds the device online or offline. Failing that, it returns the
-// first poll with the state unknown, or else the first error.
-func (s *Sources) pollByFirstAble(ctx context.Context, source *agentlessv1.Source, preferred func(trust.Device) bool, unsigned *agentlessv1.Request) (*agentlessv1.TryResponse, error) {
+// askPollersInTurn signs a request for each poller of a source in turn, the preferred pollers
+// first. It returns the first poll that finds the device online or offline. Failing that, it
+// returns the first poll with the state unknown, or else the first error.
+func (s *Sources) askPollersInTurn(ctx context.Context, source *agentlessv1.Source, isPreferred func(trust.Device) bool, unsigned *agentlessv1.Request) (*agentlessv1.TryResponse, error) {
 	_, key, err := s.caller.Person(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	log := s.view.Now().Log
 	pollers := records.Pollers(source, log)
-	first := slices.DeleteFunc(slices.Clone(pollers), func(d trust.Device) bool { return !preferred(d) })
-	rest := slices.DeleteFunc(pollers, preferred)
+	preferred := slices.DeleteFunc(slices.Clone(pollers), func(d trust.Device) bool { return !isPreferred(d) })
+	rest := slices.DeleteFunc(pollers, isPreferred)
+
 	var firstUnknown *agentlessv1.TryResponse
 	var firstErr error
-	for _, d := range slices.Concat(first, rest) {
+	for _, d := range slices.Concat(preferred, rest) {
 		request, err := signed.SignRequest(unsigned, log, d.ID, key, time.Now())
 		if err != nil {
 			return nil, err
 		}
+
 		poll, err := controller.Client(s.controllers, agentlessv1connect.NewRelayServiceClient).PollOnce(ctx, &agentlessv1.PollOnceRequest{Request: request})
 		res := &agentlessv1.TryResponse{Poller: d.Name, Poll: poll}
 		switch {
@@ -78,6 +84,7 @@ func (s *Sources) pollByFirstAble(ctx context.Context, source *agentlessv1.Sourc
 			return res, nil
 		}
 	}
+
 	switch {
 	case firstUnknown != nil:
 		return firstUnknown, nil
