@@ -63,7 +63,7 @@ func (w *world) withSources(count int) {
 	w.grant(`{"grants": [{"src": ["anna"], "dst": ["site:Paris"], "verbs": ["shell"], "users": ["root"]}]}`)
 	w.Refresh()
 	w.report("gw1", 0, polls...)
-	w.tracker.rebuilds.SetLimit(rate.Inf)
+	w.tracker.rebuildLimiter.SetLimit(rate.Inf)
 	w.Refresh()
 }
 
@@ -115,7 +115,7 @@ func BenchmarkSensors(b *testing.B) {
 		w.feature, w.Host.Controller = new(Tracker).Feature(w), nil
 		empty := heapInUse()
 		w.start()
-		w.tracker.rebuilds.SetLimit(rate.Inf)
+		w.tracker.rebuildLimiter.SetLimit(rate.Inf)
 		b.Run("a poll of each/"+strconv.Itoa(count), func(b *testing.B) {
 			for b.Loop() {
 				time.Sleep(time.Millisecond) // a poll of the same time is skipped

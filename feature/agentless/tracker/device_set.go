@@ -18,40 +18,43 @@ import (
 )
 
 const (
-	// setPollLife is how long the poll of a device in a device set is fresh.
-	setPollLife = 5 * time.Minute
-	// reasonDelayPerDevice, times the size of a set, is the least time between two changes of the
-	// reason why the whole set is unknown. The reason can differ from poll to poll, and each change
-	// rebuilds every row.
+	// setPollStaleAfter is how long the poll of a device in a device set is fresh.
+	setPollStaleAfter = 5 * time.Minute
+	// reasonDelayPerDevice limits how often a set changes the reason why all its devices are
+	// unknown: the least interval is this delay times the number of devices. The reason can differ
+	// from poll to poll, and each change rebuilds every row.
 	reasonDelayPerDevice = 3 * time.Millisecond
-	// warnFor is how long a source's status says that a device was refused.
-	warnFor = 15 * time.Minute
+	// refusalWarningTime is how long a source's status keeps warning that there was no room for a
+	// device.
+	refusalWarningTime = 15 * time.Minute
 )
 
-// deviceSet is the state of the sensors or virtual machines behind one broker or account.
-// Tracker.mu guards it.
+// deviceSet is the state of the sensors or virtual machines behind one broker or account, which is
+// their source. Each device has a row in the controller's table of devices. Tracker.mu guards the
+// set.
 type deviceSet struct {
-	// limit is how many devices the source allows.
-	limit int
+	// maxDevices is how many devices the source allows.
+	maxDevices int
 	// devices are keyed by ID, and include devices whose polls have come before their inventory.
 	devices map[string]*setDevice
 	names   nameTable
-	// hardware identifies each virtual machine, by its ID.
+	// hardware maps the ID of each virtual machine to its serial numbers and MAC addresses.
 	hardware map[string]*hardwareIDs
 	// dirty has the devices whose rows may be out of date.
 	dirty map[*setDevice]bool
 	// catalogVersion is the catalogue's DeviceSetVersion up to which changes have been applied.
 	catalogVersion uint64
-	// inherited is what all rows take from the source's row, and reasonSince when that last
-	// changed.
-	inherited   inherited
-	reasonSince time.Time
-	// No poll goes stale before nextExpiry. It is zero before the first poll.
+	// inherited has the values that all rows take from the source's row. inheritedAt is when they
+	// last changed.
+	inherited   inheritedFields
+	inheritedAt time.Time
+	// nextExpiry is the earliest time at which a poll can go stale. It is zero before the first
+	// poll.
 	nextExpiry time.Time
-	// states counts the rows by state. omitted is how many devices the poller says that it has left
-	// out.
-	states  map[string]uint32
-	omitted int
+	// countByState counts the rows in each state. omittedCount is how many devices the poller says
+	// that it has left out.
+	countByState map[string]uint32
+	omittedCount int
 	// sharedRecords lets the rows that are built in one update share equal records.
 	sharedRecords map[recordKey]*fleetv1.AgentlessRecord
 }
@@ -59,10 +62,12 @@ type deviceSet struct {
 // setDevice is one device of a set.
 type setDevice struct {
 	id string
-	// usualName and distinctName are the results of source.DeviceNames. They are empty while the
-	// device has no inventory.
-	usualName, distinctName   string
-	class                     string
+	// usualName is LABEL.SOURCE. distinctName adds part of the ID, and is used if another device
+	// has the usual name. Both are empty while the device has no inventory.
+	usualName, distinctName string
+	class                   string
+	// firstReported is when the device was first reported, and labelSince when it was first
+	// reported with its present label. Both are in Unix milliseconds.
 	firstReported, labelSince int64
 	// poll is the newest poll, and polledAt its time in Unix milliseconds.
 	poll     setPoll
@@ -71,44 +76,47 @@ type setDevice struct {
 	row *fleetv1.Machine
 }
 
-// setPoll is what a poll says of the state of a device in a set.
+// setPoll is the part of a poll that concerns the state of a device in a set.
 type setPoll struct {
 	state           agentlessv1.PollState
 	stopped         bool
 	reason, address string
 }
 
-// inherited is what the devices of a set take from their source. reason says why they are all
-// unknown, and is empty while the source is online.
-type inherited struct {
-	source          *agentlessv1.Source
+// inheritedFields are the values that the devices of a set take from their source.
+type inheritedFields struct {
+	source *agentlessv1.Source
+	// pollers has the IDs of all pollers as text. poller is the current poller's name.
 	pollers, poller string
-	reason          string
+	// reason says why all devices are unknown. It is empty while the source is online.
+	reason string
 }
 
-// recordKey is the fields in which the records of one set's devices differ.
+// recordKey has the fields in which the records of one set's devices can differ.
 type recordKey struct {
 	reason, class, member string
 	stopped               bool
 }
 
 // forRevision adapts a set, which may be nil, to the next revision of its source, and returns it.
-// It returns nil if that revision has no device set, and a new set if the kind has changed. After a
-// change of target the devices are mostly the same, but their polls are forgotten.
-func (set *deviceSet) forRevision(before, s *agentlessv1.Source) *deviceSet {
-	if !source.HasDeviceSet(s) {
+// It returns nil if that revision has no device set, and a new set if the kind has changed. A new
+// target usually has the same devices, so the set keeps them and forgets only their polls.
+func (set *deviceSet) forRevision(previous, next *agentlessv1.Source) *deviceSet {
+	if !source.HasDeviceSet(next) {
 		return nil
 	}
-	if set == nil || before.GetKind() != s.GetKind() {
-		set = &deviceSet{devices: map[string]*setDevice{}, names: nameTable{}, hardware: map[string]*hardwareIDs{}, dirty: map[*setDevice]bool{}, states: map[string]uint32{}}
+
+	if set == nil || previous.GetKind() != next.GetKind() {
+		set = &deviceSet{devices: map[string]*setDevice{}, names: nameTable{}, hardware: map[string]*hardwareIDs{}, dirty: map[*setDevice]bool{}, countByState: map[string]uint32{}}
 	}
-	if before.GetTarget() != s.GetTarget() {
+	if previous.GetTarget() != next.GetTarget() {
 		for _, d := range set.devices {
 			d.poll = setPoll{}
 			d.polledAt = 0
 		}
 	}
-	set.limit = source.MaxDevices(source.KindOf(s.GetKind()), s)
+
+	set.maxDevices = source.MaxDevices(source.KindOf(next.GetKind()), next)
 	return set
 }
 
@@ -122,35 +130,39 @@ func (set *deviceSet) ensureDevice(id string) *setDevice {
 // recordPoll records the state of one device, and reports whether the rows or their expiry have to
 // be updated.
 func (set *deviceSet) recordPoll(reported catalog.Poll, now time.Time) bool {
-	if now.Sub(reported.Time) >= setPollLife {
+	if now.Sub(reported.Time) >= setPollStaleAfter {
 		return false
 	}
+
 	d := set.ensureDevice(reported.GetDevice())
-	at := reported.Time.UnixMilli()
-	if at < d.polledAt && d.polledAt <= now.UnixMilli() { // polledAt is in the future after the clock was set back
+	polledAt := reported.Time.UnixMilli()
+	// Ignore an older poll, unless the last one lies in the future because the clock was set back.
+	if polledAt < d.polledAt && d.polledAt <= now.UnixMilli() {
 		return false
 	}
+
 	p := setPoll{state: reported.GetState(), reason: catalog.Text(reported.GetReason()), address: addressOf(reported)}
 	p.stopped = reported.GetStopped() && p.state == agentlessv1.PollState_POLL_STATE_OFFLINE
-	differs := p != d.poll
-	sooner := set.nextExpiry.IsZero() || reported.Time.Add(setPollLife).Before(set.nextExpiry)
+	changed := p != d.poll
+	expiresSooner := set.nextExpiry.IsZero() || reported.Time.Add(setPollStaleAfter).Before(set.nextExpiry)
+
 	d.poll = p
-	d.polledAt = at
-	if differs {
+	d.polledAt = polledAt
+	if changed {
 		set.dirty[d] = true
 	}
-	if sooner {
-		set.nextExpiry = reported.Time.Add(setPollLife)
+	if expiresSooner {
+		set.nextExpiry = reported.Time.Add(setPollStaleAfter)
 	}
-	return differs || sooner
+	return changed || expiresSooner
 }
 
 // recordOmitted reads from a poll of the source itself how many devices the poller has left out.
 func (set *deviceSet) recordOmitted(p catalog.Poll) {
-	set.omitted = 0
+	set.omittedCount = 0
 	for _, s := range p.GetSeries() {
 		if s.GetName() == series.Omitted && slices.Equal(s.GetLabels(), []string{"kind", "device"}) && s.GetValue() > 0 {
-			set.omitted = int(min(s.GetValue(), 1<<30))
+			set.omittedCount = int(min(s.GetValue(), 1<<30))
 		}
 	}
 }
@@ -161,41 +173,50 @@ func (t *Tracker) updateDeviceSets(now time.Time) {
 	if len(t.setSources) == 0 {
 		return
 	}
-	c := t.storage.Catalog()
-	t.setsVersion = c.DeviceSetVersion()
+
+	catalogue := t.storage.Catalog()
+	t.setsVersion = catalogue.DeviceSetVersion()
 	t.setsChanged = false
 	t.setsDue = now.Add(time.Hour)
-	var rows []*fleetv1.Machine
-	var removed []string
+
+	var changedRows []*fleetv1.Machine
+	var removedIDs []string
 	for id, sourceDevice := range t.setSources {
 		set := sourceDevice.set
-		if set.inherited.source == nil { // the set is new, and the table may have the rows of the source's former kind
+		// A new set may replace the set of another kind, whose rows are still in the table.
+		if set.inherited.source == nil {
 			for row := range t.table.DevicesOfSet(id) {
-				removed = append(removed, row.GetId())
+				removedIDs = append(removedIDs, row.GetId())
 			}
 		}
-		for _, known := range c.KnownSince(sourceDevice.id, sourceDevice.source.GetKind(), set.catalogVersion) {
-			hardwareChanged := set.applyKnown(sourceDevice.source.Source, known)
+
+		// Apply the changes from the catalogue, from the source's own row, and from the passing of
+		// time.
+		for _, stored := range catalogue.KnownSince(sourceDevice.id, sourceDevice.source.GetKind(), set.catalogVersion) {
+			hardwareChanged := set.applyStored(sourceDevice.source.Source, stored)
 			if hardwareChanged {
-				t.virtualVersion++
+				t.pairingVersion++
 			}
 		}
 		set.catalogVersion = t.setsVersion
-		retryAt := set.inherit(sourceDevice, now)
-		expiresAt := set.expire(now)
+
+		retryAt := set.inheritFromSource(sourceDevice, now)
+		expiresAt := set.expireStalePolls(now)
 		for _, due := range []time.Time{retryAt, expiresAt} {
 			if !due.IsZero() && due.Before(t.setsDue) {
 				t.setsDue = due
 			}
 		}
+
+		// Rebuild the rows that those changes affect.
 		for d := range set.dirty {
 			oldRow := d.row
 			switch newRow := set.refreshRow(d, sourceDevice, t.tableTopology.memberOn(d.id), now); {
 			case newRow == oldRow:
 			case newRow == nil:
-				removed = append(removed, d.id)
+				removedIDs = append(removedIDs, d.id)
 			default:
-				rows = append(rows, newRow)
+				changedRows = append(changedRows, newRow)
 			}
 		}
 		if len(set.dirty) > 0 {
@@ -203,36 +224,42 @@ func (t *Tracker) updateDeviceSets(now time.Time) {
 			set.sharedRecords = nil
 		}
 	}
-	t.table = t.table.With(rows, removed)
+
+	t.table = t.table.With(changedRows, removedIDs)
 }
 
-// applyKnown adds, updates or removes a device by what the catalogue holds of it. It reports
-// whether the device's hardware IDs have changed, by which it is paired with a member.
-func (set *deviceSet) applyKnown(s *agentlessv1.Source, known catalog.Known) bool {
-	d := set.devices[known.GetNode()]
-	inv := known.GetInventory()
+// applyStored adds, updates or removes a device, to match its entry in the catalogue. An entry
+// without an inventory removes the device. applyStored reports whether the device's hardware IDs
+// have changed, by which a virtual machine is paired with the member that runs on it.
+func (set *deviceSet) applyStored(s *agentlessv1.Source, stored catalog.Known) bool {
+	d := set.devices[stored.GetNode()]
+	inv := stored.GetInventory()
 	if inv == nil && (d == nil || d.usualName == "") {
 		return false
 	}
-	d = set.ensureDevice(known.GetNode())
+
+	d = set.ensureDevice(stored.GetNode())
 	var usual, distinct string
 	if inv != nil {
 		usual, distinct = source.DeviceNames(s, inv.GetOrigin())
 	} else {
 		delete(set.devices, d.id)
 	}
-	if usual != d.usualName || known.Named != d.labelSince {
+
+	if usual != d.usualName || stored.Named != d.labelSince {
 		set.names.remove(d, set.dirty)
 		d.usualName = usual
 		d.distinctName = distinct
-		d.labelSince = known.Named
+		d.labelSince = stored.Named
 		set.names.add(d, set.dirty)
 	}
+
 	d.class = inv.GetClass()
-	d.firstReported = known.First
+	d.firstReported = stored.First
 	set.dirty[d] = true
+
 	before := set.hardware[d.id]
-	after := hardwareOfVM(known.DeviceSummary)
+	after := hardwareOfVM(stored.DeviceSummary)
 	delete(set.hardware, d.id)
 	if after != nil {
 		set.hardware[d.id] = after
@@ -240,11 +267,12 @@ func (set *deviceSet) applyKnown(s *agentlessv1.Source, known catalog.Known) boo
 	return !before.equal(after)
 }
 
-// inherit takes over the changes of the source's row, and marks all devices dirty if there are any.
-// If it puts off a new reason, it returns when to try again, and otherwise the zero time.
-func (set *deviceSet) inherit(sourceDevice *device, now time.Time) time.Time {
+// inheritFromSource updates set.inherited from the source's row, and marks all devices dirty if
+// that changes anything. It may postpone a new reason (see reasonDelayPerDevice). It then returns
+// when to try again, and otherwise the zero time.
+func (set *deviceSet) inheritFromSource(sourceDevice *device, now time.Time) time.Time {
 	record := sourceDevice.row.GetPolled().GetRecord()
-	next := inherited{source: sourceDevice.source.Source, pollers: fmt.Sprint(sourceDevice.pollers), poller: record.GetPoller()}
+	next := inheritedFields{source: sourceDevice.source.Source, pollers: fmt.Sprint(sourceDevice.pollers), poller: record.GetPoller()}
 	switch sourceDevice.row.GetPresence() {
 	case fleetv1.Presence_PRESENCE_ONLINE:
 	case fleetv1.Presence_PRESENCE_OFFLINE:
@@ -255,32 +283,36 @@ func (set *deviceSet) inherit(sourceDevice *device, now time.Time) time.Time {
 	if next == set.inherited {
 		return time.Time{}
 	}
+
 	staysUnknown := next.reason != "" && set.inherited.reason != ""
 	sameSourceAndPollers := next.source == set.inherited.source && next.pollers == set.inherited.pollers
-	due := set.reasonSince.Add(time.Duration(len(set.devices)) * reasonDelayPerDevice)
+	due := set.inheritedAt.Add(time.Duration(len(set.devices)) * reasonDelayPerDevice)
 	if staysUnknown && sameSourceAndPollers && now.Before(due) {
 		return due
 	}
+
 	set.inherited = next
-	set.reasonSince = now
+	set.inheritedAt = now
 	for _, d := range set.devices {
 		set.dirty[d] = true
 	}
 	return time.Time{}
 }
 
-// expire forgets the polls that have gone stale. It returns when to call it again, or the zero
-// time.
-func (set *deviceSet) expire(now time.Time) time.Time {
+// expireStalePolls forgets the polls that have gone stale. It returns when to call it again, or the
+// zero time if there has been no poll.
+func (set *deviceSet) expireStalePolls(now time.Time) time.Time {
 	if set.nextExpiry.IsZero() || now.Before(set.nextExpiry) {
 		return set.nextExpiry
 	}
-	stale := now.Add(-setPollLife).UnixMilli()
+
+	staleBefore := now.Add(-setPollStaleAfter).UnixMilli()
 	oldest := now.UnixMilli()
 	for id, d := range set.devices {
 		switch {
-		case d.polledAt > stale:
+		case d.polledAt > staleBefore:
 			oldest = min(oldest, d.polledAt)
+		// The device never got an inventory.
 		case d.usualName == "":
 			delete(set.devices, id)
 		case d.poll.state != agentlessv1.PollState_POLL_STATE_UNSPECIFIED:
@@ -288,30 +320,32 @@ func (set *deviceSet) expire(now time.Time) time.Time {
 			set.dirty[d] = true
 		}
 	}
-	set.nextExpiry = time.UnixMilli(max(oldest+setPollLife.Milliseconds(), now.Add(recheckEvery).UnixMilli()))
+
+	set.nextExpiry = time.UnixMilli(max(oldest+setPollStaleAfter.Milliseconds(), now.Add(recheckInterval).UnixMilli()))
 	return set.nextExpiry
 }
 
-// refreshRow brings a device's row and the counts of states up to date, and returns the row. An
-// unchanged row keeps its pointer, and a device without an inventory has none. member is the NodeID
-// of the member that runs on the device, if any.
+// refreshRow updates a device's row and the counts of states, and returns the row. An unchanged row
+// keeps its pointer. A device without an inventory has no row. member is the NodeID of the member
+// that runs on the device, if any.
 func (set *deviceSet) refreshRow(d *setDevice, sourceDevice *device, member string, now time.Time) *fleetv1.Machine {
 	oldRow := d.row
 	if d.usualName == "" {
 		d.row = nil
-	} else if fresh := set.newRow(d, sourceDevice, member, now); !sameRow(oldRow, fresh) {
-		d.row = fresh
+	} else if rebuilt := set.newRow(d, sourceDevice, member, now); !sameRow(oldRow, rebuilt) {
+		d.row = rebuilt
 	}
+
 	if oldRow != nil {
-		set.states[stateOf(oldRow)]--
+		set.countByState[stateOf(oldRow)]--
 	}
 	if d.row != nil {
-		set.states[stateOf(d.row)]++
+		set.countByState[stateOf(d.row)]++
 	}
 	return d.row
 }
 
-// newRow builds the row of a device. Since stays as it was while the presence does.
+// newRow builds the row of a device. The row's Since changes only when its Presence does.
 func (set *deviceSet) newRow(d *setDevice, sourceDevice *device, member string, now time.Time) *fleetv1.Machine {
 	s := set.inherited.source
 	key := recordKey{reason: set.inherited.reason, class: d.class, member: member}
@@ -319,6 +353,7 @@ func (set *deviceSet) newRow(d *setDevice, sourceDevice *device, member string, 
 		Id: d.id, Name: set.names.nameOf(d), Role: fleet.RoleAgentless, Tags: s.GetTags(), Site: s.GetSite(), Customer: s.GetCustomer(), Address: d.poll.address,
 		Since: max(d.polledAt, sourceDevice.row.GetSince()), Polled: &fleetv1.PolledDevice{EveryMs: s.GetEveryMs(), Pollers: sourceDevice.pollers, Added: d.firstReported},
 	}
+
 	switch {
 	case key.reason != "":
 		row.Since = now.UnixMilli()
@@ -335,6 +370,7 @@ func (set *deviceSet) newRow(d *setDevice, sourceDevice *device, member string, 
 	if d.row != nil && row.GetPresence() == d.row.GetPresence() {
 		row.Since = d.row.GetSince()
 	}
+
 	if set.sharedRecords == nil {
 		set.sharedRecords = map[recordKey]*fleetv1.AgentlessRecord{}
 	}
@@ -348,14 +384,14 @@ func (set *deviceSet) newRow(d *setDevice, sourceDevice *device, member string, 
 	return row
 }
 
-// sameRow reports whether two rows are equal. It looks first at what differs most often, since
-// proto.Equal is slow.
+// sameRow reports whether two rows are equal. It first compares the fields that differ most often,
+// since proto.Equal is slow.
 func sameRow(a, b *fleetv1.Machine) bool {
 	return a.GetName() == b.GetName() && a.GetPresence() == b.GetPresence() &&
 		a.GetPolled().GetRecord().GetReason() == b.GetPolled().GetRecord().GetReason() && proto.Equal(a, b)
 }
 
-// stateOf is the key of a row in SourceStatus.states.
+// stateOf returns a row's state, as a key of SourceStatus.States.
 func stateOf(row *fleetv1.Machine) string {
 	if row.GetPolled().GetRecord().GetStopped() {
 		return "stopped"
@@ -363,25 +399,26 @@ func stateOf(row *fleetv1.Machine) string {
 	return catalog.State(row.GetPresence())
 }
 
-// completeStatus adds the counts of the set to the status of its source, and a warning if the limit
-// leaves devices out. refused is when the catalogue last had no room for a device.
-func (set *deviceSet) completeStatus(status *agentlessv1.SourceStatus, s *agentlessv1.Source, refused time.Time) {
+// completeStatus adds the counts of the set to the status of its source, and a warning if
+// maxDevices leaves devices out. lastRefusal is when the catalogue last had no room for a device.
+func (set *deviceSet) completeStatus(status *agentlessv1.SourceStatus, s *agentlessv1.Source, lastRefusal time.Time) {
 	status.Devices = 0
-	status.States = maps.Clone(set.states)
+	status.States = maps.Clone(set.countByState)
 	maps.DeleteFunc(status.States, func(_ string, n uint32) bool { return n == 0 })
-	for _, n := range set.states {
+	for _, n := range set.countByState {
 		status.Devices += n
 	}
+
 	var problem string
 	switch {
-	case set.omitted > 0:
-		problem = fmt.Sprintf("its poller leaves out %d devices", set.omitted)
-	case time.Since(refused) < warnFor:
+	case set.omittedCount > 0:
+		problem = fmt.Sprintf("its poller leaves out %d devices", set.omittedCount)
+	case time.Since(lastRefusal) < refusalWarningTime:
 		problem = "devices are left out"
-	case int(status.GetDevices()) > set.limit:
+	case int(status.GetDevices()) > set.maxDevices:
 		problem = fmt.Sprintf("not all of its %d devices are polled", status.GetDevices())
 	default:
 		return
 	}
-	status.Warnings = append(status.Warnings, fmt.Sprintf("%s; it may have %d, which this raises: warren sources set %s --%s N", problem, set.limit, s.GetName(), source.MaxDevicesOption))
+	status.Warnings = append(status.Warnings, fmt.Sprintf("%s; it may have %d, which this raises: warren sources set %s --%s N", problem, set.maxDevices, s.GetName(), source.MaxDevicesOption))
 }

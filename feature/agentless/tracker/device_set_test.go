@@ -165,7 +165,7 @@ func TestAPollerCannotInventDevicesPastTheLimit(t *testing.T) {
 		for range 2 { // the first is held up, in case this controller is behind
 			w.report("gw2", 0, heard("a", offline, "forged"))
 			w.deliver("gw2", fleet.PolledInventories, w.entry(0, gone("a")))
-			w.wait(learnWait)
+			w.wait(catchUpWait)
 		}
 		w.has("a.iot online", "p.iot online")
 		w.same("samples of another machine", len(w.stored), 0)

@@ -15,125 +15,135 @@ import (
 	"warren/internal/retry"
 )
 
-// linksPauseFactor bounds the share of time spent on links: the pause after a search is this many
-// times as long as the search took.
+// linksPauseFactor limits the share of time spent on finding links: the pause after each search is
+// this many times as long as the search took.
 const linksPauseFactor = 20
 
-// topology is what the inventories say of how devices are connected. It is immutable, and a nil
-// topology is empty.
+// topology describes how devices are connected, according to their inventories. It is immutable,
+// and a nil topology is empty.
 type topology struct {
 	links []link
-	// classes and peers are keyed by a device's ID, and give its class and the IDs of the devices
-	// with which it has a link.
-	classes map[string]string
-	peers   map[string][]string
-	// members maps the ID of a virtual machine to the NodeID of the member that runs on it.
-	members map[string]string
+	// classByID maps a device's ID to its class, such as "switch". linkedIDs maps a device's ID to
+	// the IDs of the devices with which it has a link.
+	classByID map[string]string
+	linkedIDs map[string][]string
+	// memberByVM maps the ID of a virtual machine to the NodeID of the member that runs on it.
+	memberByVM map[string]string
 }
 
-// link leads from a port of a device without an agent.
+// link is a connection from a port of a polled device, such as a switch, to another device.
 type link struct {
+	// from and to are IDs. foundBy is "lldp" or "mac".
 	from, fromPort, to, toPort, foundBy string
-	// unmonitoredName is set for a neighbour that warren does not monitor. to is then its chassis
-	// ID, or its name if it has none.
+	// unmonitoredName is the name of a neighbour that warren does not monitor, and is empty
+	// otherwise. For such a neighbour, the field to holds its chassis ID, or its name if it has no
+	// chassis ID.
 	unmonitoredName string
 }
 
-func (t *topology) class(id string) string {
+func (t *topology) classOf(id string) string {
 	if t == nil {
 		return ""
 	}
-	return t.classes[id]
+	return t.classByID[id]
 }
 
-func (t *topology) linked(id string) []string {
+func (t *topology) linkedTo(id string) []string {
 	if t == nil {
 		return nil
 	}
-	return t.peers[id]
+	return t.linkedIDs[id]
 }
 
 // linkFacts is the part of one inventory from which links are found.
 type linkFacts struct {
-	// reported is the inventory's time.
-	reported   int64
+	// reportedAt is when the inventory was reported.
+	reportedAt int64
 	class      string
 	hostname   string
 	macs, ips  []string
 	neighbours []*fleetv1.Neighbour
-	// learning are the ports, other than uplinks, that have learnt a MAC address.
-	learning []*fleetv1.Port
+	// edgePorts are the ports, other than uplinks, that have learnt a MAC address.
+	edgePorts []*fleetv1.Port
 }
 
-func linkFactsOf(inv *fleetv1.Inventory, reported int64) linkFacts {
-	e := inv.GetEquipment()
-	f := linkFacts{reported: reported, class: inv.GetClass(), hostname: inv.GetHostname(), macs: []string{e.GetChassisId()}, neighbours: e.GetNeighbours()}
+func linkFactsOf(inv *fleetv1.Inventory, reportedAt int64) linkFacts {
+	equipment := inv.GetEquipment()
+	facts := linkFacts{reportedAt: reportedAt, class: inv.GetClass(), hostname: inv.GetHostname(), macs: []string{equipment.GetChassisId()}, neighbours: equipment.GetNeighbours()}
+
 	for _, nic := range inv.GetInterfaces() {
-		f.macs = append(f.macs, nic.GetMac())
-		f.ips = append(f.ips, nic.GetAddresses()...)
+		facts.macs = append(facts.macs, nic.GetMac())
+		facts.ips = append(facts.ips, nic.GetAddresses()...)
 	}
-	for _, p := range e.GetPorts() {
-		f.macs = append(f.macs, p.GetMac())
+	for _, p := range equipment.GetPorts() {
+		facts.macs = append(facts.macs, p.GetMac())
 		if len(p.GetLearnt()) > 0 && !p.GetUplink() {
-			f.learning = append(f.learning, p)
+			facts.edgePorts = append(facts.edgePorts, p)
 		}
 	}
-	return f
+
+	return facts
 }
 
-// followLinks keeps the topology current until ctx ends.
-func (t *Tracker) followLinks(ctx context.Context) error {
+// keepTopologyCurrent rebuilds the topology whenever its input has changed, until ctx ends.
+func (t *Tracker) keepTopologyCurrent(ctx context.Context) error {
 	type input struct {
-		members              *fleet.Roster
-		sources              *fleetv1.AgentlessDevices
-		inventories, virtual uint64
+		members                            *fleet.Roster
+		sources                            *fleetv1.AgentlessDevices
+		inventoriesVersion, pairingVersion uint64
 	}
 	var last input
 	var links topology
-	known := map[string]linkFacts{}
+	factsByID := map[string]linkFacts{}
+
 	for {
 		started := time.Now()
-		r := t.controller.Roster()
+		roster := t.controller.Roster()
 		t.mu.Lock()
-		current := input{members: r, sources: r.Agentless.Wire(), virtual: t.virtualVersion}
+		current := input{members: roster, sources: roster.Agentless.Wire(), pairingVersion: t.pairingVersion}
 		t.mu.Unlock()
-		if r.SameRecords(last.members) { // presence moves no link
+		if roster.SameRecords(last.members) { // going online or offline changes no link
 			current.members = last.members
 		}
-		current.inventories = t.storage.Catalog().Inventories()
-		if r.Agentless != nil && current != last {
-			last.virtual = current.virtual // a change of virtual machines alone moves no link
+		current.inventoriesVersion = t.storage.Catalog().Inventories()
+
+		if roster.Agentless != nil && current != last {
+			// A change of virtual machines alone affects only memberByVM, and no link.
+			last.pairingVersion = current.pairingVersion
 			if current != last {
-				known = t.gatherFacts(r, known)
-				links = *findLinks(r, known)
+				factsByID = t.gatherFacts(roster, factsByID)
+				links = *findLinks(roster, factsByID)
 			}
 			last = current
-			links.members = t.findMembers(r)
+			links.memberByVM = t.findMembersOnVMs(roster)
 			t.latestTopology.Store(new(links))
 		}
-		if !retry.Pause(ctx, max(rebuildEvery, linksPauseFactor*time.Since(started))) {
+
+		if !retry.Pause(ctx, max(minRebuildInterval, linksPauseFactor*time.Since(started))) {
 			return nil
 		}
 	}
 }
 
-// gatherFacts returns the facts of all members and sources, by ID. It reads only the inventories
-// that have changed since known.
-func (t *Tracker) gatherFacts(roster *fleet.Roster, known map[string]linkFacts) map[string]linkFacts {
-	c := t.storage.Catalog()
-	gathered := make(map[string]linkFacts, len(known))
+// gatherFacts returns the link facts of all members and sources, by ID. It reads a polled device's
+// inventory only if that has changed since the previous facts were gathered.
+func (t *Tracker) gatherFacts(roster *fleet.Roster, previous map[string]linkFacts) map[string]linkFacts {
+	catalogue := t.storage.Catalog()
+	gathered := make(map[string]linkFacts, len(previous))
+
 	for m := range roster.Devices() {
 		id := m.GetId()
-		s := c.Summary(id)
-		gathered[id] = known[id]
+		summary := catalogue.Summary(id)
+		gathered[id] = previous[id]
 		switch {
+		// The device is a member, whose summary has all that is needed.
 		case m.GetPolled() == nil:
-			gathered[id] = linkFacts{hostname: s.GetInventory().GetHostname(), macs: s.GetMacs(), ips: s.GetIps()}
-		case s.GetReported() != known[id].reported:
-			if inv, err := c.ReadInventory(id); err != nil {
+			gathered[id] = linkFacts{hostname: summary.GetInventory().GetHostname(), macs: summary.GetMacs(), ips: summary.GetIps()}
+		case summary.GetReported() != previous[id].reportedAt:
+			if inv, err := catalogue.ReadInventory(id); err != nil {
 				t.log.Warn("could not read an inventory", "err", err)
 			} else {
-				gathered[id] = linkFactsOf(inv, s.GetReported())
+				gathered[id] = linkFactsOf(inv, summary.GetReported())
 			}
 		}
 	}
@@ -141,66 +151,68 @@ func (t *Tracker) gatherFacts(roster *fleet.Roster, known map[string]linkFacts) 
 }
 
 // findLinks finds the links within each site.
-func findLinks(roster *fleet.Roster, known map[string]linkFacts) *topology {
-	t := &topology{classes: map[string]string{}, peers: map[string][]string{}}
-	sites := map[string][]*fleetv1.Machine{}
+func findLinks(roster *fleet.Roster, factsByID map[string]linkFacts) *topology {
+	t := &topology{classByID: map[string]string{}, linkedIDs: map[string][]string{}}
+	devicesBySite := map[string][]*fleetv1.Machine{}
 	for m := range roster.Devices() {
 		if !m.GetPrivate() && !m.GetPolled().GetIsSource() {
 			label := trust.SiteLabel(m.GetSite())
-			sites[label] = append(sites[label], m)
-			t.classes[m.GetId()] = known[m.GetId()].class
+			devicesBySite[label] = append(devicesBySite[label], m)
+			t.classByID[m.GetId()] = factsByID[m.GetId()].class
 		}
 	}
-	for _, machines := range sites {
-		t.links = append(t.links, findSiteLinks(machines, known)...)
+
+	for _, machines := range devicesBySite {
+		t.links = append(t.links, findSiteLinks(machines, factsByID)...)
 	}
+
 	for _, l := range t.links {
 		if l.unmonitoredName == "" {
-			t.peers[l.from] = append(t.peers[l.from], l.to)
-			t.peers[l.to] = append(t.peers[l.to], l.from)
+			t.linkedIDs[l.from] = append(t.linkedIDs[l.from], l.to)
+			t.linkedIDs[l.to] = append(t.linkedIDs[l.to], l.from)
 		}
 	}
-	for id, peers := range t.peers {
-		slices.Sort(peers)
-		t.peers[id] = slices.Compact(peers)
+	for id, ids := range t.linkedIDs {
+		slices.Sort(ids)
+		t.linkedIDs[id] = slices.Compact(ids)
 	}
 	return t
 }
 
 // deviceIndex maps an address or a name to the IDs of the devices that have it. There can be
-// several, since several sources may poll one box.
+// several, since several sources may poll the same physical device.
 type deviceIndex map[string][]string
 
-// add ignores an empty key, and an ID that was the last to be added for the key.
-func (o deviceIndex) add(key, id string) {
-	if list := o[key]; key != "" && (len(list) == 0 || list[len(list)-1] != id) {
-		o[key] = append(list, id)
+// add files an ID under a key. It ignores an empty key, and a repetition of the key's last ID.
+func (x deviceIndex) add(key, id string) {
+	if list := x[key]; key != "" && (len(list) == 0 || list[len(list)-1] != id) {
+		x[key] = append(list, id)
 	}
 }
 
-// findSiteLinks finds the links of one site. LLDP comes first: learnt MAC addresses place only the
-// devices that have no link by LLDP.
-func findSiteLinks(machines []*fleetv1.Machine, known map[string]linkFacts) []link {
-	index := indexSite(machines, known)
-	links, placed := lldpLinks(machines, known, index)
-	return append(links, learntLinks(machines, known, index, placed)...)
+// findSiteLinks finds the links of one site. It prefers the neighbours that devices report by LLDP,
+// and uses the MAC addresses that switches have learnt only for devices without such a link.
+func findSiteLinks(machines []*fleetv1.Machine, factsByID map[string]linkFacts) []link {
+	index := indexSite(machines, factsByID)
+	links, hasLLDPLink := lldpLinks(machines, factsByID, index)
+	return append(links, learntLinks(machines, factsByID, index, hasLLDPLink)...)
 }
 
 // siteIndex finds the devices of one site by their addresses and names.
 type siteIndex struct{ byMAC, byIP, byName deviceIndex }
 
-func indexSite(machines []*fleetv1.Machine, known map[string]linkFacts) siteIndex {
+func indexSite(machines []*fleetv1.Machine, factsByID map[string]linkFacts) siteIndex {
 	index := siteIndex{byMAC: deviceIndex{}, byIP: deviceIndex{}, byName: deviceIndex{}}
 	for _, m := range machines {
 		id := m.GetId()
-		facts := known[id]
+		facts := factsByID[id]
 		for _, mac := range facts.macs {
 			index.byMAC.add(macKey(mac), id)
 		}
 		for _, ip := range facts.ips {
 			index.byIP.add(ipKey(ip), id)
 		}
-		if m.GetPolled() != nil { // a member reports from its router's address
+		if m.GetPolled() != nil { // a member's Address is that of its router
 			index.byIP.add(ipKey(m.GetAddress()), id)
 		}
 		index.byName.add(nameKey(m.GetName()), id)
@@ -209,9 +221,9 @@ func indexSite(machines []*fleetv1.Machine, known map[string]linkFacts) siteInde
 	return index
 }
 
-// find returns the IDs of the devices that an LLDP neighbour is, by the most reliable key that
-// matches any.
-func (x siteIndex) find(n *fleetv1.Neighbour) []string {
+// findNeighbour returns the IDs of the devices that match an LLDP neighbour. It tries the most
+// reliable key first.
+func (x siteIndex) findNeighbour(n *fleetv1.Neighbour) []string {
 	if ids := x.byMAC[macKey(n.GetChassisId())]; len(ids) > 0 {
 		return ids
 	}
@@ -226,61 +238,67 @@ func (x siteIndex) find(n *fleetv1.Neighbour) []string {
 
 // lldpLinks returns the links to LLDP neighbours, and the IDs of the devices that have such a link
 // with another monitored device. A link that both ends report is returned once.
-func lldpLinks(machines []*fleetv1.Machine, known map[string]linkFacts, index siteIndex) (links []link, placed map[string]bool) {
+func lldpLinks(machines []*fleetv1.Machine, factsByID map[string]linkFacts, index siteIndex) (links []link, hasLLDPLink map[string]bool) {
 	type ends struct{ from, to string }
 	reported := map[ends]bool{}
-	placed = map[string]bool{}
+	hasLLDPLink = map[string]bool{}
+
 	for _, m := range machines {
 		from := m.GetId()
-		firstOwn := len(links)
-		for _, n := range known[from].neighbours {
+		firstNew := len(links)
+		for _, n := range factsByID[from].neighbours {
 			l := link{from: from, fromPort: n.GetPort(), toPort: n.GetRemotePort(), foundBy: "lldp"}
-			found := index.find(n)
+			found := index.findNeighbour(n)
 			if id := cmp.Or(n.GetChassisId(), n.GetName()); len(found) == 0 && id != "" {
 				l.to = id
 				l.unmonitoredName = cmp.Or(n.GetName(), id)
 				links = append(links, l)
 			}
+
 			for _, to := range found {
 				if to == from || reported[ends{from: to, to: from}] {
 					continue
 				}
 				l.to = to
 				links = append(links, l)
-				placed[from] = true
-				placed[to] = true
+				hasLLDPLink[from] = true
+				hasLLDPLink[to] = true
 			}
 		}
-		for _, l := range links[firstOwn:] {
+
+		for _, l := range links[firstNew:] {
 			reported[ends{from: from, to: l.to}] = true
 		}
 	}
-	return links, placed
+	return links, hasLLDPLink
 }
 
-// learntLinks links each device that is not placed yet to a port that has learnt its MAC address.
-// Of several such ports, the port with the fewest addresses is taken to be the nearest.
-func learntLinks(machines []*fleetv1.Machine, known map[string]linkFacts, index siteIndex, placed map[string]bool) (links []link) {
+// learntLinks links each device that has no LLDP link to a port that has learnt its MAC address. Of
+// several such ports, the port with the fewest addresses is taken to be the nearest.
+func learntLinks(machines []*fleetv1.Machine, factsByID map[string]linkFacts, index siteIndex, hasLLDPLink map[string]bool) (links []link) {
 	nearest := map[string]link{}
 	addressesOnNearest := map[string]int{}
+
 	for _, m := range machines {
-		for _, port := range known[m.GetId()].learning {
-			addresses := len(port.GetLearnt())
+		for _, port := range factsByID[m.GetId()].edgePorts {
+			addressCount := len(port.GetLearnt())
 			for _, mac := range port.GetLearnt() {
 				found := index.byMAC[macKey(mac)]
 				if slices.Contains(found, m.GetId()) { // it is the switch's own address
 					continue
 				}
+
 				for _, to := range found {
 					fewest, hasPort := addressesOnNearest[to]
-					if !placed[to] && (!hasPort || addresses < fewest) {
+					if !hasLLDPLink[to] && (!hasPort || addressCount < fewest) {
 						nearest[to] = link{from: m.GetId(), fromPort: port.GetName(), to: to, foundBy: "mac"}
-						addressesOnNearest[to] = addresses
+						addressesOnNearest[to] = addressCount
 					}
 				}
 			}
 		}
 	}
+
 	for _, m := range machines {
 		if l, ok := nearest[m.GetId()]; ok {
 			links = append(links, l)
@@ -289,8 +307,8 @@ func learntLinks(machines []*fleetv1.Machine, known map[string]linkFacts, index 
 	return links
 }
 
-// onlyIfUnique returns nil unless ids has exactly one ID. It is for names, since makers give all
-// devices of a model the same name.
+// onlyIfUnique returns nil unless ids has exactly one ID. It is applied to matches by name, since
+// makers give all devices of a model the same name.
 func onlyIfUnique(ids []string) []string {
 	if len(ids) != 1 {
 		return nil

@@ -59,7 +59,7 @@ func (w *world) withLAN() {
 func (w *world) findLinks() {
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Second)
 	defer cancel()
-	if err := w.tracker.followLinks(ctx); err != nil {
+	if err := w.tracker.keepTopologyCurrent(ctx); err != nil {
 		w.t.Fatal(err)
 	}
 	synctest.Wait()

@@ -13,49 +13,56 @@ import (
 	"warren/node/controller"
 )
 
+// mapService runs on a controller, and says how the devices of a site are connected.
 type mapService struct{ *Tracker }
 
-// Map implements MapService. A link is shown to whoever may read both of its ends.
+// Map implements MapService. It includes a link only if the caller may read the devices at both
+// ends.
 func (s mapService) Map(ctx context.Context, req *agentlessv1.MapRequest) (*agentlessv1.SiteMap, error) {
 	roster := s.controller.Roster()
-	label := trust.SiteLabel(req.GetSite())
+	siteLabel := trust.SiteLabel(req.GetSite())
 	scope := scopeOf(ctx, roster)
+
 	out := &agentlessv1.SiteMap{}
-	shown := map[string]bool{}
-	show := func(n *agentlessv1.MapNode) {
-		if !shown[n.GetId()] {
+	added := map[string]bool{}
+	addNode := func(n *agentlessv1.MapNode) {
+		if !added[n.GetId()] {
 			out.Nodes = append(out.Nodes, n)
-			shown[n.GetId()] = true
+			added[n.GetId()] = true
 		}
 	}
+
 	atSite := map[string]bool{}
 	for _, m := range roster.Agentless.Wire().GetDevices() {
-		if !m.GetPolled().GetIsSource() && scope.Has(m.GetId()) && trust.SiteLabel(m.GetSite()) == label {
+		if !m.GetPolled().GetIsSource() && scope.Has(m.GetId()) && trust.SiteLabel(m.GetSite()) == siteLabel {
 			atSite[m.GetId()] = true
-			show(nodeOf(m))
+			addNode(mapNodeOf(m))
 		}
 	}
+
 	for _, l := range cmp.Or(s.latestTopology.Load(), &topology{}).links {
 		switch to := roster.Machine(l.to); {
 		case !atSite[l.from]:
 			continue
 		case l.unmonitoredName != "":
-			show(&agentlessv1.MapNode{Id: l.to, Name: l.unmonitoredName, State: "unknown"})
+			addNode(&agentlessv1.MapNode{Id: l.to, Name: l.unmonitoredName, State: "unknown"})
 		case to != nil && scope.Has(l.to):
-			show(nodeOf(to))
+			addNode(mapNodeOf(to))
 		default:
 			continue
 		}
 		out.Links = append(out.Links, &agentlessv1.MapLink{From: l.from, FromPort: l.fromPort, To: l.to, ToPort: l.toPort, FoundBy: l.foundBy})
 	}
+
 	slices.SortStableFunc(out.Nodes, func(a, b *agentlessv1.MapNode) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	return out, nil
 }
 
-func nodeOf(m *fleetv1.Machine) *agentlessv1.MapNode {
+func mapNodeOf(m *fleetv1.Machine) *agentlessv1.MapNode {
 	return &agentlessv1.MapNode{Id: m.GetId(), Name: m.GetName(), Role: m.GetRole(), Class: m.GetPolled().GetRecord().GetClass(), State: catalog.State(m.GetPresence())}
 }
 
+// localMapService serves MapService in the local API of any node.
 type localMapService struct{ tracker *Tracker }
 
 // Map implements MapService by asking a controller.

@@ -5,14 +5,17 @@ import (
 	"slices"
 )
 
-// nameTable lists, for each name within a device set, the devices that could bear it. The first in
-// the list does. A device's distinct name is always kept free for it, and a usual name goes to the
-// device that has had its label longest. The outcome depends only on the catalogue, so all
-// controllers agree.
+// nameTable decides the names of the devices in one device set (the sensors or virtual machines of
+// one source). Each device has a usual name, made from its label, which other devices may want too.
+// It also has a distinct name, which includes part of its ID, to fall back on.
+//
+// The table maps each name to the devices that want it, and the first device in the list gets the
+// name. The outcome depends only on stored inventories, so all controllers agree.
 type nameTable map[string][]*setDevice
 
-// byRightToName returns the order of the devices that could bear a name.
-func byRightToName(name string) func(a, b *setDevice) int {
+// byPriorityFor returns the sort order of the devices that want a name. A device whose distinct
+// name it is comes first. The others follow by how long they have had their label, longest first.
+func byPriorityFor(name string) func(a, b *setDevice) int {
 	return func(a, b *setDevice) int {
 		switch {
 		case a.distinctName == name && b.distinctName != name:
@@ -24,7 +27,7 @@ func byRightToName(name string) func(a, b *setDevice) int {
 	}
 }
 
-// nameOf returns the name that a device in the table bears.
+// nameOf returns the name that a device gets. The device must be in the table.
 func (n nameTable) nameOf(d *setDevice) string {
 	if n[d.usualName][0] == d {
 		return d.usualName
@@ -34,8 +37,8 @@ func (n nameTable) nameOf(d *setDevice) string {
 
 // add puts a device into the table, and marks in changed the devices that lose a name to it.
 func (n nameTable) add(d *setDevice, changed map[*setDevice]bool) {
-	for _, name := range d.names() {
-		i, _ := slices.BinarySearchFunc(n[name], d, byRightToName(name))
+	for _, name := range d.candidateNames() {
+		i, _ := slices.BinarySearchFunc(n[name], d, byPriorityFor(name))
 		if i == 0 && len(n[name]) > 0 {
 			changed[n[name][0]] = true
 		}
@@ -43,10 +46,11 @@ func (n nameTable) add(d *setDevice, changed map[*setDevice]bool) {
 	}
 }
 
-// remove takes a device out of the table, and marks in changed the devices that gain its name.
+// remove takes a device out of the table, and marks in changed the devices that gain one of its
+// names.
 func (n nameTable) remove(d *setDevice, changed map[*setDevice]bool) {
-	for _, name := range d.names() {
-		i, _ := slices.BinarySearchFunc(n[name], d, byRightToName(name))
+	for _, name := range d.candidateNames() {
+		i, _ := slices.BinarySearchFunc(n[name], d, byPriorityFor(name))
 		n[name] = slices.Delete(n[name], i, i+1)
 		if len(n[name]) == 0 {
 			delete(n, name)
@@ -56,8 +60,8 @@ func (n nameTable) remove(d *setDevice, changed map[*setDevice]bool) {
 	}
 }
 
-// names returns the names that a device could bear; none while it has no inventory.
-func (d *setDevice) names() []string {
+// candidateNames returns the names that a device could get. It has none until it has an inventory.
+func (d *setDevice) candidateNames() []string {
 	if d.usualName == "" {
 		return nil
 	}

@@ -24,7 +24,7 @@ func TestOnlyPollersSpeakForADevice(t *testing.T) {
 		entries[2] = w.entry(0, pollOf("switch", online, ""), pollOf("own", online, ""))
 		w.same("receipt up to what may be news", w.deliver("desk", fleet.PolledSamples, entries...), 2)
 		w.same("receipt while it may be news", w.deliver("desk", fleet.PolledSamples, entries[2]), -1)
-		w.wait(learnWait)
+		w.wait(catchUpWait)
 		w.same("receipt", w.deliver("desk", fleet.PolledSamples, entries[2]), 3)
 		w.same("stored", w.stored, []string{"own"})
 		w.is("switch", "unknown : waiting for a poll by gw1, gw2")
@@ -92,7 +92,7 @@ func TestANoisyDeviceIsWrittenOnceASecond(t *testing.T) {
 			line := &agentlessv1.Poll{Device: deviceID("switch"), Events: []*fleetv1.Event{{Kind: "syslog", Summary: "link down"}}}
 			w.same("receipt", w.deliver("gw1", fleet.PolledEvents, w.entry(0, line)), i+1)
 		}
-		w.same("time", time.Since(started), 3*writeEvery)
+		w.same("time", time.Since(started), 3*minEventPause)
 	})
 }
 

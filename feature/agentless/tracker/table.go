@@ -13,77 +13,91 @@ import (
 	"warren/node/records"
 )
 
-// Polls, presence and time change the table every rebuildEvery at most, after a burst. Sources
-// and rights change it at once.
-const rebuildEvery, rebuildBurst = time.Second, 5
+// The table has a row for each device without an agent. Rebuilds that are caused by polls, by
+// members going online or offline, or by the passing of time are rate-limited by these two values.
+// A change of sources or rights rebuilds the table at once.
+const minRebuildInterval, rebuildBurst = time.Second, 5
 
-// basis is the input that decides which sources there are, who polls them and who reads them.
-// Comparing two of them reports whether any of that may have changed.
-type basis struct {
-	// sequence counts the changes of documents.
-	sequence uint64
-	log      *trust.Log
-	policy   *policy.Policy
-	// technicians counts the technicians in force, a number that can change by time alone.
-	technicians int
+// configVersion identifies the input that decides which sources exist, who polls them and who may
+// read them. If two values are equal, none of that has changed.
+type configVersion struct {
+	// documentSequence counts the changes of documents.
+	documentSequence uint64
+	log              *trust.Log
+	policy           *policy.Policy
+	// activeTechnicians counts the technicians whose keys are valid, which can change by time
+	// alone.
+	activeTechnicians int
 	// nextPolicyChange is when the next grant begins or ends.
 	nextPolicyChange time.Time
 }
 
-// agentless implements host.Feature.Agentless.
-func (t *Tracker) agentless(roster *fleet.Roster) *fleet.Agentless {
+// currentTable returns the table, and first rebuilds the rows that are out of date. It returns nil
+// if this machine is not a controller. It implements host.Feature.Agentless, so it is called for
+// every request that needs the roster.
+func (t *Tracker) currentTable(roster *fleet.Roster) *fleet.Agentless {
 	if t.controller == nil {
 		return nil
 	}
-	set := t.controller.Documents()
-	v := t.view.Now()
+
+	documents := t.controller.Documents()
+	current := t.view.Now()
 	now := time.Now()
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if roster.GetLeader() == "" {
 		t.lastLeaderless = now
 	}
-	b := basis{
-		sequence: set.Sequence(), log: v.Log, policy: v.Policy,
-		technicians: len(roster.GetReaders()), nextPolicyChange: v.Policy.NextChange(v.Log, now),
+
+	config := configVersion{
+		documentSequence: documents.Sequence(), log: current.Log, policy: current.Policy,
+		activeTechnicians: len(roster.GetReaders()), nextPolicyChange: current.Policy.NextChange(current.Log, now),
 	}
-	sourcesChanged := b != t.basis || roster.Roster != t.tableMembers || t.latestTopology.Load() != t.tableTopology || !now.Before(t.tableDue)
-	setsChanged := len(t.setSources) > 0 && (t.setsChanged || !now.Before(t.setsDue) || t.storage.Catalog().DeviceSetVersion() != t.setsVersion)
+	sourceRowsStale := config != t.config || roster.Roster != t.tableMembers || t.latestTopology.Load() != t.tableTopology || !now.Before(t.tableDue)
+	setRowsStale := len(t.setSources) > 0 && (t.setsChanged || !now.Before(t.setsDue) || t.storage.Catalog().DeviceSetVersion() != t.setsVersion)
+
 	switch {
-	case b != t.basis:
-		t.applyBasis(b, set, now)
-	case !sourcesChanged && !setsChanged:
+	case config != t.config:
+		t.applyConfig(config, documents, now)
+	case !sourceRowsStale && !setRowsStale:
 		return t.table
-	case !t.rebuilds.AllowN(now, 1):
+	case !t.rebuildLimiter.AllowN(now, 1):
 		return t.table
 	}
-	if sourcesChanged {
+
+	if sourceRowsStale {
 		t.rebuildSourceRows(roster, now)
 	}
 	t.updateDeviceSets(now)
 	return t.table
 }
 
-// applyBasis derives the devices, their pollers and their readers from a new basis. A device that
-// existed before keeps its polls. The caller holds t.mu.
-func (t *Tracker) applyBasis(b basis, set document.Set, now time.Time) {
-	sources := t.index.Sources(set)
+// applyConfig rebuilds the list of sources, with their pollers and readers. A source that existed
+// before keeps its polls. The caller holds t.mu.
+func (t *Tracker) applyConfig(config configVersion, documents document.Set, now time.Time) {
+	sources := t.sourceIndex.Sources(documents)
 	oldDevices := t.devices
-	t.basis.sequence = b.sequence
-	sameRights := t.basis == b
-	t.basis = b
+
+	// The rights are unchanged if only the documents differ.
+	t.config.documentSequence = config.documentSequence
+	sameRights := t.config == config
+	t.config = config
+
 	t.devices = make(map[string]*device, len(sources))
-	t.ordered = make([]*device, 0, len(sources))
+	t.sortedDevices = make([]*device, 0, len(sources))
 	t.readers = nil
 	t.allPollers = map[string]bool{}
 	t.setSources = map[string]*device{}
-	t.virtualVersion++
-	for v := range set.Newest() {
-		if v.Time.After(t.newestDocument) {
-			t.newestDocument = v.Time
+	t.pairingVersion++
+
+	for v := range documents.Newest() {
+		if v.Time.After(t.lastDocumentTime) {
+			t.lastDocumentTime = v.Time
 		}
 	}
-	technicians := b.log.Technicians()
+
+	technicians := config.log.Technicians()
 	for _, s := range sources {
 		id := s.Device()
 		if t.devices[id] != nil { // two names with one ID, which warren never signs
@@ -91,10 +105,11 @@ func (t *Tracker) applyBasis(b basis, set document.Set, now time.Time) {
 		}
 		d := oldDevices[id]
 		if d == nil {
-			d = &device{id: id, firstRevision: s.Version, polls: map[string]poll{}}
+			d = &device{id: id, firstRevision: s.Version, lastPollBy: map[string]pollResult{}}
 		}
+
 		if !sameRights || s.Source != d.source.Source {
-			t.assign(d, s, technicians, now)
+			t.assignSource(d, s, technicians, now)
 		}
 		for _, poller := range d.pollers {
 			t.allPollers[poller] = true
@@ -103,26 +118,32 @@ func (t *Tracker) applyBasis(b basis, set document.Set, now time.Time) {
 			t.setSources[s.GetId()] = d
 		}
 		t.devices[id] = d
-		t.ordered = append(t.ordered, d)
+		t.sortedDevices = append(t.sortedDevices, d)
 	}
+
+	// The remaining polls of a removed source are dropped without waiting.
 	for id, d := range oldDevices {
 		if t.devices[id] == nil {
 			for _, poller := range d.pollers {
-				t.doubtedSince[sourcePoller{d.source.GetId(), poller}] = time.Time{}
+				t.unexpectedSince[sourcePoller{d.source.GetId(), poller}] = time.Time{}
 			}
 		}
 	}
-	for i, person := range technicians {
-		reader := &fleetv1.Reader{Node: person.Node.String(), Name: person.Name}
-		if !b.policy.Monitored(b.log, person, now).None() {
+
+	// List the sources that each technician may read. For a technician with a monitoring grant,
+	// also list the sources that they may operate.
+	for i, technician := range technicians {
+		reader := &fleetv1.Reader{Node: technician.Node.String(), Name: technician.Name}
+		if !config.policy.Monitored(config.log, technician, now).None() {
 			reader.Monitor = &fleetv1.MonitorRights{}
 		}
-		for _, d := range t.ordered {
-			if !d.readBy[i] {
+
+		for _, d := range t.sortedDevices {
+			if !d.readableBy[i] {
 				continue
 			}
 			reader.Machines = append(reader.Machines, d.source.GetId())
-			if reader.GetMonitor() != nil && signed.MayOperate(b.policy, b.log, person, d.source.Source, now) {
+			if reader.GetMonitor() != nil && signed.MayOperate(config.policy, config.log, technician, d.source.Source, now) {
 				reader.Monitor.Operated = append(reader.Monitor.Operated, d.source.GetId())
 			}
 		}
@@ -132,40 +153,44 @@ func (t *Tracker) applyBasis(b basis, set document.Set, now time.Time) {
 	}
 }
 
-// assign gives a device its source, and the pollers and readers that follow from t.basis. The
-// caller holds t.mu.
-func (t *Tracker) assign(d *device, s signed.Source, technicians []trust.Technician, now time.Time) {
+// assignSource gives a device its source, and the pollers and readers that follow from t.config.
+// The caller holds t.mu.
+func (t *Tracker) assignSource(d *device, s signed.Source, technicians []trust.Technician, now time.Time) {
 	var pollers []string
-	for _, poller := range records.Pollers(s.Source, t.basis.log) {
+	for _, poller := range records.Pollers(s.Source, t.config.log) {
 		pollers = append(pollers, poller.ID.String())
 	}
+
 	for _, poller := range d.pollers {
 		if !slices.Contains(pollers, poller) {
 			t.formerPollers[sourcePoller{s.GetId(), poller}] = now
-			delete(d.polls, poller)
+			delete(d.lastPollBy, poller)
 		}
 	}
+
 	d.setSource(s, pollers, now)
-	d.readBy = make([]bool, len(technicians))
-	for i, person := range technicians {
-		d.readBy[i] = !person.Admin && signed.MayRead(t.basis.policy, t.basis.log, person, s.Source, now)
+	d.readableBy = make([]bool, len(technicians))
+	for i, technician := range technicians {
+		d.readableBy[i] = !technician.Admin && signed.MayRead(t.config.policy, t.config.log, technician, s.Source, now)
 	}
 }
 
-// rebuildSourceRows judges every source again, and replaces the table if any row or reader differs.
-// An unchanged row keeps its pointer. The caller holds t.mu.
+// rebuildSourceRows decides the state of every source again, and replaces the table if any row or
+// reader differs. An unchanged row keeps its pointer. The caller holds t.mu.
 func (t *Tracker) rebuildSourceRows(roster *fleet.Roster, now time.Time) {
 	links := t.latestTopology.Load()
-	t.markRelinked(t.tableTopology, links)
+	t.markChangedPairings(t.tableTopology, links)
 	t.tableMembers = roster.Roster
 	t.tableTopology = links
 	t.tableDue = now.Add(time.Hour)
+
 	current := t.table.Wire()
-	next := &fleetv1.AgentlessDevices{Readers: t.readers, Devices: make([]*fleetv1.Machine, 0, len(t.ordered))}
-	for _, d := range t.ordered {
-		d.updateRow(t.judge(d, roster, now), roster, links, now)
+	next := &fleetv1.AgentlessDevices{Readers: t.readers, Devices: make([]*fleetv1.Machine, 0, len(t.sortedDevices))}
+	for _, d := range t.sortedDevices {
+		d.updateRow(t.decideState(d, roster, now), roster, links, now)
 		next.Devices = append(next.Devices, d.row)
 	}
+
 	sameReader := func(a, b *fleetv1.Reader) bool {
 		return a.GetNode() == b.GetNode() && a.GetName() == b.GetName() && slices.Equal(a.GetMachines(), b.GetMachines()) &&
 			slices.Equal(a.GetMonitor().GetOperated(), b.GetMonitor().GetOperated())
@@ -175,10 +200,10 @@ func (t *Tracker) rebuildSourceRows(roster *fleet.Roster, now time.Time) {
 	}
 }
 
-// rebuildBy has the rows of the sources rebuilt no later than at a moment in the future. The caller
+// rebuildBy makes sure that the rows of the sources are rebuilt no later than deadline. The caller
 // holds t.mu.
-func (t *Tracker) rebuildBy(moment time.Time) {
-	if moment.Before(t.tableDue) {
-		t.tableDue = moment
+func (t *Tracker) rebuildBy(deadline time.Time) {
+	if deadline.Before(t.tableDue) {
+		t.tableDue = deadline
 	}
 }

@@ -51,7 +51,7 @@ func TestWithoutAPollerADeviceIsUnknownAndSaysWhy(t *testing.T) {
 		w.is("switch", "unknown : waiting for a poll by gw1, gw2 (unpolled)")
 		w.report("gw2", 0, pollOf("switch", online, ""))
 		w.is("switch", "online gw2: ")
-		w.wait(settleTime)
+		w.wait(gracePeriod)
 		w.is("far", "unknown : no poller: site Rome has no gateway (unpolled)")
 		w.is("windows", "unknown : desk does not run Linux (unpolled)")
 		w.is("silent", "unknown : waiting for a poll by gw2")
@@ -61,7 +61,7 @@ func TestWithoutAPollerADeviceIsUnknownAndSaysWhy(t *testing.T) {
 		w.is("switch", "unknown : waiting for a poll by gw1, gw2")
 		w.full = true
 		w.deliver("gw2", fleet.PolledSamples)
-		w.wait(recheckEvery)
+		w.wait(recheckInterval)
 		w.is("switch", "unknown : controller hub cannot store the polls; warren status there says why")
 	})
 }

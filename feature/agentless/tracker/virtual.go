@@ -12,40 +12,42 @@ import (
 const minSerialLength = 8
 
 // hardwareIDs are the normalised serial numbers and MAC addresses that a virtual machine or a
-// member reports. They are immutable.
+// member reports. Matching IDs show that the member runs on that virtual machine. They are
+// immutable.
 type hardwareIDs struct{ serials, macs []string }
 
-// identified is a virtual machine or a member, with its hardware IDs.
-type identified struct {
+// pairingCandidate is a virtual machine or a member, with its hardware IDs.
+type pairingCandidate struct {
 	id, customer string
 	*hardwareIDs
 }
 
-func (c *hardwareIDs) equal(other *hardwareIDs) bool {
-	if c == nil || other == nil {
-		return c == other
+func (h *hardwareIDs) equal(other *hardwareIDs) bool {
+	if h == nil || other == nil {
+		return h == other
 	}
-	return slices.Equal(c.serials, other.serials) && slices.Equal(c.macs, other.macs)
+	return slices.Equal(h.serials, other.serials) && slices.Equal(h.macs, other.macs)
 }
 
-// hardwareOf returns the hardware IDs in a summary, together with some further serial numbers.
-func hardwareOf(s *fleetv1.DeviceSummary, serials ...string) *hardwareIDs {
-	c := &hardwareIDs{}
-	for _, serial := range append(serials, s.GetInventory().GetHardware().GetSerial()) {
+// hardwareOf returns the hardware IDs in a device's summary, together with extraSerials.
+func hardwareOf(s *fleetv1.DeviceSummary, extraSerials ...string) *hardwareIDs {
+	ids := &hardwareIDs{}
+	for _, serial := range append(extraSerials, s.GetInventory().GetHardware().GetSerial()) {
 		if key := serialKey(serial); key != "" {
-			c.serials = append(c.serials, key)
+			ids.serials = append(ids.serials, key)
 		}
 	}
+
 	for _, mac := range s.GetMacs() {
 		if key := macKey(mac); key != "" {
-			c.macs = append(c.macs, key)
+			ids.macs = append(ids.macs, key)
 		}
 	}
-	return c
+	return ids
 }
 
-// hardwareOfVM returns nil unless the device is a virtual machine that still exists. The provider's
-// key counts as a serial number.
+// hardwareOfVM returns the hardware IDs of a virtual machine. It returns nil for a terminated one,
+// and for any other device. The provider's ID for the machine counts as a serial number.
 func hardwareOfVM(s *fleetv1.DeviceSummary) *hardwareIDs {
 	inv := s.GetInventory()
 	if inv.GetVm() == nil || inv.GetVm().GetState() == "terminated" {
@@ -54,8 +56,8 @@ func hardwareOfVM(s *fleetv1.DeviceSummary) *hardwareIDs {
 	return hardwareOf(s, inv.GetOrigin().GetKey())
 }
 
-// serialKey normalises a UUID or an instance's ID, and returns "" for a placeholder. A guest of
-// VMware sees its UUID as "VMware-42 1a ... 9f-b0 ...".
+// serialKey normalises a UUID or an instance's ID. It returns "" for a placeholder, which is too
+// short or repeats one character. A guest of VMware sees its UUID as "VMware-42 1a ... 9f-b0 ...".
 func serialKey(serial string) string {
 	key := strings.Map(func(r rune) rune {
 		if r == ' ' || r == '-' {
@@ -69,42 +71,44 @@ func serialKey(serial string) string {
 	return key
 }
 
-func (t *Tracker) virtualMachines() (out []identified) {
+func (t *Tracker) virtualMachines() (out []pairingCandidate) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, d := range t.setSources {
-		for id, c := range d.set.hardware {
-			out = append(out, identified{id, d.source.GetCustomer(), c})
+		for id, ids := range d.set.hardware {
+			out = append(out, pairingCandidate{id, d.source.GetCustomer(), ids})
 		}
 	}
 	return out
 }
 
-// findMembers maps the ID of each virtual machine on which a member runs to that member's NodeID.
-func (t *Tracker) findMembers(roster *fleet.Roster) map[string]string {
-	machines := t.virtualMachines()
-	if len(machines) == 0 {
+// findMembersOnVMs maps the ID of each virtual machine on which a member runs to that member's NodeID.
+func (t *Tracker) findMembersOnVMs(roster *fleet.Roster) map[string]string {
+	vms := t.virtualMachines()
+	if len(vms) == 0 {
 		return nil
 	}
-	var members []identified
+
+	var members []pairingCandidate
 	for _, m := range roster.GetMachines() {
 		if !m.GetPrivate() {
-			members = append(members, identified{m.GetId(), m.GetCustomer(), hardwareOf(t.storage.Catalog().Summary(m.GetId()))})
+			members = append(members, pairingCandidate{m.GetId(), m.GetCustomer(), hardwareOf(t.storage.Catalog().Summary(m.GetId()))})
 		}
 	}
-	return pairByHardware(machines, members)
+	return pairByHardware(vms, members)
 }
 
 // pairByHardware maps the ID of a virtual machine to the ID of the member that has the same
-// hardware. Both belong to one customer, and neither matches any other. MAC addresses count only
-// for machines and members that match nothing by serial number.
-func pairByHardware(machines, members []identified) map[string]string {
+// hardware. The two must belong to the same customer, and neither may match a second candidate. MAC
+// addresses are compared only for candidates that match nothing by serial number.
+func pairByHardware(vms, members []pairingCandidate) map[string]string {
 	memberByVM := map[string]string{}
 	matched := map[string]bool{}
 	serials := func(h *hardwareIDs) []string { return h.serials }
 	macs := func(h *hardwareIDs) []string { return h.macs }
+
 	for _, keysOf := range []func(*hardwareIDs) []string{serials, macs} {
-		partners := findPartners(machines, members, keysOf, matched)
+		partners := findPartners(vms, members, keysOf, matched)
 		for id, other := range partners {
 			matched[id] = true
 			isVM := fleet.SourceOf(id) != ""
@@ -116,10 +120,10 @@ func pairByHardware(machines, members []identified) map[string]string {
 	return memberByVM
 }
 
-// findPartners maps the ID of each virtual machine and member to the ID of the member or virtual
-// machine of its customer that shares a key with it, or to "" if several do. It leaves out the IDs
-// in skip, and IDs without a match.
-func findPartners(machines, members []identified, keysOf func(*hardwareIDs) []string, skip map[string]bool) map[string]string {
+// findPartners matches virtual machines with members of the same customer that share a key with
+// them. The result works in both directions: it maps each ID to its partner's ID, or to "" if it
+// has several partners. It leaves out the IDs in skip, and IDs without a match.
+func findPartners(vms, members []pairingCandidate, keysOf func(*hardwareIDs) []string, skip map[string]bool) map[string]string {
 	type customerKey struct{ customer, key string }
 	membersByKey := map[customerKey][]string{}
 	for _, m := range members {
@@ -131,6 +135,7 @@ func findPartners(machines, members []identified, keysOf func(*hardwareIDs) []st
 			membersByKey[k] = append(membersByKey[k], m.id)
 		}
 	}
+
 	partners := map[string]string{}
 	addPartner := func(id, partner string) {
 		if earlier, known := partners[id]; known && earlier != partner {
@@ -138,7 +143,8 @@ func findPartners(machines, members []identified, keysOf func(*hardwareIDs) []st
 		}
 		partners[id] = partner
 	}
-	for _, vm := range machines {
+
+	for _, vm := range vms {
 		if skip[vm.id] {
 			continue
 		}
@@ -153,21 +159,21 @@ func findPartners(machines, members []identified, keysOf func(*hardwareIDs) []st
 }
 
 // memberOn returns the NodeID of the member that runs on a virtual machine, or "".
-func (t *topology) memberOn(machine string) string {
+func (t *topology) memberOn(vmID string) string {
 	if t == nil {
 		return ""
 	}
-	return t.members[machine]
+	return t.memberByVM[vmID]
 }
 
-// markRelinked marks as dirty the virtual machines whose members differ between two topologies. The
-// caller holds t.mu.
-func (t *Tracker) markRelinked(before, after *topology) {
+// markChangedPairings marks the row of a virtual machine for rebuilding if its member differs
+// between two topologies. The caller holds t.mu.
+func (t *Tracker) markChangedPairings(before, after *topology) {
 	for _, links := range []*topology{before, after} {
 		if links == nil || before == after {
 			continue
 		}
-		for id := range links.members {
+		for id := range links.memberByVM {
 			if d := t.setSources[fleet.SourceOf(id)]; d != nil && d.set.devices[id] != nil && before.memberOn(id) != after.memberOn(id) {
 				d.set.dirty[d.set.devices[id]] = true
 			}
