@@ -16,18 +16,19 @@ import (
 	"warren/node/problem"
 )
 
-// feature is this package's state on one member.
+// feature holds the state of the HTTP API and its tokens on one node.
 type feature struct {
-	// local calls the node's own services.
-	local   *connect.Client
-	machine *host.Machine
-	caller  caller.Keys
-	tokens  *tokenStore
+	// localServices calls the node's own services.
+	localServices *connect.Client
+	machine       *host.Machine
+	caller        caller.Keys
+	tokens        *tokenStore
 }
 
-// Feature serves TokenService, and the HTTP API where the node has that option.
-func Feature(local *connect.Client) host.Feature {
-	f := &feature{local: local}
+// Feature returns the feature that manages API tokens, and serves the HTTP API if the node has the
+// option api.
+func Feature(localServices *connect.Client) host.Feature {
+	f := &feature{localServices: localServices}
 	return host.Feature{
 		Open: func(h host.Host) {
 			f.machine = &h.Machine
@@ -51,16 +52,18 @@ func (f *feature) parts() ([]host.Part, error) {
 		return nil, fault.Of(err).Try("again without the option api; warren api --help says how to set up a service account")
 	}
 
-	// It listens now, so that a node that is ready answers.
+	// Listen here and not in Run, so that the API answers as soon as the node reports that it is
+	// ready.
 	listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", address)
 	if err != nil {
 		return nil, fault.New(fault.Conflict, "the API cannot listen at %s: %w", address, err).Try("another port in --api")
 	}
-	part.Run = func(ctx context.Context) error { return newListener(f).serve(ctx, listener) }
+	part.Run = func(ctx context.Context) error { return newAPIServer(f).serve(ctx, listener) }
 	return []host.Part{part}, nil
 }
 
-// checkServiceAccount refuses a person's node and a controller, whose rights no token may have.
+// checkServiceAccount returns an error unless this node belongs to a service account and is not a
+// controller. A token has the node's rights, and must never have those of a person or a controller.
 func (f *feature) checkServiceAccount() error {
 	log := f.machine.Trust()
 	if t, _ := log.TechnicianOfNode(f.machine.ID); !t.ServiceAccount || log.IsController(f.machine.ID) {
@@ -70,22 +73,22 @@ func (f *feature) checkServiceAccount() error {
 	return nil
 }
 
-// problems warns of the tokens that end soon.
+// problems warns of the tokens that expire soon.
 func (f *feature) problems() (problems []problem.Problem) {
 	const warnBefore = 14 * 24 * time.Hour
 	if f.checkServiceAccount() != nil {
 		return nil
 	}
 
-	tokens, _ := f.tokens.list() // every call says that they cannot be read
+	tokens, _ := f.tokens.listTokens() // every API call reports this error already
 	for _, t := range tokens {
 		if left := time.Until(t.Until); left <= 0 || left > warnBefore {
 			continue
 		}
-		end := t.Until.UTC().Format(time.RFC3339)
+		expiry := t.Until.UTC().Format(time.RFC3339)
 		problems = append(problems, problem.Problem{
-			Code: problem.TokenEnds, Severity: problem.Warning, Target: problem.Here, Args: []string{t.Name, end},
-			Summary: "the API token " + t.Name + " ends at " + end,
+			Code: problem.TokenEnds, Severity: problem.Warning, Target: problem.Here, Args: []string{t.Name, expiry},
+			Summary: "the API token " + t.Name + " ends at " + expiry,
 			Hint:    "warren api tokens add, give the new token to its program, and then remove this one",
 		})
 	}
@@ -95,6 +98,7 @@ func (f *feature) problems() (problems []problem.Problem) {
 // tokenService implements TokenService.
 type tokenService struct{ *feature }
 
+// checkCaller returns an error unless the local caller acts for this node's service account.
 func (s tokenService) checkCaller(ctx context.Context) error {
 	if err := s.checkServiceAccount(); err != nil {
 		return err
@@ -109,10 +113,10 @@ func (s tokenService) List(ctx context.Context, _ *automationv1.ListTokensReques
 		return nil, err
 	}
 
-	tokens, err := s.tokens.list()
+	tokens, err := s.tokens.listTokens()
 	out := &automationv1.ListTokensResponse{Address: s.machine.Options.API}
 	for _, t := range tokens {
-		out.Tokens = append(out.Tokens, t.message())
+		out.Tokens = append(out.Tokens, t.toProto())
 	}
 	return out, err
 }
@@ -123,8 +127,8 @@ func (s tokenService) Add(ctx context.Context, req *automationv1.AddTokenRequest
 		return nil, err
 	}
 
-	added, secret, err := s.tokens.add(req.GetName(), time.UnixMilli(req.GetUntil()), time.Now())
-	out := added.message()
+	added, secret, err := s.tokens.addToken(req.GetName(), time.UnixMilli(req.GetUntil()), time.Now())
+	out := added.toProto()
 	out.Secret = secret
 	return out, err
 }
@@ -135,6 +139,6 @@ func (s tokenService) Remove(ctx context.Context, req *automationv1.RemoveTokenR
 		return nil, err
 	}
 
-	removed, err := s.tokens.remove(req.GetName(), req.GetDryRun())
-	return removed.message(), err
+	removed, err := s.tokens.removeToken(req.GetName(), req.GetDryRun())
+	return removed.toProto(), err
 }

@@ -22,77 +22,85 @@ import (
 	"warren/node/fault"
 )
 
-// The reasons of refusals that have an HTTP status of their own.
+// These values of fault.Error.Reason each have an HTTP status of their own (see writeError).
 const (
-	unauthenticated = "unauthenticated"
-	tooOften        = "too-often"
-	tooLarge        = "too-large"
-	wrongMethod     = "wrong-method"
+	reasonUnauthenticated = "unauthenticated"
+	reasonRateLimited     = "too-often"
+	reasonTooLarge        = "too-large"
+	reasonWrongMethod     = "wrong-method"
 )
 
-// maxRunning is how many calls are answered at a time, which bounds their memory. Others wait.
-const maxRunning = 8
+// maxConcurrentCalls limits how many calls are served at a time, and so their memory. Other calls
+// wait.
+const maxConcurrentCalls = 8
 
-// listener serves the HTTP API.
-type listener struct {
+// apiServer serves the HTTP API: the published calls, their OpenAPI file, and the MCP server for AI
+// assistants.
+type apiServer struct {
 	*feature
-	running chan struct{}
-	mcp     func() http.Handler
+	// callSlots is a semaphore with maxConcurrentCalls slots.
+	callSlots chan struct{}
+	// mcpHandler builds the MCP server on first use.
+	mcpHandler func() http.Handler
 }
 
-func newListener(f *feature) *listener {
-	mcp := sync.OnceValue(func() http.Handler { return assistant.Handler(f.local, f.machine.Version) })
-	return &listener{feature: f, running: make(chan struct{}, maxRunning), mcp: mcp}
+func newAPIServer(f *feature) *apiServer {
+	mcpHandler := sync.OnceValue(func() http.Handler { return assistant.Handler(f.localServices, f.machine.Version) })
+	return &apiServer{feature: f, callSlots: make(chan struct{}, maxConcurrentCalls), mcpHandler: mcpHandler}
 }
 
-// serve answers on a socket until ctx ends.
-func (l *listener) serve(ctx context.Context, socket net.Listener) error {
+// serve accepts connections until ctx ends.
+func (s *apiServer) serve(ctx context.Context, listener net.Listener) error {
 	server := &http.Server{
-		Handler: l, MaxHeaderBytes: 16 << 10, ReadTimeout: 30 * time.Second, WriteTimeout: 2 * time.Minute, IdleTimeout: 2 * time.Minute,
+		Handler: s, MaxHeaderBytes: 16 << 10, ReadTimeout: 30 * time.Second, WriteTimeout: 2 * time.Minute, IdleTimeout: 2 * time.Minute,
 		BaseContext: func(net.Listener) context.Context { return ctx },
-		ErrorLog:    slog.NewLogLogger(l.machine.Log.Handler(), slog.LevelDebug),
+		ErrorLog:    slog.NewLogLogger(s.machine.Log.Handler(), slog.LevelDebug),
 	}
-	stop := context.AfterFunc(ctx, func() { _ = server.Close() }) // Serve reports what matters
+	stop := context.AfterFunc(ctx, func() { _ = server.Close() }) // Serve reports any failure
 	defer stop()
 
-	if err := server.Serve(socket); !errors.Is(err, http.ErrServerClosed) {
+	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil
 }
 
-func (l *listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	if err := l.answer(w, r); err != nil {
+	if err := s.serveRequest(w, r); err != nil {
 		writeError(w, fault.Of(err))
 	}
 }
 
-// answer writes nothing if it returns an error.
-func (l *listener) answer(w http.ResponseWriter, r *http.Request) error {
-	if err := checkFromProgram(r); err != nil {
+// serveRequest checks a request and answers it. If it returns an error, it has written nothing to
+// w.
+func (s *apiServer) serveRequest(w http.ResponseWriter, r *http.Request) error {
+	if err := checkNotFromBrowser(r); err != nil {
 		return err
 	}
 	if r.URL.Path == "/openapi.json" {
-		_, _ = io.WriteString(w, calls.OpenAPI) // a caller who has gone reads nothing
+		_, _ = io.WriteString(w, calls.OpenAPI) // fails only if the caller has gone
 		return nil
 	}
 
-	ctx, err := l.authenticate(r)
+	ctx, err := s.authenticateToken(r)
 	if err != nil {
 		return err
 	}
+
+	// The path is either a published call or /mcp.
 	call, isPublished := calls.Find(r.URL.Path)
 	switch {
 	case !isPublished && r.URL.Path != "/mcp":
 		return fault.New(fault.NotFound, "the API has no call %.100q", r.URL.Path).Try("one of those in /openapi.json")
 	case r.Method != http.MethodPost:
-		return fault.New(fault.Invalid, "every call is a POST").Because(wrongMethod).Try("curl -d '{}'")
+		return fault.New(fault.Invalid, "every call is a POST").Because(reasonWrongMethod).Try("curl -d '{}'")
 	case r.URL.RawQuery != "":
 		return fault.New(fault.Invalid, "a call takes nothing in its URL").Try("keys in its JSON body")
 	}
+
 	body, err := readBody(w, r)
 	if err != nil {
 		return err
@@ -104,27 +112,29 @@ func (l *listener) answer(w http.ResponseWriter, r *http.Request) error {
 	}
 
 	select {
-	case l.running <- struct{}{}:
-		defer func() { <-l.running }()
+	case s.callSlots <- struct{}{}:
+		defer func() { <-s.callSlots }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	if !isPublished {
 		r = r.WithContext(ctx)
 		r.Body = io.NopCloser(bytes.NewReader(body))
-		l.mcp().ServeHTTP(w, r)
+		s.mcpHandler().ServeHTTP(w, r)
 		return nil
 	}
 
-	answer, err := call.Answer(ctx, l.local, body)
+	answer, err := call.Answer(ctx, s.localServices, body)
 	if err == nil {
-		_, _ = w.Write(answer) // as above
+		_, _ = w.Write(answer) // fails only if the caller has gone
 	}
 	return err
 }
 
-// checkFromProgram refuses what a web page could make a browser on this machine send.
-func checkFromProgram(r *http.Request) error {
+// checkNotFromBrowser refuses a request that a web page could have made a browser on this machine
+// send. Such a request has an Origin header, or a host name other than localhost.
+func checkNotFromBrowser(r *http.Request) error {
 	host := (&url.URL{Host: r.Host}).Hostname()
 	if !strings.EqualFold(host, "localhost") && !net.ParseIP(host).IsLoopback() {
 		return fault.New(fault.Denied, "the API does not answer under the name %.100q", host).Try("localhost, and have a proxy send that as the header Host")
@@ -135,39 +145,41 @@ func checkFromProgram(r *http.Request) error {
 	return nil
 }
 
-// authenticate returns the request's context with the service account as its caller.
-func (l *listener) authenticate(r *http.Request) (context.Context, error) {
+// authenticateToken checks the request's bearer token, and returns the request's context with the
+// service account as its caller.
+func (s *apiServer) authenticateToken(r *http.Request) (context.Context, error) {
 	scheme, secret, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
 		secret = ""
 	}
-	if err := l.tokens.use(strings.TrimSpace(secret), time.Now()); err != nil {
+	if err := s.tokens.authoriseCall(strings.TrimSpace(secret), time.Now()); err != nil {
 		return nil, err
 	}
-	if err := l.checkServiceAccount(); err != nil {
+	if err := s.checkServiceAccount(); err != nil {
 		return nil, err
 	}
 
-	key, err := l.machine.Files.Technician()
+	key, err := s.machine.Files.Technician()
 	if err != nil {
 		return nil, err
 	}
 	ctx := caller.As(r.Context(), key.UID)
-	if _, err := l.caller.Who(ctx); err != nil { // it was revoked, or its time is over
-		return nil, fault.Of(err).Because(unauthenticated)
+	if _, err := s.caller.Who(ctx); err != nil { // the service account is revoked or has expired
+		return nil, fault.Of(err).Because(reasonUnauthenticated)
 	}
 	return ctx, nil
 }
 
+// readBody reads the request's body, and refuses one that is too large or nested too deeply.
 func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
-	overLimit := fault.New(fault.Invalid, "a call may have at most %d KiB", calls.MaxBody>>10).Because(tooLarge).Try("a smaller one")
+	errTooLarge := fault.New(fault.Invalid, "a call may have at most %d KiB", calls.MaxBody>>10).Because(reasonTooLarge).Try("a smaller one")
 	if r.ContentLength > calls.MaxBody {
-		return nil, overLimit
+		return nil, errTooLarge
 	}
 
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, calls.MaxBody))
-	if _, isOver := errors.AsType[*http.MaxBytesError](err); isOver {
-		return nil, overLimit
+	if _, isTooLarge := errors.AsType[*http.MaxBytesError](err); isTooLarge {
+		return nil, errTooLarge
 	}
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "the body did not arrive: %w", err).Try("again")
@@ -175,7 +187,8 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	return body, calls.CheckNesting(body)
 }
 
-// writeError answers in Connect's form, with the hint as a further key.
+// writeError writes an error as JSON in the format of the Connect protocol, with the additional key
+// "hint".
 func writeError(w http.ResponseWriter, f *fault.Error) {
 	code := connect.CodeOf(fault.Wire(f))
 	status := map[fault.Kind]int{
@@ -184,22 +197,23 @@ func writeError(w http.ResponseWriter, f *fault.Error) {
 	}[f.Kind]
 
 	switch f.Reason {
-	case unauthenticated:
+	case reasonUnauthenticated:
 		w.Header().Set("WWW-Authenticate", "Bearer")
 		code = connect.CodeUnauthenticated
 		status = http.StatusUnauthorized
-	case tooOften:
+	case reasonRateLimited:
 		w.Header().Set("Retry-After", "1")
 		code = connect.CodeResourceExhausted
 		status = http.StatusTooManyRequests
-	case tooLarge:
+	case reasonTooLarge:
 		code = connect.CodeResourceExhausted
 		status = http.StatusRequestEntityTooLarge
-	case wrongMethod:
+	case reasonWrongMethod:
 		w.Header().Set("Allow", http.MethodPost)
 		status = http.StatusMethodNotAllowed
 	}
 
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(map[string]string{"code": code.String(), "message": f.Message, "hint": f.Hint}) // a caller who has gone reads nothing
+	// Writing fails only if the caller has gone.
+	_ = json.NewEncoder(w).Encode(map[string]string{"code": code.String(), "message": f.Message, "hint": f.Hint})
 }

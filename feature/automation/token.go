@@ -24,15 +24,15 @@ import (
 
 const (
 	maxTokens = 100
-	// tokenPrefix lets scanners for secrets recognise a token.
+	// tokenPrefix lets secret scanners recognise a token.
 	tokenPrefix = "warren_"
-	// lastUseStep is how far the time of a token's last use may be behind on disk.
-	lastUseStep = time.Minute
-	// Each token can make callsAtOnce calls, and then callsPerSecond.
-	callsAtOnce, callsPerSecond = 200, 100
+	// lastUseSaveInterval limits how often the tokens are saved only to record their last use.
+	lastUseSaveInterval = time.Minute
+	// Each token can make a burst of callBurst calls, and then callsPerSecond.
+	callBurst, callsPerSecond = 200, 100
 )
 
-// token is stored without its secret.
+// token is the stored record of an API token. It has only the hash of the token's secret.
 type token struct {
 	Name     string    `json:"name"`
 	Hash     []byte    `json:"sha256"`
@@ -40,26 +40,27 @@ type token struct {
 	Until    time.Time `json:"until"`
 	LastUsed time.Time `json:"last_used,omitzero"`
 
-	// calls is nil until the token is used.
-	calls *rate.Limiter
+	// limiter is nil until the token is first used.
+	limiter *rate.Limiter
 }
 
-func (t token) message() *automationv1.Token {
+func (t token) toProto() *automationv1.Token {
 	return &automationv1.Token{Name: t.Name, Created: t.Created.UnixMilli(), Until: t.Until.UnixMilli(), LastUsed: max(0, t.LastUsed.UnixMilli())}
 }
 
-// tokenStore keeps the tokens in a file. The file has no earlier generation, which could bring a removed token back.
+// tokenStore keeps the tokens in a file. No earlier version of the file is kept, since falling back
+// to one could bring a removed token back.
 type tokenStore struct {
 	path string
 
-	mu       sync.Mutex
-	isLoaded bool
-	tokens   []token // by name
-	savedAt  time.Time
+	mu             sync.Mutex
+	isLoaded       bool
+	tokens         []token // sorted by name
+	lastUseSavedAt time.Time
 }
 
-// load reads the file once. The caller holds s.mu.
-func (s *tokenStore) load() error {
+// loadOnce reads the file, unless it has been read already. The caller holds s.mu.
+func (s *tokenStore) loadOnce() error {
 	if s.isLoaded {
 		return nil
 	}
@@ -75,8 +76,9 @@ func (s *tokenStore) load() error {
 	return nil
 }
 
-// save replaces the tokens, unless they cannot be written. The caller holds s.mu.
-func (s *tokenStore) save(tokens []token) error {
+// replaceTokens writes tokens to the file and, if that succeeds, makes them the current tokens. The
+// caller holds s.mu.
+func (s *tokenStore) replaceTokens(tokens []token) error {
 	data, err := json.Marshal(tokens)
 	if err == nil {
 		err = disk.Save(s.path, data)
@@ -87,21 +89,23 @@ func (s *tokenStore) save(tokens []token) error {
 	return err
 }
 
-func (s *tokenStore) list() ([]token, error) {
+func (s *tokenStore) listTokens() ([]token, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := s.load()
+	err := s.loadOnce()
 	return slices.Clone(s.tokens), err
 }
 
-func (s *tokenStore) add(name string, until, now time.Time) (_ token, secret string, _ error) {
+// addToken creates a token that expires at until, and returns it with its secret. The secret is not
+// stored.
+func (s *tokenStore) addToken(name string, until, now time.Time) (_ token, secret string, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.load(); err != nil {
+	if err := s.loadOnce(); err != nil {
 		return token{}, "", err
 	}
 
-	at, exists := slices.BinarySearchFunc(s.tokens, name, func(t token, name string) int { return strings.Compare(t.Name, name) })
+	i, exists := slices.BinarySearchFunc(s.tokens, name, func(t token, name string) int { return strings.Compare(t.Name, name) })
 	switch {
 	case !identity.ValidName(name):
 		return token{}, "", fault.New(fault.Invalid, "a token cannot be named %.70q", name).Try("up to %d of a-z, 0-9 and '-'", identity.MaxName)
@@ -118,56 +122,57 @@ func (s *tokenStore) add(name string, until, now time.Time) (_ token, secret str
 	secret = tokenPrefix + base64.RawURLEncoding.EncodeToString(random[:])
 	hash := sha256.Sum256([]byte(secret))
 	added := token{Name: name, Hash: hash[:], Created: now, Until: until}
-	return added, secret, s.save(slices.Insert(slices.Clone(s.tokens), at, added))
+	return added, secret, s.replaceTokens(slices.Insert(slices.Clone(s.tokens), i, added))
 }
 
-func (s *tokenStore) remove(name string, dryRun bool) (token, error) {
+func (s *tokenStore) removeToken(name string, dryRun bool) (token, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.load(); err != nil {
+	if err := s.loadOnce(); err != nil {
 		return token{}, err
 	}
 
-	at := slices.IndexFunc(s.tokens, func(t token) bool { return t.Name == name })
-	if at < 0 {
+	i := slices.IndexFunc(s.tokens, func(t token) bool { return t.Name == name })
+	if i < 0 {
 		return token{}, fault.New(fault.NotFound, "there is no token %.70q", name).Try("warren api tokens")
 	}
-	removed := s.tokens[at]
+	removed := s.tokens[i]
 	if dryRun {
 		return removed, nil
 	}
-	return removed, s.save(slices.Delete(slices.Clone(s.tokens), at, at+1))
+	return removed, s.replaceTokens(slices.Delete(slices.Clone(s.tokens), i, i+1))
 }
 
-// use checks a secret, and counts one call against its token.
-func (s *tokenStore) use(secret string, now time.Time) error {
+// authoriseCall checks that a secret belongs to an unexpired token, and counts one call against
+// that token's rate limit.
+func (s *tokenStore) authoriseCall(secret string, now time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.load(); err != nil {
+	if err := s.loadOnce(); err != nil {
 		return err
 	}
 
 	hash := sha256.Sum256([]byte(secret))
-	at := slices.IndexFunc(s.tokens, func(t token) bool { return subtle.ConstantTimeCompare(t.Hash, hash[:]) == 1 })
-	if at < 0 {
-		return fault.New(fault.Denied, "the call has no valid token").Because(unauthenticated).Try("the header Authorization: Bearer TOKEN, with a token from warren api tokens add")
+	i := slices.IndexFunc(s.tokens, func(t token) bool { return subtle.ConstantTimeCompare(t.Hash, hash[:]) == 1 })
+	if i < 0 {
+		return fault.New(fault.Denied, "the call has no valid token").Because(reasonUnauthenticated).Try("the header Authorization: Bearer TOKEN, with a token from warren api tokens add")
 	}
-	t := &s.tokens[at]
+	t := &s.tokens[i]
 	if !now.Before(t.Until) {
-		return fault.New(fault.Denied, "the token %s ended at %s", t.Name, t.Until.UTC().Format(time.RFC3339)).Because(unauthenticated).Try("a new one from warren api tokens add")
+		return fault.New(fault.Denied, "the token %s ended at %s", t.Name, t.Until.UTC().Format(time.RFC3339)).Because(reasonUnauthenticated).Try("a new one from warren api tokens add")
 	}
 
-	if t.calls == nil {
-		t.calls = rate.NewLimiter(callsPerSecond, callsAtOnce)
+	if t.limiter == nil {
+		t.limiter = rate.NewLimiter(callsPerSecond, callBurst)
 	}
-	if !t.calls.AllowN(now, 1) {
-		return fault.New(fault.Unavailable, "a token can make %d calls a second", callsPerSecond).Because(tooOften).Try("again in a second")
+	if !t.limiter.AllowN(now, 1) {
+		return fault.New(fault.Unavailable, "a token can make %d calls a second", callsPerSecond).Because(reasonRateLimited).Try("again in a second")
 	}
 
 	t.LastUsed = now
-	if now.Sub(s.savedAt).Abs() >= lastUseStep {
-		s.savedAt = now
-		_ = s.save(s.tokens) // a full disk is no reason to refuse a call
+	if now.Sub(s.lastUseSavedAt).Abs() >= lastUseSaveInterval {
+		s.lastUseSavedAt = now
+		_ = s.replaceTokens(s.tokens) // a full disk is no reason to refuse a call
 	}
 	return nil
 }

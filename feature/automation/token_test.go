@@ -11,27 +11,27 @@ import (
 func TestATokenEndsAndIsLimited(t *testing.T) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	path := filepath.Join(t.TempDir(), "tokens")
-	_, first, _ := (&tokenStore{path: path}).add("first", now.Add(time.Hour), now)
+	_, first, _ := (&tokenStore{path: path}).addToken("first", now.Add(time.Hour), now)
 	store := &tokenStore{path: path}
-	_, second, _ := store.add("second", now.Add(2*time.Hour), now)
+	_, second, _ := store.addToken("second", now.Add(2*time.Hour), now)
 	want := func(secret string, at time.Time, reason string) {
 		t.Helper()
-		if err := store.use(secret, at); (err == nil) != (reason == "") || err != nil && fault.Of(err).Reason != reason {
+		if err := store.authoriseCall(secret, at); (err == nil) != (reason == "") || err != nil && fault.Of(err).Reason != reason {
 			t.Fatalf("got %v, want the reason %q", err, reason)
 		}
 	}
 
-	for range callsAtOnce {
+	for range callBurst {
 		want(first, now, "")
 	}
-	want(first, now, tooOften)
+	want(first, now, reasonRateLimited)
 	want(second, now, "")
 	want(first, now.Add(time.Second), "")
-	want("", now, unauthenticated)
-	want(first, now.Add(time.Hour), unauthenticated)
+	want("", now, reasonUnauthenticated)
+	want(first, now.Add(time.Hour), reasonUnauthenticated)
 	want(second, now.Add(time.Hour), "")
 
-	if tokens, err := (&tokenStore{path: path}).list(); err != nil || !tokens[1].LastUsed.Equal(now.Add(time.Hour)) {
+	if tokens, err := (&tokenStore{path: path}).listTokens(); err != nil || !tokens[1].LastUsed.Equal(now.Add(time.Hour)) {
 		t.Errorf("the file has %v: %v", tokens, err)
 	}
 }
