@@ -14,66 +14,72 @@ import (
 )
 
 const (
-	// maxAnswer limits an answer, in bytes.
-	maxAnswer = 32 << 10
-	// minCutText is the length below which a text is never cut.
-	minCutText = 200
+	// maxAnswerSize limits a tool's answer, in bytes.
+	maxAnswerSize = 32 << 10
+	// minCutLength is the length below which a string is never cut.
+	minCutLength = 200
 )
 
-// shorten fits an answer into maxAnswer, by halving its largest part until it does. list is the path of its
-// paged rows, which begin at offset. The result has "more" and "cursor" for the rows that follow, and "cut"
-// with the paths of whatever else has lost its end.
-func shorten(whole []byte, list string, offset uint32, more bool) (string, error) {
+// shortenAnswer fits a JSON answer into maxAnswerSize, by halving its largest list or string until
+// it fits. listPath is the dotted path of the answer's paged list, and offset is the position of
+// that list's first row. more says whether further rows follow.
+//
+// The result has additional keys. "more" says that something is left out, and "cursor" says where
+// the next rows begin. "cut" lists the paths of the other lists and strings that were halved.
+func shortenAnswer(fullAnswer []byte, listPath string, offset uint32, more bool) (string, error) {
 	var answer object
-	in := json.NewDecoder(bytes.NewReader(whole))
-	in.UseNumber()
-	if err := in.Decode(&answer); err != nil {
+	decoder := json.NewDecoder(bytes.NewReader(fullAnswer))
+	decoder.UseNumber()
+	if err := decoder.Decode(&answer); err != nil {
 		return "", err
 	}
-	for _, value := range answer { // its own empty lists stay, since they say that nothing was found
+
+	for _, value := range answer { // Top-level empty lists stay, since they say that nothing was found.
 		dropEmpty(value)
 	}
 
-	cut := map[string]bool{}
+	cutPaths := map[string]bool{}
 	for {
-		rows, _ := lookUp(answer, strings.Split(list, ".")...).([]any)
+		rows, _ := lookUp(answer, strings.Split(listPath, ".")...).([]any)
 		out := maps.Clone(answer)
-		out["more"] = more || len(cut) > 0
+		out["more"] = more || len(cutPaths) > 0
 		out["cursor"] = ""
 		if more {
 			out["cursor"] = fmt.Sprint(int(offset) + len(rows))
 		}
-		if len(cut) > 0 {
-			out["cut"] = slices.Sorted(maps.Keys(cut))
+		if len(cutPaths) > 0 {
+			out["cut"] = slices.Sorted(maps.Keys(cutPaths))
 		}
-		text := encode(out)
-		if len(text) <= maxAnswer {
+
+		text := encodeJSON(out)
+		if len(text) <= maxAnswerSize {
 			return text, nil
 		}
 
-		var largest part
-		largest.findIn(answer, "", nil)
+		var largest cutCandidate
+		largest.findLargest(answer, "", nil)
 		if largest.halve == nil {
-			return "", fmt.Errorf("the answer cannot be cut to %d KiB", maxAnswer>>10)
+			return "", fmt.Errorf("the answer cannot be cut to %d KiB", maxAnswerSize>>10)
 		}
 		largest.halve()
-		if largest.path == list {
+		if largest.path == listPath {
 			more = true
 		} else {
-			cut[largest.path] = true
+			cutPaths[largest.path] = true
 		}
 	}
 }
 
-func encode(value any) string {
+func encodeJSON(value any) string {
 	var text strings.Builder
-	out := json.NewEncoder(&text)
-	out.SetEscapeHTML(false)
-	_ = out.Encode(value) // it was decoded from JSON
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(value) // cannot fail for a value that was decoded from JSON
 	return strings.TrimSuffix(text.String(), "\n")
 }
 
-// dropEmpty removes the keys with empty texts and lists. Zero and false stay, since they are readings.
+// dropEmpty recursively removes the keys whose value is an empty string or list. Zero and false
+// stay, since they may be readings.
 func dropEmpty(value any) {
 	switch v := value.(type) {
 	case []any:
@@ -90,36 +96,38 @@ func dropEmpty(value any) {
 	}
 }
 
-// part is a list or a text within an answer.
-type part struct {
-	path  string
+// cutCandidate is a list or a string within an answer, which can be halved to shorten the answer.
+type cutCandidate struct {
+	path string
+	// size is the length of its JSON, in bytes.
 	size  int
 	halve func()
 }
 
-// findIn makes p the largest part that can be halved, if the value at a path has a larger one than p. replace
-// puts another value in its place.
-func (p *part) findIn(value any, path string, replace func(any)) {
+// findLargest searches value, which is at path in the answer. If it finds a list or string that can
+// be halved and is larger than c, it sets c to the largest one. replace overwrites value in the
+// answer.
+func (c *cutCandidate) findLargest(value any, path string, replace func(any)) {
 	consider := func(half any) {
-		if size := len(encode(value)); size > p.size {
-			*p = part{path, size, func() { replace(half) }}
+		if size := len(encodeJSON(value)); size > c.size {
+			*c = cutCandidate{path, size, func() { replace(half) }}
 		}
 	}
 
 	switch v := value.(type) {
 	case string:
-		if len(v) >= minCutText {
+		if len(v) >= minCutLength {
 			consider(safetext.Cut(v, len(v)/2))
 		}
 	case []any:
 		if len(v) > 1 {
 			consider(v[:len(v)/2])
 		} else if len(v) == 1 {
-			p.findIn(v[0], path+"[0]", func(next any) { v[0] = next })
+			c.findLargest(v[0], path+"[0]", func(next any) { v[0] = next })
 		}
 	case object:
 		for _, key := range slices.Sorted(maps.Keys(v)) {
-			p.findIn(v[key], strings.TrimPrefix(path+"."+key, "."), func(next any) { v[key] = next })
+			c.findLargest(v[key], strings.TrimPrefix(path+"."+key, "."), func(next any) { v[key] = next })
 		}
 	}
 }

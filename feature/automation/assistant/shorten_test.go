@@ -20,8 +20,8 @@ type shortAnswer struct {
 func shortenRows(t *testing.T, rows, size int) (got shortAnswer) {
 	t.Helper()
 	whole, _ := json.Marshal(object{"withheld": 0, "rows": slices.Repeat([]object{{"text": strings.Repeat("ä", size/2)}}, rows)})
-	text, err := shorten(whole, "rows", 100, false)
-	if err != nil || len(text) > maxAnswer || json.Unmarshal([]byte(text), &got) != nil || got.Withheld == nil {
+	text, err := shortenAnswer(whole, "rows", 100, false)
+	if err != nil || len(text) > maxAnswerSize || json.Unmarshal([]byte(text), &got) != nil || got.Withheld == nil {
 		t.Fatalf("%d rows of %d bytes give %d bytes: %v", rows, size, len(text), err)
 	}
 	return got

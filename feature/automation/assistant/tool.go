@@ -24,40 +24,41 @@ const maxRows = 50
 // object is a decoded JSON object.
 type object = map[string]any
 
-// tool is a published call as assistants see it.
+// tool is a call of the HTTP API that is offered to AI assistants.
 type tool struct {
 	calls.Call
-	// input is the JSON schema of its arguments.
-	input object
+	// inputSchema is the JSON schema of its arguments.
+	inputSchema object
 }
 
-// tools returns the calls that are tools, with their schemas from the OpenAPI file.
-func tools() (all []tool) {
-	var file object
-	_ = json.Unmarshal([]byte(calls.OpenAPI), &file) // a test reads it
-	schemas, _ := lookUp(file, "components", "schemas").(object)
+// allTools returns the calls that are offered as tools, with their schemas from the OpenAPI file.
+func allTools() (all []tool) {
+	var openAPI object
+	_ = json.Unmarshal([]byte(calls.OpenAPI), &openAPI) // a test checks that it is valid
+	schemas, _ := lookUp(openAPI, "components", "schemas").(object)
 
 	for _, call := range calls.All() {
 		if call.Tool == "" {
 			continue
 		}
 		call.List = cmp.Or(call.List, call.ToolList)
-		request := lookUp(file, "paths", call.Procedure, "post", "requestBody", "content", "application/json", "schema")
-		input, _ := inlineReferences(request, schemas).(object)
-		input["additionalProperties"] = false
+		request := lookUp(openAPI, "paths", call.Procedure, "post", "requestBody", "content", "application/json", "schema")
+		inputSchema, _ := inlineReferences(request, schemas).(object)
+		inputSchema["additionalProperties"] = false
 
-		properties, _ := input["properties"].(object)
+		properties, _ := inputSchema["properties"].(object)
+		// Tools page by a cursor in place of an offset.
 		if call.List != "" {
 			delete(properties, "offset")
 			properties["limit"] = object{"type": "integer", "minimum": 0, "description": fmt.Sprintf("The most rows. An answer never has over %d.", maxRows)}
 			properties["cursor"] = object{"type": "string", "description": "The cursor of the previous answer, to get the next rows."}
 		}
-		all = append(all, tool{call, input})
+		all = append(all, tool{call, inputSchema})
 	}
 	return all
 }
 
-// lookUp follows keys into nested objects. It returns nil where one is missing.
+// lookUp follows keys into nested objects. It returns nil if a key is missing.
 func lookUp(value any, keys ...string) any {
 	for _, key := range keys {
 		parent, _ := value.(object)
@@ -66,9 +67,10 @@ func lookUp(value any, keys ...string) any {
 	return value
 }
 
-// inlineReferences returns a copy of a schema with what its references stand for in their place, since some
-// clients follow none. No request contains itself.
-func inlineReferences(schema any, named object) any {
+// inlineReferences returns a copy of a schema in which each "$ref" is replaced by the schema that
+// it refers to, since some clients do not follow references. The recursion ends because no
+// request's schema refers to itself.
+func inlineReferences(schema any, schemasByName object) any {
 	fields, isObject := schema.(object)
 	if !isObject {
 		return schema
@@ -76,22 +78,23 @@ func inlineReferences(schema any, named object) any {
 
 	out := object{}
 	if reference, isReference := fields["$ref"].(string); isReference {
-		target, _ := inlineReferences(named[path.Base(reference)], named).(object)
+		target, _ := inlineReferences(schemasByName[path.Base(reference)], schemasByName).(object)
 		maps.Copy(out, target)
 	}
 	for key, value := range fields {
 		if key != "$ref" {
-			out[key] = inlineReferences(value, named)
+			out[key] = inlineReferences(value, schemasByName)
 		}
 	}
 	return out
 }
 
-// answer calls the tool, and returns the JSON for the model.
-func (t tool) answer(ctx context.Context, services *connect.Client, arguments []byte) (string, error) {
+// runTool calls the tool's service, and returns the shortened JSON answer for the model.
+func (t tool) runTool(ctx context.Context, services *connect.Client, arguments []byte) (string, error) {
 	if err := calls.CheckNesting(arguments); err != nil {
 		return "", err
 	}
+
 	var limit uint32
 	var cursor string
 	var pageKeys map[string]any
@@ -102,18 +105,22 @@ func (t tool) answer(ctx context.Context, services *connect.Client, arguments []
 	if err != nil {
 		return "", err
 	}
+
 	offset, err := strconv.ParseUint(cmp.Or(cursor, "0"), 10, 32)
 	if err != nil {
 		return "", fault.New(fault.Invalid, "%.40q is no cursor", cursor).Try("the cursor of the previous answer")
 	}
-	if query, isQuery := req.(*fleetv1.QueryRequest); isQuery { // its rows are series, and its answer says how many there were
+
+	// A metrics query has its own limit, which counts series. Its answer says how many series there
+	// were in all.
+	if query, isQuery := req.(*fleetv1.QueryRequest); isQuery {
 		query.Limit = min(cmp.Or(query.GetLimit(), maxRows), maxRows)
 	}
 
 	page := calls.Page{Offset: uint32(offset), Limit: min(cmp.Or(limit, maxRows), maxRows)}
-	whole, _, more, err := t.Invoke(ctx, services, req, page)
+	fullAnswer, _, more, err := t.Invoke(ctx, services, req, page)
 	if err != nil {
 		return "", err
 	}
-	return shorten(whole, t.List, page.Offset, more)
+	return shortenAnswer(fullAnswer, t.List, page.Offset, more)
 }
