@@ -14,17 +14,19 @@ import (
 	"warren/node/fault"
 )
 
-// The rows of a page, and how far into a list it can begin.
+// The default and maximum number of rows in a page, and the highest offset at which a page can
+// begin.
 const (
 	DefaultLimit = 500
 	MaxLimit     = 5000
 	maxOffset    = 10_000_000
 )
 
-// Page is a part of a list.
+// Page selects up to Limit rows of a list, starting at Offset.
 type Page struct{ Offset, Limit uint32 }
 
-// Answer carries out a call of the HTTP API, from JSON to JSON.
+// Answer carries out a call of the HTTP API. It takes the JSON request, and returns the JSON
+// answer. An answer with a list gets the key "nextOffset", which is null on the last page.
 func (c Call) Answer(ctx context.Context, services *connect.Client, body []byte) ([]byte, error) {
 	var page Page
 	var pageKeys map[string]any
@@ -42,7 +44,8 @@ func (c Call) Answer(ctx context.Context, services *connect.Client, body []byte)
 		return answer, err
 	}
 
-	// The answer has its list at least, so it is an object with a key.
+	// Append the key to the encoded object. The comma is safe, since the object always has its
+	// list.
 	next := "null"
 	if more {
 		next = fmt.Sprint(int(page.Offset) + rows)
@@ -50,8 +53,9 @@ func (c Call) Answer(ctx context.Context, services *connect.Client, body []byte)
 	return fmt.Appendf(bytes.TrimSuffix(answer, []byte("}")), `,"nextOffset":%s}`, next), nil
 }
 
-// Invoke calls the local service, and returns its answer as JSON, with every count and list that is zero or
-// empty too. Of a list it keeps one page, and says how many rows that has and whether more follow.
+// Invoke calls the local service, and returns its answer as JSON, including the fields that are
+// zero or empty. If the call returns a list, only the given page is kept. Invoke then also returns
+// the number of rows on that page, and whether more follow.
 func (c Call) Invoke(ctx context.Context, services *connect.Client, req proto.Message, page Page) (answer []byte, rows int, more bool, _ error) {
 	if page.Limit > MaxLimit || page.Offset > maxOffset {
 		return nil, 0, false, fault.New(fault.Invalid, "a page has at most %d rows, and an offset of at most %d", MaxLimit, maxOffset).Try("a smaller limit, and then nextOffset")
@@ -59,6 +63,7 @@ func (c Call) Invoke(ctx context.Context, services *connect.Client, req proto.Me
 	if err := c.resolveDevices(ctx, services, req.ProtoReflect()); err != nil {
 		return nil, 0, false, err
 	}
+
 	switch c.paging {
 	case byOffset:
 		setNumber(req, "offset", page.Offset)
@@ -68,7 +73,7 @@ func (c Call) Invoke(ctx context.Context, services *connect.Client, req proto.Me
 	case wholeList:
 	}
 
-	method := c.descriptor()
+	method := c.methodDescriptor()
 	res := newMessage(method.Output())
 	if err := services.CallUnary(ctx, connect.Spec{StreamType: connect.StreamTypeUnary, Schema: method, Procedure: c.Procedure}, req, res); err != nil {
 		return nil, 0, false, err
@@ -77,35 +82,39 @@ func (c Call) Invoke(ctx context.Context, services *connect.Client, req proto.Me
 		rows, more = c.keepPage(res.ProtoReflect(), page)
 	}
 
-	answer, err := encode(res)
+	answer, err := encodeAnswer(res)
 	return answer, rows, more, err
 }
 
-func fieldOf(m protoreflect.Message, name string) protoreflect.FieldDescriptor {
+func fieldByJSONName(m protoreflect.Message, name string) protoreflect.FieldDescriptor {
 	return m.Descriptor().Fields().ByJSONName(name)
 }
 
 func setNumber(m proto.Message, name string, n uint32) {
-	m.ProtoReflect().Set(fieldOf(m.ProtoReflect(), name), protoreflect.ValueOfUint32(n))
+	m.ProtoReflect().Set(fieldByJSONName(m.ProtoReflect(), name), protoreflect.ValueOfUint32(n))
 }
 
-// keepPage cuts the list of an answer down to a page.
+// keepPage cuts the list in an answer down to one page. It returns the number of rows that are
+// left, and whether more follow.
 func (c Call) keepPage(answer protoreflect.Message, page Page) (rows int, more bool) {
 	parent := answer
 	name := c.List
 	if outer, inner, isNested := strings.Cut(c.List, "."); isNested {
-		if !answer.Has(fieldOf(answer, outer)) {
+		if !answer.Has(fieldByJSONName(answer, outer)) {
 			return 0, false
 		}
-		parent = answer.Mutable(fieldOf(answer, outer)).Message()
+		parent = answer.Mutable(fieldByJSONName(answer, outer)).Message()
 		name = inner
 	}
-	list := parent.Mutable(fieldOf(parent, name)).List()
+	list := parent.Mutable(fieldByJSONName(parent, name)).List()
 
-	if c.paging == byOffset { // a search that only counts has a total and no rows
-		total := answer.Get(fieldOf(answer, "total")).Uint()
-		if uncounted := fieldOf(answer, "revoked"); uncounted != nil { // they are listed too
-			total += answer.Get(uncounted).Uint()
+	// The service has cut the page itself, so its total shows whether more rows follow. A search
+	// that only counts has a total but no rows, and no next page.
+	if c.paging == byOffset {
+		total := answer.Get(fieldByJSONName(answer, "total")).Uint()
+		// Revoked machines are among the rows, but not in the total.
+		if revoked := fieldByJSONName(answer, "revoked"); revoked != nil {
+			total += answer.Get(revoked).Uint()
 		}
 		return list.Len(), list.Len() > 0 && uint64(page.Offset)+uint64(list.Len()) < total
 	}

@@ -16,7 +16,7 @@ func TestTheTableFitsTheSchemas(t *testing.T) {
 	}
 
 	for _, c := range All() {
-		method := c.descriptor()
+		method := c.methodDescriptor()
 		for _, list := range strings.Fields(c.List + " " + c.ToolList) {
 			parent := method.Output()
 			outer, inner, isNested := strings.Cut(list, ".")

@@ -1,7 +1,8 @@
-// Package calls has the procedures that other software may call, and turns their JSON into calls of the
-// node's local services. One table gives the HTTP API its routes, the OpenAPI file its paths, and the MCP
-// server its tools.
+// Package calls lists the procedures that other software may call, and turns JSON requests into
+// calls of the node's local services. One table (see All) defines the routes of the HTTP API, the
+// paths in the OpenAPI file, and the tools of the MCP server.
 //
-// A request is read strictly: a key that its schema lacks is refused. Every list takes "limit" and
-// "offset", whether or not its own schema has them. This package checks no rights.
+// Requests are decoded strictly: a key that the request's schema lacks is refused. Every call that
+// returns a list accepts "limit" and "offset", even if its schema does not have them. This package
+// checks no rights.
 package calls

@@ -11,12 +11,13 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// rowsPerPart is how many rows of a long list one goroutine encodes.
-const rowsPerPart = 100
+// rowsPerChunk is how many rows of a long list one goroutine encodes.
+const rowsPerChunk = 100
 
-// encode returns an answer as JSON. Encoding takes most of the time of a long list, so the rows of one
-// that is the answer's first field are taken out of the answer, and encoded on all cores.
-func encode(answer proto.Message) ([]byte, error) {
+// encodeAnswer returns an answer as JSON. Encoding takes most of the time of a call that returns a
+// long list. So if the answer's first field is such a list, its rows are encoded in parallel, and
+// removed from answer.
+func encodeAnswer(answer proto.Message) ([]byte, error) {
 	options := protojson.MarshalOptions{EmitDefaultValues: true}
 	m := answer.ProtoReflect()
 	fields := m.Descriptor().Fields()
@@ -25,12 +26,12 @@ func encode(answer proto.Message) ([]byte, error) {
 	}
 
 	list := m.Mutable(fields.Get(0)).List()
-	parts := make([][]byte, (list.Len()+rowsPerPart-1)/rowsPerPart)
+	chunks := make([][]byte, (list.Len()+rowsPerChunk-1)/rowsPerChunk)
 	var group errgroup.Group
 	group.SetLimit(runtime.GOMAXPROCS(0))
-	for i := range parts {
+	for i := range chunks {
 		group.Go(func() (err error) {
-			parts[i], err = encodeRows(options, list, i*rowsPerPart, min((i+1)*rowsPerPart, list.Len()))
+			chunks[i], err = encodeRows(options, list, i*rowsPerChunk, min((i+1)*rowsPerChunk, list.Len()))
 			return err
 		})
 	}
@@ -38,17 +39,20 @@ func encode(answer proto.Message) ([]byte, error) {
 		return nil, err
 	}
 
+	// Encode the answer with an empty list, and insert the rows. The list is the first field, so
+	// the first "[" opens it.
 	list.Truncate(0)
 	withoutRows, err := options.Marshal(answer)
-	endOfList := bytes.IndexByte(withoutRows, '[') + 1
-	return bytes.Join(slices.Concat([][]byte{withoutRows[:endOfList]}, parts, [][]byte{withoutRows[endOfList:]}), nil), err
+	insertAt := bytes.IndexByte(withoutRows, '[') + 1
+	return bytes.Join(slices.Concat([][]byte{withoutRows[:insertAt]}, chunks, [][]byte{withoutRows[insertAt:]}), nil), err
 }
 
 func isLongList(m protoreflect.Message, field protoreflect.FieldDescriptor) bool {
-	return field.IsList() && field.Message() != nil && m.Get(field).List().Len() > rowsPerPart
+	return field.IsList() && field.Message() != nil && m.Get(field).List().Len() > rowsPerChunk
 }
 
-// encodeRows encodes the rows from one position up to another. Each but the list's first follows a comma.
+// encodeRows encodes the rows in the range [from, to). It puts a comma before each row except row
+// 0.
 func encodeRows(options protojson.MarshalOptions, list protoreflect.List, from, to int) (text []byte, err error) {
 	for i := from; i < to && err == nil; i++ {
 		if i > 0 {

@@ -21,13 +21,13 @@ func TestALongListIsEncodedAsByTheLibraryAlone(t *testing.T) {
 		return out.String()
 	}
 
-	for _, rows := range []int{0, 1, rowsPerPart, rowsPerPart + 1, 3 * rowsPerPart, MaxLimit - 1} {
+	for _, rows := range []int{0, 1, rowsPerChunk, rowsPerChunk + 1, 3 * rowsPerChunk, MaxLimit - 1} {
 		answer := &fleetv1.SearchResponse{Total: uint32(rows), NoInventory: `"hits":[]`}
 		for i := range rows {
 			answer.Hits = append(answer.Hits, &fleetv1.SearchHit{Record: &fleetv1.DeviceRecord{Name: fmt.Sprint("[m],", i)}})
 		}
 		want := compact(protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(answer))
-		if got := compact(encode(answer)); got != want {
+		if got := compact(encodeAnswer(answer)); got != want {
 			t.Errorf("%d rows give %.300s", rows, got)
 		}
 	}

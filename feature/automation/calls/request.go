@@ -24,11 +24,11 @@ import (
 const (
 	// MaxBody limits a request, in bytes.
 	MaxBody = 1 << 20
-	// MaxNesting limits how deep its objects and lists are nested.
+	// MaxNesting limits how deeply the objects and lists of a request are nested.
 	MaxNesting = nesting.MaxDepth
 )
 
-// CheckNesting refuses JSON that is nested too deeply, before anything parses it.
+// CheckNesting refuses JSON that is nested too deeply. Call it before parsing the JSON.
 func CheckNesting(body []byte) error {
 	if nesting.CheckJSON(body, math.MaxInt) != nil {
 		return fault.New(fault.Invalid, "the JSON is nested deeper than %d levels", MaxNesting).Try("the form in warren api schema")
@@ -36,7 +36,8 @@ func CheckNesting(body []byte) error {
 	return nil
 }
 
-// CheckNoBatch refuses a list of MCP messages, which would run at once and count as one call.
+// CheckNoBatch refuses a batch (a JSON array) of MCP messages, since they would all run at once and
+// count as one call.
 func CheckNoBatch(message []byte) error {
 	if bytes.HasPrefix(bytes.TrimSpace(message), []byte("[")) {
 		return fault.New(fault.Invalid, "the MCP server takes no batch of messages").Try("each message by itself")
@@ -44,88 +45,94 @@ func CheckNoBatch(message []byte) error {
 	return nil
 }
 
-// descriptor returns the call's schema. Importing a generated package registers it, and a test looks each one up.
-func (c Call) descriptor() protoreflect.MethodDescriptor {
+// methodDescriptor returns the call's protobuf descriptor. The lookup cannot fail: importing a
+// generated package registers its descriptors, and a test looks up every call.
+func (c Call) methodDescriptor() protoreflect.MethodDescriptor {
 	found, _ := protoregistry.GlobalFiles.FindDescriptorByName(c.Method())
 	return found.(protoreflect.MethodDescriptor)
 }
 
 func newMessage(schema protoreflect.MessageDescriptor) proto.Message {
-	found, _ := protoregistry.GlobalTypes.FindMessageByName(schema.FullName()) // registered with its file
+	found, _ := protoregistry.GlobalTypes.FindMessageByName(schema.FullName()) // cannot fail either
 	return found.New().Interface()
 }
 
-// Decode reads the JSON of a request strictly. The keys in own are not the schema's: their values are
-// decoded into the pointers there. An empty body is an empty request.
-func (c Call) Decode(body []byte, own map[string]any) (proto.Message, error) {
+// Decode decodes a JSON request, and refuses unknown keys. extraKeys lists the keys that are
+// accepted in addition to the request's schema, each with a pointer that receives its value. An
+// empty body is an empty request.
+func (c Call) Decode(body []byte, extraKeys map[string]any) (proto.Message, error) {
 	body = bytes.TrimSpace(textfile.ByMark(body))
-	req := newMessage(c.descriptor().Input())
+	req := newMessage(c.methodDescriptor().Input())
 	if len(body) == 0 {
 		return req, nil
 	}
 
-	rest, err := takeKeys(body, own)
+	rest, err := extractKeys(body, extraKeys)
 	if err == nil {
 		err = protojson.Unmarshal(rest, req)
 	}
 	if err != nil {
-		// The position is left out, since it is not one in the caller's text.
+		// Strip the line and column from the error, since they refer to rest and not to the
+		// caller's text.
 		cause := regexp.MustCompile(`^proto:.(syntax error )?\(line \d+:\d+\): `).ReplaceAllString(err.Error(), "")
 		return nil, fault.New(fault.Invalid, "the request cannot be read, so nothing was done: %.200s", cause).Try("the keys that warren api schema lists for %s", c.Procedure)
 	}
 	return req, nil
 }
 
-// takeKeys decodes some keys of a JSON object into their pointers, and returns the object without them.
-func takeKeys(object []byte, into map[string]any) ([]byte, error) {
-	in := json.NewDecoder(bytes.NewReader(object))
-	if open, err := in.Token(); err != nil || open != json.Delim('{') {
+// extractKeys removes the keys in targets from a JSON object, and decodes their values into the
+// pointers that targets has for them. It returns the remaining object.
+func extractKeys(object []byte, targets map[string]any) ([]byte, error) {
+	decoder := json.NewDecoder(bytes.NewReader(object))
+	if open, err := decoder.Token(); err != nil || open != json.Delim('{') {
 		return nil, errors.New("it is not a JSON object")
 	}
 
-	var taken []string
+	var extracted []string
 	var rest [][]byte
-	for in.More() {
-		token, err := in.Token()
+	for decoder.More() {
+		token, err := decoder.Token()
 		if err != nil {
 			return nil, err
 		}
 		key, _ := token.(string) // an object's keys are strings
 		var value json.RawMessage
-		if err := in.Decode(&value); err != nil {
+		if err := decoder.Decode(&value); err != nil {
 			return nil, err
 		}
 
 		quotedKey, _ := json.Marshal(key) // never fails for a string
-		switch pointer, isOwn := into[key]; {
-		case !isOwn:
+		switch pointer, isTarget := targets[key]; {
+		case !isTarget:
 			rest = append(rest, slices.Concat(quotedKey, []byte(":"), value))
-		case slices.Contains(taken, key):
+		case slices.Contains(extracted, key):
 			return nil, errors.New(string(quotedKey) + " is given twice")
 		case decodeValue(value, pointer) != nil:
 			return nil, fmt.Errorf("%s cannot be %.40s", quotedKey, value)
 		default:
-			taken = append(taken, key)
+			extracted = append(extracted, key)
 		}
 	}
 
-	if _, err := in.Token(); err != nil {
+	if _, err := decoder.Token(); err != nil {
 		return nil, errors.New("its JSON is cut off")
 	}
-	if _, err := in.Token(); !errors.Is(err, io.EOF) {
+	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New("there is text after its JSON object")
 	}
 	return slices.Concat([]byte("{"), bytes.Join(rest, []byte(",")), []byte("}")), nil
 }
 
-// decodeValue reads a number as the schema's own keys are read, which also take "1" and 1.0.
+// decodeValue decodes a JSON value into a pointer. It decodes a uint32 by the rules of protojson,
+// as the request's other numbers are, so "1" and 1.0 are accepted too.
 func decodeValue(value []byte, into any) error {
 	number, isNumber := into.(*uint32)
 	if !isNumber || string(value) == "null" {
 		return json.Unmarshal(value, into)
 	}
-	var read wrapperspb.UInt32Value
-	err := protojson.Unmarshal(value, &read)
-	*number = read.GetValue()
+
+	var wrapper wrapperspb.UInt32Value
+	err := protojson.Unmarshal(value, &wrapper)
+	*number = wrapper.GetValue()
 	return err
 }

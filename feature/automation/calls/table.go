@@ -20,33 +20,35 @@ import (
 //go:embed openapi.json
 var OpenAPI string
 
-// Call is a published procedure. Once published, it stays.
+// Call is a procedure that the HTTP API publishes. A published call is never removed.
 type Call struct {
-	// Procedure is its path, such as "/warren.fleet.v1.SearchService/Search".
+	// Procedure is the call's URL path, such as "/warren.fleet.v1.SearchService/Search".
 	Procedure string
-	// About says what it does, for people and for assistants.
+	// About describes the call, for people and for AI assistants.
 	About string
-	// List is the path of the answer's field that is paged, such as "report.findings". It is empty if the
-	// call is no list.
+	// List is the dotted path of the paged list in the answer, such as "report.findings". It is
+	// empty if the answer is not paged.
 	List   string
-	paging paging
-	// Tool is its name in the MCP server, if it is a tool. ToolList is a further field that only the tool pages.
+	paging pagingMode
+	// Tool is the call's name as a tool of the MCP server, or empty if it is not offered there.
+	// ToolList is like List, for a list that is paged only in the tool's answers.
 	Tool, ToolList string
-	// devices is the field of a request in which the service takes only IDs, and the call names too.
-	devices string
+	// deviceField names the request field, if any, that holds device IDs. Callers may put device
+	// names there too, and resolveDevices replaces them.
+	deviceField string
 	// Writes marks the calls that change something.
 	Writes bool
 }
 
-// paging says how much of a page the service itself can cut.
-type paging int
+// pagingMode says how much of the paging the service does itself.
+type pagingMode int
 
 const (
-	// wholeList is for a service that answers with all rows.
-	wholeList paging = iota
-	// byLimit is for one that takes "limit".
+	// wholeList means that the service returns all rows.
+	wholeList pagingMode = iota
+	// byLimit means that the service accepts "limit".
 	byLimit
-	// byOffset is for one that takes "limit" and "offset", and answers with "total".
+	// byOffset means that the service accepts "limit" and "offset", and returns "total".
 	byOffset
 )
 
@@ -63,10 +65,10 @@ func All() []Call {
 		Procedure: fleetv1connect.SearchServiceDescribeProcedure, Tool: "describe_device", ToolList: "inventory.packages",
 		About: "Gives all that is known of one device: its record, latest readings, hardware, disks, services and packages.",
 	}, {
-		Procedure: fleetv1connect.SearchServiceEventsProcedure, List: "events", paging: byLimit, Tool: "list_events", devices: "nodes",
+		Procedure: fleetv1connect.SearchServiceEventsProcedure, List: "events", paging: byLimit, Tool: "list_events", deviceField: "nodes",
 		About: "Lists what has changed or happened on devices, newest first.",
 	}, {
-		Procedure: fleetv1connect.AlertServiceListProcedure, List: "alerts", Tool: "list_alerts", devices: "node",
+		Procedure: fleetv1connect.AlertServiceListProcedure, List: "alerts", Tool: "list_alerts", deviceField: "node",
 		About: "Lists the alerts. No alerts means all is well only if withheld is 0 and evaluatedAt is recent.",
 	}, {
 		Procedure: customerv1connect.CustomerServiceListProcedure, List: "customers",
@@ -139,7 +141,7 @@ func All() []Call {
 	}}
 }
 
-// Find returns the published call with a path.
+// Find returns the published call with the given URL path, and reports whether there is one.
 func Find(procedure string) (Call, bool) {
 	all := All()
 	if i := slices.IndexFunc(all, func(c Call) bool { return c.Procedure == procedure }); i >= 0 {
@@ -148,7 +150,7 @@ func Find(procedure string) (Call, bool) {
 	return Call{}, false
 }
 
-// Method returns the name of the call in the schemas.
+// Method returns the call's full protobuf name, such as "warren.fleet.v1.SearchService.Search".
 func (c Call) Method() protoreflect.FullName {
 	return protoreflect.FullName(strings.ReplaceAll(c.Procedure[1:], "/", "."))
 }
