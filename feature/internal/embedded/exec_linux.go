@@ -13,11 +13,11 @@ import (
 	"warren/internal/executable"
 )
 
-// command unpacks the program into a file that may run. The caller passes the file on as
-// descriptor 4, and closes it.
-func (p Program) command() (*exec.Cmd, *os.File, error) {
+// unpackCommand unpacks the program into an executable file, and returns the command that runs it.
+// The caller must pass the file to the process as descriptor 4, and close it.
+func (p Program) unpackCommand() (*exec.Cmd, *os.File, error) {
 	programName := "warren-" + p.Image.name
-	packed, err := p.Image.open()
+	packed, err := p.Image.openChecked()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -35,8 +35,9 @@ func (p Program) command() (*exec.Cmd, *os.File, error) {
 
 	return &exec.Cmd{
 		Path: "/proc/self/fd/4", Args: []string{programName},
-		// Ctrl-C is for the node, which ends the program in order. After kill -9 it must
-		// not hold its folder against the next one.
+		// Setpgid keeps Ctrl-C from reaching the program, since the node shuts it down in order.
+		// Pdeathsig kills the program if the node is killed, so that it does not keep its folder
+		// locked against the next node.
 		SysProcAttr: &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL},
 	}, file, nil
 }

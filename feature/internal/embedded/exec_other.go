@@ -7,4 +7,5 @@ import (
 	"os/exec"
 )
 
-func (p Program) command() (*exec.Cmd, *os.File, error) { return nil, nil, p.Image.notBuilt() }
+// unpackCommand always fails, since no program is built for this platform.
+func (p Program) unpackCommand() (*exec.Cmd, *os.File, error) { return nil, nil, p.Image.errNotBuilt() }

@@ -23,158 +23,172 @@ import (
 	"warren/node/fault"
 )
 
-// alteredPause is how long a program is not fetched again after it has arrived with a wrong hash.
-const alteredPause = 10 * time.Minute
+// badHashPause is how long to wait before fetching a program again that has arrived with a wrong
+// hash.
+const badHashPause = 10 * time.Minute
 
-// Image is the compressed file of a program. The full build carries it, and the small build fetches
-// it. Any goroutine may use it.
+// Image is the compressed executable of an embedded program. The full build of warren carries it in
+// its binary. The small build knows only its hash, and fetches it from the controllers. An Image is
+// safe for concurrent use.
 type Image struct {
-	// InUse reports whether the program has work, whatever the machine's role is. It may be nil.
+	// InUse reports whether the program has work on this machine, even if the machine's role does
+	// not call for it. It may be nil.
 	InUse func() bool
 
-	name  string
-	built fs.FS
-	// sum is the SHA-256 of the file, and empty if the build knows no such program.
-	sum func() string
-	// size is the length of the file to fetch, in bytes. It is 0 in the full build.
-	size int64
+	name          string
+	embeddedFiles fs.FS
+	// sha256Hex returns the hash of the compressed file, or "" if this build has no such program.
+	sha256Hex func() string
+	// fetchSize is the length of the file to fetch, in bytes. It is 0 in the full build.
+	fetchSize int64
 
-	// These are set when the node opens its features.
-	path    string
-	from    jobv1connect.PackageServiceClient
-	machine func() string
+	// The small build sets these when the node opens its features. path is where it keeps the
+	// fetched file.
+	path         string
+	packageStore jobv1connect.PackageServiceClient
+	machineName  func() string
 
-	// kept tells that path had the right hash when it was last read.
-	kept atomic.Bool
-	// failure is why the last download failed.
-	failure atomic.Pointer[error]
-	// fetching is held during a download, and guards notBefore.
-	fetching  chan struct{}
-	notBefore time.Time
+	// isIntact is set if the file at path had the right hash when it was last read.
+	isIntact atomic.Bool
+	// lastFetchErr is why the last download failed.
+	lastFetchErr atomic.Pointer[error]
+	// fetchLock is held during a download, and guards nextFetchAt. It is a channel so that the wait
+	// for it can be cancelled.
+	fetchLock   chan struct{}
+	nextFetchAt time.Time
 }
 
-// NewImage is the program that the full build carries as built/GOARCH/NAME.zst.
-func NewImage(name string, built fs.FS) *Image {
-	i := &Image{name: name, built: built, fetching: make(chan struct{}, 1)}
-	i.sum = sync.OnceValue(i.carriedSum)
+// NewImage returns the image of the program that the full build carries in embeddedFiles, as
+// built/GOARCH/NAME.zst.
+func NewImage(name string, embeddedFiles fs.FS) *Image {
+	i := &Image{name: name, embeddedFiles: embeddedFiles, fetchLock: make(chan struct{}, 1)}
+	i.sha256Hex = sync.OnceValue(i.hashEmbeddedFile)
 	if sum, size := small.Program(name); sum != "" {
-		i.sum = func() string { return sum }
-		i.size = size
+		i.sha256Hex = func() string { return sum }
+		i.fetchSize = size
 	}
 	return i
 }
 
-func (i *Image) leftOut() bool { return i.size > 0 }
+func (i *Image) mustBeFetched() bool { return i.fetchSize > 0 }
 
-// file opens the image without checking it.
-func (i *Image) file() (fs.File, error) {
-	if i.leftOut() {
+// openUnchecked opens the compressed file without checking its hash.
+func (i *Image) openUnchecked() (fs.File, error) {
+	if i.mustBeFetched() {
 		return os.Open(i.path)
 	}
-	return i.built.Open("built/" + runtime.GOARCH + "/" + i.name + ".zst")
+	return i.embeddedFiles.Open("built/" + runtime.GOARCH + "/" + i.name + ".zst")
 }
 
-func (i *Image) carriedSum() string {
-	f, err := i.file()
+func (i *Image) hashEmbeddedFile() string {
+	f, err := i.openUnchecked()
 	if err != nil {
 		return ""
 	}
 	defer f.Close()
+
 	h := sha256.New()
-	_, _ = io.Copy(h, f) // it is in memory
+	_, _ = io.Copy(h, f) // cannot fail, since the file is in memory
 	return hex.EncodeToString(h.Sum(nil))
 }
 
 // Known reports whether this build carries the program or can fetch it.
 func (i *Image) Known() bool {
-	f, err := i.file()
+	f, err := i.openUnchecked()
 	if err != nil {
-		return i.leftOut()
+		return i.mustBeFetched()
 	}
 	defer f.Close()
 	return true
 }
 
-// open returns the bytes to run. A fetched file is checked each time, and what is checked is what runs.
-func (i *Image) open() (io.ReadCloser, error) {
-	if !i.leftOut() {
-		f, err := i.file()
+// openChecked returns the compressed program, ready to be unpacked and run. A fetched file is read
+// into memory and checked on each call, so it cannot change between the check and its use.
+func (i *Image) openChecked() (io.ReadCloser, error) {
+	if !i.mustBeFetched() {
+		f, err := i.openUnchecked()
 		if err != nil {
-			return nil, i.notBuilt()
+			return nil, i.errNotBuilt()
 		}
 		return f, nil
 	}
+
 	content, err := os.ReadFile(i.path)
-	intact := err == nil && fmt.Sprintf("%x", sha256.Sum256(content)) == i.sum()
-	i.kept.Store(intact)
+	intact := err == nil && fmt.Sprintf("%x", sha256.Sum256(content)) == i.sha256Hex()
+	i.isIntact.Store(intact)
 	if !intact {
 		return nil, fmt.Errorf("the %s program in %s is damaged or gone, so it is fetched again", i.name, i.path)
 	}
 	return io.NopCloser(bytes.NewReader(content)), nil
 }
 
-func (i *Image) notBuilt() error {
+func (i *Image) errNotBuilt() error {
 	return fmt.Errorf("this build of warren carries no %s program; make build adds it", i.name)
 }
 
-// Missing says why the small build does not have the program. It is nil otherwise.
+// Missing returns an error that says why the small build does not have the program. It returns nil
+// once the program has been fetched, and always in the full build.
 func (i *Image) Missing() error {
-	if !i.leftOut() || i.kept.Load() {
+	if !i.mustBeFetched() || i.isIntact.Load() {
 		return nil
 	}
-	if i.from == nil {
+	if i.packageStore == nil {
 		return fault.New(fault.Unavailable, "the small package of warren has no %s program", i.name).Try("again when a controller answers, or with the full package")
 	}
-	return fault.New(fault.Unavailable, "the %s program is missing: %s", i.name, i.why()).
-		Try("warren update %s -- dist/* dist-device/* on an admin's machine, or install the full package", i.machine())
+	return fault.New(fault.Unavailable, "the %s program is missing: %s", i.name, i.missingReason()).
+		Try("warren update %s -- dist/* dist-device/* on an admin's machine, or install the full package", i.machineName())
 }
 
-func (i *Image) why() string {
-	if err := i.failure.Load(); err != nil {
+func (i *Image) missingReason() string {
+	if err := i.lastFetchErr.Load(); err != nil {
 		return (*err).Error()
 	}
 	return "it is being fetched from the controllers"
 }
 
-// Fetch downloads the program if it is missing, and returns Missing. It can take minutes.
+// Fetch downloads the program if it is missing, and then returns the result of Missing. It can take
+// minutes.
 func (i *Image) Fetch(ctx context.Context) error {
-	if err := i.Missing(); err == nil || i.from == nil {
+	if err := i.Missing(); err == nil || i.packageStore == nil {
 		return err
 	}
+
 	select {
-	case i.fetching <- struct{}{}:
-		defer func() { <-i.fetching }()
+	case i.fetchLock <- struct{}{}:
+		defer func() { <-i.fetchLock }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if i.kept.Load() || time.Now().Before(i.notBefore) {
+	if i.isIntact.Load() || time.Now().Before(i.nextFetchAt) {
 		return i.Missing()
 	}
-	err := i.download(ctx)
+
+	err := i.downloadFile(ctx)
 	switch {
 	case err == nil:
-		i.kept.Store(true)
-		i.failure.Store(nil)
+		i.isIntact.Store(true)
+		i.lastFetchErr.Store(nil)
 		return nil
 	case errors.Is(err, update.ErrNotStored):
 		err = fmt.Errorf("no controller has it for this version on %s", runtime.GOARCH)
 	case errors.Is(err, update.ErrAltered):
 		err = errors.New("the controllers' copy is altered or cut short")
-		i.notBefore = time.Now().Add(alteredPause)
+		i.nextFetchAt = time.Now().Add(badHashPause)
 	case errors.Is(err, update.ErrNotFetched):
 		err = errors.New("no controller that has it answers")
 	}
-	i.failure.Store(&err)
+
+	i.lastFetchErr.Store(&err)
 	return i.Missing()
 }
 
-func (i *Image) download(ctx context.Context) error {
+func (i *Image) downloadFile(ctx context.Context) error {
 	if err := os.MkdirAll(filepath.Dir(i.path), 0o700); err != nil {
 		return err
 	}
-	part := i.path + ".part"
-	if err := update.Download(ctx, i.from, i.sum(), i.size, part); err != nil {
+	partialPath := i.path + ".part"
+	if err := update.Download(ctx, i.packageStore, i.sha256Hex(), i.fetchSize, partialPath); err != nil {
 		return err
 	}
-	return disk.Move(part, i.path)
+	return disk.Move(partialPath, i.path)
 }

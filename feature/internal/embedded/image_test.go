@@ -26,10 +26,10 @@ func TestOnlyTheRightBytesAreKeptAndRun(t *testing.T) {
 			}
 			store, state := t.TempDir(), t.TempDir()
 			i := NewImage("poller", fstest.MapFS{})
-			i.sum = func() string { return sum }
-			i.size = int64(len(program))
-			i.keepIn(state, update.NewStore(store), func() string { return "gw" })
-			problems := i.part(func() bool { return true }).Problems
+			i.sha256Hex = func() string { return sum }
+			i.fetchSize = int64(len(program))
+			i.enableFetching(state, update.NewStore(store), func() string { return "gw" })
+			problems := i.fetcherPart(func() bool { return true }).Problems
 
 			put(filepath.Join(store, sum), wrong)
 			err := i.Fetch(t.Context())
@@ -44,13 +44,13 @@ func TestOnlyTheRightBytesAreKeptAndRun(t *testing.T) {
 			if i.Fetch(t.Context()) == nil {
 				t.Error("it downloads again without a pause")
 			}
-			time.Sleep(alteredPause)
+			time.Sleep(badHashPause)
 			if err := i.Fetch(t.Context()); err != nil || len(problems()) > 0 {
 				t.Fatalf("with the right bytes: %v, %v", err, problems())
 			}
 
 			put(i.path, wrong)
-			if _, err := i.open(); err == nil || i.Missing() == nil {
+			if _, err := i.openChecked(); err == nil || i.Missing() == nil {
 				t.Errorf("it would run %q from its state folder", wrong)
 			}
 		})

@@ -20,27 +20,31 @@ import (
 	"warren/node/view"
 )
 
-// Images are the programs of one node.
+// Images are the embedded programs of one node.
 type Images struct{ Telemetry, Poller *Image }
 
 func (all Images) list() []*Image { return []*Image{all.Telemetry, all.Poller} }
 
-// Feature lets the small build fetch its programs from packages. A controller fetches both at once,
-// and a gateway the poller program, which it may need when no controller is left.
+// Feature returns the feature by which the small build of warren, which lacks the programs, fetches
+// them from the controllers' package store. A controller fetches both programs without waiting
+// until it needs them. A gateway does so for the poller program, which it may need when no
+// controller can be reached.
 func (all Images) Feature(packages jobv1connect.PackageServiceClient) host.Feature {
 	if !small.Build() {
 		return host.Feature{}
 	}
+
 	var parts []host.Part
 	open := func(h host.Host) {
 		m := &h.Machine
 		for _, i := range all.list() {
-			i.keepIn(small.Folder(string(m.Files.Dir())), packages, m.Name)
+			i.enableFetching(small.Folder(string(m.Files.Dir())), packages, m.Name)
 		}
+
 		isController := h.Controller != nil
 		parts = []host.Part{
-			all.Telemetry.part(func() bool { return isController }),
-			all.Poller.part(func() bool {
+			all.Telemetry.fetcherPart(func() bool { return isController }),
+			all.Poller.fetcherPart(func() bool {
 				self, _ := m.Trust().Device(m.ID)
 				return isController || self.IsGateway()
 			}),
@@ -49,26 +53,29 @@ func (all Images) Feature(packages jobv1connect.PackageServiceClient) host.Featu
 	return host.Feature{Open: open, Parts: func() ([]host.Part, error) { return parts, nil }}
 }
 
-func (i *Image) keepIn(dir string, from jobv1connect.PackageServiceClient, machine func() string) {
+// enableFetching tells the image where to fetch the program, and in which folder to keep it.
+func (i *Image) enableFetching(dir string, packageStore jobv1connect.PackageServiceClient, machineName func() string) {
 	i.path = filepath.Join(dir, i.name+".zst")
-	i.from = from
-	i.machine = machine
-	_, _ = i.open() // notes whether an earlier run has fetched it
+	i.packageStore = packageStore
+	i.machineName = machineName
+	_, _ = i.openChecked() // sets isIntact if an earlier run has fetched it
 }
 
-// part fetches the program while the machine's role needs it, and reports that it is missing.
-func (i *Image) part(needed func() bool) host.Part {
-	var planned wake.Signal
+// fetcherPart returns the part of the node that fetches the program whenever isNeeded is true. The
+// part also reports a problem if the program is missing while it is needed or in use.
+func (i *Image) fetcherPart(isNeeded func() bool) host.Part {
+	var planChanged wake.Signal
 	return host.Part{
 		Name: i.name + " program",
 		Run: func(ctx context.Context) error {
 			backoff := retry.Backoff{First: time.Second, Max: 30 * time.Second}
 			for ctx.Err() == nil {
-				changed := planned.Watch()
-				if needed() && i.Fetch(ctx) != nil {
+				changed := planChanged.Watch()
+				if isNeeded() && i.Fetch(ctx) != nil {
 					backoff.Wait(ctx)
 					continue
 				}
+
 				select {
 				case <-ctx.Done():
 				case <-changed:
@@ -77,30 +84,33 @@ func (i *Image) part(needed func() bool) host.Part {
 			return nil
 		},
 		Apply: func(view.Now, plan.Plan) error {
-			planned.Raise()
+			planChanged.Raise()
 			return nil
 		},
 		Problems: func() []problem.Problem {
-			if !needed() && (i.InUse == nil || !i.InUse()) {
+			if !isNeeded() && (i.InUse == nil || !i.InUse()) {
 				return nil
 			}
 			missing := fault.Of(i.Missing())
 			if missing == nil {
 				return nil
 			}
+
 			return []problem.Problem{{
 				Code: problem.ProgramMissing, Severity: problem.Warning, Target: i.name,
-				Summary: missing.Message, Hint: missing.Hint, Args: []string{i.name, i.why(), i.machine()},
+				Summary: missing.Message, Hint: missing.Hint, Args: []string{i.name, i.missingReason(), i.machineName()},
 			}}
 		},
 	}
 }
 
-// Serve adds this controller's own programs to what members can read from its store of packages.
+// WrapStore returns a package store that serves this controller's own programs to members, in
+// addition to the packages in store.
 func (all Images) Serve(store jobv1connect.PackageServiceHandler) jobv1connect.PackageServiceHandler {
 	return imageStore{store, all}
 }
 
+// imageStore is a package store that also serves the embedded programs.
 type imageStore struct {
 	jobv1connect.PackageServiceHandler
 	images Images
@@ -109,30 +119,34 @@ type imageStore struct {
 // Read implements PackageService.
 func (s imageStore) Read(ctx context.Context, req *jobv1.ReadPackageRequest) (*jobv1.ReadPackageResponse, error) {
 	for _, i := range s.images.list() {
-		if i.sum() != req.GetSha256() || i.Missing() != nil {
+		if i.sha256Hex() != req.GetSha256() || i.Missing() != nil {
 			continue
 		}
-		if part, err := i.readPart(req.GetOffset()); err == nil { // else the store has a copy, or a refusal
-			return &jobv1.ReadPackageResponse{Data: part}, nil
+		// After an error, fall back to the store, which has its own copy or refuses the request.
+		if chunk, err := i.readChunk(req.GetOffset()); err == nil {
+			return &jobv1.ReadPackageResponse{Data: chunk}, nil
 		}
 	}
 	return s.PackageServiceHandler.Read(ctx, req)
 }
 
-func (i *Image) readPart(offset int64) ([]byte, error) {
-	f, err := i.file()
+// readChunk reads up to update.PartSize bytes of the compressed file, starting at offset.
+func (i *Image) readChunk(offset int64) ([]byte, error) {
+	f, err := i.openUnchecked()
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	at, ok := f.(io.ReaderAt)
+
+	readerAt, ok := f.(io.ReaderAt)
 	if !ok {
 		return nil, errors.ErrUnsupported
 	}
-	part := make([]byte, update.PartSize)
-	n, err := at.ReadAt(part, offset)
+
+	chunk := make([]byte, update.PartSize)
+	n, err := readerAt.ReadAt(chunk, offset)
 	if errors.Is(err, io.EOF) {
 		err = nil
 	}
-	return part[:n], err
+	return chunk[:n], err
 }

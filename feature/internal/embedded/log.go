@@ -11,21 +11,24 @@ import (
 	"slices"
 )
 
-// relayLog copies the program's log, JSON lines, into the node's until it ends.
-// Where the last line is an error, it returns that.
-func relayLog(ctx context.Context, from io.Reader, log *slog.Logger) (last string) {
-	for lines := bufio.NewReader(from); ; {
+// relayLog copies the program's log, which has a JSON object on each line, into the node's log
+// until the stream ends. If the last line is logged as an error, it returns that line's "err"
+// attribute, and otherwise "".
+func relayLog(ctx context.Context, programLog io.Reader, log *slog.Logger) (lastErrText string) {
+	for lines := bufio.NewReader(programLog); ; {
 		line, err := lines.ReadBytes('\n')
 		if err != nil {
-			return last
+			return lastErrText
 		}
-		last = ""
+
+		lastErrText = ""
 		var fields map[string]any
 		var level slog.Level
 		if json.Unmarshal(line, &fields) != nil || level.UnmarshalText(fmt.Append(nil, fields[slog.LevelKey])) != nil {
 			log.Error("an embedded program printed a line", "line", string(line[:len(line)-1]))
 			continue
 		}
+
 		var attrs []slog.Attr
 		for _, key := range slices.Sorted(maps.Keys(fields)) {
 			if key != slog.LevelKey && key != slog.MessageKey && key != slog.TimeKey {
@@ -33,8 +36,9 @@ func relayLog(ctx context.Context, from io.Reader, log *slog.Logger) (last strin
 			}
 		}
 		log.LogAttrs(ctx, level, fmt.Sprint(fields[slog.MessageKey]), attrs...) //nolint:sloglint // constant in the program
+
 		if level >= slog.LevelError {
-			last, _ = fields["err"].(string)
+			lastErrText, _ = fields["err"].(string)
 		}
 	}
 }

@@ -17,28 +17,32 @@ import (
 )
 
 const (
-	// The sockets in the program's folder: its own, and the node's for it.
+	// The names of the sockets in the program's folder. The program serves on programSocket, and
+	// the node serves Program.Peers on peersSocket.
 	programSocket, peersSocket = "program.sock", "peers.sock"
-	// stopTime is what the program gets to save its state: less than the service
-	// manager gives the node.
-	stopTime = 8 * time.Second
+	// stopTimeout is how long the program has to save its state before it is killed. It is less
+	// than the time that the service manager gives the node.
+	stopTimeout = 8 * time.Second
 )
 
-// Program is one embedded program and its folder.
+// Program describes how to run an embedded program as a child process.
 type Program struct {
 	Image *Image
-	Dir   string
-	// Peers answers what the program asks of the node. It may be nil.
+	// Dir is the program's working folder.
+	Dir string
+	// Peers serves the program's requests to the node. It may be nil.
 	Peers http.Handler
 	Log   *slog.Logger
 }
 
-// Run fetches the program if need be, starts it and calls use with the way to it. It returns
-// once the program has ended: by itself, or because use has returned.
+// Run fetches the program if need be, starts it, and calls use with a transport that connects to
+// it. When use returns, the program is stopped. Run returns once the program has ended, for that
+// reason or by itself.
 func (p Program) Run(ctx context.Context, use func(context.Context, http.RoundTripper) error) error {
 	if err := p.Image.Fetch(ctx); err != nil {
 		return err
 	}
+
 	if err := os.MkdirAll(p.Dir, 0o700); err != nil {
 		return err
 	}
@@ -47,84 +51,95 @@ func (p Program) Run(ctx context.Context, use func(context.Context, http.RoundTr
 		return err
 	}
 	defer dir.Close()
-	// The folder's own path may be too long for a socket's address.
-	short := fmt.Sprintf("/proc/self/fd/%d/", dir.Fd())
-	own, err := listen(short + programSocket)
+
+	// The folder's own path may be too long for a socket's address, so refer to it by its
+	// descriptor.
+	shortDir := fmt.Sprintf("/proc/self/fd/%d/", dir.Fd())
+	programListener, err := listenUnix(shortDir + programSocket)
 	if err != nil {
 		return err
 	}
-	defer own.Close()
-	peers, err := listen(short + peersSocket)
+	defer programListener.Close()
+	peersListener, err := listenUnix(shortDir + peersSocket)
 	if err != nil {
 		return err
 	}
-	defer peers.Close()
-	way := peertls.Transport(func(ctx context.Context) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", short+programSocket)
+	defer peersListener.Close()
+
+	transport := peertls.Transport(func(ctx context.Context) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", shortDir+programSocket)
 	})
-	way.DisableCompression = true
-	defer way.CloseIdleConnections()
+	transport.DisableCompression = true
+	defer transport.CloseIdleConnections()
 
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
-		return peertls.Serve(ctx, peertls.Server(cmp.Or(p.Peers, http.NotFoundHandler()), nil), peers)
+		return peertls.Serve(ctx, peertls.Server(cmp.Or(p.Peers, http.NotFoundHandler()), nil), peersListener)
 	})
-	g.Go(func() error { return p.execute(ctx, own) })
+	g.Go(func() error { return p.runProcess(ctx, programListener) })
 	g.Go(func() error {
 		defer stop()
-		defer way.CloseIdleConnections()
-		return use(ctx, way)
+		defer transport.CloseIdleConnections()
+		return use(ctx, transport)
 	})
 	return g.Wait()
 }
 
-func listen(path string) (*net.UnixListener, error) {
+func listenUnix(path string) (*net.UnixListener, error) {
 	_ = os.Remove(path) // left by a node that was killed
 	return net.ListenUnix("unix", &net.UnixAddr{Net: "unix", Name: path})
 }
 
-// execute runs the process until ctx ends. It serves on the listener.
-func (p Program) execute(ctx context.Context, on *net.UnixListener) error {
-	cmd, image, err := p.command()
+// runProcess runs the program's process until the process or ctx ends. The process inherits
+// listener, and serves on it.
+func (p Program) runProcess(ctx context.Context, listener *net.UnixListener) error {
+	cmd, executable, err := p.unpackCommand()
 	if err != nil {
 		return err
 	}
-	defer image.Close()
-	socket, err := on.File()
+	defer executable.Close()
+	socket, err := listener.File()
 	if err != nil {
 		return err
 	}
 	defer socket.Close()
+
 	cmd.Args = append(cmd.Args, "--dir", p.Dir, "--peers", peersSocket)
 	cmd.Dir = p.Dir
-	cmd.ExtraFiles = []*os.File{socket, image}
-	input, err := cmd.StdinPipe()
+	// The process gets these files as descriptors 3 and 4.
+	cmd.ExtraFiles = []*os.File{socket, executable}
+	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		return err
 	}
-	output, err := cmd.StderrPipe()
+	stderr, err := cmd.StderrPipe()
 	if err != nil {
 		return err
 	}
-	// The process is killed when the thread that started it ends.
+
+	// Linux kills the process when the thread that started it ends (Pdeathsig), so keep that
+	// thread.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start the %s program: %w", p.Image.name, err)
 	}
+
+	// Closing its standard input asks the program to stop.
 	defer context.AfterFunc(ctx, func() {
-		_ = input.Close()
-		time.AfterFunc(stopTime, func() { _ = cmd.Process.Kill() })
+		_ = stdin.Close()
+		time.AfterFunc(stopTimeout, func() { _ = cmd.Process.Kill() })
 	})()
-	why := relayLog(ctx, output, p.Log)
-	_ = cmd.Wait() // ProcessState says it
+
+	reason := relayLog(ctx, stderr, p.Log)
+	_ = cmd.Wait() // ProcessState has the outcome
 	if ctx.Err() != nil {
 		return nil
 	}
-	if why == "" {
-		why = cmd.ProcessState.String()
+	if reason == "" {
+		reason = cmd.ProcessState.String()
 	}
-	return fmt.Errorf("the %s program ended: %s", p.Image.name, why)
+	return fmt.Errorf("the %s program ended: %s", p.Image.name, reason)
 }
