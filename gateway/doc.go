@@ -1,6 +1,6 @@
-// Package gateway is the subsystem for what cannot run warren: the networks behind
-// a member, the hosts in them, and stock WireGuard clients.
+// Package gateway is the subsystem for equipment that cannot run warren: the networks behind a
+// member, the hosts in those networks, and stock WireGuard clients.
 //
-// This package is the contract: Plan is what node/plan computes and the
-// sub-packages converge to. They import no other subsystem but mesh/identity.
+// This package only defines the contract: node/plan computes a Plan, and the sub-packages converge
+// to it. They import nothing from other subsystems except mesh/identity.
 package gateway
