@@ -35,7 +35,7 @@ func TestTargets(t *testing.T) {
 		{dialled: "198.18.11.9", loopback: true},
 		{dialled: "203.0.113.7", loopback: true},
 	} {
-		got, err := Dialer{Plan: served, Loopback: c.loopback}.target(netip.MustParseAddr(c.dialled))
+		got, err := Dialer{Plan: served, Loopback: c.loopback}.resolveTarget(netip.MustParseAddr(c.dialled))
 		if want, _ := netip.ParseAddr(c.want); got != want || errors.Is(err, ErrNotServed) == want.IsValid() {
 			t.Errorf("%+v: %s, %v", c, got, err)
 		}
@@ -44,7 +44,7 @@ func TestTargets(t *testing.T) {
 
 func TestAnExitDoesNotLeadToTheGatewayItself(t *testing.T) {
 	d := Dialer{Loopback: true, Plan: func() gateway.Plan { return gateway.Plan{Exit: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}} }}
-	if _, err := d.target(netip.MustParseAddr("127.0.0.1")); !errors.Is(err, ErrNotServed) {
+	if _, err := d.resolveTarget(netip.MustParseAddr("127.0.0.1")); !errors.Is(err, ErrNotServed) {
 		t.Errorf("its own address: %v", err)
 	}
 }

@@ -11,22 +11,23 @@ import (
 	"warren/gateway"
 )
 
-// ErrNotServed is an address that this gateway does not forward to.
+// ErrNotServed means that this gateway does not forward to the address.
 var ErrNotServed = errors.New("this gateway does not serve that address")
 
-// Dialer connects to the LANs of a gateway, and to the internet where it is an exit.
+// Dialer connects to the LANs of a gateway, and to the internet if the gateway is an exit.
 type Dialer struct {
-	// Plan gives the one in force.
+	// Plan returns the gateway's current plan.
 	Plan func() gateway.Plan
-	// Loopback keeps it on this machine. Without, it never dials loopback.
+	// If Loopback is set, the Dialer dials only loopback addresses. Otherwise it never dials them.
 	Loopback bool
 }
 
-// InLAN reports whether an address is in one of the routes, by either of its prefixes.
-func (d Dialer) InLAN(a netip.Addr) bool { return inLAN(d.Plan(), a).IsValid() }
+// InLAN reports whether a is in the real or the virtual prefix of one of the routes.
+func (d Dialer) InLAN(a netip.Addr) bool { return lanAddress(d.Plan(), a).IsValid() }
 
-// inLAN returns the LAN's own address for one that was dialled, or the zero Addr.
-func inLAN(p gateway.Plan, dialled netip.Addr) netip.Addr {
+// lanAddress returns the real LAN address for a dialled address, which may be virtual. It returns
+// the zero Addr if no route contains the address.
+func lanAddress(p gateway.Plan, dialled netip.Addr) netip.Addr {
 	for _, r := range p.Routes {
 		if r.Virtual.Contains(dialled) || r.Prefix.Contains(dialled) {
 			return gateway.Translate(dialled, r.Prefix)
@@ -37,7 +38,7 @@ func inLAN(p gateway.Plan, dialled netip.Addr) netip.Addr {
 
 // Dial connects over "tcp" or "udp".
 func (d Dialer) Dial(ctx context.Context, network string, to netip.AddrPort) (net.Conn, error) {
-	a, err := d.target(to.Addr())
+	a, err := d.resolveTarget(to.Addr())
 	if err != nil {
 		return nil, err
 	}
@@ -45,29 +46,32 @@ func (d Dialer) Dial(ctx context.Context, network string, to netip.AddrPort) (ne
 	return system.DialContext(ctx, network, netip.AddrPortFrom(a, to.Port()).String())
 }
 
-// Ping waits for the answer to one echo request.
+// Ping sends one echo request and waits for the reply.
 func (d Dialer) Ping(ctx context.Context, to netip.Addr) error {
-	a, err := d.target(to)
+	a, err := d.resolveTarget(to)
 	if err != nil {
 		return err
 	}
 	return Ping(ctx, a)
 }
 
-func (d Dialer) target(dialled netip.Addr) (netip.Addr, error) {
+// resolveTarget returns the address to connect to for a dialled address, or ErrNotServed.
+func (d Dialer) resolveTarget(dialled netip.Addr) (netip.Addr, error) {
 	p := d.Plan()
-	a := inLAN(p, dialled)
+	a := lanAddress(p, dialled)
 	if !a.IsValid() && slices.ContainsFunc(p.Exit, func(r netip.Prefix) bool { return r.Contains(dialled) }) && !isAttached(dialled) {
 		a = dialled
 	}
+
 	if !a.IsValid() || a.IsUnspecified() || a.IsLoopback() != d.Loopback {
 		return netip.Addr{}, fmt.Errorf("%s: %w", dialled, ErrNotServed)
 	}
 	return a, nil
 }
 
-// IsOwn reports whether a may be an address of this machine. A connection to it
-// would pass the machine's firewall as a local one, which no grant on a host allows.
+// IsOwn reports whether a is an address of this machine, and returns true if it cannot tell. A
+// connection to such an address would pass the machine's firewall as a local one, and no grant on a
+// host allows that.
 func IsOwn(a netip.Addr) bool {
 	own, err := net.InterfaceAddrs()
 	return err != nil || slices.ContainsFunc(own, func(o net.Addr) bool {
@@ -76,9 +80,10 @@ func IsOwn(a netip.Addr) bool {
 	})
 }
 
-// isAttached reports whether a may be this machine or a host beside it, which an exit
-// must not open even where its address is public. An uplink's IPv4 network is the
-// provider's, and counts as the internet.
+// isAttached reports whether a belongs to this machine or to a directly attached network, and
+// returns true if it cannot tell. An exit must not give access to such an address, even a public
+// one. The IPv4 network of the uplink is an exception: it belongs to the provider, and counts as
+// the internet.
 func isAttached(a netip.Addr) bool {
 	const lanBits6 = 64 // DHCPv6 gives an address as a /128
 	own, err := net.InterfaceAddrs()
@@ -91,15 +96,16 @@ func isAttached(a netip.Addr) bool {
 	})
 }
 
-// uplinkAddress is the IPv4 source of the default route, or the zero Addr. Connecting a
-// UDP socket looks the route up and sends nothing.
+// uplinkAddress returns the IPv4 source address of the default route, or the zero Addr. Connecting
+// a UDP socket looks the route up and sends nothing.
 func uplinkAddress() netip.Addr {
-	nowhere := netip.MustParseAddrPort("192.0.2.1:9") // RFC 5737
-	c, err := net.DialUDP("udp4", nil, net.UDPAddrFromAddrPort(nowhere))
+	exampleAddr := netip.MustParseAddrPort("192.0.2.1:9") // RFC 5737
+	c, err := net.DialUDP("udp4", nil, net.UDPAddrFromAddrPort(exampleAddr))
 	if err != nil {
 		return netip.Addr{}
 	}
 	defer c.Close()
+
 	from, _ := netip.ParseAddrPort(c.LocalAddr().String())
 	return from.Addr()
 }

@@ -25,7 +25,7 @@ func TestAnExitDoesNotLeadToAttachedNetworks(t *testing.T) {
 		"203.0.113.1": false, "198.51.100.9": false,
 		"2001:db8::9": false, "2001:db8:1::9": false, "2001:db8:2::9": false,
 	} {
-		if _, err := d.target(netip.MustParseAddr(address)); (err == nil) != open {
+		if _, err := d.resolveTarget(netip.MustParseAddr(address)); (err == nil) != open {
 			t.Errorf("%s: %v, want it open: %v", address, err, open)
 		}
 	}

@@ -14,28 +14,30 @@ import (
 	"golang.org/x/net/ipv6"
 )
 
-// ErrNoPing says that the system gives this process no ICMP socket.
+// ErrNoPing means that the system does not let this process open an ICMP socket.
 var ErrNoPing = errors.New("this process may not send pings")
 
-// echoHeader is the length of what precedes the data of an echo.
-const echoHeader = 8
+// echoHeaderSize is the number of bytes before the data of an ICMP echo message.
+const echoHeaderSize = 8
 
 // Ping sends one echo request, and waits for the reply until ctx ends.
 func Ping(ctx context.Context, to netip.Addr) error {
-	socket, address, err := pingSocket(to)
+	socket, address, err := openPingSocket(to)
 	if err != nil {
 		return errors.Join(ErrNoPing, err)
 	}
 	defer socket.Close()
 	defer context.AfterFunc(ctx, func() { socket.Close() })()
 
-	// The system may choose the id, so replies are known by their data.
+	// The system may overwrite the echo's ID, so the reply is recognised by a random token in its
+	// data.
 	token := []byte(rand.Text())
 	request := icmp.Message{Type: ipv4.ICMPTypeEcho, Body: &icmp.Echo{ID: int(token[0])<<8 | int(token[1]), Data: token}}
-	reply := byte(ipv4.ICMPTypeEchoReply)
+	replyType := byte(ipv4.ICMPTypeEchoReply)
 	if to.Is6() {
-		request.Type, reply = ipv6.ICMPTypeEchoRequest, byte(ipv6.ICMPTypeEchoReply)
+		request.Type, replyType = ipv6.ICMPTypeEchoRequest, byte(ipv6.ICMPTypeEchoReply)
 	}
+
 	b, err := request.Marshal(nil)
 	if err == nil {
 		_, err = socket.WriteTo(b, address)
@@ -43,29 +45,32 @@ func Ping(ctx context.Context, to netip.Addr) error {
 	for buffer := make([]byte, 128); err == nil; {
 		var n int
 		n, _, err = socket.ReadFrom(buffer)
-		if n > echoHeader && buffer[0] == reply && bytes.Equal(buffer[echoHeader:n], token) {
+		if n > echoHeaderSize && buffer[0] == replyType && bytes.Equal(buffer[echoHeaderSize:n], token) {
 			return nil
 		}
 	}
+
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	}
 	return fmt.Errorf("ping %s: %w", to, err)
 }
 
-// pingSocket prefers the kind that needs no root.
-func pingSocket(to netip.Addr) (net.PacketConn, net.Addr, error) {
-	plain := "udp4"
-	raw := "ip4:1"
+// openPingSocket opens an ICMP socket, and also returns the destination in the form that the socket
+// expects. It tries a datagram socket, which needs no root, before a raw socket.
+func openPingSocket(to netip.Addr) (net.PacketConn, net.Addr, error) {
+	datagramNetwork := "udp4"
+	rawNetwork := "ip4:1"
 	local := "0.0.0.0"
 	if to.Is6() {
-		plain = "udp6"
-		raw = "ip6:58"
+		datagramNetwork = "udp6"
+		rawNetwork = "ip6:58"
 		local = "::"
 	}
-	if socket, err := icmp.ListenPacket(plain, local); err == nil {
+
+	if socket, err := icmp.ListenPacket(datagramNetwork, local); err == nil {
 		return socket, &net.UDPAddr{IP: to.AsSlice()}, nil
 	}
-	socket, err := icmp.ListenPacket(raw, local)
+	socket, err := icmp.ListenPacket(rawNetwork, local)
 	return socket, &net.IPAddr{IP: to.AsSlice()}, err
 }
