@@ -10,39 +10,43 @@ import (
 	"time"
 )
 
-// lookEvery is below the minute after which Linux may drop an unused entry.
-const lookEvery = 30 * time.Second
+// refreshInterval is shorter than the minute after which Linux may drop an unused entry from its
+// neighbour table.
+const refreshInterval = 30 * time.Second
 
-// table has MAC addresses by IP address.
-type table = map[netip.Addr][6]byte
+// macTable maps an IP address to a MAC address.
+type macTable = map[netip.Addr][6]byte
 
 // Neighbours remembers the MAC addresses of hosts. It is safe for concurrent use.
 type Neighbours struct {
-	read    func() table
-	save    func([]byte) error
-	changed chan struct{}
+	readSystemTable func() macTable
+	save            func([]byte) error
+	changed         chan struct{}
 
-	mu      sync.Mutex
-	hosts   []netip.Addr
-	known   table // replaced whole
+	mu    sync.Mutex
+	hosts []netip.Addr
+	known macTable // replaced, never changed in place
+	// unsaved is true if known has changed since it was last saved.
 	unsaved bool
 }
 
-// NewNeighbours starts from what save was last given, if anything.
+// NewNeighbours returns a Neighbours that persists its addresses by calling save. The argument
+// saved is the data that save received last, and may be empty.
 func NewNeighbours(saved []byte, save func([]byte) error) *Neighbours {
-	n := &Neighbours{read: SystemTable, save: save, changed: make(chan struct{}, 1)}
+	n := &Neighbours{readSystemTable: SystemTable, save: save, changed: make(chan struct{}, 1)}
 	if len(saved) > 0 {
-		_ = json.Unmarshal(saved, &n.known) // what is missing is learnt again
+		_ = json.Unmarshal(saved, &n.known) // missing entries are learnt again
 	}
 	return n
 }
 
-// Apply sets the hosts to look out for.
+// Apply sets the hosts whose MAC addresses are to be remembered.
 func (n *Neighbours) Apply(hosts []netip.Addr) {
 	n.mu.Lock()
 	same := slices.Equal(n.hosts, hosts)
 	n.hosts = hosts
 	n.mu.Unlock()
+
 	if !same {
 		select {
 		case n.changed <- struct{}{}:
@@ -51,40 +55,44 @@ func (n *Neighbours) Apply(hosts []netip.Addr) {
 	}
 }
 
-// MAC returns the address that a host was last seen with, or zeros.
-func (n *Neighbours) MAC(host netip.Addr) [6]byte { return n.look()[host] }
+// MAC returns the MAC address that a host was last seen with, or zeros if none is known.
+func (n *Neighbours) MAC(host netip.Addr) [6]byte { return n.refresh()[host] }
 
 // Run watches the neighbour table until ctx ends.
 func (n *Neighbours) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
-		var again <-chan time.Time
-		if n.watching() {
-			again = time.After(lookEvery)
+		var nextRefresh <-chan time.Time
+		if n.hasHosts() {
+			nextRefresh = time.After(refreshInterval)
 		}
 		select {
 		case <-ctx.Done():
 		case <-n.changed:
-		case <-again:
+		case <-nextRefresh:
 		}
-		if n.watching() {
-			n.look()
-			n.store()
+
+		if n.hasHosts() {
+			n.refresh()
+			n.saveIfChanged()
 		}
 	}
 	return nil
 }
 
-func (n *Neighbours) watching() bool {
+func (n *Neighbours) hasHosts() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return len(n.hosts) > 0
 }
 
-func (n *Neighbours) look() table {
-	seen := n.read()
+// refresh updates the hosts' MAC addresses from the system's table, and returns them. A host that
+// is missing from that table keeps its last known address.
+func (n *Neighbours) refresh() macTable {
+	seen := n.readSystemTable()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	next := table{}
+
+	next := macTable{}
 	for _, host := range n.hosts {
 		if mac, ok := seen[host]; ok {
 			next[host] = mac
@@ -92,13 +100,15 @@ func (n *Neighbours) look() table {
 			next[host] = mac
 		}
 	}
+
 	n.unsaved = n.unsaved || !maps.Equal(next, n.known)
 	n.known = next
 	return next
 }
 
-// store saves what has changed. After a failure the next call tries again.
-func (n *Neighbours) store() {
+// saveIfChanged saves the known addresses if they have changed. After a failure the next call tries
+// again.
+func (n *Neighbours) saveIfChanged() {
 	n.mu.Lock()
 	known := n.known
 	unsaved := n.unsaved
@@ -106,6 +116,7 @@ func (n *Neighbours) store() {
 	if !unsaved {
 		return
 	}
+
 	if data, err := json.Marshal(known); err == nil && n.save(data) == nil {
 		n.mu.Lock()
 		defer n.mu.Unlock()

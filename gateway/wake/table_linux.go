@@ -9,20 +9,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SystemTable is the kernel's neighbour table, or empty if that cannot be read.
-// It skips the entries of links that are not Ethernet.
+// SystemTable returns the kernel's neighbour table, which maps IP addresses to MAC addresses. It
+// skips the entries of links that are not Ethernet, and returns nil if the table cannot be read.
 func SystemTable() map[netip.Addr][6]byte {
 	dump, err := syscall.NetlinkRIB(unix.RTM_GETNEIGH, unix.AF_UNSPEC)
 	if err != nil {
 		return nil
 	}
 	messages, _ := syscall.ParseNetlinkMessage(dump)
-	seen := table{}
+
+	seen := macTable{}
 	for _, m := range messages {
 		const stateOffset = 8 // in struct ndmsg
 		if m.Header.Type != unix.RTM_NEWNEIGH || len(m.Data) < unix.SizeofNdMsg || binary.NativeEndian.Uint16(m.Data[stateOffset:])&unix.NUD_NOARP != 0 {
 			continue
 		}
+
 		attributes, _ := netlink.UnmarshalAttributes(m.Data[unix.SizeofNdMsg:])
 		var ip, mac []byte
 		for _, a := range attributes {
@@ -37,5 +39,6 @@ func SystemTable() map[netip.Addr][6]byte {
 			seen[address] = [6]byte(mac)
 		}
 	}
+
 	return seen
 }

@@ -4,5 +4,6 @@ package wake
 
 import "net/netip"
 
-// SystemTable is empty here, so that hosts need a signed MAC address.
+// SystemTable returns nil on this system, so a host can be woken only if its signed record has a
+// MAC address.
 func SystemTable() map[netip.Addr][6]byte { return nil }

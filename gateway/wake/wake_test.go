@@ -12,7 +12,7 @@ import (
 
 func TestBroadcastAddresses(t *testing.T) {
 	for subnet, want := range map[string]string{"192.0.2.5/24": "192.0.2.255", "192.0.2.70/26": "192.0.2.127", "2001:db8::5/64": "ff02::1%lan0"} {
-		if got := everyone(netip.MustParsePrefix(subnet), "lan0"); got.String() != want {
+		if got := broadcastAddress(netip.MustParsePrefix(subnet), "lan0"); got.String() != want {
 			t.Errorf("%s: %s", subnet, got)
 		}
 	}
@@ -25,9 +25,9 @@ func TestNeighboursOutlastTheTableAndARestart(t *testing.T) {
 		mac := [6]byte{2, 1}
 		var reads, writes atomic.Int32
 		saved := make(chan []byte, 1000)
-		fakeTable := func() table {
+		fakeTable := func() macTable {
 			if reads.Add(1) == 3 { // the host is on for a moment
-				return table{host: mac, stranger: mac}
+				return macTable{host: mac, stranger: mac}
 			}
 			return nil
 		}
@@ -38,7 +38,7 @@ func TestNeighboursOutlastTheTableAndARestart(t *testing.T) {
 			saved <- data
 			return nil
 		})
-		n.read = fakeTable
+		n.readSystemTable = fakeTable
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		go func() { _ = n.Run(ctx) }()
@@ -52,7 +52,7 @@ func TestNeighboursOutlastTheTableAndARestart(t *testing.T) {
 			t.Fatalf("saved %d times", len(saved))
 		}
 		restarted := NewNeighbours(<-saved, nil)
-		restarted.read = fakeTable
+		restarted.readSystemTable = fakeTable
 		restarted.Apply([]netip.Addr{host, stranger})
 		if restarted.MAC(host) != mac || restarted.MAC(stranger) == mac {
 			t.Errorf("remembered %v", restarted.known)
