@@ -12,28 +12,29 @@ import (
 	"warren/internal/pktinfo"
 )
 
-// socketBuffer holds bursts while the window is full. The system may allow less.
-const socketBuffer = 4 << 20
+// socketBufferSize lets the socket hold bursts while the window is full. The system may grant less.
+const socketBufferSize = 4 << 20
 
-// bind is the encrypted side of the device: a conn.Bind on one UDP socket. The library's
-// own listens on all addresses, and cannot be made to wait for the window.
+// bind is the encrypted side of the WireGuard device: a conn.Bind on one UDP socket. It replaces
+// wireguard-go's own bind, which listens on all addresses and cannot be made to wait for room in
+// the window.
 type bind struct {
 	socket            *pktinfo.Socket
 	inbound, outbound *window
-	macs              device.CookieChecker
+	macChecker        device.CookieChecker
 }
 
-func newBind(socket *net.UDPConn, key [32]byte, inbound, outbound *window) *bind {
+func newBind(socket *net.UDPConn, publicKey [32]byte, inbound, outbound *window) *bind {
 	b := &bind{socket: pktinfo.New(socket), inbound: inbound, outbound: outbound}
-	b.macs.Init(key)
-	_ = socket.SetReadBuffer(socketBuffer)
-	_ = socket.SetWriteBuffer(socketBuffer)
+	b.macChecker.Init(publicKey)
+	_ = socket.SetReadBuffer(socketBufferSize)
+	_ = socket.SetWriteBuffer(socketBufferSize)
 	return b
 }
 
 func (b *bind) port() uint16 {
-	at, _ := b.socket.LocalAddr().(*net.UDPAddr)
-	return at.AddrPort().Port()
+	local, _ := b.socket.LocalAddr().(*net.UDPAddr)
+	return local.AddrPort().Port()
 }
 
 // Open implements conn.Bind.
@@ -41,30 +42,36 @@ func (b *bind) Open(uint16) ([]conn.ReceiveFunc, uint16, error) {
 	return []conn.ReceiveFunc{b.receive}, b.port(), nil
 }
 
-// Close leaves the socket to wireGuard.close: the device also calls it before Open.
+// Close does nothing, because the device also calls it before Open. The socket is closed by
+// wireGuard.close.
 func (*bind) Close() error                                { return nil }
 func (*bind) SetMark(uint32) error                        { return errors.ErrUnsupported }
 func (*bind) ParseEndpoint(string) (conn.Endpoint, error) { return nil, errors.ErrUnsupported }
 func (*bind) BatchSize() int                              { return 1 }
 
+// receive is the bind's conn.ReceiveFunc. It reads one datagram, and returns a count of 0 if it
+// drops the datagram.
 func (b *bind) receive(bufs [][]byte, sizes []int, from []conn.Endpoint) (int, error) {
 	n, path, err := b.socket.Receive(bufs[0])
-	if err != nil || n < device.MinMessageSize || !b.admit(bufs[0][:n]) {
+	if err != nil || n < device.MinMessageSize || !b.admitMessage(bufs[0][:n]) {
 		return 0, err
 	}
 	sizes[0], from[0] = n, endpoint(path)
 	return 1, nil
 }
 
-// admit keeps strangers' datagrams from taking buffers, and waits for room for data.
-// Handshakes have a queue of their own, which WireGuard defends with cookies. A cookie
-// reply is dropped: anybody can make one up, and clients begin their handshakes themselves.
-func (b *bind) admit(message []byte) bool {
+// admitMessage reports whether a message should be passed to the device. It keeps strangers'
+// datagrams from taking up buffers.
+//
+// A data message first waits for room in the window. A handshake does not wait: handshakes have a
+// queue of their own, which WireGuard defends with cookies. A cookie reply is dropped, because
+// anybody can forge one and clients begin their handshakes themselves.
+func (b *bind) admitMessage(message []byte) bool {
 	switch binary.LittleEndian.Uint32(message) {
 	case device.MessageInitiationType, device.MessageResponseType:
-		return len(message) <= device.MessageInitiationSize && b.macs.CheckMAC1(message)
+		return len(message) <= device.MessageInitiationSize && b.macChecker.CheckMAC1(message)
 	case device.MessageTransportType:
-		b.inbound.enter(message)
+		b.inbound.acquireSlot(message)
 		return true
 	}
 	return false
@@ -77,16 +84,16 @@ func (b *bind) Send(bufs [][]byte, to conn.Endpoint) (err error) {
 		return conn.ErrWrongEndpointType
 	}
 	for _, message := range bufs {
-		b.outbound.leave(message, func() { err = b.socket.Reply(message, pktinfo.Path(path)) })
+		b.outbound.releaseAfter(message, func() { err = b.socket.Reply(message, pktinfo.Path(path)) })
 	}
 	return err
 }
 
-// endpoint is a conn.Endpoint. It includes the gateway's own address, since a client's
-// NAT lets replies in only from the one that it dialled.
+// endpoint implements conn.Endpoint. It includes the gateway's local address, because a client's
+// NAT accepts replies only from the address that the client dialled.
 type endpoint pktinfo.Path
 
-func (endpoint) ClearSrc()             {} // Reply does without an address that has gone
+func (endpoint) ClearSrc()             {} // Socket.Reply copes with a vanished address
 func (e endpoint) SrcToString() string { return e.Local.String() }
 func (e endpoint) DstToString() string { return e.Remote.String() }
 func (e endpoint) DstToBytes() []byte  { return e.Remote.AppendTo(nil) }

@@ -11,66 +11,69 @@ import (
 	"warren/mesh/identity"
 )
 
-// connectedFor is how long a silent client counts as connected: it may lose two keepalives.
-const connectedFor = 3*keepalive + 5*time.Second
+// connectedTimeout is how long a silent client still counts as connected. It allows for two lost
+// keepalives.
+const connectedTimeout = 3*keepalive + 5*time.Second
 
-// Tunnel is how a client is, as its gateway sees it.
+// Tunnel is the status of a client's tunnel, as the gateway sees it.
 type Tunnel struct {
 	ID        identity.NodeID
 	Connected bool
-	// LastHandshake is zero where there was none since the gateway started.
+	// LastHandshake is zero if there has been no handshake since the gateway started.
 	LastHandshake time.Time
-	// RxBytes came from the client and TxBytes went to it, as IP packets.
+	// RxBytes and TxBytes count the bytes of the IP packets from and to the client.
 	RxBytes, TxBytes uint64
 }
 
-// client is a client's state. It outlives wireguard-go's peer.
+// client is the server's state for one client. It is kept when the client's peer in wireguard-go is
+// replaced.
 type client struct {
 	gateway.Client
-	lookups atomic.Int32 // DNS queries that wait for a resolver, and DNS connections
+	lookups atomic.Int32 // pending DNS queries plus open DNS connections
 	rx, tx  atomic.Uint64
 
 	mu sync.Mutex // guards the following
-	// begun is when its newest handshake was accepted, and zero for a new peer.
-	// handshake follows once a packet has shown that the client has the keys.
-	begun, handshake time.Time
-	last             time.Time // of its newest authentic packet
+	// handshakeStarted is when the newest handshake was accepted, and is zero for a new peer. It is
+	// copied to lastHandshake once a packet has shown that the client has the keys.
+	handshakeStarted, lastHandshake time.Time
+	lastPacket                      time.Time // when the newest authentic packet arrived
 }
 
-// begin notes an accepted handshake, or with the zero time that its peer is new.
-func (c *client) begin(at time.Time) {
+// recordHandshake records when a handshake was accepted. The zero time records that the client's
+// peer is new and has had no handshake.
+func (c *client) recordHandshake(at time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.begun = at
+	c.handshakeStarted = at
 }
 
-// heard notes an authentic packet that is no replay.
-func (c *client) heard() {
+// recordPacket records the arrival of an authentic packet that is not a replay.
+func (c *client) recordPacket() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.last = time.Now()
-	if !c.begun.IsZero() {
-		c.handshake = c.begun
+	c.lastPacket = time.Now()
+	if !c.handshakeStarted.IsZero() {
+		c.lastHandshake = c.handshakeStarted
 	}
 }
 
-// silentFor tells that there was neither a packet nor a handshake for so long.
-func (c *client) silentFor(d time.Duration) bool {
+// isSilentFor reports whether there has been neither a packet nor a handshake for at least d.
+func (c *client) isSilentFor(d time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return time.Since(c.last) >= d && time.Since(c.begun) >= d
+	return time.Since(c.lastPacket) >= d && time.Since(c.handshakeStarted) >= d
 }
 
-// reachable tells that there are keys to send with. For any other client
-// wireguard-go would hold up to 128 packets, in 8 MB of buffers.
-func (c *client) reachable() bool {
+// hasSessionKeys reports whether there are valid keys for sending to the client. Without keys,
+// wireguard-go would queue up to 128 packets for the client, in 8 MB of buffers.
+func (c *client) hasSessionKeys() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.begun.IsZero() && time.Since(c.handshake) < device.RejectAfterTime
+	return !c.handshakeStarted.IsZero() && time.Since(c.lastHandshake) < device.RejectAfterTime
 }
 
-func (c *client) tunnel() Tunnel {
+func (c *client) tunnelStatus() Tunnel {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return Tunnel{ID: c.ID, Connected: time.Since(c.last) < connectedFor, LastHandshake: c.handshake, RxBytes: c.rx.Load(), TxBytes: c.tx.Load()}
+	return Tunnel{ID: c.ID, Connected: time.Since(c.lastPacket) < connectedTimeout, LastHandshake: c.lastHandshake, RxBytes: c.rx.Load(), TxBytes: c.tx.Load()}
 }

@@ -18,84 +18,94 @@ import (
 )
 
 const (
-	// How many queries may wait for a resolver, and connections be open: in all, and
-	// of one client.
-	maxLookups, maxLookupsEach = 256, 32
-	resolverWait               = 2 * time.Second
-	// maxAnswer fits a packet of the tunnel with the headers of IPv6 and UDP.
-	maxAnswer = mtu - 48
+	// These limit the lookups in progress, in total and for one client. A lookup is a query that
+	// waits for a resolver, or an open DNS connection.
+	maxLookups, maxLookupsPerClient = 256, 32
+	resolverTimeout                 = 2 * time.Second
+	// maxUDPReply is the size of the largest DNS message that fits into one packet of the tunnel,
+	// together with the IPv6 and UDP headers.
+	maxUDPReply = mtu - 48
 )
 
-// forwarder is the clients' DNS server. A WireGuard app sends it all lookups or none,
-// so it passes on what is not the mesh's.
+// forwarder is the clients' DNS server. A WireGuard app sends it either all lookups or none, so the
+// forwarder passes queries for names outside the mesh on to other resolvers.
 type forwarder struct {
-	answer    func(client identity.NodeID, query []byte) []byte
-	resolvers func() []netip.AddrPort
-	deliver   func(packet []byte)
-	roster    func() *roster
-	lookups   sync.WaitGroup
+	meshAnswer func(client identity.NodeID, query []byte) []byte
+	resolvers  func() []netip.AddrPort
+	// deliver sends an IP packet to a client.
+	deliver func(packet []byte)
+	roster  func() *roster
+	lookups sync.WaitGroup
 
-	mu      sync.Mutex // guards the following
-	running int
-	closed  bool
-	streams *streams // nil until a client connects
+	mu sync.Mutex // guards the following
+	// running is the number of lookups in progress.
+	running  int
+	closed   bool
+	tcpStack *tcpStack // nil until a client connects by TCP
 }
 
 func newForwarder(cfg Config, roster func() *roster, deliver func([]byte)) *forwarder {
-	return &forwarder{answer: cfg.Answer, resolvers: cfg.Resolvers, roster: roster, deliver: deliver}
+	return &forwarder{meshAnswer: cfg.Answer, resolvers: cfg.Resolvers, roster: roster, deliver: deliver}
 }
 
-// close waits for the lookups, whose context has ended. No call of take is under way.
+// close stops the TCP stack and waits for the lookups to end. The caller must have cancelled their
+// context, and no call of interceptDNS may be in progress.
 func (f *forwarder) close() {
 	f.mu.Lock()
 	f.closed = true
 	f.mu.Unlock()
-	if f.streams != nil {
-		f.streams.ip.Destroy()
+
+	if f.tcpStack != nil {
+		f.tcpStack.netstack.Destroy()
 	}
 	f.lookups.Wait()
 }
 
-// take serves a packet for port 53 of the gateway, and is false for any other. It does
-// not block.
-func (f *forwarder) take(ctx context.Context, c *client, packet []byte) bool {
-	self := f.roster().self
-	if q, ok := parseQuery(packet, self); ok {
-		f.serve(ctx, c, q)
+// interceptDNS serves the packet if it is addressed to port 53 of the gateway, and reports whether
+// it was. It does not block.
+func (f *forwarder) interceptDNS(ctx context.Context, c *client, packet []byte) bool {
+	gatewayAddrs := f.roster().gatewayAddrs
+	if q, ok := parseQuery(packet, gatewayAddrs); ok {
+		f.serveDatagram(ctx, c, q)
 		return true
 	}
-	if !isSegment(packet, self) {
+
+	if !isDNSOverTCP(packet, gatewayAddrs) {
 		return false
 	}
-	if s, err := f.openStreams(ctx); err == nil {
-		s.receive(packet)
+	if s, err := f.ensureTCPStack(ctx); err == nil {
+		s.injectPacket(packet)
 	}
 	return true
 }
 
-// openStreams makes the stack at its first use. It resets a connection beyond the limits.
-func (f *forwarder) openStreams(ctx context.Context) (_ *streams, err error) {
+// ensureTCPStack returns the TCP stack, and creates it on first use. The stack resets any
+// connection that would exceed the limits on lookups.
+func (f *forwarder) ensureTCPStack(ctx context.Context) (_ *tcpStack, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.streams == nil {
-		f.streams, err = newStreams(f.deliver, func(r *tcp.ForwarderRequest) {
+	if f.tcpStack == nil {
+		f.tcpStack, err = newTCPStack(f.deliver, func(r *tcp.ForwarderRequest) {
 			id := r.ID()
 			from, _ := netip.AddrFromSlice(id.RemoteAddress.AsSlice())
-			if c := f.roster().byAddress[from]; c == nil || !f.begin(c, func() { f.serveStream(ctx, c, r) }) {
+			if c := f.roster().byAddress[from]; c == nil || !f.startLookup(c, func() { f.serveStream(ctx, c, r) }) {
+				// Refuse the connection with a reset.
 				r.Complete(true)
 			}
 		})
 	}
-	return f.streams, err
+	return f.tcpStack, err
 }
 
-// begin starts a client's lookup, unless too many are under way.
-func (f *forwarder) begin(c *client, lookUp func()) bool {
+// startLookup runs lookUp for c on a new goroutine. It returns false instead if too many lookups
+// are in progress or the forwarder is closed.
+func (f *forwarder) startLookup(c *client, lookUp func()) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.closed || f.running >= maxLookups || c.lookups.Load() >= maxLookupsEach {
+	if f.closed || f.running >= maxLookups || c.lookups.Load() >= maxLookupsPerClient {
 		return false
 	}
+
 	f.running++
 	c.lookups.Add(1)
 	f.lookups.Go(func() {
@@ -108,19 +118,21 @@ func (f *forwarder) begin(c *client, lookUp func()) bool {
 	return true
 }
 
-// serve answers a datagram. A query beyond the limits is dropped; the client repeats it.
-func (f *forwarder) serve(ctx context.Context, c *client, q query) {
-	switch reply, passOn := f.own(c.ID, q.message); {
-	case passOn:
-		f.begin(c, func() { f.deliver(q.reply(f.resolve(ctx, q.message, reply, false))) })
+// serveDatagram answers a query that came by UDP. A query that would exceed the limits is dropped,
+// and the client will repeat it.
+func (f *forwarder) serveDatagram(ctx context.Context, c *client, q query) {
+	switch reply, askResolvers := f.askMesh(c.ID, q.message); {
+	case askResolvers:
+		f.startLookup(c, func() { f.deliver(q.replyPacket(f.resolveUpstream(ctx, q.message, reply, false))) })
 	case reply != nil:
-		f.deliver(q.reply(reply))
+		f.deliver(q.replyPacket(reply))
 	}
 }
 
-// own returns the mesh's reply, or nil, and reports whether the resolvers are to be asked instead.
-func (f *forwarder) own(client identity.NodeID, message []byte) (reply []byte, passOn bool) {
-	reply = f.answer(client, message)
+// askMesh returns the mesh's reply to a query, or nil if the query is to be dropped. If the mesh
+// refuses the query and there are resolvers, askResolvers is true.
+func (f *forwarder) askMesh(client identity.NodeID, message []byte) (reply []byte, askResolvers bool) {
+	reply = f.meshAnswer(client, message)
 	h, err := new(dnsmessage.Parser).Start(reply)
 	if err != nil {
 		return nil, false
@@ -128,37 +140,44 @@ func (f *forwarder) own(client identity.NodeID, message []byte) (reply []byte, p
 	return reply, h.RCode == dnsmessage.RCodeRefused && f.resolvers != nil
 }
 
-// resolve returns the reply of the first resolver that has one. Where none has, or it does
-// not fit a datagram, the mesh's refusal is turned into a reply that says so. For a
-// stream, UDP is tried too, since not every resolver takes TCP.
-func (f *forwarder) resolve(ctx context.Context, message, refusal []byte, stream bool) []byte {
-	var own dnsmessage.Message
-	_ = own.Unpack(refusal) // the mesh has just packed it
-	own.RCode = dnsmessage.RCodeServerFailure
+// resolveUpstream returns the reply of the first resolver that answers message. If none answers, it
+// turns refusal, the mesh's reply to the same query, into a server failure and returns that. If the
+// reply is too large for a datagram, it turns refusal into a truncated reply.
+//
+// A query that came over TCP is also tried over UDP, because not every resolver accepts TCP.
+func (f *forwarder) resolveUpstream(ctx context.Context, message, refusal []byte, overTCP bool) []byte {
+	var fallback dnsmessage.Message
+	_ = fallback.Unpack(refusal) // the mesh has just packed it
+	fallback.RCode = dnsmessage.RCodeServerFailure
+
 	for _, resolver := range f.resolvers() {
-		if stream {
-			if reply, err := exchange(ctx, "tcp", resolver, message); err == nil {
+		if overTCP {
+			if reply, err := queryResolver(ctx, "tcp", resolver, message); err == nil {
 				return reply
 			}
 		}
-		reply, err := exchange(ctx, "udp", resolver, message)
-		if h, _ := new(dnsmessage.Parser).Start(reply); err != nil || stream && h.Truncated {
+
+		reply, err := queryResolver(ctx, "udp", resolver, message)
+		if h, _ := new(dnsmessage.Parser).Start(reply); err != nil || overTCP && h.Truncated {
 			continue
 		}
-		if stream || len(reply) <= maxAnswer {
+		if overTCP || len(reply) <= maxUDPReply {
 			return reply
 		}
-		own.RCode = dnsmessage.RCodeSuccess
-		own.Truncated = true
+
+		fallback.RCode = dnsmessage.RCodeSuccess
+		fallback.Truncated = true
 		break
 	}
-	reply, _ := own.Pack()
+
+	reply, _ := fallback.Pack()
 	return reply
 }
 
-// exchange asks under an ID of its own, since a client's may be easy to guess.
-func exchange(ctx context.Context, network string, resolver netip.AddrPort, message []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, resolverWait)
+// queryResolver sends a DNS query to one resolver and returns the reply. It uses a random message
+// ID, because the client's may be easy to guess, and puts the client's ID back into the reply.
+func queryResolver(ctx context.Context, network string, resolver netip.AddrPort, message []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, resolverTimeout)
 	defer cancel()
 	c, err := new(net.Dialer).DialContext(ctx, network, resolver.String())
 	if err != nil {
@@ -166,17 +185,20 @@ func exchange(ctx context.Context, network string, resolver netip.AddrPort, mess
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
+
 	read := readDatagram
 	write := writeDatagram
 	if network == "tcp" {
 		read = readFrame
 		write = writeFrame
 	}
+
 	var id [2]byte
 	_, _ = rand.Read(id[:]) // never fails
 	if err := write(c, slices.Concat(id[:], message[len(id):])); err != nil {
 		return nil, err
 	}
+
 	for {
 		reply, err := read(c)
 		if err != nil {
@@ -189,17 +211,19 @@ func exchange(ctx context.Context, network string, resolver netip.AddrPort, mess
 	}
 }
 
-// readDatagram marks a message as truncated if it is longer than EDNS commonly allows.
+// readDatagram reads one DNS message from a UDP socket. It marks the message as truncated if it is
+// longer than EDNS commonly allows.
 func readDatagram(c net.Conn) ([]byte, error) {
 	const (
-		longest   = 4096 // RFC 6891, section 6.2.5
-		flags     = 2
-		truncated = 0x02
+		maxSize      = 4096 // RFC 6891, section 6.2.5
+		flagsOffset  = 2
+		truncatedBit = 0x02
 	)
-	message := make([]byte, longest+1)
+
+	message := make([]byte, maxSize+1)
 	n, err := c.Read(message)
-	if n > longest {
-		message[flags] |= truncated
+	if n > maxSize {
+		message[flagsOffset] |= truncatedBit
 	}
 	return message[:n], err
 }
@@ -209,16 +233,16 @@ func writeDatagram(c net.Conn, message []byte) error {
 	return err
 }
 
-// SystemResolvers are the name servers in /etc/resolv.conf; none where it cannot be read.
+// SystemResolvers returns the name servers in /etc/resolv.conf, or none if the file cannot be read.
 func SystemResolvers() []netip.AddrPort {
 	text, _ := os.ReadFile("/etc/resolv.conf")
-	return nameServers(string(text))
+	return parseNameServers(string(text))
 }
 
-func nameServers(resolvConf string) (out []netip.AddrPort) {
-	const most = 3 // as in resolv.conf(5)
+func parseNameServers(resolvConf string) (out []netip.AddrPort) {
+	const maxServers = 3 // as in resolv.conf(5)
 	for line := range strings.Lines(resolvConf) {
-		if words := strings.Fields(line); len(words) > 1 && words[0] == "nameserver" && len(out) < most {
+		if words := strings.Fields(line); len(words) > 1 && words[0] == "nameserver" && len(out) < maxServers {
 			if a, err := netip.ParseAddr(words[1]); err == nil {
 				out = append(out, netip.AddrPortFrom(a, dnsPort))
 			}

@@ -81,7 +81,7 @@ func TestGatewayAnswersLookups(t *testing.T) {
 			r := start(t, Config{Answer: fakeMeshZone(map[string]int{"web.home.internal.": 1}), Resolvers: c.resolvers})
 			p := r.phone(time.Now())
 			must(t, p.Send(clientstest.UDP(p.Address, self4, dnsPort, []byte("?"))))
-			waittest.Until(t, "the answer is "+c.want, func() bool { // a busy machine misses resolverWait
+			waittest.Until(t, "the answer is "+c.want, func() bool { // a busy machine misses resolverTimeout
 				must(t, p.Send(clientstest.UDP(p.Address, self4, dnsPort, question(c.name))))
 				packet, err := p.Receive(waittest.Patience)
 				must(t, err)
@@ -132,10 +132,10 @@ func TestResolversOfAStream(t *testing.T) {
 		{resolvers(udp, both), "huge.example.org.", "RCodeSuccess 1000 false"},
 	} {
 		f := newForwarder(Config{Answer: fakeMeshZone(nil), Resolvers: c.resolvers}, nil, nil)
-		refusal, _ := f.own(identity.NodeID{}, question(c.name))
-		waittest.Until(t, "the answer is "+c.want, func() bool { // a busy machine misses resolverWait
+		refusal, _ := f.askMesh(identity.NodeID{}, question(c.name))
+		waittest.Until(t, "the answer is "+c.want, func() bool { // a busy machine misses resolverTimeout
 			var m dnsmessage.Message
-			must(t, m.Unpack(f.resolve(t.Context(), question(c.name), refusal, true)))
+			must(t, m.Unpack(f.resolveUpstream(t.Context(), question(c.name), refusal, true)))
 			return m.ID == 4711 && fmt.Sprint(m.RCode, len(m.Answers), m.Truncated) == c.want
 		})
 	}
@@ -144,22 +144,22 @@ func TestResolversOfAStream(t *testing.T) {
 func TestLookupsAreLimited(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	f := newForwarder(Config{Answer: fakeMeshZone(nil), Resolvers: func() []netip.AddrPort { <-ctx.Done(); return nil }}, nil, func([]byte) {})
-	clients := make([]client, maxLookups/maxLookupsEach+1)
+	clients := make([]client, maxLookups/maxLookupsPerClient+1)
 	for i := range clients {
 		for range 100 {
-			f.serve(ctx, &clients[i], query{netip.AddrPortFrom(member, 1), self4, question("example.org.")})
+			f.serveDatagram(ctx, &clients[i], query{netip.AddrPortFrom(member, 1), self4, question("example.org.")})
 		}
 	}
 	first, last := clients[0].lookups.Load(), clients[len(clients)-1].lookups.Load()
 	cancel()
 	f.close()
-	if left := clients[0].lookups.Load(); first != maxLookupsEach || last != 0 || left != 0 {
+	if left := clients[0].lookups.Load(); first != maxLookupsPerClient || last != 0 || left != 0 {
 		t.Errorf("the first client had %d lookups and kept %d, the last had %d", first, left, last)
 	}
 }
 
 func TestNameServers(t *testing.T) {
-	got := fmt.Sprint(nameServers("# nameserver 192.0.2.9\nnameserver\nnameserver x\nsearch lan\nnameserver\t192.0.2.1 # router\nnameserver fe80::1%eth0"))
+	got := fmt.Sprint(parseNameServers("# nameserver 192.0.2.9\nnameserver\nnameserver x\nsearch lan\nnameserver\t192.0.2.1 # router\nnameserver fe80::1%eth0"))
 	if got != "[192.0.2.1:53 [fe80::1%eth0]:53]" {
 		t.Error(got)
 	}
@@ -167,18 +167,18 @@ func TestNameServers(t *testing.T) {
 
 func FuzzParseQuery(f *testing.F) {
 	v4 := clientstest.UDP(member, self4, dnsPort, question("example.org."))
-	v6 := query{from: netip.AddrPortFrom(self6, dnsPort), to: self6.Next()}.reply(question("example.org."))
+	v6 := query{from: netip.AddrPortFrom(self6, dnsPort), to: self6.Next()}.replyPacket(question("example.org."))
 	for _, seed := range [][]byte{v4, v4[:24], v6, v6[:41], {}} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, packet []byte) {
 		q, ok := parseQuery(packet, self)
-		if isSegment(packet, self) && ok {
+		if isDNSOverTCP(packet, self) && ok {
 			t.Error("it is both TCP and UDP")
 		}
 		if ok {
-			client, gateway := addresses(packet)
-			if from, to := addresses(q.reply(nil)); from != gateway || to != client {
+			client, gateway := packetAddresses(packet)
+			if from, to := packetAddresses(q.replyPacket(nil)); from != gateway || to != client {
 				t.Errorf("the reply to %s goes from %s to %s", client, from, to)
 			}
 		}

@@ -141,9 +141,9 @@ func (r *rig) silence(p *clientstest.Phone, d time.Duration) {
 	c, at := r.state(p), time.Now().Add(-d)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.begun = at
-	c.handshake = at
-	c.last = at
+	c.handshakeStarted = at
+	c.lastHandshake = at
+	c.lastPacket = at
 }
 
 func TestClientSendsFromItsOwnAddressesOnly(t *testing.T) {
@@ -221,7 +221,7 @@ func TestClockJumpsBack(t *testing.T) {
 	})
 	r.exchanges(p)
 
-	r.silence(p, forgetAfter) // it restarts
+	r.silence(p, sessionIdleTimeout) // it restarts
 	p.Conn = r.dial(p)
 	waittest.Until(t, "it is let in again", func() bool { return p.Handshake(time.Now(), moment) == nil })
 	r.exchanges(p)
@@ -233,9 +233,9 @@ func TestNothingIsQueuedForAbsentClients(t *testing.T) {
 	r.silence(left, device.RejectAfterTime)
 	for _, a := range []netip.Addr{left.Address, r.add("127.0.0.1").Addresses[0]} {
 		c := r.roster.Load().byAddress[a]
-		before := c.tunnel()
+		before := c.tunnelStatus()
 		r.Deliver(clientstest.UDP(member, a, 7, nil))
-		if after := c.tunnel(); after != before || after.Connected {
+		if after := c.tunnelStatus(); after != before || after.Connected {
 			t.Errorf("%s: %+v, then %+v", a, before, after)
 		}
 	}
@@ -251,7 +251,7 @@ func TestEveryPacketLeavesTheWindows(t *testing.T) {
 		waittest.Until(t, "none is inside or was written off", func() bool {
 			w.mu.Lock()
 			defer w.mu.Unlock()
-			return w.writtenOff.IsZero() && len(w.inside) == 0
+			return w.lastReset.IsZero() && len(w.inFlight) == 0
 		})
 	}
 }
@@ -266,8 +266,8 @@ func TestPacketThatTheMeshHasNotTakenFillsTheWindow(t *testing.T) {
 	must(t, p.Handshake(time.Now(), waittest.Patience))
 	must(t, p.Send(clientstest.UDP(p.Address, member, 7, nil)))
 	waittest.Next(t, "the packet", entered)
-	if w := r.wg.Load().bind.inbound; len(w.inside) != 1 || w.leaving != 1 {
-		t.Errorf("%d packets are inside and %d leaving, want 1 and 1", len(w.inside), w.leaving)
+	if w := r.wg.Load().bind.inbound; len(w.inFlight) != 1 || w.leaving != 1 {
+		t.Errorf("%d packets are inside and %d leaving, want 1 and 1", len(w.inFlight), w.leaving)
 	}
 }
 
@@ -291,11 +291,11 @@ func TestKeepaliveCountsAsConnected(t *testing.T) {
 	must(t, err)
 	p.Conn = r.dial(p)
 	must(t, p.Handshake(time.Now(), waittest.Patience))
-	if got := r.state(p).tunnel(); got.Connected || !got.LastHandshake.IsZero() {
+	if got := r.state(p).tunnelStatus(); got.Connected || !got.LastHandshake.IsZero() {
 		t.Errorf("an initiation, which may be a replay, gives %+v", got)
 	}
 	must(t, p.Send(nil))
-	waittest.Until(t, "it is connected", func() bool { return r.state(p).tunnel().Connected })
+	waittest.Until(t, "it is connected", func() bool { return r.state(p).tunnelStatus().Connected })
 	r.reaches(p)
 }
 
@@ -307,13 +307,13 @@ func TestHandshakeThatTheGatewayBegins(t *testing.T) {
 	must(t, err)
 	phone := newWireGuard(t.Context(), Config{Key: gatewayKey()}, socket, func() *roster { return &roster{} })
 	defer phone.close()
-	phone.bind.macs.Init(r.clients[0].WireGuard)
+	phone.bind.macChecker.Init(r.clients[0].WireGuard)
 	must(t, phone.device.IpcSet(fmt.Sprintf("private_key=%x\npublic_key=%x\n", profile.PrivateKey.Bytes(), profile.Gateway)))
 	must(t, phone.device.Up())
 	peer := r.wg.Load().device.LookupPeer(r.clients[0].WireGuard)
 	peer.SetEndpointFromPacket(endpoint{Remote: netip.MustParseAddrPort(socket.LocalAddr().String())})
 	must(t, peer.SendHandshakeInitiation(false))
-	waittest.Until(t, "the client is reachable", r.roster.Load().byAddress[profile.Addresses[0]].reachable)
+	waittest.Until(t, "the client is reachable", r.roster.Load().byAddress[profile.Addresses[0]].hasSessionKeys)
 }
 
 func TestPortIsOpenOnlyWhileThereAreClients(t *testing.T) {

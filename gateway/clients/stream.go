@@ -21,58 +21,63 @@ import (
 )
 
 const (
-	// streamIdle is how long a connection may take over a query and its answer.
-	streamIdle = 20 * time.Second
-	// streamBuffer is the size of a connection's buffer in each direction.
-	streamBuffer = 16 << 10
+	// streamTimeout is how long a TCP connection may take for one query and its answer.
+	streamTimeout = 20 * time.Second
+	// streamBufferSize is the size of a connection's buffer in each direction.
+	streamBufferSize = 16 << 10
 )
 
-// streams ends the clients' DNS connections in a gVisor stack, which takes every address
-// for its own.
-type streams struct {
-	ip      *stack.Stack
-	link    *channel.Endpoint
+// tcpStack terminates the clients' DNS connections over TCP. It is a gVisor network stack that
+// treats every address as its own.
+type tcpStack struct {
+	netstack *stack.Stack
+	link     *channel.Endpoint
+	// deliver sends an IP packet to a client.
 	deliver func(packet []byte)
 }
 
-// newStreams calls accept, on a goroutine of its own, for each SYN.
-func newStreams(deliver func([]byte), accept func(*tcp.ForwarderRequest)) (*streams, error) {
+// newTCPStack returns a stack that calls accept, on a new goroutine, for each SYN.
+func newTCPStack(deliver func([]byte), accept func(*tcp.ForwarderRequest)) (*tcpStack, error) {
 	const nic = 1
-	s := &streams{deliver: deliver, link: channel.New(maxLookups, mtu, ""), ip: stack.New(stack.Options{
+	s := &tcpStack{deliver: deliver, link: channel.New(maxLookups, mtu, ""), netstack: stack.New(stack.Options{
 		NetworkProtocols:   []stack.NetworkProtocolFactory{ipv4.NewProtocol, ipv6.NewProtocol},
 		TransportProtocols: []stack.TransportProtocolFactory{tcp.NewProtocol},
 	})}
 	s.link.AddNotify(s)
-	s.ip.SetTransportProtocolHandler(tcp.ProtocolNumber, tcp.NewForwarder(s.ip, streamBuffer, maxLookups, accept).HandlePacket)
+	s.netstack.SetTransportProtocolHandler(tcp.ProtocolNumber, tcp.NewForwarder(s.netstack, streamBufferSize, maxLookups, accept).HandlePacket)
+
 	for _, err := range []tcpip.Error{
-		s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &tcpip.TCPReceiveBufferSizeRangeOption{Min: tcp.MinBufferSize, Default: streamBuffer, Max: streamBuffer}),
-		s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, &tcpip.TCPSendBufferSizeRangeOption{Min: tcp.MinBufferSize, Default: streamBuffer, Max: streamBuffer}),
-		s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, new(tcpip.TCPLingerTimeoutOption(time.Second))),
-		s.ip.SetTransportProtocolOption(tcp.ProtocolNumber, new(tcpip.TCPTimeWaitTimeoutOption(time.Second))),
-		s.ip.CreateNIC(nic, s.link), s.ip.SetPromiscuousMode(nic, true), s.ip.SetSpoofing(nic, true),
+		s.netstack.SetTransportProtocolOption(tcp.ProtocolNumber, &tcpip.TCPReceiveBufferSizeRangeOption{Min: tcp.MinBufferSize, Default: streamBufferSize, Max: streamBufferSize}),
+		s.netstack.SetTransportProtocolOption(tcp.ProtocolNumber, &tcpip.TCPSendBufferSizeRangeOption{Min: tcp.MinBufferSize, Default: streamBufferSize, Max: streamBufferSize}),
+		s.netstack.SetTransportProtocolOption(tcp.ProtocolNumber, new(tcpip.TCPLingerTimeoutOption(time.Second))),
+		s.netstack.SetTransportProtocolOption(tcp.ProtocolNumber, new(tcpip.TCPTimeWaitTimeoutOption(time.Second))),
+		s.netstack.CreateNIC(nic, s.link), s.netstack.SetPromiscuousMode(nic, true), s.netstack.SetSpoofing(nic, true),
 	} {
 		if err != nil {
-			s.ip.Destroy()
+			s.netstack.Destroy()
 			return nil, errors.New(err.String())
 		}
 	}
-	s.ip.SetRouteTable([]tcpip.Route{{Destination: header.IPv4EmptySubnet, NIC: nic}, {Destination: header.IPv6EmptySubnet, NIC: nic}})
+
+	s.netstack.SetRouteTable([]tcpip.Route{{Destination: header.IPv4EmptySubnet, NIC: nic}, {Destination: header.IPv6EmptySubnet, NIC: nic}})
 	return s, nil
 }
 
-// receive takes a copy of a client's packet.
-func (s *streams) receive(packet []byte) {
+// injectPacket passes a copy of a client's IP packet to the stack.
+func (s *tcpStack) injectPacket(packet []byte) {
 	protocol := header.IPv4ProtocolNumber
 	if header.IPVersion(packet) == header.IPv6Version {
 		protocol = header.IPv6ProtocolNumber
 	}
+
 	p := stack.NewPacketBuffer(stack.PacketBufferOptions{Payload: buffer.MakeWithData(packet)})
 	defer p.DecRef()
 	s.link.InjectInbound(protocol, p)
 }
 
-// WriteNotify implements channel.Notification: the stack has a packet for a client.
-func (s *streams) WriteNotify() {
+// WriteNotify implements channel.Notification. The stack calls it when it has a packet for a
+// client.
+func (s *tcpStack) WriteNotify() {
 	if p := s.link.Read(); p != nil {
 		defer p.DecRef()
 		packet := p.ToView()
@@ -81,24 +86,27 @@ func (s *streams) WriteNotify() {
 	}
 }
 
-// serveStream completes the handshake, and answers queries in order (RFC 7766).
+// serveStream completes the TCP handshake, and answers the connection's queries in order
+// (RFC 7766).
 func (f *forwarder) serveStream(ctx context.Context, from *client, r *tcp.ForwarderRequest) {
 	var events waiter.Queue
-	end, refused := r.CreateEndpoint(&events)
-	r.Complete(refused != nil)
-	if refused != nil {
+	tcpEndpoint, acceptErr := r.CreateEndpoint(&events)
+	r.Complete(acceptErr != nil)
+	if acceptErr != nil {
 		return
 	}
-	c := gonet.NewTCPConn(&events, end)
+	c := gonet.NewTCPConn(&events, tcpEndpoint)
 	defer c.Close()
-	for c.SetDeadline(time.Now().Add(streamIdle)) == nil {
+
+	for c.SetDeadline(time.Now().Add(streamTimeout)) == nil {
 		message, err := readFrame(c)
 		if err != nil {
 			return
 		}
-		reply, passOn := f.own(from.ID, message)
-		if passOn {
-			reply = f.resolve(ctx, message, reply, true)
+
+		reply, askResolvers := f.askMesh(from.ID, message)
+		if askResolvers {
+			reply = f.resolveUpstream(ctx, message, reply, true)
 		}
 		if reply == nil || writeFrame(c, reply) != nil {
 			return
@@ -106,7 +114,7 @@ func (f *forwarder) serveStream(ctx context.Context, from *client, r *tcp.Forwar
 	}
 }
 
-// readFrame reads a message that follows its length (RFC 1035, section 4.2.2).
+// readFrame reads a DNS message that is preceded by its length (RFC 1035, section 4.2.2).
 func readFrame(c net.Conn) ([]byte, error) {
 	var size uint16
 	if err := binary.Read(c, binary.BigEndian, &size); err != nil {

@@ -10,7 +10,7 @@ import (
 func fill(w *window) (buffers [][]byte) {
 	for range windowSize {
 		buffers = append(buffers, make([]byte, 1))
-		w.enter(buffers[len(buffers)-1])
+		w.acquireSlot(buffers[len(buffers)-1])
 	}
 	return buffers
 }
@@ -21,7 +21,7 @@ func TestFullWindowWaits(t *testing.T) {
 		enters := func(what string, buffer []byte, want time.Duration) {
 			t.Helper()
 			began := time.Now()
-			w.enter(buffer)
+			w.acquireSlot(buffer)
 			if time.Since(began) != want {
 				t.Errorf("%s: entered after %s, want %s", what, time.Since(began), want)
 			}
@@ -29,13 +29,13 @@ func TestFullWindowWaits(t *testing.T) {
 		stale, inside := fill(w), fill(w)
 		enters("a buffer that was dropped and is used again", inside[0], 0)
 
-		time.AfterFunc(stallTime/4, func() { w.leave(stale[0], func() {}) })
-		time.AfterFunc(stallTime/2, func() { w.leave(inside[0], func() {}) })
-		enters("after one has left", extra[0], stallTime/2)
+		time.AfterFunc(stallTimeout/4, func() { w.releaseAfter(stale[0], func() {}) })
+		time.AfterFunc(stallTimeout/2, func() { w.releaseAfter(inside[0], func() {}) })
+		enters("after one has left", extra[0], stallTimeout/2)
 
-		const slow = 100*stallTime + stallTime/2
-		go w.leave(inside[1], func() { time.Sleep(slow) })
+		const slow = 100*stallTimeout + stallTimeout/2
+		go w.releaseAfter(inside[1], func() { time.Sleep(slow) })
 		enters("while one is slow to leave", extra[1], slow)
-		enters("after all were dropped", extra[2], stallTime)
+		enters("after all were dropped", extra[2], stallTimeout)
 	})
 }
