@@ -9,26 +9,26 @@ import (
 	"gvisor.dev/gvisor/pkg/tcpip/header"
 )
 
-// UDP is an IPv4 packet with a datagram, from and to the same port.
+// UDP returns an IPv4 packet with a UDP datagram whose source and destination ports are both port.
 func UDP(from, to netip.Addr, port uint16, payload []byte) []byte {
 	udp := header.UDP(slices.Concat(make([]byte, header.UDPMinimumSize), payload))
 	udp.Encode(&header.UDPFields{SrcPort: port, DstPort: port, Length: uint16(len(udp))})
-	return ipv4(from, to, header.UDPProtocolNumber, udp)
+	return ipv4Packet(from, to, header.UDPProtocolNumber, udp)
 }
 
-// Echo is an IPv4 packet with an ICMP echo request.
+// Echo returns an IPv4 packet with an ICMP echo request.
 func Echo(from, to netip.Addr, payload []byte) []byte {
 	icmp := header.ICMPv4(slices.Concat(make([]byte, header.ICMPv4MinimumSize), payload))
 	icmp.SetType(header.ICMPv4Echo)
 	icmp.SetChecksum(^checksum.Checksum(icmp, 0))
-	return ipv4(from, to, header.ICMPv4ProtocolNumber, icmp)
+	return ipv4Packet(from, to, header.ICMPv4ProtocolNumber, icmp)
 }
 
-// Payload returns the payload of an IPv4 packet with UDP or an echo, whose headers are equally
-// long.
+// Payload returns the data of an IPv4 packet that carries a UDP datagram or an ICMP echo. The
+// headers of the two are equally long.
 func Payload(packet []byte) []byte { return header.IPv4(packet).Payload()[header.UDPMinimumSize:] }
 
-func ipv4(from, to netip.Addr, protocol tcpip.TransportProtocolNumber, payload []byte) []byte {
+func ipv4Packet(from, to netip.Addr, protocol tcpip.TransportProtocolNumber, payload []byte) []byte {
 	ip := header.IPv4(slices.Concat(make([]byte, header.IPv4MinimumSize), payload))
 	ip.Encode(&header.IPv4Fields{
 		TotalLength: uint16(len(ip)), TTL: 64, Protocol: uint8(protocol),
