@@ -13,51 +13,53 @@ import (
 )
 
 const (
-	// answerWithin bounds a round of probes, and headStart is how long the one that
-	// answered last is asked alone.
-	answerWithin = 800 * time.Millisecond
+	// probeTimeout limits a round of probes. headStart is how long the first candidate, usually the
+	// host that answered last, is tried before the others.
+	probeTimeout = 800 * time.Millisecond
 	headStart    = 150 * time.Millisecond
-	// maxMisses rounds in a row without an answer are silence.
+	// maxMisses is the number of unanswered rounds in a row after which a LAN counts as silent.
 	maxMisses = 2
-	// maxOthers is how many hosts are asked in a round beside that one.
-	maxOthers = 8
+	// maxOtherHosts is how many hosts are probed in a round, besides the host that answered last.
+	maxOtherHosts = 8
 )
 
-// lan is a route, and what its checks remember.
+// lan is a route, together with the state that its checks keep between rounds.
 type lan struct {
 	route  gateway.Route
 	result Result
 
-	answered netip.Addr // last
-	misses   int        // rounds since
+	lastResponder netip.Addr // the host that answered last; invalid if none has
+	misses        int        // unanswered rounds in a row
 }
 
-func (l *lan) is(r gateway.Route) bool {
+func (l *lan) hasRoute(r gateway.Route) bool {
 	return l.route.Prefix == r.Prefix && l.route.Virtual == r.Virtual &&
 		slices.Equal(l.route.Probes, r.Probes) && slices.Equal(l.route.Hosts, r.Hosts)
 }
 
-// round is what the checks of one second share.
+// round holds the inputs that the checks of all LANs share in one pass.
 type round struct {
 	system     System
 	neighbours func() []netip.Addr
-	wanted     bool
+	// inDemand is true if a member has recently asked for the results.
+	inDemand bool
 }
 
-// check judges a route. link is what the routing table has against it.
-func (l *lan) check(ctx context.Context, r round, route gateway.Route, link Cause) (gatewayv1.Reach, Cause) {
+// checkReach returns how well the gateway reaches the LAN, with the cause if the LAN is lost.
+// routingFault is the result of findRoutingFault for the LAN.
+func (l *lan) checkReach(ctx context.Context, r round, route gateway.Route, routingFault Cause) (gatewayv1.Reach, Cause) {
 	switch {
-	case link == NoCarrier, link == NoRoute && len(route.Probes) == 0:
-		return gatewayv1.Reach_REACH_LOST, link
+	case routingFault == NoCarrier, routingFault == NoRoute && len(route.Probes) == 0:
+		return gatewayv1.Reach_REACH_LOST, routingFault
 	case len(route.Probes) > 0:
-		if !slices.Contains(route.Probes, l.answered) {
-			l.answered = netip.Addr{}
+		if !slices.Contains(route.Probes, l.lastResponder) {
+			l.lastResponder = netip.Addr{}
 		}
-		l.probe(ctx, r.system, route.Probes)
+		l.probeHosts(ctx, r.system, route.Probes)
 		if l.misses >= maxMisses {
 			return gatewayv1.Reach_REACH_LOST, NoAnswer
 		}
-	case r.wanted:
+	case r.inDemand:
 		hosts := slices.Clone(route.Hosts)
 		for _, a := range r.neighbours() {
 			if route.Prefix.Contains(a) {
@@ -65,44 +67,49 @@ func (l *lan) check(ctx context.Context, r round, route gateway.Route, link Caus
 			}
 		}
 		slices.SortFunc(hosts, netip.Addr.Compare)
-		l.probe(ctx, r.system, slices.Compact(hosts))
+		l.probeHosts(ctx, r.system, slices.Compact(hosts))
 	}
-	// Neighbours that have never answered prove nothing: they may have a firewall.
-	if l.misses >= maxMisses && (l.answered.IsValid() || len(route.Hosts) > 0) {
+
+	// Silence means nothing if there are only neighbours and none has ever answered: they may have
+	// a firewall.
+	if l.misses >= maxMisses && (l.lastResponder.IsValid() || len(route.Hosts) > 0) {
 		return gatewayv1.Reach_REACH_QUIET, ""
 	}
 	return gatewayv1.Reach_REACH_GOOD, ""
 }
 
-// probe asks the host that answered last, and then some of the others, in turn.
-func (l *lan) probe(ctx context.Context, system System, hosts []netip.Addr) {
-	var ask []netip.Addr
-	if l.answered.IsValid() {
-		ask = append(ask, l.answered)
+// probeHosts runs one round of probes and records the outcome. It probes the host that answered
+// last, and up to maxOtherHosts others. After each miss it moves on to the next batch of hosts.
+func (l *lan) probeHosts(ctx context.Context, system System, hosts []netip.Addr) {
+	var targets []netip.Addr
+	if l.lastResponder.IsValid() {
+		targets = append(targets, l.lastResponder)
 	}
-	for i := range min(len(hosts), maxOthers) {
-		if a := hosts[(l.misses*maxOthers+i)%len(hosts)]; a != l.answered {
-			ask = append(ask, a)
+	for i := range min(len(hosts), maxOtherHosts) {
+		if a := hosts[(l.misses*maxOtherHosts+i)%len(hosts)]; a != l.lastResponder {
+			targets = append(targets, a)
 		}
 	}
-	if len(ask) == 0 {
+	if len(targets) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if a, ok := race(ctx, ask, system.Answers); ok {
-		l.answered = a
+	if a, ok := firstToSucceed(ctx, targets, system.Answers); ok {
+		l.lastResponder = a
 		l.misses = 0
 	} else {
 		l.misses++
 	}
 }
 
-// race tries the first candidate, and all others once that has had its head start.
-// It returns one that succeeded, after all attempts have ended.
-func race[T any](ctx context.Context, candidates []T, try func(context.Context, T) bool) (winner T, ok bool) {
+// firstToSucceed tries the first candidate, and after headStart all the others concurrently. It
+// returns the first candidate for which try returns true, but only after all attempts have ended.
+func firstToSucceed[T any](ctx context.Context, candidates []T, try func(context.Context, T) bool) (winner T, ok bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	var (
 		wg   sync.WaitGroup
 		once sync.Once
@@ -121,28 +128,32 @@ func race[T any](ctx context.Context, candidates []T, try func(context.Context, 
 			}
 		})
 	}
+
 	wg.Wait()
 	return winner, ok
 }
 
-// lookUp says what keeps packets from a LAN; it is empty where nothing does. The
-// longest route that holds the LAN decides, or else those to parts of it.
-func lookUp(table []Route, lan netip.Prefix) Cause {
-	best := 0
+// findRoutingFault returns the reason why the routing table cannot deliver packets to a LAN, or ""
+// if it can. The longest route that covers the whole LAN decides. If there is none, the routes to
+// parts of the LAN decide. Default routes do not count.
+func findRoutingFault(table []Route, lan netip.Prefix) Cause {
+	bestRank := 0
 	cause := NoRoute
 	for _, r := range table {
 		rank := r.To.Bits()
 		if rank <= 1 || !r.To.Overlaps(lan) { // VPNs split the default route in two
 			continue
 		}
+		// A route to a part of the LAN ranks below every route that covers it.
 		if rank > lan.Bits() {
 			rank = 1
 		}
-		if rank > best {
-			best = rank
+
+		if rank > bestRank {
+			bestRank = rank
 			cause = NoCarrier
 		}
-		if rank == best && r.Carrier {
+		if rank == bestRank && r.Carrier {
 			cause = ""
 		}
 	}

@@ -14,25 +14,26 @@ import (
 )
 
 const (
-	checkEvery = time.Second
-	// wantedFor is how long after a question hosts are probed that nobody signed.
-	wantedFor    = time.Minute
-	routesAtOnce = 32
+	checkInterval = time.Second
+	// demandPeriod is how long a member's request keeps the Monitor probing the hosts of LANs that
+	// have no probe addresses.
+	demandPeriod      = time.Minute
+	maxParallelChecks = 32
 )
 
-// Cause is why a LAN is not reached.
+// Cause is the reason why a LAN is not reached.
 type Cause string
 
-// The closed list of causes.
+// These are all the causes.
 const (
 	NoCarrier Cause = "no-carrier"
 	NoRoute   Cause = "no-route"
 	NoAnswer  Cause = "no-answer"
-	// Loopback: either the LAN or the node is on loopback, and the other is not.
+	// Loopback means that either the LAN or the node is on loopback, and the other is not.
 	Loopback Cause = "loopback"
 )
 
-// Result is how one route fares.
+// Result says how well the gateway reaches one route's LAN.
 type Result struct {
 	Prefix, Virtual netip.Prefix
 	Reach           gatewayv1.Reach
@@ -40,10 +41,11 @@ type Result struct {
 	Cause Cause
 }
 
-// Config is what a Monitor works with.
+// Config configures a Monitor.
 type Config struct {
 	System System
-	// Loopback reaches the LANs on loopback and no others, and never asks System.
+	// If Loopback is set, the LANs on loopback count as reached, all others do not, and System is
+	// never used.
 	Loopback bool
 }
 
@@ -52,28 +54,30 @@ type Monitor struct {
 	cfg     Config
 	changed chan struct{}
 
-	mu     sync.Mutex // guards the following, and route and result of each LAN
-	lans   []*lan
-	wanted time.Time
+	mu   sync.Mutex // guards the following, and each lan's route and result
+	lans []*lan
+	// lastDemand is when RecordDemand was last called.
+	lastDemand time.Time
 }
 
-// New starts nothing.
+// New returns a Monitor without routes. It checks nothing until Run is called.
 func New(cfg Config) *Monitor { return &Monitor{cfg: cfg, changed: make(chan struct{}, 1)} }
 
-// Apply sets the routes. A new one counts as reached until it has been checked.
+// Apply sets the routes to watch. A new route counts as reached until it has been checked.
 func (m *Monitor) Apply(routes []gateway.Route) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if slices.EqualFunc(m.lans, routes, (*lan).is) {
+	if slices.EqualFunc(m.lans, routes, (*lan).hasRoute) {
 		return
 	}
-	before := make(map[netip.Prefix]*lan, len(m.lans))
+
+	previous := make(map[netip.Prefix]*lan, len(m.lans))
 	for _, l := range m.lans {
-		before[l.result.Virtual] = l
+		previous[l.result.Virtual] = l
 	}
 	m.lans = nil
 	for _, r := range routes {
-		l := before[r.Virtual]
+		l := previous[r.Virtual]
 		if l == nil || l.route.Prefix != r.Prefix {
 			l = &lan{result: Result{Prefix: r.Prefix, Virtual: r.Virtual, Reach: gatewayv1.Reach_REACH_GOOD}}
 			if r.Prefix.Addr().IsLoopback() != m.cfg.Loopback {
@@ -84,13 +88,14 @@ func (m *Monitor) Apply(routes []gateway.Route) {
 		l.route = r
 		m.lans = append(m.lans, l)
 	}
+
 	select {
 	case m.changed <- struct{}{}:
 	default:
 	}
 }
 
-// Results are the latest, in the order of the routes.
+// Results returns the latest results, in the order of the routes.
 func (m *Monitor) Results() []Result {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -101,39 +106,43 @@ func (m *Monitor) Results() []Result {
 	return out
 }
 
-// Wanted tells that a member is choosing between gateways.
+// RecordDemand records that a member is choosing between gateways. For the next demandPeriod the
+// Monitor also probes the LANs that have no probe addresses.
 func (m *Monitor) Wanted() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.wanted = time.Now()
+	m.lastDemand = time.Now()
 }
 
-// Run checks until ctx ends.
+// Run checks the LANs until ctx ends.
 func (m *Monitor) Run(ctx context.Context) error {
 	for {
 		m.mu.Lock()
 		lans := m.lans
-		wanted := time.Since(m.wanted) < wantedFor
+		inDemand := time.Since(m.lastDemand) < demandPeriod
 		m.mu.Unlock()
-		var again <-chan time.Time
+
+		var nextCheck <-chan time.Time
 		if len(lans) > 0 && !m.cfg.Loopback {
-			again = time.After(checkEvery)
-			m.check(ctx, lans, wanted)
+			nextCheck = time.After(checkInterval)
+			m.checkAll(ctx, lans, inDemand)
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-m.changed:
-		case <-again:
+		case <-nextCheck:
 		}
 	}
 }
 
-func (m *Monitor) check(ctx context.Context, lans []*lan, wanted bool) {
+func (m *Monitor) checkAll(ctx context.Context, lans []*lan, inDemand bool) {
 	table, err := m.cfg.System.Routes()
-	r := round{system: m.cfg.System, neighbours: sync.OnceValue(m.cfg.System.Neighbours), wanted: wanted}
+	r := round{system: m.cfg.System, neighbours: sync.OnceValue(m.cfg.System.Neighbours), inDemand: inDemand}
+
 	var g errgroup.Group
-	g.SetLimit(routesAtOnce)
+	g.SetLimit(maxParallelChecks)
 	for _, l := range lans {
 		g.Go(func() error {
 			m.mu.Lock()
@@ -142,11 +151,13 @@ func (m *Monitor) check(ctx context.Context, lans []*lan, wanted bool) {
 			if route.Prefix.Addr().IsLoopback() {
 				return nil
 			}
-			var link Cause
+
+			var routingFault Cause
 			if err == nil { // a table that cannot be read says nothing about the LAN
-				link = lookUp(table, route.Prefix)
+				routingFault = findRoutingFault(table, route.Prefix)
 			}
-			reach, cause := l.check(ctx, r, route, link)
+			reach, cause := l.checkReach(ctx, r, route, routingFault)
+
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			l.result.Reach = reach

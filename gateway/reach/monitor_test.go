@@ -173,8 +173,8 @@ func TestLookUp(t *testing.T) {
 	} {
 		for range 2 {
 			slices.Reverse(c.table)
-			if lookUp(c.table, office) != c.want {
-				t.Errorf("%v: %q, want %q", c.table, lookUp(c.table, office), c.want)
+			if findRoutingFault(c.table, office) != c.want {
+				t.Errorf("%v: %q, want %q", c.table, findRoutingFault(c.table, office), c.want)
 			}
 		}
 	}

@@ -16,7 +16,7 @@ import (
 
 const nonceSize = 16
 
-// Sign puts the nonce of a request into state, and signs it.
+// Sign copies the nonce of req into state, and signs state.
 func Sign(key identity.NodeKey, req *gatewayv1.GetStateRequest, state *gatewayv1.State) (*warrenv1.Statement, error) {
 	if n := len(req.GetNonce()); n != nonceSize {
 		return nil, fmt.Errorf("a nonce of %d bytes, not %d: %w", n, nonceSize, identity.ErrStatement)
@@ -25,8 +25,8 @@ func Sign(key identity.NodeKey, req *gatewayv1.GetStateRequest, state *gatewayv1
 	return identity.Sign(identity.TypeGatewayState, state, key.Signer())
 }
 
-// Ask gets the state of a gateway. An answer that this gateway did not sign for this
-// request is an identity.ErrStatement.
+// Ask requests the state of a gateway and verifies it. The error wraps identity.ErrStatement if the
+// answer was not signed by that gateway for this request.
 func Ask(ctx context.Context, c gatewayv1connect.StateServiceClient, gateway identity.NodeID, details bool) (*gatewayv1.State, error) {
 	req := &gatewayv1.GetStateRequest{Nonce: make([]byte, nonceSize), Details: details}
 	_, _ = rand.Read(req.Nonce)
@@ -34,6 +34,7 @@ func Ask(ctx context.Context, c gatewayv1connect.StateServiceClient, gateway ide
 	if err != nil {
 		return nil, err
 	}
+
 	signers, err := identity.Verify(s, identity.TypeGatewayState)
 	if err != nil {
 		return nil, err
@@ -45,8 +46,8 @@ func Ask(ctx context.Context, c gatewayv1connect.StateServiceClient, gateway ide
 	return state, nil
 }
 
-// Networks returns how well a gateway reaches each network, by ID. A value above good counts as
-// good.
+// Networks returns how well a gateway reaches each network, by network ID. A value above REACH_GOOD
+// counts as REACH_GOOD.
 func Networks(state *gatewayv1.State) map[string]gatewayv1.Reach {
 	out := map[string]gatewayv1.Reach{}
 	for _, n := range state.GetNetworks() {

@@ -11,20 +11,21 @@ import (
 	"warren/gateway/wake"
 )
 
-// System is the machine's network. Its methods are called concurrently.
+// System gives access to the machine's network. Its methods are called concurrently.
 type System interface {
 	// Routes returns the routes that do not lead into the tunnel.
 	Routes() ([]Route, error)
-	// Neighbours are the addresses that ARP or NDP has resolved, as far as known.
+	// Neighbours returns the addresses that ARP or NDP has resolved, as far as they are known.
 	Neighbours() []netip.Addr
-	// Answers blocks until a shows a sign of life, cannot, or ctx ends.
+	// Answers reports whether the host at a shows a sign of life. It blocks until the host answers,
+	// all attempts have failed, or ctx ends.
 	Answers(ctx context.Context, a netip.Addr) bool
 }
 
 // Route is an entry of the routing table.
 type Route struct {
 	To netip.Prefix
-	// Carrier tells that its interface is up and connected.
+	// Carrier is true if the route's interface is up and connected.
 	Carrier bool
 }
 
@@ -34,14 +35,15 @@ type OS struct {
 	Tunnel string
 }
 
-// Neighbours are known on Linux only.
+// Neighbours implements System. It returns addresses only on Linux.
 func (OS) Neighbours() []netip.Addr { return slices.Collect(maps.Keys(wake.SystemTable())) }
 
-// Answers pings, and then connects to the web ports. SSH is left alone, since
-// servers ban addresses that connect without logging in.
+// Answers implements System. It pings the host, and then connects to its web ports. It does not try
+// SSH, because servers ban addresses that connect without logging in.
 func (OS) Answers(ctx context.Context, a netip.Addr) bool {
+	// In the list of ports, 0 stands for a ping.
 	const ping = 0
-	_, ok := race(ctx, []uint16{ping, 80, 443}, func(ctx context.Context, port uint16) bool {
+	_, ok := firstToSucceed(ctx, []uint16{ping, 80, 443}, func(ctx context.Context, port uint16) bool {
 		if port == ping {
 			return dial.Ping(ctx, a) == nil
 		}

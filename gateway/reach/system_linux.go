@@ -8,32 +8,36 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Routes reads all routing tables, but for default routes.
+// Routes implements System. It reads all routing tables, and leaves out default routes.
 func (o OS) Routes() ([]Route, error) {
 	interfaces, err := net.Interfaces()
 	if err != nil {
 		return nil, err
 	}
-	carriers := map[int]bool{}
+
+	carrierByIndex := map[int]bool{}
 	for _, i := range interfaces {
 		if i.Name != o.Tunnel {
-			carriers[i.Index] = hasCarrier(i)
+			carrierByIndex[i.Index] = hasCarrier(i)
 		}
 	}
+
 	conn, err := rtnetlink.Dial(nil)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
 	table, err := conn.Route.List()
+
 	var out []Route
 	for _, r := range table {
 		to, ok := netip.AddrFromSlice(r.Attributes.Dst)
 		if !ok || r.Type != unix.RTN_UNICAST {
 			continue
 		}
+
 		add := func(index uint32) {
-			if carrier, ok := carriers[int(index)]; ok {
+			if carrier, ok := carrierByIndex[int(index)]; ok {
 				out = append(out, Route{To: netip.PrefixFrom(to.Unmap(), int(r.DstLength)), Carrier: carrier})
 			}
 		}
@@ -42,5 +46,6 @@ func (o OS) Routes() ([]Route, error) {
 			add(next.Hop.IfIndex)
 		}
 	}
+
 	return out, err
 }
