@@ -12,30 +12,35 @@ import (
 	"warren/internal/retry"
 )
 
-// maxRestarts is how often in a row a child that ends within a minute is started again.
+// maxRestarts is how many times in a row nft is restarted after it has run for less than a minute.
 const maxRestarts = 20
 
+// errNftEnded means that nft exited without an error message.
 var errNftEnded = errors.New("nft: it has ended")
 
-// AnswerDirectly is for a machine that uses an exit. Until ctx ends, its UDP servers
-// answer from the address that was asked, and so past the tunnel's device.
+// AnswerDirectly runs on a machine that uses an exit. Until ctx ends, it makes the machine's UDP
+// servers answer from the address that the request was sent to, so that the answers bypass the
+// tunnel interface named device.
 //
-// A socket that listens on all addresses leaves the source to routing, which takes an
-// answer for the start of a flow and gives it the overlay address. A table therefore
-// notes who has asked which address, and puts that one back; the kernel then routes the
-// packet again. The table is owned by a child nft (Linux 5.12, nftables 0.9.9). So no
-// firewall flushes it, and it ends with that child's input even if the node is killed.
+// A socket that listens on all addresses lets routing choose the source address. Routing takes an
+// answer for the start of a new flow, and gives it the overlay address. An nftables table therefore
+// records the destination address of each request and makes it the source of the answer. The kernel
+// then routes the packet again.
 //
-// A child that ends without a complaint, as one that is killed does, is started again.
+// A child nft process owns the table (this needs Linux 5.12 and nftables 0.9.9). So no firewall can
+// flush the table, and it disappears when the child's input closes, even if the node is killed.
+//
+// A child that exits without an error message, for example because it was killed, is restarted.
 func AnswerDirectly(ctx context.Context, device string) error {
 	backoff := retry.Backoff{First: 100 * time.Millisecond, Max: time.Minute}
 	for restarts := 0; ; restarts++ {
-		began := time.Now()
+		started := time.Now()
 		err := holdAnswerTable(ctx, device)
-		if time.Since(began) > backoff.Max {
+		if time.Since(started) > backoff.Max {
 			backoff.Reset()
 			restarts = 0
 		}
+
 		if !errors.Is(err, errNftEnded) || restarts == maxRestarts {
 			return err
 		}
@@ -45,45 +50,54 @@ func AnswerDirectly(ctx context.Context, device string) error {
 	}
 }
 
-// holdAnswerTable runs one child, until that ends or ctx does.
+// holdAnswerTable runs one nft child that owns the table. It returns when the child exits or
+// reports an error, or when ctx ends.
 func holdAnswerTable(ctx context.Context, device string) error {
-	path := program("nft")
+	path := findProgram("nft")
 	if path == "" {
 		return ErrNoNft
 	}
-	running, stop := context.WithCancel(ctx)
+
+	childCtx, stop := context.WithCancel(ctx)
 	defer stop()
-	nft := exec.CommandContext(running, path, "--interactive")
-	nft.Env = []string{"HOME=/nonexistent"} // for no history file
+	nft := exec.CommandContext(childCtx, path, "--interactive")
+	nft.Env = []string{"HOME=/nonexistent"} // keeps nft from writing a history file
 	input, err := nft.StdinPipe()
 	if err != nil {
 		return err
 	}
-	complaints, err := nft.StderrPipe()
+	stderr, err := nft.StderrPipe()
 	if err != nil {
 		return err
 	}
 	if err := nft.Start(); err != nil {
 		return err
 	}
-	fmt.Fprintln(input, answerRules(device)) // if nft has ended, it says why
-	complaint := make([]byte, 200)
-	n, _ := complaints.Read(complaint)
+
+	fmt.Fprintln(input, answerRules(device)) // if this fails, nft has exited and stderr says why
+	// The read blocks until nft reports an error or exits.
+	errorText := make([]byte, 200)
+	n, _ := stderr.Read(errorText)
 	stop()
 	_ = nft.Wait()
+
 	if ctx.Err() != nil {
 		return nil
 	}
-	first, _, _ := strings.Cut(string(complaint[:n]), "\n")
-	if first == "" {
+	firstLine, _, _ := strings.Cut(string(errorText[:n]), "\n")
+	if firstLine == "" {
 		return errNftEnded
 	}
-	return fmt.Errorf("nft: %s", first)
+	return fmt.Errorf("nft: %s", firstLine)
 }
 
-// answerRules is one line, and so one transaction. The source is set before connection
-// tracking sees the packet. Two minutes are what a NAT grants a flow (RFC 4787, REQ-5).
-// An update leaves a map's value alone, so the entry goes when a flow asks a new address.
+// answerRules returns the nft commands that create the table. They are on one line, so that nft
+// applies them in one transaction.
+//
+// The rules set the source address before connection tracking sees the packet. Entries expire after
+// two minutes, the time that a NAT grants a flow (RFC 4787, REQ-5). An nft update does not change
+// the value of an existing map entry, so the entry is deleted when a flow sends to a different
+// local address.
 func answerRules(device string) string {
 	const table = "inet warren-exit"
 	rules := fmt.Sprintf(`add table %s { flags owner; };
@@ -92,9 +106,12 @@ func answerRules(device string) string {
 		add rule %[1]s asked meta l4proto != udp accept;
 		add rule %[1]s asked iifname { "lo", %q } accept;
 		add rule %[1]s asked fib daddr type != local accept;`, table, device)
+
 	for _, f := range []struct{ ip, source, destination string }{
 		{"ip", "ip saddr", "ip daddr"},
-		{"ip6", "@nh,128,64", "@nh,256,64"}, // the lower halves: nft 1.0.6 cannot update a map with longer keys
+		// Only the lower halves of the addresses are used, because nft 1.0.6 cannot update a map
+		// with longer keys.
+		{"ip6", "@nh,128,64", "@nh,256,64"},
 	} {
 		rules += strings.NewReplacer("TABLE", table, "DEVICE", strconv.Quote(device), "IP", f.ip,
 			"QUESTION", f.source+" . udp sport . udp dport", "ANSWER", f.destination+" . udp dport . udp sport",
@@ -105,5 +122,6 @@ func answerRules(device string) string {
 			add rule TABLE asked update @IP-asked { QUESTION : IP daddr } update @IP-seen { QUESTION . IP daddr };
 			add rule TABLE answer oifname DEVICE meta l4proto udp IP saddr set ANSWER map @IP-asked;`)
 	}
+
 	return strings.Join(strings.Fields(rules), " ")
 }

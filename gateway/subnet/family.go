@@ -10,15 +10,15 @@ const (
 	ipv6 family = "ip6"
 )
 
-func families() []family { return []family{ipv4, ipv6} }
+func allFamilies() []family { return []family{ipv4, ipv6} }
 
-func (f family) has(p netip.Prefix) bool { return p.Addr().Is4() == (f == ipv4) }
+func (f family) includes(p netip.Prefix) bool { return p.Addr().Is4() == (f == ipv4) }
 
-// of picks the family's prefixes.
-func (f family) of(all []netip.Prefix) []netip.Prefix {
+// filterPrefixes returns the prefixes that belong to the family.
+func (f family) filterPrefixes(all []netip.Prefix) []netip.Prefix {
 	var out []netip.Prefix
 	for _, p := range all {
-		if f.has(p) {
+		if f.includes(p) {
 			out = append(out, p)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 
 const ourTable = "table inet warren"
 
-// Block is a firewall that drops forwarded packets. No rule in another table can
-// overrule a drop.
+// Block describes a firewall that drops forwarded packets. warren cannot work around it, because no
+// rule in another table can overrule a drop.
 type Block struct {
 	// Firewall is "Docker", "ufw", "firewalld", "iptables" or "nftables".
 	Firewall string
@@ -18,55 +18,65 @@ type Block struct {
 	Commands []string
 }
 
-// table is another program's, as far as it matters for forwarding.
+// table is a firewall table of another program, reduced to the parts that decide whether the
+// tunnel's packets pass.
 type table struct {
-	family, name string
-	iptables     string // the command that edits it, if it is not nft
-	chains       map[string]*chain
-	forward      []string // the chains at the forward hook
-	input        []string // the chains at the input hook
+	family, name    string
+	iptablesCommand string // the command that edits the table; empty if that is nft
+	chains          map[string]*chain
+	forwardChains   []string // the names of the chains at the forward hook
+	inputChains     []string // the names of the chains at the input hook
 }
 
 type chain struct {
-	drops bool // by its policy
-	rules []rule
+	dropsByDefault bool // the chain's policy is drop
+	rules          []rule
 }
 
 type rule struct {
-	// in and out are patterns of interface names; none is any.
-	in, out   []string
+	// in and out are patterns for the names of the input and output interfaces. An empty list
+	// matches any interface.
+	in, out []string
+	// addresses are the source and destination prefixes that the rule names.
 	addresses []netip.Prefix
-	// established matches answers; conditional is any further match.
+	// established is true if the rule matches only packets of established connections, such as
+	// answers. conditional is true if the rule has any other condition besides the interfaces.
 	established, conditional bool
-	// aside matches no ordinary connection: ICMP, invalid packets, port forwards.
-	aside bool
-	// verdict is accept, drop, return, jump or goto, the last two with a target.
+	// irrelevant is true if the rule matches no ordinary connection, but only ICMP, invalid packets
+	// or port forwards.
+	irrelevant bool
+	// verdict is "accept", "drop", "return", "jump" or "goto". For the last two, target names a
+	// chain.
 	verdict, target string
 }
 
-// traffic is what a firewall has to let through.
+// traffic describes the forwarded packets that a firewall has to let through.
 type traffic struct {
+	// tunnel is the name of the tunnel's interface.
 	tunnel string
-	// interfaces lead to the destinations served.
+	// interfaces are the names of the interfaces that lead to the served destinations.
 	interfaces []string
-	served     []netip.Prefix
+	// served are the prefixes of the LANs and of the exit's destinations.
+	served []netip.Prefix
 	// networks are the LANs and the overlay.
 	networks []netip.Prefix
 }
 
-// blocks follows a packet out of the tunnel, and its answer, through the table.
-func (t *table) blocks(ours traffic) []Block {
-	if !slices.ContainsFunc(families(), func(f family) bool {
-		return len(f.of(ours.served)) > 0 && (t.family == "inet" || t.family == string(f))
+// findBlocks traces a packet from the tunnel, and its answer, through each forward chain of the
+// table. It returns a Block for every chain that drops either packet.
+func (t *table) findBlocks(forwarded traffic) []Block {
+	if !slices.ContainsFunc(allFamilies(), func(f family) bool {
+		return len(f.filterPrefixes(forwarded.served)) > 0 && (t.family == "inet" || t.family == string(f))
 	}) {
 		return nil
 	}
+
 	var out []Block
-	for _, name := range t.forward {
-		for _, answer := range []bool{false, true} {
-			p := packet{traffic: ours, answer: answer, seen: map[string]string{}}
-			if v := p.through(t, name); v == "drop" || v == "" && t.chains[name].drops {
-				out = append(out, t.remedy(name, ours.tunnel))
+	for _, name := range t.forwardChains {
+		for _, isAnswer := range []bool{false, true} {
+			p := packet{traffic: forwarded, isAnswer: isAnswer, verdicts: map[string]string{}}
+			if verdict := p.traverseChain(t, name); verdict == "drop" || verdict == "" && t.chains[name].dropsByDefault {
+				out = append(out, t.forwardRemedy(name, forwarded.tunnel))
 				break
 			}
 		}
@@ -74,13 +84,17 @@ func (t *table) blocks(ours traffic) []Block {
 	return out
 }
 
-func (t *table) remedy(chain, tunnel string) Block {
-	both := func(firewall, command, in, out, end string) Block {
-		return Block{firewall, []string{command + in + tunnel + end, command + out + tunnel + end}}
+// forwardRemedy recognises the firewall that owns the table, and returns the commands that let the
+// tunnel's packets through the chain.
+func (t *table) forwardRemedy(chain, tunnel string) Block {
+	bothDirections := func(firewall, command, in, out, suffix string) Block {
+		return Block{firewall, []string{command + in + tunnel + suffix, command + out + tunnel + suffix}}
 	}
+
 	switch {
 	case t.name == "firewalld" || t.chains["FORWARD_ZONES"] != nil:
-		// A zone of its own, so that the policy opens the way to nothing but the tunnel.
+		// The tunnel gets a zone of its own, so that the new firewalld policy opens the way to
+		// nothing else.
 		const set = "firewall-cmd --permanent "
 		return Block{"firewalld", []string{
 			set + "--new-zone=warren", set + "--zone=warren --set-target=ACCEPT", set + "--zone=warren --change-interface=" + tunnel,
@@ -89,29 +103,32 @@ func (t *table) remedy(chain, tunnel string) Block {
 			"firewall-cmd --reload",
 		}}
 	case t.chains["ufw-user-forward"] != nil || t.chains["ufw6-user-forward"] != nil:
-		return both("ufw", "ufw route allow", " in on ", " out on ", "")
-	case t.iptables != "" && t.chains["DOCKER-USER"] != nil:
-		return both("Docker", t.iptables+" -I DOCKER-USER", " -i ", " -o ", " -j ACCEPT")
-	case t.iptables != "":
-		return both("iptables", t.iptables+" -I FORWARD", " -i ", " -o ", " -j ACCEPT")
+		return bothDirections("ufw", "ufw route allow", " in on ", " out on ", "")
+	case t.iptablesCommand != "" && t.chains["DOCKER-USER"] != nil:
+		return bothDirections("Docker", t.iptablesCommand+" -I DOCKER-USER", " -i ", " -o ", " -j ACCEPT")
+	case t.iptablesCommand != "":
+		return bothDirections("iptables", t.iptablesCommand+" -I FORWARD", " -i ", " -o ", " -j ACCEPT")
 	}
-	return both("nftables", fmt.Sprintf("nft insert rule %s %s %s", t.family, t.name, chain), " iifname ", " oifname ", " accept")
+	return bothDirections("nftables", fmt.Sprintf("nft insert rule %s %s %s", t.family, t.name, chain), " iifname ", " oifname ", " accept")
 }
 
-// packet stands for all that leave the tunnel, or for all answers.
+// packet stands for all packets that come out of the tunnel or, if isAnswer is set, for all answers
+// to them.
 type packet struct {
 	traffic
-	answer bool
-	seen   map[string]string // the verdicts of chains
+	isAnswer bool
+	verdicts map[string]string // by chain name; also stops loops between chains
 }
 
-// through gives accept, drop, or nothing where the chain does not decide.
-func (p packet) through(t *table, name string) (verdict string) {
-	if known, ok := p.seen[name]; ok || t.chains[name] == nil {
+// traverseChain returns the verdict of the named chain for p: "accept", "drop", or "" if the chain
+// does not decide.
+func (p packet) traverseChain(t *table, name string) (verdict string) {
+	if known, ok := p.verdicts[name]; ok || t.chains[name] == nil {
 		return known
 	}
-	p.seen[name] = ""
-	defer func() { p.seen[name] = verdict }()
+	p.verdicts[name] = ""
+	defer func() { p.verdicts[name] = verdict }()
+
 	for _, r := range t.chains[name].rules {
 		if !p.matches(r) {
 			continue
@@ -122,7 +139,9 @@ func (p packet) through(t *table, name string) (verdict string) {
 		case "return":
 			return ""
 		case "jump", "goto":
-			if v := p.through(t, r.target); v == "accept" || r.general(p.answer) && (v != "" || r.verdict == "goto") {
+			// An accept in the target chain always counts. Its other outcomes count only if all
+			// packets take the jump.
+			if v := p.traverseChain(t, r.target); v == "accept" || r.matchesAll(p.isAnswer) && (v != "" || r.verdict == "goto") {
 				return v
 			}
 		}
@@ -130,36 +149,40 @@ func (p packet) through(t *table, name string) (verdict string) {
 	return ""
 }
 
-// matches gives the firewall the benefit of the doubt: a drop has to hit all
-// packets, and any other rule may be as narrow as its admin likes.
+// matches reports whether r applies to p. It gives the firewall the benefit of the doubt: a drop or
+// a return counts only if it hits all packets, while any other rule counts even if it matches only
+// some.
 func (p packet) matches(r rule) bool {
-	near := r.in
-	far := r.out
-	if p.answer {
-		near, far = far, near
+	tunnelSide := r.in
+	lanSide := r.out
+	if p.isAnswer {
+		tunnelSide, lanSide = lanSide, tunnelSide
 	}
+
 	switch {
-	case !anyInterface(near, p.tunnel), !anyInterface(far, p.interfaces...), r.established && !p.answer, r.aside:
+	case !matchesInterface(tunnelSide, p.tunnel), !matchesInterface(lanSide, p.interfaces...), r.established && !p.isAnswer, r.irrelevant:
 		return false
 	case r.verdict == "drop" || r.verdict == "return":
-		return r.general(p.answer)
+		return r.matchesAll(p.isAnswer)
 	}
-	return len(near) > 0 || len(r.addresses) == 0 || slices.ContainsFunc(r.addresses, func(a netip.Prefix) bool {
+	return len(tunnelSide) > 0 || len(r.addresses) == 0 || slices.ContainsFunc(r.addresses, func(a netip.Prefix) bool {
 		return slices.ContainsFunc(p.networks, a.Overlaps)
 	})
 }
 
-// general tells that a rule that matches some of the packets matches all of them.
-func (r rule) general(answer bool) bool {
-	far := r.out
-	if answer {
-		far = r.in
+// matchesAll reports whether a rule that matches some of the packets in one direction matches all
+// of them.
+func (r rule) matchesAll(isAnswer bool) bool {
+	lanSide := r.out
+	if isAnswer {
+		lanSide = r.in
 	}
-	return len(far) == 0 && !r.conditional
+	return len(lanSide) == 0 && !r.conditional
 }
 
-// anyInterface reports whether a rule's patterns let one of the names through.
-func anyInterface(patterns []string, names ...string) bool {
+// matchesInterface reports whether one of the patterns matches one of the interface names. An empty
+// list of patterns matches any name, and a trailing * or + is a wildcard.
+func matchesInterface(patterns []string, names ...string) bool {
 	for _, pattern := range patterns {
 		stem := strings.TrimRight(pattern, "*+")
 		for _, name := range names {

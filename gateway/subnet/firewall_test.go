@@ -9,7 +9,7 @@ import (
 func blockedBy(tables ...*table) (firewall string) {
 	lan := []netip.Prefix{netip.MustParsePrefix("192.168.1.0/24")}
 	for _, t := range tables {
-		for _, b := range t.blocks(traffic{"warren0", []string{"lan0"}, lan, lan}) {
+		for _, b := range t.findBlocks(traffic{"warren0", []string{"lan0"}, lan, lan}) {
 			firewall += b.Firewall
 		}
 	}

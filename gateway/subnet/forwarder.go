@@ -11,49 +11,52 @@ import (
 	"warren/gateway"
 )
 
-// ErrNoNft says that the nft program is not installed.
+// ErrNoNft means that the nft program is not installed.
 var ErrNoNft = errors.New("nft is not installed")
 
 // Config is fixed for the life of a Forwarder.
 type Config struct {
-	// Device is the tunnel's interface.
+	// Device is the name of the tunnel's interface.
 	Device string
-	// Journal is the file that says what to undo after a crash.
+	// Journal is the path of the file that lists the settings to undo after a crash.
 	Journal string
-	// Unconfined runs a function where /proc/sys is writable; nil runs it in place.
+	// Unconfined runs a function in a context in which /proc/sys is writable. If Unconfined is nil,
+	// the function is called directly.
 	Unconfined func(func() error) error
 	Log        *slog.Logger
 }
 
-// Status is how forwarding fares.
+// Status is the current state of forwarding.
 type Status struct {
-	// Loaded tells that the kernel is set up for a plan that serves something.
+	// Loaded is true if the plan serves something and the kernel is set up for it.
 	Loaded bool
-	// Err is why it is not.
+	// Err is the reason why the kernel could not be set up.
 	Err error
-	// Blocks are the firewalls that drop what is forwarded.
+	// Blocks lists the firewalls that drop forwarded packets.
 	Blocks []Block
 }
 
-// Works tells that nothing on this machine is known to stop forwarded packets.
+// Works reports whether the kernel is set up and no firewall on this machine is known to drop
+// forwarded packets.
 func (s Status) Works() bool { return s.Loaded && len(s.Blocks) == 0 }
 
 // Forwarder converges the kernel to a plan. It costs nothing while the plan is empty.
 type Forwarder struct {
-	cfg    Config
-	want   atomic.Pointer[service]
+	cfg Config
+	// want is the latest plan, and is nil while that plan serves nothing.
+	want   atomic.Pointer[kernelPlan]
 	status atomic.Pointer[Status]
 	wake   chan struct{}
 }
 
-// service is what of a plan concerns the kernel.
-type service struct {
+// kernelPlan is the part of a gateway.Plan that concerns the kernel.
+type kernelPlan struct {
 	routes        []gateway.Route
 	overlay, exit []netip.Prefix
-	guarded       []netip.Prefix // sources that belong in the tunnel
+	tunnelSources []netip.Prefix // source prefixes that belong in the tunnel, guarded against spoofing
 }
 
-// New changes nothing yet.
+// New returns a Forwarder. It does not touch the kernel until Run is called.
 func New(cfg Config) *Forwarder {
 	if cfg.Unconfined == nil {
 		cfg.Unconfined = func(f func() error) error { return f() }
@@ -63,34 +66,35 @@ func New(cfg Config) *Forwarder {
 	return f
 }
 
-// Apply hands Run a plan, and does not wait for it.
+// Apply hands a plan to Run, and does not wait for the plan to take effect.
 func (f *Forwarder) Apply(p gateway.Plan) {
-	if s := serviceOf(p); !reflect.DeepEqual(f.want.Swap(s), s) {
-		f.notify()
+	if plan := newKernelPlan(p); !reflect.DeepEqual(f.want.Swap(plan), plan) {
+		f.wakeRun()
 	}
 }
 
-// Status answers at once.
+// Status returns the latest status without blocking.
 func (f *Forwarder) Status() Status { return *f.status.Load() }
 
-func (f *Forwarder) notify() {
+func (f *Forwarder) wakeRun() {
 	select {
 	case f.wake <- struct{}{}:
 	default:
 	}
 }
 
-// serviceOf is nil for a plan that serves nothing. Clients need no forwarding, but
-// their addresses have to be guarded against spoofing.
-func serviceOf(p gateway.Plan) *service {
-	s := &service{overlay: p.Overlay, exit: p.Exit, guarded: slices.Concat(p.Overlay, p.Virtual)}
+// newKernelPlan returns nil if p serves nothing. A plan with only clients is not empty: clients
+// need no forwarding, but their addresses have to be guarded against spoofing.
+func newKernelPlan(p gateway.Plan) *kernelPlan {
+	plan := &kernelPlan{overlay: p.Overlay, exit: p.Exit, tunnelSources: slices.Concat(p.Overlay, p.Virtual)}
 	for _, r := range p.Routes {
 		if !r.Prefix.Addr().IsLoopback() {
-			s.routes = append(s.routes, gateway.Route{Prefix: r.Prefix, Virtual: r.Virtual})
+			plan.routes = append(plan.routes, gateway.Route{Prefix: r.Prefix, Virtual: r.Virtual})
 		}
 	}
-	if len(s.routes)+len(s.exit)+len(p.Clients) == 0 {
+
+	if len(plan.routes)+len(plan.exit)+len(p.Clients) == 0 {
 		return nil
 	}
-	return s
+	return plan
 }

@@ -190,14 +190,14 @@ func TestUndoAndRestore(t *testing.T) {
 		t.Errorf("left after a stop:\n%s", diff)
 	}
 
-	killed := &kernel{cfg: b.cfg, switches: readJournal(b.cfg)}
-	_, err := killed.converge(t.Context(), serviceOf(b.plan))
+	killed := &kernelState{cfg: b.cfg, sysctls: readJournal(b.cfg)}
+	_, err := killed.converge(t.Context(), newKernelPlan(b.plan))
 	b.must(err)
-	loaded := generation()
-	if _, err := killed.converge(t.Context(), serviceOf(b.plan)); err != nil || loaded == 0 || generation() != loaded {
+	loaded := rulesetGeneration()
+	if _, err := killed.converge(t.Context(), newKernelPlan(b.plan)); err != nil || loaded == 0 || rulesetGeneration() != loaded {
 		t.Errorf("unchanged rules were loaded again (%v)", err)
 	}
-	b.must(routeVirtual("warren0", killed.virtual, nil)) // a real tunnel takes its routes along
+	b.must(syncVirtualRoutes("warren0", killed.routedPrefixes, nil)) // a real tunnel takes its routes along
 	b.plan = gateway.Plan{}
 	b.run()
 	waittest.Until(t, "the next start cleans up", func() bool {
@@ -211,7 +211,7 @@ func TestUnfitMachine(t *testing.T) {
 		return
 	}
 	b := newBranch(t)
-	nft := program("nft")
+	nft := findProgram("nft")
 	b.sh("mount --bind /dev/null " + nft + "; mount --bind -o ro /proc/sys /proc/sys")
 	t.Setenv("PATH", "/usr/bin:/bin")
 	b.run()
@@ -221,7 +221,7 @@ func TestUnfitMachine(t *testing.T) {
 	}{{ErrNoNft, nft}, {unix.EROFS, "/proc/sys"}} {
 		waittest.Until(t, step.want.Error(), func() bool { return errors.Is(b.Status().Err, step.want) && !b.Status().Works() })
 		b.sh("umount -l " + step.mend)
-		b.notify()
+		b.wakeRun()
 	}
 	waittest.Until(t, "forwarding", func() bool { return b.Status().Works() })
 }
@@ -248,7 +248,7 @@ func TestFirewallAdvice(t *testing.T) {
 			continue // a kernel without legacy iptables
 		}
 		b.sh(c.setup)
-		b.notify()
+		b.wakeRun()
 		waittest.Until(t, "notice of "+c.setup, func() bool { return len(b.Status().Blocks) == c.blocks })
 		if b.Status().Works() || b.arrives("member", "100.64.0.9", "198.18.0.9", "lan") {
 			t.Errorf("%s lets packets through", c.firewall)
@@ -259,7 +259,7 @@ func TestFirewallAdvice(t *testing.T) {
 			}
 			b.sh(strings.Join(block.Commands, "\n"))
 		}
-		b.notify()
+		b.wakeRun()
 		waittest.Until(t, "the advice helps", func() bool { return b.Status().Works() })
 		for _, n := range both {
 			b.connect("member", n.virtual+"9", n.lan+"1")

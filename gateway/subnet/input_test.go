@@ -11,7 +11,7 @@ func TestCommandsThatOpenAPort(t *testing.T) {
 	}
 	iptables := func(text string) []*table {
 		saved := parseIptables(":INPUT DROP [0:0]\n" + text)
-		saved.iptables = "iptables"
+		saved.iptablesCommand = "iptables"
 		return []*table{saved}
 	}
 	for want, tables := range map[string][]*table{

@@ -6,88 +6,92 @@ import (
 	"strings"
 )
 
-// parseNft reads the output of nft --stateless list ruleset, without our own table.
+// parseNft parses the output of "nft --stateless list ruleset". It leaves out warren's own table.
 func parseNft(text string) []*table {
 	var tables []*table
 	var t *table
-	var name string
+	// chainName is empty between chains.
+	var chainName string
+
 	for line := range strings.Lines(text) {
-		switch w := words(line); {
-		case len(w) == 0:
-		case w[0] == "table" && len(w) > 2:
-			t = &table{family: w[1], name: w[2], chains: map[string]*chain{}}
-			name = ""
-			if strings.Join(w[:3], " ") != ourTable {
+		switch words := splitWords(line); {
+		case len(words) == 0:
+		case words[0] == "table" && len(words) > 2:
+			t = &table{family: words[1], name: words[2], chains: map[string]*chain{}}
+			chainName = ""
+			if strings.Join(words[:3], " ") != ourTable {
 				tables = append(tables, t)
 			}
-		case w[0] == "chain" && len(w) > 1 && t != nil:
-			name = w[1]
-			t.chains[name] = &chain{}
-		case w[0] == "}" || name == "":
-			name = ""
-		case w[0] == "type":
-			t.chains[name].drops = strings.Contains(line, "policy drop")
+		case words[0] == "chain" && len(words) > 1 && t != nil:
+			chainName = words[1]
+			t.chains[chainName] = &chain{}
+		case words[0] == "}" || chainName == "":
+			chainName = ""
+		case words[0] == "type":
+			t.chains[chainName].dropsByDefault = strings.Contains(line, "policy drop")
 			if strings.Contains(line, "hook forward") {
-				t.forward = append(t.forward, name)
+				t.forwardChains = append(t.forwardChains, chainName)
 			}
 			if strings.Contains(line, "hook input") {
-				t.input = append(t.input, name)
+				t.inputChains = append(t.inputChains, chainName)
 			}
 		default:
-			t.chains[name].rules = append(t.chains[name].rules, parseRule(w))
+			t.chains[chainName].rules = append(t.chains[chainName].rules, parseRule(words))
 		}
 	}
 	return tables
 }
 
-// parseIptables reads the output of iptables-save -t filter.
+// parseIptables parses the output of "iptables-save -t filter".
 func parseIptables(text string) *table {
-	t := &table{name: "filter", chains: map[string]*chain{"FORWARD": {}}, forward: []string{"FORWARD"}, input: []string{"INPUT"}}
+	t := &table{name: "filter", chains: map[string]*chain{"FORWARD": {}}, forwardChains: []string{"FORWARD"}, inputChains: []string{"INPUT"}}
 	for line := range strings.Lines(text) {
-		switch w := words(line); {
-		case len(w) < 2:
-		case w[0][0] == ':':
-			t.chains[w[0][1:]] = &chain{drops: w[1] == "DROP"}
-		case w[0] == "-A" && t.chains[w[1]] != nil:
-			t.chains[w[1]].rules = append(t.chains[w[1]].rules, parseRule(w[2:]))
+		switch words := splitWords(line); {
+		case len(words) < 2:
+		case words[0][0] == ':':
+			t.chains[words[0][1:]] = &chain{dropsByDefault: words[1] == "DROP"}
+		case words[0] == "-A" && t.chains[words[1]] != nil:
+			t.chains[words[1]].rules = append(t.chains[words[1]].rules, parseRule(words[2:]))
 		}
 	}
 	return t
 }
 
-// parseRule reads a rule in either program's words.
-func parseRule(w []string) rule {
+// parseRule parses the words of one rule, in the syntax of either nft or iptables.
+func parseRule(words []string) rule {
 	var r rule
-	next := func() (word string) {
-		if len(w) > 0 {
-			word = w[0]
-			w = w[1:]
+	nextWord := func() (word string) {
+		if len(words) > 0 {
+			word = words[0]
+			words = words[1:]
 		}
 		return word
 	}
-	list := func() []string {
-		// A negation, a named set or a verdict map may hold anything.
-		if len(w) > 0 && (w[0] == "!=" || w[0] == "vmap" || w[0][0] == '@') {
+
+	nextList := func() []string {
+		// A negation, a named set or a verdict map could match anything, so it yields no list.
+		if len(words) > 0 && (words[0] == "!=" || words[0] == "vmap" || words[0][0] == '@') {
 			return nil
 		}
-		return strings.FieldsFunc(next(), func(c rune) bool { return strings.ContainsRune(`{}", `, c) })
+		return strings.FieldsFunc(nextWord(), func(c rune) bool { return strings.ContainsRune(`{}", `, c) })
 	}
-	for len(w) > 0 && r.verdict == "" {
-		switch word := next(); word {
+
+	for len(words) > 0 && r.verdict == "" {
+		switch word := nextWord(); word {
 		case "counter", "log", "meta", "ct", "ip", "ip6":
 		case "-j":
-			if len(w) > 0 && !slices.Contains([]string{"ACCEPT", "DROP", "REJECT", "RETURN"}, w[0]) {
-				r.verdict, r.target = "jump", next()
+			if len(words) > 0 && !slices.Contains([]string{"ACCEPT", "DROP", "REJECT", "RETURN"}, words[0]) {
+				r.verdict, r.target = "jump", nextWord()
 			}
 		case "prefix", "-m", "--comment":
-			next()
+			nextWord()
 		case "iifname", "iif", "-i":
-			r.in = list()
+			r.in = nextList()
 		case "oifname", "oif", "-o":
-			r.out = list()
+			r.out = nextList()
 		case "saddr", "daddr", "-s", "-d":
 			r.conditional = true
-			for _, text := range list() {
+			for _, text := range nextList() {
 				if a, err := netip.ParseAddr(text); err == nil {
 					r.addresses = append(r.addresses, netip.PrefixFrom(a, a.BitLen()))
 				} else if p, err := netip.ParsePrefix(text); err == nil {
@@ -95,20 +99,21 @@ func parseRule(w []string) rule {
 				}
 			}
 		case "state", "--state", "--ctstate":
-			states := strings.ToLower(next())
-			if states == "vmap" && strings.Contains(next(), "established : accept") {
+			states := strings.ToLower(nextWord())
+			if states == "vmap" && strings.Contains(nextWord(), "established : accept") {
 				states = "established"
 				r.verdict = "accept"
 			}
 			if !strings.Contains(states, "new") {
 				r.established = strings.Contains(states, "established")
-				r.aside = r.aside || !r.established
+				r.irrelevant = r.irrelevant || !r.established
 			}
 		case "icmp", "icmpv6", "ipv6-icmp", "dnat":
-			r.aside = true
+			r.irrelevant = true
+		// In iptables, "!" negates the option and the value that follow. Skip both.
 		case "!":
-			next()
-			next()
+			nextWord()
+			nextWord()
 			r.conditional = true
 		case "accept", "ACCEPT", "return", "RETURN":
 			r.verdict = strings.ToLower(word)
@@ -117,9 +122,9 @@ func parseRule(w []string) rule {
 		case "drop", "DROP", "reject", "REJECT":
 			r.verdict = "drop"
 		case "jump":
-			r.verdict, r.target = "jump", next()
+			r.verdict, r.target = "jump", nextWord()
 		case "goto", "-g":
-			r.verdict, r.target = "goto", next()
+			r.verdict, r.target = "goto", nextWord()
 		default:
 			r.conditional = true
 		}
@@ -127,13 +132,14 @@ func parseRule(w []string) rule {
 	return r
 }
 
-// words splits at spaces outside quotes and braces.
-func words(line string) []string {
+// splitWords splits a line at the spaces that are outside quotes and braces.
+func splitWords(line string) []string {
 	var out []string
 	start := 0
 	quoted := false
 	braced := false
 	line = strings.TrimSpace(line) + " "
+
 	for i, c := range line {
 		switch {
 		case c == '"':

@@ -15,8 +15,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// program is the path of a program, or empty. Not every PATH has the sbin folders.
-func program(name string) string {
+// findProgram returns the path of a program, or "" if it is not installed. It also looks in the
+// sbin folders, which not every PATH includes.
+func findProgram(name string) string {
 	for _, dir := range []string{"", "/usr/local/sbin/", "/usr/sbin/", "/sbin/"} {
 		if path, err := exec.LookPath(dir + name); err == nil {
 			return path
@@ -25,37 +26,43 @@ func program(name string) string {
 	return ""
 }
 
-func run(ctx context.Context, input, name string, args ...string) (string, error) {
+// runProgram runs a program with input on its standard input, and returns its standard output.
+func runProgram(ctx context.Context, input, name string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	var complaint strings.Builder
-	cmd := exec.CommandContext(ctx, cmp.Or(program(name), name), args...)
+
+	var stderr strings.Builder
+	cmd := exec.CommandContext(ctx, cmp.Or(findProgram(name), name), args...)
 	cmd.Stdin = strings.NewReader(input)
-	cmd.Stderr = &complaint
+	cmd.Stderr = &stderr
+
 	out, err := cmd.Output()
 	if err != nil {
-		first, _, _ := strings.Cut(complaint.String(), "\n")
-		return "", fmt.Errorf("%s: %.200s (%w)", name, first, err)
+		firstLine, _, _ := strings.Cut(stderr.String(), "\n")
+		return "", fmt.Errorf("%s: %.200s (%w)", name, firstLine, err)
 	}
 	return string(out), nil
 }
 
-// generation rises by one with every change of any nftables table; 0 is unknown.
-func generation() uint32 {
+// rulesetGeneration returns the kernel's counter that rises by one with every change to any
+// nftables table. It returns 0 if the counter cannot be read.
+func rulesetGeneration() uint32 {
 	conn, err := netlink.Dial(unix.NETLINK_NETFILTER, nil)
 	if err != nil {
 		return 0
 	}
 	defer conn.Close()
-	const header = 4 // struct nfgenmsg
+
+	const headerSize = 4 // struct nfgenmsg
 	answers, err := conn.Execute(netlink.Message{
 		Header: netlink.Header{Type: unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_GETGEN, Flags: netlink.Request},
-		Data:   make([]byte, header),
+		Data:   make([]byte, headerSize),
 	})
-	if err != nil || len(answers) == 0 || len(answers[0].Data) < header {
+	if err != nil || len(answers) == 0 || len(answers[0].Data) < headerSize {
 		return 0
 	}
-	attributes, _ := netlink.UnmarshalAttributes(answers[0].Data[header:])
+
+	attributes, _ := netlink.UnmarshalAttributes(answers[0].Data[headerSize:])
 	for _, a := range attributes {
 		if a.Type == unix.NFTA_GEN_ID && len(a.Data) == 4 {
 			return binary.BigEndian.Uint32(a.Data)
@@ -64,15 +71,16 @@ func generation() uint32 {
 	return 0
 }
 
-// nftTables are the other nftables tables, those of iptables-nft included.
+// nftTables returns the nftables tables of other programs, including those of iptables-nft.
 func nftTables(ctx context.Context) []*table {
-	text, _ := run(ctx, "", "nft", "--stateless", "--terse", "list", "ruleset") // what cannot be read is not judged
+	// Rules that cannot be read are not checked.
+	text, _ := runProgram(ctx, "", "nft", "--stateless", "--terse", "list", "ruleset")
 	var out []*table
 	for _, t := range parseNft(text) {
-		for _, f := range families() {
+		for _, f := range allFamilies() {
 			isFilterTable := t.family == string(f) && t.name == "filter"
 			if isFilterTable && (t.chains["FORWARD"] != nil || t.chains["INPUT"] != nil) {
-				t.iptables = iptablesFor(ctx, f, "nft", "nf_tables")
+				t.iptablesCommand = findIptables(ctx, f, "nft", "nf_tables")
 			}
 		}
 		out = append(out, t)
@@ -80,51 +88,57 @@ func nftTables(ctx context.Context) []*table {
 	return out
 }
 
+// legacyTables returns the filter tables of legacy iptables that are in use.
 func legacyTables(ctx context.Context) []*table {
 	var out []*table
-	for _, f := range families() {
+	for _, f := range allFamilies() {
 		// Asking iptables for a table that is not in use would create it.
 		inUse, _ := os.ReadFile("/proc/net/" + string(f) + "_tables_names")
 		if !slices.Contains(strings.Fields(string(inUse)), "filter") {
 			continue
 		}
-		if command := iptablesFor(ctx, f, "legacy", "legacy"); command != "" {
-			out = append(out, savedTable(ctx, f, command))
+		if command := findIptables(ctx, f, "legacy", "legacy"); command != "" {
+			out = append(out, readFilterTable(ctx, f, command))
 		}
 	}
 	return out
 }
 
-// hostTables are the tables of all firewalls. ufw works without nft, and iptables then lists its tables.
+// hostTables returns the tables of all firewalls on this machine. A firewall such as ufw works
+// without the nft program. If nft is missing, iptables lists the tables instead.
 func hostTables(ctx context.Context) []*table {
 	tables := legacyTables(ctx)
-	if program("nft") != "" {
+	if findProgram("nft") != "" {
 		return append(tables, nftTables(ctx)...)
 	}
-	for _, f := range families() {
-		if command := iptablesFor(ctx, f, "nft", "nf_tables"); command != "" {
-			tables = append(tables, savedTable(ctx, f, command))
+
+	for _, f := range allFamilies() {
+		if command := findIptables(ctx, f, "nft", "nf_tables"); command != "" {
+			tables = append(tables, readFilterTable(ctx, f, command))
 		}
 	}
 	return tables
 }
 
-// savedTable reads the filter table that an iptables command edits.
-func savedTable(ctx context.Context, f family, command string) *table {
-	text, _ := run(ctx, "", command+"-save", "-t", "filter") // what cannot be read is not judged
+// readFilterTable reads the filter table that the given iptables command edits.
+func readFilterTable(ctx context.Context, f family, command string) *table {
+	// Rules that cannot be read are not checked.
+	text, _ := runProgram(ctx, "", command+"-save", "-t", "filter")
 	t := parseIptables(text)
 	t.family = string(f)
-	t.iptables = command
+	t.iptablesCommand = command
 	return t
 }
 
-// iptablesFor names the command that edits one back end's tables, or nothing.
-func iptablesFor(ctx context.Context, f family, suffix, backend string) string {
+// findIptables returns the name of the iptables command for a family and a back end, or "" if there
+// is none. It prefers the plain command if that command's version text mentions backend, and
+// otherwise looks for the command with the suffix, such as iptables-legacy.
+func findIptables(ctx context.Context, f family, suffix, backend string) string {
 	name := string(f) + "tables"
-	if version, _ := run(ctx, "", name, "--version"); strings.Contains(version, backend) {
+	if version, _ := runProgram(ctx, "", name, "--version"); strings.Contains(version, backend) {
 		return name
 	}
-	if name += "-" + suffix; program(name) != "" {
+	if name += "-" + suffix; findProgram(name) != "" {
 		return name
 	}
 	return ""

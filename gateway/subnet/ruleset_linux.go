@@ -9,10 +9,16 @@ import (
 	"go4.org/netipx"
 )
 
-// skeleton is the table. A line with IP is written for each family, and a line with
-// a $set that is empty is left out. Every packet is compared with the sets, not only
-// a connection's first, so that a connection ends with its route.
-const skeleton = `
+// tableTemplate is the template for warren's nftables table. A line that contains IP is written
+// once for each address family. A line that names an empty $set is left out.
+//
+// $own holds the real prefixes of the LANs, $virtual their virtual prefixes, and $guarded the
+// sources that belong in the tunnel. $switched and $switched6 match the forwarding that is on only
+// for warren.
+//
+// Every packet is compared with the sets, not only a connection's first, so that removing a route
+// ends its connections.
+const tableTemplate = `
 chain antispoof {
 	type filter hook prerouting priority -300; policy accept;
 	iifname { $tunnel, "lo" } accept
@@ -97,30 +103,33 @@ chain postrouting {
 }
 `
 
-// ruleset is an nft script that replaces the table's rules in one transaction.
-func ruleset(tunnel string, s *service, host topology, on owned) string {
+// rulesetScript returns an nft script that replaces the table's rules in one transaction.
+func rulesetScript(tunnel string, plan *kernelPlan, host topology, owned ownedForwarding) string {
 	common := map[string]string{
 		"tunnel":   `"` + tunnel + `"`,
-		"switched": braces(`"%s"`, on.IPv4),
-		"bridged":  braces(`"%[1]s" . "%[1]s"`, host.bridges),
+		"switched": formatSet(`"%s"`, owned.IPv4),
+		"bridged":  formatSet(`"%[1]s" . "%[1]s"`, host.bridges),
 	}
-	if on.IPv6 {
+	if owned.IPv6 {
 		common["switched6"] = "ipv6"
 	}
-	sets4 := sets(ipv4, s, host)
-	sets6 := sets(ipv6, s, host)
+	sets4 := familySets(ipv4, plan, host)
+	sets6 := familySets(ipv6, plan, host)
+
 	var b strings.Builder
 	fmt.Fprintf(&b, "add %[1]s\nflush %[1]s\n%[1]s {", ourTable)
-	for line := range strings.Lines(skeleton) {
-		b.WriteString(fill(line, common, sets4))
+	for line := range strings.Lines(tableTemplate) {
+		b.WriteString(expandLine(line, common, sets4))
 		if strings.Contains(line, "IP ") {
-			b.WriteString(fill(line, common, sets6))
+			b.WriteString(expandLine(line, common, sets6))
 		}
 	}
 	return b.String() + "}\n"
 }
 
-func fill(line string, common, sets map[string]string) string {
+// expandLine replaces IP and the $names in a line of the template. It returns "" if one of the
+// names has no value.
+func expandLine(line string, common, sets map[string]string) string {
 	complete := true
 	line = os.Expand(strings.ReplaceAll(line, "IP ", "$family "), func(name string) string {
 		value := common[name] + sets[name]
@@ -133,35 +142,38 @@ func fill(line string, common, sets map[string]string) string {
 	return line
 }
 
-func sets(f family, s *service, host topology) map[string]string {
-	own, virtual := s.lans()
-	var toOwn, toVirtual []string
-	for _, r := range s.routes {
-		if f.has(r.Prefix) {
-			toOwn = append(toOwn, r.Virtual.String()+" : "+r.Prefix.String())
+// familySets returns the values of the template's $names that differ between the address families.
+func familySets(f family, plan *kernelPlan, host topology) map[string]string {
+	lans, virtual := plan.lanPrefixes()
+	var toReal, toVirtual []string
+	for _, r := range plan.routes {
+		if f.includes(r.Prefix) {
+			toReal = append(toReal, r.Virtual.String()+" : "+r.Prefix.String())
 			toVirtual = append(toVirtual, r.Prefix.String()+" : "+r.Virtual.String())
 		}
 	}
-	set := func(prefixes []netip.Prefix, except ...netip.Prefix) string {
+
+	mergedSet := func(prefixes []netip.Prefix, except ...netip.Prefix) string {
 		var b netipx.IPSetBuilder
-		for _, p := range f.of(prefixes) {
+		for _, p := range f.filterPrefixes(prefixes) {
 			b.AddPrefix(p)
 		}
 		for _, p := range except {
 			b.RemovePrefix(p)
 		}
 		merged, _ := b.IPSet() // an invalid prefix is left out
-		return braces("%s", merged.Prefixes())
+		return formatSet("%s", merged.Prefixes())
 	}
+
 	return map[string]string{
-		"family": string(f), "overlay": set(s.overlay), "exit": set(s.exit, host.local()...),
-		"own": set(own), "virtual": set(virtual), "guarded": set(s.guarded),
-		"to_own": braces("%s", toOwn), "to_virtual": braces("%s", toVirtual),
+		"family": string(f), "overlay": mergedSet(plan.overlay), "exit": mergedSet(plan.exit, host.attachedNetworks()...),
+		"own": mergedSet(lans), "virtual": mergedSet(virtual), "guarded": mergedSet(plan.tunnelSources),
+		"to_own": formatSet("%s", toReal), "to_virtual": formatSet("%s", toVirtual),
 	}
 }
 
-// braces writes an anonymous set; of no elements, nothing.
-func braces[T any](format string, elements []T) string {
+// formatSet formats the elements as an anonymous nft set. It returns "" if there are none.
+func formatSet[T any](format string, elements []T) string {
 	if len(elements) == 0 {
 		return ""
 	}

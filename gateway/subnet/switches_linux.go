@@ -12,62 +12,69 @@ import (
 	"warren/internal/disk"
 )
 
-// switches are the forwarding sysctls. They are turned on so that the "default"
-// ones stay 0. Docker, libvirt or an admin who turns forwarding on sets those too:
-// from then on it is theirs, and neither restricted nor turned off.
+// switches controls the forwarding sysctls. It turns them on in such a way that the "default"
+// sysctls stay 0. When Docker, libvirt or an admin turns forwarding on, those become 1 too. From
+// then on forwarding belongs to that other party, and warren neither restricts it nor turns it off.
 type switches struct {
 	cfg   Config
-	owned owned
-	// inUse tells that there may be something to undo, be it only the table.
-	inUse bool
-	saved string // the journal's text
+	owned ownedForwarding
+	// inUse is true if there may be something to undo, even if only the nftables table.
+	inUse       bool
+	journalText string // as last written
 }
 
-// owned is the forwarding that is on for warren alone. It is the journal's format.
-type owned struct {
-	IPv4 []string `json:"ipv4"` // interfaces
-	IPv6 bool     `json:"ipv6"` // one switch for all of them
+// ownedForwarding lists the forwarding that is on only because warren needs it. The journal file
+// holds it as JSON.
+type ownedForwarding struct {
+	IPv4 []string `json:"ipv4"` // interface names
+	IPv6 bool     `json:"ipv6"` // one switch covers all interfaces
 }
 
+// readJournal returns the switches that an earlier process recorded in the journal, or unused
+// switches if there is no journal.
 func readJournal(cfg Config) *switches {
 	s := &switches{cfg: cfg}
 	if text, err := os.ReadFile(cfg.Journal); err == nil {
 		s.inUse = true
-		_ = json.Unmarshal(text, &s.owned) // damaged by a power cut, which reset the sysctls too
+		_ = json.Unmarshal(text, &s.owned) // if a power cut damaged the file, it reset the sysctls too
 	}
 	return s
 }
 
-// claim notes which of the switches that are needed are off, before turnOn touches them.
-func (s *switches) claim(interfaces []string, needIPv6 bool) {
-	s.yield()
+// claimNeeded takes ownership of the sysctls that are needed and still off: IPv4 forwarding on the
+// interfaces and the tunnel, and IPv6 forwarding if needIPv6 is set. It writes them to the journal
+// before turnOn changes them.
+func (s *switches) claimNeeded(interfaces []string, needIPv6 bool) {
+	s.yieldToOthers()
 	if len(interfaces) > 0 {
 		interfaces = append(interfaces, s.cfg.Device)
 	}
 	for _, name := range interfaces {
-		if forwarding4(name).is("0") && !slices.Contains(s.owned.IPv4, name) {
+		if forwarding4(name).hasValue("0") && !slices.Contains(s.owned.IPv4, name) {
 			s.owned.IPv4 = append(s.owned.IPv4, name)
 		}
 	}
-	s.owned.IPv6 = s.owned.IPv6 || needIPv6 && forwarding6("all").is("0")
+	s.owned.IPv6 = s.owned.IPv6 || needIPv6 && forwarding6("all").hasValue("0")
 	s.inUse = true
+
 	text, _ := json.Marshal(s.owned) // cannot fail
-	if string(text) == s.saved {
+	if string(text) == s.journalText {
 		return
 	}
-	s.saved = string(text)
+	s.journalText = string(text)
 	err := disk.Replace(s.cfg.Journal, text, 0o600, disk.NoSync)
-	if err != nil { // a full disk must not cut a branch off
+	if err != nil { // carry on, because a full disk must not cut a branch off
 		s.cfg.Log.Warn("forwarding will stay on if the node is killed", "err", err)
 	}
 }
 
-// yield gives up what somebody else has turned on meanwhile.
-func (s *switches) yield() {
-	if forwarding4("all").is("1") {
+// yieldToOthers gives up ownership of a family's forwarding if somebody else has turned it on for
+// the whole machine.
+func (s *switches) yieldToOthers() {
+	if forwarding4("all").hasValue("1") {
 		s.owned.IPv4 = nil
 	}
-	if forwarding6("default").is("1") {
+	if forwarding6("default").hasValue("1") {
 		s.owned.IPv6 = false
 	}
 }
@@ -75,58 +82,64 @@ func (s *switches) yield() {
 func (s *switches) turnOn() error {
 	var errs []error
 	for _, name := range s.owned.IPv4 {
-		errs = append(errs, s.set(forwarding4(name), "1"))
+		errs = append(errs, s.writeSysctl(forwarding4(name), "1"))
 	}
-	if s.owned.IPv6 && forwarding6("all").is("0") {
+	if s.owned.IPv6 && forwarding6("all").hasValue("0") {
 		errs = append(errs, s.turnOnIPv6())
 	}
 	return cmp.Or(errs...)
 }
 
-// turnOnIPv6 leaves every interface a host that follows router advertisements: only
-// "all" decides whether packets are forwarded. Setting it sets the others, and
-// deletes the advertised routes of interfaces whose accept_ra is not 2.
+// turnOnIPv6 turns on IPv6 forwarding, but leaves every interface a host that follows router
+// advertisements. That works because only the "all" sysctl decides whether packets are forwarded.
+//
+// Setting "all" also sets every interface's sysctl, and deletes the advertised routes of interfaces
+// whose accept_ra is not 2. So accept_ra is 2 during the change, and the interfaces' settings are
+// restored afterwards.
 func (s *switches) turnOnIPv6() error {
-	interfaces, err := os.ReadDir(ipv6Settings)
+	interfaces, err := os.ReadDir(ipv6ConfDir)
 	if err != nil {
 		return err
 	}
-	var hosts, listeners []sysctl
+
+	var hostForwarding, acceptRA []sysctl
 	for _, i := range interfaces {
-		if f := forwarding6(i.Name()); i.Name() != "all" && f.is("0") {
-			hosts = append(hosts, f)
+		if f := forwarding6(i.Name()); i.Name() != "all" && f.hasValue("0") {
+			hostForwarding = append(hostForwarding, f)
 		}
-		if ra := sysctl(ipv6Settings + i.Name() + "/accept_ra"); ra.is("1") {
-			listeners = append(listeners, ra)
+		if ra := sysctl(ipv6ConfDir + i.Name() + "/accept_ra"); ra.hasValue("1") {
+			acceptRA = append(acceptRA, ra)
 		}
 	}
+
 	var errs []error
 	set := func(value string, all ...sysctl) {
 		for _, c := range all {
-			errs = append(errs, s.set(c, value))
+			errs = append(errs, s.writeSysctl(c, value))
 		}
 	}
-	set("2", listeners...)
+
+	set("2", acceptRA...)
 	set("1", forwarding6("all"))
-	set("0", hosts...)
-	set("1", listeners...)
+	set("0", hostForwarding...)
+	set("1", acceptRA...)
 	return cmp.Or(errs...)
 }
 
 func (s *switches) turnOff() error {
-	s.yield()
+	s.yieldToOthers()
 	var errs []error
 	for _, name := range s.owned.IPv4 {
-		errs = append(errs, s.set(forwarding4(name), "0"))
+		errs = append(errs, s.writeSysctl(forwarding4(name), "0"))
 	}
 	if s.owned.IPv6 {
-		errs = append(errs, s.set(forwarding6("all"), "0"))
+		errs = append(errs, s.writeSysctl(forwarding6("all"), "0"))
 	}
 	return cmp.Or(errs...)
 }
 
-// release notes that nothing is left to undo.
-func (s *switches) release() error {
+// removeJournal records, in memory and on disk, that nothing is left to undo.
+func (s *switches) removeJournal() error {
 	*s = switches{cfg: s.cfg}
 	if err := os.Remove(s.cfg.Journal); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -134,15 +147,15 @@ func (s *switches) release() error {
 	return nil
 }
 
-// set passes over an interface that is gone.
-func (s *switches) set(c sysctl, value string) error {
-	if c.is(value) || c.is("") {
+// writeSysctl sets c to value. It does nothing if the sysctl's interface no longer exists.
+func (s *switches) writeSysctl(c sysctl, value string) error {
+	if c.hasValue(value) || c.hasValue("") {
 		return nil
 	}
 	return s.cfg.Unconfined(func() error { return os.WriteFile(string(c), []byte(value), 0) })
 }
 
-const ipv6Settings = "/proc/sys/net/ipv6/conf/"
+const ipv6ConfDir = "/proc/sys/net/ipv6/conf/"
 
 // sysctl is the path of a kernel setting.
 type sysctl string
@@ -150,10 +163,11 @@ type sysctl string
 func forwarding4(name string) sysctl {
 	return sysctl("/proc/sys/net/ipv4/conf/" + name + "/forwarding")
 }
-func forwarding6(name string) sysctl { return sysctl(ipv6Settings + name + "/forwarding") }
+func forwarding6(name string) sysctl { return sysctl(ipv6ConfDir + name + "/forwarding") }
 
-// is takes a setting that does not exist for empty.
-func (c sysctl) is(value string) bool {
+// hasValue reports whether the setting has the given value. A setting that does not exist has the
+// value "".
+func (c sysctl) hasValue(value string) bool {
 	text, _ := os.ReadFile(string(c))
 	return strings.TrimSpace(string(text)) == value
 }

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// topology is the machine's own routes, those into the tunnel aside.
+// topology holds the machine's routes and bridges. It leaves out the routes into the tunnel.
 type topology struct {
 	routes  []hostRoute
 	bridges []string
@@ -21,6 +21,7 @@ type topology struct {
 type hostRoute struct {
 	to     netip.Prefix
 	device string
+	// onLink is true if the destination is attached directly, not behind a router.
 	onLink bool
 }
 
@@ -31,23 +32,26 @@ func readTopology(tunnel string) (topology, error) {
 		return t, fmt.Errorf("open netlink: %w", err)
 	}
 	defer conn.Close()
+
 	links, err := net.Interfaces()
 	if err != nil {
 		return t, fmt.Errorf("list interfaces: %w", err)
 	}
-	names := map[uint32]string{}
+	nameByIndex := map[uint32]string{}
 	for _, l := range links {
 		// nft cannot quote every name that the kernel allows.
 		if l.Name != tunnel && l.Flags&net.FlagLoopback == 0 && !strings.ContainsAny(l.Name, `"\*`) {
-			names[uint32(l.Index)] = l.Name
+			nameByIndex[uint32(l.Index)] = l.Name
 		}
 	}
-	bridges, _ := conn.Link.ListByKind("bridge") // fails where the kernel knows none
+
+	bridges, _ := conn.Link.ListByKind("bridge") // fails if the kernel has no support for bridges
 	for _, b := range bridges {
-		if name, ok := names[b.Index]; ok {
+		if name, ok := nameByIndex[b.Index]; ok {
 			t.bridges = append(t.bridges, name)
 		}
 	}
+
 	routes, err := conn.Route.List()
 	if err != nil {
 		return t, fmt.Errorf("list routes: %w", err)
@@ -57,11 +61,13 @@ func readTopology(tunnel string) (topology, error) {
 			continue
 		}
 		to, ok := netip.AddrFromSlice(r.Attributes.Dst)
+		// A default route has no destination attribute.
 		if !ok {
 			to = map[uint8]netip.Addr{unix.AF_INET: netip.IPv4Unspecified(), unix.AF_INET6: netip.IPv6Unspecified()}[r.Family]
 		}
+
 		add := func(index uint32, via net.IP) {
-			if name, ok := names[index]; ok && to.IsValid() {
+			if name, ok := nameByIndex[index]; ok && to.IsValid() {
 				t.routes = append(t.routes, hostRoute{netip.PrefixFrom(to, int(r.DstLength)), name, via == nil})
 			}
 		}
@@ -70,13 +76,15 @@ func readTopology(tunnel string) (topology, error) {
 			add(hop.Hop.IfIndex, hop.Gateway)
 		}
 	}
+
 	return t, nil
 }
 
-// carrying names the interfaces by which packets for some prefixes leave.
-func (t topology) carrying(prefixes []netip.Prefix) []string {
+// interfacesFor returns the names of the interfaces through which packets for the prefixes leave.
+func (t topology) interfacesFor(prefixes []netip.Prefix) []string {
 	var out []string
 	for _, p := range prefixes {
+		// The longest route that covers all of p counts, and so does every route to a part of p.
 		longest := 0
 		for _, r := range t.routes {
 			if r.to.Overlaps(p) && r.to.Bits() <= p.Bits() {
@@ -92,29 +100,32 @@ func (t topology) carrying(prefixes []netip.Prefix) []string {
 	return out
 }
 
-// local are the attached networks, which an exit must not open even where their
-// addresses are public. An uplink's IPv4 network is the provider's, and not among them.
-func (t topology) local() []netip.Prefix {
-	const wide = 8 // shorter prefixes stand for a default route, as 0.0.0.0/1 does
+// attachedNetworks returns the networks that the machine is directly attached to. An exit must not
+// give access to them, even if their addresses are public. The IPv4 network of an uplink belongs to
+// the provider, and is left out.
+func (t topology) attachedNetworks() []netip.Prefix {
+	const minNetworkBits = 8 // shorter prefixes stand for a default route, as 0.0.0.0/1 does
 	var uplinks []string
 	for _, r := range t.routes {
-		if r.to.Addr().Is4() && r.to.Bits() < wide {
+		if r.to.Addr().Is4() && r.to.Bits() < minNetworkBits {
 			uplinks = append(uplinks, r.device)
 		}
 	}
+
 	var out []netip.Prefix
 	for _, r := range t.routes {
-		providers := r.to.Addr().Is4() && (len(uplinks) == 0 || slices.Contains(uplinks, r.device))
-		if r.onLink && r.to.Bits() >= wide && !providers {
+		isProviderNetwork := r.to.Addr().Is4() && (len(uplinks) == 0 || slices.Contains(uplinks, r.device))
+		if r.onLink && r.to.Bits() >= minNetworkBits && !isProviderNetwork {
 			out = append(out, r.to)
 		}
 	}
 	return out
 }
 
-// routeVirtual routes the site's virtual prefixes to the tunnel. No packet takes
-// these routes, but a program needs one before its packet can be translated.
-func routeVirtual(tunnel string, have, want []netip.Prefix) error {
+// syncVirtualRoutes routes the virtual prefixes in want to the tunnel, and deletes the routes of
+// those that are only in have. No packet takes these routes, but a local program needs a route
+// before its packet can be translated.
+func syncVirtualRoutes(tunnel string, have, want []netip.Prefix) error {
 	link, err := net.InterfaceByName(tunnel)
 	if err != nil {
 		return fmt.Errorf("find %s: %w", tunnel, err)
@@ -124,8 +135,9 @@ func routeVirtual(tunnel string, have, want []netip.Prefix) error {
 		return fmt.Errorf("open netlink: %w", err)
 	}
 	defer conn.Close()
-	route := func(p netip.Prefix) *rtnetlink.RouteMessage {
-		const metric = 4181 // beside the tunnel's own routes, and behind all of the system's
+
+	routeMessage := func(p netip.Prefix) *rtnetlink.RouteMessage {
+		const metric = 4181 // next to the tunnel's own routes, and after all of the system's
 		m := &rtnetlink.RouteMessage{
 			Family: unix.AF_INET6, DstLength: uint8(p.Bits()), Table: unix.RT_TABLE_MAIN, Protocol: unix.RTPROT_STATIC, Type: unix.RTN_UNICAST,
 			Attributes: rtnetlink.RouteAttributes{Dst: p.Addr().AsSlice(), OutIface: uint32(link.Index), Priority: metric},
@@ -135,13 +147,14 @@ func routeVirtual(tunnel string, have, want []netip.Prefix) error {
 		}
 		return m
 	}
+
 	for _, p := range have {
 		if !slices.Contains(want, p) {
-			_ = conn.Route.Delete(route(p)) // it may be gone already
+			_ = conn.Route.Delete(routeMessage(p)) // it may be gone already
 		}
 	}
 	for _, p := range want {
-		if err := conn.Route.Add(route(p)); err != nil && !errors.Is(err, unix.EEXIST) {
+		if err := conn.Route.Add(routeMessage(p)); err != nil && !errors.Is(err, unix.EEXIST) {
 			return fmt.Errorf("route %s: %w", p, err)
 		}
 	}
