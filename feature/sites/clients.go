@@ -25,19 +25,21 @@ func (s clientService) List(ctx context.Context, req *gatewayv1.ListClientsReque
 	if err != nil {
 		return nil, err
 	}
+
 	var listed []trust.Device
 	for _, d := range presence.ClientsIn(log) {
 		if gateway, _ := log.Device(d.Client.Gateway); req.GetSite() == "" || trust.SiteLabel(gateway.Site) == trust.SiteLabel(site) {
 			listed = append(listed, d)
 		}
 	}
+
 	out := &gatewayv1.ListClientsResponse{}
 	reports := presence.ClientReports{}
 	if !req.GetRecordsOnly() {
 		reports = s.sites.AskAbout(ctx, listed)
 	}
 	for _, d := range listed {
-		out.Clients = append(out.Clients, clientOf(log, d, reports))
+		out.Clients = append(out.Clients, describeClient(log, d, reports))
 	}
 	return out, nil
 }
@@ -52,6 +54,7 @@ func (s clientService) SetExpiry(ctx context.Context, req *gatewayv1.SetClientEx
 	if err := checkClientLifetime(req.GetExpiresInSeconds()); err != nil {
 		return nil, err
 	}
+
 	d, err := st.devices.Live(req.GetClient())
 	switch {
 	case err != nil:
@@ -62,6 +65,7 @@ func (s clientService) SetExpiry(ctx context.Context, req *gatewayv1.SetClientEx
 		return nil, fault.New(fault.Conflict, "the record of %q ended on %s and its gateway can no longer renew it", d.Name, d.NotAfter.Format(time.DateOnly)).
 			Try("warren approve %s first", d.Name)
 	}
+
 	d.Client = &trust.Client{Gateway: d.Client.Gateway, WireGuard: d.Client.WireGuard, Expires: expiryIn(req.GetExpiresInSeconds())}
 	_, err = st.records.Amend(ctx, key, func(view.Now) (records.Amendment, error) {
 		return records.Amendment{Members: clientChange(d.ID, *d.Client)}, nil
@@ -69,7 +73,7 @@ func (s clientService) SetExpiry(ctx context.Context, req *gatewayv1.SetClientEx
 	if err != nil {
 		return nil, err
 	}
-	return &gatewayv1.SetClientExpiryResponse{Client: clientOf(st.machine.Shown(), d, st.AskAbout(ctx, []trust.Device{d}))}, nil
+	return &gatewayv1.SetClientExpiryResponse{Client: describeClient(st.machine.Shown(), d, st.AskAbout(ctx, []trust.Device{d}))}, nil
 }
 
 func checkClientLifetime(seconds int64) error {
@@ -80,7 +84,8 @@ func checkClientLifetime(seconds int64) error {
 	return nil
 }
 
-// expiryIn is zero for 0 seconds, which means never.
+// expiryIn returns the time that is the given number of seconds from now. For 0 seconds it returns
+// the zero time, which means never.
 func expiryIn(seconds int64) time.Time {
 	if seconds == 0 {
 		return time.Time{}
@@ -88,25 +93,29 @@ func expiryIn(seconds int64) time.Time {
 	return time.Unix(time.Now().Unix()+seconds, 0)
 }
 
+// clientChange returns the change that sets the client fields of a device's record.
 func clientChange(id identity.NodeID, c trust.Client) []*warrenv1.MemberChange {
 	return []*warrenv1.MemberChange{{
 		Node: id[:], Client: &warrenv1.ClientRecord{Gateway: c.Gateway[:], Wireguard: c.WireGuard[:], Expires: directory.UnixOrZero(c.Expires)},
 	}}
 }
 
-func clientOf(log trust.Shown, d trust.Device, reports presence.ClientReports) *gatewayv1.Client {
+// describeClient returns the API message for the client d. Its state comes from its gateway's
+// report.
+func describeClient(log trust.Shown, d trust.Device, reports presence.ClientReports) *gatewayv1.Client {
 	gateway, _ := log.Device(d.Client.Gateway)
-	tunnel, answered := reports[d.ID]
+	tunnel, gatewayAnswered := reports[d.ID]
 	out := &gatewayv1.Client{
 		Id: d.ID.String(), Name: d.Name, Gateway: gateway.Name, Addresses: directory.Addresses(log, d), Owner: d.Owner, Tags: d.Tags,
 		Expires: directory.UnixOrZero(d.Client.Expires), LastHandshake: tunnel.GetLastHandshake(), RxBytes: tunnel.GetRxBytes(), TxBytes: tunnel.GetTxBytes(),
 	}
+
 	switch {
-	case tunnel.GetConnected(): // the gateway's clock decides, not ours
+	case tunnel.GetConnected(): // checked first: the gateway's clock decides on expiry, not ours
 		out.State = "connected"
 	case presence.ClientExpired(d):
 		out.State = presence.StateExpired
-	case !answered:
+	case !gatewayAnswered:
 		out.State = presence.StateUnknown
 	case tunnel.GetSeen():
 		out.State = "idle"

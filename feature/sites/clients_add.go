@@ -21,29 +21,32 @@ import (
 	"warren/node/view"
 )
 
-// gatewayPatience is how long adding a client waits for a gateway that has just started,
-// and then for it to learn of the client.
-const gatewayPatience = 10 * time.Second
+// gatewayWaitTimeout limits each of the two waits when a client is added: for a gateway that has
+// just started, and for the gateway to learn of the client.
+const gatewayWaitTimeout = 10 * time.Second
 
-// newClient is a client that is being added. Its private key goes into the answer alone.
-type newClient struct {
-	req      *gatewayv1.AddClientRequest
-	key      *ecdh.PrivateKey
-	gateway  trust.Device
+// pendingClient is a client that is being added. Its private key is not stored anywhere, and
+// appears only in the response.
+type pendingClient struct {
+	req     *gatewayv1.AddClientRequest
+	key     *ecdh.PrivateKey
+	gateway trust.Device
+	// prepared holds the keys and the endpoint that the gateway returned.
 	prepared *gatewayv1.PrepareClientResponse
 }
 
 // Add implements ClientService.
 func (s clientService) Add(ctx context.Context, req *gatewayv1.AddClientRequest) (*gatewayv1.AddClientResponse, error) {
 	st := s.sites
-	_, admin, err := st.caller.Admin(ctx)
+	_, adminKey, err := st.caller.Admin(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if err := checkNewClient(st.machine.Trust(), req); err != nil {
 		return nil, err
 	}
-	c := newClient{req: req}
+
+	c := pendingClient{req: req}
 	if c.gateway, err = st.gatewayForClient(req); err != nil {
 		return nil, err
 	}
@@ -53,19 +56,22 @@ func (s clientService) Add(ctx context.Context, req *gatewayv1.AddClientRequest)
 	if c.prepared, err = st.prepareClient(ctx, c); err != nil {
 		return nil, err
 	}
-	// The answer is made first: once the client exists, nothing may lose its key.
+
+	// The response, which holds the private key, is built before the records are committed. Once
+	// the client exists, no failure may lose its key.
 	var out *gatewayv1.AddClientResponse
-	_, err = st.records.Amend(ctx, admin, func(now view.Now) (a records.Amendment, err error) {
-		if a, now.Log, err = c.records(now.Log, admin); err != nil {
+	_, err = st.records.Amend(ctx, adminKey, func(now view.Now) (a records.Amendment, err error) {
+		if a, now.Log, err = c.draftRecords(now.Log, adminKey); err != nil {
 			return a, records.Unchangeable(err)
 		}
-		out, err = c.answer(now)
+		out, err = c.buildResponse(now)
 		return a, err
 	})
 	if err != nil {
 		return nil, err
 	}
-	if !st.awaitClient(ctx, c) {
+
+	if !st.awaitClientServed(ctx, c) {
 		out.Warnings = append(out.Warnings, c.gateway.Name+" does not serve the client yet. It will once it hears from a controller.")
 	}
 	return out, nil
@@ -79,19 +85,21 @@ func checkNewClient(log *trust.Log, req *gatewayv1.AddClientRequest) error {
 	if d, ok := log.DeviceByName(req.GetName()); ok && !d.Revoked {
 		return fault.New(fault.Conflict, "the mesh already has a device %q", d.Name).Try("another name")
 	}
-	if given := req.GetEndpoint(); given != "" && !validEndpoint(withPort(given, "1")) {
-		return fault.New(fault.Invalid, "%.80q is not an endpoint", given).Try("--endpoint vpn.example.org:51820")
+	if endpoint := req.GetEndpoint(); endpoint != "" && !isValidEndpoint(withDefaultPort(endpoint, "1")) {
+		return fault.New(fault.Invalid, "%.80q is not an endpoint", endpoint).Try("--endpoint vpn.example.org:51820")
 	}
 	return checkClientLifetime(req.GetExpiresInSeconds())
 }
 
-// gatewayForClient is the gateway that req names, if it can take the client.
+// gatewayForClient returns the gateway that req names, or the mesh's only gateway if req names
+// none. It fails if that gateway cannot take the client.
 func (st *Sites) gatewayForClient(req *gatewayv1.AddClientRequest) (d trust.Device, err error) {
 	if req.GetGateway() != "" {
 		d, err = st.devices.Live(req.GetGateway())
 	} else {
 		d, err = onlyGateway(st.machine.Trust())
 	}
+
 	switch site, _ := st.machine.Trust().Site(d.Site); {
 	case err != nil:
 		return d, err
@@ -107,6 +115,7 @@ func (st *Sites) gatewayForClient(req *gatewayv1.AddClientRequest) (d trust.Devi
 	return d, nil
 }
 
+// onlyGateway returns the mesh's gateway, or an error unless there is exactly one.
 func onlyGateway(log *trust.Log) (only trust.Device, err error) {
 	n := 0
 	for d := range log.Devices() {
@@ -115,6 +124,7 @@ func onlyGateway(log *trust.Log) (only trust.Device, err error) {
 			n++
 		}
 	}
+
 	switch {
 	case n == 0:
 		err = fault.New(fault.Invalid, "a client connects to a gateway, and this mesh has none").Try("warren device set NODE --gateway --site SITE")
@@ -124,49 +134,54 @@ func onlyGateway(log *trust.Log) (only trust.Device, err error) {
 	return only, err
 }
 
-// prepareClient asks the gateway, and checks what it says: that ends up in a file whose
-// lines wg-quick runs as root.
-func (st *Sites) prepareClient(ctx context.Context, c newClient) (out *gatewayv1.PrepareClientResponse, err error) {
+// prepareClient asks the gateway to open its port for the client, and returns the gateway's keys
+// and endpoint. It validates the answer, because the answer ends up in a file whose lines wg-quick
+// runs as root.
+func (st *Sites) prepareClient(ctx context.Context, c pendingClient) (out *gatewayv1.PrepareClientResponse, err error) {
 	name := c.gateway.Name
-	untilGateway(ctx, func(ctx context.Context) bool {
+	retryGateway(ctx, func(ctx context.Context) bool {
 		if c.gateway.ID != st.machine.ID {
 			if _, err = st.peers.Peer(ctx, c.gateway); err != nil {
 				return false
 			}
 		}
-		err = st.askAboutClients(ctx, c.gateway, func(ctx context.Context, gateway gatewayv1connect.PeerClientServiceClient) (err error) {
+		err = st.callClientGateway(ctx, c.gateway, func(ctx context.Context, gateway gatewayv1connect.PeerClientServiceClient) (err error) {
 			out, err = gateway.Prepare(ctx, &gatewayv1.PrepareClientRequest{Wireguard: c.key.PublicKey().Bytes()})
 			return err
 		})
 		return err == nil || fault.Of(err).Reason == "port"
 	})
+
 	if err != nil {
-		if why := fault.Of(err); why.Reason == "port" || why.Reason == "early" || why.Kind == fault.Denied {
-			return nil, fault.New(why.Kind, "gateway %q cannot take the client: %s", name, why.Message).Try("%s", why.Hint).Because(why.Reason)
+		if cause := fault.Of(err); cause.Reason == "port" || cause.Reason == "early" || cause.Kind == fault.Denied {
+			return nil, fault.New(cause.Kind, "gateway %q cannot take the client: %s", name, cause.Message).Try("%s", cause.Hint).Because(cause.Reason)
 		}
 		return nil, fault.New(fault.Unavailable, "gateway %q does not answer, and a client can only be added while it is online", name).
 			Try("warren ping %s", name).Says(fault.DeviceSilent, name)
 	}
-	if len(out.GetWireguard()) != 32 || len(out.GetNodeKey()) != ed25519.PublicKeySize || !validEndpoint(out.GetEndpoint()) {
+
+	if len(out.GetWireguard()) != 32 || len(out.GetNodeKey()) != ed25519.PublicKeySize || !isValidEndpoint(out.GetEndpoint()) {
 		return nil, fault.New(fault.Unavailable, "gateway %q answered with an invalid key or endpoint", name).Try("warren doctor on that machine")
 	}
 	return out, nil
 }
 
-// awaitClient reports whether the gateway has begun to serve the client.
-func (st *Sites) awaitClient(ctx context.Context, c newClient) bool {
-	id := c.id()
-	return untilGateway(ctx, func(ctx context.Context) bool {
-		tunnels, _ := st.clientTunnels(ctx, c.gateway, id[:])
+// awaitClientServed waits for the gateway to begin serving the client, and reports whether it did
+// so in time.
+func (st *Sites) awaitClientServed(ctx context.Context, c pendingClient) bool {
+	id := c.nodeID()
+	return retryGateway(ctx, func(ctx context.Context) bool {
+		tunnels, _ := st.fetchTunnels(ctx, c.gateway, id[:])
 		return len(tunnels) > 0
 	})
 }
 
-// untilGateway repeats a question until it is done, for gatewayPatience at most.
-func untilGateway(ctx context.Context, done func(context.Context) bool) bool {
-	ctx, cancel := context.WithTimeout(ctx, gatewayPatience)
+// retryGateway calls attempt with back-off until it returns true. It returns false if that does not
+// happen within gatewayWaitTimeout.
+func retryGateway(ctx context.Context, attempt func(context.Context) bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, gatewayWaitTimeout)
 	defer cancel()
-	for backoff := (retry.Backoff{First: 10 * time.Millisecond, Max: time.Second / 2}); !done(ctx); {
+	for backoff := (retry.Backoff{First: 10 * time.Millisecond, Max: time.Second / 2}); !attempt(ctx); {
 		if !retry.Pause(ctx, backoff.Next()) {
 			return false
 		}
@@ -174,31 +189,33 @@ func untilGateway(ctx context.Context, done func(context.Context) bool) bool {
 	return true
 }
 
-func (c newClient) id() identity.NodeID { return identity.NodeIDOf(c.prepared.GetNodeKey()) }
+func (c pendingClient) nodeID() identity.NodeID { return identity.NodeIDOf(c.prepared.GetNodeKey()) }
 
-// records are the device record and the change that makes it a client's, and the log
-// with both.
-func (c newClient) records(log *trust.Log, admin ed25519.PrivateKey) (a records.Amendment, after *trust.Log, err error) {
-	ipv4, err := log.FreeIPv4(c.id())
+// draftRecords returns an amendment with the client's device record and the change that marks the
+// device as a client. It also returns the log as it will be after the amendment.
+func (c pendingClient) draftRecords(log *trust.Log, adminKey ed25519.PrivateKey) (a records.Amendment, after *trust.Log, err error) {
+	ipv4, err := log.FreeIPv4(c.nodeID())
 	if err != nil {
 		return a, nil, fault.New(fault.Conflict, "%w", err).Try("revoke devices that are no longer used")
 	}
+
 	now := time.Now()
 	entry, err := trust.SignEntry(log.Draft(now, &warrenv1.DeviceRecord{
 		Key: c.prepared.GetNodeKey(), Name: c.req.GetName(), Roles: []string{trust.RoleDevice},
 		Tags: slices.Compact(slices.Sorted(slices.Values(c.req.GetTags()))), Owner: strings.TrimSpace(c.req.GetOwner()),
 		Site: c.gateway.Site, Customer: c.gateway.Customer, Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED,
 		Ipv4: ipv4.AsSlice(), NotBefore: now.Unix(), NotAfter: now.Add(trust.ManagedLifetime).Unix(),
-	}), admin)
+	}), adminKey)
 	if err != nil {
 		return a, nil, err
 	}
+
 	a.Entries = []*warrenv1.Statement{entry}
-	a.Members = clientChange(c.id(), trust.Client{
+	a.Members = clientChange(c.nodeID(), trust.Client{
 		Gateway: c.gateway.ID, WireGuard: [32]byte(c.key.PublicKey().Bytes()), Expires: expiryIn(c.req.GetExpiresInSeconds()),
 	})
-	if after, err = a.Sign(log, admin); err != nil {
+	if after, err = a.Sign(log, adminKey); err != nil {
 		return a, nil, err
 	}
-	return a, after, after.Mistaken(c.id())
+	return a, after, after.Mistaken(c.nodeID())
 }

@@ -24,43 +24,48 @@ import (
 	"warren/node/view"
 )
 
-// clientGateway answers peers about this machine's stock WireGuard clients.
-type clientGateway struct {
+// peerClientService runs on a gateway, and answers peers' requests about its stock WireGuard
+// clients.
+type peerClientService struct {
 	Key    identity.NodeKey
 	View   *view.Cache
 	Server *clients.Server
 	Router host.Router
-	// Public are the addresses of --public.
+	// Public holds the addresses that were given with --public.
 	Public []string
 }
 
 // Prepare implements PeerClientService.
-func (g *clientGateway) Prepare(ctx context.Context, req *gatewayv1.PrepareClientRequest) (*gatewayv1.PrepareClientResponse, error) {
-	p, _ := peertls.PeerFrom(ctx)
-	log, own := g.View.Now().Log, clients.PublicKey(g.Key)
-	if t, ok := log.TechnicianOfNode(p.ID); !ok || t.Revoked || !t.Admin {
+func (g *peerClientService) Prepare(ctx context.Context, req *gatewayv1.PrepareClientRequest) (*gatewayv1.PrepareClientResponse, error) {
+	peer, _ := peertls.PeerFrom(ctx)
+	log, gatewayKey := g.View.Now().Log, clients.PublicKey(g.Key)
+	if t, ok := log.TechnicianOfNode(peer.ID); !ok || t.Revoked || !t.Admin {
 		return nil, fault.New(fault.Denied, "only an admin's machine may add a client")
 	}
 	if self, _ := log.Device(g.Key.ID()); !self.IsGateway() {
 		return nil, fault.New(fault.Unavailable, "it has not heard yet that it is a gateway").Try("again in a moment").Because("early")
 	}
-	if n := len(req.GetWireguard()); n != len(own) {
-		return nil, fault.New(fault.Invalid, "a WireGuard key has %d bytes, not %d", len(own), n)
+	if n := len(req.GetWireguard()); n != len(gatewayKey) {
+		return nil, fault.New(fault.Invalid, "a WireGuard key has %d bytes, not %d", len(gatewayKey), n)
 	}
+
 	port, err := g.Server.Reserve(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	endpoints, _ := g.Router.Endpoints()
-	interfaces, _ := net.InterfaceAddrs() // without them, every address is taken for a NAT's
-	host, nat := hostForClients(g.Public, endpoints, interfaces)
+	interfaces, _ := net.InterfaceAddrs() // on failure, the gateway counts as behind NAT
+	host, behindNAT := hostForClients(g.Public, endpoints, interfaces)
 	return &gatewayv1.PrepareClientResponse{
-		Wireguard: own[:], NodeKey: clients.NodeKey(g.Key, [32]byte(req.GetWireguard())).Public(),
-		Endpoint: net.JoinHostPort(host, strconv.Itoa(int(port))), BehindNat: nat,
+		Wireguard: gatewayKey[:], NodeKey: clients.NodeKey(g.Key, [32]byte(req.GetWireguard())).Public(),
+		Endpoint: net.JoinHostPort(host, strconv.Itoa(int(port))), BehindNat: behindNAT,
 	}, nil
 }
 
-// hostForClients picks the name or address that the most clients can reach.
+// hostForClients picks the gateway's name or address that the most clients can reach. A --public
+// address comes first. Among the endpoints, public ones come before private ones, and IPv4 before
+// IPv6. behindNAT is true if the chosen endpoint is on none of the machine's interfaces.
 func hostForClients(public []string, endpoints []netip.AddrPort, interfaces []net.Addr) (host string, behindNAT bool) {
 	if len(public) > 0 {
 		host, _, _ = net.SplitHostPort(public[0])
@@ -69,6 +74,7 @@ func hostForClients(public []string, endpoints []netip.AddrPort, interfaces []ne
 	if len(endpoints) == 0 {
 		return "", false
 	}
+
 	rank := func(e netip.AddrPort) (n int) {
 		if !gateway.IsPublic(e.Addr()) {
 			n += 2
@@ -78,6 +84,7 @@ func hostForClients(public []string, endpoints []netip.AddrPort, interfaces []ne
 		}
 		return n
 	}
+
 	best := slices.MinFunc(endpoints, func(a, b netip.AddrPort) int { return cmp.Compare(rank(a), rank(b)) }).Addr()
 	return best.String(), !slices.ContainsFunc(interfaces, func(a net.Addr) bool {
 		own, ok := a.(*net.IPNet)
@@ -85,44 +92,48 @@ func hostForClients(public []string, endpoints []netip.AddrPort, interfaces []ne
 	})
 }
 
-// Tunnels implements PeerClientService.
-func (g *clientGateway) Tunnels(ctx context.Context, req *gatewayv1.ClientTunnelsRequest) (*gatewayv1.ClientTunnelsResponse, error) {
-	p, err := caller.Peer(ctx)
+// Tunnels implements PeerClientService. Only technicians' machines and the gateway itself get
+// handshake times and byte counts.
+func (g *peerClientService) Tunnels(ctx context.Context, req *gatewayv1.ClientTunnelsRequest) (*gatewayv1.ClientTunnelsResponse, error) {
+	peer, err := caller.Peer(ctx)
 	if err != nil {
 		return nil, err
 	}
-	technician, ok := g.View.Now().Log.TechnicianOfNode(p.ID)
-	detailed := ok && !technician.Revoked || p.ID == g.Key.ID()
+	technician, ok := g.View.Now().Log.TechnicianOfNode(peer.ID)
+	showDetails := ok && !technician.Revoked || peer.ID == g.Key.ID()
+
 	out := &gatewayv1.ClientTunnelsResponse{}
 	for _, t := range g.Server.Tunnels() {
 		if len(req.GetClient()) > 0 && !bytes.Equal(req.GetClient(), t.ID[:]) {
 			continue
 		}
-		one := &gatewayv1.ClientTunnel{Client: t.ID[:], Connected: t.Connected, Seen: !t.LastHandshake.IsZero()}
-		if detailed {
-			one.LastHandshake = directory.UnixOrZero(t.LastHandshake)
-			one.RxBytes = t.RxBytes
-			one.TxBytes = t.TxBytes
+		tunnel := &gatewayv1.ClientTunnel{Client: t.ID[:], Connected: t.Connected, Seen: !t.LastHandshake.IsZero()}
+		if showDetails {
+			tunnel.LastHandshake = directory.UnixOrZero(t.LastHandshake)
+			tunnel.RxBytes = t.RxBytes
+			tunnel.TxBytes = t.TxBytes
 		}
-		out.Tunnels = append(out.Tunnels, one)
+		out.Tunnels = append(out.Tunnels, tunnel)
 	}
 	return out, nil
 }
 
-// askAboutClients puts a question to a gateway, which may be this machine.
-func (st *Sites) askAboutClients(ctx context.Context, gateway trust.Device, ask func(context.Context, gatewayv1connect.PeerClientServiceClient) error) error {
+// callClientGateway runs call with a connection to the PeerClientService of a gateway, which may be
+// this machine.
+func (st *Sites) callClientGateway(ctx context.Context, gateway trust.Device, call func(context.Context, gatewayv1connect.PeerClientServiceClient) error) error {
 	if gateway.ID == st.machine.ID {
-		return ask(peertls.WithPeer(ctx, peertls.Peer{ID: st.machine.ID}), st.clientGateway())
+		return call(peertls.WithPeer(ctx, peertls.Peer{ID: st.machine.ID}), st.newPeerClientService())
 	}
 	c, done := client.NewPeerClients(func(ctx context.Context) (net.Conn, error) { return st.peers.Dial(ctx, gateway) })
 	defer done()
-	return ask(ctx, c)
+	return call(ctx, c)
 }
 
-// clientTunnels asks a gateway about one client, or about all where only is nil.
-func (st *Sites) clientTunnels(ctx context.Context, gateway trust.Device, only []byte) (tunnels []*gatewayv1.ClientTunnel, err error) {
-	err = st.askAboutClients(ctx, gateway, func(ctx context.Context, c gatewayv1connect.PeerClientServiceClient) error {
-		r, err := c.Tunnels(ctx, &gatewayv1.ClientTunnelsRequest{Client: only})
+// fetchTunnels asks a gateway for the tunnel of one client, or for all its tunnels if clientID is
+// nil.
+func (st *Sites) fetchTunnels(ctx context.Context, gateway trust.Device, clientID []byte) (tunnels []*gatewayv1.ClientTunnel, err error) {
+	err = st.callClientGateway(ctx, gateway, func(ctx context.Context, c gatewayv1connect.PeerClientServiceClient) error {
+		r, err := c.Tunnels(ctx, &gatewayv1.ClientTunnelsRequest{Client: clientID})
 		tunnels = r.GetTunnels()
 		return err
 	})

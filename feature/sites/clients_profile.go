@@ -22,13 +22,14 @@ import (
 // maxClientRoutes keeps the QR code small enough for a phone's camera.
 const maxClientRoutes = 32
 
-// answer is the client's configuration, with what may keep it from working. now has the
-// client.
-func (c newClient) answer(now view.Now) (*gatewayv1.AddClientResponse, error) {
+// buildResponse returns the client's configuration, with warnings about anything that may keep it
+// from working. The log in now must already contain the client.
+func (c pendingClient) buildResponse(now view.Now) (*gatewayv1.AddClientResponse, error) {
 	log := now.Log
-	d, _ := log.Device(c.id())
-	out := &gatewayv1.AddClientResponse{Client: clientOf(log.Unfiltered(), d, presence.ClientReports{d.ID: nil})}
-	out.Endpoint, out.Warnings = c.endpoint()
+	d, _ := log.Device(c.nodeID())
+	out := &gatewayv1.AddClientResponse{Client: describeClient(log.Unfiltered(), d, presence.ClientReports{d.ID: nil})}
+	out.Endpoint, out.Warnings = c.chooseEndpoint()
+
 	profile := clients.Profile{
 		PrivateKey: c.key, Addresses: []netip.Addr{d.IPv4, log.Mesh().Address(d.ID)},
 		Gateway: [32]byte(c.prepared.GetWireguard()), Endpoint: out.GetEndpoint(),
@@ -45,19 +46,21 @@ func (c newClient) answer(now view.Now) (*gatewayv1.AddClientResponse, error) {
 		}
 		profile.AllowedIPs = slices.Concat([]netip.Prefix{log.IPv4Range(), log.Mesh().Prefix()}, log.VirtualPools(), routes)
 	}
+
 	out.Config, out.SuggestedGrant = profile.Text(), c.missingGrant(now)
 	var err error
 	out.QrPng, err = profile.QR()
 	return out, err
 }
 
-// endpoint is where the client finds its gateway.
-func (c newClient) endpoint() (endpoint string, warnings []string) {
+// chooseEndpoint returns the address at which the client finds its gateway: the one in the request,
+// or else the one that the gateway suggested.
+func (c pendingClient) chooseEndpoint() (endpoint string, warnings []string) {
 	endpoint = c.prepared.GetEndpoint()
 	host, port, _ := net.SplitHostPort(endpoint)
 	switch address, _ := netip.ParseAddr(host); {
 	case c.req.GetEndpoint() != "":
-		endpoint = withPort(c.req.GetEndpoint(), port)
+		endpoint = withDefaultPort(c.req.GetEndpoint(), port)
 	case c.prepared.GetBehindNat():
 		warnings = []string{fmt.Sprintf("%s is behind NAT: the router at %s has to forward UDP port %s to it.", c.gateway.Name, host, port)}
 	case address.IsGlobalUnicast() && !gateway.IsPublic(address):
@@ -66,50 +69,54 @@ func (c newClient) endpoint() (endpoint string, warnings []string) {
 	return endpoint, warnings
 }
 
-// withPort completes a "HOST[:PORT]".
-func withPort(endpoint, port string) string {
+// withDefaultPort adds port to an endpoint of the form "HOST[:PORT]" if the endpoint has none.
+func withDefaultPort(endpoint, port string) string {
 	if _, _, err := net.SplitHostPort(endpoint); err == nil {
 		return endpoint
 	}
 	return net.JoinHostPort(strings.Trim(endpoint, "[]"), port)
 }
 
-// validEndpoint refuses IPv6 zones, which may hold any text.
-func validEndpoint(s string) bool { return identity.ValidHostPort(s) && !strings.Contains(s, "%") }
+// isValidEndpoint reports whether s is a valid "HOST:PORT". It rejects IPv6 zones, which may hold
+// any text.
+func isValidEndpoint(s string) bool { return identity.ValidHostPort(s) && !strings.Contains(s, "%") }
 
-// clientRoutes are the routed prefixes beyond the pools, first those of the client's own
-// site and the virtual ones. A prefix that holds the endpoint would route the tunnel
-// into itself.
-func clientRoutes(sites []trust.Site, pools []netip.Prefix, own, endpoint string) []netip.Prefix {
-	at, _ := netip.ParseAddrPort(endpoint)
+// clientRoutes returns the routed prefixes that the virtual pools do not cover, for a client's
+// AllowedIPs. The prefixes of the client's own site and the virtual prefixes come first. A prefix
+// that contains the endpoint is left out, because it would route the tunnel into itself.
+func clientRoutes(sites []trust.Site, pools []netip.Prefix, ownSiteLabel, endpoint string) []netip.Prefix {
+	endpointAddr, _ := netip.ParseAddrPort(endpoint)
 	lans := plan.NewLANs(sites)
-	var first, rest []netip.Prefix
+
+	var preferred, rest []netip.Prefix
 	for _, site := range sites {
 		for _, route := range site.Routes {
 			for _, p := range lans.Routed(route) {
 				covers := func(pool netip.Prefix) bool { return pool.Contains(p.Addr()) && pool.Bits() <= p.Bits() }
 				switch {
-				case p.Contains(at.Addr()) || slices.ContainsFunc(pools, covers):
-				case site.Label == own || p == route.Virtual:
-					first = append(first, p)
+				case p.Contains(endpointAddr.Addr()) || slices.ContainsFunc(pools, covers):
+				case site.Label == ownSiteLabel || p == route.Virtual:
+					preferred = append(preferred, p)
 				default:
 					rest = append(rest, p)
 				}
 			}
 		}
 	}
-	return append(first, rest...)
+	return append(preferred, rest...)
 }
 
-// missingGrant is a line for the policy where the client could not do what it is for.
-func (c newClient) missingGrant(now view.Now) string {
+// missingGrant returns a grant to suggest for the policy if the client could not send any packets,
+// or could not use the exit that it was added for. Otherwise it returns "".
+func (c pendingClient) missingGrant(now view.Now) string {
 	members, _ := policy.Members(now.Log, time.Now())
 	compiled := policy.Compile(now.Policy, members)
+
 	dst := c.gateway.Name
 	switch site, _ := now.Log.Site(c.gateway.Site); {
-	case c.req.GetExit() && site.Exit != nil && !compiled.MayExit(c.id(), site.Exit.Name):
+	case c.req.GetExit() && site.Exit != nil && !compiled.MayExit(c.nodeID(), site.Exit.Name):
 		dst = site.Exit.Name
-	case compiled.MaySend(c.id()):
+	case compiled.MaySend(c.nodeID()):
 		return ""
 	case len(site.Routes) > 0:
 		dst = site.Routes[0].Name

@@ -24,15 +24,15 @@ import (
 )
 
 // withPhone is a mesh with the gateway box in paris, and its client phone.
-func withPhone(t *testing.T) (*world, newClient) {
+func withPhone(t *testing.T) (*world, pendingClient) {
 	w := newWorld(t)
-	c := newClient{
+	c := pendingClient{
 		req:      &gatewayv1.AddClientRequest{Name: "phone"},
 		gateway:  w.Device("box", "box", func(r *warrenv1.DeviceRecord) { r.Roles, r.Site = []string{trust.RoleGateway}, "paris" }),
 		prepared: &gatewayv1.PrepareClientResponse{Wireguard: make([]byte, 32), NodeKey: w.Node("phone").Public(), Endpoint: "192.0.2.1:51820"},
 	}
 	c.key, _ = ecdh.X25519().GenerateKey(rand.Reader)
-	a, after, err := c.records(w.Log(), w.Owner)
+	a, after, err := c.draftRecords(w.Log(), w.Owner)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +44,7 @@ func TestClientKeyServesOnlyForRenewalByItsGateway(t *testing.T) {
 	w, c := withPhone(t)
 	w.Device("kiosk", "kiosk")
 	controller := api.ControllerService{View: w.View, Rates: api.NewRates(), Followers: followers.New(followers.Config{}), Enter: func(context.Context, any, func(*trust.Log) bool) error { return nil }}
-	phone, _ := w.Log().Device(c.id())
+	phone, _ := w.Log().Device(c.nodeID())
 	here, err := phone.SignStillHere(w.Log().Mesh(), time.Now(), w.Node("phone"))
 	if err != nil {
 		t.Fatal(err)
@@ -66,7 +66,7 @@ func TestClientKeyServesOnlyForRenewalByItsGateway(t *testing.T) {
 func TestGatewayPreparesClientsForAdminsOnly(t *testing.T) {
 	w, _ := withPhone(t)
 	w.Device("kiosk", "kiosk")
-	g := &clientGateway{Key: w.Node("box"), View: w.View, Server: clients.New(clients.Config{})}
+	g := &peerClientService{Key: w.Node("box"), View: w.View, Server: clients.New(clients.Config{})}
 	admin := peertls.WithPeer(t.Context(), peertls.Peer{ID: w.Self})
 	for ctx, want := range map[context.Context]fault.Kind{t.Context(): fault.Denied, w.CalledBy("kiosk"): fault.Denied, admin: fault.Invalid} {
 		if _, err := g.Prepare(ctx, &gatewayv1.PrepareClientRequest{Wireguard: []byte("short")}); fault.KindOf(err) != want {
@@ -77,7 +77,7 @@ func TestGatewayPreparesClientsForAdminsOnly(t *testing.T) {
 
 func TestClientStates(t *testing.T) {
 	w, c := withPhone(t)
-	phone, _ := w.Log().Device(c.id())
+	phone, _ := w.Log().Device(c.nodeID())
 	w.Meets(c.gateway)
 	for want, reports := range map[string]presence.ClientReports{
 		"online connected": {phone.ID: {Connected: true, Seen: true}},
@@ -88,7 +88,7 @@ func TestClientStates(t *testing.T) {
 		w.Clients = reports
 		w.Restart()
 		w.Host.Peers.LookFirst(t.Context())
-		if got := w.Host.Peers.Sight().State(phone) + " " + clientOf(w.Log().Unfiltered(), phone, reports).GetState(); got != want {
+		if got := w.Host.Peers.Sight().State(phone) + " " + describeClient(w.Log().Unfiltered(), phone, reports).GetState(); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -104,8 +104,8 @@ func TestClientEndpointHoldsNoOtherText(t *testing.T) {
 		"vpn.example.org": "vpn.example.org:7", "192.0.2.1:443": "192.0.2.1:443", "2001:db8::1": "[2001:db8::1]:7", "[2001:db8::1]": "[2001:db8::1]:7",
 		"": "", "a:0": "", "a b": "", "a:1\nMTU = 9": "", "[fe80::1%x\nMTU = 9]:1": "",
 	} {
-		if got := withPort(given, "7"); validEndpoint(got) != (want != "") || want != "" && got != want {
-			t.Errorf("%q is %q, valid: %v", given, got, validEndpoint(got))
+		if got := withDefaultPort(given, "7"); isValidEndpoint(got) != (want != "") || want != "" && got != want {
+			t.Errorf("%q is %q, valid: %v", given, got, isValidEndpoint(got))
 		}
 	}
 }
@@ -143,7 +143,7 @@ func TestAllowedIPsOfAClient(t *testing.T) {
 	if now.Log, err = now.Log.Would(&warrenv1.Change{Sites: sites}); err != nil {
 		t.Fatal(err)
 	}
-	got, err := c.answer(now)
+	got, err := c.buildResponse(now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +157,7 @@ func TestEndpointsThatTheInternetCannotReachAreNamed(t *testing.T) {
 	for endpoint, warns := range map[string]bool{
 		"192.168.1.2:51820": true, "100.70.0.9:51820": true, "192.0.2.1:51820": false, "vpn.example.org:51820": false,
 	} {
-		_, warnings := newClient{prepared: &gatewayv1.PrepareClientResponse{Endpoint: endpoint}}.endpoint()
+		_, warnings := pendingClient{prepared: &gatewayv1.PrepareClientResponse{Endpoint: endpoint}}.chooseEndpoint()
 		if (len(warnings) > 0) != warns {
 			t.Errorf("%s: warnings %q", endpoint, warnings)
 		}

@@ -27,38 +27,46 @@ func (s siteService) Edit(ctx context.Context, req *gatewayv1.EditSiteRequest) (
 	if err != nil {
 		return nil, err
 	}
-	if req.Site, err = siteMeant(st.machine.Trust(), req); err != nil {
+	if req.Site, err = storedSiteName(st.machine.Trust(), req); err != nil {
 		return nil, err
 	}
+
 	var out *gatewayv1.EditSiteResponse
 	var dependents []records.Dependent
 	_, err = st.records.Amend(ctx, key, func(now view.Now) (records.Amendment, error) {
 		e := &siteEdit{log: now.Log, req: req, loopback: st.machine.Options.Loopback}
 		if now.Policy.HasBoundaries() {
 			e.sites = records.SitesOf(now.Log)
-			e.othersHave = func(name, code string) bool { return st.records.OthersHave(ctx, name, code, true) }
+			e.isUsedByOthers = func(name, code string) bool { return st.records.OthersHave(ctx, name, code, true) }
 		}
-		a, err := e.draft()
+
+		a, err := e.draftAmendment()
 		if err != nil {
 			return a, err
 		}
-		if req.GetShown() != "" && req.GetShown() != e.digest() {
+		// Shown is the digest that a dry run returned.
+		if req.GetShown() != "" && req.GetShown() != e.siteDigest() {
 			return a, documents.Overtaken("somebody else has changed the site %q meanwhile", e.site.Name)
 		}
 		after, err := a.Preview(now.Log)
 		if err != nil {
 			return a, err
 		}
-		if e.renamed != "" {
-			if dependents, err = st.records.Dependents(ctx, records.SiteRename(now.Log, after, e.site.Label, e.renamed)); err != nil {
+
+		if e.newName != "" {
+			if dependents, err = st.records.Dependents(ctx, records.SiteRename(now.Log, after, e.site.Label, e.newName)); err != nil {
 				return a, err
 			}
 		}
-		if out = st.siteEffect(now, after, e); req.GetDryRun() || !out.GetChanged() {
+
+		// An empty amendment signs nothing.
+		if out = st.describeEdit(now, after, e); req.GetDryRun() || !out.GetChanged() {
 			return records.Amendment{}, nil
 		}
 		return a, nil
 	})
+
+	// After a rename, update the settings that refer to the site by name.
 	if err == nil && !req.GetDryRun() {
 		err = records.Follow(ctx, dependents)
 	}
@@ -68,23 +76,25 @@ func (s siteService) Edit(ctx context.Context, req *gatewayv1.EditSiteRequest) (
 	return out, nil
 }
 
-// siteEdit turns one request into an amendment.
+// siteEdit turns one EditSiteRequest into an amendment of the trust log.
 type siteEdit struct {
-	log      *trust.Log
-	req      *gatewayv1.EditSiteRequest
+	log *trust.Log
+	req *gatewayv1.EditSiteRequest
+	// loopback is true if the node runs with --loopback.
 	loopback bool
-	// sites and othersHave are nil until the mesh has customers: see records.Editor.OthersHave.
-	sites      records.Sites
-	othersHave func(name, code string) bool
+	// sites maps a site's label to its customer. isUsedByOthers reports whether a name is in use
+	// only outside the customer with that code. Both are nil until the mesh has customers.
+	sites          records.Sites
+	isUsedByOthers func(name, code string) bool
 
-	// site is the one meant, as it is before the edit. It need not have a record.
-	site    trust.Site
-	members []*warrenv1.MemberChange
-	change  *warrenv1.SiteChange // nil where the site's record stays
-	renamed string               // the site's new name
+	// site is the site that the request refers to, as it is before the edit. It may have no record.
+	site          trust.Site
+	memberChanges []*warrenv1.MemberChange
+	siteChange    *warrenv1.SiteChange // nil if the site's record is unchanged
+	newName       string               // empty unless the edit is a rename
 }
 
-func (e *siteEdit) draft() (records.Amendment, error) {
+func (e *siteEdit) draftAmendment() (records.Amendment, error) {
 	var err error
 	switch edit := e.req.GetEdit().(type) {
 	case *gatewayv1.EditSiteRequest_AddRoute:
@@ -92,7 +102,7 @@ func (e *siteEdit) draft() (records.Amendment, error) {
 	case *gatewayv1.EditSiteRequest_RemoveRoute:
 		err = e.removeRoutes(edit.RemoveRoute)
 	case *gatewayv1.EditSiteRequest_Adopt:
-		err = e.adopt(edit.Adopt)
+		err = e.adoptHost(edit.Adopt)
 	case *gatewayv1.EditSiteRequest_RemoveHost:
 		err = e.removeHost(edit.RemoveHost)
 	case *gatewayv1.EditSiteRequest_EnableExit:
@@ -100,26 +110,27 @@ func (e *siteEdit) draft() (records.Amendment, error) {
 	case *gatewayv1.EditSiteRequest_DisableExit:
 		err = e.disableExit()
 	case *gatewayv1.EditSiteRequest_Rename:
-		err = e.rename(strings.TrimSpace(edit.Rename))
+		err = e.renameSite(strings.TrimSpace(edit.Rename))
 	default:
 		err = fault.New(fault.Invalid, "there is nothing to change").Try("warren gateway --help")
 	}
-	a := records.Amendment{Members: e.members}
-	if e.change != nil {
-		e.change.Site = e.site.Name
-		a.Sites = append(a.Sites, e.change)
+
+	a := records.Amendment{Members: e.memberChanges}
+	if e.siteChange != nil {
+		e.siteChange.Site = e.site.Name
+		a.Sites = append(a.Sites, e.siteChange)
 	}
 	return a, err
 }
 
-// digest identifies the site's record as it is before the edit.
-func (e *siteEdit) digest() string {
-	encoded, _ := json.Marshal(e.site) // it has only plain values
+// siteDigest returns a hash of the site's record as it is before the edit.
+func (e *siteEdit) siteDigest() string {
+	encoded, _ := json.Marshal(e.site) // a site holds only plain values
 	return fmt.Sprintf("%.16x", sha256.Sum256(encoded))
 }
 
-// replaces reports whether the site has a route, host or exit already that the edit adds.
-func (e *siteEdit) replaces() bool {
+// replacesExisting reports whether the edit adds a route, host or exit that the site already has.
+func (e *siteEdit) replacesExisting() bool {
 	hasRoute := func(added *warrenv1.RouteRecord) bool {
 		return slices.ContainsFunc(e.site.Routes, func(r trust.Route) bool { return r.Prefix.String() == added.GetPrefix() })
 	}
@@ -127,68 +138,77 @@ func (e *siteEdit) replaces() bool {
 		_, ok := e.site.Host(added.GetName())
 		return ok
 	}
-	hasExit := e.change.GetExit() != nil && e.site.Exit != nil
-	return e.renamed == "" && (hasExit || slices.ContainsFunc(e.change.GetRoutes(), hasRoute) || slices.ContainsFunc(e.change.GetHosts(), hasHost))
+
+	hasExit := e.siteChange.GetExit() != nil && e.site.Exit != nil
+	return e.newName == "" && (hasExit || slices.ContainsFunc(e.siteChange.GetRoutes(), hasRoute) || slices.ContainsFunc(e.siteChange.GetHosts(), hasHost))
 }
 
-// siteEffect says what an edit does.
-func (st *Sites) siteEffect(now view.Now, after *trust.Log, e *siteEdit) *gatewayv1.EditSiteResponse {
+// describeEdit returns the response for an edit: the resulting site, and the changes in access.
+// after is the log with the edit applied.
+func (st *Sites) describeEdit(now view.Now, after *trust.Log, e *siteEdit) *gatewayv1.EditSiteResponse {
 	label := e.site.Label
-	if e.renamed != "" {
-		label = trust.SiteLabel(e.renamed)
+	if e.newName != "" {
+		label = trust.SiteLabel(e.newName)
 	}
-	was, _ := now.Log.Site(e.site.Label)
-	is, _ := after.Site(label)
+
+	oldSite, _ := now.Log.Site(e.site.Label)
+	newSite, _ := after.Site(label)
 	out := &gatewayv1.EditSiteResponse{
-		Site: st.siteRecord(after.Unfiltered(), label), Changed: len(e.members) > 0 || !reflect.DeepEqual(was, is),
-		Shown: e.digest(), Replaces: e.replaces(),
+		Site: st.describeSiteRecord(after.Unfiltered(), label), Changed: len(e.memberChanges) > 0 || !reflect.DeepEqual(oldSite, newSite),
+		Shown: e.siteDigest(), Replaces: e.replacesExisting(),
 	}
+
 	at := time.Now()
-	before, _ := policy.Members(now.Log, at)
-	then, _ := policy.Members(after, at)
-	diff := policy.CompareMembers(now.Policy, before, then)
+	membersBefore, _ := policy.Members(now.Log, at)
+	membersAfter, _ := policy.Members(after, at)
+	diff := policy.CompareMembers(now.Policy, membersBefore, membersAfter)
 	out.AccessChanges = append(records.AccessOf(diff.Allowed, false), records.AccessOf(diff.Denied, true)...)
-	out.Access = append(accessByName(diff.Allowed, "now"), accessByName(diff.Denied, "no longer")...)
-	out.SuggestedGrant = suggestedGrant(is, e.change, policy.Compile(now.Policy, then))
+	out.Access = append(describeAccess(diff.Allowed, "now"), describeAccess(diff.Denied, "no longer")...)
+	out.SuggestedGrant = suggestedGrant(newSite, e.siteChange, policy.Compile(now.Policy, membersAfter))
 	return out
 }
 
-// accessByName says who gains or loses what, and names the targets.
-func accessByName(changes []policy.Change, when string) []string {
+// describeAccess returns a sentence for each change in access, which says who may do what on which
+// targets. adverb is "now" for gained access and "no longer" for lost access.
+func describeAccess(changes []policy.Change, adverb string) []string {
 	var out []string
 	for _, c := range changes {
-		does := "use " + strings.Join(c.Verbs, ", ") + " on"
+		action := "use " + strings.Join(c.Verbs, ", ") + " on"
 		if len(c.IP) > 0 {
 			var packets []string
 			for _, p := range c.IP {
 				packets = append(packets, p.String())
 			}
-			does = "send " + strings.Join(packets, ", ") + " to"
+			action = "send " + strings.Join(packets, ", ") + " to"
 		}
-		out = append(out, fmt.Sprintf("%s may %s %s %s", fault.FirstNames(c.Who), when, does, fault.FirstNames(c.On)))
+		out = append(out, fmt.Sprintf("%s may %s %s %s", fault.FirstNames(c.Who), adverb, action, fault.FirstNames(c.On)))
 	}
 	return out
 }
 
-// suggestedGrant opens to admins what c adds to s, unless a grant names it already.
-func suggestedGrant(s trust.Site, c *warrenv1.SiteChange, rules *policy.Compiled) string {
-	granted := func(name string) bool { return rules.Granted(s.Label, name) }
-	const everything = `"ip": ["*"], "verbs": ["*"], "users": ["*", "root"]`
+// suggestedGrant returns a grant that gives admins access to the first route, host or exit that
+// change adds to s and that no grant covers yet. It returns "" if there is none.
+func suggestedGrant(s trust.Site, change *warrenv1.SiteChange, rules *policy.Compiled) string {
+	isGranted := func(name string) bool { return rules.Granted(s.Label, name) }
+	const allRights = `"ip": ["*"], "verbs": ["*"], "users": ["*", "root"]`
 	grant := func(name, rights string) string {
 		return fmt.Sprintf(`{"src": ["role:admin"], "dst": [%q], %s}`, name, rights)
 	}
-	for _, r := range c.GetRoutes() {
-		if !granted(r.GetName()) {
-			return grant(r.GetName(), everything)
+
+	for _, r := range change.GetRoutes() {
+		if !isGranted(r.GetName()) {
+			return grant(r.GetName(), allRights)
 		}
 	}
-	for _, added := range c.GetHosts() {
+
+	for _, added := range change.GetHosts() {
 		h, _ := s.Host(added.GetName())
-		if r, routed := s.RouteOf(h.Address); !granted(h.Name) && (!routed || !granted(r.Name)) {
-			return grant(h.Name, everything)
+		if r, routed := s.RouteOf(h.Address); !isGranted(h.Name) && (!routed || !isGranted(r.Name)) {
+			return grant(h.Name, allRights)
 		}
 	}
-	if e := c.GetExit(); e != nil && !granted(e.GetName()) {
+
+	if e := change.GetExit(); e != nil && !isGranted(e.GetName()) {
 		return grant(e.GetName(), `"ip": ["*"]`)
 	}
 	return ""

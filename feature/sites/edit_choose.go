@@ -14,14 +14,16 @@ import (
 	"warren/node/records"
 )
 
-// siteCalled finds a site by any spelling: its record, or else the name that its
-// members have, gateways first. A site that nothing has is given as a new one.
-func siteCalled(log *trust.Log, word string) (s trust.Site, found bool) {
-	word = strings.TrimSpace(word)
-	if s, ok := log.Site(word); ok {
+// lookUpSite finds a site by any spelling of its name. It returns the site's record if there is
+// one. Otherwise it takes the spelling from the site's members, preferring gateways. If the site
+// has neither a record nor members, it returns a new site of that name and false.
+func lookUpSite(log *trust.Log, name string) (s trust.Site, found bool) {
+	name = strings.TrimSpace(name)
+	if s, ok := log.Site(name); ok {
 		return s, true
 	}
-	s = trust.Site{Name: word, Label: trust.SiteLabel(word)}
+
+	s = trust.Site{Name: name, Label: trust.SiteLabel(name)}
 	if members := records.MembersAt(log, s.Label); len(members) > 0 {
 		s.Name = members[0].Site
 		found = true
@@ -29,24 +31,27 @@ func siteCalled(log *trust.Log, word string) (s trust.Site, found bool) {
 	return s, found
 }
 
-// chooseToAdd finds the site that gets something: the one asked for, else the only one
-// that fits, else the only one with a gateway.
-func (e *siteEdit) chooseToAdd(fits func(trust.Site) bool) error {
+// chooseSiteForAdding sets e.site to the site that gets a new route, host or exit. That is the site
+// that the request names, or else the only site for which fits is true, or else the only site with
+// a gateway. fits may be nil.
+func (e *siteEdit) chooseSiteForAdding(fits func(trust.Site) bool) error {
 	if e.req.GetGateway() != "" {
-		return e.chooseNamedGateway()
+		return e.chooseNamedGatewaySite()
 	}
-	sites := e.sitesThat(fits)
-	if word := e.req.GetSite(); word != "" {
-		s, found := siteCalled(e.log, word)
+
+	sites := e.matchingSites(fits)
+	if name := e.req.GetSite(); name != "" {
+		s, found := lookUpSite(e.log, name)
 		if !found {
-			return e.noSuchSite(word)
+			return e.noSuchSiteError(name)
 		}
 		sites = []trust.Site{s}
 	}
 	if len(sites) == 0 {
-		return e.chooseOnlyServed()
+		return e.chooseOnlyGatewaySite()
 	}
-	if err := e.chooseOnly(sites); err != nil {
+
+	if err := e.chooseOnlySite(sites); err != nil {
 		return err
 	}
 	if len(e.log.Gateways(e.site.Label)) == 0 {
@@ -56,8 +61,8 @@ func (e *siteEdit) chooseToAdd(fits func(trust.Site) bool) error {
 	return nil
 }
 
-// noSuchSite names the sites that there are.
-func (e *siteEdit) noSuchSite(word string) error {
+// noSuchSiteError returns the error for an unknown site. Its hint lists the sites that exist.
+func (e *siteEdit) noSuchSiteError(name string) error {
 	var labels []string
 	for _, s := range e.log.Sites() {
 		labels = append(labels, s.Label)
@@ -67,86 +72,97 @@ func (e *siteEdit) noSuchSite(word string) error {
 			labels = append(labels, trust.SiteLabel(d.Site))
 		}
 	}
-	f := fault.New(fault.NotFound, "no site %.130q in this mesh", word)
+
+	f := fault.New(fault.NotFound, "no site %.130q in this mesh", name)
 	if len(labels) == 0 {
-		return f.Try("warren device set DEVICE --gateway --site %.130q", word)
+		return f.Try("warren device set DEVICE --gateway --site %.130q", name)
 	}
 	slices.Sort(labels)
 	return f.Try("--site with one of %s", fault.FirstNames(slices.Compact(labels)))
 }
 
-// chooseToRemove finds the site that has what is to go, with or without a gateway.
-func (e *siteEdit) chooseToRemove(what string, has func(trust.Site) bool) error {
+// chooseSiteForRemoving sets e.site to the site that loses a route, host or exit. That is the site
+// that the request names, or else the only site for which hasItem is true. The site need not have a
+// gateway. description names the item in error messages.
+func (e *siteEdit) chooseSiteForRemoving(description string, hasItem func(trust.Site) bool) error {
 	switch {
 	case e.req.GetGateway() != "":
-		err := e.chooseNamedGateway()
-		e.members = nil
+		err := e.chooseNamedGatewaySite()
+		// A removal does not move a gateway into a site.
+		e.memberChanges = nil
 		return err
 	case e.req.GetSite() != "":
-		return e.chooseCalled(e.req.GetSite())
+		return e.chooseSiteByName(e.req.GetSite())
 	}
-	sites := e.sitesThat(has)
+
+	sites := e.matchingSites(hasItem)
 	if len(sites) == 0 {
-		return fault.New(fault.NotFound, "no site has %s", what).Try("warren gateway sites")
+		return fault.New(fault.NotFound, "no site has %s", description).Try("warren gateway sites")
 	}
-	return e.chooseOnly(sites)
+	return e.chooseOnlySite(sites)
 }
 
-func (e *siteEdit) chooseCalled(word string) error {
+func (e *siteEdit) chooseSiteByName(name string) error {
 	var found bool
-	if e.site, found = siteCalled(e.log, word); !found {
-		return fault.New(fault.NotFound, "no site %.130q in this mesh", word).Try("warren gateway sites")
+	if e.site, found = lookUpSite(e.log, name); !found {
+		return fault.New(fault.NotFound, "no site %.130q in this mesh", name).Try("warren gateway sites")
 	}
 	return nil
 }
 
-func (e *siteEdit) sitesThat(fit func(trust.Site) bool) []trust.Site {
-	return slices.DeleteFunc(e.log.Sites(), func(s trust.Site) bool { return fit == nil || !fit(s) })
+// matchingSites returns the sites for which matches is true, and none if matches is nil.
+func (e *siteEdit) matchingSites(matches func(trust.Site) bool) []trust.Site {
+	return slices.DeleteFunc(e.log.Sites(), func(s trust.Site) bool { return matches == nil || !matches(s) })
 }
 
-func (e *siteEdit) chooseOnly(sites []trust.Site) error {
+// chooseOnlySite sets e.site to the only one of sites, and fails if there are several.
+func (e *siteEdit) chooseOnlySite(sites []trust.Site) error {
 	var labels []string
 	for _, s := range sites {
 		labels = append(labels, s.Label)
 	}
 	if len(labels) > 1 {
-		return severalSites(labels)
+		return ambiguousSiteError(labels)
 	}
 	e.site = sites[0]
 	return nil
 }
 
-func severalSites(labels []string) error {
+func ambiguousSiteError(labels []string) error {
 	return fault.New(fault.Invalid, "more than one site fits: %s", fault.FirstNames(labels)).Try("again with --site %s, or another", labels[0])
 }
 
-func (e *siteEdit) chooseOnlyServed() error {
+// chooseOnlyGatewaySite sets e.site to the only site that has gateways. A gateway without a site
+// counts as a site of its own.
+func (e *siteEdit) chooseOnlyGatewaySite() error {
 	var labels []string
-	var unplaced []trust.Device
+	var withoutSite []trust.Device
 	for d := range e.log.Devices() {
 		switch {
 		case d.Revoked || !d.IsGateway():
 		case d.Site == "":
-			unplaced = append(unplaced, d)
+			withoutSite = append(withoutSite, d)
 		default:
 			labels = append(labels, trust.SiteLabel(d.Site))
 		}
 	}
+
 	slices.Sort(labels)
 	switch labels = slices.Compact(labels); {
 	case len(labels) > 1:
-		return severalSites(labels)
-	case len(labels)+len(unplaced) > 1:
-		return fault.New(fault.Invalid, "this mesh has more than one gateway").Try("again with --gateway %s, or another", unplaced[0].Name)
+		return ambiguousSiteError(labels)
+	case len(labels)+len(withoutSite) > 1:
+		return fault.New(fault.Invalid, "this mesh has more than one gateway").Try("again with --gateway %s, or another", withoutSite[0].Name)
 	case len(labels) == 1:
-		return e.chooseCalled(labels[0])
-	case len(unplaced) == 1:
-		return e.chooseGateway(unplaced[0])
+		return e.chooseSiteByName(labels[0])
+	case len(withoutSite) == 1:
+		return e.chooseSiteOf(withoutSite[0])
 	}
 	return fault.New(fault.NotFound, "this mesh has no gateway").Try("warren device set DEVICE --gateway --site SITE")
 }
 
-func (e *siteEdit) chooseNamedGateway() error {
+// chooseNamedGatewaySite sets e.site to the site of the gateway that the request names.
+func (e *siteEdit) chooseNamedGatewaySite() error {
 	d, err := directory.Find(e.log.Unfiltered(), e.req.GetGateway())
 	switch {
 	case err != nil:
@@ -156,35 +172,39 @@ func (e *siteEdit) chooseNamedGateway() error {
 	case !d.IsGateway():
 		return fault.New(fault.Invalid, "%s is not a gateway", d.Name).Try("warren device set %s --gateway", d.Name)
 	}
-	return e.chooseGateway(d)
+	return e.chooseSiteOf(d)
 }
 
-// chooseGateway takes a gateway's site. One without a site joins the site asked for,
-// or else one that is named after it.
-func (e *siteEdit) chooseGateway(d trust.Device) error {
-	asked := strings.TrimSpace(e.req.GetSite())
+// chooseSiteOf sets e.site to the site of the gateway d. A gateway without a site joins the site
+// that the request names, or else a site that is named after the gateway.
+func (e *siteEdit) chooseSiteOf(d trust.Device) error {
+	requested := strings.TrimSpace(e.req.GetSite())
+	// A customer's gateway can join only a site of that customer, so any other name gets the
+	// customer's prefix.
 	if code := identity.CustomerCode(d.Customer); e.sites != nil && code != "" && d.Site == "" {
-		if e.sites[trust.SiteLabel(asked)].Customer != code {
-			asked = identity.CustomerSite(code, cmp.Or(asked, d.Name))
+		if e.sites[trust.SiteLabel(requested)].Customer != code {
+			requested = identity.CustomerSite(code, cmp.Or(requested, d.Name))
 		}
 	}
-	e.site, _ = siteCalled(e.log, cmp.Or(d.Site, asked, d.Name))
-	if asked != "" && trust.SiteLabel(asked) != e.site.Label {
-		return fault.New(fault.Invalid, "%s is a gateway of site %q, not of %.130q", d.Name, d.Site, asked).Try("either --site or --gateway")
+
+	e.site, _ = lookUpSite(e.log, cmp.Or(d.Site, requested, d.Name))
+	if requested != "" && trust.SiteLabel(requested) != e.site.Label {
+		return fault.New(fault.Invalid, "%s is a gateway of site %q, not of %.130q", d.Name, d.Site, requested).Try("either --site or --gateway")
 	}
 	if d.Site == "" {
-		e.members = append(e.members, &warrenv1.MemberChange{Node: d.ID[:], Site: new(e.site.Name)})
+		e.memberChanges = append(e.memberChanges, &warrenv1.MemberChange{Node: d.ID[:], Site: new(e.site.Name)})
 	}
 	return nil
 }
 
-// siteMeant is the request's site as records have it. The gateway's customer tells apart sites of
-// one name.
-func siteMeant(log *trust.Log, req *gatewayv1.EditSiteRequest) (string, error) {
+// storedSiteName returns the name of the request's site as the records spell it. If several
+// customers have a site of that name, the customer of the request's gateway decides.
+func storedSiteName(log *trust.Log, req *gatewayv1.EditSiteRequest) (string, error) {
 	if req.GetGateway() == "" {
 		return records.FindSite(log.Unfiltered(), req.GetSite())
 	}
-	d, _ := directory.Find(log.Unfiltered(), req.GetGateway()) // chooseNamedGateway refuses an unknown one
+	// An unknown gateway is refused later, by chooseNamedGatewaySite.
+	d, _ := directory.Find(log.Unfiltered(), req.GetGateway())
 	if req.GetSite() != "" && trust.SiteLabel(identity.ShortSite(d.Site, d.Customer)) == trust.SiteLabel(req.GetSite()) {
 		return d.Site, nil
 	}

@@ -23,6 +23,7 @@ func parseRoute(text string) (netip.Prefix, error) {
 	if a, err := netip.ParseAddr(text); err == nil {
 		return p, fault.New(fault.Invalid, "%.60q is an address, not a prefix", text).Try("adding the LAN's prefix length, such as /24, or %s for this address alone", netip.PrefixFrom(a, a.BitLen()))
 	}
+
 	switch {
 	case err != nil:
 		return p, fault.New(fault.Invalid, "%.60q is not a prefix", text).Try("one like 192.168.1.0/24 or fd00:1::/64")
@@ -35,11 +36,12 @@ func parseRoute(text string) (netip.Prefix, error) {
 	return p, nil
 }
 
-// prefixes returns the request's prefixes without duplicates.
-func (e *siteEdit) prefixes(first string) ([]netip.Prefix, error) {
+// parsePrefixes parses first and the request's further prefixes, and removes duplicates.
+func (e *siteEdit) parsePrefixes(first string) ([]netip.Prefix, error) {
 	if len(e.req.GetMorePrefixes()) >= trust.MaxSiteRoutes {
 		return nil, fault.New(fault.Invalid, "a site has at most %d routes", trust.MaxSiteRoutes).Try("fewer, wider prefixes")
 	}
+
 	var out []netip.Prefix
 	for _, text := range append([]string{first}, e.req.GetMorePrefixes()...) {
 		p, err := parseRoute(text)
@@ -53,8 +55,9 @@ func (e *siteEdit) prefixes(first string) ([]netip.Prefix, error) {
 	return out, nil
 }
 
-// checkLAN refuses what no LAN has. Loopback stands for a LAN in the demo.
-func (e *siteEdit) checkLAN(p netip.Prefix) error {
+// checkLANPrefix rejects a prefix that cannot belong to a LAN. Loopback is allowed with --loopback,
+// because it stands in for a LAN in the demo.
+func (e *siteEdit) checkLANPrefix(p netip.Prefix) error {
 	if p.Addr().IsLoopback() && !e.loopback {
 		return fault.New(fault.Invalid, "%s is in the loopback range", p).Try("an address in the site's LAN")
 	}
@@ -65,7 +68,7 @@ func (e *siteEdit) checkLAN(p netip.Prefix) error {
 }
 
 func (e *siteEdit) addRoutes(want *gatewayv1.Route) error {
-	prefixes, err := e.prefixes(want.GetPrefix())
+	prefixes, err := e.parsePrefixes(want.GetPrefix())
 	if err != nil {
 		return err
 	}
@@ -73,38 +76,42 @@ func (e *siteEdit) addRoutes(want *gatewayv1.Route) error {
 		return fault.New(fault.Invalid, "--virtual and --probe are for a single route").Try("one route at a time")
 	}
 	for _, p := range prefixes {
-		if err := e.checkLAN(p); err != nil {
+		if err := e.checkLANPrefix(p); err != nil {
 			return err
 		}
 	}
-	// That a site has the prefix says nothing: many have the same.
-	if err := cmp.Or(records.CheckWords(want.GetName(), want.GetTags()), e.chooseToAdd(nil)); err != nil {
+
+	// The prefix does not help to choose the site, because many sites have the same one.
+	if err := cmp.Or(records.CheckWords(want.GetName(), want.GetTags()), e.chooseSiteForAdding(nil)); err != nil {
 		return err
 	}
-	e.change = &warrenv1.SiteChange{}
-	log := e.log // with the routes so far, whose virtual prefixes are taken
+
+	e.siteChange = &warrenv1.SiteChange{}
+	log := e.log // The routes are added to log one by one, so that each gets a different virtual prefix.
 	for _, p := range prefixes {
-		r, err := e.route(log, p, want)
+		r, err := e.routeRecord(log, p, want)
 		if err != nil {
 			return err
 		}
-		one := &warrenv1.SiteChange{Site: e.site.Name, Routes: []*warrenv1.RouteRecord{r}}
-		if log, err = (records.Amendment{Sites: []*warrenv1.SiteChange{one}}).Preview(log); err != nil {
+		change := &warrenv1.SiteChange{Site: e.site.Name, Routes: []*warrenv1.RouteRecord{r}}
+		if log, err = (records.Amendment{Sites: []*warrenv1.SiteChange{change}}).Preview(log); err != nil {
 			return err
 		}
-		e.change.Routes = append(e.change.Routes, r)
+		e.siteChange.Routes = append(e.siteChange.Routes, r)
 	}
 	return nil
 }
 
-// route is the record of a new route, or of one that exists with what want sets.
-func (e *siteEdit) route(log *trust.Log, p netip.Prefix, want *gatewayv1.Route) (*warrenv1.RouteRecord, error) {
-	was, _ := e.site.RouteOf(p.Addr())
-	if was.Prefix != p {
-		was = trust.Route{Name: e.defaultName("lan")}
-		was.Virtual, _ = log.FreeVirtual(e.site.Label, p)
+// routeRecord returns the record of the route for p. The fields that want does not set keep their
+// values if the route exists, and get defaults if it is new.
+func (e *siteEdit) routeRecord(log *trust.Log, p netip.Prefix, want *gatewayv1.Route) (*warrenv1.RouteRecord, error) {
+	existing, _ := e.site.RouteOf(p.Addr())
+	if existing.Prefix != p {
+		existing = trust.Route{Name: e.defaultName("lan")}
+		existing.Virtual, _ = log.FreeVirtual(e.site.Label, p)
 	}
-	virtual := was.Virtual
+
+	virtual := existing.Virtual
 	if text := want.GetVirtual(); text != "" {
 		var err error
 		if virtual, err = parseRoute(text); err != nil {
@@ -115,25 +122,29 @@ func (e *siteEdit) route(log *trust.Log, p netip.Prefix, want *gatewayv1.Route) 
 		return nil, fault.New(fault.Conflict, "no /%d is free as a virtual prefix for %s", p.Bits(), p).
 			Try("a narrower route, or --virtual with a prefix that none of your networks uses")
 	}
+
 	var probes []string
-	for _, a := range was.Probes {
+	for _, a := range existing.Probes {
 		probes = append(probes, a.String())
 	}
 	return &warrenv1.RouteRecord{
-		Prefix: p.String(), Virtual: virtual.String(), Name: cmp.Or(want.GetName(), was.Name),
-		Tags: replaced(was.Tags, want.GetTags(), e.req.GetClearTags()), Probes: replaced(probes, want.GetProbes(), e.req.GetClearProbes()),
+		Prefix: p.String(), Virtual: virtual.String(), Name: cmp.Or(want.GetName(), existing.Name),
+		Tags: updatedList(existing.Tags, want.GetTags(), e.req.GetClearTags()), Probes: updatedList(probes, want.GetProbes(), e.req.GetClearProbes()),
 	}, nil
 }
 
-func replaced(was, want []string, empty bool) []string {
-	if len(want) > 0 || empty {
+// updatedList returns want, sorted and without duplicates. If want is empty it returns old, unless
+// clearList is set.
+func updatedList(old, want []string, clearList bool) []string {
+	if len(want) > 0 || clearList {
 		return slices.Compact(slices.Sorted(slices.Values(want)))
 	}
-	return was
+	return old
 }
 
-// defaultName is "paris-lan" or "paris-exit". It gets a number where something else has
-// that name, such as a site that was called Paris, whose grants must not carry over.
+// defaultName returns a name such as "paris-lan" or "paris-exit". The site's routes may share that
+// name. If anything else has it, such as a site that used to be called Paris, a number is added, so
+// that the grants for the name do not carry over.
 func (e *siteEdit) defaultName(suffix string) string {
 	name := fmt.Sprintf("%.58s-%s", e.site.Label, suffix)
 	if slices.ContainsFunc(e.site.Routes, func(r trust.Route) bool { return r.Name == name }) {
@@ -143,30 +154,33 @@ func (e *siteEdit) defaultName(suffix string) string {
 }
 
 func (e *siteEdit) removeRoutes(first string) error {
-	prefixes, err := e.prefixes(first)
+	prefixes, err := e.parsePrefixes(first)
 	if err != nil {
 		return err
 	}
-	index := func(s trust.Site, p netip.Prefix) int {
+
+	routeIndex := func(s trust.Site, p netip.Prefix) int {
 		return slices.IndexFunc(s.Routes, func(r trust.Route) bool { return r.Prefix == p || r.Virtual == p })
 	}
-	if err := e.chooseToRemove("the route "+prefixes[0].String(), func(s trust.Site) bool { return index(s, prefixes[0]) >= 0 }); err != nil {
+	if err := e.chooseSiteForRemoving("the route "+prefixes[0].String(), func(s trust.Site) bool { return routeIndex(s, prefixes[0]) >= 0 }); err != nil {
 		return err
 	}
-	e.change = &warrenv1.SiteChange{}
+
+	e.siteChange = &warrenv1.SiteChange{}
 	for _, p := range prefixes {
-		i := index(e.site, p)
+		i := routeIndex(e.site, p)
 		if i < 0 {
 			return fault.New(fault.NotFound, "site %q has no route %s", e.site.Name, p).Try("warren gateway routes")
 		}
-		if own := e.site.Routes[i].Prefix.String(); !slices.Contains(e.change.GetRemoveRoutes(), own) {
-			e.change.RemoveRoutes = append(e.change.RemoveRoutes, own)
+		if realPrefix := e.site.Routes[i].Prefix.String(); !slices.Contains(e.siteChange.GetRemoveRoutes(), realPrefix) {
+			e.siteChange.RemoveRoutes = append(e.siteChange.RemoveRoutes, realPrefix)
 		}
 	}
 	return nil
 }
 
-// lanAddress translates a virtual address of a site, and leaves any other as it is.
+// lanAddress translates a virtual address of site s to the real one, and returns any other address
+// unchanged.
 func lanAddress(s trust.Site, a netip.Addr) netip.Addr {
 	for _, r := range s.Routes {
 		if r.Virtual.Contains(a) {
@@ -176,7 +190,7 @@ func lanAddress(s trust.Site, a netip.Addr) netip.Addr {
 	return a
 }
 
-func (e *siteEdit) hostAddress(text string) (netip.Addr, error) {
+func (e *siteEdit) parseHostAddress(text string) (netip.Addr, error) {
 	a, err := netip.ParseAddr(strings.TrimSpace(text))
 	switch a = a.Unmap(); {
 	case err != nil || a.Zone() != "":
@@ -184,19 +198,20 @@ func (e *siteEdit) hostAddress(text string) (netip.Addr, error) {
 	case a.IsLoopback() && e.loopback:
 		return a, nil
 	}
-	return a, e.checkLAN(netip.PrefixFrom(a, a.BitLen()))
+	return a, e.checkLANPrefix(netip.PrefixFrom(a, a.BitLen()))
 }
 
-func (e *siteEdit) adopt(want *gatewayv1.Host) error {
-	a, err := e.hostAddress(want.GetAddress())
+func (e *siteEdit) adoptHost(want *gatewayv1.Host) error {
+	a, err := e.parseHostAddress(want.GetAddress())
 	if err := cmp.Or(records.CheckName(want.GetName()), records.CheckWords("", want.GetTags()), err); err != nil {
 		return err
 	}
 	mac, _ := net.ParseMAC(want.GetMac())
-	if want.GetMac() != "" && (len(mac) != 6 || mac[0]&1 != 0) { // the bit marks a group
+	if want.GetMac() != "" && (len(mac) != 6 || mac[0]&1 != 0) { // the low bit marks multicast
 		return fault.New(fault.Invalid, "%.60q is not a host's MAC address", want.GetMac()).Try("one like 00:11:22:aa:bb:cc")
 	}
-	err = e.chooseToAdd(func(s trust.Site) bool {
+
+	err = e.chooseSiteForAdding(func(s trust.Site) bool {
 		_, routed := s.RouteOf(lanAddress(s, a))
 		h, _ := s.Host(want.GetName())
 		return routed || h.Address == a
@@ -204,56 +219,61 @@ func (e *siteEdit) adopt(want *gatewayv1.Host) error {
 	if err != nil {
 		return err
 	}
+
 	name := want.GetName()
-	if code := e.sites[e.site.Label].Customer; code != "" && e.othersHave(name, code) {
+	// A name that is in use outside the site's customer gets the customer's code as a suffix.
+	if code := e.sites[e.site.Label].Customer; code != "" && e.isUsedByOthers(name, code) {
 		name = identity.Suffixed(name, "-"+code)
 	}
-	was, _ := e.site.Host(name)
-	if mac == nil && was.MAC != [6]byte{} {
-		mac = was.MAC[:]
+
+	existing, _ := e.site.Host(name)
+	if mac == nil && existing.MAC != [6]byte{} {
+		mac = existing.MAC[:]
 	}
-	e.change = &warrenv1.SiteChange{Hosts: []*warrenv1.HostRecord{{
-		Name: name, Address: lanAddress(e.site, a).String(), Tags: replaced(was.Tags, want.GetTags(), e.req.GetClearTags()), Mac: mac,
-		SshPort: cmp.Or(want.GetSshPort(), uint32(was.SSH)),
-		WebPort: cmp.Or(want.GetWebPort(), uint32(was.Web)),
-		VncPort: cmp.Or(want.GetVncPort(), uint32(was.VNC)),
+	e.siteChange = &warrenv1.SiteChange{Hosts: []*warrenv1.HostRecord{{
+		Name: name, Address: lanAddress(e.site, a).String(), Tags: updatedList(existing.Tags, want.GetTags(), e.req.GetClearTags()), Mac: mac,
+		SshPort: cmp.Or(want.GetSshPort(), uint32(existing.SSH)),
+		WebPort: cmp.Or(want.GetWebPort(), uint32(existing.Web)),
+		VncPort: cmp.Or(want.GetVncPort(), uint32(existing.VNC)),
 	}}}
 	return nil
 }
 
-// removeHost takes "printer", "printer.paris" or the whole DNS name.
-func (e *siteEdit) removeHost(word string) error {
-	short, _ := names.Short(e.log, word)
+// removeHost removes the host that query names, as "printer", "printer.paris" or a whole DNS name.
+func (e *siteEdit) removeHost(query string) error {
+	short, _ := names.Short(e.log, query)
 	name, label, _ := strings.Cut(short, ".")
-	has := func(s trust.Site) bool {
+	hasHost := func(s trust.Site) bool {
 		_, ok := s.Host(name)
 		return ok && (label == "" || label == s.Label)
 	}
-	if err := e.chooseToRemove(fmt.Sprintf("a host %.200q", word), has); err != nil {
+
+	if err := e.chooseSiteForRemoving(fmt.Sprintf("a host %.200q", query), hasHost); err != nil {
 		return err
 	}
-	if !has(e.site) {
-		return fault.New(fault.NotFound, "site %q has no host %.200q", e.site.Name, word).Try("warren gateway hosts")
+	if !hasHost(e.site) {
+		return fault.New(fault.NotFound, "site %q has no host %.200q", e.site.Name, query).Try("warren gateway hosts")
 	}
-	e.change = &warrenv1.SiteChange{RemoveHosts: []string{name}}
+
+	e.siteChange = &warrenv1.SiteChange{RemoveHosts: []string{name}}
 	return nil
 }
 
 func (e *siteEdit) enableExit(want *gatewayv1.Exit) error {
-	if err := cmp.Or(records.CheckWords(want.GetName(), want.GetTags()), e.chooseToAdd(nil)); err != nil {
+	if err := cmp.Or(records.CheckWords(want.GetName(), want.GetTags()), e.chooseSiteForAdding(nil)); err != nil {
 		return err
 	}
-	was := cmp.Or(e.site.Exit, &trust.Exit{Name: e.defaultName("exit")})
-	e.change = &warrenv1.SiteChange{Exit: &warrenv1.ExitRecord{
-		Name: cmp.Or(want.GetName(), was.Name), Tags: replaced(was.Tags, want.GetTags(), e.req.GetClearTags()),
+	existing := cmp.Or(e.site.Exit, &trust.Exit{Name: e.defaultName("exit")})
+	e.siteChange = &warrenv1.SiteChange{Exit: &warrenv1.ExitRecord{
+		Name: cmp.Or(want.GetName(), existing.Name), Tags: updatedList(existing.Tags, want.GetTags(), e.req.GetClearTags()),
 	}}
 	return nil
 }
 
 func (e *siteEdit) disableExit() error {
-	err := e.chooseToRemove("an exit", func(s trust.Site) bool { return s.Exit != nil })
+	err := e.chooseSiteForRemoving("an exit", func(s trust.Site) bool { return s.Exit != nil })
 	if err == nil && e.site.Exit != nil {
-		e.change = &warrenv1.SiteChange{RemoveExit: true}
+		e.siteChange = &warrenv1.SiteChange{RemoveExit: true}
 	}
 	return err
 }

@@ -10,29 +10,31 @@ import (
 	"warren/node/records"
 )
 
-// rename moves a site's record and all its members. The gateways come first, so that
-// they are in the same change as the record however many members there are.
-func (e *siteEdit) rename(name string) error {
+// renameSite renames a site's record and moves all its members to the new name. The gateways are
+// listed first, so that they are in the same change as the record, however many members there are.
+func (e *siteEdit) renameSite(name string) error {
 	if name == "" {
 		return fault.New(fault.Invalid, "the site's new name is empty").Try("a name like Paris")
 	}
-	if err := e.chooseCalled(e.req.GetSite()); err != nil {
+	if err := e.chooseSiteByName(e.req.GetSite()); err != nil {
 		return err
 	}
+
 	if code := e.sites[e.site.Label].Customer; code != "" {
 		name = identity.CustomerSite(code, identity.ShortSite(name, code))
 	}
-	e.renamed = name
-	if other, taken := siteCalled(e.log, name); taken && other.Label != e.site.Label {
+	e.newName = name
+	if other, taken := lookUpSite(e.log, name); taken && other.Label != e.site.Label {
 		return fault.New(fault.Conflict, "there is already a site %q with the label %s", other.Name, other.Label).Try("another name")
 	}
+
 	for _, d := range records.MembersAt(e.log, e.site.Label) {
 		if d.Site != name {
-			e.members = append(e.members, &warrenv1.MemberChange{Node: d.ID[:], Site: &name})
+			e.memberChanges = append(e.memberChanges, &warrenv1.MemberChange{Node: d.ID[:], Site: &name})
 		}
 	}
 	if _, recorded := e.log.Site(e.site.Label); recorded && e.site.Name != name {
-		e.change = &warrenv1.SiteChange{Rename: &name}
+		e.siteChange = &warrenv1.SiteChange{Rename: &name}
 	}
 	return nil
 }
@@ -42,17 +44,18 @@ type Invites interface {
 	List(context.Context, *warrenv1.ListInvitesRequest) (*warrenv1.ListInvitesResponse, error)
 }
 
-// invitesTo lists the links that would go on putting machines at a renamed site. A link cannot be
-// changed. One that expires and needs approval does not count, since the approver is shown its site.
-func (st *Sites) invitesTo(ctx context.Context, r records.Rename) (dependents []records.Dependent, _ error) {
+// dependentInvites lists the invites that would keep putting machines into a renamed site under its
+// old name, since an invite cannot be changed. An invite that expires and needs approval does not
+// count, because the approver is shown its site.
+func (st *Sites) dependentInvites(ctx context.Context, r records.Rename) (dependents []records.Dependent, _ error) {
 	if !r.IsSite {
 		return nil, nil
 	}
 
 	all, err := st.Invites.List(ctx, &warrenv1.ListInvitesRequest{})
 	for _, invite := range all.GetInvites() {
-		isUnwatched := invite.GetState() == "open" && (invite.GetLasting() || !invite.GetApproval())
-		if isUnwatched && slices.Contains(r.Old, invite.GetSite()) {
+		mayGoUnnoticed := invite.GetState() == "open" && (invite.GetLasting() || !invite.GetApproval())
+		if mayGoUnnoticed && slices.Contains(r.Old, invite.GetSite()) {
 			dependents = append(dependents, records.Dependent{What: records.Describe("invite", invite.GetId())})
 		}
 	}

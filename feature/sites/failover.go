@@ -19,39 +19,43 @@ import (
 	"warren/node/view"
 )
 
-// failoverPart chooses the gateway of each network that this machine uses.
+// failoverPart returns the part that chooses a gateway for each network that this machine uses.
 func (st *Sites) failoverPart() host.Part {
-	s := failover.New(failover.Config{Router: st.router, Connect: st.connectGateway})
+	selector := failover.New(failover.Config{Router: st.router, Connect: st.connectGateway})
 	return host.Part{
-		Name: "fail-over", Run: s.Run,
+		Name: "fail-over", Run: selector.Run,
 		Apply: func(_ view.Now, p plan.Plan) error {
 			networks := make(map[string][]identity.NodeID, len(p.Mesh.Networks))
 			for _, n := range p.Mesh.Networks {
 				networks[n.ID] = n.Gateways
 			}
-			s.Apply(networks)
+			selector.Apply(networks)
 			return nil
 		},
-		Problems: func() []problem.Problem { return failoverProblems(st.machine.Trust(), s.Status()) },
+		Problems: func() []problem.Problem { return failoverProblems(st.machine.Trust(), selector.Status()) },
 	}
 }
 
+// connectGateway returns a function that asks a gateway, through the tunnel, how well it reaches
+// its networks. The second function closes the connection.
 func (st *Sites) connectGateway(id identity.NodeID) (failover.Ask, func()) {
-	at := netip.AddrPortFrom(st.machine.Mesh.Address(id), mesh.PeerPort)
-	c, hangUp := client.NewGatewayState(func(ctx context.Context) (net.Conn, error) { return st.tunnel.Dial(ctx, "tcp", at) })
+	addr := netip.AddrPortFrom(st.machine.Mesh.Address(id), mesh.PeerPort)
+	c, hangUp := client.NewGatewayState(func(ctx context.Context) (net.Conn, error) { return st.tunnel.Dial(ctx, "tcp", addr) })
 	return func(ctx context.Context) (map[string]gatewayv1.Reach, error) {
 		state, err := reach.Ask(ctx, c, id, false)
 		return reach.Networks(state), err
 	}, hangUp
 }
 
-// failoverProblems names the networks in use that their first gateway does not serve.
-func failoverProblems(log *trust.Log, all []failover.Status) (out []problem.Problem) {
-	for _, s := range all {
-		first, _ := log.Device(s.First)
+// failoverProblems returns a problem for each network in use that its preferred gateway does not
+// serve.
+func failoverProblems(log *trust.Log, statuses []failover.Status) (out []problem.Problem) {
+	for _, s := range statuses {
+		preferred, _ := log.Device(s.First)
 		serving, _ := log.Device(s.Gateway)
-		site, _ := log.Site(first.Site)
-		p := problem.Problem{Severity: problem.Warning, Target: first.Name, Hint: "warren gateway sites " + site.Label}
+		site, _ := log.Site(preferred.Site)
+
+		p := problem.Problem{Severity: problem.Warning, Target: preferred.Name, Hint: "warren gateway sites " + site.Label}
 		switch {
 		case s.Unreachable:
 			network := networkName(site, s.Network)
@@ -60,8 +64,8 @@ func failoverProblems(log *trust.Log, all []failover.Status) (out []problem.Prob
 			p.Summary = fmt.Sprintf("no gateway of site %s answers and reaches %s", site.Name, network)
 		case s.Gateway != s.First:
 			p.Code = problem.GatewayFailedOver
-			p.Args = []string{site.Name, serving.Name, first.Name}
-			p.Summary = fmt.Sprintf("traffic to site %s goes through gateway %s until %s is steady again", site.Name, serving.Name, first.Name)
+			p.Args = []string{site.Name, serving.Name, preferred.Name}
+			p.Summary = fmt.Sprintf("traffic to site %s goes through gateway %s until %s is steady again", site.Name, serving.Name, preferred.Name)
 		default:
 			continue
 		}
@@ -70,7 +74,8 @@ func failoverProblems(log *trust.Log, all []failover.Status) (out []problem.Prob
 	return out
 }
 
-// networkName is what people call a network of a site.
+// networkName returns the name that people know a site's network by: the exit's name, or the LAN's
+// real prefix.
 func networkName(site trust.Site, id string) string {
 	if id == mesh.ExitNetwork && site.Exit != nil {
 		return site.Exit.Name

@@ -24,16 +24,16 @@ import (
 	"warren/session"
 )
 
-// Sessions is what sites needs of the technician's end of sessions.
+// Sessions is the interface through which this feature opens sessions for the machine's technician.
 type Sessions interface {
-	// OpenOnHost opens a session on h through a gateway. The context that it gives ends
-	// with the session, and end ends that.
+	// OpenOnHost opens a session on h through a gateway. The returned context ends with the
+	// session, and calling end ends the session.
 	OpenOnHost(ctx context.Context, gateway trust.Device, h *directory.Host, r client.SessionRequest) (_ context.Context, _ session.Stream, end func(), _ error)
-	// ForgetHostKey drops the SSH key that is known of a host, and gives its fingerprint.
+	// ForgetHostKey deletes the stored SSH key of a host, and returns the key's fingerprint.
 	ForgetHostKey(name string) (string, error)
 }
 
-// Sites is the feature on one member. The zero value is ready for Feature.
+// Sites is the feature's state on one member. Feature can be called on the zero value.
 type Sites struct {
 	// Invites has to be set before a site is renamed.
 	Invites Invites
@@ -48,23 +48,23 @@ type Sites struct {
 	firewall host.Firewall
 	sessions Sessions
 
-	exit    *exitChoice
-	names   *resolver.Publisher
-	clients *clients.Server
-	lans    *reach.Monitor
+	exit         *exitChoice
+	names        *resolver.Publisher
+	clientServer *clients.Server
+	lanMonitor   *reach.Monitor
 	// subnet is nil in userspace mode.
 	subnet *subnet.Forwarder
-	// neighbours are the MAC addresses of a gateway's hosts.
+	// neighbours remembers the MAC addresses of a gateway's adopted hosts.
 	neighbours *wake.Neighbours
 }
 
-// Feature is what sites add to a node.
+// Feature returns everything that this package adds to a node.
 func (st *Sites) Feature(sessions Sessions) host.Feature {
 	st.sessions = sessions
 	return host.Feature{
-		Renaming: st.invitesTo,
-		Open:     st.open, Parts: st.parts, Local: st.localRoutes, Peer: st.peerRoutes, Sessions: st.hostKinds,
-		Helper: runNamesHelper, Wants: st.wantExit, Gateways: st, Examine: st.examineFirewall,
+		Renaming: st.dependentInvites,
+		Open:     st.open, Parts: st.parts, Local: st.localRoutes, Peer: st.peerRoutes, Sessions: st.sessionKinds,
+		Helper: runNamesHelper, Wants: st.addExitToPlan, Gateways: st, Examine: st.examineFirewall,
 	}
 }
 
@@ -77,16 +77,20 @@ func (st *Sites) open(h host.Host) {
 	st.tunnel = h.Tunnel
 	st.router = h.Router
 	st.firewall = h.Firewall
+
 	loopback := st.machine.Options.Loopback
-	st.exit = st.openExitChoice(h.Replan)
-	st.names = st.openNames()
-	st.clients = st.openClients()
-	st.neighbours = st.openNeighbours()
-	st.lans = reach.New(reach.Config{System: reach.OS{Tunnel: st.router.Device()}, Loopback: loopback})
-	st.router.ToClients(st.clients.Deliver)
-	if platform.MayBe(trust.RoleGateway) == nil { // else forwarding says so, should its record make it one
-		lan := dial.Dialer{Plan: func() gateway.Plan { return st.machine.Plan().Gateway }, Loopback: loopback}
-		st.router.Forward(mesh.Forwarder{Dial: lan.Dial, Ping: lan.Ping, InLAN: lan.InLAN, Join: session.Join})
+	st.exit = st.loadExitChoice(h.Replan)
+	st.names = st.newNamePublisher()
+	st.clientServer = st.newClientServer()
+	st.neighbours = st.loadNeighbours()
+	st.lanMonitor = reach.New(reach.Config{System: reach.OS{Tunnel: st.router.Device()}, Loopback: loopback})
+
+	st.router.ToClients(st.clientServer.Deliver)
+	// On a system that cannot be a gateway, nothing is forwarded. If the machine's record makes it
+	// a gateway anyway, checkForwarding reports the problem.
+	if platform.MayBe(trust.RoleGateway) == nil {
+		dialer := dial.Dialer{Plan: func() gateway.Plan { return st.machine.Plan().Gateway }, Loopback: loopback}
+		st.router.Forward(mesh.Forwarder{Dial: dialer.Dial, Ping: dialer.Ping, InLAN: dialer.InLAN, Join: session.Join})
 	}
 }
 
@@ -108,8 +112,8 @@ func (st *Sites) peerRoutes() []host.Route {
 	options := host.PeerOptions(host.MaxPeerMessage)
 	state := stateService{Key: st.machine.Key, View: st.machine.View, State: st.ownState}
 	return []host.Route{
-		host.Service(rpc.Service(gatewayv1connect.RegisterPeerHostServiceHandler).Handler(st.hostProber(), options...)),
-		host.Service(rpc.Service(gatewayv1connect.RegisterPeerClientServiceHandler).Handler(st.clientGateway(), options...)),
+		host.Service(rpc.Service(gatewayv1connect.RegisterPeerHostServiceHandler).Handler(st.newHostProber(), options...)),
+		host.Service(rpc.Service(gatewayv1connect.RegisterPeerClientServiceHandler).Handler(st.newPeerClientService(), options...)),
 		host.Service(rpc.Service(gatewayv1connect.RegisterStateServiceHandler).Handler(state, options...)),
 	}
 }

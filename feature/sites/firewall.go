@@ -20,23 +20,26 @@ import (
 	"warren/mesh/filter"
 )
 
-// maxPortProbes bounds the probes of one check, so that it ends within three seconds.
+// maxPortProbes limits the probes of one check, so that the check ends within three seconds.
 const maxPortProbes = 1024
 
-// portProbe is a flow to a service of this host that the policy grants.
+// portProbe is a test flow to a port of this machine that the policy grants.
 type portProbe struct {
 	protocol filter.Protocol
 	from     netip.Addr
 	to       netip.AddrPort
-	// listening is set where a program has the port, and named where the grant is not for all ports.
-	listening, named bool
+	// listening is true if a program listens on the port. explicit is true if the grant names
+	// certain ports, rather than all.
+	listening, explicit bool
 }
 
-// examineFirewall is doctor's check for granted ports that the host's firewall blocks.
+// examineFirewall is the check in "warren doctor" for ports that the policy grants but this
+// machine's firewall blocks.
 func (st *Sites) examineFirewall(ctx context.Context) []*warrenv1.Finding {
 	if !st.router.InKernel() {
 		return nil
 	}
+
 	finding := &warrenv1.Finding{Check: "firewall"}
 	blocked, err := st.findBlockedPorts(ctx)
 	switch {
@@ -47,8 +50,8 @@ func (st *Sites) examineFirewall(ctx context.Context) []*warrenv1.Finding {
 		finding.Ok = true
 		finding.Detail = "no granted port was found blocked, and warren's own ports inside the tunnel need no rule"
 	default:
-		// A grant of all ports does not say that each service is meant to be reached.
-		finding.Ok = !slices.ContainsFunc(blocked, func(p portProbe) bool { return p.named })
+		// A grant of all ports does not imply that every service is meant to be reachable.
+		finding.Ok = !slices.ContainsFunc(blocked, func(p portProbe) bool { return p.explicit })
 		finding.Detail, finding.Hint = describeBlocked(ctx, st.router.Device(), blocked)
 	}
 	return []*warrenv1.Finding{finding}
@@ -86,17 +89,19 @@ func (st *Sites) findBlockedPorts(ctx context.Context) ([]portProbe, error) {
 	return blocked, nil
 }
 
-// planProbes returns the probes for each grant and each overlay address of this host, from the
-// grant's first source that is routed, since no other answer comes back into the tunnel.
-// listeners are the host's sockets by protocol.
-func planProbes(cfg mesh.Config, listeners map[string][]netip.AddrPort, routed func(netip.Addr) bool) []portProbe {
+// planProbes returns the probes for each grant and each overlay address of this machine. A probe
+// comes from the grant's first source that is routed into the tunnel, because the answer to any
+// other source would not come back through the tunnel. listeners holds the machine's sockets by
+// protocol.
+func planProbes(cfg mesh.Config, listeners map[string][]netip.AddrPort, isRouted func(netip.Addr) bool) []portProbe {
 	if cfg.Filter == nil {
 		return nil
 	}
+
 	probes := map[portProbe]bool{} // grants often overlap
 	for _, rule := range cfg.Filter.List {
 		for _, own := range cfg.Addresses {
-			source := slices.IndexFunc(rule.Srcs, func(p netip.Prefix) bool { return p != own && p.Addr().Is4() == own.Addr().Is4() && routed(p.Addr()) })
+			source := slices.IndexFunc(rule.Srcs, func(p netip.Prefix) bool { return p != own && p.Addr().Is4() == own.Addr().Is4() && isRouted(p.Addr()) })
 			if source >= 0 && slices.Contains(rule.Dsts, own) {
 				for _, p := range probesForRule(rule, rule.Srcs[source].Addr(), own.Addr(), listeners) {
 					probes[p] = true
@@ -107,34 +112,38 @@ func planProbes(cfg mesh.Config, listeners map[string][]netip.AddrPort, routed f
 	return slices.Collect(maps.Keys(probes))
 }
 
-// probesForRule probes a single port always, and of a range the ports on which a program listens. A
-// grant of all ports is probed for TCP alone, since many UDP sockets belong to clients.
+// probesForRule returns the probes for one rule. A single port is always probed. Of a range, only
+// the ports on which a program listens are probed. A grant of all ports is probed only for TCP,
+// because many UDP sockets belong to clients.
 func probesForRule(rule filter.Rule, from, own netip.Addr, listeners map[string][]netip.AddrPort) []portProbe {
-	named := rule.Ports.First > 1 || rule.Ports.Last < filter.AllPorts().Last
+	explicit := rule.Ports.First > 1 || rule.Ports.Last < filter.AllPorts().Last
 	protocol := rule.Protocol
 	if protocol == filter.Any {
 		protocol = filter.TCP
 	}
-	if protocol == filter.ICMP || protocol == filter.UDP && !named {
+	if protocol == filter.ICMP || protocol == filter.UDP && !explicit {
 		return nil
 	}
 
+	// listening has an entry for each port to probe, which is true if a program certainly listens
+	// there.
 	listening := map[uint16]bool{}
 	if rule.Ports.First == rule.Ports.Last {
 		listening[rule.Ports.First] = false
 	}
-	for _, at := range listeners[protocol.String()] {
-		reachable := at.Addr() == own || at.Addr().IsUnspecified()
-		if reachable && rule.Ports.Contains(at.Port()) {
-			// A socket on [::] may or may not take IPv4, so a reset there proves nothing.
-			listening[at.Port()] = listening[at.Port()] || at.Addr().Is4() == own.Is4()
+	for _, socket := range listeners[protocol.String()] {
+		reachable := socket.Addr() == own || socket.Addr().IsUnspecified()
+		if reachable && rule.Ports.Contains(socket.Port()) {
+			// A socket on [::] may or may not accept IPv4, so a reset of an IPv4 probe proves
+			// nothing.
+			listening[socket.Port()] = listening[socket.Port()] || socket.Addr().Is4() == own.Is4()
 		}
 	}
 
 	var probes []portProbe
 	for port, listens := range listening {
 		if !mesh.BypassesFirewall(port) {
-			probes = append(probes, portProbe{protocol: protocol, from: from, to: netip.AddrPortFrom(own, port), listening: listens, named: named})
+			probes = append(probes, portProbe{protocol: protocol, from: from, to: netip.AddrPortFrom(own, port), listening: listens, explicit: explicit})
 		}
 	}
 	return probes

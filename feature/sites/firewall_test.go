@@ -41,7 +41,7 @@ func TestWhichGrantedPortsAreProbed(t *testing.T) {
 	} {
 		var got []string
 		for _, p := range planProbes(mesh.Config{Addresses: here, Filter: &filter.Rules{List: []filter.Rule{c.rule, c.rule}}}, listeners, routed) {
-			got = append(got, fmt.Sprintf("%s:%d %t %t", p.protocol, p.to.Port(), p.listening, p.named))
+			got = append(got, fmt.Sprintf("%s:%d %t %t", p.protocol, p.to.Port(), p.listening, p.explicit))
 			if p.from != other[0].Addr() {
 				t.Errorf("%v is probed from %s", c.rule, p.from)
 			}

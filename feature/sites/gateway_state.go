@@ -16,31 +16,34 @@ import (
 	"warren/node/view"
 )
 
-// maxTroubles is how many are shown of one gateway.
+// maxTroubles limits the troubles that are shown for one gateway.
 const maxTroubles = 16
 
-// stateService tells peers how this gateway fares.
+// stateService reports this gateway's signed state to its peers.
 type stateService struct {
 	Key  identity.NodeKey
 	View *view.Cache
-	// State gives a new message each time, at once.
+	// State returns a new message on each call, and does not block.
 	State func(details bool) *gatewayv1.State
 }
 
 // Get implements StateService.
 func (s stateService) Get(ctx context.Context, req *gatewayv1.GetStateRequest) (*warrenv1.Statement, error) {
-	p, err := caller.Peer(ctx)
+	peer, err := caller.Peer(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	log := s.View.Now().Log
 	state := &gatewayv1.State{}
 	if self, _ := log.Device(s.Key.ID()); self.IsGateway() {
 		state = s.State(req.GetDetails())
 	}
-	if t, ok := log.TechnicianOfNode(p.ID); (!ok || t.Revoked) && !log.IsController(p.ID) {
+	// Only technicians' machines and controllers see the troubles.
+	if t, ok := log.TechnicianOfNode(peer.ID); (!ok || t.Revoked) && !log.IsController(peer.ID) {
 		state.Troubles = nil
 	}
+
 	signed, err := reach.Sign(s.Key, req, state)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
@@ -48,17 +51,20 @@ func (s stateService) Get(ctx context.Context, req *gatewayv1.GetStateRequest) (
 	return signed, nil
 }
 
-// gatewayState asks a gateway, which may be this machine, for its state in detail.
-func (st *Sites) gatewayState(ctx context.Context, d trust.Device) (*gatewayv1.State, error) {
+// fetchGatewayState asks a gateway, which may be this machine, for its detailed state.
+func (st *Sites) fetchGatewayState(ctx context.Context, d trust.Device) (*gatewayv1.State, error) {
 	if d.ID == st.machine.ID {
 		return st.ownState(true), nil
 	}
+
 	c, done := client.NewGatewayState(func(ctx context.Context) (net.Conn, error) { return st.peers.Dial(ctx, d) })
 	defer done()
 	state, err := reach.Ask(ctx, c, d.ID, true)
 	if err != nil {
 		return nil, err
 	}
+
+	// Drop invalid or excessive values from the other machine's answer.
 	if a, err := netip.ParseAddr(state.GetPublicAddress()); err != nil || a.Zone() != "" {
 		state.PublicAddress = ""
 	}

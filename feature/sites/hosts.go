@@ -39,11 +39,11 @@ func (s hostService) Names(context.Context, *gatewayv1.HostNamesRequest) (*gatew
 	return out, nil
 }
 
-// prepare checks that the caller is the technician, and looks up the host.
-func (s hostService) prepare(ctx context.Context, word string) (*Sites, *directory.Host, error) {
-	h, err := s.sites.devices.Host(word)
+// findHostForCaller looks up a host, and checks that the caller is this machine's technician.
+func (s hostService) findHostForCaller(ctx context.Context, name string) (*Sites, *directory.Host, error) {
+	h, err := s.sites.devices.Host(name)
 	if h == nil {
-		return nil, nil, cmp.Or(err, client.NoHost(word))
+		return nil, nil, cmp.Or(err, client.NoHost(name))
 	}
 	_, err = s.sites.caller.Who(ctx)
 	return s.sites, h, err
@@ -51,7 +51,7 @@ func (s hostService) prepare(ctx context.Context, word string) (*Sites, *directo
 
 // ForgetKey implements HostService.
 func (s hostService) ForgetKey(ctx context.Context, req *gatewayv1.ForgetHostKeyRequest) (*gatewayv1.ForgetHostKeyResponse, error) {
-	st, h, err := s.prepare(ctx, req.GetHost())
+	st, h, err := s.findHostForCaller(ctx, req.GetHost())
 	if err != nil {
 		return nil, err
 	}
@@ -59,14 +59,15 @@ func (s hostService) ForgetKey(ctx context.Context, req *gatewayv1.ForgetHostKey
 	return &gatewayv1.ForgetHostKeyResponse{Host: h.String(), Fingerprint: fingerprint}, err
 }
 
-// Wake implements HostService. Every gateway sends: a host that is off cannot show
-// which of them reaches it.
+// Wake implements HostService. Every gateway of the host sends the packet, because a host that is
+// off cannot show which gateway reaches it.
 func (s hostService) Wake(ctx context.Context, req *gatewayv1.WakeRequest) (*gatewayv1.WakeResponse, error) {
-	st, h, err := s.prepare(ctx, req.GetHost())
+	st, h, err := s.findHostForCaller(ctx, req.GetHost())
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, hostWait)
+
+	ctx, cancel := context.WithTimeout(ctx, hostRequestTimeout)
 	defer cancel()
 	macs := make([]net.HardwareAddr, len(h.Gateways))
 	errs := make([]error, len(h.Gateways))
@@ -74,6 +75,7 @@ func (s hostService) Wake(ctx context.Context, req *gatewayv1.WakeRequest) (*gat
 		macs[i], errs[i] = st.wakeThrough(ctx, h.Gateways[i], h, req.GetReason())
 		return errs[i] == nil, false
 	})
+
 	out := &gatewayv1.WakeResponse{Host: h.String()}
 	for i, mac := range macs {
 		if mac != nil {
@@ -87,12 +89,15 @@ func (s hostService) Wake(ctx context.Context, req *gatewayv1.WakeRequest) (*gat
 	return out, nil
 }
 
+// wakeThrough has one gateway send a Wake-on-LAN packet to h, and returns the MAC address that the
+// gateway used.
 func (st *Sites) wakeThrough(ctx context.Context, gateway trust.Device, h *directory.Host, reason string) (net.HardwareAddr, error) {
 	ctx, stream, end, err := st.sessions.OpenOnHost(ctx, gateway, h, client.SessionRequest{Verb: session.Wake, Reason: reason})
 	if err != nil {
 		return nil, err
 	}
 	defer end()
+
 	mac, err := stream.Receive(ctx)
 	var ended *session.EndError
 	switch {

@@ -14,10 +14,10 @@ import (
 	"warren/session"
 )
 
-// hostProber tells a gateway's peers whether it reaches a host.
+// hostProber runs on a gateway, and tells its peers whether it reaches an adopted host.
 type hostProber struct {
 	Plan func() plan.Plan
-	// Serves is as in broker.Config.
+	// Serves reports whether this gateway may connect to a host at the address.
 	Serves func(netip.Addr) bool
 }
 
@@ -27,24 +27,28 @@ func (p hostProber) Probe(ctx context.Context, req *gatewayv1.ProbeHostRequest) 
 	if err != nil {
 		return nil, err
 	}
-	return p.probe(ctx, peer.ID, req)
+	return p.probeFor(ctx, peer.ID, req)
 }
 
-func (p hostProber) probe(ctx context.Context, from identity.NodeID, req *gatewayv1.ProbeHostRequest) (*gatewayv1.ProbeHostResponse, error) {
-	now := p.Plan().Session
+// probeFor probes the requested host for the machine from. That machine must be the gateway itself,
+// or belong to a technician who has a grant on the host.
+func (p hostProber) probeFor(ctx context.Context, from identity.NodeID, req *gatewayv1.ProbeHostRequest) (*gatewayv1.ProbeHostResponse, error) {
+	sessionPlan := p.Plan().Session
 	name := req.GetHost()
-	h, known := now.Host(name)
-	granted := func(t session.Technician) bool {
-		return t.Node == from && slices.ContainsFunc(now.Grants, func(g session.Grant) bool { return g.Host == name && t.Key.Equal(g.Technician) })
+	h, known := sessionPlan.Host(name)
+	isGranted := func(t session.Technician) bool {
+		return t.Node == from && slices.ContainsFunc(sessionPlan.Grants, func(g session.Grant) bool { return g.Host == name && t.Key.Equal(g.Technician) })
 	}
+
 	switch {
 	case !known:
 		return nil, client.SessionFault(&session.Refusal{Cause: session.CauseNoHost, Host: name})
-	case from != now.Self && !slices.ContainsFunc(now.Technicians, granted):
+	case from != sessionPlan.Self && !slices.ContainsFunc(sessionPlan.Technicians, isGranted):
 		return nil, client.SessionFault(&session.Refusal{Cause: session.CauseTechnician, Host: name})
 	case !p.Serves(h.Address):
 		return nil, client.SessionFault(&session.Refusal{Cause: session.CauseHostAddress, Host: name})
 	}
+
 	rtt, answers := hosts.Probe(ctx, h, req.GetRoutine())
 	return &gatewayv1.ProbeHostResponse{Answers: answers, RttMicroseconds: uint32(rtt.Microseconds())}, nil
 }

@@ -22,104 +22,111 @@ import (
 	"warren/node/records"
 )
 
-// States of a gateway that answers; those of one that does not are in package presence.
+// These are the states of a gateway that answers. The states of a gateway that does not answer are
+// in package presence.
 const (
 	stateReady = "ready"
 	stateNoLAN = "no-lan"
 )
 
 const (
-	// gatewayWait is how long one gateway has to answer, and sitesWait how long after
-	// the start of a list gateways are still asked.
-	gatewayWait = 2 * time.Second
-	sitesWait   = 4 * time.Second
+	// gatewayStateTimeout is how long one gateway has to answer. Once a listing has taken
+	// listTimeLimit, no further gateways are asked.
+	gatewayStateTimeout = 2 * time.Second
+	listTimeLimit       = 4 * time.Second
 )
 
+// siteService lists and edits sites.
 type siteService struct{ sites *Sites }
 
-// List implements SiteService. Every member holds the records; it asks only the
-// gateways that the policy lets it meet.
+// List implements SiteService. Every member holds the sites' records. For the gateways' states, a
+// member asks only the gateways that the policy lets it connect to.
 func (s siteService) List(ctx context.Context, req *gatewayv1.ListSitesRequest) (*gatewayv1.ListSitesResponse, error) {
 	st := s.sites
 	log := st.machine.Shown()
 	index := newSiteIndex(log, st.machine.View.Now().Policy, st.machine.ID)
-	labels := slices.Sorted(maps.Keys(index.names))
-	if word, err := records.FindSite(log, req.GetSite()); err != nil {
+
+	labels := slices.Sorted(maps.Keys(index.nameByLabel))
+	if name, err := records.FindSite(log, req.GetSite()); err != nil {
 		return nil, err
-	} else if word != "" {
-		if labels = []string{trust.SiteLabel(word)}; index.names[labels[0]] == "" {
-			return nil, fault.New(fault.NotFound, "there is no site called %q", word).Try("warren gateway sites")
+	} else if name != "" {
+		if labels = []string{trust.SiteLabel(name)}; index.nameByLabel[labels[0]] == "" {
+			return nil, fault.New(fault.NotFound, "there is no site called %q", name).Try("warren gateway sites")
 		}
 	}
+
 	out := &gatewayv1.ListSitesResponse{}
 	for _, label := range labels {
-		out.Sites = append(out.Sites, index.site(label))
+		out.Sites = append(out.Sites, index.describeSite(label))
 	}
 	if !req.GetRecordsOnly() {
-		st.askGateways(ctx, log, out.Sites)
+		st.fillGatewayStates(ctx, log, out.Sites)
 	}
 	return out, nil
 }
 
-// siteRecord is a site as log has it, without the states of its gateways.
-func (st *Sites) siteRecord(log trust.Shown, label string) *gatewayv1.Site {
-	return newSiteIndex(log, st.machine.View.Now().Policy, st.machine.ID).site(label)
+// describeSiteRecord describes a site as it is recorded in log, without the states of its gateways.
+func (st *Sites) describeSiteRecord(log trust.Shown, label string) *gatewayv1.Site {
+	return newSiteIndex(log, st.machine.View.Now().Policy, st.machine.ID).describeSite(label)
 }
 
-// siteIndex holds what the descriptions of all sites share.
+// siteIndex holds the data that is computed once to describe all sites.
 type siteIndex struct {
 	log        trust.Shown
 	sites      []trust.Site
 	lans       plan.LANs
 	policy     *policy.Compiled
-	technician string // who works from this machine
+	technician string // the technician who works from this machine, if any
 	// hasBoundaries is set if the policy separates customers.
 	hasBoundaries bool
-	// By label:
-	names   map[string]string
-	members map[string]uint32
+	// Both maps are keyed by a site's label.
+	nameByLabel  map[string]string
+	memberCounts map[string]uint32
 }
 
 func newSiteIndex(log trust.Shown, p *policy.Policy, self identity.NodeID) siteIndex {
 	dir, _ := policy.Members(log, time.Now())
-	x := siteIndex{log: log, sites: log.Sites(), policy: policy.Compile(p, dir), names: map[string]string{}, members: map[string]uint32{}}
+	x := siteIndex{log: log, sites: log.Sites(), policy: policy.Compile(p, dir), nameByLabel: map[string]string{}, memberCounts: map[string]uint32{}}
 	x.lans = plan.NewLANs(x.sites)
 	x.hasBoundaries = p.HasBoundaries()
 	if t, ok := log.TechnicianOfNode(self); ok && !t.Revoked {
 		x.technician = t.Name
 	}
+
+	// A site is known from its record, from its members, or from an expired gateway.
 	for _, s := range x.sites {
-		x.names[s.Label] = s.Name
+		x.nameByLabel[s.Label] = s.Name
 	}
 	for _, d := range dir.Devices {
 		if label := trust.SiteLabel(d.Site); label != "" {
-			x.names[label] = cmp.Or(x.names[label], d.Site)
-			x.members[label]++
+			x.nameByLabel[label] = cmp.Or(x.nameByLabel[label], d.Site)
+			x.memberCounts[label]++
 		}
 	}
 	for d := range log.DevicesByID() {
 		if d.IsGateway() && d.Expired(time.Now()) {
 			label := trust.SiteLabel(d.Site)
-			x.names[label] = cmp.Or(x.names[label], d.Site)
+			x.nameByLabel[label] = cmp.Or(x.nameByLabel[label], d.Site)
 		}
 	}
 	return x
 }
 
-func (x siteIndex) site(label string) *gatewayv1.Site {
+func (x siteIndex) describeSite(label string) *gatewayv1.Site {
 	s, _ := x.log.Site(label)
-	out := &gatewayv1.Site{Name: cmp.Or(x.names[label], label), Label: label, Domain: label + "." + names.Domain(x.log), Members: x.members[label]}
+	out := &gatewayv1.Site{Name: cmp.Or(x.nameByLabel[label], label), Label: label, Domain: label + "." + names.Domain(x.log), Members: x.memberCounts[label]}
 	for _, d := range x.log.Gateways(label) {
 		out.Gateways = append(out.Gateways, &gatewayv1.Gateway{Id: d.ID.String(), Name: d.Name, State: presence.StateUnknown})
 		if code := identity.CustomerCode(d.Customer); x.hasBoundaries && code != "" && !slices.Contains(out.GetCustomers(), code) {
 			out.Customers = append(out.Customers, code)
 		}
 	}
+
 	for _, r := range s.Routes {
-		out.Routes = append(out.Routes, x.route(s, r))
+		out.Routes = append(out.Routes, x.describeRoute(s, r))
 	}
 	for _, h := range s.Hosts {
-		out.Hosts = append(out.Hosts, x.host(s, h))
+		out.Hosts = append(out.Hosts, x.describeHost(s, h))
 	}
 	if s.Exit != nil {
 		out.Exit = &gatewayv1.Exit{Name: s.Exit.Name, Tags: s.Exit.Tags}
@@ -127,13 +134,15 @@ func (x siteIndex) site(label string) *gatewayv1.Site {
 	return out
 }
 
-func (x siteIndex) route(s trust.Site, r trust.Route) *gatewayv1.Route {
+func (x siteIndex) describeRoute(s trust.Site, r trust.Route) *gatewayv1.Route {
 	out := &gatewayv1.Route{
 		Prefix: r.Prefix.String(), Virtual: r.Virtual.String(), Name: r.Name, Tags: r.Tags, Granted: x.policy.Granted(s.Label, r.Name),
 	}
 	for _, a := range r.Probes {
 		out.Probes = append(out.Probes, a.String())
 	}
+
+	// If members cannot use the LAN's real prefix, name the sites that overlap it.
 	if slices.Contains(x.lans.Routed(r), r.Prefix) {
 		return out
 	}
@@ -145,7 +154,7 @@ func (x siteIndex) route(s trust.Site, r trust.Route) *gatewayv1.Route {
 	return out
 }
 
-func (x siteIndex) host(s trust.Site, h trust.Host) *gatewayv1.Host {
+func (x siteIndex) describeHost(s trust.Site, h trust.Host) *gatewayv1.Host {
 	out := &gatewayv1.Host{
 		Name: h.Name, Address: h.Address.String(), DnsName: names.OfHost(x.log, s.Label, h.Name), Tags: h.Tags,
 		SshPort: uint32(h.SSH), WebPort: uint32(h.Web), VncPort: uint32(h.VNC),
@@ -162,55 +171,63 @@ func (x siteIndex) host(s trust.Site, h trust.Host) *gatewayv1.Host {
 	return out
 }
 
-// askGateways fills in how the gateways of sites fare, and which serves each route.
-func (st *Sites) askGateways(ctx context.Context, log trust.Shown, sites []*gatewayv1.Site) {
-	seen := st.peers.Sight()
-	began := time.Now()
-	stated := make([][]map[string]gatewayv1.Reach, len(sites))
+// fillGatewayStates asks the gateways of the sites, and fills in each gateway's state and the
+// gateway that serves each route.
+func (st *Sites) fillGatewayStates(ctx context.Context, log trust.Shown, sites []*gatewayv1.Site) {
+	sight := st.peers.Sight()
+	started := time.Now()
+
+	// reportedReach is indexed by site, then by gateway, then by network ID.
+	reportedReach := make([][]map[string]gatewayv1.Reach, len(sites))
 	var g errgroup.Group
 	g.SetLimit(presence.LookAtOnce)
 	for i, site := range sites {
-		stated[i] = make([]map[string]gatewayv1.Reach, len(site.Gateways))
+		reportedReach[i] = make([]map[string]gatewayv1.Reach, len(site.Gateways))
 		for j, d := range log.Gateways(site.Label) {
 			g.Go(func() error {
-				if time.Since(began) < sitesWait {
-					stated[i][j] = st.askGateway(ctx, seen, d, site.Gateways[j])
+				if time.Since(started) < listTimeLimit {
+					reportedReach[i][j] = st.fillGatewayState(ctx, sight, d, site.Gateways[j])
 				}
 				return nil
 			})
 		}
 	}
 	_ = g.Wait()
+
 	for i, site := range sites {
-		assignRoutes(site, stated[i])
+		assignRoutes(site, reportedReach[i])
 	}
 }
 
-// askGateway fills in out, and gives what the gateway states of its networks.
-func (st *Sites) askGateway(ctx context.Context, seen presence.Sight, d trust.Device, out *gatewayv1.Gateway) map[string]gatewayv1.Reach {
+// fillGatewayState asks the gateway d and fills in out. It returns how well the gateway reaches
+// each network, or nil if the gateway was not asked or did not answer.
+func (st *Sites) fillGatewayState(ctx context.Context, sight presence.Sight, d trust.Device, out *gatewayv1.Gateway) map[string]gatewayv1.Reach {
 	if d.Expired(time.Now()) {
 		out.State = presence.StateExpired
 		return nil
 	}
-	if !seen.Meets(d.ID) {
+	if !sight.Meets(d.ID) {
 		out.State = presence.StateNoAccess
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, gatewayWait)
+
+	ctx, cancel := context.WithTimeout(ctx, gatewayStateTimeout)
 	defer cancel()
-	state, err := st.gatewayState(ctx, d)
+	state, err := st.fetchGatewayState(ctx, d)
 	switch {
 	case err == nil:
 		out.State = stateReady
 		out.Mode = state.GetMode()
 		out.PublicAddress = state.GetPublicAddress()
 		out.Troubles = state.GetTroubles()
-	case seen.Alone():
+	case sight.Alone():
+		// No peer appears online, so the gateway's silence proves nothing.
 		return nil
 	default:
 		out.State = presence.StateOffline
 		return nil
 	}
+
 	if d.ID != st.machine.ID {
 		if pong, err := st.router.Ping(ctx, d.ID); err == nil {
 			out.Path, out.RttMs = string(pong.Kind), presence.Milliseconds(pong.RTT)
@@ -219,19 +236,19 @@ func (st *Sites) askGateway(ctx context.Context, seen presence.Sight, d trust.De
 	return reach.Networks(state)
 }
 
-// assignRoutes gives each route to the first gateway that reaches it best, and marks
-// the gateways that miss one. stated is by gateway.
-func assignRoutes(site *gatewayv1.Site, stated []map[string]gatewayv1.Reach) {
+// assignRoutes assigns each route to the first gateway that reaches it best, and marks the gateways
+// that fail to reach a route. reportedReach is in the order of site.Gateways.
+func assignRoutes(site *gatewayv1.Site, reportedReach []map[string]gatewayv1.Reach) {
 	for _, r := range site.Routes {
 		best := gatewayv1.Reach_REACH_LOST
 		for i, g := range site.Gateways {
-			if stated[i][r.Virtual] > best {
-				best = stated[i][r.Virtual]
+			if reportedReach[i][r.Virtual] > best {
+				best = reportedReach[i][r.Virtual]
 				r.ServedBy = g.Name
 			}
 		}
 		for i, g := range site.Gateways {
-			if g.State == stateReady && stated[i][r.Virtual] <= gatewayv1.Reach_REACH_LOST {
+			if g.State == stateReady && reportedReach[i][r.Virtual] <= gatewayv1.Reach_REACH_LOST {
 				g.State = stateNoLAN
 			}
 		}

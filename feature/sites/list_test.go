@@ -42,7 +42,7 @@ func TestListSites(t *testing.T) {
 	want.Gateways[0].State = "unknown"
 	want.Routes[0].Granted = true
 	want.Hosts[0].Verbs = []string{"shell"}
-	if diff := cmp.Diff(want, newSiteIndex(w.Log().Unfiltered(), p, w.Self).site("paris-nord"), protocmp.Transform()); diff != "" {
+	if diff := cmp.Diff(want, newSiteIndex(w.Log().Unfiltered(), p, w.Self).describeSite("paris-nord"), protocmp.Transform()); diff != "" {
 		t.Error(diff)
 	}
 	for word, found := range map[string]bool{"PARIS nord": true, "rome": true, "paris": false, " ": false} {

@@ -23,10 +23,13 @@ func (st *Sites) hostsFile() resolver.HostsFile {
 	return h
 }
 
-func (st *Sites) openNames() *resolver.Publisher {
+// newNamePublisher removes the names that an earlier run left in the hosts file, and returns the
+// publisher of the mesh's DNS names.
+func (st *Sites) newNamePublisher() *resolver.Publisher {
 	if err := st.hostsFile().Remove(); err != nil {
 		st.machine.Log.Warn("names of an earlier run may be left in the hosts file", "err", err)
 	}
+
 	cfg := resolver.Config{Want: resolver.Resolver(st.machine.Options.Names), Hosts: st.hostsFile(), ResolvConf: "/etc/resolv.conf", Log: st.machine.Log.With("part", "names")}
 	if st.router.InKernel() {
 		cfg.Device = st.router.Device()
@@ -56,8 +59,8 @@ func (st *Sites) namesProblems() []problem.Problem {
 	}}
 }
 
-// RemoveNames takes out of /etc/hosts what the node of dir left there when it was
-// killed. While that node runs, it does nothing.
+// RemoveNames removes from /etc/hosts the names that the node of dir left there when it was killed.
+// While that node runs, it does nothing.
 func RemoveNames(dir platform.Dir) error {
 	if key, err := statedir.At(dir).NodeKey(); err == nil && !dir.Answers() {
 		return resolver.HostsFile{Path: resolver.SystemHosts, Node: key.ID()}.Remove()
@@ -65,7 +68,8 @@ func RemoveNames(dir platform.Dir) error {
 	return nil
 }
 
-// runNamesHelper is the unit's ExecStopPost.
+// runNamesHelper runs "warren remove-names DIR", which is the ExecStopPost command of the systemd
+// unit. For any other command line, ours is false.
 func runNamesHelper(args []string, _ func() []job.Action) (code int, ours bool) {
 	if len(args) != 3 || args[1] != "remove-names" {
 		return 0, false

@@ -81,7 +81,7 @@ func TestAClientIsNotToldTheNamesThatOnlyItsGatewayMaySee(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if header, err := new(dnsmessage.Parser).Start(st.answerClient(phone.ID, query)); err != nil || header.RCode != want {
+		if header, err := new(dnsmessage.Parser).Start(st.answerClientDNS(phone.ID, query)); err != nil || header.RCode != want {
 			t.Errorf("%s: got %v, %v; want %v", name, header.RCode, err, want)
 		}
 	}

@@ -20,19 +20,22 @@ func (s nameService) List(ctx context.Context, req *gatewayv1.ListNamesRequest) 
 	if err != nil {
 		return nil, err
 	}
+
 	log := s.sites.machine.Shown()
 	out := &gatewayv1.ListNamesResponse{Domain: names.Domain(log), Resolver: string(state.Resolver)}
 	if state.Server.IsValid() {
 		out.Server = state.Server.String()
 	}
+
 	records := names.All(log)
-	if word := req.GetName(); word != "" {
-		r, ok := findName(log, word)
+	if query := req.GetName(); query != "" {
+		r, ok := findName(log, query)
 		if !ok {
-			return nil, fault.New(fault.NotFound, "no name or address %.80q in %s", word, out.GetDomain()).Try("warren names")
+			return nil, fault.New(fault.NotFound, "no name or address %.80q in %s", query, out.GetDomain()).Try("warren names")
 		}
 		records = slices.Values([]names.Record{r})
 	}
+
 	for r := range records {
 		name := &gatewayv1.Name{Name: r.Name, Kind: r.Kind}
 		for _, a := range r.Addresses {
@@ -43,11 +46,12 @@ func (s nameService) List(ctx context.Context, req *gatewayv1.ListNamesRequest) 
 	return out, nil
 }
 
-// findName takes an address, or a name with or without the domain.
-func findName(log trust.Shown, word string) (names.Record, bool) {
-	if a, err := netip.ParseAddr(word); err == nil {
+// findName looks up the record for query, which is an address, or a name with or without the mesh's
+// domain.
+func findName(log trust.Shown, query string) (names.Record, bool) {
+	if a, err := netip.ParseAddr(query); err == nil {
 		return names.Reverse(log, a.Unmap())
 	}
-	short, _ := names.Short(log, word)
+	short, _ := names.Short(log, query)
 	return names.Lookup(log, short+"."+names.Domain(log))
 }

@@ -17,26 +17,29 @@ import (
 	"warren/node/view"
 )
 
-// reachPart watches the LANs of a gateway.
+// reachPart returns the part that watches the LANs of a gateway.
 func (st *Sites) reachPart() host.Part {
 	return host.Part{
-		Name: "LAN checks", Run: st.lans.Run,
+		Name: "LAN checks", Run: st.lanMonitor.Run,
 		Apply: func(_ view.Now, p plan.Plan) error {
-			st.lans.Apply(p.Gateway.Routes)
+			st.lanMonitor.Apply(p.Gateway.Routes)
 			return nil
 		},
-		Problems: func() []problem.Problem { return lanProblems(st.lans.Results()) },
+		Problems: func() []problem.Problem { return lanProblems(st.lanMonitor.Results()) },
 	}
 }
 
-// ownState is what this gateway states of itself.
+// ownState returns the state that this gateway reports to others. With details it includes the
+// mode, the public address and the troubles.
 func (st *Sites) ownState(details bool) *gatewayv1.State {
 	log := st.machine.Trust()
+	// Members have to choose between gateways only if the site has several.
 	if self, _ := log.Device(st.machine.ID); len(log.Gateways(trust.SiteLabel(self.Site))) > 1 {
-		st.lans.Wanted()
+		st.lanMonitor.Wanted()
 	}
-	out, results := &gatewayv1.State{}, st.lans.Results()
-	works, troubles := st.forwarding()
+
+	out, results := &gatewayv1.State{}, st.lanMonitor.Results()
+	works, troubles := st.checkForwarding()
 	if works {
 		for _, r := range results {
 			out.Networks = append(out.Networks, &gatewayv1.NetworkState{Id: r.Virtual.String(), Reach: r.Reach})
@@ -48,6 +51,7 @@ func (st *Sites) ownState(details bool) *gatewayv1.State {
 	if !details {
 		return out
 	}
+
 	out.Mode = "userspace"
 	if st.router.InKernel() {
 		out.Mode = "kernel"
@@ -60,7 +64,7 @@ func (st *Sites) ownState(details bool) *gatewayv1.State {
 	return out
 }
 
-// publicAddress picks the one that the internet sees, IPv4 if there is one.
+// publicAddress returns a public address from endpoints, preferring IPv4, or "" if there is none.
 func publicAddress(endpoints []netip.AddrPort) (out string) {
 	for _, e := range endpoints {
 		switch a := e.Addr().Unmap(); {
@@ -74,12 +78,12 @@ func publicAddress(endpoints []netip.AddrPort) (out string) {
 	return out
 }
 
-// lanProblems has one problem for each cause that keeps this gateway from a LAN.
+// lanProblems returns one problem for each cause that keeps this gateway from reaching a LAN.
 func lanProblems(results []reach.Result) (out []problem.Problem) {
 	for _, c := range []struct {
-		cause     reach.Cause
-		code      problem.Code
-		why, hint string
+		cause        reach.Cause
+		code         problem.Code
+		reason, hint string
 	}{
 		{reach.NoCarrier, problem.LANNoCarrier, "the interface has no carrier", "check the cable and the switch"},
 		{reach.NoRoute, problem.LANNoRoute, "it has no interface in that network and no route to it", "ip route; for a LAN behind the default router, warren gateway routes add with --probe ADDRESS"},
@@ -94,18 +98,18 @@ func lanProblems(results []reach.Result) (out []problem.Problem) {
 		}
 		if prefixes != nil {
 			out = append(out, problem.Problem{
-				Code: c.code, Severity: problem.Warning, Target: problem.Here, Args: []string{firstFew(prefixes)},
-				Summary: fmt.Sprintf("this gateway does not reach %s: %s", firstFew(prefixes), c.why), Hint: c.hint,
+				Code: c.code, Severity: problem.Warning, Target: problem.Here, Args: []string{joinFirstFew(prefixes)},
+				Summary: fmt.Sprintf("this gateway does not reach %s: %s", joinFirstFew(prefixes), c.reason), Hint: c.hint,
 			})
 		}
 	}
 	return out
 }
 
-func firstFew(words []string) string {
-	const most = 4
-	if len(words) > most {
-		return strings.Join(words[:most], ", ") + ", ..."
+func joinFirstFew(words []string) string {
+	const maxWords = 4
+	if len(words) > maxWords {
+		return strings.Join(words[:maxWords], ", ") + ", ..."
 	}
 	return strings.Join(words, ", ")
 }

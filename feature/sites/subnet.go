@@ -17,10 +17,12 @@ import (
 	"warren/session/detach"
 )
 
-// forwardingJournal is the file in the state folder that says what to undo.
+// forwardingJournal is the file in the state directory that lists the forwarding settings to undo
+// after a crash.
 const forwardingJournal = "forwarding.json"
 
-// subnetPart has the kernel forward for a gateway.
+// subnetPart returns the part that makes the kernel forward packets for a gateway. In userspace
+// mode the part only undoes the settings of an earlier run.
 func (st *Sites) subnetPart() host.Part {
 	const name = "forwarding"
 	cfg := subnet.Config{Device: st.router.Device(), Journal: st.machine.Files.Dir().Path(forwardingJournal), Log: st.machine.Log.With("part", name)}
@@ -28,9 +30,10 @@ func (st *Sites) subnetPart() host.Part {
 		cfg.Unconfined = detach.Files
 	}
 	troubles := func() []problem.Problem {
-		_, list := st.forwarding()
+		_, list := st.checkForwarding()
 		return list
 	}
+
 	if !st.router.InKernel() {
 		return host.Part{Name: name, Problems: troubles, Run: func(ctx context.Context) error {
 			if err := subnet.Undo(ctx, cfg); err != nil {
@@ -39,6 +42,7 @@ func (st *Sites) subnetPart() host.Part {
 			return nil
 		}}
 	}
+
 	st.subnet = subnet.New(cfg)
 	return host.Part{
 		Name: name, Run: st.subnet.Run,
@@ -50,8 +54,8 @@ func (st *Sites) subnetPart() host.Part {
 	}
 }
 
-// UndoForwarding removes the rules and sysctls that the node of dir left when it was
-// killed. While that node runs, it does nothing.
+// UndoForwarding removes the rules and sysctls that the node of dir left behind when it was killed.
+// While that node runs, it does nothing.
 func UndoForwarding(ctx context.Context, dir platform.Dir) error {
 	if dir.Answers() {
 		return nil
@@ -59,8 +63,9 @@ func UndoForwarding(ctx context.Context, dir platform.Dir) error {
 	return subnet.Undo(ctx, subnet.Config{Journal: dir.Path(forwardingJournal)})
 }
 
-// forwarding reports whether this gateway can pass packets on, and why not.
-func (st *Sites) forwarding() (works bool, troubles []problem.Problem) {
+// checkForwarding reports whether this gateway can forward packets, and returns the problems that
+// prevent it.
+func (st *Sites) checkForwarding() (works bool, troubles []problem.Problem) {
 	p := st.machine.Plan().Gateway
 	if len(p.Routes)+len(p.Exit) == 0 {
 		return true, nil
@@ -70,6 +75,7 @@ func (st *Sites) forwarding() (works bool, troubles []problem.Problem) {
 			Code: problem.ForwardingFailed, Severity: problem.Critical, Target: problem.Here, Args: []string{f.Message}, Summary: f.Message, Hint: f.Hint,
 		}}
 	}
+
 	if st.subnet == nil {
 		return true, nil
 	}
@@ -98,11 +104,12 @@ func forwardingProblems(s subnet.Status) []problem.Problem {
 				commands = append(commands, line)
 			}
 		}
-		who := strings.Join(firewalls, ", ")
+
+		firewallNames := strings.Join(firewalls, ", ")
 		p.Hint = strings.Join(commands, " && ")
 		p.Code = problem.ForwardingBlocked
-		p.Args = []string{who, p.Hint}
-		p.Summary = "the firewall's FORWARD chain (" + who + ") drops the packets that this gateway forwards"
+		p.Args = []string{firewallNames, p.Hint}
+		p.Summary = "the firewall's FORWARD chain (" + firewallNames + ") drops the packets that this gateway forwards"
 	default:
 		return nil
 	}
