@@ -1,10 +1,9 @@
-// Package hosts is what nodes do for adopted hosts, apart from carrying their
-// connections.
+// Package hosts probes and wakes adopted hosts. It does not carry their connections.
 //
-// On a technician's node, Poll asks the site's gateways.
-// On a gateway, Serves says which addresses it connects to, Probe whether a
-// host answers, and Waker is the session kind that sends a Wake-on-LAN packet.
+// On a technician's node, Poll asks the gateways of a site in parallel. On a gateway, Serves says
+// which addresses the gateway connects to, Probe checks whether a host answers, and Waker is the
+// session kind that sends a Wake-on-LAN packet.
 //
-// It authorises nothing: the gateway's broker does. SSH is in feature/sessions/hostshell,
-// forwards in session/forward, and VNC in session/screen/vnc.
+// The package authorises nothing, which is the task of the gateway's broker. SSH to hosts is in
+// feature/sessions/hostshell, forwards are in session/forward, and VNC is in session/screen/vnc.
 package hosts

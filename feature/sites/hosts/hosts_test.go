@@ -12,7 +12,7 @@ func TestPollDoesNotWaitForADeadGateway(t *testing.T) {
 	for _, c := range []struct {
 		answered, enough bool
 		want             time.Duration
-	}{{true, true, 0}, {true, false, grace}, {false, false, time.Minute}} {
+	}{{true, true, 0}, {true, false, gracePeriod}, {false, false, time.Minute}} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()

@@ -6,17 +6,18 @@ import (
 	"time"
 )
 
-// grace is how long slower gateways get once one has answered. A site whose first
-// gateway is dead costs that much.
-const grace = time.Second
+// gracePeriod is how long the slower gateways get once one gateway has answered. If a site's first
+// gateway is dead, a request takes that much longer.
+const gracePeriod = time.Second
 
-// Poll calls ask for the gateways 0 to n-1 at once, and returns when all calls have.
-// Their context ends shortly after one has reported an answer, and at once when one
-// reports that its answer is enough.
+// Poll calls ask concurrently for the gateways 0 to n-1, and returns when all calls have returned.
+// The calls' context ends gracePeriod after one call returns answered, and at once when one call
+// returns enough.
 func Poll(ctx context.Context, n int, ask func(ctx context.Context, i int) (answered, enough bool)) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	hurry := sync.OnceFunc(func() { time.AfterFunc(grace, cancel) })
+	startGracePeriod := sync.OnceFunc(func() { time.AfterFunc(gracePeriod, cancel) })
+
 	var calls sync.WaitGroup
 	for i := range n {
 		calls.Go(func() {
@@ -24,7 +25,7 @@ func Poll(ctx context.Context, n int, ask func(ctx context.Context, i int) (answ
 			case enough:
 				cancel()
 			case answered:
-				hurry()
+				startGracePeriod()
 			}
 		})
 	}

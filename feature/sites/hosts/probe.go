@@ -9,12 +9,12 @@ import (
 	"warren/session"
 )
 
-// probeWait is how long a host has to answer each attempt.
-const probeWait = 400 * time.Millisecond
+// probeTimeout is how long a host has to answer each attempt.
+const probeTimeout = 400 * time.Millisecond
 
-// Serves reports whether a gateway connects to a host at that address. With
-// --loopback it serves loopback alone. Otherwise it serves none of its own addresses:
-// a grant on such a host would open the gateway's ports.
+// Serves reports whether a gateway may connect to a host at the given address. With --loopback, a
+// gateway serves only loopback addresses. Otherwise it serves any address except its own, because a
+// grant on such a host would open the gateway's ports.
 func Serves(loopback bool, host netip.Addr) bool {
 	if loopback || host.IsLoopback() {
 		return loopback && host.IsLoopback()
@@ -22,10 +22,10 @@ func Serves(loopback bool, host netip.Addr) bool {
 	return !dial.IsOwn(host)
 }
 
-// Probe reports whether a host answers an ICMP echo, or else accepts or refuses a
-// connection to its web or SSH port. The VNC port is left alone, since servers lock
-// out whoever connects without logging in; some do so for SSH too, which a routine
-// probe therefore skips.
+// Probe reports whether a host answers an ICMP echo, or else accepts or refuses a connection to its
+// web or SSH port. It never tries the VNC port, because VNC servers lock out clients that connect
+// without logging in. Some SSH servers do so too, so a routine probe, which is repeated often,
+// skips SSH.
 func Probe(ctx context.Context, h session.Host, routine bool) (rtt time.Duration, answers bool) {
 	echo := func(ctx context.Context) bool { return dial.Ping(ctx, h.Address) == nil }
 	connect := func(port uint16) func(context.Context) bool {
@@ -35,13 +35,14 @@ func Probe(ctx context.Context, h session.Host, routine bool) (rtt time.Duration
 	if !routine {
 		attempts = append(attempts, connect(h.SSH))
 	}
+
 	for _, attempt := range attempts {
-		brief, cancel := context.WithTimeout(ctx, probeWait)
-		began := time.Now()
-		answers = attempt(brief)
+		attemptCtx, cancel := context.WithTimeout(ctx, probeTimeout)
+		started := time.Now()
+		answers = attempt(attemptCtx)
 		cancel()
 		if answers {
-			return time.Since(began), true
+			return time.Since(started), true
 		}
 	}
 	return 0, false

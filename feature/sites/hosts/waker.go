@@ -8,8 +8,8 @@ import (
 	"warren/session"
 )
 
-// Waker is the session kind that wakes a host. Its one message is the MAC address
-// that it has woken, or six zeros if it knows none.
+// Waker is the session kind that wakes a host. It sends a single message on the session's stream:
+// the MAC address that it woke, or six zeros if it does not know the host's address.
 type Waker struct{ Neighbours *wake.Neighbours }
 
 // Verb implements session.Kind.
@@ -28,6 +28,7 @@ func (w Waker) Serve(ctx context.Context, s session.Stream, r session.Request) e
 		}
 		outcome = "sent a magic packet for " + net.HardwareAddr(mac[:]).String()
 	}
+
 	if r.Summary != nil {
 		r.Summary(outcome)
 	}
