@@ -166,11 +166,11 @@ func TestReverseZones(t *testing.T) {
 }
 
 func serve(t testing.TB, log *trust.Log) string {
-	r := must(listen(netip.MustParseAddr("127.0.0.1"), func() trust.Shown { return log.Unfiltered() }))
+	r := must(newResponder(netip.MustParseAddr("127.0.0.1"), func() trust.Shown { return log.Unfiltered() }))
 	var running sync.WaitGroup
 	running.Go(func() { r.run(t.Context()) })
 	t.Cleanup(running.Wait)
-	return r.at.String()
+	return r.addr.String()
 }
 
 func TestResponder(t *testing.T) {

@@ -16,19 +16,21 @@ const (
 	arpa6 = ".ip6.arpa"
 )
 
-// prefixes are where the mesh takes its addresses from.
-func prefixes(log trust.Shown) []netip.Prefix {
+// meshPrefixes returns the prefixes from which the mesh assigns addresses.
+func meshPrefixes(log trust.Shown) []netip.Prefix {
 	return append([]netip.Prefix{log.Mesh().Prefix(), log.IPv4Range()}, log.VirtualPools()...)
 }
 
-// addressOf reads the canonical name of a reverse look-up.
-func addressOf(name string) (netip.Addr, bool) {
+// parseReverseName returns the address that a reverse look-up asks about. The name must be in
+// canonical form.
+func parseReverseName(name string) (netip.Addr, bool) {
 	if rest, ok := strings.CutSuffix(name, arpa4); ok {
 		labels := strings.Split(rest, ".")
 		slices.Reverse(labels)
 		a, _ := netip.ParseAddr(strings.Join(labels, "."))
 		return a, a.Is4()
 	}
+
 	rest, ok := strings.CutSuffix(name, arpa6)
 	labels := strings.Split(rest, ".")
 	slices.Reverse(labels)
@@ -38,15 +40,16 @@ func addressOf(name string) (netip.Addr, bool) {
 	return a, isComplete && a.Is6()
 }
 
-// reverseZones cover a prefix exactly. A label stands for 8 bits of IPv4 or 4 of IPv6,
-// so a prefix that ends inside a label needs several zones.
+// reverseZones returns the reverse zones that cover exactly the prefix p. A label stands for 8 bits
+// of an IPv4 address or 4 bits of an IPv6 address, so a prefix that ends inside a label needs
+// several zones.
 func reverseZones(p netip.Prefix) (zones []string) {
-	width := 8
+	labelBits := 8
 	base := 10
 	parent := arpa4
 	digits := p.Masked().Addr().AsSlice()
 	if p.Addr().Is6() {
-		width = 4
+		labelBits = 4
 		base = 16
 		parent = arpa6
 		digits = nil
@@ -54,12 +57,13 @@ func reverseZones(p netip.Prefix) (zones []string) {
 			digits = append(digits, b>>4, b&0xf)
 		}
 	}
-	last := (p.Bits() - 1) / width
-	for _, d := range digits[:last] {
+
+	lastLabel := (p.Bits() - 1) / labelBits
+	for _, d := range digits[:lastLabel] {
 		parent = "." + strconv.FormatInt(int64(d), base) + parent
 	}
-	for i := range int64(1) << ((last+1)*width - p.Bits()) {
-		zones = append(zones, strconv.FormatInt(int64(digits[last])+i, base)+parent)
+	for i := range int64(1) << ((lastLabel+1)*labelBits - p.Bits()) {
+		zones = append(zones, strconv.FormatInt(int64(digits[lastLabel])+i, base)+parent)
 	}
 	return zones
 }

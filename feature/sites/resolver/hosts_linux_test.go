@@ -39,7 +39,7 @@ func read(path string) string { return string(must(os.ReadFile(path))) }
 func roundTrip(t *testing.T, h HostsFile, log *trust.Log, path string) {
 	t.Helper()
 	before := read(path)
-	check(t, h.write(log.Unfiltered()))
+	check(t, h.writeBlock(log.Unfiltered()))
 	if got := read(path); !strings.Contains(got, printer) || strings.Contains(got, "machine-1") {
 		t.Errorf("with the block: %q", got)
 	}
@@ -56,11 +56,11 @@ func FuzzSplice(f *testing.F) {
 	}
 	all := func(string, string) bool { return true }
 	f.Fuzz(func(t *testing.T, text string) {
-		with := splice([]byte(text), []byte(block), all)
-		if !strings.Contains("\n"+string(with), "\n"+block) || string(splice(with, []byte(block), all)) != string(with) {
+		with := replaceBlocks([]byte(text), []byte(block), all)
+		if !strings.Contains("\n"+string(with), "\n"+block) || string(replaceBlocks(with, []byte(block), all)) != string(with) {
 			t.Errorf("with the block: %q", with)
 		}
-		if got := string(splice(with, nil, all)); got != text && !strings.Contains(text, beginMark) {
+		if got := string(replaceBlocks(with, nil, all)); got != text && !strings.Contains(text, beginMark) {
 			t.Errorf("without it: %q", got)
 		}
 	})
@@ -74,7 +74,7 @@ func TestEditedBlock(t *testing.T) {
 		"DOS line ends": {"\n", "\r\n", "127.0.0.1 localhost\r\n"},
 	} {
 		h, log := hostsIn(t, t.TempDir(), localhost)
-		check(t, h.write(log.Unfiltered()), os.WriteFile(h.Path, []byte(strings.ReplaceAll(read(h.Path), c.old, c.edited)), 0), h.Remove())
+		check(t, h.writeBlock(log.Unfiltered()), os.WriteFile(h.Path, []byte(strings.ReplaceAll(read(h.Path), c.old, c.edited)), 0), h.Remove())
 		if got := read(h.Path); got != c.want {
 			t.Errorf("%s: %q", name, got)
 		}
@@ -101,7 +101,7 @@ func TestNodesShareTheFile(t *testing.T) {
 		for i := range 4 {
 			other := meshOf(t, fmt.Sprint("mesh-", i))
 			writing.Go(func() {
-				if err := (HostsFile{Path: h.Path, Node: [16]byte{byte(i)}}).write(other.Unfiltered()); err != nil {
+				if err := (HostsFile{Path: h.Path, Node: [16]byte{byte(i)}}).writeBlock(other.Unfiltered()); err != nil {
 					t.Error(err)
 				}
 			})
@@ -134,16 +134,16 @@ func TestMounts(t *testing.T) {
 		roundTrip(t, bound, log, h.Path)
 
 		check(t, unix.Mount("", bound.Path, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_RDONLY, ""), bound.Remove())
-		if err := bound.write(log.Unfiltered()); !errors.Is(err, unix.EROFS) {
+		if err := bound.writeBlock(log.Unfiltered()); !errors.Is(err, unix.EROFS) {
 			t.Errorf("read-only: %v", err)
 		}
 
 		fill := func() { _ = os.WriteFile(filepath.Join(dir, "filler"), make([]byte, 1<<20), 0o600) }
-		check(t, h.write(log.Unfiltered()))
+		check(t, h.writeBlock(log.Unfiltered()))
 		fill()
 		check(t, h.Remove())
 		fill()
-		if err := h.write(log.Unfiltered()); !errors.Is(err, unix.ENOSPC) || read(h.Path) != text {
+		if err := h.writeBlock(log.Unfiltered()); !errors.Is(err, unix.ENOSPC) || read(h.Path) != text {
 			t.Errorf("on a full disk: %v, and %d bytes of %d", err, len(read(h.Path)), len(text))
 		}
 	})
@@ -153,7 +153,7 @@ func TestPublisherKeepsTheHostsFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, log := hostsIn(t, t.TempDir(), localhost)
 		p := NewPublisher(Config{Device: "warren0", Hosts: h, Log: slog.New(slog.DiscardHandler)}, log.Unfiltered())
-		apply := func() { time.Sleep(recheck); p.Apply(log.Unfiltered()); synctest.Wait() }
+		apply := func() { time.Sleep(recheckInterval); p.Apply(log.Unfiltered()); synctest.Wait() }
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		check(t, os.Remove(h.Path), os.Mkdir(h.Path, 0o700))
@@ -182,7 +182,7 @@ func TestPublisherKeepsTheHostsFile(t *testing.T) {
 
 		name := "Lyon Sud"
 		p.Apply(withSite(log, &warrenv1.SiteChange{Site: "lyon", Rename: &name}).Unfiltered())
-		time.Sleep(2 * pause)
+		time.Sleep(2 * publishPause)
 		if got := read(h.Path); strings.Contains(got, printer) || !strings.Contains(got, "198.18.1.20\tprinter.lyon-sud.") {
 			t.Errorf("after a rename: %s", got)
 		}
@@ -219,7 +219,7 @@ func TestUsesStub(t *testing.T) {
 		"#nameserver 127.0.0.53\nnameserver\n":              false,
 	} {
 		check(t, os.WriteFile(path, []byte(text), 0o600))
-		if usesStub(path) != want {
+		if usesResolvedStub(path) != want {
 			t.Errorf("%q: want %v", text, want)
 		}
 	}

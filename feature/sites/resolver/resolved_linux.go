@@ -19,25 +19,27 @@ const (
 	busTimeout   = 5 * time.Second
 )
 
-// resolved is a client of systemd-resolved (org.freedesktop.resolve1(5)). The zero
+// resolvedClient is a D-Bus client of systemd-resolved (see org.freedesktop.resolve1(5)). The zero
 // value connects when it is first used.
-type resolved struct {
+type resolvedClient struct {
 	bus *dbus.Conn
-	// changed receives when resolved starts or stops, and closes with the connection.
+	// changed receives a signal when systemd-resolved starts or stops. It is closed with the
+	// connection.
 	changed chan *dbus.Signal
 }
 
-func (r *resolved) connect(ctx context.Context) error {
+func (r *resolvedClient) connect(ctx context.Context) error {
 	r.close()
 	var dialer net.Dialer
-	raw, err := dialer.DialContext(ctx, "unix", systemBus)
+	conn, err := dialer.DialContext(ctx, "unix", systemBus)
 	if err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
-	if r.bus, err = dbus.DialUnix(raw.(*net.UnixConn)); err != nil {
-		return errors.Join(err, raw.Close())
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	if r.bus, err = dbus.DialUnix(conn.(*net.UnixConn)); err != nil {
+		return errors.Join(err, conn.Close())
 	}
+
 	r.changed = make(chan *dbus.Signal, 4)
 	r.bus.Signal(r.changed)
 	if err := r.bus.Auth([]dbus.Auth{dbus.AuthExternal(strconv.Itoa(os.Geteuid()))}); err != nil {
@@ -50,30 +52,33 @@ func (r *resolved) connect(ctx context.Context) error {
 		dbus.WithMatchMember("NameOwnerChanged"), dbus.WithMatchArg(0, resolvedName))
 }
 
-func (r *resolved) close() {
+func (r *resolvedClient) close() {
 	if r.bus != nil {
 		_ = r.bus.Close()
 	}
-	*r = resolved{}
+	*r = resolvedClient{}
 }
 
-// set has resolved send the queries for the link's domains, and no others, to its server.
-func (r *resolved) set(ctx context.Context, l link) error {
+// configureLink tells systemd-resolved to send the queries for l's domains, and no others, to l's
+// server.
+func (r *resolvedClient) configureLink(ctx context.Context, l linkConfig) error {
 	ctx, cancel := context.WithTimeout(ctx, busTimeout)
 	defer cancel()
+
 	if r.bus == nil || !r.bus.Connected() {
 		if err := r.connect(ctx); err != nil {
 			r.close()
 			return fmt.Errorf("connect to D-Bus: %w", err)
 		}
 	}
-	if err := r.here(ctx); err != nil {
+	if err := r.checkNamespace(ctx); err != nil {
 		return err
 	}
 	device, err := net.InterfaceByName(l.device)
 	if err != nil {
 		return fmt.Errorf("find %s: %w", l.device, err)
 	}
+
 	type domain struct {
 		Name        string
 		RoutingOnly bool
@@ -88,6 +93,7 @@ func (r *resolved) set(ctx context.Context, l link) error {
 	for _, name := range l.domains {
 		domains = append(domains, domain{name, true})
 	}
+
 	manager := r.bus.Object(resolvedName, "/org/freedesktop/resolve1")
 	for _, call := range []struct {
 		method string
@@ -98,7 +104,8 @@ func (r *resolved) set(ctx context.Context, l link) error {
 		{"SetLinkDNSSEC", "no"},
 		{"SetLinkDNSOverTLS", "no"},
 		{"SetLinkDomains", domains},
-		// Last, since a link without a server gets no queries. It needs systemd 246.
+		// The server is set last, because a link without a server gets no queries. This method
+		// needs systemd 246.
 		{"SetLinkDNSEx", []server{{unix.AF_INET, l.server.Addr().AsSlice(), l.server.Port(), ""}}},
 	} {
 		if err := manager.CallWithContext(ctx, resolvedName+".Manager."+call.method, dbus.FlagNoAutoStart, int32(device.Index), call.value).Err; err != nil {
@@ -108,17 +115,19 @@ func (r *resolved) set(ctx context.Context, l link) error {
 	return nil
 }
 
-// here checks that resolved runs in this network namespace. In another, the index of
-// our interface would be that of somebody else's.
-func (r *resolved) here(ctx context.Context) error {
+// checkNamespace checks that systemd-resolved runs in this process's network namespace. In another
+// namespace, the index of the mesh's interface would refer to a different interface.
+func (r *resolvedClient) checkNamespace(ctx context.Context) error {
 	var pid uint32
 	if r.bus.BusObject().CallWithContext(ctx, "org.freedesktop.DBus.GetConnectionUnixProcessID", 0, resolvedName).Store(&pid) != nil {
 		return errors.New("systemd-resolved is not running")
 	}
-	process := fmt.Sprintf("/proc/%d/", pid)
-	name, _ := os.ReadFile(process + "comm") // in a container, another process may have the number
-	own, _ := os.Stat("/proc/self/ns/net")
-	if its, _ := os.Stat(process + "ns/net"); string(name) != "systemd-resolve\n" || !os.SameFile(own, its) {
+
+	procDir := fmt.Sprintf("/proc/%d/", pid)
+	// In a container the PID may belong to another process, so the name is checked too.
+	name, _ := os.ReadFile(procDir + "comm")
+	ownNamespace, _ := os.Stat("/proc/self/ns/net")
+	if resolvedNamespace, _ := os.Stat(procDir + "ns/net"); string(name) != "systemd-resolve\n" || !os.SameFile(ownNamespace, resolvedNamespace) {
 		return errors.New("systemd-resolved is not in this node's network namespace")
 	}
 	return nil

@@ -17,30 +17,32 @@ import (
 )
 
 const (
-	// maxStreams bounds the TCP connections, and streamIdle the wait for a query on one.
-	maxStreams = 16
-	streamIdle = 5 * time.Second
-	// portTries is how many free TCP ports are tried for UDP.
+	// maxStreams limits the open TCP connections, and streamIdleTimeout limits the wait for a query
+	// on a connection.
+	maxStreams        = 16
+	streamIdleTimeout = 5 * time.Second
+	// portTries is how many free TCP ports are tried, to find one that is also free for UDP.
 	portTries = 8
 )
 
-// responder answers DNS queries from this machine. Its port is any free one: on 53 it
-// would be in the way of a DNS server that listens on all addresses.
+// responder is a DNS server for queries from this machine. It listens on any free port, because on
+// port 53 it would clash with a DNS server that listens on all addresses.
 type responder struct {
-	at  netip.AddrPort
-	log func() trust.Shown
-	udp *net.UDPConn
-	tcp net.Listener
+	addr netip.AddrPort
+	log  func() trust.Shown
+	udp  *net.UDPConn
+	tcp  net.Listener
 }
 
-func listen(a netip.Addr, log func() trust.Shown) (r *responder, err error) {
+// newResponder listens on the address a, with the same port for TCP and UDP.
+func newResponder(a netip.Addr, log func() trust.Shown) (r *responder, err error) {
 	r = &responder{log: log}
 	for range portTries {
 		if r.tcp, err = net.ListenTCP("tcp", &net.TCPAddr{IP: a.AsSlice()}); err != nil {
 			break
 		}
-		r.at = addrPort(r.tcp.Addr())
-		if r.udp, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(r.at)); err == nil {
+		r.addr = addrPort(r.tcp.Addr())
+		if r.udp, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(r.addr)); err == nil {
 			r.tcp = netutil.LimitListener(r.tcp, maxStreams)
 			return r, nil
 		}
@@ -50,25 +52,27 @@ func listen(a netip.Addr, log func() trust.Shown) (r *responder, err error) {
 }
 
 func addrPort(a net.Addr) netip.AddrPort {
-	at, _ := netip.ParseAddrPort(a.String())
-	return at
+	addr, _ := netip.ParseAddrPort(a.String())
+	return addr
 }
 
-// local tells this machine's own queries: they come from the address they are sent to.
-func (r *responder) local(from netip.AddrPort) bool { return from.Addr().Unmap() == r.at.Addr() }
+// isLocal reports whether a query comes from this machine. Such a query comes from the address that
+// it is sent to.
+func (r *responder) isLocal(from netip.AddrPort) bool { return from.Addr().Unmap() == r.addr.Addr() }
 
-// run answers until ctx ends, and closes the sockets.
+// run answers queries until ctx ends, and closes the sockets.
 func (r *responder) run(ctx context.Context) {
 	var work sync.WaitGroup
 	defer work.Wait()
 	context.AfterFunc(ctx, func() { _, _ = r.udp.Close(), r.tcp.Close() })
+
 	work.Go(r.serveDatagrams)
 	for ctx.Err() == nil {
 		if c, err := r.tcp.Accept(); err == nil {
 			work.Go(func() { r.serveStream(ctx, c) })
 			continue
 		}
-		select { // out of file descriptors, or closed
+		select { // Accept fails when the process is out of file descriptors, or the listener is closed.
 		case <-ctx.Done():
 		case <-time.After(time.Second):
 		}
@@ -76,37 +80,41 @@ func (r *responder) run(ctx context.Context) {
 }
 
 func (r *responder) serveDatagrams() {
-	query := make([]byte, maxQuery+1)
+	query := make([]byte, maxQuerySize+1)
 	for {
 		n, from, err := r.udp.ReadFromUDPAddrPort(query)
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
-		if err != nil || !r.local(from) {
+		if err != nil || !r.isLocal(from) {
 			continue
 		}
+
 		if answer := Answer(r.log(), query[:n]); answer != nil {
-			_, _ = r.udp.WriteToUDPAddrPort(answer, from) // the resolver asks again
+			_, _ = r.udp.WriteToUDPAddrPort(answer, from) // if this fails, the resolver asks again
 		}
 	}
 }
 
-// serveStream answers queries that each follow their length (RFC 1035 section 4.2.2).
+// serveStream answers the queries on a TCP connection. Each message is preceded by its length
+// (RFC 1035 section 4.2.2).
 func (r *responder) serveStream(ctx context.Context, c net.Conn) {
 	defer c.Close()
-	if !r.local(addrPort(c.RemoteAddr())) {
+	if !r.isLocal(addrPort(c.RemoteAddr())) {
 		return
 	}
+
 	defer context.AfterFunc(ctx, func() { _ = c.Close() })()
-	for c.SetDeadline(time.Now().Add(streamIdle)) == nil {
+	for c.SetDeadline(time.Now().Add(streamIdleTimeout)) == nil {
 		var size uint16
-		if err := binary.Read(c, binary.BigEndian, &size); err != nil || size > maxQuery {
+		if err := binary.Read(c, binary.BigEndian, &size); err != nil || size > maxQuerySize {
 			return
 		}
 		query := make([]byte, size)
 		if _, err := io.ReadFull(c, query); err != nil {
 			return
 		}
+
 		answer := Answer(r.log(), query)
 		if answer == nil {
 			return

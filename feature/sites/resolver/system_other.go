@@ -7,12 +7,12 @@ import (
 	"errors"
 )
 
-// Only on Linux does a node have a network interface.
+// A node has a network interface only on Linux, so on other systems it publishes no names.
 
-func (HostsFile) rewrite(func([]byte) []byte) error { return errors.ErrUnsupported }
+func (HostsFile) rewriteFile(func([]byte) []byte) error { return errors.ErrUnsupported }
 
-type resolved struct{ changed chan struct{} }
+type resolvedClient struct{ changed chan struct{} }
 
-func (*resolved) set(context.Context, link) error { return errors.ErrUnsupported }
+func (*resolvedClient) configureLink(context.Context, linkConfig) error { return errors.ErrUnsupported }
 
-func (*resolved) close() {}
+func (*resolvedClient) close() {}
