@@ -25,17 +25,18 @@ import (
 
 // Jobs finds a job by its name or ID, among those that this machine's technician may see.
 type Jobs interface {
-	Stored(ctx context.Context, word string) (*jobv1.Job, error)
+	Stored(ctx context.Context, nameOrID string) (*jobv1.Job, error)
 }
 
+// crises is the feature's state on one member.
 type crises struct {
 	jobs      Jobs
 	documents *documents.Client
-	// last is the newest list, with the time at which it was read.
-	last atomic.Pointer[crisisv1.Crises]
+	// lastList is the latest list of crises. Its AsOf is the time at which it was read.
+	lastList atomic.Pointer[crisisv1.Crises]
 }
 
-// Feature serves CrisisService.
+// Feature returns the feature that serves CrisisService.
 func Feature(jobs Jobs) host.Feature {
 	c := &crises{jobs: jobs}
 	return host.Feature{
@@ -43,69 +44,79 @@ func Feature(jobs Jobs) host.Feature {
 		Local: func(l host.Local) []host.Route {
 			return []host.Route{host.Service(rpc.Service(crisisv1connect.RegisterCrisisServiceHandler).Handler(service{c}, l.Options()))}
 		},
-		Offboarding: host.Offboarding{Stage: host.BeforePolicy, Left: c.left},
+		Offboarding: host.Offboarding{Stage: host.BeforePolicy, Left: c.offboardingItems},
 	}
 }
 
 type service struct{ crises *crises }
 
-// List implements CrisisService.
+// List implements CrisisService. If no controller answers, it returns the crises from the
+// remembered list that have not ended yet.
 func (s service) List(ctx context.Context, _ *crisisv1.ListCrisesRequest) (*crisisv1.Crises, error) {
 	c := s.crises
 	if err := c.documents.Caller.Reader(ctx); err != nil {
 		return nil, err
 	}
-	asking, stop := context.WithTimeout(ctx, directory.RequiredWait)
+
+	listCtx, stop := context.WithTimeout(ctx, directory.RequiredWait)
 	defer stop()
-	all, err := c.list(asking)
-	if err != nil && asking.Err() != nil {
+	all, err := c.fetchCrises(listCtx)
+	if err != nil && listCtx.Err() != nil {
 		err = fault.New(fault.Unavailable, "no controller answered within %s", directory.RequiredWait).Try("warren status")
 	}
-	switch last, now := c.last.Load(), time.Now().UnixMilli(); {
+
+	switch last, now := c.lastList.Load(), time.Now().UnixMilli(); {
 	case err == nil:
-		c.last.Store(&crisisv1.Crises{Crises: all, AsOf: now})
+		c.lastList.Store(&crisisv1.Crises{Crises: all, AsOf: now})
 		return &crisisv1.Crises{Crises: all}, nil
 	case fault.KindOf(err) == fault.Unavailable && last != nil:
-		over := func(one *crisisv1.Crisis) bool { return one.GetUntil() <= now }
-		if known := slices.DeleteFunc(slices.Clone(last.GetCrises()), over); len(known) > 0 {
+		hasEnded := func(crisis *crisisv1.Crisis) bool { return crisis.GetUntil() <= now }
+		if known := slices.DeleteFunc(slices.Clone(last.GetCrises()), hasEnded); len(known) > 0 {
 			return &crisisv1.Crises{Crises: known, AsOf: last.GetAsOf()}, nil
 		}
 	}
-	if fault.KindOf(err) == fault.Unavailable { // an old list without a crisis says nothing of now
+
+	// An old list without a crisis does not show that there is none now.
+	if fault.KindOf(err) == fault.Unavailable {
 		return nil, fault.New(fault.Unavailable, "it is not known whether there is a crisis: %s", fault.Of(err).Message).Because(fault.Of(err).Reason).Try("warren status")
 	}
 	return nil, err
 }
 
-func (c *crises) list(ctx context.Context) (all []*crisisv1.Crisis, _ error) {
+// fetchCrises reads the crises in force from a controller, and sorts them by customer.
+func (c *crises) fetchCrises(ctx context.Context) (all []*crisisv1.Crisis, _ error) {
 	versions, err := c.documents.List(ctx, document.Crisis)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, v := range versions {
-		one, err := c.describe(ctx, v)
+		crisis, err := c.describeCrisis(ctx, v)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, one)
+		all = append(all, crisis)
 	}
 	slices.SortFunc(all, func(a, b *crisisv1.Crisis) int { return strings.Compare(a.GetCustomer(), b.GetCustomer()) })
 	return all, nil
 }
 
+// declarationOf decodes the body of a crisis document. v may be nil.
 func declarationOf(v *fleetv1.DocumentVersion) *crisisv1.Declaration {
 	d := &crisisv1.Declaration{}
-	_ = proto.Unmarshal(v.GetBody(), d) // one that cannot be read is in force all the same
+	_ = proto.Unmarshal(v.GetBody(), d) // an unreadable declaration is still in force
 	return d
 }
 
-// describe leaves out the jobs that are forgotten, or hidden from the reader.
-func (c *crises) describe(ctx context.Context, v *fleetv1.DocumentVersion) (*crisisv1.Crisis, error) {
+// describeCrisis returns the API message for a crisis document. It leaves out the essential jobs
+// that are no longer stored, or that the reader may not see.
+func (c *crises) describeCrisis(ctx context.Context, v *fleetv1.DocumentVersion) (*crisisv1.Crisis, error) {
 	d := declarationOf(v)
 	out := &crisisv1.Crisis{Reason: d.GetReason(), Author: v.GetAuthor(), Started: d.GetStarted(), Until: v.GetExpires()}
 	if v.GetCustomer() != document.EveryCustomer {
 		out.Customer = v.GetCustomer()
 	}
+
 	for id, deadline := range d.GetEssential() {
 		j, err := c.jobs.Stored(ctx, id)
 		if err != nil && fault.KindOf(err) == fault.NotFound {
@@ -114,12 +125,14 @@ func (c *crises) describe(ctx context.Context, v *fleetv1.DocumentVersion) (*cri
 		if err != nil {
 			return nil, err
 		}
+
 		state := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(j.GetState().String(), "JOB_STATE_")), "_", "-")
 		out.Essential = append(out.Essential, &crisisv1.EssentialJob{
 			Id: id, Title: cmp.Or(j.GetTerms().GetName(), j.GetSummary()), Deadline: deadline,
 			State: state, Done: j.GetCounts()[job.Word(jobv1.State_STATE_DONE)], Targets: j.GetTargets(),
 		})
 	}
+
 	slices.SortFunc(out.Essential, func(a, b *crisisv1.EssentialJob) int {
 		return cmp.Or(cmp.Compare(a.GetDeadline(), b.GetDeadline()), strings.Compare(a.GetId(), b.GetId()))
 	})
