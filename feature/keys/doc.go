@@ -1,10 +1,12 @@
-// Package keys lets a technician put a passphrase on their key, unlock it for a working day and
-// lock it again, and shows admins whose key has none. It also appoints admins with the recovery key,
-// and replaces that key.
+// Package keys lets a technician put a passphrase on their key, unlock the key for a working day
+// and lock it again. It shows admins which keys have no passphrase. It also appoints admins with
+// the mesh's recovery key, and replaces the recovery key.
 //
-// Package passphrase encrypts and holds the key, and package caller hands it out. While it is
-// locked, all that needs no signature goes on: lists, charts, alerts, reports and open sessions.
+// Package passphrase encrypts and holds the key, and package caller hands it out. While the key is
+// locked, everything that needs no signature keeps working: lists, charts, alerts, reports and open
+// sessions.
 //
-// Nobody can see from another machine whether a key has a passphrase. So its owner signs a
-// document that says so, whose body is the public key. Whoever has signed none has none.
+// Other machines cannot see whether a key has a passphrase. So the key's owner signs a
+// KeyProtection document to declare it, with the public key as its body. A key without such a
+// document counts as having no passphrase.
 package keys

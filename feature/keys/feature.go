@@ -19,20 +19,22 @@ import (
 	"warren/node/records"
 )
 
+// keys is the feature's state on one member.
 type keys struct {
 	caller    caller.Keys
 	devices   *directory.Devices
 	documents *documents.Client
 	records   *records.Editor
-	// changed has one where what admins see may be out of date.
-	changed chan struct{}
-	// changing is held while the key's file is replaced, and telling while its document is.
-	changing, telling sync.Mutex
+	// publishNeeded wakes run when the technician's KeyProtection document may be out of date.
+	publishNeeded chan struct{}
+	// keyFileMu is held while the key's file is replaced, and publishMu while the KeyProtection
+	// document is updated.
+	keyFileMu, publishMu sync.Mutex
 }
 
-// Feature serves KeyService.
+// Feature returns the feature that serves KeyService.
 func Feature() host.Feature {
-	k := &keys{changed: make(chan struct{}, 1)}
+	k := &keys{publishNeeded: make(chan struct{}, 1)}
 	return host.Feature{
 		Open: func(h host.Host) {
 			k.caller = h.Caller
@@ -49,53 +51,62 @@ func Feature() host.Feature {
 	}
 }
 
-// run tells the controllers what could not be told when the passphrase was set or removed.
+// run keeps the technician's KeyProtection document up to date. It retries with back-off if the
+// document could not be published when the passphrase was set or removed.
 func (k *keys) run(ctx context.Context) error {
+	// A machine without a technician has nothing to publish, until the recovery key appoints one
+	// there and that technician sets a passphrase.
 	if _, err := k.caller.Files.Technician(); errors.Is(err, fs.ErrNotExist) {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-k.changed: // the recovery key has appointed somebody here, who has set a passphrase
+		case <-k.publishNeeded:
 		}
 	}
+
 	backoff := retry.Backoff{First: 2 * time.Second, Max: 10 * time.Minute}
-	for retry.PauseOrWake(ctx, backoff.Next(), k.changed) {
-		if k.tell(caller.As(ctx, 0)) != nil {
+	for retry.PauseOrWake(ctx, backoff.Next(), k.publishNeeded) {
+		// Act as root, whose user ID is 0.
+		if k.publishProtection(caller.As(ctx, 0)) != nil {
 			continue
 		}
+
 		backoff.Reset()
 		select {
 		case <-ctx.Done():
-		case <-k.changed:
+		case <-k.publishNeeded:
 		}
 	}
 	return nil
 }
 
-func (k *keys) tellLater() {
+func (k *keys) schedulePublish() {
 	select {
-	case k.changed <- struct{}{}:
+	case k.publishNeeded <- struct{}{}:
 	default:
 	}
 }
 
-// tellWait bounds one attempt to tell.
-const tellWait = 5 * time.Second
+// publishTimeout limits one call of publishProtection.
+const publishTimeout = 5 * time.Second
 
-// tell makes the technician's document say what is so.
-func (k *keys) tell(ctx context.Context) error {
-	k.telling.Lock()
-	defer k.telling.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, tellWait)
+// publishProtection writes or deletes the technician's KeyProtection document, so that the document
+// exists exactly if the key has a passphrase.
+func (k *keys) publishProtection(ctx context.Context) error {
+	k.publishMu.Lock()
+	defer k.publishMu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
-	t, kept, err := k.caller.Kept(ctx)
+
+	t, keyFile, err := k.caller.Kept(ctx)
 	if err != nil {
 		return err
 	}
+
 	stored, err := k.documents.Read(ctx, document.KeyProtection, &t.Name)
-	switch said := bytes.Equal(stored.InForce().GetBody(), t.Key); {
-	case err != nil || said == (kept.Sealed != nil):
-	case said:
+	switch isDeclared := bytes.Equal(stored.InForce().GetBody(), t.Key); {
+	case err != nil || isDeclared == (keyFile.Sealed != nil):
+	case isDeclared:
 		_, err = k.documents.Delete(ctx, document.KeyProtection, t.Name)
 	default:
 		_, err = k.documents.Write(ctx, document.Draft{Kind: document.KeyProtection, Name: t.Name, Body: t.Key}, nil)

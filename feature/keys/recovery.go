@@ -19,37 +19,41 @@ import (
 	"warren/node/statedir"
 )
 
-// Recover implements KeyService. It can be repeated after a failure.
+// Recover implements KeyService. It uses the recovery key to revoke technicians and to appoint a
+// new admin on this machine. It can be repeated after a failure.
 func (s service) Recover(ctx context.Context, req *warrenv1.RecoverRequest) (*warrenv1.RecoverResponse, error) {
 	k := s.keys
-	k.changing.Lock()
-	defer k.changing.Unlock()
+	k.keyFileMu.Lock()
+	defer k.keyFileMu.Unlock()
+
 	recoveryKey, err := k.caller.Recovery(req.GetRecovery())
 	if err != nil {
 		return nil, err
 	}
-	leaving, err := k.findLeaving(ctx, req)
+	toRevoke, err := k.findTechniciansToRevoke(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 
-	out := k.describeRecovery(ctx, leaving, req)
+	out := k.describeRecovery(ctx, toRevoke, req)
 	if req.GetDryRun() {
 		return out, nil
 	}
+
 	if err := k.awaitRepeatedReplacement(ctx); err != nil {
 		return nil, err
 	}
 	// The revocations come first, so that a thief never gets to revoke the new admin.
-	err = k.revokeAll(ctx, leaving, recoveryKey)
+	err = k.revokeAll(ctx, toRevoke, recoveryKey)
 	if err == nil {
 		err = k.appointAdmin(ctx, req, recoveryKey)
 	}
 	return out, err
 }
 
-// awaitRepeatedReplacement gives the controller a moment to enter a replacement of the recovery key
-// again that a restore has lost. The new key can sign only then.
+// awaitRepeatedReplacement waits briefly if a restore has lost the log entry that replaced the
+// recovery key. The controller enters that replacement again, and only then can the new recovery
+// key sign.
 func (k *keys) awaitRepeatedReplacement(ctx context.Context) error {
 	for deadline := time.Now().Add(proposer.Patience); k.caller.View.Now().Log.LostReplacement() != nil; {
 		if k.records.CatchUp(ctx) != nil || time.Now().After(deadline) {
@@ -59,8 +63,9 @@ func (k *keys) awaitRepeatedReplacement(ctx context.Context) error {
 	return nil
 }
 
-// repeatLostReplacements has an admin enter the replacements of the recovery key that a restore has
-// lost, which the controller cannot if it has lost their signer too.
+// repeatLostReplacements signs, with an admin's key, each replacement of the recovery key that a
+// restore has lost, and appends it to the log again. The controller cannot do that by itself if the
+// restore has also lost the original signer.
 func (k *keys) repeatLostReplacements(ctx context.Context, adminKey ed25519.PrivateKey) error {
 	for {
 		record := k.caller.View.Now().Log.LostReplacement()
@@ -76,35 +81,39 @@ func (k *keys) repeatLostReplacements(ctx context.Context, adminKey ed25519.Priv
 	}
 }
 
-// findLeaving lists those whom the request names, and the technician of this machine if their key is lost.
-func (k *keys) findLeaving(ctx context.Context, req *warrenv1.RecoverRequest) (leaving []trust.Technician, _ error) {
+// findTechniciansToRevoke returns the technicians that the request asks to revoke, and also this
+// machine's technician if their key is lost. It also checks that the new admin's name is valid and
+// free.
+func (k *keys) findTechniciansToRevoke(ctx context.Context, req *warrenv1.RecoverRequest) (toRevoke []trust.Technician, _ error) {
 	if trust.CheckName(req.GetName()) != nil {
 		return nil, fault.New(fault.Invalid, "%.70q cannot be a technician's name", req.GetName()).Try("up to 63 of a-z, 0-9 and '-'")
 	}
+
 	log := k.caller.View.Now().Log
 	for _, name := range req.GetRevoke() {
 		t, known := log.TechnicianByName(name)
 		if !known {
 			return nil, fault.New(fault.NotFound, "no technician %.70q in this mesh", name).Try("warren technicians")
 		}
-		if !includes(leaving, t) {
-			leaving = append(leaving, t)
+		if !containsTechnician(toRevoke, t) {
+			toRevoke = append(toRevoke, t)
 		}
 	}
 
-	if own, known := log.TechnicianOfNode(k.caller.Self); known && !includes(leaving, own) {
+	if own, known := log.TechnicianOfNode(k.caller.Self); known && !containsTechnician(toRevoke, own) {
 		if err := k.checkNobodyWorksHere(ctx, own.Name); err != nil {
 			return nil, err
 		}
-		leaving = append(leaving, own)
+		toRevoke = append(toRevoke, own)
 	}
-	if t, known := log.TechnicianByName(req.GetName()); known && !revokedInMesh(log, t) && !includes(leaving, t) {
+	if t, known := log.TechnicianByName(req.GetName()); known && !isRevokedInMesh(log, t) && !containsTechnician(toRevoke, t) {
 		return nil, fault.New(fault.Conflict, "there is a technician %s already", t.Name).Try("another name, or --revoke %s if that key is lost", t.Name)
 	}
-	return leaving, nil
+	return toRevoke, nil
 }
 
-// checkNobodyWorksHere passes if this machine's key is missing, revoked or ended. A file that cannot be read may still hold it.
+// checkNobodyWorksHere returns nil if the key of this machine's technician is missing, revoked or
+// expired. An unreadable key file is an error, because it may still hold the key.
 func (k *keys) checkNobodyWorksHere(ctx context.Context, name string) error {
 	_, err := k.caller.Who(caller.As(ctx, 0))
 	switch {
@@ -117,45 +126,49 @@ func (k *keys) checkNobodyWorksHere(ctx context.Context, name string) error {
 	return fault.New(fault.Conflict, "the key of technician %s cannot be read: %s", name, fault.Of(err).Message).Try("--revoke %s, if that key is lost for good", name)
 }
 
-func includes(technicians []trust.Technician, t trust.Technician) bool {
+func containsTechnician(technicians []trust.Technician, t trust.Technician) bool {
 	return slices.ContainsFunc(technicians, func(other trust.Technician) bool { return other.Key.Equal(t.Key) })
 }
 
-// revokedInMesh is false for a revocation that only this machine keeps.
-func revokedInMesh(log *trust.Log, t trust.Technician) bool {
+// isRevokedInMesh reports whether the mesh's log has t's revocation. It is false for a revocation
+// that only this machine remembers.
+func isRevokedInMesh(log *trust.Log, t trust.Technician) bool {
 	return t.Revoked && !log.OnlyKeeps(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, t.Key)
 }
 
-func (k *keys) describeRecovery(ctx context.Context, leaving []trust.Technician, req *warrenv1.RecoverRequest) *warrenv1.RecoverResponse {
+// describeRecovery returns the response to a recovery: the admins who remain, and the technicians
+// who are revoked.
+func (k *keys) describeRecovery(ctx context.Context, toRevoke []trust.Technician, req *warrenv1.RecoverRequest) *warrenv1.RecoverResponse {
 	log := k.caller.View.Now().Log
-	out := &warrenv1.RecoverResponse{Keys: k.keysInReach(req.GetName())}
+	out := &warrenv1.RecoverResponse{Keys: k.whoReachesKey(req.GetName())}
 	for _, t := range log.Technicians() {
-		if t.Admin && !t.Revoked && !includes(leaving, t) {
+		if t.Admin && !t.Revoked && !containsTechnician(toRevoke, t) {
 			out.OtherAdmins = append(out.OtherAdmins, t.Name)
 		}
 	}
 
-	for _, t := range leaving {
-		who := &warrenv1.RevokeResponse{Kind: "technician", Name: t.Name, Id: hex.EncodeToString(t.Key), Changed: log.LastChangedBy(t.Key)}
-		last, _ := log.TechnicianOfNode(t.Node)
-		if d, _ := log.Device(t.Node); !d.Revoked && d.ID != k.caller.Self && last.Key.Equal(t.Key) {
-			who.Machine = k.devices.DescribeWorkplace(ctx, d, req.GetKeepMachine())
+	for _, t := range toRevoke {
+		revocation := &warrenv1.RevokeResponse{Kind: "technician", Name: t.Name, Id: hex.EncodeToString(t.Key), Changed: log.LastChangedBy(t.Key)}
+		latestOnMachine, _ := log.TechnicianOfNode(t.Node)
+		if d, _ := log.Device(t.Node); !d.Revoked && d.ID != k.caller.Self && latestOnMachine.Key.Equal(t.Key) {
+			revocation.Machine = k.devices.DescribeWorkplace(ctx, d, req.GetKeepMachine())
 		}
 		isNamed := slices.ContainsFunc(req.GetRevoke(), func(name string) bool { return strings.EqualFold(name, t.Name) })
 		switch {
-		case revokedInMesh(log, t):
-			out.RevokedBefore = append(out.RevokedBefore, who)
+		case isRevokedInMesh(log, t):
+			out.RevokedBefore = append(out.RevokedBefore, revocation)
 		case isNamed || t.Revoked || t.Ended(time.Now()):
-			out.Revoked = append(out.Revoked, who)
+			out.Revoked = append(out.Revoked, revocation)
 		default:
-			out.Lost = who
+			out.Lost = revocation
 		}
 	}
 	return out
 }
 
-// keysInReach says who could use the key of a new admin on this machine.
-func (k *keys) keysInReach(admin string) []*warrenv1.HandedKeys {
+// whoReachesKey lists those whom the policy would give access to the key of a new admin on this
+// machine.
+func (k *keys) whoReachesKey(admin string) []*warrenv1.HandedKeys {
 	now := k.caller.View.Now()
 	self, _ := now.Log.Device(k.caller.Self)
 	machine := policy.Device{ID: self.ID, Name: self.Name, Customer: self.Customer, Technicians: []string{admin}}
@@ -164,35 +177,39 @@ func (k *keys) keysInReach(admin string) []*warrenv1.HandedKeys {
 
 func (k *keys) revokeAll(ctx context.Context, technicians []trust.Technician, recoveryKey ed25519.PrivateKey) error {
 	log := k.caller.View.Now().Log
-	var all []*warrenv1.Statement
+	var revocations []*warrenv1.Statement
 	for _, t := range technicians {
-		if revokedInMesh(log, t) {
+		if isRevokedInMesh(log, t) {
 			continue
 		}
 		s, err := trust.SignRevocation(log.Mesh(), warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, t.Key, "lost or stolen", time.Now(), recoveryKey)
 		if err != nil {
 			return err
 		}
-		all = append(all, s)
+		revocations = append(revocations, s)
 	}
-	if len(all) == 0 {
+	if len(revocations) == 0 {
 		return nil
 	}
 
-	_, err := k.records.Propose(ctx, &warrenv1.Revoked{Revocation: all[0], More: all[1:]})
+	_, err := k.records.Propose(ctx, &warrenv1.Revoked{Revocation: revocations[0], More: revocations[1:]})
 	return err
 }
 
-// appointAdmin stores the new key first, so that no crash leaves an admin without a key.
+// appointAdmin creates a key on this machine, and records its holder as an admin. It stores the key
+// first, so that a crash cannot leave an admin without a key.
 func (k *keys) appointAdmin(ctx context.Context, req *warrenv1.RecoverRequest, recoveryKey ed25519.PrivateKey) error {
 	public, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return err
 	}
+
 	uid := caller.UID(ctx)
 	if uid == 0 {
 		uid = int(req.GetUid())
 	}
+
+	// This locks the previous technician's key; Unlocked is not a mutex.
 	k.caller.Unlocked.Lock()
 	if err := k.caller.Files.ReplaceTechnician(statedir.Technician{Seed: key.Seed(), UID: uid}); err != nil {
 		return err
