@@ -35,12 +35,12 @@ import (
 	"warren/node/host"
 )
 
-// All returns every feature for one node, and gives each what it needs of the others.
+// All returns every feature for one node, wired to the other features that it depends on.
 //
-// Every command calls All at its start, so a feature asks the system for nothing until one of
-// its functions is called.
+// Every warren command calls All at its start, so creating a feature must not touch the system. A
+// feature waits with that until one of its functions is called.
 func All() host.Features {
-	// These features exist before the list, because others call their methods.
+	// These features are declared first, because other features call their methods.
 	var f struct {
 		agentless  agentless.Agentless
 		jobs       jobs.Jobs
@@ -49,6 +49,7 @@ func All() host.Features {
 		sites      sites.Sites
 		snapshots  snapshots.Snapshots
 	}
+
 	images := embedded.Images{Telemetry: program.NewImage(), Poller: polling.NewImage()}
 	f.agentless.Poller.Image = images.Poller
 	f.jobs.Images = images
@@ -56,36 +57,39 @@ func All() host.Features {
 	f.jobs.Agentless = agentless.Power{Poller: &f.agentless.Poller, Sources: &f.agentless.Sources}
 	f.jobs.Monitoring = storage
 
-	// The register, offboarding and quick support act for a person, so they call the services which
-	// that person's commands would call, with the same access checks.
+	// The register, offboarding and quick support act on behalf of a person. So they call the same
+	// local services as that person's commands would, with the same access checks.
 	localAPI := new(host.LocalAPI)
 	local := localAPI.Client()
 	f.sites.Invites = warrenv1connect.NewInviteServiceClient(local)
+
 	registerNeeds := register.Needs{
 		Monitoring: storage,
 		Jobs:       jobv1connect.NewJobServiceClient(local),           // served by jobs
 		Runs:       jobv1connect.NewRunServiceClient(local),           // served by jobs
 		Snapshots:  snapshotv1connect.NewSnapshotServiceClient(local), // served by snapshots
 		Crises:     crisisv1connect.NewCrisisServiceClient(local),     // served by crisis
-		// The register serves this one itself.
+		// The register serves this service itself.
 		Secrets: continuityv1connect.NewSecretServiceClient(local),
-		// The kernel serves these.
+		// The core serves these.
 		Invites: warrenv1connect.NewInviteServiceClient(local),
 		Nodes:   warrenv1connect.NewNodeServiceClient(local),
 		Records: warrenv1connect.NewRecordServiceClient(local),
 	}
+
 	offboardNeeds := offboard.Needs{
 		Jobs:    jobv1connect.NewJobServiceClient(local),          // served by jobs
 		Reports: fleetv1connect.NewReportServiceClient(local),     // served by monitoring
 		Sites:   gatewayv1connect.NewSiteServiceClient(local),     // served by sites
 		Sources: agentlessv1connect.NewSourceServiceClient(local), // served by agentless
-		// The kernel serves these.
+		// The core serves these.
 		Audit:   warrenv1connect.NewAuditServiceClient(local),
 		Invites: warrenv1connect.NewInviteServiceClient(local),
 		Nodes:   warrenv1connect.NewNodeServiceClient(local),
 		Search:  fleetv1connect.NewSearchServiceClient(local),
 		Records: warrenv1connect.NewRecordServiceClient(local),
 	}
+
 	browsersFeature, rooms := browsers.Feature(assist.Needs{
 		Invites:  warrenv1connect.NewInviteServiceClient(local),
 		Register: registerv1connect.NewRegisterServiceClient(local),

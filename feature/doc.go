@@ -1,11 +1,12 @@
-// Package feature lists the capabilities that a node is made of. Each lives in a folder
-// below this one, and declares all that it adds in one host.Feature.
+// Package feature lists the capabilities that a node is made of. Each feature lives in a folder
+// below this one, and declares everything that it adds to a node in one host.Feature.
 //
-// Features do not import each other. One that needs another declares a small interface,
-// and All passes in the other feature, or a client of its local service. A feature cannot make
-// such a client itself. The kernel, package node, imports no feature.
+// Features do not import each other. A feature that needs another declares a small interface, and
+// All passes in either the other feature or a client of that feature's local service. A feature
+// cannot make such a client itself. The core, package node, imports no feature.
 //
-// All does not show two kinds of dependency. Some features carry out what any other declares in
-// its host.Feature: actions, session kinds, the Opener and offboarding. And a feature may call
-// the services that controllers and other members offer over the network.
+// Two kinds of dependency are not visible in All. First, some features carry out work that any
+// other feature may declare in its host.Feature: actions, session kinds, the Opener and
+// offboarding. Second, a feature may call the services that controllers and other members offer
+// over the network.
 package feature
