@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// AcceptedCVEs returns the vulnerabilities that would be open on a member, had nobody accepted their risk.
+// AcceptedCVEs returns the vulnerabilities that a member has, but whose risk somebody has accepted.
 func (c *Catalog) AcceptedCVEs(id string) []string {
-	accepted := c.acceptances(time.Now())[id]
-	m, _ := c.managedMember(id)
+	accepted := c.activeAcceptances(time.Now())[id]
+	m, _ := c.findManagedMember(id)
 	if m == nil || len(accepted) == 0 {
 		return nil
 	}
 
-	open := slices.Clone(c.assess(m, id, c.Feeds()).OpenCVEs(nil))
+	open := slices.Clone(c.assessMember(m, id, c.Feeds()).OpenCVEs(nil))
 	return slices.DeleteFunc(open, func(cve string) bool { return accepted[cve] == nil })
 }

@@ -13,18 +13,20 @@ import (
 	"warren/internal/disk"
 )
 
-// SensorFiles reads the sensors in a catalog's folder for a controller's backup. A sensor's area
-// and desired settings are what people have entered, so no device can report them again.
+// SensorFiles reads the sensors' records from a catalogue's directory, for a controller's backup.
+// People have entered a sensor's area and desired settings, so no device could report them again.
 //
-// It returns one file for each source, by its path below dir with slashes. A catalog that finds
-// such a file at its start has the sensors, without their events and readings. incomplete counts
-// the files that were damaged or could not be read. The catalog may be running meanwhile.
+// It returns one file for each source, keyed by its slash-separated path below dir. A catalogue
+// that starts with these files knows the sensors, but not their events and readings. incomplete
+// counts the files that were damaged or could not be read. The catalogue may be running during the
+// call.
 func SensorFiles(dir string) (files map[string][]byte, incomplete uint32) {
 	files = map[string][]byte{}
-	names, incomplete := deviceFiles(dir)
+	names, incomplete := listDeviceSetFiles(dir)
+
 	for _, name := range names {
-		content, whole := sensorFile(filepath.Join(dir, name))
-		if !whole {
+		content, isIntact := readSensorRecords(filepath.Join(dir, name))
+		if !isIntact {
 			incomplete++
 		}
 		if len(content) > 0 {
@@ -34,26 +36,29 @@ func SensorFiles(dir string) (files map[string][]byte, incomplete uint32) {
 	return files, incomplete
 }
 
-// deviceFiles lists the files of device sets below dir, and counts the folders that it cannot read.
-func deviceFiles(dir string) (names []string, unread uint32) {
-	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error { // it returns no error
+// listDeviceSetFiles lists the files of device sets below dir, and counts the folders that it
+// cannot read.
+func listDeviceSetFiles(dir string) (names []string, unreadable uint32) {
+	// WalkDir cannot fail, because the callback always returns nil.
+	_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
-			unread++
+			unreadable++
 		case strings.HasPrefix(entry.Name(), devicesPrefix) && !strings.HasSuffix(name, disk.TempSuffix):
 			names = append(names, name)
 		}
 		return nil
 	})
-	return names, unread
+	return names, unreadable
 }
 
-// sensorFile returns the newest record of each sensor in the file of a device set.
-func sensorFile(path string) (content []byte, whole bool) {
+// readSensorRecords returns the newest record of each sensor in a device set's file, without events
+// and encoded as in that file. isIntact is false if any part of the file was damaged or unreadable.
+func readSensorRecords(path string) (content []byte, isIntact bool) {
 	sensors := map[string]*fleetv1.CatalogDevice{}
 	file := recordFile{path: path}
-	damaged, err := file.scan(func(d *fleetv1.CatalogDevice, _ recordSpan) {
+	damaged, err := file.scanRecords(func(d *fleetv1.CatalogDevice, _ recordSpan) {
 		if d.GetInventory().GetSensor() == nil && d.GetDesired() == nil {
 			delete(sensors, d.GetId())
 			return
@@ -61,12 +66,13 @@ func sensorFile(path string) (content []byte, whole bool) {
 		d.Events = nil
 		sensors[d.GetId()] = d
 	})
-	whole = !damaged && err == nil
+	isIntact = !damaged && err == nil
+
 	for _, id := range slices.Sorted(maps.Keys(sensors)) {
 		content, err = appendRecord(content, sensors[id])
 		if err != nil {
 			return nil, false
 		}
 	}
-	return content, whole
+	return content, isIntact
 }

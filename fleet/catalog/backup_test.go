@@ -18,14 +18,14 @@ func TestABackupHasTheNewestRecordOfEachSensor(t *testing.T) {
 	dir := t.TempDir()
 	const name = "broker/devices-mqtt"
 	sensors := recordFile{path: filepath.Join(dir, name)}
-	places, err := sensors.append([]*fleetv1.CatalogDevice{
+	places, err := sensors.appendRecords([]*fleetv1.CatalogDevice{
 		record("a", "cellar"), record("b", "hall"), record("c", "roof"), record("a", "vault"), {Id: "b", Removed: &fleetv1.CatalogMark{}},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	machines := recordFile{path: filepath.Join(dir, "cloud", "devices-aws")}
-	if _, err := machines.append([]*fleetv1.CatalogDevice{{Id: "vm", Inventory: &fleetv1.Inventory{}}}); err != nil {
+	if _, err := machines.appendRecords([]*fleetv1.CatalogDevice{{Id: "vm", Inventory: &fleetv1.Inventory{}}}); err != nil {
 		t.Fatal(err)
 	}
 	expect := func(when string, wantIncomplete uint32, wantAreas ...string) {
@@ -36,7 +36,7 @@ func TestABackupHasTheNewestRecordOfEachSensor(t *testing.T) {
 			t.Fatal(err)
 		}
 		var areas []string
-		_, err := restored.scan(func(d *fleetv1.CatalogDevice, _ recordSpan) { areas = append(areas, d.GetInventory().GetArea()) })
+		_, err := restored.scanRecords(func(d *fleetv1.CatalogDevice, _ recordSpan) { areas = append(areas, d.GetInventory().GetArea()) })
 		if err != nil || len(files) != 1 || incomplete != wantIncomplete || !slices.Equal(areas, wantAreas) {
 			t.Errorf("%s: %d files, %d incomplete, areas %v, error %v", when, len(files), incomplete, areas, err)
 		}
@@ -47,7 +47,7 @@ func TestABackupHasTheNewestRecordOfEachSensor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	content[places[2].offset+recordHeader] ^= 1
+	content[places[2].offset+recordHeaderSize] ^= 1
 	if err := disk.Save(sensors.path, content); err != nil {
 		t.Fatal(err)
 	}

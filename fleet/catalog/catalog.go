@@ -20,20 +20,23 @@ import (
 )
 
 const (
-	fillEvery = 10 * time.Second
-	saveEvery = 5 * time.Minute
-	// seenStep is how far "last seen" may lag for a machine that is online and silent.
-	seenStep = 90 * time.Second
-	// sweepEvery is how often a new roster is searched for such machines.
-	sweepEvery = 10 * time.Second
-	// keepGone is how long the files of a machine outlast its membership. The roster
-	// of a controller that is catching up lacks machines too.
-	keepGone = 30 * 24 * time.Hour
+	copyInterval = 10 * time.Second
+	saveInterval = 5 * time.Minute
+	// maxLastSeenLag is how far LastSeen may fall behind for a machine that is online but sends
+	// nothing.
+	maxLastSeenLag = 90 * time.Second
+	// sweepInterval is how often Apply checks all machines for that lag, and not just the changed
+	// ones.
+	sweepInterval = 10 * time.Second
+	// removedRetention is how long the data of a machine is kept after it has left the roster. The
+	// data is not deleted at once, because machines are also missing from the roster of a
+	// controller that is catching up.
+	removedRetention = 30 * 24 * time.Hour
 )
 
 // Config is what a Catalog needs.
 type Config struct {
-	// Dir is the catalogue's own directory. It is made when there is something to store.
+	// Dir is the catalogue's own directory. It is created when there is something to store.
 	Dir string
 	// Peers reaches other controllers as http://NODEID.
 	Peers *http.Client
@@ -42,59 +45,70 @@ type Config struct {
 	Clock *steady.Clock
 }
 
-// Catalog is one controller's catalogue. It is safe for concurrent use.
+// Catalog holds one controller's inventories, events and latest readings. It is safe for concurrent
+// use.
 type Catalog struct {
-	dir   string
-	clock *steady.Clock
-	peers *http.Client
-	log   *slog.Logger
-	wake  chan struct{} // the controllers have changed
-	scans chan struct{} // a place for each running Match
-	// setIndex has the devices of all device sets, for searches. setVersion counts their changes
-	// within epoch, which is random.
-	setIndex   search.Index
-	setVersion atomic.Uint64
-	epoch      uint64
-	accepted   atomic.Pointer[acceptanceIndex]
+	dir             string
+	clock           *steady.Clock
+	peers           *http.Client
+	log             *slog.Logger
+	controllerAdded chan struct{} // makes Run copy at once
+	scanSlots       chan struct{} // limits concurrent scans of inventories
+	// setIndex is the search index over the devices of all device sets. setVersion counts the
+	// changes to those devices since the catalogue started. epoch is random, and tells this run's
+	// versions from those of earlier runs.
+	setIndex        search.Index
+	setVersion      atomic.Uint64
+	epoch           uint64
+	acceptanceCache atomic.Pointer[acceptanceIndex]
 
-	mu       sync.Mutex
-	roster   *fleet.Roster
+	// mu guards the following fields.
+	mu     sync.Mutex
+	roster *fleet.Roster
+	// machines is keyed by NodeID or device ID.
 	machines map[string]*machine
 	sets     map[setKey]*deviceSet
-	version  uint64
-	swept    int64 // when all machines of the roster were last looked at
-	feeds    *vulnerability.Feeds
+	// version grows with each change of a summary.
+	version   uint64
+	lastSweep int64 // in Unix milliseconds; see sweepInterval
+	feeds     *vulnerability.Feeds
 	// supportEnds caches feeds.SupportEnds().
 	supportEnds support.Table
-	// inventories counts those that were stored.
-	inventories uint64
-	diskErr     error // of the last write, or before any, of reading the directory
+	// inventoryVersion counts the inventories that were stored.
+	inventoryVersion uint64
+	diskErr          error // see Err
 }
 
-// machine is what is kept in memory of one machine.
+// machine is the in-memory state of a member, or of a device without an agent that is in no device
+// set.
 type machine struct {
-	// salt is random. Summed over a set of machines it names that set in this run.
+	// salt is random. The sum of the salts of a set of machines identifies that set until the next
+	// restart; see visitChanged.
 	salt uint64
-	// files is held while one of its files is read, changed and replaced.
-	files sync.Mutex
-	// assessed is nil until its vulnerabilities are first needed. recorded belongs to RecordFindings.
-	assessed atomic.Pointer[assessed]
-	recorded *vulnerability.Assessment
+	// fileMu is held while one of the machine's files is read, changed and replaced.
+	fileMu sync.Mutex
+	// assessment is nil until the machine's vulnerabilities are first needed.
+	assessment atomic.Pointer[cachedAssessment]
+	// recordedAssessment is the last assessment that RecordFindings saved. Nothing else uses it.
+	recordedAssessment *vulnerability.Assessment
 
-	// Catalog.mu guards the rest. Summary and marks are replaced, never changed.
+	// Catalog.mu guards the following fields. summary and marks are replaced, never changed in
+	// place.
 	summary *fleetv1.DeviceSummary
-	marks   map[string]*fleetv1.CatalogMark
+	// marks maps a lane's name to the position of the last entry that was stored in the lane.
+	marks map[string]*fleetv1.CatalogMark
+	// version is the value of Catalog.version at the summary's last change.
 	version uint64
-	// listed is what the summary's record was made of; nil for a member.
-	listed *fleetv1.Machine
+	// row is the roster row from which the summary's Record was made. It is nil for a member.
+	row *fleetv1.Machine
 }
 
-// New reads what is in cfg.Dir. A damaged file counts as missing; one that cannot be
+// New loads the catalogue from cfg.Dir. A damaged file counts as missing. A file that cannot be
 // read is reported by Err.
 func New(cfg Config) *Catalog {
 	c := &Catalog{
 		dir: cfg.Dir, clock: cfg.Clock, peers: cfg.Peers, log: cfg.Log.With("part", "catalog"),
-		wake: make(chan struct{}, 1), scans: make(chan struct{}, 2),
+		controllerAdded: make(chan struct{}, 1), scanSlots: make(chan struct{}, 2),
 		roster: fleet.NewRoster(nil), machines: map[string]*machine{}, sets: map[setKey]*deviceSet{}, epoch: rand.Uint64(),
 		feeds: vulnerability.NewFeeds(nil, nil),
 	}
@@ -102,69 +116,78 @@ func New(cfg Config) *Catalog {
 	return c
 }
 
-// Apply replaces the roster. It does no I/O, and one goroutine calls it at a time.
+// Apply replaces the roster. It does no I/O, and must not be called concurrently.
 func (c *Catalog) Apply(r *fleet.Roster) {
 	c.applyDeviceSets(r.Agentless)
+
 	now := time.Now().UnixMilli()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	if len(r.GetControllers()) > len(c.roster.GetControllers()) {
 		select {
-		case c.wake <- struct{}{}:
+		case c.controllerAdded <- struct{}{}:
 		default:
 		}
 	}
+
+	// Refresh the records of the devices without an agent.
 	if r.Agentless.Wire() != c.roster.Agentless.Wire() {
-		for _, listed := range r.Agentless.Wire().GetDevices() {
-			if m := c.ensure(listed.GetId()); m.listed != listed {
-				m.listed, c.revise(m).Record = listed, recordOf(listed)
+		for _, row := range r.Agentless.Wire().GetDevices() {
+			if m := c.ensureMachine(row.GetId()); m.row != row {
+				m.row, c.editSummary(m).Record = row, recordOf(row)
 			}
 		}
 	}
+
+	// Advance LastSeen of the machines that are online. A sweep compares with an empty roster, so
+	// that every machine counts as changed.
 	before := c.roster
 	c.roster = r
-	if max(now-c.swept, c.swept-now) > sweepEvery.Milliseconds() {
+	if max(now-c.lastSweep, c.lastSweep-now) > sweepInterval.Milliseconds() {
 		before = fleet.NewRoster(nil)
-		c.swept = now
+		c.lastSweep = now
 	}
-	for _, listed := range r.Changes(before) {
-		if listed == nil {
+	for _, row := range r.Changes(before) {
+		if row == nil {
 			continue
 		}
-		m := c.ensure(listed.GetId())
-		if listed.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE && now-m.summary.GetLastSeen() > seenStep.Milliseconds() {
-			c.revise(m).LastSeen = now
+		m := c.ensureMachine(row.GetId())
+		if row.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE && now-m.summary.GetLastSeen() > maxLastSeenLag.Milliseconds() {
+			c.editSummary(m).LastSeen = now
 		}
 	}
 }
 
-// Run copies from the other controllers and saves readings until ctx ends.
+// Run copies from the other controllers, deletes expired data and saves the latest readings, until
+// ctx ends.
 func (c *Catalog) Run(ctx context.Context) error {
-	fill := time.NewTicker(fillEvery)
-	save := time.NewTicker(saveEvery)
-	defer fill.Stop()
-	defer save.Stop()
+	copyTicker := time.NewTicker(copyInterval)
+	saveTicker := time.NewTicker(saveInterval)
+	defer copyTicker.Stop()
+	defer saveTicker.Stop()
 	defer c.saveReadings()
+
 	cursors := map[string]*fleetv1.CatalogCursor{}
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-c.wake:
-			c.fill(ctx, cursors)
-		case <-fill.C:
-			c.fill(ctx, cursors)
-		case <-save.C:
-			c.forget()
+		case <-c.controllerAdded:
+			c.copyFromPeers(ctx, cursors)
+		case <-copyTicker.C:
+			c.copyFromPeers(ctx, cursors)
+		case <-saveTicker.C:
+			c.deleteFormerMachines()
 			for _, set := range c.allSets() {
-				set.prune(c.clock.Earliest())
+				set.pruneDevices(c.clock.Earliest())
 			}
 			c.saveReadings()
 		}
 	}
 }
 
-// LastSeen is when a controller last heard of a machine; zero if never.
+// LastSeen returns when any controller last heard from a machine, or the zero time if none has.
 func (c *Catalog) LastSeen(node string) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -174,15 +197,17 @@ func (c *Catalog) LastSeen(node string) time.Time {
 	return time.Time{}
 }
 
-// Err is what last went wrong with the disk; nil once a write succeeds.
+// Err returns the error of the last write to the disk, which is nil if that write succeeded. Before
+// the first write, it returns the error of loading the directory.
 func (c *Catalog) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.diskErr
 }
 
-// ensure returns the machine with a NodeID, new if need be. The caller holds c.mu.
-func (c *Catalog) ensure(id string) *machine {
+// ensureMachine returns the machine with the given ID, and creates it if there is none. The caller
+// holds c.mu.
+func (c *Catalog) ensureMachine(id string) *machine {
 	m := c.machines[id]
 	if m == nil {
 		c.version++
@@ -192,9 +217,10 @@ func (c *Catalog) ensure(id string) *machine {
 	return m
 }
 
-// revise gives m a copy of its summary, to be changed before c.mu is released. The copy is shallow,
-// so replace a field, and never change its contents.
-func (c *Catalog) revise(m *machine) *fleetv1.DeviceSummary {
+// editSummary replaces m's summary by a copy, and returns the copy. The caller holds c.mu, and may
+// change the copy until releasing it. The copy is shallow, so replace a field, and never change its
+// contents.
+func (c *Catalog) editSummary(m *machine) *fleetv1.DeviceSummary {
 	c.version++
 	m.version = c.version
 
@@ -207,18 +233,20 @@ func (c *Catalog) revise(m *machine) *fleetv1.DeviceSummary {
 	return m.summary
 }
 
-// member finds a machine of the roster; both are nil for any other.
-func (c *Catalog) member(id string) (*machine, *fleetv1.Machine) {
+// findMachine returns the in-memory state and the roster row of a member or a device without an
+// agent. Both are nil if id is not in the roster. A device of a device set has only a row.
+func (c *Catalog) findMachine(id string) (*machine, *fleetv1.Machine) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if listed := c.roster.Machine(id); listed != nil {
-		return c.machines[id], listed
+	if row := c.roster.Machine(id); row != nil {
+		return c.machines[id], row
 	}
 	return nil, nil
 }
 
-// mark is how far a lane of m has come; nil where nothing is held.
-func (c *Catalog) mark(m *machine, lane fleet.Lane) *fleetv1.CatalogMark {
+// laneMark returns the mark of the last entry that was stored in one of m's lanes, or nil if there
+// is none.
+func (c *Catalog) laneMark(m *machine, lane fleet.Lane) *fleetv1.CatalogMark {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return m.marks[string(lane)]

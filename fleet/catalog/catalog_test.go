@@ -238,7 +238,7 @@ func TestPrivateMachineIsCutToThePermittedFields(t *testing.T) {
 	sent.Os.Arch = "secret"
 	sent.Accounts = []*fleetv1.Account{{Name: "secret"}}
 	c.send("laptop", fleet.Inventory, 1, entry(1, 0, sent))
-	same(t, "on disk", must(c.read("laptop", fleet.Inventory)).GetInventory(), want)
+	same(t, "on disk", must(c.readLane("laptop", fleet.Inventory)).GetInventory(), want)
 	sent.Sharing = fleetv1.Sharing_SHARING_OFF
 	c.send("laptop", fleet.Inventory, 1, entry(2, 0, sent))
 	same(t, "after the owner declined", c.held("laptop").GetSummary().GetInventory(), &fleetv1.Inventory{Sharing: sent.GetSharing()})
@@ -260,11 +260,11 @@ func TestDeviceThatLiesOrFloods(t *testing.T) {
 			same(t, "host name and notes", []any{inv.GetHostname(), len(inv.GetUnread())}, []any{" [2J" + strings.Repeat("ä", 124) + "…", 1})
 		}
 		flood := []*fleetv1.Entry{admin(1, time.Second, "eve")}
-		for i := range uint64(3 * keepEvents) {
+		for i := range uint64(3 * minKeptEvents) {
 			flood = append(flood, entry(i+2, time.Hour, &fleetv1.Event{Kind: "package.changed"}))
 		}
 		c.send("web", fleet.Events, 1, flood...)
-		same(t, "the oldest event", c.events("admin")[3*keepEvents:], []string{"eve 1s"})
+		same(t, "the oldest event", c.events("admin")[3*minKeptEvents:], []string{"eve 1s"})
 	})
 }
 
@@ -358,9 +358,9 @@ func TestFormerMembersAreHiddenThenDeleted(t *testing.T) {
 		c.Apply(fleet.NewRoster(r))
 		same(t, "answer", c.held("web"), &fleetv1.InventoryResponse{})
 		for _, want := range []int{2, 1} {
-			c.runFor(saveEvery + time.Second)
+			c.runFor(saveInterval + time.Second)
 			same(t, "files", len(must(filepath.Glob(filepath.Join(c.dir, "*", "inventory")))), want)
-			time.Sleep(keepGone)
+			time.Sleep(removedRetention)
 		}
 	})
 }
@@ -377,7 +377,7 @@ func FuzzInventory(f *testing.F) {
 			return
 		}
 		s := &fleetv1.DeviceSummary{}
-		summarise(s, inv, 1)
+		summariseInventory(s, inv, 1)
 		if _, err := search.NewEncoder(search.Packages).Encode(&search.Device{Summary: s, Inventory: inv}); err != nil || proto.Size(s) > maxMessage/pageSize {
 			t.Errorf("a summary of %d bytes; %v", proto.Size(s), err)
 		}

@@ -19,16 +19,17 @@ const (
 	// maxSetDevices bounds the devices of one set, including removed devices and devices that have
 	// no inventory yet.
 	maxSetDevices = 1 << 17
-	// keepAwaited is how long a device without an inventory is kept after its last poll.
-	keepAwaited = time.Hour
-	// If a device is polled again after lackingAfter and still has no inventory, its poller will
-	// not send the inventory unasked.
-	lackingAfter = 30 * time.Second
-	// lackingFor is how long Recall then tells pollers that inventories are lacking.
-	lackingFor = time.Minute
-	// maxRemovals is how many removed devices a set remembers, each for keepGone at most.
+	// awaitedRetention is how long a device that has no inventory yet is kept after its last poll.
+	awaitedRetention = time.Hour
+	// If a device is still polled without an inventory after inventoryOverdueAfter, its poller is
+	// not going to send the inventory unasked.
+	inventoryOverdueAfter = 30 * time.Second
+	// resendRequestPeriod is how long Recall then asks pollers to send all inventories again.
+	resendRequestPeriod = time.Minute
+	// maxRemovals is how many removed devices a set remembers, each for removedRetention at most.
 	maxRemovals = 1 << 15
-	// maxLatestValues bounds a sensor's latest values. Its series have all of them.
+	// maxLatestValues bounds the latest values that are kept of one sensor. The sensor's time
+	// series still have all values.
 	maxLatestValues = 256
 )
 
@@ -36,20 +37,21 @@ const (
 // kind. A source whose kind changes gets a new set.
 type setKey struct{ source, kind string }
 
-func keyOf(source *fleetv1.Machine) setKey {
+func setKeyOf(source *fleetv1.Machine) setKey {
 	return setKey{source.GetId(), source.GetPolled().GetRecord().GetKind()}
 }
 
-// lane is the name of the set's file, and of its mark in the index.
-func (k setKey) lane() fleet.Lane { return fleet.Lane(devicesPrefix + k.kind) }
+// laneName returns the name of the set's file. The set's mark is listed under the same name among
+// the source's lanes.
+func (k setKey) laneName() fleet.Lane { return fleet.Lane(devicesPrefix + k.kind) }
 
-// deviceSet is what the catalogue holds of the sensors or virtual machines behind one broker or
-// account. Locks are taken in this order: fileMu, mu, Catalog.mu.
+// deviceSet stores the sensors or virtual machines behind one broker or account. Locks are taken in
+// this order: fileMu, mu, Catalog.mu.
 type deviceSet struct {
 	catalog *Catalog
 	setKey
-	// copyCursors says how far the set has been copied from each other controller. Only Run uses
-	// it.
+	// copyCursors records how far the set has been copied from each other controller, by NodeID.
+	// Only the goroutine of Catalog.Run uses it.
 	copyCursors map[string]*fleetv1.CatalogCursor
 
 	// fileMu guards file, and the span of each device.
@@ -58,34 +60,35 @@ type deviceSet struct {
 
 	mu      sync.Mutex
 	devices map[string]*setDevice
-	// present counts the devices that have an inventory, and awaited the devices that are polled
-	// and have none yet.
-	present, awaited int
+	// withInventory counts the devices that have an inventory. awaited counts the devices that are
+	// polled but have none yet.
+	withInventory, awaited int
 	// journal lists the devices in the order in which they were last stored, by Catalog.setVersion.
 	journal changefeed.Journal[*setDevice]
-	// lastRefused is when a device last found no room, and lastLacking when a device was last found
-	// to lack its inventory.
-	lastRefused, lastLacking time.Time
+	// lastRefused is when a device was last refused because the set was full. lastOverdue is when a
+	// device's inventory was last found to be overdue.
+	lastRefused, lastOverdue time.Time
 	// newestInventory is the time of the newest inventory, in Unix milliseconds.
 	newestInventory int64
-	// unsavedReadings tells that readings have changed since they were saved.
+	// unsavedReadings is true if readings have changed since they were last saved.
 	unsavedReadings bool
 }
 
-// setDevice is what is kept in memory of one device of a set. Times are in Unix milliseconds.
+// setDevice is the in-memory state of one device of a set. Times are in Unix milliseconds.
 type setDevice struct {
 	// span is where the device's record is in the set's file.
 	span recordSpan
 	// summary is replaced, never changed. It has a Record while the device is in the roster.
 	summary *fleetv1.DeviceSummary
 	values  []latestValue
-	// The first three are copied from the stored record. The others are the times of the device's
-	// newest event and newest poll.
+	// firstReported, labelSince and removedAt are copied from the stored record's First, Named and
+	// Removed. newestEvent and newestPoll are the times of the device's newest event and poll.
 	firstReported, labelSince, removedAt, newestEvent, newestPoll int64
-	// awaitedAt is about when the device was last polled without having an inventory, or 0.
+	// awaitedAt is roughly when the device was last polled without having an inventory, or 0.
 	awaitedAt int64
 }
 
+// latestValue is the newest reading of one of a sensor's named values, such as "temperature".
 type latestValue struct {
 	name  unique.Handle[string]
 	value float64
@@ -93,8 +96,8 @@ type latestValue struct {
 
 func (d *setDevice) hasInventory() bool { return d.summary.GetInventory() != nil }
 
-// editSummary replaces the device's summary by a shallow copy, and returns the copy, which the
-// caller may change until it is published.
+// editSummary replaces the device's summary by a shallow copy, and returns the copy. The caller may
+// change the copy until it calls updateSearchIndex or releases the set's mu.
 func (d *setDevice) editSummary() *fleetv1.DeviceSummary {
 	s := d.summary
 	d.summary = &fleetv1.DeviceSummary{
@@ -104,13 +107,13 @@ func (d *setDevice) editSummary() *fleetv1.DeviceSummary {
 	return d.summary
 }
 
-// deviceSet returns the set with a key, and creates it if there is none.
-func (c *Catalog) deviceSet(key setKey) *deviceSet {
+// ensureSet returns the set with the given key, and creates it if there is none.
+func (c *Catalog) ensureSet(key setKey) *deviceSet {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.sets[key] == nil {
 		c.sets[key] = &deviceSet{
-			catalog: c, setKey: key, file: recordFile{path: c.path(key.source, key.lane())},
+			catalog: c, setKey: key, file: recordFile{path: c.lanePath(key.source, key.laneName())},
 			devices: map[string]*setDevice{}, copyCursors: map[string]*fleetv1.CatalogCursor{},
 		}
 	}
@@ -123,7 +126,7 @@ func (c *Catalog) setOf(id string) *deviceSet {
 	if source == nil || source.GetId() == id || fleet.SourceOf(id) == "" {
 		return nil
 	}
-	return c.deviceSet(keyOf(source))
+	return c.ensureSet(setKeyOf(source))
 }
 
 func (c *Catalog) allSets() []*deviceSet {
@@ -141,8 +144,9 @@ func (s *deviceSet) ensureDevice(id string) *setDevice {
 	return s.devices[id]
 }
 
-// publish puts a device into the search index, if it is in the roster. The caller holds s.mu.
-func (s *deviceSet) publish(d *setDevice) {
+// updateSearchIndex puts a device into the search index, if the device is in the roster. The caller
+// holds s.mu.
+func (s *deviceSet) updateSearchIndex(d *setDevice) {
 	if d.summary.GetRecord() != nil {
 		s.catalog.setIndex.Put(d.summary)
 	}
@@ -153,10 +157,11 @@ func (s *deviceSet) publish(d *setDevice) {
 func (c *Catalog) applyDeviceSets(next *fleet.Agentless) {
 	current := c.currentRoster().Agentless
 	setFor := func(row *fleetv1.Machine, table *fleet.Agentless) *deviceSet {
-		return c.deviceSet(setKey{table.Source(row.GetId()).GetId(), keyOf(row).kind})
+		return c.ensureSet(setKey{table.Source(row.GetId()).GetId(), setKeyOf(row).kind})
 	}
+
 	for oldRow, newRow := range next.Changes(current) {
-		if oldRow != nil && (newRow == nil || keyOf(oldRow) != keyOf(newRow)) {
+		if oldRow != nil && (newRow == nil || setKeyOf(oldRow) != setKeyOf(newRow)) {
 			setFor(oldRow, current).setRecord(oldRow.GetId(), nil)
 		}
 		if newRow != nil {
@@ -165,8 +170,8 @@ func (c *Catalog) applyDeviceSets(next *fleet.Agentless) {
 	}
 }
 
-// setRecord stores what the roster says of a device. A nil record takes the device out of the
-// search index.
+// setRecord stores a device's record, which is made from its roster row. A nil record takes the
+// device out of the search index.
 func (s *deviceSet) setRecord(id string, record *fleetv1.DeviceRecord) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -175,35 +180,37 @@ func (s *deviceSet) setRecord(id string, record *fleetv1.DeviceRecord) {
 	if record == nil {
 		s.catalog.setIndex.Remove(id)
 	}
-	s.publish(d)
+	s.updateSearchIndex(d)
 }
 
-// limit returns how many devices the signed source allows in a set.
-func (c *Catalog) limit(s *deviceSet) int {
+// deviceLimit returns how many devices the signed source allows in a set.
+func (c *Catalog) deviceLimit(s *deviceSet) int {
 	return int(c.currentRoster().Machine(s.source).GetPolled().GetMaxDevices())
 }
 
-// Admit reserves room for the device of a poll, and reports whether there was any. A device of a
-// set that has no inventory yet counts against the source's limit, so that a poller cannot invent
-// any number of devices. Devices outside of sets are always admitted.
+// Admit reserves room for a polled device in its device set, and reports whether there was room. A
+// device counts against the source's limit even before it has an inventory, so that a poller cannot
+// invent any number of devices. Devices outside of sets are always admitted.
 func (c *Catalog) Admit(id string) bool {
 	s := c.setOf(id)
 	if s == nil {
 		return true
 	}
-	limit := c.limit(s)
+
+	limit := c.deviceLimit(s)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	d := s.devices[id]
 	switch {
 	case d != nil && d.hasInventory():
 		return true
 	case d != nil && d.awaitedAt != 0:
-		if time.Since(time.UnixMilli(d.awaitedAt)) < lackingAfter {
+		if time.Since(time.UnixMilli(d.awaitedAt)) < inventoryOverdueAfter {
 			return true
 		}
-		s.lastLacking = time.Now()
-	case s.present+s.awaited >= limit, d == nil && len(s.devices) >= maxSetDevices:
+		s.lastOverdue = time.Now()
+	case s.withInventory+s.awaited >= limit, d == nil && len(s.devices) >= maxSetDevices:
 		s.lastRefused = time.Now()
 		return false
 	default:
@@ -213,11 +220,12 @@ func (c *Catalog) Admit(id string) bool {
 	return true
 }
 
-// observe records when a device was last heard, and its latest readings. It ignores a poll that is
-// not the newest.
-func (s *deviceSet) observe(p Poll) {
+// recordPoll records when a device was last heard, and its latest readings. It ignores a poll that
+// is not the newest.
+func (s *deviceSet) recordPoll(p Poll) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	d := s.devices[p.GetDevice()]
 	at := p.Time.UnixMilli()
 	now := time.Now().UnixMilli()
@@ -230,43 +238,46 @@ func (s *deviceSet) observe(p Poll) {
 	}
 	d.newestPoll = at
 	s.unsavedReadings = true
+
 	online := p.GetState() == agentlessv1.PollState_POLL_STATE_ONLINE
 	summary := d.editSummary()
 	if p.QuietMs != nil { // go back to when the sensor last sent something
 		at -= int64(min(p.GetQuietMs(), uint64(max(at-1, 0))))
 	}
-	heard := online || p.QuietMs != nil
-	if heard && (at > summary.GetLastSeen() || summary.GetLastSeen() > now) {
+	wasHeard := online || p.QuietMs != nil
+	if wasHeard && (at > summary.GetLastSeen() || summary.GetLastSeen() > now) {
 		summary.LastSeen = at
 	}
+
 	var values []latestValue
 	for _, sample := range p.GetSeries() {
 		labels := sample.GetLabels()
 		isNamedValue := sample.GetName() == series.SensorValue && len(labels) > 1 && labels[0] == "name"
-		if isNamedValue && finite(sample.GetValue()) && len(values) < maxLatestValues {
+		if isNamedValue && isFinite(sample.GetValue()) && len(values) < maxLatestValues {
 			values = append(values, latestValue{unique.Make(Text(labels[1])), sample.GetValue()})
 		}
 	}
-	// A poller that has just started has no values either, so they end only once the sensor has
-	// spoken again without them.
+
+	// A poller that has just started reports no values either. So the old values are cleared only
+	// once the sensor has sent a newer message without them.
 	valuesEnded := online && len(d.values) > 0 && at > summary.GetReadings().GetTime()+peerMargin.Milliseconds()
 	if samples := samplesOf(p); len(samples)+len(values) > 0 || valuesEnded {
 		summary.Readings = readingsOf(samples, at)
 		d.values = values
 	}
-	s.publish(d)
+	s.updateSearchIndex(d)
 }
 
-// describedSummary is Summary with the latest values of a sensor.
-func (c *Catalog) describedSummary(id string) *fleetv1.DeviceSummary {
+// summaryWithValues is like Summary, but includes the latest values of a sensor.
+func (c *Catalog) summaryWithValues(id string) *fleetv1.DeviceSummary {
 	if set := c.setOf(id); set != nil {
-		return set.summary(id, true)
+		return set.deviceSummary(id, true)
 	}
 	return c.Summary(id)
 }
 
-// summary returns the summary of a device, or nil if the device is not in the roster.
-func (s *deviceSet) summary(id string, withValues bool) *fleetv1.DeviceSummary {
+// deviceSummary returns the summary of a device, or nil if the device is not in the roster.
+func (s *deviceSet) deviceSummary(id string, withValues bool) *fleetv1.DeviceSummary {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d := s.devices[id]
@@ -276,52 +287,58 @@ func (s *deviceSet) summary(id string, withValues bool) *fleetv1.DeviceSummary {
 	if !withValues {
 		return d.summary
 	}
+
 	out := (&setDevice{summary: d.summary}).editSummary()
-	out.Readings = d.readings()
+	out.Readings = d.readingsWithValues()
 	return out
 }
 
-// eventsAt is a device, with the time of its newest event.
-type eventsAt struct {
-	id     string
-	newest int64
+// eventCandidate is a device whose events may have to be read for a query. newestEvent is the time
+// of its newest event, in Unix milliseconds.
+type eventCandidate struct {
+	id          string
+	newestEvent int64
 }
 
-// setDevicesWithEvents returns the devices of a source's set that have events since a time, the
-// newest first.
-func (c *Catalog) setDevicesWithEvents(source string, since int64) (out []eventsAt) {
+// setDevicesWithEvents returns the devices in a source's set that have events at or after since.
+// The device with the newest event comes first.
+func (c *Catalog) setDevicesWithEvents(source string, since int64) (out []eventCandidate) {
 	row := c.currentRoster().Machine(fleet.DeviceID(source, ""))
 	if !row.GetPolled().GetIsSource() {
 		return nil
 	}
-	s := c.deviceSet(keyOf(row))
+
+	s := c.ensureSet(setKeyOf(row))
 	s.mu.Lock()
 	for id, d := range s.devices {
 		if d.newestEvent != 0 && d.newestEvent >= since && d.summary.GetRecord() != nil {
-			out = append(out, eventsAt{id, d.newestEvent})
+			out = append(out, eventCandidate{id, d.newestEvent})
 		}
 	}
 	s.mu.Unlock()
-	slices.SortFunc(out, func(a, b eventsAt) int { return cmp.Or(cmp.Compare(b.newest, a.newest), cmp.Compare(a.id, b.id)) })
+
+	slices.SortFunc(out, func(a, b eventCandidate) int {
+		return cmp.Or(cmp.Compare(b.newestEvent, a.newestEvent), cmp.Compare(a.id, b.id))
+	})
 	return out
 }
 
-// Known is what the catalogue knows of a device in a device set. It must not be changed.
+// KnownDevice is the stored state of a device in a device set. It must not be changed.
 type Known struct {
-	// DeviceSummary has no inventory where the device is removed, or has none yet.
+	// DeviceSummary has no inventory if the device has been removed, or has not reported one yet.
 	*fleetv1.DeviceSummary
-	// First is when the device was first reported, and Named when it was first reported with its
-	// present label. Both are in Unix milliseconds.
+	// FirstReported is when the device was first reported, and LabelSince when it was first
+	// reported with its present label. Both are in Unix milliseconds.
 	First, Named int64
 }
 
 // DeviceSetVersion returns a number that grows whenever a device of any device set is stored.
 func (c *Catalog) DeviceSetVersion() uint64 { return c.setVersion.Load() }
 
-// KnownSince returns the devices of a set that were stored after a value of DeviceSetVersion.
-// source is the device ID that stands for the source. It does no I/O.
+// DevicesChangedSince returns the devices of a set that were stored after DeviceSetVersion had the
+// given value. source is the device ID that stands for the source. It does no I/O.
 func (c *Catalog) KnownSince(source, kind string, version uint64) (out []Known) {
-	s := c.deviceSet(setKey{source, kind})
+	s := c.ensureSet(setKey{source, kind})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range s.journal.Since(version, maxSetDevices) {
@@ -330,42 +347,46 @@ func (c *Catalog) KnownSince(source, kind string, version uint64) (out []Known) 
 	return out
 }
 
-// Refused returns when a set last had no room for a device; zero if never since the start.
+// LastRefused returns when a set last refused a device for lack of room. It returns the zero time
+// if that has not happened since the catalogue started.
 func (c *Catalog) Refused(source, kind string) time.Time {
-	s := c.deviceSet(setKey{source, kind})
+	s := c.ensureSet(setKey{source, kind})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.lastRefused
 }
 
-// prune forgets the devices whose inventory never came, and the removed devices beyond keepGone or
-// maxRemovals.
-func (s *deviceSet) prune(now time.Time) {
+// pruneDevices forgets the devices whose inventory never came, and the removed devices beyond
+// removedRetention or maxRemovals.
+func (s *deviceSet) pruneDevices(now time.Time) {
 	s.fileMu.Lock()
 	defer s.fileMu.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	var removed []*setDevice
 	drop := func(d *setDevice) {
 		delete(s.devices, d.summary.GetNode())
 		s.journal.Forget(d)
 		s.file.liveBytes -= d.span.size
 	}
+
 	for _, d := range s.devices {
-		if d.awaitedAt != 0 && time.Since(time.UnixMilli(d.awaitedAt)) > keepAwaited {
+		if d.awaitedAt != 0 && time.Since(time.UnixMilli(d.awaitedAt)) > awaitedRetention {
 			d.awaitedAt = 0
 			s.awaited--
 		}
 		inUse := d.hasInventory() || d.awaitedAt != 0 || d.summary.GetRecord() != nil
-		hasRecentEvent := now.Sub(time.UnixMilli(d.newestEvent)) < keepAwaited
+		hasRecentEvent := now.Sub(time.UnixMilli(d.newestEvent)) < awaitedRetention
 		switch {
-		case inUse, hasRecentEvent: // it stays
-		case now.Sub(time.UnixMilli(d.removedAt)) > keepGone:
+		case inUse, hasRecentEvent: // keep the device
+		case now.Sub(time.UnixMilli(d.removedAt)) > removedRetention:
 			drop(d)
 		default:
 			removed = append(removed, d)
 		}
 	}
+
 	slices.SortFunc(removed, func(a, b *setDevice) int { return cmp.Compare(b.removedAt, a.removedAt) })
 	for _, d := range removed[min(len(removed), maxRemovals):] {
 		drop(d)

@@ -19,35 +19,38 @@ import (
 )
 
 const (
-	// A record begins with the length of its message, the CRC-32 of that length and the CRC-32 of
-	// the message. After damage, the first of the two checks finds the next record.
-	recordHeader = 12
-	// maxRecord is more than the largest inventory and all events need.
+	// A record's header holds the length of its message, the CRC-32 of that length and the CRC-32
+	// of the message. The checksum of the length lets a reader find the next record after a damaged
+	// part.
+	recordHeaderSize = 12
+	// maxRecord is the largest size of a record's message, in bytes. It is more than the largest
+	// inventory and all of a device's events need.
 	maxRecord = 1 << 20
 	// minWaste is how many bytes of a file have to be outdated before it is rewritten.
 	minWaste = 256 << 10
 )
 
-// recordFile is an append-only file of CatalogDevice records, in which the last record of each
-// device counts.
+// recordFile is an append-only file of CatalogDevice records. A device's last record replaces its
+// earlier ones.
 type recordFile struct {
 	path string
-	// size is where the next record goes, and liveBytes how many bytes before that belong to
-	// records that still count.
+	// size is the offset at which the next record is written. liveBytes is the total size of the
+	// records that have not been replaced.
 	size, liveBytes int64
-	// readErr is why the file could not be read. It is then not written either.
+	// readErr is the error of reading the file, if any. A file that cannot be read is not written
+	// either.
 	readErr error
-	// holdsSecret tells that a replaced record may have a password, until the file is compacted.
+	// holdsSecret is true if a replaced record may still contain a password. Compaction clears it.
 	holdsSecret bool
 }
 
 // recordSpan is where a record is in its file. The zero value stands for no record.
 type recordSpan struct{ offset, size int64 }
 
-// recordSize returns the size of the record that starts data, with its header, or 0 if data does
-// not start with a valid header.
+// recordSize returns the size of the record at the start of data, including its header. It returns
+// 0 if data does not start with a valid header.
 func recordSize(data []byte) int {
-	if len(data) < recordHeader {
+	if len(data) < recordHeaderSize {
 		return 0
 	}
 	length := binary.BigEndian.Uint32(data)
@@ -55,18 +58,19 @@ func recordSize(data []byte) int {
 	if lengthChecksum != crc32.ChecksumIEEE(data[:4]) || length > maxRecord {
 		return 0
 	}
-	return recordHeader + int(length)
+	return recordHeaderSize + int(length)
 }
 
 // decodeRecord returns nil unless data is exactly one undamaged record.
 func decodeRecord(data []byte) *fleetv1.CatalogDevice {
-	if len(data) <= recordHeader || recordSize(data) != len(data) {
+	if len(data) <= recordHeaderSize || recordSize(data) != len(data) {
 		return nil
 	}
-	message := data[recordHeader:]
+	message := data[recordHeaderSize:]
 	if binary.BigEndian.Uint32(data[8:]) != crc32.ChecksumIEEE(message) {
 		return nil
 	}
+
 	record := &fleetv1.CatalogDevice{}
 	if proto.Unmarshal(message, record) != nil {
 		return nil
@@ -86,18 +90,19 @@ func appendRecord(data []byte, record *fleetv1.CatalogDevice) ([]byte, error) {
 	return append(data, message...), nil
 }
 
-// scan calls each for every undamaged record, in order, and sets f.size to the end of the last. It
-// passes over damage byte by byte, and reports whether there was any.
-func (f *recordFile) scan(each func(*fleetv1.CatalogDevice, recordSpan)) (damaged bool, err error) {
+// scanRecords calls visit for every undamaged record, in order, and sets f.size to the end of the
+// last one. It skips damaged parts byte by byte, and reports whether there were any.
+func (f *recordFile) scanRecords(visit func(*fleetv1.CatalogDevice, recordSpan)) (damaged bool, err error) {
 	defer func() { f.readErr = err }()
 	file, err := os.Open(f.path)
 	if err != nil {
 		return false, err
 	}
 	defer func() { _ = file.Close() }()
-	r := bufio.NewReaderSize(file, maxRecord+recordHeader)
+
+	r := bufio.NewReaderSize(file, maxRecord+recordHeaderSize)
 	for offset := int64(0); ; {
-		data, err := r.Peek(recordHeader)
+		data, err := r.Peek(recordHeaderSize)
 		if err == nil {
 			data, err = r.Peek(max(recordSize(data), 1))
 		}
@@ -107,25 +112,27 @@ func (f *recordFile) scan(each func(*fleetv1.CatalogDevice, recordSpan)) (damage
 		if len(data) == 0 {
 			return damaged, nil
 		}
+
 		step := 1
 		if record := decodeRecord(data); record != nil {
 			step = len(data)
 			f.size = offset + int64(step)
-			each(record, recordSpan{offset, int64(step)})
+			visit(record, recordSpan{offset, int64(step)})
 		} else {
 			damaged = true
 		}
-		_, _ = r.Discard(step) // it is in the buffer
+		_, _ = r.Discard(step) // Peek has buffered these bytes
 		offset += int64(step)
 	}
 }
 
-// append writes records to the disk, and returns their spans. It overwrites what a failed attempt
-// has left.
-func (f *recordFile) append(records []*fleetv1.CatalogDevice) (spans []recordSpan, err error) {
+// appendRecords writes records to the disk, and returns their spans. It overwrites any bytes that
+// an earlier, failed attempt has left.
+func (f *recordFile) appendRecords(records []*fleetv1.CatalogDevice) (spans []recordSpan, err error) {
 	if f.readErr != nil {
 		return nil, f.readErr
 	}
+
 	var data []byte
 	for _, record := range records {
 		start := len(data)
@@ -135,7 +142,8 @@ func (f *recordFile) append(records []*fleetv1.CatalogDevice) (spans []recordSpa
 		}
 		spans = append(spans, recordSpan{f.size + int64(start), int64(len(data) - start)})
 	}
-	if err := f.prepare(); err != nil {
+
+	if err := f.prepareForAppend(); err != nil {
 		return nil, err
 	}
 	if err := disk.Append(f.path, data); err != nil {
@@ -145,11 +153,12 @@ func (f *recordFile) append(records []*fleetv1.CatalogDevice) (spans []recordSpa
 	return spans, nil
 }
 
-// prepare creates the file if it is missing, and truncates it to f.size.
-func (f *recordFile) prepare() error {
+// prepareForAppend creates the file if it is missing, and truncates it to f.size.
+func (f *recordFile) prepareForAppend() error {
 	if err := os.Truncate(f.path, f.size); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	dir := filepath.Dir(f.path)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -160,8 +169,8 @@ func (f *recordFile) prepare() error {
 	return cmp.Or(disk.SyncPath(filepath.Dir(dir)), os.Truncate(f.path, f.size))
 }
 
-// wasteful reports whether enough of the file is outdated to compact it.
-func (f *recordFile) wasteful() bool { return f.size-f.liveBytes > max(f.liveBytes, minWaste) }
+// needsCompaction reports whether enough of the file is outdated to rewrite it.
+func (f *recordFile) needsCompaction() bool { return f.size-f.liveBytes > max(f.liveBytes, minWaste) }
 
 // compact rewrites the file with only the records at spans, and updates their offsets.
 func (f *recordFile) compact(spans []*recordSpan) error {
@@ -172,6 +181,7 @@ func (f *recordFile) compact(spans []*recordSpan) error {
 			return err
 		}
 		defer func() { _ = from.Close() }()
+
 		w := bufio.NewWriterSize(to, 1<<16)
 		for _, span := range spans {
 			if _, err := io.CopyN(w, io.NewSectionReader(from, span.offset, span.size), span.size); err != nil {
@@ -183,6 +193,7 @@ func (f *recordFile) compact(spans []*recordSpan) error {
 	if err != nil {
 		return err
 	}
+
 	f.size = 0
 	f.holdsSecret = false
 	for _, span := range spans {
@@ -192,20 +203,21 @@ func (f *recordFile) compact(spans []*recordSpan) error {
 	return disk.SyncPath(filepath.Dir(f.path))
 }
 
-// recordReader opens its file when it first reads.
+// recordReader reads single records from a recordFile. It opens the file at the first read.
 type recordReader struct {
 	path string
 	file *os.File
 }
 
-func (f *recordFile) reader() *recordReader { return &recordReader{path: f.path} }
+func (f *recordFile) newReader() *recordReader { return &recordReader{path: f.path} }
 
-// read returns the record of a device. The record is empty if d is nil, or if its record is missing
-// or damaged.
-func (r *recordReader) read(d *setDevice) (_ *fleetv1.CatalogDevice, err error) {
+// readRecord returns the stored record of a device. It returns an empty record if d is nil, or if
+// the stored record is missing or damaged.
+func (r *recordReader) readRecord(d *setDevice) (_ *fleetv1.CatalogDevice, err error) {
 	if d == nil || d.span.size == 0 {
 		return &fleetv1.CatalogDevice{}, nil
 	}
+
 	if r.file == nil {
 		r.file, err = os.Open(r.path)
 	}

@@ -31,7 +31,7 @@ func TestSensorThatHasLeftKeepsItsWishesAndEvents(t *testing.T) {
 		same(t, "its inventory while it is away", must(a.ReadInventory(sensorID("back"))).GetOrigin() == nil, true)
 		time.Sleep(29 * 24 * time.Hour)
 		a = a.open("a", a.dir).withBroker()
-		a.setOf(sensorID("back")).prune(time.Now())
+		a.setOf(sensorID("back")).pruneDevices(time.Now())
 
 		recalled := map[string]string{}
 		for _, known := range must(a.Recall(brokerRow(), nil)).GetDevices() {
@@ -45,7 +45,7 @@ func TestSensorThatHasLeftKeepsItsWishesAndEvents(t *testing.T) {
 		same(t, "files in a backup", len(files), 1)
 
 		b := a.open("b", t.TempDir()).withBroker()
-		b.runFor(fillEvery + time.Second)
+		b.runFor(copyInterval + time.Second)
 		for _, c := range []controller{a, b} {
 			c.report("db", 1, 0, sensor("back", "2"), sensor("forgotten", "2"))
 			c.holds("back", "2 Hall area=Hall interval=60 one")
@@ -85,7 +85,7 @@ func TestLatestValuesEndWithThoseOfASensorThatIsOnline(t *testing.T) {
 			c.Observe(Poll{Time: time.Now(), Poll: &agentlessv1.Poll{
 				Device: sensorID("a"), State: agentlessv1.PollState_POLL_STATE_ONLINE, Series: step.series, QuietMs: new(uint64(step.quiet.Milliseconds())),
 			}})
-			same(t, "values "+step.what, len(c.describedSummary(sensorID("a")).GetReadings().GetValues()), step.want)
+			same(t, "values "+step.what, len(c.summaryWithValues(sensorID("a")).GetReadings().GetValues()), step.want)
 		}
 	})
 }

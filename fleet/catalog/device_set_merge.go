@@ -17,24 +17,25 @@ import (
 const (
 	// maxSetInventory bounds the inventory of a device in a device set, in bytes.
 	maxSetInventory = 64 << 10
-	// keepSetEvents is how many events a device in a device set keeps.
-	keepSetEvents = 100
+	// maxSetEvents is how many events are kept of a device in a device set.
+	maxSetEvents = 100
 )
 
-// recordsOfPolls turns each poll into a partial record, which is then merged with the stored
-// record.
+// recordsOfPolls turns each poll into a partial record, which holds the poll's events, a removal or
+// an inventory. The caller merges these with the stored records.
 func recordsOfPolls(b *fleetv1.Batch, polls []Poll) (records []*fleetv1.CatalogDevice) {
 	lastSequence := map[string]uint64{}
 	for _, p := range polls {
 		nextSequence := func() uint64 {
-			lastSequence[p.GetDevice()] = max(p.Sequence<<indexBits, lastSequence[p.GetDevice()]+1)
+			lastSequence[p.GetDevice()] = max(p.Sequence<<eventIndexBits, lastSequence[p.GetDevice()]+1)
 			return lastSequence[p.GetDevice()]
 		}
+
 		d := &fleetv1.CatalogDevice{Id: p.GetDevice()}
 		at := p.Time.UnixMilli()
 		switch {
 		case b.GetLane() == string(fleet.PolledEvents):
-			for _, e := range p.GetEvents()[max(0, len(p.GetEvents())-keepSetEvents):] {
+			for _, e := range p.GetEvents()[max(0, len(p.GetEvents())-maxSetEvents):] {
 				d.Events = append(d.Events, &fleetv1.CatalogEvent{Stream: b.GetStream(), Sequence: nextSequence(), Time: at, Event: e})
 			}
 		case p.GetGone():
@@ -53,13 +54,14 @@ func recordsOfPolls(b *fleetv1.Batch, polls []Poll) (records []*fleetv1.CatalogD
 	return records
 }
 
-// sanitiseRecord cuts a record from a poller or another controller to the bounds, in place. It
-// drops an inventory unless the device's ID is derived from the inventory's origin. It reports
+// sanitiseRecord cuts a record from a poller or another controller down to the limits, in place. It
+// drops the inventory unless the device's ID is derived from the inventory's origin key. It reports
 // whether anything is left to store.
 func sanitiseRecord(d *fleetv1.CatalogDevice) bool {
-	d.Inventory = bounded(d.GetInventory(), maxSetInventory)
+	d.Inventory = fitInventory(d.GetInventory(), maxSetInventory)
 	d.LastSeen = 0
-	d.Desired = desiredOf(bounded(d.GetDesired(), maxSetInventory))
+	d.Desired = desiredSettingsOf(fitInventory(d.GetDesired(), maxSetInventory))
+
 	isOwnKey := func(key string) bool { return key != "" && fleet.DeviceID(fleet.SourceOf(d.GetId()), key) == d.GetId() }
 	if d.GetMark() == nil || !isOwnKey(d.GetInventory().GetOrigin().GetKey()) {
 		dropInventory(d)
@@ -67,12 +69,14 @@ func sanitiseRecord(d *fleetv1.CatalogDevice) bool {
 	if !isOwnKey(Text(d.GetKey())) {
 		d.Key = ""
 	}
+
 	if sensor := d.GetInventory().GetSensor(); sensor != nil {
 		slices.SortStableFunc(sensor.Settings, func(a, b *fleetv1.Setting) int { return strings.Compare(a.GetName(), b.GetName()) })
 		sensor.Settings = slices.CompactFunc(sensor.Settings, func(a, b *fleetv1.Setting) bool { return a.GetName() == b.GetName() })
 	}
+
 	d.Events = slices.DeleteFunc(d.Events, func(e *fleetv1.CatalogEvent) bool {
-		sanitise(e.GetEvent().ProtoReflect())
+		sanitiseMessage(e.GetEvent().ProtoReflect())
 		return e.GetEvent().GetKind() == ""
 	})
 	return d.GetInventory() != nil || d.GetRemoved() != nil || len(d.GetEvents()) > 0
@@ -93,26 +97,32 @@ func isLater(a, b *fleetv1.CatalogMark) bool {
 	case a.GetStream() == b.GetStream():
 		return a.GetSequence() > b.GetSequence()
 	default:
-		return a.GetTime() > b.GetTime() || b.GetTime() > time.Now().UnixMilli() // b is in the future after the clock was set back
+		// The second condition holds after the clock was set back, when b's time lies in the
+		// future.
+		return a.GetTime() > b.GetTime() || b.GetTime() > time.Now().UnixMilli()
 	}
 }
 
-// mergeRecords returns what two records of a device say together. It leaves stored as it is, but
+// mergeRecords combines two records of one device into a new record. It leaves stored as it is, but
 // may change incoming. Controllers that merge each other's records arrive at the same inventory and
-// times, in whatever order.
+// times, in whatever order they merge.
 func mergeRecords(stored, incoming *fleetv1.CatalogDevice) *fleetv1.CatalogDevice {
 	merged := proto.CloneOf(stored)
 	merged.Id = incoming.GetId()
+
+	// The later removal wins, and drops an inventory that is older than it.
 	if isLater(incoming.GetRemoved(), merged.GetRemoved()) {
 		merged.Removed = incoming.GetRemoved()
 		merged.Left = incoming.GetLeft()
 		if isLater(merged.GetRemoved(), merged.GetMark()) {
-			merged.Desired = desiredOf(merged.GetDesired(), merged.GetInventory())
+			merged.Desired = desiredSettingsOf(merged.GetDesired(), merged.GetInventory())
 			dropInventory(merged)
 		}
 	}
+
 	switch {
-	case !isLater(incoming.GetMark(), merged.GetRemoved()): // no inventory, or one from before the removal
+	case !isLater(incoming.GetMark(), merged.GetRemoved()):
+		// incoming has no inventory, or one from before the removal.
 	case merged.GetInventory() == nil:
 		merged.Inventory = incoming.GetInventory()
 		merged.Mark = incoming.GetMark()
@@ -121,22 +131,28 @@ func mergeRecords(stored, incoming *fleetv1.CatalogDevice) *fleetv1.CatalogDevic
 	default:
 		mergeInventories(merged, incoming)
 	}
-	mergeLeft(merged, incoming)
-	secret := secretSettings(merged.GetInventory())
-	for _, setting := range secret {
+	mergeDesiredOfDeparted(merged, incoming)
+
+	// Keep passwords out of the desired settings and the events.
+	secrets := secretSettings(merged.GetInventory())
+	for _, setting := range secrets {
 		setting.Desired = ""
 	}
+
 	events := slices.DeleteFunc(mergeEvents(merged.GetEvents(), incoming.GetEvents()), func(e *fleetv1.CatalogEvent) bool {
 		beforeRemoval := !merged.GetLeft() && e.GetTime() < merged.GetRemoved().GetTime()
-		aboutSecret := secret[e.GetEvent().GetSubject()] != nil
+		aboutSecret := secrets[e.GetEvent().GetSubject()] != nil
 		return beforeRemoval || aboutSecret
 	})
-	events = withoutRepeats(events)
-	if len(events) > keepSetEvents {
-		events = events[:keepSetEvents]
+	events = dropDuplicateEvents(events)
+	if len(events) > maxSetEvents {
+		events = events[:maxSetEvents]
 	}
 	slices.Reverse(events)
 	merged.Events = events
+
+	// A record without an inventory needs its own copy of the origin key, so that Recall can name
+	// the removed device to pollers.
 	merged.Key = ""
 	if merged.GetInventory() == nil {
 		merged.Key = cmp.Or(stored.GetKey(), stored.GetInventory().GetOrigin().GetKey(), incoming.GetKey(), incoming.GetInventory().GetOrigin().GetKey())
@@ -144,26 +160,29 @@ func mergeRecords(stored, incoming *fleetv1.CatalogDevice) *fleetv1.CatalogDevic
 	return merged
 }
 
-// mergeLeft keeps the desired settings of a sensor that has left, and gives them back when it returns.
-func mergeLeft(into, incoming *fleetv1.CatalogDevice) {
+// mergeDesiredOfDeparted preserves the desired settings of a sensor that has left its source and
+// may return. While the sensor is away they are kept in into.Desired. When it returns, they are
+// merged into its inventory.
+func mergeDesiredOfDeparted(into, incoming *fleetv1.CatalogDevice) {
 	desired := into.GetDesired()
 	into.Desired = nil
 	if !into.GetLeft() {
 		return
 	}
+
 	if !isLater(into.GetRemoved(), incoming.GetRemoved()) {
-		desired = desiredOf(desired, incoming.GetDesired())
+		desired = desiredSettingsOf(desired, incoming.GetDesired())
 	}
 	if into.GetInventory() == nil {
-		into.Desired = bounded(desired, maxSetInventory)
+		into.Desired = fitInventory(desired, maxSetInventory)
 	} else {
 		source.MergeDesired(into.GetInventory(), desired)
 	}
 }
 
-// desiredOf returns an inventory with only the desired settings of inventories, or nil if they have
-// none.
-func desiredOf(inventories ...*fleetv1.Inventory) *fleetv1.Inventory {
+// desiredSettingsOf returns a new inventory that holds only the desired sensor settings of the
+// given inventories. It returns nil if they have none.
+func desiredSettingsOf(inventories ...*fleetv1.Inventory) *fleetv1.Inventory {
 	all := &fleetv1.Inventory{Sensor: &fleetv1.Sensor{}}
 	for _, inv := range inventories {
 		source.MergeDesired(all, inv)
@@ -174,8 +193,9 @@ func desiredOf(inventories ...*fleetv1.Inventory) *fleetv1.Inventory {
 	return &fleetv1.Inventory{Sensor: all.GetSensor()}
 }
 
-// secretSettings returns the settings that the sensor marks as passwords, by name. Their values may
-// have been reported all the same: by an older poller, or before the sensor marked them.
+// secretSettings returns the settings that the sensor marks as passwords, by name. Earlier reports
+// may still have contained their values, if they came from an older poller or before the sensor
+// marked them.
 func secretSettings(inv *fleetv1.Inventory) map[string]*fleetv1.Setting {
 	secret := map[string]*fleetv1.Setting{}
 	for _, setting := range inv.GetSensor().GetSettings() {
@@ -187,7 +207,8 @@ func secretSettings(inv *fleetv1.Inventory) map[string]*fleetv1.Setting {
 }
 
 // mergeInventories merges two records that both have an inventory. The later inventory wins, but
-// keeps the desired settings of the older, and the earliest times of both.
+// takes over the desired settings of the older one. First becomes the earlier of the two times, and
+// so does Named if the device's label is unchanged.
 func mergeInventories(into, incoming *fleetv1.CatalogDevice) {
 	older := incoming.GetInventory()
 	earliestNamed := min(into.GetNamed(), incoming.GetNamed())
@@ -197,13 +218,15 @@ func mergeInventories(into, incoming *fleetv1.CatalogDevice) {
 		into.Mark = incoming.GetMark()
 		into.Named = incoming.GetNamed()
 	}
+
 	into.First = min(into.GetFirst(), incoming.GetFirst())
 	if labelOf(older) == labelOf(into.GetInventory()) {
 		into.Named = earliestNamed
 	}
+
 	source.MergeDesired(into.GetInventory(), older)
 	if proto.Size(into.GetInventory()) > 2*maxSetInventory {
-		into.Inventory = cmp.Or(bounded(into.GetInventory(), maxSetInventory), older)
+		into.Inventory = cmp.Or(fitInventory(into.GetInventory(), maxSetInventory), older)
 	}
 }
 

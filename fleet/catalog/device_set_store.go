@@ -17,11 +17,12 @@ import (
 	"warren/internal/disk"
 )
 
-// The names of a device set's two files, for records and for latest readings, are these prefixes
-// and the source's kind.
+// A device set has two files, one for its records and one for its latest readings. Each file's name
+// is one of these prefixes, followed by the source's kind.
 const devicesPrefix, latestPrefix = "devices-", "latest-"
 
-// loadSets reads the device sets in the folder of a source. It runs before c is shared.
+// loadSets reads the device sets in the folder of a source. It runs before other goroutines can use
+// c.
 func (c *Catalog) loadSets(source string) error {
 	if fleet.SourceOf(source) == "" {
 		return nil
@@ -29,7 +30,7 @@ func (c *Catalog) loadSets(source string) error {
 	files, firstErr := os.ReadDir(filepath.Join(c.dir, source))
 	for _, f := range files {
 		if kind, ok := strings.CutPrefix(f.Name(), devicesPrefix); ok && !strings.HasSuffix(kind, disk.TempSuffix) {
-			firstErr = cmp.Or(firstErr, c.deviceSet(setKey{source, kind}).load())
+			firstErr = cmp.Or(firstErr, c.ensureSet(setKey{source, kind}).load())
 		}
 	}
 	return firstErr
@@ -37,11 +38,12 @@ func (c *Catalog) loadSets(source string) error {
 
 // load reads the set's records and latest readings into memory.
 func (s *deviceSet) load() error {
-	damaged, err := s.file.scan(s.applyRecord)
+	damaged, err := s.file.scanRecords(s.applyRecord)
 	if damaged {
 		s.catalog.log.Warn("skipped a damaged part of a file", "path", s.file.path)
 	}
-	s.announce()
+	s.publishVersion()
+
 	saved := &fleetv1.CatalogIndex{}
 	err = cmp.Or(err, s.catalog.readFile(s.readingsPath(), saved))
 	for _, entry := range saved.GetMachines() {
@@ -57,64 +59,75 @@ func (s *deviceSet) load() error {
 	return err
 }
 
-// update merges incoming records into the stored records, and has the changes on disk when it
+// storeRecords merges incoming records into the stored records. The changes are on disk when it
 // returns. It leaves out new devices once limit devices have an inventory.
-func (s *deviceSet) update(incoming []*fleetv1.CatalogDevice, limit int) error {
+func (s *deviceSet) storeRecords(incoming []*fleetv1.CatalogDevice, limit int) error {
 	incoming = slices.DeleteFunc(incoming, func(d *fleetv1.CatalogDevice) bool { return !sanitiseRecord(d) })
 	s.fileMu.Lock()
 	defer s.fileMu.Unlock()
+
 	changed, err := s.mergeWithStored(incoming, limit)
 	if err == nil && len(changed) == 0 {
 		return nil
 	}
+
 	var spans []recordSpan
 	if err == nil {
-		spans, err = s.file.append(changed)
+		spans, err = s.file.appendRecords(changed)
 	}
 	for i, span := range spans {
 		s.applyRecord(changed[i], span)
 	}
-	s.announce()
-	if err == nil && (s.file.wasteful() || s.file.holdsSecret) {
-		if err := s.file.compact(s.spans()); err != nil {
+	s.publishVersion()
+
+	if err == nil && (s.file.needsCompaction() || s.file.holdsSecret) {
+		if err := s.file.compact(s.liveSpans()); err != nil {
 			s.catalog.log.Warn("could not compact a file", "path", s.file.path, "err", err)
 		}
 	}
+
 	s.catalog.mu.Lock()
 	defer s.catalog.mu.Unlock()
 	s.catalog.diskErr = err
 	return err
 }
 
-// mergeWithStored merges incoming records with the stored records, and returns those that change.
-// It writes nothing, but notes refused devices and newly marked passwords. The caller holds
-// s.fileMu.
+// mergeWithStored merges incoming records with the stored records, and returns the merged records
+// that differ from the stored ones. It writes nothing to the disk, but may set s.lastRefused and
+// s.file.holdsSecret. The caller holds s.fileMu.
 func (s *deviceSet) mergeWithStored(incoming []*fleetv1.CatalogDevice, limit int) (changed []*fleetv1.CatalogDevice, err error) {
-	reader := s.file.reader()
+	reader := s.file.newReader()
 	defer reader.close()
+
 	s.mu.Lock()
-	present := s.present
+	withInventory := s.withInventory
 	total := len(s.devices)
 	s.mu.Unlock()
+
 	indexInChanged := map[string]int{}
 	for _, record := range incoming {
+		// A device can occur several times in incoming. Its later records are merged with the
+		// result so far.
 		var before *fleetv1.CatalogDevice
 		i, repeated := indexInChanged[record.GetId()]
-		d := s.find(record.GetId())
+		d := s.findDevice(record.GetId())
 		if repeated {
 			before = changed[i]
-		} else if before, err = reader.read(d); err != nil {
+		} else if before, err = reader.readRecord(d); err != nil {
 			return nil, err
 		}
+
 		after := mergeRecords(before, record)
 		hadInventory := before.GetInventory() != nil
 		hasInventory := after.GetInventory() != nil
 		isNew := d == nil && !repeated
 		if !repeated && d != nil {
-			hadInventory = s.hasInventory(d) // its record may be damaged
+			// Trust the state in memory, since the record on disk may be damaged.
+			hadInventory = s.hasInventory(d)
 		}
+
 		switch {
-		case hasInventory && !hadInventory && present >= limit, isNew && total >= maxSetDevices:
+		case hasInventory && !hadInventory && withInventory >= limit, isNew && total >= maxSetDevices:
 			s.mu.Lock()
 			s.lastRefused = time.Now()
 			s.mu.Unlock()
@@ -127,10 +140,11 @@ func (s *deviceSet) mergeWithStored(incoming []*fleetv1.CatalogDevice, limit int
 			indexInChanged[record.GetId()] = len(changed)
 			changed = append(changed, after)
 		}
+
 		if hadInventory && len(secretSettings(after.GetInventory())) > len(secretSettings(before.GetInventory())) {
 			s.file.holdsSecret = true
 		}
-		present = present + oneIf(hasInventory) - oneIf(hadInventory)
+		withInventory = withInventory + oneIf(hasInventory) - oneIf(hadInventory)
 		total += oneIf(isNew)
 	}
 	return changed, nil
@@ -143,7 +157,7 @@ func oneIf(b bool) int {
 	return 0
 }
 
-func (s *deviceSet) find(id string) *setDevice {
+func (s *deviceSet) findDevice(id string) *setDevice {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.devices[id]
@@ -155,8 +169,8 @@ func (s *deviceSet) hasInventory(d *setDevice) bool {
 	return d.hasInventory()
 }
 
-// spans returns a pointer to the span of each device that has a record.
-func (s *deviceSet) spans() (out []*recordSpan) {
+// liveSpans returns a pointer to the span of each device that has a record.
+func (s *deviceSet) liveSpans() (out []*recordSpan) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, d := range s.devices {
@@ -167,22 +181,24 @@ func (s *deviceSet) spans() (out []*recordSpan) {
 	return out
 }
 
-// applyRecord updates the device in memory from its record in the file. It takes ownership of
-// record. The caller holds s.fileMu.
+// applyRecord updates a device's in-memory state from the record that is stored at span. It takes
+// ownership of record. The caller holds s.fileMu.
 func (s *deviceSet) applyRecord(record *fleetv1.CatalogDevice, span recordSpan) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	d := s.ensureDevice(record.GetId())
 	inv := record.GetInventory()
 	s.file.liveBytes += span.size - d.span.size
-	s.present += oneIf(inv != nil) - oneIf(d.hasInventory())
+	s.withInventory += oneIf(inv != nil) - oneIf(d.hasInventory())
 	if inv != nil && d.awaitedAt != 0 {
 		d.awaitedAt = 0
 		s.awaited--
 	}
-	removed := inv == nil && d.hasInventory()
+
+	isRemoved := inv == nil && d.hasInventory()
 	summary := d.editSummary()
-	if removed {
+	if isRemoved {
 		summary.LastSeen = 0
 		summary.Readings = nil
 		d.values = nil
@@ -192,7 +208,8 @@ func (s *deviceSet) applyRecord(record *fleetv1.CatalogDevice, span recordSpan) 
 	summary.Macs = nil
 	summary.Unread = inv.GetUnread()
 	summariseAddresses(summary, inv)
-	summary.Inventory = searchable(inv)
+	summary.Inventory = searchablePart(inv)
+
 	d.span = span
 	d.firstReported = record.GetFirst()
 	d.labelSince = record.GetNamed()
@@ -201,17 +218,19 @@ func (s *deviceSet) applyRecord(record *fleetv1.CatalogDevice, span recordSpan) 
 	for _, e := range record.GetEvents() {
 		d.newestEvent = max(d.newestEvent, e.GetTime())
 	}
+
 	s.newestInventory = max(s.newestInventory, summary.GetReported())
 	s.journal.Add(d, s.catalog.setVersion.Add(1))
-	s.publish(d)
+	s.updateSearchIndex(d)
 }
 
-// searchable returns the part of an inventory that searches need. It shares memory with inv, and
-// clears some fields of inv that searches do not need.
-func searchable(inv *fleetv1.Inventory) *fleetv1.Inventory {
+// searchablePart returns the part of an inventory that searches need. The result shares memory with
+// inv, and some fields of inv itself are cleared.
+func searchablePart(inv *fleetv1.Inventory) *fleetv1.Inventory {
 	if inv == nil {
 		return nil
 	}
+
 	if inv.Sensor != nil {
 		inv.Sensor.Units = nil
 		inv.Sensor.Usual = nil
@@ -219,6 +238,7 @@ func searchable(inv *fleetv1.Inventory) *fleetv1.Inventory {
 	if inv.Hardware != nil {
 		inv.Hardware.MemoryModules = nil
 	}
+
 	out := &fleetv1.Inventory{
 		Class: inv.Class, Hostname: inv.Hostname, Os: inv.Os, Hardware: inv.Hardware, Origin: inv.Origin, Area: inv.Area, Sensor: inv.Sensor, Vm: inv.Vm,
 	}
@@ -229,31 +249,36 @@ func searchable(inv *fleetv1.Inventory) *fleetv1.Inventory {
 	return out
 }
 
-// announce puts the set's version into the index, where other controllers see it.
-func (s *deviceSet) announce() {
+// publishVersion stores the set's version as a mark of its source. Other controllers see that mark
+// in this controller's index, and then copy the changes.
+func (s *deviceSet) publishVersion() {
 	c := s.catalog
 	s.mu.Lock()
 	mark := &fleetv1.CatalogMark{Stream: c.epoch, Sequence: s.journal.Version(), Time: s.newestInventory}
 	s.mu.Unlock()
+
 	c.mu.Lock()
-	m := c.ensure(s.source)
+	m := c.ensureMachine(s.source)
 	c.mu.Unlock()
-	c.index(m, s.lane(), &fleetv1.CatalogLane{Mark: mark})
+	c.applyLane(m, s.laneName(), &fleetv1.CatalogLane{Mark: mark})
 }
 
-// read returns the inventory or the events of a device, in the form that a member's lane has.
-func (s *deviceSet) read(id string, lane fleet.Lane) (*fleetv1.CatalogLane, error) {
+// readLane returns the inventory or the events of a device, in the same form as a member's lane
+// file.
+func (s *deviceSet) readLane(id string, lane fleet.Lane) (*fleetv1.CatalogLane, error) {
 	if lane != fleet.Inventory && lane != fleet.Events {
 		return &fleetv1.CatalogLane{}, nil
 	}
+
 	s.fileMu.RLock()
 	defer s.fileMu.RUnlock()
-	reader := s.file.reader()
+	reader := s.file.newReader()
 	defer reader.close()
-	record, err := reader.read(s.find(id))
+	record, err := reader.readRecord(s.findDevice(id))
 	if err != nil {
 		return nil, fmt.Errorf("read device %s: %w", id, err)
 	}
+
 	if lane == fleet.Events {
 		return &fleetv1.CatalogLane{Events: record.GetEvents()}, nil
 	}
@@ -261,12 +286,12 @@ func (s *deviceSet) read(id string, lane fleet.Lane) (*fleetv1.CatalogLane, erro
 }
 
 func (s *deviceSet) readingsPath() string {
-	return s.catalog.path(s.source, fleet.Lane(latestPrefix+s.kind))
+	return s.catalog.lanePath(s.source, fleet.Lane(latestPrefix+s.kind))
 }
 
-// readings returns the device's latest readings, including its sensor values. The caller holds the
-// set's mu, or owns d.
-func (d *setDevice) readings() *fleetv1.LatestReadings {
+// readingsWithValues returns the device's latest readings, including its sensor values. The caller
+// holds the set's mu, or owns d.
+func (d *setDevice) readingsWithValues() *fleetv1.LatestReadings {
 	if len(d.values) == 0 {
 		return d.summary.GetReadings()
 	}
@@ -292,9 +317,10 @@ func (s *deviceSet) saveReadings() error {
 	if len(devices) == 0 {
 		return nil
 	}
+
 	saved := &fleetv1.CatalogIndex{}
 	for _, d := range devices {
-		saved.Machines = append(saved.Machines, &fleetv1.CatalogIndexEntry{Node: d.summary.GetNode(), LastSeen: d.summary.GetLastSeen(), Readings: d.readings()})
+		saved.Machines = append(saved.Machines, &fleetv1.CatalogIndexEntry{Node: d.summary.GetNode(), LastSeen: d.summary.GetLastSeen(), Readings: d.readingsWithValues()})
 	}
 	return s.catalog.writeFile(s.readingsPath(), saved)
 }

@@ -84,14 +84,14 @@ func (c controller) holds(key, want string) {
 	for _, s := range inv.GetSensor().GetSettings() {
 		words = append(words, s.GetName()+"="+s.GetDesired())
 	}
-	for _, e := range must(c.read(sensorID(key), fleet.Events)).GetEvents() {
+	for _, e := range must(c.readLane(sensorID(key), fleet.Events)).GetEvents() {
 		words = append(words, e.GetEvent().GetSummary())
 	}
 	same(c.t, key+" at "+c.name, strings.Join(strings.Fields(strings.Join(words, " ")), " "), want)
 }
 
 func (c controller) devicesFile() string {
-	return c.path(brokerRow().GetId(), keyOf(brokerRow()).lane())
+	return c.lanePath(brokerRow().GetId(), setKeyOf(brokerRow()).laneName())
 }
 
 func TestWishesOutlastATakeOverAndARestart(t *testing.T) {
@@ -131,8 +131,8 @@ func TestControllersAgreeAndThenCopyNothing(t *testing.T) {
 		a.report("web", 2, 0, gone("0"), sensor("1", "3"))
 		a.report("web", 1, 0, happened("1", "here"))
 		exchange := func() {
-			a.runFor(fillEvery + time.Second)
-			b.runFor(fillEvery + time.Second)
+			a.runFor(copyInterval + time.Second)
+			b.runFor(copyInterval + time.Second)
 		}
 		exchange()
 		exchange()
@@ -218,7 +218,7 @@ func TestLatestValuesComeBeforeTheInventoryAndOutlastARestart(t *testing.T) {
 		for _, c := range []controller{c.withBroker("a"), c.open("a", c.dir).withBroker("a")} {
 			same(t, "last seen", c.Summary(sensorID("a")).GetLastSeen(), heard)
 			same(t, "in lists", c.Summary(sensorID("a")).GetReadings(), &fleetv1.LatestReadings{Time: heard, Battery: new(0.5)})
-			same(t, "values", c.describedSummary(sensorID("a")).GetReadings().GetValues(), map[string]float64{"temp ": -4})
+			same(t, "values", c.summaryWithValues(sensorID("a")).GetReadings().GetValues(), map[string]float64{"temp ": -4})
 		}
 	})
 }
@@ -247,8 +247,8 @@ func TestInventoriesOfADeviceSetAreCleanedAndCut(t *testing.T) {
 	for i := range uint64(3) {
 		c.report("web", i+1, 0, happened("a", strings.Fields(strings.Repeat(fmt.Sprint(i, " "), 60))...))
 	}
-	events := must(c.read(sensorID("a"), fleet.Events)).GetEvents()
-	same(t, "events", []any{len(events), events[0].GetEvent().GetSummary()}, []any{keepSetEvents, "1"})
+	events := must(c.readLane(sensorID("a"), fleet.Events)).GetEvents()
+	same(t, "events", []any{len(events), events[0].GetEvent().GetSummary()}, []any{maxSetEvents, "1"})
 }
 
 func TestTheFileOfADeviceSetIsCompactedAndOutlastsDamage(t *testing.T) {
@@ -291,17 +291,17 @@ func TestDevicesOfASetAreForgottenInTheEnd(t *testing.T) {
 		held := func(after time.Duration, want int) {
 			t.Helper()
 			time.Sleep(after)
-			set.prune(time.Now())
+			set.pruneDevices(time.Now())
 			same(t, "devices in memory", len(set.devices), want)
 		}
 		held(time.Minute, 3)
 		c.Apply(fleet.NewRoster(rosterOf("a")))
-		c.forget()
+		c.deleteFormerMachines()
 		c.withBroker().holds("a", "1")
-		held(keepAwaited, 2)
-		held(keepGone, 1)
+		held(awaitedRetention, 2)
+		held(removedRetention, 1)
 		c.Apply(fleet.NewRoster(rosterOf("a")))
-		c.forget()
+		c.deleteFormerMachines()
 		c.withBroker().holds("a", "")
 		c.open("a", c.dir).withBroker().holds("a", "")
 	})
@@ -312,9 +312,9 @@ func FuzzRecordFile(f *testing.F) {
 	f.Fuzz(func(t *testing.T, before []byte) {
 		file := recordFile{path: filepath.Join(t.TempDir(), "devices"), size: int64(len(before))}
 		same(t, "error", os.WriteFile(file.path, before, 0o600), nil)
-		want := must(file.append([]*fleetv1.CatalogDevice{{Id: "last"}}))[0]
+		want := must(file.appendRecords([]*fleetv1.CatalogDevice{{Id: "last"}}))[0]
 		var got recordSpan
-		must(file.scan(func(_ *fleetv1.CatalogDevice, at recordSpan) { got = at }))
+		must(file.scanRecords(func(_ *fleetv1.CatalogDevice, at recordSpan) { got = at }))
 		if got != want {
 			t.Errorf("the last record is at %v, want %v", got, want)
 		}

@@ -12,17 +12,19 @@ import (
 	"warren/fleet"
 )
 
-// The events of a machine are kept in classes, so that neither an upgrade nor a flood of syslog lines or
-// logins pushes out the admin who appeared. A lane records for each class until when it has dropped events.
+// A machine's events are divided into classes, each with its own limit. Thus an upgrade of many
+// packages, or a flood of syslog lines or logins, cannot push out a rare event such as a new admin
+// account. For each class, the lane's file records the time of the newest event that was dropped.
 
 const (
-	// keepEvents is how many events of each class are kept in any case.
-	keepEvents = 1000
-	// keepChangesFor is how long further changes are kept, which is as far as a report reaches back.
-	keepChangesFor = 400 * 24 * time.Hour
+	// minKeptEvents is how many events of each class are kept in any case.
+	minKeptEvents = 1000
+	// extraEventRetention is how long further events are kept, if byteBudget has room for them. It
+	// is as far as a report reaches back.
+	extraEventRetention = 400 * 24 * time.Hour
 )
 
-// The classes that are not named after a kind of event.
+// Most classes are named after a kind of event. These are the others.
 const (
 	packageClass         = "package"
 	sshKeyClass          = "ssh_key"
@@ -52,9 +54,10 @@ func isLoginClass(class string) bool {
 
 func isMessageClass(class string) bool { return fleet.IsMessage(&fleetv1.Event{Kind: class}) }
 
-// roomFor returns up to how many bytes the events of a class are kept by age. A lane has to fit into
-// maxMessage. The room for packages holds about 25,000 events.
-func roomFor(class string) int {
+// byteBudget returns the size up to which a class may keep more than minKeptEvents events. The
+// budgets are limited because a whole lane has to fit into maxMessage. The budget for packages
+// holds about 25,000 events.
+func byteBudget(class string) int {
 	switch class {
 	case packageClass:
 		return 3 << 20
@@ -64,26 +67,29 @@ func roomFor(class string) int {
 	return 0
 }
 
-// eventsToKeep takes events with the newest first, and gives those to keep with the oldest first. It notes
-// the others in dropped.
+// eventsToKeep applies each class's limits to all, which is sorted newest first. It returns the
+// remaining events, oldest first. It updates dropped, which maps each class to the time of its
+// newest dropped event.
 func eventsToKeep(all []*fleetv1.CatalogEvent, dropped map[string]int64, now time.Time) (out []*fleetv1.CatalogEvent) {
-	const storedBeside = 24 // bytes: the stream, the sequence and the time
-	oldest := now.Add(-keepChangesFor).UnixMilli()
+	const overheadPerEvent = 24 // bytes: the stream, the sequence and the time
+	oldest := now.Add(-extraEventRetention).UnixMilli()
 	counts := map[string]int{}
 	sizes := map[string]int{}
+
 	for _, e := range all {
 		class := classOf(e.GetEvent())
 		counts[class]++
-		sizes[class] += proto.Size(e.GetEvent()) + storedBeside
+		sizes[class] += proto.Size(e.GetEvent()) + overheadPerEvent
 
 		var droppedAt int64
-		if counts[class] <= keepEvents || e.GetTime() >= oldest && sizes[class] <= roomFor(class) {
+		if counts[class] <= minKeptEvents || e.GetTime() >= oldest && sizes[class] <= byteBudget(class) {
 			out = append(out, e)
 		} else {
 			droppedAt = e.GetTime()
 		}
 		dropped[class] = max(dropped[class], droppedAt)
 	}
+
 	slices.Reverse(out)
 	return out
 }
@@ -96,8 +102,9 @@ func countByClass(lane *fleetv1.CatalogLane) map[string]int {
 	return counts
 }
 
-// droppedUntil returns for each class of a stored lane the time of the newest event that was dropped. Where
-// an older version has not recorded that, a full class counts as dropped up to its oldest event.
+// droppedUntil maps each class of a stored lane to the time of its newest dropped event. Older
+// versions of warren did not record that. In their files, a full class counts as incomplete up to
+// its oldest event.
 func droppedUntil(lane *fleetv1.CatalogLane) map[string]int64 {
 	dropped := map[string]int64{}
 	if len(lane.GetDroppedUntil()) > 0 || lane.GetMark() == nil {
@@ -107,30 +114,31 @@ func droppedUntil(lane *fleetv1.CatalogLane) map[string]int64 {
 
 	counts := countByClass(lane)
 	for _, e := range slices.Backward(lane.GetEvents()) {
-		if class := classOf(e.GetEvent()); counts[class] >= keepEvents {
+		if class := classOf(e.GetEvent()); counts[class] >= minKeptEvents {
 			dropped[class] = e.GetTime()
 		}
 	}
 	return dropped
 }
 
-// mergeDropped returns until when two lanes together lack events. What another controller has dropped
-// does not count where this one holds more of that class.
-func mergeDropped(held, theirs *fleetv1.CatalogLane) map[string]int64 {
-	dropped := droppedUntil(held)
-	heldCounts := countByClass(held)
+// mergeDropped is like droppedUntil, for the result of merging two lanes. The other lane's dropped
+// events count only in the classes of which it holds more events than ours does.
+func mergeDropped(ours, theirs *fleetv1.CatalogLane) map[string]int64 {
+	dropped := droppedUntil(ours)
+	ourCounts := countByClass(ours)
 	theirCounts := countByClass(theirs)
 	for class, time := range droppedUntil(theirs) {
-		if heldCounts[class] < theirCounts[class] {
+		if ourCounts[class] < theirCounts[class] {
 			dropped[class] = max(dropped[class], time)
 		}
 	}
 	return dropped
 }
 
-// droppedOf is droppedUntil for the lane of any device. One in a device set has a single, smaller class.
-func (c *Catalog) droppedOf(id string, lane *fleetv1.CatalogLane) map[string]int64 {
-	if events := lane.GetEvents(); c.setOf(id) != nil && len(events) >= keepSetEvents {
+// droppedUntilOfDevice is like droppedUntil, but also handles a device in a device set. All events
+// of such a device form one class, which is limited to maxSetEvents.
+func (c *Catalog) droppedUntilOfDevice(id string, lane *fleetv1.CatalogLane) map[string]int64 {
+	if events := lane.GetEvents(); c.setOf(id) != nil && len(events) >= maxSetEvents {
 		return map[string]int64{otherClass: events[0].GetTime()}
 	}
 	return droppedUntil(lane)

@@ -46,32 +46,32 @@ func TestChangesAreKeptByAge(t *testing.T) {
 		same(t, "the last page", []any{len(last.GetEvents()), last.GetEvents()[0].GetEvent().GetSubject(), last.GetMore()}, []any{1, "pkg00001", false})
 
 		c.sendEvents(1, 0, "package.changed", "")
-		held := must(c.read("web", fleet.Events))
+		held := must(c.readLane("web", fleet.Events))
 		for _, e := range held.GetEvents()[:1200] {
 			e.Time -= (401 * 24 * time.Hour).Milliseconds()
 		}
-		if err := c.writeFile(c.path("web", fleet.Events), held); err != nil {
+		if err := c.writeFile(c.lanePath("web", fleet.Events), held); err != nil {
 			t.Fatal(err)
 		}
 		c.sendEvents(1, 0, "package.changed", "")
-		c.wantEvents("after 401 days", &fleetv1.EventsRequest{Text: "package"}, keepEvents, 401*24*time.Hour+time.Hour)
+		c.wantEvents("after 401 days", &fleetv1.EventsRequest{Text: "package"}, minKeptEvents, 401*24*time.Hour+time.Hour)
 	})
 }
 
 func TestAListFromWhichEventsWereDroppedSaysSo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := first(t)
-		c.sendEvents(keepEvents, 3*time.Hour, fleet.LoginFailed, "")
-		c.wantEvents("a class that is just full", &fleetv1.EventsRequest{}, keepEvents, 0)
+		c.sendEvents(minKeptEvents, 3*time.Hour, fleet.LoginFailed, "")
+		c.wantEvents("a class that is just full", &fleetv1.EventsRequest{}, minKeptEvents, 0)
 		c.sendEvents(1, 2*time.Hour, fleet.LoginFailed, "")
 		c = c.open("a", c.dir)
-		c.wantEvents("logins", &fleetv1.EventsRequest{}, keepEvents, 3*time.Hour)
+		c.wantEvents("logins", &fleetv1.EventsRequest{}, minKeptEvents, 3*time.Hour)
 		c.wantEvents("later logins", &fleetv1.EventsRequest{Since: time.Now().Add(-2 * time.Hour).UnixMilli()}, 1, 0)
 		c.wantEvents("changes", &fleetv1.EventsRequest{WithoutLogins: true}, 0, 0)
 
 		c.sendEvents(5000, time.Hour, "service.added", strings.Repeat("x", maxText))
 		flood := must(c.as("admin").Events(t.Context(), &fleetv1.EventsRequest{WithoutLogins: true}))
-		if n := flood.GetTotal(); n <= keepEvents || n >= 5000 || flood.GetDroppedUntil() != time.Now().Add(-time.Hour).UnixMilli() {
+		if n := flood.GetTotal(); n <= minKeptEvents || n >= 5000 || flood.GetDroppedUntil() != time.Now().Add(-time.Hour).UnixMilli() {
 			t.Errorf("of a flood of changes %d are kept, and the last was dropped at %d", n, flood.GetDroppedUntil())
 		}
 	})
@@ -80,14 +80,14 @@ func TestAListFromWhichEventsWereDroppedSaysSo(t *testing.T) {
 func TestAFullClassInAnOlderFileCountsAsCut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := first(t)
-		c.sendEvents(keepEvents, time.Hour, "package.changed", "")
-		held := must(c.read("web", fleet.Events))
+		c.sendEvents(minKeptEvents, time.Hour, "package.changed", "")
+		held := must(c.readLane("web", fleet.Events))
 		held.DroppedUntil = nil
-		if err := c.writeFile(c.path("web", fleet.Events), held); err != nil {
+		if err := c.writeFile(c.lanePath("web", fleet.Events), held); err != nil {
 			t.Fatal(err)
 		}
-		c.wantEvents("as it was stored", &fleetv1.EventsRequest{}, keepEvents, time.Hour)
+		c.wantEvents("as it was stored", &fleetv1.EventsRequest{}, minKeptEvents, time.Hour)
 		c.sendEvents(1, 0, "package.changed", "")
-		c.wantEvents("after another event", &fleetv1.EventsRequest{}, keepEvents+1, time.Hour)
+		c.wantEvents("after another event", &fleetv1.EventsRequest{}, minKeptEvents+1, time.Hour)
 	})
 }

@@ -14,22 +14,26 @@ import (
 	"warren/internal/rpc"
 )
 
-// MaxInstalled bounds the machines of one call of Installed, and its programs with a star.
+// MaxInstalled bounds the machines in one call of Installed, and also the program names that
+// contain a "*".
 const MaxInstalled = 1000
 
-// Installed implements CatalogService.
+// Installed implements CatalogService. It reports which of the requested programs are installed on
+// each machine.
 func (s service) Installed(ctx context.Context, req *fleetv1.InstalledRequest) (*fleetv1.InstalledResponse, error) {
-	wanted := newPrograms(req.GetPrograms())
-	if len(req.GetNodes()) > MaxInstalled || len(wanted.starred) > MaxInstalled {
+	matcher := newProgramMatcher(req.GetPrograms())
+	if len(req.GetNodes()) > MaxInstalled || len(matcher.wildcards) > MaxInstalled {
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "one customer at a time", "at most %d machines and %[1]d names with a * are compared at once", MaxInstalled)
 	}
+
 	select {
-	case s.scans <- struct{}{}:
-		defer func() { <-s.scans }()
+	case s.scanSlots <- struct{}{}:
+		defer func() { <-s.scanSlots }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	out, scope := &fleetv1.InstalledResponse{}, s.scope(ctx)
+
+	out, scope := &fleetv1.InstalledResponse{}, s.callerScope(ctx)
 	for _, node := range req.GetNodes() {
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -37,17 +41,19 @@ func (s service) Installed(ctx context.Context, req *fleetv1.InstalledRequest) (
 		if !scope.Has(node) {
 			continue
 		}
-		d, err := s.device(node, search.Packages)
+
+		d, err := s.readDevice(node, search.Packages)
 		if err != nil {
 			return nil, err
 		}
 		if len(d.Inventory.GetPackages()) == 0 {
 			continue
 		}
+
 		var found []uint32
 		for _, p := range d.Inventory.GetPackages() {
-			found = append(found, wanted.matching(p.GetName())...)
-			found = append(found, wanted.matching(p.GetBundle())...)
+			found = append(found, matcher.findMatches(p.GetName())...)
+			found = append(found, matcher.findMatches(p.GetBundle())...)
 		}
 		slices.Sort(found)
 		outdated := !search.Known(d.Inventory, string(fleet.Packages), 0)
@@ -56,20 +62,22 @@ func (s service) Installed(ctx context.Context, req *fleetv1.InstalledRequest) (
 	return out, nil
 }
 
-// programs finds the indexes of the names that an installed program matches.
-type programs struct {
+// programMatcher matches the names of installed programs against a list of requested names. It
+// identifies a requested name by its index in that list.
+type programMatcher struct {
+	// exact maps a normalised name without a "*" to its indexes.
 	exact map[string][]uint32
-	// starred are split at their stars.
-	starred map[uint32][]string
-	// seen has the answers so far, since most machines have the same programs.
-	seen map[string][]uint32
+	// wildcards maps the index of a name with a "*" to the parts between its stars.
+	wildcards map[uint32][]string
+	// cache holds the earlier results of findMatches, since most machines have the same programs.
+	cache map[string][]uint32
 }
 
-func newPrograms(names []string) programs {
-	p := programs{map[string][]uint32{}, map[uint32][]string{}, map[string][]uint32{}}
+func newProgramMatcher(names []string) programMatcher {
+	p := programMatcher{map[string][]uint32{}, map[uint32][]string{}, map[string][]uint32{}}
 	for i, name := range names {
-		if name = plainName(name); strings.Contains(name, "*") {
-			p.starred[uint32(i)] = strings.Split(name, "*")
+		if name = normaliseName(name); strings.Contains(name, "*") {
+			p.wildcards[uint32(i)] = strings.Split(name, "*")
 		} else {
 			p.exact[name] = append(p.exact[name], uint32(i))
 		}
@@ -77,48 +85,54 @@ func newPrograms(names []string) programs {
 	return p
 }
 
-// plainName is in lower case, with one space between words.
-func plainName(name string) string {
+// normaliseName returns name in lower case, with one space between words. "-" and "_" count as
+// spaces.
+func normaliseName(name string) string {
 	return strings.Join(strings.FieldsFunc(strings.ToLower(name), func(r rune) bool { return unicode.IsSpace(r) || r == '-' || r == '_' }), " ")
 }
 
-func (p programs) matching(installed string) []uint32 {
-	found, seen := p.seen[installed]
-	if seen {
+// findMatches returns the indexes of the requested names that an installed program matches. The
+// program's name may end in a version, an edition or an architecture that the requested name lacks.
+func (p programMatcher) findMatches(installed string) []uint32 {
+	found, isCached := p.cache[installed]
+	if isCached {
 		return found
 	}
-	name := plainName(installed)
+
+	name := normaliseName(installed)
 	for end := 1; end <= len(name); end++ {
-		if !isSuffix(name[end:]) {
+		if !isIgnorableSuffix(name[end:]) {
 			continue
 		}
 		found = append(found, p.exact[name[:end]]...)
-		for i, parts := range p.starred {
-			if fits(name[:end], parts) {
+		for i, parts := range p.wildcards {
+			if matchesWildcard(name[:end], parts) {
 				found = append(found, i)
 			}
 		}
 	}
-	const remembered = 100_000
-	if len(p.seen) < remembered {
-		p.seen[installed] = found
+
+	const maxCached = 100_000
+	if len(p.cache) < maxCached {
+		p.cache[installed] = found
 	}
 	return found
 }
 
-// isSuffix reports whether the rest of a plain name is nothing, or begins as a version, an edition
-// in brackets or an architecture does.
-func isSuffix(rest string) bool {
+// isIgnorableSuffix reports whether the rest of a normalised name is empty, or begins like a
+// version (" 1.2"), an edition in brackets (" (x64)") or an architecture (":amd64").
+func isIgnorableSuffix(rest string) bool {
 	if rest == "" || strings.HasPrefix(rest, " (") || rest[0] == ':' && !strings.Contains(rest, " ") {
 		return true
 	}
-	rest, spaced := strings.CutPrefix(rest, " ")
+	rest, hasSpace := strings.CutPrefix(rest, " ")
 	rest = strings.TrimPrefix(strings.TrimPrefix(rest, "version "), "v")
-	return spaced && rest != "" && '0' <= rest[0] && rest[0] <= '9'
+	return hasSpace && rest != "" && '0' <= rest[0] && rest[0] <= '9'
 }
 
-// fits reports whether name consists of at least two parts, with any text between them.
-func fits(name string, parts []string) bool {
+// matchesWildcard reports whether name consists of parts, in order, with any text between them.
+// parts must have at least two elements.
+func matchesWildcard(name string, parts []string) bool {
 	name, ok := strings.CutPrefix(name, parts[0])
 	for i := 1; ok && i < len(parts)-1; i++ {
 		_, name, ok = strings.Cut(name, parts[i])

@@ -30,7 +30,7 @@ func TestProgramsMatchWithoutTheirVersions(t *testing.T) {
 		{"Sample D.aw", "Sample Draw", false},
 		{"", "Sample Draw", false},
 	} {
-		if got := len(newPrograms([]string{c.name}).matching(c.installed)) > 0; got != c.want {
+		if got := len(newProgramMatcher([]string{c.name}).findMatches(c.installed)) > 0; got != c.want {
 			t.Errorf("%q matches %q: %v", c.name, c.installed, got)
 		}
 	}

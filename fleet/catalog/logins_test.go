@@ -14,7 +14,7 @@ func TestAFloodOfLoginsOrKeysPushesOutNothingElse(t *testing.T) {
 		c := first(t)
 		flood := []*fleetv1.Entry{admin(1, time.Hour, "eve"), entry(2, time.Hour, &fleetv1.Event{Kind: fleet.LoginAfterFailures})}
 		for _, kind := range []string{fleet.LoginSucceeded, fleet.LoginFailed, "ssh_key.added"} {
-			for range 2 * keepEvents {
+			for range 2 * minKeptEvents {
 				flood = append(flood, entry(uint64(len(flood)+1), 0, &fleetv1.Event{Kind: kind}))
 			}
 		}
@@ -27,9 +27,9 @@ func TestAFloodOfLoginsOrKeysPushesOutNothingElse(t *testing.T) {
 			}
 			return kinds
 		}
-		same(t, "changes", countKinds(true), map[string]int{"admin.added": 1, "ssh_key.added": keepEvents})
+		same(t, "changes", countKinds(true), map[string]int{"admin.added": 1, "ssh_key.added": minKeptEvents})
 		same(t, "all events", countKinds(false), map[string]int{
-			"admin.added": 1, "ssh_key.added": keepEvents, fleet.LoginAfterFailures: 1, fleet.LoginSucceeded: keepEvents, fleet.LoginFailed: keepEvents,
+			"admin.added": 1, "ssh_key.added": minKeptEvents, fleet.LoginAfterFailures: 1, fleet.LoginSucceeded: minKeptEvents, fleet.LoginFailed: minKeptEvents,
 		})
 	})
 }

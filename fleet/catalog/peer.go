@@ -18,23 +18,24 @@ import (
 
 const (
 	peerPrefix = "/peer/catalog"
-	// How long a peer may take for a page of its index, and for a file.
-	indexWait, laneWait = 5 * time.Second, 30 * time.Second
-	// peerMargin is how much newer another controller's reading must be to count as
-	// another one. It is more than the error in the difference of two clocks, or a
-	// time would creep forward as controllers copy it from each other.
-	peerMargin = 2 * indexWait
+	// How long a peer may take to send a page of its index, and to send a lane's file.
+	indexTimeout, laneTimeout = 5 * time.Second, 30 * time.Second
+	// peerMargin is how much newer another controller's reading must be to count as a new reading.
+	// It has to exceed the error in the measured difference between two clocks. Otherwise a time
+	// would creep forward as controllers copy it from each other.
+	peerMargin = 2 * indexTimeout
 )
 
-var errStranger = errors.New("it has a machine that is not known here")
+var errUnknownMachine = errors.New("it has a machine that is not known here")
 
 // peerService answers other controllers.
 type peerService struct{ *Catalog }
 
-// Index implements CatalogPeerService.
+// Index implements CatalogPeerService. It returns a page of the machines that have changed since
+// the cursor, each with the marks of its lanes.
 func (s peerService) Index(_ context.Context, req *fleetv1.CatalogIndexRequest) (*fleetv1.CatalogIndex, error) {
 	out := &fleetv1.CatalogIndex{}
-	out.Cursor, out.More = s.changed(fleet.Scope{All: true}.Has, req.GetAfter(), func(m *machine) {
+	out.Cursor, out.More = s.visitChanged(fleet.Scope{All: true}.Has, req.GetAfter(), func(m *machine) {
 		out.Machines = append(out.Machines, &fleetv1.CatalogIndexEntry{
 			Node: m.summary.GetNode(), LastSeen: m.summary.GetLastSeen(), Readings: m.summary.GetReadings(), Lanes: m.marks,
 		})
@@ -43,25 +44,25 @@ func (s peerService) Index(_ context.Context, req *fleetv1.CatalogIndexRequest) 
 	return out, nil
 }
 
-// Lane implements CatalogPeerService.
+// Lane implements CatalogPeerService. It returns the file of one lane of one machine.
 func (s peerService) Lane(_ context.Context, req *fleetv1.CatalogLaneRequest) (*fleetv1.CatalogLane, error) {
 	lane := fleet.Lane(req.GetLane())
-	if m, _ := s.member(req.GetNode()); m == nil || !slices.Contains(storedLanes(), lane) {
+	if m, _ := s.findMachine(req.GetNode()); m == nil || !slices.Contains(storedLanes(), lane) {
 		return &fleetv1.CatalogLane{}, nil
 	}
-	return s.read(req.GetNode(), lane)
+	return s.readLane(req.GetNode(), lane)
 }
 
-// fill copies from each other controller what has changed there since its cursor.
-// A cursor moves only once everything up to it is here.
-func (c *Catalog) fill(ctx context.Context, cursors map[string]*fleetv1.CatalogCursor) {
+// copyFromPeers copies the changes from each other controller. cursors holds the position reached
+// at each controller, by NodeID. A cursor advances only once all changes up to it are stored here.
+func (c *Catalog) copyFromPeers(ctx context.Context, cursors map[string]*fleetv1.CatalogCursor) {
 	roster := c.currentRoster()
 	for _, id := range roster.GetControllers() {
 		if id == roster.GetSelf() {
 			continue
 		}
 		p := &peer{Catalog: c, id: id, client: fleetv1connect.NewCatalogPeerServiceClient(rpc.Client(c.peers, "http://"+id+peerPrefix, rpc.ReadLimit(maxMessage)))}
-		if cursor, err := p.copyAll(ctx, cursors[id]); err != nil {
+		if cursor, err := p.copyChanges(ctx, cursors[id]); err != nil {
 			c.log.Debug("could not copy from a controller", "peer", id, "err", err)
 		} else {
 			cursors[id] = cursor
@@ -69,25 +70,29 @@ func (c *Catalog) fill(ctx context.Context, cursors map[string]*fleetv1.CatalogC
 	}
 }
 
-// peer copies from one other controller.
+// peer is another controller, from which this catalogue copies.
 type peer struct {
 	*Catalog
-	id     string
-	client fleetv1connect.CatalogPeerServiceClient
-	behind int64 // its clock, in milliseconds
+	id       string
+	client   fleetv1connect.CatalogPeerServiceClient
+	clockLag int64 // clockLag is how far the peer's clock is behind this controller's, in milliseconds.
 }
 
-func (p *peer) copyAll(ctx context.Context, cursor *fleetv1.CatalogCursor) (*fleetv1.CatalogCursor, error) {
+// copyChanges copies all machines that have changed at the peer since cursor, and returns the new
+// cursor. A machine that is not yet in this controller's roster is skipped, and makes the result
+// changefeed.ErrIncomplete.
+func (p *peer) copyChanges(ctx context.Context, cursor *fleetv1.CatalogCursor) (*fleetv1.CatalogCursor, error) {
 	return changefeed.Follow(cursor, func(after *changefeed.Cursor) (changefeed.Page, error) {
-		page, err := p.page(ctx, after)
+		page, err := p.fetchIndexPage(ctx, after)
 		if err != nil {
 			return nil, err
 		}
+
 		var incomplete error
 		for _, entry := range page.GetMachines() {
-			if m, listed := p.member(entry.GetNode()); m == nil {
-				incomplete = fmt.Errorf("%w: %w", changefeed.ErrIncomplete, errStranger)
-			} else if err := p.copyMachine(ctx, m, listed, entry); err != nil {
+			if m, row := p.findMachine(entry.GetNode()); m == nil {
+				incomplete = fmt.Errorf("%w: %w", changefeed.ErrIncomplete, errUnknownMachine)
+			} else if err := p.copyMachine(ctx, m, row, entry); err != nil {
 				return nil, err
 			}
 		}
@@ -95,84 +100,94 @@ func (p *peer) copyAll(ctx context.Context, cursor *fleetv1.CatalogCursor) (*fle
 	})
 }
 
-// page asks for a page of the index, and compares clocks.
-func (p *peer) page(ctx context.Context, after *fleetv1.CatalogCursor) (*fleetv1.CatalogIndex, error) {
-	ctx, cancel := context.WithTimeout(ctx, indexWait)
+// fetchIndexPage requests a page of the peer's index, and measures p.clockLag. The lag counts as
+// zero if the peer's time lies between the request and the response.
+func (p *peer) fetchIndexPage(ctx context.Context, after *fleetv1.CatalogCursor) (*fleetv1.CatalogIndex, error) {
+	ctx, cancel := context.WithTimeout(ctx, indexTimeout)
 	defer cancel()
 	sent := time.Now().UnixMilli()
 	page, err := p.client.Index(ctx, &fleetv1.CatalogIndexRequest{After: after})
-	p.behind = min(max(page.GetNow(), sent), time.Now().UnixMilli()) - page.GetNow()
+	p.clockLag = min(max(page.GetNow(), sent), time.Now().UnixMilli()) - page.GetNow()
 	return page, err
 }
 
-// local is one of the peer's times on this controller's clock.
-func (p *peer) local(t int64) int64 {
+// toLocalTime converts a time in Unix milliseconds from the peer's clock to this controller's. The
+// result is never in the future, and zero stays zero.
+func (p *peer) toLocalTime(t int64) int64 {
 	if t == 0 {
 		return 0
 	}
-	return min(t+p.behind, time.Now().UnixMilli())
+	return min(t+p.clockLag, time.Now().UnixMilli())
 }
 
-// ahead reports whether the peer's lane has come further than the one here.
-func (p *peer) ahead(theirs, ours *fleetv1.CatalogMark) bool {
+// isAhead reports whether the peer's mark of a lane is later than this controller's. Of two copies
+// of the same package list, the one that includes the packages' sources counts as later.
+func (p *peer) isAhead(theirs, ours *fleetv1.CatalogMark) bool {
 	if theirs.GetStream() == ours.GetStream() {
-		isFuller := theirs.GetSequence() == ours.GetSequence() && theirs.GetKeepsSources() && !ours.GetKeepsSources()
-		return theirs.GetSequence() > ours.GetSequence() || isFuller
+		onlyTheirsHasSources := theirs.GetSequence() == ours.GetSequence() && theirs.GetKeepsSources() && !ours.GetKeepsSources()
+		return theirs.GetSequence() > ours.GetSequence() || onlyTheirsHasSources
 	}
-	return p.local(theirs.GetTime()) > ours.GetTime()
+	return p.toLocalTime(theirs.GetTime()) > ours.GetTime()
 }
 
-func (p *peer) copyMachine(ctx context.Context, m *machine, listed *fleetv1.Machine, entry *fleetv1.CatalogIndexEntry) error {
+// copyMachine copies the readings, the lanes and the device set of one machine, as far as the
+// peer's index entry shows that they differ.
+func (p *peer) copyMachine(ctx context.Context, m *machine, row *fleetv1.Machine, entry *fleetv1.CatalogIndexEntry) error {
 	readings := entry.GetReadings()
 	lanes := storedLanes()
-	if listed.GetPrivate() {
+	if row.GetPrivate() {
 		readings = nil
 		lanes = []fleet.Lane{fleet.Inventory}
 	}
 	if readings != nil {
-		readings.Time = p.local(readings.GetTime())
+		readings.Time = p.toLocalTime(readings.GetTime())
 	}
-	p.observe(m, p.local(entry.GetLastSeen()), readings, peerMargin)
+	p.recordSeen(m, p.toLocalTime(entry.GetLastSeen()), readings, peerMargin)
+
 	for _, lane := range lanes {
-		theirs, ours := entry.GetLanes()[string(lane)], p.mark(m, lane)
-		if theirs != nil && (p.ahead(theirs, ours) || theirs.GetDigest() != ours.GetDigest()) {
-			if err := p.copyLane(ctx, m, listed, lane); err != nil {
+		theirs, ours := entry.GetLanes()[string(lane)], p.laneMark(m, lane)
+		if theirs != nil && (p.isAhead(theirs, ours) || theirs.GetDigest() != ours.GetDigest()) {
+			if err := p.copyLane(ctx, m, row, lane); err != nil {
 				return err
 			}
 		}
 	}
-	return p.copyDevices(ctx, listed, entry)
+	return p.copyDeviceSet(ctx, row, entry)
 }
 
-func (p *peer) copyLane(ctx context.Context, m *machine, listed *fleetv1.Machine, lane fleet.Lane) error {
-	ctx, cancel := context.WithTimeout(ctx, laneWait)
+// copyLane fetches one lane's file from the peer. It merges events with the stored events, and
+// stores an inventory only if it is the later one.
+func (p *peer) copyLane(ctx context.Context, m *machine, row *fleetv1.Machine, lane fleet.Lane) error {
+	ctx, cancel := context.WithTimeout(ctx, laneTimeout)
 	defer cancel()
-	theirs, err := p.client.Lane(ctx, &fleetv1.CatalogLaneRequest{Node: listed.GetId(), Lane: string(lane)})
+	theirs, err := p.client.Lane(ctx, &fleetv1.CatalogLaneRequest{Node: row.GetId(), Lane: string(lane)})
 	if err != nil {
 		return err
 	}
-	sanitise(theirs.GetInventory().ProtoReflect())
+
+	sanitiseMessage(theirs.GetInventory().ProtoReflect())
 	for _, e := range theirs.GetEvents() {
-		sanitise(e.GetEvent().ProtoReflect())
-		e.Time = p.local(e.GetTime())
+		sanitiseMessage(e.GetEvent().ProtoReflect())
+		e.Time = p.toLocalTime(e.GetTime())
 	}
 	for class, time := range theirs.GetDroppedUntil() {
-		theirs.DroppedUntil[class] = p.local(time)
+		theirs.DroppedUntil[class] = p.toLocalTime(time)
 	}
 
-	m.files.Lock()
-	defer m.files.Unlock()
-	mark := proto.CloneOf(p.mark(m, lane))
-	ahead := p.ahead(theirs.GetMark(), mark)
-	if ahead {
+	m.fileMu.Lock()
+	defer m.fileMu.Unlock()
+	mark := proto.CloneOf(p.laneMark(m, lane))
+	isAhead := p.isAhead(theirs.GetMark(), mark)
+	if isAhead {
 		mark = theirs.GetMark()
-		mark.Time = p.local(mark.GetTime())
+		mark.Time = p.toLocalTime(mark.GetTime())
 	}
+
 	switch {
 	case lane == fleet.Events && mark != nil:
-		return p.addEvents(m, listed.GetId(), mark, theirs)
-	case ahead:
-		return p.store(m, listed.GetId(), lane, &fleetv1.CatalogLane{Mark: mark, Inventory: permitted(theirs.GetInventory(), listed.GetPrivate())})
+		return p.addEvents(m, row.GetId(), mark, theirs)
+	case isAhead:
+		return p.storeLane(m, row.GetId(), lane, &fleetv1.CatalogLane{Mark: mark, Inventory: restrictToShared(theirs.GetInventory(), row.GetPrivate())})
 	}
 	return nil
 }

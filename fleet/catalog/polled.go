@@ -20,17 +20,19 @@ import (
 )
 
 const (
-	// readEvery is how often the latest readings of a device without an agent are replaced at
-	// most, since every technician's node then fetches its summary.
-	readEvery = 10 * time.Second
-	// sameWithin is how far apart two pollers may date one event.
-	sameWithin = 30 * time.Second
-	// indexBits number the events of one device within an entry. Sequence numbers count
-	// microseconds, which leaves these bits free.
-	indexBits = 12
+	// minReadingInterval is the shortest time between two updates of the latest readings of a
+	// device without an agent. Each update makes every technician's node fetch the device's summary
+	// again.
+	minReadingInterval = 10 * time.Second
+	// duplicateWindow is how far apart two pollers' times for the same event may be.
+	duplicateWindow = 30 * time.Second
+	// eventIndexBits is the number of low bits of an event's sequence number that hold the event's
+	// index within its entry. The other bits hold the entry's sequence number, which counts
+	// microseconds and so leaves room for them.
+	eventIndexBits = 12
 )
 
-// Poll is a poll of a device without an agent, from one of its pollers.
+// Poll is the result of one poll of a device without an agent, as a poller has reported it.
 type Poll struct {
 	*agentlessv1.Poll
 	// Sequence is the sequence number of the poll's entry in its batch.
@@ -38,7 +40,7 @@ type Poll struct {
 	Time     time.Time
 }
 
-// State is a presence as lists show it.
+// FormatPresence returns the word that lists show for a presence.
 func State(p fleetv1.Presence) string {
 	switch p {
 	case fleetv1.Presence_PRESENCE_ONLINE:
@@ -50,6 +52,7 @@ func State(p fleetv1.Presence) string {
 	}
 }
 
+// recordOf builds the record of a device without an agent from its roster row.
 func recordOf(m *fleetv1.Machine) *fleetv1.DeviceRecord {
 	r := &fleetv1.DeviceRecord{
 		Id: m.GetId(), Name: m.GetName(), Role: m.GetRole(), Tags: m.GetTags(), Site: m.GetSite(), Customer: m.GetCustomer(), Ownership: "managed",
@@ -62,16 +65,16 @@ func recordOf(m *fleetv1.Machine) *fleetv1.DeviceRecord {
 	return r
 }
 
-// Observe notes when a device has answered, and its latest readings.
+// RecordPoll records when a polled device last answered, and its latest readings.
 func (c *Catalog) Observe(p Poll) {
 	if set := c.setOf(p.GetDevice()); set != nil {
-		set.observe(p)
-	} else if m, _ := c.member(p.GetDevice()); m != nil && p.GetState() == agentlessv1.PollState_POLL_STATE_ONLINE {
-		c.observe(m, p.Time.UnixMilli(), readingsOf(samplesOf(p), p.Time.UnixMilli()), readEvery)
+		set.recordPoll(p)
+	} else if m, _ := c.findMachine(p.GetDevice()); m != nil && p.GetState() == agentlessv1.PollState_POLL_STATE_ONLINE {
+		c.recordSeen(m, p.Time.UnixMilli(), readingsOf(samplesOf(p), p.Time.UnixMilli()), minReadingInterval)
 	}
 }
 
-// samplesOf returns the series of a poll that make its latest readings.
+// samplesOf returns those samples of a poll that a summary's latest readings are made from.
 func samplesOf(p Poll) (samples []fleet.Sample) {
 	for _, s := range p.GetSeries() {
 		switch s.GetName() {
@@ -80,7 +83,7 @@ func samplesOf(p Poll) (samples []fleet.Sample) {
 			if labels := s.GetLabels(); len(labels) > 1 {
 				sample.Thing = Text(labels[1])
 			}
-			if finite(sample.Value) {
+			if isFinite(sample.Value) {
 				samples = append(samples, sample)
 			}
 		}
@@ -88,18 +91,19 @@ func samplesOf(p Poll) (samples []fleet.Sample) {
 	return samples
 }
 
-// Inventories changes whenever an inventory is stored, other than one in a device set.
+// InventoryVersion returns a number that grows whenever an inventory is stored. Inventories in
+// device sets do not count; see DeviceSetVersion.
 func (c *Catalog) Inventories() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.inventories
+	return c.inventoryVersion
 }
 
 // Summary returns the summary of a member or a device without an agent, or nil. It must not be
 // changed.
 func (c *Catalog) Summary(id string) *fleetv1.DeviceSummary {
 	if set := c.setOf(id); set != nil {
-		return set.summary(id, false)
+		return set.deviceSummary(id, false)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -109,16 +113,17 @@ func (c *Catalog) Summary(id string) *fleetv1.DeviceSummary {
 	return nil
 }
 
-// ReadInventory reads an inventory from the disk, without its packages. It is nil where there is none.
+// ReadInventory reads a device's inventory from the disk, without its packages. It returns nil if
+// there is none.
 func (c *Catalog) ReadInventory(id string) (*fleetv1.Inventory, error) {
-	held, err := c.read(id, fleet.Inventory)
-	return held.GetInventory(), err
+	stored, err := c.readLane(id, fleet.Inventory)
+	return stored.GetInventory(), err
 }
 
-// DeliverPolled stores the inventories and events of a poller's batch. polls has the batch's
-// entries that the caller has accepted, in order.
+// DeliverPolled stores the inventories or events of a poller's batch. polls holds the batch's
+// entries that the caller has decoded and accepted, in order.
 func (c *Catalog) DeliverPolled(b *fleetv1.Batch, polls []Poll) (*fleetv1.Receipt, error) {
-	poller, _ := c.member(b.GetNode())
+	poller, _ := c.findMachine(b.GetNode())
 	lane := fleet.Lane(b.GetLane())
 	switch {
 	case poller == nil || fleet.SourceOf(b.GetNode()) != "":
@@ -126,6 +131,7 @@ func (c *Catalog) DeliverPolled(b *fleetv1.Batch, polls []Poll) (*fleetv1.Receip
 	case lane != fleet.PolledInventories && lane != fleet.PolledEvents:
 		return nil, rpc.Refuse(connect.CodeUnimplemented, "upgrade this controller", "there is no lane %.40q", lane)
 	}
+
 	sequence, err := c.storePolls(poller, b, polls)
 	if err != nil {
 		return nil, rpc.Refuse(connect.CodeUnavailable, "make room on the controller's disk", "the controller cannot store the %s: %w", lane, err)
@@ -133,20 +139,25 @@ func (c *Catalog) DeliverPolled(b *fleetv1.Batch, polls []Poll) (*fleetv1.Receip
 	return &fleetv1.Receipt{Sequence: sequence}, nil
 }
 
+// storePolls stores the polls that are new, and then the mark of the poller's lane. It returns the
+// last sequence number that is stored.
 func (c *Catalog) storePolls(poller *machine, b *fleetv1.Batch, polls []Poll) (sequence uint64, err error) {
-	poller.files.Lock()
-	defer poller.files.Unlock()
-	held, err := c.read(b.GetNode(), fleet.Lane(b.GetLane()))
+	poller.fileMu.Lock()
+	defer poller.fileMu.Unlock()
+
+	stored, err := c.readLane(b.GetNode(), fleet.Lane(b.GetLane()))
 	if err != nil {
 		return 0, err
 	}
-	if held.GetMark().GetStream() == b.GetStream() {
-		sequence = held.GetMark().GetSequence()
+	if stored.GetMark().GetStream() == b.GetStream() {
+		sequence = stored.GetMark().GetSequence()
 	}
 	entries := b.GetEntries()
 	if len(entries) == 0 || entries[len(entries)-1].GetSequence() <= sequence {
 		return sequence, nil
 	}
+
+	// Group the polls that are not stored yet by their device set or device.
 	byDevice := map[string][]Poll{}
 	bySet := map[*deviceSet][]Poll{}
 	for _, p := range polls {
@@ -158,57 +169,66 @@ func (c *Catalog) storePolls(poller *machine, b *fleetv1.Batch, polls []Poll) (s
 			byDevice[p.GetDevice()] = append(byDevice[p.GetDevice()], p)
 		}
 	}
+
 	for set, polls := range bySet {
-		if err := set.update(recordsOfPolls(b, polls), c.limit(set)); err != nil {
+		if err := set.storeRecords(recordsOfPolls(b, polls), c.deviceLimit(set)); err != nil {
 			return 0, err
 		}
 	}
 	for id, polls := range byDevice {
-		if err := c.storeDevice(id, b, polls); err != nil {
+		if err := c.storeDevicePolls(id, b, polls); err != nil {
 			return 0, err
 		}
 	}
+
 	mark := &fleetv1.CatalogMark{Stream: b.GetStream(), Sequence: entries[len(entries)-1].GetSequence()}
-	return mark.GetSequence(), c.writeFile(c.path(b.GetNode(), fleet.Lane(b.GetLane())), &fleetv1.CatalogLane{Mark: mark})
+	return mark.GetSequence(), c.writeFile(c.lanePath(b.GetNode(), fleet.Lane(b.GetLane())), &fleetv1.CatalogLane{Mark: mark})
 }
 
-// storeDevice writes each file of a device once. After a crash it can be repeated.
-func (c *Catalog) storeDevice(id string, b *fleetv1.Batch, polls []Poll) error {
-	m, listed := c.member(id)
-	if listed.GetPolled() == nil {
+// storeDevicePolls stores the polls of one device that is in no device set. It writes each of the
+// device's files at most once, and can safely be repeated after a crash.
+func (c *Catalog) storeDevicePolls(id string, b *fleetv1.Batch, polls []Poll) error {
+	m, row := c.findMachine(id)
+	if row.GetPolled() == nil {
 		return nil
 	}
-	m.files.Lock()
-	defer m.files.Unlock()
+	m.fileMu.Lock()
+	defer m.fileMu.Unlock()
+
 	var events []*fleetv1.CatalogEvent
-	add := func(p Poll, found []*fleetv1.Event) {
-		for _, e := range found[max(0, len(found)-1<<indexBits):] {
-			sequence := p.Sequence << indexBits
+	appendEvents := func(p Poll, newEvents []*fleetv1.Event) {
+		for _, e := range newEvents[max(0, len(newEvents)-1<<eventIndexBits):] {
+			sequence := p.Sequence << eventIndexBits
 			if len(events) > 0 {
 				sequence = max(sequence, events[len(events)-1].GetSequence()+1)
 			}
-			sanitise(e.ProtoReflect())
+			sanitiseMessage(e.ProtoReflect())
 			if e.GetKind() != "" {
 				events = append(events, &fleetv1.CatalogEvent{Stream: b.GetStream(), Sequence: sequence, Time: p.Time.UnixMilli(), Event: e})
 			}
 		}
 	}
-	var held, next *fleetv1.CatalogLane
+
+	// current is the device's newest inventory so far. It stays nil for a batch of events. next is
+	// the inventory to store, if any.
+	var current, next *fleetv1.CatalogLane
 	if b.GetLane() == string(fleet.PolledInventories) {
 		var err error
-		if held, err = c.read(id, fleet.Inventory); err != nil {
+		if current, err = c.readLane(id, fleet.Inventory); err != nil {
 			return err
 		}
 	}
+
 	for _, p := range polls {
-		if held == nil {
-			add(p, p.GetEvents())
-		} else if inv := bounded(p.GetInventory(), maxBody); replaces(p, inv, b.GetStream(), held) {
-			add(p, changes(held.GetInventory(), inv))
+		if current == nil {
+			appendEvents(p, p.GetEvents())
+		} else if inv := fitInventory(p.GetInventory(), maxBody); replacesInventory(p, inv, b.GetStream(), current) {
+			appendEvents(p, hardwareChanges(current.GetInventory(), inv))
 			next = &fleetv1.CatalogLane{Mark: &fleetv1.CatalogMark{Stream: b.GetStream(), Sequence: p.Sequence, Time: p.Time.UnixMilli()}, Inventory: inv}
-			held = next
+			current = next
 		}
 	}
+
 	if len(events) > 0 {
 		if err := c.addEvents(m, id, &fleetv1.CatalogMark{Stream: b.GetStream(), Sequence: events[len(events)-1].GetSequence()}, &fleetv1.CatalogLane{Events: events}); err != nil {
 			return err
@@ -217,85 +237,95 @@ func (c *Catalog) storeDevice(id string, b *fleetv1.Batch, polls []Poll) error {
 	if next == nil {
 		return nil
 	}
-	return c.store(m, id, fleet.Inventory, next)
+	return c.storeLane(m, id, fleet.Inventory, next)
 }
 
-// replaces reports whether the inventory of a poll is newer than the one held. A poller
-// that has never reached a device knows only the class of its kind.
-func replaces(p Poll, inv *fleetv1.Inventory, stream uint64, held *fleetv1.CatalogLane) bool {
-	bare := func(i *fleetv1.Inventory) bool { return proto.Equal(i, &fleetv1.Inventory{Class: i.GetClass()}) }
-	switch mark := held.GetMark(); {
-	case inv == nil, bare(inv) && held.GetInventory() != nil && !bare(held.GetInventory()):
+// replacesInventory reports whether inv, the inventory of poll p, is newer than the stored
+// inventory and should replace it. A poller that has never reached a device reports nothing but the
+// device's class. Such an inventory never replaces a fuller one.
+func replacesInventory(p Poll, inv *fleetv1.Inventory, stream uint64, stored *fleetv1.CatalogLane) bool {
+	hasOnlyClass := func(i *fleetv1.Inventory) bool { return proto.Equal(i, &fleetv1.Inventory{Class: i.GetClass()}) }
+	switch mark := stored.GetMark(); {
+	case inv == nil, hasOnlyClass(inv) && stored.GetInventory() != nil && !hasOnlyClass(stored.GetInventory()):
 		return false
 	case mark.GetStream() == stream:
 		return p.Sequence >= mark.GetSequence()
 	default:
-		return p.Time.UnixMilli() > mark.GetTime() || mark.GetTime() > time.Now().UnixMilli() // the latter after the clock was set back
+		// A stored time lies in the future after the clock was set back. Any inventory then
+		// replaces it.
+		return p.Time.UnixMilli() > mark.GetTime() || mark.GetTime() > time.Now().UnixMilli()
 	}
 }
 
-// bounded makes a poller's inventory fit the bounds and a size in bytes, by halving its longest
-// list as often as it takes, and notes that in it. It gives nil for one that cannot be made to fit.
-func bounded(inv *fleetv1.Inventory, size int) *fleetv1.Inventory {
+// fitInventory sanitises a poller's inventory, and cuts it in place to at most maxBytes and
+// maxValues. It halves the longest list as often as needed, and notes the cuts in inv.Unread. It
+// returns nil if inv cannot be made to fit.
+func fitInventory(inv *fleetv1.Inventory, maxBytes int) *fleetv1.Inventory {
 	if inv == nil {
 		return nil
 	}
+
 	inv.Sharing = fleetv1.Sharing_SHARING_UNSPECIFIED
 	inv.Packages = nil
 	inv.Class = cmp.Or(inv.GetClass(), "other")
-	sanitise(inv.ProtoReflect())
-	cut := map[string]int{}
+	sanitiseMessage(inv.ProtoReflect())
+
+	cutByField := map[string]int{}
 	for {
 		body, err := proto.Marshal(inv)
-		if err == nil && len(body) <= size && wire.CountValues(body, inv.ProtoReflect().Descriptor()) <= maxValues {
+		if err == nil && len(body) <= maxBytes && wire.CountValues(body, inv.ProtoReflect().Descriptor()) <= maxValues {
 			break
 		}
-		lists := map[string][]shortened{}
+
+		// Find the field whose lists have the most elements in total.
+		lists := map[string][]truncatable{}
 		collectLists(inv.ProtoReflect(), lists)
 		longest := ""
-		length := 0
+		longestLen := 0
 		for _, name := range slices.Sorted(maps.Keys(lists)) {
 			n := 0
 			for _, list := range lists[name] {
 				n += list.Len()
 			}
-			if n > length {
+			if n > longestLen {
 				longest = name
-				length = n
+				longestLen = n
 			}
 		}
-		if length == 0 {
+		if longestLen == 0 {
 			return nil
 		}
+
 		for _, list := range lists[longest] {
-			cut[longest] += list.Len() - list.Len()/2
+			cutByField[longest] += list.Len() - list.Len()/2
 			list.Truncate(list.Len() / 2)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(cut)) {
+
+	for _, name := range slices.Sorted(maps.Keys(cutByField)) {
 		inv.Unread = append(inv.Unread, &fleetv1.UnreadSection{
-			Section: name, Cause: "failed", Reason: fmt.Sprintf("%d entries were left out, since the inventory is larger than controllers keep", cut[name]),
+			Section: name, Cause: "failed", Reason: fmt.Sprintf("%d entries were left out, since the inventory is larger than controllers keep", cutByField[name]),
 		})
 	}
 	return inv
 }
 
-// shortened is a list or a map.
-type shortened interface {
+// truncatable is a protobuf list or map that can be shortened.
+type truncatable interface {
 	Len() int
 	Truncate(int)
 }
 
-// sortedMap is a map as the list of its keys, which are text.
+// sortedMap treats a protobuf map with string keys as a list in the order of its keys.
 type sortedMap struct{ protoreflect.Map }
 
 func (m sortedMap) Truncate(n int) {
-	for _, key := range m.keys()[n:] {
+	for _, key := range m.sortedKeys()[n:] {
 		m.Clear(protoreflect.ValueOfString(key).MapKey())
 	}
 }
 
-func (m sortedMap) keys() (out []string) {
+func (m sortedMap) sortedKeys() (out []string) {
 	m.Range(func(key protoreflect.MapKey, _ protoreflect.Value) bool {
 		out = append(out, key.String())
 		return true
@@ -304,8 +334,8 @@ func (m sortedMap) keys() (out []string) {
 	return out
 }
 
-// collectLists finds the lists and maps within m, by the name of their field.
-func collectLists(m protoreflect.Message, into map[string][]shortened) {
+// collectLists adds all lists and maps within m to into, by the name of their field.
+func collectLists(m protoreflect.Message, into map[string][]truncatable) {
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
 		case f.IsMap():
@@ -322,13 +352,15 @@ func collectLists(m protoreflect.Message, into map[string][]shortened) {
 	})
 }
 
-// changes are the events between two inventories of a device without an agent, worded as a
-// member's are. What one of them lacks may only not have been read.
-func changes(before, after *fleetv1.Inventory) (out []*fleetv1.Event) {
-	was := before.GetHardware()
-	is := after.GetHardware()
+// hardwareChanges returns an event for each hardware field that differs between two inventories of
+// a device without an agent. The events are worded like a member's. An empty field is not a change,
+// because the poller may just have failed to read it.
+func hardwareChanges(before, after *fleetv1.Inventory) (out []*fleetv1.Event) {
+	oldHardware := before.GetHardware()
+	newHardware := after.GetHardware()
+	// Each triple is a field's name, its old value and its new value.
 	for _, c := range [][3]string{
-		{"model", was.GetModel(), is.GetModel()}, {"serial number", was.GetSerial(), is.GetSerial()}, {"firmware", was.GetFirmware(), is.GetFirmware()},
+		{"model", oldHardware.GetModel(), newHardware.GetModel()}, {"serial number", oldHardware.GetSerial(), newHardware.GetSerial()}, {"firmware", oldHardware.GetFirmware(), newHardware.GetFirmware()},
 	} {
 		if c[1] != c[2] && c[1] != "" && c[2] != "" {
 			out = append(out, &fleetv1.Event{Kind: "hardware.changed", Subject: c[0], Before: c[1], After: c[2], Summary: c[0] + " " + c[1] + " -> " + c[2]})
@@ -337,34 +369,39 @@ func changes(before, after *fleetv1.Inventory) (out []*fleetv1.Event) {
 	return out
 }
 
-// withoutRepeats takes events with the newest first. Of equal ones that several pollers have
-// reported at about the same time it keeps those of the lowest stream, so that all controllers
-// keep the same. An entry of a server's log is read again by each poller, and counts once.
-func withoutRepeats(events []*fleetv1.CatalogEvent) []*fleetv1.CatalogEvent {
-	equal := map[[6]string][]*fleetv1.CatalogEvent{}
-	for _, dated := range events {
-		e := dated.GetEvent()
+// dropDuplicateEvents removes the copies of events that several pollers have reported. events must
+// be sorted newest first. If equal events are within duplicateWindow, it keeps those of the lowest
+// stream, so that all controllers keep the same ones.
+//
+// Each poller reads the entries of a server's log again, so equal "log" events are duplicates
+// however far apart they are. Only the oldest is kept.
+func dropDuplicateEvents(events []*fleetv1.CatalogEvent) []*fleetv1.CatalogEvent {
+	byContent := map[[6]string][]*fleetv1.CatalogEvent{}
+	for _, stored := range events {
+		e := stored.GetEvent()
 		key := [6]string{e.GetKind(), e.GetSubject(), e.GetBefore(), e.GetAfter(), e.GetSummary(), e.GetSeverity()}
-		equal[key] = append(equal[key], dated)
+		byContent[key] = append(byContent[key], stored)
 	}
-	repeats := map[*fleetv1.CatalogEvent]bool{}
-	for _, same := range equal {
-		if same[0].GetEvent().GetKind() == "log" {
-			for _, e := range same[:len(same)-1] {
-				repeats[e] = true
+
+	isDuplicate := map[*fleetv1.CatalogEvent]bool{}
+	for _, group := range byContent {
+		if group[0].GetEvent().GetKind() == "log" {
+			for _, e := range group[:len(group)-1] {
+				isDuplicate[e] = true
 			}
 			continue
 		}
-		for range 2 { // towards the past, and then towards the present
-			last := map[uint64]int64{} // the nearest time in each stream
-			for _, e := range same {
-				for stream, at := range last {
-					repeats[e] = repeats[e] || stream < e.GetStream() && max(at-e.GetTime(), e.GetTime()-at) <= sameWithin.Milliseconds()
+
+		for range 2 { // Walk the group twice, first towards the past and then towards the present.
+			nearestTime := map[uint64]int64{} // by stream
+			for _, e := range group {
+				for stream, at := range nearestTime {
+					isDuplicate[e] = isDuplicate[e] || stream < e.GetStream() && max(at-e.GetTime(), e.GetTime()-at) <= duplicateWindow.Milliseconds()
 				}
-				last[e.GetStream()] = e.GetTime()
+				nearestTime[e.GetStream()] = e.GetTime()
 			}
-			slices.Reverse(same)
+			slices.Reverse(group)
 		}
 	}
-	return slices.DeleteFunc(events, func(e *fleetv1.CatalogEvent) bool { return repeats[e] })
+	return slices.DeleteFunc(events, func(e *fleetv1.CatalogEvent) bool { return isDuplicate[e] })
 }

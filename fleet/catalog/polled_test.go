@@ -74,7 +74,7 @@ func TestWhatTwoPollersReportIsKeptOnce(t *testing.T) {
 		a.poll("web", 3, 2*time.Second, nil, message("trap", "link down"), message("syslog", "again"), message("syslog", "again"))
 		b.poll("db", 1, time.Second, nil, message("trap", "link down"), message("syslog", "again"), message("syslog", "again"), message("log", "fan failed"))
 		for _, c := range []controller{a, b, a} {
-			c.runFor(fillEvery + time.Second)
+			c.runFor(copyInterval + time.Second)
 		}
 		for _, c := range []controller{a, b} {
 			same(t, "events on "+c.name, c.found("owner", ""), []string{"again", "again", "link down", "link down", "fan failed"})
@@ -94,7 +94,7 @@ func TestAFloodOfSyslogPushesOutNothingElse(t *testing.T) {
 	}
 	c.poll("web", 2, 0, nil, lines...)
 	all := c.found("owner", "")
-	same(t, "events", []any{len(all), all[0]}, []any{keepEvents + 2, "line 4999"})
+	same(t, "events", []any{len(all), all[0]}, []any{minKeptEvents + 2, "line 4999"})
 	same(t, "a search", c.found("owner", "down TRAP warning"), []string{"Link  [31mDOWN <b>"})
 	same(t, "a reader of every member", c.found("anna", ""), []string(nil))
 	same(t, "her summaries", len(must(c.as("anna").Summaries(t.Context(), &fleetv1.SummariesRequest{})).GetSummaries()), 3)

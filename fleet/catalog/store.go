@@ -28,96 +28,105 @@ const readingsFile = "readings"
 // storedLanes returns the lanes that have a file.
 func storedLanes() []fleet.Lane { return []fleet.Lane{fleet.Inventory, fleet.Packages, fleet.Events} }
 
-// load reads what it can, before anybody else has c.
-func (c *Catalog) load() (first error) {
+// load reads the catalogue's directory into memory. It goes on after an error, and returns the
+// first one. It runs before other goroutines can use c.
+func (c *Catalog) load() (firstErr error) {
 	entries, err := os.ReadDir(c.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	for _, entry := range entries {
 		if !entry.IsDir() {
 			continue
 		}
-		m := c.ensure(entry.Name())
+		m := c.ensureMachine(entry.Name())
 		for _, lane := range storedLanes() {
-			held, err := c.readForIndex(entry.Name(), lane)
-			first = cmp.Or(first, err)
-			c.index(m, lane, held)
+			stored, err := c.readLaneAtStart(entry.Name(), lane)
+			firstErr = cmp.Or(firstErr, err)
+			c.applyLane(m, lane, stored)
 		}
-		first = cmp.Or(first, c.loadSets(entry.Name()))
+		firstErr = cmp.Or(firstErr, c.loadSets(entry.Name()))
 	}
+
 	saved := &fleetv1.CatalogIndex{}
-	first = cmp.Or(first, c.readFile(filepath.Join(c.dir, readingsFile), saved))
+	firstErr = cmp.Or(firstErr, c.readFile(filepath.Join(c.dir, readingsFile), saved))
 	for _, entry := range saved.GetMachines() {
-		c.observe(c.ensure(entry.GetNode()), entry.GetLastSeen(), entry.GetReadings(), 0)
+		c.recordSeen(c.ensureMachine(entry.GetNode()), entry.GetLastSeen(), entry.GetReadings(), 0)
 	}
-	return first
+	return firstErr
 }
 
-func (c *Catalog) path(id string, lane fleet.Lane) string {
+func (c *Catalog) lanePath(id string, lane fleet.Lane) string {
 	return filepath.Join(c.dir, id, string(lane))
 }
 
-// read returns a lane's file, empty where there is none.
-func (c *Catalog) read(id string, lane fleet.Lane) (*fleetv1.CatalogLane, error) {
+// readLane returns the content of a device's lane, which is empty if nothing is stored.
+func (c *Catalog) readLane(id string, lane fleet.Lane) (*fleetv1.CatalogLane, error) {
 	if set := c.setOf(id); set != nil {
-		return set.read(id, lane)
+		return set.readLane(id, lane)
 	}
-	held := &fleetv1.CatalogLane{}
-	return held, c.readFile(c.path(id, lane), held)
+	stored := &fleetv1.CatalogLane{}
+	return stored, c.readFile(c.lanePath(id, lane), stored)
 }
 
-// readForIndex decodes of packages and events only the mark: a controller's start
-// waits for this.
-func (c *Catalog) readForIndex(id string, lane fleet.Lane) (*fleetv1.CatalogLane, error) {
+// readLaneAtStart is like readLane, but decodes only the mark of the lanes of packages and events.
+// That saves time, since the controller's start waits for it.
+func (c *Catalog) readLaneAtStart(id string, lane fleet.Lane) (*fleetv1.CatalogLane, error) {
 	if lane == fleet.Inventory {
-		return c.read(id, lane)
+		return c.readLane(id, lane)
 	}
+
 	const markField = 1
+	// Decoding into an empty message leaves all fields as unknown bytes.
 	raw := &emptypb.Empty{}
-	held := &fleetv1.CatalogLane{}
-	err := c.readFile(c.path(id, lane), raw)
+	stored := &fleetv1.CatalogLane{}
+	err := c.readFile(c.lanePath(id, lane), raw)
 	for fields := raw.ProtoReflect().GetUnknown(); len(fields) > 0; {
 		number, _, size := protowire.ConsumeField(fields)
 		if number == markField {
-			return held, proto.Unmarshal(fields[:size], held)
+			return stored, proto.Unmarshal(fields[:size], stored)
 		}
 		fields = fields[size:]
 	}
-	return held, err
+	return stored, err
 }
 
-// store replaces a lane's file. The caller holds m.files.
-func (c *Catalog) store(m *machine, id string, lane fleet.Lane, held *fleetv1.CatalogLane) error {
-	if err := c.writeFile(c.path(id, lane), held); err != nil {
+// storeLane replaces a lane's file, and updates the machine in memory. The caller holds m.fileMu.
+func (c *Catalog) storeLane(m *machine, id string, lane fleet.Lane, content *fleetv1.CatalogLane) error {
+	if err := c.writeFile(c.lanePath(id, lane), content); err != nil {
 		return err
 	}
-	c.index(m, lane, held)
+	c.applyLane(m, lane, content)
 	return nil
 }
 
-// index brings memory into line with a lane's file.
-func (c *Catalog) index(m *machine, lane fleet.Lane, held *fleetv1.CatalogLane) {
-	if held.GetMark() == nil {
+// applyLane updates a machine's marks and summary from the content of a lane's file.
+func (c *Catalog) applyLane(m *machine, lane fleet.Lane, content *fleetv1.CatalogLane) {
+	if content.GetMark() == nil {
 		return
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	marks := map[string]*fleetv1.CatalogMark{}
 	maps.Copy(marks, m.marks)
-	marks[string(lane)] = held.GetMark()
+	marks[string(lane)] = content.GetMark()
 	m.marks = marks
-	s := c.revise(m)
-	if fleet.SourceOf(s.GetNode()) == "" { // a poller reports on dead devices too
-		s.LastSeen = max(s.GetLastSeen(), held.GetMark().GetTime())
+
+	s := c.editSummary(m)
+	// Only a member's report shows that it is alive. A poller reports on dead devices too.
+	if fleet.SourceOf(s.GetNode()) == "" {
+		s.LastSeen = max(s.GetLastSeen(), content.GetMark().GetTime())
 	}
-	if lane == fleet.Inventory && held.GetInventory() != nil {
-		c.inventories++
-		summarise(s, held.GetInventory(), held.GetMark().GetTime())
-		s.ImportedSupportEnd = c.supportEnds.End(held.GetInventory().GetOs())
+	if lane == fleet.Inventory && content.GetInventory() != nil {
+		c.inventoryVersion++
+		summariseInventory(s, content.GetInventory(), content.GetMark().GetTime())
+		s.ImportedSupportEnd = c.supportEnds.End(content.GetInventory().GetOs())
 	}
 }
 
+// saveReadings writes the latest readings and LastSeen of all devices to the disk.
 func (c *Catalog) saveReadings() {
 	saved := &fleetv1.CatalogIndex{}
 	c.mu.Lock()
@@ -125,6 +134,7 @@ func (c *Catalog) saveReadings() {
 		saved.Machines = append(saved.Machines, &fleetv1.CatalogIndexEntry{Node: id, LastSeen: m.summary.GetLastSeen(), Readings: m.summary.GetReadings()})
 	}
 	c.mu.Unlock()
+
 	if _, err := os.Stat(c.dir); err != nil {
 		return // nobody has reported, or this machine has left the mesh and its files are gone
 	}
@@ -137,25 +147,28 @@ func (c *Catalog) saveReadings() {
 	}
 }
 
-// forget deletes the machines that left long ago.
-func (c *Catalog) forget() {
+// deleteFormerMachines deletes the state and the files of the machines that are not in the roster,
+// and have been silent for removedRetention.
+func (c *Catalog) deleteFormerMachines() {
 	var gone []string
 	now := c.clock.Earliest()
+
 	c.mu.Lock()
 	for id, m := range c.machines {
-		last := max(m.summary.GetLastSeen(), m.summary.GetReported())
+		lastActive := max(m.summary.GetLastSeen(), m.summary.GetReported())
 		for lane, mark := range m.marks {
 			if strings.HasPrefix(lane, devicesPrefix) { // a source may have nothing but its device set
-				last = max(last, mark.GetTime())
+				lastActive = max(lastActive, mark.GetTime())
 			}
 		}
-		if len(c.roster.GetMachines()) > 0 && c.roster.Machine(id) == nil && now.Sub(time.UnixMilli(last)) > keepGone {
+		if len(c.roster.GetMachines()) > 0 && c.roster.Machine(id) == nil && now.Sub(time.UnixMilli(lastActive)) > removedRetention {
 			gone = append(gone, id)
 			delete(c.machines, id)
 		}
 	}
 	maps.DeleteFunc(c.sets, func(key setKey, _ *deviceSet) bool { return slices.Contains(gone, key.source) })
 	c.mu.Unlock()
+
 	for _, id := range gone {
 		if err := os.RemoveAll(filepath.Join(c.dir, id)); err != nil {
 			c.log.Warn("could not delete a former member's inventory", "err", err)
@@ -163,8 +176,8 @@ func (c *Catalog) forget() {
 	}
 }
 
-// readFile leaves into empty where the file is missing or damaged. A file is a
-// message followed by its CRC-32.
+// readFile decodes a file, which holds a protobuf message followed by its CRC-32. A missing or
+// damaged file is no error, and leaves into empty.
 func (c *Catalog) readFile(path string, into proto.Message) error {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -173,6 +186,7 @@ func (c *Catalog) readFile(path string, into proto.Message) error {
 	if err != nil {
 		return err
 	}
+
 	end := len(data) - crc32.Size
 	if end < 0 || binary.BigEndian.Uint32(data[end:]) != crc32.ChecksumIEEE(data[:end]) || proto.Unmarshal(data[:end], into) != nil {
 		proto.Reset(into)
@@ -181,13 +195,16 @@ func (c *Catalog) readFile(path string, into proto.Message) error {
 	return nil
 }
 
+// writeFile replaces a file in the format of readFile, and records the result for Err.
 func (c *Catalog) writeFile(path string, m proto.Message) error {
 	data, err := proto.Marshal(m)
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", path, err)
 	}
-	// If a power cut undoes this, the receipt goes back with it and the device sends again.
-	// A poller's receipt is in another file, which must not outlast this one.
+
+	// A member's file needs no sync of its directory: if a power cut undoes the write, the mark in
+	// the same file is undone too, and the member sends the entry again. A poller's mark is in a
+	// separate file, so a polled device's file must be durable before that mark is written.
 	sync := disk.SyncFile
 	if fleet.SourceOf(filepath.Base(filepath.Dir(path))) != "" {
 		sync = disk.SyncFileAndDir
@@ -195,6 +212,7 @@ func (c *Catalog) writeFile(path string, m proto.Message) error {
 	if err = os.MkdirAll(filepath.Dir(path), 0o700); err == nil {
 		err = disk.Replace(path, binary.BigEndian.AppendUint32(data, crc32.ChecksumIEEE(data)), 0o600, sync)
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.diskErr = err

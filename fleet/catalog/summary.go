@@ -15,30 +15,35 @@ import (
 	"warren/internal/safetext"
 )
 
-// Bounds of the lists in a summary: their entries, and the bytes of each.
-const maxBrief, maxBriefText = 16, 64
+// The limits of a list in a summary: the number of its items, and the bytes of each item.
+const maxSummaryItems, maxSummaryItemBytes = 16, 64
 
-// summarise puts an inventory of a given time into s.
-func summarise(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory, at int64) {
+// summariseInventory rebuilds s from an inventory that was reported at the given time, in Unix
+// milliseconds. It keeps the fields of s that do not come from inventories.
+func summariseInventory(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory, at int64) {
 	*s = fleetv1.DeviceSummary{Node: s.GetNode(), LastSeen: s.GetLastSeen(), Readings: s.GetReadings(), Record: s.GetRecord(), Reported: at, Inventory: &fleetv1.Inventory{}}
 	copyWithoutLists(s.Inventory.ProtoReflect(), inv.ProtoReflect())
 	summarisePosture(s, inv)
+
 	if search.Known(inv, "services", len(inv.GetServices())) {
-		s.ServicesFailed = new(count(inv.GetServices(), (*fleetv1.SystemService).GetState, "failed"))
+		s.ServicesFailed = new(countInState(inv.GetServices(), (*fleetv1.SystemService).GetState, "failed"))
 	}
 	health := (*fleetv1.Disk).GetHealth
-	if failing := count(inv.GetDisks(), health, "failing"); failing+count(inv.GetDisks(), health, "ok") > 0 {
+	if failing := countInState(inv.GetDisks(), health, "failing"); failing+countInState(inv.GetDisks(), health, "ok") > 0 {
 		s.DisksFailing = &failing
 	}
+
 	summariseAddresses(s, inv)
 	for _, login := range inv.GetLogins() {
-		s.Users = appendBrief(s.Users, login.GetUser())
+		s.Users = appendSummaryItem(s.Users, login.GetUser())
 	}
+
+	// Until the machine sends samples, take the disk readings from the inventory.
 	if s.GetReadings().GetTime() == 0 && len(inv.GetFilesystems()) > 0 {
 		s.Readings = &fleetv1.LatestReadings{}
 		for _, fs := range inv.GetFilesystems() {
 			if size, free := fs.GetSizeBytes(), fs.GetFreeBytes(); size > 0 {
-				addDisk(s.Readings, &fleetv1.DiskReading{Mount: fs.GetMount(), Size: int64(size), Free: int64(free), Used: ratio(1 - float64(free)/float64(size))})
+				addDisk(s.Readings, &fleetv1.DiskReading{Mount: fs.GetMount(), Size: int64(size), Free: int64(free), Used: clampRatio(1 - float64(free)/float64(size))})
 			}
 		}
 	}
@@ -46,38 +51,42 @@ func summarise(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory, at int64) {
 
 func summariseAddresses(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory) {
 	for _, nic := range inv.GetInterfaces() {
-		s.Macs = appendBrief(s.Macs, nic.GetMac())
+		s.Macs = appendSummaryItem(s.Macs, nic.GetMac())
 		for _, prefix := range nic.GetAddresses() {
 			ip, _, _ := strings.Cut(prefix, "/")
-			s.Ips = appendBrief(s.Ips, ip)
+			s.Ips = appendSummaryItem(s.Ips, ip)
 		}
 	}
 }
 
-// summarisePosture cuts text that no honest machine makes longer, so that a page of
-// summaries fits into a message.
+// summarisePosture adds the facts for security checks to s. It cuts their texts to lengths that no
+// honest machine exceeds, so that a page of summaries fits into one message.
 func summarisePosture(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory) {
-	const word, sentence = 16, 80
+	const maxWord, maxSentence = 16, 80
 	posture.Summarise(s, inv)
+
 	for i, u := range s.GetUnread() {
-		s.Unread[i] = &fleetv1.UnreadSection{Section: u.GetSection(), Cause: safetext.Cut(u.GetCause(), word), Reason: safetext.Cut(u.GetReason(), sentence)}
+		s.Unread[i] = &fleetv1.UnreadSection{Section: u.GetSection(), Cause: safetext.Cut(u.GetCause(), maxWord), Reason: safetext.Cut(u.GetReason(), maxSentence)}
 	}
 	if f := s.GetInventory().GetFirewall(); f != nil {
-		f.Digest, f.AcceptedDigest = safetext.Cut(f.GetDigest(), word), safetext.Cut(f.GetAcceptedDigest(), word)
-		f.OpenOver = safetext.Cut(f.GetOpenOver(), word)
+		f.Digest, f.AcceptedDigest = safetext.Cut(f.GetDigest(), maxWord), safetext.Cut(f.GetAcceptedDigest(), maxWord)
+		f.OpenOver = safetext.Cut(f.GetOpenOver(), maxWord)
 	}
+
 	if u := s.GetInventory().GetUpdates(); u != nil {
-		u.SecurityReason, u.StalestSource = safetext.Cut(u.GetSecurityReason(), sentence), safetext.Cut(u.GetStalestSource(), sentence)
+		u.SecurityReason, u.StalestSource = safetext.Cut(u.GetSecurityReason(), maxSentence), safetext.Cut(u.GetStalestSource(), maxSentence)
 		held := inv.GetUpdates().GetHeldSecurity()
-		for _, name := range held[:min(len(held), posture.MaxHeldNamed+1)] { // one more shows that there are more
-			u.HeldSecurity = append(u.HeldSecurity, safetext.Cut(name, maxBriefText))
+		// One name beyond the limit shows that the list goes on.
+		for _, name := range held[:min(len(held), posture.MaxHeldNamed+1)] {
+			u.HeldSecurity = append(u.HeldSecurity, safetext.Cut(name, maxSummaryItemBytes))
 		}
 	}
 	if r := s.GetInventory().GetScreenLockRules(); r != nil {
-		r.Desktop = safetext.Cut(r.GetDesktop(), word)
+		r.Desktop = safetext.Cut(r.GetDesktop(), maxWord)
 	}
 }
 
+// copyWithoutLists copies a message recursively, and leaves out all lists and maps.
 func copyWithoutLists(to, from protoreflect.Message) {
 	from.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
@@ -91,7 +100,7 @@ func copyWithoutLists(to, from protoreflect.Message) {
 	})
 }
 
-func count[T any](list []T, state func(T) string, want string) (n uint32) {
+func countInState[T any](list []T, state func(T) string, want string) (n uint32) {
 	for _, entry := range list {
 		if state(entry) == want {
 			n++
@@ -100,9 +109,11 @@ func count[T any](list []T, state func(T) string, want string) (n uint32) {
 	return n
 }
 
-func appendBrief(list []string, s string) []string {
-	isUnusable := s == "" || len(s) > maxBriefText
-	if isUnusable || len(list) == maxBrief || slices.Contains(list, s) {
+// appendSummaryItem appends s to a list of a summary, unless s is empty, too long or a duplicate,
+// or the list is full.
+func appendSummaryItem(list []string, s string) []string {
+	isUnusable := s == "" || len(s) > maxSummaryItemBytes
+	if isUnusable || len(list) == maxSummaryItems || slices.Contains(list, s) {
 		return list
 	}
 	return append(list, s)
@@ -118,9 +129,11 @@ func latestReadings(entries []*fleetv1.Entry, now int64) *fleetv1.LatestReadings
 	if err != nil {
 		return nil
 	}
-	return readingsOf(samples, dated(last, now))
+	return readingsOf(samples, entryTime(last, now))
 }
 
+// readingsOf picks the values that a summary shows from samples. at is their time in Unix
+// milliseconds.
 func readingsOf(samples []fleet.Sample, at int64) *fleetv1.LatestReadings {
 	out := &fleetv1.LatestReadings{Time: at}
 	sizes := map[string]int64{}
@@ -129,23 +142,24 @@ func readingsOf(samples []fleet.Sample, at int64) *fleetv1.LatestReadings {
 	for _, s := range samples {
 		switch s.Name {
 		case series.CPUUsed:
-			out.CpuUsed = new(ratio(s.Value))
+			out.CpuUsed = new(clampRatio(s.Value))
 		case series.MemoryUsed:
-			out.MemoryUsed = new(ratio(s.Value))
+			out.MemoryUsed = new(clampRatio(s.Value))
 		case series.MemoryAvailable:
-			out.MemoryAvailable = new(byteCount(s.Value))
+			out.MemoryAvailable = new(clampBytes(s.Value))
 		case series.Load5:
 			out.Load = new(max(s.Value, 0))
 		case series.Battery:
-			out.Battery = new(ratio(s.Value))
+			out.Battery = new(clampRatio(s.Value))
 		case series.DiskSize:
-			sizes[s.Thing] = byteCount(s.Value)
+			sizes[s.Thing] = clampBytes(s.Value)
 		case series.DiskUsed:
-			used[s.Thing] = ratio(s.Value)
+			used[s.Thing] = clampRatio(s.Value)
 		case series.DiskFree:
-			disks = append(disks, &fleetv1.DiskReading{Mount: s.Thing, Free: byteCount(s.Value)})
+			disks = append(disks, &fleetv1.DiskReading{Mount: s.Thing, Free: clampBytes(s.Value)})
 		}
 	}
+
 	for _, d := range disks {
 		d.Size = sizes[d.GetMount()]
 		d.Used = used[d.GetMount()]
@@ -154,6 +168,8 @@ func readingsOf(samples []fleet.Sample, at int64) *fleetv1.LatestReadings {
 	return out
 }
 
+// addDisk makes d the main disk of r if it is the first or the system disk, and the fullest disk if
+// no earlier one is fuller.
 func addDisk(r *fleetv1.LatestReadings, d *fleetv1.DiskReading) {
 	if r.Disk == nil || d.GetMount() == "/" || d.GetMount() == "C:" {
 		r.Disk = d
@@ -163,29 +179,33 @@ func addDisk(r *fleetv1.LatestReadings, d *fleetv1.DiskReading) {
 	}
 }
 
-func ratio(v float64) float64 { return min(max(v, 0), 1) }
+func clampRatio(v float64) float64 { return min(max(v, 0), 1) }
 
-func byteCount(v float64) int64 { return int64(min(max(v, 0), 1<<62)) }
+func clampBytes(v float64) int64 { return int64(min(max(v, 0), 1<<62)) }
 
-// observe takes a time that m was seen at and its readings, which may be nil, each
-// where it is newer than what is held by more than margin.
-func (c *Catalog) observe(m *machine, seen int64, readings *fleetv1.LatestReadings, margin time.Duration) {
+// recordSeen updates when m was last seen, and its latest readings. Each is updated only if it is
+// newer than the stored value by more than margin. seenAt is in Unix milliseconds, and readings may
+// be nil.
+func (c *Catalog) recordSeen(m *machine, seenAt int64, readings *fleetv1.LatestReadings, margin time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	now := time.Now().UnixMilli()
-	newer := func(t, held int64) bool {
-		return t != 0 && (t > held+margin.Milliseconds() || held > now) // the latter after the clock was set back
+	isNewer := func(t, stored int64) bool {
+		// A stored time lies in the future after the clock was set back. Any time then replaces it.
+		return t != 0 && (t > stored+margin.Milliseconds() || stored > now)
 	}
-	sighted := newer(seen, m.summary.GetLastSeen())
-	read := newer(readings.GetTime(), m.summary.GetReadings().GetTime())
-	if !sighted && !read {
+	hasNewSighting := isNewer(seenAt, m.summary.GetLastSeen())
+	hasNewReadings := isNewer(readings.GetTime(), m.summary.GetReadings().GetTime())
+	if !hasNewSighting && !hasNewReadings {
 		return
 	}
-	s := c.revise(m)
-	if sighted {
-		s.LastSeen = seen
+
+	s := c.editSummary(m)
+	if hasNewSighting {
+		s.LastSeen = seenAt
 	}
-	if read {
+	if hasNewReadings {
 		s.Readings = readings
 	}
 }

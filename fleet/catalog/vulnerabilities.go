@@ -15,25 +15,30 @@ import (
 	"warren/mesh/identity"
 )
 
-// assessed is a machine's assessment, with what it was made of. It is immutable.
-type assessed struct {
+// cachedAssessment is the result of checking a machine for vulnerabilities, with the inputs from
+// which it was computed. It is immutable.
+type cachedAssessment struct {
 	*vulnerability.Assessment
-	feeds               *vulnerability.Feeds
+	feeds *vulnerability.Feeds
+	// inventory and packages are the marks of the two lanes at that time.
 	inventory, packages *fleetv1.CatalogMark
-	// facts is what counts of the inventory, most of whose changes do not.
+	// facts holds the few fields of the inventory that affect the assessment. Most changes of an
+	// inventory leave them the same.
 	facts string
 }
 
-// ApplyFeeds replaces the advisories and the imported ends of support. One goroutine calls it at a time.
+// ApplyFeeds replaces the advisories and the imported end-of-support dates. It must not be called
+// concurrently.
 func (c *Catalog) ApplyFeeds(feeds *vulnerability.Feeds) {
 	ends := feeds.SupportEnds()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	c.feeds = feeds
 	c.supportEnds = ends
 	for _, m := range c.machines {
 		if end := ends.End(m.summary.GetInventory().GetOs()); end != m.summary.GetImportedSupportEnd() {
-			c.revise(m).ImportedSupportEnd = end
+			c.editSummary(m).ImportedSupportEnd = end
 		}
 	}
 }
@@ -47,9 +52,9 @@ func (c *Catalog) Feeds() *vulnerability.Feeds {
 
 // FeedsInUse returns the names of the feeds that the managed members' systems need, sorted.
 func (c *Catalog) FeedsInUse() (names []string) {
-	for _, listed := range c.currentRoster().GetMachines() {
-		name, _ := vulnerability.FeedOf(c.Summary(listed.GetId()).GetInventory().GetOs())
-		if name != "" && !listed.GetPrivate() && !slices.Contains(names, name) {
+	for _, row := range c.currentRoster().GetMachines() {
+		name, _ := vulnerability.FeedOf(c.Summary(row.GetId()).GetInventory().GetOs())
+		if name != "" && !row.GetPrivate() && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
@@ -60,27 +65,29 @@ func (c *Catalog) FeedsInUse() (names []string) {
 // Vulnerabilities implements CatalogService.
 func (s service) Vulnerabilities(ctx context.Context, req *fleetv1.VulnerabilitiesRequest) (*fleetv1.VulnerabilityReport, error) {
 	select {
-	case s.scans <- struct{}{}:
-		defer func() { <-s.scans }()
+	case s.scanSlots <- struct{}{}:
+		defer func() { <-s.scanSlots }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 
-	scope := s.scope(ctx)
+	scope := s.callerScope(ctx)
 	readable := slices.DeleteFunc(req.GetNodes(), func(id string) bool { return !scope.Has(id) })
 	return s.ReportVulnerabilities(ctx, readable, req.GetFilter())
 }
 
-// ReportVulnerabilities lists the findings of the managed members among some machines, without asking who may
-// read them. It first assesses those whose inventory or feed has changed, so the answer is current.
+// ReportVulnerabilities lists the vulnerabilities of the managed members among nodes. It does no
+// access checks. It first reassesses the members whose inventory or feed has changed, so the answer
+// is current.
 func (c *Catalog) ReportVulnerabilities(ctx context.Context, nodes []string, filter *fleetv1.VulnerabilityFilter) (*fleetv1.VulnerabilityReport, error) {
 	now := time.Now()
 	feeds := c.Feeds()
-	accepted := c.acceptances(now)
+	accepted := c.activeAcceptances(now)
+
 	var machines []vulnerability.Machine
 	seen := map[string]bool{}
 	for _, id := range nodes {
-		m, listed := c.managedMember(id)
+		m, row := c.findManagedMember(id)
 		if m == nil || seen[id] {
 			continue
 		}
@@ -89,30 +96,31 @@ func (c *Catalog) ReportVulnerabilities(ctx context.Context, nodes []string, fil
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		machines = append(machines, vulnerability.Machine{Listed: listed, Summary: c.Summary(id), Assessment: c.assess(m, id, feeds).Assessment, Accepted: accepted[id]})
+		machines = append(machines, vulnerability.Machine{Listed: row, Summary: c.Summary(id), Assessment: c.assessMember(m, id, feeds).Assessment, Accepted: accepted[id]})
 	}
 	return feeds.Report(machines, filter, now)
 }
 
-// managedMember is like member, but gives nil for a private machine and a device without an agent.
-func (c *Catalog) managedMember(id string) (*machine, *fleetv1.Machine) {
-	m, listed := c.member(id)
-	if listed.GetPrivate() || listed.GetPolled() != nil {
+// findManagedMember is like findMachine, but returns nil for a private machine and for a device
+// without an agent.
+func (c *Catalog) findManagedMember(id string) (*machine, *fleetv1.Machine) {
+	m, row := c.findMachine(id)
+	if row.GetPrivate() || row.GetPolled() != nil {
 		return nil, nil
 	}
-	return m, listed
+	return m, row
 }
 
-// openCVEs returns what the search field device.cves has for a machine.
+// openCVEs returns the value of the search field device.cves for a machine.
 func (c *Catalog) openCVEs(id string) search.CVEs {
-	m, _ := c.managedMember(id)
+	m, _ := c.findManagedMember(id)
 	if m == nil {
 		return search.CVEs{}
 	}
 
 	now := time.Now()
-	machine := vulnerability.Machine{Summary: c.Summary(id), Assessment: c.assess(m, id, c.Feeds()).Assessment}
-	cves := search.CVEs{Open: machine.Assessment.OpenCVEs(c.acceptances(now)[id])}
+	machine := vulnerability.Machine{Summary: c.Summary(id), Assessment: c.assessMember(m, id, c.Feeds()).Assessment}
+	cves := search.CVEs{Open: machine.Assessment.OpenCVEs(c.activeAcceptances(now)[id])}
 	if machine.Doubt(now) == "" {
 		cves.Complete = machine.Assessment.CheckedAll()
 		cves.MayHave = machine.Assessment.MayMiss
@@ -120,26 +128,26 @@ func (c *Catalog) openCVEs(id string) search.CVEs {
 	return cves
 }
 
-// assess returns a member's current assessment. It reads the packages only if they, the feeds or the
-// machine's system have changed.
-func (c *Catalog) assess(m *machine, id string, feeds *vulnerability.Feeds) *assessed {
-	next := &assessed{feeds: feeds, inventory: c.mark(m, fleet.Inventory), packages: c.mark(m, fleet.Packages)}
-	old := m.assessed.Load()
+// assessMember returns a member's current assessment, from the cache if possible. It reads the
+// packages only if they, the feeds or the machine's system have changed.
+func (c *Catalog) assessMember(m *machine, id string, feeds *vulnerability.Feeds) *cachedAssessment {
+	next := &cachedAssessment{feeds: feeds, inventory: c.laneMark(m, fleet.Inventory), packages: c.laneMark(m, fleet.Packages)}
+	old := m.assessment.Load()
 	samePackages := old != nil && old.feeds == feeds && old.packages == next.packages
 	if samePackages && old.inventory == next.inventory {
 		return old
 	}
 
-	d, err := c.device(id, search.Lists)
+	d, err := c.readDevice(id, search.Lists)
 	next.facts = assessedFacts(d.Inventory)
 	switch {
 	case err != nil:
 	case samePackages && old.facts == next.facts:
 		next.Assessment = old.Assessment
-	case !feeds.HasAdvisories(): // then the packages need not be read
+	case !feeds.HasAdvisories(): // without advisories, the packages need not be read
 		next.Assessment = feeds.Assess(d.Inventory)
 	default:
-		d, err = c.device(id, search.Packages)
+		d, err = c.readDevice(id, search.Packages)
 		next.Assessment = feeds.Assess(d.Inventory)
 	}
 
@@ -148,10 +156,12 @@ func (c *Catalog) assess(m *machine, id string, feeds *vulnerability.Feeds) *ass
 		next.Assessment = &vulnerability.Assessment{Doubt: "this controller cannot read its inventory"}
 		return next
 	}
-	m.assessed.Store(next)
+	m.assessment.Store(next)
 	return next
 }
 
+// assessedFacts joins the fields of an inventory that affect its assessment, apart from the
+// packages.
 func assessedFacts(inventory *fleetv1.Inventory) string {
 	system := inventory.GetOs()
 	facts := []string{system.GetName(), system.GetVersion(), system.GetPrettyName(), system.GetKernel(), system.GetArch()}
@@ -163,42 +173,46 @@ func assessedFacts(inventory *fleetv1.Inventory) string {
 	return strings.Join(append(facts, inventory.GetUpdates().GetHeldSecurity()...), "\n")
 }
 
-// acceptanceIndex has the acceptances of a roster by NodeID and CVE. It is immutable.
+// acceptanceIndex holds the accepted risks of one roster. It is immutable once it is built.
 type acceptanceIndex struct {
+	// byNode is keyed by NodeID, and then by CVE.
 	byNode map[string]map[string]*vulnerability.Acceptance
 	roster *fleet.Roster
-	// validUntil is when the first of them ends, in Unix milliseconds. It is 0 without any.
+	// validUntil is when the first acceptance expires, in Unix milliseconds. It is 0 if there are
+	// none.
 	validUntil int64
 }
 
-// acceptances returns those in force, by NodeID and CVE.
-func (c *Catalog) acceptances(now time.Time) map[string]map[string]*vulnerability.Acceptance {
+// activeAcceptances returns the accepted risks that are in force, by NodeID and then by CVE. It
+// caches the result until the roster changes or an acceptance expires.
+func (c *Catalog) activeAcceptances(now time.Time) map[string]map[string]*vulnerability.Acceptance {
 	roster := c.currentRoster()
-	if held := c.accepted.Load(); held != nil && held.roster == roster && (held.validUntil == 0 || now.UnixMilli() < held.validUntil) {
-		return held.byNode
+	if cached := c.acceptanceCache.Load(); cached != nil && cached.roster == roster && (cached.validUntil == 0 || now.UnixMilli() < cached.validUntil) {
+		return cached.byNode
 	}
 
 	index := &acceptanceIndex{byNode: map[string]map[string]*vulnerability.Acceptance{}, roster: roster}
 	for _, document := range roster.OfKind(fleet.AcceptanceDocument) {
 		var body fleetv1.Acceptance
 		if proto.Unmarshal(document.GetBody(), &body) == nil && body.GetUntil() > now.UnixMilli() {
-			index.add(document, &body)
+			index.addAcceptance(document, &body)
 		}
 	}
-	c.accepted.Store(index)
+	c.acceptanceCache.Store(index)
 	return index.byNode
 }
 
-// add takes an acceptance for those of its machines that belong to its document's customer.
-func (index *acceptanceIndex) add(document *fleetv1.Document, body *fleetv1.Acceptance) {
+// addAcceptance enters an acceptance for each machine that it lists. It skips machines that do not
+// belong to the document's customer.
+func (index *acceptanceIndex) addAcceptance(document *fleetv1.Document, body *fleetv1.Acceptance) {
 	if index.validUntil == 0 || body.GetUntil() < index.validUntil {
 		index.validUntil = body.GetUntil()
 	}
 
 	acceptance := &vulnerability.Acceptance{Until: body.GetUntil(), Reason: Text(body.GetReason()), Author: document.GetAuthor()}
 	for _, id := range body.GetMachines() {
-		listed := index.roster.Machine(id)
-		if listed == nil || identity.CustomerCode(listed.GetCustomer()) != document.GetCustomer() {
+		row := index.roster.Machine(id)
+		if row == nil || identity.CustomerCode(row.GetCustomer()) != document.GetCustomer() {
 			continue
 		}
 		if index.byNode[id] == nil {

@@ -155,7 +155,7 @@ func TestOnlyANewInventoryCountsAsClosing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := first(t)
 		record := func() {
-			ctx, cancel := context.WithTimeout(t.Context(), recordEvery+time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), recordInterval+time.Second)
 			defer cancel()
 			if err := c.RecordFindings(ctx); err != nil {
 				t.Fatal(err)
@@ -191,8 +191,8 @@ func TestAnExploitedHoleIsNotClosedByABuildThatCannotBeChecked(t *testing.T) {
 			list.Packages[0].Foreign = isForeign
 			c.send(node, fleet.Packages, 1, entry(sequence+1, 0, list))
 
-			m, _ := c.managedMember(node)
-			if err := c.recordFindings(m, node, c.Feeds()); err != nil {
+			m, _ := c.findManagedMember(node)
+			if err := c.updateFindingHistory(m, node, c.Feeds()); err != nil {
 				t.Fatal(err)
 			}
 			return c.MayStillBeExploited(node)
@@ -210,9 +210,9 @@ func TestAnExploitedHoleIsNotClosedByABuildThatCannotBeChecked(t *testing.T) {
 func TestPackagesThatAnOlderControllerStoredAreAskedForAgain(t *testing.T) {
 	c := first(t)
 	c.install("web", 1, "1")
-	m, _ := c.member("web")
+	m, _ := c.findMachine("web")
 	withoutSources := &fleetv1.Inventory{Packages: []*fleetv1.InstalledPackage{{Name: "libc6", Version: "1"}}}
-	if err := c.store(m, "web", fleet.Packages, &fleetv1.CatalogLane{Mark: &fleetv1.CatalogMark{Stream: 1, Sequence: 1}, Inventory: withoutSources}); err != nil {
+	if err := c.storeLane(m, "web", fleet.Packages, &fleetv1.CatalogLane{Mark: &fleetv1.CatalogMark{Stream: 1, Sequence: 1}, Inventory: withoutSources}); err != nil {
 		t.Fatal(err)
 	}
 	c.ApplyFeeds(feedsWith("2", nil))

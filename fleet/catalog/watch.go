@@ -19,32 +19,34 @@ type WatchedSearch struct {
 	Query string
 	// Customer is the code of the only customer whose devices can match. It is empty for all devices.
 	Customer string
-	// Held has the IDs of the devices that have its alert now.
+	// Alerting lists the IDs of the devices for which the search's alert is active now.
 	Held []string
 }
 
 // WatchResult says which devices match a WatchedSearch.
 type WatchResult struct {
-	// Matching has the IDs of the devices that match, sorted. Undecided has those of Held for which that
-	// is unknown.
+	// Matching lists the IDs of the devices that match. Undecided lists the devices of Alerting for
+	// which it is unknown whether they still match. Both are sorted.
 	Matching, Undecided []string
-	// Err is the first failure. The devices that it concerns count as undecided.
+	// Err is the first error of the evaluation. The devices that it affects count as undecided.
 	Err error
 }
 
 // watcher evaluates one WatchedSearch.
 type watcher struct {
 	WatchedSearch
-	// query is nil if it does not compile.
+	// query is nil if the search does not compile.
 	query *search.Query
-	// verdicts has the devices that match, and those of Held that are known not to.
-	verdicts map[string]search.Verdict
-	held     map[string]bool
-	err      error
+	// verdicts has Yes for each device that matches, and No for each alerting device that is known
+	// not to match. The key is the device's ID.
+	verdicts   map[string]search.Verdict
+	isAlerting map[string]bool
+	err        error
 }
 
-// Watch evaluates searches over all devices but private machines, and returns a result for each. members
-// has the members' records. Each inventory is read once, and only if a search needs more than its summary.
+// Watch evaluates searches over all devices except private machines, and returns one result for
+// each search. members holds the members' records. Each inventory is read at most once, and only if
+// a search needs more than the summary.
 func (c *Catalog) Watch(ctx context.Context, members []*fleetv1.DeviceRecord, searches []WatchedSearch) []WatchResult {
 	watchers := make([]*watcher, len(searches))
 	for i, s := range searches {
@@ -53,31 +55,31 @@ func (c *Catalog) Watch(ctx context.Context, members []*fleetv1.DeviceRecord, se
 
 	roster := c.currentRoster()
 	for _, record := range members {
-		if listed := roster.Machine(record.GetId()); listed != nil && !listed.GetPrivate() {
-			c.watchDevice(ctx, withPresence(record, listed), watchers)
+		if row := roster.Machine(record.GetId()); row != nil && !row.GetPrivate() {
+			c.watchDevice(ctx, withPresence(record, row), watchers)
 		}
 	}
-	for _, listed := range roster.Agentless.Wire().GetDevices() {
-		if !listed.GetPolled().GetIsSource() {
-			c.watchDevice(ctx, recordOf(listed), watchers)
+	for _, row := range roster.Agentless.Wire().GetDevices() {
+		if !row.GetPolled().GetIsSource() {
+			c.watchDevice(ctx, recordOf(row), watchers)
 		}
 	}
 
 	results := make([]WatchResult, len(searches))
 	for i, w := range watchers {
 		c.watchDeviceSets(ctx, roster, w)
-		results[i] = w.result(roster)
+		results[i] = w.buildResult(roster)
 	}
 	return results
 }
 
 func newWatcher(s WatchedSearch) *watcher {
-	w := &watcher{WatchedSearch: s, verdicts: map[string]search.Verdict{}, held: map[string]bool{}}
+	w := &watcher{WatchedSearch: s, verdicts: map[string]search.Verdict{}, isAlerting: map[string]bool{}}
 	for _, id := range s.Held {
-		w.held[id] = true
+		w.isAlerting[id] = true
 	}
 
-	if s.Query == "" { // which would match every device
+	if s.Query == "" { // an empty search would match every device
 		w.err = errors.New("the search is empty")
 	} else {
 		w.query, w.err = search.Compile(s.Query)
@@ -85,25 +87,29 @@ func newWatcher(s WatchedSearch) *watcher {
 	return w
 }
 
-// withPresence returns a copy of a record with the presence that the other alerts go by.
-func withPresence(record *fleetv1.DeviceRecord, listed *fleetv1.Machine) *fleetv1.DeviceRecord {
+// withPresence returns a copy of a record with the presence of a roster row. The other alerts use
+// the roster's presence too.
+func withPresence(record *fleetv1.DeviceRecord, row *fleetv1.Machine) *fleetv1.DeviceRecord {
 	record = proto.CloneOf(record)
-	record.Online = listed.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE
-	record.State = State(listed.GetPresence())
-	record.Asleep = listed.GetAsleep()
+	record.Online = row.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE
+	record.State = State(row.GetPresence())
+	record.Asleep = row.GetAsleep()
 	return record
 }
 
-// covers reports whether a device of the customer with a label can match.
-func (w *watcher) covers(customer string) bool {
+// coversCustomer reports whether the search applies to the devices of the customer with the given
+// label.
+func (w *watcher) coversCustomer(customer string) bool {
 	return w.Customer == "" || identity.SameCustomer(w.Customer, customer)
 }
 
+// watchDevice evaluates all applicable searches for one device. It reads only as much of the
+// device's data as these searches need.
 func (c *Catalog) watchDevice(ctx context.Context, record *fleetv1.DeviceRecord, all []*watcher) {
 	var watchers []*watcher
 	depth := search.Summary
 	for _, w := range all {
-		if w.query != nil && w.covers(record.GetCustomer()) {
+		if w.query != nil && w.coversCustomer(record.GetCustomer()) {
 			watchers = append(watchers, w)
 			depth = max(depth, w.query.Reads)
 		}
@@ -112,7 +118,7 @@ func (c *Catalog) watchDevice(ctx context.Context, record *fleetv1.DeviceRecord,
 	d := search.Device{Summary: c.Summary(record.GetId())}
 	var err error
 	if depth > search.Summary {
-		d, err = c.device(record.GetId(), depth)
+		d, err = c.readDevice(record.GetId(), depth)
 	}
 	d.Record = record
 
@@ -121,11 +127,12 @@ func (c *Catalog) watchDevice(ctx context.Context, record *fleetv1.DeviceRecord,
 			w.err = cmp.Or(w.err, err)
 			continue
 		}
-		w.judge(ctx, d)
+		w.evaluateDevice(ctx, d)
 	}
 }
 
-// watchDeviceSets judges the devices of device sets that the index finds, and those that have the alert.
+// watchDeviceSets evaluates a search for the devices of device sets. It looks only at the devices
+// that the search index finds, and at those that are alerting.
 func (c *Catalog) watchDeviceSets(ctx context.Context, roster *fleet.Roster, w *watcher) {
 	if w.query == nil {
 		return
@@ -139,25 +146,25 @@ func (c *Catalog) watchDeviceSets(ctx context.Context, roster *fleet.Roster, w *
 		page, err := c.setIndex.Find(ctx, req, func(string) bool { return true })
 		w.err = cmp.Or(w.err, err)
 		for _, summary := range page.GetDevices() {
-			w.judge(ctx, search.Device{Record: summary.GetRecord(), Summary: summary})
+			w.evaluateDevice(ctx, search.Device{Record: summary.GetRecord(), Summary: summary})
 			req.After = summary.GetRecord().GetName()
 		}
 		more = page.GetMore()
 	}
 
-	for id := range w.held {
-		if _, isJudged := w.verdicts[id]; isJudged || !roster.Agentless.InDeviceSet(id) {
+	for id := range w.isAlerting {
+		if _, hasVerdict := w.verdicts[id]; hasVerdict || !roster.Agentless.InDeviceSet(id) {
 			continue
 		}
 		if summary := c.Summary(id); summary != nil {
-			w.judge(ctx, search.Device{Record: summary.GetRecord(), Summary: summary})
+			w.evaluateDevice(ctx, search.Device{Record: summary.GetRecord(), Summary: summary})
 		}
 	}
 }
 
-// judge notes a device's verdict, unless that is unknown. A device whose presence is unknown has a
-// verdict only if being online would not change it.
-func (w *watcher) judge(ctx context.Context, d search.Device) {
+// evaluateDevice records whether a device matches, if that can be decided. A device whose presence
+// is unknown gets a verdict only if the result is the same for online and offline.
+func (w *watcher) evaluateDevice(ctx context.Context, d search.Device) {
 	cases := []search.Device{d}
 	if d.Record.GetState() == State(fleetv1.Presence_PRESENCE_UNSPECIFIED) {
 		cases = []search.Device{d, d}
@@ -172,21 +179,21 @@ func (w *watcher) judge(ctx context.Context, d search.Device) {
 		w.err = cmp.Or(w.err, err)
 	case slices.Min(verdicts) == search.Yes:
 		w.verdicts[id] = search.Yes
-	case slices.Max(verdicts) == search.No && w.held[id]:
+	case slices.Max(verdicts) == search.No && w.isAlerting[id]:
 		w.verdicts[id] = search.No
 	}
 }
 
-func (w *watcher) result(roster *fleet.Roster) WatchResult {
+func (w *watcher) buildResult(roster *fleet.Roster) WatchResult {
 	result := WatchResult{Err: w.err}
 	for id, verdict := range w.verdicts {
 		if verdict == search.Yes && roster.Machine(id) != nil {
 			result.Matching = append(result.Matching, id)
 		}
 	}
-	for id := range w.held {
-		_, isJudged := w.verdicts[id]
-		if listed := roster.Machine(id); !isJudged && listed != nil && w.covers(listed.GetCustomer()) {
+	for id := range w.isAlerting {
+		_, hasVerdict := w.verdicts[id]
+		if row := roster.Machine(id); !hasVerdict && row != nil && w.coversCustomer(row.GetCustomer()) {
 			result.Undecided = append(result.Undecided, id)
 		}
 	}
