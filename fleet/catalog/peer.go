@@ -75,7 +75,7 @@ type peer struct {
 	*Catalog
 	id       string
 	client   fleetv1connect.CatalogPeerServiceClient
-	clockLag int64 // clockLag is how far the peer's clock is behind this controller's, in milliseconds.
+	clockLag int64 // the peer's clock is this many milliseconds behind ours
 }
 
 // copyChanges copies all machines that have changed at the peer since cursor, and returns the new
