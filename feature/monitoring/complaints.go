@@ -5,13 +5,14 @@ import (
 	"warren/fleet/series"
 )
 
-// withComplaints is an outbox for readings, to which it adds what failing checks say.
-type withComplaints struct {
-	box    fleet.Outbox
-	checks Jobs
+// checkMessageOutbox wraps the outbox for readings. It appends to each reading the messages
+// ("complaints") of this machine's failing checks.
+type checkMessageOutbox struct {
+	outbox fleet.Outbox
+	jobs   Jobs
 }
 
 // Put implements fleet.Outbox.
-func (w withComplaints) Put(lane fleet.Lane, reading []byte) error {
-	return w.box.Put(lane, series.AppendComplaints(reading, w.checks.Complaints()))
+func (o checkMessageOutbox) Put(lane fleet.Lane, reading []byte) error {
+	return o.outbox.Put(lane, series.AppendComplaints(reading, o.jobs.Complaints()))
 }

@@ -19,7 +19,8 @@ import (
 	"warren/node/problem"
 )
 
-// openStorage makes what keeps the reports of all members on a controller.
+// openStorage creates the parts with which a controller stores all members' reports: the catalogue,
+// the feeds of advisories and the telemetry program.
 func (m *monitor) openStorage() {
 	dir := m.machine.Files.Dir()
 	log := m.machine.Log
@@ -27,46 +28,51 @@ func (m *monitor) openStorage() {
 	m.feeds = feed.Open(feed.Config{
 		Dir: dir.Fleet("feeds"), Roster: m.controller.Roster, Peers: &http.Client{Transport: m.controllers}, Changed: m.catalog.ApplyFeeds, Log: log,
 	})
-	m.telemetry = program.NewSupervisor(m.image, dir.Fleet("telemetry"), m.controllers, m.judges(), log)
+	m.telemetry = program.NewSupervisor(m.telemetryImage, dir.Fleet("telemetry"), m.controllers, m.alertEvaluators(), log)
 }
 
+// controllerParts returns the background tasks that run only on a controller.
 func (m *monitor) controllerParts() []host.Part {
 	reports := report.NewScheduler(report.SchedulerConfig{Roster: m.controller.Roster, Controller: m.controller.Unguarded(), Search: m.devices.SearchAllThrough})
-	unstored := func() []string {
-		if err := m.catalog.Err(); err != nil && !disk.Unwritable(err) { // which is a problem of its own
+	catalogProblems := func() []string {
+		// An unwritable disk is reported as a separate problem.
+		if err := m.catalog.Err(); err != nil && !disk.Unwritable(err) {
 			return []string{"inventories and events cannot be stored: " + err.Error()}
 		}
 		return nil
 	}
+
 	return []host.Part{
 		{Name: "catalogue", On: host.OnController, Run: m.catalog.Run, Roster: m.catalog.Apply, Optional: true},
-		{Name: "history notes", On: host.OnController, Run: m.keepNotes, Optional: true},
+		{Name: "history notes", On: host.OnController, Run: m.sendNotesHourly, Optional: true},
 		{Name: "reports", On: host.OnController, Run: reports.Run, Optional: true},
 		{
 			Name: "telemetry", On: host.OnController, Run: m.runTelemetry, Roster: m.telemetry.Apply, Optional: true,
-			Problems: impaired(m.telemetry.Problems, unstored, m.jobs.Unstored),
+			Problems: combineProblems(m.telemetry.Problems, catalogProblems, m.jobs.Unstored),
 		},
 	}
 }
 
-// runTelemetry waits while the disk is full or read-only. The program then starts within
-// seconds of the cure, and not after a back-off that has grown meanwhile.
+// runTelemetry runs the telemetry program. While the disk is full or read-only, it waits instead of
+// returning an error. The program then starts within seconds of the repair, and not after a
+// back-off that has grown meanwhile.
 func (m *monitor) runTelemetry(ctx context.Context) error {
-	writable := func() bool { return m.machine.Files.Dir().Full() == nil }
+	isWritable := func() bool { return m.machine.Files.Dir().Full() == nil }
 	for {
-		for !writable() {
+		for !isWritable() {
 			if !retry.Pause(ctx, 5*time.Second) {
 				return nil
 			}
 		}
+
 		m.controller.Refresh()
-		if err := m.telemetry.Run(ctx); err == nil || writable() {
+		if err := m.telemetry.Run(ctx); err == nil || isWritable() {
 			return err
 		}
 	}
 }
 
-// telemetryPaths are what people ask of the telemetry program.
+// telemetryPaths returns the URL paths of the telemetry program that technicians may call.
 func telemetryPaths() []string {
 	return append(prometheusPaths(),
 		"/"+fleetv1connect.QueryServiceName+"/", "/"+fleetv1connect.AlertServiceName+"/", "/"+fleetv1connect.NotifyServiceName+"/")
@@ -80,26 +86,28 @@ func (m *monitor) controllerRoutes() []controller.Route {
 		{Path: "/peer/catalog/", Access: controller.Controllers, Handler: catalog},
 		{Path: "/" + fleetv1connect.CatalogServiceName + "/", Access: controller.People, Handler: catalog},
 		{Path: "/" + fleetv1connect.SummaryServiceName + "/", Access: controller.People, Handler: telemetry},
-		{Path: fleetv1connect.SummaryServiceRenderProcedure, Access: controller.People, Handler: m.afterNotes(telemetry)},
+		{Path: fleetv1connect.SummaryServiceRenderProcedure, Access: controller.People, Handler: m.withFreshNotes(telemetry)},
 		{Path: fleetv1connect.ThresholdServiceListProcedure, Access: controller.People, Handler: telemetry},
 	}
+
 	for _, path := range telemetryPaths() {
 		routes = append(routes, controller.Route{Path: path, Access: controller.People, Handler: telemetry})
 	}
 	return routes
 }
 
-func (m *monitor) receive(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
+func (m *monitor) receiveInCatalog(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
 	return m.catalog.Deliver(ctx, batch)
 }
 
 func (m *monitor) receiveSamples(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
-	_, _ = m.catalog.Deliver(ctx, batch) // it only notes the newest
+	_, _ = m.catalog.Deliver(ctx, batch) // the catalogue keeps only the newest reading
 	return m.telemetry.Deliver(ctx, batch)
 }
 
-// impaired makes one problem of the sentences that the fleet's parts say.
-func impaired(sources ...func() []string) func() []problem.Problem {
+// combineProblems returns a function that joins the sentences of all sources into one
+// MonitoringImpaired warning.
+func combineProblems(sources ...func() []string) func() []problem.Problem {
 	return func() []problem.Problem {
 		var all []string
 		for _, source := range sources {
@@ -108,7 +116,8 @@ func impaired(sources ...func() []string) func() []problem.Problem {
 		if len(all) == 0 {
 			return nil
 		}
-		said := strings.ReplaceAll(strings.Join(all, "; "), ".; ", ". ")
-		return []problem.Problem{{Code: problem.MonitoringImpaired, Severity: problem.Warning, Target: problem.Here, Summary: said, Args: []string{said}}}
+
+		summary := strings.ReplaceAll(strings.Join(all, "; "), ".; ", ". ")
+		return []problem.Problem{{Code: problem.MonitoringImpaired, Severity: problem.Warning, Target: problem.Here, Summary: summary, Args: []string{summary}}}
 	}
 }

@@ -17,44 +17,47 @@ import (
 	"warren/node/problem"
 )
 
-// failuresWait is how long a status waits for a controller, and failuresKept how long it does without
-// asking again while the mesh's revision stays the same.
-const failuresWait, failuresKept = 2 * time.Second, 5 * time.Second
+// failuresTimeout is how long a status request waits for a controller's list of failed deliveries.
+// failuresCacheTime is how long the answer is reused, as long as the mesh's revision stays the
+// same.
+const failuresTimeout, failuresCacheTime = 2 * time.Second, 5 * time.Second
 
-// deliveries has what a controller last said of the messages that do not arrive.
-type deliveries struct {
-	mu       sync.Mutex
-	revision uint64
-	asked    time.Time
-	failures *fleetv1.DeliveryFailures
-	// unanswered is the error of the last attempt to ask.
-	unanswered error
+// failureCache holds a controller's last answer about the notifications and reports that could not
+// be delivered.
+type failureCache struct {
+	mu        sync.Mutex
+	revision  uint64
+	fetchedAt time.Time
+	failures  *fleetv1.DeliveryFailures
+	// fetchErr is the error of the last attempt to ask a controller.
+	fetchErr error
 }
 
-// deliveryProblems tells a technician of the alerts and reports that do not arrive. The controller leaves
-// out what they may not see. Without an answer it says so, and repeats what it knew.
+// deliveryProblems returns a status problem for each reason why alerts or reports do not arrive.
+// The controller leaves out the failures that the calling technician may not see. If no controller
+// answers, that is a further problem, and the last known failures are repeated.
 func (m *monitor) deliveryProblems(ctx context.Context) []problem.Problem {
 	if m.caller.Reader(ctx) != nil {
 		return nil
 	}
 
 	revision := m.machine.View.Now().Revision
-	kept := &m.deliveries
-	kept.mu.Lock()
-	failures, err := kept.failures, kept.unanswered
-	isFresh := kept.revision == revision && time.Since(kept.asked) < failuresKept
-	kept.mu.Unlock()
+	cache := &m.failureCache
+	cache.mu.Lock()
+	failures, err := cache.failures, cache.fetchErr
+	isFresh := cache.revision == revision && time.Since(cache.fetchedAt) < failuresCacheTime
+	cache.mu.Unlock()
 
 	if !isFresh {
 		var answer *fleetv1.DeliveryFailures
-		if answer, err = m.askFailures(ctx); err == nil {
+		if answer, err = m.fetchFailures(ctx); err == nil {
 			failures = answer
 		}
-		kept.mu.Lock()
-		kept.revision = revision
-		kept.asked = time.Now()
-		kept.failures, kept.unanswered = failures, err
-		kept.mu.Unlock()
+		cache.mu.Lock()
+		cache.revision = revision
+		cache.fetchedAt = time.Now()
+		cache.failures, cache.fetchErr = failures, err
+		cache.mu.Unlock()
 	}
 
 	problems := problemsOfFailures(failures)
@@ -68,21 +71,22 @@ func (m *monitor) deliveryProblems(ctx context.Context) []problem.Problem {
 	return problems
 }
 
-// askFailures goes on if the caller has gone, since other callers get its result too.
-func (m *monitor) askFailures(ctx context.Context) (*fleetv1.DeliveryFailures, error) {
-	unanswered := fault.New(fault.Unavailable, "no controller has answered").Try("again in a moment, then warren controllers")
+// fetchFailures asks a controller which deliveries fail. It ignores the cancellation of ctx,
+// because its result is cached for other callers too.
+func (m *monitor) fetchFailures(ctx context.Context) (*fleetv1.DeliveryFailures, error) {
+	errNoAnswer := fault.New(fault.Unavailable, "no controller has answered").Try("again in a moment, then warren controllers")
 	if m.controller == nil && !m.controllers.Reachable() {
-		return nil, unanswered
+		return nil, errNoAnswer
 	}
 
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), failuresWait)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), failuresTimeout)
 	defer cancel()
 	failures, err := controller.Client(m.controllers, fleetv1connect.NewNotifyServiceClient).ListFailures(ctx, &fleetv1.ListFailuresRequest{})
 	switch {
 	case connect.CodeOf(err) == connect.CodeUnimplemented:
 		return nil, fault.New(fault.Unavailable, "the controller runs an older version of warren").Try("upgrade the controllers")
 	case err != nil && ctx.Err() != nil:
-		return nil, unanswered
+		return nil, errNoAnswer
 	}
 	return failures, err
 }
@@ -97,7 +101,7 @@ func problemsOfFailures(f *fleetv1.DeliveryFailures) (problems []problem.Problem
 			"warren alerts notify test once that is fixed, as an admin or a manager", r.GetName(), r.GetError(), strings.Join(r.GetCustomers(), ", "))
 	}
 	for _, r := range f.GetReports() {
-		add(problem.ReportUnsent, r.GetSchedule(), fmt.Sprintf("the scheduled report %q %s", r.GetSchedule(), unsentWords(r)),
+		add(problem.ReportUnsent, r.GetSchedule(), fmt.Sprintf("the scheduled report %q %s", r.GetSchedule(), describeUnsent(r)),
 			"warren report schedules", r.GetSchedule(), r.GetError())
 	}
 	for _, sentence := range f.GetSettings() {
@@ -105,6 +109,7 @@ func problemsOfFailures(f *fleetv1.DeliveryFailures) (problems []problem.Problem
 	}
 
 	const addReceiver = "warren alerts notify add, as an admin or a manager"
+	// In this list, the empty code stands for the machines that belong to no customer.
 	customers := slices.DeleteFunc(slices.Clone(f.GetUnrouted()), func(code string) bool { return code == "" })
 	switch {
 	case f.GetNobody():
@@ -118,8 +123,8 @@ func problemsOfFailures(f *fleetv1.DeliveryFailures) (problems []problem.Problem
 	return problems
 }
 
-// unsentWords completes a sentence about a report that has failed, or that is going to.
-func unsentWords(r *fleetv1.ReportOutcome) string {
+// describeUnsent returns the end of a sentence about a report that has failed, or is going to fail.
+func describeUnsent(r *fleetv1.ReportOutcome) string {
 	if r.GetDue() == 0 {
 		return "cannot be sent: " + r.GetError()
 	}

@@ -7,6 +7,6 @@
 //	technician: queries, alerts ------+
 //	            live view --> the device itself, without a controller
 //
-// The mechanisms are in package fleet. A private machine reports its inventory alone,
-// and only as far as its owner shares it.
+// The mechanisms are in package fleet and its sub-packages; this package connects them to the node.
+// A private machine reports only its inventory, and only as far as its owner shares it.
 package monitoring

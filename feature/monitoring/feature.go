@@ -30,65 +30,69 @@ import (
 	"warren/node/records"
 )
 
-// Jobs is what monitoring shows of the jobs on this machine.
+// Jobs is the part of the jobs feature that monitoring needs.
 type Jobs interface {
-	// Samples are the states of its checks, and Complaints what the failing ones say.
+	// Samples returns the states of this machine's checks. Complaints returns the messages of the
+	// checks that fail.
 	Samples() []fleet.Sample
 	Complaints() map[string]string
-	// Unstored says why a controller cannot store results.
+	// Unstored returns the reasons why this controller cannot store job results, if any.
 	Unstored() []string
 }
 
-// Backups is what a controller knows of backup plans.
+// Backups is the part of the backups feature that monitoring needs on a controller.
 type Backups interface {
-	// Alerts lists all of their alerts, and Conditions says how they stand on each machine.
+	// Alerts lists the alerts of all backup plans. Conditions returns the state of the plans on
+	// each machine, by NodeID.
 	Alerts(now time.Time) []report.BackupAlert
 	Conditions(now time.Time) map[string][]report.Backup
-	// Unplanned has the servers that no plan covers, by NodeID.
+	// Unplanned returns the NodeIDs of the servers that no plan covers.
 	Unplanned(now time.Time) map[string]bool
 }
 
-// monitor is monitoring on one member.
+// monitor is the state of the monitoring feature on one member.
 type monitor struct {
-	machine     *host.Machine
-	caller      caller.Keys
-	devices     *directory.Devices
-	peers       *presence.Tracker
-	documents   *documents.Client
-	settings    settings.Editor
-	controllers *controller.Links
-	tunnel      host.Tunnel
-	jobs        Jobs
-	backups     Backups
-	image       *embedded.Image
+	machine        *host.Machine
+	caller         caller.Keys
+	devices        *directory.Devices
+	peers          *presence.Tracker
+	documents      *documents.Client
+	settings       settings.Editor
+	controllers    *controller.Links
+	tunnel         host.Tunnel
+	jobs           Jobs
+	backups        Backups
+	telemetryImage *embedded.Image
 
 	inventory *inventory.Collector
 	metrics   http.Handler
 	// sampler is nil on a private machine.
 	sampler *metrics.Sampler
 
-	longWindows longWindows
-	deliveries  deliveries
+	longWindowCache longWindowCache
+	failureCache    failureCache
 
-	// These are nil but on controllers.
-	controller host.Controller
-	catalog    *catalog.Catalog
-	feeds      *feed.Store
-	telemetry  *program.Supervisor
-	register   atomic.Pointer[fleetv1.RegisterDigest]
+	// The following fields are set only on controllers.
+	controller     host.Controller
+	catalog        *catalog.Catalog
+	feeds          *feed.Store
+	telemetry      *program.Supervisor
+	registerDigest atomic.Pointer[fleetv1.RegisterDigest]
 }
 
-// Storage is where a controller keeps what machines report. It can be used once the feature is open.
+// Storage gives other features access to the reports that a controller stores. It can be used once
+// the feature is open.
 type Storage struct{ m *monitor }
 
-// Catalog has the inventories and events.
+// Catalog returns the store of inventories and events.
 func (s Storage) Catalog() *catalog.Catalog { return s.m.catalog }
 
-// Feeds has the indexes of security advisories.
+// Feeds returns the store of security advisories.
 func (s Storage) Feeds() *feed.Store { return s.m.feeds }
 
-// HTTPClient returns a client for the routes of the catalogue and of the telemetry program on this
-// controller. Its requests skip the access checks, and say in fleet's headers for whom they ask.
+// HTTPClient returns a client for the routes of this controller's catalogue and telemetry program.
+// Its requests skip the access checks, and must name their caller in fleet.CallerHeader or set
+// fleet.UnfilteredHeader.
 func (s Storage) HTTPClient() *http.Client { return s.m.controller.Unguarded() }
 
 // DeliverSamples gives a batch to the telemetry program.
@@ -96,34 +100,37 @@ func (s Storage) DeliverSamples(ctx context.Context, batch *fleetv1.Batch) (*fle
 	return s.m.telemetry.Deliver(ctx, batch)
 }
 
-// Hardware is what a device has last reported of itself, or nil.
+// Hardware returns the hardware that a device last reported, or nil.
 func (s Storage) Hardware(device string) *fleetv1.Hardware {
 	return s.m.catalog.Summary(device).GetInventory().GetHardware()
 }
 
-// ApplyRegister gives the telemetry program a digest, and does not wait for that.
+// ApplyRegister passes a digest of the register to the telemetry program. It does not wait for the
+// program.
 func (s Storage) ApplyRegister(d *fleetv1.RegisterDigest) {
-	s.m.register.Store(d)
+	s.m.registerDigest.Store(d)
 	s.m.telemetry.ApplyRegister(d)
 }
 
-// Critical reports whether the last digest has a device as critical. known is false before the first.
+// Critical reports whether the register's latest digest marks a device as critical. known is false
+// until the first digest has arrived.
 func (s Storage) Critical(device string) (critical, known bool) {
-	d := s.m.register.Load()
+	d := s.m.registerDigest.Load()
 	return d.GetImpacts()[device].GetCritical(), d != nil
 }
 
-// Feature is monitoring for one node.
+// Feature returns the monitoring feature for one node, and the Storage through which other features
+// use it.
 func Feature(jobs Jobs, backups Backups, telemetry *embedded.Image) (host.Feature, Storage) {
 	const minutesInWeek = 7 * 24 * 60
-	m := &monitor{jobs: jobs, backups: backups, image: telemetry}
+	m := &monitor{jobs: jobs, backups: backups, telemetryImage: telemetry}
 	return host.Feature{
 		Open: m.open, Parts: m.parts, Local: m.localRoutes, Peer: m.peerRoutes, Controller: m.controllerRoutes, Problems: m.deliveryProblems,
 		Lanes: []controller.Lane{
 			{Lane: outbox.Lane{Name: fleet.Samples, MaxEntries: minutesInWeek, MaxBytes: 32 << 20}, Receive: m.receiveSamples},
-			{Lane: outbox.Lane{Name: fleet.Inventory, MaxEntries: 1, MaxBytes: outbox.MaxEntry}, Receive: m.receive, Private: true},
-			{Lane: outbox.Lane{Name: fleet.Packages, MaxEntries: 1, MaxBytes: outbox.MaxEntry}, Receive: m.receive},
-			{Lane: outbox.Lane{Name: fleet.Events, MaxEntries: 20_000, MaxBytes: 8 << 20}, Receive: m.receive},
+			{Lane: outbox.Lane{Name: fleet.Inventory, MaxEntries: 1, MaxBytes: outbox.MaxEntry}, Receive: m.receiveInCatalog, Private: true},
+			{Lane: outbox.Lane{Name: fleet.Packages, MaxEntries: 1, MaxBytes: outbox.MaxEntry}, Receive: m.receiveInCatalog},
+			{Lane: outbox.Lane{Name: fleet.Events, MaxEntries: 20_000, MaxBytes: 8 << 20}, Receive: m.receiveInCatalog},
 		},
 		Documents:   map[string]host.DocumentKind{fleet.ReceiversDocument: m.settings.ReceiversKind()},
 		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: m.settings.Left, Signed: m.settings.Signed},
@@ -145,16 +152,21 @@ func (m *monitor) open(h host.Host) {
 	m.settings.Client = h.Documents
 	m.controllers = h.Controllers
 	m.tunnel = h.Tunnel
-	m.openReadings(h.Outbox)
+
+	m.openCollectors(h.Outbox)
 	if m.controller = h.Controller; m.controller != nil {
 		m.openStorage()
 	}
 }
 
-// openReadings makes what reads this machine.
-func (m *monitor) openReadings(box fleet.Outbox) {
+// openCollectors creates the inventory collector and, unless this machine is private, the sampler
+// of metrics.
+func (m *monitor) openCollectors(box fleet.Outbox) {
 	self := m.machine
 	options := m.machine.Options
+
+	// The inventory collector signals an incident, such as a suspicious login, and the sampler then
+	// takes its next reading early.
 	incidents := make(chan struct{}, 1)
 	m.inventory = inventory.New(inventory.Config{
 		Dir: self.Files.Dir().Fleet("inventory"), Outbox: box, Version: self.Version, Log: self.Log,
@@ -162,14 +174,16 @@ func (m *monitor) openReadings(box fleet.Outbox) {
 		Certificates: options.WatchCertificates, Backups: options.WatchBackups, SessionChanges: self.SessionChanges,
 		OwnCertificate: self.Files.PublicCertificatePath(), WithHostFiles: self.WithHostFiles, Incidents: incidents,
 	})
+
 	if self.Private() {
 		m.metrics = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			controller.Refuse(w, r, fault.New(fault.Denied, "a private machine has no metrics"))
 		})
 		return
 	}
+
 	m.sampler = metrics.New(metrics.Config{
-		Outbox: withComplaints{box, m.jobs}, Every: time.Duration(options.SampleSeconds) * time.Second, Log: self.Log, WithHostFiles: self.WithHostFiles,
+		Outbox: checkMessageOutbox{box, m.jobs}, Every: time.Duration(options.SampleSeconds) * time.Second, Log: self.Log, WithHostFiles: self.WithHostFiles,
 		More: func() []fleet.Sample { return slices.Concat(m.inventory.Samples(), m.jobs.Samples()) }, Early: incidents,
 	})
 	m.metrics = m.sampler
@@ -188,8 +202,9 @@ func (m *monitor) parts() ([]host.Part, error) {
 	return all, nil
 }
 
+// localRoutes returns the services that this node offers to local commands and to the console.
 func (m *monitor) localRoutes(l host.Local) []host.Route {
-	passOn := controller.Proxy(func(r *http.Request) (*http.Response, error) {
+	forwardToController := controller.Proxy(func(r *http.Request) (*http.Response, error) {
 		if err := l.Joined(); err != nil {
 			return nil, err
 		}
@@ -198,6 +213,7 @@ func (m *monitor) localRoutes(l host.Local) []host.Route {
 		}
 		return m.controllers.Do(r)
 	})
+
 	routes := []host.Route{
 		host.Service(rpc.Service(fleetv1connect.RegisterLiveServiceHandler).Handler(liveService{m}, l.Options())),
 		host.Service(rpc.Service(fleetv1connect.RegisterReportServiceHandler).Handler(reportService{m}, l.Options())),
@@ -214,8 +230,9 @@ func (m *monitor) localRoutes(l host.Local) []host.Route {
 			m.metrics.ServeHTTP(w, r)
 		})},
 	}
+
 	for _, path := range telemetryPaths() {
-		routes = append(routes, host.Route{Path: path, Handler: passOn})
+		routes = append(routes, host.Route{Path: path, Handler: forwardToController})
 	}
 	return routes
 }

@@ -14,8 +14,9 @@ import (
 	"warren/mesh/identity"
 )
 
-// judges returns what works out the alerts that need more than time series.
-func (m *monitor) judges() []program.Judge {
+// alertEvaluators returns one evaluator for each group of alerts that needs more data than time
+// series. See fleet.ComputedAlert.
+func (m *monitor) alertEvaluators() []program.Judge {
 	return []program.Judge{
 		{Group: fleet.BackupAlerts, List: m.listBackupAlerts},
 		{Group: fleet.SearchAlerts, List: m.listSearchAlerts},
@@ -25,19 +26,19 @@ func (m *monitor) judges() []program.Judge {
 	}
 }
 
-// listBackupAlerts ends the alerts of a plan that no longer covers its machine as no longer present, since
-// nothing was cured.
-func (m *monitor) listBackupAlerts(_ context.Context, now time.Time, held []fleet.JudgedAlert) (alerts []fleet.JudgedAlert, _ error) {
+// listBackupAlerts returns the alerts of all backup plans. If a plan no longer covers a machine,
+// its previous alerts end with the reason "no longer present", because their cause was not fixed.
+func (m *monitor) listBackupAlerts(_ context.Context, now time.Time, previous []fleet.JudgedAlert) (alerts []fleet.JudgedAlert, _ error) {
 	roster := m.controller.Roster()
 	for _, a := range m.backups.Alerts(now) {
 		alerts = append(alerts, a.Judged(roster.Machine(a.Node).GetName())...)
 	}
-	if len(held) == 0 {
+	if len(previous) == 0 {
 		return alerts, nil
 	}
 
 	planned := m.backups.Conditions(now)
-	for _, a := range held {
+	for _, a := range previous {
 		isPlanned := slices.ContainsFunc(planned[a.Node], func(b report.Backup) bool { return b.Plan == a.Thing })
 		if !isPlanned && a.EndReason == "" {
 			alerts = append(alerts, a.EndedAs(fleet.NoLongerPresent))
@@ -46,10 +47,12 @@ func (m *monitor) listBackupAlerts(_ context.Context, now time.Time, held []flee
 	return alerts, nil
 }
 
-// listSupportAlerts names the release as each alert's thing, so that an upgrade ends the alert even
+// listSupportAlerts raises an alert for each machine whose operating system is past its end of
+// support. The release is part of the alert's identity (Thing), so an upgrade ends the alert even
 // if the new release's dates are unknown.
-func (m *monitor) listSupportAlerts(_ context.Context, now time.Time, held []fleet.JudgedAlert) (alerts []fleet.JudgedAlert, _ error) {
-	for _, a := range held {
+func (m *monitor) listSupportAlerts(_ context.Context, now time.Time, previous []fleet.JudgedAlert) (alerts []fleet.JudgedAlert, _ error) {
+	// A machine without an inventory keeps its alert as it is.
+	for _, a := range previous {
 		if m.catalog.Summary(a.Node).GetInventory().GetOs() == nil && m.controller.Roster().Machine(a.Node) != nil {
 			alerts = append(alerts, a.AsUnknown())
 		}
@@ -69,8 +72,9 @@ func (m *monitor) listSupportAlerts(_ context.Context, now time.Time, held []fle
 	return alerts, nil
 }
 
-// listRequestAlerts raises an alert for each proposed job that waits. It is about the job's first target, so
-// that the customer's routes apply. Everybody who reads that device sees it, so it says nothing of the job.
+// listRequestAlerts raises an alert for each proposed job that waits for approval. The alert names
+// the job's first target as its device, so that the customer's routes apply. Everybody who may read
+// that device sees the alert, so it gives no details of the job.
 func (m *monitor) listRequestAlerts(_ context.Context, now time.Time, _ []fleet.JudgedAlert) (alerts []fleet.JudgedAlert, _ error) {
 	for request := range m.controller.Documents().OpenRequests(now) {
 		proposed, err := document.ReadRequest(request.Body)
@@ -79,7 +83,8 @@ func (m *monitor) listRequestAlerts(_ context.Context, now time.Time, _ []fleet.
 		}
 
 		target := m.controller.Roster().Machine(proposed.GetTargets()[0].GetId())
-		if target == nil || identity.CustomerCode(target.GetCustomer()) != request.Customer { // it cannot be approved
+		// Such a request cannot be approved.
+		if target == nil || identity.CustomerCode(target.GetCustomer()) != request.Customer {
 			continue
 		}
 		alerts = append(alerts, fleet.JudgedAlert{

@@ -19,15 +19,16 @@ import (
 )
 
 const (
-	// liveSilence is how long a device may send no frame. It is long, because people
-	// watch the machines that are overloaded.
-	liveSilence = 15 * time.Second
-	// What is taken from a device: bytes in a frame, and frames in a second.
+	// frameTimeout is how long a device may take to send its next frame. It is long, because the
+	// machines that people watch are often overloaded.
+	frameTimeout = 15 * time.Second
+	// The limits on a device's stream: the bytes in a frame, and the frames in a second.
 	maxLiveFrame = 1 << 20
 	maxLiveRate  = 5
 )
 
-// liveService brings a device's live view to pages and verbs.
+// liveService runs on the technician's node. It streams a device's live view (its current load and
+// processes) to the console and to commands.
 type liveService struct{ monitor *monitor }
 
 // Watch implements LiveService.
@@ -35,37 +36,42 @@ func (s liveService) Watch(ctx context.Context, req *fleetv1.LiveRequest, out fl
 	if n := req.GetProcesses(); n > metrics.MaxProcesses {
 		return fault.New(fault.Invalid, "a live view cannot list %d processes", n).Try("%d or fewer", metrics.MaxProcesses)
 	}
+
 	m := s.monitor
 	_, key, err := m.caller.Person(ctx)
 	if err != nil {
 		return err
 	}
-	d, err := m.devices.Live(req.GetDevice())
+	device, err := m.devices.Live(req.GetDevice())
 	if err != nil {
 		return err
 	}
-	if err := hasLiveView(d); err != nil {
+	if err := checkHasLiveView(device); err != nil {
 		return err
 	}
-	claim, options := liveClaim(m.machine.ID, d.ID)
+
+	claim, options := liveClaim(m.machine.ID, device.ID)
 	if req.Proof, err = key.Sign(nil, claim, options); err != nil {
 		return err
 	}
+
 	send := func(f *fleetv1.LiveFrame) error {
-		f.Device, f.Time = d.Name, time.Now().UnixMilli()
+		f.Device, f.Time = device.Name, time.Now().UnixMilli()
 		return out.Send(f)
 	}
-	if d.ID == m.machine.ID {
-		return newLiveSource(m.machine.View, m.machine.Plan).serve(ctx, m.machine.ID, req, send)
+	if device.ID == m.machine.ID {
+		return newLiveSource(m.machine.View, m.machine.Plan).streamFrames(ctx, m.machine.ID, req, send)
 	}
-	return m.watchLive(ctx, d, req, send)
+	return m.watchLive(ctx, device, req, send)
 }
 
-// watchLive follows another machine for as long as the technician of ctx may.
+// watchLive streams the live view of another machine. It ends when the technician in ctx loses
+// access to that machine.
 func (m *monitor) watchLive(ctx context.Context, d trust.Device, req *fleetv1.LiveRequest, send func(*fleetv1.LiveFrame) error) error {
 	if _, err := m.peers.ReachOnline(ctx, d); err != nil {
 		return err
 	}
+
 	dial := func(ctx context.Context) (net.Conn, error) { return m.peers.Dial(ctx, d) }
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return m.peers.Lapse(ctx, d) })
@@ -73,34 +79,39 @@ func (m *monitor) watchLive(ctx context.Context, d trust.Device, req *fleetv1.Li
 	return g.Wait()
 }
 
-// relayLive passes on the frames from a peer port. It always returns why they ended.
+// relayLive opens the live view on a device's peer port, and passes each frame to send. It always
+// returns an error, which says why the stream ended.
 func relayLive(ctx context.Context, dial func(context.Context) (net.Conn, error), name string, req *fleetv1.LiveRequest, send func(*fleetv1.LiveFrame) error) error {
-	t := peertls.Transport(dial)
-	defer t.CloseIdleConnections()
+	transport := peertls.Transport(dial)
+	defer transport.CloseIdleConnections()
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	silence := time.AfterFunc(liveSilence, func() {
+	watchdog := time.AfterFunc(frameTimeout, func() {
 		cancel(fault.New(fault.Unavailable, "device %q does not answer", name).Try("warren ping %s", name).Says(fault.DeviceSilent, name))
 	})
-	defer silence.Stop()
-	device := fleetv1connect.NewLiveServiceClient(rpc.Client(&http.Client{Transport: t}, "http://peer", rpc.ReadLimit(maxLiveFrame)))
+	defer watchdog.Stop()
+
+	device := fleetv1connect.NewLiveServiceClient(rpc.Client(&http.Client{Transport: transport}, "http://peer", rpc.ReadLimit(maxLiveFrame)))
 	frames, err := rpc.Open(device.Watch(ctx, req))
 	if err != nil {
-		return liveEnded(ctx, name, err)
+		return liveEndError(ctx, name, err)
 	}
 	defer frames.Close()
-	for pace := rate.NewLimiter(maxLiveRate, 1); pace.Wait(ctx) == nil && frames.Receive(); {
-		silence.Stop() // a slow viewer is not the device's fault
+
+	for limiter := rate.NewLimiter(maxLiveRate, 1); limiter.Wait(ctx) == nil && frames.Receive(); {
+		watchdog.Stop() // a slow viewer is not the device's fault
 		if err := send(frames.Msg()); err != nil {
-			cancel(nil) // else Close reads on
+			cancel(nil) // otherwise Close would keep reading
 			return err
 		}
-		silence.Reset(liveSilence)
+		watchdog.Reset(frameTimeout)
 	}
-	return liveEnded(ctx, name, frames.Err())
+	return liveEndError(ctx, name, frames.Err())
 }
 
-func liveEnded(ctx context.Context, name string, err error) error {
+// liveEndError returns the error that tells the viewer why the stream from the named device ended.
+func liveEndError(ctx context.Context, name string, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)

@@ -19,23 +19,22 @@ import (
 	"warren/session"
 )
 
-// How many live views a device serves at once: in all, and to one machine.
+// How many live views a device serves at once: in total, and to any one machine.
 const (
-	maxViewers     = 16
-	maxViewersEach = 8
+	maxViews           = 16
+	maxViewsPerMachine = 8
 )
 
-// liveSource shows technicians what this machine does. It decides by its own plan,
-// and asks no controller.
+// liveSource serves this machine's live view to technicians. It authorises them by this machine's
+// own plan, without asking a controller.
 type liveSource struct {
 	view *view.Cache
 	plan func() plan.Plan
 
 	mu      sync.Mutex
-	viewers []identity.NodeID // once for each view
+	viewers []identity.NodeID // one entry for each open view
 }
 
-// newLiveSource serves the machine that has this View and this plan.
 func newLiveSource(v *view.Cache, p func() plan.Plan) *liveSource {
 	return &liveSource{view: v, plan: p}
 }
@@ -46,53 +45,62 @@ func (s *liveSource) Watch(ctx context.Context, req *fleetv1.LiveRequest, out fl
 	if err != nil {
 		return err
 	}
-	return s.serve(ctx, p.ID, req, out.Send)
+	return s.streamFrames(ctx, p.ID, req, out.Send)
 }
 
-func (s *liveSource) serve(ctx context.Context, viewer identity.NodeID, req *fleetv1.LiveRequest, send func(*fleetv1.LiveFrame) error) error {
-	if err := s.authorise(viewer, req.GetProof()); err != nil {
+// streamFrames sends frames until ctx ends. It authorises the viewer again before each frame.
+func (s *liveSource) streamFrames(ctx context.Context, viewer identity.NodeID, req *fleetv1.LiveRequest, send func(*fleetv1.LiveFrame) error) error {
+	if err := s.authoriseViewer(viewer, req.GetProof()); err != nil {
 		return err
 	}
-	if !s.enter(viewer) {
+
+	if !s.addViewer(viewer) {
 		return fault.New(fault.Unavailable, "too many live views of this device are open").Try("close one, or again later").Says(fault.DeviceBusy)
 	}
-	defer s.leave(viewer)
+	defer s.removeViewer(viewer)
+
 	return metrics.Live(ctx, req.GetProcesses(), func(f *fleetv1.LiveFrame) error {
-		if err := s.authorise(viewer, req.GetProof()); err != nil {
+		if err := s.authoriseViewer(viewer, req.GetProof()); err != nil {
 			return err
 		}
 		return send(f)
 	})
 }
 
-// authorise lets in a technician who has any verb but ping here.
-func (s *liveSource) authorise(viewer identity.NodeID, proof []byte) error {
+// authoriseViewer returns an error unless the viewer is a technician's machine, proof is that
+// technician's signature of liveClaim, and a grant lets the technician monitor this machine. Any
+// verb other than ping is enough for that.
+func (s *liveSource) authoriseViewer(viewer identity.NodeID, proof []byte) error {
 	p := s.plan().Session
-	here, _ := s.view.Now().Log.Device(p.Self)
-	if err := hasLiveView(here); err != nil {
+	self, _ := s.view.Now().Log.Device(p.Self)
+	if err := checkHasLiveView(self); err != nil {
 		return err
 	}
+
 	claim, options := liveClaim(viewer, p.Self)
 	for _, t := range p.Technicians {
-		reads := func(g session.Grant) bool {
+		allowsWatching := func(g session.Grant) bool {
 			return g.Host == "" && t.Key.Equal(g.Technician) && g.Monitors()
 		}
-		if t.Node == viewer && slices.ContainsFunc(p.Grants, reads) && ed25519.VerifyWithOptions(t.Key, claim, proof, options) == nil {
+		if t.Node == viewer && slices.ContainsFunc(p.Grants, allowsWatching) && ed25519.VerifyWithOptions(t.Key, claim, proof, options) == nil {
 			return nil
 		}
 	}
+
 	return fault.New(fault.Denied, "the policy does not let you watch this device: that takes a verb other than ping").
 		Try("warren policy show").Because("refused").Says(fault.NoGrant)
 }
 
-// liveClaim is what a technician signs to watch a device. The tunnel proves only
-// the machine, and its other users can reach the peer port too. The context
-// (Ed25519ctx, RFC 8032) keeps the signature from passing for any other.
+// liveClaim returns the message that a technician signs to watch a device, with the options for the
+// signature. The signature is needed because the tunnel identifies only the machine, whose other
+// users can reach the peer port too. The signing context (Ed25519ctx, RFC 8032) keeps the signature
+// from being valid for any other purpose.
 func liveClaim(viewer, device identity.NodeID) ([]byte, *ed25519.Options) {
 	return slices.Concat(viewer[:], device[:]), &ed25519.Options{Context: "warren live view"}
 }
 
-func hasLiveView(d trust.Device) error {
+// checkHasLiveView returns an error for a private device, which offers no live view.
+func checkHasLiveView(d trust.Device) error {
 	if d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD {
 		return nil
 	}
@@ -100,23 +108,26 @@ func hasLiveView(d trust.Device) error {
 		Try("warren device %s, for what its owner shares", d.Name).Because("private")
 }
 
-func (s *liveSource) enter(viewer identity.NodeID) bool {
+// addViewer counts a new view, and reports whether the limits allowed it.
+func (s *liveSource) addViewer(viewer identity.NodeID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	own := 0
+
+	viewCount := 0
 	for _, v := range s.viewers {
 		if v == viewer {
-			own++
+			viewCount++
 		}
 	}
-	if own == maxViewersEach || len(s.viewers) == maxViewers {
+	if viewCount == maxViewsPerMachine || len(s.viewers) == maxViews {
 		return false
 	}
+
 	s.viewers = append(s.viewers, viewer)
 	return true
 }
 
-func (s *liveSource) leave(viewer identity.NodeID) {
+func (s *liveSource) removeViewer(viewer identity.NodeID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := slices.Index(s.viewers, viewer)

@@ -43,7 +43,7 @@ func TestLiveViewIsTheDevicesDecision(t *testing.T) {
 	web := w.Device("web", "web")
 	laptop := w.Device("laptop", "laptop", func(r *warrenv1.DeviceRecord) { r.Ownership = warrenv1.Ownership_OWNERSHIP_BYOD })
 	refuses := func(what string, s *liveSource, viewer identity.NodeID, req *fleetv1.LiveRequest) {
-		if err := s.serve(t.Context(), viewer, req, func(*fleetv1.LiveFrame) error { return io.EOF }); fault.KindOf(err) != fault.Denied {
+		if err := s.streamFrames(t.Context(), viewer, req, func(*fleetv1.LiveFrame) error { return io.EOF }); fault.KindOf(err) != fault.Denied {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -61,7 +61,7 @@ func TestLiveViewIsTheDevicesDecision(t *testing.T) {
 
 	synctest.Test(t, func(t *testing.T) {
 		frames := 0
-		err := s.serve(t.Context(), viewer, req, func(*fleetv1.LiveFrame) error {
+		err := s.streamFrames(t.Context(), viewer, req, func(*fleetv1.LiveFrame) error {
 			if frames++; frames > 1 {
 				return io.EOF
 			}
@@ -76,9 +76,9 @@ func TestLiveViewIsTheDevicesDecision(t *testing.T) {
 
 func TestLiveViewersAreBounded(t *testing.T) {
 	var s liveSource
-	for machine, want := range []int{maxViewersEach, maxViewers - maxViewersEach, 0} {
+	for machine, want := range []int{maxViewsPerMachine, maxViews - maxViewsPerMachine, 0} {
 		got := 0
-		for got <= maxViewers && s.enter(identity.NodeID{byte(machine)}) {
+		for got <= maxViews && s.addViewer(identity.NodeID{byte(machine)}) {
 			got++
 		}
 		if got != want {

@@ -22,6 +22,8 @@ import (
 	"warren/node/fault"
 )
 
+// reportService implements ReportService on the technician's node. It renders reports and manages
+// their schedules.
 type reportService struct{ monitor *monitor }
 
 func (s reportService) Render(ctx context.Context, req *fleetv1.RenderReportRequest) (*fleetv1.RenderedReport, error) {
@@ -40,57 +42,65 @@ func (s reportService) Render(ctx context.Context, req *fleetv1.RenderReportRequ
 	}, req, time.Now())
 }
 
-// checkMoves implements that of report.Source. An older controller leaves out only the customers that the
-// caller may not see.
+// checkMoves implements report.Source.CheckMoves. It fails if a machine has changed its customer
+// since the given time, while some controller is too old to leave out the time with the former
+// customer. An old controller does leave out the customers that the caller may not see, so moves
+// from those do not matter.
 func (m *monitor) checkMoves(ctx context.Context, machines []*fleetv1.SearchHit, since time.Time) error {
-	older := m.machine.View.ControllersBefore(command.PresentCustomerSince)
-	if len(older) == 0 {
+	oldControllers := m.machine.View.ControllersBefore(command.PresentCustomerSince)
+	if len(oldControllers) == 0 {
 		return nil
 	}
+
 	moves, visible := m.machine.Trust().Moves(), m.caller.Visible(ctx)
-	isCounted := func(move trust.Move) bool {
+	distortsReport := func(move trust.Move) bool {
 		return move.From != "" && move.Time.After(since) && visible.Customer(move.From)
 	}
+
 	for _, hit := range machines {
 		id, _ := identity.ParseNodeID(hit.GetRecord().GetId()) // a device without an agent has no moves
-		if slices.ContainsFunc(moves[id], isCounted) {
+		if slices.ContainsFunc(moves[id], distortsReport) {
 			return fault.New(fault.Unavailable, "%s has changed its customer in this period, which the report can tell apart once every controller is upgraded, but %s",
-				hit.GetRecord().GetName(), fault.RunOlder(older)).Try("upgrade %s", older[0])
+				hit.GetRecord().GetName(), fault.RunOlder(oldControllers)).Try("upgrade %s", oldControllers[0])
 		}
 	}
 	return nil
 }
 
+// ListSchedules returns the report schedules, each with the problem that keeps it from being sent,
+// if any.
 func (s reportService) ListSchedules(ctx context.Context, _ *fleetv1.ListReportSchedulesRequest) (*fleetv1.ReportSchedules, error) {
 	docs, err := s.monitor.documents.List(ctx, fleet.ReportDocument)
 	if err != nil {
 		return nil, err
 	}
+
 	out := &fleetv1.ReportSchedules{}
-	known, unknown := s.receivers(ctx) // the schedules are listed in any case
-	failures, unasked := s.monitor.askFailures(ctx)
-	failed := map[string]*fleetv1.ReportOutcome{}
+	// The schedules are listed even if these two requests fail.
+	receivers, receiversErr := s.listReceivers(ctx)
+	failures, failuresErr := s.monitor.fetchFailures(ctx)
+	failureBySchedule := map[string]*fleetv1.ReportOutcome{}
 	for _, r := range failures.GetReports() {
-		failed[r.GetSchedule()] = r
+		failureBySchedule[r.GetSchedule()] = r
 	}
 
 	for _, doc := range docs {
 		schedule := s.scheduleOf(doc)
-		if unknown != nil {
-			schedule.Problem = "its receivers cannot be checked: " + fault.Of(unknown).Message
-		} else if err := s.checkReceivers(ctx, known, schedule); err != nil {
+		if receiversErr != nil {
+			schedule.Problem = "its receivers cannot be checked: " + fault.Of(receiversErr).Message
+		} else if err := s.checkReceivers(ctx, receivers, schedule); err != nil {
 			schedule.Problem = fault.Of(err).Message
-		} else if r := failed[doc.GetName()]; r != nil {
+		} else if r := failureBySchedule[doc.GetName()]; r != nil {
 			schedule.Problem = r.GetError()
-		} else if unasked != nil {
-			schedule.Problem = "it is not known whether its last report was sent: " + fault.Of(unasked).Message
+		} else if failuresErr != nil {
+			schedule.Problem = "it is not known whether its last report was sent: " + fault.Of(failuresErr).Message
 		}
 		out.Schedules = append(out.Schedules, schedule)
 	}
 	return out, nil
 }
 
-func (s reportService) receivers(ctx context.Context) (*fleetv1.ReceiverList, error) {
+func (s reportService) listReceivers(ctx context.Context) (*fleetv1.ReceiverList, error) {
 	notifier, err := controller.ClientFor(ctx, s.monitor.caller, s.monitor.controllers, fleetv1connect.NewNotifyServiceClient)
 	if err != nil {
 		return nil, err
@@ -98,19 +108,23 @@ func (s reportService) receivers(ctx context.Context) (*fleetv1.ReceiverList, er
 	return notifier.ListReceivers(ctx, &fleetv1.ListReceiversRequest{})
 }
 
-// checkReceivers makes the check that a controller repeats whenever the report is due.
-func (s reportService) checkReceivers(ctx context.Context, known *fleetv1.ReceiverList, schedule *fleetv1.ReportSchedule) error {
+// checkReceivers returns an error unless each of the schedule's receivers may get the report. A
+// controller repeats this check whenever the report is due.
+func (s reportService) checkReceivers(ctx context.Context, receivers *fleetv1.ReceiverList, schedule *fleetv1.ReportSchedule) error {
 	src := report.Source{Search: s.monitor.devices.SearchAll}
 	for _, name := range schedule.GetTo() {
-		if err := src.CheckReceiver(ctx, known, name, schedule.GetSelector()); err != nil {
+		if err := src.CheckReceiver(ctx, receivers, name, schedule.GetSelector()); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// PutSchedule checks a report schedule, and stores it as a signed document.
 func (s reportService) PutSchedule(ctx context.Context, req *fleetv1.ReportSchedule) (*fleetv1.ReportSchedule, error) {
 	req.Format = cmp.Or(req.GetFormat(), "html")
+
+	// Clear the fields that the caller may not set.
 	req.Author = ""
 	req.Next = 0
 	req.Problem = ""
@@ -118,9 +132,11 @@ func (s reportService) PutSchedule(ctx context.Context, req *fleetv1.ReportSched
 	req.Scheduled = 0
 	ifRevision := req.IfRevision
 	req.IfRevision = nil
+
 	if _, err := report.NewSchedule(req); err != nil {
 		return nil, err
 	}
+
 	m := s.monitor
 	if req.GetReport() == report.Summary {
 		var err error
@@ -129,27 +145,31 @@ func (s reportService) PutSchedule(ctx context.Context, req *fleetv1.ReportSched
 		}
 	}
 	req.Timezone = cmp.Or(req.GetTimezone(), "UTC")
-	known, err := s.receivers(ctx)
+
+	receivers, err := s.listReceivers(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.checkReceivers(ctx, known, req); err != nil {
+	if err := s.checkReceivers(ctx, receivers, req); err != nil {
 		return nil, err
 	}
+
+	// Find the customer that the schedule belongs to. Also record the IDs of the machines that are
+	// selected by name, so that the schedule can follow a rename.
 	selected, err := m.devices.SearchAll(ctx, &fleetv1.SearchRequest{Selector: req.GetSelector(), RecordsOnly: true})
 	if err != nil {
 		return nil, err
 	}
-	var labels []string
+	var customers []string
 	req.Machines = map[string]string{}
 	for _, hit := range selected.GetHits() {
 		r := hit.GetRecord()
-		labels = append(labels, r.GetCustomer())
+		customers = append(customers, r.GetCustomer())
 		if slices.Contains(req.GetSelector(), r.GetName()) {
 			req.Machines[r.GetName()] = r.GetId()
 		}
 	}
-	customer := cmp.Or(documents.OnlyCustomer(report.CustomerOf(req.GetSelector())), documents.OnlyCustomer(labels...))
+	customer := cmp.Or(documents.OnlyCustomer(report.CustomerOf(req.GetSelector())), documents.OnlyCustomer(customers...))
 
 	body, err := proto.Marshal(req)
 	if err != nil {
@@ -167,6 +187,7 @@ func (s reportService) DeleteSchedule(ctx context.Context, req *fleetv1.DeleteRe
 	if err == nil && !req.GetDryRun() {
 		_, err = s.monitor.documents.Delete(ctx, fleet.ReportDocument, req.GetName())
 	}
+
 	switch {
 	case err == nil:
 		return s.scheduleOf(doc), nil
@@ -176,8 +197,8 @@ func (s reportService) DeleteSchedule(ctx context.Context, req *fleetv1.DeleteRe
 	return nil, err
 }
 
-// scheduleOf leaves Next at 0 for a schedule that this machine cannot read, which
-// can still be listed and removed.
+// scheduleOf decodes a schedule's document. If this machine cannot read the schedule, Next is 0,
+// and the schedule can still be listed and removed.
 func (s reportService) scheduleOf(doc *fleetv1.DocumentVersion) *fleetv1.ReportSchedule {
 	out := &fleetv1.ReportSchedule{}
 	if proto.Unmarshal(doc.GetBody(), out) == nil {
@@ -185,6 +206,7 @@ func (s reportService) scheduleOf(doc *fleetv1.DocumentVersion) *fleetv1.ReportS
 			out.Next = schedule.Next(time.Now()).UnixMilli()
 		}
 	}
+
 	report.FollowMachines(out, func(id string) string {
 		d, _ := s.monitor.devices.Live(id) // a machine that is gone has no name
 		return d.Name

@@ -15,25 +15,27 @@ import (
 	"warren/fleet/catalog"
 )
 
-// listSearchAlerts raises an alert for each device that matches a saved search with an alert. The
-// alert has the search's name, so routes and silences can tell searches apart.
-func (m *monitor) listSearchAlerts(ctx context.Context, _ time.Time, held []fleet.JudgedAlert) (alerts []fleet.JudgedAlert, _ error) {
+// listSearchAlerts raises an alert for each device that matches a saved search whose alert is
+// switched on. The alert is named after the search, so that routes and silences can tell searches
+// apart.
+func (m *monitor) listSearchAlerts(ctx context.Context, _ time.Time, previous []fleet.JudgedAlert) (alerts []fleet.JudgedAlert, _ error) {
 	roster := m.controller.Roster()
 	documents := roster.OfKind(fleet.SearchAlertDocument)
 	if len(documents) == 0 {
 		return nil, nil
 	}
 
-	heldNodes := map[string][]string{}
-	for _, a := range held {
-		heldNodes[a.Rule] = append(heldNodes[a.Rule], a.Node)
+	alertingBySearch := map[string][]string{}
+	for _, a := range previous {
+		alertingBySearch[a.Rule] = append(alertingBySearch[a.Rule], a.Node)
 	}
 
 	bodies := make([]fleetv1.SearchAlert, len(documents))
 	searches := make([]catalog.WatchedSearch, len(documents))
 	for i, d := range documents {
-		_ = proto.Unmarshal(d.GetBody(), &bodies[i]) // a body that cannot be read has no query, which fails below
-		searches[i] = catalog.WatchedSearch{Query: bodies[i].GetQuery(), Held: heldNodes[d.GetName()]}
+		// An unreadable body leaves the query empty, which Watch reports as an error.
+		_ = proto.Unmarshal(d.GetBody(), &bodies[i])
+		searches[i] = catalog.WatchedSearch{Query: bodies[i].GetQuery(), Held: alertingBySearch[d.GetName()]}
 		if d.GetCustomer() != document.EveryCustomer {
 			searches[i].Customer = d.GetCustomer()
 		}
@@ -49,7 +51,7 @@ func (m *monitor) listSearchAlerts(ctx context.Context, _ time.Time, held []flee
 			alerts = append(alerts, fleet.JudgedAlert{Rule: name, Node: node, Unknown: true})
 		}
 		for _, node := range result.Matching {
-			alerts = append(alerts, searchAlert(name, bodies[i].GetSeverity(), roster.Machine(node)))
+			alerts = append(alerts, newSearchAlert(name, bodies[i].GetSeverity(), roster.Machine(node)))
 		}
 	}
 
@@ -59,7 +61,7 @@ func (m *monitor) listSearchAlerts(ctx context.Context, _ time.Time, held []flee
 	return alerts, nil
 }
 
-func searchAlert(name, severity string, device *fleetv1.Machine) fleet.JudgedAlert {
+func newSearchAlert(name, severity string, device *fleetv1.Machine) fleet.JudgedAlert {
 	if !slices.Contains(fleet.Severities(), severity) {
 		severity = "warning"
 	}

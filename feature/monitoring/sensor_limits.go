@@ -17,23 +17,26 @@ import (
 	"warren/node/fault"
 )
 
-// mostValueNames is the most series that a query gives.
-const mostValueNames = 1000
+// maxValueNames is the largest number of series that a query returns. A list of that length may be
+// incomplete.
+const maxValueNames = 1000
 
-// sensorLimitRule is the rule for the limits on one value: the listed one, or else a new one.
+// sensorLimitRule returns the rule for an alert, such as SensorHigh, on one named value of sensors.
+// If rules has no such rule yet, it makes one from the alert's template.
 func sensorLimitRule(rules []*fleetv1.RuleThreshold, alert, value string) (*fleetv1.RuleThreshold, error) {
-	named := func(name string) int {
+	indexOf := func(name string) int {
 		return slices.IndexFunc(rules, func(r *fleetv1.RuleThreshold) bool { return r.GetRule() == name && r.GetSensorLimit() })
 	}
-	template := named(alert)
+	template := indexOf(alert)
 	switch {
 	case template < 0:
 		return nil, fault.New(fault.Unavailable, "the controller does not list the alert %s", alert).Try("warren controllers")
 	case value == "" || !identity.ValidText(value, series.MaxLabelLength):
 		return nil, fault.New(fault.Invalid, "%s needs the name of the sensor's value", alert).Try("%s:temperature; warren device SENSOR lists its values", alert)
 	}
+
 	name := alert + ":" + value
-	if i := named(name); i >= 0 {
+	if i := indexOf(name); i >= 0 {
 		return rules[i], nil
 	}
 	rule := proto.CloneOf(rules[template])
@@ -41,46 +44,51 @@ func sensorLimitRule(rules []*fleetv1.RuleThreshold, alert, value string) (*flee
 	return rule, nil
 }
 
-// checkSensorValue refuses a limit that could never alert, because its targets report other values
-// and not this one. A target that is no single sensor, or has reported nothing, is held against the
-// values of all sensors.
+// checkSensorValue refuses a limit that could never alert, because its targets report values but
+// none with the limit's name. This catches misspelt names. If a target is not a single sensor, or
+// has reported nothing, the name is looked for among the values of all sensors. targets is the
+// result of resolveTargets.
 func (m *monitor) checkSensorValue(ctx context.Context, rule string, targets map[string]string) error {
 	_, value := fleet.SensorLimit(rule)
 	for on, target := range targets {
 		var names []string
 		var err error
 		if id, isDevice := strings.CutPrefix(on, fleet.OnDevice); isDevice {
-			names, err = m.valueNames(ctx, fmt.Sprintf("{node=%q}", id))
+			names, err = m.queryValueNames(ctx, fmt.Sprintf("{node=%q}", id))
 		}
-		lacking := target + " reports no value"
+
+		message := target + " reports no value"
 		if err == nil && len(names) == 0 {
-			lacking = "no sensor reports a value"
-			names, err = m.valueNames(ctx, "")
+			message = "no sensor reports a value"
+			names, err = m.queryValueNames(ctx, "")
 		}
 		if err != nil {
 			return err
 		}
-		if len(names) > 0 && len(names) < mostValueNames && !slices.Contains(names, value) {
-			const mostNamed = 12
-			return fault.New(fault.NotFound, "%s named %q", lacking, value).Try("one of %s", strings.Join(names[:min(len(names), mostNamed)], ", "))
+
+		if len(names) > 0 && len(names) < maxValueNames && !slices.Contains(names, value) {
+			const maxNamed = 12
+			return fault.New(fault.NotFound, "%s named %q", message, value).Try("one of %s", strings.Join(names[:min(len(names), maxNamed)], ", "))
 		}
 	}
 	return nil
 }
 
-// valueNames lists the values that the sensors with some labels have now.
-func (m *monitor) valueNames(ctx context.Context, matchers string) (names []string, _ error) {
+// queryValueNames returns the sorted names of the values that sensors report now. matchers is a
+// PromQL label selector, or empty for all sensors.
+func (m *monitor) queryValueNames(ctx context.Context, matchers string) (names []string, _ error) {
 	c, err := controller.ClientFor(ctx, m.caller, m.controllers, fleetv1connect.NewQueryServiceClient)
 	if err != nil {
 		return nil, err
 	}
-	r, err := c.Query(ctx, &fleetv1.QueryRequest{Expressions: []string{"count by (name) (" + series.SensorValue + matchers + ")"}, Limit: mostValueNames})
+	r, err := c.Query(ctx, &fleetv1.QueryRequest{Expressions: []string{"count by (name) (" + series.SensorValue + matchers + ")"}, Limit: maxValueNames})
 	if err != nil {
 		return nil, err
 	}
+
 	for _, result := range r.GetResults() {
-		for _, one := range result.GetSeries() {
-			names = append(names, one.GetLabels()["name"])
+		for _, s := range result.GetSeries() {
+			names = append(names, s.GetLabels()["name"])
 		}
 	}
 	slices.Sort(names)

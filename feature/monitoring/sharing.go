@@ -12,7 +12,7 @@ import (
 // sharingService lets the owner of a private machine see and decide what it reports.
 type sharingService struct{ monitor *monitor }
 
-// sharingOf is the answer of the owner of a private machine.
+// sharingOf returns whether the owner of this private machine has agreed to share its inventory.
 func sharingOf(files statedir.Files) fleetv1.Sharing {
 	switch s, answered := files.Sharing(); {
 	case !answered:
@@ -36,7 +36,8 @@ func (s sharingService) SetSharing(ctx context.Context, req *fleetv1.SetSharingR
 		return nil, fault.New(fault.Conflict, "this machine is managed, so it always reports its inventory").
 			Try("warren leave, then join with a link from warren invite --owner-device")
 	}
-	if was, answered := m.machine.Files.Sharing(); !answered || was.On != req.GetOn() {
+
+	if current, answered := m.machine.Files.Sharing(); !answered || current.On != req.GetOn() {
 		if err := m.machine.Files.SaveSharing(req.GetOn(), time.Now()); err != nil {
 			return nil, err
 		}
@@ -44,7 +45,8 @@ func (s sharingService) SetSharing(ctx context.Context, req *fleetv1.SetSharingR
 	return m.sharingStatus(context.WithoutCancel(ctx)), nil
 }
 
-// sharingStatus first sends what is due, so that the log agrees with the answer.
+// sharingStatus returns the owner's decision, the log of sent inventories and a preview. It first
+// sends any report that is due, so that the log agrees with the decision.
 func (m *monitor) sharingStatus(ctx context.Context) *fleetv1.SharingStatus {
 	status := &fleetv1.SharingStatus{Sharing: sharingOf(m.machine.Files), Sent: m.inventory.Share(ctx), Preview: m.inventory.Preview(ctx)}
 	if s, answered := m.machine.Files.Sharing(); answered {

@@ -29,38 +29,42 @@ import (
 
 const (
 	defaultSilence = 2 * time.Hour
-	// maxSilence bounds how long a silence lasts, and how far ahead it begins.
+	// maxSilence bounds how long a silence lasts, and how far in the future it may begin.
 	maxSilence = 366 * 24 * time.Hour
-	// acknowledgedFor is how long an acknowledgement without an end is kept.
-	acknowledgedFor  = 30 * 24 * time.Hour
-	maxSilenceReason = 512
-	// maxSilenced bounds the machines that one silence lists.
-	maxSilenced = 3000
+	// acknowledgementLifetime is how long the document of an acknowledgement without an end is
+	// kept.
+	acknowledgementLifetime = 30 * 24 * time.Hour
+	maxSilenceReason        = 512
+	// maxSilencedMachines bounds the machines that one silence lists.
+	maxSilencedMachines = 3000
 )
 
+// silenceService implements SilenceService on the technician's node. It manages silences,
+// acknowledgements and maintenance windows. All three are a fleetv1.Silence in a signed document.
 type silenceService struct{ monitor *monitor }
 
-// keptSilence is a silence with the document that holds it.
-type keptSilence struct {
+// storedSilence is a silence together with the document that holds it.
+type storedSilence struct {
 	*fleetv1.Silence
 	document *fleetv1.DocumentVersion
 }
 
-// silences lists those that have not ended, and gives the controller's clock: a
-// silence of two hours lasts that long whatever this machine's says.
-func (m *monitor) silences(ctx context.Context) ([]keptSilence, time.Time, error) {
+// readSilences returns the silences that have not ended, and the controller's time. Callers compute
+// ends from that time, so that a silence has the right length even if this machine's clock is
+// wrong.
+func (m *monitor) readSilences(ctx context.Context) ([]storedSilence, time.Time, error) {
 	stored, err := m.documents.Read(ctx, fleet.SilenceDocument, nil)
-	var out []keptSilence
+	var out []storedSilence
 	for _, v := range stored.Versions {
-		if one := (keptSilence{&fleetv1.Silence{}, v}); proto.Unmarshal(v.GetBody(), one.Silence) == nil {
-			out = append(out, one)
+		if silence := (storedSilence{&fleetv1.Silence{}, v}); proto.Unmarshal(v.GetBody(), silence.Silence) == nil {
+			out = append(out, silence)
 		}
 	}
 	return out, stored.Now, err
 }
 
-// alerts lists those whose id has a prefix.
-func (m *monitor) alerts(ctx context.Context, prefix string) ([]*fleetv1.Alert, error) {
+// listAlerts returns the alerts whose ID begins with prefix.
+func (m *monitor) listAlerts(ctx context.Context, prefix string) ([]*fleetv1.Alert, error) {
 	c, err := controller.ClientFor(ctx, m.caller, m.controllers, fleetv1connect.NewAlertServiceClient)
 	if err != nil {
 		return nil, err
@@ -69,25 +73,28 @@ func (m *monitor) alerts(ctx context.Context, prefix string) ([]*fleetv1.Alert, 
 	return r.GetAlerts(), err
 }
 
+// findAlert returns the only alert whose ID begins with prefix.
 func (m *monitor) findAlert(ctx context.Context, prefix string) (*fleetv1.Alert, error) {
 	if prefix == "" {
 		return nil, fault.New(fault.Invalid, "the alert's id is empty").Try("warren alerts")
 	}
-	found, err := m.alerts(ctx, strings.ToLower(prefix))
+	found, err := m.listAlerts(ctx, strings.ToLower(prefix))
 	if err != nil {
 		return nil, err
 	}
 	return client.OneAlert(found, prefix)
 }
 
-// silencer returns the calling technician, if the terms of a silence are acceptable.
-func (s silenceService) silencer(ctx context.Context, durationMs int64, reason string) (trust.Technician, error) {
+// checkRequest checks the duration and the reason of a new silence, and that the caller may write
+// silences. It returns the calling technician.
+func (s silenceService) checkRequest(ctx context.Context, durationMs int64, reason string) (trust.Technician, error) {
 	switch {
 	case durationMs < 0 || durationMs > maxSilence.Milliseconds():
 		return trust.Technician{}, fault.New(fault.Invalid, "the duration must be positive and at most a year").Try("2h, or 7d")
 	case !identity.ValidText(reason, maxSilenceReason):
 		return trust.Technician{}, fault.New(fault.Invalid, "the reason must be one line of at most %d bytes", maxSilenceReason).Try("a shorter one")
 	}
+
 	author, err := s.monitor.caller.Who(ctx)
 	if err != nil {
 		return author, err
@@ -95,19 +102,20 @@ func (s silenceService) silencer(ctx context.Context, durationMs int64, reason s
 	return author, documents.CheckMayWrite(s.monitor.machine.View, author, fleet.SilenceDocument, "")
 }
 
-// checkHolds refuses a silence or an acknowledgement that controllers would ignore, because its author
-// only monitors what the alert is about.
-func (m *monitor) checkHolds(ctx context.Context, author trust.Technician, silence *fleetv1.Silence, now time.Time) error {
+// checkTakesEffect refuses a silence or an acknowledgement that controllers would ignore. They
+// ignore it if its author has only a "monitor" grant for the alert's devices or register, and that
+// grant is not enough.
+func (m *monitor) checkTakesEffect(ctx context.Context, author trust.Technician, silence *fleetv1.Silence, now time.Time) error {
 	rights := m.machine.View.MonitorRights(author)
 	if !rights.Applies() {
 		return nil
 	}
 
-	draft := keptSilence{silence, &fleetv1.DocumentVersion{Author: author.Name, Time: now.UnixMilli()}}
-	roster := controller.Scopes(m.machine.View.Now(), now).With(m.agentless(ctx, draft).Agentless)
-	effective, holds := draft.inEffect(roster)
+	draft := storedSilence{silence, &fleetv1.DocumentVersion{Author: author.Name, Time: now.UnixMilli()}}
+	roster := controller.Scopes(m.machine.View.Now(), now).With(m.agentlessRoster(ctx, draft).Agentless)
+	effective, hasEffect := draft.effectivePart(roster)
 	switch {
-	case holds && len(effective.GetMachines()) == len(silence.GetMachines()):
+	case hasEffect && len(effective.GetMachines()) == len(silence.GetMachines()):
 		return nil
 	case !rights.Write.None() && !fleet.MonitorWriteAllows(silence, now.UnixMilli()):
 		return fault.New(fault.Denied, "%s can silence this alert for at most a day", author.Name).Try("a shorter time")
@@ -125,13 +133,15 @@ func (s silenceService) Silence(ctx context.Context, req *fleetv1.SilenceAlertRe
 	return s.silenceAlert(ctx, fleetv1.SilenceKind_SILENCE_KIND_SILENCE, req, cmp.Or(req.GetDurationMs(), defaultSilence.Milliseconds()))
 }
 
-// silenceAlert replaces the technician's own entry of that kind for the alert, if any.
+// silenceAlert stores a silence or an acknowledgement of one alert. It replaces the technician's
+// own earlier entry of that kind for the alert, if there is one.
 func (s silenceService) silenceAlert(ctx context.Context, kind fleetv1.SilenceKind, req *fleetv1.SilenceAlertRequest, durationMs int64) (*fleetv1.SilenceEntry, error) {
 	m := s.monitor
-	author, err := s.silencer(ctx, durationMs, req.GetReason())
+	author, err := s.checkRequest(ctx, durationMs, req.GetReason())
 	if err != nil {
 		return nil, err
 	}
+
 	alert, err := m.findAlert(ctx, req.GetAlert())
 	if err != nil {
 		return nil, err
@@ -139,7 +149,8 @@ func (s silenceService) silenceAlert(ctx context.Context, kind fleetv1.SilenceKi
 	if kind == fleetv1.SilenceKind_SILENCE_KIND_ACKNOWLEDGEMENT && alert.GetResolvedAt() != 0 {
 		return nil, fault.New(fault.Conflict, "alert %s is already resolved", alert.GetId()).Try("warren alerts")
 	}
-	existing, now, err := m.silences(ctx)
+
+	existing, now, err := m.readSilences(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -147,30 +158,34 @@ func (s silenceService) silenceAlert(ctx context.Context, kind fleetv1.SilenceKi
 	if durationMs > 0 {
 		silence.End = now.UnixMilli() + durationMs
 	}
-	// The machines, or the register that has the row, decide who is shown the entry.
+
+	// Record the alert's machines, or the register that contains its row. These decide who may see
+	// the entry.
 	if alert.GetRow() != "" {
 		silence.Register = new(alert.GetCustomer())
 	}
 	if alert.GetNode() != "" {
 		silence.Machines = []string{alert.GetNode()}
 	}
-	for _, machine := range alert.GetMachines()[:min(len(alert.GetMachines()), maxSilenced)] {
+	for _, machine := range alert.GetMachines()[:min(len(alert.GetMachines()), maxSilencedMachines)] {
 		silence.Machines = append(silence.Machines, machine.GetNode())
 	}
-	if err := m.checkHolds(ctx, author, silence, now); err != nil {
+	if err := m.checkTakesEffect(ctx, author, silence, now); err != nil {
 		return nil, err
 	}
+
 	id := newSilenceID()
 	for _, old := range existing {
 		if old.GetKind() == kind && old.GetAlert() == alert.GetId() && old.document.GetAuthor() == author.Name {
 			id = old.document.GetName()
 		}
 	}
-	kept, err := m.keep(ctx, id, silence, now)
+
+	stored, err := m.writeSilence(ctx, id, silence, now)
 	if err != nil {
 		return nil, err
 	}
-	return kept.entry(m, m.agentless(ctx, kept), alert, now), nil
+	return stored.toEntry(m, m.agentlessRoster(ctx, stored), alert, now), nil
 }
 
 func newSilenceID() string {
@@ -179,22 +194,27 @@ func newSilenceID() string {
 	return hex.EncodeToString(id[:])
 }
 
-func (m *monitor) keep(ctx context.Context, id string, silence *fleetv1.Silence, now time.Time) (keptSilence, error) {
+// writeSilence signs and stores a silence under the given ID. The document expires when the silence
+// ends, and never for a recurring window.
+func (m *monitor) writeSilence(ctx context.Context, id string, silence *fleetv1.Silence, now time.Time) (storedSilence, error) {
 	body, err := proto.Marshal(silence)
 	if err != nil {
-		return keptSilence{}, err
+		return storedSilence{}, err
 	}
-	expires := time.UnixMilli(cmp.Or(silence.GetEnd(), now.Add(acknowledgedFor).UnixMilli()))
+
+	expires := time.UnixMilli(cmp.Or(silence.GetEnd(), now.Add(acknowledgementLifetime).UnixMilli()))
 	if silence.GetEvery() != "" {
 		expires = time.Time{}
 	}
 	v, err := m.documents.Write(ctx, document.Draft{Kind: fleet.SilenceDocument, Name: id, Customer: m.customerOf(ctx, silence), Body: body, Expires: expires}, nil)
-	return keptSilence{silence, v}, err
+	return storedSilence{silence, v}, err
 }
 
-// customerOf returns the code of the one customer whom a silence concerns, or "".
+// customerOf returns the code of the only customer that a silence concerns, or "" if there is no
+// single customer.
 func (m *monitor) customerOf(ctx context.Context, silence *fleetv1.Silence) string {
-	if silence.Register != nil || len(silence.GetTags()) > 0 { // any customer may get a tag
+	// A tag can cover the machines of any customer.
+	if silence.Register != nil || len(silence.GetTags()) > 0 {
 		return documents.OnlyCustomer(silence.GetRegister())
 	}
 
@@ -202,10 +222,10 @@ func (m *monitor) customerOf(ctx context.Context, silence *fleetv1.Silence) stri
 	for _, site := range silence.GetSites() {
 		labels = append(labels, documents.CustomerOfSite(site))
 	}
-	polled := sync.OnceValue(func() *fleet.Roster { return m.agentless(ctx, keptSilence{Silence: silence}) })
+	agentless := sync.OnceValue(func() *fleet.Roster { return m.agentlessRoster(ctx, storedSilence{Silence: silence}) })
 	for _, id := range silence.GetMachines() {
 		if fleet.SourceOf(id) != "" {
-			labels = append(labels, polled().Machine(id).GetCustomer())
+			labels = append(labels, agentless().Machine(id).GetCustomer())
 			continue
 		}
 		node, _ := identity.ParseNodeID(id) // an unknown machine has no customer
@@ -215,26 +235,30 @@ func (m *monitor) customerOf(ctx context.Context, silence *fleetv1.Silence) stri
 	return documents.OnlyCustomer(labels...)
 }
 
-// Maintenance implements SilenceService.
+// Maintenance implements SilenceService. It creates a maintenance window, which may recur.
 func (s silenceService) Maintenance(ctx context.Context, req *fleetv1.MaintenanceRequest) (*fleetv1.SilenceEntry, error) {
 	m := s.monitor
-	author, err := s.silencer(ctx, req.GetDurationMs(), req.GetReason())
+	author, err := s.checkRequest(ctx, req.GetDurationMs(), req.GetReason())
 	if err != nil {
 		return nil, err
 	}
 	if m.machine.View.MonitorRights(author).Observer {
 		return nil, caller.ReadOnly(author)
 	}
+
 	window := &fleetv1.Silence{Kind: fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE, Start: req.GetStart(), Reason: req.GetReason()}
-	if err := m.cover(ctx, author, window, req.GetSelector()); err != nil {
+	if err := m.setWindowTargets(ctx, author, window, req.GetSelector()); err != nil {
 		return nil, err
 	}
+
+	// No document has this ID yet. The request only fetches the controller's time.
 	id := newSilenceID()
 	stored, err := m.documents.Read(ctx, fleet.SilenceDocument, &id)
 	if err != nil {
 		return nil, err
 	}
 	now := stored.Now
+
 	if req.GetEvery() != "" {
 		window.Every = req.GetEvery()
 		window.Zone = cmp.Or(req.GetZone(), "UTC")
@@ -243,6 +267,7 @@ func (s silenceService) Maintenance(ctx context.Context, req *fleetv1.Maintenanc
 	} else {
 		window.End = cmp.Or(req.GetStart(), now.UnixMilli()) + cmp.Or(req.GetDurationMs(), defaultSilence.Milliseconds())
 	}
+
 	switch {
 	case err != nil:
 		return nil, err
@@ -251,16 +276,17 @@ func (s silenceService) Maintenance(ctx context.Context, req *fleetv1.Maintenanc
 	case req.GetEvery() == "" && window.GetEnd() <= now.UnixMilli():
 		return nil, fault.New(fault.Invalid, "the window would already be over").Try("a later start")
 	}
-	kept := keptSilence{window, &fleetv1.DocumentVersion{Author: author.Name, Time: now.UnixMilli()}}
+
+	result := storedSilence{window, &fleetv1.DocumentVersion{Author: author.Name, Time: now.UnixMilli()}}
 	if !req.GetDryRun() {
-		if kept, err = m.keep(ctx, id, window, now); err != nil {
+		if result, err = m.writeSilence(ctx, id, window, now); err != nil {
 			return nil, err
 		}
 	}
-	return kept.entry(m, m.agentless(ctx, kept), nil, now), nil
+	return result.toEntry(m, m.agentlessRoster(ctx, result), nil, now), nil
 }
 
-// checkRecurrence refuses a recurring window that makes no sense.
+// checkRecurrence refuses a recurring window whose schedule, time zone or duration is invalid.
 func checkRecurrence(window *fleetv1.Silence, now time.Time) error {
 	r, err := recurring.Read(window, now)
 	if err == nil {
@@ -272,39 +298,47 @@ func checkRecurrence(window *fleetv1.Silence, now time.Time) error {
 	return nil
 }
 
-// cover enters a selector into a window. Tags, sites and customers stay what they
-// are, so that they cover machines that come later; all else is resolved now.
-func (m *monitor) cover(ctx context.Context, author trust.Technician, window *fleetv1.Silence, selector []string) error {
+// setWindowTargets fills in a window's targets from a selector. Tags, sites and customers are
+// stored as such, so that they also cover machines that join later. All other words are resolved to
+// machines now. It refuses a word that matches no device which the author may silence.
+func (m *monitor) setWindowTargets(ctx context.Context, author trust.Technician, window *fleetv1.Silence, selector []string) error {
 	if len(selector) == 0 || slices.ContainsFunc(selector, func(word string) bool { return strings.TrimSpace(word) == "" }) {
 		return fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, site:S or customer:C")
 	}
-	readable := map[string]bool{} // the machines on which the author's silences count
+
+	// maySilence holds the members on which the author's silences take effect, by NodeID.
+	maySilence := map[string]bool{}
 	for _, place := range m.devices.Places(author) {
-		readable[place.GetDevice()] = slices.ContainsFunc(place.GetVerbs(), func(verb string) bool { return verb != "ping" })
+		maySilence[place.GetDevice()] = slices.ContainsFunc(place.GetVerbs(), func(verb string) bool { return verb != "ping" })
 	}
-	f := m.devices.Finder(ctx)
-	all, _ := f.WithAgentless(ctx, f.All(ctx))          // without a controller the window cannot be stored either
-	operatesPolled := func(string) bool { return true } // a person finds only those that they may read
+
+	finder := m.devices.Finder(ctx)
+	// An error can be ignored: without a controller the window cannot be stored either.
+	all, _ := finder.WithAgentless(ctx, finder.All(ctx))
+	// Without "monitor", the finder returns only the devices that the author may silence.
+	maySilenceAgentless := func(string) bool { return true }
 	if m.machine.View.MonitorRights(author).Applies() {
-		operatesPolled = controller.Scopes(m.machine.View.Now(), time.Now()).With(m.agentless(ctx).Agentless).ScopeOf(author.Name).Operates
+		maySilenceAgentless = controller.Scopes(m.machine.View.Now(), time.Now()).With(m.agentlessRoster(ctx).Agentless).ScopeOf(author.Name).Operates
 	}
-	isOutOfReach := func(d search.Device) bool {
+	isForbidden := func(d search.Device) bool {
 		if d.Agentless() {
-			return !operatesPolled(d.Record.GetId())
+			return !maySilenceAgentless(d.Record.GetId())
 		}
-		return !readable[d.Record.GetId()]
+		return !maySilence[d.Record.GetId()]
 	}
+
 	for _, word := range selector {
-		devices, err := covered(ctx, f, word, all)
+		devices, err := resolveWord(ctx, finder, word, all)
 		if err != nil {
 			return err
 		}
 		if len(devices) == 0 {
 			return fault.New(fault.NotFound, "no machine matches %.80q", word).Try("warren devices")
 		}
-		if devices = slices.DeleteFunc(devices, isOutOfReach); len(devices) == 0 {
+		if devices = slices.DeleteFunc(devices, isForbidden); len(devices) == 0 {
 			return fault.New(fault.Denied, "the policy grants you no access to %.80q", word).Try("ask an admin")
 		}
+
 		for _, d := range devices {
 			switch tag, isTag := strings.CutPrefix(word, "tag:"); {
 			case isTag && slices.Contains(d.Record.GetTags(), tag):
@@ -318,71 +352,81 @@ func (m *monitor) cover(ctx context.Context, author trust.Technician, window *fl
 			}
 		}
 	}
+
 	for _, list := range []*[]string{&window.Tags, &window.Sites, &window.Customers, &window.Machines} {
 		slices.Sort(*list)
 		*list = slices.Compact(*list)
 	}
-	if n := len(window.GetMachines()); n > maxSilenced {
-		return fault.New(fault.Invalid, "the selector names %d machines, but a window may list at most %d", n, maxSilenced).Try("tag:T, site:S, customer:C, or the name of a source")
+	if n := len(window.GetMachines()); n > maxSilencedMachines {
+		return fault.New(fault.Invalid, "the selector names %d machines, but a window may list at most %d", n, maxSilencedMachines).Try("tag:T, site:S, customer:C, or the name of a source")
 	}
 	return nil
 }
 
-// List implements SilenceService. It gives only what has an effect.
+// List implements SilenceService. It returns only the entries that have an effect.
 func (s silenceService) List(ctx context.Context, _ *fleetv1.ListSilencesRequest) (*fleetv1.ListSilencesResponse, error) {
-	return s.monitor.listSilences(ctx, keptSilence.inEffect)
+	return s.monitor.listSilences(ctx, storedSilence.effectivePart)
 }
 
-// listSilences passes each entry through shown, which may narrow it or leave it out.
-func (m *monitor) listSilences(ctx context.Context, shown func(keptSilence, *fleet.Roster) (keptSilence, bool)) (*fleetv1.ListSilencesResponse, error) {
-	all, now, err := m.silences(ctx)
+// listSilences returns the entries, sorted by their start. It passes each silence through filter,
+// which may narrow it or leave it out. It also leaves out obsolete acknowledgements: those whose
+// alert has resolved, or does not count as acknowledged any more.
+func (m *monitor) listSilences(ctx context.Context, filter func(storedSilence, *fleet.Roster) (storedSilence, bool)) (*fleetv1.ListSilencesResponse, error) {
+	all, now, err := m.readSilences(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var polled *fleet.Roster
+
+	var agentless *fleet.Roster
 	if len(all) > 0 {
-		polled = m.agentless(ctx, all...)
+		agentless = m.agentlessRoster(ctx, all...)
 	}
-	// A machine that cannot read the policy does not know who may read what.
+
+	// Skip the filter if this machine cannot read the policy, since it then does not know anybody's
+	// rights.
 	if v := m.machine.View.Now(); len(all) > 0 && v.PolicyErr == nil {
-		roster := controller.Scopes(v, now).With(polled.Agentless)
-		stored := all
+		roster := controller.Scopes(v, now).With(agentless.Agentless)
+		unfiltered := all
 		all = nil
-		for _, one := range stored {
-			if one, ok := shown(one, roster); ok {
-				all = append(all, one)
+		for _, silence := range unfiltered {
+			if filtered, ok := filter(silence, roster); ok {
+				all = append(all, filtered)
 			}
 		}
 	}
-	alerts, err := m.alerts(ctx, "") // the list is of use without them, too
-	known := err == nil
+
+	// The list is useful without the alerts too, so an error is not fatal.
+	alerts, err := m.listAlerts(ctx, "")
+	alertsKnown := err == nil
 	byID := map[string]*fleetv1.Alert{}
 	for _, a := range slices.Backward(alerts) {
 		byID[a.GetId()] = a
 	}
+
 	out := &fleetv1.ListSilencesResponse{}
-	for _, one := range all {
-		alert := byID[one.GetAlert()]
-		spent := one.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_ACKNOWLEDGEMENT && known &&
+	for _, silence := range all {
+		alert := byID[silence.GetAlert()]
+		isObsolete := silence.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_ACKNOWLEDGEMENT && alertsKnown &&
 			(alert.GetAcknowledgedBy() == "" || alert.GetResolvedAt() != 0)
-		if !spent {
-			out.Silences = append(out.Silences, one.entry(m, polled, alert, now))
+		if !isObsolete {
+			out.Silences = append(out.Silences, silence.toEntry(m, agentless, alert, now))
 		}
 	}
 	slices.SortStableFunc(out.Silences, func(a, b *fleetv1.SilenceEntry) int { return cmp.Compare(a.GetStart(), b.GetStart()) })
 	return out, nil
 }
 
-// End implements SilenceService. It also ends an entry that has no effect at present,
-// since that would come back with its author's access.
+// End implements SilenceService. It can also end an entry that has no effect at present, because
+// that entry would take effect again if its author regained access.
 func (s silenceService) End(ctx context.Context, req *fleetv1.EndSilenceRequest) (*fleetv1.SilenceEntry, error) {
-	if _, err := s.silencer(ctx, 0, ""); err != nil {
+	if _, err := s.checkRequest(ctx, 0, ""); err != nil {
 		return nil, err
 	}
-	all, err := s.monitor.listSilences(ctx, func(k keptSilence, _ *fleet.Roster) (keptSilence, bool) { return k, true })
+	all, err := s.monitor.listSilences(ctx, func(k storedSilence, _ *fleet.Roster) (storedSilence, bool) { return k, true })
 	if err != nil {
 		return nil, err
 	}
+
 	prefix := strings.ToLower(req.GetId())
 	found := slices.DeleteFunc(all.GetSilences(), func(e *fleetv1.SilenceEntry) bool {
 		return prefix == "" || !strings.HasPrefix(e.GetId(), prefix) && !strings.HasPrefix(e.GetAlert(), prefix)
@@ -393,6 +437,7 @@ func (s silenceService) End(ctx context.Context, req *fleetv1.EndSilenceRequest)
 	case len(found) > 1:
 		return nil, fault.New(fault.Invalid, "%d entries match %q", len(found), req.GetId()).Try("an id from warren alerts silences")
 	}
+
 	v, err := s.monitor.documents.Delete(ctx, fleet.SilenceDocument, found[0].GetId())
 	if err != nil {
 		return nil, err
@@ -401,30 +446,33 @@ func (s silenceService) End(ctx context.Context, req *fleetv1.EndSilenceRequest)
 	return found[0], nil
 }
 
-// entry is the silence as people see it, with those of its devices without an agent that
-// are in polled. alert may be nil.
-func (k keptSilence) entry(m *monitor, polled *fleet.Roster, alert *fleetv1.Alert, now time.Time) *fleetv1.SilenceEntry {
+// toEntry converts the silence to the form that people see. It names only those devices without an
+// agent that are in the roster agentless. alert may be nil.
+func (s storedSilence) toEntry(m *monitor, agentless *fleet.Roster, alert *fleetv1.Alert, now time.Time) *fleetv1.SilenceEntry {
 	e := &fleetv1.SilenceEntry{
-		Id: k.document.GetName(), Kind: strings.ToLower(strings.TrimPrefix(k.GetKind().String(), "SILENCE_KIND_")),
-		Alert: k.GetAlert(), AlertName: alert.GetName(), Author: k.document.GetAuthor(),
-		Start: cmp.Or(k.GetStart(), k.document.GetTime()), End: k.GetEnd(), Reason: k.GetReason(),
-		Every: k.GetEvery(), Zone: k.GetZone(),
+		Id: s.document.GetName(), Kind: strings.ToLower(strings.TrimPrefix(s.GetKind().String(), "SILENCE_KIND_")),
+		Alert: s.GetAlert(), AlertName: alert.GetName(), Author: s.document.GetAuthor(),
+		Start: cmp.Or(s.GetStart(), s.document.GetTime()), End: s.GetEnd(), Reason: s.GetReason(),
+		Every: s.GetEvery(), Zone: s.GetZone(),
 	}
-	if r, err := recurring.Read(k.Silence, time.UnixMilli(k.document.GetTime())); err == nil {
+
+	// For a recurring window, show the current period, or else the next one.
+	if r, err := recurring.Read(s.Silence, time.UnixMilli(s.document.GetTime())); err == nil {
 		period, next := r.Around(now)
 		if !period.End.After(now) && !next.Start.IsZero() {
 			period = next
 		}
 		e.Start, e.End = max(0, period.Start.UnixMilli()), max(0, period.End.UnixMilli())
 	}
-	for _, text := range k.GetMachines() {
+
+	for _, text := range s.GetMachines() {
 		if id, err := identity.ParseNodeID(text); err == nil {
 			e.Targets = append(e.Targets, m.devices.NameOf(id))
-		} else if d := polled.Machine(text); d != nil {
+		} else if d := agentless.Machine(text); d != nil {
 			e.Targets = append(e.Targets, d.GetName())
 		}
 	}
-	for prefix, words := range map[string][]string{"tag:": k.GetTags(), "site:": k.GetSites(), "customer:": k.GetCustomers()} {
+	for prefix, words := range map[string][]string{"tag:": s.GetTags(), "site:": s.GetSites(), "customer:": s.GetCustomers()} {
 		for _, word := range words {
 			e.Targets = append(e.Targets, prefix+word)
 		}

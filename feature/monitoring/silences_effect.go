@@ -17,48 +17,54 @@ import (
 	"warren/node/directory"
 )
 
-// covered is what a word of a window's selector stands for. The source of a device set stands in
-// for all its devices where the word takes it whole.
-func covered(ctx context.Context, f *directory.Finder, word string, all []search.Device) ([]search.Device, error) {
-	var whole []search.Device
-	sources := f.Sources(ctx)
-	in := search.Group(word)
+// resolveWord returns the devices that one word of a selector stands for. If the word selects a
+// whole device set, the result has the set's source in place of its devices.
+func resolveWord(ctx context.Context, finder *directory.Finder, word string, all []search.Device) ([]search.Device, error) {
+	var wholeSets []search.Device
+	sources := finder.Sources(ctx)
+	inGroup := search.Group(word)
 	for _, s := range sources {
 		isNamed := strings.EqualFold(word, s.GetName()) || word == s.GetId()
-		if in != nil && in(s) || isNamed {
-			whole = append(whole, search.Device{Record: s})
+		if inGroup != nil && inGroup(s) || isNamed {
+			wholeSets = append(wholeSets, search.Device{Record: s})
 		}
 	}
+
+	// The filter "false" leaves out the single devices of sets, except those that the word names.
 	filter := ""
-	if len(whole) > 0 || len(sources) == 0 {
+	if len(wholeSets) > 0 || len(sources) == 0 {
 		filter = "false"
 	}
-	chosen, inSets, err := f.SelectedWithDeviceSets(ctx, []string{word}, slices.Clone(all), filter)
-	return slices.Concat(chosen, inSets, whole), err
+	chosen, inSets, err := finder.SelectedWithDeviceSets(ctx, []string{word}, slices.Clone(all), filter)
+	return slices.Concat(chosen, inSets, wholeSets), err
 }
 
-// agentless is a roster of the devices without an agent that the local caller may read, and of
-// who else may. Of a device set it has the source, and the devices that silences list.
-func (m *monitor) agentless(ctx context.Context, silences ...keptSilence) *fleet.Roster {
-	f := m.devices.Finder(ctx)
-	found, _ := f.Agentless(ctx) // the last known ones will do
-	for _, s := range f.Sources(ctx) {
+// agentlessRoster builds a roster of the devices without an agent that the local caller may read,
+// with every technician's rights on them. Of a device set it includes only the source, and the
+// devices that the given silences list.
+func (m *monitor) agentlessRoster(ctx context.Context, silences ...storedSilence) *fleet.Roster {
+	finder := m.devices.Finder(ctx)
+	found, _ := finder.Agentless(ctx) // after an error, the last known devices are enough
+	for _, s := range finder.Sources(ctx) {
 		found = append(found, search.Device{Record: s})
 	}
+
 	var ids []string
-	for _, one := range silences {
-		ids = append(ids, one.GetMachines()...)
+	for _, silence := range silences {
+		ids = append(ids, silence.GetMachines()...)
 	}
-	listed, _ := f.Records(ctx, ids) // they only give names and customers
+	silenced, _ := finder.Records(ctx, ids) // these records only supply names and customers
+
 	v := m.machine.View.Now()
 	table := &fleetv1.AgentlessDevices{}
-	for _, r := range listed {
+	for _, r := range silenced {
 		table.Devices = append(table.Devices, &fleetv1.Machine{Id: r.GetId(), Name: r.GetName(), Customer: r.GetCustomer()})
 	}
 	for _, d := range found {
 		r := d.Record
 		table.Devices = append(table.Devices, &fleetv1.Machine{Id: r.GetId(), Name: r.GetName(), Tags: r.GetTags(), Site: r.GetSite(), Customer: r.GetCustomer()})
 	}
+
 	for _, t := range v.Log.Technicians() {
 		reader := &fleetv1.Reader{Name: t.Name, Monitor: &fleetv1.MonitorRights{}}
 		monitored := v.Policy.Monitored(v.Log, t, time.Now())
@@ -80,38 +86,43 @@ func (m *monitor) agentless(ctx context.Context, silences ...keptSilence) *fleet
 	return fleet.NewRoster(nil).With(fleet.NewAgentless(table))
 }
 
-// inEffect cuts a silence down to what it covers, and reports whether anything is left.
-// Controllers let it count only for machines that its author may silence now.
-func (k keptSilence) inEffect(roster *fleet.Roster) (keptSilence, bool) {
-	scope := roster.ScopeOf(k.document.GetAuthor())
-	if k.Register != nil {
-		return k, scope.MaySilenceRow(k.GetRegister(), k.Silence, k.document.GetTime())
+// effectivePart narrows a silence down to the targets on which it takes effect, and reports whether
+// any are left. Controllers apply a silence only to the machines that its author may silence now.
+func (s storedSilence) effectivePart(roster *fleet.Roster) (storedSilence, bool) {
+	scope := roster.ScopeOf(s.document.GetAuthor())
+	if s.Register != nil {
+		return s, scope.MaySilenceRow(s.GetRegister(), s.Silence, s.document.GetTime())
 	}
-	hasAgentless := slices.ContainsFunc(k.GetMachines(), func(id string) bool { return fleet.SourceOf(id) != "" })
+
+	hasAgentless := slices.ContainsFunc(s.GetMachines(), func(id string) bool { return fleet.SourceOf(id) != "" })
 	seesEverything := scope.All && !scope.Monitors() && (scope.Admin || !hasAgentless)
 	if seesEverything || scope.Name == "" {
-		return k, scope.All
+		return s, scope.All
 	}
+
 	devices := slices.Collect(roster.Devices())
-	holdsFor := func(id string) bool {
-		return scope.MaySilence(id, roster.Machine(id).GetCustomer(), k.Silence, k.document.GetTime())
+	maySilence := func(id string) bool {
+		return scope.MaySilence(id, roster.Machine(id).GetCustomer(), s.Silence, s.document.GetTime())
 	}
-	// lost holds for a tag, site or customer that has machines, none of them readable.
-	// One that has none yet covers those that join it.
-	lost := func(has func(m *fleetv1.Machine, word string) bool) func(string) bool {
+	// isIneffective returns a test for a tag, site or customer. The test is true if the group has
+	// machines, but the author may silence none of them. An empty group stays in the silence, since
+	// it covers the machines that join it later.
+	isIneffective := func(isIn func(m *fleetv1.Machine, word string) bool) func(string) bool {
 		return func(word string) bool {
-			return slices.ContainsFunc(devices, func(m *fleetv1.Machine) bool { return has(m, word) }) &&
-				!slices.ContainsFunc(devices, func(m *fleetv1.Machine) bool { return has(m, word) && holdsFor(m.GetId()) })
+			return slices.ContainsFunc(devices, func(m *fleetv1.Machine) bool { return isIn(m, word) }) &&
+				!slices.ContainsFunc(devices, func(m *fleetv1.Machine) bool { return isIn(m, word) && maySilence(m.GetId()) })
 		}
 	}
-	s := proto.CloneOf(k.Silence)
-	s.Machines = slices.DeleteFunc(s.Machines, func(id string) bool { return !holdsFor(id) })
-	s.Tags = slices.DeleteFunc(s.Tags, lost(func(m *fleetv1.Machine, tag string) bool { return slices.Contains(m.GetTags(), tag) }))
-	s.Sites = slices.DeleteFunc(s.Sites, lost(func(m *fleetv1.Machine, site string) bool { return m.GetSite() == site }))
-	s.Customers = slices.DeleteFunc(s.Customers, lost(func(m *fleetv1.Machine, customer string) bool { return m.GetCustomer() == customer }))
-	targets := func(s *fleetv1.Silence) int {
-		return len(s.GetMachines()) + len(s.GetTags()) + len(s.GetSites()) + len(s.GetCustomers())
+
+	narrowed := proto.CloneOf(s.Silence)
+	narrowed.Machines = slices.DeleteFunc(narrowed.Machines, func(id string) bool { return !maySilence(id) })
+	narrowed.Tags = slices.DeleteFunc(narrowed.Tags, isIneffective(func(m *fleetv1.Machine, tag string) bool { return slices.Contains(m.GetTags(), tag) }))
+	narrowed.Sites = slices.DeleteFunc(narrowed.Sites, isIneffective(func(m *fleetv1.Machine, site string) bool { return m.GetSite() == site }))
+	narrowed.Customers = slices.DeleteFunc(narrowed.Customers, isIneffective(func(m *fleetv1.Machine, customer string) bool { return m.GetCustomer() == customer }))
+
+	countTargets := func(silence *fleetv1.Silence) int {
+		return len(silence.GetMachines()) + len(silence.GetTags()) + len(silence.GetSites()) + len(silence.GetCustomers())
 	}
-	everyMachine := targets(k.Silence) == 0 && k.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE
-	return keptSilence{s, k.document}, targets(s) > 0 || everyMachine
+	coversEverything := countTargets(s.Silence) == 0 && s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE
+	return storedSilence{narrowed, s.document}, countTargets(narrowed) > 0 || coversEverything
 }

@@ -33,7 +33,7 @@ func TestSilencesAreListedAsFarAsTheyHaveAnEffect(t *testing.T) {
 		}, "[till] [pos] [Bern Thun] [shop]"},
 	} {
 		got := ""
-		if s, ok := (keptSilence{c.silence, &fleetv1.DocumentVersion{Author: c.author}}).inEffect(roster); ok {
+		if s, ok := (storedSilence{c.silence, &fleetv1.DocumentVersion{Author: c.author}}).effectivePart(roster); ok {
 			got = fmt.Sprint(s.GetMachines(), s.GetTags(), s.GetSites(), s.GetCustomers())
 		}
 		if got != c.want {
@@ -53,7 +53,7 @@ func TestASilenceCountsForTheSourcesThatItsAuthorMayRead(t *testing.T) {
 	}))
 	silence := &fleetv1.Silence{Machines: []string{printer, ups}, Sites: []string{"Bern"}}
 	for author, want := range map[string][]string{"ann": {printer}, "bob": {}} {
-		s, _ := keptSilence{silence, &fleetv1.DocumentVersion{Author: author}}.inEffect(roster)
+		s, _ := storedSilence{silence, &fleetv1.DocumentVersion{Author: author}}.effectivePart(roster)
 		if got, want := fmt.Sprint(s.GetMachines(), s.GetSites()), fmt.Sprint(want, []string{"Bern"}); got != want {
 			t.Errorf("%s's is listed as %s, want %s", author, got, want)
 		}

@@ -17,97 +17,107 @@ import (
 )
 
 const (
-	// longWindow is how long alerts may be muted before admins are told.
-	longWindow = 7 * 24 * time.Hour
-	// nearlyAlways is the share of the time from which a recurring window counts as one long one.
-	nearlyAlways = 0.9
-	// windowsWait is how long a status waits for the windows, and windowsKept how long it does
-	// without asking again while the mesh's revision stays the same.
-	windowsWait, windowsKept = time.Second, 30 * time.Second
+	// longWindowThreshold is how long alerts may be muted before admins get a warning.
+	longWindowThreshold = 7 * 24 * time.Hour
+	// maxOpenShare is the share of the time that a recurring window may be open before it counts as
+	// long.
+	maxOpenShare = 0.9
+	// windowsTimeout is how long a status request waits for a controller's list of windows.
+	// windowsCacheTime is how long the answer is reused, as long as the mesh's revision stays the
+	// same.
+	windowsTimeout, windowsCacheTime = time.Second, 30 * time.Second
 )
 
-// longWindows has the problems that the last answer of a controller gave.
-type longWindows struct {
-	mu       sync.Mutex
-	revision uint64
-	asked    time.Time
-	problems []problem.Problem
+// longWindowCache holds the problems that were found in a controller's last answer.
+type longWindowCache struct {
+	mu        sync.Mutex
+	revision  uint64
+	fetchedAt time.Time
+	problems  []problem.Problem
 }
 
-// longWindowProblems tells admins of the windows and silences that mute alerts for long. Without
-// a controller it repeats what it knew.
+// longWindowProblems warns an admin of the maintenance windows and silences that mute alerts for a
+// long time. If no controller answers, it repeats the last known problems.
 func (m *monitor) longWindowProblems() []problem.Problem {
 	v := m.machine.View.Now()
 	if t, ok := v.Log.TechnicianOfNode(m.machine.ID); !ok || !t.Admin || t.Revoked {
 		return nil
 	}
-	kept := &m.longWindows
-	kept.mu.Lock()
-	problems := kept.problems
-	fresh := kept.revision == v.Revision && time.Since(kept.asked) < windowsKept
-	kept.mu.Unlock()
-	if fresh || m.controller == nil && !m.controllers.Reachable() {
+
+	cache := &m.longWindowCache
+	cache.mu.Lock()
+	problems := cache.problems
+	isFresh := cache.revision == v.Revision && time.Since(cache.fetchedAt) < windowsCacheTime
+	cache.mu.Unlock()
+	if isFresh || m.controller == nil && !m.controllers.Reachable() {
 		return problems
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), windowsWait)
+
+	ctx, cancel := context.WithTimeout(context.Background(), windowsTimeout)
 	defer cancel()
 	if stored, err := m.documents.ReadAsMachine(ctx, fleet.SilenceDocument, nil); err == nil {
-		problems = m.longAmong(stored.Versions, stored.Now)
+		problems = m.findLongWindows(stored.Versions, stored.Now)
 	}
-	kept.mu.Lock()
-	defer kept.mu.Unlock()
-	kept.revision = v.Revision
-	kept.asked = time.Now()
-	kept.problems = problems
+
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	cache.revision = v.Revision
+	cache.fetchedAt = time.Now()
+	cache.problems = problems
 	return problems
 }
 
-func (m *monitor) longAmong(silences []*fleetv1.DocumentVersion, now time.Time) (problems []problem.Problem) {
+func (m *monitor) findLongWindows(silences []*fleetv1.DocumentVersion, now time.Time) (problems []problem.Problem) {
 	for _, v := range silences {
-		one := keptSilence{&fleetv1.Silence{}, v}
+		silence := storedSilence{&fleetv1.Silence{}, v}
 		author, _ := m.machine.Trust().TechnicianByName(v.GetAuthor())
-		if author.Revoked || proto.Unmarshal(v.GetBody(), one.Silence) != nil || !one.isLong(now) {
+		if author.Revoked || proto.Unmarshal(v.GetBody(), silence.Silence) != nil || !silence.isLong(now) {
 			continue
 		}
-		e := one.entry(m, fleet.NewRoster(nil), nil, now)
-		problems = append(problems, longWindowProblem(e, len(one.GetMachines())+len(one.GetTags())+len(one.GetSites())+len(one.GetCustomers())))
+		e := silence.toEntry(m, fleet.NewRoster(nil), nil, now)
+		problems = append(problems, longWindowProblem(e, len(silence.GetMachines())+len(silence.GetTags())+len(silence.GetSites())+len(silence.GetCustomers())))
 	}
 	return problems
 }
 
-// isLong tells that a window or silence mutes alerts for over seven days, or recurs so that it is
-// hardly ever closed. An acknowledgement mutes nothing.
-func (k keptSilence) isLong(now time.Time) bool {
-	if k.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_ACKNOWLEDGEMENT {
+// isLong reports whether a window or silence mutes alerts for over seven days, or recurs so that it
+// is nearly always open. An acknowledgement mutes nothing, and is never long.
+func (s storedSilence) isLong(now time.Time) bool {
+	if s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_ACKNOWLEDGEMENT {
 		return false
 	}
-	signed := k.document.GetTime()
-	if k.GetEvery() == "" {
-		// The end was worked out a moment before the signature, and exactly seven days are not long.
-		return k.GetEnd()-max(k.GetStart(), signed) > longWindow.Milliseconds()+time.Minute.Milliseconds()
+
+	signed := s.document.GetTime()
+	if s.GetEvery() == "" {
+		// Allow an extra minute, because the end was computed a moment before the signature, and
+		// exactly seven days must not count as long.
+		return s.GetEnd()-max(s.GetStart(), signed) > longWindowThreshold.Milliseconds()+time.Minute.Milliseconds()
 	}
-	window, err := recurring.Read(k.Silence, time.UnixMilli(signed))
-	return err == nil && (k.GetDurationMs() > longWindow.Milliseconds() || window.OpenShare(now) > nearlyAlways)
+	window, err := recurring.Read(s.Silence, time.UnixMilli(signed))
+	return err == nil && (s.GetDurationMs() > longWindowThreshold.Milliseconds() || window.OpenShare(now) > maxOpenShare)
 }
 
-// longWindowProblem describes an entry that has that many targets, of which it may name fewer.
-func longWindowProblem(e *fleetv1.SilenceEntry, targets int) problem.Problem {
-	const mostNamed = 3
-	named := e.GetTargets()[:min(len(e.GetTargets()), mostNamed)]
-	what := cmp.Or(strings.Join(named, ", "), "devices")
-	if more := targets - len(named); more > 0 && len(named) > 0 {
-		what += fmt.Sprintf(" (+%d)", more)
+// longWindowProblem returns the warning about one entry. targetCount may exceed the number of
+// targets that the entry names.
+func longWindowProblem(e *fleetv1.SilenceEntry, targetCount int) problem.Problem {
+	const maxNamed = 3
+	named := e.GetTargets()[:min(len(e.GetTargets()), maxNamed)]
+	targets := cmp.Or(strings.Join(named, ", "), "devices")
+	if more := targetCount - len(named); more > 0 && len(named) > 0 {
+		targets += fmt.Sprintf(" (+%d)", more)
 	}
+
 	day := ""
 	when := "for long periods, again and again"
 	if e.GetEvery() == "" {
 		day = time.UnixMilli(e.GetEnd()).Format(time.DateOnly)
 		when = "until " + day
 	}
+
 	return problem.Problem{
 		Code: problem.LongWindow, ID: e.GetId(), Severity: problem.Warning, Since: time.UnixMilli(min(e.GetStart(), time.Now().UnixMilli())),
-		Args:    []string{what, e.GetAuthor(), day, e.GetId()},
-		Summary: fmt.Sprintf("%s has muted alerts of %s %s", e.GetAuthor(), what, when),
+		Args:    []string{targets, e.GetAuthor(), day, e.GetId()},
+		Summary: fmt.Sprintf("%s has muted alerts of %s %s", e.GetAuthor(), targets, when),
 		Hint:    "warren alerts silences end " + e.GetId() + ", unless it is meant to last",
 	}
 }

@@ -27,7 +27,7 @@ func TestWhichWindowsAreLong(t *testing.T) {
 		"all but a minute of each day": {recurring("0 0 * * *", day-time.Minute), true},
 		"ten days of each month":       {recurring("0 0 1 * *", 10*day), true},
 	} {
-		if got := (keptSilence{c.silence, &fleetv1.DocumentVersion{Time: now.UnixMilli()}}).isLong(now); got != c.long {
+		if got := (storedSilence{c.silence, &fleetv1.DocumentVersion{Time: now.UnixMilli()}}).isLong(now); got != c.long {
 			t.Errorf("%s is long: %v", name, got)
 		}
 	}

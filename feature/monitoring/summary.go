@@ -32,22 +32,27 @@ import (
 	"warren/session"
 )
 
+// The monthly summary is a report that the telemetry program makes from its history. For facts that
+// only the node knows, the node sends the program notes: the condition of each machine, and the
+// work that was done on it.
 const (
-	notesEvery = time.Hour
-	// lateWork is how long after it was done a machine that was away may still report work.
-	lateWork = 7 * 24 * time.Hour
-	// notesBatch is how many machines one request to the telemetry program has.
-	notesBatch = 1000
-	// maxSummaryRequest has room for the IDs of 100,000 devices.
+	notesInterval = time.Hour
+	// maxWorkDelay is how late a machine that was offline may still report its work.
+	maxWorkDelay = 7 * 24 * time.Hour
+	// notesBatchSize is the number of machines in one request to the telemetry program.
+	notesBatchSize = 1000
+	// maxSummaryRequest bounds a request, in bytes. It has room for the IDs of 100,000 devices.
 	maxSummaryRequest = 8 << 20
 )
 
-// summaryZone is the time zone of a summary's schedule: the one given, else the customer's. It
-// first makes the summary, so that a mistyped selector is refused now and not next month.
+// summaryZone returns the time zone for the schedule of a summary: the one in req, or else the
+// customer's. It first renders the summary once, so that a mistyped selector is refused now and not
+// next month.
 func (m *monitor) summaryZone(ctx context.Context, s reportService, req *fleetv1.ReportSchedule) (string, error) {
 	if _, err := s.Render(ctx, &fleetv1.RenderReportRequest{Report: report.Summary, Selector: req.GetSelector()}); err != nil {
 		return "", err
 	}
+
 	var profile customerv1.Profile
 	if code := report.CustomerOf(req.GetSelector()); code != "" {
 		if _, err := m.readDocument(ctx, fleet.CustomerDocument, code, &profile); err != nil {
@@ -57,7 +62,8 @@ func (m *monitor) summaryZone(ctx context.Context, s reportService, req *fleetv1
 	return cmp.Or(req.GetTimezone(), profile.GetTimezone()), nil
 }
 
-// readDocument returns the revision in force. It leaves body empty where there is no such document.
+// readDocument decodes a document into body, and returns its revision. If there is no such
+// document, body stays empty and the revision is 0.
 func (m *monitor) readDocument(ctx context.Context, kind, name string, body proto.Message) (uint64, error) {
 	doc, err := m.documents.Get(ctx, kind, name)
 	if err != nil && fault.KindOf(err) != fault.NotFound {
@@ -78,11 +84,15 @@ func (s reportService) PutBranding(ctx context.Context, req *fleetv1.Branding) (
 	if _, err := m.caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
+
 	checked, err := controller.Client(m.controllers, fleetv1connect.NewSummaryServiceClient).CheckBranding(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	req.LogoType = checked.GetLogoType() // the rest is signed as the admin gave it, whatever a controller says
+	// Take only the logo's type from the controller. All other fields are signed as the admin gave
+	// them.
+	req.LogoType = checked.GetLogoType()
+
 	ifRevision := req.Revision
 	req.Revision = nil
 	body, err := proto.Marshal(req)
@@ -94,11 +104,12 @@ func (s reportService) PutBranding(ctx context.Context, req *fleetv1.Branding) (
 	return req, err
 }
 
-// keepNotes tells the history every hour what only the node knows.
-func (m *monitor) keepNotes(ctx context.Context) error {
+// sendNotesHourly sends the notes about all machines to the telemetry program every hour, until ctx
+// ends.
+func (m *monitor) sendNotesHourly(ctx context.Context) error {
 	for wait := time.Minute; retry.Pause(ctx, wait); {
-		wait = notesEvery
-		if err := m.sendNotes(ctx, lateWork, func(*fleetv1.Machine) bool { return true }); err != nil && ctx.Err() == nil {
+		wait = notesInterval
+		if err := m.sendNotes(ctx, maxWorkDelay, func(*fleetv1.Machine) bool { return true }); err != nil && ctx.Err() == nil {
 			m.machine.Log.Warn("the history got no notes", "err", err)
 			wait = 5 * time.Minute
 		}
@@ -106,49 +117,56 @@ func (m *monitor) keepNotes(ctx context.Context) error {
 	return nil
 }
 
-// afterNotes brings the history of a summary's machines up to date before next makes it.
-func (m *monitor) afterNotes(next http.Handler) http.Handler {
+// withFreshNotes wraps the handler that renders a summary. Before calling it, it sends up-to-date
+// notes about the summary's machines.
+func (m *monitor) withFreshNotes(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxSummaryRequest))
 		if err != nil {
 			controller.Refuse(w, r, fault.New(fault.Invalid, "the summary is of too many machines").Try("one customer or site at a time"))
 			return
 		}
-		if req := new(fleetv1.RenderSummaryRequest); proto.Unmarshal(body, req) == nil && endsLately(req.GetRequest()) {
+
+		if req := new(fleetv1.RenderSummaryRequest); proto.Unmarshal(body, req) == nil && needsFreshNotes(req.GetRequest()) {
 			scope := m.controller.Roster().Scope(r.Header)
 			nodes := slices.Sorted(slices.Values(req.GetNodes()))
-			// Without fresh notes the summary goes by the last ones, or says what is unknown.
-			_ = m.sendNotes(r.Context(), notesEvery, func(d *fleetv1.Machine) bool {
-				_, named := slices.BinarySearch(nodes, d.GetId())
-				return scope.Has(d.GetId()) && (named || len(nodes)+len(req.GetCustomers()) == 0 || slices.Contains(req.GetCustomers(), identity.CustomerCode(d.GetCustomer())))
+			// If this fails, the summary uses the last notes, or says which facts are unknown.
+			_ = m.sendNotes(r.Context(), notesInterval, func(d *fleetv1.Machine) bool {
+				_, isNamed := slices.BinarySearch(nodes, d.GetId())
+				return scope.Has(d.GetId()) && (isNamed || len(nodes)+len(req.GetCustomers()) == 0 || slices.Contains(req.GetCustomers(), identity.CustomerCode(d.GetCustomer())))
 			})
 		}
+
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		next.ServeHTTP(w, r)
 	})
 }
 
-// endsLately reports whether a summary may reach, in some time zone, beyond the last hourly notes.
-func endsLately(req *fleetv1.RenderReportRequest) bool {
+// needsFreshNotes reports whether a summary's period may, in some time zone, end after the last
+// hourly notes.
+func needsFreshNotes(req *fleetv1.RenderReportRequest) bool {
 	_, to, err := report.Month(req.GetMonth(), req.GetUntil(), time.Now())
 	return err != nil || time.Since(to) < 2*24*time.Hour
 }
 
-// sendNotes gives the history the conditions of some machines, and the work of the days that lie within back.
-func (m *monitor) sendNotes(ctx context.Context, back time.Duration, wanted func(*fleetv1.Machine) bool) error {
+// sendNotes sends the telemetry program the current condition of the wanted machines, and their
+// work within lookBack, extended to the start of the first day.
+func (m *monitor) sendNotes(ctx context.Context, lookBack time.Duration, wanted func(*fleetv1.Machine) bool) error {
 	now := time.Now()
-	since := now.Add(-back).Truncate(24 * time.Hour)
+	since := now.Add(-lookBack).Truncate(24 * time.Hour)
 	var all []string
 	for d := range m.controller.Roster().Devices() {
 		if !d.GetPrivate() && wanted(d) {
 			all = append(all, d.GetId())
 		}
 	}
-	catalog := fleetv1connect.NewCatalogServiceClient(rpc.Client(unfiltered{m.controller.Unguarded()}, controller.URL))
+
+	catalog := fleetv1connect.NewCatalogServiceClient(rpc.Client(unfilteredClient{m.controller.Unguarded()}, controller.URL))
 	work := auditedWork(m.controller.State().Snapshot().Audit(), since)
 	backups := m.backups.Conditions(now)
 	unplanned := m.backups.Unplanned(now)
-	for nodes := range slices.Chunk(all, notesBatch) {
+
+	for nodes := range slices.Chunk(all, notesBatchSize) {
 		notes, err := report.TakeNotes(ctx, catalog, nodes, since, now)
 		if err != nil {
 			return err
@@ -161,7 +179,8 @@ func (m *monitor) sendNotes(ctx context.Context, back time.Duration, wanted func
 				c.BackedUpElsewhere = fleet.IsBackedUpElsewhere(m.controller.Roster().Machine(node))
 			}
 		}
-		if err := m.noteVulnerabilities(ctx, notes, nodes, since); err != nil {
+
+		if err := m.addVulnerabilityNotes(ctx, notes, nodes, since); err != nil {
 			return err
 		}
 		if err := program.Post(ctx, m.telemetry.Do, report.NotesPath, notes); err != nil {
@@ -171,14 +190,17 @@ func (m *monitor) sendNotes(ctx context.Context, back time.Duration, wanted func
 	return nil
 }
 
-// patchRun matches what the audit log says of a job with the action patch.apply.
+// patchRun matches the audit log's description of a job with the action patch.apply.
 var patchRun = regexp.MustCompile(`^job \w+ \(work \w+\): patch apply\b`)
 
-// auditedWork lists the sessions and runs of jobs that began since a time, by machine, without
-// self-tests and failed sessions. It takes neither reasons nor commands, which may speak of other customers.
+// auditedWork lists the sessions and job runs that began at or after since, by the machine's
+// NodeID. It leaves out self-tests and failed sessions. It copies neither reasons nor commands,
+// since these may mention other customers.
 func auditedWork(log audit.Log, since time.Time) map[string][]report.Work {
 	out := map[string][]report.Work{}
-	brokenOff := map[string]int64{} // when each session was broken off, by its id
+	// abortedAt maps a session's ID to the time at which the machine aborted it. The log is read
+	// backwards, so a session's end is seen before its start.
+	abortedAt := map[string]int64{}
 	for _, raw := range log.Before(log.Size()) {
 		var r warrenv1.AuditRecord
 		if proto.Unmarshal(raw, &r) != nil || r.GetTime() < since.UnixMilli() {
@@ -190,24 +212,24 @@ func auditedWork(log audit.Log, since time.Time) map[string][]report.Work {
 		}
 
 		count := 1
-		what := values["cause"]
-		if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_SESSION_ENDED && values["verb"] != report.Job && wasBrokenOff(what) {
-			brokenOff[values["session"]] = notedAt(&r)
+		cause := values["cause"]
+		if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_SESSION_ENDED && values["verb"] != report.Job && wasAborted(cause) {
+			abortedAt[values["session"]] = noteTime(&r)
 		}
 		if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_SESSION_NOTED && values["verb"] == report.Job {
-			count, what = audit.ParseRepeats(what)
+			count, cause = audit.ParseRepeats(cause)
 		} else if r.GetAct() != warrenv1.AuditAct_AUDIT_ACT_SESSION_OPENED {
 			continue
 		}
 
-		end, isBrokenOff := brokenOff[values["session"]]
-		failed := isBrokenOff && end-notedAt(&r) < failsWithin.Milliseconds()
+		end, isAborted := abortedAt[values["session"]]
+		failed := isAborted && end-noteTime(&r) < failedSessionWindow.Milliseconds()
 		if failed || r.GetReason() == report.SelfTestReason {
 			continue
 		}
 
 		w, node := report.Work{Time: r.GetTime() / 1000, Kind: values["verb"]}, hex.EncodeToString(r.GetTarget().GetId())
-		if w.Kind == report.Job && patchRun.MatchString(what) {
+		if w.Kind == report.Job && patchRun.MatchString(cause) {
 			w.Kind = report.PatchJob
 		}
 		out[node] = append(out[node], slices.Repeat([]report.Work{w}, count)...)
@@ -215,28 +237,29 @@ func auditedWork(log audit.Log, since time.Time) map[string][]report.Work {
 	return out
 }
 
-// failsWithin is how soon after its start a session that the machine breaks off counts as failed. It
-// covers the wait for a person's consent.
-const failsWithin = 2 * time.Minute
+// failedSessionWindow is how soon after its start the machine must abort a session for it to count
+// as failed. It is long enough to cover the wait for a user's consent.
+const failedSessionWindow = 2 * time.Minute
 
-// wasBrokenOff reports whether the note of a session's end says that the machine has ended it, for
-// example for lack of a display or of consent.
-func wasBrokenOff(note string) bool {
-	beginning := (&session.EndError{}).Error() // its text up to the reason
-	return strings.Contains(note, beginning)
+// wasAborted reports whether the note of a session's end says that the machine ended the session,
+// for example for lack of a display or of consent.
+func wasAborted(note string) bool {
+	errorPrefix := (&session.EndError{}).Error() // the error's text without a reason
+	return strings.Contains(note, errorPrefix)
 }
 
-// notedAt is the time of a session's record by the machine's own clock, in Unix milliseconds.
-func notedAt(r *warrenv1.AuditRecord) int64 {
+// noteTime returns the time of a session's audit record by the machine's own clock, in Unix
+// milliseconds.
+func noteTime(r *warrenv1.AuditRecord) int64 {
 	var note warrenv1.Note
 	_ = proto.Unmarshal(r.GetNote().GetPayload(), &note) // the controller has verified it
 	return note.GetTime()
 }
 
-// unfiltered asks this controller as one who may read everything.
-type unfiltered struct{ next rpc.HTTPClient }
+// unfilteredClient marks its requests as coming from a caller who may read everything.
+type unfilteredClient struct{ next rpc.HTTPClient }
 
-func (c unfiltered) Do(r *http.Request) (*http.Response, error) {
+func (c unfilteredClient) Do(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Set(fleet.UnfilteredHeader, "1")
 	return c.next.Do(r)

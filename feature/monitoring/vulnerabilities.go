@@ -15,44 +15,49 @@ import (
 
 // This file turns the catalogue's findings into alerts, and into notes for the monthly report.
 
-// listAdvisoryAlerts raises one alert for each machine with an exploited vulnerability, and one for each
-// old feed. An old feed still shows that an update has closed a finding, so that ends the alert.
-func (m *monitor) listAdvisoryAlerts(ctx context.Context, now time.Time, held []fleet.JudgedAlert) ([]fleet.JudgedAlert, error) {
+// listAdvisoryAlerts raises one alert for each machine with an exploited vulnerability, and one for
+// each outdated feed. Even an outdated feed can show that an update has closed a vulnerability, and
+// the machine's alert then ends.
+func (m *monitor) listAdvisoryAlerts(ctx context.Context, now time.Time, previous []fleet.JudgedAlert) ([]fleet.JudgedAlert, error) {
 	roster := m.controller.Roster()
 	feeds := m.catalog.Feeds()
-	var found *fleetv1.VulnerabilityReport
+	var exploited *fleetv1.VulnerabilityReport
 	var err error
 	if feeds.HasAdvisories() && feeds.KnowsExploited() {
 		var nodes []string
 		for _, machine := range roster.GetMachines() {
 			nodes = append(nodes, machine.GetId())
 		}
-		found, err = m.catalog.ReportVulnerabilities(ctx, nodes, &fleetv1.VulnerabilityFilter{Exploited: true})
+		exploited, err = m.catalog.ReportVulnerabilities(ctx, nodes, &fleetv1.VulnerabilityFilter{Exploited: true})
 	}
 
 	alerts := m.listFeedAlerts(now)
-	cves := exploitedByMachine(found)
-	held = slices.DeleteFunc(slices.Clone(held), func(a fleet.JudgedAlert) bool { return a.Rule != fleet.VulnerabilityExploited || a.EndReason != "" })
+	cves := cvesByMachine(exploited)
+	previous = slices.DeleteFunc(slices.Clone(previous), func(a fleet.JudgedAlert) bool { return a.Rule != fleet.VulnerabilityExploited || a.EndReason != "" })
 	earlierCauses := map[string][]string{}
-	for _, a := range held {
+	for _, a := range previous {
 		earlierCauses[a.Node] = a.Causes
 	}
-	compared := map[string]bool{}
+
+	// Raise the alerts of the machines that have exploited vulnerabilities now.
+	wasChecked := map[string]bool{}
 	alerting := map[string]bool{}
-	for i, machine := range found.GetMachines() {
+	for i, machine := range exploited.GetMachines() {
 		id := machine.GetId()
-		compared[id] = machine.GetCompared()
+		wasChecked[id] = machine.GetCompared()
 		alerting[id] = len(cves[i]) > 0
 		if alerting[id] {
-			a := exploitedAlert(machine, cves[i])
+			a := newExploitedAlert(machine, cves[i])
 			a.Causes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(cves[i], earlierCauses[id]))))
 			alerts = append(alerts, a)
 		}
 	}
-	for _, a := range held {
+
+	// Decide how the other previous alerts go on. An alert that is not listed ends as fixed.
+	for _, a := range previous {
 		switch {
 		case alerting[a.Node], roster.Machine(a.Node) == nil:
-		case !compared[a.Node] || m.catalog.MayStillBeExploited(a.Node):
+		case !wasChecked[a.Node] || m.catalog.MayStillBeExploited(a.Node):
 			alerts = append(alerts, a.AsUnknown())
 		case m.isAnyCauseAccepted(a):
 			alerts = append(alerts, a.EndedAs(fleet.RiskAccepted))
@@ -65,14 +70,16 @@ func (m *monitor) listAdvisoryAlerts(ctx context.Context, now time.Time, held []
 	return alerts, nil
 }
 
-// isAnyCauseAccepted reports whether a vulnerability for which an alert has fired is still there as an
-// accepted risk. A restart loses the causes, and any accepted vulnerability of the machine then counts.
+// isAnyCauseAccepted reports whether one of the vulnerabilities that caused an alert is still on
+// the machine as an accepted risk. The causes are lost at a restart; any accepted vulnerability of
+// the machine then counts.
 func (m *monitor) isAnyCauseAccepted(a fleet.JudgedAlert) bool {
 	return slices.ContainsFunc(m.catalog.AcceptedCVEs(a.Node), func(cve string) bool { return len(a.Causes) == 0 || slices.Contains(a.Causes, cve) })
 }
 
-// exploitedByMachine returns the CVEs of each machine of a report, which may be nil.
-func exploitedByMachine(found *fleetv1.VulnerabilityReport) [][]string {
+// cvesByMachine returns the CVEs of each machine in a report, in the order of the report's
+// machines. found may be nil.
+func cvesByMachine(found *fleetv1.VulnerabilityReport) [][]string {
 	cves := make([][]string, len(found.GetMachines()))
 	for _, finding := range found.GetFindings() {
 		for _, position := range finding.GetMachines() {
@@ -84,25 +91,26 @@ func exploitedByMachine(found *fleetv1.VulnerabilityReport) [][]string {
 	return cves
 }
 
-func exploitedAlert(machine *fleetv1.MachineVulnerabilities, cves []string) fleet.JudgedAlert {
-	what := "a vulnerability that is"
+func newExploitedAlert(machine *fleetv1.MachineVulnerabilities, cves []string) fleet.JudgedAlert {
+	subject := "a vulnerability that is"
 	if len(cves) > 1 {
-		what = fmt.Sprintf("%d vulnerabilities that are", len(cves))
+		subject = fmt.Sprintf("%d vulnerabilities that are", len(cves))
 	}
 
-	const named = 3
-	quote := strings.Join(cves[:min(len(cves), named)], ", ")
-	if len(cves) > named {
+	const maxNamed = 3
+	quote := strings.Join(cves[:min(len(cves), maxNamed)], ", ")
+	if len(cves) > maxNamed {
 		quote += ", …"
 	}
 	return fleet.JudgedAlert{
 		Rule: fleet.VulnerabilityExploited, Node: machine.GetId(), Severity: "critical", Value: float64(len(cves)), Quote: quote,
-		Summary: fmt.Sprintf("%s has %s known to be exploited", machine.GetDevice(), what),
+		Summary: fmt.Sprintf("%s has %s known to be exploited", machine.GetDevice(), subject),
 		Action:  fmt.Sprintf("Install the fix: warren patches apply %s --exploited", machine.GetDevice()),
 	}
 }
 
-// listFeedAlerts leaves out the feeds that no machine needs, and EPSS, which only sorts.
+// listFeedAlerts raises an alert for each outdated feed. It leaves out the feeds that no machine
+// needs, and EPSS, whose scores are used only for sorting.
 func (m *monitor) listFeedAlerts(now time.Time) (alerts []fleet.JudgedAlert) {
 	stale := slices.DeleteFunc(m.feeds.Status(now), func(f *fleetv1.Feed) bool { return !f.GetStale() })
 	if len(stale) == 0 {
@@ -123,9 +131,9 @@ func (m *monitor) listFeedAlerts(now time.Time) (alerts []fleet.JudgedAlert) {
 	return alerts
 }
 
-// noteVulnerabilities adds to the notes of some machines how many vulnerabilities are open, and which were
-// closed since a time. It adds nothing in a mesh that does not check for them.
-func (m *monitor) noteVulnerabilities(ctx context.Context, notes report.Notes, nodes []string, since time.Time) error {
+// addVulnerabilityNotes adds to the notes of some machines how many vulnerabilities are open, and
+// which were closed at or after since. It adds nothing if the mesh has no feeds of advisories.
+func (m *monitor) addVulnerabilityNotes(ctx context.Context, notes report.Notes, nodes []string, since time.Time) error {
 	if !m.catalog.Feeds().HasAdvisories() {
 		return nil
 	}
