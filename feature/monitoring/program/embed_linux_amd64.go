@@ -4,7 +4,8 @@ package program
 
 import "embed"
 
-// Empty but for a placeholder until make build has built the program.
+// built holds the telemetry program. It has only a placeholder until "make build" has built the
+// program.
 //
 //go:embed all:built/amd64
 var built embed.FS

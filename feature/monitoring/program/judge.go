@@ -16,81 +16,87 @@ import (
 )
 
 const (
-	// A judge rests for restFactor times as long as its last round took, which is 2 % of a core.
-	// The rest is at least askEvery and at most maxRest, so a round of seconds takes more.
+	// After each round an evaluator pauses restFactor times as long as the round took, so that it
+	// uses 2 % of a core. The pause is at least pollInterval and at most maxRest, so an evaluator
+	// whose rounds take seconds uses more.
 	restFactor = 50
 	maxRest    = 2 * time.Minute
 )
 
-// Judge works out one group of alerts for the program; see fleet.JudgedAlert.
+// Evaluator computes one group of alerts on the node, for the telemetry program. See
+// fleet.ComputedAlert.
 type Judge struct {
 	Group string
-	// List returns all alerts of the group in a stable order. held are those of the round before, so
-	// that only these need to be listed as unknown. The list counts also if there is an error, which
-	// is shown as a problem of the controller. One goroutine calls it at a time.
-	List func(ctx context.Context, now time.Time, held []fleet.JudgedAlert) ([]fleet.JudgedAlert, error)
+	// List returns all alerts of the group, in a stable order. previous is the list of the last
+	// round; an alert that cannot be evaluated needs an Unknown entry only if it is in previous.
+	// The list is used even if there is an error, and the error is shown as a problem of the
+	// controller. List is never called concurrently.
+	List func(ctx context.Context, now time.Time, previous []fleet.JudgedAlert) ([]fleet.JudgedAlert, error)
 }
 
-// judging keeps one group's alerts current during one run of the program.
-type judging struct {
+// evaluatorLoop keeps one group's alerts up to date during one run of the program.
+type evaluatorLoop struct {
 	Judge
-	way http.RoundTripper
-	// problem is what went wrong in the last round, or nil.
+	transport http.RoundTripper
+	// problem is the error message of the last round, or nil.
 	problem atomic.Pointer[string]
 
-	// held is what the program has, once knowsHeld is true. sent is true if it has them from this node.
-	held            []fleet.JudgedAlert
-	knowsHeld, sent bool
+	// previous is the list that the program has. It is valid once hasPrevious is true; the first
+	// round fetches it from the program. isSent is true if this loop's last attempt to send a list
+	// succeeded.
+	previous            []fleet.JudgedAlert
+	hasPrevious, isSent bool
 }
 
-func (j *judging) run(ctx context.Context) {
+func (l *evaluatorLoop) run(ctx context.Context) {
 	for {
 		began := time.Now()
-		if err := j.round(ctx, began); err != nil {
-			j.problem.Store(new(err.Error()))
+		if err := l.evaluateAndSend(ctx, began); err != nil {
+			l.problem.Store(new(err.Error()))
 		} else {
-			j.problem.Store(nil)
+			l.problem.Store(nil)
 		}
 
-		if !retry.Pause(ctx, min(max(askEvery, restFactor*time.Since(began)), maxRest)) {
+		if !retry.Pause(ctx, min(max(pollInterval, restFactor*time.Since(began)), maxRest)) {
 			return
 		}
 	}
 }
 
-// round judges the alerts, and sends them if they have changed.
-func (j *judging) round(ctx context.Context, now time.Time) error {
-	path := fleet.JudgedAlertsPath + j.Group
-	refused := fmt.Errorf("the telemetry program does not take the alerts about %s, so they are out of date", j.Group)
-	if !j.knowsHeld && call(ctx, j.way.RoundTrip, http.MethodGet, path, nil, &j.held) != nil {
-		return refused
+// evaluateAndSend does one round: it computes the alerts, and sends them if they have changed.
+func (l *evaluatorLoop) evaluateAndSend(ctx context.Context, now time.Time) error {
+	path := fleet.JudgedAlertsPath + l.Group
+	errRefused := fmt.Errorf("the telemetry program does not take the alerts about %s, so they are out of date", l.Group)
+	if !l.hasPrevious && callProgram(ctx, l.transport.RoundTrip, http.MethodGet, path, nil, &l.previous) != nil {
+		return errRefused
 	}
-	j.knowsHeld = true
+	l.hasPrevious = true
 
-	alerts, err := j.List(ctx, now, j.held)
-	if ctx.Err() != nil || j.sent && reflect.DeepEqual(alerts, j.held) {
+	alerts, err := l.List(ctx, now, l.previous)
+	if ctx.Err() != nil || l.isSent && reflect.DeepEqual(alerts, l.previous) {
 		return err
 	}
 
-	j.sent = Post(ctx, j.way.RoundTrip, path, alerts) == nil
-	if !j.sent {
-		return refused
+	l.isSent = Post(ctx, l.transport.RoundTrip, path, alerts) == nil
+	if !l.isSent {
+		return errRefused
 	}
-	j.held = alerts
+	l.previous = alerts
 	return err
 }
 
-// Post sends the program a value as JSON.
+// PostJSON sends a value to the program as JSON.
 func Post(ctx context.Context, do func(*http.Request) (*http.Response, error), path string, value any) error {
 	body, err := json.Marshal(value)
 	if err != nil {
 		return err
 	}
-	return call(ctx, do, http.MethodPost, path, body, nil)
+	return callProgram(ctx, do, http.MethodPost, path, body, nil)
 }
 
-// call makes a request of the program, and decodes its JSON into answer unless that is nil.
-func call(ctx context.Context, do func(*http.Request) (*http.Response, error), method, path string, body []byte, answer any) error {
+// callProgram sends a request to the program. Unless answer is nil, it decodes the JSON response
+// into answer.
+func callProgram(ctx context.Context, do func(*http.Request) (*http.Response, error), method, path string, body []byte, answer any) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, controller.URL+path, bytes.NewReader(body))

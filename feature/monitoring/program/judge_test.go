@@ -32,11 +32,11 @@ func TestJudgedAlertsAreSentOnceAndOnEachChange(t *testing.T) {
 		sent = append(sent, string(body))
 		return &http.Response{StatusCode: status, Body: http.NoBody}, err
 	}
-	j := &judging{Judge: Judge{Group: "g", List: list}, way: controller.RoundTripper(fakeProgram)}
+	j := &evaluatorLoop{Judge: Judge{Group: "g", List: list}, transport: controller.RoundTripper(fakeProgram)}
 	round := func(want ...string) {
 		t.Helper()
 		sent = nil
-		if err := j.round(t.Context(), time.Now()); !slices.Equal(sent, want) || (err == nil) != (status == http.StatusOK) {
+		if err := j.evaluateAndSend(t.Context(), time.Now()); !slices.Equal(sent, want) || (err == nil) != (status == http.StatusOK) {
 			t.Errorf("sent %q, want %q; the error is %v", sent, want, err)
 		}
 	}

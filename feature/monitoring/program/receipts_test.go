@@ -24,7 +24,7 @@ func (s *fakeStore) Deliver(_ context.Context, batch *fleetv1.Batch) (*fleetv1.R
 func TestOnlyAKnownReceiptSparesTheProgramACall(t *testing.T) {
 	store := &fakeStore{}
 	s := &Supervisor{samples: store, changed: make(chan struct{})}
-	startProgram := func() { s.set(programState{receipts: &receipts{latest: map[sender]receipt{}}}) }
+	startProgram := func() { s.setState(programState{receipts: &receiptCache{latest: map[receiptKey]receipt{}}}) }
 	startProgram()
 
 	question := &fleetv1.Batch{Node: "a", Lane: "samples", Stream: 1}
@@ -51,7 +51,7 @@ func TestOnlyAKnownReceiptSparesTheProgramACall(t *testing.T) {
 	expect("the question after it", question, 2, 1)
 
 	store.sequence = 1
-	s.set(programState{})
+	s.setState(programState{})
 	expect("while the program starts", question, 1, 1)
 	startProgram()
 	expect("after it has lost a reading", question, 1, 1)

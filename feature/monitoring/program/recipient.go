@@ -12,79 +12,89 @@ import (
 	"warren/node/controller"
 )
 
-// changesAtOnce bounds the devices in one message.
-const changesAtOnce = 2000
+// maxChangesPerMessage bounds the changed devices in one message.
+const maxChangesPerMessage = 2000
 
-// recipient is one run of the program, with the roster and the devices without an agent that it has been told.
-type recipient struct {
+// rosterSender sends rosters to one run of the program. It remembers the data that the program
+// already has, so that it can send only the changes.
+type rosterSender struct {
 	fleetv1connect.RosterServiceClient
-	roster *fleet.Roster
-	told   *fleet.Agentless
-	// inDoubt tells that it may have taken a part of later changes.
-	inDoubt bool
-	digest  *fleetv1.RegisterDigest
+	sentRoster    *fleet.Roster
+	sentAgentless *fleet.Agentless
+	// needsReset is true after a failure, when the program may have applied only some of the
+	// changes to the device sets.
+	needsReset bool
+	sentDigest *fleetv1.RegisterDigest
 }
 
-func recipientAt(way http.RoundTripper) *recipient {
-	return &recipient{RosterServiceClient: fleetv1connect.NewRosterServiceClient(rpc.Client(&http.Client{Transport: way}, controller.URL))}
+func newRosterSender(transport http.RoundTripper) *rosterSender {
+	return &rosterSender{RosterServiceClient: fleetv1connect.NewRosterServiceClient(rpc.Client(&http.Client{Transport: transport}, controller.URL))}
 }
 
-// tell sends what has changed of a roster and its devices without an agent, and a digest if it is new.
-func (to *recipient) tell(ctx context.Context, r *fleet.Roster, digest *fleetv1.RegisterDigest) (problems []string, err error) {
+// sendRoster sends the changes of a roster and of its devices without an agent, and the register's
+// digest if that is new. It returns the problems that the program reports.
+func (s *rosterSender) sendRoster(ctx context.Context, r *fleet.Roster, digest *fleetv1.RegisterDigest) (problems []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if digest != to.digest {
-		if _, err := to.ApplyRegister(ctx, digest); err == nil {
-			to.digest = digest
-		} else { // the alerts of machines go on without it
+
+	if digest != s.sentDigest {
+		if _, err := s.ApplyRegister(ctx, digest); err == nil {
+			s.sentDigest = digest
+		} else { // the machines' alerts work without the digest
 			problems = []string{"the telemetry program does not take the register, so its alerts are out of date"}
 		}
 	}
-	if err := to.tellChanges(ctx, r.Agentless); err != nil {
-		to.told = nil
-		to.inDoubt = true
+
+	if err := s.sendAgentless(ctx, r.Agentless); err != nil {
+		s.sentAgentless = nil
+		s.needsReset = true
 		return nil, err
 	}
-	to.told = r.Agentless
-	to.inDoubt = false
+	s.sentAgentless = r.Agentless
+	s.needsReset = false
+
 	var res *fleetv1.ApplyRosterResponse
-	if to.roster == nil {
-		res, err = to.Apply(ctx, r.Roster)
+	if s.sentRoster == nil {
+		res, err = s.Apply(ctx, r.Roster)
 	} else {
-		res, err = to.ApplyChanges(ctx, r.Diff(to.roster))
+		res, err = s.ApplyChanges(ctx, r.Diff(s.sentRoster))
 	}
-	to.roster = r
-	if err != nil { // it may or may not have taken the changes
-		to.roster = nil
+	s.sentRoster = r
+	// The program may or may not have applied the changes, so send the whole roster next time.
+	if err != nil {
+		s.sentRoster = nil
 	}
 	return append(problems, res.GetProblems()...), err
 }
 
-func (to *recipient) tellChanges(ctx context.Context, table *fleet.Agentless) error {
-	if table.Wire() != to.told.Wire() {
-		if _, err := to.ApplyAgentless(ctx, table.Diff(to.told)); err != nil {
+// sendAgentless sends the changes of the source list, and then those of the device sets in pages.
+func (s *rosterSender) sendAgentless(ctx context.Context, table *fleet.Agentless) error {
+	if table.Wire() != s.sentAgentless.Wire() {
+		if _, err := s.ApplyAgentless(ctx, table.Diff(s.sentAgentless)); err != nil {
 			return err
 		}
 	}
-	page := &fleetv1.AgentlessChanges{Clear: to.inDoubt}
-	send := func() (err error) {
+
+	page := &fleetv1.AgentlessChanges{Clear: s.needsReset}
+	flushPage := func() (err error) {
 		if page.GetClear() || len(page.GetDevices())+len(page.GetRemoved()) > 0 {
-			_, err = to.ApplyMany(ctx, page)
+			_, err = s.ApplyMany(ctx, page)
 		}
 		page = &fleetv1.AgentlessChanges{}
 		return err
 	}
-	for was, is := range table.Changes(to.told) {
-		if is == nil {
-			page.Removed = append(page.Removed, was.GetId())
+
+	for oldRow, newRow := range table.Changes(s.sentAgentless) {
+		if newRow == nil {
+			page.Removed = append(page.Removed, oldRow.GetId())
 		} else {
-			page.Devices = append(page.Devices, is)
+			page.Devices = append(page.Devices, newRow)
 		}
-		if len(page.GetDevices())+len(page.GetRemoved()) == changesAtOnce {
-			if err := send(); err != nil {
+		if len(page.GetDevices())+len(page.GetRemoved()) == maxChangesPerMessage {
+			if err := flushPage(); err != nil {
 				return err
 			}
 		}
 	}
-	return send()
+	return flushPage()
 }

@@ -52,17 +52,17 @@ func (p *fakeProgram) ApplyRegister(context.Context, *fleetv1.RegisterDigest) (*
 func TestTheProgramIsToldOnlyWhatHasChanged(t *testing.T) {
 	const source = "00000000000000aa"
 	var rows []*fleetv1.Machine
-	for i := range changesAtOnce + 1 {
+	for i := range maxChangesPerMessage + 1 {
 		rows = append(rows, &fleetv1.Machine{Id: fleet.DeviceID(source, strconv.Itoa(i))})
 	}
 	table := fleet.NewAgentless(&fleetv1.AgentlessDevices{Devices: []*fleetv1.Machine{{Id: fleet.DeviceID(source, ""), Polled: &fleetv1.PolledDevice{IsSource: true}}}})
 	program := &fakeProgram{}
-	to := &recipient{RosterServiceClient: program}
+	to := &rosterSender{RosterServiceClient: program}
 	var digest *fleetv1.RegisterDigest
 	tell := func(changed []*fleetv1.Machine, removed []string, want ...string) {
 		t.Helper()
 		table, program.calls = table.With(changed, removed), nil
-		if _, err := to.tell(t.Context(), fleet.NewRoster(nil).With(table), digest); (err != nil) != program.fails || !slices.Equal(program.calls, want) {
+		if _, err := to.sendRoster(t.Context(), fleet.NewRoster(nil).With(table), digest); (err != nil) != program.fails || !slices.Equal(program.calls, want) {
 			t.Errorf("calls = %q, want %q; error: %v", program.calls, want, err)
 		}
 	}

@@ -20,92 +20,98 @@ import (
 )
 
 const (
-	name = "telemetry"
-	// askEvery is how often the program is asked what it finds wrong.
-	askEvery = 10 * time.Second
-	// fetchEvery is how often a missing program is asked for.
-	fetchEvery = 3 * time.Second
-	// readyTime is how long a request waits for a program that is starting.
-	readyTime = 10 * time.Second
+	programName = "telemetry"
+	// pollInterval is how often the program is asked for its problems.
+	pollInterval = 10 * time.Second
+	// fetchInterval is the time between attempts to fetch the program, if this build does not
+	// contain it.
+	fetchInterval = 3 * time.Second
+	// readyTimeout is how long a request waits for a program that is starting.
+	readyTimeout = 10 * time.Second
 )
 
-// Supervisor runs the program, and is the way to it while it comes and goes.
+// Supervisor runs the telemetry program, keeps its roster up to date and passes requests on to it.
+// One Supervisor lasts across restarts of the program.
 type Supervisor struct {
-	program  embedded.Program
-	samples  fleetv1connect.DeliveryServiceClient
-	roster   atomic.Pointer[fleet.Roster]
-	register atomic.Pointer[fleetv1.RegisterDigest]
-	judges   []Judge
-	// wake asks that the program be told the roster.
-	wake chan struct{}
+	program        embedded.Program
+	samples        fleetv1connect.DeliveryServiceClient
+	roster         atomic.Pointer[fleet.Roster]
+	registerDigest atomic.Pointer[fleetv1.RegisterDigest]
+	evaluators     []Judge
+	// updateNeeded signals that there is a new roster or digest to send.
+	updateNeeded chan struct{}
 
 	mu      sync.Mutex
 	state   programState
-	changed chan struct{} // closed when state is another
+	changed chan struct{} // closed when state changes
 }
 
 // NewImage returns the telemetry program for one node.
-func NewImage() *embedded.Image { return embedded.NewImage(name, built) }
+func NewImage() *embedded.Image { return embedded.NewImage(programName, built) }
 
-// NewSupervisor starts nothing. dir is the program's folder, and peers reaches the other
-// controllers for it.
-func NewSupervisor(image *embedded.Image, dir string, peers http.RoundTripper, judges []Judge, log *slog.Logger) *Supervisor {
-	s := &Supervisor{judges: judges, wake: make(chan struct{}, 1), changed: make(chan struct{})}
+// NewSupervisor returns a Supervisor, and starts nothing. dir is the program's folder. The program
+// reaches the other controllers through peers.
+func NewSupervisor(image *embedded.Image, dir string, peers http.RoundTripper, evaluators []Judge, log *slog.Logger) *Supervisor {
+	s := &Supervisor{evaluators: evaluators, updateNeeded: make(chan struct{}, 1), changed: make(chan struct{})}
 	s.program = embedded.Program{Image: image, Dir: dir, Peers: controller.Proxy(peers.RoundTrip), Log: log}
 	s.samples = fleetv1connect.NewDeliveryServiceClient(rpc.Client(s, controller.URL))
 	s.roster.Store(fleet.NewRoster(nil))
 	return s
 }
 
-// Apply passes a new roster on to the program, and does not wait for that.
+// Apply passes a new roster on to the program. It does not wait for the program.
 func (s *Supervisor) Apply(r *fleet.Roster) {
 	s.roster.Store(r)
-	s.tellSoon()
+	s.requestUpdate()
 }
 
-// ApplyRegister is Apply for a digest of the register.
+// ApplyRegister is like Apply, for a digest of the register.
 func (s *Supervisor) ApplyRegister(d *fleetv1.RegisterDigest) {
-	s.register.Store(d)
-	s.tellSoon()
+	s.registerDigest.Store(d)
+	s.requestUpdate()
 }
 
-func (s *Supervisor) tellSoon() {
+func (s *Supervisor) requestUpdate() {
 	select {
-	case s.wake <- struct{}{}:
+	case s.updateNeeded <- struct{}{}:
 	default:
 	}
 }
 
 // Deliver gives the program a batch of samples.
 func (s *Supervisor) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
-	if state, _ := s.now(); state.receipts != nil {
-		return state.receipts.deliver(ctx, s.samples, batch)
+	if state, _ := s.currentState(); state.receipts != nil {
+		return state.receipts.deliverBatch(ctx, s.samples, batch)
 	}
 	return s.samples.Deliver(ctx, batch)
 }
 
-// Problems are what the program finds wrong.
+// Problems returns the problems of the program and of the evaluators, each as a sentence.
 func (s *Supervisor) Problems() []string {
-	state, _ := s.now()
+	state, _ := s.currentState()
 	return state.problems
 }
 
-// programState is how the program is. The zero value is that it starts.
+// programState is the state of the program. The zero value means that the program is starting.
 type programState struct {
-	way      http.RoundTripper
-	told     *fleet.Roster
-	receipts *receipts
+	transport http.RoundTripper
+	// roster is the roster that the program has. Both roster and transport are nil while the
+	// program does not answer.
+	roster   *fleet.Roster
+	receipts *receiptCache
 	problems []string
-	ended    error
+	// err says why the program is not running.
+	err error
 }
 
-func (s *Supervisor) now() (programState, <-chan struct{}) {
+// currentState returns the state, and a channel that is closed at the next change.
+func (s *Supervisor) currentState() (programState, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.state, s.changed
 }
 
-func (s *Supervisor) set(state programState) {
+func (s *Supervisor) setState(state programState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.changed)
@@ -113,76 +119,80 @@ func (s *Supervisor) set(state programState) {
 	s.changed = make(chan struct{})
 }
 
-// Run runs the program and keeps its roster current, until ctx ends or it fails.
+// Run runs the program and keeps its roster up to date, until ctx ends or the program fails.
 func (s *Supervisor) Run(ctx context.Context) error {
-	// While the program is missing, requests go to another controller at once.
+	// While the program is missing, Do fails at once, so that requests go to another controller.
 	for missing := s.program.Image.Missing(); missing != nil; missing = s.program.Image.Fetch(ctx) {
-		s.set(programState{ended: missing})
-		if !retry.Pause(ctx, fetchEvery) {
+		s.setState(programState{err: missing})
+		if !retry.Pause(ctx, fetchInterval) {
 			return nil
 		}
 	}
-	s.set(programState{})
-	err := s.program.Run(ctx, s.attend)
-	s.set(programState{ended: err})
+
+	s.setState(programState{})
+	err := s.program.Run(ctx, s.keepUpdated)
+	s.setState(programState{err: err})
 	return err
 }
 
-// attend keeps the roster and the judged alerts of one run of the program current, until ctx ends.
-func (s *Supervisor) attend(ctx context.Context, way http.RoundTripper) error {
+// keepUpdated sends the roster and the computed alerts to one run of the program, until ctx ends.
+func (s *Supervisor) keepUpdated(ctx context.Context, transport http.RoundTripper) error {
 	var running sync.WaitGroup
 	defer running.Wait()
-	var judgings []*judging
-	startJudging := sync.OnceFunc(func() {
-		for _, judge := range s.judges {
-			j := &judging{Judge: judge, way: way}
-			judgings = append(judgings, j)
-			running.Go(func() { j.run(ctx) })
+
+	var loops []*evaluatorLoop
+	startEvaluators := sync.OnceFunc(func() {
+		for _, evaluator := range s.evaluators {
+			loop := &evaluatorLoop{Judge: evaluator, transport: transport}
+			loops = append(loops, loop)
+			running.Go(func() { loop.run(ctx) })
 		}
 	})
 
-	runReceipts := &receipts{latest: map[sender]receipt{}}
-	for to := recipientAt(way); ; {
+	runReceipts := &receiptCache{latest: map[receiptKey]receipt{}}
+	for sender := newRosterSender(transport); ; {
 		roster := s.roster.Load()
-		wait := askEvery
-		if problems, err := to.tell(ctx, roster, s.register.Load()); err == nil {
+		wait := pollInterval
+		if problems, err := sender.sendRoster(ctx, roster, s.registerDigest.Load()); err == nil {
 			if len(roster.GetMachines()) > 0 { // an empty roster would end every alert
-				startJudging()
+				startEvaluators()
 			}
-			for _, j := range judgings {
-				if problem := j.problem.Load(); problem != nil {
+			for _, loop := range loops {
+				if problem := loop.problem.Load(); problem != nil {
 					problems = append(problems, *problem)
 				}
 			}
-			s.set(programState{way: way, told: roster, receipts: runReceipts, problems: problems})
-		} else { // it may be reading a long log
-			s.set(programState{receipts: runReceipts, problems: []string{"the telemetry program does not answer, so this controller raises no alerts"}})
+			s.setState(programState{transport: transport, roster: roster, receipts: runReceipts, problems: problems})
+		} else { // the program may be reading a long log
+			s.setState(programState{receipts: runReceipts, problems: []string{"the telemetry program does not answer, so this controller raises no alerts"}})
 			wait = time.Second
 		}
 
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-s.wake:
+		case <-s.updateNeeded:
 		case <-time.After(wait):
 		}
 	}
 }
 
-// Do sends a request to the program, once that has the current roster.
+// Do sends a request to the program. It first waits, up to readyTimeout, until the program has the
+// current roster.
 func (s *Supervisor) Do(r *http.Request) (*http.Response, error) {
 	unavailable := func(format string, args ...any) error {
 		return fault.New(fault.Unavailable, format, args...).Because(controller.NotReady)
 	}
-	late := time.NewTimer(readyTime)
-	defer late.Stop()
+
+	timeout := time.NewTimer(readyTimeout)
+	defer timeout.Stop()
 	for wanted := s.roster.Load(); ; {
-		state, changed := s.now()
+		state, changed := s.currentState()
 		switch {
-		case state.ended != nil:
-			return nil, unavailable("the controller keeps no history: %w", state.ended)
-		case state.told == wanted, state.told == s.roster.Load():
-			res, err := controller.Attempt(state.way, r)
+		case state.err != nil:
+			return nil, unavailable("the controller keeps no history: %w", state.err)
+		case state.roster == wanted, state.roster == s.roster.Load():
+			res, err := controller.Attempt(state.transport, r)
 			if errors.Is(err, controller.ErrInDoubt) {
 				return nil, err
 			}
@@ -191,11 +201,12 @@ func (s *Supervisor) Do(r *http.Request) (*http.Response, error) {
 			}
 			return res, nil
 		}
+
 		select {
 		case <-changed:
 		case <-r.Context().Done():
 			return nil, r.Context().Err()
-		case <-late.C:
+		case <-timeout.C:
 			return nil, unavailable("the controller is still loading its history, or its disk cannot be written to")
 		}
 	}
