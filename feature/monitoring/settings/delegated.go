@@ -20,9 +20,10 @@ import (
 	"warren/node/host"
 )
 
-// fileOf returns the code of the customer whose own receivers file the caller means by a label, which
-// may be empty. The empty code is the mesh's file, which only admins get.
-func (e *Editor) fileOf(ctx context.Context, label string) (string, error) {
+// resolveFileOwner returns the code of the customer whose own receivers file the caller means.
+// label names the customer, and may be empty. An empty result means the mesh's file, which only
+// admins may edit.
+func (e *Editor) resolveFileOwner(ctx context.Context, label string) (string, error) {
 	who, err := e.Caller.WhoManager(ctx)
 	if err != nil {
 		return "", err
@@ -34,10 +35,12 @@ func (e *Editor) fileOf(ctx context.Context, label string) (string, error) {
 	return mandate.Customer, err
 }
 
-// fileEditedBy is fileOf for a request, which may name the customer in a receiver's whole name or, from
-// a manager, in a route. It shortens such names to those within the file.
-func (e *Editor) fileEditedBy(ctx context.Context, req *fleetv1.EditReceiversRequest) (string, error) {
-	who, _ := e.Caller.Who(ctx) // fileOf refuses a stranger
+// fileOwnerOfRequest is like resolveFileOwner, for a request to edit receivers. The request may
+// also name the customer as the prefix of a receiver's name or, if it comes from a manager, in a
+// route. Such a prefix is removed from the request. Edits that only admins may make are refused for
+// a manager.
+func (e *Editor) fileOwnerOfRequest(ctx context.Context, req *fleetv1.EditReceiversRequest) (string, error) {
+	who, _ := e.Caller.Who(ctx) // resolveFileOwner refuses an unknown caller
 	label := req.GetCustomer()
 	for _, edit := range req.GetEdits() {
 		fields := edit.GetFields()
@@ -45,6 +48,8 @@ func (e *Editor) fileEditedBy(ctx context.Context, req *fleetv1.EditReceiversReq
 			label = code
 			edit.Id = name
 		}
+
+		// The rest applies only to managers.
 		if len(who.Mandates) == 0 {
 			continue
 		}
@@ -59,27 +64,31 @@ func (e *Editor) fileEditedBy(ctx context.Context, req *fleetv1.EditReceiversReq
 		}
 	}
 
+	// A manager may give the customer's name instead of its code.
 	if _, isCode := who.Mandate(label); len(who.Mandates) > 0 && label != "" && !isCode {
 		places, err := e.listPlaces(ctx, "")
 		if err != nil {
 			return "", err
 		}
-		if meant := places.Customers(label); len(meant) == 1 {
-			label = meant[0]
+		if codes := places.Customers(label); len(codes) == 1 {
+			label = codes[0]
 		}
 	}
-	return e.fileOf(ctx, label)
+	return e.resolveFileOwner(ctx, label)
 }
 
-// putFile is putWithSchedules for the mesh's file, or for a customer's own, which has no secrets.
+// putFile checks and signs a receivers file. If customer is empty, it is the mesh's file, and
+// putWithSchedules does the work. Otherwise it is that customer's own file, which has no secrets.
 func (e *Editor) putFile(ctx context.Context, customer string, text []byte, renamed map[string]string, ifRevision *uint64, dryRun bool) (*fleetv1.ReceiversFile, error) {
 	if customer == "" {
 		return e.putWithSchedules(ctx, text, renamed, ifRevision, dryRun)
 	}
+
 	w, err := e.NewWriter(ctx, document.Draft{Kind: document.CustomerReceivers, Name: customer, Customer: customer, Body: text})
 	if err != nil {
 		return nil, err
 	}
+
 	checker := client.NewChecker(rpc.Client(e.Controllers, controller.URL, client.Options()...))
 	checked, err := checker.CheckReceivers(ctx, &fleetv1.CheckReceiversRequest{Text: text, Customer: customer})
 	if err != nil {
@@ -112,8 +121,8 @@ func (e *Editor) putFile(ctx context.Context, customer string, text []byte, rena
 	return out, err
 }
 
-// managedReceivers gives a manager their customer's own file. The files of several customers follow
-// each other as YAML documents, for reading only.
+// managedReceivers returns the own receivers file of a manager's customer. For a manager of several
+// customers it joins the files as YAML documents; that text is for reading only.
 func (e *Editor) managedReceivers(ctx context.Context, manager trust.Technician) (*fleetv1.DocumentVersion, error) {
 	files, err := e.List(ctx, document.CustomerReceivers)
 	if err != nil {
@@ -122,6 +131,7 @@ func (e *Editor) managedReceivers(ctx context.Context, manager trust.Technician)
 	if len(files) == 0 {
 		return nil, fault.New(fault.NotFound, "no manager has added a receiver yet").Because(client.NoDocument).Try("warren alerts notify add mail NAME ADDRESS")
 	}
+
 	if len(manager.Mandates) > 1 {
 		var text []byte
 		for _, file := range files {
@@ -132,7 +142,8 @@ func (e *Editor) managedReceivers(ctx context.Context, manager trust.Technician)
 	return files[0], nil
 }
 
-// dropOwnDocuments deletes what the managers of a customer wrote, and counts it.
+// dropOwnDocuments deletes the thresholds and the receivers file that a customer's managers wrote.
+// It returns how many of these two documents existed.
 func (e *Editor) dropOwnDocuments(ctx context.Context, code string, dryRun bool) (found int, _ error) {
 	for _, kind := range []string{document.CustomerThresholds, document.CustomerReceivers} {
 		all, err := e.List(ctx, kind)
@@ -143,6 +154,7 @@ func (e *Editor) dropOwnDocuments(ctx context.Context, code string, dryRun bool)
 		if i < 0 {
 			continue
 		}
+
 		found++
 		if !dryRun {
 			if err := e.Deleting(all[i])(ctx); err != nil {
@@ -153,13 +165,15 @@ func (e *Editor) dropOwnDocuments(ctx context.Context, code string, dryRun bool)
 	return found, nil
 }
 
-// Signed lists the thresholds and mail receivers of the customers that a technician has ever managed.
-// These stay when the technician leaves, and some addresses may be their own.
+// Signed lists the thresholds and mail receivers of the customers that a technician has ever
+// managed. These settings stay when the technician leaves, and some of the mail addresses may be
+// the technician's own.
 func (e *Editor) Signed(ctx context.Context, technician string) (items []host.Item, _ error) {
 	log := e.View.Now().Log
 	if !log.HasProviderRecords() {
 		return nil, nil
 	}
+
 	t, _ := log.TechnicianByName(technician)
 	items, err := e.managedThresholds(ctx, t)
 	if err != nil {
@@ -172,11 +186,11 @@ func (e *Editor) Signed(ctx context.Context, technician string) (items []host.It
 		if err != nil || len(log.MandatesEver(t.Key, v.GetName())) == 0 {
 			continue
 		}
-		for _, it := range file.Items() {
-			if it.GetSection() == receivers.Receivers {
+		for _, item := range file.Items() {
+			if item.GetSection() == receivers.Receivers {
 				items = append(items, host.Item{Shown: &customerv1.OffboardingItem{
-					Kind: "receiver", Name: receivers.CustomerName(v.GetName(), it.GetId()), Note: "managed",
-					Detail: strings.ReplaceAll(it.GetFields()["mail"], "\n", ", "),
+					Kind: "receiver", Name: receivers.CustomerName(v.GetName(), item.GetId()), Note: "managed",
+					Detail: strings.ReplaceAll(item.GetFields()["mail"], "\n", ", "),
 				}})
 			}
 		}

@@ -12,12 +12,13 @@ import (
 // Editor reads and changes the alert settings. Its Client has to be set before the first call.
 type Editor struct{ *documents.Client }
 
-// ReceiversKind lets DocumentService read, replace and delete the receivers file.
+// ReceiversKind returns the functions with which DocumentService reads, replaces and deletes the
+// receivers file.
 func (e *Editor) ReceiversKind() host.DocumentKind {
 	return host.DocumentKind{
 		Get: e.Receivers,
 		Put: func(ctx context.Context, text []byte, ifRevision *uint64, dryRun bool) (*fleetv1.PutDocumentResponse, error) {
-			customer, err := e.fileOf(ctx, "")
+			customer, err := e.resolveFileOwner(ctx, "")
 			if err != nil {
 				return nil, err
 			}
@@ -30,12 +31,14 @@ func (e *Editor) ReceiversKind() host.DocumentKind {
 	}
 }
 
-// Left lists the alert settings of a customer who is being offboarded.
+// Left lists the alert settings that remain of a customer who is being offboarded. Ending the first
+// item removes them all.
 func (e *Editor) Left(ctx context.Context, customer host.Customer) ([]host.Item, error) {
 	found, err := e.dropCustomer(ctx, customer.Code, true)
 	if err != nil || found.thresholds+found.documents+found.routes+len(found.receivers) == 0 {
 		return nil, err
 	}
+
 	items := []host.Item{{
 		Shown: &customerv1.OffboardingItem{Kind: "alerts", Name: customer.Code},
 		End: func(ctx context.Context) error {

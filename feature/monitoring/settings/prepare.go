@@ -12,8 +12,10 @@ import (
 	"warren/mesh/identity"
 )
 
-// prepareFile brings a valid file into the form that controllers act on. customer is the code of the
-// customer whose own file it is, or empty.
+// prepareFile converts a valid receivers file into the form that controllers read. It normalises
+// the spelling of values, resolves the names of sites and customers, and records since when each
+// receiver gets tickets. customer is the code of the customer whose own file it is, or empty for
+// the mesh's file.
 func (e *Editor) prepareFile(ctx context.Context, file *receivers.File, customer string, old fileInForce) error {
 	file.Respell()
 	if file.HasPlaces() {
@@ -27,11 +29,12 @@ func (e *Editor) prepareFile(ctx context.Context, file *receivers.File, customer
 	return nil
 }
 
-// listPlaces returns the sites and customers that the caller sees, or only those of one customer.
-func (e *Editor) listPlaces(ctx context.Context, only string) (*receivers.Places, error) {
+// listPlaces returns the sites and customers that the caller may see. If onlyCustomer is not empty,
+// it returns only that customer and its sites.
+func (e *Editor) listPlaces(ctx context.Context, onlyCustomer string) (*receivers.Places, error) {
 	visible := e.Caller.Visible(ctx)
 	isWanted := func(customer string) bool {
-		return visible.Customer(customer) && (only == "" || identity.SameCustomer(customer, only))
+		return visible.Customer(customer) && (onlyCustomer == "" || identity.SameCustomer(customer, onlyCustomer))
 	}
 
 	places := receivers.NewPlaces()

@@ -19,14 +19,15 @@ import (
 	"warren/node/records"
 )
 
-// Dependents lists the settings that refer to a renamed site or machine, among those that the caller may read.
+// Dependents lists the settings that refer to a site or machine which is being renamed. It looks
+// only at the settings that the caller may read.
 func (e *Editor) Dependents(ctx context.Context, r records.Rename) ([]records.Dependent, error) {
-	return e.dependentsAmong(r, func(kind string) ([]*fleetv1.DocumentVersion, error) { return e.List(ctx, kind) })
+	return e.findDependents(r, func(kind string) ([]*fleetv1.DocumentVersion, error) { return e.List(ctx, kind) })
 }
 
-// DependentsIn is Dependents for all settings in a controller's roster.
+// DependentsIn is like Dependents, but looks at all settings in a controller's roster.
 func (e *Editor) DependentsIn(roster *fleet.Roster, r records.Rename) ([]records.Dependent, error) {
-	return e.dependentsAmong(r, func(kind string) (versions []*fleetv1.DocumentVersion, _ error) {
+	return e.findDependents(r, func(kind string) (versions []*fleetv1.DocumentVersion, _ error) {
 		for _, d := range roster.OfKind(kind) {
 			versions = append(versions, &fleetv1.DocumentVersion{Kind: kind, Name: d.GetName(), Body: d.GetBody()})
 		}
@@ -34,20 +35,22 @@ func (e *Editor) DependentsIn(roster *fleet.Roster, r records.Rename) ([]records
 	})
 }
 
-func (e *Editor) dependentsAmong(r records.Rename, list func(kind string) ([]*fleetv1.DocumentVersion, error)) (dependents []records.Dependent, _ error) {
+// findDependents searches each kind of settings document for the old name. list returns the
+// documents of one kind.
+func (e *Editor) findDependents(r records.Rename, list func(kind string) ([]*fleetv1.DocumentVersion, error)) (dependents []records.Dependent, _ error) {
 	for _, kind := range []struct {
 		name        string
 		onlyForSite bool
 		find        func(*fleetv1.DocumentVersion, records.Rename) []records.Dependent
 	}{
-		{fleet.ThresholdsDocument, true, e.inThresholds},
-		{document.CustomerThresholds, true, e.inThresholds},
-		{fleet.ReceiversDocument, true, e.inRoutes},
-		{document.CustomerReceivers, true, e.inRoutes},
-		{fleet.SilenceDocument, true, e.inWindow},
-		{fleet.ReportDocument, false, e.inSchedule},
-		{fleet.SearchDocument, false, inSearch},
-		{fleet.RulesDocument, false, inRules},
+		{fleet.ThresholdsDocument, true, e.findInThresholds},
+		{document.CustomerThresholds, true, e.findInThresholds},
+		{fleet.ReceiversDocument, true, e.findInRoutes},
+		{document.CustomerReceivers, true, e.findInRoutes},
+		{fleet.SilenceDocument, true, e.findInWindow},
+		{fleet.ReportDocument, false, e.findInSchedule},
+		{fleet.SearchDocument, false, findInSearch},
+		{fleet.RulesDocument, false, findInRules},
 	} {
 		if kind.onlyForSite && !r.IsSite {
 			continue
@@ -63,22 +66,22 @@ func (e *Editor) dependentsAmong(r records.Rename, list func(kind string) ([]*fl
 	return dependents, nil
 }
 
-// inSearch finds the old name in a saved search. Searches and rules are people's own text, which warren
-// does not rewrite.
-func inSearch(v *fleetv1.DocumentVersion, r records.Rename) []records.Dependent {
+// findInSearch reports a saved search that uses the old name. People write searches and rules
+// themselves, and warren does not rewrite them, so these dependents have no Follow.
+func findInSearch(v *fleetv1.DocumentVersion, r records.Rename) []records.Dependent {
 	if !r.Breaks(string(v.GetBody())) {
 		return nil
 	}
 	return []records.Dependent{{What: records.Describe("saved search", v.GetName())}}
 }
 
-func inRules(v *fleetv1.DocumentVersion, r records.Rename) (dependents []records.Dependent) {
+func findInRules(v *fleetv1.DocumentVersion, r records.Rename) (dependents []records.Dependent) {
 	var file struct {
 		Groups []struct {
 			Rules []struct{ Alert, Record, Expr string }
 		}
 	}
-	_ = yaml.Unmarshal(v.GetBody(), &file) // it was checked before it was signed
+	_ = yaml.Unmarshal(v.GetBody(), &file) // the file was checked before it was signed
 
 	for _, group := range file.Groups {
 		for _, rule := range group.Rules {
@@ -90,19 +93,21 @@ func inRules(v *fleetv1.DocumentVersion, r records.Rename) (dependents []records
 	return dependents
 }
 
-func (e *Editor) inThresholds(v *fleetv1.DocumentVersion, r records.Rename) []records.Dependent {
-	isThere := func(a *fleetv1.Adjustment) bool {
+// findInThresholds reports a thresholds document that has adjustments for the renamed site. Follow
+// moves them to the new name, and leaves a copy if another site still uses the old name.
+func (e *Editor) findInThresholds(v *fleetv1.DocumentVersion, r records.Rename) []records.Dependent {
+	isOnOldSite := func(a *fleetv1.Adjustment) bool {
 		site, isSite := strings.CutPrefix(a.GetOn(), fleet.OnSite)
 		return isSite && site != r.New && trust.SiteLabel(site) == trust.SiteLabel(r.Old[0])
 	}
 	var stored fleetv1.Adjustments
-	if proto.Unmarshal(v.GetBody(), &stored) != nil || !slices.ContainsFunc(stored.GetAdjustments(), isThere) {
+	if proto.Unmarshal(v.GetBody(), &stored) != nil || !slices.ContainsFunc(stored.GetAdjustments(), isOnOldSite) {
 		return nil
 	}
 
 	rename := func(all []*fleetv1.Adjustment) []*fleetv1.Adjustment {
 		for _, a := range all {
-			if !isThere(a) {
+			if !isOnOldSite(a) {
 				continue
 			}
 			if r.IsStillUsed(strings.TrimPrefix(a.GetOn(), fleet.OnSite)) {
@@ -115,33 +120,39 @@ func (e *Editor) inThresholds(v *fleetv1.DocumentVersion, r records.Rename) []re
 	return []records.Dependent{{What: "the thresholds", Follow: func(ctx context.Context) error { return e.EditThresholds(ctx, v.GetName(), false, rename) }}}
 }
 
-func (e *Editor) inRoutes(v *fleetv1.DocumentVersion, r records.Rename) []records.Dependent {
-	inRoute := func(sites []string, hasCustomers bool) ([]string, bool) {
+// findInRoutes reports a receivers file whose routes name the renamed site. The document's name is
+// the customer's code, or empty for the mesh's file.
+func (e *Editor) findInRoutes(v *fleetv1.DocumentVersion, r records.Rename) []records.Dependent {
+	renameSites := func(sites []string, hasCustomers bool) ([]string, bool) {
 		rename := r
 		if !hasCustomers && v.GetName() == "" {
-			rename.Customer = "" // such a route matches only whole names
+			rename.Customer = "" // such a route matches only full site names
 		}
 		return rename.InSites(sites)
 	}
-	rename := func(file *receivers.File) (bool, error) { return file.EditSites(r.Customer, inRoute), nil }
+	rename := func(file *receivers.File) (bool, error) { return file.EditSites(r.Customer, renameSites), nil }
+
 	file, err := receivers.Parse(v.GetBody())
-	isOfAnother := v.GetName() != "" && v.GetName() != r.Customer
-	if err != nil || isOfAnother || !file.EditSites(r.Customer, inRoute) {
+	isOtherCustomers := v.GetName() != "" && v.GetName() != r.Customer
+	if err != nil || isOtherCustomers || !file.EditSites(r.Customer, renameSites) {
 		return nil
 	}
 
 	return []records.Dependent{{What: "the routes to receivers", Follow: func(ctx context.Context) error {
-		_, err := e.editReceivers(ctx, v.GetName(), nil, false, rename)
+		_, err := e.editFile(ctx, v.GetName(), nil, false, rename)
 		return err
 	}}}
 }
 
-// inWindow follows only an admin's maintenance window, since another's covers only what its author may reach.
-func (e *Editor) inWindow(v *fleetv1.DocumentVersion, r records.Rename) []records.Dependent {
+// findInWindow reports a maintenance window that names the renamed site. Only an admin's window can
+// follow the rename: another author's window is limited to that author's machines, and the admin's
+// signature would widen it.
+func (e *Editor) findInWindow(v *fleetv1.DocumentVersion, r records.Rename) []records.Dependent {
 	window := &fleetv1.Silence{}
 	if proto.Unmarshal(v.GetBody(), window) != nil || v.GetAuthorRevoked() {
 		return nil
 	}
+
 	sites, changed := r.InSites(window.GetSites())
 	if isOver := window.GetEnd() != 0 && window.GetEnd() < time.Now().UnixMilli(); isOver || !changed {
 		return nil
@@ -152,35 +163,39 @@ func (e *Editor) inWindow(v *fleetv1.DocumentVersion, r records.Rename) []record
 	}
 	window.Sites = sites
 	window.Start = cmp.Or(window.GetStart(), v.GetTime())
-	return e.signedAgain("maintenance window", v, window)
+	return e.rewriteDependent("maintenance window", v, window)
 }
 
-func (e *Editor) inSchedule(v *fleetv1.DocumentVersion, r records.Rename) []records.Dependent {
+// findInSchedule reports a report schedule whose selector uses the old name.
+func (e *Editor) findInSchedule(v *fleetv1.DocumentVersion, r records.Rename) []records.Dependent {
 	schedule := &fleetv1.ReportSchedule{}
 	if proto.Unmarshal(v.GetBody(), schedule) != nil {
 		return nil
 	}
+
 	isExpression := func(word string) bool { return !strings.HasPrefix(word, "site:") && r.Breaks(word) }
 	selector, changed := r.InSelector(schedule.GetSelector())
 	if slices.ContainsFunc(schedule.GetSelector(), isExpression) || changed && r.SelectsMore() {
 		return []records.Dependent{{What: records.Describe("report schedule", v.GetName())}}
 	}
 
-	if followsItself := !r.IsSite && schedule.GetMachines()[r.Old[0]] != ""; followsItself || !changed {
+	if tracksByID := !r.IsSite && schedule.GetMachines()[r.Old[0]] != ""; tracksByID || !changed {
 		return nil
 	}
 	schedule.Selector = selector
-	return e.scheduledAgain(v, schedule)
+	return e.rescheduleDependent(v, schedule)
 }
 
-// scheduledAgain is signedAgain for a schedule, which goes on owing the reports that it owed.
-func (e *Editor) scheduledAgain(v *fleetv1.DocumentVersion, schedule *fleetv1.ReportSchedule) []records.Dependent {
+// rescheduleDependent is like rewriteDependent, for a report schedule. It preserves the time at
+// which the schedule was first made, so that reports which are already due are still sent.
+func (e *Editor) rescheduleDependent(v *fleetv1.DocumentVersion, schedule *fleetv1.ReportSchedule) []records.Dependent {
 	schedule.Scheduled = cmp.Or(schedule.GetScheduled(), v.GetTime())
-	return e.signedAgain("report schedule", v, schedule)
+	return e.rewriteDependent("report schedule", v, schedule)
 }
 
-// signedAgain returns a document as a dependent that follows by getting a new body, if an admin has signed it.
-func (e *Editor) signedAgain(noun string, v *fleetv1.DocumentVersion, body proto.Message) []records.Dependent {
+// rewriteDependent returns the document v as a dependent. If an admin has signed v, its Follow
+// signs the document again with the new body. Otherwise a person has to change it.
+func (e *Editor) rewriteDependent(noun string, v *fleetv1.DocumentVersion, body proto.Message) []records.Dependent {
 	d := records.Dependent{What: records.Describe(noun, v.GetName())}
 	if e.IsByAdmin(v) {
 		d.Follow = e.SigningWith(v, body)

@@ -14,8 +14,9 @@ import (
 	"warren/node/records"
 )
 
-// putWithSchedules is PutReceivers, and has the report schedules follow the receivers that the text renames.
-// renamed has the new names that are known to be such, by the old ones.
+// putWithSchedules calls PutReceivers, and then updates the report schedules whose receivers the
+// text renames. renamed maps old names to new names, for the renames that the caller already knows
+// of.
 func (e *Editor) putWithSchedules(ctx context.Context, text []byte, renamed map[string]string, ifRevision *uint64, dryRun bool) (*fleetv1.ReceiversFile, error) {
 	dependents, warnings, err := e.schedulesToFollow(ctx, text, renamed)
 	if err != nil {
@@ -33,14 +34,16 @@ func (e *Editor) putWithSchedules(ctx context.Context, text []byte, renamed map[
 	return out, records.Follow(ctx, dependents)
 }
 
-// schedulesToFollow lists the schedules whose receivers a text renames, with a sentence for each receiver
-// that one gains or loses. It refuses a text that may have renamed a receiver, or may have replaced it.
+// schedulesToFollow returns the report schedules whose receivers a new text renames. It also
+// returns a warning for each receiver of a schedule that is renamed or removed. It refuses the text
+// if it is unclear whether such a receiver was renamed or replaced.
 func (e *Editor) schedulesToFollow(ctx context.Context, text []byte, renamed map[string]string) (dependents []records.Dependent, warnings []string, _ error) {
 	versions, err := e.List(ctx, fleet.ReportDocument)
-	file, unreadable := receivers.Parse(text) // PutReceivers says what is wrong with it
-	if err != nil || unreadable != nil || len(versions) == 0 {
+	file, parseErr := receivers.Parse(text) // PutReceivers reports a parse error
+	if err != nil || parseErr != nil || len(versions) == 0 {
 		return nil, nil, err
 	}
+
 	old, err := e.receiversInForce(ctx, "")
 	if err != nil {
 		return nil, nil, err
@@ -68,7 +71,7 @@ func (e *Editor) schedulesToFollow(ctx context.Context, text []byte, renamed map
 		}
 		if !slices.Equal(to, schedule.GetTo()) {
 			schedule.To = to
-			dependents = append(dependents, e.scheduledAgain(v, schedule)...)
+			dependents = append(dependents, e.rescheduleDependent(v, schedule)...)
 		}
 	}
 	return dependents, warnings, records.CheckFollow("the receiver", dependents)

@@ -22,8 +22,8 @@ import (
 )
 
 // EditThresholds passes the adjustments of alert rules through edit, and signs the result if it
-// differs. It calls edit again where somebody else came first. customer is the code of the
-// customer whose own document is meant, or empty for the mesh's.
+// differs. It calls edit again if somebody else has changed the document meanwhile. customer is the
+// code of the customer whose own document is meant, or empty for the mesh's document.
 func (e *Editor) EditThresholds(ctx context.Context, customer string, dryRun bool, edit func([]*fleetv1.Adjustment) []*fleetv1.Adjustment) error {
 	draft := document.Draft{Kind: fleet.ThresholdsDocument}
 	if customer != "" {
@@ -38,7 +38,9 @@ func (e *Editor) EditThresholds(ctx context.Context, customer string, dryRun boo
 	return err
 }
 
-// draftThresholds completes the writer's draft with what edit makes of the adjustments in old.
+// draftThresholds applies edit to the adjustments in old, and puts the result into the writer's
+// draft. It also drops the adjustments of revoked members. It returns documents.ErrUnchanged if
+// edit changes nothing.
 func (e *Editor) draftThresholds(w *documents.Writer, old *fleetv1.DocumentVersion, edit func([]*fleetv1.Adjustment) []*fleetv1.Adjustment) (err error) {
 	customer := w.Draft.Name
 	var before fleetv1.Adjustments
@@ -46,6 +48,7 @@ func (e *Editor) draftThresholds(w *documents.Writer, old *fleetv1.DocumentVersi
 	if err := proto.Unmarshal(old.GetBody(), &before); err != nil && customer == "" {
 		return fault.New(fault.Conflict, "this machine cannot read the thresholds: %w", err).Try("again after upgrading it")
 	}
+
 	after := &fleetv1.Adjustments{Adjustments: edit(proto.CloneOf(&before).GetAdjustments())}
 	slices.SortFunc(after.GetAdjustments(), func(a, b *fleetv1.Adjustment) int {
 		return cmp.Or(cmp.Compare(a.GetRule(), b.GetRule()), cmp.Compare(a.GetOn(), b.GetOn()))
@@ -53,10 +56,12 @@ func (e *Editor) draftThresholds(w *documents.Writer, old *fleetv1.DocumentVersi
 	if proto.Equal(&before, after) {
 		return documents.ErrUnchanged
 	}
-	after.Adjustments = slices.DeleteFunc(after.Adjustments, func(a *fleetv1.Adjustment) bool { return e.adjusted(a).Revoked })
+
+	after.Adjustments = slices.DeleteFunc(after.Adjustments, func(a *fleetv1.Adjustment) bool { return e.memberOfAdjustment(a).Revoked })
 	if customer == "" {
 		w.Draft.Customer = e.customerOfChange(before.GetAdjustments(), after.GetAdjustments())
 	}
+
 	if w.Draft.Body, err = proto.Marshal(after); err != nil {
 		return err
 	}
@@ -66,7 +71,8 @@ func (e *Editor) draftThresholds(w *documents.Writer, old *fleetv1.DocumentVersi
 	return nil
 }
 
-// customerOfChange returns the code of the one customer whose adjustments differ in two lists, or "".
+// customerOfChange returns the code of the customer whose adjustments differ between two lists. It
+// returns "" unless all differences concern one customer.
 func (e *Editor) customerOfChange(before, after []*fleetv1.Adjustment) string {
 	type key struct{ rule, on string }
 	changed := map[key]*fleetv1.Adjustment{}
@@ -80,7 +86,7 @@ func (e *Editor) customerOfChange(before, after []*fleetv1.Adjustment) string {
 
 	var labels []string
 	for _, a := range changed {
-		label := e.adjusted(a).Customer
+		label := e.memberOfAdjustment(a).Customer
 		if code, ok := strings.CutPrefix(a.GetOn(), fleet.OnCustomer); ok {
 			label = code
 		} else if site, ok := strings.CutPrefix(a.GetOn(), fleet.OnSite); ok {
@@ -91,8 +97,9 @@ func (e *Editor) customerOfChange(before, after []*fleetv1.Adjustment) string {
 	return documents.OnlyCustomer(labels...)
 }
 
-// adjusted is the member that an adjustment is for, or zero.
-func (e *Editor) adjusted(a *fleetv1.Adjustment) trust.Device {
+// memberOfAdjustment returns the member that an adjustment is for. It returns the zero Device if
+// the target is not a member.
+func (e *Editor) memberOfAdjustment(a *fleetv1.Adjustment) trust.Device {
 	id, err := identity.ParseNodeID(strings.TrimPrefix(a.GetOn(), fleet.OnDevice))
 	if err != nil {
 		return trust.Device{}
@@ -101,19 +108,19 @@ func (e *Editor) adjusted(a *fleetv1.Adjustment) trust.Device {
 	return d
 }
 
-// managedThresholds lists what managers have set for the customers that t has ever managed. An
-// adjustment does not record which of them it was.
+// managedThresholds lists the adjustments that managers have set for the customers that t has ever
+// managed. It lists all of them, because an adjustment does not record which manager set it.
 func (e *Editor) managedThresholds(ctx context.Context, t trust.Technician) (items []host.Item, _ error) {
 	versions, err := e.List(ctx, document.CustomerThresholds)
 	for _, v := range versions {
 		var all fleetv1.Adjustments
-		managed := len(e.View.Now().Log.MandatesEver(t.Key, v.GetName())) > 0
-		if !managed || proto.Unmarshal(v.GetBody(), &all) != nil {
+		hasManaged := len(e.View.Now().Log.MandatesEver(t.Key, v.GetName())) > 0
+		if !hasManaged || proto.Unmarshal(v.GetBody(), &all) != nil {
 			continue
 		}
 
 		for _, a := range all.GetAdjustments() {
-			detail := client.Setting(a, "") + ", " + cmp.Or(e.adjusted(a).Name, a.GetOn())
+			detail := client.Setting(a, "") + ", " + cmp.Or(e.memberOfAdjustment(a).Name, a.GetOn())
 			shown := &customerv1.OffboardingItem{Kind: "threshold", Name: a.GetRule(), Id: a.GetOn(), Detail: detail, Note: "managed"}
 			items = append(items, host.Item{Shown: shown})
 		}
@@ -122,29 +129,31 @@ func (e *Editor) managedThresholds(ctx context.Context, t trust.Technician) (ite
 	return items, err
 }
 
-// dropped is what dropCustomer removes.
-type dropped struct {
+// droppedSettings describes the settings that dropCustomer removes.
+type droppedSettings struct {
 	thresholds, routes int
-	// documents counts the customer's own, which its managers wrote.
+	// documents counts the customer's own documents, which its managers wrote.
 	documents int
 	receivers []string
 }
 
-// dropCustomer removes the thresholds of a customer, their sites and their members, takes
-// them out of the routes, and removes the receivers that were only theirs. It can be repeated.
-func (e *Editor) dropCustomer(ctx context.Context, code string, dryRun bool) (out dropped, _ error) {
-	theirs := map[string]bool{} // whether all members at a site are the customer's
+// dropCustomer removes the adjustments for a customer, its sites and its members, and the
+// customer's own documents. It also takes the customer out of the routes, and removes the receivers
+// that served only that customer. It can safely be repeated.
+func (e *Editor) dropCustomer(ctx context.Context, code string, dryRun bool) (out droppedSettings, _ error) {
+	isCustomersSite := map[string]bool{} // A site is the customer's if all of its members are.
 	for d := range e.View.Now().Log.Devices() {
-		only, seen := theirs[d.Site]
-		theirs[d.Site] = (only || !seen) && identity.SameCustomer(d.Customer, code)
+		allSoFar, seen := isCustomersSite[d.Site]
+		isCustomersSite[d.Site] = (allSoFar || !seen) && identity.SameCustomer(d.Customer, code)
 	}
+
 	err := e.EditThresholds(ctx, "", dryRun, func(all []*fleetv1.Adjustment) []*fleetv1.Adjustment {
 		n := len(all)
 		all = slices.DeleteFunc(all, func(a *fleetv1.Adjustment) bool {
 			if site, ok := strings.CutPrefix(a.GetOn(), fleet.OnSite); ok {
-				return theirs[site] || identity.ShortSite(site, code) != site
+				return isCustomersSite[site] || identity.ShortSite(site, code) != site
 			}
-			return a.GetOn() == fleet.OnCustomer+code || identity.SameCustomer(e.adjusted(a).Customer, code)
+			return a.GetOn() == fleet.OnCustomer+code || identity.SameCustomer(e.memberOfAdjustment(a).Customer, code)
 		})
 		out.thresholds = n - len(all)
 		return all
@@ -152,10 +161,11 @@ func (e *Editor) dropCustomer(ctx context.Context, code string, dryRun bool) (ou
 	if err != nil {
 		return out, err
 	}
+
 	if out.documents, err = e.dropOwnDocuments(ctx, code, dryRun); err != nil {
 		return out, err
 	}
-	_, err = e.editReceivers(ctx, "", nil, dryRun, func(file *receivers.File) (bool, error) {
+	_, err = e.editFile(ctx, "", nil, dryRun, func(file *receivers.File) (bool, error) {
 		out.routes, out.receivers = file.DropCustomer(code)
 		return out.routes > 0, nil
 	})
