@@ -9,45 +9,47 @@ import (
 	"unicode"
 )
 
-// Attempt is a login, or a try that has failed. A log can tell of it several times, which a Merger
-// sorts out.
+// Attempt is a successful or failed login. A log can have several messages about one attempt; a
+// Merger combines them.
 type Attempt struct {
 	Time   time.Time
 	Failed bool
-	// User is empty where the log says that the account does not exist.
+	// User is empty if the log says that the account does not exist.
 	User string
-	// Origin is invalid where the log names no address.
+	// Origin is the remote address. It is invalid if the log names none.
 	Origin netip.Addr
-	// Method is as in the event.
+	// Method is the way of logging in, such as "ssh password", "console" or "remote desktop".
 	Method string
-	// Admin tells that the log itself calls the user an administrator.
+	// Admin is true if the log itself calls the user an administrator.
 	Admin bool
 	// Routine marks a login that is an event only if it is suspicious, such as one to a file share.
 	Routine bool
-	// Process is the ID of the process that has logged it, or 0.
+	// Process is the ID of the process that logged the message, or 0 if unknown.
 	Process uint64
-	// GaveUp marks the end of a connection that never logged in. It is the only trace of a
-	// refused key, and follows the failures of a wrong password.
+	// GaveUp marks the end of an SSH connection that never logged in. That message is the only
+	// trace of a refused key. It also follows the failure messages of a wrong password.
 	GaveUp bool
 
-	// port tells apart the connections of one origin.
+	// port is the remote port, which distinguishes the connections from one origin.
 	port uint16
-	// module is that of PAM which has logged it.
+	// module is the PAM module that logged the message, if any.
 	module string
-	// passed marks a module's consent, which is no login yet.
-	passed bool
+	// moduleAccepted is true if the PAM module accepted the password. That is not a login yet.
+	moduleAccepted bool
 }
 
 const sshInteractive = "ssh keyboard-interactive"
 
-// maxMessage bounds a message in bytes. sshd cuts its own at half of that.
-const maxMessage = 2048
+// maxMessageBytes bounds the length of a message. sshd cuts its own messages at half of that.
+const maxMessageBytes = 2048
 
-// ParseMessage reads a message of sshd or PAM, and leaves the time to the caller.
+// ParseMessage parses a message of sshd or PAM, and reports whether it is about a login attempt.
+// The caller must set the attempt's Time.
 func ParseMessage(message string) (Attempt, bool) {
-	if len(message) > maxMessage || strings.ContainsFunc(message, unicode.IsControl) {
+	if len(message) > maxMessageBytes || strings.ContainsFunc(message, unicode.IsControl) {
 		return Attempt{}, false
 	}
+
 	if strings.HasPrefix(message, "pam_") {
 		return parsePAM(message)
 	}
@@ -55,7 +57,7 @@ func ParseMessage(message string) (Attempt, bool) {
 		return parseFailedLogin(rest)
 	}
 	if rest, ok := strings.CutPrefix(strings.TrimPrefix(message, "error: "), "PAM: "); ok {
-		return parseVerdict(rest)
+		return parsePAMError(rest)
 	}
 
 	verb, rest, _ := strings.Cut(message, " ")
@@ -74,8 +76,8 @@ func ParseMessage(message string) (Attempt, bool) {
 	return parseGivingUp(message)
 }
 
-// parseAccepted reads "METHOD for USER from ADDRESS port N ssh2". It takes the first address,
-// because the ID of a certificate can follow, which is any text.
+// parseAccepted parses "METHOD for USER from ADDRESS port N ssh2". It takes the first address,
+// because a certificate's ID can follow, and that ID can be any text.
 func parseAccepted(text string) (Attempt, bool) {
 	method, text, _ := strings.Cut(text, " for ")
 	user, text, _ := strings.Cut(text, " from ")
@@ -85,13 +87,15 @@ func parseAccepted(text string) (Attempt, bool) {
 	return a, ok && user != "" && !strings.Contains(method, " ")
 }
 
-// parseFailed reads the same form for a wrong password. An account that does not exist has been
-// counted by the message "Invalid user" already, and a refused key is counted by parseGivingUp.
+// parseFailed parses "METHOD for USER from ADDRESS port N ssh2" for a wrong password. It ignores
+// unknown accounts, which the message "Invalid user" has counted already, and refused keys, which
+// parseGivingUp counts.
 func parseFailed(text string) (Attempt, bool) {
 	method, text, _ := strings.Cut(text, " for ")
 	a, user, ok := cutLastOrigin(text)
 	a.User = user
 	a.Method = sshMethod(method)
+
 	isPassword := a.Method == "ssh password" || a.Method == sshInteractive
 	if !ok || !isPassword || strings.HasPrefix(text, "invalid user ") {
 		return Attempt{}, false
@@ -99,27 +103,30 @@ func parseFailed(text string) (Attempt, bool) {
 	return a, true
 }
 
-// parseVerdict reads "REASON for USER from HOST", which sshd writes for each wrong answer by
-// keyboard-interactive. At its default level, "Failed keyboard-interactive" is missing for the first three.
-func parseVerdict(text string) (Attempt, bool) {
-	who, host, hasHost := cutLast(text, " from ")
-	_, user, hasUser := cutLast(who, " for ")
+// parsePAMError parses "REASON for USER from HOST", which sshd logs for each wrong answer in
+// keyboard-interactive authentication. The message is needed because, at its default log level,
+// sshd omits "Failed keyboard-interactive" for the first three wrong answers.
+func parsePAMError(text string) (Attempt, bool) {
+	reasonAndUser, host, hasHost := cutLast(text, " from ")
+	_, user, hasUser := cutLast(reasonAndUser, " for ")
 	isCounted := strings.Contains(text, " for illegal user ") // by the message "Invalid user"
 	return Attempt{Failed: true, User: user, Origin: ParseAddress(host), Method: sshInteractive}, hasHost && hasUser && !isCounted
 }
 
-// parseNotAllowed reads "USER from HOST not allowed because REASON". sshd writes it in place of
-// "Invalid user" for an account that exists and may not log in, and calls the account invalid from
+// parseNotAllowed parses "USER from HOST not allowed because REASON". sshd logs this instead of
+// "Invalid user" for an account that exists but may not log in, and calls the account invalid from
 // then on. Some reasons come without a host, and with UseDNS the host is a name.
 func parseNotAllowed(text string) (Attempt, bool) {
-	who, _, ok := strings.Cut(text, " not allowed because ")
-	user, host, _ := strings.Cut(who, " from ")
+	userAndHost, _, ok := strings.Cut(text, " not allowed because ")
+	user, host, _ := strings.Cut(userAndHost, " from ")
 	return Attempt{Failed: true, User: user, Origin: ParseAddress(host), Method: "ssh"}, ok
 }
 
+// parseGivingUp parses the message for a connection that ended before it logged in, such as
+// "Connection closed by authenticating user USER ADDRESS port N".
 func parseGivingUp(message string) (Attempt, bool) {
-	how, text, _ := strings.Cut(message, " authenticating user ")
-	if !slices.Contains([]string{"Connection closed by", "Connection reset by", "Disconnected from", "Disconnecting"}, how) {
+	prefix, text, _ := strings.Cut(message, " authenticating user ")
+	if !slices.Contains([]string{"Connection closed by", "Connection reset by", "Disconnected from", "Disconnecting"}, prefix) {
 		return Attempt{}, false
 	}
 
@@ -132,14 +139,16 @@ func parseGivingUp(message string) (Attempt, bool) {
 	return a, ok
 }
 
-// sshMethod leaves out what follows a slash, as in "keyboard-interactive/pam".
+// sshMethod returns the Method for one of sshd's authentication methods. It drops the part after a
+// slash, as in "keyboard-interactive/pam".
 func sshMethod(name string) string {
 	name, _, _ = strings.Cut(name, "/")
 	return "ssh " + name
 }
 
-// cutLastOrigin reads a failure whose text ends in " from ADDRESS port N", and gives what
-// precedes that. sshd writes the end itself, after the name that the stranger has chosen.
+// cutLastOrigin parses a failure whose text ends in " from ADDRESS port N", and also returns the
+// text before that. This ending can be trusted, because sshd writes it after the user name that the
+// client has chosen.
 func cutLastOrigin(text string) (a Attempt, before string, ok bool) {
 	before, origin, _ := cutLast(text, " from ")
 	a, ok = parseOrigin(origin)
@@ -156,7 +165,7 @@ func cutLast(text, separator string) (before, after string, found bool) {
 	return text[:i], text[i+len(separator):], true
 }
 
-// parseOrigin reads "ADDRESS port N" at the beginning of text. Before OpenSSH 7.3 some messages
+// parseOrigin parses "ADDRESS port N" at the beginning of text. Before OpenSSH 7.3 some messages
 // have no port.
 func parseOrigin(text string) (Attempt, bool) {
 	address, text, _ := strings.Cut(text, " ")
@@ -166,7 +175,8 @@ func parseOrigin(text string) (Attempt, bool) {
 	return Attempt{Origin: origin, port: uint16(port)}, origin.IsValid() || address == "UNKNOWN"
 }
 
-// ParseAddress gives an invalid address for a text that is none.
+// ParseAddress parses an IP address and drops its zone. The result is invalid if text is not an
+// address.
 func ParseAddress(text string) netip.Addr {
 	address, _ := netip.ParseAddr(text)
 	return address.WithZone("").Unmap()
@@ -175,11 +185,12 @@ func ParseAddress(text string) netip.Addr {
 // IsSSHD reports whether a program is sshd, whose messages come from sshd-session since OpenSSH 9.8.
 func IsSSHD(program string) bool { return program == "sshd" || strings.HasPrefix(program, "sshd-") }
 
-// maxRepeats bounds what one line of a log file counts for.
+// maxRepeats bounds the number of attempts that one "message repeated" line counts for.
 const maxRepeats = 100
 
-// ParseLine reads a line of a syslog file, "TIME HOST PROGRAM[PID]: MESSAGE", and tells how many
-// attempts it stands for. A time without a year lies in the year before now's tomorrow.
+// ParseLine parses a line of a syslog file, "TIME HOST PROGRAM[PID]: MESSAGE". times is the number
+// of attempts that the line stands for, and 0 if it is not about a login. A time without a year is
+// taken to lie in the twelve months that end one day after now.
 func ParseLine(line string, now time.Time) (a Attempt, times int) {
 	at, line, ok := cutTime(line, now)
 	_, line, _ = strings.Cut(line, " ")
@@ -200,12 +211,13 @@ func ParseLine(line string, now time.Time) (a Attempt, times int) {
 	if !ok || strings.HasPrefix(a.Method, "ssh") && !IsSSHD(program) {
 		return Attempt{}, 0
 	}
+
 	a.Time = at
 	a.Process, _ = strconv.ParseUint(strings.TrimSuffix(process, "]"), 10, 64) // not every program logs it
 	return a, max(0, min(times, maxRepeats))
 }
 
-// cutTime reads the time of RFC 3339 or RFC 3164 with which a line begins.
+// cutTime parses the RFC 3339 or RFC 3164 time at the beginning of a line, and returns the rest.
 func cutTime(line string, now time.Time) (at time.Time, rest string, ok bool) {
 	word, rest, _ := strings.Cut(line, " ")
 	if at, err := time.Parse(time.RFC3339, word); err == nil {

@@ -14,7 +14,7 @@ func describe(a Attempt, ok bool) string {
 	if !ok {
 		return ""
 	}
-	return fmt.Sprintf("failed=%t user=%s%s", a.Failed, a.User, whence(a.Origin, a.Method))
+	return fmt.Sprintf("failed=%t user=%s%s", a.Failed, a.User, describeOrigin(a.Origin, a.Method))
 }
 
 func messages() map[string]string {

@@ -7,128 +7,143 @@ import (
 	"time"
 )
 
-// Merger makes one attempt of the several messages that sshd and PAM log for it, and none of a
-// failure that the next module of PAM overrules. It keeps the order. The zero value has seen nothing.
+// Merger combines the several messages that sshd and PAM log for one attempt. It also drops a
+// failure of one PAM module if the next module accepts the password. It keeps the order of the
+// attempts. The zero value is ready to use.
 type Merger struct {
-	// refused are the latest failures of sshd's connections that have not ended.
-	refused []Attempt
-	// held begins with a failure of PAM that may yet be overruled.
-	held []heldAttempt
+	// sshFailures are the latest failures on SSH connections that are still open.
+	sshFailures []Attempt
+	// queue has the attempts that have not been emitted yet. Between calls, its first entry is a
+	// PAM failure that a later module may still overrule.
+	queue []queuedAttempt
 }
 
-type heldAttempt struct {
+type queuedAttempt struct {
 	Attempt
-	// refusedBy are the modules that have refused this one password.
+	// refusedBy lists the PAM modules that have refused this attempt's password.
 	refusedBy []string
 }
 
 const (
-	// modulePatience is how long PAM's next module may take to ask its directory.
-	modulePatience = 30 * time.Second
+	// moduleTimeout is how long the next PAM module may take to ask its directory service.
+	moduleTimeout = 30 * time.Second
 	// maxUnmerged bounds each of a Merger's lists.
 	maxUnmerged = 256
 )
 
-func (m *Merger) clone() Merger { return Merger{slices.Clone(m.refused), slices.Clone(m.held)} }
+func (m *Merger) clone() Merger { return Merger{slices.Clone(m.sshFailures), slices.Clone(m.queue)} }
 
-// Add takes the next message, and passes on the attempts that are certain by then.
-func (m *Merger) Add(a Attempt, each func(Attempt)) {
-	m.release(a.Time, each)
+// Add takes the attempt parsed from the next message. It calls emit for each attempt that no later
+// message can change.
+func (m *Merger) Add(a Attempt, emit func(Attempt)) {
+	m.emitFinal(a.Time, emit)
 	switch {
 	case a.module != "":
 		m.addPAM(a)
-	case !strings.HasPrefix(a.Method, "ssh") || !m.repeatsSSH(a):
-		m.held = append(m.held, heldAttempt{Attempt: a})
+	case !strings.HasPrefix(a.Method, "ssh") || !m.isSSHDuplicate(a):
+		m.queue = append(m.queue, queuedAttempt{Attempt: a})
 	}
-	m.release(a.Time, each)
+	m.emitFinal(a.Time, emit)
 }
 
-// Flush passes on all but the failures at the end that a later message may overrule.
-func (m *Merger) Flush(now time.Time, each func(Attempt)) {
-	for slices.ContainsFunc(m.held, func(h heldAttempt) bool { return !h.Failed }) {
-		each(m.held[0].Attempt)
-		m.held = m.held[1:]
+// Flush emits the queued attempts, except for failures at the end of the queue that a later message
+// may still overrule.
+func (m *Merger) Flush(now time.Time, emit func(Attempt)) {
+	for slices.ContainsFunc(m.queue, func(q queuedAttempt) bool { return !q.Failed }) {
+		emit(m.queue[0].Attempt)
+		m.queue = m.queue[1:]
 	}
-	m.release(now, each)
+	m.emitFinal(now, emit)
 }
 
-func (m *Merger) release(now time.Time, each func(Attempt)) {
-	for ; len(m.held) > 0; m.held = m.held[1:] {
-		h := m.held[0]
-		if len(h.refusedBy) > 0 && now.Sub(h.Time).Abs() < modulePatience && len(m.held) < maxUnmerged {
+// emitFinal emits attempts from the front of the queue, and stops at a PAM failure that may still
+// be overruled.
+func (m *Merger) emitFinal(now time.Time, emit func(Attempt)) {
+	for ; len(m.queue) > 0; m.queue = m.queue[1:] {
+		q := m.queue[0]
+		if len(q.refusedBy) > 0 && now.Sub(q.Time).Abs() < moduleTimeout && len(m.queue) < maxUnmerged {
 			return
 		}
-		each(h.Attempt)
+		emit(q.Attempt)
 	}
 }
 
-// addPAM goes by the last failure of the same process. A module that speaks again does so of
-// another password.
+// addPAM merges a PAM message with the last queued PAM attempt of the same process. If a module
+// logs a second message, that message is about another password.
 func (m *Merger) addPAM(a Attempt) {
-	i := lastIndex(m.held, func(h heldAttempt) bool { return h.module != "" && h.Process == a.Process })
+	i := lastIndex(m.queue, func(q queuedAttempt) bool { return q.module != "" && q.Process == a.Process })
 	var refusedBy []string
-	if i >= 0 && isSameUser(m.held[i].User, a.User) {
-		refusedBy = m.held[i].refusedBy
+	if i >= 0 && isSameUser(m.queue[i].User, a.User) {
+		refusedBy = m.queue[i].refusedBy
 	}
-	isOpen := len(refusedBy) > 0 && !slices.Contains(refusedBy, a.module) && !slices.Contains(refusedBy, loginProgram)
+	isSamePassword := len(refusedBy) > 0 && !slices.Contains(refusedBy, a.module) && !slices.Contains(refusedBy, loginProgram)
 
 	switch {
-	case a.Failed && isOpen:
-		m.held[i].refusedBy = slices.Concat(refusedBy, []string{a.module})
-		m.held[i].User = cmp.Or(m.held[i].User, a.User)
+	case a.Failed && isSamePassword:
+		m.queue[i].refusedBy = slices.Concat(refusedBy, []string{a.module})
+		m.queue[i].User = cmp.Or(m.queue[i].User, a.User)
 	case a.Failed:
-		m.held = append(m.held, heldAttempt{a, []string{a.module}})
-	case a.passed && isOpen:
-		m.held = slices.Delete(m.held, i, i+1)
-	case a.passed:
-	case slices.Equal(refusedBy, []string{pamUnix}): // a module that logs nothing has let the user in
-		m.held = append(slices.Delete(m.held, i, i+1), heldAttempt{Attempt: a})
+		m.queue = append(m.queue, queuedAttempt{a, []string{a.module}})
+	case a.moduleAccepted && isSamePassword:
+		m.queue = slices.Delete(m.queue, i, i+1)
+	// An accepted password is ignored, because the login has a message of its own.
+	case a.moduleAccepted:
+	case slices.Equal(refusedBy, []string{pamUnix}):
+		// A later module, which logs nothing, has let the user in.
+		m.queue = append(slices.Delete(m.queue, i, i+1), queuedAttempt{Attempt: a})
 	default:
-		m.held = append(m.held, heldAttempt{Attempt: a})
+		m.queue = append(m.queue, queuedAttempt{Attempt: a})
 	}
 }
 
-// isSameUser allows for a module that names no user, or adds the domain.
+// isSameUser reports whether two names may mean the same user. A PAM module may name no user, or
+// add the domain.
 func isSameUser(a, b string) bool {
 	a, _, _ = strings.Cut(accountKey(a), "@")
 	b, _, _ = strings.Cut(accountKey(b), "@")
 	return a == b || a == "" || b == ""
 }
 
-// repeatsSSH reports whether a message of sshd only repeats a failure of its connection.
-func (m *Merger) repeatsSSH(a Attempt) bool {
-	// sshd logs PAM's verdict without the port, and with UseDNS without the address. The process tells
-	// apart connections that are open at once.
-	isVerdict := func(r Attempt) bool {
-		return r.port == 0 && r.User == a.User && (r.Origin == a.Origin || !r.Origin.IsValid())
+// isSSHDuplicate reports whether a message of sshd only repeats a failure that was already counted
+// for its connection. It also keeps m.sshFailures up to date.
+func (m *Merger) isSSHDuplicate(a Attempt) bool {
+	// Look for a PAM error that belongs to this connection. sshd logs PAM errors without the port,
+	// and with UseDNS also without the address. So the process ID is needed to distinguish
+	// connections that are open at the same time.
+	isPAMError := func(f Attempt) bool {
+		return f.port == 0 && f.User == a.User && (f.Origin == a.Origin || !f.Origin.IsValid())
 	}
-	verdict := lastIndex(m.refused, func(r Attempt) bool { return isVerdict(r) && r.Process == a.Process })
-	isOwn := func(r Attempt) bool { return r.Origin == a.Origin && r.port == a.port }
-	if verdict < 0 && (a.Method == sshInteractive || !slices.ContainsFunc(m.refused, isOwn)) {
-		verdict = lastIndex(m.refused, isVerdict)
+	pamErrorIndex := lastIndex(m.sshFailures, func(f Attempt) bool { return isPAMError(f) && f.Process == a.Process })
+	isSameConnection := func(f Attempt) bool { return f.Origin == a.Origin && f.port == a.port }
+	if pamErrorIndex < 0 && (a.Method == sshInteractive || !slices.ContainsFunc(m.sshFailures, isSameConnection)) {
+		pamErrorIndex = lastIndex(m.sshFailures, isPAMError)
 	}
+
 	process := a.Process
-	if verdict >= 0 {
-		process = m.refused[verdict].Process
+	if pamErrorIndex >= 0 {
+		process = m.sshFailures[pamErrorIndex].Process
 	}
 
 	switch {
+	// The connection has ended or logged in.
 	case a.GaveUp || !a.Failed:
-		before := len(m.refused)
-		m.refused = slices.DeleteFunc(m.refused, func(r Attempt) bool { return isOwn(r) || isVerdict(r) && r.Process == process })
-		return a.GaveUp && len(m.refused) < before
-	case a.Method == sshInteractive && a.port != 0 && verdict >= 0:
-		m.refused[verdict] = a
+		before := len(m.sshFailures)
+		m.sshFailures = slices.DeleteFunc(m.sshFailures, func(f Attempt) bool { return isSameConnection(f) || isPAMError(f) && f.Process == process })
+		return a.GaveUp && len(m.sshFailures) < before
+	// sshd repeats the PAM error, with the port.
+	case a.Method == sshInteractive && a.port != 0 && pamErrorIndex >= 0:
+		m.sshFailures[pamErrorIndex] = a
 		return true
 	case a.Method != "ssh":
-		m.refused = append(m.refused[max(0, len(m.refused)+1-maxUnmerged):], a)
+		m.sshFailures = append(m.sshFailures[max(0, len(m.sshFailures)+1-maxUnmerged):], a)
 	}
 	return false
 }
 
+// lastIndex returns the index of the last element that matches, or -1.
 func lastIndex[T any](all []T, matches func(T) bool) int {
-	for i, one := range slices.Backward(all) {
-		if matches(one) {
+	for i, element := range slices.Backward(all) {
+		if matches(element) {
 			return i
 		}
 	}

@@ -7,12 +7,13 @@ import (
 
 const (
 	pamUnix = "pam_unix"
-	// loginProgram stands among the modules for login(1), which has the last word on a password.
+	// loginProgram is the module name given to messages of login(1). No PAM module overrules its
+	// refusal of a password.
 	loginProgram = "login"
 )
 
-// parsePAM reads "MODULE(SERVICE:STEP): TEXT", for the services at which people log in. sshd is not
-// among them, because its own messages tell more.
+// parsePAM parses "MODULE(SERVICE:STEP): TEXT" for the services through which people log in. It
+// ignores the service sshd, because sshd's own messages have more detail.
 func parsePAM(message string) (Attempt, bool) {
 	module, text, _ := strings.Cut(message, "(")
 	service, text, _ := strings.Cut(text, ":")
@@ -38,17 +39,20 @@ func parsePAM(message string) (Attempt, bool) {
 		_, a.User, _ = strings.Cut(details, " user=")
 		a.Origin = ParseAddress(host)
 		a.Failed = strings.EqualFold(verdict, "authentication failure")
-		a.passed = verdict == "authentication success"
+		a.moduleAccepted = verdict == "authentication success"
 	case "pam_winbind":
 		a.User, verdict, _ = cutLast(strings.TrimPrefix(text, "user '"), "' ")
 		a.Failed = strings.HasPrefix(verdict, "denied access")
-		a.passed = verdict == "granted access"
-	case "pam_krb5": // Debian asks it first, so it also fails at each correct local password
-		a.User, _, a.passed = strings.Cut(strings.TrimPrefix(text, "user "), " authenticated as ")
+		a.moduleAccepted = verdict == "granted access"
+	case "pam_krb5":
+		// Debian asks this module first, so it fails even for a correct local password. Only its
+		// successes count.
+		a.User, _, a.moduleAccepted = strings.Cut(strings.TrimPrefix(text, "user "), " authenticated as ")
 	}
-	return a, step == "auth" && (a.Failed || a.passed)
+	return a, step == "auth" && (a.Failed || a.moduleAccepted)
 }
 
+// serviceMethod returns the Method for a PAM service, or "" if the service is ignored.
 func serviceMethod(service string) string {
 	switch {
 	case service == "login":
@@ -63,9 +67,9 @@ func serviceMethod(service string) string {
 	return ""
 }
 
-// parseFailedLogin reads what follows "FAILED LOGIN ": "(N) on 'TTY' FOR 'USER', REASON" of shadow's
-// login, or "N FROM TTY FOR USER, REASON" of that of util-linux. It asks several times, and pam_unix
-// logs only the first failure.
+// parseFailedLogin parses the text after "FAILED LOGIN ". shadow's login writes "(N) on 'TTY' FOR
+// 'USER', REASON", and util-linux's writes "N FROM TTY FOR USER, REASON". These messages are needed
+// because login asks several times, and pam_unix logs only the first failure.
 func parseFailedLogin(text string) (Attempt, bool) {
 	_, text, ok := strings.Cut(text, " FOR ")
 	user, _, _ := cutLast(text, ", ")

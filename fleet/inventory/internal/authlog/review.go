@@ -14,55 +14,57 @@ import (
 	"warren/internal/safetext"
 )
 
-// Review goes through the attempts that are new in a log, the oldest first.
+// Review turns the new attempts in a log into events and incidents. The caller adds the attempts
+// oldest first, and then calls Finish.
 type Review struct {
-	// History is the one that the review began with, and what it has added.
+	// History is a copy of the history that the review started from, updated by each attempt.
 	History History
-	// Learning is set while the attempts are of the time before warren looked. Those only
-	// make networks familiar.
+	// Learning is true while the attempts date from before warren first read this log. Such
+	// attempts cause no events; they only mark their networks as familiar.
 	Learning bool
 	Events   []*fleetv1.Event
-	// Incidents are the series that alert of the suspicious logins among them.
+	// Incidents has a sample for each suspicious login, which raises an alert.
 	Incidents []fleet.Sample
 
 	now time.Time
-	// Both are by accountKey.
-	exists, isAdmin map[string]bool
+	// The keys of both maps come from accountKey.
+	accountExists, isAdmin map[string]bool
 }
 
 const (
-	// manyFailures is the streak after which a login is suspicious.
-	manyFailures = 10
-	// failuresEvery is the least time between two events that count failures.
-	failuresEvery = 15 * time.Minute
-	// In an hour, maxRepeated events may say the same, and maxDistinct different things may be
-	// said. Suspicious logins have maxSuspicious more.
+	// suspiciousStreak is the number of failures after which a successful login is suspicious.
+	suspiciousStreak = 10
+	// failureEventInterval is the minimum time between two events that report failures.
+	failureEventInterval = 15 * time.Minute
+	// In one hour, at most maxRepeated login events may have the same summary, and there may be at
+	// most maxDistinct different summaries. Suspicious logins may add maxSuspicious further
+	// summaries.
 	maxRepeated   = 5
 	maxDistinct   = 40
 	maxSuspicious = 20
-	// maxName is where a user's name or a method is cut, in bytes.
-	maxName = 100
+	// maxNameBytes is the length at which a user name or a method is cut.
+	maxNameBytes = 100
 )
 
-// NewReview continues a history, which it leaves unchanged. It is learning if the history is of
-// another log. The keys of accounts and admins are the names of the machine's users.
+// NewReview starts a review of the named log from a copy of h. The review is in learning mode if h
+// belongs to another log. The keys of accounts and admins are the names of the machine's users.
 func NewReview(h History, log string, accounts, admins map[string]string, now time.Time) *Review {
-	r := &Review{History: h.cloneAt(now), Learning: h.Log != log, now: now, exists: map[string]bool{}, isAdmin: map[string]bool{}}
+	r := &Review{History: h.cloneAt(now), Learning: h.Log != log, now: now, accountExists: map[string]bool{}, isAdmin: map[string]bool{}}
 	if r.Learning {
 		r.History.Log = log
 		r.History.Cursor = ""
 	}
 
-	// An account that has logged in before exists, also if only a directory has it.
+	// An account that has logged in before exists, even if only a directory service knows it.
 	for accountAndNetwork := range r.History.Networks {
 		end := max(0, strings.LastIndex(accountAndNetwork, " "))
-		r.exists[accountAndNetwork[:end]] = true
+		r.accountExists[accountAndNetwork[:end]] = true
 	}
 	for name := range accounts {
-		r.exists[accountKey(name)] = true
+		r.accountExists[accountKey(name)] = true
 	}
 	for name := range admins {
-		r.exists[accountKey(name)] = true
+		r.accountExists[accountKey(name)] = true
 		r.isAdmin[accountKey(name)] = true
 	}
 
@@ -72,17 +74,18 @@ func NewReview(h History, log string, accounts, admins map[string]string, now ti
 	return r
 }
 
-// accountKey ignores case and the domain, as people do who log in to Windows or a directory.
+// accountKey returns a user name in lower case and without a `DOMAIN\` prefix, because people vary
+// both when they log in to Windows or to a directory service.
 func accountKey(user string) string {
 	return strings.ToLower(user[strings.LastIndex(user, `\`)+1:])
 }
 
-// userKey keeps the attempts at the machine itself apart from those over the network. A name that
-// is not known may be of a directory's user, or a password. It gets a checksum that is too short to
-// tell which.
+// userKey returns the key in History.Streaks for an attempt's user, or "" if it names none. Local
+// and remote attempts have different keys. An unknown name may belong to a user of a directory
+// service, or it may be a password. So it is replaced by a checksum that is too short to reveal it.
 func (r *Review) userKey(a Attempt) string {
 	name := accountKey(a.User)
-	if !r.exists[name] {
+	if !r.accountExists[name] {
 		name = fmt.Sprintf("#%04x", uint16(crc32.ChecksumIEEE([]byte(name))))
 	}
 
@@ -95,6 +98,7 @@ func (r *Review) userKey(a Attempt) string {
 	return "as " + name
 }
 
+// beginHour reports how many logins the last hour omitted, and resets the hourly limits.
 func (r *Review) beginHour() {
 	h := &r.History
 	if h.Omitted > 0 {
@@ -106,7 +110,7 @@ func (r *Review) beginHour() {
 	clear(h.Told)
 }
 
-// Add takes the next message of an attempt.
+// Add takes the attempt parsed from the log's next message.
 func (r *Review) Add(a Attempt) {
 	a.User = copyName(a.User)
 	a.Method = copyName(a.Method)
@@ -116,16 +120,17 @@ func (r *Review) Add(a Attempt) {
 	r.History.merger.Add(a, r.addMerged)
 }
 
-// Learn takes an attempt of the time before warren looked at its log, and only makes its network familiar.
+// Learn takes an attempt from before warren first read its log. It only marks the attempt's network
+// as familiar.
 func (r *Review) Learn(a Attempt) {
 	learning := Review{History: r.History, Learning: true, now: r.now, isAdmin: r.isAdmin}
 	learning.History.merger = Merger{}
 	learning.Add(a)
 }
 
-// IsWaiting reports whether a failure waits for the rest of its messages, so that the log should be
-// read again soon, even if it has not changed.
-func (r *Review) IsWaiting() bool { return len(r.History.merger.held) > 0 }
+// IsWaiting reports whether a failure is still waiting for further messages about it. In that case
+// the caller should read the log again soon, even if it has not changed.
+func (r *Review) IsWaiting() bool { return len(r.History.merger.queue) > 0 }
 
 func (r *Review) addMerged(a Attempt) {
 	switch {
@@ -136,9 +141,10 @@ func (r *Review) addMerged(a Attempt) {
 	}
 }
 
-// copyName returns a short, printable copy of a name, which keeps no line of the log alive.
+// copyName returns a short, printable copy of a name. Copying lets the log line be garbage
+// collected.
 func copyName(name string) string {
-	return strings.Clone(safetext.Line(strings.ToValidUTF8(name[:min(len(name), maxName)], "?")))
+	return strings.Clone(safetext.Line(strings.ToValidUTF8(name[:min(len(name), maxNameBytes)], "?")))
 }
 
 func (r *Review) addFailure(a Attempt) {
@@ -146,15 +152,18 @@ func (r *Review) addFailure(a Attempt) {
 	h.extendStreak(originKey(a), a)
 	h.extendStreak(r.userKey(a), a)
 
-	// What precedes a backslash is as unchecked as a name that does not exist.
+	// Keep only the name of an existing account, since other text may be a password. The domain
+	// before a backslash cannot be checked, so it is dropped too.
 	a.User = a.User[strings.LastIndex(a.User, `\`)+1:]
-	if !r.exists[accountKey(a.User)] {
+	if !r.accountExists[accountKey(a.User)] {
 		a.User = ""
 	}
 
-	h.Failures = failures{h.Failures.Count + 1, a.User, a.Origin, a.Method}
+	h.Failures = failureSummary{h.Failures.Count + 1, a.User, a.Origin, a.Method}
 }
 
+// addLogin remembers the network of a successful login, and reports the login. It is suspicious if
+// an admin logs in from a new network, or if it follows many failures.
 func (r *Review) addLogin(a Attempt) {
 	h := &r.History
 	isAdmin := a.Admin || r.isAdmin[accountKey(a.User)]
@@ -164,34 +173,36 @@ func (r *Review) addLogin(a Attempt) {
 	if network.IsValid() && (isAdmin || !a.Routine) {
 		h.rememberNetwork(key, a.Time)
 	}
+
 	if r.Learning {
 		return
 	}
 
 	e := &fleetv1.Event{Kind: fleet.LoginSucceeded, Subject: a.User, Origin: addressText(a.Origin), Method: a.Method}
-	e.Summary = a.User + " logged in" + whence(a.Origin, a.Method)
+	e.Summary = a.User + " logged in" + describeOrigin(a.Origin, a.Method)
 	if isAdmin && network.IsValid() && !isFamiliar {
 		e.Kind = fleet.LoginNewNetwork
 		e.Summary += ", for the first time from that network"
 		r.addIncident(series.LoginNewNetwork, a.User+"@"+network.String())
 	}
-	if failed := r.failuresBefore(a, isFamiliar); failed >= manyFailures {
+	if failureCount := r.failuresBefore(a, isFamiliar); failureCount >= suspiciousStreak {
 		e.Kind = fleet.LoginAfterFailures
-		e.Count = failed
-		e.Summary += fmt.Sprintf(", after %d failures", failed)
+		e.Count = failureCount
+		e.Summary += fmt.Sprintf(", after %d failures", failureCount)
 		r.addIncident(series.LoginAfterFailures, strings.TrimSuffix(a.User+"@"+e.GetOrigin(), "@"))
 		delete(h.Streaks, originKey(a))
 		delete(h.Streaks, r.userKey(a))
 	}
 
 	if e.GetKind() != fleet.LoginSucceeded || !a.Routine {
-		r.tellLogin(e)
+		r.addLoginEvent(e)
 	}
 }
 
-// failuresBefore counts the failures from the login's origin, or else those of its account from
-// anywhere. The internet tries root's password all day, so the latter count only against a login
-// that could be such a guess: one without a key, and not from a network that the user has used.
+// failuresBefore returns the length of the failure streak that precedes a login. Failures from the
+// login's origin always count. Failures for its account from other origins count only if the login
+// could be a guessed password: it uses no key, and comes from an unfamiliar network. Otherwise the
+// constant guessing of root's password from the internet would make every login of root suspicious.
 func (r *Review) failuresBefore(a Attempt, isFamiliar bool) uint32 {
 	failed := r.History.streakAt(originKey(a), a.Time).Count
 	if a.Method == "ssh publickey" || isFamiliar {
@@ -205,17 +216,17 @@ func (r *Review) addIncident(metric, login string) {
 	r.Incidents = r.Incidents[max(0, len(r.Incidents)-maxRemembered):]
 }
 
-// tellLogin adds the event if the hour has room for it. Repeats run out first, so that a script
-// which logs in all day hides nobody.
-func (r *Review) tellLogin(e *fleetv1.Event) {
+// addLoginEvent adds e unless this hour's limits are used up. Identical events have a low limit of
+// their own, so that a script which logs in all day cannot crowd out other logins.
+func (r *Review) addLoginEvent(e *fleetv1.Event) {
 	h := &r.History
-	room := maxDistinct
+	maxSummaries := maxDistinct
 	if e.GetKind() != fleet.LoginSucceeded {
-		room += maxSuspicious
+		maxSummaries += maxSuspicious
 	}
 
-	told := h.Told[e.GetSummary()]
-	if told >= maxRepeated || told == 0 && len(h.Told) >= room {
+	repeats := h.Told[e.GetSummary()]
+	if repeats >= maxRepeated || repeats == 0 && len(h.Told) >= maxSummaries {
 		h.Omitted++
 		return
 	}
@@ -223,19 +234,19 @@ func (r *Review) tellLogin(e *fleetv1.Event) {
 	r.Events = append(r.Events, e)
 }
 
-// Finish ends a reading, and adds the event that counts the failures if one is due.
+// Finish ends the review. If a report of the failures is due, it adds that event.
 func (r *Review) Finish() {
 	r.History.merger.Flush(r.now, r.addMerged)
 	if r.Learning {
-		r.History.merger.held = nil
+		r.History.merger.queue = nil
 	}
 
 	f := r.History.Failures
-	if f.Count == 0 || r.now.Sub(r.History.FailuresTold).Abs() < failuresEvery {
+	if f.Count == 0 || r.now.Sub(r.History.FailuresTold).Abs() < failureEventInterval {
 		return
 	}
 
-	last := "as " + cmp.Or(f.User, "an unknown user") + whence(f.Origin, f.Method)
+	last := "as " + cmp.Or(f.User, "an unknown user") + describeOrigin(f.Origin, f.Method)
 	summary := fmt.Sprintf("%d logins failed, the last %s", f.Count, last)
 	if f.Count == 1 {
 		summary = "a login failed " + last
@@ -243,7 +254,7 @@ func (r *Review) Finish() {
 	r.Events = append(r.Events, &fleetv1.Event{
 		Kind: fleet.LoginFailed, Subject: f.User, Origin: addressText(f.Origin), Method: f.Method, Count: f.Count, Summary: summary,
 	})
-	r.History.Failures = failures{}
+	r.History.Failures = failureSummary{}
 	r.History.FailuresTold = r.now
 }
 
@@ -254,7 +265,8 @@ func addressText(origin netip.Addr) string {
 	return origin.String()
 }
 
-func whence(origin netip.Addr, method string) string {
+// describeOrigin returns the end of a summary, such as " from 192.0.2.1 (ssh password)".
+func describeOrigin(origin netip.Addr, method string) string {
 	if !origin.IsValid() {
 		return " (" + method + ")"
 	}

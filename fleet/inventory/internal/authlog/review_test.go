@@ -99,14 +99,14 @@ func TestAnAdministratorsFirstLoginFromANetwork(t *testing.T) {
 
 func TestASuccessAfterManyFailures(t *testing.T) {
 	m := newMachine(t)
-	m.expect(fail(manyFailures-1, "ann", "192.0.2.7"), "9 logins failed, the last as ann from 192.0.2.7 (ssh password)")
+	m.expect(fail(suspiciousStreak-1, "ann", "192.0.2.7"), "9 logins failed, the last as ann from 192.0.2.7 (ssh password)")
 	m.expect(login("ann", "192.0.2.7", "ssh password"), "ann logged in from 192.0.2.7 (ssh password)")
 	m.expect(slices.Concat(fail(1, "", "192.0.2.7"), login("ann", "192.0.2.7", "ssh password")),
 		"ann logged in from 192.0.2.7 (ssh password), after 10 failures", "warren_login_after_failures ann@192.0.2.7")
 	m.expect(login("ann", "192.0.2.7", "ssh password"), "ann logged in from 192.0.2.7 (ssh password)")
 
-	m.expect(fail(manyFailures, "ann", "192.0.2.7"))
-	m.now = m.now.Add(streakPause)
+	m.expect(fail(suspiciousStreak, "ann", "192.0.2.7"))
+	m.now = m.now.Add(maxStreakGap)
 	m.expect(login("ann", "192.0.2.7", "ssh password"),
 		"ann logged in from 192.0.2.7 (ssh password)", "11 logins failed, the last as ann from 192.0.2.7 (ssh password)")
 }
@@ -151,7 +151,7 @@ func TestARoutineLoginIsAnEventOnlyIfItIsSuspicious(t *testing.T) {
 	m := newMachine(t)
 	share := []Attempt{{User: "Ann", Origin: ParseAddress("192.0.2.7"), Method: "network", Routine: true}}
 	m.expect(share)
-	m.read(fail(manyFailures, "ANN", "192.0.2.7")...)
+	m.read(fail(suspiciousStreak, "ANN", "192.0.2.7")...)
 	m.expect(share, "Ann logged in from 192.0.2.7 (network), after 10 failures", "warren_login_after_failures Ann@192.0.2.7")
 }
 
@@ -165,7 +165,7 @@ func TestAFloodOfFailuresIsBoundedAndHidesNoSuccess(t *testing.T) {
 			flood = append(flood, Attempt{Failed: true, User: fmt.Sprint("guess", i), Origin: origin, Method: "ssh"})
 		}
 		if minute == 30 {
-			flood = append(fail(manyFailures, "", "192.0.2.7"), flood...)
+			flood = append(fail(suspiciousStreak, "", "192.0.2.7"), flood...)
 		}
 		said = append(said, m.read(flood...)...)
 	}
