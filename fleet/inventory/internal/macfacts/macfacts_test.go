@@ -78,7 +78,7 @@ func FuzzParsers(f *testing.F) {
 				t.Errorf("%s gives an error of %d bytes", name, len(err.Error()))
 			}
 		}
-		values := pairs(printed, " ")
+		values := parseKeyValues(printed, " ")
 		for _, a := range Accounts(values, values, strings.Fields(printed)) {
 			if a.GetUid() == 0 && strings.Trim(values[a.GetName()], "0") != "" {
 				t.Errorf("%v passes for root", a)

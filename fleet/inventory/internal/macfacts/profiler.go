@@ -11,9 +11,9 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// ParseHardware reads system_profiler -json SPHardwareDataType. It leaves out cores and
-// memory, which that program words differently on each kind of Mac.
-func ParseHardware(printed string) (*fleetv1.Hardware, error) {
+// ParseHardware parses the output of "system_profiler -json SPHardwareDataType". It leaves out
+// cores and memory, because their format differs on each kind of Mac.
+func ParseHardware(output string) (*fleetv1.Hardware, error) {
 	var report struct {
 		Overviews []struct {
 			Name       string `json:"machine_name"`
@@ -24,14 +24,16 @@ func ParseHardware(printed string) (*fleetv1.Hardware, error) {
 			IntelChip  string `json:"cpu_type"`
 		} `json:"SPHardwareDataType"`
 	}
-	if json.Unmarshal([]byte(printed), &report) != nil || len(report.Overviews) == 0 || report.Overviews[0].Identifier == "" {
-		return nil, unknownForm(printed)
+	if json.Unmarshal([]byte(output), &report) != nil || len(report.Overviews) == 0 || report.Overviews[0].Identifier == "" {
+		return nil, unknownFormatError(output)
 	}
+
 	mac := report.Overviews[0]
 	h := &fleetv1.Hardware{
 		Vendor: "Apple", Model: strings.TrimSpace(mac.Name + " (" + mac.Identifier + ")"), Serial: mac.Serial, Firmware: mac.Firmware,
 		Cpu: cmp.Or(mac.AppleChip, mac.IntelChip),
 	}
+
 	switch {
 	case strings.HasPrefix(mac.Identifier, "VirtualMac"), strings.HasPrefix(mac.Identifier, "VMware"), strings.HasPrefix(mac.Identifier, "Parallels"):
 		h.Virtual = true
@@ -55,15 +57,16 @@ type diskController struct {
 	} `json:"_items"`
 }
 
-// ParseDisks reads system_profiler -json SPNVMeDataType SPSerialATADataType.
-func ParseDisks(printed string) (disks []*fleetv1.Disk, err error) {
+// ParseDisks parses the output of "system_profiler -json SPNVMeDataType SPSerialATADataType".
+func ParseDisks(output string) (disks []*fleetv1.Disk, err error) {
 	var report struct {
 		NVMe []diskController `json:"SPNVMeDataType"`
 		SATA []diskController `json:"SPSerialATADataType"`
 	}
-	if json.Unmarshal([]byte(printed), &report) != nil {
-		return nil, unknownForm(printed)
+	if json.Unmarshal([]byte(output), &report) != nil {
+		return nil, unknownFormatError(output)
 	}
+
 	for _, controller := range slices.Concat(report.NVMe, report.SATA) {
 		for _, d := range controller.Disks {
 			if d.Size == 0 { // an optical drive
@@ -78,9 +81,9 @@ func ParseDisks(printed string) (disks []*fleetv1.Disk, err error) {
 	return disks, nil
 }
 
-// ParseApplications reads system_profiler -json SPApplicationsDataType. It leaves out the
-// hundreds that are part of macOS, and change with it.
-func ParseApplications(printed string) (installed []*fleetv1.InstalledPackage, err error) {
+// ParseApplications parses the output of "system_profiler -json SPApplicationsDataType". It leaves
+// out the hundreds of applications that are part of macOS and are updated with it.
+func ParseApplications(output string) (installed []*fleetv1.InstalledPackage, err error) {
 	var report struct {
 		Applications []struct {
 			Name    string `json:"_name"`
@@ -88,12 +91,13 @@ func ParseApplications(printed string) (installed []*fleetv1.InstalledPackage, e
 			Path    string `json:"path"`
 		} `json:"SPApplicationsDataType"`
 	}
-	if json.Unmarshal([]byte(printed), &report) != nil {
-		return nil, unknownForm(printed)
+	if json.Unmarshal([]byte(output), &report) != nil {
+		return nil, unknownFormatError(output)
 	}
 	if len(report.Applications) == 0 {
 		return nil, errors.New("it lists no applications, as it does while Spotlight is off")
 	}
+
 	for _, a := range report.Applications {
 		builtIn := strings.HasPrefix(a.Path, "/System/") && !strings.HasSuffix(a.Path, "/Safari.app") // Safari has updates of its own
 		if a.Name == "" || builtIn {
