@@ -7,22 +7,23 @@ import (
 	"strings"
 )
 
-// AddIptables takes a line that iptables-save has printed for a table.
+// AddIptables adds the chain or rule from one line of iptables-save's output for a table.
 func (s *Ruleset) AddIptables(table, line string) {
 	words := splitWords(line)
 	switch {
 	case len(words) < 2:
 	case words[0] == ":INPUT" || words[0] == ":PREROUTING":
-		c := s.chain(table + " " + words[0][1:])
-		c.meets = func(packet) bool { return true }
-		c.drops = words[1] == "DROP"
+		c := s.ensureChain(table + " " + words[0][1:])
+		c.receives = func(packet) bool { return true }
+		c.dropsByDefault = words[1] == "DROP"
 	case words[0] == "-A":
-		c := s.chain(table + " " + words[1])
-		c.rules = append(c.rules, func(p packet) (action, truth) { return applyIptables(table, words[2:], p) })
+		c := s.ensureChain(table + " " + words[1])
+		c.rules = append(c.rules, func(p packet) (action, truth) { return evaluateIptablesRule(table, words[2:], p) })
 	}
 }
 
-// splitWords keeps a quoted text together, with its quotes, so that it looks like no option.
+// splitWords splits a line at spaces. A quoted text stays one word and keeps its quotes, so that it
+// cannot be mistaken for an option. Spaces within it become underscores.
 func splitWords(line string) []string {
 	var isQuoted, isEscaped bool
 	return strings.FieldsFunc(strings.Map(func(r rune) rune {
@@ -35,9 +36,12 @@ func splitWords(line string) []string {
 	}, line), func(r rune) bool { return r == ' ' })
 }
 
-func applyIptables(table string, words []string, p packet) (action, truth) {
+// evaluateIptablesRule returns the action of the rule that consists of words, and whether the rule
+// applies to p.
+func evaluateIptablesRule(table string, words []string, p packet) (action, truth) {
 	applies := yes
 	for len(words) > 0 && applies != no {
+		// Take the next option with its values, and pad these to at least two.
 		isNegated := words[0] == "!" && len(words) > 1
 		if isNegated {
 			words = words[1:]
@@ -58,31 +62,34 @@ func applyIptables(table string, words []string, p packet) (action, truth) {
 			applies = min(applies, matchesOption(option, values, p))
 		}
 	}
+
 	return action{}, no
 }
 
-// iptablesAction takes a target such as LOG for a chain that does not exist, which returns.
+// iptablesAction returns the action of the option -j or -g. Another target, such as LOG, is treated
+// as a chain that does not exist, so the packet returns from it.
 func iptablesAction(table, option, target string) action {
 	switch target {
 	case "ACCEPT", "NFQUEUE", "QUEUE", "SYNPROXY", "TPROXY", "DNAT", "REDIRECT":
-		return action{verdict: accepts}
+		return action{verdict: verdictAccept}
 	case "DROP", "REJECT", "TARPIT":
-		return action{verdict: refuses}
+		return action{verdict: verdictRefuse}
 	case "RETURN":
-		return action{verdict: returns}
+		return action{verdict: verdictReturn}
 	}
 	if option == "-g" {
-		return action{goesTo, table + " " + target}
+		return action{verdictGoto, table + " " + target}
 	}
-	return action{jumps, table + " " + target}
+	return action{verdictJump, table + " " + target}
 }
 
-// matchesOption decides an option of iptables(8) or iptables-extensions(8). It takes at least two values.
+// matchesOption evaluates an option of iptables(8) or iptables-extensions(8) for p. values must
+// have at least two elements.
 func matchesOption(option string, values []string, p packet) truth {
 	list := strings.Split(values[0], ",")
 	isInRange := func(address netip.Addr) truth {
 		first, last, _ := strings.Cut(values[0], "-")
-		return truthOf(isWithin(address, first, last))
+		return truthOf(isBetween(address, first, last))
 	}
 
 	switch option {
@@ -91,8 +98,8 @@ func matchesOption(option string, values []string, p packet) truth {
 	case "-p":
 		return truthOf(slices.Contains([]string{"tcp", "6", "all"}, values[0]))
 	case "-i":
-		start, isWildcard := strings.CutSuffix(values[0], "+")
-		return truthOf(p.Interface == values[0] || isWildcard && strings.HasPrefix(p.Interface, start))
+		prefix, isWildcard := strings.CutSuffix(values[0], "+")
+		return truthOf(p.Interface == values[0] || isWildcard && strings.HasPrefix(p.Interface, prefix))
 	case "-s":
 		return truthOf(isInPrefix(p.source, values[0]))
 	case "-d":
@@ -129,7 +136,7 @@ func matchesOption(option string, values []string, p packet) truth {
 	return maybe
 }
 
-// hasPort takes ports and ranges of the form FIRST:LAST.
+// hasPort reports whether port is among ports, each of which is a number or a range FIRST:LAST.
 func hasPort(ports []string, port uint16) truth {
 	return truthOf(slices.ContainsFunc(ports, func(text string) bool {
 		bounds := strings.Split(text, ":")

@@ -7,23 +7,26 @@ import (
 	"strings"
 )
 
-// AddNftChain takes a chain of a table that is not dormant. A table is named as "FAMILY NAME". Chains
-// of the hook ingress do not count, since not every nft tells their interface.
+// AddNftChain adds a chain of an nftables table, which must not be dormant. table has the form
+// "FAMILY NAME". Chains of the ingress hook are not evaluated, since not every version of nft shows
+// their interface.
 func (s *Ruleset) AddNftChain(table, name, hook, policy string) {
 	family, _, _ := strings.Cut(table, " ")
-	c := s.chain(table + " " + name)
-	c.drops = policy == "drop"
+	c := s.ensureChain(table + " " + name)
+	c.dropsByDefault = policy == "drop"
 	if hook == "input" || hook == "prerouting" {
-		c.meets = func(p packet) bool { return family == "inet" || family == p.family() }
+		c.receives = func(p packet) bool { return family == "inet" || family == p.family() }
 	}
 }
 
-// AddNftRule takes the "expr" of a rule, as encoding/json decodes it.
+// AddNftRule appends a rule to a chain. statements is the rule's "expr", as encoding/json decodes
+// it.
 func (s *Ruleset) AddNftRule(table, chain string, statements any) {
-	c := s.chain(table + " " + chain)
-	c.rules = append(c.rules, func(p packet) (action, truth) { return nftRule{s, table, p}.apply(listOf(statements)) })
+	c := s.ensureChain(table + " " + chain)
+	c.rules = append(c.rules, func(p packet) (action, truth) { return nftEvaluator{s, table, p}.evaluateRule(asList(statements)) })
 }
 
+// family returns the nftables name of the packet's address family.
 func (p packet) family() string {
 	if p.Address.Is6() {
 		return "ip6"
@@ -31,23 +34,25 @@ func (p packet) family() string {
 	return "ip"
 }
 
-// nftRule applies the statements of a rule in a table to a packet.
-type nftRule struct {
+// nftEvaluator evaluates the rules of one nftables table for one packet.
+type nftEvaluator struct {
 	ruleset *Ruleset
 	table   string
 	packet
 }
 
-// listOf allows for nft's writing a list of one as that one. It is never empty.
-func listOf(expr any) []any {
+// asList returns expr as a list, because nft writes a list of one element as just that element. The
+// result is never empty.
+func asList(expr any) []any {
 	if list, ok := expr.([]any); ok && len(list) > 0 {
 		return list
 	}
 	return []any{expr}
 }
 
-// kindOf takes apart an object with one key.
-func kindOf(expr any) (kind string, body any) {
+// splitExpr returns the key and the value of a JSON object with a single key, which is how nft
+// writes an expression or a statement. For anything else, kind is empty.
+func splitExpr(expr any) (kind string, body any) {
 	if object, _ := expr.(map[string]any); len(object) == 1 {
 		for kind, body := range object {
 			return kind, body
@@ -56,33 +61,35 @@ func kindOf(expr any) (kind string, body any) {
 	return "", nil
 }
 
-func field(object any, key string) any {
+func jsonField(object any, key string) any {
 	fields, _ := object.(map[string]any)
 	return fields[key]
 }
 
-func (r nftRule) apply(statements []any) (action, truth) {
+// evaluateRule returns the action of a rule's statements, and whether the rule applies to the
+// packet.
+func (e nftEvaluator) evaluateRule(statements []any) (action, truth) {
 	applies := yes
 	for _, statement := range statements {
-		switch kind, body := kindOf(statement); kind {
+		switch kind, body := splitExpr(statement); kind {
 		case "counter", "log", "mangle", "notrack":
 		case "match":
-			applies = min(applies, r.matches(body))
+			applies = min(applies, e.evaluateMatch(body))
 		case "accept", "queue", "synproxy", "tproxy", "dnat", "redirect":
-			return action{verdict: accepts}, applies
+			return action{verdict: verdictAccept}, applies
 		case "drop", "reject":
-			return action{verdict: refuses}, applies
+			return action{verdict: verdictRefuse}, applies
 		case "return":
-			return action{verdict: returns}, applies
+			return action{verdict: verdictReturn}, applies
 		case "jump":
-			return action{jumps, fmt.Sprint(r.table, " ", field(body, "target"))}, applies
+			return action{verdictJump, fmt.Sprint(e.table, " ", jsonField(body, "target"))}, applies
 		case "goto":
-			return action{goesTo, fmt.Sprint(r.table, " ", field(body, "target"))}, applies
+			return action{verdictGoto, fmt.Sprint(e.table, " ", jsonField(body, "target"))}, applies
 		case "vmap":
-			a, isMapped := r.lookUp(body)
-			return a, min(applies, isMapped)
-		case "xt": // nft does not show what iptables has put there, which iptables-save does
-			return action{verdict: accepts}, min(applies, maybe)
+			act, isMapped := e.lookUpVerdict(body)
+			return act, min(applies, isMapped)
+		case "xt": // An iptables extension. nft does not show its content; only iptables-save does.
+			return action{verdict: verdictAccept}, min(applies, maybe)
 		default:
 			applies = min(applies, maybe)
 		}
@@ -91,159 +98,172 @@ func (r nftRule) apply(statements []any) (action, truth) {
 			break
 		}
 	}
+
 	return action{}, no
 }
 
-// lookUp applies a map of verdicts.
-func (r nftRule) lookUp(vmap any) (action, truth) {
-	key := r.value(field(vmap, "key"))
-	if key == (absent{}) {
+// lookUpVerdict returns the action that a verdict map has for the packet, and whether the map has
+// an entry for it.
+func (e nftEvaluator) lookUpVerdict(vmap any) (action, truth) {
+	key := e.evaluateExpr(jsonField(vmap, "key"))
+	if key == (absentField{}) {
 		return action{}, no
 	}
 
-	for _, entry := range r.elements(field(vmap, "data")) {
-		pair := listOf(entry)
-		if len(pair) != 2 || field(pair[1], "vmap") != nil { // the kernel holds nothing but a verdict there
+	for _, entry := range e.setElements(jsonField(vmap, "data")) {
+		pair := asList(entry)
+		// The kernel allows only a plain verdict as a map's value.
+		if len(pair) != 2 || jsonField(pair[1], "vmap") != nil {
 			continue
 		}
-		switch equals(key, pair[0]) {
+		switch matchesValue(key, pair[0]) {
 		case yes:
-			return r.apply(pair[1:])
+			return e.evaluateRule(pair[1:])
 		case maybe:
-			return action{verdict: accepts}, maybe
+			return action{verdict: verdictAccept}, maybe
 		case no:
 		}
 	}
+
 	return action{}, no
 }
 
-func (r nftRule) elements(set any) []any {
-	if kind, body := kindOf(set); kind == "set" {
-		return listOf(body)
+// setElements returns the elements of a set literal, or of a named set such as "@name".
+func (e nftEvaluator) setElements(set any) []any {
+	if kind, body := splitExpr(set); kind == "set" {
+		return asList(body)
 	}
-	return r.ruleset.Elements(r.table, strings.TrimPrefix(fmt.Sprint(set), "@"))
+	return e.ruleset.Elements(e.table, strings.TrimPrefix(fmt.Sprint(set), "@"))
 }
 
-// The value of an expression is nil where it is unknown, a float64, a netip.Addr, or one of these.
+// evaluateExpr returns a float64, a netip.Addr, a value of one of these types, or nil if the value
+// is unknown.
 type (
-	// absent is a field of another protocol. No condition on it holds, not even a negated one.
-	absent struct{}
-	// word is a name, which nft may also write in another way.
-	word struct{ name, alias string }
-	// flag is the one flag that is set, or empty.
+	// absentField is a field that the packet does not have, such as one of another protocol. No
+	// condition on it holds, not even a negated one.
+	absentField struct{}
+	// symbol is a symbolic value, with an optional second spelling that nft may use for it.
+	symbol struct{ name, alias string }
+	// flag is the value of a bit mask: the name of the one flag that is set, or "" if none is.
 	flag string
-	// tuple has the values of a concatenation.
+	// tuple has the values of a concatenation. The pointer keeps the type comparable.
 	tuple struct{ values *[]any }
 )
 
-func (r nftRule) value(expr any) any {
-	kind, body := kindOf(expr)
+// evaluateExpr returns the value of an expression for the packet, or nil if it is unknown.
+func (e nftEvaluator) evaluateExpr(expr any) any {
+	kind, body := splitExpr(expr)
 	switch kind {
 	case "payload":
-		return r.headerValue(fmt.Sprint(field(body, "protocol")), fmt.Sprint(field(body, "field")))
+		return e.headerValue(fmt.Sprint(jsonField(body, "protocol")), fmt.Sprint(jsonField(body, "field")))
 	case "meta", "ct":
-		return r.metaValue(fmt.Sprint(kind, " ", field(body, "key")))
+		return e.metaValue(fmt.Sprint(kind, " ", jsonField(body, "key")))
 	case "fib":
-		if field(body, "result") == "type" && slices.Contains(listOf(field(body, "flags")), "daddr") {
-			return word{name: "local"}
+		if jsonField(body, "result") == "type" && slices.Contains(asList(jsonField(body, "flags")), "daddr") {
+			return symbol{name: "local"}
 		}
 	case "concat":
 		var values []any
-		for _, part := range listOf(body) {
-			values = append(values, r.value(part))
+		for _, part := range asList(body) {
+			values = append(values, e.evaluateExpr(part))
 		}
-		if slices.Contains(values, any(absent{})) {
-			return absent{}
+		if slices.Contains(values, any(absentField{})) {
+			return absentField{}
 		}
 		return tuple{&values}
 	case "&":
-		operands := listOf(body)
-		return mask(r.value(operands[0]), operands[len(operands)-1])
+		operands := asList(body)
+		return applyMask(e.evaluateExpr(operands[0]), operands[len(operands)-1])
 	}
 	return nil
 }
 
-func (r nftRule) headerValue(protocol, name string) any {
+// headerValue returns the value of a field in one of the packet's headers, or nil if it is unknown.
+func (e nftEvaluator) headerValue(protocol, name string) any {
 	switch protocol {
-	case "tcp", "th", r.family(), "ether":
+	case "tcp", "th", e.family(), "ether":
 	case "ip", "ip6", "udp", "udplite", "icmp", "icmpv6", "igmp", "sctp", "dccp", "esp", "ah", "comp", "gre", "arp":
-		return absent{}
+		return absentField{}
 	default:
 		return nil
 	}
 
 	switch name {
 	case "dport":
-		return float64(r.port)
+		return float64(e.port)
 	case "sport":
-		return float64(r.sourcePort)
+		return float64(e.sourcePort)
 	case "flags":
 		return flag("syn")
 	case "protocol", "nexthdr":
-		return word{"tcp", "6"}
+		return symbol{"tcp", "6"}
 	case "type":
-		return word{name: r.family()}
+		return symbol{name: e.family()}
 	}
+
 	switch {
 	case protocol == "ether" && name == "saddr":
-		return word{}
+		// An empty symbol matches no particular hardware address.
+		return symbol{}
 	case protocol != "ether" && name == "saddr":
-		return r.source
+		return e.source
 	case protocol != "ether" && name == "daddr":
-		return r.Address
+		return e.Address
 	}
 	return nil
 }
 
-func (r nftRule) metaValue(key string) any {
+// metaValue returns the value of a meta or connection tracking (ct) key, or nil if it is unknown.
+func (e nftEvaluator) metaValue(key string) any {
 	switch key {
 	case "meta iif", "meta iifname":
-		return word{name: r.Interface}
+		return symbol{name: e.Interface}
 	case "meta iiftype":
-		return word{name: "ether"}
+		return symbol{name: "ether"}
 	case "meta iifgroup":
-		return word{"default", "0"}
+		return symbol{"default", "0"}
 	case "meta l4proto", "ct protocol":
-		return word{"tcp", "6"}
+		return symbol{"tcp", "6"}
 	case "meta protocol", "meta nfproto", "ct l3proto":
-		if r.Address.Is6() {
-			return word{"ip6", "ipv6"}
+		if e.Address.Is6() {
+			return symbol{"ip6", "ipv6"}
 		}
-		return word{"ip", "ipv4"}
+		return symbol{"ip", "ipv4"}
 	case "meta pkttype":
-		return word{"host", "unicast"}
+		return symbol{"host", "unicast"}
 	case "meta mark", "ct mark":
 		return 0.0
 	case "meta ipsec", "meta secpath":
-		return word{name: "false"}
+		return symbol{name: "false"}
 	case "meta skuid", "meta skgid", "ct helper":
-		return absent{}
+		return absentField{}
 	case "ct state":
 		return flag("new")
 	case "ct status":
 		return flag("")
 	case "ct direction":
-		return word{name: "original"}
+		return symbol{name: "original"}
 	case "ct ip saddr", "ct ip6 saddr":
-		return r.source
+		return e.source
 	case "ct proto-dst":
-		return float64(r.port)
+		return float64(e.port)
 	}
 	return nil
 }
 
-func mask(value, bits any) any {
-	if set, ok := value.(flag); ok && !slices.Contains(flagsOf(bits), set) {
+// applyMask returns the result of value & bits, or nil if it is unknown.
+func applyMask(value, bits any) any {
+	if setFlag, isFlag := value.(flag); isFlag && !slices.Contains(parseFlags(bits), setFlag) {
 		return flag("")
-	} else if ok || value == 0.0 || value == (absent{}) {
+	} else if isFlag || value == 0.0 || value == (absentField{}) {
 		return value
 	}
 	return nil
 }
 
-// flagsOf reads flags that are joined by commas or by "|".
-func flagsOf(expr any) (all []flag) {
-	if kind, operands := kindOf(expr); kind == "|" {
+// parseFlags returns the flags in an expression that joins them by commas or by "|".
+func parseFlags(expr any) (all []flag) {
+	if kind, operands := splitExpr(expr); kind == "|" {
 		expr = operands
 	}
 	switch expr := expr.(type) {
@@ -251,70 +271,74 @@ func flagsOf(expr any) (all []flag) {
 		return []flag{flag(expr)}
 	case []any:
 		for _, operand := range expr {
-			all = append(all, flagsOf(operand)...)
+			all = append(all, parseFlags(operand)...)
 		}
 	}
 	return all
 }
 
-func (r nftRule) matches(match any) truth {
-	left := r.value(field(match, "left"))
-	right := field(match, "right")
-	if left == (absent{}) {
+// evaluateMatch reports whether the packet satisfies a match statement, which compares a left and a
+// right side.
+func (e nftEvaluator) evaluateMatch(match any) truth {
+	left := e.evaluateExpr(jsonField(match, "left"))
+	right := jsonField(match, "right")
+	if left == (absentField{}) {
 		return no
 	}
 
-	set, isFlag := left.(flag)
+	setFlag, isFlag := left.(flag)
 	number, isNumber := left.(float64)
 	bound, hasBound := right.(float64)
-	switch op := field(match, "op"); {
-	case isFlag && (op == "in" || op == "!") && len(flagsOf(right)) > 0:
-		return truthOf(slices.Contains(flagsOf(right), set) == (op == "in"))
+
+	switch op := jsonField(match, "op"); {
+	case isFlag && (op == "in" || op == "!") && len(parseFlags(right)) > 0:
+		return truthOf(slices.Contains(parseFlags(right), setFlag) == (op == "in"))
 	case op == "==" || op == "in":
-		return r.isIn(left, right)
+		return e.matchesValueOrSet(left, right)
 	case op == "!=":
-		return r.isIn(left, right).not()
+		return e.matchesValueOrSet(left, right).not()
 	case isNumber && hasBound:
 		return truthOf(number < bound && (op == "<" || op == "<=") || number > bound && (op == ">" || op == ">=") || number == bound && (op == "<=" || op == ">="))
 	}
 	return maybe
 }
 
-// equals compares a value with a constant, a prefix or a range.
-func equals(value, expr any) truth {
-	kind, body := kindOf(expr)
+// matchesValue compares a value from evaluateExpr with expr, which is a constant, a prefix, a range
+// or a concatenation of these.
+func matchesValue(value, expr any) truth {
+	kind, body := splitExpr(expr)
 	text, _ := expr.(string)
 	switch {
 	case value == nil:
 		return maybe
 	case kind == "elem":
-		return equals(value, field(body, "val"))
+		return matchesValue(value, jsonField(body, "val"))
 	}
 
-	bounds := listOf(body)
-	first, last := bounds[0], bounds[len(bounds)-1]
+	operands := asList(body)
+	first, last := operands[0], operands[len(operands)-1]
 	switch value := value.(type) {
 	case tuple:
-		if len(bounds) != len(*value.values) {
+		if len(operands) != len(*value.values) {
 			return maybe
 		}
-		all := yes
+		allMatch := yes
 		for i, part := range *value.values {
-			all = min(all, equals(part, bounds[i]))
+			allMatch = min(allMatch, matchesValue(part, operands[i]))
 		}
-		return all
+		return allMatch
 	case flag:
-		flags := flagsOf(expr)
+		flags := parseFlags(expr)
 		return truthOf(slices.Equal(flags, []flag{value}) || value == "" && expr == 0.0)
-	case word:
+	case symbol:
 		text = fmt.Sprint(expr)
-		start, isWildcard := strings.CutSuffix(text, "*")
-		return truthOf(text == value.name || text == value.alias || isWildcard && strings.HasPrefix(value.name, start))
+		prefix, isWildcard := strings.CutSuffix(text, "*")
+		return truthOf(text == value.name || text == value.alias || isWildcard && strings.HasPrefix(value.name, prefix))
 	case netip.Addr:
 		if kind == "prefix" {
-			text = fmt.Sprint(field(body, "addr"), "/", field(body, "len"))
+			text = fmt.Sprint(jsonField(body, "addr"), "/", jsonField(body, "len"))
 		}
-		return truthOf(isInPrefix(value, text) || kind == "range" && isWithin(value, fmt.Sprint(first), fmt.Sprint(last)))
+		return truthOf(isInPrefix(value, text) || kind == "range" && isBetween(value, fmt.Sprint(first), fmt.Sprint(last)))
 	case float64:
 		from, _ := first.(float64)
 		to, _ := last.(float64)
@@ -323,16 +347,17 @@ func equals(value, expr any) truth {
 	return maybe
 }
 
-// isIn is equals, and also takes a set.
-func (r nftRule) isIn(value, set any) truth {
-	name, _ := set.(string)
-	if value == nil || field(set, "set") == nil && !strings.HasPrefix(name, "@") {
-		return equals(value, set)
+// matchesValueOrSet is like matchesValue, but expr may also be a set, one of whose elements must
+// match.
+func (e nftEvaluator) matchesValueOrSet(value, expr any) truth {
+	name, _ := expr.(string)
+	if value == nil || jsonField(expr, "set") == nil && !strings.HasPrefix(name, "@") {
+		return matchesValue(value, expr)
 	}
 
 	found := no
-	for _, element := range r.elements(set) {
-		found = max(found, equals(value, element))
+	for _, element := range e.setElements(expr) {
+		found = max(found, matchesValue(value, element))
 	}
 	return found
 }

@@ -5,25 +5,28 @@ import (
 	"slices"
 )
 
-// Ruleset is the chains of one listing of rules. The zero value refuses nothing, and needs Elements
-// only for rules of nftables.
+// Ruleset holds the chains from one listing of firewall rules. The zero value is an empty ruleset,
+// which refuses nothing.
 type Ruleset struct {
-	// Elements gives the elements of a named set or map of nftables, in the form of
-	// libnftables-json(5). It is asked only when a packet meets the set.
+	// Elements returns the elements of a named nftables set or map, in the format of
+	// libnftables-json(5). It is called only when a packet reaches a rule that uses the set. It may
+	// be nil for iptables rules.
 	Elements func(table, name string) []any
 
+	// chains maps "TABLE CHAIN" to a chain.
 	chains map[string]*chain
 }
 
 type chain struct {
-	// meets is nil unless packets start here.
-	meets func(packet) bool
-	// drops tells that the policy does.
-	drops bool
-	rules []rule
+	// receives reports whether the kernel hands a packet to this chain. It is nil except for the
+	// base chains of incoming packets.
+	receives func(packet) bool
+	// dropsByDefault is true if the chain's policy is to drop.
+	dropsByDefault bool
+	rules          []rule
 }
 
-// rule gives what it does to a packet, and whether it does that.
+// rule returns a rule's action, and whether the rule applies to the packet.
 type rule func(packet) (action, truth)
 
 type action struct {
@@ -35,15 +38,16 @@ type action struct {
 type verdict int
 
 const (
-	goesOn verdict = iota
-	accepts
-	refuses
-	returns
-	jumps
-	goesTo
+	verdictContinue verdict = iota
+	verdictAccept
+	verdictRefuse
+	verdictReturn
+	verdictJump
+	verdictGoto
 )
 
-// truth is ordered so that min is "and", and max is "or".
+// truth is a value of three-valued logic. The constants are ordered so that min means "and" and max
+// means "or".
 type truth int
 
 const (
@@ -74,12 +78,13 @@ type packet struct {
 	sourcePort, port uint16
 }
 
-// Refuses reports whether the rules refuse connections to an uplink. It tries addresses and ports from
-// all over their ranges, of which three in four have to be refused. So it does not matter which
-// single ports or networks the rules name, while opening all high ports leaves no firewall.
+// Refuses reports whether the rules refuse connections to an uplink. It tries source addresses and
+// destination ports that are spread over their whole ranges, and three in four must be refused. So
+// a few open ports or allowed networks do not change the result, but opening all high ports does.
 func (s *Ruleset) Refuses(uplink Uplink) bool {
 	const tries = 16
 	refused := 0
+
 	for i := range tries {
 		p := packet{Uplink: uplink, sourcePort: 49999, port: uint16(2111 + 4096*i)}
 		p.source = netip.AddrFrom4([4]byte{byte(5 + 14*i), 77, 77, 77})
@@ -90,60 +95,71 @@ func (s *Ruleset) Refuses(uplink Uplink) bool {
 			refused++
 		}
 	}
+
 	return 4*refused >= 3*tries
 }
 
-// refusesPacket needs only one base chain to do so, since a packet has to pass them all.
+// refusesPacket reports whether any base chain is certain to refuse p. One is enough, since a
+// packet has to pass them all.
 func (s *Ruleset) refusesPacket(p packet) bool {
-	followed := map[string]fate{}
+	outcomes := map[string]outcome{}
 	for name, c := range s.chains {
-		if c.meets == nil || !c.meets(p) {
+		if c.receives == nil || !c.receives(p) {
 			continue
 		}
-		if f := s.follow(name, p, followed); !f.mayBeAccepted && (c.drops || !f.mayReturn) {
+		if out := s.evaluateChain(name, p, outcomes); !out.mayBeAccepted && (c.dropsByDefault || !out.mayReturn) {
 			return true
 		}
 	}
 	return false
 }
 
-// fate is what a chain can do with a packet, besides refusing it.
-type fate struct{ mayBeAccepted, mayReturn bool }
+// outcome says whether a chain may accept a packet, and whether it may return it to the calling
+// chain. If both are false, the chain is certain to refuse the packet.
+type outcome struct{ mayBeAccepted, mayReturn bool }
 
-// follow goes through each chain once. One that the ruleset lacks returns every packet.
-func (s *Ruleset) follow(name string, p packet, followed map[string]fate) (f fate) {
-	if known, ok := followed[name]; ok {
+// evaluateChain runs p through the named chain. outcomes caches the results by chain name, so that
+// each chain is evaluated once. A chain that is not in the ruleset returns every packet.
+func (s *Ruleset) evaluateChain(name string, p packet, outcomes map[string]outcome) (out outcome) {
+	if known, ok := outcomes[name]; ok {
 		return known
 	}
-	followed[name] = fate{mayBeAccepted: true} // the kernel loads no loop
-	defer func() { followed[name] = f }()
+	// This placeholder ends the recursion in a loop of chains, which the kernel would not load
+	// anyway.
+	outcomes[name] = outcome{mayBeAccepted: true}
+	defer func() { outcomes[name] = out }()
 
 	var rules []rule
 	if c := s.chains[name]; c != nil {
 		rules = c.rules
 	}
+
 	for _, r := range rules {
-		a, applies := r(p)
-		if applies == no || a.verdict == goesOn {
+		act, applies := r(p)
+		if applies == no || act.verdict == verdictContinue {
 			continue
 		}
 
-		next := fate{mayBeAccepted: a.verdict == accepts, mayReturn: a.verdict == returns}
-		if slices.Contains([]verdict{jumps, goesTo}, a.verdict) {
-			next = s.follow(a.target, p, followed)
+		next := outcome{mayBeAccepted: act.verdict == verdictAccept, mayReturn: act.verdict == verdictReturn}
+		if slices.Contains([]verdict{verdictJump, verdictGoto}, act.verdict) {
+			next = s.evaluateChain(act.target, p, outcomes)
 		}
-		f.mayBeAccepted = f.mayBeAccepted || next.mayBeAccepted
-		f.mayReturn = f.mayReturn || next.mayReturn && a.verdict != jumps
-		comesBack := next.mayReturn && a.verdict == jumps
-		if applies == yes && !comesBack {
-			return f
+		out.mayBeAccepted = out.mayBeAccepted || next.mayBeAccepted
+		// After a jump, a returned packet resumes in this chain. After a goto, it returns from this
+		// chain too.
+		out.mayReturn = out.mayReturn || next.mayReturn && act.verdict != verdictJump
+		resumesHere := next.mayReturn && act.verdict == verdictJump
+		if applies == yes && !resumesHere {
+			return out
 		}
 	}
-	f.mayReturn = true
-	return f
+
+	out.mayReturn = true
+	return out
 }
 
-func (s *Ruleset) chain(name string) *chain {
+// ensureChain returns the named chain, and creates it if necessary.
+func (s *Ruleset) ensureChain(name string) *chain {
 	if s.chains == nil {
 		s.chains = map[string]*chain{}
 	}
@@ -153,13 +169,16 @@ func (s *Ruleset) chain(name string) *chain {
 	return s.chains[name]
 }
 
-// isWithin is false for addresses of different families.
-func isWithin(address netip.Addr, first, last string) bool {
+// isBetween reports whether address lies between first and last, inclusive. It is false if the
+// address families differ.
+func isBetween(address netip.Addr, first, last string) bool {
 	from, _ := netip.ParseAddr(first) // an invalid address is less than all others
 	to, _ := netip.ParseAddr(last)
 	return from.IsValid() && from.Compare(address) <= 0 && address.Compare(to) <= 0
 }
 
+// isInPrefix reports whether address lies in the prefix that text names, or equals the address that
+// it names.
 func isInPrefix(address netip.Addr, text string) bool {
 	prefix, _ := netip.ParsePrefix(text) // an invalid prefix contains nothing
 	return prefix.Contains(address) || address.String() == text

@@ -59,7 +59,7 @@ func FuzzRules(f *testing.F) {
 		var expr any
 		_ = json.Unmarshal([]byte(text), &expr) // other text is for iptables
 		refuses := func(rules ...any) bool {
-			s := Ruleset{Elements: func(string, string) []any { return listOf(expr) }}
+			s := Ruleset{Elements: func(string, string) []any { return asList(expr) }}
 			s.AddNftChain("inet t", "in", "input", "accept")
 			for _, statements := range rules {
 				s.AddNftRule("inet t", "in", statements)
@@ -68,7 +68,7 @@ func FuzzRules(f *testing.F) {
 		}
 		drop := map[string]any{"drop": nil}
 		dropIf := func(op string) any {
-			return []any{map[string]any{"match": map[string]any{"op": op, "left": field(expr, "left"), "right": field(expr, "right")}}, drop}
+			return []any{map[string]any{"match": map[string]any{"op": op, "left": jsonField(expr, "left"), "right": jsonField(expr, "right")}}, drop}
 		}
 		if refuses(map[string]any{"accept": nil}, expr) || !refuses(drop, expr) || refuses(dropIf("==")) && refuses(dropIf("!=")) {
 			t.Errorf("%s overrules another rule", text)
