@@ -1,5 +1,5 @@
-// Package winfacts decides what the answers of Windows mean: its version, the state of
-// a service, the firewall, virus scanners and the event log.
+// Package winfacts interprets the values that Windows reports about its version, services,
+// firewall, virus scanners and event log.
 //
-// It calls no system, so its tests run everywhere. Only the Windows build links it.
+// It makes no system calls, so its tests run on every system. Only the Windows build links it.
 package winfacts

@@ -32,7 +32,8 @@ type Event struct {
 	} `xml:"EventData>Data"`
 }
 
-// ParseEvent reads the XML that EvtRender gives, which may hold characters that XML forbids.
+// ParseEvent parses the XML that EvtRender produces. That text may hold characters that XML
+// forbids, so they are replaced by spaces first.
 func ParseEvent(text string) (e Event, err error) {
 	text = strings.Map(func(r rune) rune {
 		if r < ' ' || r == 0xfffe || r == 0xffff {
@@ -40,13 +41,15 @@ func ParseEvent(text string) (e Event, err error) {
 		}
 		return r
 	}, text)
+
 	if err := xml.Unmarshal([]byte(text), &e); err != nil {
 		return Event{}, fmt.Errorf("read an event: %w", err)
 	}
 	return e, nil
 }
 
-func (e Event) value(name string) string {
+// dataValue returns the named value of the event's data, or "" if there is none.
+func (e Event) dataValue(name string) string {
 	for _, d := range e.Data {
 		if d.Name == name {
 			return d.Value
@@ -55,7 +58,8 @@ func (e Event) value(name string) string {
 	return ""
 }
 
-// Values stands in for the message of a source that has left no texts.
+// Values joins the event's data values. The result replaces the message if the event's source has
+// installed no message texts.
 func (e Event) Values() string {
 	var all []string
 	for _, d := range e.Data {
@@ -66,38 +70,42 @@ func (e Event) Values() string {
 	return strings.Join(all, "; ")
 }
 
-// The Security log's events for a login and a failed one.
+// The IDs of the Security log's events for a successful and a failed login.
 const (
 	LoggedOn    = 4624
 	LogonFailed = 4625
 )
 
-// IsLogin tells a person's login at the machine or by Remote Desktop from those of
-// services, file shares and the window manager. An administrator's is logged twice,
-// with and without elevation, and counts once.
+// IsLogin reports whether e is a person's login at the machine or by Remote Desktop, as opposed to
+// a logon of a service, a file share or the window manager. Windows logs an administrator's login
+// twice, with and without elevation; only one of the two events counts.
 func (e Event) IsLogin() bool {
-	return e.isPersonsLogon() && slices.Contains([]string{"2", "10", "11", "12"}, e.value("LogonType"))
+	return e.isHumanLogon() && slices.Contains([]string{"2", "10", "11", "12"}, e.dataValue("LogonType"))
 }
 
-func (e Event) isPersonsLogon() bool {
-	sid := e.value("TargetUserSid")
-	person := strings.HasPrefix(sid, "S-1-5-21-") || strings.HasPrefix(sid, "S-1-12-1-") // the latter are Entra ID's
-	twin := e.isLinked() && e.isElevated()
-	return e.ID == LoggedOn && person && !twin
+func (e Event) isHumanLogon() bool {
+	sid := e.dataValue("TargetUserSid")
+	isPerson := strings.HasPrefix(sid, "S-1-5-21-") || strings.HasPrefix(sid, "S-1-12-1-") // the latter are Entra ID's
+	isDuplicate := e.isLinked() && e.isElevated()
+	return e.ID == LoggedOn && isPerson && !isDuplicate
 }
 
-// isLinked tells one of the two logons of an administrator.
+// isLinked reports whether e is one of the pair of logons that Windows creates for an
+// administrator.
 func (e Event) isLinked() bool {
-	linked := e.value("TargetLinkedLogonId")
+	linked := e.dataValue("TargetLinkedLogonId")
 	return linked != "" && linked != "0x0"
 }
 
-func (e Event) isElevated() bool { return e.value("ElevatedToken") == "%%1842" }
+// isElevated reports whether the logon's token is elevated. "%%1842" is the event log's code for
+// "Yes".
+func (e Event) isElevated() bool { return e.dataValue("ElevatedToken") == "%%1842" }
 
-// MaxEvents bounds a Digest.
+// MaxEvents bounds the number of entries that Digest.Entries returns.
 const MaxEvents = 25
 
-// Digest gathers errors and warnings, with one entry for those that repeat.
+// Digest collects errors and warnings, and counts repeated events in a single entry. The zero value
+// is ready to use.
 type Digest struct {
 	entries map[eventKind]*fleetv1.LoggedEvent
 }
@@ -108,8 +116,9 @@ type eventKind struct {
 	id          uint32
 }
 
-// Add takes each log's events newest first. It gives the entry where e is its first
-// event, for the caller to fill in the message, and else nil.
+// Add counts an event of the named log. The caller must add each log's events newest first. If e
+// starts a new entry, Add returns that entry, so that the caller can fill in the message. Otherwise
+// it returns nil.
 func (d *Digest) Add(log string, e Event) *fleetv1.LoggedEvent {
 	kind := eventKind{log, e.Provider.Name, e.Level, e.ID}
 	if known := d.entries[kind]; known != nil {
@@ -119,35 +128,40 @@ func (d *Digest) Add(log string, e Event) *fleetv1.LoggedEvent {
 	if e.Level < 1 || e.Level > 3 {
 		return nil
 	}
+
 	if d.entries == nil {
 		d.entries = map[eventKind]*fleetv1.LoggedEvent{}
 	}
-	d.entries[kind] = &fleetv1.LoggedEvent{Time: e.Created.Time.UnixMilli(), Log: log, Level: levels()[e.Level-1], Source: e.Provider.Name, Id: e.ID, Count: 1}
+	d.entries[kind] = &fleetv1.LoggedEvent{Time: e.Created.Time.UnixMilli(), Log: log, Level: levelNames()[e.Level-1], Source: e.Provider.Name, Id: e.ID, Count: 1}
 	return d.entries[kind]
 }
 
-func levels() []string { return []string{"critical", "error", "warning"} }
+// levelNames returns the names of the event levels 1 to 3.
+func levelNames() []string { return []string{"critical", "error", "warning"} }
 
-// Entries are the gravest first, and of those the newest. Any user can write to the
-// Application log, so it displaces entries of the System log only down to half.
+// Entries returns at most MaxEvents entries, the most severe first and, within a level, the newest
+// first. Any user can write to the Application log, so up to half of the places are reserved for
+// the System log.
 func (d *Digest) Entries() []*fleetv1.LoggedEvent {
 	var all []*fleetv1.LoggedEvent
-	system := 0
+	systemEntries := 0
 	for _, e := range d.entries {
 		all = append(all, e)
 		if e.GetLog() == "System" {
-			system++
+			systemEntries++
 		}
 	}
+
 	slices.SortFunc(all, func(a, b *fleetv1.LoggedEvent) int {
-		return cmp.Or(slices.Index(levels(), a.GetLevel())-slices.Index(levels(), b.GetLevel()), cmp.Compare(b.GetTime(), a.GetTime()),
+		return cmp.Or(slices.Index(levelNames(), a.GetLevel())-slices.Index(levelNames(), b.GetLevel()), cmp.Compare(b.GetTime(), a.GetTime()),
 			cmp.Compare(a.GetLog(), b.GetLog()), cmp.Compare(a.GetSource(), b.GetSource()), cmp.Compare(a.GetId(), b.GetId()))
 	})
+
 	var out []*fleetv1.LoggedEvent
-	room := MaxEvents - min(system, MaxEvents/2)
+	roomForOtherLogs := MaxEvents - min(systemEntries, MaxEvents/2)
 	for _, e := range all {
 		if e.GetLog() != "System" {
-			if room--; room < 0 {
+			if roomForOtherLogs--; roomForOtherLogs < 0 {
 				continue
 			}
 		}

@@ -15,72 +15,79 @@ import (
 type Profile struct {
 	// Name is "Domain", "Private" or "Public".
 	Name string
-	// Blocks tells that it drops what no rule allows.
+	// Blocks is true if the profile drops the incoming packets that no rule allows.
 	On, Blocks bool
 }
 
 // Firewall is the settings and rules of Windows Firewall.
 type Firewall struct {
 	Profiles []Profile
-	// Rules are in the registry's form ([MS-GPFAS] 2.2.2.19): "v2.30|Action=Allow|Dir=In|".
+	// Rules are in the registry's format ([MS-GPFAS] 2.2.2.19), as in "v2.30|Action=Allow|Dir=In|".
 	Rules []string
 }
 
-// Judge calls the firewall enabled if each profile in use refuses connections to unused ports.
-// It asks inUse, for their names, only where that matters. The digest is the same on
-// every network.
-func (f Firewall) Judge(inUse func() ([]string, error)) (*fleetv1.Firewall, error) {
-	rules, actions := f.incoming()
+// Judge summarises the firewall. It counts as enabled if every active profile refuses connections
+// to unused ports. Judge calls activeProfiles for their names only if the result depends on them.
+// The digest does not depend on the network that the machine is on.
+func (f Firewall) Judge(activeProfiles func() ([]string, error)) (*fleetv1.Firewall, error) {
+	rules, actions := f.incomingRules()
 	digest := sha256.New()
 	fmt.Fprintln(digest, f.Profiles, rules)
 	out := &fleetv1.Firewall{Name: "Windows Firewall", Rules: uint32(len(rules)), Digest: fmt.Sprintf("%.6x", digest.Sum(nil))}
-	var open, idle []string
+
+	// An open profile accepts connections to unused ports. An unfiltered profile blocks nothing at
+	// all.
+	var openProfiles, unfilteredProfiles []string
 	for _, p := range f.Profiles {
-		has := func(action string) bool { return actions[p.Name+" "+action] || actions[" "+action] }
-		refuses := has("Block all") || p.Blocks && !has("Allow all") // a rule that blocks wins
+		hasRule := func(action string) bool { return actions[p.Name+" "+action] || actions[" "+action] }
+		refuses := hasRule("Block all") || p.Blocks && !hasRule("Allow all") // a rule that blocks wins
 		if !p.On || !refuses {
-			open = append(open, p.Name)
+			openProfiles = append(openProfiles, p.Name)
 		}
-		if !p.On || !p.Blocks && !has("Block") {
-			idle = append(idle, p.Name)
+		if !p.On || !p.Blocks && !hasRule("Block") {
+			unfilteredProfiles = append(unfilteredProfiles, p.Name)
 		}
 	}
 
 	isMixed := func(names []string) bool { return len(names) > 0 && len(names) < len(f.Profiles) }
-	used := []string{"Domain", "Private", "Public"}
-	if isMixed(open) || isMixed(idle) {
+	active := []string{"Domain", "Private", "Public"}
+	if isMixed(openProfiles) || isMixed(unfilteredProfiles) {
 		var err error
-		if used, err = inUse(); err != nil {
+		if active, err = activeProfiles(); err != nil {
 			return nil, err
 		}
 	}
-	isUsed := func(name string) bool { return slices.Contains(used, name) }
-	out.Enabled = !slices.ContainsFunc(open, isUsed)
-	if !out.Enabled && !slices.ContainsFunc(idle, isUsed) {
+
+	isActive := func(name string) bool { return slices.Contains(active, name) }
+	out.Enabled = !slices.ContainsFunc(openProfiles, isActive)
+	if !out.Enabled && !slices.ContainsFunc(unfilteredProfiles, isActive) {
 		out.OpenOver = "IPv4"
 	}
 	return out, nil
 }
 
-// Describe gives a line for each profile and rule that the digest covers.
+// Describe returns a line of text for each profile and rule that the digest covers.
 func (f Firewall) Describe() (lines []string) {
 	for _, p := range f.Profiles {
 		lines = append(lines, fmt.Sprintf("Profile=%s On=%t BlocksByDefault=%t", p.Name, p.On, p.Blocks))
 	}
 
-	rules, _ := f.incoming()
-	plain := strings.NewReplacer("Active=TRUE|", "", "Dir=In|", "", "|", " ")
+	rules, _ := f.incomingRules()
+	simplify := strings.NewReplacer("Active=TRUE|", "", "Dir=In|", "", "|", " ")
 	for _, rule := range rules {
-		lines = append(lines, plain.Replace(rule))
+		lines = append(lines, simplify.Replace(rule))
 	}
 	return lines
 }
 
-// incoming returns the active rules for incoming packets, without what changes by itself:
-// the rules of Store apps, names, and versions in the paths of programs. actions has
-// "PROFILE ACTION" for each rule, and also "PROFILE ACTION all" if it covers unused ports. The
-// profile is empty for a rule of all profiles.
-func (f Firewall) incoming() (rules []string, actions map[string]bool) {
+// incomingRules returns the active rules for incoming packets. It leaves out the parts that change
+// without an admin's action: the rules of Store apps, the names of rules, and version numbers in
+// program paths.
+//
+// actions has the key "PROFILE ACTION" for each rule, such as "Public Block". If the rule covers
+// unused ports, "PROFILE ACTION all" is true as well. PROFILE is empty for a rule that applies to
+// all profiles.
+func (f Firewall) incomingRules() (rules []string, actions map[string]bool) {
 	version := regexp.MustCompile(`\d+(\.\d+){2,}`)
 	distinct, actions := map[string]bool{}, map[string]bool{}
 	for _, rule := range f.Rules {
@@ -88,28 +95,31 @@ func (f Firewall) incoming() (rules []string, actions map[string]bool) {
 		if !slices.Contains(fields, "Dir=In") || !slices.Contains(fields, "Active=TRUE") {
 			continue
 		}
-		var kept, profiles []string
-		storeApp := false
+
+		var stableFields, profiles []string
+		isStoreApp := false
 		for _, field := range fields {
 			switch key, value, _ := strings.Cut(field, "="); key {
 			case "", "Name", "Desc", "EmbedCtxt":
 			case "AppPkgId", "PFN", "LUOwn":
-				storeApp = true
+				isStoreApp = true
 			case "App":
 				path := strings.ToLower(value)
-				storeApp = storeApp || strings.Contains(path, `\program files\windowsapps\`)
-				kept = append(kept, "App="+version.ReplaceAllString(path, "*"))
+				isStoreApp = isStoreApp || strings.Contains(path, `\program files\windowsapps\`)
+				stableFields = append(stableFields, "App="+version.ReplaceAllString(path, "*"))
 			case "Profile":
 				profiles = append(profiles, value)
-				kept = append(kept, field)
+				stableFields = append(stableFields, field)
 			default:
-				kept = append(kept, field)
+				stableFields = append(stableFields, field)
 			}
 		}
-		if storeApp {
+		if isStoreApp {
 			continue
 		}
-		distinct[strings.Join(kept, "|")] = true
+
+		distinct[strings.Join(stableFields, "|")] = true
+
 		if len(profiles) == 0 {
 			profiles = []string{""}
 		}
@@ -119,28 +129,28 @@ func (f Firewall) incoming() (rules []string, actions map[string]bool) {
 		}
 		for _, name := range profiles {
 			actions[name+action] = true
-			actions[name+action+" all"] = actions[name+action+" all"] || coversUnusedPorts(kept)
+			actions[name+action+" all"] = actions[name+action+" all"] || coversUnusedPorts(stableFields)
 		}
 	}
 	return slices.Sorted(maps.Keys(distinct)), actions
 }
 
-// coversUnusedPorts reports whether a rule holds for TCP from everywhere, for every program and for
-// most ports.
+// coversUnusedPorts reports whether a rule applies to TCP from every address, to every program, and
+// to more than half of all ports.
 func coversUnusedPorts(fields []string) bool {
 	var namesPorts bool
-	var ports int
+	var portCount int
 	for _, field := range fields {
 		switch key, value, _ := strings.Cut(field, "="); {
 		case slices.Contains([]string{"Action", "Active", "Dir", "Profile", "Edge"}, key), field == "Protocol=6":
 		case strings.HasPrefix(key, "LPort"):
 			var first, last int
-			_, _ = fmt.Sscanf(value, "%d-%d", &first, &last) // a single port counts for none
-			ports += max(0, last-first)
+			_, _ = fmt.Sscanf(value, "%d-%d", &first, &last) // a single port adds nothing to the count
+			portCount += max(0, last-first)
 			namesPorts = true
 		default:
 			return false
 		}
 	}
-	return !namesPorts || ports > 1<<15
+	return !namesPorts || portCount > 1<<15
 }

@@ -7,20 +7,21 @@ import (
 	"warren/fleet/inventory/internal/authlog"
 )
 
-// Attempt reads a person's logon, or a failed one of any account. It leaves out the logons of
-// services, scheduled tasks and computers, and the unlocking of a screen at the machine.
+// Attempt converts an event of the Security log to a login attempt. It accepts a person's logon,
+// and a failed logon of any account. It returns false for the logons of services, scheduled tasks
+// and computers, and for unlocking the screen locally.
 func (e Event) Attempt() (authlog.Attempt, bool) {
-	a := authlog.Attempt{Time: e.Created.Time, Failed: e.ID == LogonFailed, User: e.value("TargetUserName"), Origin: authlog.ParseAddress(e.value("IpAddress"))}
+	a := authlog.Attempt{Time: e.Created.Time, Failed: e.ID == LogonFailed, User: e.dataValue("TargetUserName"), Origin: authlog.ParseAddress(e.dataValue("IpAddress"))}
 	if a.Origin.IsLoopback() || a.Origin.IsUnspecified() {
 		a.Origin = netip.Addr{}
 	}
 
-	switch e.value("LogonType") {
+	switch e.dataValue("LogonType") {
 	case "2", "11":
 		a.Method = "console"
 	case "10", "12":
 		a.Method = "remote desktop"
-	case "7": // an unlock, which is also how Remote Desktop returns to a session
+	case "7": // An unlock. Remote Desktop logs one when it returns to a session.
 		a.Method = "remote desktop"
 		if !a.Origin.IsValid() {
 			return authlog.Attempt{}, false
@@ -34,13 +35,16 @@ func (e Event) Attempt() (authlog.Attempt, bool) {
 
 	if a.Failed {
 		const noSuchUser = "0xc0000064"
-		if strings.EqualFold(e.value("SubStatus"), noSuchUser) || strings.EqualFold(e.value("Status"), noSuchUser) {
+		if strings.EqualFold(e.dataValue("SubStatus"), noSuchUser) || strings.EqualFold(e.dataValue("Status"), noSuchUser) {
 			a.User = ""
 		}
 		return a, true
 	}
 
-	// Over the network, the tokens of ordinary users count as elevated too.
+	// Elevation proves nothing for a network logon, where ordinary users' tokens count as elevated
+	// too.
 	a.Admin = !a.Routine && (e.isLinked() || e.isElevated())
-	return a, e.isPersonsLogon() && !strings.HasSuffix(a.User, "$")
+
+	// The names of computer accounts end in "$".
+	return a, e.isHumanLogon() && !strings.HasSuffix(a.User, "$")
 }

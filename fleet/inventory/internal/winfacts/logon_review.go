@@ -10,36 +10,39 @@ import (
 	"warren/fleet/inventory/internal/authlog"
 )
 
-// Log gives the events of a log, the newest first, while each wants more.
-type Log func(each func(Event) bool) error
+// Log passes the events of a log to yield, the newest first, until yield returns false.
+type Log func(yield func(Event) bool) error
 
-// sshdDelay is how long after Windows sshd may log the same attempt.
+// sshdDelay is the longest time by which sshd's message about an attempt may follow the Security
+// log's event.
 const sshdDelay = 10 * time.Second
 
-// ReviewLogons adds to a review what is new in the Security log and in OpenSSH/Operational, and tells
-// how many events the busier of them had. Only the latter has the origin of an SSH login. Where it
-// cannot be read or sshd does not write to it, the Security log stands in, and that is no error.
-func ReviewLogons(review *authlog.Review, security, openSSH Log) (read int, err error) {
-	logons, err := readNew(security, review.History.Cursor)
+// ReviewLogons adds the new attempts from the Security log and from OpenSSH/Operational to a
+// review. It returns the number of new events in the busier of the two logs.
+//
+// Only OpenSSH's log has the origin of an SSH login. If that log cannot be read, or sshd does not
+// write to it, the Security log's events are used instead, and no error is returned.
+func ReviewLogons(review *authlog.Review, security, openSSH Log) (eventCount int, err error) {
+	logons, err := readLogTail(security, review.History.Cursor)
 	if err != nil {
 		return 0, err
 	}
 	review.History.Cursor = logons.cursor
 
 	isFirstReading := review.History.SSHCursor == ""
-	messages, err := readNew(openSSH, review.History.SSHCursor)
+	sshMessages, err := readLogTail(openSSH, review.History.SSHCursor)
 	if err == nil {
-		review.History.SSHCursor = cmp.Or(messages.cursor, "start")
+		review.History.SSHCursor = cmp.Or(sshMessages.cursor, "start")
 	}
 
 	var attempts []authlog.Attempt
 	for _, e := range logons.events {
-		isInBoth := e.isOfSSHD() && e.Created.Time.Before(messages.newest.Add(sshdDelay))
-		if a, ok := e.Attempt(); ok && !isInBoth {
+		isInBothLogs := e.isRequestedBySSHD() && e.Created.Time.Before(sshMessages.newest.Add(sshdDelay))
+		if a, ok := e.Attempt(); ok && !isInBothLogs {
 			attempts = append(attempts, a)
 		}
 	}
-	for _, e := range messages.events {
+	for _, e := range sshMessages.events {
 		if a, ok := e.sshAttempt(); ok && isFirstReading {
 			review.Learn(a)
 		} else if ok {
@@ -51,50 +54,54 @@ func ReviewLogons(review *authlog.Review, security, openSSH Log) (read int, err 
 	for _, a := range attempts {
 		review.Add(a)
 	}
-	return max(len(logons.events), len(messages.events)), nil
+	return max(len(logons.events), len(sshMessages.events)), nil
 }
 
-// unread is the end of a log.
-type unread struct {
-	// events are the oldest first.
+// logTail is the part of a log that follows a cursor.
+type logTail struct {
+	// events are ordered oldest first.
 	events []Event
-	// cursor and newest are of the log's last event. The cursor has its time beside its number, because
-	// a cleared log starts its numbers again.
+	// cursor identifies the log's last event, and newest is that event's time. The cursor has the
+	// time as well as the record number, because the numbers start again when a log is cleared.
 	cursor string
 	newest time.Time
 }
 
-func readNew(log Log, start string) (unread, error) {
-	u := unread{cursor: start}
+// readLogTail returns the events that follow the event identified by lastCursor.
+func readLogTail(log Log, lastCursor string) (logTail, error) {
+	tail := logTail{cursor: lastCursor}
 	err := log(func(e Event) bool {
 		cursor := fmt.Sprint(e.Record, e.Created.Time.UnixNano())
-		if len(u.events) == 0 {
-			u.cursor = cursor
-			u.newest = e.Created.Time
+		if len(tail.events) == 0 {
+			tail.cursor = cursor
+			tail.newest = e.Created.Time
 		}
-		if cursor != start {
-			u.events = append(u.events, e)
+		if cursor != lastCursor {
+			tail.events = append(tail.events, e)
 		}
-		return cursor != start
+		return cursor != lastCursor
 	})
 	if err != nil {
-		return unread{}, err
+		return logTail{}, err
 	}
-	slices.Reverse(u.events)
-	return u, nil
+
+	slices.Reverse(tail.events)
+	return tail, nil
 }
 
-// isOfSSHD reports whether sshd has asked for a logon of the Security log.
-func (e Event) isOfSSHD() bool {
-	program := strings.ToLower(e.value("ProcessName"))
+// isRequestedBySSHD reports whether sshd requested the logon that an event of the Security log
+// records.
+func (e Event) isRequestedBySSHD() bool {
+	program := strings.ToLower(e.dataValue("ProcessName"))
 	return authlog.IsSSHD(strings.TrimSuffix(program[strings.LastIndex(program, `\`)+1:], ".exe"))
 }
 
-// sshAttempt reads a message of OpenSSH's log. Any user can write there, so it believes only SYSTEM.
+// sshAttempt converts an event of OpenSSH's log to a login attempt. Any user can write to that log,
+// so only events written by SYSTEM are trusted.
 func (e Event) sshAttempt() (authlog.Attempt, bool) {
-	const system = "S-1-5-18"
-	a, ok := authlog.ParseMessage(strings.TrimSpace(e.value("payload")))
+	const systemSID = "S-1-5-18"
+	a, ok := authlog.ParseMessage(strings.TrimSpace(e.dataValue("payload")))
 	a.Time = e.Created.Time
 	a.User = strings.ReplaceAll(a.User, `\\`, `\`) // sshd escapes the backslash after a domain
-	return a, ok && e.Writer.UserID == system && authlog.IsSSHD(e.value("process"))
+	return a, ok && e.Writer.UserID == systemSID && authlog.IsSSHD(e.dataValue("process"))
 }

@@ -9,20 +9,21 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// Version is what the kernel and the registry's key CurrentVersion say.
+// Version is the version of Windows, as the kernel and the registry key CurrentVersion report it.
 type Version struct {
 	Major, Minor, Build, Revision uint32
-	// Product is "Windows 10 Pro", Release "22H2".
+	// Product is a name such as "Windows 10 Pro", and Release a name such as "22H2".
 	Product, Release string
 }
 
-// firstBuildOf11 is where Windows 11 begins, which the registry goes on calling 10.
-const firstBuildOf11 = 22000
+// firstWindows11Build identifies Windows 11, which the registry still calls Windows 10.
+const firstWindows11Build = 22000
 
-// OperatingSystem has the monthly revision in Kernel only.
+// OperatingSystem converts v for the inventory. The revision, which changes with each monthly
+// update, appears only in the field Kernel.
 func (v Version) OperatingSystem() *fleetv1.OperatingSystem {
 	product := cmp.Or(strings.TrimPrefix(v.Product, "Microsoft "), "Windows")
-	if edition, ok := strings.CutPrefix(product, "Windows 10"); ok && v.Build >= firstBuildOf11 {
+	if edition, ok := strings.CutPrefix(product, "Windows 10"); ok && v.Build >= firstWindows11Build {
 		product = "Windows 11" + edition
 	}
 	version := fmt.Sprintf("%d.%d.%d", v.Major, v.Minor, v.Build)
@@ -31,25 +32,25 @@ func (v Version) OperatingSystem() *fleetv1.OperatingSystem {
 	}
 }
 
-// Virtual goes by the firmware's names. The processor is no help: Windows 11 runs on a
-// hypervisor of its own.
+// IsVirtual reports whether the firmware's vendor and model name a virtual machine. The processor's
+// hypervisor flag does not help, because Windows 11 runs on a hypervisor of its own.
 func Virtual(vendor, model string) bool {
 	name := strings.ToLower(vendor + " " + model)
 	guests := []string{"virtual machine", "vmware", "virtualbox", "qemu", "kvm", "hvm domu", "parallels", "amazon ec2", "google compute engine", "openstack", "nutanix ahv"}
 	return !strings.Contains(name, ".metal") && slices.ContainsFunc(guests, func(guest string) bool { return strings.Contains(name, guest) })
 }
 
-// Service is what the service manager says of one.
+// Service is the status and start type of a Windows service.
 type Service struct {
 	// State and ExitCode come from SERVICE_STATUS.
 	State, ExitCode uint32
-	// Automatic services start with Windows, at once or delayed. Triggered ones start
-	// and stop with some event.
+	// Automatic services start with Windows, at once or after a delay. Triggered services start and
+	// stop when some event occurs.
 	Automatic, Triggered bool
 }
 
-// Word is the state of a fleetv1.SystemService. Many automatic services stop when they
-// have nothing to do, so only one that stopped with an error has failed.
+// StateName returns the state for a fleetv1.SystemService. Many automatic services stop when they
+// have nothing to do, so a service counts as failed only if it stopped with an error.
 func (s Service) Word() string {
 	const (
 		startPending    = 2
@@ -58,6 +59,7 @@ func (s Service) Word() string {
 		stopped         = 1
 		neverStarted    = 1077
 	)
+
 	switch {
 	case s.State == running:
 		return "running"
@@ -69,8 +71,8 @@ func (s Service) Word() string {
 	return "stopped"
 }
 
-// ComesAndGoes tells the ports that Windows and browsers open as they please, to find
-// addresses, the time, neighbours and updates.
+// IsTransientPort reports whether Windows or a browser opens and closes this port by itself, to get
+// an address or the time, or to find neighbours or updates.
 func ComesAndGoes(protocol string, port uint16, program string) bool {
 	if protocol == "udp" {
 		return slices.Contains([]uint16{68, 123, 137, 138, 546, 1900, 3702, 5050, 5353, 5355}, port)

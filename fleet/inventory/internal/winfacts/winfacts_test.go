@@ -193,6 +193,6 @@ func FuzzWhatWindowsSays(f *testing.F) {
 		d.Add("System", e)
 		d.Entries()
 		_, _ = firewall(text).Judge(nil)
-		unixMilli(text)
+		parseCIMTime(text)
 	})
 }
