@@ -18,80 +18,89 @@ import (
 	"warren/fleet/internal/winsys"
 )
 
-// localUser is an account of the machine itself.
+// localUser is an account of the machine itself, not of its domain.
 type localUser struct {
 	name, sid string
-	rid       uint32
-	disabled  bool
+	// rid is the relative ID, which is the last number of the SID.
+	rid      uint32
+	disabled bool
 }
 
-func windowsAccounts(_ context.Context, req request) (reading, error) {
+func readWindowsAccounts(_ context.Context, req readRequest) (reading, error) {
 	users, err := localUsers()
 	if err != nil {
 		return reading{}, fmt.Errorf("list local accounts: %w", err)
 	}
-	admins, err := administrators()
+	admins, err := administratorSIDs()
 	if err != nil {
 		return reading{}, fmt.Errorf("list the group Administrators: %w", err)
 	}
-	return judgeAccounts(users, admins, accountName, req), nil
+	return accountsReading(users, admins, lookUpAccountName, req), nil
 }
 
-// judgeAccounts lists the local users that are enabled, and the other members of the
-// group Administrators. Only a domain controller can name those, so their names are
-// kept, and one that had none at first stays a SID in events: else a laptop would gain
-// admins whenever it comes back to the office.
-func judgeAccounts(users []localUser, adminSIDs []string, nameOf func(sid string) string, req request) reading {
-	accounts := factsOf("account")
-	admins := factsOf("admin")
-	r := found(&fleetv1.Inventory{}, accounts, admins)
+// accountsReading lists the enabled local users, and the non-local members of the group
+// Administrators.
+//
+// Only a domain controller can resolve the SIDs of those members, so their names are saved and
+// looked up at most once an hour. If a member's first lookup fails, events go on calling it by its
+// SID. Otherwise a laptop would seem to gain admins whenever it returns to the office.
+func accountsReading(users []localUser, adminSIDs []string, nameOf func(sid string) string, req readRequest) reading {
+	accounts := newFactSet("account")
+	admins := newFactSet("admin")
+	r := newReading(&fleetv1.Inventory{}, accounts, admins)
 	r.Kept = map[string]string{}
 	r.Seen = map[string]time.Time{}
+
 	for _, u := range users {
-		admin := slices.Contains(adminSIDs, u.sid)
+		isAdmin := slices.Contains(adminSIDs, u.sid)
 		if u.disabled {
 			continue
 		}
 		accounts.values[u.name] = ""
-		if admin {
+		if isAdmin {
 			admins.values[u.name] = ""
 		}
-		r.Part.Accounts = append(r.Part.Accounts, &fleetv1.Account{Name: u.name, Uid: u.rid, Admin: admin})
+		r.Part.Accounts = append(r.Part.Accounts, &fleetv1.Account{Name: u.name, Uid: u.rid, Admin: isAdmin})
 	}
-	for _, sid := range distinct(adminSIDs) {
+
+	for _, sid := range sortedUnique(adminSIDs) {
 		if slices.ContainsFunc(users, func(u localUser) bool { return u.sid == sid }) {
 			continue
 		}
+
 		name := req.last.Kept["name "+sid]
-		asked := req.last.Seen[sid]
-		if req.now.Sub(asked).Abs() >= time.Hour {
+		lookedUpAt := req.last.Seen[sid]
+		if req.now.Sub(lookedUpAt).Abs() >= time.Hour {
 			name = cmp.Or(nameOf(sid), name)
-			asked = req.now
+			lookedUpAt = req.now
 		}
+
 		subject := cmp.Or(req.last.Kept["subject "+sid], name, sid)
 		r.Kept["name "+sid] = name
 		r.Kept["subject "+sid] = subject
-		r.Seen[sid] = asked
+		r.Seen[sid] = lookedUpAt
 		admins.values[subject] = ""
-		r.Part.Accounts = append(r.Part.Accounts, &fleetv1.Account{Name: cmp.Or(name, sid), Uid: uint32(number(sid[strings.LastIndex(sid, "-")+1:])), Admin: true})
+		r.Part.Accounts = append(r.Part.Accounts, &fleetv1.Account{Name: cmp.Or(name, sid), Uid: uint32(parseNumber(sid[strings.LastIndex(sid, "-")+1:])), Admin: true})
 	}
 	return r
 }
 
-// accountName is `DOMAIN\name`; empty where it cannot be had now.
-func accountName(text string) string {
-	sid, err := windows.StringToSid(text)
+// lookUpAccountName returns the `DOMAIN\name` of a SID, or "" if the lookup fails.
+func lookUpAccountName(sidText string) string {
+	sid, err := windows.StringToSid(sidText)
 	if err != nil {
 		return ""
 	}
 	name, domain, _, err := sid.LookupAccount("")
-	return pick(err == nil, strings.TrimPrefix(domain+`\`+name, `\`), "")
+	return ifElse(err == nil, strings.TrimPrefix(domain+`\`+name, `\`), "")
 }
 
-func netError(status uintptr) error { return pick[error](status == 0, nil, windows.Errno(status)) }
+// netError converts the status of a netapi32 call to an error, or to nil for success.
+func netError(status uintptr) error { return ifElse[error](status == 0, nil, windows.Errno(status)) }
 
-// userModals calls read with a USER_MODALS_INFO structure of that level.
-func userModals(level uintptr, read func(unsafe.Pointer)) error {
+// withUserModals calls read with a pointer to the USER_MODALS_INFO structure of the given level.
+// The pointer is valid only during the call.
+func withUserModals(level uintptr, read func(unsafe.Pointer)) error {
 	var info *byte
 	if status, _, _ := netUserModalsGet.Call(0, level, uintptr(unsafe.Pointer(&info))); status != 0 || info == nil {
 		return cmp.Or(netError(status), errNoAnswer)
@@ -102,19 +111,22 @@ func userModals(level uintptr, read func(unsafe.Pointer)) error {
 
 var errNoAnswer = errors.New("the system gives no answer")
 
-// localUsers are none on a domain controller, which would list the whole domain.
+// localUsers lists the machine's own accounts. It returns none on a domain controller, where the
+// call would list the whole domain.
 func localUsers() (all []localUser, err error) {
 	const (
 		domainController = 2
 		normalAccounts   = 2
 		disabled         = 2
-		everything       = 0xffffffff
+		unlimitedSize    = 0xffffffff
 	)
 	if windows.RtlGetVersion().ProductType == domainController {
 		return nil, nil
 	}
+
+	// A user's SID is the machine's SID followed by the user's relative ID.
 	var machineSID string
-	err = userModals(2, func(info unsafe.Pointer) {
+	err = withUserModals(2, func(info unsafe.Pointer) {
 		machineSID = (*struct {
 			_   *uint16
 			sid *windows.SID
@@ -123,25 +135,28 @@ func localUsers() (all []localUser, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	type userInfo20 struct {
 		name, _, _ *uint16
 		flags, rid uint32
 	}
 	var list *byte
 	var n, total uint32
-	if err := windows.NetUserEnum(nil, 20, normalAccounts, &list, everything, &n, &total, nil); err != nil {
+	if err := windows.NetUserEnum(nil, 20, normalAccounts, &list, unlimitedSize, &n, &total, nil); err != nil {
 		return nil, err
 	}
 	defer func() { _ = windows.NetApiBufferFree(list) }()
+
 	for _, u := range unsafe.Slice((*userInfo20)(unsafe.Pointer(list)), n) {
 		all = append(all, localUser{windows.UTF16PtrToString(u.name), fmt.Sprint(machineSID, "-", u.rid), u.rid, u.flags&disabled != 0})
 	}
 	return all, nil
 }
 
-// administrators are the SIDs in the built-in group, whose name depends on the language.
-func administrators() (sids []string, err error) {
-	const everything = 0xffffffff
+// administratorSIDs returns the members of the built-in group Administrators. It finds the group by
+// its SID, because the name depends on the system's language.
+func administratorSIDs() (sids []string, err error) {
+	const unlimitedSize = 0xffffffff
 	group, err := windows.CreateWellKnownSid(windows.WinBuiltinAdministratorsSid)
 	if err != nil {
 		return nil, err
@@ -150,52 +165,59 @@ func administrators() (sids []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var list **windows.SID
 	var n, total uint32
-	status, _, _ := netLocalGroupGetMembers.Call(0, uintptr(unsafe.Pointer(windows.StringToUTF16Ptr(name))), 0, uintptr(unsafe.Pointer(&list)), everything,
+	status, _, _ := netLocalGroupGetMembers.Call(0, uintptr(unsafe.Pointer(windows.StringToUTF16Ptr(name))), 0, uintptr(unsafe.Pointer(&list)), unlimitedSize,
 		uintptr(unsafe.Pointer(&n)), uintptr(unsafe.Pointer(&total)), 0)
-	if status != 0 || list == nil { // the built-in Administrator cannot be removed from it
+	// The group is never empty, because the built-in Administrator cannot be removed from it.
+	if status != 0 || list == nil {
 		return nil, cmp.Or(netError(status), errNoAnswer)
 	}
 	defer func() { _ = windows.NetApiBufferFree((*byte)(unsafe.Pointer(list))) }()
+
 	for _, sid := range unsafe.Slice(list, n) {
 		sids = append(sids, sid.String())
 	}
 	return sids, nil
 }
 
-// windowsPasswordRules leaves EmptyPasswords unknown: only trying to log in would tell.
-func windowsPasswordRules(context.Context, request) (reading, error) {
+// readWindowsPasswordRules reads the minimum password length. It leaves EmptyPasswords unknown,
+// because only a login attempt would reveal an empty password.
+func readWindowsPasswordRules(context.Context, readRequest) (reading, error) {
 	rules := &fleetv1.PasswordRules{}
-	if err := userModals(0, func(info unsafe.Pointer) { rules.MinLength = *(*uint32)(info) }); err != nil {
+	if err := withUserModals(0, func(info unsafe.Pointer) { rules.MinLength = *(*uint32)(info) }); err != nil {
 		return reading{}, fmt.Errorf("read the password policy: %w", err)
 	}
-	return found(&fleetv1.Inventory{PasswordRules: rules}), nil
+	return newReading(&fleetv1.Inventory{PasswordRules: rules}), nil
 }
 
-// windowsLogins has the sessions that somebody is logged in to, connected or not.
-func windowsLogins(context.Context, request) (reading, error) {
+// readWindowsLogins lists the sessions that a user is logged in to, whether connected or not.
+func readWindowsLogins(context.Context, readRequest) (reading, error) {
+	// Values of WTS_INFO_CLASS, and the offset in bytes of LogonTime in WTSINFOW.
 	const (
-		userName    = 5
-		domainName  = 7
-		clientName  = 10
-		sessionInfo = 24
-		logonTime   = 200
+		userName        = 5
+		domainName      = 7
+		clientName      = 10
+		sessionInfo     = 24
+		logonTimeOffset = 200
 	)
-	if err := available(wtsQuerySessionInformation); err != nil {
+
+	if err := requireProcs(wtsQuerySessionInformation); err != nil {
 		return reading{}, err
 	}
 	sessions, err := winsys.Sessions()
 	if err != nil {
 		return reading{}, err
 	}
-	if len(sessions) == 0 { // that of the services is always there
+	if len(sessions) == 0 { // the services' session always exists
 		return reading{}, fmt.Errorf("list sessions: %w", errNoAnswer)
 	}
-	computer, _ := windows.ComputerName() // without it local users are named with their machine
+
+	computer, _ := windows.ComputerName() // if this fails, local users keep the machine's name as a prefix
 	var all []*fleetv1.Login
 	for _, s := range sessions {
-		ask := func(class uintptr) []uint16 {
+		querySession := func(class uintptr) []uint16 {
 			var answer *uint16
 			var size uint32
 			if ok, _, _ := wtsQuerySessionInformation.Call(0, uintptr(s.ID), class, uintptr(unsafe.Pointer(&answer)), uintptr(unsafe.Pointer(&size))); ok == 0 || answer == nil {
@@ -204,66 +226,73 @@ func windowsLogins(context.Context, request) (reading, error) {
 			defer windows.WTSFreeMemory(uintptr(unsafe.Pointer(answer)))
 			return slices.Clone(unsafe.Slice(answer, size/2))
 		}
-		l := &fleetv1.Login{User: windows.UTF16ToString(ask(userName)), Terminal: cmp.Or(s.Station, "disconnected")}
-		if l.User == "" {
+
+		login := &fleetv1.Login{User: windows.UTF16ToString(querySession(userName)), Terminal: cmp.Or(s.Station, "disconnected")}
+		if login.User == "" {
 			continue
 		}
-		if domain := windows.UTF16ToString(ask(domainName)); domain != "" && !strings.EqualFold(domain, computer) {
-			l.User = domain + `\` + l.User
+		if domain := windows.UTF16ToString(querySession(domainName)); domain != "" && !strings.EqualFold(domain, computer) {
+			login.User = domain + `\` + login.User
 		}
-		l.From = windows.UTF16ToString(ask(clientName))
-		if info := ask(sessionInfo); len(info) >= logonTime/2+4 { // WTSINFOW
-			if t := (*windows.Filetime)(unsafe.Pointer(&info[logonTime/2])); t.HighDateTime != 0 {
-				l.Since = t.Nanoseconds() / 1e6
+		login.From = windows.UTF16ToString(querySession(clientName))
+		if info := querySession(sessionInfo); len(info) >= logonTimeOffset/2+4 { // WTSINFOW
+			if t := (*windows.Filetime)(unsafe.Pointer(&info[logonTimeOffset/2])); t.HighDateTime != 0 {
+				login.Since = t.Nanoseconds() / 1e6
 			}
 		}
-		all = append(all, l)
+		all = append(all, login)
 	}
+
 	return loginsReading(all), nil
 }
 
-// machineLock is after how many seconds the machine's policy locks an idle screen; 0 is never.
-func machineLock() uint32 {
-	seconds, _ := machineKey(`SOFTWARE\Microsoft\Windows\CurrentVersion\Policies\System`).number("InactivityTimeoutSecs")
-	minutes, _ := machineKey(`SOFTWARE\Microsoft\PolicyManager\current\device\DeviceLock`).number("MaxInactivityTimeDeviceLock")
-	return sooner(seconds, 60*minutes)
+// machineLockSeconds returns the idle time after which the machine's policy locks the screen, or 0
+// if it never does.
+func machineLockSeconds() uint32 {
+	seconds, _ := machineKey(`SOFTWARE\Microsoft\Windows\CurrentVersion\Policies\System`).readNumber("InactivityTimeoutSecs")
+	minutes, _ := machineKey(`SOFTWARE\Microsoft\PolicyManager\current\device\DeviceLock`).readNumber("MaxInactivityTimeDeviceLock")
+	return shorterTimeout(seconds, 60*minutes)
 }
 
-// sooner takes 0 for never.
-func sooner(a, b uint32) uint32 { return pick(a == 0 || b == 0, max(a, b), min(a, b)) }
+// shorterTimeout returns the shorter of two timeouts, where 0 means never.
+func shorterTimeout(a, b uint32) uint32 { return ifElse(a == 0 || b == 0, max(a, b), min(a, b)) }
 
 const screenSaverPolicy = `Software\Policies\Microsoft\Windows\Control Panel\Desktop`
 
-// screenSaverLock is after how many seconds a screen saver's settings lock; 0 is never.
-func screenSaverLock(settings key) uint32 {
-	active, _ := settings.number("ScreenSaveActive")
-	secure, _ := settings.number("ScreenSaverIsSecure")
-	seconds, _ := settings.number("ScreenSaveTimeOut")
-	return pick(active == 1 && secure == 1, seconds, 0)
+// screenSaverLockSeconds returns the idle time after which the screen saver settings in a registry
+// key lock the screen, or 0 if they never do.
+func screenSaverLockSeconds(settings registryKey) uint32 {
+	active, _ := settings.readNumber("ScreenSaveActive")
+	secure, _ := settings.readNumber("ScreenSaverIsSecure")
+	seconds, _ := settings.readNumber("ScreenSaveTimeOut")
+	return ifElse(active == 1 && secure == 1, seconds, 0)
 }
 
-// windowsScreenLockRules reads policies, and no user's own settings. Of those for users
-// the laxest counts, and while nobody is logged in the last one seen.
-func windowsScreenLockRules(_ context.Context, req request) (reading, error) {
-	ofUsers := uint32(number(req.last.Kept["users"]))
-	for i, user := range slices.Collect(maps.Values(loadedUsers())) {
-		if seconds := screenSaverLock(user.below(screenSaverPolicy)); i == 0 || seconds == 0 || ofUsers != 0 && seconds > ofUsers {
-			ofUsers = seconds
+// readWindowsScreenLockRules reads the policies for the machine and for its users, but not the
+// users' own settings. Among the logged-in users, the laxest policy counts. While nobody is logged
+// in, the value from the last reading is used.
+func readWindowsScreenLockRules(_ context.Context, req readRequest) (reading, error) {
+	userSeconds := uint32(parseNumber(req.last.Kept["users"]))
+	for i, user := range slices.Collect(maps.Values(loggedInUserKeys())) {
+		if seconds := screenSaverLockSeconds(user.subkey(screenSaverPolicy)); i == 0 || seconds == 0 || userSeconds != 0 && seconds > userSeconds {
+			userSeconds = seconds
 		}
 	}
-	idle := sooner(machineLock(), ofUsers)
-	r := found(&fleetv1.Inventory{ScreenLockRules: &fleetv1.ScreenLockRules{Desktop: "Windows", IdleSeconds: idle, Enforced: idle > 0}})
-	r.Kept = map[string]string{"users": fmt.Sprint(ofUsers)}
+
+	idleSeconds := shorterTimeout(machineLockSeconds(), userSeconds)
+	r := newReading(&fleetv1.Inventory{ScreenLockRules: &fleetv1.ScreenLockRules{Desktop: "Windows", IdleSeconds: idleSeconds, Enforced: idleSeconds > 0}})
+	r.Kept = map[string]string{"users": fmt.Sprint(userSeconds)}
 	return r, nil
 }
 
-// screenLock is true where a policy locks the screen, or the screen saver of the person who
-// runs the node. Otherwise it is unknown, since Windows may lock when the display goes off.
-func (*windowsMachine) screenLock(context.Context, int) *bool {
-	own := key{registry.CURRENT_USER, `Control Panel\Desktop`}
-	locks := machineLock() > 0
-	if user, err := windows.GetCurrentProcessToken().GetTokenUser(); err == nil && isPerson(user.User.Sid.String()) {
-		locks = locks || screenSaverLock(key{registry.CURRENT_USER, screenSaverPolicy}) > 0 || own.text("SCRNSAVE.EXE") != "" && screenSaverLock(own) > 0
+// locksScreen returns true if a policy locks the idle screen, or if the screen saver of the person
+// who runs the node does. Otherwise it returns nil for unknown, since Windows may still lock when
+// the display turns off.
+func (*windowsMachine) locksScreen(context.Context, int) *bool {
+	userSettings := registryKey{registry.CURRENT_USER, `Control Panel\Desktop`}
+	locks := machineLockSeconds() > 0
+	if user, err := windows.GetCurrentProcessToken().GetTokenUser(); err == nil && isPersonSID(user.User.Sid.String()) {
+		locks = locks || screenSaverLockSeconds(registryKey{registry.CURRENT_USER, screenSaverPolicy}) > 0 || userSettings.readString("SCRNSAVE.EXE") != "" && screenSaverLockSeconds(userSettings) > 0
 	}
-	return pick(locks, &locks, nil)
+	return ifElse(locks, &locks, nil)
 }

@@ -14,11 +14,11 @@ func TestVirusProtectionIsOnOnlyWhileTheDaemonRuns(t *testing.T) {
 	f.expectSeries(series.VirusProtection, things{"": 0})
 
 	f.write(clamSocket, "")
-	f.after(interval)
+	f.after(checkInterval)
 	f.expectSeries(series.VirusProtection, things{"": 1})
 
 	delete(f.programs, "clamscan")
-	check(t, os.Remove(f.path(clamSocket)))
-	f.after(interval)
+	check(t, os.Remove(f.fullPath(clamSocket)))
+	f.after(checkInterval)
 	f.expectSeries(series.VirusProtection, things{"": 0})
 }

@@ -23,86 +23,100 @@ const (
 
 func (apt) name() string { return "apt" }
 
-func (apt) database() []string { return []string{dpkgStatus} }
+func (apt) databaseFiles() []string { return []string{dpkgStatus} }
 
-func (apt) lists() []string {
+func (apt) packageListFiles() []string {
 	return []string{aptLists, aptLists + "/*Release", "/etc/apt/sources.list", "/etc/apt/preferences", "/etc/apt/*.d/*", "/var/lib/apt/extended_states"}
 }
 
-func (a apt) pending(ctx context.Context) (*fleetv1.Updates, error) {
-	lists := a.listsFolder(ctx)
-	if !hasAptIndex(lists) {
-		return nil, lacking("the machine has no package lists; apt-get update fetches them")
+// pendingUpdates simulates an upgrade. It marks the count of security updates as unknown if the
+// machine has no security suite, or has never fetched the list of one.
+func (a apt) pendingUpdates(ctx context.Context) (*fleetv1.Updates, error) {
+	listsDir := a.listsFolder(ctx)
+	if !hasAptIndex(listsDir) {
+		return nil, unsupportedErrorf("the machine has no package lists; apt-get update fetches them")
 	}
-	defer takeTurn(ctx, lists)() // apt takes some 100 MB
-	sources, err := a.sources(ctx)
+
+	defer waitForFolderLock(ctx, listsDir)() // apt needs about 100 MB of memory
+	sources, err := a.configuredSources(ctx)
 	if err != nil {
 		return nil, err
 	}
-	u := updatesAsOf(datable(sources))
-	if info, err := os.Stat(lists); err == nil {
+	u := newUpdates(sourcesForListAge(sources))
+	if info, err := os.Stat(listsDir); err == nil {
 		u.ListsTime = cmp.Or(u.ListsTime, info.ModTime().UnixMilli())
 	}
-	var kept []*fleetv1.PendingUpdate // held packages are among them
-	var inKept bool
+
+	// The output names the packages that are kept back, including held ones, on indented lines
+	// below a heading.
+	var keptBack []*fleetv1.PendingUpdate
+	var inKeptBackList bool
 	err = a.simulate(ctx, func(line []byte) {
-		if inKept && bytes.HasPrefix(line, []byte("  ")) {
+		if inKeptBackList && bytes.HasPrefix(line, []byte("  ")) {
 			// With Show-Versions, each name is followed by "(1 => 2)".
 			names, _, _ := strings.Cut(string(line), "(")
 			for name := range strings.FieldsSeq(names) {
-				kept = append(kept, &fleetv1.PendingUpdate{Name: name})
+				keptBack = append(keptBack, &fleetv1.PendingUpdate{Name: name})
 			}
 			return
 		}
-		inKept = bytes.HasSuffix(line, []byte("have been kept back:"))
+		inKeptBackList = bytes.HasSuffix(line, []byte("have been kept back:"))
 		if p := parseAptLine(string(line)); p != nil {
 			u.Packages = append(u.Packages, p)
 		}
 	}, "dist-upgrade")
+
 	if err == nil {
-		err = a.markSuperseded(ctx, slices.Concat(u.Packages, kept))
+		err = a.markHiddenSecurityUpdates(ctx, slices.Concat(u.Packages, keptBack))
 	}
-	for _, p := range kept {
+	for _, p := range keptBack {
 		if p.Security {
-			holdBack(u, p.Name)
+			addHeldSecurity(u, p.Name)
 		}
 	}
+
 	sources = slices.DeleteFunc(sources, func(s aptSource) bool { return !s.security })
 	if len(sources) == 0 && !slices.ContainsFunc(u.Packages, (*fleetv1.PendingUpdate).GetSecurity) {
-		doubt(u, "no package source is a security suite")
+		markSecurityUnknown(u, "no package source is a security suite")
 	}
 	for _, s := range sources {
-		doubtUnfetched(u, s.packageSource)
+		markIfNeverFetched(u, s.packageSource)
 	}
-	u.OldKernels = a.oldKernels(ctx)
-	return u, pick(causeOf(err) == unsupported && len(u.Packages) > 0, nil, err)
+
+	u.OldKernels = a.countOldKernels(ctx)
+	// A missing apt-cache is tolerated if the simulation has found updates.
+	return u, ifElse(causeOf(err) == causeUnsupported && len(u.Packages) > 0, nil, err)
 }
 
-// listsFolder is the full path of apt's package lists, which its configuration may move.
+// listsFolder returns the full path of the folder with apt's package lists, which apt's
+// configuration can move.
 func (a apt) listsFolder(ctx context.Context) string {
 	var answer string
-	err := a.run(ctx, lines(func(line []byte) { answer = string(line) }), "apt-config", "shell", "LISTS", "Dir::State::lists/d")
-	if folder := setting(answer, "LISTS", "="); err == nil && folder != "" {
+	err := a.runProgram(ctx, lineParser(func(line []byte) { answer = string(line) }), "apt-config", "shell", "LISTS", "Dir::State::lists/d")
+	if folder := findSetting(answer, "LISTS", "="); err == nil && folder != "" {
 		return folder
 	}
-	return a.path(aptLists)
+	return a.fullPath(aptLists)
 }
 
 func hasAptIndex(folder string) bool {
-	entries, _ := os.ReadDir(folder) // a folder that cannot be read has none
+	entries, _ := os.ReadDir(folder) // an unreadable folder counts as empty
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.Contains(e.Name(), "_Packages") })
 }
 
-func (a apt) simulate(ctx context.Context, each func(line []byte), command string) error {
-	return a.run(ctx, lines(each), "apt-get", "--simulate", "--quiet", "-o", "Debug::NoLocking=true", "-o", "Dir::Log::Planner=", command)
+// simulate does a dry run of an apt-get command, and calls onLine for each line of its output.
+func (a apt) simulate(ctx context.Context, onLine func(line []byte), command string) error {
+	return a.runProgram(ctx, lineParser(onLine), "apt-get", "--simulate", "--quiet", "-o", "Debug::NoLocking=true", "-o", "Dir::Log::Planner=", command)
 }
 
-// downgrade tells that a pin asks for an older version, which fixes nothing.
-func downgrade(p *fleetv1.PendingUpdate) bool { return debver.Compare(p.Available, p.Installed) < 0 }
+// isDowngrade reports whether a pin asks for an older version. A downgrade is never a security
+// update.
+func isDowngrade(p *fleetv1.PendingUpdate) bool { return debver.Compare(p.Available, p.Installed) < 0 }
 
-// markSuperseded finds the security updates that a later version from another suite
-// has replaced, and those of packages that are known by name only. apt lists a package's
-// versions from the newest down:
+// markHiddenSecurityUpdates sets Security on the updates that the simulation does not show as
+// security updates: those where a later version from another suite supersedes the security fix,
+// and kept-back packages, of which only the name is known. It parses "apt-cache policy", which
+// lists a package's versions from the newest down, and marks the installed one with "***":
 //
 //	nginx:
 //	  Candidate: 1.24
@@ -110,46 +124,48 @@ func downgrade(p *fleetv1.PendingUpdate) bool { return debver.Compare(p.Availabl
 //	     1.24 500
 //	        500 http://deb.debian.org/debian-security bookworm-security/main amd64 Packages
 //	 *** 1.22 100
-func (a apt) markSuperseded(ctx context.Context, all []*fleetv1.PendingUpdate) error {
-	others := map[string]*fleetv1.PendingUpdate{}
+func (a apt) markHiddenSecurityUpdates(ctx context.Context, all []*fleetv1.PendingUpdate) error {
+	unmarked := map[string]*fleetv1.PendingUpdate{}
 	for _, p := range all {
-		if !p.Security && !downgrade(p) {
-			others[p.Name] = p
+		if !p.Security && !isDowngrade(p) {
+			unmarked[p.Name] = p
 		}
 	}
-	if len(others) == 0 {
+	if len(unmarked) == 0 {
 		return nil
 	}
+
 	var current *fleetv1.PendingUpdate
-	var offered bool // the version is the one on offer, or below it
-	return a.run(ctx, lines(func(line []byte) {
-		switch f := strings.Fields(string(line)); {
-		case len(f) == 1 && line[0] != ' ':
-			current = others[strings.TrimSuffix(f[0], ":")]
-			offered = false
-		case current == nil || len(f) < 2:
-		case f[0] == "Candidate:":
-			current.Available = cmp.Or(current.Available, f[1])
-		case f[0] == "***":
+	var reachedCandidate bool // true from the candidate version downwards
+	return a.runProgram(ctx, lineParser(func(line []byte) {
+		switch fields := strings.Fields(string(line)); {
+		case len(fields) == 1 && line[0] != ' ':
+			current = unmarked[strings.TrimSuffix(fields[0], ":")]
+			reachedCandidate = false
+		case current == nil || len(fields) < 2:
+		case fields[0] == "Candidate:":
+			current.Available = cmp.Or(current.Available, fields[1])
+		case fields[0] == "***":
 			current = nil
 		case !bytes.HasPrefix(line, []byte("      ")):
-			offered = offered || f[0] == current.Available
-		case offered && len(f) > 2 && strings.Contains(f[2], "-security/"):
+			reachedCandidate = reachedCandidate || fields[0] == current.Available
+		case reachedCandidate && len(fields) > 2 && strings.Contains(fields[2], "-security/"):
 			current.Security = true
 		}
-	}), "apt-cache", slices.AppendSeq([]string{"policy", "--"}, maps.Keys(others))...)
+	}), "apt-cache", slices.AppendSeq([]string{"policy", "--"}, maps.Keys(unmarked))...)
 }
 
-// parseAptLine reads an upgrade, and gives nil for any other line:
+// parseAptLine parses a simulated upgrade of one package, and returns nil for any other line:
 //
 //	Inst nginx [1.22] (1.24 Debian:12.5/stable, Debian-Security:12/stable-security [amd64])
 func parseAptLine(line string) *fleetv1.PendingUpdate {
-	f := strings.SplitN(line, " ", 5)
-	if len(f) < 5 || f[0] != "Inst" || !strings.HasPrefix(f[2], "[") {
+	fields := strings.SplitN(line, " ", 5)
+	if len(fields) < 5 || fields[0] != "Inst" || !strings.HasPrefix(fields[2], "[") {
 		return nil
 	}
-	origins, _, _ := strings.Cut(f[4], "[")
-	p := &fleetv1.PendingUpdate{Name: f[1], Installed: strings.Trim(f[2], "[]"), Available: strings.TrimPrefix(f[3], "(")}
-	p.Security = securitySuite(origins) && !downgrade(p)
+
+	origins, _, _ := strings.Cut(fields[4], "[")
+	p := &fleetv1.PendingUpdate{Name: fields[1], Installed: strings.Trim(fields[2], "[]"), Available: strings.TrimPrefix(fields[3], "(")}
+	p.Security = isSecuritySuite(origins) && !isDowngrade(p)
 	return p
 }

@@ -12,26 +12,30 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// A package is foreign if the distribution's advisories do not apply to it: a backport, a PPA's, or a
-// vendor's build. Two things show that. One is a mark in its version. The other is that a repository of
-// another origin offers this very version. That no repository offers it shows nothing, since superseded
-// versions leave the mirrors. Only the lists of other origins are read, which are few and small.
+// A package is foreign if the distribution's advisories do not apply to it, because it is a
+// backport or comes from a PPA or a vendor. There are two signs of that: a mark in the package's
+// version, or a repository of another origin that offers exactly this version.
+//
+// A version that no repository offers proves nothing, since superseded versions leave the mirrors.
+// So only the lists of other origins are read, which are few and small.
 
-// hasForeignMark reports whether a version has what backports, PPAs, PostgreSQL's and Ondřej Surý's
-// repositories, Raspberry Pi and Ubuntu's FIPS builds put into theirs.
+// hasForeignMark reports whether a version has a mark that is typical of backports, PPAs,
+// PostgreSQL's and Ondřej Surý's repositories, Raspberry Pi's builds or Ubuntu's FIPS builds.
 func hasForeignMark(version string) bool {
 	version = strings.ToLower(version)
 	marks := []string{"~bpo", "+bpo", "ppa", "pgdg", "sury.org", "+rpt", "fips"}
 	return slices.ContainsFunc(marks, func(mark string) bool { return strings.Contains(version, mark) })
 }
 
-// offers is what the repositories of one origin have of a machine's packages.
-type offers struct {
+// originOffers lists the installed packages that the repositories of one origin offer.
+type originOffers struct {
 	installed []*fleetv1.InstalledPackage
-	// isMirror is true if they have the distribution's base, as a firm's own copy of it does.
+	// isMirror is true if these repositories offer the package base-files. They are then a copy of
+	// the distribution, such as a firm's own mirror, and their packages are not foreign.
 	isMirror bool
 }
 
+// markForeign sets Foreign on the installed packages that are foreign.
 func (a apt) markForeign(ctx context.Context, all []*fleetv1.InstalledPackage) {
 	byName := map[string][]*fleetv1.InstalledPackage{}
 	for _, p := range all {
@@ -40,14 +44,14 @@ func (a apt) markForeign(ctx context.Context, all []*fleetv1.InstalledPackage) {
 		byName[name] = append(byName[name], p)
 	}
 
-	byOrigin := map[string]*offers{}
+	byOrigin := map[string]*originOffers{}
 	for _, release := range a.glob(aptLists + "/*Release") {
-		origin := otherOrigin(release)
+		origin := foreignOrigin(release)
 		if origin == "" {
 			continue
 		}
 		if byOrigin[origin] == nil {
-			byOrigin[origin] = &offers{}
+			byOrigin[origin] = &originOffers{}
 		}
 		for _, index := range a.indexesOf(release) {
 			a.readOffers(ctx, index, byName, byOrigin[origin])
@@ -61,22 +65,24 @@ func (a apt) markForeign(ctx context.Context, all []*fleetv1.InstalledPackage) {
 	}
 }
 
-// otherOrigin returns the origin that a release file names, unless it is the distribution's own. It is
-// empty also where none is named, as in a plain folder of packages, and for a copy of a security suite.
-func otherOrigin(path string) string {
+// foreignOrigin returns the origin that a release file names; backports count as a separate origin.
+// It returns "" for the distribution's own origin, for a copy of a security suite, and if the file
+// names no origin, as in a plain folder of packages.
+func foreignOrigin(path string) string {
 	f, err := os.Open(path)
 	if err != nil {
 		return ""
 	}
 	defer f.Close()
-	head, _ := io.ReadAll(io.LimitReader(f, 4<<10)) // what it has read counts
+	head, _ := io.ReadAll(io.LimitReader(f, 4<<10)) // after an error, the part that was read is used
 
-	origin := setting(string(head), "Origin", ":")
-	suite := setting(string(head), "Suite", ":") + " " + setting(string(head), "Codename", ":")
+	origin := findSetting(string(head), "Origin", ":")
+	suite := findSetting(string(head), "Suite", ":") + " " + findSetting(string(head), "Codename", ":")
 	switch {
 	case strings.Contains(suite, "-backports"):
 		return origin + " backports"
-	case origin == "Debian", strings.HasPrefix(origin, "Ubuntu"), securitySuite(suite): // Ubuntu Pro's is UbuntuESM
+	case origin == "Debian", strings.HasPrefix(origin, "Ubuntu"), isSecuritySuite(suite):
+		// The prefix also covers Ubuntu Pro, whose origin is UbuntuESM.
 		return ""
 	}
 	return origin
@@ -90,24 +96,24 @@ func (a apt) indexesOf(release string) []string {
 	})
 }
 
-// readOffers adds the installed packages that a list has in their very version. A list that cannot be read
-// has none, so that its packages are compared with the advisories.
-func (a apt) readOffers(ctx context.Context, path string, installed map[string][]*fleetv1.InstalledPackage, to *offers) {
+// readOffers adds to offers the installed packages that a package list has in exactly their
+// version. An unreadable list adds none, so its packages are still compared with the advisories.
+func (a apt) readOffers(ctx context.Context, path string, installed map[string][]*fleetv1.InstalledPackage, offers *originOffers) {
 	var candidates []*fleetv1.InstalledPackage
-	parse := lines(func(line []byte) {
+	parse := lineParser(func(line []byte) {
 		if name, isName := bytes.CutPrefix(line, []byte("Package: ")); isName {
 			candidates = installed[string(name)]
-			to.isMirror = to.isMirror || string(name) == "base-files" && !strings.Contains(path, "-backports")
+			offers.isMirror = offers.isMirror || string(name) == "base-files" && !strings.Contains(path, "-backports")
 		}
 		for _, p := range candidates {
 			if version, isVersion := bytes.CutPrefix(line, []byte("Version: ")); isVersion && string(version) == p.GetVersion() {
-				to.installed = append(to.installed, p)
+				offers.installed = append(offers.installed, p)
 			}
 		}
 	})
 
 	if !strings.HasSuffix(path, "_Packages") { // apt has compressed it
-		_ = a.run(ctx, parse, "/usr/lib/apt/apt-helper", "cat-file", path)
+		_ = a.runProgram(ctx, parse, "/usr/lib/apt/apt-helper", "cat-file", path)
 	} else if f, err := os.Open(path); err == nil {
 		defer f.Close()
 		_ = parse(f)

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// KernelVersion is "6.1.0-18" for a package of apt that belongs to that one kernel, such as
-// linux-image-6.1.0-18-amd64, and empty for any other. The names come from apt's setting
-// VersionedKernelPackages.
+// KernelVersion returns the kernel version that an apt package belongs to, such as "6.1.0-18" for
+// linux-image-6.1.0-18-amd64. It returns "" for a package that is not tied to one kernel. The name
+// patterns come from apt's setting VersionedKernelPackages.
 func KernelVersion(name string) string {
 	if !strings.HasPrefix(name, "linux-") && !strings.Contains(name, "-kernel-") && !strings.Contains(name, "-modules-") {
 		return ""
@@ -17,29 +17,30 @@ func KernelVersion(name string) string {
 	return strings.TrimPrefix(regexp.MustCompile(`-\d+\.\d+\.\d+(-\d+)?`).FindString(name), "-")
 }
 
-// Unneeded returns the packages that apt marks as removable, without those of the running
-// kernel. Other package managers give none.
+// Unneeded returns the packages that "apt-get autoremove" would remove, except those of the running
+// kernel. For other package managers it returns nil.
 func (s Software) Unneeded(ctx context.Context) ([]string, error) {
 	if a, ok := s.manager.(apt); ok {
-		return a.unneeded(ctx)
+		return a.unneededPackages(ctx)
 	}
 	return nil, nil
 }
 
-func (a apt) unneeded(ctx context.Context) (names []string, err error) {
-	running := KernelVersion("linux-" + a.text("/proc/sys/kernel/osrelease"))
+func (a apt) unneededPackages(ctx context.Context) (names []string, err error) {
+	running := KernelVersion("linux-" + a.readText("/proc/sys/kernel/osrelease"))
 	err = a.simulate(ctx, func(line []byte) {
-		if f := strings.Fields(string(line)); len(f) > 1 && (f[0] == "Remv" || f[0] == "Purg") && (running == "" || KernelVersion(f[1]) != running) {
-			names = append(names, f[1])
+		if fields := strings.Fields(string(line)); len(fields) > 1 && (fields[0] == "Remv" || fields[0] == "Purg") && (running == "" || KernelVersion(fields[1]) != running) {
+			names = append(names, fields[1])
 		}
 	}, "autoremove")
 	return names, err
 }
 
-// oldKernels counts those that can be removed. apt keeps two, so it is not asked where
-// there are no more. The updates are known without the count, so a failure gives 0.
-func (a apt) oldKernels(ctx context.Context) uint32 {
-	kernels := func(names []string) uint32 {
+// countOldKernels returns the number of kernels that can be removed. apt always keeps two, so it is
+// asked only if more are installed. A failure gives 0, since the list of updates is useful without
+// this count.
+func (a apt) countOldKernels(ctx context.Context) uint32 {
+	countKernels := func(names []string) uint32 {
 		var versions []string
 		for _, name := range names {
 			if v := KernelVersion(name); v != "" && !slices.Contains(versions, v) {
@@ -48,14 +49,16 @@ func (a apt) oldKernels(ctx context.Context) uint32 {
 		}
 		return uint32(len(versions))
 	}
-	all, _ := a.installed(ctx)
-	names := make([]string, len(all))
-	for i, p := range all {
+
+	installed, _ := a.installedPackages(ctx)
+	names := make([]string, len(installed))
+	for i, p := range installed {
 		names[i] = p.Name
 	}
-	if kernels(names) <= 2 {
+	if countKernels(names) <= 2 {
 		return 0
 	}
-	names, _ = a.unneeded(ctx)
-	return kernels(names)
+
+	names, _ = a.unneededPackages(ctx)
+	return countKernels(names)
 }

@@ -20,12 +20,14 @@ import (
 	"warren/fleet/series"
 )
 
-const maxCertificate = 1 << 20
+const maxCertificateBytes = 1 << 20
 
-func certificates(patterns []string, own string) reader {
-	return func(_ context.Context, req request) (reading, error) {
-		r := found(&fleetv1.Inventory{})
-		r.Kept = map[string]string{} // the pattern by which each file was found
+// certificateReader returns a reader for the expiry of the certificate files that match patterns.
+// It also reads the node's own certificate at ownPath, if that file exists.
+func certificateReader(patterns []string, ownPath string) readFunc {
+	return func(_ context.Context, req readRequest) (reading, error) {
+		r := newReading(&fleetv1.Inventory{})
+		r.Kept = map[string]string{} // maps each file to the pattern that matched it
 		var paths []string
 		for _, pattern := range patterns {
 			for _, path := range watchedFiles(pattern, req.last.Kept) {
@@ -33,15 +35,16 @@ func certificates(patterns []string, own string) reader {
 				r.Kept[path] = pattern
 			}
 		}
-		if _, err := os.Stat(own); err == nil {
-			paths = append(paths, own)
+		if _, err := os.Stat(ownPath); err == nil {
+			paths = append(paths, ownPath)
 		}
+
 		var errs []error
-		for _, path := range distinct(paths) {
+		for _, path := range sortedUnique(paths) {
 			subject, notAfter, err := readCertificate(path)
 			if err != nil {
 				errs = append(errs, err)
-				r.Gauges = append(r.Gauges, boolean(series.CertificateUnreadable, path, true))
+				r.Gauges = append(r.Gauges, boolGauge(series.CertificateUnreadable, path, true))
 				continue
 			}
 			r.Part.Certificates = append(r.Part.Certificates, &fleetv1.WatchedCertificate{Path: path, Subject: subject, NotAfter: notAfter.UnixMilli()})
@@ -51,29 +54,32 @@ func certificates(patterns []string, own string) reader {
 	}
 }
 
-// watchedFiles returns the files that a pattern matches. It adds the files that matched before,
-// unless they were deleted while others are left. If there are none it returns the pattern itself,
-// because the error from opening it gives the reason.
-func watchedFiles(pattern string, before map[string]string) []string {
-	paths, _ := filepath.Glob(pattern) // it passes over folders that cannot be read
-	othersLeft := len(paths) > 0
-	for path, by := range before {
-		if by != pattern || path == pattern {
+// watchedFiles returns the files that match a pattern. previous maps the files of the last reading
+// to their patterns. A file that no longer matches stays in the result, so that it is reported as
+// unreadable, unless it was deleted and other files still match. If there is no file at all, the
+// result is the pattern itself, because the error from opening it gives the reason.
+func watchedFiles(pattern string, previous map[string]string) []string {
+	paths, _ := filepath.Glob(pattern) // Glob skips unreadable folders
+	hasMatches := len(paths) > 0
+	for path, matchedBy := range previous {
+		if matchedBy != pattern || path == pattern {
 			continue
 		}
-		if _, err := os.Lstat(path); !othersLeft || !errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Lstat(path); !hasMatches || !errors.Is(err, fs.ErrNotExist) {
 			paths = append(paths, path)
 		}
 	}
+
 	if len(paths) == 0 {
 		return []string{pattern}
 	}
 	return paths
 }
 
-// readCertificate tells when a file's chain expires, and with which certificate.
+// readCertificate returns the name and the expiry of the first certificate to expire in a file's
+// chain.
 func readCertificate(path string) (subject string, notAfter time.Time, err error) {
-	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > maxCertificate) {
+	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > maxCertificateBytes) {
 		return "", notAfter, fmt.Errorf("%s is not a file of at most 1 MiB", path)
 	}
 	data, err := os.ReadFile(path)
@@ -86,11 +92,13 @@ func readCertificate(path string) (subject string, notAfter time.Time, err error
 	return subject, notAfter, nil
 }
 
-// pemCertificate has the labels of RFC 7468, section 5.1, and that of OpenSSL's trust settings.
+// pemCertificate matches the start of a PEM block and captures its Base64 text. It accepts the
+// labels of RFC 7468, section 5.1, and OpenSSL's label for certificates with trust settings.
 var pemCertificate = regexp.MustCompile(`-----BEGIN (?:TRUSTED |X509 |X\.509 )?CERTIFICATE-----([^-]*)`)
 
-// certificate follows RFC 5280, section 4.1. It leaves alone what says nothing of the
-// expiry: crypto/x509 refuses serial numbers, keys and extensions that servers use.
+// certificate is the structure in RFC 5280, section 4.1. Fields that do not affect the expiry stay
+// unparsed. crypto/x509 is not used, because it refuses serial numbers, keys and extensions that
+// real servers have.
 type certificate struct {
 	Signed struct {
 		Version                   int `asn1:"optional,explicit,default:0,tag:0"`
@@ -103,8 +111,10 @@ type certificate struct {
 	}
 }
 
+// parseCertificate is like readCertificate for a file's contents, which are PEM blocks or a single
+// DER certificate.
 func parseCertificate(data []byte) (subject string, notAfter time.Time, err error) {
-	text := bytes.ReplaceAll(data, []byte{0}, nil) // PEM is ASCII, so this undoes UTF-16
+	text := bytes.ReplaceAll(data, []byte{0}, nil) // PEM is ASCII, so dropping zero bytes decodes UTF-16
 	blocks := pemCertificate.FindAllSubmatch(text, -1)
 	all := make([]certificate, max(1, len(blocks)))
 	for i := range all {
@@ -117,33 +127,38 @@ func parseCertificate(data []byte) (subject string, notAfter time.Time, err erro
 			return "", notAfter, err
 		}
 	}
+
 	c := firstToExpire(all)
-	return cmp.Or(c.commonName(), c.firstHost()), c.expiry(), nil
+	return cmp.Or(c.commonName(), c.firstDNSName()), c.expiry(), nil
 }
 
-// firstToExpire chooses among the machine's own certificate, which is the first that
-// has issued no other, and its issuers. Of an issuer that was renewed, the latest counts.
+// firstToExpire returns the certificate that expires first among the leaf and its chain of issuers.
+// The leaf is the first certificate that has issued no other. If an issuer has been renewed, its
+// latest certificate is used.
 func firstToExpire(all []certificate) certificate {
-	latest := map[string]certificate{}
-	issuers := map[string]bool{}
+	latestBySubject := map[string]certificate{}
+	isIssuer := map[string]bool{}
 	for _, c := range all {
-		if c.expiry().After(latest[c.subject()].expiry()) {
-			latest[c.subject()] = c
+		if c.expiry().After(latestBySubject[c.subject()].expiry()) {
+			latestBySubject[c.subject()] = c
 		}
 		if c.issuer() != c.subject() {
-			issuers[c.issuer()] = true
+			isIssuer[c.issuer()] = true
 		}
 	}
-	link := all[max(0, slices.IndexFunc(all, func(c certificate) bool { return !issuers[c.subject()] }))]
-	first := link
+
+	// Walk from the leaf up to the root.
+	current := all[max(0, slices.IndexFunc(all, func(c certificate) bool { return !isIssuer[c.subject()] }))]
+	earliest := current
 	for {
-		delete(latest, link.subject()) // so a root, or a circle of cross-signatures, ends the chain
-		next, ok := latest[link.issuer()]
+		// Use each subject once, so that a root or a cycle of cross-signatures ends the walk.
+		delete(latestBySubject, current.subject())
+		next, ok := latestBySubject[current.issuer()]
 		if !ok {
-			return first
+			return earliest
 		}
-		if link = next; link.expiry().Before(first.expiry()) {
-			first = link
+		if current = next; current.expiry().Before(earliest.expiry()) {
+			earliest = current
 		}
 	}
 }
@@ -152,7 +167,7 @@ func (c certificate) subject() string   { return string(c.Signed.Subject.FullByt
 func (c certificate) issuer() string    { return string(c.Signed.Issuer.FullBytes) }
 func (c certificate) expiry() time.Time { return c.Signed.Validity.NotAfter }
 
-// commonName is empty where it cannot be read.
+// commonName returns the subject's common name, or "" if it cannot be parsed.
 func (c certificate) commonName() string {
 	var parts pkix.RDNSequence
 	var name pkix.Name
@@ -162,18 +177,20 @@ func (c certificate) commonName() string {
 	return name.CommonName
 }
 
-// firstHost is the first DNS name among the alternative names, if there is one.
-func (c certificate) firstHost() string {
-	const dnsName = 2
+// firstDNSName returns the first DNS name in the extension Subject Alternative Name (2.5.29.17), or
+// "" if there is none.
+func (c certificate) firstDNSName() string {
+	const dnsNameTag = 2
 	var extensions []pkix.Extension
-	_, _ = asn1.Unmarshal(c.Signed.Extensions.Bytes, &extensions) // the name is only shown
+	_, _ = asn1.Unmarshal(c.Signed.Extensions.Bytes, &extensions) // the name is only for display
+
 	for _, e := range extensions {
 		var names []asn1.RawValue
 		if _, err := asn1.Unmarshal(e.Value, &names); err != nil || !e.Id.Equal(asn1.ObjectIdentifier{2, 5, 29, 17}) {
 			continue
 		}
 		for _, name := range names {
-			if name.Tag == dnsName {
+			if name.Tag == dnsNameTag {
 				return string(name.Bytes)
 			}
 		}

@@ -25,7 +25,7 @@ func TestAChainExpiresWithItsFirstLink(t *testing.T) {
 		cat old-root root >tls/renewed
 		cat leaf other >tls/unrelated
 		{ cat root; head -n 2 leaf; } >tls/cut`)
-	f.cfg.Certificates = []string{f.path("tls/*")}
+	f.cfg.Certificates = []string{f.fullPath("tls/*")}
 	f.start()
 	got := map[string]string{}
 	for _, c := range f.inventory().GetCertificates() {
@@ -35,5 +35,5 @@ func TestAChainExpiresWithItsFirstLink(t *testing.T) {
 		"usual": "leaf 216h0m0s", "reversed": "leaf 216h0m0s", "short-issuer": "middle 720h0m0s",
 		"renewed-root": "leaf 216h0m0s", "renewed": "root 48h0m0s", "unrelated": "leaf 216h0m0s",
 	})
-	f.expectSeries(series.CertificateUnreadable, things{f.path("tls/cut"): 1})
+	f.expectSeries(series.CertificateUnreadable, things{f.fullPath("tls/cut"): 1})
 }

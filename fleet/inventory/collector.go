@@ -18,7 +18,7 @@ import (
 	"warren/fleet"
 )
 
-// Collector keeps one machine's inventory current.
+// Collector keeps one machine's inventory up to date, and reports it through the outbox.
 type Collector struct {
 	cfg      Config
 	log      *slog.Logger
@@ -27,74 +27,80 @@ type Collector struct {
 	store    store
 	gauges   atomic.Pointer[[]gauge]
 
-	// sharing admits one Share at a time, and guards shared and the store of a
-	// private machine.
-	sharing chan struct{}
-	shared  *fleetv1.Inventory
+	// shareLock lets one call of Share run at a time. It guards lastShared and, on a private
+	// machine, the store.
+	shareLock  chan struct{}
+	lastShared *fleetv1.Inventory
 
-	// The rest belongs to Run.
+	// The following fields belong to Run's goroutine.
 	sources []*source
-	// patience is how long a round waits for a source before it goes on.
-	patience time.Duration
-	state    state
-	// events and packages wait for the outbox.
-	events   []*fleetv1.Event
-	packages *fleetv1.PackageList
-	// packagesQueued tells that a list has been queued since the start.
+	// sourceWait is how long a round waits for one source before it moves on.
+	sourceWait time.Duration
+	state      state
+	// unsentEvents and unsentPackages have yet to be put into the outbox.
+	unsentEvents   []*fleetv1.Event
+	unsentPackages *fleetv1.PackageList
+	// packagesQueued is true once a package list has been queued since the node started.
 	packagesQueued bool
-	// changed tells that the inventory differs from the one put last, urgent that
-	// the difference should not wait, unsaved that state is newer than its file.
+	// changed is true if the inventory differs from the last one sent, and urgent if that
+	// difference should not wait. unsaved is true if state is newer than its file.
 	changed, urgent, unsaved bool
-	// repaid is when the inventories put so far fit into bytesPerMinute.
-	repaid  time.Time
-	failing bool
+	// budgetUsedUntil is the time up to which the inventories sent so far have used the budget of
+	// bytesPerMinute.
+	budgetUsedUntil time.Time
+	// reportFailing is true if the last report failed, so that the warning is logged only once.
+	reportFailing bool
 }
 
-// Config is what a Collector needs.
+// Config configures a Collector.
 type Config struct {
-	// Dir is the collector's own folder. It is made when needed.
+	// Dir is the collector's own folder. It is created when needed.
 	Dir    string
 	Outbox fleet.Outbox
-	// Version is warren's.
+	// Version is the version of warren.
 	Version string
 	// Log may be nil.
 	Log *slog.Logger
-	// Certificates are files whose expiry is watched, Backups files or folders whose
-	// age is. Both may be patterns of filepath.Match.
+	// Certificates lists files whose expiry is watched. Backups lists files or folders whose age is
+	// watched. Both may hold patterns of filepath.Match.
 	Certificates, Backups []string
-	// WithHostFiles calls a function outside the service's view of the files. Nil calls it in place.
+	// WithHostFiles calls a function with the host's view of the file system, parts of which are
+	// hidden from the service. If it is nil, the service's own view is used.
 	WithHostFiles func(func() error) error
-	// OwnCertificate is a file of the node whose expiry is watched as long as it exists.
+	// OwnCertificate is the node's own certificate file. Its expiry is watched as long as it
+	// exists.
 	OwnCertificate string
-	// SessionChanges gets a value when somebody logs in or out. It may be nil.
+	// SessionChanges delivers a value when a user logs in or out. It may be nil.
 	SessionChanges <-chan struct{}
-	// Incidents is sent a value, without waiting, when Samples has one that should alert soon.
-	// It may be nil.
+	// Incidents is signalled, without blocking, when Samples has a new incident that should raise
+	// an alert soon. It may be nil.
 	Incidents chan<- struct{}
 
-	// Private tells that the machine is its owner's (BYOD).
+	// Private is true if the machine belongs to its user (BYOD).
 	Private bool
-	// Sharing gives that owner's answer, on any goroutine. Nil is not asked.
+	// Sharing returns whether the owner of a private machine has agreed to share its inventory. It
+	// may be called on any goroutine. If it is nil, the owner counts as not yet asked.
 	Sharing func() fleetv1.Sharing
-	// OwnerUID is that owner's local user; 0 where unknown.
+	// OwnerUID is the owner's local user ID, or 0 if unknown.
 	OwnerUID int
 }
 
 const (
-	// interval is how often the sources' files are checked for changes.
-	interval = 20 * time.Second
-	// Inventories take bytesPerMinute in the long run. Minor changes such as logins
-	// may be minorBurst bytes ahead of that, those with an event urgentBurst.
+	// checkInterval is how often the sources' files are checked for changes.
+	checkInterval = 20 * time.Second
+	// Inventories may use bytesPerMinute on average. A minor change, such as a login, is sent while
+	// the budget is overdrawn by at most minorBurst bytes. For an urgent change, such as one with
+	// an event, the limit is urgentBurst.
 	bytesPerMinute = 400
 	minorBurst     = 32 << 10
 	urgentBurst    = 512 << 10
-	// maxEvents bounds those that wait for the outbox.
+	// maxEvents bounds the events that wait for the outbox.
 	maxEvents = 20_000
 )
 
-// New loads what the last run left in cfg.Dir, and starts nothing.
+// New returns a collector with the state that the last run saved in cfg.Dir. It starts nothing.
 func New(cfg Config) *Collector {
-	return newCollector(cfg, machine{root: "/", pid: os.Getpid(), command: command})
+	return newCollector(cfg, machine{root: "/", pid: os.Getpid(), command: newCommand})
 }
 
 func newCollector(cfg Config, m machine) *Collector {
@@ -102,37 +108,43 @@ func newCollector(cfg Config, m machine) *Collector {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
 	c := &Collector{
-		cfg: cfg, log: cfg.Log.With("part", "inventory"), machine: m, platform: m.platform(), store: store{dir: cfg.Dir, unwritten: map[string][]byte{}},
-		sharing: make(chan struct{}, 1), patience: time.Second,
+		cfg: cfg, log: cfg.Log.With("part", "inventory"), machine: m, platform: m.detectPlatform(), store: store{dir: cfg.Dir, unwritten: map[string][]byte{}},
+		shareLock: make(chan struct{}, 1), sourceWait: time.Second,
 	}
+
 	if !cfg.Private {
-		c.sources = m.sources(cfg)
+		c.sources = m.newSources(cfg)
 		c.state = decodeState(c.store.get(stateFile))
 		c.updateGauges(time.Now())
 	}
 	return c
 }
 
-// Run reads and reports until ctx ends. It leaves a goroutine behind only if that
-// is stuck in the kernel, as on a dead network mount.
+// Run reads the sources and reports changes until ctx ends. It leaves a goroutine behind only if
+// that goroutine is stuck in the kernel, as on a dead network mount.
 func (c *Collector) Run(ctx context.Context) error {
 	if c.cfg.Private {
 		c.runPrivate(ctx)
 		return nil
 	}
+
 	defer c.awaitSources()
-	// Machines that start together do not run their costly programs together.
-	settled := time.Now().Add(interval + rand.N(interval))
+	// Costly sources wait for a random time, so that machines which start together do not run their
+	// costly programs together.
+	costlyAllowedAt := time.Now().Add(checkInterval + rand.N(checkInterval))
 	for {
 		now := time.Now()
-		c.round(ctx, now, !now.Before(settled))
-		pause := interval
-		if now.Before(settled) {
-			pause = min(pause, time.Until(settled))
+		c.runRound(ctx, now, !now.Before(costlyAllowedAt))
+
+		pause := checkInterval
+		if now.Before(costlyAllowedAt) {
+			pause = min(pause, time.Until(costlyAllowedAt))
 		}
-		if slices.ContainsFunc(c.sources, func(s *source) bool { return s.result != nil && now.Sub(s.began) < interval }) {
+		// Look again soon for the result of a reading that has just begun.
+		if slices.ContainsFunc(c.sources, func(s *source) bool { return s.inFlight != nil && now.Sub(s.lastStarted) < checkInterval }) {
 			pause = time.Second
 		}
+
 		select {
 		case <-ctx.Done():
 			return nil
@@ -140,161 +152,180 @@ func (c *Collector) Run(ctx context.Context) error {
 		case <-c.cfg.SessionChanges:
 			for _, s := range c.sources {
 				if s.section == "logins" || s.section == "login_history" {
-					s.stamp++ // as if a file of its had changed
+					s.watchStamp++ // as if one of its files had changed
 				}
 			}
 		}
 	}
 }
 
+// awaitSources waits up to two seconds for the readings that are still running, and discards their
+// results.
 func (c *Collector) awaitSources() {
-	limit := time.After(2 * time.Second)
+	timeout := time.After(2 * time.Second)
 	for _, s := range c.sources {
-		if s.result == nil {
+		if s.inFlight == nil {
 			continue
 		}
 		select {
-		case <-s.result:
-			s.result = nil
-			s.began = time.Time{}
-		case <-limit:
+		case <-s.inFlight:
+			s.inFlight = nil
+			s.lastStarted = time.Time{}
+		case <-timeout:
 			return
 		}
 	}
 }
 
-// round reads the sources that are due, the costly ones only if asked to, and
-// reports what is new.
-func (c *Collector) round(ctx context.Context, now time.Time, costly bool) {
-	read := false
+// runRound reads the sources that are due, and reports the changes.
+func (c *Collector) runRound(ctx context.Context, now time.Time, includeCostly bool) {
+	hasResults := false
 	for _, s := range c.sources {
-		if s.costly && !costly {
+		if s.costly && !includeCostly {
 			continue
 		}
-		r, ok := s.poll(ctx, c.machine, c.requestFor(s, now), c.patience)
+		r, ok := s.poll(ctx, c.machine, c.requestFor(s, now), c.sourceWait)
 		if ctx.Err() != nil {
 			return
 		}
 		if ok {
-			c.take(s, r, now)
-			read = true
+			c.applyResult(s, r, now)
+			hasResults = true
 		}
 	}
-	if read {
+
+	if hasResults {
 		c.updateGauges(now)
 		c.announceIncidents()
 	}
-	err := c.report(now)
-	if err != nil && !c.failing {
+
+	err := c.reportAndSave(now)
+	if err != nil && !c.reportFailing {
 		c.log.Warn("the inventory was not stored; it is kept in memory", "err", err)
 	}
-	c.failing = err != nil
+	c.reportFailing = err != nil
 }
 
-func (c *Collector) requestFor(s *source, now time.Time) request {
-	return request{
-		now: now, last: c.state.Readings[s.section], logins: c.state.Logins,
-		accounts: c.state.Facts["account"], admins: c.state.Facts["admin"], keys: c.state.Facts[keyNoun],
+func (c *Collector) requestFor(s *source, now time.Time) readRequest {
+	return readRequest{
+		now: now, last: c.state.Readings[s.section], loginHistory: c.state.Logins,
+		accounts: c.state.Facts["account"], admins: c.state.Facts["admin"], sshKeys: c.state.Facts[sshKeyCategory],
 	}
 }
 
-// take makes a source's result the current one.
-func (c *Collector) take(s *source, r result, now time.Time) {
+// applyResult makes r the current reading of its source, and queues the events that follow from it.
+func (c *Collector) applyResult(s *source, r readResult, now time.Time) {
 	unread := unreadSection(s.section, r.err)
-	s.absent = errors.Is(r.err, fs.ErrNotExist)
+	s.fileMissing = errors.Is(r.err, fs.ErrNotExist)
 	if !proto.Equal(unread, s.unread) {
 		s.unread = unread
 		c.changed = true
 		c.urgent = true
 	}
-	if unread.GetCause() != failed {
+
+	if unread.GetCause() != causeFailed {
 		s.failures = 0
-	} else if s.failures++; r.Part.Inventory == nil && s.failures <= tolerated {
-		return // a passing failure must not end an alert
+	} else if s.failures++; r.Part.Inventory == nil && s.failures <= toleratedFailures {
+		return // keep the last reading, because a brief failure must not end an alert
 	}
+
 	if !proto.Equal(r.Part.Inventory, c.state.Readings[s.section].Part.Inventory) {
 		c.changed = true
 		c.urgent = c.urgent || !s.minor
 	}
+
 	var events []*fleetv1.Event
 	if r.packages != nil {
-		events = c.takePackages(r.packages)
+		events = c.applyPackageList(r.packages)
 	}
-	if r.logins != nil {
-		events = c.takeLogins(r.logins, now)
+	if r.loginReview != nil {
+		events = c.applyLoginReview(r.loginReview, now)
 	}
-	if r.behind || r.logins != nil && r.logins.IsWaiting() {
-		s.began = time.Time{}
+	if r.hasBacklog || r.loginReview != nil && r.loginReview.IsWaiting() {
+		// Make the source due again in the next round.
+		s.lastStarted = time.Time{}
 	}
 	for _, f := range r.facts {
-		_, known := c.state.Facts[f.noun]
+		_, known := c.state.Facts[f.category]
 		c.unsaved = c.unsaved || !known
-		events = append(events, c.state.observe(f, now)...)
+		events = append(events, c.state.updateFacts(f, now)...)
 	}
+
 	if len(events) > 0 {
-		c.events = append(c.events, events...)
-		c.events = c.events[max(0, len(c.events)-maxEvents):]
+		c.unsentEvents = append(c.unsentEvents, events...)
+		c.unsentEvents = c.unsentEvents[max(0, len(c.unsentEvents)-maxEvents):]
 		c.urgent = c.changed
 		c.unsaved = true
 	}
+
+	// A failed reading inherits the source's saved values. Otherwise the ages that they record
+	// would start again from zero.
 	if r.err != nil && r.Seen == nil && r.Kept == nil {
 		last := c.state.Readings[s.section]
-		r.Seen, r.Kept = last.Seen, last.Kept // or ages would start afresh
+		r.Seen, r.Kept = last.Seen, last.Kept
 	}
+
+	// These fields have been consumed above, and need not stay in memory.
 	r.facts = nil
 	r.packages = nil
-	r.logins = nil
+	r.loginReview = nil
 	c.state.Readings[s.section] = r.reading
 }
 
-// takePackages compares a list with the last one, which is too large to keep in
-// memory between changes.
-func (c *Collector) takePackages(list *fleetv1.PackageList) (events []*fleetv1.Event) {
+// applyPackageList stores and queues a package list, and returns the events for its differences
+// from the previous list. That list is loaded from the store, because it is too large to keep in
+// memory. An unchanged list is queued only once after each start.
+func (c *Collector) applyPackageList(list *fleetv1.PackageList) (events []*fleetv1.Event) {
 	var last fleetv1.PackageList
-	if c.store.message(packagesFile, &last) {
-		events = compare("package", versions(&last), versions(list))
+	if c.store.getMessage(packagesFile, &last) {
+		events = diffFacts("package", versionsByName(&last), versionsByName(list))
 		if c.packagesQueued && proto.Equal(&last, list) {
 			return nil
 		}
 	}
+
 	c.store.setMessage(packagesFile, list)
-	c.packages = list
+	c.unsentPackages = list
 	c.packagesQueued = true
 	return events
 }
 
-// report puts what is new into the outbox, and only then saves what it was
-// compared with.
-func (c *Collector) report(now time.Time) error {
+// reportAndSave puts the changes into the outbox, and then saves the state. In this order, a crash
+// between the two steps repeats an event instead of losing it. A changed inventory waits while the
+// bandwidth budget is overdrawn.
+func (c *Collector) reportAndSave(now time.Time) error {
 	burst := minorBurst
 	if c.urgent {
 		burst = urgentBurst
 	}
-	if c.repaid.Before(now) {
-		c.repaid = now
+	if c.budgetUsedUntil.Before(now) {
+		c.budgetUsedUntil = now
 	}
-	if c.changed && c.repaid.Sub(now) <= timeToSend(burst) {
-		inv := c.inventory()
-		if err := c.put(fleet.Inventory, inv); err != nil {
+
+	if c.changed && c.budgetUsedUntil.Sub(now) <= timeToSend(burst) {
+		inv := c.buildInventory()
+		if err := c.putInOutbox(fleet.Inventory, inv); err != nil {
 			return err
 		}
-		c.repaid = c.repaid.Add(timeToSend(proto.Size(inv)))
+		c.budgetUsedUntil = c.budgetUsedUntil.Add(timeToSend(proto.Size(inv)))
 		c.changed = false
 		c.urgent = false
 		c.unsaved = true
 	}
-	for ; len(c.events) > 0; c.events = c.events[1:] {
-		if err := c.put(fleet.Events, c.events[0]); err != nil {
+
+	for ; len(c.unsentEvents) > 0; c.unsentEvents = c.unsentEvents[1:] {
+		if err := c.putInOutbox(fleet.Events, c.unsentEvents[0]); err != nil {
 			return err
 		}
 	}
-	if c.packages != nil {
-		if err := c.put(fleet.Packages, c.packages); err != nil {
+	if c.unsentPackages != nil {
+		if err := c.putInOutbox(fleet.Packages, c.unsentPackages); err != nil {
 			return err
 		}
 	}
-	c.events = nil
-	c.packages = nil
+	c.unsentEvents = nil
+	c.unsentPackages = nil
+
 	if c.unsaved {
 		data, err := json.Marshal(c.state)
 		if err != nil {
@@ -306,9 +337,10 @@ func (c *Collector) report(now time.Time) error {
 	return c.store.flush()
 }
 
+// timeToSend returns how much time of the bandwidth budget a number of bytes uses.
 func timeToSend(bytes int) time.Duration { return time.Duration(bytes) * time.Minute / bytesPerMinute }
 
-func (c *Collector) put(lane fleet.Lane, m proto.Message) error {
+func (c *Collector) putInOutbox(lane fleet.Lane, m proto.Message) error {
 	data, err := proto.Marshal(m)
 	if err != nil {
 		return err
@@ -316,8 +348,8 @@ func (c *Collector) put(lane fleet.Lane, m proto.Message) error {
 	return c.cfg.Outbox.Put(lane, data)
 }
 
-// inventory puts the readings together.
-func (c *Collector) inventory() *fleetv1.Inventory {
+// buildInventory merges the current readings of all sources.
+func (c *Collector) buildInventory() *fleetv1.Inventory {
 	inv := &fleetv1.Inventory{}
 	for _, s := range c.sources {
 		if s.unread != nil {

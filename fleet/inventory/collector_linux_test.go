@@ -30,7 +30,7 @@ func TestInventoryIsSentAtStartAndOnChangeOnly(t *testing.T) {
 	f.expect()
 
 	f.write("/etc/passwd", passwd+eve)
-	f.after(interval)
+	f.after(checkInterval)
 	equal(t, sent(), []int{3, 2})
 	f.expect("account eve was added")
 }
@@ -50,7 +50,7 @@ func TestChangesWhileTheNodeWasDownAreEvents(t *testing.T) {
 
 	f.boot()
 	f.expectSeries(series.AdminNew, things{"eve": 1})
-	f.after(newFor)
+	f.after(recentPeriod)
 	f.expectSeries(series.AdminNew, nil)
 	f.expect()
 }
@@ -63,7 +63,7 @@ func TestUnreadIsNeitherEmptyNorAChange(t *testing.T) {
 	f.expectSeries(series.UpdatesSecurityPending, nil)
 
 	f.write("/etc/passwd", "")
-	for range tolerated {
+	for range toleratedFailures {
 		f.after(retryAfter)
 		equal(t, f.unread("accounts"), "failed: /etc/passwd has no entries")
 		equal(t, len(f.inventory().GetAccounts()), 2)
@@ -71,7 +71,7 @@ func TestUnreadIsNeitherEmptyNorAChange(t *testing.T) {
 	f.after(retryAfter)
 	equal(t, len(f.inventory().GetAccounts()), 0)
 	f.write("/etc/passwd", passwd)
-	f.after(interval)
+	f.after(checkInterval)
 	equal(t, f.unread("accounts"), "")
 	f.expect()
 }
@@ -82,16 +82,16 @@ func TestFullDiskLosesNoEvent(t *testing.T) {
 	f.start()
 	f.outbox.err = syscall.ENOSPC
 	f.write(dpkgStatus, stanza("nginx", "1.24"))
-	f.after(interval)
+	f.after(checkInterval)
 	f.outbox.err = nil
-	f.after(interval)
+	f.after(checkInterval)
 	f.expect("nginx 1.22 -> 1.24")
 
 	check(t, os.Remove(f.cfg.Dir))
-	f.after(interval)
+	f.after(checkInterval)
 	f.outbox.err = syscall.ENOSPC
 	f.write(dpkgStatus, stanza("nginx", "1.26"))
-	f.after(interval)
+	f.after(checkInterval)
 	f.outbox.err = nil
 	f.start()
 	f.expect("nginx 1.24 -> 1.26")
@@ -114,7 +114,7 @@ func TestLoginsAllDayStayWithinTheBudget(t *testing.T) {
 	f.start()
 	for i := range minutes {
 		f.write(sessionsDir+"/1", fmt.Sprintf("CLASS=user\nUSER=u%d\n", i))
-		check(t, os.Chtimes(f.path(sessionsDir), f.now, f.now))
+		check(t, os.Chtimes(f.fullPath(sessionsDir), f.now, f.now))
 		f.after(time.Minute)
 	}
 	entries := f.outbox.lane(fleet.Inventory)
@@ -131,14 +131,14 @@ func TestOddTextAndLongListsAreCut(t *testing.T) {
 	f := newFakeMachine(t)
 	f.start()
 	f.write("/etc/passwd", passwd+"j\xf6rg\x1b:x:7:7::/:/"+strings.Repeat("ä", 1<<20)+"\n")
-	f.after(interval)
+	f.after(checkInterval)
 	f.expect("account j\ufffdrg was added")
 	equal(t, f.inventory().GetAccounts()[2].GetShell(), "/"+strings.Repeat("ä", 127))
 	f.start()
 	f.expect()
 
-	f.write("/etc/passwd", strings.Repeat(eve, 2*maxList))
-	f.after(interval)
+	f.write("/etc/passwd", strings.Repeat(eve, 2*maxListLength))
+	f.after(checkInterval)
 	equal(t, f.unread("accounts"), "unsupported: only the first 1000 accounts are listed")
 }
 
@@ -146,9 +146,9 @@ func TestRunDefersCostlySourcesAndOutlastsAStuckOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeMachine(t)
 		f.boot()
-		f.c.patience = time.Second
+		f.c.sourceWait = time.Second
 		release := make(chan struct{})
-		f.c.sources = append(f.c.sources, &source{section: "stuck", every: time.Hour, read: func(context.Context, request) (reading, error) {
+		f.c.sources = append(f.c.sources, &source{section: "stuck", interval: time.Hour, read: func(context.Context, readRequest) (reading, error) {
 			<-release
 			return reading{}, errors.New("back")
 		}})
@@ -156,12 +156,12 @@ func TestRunDefersCostlySourcesAndOutlastsAStuckOne(t *testing.T) {
 		done := make(chan error)
 		go func() { done <- f.c.Run(ctx) }()
 
-		time.Sleep(interval - time.Second)
+		time.Sleep(checkInterval - time.Second)
 		equal(t, f.inventory().GetPackageCount(), 1)
 		equal(t, f.unread("updates"), "pending: the node has just started")
-		time.Sleep(interval + 2*time.Second)
+		time.Sleep(checkInterval + 2*time.Second)
 		equal(t, f.unread("updates"), "unsupported: the machine has no package lists; apt-get update fetches them")
-		time.Sleep(readLimit)
+		time.Sleep(readTimeout)
 		equal(t, f.unread("stuck"), "failed: reading it does not finish")
 		close(release)
 		time.Sleep(time.Minute)
@@ -176,21 +176,21 @@ func TestProgramsEndWithTheirChildren(t *testing.T) {
 	f.programs["hang"] = "sleep 3600 & echo started; wait"
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	equal(t, fmt.Sprint(f.run(ctx, lines(func([]byte) { cancel() }), "hang")), "hang did not finish in time")
+	equal(t, fmt.Sprint(f.runProgram(ctx, lineParser(func([]byte) { cancel() }), "hang")), "hang did not finish in time")
 }
 
 // BenchmarkFirstInventory and BenchmarkIdleMinute read the real machine.
 func BenchmarkFirstInventory(b *testing.B) {
-	measure(b, func() { realCollector(b).round(b.Context(), time.Now(), false) })
+	measure(b, func() { realCollector(b).runRound(b.Context(), time.Now(), false) })
 }
 
 func BenchmarkIdleMinute(b *testing.B) {
 	c, now := realCollector(b), time.Now()
-	c.round(b.Context(), now, false)
+	c.runRound(b.Context(), now, false)
 	measure(b, func() {
-		for range time.Minute / interval {
-			now = now.Add(interval)
-			c.round(b.Context(), now, false)
+		for range time.Minute / checkInterval {
+			now = now.Add(checkInterval)
+			c.runRound(b.Context(), now, false)
 		}
 	})
 }

@@ -15,46 +15,49 @@ import (
 // dnf is the package manager of Fedora, Red Hat and their relatives.
 type dnf struct{ rpm }
 
-// dnfLists matches the lists in a cache.
+// dnfLists is the pattern of the package lists within a cache folder.
 const dnfLists = "/*/repodata/*"
 
-// dnfLocks is the list of dnf 4's plug-in versionlock.
+// dnfLocks is the file in which dnf 4's versionlock plug-in lists the locked packages.
 const dnfLocks = "/etc/dnf/plugins/versionlock.list"
 
 func (dnf) name() string { return "dnf" }
 
-// caches returns the cache folders of dnf 4 and dnf 5, and one that is configured. dnf5daemon has
-// another, which dnf neither reads nor refreshes.
-func (d dnf) caches() []string {
+// cacheFolders returns the cache folders of dnf 4 and dnf 5, and any that dnf.conf names. It leaves
+// out dnf5daemon's cache, which dnf neither reads nor refreshes.
+func (d dnf) cacheFolders() []string {
 	all := []string{"/var/cache/dnf", "/var/cache/libdnf5"}
 	for _, key := range []string{"cachedir", "system_cachedir"} {
-		if folder := setting(d.text("/etc/dnf/dnf.conf"), key, "="); folder != "" {
+		if folder := findSetting(d.readText("/etc/dnf/dnf.conf"), key, "="); folder != "" {
 			all = append(all, folder)
 		}
 	}
 	return all
 }
 
-func (d dnf) lists() []string {
+func (d dnf) packageListFiles() []string {
 	all := []string{"/etc/yum.repos.d/*", "/etc/dnf/versionlock.toml", dnfLocks}
-	for _, cache := range d.caches() {
+	for _, cache := range d.cacheFolders() {
 		all = append(all, cache+dnfLists)
 	}
 	return all
 }
 
-func (d dnf) pending(ctx context.Context) (*fleetv1.Updates, error) {
-	all, err := d.installed(ctx)
+func (d dnf) pendingUpdates(ctx context.Context) (*fleetv1.Updates, error) {
+	packages, err := d.installedPackages(ctx)
 	if err != nil {
 		return nil, err
 	}
-	// An upgrade from dnf 4 to dnf 5 leaves the old cache behind.
-	cache := slices.MaxFunc(d.caches(), func(a, b string) int { return cmp.Compare(d.modified(a+dnfLists), d.modified(b+dnfLists)) })
-	if d.modified(cache+dnfLists) == 0 {
-		return nil, lacking("the machine has no package lists of dnf; dnf makecache fetches them")
+
+	// Use the cache with the newest lists, because an upgrade from dnf 4 to dnf 5 leaves the old
+	// cache behind.
+	cache := slices.MaxFunc(d.cacheFolders(), func(a, b string) int { return cmp.Compare(d.newestModTime(a+dnfLists), d.newestModTime(b+dnfLists)) })
+	if d.newestModTime(cache+dnfLists) == 0 {
+		return nil, unsupportedErrorf("the machine has no package lists of dnf; dnf makecache fetches them")
 	}
-	// dnf insists on writing locks and logs beside its cache, which is read-only for
-	// a service. It gets a scratch folder with links to the cache.
+
+	// dnf insists on writing locks and logs beside its cache, which is read-only for the service.
+	// So dnf gets a scratch folder with links to the cache's contents.
 	scratch, err := os.MkdirTemp("", "warren-dnf-")
 	if err != nil {
 		return nil, err
@@ -68,58 +71,65 @@ func (d dnf) pending(ctx context.Context) (*fleetv1.Updates, error) {
 			return nil, err
 		}
 	}
-	sources, err := d.sources(ctx, scratch, cache)
+
+	sources, err := d.cachedSources(ctx, scratch, cache)
 	if err != nil {
 		return nil, err
 	}
-	u := repositoryUpdates(sources)
+	u := newRPMUpdates(sources)
 	if u.ListsTime == 0 {
-		return nil, lacking("no enabled repository of dnf has a package list; dnf makecache fetches them")
+		return nil, unsupportedErrorf("no enabled repository of dnf has a package list; dnf makecache fetches them")
 	}
-	available, err := d.upgrades(ctx, scratch)
-	var security, unlocked map[string]dnfUpgrade
+
+	// Ask for all upgrades, for the security upgrades, and for the security upgrades that there
+	// would be without version locks.
+	available, err := d.listUpgrades(ctx, scratch)
+	var security, securityIgnoringLocks map[string]dnfUpgrade
 	if err == nil && len(available) > 0 && !u.SecurityUnknown {
-		security, err = d.upgrades(ctx, scratch, "--security")
+		security, err = d.listUpgrades(ctx, scratch, "--security")
 	}
-	if err == nil && !u.SecurityUnknown && d.text(dnfLocks) != "" {
-		unlocked, err = d.upgrades(ctx, scratch, "--security", "--disableplugin=versionlock")
+	if err == nil && !u.SecurityUnknown && d.readText(dnfLocks) != "" {
+		securityIgnoringLocks, err = d.listUpgrades(ctx, scratch, "--security", "--disableplugin=versionlock")
 	}
 	if err == nil && !u.SecurityUnknown {
-		err = d.doubtUnadvised(ctx, scratch, u, sources, available)
+		err = d.checkSystemAdvisories(ctx, scratch, u, sources, available)
 	}
 	if err != nil {
 		return nil, err
 	}
-	installed := versions(packageList(all))
-	var urgency map[string]string
+
+	installed := versionsByName(newPackageList(packages))
+	var urgencies map[string]string
 	if len(security) > 0 {
-		urgency = d.urgencies(ctx, scratch)
+		urgencies = d.listUrgencies(ctx, scratch)
 	}
 	for name, upgrade := range available {
 		if installed[name] == "" {
-			continue // a plug-in has printed it
+			continue // not a package, but a line from a plug-in
 		}
 		u.Packages = append(u.Packages, &fleetv1.PendingUpdate{
-			Name: name, Installed: installed[name], Available: upgrade.version, Security: security[name].version != "", Urgency: urgency[name],
+			Name: name, Installed: installed[name], Available: upgrade.version, Security: security[name].version != "", Urgency: urgencies[name],
 		})
 	}
-	for name := range unlocked {
+
+	for name := range securityIgnoringLocks {
 		if installed[name] != "" {
-			holdBack(u, name)
+			addHeldSecurity(u, name)
 		}
 	}
 	for _, s := range sources {
-		doubtUnfetched(u, s)
+		markIfNeverFetched(u, s)
 	}
 	return u, nil
 }
 
-func (d dnf) repositories(ctx context.Context) ([]string, error) { return d.enabled(ctx) }
+func (d dnf) repositories(ctx context.Context) ([]string, error) { return d.enabledRepositories(ctx) }
 
-// enabled reads the table of repositories, which begins with "repo id".
-func (d dnf) enabled(ctx context.Context, options ...string) (ids []string, err error) {
+// enabledRepositories returns the IDs from the table of "dnf repolist", whose heading begins with
+// "repo id".
+func (d dnf) enabledRepositories(ctx context.Context, options ...string) (ids []string, err error) {
 	var inTable bool
-	err = d.run(ctx, lines(func(line []byte) {
+	err = d.runProgram(ctx, lineParser(func(line []byte) {
 		if id, _, _ := strings.Cut(string(line), " "); inTable && id != "" {
 			ids = append(ids, id)
 		}
@@ -128,15 +138,15 @@ func (d dnf) enabled(ctx context.Context, options ...string) (ids []string, err 
 	return ids, err
 }
 
-// sources finds each repository in a folder "ID-HASH". Those of its earlier addresses
-// stay behind.
-func (d dnf) sources(ctx context.Context, scratch, cache string) ([]packageSource, error) {
-	ids, err := d.enabled(ctx, dnfOptions(scratch)...)
+// cachedSources describes each enabled repository from its folder "ID-HASH" in the cache. It uses
+// the newest such folder, because the folders of a repository's earlier addresses stay behind.
+func (d dnf) cachedSources(ctx context.Context, scratch, cache string) ([]packageSource, error) {
+	ids, err := d.enabledRepositories(ctx, dnfScratchOptions(scratch)...)
 	all := make([]packageSource, len(ids))
 	for i, id := range ids {
 		all[i].name = id
 		for _, folder := range d.glob(cache + "/" + id + "-" + strings.Repeat("[0-9a-f]", 16)) {
-			if s := cachedRepository(id, folder); s.fetched > all[i].fetched {
+			if s := readCachedRepository(id, folder); s.fetched > all[i].fetched {
 				all[i] = s
 			}
 		}
@@ -144,65 +154,72 @@ func (d dnf) sources(ctx context.Context, scratch, cache string) ([]packageSourc
 	return all, err
 }
 
-// doubtUnadvised finds out whether only an added repository has advisories, as EPEL does on CentOS
-// Stream. A repository belongs to the system if it has the core packages or, when none has them, if
-// updates wait in it.
-func (d dnf) doubtUnadvised(ctx context.Context, scratch string, u *fleetv1.Updates, sources []packageSource, available map[string]dnfUpgrade) error {
+// checkSystemAdvisories marks the count of security updates as unknown if none of the system's own
+// repositories has advisories. That happens on CentOS Stream, where only the added EPEL has them. A
+// repository belongs to the system if it offers one of the core packages. If none does, the
+// repositories with pending updates count as the system's.
+func (d dnf) checkSystemAdvisories(ctx context.Context, scratch string, u *fleetv1.Updates, sources []packageSource, available map[string]dnfUpgrade) error {
 	if !slices.ContainsFunc(sources, func(s packageSource) bool { return !s.security }) {
 		return nil
 	}
-	var system []string
-	err := d.query(ctx, scratch, func(f []string) {
-		if len(f) == 2 && f[0] == "core" && f[1] != "@System" {
-			system = append(system, f[1])
+
+	var systemRepos []string
+	err := d.runDnf(ctx, scratch, func(fields []string) {
+		if len(fields) == 2 && fields[0] == "core" && fields[1] != "@System" {
+			systemRepos = append(systemRepos, fields[1])
 		}
 	}, "repoquery", "--queryformat", "core %{repoid}\n", "glibc", "kernel", "systemd", "rpm", "openssl", "curl", "tzdata")
-	if len(system) == 0 {
+	if len(systemRepos) == 0 {
 		for _, upgrade := range available {
-			system = append(system, upgrade.repository)
+			systemRepos = append(systemRepos, upgrade.repository)
 		}
 	}
-	if len(system) > 0 && !slices.ContainsFunc(sources, func(s packageSource) bool { return s.security && slices.Contains(system, s.name) }) {
-		doubt(u, "the repository "+slices.Min(system)+" has no advisories (updateinfo)")
+
+	if len(systemRepos) > 0 && !slices.ContainsFunc(sources, func(s packageSource) bool { return s.security && slices.Contains(systemRepos, s.name) }) {
+		markSecurityUnknown(u, "the repository "+slices.Min(systemRepos)+" has no advisories (updateinfo)")
 	}
 	return err
 }
 
 type dnfUpgrade struct{ version, repository string }
 
-// upgrades are by package name. Unlike repoquery, check-update heeds versionlock and the
-// priorities of repositories, as an upgrade does. It exits with 100 if it has printed any:
+// listUpgrades returns the available upgrades by package name. It runs check-update because, unlike
+// repoquery, that command heeds versionlock and the priorities of repositories, as an upgrade does.
+// check-update exits with 100 if there are upgrades, and prints a row for each:
 //
 //	nginx.x86_64   1:1.24-1.el9   appstream
-func (d dnf) upgrades(ctx context.Context, scratch string, filter ...string) (map[string]dnfUpgrade, error) {
+func (d dnf) listUpgrades(ctx context.Context, scratch string, filter ...string) (map[string]dnfUpgrade, error) {
 	out := map[string]dnfUpgrade{}
 	var row []string
-	var ended bool
-	err := d.query(ctx, scratch, func(f []string) {
-		ended = ended || len(f) > 0 && f[0] == "Obsoleting"
-		if len(row)+len(f) > 3 || len(row) > 0 && !strings.Contains(row[0], ".") {
-			row = nil // it was no row that a long name had wrapped
+	var tableEnded bool
+	err := d.runDnf(ctx, scratch, func(fields []string) {
+		tableEnded = tableEnded || len(fields) > 0 && fields[0] == "Obsoleting"
+
+		// A long name wraps a row over two lines, so row collects fields until it has three.
+		if len(row)+len(fields) > 3 || len(row) > 0 && !strings.Contains(row[0], ".") {
+			row = nil // the collected fields were not the start of a wrapped row
 		}
-		if row = append(row, f...); len(row) != 3 || ended {
+		if row = append(row, fields...); len(row) != 3 || tableEnded {
 			return
 		}
 		if dot := strings.LastIndex(row[0], "."); dot > 0 && row[0][dot:] != ".src" {
 			out[row[0][:dot]] = dnfUpgrade{row[1], row[2]}
 		}
 	}, append([]string{"check-update"}, filter...)...)
-	return out, pick(exitcode.Of(err) == 100, nil, err)
+	return out, ifElse(exitcode.Of(err) == 100, nil, err)
 }
 
-// urgencies are by package name, as far as dnf tells them. In dnf 4 and in dnf 5:
+// listUrgencies returns the urgency of security updates by package name, where dnf shows one. The
+// rows of dnf 4 and of dnf 5 look like this:
 //
 //	RHSA-1 Important/Sec. nginx-1:1.24-1.el9.x86_64
 //	FEDORA-1 security Important nginx-1:1.24-1.fc41.x86_64 2025-01-01 01:00:00
-func (d dnf) urgencies(ctx context.Context, scratch string) map[string]string {
+func (d dnf) listUrgencies(ctx context.Context, scratch string) map[string]string {
 	out := map[string]string{}
-	_ = d.query(ctx, scratch, func(f []string) { // the updates are known without it
-		for i := 2; i < len(f); i++ {
-			name, _, _ := splitRelease(f[i])
-			if urgency := moreUrgent(out[name], strings.TrimSuffix(f[i-1], "/Sec.")); urgency != "" {
+	_ = d.runDnf(ctx, scratch, func(fields []string) { // the updates are useful even without urgencies
+		for i := 2; i < len(fields); i++ {
+			name, _, _ := splitNameVersion(fields[i])
+			if urgency := maxUrgency(out[name], strings.TrimSuffix(fields[i-1], "/Sec.")); urgency != "" {
 				out[name] = urgency
 			}
 		}
@@ -210,13 +227,17 @@ func (d dnf) urgencies(ctx context.Context, scratch string) map[string]string {
 	return out
 }
 
-func (d dnf) query(ctx context.Context, scratch string, each func(fields []string), command ...string) error {
+// runDnf runs a dnf command without using the network, and calls onLine with the words of each line
+// of output.
+func (d dnf) runDnf(ctx context.Context, scratch string, onLine func(fields []string), command ...string) error {
 	// A repository without a list must not hide the updates of the others.
-	args := append(dnfOptions(scratch), "--quiet", "--cacheonly", "--setopt=*.skip_if_unavailable=True")
-	return d.run(ctx, lines(func(line []byte) { each(strings.Fields(string(line))) }), "dnf", append(args, command...)...)
+	args := append(dnfScratchOptions(scratch), "--quiet", "--cacheonly", "--setopt=*.skip_if_unavailable=True")
+	return d.runProgram(ctx, lineParser(func(line []byte) { onLine(strings.Fields(string(line))) }), "dnf", append(args, command...)...)
 }
 
-func dnfOptions(scratch string) (args []string) {
+// dnfScratchOptions returns the options that keep dnf's cache, logs and state in the scratch
+// folder.
+func dnfScratchOptions(scratch string) (args []string) {
 	for _, option := range []string{"cachedir", "system_cachedir", "logdir", "persistdir"} {
 		args = append(args, "--setopt="+option+"="+scratch)
 	}

@@ -10,29 +10,31 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// dpkgStanza is what dpkg's status file says of one package.
+// dpkgStanza is one package's entry in dpkg's status file.
 type dpkgStanza struct {
 	name, version, architecture, status string
-	// source is as in "util-linux (2.38.1-5)", and builtUsing as in "linux (= 6.1.69-1)".
+	// source has a form like "util-linux (2.38.1-5)", and builtUsing a form like "linux (=
+	// 6.1.69-1)".
 	source, builtUsing string
 }
 
-// installed counts packages that are only unpacked, or every upgrade would look
-// like a removal.
-func (a apt) installed(context.Context) (all []*fleetv1.InstalledPackage, err error) {
+// installedPackages reads dpkg's status file. It includes packages that are only unpacked, or every
+// upgrade would look like a removal. A name ends in ":ARCH" only if the package is for another
+// architecture than the machine's.
+func (a apt) installedPackages(context.Context) (all []*fleetv1.InstalledPackage, err error) {
 	var stanza dpkgStanza
-	var native string
+	var nativeArch string
 	endStanza := func() {
 		if stanza.isPresent() {
-			all = append(all, stanza.describe())
+			all = append(all, stanza.toPackage())
 		}
 		if stanza.name == "dpkg" {
-			native = stanza.architecture
+			nativeArch = stanza.architecture
 		}
 		stanza = dpkgStanza{}
 	}
 
-	err = a.parseFile(dpkgStatus, lines(func(line []byte) {
+	err = a.parseFile(dpkgStatus, lineParser(func(line []byte) {
 		switch key, value, _ := bytes.Cut(line, []byte(": ")); string(key) {
 		case "":
 			endStanza()
@@ -52,9 +54,9 @@ func (a apt) installed(context.Context) (all []*fleetv1.InstalledPackage, err er
 	}))
 	endStanza()
 
-	native = cmp.Or(native, runtime.GOARCH)
+	nativeArch = cmp.Or(nativeArch, runtime.GOARCH)
 	for _, p := range all {
-		p.Name = strings.TrimSuffix(strings.TrimSuffix(p.Name, ":all"), ":"+native)
+		p.Name = strings.TrimSuffix(strings.TrimSuffix(p.Name, ":all"), ":"+nativeArch)
 	}
 	return all, err
 }
@@ -63,10 +65,11 @@ func (s dpkgStanza) isPresent() bool {
 	return s.name != "" && s.status != "" && !strings.HasSuffix(s.status, "not-installed") && !strings.HasSuffix(s.status, "config-files")
 }
 
-// describe names the package with its architecture.
-func (s dpkgStanza) describe() *fleetv1.InstalledPackage {
+// toPackage converts the stanza to a package with the name "NAME:ARCH".
+func (s dpkgStanza) toPackage() *fleetv1.InstalledPackage {
 	source, sourceVersion := splitSource(s.source)
-	// A signed kernel's own source has only the signatures.
+	// The source package of a signed kernel holds only the signatures. Built-Using names the real
+	// source.
 	if strings.HasPrefix(source, "linux-signed") {
 		for built := range strings.SplitSeq(s.builtUsing, ",") {
 			if name, version := splitSource(built); strings.HasPrefix(name, "linux") {
@@ -77,22 +80,23 @@ func (s dpkgStanza) describe() *fleetv1.InstalledPackage {
 
 	return &fleetv1.InstalledPackage{
 		Name: s.name + ":" + s.architecture, Version: s.version, Held: strings.HasPrefix(s.status, "hold "),
-		Source: pick(source == s.name, "", source), SourceVersion: pick(sourceVersion == s.version, "", sourceVersion),
+		Source: ifElse(source == s.name, "", source), SourceVersion: ifElse(sourceVersion == s.version, "", sourceVersion),
 	}
 }
 
-// splitSource reads "name", "name (version)" and "name (= version)".
+// splitSource parses "name", "name (version)" and "name (= version)".
 func splitSource(text string) (name, version string) {
 	name, version, _ = strings.Cut(strings.TrimSpace(text), " ")
 	return name, strings.Trim(version, "(= )")
 }
 
-// completeList implements sourceReader.
+// completeList implements listCompleter. It marks the foreign packages, and adds the sandboxed apps
+// and the running kernel.
 func (a apt) completeList(ctx context.Context, list *fleetv1.PackageList) {
 	a.markForeign(ctx, list.GetPackages())
 	list.SandboxedApps = a.sandboxedApps()
 
-	release := a.text("/proc/sys/kernel/osrelease")
+	release := a.readText("/proc/sys/kernel/osrelease")
 	list.Kernel = &fleetv1.RunningKernel{Release: release}
 	for _, p := range list.GetPackages() {
 		switch p.GetName() {
@@ -105,10 +109,11 @@ func (a apt) completeList(ctx context.Context, list *fleetv1.PackageList) {
 	}
 }
 
-// bootedDebianVersion returns the version in a kernel's own description, such as "#1 SMP Debian 6.1.69-1
-// (2023-12-30)". The package may be newer, since Debian at times updates a kernel under the same name.
+// bootedDebianVersion returns the package version from the running kernel's description, such as
+// "#1 SMP Debian 6.1.69-1 (2023-12-30)", or "" if it has none. The installed package may be newer,
+// since Debian sometimes updates a kernel under the same name.
 func (a apt) bootedDebianVersion() string {
-	_, rest, _ := strings.Cut(a.text("/proc/sys/kernel/version"), " Debian ")
+	_, rest, _ := strings.Cut(a.readText("/proc/sys/kernel/version"), " Debian ")
 	version, _, _ := strings.Cut(rest, " ")
 	return version
 }

@@ -8,79 +8,93 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// facts are all things of one kind whose changes are events: their values by
-// subject.
-type facts struct {
-	noun   string
+// factSet is the current state of all things of one category, such as admins or listeners.
+// Comparing two sets of the same category yields events.
+type factSet struct {
+	// category is the first part of an event's kind, as in "admin.added".
+	category string
+	// values maps a subject, such as a user name or a port, to its value.
 	values map[string]string
-	// firstRead has the subjects that could not be read before, and so are no change.
-	firstRead map[string]bool
-	// difference says in lines what has changed, where the value is only a digest.
+	// suppressEvent is true for the subjects that must cause no event, usually because they could
+	// not be read before and so only seem to be new.
+	suppressEvent map[string]bool
+	// difference describes the change line by line, for a category whose value is only a digest.
 	difference []string
 }
 
-func factsOf(noun string) facts { return facts{noun: noun, values: map[string]string{}} }
+func newFactSet(category string) factSet {
+	return factSet{category: category, values: map[string]string{}}
+}
 
-// fact is for what a machine has only one of.
-func fact(noun, value string) facts { return facts{noun: noun, values: map[string]string{"": value}} }
+// singleFact returns the set for a category with a single value, such as the host name. Its subject
+// is "".
+func singleFact(category, value string) factSet {
+	return factSet{category: category, values: map[string]string{"": value}}
+}
 
-// compare lists the differences by subject.
-func compare(noun string, before, after map[string]string) []*fleetv1.Event {
+// diffFacts returns an event for each subject that was added, changed or removed, sorted by
+// subject.
+func diffFacts(category string, before, after map[string]string) []*fleetv1.Event {
 	var events []*fleetv1.Event
-	add := func(change, subject string) {
-		e := &fleetv1.Event{Kind: noun + "." + change, Subject: subject, Before: before[subject], After: after[subject]}
-		if noun == "service" || noun == "disk_health" { // their facts name only the bad ones
-			e.Kind = noun + ".changed"
+	addEvent := func(change, subject string) {
+		e := &fleetv1.Event{Kind: category + "." + change, Subject: subject, Before: before[subject], After: after[subject]}
+		// These categories list only failing subjects, so an absent subject is "ok".
+		if category == "service" || category == "disk_health" {
+			e.Kind = category + ".changed"
 			e.Before = cmp.Or(e.Before, "ok")
 			e.After = cmp.Or(e.After, "ok")
 		}
-		e.Summary = summary(e)
+		e.Summary = eventSummary(e)
 		events = append(events, e)
 	}
+
 	for subject, value := range after {
-		if was, ok := before[subject]; !ok {
-			add("added", subject)
-		} else if was != value {
-			add("changed", subject)
+		if oldValue, ok := before[subject]; !ok {
+			addEvent("added", subject)
+		} else if oldValue != value {
+			addEvent("changed", subject)
 		}
 	}
 	for subject := range before {
 		if _, ok := after[subject]; !ok {
-			add("removed", subject)
+			addEvent("removed", subject)
 		}
 	}
+
 	slices.SortFunc(events, func(a, b *fleetv1.Event) int { return cmp.Compare(a.GetSubject(), b.GetSubject()) })
 	return events
 }
 
-func summary(e *fleetv1.Event) string {
+// eventSummary returns the sentence that describes an event to people.
+func eventSummary(e *fleetv1.Event) string {
 	subject := e.GetSubject()
 	before := e.GetBefore()
 	after := e.GetAfter()
-	noun, change, _ := strings.Cut(e.GetKind(), ".")
+	category, change, _ := strings.Cut(e.GetKind(), ".")
+
 	switch e.GetKind() {
 	case "package.added":
-		return words(subject, after, "was installed")
+		return joinWords(subject, after, "was installed")
 	case "package.removed":
-		return words(subject, before, "was removed")
+		return joinWords(subject, before, "was removed")
 	case "admin.added":
-		return words("admin user", subject, "appeared")
+		return joinWords("admin user", subject, "appeared")
 	case "admin.removed":
-		return words(subject, "is no longer an admin")
+		return joinWords(subject, "is no longer an admin")
 	case "ssh_key.added":
-		return words("SSH key of", subject, "("+after+") was added")
+		return joinWords("SSH key of", subject, "("+after+") was added")
 	case "ssh_key.removed":
-		return words("SSH key of", subject, "("+before+") was removed")
+		return joinWords("SSH key of", subject, "("+before+") was removed")
 	case "ssh_key.changed":
-		noun = "SSH key of"
+		category = "SSH key of"
 	case "listener.added":
-		return words(cmp.Or(after, "a program"), "started listening on", portOf(subject))
+		return joinWords(cmp.Or(after, "a program"), "started listening on", describePort(subject))
 	case "listener.removed":
-		return words(cmp.Or(before, "a program"), "stopped listening on", portOf(subject))
+		return joinWords(cmp.Or(before, "a program"), "stopped listening on", describePort(subject))
 	case "service.changed":
-		return words("service", subject, pick(after == "ok", "is no longer failing", "failed"))
+		return joinWords("service", subject, ifElse(after == "ok", "is no longer failing", "failed"))
 	case "disk_health.changed":
-		return words("disk", subject, pick(after == "ok", "is no longer reported as failing", "is failing"))
+		return joinWords("disk", subject, ifElse(after == "ok", "is no longer reported as failing", "is failing"))
 	case "boot.changed":
 		return "the machine was restarted"
 	case "firewall.changed":
@@ -88,26 +102,30 @@ func summary(e *fleetv1.Event) string {
 	case "firewall_rules.changed":
 		return "the firewall's rules changed"
 	case "virus.added", "virus.changed":
-		return words(after, "was found in", subject)
+		return joinWords(after, "was found in", subject)
 	case "virus.removed":
-		return words(before, "is no longer reported in", subject)
+		return joinWords(before, "is no longer reported in", subject)
 	case "agent.changed":
-		noun = "warren"
+		category = "warren"
 	case "os.changed", "package.changed", "hardware.changed":
-		noun = ""
+		category = ""
 	}
+
 	if change == "changed" {
-		return words(noun, subject, cmp.Or(before, "unknown"), "->", cmp.Or(after, "unknown"))
+		return joinWords(category, subject, cmp.Or(before, "unknown"), "->", cmp.Or(after, "unknown"))
 	}
-	return words(noun, subject, "was", change)
+	return joinWords(category, subject, "was", change)
 }
 
-// words joins those that are not empty.
-func words(all ...string) string { return strings.Join(strings.Fields(strings.Join(all, " ")), " ") }
+// joinWords joins the words of all parts by single spaces. Empty parts are skipped.
+func joinWords(parts ...string) string {
+	return strings.Join(strings.Fields(strings.Join(parts, " ")), " ")
+}
 
-func pick[T any](first bool, a, b T) T {
-	if first {
-		return a
+// ifElse is a conditional expression. Unlike in an if statement, both values are always evaluated.
+func ifElse[T any](condition bool, ifTrue, ifFalse T) T {
+	if condition {
+		return ifTrue
 	}
-	return b
+	return ifFalse
 }

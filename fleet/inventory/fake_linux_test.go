@@ -69,7 +69,7 @@ func newFakeMachine(t *testing.T) *fakeMachine {
 		}
 		return nil
 	}}
-	f.cfg = Config{Dir: f.path("state"), Outbox: f.outbox, Version: "1.0"}
+	f.cfg = Config{Dir: f.fullPath("state"), Outbox: f.outbox, Version: "1.0"}
 	f.write("/etc/os-release", "PRETTY_NAME=\"Debian GNU/Linux 12 (bookworm)\"\nVERSION_ID=\"12\"\nID=debian\n")
 	f.write("/etc/debian_version", "12.5\n")
 	f.write("/proc/sys/kernel/osrelease", "6.1.0-18-amd64\n")
@@ -81,7 +81,7 @@ func newFakeMachine(t *testing.T) *fakeMachine {
 }
 
 func (f *fakeMachine) shell(ctx context.Context, script string, args ...string) *exec.Cmd {
-	cmd := command(ctx, "sh", append([]string{"-ec", script, "sh"}, args...)...)
+	cmd := newCommand(ctx, "sh", append([]string{"-ec", script, "sh"}, args...)...)
 	cmd.Dir = f.root
 	cmd.Env = append(cmd.Env, "ROOT="+f.root, "PATH="+os.Getenv("PATH")+":/usr/sbin")
 	return cmd
@@ -98,16 +98,16 @@ func (f *fakeMachine) sh(script string) {
 func (f *fakeMachine) write(name, text string) {
 	f.t.Helper()
 	f.writes++
-	check(f.t, os.MkdirAll(filepath.Dir(f.path(name)), 0o755))
-	check(f.t, os.WriteFile(f.path(name), []byte(text), 0o644))
-	check(f.t, os.Chtimes(f.path(name), time.Time{}, f.now.Add(-time.Duration(f.writes))))
+	check(f.t, os.MkdirAll(filepath.Dir(f.fullPath(name)), 0o755))
+	check(f.t, os.WriteFile(f.fullPath(name), []byte(text), 0o644))
+	check(f.t, os.Chtimes(f.fullPath(name), time.Time{}, f.now.Add(-time.Duration(f.writes))))
 }
 
 // boot makes a collector that has read nothing yet. Network interfaces are the
 // real machine's, which other tests change.
 func (f *fakeMachine) boot() {
 	f.c = newCollector(f.cfg, f.machine)
-	f.c.patience = time.Hour
+	f.c.sourceWait = time.Hour
 	f.c.sources = slices.DeleteFunc(f.c.sources, func(s *source) bool { return s.section == "interfaces" })
 }
 
@@ -118,7 +118,7 @@ func (f *fakeMachine) start() {
 
 func (f *fakeMachine) after(d time.Duration) {
 	f.now = f.now.Add(d)
-	f.c.round(f.t.Context(), f.now, true)
+	f.c.runRound(f.t.Context(), f.now, true)
 }
 
 func (f *fakeMachine) newest(lane fleet.Lane, into proto.Message) {
@@ -173,7 +173,7 @@ type things map[string]float64
 func (f *fakeMachine) expectSeries(name string, want things) {
 	f.t.Helper()
 	got := things{}
-	for _, s := range f.c.samples(f.now) {
+	for _, s := range f.c.samplesAt(f.now) {
 		if s.Name == name {
 			got[s.Thing] = s.Value
 		}

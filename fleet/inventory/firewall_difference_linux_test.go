@@ -60,9 +60,9 @@ func TestTheDifferenceOfRealNftablesIsInItsOwnWords(t *testing.T) {
 }
 
 func TestADifferenceShowsAnOrderAndIsBounded(t *testing.T) {
-	equal(t, differenceOf("a\nb\nc\nd\n", "a\nc\nb\nd\n"), []string{"- b", "- c", "+ c", "+ b"})
-	equal(t, differenceOf("a\n", "a\n"), nil)
+	equal(t, diffRules("a\nb\nc\nd\n", "a\nc\nb\nd\n"), []string{"- b", "- c", "+ c", "+ b"})
+	equal(t, diffRules("a\n", "a\n"), nil)
 
-	long := differenceOf(strings.Repeat("a\n", 100), "b\n")
-	equal(t, long[maxDifference-2:], []string{"- a", "+ b", "… 61"})
+	long := diffRules(strings.Repeat("a\n", 100), "b\n")
+	equal(t, long[maxDifferenceLines-2:], []string{"- a", "+ b", "… 61"})
 }

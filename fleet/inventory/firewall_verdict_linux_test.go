@@ -37,7 +37,7 @@ func TestTheFirewallsVerdictIsTheKernels(t *testing.T) {
 	}
 
 	f := newFakeMachine(t)
-	check(t, os.Symlink("/proc/self/net", f.path("/proc/net")))
+	check(t, os.Symlink("/proc/self/net", f.fullPath("/proc/net")))
 	for _, name := range []string{"nft", "iptables-legacy-save", "ip6tables-legacy-save"} {
 		f.programs[name] = "exec " + name + ` "$@"`
 	}
@@ -50,18 +50,18 @@ func TestTheFirewallsVerdictIsTheKernels(t *testing.T) {
 		}
 		refusing := 0
 		for _, commands := range strings.Split(string(cases), "\n\n")[1:] {
-			for _, kind := range pick(strings.Contains(commands, "ipt"), []string{"nft", "legacy"}, []string{"nft"}) {
+			for _, kind := range ifElse(strings.Contains(commands, "ipt"), []string{"nft", "legacy"}, []string{"nft"}) {
 				netnstest.Sh(t, fmt.Sprintf(`nft flush ruleset
 					for v in ip ip6; do printf '*%%s\n:INPUT ACCEPT\nCOMMIT\n' filter mangle | ${v}tables-legacy-restore; done
 					ipt() { iptables-%[1]s "$@"; }; ipt6() { ip6tables-%[1]s "$@"; }; ipt46() { ipt "$@"; ipt6 "$@"; }
 					input() { nft "table ${3:-inet} t { chain in { type filter hook input priority 0; policy $1; $2 }; }"; }
 					%[2]s`, kind, commands))
-				r, err := f.firewall(t.Context(), request{})
+				r, err := f.readFirewall(t.Context(), readRequest{})
 
 				// A connection that is expected has time, so that a busy machine fails no test.
-				limit := pick(r.Part.GetFirewall().GetEnabled(), 100*time.Millisecond, 2*time.Second)
+				limit := ifElse(r.Part.GetFirewall().GetEnabled(), 100*time.Millisecond, 2*time.Second)
 				isOpen := connects("198.18.0.1", limit) || hasIPv6 && connects("[2001:db8::1]", limit)
-				refusing += pick(isOpen, 0, 1)
+				refusing += ifElse(isOpen, 0, 1)
 				if err != nil || r.Part.GetFirewall().GetEnabled() == isOpen {
 					t.Errorf("IPv6 %t, iptables-%s: the stranger connects: %t, but warren reads %v, %v of\n%s", hasIPv6, kind, isOpen, r.Part.GetFirewall(), err, commands)
 				}
@@ -97,7 +97,7 @@ func TestAStricterVerdictOnTheSameRulesIsNoSwitchingOff(t *testing.T) {
 		f.write("rules", rules)
 		f.start()
 		before := f.inventory().GetFirewall()
-		older := found(&fleetv1.Inventory{Firewall: &fleetv1.Firewall{Enabled: true, Digest: before.GetDigest(), AcceptedDigest: before.GetDigest()}})
+		older := newReading(&fleetv1.Inventory{Firewall: &fleetv1.Firewall{Enabled: true, Digest: before.GetDigest(), AcceptedDigest: before.GetDigest()}})
 		state, err := json.Marshal(state{Readings: map[string]reading{"firewall": older}, Facts: map[string]map[string]string{"firewall": {"": "on"}}})
 		check(t, err)
 		f.write("state/"+stateFile, string(state))
@@ -132,17 +132,17 @@ func TestAStricterVerdictOnTheSameRulesIsNoSwitchingOff(t *testing.T) {
 
 func TestOnlyAFirstIPv6AddressSwitchesNoFirewallOff(t *testing.T) {
 	now := time.Now()
-	after := func(last *fleetv1.Firewall, address string, quietSince time.Time) request {
-		req := request{now: now, last: found(&fleetv1.Inventory{Firewall: last})}
-		req.last.Kept = map[string]string{lastUplinks: `[{"Address": "` + address + `"}]`}
-		req.last.Seen = map[string]time.Time{rejudgedAt: quietSince}
+	after := func(last *fleetv1.Firewall, address string, quietSince time.Time) readRequest {
+		req := readRequest{now: now, last: newReading(&fleetv1.Inventory{Firewall: last})}
+		req.last.Kept = map[string]string{uplinksKey: `[{"Address": "` + address + `"}]`}
+		req.last.Seen = map[string]time.Time{verdictChangedKey: quietSince}
 		return req
 	}
 	closed := &fleetv1.Firewall{Enabled: true, Digest: "same"}
 	openOverIPv6 := &fleetv1.Firewall{OpenOver: "IPv6", Digest: "same"}
 
 	for name, c := range map[string]struct {
-		req     request
+		req     readRequest
 		now     *fleetv1.Firewall
 		isQuiet bool
 	}{
@@ -152,7 +152,7 @@ func TestOnlyAFirstIPv6AddressSwitchesNoFirewallOff(t *testing.T) {
 		"ip6tables was flushed":   {after(closed, "2001:db8::1", time.Time{}), openOverIPv6, false},
 		"IPv4 was opened as well": {after(openOverIPv6, "2001:db8::1", now), &fleetv1.Firewall{OpenOver: "IPv4", Digest: "changed"}, false},
 	} {
-		if isQuiet := rejudged(c.now, c.req)[rejudgedAt].Equal(now); isQuiet != c.isQuiet {
+		if isQuiet := trackVerdictChange(c.now, c.req)[verdictChangedKey].Equal(now); isQuiet != c.isQuiet {
 			t.Errorf("%s: it is quiet: %t", name, isQuiet)
 		}
 	}

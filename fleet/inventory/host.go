@@ -13,87 +13,90 @@ import (
 	"warren/fleet/posture"
 )
 
-// Host reads parts of a machine on demand and keeps nothing, for actions that are
-// about to change them.
+// Host reads parts of a machine's state on demand, and keeps no state itself. It serves the actions
+// that are about to change those parts.
 type Host struct {
 	// Root is the folder that stands for "/".
 	Root string
-	// Command prepares a program; nil where it is not installed.
+	// Command prepares a program to run. It returns nil if the program is not installed.
 	Command func(ctx context.Context, name string, args ...string) *exec.Cmd
 }
 
-// ThisHost is the machine that the process runs on.
-func ThisHost() Host { return Host{Root: "/", Command: command} }
+// ThisHost returns the Host for the machine that this process runs on.
+func ThisHost() Host { return Host{Root: "/", Command: newCommand} }
 
-func (h Host) machine() machine { return machine{root: h.Root, pid: os.Getpid(), command: h.Command} }
+func (h Host) asMachine() machine { return machine{root: h.Root, pid: os.Getpid(), command: h.Command} }
 
 // Posture reads the firewall, the virus scanner, and the rules for passwords and
 // screen locks.
 func (h Host) Posture(ctx context.Context) *fleetv1.DeviceSummary {
 	c := &Collector{state: decodeState(nil)}
-	for _, s := range h.machine().sources(Config{}) {
+	for _, s := range h.asMachine().newSources(Config{}) {
 		if slices.Contains([]string{"firewall", "antivirus", "password_rules", "screen_lock_rules"}, s.section) {
-			r, err := s.read(ctx, request{now: time.Now()})
-			_ = r.tidy() // only tells of a list that was cut
+			r, err := s.read(ctx, readRequest{now: time.Now()})
+			_ = r.sanitise() // its error says only that a list was cut
 			s.unread = unreadSection(s.section, err)
 			c.state.Readings[s.section] = r
 			c.sources = append(c.sources, s)
 		}
 	}
-	return c.posture()
+	return c.postureSummary()
 }
 
-// Logins lists who is logged in.
+// Logins returns the current login sessions.
 func (h Host) Logins(ctx context.Context) ([]*fleetv1.Login, error) {
-	all := h.machine().sources(Config{})
-	r, err := all[slices.IndexFunc(all, func(s *source) bool { return s.section == "logins" })].read(ctx, request{})
+	sources := h.asMachine().newSources(Config{})
+	r, err := sources[slices.IndexFunc(sources, func(s *source) bool { return s.section == "logins" })].read(ctx, readRequest{})
 	return r.Part.GetLogins(), err
 }
 
-// Sockets lists listening TCP sockets and all unconnected UDP sockets, without their
-// programs.
+// Sockets lists the listening TCP sockets and all unconnected UDP sockets, without their programs.
 func (h Host) Sockets() (out []*fleetv1.Listener, err error) {
-	all, err := (&sockets{machine: h.machine()}).listening()
-	for _, k := range all {
-		ip := k.address.Addr()
-		out = append(out, &fleetv1.Listener{Protocol: k.protocol, Address: ip.String(), Port: uint32(k.address.Port()), Loopback: ip.IsLoopback()})
+	all, err := (&socketReader{machine: h.asMachine()}).listSockets()
+	for _, sock := range all {
+		ip := sock.address.Addr()
+		out = append(out, &fleetv1.Listener{Protocol: sock.protocol, Address: ip.String(), Port: uint32(sock.address.Port()), Loopback: ip.IsLoopback()})
 	}
 	return out, err
 }
 
-// SSHDSettings returns the arguments of all lines with a keyword in the settings of sshd.
+// SSHDSettings returns the arguments of all lines in sshd's configuration that have the given
+// keyword.
 func (h Host) SSHDSettings(keyword string) ([]string, error) {
-	return h.machine().sshdSettings(sshdFolder, keyword)
+	return h.asMachine().sshdSettings(sshdFolder, keyword)
 }
 
-// AcceptedFirewall is the digest in AcceptedFirewallFile, or on Windows in
-// AcceptedFirewallKey; empty where there is none.
-func (h Host) AcceptedFirewall() string { return h.machine().platform().acceptedFirewall() }
+// AcceptedFirewall returns the digest in AcceptedFirewallFile, or on Windows in
+// AcceptedFirewallKey. It returns "" if there is none.
+func (h Host) AcceptedFirewall() string { return h.asMachine().detectPlatform().acceptedFirewall() }
 
-// PasswordStack names the file of the PAM rules that change passwords; empty where
+// PasswordStack returns the path of the file with PAM's rules for changing passwords, or "" if
 // there is none.
-func (h Host) PasswordStack() string { return h.machine().passwordStack() }
+func (h Host) PasswordStack() string { return h.asMachine().passwordStackFile() }
 
-// posture is what package posture judges. It shares memory with the readings.
-func (c *Collector) posture() *fleetv1.DeviceSummary {
-	of := func(section string) *fleetv1.Inventory {
+// postureSummary returns the parts of the current readings that package posture evaluates. The
+// result shares memory with the readings.
+func (c *Collector) postureSummary() *fleetv1.DeviceSummary {
+	partOf := func(section string) *fleetv1.Inventory {
 		if inv := c.state.Readings[section].Part.Inventory; inv != nil {
 			return inv
 		}
 		return &fleetv1.Inventory{}
 	}
+
 	inv := &fleetv1.Inventory{
-		Os: &fleetv1.OperatingSystem{Name: cmp.Or(of("os").GetOs().GetName(), runtime.GOOS)}, RebootRequired: of("os").RebootRequired, Updates: of("updates").GetUpdates(),
-		DiskEncrypted: cmp.Or(of("filesystems").DiskEncrypted, of("disk_encryption").DiskEncrypted),
-		Firewall:      of("firewall").GetFirewall(), Antivirus: of("antivirus").GetAntivirus(),
-		PasswordRules: of("password_rules").GetPasswordRules(), ScreenLockRules: of("screen_lock_rules").GetScreenLockRules(),
+		Os: &fleetv1.OperatingSystem{Name: cmp.Or(partOf("os").GetOs().GetName(), runtime.GOOS)}, RebootRequired: partOf("os").RebootRequired, Updates: partOf("updates").GetUpdates(),
+		DiskEncrypted: cmp.Or(partOf("filesystems").DiskEncrypted, partOf("disk_encryption").DiskEncrypted),
+		Firewall:      partOf("firewall").GetFirewall(), Antivirus: partOf("antivirus").GetAntivirus(),
+		PasswordRules: partOf("password_rules").GetPasswordRules(), ScreenLockRules: partOf("screen_lock_rules").GetScreenLockRules(),
 	}
 	for _, s := range c.sources {
 		if s.unread != nil {
 			inv.Unread = append(inv.Unread, s.unread)
 		}
 	}
-	s := &fleetv1.DeviceSummary{Inventory: inv}
-	posture.Summarise(s, inv)
-	return s
+
+	summary := &fleetv1.DeviceSummary{Inventory: inv}
+	posture.Summarise(summary, inv)
+	return summary
 }

@@ -11,40 +11,46 @@ import (
 	"warren/fleet/series"
 )
 
-// addIncident starts a series that alerts for a day. If its metric has too many, it displaces the oldest
-// of the user who has the most, so that no user can hide another's.
-func (s *state) addIncident(metric, thing string, now time.Time) {
-	thing = tidyText(thing)
-	s.removeIncident(metric, thing)
-	s.Incidents = slices.DeleteFunc(s.Incidents, func(g gauge) bool { return now.Sub(g.Time).Abs() >= newFor })
+// addIncident records a suspicious login or a new SSH key as a series, which raises an alert for a
+// day. If the metric then has too many incidents, the oldest one of the user who has the most is
+// dropped. So no user can crowd out another user's incidents.
+func (s *state) addIncident(metric, subject string, now time.Time) {
+	subject = sanitiseText(subject)
+	s.removeIncident(metric, subject)
+	s.Incidents = slices.DeleteFunc(s.Incidents, func(g gauge) bool { return now.Sub(g.Time).Abs() >= recentPeriod })
 
-	s.Incidents = append(s.Incidents, gauge{metric, thing, 1, now})
+	s.Incidents = append(s.Incidents, gauge{metric, subject, 1, now})
 	s.hasNewIncident = true
 
-	same := slices.DeleteFunc(slices.Clone(s.Incidents), func(g gauge) bool { return g.Name != metric })
-	if len(same) <= series.MaxIncidents {
+	sameMetric := slices.DeleteFunc(slices.Clone(s.Incidents), func(g gauge) bool { return g.Name != metric })
+	if len(sameMetric) <= series.MaxIncidents {
 		return
 	}
-	byUser := map[string]int{}
-	for _, g := range same {
-		byUser[userOfIncident(g)]++
+
+	countByUser := map[string]int{}
+	for _, g := range sameMetric {
+		countByUser[userOfIncident(g)]++
 	}
-	displaced := slices.MaxFunc(same, func(a, b gauge) int { return cmp.Compare(byUser[userOfIncident(a)], byUser[userOfIncident(b)]) })
-	s.removeIncident(metric, displaced.Thing)
+	dropped := slices.MaxFunc(sameMetric, func(a, b gauge) int {
+		return cmp.Compare(countByUser[userOfIncident(a)], countByUser[userOfIncident(b)])
+	})
+	s.removeIncident(metric, dropped.Thing)
 }
 
-// userOfIncident reads a key's "USER FINGERPRINT", or a login's "USER@ORIGIN".
+// userOfIncident returns the user from an incident's subject, which is "USER FINGERPRINT" for a key
+// and "USER@ORIGIN" for a login.
 func userOfIncident(g gauge) string {
 	user, _, _ := strings.Cut(g.Thing, " SHA256:")
 	user, _, _ = strings.Cut(user, "@")
 	return user
 }
 
-func (s *state) removeIncident(metric, thing string) {
-	s.Incidents = slices.DeleteFunc(s.Incidents, func(g gauge) bool { return g.Name == metric && g.Thing == thing })
+func (s *state) removeIncident(metric, subject string) {
+	s.Incidents = slices.DeleteFunc(s.Incidents, func(g gauge) bool { return g.Name == metric && g.Thing == subject })
 }
 
-// announceIncidents is called once the gauges have them.
+// announceIncidents signals Config.Incidents if there is a new incident. It must be called after
+// updateGauges, so that Samples already includes the incident.
 func (c *Collector) announceIncidents() {
 	if !c.state.hasNewIncident {
 		return
@@ -57,9 +63,10 @@ func (c *Collector) announceIncidents() {
 	}
 }
 
-// takeLogins keeps what a review has found, and returns its events. A history that has moved on
-// without an event need not be saved: after a restart the same lines are read again.
-func (c *Collector) takeLogins(review *authlog.Review, now time.Time) []*fleetv1.Event {
+// applyLoginReview finishes a review, stores its history and incidents, and returns its events. A
+// history that has advanced without an event need not be saved, because after a restart the same
+// log lines are read again.
+func (c *Collector) applyLoginReview(review *authlog.Review, now time.Time) []*fleetv1.Event {
 	review.Finish()
 	c.state.Logins = review.History
 	c.unsaved = c.unsaved || review.Learning

@@ -20,20 +20,23 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// sockets reads listening ports.
-type sockets struct {
+// socketReader reads the listening ports of a Linux machine.
+type socketReader struct {
 	machine
-	// owners has the sockets of the last reading by inode, since finding an owner
-	// means looking at every open file. It is nil before the first reading.
-	owners map[string]owner
+	// owners caches the owners of the last reading's sockets by inode, since finding an owner means
+	// looking at every open file. It is nil before the first reading.
+	owners map[string]socketOwner
 }
 
-type owner struct {
+// socketOwner is the process that has a socket open.
+type socketOwner struct {
+	// searched is true once a search has found the owner, or has finished without one.
 	searched bool
 	pid      int
 	program  string
-	// sibling tells that it runs the same file as the node. A name could be anybody's.
-	sibling bool
+	// isWarren is true if the process runs the same executable file as this node. Its name would
+	// prove nothing, since any process can take that name.
+	isWarren bool
 }
 
 type socket struct {
@@ -42,74 +45,87 @@ type socket struct {
 	inode    string
 }
 
-// firstSearch bounds the open files that are looked at while the node starts.
-const firstSearch = 2000
+// firstSearchLimit bounds the open files that the first reading looks at, while the node starts.
+const firstSearchLimit = 2000
 
-// anyPort, followed by a program, names its listeners on ports that the kernel
-// chose. They are different after each start.
-const anyPort = "tcp/* "
+// dynamicPortPrefix, followed by a program's name, is the subject for that program's listeners on
+// ports that the kernel chose. The port is left out because it differs after each start.
+const dynamicPortPrefix = "tcp/* "
 
-func portOf(subject string) string {
-	return pick(strings.HasPrefix(subject, anyPort), "a dynamic TCP port", subject)
+// describePort returns the words for a listener's subject in an event summary.
+func describePort(subject string) string {
+	return ifElse(strings.HasPrefix(subject, dynamicPortPrefix), "a dynamic TCP port", subject)
 }
 
-func (s *sockets) read(ctx context.Context, _ request) (reading, error) {
-	all, err := s.listening()
+// readListeners lists the listening sockets with their programs. Those that other hosts can reach
+// are also facts, except for warren's own sockets and those of clients.
+func (s *socketReader) readListeners(ctx context.Context, _ readRequest) (reading, error) {
+	all, err := s.listSockets()
 	if err != nil {
 		return reading{}, err
 	}
+
 	low := uint16(32768)
 	high := uint16(60999)
-	_, _ = fmt.Sscan(s.text("/proc/sys/net/ipv4/ip_local_port_range"), &low, &high) // else the kernel's default
-	dynamic := func(k socket) bool { return k.address.Port() >= max(low, 32768) && k.address.Port() <= high }
-	// Clients' UDP sockets look like listeners.
-	client := func(k socket) bool { return k.protocol == "udp" && k.address.Port() >= low && k.address.Port() <= high }
+	// If the range cannot be read, the kernel's defaults above apply.
+	_, _ = fmt.Sscan(s.readText("/proc/sys/net/ipv4/ip_local_port_range"), &low, &high)
+	isDynamic := func(sock socket) bool { return sock.address.Port() >= max(low, 32768) && sock.address.Port() <= high }
+	// A client's UDP socket looks like a listener.
+	mayBeClient := func(sock socket) bool {
+		return sock.protocol == "udp" && sock.address.Port() >= low && sock.address.Port() <= high
+	}
 
-	last := s.owners
-	s.owners = map[string]owner{}
-	wanted := map[string]bool{}
-	all = slices.DeleteFunc(all, func(k socket) bool {
-		o, lasting := last[k.inode]
-		s.owners[strings.Clone(k.inode)] = o
-		if client(k) && !lasting {
+	// Drop the possible clients that were not there at the last reading, and find the owners of new
+	// sockets.
+	previousOwners := s.owners
+	s.owners = map[string]socketOwner{}
+	ownerless := map[string]bool{}
+	all = slices.DeleteFunc(all, func(sock socket) bool {
+		owner, wasOpen := previousOwners[sock.inode]
+		s.owners[strings.Clone(sock.inode)] = owner
+		if mayBeClient(sock) && !wasOpen {
 			return true
 		}
-		if !o.searched {
-			wanted[k.inode] = true
+		if !owner.searched {
+			ownerless[sock.inode] = true
 		}
 		return false
 	})
-	s.findOwners(ctx, wanted, pick(last == nil, firstSearch, math.MaxInt))
+	s.findOwners(ctx, ownerless, ifElse(previousOwners == nil, firstSearchLimit, math.MaxInt))
 
 	inv := &fleetv1.Inventory{}
-	open := factsOf("listener")
-	complete := true
-	for _, k := range all {
-		o, ip := s.owners[k.inode], k.address.Addr()
+	openPorts := newFactSet("listener")
+	factsComplete := true
+	for _, sock := range all {
+		owner, ip := s.owners[sock.inode], sock.address.Addr()
 		inv.Listeners = append(inv.Listeners, &fleetv1.Listener{
-			Protocol: k.protocol, Address: ip.String(), Port: uint32(k.address.Port()), Program: o.program, Loopback: ip.IsLoopback(),
+			Protocol: sock.protocol, Address: ip.String(), Port: uint32(sock.address.Port()), Program: owner.program, Loopback: ip.IsLoopback(),
 		})
-		dhcp := k.protocol == "udp" && (k.address.Port() == 68 || k.address.Port() == 546)
+
+		isDHCPClient := sock.protocol == "udp" && (sock.address.Port() == 68 || sock.address.Port() == 546)
 		switch {
-		case ip.IsLoopback() || ip.IsMulticast() || o.pid == s.pid || client(k) || dhcp:
-		case o.sibling && k.protocol == "udp": // another node's WireGuard and relay, as in the demo
-		case !dynamic(k):
-			open.values[fmt.Sprintf("%s/%d", k.protocol, k.address.Port())] = o.program
-		case !o.searched:
-			complete = false
-		case o.program != "":
-			open.values[anyPort+o.program] = o.program
+		case ip.IsLoopback() || ip.IsMulticast() || owner.pid == s.pid || mayBeClient(sock) || isDHCPClient:
+		case owner.isWarren && sock.protocol == "udp": // another node's WireGuard and relay, as in the demo
+		case !isDynamic(sock):
+			openPorts.values[fmt.Sprintf("%s/%d", sock.protocol, sock.address.Port())] = owner.program
+		case !owner.searched:
+			factsComplete = false
+		case owner.program != "":
+			openPorts.values[dynamicPortPrefix+owner.program] = owner.program
 		}
 	}
-	if !complete {
-		return found(inv), nil
+
+	// A dynamic port is named after its program. While an owner is still unknown, report no facts.
+	if !factsComplete {
+		return newReading(inv), nil
 	}
-	return found(inv, open), nil
+	return newReading(inv, openPorts), nil
 }
 
-// ListeningSockets returns the addresses at which programs of this Linux machine listen, by "tcp" and "udp".
+// ListeningSockets returns the addresses on which this Linux machine's programs listen. The map's
+// keys are "tcp" and "udp".
 func ListeningSockets() (map[string][]netip.AddrPort, error) {
-	all, err := new(sockets).listening()
+	all, err := new(socketReader).listSockets()
 	byProtocol := map[string][]netip.AddrPort{}
 	for _, s := range all {
 		byProtocol[s.protocol] = append(byProtocol[s.protocol], s.address)
@@ -117,8 +133,9 @@ func ListeningSockets() (map[string][]netip.AddrPort, error) {
 	return byProtocol, err
 }
 
-// listening lists sockets by port, one for each address.
-func (s *sockets) listening() (all []socket, err error) {
+// listSockets returns the listening sockets sorted by port, with one entry for each protocol and
+// address.
+func (s *socketReader) listSockets() (all []socket, err error) {
 	for _, table := range []string{"tcp", "tcp6", "udp", "udp6"} {
 		err := s.parseFile("/proc/net/"+table, func(r io.Reader) error {
 			more, err := parseSockets(r, table[:3])
@@ -129,6 +146,7 @@ func (s *sockets) listening() (all []socket, err error) {
 			return nil, err
 		}
 	}
+
 	order := func(a, b socket) int {
 		return cmp.Or(cmp.Compare(a.address.Port(), b.address.Port()), cmp.Compare(a.protocol, b.protocol), a.address.Compare(b.address))
 	}
@@ -136,51 +154,56 @@ func (s *sockets) listening() (all []socket, err error) {
 	return slices.CompactFunc(all, func(a, b socket) bool { return order(a, b) == 0 }), nil
 }
 
-// parseSockets reads a table of proc_net(5).
+// parseSockets returns the listening sockets from a table of proc_net(5).
 func parseSockets(r io.Reader, protocol string) (all []socket, err error) {
-	const listen, unconnected = "0A", "07"
+	const stateListen, stateUnconnected = "0A", "07"
 	scanner := bufio.NewScanner(r)
 	scanner.Scan() // the heading
 	for scanner.Scan() {
-		f := strings.Fields(scanner.Text())
-		if len(f) < 10 || protocol == "udp" && f[3] != unconnected {
+		fields := strings.Fields(scanner.Text())
+		if len(fields) < 10 || protocol == "udp" && fields[3] != stateUnconnected {
 			continue
 		}
-		if protocol == "tcp" && f[3] != listen {
+		if protocol == "tcp" && fields[3] != stateListen {
 			break // listeners come first, and a server has very many connections
 		}
-		host, service, _ := strings.Cut(f[1], ":")
-		raw, _ := hex.DecodeString(host)
+
+		// The kernel prints an address as 32-bit words in the machine's byte order.
+		hexAddress, hexPort, _ := strings.Cut(fields[1], ":")
+		raw, _ := hex.DecodeString(hexAddress)
 		for i := 0; i+4 <= len(raw); i += 4 {
 			binary.NativeEndian.PutUint32(raw[i:], binary.BigEndian.Uint32(raw[i:]))
 		}
 		ip, ok := netip.AddrFromSlice(raw)
-		if port, err := strconv.ParseUint(service, 16, 16); ok && err == nil {
-			all = append(all, socket{protocol, netip.AddrPortFrom(ip.Unmap(), uint16(port)), f[9]})
+		if port, err := strconv.ParseUint(hexPort, 16, 16); ok && err == nil {
+			all = append(all, socket{protocol, netip.AddrPortFrom(ip.Unmap(), uint16(port)), fields[9]})
 		}
 	}
 	return all, scanner.Err()
 }
 
-// findOwners looks for inodes among at most budget open files. Of processes that
-// share a socket the oldest owns it, but init only if no other does.
-func (s *sockets) findOwners(ctx context.Context, wanted map[string]bool, budget int) {
+// findOwners looks for the wanted socket inodes among at most maxFiles open files, and records
+// their owners in s.owners. If several processes share a socket, the one with the lowest ID is the
+// owner, but init only if no other process has it open.
+func (s *socketReader) findOwners(ctx context.Context, wanted map[string]bool, maxFiles int) {
 	if len(wanted) == 0 {
 		return
 	}
-	pids, _ := s.names("/proc")
-	pids = slices.DeleteFunc(pids, func(name string) bool { return number(name) <= 1 })
-	slices.SortFunc(pids, func(a, b string) int { return cmp.Compare(number(a), number(b)) })
+
+	pids, _ := s.listFolder("/proc")
+	pids = slices.DeleteFunc(pids, func(name string) bool { return parseNumber(name) <= 1 })
+	slices.SortFunc(pids, func(a, b string) int { return cmp.Compare(parseNumber(a), parseNumber(b)) })
 	for _, pid := range append(pids, "1") {
 		dir := "/proc/" + pid
-		files, _ := s.names(dir + "/fd") // gone, or another user's
-		if budget -= len(files); budget < 0 || ctx.Err() != nil {
+		files, _ := s.listFolder(dir + "/fd") // the process may have ended, or belong to another user
+		if maxFiles -= len(files); maxFiles < 0 || ctx.Err() != nil {
 			return
 		}
+
 		for _, fd := range files {
-			target, _ := os.Readlink(s.path(dir + "/fd/" + fd))
+			target, _ := os.Readlink(s.fullPath(dir + "/fd/" + fd))
 			if inode, ok := strings.CutPrefix(strings.TrimSuffix(target, "]"), "socket:["); ok && wanted[inode] {
-				s.owners[inode] = owner{true, int(number(pid)), s.text(dir + "/comm"), s.runsOwnProgram(dir)}
+				s.owners[inode] = socketOwner{true, int(parseNumber(pid)), s.readText(dir + "/comm"), s.runsSameExecutable(dir)}
 				delete(wanted, inode)
 				if len(wanted) == 0 {
 					return
@@ -188,14 +211,16 @@ func (s *sockets) findOwners(ctx context.Context, wanted map[string]bool, budget
 			}
 		}
 	}
+
 	for inode := range wanted {
-		s.owners[inode] = owner{searched: true}
+		s.owners[inode] = socketOwner{searched: true}
 	}
 }
 
-// runsOwnProgram takes a process's folder in /proc.
-func (s *sockets) runsOwnProgram(dir string) bool {
-	own, ownErr := os.Stat(s.path("/proc/self/exe"))
-	other, err := os.Stat(s.path(dir + "/exe"))
+// runsSameExecutable reports whether the process with the given folder in /proc runs the same file
+// as this node.
+func (s *socketReader) runsSameExecutable(procDir string) bool {
+	own, ownErr := os.Stat(s.fullPath("/proc/self/exe"))
+	other, err := os.Stat(s.fullPath(procDir + "/exe"))
 	return ownErr == nil && err == nil && os.SameFile(own, other)
 }

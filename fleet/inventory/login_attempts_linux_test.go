@@ -127,16 +127,16 @@ func TestAReadingBetweenTwoModulesWaitsForTheSecond(t *testing.T) {
 	log(logged{2, unixFails})
 	f.after(0)
 	log(logged{2, sssPasses}, logged{2, beasDesk})
-	f.after(interval)
+	f.after(checkInterval)
 	f.expect("bea logged in (remote desktop)")
 
 	f.now = f.now.Add(time.Minute)
 	log(logged{3, strings.ReplaceAll(sssFails, "bea", "hunter2")})
 	f.after(0)
-	f.after(interval)
-	f.after(interval)
+	f.after(checkInterval)
+	f.after(checkInterval)
 	f.expect("a login failed as an unknown user (remote desktop)")
-	equal(t, strings.Contains(f.text("state/"+stateFile), "hunter2"), false)
+	equal(t, strings.Contains(f.readText("state/"+stateFile), "hunter2"), false)
 }
 
 // TestGuessesAtARealSSHD runs sshd with accounts and PAM rules that exist only in its own mount
@@ -178,14 +178,14 @@ func TestGuessesAtARealSSHD(t *testing.T) {
 			case message = <-messages:
 				f.appendTo("/var/log/auth.log", f.now.Format(time.Stamp)+" web "+message+"\n")
 			case <-ctx.Done():
-				t.Fatalf("no %q in:\n%s", words, f.text("/var/log/auth.log"))
+				t.Fatalf("no %q in:\n%s", words, f.readText("/var/log/auth.log"))
 			}
 		}
 	}
 
 	for i, level := range []string{"INFO", "VERBOSE"} {
 		port := fmt.Sprint(22 + i)
-		f.write("config", "UsePAM yes\nPasswordAuthentication no\nKbdInteractiveAuthentication yes\nLogLevel "+level+"\nHostKey "+f.path("key")+"\n")
+		f.write("config", "UsePAM yes\nPasswordAuthentication no\nKbdInteractiveAuthentication yes\nLogLevel "+level+"\nHostKey "+f.fullPath("key")+"\n")
 		sshd := f.shell(t.Context(), `exec "$(command -v sshd)" -D -f "$ROOT/config" -o ListenAddress=192.0.2.7:`+port)
 		check(t, sshd.Start())
 		t.Cleanup(func() { _ = sshd.Wait() })

@@ -19,91 +19,100 @@ import (
 )
 
 const (
-	// maxLogBytes is how much of a log one reading takes. The rest waits for the next round.
+	// maxLogBytes bounds how much of a log one reading processes. The rest waits for the next
+	// round.
 	maxLogBytes = 48 << 20
-	// The first reading learns the users' networks from the end of the log: from so many
-	// entries of the journal, or bytes of a file.
-	learntEntries = 20_000
-	learntBytes   = 8 << 20
+	// The first reading learns the users' networks from the end of the log: from the last
+	// learningEntries entries of the journal, or the last learningBytes of a file.
+	learningEntries = 20_000
+	learningBytes   = 8 << 20
 )
 
-// journalFiles change with each entry of the system's journal.
+// journalFiles returns the patterns of the files that change with each entry of the system's
+// journal.
 func journalFiles() []string {
 	return []string{"/var/log/journal/*/system.journal", "/run/log/journal/*/system.journal"}
 }
 
 func authFiles() []string { return []string{"/var/log/auth.log", "/var/log/secure"} }
 
-// loginEvents reads what is new in the log of logins. It prefers the journal, which knows who
-// has written each entry. A refusal of the journal is no reason to trust a file instead.
-func (m machine) loginEvents(ctx context.Context, req request) (reading, error) {
+// readLoginEvents reviews the new login attempts in the system's log. It prefers the journal, which
+// records who wrote each entry. If access to the journal is denied, it does not fall back to a log
+// file, which is less trustworthy.
+func (m machine) readLoginEvents(ctx context.Context, req readRequest) (reading, error) {
 	hasJournal := slices.ContainsFunc(journalFiles(), func(pattern string) bool { return len(m.glob(pattern)) > 0 })
-	if hasJournal && m.has("/run/systemd/journal/socket") {
+	if hasJournal && m.hasFile("/run/systemd/journal/socket") {
 		return m.reviewLog(req, "journal", func(review *authlog.Review) (bool, error) { return m.readJournal(ctx, review) })
 	}
 
 	for _, name := range authFiles() {
-		if m.has(name) {
+		if m.hasFile(name) {
 			return m.reviewLog(req, name, func(review *authlog.Review) (bool, error) { return m.readAuthFile(name, review, req.now) })
 		}
 	}
-	return reading{}, lacking("the node sees no journal, and neither /var/log/auth.log nor /var/log/secure")
+	return reading{}, unsupportedErrorf("the node sees no journal, and neither /var/log/auth.log nor /var/log/secure")
 }
 
-// reviewLog keeps the attempts that were read before an error, since the cursor has passed them.
-func (m machine) reviewLog(req request, log string, read func(*authlog.Review) (behind bool, err error)) (reading, error) {
-	review := authlog.NewReview(req.logins, log, req.accounts, req.admins, req.now)
-	behind, err := read(review)
+// reviewLog starts a review of the named log, and calls read to fill it. Attempts that were read
+// before an error are kept, since the cursor has already passed them.
+func (m machine) reviewLog(req readRequest, log string, read func(*authlog.Review) (hasBacklog bool, err error)) (reading, error) {
+	review := authlog.NewReview(req.loginHistory, log, req.accounts, req.admins, req.now)
+	hasBacklog, err := read(review)
 	if err != nil && review.Learning {
 		return reading{}, err
 	}
 	if review.Learning {
-		m.learnNetworks(review)
+		m.learnFromWtmp(review)
 	}
 
-	r := found(&fleetv1.Inventory{})
-	r.logins = review
-	r.behind = behind
+	r := newReading(&fleetv1.Inventory{})
+	r.loginReview = review
+	r.hasBacklog = hasBacklog
 	return r, err
 }
 
-// learnNetworks adds those of wtmp, which reaches back further than a log full of failures.
-func (m machine) learnNetworks(review *authlog.Review) {
-	_ = m.backwards(wtmpFile, func(u utmp) bool { // newer systems have none
+// learnFromWtmp adds the logins in wtmp to a learning review, so that their networks become
+// familiar. wtmp reaches further back than a log that is full of failures.
+func (m machine) learnFromWtmp(review *authlog.Review) {
+	_ = m.readUtmpBackwards(wtmpFile, func(u utmpRecord) bool { // newer systems have no wtmp
 		if u.isLogin() {
-			review.Add(authlog.Attempt{Time: u.time(), User: u.text(44, 32), Origin: authlog.ParseAddress(u.text(76, 256))})
+			// At offset 44 is the user, and at 76 the remote host.
+			review.Add(authlog.Attempt{Time: u.timestamp(), User: u.stringAt(44, 32), Origin: authlog.ParseAddress(u.stringAt(76, 256))})
 		}
 		return true
 	})
 }
 
-func (m machine) readJournal(ctx context.Context, review *authlog.Review) (behind bool, err error) {
+// readJournal adds the journal's entries after the review's cursor to the review. hasBacklog is
+// true if it stopped at maxLogBytes.
+func (m machine) readJournal(ctx context.Context, review *authlog.Review) (hasBacklog bool, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 
 	var args []string
-	start := review.History.Cursor
+	startCursor := review.History.Cursor
 	if review.Learning {
-		args = append(args, fmt.Sprint("--lines=", learntEntries))
-	} else if start != "" {
-		args = append(args, "--cursor="+start) // --after-cursor skips another entry if that one is gone
+		args = append(args, fmt.Sprint("--lines=", learningEntries))
+	} else if startCursor != "" {
+		// --after-cursor would skip an unread entry if the cursor's entry is gone.
+		args = append(args, "--cursor="+startCursor)
 	}
 
 	size := 0
-	parse := lines(func(line []byte) {
+	parse := lineParser(func(line []byte) {
 		size += len(line)
 		if size > maxLogBytes && !review.Learning {
-			behind = true
+			hasBacklog = true
 			stop()
 			return
 		}
 		entry := parseJournalEntry(line)
-		if entry.Cursor == "" || entry.Cursor == start {
+		if entry.Cursor == "" || entry.Cursor == startCursor {
 			return
 		}
 
 		review.History.Cursor = entry.Cursor
-		if a, ok := entry.attempt(); ok {
+		if a, ok := entry.parseAttempt(); ok {
 			review.Add(a)
 		}
 	})
@@ -112,17 +121,20 @@ func (m machine) readJournal(ctx context.Context, review *authlog.Review) (behin
 	if err != nil && strings.Contains(err.Error(), "seek to cursor") {
 		review.History.Log = "" // the next reading starts afresh
 	}
-	return behind, pick(behind, nil, err)
+	return hasBacklog, ifElse(hasBacklog, nil, err)
 }
 
-// queryJournal believes only what root's programs have sent to syslog, because anybody can log
-// under any name. The kernel vouches for _UID, while _COMM and _EXE are missing once a short
-// process has ended. The output is JSON, so that a line break in a message starts no entry.
+// queryJournal runs journalctl for authentication messages, and passes its output to parse. The
+// output is JSON, so that a line break in a message cannot start a new entry.
+//
+// Only messages that root's processes sent to syslog are selected, because any user can log under
+// any program name. The kernel vouches for _UID, whereas _COMM and _EXE are missing once a
+// short-lived process has ended.
 func (m machine) queryJournal(ctx context.Context, parse func(io.Reader) error, options ...string) error {
 	args := append([]string{"--system", "--quiet", "--no-pager", "--output=json", "_UID=0", "_TRANSPORT=syslog", "SYSLOG_FACILITY=4", "SYSLOG_FACILITY=10"}, options...)
-	err := m.run(ctx, parse, "journalctl", append(args, "--output-fields=MESSAGE,_PID")...)
+	err := m.runProgram(ctx, parse, "journalctl", append(args, "--output-fields=MESSAGE,_PID")...)
 	if err != nil && strings.Contains(err.Error(), "--output-fields") { // before systemd 236
-		return m.run(ctx, parse, "journalctl", args...)
+		return m.runProgram(ctx, parse, "journalctl", args...)
 	}
 	return err
 }
@@ -135,46 +147,50 @@ type journalEntry struct {
 }
 
 func parseJournalEntry(line []byte) (entry journalEntry) {
-	_ = json.Unmarshal(line, &entry) // a message that is not text is a list of bytes, and stays empty
+	_ = json.Unmarshal(line, &entry) // a binary message is a list of bytes, which leaves Message empty
 	return entry
 }
 
-func (e journalEntry) attempt() (authlog.Attempt, bool) {
+func (e journalEntry) parseAttempt() (authlog.Attempt, bool) {
 	a, ok := authlog.ParseMessage(e.Message)
-	a.Time = time.UnixMicro(number(e.Microseconds))
-	a.Process = uint64(number(e.Process))
+	a.Time = time.UnixMicro(parseNumber(e.Microseconds))
+	a.Process = uint64(parseNumber(e.Process))
 	return a, ok
 }
 
-// filePosition is the cursor of a log file.
+// filePosition is the cursor in a log file.
 type filePosition struct {
-	// identity is that of fileIdentity, which a rotated file keeps.
+	// identity comes from fileIdentity, and stays the same when the file is rotated.
 	identity uint32
 	offset   int64
 }
 
-// readAuthFile goes on where the last reading ended, which may be in a rotated file by now.
-func (m machine) readAuthFile(name string, review *authlog.Review, now time.Time) (behind bool, err error) {
-	var at filePosition
-	_, _ = fmt.Sscan(review.History.Cursor, &at.identity, &at.offset) // without one, the file is read from its start
-	defer func() { review.History.Cursor = fmt.Sprint(at.identity, at.offset) }()
+// readAuthFile adds the lines after the review's cursor to the review. If the file has been rotated
+// since the last reading, it first reads the rest of the rotated file. hasBacklog is true if it
+// stopped at maxLogBytes.
+func (m machine) readAuthFile(name string, review *authlog.Review, now time.Time) (hasBacklog bool, err error) {
+	var position filePosition
+	// Without a cursor, the file is read from its start.
+	_, _ = fmt.Sscan(review.History.Cursor, &position.identity, &position.offset)
+	defer func() { review.History.Cursor = fmt.Sprint(position.identity, position.offset) }()
 
-	path := m.path(name)
-	if identity := fileIdentity(path); identity != at.identity {
+	path := m.fullPath(name)
+	if identity := fileIdentity(path); identity != position.identity {
 		rotated := m.glob(name + "?*")
-		i := slices.IndexFunc(rotated, func(path string) bool { return at.identity != 0 && fileIdentity(path) == at.identity })
+		i := slices.IndexFunc(rotated, func(path string) bool { return position.identity != 0 && fileIdentity(path) == position.identity })
 		if i >= 0 {
-			behind, err = readAuthLines(rotated[i], &at, review, now)
+			hasBacklog, err = readAuthLines(rotated[i], &position, review, now)
 		}
-		if behind || err != nil {
-			return behind, err
+		if hasBacklog || err != nil {
+			return hasBacklog, err
 		}
-		at = filePosition{identity: identity}
+		position = filePosition{identity: identity}
 	}
-	return readAuthLines(path, &at, review, now)
+	return readAuthLines(path, &position, review, now)
 }
 
-// fileIdentity is a checksum of the time and the host with which a log begins, or 0.
+// fileIdentity returns a checksum of a log's first 32 bytes, which hold the time and host of its
+// first line. It returns 0 if they cannot be read.
 func fileIdentity(path string) uint32 {
 	f, err := os.Open(path)
 	if err != nil {
@@ -189,11 +205,13 @@ func fileIdentity(path string) uint32 {
 	return crc32.ChecksumIEEE(start)
 }
 
-// readAuthLines moves at past each whole line. A line that is still being written waits.
-func readAuthLines(path string, at *filePosition, review *authlog.Review, now time.Time) (behind bool, err error) {
+// readAuthLines adds a file's lines from position on to the review, and advances position past each
+// complete line. A line that is still being written is left for the next reading. A line that
+// overflows the buffer is skipped.
+func readAuthLines(path string, position *filePosition, review *authlog.Review, now time.Time) (hasBacklog bool, err error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrPermission) {
-		return false, obstacle{denied, "reading the log of logins needs root's rights"}
+		return false, permanentError{causeDenied, "reading the log of logins needs root's rights"}
 	} else if err != nil {
 		return false, err
 	}
@@ -204,21 +222,22 @@ func readAuthLines(path string, at *filePosition, review *authlog.Review, now ti
 	}
 
 	if review.Learning {
-		at.offset = max(0, info.Size()-learntBytes)
-	} else if at.offset > info.Size() { // somebody has removed lines, and those that are left have been read
-		at.offset = info.Size()
+		position.offset = max(0, info.Size()-learningBytes)
+	} else if position.offset > info.Size() {
+		// Lines have been removed from the file, and the remaining ones were read before.
+		position.offset = info.Size()
 	}
 
-	behind = info.Size()-at.offset > maxLogBytes
-	buffered := bufio.NewReaderSize(io.NewSectionReader(f, at.offset, maxLogBytes), 16<<10)
+	hasBacklog = info.Size()-position.offset > maxLogBytes
+	buffered := bufio.NewReaderSize(io.NewSectionReader(f, position.offset, maxLogBytes), 16<<10)
 	for isContinued := false; ; {
 		line, err := buffered.ReadSlice('\n')
 		isCut := errors.Is(err, bufio.ErrBufferFull)
 		if err != nil && !isCut {
-			return behind, pick(errors.Is(err, io.EOF), nil, err)
+			return hasBacklog, ifElse(errors.Is(err, io.EOF), nil, err)
 		}
 
-		at.offset += int64(len(line))
+		position.offset += int64(len(line))
 		if !isContinued && !isCut {
 			a, times := authlog.ParseLine(strings.TrimRight(string(line), "\r\n"), now)
 			for range times {

@@ -21,7 +21,7 @@ const (
 )
 
 func (f *fakeMachine) appendTo(name, text string) {
-	before, _ := os.ReadFile(f.path(name))
+	before, _ := os.ReadFile(f.fullPath(name))
 	f.write(name, string(before)+text)
 }
 
@@ -87,7 +87,7 @@ func TestLoginsOfTheJournalAreEventsOnce(t *testing.T) {
 	f.start()
 	f.expect()
 	f.expectSeries(series.LoginNewNetwork, things{"root@198.52.100.0/24": 1})
-	f.after(newFor)
+	f.after(recentPeriod)
 	f.expectSeries(series.LoginNewNetwork, nil)
 }
 
@@ -96,15 +96,15 @@ func TestTheJournalIsAskedOnlyAfterAChangeAndOnlyForRootsEntries(t *testing.T) {
 	log := f.withJournal()
 	f.start()
 	for range 30 {
-		f.after(interval)
+		f.after(checkInterval)
 	}
-	equal(t, strings.Count(f.text("calls"), " _UID=0 "), 1)
+	equal(t, strings.Count(f.readText("calls"), " _UID=0 "), 1)
 
 	for range 30 {
 		log("a message of another kind")
-		f.after(interval)
+		f.after(checkInterval)
 	}
-	equal(t, strings.Count(f.text("calls"), " _UID=0 "), 11)
+	equal(t, strings.Count(f.readText("calls"), " _UID=0 "), 11)
 }
 
 func TestAnOldJournalctlIsAskedWithoutTheNewerOption(t *testing.T) {
@@ -143,7 +143,7 @@ func TestALogFileIsFollowedThroughItsRotation(t *testing.T) {
 		f.expect(annsEvent)
 
 		f.appendTo(name, strings.Repeat(f.authLine(annFails), 10))
-		check(t, os.Rename(f.path(name), f.path(name+rotated)))
+		check(t, os.Rename(f.fullPath(name), f.fullPath(name+rotated)))
 		f.write(name, "")
 		f.after(time.Minute)
 		f.appendTo(name, f.authLine(annLogsIn))
@@ -160,7 +160,7 @@ func TestAFloodInALogFileMakesOneEventAndKeepsNoName(t *testing.T) {
 	f.write("/var/log/auth.log", strings.Repeat(f.authLine("Invalid user hunter2 from 203.0.113.9 port 4000"), 100_000))
 	f.after(time.Minute)
 	f.expect("100000 logins failed, the last as an unknown user from 203.0.113.9 (ssh)")
-	equal(t, strings.Contains(f.text("state/"+stateFile), "hunter2"), false)
+	equal(t, strings.Contains(f.readText("state/"+stateFile), "hunter2"), false)
 }
 
 func TestALogThatCannotBeReadIsNamed(t *testing.T) {
@@ -190,5 +190,5 @@ func TestAPrivateMachineReportsNoLogin(t *testing.T) {
 	f.after(time.Hour)
 	f.c.Share(t.Context())
 	f.expect()
-	equal(t, f.has("calls"), false)
+	equal(t, f.hasFile("calls"), false)
 }

@@ -12,33 +12,35 @@ import (
 	"warren/fleet/inventory/internal/winfacts"
 )
 
-// windowsLoginEvents reads what is new in the Security log, and in the log of OpenSSH if that is installed.
-func windowsLoginEvents(ctx context.Context, req request) (reading, error) {
-	review := authlog.NewReview(req.logins, "Security", req.accounts, req.admins, req.now)
+// readWindowsLoginEvents reviews the new login attempts in the Security log, and in OpenSSH's log
+// if OpenSSH is installed.
+func readWindowsLoginEvents(ctx context.Context, req readRequest) (reading, error) {
+	review := authlog.NewReview(req.loginHistory, "Security", req.accounts, req.admins, req.now)
 	var sshErr error
-	security := func(each func(winfacts.Event) bool) error {
+	securityLog := func(yield func(winfacts.Event) bool) error {
 		query := fmt.Sprintf("*[System[(EventID=%d or EventID=%d)]]", winfacts.LoggedOn, winfacts.LogonFailed)
-		return backwardsInLog(ctx, "Security", query, maxRecords, func(e winfacts.Event, _ uintptr) bool { return each(e) })
+		return readLogBackwards(ctx, "Security", query, maxRecords, func(e winfacts.Event, _ uintptr) bool { return yield(e) })
 	}
-	openSSH := func(each func(winfacts.Event) bool) error {
-		sshErr = backwardsInLog(ctx, "OpenSSH/Operational", "*", maxRecords, func(e winfacts.Event, _ uintptr) bool { return each(e) })
+	openSSHLog := func(yield func(winfacts.Event) bool) error {
+		sshErr = readLogBackwards(ctx, "OpenSSH/Operational", "*", maxRecords, func(e winfacts.Event, _ uintptr) bool { return yield(e) })
 		if errors.Is(sshErr, windows.ERROR_EVT_CHANNEL_NOT_FOUND) {
 			sshErr = nil
 		}
 		return sshErr
 	}
-	read, err := winfacts.ReviewLogons(review, security, openSSH)
+
+	eventCount, err := winfacts.ReviewLogons(review, securityLog, openSSHLog)
 	if err != nil {
 		return reading{}, err
 	}
 
-	r := found(&fleetv1.Inventory{})
-	r.logins = review
-	if read >= maxRecords && !review.Learning {
-		return r, lacking("only the newest %d logons since the last reading were read", maxRecords)
+	r := newReading(&fleetv1.Inventory{})
+	r.loginReview = review
+	if eventCount >= maxRecords && !review.Learning {
+		return r, unsupportedErrorf("only the newest %d logons since the last reading were read", maxRecords)
 	}
 	if successes, failures := auditedLogons(); sshErr == nil && (!successes || !failures) {
-		return r, lacking("Windows does not log all logins; set the policy Audit Logon to success and failure")
+		return r, unsupportedErrorf("Windows does not log all logins; set the policy Audit Logon to success and failure")
 	}
 	return r, sshErr
 }

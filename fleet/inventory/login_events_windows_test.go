@@ -12,14 +12,14 @@ import (
 
 // Wine has no Security log, so there this shows only that the reader says why.
 func TestTheRealSecurityLogIsReadOrNamed(t *testing.T) {
-	r, err := windowsLoginEvents(t.Context(), request{now: time.Now()})
+	r, err := readWindowsLoginEvents(t.Context(), readRequest{now: time.Now()})
 	t.Log(err)
-	if err == nil && (!r.logins.Learning || len(r.logins.Events) > 0) {
-		t.Errorf("the first reading is %+v", r.logins)
+	if err == nil && (!r.loginReview.Learning || len(r.loginReview.Events) > 0) {
+		t.Errorf("the first reading is %+v", r.loginReview)
 	}
 
-	_, err = windowsSSHKeys(t.Context(), request{})
-	if err != nil && causeOf(err) != denied {
+	_, err = readWindowsSSHKeys(t.Context(), readRequest{})
+	if err != nil && causeOf(err) != causeDenied {
 		t.Error(err)
 	}
 }
@@ -31,13 +31,13 @@ func TestTheSecondKeyFileIsNotNewAfterAnUpgrade(t *testing.T) {
 		check(t, os.WriteFile(filepath.Join(profiles, name), []byte("ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIA==\r\n"), 0o600))
 	}
 
-	req := request{keys: map[string]string{}}
+	req := readRequest{sshKeys: map[string]string{}}
 	for _, want := range [][]string{{"ann"}, {"ann", "bob"}} {
-		r, err := readWindowsKeys(t.TempDir(), profiles, req)
+		r, err := readWindowsKeyFiles(t.TempDir(), profiles, req)
 		check(t, err)
 		var mayBeNew []string
 		for _, subject := range slices.Sorted(maps.Keys(r.facts[0].values)) {
-			if !r.facts[0].firstRead[subject] {
+			if !r.facts[0].suppressEvent[subject] {
 				mayBeNew = append(mayBeNew, strings.Fields(subject)[0])
 			}
 		}
@@ -57,7 +57,7 @@ func TestKeysOfOpenSSHForWindows(t *testing.T) {
 	check(t, os.WriteFile(filepath.Join(data, `ssh\sshd_config`), []byte("Include *.conf\r\n"), 0o600))
 	check(t, os.WriteFile(filepath.Join(data, `ssh\keys.conf`), []byte(`AuthorizedKeysFile __PROGRAMDATA__\keys\%u\* __PROGRAMDATA__/ssh/administrators_authorized_keys`), 0o600))
 
-	r, err := readWindowsKeys(data, profiles, request{})
+	r, err := readWindowsKeyFiles(data, profiles, readRequest{})
 	check(t, err)
 	var got []string
 	for _, subject := range slices.Sorted(maps.Keys(r.facts[0].values)) {

@@ -17,7 +17,7 @@ func TestASessionChangeIsReportedAtOnce(t *testing.T) {
 		f.cfg.SessionChanges = changes
 		f.boot()
 		var people atomic.Int32
-		f.c.sources = []*source{{section: "logins", every: time.Minute, minor: true, read: func(context.Context, request) (reading, error) {
+		f.c.sources = []*source{{section: "logins", interval: time.Minute, minor: true, read: func(context.Context, readRequest) (reading, error) {
 			return loginsReading([]*fleetv1.Login{{User: "anna"}, {User: `BÜRO\Jörg Müller`}}[:people.Load()]), nil
 		}}}
 		go func() { _ = f.c.Run(t.Context()) }()

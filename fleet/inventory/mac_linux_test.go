@@ -56,7 +56,7 @@ type fakeMac struct{ *fakeMachine }
 func newFakeMac(t *testing.T) fakeMac {
 	f := fakeMac{newFakeMachine(t)}
 	f.write(macVersionFile, "")
-	check(t, os.MkdirAll(f.path("/System/Volumes/Data"), 0o755))
+	check(t, os.MkdirAll(f.fullPath("/System/Volumes/Data"), 0o755))
 	for line, printed := range macOutput(f.now) {
 		f.prints(line, printed)
 	}
@@ -87,7 +87,7 @@ func TestInventoryOfAMac(t *testing.T) {
 	f := newFakeMac(t)
 	f.start()
 	inv := f.inventory()
-	equal(t, words(inv.GetOs().GetName(), inv.GetOs().GetPrettyName(), inv.GetOs().GetKernel()), "macos macOS 15.6.1 24.6.0")
+	equal(t, joinWords(inv.GetOs().GetName(), inv.GetOs().GetPrettyName(), inv.GetOs().GetKernel()), "macos macOS 15.6.1 24.6.0")
 	equal(t, inv.GetBootTime(), 1790000000000)
 	equal(t, inv.GetHardware(), &fleetv1.Hardware{
 		Vendor: "Apple", Model: "MacBook Air (Mac15,12)", Serial: "EXAMPLE001", Firmware: "11881.140.96", Cpu: "Apple M3", Cores: 8, MemoryBytes: 16 << 30, Chassis: "laptop",

@@ -7,10 +7,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// changeTime returns the modification time. Only the Linux version returns the ctime.
 func changeTime(info fs.FileInfo) time.Time { return info.ModTime() }
 
-// space gives bytes, and zeros where the file system does not tell.
-func space(mount string) (size, free uint64) {
+// diskSpace returns a file system's total and available bytes, or zeros if they cannot be read.
+func diskSpace(mount string) (size, free uint64) {
 	var s unix.Statfs_t
 	if unix.Statfs(mount, &s) != nil {
 		return 0, 0

@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// changeTime, unlike the time of modification, is not carried over from a package.
+// changeTime returns a file's ctime. Unlike the modification time, it is not copied from the
+// package that installed the file.
 func changeTime(info fs.FileInfo) time.Time {
 	if s, ok := info.Sys().(*syscall.Stat_t); ok {
 		return time.Unix(s.Ctim.Unix())
@@ -16,8 +17,8 @@ func changeTime(info fs.FileInfo) time.Time {
 	return info.ModTime()
 }
 
-// space gives bytes, and zeros where the file system does not tell.
-func space(mount string) (size, free uint64) {
+// diskSpace returns a file system's total and available bytes, or zeros if they cannot be read.
+func diskSpace(mount string) (size, free uint64) {
 	var s unix.Statfs_t
 	if unix.Statfs(mount, &s) != nil {
 		return 0, 0

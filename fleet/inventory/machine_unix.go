@@ -16,9 +16,9 @@ import (
 	"warren/internal/retry"
 )
 
-// startGently starts a program at low priority, which its disk access inherits.
-// Cancelling it ends its children too.
-func startGently(cmd *exec.Cmd) error {
+// startAtLowPriority starts a program at the lowest CPU priority, which also lowers the priority of
+// its disk access. Cancelling the command kills the program's children too.
+func startAtLowPriority(cmd *exec.Cmd) error {
 	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, &syscall.SysProcAttr{})
 	cmd.SysProcAttr.Setpgid = true
 	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGKILL) }
@@ -29,20 +29,23 @@ func startGently(cmd *exec.Cmd) error {
 	return nil
 }
 
+// runAs makes cmd run as the given user and group, unless this process is that user already.
 func runAs(cmd *exec.Cmd, uid, gid uint32) {
 	if int(uid) != os.Geteuid() {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uid, Gid: gid}}
 	}
 }
 
-// takeTurn keeps the nodes of one machine from doing the same costly work at the
-// same time. Anybody can hold such a lock, so it stops waiting after a while.
-func takeTurn(ctx context.Context, dir string) (done func()) {
+// waitForFolderLock locks a folder, so that several nodes on one machine do not do the same costly
+// work at the same time. Any user can hold such a lock, so after half of readTimeout it returns
+// without the lock.
+func waitForFolderLock(ctx context.Context, dir string) (unlock func()) {
 	f, err := os.Open(dir)
 	if err != nil {
 		return func() {}
 	}
-	ctx, cancel := context.WithTimeout(ctx, readLimit/2)
+
+	ctx, cancel := context.WithTimeout(ctx, readTimeout/2)
 	defer cancel()
 	for ctx.Err() == nil && !disk.TryLock(f, disk.FirstByte) {
 		retry.Pause(ctx, time.Second)

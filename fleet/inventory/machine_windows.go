@@ -8,12 +8,14 @@ import (
 	"time"
 )
 
-func startGently(*exec.Cmd) error { return errors.ErrUnsupported }
+// startAtLowPriority and the other functions in this file are stubs, which let the readers for
+// Linux compile on Windows.
+func startAtLowPriority(*exec.Cmd) error { return errors.ErrUnsupported }
 
 func runAs(*exec.Cmd, uint32, uint32) {}
 
-func takeTurn(context.Context, string) (done func()) { return func() {} }
+func waitForFolderLock(context.Context, string) (unlock func()) { return func() {} }
 
 func changeTime(info fs.FileInfo) time.Time { return info.ModTime() }
 
-func space(string) (size, free uint64) { return 0, 0 }
+func diskSpace(string) (size, free uint64) { return 0, 0 }

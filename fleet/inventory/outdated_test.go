@@ -22,10 +22,10 @@ type fakeManagers struct {
 	asked    int
 }
 
-func (f *fakeManagers) source() outdatedPrograms {
-	return outdatedPrograms{
-		lastJob: func() string { return f.lastJob },
-		ask: func(_ context.Context, manager string) ([]*fleetv1.OutdatedProgram, error) {
+func (f *fakeManagers) source() outdatedReader {
+	return outdatedReader{
+		jobStamp: func() string { return f.lastJob },
+		listOutdated: func(_ context.Context, manager string) ([]*fleetv1.OutdatedProgram, error) {
 			if manager == winpkg.Winget {
 				f.asked++
 			}
@@ -57,7 +57,7 @@ func TestOutdatedProgramsAreUnknownUnlessTheManagersAnswer(t *testing.T) {
 			programs: map[string]list{winpkg.Winget: c.winget, winpkg.Choco: c.choco},
 			errs:     map[string]error{winpkg.Winget: c.wingetErr, winpkg.Choco: c.chocoErr},
 		}
-		r, err := f.source().read(t.Context(), request{now: time.Now()})
+		r, err := f.source().readPrograms(t.Context(), readRequest{now: time.Now()})
 		check(t, err) // an error would raise InventoryUnreadable
 
 		got := r.Part.GetPrograms()
@@ -80,7 +80,7 @@ func TestManagersAreAskedSeldom(t *testing.T) {
 		f.asked = 0
 		for end := now.Add(within); now.Before(end); now = now.Add(10 * time.Minute) {
 			var err error
-			last, err = f.source().read(t.Context(), request{now: now, last: last})
+			last, err = f.source().readPrograms(t.Context(), readRequest{now: now, last: last})
 			check(t, err)
 		}
 		equal(t, f.asked, want)

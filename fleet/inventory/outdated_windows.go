@@ -13,27 +13,28 @@ import (
 	"warren/fleet/internal/wua"
 )
 
-// ProgramsJobFile is the name of a file beside the journal of patch jobs. A job writes it to have
-// the outdated programs read again.
+// ProgramsJobFile is the name of a file beside the journal of patch jobs. A job writes this file to
+// make the collector check for outdated programs again.
 const ProgramsJobFile = "programs"
 
-// windowsPrograms looks every ten minutes whether a reading is due. It leaves a machine alone that
-// has just booted, and may have no network yet.
-func windowsPrograms() *source {
+// windowsProgramsSource returns the source for outdated programs, which looks every ten minutes
+// whether a check is due. It makes no check on a machine that has just booted, because the network
+// may not be up yet.
+func windowsProgramsSource() *source {
 	jobFile := filepath.Join(wua.Folder(), ProgramsJobFile)
-	programs := outdatedPrograms{
-		ask:     winpkg.UsualFolders().Outdated,
-		lastJob: func() string { return strconv.FormatInt(machine{}.modified(jobFile), 10) },
+	outdated := outdatedReader{
+		listOutdated: winpkg.UsualFolders().Outdated,
+		jobStamp:     func() string { return strconv.FormatInt(machine{}.newestModTime(jobFile), 10) },
 	}
 
-	read := func(ctx context.Context, req request) (reading, error) {
+	read := func(ctx context.Context, req readRequest) (reading, error) {
 		switch {
 		case !windows.GetCurrentProcessToken().IsElevated():
-			return found(&fleetv1.Inventory{Programs: &fleetv1.OutdatedPrograms{Unknown: "only the service can check programs; run warren install --now"}}), nil
+			return newReading(&fleetv1.Inventory{Programs: &fleetv1.OutdatedPrograms{Unknown: "only the service can check programs; run warren install --now"}}), nil
 		case justBooted():
-			return repeatPrograms(req.last), nil
+			return copyLastPrograms(req.last), nil
 		}
-		return programs.read(ctx, req)
+		return outdated.readPrograms(ctx, req)
 	}
-	return &source{section: "programs", read: read, watch: []string{jobFile}, every: 10 * time.Minute, costly: true, minor: true, neverPending: true}
+	return &source{section: "programs", read: read, watch: []string{jobFile}, interval: 10 * time.Minute, costly: true, minor: true, neverPending: true}
 }

@@ -48,7 +48,7 @@ func TestDpkgPackagesNameTheirSourcesAndTheRunningKernel(t *testing.T) {
 	// A hold is sent although no version has changed. The package of the kernel is newer than what has booted.
 	f.write("/proc/sys/kernel/version", "#1 SMP PREEMPT_DYNAMIC Debian 6.1.75-1 (2024-02-01)\n")
 	f.write(dpkgStatus, status+"Package: vim\nStatus: hold ok installed\nArchitecture: all\nVersion: 9\n")
-	f.after(interval)
+	f.after(checkInterval)
 	f.expect()
 	equal(t, f.packageList().GetPackages()[3].GetHeld(), true)
 	equal(t, f.packageList().GetKernel().GetSourceVersion(), "6.1.75-1")
@@ -69,7 +69,7 @@ func TestSnapsAndFlatpaksAreNamedOnceEach(t *testing.T) {
 	equal(t, f.packageList().GetSandboxedApps(), []string{"snap:chromium", "snap:firefox"})
 
 	f.write("/var/lib/flatpak/app/org.gimp.GIMP/current/active/metadata", "")
-	f.after(interval)
+	f.after(checkInterval)
 	equal(t, f.packageList().GetSandboxedApps(), []string{"flatpak:org.gimp.GIMP", "snap:chromium", "snap:firefox"})
 }
 

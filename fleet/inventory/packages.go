@@ -12,92 +12,103 @@ import (
 	"warren/fleet/series"
 )
 
-// packageManager reads what is on the machine already. It never uses the network.
+// packageManager reads the installed packages, and the package lists that the machine has already
+// fetched. It never uses the network.
 type packageManager interface {
 	name() string
-	// database and lists are patterns of the files that change with what is
-	// installed, and with what is available.
-	database() []string
-	lists() []string
-	// installed may give a name more than once, in any order.
-	installed(context.Context) ([]*fleetv1.InstalledPackage, error)
-	// pending fills in all but the counts of updates.
-	pending(context.Context) (*fleetv1.Updates, error)
+	// databaseFiles returns the patterns of the files that change when the installed packages do.
+	databaseFiles() []string
+	// packageListFiles returns the patterns of the files that change when the available packages
+	// do.
+	packageListFiles() []string
+	// installedPackages returns the packages in any order. A name may occur more than once.
+	installedPackages(context.Context) ([]*fleetv1.InstalledPackage, error)
+	// pendingUpdates returns the available updates. It leaves the counts Pending and Security
+	// unset.
+	pendingUpdates(context.Context) (*fleetv1.Updates, error)
 }
 
-// sourceReader is a packageManager whose packages name their sources, as comparing them with advisories needs.
-type sourceReader interface {
-	// completeList adds the running kernel, and what else only the inventory needs.
+// listCompleter is implemented by the package managers that know each package's source package,
+// which is needed to match packages with advisories.
+type listCompleter interface {
+	// completeList adds the running kernel, and other details that only the inventory needs.
 	completeList(context.Context, *fleetv1.PackageList)
 }
 
-func (m machine) packageManager() packageManager {
-	// Each may be installed as a mere tool, with an empty database.
-	filled := func(name string) bool {
-		info, err := os.Stat(m.path(name))
+// detectPackageManager returns the machine's package manager, and dnf if it recognises no other.
+func (m machine) detectPackageManager() packageManager {
+	// A package manager may be installed merely as a tool. Its database is then empty.
+	isNonEmpty := func(name string) bool {
+		info, err := os.Stat(m.fullPath(name))
 		return err == nil && info.Size() > 0
 	}
+
 	switch release := m.osRelease(); {
-	case filled(dpkgStatus):
+	case isNonEmpty(dpkgStatus):
 		return apt{m}
-	case filled(apkInstalled):
+	case isNonEmpty(apkInstalled):
 		return apk{m}
 	case len(m.glob(pacmanLocal+"/*-*")) > 0:
 		return pacman{m}
-	case strings.Contains(setting(release, "ID", "=")+setting(release, "ID_LIKE", "="), "suse"):
+	case strings.Contains(findSetting(release, "ID", "=")+findSetting(release, "ID_LIKE", "="), "suse"):
 		return zypper{rpm{m}}
 	}
 	return dnf{rpm{m}}
 }
 
-// Software reads a machine's packages on demand, as its inventory has them.
+// Software reads a machine's packages on demand, in the same way as the inventory does.
 type Software struct {
 	machine machine
 	manager packageManager
 }
 
-// Software finds the machine's package manager.
-func (h Host) Software() Software { return Software{h.machine(), h.machine().packageManager()} }
-
-// Manager is "apt", "dnf", "zypper", "apk" or "pacman".
-func (s Software) Manager() string { return s.manager.name() }
-
-// Installed gives versions by name, both as in fleetv1.InstalledPackage.
-func (s Software) Installed(ctx context.Context) (map[string]string, error) {
-	all, err := s.manager.installed(ctx)
-	return versions(packageList(all)), err
+// Software detects the machine's package manager, and returns a reader for its packages.
+func (h Host) Software() Software {
+	return Software{h.asMachine(), h.asMachine().detectPackageManager()}
 }
 
-// Updates reads the package lists that the machine has. It lists all updates, by name,
-// and does not count them.
+// Manager returns "apt", "dnf", "zypper", "apk" or "pacman".
+func (s Software) Manager() string { return s.manager.name() }
+
+// Installed maps the name of each installed package to its version. Both are as in
+// fleetv1.InstalledPackage.
+func (s Software) Installed(ctx context.Context) (map[string]string, error) {
+	all, err := s.manager.installedPackages(ctx)
+	return versionsByName(newPackageList(all)), err
+}
+
+// Updates returns all pending updates, sorted by name, according to the package lists that the
+// machine already has. It leaves the counts Pending and Security unset.
 func (s Software) Updates(ctx context.Context) (*fleetv1.Updates, error) {
-	u, err := s.manager.pending(ctx)
+	u, err := s.manager.pendingUpdates(ctx)
 	slices.SortFunc(u.GetPackages(), func(a, b *fleetv1.PendingUpdate) int { return cmp.Compare(a.Name, b.Name) })
 	return u, err
 }
 
-// Pending gives only the list of Updates.
+// Pending is like Updates, but returns only the list of packages.
 func (s Software) Pending(ctx context.Context) ([]*fleetv1.PendingUpdate, error) {
 	u, err := s.Updates(ctx)
 	return u.GetPackages(), err
 }
 
-// RebootRequired reports whether something installed waits for a reboot.
-func (s Software) RebootRequired() bool { return s.machine.platform().needsReboot() }
+// RebootRequired reports whether an installed update is waiting for a reboot.
+func (s Software) RebootRequired() bool { return s.machine.detectPlatform().needsReboot() }
 
-// Urgency ranks the words of fleetv1.PendingUpdate, from 0 for none to 4.
-func Urgency(word string) int {
-	return slices.Index([]string{"low", "medium", "high", "critical"}, word) + 1
+// UrgencyRank converts the urgency of a fleetv1.PendingUpdate to a number, from 0 for none to 4 for
+// "critical".
+func Urgency(urgency string) int {
+	return slices.Index([]string{"low", "medium", "high", "critical"}, urgency) + 1
 }
 
-// moreUrgent is the higher of an urgency and an advisory's severity.
-func moreUrgent(urgency, severity string) string {
-	other := map[string]string{"low": "low", "moderate": "medium", "important": "high", "critical": "critical"}[strings.ToLower(severity)]
-	return pick(Urgency(other) > Urgency(urgency), other, urgency)
+// maxUrgency converts an advisory's severity to an urgency, and returns the higher of that and the
+// given urgency.
+func maxUrgency(urgency, severity string) string {
+	fromSeverity := map[string]string{"low": "low", "moderate": "medium", "important": "high", "critical": "critical"}[strings.ToLower(severity)]
+	return ifElse(Urgency(fromSeverity) > Urgency(urgency), fromSeverity, urgency)
 }
 
-// splitRelease cuts "name-version-release" behind the name.
-func splitRelease(s string) (name, version string, ok bool) {
+// splitNameVersion splits "name-version-release" into "name" and "version-release".
+func splitNameVersion(s string) (name, version string, ok bool) {
 	i := strings.LastIndex(s[:max(0, strings.LastIndex(s, "-"))], "-")
 	if i <= 0 {
 		return "", "", false
@@ -105,16 +116,16 @@ func splitRelease(s string) (name, version string, ok bool) {
 	return s[:i], s[i+1:], true
 }
 
-func packages(manager packageManager) reader {
-	return func(ctx context.Context, _ request) (reading, error) {
-		all, err := manager.installed(ctx)
+func packagesReader(manager packageManager) readFunc {
+	return func(ctx context.Context, _ readRequest) (reading, error) {
+		all, err := manager.installedPackages(ctx)
 		if err != nil {
 			return reading{}, err
 		}
 
 		r := packagesReading(all)
-		if sources, ok := manager.(sourceReader); ok {
-			sources.completeList(ctx, r.packages)
+		if completer, ok := manager.(listCompleter); ok {
+			completer.completeList(ctx, r.packages)
 			r.packages.HasSources = true
 		}
 		return r, nil
@@ -122,17 +133,19 @@ func packages(manager packageManager) reader {
 }
 
 func packagesReading(all []*fleetv1.InstalledPackage) reading {
-	list := packageList(all)
-	r := found(&fleetv1.Inventory{PackageCount: uint32(len(list.Packages))})
+	list := newPackageList(all)
+	r := newReading(&fleetv1.Inventory{PackageCount: uint32(len(list.Packages))})
 	r.packages = list
 	return r
 }
 
-// packageList sorts packages and joins the versions of one name.
-func packageList(all []*fleetv1.InstalledPackage) *fleetv1.PackageList {
+// newPackageList sorts the packages, and merges those of the same name into one entry that lists
+// their versions. It reuses the given slice.
+func newPackageList(all []*fleetv1.InstalledPackage) *fleetv1.PackageList {
 	slices.SortFunc(all, func(a, b *fleetv1.InstalledPackage) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Version, b.Version), cmp.Compare(a.Bundle, b.Bundle))
 	})
+
 	out := all[:0]
 	for _, p := range all {
 		if n := len(out) - 1; n < 0 || out[n].Name != p.Name {
@@ -146,7 +159,7 @@ func packageList(all []*fleetv1.InstalledPackage) *fleetv1.PackageList {
 	return &fleetv1.PackageList{Packages: out}
 }
 
-func versions(list *fleetv1.PackageList) map[string]string {
+func versionsByName(list *fleetv1.PackageList) map[string]string {
 	out := make(map[string]string, len(list.GetPackages()))
 	for _, p := range list.GetPackages() {
 		out[p.GetName()] = p.GetVersion()
@@ -154,25 +167,29 @@ func versions(list *fleetv1.PackageList) map[string]string {
 	return out
 }
 
-// maxUpdates bounds those that are listed. All are counted.
+// maxUpdates bounds the updates that are listed. The counts include all updates.
 const maxUpdates = 500
 
-func updates(manager packageManager) reader {
-	return func(ctx context.Context, req request) (reading, error) {
-		u, err := manager.pending(ctx)
+// updatesReader returns the reader of the section "updates". If the package lists are old and show
+// no security update, the count of security updates is marked as unknown.
+func updatesReader(manager packageManager) readFunc {
+	return func(ctx context.Context, req readRequest) (reading, error) {
+		u, err := manager.pendingUpdates(ctx)
 		if err != nil {
 			return reading{}, err
 		}
-		if old := posture.OldLists(u, req.now); old != "" && !slices.ContainsFunc(u.Packages, (*fleetv1.PendingUpdate).GetSecurity) {
-			doubt(u, old)
+		if reason := posture.OldLists(u, req.now); reason != "" && !slices.ContainsFunc(u.Packages, (*fleetv1.PendingUpdate).GetSecurity) {
+			markSecurityUnknown(u, reason)
 		}
 		return updatesReading(u), nil
 	}
 }
 
+// updatesReading counts the updates in u, sorts the security updates to the front, and cuts the
+// list to maxUpdates.
 func updatesReading(u *fleetv1.Updates) reading {
 	slices.SortFunc(u.Packages, func(a, b *fleetv1.PendingUpdate) int {
-		return cmp.Or(pick(b.Security, 1, 0)-pick(a.Security, 1, 0), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(ifElse(b.Security, 1, 0)-ifElse(a.Security, 1, 0), cmp.Compare(a.Name, b.Name))
 	})
 	for _, p := range u.Packages {
 		u.Pending++
@@ -181,10 +198,12 @@ func updatesReading(u *fleetv1.Updates) reading {
 		}
 	}
 	u.Packages = slices.Clone(u.Packages[:min(len(u.Packages), maxUpdates)])
-	r := found(&fleetv1.Inventory{Updates: u})
-	r.Gauges = []gauge{count(series.UpdatesPending, int(u.Pending))}
+
+	r := newReading(&fleetv1.Inventory{Updates: u})
+	r.Gauges = []gauge{countGauge(series.UpdatesPending, int(u.Pending))}
+	// Leave out the security gauge if it would be a zero that may be wrong.
 	if waiting := int(u.Security) + len(u.HeldSecurity); !u.SecurityUnknown || waiting > 0 {
-		r.Gauges = append(r.Gauges, count(series.UpdatesSecurityPending, waiting))
+		r.Gauges = append(r.Gauges, countGauge(series.UpdatesSecurityPending, waiting))
 	}
 	return r
 }

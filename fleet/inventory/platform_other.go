@@ -2,8 +2,8 @@
 
 package inventory
 
-func (m machine) platform() platform {
-	if m.has(macVersionFile) {
+func (m machine) detectPlatform() platform {
+	if m.hasFile(macVersionFile) {
 		return mac{m}
 	}
 	return m

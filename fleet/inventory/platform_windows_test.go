@@ -32,7 +32,7 @@ func (o newestEntries) Put(lane fleet.Lane, entry []byte) error {
 }
 
 // set makes a key that does not exist, for the time of the test.
-func set(t *testing.T, k key, values map[string]any) {
+func set(t *testing.T, k registryKey, values map[string]any) {
 	t.Helper()
 	if k.exists() {
 		t.Fatalf("%s exists already", k.path)
@@ -55,14 +55,14 @@ func TestEachSectionIsReadOrNamed(t *testing.T) {
 	backup := filepath.Join(t.TempDir(), "Büro.bak")
 	check(t, os.WriteFile(backup, []byte("x"), 0o600))
 	c := New(Config{Dir: t.TempDir(), Outbox: box, Version: "1.0", Backups: []string{filepath.Join(filepath.Dir(backup), "*.bak")}})
-	c.patience = time.Hour
-	c.round(t.Context(), time.Now(), true)
+	c.sourceWait = time.Hour
+	c.runRound(t.Context(), time.Now(), true)
 	inv := &fleetv1.Inventory{}
 	check(t, proto.Unmarshal(box[fleet.Inventory], inv))
 	unread := map[string]bool{}
 	for _, u := range inv.GetUnread() {
 		unread[u.GetSection()] = true
-		if u.GetCause() == pending || u.GetReason() == "" || strings.Contains(u.GetReason(), "Linux") {
+		if u.GetCause() == causePending || u.GetReason() == "" || strings.Contains(u.GetReason(), "Linux") {
 			t.Errorf("got %v", u)
 		}
 	}
@@ -97,14 +97,14 @@ func TestProgramsOfBothViewsAndOfUsers(t *testing.T) {
 	set(t, machineKey(`SOFTWARE\WOW6432Node\`+uninstall+"3"), map[string]any{"DisplayName": "Test Büro", "DisplayVersion": "2.0"})
 	set(t, machineKey(`SOFTWARE\`+uninstall+"4"), map[string]any{"DisplayName": "Test hidden", "SystemComponent": 1})
 	set(t, machineKey(`SOFTWARE\`+uninstall+"5"), map[string]any{"DisplayName": "Test patch", "ParentKeyName": "x"})
-	set(t, key{registry.CURRENT_USER, `Software\` + uninstall + "6"}, map[string]any{"DisplayName": "Test own", "DisplayVersion": "6"})
+	set(t, registryKey{registry.CURRENT_USER, `Software\` + uninstall + "6"}, map[string]any{"DisplayName": "Test own", "DisplayVersion": "6"})
 	set(t, machineKey(`SOFTWARE\Microsoft\Windows NT\CurrentVersion\ProfileList\`+absent), map[string]any{"ProfileImagePath": `C:\Users\Jörg Müller`})
-	r, err := windowsPackages(t.Context(), request{last: reading{Kept: map[string]string{absent + "\nTest away\n7": "", absent + "0\nTest deleted\n8": ""}}})
+	r, err := readWindowsPackages(t.Context(), readRequest{last: reading{Kept: map[string]string{absent + "\nTest away\n7": "", absent + "0\nTest deleted\n8": ""}}})
 	check(t, err)
 	var got []string
 	for _, p := range r.packages.GetPackages() {
 		if name := p.GetName(); strings.HasPrefix(name, "Test ") {
-			got = append(got, pick(strings.HasPrefix(name, "Test own ("), "Test own (user)", name)+" "+p.GetVersion())
+			got = append(got, ifElse(strings.HasPrefix(name, "Test own ("), "Test own (user)", name)+" "+p.GetVersion())
 		}
 	}
 	equal(t, got, []string{"Test Büro 1.0, 2.0", "Test away (Jörg Müller) 7", "Test own (user) 6"})
@@ -112,16 +112,16 @@ func TestProgramsOfBothViewsAndOfUsers(t *testing.T) {
 
 func TestServiceHasFailedOnceNobodyRestartsIt(t *testing.T) {
 	states, now := map[string]winfacts.Service{"Spooler": {State: 1, ExitCode: 1067, Automatic: true}}, time.Now()
-	first := judgeServices(states, request{now: now})
-	equal(t, first.Gauges, []gauge{count(series.ServicesFailed, 0)})
-	equal(t, judgeServices(states, request{now: now.Add(failedFor), last: first}).Gauges, []gauge{boolean(series.ServiceFailed, "Spooler", true), count(series.ServicesFailed, 1)})
+	first := windowsServicesReading(states, readRequest{now: now})
+	equal(t, first.Gauges, []gauge{countGauge(series.ServicesFailed, 0)})
+	equal(t, windowsServicesReading(states, readRequest{now: now.Add(minFailedTime), last: first}).Gauges, []gauge{boolGauge(series.ServiceFailed, "Spooler", true), countGauge(series.ServicesFailed, 1)})
 }
 
 func TestListeners(t *testing.T) {
 	tcp, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	defer tcp.Close()
-	r, err := windowsListeners(t.Context(), request{})
+	r, err := readWindowsListeners(t.Context(), readRequest{})
 	check(t, err)
 	if !slices.ContainsFunc(r.Part.GetListeners(), func(l *fleetv1.Listener) bool {
 		return l.GetProtocol() == "tcp" && l.GetLoopback() && fmt.Sprint(l.GetAddress(), ":", l.GetPort()) == tcp.Addr().String()
@@ -130,7 +130,7 @@ func TestListeners(t *testing.T) {
 	}
 
 	at := netip.MustParseAddrPort
-	r = judgeListeners([]ownedSocket{
+	r = listenersReading([]ownedSocket{
 		{"tcp", at("0.0.0.0:3389"), 1},
 		{"tcp", at("[::]:3389"), 1},
 		{"tcp", at("0.0.0.0:49664"), 1},
@@ -139,7 +139,7 @@ func TestListeners(t *testing.T) {
 		{"udp", at("0.0.0.0:60000"), 1},
 		{"udp", at("0.0.0.0:41641"), 2},
 	}, map[uint32]string{1: "svchost.exe", 2: "warren.exe"}, 2)
-	equal(t, r.facts[0].values, map[string]string{"tcp/3389": "svchost.exe", anyPort + "svchost.exe": "svchost.exe"})
+	equal(t, r.facts[0].values, map[string]string{"tcp/3389": "svchost.exe", dynamicPortPrefix + "svchost.exe": "svchost.exe"})
 	equal(t, len(r.Part.GetListeners()), 6)
 }
 
@@ -148,12 +148,12 @@ func TestAdminsStayTheSameAwayFromTheDomain(t *testing.T) {
 	admins, now := []string{"S-1-500", "S-1-1001", "S-2-512", "S-2-1105"}, time.Now()
 	names := map[string]string{"S-2-512": `ACME\Domänen-Admins`}
 	nameOf := func(sid string) string { return names[sid] }
-	first := judgeAccounts(users, admins, nameOf, request{now: now})
+	first := accountsReading(users, admins, nameOf, readRequest{now: now})
 	want := map[string]string{"Jörg Müller": "", `ACME\Domänen-Admins`: "", "S-2-1105": ""}
 	equal(t, first.facts[1].values, want)
 
 	names = map[string]string{"S-2-1105": `ACME\eve`}
-	second := judgeAccounts(users, admins, nameOf, request{now: now.Add(time.Hour), last: first})
+	second := accountsReading(users, admins, nameOf, readRequest{now: now.Add(time.Hour), last: first})
 	equal(t, second.facts[1].values, want)
 	equal(t, second.Part.GetAccounts(), []*fleetv1.Account{
 		{Name: "Jörg Müller", Uid: 1001, Admin: true}, {Name: "ann", Uid: 1002}, {Name: `ACME\eve`, Uid: 1105, Admin: true}, {Name: `ACME\Domänen-Admins`, Uid: 512, Admin: true},
@@ -161,15 +161,15 @@ func TestAdminsStayTheSameAwayFromTheDomain(t *testing.T) {
 }
 
 func TestGroupPolicyWinsOverTheFirewallsOwnSettings(t *testing.T) {
-	policy, local := key{registry.CURRENT_USER, `Software\warren-test-policy`}, key{registry.CURRENT_USER, `Software\warren-test-local`}
+	policy, local := registryKey{registry.CURRENT_USER, `Software\warren-test-policy`}, registryKey{registry.CURRENT_USER, `Software\warren-test-local`}
 	set(t, policy, nil)
 	set(t, local, nil)
-	set(t, policy.below("DomainProfile"), map[string]any{"EnableFirewall": 0})
-	set(t, local.below("DomainProfile"), map[string]any{"EnableFirewall": 1})
-	set(t, local.below("StandardProfile"), map[string]any{"EnableFirewall": 1, "DefaultInboundAction": 0})
-	set(t, policy.below("FirewallRules"), map[string]any{"a": "of policy"})
-	set(t, local.below("FirewallRules"), map[string]any{"b": "local"})
-	got, err := firewallSettings(policy, local)
+	set(t, policy.subkey("DomainProfile"), map[string]any{"EnableFirewall": 0})
+	set(t, local.subkey("DomainProfile"), map[string]any{"EnableFirewall": 1})
+	set(t, local.subkey("StandardProfile"), map[string]any{"EnableFirewall": 1, "DefaultInboundAction": 0})
+	set(t, policy.subkey("FirewallRules"), map[string]any{"a": "of policy"})
+	set(t, local.subkey("FirewallRules"), map[string]any{"b": "local"})
+	got, err := readFirewallSettings(policy, local)
 	check(t, err)
 	equal(t, got, winfacts.Firewall{
 		Profiles: []winfacts.Profile{{Name: "Domain", Blocks: true}, {Name: "Private", On: true}, {Name: "Public", On: true, Blocks: true}}, Rules: []string{"of policy", "local"},
@@ -178,11 +178,11 @@ func TestGroupPolicyWinsOverTheFirewallsOwnSettings(t *testing.T) {
 
 func TestScreenSaverLocksOnlyWithAPassword(t *testing.T) {
 	for secure, want := range map[string]uint32{"0": 0, "1": 600} {
-		k := key{registry.CURRENT_USER, `Software\warren-test-saver-` + secure}
+		k := registryKey{registry.CURRENT_USER, `Software\warren-test-saver-` + secure}
 		set(t, k, map[string]any{"ScreenSaveActive": "1", "ScreenSaverIsSecure": secure, "ScreenSaveTimeOut": "600"})
-		equal(t, screenSaverLock(k), want)
+		equal(t, screenSaverLockSeconds(k), want)
 	}
-	equal(t, []uint32{sooner(0, 0), sooner(0, 9), sooner(5, 9)}, []uint32{0, 9, 5})
+	equal(t, []uint32{shorterTimeout(0, 0), shorterTimeout(0, 9), shorterTimeout(5, 9)}, []uint32{0, 9, 5})
 }
 
 func TestUnknownScannerIsNeitherMissingNorClean(t *testing.T) {
@@ -198,15 +198,15 @@ func TestUnknownScannerIsNeitherMissingNorClean(t *testing.T) {
 	} {
 		r, err := readScanners(func(_, class string, _ ...string) ([]winfacts.Instance, error) {
 			all, ok := fakeWMI[class]
-			return all, pick(ok, nil, fs.ErrNotExist)
-		}, request{now: time.Now()})
+			return all, ifElse(ok, nil, fs.ErrNotExist)
+		}, readRequest{now: time.Now()})
 		av, counted := r.Part.GetAntivirus(), slices.ContainsFunc(r.Gauges, func(g gauge) bool { return g.Name == series.VirusFindings })
 		if got := fmt.Sprintf("%s %v, findings: %v, %v", av.GetName(), av.GetRunning(), counted, err); !strings.HasPrefix(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	_, err := readScanners(func(string, string, ...string) ([]winfacts.Instance, error) { return nil, errors.New("broken") }, request{})
-	equal(t, causeOf(err), failed)
+	_, err := readScanners(func(string, string, ...string) ([]winfacts.Instance, error) { return nil, errors.New("broken") }, readRequest{})
+	equal(t, causeOf(err), causeFailed)
 }
 
 func TestFirmwareAndDisks(t *testing.T) {
@@ -222,14 +222,14 @@ func TestFirmwareAndDisks(t *testing.T) {
 	page[0] = 4
 	page[5] = 91
 	page[160] = 2
-	health, detail := nvmeReport(page).health()
+	health, detail := parseNVMeHealthLog(page).assessHealth()
 	equal(t, health+": "+detail, "failing: its reliability is degraded; media errors: 2; 91% of its rated life is used")
 }
 
 func TestOutdatedProgramsHoldUpNoOtherSection(t *testing.T) {
 	c := New(Config{Dir: t.TempDir(), Outbox: newestEntries{}})
 	c.sources = slices.DeleteFunc(c.sources, func(s *source) bool { return s.section != "programs" })
-	if len(c.sources) != 1 || !c.settled() || len(c.inventory().GetUnread()) > 0 {
-		t.Errorf("before the first reading, the inventory is %v", c.inventory())
+	if len(c.sources) != 1 || !c.allSourcesRead() || len(c.buildInventory().GetUnread()) > 0 {
+		t.Errorf("before the first reading, the inventory is %v", c.buildInventory())
 	}
 }

@@ -29,12 +29,12 @@ func TestPasswordRules(t *testing.T) {
 		f.write("/etc/pam.d/common-password", c.stack)
 		f.write(PasswordQualityFile+".d/a.conf", c.folder)
 		f.write(PasswordQualityFile, c.file)
-		f.after(interval)
+		f.after(checkInterval)
 		equal(t, f.inventory().GetPasswordRules().GetMinLength(), c.want)
 	}
 	f.write("/etc/pam.d/common-password", unix)
 	f.write("/etc/shadow", "root:*:1::::::\nann::1::::::\nwww:!:1::::::\n+::::::::\n")
-	f.after(interval)
+	f.after(checkInterval)
 	equal(t, f.inventory().GetPasswordRules(), &fleetv1.PasswordRules{MinLength: 6, EmptyPasswords: new(uint32(1))})
 }
 
@@ -55,7 +55,7 @@ func TestScreenLockRules(t *testing.T) {
 		"[Greeter][$i]\nTimeout=1\nAutolock=false": {IdleSeconds: 300},
 	} {
 		f.write(KDELockFile, text)
-		f.after(interval)
+		f.after(checkInterval)
 		want.Desktop = "KDE"
 		equal(t, f.inventory().GetScreenLockRules(), want)
 	}
@@ -82,6 +82,6 @@ func TestFirewallDriftLowersTheScoreUntilItIsAccepted(t *testing.T) {
 	step("t", "tcp dport 80 accept;", 0.83)
 
 	f.boot()
-	f.c.round(t.Context(), f.now, false)
+	f.c.runRound(t.Context(), f.now, false)
 	f.expectSeries(series.PostureScore, nil) // updates have not been read yet
 }

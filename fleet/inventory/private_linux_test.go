@@ -24,7 +24,7 @@ func TestPrivateMachineSendsExactlyTheGoldenFields(t *testing.T) {
 	f.write("/sys/dev/block/253:1/slaves/dm-0/dm/uuid", "CRYPT-LUKS2-1234")
 	f.write("/usr/bin/gnome-shell", "")
 	f.command = func(ctx context.Context, _ string, _ ...string) *exec.Cmd { // a fake gsettings
-		return command(ctx, "sh", "-c", fmt.Sprintf(`[ "$(id -u) $HOME" = "%d /home/ann" ] && echo true`, uid))
+		return newCommand(ctx, "sh", "-c", fmt.Sprintf(`[ "$(id -u) $HOME" = "%d /home/ann" ] && echo true`, uid))
 	}
 	f.cfg.Private = true
 	f.cfg.OwnerUID = uid

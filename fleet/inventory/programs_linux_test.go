@@ -24,7 +24,7 @@ func TestUpdatesWithRealApt(t *testing.T) {
 	needtest.Root(t)
 	f := newFakeMachine(t)
 	f.write(dpkgStatus, stanza("nginx", "1.22")+stanza("base-security", "1")+stanza("vim", "9"))
-	f.write("apt.conf", fmt.Sprintf("Dir %q;\nDir::State::status %q;\nAPT::Sandbox::User root;\n", f.root, f.path(dpkgStatus)))
+	f.write("apt.conf", fmt.Sprintf("Dir %q;\nDir::State::status %q;\nAPT::Sandbox::User root;\n", f.root, f.fullPath(dpkgStatus)))
 	var sources string
 	for suite, p := range map[string][2]string{"stable": {"base-security", "2"}, "stable-security": {"nginx", "1.24"}} {
 		control := fmt.Sprintf("Package: %s\nVersion: %s\nArchitecture: all\nMaintainer: x\nDescription: x\n", p[0], p[1])
@@ -32,7 +32,7 @@ func TestUpdatesWithRealApt(t *testing.T) {
 		f.write(p[0]+"/DEBIAN/control", control)
 		f.write(suite+"/Packages", index)
 		f.write(suite+"/Release", fmt.Sprintf("Suite: %s\nDate: Mon, 01 Jan 2024 00:00:00 UTC\nSHA256:\n %x %d Packages\n", suite, sha256.Sum256([]byte(index)), len(index)))
-		sources += "deb [trusted=yes] copy:" + f.path(suite) + " ./\n"
+		sources += "deb [trusted=yes] copy:" + f.fullPath(suite) + " ./\n"
 	}
 	f.write("/etc/apt/sources.list", sources)
 	f.sh("mkdir -p var/lib/apt/lists/partial var/cache/apt/archives/partial var/log/apt; APT_CONFIG=apt.conf apt-get update")
@@ -43,7 +43,7 @@ func TestUpdatesWithRealApt(t *testing.T) {
 		{Name: "nginx", Installed: "1.22", Available: "1.24", Security: true}, {Name: "base-security", Installed: "1", Available: "2"},
 	})
 	f.boot() // a restart must not end an alert
-	f.c.round(t.Context(), f.now, false)
+	f.c.runRound(t.Context(), f.now, false)
 	f.expectSeries(series.UpdatesSecurityPending, things{"": 1})
 
 	f.sh(`chmod -R 755 nginx; dpkg-deb -Znone --build nginx; dpkg --root="$ROOT" --log="$ROOT/log" --install nginx.deb`)
@@ -63,8 +63,8 @@ func TestUpdatesWithRealDnf(t *testing.T) {
 		"%package doc\nSummary: x\n%description doc\n%files doc\n")
 	f.write("updateinfo.xml", `<updates><update type="security"><id>S-1</id><severity>Moderate</severity><pkglist><collection>
 <package name="nginx" epoch="0" version="2" release="1" arch="noarch"/></collection></pkglist></update></updates>`)
-	f.write("/etc/yum.repos.d/test.repo", "[test]\nname=test\nbaseurl=file://"+f.path("RPMS")+"\n")
-	f.write(".rpmmacros", "%_dbpath "+f.path("/var/lib/rpm")+"\n%_topdir "+f.root+"\n%_tmppath "+f.root+"\n")
+	f.write("/etc/yum.repos.d/test.repo", "[test]\nname=test\nbaseurl=file://"+f.fullPath("RPMS")+"\n")
+	f.write(".rpmmacros", "%_dbpath "+f.fullPath("/var/lib/rpm")+"\n%_topdir "+f.root+"\n%_tmppath "+f.root+"\n")
 	const rpm, dnf = `env HOME="$ROOT" rpm `, `env HOME="$ROOT" dnf --releasever=1 --setopt=reposdir="$ROOT/etc/yum.repos.d" `
 	f.sh(`for v in 1 2; do HOME="$ROOT" rpmbuild -bb -D "v $v" p.spec; done; createrepo_c --no-database RPMS; modifyrepo_c updateinfo.xml RPMS/repodata`)
 	f.sh(rpm + "--install --justdb --nodeps RPMS/noarch/*-1-1.*")
@@ -78,7 +78,7 @@ func TestUpdatesWithRealDnf(t *testing.T) {
 		{Name: "nginx", Installed: "1-1", Available: "2-1", Security: true, Urgency: "medium"}, {Name: "nginx-doc", Installed: "1-1", Available: "2-1"},
 	})
 	f.sh(rpm + "--upgrade --justdb --nodeps RPMS/noarch/nginx-2-1.*")
-	f.after(interval)
+	f.after(checkInterval)
 	f.expect("nginx 1-1 -> 2-1")
 }
 
@@ -140,11 +140,11 @@ func ataSession(failing, sleeping bool) string {
 		}
 		fmt.Fprintf(&out, "===== [%s] DATA END (512 Bytes) =====\n\n", command)
 	}
-	answer("CHECK POWER MODE", pick(sleeping, -1, 0), nil)
+	answer("CHECK POWER MODE", ifElse(sleeping, -1, 0), nil)
 	answer("IDENTIFY DEVICE", 0, map[int]byte{54: 'X', 55: 'X', 164: 1, 167: 0x40, 170: 1, 175: 0x40}) // SMART is there and on
-	answer("SMART READ ATTRIBUTE VALUES", 0, map[int]byte{2: 5, 3: 3, 5: pick[byte](failing, 2, 100), 6: 100, 7: 8})
+	answer("SMART READ ATTRIBUTE VALUES", 0, map[int]byte{2: 5, 3: 3, 5: ifElse[byte](failing, 2, 100), 6: 100, 7: 8})
 	answer("SMART READ ATTRIBUTE THRESHOLDS", 0, map[int]byte{2: 5, 3: 36})
-	answer("SMART STATUS CHECK", pick(failing, 1, 0), nil)
+	answer("SMART STATUS CHECK", ifElse(failing, 1, 0), nil)
 	return out.String()
 }
 
@@ -196,17 +196,17 @@ func TestAntivirusWithRealClamAV(t *testing.T) {
 	f.write("home/a: b", marked)
 	f.write("home/c", marked)
 	f.sh(`mkdir -p var/log/clamav; clamscan -d test.hsb --log=var/log/clamav/scan.log "$ROOT/home" || [ $? = 1 ]`)
-	f.after(interval)
-	f.expect("Test.UNOFFICIAL was found in "+f.path("home/a: b"), "Test.UNOFFICIAL was found in "+f.path("home/c"))
-	f.expectSeries(series.VirusSignaturesAge, things{"": interval.Seconds()})
+	f.after(checkInterval)
+	f.expect("Test.UNOFFICIAL was found in "+f.fullPath("home/a: b"), "Test.UNOFFICIAL was found in "+f.fullPath("home/c"))
+	f.expectSeries(series.VirusSignaturesAge, things{"": checkInterval.Seconds()})
 
-	check(t, os.Remove(f.path("home/c")))
+	check(t, os.Remove(f.fullPath("home/c")))
 	f.after(time.Hour)
 	f.expectSeries(series.VirusFindings, things{"": 2})
-	f.after(newFor)
+	f.after(recentPeriod)
 	f.expectSeries(series.VirusFindings, things{"": 1})
-	f.write("/var/log/clamav/clamav.log", f.path("home/a: b")+": OK\n") // as clamd with LogClean
-	f.after(interval)
+	f.write("/var/log/clamav/clamav.log", f.fullPath("home/a: b")+": OK\n") // as clamd with LogClean
+	f.after(checkInterval)
 	f.expectSeries(series.VirusFindings, things{"": 0})
 }
 
@@ -222,7 +222,7 @@ func TestMissingSignaturesAge(t *testing.T) {
 	f.write(clamSignatures+"/daily.cld", fmt.Sprintf("%-600s", fmt.Sprint("ClamAV-VDB::27000:1:90:X:X:me:", f.now.Unix())))
 	f.after(time.Minute)
 	f.expectSeries(series.VirusSignaturesAge, things{"": 60})
-	check(t, os.RemoveAll(f.path(clamSignatures)))
+	check(t, os.RemoveAll(f.fullPath(clamSignatures)))
 	f.after(time.Minute)
 	f.expectSeries(series.VirusSignaturesAge, things{"": 120})
 }
@@ -243,7 +243,7 @@ func TestLoginsFromRealUtmpRecords(t *testing.T) {
 	f.expectSeries(series.LoginsLastHour, things{"": 1})
 	f.expectSeries(series.LoginsFailedLastHour, things{"": 20})
 	f.sh("mv var/log/btmp var/log/btmp.1; touch var/log/btmp")
-	f.after(interval)
+	f.after(checkInterval)
 	f.expectSeries(series.LoginsFailedLastHour, things{"": 20})
 	f.after(time.Hour)
 	f.expectSeries(series.LoginsFailedLastHour, things{"": 0})

@@ -10,18 +10,19 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// packageSource is a repository from which the machine is set to fetch a list.
+// packageSource is a repository from which the machine is configured to fetch a package list.
 type packageSource struct {
 	name string
-	// fetched is when that last succeeded, in Unix milliseconds; 0 is never.
+	// fetched is the time of the last successful fetch, in Unix milliseconds, or 0 if there was
+	// none.
 	fetched int64
-	// security tells that security updates come from it, and are marked as such.
+	// security is true if the repository provides security updates, and marks them as such.
 	security bool
 }
 
-// updatesAsOf dates the lists by the stalest source that has one, so that a source which
-// works hides no other.
-func updatesAsOf(sources []packageSource) *fleetv1.Updates {
+// newUpdates returns an empty list of updates, dated by the source that was fetched longest ago. So
+// a working source cannot hide a stale one. Sources that were never fetched are ignored.
+func newUpdates(sources []packageSource) *fleetv1.Updates {
 	u := &fleetv1.Updates{}
 	for _, s := range sources {
 		if s.fetched > 0 && (u.ListsTime == 0 || s.fetched < u.ListsTime) {
@@ -32,32 +33,39 @@ func updatesAsOf(sources []packageSource) *fleetv1.Updates {
 	return u
 }
 
-// doubt marks the count of security updates as one that may be too low.
-func doubt(u *fleetv1.Updates, reason string) { u.SecurityUnknown, u.SecurityReason = true, reason }
+// markSecurityUnknown records that the count of security updates may be too low, and why.
+func markSecurityUnknown(u *fleetv1.Updates, reason string) {
+	u.SecurityUnknown, u.SecurityReason = true, reason
+}
 
-// holdBack notes a package that has a security update, unless that is among the pending ones.
-func holdBack(u *fleetv1.Updates, name string) {
-	at, noted := slices.BinarySearch(u.HeldSecurity, name)
-	if !noted && !slices.ContainsFunc(u.Packages, func(p *fleetv1.PendingUpdate) bool { return p.Name == name && p.Security }) {
-		u.HeldSecurity = slices.Insert(u.HeldSecurity, at, tidyText(name))
+// addHeldSecurity records that a package's security update is held back, unless the package is
+// among the pending security updates.
+func addHeldSecurity(u *fleetv1.Updates, name string) {
+	i, isListed := slices.BinarySearch(u.HeldSecurity, name)
+	if !isListed && !slices.ContainsFunc(u.Packages, func(p *fleetv1.PendingUpdate) bool { return p.Name == name && p.Security }) {
+		u.HeldSecurity = slices.Insert(u.HeldSecurity, i, sanitiseText(name))
 	}
 }
 
-// doubtUnfetched keeps a source without a list from passing for one without updates.
-func doubtUnfetched(u *fleetv1.Updates, s packageSource) {
+// markIfNeverFetched marks the count of security updates as unknown if s has never been fetched and
+// no security update is pending. Otherwise a source without a list would look like a source without
+// updates.
+func markIfNeverFetched(u *fleetv1.Updates, s packageSource) {
 	if s.fetched == 0 && !slices.ContainsFunc(u.Packages, (*fleetv1.PendingUpdate).GetSecurity) {
-		doubt(u, "the list of "+s.name+" has never been fetched")
+		markSecurityUnknown(u, "the list of "+s.name+" has never been fetched")
 	}
 }
 
-// doubtUnclassified is for a package manager that marks no update as one for security.
-func doubtUnclassified(u *fleetv1.Updates, manager string) {
+// markUnclassified is for package managers that do not identify security updates. It marks their
+// count as unknown if any update is pending.
+func markUnclassified(u *fleetv1.Updates, manager string) {
 	if len(u.Packages) > 0 {
-		doubt(u, manager+" does not tell security updates apart")
+		markSecurityUnknown(u, manager+" does not tell security updates apart")
 	}
 }
 
-// Repositories names the enabled ones of dnf or zypper. Other package managers give none.
+// Repositories returns the names of the enabled repositories of dnf or zypper. For other package
+// managers it returns nil.
 func (s Software) Repositories(ctx context.Context) ([]string, error) {
 	if m, ok := s.manager.(interface {
 		repositories(context.Context) ([]string, error)
@@ -67,10 +75,11 @@ func (s Software) Repositories(ctx context.Context) ([]string, error) {
 	return nil, nil
 }
 
-// cachedRepository reads the folder in which dnf or zypper keeps a repository's metadata.
-// Where the server has nothing new, dnf touches the primary file and zypper repomd.xml,
-// or the file that stands for it in a repository of another type.
-func cachedRepository(name, folder string) packageSource {
+// readCachedRepository describes a repository from the folder in which dnf or zypper keeps its
+// metadata. The newest file gives the time of the last fetch, because both programs touch a file
+// even if the server has nothing new. dnf touches the primary file. zypper touches repomd.xml, or
+// its counterpart in other types of repository.
+func readCachedRepository(name, folder string) packageSource {
 	s := packageSource{name: name}
 	paths, _ := filepath.Glob(filepath.Join(folder, "repodata", "*"))
 	for _, path := range append(paths, filepath.Join(folder, "cookie"), filepath.Join(folder, "content")) {
@@ -82,13 +91,15 @@ func cachedRepository(name, folder string) packageSource {
 	return s
 }
 
-// repositoryUpdates dates the lists of dnf or zypper by the repositories with advisories,
-// where there are any. Others may be set to be fetched seldom or never, as a release's is.
-func repositoryUpdates(all []packageSource) *fleetv1.Updates {
-	if advised := slices.DeleteFunc(slices.Clone(all), func(s packageSource) bool { return !s.security }); len(advised) > 0 {
-		return updatesAsOf(advised)
+// newRPMUpdates is newUpdates for dnf and zypper. It uses only the repositories with advisories,
+// because the others may be configured to be fetched seldom or never, like a release's base
+// repository. If no repository has advisories, it uses all, and marks the count of security updates
+// as unknown.
+func newRPMUpdates(all []packageSource) *fleetv1.Updates {
+	if withAdvisories := slices.DeleteFunc(slices.Clone(all), func(s packageSource) bool { return !s.security }); len(withAdvisories) > 0 {
+		return newUpdates(withAdvisories)
 	}
-	u := updatesAsOf(all)
-	doubt(u, "no repository has advisories (updateinfo)")
+	u := newUpdates(all)
+	markSecurityUnknown(u, "no repository has advisories (updateinfo)")
 	return u
 }

@@ -21,7 +21,7 @@ func newAptMachine(t *testing.T) *fakeMachine {
 	needtest.Programs(t, "apt-get")
 	needtest.Root(t)
 	f := newFakeMachine(t)
-	f.write("apt.conf", fmt.Sprintf("Dir %q;\nDir::State::status %q;\nAPT::Sandbox::User root;\n", f.root, f.path(dpkgStatus)))
+	f.write("apt.conf", fmt.Sprintf("Dir %q;\nDir::State::status %q;\nAPT::Sandbox::User root;\n", f.root, f.fullPath(dpkgStatus)))
 	f.sh("mkdir -p var/lib/apt/lists/partial var/cache/apt/archives/partial var/log/apt etc/apt/sources.list.d")
 	f.programs["apt-get"] = confined + `env APT_CONFIG=apt.conf apt-get "$@"`
 	return f
@@ -33,8 +33,8 @@ func (f *fakeMachine) publish(suite string, age time.Duration, fields string) {
 	f.write(suite+"/Packages", index)
 	f.write(suite+"/Release", fmt.Sprintf("Suite: %s\nDate: %s\n%sSHA256:\n %x %d Packages\n",
 		suite, f.now.Add(-age).UTC().Format(time.RFC1123), fields, sha256.Sum256([]byte(index)), len(index)))
-	check(f.t, os.Chtimes(f.path(suite+"/Release"), time.Time{}, f.now.Add(-age)))
-	f.write("/etc/apt/sources.list.d/"+suite+".list", "deb [trusted=yes check-valid-until=no] copy:"+f.path(suite)+" ./\n")
+	check(f.t, os.Chtimes(f.fullPath(suite+"/Release"), time.Time{}, f.now.Add(-age)))
+	f.write("/etc/apt/sources.list.d/"+suite+".list", "deb [trusted=yes check-valid-until=no] copy:"+f.fullPath(suite)+" ./\n")
 }
 
 // fetch lets apt fail for the sources that are down.
@@ -58,7 +58,7 @@ func TestAptListsAreFoundWhereItsConfigurationPutsThem(t *testing.T) {
 
 func (f *fakeMachine) expectCheck(id string, state fleetv1.PostureState, reason string) {
 	f.t.Helper()
-	for _, c := range posture.Judge(f.c.posture(), f.now) {
+	for _, c := range posture.Judge(f.c.postureSummary(), f.now) {
 		if c.GetId() == id && (c.GetState() != state || !strings.Contains(c.GetReason(), reason)) {
 			f.t.Errorf("got %v, want %v and %q", c, state, reason)
 		}
@@ -100,7 +100,7 @@ func TestAptNeedsASecuritySuite(t *testing.T) {
 	equal(t, f.fetch().GetSecurityUnknown(), true)
 	f.expectCheck(posture.SecurityUpdates, checkUnknown, "no package source is a security suite")
 
-	f.write("/etc/apt/sources.list", "deb [trusted=yes] copy:"+f.path("gone")+" stable-security main\n")
+	f.write("/etc/apt/sources.list", "deb [trusted=yes] copy:"+f.fullPath("gone")+" stable-security main\n")
 	f.fetch()
 	f.expectCheck(posture.SecurityUpdates, checkUnknown, "stable-security has never been fetched")
 
@@ -126,7 +126,7 @@ func TestSignedSourcesAreDatedByTheirLastCheck(t *testing.T) {
 
 	f.sh("mv vendor down")
 	down := f.fetch()
-	equal(t, down.GetStalestSource(), "copy:"+f.path("vendor")+" ./")
+	equal(t, down.GetStalestSource(), "copy:"+f.fullPath("vendor")+" ./")
 	equal(t, f.fetch().GetListsTime(), down.GetListsTime())
 	f.sh("mv down vendor")
 	if u := f.fetch(); u.GetListsTime() <= down.GetListsTime() {
@@ -162,7 +162,7 @@ func TestOldListsOfApkAndPacman(t *testing.T) {
 		}
 		for name, age := range c.ages {
 			f.write(name, "")
-			check(t, os.Chtimes(f.path(name), time.Time{}, f.now.Add(-age)))
+			check(t, os.Chtimes(f.fullPath(name), time.Time{}, f.now.Add(-age)))
 		}
 		f.start()
 		f.expectCheck(posture.SecurityUpdates, checkUnknown, "90 days old")
@@ -201,12 +201,12 @@ func FuzzPackageSources(f *testing.F) {
 		}
 		m.programs = map[string]string{"apt-get": "cat text", "dnf": "cat text", "apk": "cat text"}
 		readAptSource("", m.root+"/", "")
-		_, sources := apt{m.machine}.sources(t.Context())
-		_, unneeded := apt{m.machine}.unneeded(t.Context())
-		_, enabled := dnf{rpm{m.machine}}.enabled(t.Context())
-		_, upgrades := dnf{rpm{m.machine}}.upgrades(t.Context(), "")
+		_, sources := apt{m.machine}.configuredSources(t.Context())
+		_, unneeded := apt{m.machine}.unneededPackages(t.Context())
+		_, enabled := dnf{rpm{m.machine}}.enabledRepositories(t.Context())
+		_, upgrades := dnf{rpm{m.machine}}.listUpgrades(t.Context(), "")
 		check(t, errors.Join(sources, unneeded, enabled, upgrades))
-		_, _ = apk{m.machine}.pending(t.Context()) // a version with a NUL cannot be passed to apk
+		_, _ = apk{m.machine}.pendingUpdates(t.Context()) // a version with a NUL cannot be passed to apk
 	})
 }
 
@@ -214,6 +214,6 @@ func FuzzPackageSources(f *testing.F) {
 func TestASecurityUpdateThatIsHeldBackIsWaitingToo(t *testing.T) {
 	for _, isUnknown := range []bool{false, true} {
 		r := updatesReading(&fleetv1.Updates{HeldSecurity: []string{"nginx"}, SecurityUnknown: isUnknown})
-		equal(t, r.Gauges, []gauge{count(series.UpdatesPending, 0), count(series.UpdatesSecurityPending, 1)})
+		equal(t, r.Gauges, []gauge{countGauge(series.UpdatesPending, 0), countGauge(series.UpdatesSecurityPending, 1)})
 	}
 }

@@ -9,31 +9,32 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// rpm is the database below dnf and zypper.
+// rpm reads the package database that dnf and zypper share.
 type rpm struct{ machine }
 
-func (rpm) database() []string {
+func (rpm) databaseFiles() []string {
 	return []string{"/var/lib/rpm/rpmdb.sqlite", "/var/lib/rpm/Packages*"}
 }
 
-func (r rpm) installed(ctx context.Context) ([]*fleetv1.InstalledPackage, error) {
+func (r rpm) installedPackages(ctx context.Context) ([]*fleetv1.InstalledPackage, error) {
 	const format = `%{NAME} %{EVR}\t%{SOURCERPM}\t%{VENDOR}`
-	all, err := r.query(ctx, format+`\t%{MODULARITYLABEL}\n`)
-	if len(all) == 0 && causeOf(err) != unsupported { // rpm before 4.14 knows no modules
-		all, err = r.query(ctx, format+`\n`)
+	all, err := r.queryPackages(ctx, format+`\t%{MODULARITYLABEL}\n`)
+	if len(all) == 0 && causeOf(err) != causeUnsupported { // rpm before 4.14 knows no modules
+		all, err = r.queryPackages(ctx, format+`\n`)
 	}
 
-	if causeOf(err) == unsupported || err == nil && len(all) == 0 {
-		return nil, lacking("the machine uses none of dpkg, rpm, apk and pacman")
+	if causeOf(err) == causeUnsupported || err == nil && len(all) == 0 {
+		return nil, unsupportedErrorf("the machine uses none of dpkg, rpm, apk and pacman")
 	}
 	return all, err
 }
 
-// query lists the packages. Those of another vendor than rpm's own are foreign.
-func (r rpm) query(ctx context.Context, format string) (all []*fleetv1.InstalledPackage, err error) {
+// queryPackages lists the installed packages. A package is marked as foreign if its vendor differs
+// from the vendor of the package "rpm", which is taken to be the distributor.
+func (r rpm) queryPackages(ctx context.Context, format string) (all []*fleetv1.InstalledPackage, err error) {
 	var vendors []string
 	var distributor string
-	err = r.run(ctx, lines(func(line []byte) {
+	err = r.runProgram(ctx, lineParser(func(line []byte) {
 		p, vendor := parseRPMLine(string(line))
 		if p == nil {
 			return
@@ -51,8 +52,10 @@ func (r rpm) query(ctx context.Context, format string) (all []*fleetv1.Installed
 	return all, err
 }
 
-// parseRPMLine reads a line as in "npm 1:9.8.1-1.module_el9<tab>nodejs-18.18.2-2.src.rpm<tab>AlmaLinux<tab>nodejs:18:902:rhel9".
-// The package is nil for a line that names none.
+// parseRPMLine parses a line such as "npm
+// 1:9.8.1-1.module_el9<tab>nodejs-18.18.2-2.src.rpm<tab>AlmaLinux<tab>nodejs:18:902:rhel9". Its
+// fields are the package, the source package, the vendor and the module. The result is nil for a
+// line that names no package.
 func parseRPMLine(line string) (_ *fleetv1.InstalledPackage, vendor string) {
 	var fields [4]string
 	copy(fields[:], strings.Split(strings.ReplaceAll(line, "(none)", ""), "\t"))
@@ -62,7 +65,7 @@ func parseRPMLine(line string) (_ *fleetv1.InstalledPackage, vendor string) {
 	}
 
 	p := &fleetv1.InstalledPackage{Name: name, Version: version}
-	if source, _, _ := splitRelease(fields[1]); source != name {
+	if source, _, _ := splitNameVersion(fields[1]); source != name {
 		p.Source = source
 	}
 	if label := strings.Split(fields[3], ":"); len(label) >= 2 {
@@ -70,14 +73,15 @@ func parseRPMLine(line string) (_ *fleetv1.InstalledPackage, vendor string) {
 	}
 
 	// AlmaLinux 8 has packages from the time when CloudLinux built it.
-	return p, pick(fields[2] == "CloudLinux", "AlmaLinux", fields[2])
+	return p, ifElse(fields[2] == "CloudLinux", "AlmaLinux", fields[2])
 }
 
-// completeList implements sourceReader. A kernel's release is its package's version with the architecture.
+// completeList implements listCompleter. It adds the sandboxed apps and the running kernel. The
+// kernel's release is its package's version followed by the architecture.
 func (r rpm) completeList(_ context.Context, list *fleetv1.PackageList) {
 	list.SandboxedApps = r.sandboxedApps()
 
-	release := r.text("/proc/sys/kernel/osrelease")
+	release := r.readText("/proc/sys/kernel/osrelease")
 	list.Kernel = &fleetv1.RunningKernel{Release: release}
 	for _, p := range list.GetPackages() {
 		if !slices.Contains([]string{"kernel", "kernel-core", "kernel-64k-core", "kernel-rt-core"}, p.GetName()) {

@@ -9,13 +9,15 @@ import (
 const (
 	// snapFiles has a file for each revision of a snap, as in "firefox_4848.snap".
 	snapFiles = "/var/lib/snapd/snaps"
-	// snapMounts has a folder for each snap, also for one that is tried without a file.
+	// snapMounts has a folder for each snap. That includes snaps installed by "snap try", which
+	// have no file.
 	snapMounts  = "/snap"
 	flatpakApps = "/var/lib/flatpak/app"
 )
 
-// sandboxedApps names the snaps and the system's Flatpaks, as fleetv1.PackageList has them. Users' own
-// Flatpaks are left out, since a home folder on a dead mount would hold up the list of packages.
+// sandboxedApps returns the names of the snaps and the system-wide Flatpaks, in the form that
+// fleetv1.PackageList uses. Users' own Flatpaks are left out, since a home folder on a dead mount
+// would hold up the list of packages.
 func (m machine) sandboxedApps() (names []string) {
 	for _, path := range m.glob(snapFiles + "/*_*.snap") {
 		file := filepath.Base(path)

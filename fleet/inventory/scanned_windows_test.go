@@ -12,7 +12,7 @@ import (
 
 func TestAScansFindingsCountWhileTheirFilesExist(t *testing.T) {
 	dir, now := t.TempDir(), time.Now()
-	log, old := dir+`\log`, now.Add(-2*newFor)
+	log, old := dir+`\log`, now.Add(-2*recentPeriod)
 	data, _ := json.Marshal([]winsys.ScanFinding{
 		{Path: log, Threat: "there", Time: old},
 		{Path: dir + `\a`, Threat: "gone", Time: old},
@@ -22,7 +22,7 @@ func TestAScansFindingsCountWhileTheirFilesExist(t *testing.T) {
 	if err := os.WriteFile(log, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	findings, err := withScanned([]*fleetv1.VirusFinding{{Path: dir + `\c`, Signature: "Defender's"}}, log, now)
+	findings, err := addScanFindings([]*fleetv1.VirusFinding{{Path: dir + `\c`, Signature: "Defender's"}}, log, now)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,9 +10,9 @@ import (
 
 func TestADefenderThatHangsOnAServerIsAFailure(t *testing.T) {
 	_, err := readScanners(func(namespace, _ string, _ ...string) ([]winfacts.Instance, error) {
-		return nil, pick(namespace == securityCenter, fs.ErrNotExist, os.ErrDeadlineExceeded)
-	}, request{})
-	if got := unreadSection("antivirus", err); got.GetCause() != failed {
+		return nil, ifElse(namespace == securityCenter, fs.ErrNotExist, os.ErrDeadlineExceeded)
+	}, readRequest{})
+	if got := unreadSection("antivirus", err); got.GetCause() != causeFailed {
 		t.Errorf("the section is %v", got)
 	}
 }

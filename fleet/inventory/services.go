@@ -10,73 +10,82 @@ import (
 	"warren/fleet/series"
 )
 
-// services counts as failed one that is in a restart loop, and one that had failed and
-// is still starting again.
-func (m machine) services(ctx context.Context, req request) (reading, error) {
-	if !m.has("/run/systemd/system") { // sd_booted(3)
-		return reading{}, lacking("the machine does not run systemd")
+// readServices lists systemd's services. It also reports a service as failed if it is in a restart
+// loop, or if it had failed and is still trying to start again.
+func (m machine) readServices(ctx context.Context, req readRequest) (reading, error) {
+	if !m.hasFile("/run/systemd/system") { // sd_booted(3)
+		return reading{}, unsupportedErrorf("the machine does not run systemd")
 	}
+
 	var all []*fleetv1.SystemService
-	var lately []string
-	waiting := map[string]bool{}
-	err := m.run(ctx, lines(func(line []byte) {
+	var mayBeRestarting []string
+	inAutoRestart := map[string]bool{}
+	err := m.runProgram(ctx, lineParser(func(line []byte) {
 		if s := parseUnit(string(line)); s != nil {
 			all = append(all, s)
 			columns := strings.Fields(strings.TrimPrefix(string(line), "*"))
-			waiting[s.Name] = strings.Contains(columns[3], "auto-restart")
-			stopping := columns[2] == "deactivating" // which is also a part of each restart
-			if s.State == "starting" || s.State == "running" && m.startedLately(s.Name, req.now) || stopping {
-				lately = append(lately, s.Name)
+			inAutoRestart[s.Name] = strings.Contains(columns[3], "auto-restart")
+			isStopping := columns[2] == "deactivating" // stopping is also a step of each restart
+			if s.State == "starting" || s.State == "running" && m.startedRecently(s.Name, req.now) || isStopping {
+				mayBeRestarting = append(mayBeRestarting, s.Name)
 			}
 		}
 	}), "systemctl", "list-units", "--type=service", "--all", "--full", "--plain", "--no-legend", "--no-pager")
 	if err != nil {
 		return reading{}, err
 	}
-	// systemd forgets a stopped service that nothing needs, though it still exists.
-	before := failedBefore(req)
-	unlisted := slices.DeleteFunc(slices.Clone(before), func(name string) bool { return hasService(all, name) })
-	properties, err := m.unitProperties(ctx, slices.Concat(lately, unlisted))
+
+	// systemd stops listing a stopped service that nothing needs. So ask whether the failed
+	// services that are no longer listed still exist.
+	failedBefore := previouslyFailed(req)
+	unlisted := slices.DeleteFunc(slices.Clone(failedBefore), func(name string) bool { return hasService(all, name) })
+	properties, err := m.unitProperties(ctx, slices.Concat(mayBeRestarting, unlisted))
 	if err != nil {
 		return reading{}, err
 	}
-	notes := reading{Kept: map[string]string{}, Seen: map[string]time.Time{}}
+
+	saved := reading{Kept: map[string]string{}, Seen: map[string]time.Time{}}
 	for _, s := range all {
-		looping := slices.Contains(lately, s.Name) && notes.noteRestarts(s.Name, properties[s.Name], waiting[s.Name], req)
-		if looping || s.State == "starting" && slices.Contains(before, s.Name) {
+		isLooping := slices.Contains(mayBeRestarting, s.Name) && saved.trackRestarts(s.Name, properties[s.Name], inAutoRestart[s.Name], req)
+		if isLooping || s.State == "starting" && slices.Contains(failedBefore, s.Name) {
 			s.State = "failed"
 		}
 	}
+
 	r := servicesReading(all)
-	r.Kept = notes.Kept
-	r.Seen = notes.Seen
-	r.noteRemoved(slices.DeleteFunc(unlisted, func(name string) bool { return setting(properties[name], "LoadState", "=") == "loaded" }), req)
+	r.Kept = saved.Kept
+	r.Seen = saved.Seen
+	r.addRemovedGauges(slices.DeleteFunc(unlisted, func(name string) bool { return findSetting(properties[name], "LoadState", "=") == "loaded" }), req)
 	return r, nil
 }
 
+// servicesReading returns a reading with the services, and with facts and gauges for the failed
+// ones.
 func servicesReading(all []*fleetv1.SystemService) reading {
-	broken := factsOf("service")
-	r := found(&fleetv1.Inventory{Services: all}, broken)
+	failed := newFactSet("service")
+	r := newReading(&fleetv1.Inventory{Services: all}, failed)
 	for _, s := range all {
 		if s.State == "failed" {
-			broken.values[s.Name] = s.State
-			r.Gauges = append(r.Gauges, boolean(series.ServiceFailed, s.Name, true))
+			failed.values[s.Name] = s.State
+			r.Gauges = append(r.Gauges, boolGauge(series.ServiceFailed, s.Name, true))
 		}
 	}
-	r.Gauges = append(r.Gauges, count(series.ServicesFailed, len(broken.values)))
+	r.Gauges = append(r.Gauges, countGauge(series.ServicesFailed, len(failed.values)))
 	return r
 }
 
-// parseUnit reads the columns UNIT, LOAD, ACTIVE and SUB. It gives nil for a unit
-// that others merely mention.
+// parseUnit parses a line of "systemctl list-units", with the columns UNIT, LOAD, ACTIVE and SUB.
+// It returns nil if the line is not a service, or if the unit is listed only because other units
+// mention it.
 func parseUnit(line string) *fleetv1.SystemService {
-	f := strings.Fields(strings.TrimPrefix(line, "*"))
-	isNoService := len(f) < 4 || !strings.HasSuffix(f[0], ".service")
-	if isNoService || f[1] != "loaded" && f[2] == "inactive" {
+	fields := strings.Fields(strings.TrimPrefix(line, "*"))
+	isOtherLine := len(fields) < 4 || !strings.HasSuffix(fields[0], ".service")
+	if isOtherLine || fields[1] != "loaded" && fields[2] == "inactive" {
 		return nil
 	}
-	s := &fleetv1.SystemService{Name: strings.TrimSuffix(f[0], ".service")}
-	switch f[2] {
+
+	s := &fleetv1.SystemService{Name: strings.TrimSuffix(fields[0], ".service")}
+	switch fields[2] {
 	case "failed":
 		s.State = "failed"
 	case "activating":
@@ -84,7 +93,7 @@ func parseUnit(line string) *fleetv1.SystemService {
 	case "inactive", "deactivating":
 		s.State = "stopped"
 	default:
-		s.State = pick(f[3] == "exited", "exited", "running")
+		s.State = ifElse(fields[3] == "exited", "exited", "running")
 	}
 	return s
 }

@@ -19,85 +19,96 @@ import (
 	"warren/fleet/inventory/internal/winfacts"
 )
 
-// Users write their own lists of programs, so those are bounded: each, and all together.
-const maxOwnPrograms, maxUsersPrograms = 200, 2000
+// Users can write their own lists of programs, so those lists are bounded.
+const maxProgramsPerUser, maxProgramsOfAllUsers = 200, 2000
 
-// windowsPackages reads the programs that Settings lists under "Installed apps", but for
-// those of the Store. A user's own are named "Zoom (ann)". They can be read only while
-// that user is logged in, and are kept in between.
-func windowsPackages(_ context.Context, req request) (reading, error) {
-	all, err := programs(machineKey("SOFTWARE"), maxPackages)
+// readWindowsPackages lists the programs that Settings shows under "Installed apps", except Store
+// apps. A program that a user has installed only for themselves gets a name like "Zoom (ann)". Such
+// programs can be read only while their user is logged in, so they are saved between readings.
+func readWindowsPackages(_ context.Context, req readRequest) (reading, error) {
+	all, err := listPrograms(machineKey("SOFTWARE"), maxPackages)
 	if err != nil {
 		return reading{}, fmt.Errorf("list the installed programs: %w", err)
 	}
-	own := map[string]string{} // "SID name version"
-	loaded := loadedUsers()
-	read := map[string]bool{}
-	for _, sid := range slices.Sorted(maps.Keys(loaded)) {
-		list, err := programs(loaded[sid].below("Software"), maxOwnPrograms)
-		if read[sid] = err == nil && loaded[sid].exists(); !read[sid] { // logged out meanwhile
+
+	// Collect the users' own programs, as a set with keys of the form "SID\nNAME\nVERSION".
+	userPrograms := map[string]string{}
+	userKeys := loggedInUserKeys()
+	wasRead := map[string]bool{}
+	for _, sid := range slices.Sorted(maps.Keys(userKeys)) {
+		list, err := listPrograms(userKeys[sid].subkey("Software"), maxProgramsPerUser)
+		// The user may have just logged out.
+		if wasRead[sid] = err == nil && userKeys[sid].exists(); !wasRead[sid] {
 			continue
 		}
-		for _, p := range list[:min(len(list), maxUsersPrograms-len(own))] {
-			own[sid+"\n"+p.Name+"\n"+p.Version] = ""
+		for _, p := range list[:min(len(list), maxProgramsOfAllUsers-len(userPrograms))] {
+			userPrograms[sid+"\n"+p.Name+"\n"+p.Version] = ""
 		}
 	}
+
+	// For the other users, keep the programs from the last reading.
 	for _, entry := range slices.Sorted(maps.Keys(req.last.Kept)) {
-		if sid, _, _ := strings.Cut(entry, "\n"); !read[sid] && len(own) < maxUsersPrograms {
-			own[entry] = ""
+		if sid, _, _ := strings.Cut(entry, "\n"); !wasRead[sid] && len(userPrograms) < maxProgramsOfAllUsers {
+			userPrograms[entry] = ""
 		}
 	}
-	users := map[string]string{}
-	for entry := range own {
+
+	// Name each program after its user's profile folder.
+	profileBySID := map[string]string{}
+	for entry := range userPrograms {
 		sid, rest, _ := strings.Cut(entry, "\n")
 		name, version, _ := strings.Cut(rest, "\n")
-		if _, known := users[sid]; !known {
-			users[sid] = profileOf(sid)
+		if _, known := profileBySID[sid]; !known {
+			profileBySID[sid] = profileFolder(sid)
 		}
-		if users[sid] == "" && !read[sid] { // the profile was deleted
-			delete(own, entry)
+		if profileBySID[sid] == "" && !wasRead[sid] { // the profile was deleted
+			delete(userPrograms, entry)
 			continue
 		}
-		all = append(all, &fleetv1.InstalledPackage{Name: tidyText(name + " (" + filepath.Base(cmp.Or(users[sid], sid)) + ")"), Version: version})
+		all = append(all, &fleetv1.InstalledPackage{Name: sanitiseText(name + " (" + filepath.Base(cmp.Or(profileBySID[sid], sid)) + ")"), Version: version})
 	}
+
 	seen := map[[2]string]bool{}
-	list := packageList(slices.DeleteFunc(all, func(p *fleetv1.InstalledPackage) bool {
-		twice := seen[[2]string{p.Name, p.Version}]
+	list := newPackageList(slices.DeleteFunc(all, func(p *fleetv1.InstalledPackage) bool {
+		isDuplicate := seen[[2]string{p.Name, p.Version}]
 		seen[[2]string{p.Name, p.Version}] = true
-		return twice
+		return isDuplicate
 	}))
-	r := found(&fleetv1.Inventory{PackageCount: uint32(len(list.Packages))})
+
+	r := newReading(&fleetv1.Inventory{PackageCount: uint32(len(list.Packages))})
 	r.packages = list
-	r.Kept = own
+	r.Kept = userPrograms
 	return r, nil
 }
 
-// Program is an entry of Windows' list of installed apps: a subkey of Uninstall.
+// Program is an entry in Windows' list of installed apps, which is a subkey of the registry key
+// Uninstall.
 type Program struct {
 	Key, Name, Version string
-	// Values is open only during the visit.
+	// Values is the entry's registry key. It is open only during the call of the visit function.
 	Values registry.Key
 }
 
-// EachProgram visits the programs that the inventory lists for the machine, without
-// users' own.
+// EachProgram calls visit for each machine-wide program that the inventory lists. It leaves out the
+// users' own programs.
 func EachProgram(visit func(Program)) error {
 	return eachProgram(machineKey("SOFTWARE"), maxPackages, visit)
 }
 
-// eachProgram reads the 64-bit and the 32-bit Uninstall key below software, without hidden
-// components and patches.
-func eachProgram(software key, limit int, visit func(Program)) error {
+// eachProgram calls visit for the entries of the 64-bit and the 32-bit Uninstall key below
+// software. It skips hidden components and patches.
+func eachProgram(software registryKey, limit int, visit func(Program)) error {
 	const path = `Microsoft\Windows\CurrentVersion\Uninstall`
-	for _, uninstall := range []key{software.below(path), software.below(`WOW6432Node\` + path)} {
-		names, err := uninstall.subkeys(limit)
+	for _, uninstall := range []registryKey{software.subkey(path), software.subkey(`WOW6432Node\` + path)} {
+		names, err := uninstall.subkeyNames(limit)
 		if err != nil {
 			return err
 		}
 		for _, name := range names {
-			_ = uninstall.below(name).with(func(open registry.Key) error { // it may have gone just now
-				p := Program{name, tidyText(textValue(open, "DisplayName")), tidyText(textValue(open, "DisplayVersion")), open}
-				if hidden, _, _ := open.GetIntegerValue("SystemComponent"); p.Name != "" && hidden == 0 && textValue(open, "ParentKeyName") == "" {
+			// Ignore an error, since the entry may have just been removed.
+			_ = uninstall.subkey(name).withOpen(func(opened registry.Key) error {
+				p := Program{name, sanitiseText(readStringValue(opened, "DisplayName")), sanitiseText(readStringValue(opened, "DisplayVersion")), opened}
+				if hidden, _, _ := opened.GetIntegerValue("SystemComponent"); p.Name != "" && hidden == 0 && readStringValue(opened, "ParentKeyName") == "" {
 					visit(p)
 				}
 				return nil
@@ -107,7 +118,7 @@ func eachProgram(software key, limit int, visit func(Program)) error {
 	return nil
 }
 
-func programs(software key, limit int) (all []*fleetv1.InstalledPackage, _ error) {
+func listPrograms(software registryKey, limit int) (all []*fleetv1.InstalledPackage, _ error) {
 	err := eachProgram(software, limit, func(p Program) {
 		all = append(all, &fleetv1.InstalledPackage{Name: p.Name, Version: p.Version})
 	})
@@ -117,66 +128,73 @@ func programs(software key, limit int) (all []*fleetv1.InstalledPackage, _ error
 	return all[:min(len(all), limit)], nil
 }
 
-// ProfileNames are what the inventory puts behind the names of users' own programs.
+// ProfileNames returns the names of the users' profiles, which the inventory appends in brackets to
+// the users' own programs.
 func ProfileNames() (names []string) {
-	sids, _ := machineKey(profileList).subkeys(maxList) // unreadable, it has none
+	sids, _ := machineKey(profileList).subkeyNames(maxListLength) // an unreadable key counts as empty
 	for _, sid := range sids {
-		names = append(names, filepath.Base(cmp.Or(profileOf(sid), sid)))
+		names = append(names, filepath.Base(cmp.Or(profileFolder(sid), sid)))
 	}
 	return names
 }
 
 const profileList = `SOFTWARE\Microsoft\Windows NT\CurrentVersion\ProfileList`
 
-// profileOf is the folder of a user's profile; empty where there is none.
-func profileOf(sid string) string { return machineKey(profileList).below(sid).text("ProfileImagePath") }
+// profileFolder returns the folder of a user's profile, or "" if there is none.
+func profileFolder(sid string) string {
+	return machineKey(profileList).subkey(sid).readString("ProfileImagePath")
+}
 
-// failedFor is how long a service has to stay stopped with an error. The service
-// manager restarts many after a minute or two.
-const failedFor = 150 * time.Second
+// minFailedTime is how long a service must stay stopped with an error before it is reported as
+// failed. The service manager restarts many services after a minute or two.
+const minFailedTime = 150 * time.Second
 
-func windowsServices(_ context.Context, req request) (reading, error) {
+func readWindowsServices(_ context.Context, req readRequest) (reading, error) {
 	states, err := serviceStates()
 	if err != nil {
 		return reading{}, err
 	}
-	return judgeServices(states, req), nil
+	return windowsServicesReading(states, req), nil
 }
 
-func judgeServices(states map[string]winfacts.Service, req request) reading {
+func windowsServicesReading(states map[string]winfacts.Service, req readRequest) reading {
 	var all []*fleetv1.SystemService
-	since := map[string]time.Time{}
+	failedSince := map[string]time.Time{}
 	for _, name := range slices.Sorted(maps.Keys(states)) {
 		s := &fleetv1.SystemService{Name: name, State: states[name].Word()}
 		if s.State == "failed" {
-			since[name] = cmp.Or(req.last.Seen[name], req.now)
-			s.State = pick(req.now.Sub(since[name]).Abs() >= failedFor, "failed", "stopped")
+			failedSince[name] = cmp.Or(req.last.Seen[name], req.now)
+			s.State = ifElse(req.now.Sub(failedSince[name]).Abs() >= minFailedTime, "failed", "stopped")
 		}
 		all = append(all, s)
 	}
+
 	r := servicesReading(all)
-	r.Seen = since
-	r.noteRemoved(slices.DeleteFunc(failedBefore(req), func(name string) bool { return hasService(all, name) }), req)
+	r.Seen = failedSince
+	r.addRemovedGauges(slices.DeleteFunc(previouslyFailed(req), func(name string) bool { return hasService(all, name) }), req)
 	return r
 }
 
-// serviceStates leaves out the copies of services that each login gets under a new name.
+// serviceStates returns the state of each service by name. It leaves out the per-user instances of
+// services, which get a new name at each login.
 func serviceStates() (map[string]winfacts.Service, error) {
-	const userServiceInstance, largestAnswer = 0x80, 256 << 10
+	const userServiceInstance, bufferSize = 0x80, 256 << 10
 	manager, err := windows.OpenSCManager(nil, nil, windows.SC_MANAGER_ENUMERATE_SERVICE)
 	if err != nil {
 		return nil, fmt.Errorf("open the service manager: %w", err)
 	}
 	defer func() { _ = windows.CloseServiceHandle(manager) }()
+
 	states := map[string]winfacts.Service{}
-	buffer := make([]uint64, largestAnswer/8)
+	buffer := make([]uint64, bufferSize/8)
 	for resume := uint32(0); ; {
 		var needed, n uint32
 		err := windows.EnumServicesStatusEx(manager, windows.SC_ENUM_PROCESS_INFO, windows.SERVICE_WIN32, windows.SERVICE_STATE_ALL,
-			(*byte)(unsafe.Pointer(&buffer[0])), largestAnswer, &needed, &n, &resume, nil)
+			(*byte)(unsafe.Pointer(&buffer[0])), bufferSize, &needed, &n, &resume, nil)
 		if err != nil && (n == 0 || !errors.Is(err, windows.ERROR_MORE_DATA)) {
 			return nil, fmt.Errorf("list services: %w", err)
 		}
+
 		for _, entry := range unsafe.Slice((*windows.ENUM_SERVICE_STATUS_PROCESS)(unsafe.Pointer(&buffer[0])), n) {
 			name := windows.UTF16PtrToString(entry.ServiceName)
 			status := entry.ServiceStatusProcess
@@ -184,10 +202,11 @@ func serviceStates() (map[string]winfacts.Service, error) {
 				continue
 			}
 			s := winfacts.Service{State: status.CurrentState, ExitCode: status.Win32ExitCode}
+			// The start type matters only for a service that has stopped with an error.
 			if s.ExitCode != 0 && s.ExitCode != uint32(windows.ERROR_SERVICE_NEVER_STARTED) {
 				config := machineKey(`SYSTEM\CurrentControlSet\Services\` + name)
-				start, _ := config.number("Start")
-				s.Automatic, s.Triggered = start == windows.SERVICE_AUTO_START, config.below(`TriggerInfo\0`).exists()
+				start, _ := config.readNumber("Start")
+				s.Automatic, s.Triggered = start == windows.SERVICE_AUTO_START, config.subkey(`TriggerInfo\0`).exists()
 			}
 			states[name] = s
 		}

@@ -13,196 +13,226 @@ import (
 	"warren/fleet/inventory/internal/authlog"
 )
 
-// source reads one section of the inventory.
+// source holds the reader, the schedule and the status of one section of the inventory.
 type source struct {
 	section string
-	read    reader
-	// It is read when a file that matches watch has changed, and after every.
-	watch []string
-	every time.Duration
-	// A costly source waits until the node has settled, and rests for a minute
-	// between readings. The changes of a minor one may be sent late.
+	read    readFunc
+	// The source is read when a file that matches a pattern in watch has changed, and at the latest
+	// after interval.
+	watch    []string
+	interval time.Duration
+	// A costly source is not read in the first seconds after the node starts, and at most once a
+	// minute. Changes in a minor source may be sent late, to save bandwidth.
 	costly, minor bool
-	// neverPending keeps the other sections' series and alerts from waiting for its first reading.
+	// neverPending is true if the section does not count as pending before its first reading. Then
+	// the other sections' series and alerts do not wait for that reading.
 	neverPending bool
-	// merge adds its part to the inventory; nil is proto.Merge.
+	// merge adds the source's part to the whole inventory. If it is nil, proto.Merge is used.
 	merge func(inv, part *fleetv1.Inventory)
 
-	began    time.Time
-	stamp    uint64
-	result   chan result // nil unless read is running
+	// lastStarted is when the last reading began. Setting it to zero makes the source due.
+	lastStarted time.Time
+	// watchStamp is the fingerprint of the watched files at that time.
+	watchStamp uint64
+	inFlight   chan readResult // delivers the running read's result; nil if none is running
+	// unread says why the section could not be read. It is nil after a successful reading.
 	unread   *fleetv1.UnreadSection
-	failures int // in a row
-	// absent tells that it failed for lack of a file, as in a container without /sys.
-	absent bool
+	failures int // consecutive failed readings
+	// fileMissing is true if the last reading failed because a file does not exist, as in a
+	// container without /sys.
+	fileMissing bool
 }
 
-// reader runs on a goroutine of its own, one call at a time. With an error it may
-// still give what it could read.
-type reader func(context.Context, request) (reading, error)
+// readFunc reads one section. It runs on a goroutine of its own, one call at a time. It may return
+// a partial reading together with an error.
+type readFunc func(context.Context, readRequest) (reading, error)
 
-type request struct {
+// readRequest is the input of a readFunc, which must not modify any of it.
+type readRequest struct {
 	now time.Time
-	// last may be of an earlier run, or empty. It must not be changed.
+	// last is the section's previous reading. It may be empty, or date from before a restart.
 	last reading
-	// The rest is what the collector remembers, and must not be changed either. The maps are
-	// the facts of those nouns, and nil before their first reading.
-	logins                 authlog.History
-	accounts, admins, keys map[string]string
+	// loginHistory is the state of the review of logins. The maps are the collector's facts about
+	// accounts, admins and SSH keys, and are nil until those have been read.
+	loginHistory              authlog.History
+	accounts, admins, sshKeys map[string]string
 }
 
-// reading is what a source found. The exported fields outlast a restart.
+// reading is the output of a readFunc. Its exported fields are saved, and outlast a restart.
 type reading struct {
-	Part   part    `json:"part"`
-	Gauges []gauge `json:"gauges,omitempty"`
-	// Seen is when the source first saw things that carry no time of their own.
+	Part   inventoryPart `json:"part"`
+	Gauges []gauge       `json:"gauges,omitempty"`
+	// SavedTimes and SavedValues are the source's memory: it gets them back in its next request,
+	// and chooses their keys itself. SavedTimes dates things that carry no time of their own.
+	// SavedValues has values that cannot be read at all times.
 	Seen map[string]time.Time `json:"seen,omitempty"`
-	// Kept is what the source cannot find out at all times.
-	Kept map[string]string `json:"kept,omitempty"`
+	Kept map[string]string    `json:"kept,omitempty"`
 
-	facts    []facts
-	packages *fleetv1.PackageList
-	logins   *authlog.Review
-	// behind tells that the source has more to read, and is due again in the next round.
-	behind bool
+	// facts are compared with the previous ones to produce events.
+	facts       []factSet
+	packages    *fleetv1.PackageList
+	loginReview *authlog.Review
+	// hasBacklog is true if the source has more to read, which makes it due again in the next
+	// round.
+	hasBacklog bool
 }
 
-func found(inv *fleetv1.Inventory, f ...facts) reading { return reading{Part: part{inv}, facts: f} }
+func newReading(inv *fleetv1.Inventory, sets ...factSet) reading {
+	return reading{Part: inventoryPart{inv}, facts: sets}
+}
 
-type result struct {
+type readResult struct {
 	reading
 	err error
 }
 
 const (
-	// readLimit bounds one reading.
-	readLimit = 10 * time.Minute
-	// A source that fails keeps its last reading through tolerated failures, and is
-	// tried again within retryAfter of each of them, and later within an hour.
-	tolerated  = 3
-	retryAfter = 5 * time.Minute
+	// readTimeout bounds one reading.
+	readTimeout = 10 * time.Minute
+	// A failing source keeps its last reading through toleratedFailures failures in a row. After
+	// each of those it is retried within retryAfter, and after further failures within an hour.
+	toleratedFailures = 3
+	retryAfter        = 5 * time.Minute
 )
 
 const day = 24 * time.Hour
 
-// sources returns the inventory sources of the machine's platform, none of them read yet.
-func (m machine) sources(cfg Config) []*source {
-	expiry := &source{section: "certificates", read: cfg.readOnHost(certificates(cfg.Certificates, cfg.OwnCertificate)), every: pick(len(cfg.Certificates) > 0, interval, day)}
-	// The other files are not watched: looking at one on a dead mount would hold up all sources.
+// newSources returns all inventory sources for the machine's platform, none of them read yet.
+func (m machine) newSources(cfg Config) []*source {
+	certificates := &source{section: "certificates", read: cfg.withHostView(certificateReader(cfg.Certificates, cfg.OwnCertificate)), interval: ifElse(len(cfg.Certificates) > 0, checkInterval, day)}
+	// Only the node's own certificate is watched. The other files may be on a dead mount, and
+	// checking one of them would hold up all sources.
 	if cfg.OwnCertificate != "" {
-		expiry.watch = []string{cfg.OwnCertificate}
+		certificates.watch = []string{cfg.OwnCertificate}
 	}
-	all := append(m.platform().ownSources(cfg), expiry,
-		&source{section: "backups", read: cfg.readOnHost(backups(cfg.Backups)), every: 5 * time.Minute, minor: true})
+
+	all := append(m.detectPlatform().platformSources(cfg), certificates,
+		&source{section: "backups", read: cfg.withHostView(backupReader(cfg.Backups)), interval: 5 * time.Minute, minor: true})
 	for _, s := range all {
 		if !s.neverPending {
-			s.unread = &fleetv1.UnreadSection{Section: s.section, Cause: pending, Reason: "the node has just started"}
+			s.unread = &fleetv1.UnreadSection{Section: s.section, Cause: causePending, Reason: "the node has just started"}
 		}
 	}
+
 	return all
 }
 
-func (m machine) ownSources(cfg Config) []*source {
-	manager := m.packageManager()
+// platformSources returns the sources for Linux.
+func (m machine) platformSources(cfg Config) []*source {
+	manager := m.detectPackageManager()
 	return []*source{
-		{section: "os", read: m.system(cfg.Version), every: 5 * time.Minute, watch: []string{"/etc/os-release", "/etc/hostname", rebootFlag, suseRebootFlag, "/boot"}},
-		{section: "hardware", read: m.hardware, every: time.Hour},
-		{section: "memory_modules", read: m.memoryModules, every: day},
-		{section: "disks", read: m.disks, every: 5 * time.Minute},
-		{section: "disk_health", read: m.diskHealth, every: 30 * time.Minute, costly: true, merge: mergeHealth},
-		{section: "arrays", read: m.arrays, every: time.Minute},
-		{section: "filesystems", read: cfg.readOnHost(m.filesystems), every: 5 * time.Minute, minor: true},
-		{section: "interfaces", read: interfaces, every: 5 * time.Minute, minor: true},
-		{section: "packages", read: packages(manager), every: day, watch: append(manager.database(), snapFiles, flatpakApps)},
-		{section: "updates", read: updates(manager), every: day, costly: true, watch: append(manager.database(), manager.lists()...)},
+		{section: "os", read: m.systemReader(cfg.Version), interval: 5 * time.Minute, watch: []string{"/etc/os-release", "/etc/hostname", rebootFlag, suseRebootFlag, "/boot"}},
+		{section: "hardware", read: m.readHardware, interval: time.Hour},
+		{section: "memory_modules", read: m.readMemoryModules, interval: day},
+		{section: "disks", read: m.readDisks, interval: 5 * time.Minute},
+		{section: "disk_health", read: m.readDiskHealth, interval: 30 * time.Minute, costly: true, merge: mergeHealth},
+		{section: "arrays", read: m.readArrays, interval: time.Minute},
+		{section: "filesystems", read: cfg.withHostView(m.readFilesystems), interval: 5 * time.Minute, minor: true},
+		{section: "interfaces", read: readInterfaces, interval: 5 * time.Minute, minor: true},
+		{section: "packages", read: packagesReader(manager), interval: day, watch: append(manager.databaseFiles(), snapFiles, flatpakApps)},
+		{section: "updates", read: updatesReader(manager), interval: day, costly: true, watch: append(manager.databaseFiles(), manager.packageListFiles()...)},
 		// systemd keeps a link in this folder for each active unit.
-		{section: "services", read: m.services, every: 2 * time.Minute, minor: true, watch: []string{"/run/systemd/units"}},
-		{section: "listeners", read: (&sockets{machine: m}).read, every: time.Minute, minor: true},
-		{section: "accounts", read: m.accounts, every: day, watch: []string{"/etc/passwd", "/etc/group", "/etc/sudoers", "/etc/sudoers.d/*"}},
-		{section: "logins", read: m.logins, every: 10 * time.Minute, minor: true, watch: []string{utmpFile, sessionsDir}},
-		{section: "login_history", read: m.loginHistory, every: 2 * time.Minute, watch: []string{wtmpFile, btmpFile}},
-		{section: "login_events", read: m.loginEvents, every: 15 * time.Minute, costly: true, watch: slices.Concat(journalFiles(), authFiles())},
+		{section: "services", read: m.readServices, interval: 2 * time.Minute, minor: true, watch: []string{"/run/systemd/units"}},
+		{section: "listeners", read: (&socketReader{machine: m}).readListeners, interval: time.Minute, minor: true},
+		{section: "accounts", read: m.readAccounts, interval: day, watch: []string{"/etc/passwd", "/etc/group", "/etc/sudoers", "/etc/sudoers.d/*"}},
+		{section: "logins", read: m.readLogins, interval: 10 * time.Minute, minor: true, watch: []string{utmpFile, sessionsDir}},
+		{section: "login_history", read: m.readLoginCounts, interval: 2 * time.Minute, watch: []string{wtmpFile, btmpFile}},
+		{section: "login_events", read: m.readLoginEvents, interval: 15 * time.Minute, costly: true, watch: slices.Concat(journalFiles(), authFiles())},
 		// Home folders are not watched: looking at one on a dead mount would hold up all sources.
-		{section: "ssh_keys", read: cfg.readOnHost(m.sshKeys), every: time.Minute},
-		{section: "firewall", read: m.firewall, every: time.Minute},
-		{section: "antivirus", read: withProtection(m.antivirus), every: 5 * time.Minute, watch: []string{clamSignatures, clamLogs, clamSocket, clamScanSocket}},
-		{section: "password_rules", read: m.passwordRules, every: time.Hour, watch: []string{"/etc/pam.d", "/etc/shadow", PasswordQualityFile}},
-		{section: "screen_lock_rules", read: m.screenLockRules, every: time.Hour, watch: []string{"/etc/dconf/db", "/etc/dconf/profile", KDELockFile}},
+		{section: "ssh_keys", read: cfg.withHostView(m.readSSHKeys), interval: time.Minute},
+		{section: "firewall", read: m.readFirewall, interval: time.Minute},
+		{section: "antivirus", read: withProtectionGauge(m.readAntivirus), interval: 5 * time.Minute, watch: []string{clamSignatures, clamLogs, clamSocket, clamScanSocket}},
+		{section: "password_rules", read: m.readPasswordRules, interval: time.Hour, watch: []string{"/etc/pam.d", "/etc/shadow", PasswordQualityFile}},
+		{section: "screen_lock_rules", read: m.readScreenLockRules, interval: time.Hour, watch: []string{"/etc/dconf/db", "/etc/dconf/profile", KDELockFile}},
 	}
 }
 
-// poll starts a reading if one is due and waits for it as long as patience. A
-// slower one is given by a later call.
-func (s *source) poll(ctx context.Context, m machine, req request, patience time.Duration) (result, bool) {
-	age := req.now.Sub(s.began)
-	if s.result != nil {
+// poll starts a reading if one is due, and waits up to maxWait for it. It reports whether it has a
+// result. A later call returns the result of a slower reading, or an error once that reading has
+// exceeded readTimeout.
+func (s *source) poll(ctx context.Context, m machine, req readRequest, maxWait time.Duration) (readResult, bool) {
+	elapsed := req.now.Sub(s.lastStarted)
+	if s.inFlight != nil {
 		select {
-		case r := <-s.result:
-			s.result = nil
+		case r := <-s.inFlight:
+			s.inFlight = nil
 			return r, true
 		default:
-			return result{err: errors.New("reading it does not finish")}, age > readLimit
+			return readResult{err: errors.New("reading it does not finish")}, elapsed > readTimeout
 		}
 	}
-	every := s.every
+
+	interval := s.interval
 	if s.failures > 0 {
-		every = min(every, pick(s.failures <= tolerated, retryAfter, time.Hour))
+		interval = min(interval, ifElse(s.failures <= toleratedFailures, retryAfter, time.Hour))
 	}
-	stamp := m.stamp(s.watch)
-	maySkip := stamp == s.stamp || s.costly && age < time.Minute
-	if age < every && maySkip {
-		return result{}, false
+	stamp := m.fingerprintFiles(s.watch)
+	mayWaitForInterval := stamp == s.watchStamp || s.costly && elapsed < time.Minute
+	if elapsed < interval && mayWaitForInterval {
+		return readResult{}, false
 	}
-	done := make(chan result, 1)
-	s.began = req.now
-	s.stamp = stamp
-	s.result = done
-	go func() { // a system call on a dying disk or a dead mount cannot be interrupted
-		ctx, cancel := context.WithTimeout(ctx, readLimit)
+
+	done := make(chan readResult, 1)
+	s.lastStarted = req.now
+	s.watchStamp = stamp
+	s.inFlight = done
+	// Read on a goroutine, because a system call on a dying disk or a dead mount cannot be
+	// interrupted.
+	go func() {
+		ctx, cancel := context.WithTimeout(ctx, readTimeout)
 		defer cancel()
 		r, err := s.read(ctx, req)
-		done <- result{r, errors.Join(err, r.tidy())}
+		done <- readResult{r, errors.Join(err, r.sanitise())}
 	}()
+
 	select {
 	case r := <-done:
-		s.result = nil
+		s.inFlight = nil
 		return r, true
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 	case <-ctx.Done():
 	}
-	return result{}, false
+	return readResult{}, false
 }
 
-// The causes of an UnreadSection.
+// The causes of a fleetv1.UnreadSection.
 const (
-	pending     = "pending"
-	unsupported = "unsupported"
-	denied      = "denied"
-	failed      = "failed"
+	// causePending means that the section has not been read since the node started.
+	causePending = "pending"
+	// causeUnsupported means that the machine lacks a program, file or feature.
+	causeUnsupported = "unsupported"
+	// causeDenied means that the node lacks the rights.
+	causeDenied = "denied"
+	// causeFailed stands for any other error.
+	causeFailed = "failed"
 )
 
-// obstacle is a lasting reason why something cannot be read.
-type obstacle struct{ cause, reason string }
+// permanentError is a reason why something cannot be read that a retry will not remove. Its cause
+// is causeUnsupported or causeDenied.
+type permanentError struct{ cause, reason string }
 
-func (o obstacle) Error() string { return o.reason }
+func (e permanentError) Error() string { return e.reason }
 
-func lacking(format string, args ...any) error {
-	return obstacle{unsupported, fmt.Sprintf(format, args...)}
+func unsupportedErrorf(format string, args ...any) error {
+	return permanentError{causeUnsupported, fmt.Sprintf(format, args...)}
 }
 
+// causeOf classifies an error as one of the causes above. It returns causeFailed for any
+// unclassified error, and for nil.
 func causeOf(err error) string {
-	if o, ok := errors.AsType[obstacle](err); ok {
-		return o.cause
+	if permanent, ok := errors.AsType[permanentError](err); ok {
+		return permanent.cause
 	}
 	if errors.Is(err, fs.ErrPermission) {
-		return denied
+		return causeDenied
 	}
-	return failed
+	return causeFailed
 }
 
+// unreadSection describes a section's read error for the inventory. It returns nil if err is nil.
 func unreadSection(section string, err error) *fleetv1.UnreadSection {
 	if err == nil {
 		return nil
 	}
-	return &fleetv1.UnreadSection{Section: section, Cause: causeOf(err), Reason: tidyText(strings.ReplaceAll(err.Error(), "\n", "; "))}
+	return &fleetv1.UnreadSection{Section: section, Cause: causeOf(err), Reason: sanitiseText(strings.ReplaceAll(err.Error(), "\n", "; "))}
 }

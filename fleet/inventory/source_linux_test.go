@@ -67,7 +67,7 @@ func TestRebootIsRequiredByAFlagOrANewKernel(t *testing.T) {
 		f.start()
 		f.expectSeries(series.RebootRequired, things{"": 0})
 		f.write(file, "")
-		f.after(interval)
+		f.after(checkInterval)
 		f.expectSeries(series.RebootRequired, things{"": 1})
 	}
 }
@@ -99,7 +99,7 @@ func TestDpkgStatesAndArchitectures(t *testing.T) {
 	f.start()
 	var list fleetv1.PackageList
 	f.newest(fleet.Packages, &list)
-	equal(t, versions(&list), map[string]string{"dpkg": "1", "libc:i386": "1", "new": "1"})
+	equal(t, versionsByName(&list), map[string]string{"dpkg": "1", "libc:i386": "1", "new": "1"})
 }
 
 func TestAdminsBySudoers(t *testing.T) {
@@ -118,7 +118,7 @@ func TestAdminsBySudoers(t *testing.T) {
 		"ann ALL=(www) ALL":                           false,
 	} {
 		f.write("/etc/sudoers.d/local", text)
-		r, err := f.accounts(t.Context(), request{})
+		r, err := f.readAccounts(t.Context(), readRequest{})
 		check(t, err)
 		if got := r.Part.GetAccounts()[1].GetAdmin(); got != want {
 			t.Errorf("%q: admin is %t", text, got)
@@ -135,7 +135,7 @@ func TestServicesFromFakeSystemctl(t *testing.T) {
 	equal(t, f.inventory().GetServices(), []*fleetv1.SystemService{{Name: "cron", State: "running"}, {Name: "keys", State: "exited"}})
 	f.write("units", strings.Replace(units, "active running", "failed failed", 1))
 	f.write("/run/systemd/units/x", "")
-	f.after(interval)
+	f.after(checkInterval)
 	f.expectSeries(series.ServiceFailed, things{"cron": 1})
 	f.write("units", units)
 	f.after(2 * time.Minute)
@@ -178,10 +178,10 @@ func TestRealListenerHasItsProgram(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	defer l.Close()
-	s := &sockets{machine: machine{root: "/"}, owners: map[string]owner{}}
-	want := &fleetv1.Listener{Protocol: "tcp", Address: "127.0.0.1", Port: uint32(netip.MustParseAddrPort(l.Addr().String()).Port()), Program: s.text("/proc/self/comm"), Loopback: true}
+	s := &socketReader{machine: machine{root: "/"}, owners: map[string]socketOwner{}}
+	want := &fleetv1.Listener{Protocol: "tcp", Address: "127.0.0.1", Port: uint32(netip.MustParseAddrPort(l.Addr().String()).Port()), Program: s.readText("/proc/self/comm"), Loopback: true}
 	waittest.Until(t, "the listener is listed", func() bool { // the table can skip a line while others change
-		r, err := s.read(t.Context(), request{})
+		r, err := s.readListeners(t.Context(), readRequest{})
 		check(t, err)
 		return slices.ContainsFunc(r.Part.GetListeners(), func(l *fleetv1.Listener) bool { return proto.Equal(l, want) })
 	})
@@ -252,18 +252,18 @@ func TestCertificatesAsPeopleSaveThem(t *testing.T) {
 		"notepad": "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n"), "utf16": "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00",
 	} {
 		f.write("tls/"+name, data)
-		want[f.path("tls/"+name)] = 3600
+		want[f.fullPath("tls/"+name)] = 3600
 	}
 	f.write("tls/readme", "hello")
-	f.cfg.Certificates = []string{f.path("tls/*")}
+	f.cfg.Certificates = []string{f.fullPath("tls/*")}
 	f.start()
 	f.expectSeries(series.CertificateRemaining, want)
-	equal(t, f.unread("certificates"), "failed: "+f.path("tls/readme")+" holds no certificate in PEM or DER form")
+	equal(t, f.unread("certificates"), "failed: "+f.fullPath("tls/readme")+" holds no certificate in PEM or DER form")
 }
 
 func TestBackupsAgeWhenMissingOrEmpty(t *testing.T) {
 	f := newFakeMachine(t)
-	dir := f.path("backups")
+	dir := f.fullPath("backups")
 	f.cfg.Backups = []string{dir}
 	f.start()
 	f.boot()
@@ -291,14 +291,14 @@ func FuzzParsers(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		text, rules := string(data), newListing()
+		text, rules := string(data), newRuleListing()
 		parseUnit(text)
 		parseAptLine(text)
-		parseJournalEntry(data).attempt()
+		parseJournalEntry(data).parseAttempt()
 		sshdArguments("Include "+text, "Include", sshdFolder)
 		parseScanLine(data)
 		_, _ = rules.parseNft(bytes.NewReader(data)), rules.parseIptables(bytes.NewReader(data))
-		rules.judge("")
+		rules.summariseOwn("")
 
 		m := newFakeMachine(t)
 		for _, name := range []string{"/etc/os-release", "/etc/passwd", "/etc/sudoers", "/proc/cpuinfo", "/proc/net/tcp", "/proc/self/mountinfo", "/sys/firmware/dmi/tables/DMI", dpkgStatus, utmpFile, btmpFile} {
@@ -306,7 +306,7 @@ func FuzzParsers(f *testing.F) {
 		}
 		m.start()
 		decodeState(data)
-		equal(t, m.c.failing, false)
+		equal(t, m.c.reportFailing, false)
 		equal(t, m.inventory().GetAgentVersion(), "1.0")
 	})
 }

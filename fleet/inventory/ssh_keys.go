@@ -19,37 +19,40 @@ import (
 )
 
 const (
-	// keyNoun has facts of the form "OWNER FINGERPRINT": "TYPE COMMENT".
-	keyNoun = "ssh_key"
-	// The bounds are for each file or pattern, so that no user can crowd out another's keys.
-	maxKeyFile    = 1 << 20
-	maxKeys       = 200
-	maxKeyComment = 80
-	// followsSettings is in the Kept of each reading that has followed Include and wildcards. It is no
-	// owner's name.
-	followsSettings = ":settings"
+	// sshKeyCategory is the category of the facts about SSH keys. Their subjects have the form
+	// "OWNER FINGERPRINT", and their values "TYPE COMMENT".
+	sshKeyCategory = "ssh_key"
+	// These limits apply to each file or pattern separately, so that no user can crowd out another
+	// user's keys.
+	maxKeyFileBytes = 1 << 20
+	maxKeys         = 200
+	maxKeyComment   = 80
+	// followsSettingsKey is a marker in a reading's SavedValues. It is missing in readings by older
+	// versions of warren, which did not follow Include and wildcards in sshd's settings. The colon
+	// keeps it apart from the owners' names.
+	followsSettingsKey = ":settings"
 )
 
-// keyFile is a file that sshd may take keys from.
+// keyFile is a file from which sshd may take authorised keys.
 type keyFile struct {
-	// owner is the user whom its keys let in, or the file's path if it serves several users.
+	// owner is the user whose account the keys open, or the file's path if it serves several users.
 	owner string
 	// path may have wildcards.
 	path string
 	// home is empty unless the file lies in the owner's home folder.
 	home string
-	// isNewlyWatched tells that an older version may not have read it.
+	// isNewlyWatched is true if an older version of warren may not have read the file.
 	isNewlyWatched bool
 }
 
-// sshKeys reads the authorized_keys files of local accounts, and of other folders in /home,
-// which are those of a directory's users.
-func (m machine) sshKeys(_ context.Context, req request) (reading, error) {
-	users, err := m.table("/etc/passwd", 7)
+// readSSHKeys reads the authorized_keys files of the local accounts. It also reads those in the
+// other folders of /home, which belong to users of a directory service.
+func (m machine) readSSHKeys(_ context.Context, req readRequest) (reading, error) {
+	users, err := m.readTable("/etc/passwd", 7)
 	if err != nil {
 		return reading{}, err
 	}
-	folders, _ := m.names("/home") // not every machine has it
+	folders, _ := m.listFolder("/home") // not every machine has it
 	for _, name := range folders {
 		users = append(users, []string{name, "", "", "", "", "/home/" + name, ""})
 	}
@@ -57,11 +60,12 @@ func (m machine) sshKeys(_ context.Context, req request) (reading, error) {
 	return m.readUsersKeys(sshdFolder, users, nil, req)
 }
 
-// readUsersKeys reads files, and those of users, which are rows of passwd(5). It looks at sshd's
-// defaults and at every AuthorizedKeysFile of its settings, whichever users that applies to.
-func (m machine) readUsersKeys(folder string, users [][]string, files []keyFile, req request) (reading, error) {
+// readUsersKeys reads the given files, and the key files of users, which are rows of passwd(5). For
+// each user it tries sshd's default paths and every AuthorizedKeysFile in sshd's settings, even one
+// that is meant for other users.
+func (m machine) readUsersKeys(configFolder string, users [][]string, files []keyFile, req readRequest) (reading, error) {
 	defaults := []string{".ssh/authorized_keys", ".ssh/authorized_keys2"}
-	configured, settingsErr := m.sshdSettings(folder, "AuthorizedKeysFile")
+	configured, settingsErr := m.sshdSettings(configFolder, "AuthorizedKeysFile")
 
 	seen := map[string]bool{}
 	for _, f := range files {
@@ -82,9 +86,10 @@ func (m machine) readUsersKeys(folder string, users [][]string, files []keyFile,
 	return r, cmp.Or(err, settingsErr)
 }
 
-// keyFileOf fills in the tokens of sshd_config(5).
+// keyFileOf returns a user's key file for an AuthorizedKeysFile pattern, with the tokens of
+// sshd_config(5) filled in.
 func keyFileOf(pattern, user, uid, home string) keyFile {
-	if rest, ok := strings.CutPrefix(pattern, "~/"); ok { // sshd takes its own home
+	if rest, ok := strings.CutPrefix(pattern, "~/"); ok { // sshd expands ~ to its own home folder
 		pattern = "/root/" + rest
 	}
 	if isAbsolute(pattern) && !strings.Contains(pattern, "%") {
@@ -104,88 +109,94 @@ func keyFileOf(pattern, user, uid, home string) keyFile {
 	return keyFile{owner: user, path: path.Clean(name), home: home}
 }
 
-// readKeyFiles keeps the earlier keys of an owner whose file cannot be read, or whose home is not
-// mounted. Kept names the owners whose files have been unreadable from the first reading on:
-// their keys are not new when they come into sight. Nor are those that an older version may not
-// have looked for.
-func (m machine) readKeyFiles(files []keyFile, req request) (reading, error) {
-	keys := factsOf(keyNoun)
-	keys.firstRead = map[string]bool{}
-	neverRead := map[string]string{followsSettings: ""}
-	_, hasFollowed := req.last.Kept[followsSettings]
+// readKeyFiles returns the keys in files as facts. If an owner's file cannot be read, or the home
+// folder is not mounted, the owner's earlier keys are kept.
+//
+// A key that merely becomes visible causes no event. That applies to the owners whose files have
+// been unreadable since the first reading, which SavedValues lists. It also applies to the files
+// that an older version of warren may not have read.
+func (m machine) readKeyFiles(files []keyFile, req readRequest) (reading, error) {
+	keys := newFactSet(sshKeyCategory)
+	keys.suppressEvent = map[string]bool{}
+	neverRead := map[string]string{followsSettingsKey: ""}
+	_, lastFollowedSettings := req.last.Kept[followsSettingsKey]
 	var firstErr error
+
 	for _, f := range files {
-		inFile, err := m.readKeyFile(f.path)
+		fileKeys, err := m.readKeyFile(f.path)
 		_, wasNeverRead := req.last.Kept[f.owner]
-		for fingerprint, description := range inFile {
-			subject := tidyText(f.owner + " " + fingerprint)
+		for fingerprint, description := range fileKeys {
+			subject := sanitiseText(f.owner + " " + fingerprint)
 			keys.values[subject] = description
-			keys.firstRead[subject] = wasNeverRead || f.isNewlyWatched && !hasFollowed
+			keys.suppressEvent[subject] = wasNeverRead || f.isNewlyWatched && !lastFollowedSettings
 		}
 
-		if err == nil || isAbsent(err) && (f.home == "" || m.has(f.home)) {
+		// A missing file means that there are no keys, unless the whole home folder is missing.
+		if err == nil || isAbsent(err) && (f.home == "" || m.hasFile(f.home)) {
 			continue
 		}
-		keepKeys(f.owner, req.keys, keys.values)
+		keepEarlierKeys(f.owner, req.sshKeys, keys.values)
 		if isAbsent(err) {
 			continue
 		}
-		if len(inFile) == 0 && (req.keys == nil || wasNeverRead) {
+		if len(fileKeys) == 0 && (req.sshKeys == nil || wasNeverRead) {
 			neverRead[f.owner] = ""
 		}
-		if firstErr == nil || causeOf(firstErr) != failed && causeOf(err) == failed {
+		// Report the first error, but prefer a failure to a permanent error.
+		if firstErr == nil || causeOf(firstErr) != causeFailed && causeOf(err) == causeFailed {
 			firstErr = err
 		}
 	}
 
-	r := found(&fleetv1.Inventory{}, keys)
+	r := newReading(&fleetv1.Inventory{}, keys)
 	r.Kept = neverRead
 	return r, firstErr
 }
 
-// keepKeys copies the earlier keys of an owner, up to a bound that a changing file cannot raise.
-func keepKeys(owner string, earlier, present map[string]string) {
-	prefix := tidyText(owner) + " SHA256:"
+// keepEarlierKeys copies an owner's earlier keys into current. It copies at most maxKeys, so that a
+// file which keeps changing cannot make the facts grow without limit.
+func keepEarlierKeys(owner string, earlier, current map[string]string) {
+	prefix := sanitiseText(owner) + " SHA256:"
 	var subjects []string
 	for subject := range earlier {
-		if _, isRead := present[subject]; !isRead && strings.HasPrefix(subject, prefix) {
+		if _, isRead := current[subject]; !isRead && strings.HasPrefix(subject, prefix) {
 			subjects = append(subjects, subject)
 		}
 	}
 
 	slices.Sort(subjects)
 	for _, subject := range subjects[:min(len(subjects), maxKeys)] {
-		present[subject] = earlier[subject]
+		current[subject] = earlier[subject]
 	}
 }
 
-// readKeyFile gives the descriptions of the keys in the files that match a pattern, by their
-// fingerprints. With an error it also gives those that it could read.
-func (m machine) readKeyFile(name string) (map[string]string, error) {
-	text, err := m.readMatching(name)
+// readKeyFile returns the keys in the files that match a pattern, as a map from fingerprint to
+// description. After an error it still returns the keys that it could read.
+func (m machine) readKeyFile(pattern string) (map[string]string, error) {
+	text, err := m.readMatching(pattern)
 	if errors.Is(err, fs.ErrPermission) {
-		err = obstacle{denied, "the node may not read " + filepath.ToSlash(name)}
+		err = permanentError{causeDenied, "the node may not read " + filepath.ToSlash(pattern)}
 	}
 
 	keys, isCut := parseKeys(string(text))
 	switch {
 	case isCut:
-		return keys, lacking("only the first %d keys of %s are watched", maxKeys, name)
-	case len(text) > maxKeyFile:
-		return keys, fmt.Errorf("%s is too large to be read", name)
+		return keys, unsupportedErrorf("only the first %d keys of %s are watched", maxKeys, pattern)
+	case len(text) > maxKeyFileBytes:
+		return keys, fmt.Errorf("%s is too large to be read", pattern)
 	}
 	return keys, err
 }
 
-// readMatching joins the files that match a pattern, up to just over maxKeyFile bytes. It is
-// fs.ErrNotExist where there is none.
+// readMatching returns the joined contents of the files that match a pattern. It stops just after
+// maxKeyFileBytes. It returns fs.ErrNotExist if there is no such file.
 func (m machine) readMatching(pattern string) ([]byte, error) {
-	names, firstErr := m.expand(pattern)
+	names, firstErr := m.expandPattern(pattern)
 	var text bytes.Buffer
 	for _, name := range names {
-		f, err := openUsersFile(m.path(name))
+		f, err := openUsersFile(m.fullPath(name))
 		if err == nil {
-			_, err = text.ReadFrom(io.LimitReader(f, int64(maxKeyFile-text.Len())))
+			_, err = text.ReadFrom(io.LimitReader(f, int64(maxKeyFileBytes-text.Len())))
 			text.WriteByte('\n')
 			f.Close()
 		}
@@ -200,8 +211,11 @@ func (m machine) readMatching(pattern string) ([]byte, error) {
 	return text.Bytes(), firstErr
 }
 
-// parseKeys takes every word that is a public key, wherever it stands in its line. So a key of a
-// type that is yet to come is found, and one that is quoted in an option hides no other.
+// parseKeys maps the fingerprint of each key in text to its type and comment. isCut is true if
+// there are more than maxKeys.
+//
+// Every word that is a public key counts, wherever it stands in its line. So keys of future types
+// are found, and a key that is quoted in an option cannot hide the real one.
 func parseKeys(text string) (keys map[string]string, isCut bool) {
 	keys = map[string]string{}
 	for line := range strings.Lines(text) {
@@ -218,6 +232,7 @@ func parseKeys(text string) (keys map[string]string, isCut bool) {
 			case fingerprint != "":
 				current = fingerprint
 				keys[current] = keyType
+			// A word after a key is part of its comment, unless it looks like another key.
 			case current != "" && len(keys[current])+len(word) < maxKeyComment && !strings.Contains(word, "AAAA"):
 				keys[current] += " " + word
 			}
@@ -226,8 +241,9 @@ func parseKeys(text string) (keys map[string]string, isCut bool) {
 	return keys, false
 }
 
-// parseKey reads the Base64 form of a public key, which begins with the length and the name of its
-// type (RFC 4253, 6.6). The fingerprint is that of ssh-keygen -l, and empty for another word.
+// parseKey parses the Base64 form of a public key, which begins with the length and the name of its
+// type (RFC 4253, 6.6). The fingerprint has the form that "ssh-keygen -l" prints. It is empty if
+// word is not a key.
 func parseKey(word string) (keyType, fingerprint string) {
 	word = strings.ReplaceAll(strings.ReplaceAll(word, "\v", ""), "\f", "") // sshd skips these
 	if !strings.HasPrefix(word, "AAAA") {

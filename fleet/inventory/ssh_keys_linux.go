@@ -8,9 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// openUsersFile opens a path that a user controls. A link may lead to a pipe, a device or a file
-// of /proc, and opening or reading those can block or act. So it first looks at what the path
-// leads to, and then opens that very file. Whatever cannot hold a key counts as missing.
+// openUsersFile opens a path that a user controls. A link may lead to a pipe, a device or a file in
+// /proc, and opening or reading those can block or have side effects. So it first inspects the
+// target through an O_PATH handle, and then opens that same file. Anything but a non-empty regular
+// file counts as missing.
 func openUsersFile(path string) (*os.File, error) {
 	handle, err := os.OpenFile(path, unix.O_PATH, 0)
 	if err != nil {

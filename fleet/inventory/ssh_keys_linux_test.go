@@ -37,7 +37,7 @@ func TestANewKeyAlertsAndIsNotStored(t *testing.T) {
 	f.after(time.Minute)
 	f.expect("SSH key of " + keyName("ann", 2) + " (ssh-ed25519 eve@home) was added")
 	f.expectSeries(series.SSHKeyNew, things{keyName("ann", 2): 1})
-	stored := f.text("state/"+stateFile) + string(bytes.Join(f.outbox.lane(fleet.Events), nil))
+	stored := f.readText("state/"+stateFile) + string(bytes.Join(f.outbox.lane(fleet.Events), nil))
 	equal(t, strings.Contains(stored, keyText(2)[30:]), false)
 
 	f.write(annsKeys, keyLine(1, "ann@desk"))
@@ -82,7 +82,7 @@ func TestKeysAreFoundUnderWildcardsAndInclude(t *testing.T) {
 		keyName("ann", 0): 1, keyName("ann", 1): 1, keyName("ann", 2): 1, keyName("root", 3): 1, keyName("/srv/all/*", 4): 1, keyName("/srv/all/*", 9): 1,
 	})
 
-	check(t, os.RemoveAll(f.path("/srv")))
+	check(t, os.RemoveAll(f.fullPath("/srv")))
 	f.after(time.Minute)
 	f.expectSeries(series.SSHKeyNew, things{keyName("ann", 0): 1, keyName("ann", 1): 1, keyName("ann", 2): 1})
 }
@@ -117,7 +117,7 @@ func TestAUserCanNeitherBlockTheReadingNorHideAnothersKey(t *testing.T) {
 	f.start()
 	equal(t, f.unread("ssh_keys"), "")
 
-	check(t, os.Remove(f.path(annsKeys)))
+	check(t, os.Remove(f.fullPath(annsKeys)))
 	var many strings.Builder
 	for n := range 10 * maxKeys {
 		many.WriteString(keyLine(n, ""))
@@ -129,7 +129,7 @@ func TestAUserCanNeitherBlockTheReadingNorHideAnothersKey(t *testing.T) {
 	equal(t, len(f.outbox.lane(fleet.Events)), maxKeys+1)
 	equal(t, len(f.c.state.Incidents), series.MaxIncidents)
 
-	f.write(annsKeys, strings.Repeat("#", maxKeyFile)+"\n"+keyLine(1, ""))
+	f.write(annsKeys, strings.Repeat("#", maxKeyFileBytes)+"\n"+keyLine(1, ""))
 	f.after(time.Minute)
 	f.expectSeries(series.SectionUnreadable, things{"ssh_keys": 1})
 	equal(t, len(f.outbox.lane(fleet.Events)), maxKeys+1)
@@ -162,8 +162,8 @@ func TestFingerprintsAreThoseOfSSHKeygen(t *testing.T) {
 	needtest.Programs(t, "ssh-keygen")
 	f := newFakeMachine(t)
 	f.sh(`for t in ed25519 ecdsa; do ssh-keygen -q -t $t -N '' -f $t; done; cat *.pub >keys; ssh-keygen -lf keys | cut -d' ' -f2 | sort >want`)
-	keys, _ := parseKeys(f.text("keys"))
-	equal(t, slices.Sorted(maps.Keys(keys)), strings.Fields(f.text("want")))
+	keys, _ := parseKeys(f.readText("keys"))
+	equal(t, slices.Sorted(maps.Keys(keys)), strings.Fields(f.readText("want")))
 }
 
 func FuzzKeys(f *testing.F) {

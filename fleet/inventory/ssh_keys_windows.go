@@ -9,34 +9,37 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// windowsSSHKeys reads the files that OpenSSH for Windows reads.
-func windowsSSHKeys(_ context.Context, req request) (reading, error) {
-	data, err := windows.KnownFolderPath(windows.FOLDERID_ProgramData, 0)
+// readWindowsSSHKeys reads the authorised keys from the files that OpenSSH for Windows uses.
+func readWindowsSSHKeys(_ context.Context, req readRequest) (reading, error) {
+	programDataDir, err := windows.KnownFolderPath(windows.FOLDERID_ProgramData, 0)
 	if err != nil {
 		return reading{}, fmt.Errorf("find the folder ProgramData: %w", err)
 	}
-	profiles, err := windows.KnownFolderPath(windows.FOLDERID_UserProfiles, 0)
+	profilesDir, err := windows.KnownFolderPath(windows.FOLDERID_UserProfiles, 0)
 	if err != nil {
 		return reading{}, fmt.Errorf("find the users' folders: %w", err)
 	}
-	return readWindowsKeys(data, profiles, req)
+	return readWindowsKeyFiles(programDataDir, profilesDir, req)
 }
 
-func readWindowsKeys(data, profiles string, req request) (reading, error) {
-	folders, err := os.ReadDir(profiles)
+// readWindowsKeyFiles reads the administrators' key file, and the key files in each user's profile
+// folder.
+func readWindowsKeyFiles(programDataDir, profilesDir string, req readRequest) (reading, error) {
+	folders, err := os.ReadDir(profilesDir)
 	if err != nil {
 		return reading{}, err
 	}
 
-	settings := filepath.ToSlash(filepath.Join(data, "ssh"))
-	files := []keyFile{{owner: "Administrators", path: settings + "/administrators_authorized_keys"}}
+	configFolder := filepath.ToSlash(filepath.Join(programDataDir, "ssh"))
+	files := []keyFile{{owner: "Administrators", path: configFolder + "/administrators_authorized_keys"}}
 	var users [][]string
 	for _, folder := range folders {
 		if folder.Type().IsDir() { // "All Users" and "Default User" are links
-			home := filepath.ToSlash(filepath.Join(profiles, folder.Name()))
+			home := filepath.ToSlash(filepath.Join(profilesDir, folder.Name()))
+			// Build a row of passwd(5) with only the name and the home folder.
 			users = append(users, []string{folder.Name(), "", "", "", "", home})
 			files = append(files, keyFile{owner: folder.Name(), path: home + "/.ssh/authorized_keys2", home: home, isNewlyWatched: true})
 		}
 	}
-	return machine{}.readUsersKeys(settings, users, files, req)
+	return machine{}.readUsersKeys(configFolder, users, files, req)
 }

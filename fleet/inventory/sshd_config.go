@@ -17,19 +17,21 @@ import (
 
 const (
 	sshdFolder = "/etc/ssh"
-	// maxMatches bounds the files of one pattern, the entries of a folder in which it is matched, and
-	// the files of sshd's settings.
+	// maxMatches bounds three things: the files that match one pattern, the entries of a folder
+	// that is searched, and the files of sshd's settings.
 	maxMatches = 1000
 )
 
-// sshdSettings returns the arguments of all lines with a keyword in sshd_config(5) and in the files
-// that it includes, whatever Match they stand under. With an error it gives those that it could read.
+// sshdSettings returns the arguments of all lines with the given keyword in sshd_config(5) and in
+// the files that it includes. It ignores the conditions of Match blocks. After an error it still
+// returns the arguments that it could read.
 func (m machine) sshdSettings(folder, keyword string) (arguments []string, firstErr error) {
-	// Some systems keep the main file below /usr, and include the second from there.
+	// Always read sshd_config.d, because some systems keep the main file below /usr and include
+	// that folder from there.
 	patterns := []string{folder + "/sshd_config", folder + "/sshd_config.d/*.conf"}
 	seen := map[string]bool{}
 	for ; len(patterns) > 0 && len(seen) < maxMatches; patterns = patterns[1:] {
-		names, err := m.expand(patterns[0])
+		names, err := m.expandPattern(patterns[0])
 		firstErr = cmp.Or(firstErr, err)
 		for _, name := range names {
 			if seen[name] {
@@ -37,24 +39,26 @@ func (m machine) sshdSettings(folder, keyword string) (arguments []string, first
 			}
 			seen[name] = true
 
-			text, err := os.ReadFile(m.path(name))
+			text, err := os.ReadFile(m.fullPath(name))
 			if !isAbsent(err) && !errors.Is(err, syscall.EISDIR) {
 				firstErr = cmp.Or(firstErr, err)
 			}
 			arguments = append(arguments, sshdArguments(string(text), keyword, folder)...)
 			for _, included := range sshdArguments(string(text), "Include", folder) {
-				patterns = append(patterns, path.Join(pick(isAbsolute(included), "", folder), included))
+				patterns = append(patterns, path.Join(ifElse(isAbsolute(included), "", folder), included))
 			}
 		}
 	}
 	return arguments, firstErr
 }
 
-// sshdArguments returns the arguments of one file's lines with a keyword. On Windows they can name
-// the parent of the settings' folder as __PROGRAMDATA__.
+// sshdArguments returns the arguments of the lines with the given keyword in one file's text. On
+// Windows an argument can contain __PROGRAMDATA__, which stands for the parent of the settings
+// folder.
 func sshdArguments(text, keyword, folder string) (arguments []string) {
-	word := regexp.MustCompile(`(?:"[^"]*"|'[^']*'|\\ |\S)+`)
+	wordPattern := regexp.MustCompile(`(?:"[^"]*"|'[^']*'|\\ |\S)+`)
 	unquote := strings.NewReplacer(`"`, "", `'`, "", `\ `, " ", "__PROGRAMDATA__", path.Dir(folder))
+
 	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
 		line = strings.TrimSpace(line)
 		end := strings.IndexAny(line, " \t=")
@@ -62,7 +66,7 @@ func sshdArguments(text, keyword, folder string) (arguments []string) {
 			continue
 		}
 
-		for _, argument := range word.FindAllString(strings.TrimLeft(line[end:], " \t="), -1) {
+		for _, argument := range wordPattern.FindAllString(strings.TrimLeft(line[end:], " \t="), -1) {
 			if strings.HasPrefix(argument, "#") {
 				break
 			}
@@ -72,24 +76,26 @@ func sshdArguments(text, keyword, folder string) (arguments []string) {
 	return arguments
 }
 
-// isAbsolute takes a path with slashes, which may begin with a drive on Windows.
+// isAbsolute reports whether a path with forward slashes is absolute. On Windows it may begin with
+// a drive.
 func isAbsolute(name string) bool { return path.IsAbs(name) || filepath.IsAbs(name) }
 
 func isAbsent(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
 
-// expand returns the paths that match a pattern as in glob(3); they need not exist. Unlike
-// filepath.Glob it is bounded, and tells of a folder that it cannot read.
-func (m machine) expand(pattern string) (matches []string, firstErr error) {
+// expandPattern returns the paths that match a pattern, as in glob(3). Parts without wildcards are
+// not checked, so the paths need not exist. Unlike filepath.Glob, it is bounded, and returns an
+// error for a folder that it cannot read.
+func (m machine) expandPattern(pattern string) (matches []string, firstErr error) {
 	if !strings.ContainsAny(pattern, "*?[") {
 		return []string{pattern}, nil
 	}
 
 	parent, last := path.Split(path.Clean(pattern))
-	folders, firstErr := m.expand(path.Clean(parent))
+	folders, firstErr := m.expandPattern(path.Clean(parent))
 	for _, folder := range folders {
-		names, err := m.matchIn(folder, last)
+		names, err := m.matchInFolder(folder, last)
 		if !isAbsent(err) {
 			firstErr = cmp.Or(firstErr, err)
 		}
@@ -103,13 +109,13 @@ func (m machine) expand(pattern string) (matches []string, firstErr error) {
 	return matches, firstErr
 }
 
-// matchIn returns the names in a folder that match one element of a pattern, sorted.
-func (m machine) matchIn(folder, pattern string) ([]string, error) {
+// matchInFolder returns the sorted names in a folder that match one path element of a pattern.
+func (m machine) matchInFolder(folder, pattern string) ([]string, error) {
 	if !strings.ContainsAny(pattern, "*?[") {
 		return []string{pattern}, nil
 	}
 
-	f, err := os.Open(m.path(folder) + "/.") // the dot keeps a pipe of that name from being opened
+	f, err := os.Open(m.fullPath(folder) + "/.") // the dot keeps a pipe of that name from being opened
 	if err != nil {
 		return nil, err
 	}
@@ -125,5 +131,5 @@ func (m machine) matchIn(folder, pattern string) ([]string, error) {
 		isHidden := strings.HasPrefix(name, ".") && !strings.HasPrefix(pattern, ".")
 		return name != pattern && (!matches || isHidden)
 	})
-	return names, pick(errors.Is(err, io.EOF), nil, err)
+	return names, ifElse(errors.Is(err, io.EOF), nil, err)
 }

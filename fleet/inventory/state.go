@@ -13,44 +13,50 @@ import (
 	"warren/fleet/series"
 )
 
-// state is what a collector remembers across restarts.
+// state is the part of a collector that is saved across restarts.
 type state struct {
-	// Readings are by section. They stand in until it is read again, so that a
-	// restart ends no alert.
+	// Readings maps each section to its last reading. After a restart the saved readings are used
+	// until their sections are read again, so that a restart ends no alert.
 	Readings map[string]reading `json:"readings"`
-	// Facts are by noun, then subject. A noun that was never read is absent.
+	// Facts maps a category, and then a subject, to the fact's value. A category that has never
+	// been read is absent.
 	Facts map[string]map[string]string `json:"facts"`
-	// When admins and listeners appeared, and when listeners closed.
+	// These maps record, by subject, when an admin or a listener appeared, and when a listener
+	// closed.
 	NewAdmins       map[string]time.Time `json:"new_admins"`
 	NewListeners    map[string]time.Time `json:"new_listeners"`
 	ClosedListeners map[string]time.Time `json:"closed_listeners"`
-	// Given is when each section last gave each metric.
+	// MetricsLastSeen maps a section, and then a metric, to the last time that the section had a
+	// gauge for that metric.
 	Given map[string]map[string]time.Time `json:"given"`
-	// ListsFetched is the last known time of the package lists.
+	// ListsFetched is the last known fetch time of the package lists.
 	ListsFetched time.Time `json:"lists_fetched,omitzero"`
-	// Logins is what the log of logins has told so far.
+	// Logins is the state of the review of the login log.
 	Logins authlog.History `json:"logins,omitzero"`
-	// Incidents are the recent logins and keys that alert, the oldest first.
+	// Incidents are the recent suspicious logins and new SSH keys that raise alerts, the oldest
+	// first.
 	Incidents []gauge `json:"incidents,omitempty"`
 
-	// hasNewIncident tells that an incident has not been announced yet.
+	// hasNewIncident is true if an incident has not been announced yet.
 	hasNewIncident bool
-	// unsettled is since when listeners have differed from Facts.
-	unsettled map[string]time.Time
+	// listenerChangedAt has the listeners whose opening or closing is not in Facts yet, with the
+	// time at which the change was first seen.
+	listenerChangedAt map[string]time.Time
 }
 
 const (
-	// newFor is how long an admin or a listener counts as new.
-	newFor = 24 * time.Hour
-	// A port has to be open for openFor and closed for closedFor before that is an
-	// event, which keeps restarts and reboots quiet. One that returns within
-	// familiarFor is not new.
-	openFor     = 30 * time.Second
-	closedFor   = 10 * time.Minute
-	familiarFor = 30 * 24 * time.Hour
+	// recentPeriod is how long an admin, a listener, an incident or a similar finding counts as
+	// recent.
+	recentPeriod = 24 * time.Hour
+	// A port must stay open for minOpenTime, or closed for minClosedTime, before that is an event.
+	// So restarts and reboots cause none. A port that reopens within listenerMemory does not count
+	// as new.
+	minOpenTime    = 30 * time.Second
+	minClosedTime  = 10 * time.Minute
+	listenerMemory = 30 * 24 * time.Hour
 )
 
-// decodeState returns an empty state for damaged data.
+// decodeState parses a saved state, and initialises its maps. Damaged data gives an empty state.
 func decodeState(data []byte) state {
 	var s state
 	if json.Unmarshal(data, &s) != nil {
@@ -70,18 +76,21 @@ func orEmpty[V any](m map[string]V) map[string]V {
 	return m
 }
 
-// observe replaces the facts of one noun and tells what has changed.
-func (s *state) observe(f facts, now time.Time) []*fleetv1.Event {
-	before, known := s.Facts[f.noun]
-	s.Facts[f.noun] = f.values
+// updateFacts replaces the facts of one category, and returns the events for the changes. The first
+// facts of a category cause no events.
+func (s *state) updateFacts(f factSet, now time.Time) []*fleetv1.Event {
+	before, known := s.Facts[f.category]
+	s.Facts[f.category] = f.values
 	if !known {
 		return nil
 	}
-	if f.noun == "listener" {
-		s.settle(before, f.values, now)
+
+	if f.category == "listener" {
+		s.debounceListeners(before, f.values, now)
 	}
-	maps.DeleteFunc(s.ClosedListeners, func(_ string, t time.Time) bool { return now.Sub(t) > familiarFor })
-	events := slices.DeleteFunc(compare(f.noun, before, f.values), func(e *fleetv1.Event) bool { return f.firstRead[e.GetSubject()] })
+	maps.DeleteFunc(s.ClosedListeners, func(_ string, t time.Time) bool { return now.Sub(t) > listenerMemory })
+
+	events := slices.DeleteFunc(diffFacts(f.category, before, f.values), func(e *fleetv1.Event) bool { return f.suppressEvent[e.GetSubject()] })
 	for _, e := range events {
 		subject := e.GetSubject()
 		switch e.GetKind() {
@@ -96,12 +105,12 @@ func (s *state) observe(f facts, now time.Time) []*fleetv1.Event {
 		case "admin.removed":
 			delete(s.NewAdmins, subject)
 		case "listener.added":
-			if _, familiar := s.ClosedListeners[subject]; !familiar {
+			if _, wasOpenBefore := s.ClosedListeners[subject]; !wasOpenBefore {
 				s.NewListeners[subject] = now
 			}
 		case "listener.removed":
 			delete(s.NewListeners, subject)
-			if len(s.ClosedListeners) < maxList {
+			if len(s.ClosedListeners) < maxListLength {
 				s.ClosedListeners[subject] = now
 			}
 		}
@@ -109,41 +118,46 @@ func (s *state) observe(f facts, now time.Time) []*fleetv1.Event {
 	return events
 }
 
-// settle undoes in after the changes to listeners that have not lasted yet.
-func (s *state) settle(before, after map[string]string, now time.Time) {
-	unsettled := map[string]time.Time{}
-	lasted := func(subject string, d time.Duration) bool {
-		since, ok := s.unsettled[subject]
+// debounceListeners edits after to undo the openings and closings of ports that have not lasted
+// long enough yet. Both maps have a listener's program by its subject.
+func (s *state) debounceListeners(before, after map[string]string, now time.Time) {
+	changedAt := map[string]time.Time{}
+	// hasLasted also remembers the start of a change that has not lasted yet.
+	hasLasted := func(subject string, d time.Duration) bool {
+		since, ok := s.listenerChangedAt[subject]
 		if !ok {
 			since = now
 		}
 		if now.Sub(since) >= d {
 			return true
 		}
-		unsettled[subject] = since
+		changedAt[subject] = since
 		return false
 	}
+
 	for subject, program := range after {
-		was, known := before[subject]
+		oldProgram, wasOpen := before[subject]
 		switch {
-		case !known && !lasted(subject, openFor):
+		case !wasOpen && !hasLasted(subject, minOpenTime):
 			delete(after, subject)
-		case known && (was == "" || program == ""): // an unknown program is no other program
-			after[subject] = was
+		case wasOpen && (oldProgram == "" || program == ""):
+			// An unknown program does not count as a change of program.
+			after[subject] = oldProgram
 		}
 	}
 	for subject, program := range before {
-		if _, open := after[subject]; !open && !lasted(subject, closedFor) {
+		if _, isOpen := after[subject]; !isOpen && !hasLasted(subject, minClosedTime) {
 			after[subject] = program
 		}
 	}
-	s.unsettled = unsettled
+
+	s.listenerChangedAt = changedAt
 }
 
-// part is one source's share of an inventory. In JSON it is its protobuf bytes.
-type part struct{ *fleetv1.Inventory }
+// inventoryPart is one source's share of an inventory. In JSON it is encoded as its protobuf bytes.
+type inventoryPart struct{ *fleetv1.Inventory }
 
-func (p part) MarshalJSON() ([]byte, error) {
+func (p inventoryPart) MarshalJSON() ([]byte, error) {
 	data, err := proto.Marshal(p.Inventory)
 	if err != nil {
 		return nil, err
@@ -151,7 +165,7 @@ func (p part) MarshalJSON() ([]byte, error) {
 	return json.Marshal(data)
 }
 
-func (p *part) UnmarshalJSON(text []byte) error {
+func (p *inventoryPart) UnmarshalJSON(text []byte) error {
 	var data []byte
 	if err := json.Unmarshal(text, &data); err != nil {
 		return err

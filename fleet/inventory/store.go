@@ -9,8 +9,8 @@ import (
 	"warren/internal/disk"
 )
 
-// store is the collector's folder. What is set stays in memory until a flush
-// succeeds.
+// store keeps the files in the collector's folder. A file that is set stays in memory until a flush
+// has written it.
 type store struct {
 	dir       string
 	unwritten map[string][]byte
@@ -22,7 +22,7 @@ const (
 	sentFile     = "sent"     // a SharingStatus with only its log
 )
 
-// get returns nil for what cannot be read: the collector then starts afresh.
+// get returns a file's contents, or nil if it cannot be read. The collector then starts afresh.
 func (s store) get(name string) []byte {
 	if data, ok := s.unwritten[name]; ok {
 		return data
@@ -33,13 +33,14 @@ func (s store) get(name string) []byte {
 
 func (s store) set(name string, data []byte) { s.unwritten[name] = data }
 
-func (s store) message(name string, into proto.Message) bool {
+// getMessage decodes a file into a message, and reports whether it succeeded.
+func (s store) getMessage(name string, into proto.Message) bool {
 	data := s.get(name)
 	return len(data) > 0 && proto.Unmarshal(data, into) == nil
 }
 
 func (s store) setMessage(name string, m proto.Message) {
-	data, _ := proto.Marshal(m) // fails only on text that was not tidied
+	data, _ := proto.Marshal(m) // fails only on invalid UTF-8, which sanitiseText has removed
 	s.set(name, data)
 }
 

@@ -14,62 +14,68 @@ import (
 	"warren/fleet/series"
 )
 
-// Packages that need a reboot make rebootFlag on Debian, and suseRebootFlag on SUSE.
+// A package that needs a reboot creates the file rebootFlag on Debian, and suseRebootFlag on SUSE.
 const rebootFlag, suseRebootFlag = "/run/reboot-required", "/run/reboot-needed"
 
-func (m machine) system(version string) reader {
-	return func(context.Context, request) (reading, error) {
-		boot := m.bootTime()
+// systemReader returns the reader of the section "os". version is the version of warren.
+func (m machine) systemReader(version string) readFunc {
+	return func(context.Context, readRequest) (reading, error) {
+		bootTime := m.bootTime()
 		var needsReboot *bool
-		if boot > 0 {
+		if bootTime > 0 {
 			needsReboot = new(m.needsReboot())
 		}
-		return systemReading(m.operatingSystem(), version, m.text("/proc/sys/kernel/random/boot_id"), boot, needsReboot)
+		return systemReading(m.operatingSystem(), version, m.readText("/proc/sys/kernel/random/boot_id"), bootTime, needsReboot)
 	}
 }
 
-// systemReading takes the time of the boot in Unix seconds, or 0 where it is unknown.
-// needsReboot is nil where that is unknown.
-func systemReading(system *fleetv1.OperatingSystem, version, bootID string, boot int64, needsReboot *bool) (reading, error) {
+// systemReading returns the reading of the section "os". bootTime is in Unix seconds, or 0 if
+// unknown. needsReboot is nil if unknown.
+func systemReading(system *fleetv1.OperatingSystem, version, bootID string, bootTime int64, needsReboot *bool) (reading, error) {
 	hostname, err := os.Hostname()
 	if err != nil {
 		return reading{}, err
 	}
+
 	system.Arch = runtime.GOARCH
-	r := found(&fleetv1.Inventory{AgentVersion: version, Os: system, Hostname: hostname},
-		fact("boot", bootID), fact("os", words(system.Name, system.Version)),
-		fact("kernel", system.Kernel), fact("agent", version), fact("hostname", hostname))
-	r.Part.BootTime = boot * 1000
+	r := newReading(&fleetv1.Inventory{AgentVersion: version, Os: system, Hostname: hostname},
+		singleFact("boot", bootID), singleFact("os", joinWords(system.Name, system.Version)),
+		singleFact("kernel", system.Kernel), singleFact("agent", version), singleFact("hostname", hostname))
+	r.Part.BootTime = bootTime * 1000
 	r.Part.RebootRequired = needsReboot
 	if needsReboot != nil {
-		r.Gauges = []gauge{boolean(series.RebootRequired, "", *needsReboot)}
+		r.Gauges = []gauge{boolGauge(series.RebootRequired, "", *needsReboot)}
 	}
 	return r, nil
 }
 
-// bootTime is in Unix seconds; 0 where unknown.
-func (m machine) bootTime() int64 { return number(setting(m.text("/proc/stat"), "btime", " ")) }
+// bootTime returns the time of the last boot in Unix seconds, or 0 if it is unknown.
+func (m machine) bootTime() int64 {
+	return parseNumber(findSetting(m.readText("/proc/stat"), "btime", " "))
+}
 
 func (m machine) needsReboot() bool {
 	boot := m.bootTime()
-	isFlagged := m.has(rebootFlag) || m.has(suseRebootFlag)
+	isFlagged := m.hasFile(rebootFlag) || m.hasFile(suseRebootFlag)
 	return isFlagged || boot > 0 && m.kernelInstalledSince(time.Unix(boot, 0))
 }
 
 func (m machine) osRelease() string {
-	return cmp.Or(m.text("/etc/os-release"), m.text("/usr/lib/os-release"))
+	return cmp.Or(m.readText("/etc/os-release"), m.readText("/usr/lib/os-release"))
 }
 
 // operatingSystem reads os-release(5).
 func (m machine) operatingSystem() *fleetv1.OperatingSystem {
 	release := m.osRelease()
 	system := &fleetv1.OperatingSystem{
-		Name: cmp.Or(setting(release, "ID", "="), runtime.GOOS), Version: setting(release, "VERSION_ID", "="),
-		PrettyName: setting(release, "PRETTY_NAME", "="), Kernel: m.text("/proc/sys/kernel/osrelease"),
+		Name: cmp.Or(findSetting(release, "ID", "="), runtime.GOOS), Version: findSetting(release, "VERSION_ID", "="),
+		PrettyName: findSetting(release, "PRETTY_NAME", "="), Kernel: m.readText("/proc/sys/kernel/osrelease"),
 	}
-	// Debian and Ubuntu leave the point release out of VERSION_ID.
-	long, _, _ := strings.Cut(setting(release, "VERSION", "="), " ")
-	for _, exact := range []string{long, m.text("/etc/debian_version")} {
+
+	// Debian and Ubuntu leave the point release out of VERSION_ID, so look for a more exact
+	// version.
+	fullVersion, _, _ := strings.Cut(findSetting(release, "VERSION", "="), " ")
+	for _, exact := range []string{fullVersion, m.readText("/etc/debian_version")} {
 		if strings.HasPrefix(exact, system.Version+".") {
 			system.Version = exact
 		}
@@ -84,26 +90,29 @@ func (m machine) kernelInstalledSince(boot time.Time) bool {
 	})
 }
 
-// interfaces leaves out loopback and the host's ends of containers' links.
-func interfaces(context.Context, request) (reading, error) {
+// readInterfaces lists the network interfaces, except loopback and the host's ends of links to
+// containers.
+func readInterfaces(context.Context, readRequest) (reading, error) {
 	all, err := net.Interfaces()
 	if err != nil {
 		return reading{}, err
 	}
+
 	inv := &fleetv1.Inventory{}
-	for _, in := range all {
-		if in.Flags&net.FlagLoopback != 0 || strings.HasPrefix(in.Name, "veth") || strings.HasPrefix(in.Name, "cali") {
+	for _, nic := range all {
+		if nic.Flags&net.FlagLoopback != 0 || strings.HasPrefix(nic.Name, "veth") || strings.HasPrefix(nic.Name, "cali") {
 			continue
 		}
-		addresses, err := in.Addrs()
+		addresses, err := nic.Addrs()
 		if err != nil {
 			return reading{}, err
 		}
-		out := &fleetv1.NetworkInterface{Name: in.Name, Mac: in.HardwareAddr.String(), Up: in.Flags&net.FlagRunning != 0}
+
+		out := &fleetv1.NetworkInterface{Name: nic.Name, Mac: nic.HardwareAddr.String(), Up: nic.Flags&net.FlagRunning != 0}
 		for _, a := range addresses {
 			out.Addresses = append(out.Addresses, a.String())
 		}
 		inv.Interfaces = append(inv.Interfaces, out)
 	}
-	return found(inv), nil
+	return newReading(inv), nil
 }

@@ -10,53 +10,56 @@ import (
 )
 
 const (
-	maxText     = 256 // bytes
-	maxList     = 1000
-	maxPackages = 15000
+	maxTextBytes  = 256
+	maxListLength = 1000
+	maxPackages   = 15000
 )
 
-// tidy makes a reading fit to send and to keep. The error tells of a list that
-// was cut.
-func (r *reading) tidy() error {
+// sanitise cleans and shortens a reading's texts and lists in place, so that the reading can be
+// sent and saved. It returns an error only to say that a list was cut.
+func (r *reading) sanitise() error {
 	for i := range r.Gauges {
-		r.Gauges[i].Thing = tidyText(r.Gauges[i].Thing)
+		r.Gauges[i].Thing = sanitiseText(r.Gauges[i].Thing)
 	}
 	for i, f := range r.facts {
 		r.facts[i].values = make(map[string]string, len(f.values))
 		for subject, value := range f.values {
-			r.facts[i].values[tidyText(subject)] = tidyText(value)
+			r.facts[i].values[sanitiseText(subject)] = sanitiseText(value)
 		}
 	}
+
 	if r.packages != nil {
-		return tidyMessage(r.packages.ProtoReflect(), maxPackages)
+		return sanitiseMessage(r.packages.ProtoReflect(), maxPackages)
 	}
-	return tidyMessage(r.Part.ProtoReflect(), maxList)
+	return sanitiseMessage(r.Part.ProtoReflect(), maxListLength)
 }
 
-func tidyMessage(m protoreflect.Message, limit int) (err error) {
+// sanitiseMessage recursively cleans the string fields of m, and cuts its lists to maxLength.
+func sanitiseMessage(m protoreflect.Message, maxLength int) (err error) {
 	m.Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
 		case field.IsList():
 			list := v.List()
-			if list.Len() > limit {
-				err = lacking("only the first %d %s are listed", limit, field.Name())
-				list.Truncate(limit)
+			if list.Len() > maxLength {
+				err = unsupportedErrorf("only the first %d %s are listed", maxLength, field.Name())
+				list.Truncate(maxLength)
 			}
 			for i := 0; field.Message() != nil && i < list.Len(); i++ {
-				err = cmp.Or(err, tidyMessage(list.Get(i).Message(), limit))
+				err = cmp.Or(err, sanitiseMessage(list.Get(i).Message(), maxLength))
 			}
 		case field.Message() != nil:
-			err = cmp.Or(err, tidyMessage(v.Message(), limit))
+			err = cmp.Or(err, sanitiseMessage(v.Message(), maxLength))
 		case field.Kind() == protoreflect.StringKind:
-			m.Set(field, protoreflect.ValueOfString(tidyText(v.String())))
+			m.Set(field, protoreflect.ValueOfString(sanitiseText(v.String())))
 		}
 		return true
 	})
 	return err
 }
 
-// tidyText gives one short line of valid UTF-8, without which a message cannot be
-// encoded. It is a copy, so that it keeps no file's contents alive.
-func tidyText(s string) string {
-	return strings.Clone(strings.TrimSpace(safetext.Cut(safetext.WithoutControls(s), maxText)))
+// sanitiseText returns s as one short line of valid UTF-8. A protobuf message with invalid UTF-8
+// could not be encoded. The result is a copy, so that it does not keep a whole file's contents in
+// memory.
+func sanitiseText(s string) string {
+	return strings.Clone(strings.TrimSpace(safetext.Cut(safetext.WithoutControls(s), maxTextBytes)))
 }

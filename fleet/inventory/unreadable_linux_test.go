@@ -45,24 +45,24 @@ func TestASectionThatStopsBeingReadableIsReported(t *testing.T) {
 func (f *fakeMachine) replace(section string, read func() (reading, error)) {
 	for _, s := range f.c.sources {
 		if s.section == section {
-			s.read = func(context.Context, request) (reading, error) { return read() }
+			s.read = func(context.Context, readRequest) (reading, error) { return read() }
 		}
 	}
 }
 
 func TestABackupKeepsItsAgeThroughAHangingSection(t *testing.T) {
 	f := newFakeMachine(t)
-	dir := f.path("backups")
+	dir := f.fullPath("backups")
 	f.cfg.Backups = []string{dir}
 	f.start()
 	f.replace("backups", func() (reading, error) { return reading{}, os.ErrDeadlineExceeded })
-	for range tolerated + 1 {
+	for range toleratedFailures + 1 {
 		f.after(time.Hour)
 	}
 	f.expectSeries(series.BackupAge, nil)
 	f.expectSeries(series.SectionUnreadable, things{"backups": 1})
 	f.start()
-	f.expectSeries(series.BackupAge, things{dir: (tolerated + 1) * 3600})
+	f.expectSeries(series.BackupAge, things{dir: (toleratedFailures + 1) * 3600})
 }
 
 func TestPackageListsAgeWhileTheirTimeIsUnknown(t *testing.T) {
@@ -98,7 +98,7 @@ func TestCertificatesThatOpenSSLReads(t *testing.T) {
 		sed 's/^/    /' tls/negative >tls/indented
 		{ openssl req -new -key key -subj /CN=other; openssl x509 -in tls/negative -text; } >tls/with-request
 		openssl req -new -key key -subj /CN=example.org | openssl x509 -req -key key -days 3 -out tls/version-1`)
-	f.cfg.Certificates = []string{f.path("tls/*")}
+	f.cfg.Certificates = []string{f.fullPath("tls/*")}
 	f.start()
 	equal(t, f.unread("certificates"), "")
 	equal(t, len(f.inventory().GetCertificates()), 10)
@@ -113,17 +113,17 @@ func TestMissingAndUnreadableCertificatesAreReported(t *testing.T) {
 	needtest.Programs(t, "openssl")
 	f := newFakeMachine(t)
 	f.sh(`mkdir tls; openssl req -x509 -nodes -keyout key -out named -subj /CN=a -newkey ed25519; for n in a b c; do cp named tls/$n; done`)
-	f.cfg.Certificates = []string{f.path("named"), f.path("tls/*"), f.path("typo/*")}
+	f.cfg.Certificates = []string{f.fullPath("named"), f.fullPath("tls/*"), f.fullPath("typo/*")}
 	f.start()
-	want := things{f.path("typo/*"): 1}
+	want := things{f.fullPath("typo/*"): 1}
 	for _, step := range [][]string{
 		{"rm named", "named"}, {"rm tls/a"}, {"rm tls/b; ln -s nowhere tls/b", "tls/b"}, {"rm -r tls", "tls/c"},
 	} {
 		f.sh(step[0])
 		for _, name := range step[1:] {
-			want[f.path(name)] = 1
+			want[f.fullPath(name)] = 1
 		}
-		f.after(interval)
+		f.after(checkInterval)
 		f.expectSeries(series.CertificateUnreadable, want)
 	}
 	f.expectSeries(series.CertificateRemaining, nil)
@@ -136,8 +136,8 @@ func TestRestartLoopsAndRemovedServicesFromFakeSystemctl(t *testing.T) {
 	f.programs["systemctl"] = "cat $1"
 	step := func(state string, restarts int, result string, want things) {
 		t.Helper()
-		f.write("list-units", units+pick(state == "", "", "app.service loaded "+state+" App\n"))
-		f.write("show", fmt.Sprintf("Id=cron.service\nNRestarts=0\n\nResult=%s\nNRestarts=%d\nId=app.service\nLoadState=%s\n", result, restarts, pick(result == "", "not-found", "loaded")))
+		f.write("list-units", units+ifElse(state == "", "", "app.service loaded "+state+" App\n"))
+		f.write("show", fmt.Sprintf("Id=cron.service\nNRestarts=0\n\nResult=%s\nNRestarts=%d\nId=app.service\nLoadState=%s\n", result, restarts, ifElse(result == "", "not-found", "loaded")))
 		f.after(2 * time.Minute)
 		f.expectSeries(series.ServiceFailed, want)
 	}
@@ -278,7 +278,7 @@ func TestNVMeWarningsAreNamedFromFakeSmartctl(t *testing.T) {
 		f.write("smart-nvme0n1", fmt.Sprintf(`{"smart_status":{"passed":false},"nvme_smart_health_information_log":{"critical_warning":%d,"temperature":86}}`, warning))
 		f.after(time.Hour)
 		equal(t, f.inventory().GetDisks()[0].GetHealthDetail(), want)
-		f.expectSeries(series.DiskOverheated, pick(warning == 2, things{"nvme0n1": 1}, nil))
+		f.expectSeries(series.DiskOverheated, ifElse(warning == 2, things{"nvme0n1": 1}, nil))
 	}
 }
 
@@ -287,10 +287,10 @@ func TestAVirusOutlastsTheRotationOfItsLog(t *testing.T) {
 	f.programs["clamscan"] = "exit 2"
 	for _, end := range []string{"rm home/bad", `echo "$ROOT/home/bad: OK" >var/log/clamav/clamav.log`, "touch -d tomorrow+1week ." + clamScanLog} {
 		f.write("home/bad", "")
-		f.write("/var/log/clamav/clamav.log", f.path("home/bad")+": Test FOUND\n")
+		f.write("/var/log/clamav/clamav.log", f.fullPath("home/bad")+": Test FOUND\n")
 		f.start()
 		f.write("/var/log/clamav/clamav.log", "")
-		f.after(newFor)
+		f.after(recentPeriod)
 		f.expectSeries(series.VirusFindings, things{"": 1})
 		f.sh(end)
 		f.after(time.Hour)

@@ -18,14 +18,15 @@ import (
 // maxBackupEntries bounds the files and folders that are looked at for one backup.
 const maxBackupEntries = 2000
 
-func distinct(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
+func sortedUnique(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 
-// readOnHost lets a reader see the folders that are hidden from the service, such as /var/tmp.
-func (cfg Config) readOnHost(read reader) reader {
+// withHostView wraps a reader so that it sees the folders that are hidden from the service, such as
+// /var/tmp.
+func (cfg Config) withHostView(read readFunc) readFunc {
 	if cfg.WithHostFiles == nil {
 		return read
 	}
-	return func(ctx context.Context, req request) (r reading, err error) {
+	return func(ctx context.Context, req readRequest) (r reading, err error) {
 		err = cfg.WithHostFiles(func() error {
 			r, err = read(ctx, req)
 			return err
@@ -34,15 +35,16 @@ func (cfg Config) readOnHost(read reader) reader {
 	}
 }
 
-// backups lets one that is missing or unreadable go on ageing, from its last file
-// or from when it was first looked for.
-func backups(patterns []string) reader {
-	return func(_ context.Context, req request) (reading, error) {
-		r := found(&fleetv1.Inventory{})
+// backupReader returns a reader for the age of the newest file of each pattern. If a backup is
+// missing or unreadable, its age keeps growing. It counts from the last known file, or else from
+// the first reading.
+func backupReader(patterns []string) readFunc {
+	return func(_ context.Context, req readRequest) (reading, error) {
+		r := newReading(&fleetv1.Inventory{})
 		r.Seen = map[string]time.Time{}
 		var errs []error
-		for _, pattern := range distinct(patterns) {
-			newest, err := newestFile(pattern, req.now.Add(24*time.Hour))
+		for _, pattern := range sortedUnique(patterns) {
+			newest, err := newestFileTime(pattern, req.now.Add(24*time.Hour))
 			errs = append(errs, err)
 			r.Seen[pattern] = cmp.Or(newest, req.last.Seen[pattern], req.now)
 			r.Part.Backups = append(r.Part.Backups, &fleetv1.WatchedBackup{Path: pattern, Time: max(0, newest.UnixMilli())})
@@ -52,10 +54,10 @@ func backups(patterns []string) reader {
 	}
 }
 
-// newestFile searches what matches, breadth first. It passes over files dated
-// after limit, and empty ones, which failed dumps leave behind, unless pattern
-// names that very file.
-func newestFile(pattern string, limit time.Time) (newest time.Time, err error) {
+// newestFileTime returns the modification time of the newest file that matches a pattern or lies in
+// a matching folder. It searches breadth first, and ignores files dated after notAfter. It also
+// ignores empty files, which failed dumps leave behind, unless the pattern names exactly that file.
+func newestFileTime(pattern string, notAfter time.Time) (newest time.Time, err error) {
 	queue, err := filepath.Glob(pattern)
 	if err != nil {
 		return newest, fmt.Errorf("%s: %w", pattern, err)
@@ -63,12 +65,14 @@ func newestFile(pattern string, limit time.Time) (newest time.Time, err error) {
 	if len(queue) == 0 {
 		queue = []string{pattern}
 	}
-	slices.Reverse(queue) // names with dates: the latest first
-	for i, matches := 0, len(queue); i < len(queue); i++ {
+
+	slices.Reverse(queue) // if the names contain dates, this puts the latest first
+	for i, matchCount := 0, len(queue); i < len(queue); i++ {
 		if i == maxBackupEntries {
-			return newest, lacking("%s has more than %d files; watch a file that each backup writes", pattern, maxBackupEntries)
+			return newest, unsupportedErrorf("%s has more than %d files; watch a file that each backup writes", pattern, maxBackupEntries)
 		}
-		switch info, statErr := pick(i < matches, os.Stat, os.Lstat)(queue[i]); {
+		// Follow a symbolic link only if the pattern itself matches it.
+		switch info, statErr := ifElse(i < matchCount, os.Stat, os.Lstat)(queue[i]); {
 		case errors.Is(statErr, fs.ErrNotExist):
 		case statErr != nil:
 			err = statErr
@@ -78,7 +82,7 @@ func newestFile(pattern string, limit time.Time) (newest time.Time, err error) {
 			for _, e := range slices.Backward(entries) {
 				queue = append(queue, filepath.Join(queue[i], e.Name()))
 			}
-		case info.Mode().IsRegular() && (info.Size() > 0 || queue[i] == pattern) && info.ModTime().After(newest) && info.ModTime().Before(limit):
+		case info.Mode().IsRegular() && (info.Size() > 0 || queue[i] == pattern) && info.ModTime().After(newest) && info.ModTime().Before(notAfter):
 			newest = info.ModTime()
 		}
 	}

@@ -18,74 +18,79 @@ const zypperCache = "/var/cache/zypp/raw/"
 
 func (zypper) name() string { return "zypper" }
 
-func (zypper) lists() []string {
+func (zypper) packageListFiles() []string {
 	return []string{zypperCache + "*/repodata/repomd.xml", "/etc/zypp/repos.d/*", "/etc/zypp/locks"}
 }
 
-func (z zypper) pending(ctx context.Context) (*fleetv1.Updates, error) {
+func (z zypper) pendingUpdates(ctx context.Context) (*fleetv1.Updates, error) {
 	aliases, err := z.repositories(ctx)
 	if err != nil {
 		return nil, err
 	}
-	// Asked about a repository without a list, zypper tries to fetch it, and exits with 106.
+
+	// Ask only about the repositories that have a cached list. For any other, zypper would try to
+	// fetch the list, and exit with 106.
 	var sources []packageSource
-	var cached []string
+	var repoOptions []string
 	for _, alias := range aliases {
-		s := cachedRepository(alias, z.path(zypperCache+strings.ReplaceAll(alias, "/", "_")))
+		s := readCachedRepository(alias, z.fullPath(zypperCache+strings.ReplaceAll(alias, "/", "_")))
 		sources = append(sources, s)
 		if s.fetched > 0 {
-			cached = append(cached, "--repo="+alias)
+			repoOptions = append(repoOptions, "--repo="+alias)
 		}
 	}
-	if len(cached) == 0 {
-		return nil, lacking("the machine has no package lists; zypper refresh fetches them")
+	if len(repoOptions) == 0 {
+		return nil, unsupportedErrorf("the machine has no package lists; zypper refresh fetches them")
 	}
-	u := repositoryUpdates(sources)
-	if id := setting(z.osRelease(), "ID", "=") + setting(z.osRelease(), "ID_LIKE", "="); strings.Contains(id, "tumbleweed") || strings.Contains(id, "slowroll") {
-		doubt(u, "a rolling release has no security patches")
+
+	u := newRPMUpdates(sources)
+	if id := findSetting(z.osRelease(), "ID", "=") + findSetting(z.osRelease(), "ID_LIKE", "="); strings.Contains(id, "tumbleweed") || strings.Contains(id, "slowroll") {
+		markSecurityUnknown(u, "a rolling release has no security patches")
 	}
-	packages, err := z.list(ctx, "list-updates", cached)
-	var newer []zypperUpdate // with those that a lock or a dependency keeps back
+
+	packages, err := z.listUpdates(ctx, "list-updates", repoOptions)
+	var allUpdates []zypperUpdate // includes those that a lock or a dependency keeps back
 	if err == nil {
-		newer, err = z.list(ctx, "list-updates", append([]string{"--all"}, cached...))
+		allUpdates, err = z.listUpdates(ctx, "list-updates", append([]string{"--all"}, repoOptions...))
 	}
-	var urgency map[string]string
-	if err == nil && len(packages)+len(newer) > 0 {
-		urgency, err = z.securityFixes(ctx, cached)
+	var urgencies map[string]string
+	if err == nil && len(packages)+len(allUpdates) > 0 {
+		urgencies, err = z.securityUrgencies(ctx, repoOptions)
 	}
+
 	for _, p := range packages {
-		_, security := urgency[p.Name]
-		u.Packages = append(u.Packages, &fleetv1.PendingUpdate{Name: p.Name, Installed: p.Old, Available: p.New, Security: security, Urgency: urgency[p.Name]})
+		_, isSecurity := urgencies[p.Name]
+		u.Packages = append(u.Packages, &fleetv1.PendingUpdate{Name: p.Name, Installed: p.Old, Available: p.New, Security: isSecurity, Urgency: urgencies[p.Name]})
 	}
-	for _, p := range newer {
-		if _, security := urgency[p.Name]; security {
-			holdBack(u, p.Name)
+	for _, p := range allUpdates {
+		if _, isSecurity := urgencies[p.Name]; isSecurity {
+			addHeldSecurity(u, p.Name)
 		}
 	}
 	for _, s := range sources {
-		doubtUnfetched(u, s)
+		markIfNeverFetched(u, s)
 	}
 	return u, err
 }
 
 func (z zypper) repositories(ctx context.Context) (aliases []string, err error) {
-	const noRepositories = 6
+	const exitNoRepositories = 6
 	var stream struct {
 		All []struct {
 			Alias   string `xml:"alias,attr"`
 			Enabled bool   `xml:"enabled,attr"`
 		} `xml:"repo-list>repo"`
 	}
-	err = z.query(ctx, func(r io.Reader) error { return xml.NewDecoder(r).Decode(&stream) }, "--xmlout", "repos")
+	err = z.runZypper(ctx, func(r io.Reader) error { return xml.NewDecoder(r).Decode(&stream) }, "--xmlout", "repos")
 	for _, repository := range stream.All {
 		if repository.Enabled {
 			aliases = append(aliases, repository.Alias)
 		}
 	}
-	return aliases, pick(exitcode.Of(err) == noRepositories, nil, err)
+	return aliases, ifElse(exitcode.Of(err) == exitNoRepositories, nil, err)
 }
 
-// zypperUpdate is a package or a patch.
+// zypperUpdate is a package update or a patch in zypper's XML output.
 type zypperUpdate struct {
 	Name     string `xml:"name,attr"`
 	Old      string `xml:"edition-old,attr"`
@@ -93,23 +98,25 @@ type zypperUpdate struct {
 	Category string `xml:"category,attr"`
 }
 
-func (z zypper) list(ctx context.Context, command string, options []string) ([]zypperUpdate, error) {
+// listUpdates runs zypper's command list-updates or list-patches.
+func (z zypper) listUpdates(ctx context.Context, command string, options []string) ([]zypperUpdate, error) {
 	var stream struct {
 		Now []zypperUpdate `xml:"update-status>update-list>update"`
-		// These wait for an update of zypper itself.
+		// Later has the updates that wait for an update of zypper itself.
 		Later []zypperUpdate `xml:"update-status>blocked-update-list>update"`
 	}
-	err := z.query(ctx, func(r io.Reader) error { return xml.NewDecoder(r).Decode(&stream) }, append([]string{"--xmlout", command}, options...)...)
+	err := z.runZypper(ctx, func(r io.Reader) error { return xml.NewDecoder(r).Decode(&stream) }, append([]string{"--xmlout", command}, options...)...)
 	return append(stream.Now, stream.Later...), err
 }
 
-// securityFixes returns the urgency of each package that a needed security patch names:
+// securityUrgencies returns the urgency of each package that a needed security patch names. It
+// parses these lines of "zypper info":
 //
 //	Severity    : important
 //	Conflicts   : [2]
 //	    nginx.x86_64 < 1.24-1
-func (z zypper) securityFixes(ctx context.Context, repositories []string) (map[string]string, error) {
-	patches, err := z.list(ctx, "list-patches", repositories)
+func (z zypper) securityUrgencies(ctx context.Context, repoOptions []string) (map[string]string, error) {
+	patches, err := z.listUpdates(ctx, "list-patches", repoOptions)
 	var names []string
 	for _, p := range patches {
 		if p.Category == "security" {
@@ -119,24 +126,27 @@ func (z zypper) securityFixes(ctx context.Context, repositories []string) (map[s
 	if err != nil || len(names) == 0 {
 		return nil, err
 	}
+
 	out := map[string]string{}
 	severity := ""
-	return out, z.query(ctx, lines(func(line []byte) {
-		switch f := strings.Fields(string(line)); {
-		case len(f) == 3 && f[0] == "Severity":
-			severity = f[2]
-		case len(f) >= 3 && f[len(f)-2] == "<":
-			name := f[len(f)-3]
+	return out, z.runZypper(ctx, lineParser(func(line []byte) {
+		switch fields := strings.Fields(string(line)); {
+		case len(fields) == 3 && fields[0] == "Severity":
+			severity = fields[2]
+		case len(fields) >= 3 && fields[len(fields)-2] == "<":
+			name := fields[len(fields)-3]
 			for _, name := range []string{name, name[:max(0, strings.LastIndex(name, "."))]} { // with and without an architecture
-				out[name] = moreUrgent(out[name], severity)
+				out[name] = maxUrgency(out[name], severity)
 			}
 		}
-	}), slices.Concat([]string{"info", "--type", "patch"}, repositories, []string{"--"}, names)...)
+	}), slices.Concat([]string{"info", "--type", "patch"}, repoOptions, []string{"--"}, names)...)
 }
 
-func (z zypper) query(ctx context.Context, parse func(io.Reader) error, args ...string) error {
+// runZypper runs zypper without refreshing its lists, and passes the output to parse.
+func (z zypper) runZypper(ctx context.Context, parse func(io.Reader) error, args ...string) error {
 	m := z.machine
-	// As root, zypper takes its lock even to read, and would make an admin's zypper fail.
-	m.env = []string{"ZYPP_READONLY_HACK=1", "ZYPP_LOGFILE=/dev/null"}
-	return m.run(ctx, parse, "zypper", append([]string{"--non-interactive", "--no-refresh"}, args...)...)
+	// As root, zypper takes its lock even to read, which would make an admin's own zypper command
+	// fail.
+	m.extraEnv = []string{"ZYPP_READONLY_HACK=1", "ZYPP_LOGFILE=/dev/null"}
+	return m.runProgram(ctx, parse, "zypper", append([]string{"--non-interactive", "--no-refresh"}, args...)...)
 }
