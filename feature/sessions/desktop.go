@@ -15,18 +15,17 @@ import (
 	"warren/session/screen"
 )
 
-// lastWords is how long a viewer whose session has ended may take what was on
-// the way to it.
-const lastWords = time.Second
+// viewerGracePeriod is how long a viewer may still read pending messages after its session has
+// ended.
+const viewerGracePeriod = time.Second
 
 // errViewerGone ends a desktop whose page was closed.
 var errViewerGone = errors.New("the page was closed")
 
-// Desktop is the technician's end of a session with a screen, for the local
-// caller of ctx: it copies between the session and the viewer until either
-// ends. A slow viewer makes the device wait.
+// Desktop opens a desktop session for the local caller in ctx, and copies between the session and
+// the viewer until either ends. A slow viewer makes the device wait.
 func (ss *Sessions) Desktop(ctx context.Context, open host.DesktopOpen, viewer host.Viewer) error {
-	to, err := ss.destination(ctx, open.Device, open.Verb)
+	to, err := ss.resolveDestination(ctx, open.Device, open.Verb)
 	if err != nil {
 		return err
 	}
@@ -34,88 +33,95 @@ func (ss *Sessions) Desktop(ctx context.Context, open host.DesktopOpen, viewer h
 	if err != nil {
 		return fault.New(fault.Invalid, "the request is not valid: %w", err)
 	}
-	ctx, own, err := ss.begin(ctx, to, client.SessionRequest{Verb: open.Verb, Reason: open.Reason, Payload: payload, Transport: session.WebRTC})
+
+	ctx, sess, err := ss.openOutgoing(ctx, to, client.SessionRequest{Verb: open.Verb, Reason: open.Reason, Payload: payload, Transport: session.WebRTC})
 	if err != nil {
 		return err
 	}
-	defer own.close()
+	defer sess.close()
 
-	defer leaveWith(ctx, viewer)()
-	var out oneViewer
-	if err := out.do(func() error { return viewer.Opened(own.ID().String(), own.path) }); err != nil {
+	defer disconnectViewerAfter(ctx, viewer)()
+	var writes writeGuard
+	if err := writes.runWrite(func() error { return viewer.Opened(sess.ID().String(), sess.initialPath) }); err != nil {
 		return err
 	}
-	defer out.end()
-	defer own.end(nil) // first of all: who is still in the viewer has to leave it
-	moved := func(path *warrenv1.Path) error {
-		return out.do(func() error { return viewer.Moved(path) })
+	defer writes.close()
+	// Deferred last so that it runs before writes.close. A write that is blocked in the viewer
+	// holds the guard's lock until the session has ended.
+	defer sess.end(nil)
+
+	reportPath := func(path *warrenv1.Path) error {
+		return writes.runWrite(func() error { return viewer.Moved(path) })
 	}
-	input := func() error {
+	copyInput := func() error {
 		for {
 			message, err := viewer.Receive()
 			if err != nil {
 				return errViewerGone
 			}
-			if err := own.Stream().Send(ctx, message); err != nil {
-				return nil // the other direction says how the session ended
+			if err := sess.Stream().Send(ctx, message); err != nil {
+				return nil // the loop below reports how the session ended
 			}
 		}
 	}
-	own.beside(ctx, moved, input)
+	sess.startTasks(ctx, reportPath, copyInput)
+
 	for {
-		message, err := own.Stream().Receive(ctx)
+		message, err := sess.Stream().Receive(ctx)
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err != nil {
-			return endedBy(ctx, err)
+			return sessionEndFault(ctx, err)
 		}
-		if err := out.do(func() error { return viewer.Send(message) }); err != nil {
+		if err := writes.runWrite(func() error { return viewer.Send(message) }); err != nil {
 			if ctx.Err() != nil {
-				return endedBy(ctx, err)
+				return sessionEndFault(ctx, err)
 			}
 			return err
 		}
 	}
 }
 
-// leaveWith makes a viewer leave soon after ctx: one that reads nothing does not
-// outlive its right. What it gives undoes that.
-func leaveWith(ctx context.Context, viewer host.Viewer) (undo func()) {
-	over := make(chan struct{})
-	go func() { // ends with undo at the latest
+// disconnectViewerAfter disconnects the viewer viewerGracePeriod after ctx has ended, so that a
+// viewer that reads nothing cannot outlive its right to the session. Calling cancel prevents the
+// disconnection.
+func disconnectViewerAfter(ctx context.Context, viewer host.Viewer) (cancel func()) {
+	cancelled := make(chan struct{})
+	go func() { // ends when cancel is called, at the latest
 		select {
-		case <-over:
+		case <-cancelled:
 			return
 		case <-ctx.Done():
 		}
+
 		select {
-		case <-over:
-		case <-time.After(lastWords):
+		case <-cancelled:
+		case <-time.After(viewerGracePeriod):
 			viewer.Leave()
 		}
 	}()
-	return func() { close(over) }
+	return func() { close(cancelled) }
 }
 
-// oneViewer lets one at a time write to a viewer, and nobody once the session's
-// handler has returned.
-type oneViewer struct {
+// writeGuard serialises the writes to a viewer, and refuses them once the session's handler has
+// returned.
+type writeGuard struct {
 	mu    sync.Mutex
 	ended bool
 }
 
-func (o *oneViewer) do(write func() error) error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.ended {
+func (g *writeGuard) runWrite(write func() error) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.ended {
 		return errViewerGone
 	}
 	return write()
 }
 
-func (o *oneViewer) end() {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.ended = true
+func (g *writeGuard) close() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.ended = true
 }

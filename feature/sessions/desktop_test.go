@@ -29,20 +29,20 @@ func TestAViewerLeavesWithItsRight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		viewer := deaf{make(chan struct{})}
-		defer leaveWith(ctx, viewer)()
+		defer disconnectViewerAfter(ctx, viewer)()
 		ended := time.Now().Add(time.Hour)
 		time.AfterFunc(time.Hour, cancel)
 		_ = viewer.Send(nil)
-		if late := time.Since(ended); late != lastWords {
+		if late := time.Since(ended); late != viewerGracePeriod {
 			t.Errorf("it left %v after its right", late)
 		}
 	})
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		viewer := deaf{make(chan struct{})}
-		undo := leaveWith(ctx, viewer)
+		undo := disconnectViewerAfter(ctx, viewer)
 		cancel()
-		time.Sleep(lastWords / 2)
+		time.Sleep(viewerGracePeriod / 2)
 		undo() // the session's end is told in order
 		time.Sleep(time.Hour)
 		select {

@@ -10,41 +10,46 @@ import (
 	"warren/session/files"
 )
 
-// destination is where a session goes: to a device, or through it to an adopted host.
+// destination is where a session goes: to a device, or through a gateway to an adopted host.
 type destination struct {
+	// device is the gateway if host is set.
 	device trust.Device
-	host   *directory.Host
+	// host is nil for a session on the device itself.
+	host *directory.Host
 }
 
-func (t destination) name() string {
-	if t.host != nil {
-		return t.host.String()
+func (d destination) name() string {
+	if d.host != nil {
+		return d.host.String()
 	}
-	return t.device.Name
+	return d.device.Name
 }
 
-// destination finds the device that word names, or the host and a gateway for it.
-func (ss *Sessions) destination(ctx context.Context, word, verb string) (destination, error) {
-	h, _ := ss.devices.Host(word) // Live gives the same error
+// resolveDestination looks up the device or adopted host with the given name. For a host, it also
+// chooses a gateway.
+func (ss *Sessions) resolveDestination(ctx context.Context, name, verb string) (destination, error) {
+	h, _ := ss.devices.Host(name) // devices.Live below returns the same error
 	switch {
 	case h == nil:
-		d, err := ss.devices.Live(word)
+		d, err := ss.devices.Live(name)
 		return destination{device: d}, err
 	case verb == files.Verb:
 		return destination{}, directory.NotForHosts(h).Try("warren ssh-config --install, then scp or sftp with %s", names.OfHost(ss.machine.Trust(), h.Site, h.Name))
 	}
+
 	gateway, err := ss.gateways.GatewayFor(ctx, h)
 	return destination{gateway, h}, err
 }
 
-// hostFault words an error of opening a session for the host rather than its gateway.
-func hostFault(t destination, err error) error {
+// explainHostError rewords an error from opening a session, so that it speaks of the adopted host
+// and not of its gateway.
+func explainHostError(to destination, err error) error {
 	switch f := fault.Of(err); f.Said.Code {
 	case fault.NotMet:
-		return fault.New(fault.Denied, "the policy grants you nothing on %s", t.host).Because("refused").Says(fault.NoGrant)
+		return fault.New(fault.Denied, "the policy grants you nothing on %s", to.host).Because("refused").Says(fault.NoGrant)
 	case fault.OfferRefused:
-		return f.Try("the log of the gateway %s, which gives the reason", t.device.Name)
+		return f.Try("the log of the gateway %s, which gives the reason", to.device.Name)
 	default:
-		return t.host.Unreachable([]error{err})
+		return to.host.Unreachable([]error{err})
 	}
 }

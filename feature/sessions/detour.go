@@ -20,9 +20,10 @@ import (
 	"warren/session/shell"
 )
 
-// openDetour has the neighbour that via names carry the tunnel to a destination, until closeDetour
-// is called. That may be after ctx has ended, so that a session can still say goodbye. onEnd is told
-// why the detour has ended. Without via it does nothing. Package rescue is the neighbour's side.
+// openDetour routes the tunnel to a destination through the neighbour named via, which is a member
+// in the same LAN. The detour lasts until closeDetour is called, even after ctx has ended, so that
+// a session can still close cleanly. onEnd receives the reason why the detour has ended. If via is
+// empty, openDetour does nothing. Package rescue implements the neighbour's side.
 func (ss *Sessions) openDetour(ctx context.Context, to destination, via, reason string, onEnd func(error)) (closeDetour func(), _ error) {
 	if via == "" {
 		return func() {}, nil
@@ -58,7 +59,8 @@ func (ss *Sessions) openDetour(ctx context.Context, to destination, via, reason 
 	}, nil
 }
 
-// prepareDetour returns the neighbour, after the device and this node have learnt each other's keys.
+// prepareDetour returns the neighbour named via, after using it to exchange keys between the
+// destination and this node.
 func (ss *Sessions) prepareDetour(ctx context.Context, to destination, via string) (trust.Device, error) {
 	neighbour, err := ss.devices.Live(via)
 	switch {
@@ -73,7 +75,7 @@ func (ss *Sessions) prepareDetour(ctx context.Context, to destination, via strin
 		return neighbour, err
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, openTime)
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	if _, err := ss.peers.ReachOnline(ctx, neighbour); err != nil {
 		if fault.Of(err).Said.Code == fault.NotMet {
@@ -81,11 +83,13 @@ func (ss *Sessions) prepareDetour(ctx context.Context, to destination, via strin
 		}
 		return neighbour, err
 	}
-	_, err = ss.locateDevice(ctx, to.device, neighbour) // the tunnel may work even if it is not heard
+	// The tunnel may work even if the neighbour gets no answer from the device.
+	_, err = ss.locateDevice(ctx, to.device, neighbour)
 	return neighbour, err
 }
 
-// locateDevice reports whether a neighbour hears a device, and stores the device's newest statements.
+// locateDevice reports whether the neighbour gets an answer from the device. It also stores the
+// device's newest signed statements, which the neighbour returns.
 func (ss *Sessions) locateDevice(ctx context.Context, device, neighbour trust.Device) (heard bool, _ error) {
 	dial := func(ctx context.Context) (net.Conn, error) { return ss.peers.Dial(ctx, neighbour) }
 	service, done := client.PeerService(dial, warrenv1connect.NewPeerRescueServiceClient)
@@ -97,7 +101,7 @@ func (ss *Sessions) locateDevice(ctx context.Context, device, neighbour trust.De
 	}
 
 	for _, s := range res.GetStatements() {
-		_, _ = ss.machine.View.Facts().Merge(s) // it refuses what the device has not signed
+		_, _ = ss.machine.View.Facts().Merge(s) // Merge rejects statements that the device has not signed
 	}
 	return res.GetHeard(), nil
 }
@@ -123,7 +127,8 @@ func sendPackets(ctx context.Context, socket net.Conn, carrier session.Stream) {
 	}
 }
 
-// receivePackets copies the device's packets to the tunnel, and returns why the carrier has ended.
+// receivePackets copies the device's packets to the tunnel until the carrier session ends, and
+// returns that session's error.
 func receivePackets(ctx context.Context, socket net.Conn, carrier session.Stream) error {
 	for {
 		packet, err := carrier.Receive(ctx)
@@ -136,7 +141,7 @@ func receivePackets(ctx context.Context, socket net.Conn, carrier session.Stream
 
 // defaultUserVia is DefaultUser for a terminal that is opened through a neighbour.
 func (ss *Sessions) defaultUserVia(ctx context.Context, open *warrenv1.ShellOpen) (string, error) {
-	to, err := ss.destination(ctx, open.GetDevice(), shell.Verb)
+	to, err := ss.resolveDestination(ctx, open.GetDevice(), shell.Verb)
 	if err != nil {
 		return "", err
 	}

@@ -7,9 +7,9 @@ import (
 	"warren/session/screen/vnc"
 )
 
-// displays is the screen that macOS shares.
-func (*Sessions) displays(*slog.Logger) screen.Backend {
+// newScreenBackend returns a backend that connects to the Screen Sharing service of macOS.
+func (*Sessions) newScreenBackend(*slog.Logger) screen.Backend {
 	return vnc.ScreenSharing{Address: vnc.ScreenSharingAddress}
 }
 
-func runScreenHelper([]string) (code int, ours bool) { return 0, false }
+func runScreenHelper([]string) (code int, isHelper bool) { return 0, false }

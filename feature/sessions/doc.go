@@ -5,7 +5,8 @@
 //	command or page --> outgoing session --------> broker --> a kind of session
 //	                    (packages below this one)     \--> the audit log
 //
-// The mechanisms are in package session. The broker serves the kinds that any feature
-// declares, and decides by this machine's own plan. A session that this node has opened
-// ends here too when its right does, since the device may have no tunnel left to say so.
+// Package session has the mechanisms. The broker serves the kinds of session that all features
+// declare, and authorises them by this machine's own plan. When a technician loses the right to a
+// session, the technician's node also ends it, because the device may have no tunnel left through
+// which to report the end.
 package sessions

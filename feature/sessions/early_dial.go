@@ -10,7 +10,8 @@ import (
 	"warren/node/client"
 )
 
-// TCP repeats a lost first packet only after a second, so further connections are tried beside it.
+// TCP retransmits a lost first packet only after a second, so dialEarly starts further attempts in
+// parallel.
 const (
 	// secondDialDelay is the time from the first attempt to the second.
 	secondDialDelay = 10 * time.Millisecond
@@ -19,8 +20,8 @@ const (
 )
 
 // dialEarly connects to a device while ping runs, which saves a round trip. It returns the first
-// connection that stands, and does not wait for ping to return. It fails if ping or the last
-// attempt does.
+// connection that is established, without waiting for ping to return. It fails if ping or the last
+// attempt fails.
 func dialEarly(ctx context.Context, dial client.PeerDial, ping func() error) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -65,11 +66,11 @@ func dialEarly(ctx context.Context, dial client.PeerDial, ping func() error) (ne
 	}
 }
 
-// startWith returns a dialler whose first call returns conn and err.
-func startWith(conn net.Conn, err error, dial client.PeerDial) client.PeerDial {
-	var wasAsked atomic.Bool
+// withFirstResult returns a dialler whose first call returns conn and err. Later calls use dial.
+func withFirstResult(conn net.Conn, err error, dial client.PeerDial) client.PeerDial {
+	var wasCalled atomic.Bool
 	return func(ctx context.Context) (net.Conn, error) {
-		if wasAsked.Swap(true) {
+		if wasCalled.Swap(true) {
 			return dial(ctx)
 		}
 		return conn, err

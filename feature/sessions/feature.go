@@ -31,31 +31,34 @@ import (
 	"warren/session/shell"
 )
 
-// Gateways is what sessions on adopted hosts need of sites.
+// Gateways is the part of the sites feature that sessions on adopted hosts need.
 type Gateways interface {
 	// ServesHost reports whether this machine connects to an adopted host at that address.
 	ServesHost(netip.Addr) bool
 	// GatewayFor chooses the gateway through which a session goes to a host.
 	GatewayFor(ctx context.Context, h *directory.Host) (trust.Device, error)
-	// FollowHost gives an error once another gateway should be used for the host with
-	// that ID, and nil when ctx ends.
+	// FollowHost blocks until another gateway should be used for the host with the given ID, and
+	// then returns an error. It returns nil when ctx ends.
 	FollowHost(ctx context.Context, gateway trust.Device, id string) error
 }
 
-// Recordings is what sessions need of recordings.
+// Recordings is the part of the recordings feature that sessions need.
 type Recordings interface {
-	// Begin is broker.Config.Record.
+	// Begin implements broker.Config.Record.
 	Begin(session.Request, session.Subject) (broker.Recording, error)
 }
 
-// Rooms are the sessions of quick support, which are listed and ended with all others.
+// Rooms gives access to the sessions of quick support, so that they can be listed and ended like
+// all other sessions.
 type Rooms interface {
 	Sessions() []*warrenv1.Session
-	// EndSession returns the session that it has ended, or nil.
+	// EndSession ends the session with the given ID and returns it. It returns nil if there is
+	// none.
 	EndSession(id session.ID, byAnAdmin bool) *warrenv1.Session
 }
 
-// Sessions is the feature on one member. The zero value is ready for Feature.
+// Sessions holds the state of this feature on one member. To use it, call Feature on the zero
+// value.
 type Sessions struct {
 	// Rooms may be nil.
 	Rooms Rooms
@@ -69,13 +72,16 @@ type Sessions struct {
 	activity   host.Activity
 	gateways   Gateways
 	recordings Recordings
-	allKinds   func() (own, onHosts []session.Kind)
+	// allKinds returns the kinds of session that all features declare, for this machine and for
+	// adopted hosts.
+	allKinds func() (own, onHosts []session.Kind)
 
 	hub    *broker.Hub
 	broker *broker.Broker
 	// screens opens this machine's displays.
 	screens screen.Backend
-	// terminals are those held on this machine; terminalHosts hold ours.
+	// terminals are the terminals held on this machine, which outlive their sessions.
+	// terminalHosts lists the devices that hold terminals of this node's technician.
 	terminals     *shell.Terminals
 	terminalHosts *terminalHosts
 	opened        *openedSessions
@@ -85,12 +91,12 @@ type Sessions struct {
 	hostKeys *hostshell.Keys
 }
 
-// Feature is what sessions add to a node.
+// Feature returns the parts, routes and kinds of session that this feature adds to a node.
 func (ss *Sessions) Feature(gateways Gateways, recordings Recordings) host.Feature {
 	ss.recordings = recordings
 	ss.gateways = gateways
 	return host.Feature{
-		Open: ss.open, Parts: ss.parts, Local: ss.localRoutes, Peer: ss.peerRoutes, Sessions: ss.kinds, Helper: runHelper, Opener: ss,
+		Open: ss.open, Parts: ss.newParts, Local: ss.localRoutes, Peer: ss.peerRoutes, Sessions: ss.sessionKinds, Helper: runHelper, Opener: ss,
 	}
 }
 
@@ -104,33 +110,38 @@ func (ss *Sessions) open(h host.Host) {
 	ss.tunnel = h.Tunnel
 	ss.activity = h.Activity
 	ss.allKinds = h.Features.Sessions
+
 	ss.terminals = shell.NewTerminals(&holder.Dialer{Socket: self.Files.Dir().HolderSocket(), Helper: self.Helper, HostFiles: self.Options.HostFiles}, self.Log)
 	ss.terminalHosts = newTerminalHosts(self.Files)
 	ss.opened = newOpenedSessions()
-	ss.forwards = ss.openForwards()
+	ss.forwards = ss.newForwardTable()
 	ss.neighbour = rescue.NewNeighbour(self, h.LAN)
 	ss.hostKeys = &hostshell.Keys{Path: self.Files.HostKeysPath()}
 }
 
-// parts opens the sessions' socket in the overlay.
-func (ss *Sessions) parts() ([]host.Part, error) {
+// newParts opens the session socket in the overlay, creates the broker, and returns the parts that
+// the node runs.
+func (ss *Sessions) newParts() ([]host.Part, error) {
 	self := ss.machine
 	socket, err := ss.tunnel.ListenPacket(netip.AddrPortFrom(self.Mesh.Address(self.ID), mesh.SessionPort))
 	if err != nil {
 		return nil, fmt.Errorf("session socket: %w", err)
 	}
+
 	ss.hub, err = broker.NewHub(broker.HubConfig{Socket: socket, AllowCandidate: self.Mesh.Prefix().Contains, AckPause: time.Millisecond, Log: self.Log})
 	if err != nil {
 		return nil, err
 	}
+
 	own, onHosts := ss.allKinds()
 	ss.broker, err = broker.New(broker.Config{
 		Key: self.Key, Mesh: self.Mesh, Hub: ss.hub, Kinds: own, HostKinds: onHosts, Serves: ss.gateways.ServesHost,
-		Identify: ss.identifyPeer, Audit: ss.onSession, Record: ss.recordings.Begin, Log: self.Log,
+		Identify: ss.identifyPeer, Audit: ss.onSessionEvent, Record: ss.recordings.Begin, Log: self.Log,
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	return []host.Part{
 		{Name: "session socket", Run: ss.hub.Run},
 		{Name: "sessions", Run: ss.runBroker, Apply: func(_ view.Now, p plan.Plan) error {
@@ -145,7 +156,8 @@ func (ss *Sessions) parts() ([]host.Part, error) {
 	}, nil
 }
 
-// runBroker also stops a virtual display, which outlasts its sessions.
+// runBroker runs the broker until ctx ends. It then stops any virtual display, because such a
+// display outlasts its sessions.
 func (ss *Sessions) runBroker(ctx context.Context) error {
 	if screens, ok := ss.screens.(io.Closer); ok {
 		defer screens.Close()
@@ -161,8 +173,8 @@ func (ss *Sessions) localRoutes(l host.Local) []host.Route {
 		host.Service(rpc.Service(warrenv1connect.RegisterUserServiceHandler).Handler(userService{ss}, l.Options())),
 		host.Service(rpc.Service(warrenv1connect.RegisterOversightServiceHandler).Handler(oversight{ss}, l.Options())),
 		host.Service(rpc.Service(warrenv1connect.RegisterRescueServiceHandler).Handler(rescueService{ss}, l.Options())),
-		rawRoute(l, client.StreamPath, ss.passStream),
-		rawRoute(l, client.AttachPath, ss.passConnection),
+		rawRoute(l, client.StreamPath, ss.relayStream),
+		rawRoute(l, client.AttachPath, ss.relaySideConnection),
 	}
 }
 
@@ -171,7 +183,7 @@ func (ss *Sessions) peerRoutes() []host.Route {
 	users := newPeerUsers(func() session.Plan { return ss.machine.Plan().Session })
 	return []host.Route{
 		host.Service(rpc.Service(warrenv1connect.RegisterPeerServiceHandler).Handler(peerService{ss.broker}, options...)),
-		{Path: "POST " + client.AttachPath, Handler: rawconn.Handler(peerService{ss.broker}.attach)},
+		{Path: "POST " + client.AttachPath, Handler: rawconn.Handler(peerService{ss.broker}.attachConnection)},
 		host.Service(rpc.Service(warrenv1connect.RegisterPeerTerminalServiceHandler).Handler(peerTerminals{ss}, options...)),
 		host.Service(rpc.Service(warrenv1connect.RegisterPeerUserServiceHandler).Handler(users, options...)),
 		host.Service(rpc.Service(warrenv1connect.RegisterPeerRescueServiceHandler).Handler(ss.neighbour, options...)),

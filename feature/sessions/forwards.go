@@ -16,8 +16,9 @@ import (
 // forwardService starts, lists and ends the forwards of this node.
 type forwardService struct{ sessions *Sessions }
 
-// prepare checks that the caller is the technician, and looks up the devices.
-func (s forwardService) prepare(ctx context.Context, list ...*warrenv1.Forward) (*forwards.Table, error) {
+// checkAndResolve checks that the caller is the technician, and fills in the device's name and ID
+// in each forward. It returns the node's table of forwards.
+func (s forwardService) checkAndResolve(ctx context.Context, list ...*warrenv1.Forward) (*forwards.Table, error) {
 	if _, err := s.sessions.caller.Who(ctx); err != nil {
 		return nil, err
 	}
@@ -30,26 +31,27 @@ func (s forwardService) prepare(ctx context.Context, list ...*warrenv1.Forward) 
 	return s.sessions.forwards, nil
 }
 
-// nameAndID returns the name and ID of the device or adopted host that word names.
-func (ss *Sessions) nameAndID(word string) (name, id string, err error) {
-	if h, _ := ss.devices.Host(word); h != nil {
+// nameAndID looks up a device or adopted host, and returns its name and ID.
+func (ss *Sessions) nameAndID(nameOrID string) (name, id string, err error) {
+	if h, _ := ss.devices.Host(nameOrID); h != nil {
 		return h.String(), h.ID(), nil
 	}
-	d, err := ss.devices.Live(word)
+	d, err := ss.devices.Live(nameOrID)
 	return d.Name, d.ID.String(), err
 }
 
-// withForwards brings the details of sessions up to date: a device may have chosen
-// a forward's port after its session was opened.
-func (ss *Sessions) withForwards(sessions []*warrenv1.Session) []*warrenv1.Session {
-	details := map[string]string{}
+// refreshForwardDetails updates the descriptions of the sessions that carry remote forwards,
+// because a device may have chosen a forward's port after the session was opened.
+func (ss *Sessions) refreshForwardDetails(sessions []*warrenv1.Session) []*warrenv1.Session {
+	detailBySession := map[string]string{}
 	for _, f := range ss.forwards.List() {
 		if f.GetKind() == forwards.Remote {
-			details[f.GetSession()] = forwards.Describe(f)
+			detailBySession[f.GetSession()] = forwards.Describe(f)
 		}
 	}
+
 	for i, s := range sessions {
-		if detail, ok := details[s.GetId()]; ok {
+		if detail, ok := detailBySession[s.GetId()]; ok {
 			sessions[i] = proto.CloneOf(s)
 			sessions[i].Detail = detail
 		}
@@ -59,7 +61,7 @@ func (ss *Sessions) withForwards(sessions []*warrenv1.Session) []*warrenv1.Sessi
 
 // Run implements ForwardService.
 func (s forwardService) Run(ctx context.Context, req *warrenv1.ForwardList, events warrenv1connect.ForwardServiceRunServerStream) error {
-	table, err := s.prepare(ctx, req.GetForwards()...)
+	table, err := s.checkAndResolve(ctx, req.GetForwards()...)
 	if err != nil {
 		return err
 	}
@@ -68,7 +70,7 @@ func (s forwardService) Run(ctx context.Context, req *warrenv1.ForwardList, even
 
 // Keep implements ForwardService.
 func (s forwardService) Keep(ctx context.Context, req *warrenv1.ForwardList) (*warrenv1.ForwardList, error) {
-	table, err := s.prepare(ctx, req.GetForwards()...)
+	table, err := s.checkAndResolve(ctx, req.GetForwards()...)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +84,7 @@ func (s forwardService) OpenPage(ctx context.Context, req *warrenv1.OpenPageRequ
 		Device: req.GetDevice(), Kind: forwards.Local, Bind: cmp.Or(req.GetBind(), forward.Localhost),
 		Host: cmp.Or(req.GetHost(), forward.Localhost), HostPort: req.GetPort(),
 	}
-	table, err := s.prepare(ctx, f)
+	table, err := s.checkAndResolve(ctx, f)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +102,7 @@ func (s forwardService) List(context.Context, *warrenv1.ListForwardsRequest) (*w
 	return &warrenv1.ForwardList{Forwards: list}, nil
 }
 
-// End implements ForwardService. As with sessions, it takes no technician.
+// End implements ForwardService. The caller need not be a technician, as for ending a session.
 func (s forwardService) End(_ context.Context, req *warrenv1.EndForwardRequest) (*warrenv1.Forward, error) {
 	return s.sessions.forwards.End(req.GetId())
 }

@@ -14,8 +14,8 @@ import (
 	"warren/session/forward"
 )
 
-// openForwards makes the table of the forwards that start from this machine.
-func (ss *Sessions) openForwards() *forwards.Table {
+// newForwardTable creates the table of the forwards that start from this machine.
+func (ss *Sessions) newForwardTable() *forwards.Table {
 	return forwards.New(forwards.Config{
 		Opener: ss, As: caller.As, Network: ss.forwardNetwork(), File: ss.machine.Files.ForwardsPath(), Log: ss.machine.Log.With("part", "forwards"),
 	})
@@ -29,8 +29,8 @@ func (ss *Sessions) forwardsPart() host.Part {
 	}}
 }
 
-// forwardNetwork is this machine's network without the ports that would take a
-// forward for the node itself.
+// forwardNetwork returns this machine's network as forwards may use it. The mesh's ports and the
+// console's port are blocked, because they would mistake a forward for the node itself.
 func (ss *Sessions) forwardNetwork() forward.Network {
 	return forward.Network{
 		InOverlay: func(a netip.Addr) bool {
@@ -46,11 +46,12 @@ func (ss *Sessions) forwardNetwork() forward.Network {
 	}
 }
 
-// resolveName puts IPv4 first: more servers listen there, and UDP gets no second try.
-func (ss *Sessions) resolveName(name string) (addrs []netip.Addr, ours bool) {
+// resolveName looks up a name in the mesh's own zone. It puts IPv4 addresses first, because more
+// servers listen there and UDP cannot fall back to a second address.
+func (ss *Sessions) resolveName(name string) (addrs []netip.Addr, isMeshName bool) {
 	log := ss.machine.Shown()
-	_, ours = names.Short(log, name)
+	_, isMeshName = names.Short(log, name)
 	r, _ := names.Lookup(log, name)
 	slices.Reverse(r.Addresses)
-	return r.Addresses, ours
+	return r.Addresses, isMeshName
 }

@@ -25,48 +25,51 @@ import (
 // openedSessions are the live sessions that this node opened.
 type openedSessions struct {
 	mu   sync.Mutex
-	live map[session.ID]*opened
+	byID map[session.ID]*openedSession
 }
 
-// newOpenedSessions is empty.
-func newOpenedSessions() *openedSessions { return &openedSessions{live: map[session.ID]*opened{}} }
+func newOpenedSessions() *openedSessions {
+	return &openedSessions{byID: map[session.ID]*openedSession{}}
+}
 
-// opened is one of them; its info is guarded by the list's mutex.
-type opened struct {
-	list *openedSessions
-	conn *broker.Conn
-	info *warrenv1.Session // replaced whole, never changed
-	end  context.CancelCauseFunc
-	// heldOn names the device, if it holds a terminal that outlives the session.
+// openedSession is one entry of openedSessions.
+type openedSession struct {
+	owner *openedSessions
+	conn  *broker.Conn
+	info  *warrenv1.Session // guarded by owner.mu; replaced, never modified
+	end   context.CancelCauseFunc
+	// heldOn is the name of the device if it holds a terminal that outlives the session, and
+	// otherwise nil.
 	heldOn atomic.Pointer[string]
 }
 
-// errEndedHere ends a session of this node at a person's word.
+// errEndedHere is the cause of a session's end if a person on this machine asked for it.
 var errEndedHere = fault.New(fault.Denied, "the session was ended from this machine").Says(fault.EndedHere)
 
-func (o *openedSessions) add(info *warrenv1.Session, conn *broker.Conn, end context.CancelCauseFunc) *opened {
-	own := &opened{list: o, conn: conn, info: info, end: end}
+func (o *openedSessions) add(info *warrenv1.Session, conn *broker.Conn, end context.CancelCauseFunc) *openedSession {
+	entry := &openedSession{owner: o, conn: conn, info: info, end: end}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.live[conn.ID()] = own
-	return own
+	o.byID[conn.ID()] = entry
+	return entry
 }
 
-func (o *opened) remove() {
-	o.list.mu.Lock()
-	defer o.list.mu.Unlock()
-	delete(o.list.live, o.conn.ID())
+func (o *openedSession) remove() {
+	o.owner.mu.Lock()
+	defer o.owner.mu.Unlock()
+	delete(o.owner.byID, o.conn.ID())
 }
 
-// travels notes how the session travels by now, and reports whether that is
-// another way than before.
-func (o *opened) travels(path *warrenv1.Path) bool {
-	o.list.mu.Lock()
-	defer o.list.mu.Unlock()
+// updatePath records the session's current network path, and reports whether the path has changed.
+func (o *openedSession) updatePath(path *warrenv1.Path) bool {
+	o.owner.mu.Lock()
+	defer o.owner.mu.Unlock()
+
 	before := o.info.GetPath()
 	if presence.SameWay(before, path) {
 		return false
 	}
+
 	next := proto.CloneOf(o.info)
 	next.Path = path
 	o.info = next
@@ -76,37 +79,37 @@ func (o *opened) travels(path *warrenv1.Path) bool {
 func (o *openedSessions) list() (out []*warrenv1.Session) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for _, own := range o.live {
-		out = append(out, own.info)
+	for _, entry := range o.byID {
+		out = append(out, entry.info)
 	}
 	return out
 }
 
-func (o *openedSessions) find(id session.ID) *opened {
+func (o *openedSessions) findByID(id session.ID) *openedSession {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.live[id]
+	return o.byID[id]
 }
 
-// stop ends the one that id names.
-func (o *openedSessions) stop(id session.ID) bool {
+// endByID ends the session with the given ID, and reports whether it existed.
+func (o *openedSessions) endByID(id session.ID) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	own, ok := o.live[id]
+	entry, ok := o.byID[id]
 	if ok {
-		own.end(errEndedHere)
+		entry.end(errEndedHere)
 	}
 	return ok
 }
 
-// describe is a session of this node as lists show it.
-func (ss *Sessions) describe(ctx context.Context, conn *broker.Conn, to destination, ask client.SessionRequest, path *warrenv1.Path) *warrenv1.Session {
+// describeOutgoing returns the entry that lists show for a session that this node has opened.
+func (ss *Sessions) describeOutgoing(ctx context.Context, conn *broker.Conn, to destination, req client.SessionRequest, path *warrenv1.Path) *warrenv1.Session {
 	out := &warrenv1.Session{
-		Id: conn.ID().String(), Verb: ask.Verb, Device: to.name(), OsUser: ask.User, Since: time.Now().UnixMilli(),
-		Path: path, Direction: "out", Detail: ask.Detail, Transport: string(conn.Transport()),
+		Id: conn.ID().String(), Verb: req.Verb, Device: to.name(), OsUser: req.User, Since: time.Now().UnixMilli(),
+		Path: path, Direction: "out", Detail: req.Detail, Transport: string(conn.Transport()),
 	}
 	if to.host != nil {
-		out.Detail = strings.TrimPrefix(ask.Detail+", "+to.host.Endpoint(ask.Verb)+" through "+to.device.Name, ", ")
+		out.Detail = strings.TrimPrefix(req.Detail+", "+to.host.Endpoint(req.Verb)+" through "+to.device.Name, ", ")
 	}
 	if t, err := ss.caller.Who(ctx); err == nil {
 		out.Technician = t.Name
@@ -114,38 +117,41 @@ func (ss *Sessions) describe(ctx context.Context, conn *broker.Conn, to destinat
 	return out
 }
 
-// pathEvery is how often a session looks how it travels.
-const pathEvery = 5 * time.Second
+// pathCheckInterval is how often a session checks its network path.
+const pathCheckInterval = 5 * time.Second
 
-// pathWait is how long the device has to answer a look. It allows for a satellite link that loses pings.
-const pathWait = 3 * time.Second
+// pathPingTimeout is how long the device has to answer a path check. It allows for a satellite link
+// that loses pings.
+const pathPingTimeout = 3 * time.Second
 
-// followPath tells the program when the session travels in another way.
-func (ss *Sessions) followPath(ctx context.Context, d trust.Device, own *opened, moved func(*warrenv1.Path) error) error {
+// watchPath calls onPathChange whenever the session takes another network path, until ctx ends.
+func (ss *Sessions) watchPath(ctx context.Context, d trust.Device, entry *openedSession, onPathChange func(*warrenv1.Path) error) error {
 	if d.ID == ss.machine.ID {
 		return nil
 	}
+
 	for {
-		if !retry.Pause(ctx, pathEvery) {
+		if !retry.Pause(ctx, pathCheckInterval) {
 			return nil
 		}
-		path, ok := ss.look(ctx, d)
-		if !ok || !own.travels(path) {
+		path, ok := ss.probePath(ctx, d)
+		if !ok || !entry.updatePath(path) {
 			continue
 		}
-		if err := moved(path); err != nil {
+		if err := onPathChange(path); err != nil {
 			return err
 		}
 	}
 }
 
-// look asks a peer once how it is reached.
-func (ss *Sessions) look(ctx context.Context, d trust.Device) (*warrenv1.Path, bool) {
+// probePath pings d and returns the network path to it. The boolean is false if d is not a peer, or
+// if ctx has ended.
+func (ss *Sessions) probePath(ctx context.Context, d trust.Device) (*warrenv1.Path, bool) {
 	for _, p := range ss.machine.Plan().Mesh.Peers {
 		if p.ID == d.ID {
-			ask, cancel := context.WithTimeout(ctx, pathWait)
+			pingCtx, cancel := context.WithTimeout(ctx, pathPingTimeout)
 			defer cancel()
-			path := ss.peers.Ask(ask, p).Wire()
+			path := ss.peers.Ask(pingCtx, p).Wire()
 			return path, ctx.Err() == nil
 		}
 	}
@@ -154,63 +160,73 @@ func (ss *Sessions) look(ctx context.Context, d trust.Device) (*warrenv1.Path, b
 
 // List implements SessionService.
 func (s sessionService) List(ctx context.Context, _ *warrenv1.ListSessionsRequest) (*warrenv1.ListSessionsResponse, error) {
-	return &warrenv1.ListSessionsResponse{Sessions: client.WithDetached(s.sessions.Live(), s.sessions.heldHere(ctx), "in")}, nil
+	return &warrenv1.ListSessionsResponse{Sessions: client.WithDetached(s.sessions.Live(), s.sessions.localTerminals(ctx), "in")}, nil
 }
 
-// Live lists the sessions that this node opened and those it serves, the oldest first.
+// Live returns the sessions that this node has opened or serves, the oldest first.
 func (ss *Sessions) Live() []*warrenv1.Session {
-	out := ss.withForwards(ss.opened.list())
+	out := ss.refreshForwardDetails(ss.opened.list())
 	if ss.Rooms != nil {
 		out = append(out, ss.Rooms.Sessions()...)
 	}
+
 	if ss.broker != nil {
 		self, _ := ss.machine.Trust().Device(ss.machine.ID)
-		for _, in := range ss.broker.Sessions() {
-			if in.Ending || ss.opened.find(in.ID) != nil {
-				continue // over, or of the technician who sits at this very machine
+		for _, incoming := range ss.broker.Sessions() {
+			if incoming.Ending || ss.opened.findByID(incoming.ID) != nil {
+				continue // it is ending, or is already listed as outgoing
 			}
-			out = append(out, served(in, self.Name))
+			out = append(out, describeIncoming(incoming, self.Name))
 		}
 	}
+
 	slices.SortFunc(out, func(a, b *warrenv1.Session) int {
 		return cmp.Or(cmp.Compare(a.GetSince(), b.GetSince()), strings.Compare(a.GetId(), b.GetId()), strings.Compare(a.GetDirection(), b.GetDirection()))
 	})
 	return out
 }
 
-// End implements SessionService. Whom the node answers to at all may end what
-// happens on this machine.
+// End implements SessionService. Any caller who may use the node at all may end a session on this
+// machine.
 func (s sessionService) End(ctx context.Context, req *warrenv1.EndSessionRequest) (*warrenv1.EndSessionResponse, error) {
 	ss := s.sessions
 	id, err := session.ParseID(req.GetId())
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%.40q is not the ID of a session", req.GetId()).Try("warren sessions")
 	}
-	// A kept forward is forgotten before the answer, whatever happens next.
+
+	// If the session carries a forward, end the forward. A kept forward is thus removed from the
+	// state file before the call returns, whatever happens next.
 	if _, err := ss.forwards.End(id.String()); fault.KindOf(err) != fault.NotFound {
 		return &warrenv1.EndSessionResponse{}, err
 	}
-	other := slices.ContainsFunc(ss.Live(), func(o *warrenv1.Session) bool { return o.GetId() == id.String() && o.GetVerb() != shell.Verb })
-	device := ""
-	if own := ss.opened.find(id); own != nil && own.heldOn.Load() != nil {
-		device = *own.heldOn.Load()
+
+	isOtherVerb := slices.ContainsFunc(ss.Live(), func(o *warrenv1.Session) bool { return o.GetId() == id.String() && o.GetVerb() != shell.Verb })
+	heldOn := ""
+	if entry := ss.opened.findByID(id); entry != nil && entry.heldOn.Load() != nil {
+		heldOn = *entry.heldOn.Load()
 	}
-	out := ss.opened.stop(id)
-	var in *warrenv1.Session
+
+	// The session may be one that this node opened, one that it serves, or both.
+	endedOutgoing := ss.opened.endByID(id)
+	var endedIncoming *warrenv1.Session
 	if ss.broker != nil {
-		in, err = ss.endServed(ctx, id, session.ReasonEnded)
+		endedIncoming, err = ss.endServed(ctx, id, session.ReasonEnded)
 	}
-	held := false
-	// A session that was still open says itself whether it has a terminal.
-	mayBeHeld := in == nil && !other
-	if mayBeHeld && (device != "" || !out) {
-		held, err = ss.endHeld(ctx, id.String(), device)
+
+	endedTerminal := false
+	// A shell on another device may have left a held terminal there. If the session was still open,
+	// heldOn tells whether it has one. Otherwise the devices have to be asked.
+	mayBeHeld := endedIncoming == nil && !isOtherVerb
+	if mayBeHeld && (heldOn != "" || !endedOutgoing) {
+		endedTerminal, err = ss.endRemoteTerminal(ctx, id.String(), heldOn)
 	}
 	if err != nil {
 		return nil, fault.New(fault.KindOf(err), "the session is disconnected, but its terminal may still be running: %w", err).
 			Try("warren shell --list, then end it again")
 	}
-	if !held && !out && in == nil {
+
+	if !endedTerminal && !endedOutgoing && endedIncoming == nil {
 		return nil, fault.New(fault.NotFound, "there is no open session %s on this machine", id)
 	}
 	return &warrenv1.EndSessionResponse{}, nil

@@ -23,12 +23,12 @@ func TestEndReportsASurvivingTerminal(t *testing.T) {
 	ss := new(Sessions)
 	id := session.NewID()
 	device := "unknown"
-	own := &opened{info: &warrenv1.Session{Id: id.String(), Verb: "shell"}, end: func(error) {}}
+	own := &openedSession{info: &warrenv1.Session{Id: id.String(), Verb: "shell"}, end: func(error) {}}
 	ss.Feature(nil, nil).Open(w.Host)
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() { _ = ss.forwards.Run(t.Context()) })
-	ss.opened = &openedSessions{live: map[session.ID]*opened{id: own}}
+	ss.opened = &openedSessions{byID: map[session.ID]*openedSession{id: own}}
 	service, req := sessionService{ss}, &warrenv1.EndSessionRequest{Id: id.String()}
 	if _, err := service.End(caller.As(t.Context(), 0), req); err != nil {
 		t.Errorf("a command: %v", err)
@@ -38,7 +38,7 @@ func TestEndReportsASurvivingTerminal(t *testing.T) {
 		t.Errorf("a terminal that cannot be hung up: %v", err)
 	}
 	// Once the connection is lost, only the devices know where the terminal is.
-	delete(ss.opened.live, id)
+	delete(ss.opened.byID, id)
 	kiosk := w.Device("kiosk", "kiosk")
 	w.Plan.Silent = append(w.Plan.Silent, kiosk.ID)
 	ss.terminalHosts.add(kiosk.ID)
@@ -71,7 +71,7 @@ func TestALongRoundTripIsNoLostPath(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			peers := presence.New(presence.Config{View: w.View, Engine: fakeDistantEngine{roundTrip: roundTrip}, Plan: w.Host.Machine.Plan})
 			sessions := &Sessions{machine: &w.Host.Machine, peers: peers}
-			if path, _ := sessions.look(t.Context(), device); path.GetKind() != want {
+			if path, _ := sessions.probePath(t.Context(), device); path.GetKind() != want {
 				t.Errorf("at a round trip of %s the path is %q, want %q", roundTrip, path.GetKind(), want)
 			}
 		})

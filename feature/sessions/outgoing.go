@@ -26,61 +26,61 @@ import (
 	"warren/session/broker"
 )
 
-// openTime bounds the opening of a session.
-const openTime = 10 * time.Second
+// openTimeout limits the time to open a session.
+const openTimeout = 10 * time.Second
 
-// outgoing is a session that this node has opened for a local program, whatever
-// its kind.
+// outgoing is a session of any kind that this node has opened for a local program.
 type outgoing struct {
 	*broker.Conn
-	*opened
+	*openedSession
 	sessions    *Sessions
 	technician  string
 	device      trust.Device
-	path        *warrenv1.Path // by which it travels at first
+	initialPath *warrenv1.Path
 	closeDetour func()
 }
 
-// begin opens on a destination what ask says, as the technician of ctx. The context it gives
-// ends with the session, and its cause says why. Close the session.
-func (ss *Sessions) begin(ctx context.Context, to destination, ask client.SessionRequest) (context.Context, *outgoing, error) {
+// openOutgoing opens the requested session on a destination, as the technician in ctx. The returned
+// context ends with the session, and its cause is the reason for the end. The caller must close the
+// session.
+func (ss *Sessions) openOutgoing(ctx context.Context, to destination, req client.SessionRequest) (context.Context, *outgoing, error) {
 	ctx, end := context.WithCancelCause(ctx)
-	dial := broker.DialConfig{Verb: ask.Verb, OSUser: ask.User, Reason: ask.Reason, Payload: ask.Payload, Patient: ask.Patient}
-	if ask.Transport != session.WebRTC {
-		dial.Attach = ss.attacher(to.device)
+	cfg := broker.DialConfig{Verb: req.Verb, OSUser: req.User, Reason: req.Reason, Payload: req.Payload, Patient: req.Patient}
+	if req.Transport != session.WebRTC {
+		cfg.Attach = ss.newAttacher(to.device)
 	}
 
-	closeDetour, err := ss.openDetour(ctx, to, ask.Via, ask.Reason, end)
+	closeDetour, err := ss.openDetour(ctx, to, req.Via, req.Reason, end)
 	if err != nil {
 		end(nil)
 		return nil, nil, err
 	}
-	conn, path, err := ss.openSession(ctx, to, dial)
+	conn, path, err := ss.dialAsCaller(ctx, to, cfg)
 	if err != nil {
-		err = ss.withRescueHint(ctx, err, to, ask)
+		err = ss.withRescueHint(ctx, err, to, req)
 		end(nil)
 		closeDetour()
 		return nil, nil, err
 	}
 
-	info := ss.describe(ctx, conn, to, ask, path)
-	own := ss.opened.add(info, conn, end)
-	return ctx, &outgoing{Conn: conn, opened: own, sessions: ss, technician: info.GetTechnician(), device: to.device, path: path, closeDetour: closeDetour}, nil
+	info := ss.describeOutgoing(ctx, conn, to, req, path)
+	entry := ss.opened.add(info, conn, end)
+	return ctx, &outgoing{Conn: conn, openedSession: entry, sessions: ss, technician: info.GetTechnician(), device: to.device, initialPath: path, closeDetour: closeDetour}, nil
 }
 
 // OpenOnHost opens a session on an adopted host through one of its gateways.
-func (ss *Sessions) OpenOnHost(ctx context.Context, gateway trust.Device, h *directory.Host, ask client.SessionRequest) (_ context.Context, _ session.Stream, end func(), _ error) {
-	ctx, own, err := ss.begin(ctx, destination{gateway, h}, ask)
+func (ss *Sessions) OpenOnHost(ctx context.Context, gateway trust.Device, h *directory.Host, req client.SessionRequest) (_ context.Context, _ session.Stream, end func(), _ error) {
+	ctx, sess, err := ss.openOutgoing(ctx, destination{gateway, h}, req)
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	return ctx, own.Stream(), own.close, nil
+	return ctx, sess.Stream(), sess.close, nil
 }
 
-// ForgetHostKey drops the SSH key that is known of a host, and gives its fingerprint.
+// ForgetHostKey deletes the accepted SSH key of an adopted host, and returns the key's fingerprint.
 func (ss *Sessions) ForgetHostKey(name string) (string, error) { return ss.hostKeys.Forget(name) }
 
-// close ends the session in order.
+// close ends the session cleanly.
 func (o *outgoing) close() {
 	o.remove()
 	_ = o.Close()
@@ -88,92 +88,100 @@ func (o *outgoing) close() {
 	o.closeDetour()
 }
 
-// beside runs parts while the session goes on, and with them what watches over
-// each: that the technician still has the right to it, and how it travels, which
-// moved is told. An error of any ends the session. They end with ctx, or when
-// the program's handler returns: what they wait in fails then.
-func (o *outgoing) beside(ctx context.Context, moved func(*warrenv1.Path) error, parts ...func() error) {
-	for _, part := range append(parts,
+// startTasks runs each task in a goroutine, together with two watchers. One watcher checks that the
+// technician still has the right to the session, and the other reports path changes to
+// onPathChange. An error from any goroutine ends the session.
+//
+// Nothing waits for the goroutines. They end with ctx, or when the local program's handler returns,
+// which makes their blocking calls fail.
+func (o *outgoing) startTasks(ctx context.Context, onPathChange func(*warrenv1.Path) error, tasks ...func() error) {
+	for _, task := range append(tasks,
 		func() error { return o.sessions.peers.Lapse(ctx, o.device) },
-		func() error { return o.sessions.followPath(ctx, o.device, o.opened, moved) },
+		func() error { return o.sessions.watchPath(ctx, o.device, o.openedSession, onPathChange) },
 	) {
 		go func() {
-			if err := part(); err != nil {
+			if err := task(); err != nil {
 				o.end(err)
 			}
 		}()
 	}
 }
 
-// openSession asks the device for what ask says, as the technician of ctx, and
-// gives the session and the way it travels.
-func (ss *Sessions) openSession(ctx context.Context, to destination, ask broker.DialConfig) (*broker.Conn, *warrenv1.Path, error) {
-	ctx, cancel := context.WithTimeout(ctx, openTime)
+// dialAsCaller opens a session with the key of the technician in ctx, and returns the session and
+// its network path. It adds hints to the error of a refusal.
+func (ss *Sessions) dialAsCaller(ctx context.Context, to destination, cfg broker.DialConfig) (*broker.Conn, *warrenv1.Path, error) {
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
+
 	if passkey := caller.PasskeyOf(ctx).Name; passkey != "" {
 		if to.device.ID == ss.machine.ID {
 			return nil, nil, fault.New(fault.Denied, "a phone opens no session on or through the machine that holds your key").Try("another device")
 		}
-		ask.Reason = cmp.Or(ask.Reason, "signed in with the passkey "+passkey)
+		cfg.Reason = cmp.Or(cfg.Reason, "signed in with the passkey "+passkey)
 	}
-	t, key, err := ss.caller.Person(ctx)
+
+	technician, key, err := ss.caller.Person(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	ask.Key = key
+	cfg.Key = key
 	if to.host != nil {
-		ask.Host = to.host.Name
+		cfg.Host = to.host.Name
 	}
-	conn, path, err := ss.dialSession(ctx, to.device, ask)
+	conn, path, err := ss.dialSession(ctx, to.device, cfg)
 	if err == nil {
 		return conn, path, nil
 	}
+
 	if to.host != nil {
-		err = hostFault(to, err)
+		err = explainHostError(to, err)
 	}
 	mayBeTheClock := slices.Contains([]fault.Code{fault.OfferRefused, fault.NoGrant, fault.NoGrantVerb, fault.NoGrantUser}, fault.Of(err).Said.Code)
-	err = ss.withUsers(ctx, explained(err, t.Name, to.name(), ask), to, ask.Verb, ask.OSUser)
+	err = ss.withUsersHint(ctx, withRefusalHint(err, technician.Name, to.name(), cfg), to, cfg.Verb, cfg.OSUser)
 	if mayBeTheClock {
 		err = ss.peers.WithClock(ctx, to.device, err)
 	}
 	return nil, nil, err
 }
 
-// dialSession finds the way to d, and opens the session there.
-func (ss *Sessions) dialSession(ctx context.Context, d trust.Device, ask broker.DialConfig) (*broker.Conn, *warrenv1.Path, error) {
-	if err := directory.CheckPrivate(d, ask.Verb); err != nil {
+// dialSession opens a session on d, which may be this machine, and returns the session and its
+// network path.
+func (ss *Sessions) dialSession(ctx context.Context, d trust.Device, cfg broker.DialConfig) (*broker.Conn, *warrenv1.Path, error) {
+	if err := directory.CheckPrivate(d, cfg.Verb); err != nil {
 		return nil, nil, err
 	}
 
-	ask.Node = ss.machine.ID
-	ask.Mesh = ss.machine.Trust().Mesh()
-	ask.Device = d.ID
-	ask.DeviceKey = d.Key
-	ask.Hub = ss.hub
+	cfg.Node = ss.machine.ID
+	cfg.Mesh = ss.machine.Trust().Mesh()
+	cfg.Device = d.ID
+	cfg.DeviceKey = d.Key
+	cfg.Hub = ss.hub
 	if d.ID != ss.machine.ID {
-		return ss.dialPeer(ctx, d, ask)
+		return ss.dialPeer(ctx, d, cfg)
 	}
 
-	ask.Signal = self{ss.broker, ss.machine.ID}
-	conn, err := broker.Dial(ctx, ask)
+	cfg.Signal = localSignaller{ss.broker, ss.machine.ID}
+	conn, err := broker.Dial(ctx, cfg)
 	if err != nil {
 		return nil, nil, dialFault(ctx, d, err)
 	}
 	return conn, &warrenv1.Path{Kind: "lan", Endpoint: "this machine"}, nil
 }
 
-// explained gives a refusal by the policy the command that tells the reason.
-func explained(err error, technician, device string, ask broker.DialConfig) error {
+// withRefusalHint adds a hint to a device's refusal. If the policy has refused the session, the
+// hint is the command that explains why.
+func withRefusalHint(err error, technician, device string, cfg broker.DialConfig) error {
 	f := fault.Of(err)
-	if ask.Verb == session.Wake { // policies have no such verb, and any other allows it
-		ask.Verb = string(policy.Ping)
+	if cfg.Verb == session.Wake { // policies have no verb for waking; a grant of any verb allows it
+		cfg.Verb = string(policy.Ping)
 	}
-	why := client.ExplainCommand(technician, device, ask.Verb, ask.OSUser)
+
+	explainCommand := client.ExplainCommand(technician, device, cfg.Verb, cfg.OSUser)
 	switch f.Said.Code {
 	case fault.NoGrant, fault.NoGrantVerb, fault.HoldsKeys, fault.NotMet:
-		return f.Try("%s", why)
+		return f.Try("%s", explainCommand)
 	case fault.NoGrantUser:
-		return f.Try("--user NAME, or %s", why)
+		return f.Try("--user NAME, or %s", explainCommand)
 	case fault.NotOffered:
 		return f.Try("upgrade warren on %s", device)
 	default:
@@ -183,16 +191,17 @@ func explained(err error, technician, device string, ask broker.DialConfig) erro
 
 // dialPeer opens a session on another machine. The ping, the hello and the connection for the offer
 // share one round trip.
-func (ss *Sessions) dialPeer(ctx context.Context, d trust.Device, ask broker.DialConfig) (*broker.Conn, *warrenv1.Path, error) {
-	// Without keys the datagram would start WireGuard's handshake before a path is known.
+func (ss *Sessions) dialPeer(ctx context.Context, d trust.Device, cfg broker.DialConfig) (*broker.Conn, *warrenv1.Path, error) {
+	// Send the hello early only if the tunnel has keys. Otherwise the datagram would start
+	// WireGuard's handshake before a path is known.
 	if address := ss.machine.Mesh.Address(d.ID); ss.tunnel.HasValidKeys(address) {
-		technician, _ := ask.Key.Public().(ed25519.PublicKey)
+		technician, _ := cfg.Key.Public().(ed25519.PublicKey)
 		hello, err := ss.hub.SendHello(netip.AddrPortFrom(address, mesh.SessionPort), technician)
 		if err != nil {
 			return nil, nil, dialFault(ctx, d, err)
 		}
 		defer hello.Close()
-		ask.Hello = hello
+		cfg.Hello = hello
 	}
 
 	awaitPath := sync.OnceValues(func() (presence.Path, error) { return ss.peers.ReachOnline(ctx, d) })
@@ -207,17 +216,18 @@ func (ss *Sessions) dialPeer(ctx context.Context, d trust.Device, ask broker.Dia
 		return nil, nil, err
 	}
 
-	signal, closeSignal := client.NewPeer(startWith(tcp, tcpErr, dial)) // its first call reports tcpErr
+	signal, closeSignal := client.NewPeer(withFirstResult(tcp, tcpErr, dial)) // its first call reports tcpErr
 	defer closeSignal()
-	ask.Signal = signal
-	conn, err := broker.Dial(ctx, ask)
+	cfg.Signal = signal
+	conn, err := broker.Dial(ctx, cfg)
 
 	path, pingErr := awaitPath()
 	if err == nil {
 		return conn, path.Wire(), nil
 	}
 
-	// The ping explains a silence or a forbidden connection better, but must not hide a refusal.
+	// Prefer the ping's error, which explains a silence or a forbidden connection better, unless it
+	// would hide the device's refusal.
 	err = dialFault(ctx, d, err)
 	if fault.KindOf(err) != fault.Denied || fault.KindOf(pingErr) == fault.Denied {
 		return nil, nil, cmp.Or(pingErr, err)
@@ -225,7 +235,7 @@ func (ss *Sessions) dialPeer(ctx context.Context, d trust.Device, ask broker.Dia
 	return nil, nil, err
 }
 
-// dialFault explains an error of broker.Dial.
+// dialFault converts an error of broker.Dial to a fault for the user.
 func dialFault(ctx context.Context, d trust.Device, err error) error {
 	err = client.SessionFault(err)
 	if fault.KindOf(err) == fault.Unavailable && ctx.Err() != nil {
@@ -234,8 +244,8 @@ func dialFault(ctx context.Context, d trust.Device, err error) error {
 	return err
 }
 
-// attacher opens the TCP connections of sessions on d.
-func (ss *Sessions) attacher(d trust.Device) broker.Attacher {
+// newAttacher returns the function that opens the TCP connections of sessions on d.
+func (ss *Sessions) newAttacher(d trust.Device) broker.Attacher {
 	if d.ID == ss.machine.ID {
 		return ss.broker.Loopback(ss.machine.ID)
 	}
@@ -248,51 +258,54 @@ func (ss *Sessions) attacher(d trust.Device) broker.Attacher {
 	}
 }
 
-// endedBy is the fault of a session that ended before its time: what ended ctx,
-// else what the device says. What somebody ended, or the policy, is not to be
-// opened again by itself.
-func endedBy(ctx context.Context, err error) error {
+// sessionEndFault returns the fault for a session that has ended prematurely with err. If ctx has
+// ended, its cause takes precedence over err. A session that a person or the policy has ended never
+// gets the kind Unavailable, so that clients do not reopen it automatically.
+func sessionEndFault(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
-		var known *fault.Error
-		if errors.As(cause, &known) {
+		var asFault *fault.Error
+		if errors.As(cause, &asFault) {
 			return cause
 		}
 		return fault.New(fault.Unavailable, "%w", cause)
 	}
+
 	var end *session.EndError
 	if errors.As(err, &end) && !end.Unavailable {
-		if who, ok := strings.CutPrefix(end.Reason, session.ReasonAdmin); ok {
-			return fault.New(fault.Denied, "%w", err).Try("ask that admin before you open another").Says(fault.EndedByAdmin, who)
+		if admin, ok := strings.CutPrefix(end.Reason, session.ReasonAdmin); ok {
+			return fault.New(fault.Denied, "%w", err).Try("ask that admin before you open another").Says(fault.EndedByAdmin, admin)
 		}
 		if owner, ok := strings.CutPrefix(end.Reason, session.ReasonHandedOver); ok {
 			return fault.New(fault.Conflict, "%s", end.Reason).Try("warren sessions watch, to look on").Says(fault.TerminalHanded, owner)
 		}
 		if strings.HasPrefix(end.Reason, session.ReasonNotWatched) {
-			return advised(fault.Conflict, end.Reason)
+			return faultWithAdvice(fault.Conflict, end.Reason)
 		}
 		if strings.HasPrefix(end.Reason, session.ReasonNoPAM) {
-			return advised(fault.Denied, end.Reason).Because(client.NoLogin)
+			return faultWithAdvice(fault.Denied, end.Reason).Because(client.NoLogin)
 		}
 		if strings.HasPrefix(end.Reason, session.ReasonNotRecorded) || end.Reason == session.ReasonRecordNow {
-			return advised(fault.Denied, end.Reason).Because(client.MustRecord)
+			return faultWithAdvice(fault.Denied, end.Reason).Because(client.MustRecord)
 		}
-		return fault.New(fault.Denied, "%w", err).Says(endOf(end.Reason))
+		return fault.New(fault.Denied, "%w", err).Says(codeForReason(end.Reason))
 	}
+
 	if end != nil {
-		return fault.New(fault.Unavailable, "%w", err).Says(endOf(end.Reason))
+		return fault.New(fault.Unavailable, "%w", err).Says(codeForReason(end.Reason))
 	}
 	return fault.New(fault.Unavailable, "%w", err).Says(fault.ConnectionLost)
 }
 
-// advised is the fault of a device's reason, which may say after a semicolon what to do.
-func advised(kind fault.Kind, reason string) *fault.Error {
-	what, advice, _ := strings.Cut(reason, "; ")
-	return fault.New(kind, "%s", what).Try("%s", cmp.Or(advice, "ask an admin"))
+// faultWithAdvice converts a device's reason for ending a session to a fault. Any text after a
+// semicolon in the reason becomes the hint.
+func faultWithAdvice(kind fault.Kind, reason string) *fault.Error {
+	message, advice, _ := strings.Cut(reason, "; ")
+	return fault.New(kind, "%s", message).Try("%s", cmp.Or(advice, "ask an admin"))
 }
 
-// endOf is the code of a reason that any session may end for; a kind's own it
-// tells in its own way.
-func endOf(reason string) fault.Code {
+// codeForReason returns the fault code for a reason that can end a session of any kind. It returns
+// "" for other reasons, which each kind reports in its own way.
+func codeForReason(reason string) fault.Code {
 	switch reason {
 	case session.ReasonRevoked:
 		return fault.SessionRevoked

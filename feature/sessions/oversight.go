@@ -25,40 +25,44 @@ import (
 )
 
 const (
-	// overseeAtOnce machines are asked side by side, each for up to overseeWait, and all
-	// within overseeLimit.
-	overseeAtOnce = 128
-	overseeWait   = 4 * time.Second
-	overseeLimit  = 25 * time.Second
-	// Gossip takes some seconds to notice a machine that has just started, or that a new grant has
-	// just made a peer. So up to fewOffline machines that seem offline are asked too, for offlineWait.
-	fewOffline  = 32
-	offlineWait = time.Second
+	// maxParallelQueries is how many machines are queried for their sessions at a time. Each query
+	// may take queryTimeout, and all together may take allQueriesTimeout.
+	maxParallelQueries = 128
+	queryTimeout       = 4 * time.Second
+	allQueriesTimeout  = 25 * time.Second
+	// Gossip takes some seconds to notice a machine that has just started, or that has just become
+	// a peer through a new grant. So machines that seem offline are also queried, with
+	// offlineQueryTimeout, unless there are more than maxOfflineQueries of them.
+	maxOfflineQueries   = 32
+	offlineQueryTimeout = time.Second
 )
 
-// oversight asks machines who is on them. Each answers for itself, so it works without
-// controllers, and no technician's machine can hide a session.
+// oversight lets local callers list, end and hand over the sessions on other machines. Each machine
+// reports the sessions that it serves, so oversight works without controllers, and no technician's
+// machine can hide a session.
 type oversight struct{ sessions *Sessions }
 
 // List implements OversightService.
 func (s oversight) List(ctx context.Context, req *warrenv1.OverseeRequest) (*warrenv1.OverseeResponse, error) {
-	machines, err := s.sessions.overseen(ctx, req)
+	machines, err := s.sessions.selectMachines(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	seen := s.sessions.peers.Sight()
-	offline := 0
+
+	peers := s.sessions.peers.Sight()
+	offlineCount := 0
 	for _, d := range machines {
-		if seen.State(d) == presence.StateOffline {
-			offline++
+		if peers.State(d) == presence.StateOffline {
+			offlineCount++
 		}
 	}
-	return gather(ctx, machines, func(ctx context.Context, d trust.Device) ([]*warrenv1.Session, string) {
-		switch seen.State(d) {
+
+	return gatherSessions(ctx, machines, func(ctx context.Context, d trust.Device) ([]*warrenv1.Session, string) {
+		switch peers.State(d) {
 		case presence.StateNoAccess:
 			return nil, "no-access"
 		case presence.StateOffline:
-			if offline > fewOffline {
+			if offlineCount > maxOfflineQueries {
 				return nil, "offline"
 			}
 			return s.sessions.sessionsIfUp(ctx, d)
@@ -67,52 +71,61 @@ func (s oversight) List(ctx context.Context, req *warrenv1.OverseeRequest) (*war
 	}), nil
 }
 
-// gather asks every machine, and names those of which ask says why it does not know.
-func gather(ctx context.Context, machines []trust.Device, ask func(context.Context, trust.Device) ([]*warrenv1.Session, string)) *warrenv1.OverseeResponse {
-	ctx, cancel := context.WithTimeout(ctx, overseeLimit)
+// gatherSessions calls query for every machine, and merges the results. query returns either a
+// machine's sessions or the reason why they are unknown. The response lists those reasons by
+// machine name.
+func gatherSessions(ctx context.Context, machines []trust.Device, query func(context.Context, trust.Device) ([]*warrenv1.Session, string)) *warrenv1.OverseeResponse {
+	ctx, cancel := context.WithTimeout(ctx, allQueriesTimeout)
 	defer cancel()
+
 	out := &warrenv1.OverseeResponse{ServedBy: map[string]string{}, Unknown: map[string]string{}}
 	var mu sync.Mutex
-	var asked errgroup.Group
-	asked.SetLimit(overseeAtOnce)
+	var queries errgroup.Group
+	queries.SetLimit(maxParallelQueries)
 	for _, d := range machines {
-		asked.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, overseeWait)
+		queries.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 			defer cancel()
-			sessions, why := ask(ctx, d)
+			sessions, unknownReason := query(ctx, d)
+
 			mu.Lock()
 			defer mu.Unlock()
-			if why != "" {
-				out.Unknown[d.Name] = why
+			if unknownReason != "" {
+				out.Unknown[d.Name] = unknownReason
 				return nil
 			}
+
 			out.Answered++
-			for _, one := range sessions {
-				// Only a gateway speaks for anything but itself: for its hosts.
-				if _, err := session.ParseID(one.GetId()); err != nil {
+			for _, s := range sessions {
+				if _, err := session.ParseID(s.GetId()); err != nil {
 					continue
 				}
-				if one.GetDevice() == "" || !d.IsGateway() {
-					one.Device = d.Name
+				// A machine may report only its own sessions, except that a gateway also reports
+				// those of its adopted hosts.
+				if s.GetDevice() == "" || !d.IsGateway() {
+					s.Device = d.Name
 				}
-				one.Direction = "in"
-				out.ServedBy[one.GetId()] = d.Name
-				out.Sessions = append(out.Sessions, one)
+				s.Direction = "in"
+				out.ServedBy[s.GetId()] = d.Name
+				out.Sessions = append(out.Sessions, s)
 			}
 			return nil
 		})
 	}
-	_ = asked.Wait()
+	_ = queries.Wait()
+
 	slices.SortFunc(out.Sessions, func(a, b *warrenv1.Session) int {
 		return cmp.Or(cmp.Compare(a.GetSince(), b.GetSince()), cmp.Compare(a.GetId(), b.GetId()))
 	})
 	return out
 }
 
-// overseen are the machines that the request means: for an admin all, and for others those that
-// they may read, and the gateways of the hosts on which they work.
-func (ss *Sessions) overseen(ctx context.Context, req *warrenv1.OverseeRequest) ([]trust.Device, error) {
-	t, err := ss.caller.Who(ctx)
+// selectMachines returns the machines to query: the device that req names, or else all that the
+// caller may oversee, optionally limited to one customer. An admin oversees every machine. Other
+// technicians oversee the machines that they may read, and the gateways of the hosts on which they
+// work.
+func (ss *Sessions) selectMachines(ctx context.Context, req *warrenv1.OverseeRequest) ([]trust.Device, error) {
+	technician, err := ss.caller.Who(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -120,29 +133,32 @@ func (ss *Sessions) overseen(ctx context.Context, req *warrenv1.OverseeRequest) 
 		d, err := ss.devices.Live(req.GetDevice())
 		return []trust.Device{d}, err
 	}
-	var code string
+
+	var customerCode string
 	if req.GetCustomer() != "" {
-		if code, err = ss.records.Customer(ctx, req.GetCustomer()); err != nil {
+		if customerCode, err = ss.records.Customer(ctx, req.GetCustomer()); err != nil {
 			return nil, err
 		}
 	}
+
 	now := ss.machine.View.Now()
 	members, _ := now.Policy.Members(now.Log, time.Now())
 	compiled := policy.Compile(now.Policy, members)
 	readable := map[identity.NodeID]bool{}
-	for _, d := range compiled.Readable(t.Name) {
+	for _, d := range compiled.Readable(technician.Name) {
 		readable[d.ID] = true
 	}
-	servesThem := func(gateway trust.Device) bool {
+	servesTechnician := func(gateway trust.Device) bool {
 		site, _ := now.Log.Site(gateway.Site)
 		return slices.ContainsFunc(site.Hosts, func(h trust.Host) bool {
-			return slices.ContainsFunc(compiled.HostSessions(site.Label, h.Name), func(g policy.SessionGrant) bool { return g.Technician.Name == t.Name })
+			return slices.ContainsFunc(compiled.HostSessions(site.Label, h.Name), func(g policy.SessionGrant) bool { return g.Technician.Name == technician.Name })
 		})
 	}
+
 	var out []trust.Device
 	for d := range ss.machine.Shown().Devices() {
-		wanted := d.Client == nil && compiled.Has(d.ID) && (code == "" || identity.CustomerCode(d.Customer) == code)
-		if wanted && (t.Admin || readable[d.ID] || d.IsGateway() && servesThem(d)) {
+		wanted := d.Client == nil && compiled.Has(d.ID) && (customerCode == "" || identity.CustomerCode(d.Customer) == customerCode)
+		if wanted && (technician.Admin || readable[d.ID] || d.IsGateway() && servesTechnician(d)) {
 			out = append(out, d)
 		}
 	}
@@ -150,19 +166,19 @@ func (ss *Sessions) overseen(ctx context.Context, req *warrenv1.OverseeRequest) 
 }
 
 // sessionsIfUp is sessionsOn for a machine that seems offline.
-func (ss *Sessions) sessionsIfUp(ctx context.Context, d trust.Device) (_ []*warrenv1.Session, why string) {
-	ctx, cancel := context.WithTimeout(ctx, offlineWait)
+func (ss *Sessions) sessionsIfUp(ctx context.Context, d trust.Device) (_ []*warrenv1.Session, unknownReason string) {
+	ctx, cancel := context.WithTimeout(ctx, offlineQueryTimeout)
 	defer cancel()
-	sessions, why := ss.sessionsOn(ctx, d)
-	if why != "" {
+	sessions, unknownReason := ss.sessionsOn(ctx, d)
+	if unknownReason != "" {
 		return nil, "offline"
 	}
 	return sessions, ""
 }
 
-// sessionsOn returns the sessions that d serves, or why they are not known.
-func (ss *Sessions) sessionsOn(ctx context.Context, d trust.Device) (_ []*warrenv1.Session, why string) {
-	c, done := ss.oversightOf(d)
+// sessionsOn returns the sessions that d serves, or the reason why they are unknown.
+func (ss *Sessions) sessionsOn(ctx context.Context, d trust.Device) (_ []*warrenv1.Session, unknownReason string) {
+	c, done := ss.oversightClient(d)
 	defer done()
 	answer, err := c.List(ctx, &warrenv1.OverseeRequest{})
 	switch kind := fault.KindOf(err); {
@@ -176,7 +192,9 @@ func (ss *Sessions) sessionsOn(ctx context.Context, d trust.Device) (_ []*warren
 	return nil, "failed"
 }
 
-func (ss *Sessions) oversightOf(d trust.Device) (warrenv1connect.OversightServiceClient, func()) {
+// oversightClient returns a client for the OversightService of d, which may be this machine, and a
+// function that closes the client.
+func (ss *Sessions) oversightClient(d trust.Device) (warrenv1connect.OversightServiceClient, func()) {
 	if d.ID == ss.machine.ID {
 		return peerOversight{ss, true}, func() {}
 	}
@@ -184,31 +202,35 @@ func (ss *Sessions) oversightOf(d trust.Device) (warrenv1connect.OversightServic
 	return client.PeerService(dial, warrenv1connect.NewOversightServiceClient, rpc.ReadLimit(host.MaxPeerMessage))
 }
 
-// End implements OversightService.
+// End implements OversightService. It signs the request with the admin's key, and sends it to the
+// device that serves the session.
 func (s oversight) End(ctx context.Context, req *warrenv1.EndAnySessionRequest) (*warrenv1.EndSessionResponse, error) {
 	ss := s.sessions
 	_, key, err := ss.caller.Admin(ctx)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*openTime)
+
+	ctx, cancel := context.WithTimeout(ctx, 2*openTimeout)
 	defer cancel()
-	d, err := ss.reach(ctx, req.GetDevice())
+	d, err := ss.reachDevice(ctx, req.GetDevice())
 	if err != nil {
 		return nil, err
 	}
-	ask := &warrenv1.EndAnySessionRequest{Id: req.GetId(), Reason: req.GetReason()}
-	claim, options := endClaim(ss.machine.ID, d.ID, ask)
-	if ask.Proof, err = key.Sign(nil, claim, options); err != nil {
+
+	signed := &warrenv1.EndAnySessionRequest{Id: req.GetId(), Reason: req.GetReason()}
+	claim, options := endClaim(ss.machine.ID, d.ID, signed)
+	if signed.Proof, err = key.Sign(nil, claim, options); err != nil {
 		return nil, err
 	}
-	c, done := ss.oversightOf(d)
+
+	c, done := ss.oversightClient(d)
 	defer done()
-	return c.End(ctx, ask)
+	return c.End(ctx, signed)
 }
 
-// reach finds a device, and the way to it.
-func (ss *Sessions) reach(ctx context.Context, device string) (trust.Device, error) {
+// reachDevice looks up a device by name, and checks that it is online.
+func (ss *Sessions) reachDevice(ctx context.Context, device string) (trust.Device, error) {
 	d, err := ss.devices.Live(device)
 	if err != nil || d.ID == ss.machine.ID {
 		return d, err
@@ -217,8 +239,8 @@ func (ss *Sessions) reach(ctx context.Context, device string) (trust.Device, err
 	return d, err
 }
 
-// endClaim is what an admin signs to end a session. No session's ID is used twice, so a
-// replay ends nothing.
+// endClaim returns the message that an admin signs to end a session, and the signing options.
+// Session IDs are never reused, so a replay ends nothing.
 func endClaim(from, device identity.NodeID, r *warrenv1.EndAnySessionRequest) ([]byte, *ed25519.Options) {
 	return slices.Concat(from[:], device[:], []byte(r.GetId()+"\x00"+r.GetReason())), &ed25519.Options{Context: "warren end session"}
 }

@@ -17,19 +17,20 @@ import (
 	"warren/session/shell"
 )
 
-// maxEndReason bounds an admin's reason, in bytes: with their name it fits a session's end.
+// maxEndReason limits an admin's reason for ending a session, in bytes. The reason and the admin's
+// name must fit into the session's end message.
 const maxEndReason = 128
 
 // peerOversight answers technicians' machines about the sessions that this machine serves.
 type peerOversight struct {
 	ss *Sessions
-	// local says that this machine itself asks.
+	// local is true if the caller is this machine itself.
 	local bool
 }
 
-// technician returns the technician who works from the calling machine, or an error if this machine
+// callingTechnician returns the technician who works from the calling machine, or an error if this machine
 // does not admit them.
-func (s peerOversight) technician(ctx context.Context) (trust.Technician, error) {
+func (s peerOversight) callingTechnician(ctx context.Context) (trust.Technician, error) {
 	from := s.ss.machine.ID
 	if !s.local {
 		p, err := caller.Peer(ctx)
@@ -38,6 +39,7 @@ func (s peerOversight) technician(ctx context.Context) (trust.Technician, error)
 		}
 		from = p.ID
 	}
+
 	t, _ := s.ss.machine.Trust().TechnicianOfNode(from)
 	if _, ok := s.ss.machine.Plan().Session.Technician(t.Key); !ok || t.Revoked {
 		return t, fault.New(fault.Denied, "no technician works from node %s", from.Short())
@@ -47,56 +49,61 @@ func (s peerOversight) technician(ctx context.Context) (trust.Technician, error)
 
 // List implements OversightService.
 func (s peerOversight) List(ctx context.Context, _ *warrenv1.OverseeRequest) (*warrenv1.OverseeResponse, error) {
-	t, err := s.technician(ctx)
+	t, err := s.callingTechnician(ctx)
 	if err != nil {
 		return nil, err
 	}
-	reads := map[string]bool{} // by host; the empty one is this machine
+
+	mayRead := map[string]bool{} // keyed by adopted host; "" stands for this machine
 	for _, g := range s.ss.machine.Plan().Session.Grants {
 		if g.Technician.Equal(t.Key) && g.Monitors() {
-			reads[g.Host] = true
+			mayRead[g.Host] = true
 		}
 	}
-	if !t.Admin && len(reads) == 0 {
+	if !t.Admin && len(mayRead) == 0 {
 		return nil, fault.New(fault.Denied, "policy grants this technician nothing on this device")
 	}
+
 	out := &warrenv1.OverseeResponse{}
-	for _, in := range s.ss.broker.Sessions() {
+	for _, incoming := range s.ss.broker.Sessions() {
 		var host string
-		if in.Host != nil {
-			host = in.Host.Name
+		if incoming.Host != nil {
+			host = incoming.Host.Name
 		}
-		if !in.Ending && (t.Admin || reads[host]) {
-			out.Sessions = append(out.Sessions, served(in, ""))
+		if !incoming.Ending && (t.Admin || mayRead[host]) {
+			out.Sessions = append(out.Sessions, describeIncoming(incoming, ""))
 		}
 	}
-	if s.ss.Rooms != nil && (t.Admin || reads[""]) {
+	if s.ss.Rooms != nil && (t.Admin || mayRead[""]) {
 		out.Sessions = append(out.Sessions, s.ss.Rooms.Sessions()...)
 	}
-	if t.Admin || reads[""] {
+
+	if t.Admin || mayRead[""] {
 		held, err := s.ss.terminals.List(ctx)
-		if err != nil { // a list without them would be good news that nobody has checked
+		if err != nil { // a list without the terminals would falsely suggest that there are none
 			return nil, fault.New(fault.Internal, "%w", err)
 		}
 		var terminals []*warrenv1.HeldTerminal
-		for _, one := range held {
-			terminals = append(terminals, one.GetTerminal())
+		for _, terminal := range held {
+			terminals = append(terminals, terminal.GetTerminal())
 		}
 		out.Sessions = client.WithDetached(out.GetSessions(), terminals, "in")
-		nameTerminals(out.GetSessions(), terminals)
+		linkTerminals(out.GetSessions(), terminals)
 	}
 	return out, nil
 }
 
-// nameTerminals says in each session which held terminal it stands for.
-func nameTerminals(sessions []*warrenv1.Session, terminals []*warrenv1.HeldTerminal) {
+// linkTerminals sets the fields Terminal and OfferedTo of each session that belongs to a held
+// terminal.
+func linkTerminals(sessions []*warrenv1.Session, terminals []*warrenv1.HeldTerminal) {
 	bySession := map[string]*warrenv1.HeldTerminal{}
 	for _, t := range terminals {
 		bySession[t.GetSession()] = t
-		if t.GetDetached() != 0 { // it is listed under its own ID
+		if t.GetDetached() != 0 { // a detached terminal is listed under its own ID
 			bySession[t.GetId()] = t
 		}
 	}
+
 	for _, s := range sessions {
 		t := bySession[s.GetId()]
 		s.Terminal = t.GetId()
@@ -106,7 +113,7 @@ func nameTerminals(sessions []*warrenv1.Session, terminals []*warrenv1.HeldTermi
 
 // End implements OversightService.
 func (s peerOversight) End(ctx context.Context, req *warrenv1.EndAnySessionRequest) (*warrenv1.EndSessionResponse, error) {
-	admin, err := s.technician(ctx)
+	admin, err := s.callingTechnician(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -114,6 +121,7 @@ func (s peerOversight) End(ctx context.Context, req *warrenv1.EndAnySessionReque
 	if !admin.Admin || ed25519.VerifyWithOptions(admin.Key, claim, req.GetProof(), options) != nil {
 		return nil, fault.New(fault.Denied, "only an admin can end another's session").Says(fault.NotAdmin)
 	}
+
 	id, err := session.ParseID(req.GetId())
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%.40q is not the ID of a session", req.GetId()).Try("warren sessions --all")
@@ -121,6 +129,7 @@ func (s peerOversight) End(ctx context.Context, req *warrenv1.EndAnySessionReque
 	if !identity.ValidText(req.GetReason(), maxEndReason) {
 		return nil, fault.New(fault.Invalid, "the reason has to be one line of at most %d bytes", maxEndReason).Try("a shorter one")
 	}
+
 	reason := session.ReasonAdmin + admin.Name
 	if req.GetReason() != "" {
 		reason += ": " + req.GetReason()
@@ -132,6 +141,7 @@ func (s peerOversight) End(ctx context.Context, req *warrenv1.EndAnySessionReque
 	if err != nil {
 		return nil, err
 	}
+
 	s.ss.activity.Note(auditqueue.Event{
 		Kind: warrenv1.NoteKind_NOTE_KIND_NOTED, Session: id, Technician: admin.Key, From: admin.Node, Verb: ended.GetVerb(), OSUser: ended.GetOsUser(),
 		Reason: req.GetReason(), Cause: "ended the session of " + ended.GetTechnician(), Time: time.Now(),
@@ -139,20 +149,24 @@ func (s peerOversight) End(ctx context.Context, req *warrenv1.EndAnySessionReque
 	return &warrenv1.EndSessionResponse{}, nil
 }
 
-// served is a session on this machine, which is called self, as lists show it.
-func served(in session.Info, self string) *warrenv1.Session {
+// describeIncoming returns the entry that lists show for a session that this machine serves.
+func describeIncoming(info session.Info, machineName string) *warrenv1.Session {
 	out := &warrenv1.Session{
-		Id: in.ID.String(), Verb: in.Verb, Technician: in.Technician, Device: self, OsUser: in.OSUser,
-		Since: in.Since.UnixMilli(), Direction: "in", Transport: string(in.Transport), Detail: in.Detail,
+		Id: info.ID.String(), Verb: info.Verb, Technician: info.Technician, Device: machineName, OsUser: info.OSUser,
+		Since: info.Since.UnixMilli(), Direction: "in", Transport: string(info.Transport), Detail: info.Detail,
 	}
-	if in.Host != nil {
-		out.Device, out.Detail = in.Host.String(), in.Host.Endpoint(in.Verb)
+	if info.Host != nil {
+		out.Device, out.Detail = info.Host.String(), info.Host.Endpoint(info.Verb)
 	}
 	return out
 }
 
-// endServed ends a session on this machine, and the terminal that is held for it. It gives what
-// it has ended, or nil where there is neither.
+// endServed ends a session that this machine serves, and the terminal that is held for it. It
+// returns the ended session, or nil if neither a session nor a terminal has that ID.
+//
+// A session that is already closing does not hang up its terminal, so endServed always tells the
+// holder process too. It first waits for the session to end. Otherwise the technician would see a
+// hang-up instead of the reason.
 //
 // A session that is closing by itself no longer hangs its terminal up, so the holder is always
 // told too. That waits for the session's end, or the technician would hear of a hang-up and
@@ -163,32 +177,35 @@ func (ss *Sessions) endServed(ctx context.Context, id session.ID, reason string)
 			return room, nil
 		}
 	}
-	live := func(id string) *warrenv1.Session {
-		for _, in := range ss.broker.Sessions() {
-			if in.ID.String() == id {
-				return served(in, "")
+
+	findLive := func(id string) *warrenv1.Session {
+		for _, incoming := range ss.broker.Sessions() {
+			if incoming.ID.String() == id {
+				return describeIncoming(incoming, "")
 			}
 		}
 		return nil
 	}
 	var held *warrenv1.HeldTerminal
-	if ended = live(id.String()); ended == nil || ended.GetVerb() == shell.Verb {
-		for _, t := range ss.heldHere(ctx) {
+	if ended = findLive(id.String()); ended == nil || ended.GetVerb() == shell.Verb {
+		for _, t := range ss.localTerminals(ctx) {
 			if t.GetId() == id.String() || t.GetSession() == id.String() {
 				held = t
 			}
 		}
 	}
+
 	ss.broker.End(id, reason)
 	if held == nil {
 		return ended, nil
 	}
+
 	if attached, err := session.ParseID(held.GetSession()); err == nil {
 		ss.broker.End(attached, reason)
 	}
-	wait, cancel := context.WithTimeout(ctx, terminalsWait)
+	wait, cancel := context.WithTimeout(ctx, terminalsTimeout)
 	defer cancel()
-	for live(held.GetSession()) != nil && retry.Pause(wait, 10*time.Millisecond) {
+	for findLive(held.GetSession()) != nil && retry.Pause(wait, 10*time.Millisecond) {
 	}
 	return &warrenv1.Session{Verb: shell.Verb, Technician: held.GetTechnician(), OsUser: held.GetOsUser()}, ss.terminals.End(context.WithoutCancel(ctx), held.GetId())
 }

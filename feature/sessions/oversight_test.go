@@ -22,7 +22,7 @@ func TestThousandsOfMachinesAreAskedAndNoneIsLeftOut(t *testing.T) {
 			machines[i] = trust.Device{Name: fmt.Sprint("m", i), Sequence: uint64(i)}
 		}
 		began := time.Now()
-		out := gather(t.Context(), machines, func(ctx context.Context, d trust.Device) ([]*warrenv1.Session, string) {
+		out := gatherSessions(t.Context(), machines, func(ctx context.Context, d trust.Device) ([]*warrenv1.Session, string) {
 			if d.Sequence%100 == 99 {
 				<-ctx.Done()
 				return nil, "silent"

@@ -13,7 +13,7 @@ import (
 	"warren/session/broker"
 )
 
-// peerService answers members inside the overlay.
+// peerService passes other members' requests to open a session on to the broker.
 type peerService struct{ broker *broker.Broker }
 
 // Hello implements PeerService.
@@ -36,7 +36,8 @@ func (s peerService) Open(ctx context.Context, req *warrenv1.OpenRequest) (*warr
 	return out, client.SessionFault(err)
 }
 
-func (s peerService) attach(ctx context.Context, req *warrenv1.AttachRequest, take rawconn.Take) error {
+// attachConnection passes a member's TCP connection to the session that the request names.
+func (s peerService) attachConnection(ctx context.Context, req *warrenv1.AttachRequest, take rawconn.Take) error {
 	p, err := caller.Peer(ctx)
 	if err != nil {
 		return err
@@ -54,19 +55,19 @@ func (ss *Sessions) identifyPeer(address netip.Addr) (identity.NodeID, bool) {
 	return identity.NodeID{}, false
 }
 
-// self signals to this very machine: a technician may work on the machine he
-// sits at.
-type self struct {
+// localSignaller takes the place of a PeerService client when technicians open a session on their
+// own machine. It calls the broker directly.
+type localSignaller struct {
 	broker *broker.Broker
 	id     identity.NodeID
 }
 
-func (s self) Hello(ctx context.Context, req *warrenv1.HelloRequest) (*warrenv1.HelloResponse, error) {
+func (s localSignaller) Hello(ctx context.Context, req *warrenv1.HelloRequest) (*warrenv1.HelloResponse, error) {
 	out, err := s.broker.Hello(ctx, s.id, req)
 	return out, client.SessionFault(err)
 }
 
-func (s self) Open(ctx context.Context, req *warrenv1.OpenRequest) (*warrenv1.OpenResponse, error) {
+func (s localSignaller) Open(ctx context.Context, req *warrenv1.OpenRequest) (*warrenv1.OpenResponse, error) {
 	out, err := s.broker.Open(ctx, s.id, req)
 	return out, client.SessionFault(err)
 }

@@ -29,7 +29,7 @@ func TestEndsHaveCodes(t *testing.T) {
 		{t.Context(), session.ErrLost, fault.Unavailable, fault.ConnectionLost},
 		{over, errors.New("closed"), fault.Denied, fault.EndedHere},
 	} {
-		if got := fault.Of(endedBy(test.ctx, test.err)); got.Kind != test.kind || got.Said.Code != test.want {
+		if got := fault.Of(sessionEndFault(test.ctx, test.err)); got.Kind != test.kind || got.Said.Code != test.want {
 			t.Errorf("%v is %v, said as %q; want %v, %q", test.err, got.Kind, got.Said.Code, test.kind, test.want)
 		}
 	}
@@ -46,7 +46,7 @@ func TestWhatEndedASession(t *testing.T) {
 		{&session.EndError{Reason: "the display has ended", Unavailable: true}, fault.Unavailable},
 		{session.ErrLost, fault.Unavailable},
 	} {
-		if got := fault.KindOf(endedBy(t.Context(), test.err)); got != test.want {
+		if got := fault.KindOf(sessionEndFault(t.Context(), test.err)); got != test.want {
 			t.Errorf("%v is %v, want %v", test.err, got, test.want)
 		}
 	}
@@ -57,7 +57,7 @@ func TestWhatEndedASession(t *testing.T) {
 	} {
 		ctx, end := context.WithCancelCause(t.Context())
 		end(cause)
-		if got := fault.KindOf(endedBy(ctx, session.ErrLost)); got != want {
+		if got := fault.KindOf(sessionEndFault(ctx, session.ErrLost)); got != want {
 			t.Errorf("%v is %v, want %v", cause, got, want)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"warren/session/shell"
 )
 
+// sessionService opens shells, and lists and ends sessions, for local callers.
 type sessionService struct{ sessions *Sessions }
 
 // Shell implements SessionService.
@@ -25,8 +26,8 @@ func (s sessionService) Shell(ctx context.Context, stream warrenv1connect.Sessio
 	return s.sessions.Shell(ctx, stream)
 }
 
-// Shell is the technician's end of a session, for the local caller of ctx: it
-// copies between the session and the program until either ends.
+// Shell opens a shell session for the local caller in ctx, and copies between the session and the
+// program until either ends.
 func (ss *Sessions) Shell(ctx context.Context, program host.Program) error {
 	first, err := program.Receive()
 	if err != nil {
@@ -36,41 +37,46 @@ func (ss *Sessions) Shell(ctx context.Context, program host.Program) error {
 	if open == nil {
 		return fault.New(fault.Invalid, "the request does not say what to open")
 	}
+
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	b := &bridge{program: program, paths: make(chan *warrenv1.Path, 1)}
+	b := &shellBridge{program: program, newPath: make(chan *warrenv1.Path, 1)}
 	out := shell.Output{
 		Stdout: func(p []byte) {
-			b.printed(shell.Stdout, &warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Stdout{Stdout: p}}, len(p))
+			b.sendOutput(shell.Stdout, &warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Stdout{Stdout: p}}, len(p))
 		},
 		Stderr: func(p []byte) {
-			b.printed(shell.Stderr, &warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Stderr{Stderr: p}}, len(p))
+			b.sendOutput(shell.Stderr, &warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Stderr{Stderr: p}}, len(p))
 		},
 	}
 	if open.GetAnnounce() {
 		out.State = func(state *warrenv1.TerminalState) {
-			_ = b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_State{State: state}}) // as in printed
+			// The error is ignored, as in sendOutput.
+			_ = b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_State{State: state}})
 		}
 	}
-	b.client, err = ss.openShell(ctx, open, out, b.moved)
+
+	b.link, err = ss.openShell(ctx, open, out, b.queuePath)
 	if err != nil {
 		return err
 	}
-	defer b.client.Close()
-	opened := &warrenv1.ShellOpened{OsUser: open.GetUser(), Attached: b.client.Attached}
-	if s := b.client.Session; s != nil {
+	defer b.link.Close()
+
+	opened := &warrenv1.ShellOpened{OsUser: open.GetUser(), Attached: b.link.Attached}
+	if s := b.link.Session; s != nil {
 		opened.Session, opened.Path = s.ID().String(), s.Path()
 		opened.Recorded = client.Recorded(s)
 	}
 	if err := b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Opened{Opened: opened}}); err != nil {
 		return err
 	}
-	defer b.end()
+
+	defer b.stopSending()
 	return b.run(ctx, end)
 }
 
 // openShell opens a shell on a device, or a login on an adopted host.
-func (ss *Sessions) openShell(ctx context.Context, open *warrenv1.ShellOpen, out shell.Output, moved func(*warrenv1.Path)) (*terminal.Link, error) {
+func (ss *Sessions) openShell(ctx context.Context, open *warrenv1.ShellOpen, out shell.Output, onPathChange func(*warrenv1.Path)) (*terminal.Link, error) {
 	if open.GetVia() != "" && open.GetUser() == "" {
 		user, err := ss.defaultUserVia(ctx, open)
 		if err != nil {
@@ -81,59 +87,64 @@ func (ss *Sessions) openShell(ctx context.Context, open *warrenv1.ShellOpen, out
 
 	h, _ := ss.devices.Host(open.GetDevice())
 	if h == nil {
-		return terminal.Open(ctx, ss, open, out, moved)
+		return terminal.Open(ctx, ss, open, out, onPathChange)
 	}
 	if !open.GetTerminal() || len(open.GetArgv()) > 0 || open.GetResume() != nil {
 		return nil, directory.NotForHosts(h).Try("a new terminal, or warren shell %s -- COMMAND", h)
 	}
-	return terminal.OnHost(hostshell.Config{Node: ss, Keys: ss.hostKeys, Host: h.String(), Open: open, Output: out.Stdout, Moved: moved}), nil
+	return terminal.OnHost(hostshell.Config{Node: ss, Keys: ss.hostKeys, Host: h.String(), Open: open, Output: out.Stdout, Moved: onPathChange}), nil
 }
 
-// bridge copies between a local program and a session.
-type bridge struct {
+// shellBridge copies between a local program, such as the CLI or a web page, and a shell session.
+type shellBridge struct {
 	program host.Program
-	client  *terminal.Link
-	paths   chan *warrenv1.Path
-	hungUp  atomic.Bool
+	link    *terminal.Link
+	// newPath holds the latest path that has not been sent yet.
+	newPath chan *warrenv1.Path
+	// hungUp is set once the program has asked to hang up.
+	hungUp atomic.Bool
 
-	sending sync.Mutex
-	ended   bool // the handler returns: nothing may be written any more
+	sendMu sync.Mutex
+	ended  bool // set when the handler returns; nothing may be sent after that
 
-	mu     sync.Mutex
-	queue  []printed // what the program was given and has not acknowledged
-	handed uint64
+	mu      sync.Mutex
+	unacked []outputChunk // output that the program has not acknowledged yet
+	// bytesSent is the total output sent to the program.
+	bytesSent uint64
 }
 
-type printed struct {
+// outputChunk records one piece of output that was sent to the program.
+type outputChunk struct {
 	channel shell.Channel
-	end     uint64
-	n       int
+	// endOffset is the value of shellBridge.bytesSent after this chunk.
+	endOffset uint64
+	size      int
 }
 
-func (b *bridge) send(out *warrenv1.ShellOutput) error {
-	b.sending.Lock()
-	defer b.sending.Unlock()
+func (b *shellBridge) send(out *warrenv1.ShellOutput) error {
+	b.sendMu.Lock()
+	defer b.sendMu.Unlock()
 	if b.ended {
 		return errProgramEnded
 	}
 	return b.program.Send(out)
 }
 
-// moved keeps the newest path for tellPaths.
-func (b *bridge) moved(path *warrenv1.Path) {
+// queuePath queues a path for sendPaths, and drops an older one that is still queued.
+func (b *shellBridge) queuePath(path *warrenv1.Path) {
 	select {
-	case <-b.paths:
+	case <-b.newPath:
 	default:
 	}
-	b.paths <- path
+	b.newPath <- path
 }
 
-func (b *bridge) tellPaths(ctx context.Context) error {
+func (b *shellBridge) sendPaths(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case path := <-b.paths:
+		case path := <-b.newPath:
 			if err := b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Path{Path: path}}); err != nil {
 				return err
 			}
@@ -141,87 +152,90 @@ func (b *bridge) tellPaths(ctx context.Context) error {
 	}
 }
 
-func (b *bridge) end() {
-	b.sending.Lock()
-	defer b.sending.Unlock()
+func (b *shellBridge) stopSending() {
+	b.sendMu.Lock()
+	defer b.sendMu.Unlock()
 	b.ended = true
 }
 
-// printed hands output on. A program that is gone takes nothing; its absence
-// ends the input side and with it the session.
-func (b *bridge) printed(ch shell.Channel, out *warrenv1.ShellOutput, n int) {
+// sendOutput sends size bytes of output to the program. It ignores errors: if the program is gone,
+// readProgram notices that and ends the session.
+func (b *shellBridge) sendOutput(ch shell.Channel, out *warrenv1.ShellOutput, size int) {
 	b.mu.Lock()
-	b.handed += uint64(n)
-	b.queue = append(b.queue, printed{ch, b.handed, n})
+	b.bytesSent += uint64(size)
+	b.unacked = append(b.unacked, outputChunk{ch, b.bytesSent, size})
 	b.mu.Unlock()
 	_ = b.send(out)
 }
 
-// acknowledge passes on that the program has written away all up to total.
-func (b *bridge) acknowledge(ctx context.Context, total uint64) error {
+// acknowledgeOutput tells the device that the program has consumed the first total bytes of output.
+func (b *shellBridge) acknowledgeOutput(ctx context.Context, total uint64) error {
 	b.mu.Lock()
-	var done []printed
-	for len(b.queue) > 0 && b.queue[0].end <= total {
-		done = append(done, b.queue[0])
-		b.queue = b.queue[1:]
+	var done []outputChunk
+	for len(b.unacked) > 0 && b.unacked[0].endOffset <= total {
+		done = append(done, b.unacked[0])
+		b.unacked = b.unacked[1:]
 	}
 	b.mu.Unlock()
-	for _, p := range done {
-		if err := b.client.Acked(ctx, p.channel, p.n); err != nil {
+
+	for _, chunk := range done {
+		if err := b.link.Acked(ctx, chunk.channel, chunk.size); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// run copies until the command has ended, the program has gone, or the session
-// may not go on.
-func (b *bridge) run(ctx context.Context, end context.CancelCauseFunc) error {
-	stdin := make(chan *warrenv1.ShellInput, stdinQueue)
-	for _, part := range []func() error{
-		func() error { return b.feed(ctx, stdin) },
-		func() error { return b.typed(ctx, stdin) },
-		func() error { return b.tellPaths(ctx) },
+// run copies until the remote command has exited, the local program is gone, or the session ends
+// for another reason.
+func (b *shellBridge) run(ctx context.Context, end context.CancelCauseFunc) error {
+	stdin := make(chan *warrenv1.ShellInput, maxQueuedInput)
+	for _, task := range []func() error{
+		func() error { return b.readProgram(ctx, stdin) },
+		func() error { return b.writeInput(ctx, stdin) },
+		func() error { return b.sendPaths(ctx) },
 	} {
 		go func() { // ends with ctx, or when the program's handler returns
-			if err := part(); err != nil {
+			if err := task(); err != nil {
 				end(err)
 			}
 		}()
 	}
-	exit, err := b.client.Run(ctx)
+
+	exit, err := b.link.Run(ctx)
 	if err == nil {
 		return b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Exit{Exit: &warrenv1.ShellExit{
 			Code: int32(exit.Code), Signal: exit.Signal,
 		}}})
 	}
 	switch {
-	case b.hungUp.Load() && (b.client.Attached == nil || terminal.Gone(err)):
+	case b.hungUp.Load() && (b.link.Attached == nil || terminal.Gone(err)):
 		return nil
 	case ctx.Err() != nil:
-		return endedBy(ctx, err)
+		return sessionEndFault(ctx, err)
 	}
 	return err
 }
 
-// stdinQueue bounds how many pieces of input wait for the device. A program
-// keeps within it by waiting for ShellOutput.acked.
-const stdinQueue = 256
+// maxQueuedInput limits how many pieces of input may wait for the device. A program stays within
+// the limit by waiting for ShellOutput.acked.
+const maxQueuedInput = 256
 
 var (
-	// errProgramEnded: the local program went without waiting for the command.
+	// errProgramEnded means that the local program left without waiting for the remote command.
 	errProgramEnded = errors.New("the local program ended")
 	errTooFast      = errors.New("the local program does not wait for its input to be taken")
 )
 
-// feed sorts what the program sends. It never waits for the device's process:
-// acknowledgements behind input must get through.
-func (b *bridge) feed(ctx context.Context, stdin chan<- *warrenv1.ShellInput) error {
+// readProgram dispatches the program's messages. It queues input on stdin and never waits for the
+// remote process, because acknowledgements that follow the input must still get through.
+func (b *shellBridge) readProgram(ctx context.Context, stdin chan<- *warrenv1.ShellInput) error {
 	for {
 		in, err := b.program.Receive()
 		if err != nil {
 			return errProgramEnded
 		}
+
 		switch i := in.GetInput().(type) {
 		case *warrenv1.ShellInput_Stdin, *warrenv1.ShellInput_StdinEnd:
 			select {
@@ -230,17 +244,17 @@ func (b *bridge) feed(ctx context.Context, stdin chan<- *warrenv1.ShellInput) er
 				return errTooFast
 			}
 		case *warrenv1.ShellInput_Window:
-			err = b.client.Resize(ctx, int(i.Window.GetColumns()), int(i.Window.GetRows()))
+			err = b.link.Resize(ctx, int(i.Window.GetColumns()), int(i.Window.GetRows()))
 		case *warrenv1.ShellInput_Signal:
-			err = b.client.Signal(ctx, i.Signal)
+			err = b.link.Signal(ctx, i.Signal)
 		case *warrenv1.ShellInput_HangUp:
 			b.hungUp.Store(true)
-			if b.client.Attached == nil {
+			if b.link.Attached == nil {
 				return errProgramEnded
 			}
-			err = b.client.HangUp(ctx)
+			err = b.link.HangUp(ctx)
 		case *warrenv1.ShellInput_Acked:
-			err = b.acknowledge(ctx, i.Acked)
+			err = b.acknowledgeOutput(ctx, i.Acked)
 		}
 		if err != nil && !errors.Is(err, io.ErrClosedPipe) {
 			return err
@@ -248,9 +262,10 @@ func (b *bridge) feed(ctx context.Context, stdin chan<- *warrenv1.ShellInput) er
 	}
 }
 
-// typed hands input to the device as its process takes it.
-func (b *bridge) typed(ctx context.Context, stdin <-chan *warrenv1.ShellInput) error {
-	var taken uint64
+// writeInput sends queued input to the device as fast as the remote process reads it, and
+// acknowledges the input to the program.
+func (b *shellBridge) writeInput(ctx context.Context, stdin <-chan *warrenv1.ShellInput) error {
+	var bytesWritten uint64
 	for {
 		select {
 		case <-ctx.Done():
@@ -258,18 +273,19 @@ func (b *bridge) typed(ctx context.Context, stdin <-chan *warrenv1.ShellInput) e
 		case in := <-stdin:
 			var err error
 			if in.GetStdinEnd() {
-				err = b.client.CloseStdin(ctx)
+				err = b.link.CloseStdin(ctx)
 			} else {
-				err = b.client.Write(ctx, in.GetStdin())
-				taken += uint64(len(in.GetStdin()))
+				err = b.link.Write(ctx, in.GetStdin())
+				bytesWritten += uint64(len(in.GetStdin()))
 			}
 			if errors.Is(err, io.ErrClosedPipe) || ctx.Err() != nil {
-				return nil // the process has ended; its exit is on the way
+				return nil // the process has ended, and run will report its exit
 			}
 			if err != nil {
 				return err
 			}
-			if err := b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Acked{Acked: taken}}); err != nil {
+
+			if err := b.send(&warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Acked{Acked: bytesWritten}}); err != nil {
 				return err
 			}
 		}

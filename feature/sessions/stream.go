@@ -20,34 +20,36 @@ import (
 	"warren/session/shell"
 )
 
-// OpenSession implements client.Opener for the local caller of ctx.
+// OpenSession implements client.Opener for the local caller in ctx.
 func (ss *Sessions) OpenSession(ctx context.Context, r client.SessionRequest) (client.Session, error) {
 	s, err := ss.openStream(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	s.watch(r.Moved)
+	s.startWatchers(r.Moved)
 	return s, nil
 }
 
+// openStream opens a session. The caller must then call startWatchers.
 func (ss *Sessions) openStream(ctx context.Context, r client.SessionRequest) (*stream, error) {
-	to, err := ss.destination(ctx, r.Device, r.Verb)
+	to, err := ss.resolveDestination(ctx, r.Device, r.Verb)
 	if err != nil {
 		return nil, err
 	}
-	ctx, own, err := ss.begin(ctx, to, r)
+	ctx, sess, err := ss.openOutgoing(ctx, to, r)
 	if err != nil {
 		return nil, err
 	}
 	if r.Verb == shell.Verb && shell.Holds(r.Payload) {
 		ss.terminalHosts.add(to.device.ID)
-		own.opened.heldOn.Store(&to.device.Name)
+		sess.openedSession.heldOn.Store(&to.device.Name)
 	}
-	s := &stream{own: own, life: ctx, close: sync.OnceFunc(func() {
+
+	s := &stream{outgoing: sess, ctx: ctx, close: sync.OnceFunc(func() {
 		if errors.Is(context.Cause(ctx), session.ErrLost) {
-			own.Drop()
+			sess.Drop()
 		}
-		own.close()
+		sess.close()
 	})}
 	if to.host == nil {
 		s.deviceID = to.device.ID.String()
@@ -59,35 +61,37 @@ func (ss *Sessions) openStream(ctx context.Context, r client.SessionRequest) (*s
 	return s, nil
 }
 
-// stream is an outgoing session as a client.Session.
+// stream adapts an outgoing session to the interface client.Session.
 type stream struct {
-	own   *outgoing
-	life  context.Context //nolint:containedctx // its cause is why the session has ended
-	close func()
+	outgoing *outgoing
+	ctx      context.Context //nolint:containedctx // its cause is why the session has ended
+	close    func()
 	// deviceID is empty for an adopted host.
 	deviceID string
-	// watchers run beside it, and end it with an error.
+	// watchers are extra tasks that run during the session. An error from one of them ends the
+	// session.
 	watchers []func() error
 }
 
-func (s *stream) watch(moved func(*warrenv1.Path)) {
-	s.own.beside(s.life, func(path *warrenv1.Path) error {
-		if moved != nil {
-			moved(path)
+// startWatchers starts the session's background tasks. onPathChange may be nil.
+func (s *stream) startWatchers(onPathChange func(*warrenv1.Path)) {
+	s.outgoing.startTasks(s.ctx, func(path *warrenv1.Path) error {
+		if onPathChange != nil {
+			onPathChange(path)
 		}
 		return nil
 	}, s.watchers...)
 }
 
-func (s *stream) ID() session.ID       { return s.own.ID() }
-func (s *stream) Path() *warrenv1.Path { return s.own.path }
+func (s *stream) ID() session.ID       { return s.outgoing.ID() }
+func (s *stream) Path() *warrenv1.Path { return s.outgoing.initialPath }
 
-func (s *stream) Recorded() bool { return s.own.Recorded() }
+func (s *stream) Recorded() bool { return s.outgoing.Recorded() }
 
-func (s *stream) Technician(context.Context) string { return s.own.technician }
+func (s *stream) Technician(context.Context) string { return s.outgoing.technician }
 
 func (s *stream) Send(ctx context.Context, message []byte) error {
-	err := s.own.Stream().Send(ctx, message)
+	err := s.outgoing.Stream().Send(ctx, message)
 	if err == nil || ctx.Err() != nil || errors.Is(err, session.ErrInvalid) {
 		return err
 	}
@@ -95,38 +99,40 @@ func (s *stream) Send(ctx context.Context, message []byte) error {
 }
 
 func (s *stream) Receive(ctx context.Context) ([]byte, error) {
-	message, err := s.own.Stream().Receive(ctx)
+	message, err := s.outgoing.Stream().Receive(ctx)
 	if err == nil || ctx.Err() != nil {
 		return message, err
 	}
-	return nil, s.why(err)
+	return nil, s.endError(err)
 }
 
-// why is io.EOF for an end in order, else a fault.
-func (s *stream) why(err error) error {
-	cause := context.Cause(s.life)
+// endError returns io.EOF if the session has ended cleanly, and otherwise a fault. err is the error
+// of Receive, or nil.
+func (s *stream) endError(err error) error {
+	cause := context.Cause(s.ctx)
 	if errors.Is(cause, io.EOF) || cause == nil && errors.Is(err, io.EOF) {
 		return io.EOF
 	}
-	return endedBy(s.life, err)
+	return sessionEndFault(s.ctx, err)
 }
 
 func (s *stream) Connect(ctx context.Context, label []byte) (session.Conn, error) {
-	return sideConnection(ctx, s.own.Conn, label)
+	return openSideConnection(ctx, s.outgoing.Conn, label)
 }
 
 func (s *stream) Close() error {
-	s.own.end(io.EOF)
+	s.outgoing.end(io.EOF)
 	s.close()
 	return nil
 }
 
-func sideConnection(ctx context.Context, of *broker.Conn, label []byte) (session.Conn, error) {
-	conn, err := of.Connect(ctx, label)
+func openSideConnection(ctx context.Context, sessionConn *broker.Conn, label []byte) (session.Conn, error) {
+	conn, err := sessionConn.Connect(ctx, label)
 	return conn, client.SessionFault(err)
 }
 
-// rawRoute serves a plain connection to a local program, once the machine is a member.
+// rawRoute returns a route on which serve takes over a local program's connection from HTTP. The
+// route refuses requests until the machine is a member.
 func rawRoute[R any, P interface {
 	*R
 	proto.Message
@@ -141,9 +147,9 @@ func rawRoute[R any, P interface {
 	})}
 }
 
-// passStream opens a session for a verb and copies between the two. Each ends as
-// the other has: in order, or lost.
-func (ss *Sessions) passStream(ctx context.Context, r *warrenv1.StreamRequest, take rawconn.Take) error {
+// relayStream opens a session for a CLI command, and copies between the command's connection and
+// the session. When one side ends, the other ends in the same way: cleanly, or as lost.
+func (ss *Sessions) relayStream(ctx context.Context, r *warrenv1.StreamRequest, take rawconn.Take) error {
 	s, err := ss.openStream(ctx, client.SessionRequest{
 		Device: r.GetDevice(), Verb: r.GetVerb(), User: r.GetUser(), Reason: r.GetReason(), Payload: r.GetPayload(), Detail: r.GetDetail(),
 		Patient: r.GetPatient(), Transport: session.Transport(r.GetTransport()), Via: r.GetVia(),
@@ -152,6 +158,7 @@ func (ss *Sessions) passStream(ctx context.Context, r *warrenv1.StreamRequest, t
 		return err
 	}
 	defer s.Close()
+
 	id := s.ID()
 	opened, err := proto.Marshal(&warrenv1.StreamOpened{Session: id[:], Path: s.Path(), DeviceId: s.deviceID, Recorded: s.Recorded()})
 	if err != nil {
@@ -161,57 +168,63 @@ func (ss *Sessions) passStream(ctx context.Context, r *warrenv1.StreamRequest, t
 	if err != nil {
 		return err
 	}
-	verb := framed.New(conn, framed.Config{})
-	_ = verb.Send(ctx, opened) // a verb that has gone is noticed below
-	s.watch(func(path *warrenv1.Path) {
+
+	command := framed.New(conn, framed.Config{})
+	_ = command.Send(ctx, opened) // if the command is gone, the select below notices
+	s.startWatchers(func(path *warrenv1.Path) {
 		if note, err := proto.Marshal(path); err == nil {
-			_ = verb.Note(s.life, note)
+			_ = command.Note(s.ctx, note)
 		}
 	})
+
 	var copies sync.WaitGroup
 	copies.Go(func() {
-		if err := framed.Relay(s.life, s.own.Stream(), verb); err != nil {
-			s.own.end(err)
+		if err := framed.Relay(s.ctx, s.outgoing.Stream(), command); err != nil {
+			s.outgoing.end(err)
 		}
 	})
 	copies.Go(func() {
-		if err := framed.Relay(s.life, verb, s.own.Stream()); err != nil {
-			s.own.end(s.why(err))
+		if err := framed.Relay(s.ctx, command, s.outgoing.Stream()); err != nil {
+			s.outgoing.end(s.endError(err))
 		}
 	})
 	select {
-	case <-s.life.Done():
-	case <-verb.Lost():
-		s.own.end(session.ErrLost)
+	case <-s.ctx.Done():
+	case <-command.Lost():
+		s.outgoing.end(session.ErrLost)
 	}
 	copies.Wait()
-	var words []byte
-	if err := s.why(nil); !errors.Is(err, io.EOF) {
-		words = fault.Marshal(err)
+
+	var encodedFault []byte
+	if err := s.endError(nil); !errors.Is(err, io.EOF) {
+		encodedFault = fault.Marshal(err)
 	}
-	verb.End(ctx, words)
+	command.End(ctx, encodedFault)
 	return nil
 }
 
-// passConnection gives a verb a side connection of a session that is open.
-func (ss *Sessions) passConnection(ctx context.Context, r *warrenv1.AttachRequest, take rawconn.Take) error {
+// relaySideConnection opens a side connection of an open session, and joins it to a CLI command's
+// connection.
+func (ss *Sessions) relaySideConnection(ctx context.Context, r *warrenv1.AttachRequest, take rawconn.Take) error {
 	if _, err := ss.caller.Who(ctx); err != nil {
 		return err
 	}
+
 	var id session.ID
 	copy(id[:], r.GetSession())
-	own := ss.opened.find(id)
-	if own == nil {
+	entry := ss.opened.findByID(id)
+	if entry == nil {
 		return client.SessionFault(session.ErrLost)
 	}
-	far, err := sideConnection(ctx, own.conn, r.GetLabel())
+
+	toDevice, err := openSideConnection(ctx, entry.conn, r.GetLabel())
 	if err != nil {
 		return err
 	}
-	near, err := take()
+	toCommand, err := take()
 	if err != nil {
-		return errors.Join(err, far.Close())
+		return errors.Join(err, toDevice.Close())
 	}
-	_ = session.Join(near, far) // both ends see for themselves how it went
+	_ = session.Join(toCommand, toDevice) // both ends notice a failure by themselves
 	return nil
 }

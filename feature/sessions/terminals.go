@@ -21,12 +21,14 @@ import (
 )
 
 const (
-	// terminalsWait is how long a list waits for devices.
-	terminalsWait = 3 * time.Second
-	// silentHost is how long a device that does not answer is still asked.
-	silentHost = 7 * 24 * time.Hour
+	// terminalsTimeout is how long a list of terminals waits for answers.
+	terminalsTimeout = 3 * time.Second
+	// silentDeviceExpiry is how long a device that does not answer stays in terminalHosts.
+	silentDeviceExpiry = 7 * 24 * time.Hour
 )
 
+// terminalService lists and ends the local technician's held terminals. A held terminal keeps
+// running on its device after its session has ended, and can be resumed.
 type terminalService struct{ sessions *Sessions }
 
 // List implements TerminalService.
@@ -38,9 +40,10 @@ func (ss *Sessions) listTerminals(ctx context.Context, req *warrenv1.ListTermina
 	if _, err := ss.caller.Who(ctx); err != nil {
 		return nil, err
 	}
+
 	out := &warrenv1.ListTerminalsResponse{}
 	if req.GetDevice() == "" {
-		out = ss.terminalsAnywhere(ctx)
+		out = ss.terminalsOnKnownDevices(ctx)
 	} else {
 		d, err := ss.devices.Live(req.GetDevice())
 		if err != nil {
@@ -55,6 +58,7 @@ func (ss *Sessions) listTerminals(ctx context.Context, req *warrenv1.ListTermina
 			return nil, err
 		}
 	}
+
 	slices.Sort(out.Unreachable)
 	slices.SortFunc(out.Terminals, func(a, b *warrenv1.HeldTerminal) int {
 		return cmp.Or(cmp.Compare(a.GetSince(), b.GetSince()), cmp.Compare(a.GetId(), b.GetId()))
@@ -68,20 +72,22 @@ func (s terminalService) End(ctx context.Context, req *warrenv1.EndTerminalReque
 }
 
 func (ss *Sessions) endTerminal(ctx context.Context, req *warrenv1.EndTerminalRequest) (*warrenv1.EndTerminalResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*openTime)
+	ctx, cancel := context.WithTimeout(ctx, 2*openTimeout)
 	defer cancel()
 	all, err := ss.listTerminals(ctx, &warrenv1.ListTerminalsRequest{Device: req.GetDevice()})
 	if err != nil {
 		return nil, err
 	}
-	if t := terminalOf(all, req.GetId()); t != nil {
+
+	if t := findOwnTerminal(all, req.GetId()); t != nil {
 		return &warrenv1.EndTerminalResponse{}, terminal.End(ctx, ss, t)
 	}
 	return nil, fault.New(fault.NotFound, "you have no terminal %.40q", req.GetId()).Try("warren shell --list").Says(fault.TerminalGone)
 }
 
-// terminalOf is the caller's own terminal that a session has opened or last attached to, or nil.
-func terminalOf(all *warrenv1.ListTerminalsResponse, sessionID string) *warrenv1.HeldTerminal {
+// findOwnTerminal returns the terminal that the given session has opened or was last attached to,
+// or nil. It ignores terminals that a colleague has only offered to the caller.
+func findOwnTerminal(all *warrenv1.ListTerminalsResponse, sessionID string) *warrenv1.HeldTerminal {
 	for _, t := range all.GetTerminals() {
 		if !t.GetOffered() && (t.GetId() == sessionID || t.GetSession() == sessionID) {
 			return t
@@ -90,47 +96,53 @@ func terminalOf(all *warrenv1.ListTerminalsResponse, sessionID string) *warrenv1
 	return nil
 }
 
-// terminalsAnywhere asks all remembered devices at once.
-func (ss *Sessions) terminalsAnywhere(ctx context.Context) *warrenv1.ListTerminalsResponse {
-	wait := terminalsWait
+// terminalsOnKnownDevices queries all devices in terminalHosts in parallel, and prunes that set by
+// their answers.
+func (ss *Sessions) terminalsOnKnownDevices(ctx context.Context) *warrenv1.ListTerminalsResponse {
+	wait := terminalsTimeout
 	if deadline, ok := ctx.Deadline(); ok {
-		wait = min(wait, time.Until(deadline)*3/4) // a caller in a hurry gets what there is
+		// Leave time to return a partial list before the caller's deadline.
+		wait = min(wait, time.Until(deadline)*3/4)
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
+
 	out := &warrenv1.ListTerminalsResponse{}
 	var mu sync.Mutex
-	var asked sync.WaitGroup
-	for _, id := range ss.terminalHosts.list() {
+	var queries sync.WaitGroup
+	for _, id := range ss.terminalHosts.nodeIDs() {
 		d, ok := ss.machine.Shown().Device(id)
 		if !ok || d.Revoked {
 			continue
 		}
-		asked.Go(func() {
+
+		queries.Go(func() {
 			held, err := ss.terminalsOn(ctx, d)
 			mu.Lock()
 			defer mu.Unlock()
 			out.Terminals = append(out.Terminals, held...)
 			if err != nil && fault.KindOf(err) != fault.Denied {
 				out.Unreachable = append(out.Unreachable, d.Name)
-				ss.terminalHosts.forget(id, silentHost)
+				ss.terminalHosts.removeIfOlder(id, silentDeviceExpiry)
 			} else if len(held) == 0 {
-				ss.terminalHosts.forget(id, time.Minute) // unless one is just being opened
+				// The minute allows for a terminal that is just being opened.
+				ss.terminalHosts.removeIfOlder(id, time.Minute)
 			}
 		})
 	}
-	asked.Wait()
+	queries.Wait()
 	return out
 }
 
 // terminalsOn returns the terminals on d that this node's technician can resume.
 func (ss *Sessions) terminalsOn(ctx context.Context, d trust.Device) ([]*warrenv1.HeldTerminal, error) {
-	ctx, cancel := context.WithTimeout(ctx, openTime)
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	answer, err := ss.askTerminals(ctx, d)
+	answer, err := ss.queryTerminals(ctx, d)
 	if err != nil {
 		return nil, err
 	}
+
 	var held []*warrenv1.HeldTerminal
 	for _, t := range answer.GetTerminals() {
 		if _, err := session.ParseID(t.GetId()); err == nil {
@@ -144,13 +156,14 @@ func (ss *Sessions) terminalsOn(ctx context.Context, d trust.Device) ([]*warrenv
 	return held, nil
 }
 
-func (ss *Sessions) askTerminals(ctx context.Context, d trust.Device) (*warrenv1.ListTerminalsResponse, error) {
+func (ss *Sessions) queryTerminals(ctx context.Context, d trust.Device) (*warrenv1.ListTerminalsResponse, error) {
 	if d.ID == ss.machine.ID && caller.PasskeyOf(ctx).Name != "" { // a phone cannot resume them
 		return &warrenv1.ListTerminalsResponse{}, nil
 	}
 	if d.ID == ss.machine.ID {
 		return peerTerminals{ss}.resumableFrom(ctx, ss.machine.ID)
 	}
+
 	if _, err := ss.peers.ReachOnline(ctx, d); err != nil {
 		return nil, err
 	}
@@ -163,7 +176,7 @@ func (ss *Sessions) askTerminals(ctx context.Context, d trust.Device) (*warrenv1
 	return answer, err
 }
 
-// peerTerminals answers members inside the overlay.
+// peerTerminals answers other members' calls about held terminals.
 type peerTerminals struct{ ss *Sessions }
 
 // List implements PeerTerminalService.
@@ -175,7 +188,8 @@ func (s peerTerminals) List(ctx context.Context, _ *warrenv1.ListTerminalsReques
 	return s.resumableFrom(ctx, p.ID)
 }
 
-// Offered implements PeerTerminalService. It only adds the device to those that lists ask.
+// Offered implements PeerTerminalService. The calling device announces that it holds a terminal
+// that is offered to this node's technician. Offered only adds that device to terminalHosts.
 func (s peerTerminals) Offered(ctx context.Context, _ *warrenv1.TerminalOfferedRequest) (*warrenv1.TerminalOfferedResponse, error) {
 	p, err := caller.Peer(ctx)
 	if err != nil {
@@ -185,6 +199,8 @@ func (s peerTerminals) Offered(ctx context.Context, _ *warrenv1.TerminalOfferedR
 	return &warrenv1.TerminalOfferedResponse{}, nil
 }
 
+// resumableFrom returns the terminals on this machine that belong to, or are offered to, the
+// technician at node.
 func (s peerTerminals) resumableFrom(ctx context.Context, node identity.NodeID) (*warrenv1.ListTerminalsResponse, error) {
 	all, err := s.ss.terminals.List(ctx)
 	out := &warrenv1.ListTerminalsResponse{}
@@ -197,9 +213,10 @@ func (s peerTerminals) resumableFrom(ctx context.Context, node identity.NodeID) 
 	return out, err
 }
 
-// heldHere are the terminals on this machine; none if their holder does not answer.
-func (ss *Sessions) heldHere(ctx context.Context) (out []*warrenv1.HeldTerminal) {
-	ctx, cancel := context.WithTimeout(ctx, terminalsWait)
+// localTerminals returns the terminals held on this machine. It returns none if the holder process
+// does not answer.
+func (ss *Sessions) localTerminals(ctx context.Context) (out []*warrenv1.HeldTerminal) {
+	ctx, cancel := context.WithTimeout(ctx, terminalsTimeout)
 	defer cancel()
 	all, _ := ss.terminals.List(ctx)
 	for _, t := range all {
@@ -210,14 +227,17 @@ func (ss *Sessions) heldHere(ctx context.Context) (out []*warrenv1.HeldTerminal)
 	return out
 }
 
-// endHeld hangs up the terminal of a session that is killed, on another device, and reports
-// whether there was one. device is empty unless it is known to hold the terminal. That is no longer
-// known once the connection is lost, so a device that does not answer may then be the one.
-func (ss *Sessions) endHeld(ctx context.Context, id, device string) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*openTime)
+// endRemoteTerminal hangs up the terminal that another device holds for a session, and reports
+// whether there was such a terminal. device names that device if it is known.
+//
+// The device is unknown once the session's connection is lost. All devices in terminalHosts are
+// then queried. If the terminal is not found and a device does not answer, the result is an error,
+// because that device may hold the terminal.
+func (ss *Sessions) endRemoteTerminal(ctx context.Context, sessionID, device string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*openTimeout)
 	defer cancel()
 	all, err := ss.listTerminals(ctx, &warrenv1.ListTerminalsRequest{Device: device})
-	switch t := terminalOf(all, id); {
+	switch t := findOwnTerminal(all, sessionID); {
 	case err != nil && device != "":
 		return true, err
 	case t != nil:

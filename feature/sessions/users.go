@@ -22,22 +22,23 @@ import (
 )
 
 const (
-	// maxUsers bounds a list of users, and namedUsers how many of them an error names.
-	maxUsers, namedUsers = 50, 10
-	// maxUserName is in bytes.
+	// maxUsers limits a list of users, and maxUsersInHint limits how many of them an error's hint
+	// names.
+	maxUsers, maxUsersInHint = 50, 10
+	// maxUserName limits the length of a user name, in bytes.
 	maxUserName = 256
 )
 
-// peerUsers tells technicians as whom they can work on this machine. That is no more
-// than they would find out by trying.
+// peerUsers tells technicians which OS users they may work as on this machine. That reveals no more
+// than they could find out by trying.
 type peerUsers struct {
 	Plan func() session.Plan
-	// Names and Find are account.Names and account.Identify.
+	// Names and Find are account.Names and account.Identify, except in tests.
 	Names func() []string
 	Find  func(session.Request) (account.Account, error)
 }
 
-// newPeerUsers answers by this machine's accounts.
+// newPeerUsers returns a peerUsers that looks up this machine's real accounts.
 func newPeerUsers(plan func() session.Plan) peerUsers {
 	return peerUsers{Plan: plan, Names: account.Names, Find: account.Identify}
 }
@@ -51,27 +52,33 @@ func (s peerUsers) List(ctx context.Context, req *warrenv1.ListUsersRequest) (*w
 	return s.listFor(ctx, p.ID, req)
 }
 
+// listFor returns the OS users that the technician at node may use for the requested verb.
 func (s peerUsers) listFor(ctx context.Context, node identity.NodeID, req *warrenv1.ListUsersRequest) (*warrenv1.ListUsersResponse, error) {
 	plan := s.Plan()
 	out := &warrenv1.ListUsersResponse{}
 	i := slices.IndexFunc(plan.Technicians, func(t session.Technician) bool { return t.Node == node })
-	// Grants for other verbs allow any user, so they would reveal all accounts.
+	// For a verb that takes no user, a grant allows any user, so the list would reveal all
+	// accounts.
 	if i < 0 || !policy.Verb(req.GetVerb()).TakesUser() {
 		return out, nil
 	}
+
 	key := plan.Technicians[i].Key
-	var named []string
+	var namedInGrants []string
 	for _, g := range plan.Grants {
 		if g.Technician.Equal(key) {
-			named = append(named, g.Users...)
+			namedInGrants = append(namedInGrants, g.Users...)
 		}
 	}
+
 	var found []account.Account
 	local := s.Names()
-	directoryHangs := false
-	for _, name := range candidates(req.GetPreferred(), slices.Concat(local, named)) {
-		if directoryHangs && name != session.Root && !slices.Contains(local, name) {
-			continue // the caller would not wait a second time
+	directoryFailed := false
+	for _, name := range candidateUsers(req.GetPreferred(), slices.Concat(local, namedInGrants)) {
+		if directoryFailed && name != session.Root && !slices.Contains(local, name) {
+			// Skip further names that need the directory service: the caller would not wait for a
+			// second timeout.
+			continue
 		}
 		if _, err := plan.Authorise(key, "", req.GetVerb(), name); err != nil {
 			continue
@@ -80,14 +87,15 @@ func (s peerUsers) listFor(ctx context.Context, node identity.NodeID, req *warre
 			out.More = true
 			continue
 		}
+
 		a, err := s.Find(session.Request{Verb: req.GetVerb(), OSUser: name})
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 		if refusal, ok := errors.AsType[*session.Refusal](err); ok && refusal.Cause == session.CauseDirectory {
-			directoryHangs = true
+			directoryFailed = true
 		}
-		// On Windows an account has several names.
+		// On Windows an account has several names. List it only once.
 		if err == nil && !slices.ContainsFunc(found, func(b account.Account) bool { return a.SID != "" && a.SID == b.SID }) {
 			found = append(found, a)
 			out.Users = append(out.Users, name)
@@ -96,14 +104,15 @@ func (s peerUsers) listFor(ctx context.Context, node identity.NodeID, req *warre
 	return out, nil
 }
 
-// candidates are the names to try, each once: the preferred one first, and root last.
-func candidates(preferred string, names []string) []string {
+// candidateUsers returns the valid names without duplicates. The preferred name comes first. Root
+// comes last, unless it is the preferred name.
+func candidateUsers(preferred string, names []string) []string {
 	seen := map[string]bool{session.Any: true}
 	names = slices.DeleteFunc(names, func(name string) bool { return name == session.Root })
 	return slices.DeleteFunc(slices.Concat([]string{preferred}, names, []string{session.Root}), func(name string) bool {
-		again := seen[name]
+		isDuplicate := seen[name]
 		seen[name] = true
-		return again || !isUserName(name)
+		return isDuplicate || !isUserName(name)
 	})
 }
 
@@ -115,10 +124,10 @@ type userService struct{ sessions *Sessions }
 
 // List implements UserService.
 func (s userService) List(ctx context.Context, req *warrenv1.ListUsersRequest) (*warrenv1.ListUsersResponse, error) {
-	return s.sessions.users(ctx, req.GetDevice(), req.GetVerb())
+	return s.sessions.listUsers(ctx, req.GetDevice(), req.GetVerb())
 }
 
-func (ss *Sessions) users(ctx context.Context, device, verb string) (*warrenv1.ListUsersResponse, error) {
+func (ss *Sessions) listUsers(ctx context.Context, device, verb string) (*warrenv1.ListUsersResponse, error) {
 	d, err := ss.devices.Live(device)
 	if err != nil {
 		return nil, err
@@ -126,27 +135,27 @@ func (ss *Sessions) users(ctx context.Context, device, verb string) (*warrenv1.L
 	return ss.usersOn(ctx, d, verb)
 }
 
-// DefaultUser is the user for a console session that names none: the one with the
-// caller's own name. If the device would let in only others, the error names them.
+// DefaultUser returns the OS user for a console session that names none, which is the user with the
+// caller's own name. If the device admits only other users, the error names them.
 func (ss *Sessions) DefaultUser(ctx context.Context, device, verb string) (string, error) {
-	own := ownName(ctx)
-	list, err := ss.users(ctx, device, verb)
+	ownName := callerUserName(ctx)
+	list, err := ss.listUsers(ctx, device, verb)
 	switch users := list.GetUsers(); {
 	case err != nil && fault.KindOf(err) == fault.Unavailable:
 		return "", err
-	case len(users) > 0 && users[0] != own:
+	case len(users) > 0 && users[0] != ownName:
 		return "", fault.New(fault.Denied, "there is no user with your own name that you can work as on this device").
-			Try("%s", chooseUser(list)).Because("refused").Says(fault.ChooseUser)
-	case own == "":
+			Try("%s", formatUsersHint(list)).Because("refused").Says(fault.ChooseUser)
+	case ownName == "":
 		return "", fault.New(fault.Invalid, "cannot find your user name").Try("the name of a user on the device").Says(fault.ChooseUser)
 	}
-	return own, nil // if that is refused, the device says why
+	return ownName, nil // if the device refuses this user, it will say why
 }
 
-// ownName is what the local caller is called on devices; empty where that is unknown.
-func ownName(ctx context.Context) string {
+// callerUserName returns the local caller's login name for use on devices, or "" if it is unknown.
+func callerUserName(ctx context.Context) string {
 	uid := caller.UID(ctx)
-	if uid == 0 { // on Windows any elevated administrator
+	if uid == 0 { // on Windows, every elevated administrator has uid 0
 		return session.Root
 	}
 	u, err := platform.LookupUID(uid)
@@ -156,10 +165,11 @@ func ownName(ctx context.Context) string {
 	return platform.LoginName(u)
 }
 
-// usersOn asks d as whom the technician of ctx can do verb there.
+// usersOn asks d for the OS users that the technician in ctx may use there for verb.
 func (ss *Sessions) usersOn(ctx context.Context, d trust.Device, verb string) (*warrenv1.ListUsersResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, openTime)
+	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
+
 	if _, err := ss.caller.Who(ctx); err != nil {
 		return nil, err
 	}
@@ -169,10 +179,12 @@ func (ss *Sessions) usersOn(ctx context.Context, d trust.Device, verb string) (*
 	if err := directory.CheckPrivate(d, verb); err != nil {
 		return nil, err
 	}
-	req := &warrenv1.ListUsersRequest{Verb: verb, Preferred: ownName(ctx)}
+
+	req := &warrenv1.ListUsersRequest{Verb: verb, Preferred: callerUserName(ctx)}
 	if d.ID == ss.machine.ID {
 		return newPeerUsers(func() session.Plan { return ss.machine.Plan().Session }).listFor(ctx, ss.machine.ID, req)
 	}
+
 	if _, err := ss.peers.ReachOnline(ctx, d); err != nil {
 		return nil, err
 	}
@@ -189,32 +201,35 @@ func (ss *Sessions) usersOn(ctx context.Context, d trust.Device, verb string) (*
 	return list, nil
 }
 
-// withUsers adds to the refusal of a user those that the device would let in.
-func (ss *Sessions) withUsers(ctx context.Context, refusal error, to destination, verb, refused string) error {
+// withUsersHint adds a hint to a device's refusal of an OS user. The hint names the users that the
+// device would admit. Other errors are returned unchanged.
+func (ss *Sessions) withUsersHint(ctx context.Context, refusal error, to destination, verb, refusedUser string) error {
 	f := fault.Of(refusal)
 	aboutUser := []fault.Code{fault.NoGrantUser, fault.NoUser, fault.NoLogin, fault.NotLoggedIn}
 	if to.host != nil || !slices.Contains(aboutUser, f.Said.Code) {
 		return refusal
 	}
+
 	list, err := ss.usersOn(ctx, to.device, verb)
 	if err != nil {
 		return refusal
 	}
-	if list.Users = slices.DeleteFunc(list.Users, func(name string) bool { return name == refused }); len(list.Users) == 0 {
+	if list.Users = slices.DeleteFunc(list.Users, func(name string) bool { return name == refusedUser }); len(list.Users) == 0 {
 		return refusal
 	}
-	hint := chooseUser(list)
+
+	hint := formatUsersHint(list)
 	if _, rest, found := strings.Cut(f.Hint, ", or "); found {
 		hint += ", or " + rest
 	}
 	return f.Try("%s", hint)
 }
 
-// chooseUser is a hint that names the users.
-func chooseUser(list *warrenv1.ListUsersResponse) string {
+// formatUsersHint returns a hint that asks the caller to choose one of the listed users.
+func formatUsersHint(list *warrenv1.ListUsersResponse) string {
 	users := list.GetUsers()
-	if len(users) > namedUsers { // root is the last
-		users = slices.Concat(users[:namedUsers-1], users[len(users)-1:])
+	if len(users) > maxUsersInHint { // keep the last name, which may be root
+		users = slices.Concat(users[:maxUsersInHint-1], users[len(users)-1:])
 	}
 	names := strings.Join(users, ", ")
 	if len(users) < len(list.GetUsers()) {

@@ -76,7 +76,7 @@ func TestUsersAreThoseThatTheGrantAllowsAndTheDeviceHas(t *testing.T) {
 	if len(many.GetUsers()) != maxUsers+1 || !many.GetMore() {
 		t.Errorf("of many users: %v", many)
 	}
-	if hint := chooseUser(many); !strings.HasSuffix(hint, "kim, bob, u0, u1, u2, u3, u4, u5, u6, root and others") {
+	if hint := formatUsersHint(many); !strings.HasSuffix(hint, "kim, bob, u0, u1, u2, u3, u4, u5, u6, root and others") {
 		t.Errorf("the hint is %q", hint)
 	}
 }
