@@ -12,53 +12,56 @@ import (
 	"warren/session/forward"
 )
 
-// reconnectWait is how long a new connection waits for a forward that reconnects.
+// reconnectWait is how long a new connection waits while its forward is reconnecting.
 const reconnectWait = 10 * time.Second
 
-var errFull = fault.New(fault.Unavailable, "a connection was refused: a forward carries at most %d at once", forward.MaxConnections)
+var errTooManyConnections = fault.New(fault.Unavailable, "a connection was refused: a forward carries at most %d at once", forward.MaxConnections)
 
-// outbound takes a connection of the local listener through the device.
-func (e *entry) outbound(ctx context.Context, c io.ReadWriteCloser) {
-	e.count(1)
-	defer e.count(-1)
+// serveOutbound forwards a connection from the local listener through the device.
+func (e *entry) serveOutbound(ctx context.Context, c io.ReadWriteCloser) {
+	e.addConnections(1)
+	defer e.addConnections(-1)
 	if e.spec.GetKind() == SOCKS {
-		e.proxy(ctx, c)
+		e.serveSOCKS(ctx, c)
 		return
 	}
-	side, err := e.dial(ctx, targetOf(e.spec))
-	e.outcome(ctx, err)
+
+	side, err := e.dialThroughDevice(ctx, targetOf(e.spec))
+	e.recordOutcome(ctx, err)
 	if err != nil {
 		session.Reset(c)
 		return
 	}
-	_ = session.Join(c, side) // the programs at both ends see how it went
+	_ = session.Join(c, side) // the programs at both ends notice a failure by themselves
 }
 
-// proxy serves a SOCKS client.
-func (e *entry) proxy(ctx context.Context, c io.ReadWriteCloser) {
-	slow := time.AfterFunc(socksTimeout, func() { _ = c.Close() })
+// serveSOCKS reads a SOCKS client's destination, and connects the client to it through the device.
+func (e *entry) serveSOCKS(ctx context.Context, c io.ReadWriteCloser) {
+	timeout := time.AfterFunc(socksTimeout, func() { _ = c.Close() })
 	to, err := socksHandshake(c)
-	slow.Stop()
+	timeout.Stop()
 	if err != nil {
 		if !errors.Is(err, io.EOF) {
-			e.outcome(ctx, fault.New(fault.Invalid, "%w", err))
+			e.recordOutcome(ctx, fault.New(fault.Invalid, "%w", err))
 		}
 		return
 	}
-	side, err := e.dial(ctx, to)
-	e.outcome(ctx, err)
-	socksReply(c, socksCode(err))
+
+	side, err := e.dialThroughDevice(ctx, to)
+	e.recordOutcome(ctx, err)
+	writeSOCKSReply(c, socksReplyCode(err))
 	if err == nil {
 		_ = session.Join(c, side)
 	}
 }
 
-// inbound takes a connection of the device's listener to the forward's one target.
-func (e *entry) inbound(ctx context.Context, side session.Conn, _ netip.AddrPort) {
-	e.count(1)
-	defer e.count(-1)
+// serveInbound forwards a connection from the device's listener to the forward's target, which this
+// machine dials.
+func (e *entry) serveInbound(ctx context.Context, side session.Conn, _ netip.AddrPort) {
+	e.addConnections(1)
+	defer e.addConnections(-1)
 	c, err := e.cfg.Network.Dial(ctx, e.spec.GetUdp(), targetOf(e.spec))
-	e.outcome(ctx, dialFault(thisMachine, targetOf(e.spec), err))
+	e.recordOutcome(ctx, dialFault(thisMachine, targetOf(e.spec), err))
 	if err != nil {
 		session.Reset(side)
 		return
@@ -66,8 +69,9 @@ func (e *entry) inbound(ctx context.Context, side session.Conn, _ netip.AddrPort
 	_ = session.Join(c, side)
 }
 
-// dial connects through the device, and waits a little for a session if need be.
-func (e *entry) dial(ctx context.Context, to forward.Address) (session.Conn, error) {
+// dialThroughDevice opens a side connection to an address. If the forward has no session, it waits
+// up to reconnectWait for one.
+func (e *entry) dialThroughDevice(ctx context.Context, to forward.Address) (session.Conn, error) {
 	deadline := time.After(reconnectWait)
 	for {
 		e.mu.Lock()
@@ -77,6 +81,7 @@ func (e *entry) dial(ctx context.Context, to forward.Address) (session.Conn, err
 		if t != nil {
 			return t.Dial(ctx, to)
 		}
+
 		select {
 		case <-connected:
 		case <-ctx.Done():
@@ -88,30 +93,32 @@ func (e *entry) dial(ctx context.Context, to forward.Address) (session.Conn, err
 	}
 }
 
-// outcome records how the latest connection went, unless the forward is ending.
-func (e *entry) outcome(ctx context.Context, err error) {
+// recordOutcome records the result of the latest connection, and passes an error on as a warning.
+// It does nothing if the forward is ending.
+func (e *entry) recordOutcome(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
-	e.locked(func() {
+	e.withLock(func() {
 		if e.tunnel != nil {
 			e.err = err
 		}
 	})
 	if err != nil {
-		offer(e.watcher.warnings, err)
+		trySend(e.watcher.warnings, err)
 	}
 }
 
-// count changes the number of open connections, and restarts a page's idle time.
-func (e *entry) count(delta int) {
+// addConnections adds delta to the number of open connections. If the forward has an idle timer,
+// the timer restarts when that number is zero, and stops otherwise.
+func (e *entry) addConnections(delta int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch e.connections += delta; {
-	case e.idle == nil:
+	case e.idleTimer == nil:
 	case e.connections == 0:
-		e.idle.Reset(pageIdle)
+		e.idleTimer.Reset(pageIdleTimeout)
 	default:
-		e.idle.Stop()
+		e.idleTimer.Stop()
 	}
 }

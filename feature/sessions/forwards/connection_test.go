@@ -126,7 +126,7 @@ func udpEcho(t *testing.T) (int, chan string) {
 			if err != nil {
 				return
 			}
-			offer(sources, from.String())
+			trySend(sources, from.String())
 			_, _ = socket.WriteTo(buffer[:n], from)
 		}
 	}()

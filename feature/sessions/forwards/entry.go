@@ -16,134 +16,150 @@ import (
 )
 
 const (
-	// Pauses before a forward that was refused tries again. Each refusal by a device
-	// is an entry in the audit log, so those grow longer.
-	firstPause     = 250 * time.Millisecond
-	lastLocalPause = 5 * time.Second
-	lastPause      = 10 * time.Minute
+	// These bound the pause before a refused forward tries again; see clampPause. The pause after a
+	// device's refusal may grow as long as maxPause, because each such refusal is an entry in the
+	// audit log.
+	minPause      = 250 * time.Millisecond
+	maxLocalPause = 5 * time.Second
+	maxPause      = 10 * time.Minute
 
-	// firstDeniedPause is the shortest pause after a refusal by the policy.
-	firstDeniedPause = 10 * time.Second
-	// pageIdle ends the forward of a page that has had no connection.
-	pageIdle = 30 * time.Minute
+	// minDeniedPause is the shortest pause after a refusal by the policy.
+	minDeniedPause = 10 * time.Second
+	// pageIdleTimeout is how long a forward made by OpenPage lasts without a connection.
+	pageIdleTimeout = 30 * time.Minute
 )
 
-// entry is one forward of a Table, over all its sessions.
+// entry is one forward of a Table. It outlives its sessions: it is active while it has a session,
+// and waiting otherwise. It ends when it is stopped, when a person ends its session, or when it is
+// refused and is not a kept forward.
 //
 //	waiting <--> active
-//	   '-----------'--> ended: stopped, killed, or refused and not kept
+//	   '-----------'--> ended
 type entry struct {
-	cfg     Config
-	spec    *warrenv1.Forward // as it was asked for; read only
-	watcher *watcher
-	stop    context.CancelCauseFunc
-	first   chan error // the outcome of the first attempt
-	retry   chan struct{}
-	done    chan struct{}
+	cfg          Config
+	spec         *warrenv1.Forward // the forward as requested; read-only
+	watcher      *watcher
+	stop         context.CancelCauseFunc
+	firstAttempt chan error // receives the outcome of the first attempt
+	// retryNow cuts short the pause before the next attempt.
+	retryNow chan struct{}
+	// done is closed when the forward has ended.
+	done chan struct{}
 
-	mu          sync.Mutex
-	port        uint16        // once chosen, it stays
-	tunnel      *Tunnel       // nil while it waits
-	connected   chan struct{} // closed while there is a tunnel
-	err         error
+	mu        sync.Mutex
+	port      uint16        // the listening port; fixed once it is chosen
+	tunnel    *Tunnel       // nil while the forward is waiting
+	connected chan struct{} // closed while there is a tunnel
+	// err is the latest error, or nil.
+	err error
+	// since is when the forward last gained or lost its session.
 	since       time.Time
 	connections int
-	idle        *time.Timer // of a page
+	idleTimer   *time.Timer // nil unless the lifetime is lifetimePage
 }
 
 func newEntry(cfg Config, spec *warrenv1.Forward, w *watcher, stop context.CancelCauseFunc) *entry {
 	e := &entry{
 		cfg: cfg, spec: spec, watcher: w, stop: stop, port: bindOf(spec).Port, since: time.Now(),
-		first: make(chan error, 1), retry: make(chan struct{}, 1), done: make(chan struct{}), connected: make(chan struct{}),
+		firstAttempt: make(chan error, 1), retryNow: make(chan struct{}, 1), done: make(chan struct{}), connected: make(chan struct{}),
 	}
-	if spec.GetLifetime() == forPage {
-		e.idle = time.AfterFunc(pageIdle, func() { stop(errEnded) })
+	if spec.GetLifetime() == lifetimePage {
+		e.idleTimer = time.AfterFunc(pageIdleTimeout, func() { stop(errEnded) })
 	}
 	return e
 }
 
-// run keeps the forward going, and tells why it has ended.
+// run serves the forward, and retries after refusals. It returns the reason why the forward has
+// ended.
 func (e *entry) run(ctx context.Context) error {
-	if e.idle != nil {
-		defer e.idle.Stop()
+	if e.idleTimer != nil {
+		defer e.idleTimer.Stop()
 	}
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+
+	for pause := minPause; ; pause = min(2*pause, maxPause) {
 		began := time.Now()
-		err := e.serve(ctx)
+		err := e.serveUntilRefused(ctx)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if killed(err) || e.spec.GetLifetime() != kept && fault.KindOf(err) != fault.Conflict {
+		// A kept forward retries after any refusal, and other forwards only after a conflict such
+		// as a port in use.
+		if isEndedByPerson(err) || e.spec.GetLifetime() != lifetimeKept && fault.KindOf(err) != fault.Conflict {
 			return err
 		}
-		e.waiting(err)
+
+		e.reportWaiting(err)
 		if time.Since(began) > time.Minute {
-			pause = firstPause
+			pause = minPause
 		}
-		pause = boundPause(pause, e.spec.GetKind(), err)
+		pause = clampPause(pause, e.spec.GetKind(), err)
+
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-e.retry:
-			pause = firstPause
+		case <-e.retryNow:
+			pause = minPause
 		case <-time.After(pause):
 		}
 	}
 }
 
-// boundPause fits a pause to the error that a forward of that kind has met.
-func boundPause(pause time.Duration, kind string, err error) time.Duration {
+// clampPause returns pause within the bounds that apply after err, for a forward of the given kind.
+func clampPause(pause time.Duration, kind string, err error) time.Duration {
 	switch {
-	case fault.Of(err).Reason == client.Locked: // no device has been asked
-		return min(pause, lastLocalPause)
+	case fault.Of(err).Reason == client.Locked: // the technician's key is locked, so no device was asked
+		return min(pause, maxLocalPause)
 	case fault.KindOf(err) == fault.Denied:
-		return max(pause, firstDeniedPause)
+		return max(pause, minDeniedPause)
 	case kind != Remote:
-		return min(pause, lastLocalPause)
+		return min(pause, maxLocalPause)
 	}
 	return pause
 }
 
-// killed reports whether a person ended the session, on either machine or as an admin.
-func killed(err error) bool {
+// isEndedByPerson reports whether err says that an admin, or a person on either machine, ended the
+// session.
+func isEndedByPerson(err error) bool {
 	code := fault.Of(err).Said.Code
 	return code == fault.EndedHere || code == fault.EndedThere || code == fault.EndedByAdmin
 }
 
-// serve holds the local port, and opens one session after another until it is
-// refused. It never gives nil.
-func (e *entry) serve(ctx context.Context) error {
+// serveUntilRefused listens on the local port, if the forward has one, and opens one session after
+// another until a session is refused. It always returns an error.
+func (e *entry) serveUntilRefused(ctx context.Context) error {
 	var listener sync.WaitGroup
 	defer listener.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	if e.spec.GetKind() != Remote {
 		at := bindOf(e.snapshot())
 		l, err := e.cfg.Network.Listen(e.spec.GetUdp(), at)
 		if err != nil {
 			return listenFault(thisMachine, at, err)
 		}
-		e.locked(func() { e.port = l.Port() })
+		e.withLock(func() { e.port = l.Port() })
 		listener.Go(func() {
-			l.Serve(ctx, func(c io.ReadWriteCloser, _ netip.AddrPort) { e.outbound(ctx, c) }, func() { e.outcome(ctx, errFull) })
+			l.Serve(ctx, func(c io.ReadWriteCloser, _ netip.AddrPort) { e.serveOutbound(ctx, c) }, func() { e.recordOutcome(ctx, errTooManyConnections) })
 		})
 	}
+
 	return client.Reconnect(ctx, 0, func(ctx context.Context) error {
-		err := e.connect(ctx)
-		// Any narrowing of the policy ends the session. The next one shows whether this
-		// forward is affected.
+		err := e.runSession(ctx)
+		// Any narrowing of the policy ends the session. Reconnect, because only the next attempt
+		// shows whether this forward is affected.
 		if fault.Of(err).Said.Code == fault.SessionRevoked {
 			return fault.New(fault.Unavailable, "the policy has changed")
 		}
 		if ctx.Err() == nil && client.Interrupted(err) {
-			e.waiting(err)
+			e.reportWaiting(err)
 		}
 		return err
 	})
 }
 
-// connect runs one session to its end. It never gives nil.
-func (e *entry) connect(ctx context.Context) error {
+// runSession opens one session and serves it until it ends. It always returns an error.
+func (e *entry) runSession(ctx context.Context) error {
 	f := e.snapshot()
 	r := forward.Request{UDP: f.GetUdp(), Address: targetOf(f)}
 	if f.GetKind() == Remote {
@@ -151,12 +167,14 @@ func (e *entry) connect(ctx context.Context) error {
 		r.Address = bindOf(f)
 		r.Token = f.GetId()
 	}
-	t, err := open(ctx, e.cfg.Opener, f.GetDevice(), client.SessionRequest{Device: f.GetDeviceId(), Reason: f.GetReason(), Detail: Describe(f)}, r)
+
+	t, err := openTunnel(ctx, e.cfg.Opener, f.GetDevice(), client.SessionRequest{Device: f.GetDeviceId(), Reason: f.GetReason(), Detail: Describe(f)}, r)
 	if err != nil {
 		return err
 	}
 	defer t.Close()
-	e.locked(func() {
+
+	e.withLock(func() {
 		if r.Listen {
 			e.port = t.Port()
 		}
@@ -165,15 +183,17 @@ func (e *entry) connect(ctx context.Context) error {
 		e.since = time.Now()
 		close(e.connected)
 	})
-	offer(e.first, nil)
-	offer(e.watcher.changed, struct{}{})
+	trySend(e.firstAttempt, nil)
+	trySend(e.watcher.changed, struct{}{})
+
 	if r.Listen {
-		err = t.Serve(ctx, e.inbound)
+		err = t.Serve(ctx, e.serveInbound)
 	} else {
 		err = t.Wait(ctx)
 	}
+
 	err = sessionFault(f.GetDevice(), err)
-	e.locked(func() {
+	e.withLock(func() {
 		e.tunnel = nil
 		e.err = err
 		e.since = time.Now()
@@ -182,24 +202,25 @@ func (e *entry) connect(ctx context.Context) error {
 	return err
 }
 
-// waiting tells why the forward has no session.
-func (e *entry) waiting(why error) {
-	e.locked(func() { e.err = why })
-	offer(e.first, why)
-	offer(e.watcher.changed, struct{}{})
+// reportWaiting records and announces the reason why the forward has no session.
+func (e *entry) reportWaiting(reason error) {
+	e.withLock(func() { e.err = reason })
+	trySend(e.firstAttempt, reason)
+	trySend(e.watcher.changed, struct{}{})
 }
 
-func (e *entry) locked(do func()) {
+func (e *entry) withLock(do func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	do()
 }
 
-// snapshot is the forward as it is now.
+// snapshot returns a copy of the forward with its current state.
 func (e *entry) snapshot() *warrenv1.Forward {
 	f := proto.CloneOf(e.spec)
 	e.mu.Lock()
 	defer e.mu.Unlock()
+
 	f.Port = uint32(e.port)
 	f.State = Waiting
 	f.Since = e.since.UnixMilli()

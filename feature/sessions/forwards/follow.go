@@ -11,20 +11,20 @@ import (
 	"warren/node/client"
 )
 
-// releaseWait is how long a command that ends waits for its ports to be free.
+// releaseWait is how long a command that is exiting waits for the node to release its ports.
 const releaseWait = 2 * time.Second
 
-// Follower is a command that runs forwards in its node.
+// Follower lets a CLI command run forwards in the local node and follow their events.
 type Follower struct {
 	Node warrenv1connect.ForwardServiceClient
-	// Started is called once, when all forwards listen.
+	// Started is called once, when all forwards are listening.
 	Started func([]*warrenv1.Forward) error
-	// Event is told what happens from then on.
+	// Event is called for each event after Started.
 	Event func(*warrenv1.ForwardEvent)
 }
 
-// Run runs the forwards until ctx ends, which is no error, or until one of them
-// ends. When the node restarts, it resumes them on the same ports.
+// Run runs the forwards until one of them ends, or until ctx ends, in which case it returns nil. If
+// the node restarts, Run resumes the forwards on the same ports.
 func (f Follower) Run(ctx context.Context, list []*warrenv1.Forward) error {
 	var started []*warrenv1.Forward
 	follow := func(ctx context.Context) error {
@@ -33,35 +33,44 @@ func (f Follower) Run(ctx context.Context, list []*warrenv1.Forward) error {
 			return err
 		}
 		defer events.Close()
-		heard := false
-		for ; events.Receive(); heard = true {
+
+		hasReceived := false
+		for ; events.Receive(); hasReceived = true {
 			if started != nil {
 				f.Event(events.Msg())
 				continue
 			}
+			// The first event has the forwards' IDs and ports, which a later call needs to resume
+			// them.
 			list = events.Msg().GetForwards()
 			if err := f.Started(list); err != nil {
 				return err
 			}
 			started = list
 		}
+
 		err = cmp.Or(events.Err(), error(errStopped))
-		if heard && ctx.Err() == nil && client.Interrupted(err) {
+		if hasReceived && ctx.Err() == nil && client.Interrupted(err) {
 			f.Event(&warrenv1.ForwardEvent{Warning: errStopped.Error() + "; waiting for it to start again"})
 		}
 		return err
 	}
+
 	err := follow(ctx)
 	if started != nil && client.Interrupted(err) {
 		err = client.Reconnect(ctx, 0, follow)
 	}
+
 	if ctx.Err() == nil {
 		return err
 	}
+
+	// End the forwards explicitly, so that their ports are free when the command exits.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseWait)
 	defer cancel()
-	for _, one := range started {
-		_, _ = f.Node.End(ctx, &warrenv1.EndForwardRequest{Id: one.GetId()}) // it is ending anyway
+	for _, forward := range started {
+		// The forward ends even if this call fails.
+		_, _ = f.Node.End(ctx, &warrenv1.EndForwardRequest{Id: forward.GetId()})
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ func TestPolicyRefusal(t *testing.T) {
 	if hint := fault.Of(err).Hint; hint != "warren policy explain anna d forward" || forward.FailureOf(err) != forward.NotGranted {
 		t.Errorf("%v, with the hint %q", err, hint)
 	}
-	if pause := boundPause(firstPause, Local, err); pause < 10*time.Second {
+	if pause := clampPause(minPause, Local, err); pause < 10*time.Second {
 		t.Errorf("the first pause is %s", pause)
 	}
 }

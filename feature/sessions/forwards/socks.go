@@ -11,7 +11,8 @@ import (
 	"warren/session/forward"
 )
 
-// SOCKS5 (RFC 1928): CONNECT, without authentication.
+// These constants are from SOCKS5 (RFC 1928). Only the command CONNECT is supported, without
+// authentication.
 const (
 	socksVersion = 5
 	socksConnect = 1
@@ -37,14 +38,14 @@ const (
 	replyBadAddressType  = 8
 )
 
-// socksReader reads fields and nothing behind them, which is the client's data.
-// After an error it gives zeros.
+// socksReader reads the fields of a handshake. It never reads ahead, because the client's data
+// follows. After an error, every field reads as zeros.
 type socksReader struct {
 	from io.Reader
 	err  error
 }
 
-func (r *socksReader) next(n byte) []byte {
+func (r *socksReader) readBytes(n byte) []byte {
 	field := make([]byte, n)
 	if r.err == nil {
 		_, r.err = io.ReadFull(r.from, field)
@@ -52,16 +53,18 @@ func (r *socksReader) next(n byte) []byte {
 	return field
 }
 
-// counted reads a field that follows its length.
-func (r *socksReader) counted() []byte { return r.next(r.next(1)[0]) }
+// readLengthPrefixed reads a length byte, and then that many bytes.
+func (r *socksReader) readLengthPrefixed() []byte { return r.readBytes(r.readBytes(1)[0]) }
 
-// socksHandshake reads a client's destination, and answers what it cannot serve.
+// socksHandshake reads a client's request and returns its destination. It sends a refusal if the
+// request is not supported; otherwise the caller must send the reply. It returns io.EOF if the
+// connection fails.
 func socksHandshake(c io.ReadWriter) (to forward.Address, err error) {
 	r := &socksReader{from: c}
-	if r.next(1)[0] != socksVersion && r.err == nil {
+	if r.readBytes(1)[0] != socksVersion && r.err == nil {
 		return to, errors.New("a client used another protocol than SOCKS5")
 	}
-	methods := r.counted()
+	methods := r.readLengthPrefixed()
 	if r.err != nil {
 		return to, io.EOF
 	} else if bytes.IndexByte(methods, methodNone) < 0 {
@@ -69,35 +72,37 @@ func socksHandshake(c io.ReadWriter) (to forward.Address, err error) {
 		return to, errors.New("a SOCKS client insisted on authentication, which this proxy does not use")
 	}
 	_, r.err = c.Write([]byte{socksVersion, methodNone})
-	head := r.next(4) // version, command, reserved, address type
+
+	head := r.readBytes(4) // version, command, reserved, address type
 	switch kind := head[3]; {
 	case kind == addressIPv4:
-		to.Host = netip.AddrFrom4([4]byte(r.next(4))).String()
+		to.Host = netip.AddrFrom4([4]byte(r.readBytes(4))).String()
 	case kind == addressIPv6:
-		to.Host = netip.AddrFrom16([16]byte(r.next(16))).String()
+		to.Host = netip.AddrFrom16([16]byte(r.readBytes(16))).String()
 	case kind == addressName:
-		to.Host = string(r.counted())
+		to.Host = string(r.readLengthPrefixed())
 	case r.err == nil:
-		socksReply(c, replyBadAddressType)
+		writeSOCKSReply(c, replyBadAddressType)
 		return to, errors.New("a SOCKS client sent an unknown type of address")
 	}
-	to.Port = binary.BigEndian.Uint16(r.next(2))
+	to.Port = binary.BigEndian.Uint16(r.readBytes(2))
+
 	switch {
 	case r.err != nil:
 		return to, io.EOF
 	case head[0] != socksVersion || head[1] != socksConnect:
-		socksReply(c, replyBadCommand)
+		writeSOCKSReply(c, replyBadCommand)
 		return to, errors.New("a SOCKS client asked for a command other than CONNECT")
 	}
 	return to, nil
 }
 
-func socksReply(c io.Writer, code byte) {
+func writeSOCKSReply(c io.Writer, code byte) {
 	_, _ = c.Write([]byte{socksVersion, code, 0, addressIPv4, 0, 0, 0, 0, 0, 0}) // the next read notices a broken connection
 }
 
-// socksCode is the reply for the outcome of a dial.
-func socksCode(err error) byte {
+// socksReplyCode returns the reply code for the result of a dial.
+func socksReplyCode(err error) byte {
 	switch forward.FailureOf(err) {
 	case 0:
 		return replySucceeded

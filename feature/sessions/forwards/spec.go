@@ -29,32 +29,38 @@ const (
 
 // The lifetimes of a forward.
 const (
-	forCommand = "command"
-	kept       = "kept"
-	forPage    = "page"
+	// lifetimeCommand ends with the CLI command that started the forward.
+	lifetimeCommand = "command"
+	// lifetimeKept is for a forward that is stored, and survives restarts of the node.
+	lifetimeKept = "kept"
+	// lifetimePage is for a forward to a web page, which ends when it is idle.
+	lifetimePage = "page"
 )
 
-// Parse reads a forward as ssh writes it, "[BIND:]PORT:HOST:PORT", with "/udp" or
-// "/tcp" behind it to override udp; for SOCKS it is "[BIND:]PORT".
+// Parse parses a forward in ssh's syntax, "[BIND:]PORT:HOST:PORT", or "[BIND:]PORT" for SOCKS. A
+// suffix "/udp" or "/tcp" overrides the argument udp.
 func Parse(kind, text string, udp bool) (*warrenv1.Forward, error) {
-	want := 4
+	wantFields := 4
 	form := "[BIND:]PORT:HOST:PORT"
 	example := "8080:localhost:80"
 	if kind == SOCKS {
-		want = 2
+
+		wantFields = 2
 		form = "[BIND:]PORT"
 		example = "1080"
 	}
-	addresses, protocol, named := strings.Cut(text, "/")
-	parts := fields(addresses)
-	if len(parts) == want-1 {
+
+	addresses, protocol, hasProtocol := strings.Cut(text, "/")
+	parts := splitFields(addresses)
+	if len(parts) == wantFields-1 {
 		parts = append([]string{forward.Localhost}, parts...)
 	}
-	hasUnknownProtocol := named && protocol != "tcp" && protocol != "udp"
-	if len(parts) != want || hasUnknownProtocol {
+	hasUnknownProtocol := hasProtocol && protocol != "tcp" && protocol != "udp"
+	if len(parts) != wantFields || hasUnknownProtocol {
 		return nil, fault.New(fault.Invalid, "%.80q is not of the form %s", text, form).Try("%s, with any IPv6 address in brackets", example)
 	}
-	f := &warrenv1.Forward{Kind: kind, Udp: protocol == "udp" || udp && !named, Bind: cmp.Or(parts[0], forward.AllAddresses)}
+
+	f := &warrenv1.Forward{Kind: kind, Udp: protocol == "udp" || udp && !hasProtocol, Bind: cmp.Or(parts[0], forward.AllAddresses)}
 	var err error
 	if f.Port, err = parsePort(parts[1]); err == nil && kind != SOCKS {
 		f.Host = parts[2]
@@ -63,11 +69,12 @@ func Parse(kind, text string, udp bool) (*warrenv1.Forward, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f, check(f)
+	return f, checkSpec(f)
 }
 
-// fields splits text at the colons outside brackets; nil if those do not match.
-func fields(text string) (out []string) {
+// splitFields splits text at the colons outside brackets. It returns nil if the brackets are
+// malformed.
+func splitFields(text string) (out []string) {
 	for {
 		field, rest, more := strings.Cut(text, ":")
 		if strings.HasPrefix(text, "[") {
@@ -93,7 +100,7 @@ func parsePort(text string) (uint32, error) {
 	return uint32(port), nil
 }
 
-func check(f *warrenv1.Forward) error {
+func checkSpec(f *warrenv1.Forward) error {
 	switch kind := f.GetKind(); {
 	case kind != Local && kind != Remote && kind != SOCKS:
 		return fault.New(fault.Invalid, "%.40q is not a kind of forward", kind)
@@ -119,7 +126,7 @@ func targetOf(f *warrenv1.Forward) forward.Address {
 	return forward.Address{Host: f.GetHost(), Port: uint16(f.GetHostPort())}
 }
 
-// Addresses are the two ends of f as "HOST:PORT". SOCKS has no target.
+// Addresses returns the two ends of f as "HOST:PORT". The target of a SOCKS proxy is empty.
 func Addresses(f *warrenv1.Forward) (listen, target string) {
 	if f.GetKind() != SOCKS {
 		target = targetOf(f).String()
@@ -127,16 +134,16 @@ func Addresses(f *warrenv1.Forward) (listen, target string) {
 	return bindOf(f).String(), target
 }
 
-// Protocol is "tcp" or "udp".
+// Protocol returns "tcp" or "udp".
 func Protocol(f *warrenv1.Forward) string { return forward.Protocol(f.GetUdp()) }
 
-// Exposed reports whether other machines can connect to f's listener.
+// IsExposed reports whether other machines can connect to f's listener.
 func Exposed(f *warrenv1.Forward) bool {
 	ip, _ := netip.ParseAddr(f.GetBind())
 	return f.GetBind() != forward.Localhost && !ip.IsLoopback()
 }
 
-// Describe is f in lists: "localhost:8080 -> db:5432".
+// Describe returns f as lists show it, such as "localhost:8080 -> db:5432".
 func Describe(f *warrenv1.Forward) string {
 	listen, target := Addresses(f)
 	if f.GetUdp() {

@@ -11,7 +11,8 @@ import (
 	"warren/session"
 )
 
-// watcher is how forwards tell a command of themselves. None of them waits for it.
+// watcher carries notifications from forwards to the command that started them. Forwards never
+// block on its channels.
 type watcher struct {
 	changed  chan struct{}
 	warnings chan error
@@ -22,19 +23,21 @@ func newWatcher() *watcher {
 	return &watcher{changed: make(chan struct{}, 1), warnings: make(chan error, 16), ended: make(chan error, 1)}
 }
 
-// start launches a forward and waits for the outcome of its first attempt. One
-// that resumes may go on waiting, and so may a kept one whose device is offline.
-func (t *Table) start(ctx context.Context, uid int, f *warrenv1.Forward, lifetime string, w *watcher) (*entry, error) {
+// startForward launches a forward, and fails if its first attempt fails. There are two exceptions.
+// A forward that has an ID is being resumed, and its first attempt is not awaited. A kept forward
+// that has its port may go on waiting for an offline device.
+func (t *Table) startForward(ctx context.Context, uid int, f *warrenv1.Forward, lifetime string, w *watcher) (*entry, error) {
 	<-t.restored
 	r := recordOf(f, uid)
 	r.ID = cmp.Or(r.ID, session.NewID().String())
-	e, err := t.launch(r, lifetime, w)
+	e, err := t.launchEntry(r, lifetime, w)
 	if err != nil || f.GetId() != "" {
 		return e, err
 	}
+
 	select {
-	case err = <-e.first:
-		if err == nil || lifetime == kept && client.Interrupted(err) && e.snapshot().GetPort() != 0 {
+	case err = <-e.firstAttempt:
+		if err == nil || lifetime == lifetimeKept && client.Interrupted(err) && e.snapshot().GetPort() != 0 {
 			return e, nil
 		}
 	case <-ctx.Done():
@@ -51,37 +54,43 @@ func checkCount(list []*warrenv1.Forward) error {
 	return nil
 }
 
-// Hold starts all of the forwards for the local user uid, or none, and reports on
-// them until ctx or one of them ends. The first event has all.
+// RunForCommand starts either all of the forwards or none, for the local user uid. It reports their
+// changes until ctx or one of the forwards ends, and then stops them all. The first event lists
+// every forward.
 func (t *Table) Hold(ctx context.Context, uid int, list []*warrenv1.Forward, report func(*warrenv1.ForwardEvent) error) error {
 	if err := checkCount(list); err != nil {
 		return err
 	}
+
 	var entries []*entry
 	defer func() { stopAll(entries, errEnded) }()
 	w := newWatcher()
 	for _, f := range list {
-		e, err := t.start(ctx, uid, f, forCommand, w)
+		e, err := t.startForward(ctx, uid, f, lifetimeCommand, w)
 		if err != nil {
 			return err
 		}
 		entries = append(entries, e)
 	}
-	reported := map[string]string{}
+
+	// reportedState maps a forward's ID to the state that was last reported.
+	reportedState := map[string]string{}
 	warning := ""
 	for {
 		event := &warrenv1.ForwardEvent{Warning: warning}
-		for _, f := range snapshots(entries) {
-			if reported[f.GetId()] != f.GetState() {
-				reported[f.GetId()] = f.GetState()
+		for _, f := range snapshotAll(entries) {
+			if reportedState[f.GetId()] != f.GetState() {
+				reportedState[f.GetId()] = f.GetState()
 				event.Forwards = append(event.Forwards, f)
 			}
 		}
+
 		if warning != "" || event.Forwards != nil {
 			if err := report(event); err != nil {
 				return err
 			}
 		}
+
 		select {
 		case <-w.changed:
 			warning = ""
@@ -95,23 +104,25 @@ func (t *Table) Hold(ctx context.Context, uid int, list []*warrenv1.Forward, rep
 	}
 }
 
-// Keep starts and stores all of the forwards, or none. Those that are kept already
-// stay as they are.
+// Keep starts and stores either all of the forwards or none. A forward that is already kept stays
+// as it is.
 func (t *Table) Keep(ctx context.Context, uid int, list []*warrenv1.Forward) (_ []*warrenv1.Forward, err error) {
 	if err := checkCount(list); err != nil {
 		return nil, err
 	}
+
 	var all, added []*entry
 	defer func() {
 		if err != nil {
 			stopAll(added, err)
 		}
 	}()
+
 	var records []record
 	for _, f := range list {
-		e := t.find(f, kept)
+		e := t.findEquivalent(f, lifetimeKept)
 		if e == nil {
-			if e, err = t.start(ctx, uid, f, kept, newWatcher()); err != nil {
+			if e, err = t.startForward(ctx, uid, f, lifetimeKept, newWatcher()); err != nil {
 				return nil, err
 			}
 			added = append(added, e)
@@ -119,28 +130,32 @@ func (t *Table) Keep(ctx context.Context, uid int, list []*warrenv1.Forward) (_ 
 		}
 		all = append(all, e)
 	}
+
 	if err := t.store.add(records); err != nil {
 		return nil, err
 	}
-	return snapshots(all), nil
+	return snapshotAll(all), nil
 }
 
-// OpenPage starts or reuses a forward on loopback that ends when it has long been
-// idle. It fails unless the target accepts a connection.
+// OpenPage starts or reuses a loopback forward to a web page. The forward ends after
+// pageIdleTimeout without a connection. OpenPage fails unless the target accepts a connection.
 func (t *Table) OpenPage(ctx context.Context, uid int, f *warrenv1.Forward) (_ *warrenv1.Forward, err error) {
 	if Exposed(f) {
 		return nil, fault.New(fault.Invalid, "%.80q is not a loopback address", f.GetBind())
 	}
+
 	var added []*entry
-	e := t.find(f, forPage)
+	e := t.findEquivalent(f, lifetimePage)
 	if e == nil {
-		if e, err = t.start(ctx, uid, f, forPage, newWatcher()); err != nil {
+		if e, err = t.startForward(ctx, uid, f, lifetimePage, newWatcher()); err != nil {
 			return nil, err
 		}
 		added = append(added, e)
 	}
-	e.count(0)
-	probe, err := e.dial(ctx, targetOf(f))
+
+	// Adding zero restarts the idle timer.
+	e.addConnections(0)
+	probe, err := e.dialThroughDevice(ctx, targetOf(f))
 	if err != nil {
 		stopAll(added, err)
 		return nil, err
@@ -149,15 +164,15 @@ func (t *Table) OpenPage(ctx context.Context, uid int, f *warrenv1.Forward) (_ *
 	return e.snapshot(), nil
 }
 
-// find returns the forward of that lifetime that does what f asks for, or nil. Any
-// listener will do for a page.
-func (t *Table) find(f *warrenv1.Forward, lifetime string) *entry {
-	entries := t.all()
-	i := slices.IndexFunc(snapshots(entries), func(o *warrenv1.Forward) bool {
+// findEquivalent returns a running forward with the given lifetime that does the same as f, or nil.
+// For a page, only the device and the target have to match.
+func (t *Table) findEquivalent(f *warrenv1.Forward, lifetime string) *entry {
+	entries := t.allEntries()
+	i := slices.IndexFunc(snapshotAll(entries), func(o *warrenv1.Forward) bool {
 		return o.GetLifetime() == lifetime && o.GetDeviceId() == f.GetDeviceId() &&
-			(Describe(o) == Describe(f) || lifetime == forPage && targetOf(o) == targetOf(f))
+			(Describe(o) == Describe(f) || lifetime == lifetimePage && targetOf(o) == targetOf(f))
 	})
-	if i < 0 || check(f) != nil {
+	if i < 0 || checkSpec(f) != nil {
 		return nil
 	}
 	return entries[i]

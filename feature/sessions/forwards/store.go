@@ -33,7 +33,7 @@ func recordOf(f *warrenv1.Forward, uid int) record {
 	}
 }
 
-func (r record) forward() *warrenv1.Forward {
+func (r record) toForward() *warrenv1.Forward {
 	return &warrenv1.Forward{
 		Id: r.ID, Device: r.Device, DeviceId: r.DeviceID, Kind: r.Kind, Udp: r.UDP,
 		Bind: r.Bind, Port: r.Port, Host: r.Host, HostPort: r.HostPort, Reason: r.Reason,
@@ -53,6 +53,7 @@ func (s *store) load() ([]record, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+
 	var records []record
 	if err == nil {
 		err = json.Unmarshal(data, &records)
@@ -64,23 +65,26 @@ func (s *store) load() ([]record, error) {
 	return records, nil
 }
 
-func (s *store) add(more []record) error {
-	return s.change(func(all []record) []record { return append(all, more...) })
+func (s *store) add(records []record) error {
+	return s.editRecords(func(all []record) []record { return append(all, records...) })
 }
 
 func (s *store) remove(id string) error {
-	return s.change(func(all []record) []record {
+	return s.editRecords(func(all []record) []record {
 		return slices.DeleteFunc(all, func(r record) bool { return r.ID == id })
 	})
 }
 
-func (s *store) change(edit func([]record) []record) error {
+// editRecords applies edit to a copy of the records, and saves the result if it differs.
+func (s *store) editRecords(edit func([]record) []record) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	next := edit(slices.Clone(s.records))
 	if slices.Equal(next, s.records) {
 		return nil
 	}
+
 	data, err := json.Marshal(next)
 	if err == nil {
 		err = platform.Overwrite(s.path, data, 0o600)

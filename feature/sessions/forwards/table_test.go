@@ -168,11 +168,11 @@ func TestOpenPage(t *testing.T) {
 func TestIdlePageEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancelCause(t.Context())
-		e := newEntry(Config{}, &warrenv1.Forward{Lifetime: forPage}, newWatcher(), stop)
-		e.count(1)
-		time.Sleep(2 * pageIdle)
-		e.count(-1)
-		time.Sleep(pageIdle - time.Second)
+		e := newEntry(Config{}, &warrenv1.Forward{Lifetime: lifetimePage}, newWatcher(), stop)
+		e.addConnections(1)
+		time.Sleep(2 * pageIdleTimeout)
+		e.addConnections(-1)
+		time.Sleep(pageIdleTimeout - time.Second)
 		if ctx.Err() != nil {
 			t.Error("it ended early")
 		}

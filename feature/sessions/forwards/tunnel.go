@@ -11,53 +11,55 @@ import (
 	"warren/session/forward"
 )
 
-// thisMachine stands in messages where a device's name would.
+// thisMachine takes the place of a device's name in messages about the local end.
 const thisMachine = "this machine"
 
-// Tunnel is one session of the verb forward. It does not reconnect.
+// Tunnel is one session of the verb "forward". It does not reconnect.
 type Tunnel struct {
 	*forward.Client
 	session client.Session
 	device  string
 }
 
-// OpenDialer opens a tunnel that can Dial any TCP destination that the policy
-// allows. detail is for the list of sessions. The tunnel ends with ctx.
+// OpenDialer opens a tunnel that can Dial any TCP destination that the policy allows. detail
+// describes the session in lists. The tunnel ends with ctx.
 func OpenDialer(ctx context.Context, o client.Opener, device, detail string) (*Tunnel, error) {
-	return open(ctx, o, device, client.SessionRequest{Device: device, Detail: detail}, forward.Request{})
+	return openTunnel(ctx, o, device, client.SessionRequest{Device: device, Detail: detail}, forward.Request{})
 }
 
-// OpenListener makes the device listen on a TCP port, whose connections Serve
-// hands out. The tunnel ends with ctx.
+// OpenListener makes the device listen on a TCP port. Call Serve to receive the connections. The
+// tunnel ends with ctx.
 func OpenListener(ctx context.Context, o client.Opener, device, detail string, at forward.Address) (*Tunnel, error) {
-	return open(ctx, o, device, client.SessionRequest{Device: device, Detail: detail}, forward.Request{Listen: true, Address: at})
+	return openTunnel(ctx, o, device, client.SessionRequest{Device: device, Detail: detail}, forward.Request{Listen: true, Address: at})
 }
 
-// open opens a tunnel to the device that messages call name.
-func open(ctx context.Context, o client.Opener, name string, ask client.SessionRequest, r forward.Request) (*Tunnel, error) {
+// openTunnel opens a tunnel to sessionReq.Device. deviceName is used in error messages.
+func openTunnel(ctx context.Context, o client.Opener, deviceName string, sessionReq client.SessionRequest, r forward.Request) (*Tunnel, error) {
 	payload, err := r.Payload()
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
-	ask.Verb = forward.Verb
-	ask.Payload = payload
-	s, err := o.OpenSession(ctx, ask)
+
+	sessionReq.Verb = forward.Verb
+	sessionReq.Payload = payload
+	s, err := o.OpenSession(ctx, sessionReq)
 	if err != nil {
 		return nil, err
 	}
+
 	c, err := forward.Start(ctx, s, r)
 	if err != nil {
 		defer s.Close()
 		if r.Listen {
-			return nil, withPolicyHint(ctx, s, name, listenFault(name, r.Address, err))
+			return nil, withPolicyHint(ctx, s, deviceName, listenFault(deviceName, r.Address, err))
 		}
-		return nil, withPolicyHint(ctx, s, name, dialFault(name, r.Address, err))
+		return nil, withPolicyHint(ctx, s, deviceName, dialFault(deviceName, r.Address, err))
 	}
-	return &Tunnel{Client: c, session: s, device: name}, nil
+	return &Tunnel{Client: c, session: s, device: deviceName}, nil
 }
 
-// Dial connects to a destination through the device; ctx bounds only that.
-// forward.FailureOf classifies the error.
+// Dial connects to a destination through the device. ctx limits only the dialling, not the
+// connection. Use forward.FailureOf to classify the error.
 func (t *Tunnel) Dial(ctx context.Context, to forward.Address) (session.Conn, error) {
 	if !to.ValidTarget() {
 		return nil, fault.New(fault.Invalid, "%.80q is not a valid destination", to)
@@ -72,8 +74,8 @@ func (t *Tunnel) Dial(ctx context.Context, to forward.Address) (session.Conn, er
 // Close ends the session and its connections.
 func (t *Tunnel) Close() error { return t.session.Close() }
 
-// withPolicyHint gives a refusal by the policy the command that tells the reason,
-// if the session knows its technician.
+// withPolicyHint adds a hint to a refusal by the policy: the command that explains the refusal. It
+// returns err unchanged if the session does not know its technician.
 func withPolicyHint(ctx context.Context, s client.Session, device string, err error) error {
 	named, ok := s.(interface {
 		Technician(ctx context.Context) string
@@ -87,18 +89,20 @@ func withPolicyHint(ctx context.Context, s client.Session, device string, err er
 }
 
 func dialFault(machine string, to forward.Address, err error) error {
-	return explain(machine, "connect to", to, err)
+	return explainFailure(machine, "connect to", to, err)
 }
 
 func listenFault(machine string, at forward.Address, err error) error {
-	return explain(machine, "listen on", at, err)
+	return explainFailure(machine, "listen on", at, err)
 }
 
-func explain(machine, action string, a forward.Address, err error) error {
+// explainFailure converts an error from dialling or listening on a machine to a fault with a hint.
+func explainFailure(machine, action string, a forward.Address, err error) error {
 	var failure forward.Failure
 	if !errors.As(err, &failure) {
 		return sessionFault(machine, err)
 	}
+
 	kind := fault.Unavailable
 	hint := "check the address, and that the service is running"
 	var code fault.Code
@@ -130,16 +134,18 @@ func explain(machine, action string, a forward.Address, err error) error {
 		hint = "close some, or start a second forward"
 	default:
 	}
+
 	return fault.New(kind, "%s cannot %s %s: %w", machine, action, a, failure).Try("%s", hint).Says(code, machine, a.String())
 }
 
-// sessionFault makes a fault of those ends of a session that are none yet.
+// sessionFault converts the error that ended a session to a fault with a hint. It returns unknown
+// errors unchanged.
 func sessionFault(device string, err error) error {
-	var known *fault.Error
+	var asFault *fault.Error
 	switch {
-	case errors.As(err, &known):
-		if known.Said.Code == fault.EndedThere {
-			return known.Try("ask whoever looks after %s before you start it again", device)
+	case errors.As(err, &asFault):
+		if asFault.Said.Code == fault.EndedThere {
+			return asFault.Try("ask whoever looks after %s before you start it again", device)
 		}
 	case errors.Is(err, forward.ErrProtocol):
 		return fault.New(fault.Unavailable, "%s: %w", device, err).Try("the same version of warren on both machines")

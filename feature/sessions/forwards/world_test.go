@@ -111,9 +111,9 @@ func (w *world) hold(kind, format string, args ...any) held {
 	go func() {
 		h.ended <- w.Hold(w.t.Context(), 0, list, func(e *warrenv1.ForwardEvent) error {
 			if e.GetWarning() != "" {
-				offer(h.warnings, e.GetWarning())
+				trySend(h.warnings, e.GetWarning())
 			} else {
-				offer(started, e.GetForwards()[0])
+				trySend(started, e.GetForwards()[0])
 			}
 			return nil
 		})
