@@ -1,15 +1,15 @@
 // Package hostshell is the technician's end of SSH to an adopted host.
 //
-// A Tunnel is a session of the verb shell, in which a gateway connects to the host's
-// SSH port and carries bytes. SSH runs through it from end to end:
+// A Tunnel is a session of the verb "shell" in which a gateway connects to the host's SSH port and
+// relays bytes. SSH runs through the tunnel from end to end:
 //
-//	verb:    the user's own ssh --> warren proxy -------.
+//	CLI:     the user's own ssh --> warren proxy -------.
 //	                                                    Tunnel ==> gateway --> sshd
 //	console: Terminal: x/crypto/ssh, with Keys ---------'
 //
-// Promises: the gateway sees no password. A Terminal sends none before the host's key
-// has been accepted, never accepts a changed one, stores no password, and makes the
-// host wait for a slow reader.
+// The gateway sees no password. A Terminal stores no password, and sends none before the user has
+// accepted the host's key. It never accepts a changed key. A slow reader of its output makes the
+// host wait.
 //
-// It does not reconnect: nothing on the host holds a terminal.
+// A Terminal does not reconnect, because nothing on the host keeps a terminal running.
 package hostshell

@@ -8,7 +8,7 @@ import (
 
 func TestForgottenKeyDoesNotComeBackWithADamagedFile(t *testing.T) {
 	keys := &Keys{Path: filepath.Join(t.TempDir(), "keys")}
-	if _, err := keys.accept("nas.paris", hostKey{Type: "ssh-ed25519", Fingerprint: "SHA256:old"}); err != nil {
+	if _, err := keys.storeIfAbsent("nas.paris", hostKey{Type: "ssh-ed25519", Fingerprint: "SHA256:old"}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := keys.Forget("nas.paris"); err != nil {
@@ -17,7 +17,7 @@ func TestForgottenKeyDoesNotComeBackWithADamagedFile(t *testing.T) {
 	if err := os.WriteFile(keys.Path, []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if key, err := keys.find("nas.paris"); err != nil || key != (hostKey{}) {
+	if key, err := keys.keyOf("nas.paris"); err != nil || key != (hostKey{}) {
 		t.Errorf("found %+v, %v", key, err)
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"warren/internal/safetext"
 )
 
-// maxAnswer bounds what is typed at a prompt, in characters.
-const maxAnswer = 1024
+// maxAnswerLength limits the answer to a prompt, in characters.
+const maxAnswerLength = 1024
 
 // The control keys of a prompt.
 const (
@@ -24,49 +24,53 @@ const (
 
 var errCancelled = errors.New("the login was cancelled")
 
-// prompter asks questions on a raw terminal. Unlike x/term it reads no further than
-// the answer, so that what was typed ahead reaches the shell.
+// prompter asks questions on a raw terminal. Unlike x/term, it reads no further than the answer, so
+// that input that was typed ahead reaches the shell.
 type prompter struct {
 	in  io.RuneReader
 	out io.Writer
 }
 
-// say prints text, which may be the host's, without its control characters.
-func (p prompter) say(text string) {
+// printText prints text without its control characters, because the text may come from the host.
+func (p prompter) printText(text string) {
 	lines := strings.Split(strings.ReplaceAll(text, "\r", ""), "\n")
 	for i, line := range lines {
 		lines[i] = safetext.Printable(line, ' ')
 	}
-	_, _ = io.WriteString(p.out, strings.Join(lines, "\r\n")) // the next read fails too
+	_, _ = io.WriteString(p.out, strings.Join(lines, "\r\n")) // if this fails, so does the next read
 }
 
-func (p prompter) ask(question string, echo bool) (string, error) {
-	p.say(question)
-	defer p.say("\n")
-	shown := io.Discard
+// askLine prints a question and reads one line, with basic editing. It shows the typed characters
+// only if echo is true.
+func (p prompter) askLine(question string, echo bool) (string, error) {
+	p.printText(question)
+	defer p.printText("\n")
+
+	echoOut := io.Discard
 	if echo {
-		shown = p.out
+		echoOut = p.out
 	}
 	var line []rune
 	erase := func(n int) {
 		line = line[:len(line)-n]
-		_, _ = io.WriteString(shown, strings.Repeat("\b \b", n))
+		_, _ = io.WriteString(echoOut, strings.Repeat("\b \b", n))
 	}
-	for inSequence := false; ; {
+
+	for inEscapeSequence := false; ; {
 		switch r, _, err := p.in.ReadRune(); {
 		case err != nil, r == ctrlC, r == ctrlD:
 			return "", errCancelled
 		case r == '\r', r == '\n':
 			return string(line), nil
-		case r == escape, inSequence: // an arrow or function key
-			inSequence = r < '@' || r == '[' || r == 'O'
+		case r == escape, inEscapeSequence: // skip the escape sequence of an arrow or function key
+			inEscapeSequence = r < '@' || r == '[' || r == 'O'
 		case r == backspace, r == del:
 			erase(min(1, len(line)))
 		case r == ctrlU:
 			erase(len(line))
-		case !unicode.IsControl(r) && len(line) < maxAnswer:
+		case !unicode.IsControl(r) && len(line) < maxAnswerLength:
 			line = append(line, r)
-			_, _ = io.WriteString(shown, string(r))
+			_, _ = io.WriteString(echoOut, string(r))
 		}
 	}
 }

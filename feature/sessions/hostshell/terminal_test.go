@@ -134,7 +134,7 @@ func TestHostKeyIsConfirmedRememberedAndCompared(t *testing.T) {
 	other := newFakeHost(t, true)
 	keys := newKeys(t)
 	fingerprint := ssh.FingerprintSHA256(h.key.PublicKey())
-	if shown, code, _ := h.visit(t, keys, "admin\rno\rsecret\r", ""); code != failed || !strings.Contains(shown, fingerprint) || h.passwords.Load() > 0 {
+	if shown, code, _ := h.visit(t, keys, "admin\rno\rsecret\r", ""); code != exitCodeFailed || !strings.Contains(shown, fingerprint) || h.passwords.Load() > 0 {
 		t.Fatalf("not confirmed: %d, %q", code, shown)
 	}
 	logsIn := func(h *fakeHost, typed string) {
@@ -176,7 +176,7 @@ func TestOutputWaitsForTheReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var shown atomic.Int64
 		term := NewTerminal(Config{Output: func(p []byte) { shown.Add(int64(len(p))) }})
-		go func() { _ = term.print(t.Context(), make([]byte, 3*shell.Window)) }()
+		go func() { _ = term.writeOutput(t.Context(), make([]byte, 3*shell.Window)) }()
 		for windows := range int64(3) {
 			synctest.Wait()
 			if shown.Load() != (windows+1)*shell.Window {

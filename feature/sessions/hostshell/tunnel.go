@@ -11,14 +11,15 @@ import (
 	"warren/session/shell"
 )
 
-// reasonWait is how long a session's reason may trail the end of its connection.
-const reasonWait = 300 * time.Millisecond
+// endReasonWait is how long the reason for a session's end may arrive after its side connection has
+// closed.
+const endReasonWait = 300 * time.Millisecond
 
-// Tunnel is a session whose first side connection leads to a host's SSH port. Close it.
+// Tunnel is a session whose first side connection leads to a host's SSH port. It must be closed.
 type Tunnel struct {
 	client.Session
-	ended chan struct{}
-	why   error // written before ended is closed
+	ended  chan struct{}
+	endErr error // written before ended is closed
 }
 
 // Open opens a tunnel to the host r.Device, for the user r.User. It ends with ctx.
@@ -28,40 +29,44 @@ func Open(ctx context.Context, node client.Opener, r client.SessionRequest) (*Tu
 	if err != nil {
 		return nil, err
 	}
+
 	c, err := forward.Start(ctx, s, forward.Request{})
 	if err != nil {
 		_ = s.Close()
-		return nil, explain(r.Device, err)
+		return nil, tunnelFault(r.Device, err)
 	}
+
 	t := &Tunnel{Session: s, ended: make(chan struct{})}
 	go func() { // ends with the session
-		t.why = explain(r.Device, c.Wait(ctx))
+		t.endErr = tunnelFault(r.Device, c.Wait(ctx))
 		close(t.ended)
 		_ = s.Close()
 	}()
 	return t, nil
 }
 
-// Broken tells why the session has ended, or nil if it has not. Ask when SSH has
-// lost its connection.
+// EndReason returns the reason why the session has ended, or nil if it is still open after
+// endReasonWait. Call it when SSH has lost its connection.
 func (t *Tunnel) Broken() error {
 	select {
 	case <-t.ended:
-		return t.why
-	case <-time.After(reasonWait):
+		return t.endErr
+	case <-time.After(endReasonWait):
 		return nil
 	}
 }
 
-func explain(host string, err error) error {
+// tunnelFault converts an error of the session to a fault with a hint.
+func tunnelFault(host string, err error) error {
 	var failure forward.Failure
-	var known *fault.Error
+	var asFault *fault.Error
 	switch {
-	case errors.As(err, &known):
+	case errors.As(err, &asFault):
 		return err
 	case !errors.As(err, &failure):
 		return client.Lost(host)
 	}
+
 	f := fault.New(fault.Unavailable, "the gateway cannot connect to the SSH port of %s: %w", host, failure)
 	if failure == forward.Refused {
 		return f.Try("check that it runs an SSH server; to set its port: warren gateway adopt NAME ADDRESS --ssh-port PORT")
