@@ -25,36 +25,38 @@ import (
 	"warren/session"
 )
 
-// recheckInterval is how soon a session ends after the grant on the device has run out. A change
-// of the policy or of a record counts at once.
+// recheckInterval is how often a session checks whether the technician's grants have expired. A
+// change of the policy or of a record is checked at once.
 const recheckInterval = 10 * time.Second
 
-// Neighbour implements PeerRescueService, and the session.Kind of session.Rescue.
+// Neighbour relays a technician's tunnel to a device in this machine's LAN. It implements
+// PeerRescueService, and session.Kind for the verb session.Rescue.
 type Neighbour struct {
 	machine   *host.Machine
 	lan       host.LAN
 	forwarder lan.Forwarder
 }
 
-// NewNeighbour starts nothing.
+// NewNeighbour returns the Neighbour for this machine. It starts no goroutines.
 func NewNeighbour(machine *host.Machine, network host.LAN) *Neighbour {
 	return &Neighbour{machine: machine, lan: network, forwarder: lan.Forwarder{Loopback: machine.Options.Loopback}}
 }
 
-// Locate implements PeerRescueService.
+// Locate implements PeerRescueService. It sends the technician's signed statements to the device
+// over the LAN, and returns the device's newest statements and whether the device has answered.
 func (n *Neighbour) Locate(ctx context.Context, req *warrenv1.LocateRequest) (*warrenv1.LocateResponse, error) {
 	technician, err := caller.Peer(ctx)
 	if err != nil {
 		return nil, err
 	}
-	device, err := n.authorise(technician.ID, req)
+	device, err := n.authoriseRescue(technician.ID, req)
 	if err != nil {
 		return nil, err
 	}
 
-	statements, endpoints := n.newestOf(device.ID, req.GetStatements())
+	statements, endpoints := n.newestStatements(device.ID, req.GetStatements())
 	response := n.lan.Ask(ctx, lan.Query{Member: device.ID, Endpoints: endpoints, Statements: n.machine.View.Facts().Of(technician.ID)})
-	statements, endpoints = n.newestOf(device.ID, slices.Concat(statements, response))
+	statements, endpoints = n.newestStatements(device.ID, slices.Concat(statements, response))
 	if len(endpoints) == 0 {
 		return nil, fault.New(fault.Unavailable, "%s is in no network in which %s has been seen", n.machine.Name(), device.Name).
 			Try("--via with a machine in the same subnet")
@@ -62,14 +64,16 @@ func (n *Neighbour) Locate(ctx context.Context, req *warrenv1.LocateRequest) (*w
 	return &warrenv1.LocateResponse{Heard: response != nil, Statements: statements}, nil
 }
 
-// NotAllowed returns the error for a technician who lacks one of the two rights.
+// NotAllowed returns the error for a technician who may not open a terminal on both the device and
+// the neighbour.
 func NotAllowed() *fault.Error {
 	return fault.New(fault.Denied, "a rescue needs the right to open a terminal on both the device and its neighbour").
 		Try("warren policy explain TECHNICIAN MACHINE shell, for each of the two").Because("refused")
 }
 
-// authorise returns the requested device, if the technician at a node may rescue it from here.
-func (n *Neighbour) authorise(technicianNode identity.NodeID, req *warrenv1.LocateRequest) (trust.Device, error) {
+// authoriseRescue returns the requested device, if the technician at technicianNode may reach it
+// through this machine.
+func (n *Neighbour) authoriseRescue(technicianNode identity.NodeID, req *warrenv1.LocateRequest) (trust.Device, error) {
 	var id identity.NodeID
 	copy(id[:], req.GetDevice())
 	now := n.machine.View.Now()
@@ -90,33 +94,34 @@ func (n *Neighbour) authorise(technicianNode identity.NodeID, req *warrenv1.Loca
 	return device, directory.CheckNeighbours(device, self)
 }
 
-// newestOf returns a device's newest valid statements, among the given ones and those that this
-// machine holds, and the endpoints in them that are in this LAN.
-func (n *Neighbour) newestOf(device identity.NodeID, given []*warrenv1.Statement) ([]*warrenv1.Statement, []netip.AddrPort) {
+// newestStatements merges the given statements with those that this machine holds. It returns the
+// device's newest valid statements, and the device's endpoints that are in this machine's LAN.
+func (n *Neighbour) newestStatements(device identity.NodeID, given []*warrenv1.Statement) ([]*warrenv1.Statement, []netip.AddrPort) {
 	verified := mesh.NewDirectory(n.machine.Mesh, func(id identity.NodeID) bool { return id == device })
 	for _, s := range slices.Concat(n.machine.View.Facts().Of(device), given) {
-		_, _ = verified.Merge(s) // it refuses what the device has not signed
+		_, _ = verified.Merge(s) // Merge rejects statements that the device has not signed
 	}
 
-	stated, _ := verified.Endpoints(device)
-	return verified.Of(device), n.lan.OnLink(stated.Addresses)
+	endpoints, _ := verified.Endpoints(device)
+	return verified.Of(device), n.lan.OnLink(endpoints.Addresses)
 }
 
 // Verb implements session.Kind.
 func (*Neighbour) Verb() string { return session.Rescue }
 
-// Serve implements session.Kind.
+// Serve implements session.Kind. It relays packets between the session and the device, until the
+// session ends or the technician loses the right to it.
 func (n *Neighbour) Serve(ctx context.Context, s session.Stream, r session.Request) error {
 	req := new(warrenv1.LocateRequest)
 	if err := proto.Unmarshal(r.Payload, req); err != nil {
 		return errors.Join(session.ErrInvalid, err)
 	}
-	device, err := n.authorise(r.TechnicianNode, req)
+	device, err := n.authoriseRescue(r.TechnicianNode, req)
 	if err != nil {
 		return &session.EndError{Reason: err.Error()}
 	}
 
-	_, endpoints := n.newestOf(device.ID, req.GetStatements())
+	_, endpoints := n.newestStatements(device.ID, req.GetStatements())
 	flow, err := n.forwarder.Open(endpoints)
 	if err != nil {
 		return &session.EndError{Reason: err.Error(), Unavailable: true}
@@ -135,11 +140,12 @@ func (n *Neighbour) Serve(ctx context.Context, s session.Stream, r session.Reque
 	return nil
 }
 
-// watchRights returns an error once the rescue is no longer allowed, and nil when ctx ends.
+// watchRights blocks until the rescue is not allowed any more, and then returns an error. It
+// returns nil when ctx ends.
 func (n *Neighbour) watchRights(ctx context.Context, technicianNode identity.NodeID, req *warrenv1.LocateRequest) error {
 	for ctx.Err() == nil {
 		changed := n.machine.View.Watch()
-		if _, err := n.authorise(technicianNode, req); err != nil {
+		if _, err := n.authoriseRescue(technicianNode, req); err != nil {
 			return &session.EndError{Reason: session.ReasonRevoked}
 		}
 		retry.PauseOrWake(ctx, recheckInterval, changed)
