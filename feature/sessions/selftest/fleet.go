@@ -16,34 +16,35 @@ import (
 	"warren/node/client"
 )
 
-func (t *tester) script(ctx context.Context) (string, error) {
-	word := rand.Text()
+func (t *tester) checkScript(ctx context.Context) (string, error) {
+	token := rand.Text()
 	language := "sh"
-	script := &jobv1.Script{Name: "doctor.sh", Text: []byte("#!/bin/sh\necho " + word + "\n")}
-	if t.onWindows() {
+	script := &jobv1.Script{Name: "doctor.sh", Text: []byte("#!/bin/sh\necho " + token + "\n")}
+	if t.isWindows() {
 		language = "PowerShell"
-		script = &jobv1.Script{Name: "doctor.ps1", Text: []byte("Write-Output '" + word + "'\n")}
+		script = &jobv1.Script{Name: "doctor.ps1", Text: []byte("Write-Output '" + token + "'\n")}
 	}
-	printed, err := t.runJob(ctx, &jobv1.Work{What: &jobv1.Work_Script{Script: script}})
-	if err == nil && !strings.Contains(printed, word) {
+
+	stdout, err := t.runJob(ctx, &jobv1.Work{What: &jobv1.Work_Script{Script: script}})
+	if err == nil && !strings.Contains(stdout, token) {
 		err = fmt.Errorf("%s ended without the script's output", language)
 	}
 	return language + " ran a script", err
 }
 
-func (t *tester) updates(ctx context.Context) (string, error) {
+func (t *tester) checkUpdateSearch(ctx context.Context) (string, error) {
 	return t.runJob(ctx, &jobv1.Work{What: &jobv1.Work_Action{Action: &jobv1.Action{Name: patch.Search}}})
 }
 
-// runJob runs work as warren run does, and returns its standard output. ctx has a deadline.
+// runJob runs work as `warren run` does, and returns its standard output. ctx must have a deadline.
 func (t *tester) runJob(ctx context.Context, work *jobv1.Work) (string, error) {
 	deadline, _ := ctx.Deadline()
 	spec := &jobv1.Spec{
 		Selector: []string{t.device.GetId()}, User: t.userFor(ctx, "run"), Work: work,
-		Terms: &jobv1.Terms{Reason: reason, TimeoutSeconds: uint32(max(time.Until(deadline).Seconds(), 1))},
+		Terms: &jobv1.Terms{Reason: sessionReason, TimeoutSeconds: uint32(max(time.Until(deadline).Seconds(), 1))},
 	}
 
-	// A job that is known to be refused is not started, since it would be listed as failed.
+	// Do not start a job that is known to be refused, because it would be listed as failed.
 	if err := t.missingUsers[spec.GetUser()]; err != nil {
 		return "", err
 	}
@@ -53,7 +54,7 @@ func (t *tester) runJob(ctx context.Context, work *jobv1.Work) (string, error) {
 	}
 	for _, target := range preview.GetTargets() {
 		if target.GetState() == jobv1.State_STATE_DENIED {
-			return "", judgeRun(target)
+			return "", runError(target)
 		}
 	}
 
@@ -62,55 +63,61 @@ func (t *tester) runJob(ctx context.Context, work *jobv1.Work) (string, error) {
 		return "", err
 	}
 	defer stream.Close()
-	var printed, complaints output
+
+	var stdout, stderr outputHead
 	var result *jobv1.Result
 	for stream.Receive() {
 		update := stream.Msg().GetUpdate()
-		printed.add(update.GetStdout())
-		complaints.add(update.GetStderr())
+		stdout.add(update.GetStdout())
+		stderr.add(update.GetStderr())
 		result = cmp.Or(update.GetResult(), result)
 	}
+
 	if result == nil || !client.RunOver(result.GetState()) {
 		return "", cmp.Or(stream.Err(), errors.New("the job ended without a result"))
 	}
-	err = judgeRun(result)
-	if err != nil && len(complaints) > 0 {
-		err = fmt.Errorf("%w: %.400s", err, withoutAddresses(string(complaints)))
+	err = runError(result)
+	if err != nil && len(stderr) > 0 {
+		err = fmt.Errorf("%w: %.400s", err, redactAddresses(string(stderr)))
 	}
-	return string(printed), err
+	return string(stdout), err
 }
 
-// judgeRun returns nil for a run that is done.
-func judgeRun(r *jobv1.Result) error {
+// runError returns nil if a run has succeeded, a skipError if it was denied, and otherwise its
+// failure.
+func runError(r *jobv1.Result) error {
 	if r.GetState() == jobv1.State_STATE_DONE {
 		return nil
 	}
 	if r.GetState() == jobv1.State_STATE_DENIED {
-		return skipped(r.GetReason())
+		return skipError(r.GetReason())
 	}
 	return errors.New(cmp.Or(r.GetReason(), client.RunWord(r.GetState())))
 }
 
-// inventory judges what the machine has reported to the controllers.
-func (t *tester) inventory(context.Context) (string, error) {
+// checkInventory checks the inventory that the machine has reported to the controllers.
+func (t *tester) checkInventory(context.Context) (string, error) {
 	if t.describeErr != nil {
 		return "", t.describeErr
 	}
-	switch t.described.GetHit().GetInventoryState() { //nolint:exhaustive // the others say nothing more
+
+	switch t.description.GetHit().GetInventoryState() { //nolint:exhaustive // the others say nothing more
 	case fleetv1.InventoryState_INVENTORY_STATE_REPORTED:
-		return judgeSections(t.described.GetInventory().GetUnread())
+		return checkUnreadSections(t.description.GetInventory().GetUnread())
 	case fleetv1.InventoryState_INVENTORY_STATE_NOTHING_YET:
 		return "", errors.New("the machine has reported none; if it has just joined, test again in a minute")
 	case fleetv1.InventoryState_INVENTORY_STATE_NOT_ASKED, fleetv1.InventoryState_INVENTORY_STATE_NOT_SHARED:
-		return "", skipped("the machine's owner does not share it")
+		return "", skipError("the machine's owner does not share it")
 	case fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS:
-		return "", skipped("the policy does not let you read it")
+		return "", skipError("the policy does not let you read it")
 	}
-	return "", skipped(cmp.Or(t.described.GetNoInventory(), "no controller has it"))
+	return "", skipError(cmp.Or(t.description.GetNoInventory(), "no controller has it"))
 }
 
-func judgeSections(unread []*fleetv1.UnreadSection) (string, error) {
-	var failed, pending, unknown, others []string
+// checkUnreadSections derives the inventory check's result from the sections that the machine has
+// not read. A section that is unsupported or denied does not fail the check.
+func checkUnreadSections(unread []*fleetv1.UnreadSection) (string, error) {
+	var failed, pending, unknown, unavailable []string
 	for _, s := range unread {
 		switch s.GetCause() {
 		case "failed":
@@ -118,20 +125,21 @@ func judgeSections(unread []*fleetv1.UnreadSection) (string, error) {
 		case "pending":
 			pending = append(pending, s.GetSection())
 		case "unsupported", "denied":
-			others = append(others, s.GetSection()+" ("+s.GetCause()+")")
+			unavailable = append(unavailable, s.GetSection()+" ("+s.GetCause()+")")
 		default:
 			unknown = append(unknown, s.GetSection())
 		}
 	}
+
 	switch {
 	case len(failed) > 0:
 		return "", errors.New(strings.Join(failed, "; "))
 	case len(pending) > 0:
-		return "", skipped("the machine has not yet read " + strings.Join(pending, ", ") + "; test again in a few minutes")
+		return "", skipError("the machine has not yet read " + strings.Join(pending, ", ") + "; test again in a few minutes")
 	case len(unknown) > 0:
-		return "", skipped("it lacks " + strings.Join(unknown, ", ") + " for a cause that this version does not know; upgrade warren here")
-	case len(others) > 0:
-		return "it was reported without " + strings.Join(others, ", "), nil
+		return "", skipError("it lacks " + strings.Join(unknown, ", ") + " for a cause that this version does not know; upgrade warren here")
+	case len(unavailable) > 0:
+		return "it was reported without " + strings.Join(unavailable, ", "), nil
 	}
 	return "it was reported", nil
 }

@@ -16,16 +16,16 @@ import (
 func TestOnlyAnAnswerPasses(t *testing.T) {
 	t.Parallel()
 	offline := fault.New(fault.Unavailable, "offline").Says(fault.DeviceOffline)
-	_, unread := judgeSections([]*fleetv1.UnreadSection{{Section: "disks", Cause: "failed"}})
-	_, pending := judgeSections([]*fleetv1.UnreadSection{{Section: "disks", Cause: "pending"}})
-	_, unknown := judgeSections([]*fleetv1.UnreadSection{{Section: "disks", Cause: "a later cause"}})
-	denied := judgeRun(&jobv1.Result{State: jobv1.State_STATE_DENIED, Reason: "no grant"})
-	broken := judgeRun(&jobv1.Result{State: jobv1.State_STATE_FAILED})
+	_, unread := checkUnreadSections([]*fleetv1.UnreadSection{{Section: "disks", Cause: "failed"}})
+	_, pending := checkUnreadSections([]*fleetv1.UnreadSection{{Section: "disks", Cause: "pending"}})
+	_, unknown := checkUnreadSections([]*fleetv1.UnreadSection{{Section: "disks", Cause: "a later cause"}})
+	denied := runError(&jobv1.Result{State: jobv1.State_STATE_DENIED, Reason: "no grant"})
+	broken := runError(&jobv1.Result{State: jobv1.State_STATE_FAILED})
 	for name, c := range map[string]struct {
 		answers []error
 		want    []Outcome
 	}{
-		"each kind":            {[]error{nil, skipped("no display"), fault.New(fault.Denied, "no grant"), errors.New("broken")}, []Outcome{Passed, NotTried, NotTried, Failed}},
+		"each kind":            {[]error{nil, skipError("no display"), fault.New(fault.Denied, "no grant"), errors.New("broken")}, []Outcome{Passed, NotTried, NotTried, Failed}},
 		"offline at first":     {[]error{offline, nil}, []Outcome{NotTried, NotTried}},
 		"offline in the midst": {[]error{nil, offline}, []Outcome{Passed, Failed}},
 		"jobs":                 {[]error{denied, broken}, []Outcome{NotTried, Failed}},
@@ -36,7 +36,7 @@ func TestOnlyAnAnswerPasses(t *testing.T) {
 		var r Report
 		var got []Outcome
 		for i, answer := range c.answers {
-			r.add(t.Context(), check{limit: time.Hour, try: func(context.Context) (string, error) { return "", answer }}, func(string) {})
+			r.runCheck(t.Context(), check{timeout: time.Hour, try: func(context.Context) (string, error) { return "", answer }}, func(string) {})
 			got = append(got, r.Checks[i].Outcome)
 		}
 		if !slices.Equal(got, c.want) {
@@ -55,7 +55,7 @@ func TestSilenceFailsAndAnInterruptionDoesNot(t *testing.T) {
 		for finishes, want := range map[bool]Outcome{false: NotTried, true: Failed} {
 			ctx, interrupt := context.WithCancel(t.Context())
 			var r Report
-			r.add(ctx, check{limit: time.Minute, finishes: finishes, try: silent}, func(string) { interrupt() })
+			r.runCheck(ctx, check{timeout: time.Minute, mustFinish: finishes, try: silent}, func(string) { interrupt() })
 			if r.Count(want) != 1 {
 				t.Errorf("where finishes is %t: %v, want %s", finishes, r.Checks, want)
 			}
@@ -73,7 +73,7 @@ func TestReportHasNoAddresses(t *testing.T) {
 		"since 14:02:11, 0x80240438 on 10.0.19045.3803 x": "since 14:02:11, 0x80240438 on 10.0.19045.3803 x",
 	} {
 		var r Report
-		r.add(t.Context(), check{limit: time.Hour, try: func(context.Context) (string, error) { return "", errors.New(text) }}, func(string) {})
+		r.runCheck(t.Context(), check{timeout: time.Hour, try: func(context.Context) (string, error) { return "", errors.New(text) }}, func(string) {})
 		if got := r.Checks[0].Detail; got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
