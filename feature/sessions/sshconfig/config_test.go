@@ -76,7 +76,7 @@ func TestOddPathsReachTheProgram(t *testing.T) {
 				t.Errorf("got %s, want %s", got, want)
 			}
 		}
-		if got := runSSH(t, f, "-G", "web-1"); !strings.Contains(got, "userknownhostsfile "+acceptedHosts(f.HostKey)+" "+KnownHosts(f.HostKey)+" ") {
+		if got := runSSH(t, f, "-G", "web-1"); !strings.Contains(got, "userknownhostsfile "+acceptedHostsPath(f.HostKey)+" "+KnownHosts(f.HostKey)+" ") {
 			t.Errorf("%s: wrong known_hosts file in:\n%s", folder, got)
 		}
 	}

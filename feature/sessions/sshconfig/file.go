@@ -10,16 +10,16 @@ import (
 	"warren/node/fault"
 )
 
-// maxFile bounds every file that is read.
-const maxFile = 32 << 20
+// maxFileSize limits the size of every file that this package reads, in bytes.
+const maxFileSize = 32 << 20
 
 func readFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, fileFault("read", path, err)
 	}
-	if !info.Mode().IsRegular() || info.Size() > maxFile {
-		return nil, fault.New(fault.Invalid, "%s is not a regular file of at most %d MiB", path, maxFile>>20).Try("move it away")
+	if !info.Mode().IsRegular() || info.Size() > maxFileSize {
+		return nil, fault.New(fault.Invalid, "%s is not a regular file of at most %d MiB", path, maxFileSize>>20).Try("move it away")
 	}
 	text, err := os.ReadFile(path)
 	return text, fileFault("read", path, err)
@@ -30,8 +30,8 @@ func hasText(path, text string) bool {
 	return err == nil && string(old) == text
 }
 
-// replaceFile gives path a new text and keeps its owner, mode and ACL. A symbolic link stays,
-// and its target is replaced.
+// replaceFile writes text to path, and keeps the file's owner, mode and ACL. If path is a symbolic
+// link, the link stays and its target is replaced.
 func replaceFile(path, text string) error {
 	if hasText(path, text) {
 		return nil
@@ -56,6 +56,7 @@ func fileFault(verb, path string, err error) error {
 	if detail, ok := errors.AsType[*fs.PathError](err); ok {
 		err = detail.Err
 	}
+
 	kind := fault.Unavailable
 	if errors.Is(err, fs.ErrPermission) {
 		kind = fault.Denied

@@ -14,15 +14,18 @@ import (
 	"warren/node/fault"
 )
 
-// KnownHosts is the known_hosts file that lists the host key at path.
+// KnownHostsPath returns the path of the known_hosts file that lists the host key at path.
 func KnownHosts(path string) string { return path + ".known_hosts" }
 
-// acceptedHosts is where ssh notes the keys of servers on other ports of devices. In the
-// user's own known_hosts they would count as other machines with the devices' names.
-func acceptedHosts(hostKey string) string { return filepath.Join(filepath.Dir(hostKey), "known_hosts") }
+// acceptedHostsPath returns the file in which ssh records the keys of SSH servers on other ports of
+// devices. If those keys went into the user's own known_hosts, Hosts would mistake them for other
+// machines that have the devices' names.
+func acceptedHostsPath(hostKey string) string {
+	return filepath.Join(filepath.Dir(hostKey), "known_hosts")
+}
 
-// HostKey reads the private key at path, creates it if there is none, and brings
-// its known_hosts file up to date. Concurrent callers get the same key.
+// EnsureHostKey returns the private key at path, and creates the key if there is none. It also
+// brings the key's known_hosts file up to date. Concurrent callers get the same key.
 func HostKey(path string) (ssh.Signer, error) {
 	text, err := readFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -34,12 +37,15 @@ func HostKey(path string) (ssh.Signer, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	key, err := ssh.ParsePrivateKey(text)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%s is not a usable host key", path).Try("move it away, and warren creates a new one")
 	}
-	// The first line is for the HostKeyAlias of earlier configurations. The second matches
-	// every name on the default port, since ssh looks up other ports as [NAME]:PORT.
+
+	// The file has two lines. The first is for the HostKeyAlias of configurations that earlier
+	// versions wrote. The second matches every name, but only on the default port: ssh looks up
+	// other ports as [NAME]:PORT.
 	public := string(ssh.MarshalAuthorizedKey(key.PublicKey()))
 	return key, replaceFile(KnownHosts(path), "warren "+public+"*,!*:* "+public)
 }
@@ -53,6 +59,7 @@ func createHostKey(path string) error {
 	if err != nil {
 		return err
 	}
+
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}

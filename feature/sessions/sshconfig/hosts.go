@@ -10,61 +10,65 @@ import (
 	"strings"
 )
 
-// Hosts are the names that already mean a machine to the user's ssh.
+// Hosts is the set of host names that the user's ssh already knows as other machines.
 type Hosts struct {
-	// PortForAll tells that a Port is set outside any block, or under the pattern *.
+	// HasGlobalPort is true if a Port other than 22 is set outside any block, or under the pattern
+	// *.
 	PortForAll bool
 
-	home   string
-	read   map[string]bool   // files, against cycles
-	names  map[string]string // the file that has each
-	blocks []block
-	hashed []hashedName
+	home       string
+	visited    map[string]bool   // the files already read, which stops include cycles
+	fileByName map[string]string // maps a host name to the file that lists it
+	blocks     []block
+	hashed     []hashedName
 }
 
-// block is a Host or Match block that says where its hosts are.
+// block is a Host or Match block that sets the address, port, proxy or key alias of its hosts.
 type block struct {
 	patterns []string
 	file     string
 }
 
-// hashedName is a known_hosts entry under HashKnownHosts.
+// hashedName is a known_hosts entry whose name was hashed because of HashKnownHosts.
 type hashedName struct {
 	salt, sum []byte
 	file      string
 }
 
-// Hosts reads the user's and the system's ssh configuration, their known_hosts
-// files and /etc/hosts. It skips what it cannot read, and the included file.
-func (f Files) Hosts() *Hosts { return f.hosts(systemFiles()) }
+// ReadHosts reads the user's and the system's ssh configuration, their known_hosts files, and
+// /etc/hosts. It skips unreadable files, and warren's own files.
+func (f Files) Hosts() *Hosts { return f.readHostsFrom(systemPaths()) }
 
-func (f Files) hosts(table, system string) *Hosts {
+func (f Files) readHostsFrom(hostsFile, systemDir string) *Hosts {
 	h := &Hosts{
-		home:  f.Home,
-		read:  map[string]bool{f.Included: true, KnownHosts(f.HostKey): true, acceptedHosts(f.HostKey): true},
-		names: map[string]string{"localhost": table},
+		home:       f.Home,
+		visited:    map[string]bool{f.Included: true, KnownHosts(f.HostKey): true, acceptedHostsPath(f.HostKey): true},
+		fileByName: map[string]string{"localhost": hostsFile},
 	}
-	for _, line := range h.lines(table) {
+
+	for _, line := range h.readLinesOnce(hostsFile) {
 		_, names := parseLine(strings.ToLower(line))
 		for _, name := range names {
-			h.names[name] = table
+			h.fileByName[name] = hostsFile
 		}
 	}
-	own := filepath.Dir(f.UserConfig())
-	h.readKnownHosts(filepath.Join(own, "known_hosts"))
-	h.readKnownHosts(filepath.Join(system, "ssh_known_hosts"))
-	h.readConfig(f.UserConfig(), own, []string{"*"})
-	h.readConfig(filepath.Join(system, "ssh_config"), system, []string{"*"})
+
+	userDir := filepath.Dir(f.UserConfig())
+	h.readKnownHosts(filepath.Join(userDir, "known_hosts"))
+	h.readKnownHosts(filepath.Join(systemDir, "ssh_known_hosts"))
+	h.readConfig(f.UserConfig(), userDir, []string{"*"})
+	h.readConfig(filepath.Join(systemDir, "ssh_config"), systemDir, []string{"*"})
 	return h
 }
 
-// Find returns the file that has a host of that lower-case name, or "".
+// Find returns the file that defines a host with the given lower-case name, or "".
 func (h *Hosts) Find(name string) string {
 	for _, b := range h.blocks {
-		if b.selects(name) {
+		if b.namesHost(name) {
 			return b.file
 		}
 	}
+
 	for _, entry := range h.hashed {
 		mac := hmac.New(sha1.New, entry.salt)
 		mac.Write([]byte(name))
@@ -72,11 +76,12 @@ func (h *Hosts) Find(name string) string {
 			return entry.file
 		}
 	}
-	return h.names[name]
+	return h.fileByName[name]
 }
 
-// selects ignores the pattern *, which sets defaults and names no host.
-func (b block) selects(name string) (selected bool) {
+// namesHost reports whether the block's patterns match name. It ignores the pattern *, which sets
+// defaults and names no host.
+func (b block) namesHost(name string) (selected bool) {
 	for _, pattern := range b.patterns {
 		pattern, negated := strings.CutPrefix(strings.ToLower(pattern), "!")
 		if matches, _ := path.Match(pattern, name); matches {
@@ -89,25 +94,26 @@ func (b block) selects(name string) (selected bool) {
 	return selected
 }
 
-func (h *Hosts) lines(file string) []string {
-	if h.read[file] {
+// readLinesOnce returns the lines of a file, or nil if the file is unreadable or was read before.
+func (h *Hosts) readLinesOnce(file string) []string {
+	if h.visited[file] {
 		return nil
 	}
-	h.read[file] = true
+	h.visited[file] = true
 	text, _ := readFile(file)
 	_, lines := splitLines(string(text))
 	return lines
 }
 
-// readConfig reads file, which is included in a block with the patterns. Relative
-// paths start at dir.
+// readConfig reads an ssh configuration file. patterns are those of the block that includes the
+// file. Relative paths start at dir.
 func (h *Hosts) readConfig(file, dir string, patterns []string) {
-	for _, line := range h.lines(file) {
+	for _, line := range h.readLinesOnce(file) {
 		switch keyword, args := parseLine(line); keyword {
 		case "host":
 			patterns = args
 		case "match":
-			patterns = matchedHosts(args)
+			patterns = matchLinePatterns(args)
 		case "hostname", "port", "proxycommand", "proxyjump", "hostkeyalias":
 			if slices.Contains(patterns, "*") {
 				h.PortForAll = h.PortForAll || keyword == "port" && !slices.Equal(args, []string{"22"})
@@ -116,19 +122,19 @@ func (h *Hosts) readConfig(file, dir string, patterns []string) {
 				h.blocks = append(h.blocks, block{patterns, file})
 			}
 		case "include":
-			for _, included := range h.expand(args, dir) {
+			for _, included := range h.expandGlobs(args, dir) {
 				h.readConfig(included, dir, patterns)
 			}
 		case "userknownhostsfile", "globalknownhostsfile":
-			for _, known := range h.expand(args, dir) {
+			for _, known := range h.expandGlobs(args, dir) {
 				h.readKnownHosts(known)
 			}
 		}
 	}
 }
 
-// matchedHosts are the host patterns among the criteria of a Match line.
-func matchedHosts(args []string) (patterns []string) {
+// matchLinePatterns returns the host patterns among the criteria of a Match line.
+func matchLinePatterns(args []string) (patterns []string) {
 	if slices.Equal(args, []string{"all"}) {
 		return []string{"*"}
 	}
@@ -140,37 +146,40 @@ func matchedHosts(args []string) (patterns []string) {
 	return patterns
 }
 
-func (h *Hosts) expand(globs []string, dir string) (files []string) {
+func (h *Hosts) expandGlobs(globs []string, dir string) (files []string) {
 	for _, glob := range globs {
 		if rest, ok := strings.CutPrefix(glob, "~/"); ok {
 			glob = filepath.Join(h.home, rest)
 		} else if !filepath.IsAbs(glob) {
 			glob = filepath.Join(dir, glob)
 		}
-		found, _ := filepath.Glob(glob) // a malformed one matches nothing
+		found, _ := filepath.Glob(glob) // a malformed glob matches nothing
 		files = append(files, found...)
 	}
 	return files
 }
 
-// readKnownHosts reads the format that sshd(8) describes.
+// readKnownHosts reads a known_hosts file, whose format sshd(8) describes.
 func (h *Hosts) readKnownHosts(file string) {
-	for _, line := range h.lines(file) {
+	for _, line := range h.readLinesOnce(file) {
 		fields := strings.Fields(line)
 		if len(fields) == 0 || fields[0][0] == '#' {
 			continue
 		}
+
+		// A hashed name has the form |1|SALT|HASH.
 		if rest, ok := strings.CutPrefix(fields[0], "|1|"); ok {
 			salt, sum, _ := strings.Cut(rest, "|")
-			entry := hashedName{file: file} // a damaged one matches nothing
+			entry := hashedName{file: file} // a damaged entry matches nothing
 			entry.salt, _ = base64.StdEncoding.DecodeString(salt)
 			entry.sum, _ = base64.StdEncoding.DecodeString(sum)
 			h.hashed = append(h.hashed, entry)
 			continue
 		}
+
 		for name := range strings.SplitSeq(strings.ToLower(fields[0]), ",") {
 			name, _, _ = strings.Cut(strings.TrimPrefix(name, "["), "]") // [host]:port
-			h.names[name] = file
+			h.fileByName[name] = file
 		}
 	}
 }
@@ -185,6 +194,7 @@ func parseLine(line string) (keyword string, args []string) {
 		return "", nil
 	}
 	keyword = strings.ToLower(line[:end])
+
 	var word []byte
 	var quote byte
 	for _, c := range []byte(strings.TrimLeft(line[end:], separators) + " ") {

@@ -24,7 +24,7 @@ func TestHostsFindsNamesInUse(t *testing.T) {
 	} {
 		write(t, filepath.Join(f.Home, name), text)
 	}
-	hosts := f.hosts(filepath.Join(f.Home, "etc", "hosts"), filepath.Join(f.Home, "etc", "ssh"))
+	hosts := f.readHostsFrom(filepath.Join(f.Home, "etc", "hosts"), filepath.Join(f.Home, "etc", "ssh"))
 	for want, names := range map[string][]string{
 		".ssh/config":        {"git", "lab-1", "db2"},
 		".ssh/conf.d/work":   {"build"},

@@ -14,27 +14,29 @@ import (
 )
 
 const (
-	folder        = "warren/ssh" // in the user's configuration folder
+	warrenFolder  = "warren/ssh" // in the user's configuration folder
 	byteOrderMark = "\ufeff"
 )
 
-// Files are the paths of one user for one state folder.
+// Files holds the paths of one user's ssh files for one state folder.
 type Files struct {
 	Home    string
 	HostKey string
-	// Included is named after the state folder, so that it is found without a node.
+	// Included is the file that holds warren's configuration, and that ~/.ssh/config includes. Its
+	// name derives from the state folder, so that it can be found without a node.
 	Included string
 }
 
-// Locate finds the files of the current user. It creates nothing.
+// Locate returns the current user's paths for a state folder. It creates nothing.
 func Locate(state string) (Files, error) {
 	home, err := os.UserHomeDir()
 	if err != nil || !filepath.IsAbs(home) {
 		return Files{}, fault.New(fault.Invalid, "cannot find your home folder").Try("set HOME to its absolute path")
 	}
-	if rootInOthersHome(home) {
+	if isRootInOthersHome(home) {
 		return Files{}, fault.New(fault.Denied, "the home folder %s belongs to another user", home).Try("again without sudo")
 	}
+
 	config, err := configFolder(home)
 	if err != nil {
 		return Files{}, fault.New(fault.Invalid, "cannot find your configuration folder: %w", err).Try("unset XDG_CONFIG_HOME")
@@ -42,30 +44,32 @@ func Locate(state string) (Files, error) {
 	return filesIn(home, config, state), nil
 }
 
-func filesIn(home, config, state string) Files {
+func filesIn(home, configDir, state string) Files {
 	return Files{
 		Home:     home,
-		HostKey:  filepath.Join(config, folder, "host_key"),
-		Included: filepath.Join(config, folder, fmt.Sprintf("%.6x.conf", sha256.Sum256([]byte(state)))),
+		HostKey:  filepath.Join(configDir, warrenFolder, "host_key"),
+		Included: filepath.Join(configDir, warrenFolder, fmt.Sprintf("%.6x.conf", sha256.Sum256([]byte(state)))),
 	}
 }
 
-// UserConfig is the user's own ssh configuration.
+// UserConfig returns the path of the user's own ssh configuration.
 func (f Files) UserConfig() string { return filepath.Join(f.Home, ".ssh", "config") }
 
-// Install writes text to the included file and includes that at the top of the
-// user's configuration, behind the meshes installed before. It reports whether
-// that is a change; a dry run only reports.
+// Install writes text to f.Included, and adds an Include line for that file at the top of the
+// user's configuration, after the lines of meshes that were installed earlier. It reports whether
+// that changes anything. With dryRun it writes nothing.
 func (f Files) Install(text string, dryRun bool) (changed bool, err error) {
 	before, err := f.readUserConfig()
 	if err != nil {
 		return false, err
 	}
+
 	after := f.withInclude(before)
 	changed = after != before || !hasText(f.Included, text)
 	if dryRun {
 		return changed, nil
 	}
+
 	if err := replaceFile(f.Included, text); err != nil {
 		return false, err
 	}
@@ -75,18 +79,21 @@ func (f Files) Install(text string, dryRun bool) (changed bool, err error) {
 	return changed, nil
 }
 
-// Uninstall undoes Install. The host key stays, as other configurations use it.
+// Uninstall undoes Install. It keeps the host key, which the configurations of other meshes use
+// too.
 func (f Files) Uninstall(dryRun bool) (changed bool, err error) {
 	before, err := f.readUserConfig()
 	if err != nil {
 		return false, err
 	}
+
 	after := f.withoutInclude(before)
 	_, err = os.Lstat(f.Included)
 	changed = after != before || err == nil
 	if dryRun {
 		return changed, nil
 	}
+
 	if after != before {
 		if err := replaceFile(f.UserConfig(), after); err != nil {
 			return false, err
@@ -109,47 +116,52 @@ func (f Files) readUserConfig() (string, error) {
 	return string(text), nil
 }
 
-// includeLine names the included file. The argument is a glob in which only newer
-// versions of OpenSSH expand %, so ? stands in for the special characters.
+// includeLine returns the Include line for f.Included. The argument of Include is a glob, in which
+// only newer versions of OpenSSH expand %. So the wildcard ? replaces each special character.
 func (f Files) includeLine() string {
-	return "Include " + configWord(strings.NewReplacer("%", "?", "*", "?", "[", "?").Replace(f.includePath()))
+	return "Include " + quoteConfigArg(strings.NewReplacer("%", "?", "*", "?", "[", "?").Replace(f.includePath()))
 }
 
 func (f Files) withInclude(text string) string {
-	mark, lines := splitLines(text)
+	bom, lines := splitLines(text)
 	ending := "\n"
 	if len(lines) > 0 && strings.HasSuffix(lines[0], "\r\n") {
 		ending = "\r\n"
 	}
-	at := 0
-	for at < len(lines) && includedMesh(lines[at]) != "" && !f.includedBy(lines[at]) && strings.HasSuffix(lines[at], "\n") {
-		at++
+
+	// Insert the line after the leading Include lines of other meshes.
+	insertAt := 0
+	for insertAt < len(lines) && includedWarrenFile(lines[insertAt]) != "" && !f.isOwnInclude(lines[insertAt]) && strings.HasSuffix(lines[insertAt], "\n") {
+		insertAt++
 	}
-	lines = slices.Insert(slices.DeleteFunc(lines, f.includedBy), at, f.includeLine()+ending)
-	return mark + strings.Join(lines, "")
+	lines = slices.Insert(slices.DeleteFunc(lines, f.isOwnInclude), insertAt, f.includeLine()+ending)
+	return bom + strings.Join(lines, "")
 }
 
 func (f Files) withoutInclude(text string) string {
-	mark, lines := splitLines(text)
-	return mark + strings.Join(slices.DeleteFunc(lines, f.includedBy), "")
+	bom, lines := splitLines(text)
+	return bom + strings.Join(slices.DeleteFunc(lines, f.isOwnInclude), "")
 }
 
-func (f Files) includedBy(line string) bool { return includedMesh(line) == filepath.Base(f.Included) }
+func (f Files) isOwnInclude(line string) bool {
+	return includedWarrenFile(line) == filepath.Base(f.Included)
+}
 
-// includedMesh is the name of the file of ours that line includes, if any.
-func includedMesh(line string) string {
+// includedWarrenFile returns the base name of the warren file that line includes, or "" for any
+// other line.
+func includedWarrenFile(line string) string {
 	keyword, args := parseLine(line)
 	if keyword != "include" || len(args) != 1 {
 		return ""
 	}
-	if dir, name := filepath.Split(args[0]); strings.HasSuffix("/"+dir, "/"+folder+"/") {
+	if dir, name := filepath.Split(args[0]); strings.HasSuffix("/"+dir, "/"+warrenFolder+"/") {
 		return name
 	}
 	return ""
 }
 
 // splitLines returns the byte order mark, if any, and the lines with their endings.
-func splitLines(text string) (mark string, lines []string) {
+func splitLines(text string) (bom string, lines []string) {
 	rest := strings.TrimPrefix(text, byteOrderMark)
 	return text[:len(text)-len(rest)], slices.Collect(strings.Lines(rest))
 }

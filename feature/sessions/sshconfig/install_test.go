@@ -59,7 +59,7 @@ func TestMeshesKeepTheirOrderAndNames(t *testing.T) {
 		t.Error(got)
 	}
 	etc := t.TempDir()
-	if a, b := first.hosts(etc+"/hosts", etc+"/ssh").Find("web-1"), second.hosts(etc+"/hosts", etc+"/ssh").Find("web-1"); a != "" || b != first.Included {
+	if a, b := first.readHostsFrom(etc+"/hosts", etc+"/ssh").Find("web-1"), second.readHostsFrom(etc+"/hosts", etc+"/ssh").Find("web-1"); a != "" || b != first.Included {
 		t.Errorf("the first mesh finds web-1 in %q, the second in %q", a, b)
 	}
 }

@@ -9,30 +9,31 @@ import (
 	"strings"
 )
 
-// DefaultPort is the port that ssh asks for unless it is told another.
+// DefaultPort is the port that ssh uses unless another is configured.
 const DefaultPort = 22
 
-// ParentPort is the port on the command line of the ssh that has started this process.
-// Configurations from earlier versions do not pass it on. It is DefaultPort where there
-// is none, or the system has no /proc.
+// ParentPort returns the port on the command line of the ssh that started this process. It is
+// needed because configurations written by earlier versions do not pass the port to the proxy. It
+// returns DefaultPort if the command line has no port, or if the system has no /proc.
 func ParentPort() uint16 {
 	line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", os.Getppid()))
 	args := strings.Split(string(line), "\x00")
-	if port, err := strconv.ParseUint(portIn(args[1:]), 10, 16); err == nil && filepath.Base(args[0]) == "ssh" {
+	if port, err := strconv.ParseUint(findPortArg(args[1:]), 10, 16); err == nil && filepath.Base(args[0]) == "ssh" {
 		return uint16(port)
 	}
 	return DefaultPort
 }
 
-// portIn finds the first port among the arguments of ssh(1). Options stand before and
-// after the destination, and end at the command.
-func portIn(args []string) string {
-	const withValue = "BDEFIJLOPQRSWbceilmopw"
+// findPortArg returns the first port among the arguments of ssh(1), or "". Options may come before
+// and after the destination, and end at the remote command.
+func findPortArg(args []string) string {
+	const flagsWithValue = "BDEFIJLOPQRSWbceilmopw"
 	hasDestination := false
-	hasOptions := true
+	acceptsOptions := true
+
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
-		if !hasOptions || !strings.HasPrefix(arg, "-") {
+		if !acceptsOptions || !strings.HasPrefix(arg, "-") {
 			if hasDestination {
 				break
 			}
@@ -42,20 +43,22 @@ func portIn(args []string) string {
 			hasDestination = true
 			continue
 		}
-		hasOptions = arg != "--"
-		at := strings.IndexAny(arg, withValue)
-		if at < 0 {
+
+		acceptsOptions = arg != "--"
+		flagIndex := strings.IndexAny(arg, flagsWithValue)
+		if flagIndex < 0 {
 			continue
 		}
-		value := arg[at+1:]
+		value := arg[flagIndex+1:]
 		if value == "" && i+1 < len(args) {
 			i++
 			value = args[i]
 		}
-		if arg[at] == 'p' {
+
+		if arg[flagIndex] == 'p' {
 			return value
 		}
-		if keyword, values := parseLine(value); arg[at] == 'o' && keyword == "port" && len(values) > 0 {
+		if keyword, values := parseLine(value); arg[flagIndex] == 'o' && keyword == "port" && len(values) > 0 {
 			return values[0]
 		}
 	}

@@ -12,33 +12,36 @@ import (
 
 const (
 	quote = "'"
-	// quotable are the patterns for names that quotes do not hold.
-	quotable = `!*'*,!*\*`
-	// unquotable is what no path may have, and pathHint says so.
-	unquotable = `"\`
-	pathHint   = "a path without double quotes, backslashes, control characters or ${"
+	// excludeUnquotable is a list of negated ssh patterns. They exclude the names that could break
+	// out of quotes.
+	excludeUnquotable = `!*'*,!*\*`
+	// forbiddenInPath lists the characters that no path may contain, and pathHint explains that to
+	// the user.
+	forbiddenInPath = `"\`
+	pathHint        = "a path without double quotes, backslashes, control characters or ${"
 )
 
-// shellWord quotes s for a command line that ssh expands and hands to a shell.
-func shellWord(s string) string { return shellword.POSIX(escapeTokens(s)) }
+// quoteShellArg quotes s for a command line that ssh expands and hands to a shell.
+func quoteShellArg(s string) string { return shellword.POSIX(escapeTokens(s)) }
 
-// Dynamic reports whether devices that join later work by their short names. No
-// way to write an apostrophe in Match exec suits all versions of OpenSSH.
+// MatchesNewDevices reports whether the configuration recognises the short names of devices that
+// join later. That needs Match exec, in which no way of writing an apostrophe suits all versions of
+// OpenSSH.
 func (c Config) Dynamic() bool { return !strings.Contains(c.Program+c.State, "'") }
 
-// Static says why Dynamic is false.
+// NoNewDevicesReason tells the user why MatchesNewDevices is false.
 const Static = "A path contains an apostrophe"
 
 func configFolder(string) (string, error) { return os.UserConfigDir() }
 
 func (f Files) includePath() string { return f.Included }
 
-// systemFiles are the table of hosts and the folder of ssh's settings for all users.
-func systemFiles() (table, ssh string) { return "/etc/hosts", "/etc/ssh" }
+// systemPaths returns the system's hosts file, and the folder of ssh's settings for all users.
+func systemPaths() (hostsFile, sshDir string) { return "/etc/hosts", "/etc/ssh" }
 
-// rootInOthersHome reports whether root runs with another user's home folder, as
+// isRootInOthersHome reports whether root runs with another user's home folder, as
 // under sudo -E. That user could not read the files that root writes there.
-func rootInOthersHome(home string) bool {
+func isRootInOthersHome(home string) bool {
 	info, err := os.Stat(home)
 	if err != nil || os.Geteuid() != 0 {
 		return false

@@ -23,7 +23,7 @@ func TestInstallOnWindows(t *testing.T) {
 	key := filepath.ToSlash(f.HostKey)
 	for _, want := range []string{
 		`ProxyCommand "C:/Program Files/warren/warren.exe" --state "C:/ProgramData/warren" proxy --host-key "` + key + `" --port %p -- "%h"`,
-		`UserKnownHostsFile "` + filepath.ToSlash(acceptedHosts(f.HostKey)) + `" "` + key + `.known_hosts"`,
+		`UserKnownHostsFile "` + filepath.ToSlash(acceptedHostsPath(f.HostKey)) + `" "` + key + `.known_hosts"`,
 	} {
 		if !strings.Contains(text, want) || strings.Contains(text, " exec ") {
 			t.Errorf("want %s in\n%s", want, text)
