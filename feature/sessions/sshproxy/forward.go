@@ -14,7 +14,8 @@ import (
 	"warren/session/forward"
 )
 
-// tcpipChannel opens direct-tcpip and forwarded-tcpip (RFC 4254, section 7.2).
+// tcpipChannel is the payload that opens a direct-tcpip or forwarded-tcpip channel (RFC 4254,
+// section 7.2).
 type tcpipChannel struct {
 	Host       string
 	Port       uint32
@@ -22,37 +23,44 @@ type tcpipChannel struct {
 	OriginPort uint32
 }
 
-func onlyTCP() error {
+func onlyTCPError() error {
 	return fault.New(fault.Invalid, "only TCP ports can be forwarded, not Unix sockets or tunnel devices").Try("the device's own sshd, through warren proxy DEVICE 22")
 }
 
-func (s *server) serveDirect(ctx context.Context, open ssh.NewChannel) {
-	conn, err := s.dial(ctx, open.ExtraData())
+// serveDirectTCPIP serves one connection of a local forward, such as ssh -L.
+func (s *server) serveDirectTCPIP(ctx context.Context, newChannel ssh.NewChannel) {
+	conn, err := s.dialThroughDevice(ctx, newChannel.ExtraData())
 	if err != nil {
 		reason := ssh.ConnectionFailed
 		if fault.KindOf(err) == fault.Denied {
 			reason = ssh.Prohibited
 		}
-		_ = open.Reject(reason, s.sentence(err))
+		_ = newChannel.Reject(reason, s.formatError(err))
 		return
 	}
 	defer conn.Close()
-	if ch, requests, err := open.Accept(); err == nil {
-		s.join(ch, requests, conn)
+
+	if ch, requests, err := newChannel.Accept(); err == nil {
+		s.joinChannel(ch, requests, conn)
 	}
 }
 
-func (s *server) dial(ctx context.Context, payload []byte) (session.Conn, error) {
+// dialThroughDevice connects to the destination that the payload of a direct-tcpip channel names.
+// All such channels share one tunnel.
+func (s *server) dialThroughDevice(ctx context.Context, payload []byte) (session.Conn, error) {
 	var to tcpipChannel
 	if ssh.Unmarshal(payload, &to) != nil || to.Port > math.MaxUint16 {
 		return nil, errMalformed
 	}
+
 	tunnel, err := s.dialer.get(func() (*forwards.Tunnel, error) {
 		tunnel, err := forwards.OpenDialer(ctx, s.Opener, s.Device, "ssh")
 		if err == nil {
 			s.running.Go(func() {
 				defer tunnel.Close()
-				s.end(tunnel.Wait(ctx)) // so that ssh -N ends, and can be restarted
+				// Losing the tunnel ends the SSH connection, so that ssh -N exits and can be
+				// restarted.
+				s.end(tunnel.Wait(ctx))
 			})
 		}
 		return tunnel, err
@@ -73,33 +81,36 @@ func parseBind(payload []byte) (at forward.Address, ok bool) {
 	return forward.Address{Host: bind.Host, Port: uint16(bind.Port)}, ok
 }
 
-// listen starts a remote forward, and replies to r if that worked.
-func (s *server) listen(ctx context.Context, r *ssh.Request) error {
-	named, ok := parseBind(r.Payload)
+// startListening starts a remote forward. It replies to r only on success.
+func (s *server) startListening(ctx context.Context, r *ssh.Request) error {
+	requested, ok := parseBind(r.Payload)
 	if !ok {
 		return errMalformed
 	}
-	at := forward.Address{Host: cmp.Or(named.Host, forward.AllAddresses), Port: named.Port}
+
+	at := forward.Address{Host: cmp.Or(requested.Host, forward.AllAddresses), Port: requested.Port}
 	ctx, stop := context.WithCancel(ctx)
 	tunnel, err := forwards.OpenListener(ctx, s.Opener, s.Device, "ssh -R "+at.String(), at)
 	if err != nil {
 		stop()
 		return err
 	}
+
 	var reply []byte
-	if named.Port == 0 {
-		named.Port = tunnel.Port()
-		reply = ssh.Marshal(struct{ Port uint32 }{uint32(named.Port)})
+	if requested.Port == 0 {
+		requested.Port = tunnel.Port()
+		reply = ssh.Marshal(struct{ Port uint32 }{uint32(requested.Port)})
 	}
-	s.listeners[named] = func() {
+	s.listeners[requested] = func() {
 		stop()
 		_ = tunnel.Close()
 	}
-	_ = r.Reply(true, reply) // before the first channel that names the port
+	_ = r.Reply(true, reply) // reply before the first channel that names the port
+
 	s.running.Go(func() {
 		defer tunnel.Close()
 		err := tunnel.Serve(ctx, func(_ context.Context, conn session.Conn, from netip.AddrPort) {
-			s.connectBack(conn, "forwarded-tcpip", ssh.Marshal(tcpipChannel{named.Host, uint32(named.Port), from.Addr().String(), uint32(from.Port())}))
+			s.connectToClient(conn, "forwarded-tcpip", ssh.Marshal(tcpipChannel{requested.Host, uint32(requested.Port), from.Addr().String(), uint32(from.Port())}))
 		})
 		if ctx.Err() == nil {
 			s.end(err)
@@ -108,47 +119,51 @@ func (s *server) listen(ctx context.Context, r *ssh.Request) error {
 	return nil
 }
 
+// stopListening cancels a remote forward, and reports whether it existed.
 func (s *server) stopListening(payload []byte) bool {
-	named, ok := parseBind(payload)
-	if !ok || s.listeners[named] == nil {
+	requested, ok := parseBind(payload)
+	if !ok || s.listeners[requested] == nil {
 		return false
 	}
-	s.listeners[named]()
-	delete(s.listeners, named)
+
+	s.listeners[requested]()
+	delete(s.listeners, requested)
 	return true
 }
 
-// connectBack joins conn to a new channel to the client, and closes it.
-func (s *server) connectBack(conn session.Conn, channelType string, payload []byte) {
+// connectToClient opens a channel to the SSH client, and joins conn to it. It closes conn.
+func (s *server) connectToClient(conn session.Conn, channelType string, payload []byte) {
 	defer conn.Close()
 	if ch, requests, err := s.conn.OpenChannel(channelType, payload); err == nil {
-		s.join(ch, requests, conn)
+		s.joinChannel(ch, requests, conn)
 	}
 }
 
-// join copies both ways. Reading cannot tell a channel's close from its EOF, so
-// conn is closed here once a closed channel is drained: its peer may stay silent.
-func (s *server) join(ch ssh.Channel, requests <-chan *ssh.Request, conn session.Conn) {
-	reading, drained := context.WithCancel(context.Background())
-	defer drained()
+// joinChannel copies between ch and conn in both directions. A read cannot tell a closed channel
+// from one that has only sent EOF, and conn's peer may never close its side. So joinChannel closes
+// conn once ch is closed and has been read to its end.
+func (s *server) joinChannel(ch ssh.Channel, requests <-chan *ssh.Request, conn session.Conn) {
+	reading, markDrained := context.WithCancel(context.Background())
+	defer markDrained()
 	s.running.Go(func() {
+		// DiscardRequests returns when ch is closed.
 		ssh.DiscardRequests(requests)
 		<-reading.Done()
 		_ = conn.Close()
 	})
-	_ = session.Join(watchedChannel{ch, drained}, conn) // both ends see a failure themselves
+	_ = session.Join(watchedChannel{ch, markDrained}, conn) // both ends notice a failure by themselves
 }
 
-// watchedChannel tells when it has been read to its end.
+// watchedChannel calls onDrained when it has been read to its end.
 type watchedChannel struct {
 	ssh.Channel
-	drained func()
+	onDrained func()
 }
 
 func (c watchedChannel) Read(p []byte) (int, error) {
 	n, err := c.Channel.Read(p)
 	if err != nil {
-		c.drained()
+		c.onDrained()
 	}
 	return n, err
 }

@@ -14,70 +14,77 @@ import (
 	"warren/session/forward"
 )
 
-// linger is how long Relay waits for more input once the destination has stopped
-// sending, as socat does: it cannot tell whether that still reads.
-const linger = 500 * time.Millisecond
+// lingerTime is how long Relay waits for more input after the destination has stopped sending. Like
+// socat, Relay cannot tell whether the destination is still reading.
+const lingerTime = 500 * time.Millisecond
 
-// Relay connects in and out to target, which is PORT on the device or HOST:PORT as
-// the device sees it. Each direction passes its end on. A read of in may still be
-// under way when it returns.
+// Relay connects in and out to target, which is a PORT on the device, or a HOST:PORT that the
+// device connects to. EOF is passed on in each direction. A read of in may still be in progress
+// when Relay returns.
 func Relay(ctx context.Context, o client.Opener, device, target string, in io.Reader, out io.Writer) error {
 	to, err := parseTarget(target)
 	if err != nil {
 		return err
 	}
+
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
+
 	tunnel, err := forwards.OpenDialer(ctx, o, device, "proxy to "+to.String())
 	if err != nil {
 		return err
 	}
 	defer tunnel.Close()
 	watching.Go(func() { end(tunnel.Wait(ctx)) })
+
 	conn, err := tunnel.Dial(ctx, to)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if err := relay(ctx, conn, in, out); err != nil && ctx.Err() == nil {
+
+	if err := copyBothWays(ctx, conn, in, out); err != nil && ctx.Err() == nil {
 		return fault.New(fault.Unavailable, "the connection to %s through %s broke off: %w", to, device, err).Try("again")
 	}
 	return context.Cause(ctx)
 }
 
-func relay(ctx context.Context, conn session.Conn, in io.Reader, out io.Writer) error {
-	input := &activeWriter{to: conn}
+func copyBothWays(ctx context.Context, conn session.Conn, in io.Reader, out io.Writer) error {
+	inputWriter := &activityWriter{to: conn}
 	go func() { // ends with in, or with the process
-		_, _ = io.Copy(input, in)
+		_, _ = io.Copy(inputWriter, in)
 		_ = conn.CloseWrite()
 	}()
 	_, err := io.Copy(out, conn)
 	if closer, ok := out.(io.Closer); ok {
 		_ = closer.Close()
 	}
-	// This also gives a session that was lost the time to say so.
+
+	// Wait until the input has been idle for lingerTime. That also gives a lost session the time to
+	// report its error.
 	for {
-		before := input.steps.Load()
+		before := inputWriter.steps.Load()
 		select {
 		case <-ctx.Done():
 			return err
-		case <-time.After(linger):
+		case <-time.After(lingerTime):
 		}
-		if before%2 == 0 && input.steps.Load() == before {
+		if before%2 == 0 && inputWriter.steps.Load() == before {
 			return err
 		}
 	}
 }
 
-// activeWriter counts the start and the end of each write.
-type activeWriter struct {
+// activityWriter counts the start and the end of each write, so that another goroutine can tell
+// whether it is idle.
+type activityWriter struct {
 	to    io.Writer
 	steps atomic.Uint64 // odd during a write
 }
 
-func (w *activeWriter) Write(p []byte) (int, error) {
+func (w *activityWriter) Write(p []byte) (int, error) {
 	w.steps.Add(1)
 	defer w.steps.Add(1)
 	return w.to.Write(p)

@@ -20,44 +20,49 @@ import (
 
 const (
 	// exitFailure is ssh's own exit status for a connection that failed.
-	exitFailure = 255
-	copyBuffer  = 128 << 10
+	exitFailure    = 255
+	copyBufferSize = 128 << 10
 )
 
 // sessionChannel is a channel of the type "session" (RFC 4254, section 6).
 type sessionChannel struct {
 	*server
-	ch        ssh.Channel
-	requests  <-chan *ssh.Request
+	ch       ssh.Channel
+	requests <-chan *ssh.Request
+	// request is built up from the channel's requests.
 	request   *warrenv1.ShellRequest
 	subsystem string
 	wantAgent bool
-	agentErr  error
+	// agentErr is the reason why the agent could not be forwarded.
+	agentErr error
 }
 
+// windowSize is the payload of a window-change request.
 type windowSize struct{ Columns, Rows, Width, Height uint32 }
 
-func (s *server) serveSession(ctx context.Context, open ssh.NewChannel) {
-	ch, requests, err := open.Accept()
+func (s *server) serveSession(ctx context.Context, newChannel ssh.NewChannel) {
+	ch, requests, err := newChannel.Accept()
 	if err != nil {
 		return
 	}
-	defer ssh.DiscardRequests(requests) // unread ones would stall the connection
+	defer ssh.DiscardRequests(requests) // unread requests would stall the connection
 	defer ch.Close()
+
 	c := &sessionChannel{server: s, ch: ch, requests: requests, request: &warrenv1.ShellRequest{}}
 	for r := range requests {
-		ok, start := c.prepare(r.Type, r.Payload)
+		ok, start := c.applySetupRequest(r.Type, r.Payload)
 		_ = r.Reply(ok, nil)
 		if start {
-			c.finish(c.run(ctx))
+			c.reportExit(c.runProgram(ctx))
 			return
 		}
 	}
 }
 
-// prepare takes a request that comes before the program runs. One that starts it
-// succeeds whatever the device will say, since a failure could carry no reason.
-func (c *sessionChannel) prepare(kind string, payload []byte) (ok, start bool) {
+// applySetupRequest applies a request that arrives before the program runs. ok is the reply, and
+// start is true if the request starts the program. Such a request succeeds even if the device will
+// refuse the session, because a failure reply could carry no reason.
+func (c *sessionChannel) applySetupRequest(kind string, payload []byte) (ok, start bool) {
 	switch kind {
 	case "pty-req":
 		return c.setTerminal(payload), false
@@ -78,7 +83,7 @@ func (c *sessionChannel) prepare(kind string, payload []byte) (ok, start bool) {
 	case "exec":
 		var command string
 		if command, ok = parseString(payload); ok {
-			c.request.Command = []byte(cmp.Or(command, " ")) // none would mean the login shell
+			c.request.Command = []byte(cmp.Or(command, " ")) // an empty command would start the login shell
 		}
 	case "subsystem":
 		c.subsystem, _ = parseString(payload)
@@ -95,7 +100,7 @@ func parseString(payload []byte) (string, bool) {
 	return m.Value, true
 }
 
-func acceptable(r *warrenv1.ShellRequest) bool {
+func isValidRequest(r *warrenv1.ShellRequest) bool {
 	_, err := shell.Payload(r)
 	return err == nil
 }
@@ -109,12 +114,13 @@ func (c *sessionChannel) setTerminal(payload []byte) bool {
 	if ssh.Unmarshal(payload, &pty) != nil {
 		return false
 	}
+
 	r := c.request
 	r.Terminal = true
 	r.Columns = pty.Columns
 	r.Rows = pty.Rows
 	r.Modes = parseModes(pty.Modes)
-	if acceptable(&warrenv1.ShellRequest{Term: pty.Term}) {
+	if isValidRequest(&warrenv1.ShellRequest{Term: pty.Term}) {
 		r.Term = pty.Term
 	}
 	return true
@@ -134,24 +140,26 @@ func parseModes(b []byte) map[uint32]uint32 {
 	return modes
 }
 
-// setVariable skips what the device does not accept, as sshd does.
+// setVariable applies an env request. Like sshd, it skips a variable that the device does not
+// accept.
 func (c *sessionChannel) setVariable(payload []byte) bool {
 	var v struct{ Name, Value string }
 	if ssh.Unmarshal(payload, &v) != nil {
 		return false
 	}
-	next := map[string]string{}
-	maps.Copy(next, c.request.GetEnvironment())
-	next[v.Name] = v.Value
-	next = shell.Portable(next)
-	if _, kept := next[v.Name]; !kept || !acceptable(&warrenv1.ShellRequest{Environment: next}) {
+
+	env := map[string]string{}
+	maps.Copy(env, c.request.GetEnvironment())
+	env[v.Name] = v.Value
+	env = shell.Portable(env)
+	if _, kept := env[v.Name]; !kept || !isValidRequest(&warrenv1.ShellRequest{Environment: env}) {
 		return false
 	}
-	c.request.Environment = next
+	c.request.Environment = env
 	return true
 }
 
-func (c *sessionChannel) run(ctx context.Context) (shell.Exit, error) {
+func (c *sessionChannel) runProgram(ctx context.Context) (shell.Exit, error) {
 	switch c.subsystem {
 	case "":
 		if c.wantAgent {
@@ -166,31 +174,34 @@ func (c *sessionChannel) run(ctx context.Context) (shell.Exit, error) {
 
 func (c *sessionChannel) runSFTP(ctx context.Context) error {
 	c.running.Go(func() { ssh.DiscardRequests(c.requests) })
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	s, err := c.open(ctx, files.Verb, "sftp", files.SFTPRequest())
+	s, err := c.openSession(ctx, files.Verb, "sftp", files.SFTPRequest())
 	if err != nil {
 		return err
 	}
 	defer s.Close()
+
 	stream := session.Bytes(ctx, s)
 	c.running.Go(func() {
-		if _, err := io.CopyBuffer(stream, c.ch, make([]byte, copyBuffer)); err == nil {
+		if _, err := io.CopyBuffer(stream, c.ch, make([]byte, copyBufferSize)); err == nil {
 			cancel() // clients send EOF once they have all their replies
 		}
 	})
-	_, err = io.CopyBuffer(c.ch, stream, make([]byte, copyBuffer))
+
+	_, err = io.CopyBuffer(c.ch, stream, make([]byte, copyBufferSize))
 	if ctx.Err() == nil {
 		return err
 	}
 	return nil
 }
 
-// say writes to the channel's stderr. The proxy's own is not shown to the clients
-// of a ControlMaster.
-func (c *sessionChannel) say(err error) { c.sayLine(c.sentence(err)) }
+// printError writes err to the channel's stderr, because the clients of a ControlMaster do not see
+// the proxy's own stderr.
+func (c *sessionChannel) printError(err error) { c.printLine(c.formatError(err)) }
 
-func (c *sessionChannel) sayLine(line string) {
+func (c *sessionChannel) printLine(line string) {
 	ending := "\n"
 	if c.request.GetTerminal() {
 		ending = "\r\n"
@@ -198,15 +209,16 @@ func (c *sessionChannel) sayLine(line string) {
 	fmt.Fprint(c.ch.Stderr(), line+ending)
 }
 
-// finish tells the client how the program ended, if it still listens.
-func (c *sessionChannel) finish(exit shell.Exit, err error) {
+// reportExit tells the client how the program ended, unless the client has gone.
+func (c *sessionChannel) reportExit(exit shell.Exit, err error) {
 	if errors.Is(err, context.Canceled) {
 		return
 	}
 	if err != nil {
-		c.say(err)
+		c.printError(err)
 		exit = shell.Exit{Code: exitFailure}
 	}
+
 	kind := "exit-status"
 	payload := ssh.Marshal(struct{ Status uint32 }{uint32(exit.Code)})
 	if exit.Signal != "" {
@@ -216,6 +228,7 @@ func (c *sessionChannel) finish(exit shell.Exit, err error) {
 			Message, Language string
 		}{Signal: exit.Signal})
 	}
+
 	_, _ = c.ch.SendRequest(kind, false, payload)
 	_ = c.ch.CloseWrite()
 }

@@ -132,8 +132,8 @@ func FuzzPrepare(f *testing.F) {
 	f.Add(pty[:9], []byte{0xff})
 	f.Fuzz(func(t *testing.T, pty, variable []byte) {
 		c := &sessionChannel{request: &warrenv1.ShellRequest{}}
-		c.prepare("pty-req", pty)
-		c.prepare("env", variable)
+		c.applySetupRequest("pty-req", pty)
+		c.applySetupRequest("env", variable)
 		_, err := shell.Payload(c.request)
 		check(t, err)
 	})

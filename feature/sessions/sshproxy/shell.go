@@ -22,26 +22,30 @@ func (c *sessionChannel) runShell(ctx context.Context) (shell.Exit, error) {
 		return shell.Exit{}, err
 	}
 	defer c.running.Go(func() { _ = s.Close() }) // the exit status need not wait for it
+
 	if client.Recorded(s) {
-		c.sayLine(client.RecordedNotice)
+		c.printLine(client.RecordedNotice)
 	}
 	if c.agentErr != nil {
-		c.say(fmt.Errorf("the agent is not forwarded: %w", c.agentErr))
+		c.printError(fmt.Errorf("the agent is not forwarded: %w", c.agentErr))
 	}
+
 	stdout := newBacklog()
 	stderr := newBacklog()
 	process := shell.NewClient(s, shell.Output{Stdout: stdout.add, Stderr: stderr.add})
-	// Below, Run reports whatever makes a call of process fail.
+	// The goroutines below ignore the errors of process, because process.Run reports their cause.
 	var writers sync.WaitGroup
 	writers.Go(func() { stdout.writeTo(c.ch, func(n int) { _ = process.Acked(ctx, shell.Stdout, n) }) })
 	writers.Go(func() { stderr.writeTo(c.ch.Stderr(), func(n int) { _ = process.Acked(ctx, shell.Stderr, n) }) })
+
 	c.running.Go(func() { c.copyInput(ctx, process) })
 	c.running.Go(func() {
 		defer cancel()
 		for r := range c.requests {
-			_ = r.Reply(c.control(ctx, process, r), nil)
+			_ = r.Reply(c.applyControlRequest(ctx, process, r), nil)
 		}
 	})
+
 	exit, err := process.Run(ctx)
 	stdout.close()
 	stderr.close()
@@ -54,11 +58,11 @@ func (c *sessionChannel) openShell(ctx context.Context) (client.Session, error) 
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err).Try("send the script on standard input: ssh %s sh < FILE", c.Device)
 	}
-	return c.open(ctx, shell.Verb, "ssh", payload)
+	return c.openSession(ctx, shell.Verb, "ssh", payload)
 }
 
 func (c *sessionChannel) copyInput(ctx context.Context, process *shell.Client) {
-	buffer := make([]byte, copyBuffer)
+	buffer := make([]byte, copyBufferSize)
 	for {
 		n, err := c.ch.Read(buffer)
 		if process.Write(ctx, buffer[:n]) != nil {
@@ -68,13 +72,15 @@ func (c *sessionChannel) copyInput(ctx context.Context, process *shell.Client) {
 			break
 		}
 	}
-	if !c.request.GetTerminal() { // sshd passes no EOF to a terminal either
+
+	if !c.request.GetTerminal() { // like sshd, pass no EOF to a terminal
 		_ = process.CloseStdin(ctx)
 	}
 }
 
-// control takes a request that comes while the program runs.
-func (c *sessionChannel) control(ctx context.Context, process *shell.Client, r *ssh.Request) bool {
+// applyControlRequest applies a request that arrives while the program runs, and reports whether it
+// succeeded.
+func (c *sessionChannel) applyControlRequest(ctx context.Context, process *shell.Client, r *ssh.Request) bool {
 	switch r.Type {
 	case "window-change":
 		var size windowSize
@@ -82,6 +88,7 @@ func (c *sessionChannel) control(ctx context.Context, process *shell.Client, r *
 	case "signal":
 		name, ok := parseString(r.Payload)
 		return ok && process.Signal(ctx, name) == nil
+	// This request means "end of write": the client takes no more output.
 	case "eow@openssh.com":
 		if c.request.GetTerminal() {
 			// A terminal cannot close only its output.
@@ -92,8 +99,8 @@ func (c *sessionChannel) control(ctx context.Context, process *shell.Client, r *
 	return false
 }
 
-// backlog holds output that the client has not taken yet, so that input keeps
-// flowing meanwhile. The session's window bounds it.
+// backlog holds output that the SSH client has not read yet, so that input keeps flowing meanwhile.
+// The session's flow-control window limits its size.
 type backlog struct {
 	ready chan struct{}
 
@@ -115,8 +122,9 @@ func (b *backlog) add(p []byte) {
 
 func (b *backlog) close() { close(b.ready) }
 
-// writeTo returns when b is closed and empty, or w fails.
-func (b *backlog) writeTo(w io.Writer, written func(n int)) {
+// writeTo copies the backlog to w, and calls onWritten after each write. It returns when b is
+// closed and empty, or when a write fails.
+func (b *backlog) writeTo(w io.Writer, onWritten func(n int)) {
 	var data []byte
 	for range b.ready {
 		b.mu.Lock()
@@ -125,6 +133,6 @@ func (b *backlog) writeTo(w io.Writer, written func(n int)) {
 		if _, err := w.Write(data); err != nil {
 			return
 		}
-		written(len(data))
+		onWritten(len(data))
 	}
 }

@@ -5,20 +5,21 @@ import (
 	"net"
 )
 
-// Stdio makes a connection of a process's standard input and output. Close ends
-// the connection at once, although a read of in cannot be interrupted.
+// Stdio turns a process's standard input and output into a connection. Close ends the connection at
+// once, even though a read of in cannot be interrupted.
 func Stdio(in io.Reader, out io.Writer) net.Conn {
-	near, far := net.Pipe()
+	connEnd, inputEnd := net.Pipe()
 	go func() { // ends with in, or with the process
-		_, _ = io.Copy(far, in)
-		_ = far.Close()
+		_, _ = io.Copy(inputEnd, in)
+		_ = inputEnd.Close()
 	}()
-	return stdio{near, out}
+	return stdioConn{connEnd, out}
 }
 
-type stdio struct {
+// stdioConn reads from the embedded pipe, and writes to out.
+type stdioConn struct {
 	net.Conn
 	out io.Writer
 }
 
-func (s stdio) Write(p []byte) (int, error) { return s.out.Write(p) }
+func (s stdioConn) Write(p []byte) (int, error) { return s.out.Write(p) }
