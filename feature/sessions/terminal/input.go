@@ -10,84 +10,94 @@ import (
 	"warren/session/shell"
 )
 
-// maxKept is how much input is kept before a writer has to wait for a link.
-const maxKept = 4 * shell.Window
+// maxBuffered is how many bytes of input are buffered without a link before write blocks.
+const maxBuffered = 4 * shell.Window
 
-// input is a shell's input across its links. It keeps what the device may lack:
-// what is unsent, and the last window of what was sent. So no keystroke needs an
-// acknowledgement.
-type input struct {
-	mu      sync.Mutex // held while sending, which keeps the order
-	changed sync.Cond
-	start   uint64 // the offset of kept
-	kept    []byte
-	ended   bool
-	over    bool        // no link follows
-	unsent  atomic.Bool // read without mu, which a blocked send holds
+// inputBuffer carries a shell's input across reconnections. It keeps all bytes that the device may
+// not have received: the unsent bytes, and the last shell.Window bytes that were sent. Keystrokes
+// therefore need no acknowledgement.
+type inputBuffer struct {
+	mu          sync.Mutex // held while sending, to keep the input in order
+	changed     sync.Cond
+	startOffset uint64 // the offset of buf[0] in the whole input
+	buf         []byte
+	// sawEOF is true once the input has ended.
+	sawEOF bool
+	closed bool        // no more links follow
+	unsent atomic.Bool // atomic, because a blocked send holds mu
 	// send and sendEnd are nil without a link.
 	send    func([]byte) error
 	sendEnd func() error
 }
 
-func (in *input) write(p []byte) error {
+func (in *inputBuffer) write(p []byte) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for in.send == nil && len(in.kept) > maxKept && !in.over {
+
+	for in.send == nil && len(in.buf) > maxBuffered && !in.closed {
 		in.changed.Wait()
 	}
-	if in.over {
+	if in.closed {
 		return io.ErrClosedPipe
 	}
-	in.kept = append(in.kept, p...)
-	in.pass(p)
+
+	in.buf = append(in.buf, p...)
+	in.sendTail(p)
 	return nil
 }
 
-func (in *input) end() {
+func (in *inputBuffer) writeEOF() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.ended = true
-	in.pass(nil)
+	in.sawEOF = true
+	in.sendTail(nil)
 }
 
-// pass sends the end of kept. Why a link fails is for its reader to find out.
-func (in *input) pass(p []byte) {
-	if in.send == nil || in.send(p) != nil || in.ended && in.sendEnd() != nil {
+// sendTail sends tail, which is the last part of buf, and then the end of input if that is due. If
+// sending fails, sendTail drops the link and reports nothing: the link's reader finds out why.
+func (in *inputBuffer) sendTail(tail []byte) {
+	if in.send == nil || in.send(tail) != nil || in.sawEOF && in.sendEnd() != nil {
 		in.send = nil
 		in.sendEnd = nil
-		if len(p) > 0 {
+		if len(tail) > 0 {
 			in.unsent.Store(true)
 		}
 		return
 	}
+
 	in.unsent.Store(false)
-	if arrived := len(in.kept) - shell.Window; arrived > shell.Window {
-		in.start += uint64(arrived)
-		in.kept = append(in.kept[:0], in.kept[arrived:]...)
+	// All but the last window has reached the device. Discard that part once it exceeds a window
+	// itself.
+	if received := len(in.buf) - shell.Window; received > shell.Window {
+		in.startOffset += uint64(received)
+		in.buf = append(in.buf[:0], in.buf[received:]...)
 	}
 }
 
-// attach sends what the device lacks, and all that follows, until ctx ends.
-func (in *input) attach(ctx context.Context, l *Link, first bool) error {
+// attachLink sends the input that the device has not received over l. Later input also goes over l,
+// until ctx ends.
+func (in *inputBuffer) attachLink(ctx context.Context, l *Link, isFirstLink bool) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	defer in.changed.Broadcast()
-	has := l.Attached.GetInput()
-	if first {
-		in.start = has
+
+	deviceOffset := l.Attached.GetInput()
+	if isFirstLink {
+		in.startOffset = deviceOffset
 	}
-	if has < in.start || has-in.start > uint64(len(in.kept)) {
-		return fmt.Errorf("the device claims %d bytes of input, which is not what was sent", has)
+	if deviceOffset < in.startOffset || deviceOffset-in.startOffset > uint64(len(in.buf)) {
+		return fmt.Errorf("the device claims %d bytes of input, which is not what was sent", deviceOffset)
 	}
+
 	in.send = func(p []byte) error { return l.Write(ctx, p) }
 	in.sendEnd = func() error { return l.CloseStdin(ctx) }
-	in.pass(in.kept[has-in.start:])
+	in.sendTail(in.buf[deviceOffset-in.startOffset:])
 	return nil
 }
 
-func (in *input) close() {
+func (in *inputBuffer) close() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	in.over = true
+	in.closed = true
 	in.changed.Broadcast()
 }

@@ -16,8 +16,8 @@ import (
 // KeepDetached is how long a device holds a terminal that nobody is attached to.
 const KeepDetached = shell.KeepDetached
 
-// remote is what a Link needs of shell.Client.
-type remote interface {
+// shellClient is the part of shell.Client that a Link uses. hostshell.Terminal implements it too.
+type shellClient interface {
 	Run(ctx context.Context) (shell.Exit, error)
 	Acked(ctx context.Context, ch shell.Channel, n int) error
 	Write(ctx context.Context, p []byte) error
@@ -27,23 +27,24 @@ type remote interface {
 	HangUp(ctx context.Context) error
 }
 
-// Link is one session to a shell. Close it.
+// Link is one session to a shell. It must be closed.
 type Link struct {
-	remote
-	// Session is nil on a host.
+	shellClient
+	// Session is nil for a link to an adopted host.
 	Session client.Session
-	// Attached is nil unless the device holds the terminal.
+	// Attached is nil unless the device holds the terminal, which means that it can be resumed.
 	Attached *warrenv1.ShellAttached
 
 	device string
 	close  func()
 }
 
-// Close detaches from a held terminal, and ends anything else.
+// Close closes the session. A held terminal keeps running, and any other program ends.
 func (l *Link) Close() { l.close() }
 
-// Open opens a session, which ends with ctx. moved is as in client.SessionRequest.
-func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out shell.Output, moved func(*warrenv1.Path)) (*Link, error) {
+// Open opens a shell session, which ends with ctx. onPathChange is used as
+// client.SessionRequest.Moved.
+func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out shell.Output, onPathChange func(*warrenv1.Path)) (*Link, error) {
 	request := &warrenv1.ShellRequest{
 		Argv: open.GetArgv(), Terminal: open.GetTerminal(), Term: open.GetTerm(), Environment: shell.Portable(open.GetEnvironment()),
 		Columns: open.GetWindow().GetColumns(), Rows: open.GetWindow().GetRows(), Hold: open.GetHold(), Resume: open.GetResume(),
@@ -61,8 +62,9 @@ func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
+
 	s, err := node.OpenSession(ctx, client.SessionRequest{
-		Device: open.GetDevice(), Verb: shell.Verb, User: open.GetUser(), Reason: open.GetReason(), Payload: payload, Moved: moved,
+		Device: open.GetDevice(), Verb: shell.Verb, User: open.GetUser(), Reason: open.GetReason(), Payload: payload, Moved: onPathChange,
 		Transport: transport, Detail: detail, Via: open.GetVia(),
 	})
 	if err != nil && request.GetResume() != nil && fault.Of(err).Said.Code == fault.NoGrantUser {
@@ -71,39 +73,41 @@ func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out
 	if err != nil {
 		return nil, err
 	}
+
 	c := shell.NewClient(s, out)
-	l := &Link{remote: c, close: func() { _ = s.Close() }, Session: s, device: open.GetDevice()}
+	l := &Link{shellClient: c, close: func() { _ = s.Close() }, Session: s, device: open.GetDevice()}
 	if request.GetHold() || request.GetResume() != nil {
 		if l.Attached, err = c.Attach(ctx); err != nil {
 			_ = s.Close()
-			return nil, l.explain(err)
+			return nil, l.toFault(err)
 		}
 	}
 	return l, nil
 }
 
-// OnHost is a link to an adopted host. Run opens its session, once it has asked for
-// the user.
+// NewHostLink returns a link to an adopted host. The session is opened only by Run, which may first
+// have to ask for the user name.
 func OnHost(cfg hostshell.Config) *Link {
-	return &Link{remote: hostshell.NewTerminal(cfg), close: func() {}, device: cfg.Host}
+	return &Link{shellClient: hostshell.NewTerminal(cfg), close: func() {}, device: cfg.Host}
 }
 
-// Run is shell.Client's. With the exit code in hand it releases a held terminal.
+// Run is like shell.Client.Run, but returns faults. Once it has the exit code, it lets the device
+// discard a held terminal.
 func (l *Link) Run(ctx context.Context) (shell.Exit, error) {
-	exit, err := l.remote.Run(ctx)
+	exit, err := l.shellClient.Run(ctx)
 	if err != nil {
-		return exit, l.explain(err)
+		return exit, l.toFault(err)
 	}
 	if l.Attached != nil {
-		_ = l.HangUp(ctx) // otherwise it expires
+		_ = l.HangUp(ctx) // if this fails, the terminal expires by itself
 	}
 	return exit, nil
 }
 
-func (l *Link) explain(err error) error {
-	var known *fault.Error
+func (l *Link) toFault(err error) error {
+	var asFault *fault.Error
 	switch {
-	case errors.As(err, &known):
+	case errors.As(err, &asFault):
 		return err
 	case errors.Is(err, shell.ErrGone):
 		return fault.New(fault.NotFound, "%w", err).Try("warren shell %s, for a new one", l.device).Says(fault.TerminalGone)
@@ -115,7 +119,7 @@ func (l *Link) explain(err error) error {
 	return err
 }
 
-// End hangs up a held terminal, whoever is attached to it.
+// End hangs up a held terminal, even if another session is attached to it.
 func End(ctx context.Context, node client.Opener, t *warrenv1.HeldTerminal) error {
 	l, err := Open(ctx, node, &warrenv1.ShellOpen{
 		Device: t.GetDevice(), User: t.GetOsUser(), Terminal: true, Resume: &warrenv1.ShellResume{Terminal: t.GetId()},
@@ -126,11 +130,12 @@ func End(ctx context.Context, node client.Opener, t *warrenv1.HeldTerminal) erro
 			_, err = l.Run(ctx)
 		}
 	}
+
 	if Gone(err) {
 		return nil
 	}
 	return err
 }
 
-// Gone reports whether err says that the device no longer has the terminal.
+// IsGone reports whether err says that the terminal does not exist on the device any more.
 func Gone(err error) bool { return errors.Is(err, shell.ErrGone) }

@@ -149,8 +149,8 @@ func TestUnheldTerminalEndsWithItsSession(t *testing.T) {
 
 func TestDeviceClaimsOtherInput(t *testing.T) {
 	for _, claimed := range []uint64{9, 14} {
-		in := input{start: 10, kept: []byte("abc")}
-		if in.attach(t.Context(), &Link{Attached: &warrenv1.ShellAttached{Input: claimed}}, false) == nil {
+		in := inputBuffer{startOffset: 10, buf: []byte("abc")}
+		if in.attachLink(t.Context(), &Link{Attached: &warrenv1.ShellAttached{Input: claimed}}, false) == nil {
 			t.Errorf("%d bytes were believed", claimed)
 		}
 	}
