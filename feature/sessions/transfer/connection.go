@@ -11,50 +11,52 @@ import (
 	"warren/session"
 )
 
-// reasonWait is how long a broken side connection waits for its session to say why.
-// A copy that somebody has ended must not be taken for an interrupted one.
-const reasonWait = 5 * time.Second
+// endReasonWait is how long to wait for a session's end reason after its side connection has
+// broken. The reason matters, because a copy that a person has ended must not be resumed like an
+// interrupted one.
+const endReasonWait = 5 * time.Second
 
-// connection is a files session and the side connection that carries its data.
+// connection is a files session and the side connection that carries its data. A nil *connection
+// stands for this machine, and its methods may be called.
 type connection struct {
-	session client.Session
-	data    session.Conn
-	ended   chan struct{} // closed once reason is set
-	reason  error
+	session   client.Session
+	data      session.Conn
+	ended     chan struct{} // closed once endReason is set
+	endReason error
 }
 
-func connect(ctx context.Context, opener client.Opener, r client.SessionRequest) (*connection, error) {
+func openConnection(ctx context.Context, opener client.Opener, r client.SessionRequest) (*connection, error) {
 	s, err := opener.OpenSession(ctx, r)
 	if err != nil {
 		return nil, err
 	}
+
 	c := &connection{session: s, ended: make(chan struct{})}
-	live, end := context.WithCancel(ctx)
-	go func() { // waited for by close
+	sessionCtx, end := context.WithCancel(ctx)
+	go func() { // ends with the session; close waits for it
 		defer end()
 		defer close(c.ended)
-		if _, c.reason = s.Receive(ctx); c.reason == nil || errors.Is(c.reason, io.EOF) {
-			c.reason = fault.New(fault.Internal, "%s ended the session before the copy was complete", r.Device)
+		if _, c.endReason = s.Receive(ctx); c.endReason == nil || errors.Is(c.endReason, io.EOF) {
+			c.endReason = fault.New(fault.Internal, "%s ended the session before the copy was complete", r.Device)
 		}
 	}()
-	if c.data, err = s.Connect(live, nil); err != nil {
+
+	if c.data, err = s.Connect(sessionCtx, nil); err != nil {
 		defer c.close()
-		return nil, whyBroken(err, c, nil)
+		return nil, firstEndReason(err, c, nil)
 	}
-	context.AfterFunc(live, func() { c.data.Close() })
+	context.AfterFunc(sessionCtx, func() { c.data.Close() })
 	return c, nil
 }
 
-// The following methods accept nil, which stands for this machine.
-
-func (c *connection) stream() io.ReadWriteCloser {
+func (c *connection) dataStream() io.ReadWriteCloser {
 	if c == nil {
 		return nil
 	}
 	return c.data
 }
 
-func (c *connection) done() <-chan struct{} {
+func (c *connection) endedChan() <-chan struct{} {
 	if c == nil {
 		return nil
 	}
@@ -68,14 +70,15 @@ func (c *connection) close() {
 	}
 }
 
-// whyBroken returns the reason of the session that ends first, or else fallback.
-func whyBroken(fallback error, a, b *connection) error {
+// firstEndReason returns the end reason of the session that ends first. It returns fallback if
+// neither ends within endReasonWait.
+func firstEndReason(fallback error, a, b *connection) error {
 	select {
-	case <-a.done():
-		return a.reason
-	case <-b.done():
-		return b.reason
-	case <-time.After(reasonWait):
+	case <-a.endedChan():
+		return a.endReason
+	case <-b.endedChan():
+		return b.endReason
+	case <-time.After(endReasonWait):
 		return fallback
 	}
 }

@@ -16,60 +16,68 @@ import (
 	"warren/session/files/filecopy"
 )
 
-// patience is how long an interrupted copy tries without progress: enough for a
-// device to reboot.
-const patience = 10 * time.Minute
+// resumeTimeout is how long an interrupted copy keeps trying without progress. It is long enough
+// for a device to reboot.
+const resumeTimeout = 10 * time.Minute
 
-// startPatience is how long a new copy tries a device that seems online but does
-// not connect, as happens for some seconds after the network has changed.
-const startPatience = 15 * time.Second
+// startTimeout is how long a new copy keeps trying a device that seems online but cannot be
+// connected to. That happens for some seconds after the network has changed.
+const startTimeout = 15 * time.Second
 
 // endpoint is a user on a device, or this machine if device is empty.
 type endpoint struct{ device, user string }
 
-// leg is a copy from one machine to another.
+// leg is the part of a Transfer that copies from one source endpoint to one target.
 type leg struct {
-	from, to     endpoint
+	from, to endpoint
+	// fromID and toID stay the same across attempts, so that a device can end the session of an
+	// earlier attempt.
 	fromID, toID session.ID
 	reason       string
 	copy         filecopy.Copy
 
-	// openers lead to the device that each end's first session reached.
+	// openers is keyed by fromID and toID. Each opener is pinned to the device that the end's first
+	// session reached.
 	openers map[session.ID]client.Opener
 
-	attempts int             // that got as far as copying
-	outcome  filecopy.Result // of the last of them
+	attempts int             // the number of attempts that got as far as copying
+	outcome  filecopy.Result // the result of the last such attempt
 }
 
-func (l *leg) run(ctx context.Context, opener client.Opener, o Observer) (filecopy.Result, error) {
+// run copies the leg's files, and resumes after interruptions.
+func (l *leg) run(ctx context.Context, opener client.Opener, observer Observer) (filecopy.Result, error) {
 	l.fromID, l.toID = session.NewID(), session.NewID()
 	l.openers = map[session.ID]client.Opener{l.fromID: opener, l.toID: opener}
 	l.copy.OpenTarget = l.openTargetFiles
-	err := l.attempt(ctx)
+
+	err := l.attemptCopy(ctx)
 	if l.attempts == 0 && err != nil && fault.Of(err).Said.Code == fault.NoConnection {
-		_ = client.Reconnect(ctx, startPatience, func(ctx context.Context) error { // its error is err
-			err = l.attempt(ctx)
+		_ = client.Reconnect(ctx, startTimeout, func(ctx context.Context) error { // err holds the result
+			err = l.attemptCopy(ctx)
 			if l.attempts > 0 {
 				return nil
 			}
 			return err
 		})
 	}
-	var furthest int64
+
+	// Resume for as long as the copy makes progress.
+	var bestProgress int64
 	for l.attempts > 0 && client.Interrupted(err) && ctx.Err() == nil {
-		o.Interrupted(cmp.Or(l.to.device, l.from.device), err)
-		furthest = max(furthest, l.reached())
-		gaveUp := client.Reconnect(ctx, patience, func(ctx context.Context) error {
-			err = l.attempt(ctx)
-			if l.reached() > furthest {
-				return nil // patience starts over
+		observer.Interrupted(cmp.Or(l.to.device, l.from.device), err)
+		bestProgress = max(bestProgress, l.progressScore())
+		reconnectErr := client.Reconnect(ctx, resumeTimeout, func(ctx context.Context) error {
+			err = l.attemptCopy(ctx)
+			if l.progressScore() > bestProgress {
+				return nil // progress restarts resumeTimeout
 			}
 			return err
 		})
-		if client.Interrupted(gaveUp) {
-			return l.outcome, fault.Of(gaveUp).Try("the same command again later: it resumes")
+		if client.Interrupted(reconnectErr) {
+			return l.outcome, fault.Of(reconnectErr).Try("the same command again later: it resumes")
 		}
 	}
+
 	return l.outcome, err
 }
 
@@ -91,14 +99,16 @@ func (l *leg) openTargetFiles(ctx context.Context) (*sftp.Client, error) {
 	return remote, err
 }
 
-func (l *leg) reached() int64 { return l.outcome.Bytes + l.outcome.Files }
+// progressScore returns a number that grows with every byte and every file that is copied.
+func (l *leg) progressScore() int64 { return l.outcome.Bytes + l.outcome.Files }
 
-func (l *leg) attempt(ctx context.Context) error {
+// attemptCopy opens a session for each remote end, and runs the copy once.
+func (l *leg) attemptCopy(ctx context.Context) error {
 	open := func(e endpoint, id session.ID, direction, path string) (*connection, error) {
 		if e.device == "" {
 			return nil, nil
 		}
-		c, err := connect(ctx, l.openers[id], client.SessionRequest{
+		c, err := openConnection(ctx, l.openers[id], client.SessionRequest{
 			Device: e.device, User: e.user, Verb: files.Verb, Reason: l.reason,
 			Payload: files.CopyRequest(id), Detail: fmt.Sprintf("cp %s %.60s", direction, path),
 		})
@@ -107,21 +117,24 @@ func (l *leg) attempt(ctx context.Context) error {
 		}
 		return c, err
 	}
+
 	from, err := open(l.from, l.fromID, "from", l.copy.Sources[0])
 	if err != nil {
 		return err
 	}
 	defer from.close()
+
 	to, err := open(l.to, l.toID, "to", l.copy.Target)
 	if err != nil {
 		return err
 	}
 	defer to.close()
+
 	l.attempts++
-	l.outcome, err = l.copy.Run(ctx, from.stream(), to.stream())
-	_, isRefused := errors.AsType[*fault.Error](err) // by openTargetFiles
+	l.outcome, err = l.copy.Run(ctx, from.dataStream(), to.dataStream())
+	_, isRefused := errors.AsType[*fault.Error](err) // a fault comes from openTargetFiles
 	if err == nil || isRefused || errors.Is(err, filecopy.ErrProtocol) {
 		return err
 	}
-	return whyBroken(client.Lost(cmp.Or(l.from.device, l.to.device)), from, to)
+	return firstEndReason(client.Lost(cmp.Or(l.from.device, l.to.device)), from, to)
 }

@@ -11,20 +11,20 @@ import (
 	"warren/session/files/filecopy"
 )
 
-// Result is what arrived at one target.
+// Result describes the outcome of a Transfer at one target.
 type Result struct {
 	// Device is empty for this machine.
 	Device string
 	Status
 	Reconnects int
-	// Errors and Warnings list the first of each; Failed and Warned count all. An
-	// error that ended the copy comes first.
+	// Errors and Warnings hold only the first few of each kind, and Failed and Warned count them
+	// all. An error that ended the copy comes first.
 	Errors         []*fault.Error
 	Warnings       []string
 	Failed, Warned int64
 }
 
-// Err is the error that decides the exit code, or nil.
+// Err returns the error that decides the exit code, or nil.
 func (r Result) Err() error {
 	if len(r.Errors) == 0 {
 		return nil
@@ -32,20 +32,21 @@ func (r Result) Err() error {
 	return r.Errors[0]
 }
 
-func (r *Result) add(l *leg, outcome filecopy.Result, err error) {
+func (r *Result) addLeg(l *leg, outcome filecopy.Result, err error) {
 	r.Status = r.Plus(outcome.Status)
 	r.Reconnects += max(l.attempts-1, 0)
 	r.Failed += outcome.Failed
 	r.Warned += outcome.Warned
+
 	if err != nil {
 		r.Errors = append(r.Errors, withUserHint(fault.Of(err)))
 		r.Failed++
 	}
 	for _, f := range outcome.Failures {
-		r.Errors = append(r.Errors, l.withRepeatHint(l.explain(f), outcome))
+		r.Errors = append(r.Errors, l.withRepeatHint(l.explainFailure(f), outcome))
 	}
 	for _, f := range outcome.Warnings {
-		r.Warnings = append(r.Warnings, l.explain(f).Message)
+		r.Warnings = append(r.Warnings, l.explainFailure(f).Message)
 	}
 }
 
@@ -60,29 +61,33 @@ func withUserHint(f *fault.Error) *fault.Error {
 	return f.Try("a user that exists on the device, as in USER@DEVICE:PATH")
 }
 
-// withRepeatHint warns where the same command would not complete the copy, but put
-// a second one inside it. After a full disk, the target is marked as unfinished.
+// withRepeatHint adds a warning to f if repeating the command would not complete the copy, but
+// would put a second copy inside the first. No warning is needed after a full disk, because the
+// target is then marked as unfinished.
 func (l *leg) withRepeatHint(f *fault.Error, outcome filecopy.Result) *fault.Error {
 	source := strings.TrimRight(l.copy.Sources[0], "/")
-	full := slices.ContainsFunc(outcome.Failures, func(f filecopy.Failure) bool { return f.Cause == filecopy.Full })
-	if !outcome.NewFolder || full || path.Base(source) == "." {
+	isDiskFull := slices.ContainsFunc(outcome.Failures, func(f filecopy.Failure) bool { return f.Cause == filecopy.Full })
+	if !outcome.NewFolder || isDiskFull || path.Base(source) == "." {
 		return f
 	}
 	return f.Try("%s (the target folder exists now: to complete it, write the source as %q)", f.Hint, source+"/.")
 }
 
-func (l *leg) explain(f filecopy.Failure) *fault.Error {
-	at := l.from
-	where := f.Path
+// explainFailure converts the failure of one file to a fault with a hint.
+func (l *leg) explainFailure(f filecopy.Failure) *fault.Error {
+	side := l.from
+	location := f.Path
 	if f.AtTarget {
-		at = l.to
+		side = l.to
 	}
-	if quoted := strconv.Quote(where); quoted != `"`+where+`"` {
-		where = quoted
+
+	if quoted := strconv.Quote(location); quoted != `"`+location+`"` {
+		location = quoted
 	}
-	if at.device != "" {
-		where = at.device + ":" + where
+	if side.device != "" {
+		location = side.device + ":" + location
 	}
+
 	kind := fault.Internal
 	hint := "the same command again"
 	switch f.Cause {
@@ -95,10 +100,10 @@ func (l *leg) explain(f filecopy.Failure) *fault.Error {
 	case filecopy.Denied:
 		kind = fault.Denied
 		hint = "check its permissions and those of its folder"
-		if at.device != "" {
-			hint = "another path, or --user with another user than " + at.user
+		if side.device != "" {
+			hint = "another path, or --user with another user than " + side.user
 		}
-		if at.device != "" && f.AtTarget && !strings.ContainsAny(f.Path, `/\`) {
+		if side.device != "" && f.AtTarget && !strings.ContainsAny(f.Path, `/\`) {
 			hint += "; if that user has no home folder yet, a first terminal may create it"
 		}
 	case filecopy.Invalid:
@@ -117,5 +122,6 @@ func (l *leg) explain(f filecopy.Failure) *fault.Error {
 		hint = "free some space there, then run the same command again"
 	case filecopy.Other, filecopy.Warning:
 	}
-	return fault.New(kind, "%s: %s", where, strings.TrimSuffix(f.Message, ".")).Try("%s", cmp.Or(f.Hint, hint)) // Windows ends its errors with a full stop
+
+	return fault.New(kind, "%s: %s", location, strings.TrimSuffix(f.Message, ".")).Try("%s", cmp.Or(f.Hint, hint)) // Windows ends its errors with a full stop
 }

@@ -10,7 +10,7 @@ import (
 
 func TestUnknownUserHint(t *testing.T) {
 	var r Result
-	r.add(&leg{}, filecopy.Result{}, fault.New(fault.Denied, "no user").Try("--user NAME").Says(fault.NoUser, "bob"))
+	r.addLeg(&leg{}, filecopy.Result{}, fault.New(fault.Denied, "no user").Try("--user NAME").Says(fault.NoUser, "bob"))
 	if hint := r.Errors[0].Hint; !strings.Contains(hint, "USER@DEVICE") {
 		t.Errorf("hint %q", hint)
 	}
@@ -18,14 +18,14 @@ func TestUnknownUserHint(t *testing.T) {
 
 func TestUnknownUserHintKeepsTheChoice(t *testing.T) {
 	var r Result
-	r.add(&leg{}, filecopy.Result{}, fault.New(fault.Denied, "no user").Try("--user NAME, where you can choose kim, root").Says(fault.NoUser, "bob"))
+	r.addLeg(&leg{}, filecopy.Result{}, fault.New(fault.Denied, "no user").Try("--user NAME, where you can choose kim, root").Says(fault.NoUser, "bob"))
 	if hint := r.Errors[0].Hint; hint != "USER@DEVICE:PATH, where you can choose kim, root" {
 		t.Errorf("hint %q", hint)
 	}
 }
 
 func TestAnErrorOfWindowsLosesItsFullStop(t *testing.T) {
-	got := (&leg{}).explain(filecopy.Failure{Path: "C:/x", Cause: filecopy.Missing, Message: "Access is denied."})
+	got := (&leg{}).explainFailure(filecopy.Failure{Path: "C:/x", Cause: filecopy.Missing, Message: "Access is denied."})
 	if !strings.HasSuffix(got.Message, "C:/x: Access is denied") {
 		t.Errorf("message %q", got.Message)
 	}

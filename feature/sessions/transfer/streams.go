@@ -9,8 +9,8 @@ import (
 	"warren/node/fault"
 )
 
-// refuseStreams refuses local operands that stand for a stream. /dev/stdin and the
-// shell's <(command) are links, which would replace the target with a dead link.
+// refuseStreams returns an error if a local operand stands for a stream. /dev/stdin and the shell's
+// <(command) are symbolic links, so copying them would replace the target with a dead link.
 func (t Transfer) refuseStreams() error {
 	for _, s := range t.Sources {
 		if !s.Remote() && isStream(s.Path) {
@@ -29,8 +29,8 @@ func isStream(name string) bool {
 		return true
 	}
 	if abs, err := filepath.Abs(name); err == nil {
-		for _, descriptors := range []string{"/dev/stdin/", "/dev/fd/", "/proc/self/fd/"} {
-			if strings.HasPrefix(abs+"/", descriptors) {
+		for _, descriptorDir := range []string{"/dev/stdin/", "/dev/fd/", "/proc/self/fd/"} {
+			if strings.HasPrefix(abs+"/", descriptorDir) {
 				return true
 			}
 		}

@@ -14,36 +14,37 @@ import (
 	"warren/session/files/filecopy"
 )
 
-// Status is how far a copy has come.
+// Status is the progress of a copy.
 type Status = filecopy.Status
 
-// Transfer is one command line.
+// Transfer holds the operands and flags of one `warren cp` command.
 type Transfer struct {
 	Sources []Location
-	// Target's Devices must be single devices: the caller resolves groups.
+	// Target must list only single devices. The caller resolves groups first.
 	Target Location
-	// User applies where a Location names none.
+	// User is the OS user for each Location that names none.
 	User, Reason string
 	// Recursive, Follow, Preserve and Count mean the same as in filecopy.Job.
 	Recursive, Follow, Preserve, Count bool
-	// Parallel bounds how many targets are served at once.
+	// Parallel limits how many targets are copied to at once.
 	Parallel int
 }
 
-// Observer follows a Transfer. Calls for different targets may be concurrent.
+// Observer is told about the progress of a Transfer. Calls for different targets may be concurrent.
 type Observer interface {
 	Progress(target string, s Status)
 	// Interrupted is called when a copy loses its connection and starts to wait.
-	Interrupted(device string, why error)
+	Interrupted(device string, reason error)
 }
 
-// Validate refuses what can never work, without a node.
+// Validate returns an error if the transfer can never work. It needs no node.
 func (t Transfer) Validate() error {
-	for _, l := range t.legs("") {
+	for _, l := range t.legsTo("") {
 		if l.from.device == "" && !t.Target.Remote() {
 			return fault.New(fault.Invalid, "%.200q and %.200q are both on this machine", l.copy.Sources[0], t.Target.Path).
 				Try("a colon after the device's name, as in: warren cp report.pdf web-1:")
 		}
+
 		if t.Recursive && slices.Contains(t.Target.Devices, l.from.device) && slices.ContainsFunc(l.copy.Sources, l.containsTarget) {
 			return fault.New(fault.Invalid, "cannot copy a folder into itself").Try("a target outside the source")
 		}
@@ -54,17 +55,19 @@ func (t Transfer) Validate() error {
 	return t.refuseStreams()
 }
 
-// containsTarget compares two paths on one device as they are written.
+// containsTarget reports whether the leg's target lies inside source, assuming that both are on the
+// same device. It compares the paths only as text.
 func (l *leg) containsTarget(source string) bool {
 	return (path.IsAbs(source) || l.from.user == l.to.user) && strings.HasPrefix(path.Clean(l.copy.Target)+"/", path.Clean(source)+"/")
 }
 
-// Run returns a result for each target, in order.
-func (t Transfer) Run(ctx context.Context, opener client.Opener, o Observer) []Result {
+// Run copies the sources to every target, and returns one result for each target, in order.
+func (t Transfer) Run(ctx context.Context, opener client.Opener, observer Observer) []Result {
 	targets := t.Target.Devices
 	if !t.Target.Remote() {
 		targets = []string{""}
 	}
+
 	results := make([]Result, len(targets))
 	var group errgroup.Group
 	group.SetLimit(max(t.Parallel, 1))
@@ -72,33 +75,38 @@ func (t Transfer) Run(ctx context.Context, opener client.Opener, o Observer) []R
 		group.Go(func() error {
 			r := &results[i]
 			r.Device = device
-			legs := t.legs(device)
-			taken := filecopy.Names{}
+
+			legs := t.legsTo(device)
+			// copiedNames keeps a leg from overwriting the files of earlier legs.
+			copiedNames := filecopy.Names{}
 			for _, l := range legs {
 				if len(legs) > 1 {
-					l.copy.Earlier = taken
+					l.copy.Earlier = copiedNames
 				}
-				l.copy.Progress = func(s Status) { o.Progress(device, r.Plus(s)) }
-				outcome, err := l.run(ctx, opener, o)
-				r.add(l, outcome, err)
+				l.copy.Progress = func(s Status) { observer.Progress(device, r.Plus(s)) }
+				outcome, err := l.run(ctx, opener, observer)
+				r.addLeg(l, outcome, err)
 				for _, name := range outcome.Taken {
-					taken[name] = true
+					copiedNames[name] = true
 				}
 			}
 			return nil
 		})
 	}
+
 	_ = group.Wait() // errors are in the results
 	return results
 }
 
-// legs groups the sources by where they are.
-func (t Transfer) legs(target string) (legs []*leg) {
+// legsTo groups the sources by their endpoint, and returns one leg from each endpoint to the target
+// device.
+func (t Transfer) legsTo(target string) (legs []*leg) {
 	for _, s := range t.Sources {
 		var from endpoint
 		if s.Remote() {
 			from = endpoint{s.Devices[0], cmp.Or(s.User, t.User)}
 		}
+
 		i := slices.IndexFunc(legs, func(l *leg) bool { return l.from == from })
 		if i < 0 {
 			i = len(legs)

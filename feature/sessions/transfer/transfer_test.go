@@ -96,7 +96,7 @@ func TestResumesForAsLongAsItProgresses(t *testing.T) {
 		node := &fakeNode{reason: session.ErrLost, refuse: func(n int) bool { return n%100 != 1 }}
 		r := transfer.Run(t.Context(), node, node)[0]
 		got, _ := os.ReadFile(transfer.Target.Path)
-		if r.Err() != nil || !bytes.Equal(got, data) || r.Reconnects != 7 || node.interrupted != 7 || r.Reused == 0 || time.Since(start) < patience {
+		if r.Err() != nil || !bytes.Equal(got, data) || r.Reconnects != 7 || node.interrupted != 7 || r.Reused == 0 || time.Since(start) < resumeTimeout {
 			t.Errorf("after %v and %d interruptions: %+v", time.Since(start), node.interrupted, r)
 		}
 	})
@@ -119,7 +119,7 @@ func TestGivesUp(t *testing.T) {
 		after    time.Duration
 	}{
 		"offline from the start": {nil, 0, fault.Unavailable, 0},
-		"never comes back":       {session.ErrLost, 1, fault.Unavailable, patience},
+		"never comes back":       {session.ErrLost, 1, fault.Unavailable, resumeTimeout},
 		"ended by somebody":      {fault.New(fault.Denied, "ended"), 100, fault.Denied, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
