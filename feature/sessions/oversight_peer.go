@@ -167,10 +167,6 @@ func describeIncoming(info session.Info, machineName string) *warrenv1.Session {
 // A session that is already closing does not hang up its terminal, so endServed always tells the
 // holder process too. It first waits for the session to end. Otherwise the technician would see a
 // hang-up instead of the reason.
-//
-// A session that is closing by itself no longer hangs its terminal up, so the holder is always
-// told too. That waits for the session's end, or the technician would hear of a hang-up and
-// not of the reason.
 func (ss *Sessions) endServed(ctx context.Context, id session.ID, reason string) (ended *warrenv1.Session, _ error) {
 	if ss.Rooms != nil {
 		if room := ss.Rooms.EndSession(id, reason != session.ReasonEnded); room != nil {
