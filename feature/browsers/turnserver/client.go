@@ -21,15 +21,17 @@ func Allocate(ctx context.Context, conn net.Conn, username, password string) (ne
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
 	client, err := turn.NewClient(&turn.ClientConfig{
 		Conn: turn.NewSTUNConn(conn), TURNServerAddr: conn.RemoteAddr().String(), Username: username, Password: password,
-		RequestedAddressFamily: turn.RequestedAddressFamilyIPv4, LoggerFactory: silent(),
+		RequestedAddressFamily: turn.RequestedAddressFamilyIPv4, LoggerFactory: silentLogger(),
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	context.AfterFunc(ctx, client.Close)
 	if err := client.Listen(); err != nil {
 		return nil, err
 	}
+
 	relayed, err := client.Allocate()
 	if err != nil {
 		return nil, err

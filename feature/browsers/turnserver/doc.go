@@ -2,9 +2,10 @@
 //
 //	guest == UDP or TCP == allocation --memory--> allocation == UDP or TCP == technician
 //
-// A relayed address is no socket. It exists only within its room, and a packet passes only from
-// one side of that room to the other. The server therefore cannot be aimed at any host.
+// An allocation's relayed address is not a socket. The address exists only within its room, and a
+// packet passes only from one side of that room to the other. The server therefore cannot be used
+// to send packets to any other host.
 //
-// A room lasts while a technician's node holds it. Packets that a receiver does not take in time
-// are dropped.
+// A room lasts as long as a technician's node keeps renewing it with Hold. Packets are dropped if
+// their receiver does not read them in time.
 package turnserver

@@ -12,44 +12,51 @@ import (
 )
 
 const (
-	// maxAllocations is for each side. A browser makes two for each of its network interfaces.
+	// maxAllocations is the limit for each side of a room. A browser makes two allocations for each
+	// of its network interfaces.
 	maxAllocations = 16
-	// maxChannels is for each allocation. The library would bind thousands, each with a timer.
+	// maxChannels is the limit for each allocation. The TURN library would bind thousands of
+	// channels, each with a timer.
 	maxChannels = 4 * maxAllocations
-	// queueLength holds a key frame of a large screen, in packets.
+	// queueLength is an allocation's queue size in packets. It is enough for a key frame of a large
+	// screen.
 	queueLength = 256
-	// Relayed ports are the dynamic ones, which no browser blocks.
+	// Relayed addresses use the dynamic port range, which no browser blocks.
 	firstPort = 49152
 	portCount = 16384
 )
 
-// room is a network of its own between two browsers.
+// room is a private network in memory between two browsers.
 type room struct {
 	name      string
 	owner     identity.NodeID
-	passwords map[string]string // by side
-	lapse     *time.Timer
+	passwords map[string]string // by side: Guest or Technician
+	// expiry removes the room unless Hold renews it.
+	expiry *time.Timer
 
 	mu          sync.Mutex
 	allocations []*allocation // the oldest first
-	made        int
+	// totalAllocated counts all allocations ever made in the room, and determines the next port.
+	totalAllocated int
 }
 
-// allocate gives a side a new address. At the limit that side's oldest allocation is closed,
-// since a page that has lost its network leaves its allocations behind.
-func (r *room) allocate(side string, ip net.IP) *allocation {
+// newAllocation gives one side a new relayed address. If that side is at its limit, its oldest
+// allocation is closed, because a page that has lost its network leaves its allocations behind.
+func (r *room) newAllocation(side string, ip net.IP) *allocation {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	r.allocations = slices.DeleteFunc(r.allocations, (*allocation).isClosed)
-	own := slices.DeleteFunc(slices.Clone(r.allocations), func(a *allocation) bool { return a.side != side })
-	if len(own) >= maxAllocations {
-		_ = own[0].Close()
+	sameSide := slices.DeleteFunc(slices.Clone(r.allocations), func(a *allocation) bool { return a.side != side })
+	if len(sameSide) >= maxAllocations {
+		_ = sameSide[0].Close()
 	}
+
 	a := &allocation{
-		room: r, side: side, address: &net.UDPAddr{IP: ip, Port: firstPort + r.made%portCount},
+		room: r, side: side, address: &net.UDPAddr{IP: ip, Port: firstPort + r.totalAllocated%portCount},
 		queue: make(chan packet, queueLength), closed: make(chan struct{}),
 	}
-	r.made++
+	r.totalAllocated++
 	r.allocations = append(r.allocations, a)
 	return a
 }
@@ -62,7 +69,8 @@ func (r *room) closeAllocations() {
 	}
 }
 
-// countChannel closes an allocation that has bound too many channels.
+// countChannel counts a new channel for the allocation at the relayed address. It closes an
+// allocation that has bound too many channels.
 func (r *room) countChannel(relayed net.Addr) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -76,12 +84,13 @@ func (r *room) countChannel(relayed net.Addr) {
 	}
 }
 
-// opposite returns the allocation of the other side that has an address, or nil.
-func (r *room) opposite(side string, address *net.UDPAddr) *allocation {
+// findPeer returns the allocation that has the given address and belongs to the side opposite
+// senderSide. It returns nil if there is none.
+func (r *room) findPeer(senderSide string, address *net.UDPAddr) *allocation {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, a := range r.allocations {
-		if a.side != side && a.address.Port == address.Port && a.address.IP.Equal(address.IP) {
+		if a.side != senderSide && a.address.Port == address.Port && a.address.IP.Equal(address.IP) {
 			return a
 		}
 	}
@@ -93,7 +102,7 @@ type packet struct {
 	content []byte
 }
 
-// allocation is a net.PacketConn in memory.
+// allocation is the relayed end of a TURN allocation. It implements net.PacketConn in memory.
 type allocation struct {
 	room      *room
 	side      string
@@ -115,15 +124,17 @@ func (a *allocation) ReadFrom(buffer []byte) (int, net.Addr, error) {
 
 var errNoPeer = errors.New("the other side of the room does not have that address")
 
+// WriteTo queues a packet for the other side of the room. It drops the packet if the queue is full.
 func (a *allocation) WriteTo(content []byte, to net.Addr) (int, error) {
 	address, ok := to.(*net.UDPAddr)
 	if !ok {
 		return 0, errNoPeer
 	}
-	peer := a.room.opposite(a.side, address)
+	peer := a.room.findPeer(a.side, address)
 	if peer == nil {
 		return 0, errNoPeer
 	}
+
 	select {
 	case peer.queue <- packet{a.address, bytes.Clone(content)}:
 	default:

@@ -28,52 +28,58 @@ const Port = 3478
 
 const (
 	realm = "warren"
-	// holdTime is how long a room outlasts its last Hold. Pages give up sooner.
+	// holdTime is how long a room lasts after the latest call of Hold. The browsers' pages give up
+	// sooner than that.
 	holdTime         = 2 * time.Minute
 	maxRoomsPerOwner = 128
-	// maxCredential bounds a room's name and its passwords, in bytes.
+	// maxCredential is the longest room name or password, in bytes.
 	maxCredential = 64
 )
 
-// Username returns the TURN user of one side of a room.
+// Username returns the TURN user name for one side of a room.
 func Username(room, side string) string { return side + ":" + room }
 
 // Server is the TURN server of an ingress. The zero value is ready for Run.
 type Server struct {
 	mu       sync.Mutex
-	arrivals *peertls.Pipe // nil unless it runs
+	listener *peertls.Pipe // gets TCP connections from ServeTCP; nil unless Run is running
 	udpPort  int
 	rooms    map[string]*room
 	streams  map[string]*stream // by remote address
 }
 
-// Run serves the connections of ServeTCP and a UDP socket, which may be nil, until ctx ends.
-// relayIP is the IPv4 address of all allocations. Browsers also try to reach it directly.
+// Run answers STUN and TURN until ctx ends. It serves the socket udp, which may be nil, and the
+// connections that are given to ServeTCP. relayIP is the IPv4 address of all allocations. Browsers
+// also try to send to that address directly.
 func (s *Server) Run(ctx context.Context, udp net.PacketConn, relayIP net.IP) error {
-	arrivals := peertls.NewPipe()
-	addresses := allocator{s, relayIP}
-	permits := func(_ net.Addr, peer net.IP) bool { return peer.Equal(relayIP) }
+	listener := peertls.NewPipe()
+	relayAllocator := allocator{s, relayIP}
+	isPermittedPeer := func(_ net.Addr, peer net.IP) bool { return peer.Equal(relayIP) }
 	config := turn.ServerConfig{
-		Realm: realm, AuthHandler: s.authenticate, LoggerFactory: silent(), InboundMTU: maxFrame,
-		StrictAddressFamily: true, // so that a browser with only IPv6 meets one with only IPv4
-		ListenerConfigs:     []turn.ListenerConfig{{Listener: arrivals, RelayAddressGenerator: addresses, PermissionHandler: permits}},
+		Realm: realm, AuthHandler: s.authenticate, LoggerFactory: silentLogger(), InboundMTU: maxFrame,
+		StrictAddressFamily: true, // so that an IPv6-only browser can reach an IPv4-only one
+		ListenerConfigs:     []turn.ListenerConfig{{Listener: listener, RelayAddressGenerator: relayAllocator, PermissionHandler: isPermittedPeer}},
+		// A TCP connection has no deadline while it has an allocation, and ends with that
+		// allocation.
 		EventHandler: turn.EventHandler{
-			OnAllocationCreated: func(from, _ net.Addr, _, _, _ string, _ net.Addr, _ int) { s.setDeadline(from, time.Time{}) },
-			OnAllocationDeleted: func(from, _ net.Addr, _, _, _ string) { s.setDeadline(from, time.Now()) },
+			OnAllocationCreated: func(from, _ net.Addr, _, _, _ string, _ net.Addr, _ int) { s.setStreamDeadline(from, time.Time{}) },
+			OnAllocationDeleted: func(from, _ net.Addr, _, _, _ string) { s.setStreamDeadline(from, time.Now()) },
 			OnChannelCreated:    func(_, _ net.Addr, _, user, _ string, relayed, _ net.Addr, _ uint16) { s.countChannel(user, relayed) },
 		},
 	}
+
 	udpPort := 0
 	if udp != nil {
-		config.PacketConnConfigs = []turn.PacketConnConfig{{PacketConn: udp, RelayAddressGenerator: addresses, PermissionHandler: permits}}
+		config.PacketConnConfigs = []turn.PacketConnConfig{{PacketConn: udp, RelayAddressGenerator: relayAllocator, PermissionHandler: isPermittedPeer}}
 		udpPort = udp.LocalAddr().(*net.UDPAddr).Port
 	}
 	server, err := turn.NewServer(config)
 	if err != nil {
 		return err
 	}
+
 	s.mu.Lock()
-	s.arrivals = arrivals
+	s.listener = listener
 	s.udpPort = udpPort
 	s.rooms = map[string]*room{}
 	s.streams = map[string]*stream{}
@@ -81,43 +87,46 @@ func (s *Server) Run(ctx context.Context, udp net.PacketConn, relayIP net.IP) er
 
 	<-ctx.Done()
 	s.mu.Lock()
-	s.arrivals = nil
+	s.listener = nil
 	for _, r := range s.rooms {
-		s.remove(r)
+		s.removeRoom(r)
 	}
 	s.mu.Unlock()
 	return server.Close()
 }
 
-// silent drops the library's log, to which any stranger could add lines.
-func silent() logging.LoggerFactory {
+// silentLogger returns a logger that discards the TURN library's log, because any stranger could
+// add lines to that log.
+func silentLogger() logging.LoggerFactory {
 	return &logging.DefaultLoggerFactory{DefaultLogLevel: logging.LogLevelDisabled}
 }
 
-// Hold opens, prolongs or releases a room of a technician's node.
+// Hold opens, renews or releases a room for owner, which is a technician's node.
 func (s *Server) Hold(owner identity.NodeID, request *browserv1.HoldRoomRequest) (*browserv1.HoldRoomResponse, error) {
 	for _, text := range []string{request.GetRoom(), request.GetGuestPassword(), request.GetTechnicianPassword()} {
 		if text == "" || len(text) > maxCredential {
 			return nil, fault.New(fault.Invalid, "a room needs a name and two passwords of at most %d bytes", maxCredential)
 		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.rooms[request.GetRoom()]
 	switch {
-	case s.arrivals == nil:
+	case s.listener == nil:
 		return nil, fault.New(fault.Unavailable, "the TURN server of the ingress does not run").Try("warren status there")
 	case r != nil && r.owner != owner:
 		return nil, fault.New(fault.Denied, "that room is another technician's")
 	case r != nil:
-		r.lapse.Reset(holdTime)
+		r.expiry.Reset(holdTime)
 	case s.countRooms(owner) >= maxRoomsPerOwner:
 		return nil, fault.New(fault.Unavailable, "the ingress holds %d rooms of yours, which is its limit", maxRoomsPerOwner).Try("again in two minutes")
 	default:
-		r = s.add(owner, request)
+		r = s.addRoom(owner, request)
 	}
+
 	if request.GetRelease() {
-		s.remove(r)
+		s.removeRoom(r)
 	}
 	return &browserv1.HoldRoomResponse{UdpPort: uint32(s.udpPort)}, nil
 }
@@ -129,7 +138,7 @@ func (s *Server) HasRooms() bool {
 	return len(s.rooms) > 0
 }
 
-// countRooms, add and remove are called with s.mu held.
+// countRooms returns how many rooms owner holds. s.mu must be held.
 func (s *Server) countRooms(owner identity.NodeID) (count int) {
 	for _, r := range s.rooms {
 		if r.owner == owner {
@@ -139,32 +148,36 @@ func (s *Server) countRooms(owner identity.NodeID) (count int) {
 	return count
 }
 
-func (s *Server) add(owner identity.NodeID, request *browserv1.HoldRoomRequest) *room {
+// addRoom opens a room that expires after holdTime. s.mu must be held.
+func (s *Server) addRoom(owner identity.NodeID, request *browserv1.HoldRoomRequest) *room {
 	r := &room{
 		name: request.GetRoom(), owner: owner,
 		passwords: map[string]string{Guest: request.GetGuestPassword(), Technician: request.GetTechnicianPassword()},
 	}
-	r.lapse = time.AfterFunc(holdTime, func() {
+	r.expiry = time.AfterFunc(holdTime, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.remove(r)
+		s.removeRoom(r)
 	})
 	s.rooms[r.name] = r
 	return r
 }
 
-func (s *Server) remove(r *room) {
+// removeRoom forgets r and closes its allocations. s.mu must be held.
+func (s *Server) removeRoom(r *room) {
 	if s.rooms[r.name] == r {
 		delete(s.rooms, r.name)
 	}
-	r.lapse.Stop()
+	r.expiry.Stop()
 	r.closeAllocations()
 }
 
+// authenticate is the TURN library's AuthHandler. It returns the key for a name that Username made.
 func (s *Server) authenticate(request *turn.RequestAttributes) (user string, key []byte, ok bool) {
 	side, name, _ := strings.Cut(request.Username, ":")
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	r := s.rooms[name]
 	if r == nil || r.passwords[side] == "" {
 		return "", nil, false
@@ -197,7 +210,7 @@ func (a allocator) AllocatePacketConn(config turn.AllocateListenerConfig) (net.P
 	if r == nil || config.Network != "udp4" {
 		return nil, nil, errors.ErrUnsupported
 	}
-	conn := r.allocate(side, a.ip)
+	conn := r.newAllocation(side, a.ip)
 	return conn, conn.address, nil
 }
 

@@ -166,9 +166,9 @@ func (f *fixture) awaitNoConnection() {
 
 func TestAGuestCannotCrowdTheTechnicianOut(t *testing.T) {
 	var r room
-	technician := r.allocate(Technician, nil)
+	technician := r.newAllocation(Technician, nil)
 	for range 1000 {
-		_, _ = r.allocate(Guest, nil).WriteTo([]byte("unread"), technician.address)
+		_, _ = r.newAllocation(Guest, nil).WriteTo([]byte("unread"), technician.address)
 	}
 	if technician.isClosed() || len(r.allocations) > maxAllocations+2 {
 		t.Errorf("the room has %d allocations", len(r.allocations))
@@ -207,7 +207,7 @@ func FuzzFrames(f *testing.F) {
 			if errors.Is(err, errLargeFrame) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 				return
 			}
-			if n < channelHeader || !bytes.HasPrefix(input, buffer[:n]) {
+			if n < channelHeaderSize || !bytes.HasPrefix(input, buffer[:n]) {
 				t.Fatalf("the frame %x does not begin %x", buffer[:n], input)
 			}
 			input = input[n:]
