@@ -41,30 +41,31 @@ func (s *site) acmeClient() (*acme.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport := &http.Transport{DialContext: s.dial, DisableKeepAlives: true}
+	transport := &http.Transport{DialContext: s.dialOutside, DisableKeepAlives: true}
 	return &acme.Client{
 		Key: key, DirectoryURL: s.Directory, UserAgent: "warren/" + s.machine.Version,
-		HTTPClient: &http.Client{Transport: transport}, RetryBackoff: requestRetry,
+		HTTPClient: &http.Client{Transport: transport}, RetryBackoff: requestRetryDelay,
 	}, nil
 }
 
-// requestRetry repeats a request a few times, as a stale nonce needs. Longer waits are left to
-// the schedule, so that their cause is shown.
-func requestRetry(attempt int, _ *http.Request, response *http.Response) time.Duration {
+// requestRetryDelay returns how long to wait before a failed ACME request is repeated, or 0 to give
+// up. It allows a few quick retries, which a stale nonce needs. Longer waits are left to
+// orderSchedule, so that the technician is shown their cause.
+func requestRetryDelay(attempt int, _ *http.Request, response *http.Response) time.Duration {
 	if attempt > 5 || response.StatusCode == http.StatusTooManyRequests {
 		return 0
 	}
 	return time.Duration(attempt) * 200 * time.Millisecond
 }
 
-// dial connects to a host outside the mesh, through the node's web proxy if it has one.
-func (s *site) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	if err := s.mayContact(address); err != nil {
+// dialOutside connects to a host outside the mesh, through the node's web proxy if it has one.
+func (s *site) dialOutside(ctx context.Context, network, address string) (net.Conn, error) {
+	if err := s.checkMayContact(address); err != nil {
 		return nil, err
 	}
-	if proxied, direct := s.machine.Proxy.Ways(address); proxied {
+	if tryProxy, tryDirect := s.machine.Proxy.Ways(address); tryProxy {
 		conn, err := s.machine.Proxy.Dial(ctx, address)
-		if err == nil || !direct {
+		if err == nil || !tryDirect {
 			return conn, err
 		}
 	}
@@ -73,8 +74,9 @@ func (s *site) dial(ctx context.Context, network, address string) (net.Conn, err
 
 var errLoopback = errors.New("this node runs with --loopback, and contacts no other machine")
 
-// mayContact keeps a node with --loopback on its machine. address is HOST:PORT.
-func (s *site) mayContact(address string) error {
+// checkMayContact returns an error if the node runs with --loopback and address is on another
+// machine. address is HOST:PORT.
+func (s *site) checkMayContact(address string) error {
 	name, _, _ := net.SplitHostPort(address)
 	ip, _ := netip.ParseAddr(name)
 	if s.machine.Options.Loopback && name != "localhost" && !ip.IsLoopback() {
@@ -83,15 +85,16 @@ func (s *site) mayContact(address string) error {
 	return nil
 }
 
-// register creates or finds the account of the key, and returns it with the URL of the terms
-// that it has accepted.
-func (s *site) register(ctx context.Context) (account caa.Account, terms string, err error) {
+// registerAccount creates or finds the ACME account of s.AccountKey. It returns the account, and
+// the URL of the terms of service that were accepted.
+func (s *site) registerAccount(ctx context.Context) (account caa.Account, termsURL string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, registerTimeout)
 	defer cancel()
 	client, err := s.acmeClient()
 	if err != nil {
 		return account, "", err
 	}
+
 	directory, err := client.Discover(ctx)
 	if err != nil {
 		return account, "", fault.New(fault.Unavailable, "no ACME directory can be read at %s: %.300s", s.Directory, safetext.Line(err.Error())).
@@ -101,63 +104,74 @@ func (s *site) register(ctx context.Context) (account caa.Account, terms string,
 		return account, "", fault.New(fault.Invalid, "this certificate authority needs an external account binding, which warren lacks").
 			Try("another authority, or --cert with the files of another ACME client")
 	}
+
 	if _, err := client.Register(ctx, &acme.Account{}, acme.AcceptTOS); err != nil && !errors.Is(err, acme.ErrAccountAlreadyExists) {
-		return account, "", s.explain(err)
+		return account, "", s.explainACMEError(err)
 	}
 	account = caa.Account{Issuers: directory.CAA, URL: string(client.KID)}
+	// If the authority does not say how CAA records name it, use its host name.
 	if address, err := url.Parse(s.Directory); err == nil && len(account.Issuers) == 0 {
 		account.Issuers = []string{address.Hostname()}
 	}
 	return account, directory.Terms, nil
 }
 
-// order gets a certificate for a new key (RFC 8555, section 7.4).
-func (s *site) order(ctx context.Context) (*tls.Certificate, error) {
+// orderCertificate generates a key and gets a certificate for it (RFC 8555, section 7.4).
+func (s *site) orderCertificate(ctx context.Context) (*tls.Certificate, error) {
 	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
+
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
 	}
-	request, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{DNSNames: []string{s.Name}}, key)
+	csr, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{DNSNames: []string{s.Name}}, key)
 	if err != nil {
 		return nil, err
 	}
-	chain, err := s.orderChain(ctx, request)
+
+	chain, err := s.orderChain(ctx, csr)
 	if err != nil {
-		return nil, s.explain(err)
+		return nil, s.explainACMEError(err)
 	}
+
 	chainPEM, keyPEM, err := encodePEM(&tls.Certificate{Certificate: chain, PrivateKey: key})
 	if err != nil {
 		return nil, err
 	}
-	return usableFor(s.Name, chainPEM, keyPEM)
+	return parseKeyPairFor(s.Name, chainPEM, keyPEM)
 }
 
-func (s *site) orderChain(ctx context.Context, request []byte) ([][]byte, error) {
+// orderChain takes an order through its steps, and returns the issued chain in DER. csr is the
+// certificate signing request.
+func (s *site) orderChain(ctx context.Context, csr []byte) ([][]byte, error) {
 	client, err := s.acmeClient()
 	if err != nil {
 		return nil, err
 	}
 	client.KID = acme.KeyID(s.Account.URL)
+
 	order, err := client.AuthorizeOrder(ctx, acme.DomainIDs(s.Name))
 	if err != nil {
 		return nil, err
 	}
-	for _, authorization := range order.AuthzURLs {
-		if err := s.authorize(ctx, client, authorization); err != nil {
+	for _, authorizationURL := range order.AuthzURLs {
+		if err := s.proveControl(ctx, client, authorizationURL); err != nil {
 			return nil, err
 		}
 	}
 	if _, err := client.WaitOrder(ctx, order.URI); err != nil {
 		return nil, err
 	}
+
 	const withIssuers = true
-	chain, _, err := client.CreateOrderCert(ctx, order.FinalizeURL, request, withIssuers)
+	chain, _, err := client.CreateOrderCert(ctx, order.FinalizeURL, csr, withIssuers)
 	if err == nil {
 		return chain, nil
 	}
-	// The library cannot wait for an authority that does not repeat the order's URL in its answer.
+
+	// CreateOrderCert cannot wait for the certificate if the authority's answer does not repeat the
+	// order's URL. So wait here, with the URL that is already known.
 	finished, waitErr := client.WaitOrder(ctx, order.URI)
 	if waitErr != nil || finished.Status != acme.StatusValid {
 		return nil, err
@@ -165,12 +179,14 @@ func (s *site) orderChain(ctx context.Context, request []byte) ([][]byte, error)
 	return client.FetchCert(ctx, finished.CertURL, withIssuers)
 }
 
-// authorize proves that this machine answers for the name, by TLS-ALPN-01 (RFC 8737).
-func (s *site) authorize(ctx context.Context, client *acme.Client, address string) error {
-	authorization, err := client.GetAuthorization(ctx, address)
+// proveControl proves to the certificate authority that this machine controls the name, by
+// TLS-ALPN-01 (RFC 8737).
+func (s *site) proveControl(ctx context.Context, client *acme.Client, authorizationURL string) error {
+	authorization, err := client.GetAuthorization(ctx, authorizationURL)
 	if err != nil || authorization.Status == acme.StatusValid {
 		return err
 	}
+
 	i := slices.IndexFunc(authorization.Challenges, func(c *acme.Challenge) bool { return c.Type == "tls-alpn-01" })
 	if i < 0 {
 		return errors.New("it does not offer the challenge TLS-ALPN-01")
@@ -179,17 +195,19 @@ func (s *site) authorize(ctx context.Context, client *acme.Client, address strin
 	if err != nil {
 		return err
 	}
+
 	s.challenge.Store(&proof)
 	defer s.challenge.Store(nil)
 	if _, err := client.Accept(ctx, authorization.Challenges[i]); err != nil {
 		return err
 	}
-	_, err = client.WaitAuthorization(ctx, address)
+	_, err = client.WaitAuthorization(ctx, authorizationURL)
 	return err
 }
 
-// explain words an error of the certificate authority, and says what to do about it.
-func (s *site) explain(err error) error {
+// explainACMEError turns the error of an ACME request into a message for the technician, with a
+// hint about what to do.
+func (s *site) explainACMEError(err error) error {
 	if failed, ok := errors.AsType[*acme.AuthorizationError](err); ok && len(failed.Errors) > 0 {
 		err = failed.Errors[0]
 	}
@@ -198,6 +216,7 @@ func (s *site) explain(err error) error {
 		return fault.New(fault.Unavailable, "the request to the certificate authority failed: %.300s", safetext.Line(err.Error())).
 			Try("check that this machine reaches %s", s.Directory)
 	}
+
 	hint := "repeat warren console publish with its flags"
 	switch strings.TrimPrefix(refusal.ProblemType, "urn:ietf:params:acme:error:") {
 	case "rateLimited":

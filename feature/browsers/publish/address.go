@@ -18,33 +18,35 @@ type Address struct {
 	Ingress trust.Device
 }
 
-// Address returns an error that says what to do while browsers cannot open any page.
+// Address returns this machine's public address. If browsers cannot open any page there, it returns
+// an error that says what to do.
 func (p *Publisher) Address() (Address, error) {
-	s, err := p.current()
+	s, err := p.currentSite()
 	if err != nil {
 		return Address{}, err
 	}
-	if s.Name == "" || !s.technicianInForce() {
+	if s.Name == "" || !s.technicianHasAccess() {
 		return Address{}, fault.New(fault.Conflict, "this machine has no public name, so no other browser can reach it").Try("warren console publish --via INGRESS")
 	}
 	if certificate := s.certificate.Load(); certificate == nil || time.Now().After(certificate.Leaf.NotAfter) {
 		return Address{}, fault.New(fault.Unavailable, "%s has no valid certificate", s.Name).Try("warren doctor")
 	}
-	ingress, err := s.ingress()
-	return Address{Name: s.Name, Port: s.Port, Origin: strings.TrimSuffix(s.url(), "/"), Ingress: ingress}, err
+
+	ingress, err := s.ingressDevice()
+	return Address{Name: s.Name, Port: s.Port, Origin: strings.TrimSuffix(s.publicURL(), "/"), Ingress: ingress}, err
 }
 
-func (s *site) ingress() (trust.Device, error) {
+func (s *site) ingressDevice() (trust.Device, error) {
 	device, ok := s.machine.Shown().Device(s.Ingress)
 	if !ok || device.Gone() {
-		return device, fault.New(fault.NotFound, "the ingress is no longer in the mesh").Try(republish)
+		return device, fault.New(fault.NotFound, "the ingress is no longer in the mesh").Try(republishHint)
 	}
 	return device, nil
 }
 
 // CheckCAA returns nil if the CAA records keep the ingress from getting a certificate.
 func (p *Publisher) CheckCAA(ctx context.Context) error {
-	s, err := p.current()
+	s, err := p.currentSite()
 	if err != nil {
 		return err
 	}

@@ -24,39 +24,41 @@ const (
 	maxARIBody  = 64 << 10
 )
 
-// renewalInfo says when the certificate authority wants a certificate to be renewed. The window
-// of a revoked certificate is in the past.
+// renewalInfo says when the certificate authority wants a certificate to be renewed. For a revoked
+// certificate, the window is in the past.
 type renewalInfo struct {
 	SuggestedWindow struct{ Start, End time.Time }
-	retryAfter      time.Duration // zero if the authority names none
+	retryAfter      time.Duration // when to ask again; zero if the authority does not say
 }
 
 // followRenewalInfo brings the next order forward if the certificate authority advises that. It
-// never delays an order, and does not shorten the pause after one that has failed.
-func (s *site) followRenewalInfo(ctx context.Context, orders *schedule) {
+// never delays an order, and does not shorten the pause after a failed order.
+func (s *site) followRenewalInfo(ctx context.Context, schedule *orderSchedule) {
 	now := time.Now().Round(0) // drops the monotonic clock
 	current := s.ownCertificate()
-	if current == nil || orders.err != nil || now.Before(orders.nextARI) {
+	if current == nil || schedule.lastErr != nil || now.Before(schedule.nextARI) {
 		return
 	}
 
-	orders.nextARI = now.Add(ariInterval)
+	schedule.nextARI = now.Add(ariInterval)
 	info, err := s.fetchRenewalInfo(ctx, current.Leaf)
 	if err != nil {
 		s.machine.Log.Debug("renewal information was not read", "err", err)
 		return
 	}
 	if info.retryAfter > 0 {
-		orders.nextARI = now.Add(min(max(info.retryAfter, time.Minute), ariInterval))
+		schedule.nextARI = now.Add(min(max(info.retryAfter, time.Minute), ariInterval))
 	}
 
+	// Pick a random time within the suggested window.
 	window := info.SuggestedWindow
-	if advised := window.Start.Add(rand.N(window.End.Sub(window.Start))); advised.Before(orders.due) {
-		orders.due = advised
+	if advised := window.Start.Add(rand.N(window.End.Sub(window.Start))); advised.Before(schedule.nextOrder) {
+		schedule.nextOrder = advised
 	}
 }
 
-// fetchRenewalInfo reads the directory itself, because package acme does not know this extension.
+// fetchRenewalInfo asks the certificate authority when to renew leaf. It reads the ACME directory
+// itself, because package acme does not know this extension.
 func (s *site) fetchRenewalInfo(ctx context.Context, leaf *x509.Certificate) (info renewalInfo, err error) {
 	ctx, cancel := context.WithTimeout(ctx, ariTimeout)
 	defer cancel()
@@ -85,7 +87,7 @@ func (s *site) fetchRenewalInfo(ctx context.Context, leaf *x509.Certificate) (in
 	return info, nil
 }
 
-// certificateID names a certificate as in RFC 9773, section 4.1.
+// certificateID returns the identifier that RFC 9773, section 4.1, defines for a certificate.
 func certificateID(leaf *x509.Certificate) string {
 	serial := leaf.SerialNumber.FillBytes(make([]byte, leaf.SerialNumber.BitLen()/8+1)) // with DER's sign bit
 	return base64.RawURLEncoding.EncodeToString(leaf.AuthorityKeyId) + "." + base64.RawURLEncoding.EncodeToString(serial)

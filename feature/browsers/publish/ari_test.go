@@ -55,13 +55,13 @@ func TestTheAuthorityCanBringARenewalForward(t *testing.T) {
 			}
 			s := newSite(&hosttest.New(t).Host.Machine, settings{Name: publicName, Directory: fakeAuthority.URL + "/dir", AccountKey: key})
 			s.certificate.Store(&tls.Certificate{Leaf: leaf})
-			orders := newSchedule(s.ownCertificate())
+			orders := newOrderSchedule(s.ownCertificate())
 			for range 2 {
 				if err := s.orderIfDue(t.Context(), orders); (err != nil) != (c.due == 0) {
 					t.Errorf("the order ends with %v", err)
 				}
 			}
-			if due := orders.due.Sub(now); due < 0 || due.Round(day) != c.due || asked.Load() != 1 {
+			if due := orders.nextOrder.Sub(now); due < 0 || due.Round(day) != c.due || asked.Load() != 1 {
 				t.Errorf("after %d requests, the next order is due in %s", asked.Load(), due)
 			}
 		})

@@ -17,23 +17,27 @@ import (
 )
 
 const (
-	// checkInterval is how often the files are read, or the time for a renewal is compared with
-	// the wall clock. A long timer would stand still while a laptop sleeps.
+	// checkInterval is how often the certificate files are read or, with ACME, how often the
+	// renewal time is compared with the wall clock. A single long timer would stand still while a
+	// laptop sleeps.
 	checkInterval = 5 * time.Second
-	// With these pauses, at most four orders fail in an hour. Let's Encrypt allows five.
+	// firstRetry and longestRetry bound the pause after a failed order. With these pauses, at most
+	// four orders fail in an hour. Let's Encrypt allows five.
 	firstRetry   = 5 * time.Minute
 	longestRetry = 6 * time.Hour
-	// comfortableLead leaves a renewal a week before CertificateExpiring fires.
-	comfortableLead = expiryWarning + 7*24*time.Hour
+	// preferredLead is how long before its expiry a certificate should be renewed, to leave a week
+	// before the alert CertificateExpiring fires.
+	preferredLead = expiryWarning + 7*24*time.Hour
 )
 
-// keepCertificate renews and stores the certificate until ctx ends.
-func (s *site) keepCertificate(ctx context.Context) {
+// maintainCertificate renews and stores the certificate until ctx ends.
+func (s *site) maintainCertificate(ctx context.Context) {
 	renew := s.reloadFiles
-	if s.byACME() {
-		orders := newSchedule(s.ownCertificate())
-		renew = func() error { return s.orderIfDue(ctx, orders) }
+	if s.usesACME() {
+		schedule := newOrderSchedule(s.ownCertificate())
+		renew = func() error { return s.orderIfDue(ctx, schedule) }
 	}
+
 	var stored *tls.Certificate
 	for {
 		err := renew()
@@ -44,6 +48,7 @@ func (s *site) keepCertificate(ctx context.Context) {
 				stored = certificate
 			}
 		}
+
 		if ctx.Err() != nil {
 			return
 		}
@@ -54,6 +59,8 @@ func (s *site) keepCertificate(ctx context.Context) {
 	}
 }
 
+// setFailure records the outcome of the latest renewal. It logs only the first of a series of
+// failures.
 func (s *site) setFailure(err error) {
 	if err == nil {
 		s.failure.Store(nil)
@@ -64,68 +71,76 @@ func (s *site) setFailure(err error) {
 	}
 }
 
-// orderIfDue returns the error of the last order, which may be an earlier one.
-func (s *site) orderIfDue(ctx context.Context, orders *schedule) error {
-	s.followRenewalInfo(ctx, orders)
-	if time.Now().Before(orders.due) {
-		return orders.err
+// orderIfDue orders a certificate if the schedule says so. It returns the error of the latest
+// order, even if that order was made by an earlier call.
+func (s *site) orderIfDue(ctx context.Context, schedule *orderSchedule) error {
+	s.followRenewalInfo(ctx, schedule)
+	if time.Now().Before(schedule.nextOrder) {
+		return schedule.lastErr
 	}
-	if !s.technicianInForce() {
+	if !s.technicianHasAccess() {
 		return fault.New(fault.Denied, "this machine's technician no longer has access").Try("warren console publish --off")
 	}
-	certificate, err := s.order(ctx)
+
+	certificate, err := s.orderCertificate(ctx)
 	if err == nil {
 		s.certificate.Store(certificate)
 	}
-	orders.record(time.Now(), s.certificate.Load(), err)
+	schedule.recordOrder(time.Now(), s.certificate.Load(), err)
 	return err
 }
 
-// schedule says when the next certificate is ordered.
-type schedule struct {
-	due     time.Time // by the wall clock
-	nextARI time.Time // when the authority is next asked whether to renew earlier
-	err     error     // of the last order
-	backoff retry.Backoff
+// orderSchedule says when the next certificate is ordered.
+type orderSchedule struct {
+	nextOrder time.Time // by the wall clock
+	nextARI   time.Time // when the authority is next asked whether to renew earlier
+	lastErr   error     // nil unless the latest order failed
+	backoff   retry.Backoff
 }
 
-// renewalLead is how long before its end a certificate is renewed. That is a third of its life, or
-// up to a half where this gives comfortableLead.
-func renewalLead(life time.Duration) time.Duration {
-	if life < 2*comfortableLead {
-		return life / 3
+// renewalLead returns how long before its expiry a certificate is renewed, given the time for which
+// it is valid. The lead is a third of that time. It is raised to preferredLead if that is no more
+// than half of the time.
+func renewalLead(validity time.Duration) time.Duration {
+	if validity < 2*preferredLead {
+		return validity / 3
 	}
-	return max(life/3, comfortableLead)
+	return max(validity/3, preferredLead)
 }
 
-// newSchedule plans the renewal of a certificate. Without one, an order is due at once.
-func newSchedule(current *tls.Certificate) *schedule {
-	s := &schedule{backoff: retry.Backoff{First: firstRetry, Max: longestRetry}}
+// newOrderSchedule plans the renewal of current. If current is nil, an order is due at once.
+func newOrderSchedule(current *tls.Certificate) *orderSchedule {
+	s := &orderSchedule{backoff: retry.Backoff{First: firstRetry, Max: longestRetry}}
 	if current != nil {
-		s.due = current.Leaf.NotAfter.Add(-renewalLead(lifetime(current)))
+		s.nextOrder = current.Leaf.NotAfter.Add(-renewalLead(validityPeriod(current)))
 	}
 	return s
 }
 
-// record notes how an order has ended. current is the certificate in use afterwards, or nil.
-func (s *schedule) record(now time.Time, current *tls.Certificate, err error) {
+// recordOrder plans the next order from the outcome of the latest one. current is the certificate
+// in use after that order, or nil if there is none.
+func (s *orderSchedule) recordOrder(now time.Time, current *tls.Certificate, err error) {
 	now = now.Round(0) // drops the monotonic clock
-	s.err = err
+	s.lastErr = err
+
 	if err == nil {
 		s.backoff.Reset()
-		s.nextARI = now.Add(time.Hour) // bounds the orders if an authority always advises one
-		// Its life counts from now, or one that is dated far back would be due at once.
-		s.due = current.Leaf.NotAfter.Add(-renewalLead(current.Leaf.NotAfter.Sub(now)))
+		// Wait an hour, to limit the orders if the authority always advises a renewal.
+		s.nextARI = now.Add(time.Hour)
+		// Count the validity from now. Otherwise a certificate that is dated far back would be due
+		// at once.
+		s.nextOrder = current.Leaf.NotAfter.Add(-renewalLead(current.Leaf.NotAfter.Sub(now)))
 		return
 	}
+
 	pause := s.backoff.Next()
 	if current != nil { // a short-lived certificate still gets ten attempts
-		pause = min(pause, lifetime(current)/30)
+		pause = min(pause, validityPeriod(current)/30)
 	}
-	s.due = now.Add(pause)
+	s.nextOrder = now.Add(pause)
 }
 
-func lifetime(c *tls.Certificate) time.Duration { return c.Leaf.NotAfter.Sub(c.Leaf.NotBefore) }
+func validityPeriod(c *tls.Certificate) time.Duration { return c.Leaf.NotAfter.Sub(c.Leaf.NotBefore) }
 
 func sameChain(a, b *tls.Certificate) bool {
 	return a != nil && b != nil && slices.EqualFunc(a.Certificate, b.Certificate, bytes.Equal)
@@ -133,12 +148,13 @@ func sameChain(a, b *tls.Certificate) bool {
 
 // certificateFile is the stored form of a certificate. Chain and Key are PEM.
 type certificateFile struct {
+	// Source is the ACME directory or the file that the certificate came from.
 	Source string `json:"source"`
 	Chain  []byte `json:"chain"`
 	Key    []byte `json:"key"`
 }
 
-// loadStoredCertificate serves the stored certificate, if there is one for this name.
+// loadStoredCertificate puts the stored certificate into use, if there is one for this name.
 func (s *site) loadStoredCertificate() {
 	var stored certificateFile
 	if s.Name == "" || readJSON(s.machine.Files.PublicKeyPairPath(), &stored) != nil {
@@ -148,13 +164,15 @@ func (s *site) loadStoredCertificate() {
 	if err != nil || certificate.Leaf.VerifyHostname(s.Name) != nil {
 		return
 	}
-	if s.byACME() && stored.Source != s.source() {
+
+	if s.usesACME() && stored.Source != s.certificateSource() {
 		s.inherited.Store(&certificate)
 	}
 	s.certificate.Store(&certificate)
 }
 
-// ownCertificate is the certificate in use if it came from this site's source, and otherwise nil.
+// ownCertificate returns the certificate in use. It returns nil if there is none, or if the
+// certificate was inherited from an earlier source.
 func (s *site) ownCertificate() *tls.Certificate {
 	if certificate := s.certificate.Load(); !sameChain(certificate, s.inherited.Load()) {
 		return certificate
@@ -162,18 +180,21 @@ func (s *site) ownCertificate() *tls.Certificate {
 	return nil
 }
 
+// storeCertificate saves the certificate with its key for the next start. It also writes the chain
+// alone to the file that monitoring watches.
 func (s *site) storeCertificate(certificate *tls.Certificate) error {
 	chain, key, err := encodePEM(certificate)
 	if err != nil {
 		return err
 	}
-	if err := writeJSON(s.machine.Files.PublicKeyPairPath(), certificateFile{Source: s.source(), Chain: chain, Key: key}); err != nil {
+	if err := writeJSON(s.machine.Files.PublicKeyPairPath(), certificateFile{Source: s.certificateSource(), Chain: chain, Key: key}); err != nil {
 		return err
 	}
 	return disk.Save(s.machine.Files.PublicCertificatePath(), chain)
 }
 
-// removeStoredCertificate ignores errors: the files are seldom there, and the next start tries again.
+// removeStoredCertificate deletes the files that storeCertificate writes. It ignores errors,
+// because the files seldom exist and the next start tries again.
 func (s *site) removeStoredCertificate() {
 	if _, err := os.Stat(s.machine.Files.PublicKeyPairPath()); err == nil {
 		_ = platform.Remove(s.machine.Files.PublicKeyPairPath())

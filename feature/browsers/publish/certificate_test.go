@@ -72,23 +72,23 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 func TestOrdersAreDueInTimeAndWithinRateLimits(t *testing.T) {
 	start := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	// failUntil counts the orders before an end, if all of them fail.
-	failUntil := func(s *schedule, current *tls.Certificate, end time.Time) (orders int) {
-		for ; s.due.Before(end); orders++ {
-			s.record(s.due, current, errors.New("refused"))
+	failUntil := func(s *orderSchedule, current *tls.Certificate, end time.Time) (orders int) {
+		for ; s.nextOrder.Before(end); orders++ {
+			s.recordOrder(s.nextOrder, current, errors.New("refused"))
 		}
 		return orders
 	}
-	first := newSchedule(nil)
-	first.due = start
+	first := newOrderSchedule(nil)
+	first.nextOrder = start
 	if n := failUntil(first, nil, start.Add(time.Hour)); n != 4 {
 		t.Errorf("%d orders in the first hour", n)
 	}
 	for life, age := range map[time.Duration]time.Duration{day: 16 * time.Hour, 45 * day: 24 * day, 90 * day: 60 * day} {
 		current := &tls.Certificate{Leaf: &x509.Certificate{NotBefore: start, NotAfter: start.Add(life)}}
-		first.record(start, current, nil)
-		restarted := newSchedule(current)
-		if want := start.Add(age); !first.due.Equal(want) || !restarted.due.Equal(want) || first.err != nil {
-			t.Errorf("a life of %s is renewed at %s, and after a restart at %s", life, first.due, restarted.due)
+		first.recordOrder(start, current, nil)
+		restarted := newOrderSchedule(current)
+		if want := start.Add(age); !first.nextOrder.Equal(want) || !restarted.nextOrder.Equal(want) || first.lastErr != nil {
+			t.Errorf("a life of %s is renewed at %s, and after a restart at %s", life, first.nextOrder, restarted.nextOrder)
 		}
 		if n := failUntil(restarted, current, current.Leaf.NotAfter); n < 10 || n > 130 {
 			t.Errorf("a life of %s gets %d attempts", life, n)

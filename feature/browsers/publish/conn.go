@@ -6,7 +6,8 @@ import (
 	"sync"
 )
 
-// browserConn has the browser's address, as the ingress has told it, in place of the ingress's.
+// browserConn is a browser's connection that an ingress has passed on. Its RemoteAddr is the
+// browser's address as reported by the ingress, rather than the ingress's own address.
 type browserConn struct {
 	net.Conn
 	source  netip.AddrPort

@@ -3,10 +3,12 @@
 //	Publish --> settings --> site --+-- certificate: ordered by ACME, or read from files
 //	                                '-- HTTPS server <-- Accept <-- the chosen ingress
 //
-// A Publisher runs one site, and replaces it when the settings change, which closes its
-// connections. A site keeps its last good certificate through failed renewals and restarts. It
-// copies that certificate to a file which monitoring watches, so its expiry raises an alert.
+// A site is the certificate and the HTTPS server for one version of the settings. A Publisher runs
+// one site, and replaces it when the settings change, which closes the old site's connections. A
+// site keeps its last good certificate through failed renewals and restarts. It copies that
+// certificate to a file that monitoring watches, so that an approaching expiry raises an alert.
 //
-// Only the timer orders certificates, never a browser's handshake. Connections are accepted
-// only from the chosen ingress and while the technician is in force.
+// Certificates are ordered only on a schedule, never because of a browser's handshake. Connections
+// are accepted only from the chosen ingress, and only while the technician's access is neither
+// revoked nor ended.
 package publish

@@ -23,21 +23,23 @@ const (
 	// examineTimeout is well within the time that warren doctor waits for the node.
 	examineTimeout = 5 * time.Second
 
-	republish     = "warren console publish --via INGRESS, with the other flags as before"
-	otherResolver = "check this machine's DNS server, or publish again with --resolver IP"
+	republishHint = "warren console publish --via INGRESS, with the other flags as before"
+	resolverHint  = "check this machine's DNS server, or publish again with --resolver IP"
 )
 
 // Examine checks the ingress, the DNS records, the certificate and TURN, for warren doctor.
 func (p *Publisher) Examine(ctx context.Context) []*warrenv1.Finding {
-	s, err := p.current()
+	s, err := p.currentSite()
 	if err != nil || s.Name == "" { // Run reports the error
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 	defer cancel()
+
 	var findings []*warrenv1.Finding
 	var checks sync.WaitGroup
-	start := func(name string, check func() (string, error)) {
+	startCheck := func(name string, check func() (string, error)) {
 		finding := &warrenv1.Finding{Check: name}
 		findings = append(findings, finding)
 		checks.Go(func() {
@@ -50,24 +52,28 @@ func (p *Publisher) Examine(ctx context.Context) []*warrenv1.Finding {
 			}
 		})
 	}
-	start("ingress", func() (string, error) { return p.checkIngress(ctx, s) })
+
+	startCheck("ingress", func() (string, error) { return p.checkIngress(ctx, s) })
 	// Browsers resolve a name below localhost themselves, and no public authority certifies one (RFC 6761).
 	if strings.HasSuffix(s.Name, ".localhost") {
-		start("public-name", func() (string, error) {
+		startCheck("public-name", func() (string, error) {
 			return fmt.Sprintf("only browsers on this machine reach %s, so it needs no DNS record", s.Name), nil
 		})
 	} else {
-		start("public-name", func() (string, error) { return s.checkName(ctx) })
-		start("caa", func() (string, error) { return s.checkCAA(ctx) })
-		start("certificate", s.checkCertificate)
+		startCheck("public-name", func() (string, error) { return s.checkName(ctx) })
+		startCheck("caa", func() (string, error) { return s.checkCAA(ctx) })
+		startCheck("certificate", s.checkCertificate)
 	}
-	start("turn", func() (string, error) { return p.checkTURN(ctx, s) })
+	startCheck("turn", func() (string, error) { return p.checkTURN(ctx, s) })
+
 	checks.Wait()
 	return findings
 }
 
+// checkIngress checks that the ingress answers, and still has the published domain and port. Like
+// the other checks, it returns the text to show when it passes.
 func (p *Publisher) checkIngress(ctx context.Context, s *site) (string, error) {
-	device, err := s.ingress()
+	device, err := s.ingressDevice()
 	if err != nil {
 		return "", err
 	}
@@ -78,58 +84,66 @@ func (p *Publisher) checkIngress(ctx context.Context, s *site) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	_, domain, _ := strings.Cut(s.Name, ".")
 	if ingress.GetDomain() != domain || int(ingress.GetPort()) != s.Port {
-		return "", fault.New(fault.Conflict, "%s now serves %s on port %d", device.Name, ingress.GetDomain(), ingress.GetPort()).Try(republish)
+		return "", fault.New(fault.Conflict, "%s now serves %s on port %d", device.Name, ingress.GetDomain(), ingress.GetPort()).Try(republishHint)
 	}
 	return fmt.Sprintf("%s serves %s on port %d", device.Name, domain, s.Port), nil
 }
 
-// checkName connects to the name's addresses as a browser would. Without a certificate by which
-// to recognise this machine, it only compares them with those of the ingress.
+// checkName checks that the public name leads to this machine. It connects to each of the name's
+// addresses as a browser would, and recognises this machine by its certificate. If there is no
+// certificate yet, it only compares the addresses with those of the ingress.
 func (s *site) checkName(ctx context.Context) (string, error) {
-	wanted := fmt.Sprintf("give %s only the address records of the ingress: %s", s.Name, strings.Join(s.Addresses, ", "))
+	recordsHint := fmt.Sprintf("give %s only the address records of the ingress: %s", s.Name, strings.Join(s.Addresses, ", "))
 	addresses, err := s.lookUpAddresses(ctx)
 	if failure, ok := errors.AsType[*net.DNSError](err); ok {
 		if failure.IsNotFound {
-			return "", fault.New(fault.NotFound, "%s has no address", s.Name).Try("%s", wanted)
+			return "", fault.New(fault.NotFound, "%s has no address", s.Name).Try("%s", recordsHint)
 		}
-		err = errors.New(failure.Err) // the rest names the system's server, whichever was asked
+		// Keep only the cause. The full error names the system's DNS server, even if another one
+		// was asked.
+		err = errors.New(failure.Err)
 	}
 	if err != nil {
-		return "", fault.New(fault.Unavailable, "the address of %s is not known: %w", s.Name, err).Try(otherResolver)
+		return "", fault.New(fault.Unavailable, "the address of %s is not known: %w", s.Name, err).Try(resolverHint)
 	}
+
+	// Fetch the certificate that each address presents. leaves[i] stays nil if that fails.
 	certificate := s.certificate.Load()
 	leaves := make([][]byte, len(addresses))
 	if certificate != nil {
 		var probes sync.WaitGroup
 		for i, address := range addresses {
-			probes.Go(func() { leaves[i] = s.leafAt(ctx, address) })
+			probes.Go(func() { leaves[i] = s.fetchLeaf(ctx, address) })
 		}
 		probes.Wait()
 	}
+
 	var reached, unreached []string
 	for i, address := range addresses {
 		switch {
 		case leaves[i] == nil && !slices.Contains(s.Addresses, address):
-			return "", fault.New(fault.Conflict, "%s has the address %s, which is not that of the ingress", s.Name, address).Try("%s", wanted)
+			return "", fault.New(fault.Conflict, "%s has the address %s, which is not that of the ingress", s.Name, address).Try("%s", recordsHint)
 		case leaves[i] == nil:
 			unreached = append(unreached, address)
 		case !bytes.Equal(leaves[i], certificate.Leaf.Raw):
 			return "", fault.New(fault.Conflict, "another server ends TLS for %s at %s, and could forge its pages", s.Name, address).
-				Try("let any proxy pass TCP through, and %s", wanted)
+				Try("let any proxy pass TCP through, and %s", recordsHint)
 		default:
 			reached = append(reached, address)
 		}
 	}
+
 	if certificate == nil {
 		return fmt.Sprintf("%s has the address of the ingress; connecting needs a certificate, and was not tried", s.Name), nil
 	}
 	if len(reached) == 0 {
-		return "", fault.New(fault.Unavailable, "%s cannot be reached from here at %s", s.url(), strings.Join(unreached, " or ")).
+		return "", fault.New(fault.Unavailable, "%s cannot be reached from here at %s", s.publicURL(), strings.Join(unreached, " or ")).
 			Try("open TCP port %d of the ingress; inside its own LAN, try from a phone instead", s.Port)
 	}
-	detail := fmt.Sprintf("%s leads to this machine through %s", s.url(), strings.Join(reached, " and "))
+	detail := fmt.Sprintf("%s leads to this machine through %s", s.publicURL(), strings.Join(reached, " and "))
 	if len(unreached) > 0 {
 		detail += fmt.Sprintf("; %s cannot be reached from here", strings.Join(unreached, " and "))
 	}
@@ -137,9 +151,10 @@ func (s *site) checkName(ctx context.Context) (string, error) {
 }
 
 func (s *site) lookUpAddresses(ctx context.Context) ([]string, error) {
-	if err := s.mayContact(s.Resolver); err != nil {
+	if err := s.checkMayContact(s.Resolver); err != nil {
 		return nil, err
 	}
+
 	resolver := net.DefaultResolver
 	if s.Resolver != "" {
 		resolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
@@ -149,13 +164,15 @@ func (s *site) lookUpAddresses(ctx context.Context) ([]string, error) {
 	return resolver.LookupHost(ctx, s.Name+".")
 }
 
-// leafAt returns the certificate that the server at an address shows for the name, or nil.
-func (s *site) leafAt(ctx context.Context, address string) []byte {
-	conn, err := s.dial(ctx, "tcp", net.JoinHostPort(address, strconv.Itoa(s.Port)))
+// fetchLeaf returns the DER certificate that the server at address presents for the public name. It
+// returns nil if the connection or the handshake fails.
+func (s *site) fetchLeaf(ctx context.Context, address string) []byte {
+	conn, err := s.dialOutside(ctx, "tcp", net.JoinHostPort(address, strconv.Itoa(s.Port)))
 	if err != nil {
 		return nil
 	}
 	defer conn.Close()
+
 	client := tls.Client(conn, &tls.Config{ServerName: s.Name, InsecureSkipVerify: true}) //nolint:forbidigo // nothing is sent, and the caller pins the certificate
 	if client.HandshakeContext(ctx) != nil {
 		return nil
@@ -165,31 +182,35 @@ func (s *site) leafAt(ctx context.Context, address string) []byte {
 
 func (s *site) checkCAA(ctx context.Context) (string, error) {
 	var records []caa.Record
-	err := s.mayContact(s.Resolver)
+	err := s.checkMayContact(s.Resolver)
 	if err == nil {
 		records, err = caa.Lookup(ctx, s.Resolver, s.Name)
 	}
 	if err != nil {
-		return "", fault.New(fault.Unavailable, "the CAA records of %s are not known: %w", s.Name, err).Try(otherResolver)
+		return "", fault.New(fault.Unavailable, "the CAA records of %s are not known: %w", s.Name, err).Try(resolverHint)
 	}
+
 	if err := s.Account.Check(records); err != nil {
 		return "", fault.New(fault.Conflict, "%w", err).Try("give %s only this CAA record: %s", s.Name, s.Account.Wanted())
 	}
-	if !s.byACME() {
+	if !s.usesACME() {
 		return "the records admit only named accounts, or whoever can change the DNS zone, if the authority enforces RFC 8657", nil
 	}
 	return "the records admit this machine's account, and not the ingress, if the authority enforces RFC 8657", nil
 }
 
+// checkCertificate checks that the certificate is valid, that its renewal is not failing, and that
+// this machine trusts it.
 func (s *site) checkCertificate() (string, error) {
-	h := s.health()
+	h := s.certificateHealth()
 	switch h.state {
-	case valid:
-	case ordering:
+	case stateValid:
+	case stateOrdering:
 		return "", fault.New(fault.Unavailable, "%s", h.summary(s.Name)).Try("again in a minute")
 	default:
 		return "", fault.New(fault.Unavailable, "%s", h.summary(s.Name)).Try("%s", h.hint)
 	}
+
 	certificate := s.certificate.Load()
 	issuers := x509.NewCertPool()
 	for _, der := range certificate.Certificate[1:] {

@@ -11,26 +11,28 @@ import (
 	"warren/node/fault"
 )
 
-// checkTURN makes an allocation at the ingress over TCP and over UDP. Its room lapses by itself.
+// checkTURN checks that the ingress grants a TURN allocation over TCP and over UDP. It does not
+// release the room that it reserves for this, because the room expires by itself.
 func (p *Publisher) checkTURN(ctx context.Context, s *site) (string, error) {
-	ingress, err := s.ingress()
+	ingress, err := s.ingressDevice()
 	if err != nil {
 		return "", err
 	}
 	room := turnserver.NewRoom()
-	held, err := p.HoldRoom(ctx, ingress, room)
+	reservation, err := p.HoldRoom(ctx, ingress, room)
 	if err != nil {
 		return "", err
 	}
-	udpPort := int(held.GetUdpPort())
+
+	udpPort := int(reservation.GetUdpPort())
 	switch {
-	case !s.allocates(ctx, s.dial, "tcp", s.Port, room):
+	case !s.canAllocate(ctx, s.dialOutside, "tcp", s.Port, room):
 		return "", fault.New(fault.Unavailable, "TURN does not answer on TCP port %d of %s, so some guests get no connection", s.Port, ingress.Name).
 			Try("let every firewall and proxy pass plain TCP on that port")
 	case udpPort == 0:
 		return "", fault.New(fault.Conflict, "%s could not open UDP port %d, so screens are relayed over TCP", ingress.Name, turnserver.Port).
 			Try("end the program that has the port there, and restart the node")
-	case !s.allocates(ctx, new(net.Dialer).DialContext, "udp", udpPort, room):
+	case !s.canAllocate(ctx, new(net.Dialer).DialContext, "udp", udpPort, room):
 		return "", fault.New(fault.Unavailable, "TURN does not answer on UDP port %d of %s, so screens are relayed over TCP", udpPort, ingress.Name).
 			Try("open that port")
 	}
@@ -39,12 +41,13 @@ func (p *Publisher) checkTURN(ctx context.Context, s *site) (string, error) {
 
 type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
 
-// allocates reports whether any address of the ingress grants an allocation.
-func (s *site) allocates(ctx context.Context, dial dialFunc, network string, port int, room *browserv1.HoldRoomRequest) bool {
+// canAllocate reports whether any address of the ingress grants a TURN allocation.
+func (s *site) canAllocate(ctx context.Context, dial dialFunc, network string, port int, room *browserv1.HoldRoomRequest) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	try := func(address string) error {
-		if err := s.mayContact(address); err != nil {
+
+	allocateAt := func(address string) error {
+		if err := s.checkMayContact(address); err != nil {
 			return err
 		}
 		conn, err := dial(ctx, network, address)
@@ -54,9 +57,10 @@ func (s *site) allocates(ctx context.Context, dial dialFunc, network string, por
 		_, err = turnserver.Allocate(ctx, conn, turnserver.Username(room.GetRoom(), turnserver.Guest), room.GetGuestPassword())
 		return err
 	}
+
 	results := make(chan error, len(s.Addresses))
 	for _, ip := range s.Addresses {
-		go func() { results <- try(net.JoinHostPort(ip, strconv.Itoa(port))) }() // ends with ctx
+		go func() { results <- allocateAt(net.JoinHostPort(ip, strconv.Itoa(port))) }() // ends with ctx
 	}
 	for range s.Addresses {
 		if <-results == nil {

@@ -7,24 +7,25 @@ import (
 	"warren/node/problem"
 )
 
-// The states of a certificate, as Publication has them.
+// The states of a certificate. These values appear in browserv1.Publication.
 const (
-	ordering       = "ordering"
-	missing        = "missing"
-	valid          = "valid"
-	renewalFailing = "renewal-failing"
-	expired        = "expired"
+	stateOrdering       = "ordering"
+	stateMissing        = "missing"
+	stateValid          = "valid"
+	stateRenewalFailing = "renewal-failing"
+	stateExpired        = "expired"
 )
 
-// health is how a site's certificate stands.
-type health struct {
+// certificateHealth is the condition of a site's certificate.
+type certificateHealth struct {
 	state   string
 	expires time.Time // zero without a certificate
-	// cause and hint explain the last attempt to get a certificate, if that has failed.
+	// cause and hint explain why the last attempt to get a certificate failed. They are empty if it
+	// did not fail.
 	cause, hint string
 }
 
-func (s *site) health() (h health) {
+func (s *site) certificateHealth() (h certificateHealth) {
 	if failure := s.failure.Load(); failure != nil {
 		h.cause = failure.Message
 		h.hint = failure.Hint
@@ -32,29 +33,30 @@ func (s *site) health() (h health) {
 	if certificate := s.certificate.Load(); certificate != nil {
 		h.expires = certificate.Leaf.NotAfter
 	}
-	inForce := time.Now().Before(h.expires)
+
+	isUnexpired := time.Now().Before(h.expires)
 	switch {
-	case h.cause == "" && inForce && s.ownCertificate() != nil:
-		h.state = valid
+	case h.cause == "" && isUnexpired && s.ownCertificate() != nil:
+		h.state = stateValid
 	case h.cause == "":
-		h.state = ordering
-	case inForce:
-		h.state = renewalFailing
+		h.state = stateOrdering
+	case isUnexpired:
+		h.state = stateRenewalFailing
 	case h.expires.IsZero():
-		h.state = missing
+		h.state = stateMissing
 	default:
-		h.state = expired
+		h.state = stateExpired
 	}
 	return h
 }
 
-func (h health) summary(name string) string {
+func (h certificateHealth) summary(name string) string {
 	switch h.state {
-	case valid:
-		return fmt.Sprintf("the certificate of %s is valid until %s", name, moment(h.expires))
-	case renewalFailing:
-		return fmt.Sprintf("the certificate of %s expires on %s, and its renewal fails: %s", name, moment(h.expires), h.cause)
-	case ordering:
+	case stateValid:
+		return fmt.Sprintf("the certificate of %s is valid until %s", name, formatTime(h.expires))
+	case stateRenewalFailing:
+		return fmt.Sprintf("the certificate of %s expires on %s, and its renewal fails: %s", name, formatTime(h.expires), h.cause)
+	case stateOrdering:
 		return fmt.Sprintf("a certificate for %s is being ordered", name)
 	}
 	return fmt.Sprintf("%s has no valid certificate, so browsers cannot connect: %s", name, h.cause)
@@ -62,19 +64,20 @@ func (h health) summary(name string) string {
 
 // Problems reports a certificate that is missing or cannot be renewed.
 func (p *Publisher) Problems() []problem.Problem {
-	s, err := p.current()
+	s, err := p.currentSite()
 	if err != nil || s.Name == "" { // Run reports the error
 		return nil
 	}
-	h := s.health()
+	h := s.certificateHealth()
 	if h.cause == "" {
 		return nil
 	}
+
 	found := problem.Problem{
 		Code: problem.NoCertificate, Severity: problem.Critical, Target: problem.Here,
 		Summary: h.summary(s.Name), Hint: h.hint, Args: []string{s.Name, h.cause},
 	}
-	if h.state == renewalFailing {
+	if h.state == stateRenewalFailing {
 		found.Code = problem.CertificateNotRenewed
 		found.Severity = problem.Warning
 	}

@@ -20,57 +20,64 @@ import (
 	"warren/node/platform"
 )
 
-// Publisher keeps the public name of one member.
+// Publisher keeps this machine's public name, and serves HTTPS under it.
 type Publisher struct {
 	Host *host.Host
-	// Pages answers the requests from outside.
-	Pages      http.Handler
+	// Pages answers the requests of browsers outside the mesh.
+	Pages http.Handler
+	// AskIngress returns an ingress's domain, port and addresses.
 	AskIngress func(context.Context, trust.Device) (*browserv1.DescribeResponse, error)
-	HoldRoom   func(context.Context, trust.Device, *browserv1.HoldRoomRequest) (*browserv1.HoldRoomResponse, error)
+	// HoldRoom reserves a room at an ingress's TURN server.
+	HoldRoom func(context.Context, trust.Device, *browserv1.HoldRoomRequest) (*browserv1.HoldRoomResponse, error)
 
-	// changing lets one call at a time change the settings.
-	changing sync.Mutex
+	// changeMu lets one call at a time change the settings.
+	changeMu sync.Mutex
 
 	mu   sync.Mutex
 	site *site // nil until the settings have been read
 }
 
-// settings are what the technician has chosen. Without a name, nothing is published.
+// settings holds the technician's choices, as they are stored on disk. If Name is empty, nothing is
+// published.
 type settings struct {
 	Name    string          `json:"name,omitempty"`
 	Ingress identity.NodeID `json:"ingress,omitzero"`
 	// Port and Addresses say where the ingress listened when it was chosen.
 	Port      int      `json:"port,omitempty"`
 	Addresses []string `json:"addresses,omitempty"`
-	Resolver  string   `json:"resolver,omitempty"`
+	// Resolver is the IP:PORT of the DNS server that checks use, or empty for the system's.
+	Resolver string `json:"resolver,omitempty"`
 
+	// These files are set if the technician supplies the certificate.
 	CertificateFile string `json:"certificate_file,omitempty"`
 	KeyFile         string `json:"key_file,omitempty"`
 
+	// Directory is the URL of the ACME directory. It is set if the node orders the certificate.
 	Directory string      `json:"directory,omitempty"`
 	Account   caa.Account `json:"account,omitzero"`
-	// AccountKey outlasts all other settings, because the CAA record names its account.
+	// AccountKey is kept when the other settings are replaced or withdrawn, because the CAA record
+	// names this key's account.
 	AccountKey []byte `json:"account_key,omitempty"`
 }
 
-func (s settings) byACME() bool { return s.Directory != "" }
+func (s settings) usesACME() bool { return s.Directory != "" }
 
-// source is where the certificate comes from.
-func (s settings) source() string {
-	if s.byACME() {
+// certificateSource returns the ACME directory or the file that the certificate comes from.
+func (s settings) certificateSource() string {
+	if s.usesACME() {
 		return s.Directory
 	}
 	return s.CertificateFile
 }
 
-func (s settings) url() string {
+func (s settings) publicURL() string {
 	return "https://" + strings.TrimSuffix(net.JoinHostPort(s.Name, strconv.Itoa(s.Port)), ":443") + "/"
 }
 
-// Run runs the site of the settings in force, until ctx ends.
+// Run runs the current site, and each site that replaces it, until ctx ends.
 func (p *Publisher) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
-		s, err := p.current()
+		s, err := p.currentSite()
 		if err != nil {
 			return err
 		}
@@ -81,13 +88,15 @@ func (p *Publisher) Run(ctx context.Context) error {
 	return nil
 }
 
-// current returns the site of the settings in force.
-func (p *Publisher) current() (*site, error) {
+// currentSite returns the site for the current settings. The first call reads the settings from
+// disk.
+func (p *Publisher) currentSite() (*site, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.site != nil {
 		return p.site, nil
 	}
+
 	var stored settings
 	if err := readJSON(p.Host.Machine.Files.PublicNamePath(), &stored); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fault.New(fault.Internal, "read the settings of the public name: %w", err).Try("warren console publish --via INGRESS, which writes them anew")
@@ -96,11 +105,12 @@ func (p *Publisher) current() (*site, error) {
 	return p.site, nil
 }
 
-// replace stores the settings of a site, and puts it in the place of the current one.
-func (p *Publisher) replace(next *site) error {
+// replaceSite stores the settings of next, and makes next the current site.
+func (p *Publisher) replaceSite(next *site) error {
 	if err := writeJSON(p.Host.Machine.Files.PublicNamePath(), next.settings); err != nil {
 		return err
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.site != nil {
@@ -118,7 +128,8 @@ func readJSON(path string, into any) error {
 	return json.Unmarshal(data, into)
 }
 
-// writeJSON leaves no earlier generation, which would bring back a withdrawn name or key.
+// writeJSON replaces the file at path. It keeps no earlier generation of the file, which could
+// bring back a withdrawn name or key.
 func writeJSON(path string, value any) error {
 	data, err := json.Marshal(value)
 	if err != nil {

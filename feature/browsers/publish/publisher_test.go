@@ -95,8 +95,8 @@ func TestOnlyTheChosenIngressPassesBrowsersOn(t *testing.T) {
 
 func TestAnIngressCannotOpenConnectionsWithoutEnd(t *testing.T) {
 	p := publish(t)
-	s, _ := p.current()
-	s.open.Store(maxConns - 1)
+	s, _ := p.currentSite()
+	s.openConns.Store(maxConns - 1)
 	last, err := p.pass("edge", publicName)
 	if err != nil {
 		t.Fatal(err)
@@ -105,7 +105,7 @@ func TestAnIngressCannotOpenConnectionsWithoutEnd(t *testing.T) {
 		t.Errorf("one more gets %v", err)
 	}
 	last.Close()
-	waittest.Until(t, "its place is free", func() bool { return s.open.Load() == maxConns-1 })
+	waittest.Until(t, "its place is free", func() bool { return s.openConns.Load() == maxConns-1 })
 }
 
 func TestOnlyTheTechnicianPublishesAndNotWithTheNodesFiles(t *testing.T) {
@@ -135,20 +135,20 @@ func TestTheLastGoodCertificateOutlastsItsFiles(t *testing.T) {
 		t.Errorf("publishing a missing file: %v", err)
 	}
 	restarted := &Publisher{Host: p.Host}
-	s, err := restarted.current()
+	s, err := restarted.currentSite()
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.setFailure(s.reloadFiles())
-	if h := s.health(); h.state != renewalFailing || len(restarted.Problems()) != 1 {
+	if h := s.certificateHealth(); h.state != stateRenewalFailing || len(restarted.Problems()) != 1 {
 		t.Errorf("%+v with the problems %v", h, restarted.Problems())
 	}
 }
 
 func TestALoopbackNodeContactsNoOtherMachine(t *testing.T) {
-	s, _ := publish(t).current()
+	s, _ := publish(t).currentSite()
 	for address, refused := range map[string]bool{"": true, "ca.example:443": true, "192.0.2.1:53": true, "[::1]:53": false, "localhost:443": false} {
-		if err := s.mayContact(address); errors.Is(err, errLoopback) != refused {
+		if err := s.checkMayContact(address); errors.Is(err, errLoopback) != refused {
 			t.Errorf("%q: %v", address, err)
 		}
 	}
@@ -163,11 +163,11 @@ func TestACertificateIsServedUntilANewSourceGivesOne(t *testing.T) {
 	key, _ := newAccountKey()
 	byACME := settings{Name: publicName, Directory: "https://" + porttest.Address(t), AccountKey: key}
 	s := newSite(&p.Host.Machine, byACME)
-	if err := p.replace(s); err != nil {
+	if err := p.replaceSite(s); err != nil {
 		t.Fatal(err)
 	}
-	waittest.Until(t, "an order has failed", func() bool { return s.health().state == renewalFailing })
-	if h := newSite(&p.Host.Machine, byACME).health(); h.state != ordering || h.expires.IsZero() {
+	waittest.Until(t, "an order has failed", func() bool { return s.certificateHealth().state == stateRenewalFailing })
+	if h := newSite(&p.Host.Machine, byACME).certificateHealth(); h.state != stateOrdering || h.expires.IsZero() {
 		t.Errorf("after a restart: %+v", h)
 	}
 }
@@ -183,7 +183,7 @@ func TestARevokedTechnicianServesAndOrdersNothing(t *testing.T) {
 		t.Errorf("a browser gets %v", err)
 	}
 	s := newSite(&p.Host.Machine, settings{Name: publicName, Directory: "https://" + porttest.Address(t)})
-	if err := s.orderIfDue(t.Context(), newSchedule(nil)); fault.KindOf(err) != fault.Denied {
+	if err := s.orderIfDue(t.Context(), newOrderSchedule(nil)); fault.KindOf(err) != fault.Denied {
 		t.Errorf("an order gets %v", err)
 	}
 	if _, err := p.Unpublish(caller.As(t.Context(), hosttest.Technician), nil); err != nil {

@@ -19,15 +19,17 @@ import (
 
 // Publish implements PublishService. After an error the earlier settings stay in force.
 func (p *Publisher) Publish(ctx context.Context, request *browserv1.PublishRequest) (*browserv1.PublishResponse, error) {
-	// Nothing is signed, but whoever opens the node to the internet has to know the key's passphrase.
+	// Nothing is signed here, but a person who opens the node to the internet has to know the
+	// passphrase of the technician's key.
 	technician, _, err := p.Host.Caller.Person(ctx)
 	if err != nil {
 		return nil, err
 	}
-	chosen, err := settingsOf(request, caller.UID(ctx))
+	chosen, err := settingsFromRequest(request, caller.UID(ctx))
 	if err != nil {
 		return nil, err
 	}
+
 	device, err := p.Host.Devices.Live(request.GetVia())
 	if err != nil {
 		return nil, err
@@ -41,28 +43,31 @@ func (p *Publisher) Publish(ctx context.Context, request *browserv1.PublishReque
 	chosen.Port = int(ingress.GetPort())
 	chosen.Addresses = ingress.GetAddresses()
 
-	p.changing.Lock()
-	defer p.changing.Unlock()
+	p.changeMu.Lock()
+	defer p.changeMu.Unlock()
 	chosen.AccountKey = p.accountKey()
 	next := newSite(&p.Host.Machine, chosen)
-	terms, err := next.prepare(ctx)
+	termsURL, err := next.prepareSource(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.replace(next); err != nil {
+	if err := p.replaceSite(next); err != nil {
 		return nil, err
 	}
-	return &browserv1.PublishResponse{Publication: p.describe(next), Terms: terms}, nil
+	return &browserv1.PublishResponse{Publication: p.describeSite(next), Terms: termsURL}, nil
 }
 
-// settingsOf checks the request of a local user.
-func settingsOf(request *browserv1.PublishRequest, uid int) (chosen settings, err error) {
+// settingsFromRequest checks a request from the local user uid, and returns the settings that it
+// asks for.
+func settingsFromRequest(request *browserv1.PublishRequest, uid int) (chosen settings, err error) {
 	chosen.Resolver, err = resolverAddress(request.GetResolver())
 	if err != nil {
 		return chosen, err
 	}
+
 	chosen.CertificateFile = request.GetCertificateFile()
 	chosen.KeyFile = request.GetKeyFile()
+	// Without certificate files, the node orders the certificate by ACME.
 	if chosen.CertificateFile == "" && chosen.KeyFile == "" {
 		chosen.Directory = cmp.Or(request.GetAcme(), acme.LetsEncryptURL)
 		if address, err := url.Parse(chosen.Directory); err != nil || address.Scheme != "https" || address.Host == "" || address.User != nil {
@@ -70,6 +75,7 @@ func settingsOf(request *browserv1.PublishRequest, uid int) (chosen settings, er
 		}
 		return chosen, nil
 	}
+
 	switch {
 	case request.GetAcme() != "":
 		return chosen, fault.New(fault.Invalid, "a certificate comes either by ACME or from files").Try("only one of --acme and --cert")
@@ -81,6 +87,8 @@ func settingsOf(request *browserv1.PublishRequest, uid int) (chosen settings, er
 	return chosen, nil
 }
 
+// resolverAddress checks the value of --resolver and returns it as IP:PORT, with port 53 by
+// default. An empty value stays empty.
 func resolverAddress(text string) (string, error) {
 	if address, err := netip.ParseAddr(text); err == nil {
 		return netip.AddrPortFrom(address, 53).String(), nil
@@ -91,26 +99,29 @@ func resolverAddress(text string) (string, error) {
 	return text, nil
 }
 
-// prepare reads the files of a site that does not run yet, or registers its account.
-func (s *site) prepare(ctx context.Context) (terms string, err error) {
-	if !s.byACME() {
+// prepareSource readies the certificate source of a site that is not running yet. It either reads
+// the certificate files, or registers the ACME account and returns the URL of the accepted terms.
+func (s *site) prepareSource(ctx context.Context) (termsURL string, err error) {
+	if !s.usesACME() {
 		certificate, err := s.readHostFiles()
 		s.certificate.Store(certificate)
 		return "", err
 	}
+
 	if s.AccountKey == nil {
 		s.AccountKey, err = newAccountKey()
 		if err != nil {
 			return "", err
 		}
 	}
-	s.Account, terms, err = s.register(ctx)
-	return terms, err
+	s.Account, termsURL, err = s.registerAccount(ctx)
+	return termsURL, err
 }
 
-// accountKey is nil if there has never been one, or the settings are damaged.
+// accountKey returns the stored key of the ACME account. It returns nil if there has never been
+// one, or if the settings are damaged.
 func (p *Publisher) accountKey() []byte {
-	s, err := p.current()
+	s, err := p.currentSite()
 	if err != nil {
 		return nil
 	}
@@ -123,9 +134,10 @@ func (p *Publisher) Unpublish(ctx context.Context, _ *browserv1.UnpublishRequest
 	if _, err := p.Host.Caller.Who(ctx); err != nil && !slices.Contains([]string{"revoked", "ended"}, fault.Of(err).Reason) {
 		return nil, err
 	}
-	p.changing.Lock()
-	defer p.changing.Unlock()
-	if err := p.replace(newSite(&p.Host.Machine, settings{AccountKey: p.accountKey()})); err != nil {
+
+	p.changeMu.Lock()
+	defer p.changeMu.Unlock()
+	if err := p.replaceSite(newSite(&p.Host.Machine, settings{AccountKey: p.accountKey()})); err != nil {
 		return nil, err
 	}
 	return &browserv1.UnpublishResponse{}, nil
@@ -136,27 +148,30 @@ func (p *Publisher) GetPublication(ctx context.Context, _ *browserv1.GetPublicat
 	if _, err := p.Host.Caller.Who(ctx); err != nil {
 		return nil, err
 	}
-	s, err := p.current()
+	s, err := p.currentSite()
 	if err != nil {
 		return nil, err
 	}
-	return &browserv1.GetPublicationResponse{Publication: p.describe(s)}, nil
+	return &browserv1.GetPublicationResponse{Publication: p.describeSite(s)}, nil
 }
 
-// describe returns nil for a site without a name.
-func (p *Publisher) describe(s *site) *browserv1.Publication {
+// describeSite returns the state of s and the DNS records that it needs. It returns nil if s has no
+// name.
+func (p *Publisher) describeSite(s *site) *browserv1.Publication {
 	if s.Name == "" {
 		return nil
 	}
-	health := s.health()
+
+	health := s.certificateHealth()
 	out := &browserv1.Publication{
-		Name: s.Name, Url: s.url(), Via: p.Host.Devices.NameOf(s.Ingress), Source: s.source(),
+		Name: s.Name, Url: s.publicURL(), Via: p.Host.Devices.NameOf(s.Ingress), Source: s.certificateSource(),
 		Certificate: health.state, Error: health.cause, Hint: health.hint,
 		Records: []*browserv1.DnsRecord{{Name: s.Name, Type: "CAA", Value: s.Account.Wanted()}},
 	}
 	if !health.expires.IsZero() {
 		out.Expires = health.expires.Unix()
 	}
+
 	for _, address := range s.Addresses {
 		record := &browserv1.DnsRecord{Name: s.Name, Type: "A", Value: address}
 		if strings.Contains(address, ":") {

@@ -24,9 +24,11 @@ import (
 )
 
 const (
-	// maxConns holds even if the ingress keeps no limit of its own.
+	// maxConns limits the connections from browsers, in case the ingress does not limit them
+	// itself.
 	maxConns = 512
-	// strangerTimeout bounds a handshake, and the reading of a request.
+	// strangerTimeout bounds a TLS handshake and the reading of a request. Anyone on the internet
+	// can start those.
 	strangerTimeout = 10 * time.Second
 )
 
@@ -34,39 +36,48 @@ const (
 type site struct {
 	settings
 	machine  *host.Machine
-	replaced chan struct{} // closed when other settings are in force
-	arrivals *peertls.Pipe
-	open     atomic.Int32 // connections
+	replaced chan struct{} // closed when another site takes over
+	// listener carries connections from Accept to the HTTPS server.
+	listener  *peertls.Pipe
+	openConns atomic.Int32
 
-	certificate atomic.Pointer[tls.Certificate] // nil until there is one
-	inherited   atomic.Pointer[tls.Certificate] // from an earlier source, and served until this one gives another
-	challenge   atomic.Pointer[tls.Certificate] // for the certificate authority, during an order
-	failure     atomic.Pointer[fault.Error]     // nil unless the last renewal has failed
+	// certificate is the certificate in use. It is nil until there is one.
+	certificate atomic.Pointer[tls.Certificate]
+	// inherited is a stored certificate from an earlier source. It is served until the current
+	// source provides one.
+	inherited atomic.Pointer[tls.Certificate]
+	// challenge is shown to the certificate authority during an order (TLS-ALPN-01).
+	challenge atomic.Pointer[tls.Certificate]
+	failure   atomic.Pointer[fault.Error] // nil unless the last renewal has failed
 }
 
 func newSite(machine *host.Machine, chosen settings) *site {
-	s := &site{settings: chosen, machine: machine, replaced: make(chan struct{}), arrivals: peertls.NewPipe()}
+	s := &site{settings: chosen, machine: machine, replaced: make(chan struct{}), listener: peertls.NewPipe()}
 	s.loadStoredCertificate()
 	return s
 }
 
-// run returns when ctx ends or the site is replaced.
+// run serves pages and maintains the certificate, until ctx ends or the site is replaced.
 func (s *site) run(ctx context.Context, pages http.Handler) error {
-	if s.byACME() { // the site before this one may have finished an order meanwhile
+	// Load the certificate again, because the previous site may have finished an order since
+	// newSite was called.
+	if s.usesACME() {
 		s.loadStoredCertificate()
 	}
 	if s.certificate.Load() == nil {
 		s.removeStoredCertificate()
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	g, ctx := errgroup.WithContext(ctx)
 	if s.Name != "" {
-		g.Go(func() error { return s.serve(ctx, pages) })
+		g.Go(func() error { return s.serveHTTPS(ctx, pages) })
 		g.Go(func() error {
-			s.keepCertificate(ctx)
+			s.maintainCertificate(ctx)
 			return nil
 		})
 	}
+
 	select {
 	case <-ctx.Done():
 	case <-s.replaced:
@@ -75,9 +86,9 @@ func (s *site) run(ctx context.Context, pages http.Handler) error {
 	return g.Wait()
 }
 
-func (s *site) serve(ctx context.Context, pages http.Handler) error {
+func (s *site) serveHTTPS(ctx context.Context, pages http.Handler) error {
 	server := &http.Server{
-		Handler:        s.guard(pages),
+		Handler:        s.requireOwnHost(pages),
 		BaseContext:    func(net.Listener) context.Context { return ctx },
 		ReadTimeout:    strangerTimeout,
 		WriteTimeout:   time.Minute,
@@ -87,12 +98,13 @@ func (s *site) serve(ctx context.Context, pages http.Handler) error {
 		ErrorLog:       slog.NewLogLogger(s.machine.Log.Handler(), slog.LevelDebug),
 	}
 	config := &tls.Config{GetCertificate: s.certificateFor, NextProtos: []string{"h2", "http/1.1", acme.ALPNProto}}
-	return peertls.Serve(ctx, server, tls.NewListener(s.arrivals, config))
+	return peertls.Serve(ctx, server, tls.NewListener(s.listener, config))
 }
 
-// guard refuses requests for other hosts. With a wildcard certificate, a browser may send them
-// on a connection that it has opened for this name, and repeats them elsewhere after status 421.
-func (s *site) guard(pages http.Handler) http.Handler {
+// requireOwnHost wraps pages to refuse requests for other hosts, and to add the HSTS header. With a
+// wildcard certificate, a browser may send requests for other hosts on a connection that it opened
+// for this name. Status 421 makes the browser repeat them on another connection.
+func (s *site) requireOwnHost(pages http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if name, _, _ := strings.Cut(r.Host, ":"); !strings.EqualFold(name, s.Name) {
 			http.Error(w, "This connection is for another host.", http.StatusMisdirectedRequest)
@@ -103,7 +115,8 @@ func (s *site) guard(pages http.Handler) http.Handler {
 	})
 }
 
-// certificateFor returns nil if there is none, for which crypto/tls sends "unrecognized name".
+// certificateFor returns the certificate for a TLS handshake. If there is none it returns nil, and
+// crypto/tls then sends the alert "unrecognized name".
 func (s *site) certificateFor(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if slices.Contains(hello.SupportedProtos, acme.ALPNProto) {
 		return s.challenge.Load(), nil
@@ -111,22 +124,24 @@ func (s *site) certificateFor(hello *tls.ClientHelloInfo) (*tls.Certificate, err
 	return s.certificate.Load(), nil
 }
 
-// Accept takes a browser's connection from the peer of ctx, and hands it to the server.
+// Accept takes a browser's connection from the ingress, and hands it to the HTTPS server. It
+// refuses unless the calling peer in ctx is the chosen ingress.
 func (p *Publisher) Accept(ctx context.Context, request *browserv1.PassRequest, take rawconn.Take) error {
 	from, err := caller.Peer(ctx)
 	if err != nil {
 		return err
 	}
-	s, err := p.current()
-	if err != nil || from.ID != s.Ingress || request.GetName() != s.Name || !s.technicianInForce() {
+	s, err := p.currentSite()
+	if err != nil || from.ID != s.Ingress || request.GetName() != s.Name || !s.technicianHasAccess() {
 		return fault.New(fault.Denied, "this machine has not published that name through this ingress")
 	}
 	source, err := netip.ParseAddrPort(request.GetSource())
 	if err != nil {
 		return fault.New(fault.Invalid, "the browser's address is not valid")
 	}
-	release := func() { s.open.Add(-1) }
-	if s.open.Add(1) > maxConns {
+
+	release := func() { s.openConns.Add(-1) }
+	if s.openConns.Add(1) > maxConns {
 		release()
 		return fault.New(fault.Unavailable, "this machine has too many connections from browsers")
 	}
@@ -135,16 +150,17 @@ func (p *Publisher) Accept(ctx context.Context, request *browserv1.PassRequest, 
 		release()
 		return err
 	}
+
 	browser := newBrowserConn(conn, source, release)
 	ctx, cancel := context.WithTimeout(ctx, strangerTimeout)
 	defer cancel()
-	if s.arrivals.Deliver(ctx, browser) != nil {
+	if s.listener.Deliver(ctx, browser) != nil {
 		return browser.Close()
 	}
 	return nil
 }
 
-func (s *site) technicianInForce() bool {
+func (s *site) technicianHasAccess() bool {
 	technician, ok := s.machine.Trust().TechnicianOfNode(s.machine.ID)
 	return ok && !technician.Revoked && !technician.Ended(time.Now())
 }
