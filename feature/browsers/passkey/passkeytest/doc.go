@@ -1,3 +1,4 @@
-// Package passkeytest has a fake of a phone with a passkey, whose answers a test can falsify. The
-// story "oncall" of the console signs in with Chromium's own authenticator.
+// Package passkeytest provides a fake phone with a passkey. A test can change the phone's fields to
+// make its answers wrong. The console's browser test "oncall" does not use this fake, but signs in
+// with Chromium's own authenticator.
 package passkeytest

@@ -14,7 +14,7 @@ import (
 	browserv1 "warren/api/warren/browser/v1"
 )
 
-// FakePhone is a browser with its authenticator.
+// FakePhone plays a phone's browser and its WebAuthn authenticator.
 type FakePhone struct {
 	Origin, RelyingParty, ID string
 	Key                      crypto.Signer
@@ -22,21 +22,24 @@ type FakePhone struct {
 	Flags byte
 }
 
-// New returns a phone with a key for ES256, whose user is present and verified.
+// New returns a phone that has an ES256 key. Its flags say that the user is present and verified.
 func New(origin, relyingParty string) FakePhone {
 	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader) // never fails
 	return FakePhone{Origin: origin, RelyingParty: relyingParty, ID: rand.Text(), Key: key, Flags: 0b101}
 }
 
-// Answer returns the credential for the ceremony "create" or "get".
+// Answer returns the credential with which the phone answers a challenge. ceremony is "create" or
+// "get".
 func (p FakePhone) Answer(ceremony string, challenge []byte) *browserv1.Credential {
-	client := fmt.Appendf(nil, `{"type":"webauthn.%s","challenge":%q,"origin":%q}`, ceremony, base64.RawURLEncoding.EncodeToString(challenge), p.Origin)
-	party := sha256.Sum256([]byte(p.RelyingParty))
-	data := append(party[:], p.Flags, 0, 0, 0, 0)
-	clientHash := sha256.Sum256(client)
-	digest := sha256.Sum256(slices.Concat(data, clientHash[:]))
-	// A failure of either shows as a refused credential.
+	clientData := fmt.Appendf(nil, `{"type":"webauthn.%s","challenge":%q,"origin":%q}`, ceremony, base64.RawURLEncoding.EncodeToString(challenge), p.Origin)
+	relyingPartyHash := sha256.Sum256([]byte(p.RelyingParty))
+	// The four zeros are the signature counter.
+	authData := append(relyingPartyHash[:], p.Flags, 0, 0, 0, 0)
+	clientHash := sha256.Sum256(clientData)
+	digest := sha256.Sum256(slices.Concat(authData, clientHash[:]))
+
+	// The errors are ignored, because the test would see either failure as a refused credential.
 	signature, _ := p.Key.Sign(rand.Reader, digest[:], crypto.SHA256)
-	public, _ := x509.MarshalPKIXPublicKey(p.Key.Public())
-	return &browserv1.Credential{Id: []byte(p.ID), ClientData: client, AuthenticatorData: data, PublicKey: public, Signature: signature}
+	publicKey, _ := x509.MarshalPKIXPublicKey(p.Key.Public())
+	return &browserv1.Credential{Id: []byte(p.ID), ClientData: clientData, AuthenticatorData: authData, PublicKey: publicKey, Signature: signature}
 }
