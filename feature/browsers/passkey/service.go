@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	pairingLife = 5 * time.Minute
-	maxPasskeys = 16
+	pairingLifetime = 5 * time.Minute
+	maxPasskeys     = 16
 )
 
-// Pair implements PasskeyService.
+// Pair implements PasskeyService. It returns a link with which one phone can register a passkey.
 func (s *Store) Pair(ctx context.Context, request *browserv1.PairRequest) (*browserv1.PairResponse, error) {
 	technician, _, err := s.Host.Caller.Person(ctx)
 	if err != nil {
@@ -26,6 +26,7 @@ func (s *Store) Pair(ctx context.Context, request *browserv1.PairRequest) (*brow
 	if !identity.ValidName(request.GetName()) {
 		return nil, fault.New(fault.Invalid, "a passkey's name has 1 to %d of a-z, 0-9 and -", identity.MaxName).Try("warren console pair my-phone")
 	}
+
 	address, err := s.Site.Address()
 	if err != nil {
 		return nil, err
@@ -36,11 +37,14 @@ func (s *Store) Pair(ctx context.Context, request *browserv1.PairRequest) (*brow
 				Try("warren doctor, which says what to change, or --trust-ingress to accept that risk")
 		}
 	}
-	// The expiry is by the wall clock, which goes on while the machine sleeps.
-	link := pairing{name: request.GetName(), token: rand.Text(), origin: address.Origin, uid: caller.UID(ctx), expires: time.Now().Add(pairingLife).Round(0)}
+
+	// Round(0) makes the expiry follow the wall clock, which keeps running while the machine
+	// sleeps.
+	link := pairing{name: request.GetName(), token: rand.Text(), origin: address.Origin, uid: caller.UID(ctx), expires: time.Now().Add(pairingLifetime).Round(0)}
 	if err := s.setPairing(link); err != nil {
 		return nil, err
 	}
+
 	out := &browserv1.PairResponse{Link: address.Origin + "/console#pair=" + link.token, Expires: link.expires.UnixMilli()}
 	if technician.Admin {
 		out.Warnings = append(out.Warnings, "This machine holds an admin's key. It is safer to be on call as a second technician with narrow grants.")
@@ -51,14 +55,15 @@ func (s *Store) Pair(ctx context.Context, request *browserv1.PairRequest) (*brow
 	return out, nil
 }
 
-// setPairing puts a link in the place of any earlier one.
+// setPairing makes link the pending pairing link, which invalidates any earlier one.
 func (s *Store) setPairing(link pairing) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.load(); err != nil {
+	if err := s.loadOnce(); err != nil {
 		return err
 	}
-	if s.named(link.name) != nil {
+
+	if s.findByName(link.name) != nil {
 		return fault.New(fault.Conflict, "there is a passkey %q already", link.name).Try("another name, or warren console passkeys remove %s", link.name)
 	}
 	if len(s.passkeys) >= maxPasskeys {
@@ -73,11 +78,13 @@ func (s *Store) List(ctx context.Context, _ *browserv1.ListPasskeysRequest) (*br
 	if _, err := s.Host.Caller.Who(ctx); err != nil {
 		return nil, err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.load(); err != nil {
+	if err := s.loadOnce(); err != nil {
 		return nil, err
 	}
+
 	out := &browserv1.ListPasskeysResponse{}
 	for _, key := range s.passkeys {
 		out.Passkeys = append(out.Passkeys, &browserv1.Passkey{
@@ -87,29 +94,35 @@ func (s *Store) List(ctx context.Context, _ *browserv1.ListPasskeysRequest) (*br
 	return out, nil
 }
 
-// Remove implements PasskeyService. It works while the technician's key is locked.
+// Remove implements PasskeyService. It removes a passkey, or cancels the pending pairing of that
+// name. It works even while the technician's key is locked.
 func (s *Store) Remove(ctx context.Context, request *browserv1.RemovePasskeyRequest) (*browserv1.RemovePasskeyResponse, error) {
 	if _, err := s.Host.Caller.Who(ctx); err != nil {
 		return nil, err
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.load(); err != nil {
+	if err := s.loadOnce(); err != nil {
 		return nil, err
 	}
-	if s.pairing.waits() && s.pairing.name == request.GetName() {
+
+	if s.pairing.isPending() && s.pairing.name == request.GetName() {
 		s.pairing = pairing{}
 		return &browserv1.RemovePasskeyResponse{}, nil
 	}
-	key := s.named(request.GetName())
+
+	key := s.findByName(request.GetName())
 	if key == nil {
 		return nil, fault.New(fault.NotFound, "there is no passkey of that name").Try("warren console passkeys")
 	}
-	// A full disk must not keep a stolen phone signed in.
+
+	// Remove the passkey from memory first, so that a full disk cannot keep a stolen phone signed
+	// in.
 	s.passkeys = slices.DeleteFunc(s.passkeys, func(other *passkey) bool { return other == key })
 	close(key.signedOut)
-	s.note("removed the passkey " + key.Name)
-	if err := s.save(s.passkeys); err != nil {
+	s.recordAudit("removed the passkey " + key.Name)
+	if err := s.savePasskeys(s.passkeys); err != nil {
 		return nil, fault.New(fault.Internal, "the passkey is removed only until the node restarts: %w", err).
 			Try("delete %s, which holds all passkeys", s.Host.Machine.Files.PasskeysPath())
 	}

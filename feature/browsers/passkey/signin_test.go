@@ -113,7 +113,7 @@ func TestEachPartOfACredentialIsChecked(t *testing.T) {
 		"a replay":            good,
 		"another key":         thief.Answer("get", f.challenge()),
 		"another ceremony":    f.phone.Answer("create", f.challenge()),
-		"a made-up challenge": f.phone.Answer("get", []byte(sealToken("", time.Now().Add(time.Hour)))),
+		"a made-up challenge": f.phone.Answer("get", []byte(signToken("", time.Now().Add(time.Hour)))),
 	} {
 		if f.signIn(credential) != "" {
 			t.Errorf("%s is accepted", what)
@@ -264,7 +264,7 @@ func FuzzCredential(f *testing.F) {
 	f.Add(good.GetClientData(), good.GetAuthenticatorData()[:flagsOffset], []byte{})
 	f.Fuzz(func(t *testing.T, client, data, signature []byte) {
 		credential := &browserv1.Credential{ClientData: client, AuthenticatorData: data, Signature: signature}
-		if challengeOf(credential, "webauthn.get", address) != nil && signedBy(credential, other) {
+		if answeredChallenge(credential, "webauthn.get", address) != nil && isSignedBy(credential, other) {
 			t.Error("a credential passes for one of a key that has never signed it")
 		}
 	})

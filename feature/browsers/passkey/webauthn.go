@@ -25,39 +25,43 @@ const (
 	backupEligible       = 1 << 3
 )
 
-// challengeOf returns the challenge that a credential answers. It returns nil unless the credential
-// was made by that ceremony, on a page of the address, and for a user whom the phone has verified.
-func challengeOf(credential *browserv1.Credential, ceremony string, address publish.Address) []byte {
-	var client struct {
+// answeredChallenge returns the challenge that a credential answers. It returns nil unless the
+// credential comes from the given WebAuthn ceremony, from a page at address, and from a user whom
+// the phone has verified. It does not check the signature.
+func answeredChallenge(credential *browserv1.Credential, ceremony string, address publish.Address) []byte {
+	var clientData struct {
 		Type        string `json:"type"`
 		Challenge   string `json:"challenge"`
 		Origin      string `json:"origin"`
 		CrossOrigin bool   `json:"crossOrigin"`
 	}
-	if json.Unmarshal(credential.GetClientData(), &client) != nil || client.Type != ceremony || client.Origin != address.Origin || client.CrossOrigin {
+	if json.Unmarshal(credential.GetClientData(), &clientData) != nil || clientData.Type != ceremony || clientData.Origin != address.Origin || clientData.CrossOrigin {
 		return nil
 	}
-	data := credential.GetAuthenticatorData()
-	relyingParty := sha256.Sum256([]byte(address.Name))
+
+	authData := credential.GetAuthenticatorData()
+	relyingPartyHash := sha256.Sum256([]byte(address.Name))
 	const required = userPresent | userVerified
-	if len(data) < minAuthenticatorData || !bytes.HasPrefix(data, relyingParty[:]) || data[flagsOffset]&required != required {
+	if len(authData) < minAuthenticatorData || !bytes.HasPrefix(authData, relyingPartyHash[:]) || authData[flagsOffset]&required != required {
 		return nil
 	}
-	challenge, err := base64.RawURLEncoding.DecodeString(client.Challenge)
+
+	challenge, err := base64.RawURLEncoding.DecodeString(clientData.Challenge)
 	if err != nil {
 		return nil
 	}
 	return challenge
 }
 
-// maySync reports whether the provider of a passkey may copy it to other devices. It ignores the flag
-// for a copy that exists, which can change between sign-ins. challengeOf must have accepted the credential.
+// maySync reports whether the passkey's provider may copy it to other devices. It ignores the flag
+// that says whether a copy exists at present, because that can change between sign-ins.
+// answeredChallenge must have accepted the credential.
 func maySync(credential *browserv1.Credential) bool {
 	return credential.GetAuthenticatorData()[flagsOffset]&backupEligible != 0
 }
 
-// parseKey returns a key for ES256 or RS256, or nil.
-func parseKey(der []byte) crypto.PublicKey {
+// parsePublicKey parses a key for ES256 or RS256. It returns nil for any other input.
+func parsePublicKey(der []byte) crypto.PublicKey {
 	parsed, _ := x509.ParsePKIXPublicKey(der)
 	switch key := parsed.(type) {
 	case *ecdsa.PublicKey:
@@ -72,11 +76,12 @@ func parseKey(der []byte) crypto.PublicKey {
 	return nil
 }
 
-// signedBy verifies an assertion (section 7.2).
-func signedBy(credential *browserv1.Credential, publicKey []byte) bool {
+// isSignedBy reports whether the credential has a valid signature by publicKey (WebAuthn, section
+// 7.2).
+func isSignedBy(credential *browserv1.Credential, publicKey []byte) bool {
 	clientHash := sha256.Sum256(credential.GetClientData())
 	digest := sha256.Sum256(slices.Concat(credential.GetAuthenticatorData(), clientHash[:]))
-	switch key := parseKey(publicKey).(type) {
+	switch key := parsePublicKey(publicKey).(type) {
 	case *ecdsa.PublicKey:
 		return ecdsa.VerifyASN1(key, digest[:], credential.GetSignature())
 	case *rsa.PublicKey:
