@@ -1,10 +1,11 @@
 // Package ingress passes browsers' TLS connections to technicians' nodes, without decrypting them.
 //
-// A connection for anna.DOMAIN goes to the peer port of the machine that the trust log names
-// for the technician anna. Nothing else can be reached, and that machine decides whether it
-// accepts. The ingress stores nothing, and needs no controller. It also runs the TURN server, which
-// shares its TCP port.
+// A connection for anna.DOMAIN goes to the peer port of the machine that the trust log names for
+// the technician anna. Nothing else can be reached, and that machine decides whether to accept the
+// connection. The ingress stores nothing, and needs no controller. It also runs the TURN server,
+// which shares the ingress's TCP port.
 //
-// Connections are limited in all and for each source address. One that is over a limit, or that
-// no node accepts, is closed: without the name's key, the ingress cannot show a page.
+// The number of connections is limited, in total and for each source address. The ingress closes a
+// connection that is over a limit or that no node accepts. It cannot show an error page, because it
+// lacks the private key of the name's certificate.
 package ingress

@@ -7,39 +7,41 @@ import (
 	"time"
 )
 
-// copyBuffer is the size of a TLS record's content, in bytes.
-const copyBuffer = 16 << 10
+// copyBufferSize is the largest payload of a TLS record, in bytes.
+const copyBufferSize = 16 << 10
 
-// join copies in both directions until one of them ends or the connection is idle, and closes both
-// ends. Unlike session.Join it keeps no half-closed connection, with which a stranger could hold a
-// place for ever. For the same reason, only bytes to the browser count against idleness.
-func join(browser, node net.Conn) {
+// joinConns copies in both directions until one direction ends or the connection is idle, and then
+// closes both connections. Unlike session.Join, it does not keep a half-closed connection, with
+// which a stranger could occupy one of the limited slots for ever. For the same reason, only bytes
+// sent to the browser reset the idle timer.
+func joinConns(browser, node net.Conn) {
 	closeBoth := func() {
 		_ = browser.Close()
 		_ = node.Close()
 	}
 	idle := time.AfterFunc(idleTimeout, closeBoth)
 	defer idle.Stop()
+
 	var upstream sync.WaitGroup
 	upstream.Go(func() {
-		pour(node, browser, func() {})
+		copyAndNotify(node, browser, func() {})
 		closeBoth()
 	})
-	pour(browser, node, func() { idle.Reset(idleTimeout) })
+	copyAndNotify(browser, node, func() { idle.Reset(idleTimeout) })
 	closeBoth()
 	upstream.Wait()
 }
 
-// pour copies until either side fails, and calls wrote after each write.
-func pour(to io.Writer, from io.Reader, wrote func()) {
-	buffer := make([]byte, copyBuffer)
+// copyAndNotify copies from src to dst until either fails, and calls afterWrite after each write.
+func copyAndNotify(dst io.Writer, src io.Reader, afterWrite func()) {
+	buffer := make([]byte, copyBufferSize)
 	for {
-		n, readErr := from.Read(buffer)
+		n, readErr := src.Read(buffer)
 		if n > 0 {
-			if _, err := to.Write(buffer[:n]); err != nil {
+			if _, err := dst.Write(buffer[:n]); err != nil {
 				return
 			}
-			wrote()
+			afterWrite()
 		}
 		if readErr != nil {
 			return

@@ -17,7 +17,8 @@ import (
 	"warren/session"
 )
 
-// PassPath is the route of the peer port that takes a browser's connection.
+// PassPath is the route on a technician's peer port to which the ingress passes a browser's
+// connection.
 const PassPath = "/browsers/pass"
 
 const (
@@ -26,46 +27,51 @@ const (
 
 	// connectTimeout bounds the wait for a technician's node.
 	connectTimeout = 5 * time.Second
-	// idleTimeout ends a connection on which the node has had nothing delivered for so long.
+	// idleTimeout is how long a connection may last without any bytes from the node reaching the
+	// browser.
 	idleTimeout = 2 * time.Minute
 )
 
 var errNoTechnician = errors.New("no technician in force has that name")
 
-// Router is the ingress on one member.
+// Router is the ingress on one member. It routes each browser's connection to a technician's node
+// or to the TURN server.
 type Router struct {
 	Host *host.Host
-	// DeliverHere serves PassPath for the technician who works from this machine.
+	// DeliverHere hands a connection to this machine's own technician. It is the handler of
+	// PassPath, called without going through the network.
 	DeliverHere func(context.Context, *browserv1.PassRequest, rawconn.Take) error
 	TURN        turnserver.Server
 
-	mu       sync.Mutex
-	open     int
-	bySource map[netip.Addr]int
+	mu            sync.Mutex
+	openConns     int
+	connsBySource map[netip.Addr]int
 }
 
-// Run passes connections on until ctx ends. It returns at once if this machine is no ingress.
+// Run forwards browsers' connections until ctx ends. It returns at once if this machine is not an
+// ingress.
 func (r *Router) Run(ctx context.Context) error {
 	if r.Host.Machine.Options.Ingress == "" {
 		return nil
 	}
-	if err := r.usable(); err != nil {
+	if err := r.checkIsIngress(); err != nil {
 		return err
 	}
-	var passing sync.WaitGroup
-	defer passing.Wait()
+
+	var forwarding sync.WaitGroup
+	defer forwarding.Wait()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case browser := <-r.Host.Passed:
-			if !r.admit(browser.Source) {
+			if !r.acquireSlot(browser.Source) {
 				_ = browser.Close()
 				continue
 			}
-			passing.Go(func() {
-				defer r.release(browser.Source)
-				if err := r.pass(ctx, browser); err != nil {
+			forwarding.Go(func() {
+				defer r.releaseSlot(browser.Source)
+				if err := r.forwardConn(ctx, browser); err != nil {
 					r.Host.Machine.Log.Debug("browser not passed on", "from", browser.RemoteAddr(), "err", err)
 				}
 			})
@@ -73,61 +79,70 @@ func (r *Router) Run(ctx context.Context) error {
 	}
 }
 
-func (r *Router) admit(source netip.Addr) bool {
+// acquireSlot counts a new connection from source. It returns false, and counts nothing, if a limit
+// on connections has been reached.
+func (r *Router) acquireSlot(source netip.Addr) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.open >= maxConns || r.bySource[source] >= maxConnsPerSource {
+	if r.openConns >= maxConns || r.connsBySource[source] >= maxConnsPerSource {
 		return false
 	}
-	if r.bySource == nil {
-		r.bySource = map[netip.Addr]int{}
+
+	if r.connsBySource == nil {
+		r.connsBySource = map[netip.Addr]int{}
 	}
-	r.open++
-	r.bySource[source]++
+	r.openConns++
+	r.connsBySource[source]++
 	return true
 }
 
-func (r *Router) release(source netip.Addr) {
+func (r *Router) releaseSlot(source netip.Addr) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.open--
-	r.bySource[source]--
-	if r.bySource[source] == 0 {
-		delete(r.bySource, source)
+	r.openConns--
+	r.connsBySource[source]--
+	if r.connsBySource[source] == 0 {
+		delete(r.connsBySource, source)
 	}
 }
 
-// pass copies between a browser and its technician's node, or the TURN server, until either ends.
-func (r *Router) pass(ctx context.Context, browser peertls.Passed) error {
+// forwardConn connects a browser to its technician's node or to the TURN server. It returns when
+// either side closes or ctx ends.
+func (r *Router) forwardConn(ctx context.Context, browser peertls.Passed) error {
 	if browser.TURN {
 		return r.TURN.ServeTCP(ctx, browser)
 	}
+
 	defer browser.Close()
-	node, err := r.connect(ctx, &browserv1.PassRequest{Name: browser.ServerName, Source: browser.RemoteAddr().String()})
+	node, err := r.dialTechnician(ctx, &browserv1.PassRequest{Name: browser.ServerName, Source: browser.RemoteAddr().String()})
 	if err != nil {
 		return err
 	}
+
 	stop := context.AfterFunc(ctx, func() {
 		_ = browser.Close()
 		_ = node.Close()
 	})
 	defer stop()
-	join(browser, node)
+	joinConns(browser, node)
 	return nil
 }
 
-// connect returns a connection that the technician's node has accepted.
-func (r *Router) connect(ctx context.Context, request *browserv1.PassRequest) (net.Conn, error) {
+// dialTechnician returns a connection to the node of the technician whom the request names, once
+// that node has accepted it.
+func (r *Router) dialTechnician(ctx context.Context, request *browserv1.PassRequest) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
+
 	self := &r.Host.Machine
 	technician, ok := self.Trust().TechnicianByName(strings.TrimSuffix(request.GetName(), "."+self.Options.Ingress))
 	if !ok || technician.Revoked || technician.Ended(time.Now()) {
 		return nil, errNoTechnician
 	}
 	if technician.Node == self.ID {
-		return r.connectHere(ctx, request)
+		return r.dialSelf(ctx, request)
 	}
+
 	device, ok := self.Trust().Device(technician.Node)
 	if !ok || device.Revoked {
 		return nil, errNoTechnician
@@ -139,16 +154,18 @@ func (r *Router) connect(ctx context.Context, request *browserv1.PassRequest) (n
 	return rawconn.Dial(ctx, conn, "peer", PassPath, request)
 }
 
-func (r *Router) connectHere(ctx context.Context, request *browserv1.PassRequest) (net.Conn, error) {
-	near, far, err := session.ConnPair(ctx)
+// dialSelf is like dialTechnician, for the technician who works from this machine.
+func (r *Router) dialSelf(ctx context.Context, request *browserv1.PassRequest) (net.Conn, error) {
+	ingressEnd, nodeEnd, err := session.ConnPair(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	fromSelf := peertls.WithPeer(ctx, peertls.Peer{ID: r.Host.Machine.ID})
-	if err := r.DeliverHere(fromSelf, request, func() (session.Conn, error) { return far, nil }); err != nil {
-		_ = near.Close()
-		_ = far.Close()
+	if err := r.DeliverHere(fromSelf, request, func() (session.Conn, error) { return nodeEnd, nil }); err != nil {
+		_ = ingressEnd.Close()
+		_ = nodeEnd.Close()
 		return nil, err
 	}
-	return near, nil
+	return ingressEnd, nil
 }

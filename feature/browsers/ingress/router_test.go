@@ -60,7 +60,7 @@ func TestStrangersAreLimited(t *testing.T) {
 	waittest.Until(t, "all places are free", func() bool {
 		router.mu.Lock()
 		defer router.mu.Unlock()
-		return router.open == 0 && len(router.bySource) == 0
+		return router.openConns == 0 && len(router.connsBySource) == 0
 	})
 	if reaches("hub", 0) || reaches("www.owner", 0) || !reaches("owner", 0) {
 		t.Error("the names that are passed on are not exactly those of technicians")
@@ -71,7 +71,7 @@ func TestAStrangerWhoReadsNothingLosesTheConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		browser, toBrowser := net.Pipe()
 		node, toNode := net.Pipe()
-		go join(toBrowser, toNode)
+		go joinConns(toBrowser, toNode)
 		go func() { _, _ = io.Copy(io.Discard, node) }()
 		for range 5 {
 			time.Sleep(idleTimeout / 2)
@@ -107,7 +107,7 @@ func TestAnIngressCannotAddLinesToTheZone(t *testing.T) {
 		{Domain: "help.example"},
 		{Port: 443},
 	} {
-		if wellFormed(answer) {
+		if isWellFormed(answer) {
 			t.Errorf("%v is accepted", answer)
 		}
 	}
