@@ -89,7 +89,7 @@ func TestLookupAtDnsmasq(t *testing.T) {
 func FuzzRecord(f *testing.F) {
 	own := Account{Issuers: []string{"ca.example"}, URL: "https://ca.example/acct/1"}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		records, err := recordsIn(dnsmessage.Message{Answers: []dnsmessage.Resource{{Body: &dnsmessage.UnknownResource{Type: typeCAA, Data: data}}}})
+		records, err := decodeRecords(dnsmessage.Message{Answers: []dnsmessage.Resource{{Body: &dnsmessage.UnknownResource{Type: typeCAA, Data: data}}}})
 		if err == nil && own.Check(records) == nil && !strings.Contains(string(data), own.URL) {
 			t.Errorf("%q passes without naming the account", data)
 		}

@@ -1,6 +1,7 @@
-// Package caa reads the DNS records that say who may get a certificate for a name (RFC 8659),
-// and reports whether they exclude whoever merely receives the name's traffic (RFC 8657).
+// Package caa reads the CAA records of a DNS name, which say who may get a certificate for it
+// (RFC 8659). It also checks that the records do not give a certificate to a party that merely
+// receives the name's traffic, such as the ingress (RFC 8657).
 //
-// It asks a recursive resolver and checks no DNSSEC signature. Its answer finds mistakes in a
-// zone; the certificate authority does the enforcing, with lookups of its own.
+// The package asks a recursive resolver and checks no DNSSEC signature. Its purpose is to find
+// mistakes in a zone. The certificate authority enforces the records, with lookups of its own.
 package caa

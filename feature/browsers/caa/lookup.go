@@ -31,9 +31,10 @@ func Lookup(ctx context.Context, server, name string) (records []Record, err err
 	if server == "" {
 		servers = systemServers(ctx, name)
 	}
+
 	err = errors.New("this machine has no DNS server")
 	for _, server := range servers {
-		records, err = climb(ctx, server, name)
+		records, err = lookUpNearest(ctx, server, name)
 		if err == nil {
 			break
 		}
@@ -41,8 +42,9 @@ func Lookup(ctx context.Context, server, name string) (records []Record, err err
 	return records, err
 }
 
-// systemServers notes which servers Go's resolver tries to dial. That resolver cannot ask for
-// CAA records, but knows where each system keeps its servers.
+// systemServers returns the addresses of the system's DNS servers. Go's resolver cannot ask for CAA
+// records, but it knows where each system lists its servers. So systemServers starts a dummy
+// lookup, and records the addresses that the resolver tries to dial.
 func systemServers(ctx context.Context, name string) (servers []string) {
 	var mu sync.Mutex
 	resolver := net.Resolver{PreferGo: true, Dial: func(_ context.Context, _, address string) (net.Conn, error) {
@@ -53,20 +55,24 @@ func systemServers(ctx context.Context, name string) (servers []string) {
 		}
 		return nil, errors.ErrUnsupported
 	}}
+
 	_, _ = resolver.LookupTXT(ctx, name+".")
 	return servers
 }
 
-func climb(ctx context.Context, server, name string) ([]Record, error) {
+// lookUpNearest asks one server about name and then about each of its parents. It returns the first
+// CAA records that it finds.
+func lookUpNearest(ctx context.Context, server, name string) ([]Record, error) {
 	for name != "" {
-		answer, err := query(ctx, "udp", server, name)
+		answer, err := queryCAA(ctx, "udp", server, name)
 		if err == nil && answer.Truncated {
-			answer, err = query(ctx, "tcp", server, name)
+			answer, err = queryCAA(ctx, "tcp", server, name)
 		}
 		if err != nil {
 			return nil, err
 		}
-		records, err := recordsIn(answer)
+
+		records, err := decodeRecords(answer)
 		if err != nil || len(records) > 0 {
 			return records, err
 		}
@@ -75,12 +81,13 @@ func climb(ctx context.Context, server, name string) ([]Record, error) {
 	return nil, nil
 }
 
-func query(ctx context.Context, network, server, name string) (answer dnsmessage.Message, err error) {
+func queryCAA(ctx context.Context, network, server, name string) (answer dnsmessage.Message, err error) {
 	question := dnsmessage.Question{Type: typeCAA, Class: dnsmessage.ClassINET}
 	question.Name, err = dnsmessage.NewName(name + ".")
 	if err != nil {
 		return answer, err
 	}
+
 	var id [2]byte
 	rand.Read(id[:])
 	request := dnsmessage.Message{
@@ -91,12 +98,14 @@ func query(ctx context.Context, network, server, name string) (answer dnsmessage
 	if err != nil {
 		return answer, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	packet, err = exchange(ctx, network, server, packet)
+	packet, err = exchangeMessage(ctx, network, server, packet)
 	if err != nil {
 		return answer, fmt.Errorf("the DNS server %s does not answer", server)
 	}
+
 	// A truncated answer may end in the middle of a record.
 	isUnreadable := answer.Unpack(packet) != nil && !answer.Truncated
 	if isUnreadable || answer.ID != request.ID || !answer.Response {
@@ -105,8 +114,9 @@ func query(ctx context.Context, network, server, name string) (answer dnsmessage
 	return answer, nil
 }
 
-// exchange sends one message and reads one. In TCP each is preceded by its length.
-func exchange(ctx context.Context, network, server string, request []byte) ([]byte, error) {
+// exchangeMessage sends one DNS message and reads the answer. Over TCP, each message is preceded by
+// its length in two bytes.
+func exchangeMessage(ctx context.Context, network, server string, request []byte) ([]byte, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, network, server)
 	if err != nil {
 		return nil, err
@@ -114,6 +124,7 @@ func exchange(ctx context.Context, network, server string, request []byte) ([]by
 	defer conn.Close()
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
+
 	if network == "tcp" {
 		length := uint16(len(request))
 		request = append(binary.BigEndian.AppendUint16(nil, length), request...)
@@ -121,11 +132,13 @@ func exchange(ctx context.Context, network, server string, request []byte) ([]by
 	if _, err := conn.Write(request); err != nil {
 		return nil, err
 	}
+
 	answer := make([]byte, 1<<16)
 	if network == "udp" {
 		n, err := conn.Read(answer)
 		return answer[:n], err
 	}
+
 	if _, err := io.ReadFull(conn, answer[:2]); err != nil {
 		return nil, err
 	}
@@ -134,12 +147,13 @@ func exchange(ctx context.Context, network, server string, request []byte) ([]by
 	return answer, err
 }
 
-// recordsIn decodes the CAA records of an answer. Each has a byte of flags, the length of its
-// tag, the tag and the value.
-func recordsIn(answer dnsmessage.Message) (records []Record, _ error) {
+// decodeRecords returns the CAA records of an answer. A record consists of a byte of flags, a byte
+// with the length of the tag, the tag, and the value.
+func decodeRecords(answer dnsmessage.Message) (records []Record, _ error) {
 	if answer.RCode != dnsmessage.RCodeSuccess && answer.RCode != dnsmessage.RCodeNameError {
 		return nil, fmt.Errorf("the DNS server answers with the error %s", strings.TrimPrefix(answer.RCode.String(), "RCode"))
 	}
+
 	for _, resource := range answer.Answers {
 		body, ok := resource.Body.(*dnsmessage.UnknownResource)
 		if !ok || body.Type != typeCAA {
