@@ -12,53 +12,62 @@ import (
 	"warren/node/peertls"
 )
 
-// signalQueue holds an offer and all its candidates.
-const signalQueue = 64
+// maxQueuedSignals is enough for a WebRTC offer and all its ICE candidates.
+const maxQueuedSignals = 64
 
-// attendance says in which room and on which seat a WebSocket is.
-type attendance struct {
+// participant is an admitted page, with the room and the seat that it was given.
+type participant struct {
 	room *room
 	seat *seat
 	page *page
 }
 
-// admit seats a page. For one that is refused or has only asked, it returns the answer instead.
-func (rs *Rooms) admit(h hello, remote string) (attendance, *toPage) {
+// admitPage seats the page that sent h, in place of any page that had the seat before. If the page
+// is refused, or only asks who made the link, admitPage instead returns the last message to send to
+// it.
+func (rs *Rooms) admitPage(h hello, remoteAddr string) (participant, *serverMessage) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	r, s, refusal := rs.findSeat(h, remote)
+
+	r, s, refusal := rs.findSeat(h, remoteAddr)
 	if refusal != "" {
-		return attendance{}, &toPage{Over: refusal}
+		return participant{}, &serverMessage{Over: refusal}
 	}
-	if why := r.overdue(time.Now()); why != "" {
-		rs.end(r, why)
+
+	if reason := r.timeoutReason(time.Now()); reason != "" {
+		rs.endRoom(r, reason)
 	}
 	if r.hasEnded() {
-		return attendance{}, &toPage{Over: string(r.ending)}
+		return participant{}, &serverMessage{Over: string(r.endReason)}
 	}
 	if h.Page == "" {
-		return attendance{}, &toPage{State: rs.stateFor(r, nil)}
+		return participant{}, &serverMessage{State: rs.stateFor(r, nil)}
 	}
+
+	// A seat without a key belongs to a guest who arrives for the first time. That opens the room.
 	if s.key == "" {
 		s.key = h.Key
 		r.guestName = h.Name
-		r.opened = wallClock()
-		r.technician.since = r.opened
-		ip, _, _ := net.SplitHostPort(remote)
+		r.openedAt = wallClock()
+		r.technician.absentSince = r.openedAt
+		ip, _, _ := net.SplitHostPort(remoteAddr)
 		cause := "a guest came from " + ip
 		if h.Name != "" {
 			cause += fmt.Sprintf(" and gave the name %q", h.Name)
 		}
-		rs.note(r, warrenv1.NoteKind_NOTE_KIND_OPENED, cause)
+		rs.recordAudit(r, warrenv1.NoteKind_NOTE_KIND_OPENED, cause)
 	}
-	s.page = &page{id: h.Page, signals: make(chan json.RawMessage, signalQueue)}
+
+	s.page = &page{id: h.Page, signals: make(chan json.RawMessage, maxQueuedSignals)}
 	r.changed.Raise()
-	return attendance{r, s, s.page}, nil
+	return participant{r, s, s.page}, nil
 }
 
-// findSeat is called with rs.mu held. A key is too long to be guessed, so whoever has one gets in
-// even while their address is throttled.
-func (rs *Rooms) findSeat(h hello, remote string) (_ *room, _ *seat, refusal string) {
+// findSeat returns the room and the seat that h gives access to, or else the reason for refusing
+// the page. rs.mu must be held.
+func (rs *Rooms) findSeat(h hello, remoteAddr string) (_ *room, _ *seat, refusal string) {
+	// A key is too long to be guessed, so a page with a known key gets in even while its address is
+	// throttled.
 	for _, r := range rs.all {
 		if h.Words == "" && sameSecret(h.Key, r.technician.key) {
 			return r, &r.technician, ""
@@ -67,31 +76,35 @@ func (rs *Rooms) findSeat(h hello, remote string) (_ *room, _ *seat, refusal str
 			return r, &r.guest, ""
 		}
 	}
-	from := peertls.SourceOf(remote)
-	if rs.guesses.Exhausted(from) {
-		return nil, nil, throttled
+
+	// A new guest has only the link's words. Those could be guessed, so wrong attempts are limited.
+	source := peertls.SourceOf(remoteAddr)
+	if rs.wrongGuesses.Exhausted(source) {
+		return nil, nil, refusedThrottled
 	}
 	index := slices.IndexFunc(rs.all, func(r *room) bool { return sameSecret(h.Words, r.words) })
 	if index < 0 {
-		rs.guesses.Allow(from)
-		return nil, nil, unknownLink
+		// Allow counts the wrong guess.
+		rs.wrongGuesses.Allow(source)
+		return nil, nil, refusedUnknownLink
 	}
+
 	r := rs.all[index]
 	if r.guest.key != "" {
-		return nil, nil, takenLink
+		return nil, nil, refusedTakenLink
 	}
 	return r, &r.guest, ""
 }
 
 func sameSecret(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
-// leave frees the seat, unless a newer connection has taken it.
-func (rs *Rooms) leave(at attendance) {
+// freeSeat removes p's page from its seat, unless a newer connection has taken the seat.
+func (rs *Rooms) freeSeat(p participant) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	if at.seat.page == at.page {
-		at.seat.page = nil
-		at.seat.since = wallClock()
-		at.room.changed.Raise()
+	if p.seat.page == p.page {
+		p.seat.page = nil
+		p.seat.absentSince = wallClock()
+		p.room.changed.Raise()
 	}
 }

@@ -13,31 +13,37 @@ import (
 	"warren/node/fault"
 )
 
-// SaveDevice implements AssistService.
+// SaveDevice implements AssistService. It writes the device details that a room's guest has
+// reported into a new or an existing row of the register.
 func (rs *Rooms) SaveDevice(ctx context.Context, request *browserv1.SaveDeviceRequest) (*browserv1.SaveDeviceResponse, error) {
-	r, found, err := rs.find(ctx, request.GetId())
+	r, snapshot, err := rs.findRoom(ctx, request.GetId())
 	if err != nil {
 		return nil, err
 	}
-	device := found.GetDevice()
+	device := snapshot.GetDevice()
 	if device == nil {
 		return nil, fault.New(fault.Conflict, "the guest has not sent the details of their device").Try(`ask them to open "About this device" on their page`)
 	}
+
 	target := &registerv1.RowName{Table: "components", Row: request.GetRow(), Customer: request.GetCustomer()}
-	if err := rs.checkTarget(ctx, target, found.GetRow()); err != nil {
+	if err := rs.checkTargetRow(ctx, target, snapshot.GetRow()); err != nil {
 		return nil, err
 	}
+
 	details := slices.DeleteFunc([]string{device.GetModel(), device.GetSystem(), device.GetBrowser(), device.GetScreen()}, func(s string) bool { return s == "" })
 	values := map[string]string{
 		"name": request.GetName(), "holder": request.GetHolder(), "kind": device.GetKind(),
-		"browser_report": strings.Join(details, ", "), "reported": r.reported.Format(time.DateOnly),
+		"browser_report": strings.Join(details, ", "), "reported": r.reportedAt.Format(time.DateOnly),
 	}
-	if target.GetRow() == "" { // an existing row may have a better model, from an MDM or an invoice
-		whose := cmp.Or(found.GetGuest(), found.GetId()[:8])
+	// Only a new row gets the model. An existing row may have a better one, from an MDM or an
+	// invoice.
+	if target.GetRow() == "" {
+		guestLabel := cmp.Or(snapshot.GetGuest(), snapshot.GetId()[:8])
 		values["model"] = device.GetModel()
-		values["name"] = cmp.Or(request.GetName(), cmp.Or(device.GetModel(), device.GetKind())+" "+whose)
+		values["name"] = cmp.Or(request.GetName(), cmp.Or(device.GetModel(), device.GetKind())+" "+guestLabel)
 	}
 	maps.DeleteFunc(values, func(_, value string) bool { return value == "" }) // an empty value would clear its field
+
 	saved, err := rs.cfg.Register.Set(ctx, &registerv1.SetRowRequest{Name: target, Values: values})
 	switch {
 	case err != nil && fault.KindOf(err) == fault.NotFound:
@@ -47,19 +53,23 @@ func (rs *Rooms) SaveDevice(ctx context.Context, request *browserv1.SaveDeviceRe
 	case len(saved.GetConflicts()) > 0:
 		return nil, fault.New(fault.Conflict, "somebody else has just changed that row").Try("again")
 	}
+
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	r.row = saved.GetRow().GetId()
-	return &browserv1.SaveDeviceResponse{Row: r.row, Name: saved.GetRow().GetName()}, nil
+	r.savedRowID = saved.GetRow().GetId()
+	return &browserv1.SaveDeviceResponse{Row: r.savedRowID, Name: saved.GetRow().GetName()}, nil
 }
 
-// checkTarget refuses a second row for one report, and the row of a machine that reports for itself.
-func (rs *Rooms) checkTarget(ctx context.Context, target *registerv1.RowName, savedIn string) error {
-	if savedIn != "" {
-		if _, err := rs.cfg.Register.Get(ctx, &registerv1.GetRowRequest{Name: &registerv1.RowName{Row: savedIn}}); err == nil {
-			return fault.New(fault.Conflict, "that device is in the register already").Try("warren register set components %s FIELD=VALUE, or remove that row first", savedIn)
+// checkTargetRow returns an error if the guest's report must not be written to target. That is so
+// if the report was already saved in a row that still exists (savedRowID), or if target is the row
+// of a monitored device, which reports its own details.
+func (rs *Rooms) checkTargetRow(ctx context.Context, target *registerv1.RowName, savedRowID string) error {
+	if savedRowID != "" {
+		if _, err := rs.cfg.Register.Get(ctx, &registerv1.GetRowRequest{Name: &registerv1.RowName{Row: savedRowID}}); err == nil {
+			return fault.New(fault.Conflict, "that device is in the register already").Try("warren register set components %s FIELD=VALUE, or remove that row first", savedRowID)
 		}
 	}
+
 	if target.GetRow() == "" {
 		return nil
 	}

@@ -13,72 +13,77 @@ import (
 )
 
 const (
-	// maxAbsence is how long an open room waits for a page that has gone.
-	maxAbsence = 5 * time.Minute
-	maxVisit   = 8 * time.Hour
+	// maxAbsence is how long an open room waits for a disconnected page to come back.
+	maxAbsence  = 5 * time.Minute
+	maxOpenTime = 8 * time.Hour
 )
 
-// ending says why a room has ended. The pages translate it.
-type ending string
+// endReason says why a room has ended. The pages translate it into the reader's language.
+type endReason string
 
 const (
-	byGuest      ending = "guest"
-	byTechnician ending = "technician"
-	byAdmin      ending = "admin"
-	expired      ending = "expired"
-	away         ending = "away"
-	tooLong      ending = "too-long"
-	withdrawn    ending = "withdrawn"
+	endedByGuest      endReason = "guest"
+	endedByTechnician endReason = "technician"
+	endedByAdmin      endReason = "admin"
+	endedExpired      endReason = "expired"
+	endedAway         endReason = "away"
+	endedTooLong      endReason = "too-long"
+	endedWithdrawn    endReason = "withdrawn"
 )
 
-func (e ending) sentence() string {
-	return map[ending]string{
-		byGuest:      "the guest ended it",
-		byTechnician: "the technician ended it",
-		byAdmin:      "an admin ended it",
-		expired:      "it expired",
-		away:         "a page stayed away for five minutes",
-		tooLong:      "it reached the limit of eight hours",
-		withdrawn:    "the node stopped, or lost its public name",
+func (e endReason) auditText() string {
+	return map[endReason]string{
+		endedByGuest:      "the guest ended it",
+		endedByTechnician: "the technician ended it",
+		endedByAdmin:      "an admin ended it",
+		endedExpired:      "it expired",
+		endedAway:         "a page stayed away for five minutes",
+		endedTooLong:      "it reached the limit of eight hours",
+		endedWithdrawn:    "the node stopped, or lost its public name",
 	}[e]
 }
 
-// room is one link and the visit that follows. Its times have no monotonic reading.
+// room is one session of quick support. It waits until a guest follows its link, and is then open
+// until it ends. Its times come from wallClock, so they have no monotonic reading.
 type room struct {
-	id               session.ID
-	words, reason    string
-	owner            trust.Technician
-	passkey          caller.Passkey // of the phone that has made it
-	address          publish.Address
-	turn             *browserv1.HoldRoomRequest
+	id session.ID
+	// words are the secret in the guest's link. reason is the session's purpose, for the audit log.
+	words, reason string
+	owner         trust.Technician
+	passkey       caller.Passkey // zero unless a phone created the room
+	address       publish.Address
+	// turnRoom has the room's name and passwords at the TURN server.
+	turnRoom *browserv1.HoldRoomRequest
+	// udpPort is the TURN server's UDP port, or 0 if it has none.
 	udpPort          uint32
 	created, expires time.Time
 	changed          wake.Signal
-	ended            chan struct{} // closed when ending is set
+	ended            chan struct{} // closed when endReason is set
 
-	// Rooms.mu guards the rest.
+	// Rooms.mu guards the following fields.
 	guest, technician seat
-	opened            time.Time // zero while the link waits
-	ending            ending
+	openedAt          time.Time // zero until the guest arrives
+	endReason         endReason
 	guestName         string
-	invite            string
+	inviteLink        string
 	device            *browserv1.ReportedDevice
-	reported          time.Time // set once, with device
-	row               string
+	reportedAt        time.Time // set once, together with device
+	// savedRowID is the row of the register in which device was saved.
+	savedRowID string
 }
 
-// seat is the place of the guest or of the technician.
+// seat is one side of a room: the guest's or the technician's.
 type seat struct {
-	key   string    // empty until a guest has come
-	page  *page     // nil while no page is connected
-	since time.Time // when the last page left, or the guest came
+	key         string    // for the guest, empty until one arrives
+	page        *page     // nil while no page is connected
+	absentSince time.Time // when the last page left, or else when the room opened
 }
 
-// page is one WebSocket.
+// page is the WebSocket connection of one browser page.
 type page struct {
-	// id stays when a page connects again, and changes when it is loaded again.
+	// id stays the same when a page reconnects, and changes when the page is reloaded.
 	id      string
-	signals chan json.RawMessage // from the other page
+	signals chan json.RawMessage // signalling messages from the other side's page
 }
 
 func (r *room) hasEnded() bool {
@@ -90,47 +95,49 @@ func (r *room) hasEnded() bool {
 	}
 }
 
-// overdue returns why the room has to end now, or "".
-func (r *room) overdue(now time.Time) ending {
-	absent := func(s seat) bool { return s.page == nil && now.Sub(s.since) > maxAbsence }
+// timeoutReason says which of the room's time limits has passed. It returns "" if none has.
+func (r *room) timeoutReason(now time.Time) endReason {
+	isGone := func(s seat) bool { return s.page == nil && now.Sub(s.absentSince) > maxAbsence }
 	switch {
-	case r.opened.IsZero() && now.After(r.expires):
-		return expired
-	case r.opened.IsZero():
+	case r.openedAt.IsZero() && now.After(r.expires):
+		return endedExpired
+	case r.openedAt.IsZero():
 		return ""
-	case absent(r.guest) || absent(r.technician):
-		return away
-	case now.Sub(r.opened) > maxVisit:
-		return tooLong
+	case isGone(r.guest) || isGone(r.technician):
+		return endedAway
+	case now.Sub(r.openedAt) > maxOpenTime:
+		return endedTooLong
 	}
 	return ""
 }
 
-func (r *room) opposite(s *seat) *seat {
+func (r *room) otherSeat(s *seat) *seat {
 	if s == &r.guest {
 		return &r.technician
 	}
 	return &r.guest
 }
 
-func (r *room) link() string { return r.address.Origin + "/#" + r.words }
+func (r *room) guestLink() string { return r.address.Origin + "/#" + r.words }
 
-func (r *room) describe() *browserv1.Room {
+func (r *room) toProto() *browserv1.Room {
 	out := &browserv1.Room{
 		Id: r.id.String(), State: "ended", Reason: r.reason, Created: r.created.UnixMilli(), Expires: r.expires.UnixMilli(),
-		Guest: r.guestName, Ending: string(r.ending), Device: r.device, Row: r.row, Invited: r.invite != "",
+		Guest: r.guestName, Ending: string(r.endReason), Device: r.device, Row: r.savedRowID, Invited: r.inviteLink != "",
 	}
 	if r.hasEnded() {
 		return out
 	}
+
 	out.State = "open"
-	if r.opened.IsZero() {
+	if r.openedAt.IsZero() {
 		out.State = "waiting"
 	}
-	out.Link = r.link()
+	out.Link = r.guestLink()
 	out.TechnicianLink = r.address.Origin + "/#technician=" + r.technician.key
 	return out
 }
 
-// wallClock is the time without its monotonic reading, which stands still while a machine sleeps.
+// wallClock returns the current time without its monotonic reading, because the monotonic clock
+// stands still while a machine sleeps.
 func wallClock() time.Time { return time.Now().Round(0) }

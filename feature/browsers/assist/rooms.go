@@ -26,14 +26,14 @@ import (
 const Verb = "assist"
 
 const (
-	// holdInterval is how often a room is prolonged at the ingress, and so how soon one that has
-	// restarted knows it again.
+	// holdInterval is how often a room's reservation at the ingress is renewed. An ingress that has
+	// restarted learns of the room again within this time.
 	holdInterval = 10 * time.Second
-	// maxEnded bounds the rooms that are listed after their end.
-	maxEnded = 100
+	// maxEndedRooms is how many ended rooms are kept for listing.
+	maxEndedRooms = 100
 )
 
-// Needs are the local services that are called with the technician's rights.
+// Needs holds the node's local services that Rooms calls with the technician's rights.
 type Needs struct {
 	Invites interface {
 		Create(context.Context, *warrenv1.CreateInviteRequest) (*warrenv1.CreateInviteResponse, error)
@@ -44,34 +44,39 @@ type Needs struct {
 	}
 }
 
-// Config is what Rooms work with.
+// Config holds the dependencies of Rooms.
 type Config struct {
 	Needs
-	Host     *host.Host
-	Address  func() (publish.Address, error)
+	Host *host.Host
+	// Address returns this machine's public address.
+	Address func() (publish.Address, error)
+	// HoldRoom reserves, renews or releases a room at the TURN server of an ingress.
 	HoldRoom func(context.Context, trust.Device, *browserv1.HoldRoomRequest) (*browserv1.HoldRoomResponse, error)
 }
 
 // Rooms holds the quick support rooms of this machine's technician.
 type Rooms struct {
-	cfg     Config
+	cfg Config
+	// created hands each new room to Run.
 	created chan *room
-	guesses throttle.Limiter[netip.Addr]
+	// wrongGuesses limits attempts to guess a link's words.
+	wrongGuesses throttle.Limiter[netip.Addr]
 
 	mu  sync.Mutex
 	all []*room // the oldest first
 }
 
-// New starts nothing.
+// New returns an empty set of rooms. Run must be running for a room to be created.
 func New(cfg Config) *Rooms {
 	// A link's four words have only 32 bits, so the guesses of all addresses together are limited too.
 	return &Rooms{
 		cfg: cfg, created: make(chan *room),
-		guesses: throttle.Limiter[netip.Addr]{Interval: 10 * time.Second, Burst: 10, Total: rate.NewLimiter(25, 2500)},
+		wrongGuesses: throttle.Limiter[netip.Addr]{Interval: 10 * time.Second, Burst: 10, Total: rate.NewLimiter(25, 2500)},
 	}
 }
 
-// Run looks after each room until ctx ends, and then ends them all.
+// Run enforces each room's time limits and renews its reservation at the ingress. When ctx ends,
+// Run ends all rooms.
 func (rs *Rooms) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -86,7 +91,9 @@ func (rs *Rooms) Run(ctx context.Context) error {
 	}
 }
 
-// endWhenDue looks at the clock again and again, since timers stand still while a machine sleeps.
+// endWhenDue ends r when a time limit passes, the phone that created r signs out, the public name
+// is lost or changed, or ctx ends. It polls the clock, because timers stand still while a machine
+// sleeps.
 func (rs *Rooms) endWhenDue(ctx context.Context, r *room) {
 	for !r.hasEnded() {
 		select {
@@ -95,59 +102,68 @@ func (rs *Rooms) endWhenDue(ctx context.Context, r *room) {
 			rs.EndSession(r.id, false)
 		case <-time.After(time.Second):
 		}
+
 		address, err := rs.cfg.Address()
 		rs.mu.Lock()
 		if ctx.Err() != nil || err != nil || address.Origin != r.address.Origin {
-			rs.end(r, withdrawn)
-		} else if why := r.overdue(time.Now()); why != "" {
-			rs.end(r, why)
+			rs.endRoom(r, endedWithdrawn)
+		} else if reason := r.timeoutReason(time.Now()); reason != "" {
+			rs.endRoom(r, reason)
 		}
 		rs.mu.Unlock()
 	}
 }
 
-// holdAtIngress ignores failures. The pages notice a missing relay themselves, and say so.
+// holdAtIngress renews r's reservation at the TURN server until r ends, and then releases it.
+// Failures are ignored, because the pages notice a missing relay themselves and report it.
 func (rs *Rooms) holdAtIngress(ctx context.Context, r *room) {
-	request := proto.CloneOf(r.turn)
+	request := proto.CloneOf(r.turnRoom)
 	for !request.GetRelease() && retry.PauseOrWake(ctx, holdInterval, r.ended) {
 		request.Release = r.hasEnded()
 		_, _ = rs.cfg.HoldRoom(ctx, r.address.Ingress, request)
 	}
 }
 
-// end is called with rs.mu held. It does nothing to a room that has ended.
-func (rs *Rooms) end(r *room, why ending) {
+// endRoom ends r and records that in the audit log, unless r has already ended. rs.mu must be held.
+func (rs *Rooms) endRoom(r *room, reason endReason) {
 	if r.hasEnded() {
 		return
 	}
-	r.ending = why
+
+	r.endReason = reason
 	close(r.ended)
 	r.changed.Raise()
-	if r.opened.IsZero() {
-		rs.note(r, warrenv1.NoteKind_NOTE_KIND_NOTED, "the link was not used: "+why.sentence())
+
+	if r.openedAt.IsZero() {
+		rs.recordAudit(r, warrenv1.NoteKind_NOTE_KIND_NOTED, "the link was not used: "+reason.auditText())
 	} else {
-		rs.note(r, warrenv1.NoteKind_NOTE_KIND_ENDED, why.sentence())
+		rs.recordAudit(r, warrenv1.NoteKind_NOTE_KIND_ENDED, reason.auditText())
 	}
-	if len(rs.all)-len(rs.live()) > maxEnded {
+
+	// Forget the oldest ended room if there are too many.
+	if len(rs.all)-len(rs.liveRooms()) > maxEndedRooms {
 		oldest := slices.IndexFunc(rs.all, func(other *room) bool { return other != r && other.hasEnded() })
 		rs.all = slices.Delete(rs.all, oldest, oldest+1)
 	}
 }
 
-// live is called with rs.mu held.
-func (rs *Rooms) live() []*room { return slices.DeleteFunc(slices.Clone(rs.all), (*room).hasEnded) }
+// liveRooms returns the rooms that have not ended. rs.mu must be held.
+func (rs *Rooms) liveRooms() []*room {
+	return slices.DeleteFunc(slices.Clone(rs.all), (*room).hasEnded)
+}
 
-func (rs *Rooms) note(r *room, kind warrenv1.NoteKind, cause string) {
+func (rs *Rooms) recordAudit(r *room, kind warrenv1.NoteKind, cause string) {
 	rs.cfg.Host.Activity.Note(auditqueue.Event{
 		Kind: kind, Session: r.id, Technician: r.owner.Key, From: rs.cfg.Host.Machine.ID, Verb: Verb, Reason: r.reason, Cause: cause, Time: time.Now(),
 	})
 }
 
-// Sessions lists the rooms that have not ended. It leaves out their links, since colleagues read it.
+// Sessions lists the rooms that have not ended. It leaves out their links, because colleagues can
+// read the list.
 func (rs *Rooms) Sessions() (out []*warrenv1.Session) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	for _, r := range rs.live() {
+	for _, r := range rs.liveRooms() {
 		out = append(out, rs.sessionOf(r))
 	}
 	return out
@@ -155,7 +171,7 @@ func (rs *Rooms) Sessions() (out []*warrenv1.Session) {
 
 func (rs *Rooms) sessionOf(r *room) *warrenv1.Session {
 	detail := "with a guest"
-	if r.opened.IsZero() {
+	if r.openedAt.IsZero() {
 		detail = "the link waits"
 	}
 	return &warrenv1.Session{
@@ -164,17 +180,19 @@ func (rs *Rooms) sessionOf(r *room) *warrenv1.Session {
 	}
 }
 
-// EndSession ends the room with an ID and returns it, or nil if there is none.
-func (rs *Rooms) EndSession(id session.ID, byAnAdmin bool) *warrenv1.Session {
-	why := byTechnician
-	if byAnAdmin {
-		why = byAdmin
+// EndSession ends the room with the given ID and returns its session. It returns nil if no live
+// room has that ID.
+func (rs *Rooms) EndSession(id session.ID, byAdmin bool) *warrenv1.Session {
+	reason := endedByTechnician
+	if byAdmin {
+		reason = endedByAdmin
 	}
+
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	for _, r := range rs.live() {
+	for _, r := range rs.liveRooms() {
 		if r.id == id {
-			rs.end(r, why)
+			rs.endRoom(r, reason)
 			return rs.sessionOf(r)
 		}
 	}

@@ -74,9 +74,9 @@ func (f fixture) create(ctx context.Context) (guest, technician hello) {
 }
 
 // expect checks how a page is answered. "" says that it is seated.
-func (f fixture) expect(h hello, want string) attendance {
+func (f fixture) expect(h hello, want string) participant {
 	f.t.Helper()
-	at, answer := f.admit(h, remote)
+	at, answer := f.admitPage(h, remote)
 	if (answer == nil) != (want == "") || answer != nil && answer.Over != want {
 		f.t.Fatalf("%+v gets %+v, want %q", h, answer, want)
 	}
@@ -87,21 +87,21 @@ func TestALinkSurvivesPreviewsAndAdmitsOneGuest(t *testing.T) {
 	f := start(t, hosttest.New(t))
 	guest, _ := f.create(f.root())
 	for range 100 {
-		_, answer := f.admit(hello{Words: guest.Words, Key: rand.Text()}, remote)
-		if answer.State == nil || *answer.State != (state{Technician: "owner", Mesh: f.cfg.Host.Machine.MeshName}) {
+		_, answer := f.admitPage(hello{Words: guest.Words, Key: rand.Text()}, remote)
+		if answer.State == nil || *answer.State != (roomState{Technician: "owner", Mesh: f.cfg.Host.Machine.MeshName}) {
 			t.Fatalf("a preview gets %+v", answer)
 		}
 	}
 	first := f.expect(guest, "")
-	f.expect(hello{Words: guest.Words, Key: rand.Text(), Page: "thief"}, takenLink)
-	f.expect(hello{Key: guest.Key, Page: "a guest who poses as the technician"}, unknownLink)
+	f.expect(hello{Words: guest.Words, Key: rand.Text(), Page: "thief"}, refusedTakenLink)
+	f.expect(hello{Key: guest.Key, Page: "a guest who poses as the technician"}, refusedUnknownLink)
 	second := f.expect(guest, "")
-	f.leave(first)
-	if f.status(first).Over != replaced || f.status(second).State == nil {
+	f.freeSeat(first)
+	if f.statusMessage(first).Over != refusedReplaced || f.statusMessage(second).State == nil {
 		t.Error("the reloaded page has not taken the place of the first")
 	}
 	f.EndSession(first.room.id, true)
-	f.expect(guest, string(byAdmin))
+	f.expect(guest, string(endedByAdmin))
 	if !slices.Equal(f.audit.kinds, []warrenv1.NoteKind{warrenv1.NoteKind_NOTE_KIND_OPENED, warrenv1.NoteKind_NOTE_KIND_ENDED}) {
 		t.Errorf("the audit log has %v", f.audit.kinds)
 	}
@@ -118,9 +118,9 @@ func TestGuessingIsThrottled(t *testing.T) {
 		f.expect(present, "")
 		newcomer, _ := f.create(f.root())
 		for range 10 {
-			f.expect(hello{Words: "a-b-c-d", Key: rand.Text()}, unknownLink)
+			f.expect(hello{Words: "a-b-c-d", Key: rand.Text()}, refusedUnknownLink)
 		}
-		f.expect(newcomer, throttled)
+		f.expect(newcomer, refusedThrottled)
 		f.expect(present, "")
 		f.expect(technician, "")
 		time.Sleep(11 * time.Second)
@@ -134,7 +134,7 @@ func TestManyAddressesGetBoundedGuesses(t *testing.T) {
 		f := start(t, w)
 		answered := 0
 		for i := range 10_000 {
-			if _, answer := f.admit(hello{Words: "a-b-c-d", Key: rand.Text()}, fmt.Sprintf("[2001:db8:%x::1]:1", i)); answer.Over == unknownLink {
+			if _, answer := f.admitPage(hello{Words: "a-b-c-d", Key: rand.Text()}, fmt.Sprintf("[2001:db8:%x::1]:1", i)); answer.Over == refusedUnknownLink {
 				answered++
 			}
 		}
@@ -158,10 +158,10 @@ func TestRoomsEndByThemselves(t *testing.T) {
 		if len(f.Sessions()) != 1 {
 			t.Errorf("the sessions are %v", f.Sessions())
 		}
-		f.expect(late, string(expired))
-		f.expect(alone, string(away))
+		f.expect(late, string(endedExpired))
+		f.expect(alone, string(endedAway))
 		time.Sleep(8 * time.Hour)
-		f.expect(guest, string(tooLong))
+		f.expect(guest, string(endedTooLong))
 
 		for range 3 {
 			for range maxRooms {
@@ -172,7 +172,7 @@ func TestRoomsEndByThemselves(t *testing.T) {
 			}
 			time.Sleep(16 * time.Minute)
 		}
-		if list, _ := f.List(f.root(), nil); len(list.GetRooms()) != maxEnded {
+		if list, _ := f.List(f.root(), nil); len(list.GetRooms()) != maxEndedRooms {
 			t.Errorf("%d rooms are kept", len(list.GetRooms()))
 		}
 	})
@@ -218,7 +218,7 @@ func TestSocketsPassSignalsAndRefuseTheRest(t *testing.T) {
 	// next skips the states.
 	next := func(conn *websocket.Conn) string {
 		for {
-			var message toPage
+			var message serverMessage
 			if wsjson.Read(ctx, conn, &message) != nil {
 				return "closed"
 			}
@@ -235,22 +235,22 @@ func TestSocketsPassSignalsAndRefuseTheRest(t *testing.T) {
 	for i, messages := range [][]any{
 		{escaping},
 		{hello{Words: guest.Words, Page: "without a key"}},
-		{guest, fromPage{Device: &browserv1.ReportedDevice{Kind: "server"}}},
-		{guest, fromPage{Device: &browserv1.ReportedDevice{Kind: "phone", Model: "two\nlines"}}},
+		{guest, clientMessage{Device: &browserv1.ReportedDevice{Kind: "server"}}},
+		{guest, clientMessage{Device: &browserv1.ReportedDevice{Kind: "phone", Model: "two\nlines"}}},
 	} {
-		if got := next(dial(messages...)); got != malformed {
+		if got := next(dial(messages...)); got != refusedMalformed {
 			t.Errorf("case %d gets %s", i, got)
 		}
 	}
 	if got := next(dial(guest, map[string]string{"signal": strings.Repeat("x", maxMessage)})); got != "closed" {
 		t.Errorf("a large signal gets %s", got)
 	}
-	dial(guest, fromPage{Signal: json.RawMessage(`{"not":"SDP"}`)})
+	dial(guest, clientMessage{Signal: json.RawMessage(`{"not":"SDP"}`)})
 	if got := next(desk); got != `{"not":"SDP"}` {
 		t.Errorf("the technician gets %.80s", got)
 	}
-	dial(guest, fromPage{Stop: true})
-	if got := next(desk); got != string(byGuest) {
+	dial(guest, clientMessage{Stop: true})
+	if got := next(desk); got != string(endedByGuest) {
 		t.Errorf("the technician gets %s", got)
 	}
 }

@@ -23,138 +23,153 @@ const DefaultWait = 15 * time.Minute
 const (
 	maxWait  = 24 * time.Hour
 	maxRooms = 64
-	// maxReason is what the audit log keeps, in bytes.
-	maxReason  = 256
-	inviteLife = time.Hour
+	// maxReason is the longest reason that the audit log keeps, in bytes.
+	maxReason      = 256
+	inviteLifetime = time.Hour
 )
 
-// Create implements AssistService.
+// Create implements AssistService. It makes a room that waits for its guest.
 func (rs *Rooms) Create(ctx context.Context, request *browserv1.CreateRoomRequest) (*browserv1.Room, error) {
-	// Nothing is signed, but the guest is told that this technician asks.
+	// Nothing is signed here. The caller must still be the technician in person, because the guest
+	// is told that this technician is asking.
 	technician, _, err := rs.cfg.Host.Caller.Person(ctx)
 	if err != nil {
 		return nil, err
 	}
-	longest := maxWait
-	if caller.PasskeyOf(ctx).Name != "" { // a stolen phone must not lay in links beyond its sign-in
-		longest = DefaultWait
+
+	waitLimit := maxWait
+	// A stolen phone must not be able to stock up on links that outlast its sign-in.
+	if caller.PasskeyOf(ctx).Name != "" {
+		waitLimit = DefaultWait
 	}
-	if request.GetWaitMs() < 0 || request.GetWaitMs() > longest.Milliseconds() {
+	if request.GetWaitMs() < 0 || request.GetWaitMs() > waitLimit.Milliseconds() {
 		return nil, fault.New(fault.Invalid, "a link can wait for at most 24 hours, or 15 minutes if a phone makes it").Try("--for 15m")
 	}
 	if !identity.ValidText(request.GetReason(), maxReason) {
 		return nil, fault.New(fault.Invalid, "the reason has to be one line of at most %d bytes", maxReason).Try("a shorter one")
 	}
+
 	address, err := rs.cfg.Address()
 	if err != nil {
 		return nil, err
 	}
-	turn := turnserver.NewRoom()
-	held, err := rs.cfg.HoldRoom(ctx, address.Ingress, turn)
+	turnRoom := turnserver.NewRoom()
+	reservation, err := rs.cfg.HoldRoom(ctx, address.Ingress, turnRoom)
 	if err != nil {
 		return nil, err
 	}
+
 	now := wallClock()
 	wait := cmp.Or(time.Duration(request.GetWaitMs())*time.Millisecond, DefaultWait)
 	r := &room{
-		id: session.NewID(), words: drawWords(), reason: request.GetReason(), owner: technician, passkey: caller.PasskeyOf(ctx), address: address,
-		turn: turn, udpPort: held.GetUdpPort(), created: now, expires: now.Add(wait), ended: make(chan struct{}), technician: seat{key: rand.Text()},
+		id: session.NewID(), words: randomWords(), reason: request.GetReason(), owner: technician, passkey: caller.PasskeyOf(ctx), address: address,
+		turnRoom: turnRoom, udpPort: reservation.GetUdpPort(), created: now, expires: now.Add(wait), ended: make(chan struct{}), technician: seat{key: rand.Text()},
 	}
-	answer := r.describe()
-	if err := rs.add(r); err != nil {
-		turn.Release = true
-		_, _ = rs.cfg.HoldRoom(ctx, address.Ingress, turn) // it would lapse by itself
+	response := r.toProto()
+	if err := rs.addRoom(r); err != nil {
+		turnRoom.Release = true
+		// If the release fails, the reservation expires by itself.
+		_, _ = rs.cfg.HoldRoom(ctx, address.Ingress, turnRoom)
 		return nil, err
 	}
+
 	select {
 	case rs.created <- r:
-		return answer, nil
+		return response, nil
 	case <-ctx.Done():
 		rs.EndSession(r.id, false)
 		return nil, ctx.Err()
 	}
 }
 
-func (rs *Rooms) add(r *room) error {
+func (rs *Rooms) addRoom(r *room) error {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	if len(rs.live()) >= maxRooms {
+	if len(rs.liveRooms()) >= maxRooms {
 		return fault.New(fault.Conflict, "you have %d links and guests, which is the limit", maxRooms).Try("warren sessions, and end one")
 	}
 	rs.all = append(rs.all, r)
 	return nil
 }
 
-// List implements AssistService.
+// List implements AssistService. The newest room comes first.
 func (rs *Rooms) List(ctx context.Context, _ *browserv1.ListRoomsRequest) (*browserv1.ListRoomsResponse, error) {
 	if _, err := rs.cfg.Host.Caller.Who(ctx); err != nil {
 		return nil, err
 	}
+
 	_, err := rs.cfg.Address()
 	out := &browserv1.ListRoomsResponse{Published: err == nil}
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	for _, r := range slices.Backward(rs.shown(ctx)) {
-		out.Rooms = append(out.Rooms, r.describe())
+	for _, r := range slices.Backward(rs.visibleRooms(ctx)) {
+		out.Rooms = append(out.Rooms, r.toProto())
 	}
 	return out, nil
 }
 
-// shown is called with rs.mu held. A phone gets only the rooms that it has made, since the links
-// of the others would outlast its passkey.
-func (rs *Rooms) shown(ctx context.Context) []*room {
+// visibleRooms returns the rooms that the caller may see. A phone sees only the rooms that it
+// created, because the links of other rooms would stay valid after its passkey is removed. rs.mu
+// must be held.
+func (rs *Rooms) visibleRooms(ctx context.Context) []*room {
 	passkey := caller.PasskeyOf(ctx)
 	return slices.DeleteFunc(slices.Clone(rs.all), func(r *room) bool { return passkey.Name != "" && r.passkey != passkey })
 }
 
-// find returns the room whose ID begins with id, and its description.
-func (rs *Rooms) find(ctx context.Context, id string) (*room, *browserv1.Room, error) {
+// findRoom returns the room whose ID begins with idPrefix. It also returns a snapshot of the room,
+// which can be read without holding rs.mu.
+func (rs *Rooms) findRoom(ctx context.Context, idPrefix string) (*room, *browserv1.Room, error) {
 	if _, err := rs.cfg.Host.Caller.Who(ctx); err != nil {
 		return nil, nil, err
 	}
+
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	found := slices.DeleteFunc(rs.shown(ctx), func(r *room) bool { return !strings.HasPrefix(r.id.String(), strings.ToLower(id)) })
+	matches := slices.DeleteFunc(rs.visibleRooms(ctx), func(r *room) bool { return !strings.HasPrefix(r.id.String(), strings.ToLower(idPrefix)) })
 	switch {
-	case id == "" || len(found) == 0:
+	case idPrefix == "" || len(matches) == 0:
 		return nil, nil, fault.New(fault.NotFound, "there is no session of quick support with that ID").Try("warren assist list")
-	case len(found) > 1:
-		return nil, nil, fault.New(fault.Invalid, "%d sessions begin with %q", len(found), id).Try("more of the ID")
+	case len(matches) > 1:
+		return nil, nil, fault.New(fault.Invalid, "%d sessions begin with %q", len(matches), idPrefix).Try("more of the ID")
 	}
-	return found[0], found[0].describe(), nil
+	return matches[0], matches[0].toProto(), nil
 }
 
 // End implements AssistService.
 func (rs *Rooms) End(ctx context.Context, request *browserv1.EndRoomRequest) (*browserv1.Room, error) {
-	r, _, err := rs.find(ctx, request.GetId())
+	r, _, err := rs.findRoom(ctx, request.GetId())
 	if err != nil {
 		return nil, err
 	}
+
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	rs.end(r, byTechnician)
-	return r.describe(), nil
+	rs.endRoom(r, endedByTechnician)
+	return r.toProto(), nil
 }
 
-// Invite implements AssistService.
+// Invite implements AssistService. It creates a single-use invite to the mesh, and shows it on the
+// guest's page.
 func (rs *Rooms) Invite(ctx context.Context, request *browserv1.InviteGuestRequest) (*browserv1.Room, error) {
-	r, found, err := rs.find(ctx, request.GetId())
+	r, snapshot, err := rs.findRoom(ctx, request.GetId())
 	if err != nil {
 		return nil, err
 	}
-	if found.GetState() != "open" {
+	if snapshot.GetState() != "open" {
 		return nil, fault.New(fault.Conflict, "no guest is in that session").Try("warren invite --owner-device, and send its link")
 	}
+
 	invite, err := rs.cfg.Invites.Create(ctx, &warrenv1.CreateInviteRequest{
-		Role: "device", OwnerDevice: true, Support: "screen", Customer: request.GetCustomer(), Uses: 1, Expires: int64(inviteLife.Seconds()),
+		Role: "device", OwnerDevice: true, Support: "screen", Customer: request.GetCustomer(), Uses: 1, Expires: int64(inviteLifetime.Seconds()),
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	r.invite = invite.GetLink()
+	r.inviteLink = invite.GetLink()
 	r.changed.Raise()
-	rs.note(r, warrenv1.NoteKind_NOTE_KIND_NOTED, "showed the guest the invite "+invite.GetId())
-	return r.describe(), nil
+	rs.recordAudit(r, warrenv1.NoteKind_NOTE_KIND_NOTED, "showed the guest the invite "+invite.GetId())
+	return r.toProto(), nil
 }

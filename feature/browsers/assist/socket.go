@@ -14,43 +14,47 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// SocketPath is the WebSocket of both pages.
+// SocketPath is the URL path of the WebSocket, for both the guest's and the technician's page.
 const SocketPath = "/assist/socket"
 
 const (
-	// heartbeat is how often a page gets its state and a ping.
-	heartbeat = 5 * time.Second
-	// pageTimeout bounds the wait for a first message, a write and a pong.
+	// heartbeatInterval is how often a page is sent a ping and the room's state.
+	heartbeatInterval = 5 * time.Second
+	// pageTimeout bounds each wait for a page: for its first message, for a write and for a pong.
 	pageTimeout = 10 * time.Second
-	// messageRate is how many messages of a page are read in a second, after a burst.
+	// messageRate is how many messages a second are read from a page, after an initial burst.
 	messageRate = 20
 )
 
 var errMalformed = errors.New("the page has sent what it may not")
 
-// ServeHTTP answers SocketPath. The library refuses pages of other origins.
+// ServeHTTP serves a page's WebSocket at SocketPath. The websocket library refuses pages from other
+// origins.
 func (rs *Rooms) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	conn, err := websocket.Accept(w, r, nil)
 	if err != nil {
-		return // Accept has answered
+		return // Accept has already sent the error
 	}
 	defer func() { _ = conn.CloseNow() }()
+
 	h, err := readHello(r.Context(), conn)
 	if err != nil {
-		_ = sendLast(r.Context(), conn, toPage{Over: malformed})
+		_ = sendAndClose(r.Context(), conn, serverMessage{Over: refusedMalformed})
 		return
 	}
-	at, answer := rs.admit(h, r.RemoteAddr)
-	if answer != nil {
-		_ = sendLast(r.Context(), conn, *answer)
+	p, lastMessage := rs.admitPage(h, r.RemoteAddr)
+	if lastMessage != nil {
+		_ = sendAndClose(r.Context(), conn, *lastMessage)
 		return
 	}
-	defer rs.leave(at)
-	// The room ends with the server, and the page is still to be told so.
+	defer rs.freeSeat(p)
+
+	// The request's context ends when the server stops. The room then ends too, and the page must
+	// still be told so. That is why the cancellation is ignored here.
 	g, ctx := errgroup.WithContext(context.WithoutCancel(r.Context()))
-	g.Go(func() error { return rs.receive(ctx, conn, at) })
-	g.Go(func() error { return rs.inform(ctx, conn, at) })
-	_ = g.Wait() // a page that has lost its connection makes another
+	g.Go(func() error { return rs.readLoop(ctx, conn, p) })
+	g.Go(func() error { return rs.writeLoop(ctx, conn, p) })
+	_ = g.Wait() // a page that has lost its connection reconnects
 }
 
 func readHello(ctx context.Context, conn *websocket.Conn) (h hello, err error) {
@@ -58,119 +62,131 @@ func readHello(ctx context.Context, conn *websocket.Conn) (h hello, err error) {
 	defer cancel()
 	conn.SetReadLimit(maxHello)
 	err = wsjson.Read(ctx, conn, &h)
-	if err == nil && !h.valid() {
+	if err == nil && !h.isValid() {
 		err = errMalformed
 	}
 	return h, err
 }
 
-// receive acts on a page's messages until its connection fails.
-func (rs *Rooms) receive(ctx context.Context, conn *websocket.Conn, at attendance) error {
+// readLoop reads and applies a page's messages until the connection fails.
+func (rs *Rooms) readLoop(ctx context.Context, conn *websocket.Conn, p participant) error {
 	conn.SetReadLimit(maxMessage)
-	pace := rate.NewLimiter(messageRate, signalQueue)
-	for pace.Wait(ctx) == nil {
-		var message fromPage
+	limiter := rate.NewLimiter(messageRate, maxQueuedSignals)
+	for limiter.Wait(ctx) == nil {
+		var message clientMessage
 		if err := wsjson.Read(ctx, conn, &message); err != nil {
 			return err
 		}
-		signals, err := rs.apply(message, at)
+
+		otherQueue, err := rs.applyMessage(message, p)
 		if err != nil {
-			return sendLast(ctx, conn, toPage{Over: malformed})
+			return sendAndClose(ctx, conn, serverMessage{Over: refusedMalformed})
 		}
-		if signals == nil {
+		if otherQueue == nil {
 			continue
 		}
+
 		select {
-		case signals <- message.Signal:
-		default: // a lost signal makes the guest's page call again
+		case otherQueue <- message.Signal:
+		default: // the queue is full; a lost signal makes the guest's page start a new WebRTC call
 		}
 	}
 	return ctx.Err()
 }
 
-// apply changes the room as a message asks. For a signal it returns the other page's queue.
-func (rs *Rooms) apply(message fromPage, at attendance) (chan<- json.RawMessage, error) {
+// applyMessage changes the room as a page's message asks. If the message is a signal to forward,
+// applyMessage returns the other page's queue. Otherwise it returns a nil queue.
+func (rs *Rooms) applyMessage(message clientMessage, p participant) (chan<- json.RawMessage, error) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	r := at.room
-	isGuest := at.seat == &r.guest
-	other := r.opposite(at.seat).page
+
+	r := p.room
+	isGuest := p.seat == &r.guest
+	otherPage := r.otherSeat(p.seat).page
 	switch {
-	case r.hasEnded() || at.seat.page != at.page:
+	// Ignore the message if the room has ended or the page has lost its seat.
+	case r.hasEnded() || p.seat.page != p.page:
 	case message.Stop && isGuest:
-		rs.end(r, byGuest)
+		rs.endRoom(r, endedByGuest)
 	case message.Stop:
-		rs.end(r, byTechnician)
-	case message.Device != nil && (!isGuest || !validDevice(message.Device)):
+		rs.endRoom(r, endedByTechnician)
+	case message.Device != nil && (!isGuest || !isValidDevice(message.Device)):
 		return nil, errMalformed
-	case message.Device != nil && r.device == nil: // it cannot change after the technician has read it
+	case message.Device != nil && r.device == nil:
+		// Only the first report counts, so that it cannot change after the technician has read it.
 		r.device = message.Device
-		r.reported = wallClock()
+		r.reportedAt = wallClock()
 		r.changed.Raise()
-	case message.Signal != nil && other != nil:
-		return other.signals, nil
+	case message.Signal != nil && otherPage != nil:
+		return otherPage.signals, nil
 	}
 	return nil, nil
 }
 
-// inform sends a page its state and the other page's signals, until either the room or the
-// connection ends.
-func (rs *Rooms) inform(ctx context.Context, conn *websocket.Conn, at attendance) error {
-	ticker := time.NewTicker(heartbeat)
+// writeLoop sends a page the room's state and the other page's signals, until either the room or
+// the connection ends.
+func (rs *Rooms) writeLoop(ctx context.Context, conn *websocket.Conn, p participant) error {
+	ticker := time.NewTicker(heartbeatInterval)
 	defer ticker.Stop()
-	changed := at.room.changed.Watch()
-	next := rs.status(at)
+
+	changed := p.room.changed.Watch()
+	next := rs.statusMessage(p)
 	for next.Over == "" {
-		if err := send(ctx, conn, next); err != nil {
+		if err := sendMessage(ctx, conn, next); err != nil {
 			return err
 		}
+
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case signal := <-at.page.signals:
-			next = toPage{Signal: signal}
+		case signal := <-p.page.signals:
+			next = serverMessage{Signal: signal}
 		case <-changed:
-			changed = at.room.changed.Watch()
-			next = rs.status(at)
+			changed = p.room.changed.Watch()
+			next = rs.statusMessage(p)
 		case <-ticker.C:
-			if err := ping(ctx, conn); err != nil {
+			if err := pingPage(ctx, conn); err != nil {
 				return err
 			}
-			next = rs.status(at)
+			next = rs.statusMessage(p)
 		}
 	}
-	return sendLast(ctx, conn, next)
+
+	return sendAndClose(ctx, conn, next)
 }
 
-func (rs *Rooms) status(at attendance) toPage {
+// statusMessage returns the room's state for p, or a last message if the room has ended or p has
+// lost its seat.
+func (rs *Rooms) statusMessage(p participant) serverMessage {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	switch {
-	case at.room.hasEnded():
-		return toPage{Over: string(at.room.ending)}
-	case at.seat.page != at.page:
-		return toPage{Over: replaced}
+	case p.room.hasEnded():
+		return serverMessage{Over: string(p.room.endReason)}
+	case p.seat.page != p.page:
+		return serverMessage{Over: refusedReplaced}
 	}
-	return toPage{State: rs.stateFor(at.room, at.seat)}
+	return serverMessage{State: rs.stateFor(p.room, p.seat)}
 }
 
-func send(ctx context.Context, conn *websocket.Conn, message toPage) error {
+func sendMessage(ctx context.Context, conn *websocket.Conn, message serverMessage) error {
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
 	return wsjson.Write(ctx, conn, message)
 }
 
-// sendLast closes the connection behind a message, and always returns an error.
-func sendLast(ctx context.Context, conn *websocket.Conn, message toPage) error {
-	if err := send(ctx, conn, message); err != nil {
+// sendAndClose sends a last message and closes the connection. It always returns an error.
+func sendAndClose(ctx context.Context, conn *websocket.Conn, message serverMessage) error {
+	if err := sendMessage(ctx, conn, message); err != nil {
 		return err
 	}
 	_ = conn.Close(websocket.StatusNormalClosure, "")
 	return net.ErrClosed
 }
 
-// ping notices a page whose network is gone. Browsers answer it even for a tab in the background.
-func ping(ctx context.Context, conn *websocket.Conn) error {
+// pingPage returns an error if the page has lost its network. Browsers answer pings even for a tab
+// in the background.
+func pingPage(ctx context.Context, conn *websocket.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
 	return conn.Ping(ctx)

@@ -28,9 +28,9 @@ solo sport station steak student studio sultan super sushi symbol system talent 
 tennis terrier texas ticket tiger toast tofu tornado tourist trainer trick tuba tunnel turbine
 uniform vase venus video villa vitamin warm wild wind winter wolf yoga zebra zoo`
 
-// drawWords returns four random words with dashes between them, which hold 32 bits. They differ,
-// since a listener takes a word that is said twice for one.
-func drawWords() string {
+// randomWords returns four random words, joined by dashes, which hold 32 bits. The words all
+// differ, because a listener who hears the same word twice would write it down once.
+func randomWords() string {
 	all := strings.Fields(vocabulary)
 	var words []string
 	for len(words) < 4 {
