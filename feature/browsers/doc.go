@@ -6,7 +6,8 @@
 // TLS ends on the technician's node, which alone has the certificate's key. Nothing listens
 // until the ingress has the option --ingress and the technician has published a name.
 //
-// Under the name, package assist keeps the rooms of quick support, whose pictures package
-// turnserver relays where it has to. Package passkey signs phones in to the pages that web/console
-// serves outside. DESIGN.md gives the reasons.
+// Two services run under the public name. Package assist keeps the rooms of quick support, and
+// package turnserver relays their video when the browsers have no direct path. Package passkey
+// signs phones in to the pages that web/console serves outside the mesh. DESIGN.md gives the
+// reasons for this design.
 package browsers

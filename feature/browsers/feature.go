@@ -14,29 +14,32 @@ import (
 	"warren/node/rawconn"
 )
 
-// Feature returns the feature, and its rooms for the lists of sessions.
+// Feature returns the browsers feature. It also returns the rooms of quick support, so that the
+// lists of sessions can include them.
 func Feature(needs assist.Needs) (host.Feature, *assist.Rooms) {
-	kernel := new(host.Host)
-	router := &ingress.Router{Host: kernel}
-	publisher := &publish.Publisher{Host: kernel, AskIngress: router.Ask, HoldRoom: router.HoldRoomAt}
+	// All components share this pointer to the node's core. Open fills it in later.
+	core := new(host.Host)
+	router := &ingress.Router{Host: core}
+	publisher := &publish.Publisher{Host: core, AskIngress: router.Ask, HoldRoom: router.HoldRoomAt}
 	router.DeliverHere = publisher.Accept
-	rooms := assist.New(assist.Config{Needs: needs, Host: kernel, Address: publisher.Address, HoldRoom: router.HoldRoomAt})
-	passkeys := &passkey.Store{Host: kernel, Site: publisher}
+	rooms := assist.New(assist.Config{Needs: needs, Host: core, Address: publisher.Address, HoldRoom: router.HoldRoomAt})
+	passkeys := &passkey.Store{Host: core, Site: publisher}
 
-	// These are all the routes under the public name. Most machines never need them.
+	// These are all the routes under the public name. They are built at the first request, because
+	// most machines never need them.
 	routes := sync.OnceValue(func() http.Handler {
 		mux := http.NewServeMux()
 		mux.Handle(assist.SocketPath, rooms)
 		mux.Handle(passkeys.SignInRoute())
-		if kernel.Console != nil {
-			mux.Handle("/", kernel.Console.Outside(passkeys))
+		if core.Console != nil {
+			mux.Handle("/", core.Console.Outside(passkeys))
 		}
 		return mux
 	})
 	publisher.Pages = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { routes().ServeHTTP(w, r) })
 
 	return host.Feature{
-		Open: func(h host.Host) { *kernel = h },
+		Open: func(h host.Host) { *core = h },
 		Parts: func() ([]host.Part, error) {
 			return []host.Part{
 				{Name: "ingress", Run: router.Run, Optional: true},
