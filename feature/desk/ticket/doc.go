@@ -1,19 +1,22 @@
-// Package ticket has the events of the help desk, what follows from them, and their files.
+// Package ticket defines the events of the help desk, computes a ticket's state from its events,
+// and stores the events in files.
 //
-// A ticket is a set of signed events. Fold gives the same state for the same set, in whatever
-// order it arrived, so two copies merge by their union and never conflict:
+// A ticket is a set of signed events. Fold computes the same state from the same set, in whatever
+// order the events arrived. Two copies of a ticket therefore merge by their union, and never
+// conflict. These rules decide the state:
 //
-//   - Some events call for an answer: the opening, a reply, an alert, a reopening. An answer and a
-//     closing say how many calls their author has seen. A call that nobody has seen keeps the
-//     ticket open.
+//   - A "call" is an event that calls for an answer: the opening, a reply, an alert or a reopening.
+//     An answer or a closing says how many calls its author had seen. A call that nobody has seen
+//     keeps the ticket open.
 //   - The latest assignment counts.
 //
-// Times are those at which a controller took an event, the earliest where several did. They are
-// not signed, and neither is an alert's severity. A machine's own clock decides nothing.
+// An event's time is the time at which a controller received it, or the earliest such time if
+// several controllers did. That time is not signed, and neither is an alert's severity. A machine's
+// own clock decides nothing.
 //
 // A Store keeps one file for each ticket, with one line for each event. In memory it has only
-// summaries, and a journal of the tickets that have changed. It erases a customer's events up to a
-// time, by the earlier of their signed time and the controller's.
+// summaries, and a journal of the tickets that have changed. It can erase a customer's events up to
+// a given time, and judges each event by the earlier of its signed time and its received time.
 //
 // The package does not decide who may read or write a ticket.
 package ticket

@@ -9,47 +9,53 @@ import (
 // milliseconds.
 type Erasures map[string]int64
 
-// Erase deletes what the erasures cover, and has Add leave it out from now on. A ticket whose file
-// cannot be changed stays, and the next call tries it again. The error names one such ticket.
+// Erase deletes the records that the erasures cover, and makes Add ignore such records from now on.
+// If a ticket's file cannot be changed, the ticket stays, and the next call tries again. The error
+// names one such ticket.
 func (s *Store) Erase(erasures Erasures) error {
-	s.files.Lock()
+	s.filesMu.Lock()
 	s.erasures = erasures
-	s.files.Unlock()
+	s.filesMu.Unlock()
 
 	var ids []string
 	s.Each(func(id string, t Summary) {
-		if erasures.cover(t.customer, t.earliest) {
+		if erasures.covers(t.customer, t.earliestTime) {
 			ids = append(ids, id)
 		}
 	})
+
 	var failure error
 	for _, id := range ids {
-		if err := s.add(id, nil); err != nil {
+		// Rewriting a ticket drops its erased records.
+		if err := s.updateTicket(id, nil); err != nil {
 			failure = fmt.Errorf("erase ticket %s: %w", id, err)
 		}
 	}
 	return failure
 }
 
-func (e Erasures) cover(customer string, time int64) bool {
+func (e Erasures) covers(customer string, time int64) bool {
 	until, found := e[customer]
 	return found && time <= until
 }
 
-// filter returns a function that tells which of the records of one ticket are erased. An alert's
-// ticket has the same id after an erasure, so the newer records stay if one of them opens it again.
-func (e Erasures) filter(records []Record) (erased func(Record) bool) {
+// erasedFunc takes the records of one ticket, and returns a function that reports whether one of
+// them is erased. Normally the whole ticket is erased. But an alert's ticket keeps its ID after an
+// erasure, so the records after the erasure time stay if one of them opens the ticket again.
+func (e Erasures) erasedFunc(records []Record) (isErased func(Record) bool) {
 	customer := customerOf(records)
 	if _, found := e[customer]; !found {
 		return func(Record) bool { return false }
 	}
-	old := func(r Record) bool { return e.cover(customer, r.earliest()) }
-	openedSince := slices.ContainsFunc(records, func(r Record) bool { return Opens(r.Body.GetKind()) && !old(r) })
-	return func(r Record) bool { return old(r) || !openedSince }
+
+	isOld := func(r Record) bool { return e.covers(customer, r.earliestTime()) }
+	openedSince := slices.ContainsFunc(records, func(r Record) bool { return Opens(r.Body.GetKind()) && !isOld(r) })
+	return func(r Record) bool { return isOld(r) || !openedSince }
 }
 
-// customerOf believes only the events from which a ticket's id follows, since the id binds the
-// customer. It is empty where the records have no such event.
+// customerOf returns the customer of the ticket that the records belong to. It trusts only the
+// events from which the ticket's ID is derived, because the ID binds the customer. It returns "" if
+// there is no such event.
 func customerOf(records []Record) string {
 	for _, r := range records {
 		if kind := r.Body.GetKind(); Opens(kind) || kind == Resolved {
@@ -59,6 +65,6 @@ func customerOf(records []Record) string {
 	return ""
 }
 
-// earliest is the time by which an erasure judges a record. The signed time catches an event that
-// is delivered again, and the controller's time an author whose clock is ahead.
-func (r Record) earliest() int64 { return min(r.Body.GetTime(), r.GetReceived()) }
+// earliestTime returns the time that is compared with an erasure's time. The signed time catches an
+// old event that is delivered again. The received time catches an author whose clock is ahead.
+func (r Record) earliestTime() int64 { return min(r.Body.GetTime(), r.GetReceived()) }

@@ -32,52 +32,55 @@ const (
 	Assigned = "assigned"
 	Closed   = "closed"
 	Reopened = "reopened"
-	// Addressed changes where answers are mailed to. It is signed as a Note with this word as its title,
-	// because a version that does not know a kind refuses the whole ticket.
+	// Addressed changes the address to which answers are mailed. It is signed as a Note with the
+	// title "addressed", because an older version that meets an unknown kind refuses the whole
+	// ticket.
 	Addressed = "addressed"
 )
 
-// Bounds of an event's texts, in bytes.
+// Limits on the length of an event's texts, in bytes.
 const (
 	MaxTitle = 200
 	MaxText  = 8000
 	maxName  = 254
 )
 
-// An id is the prefix and 50 bits in Crockford's base 32, which has no letters that look like digits.
+// A ticket's ID is Prefix followed by 50 bits in Crockford's base 32, which has no letters that
+// look like digits.
 const (
 	Prefix   = "T-"
 	alphabet = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 	idLength = len(Prefix) + 10
 )
 
-// Opens reports whether a kind can be the first event of a ticket.
+// IsOpening reports whether an event of this kind can be the first event of a ticket.
 func Opens(kind string) bool { return kind == Requested || kind == Alerted || kind == Opened }
 
-// ByMachine reports whether the requester's machine signs a kind.
+// IsByMachine reports whether events of this kind are signed by the requester's machine.
 func ByMachine(kind string) bool { return kind == Requested || kind == Reply }
 
-// ByTechnician reports whether a technician signs a kind.
+// IsByTechnician reports whether events of this kind are signed by a technician.
 func ByTechnician(kind string) bool {
 	return slices.Contains([]string{Opened, Note, Answer, Assigned, Closed, Reopened}, kind)
 }
 
-// Internal reports whether only technicians see a kind.
+// IsInternal reports whether events of this kind are shown only to technicians.
 func Internal(kind string) bool { return kind == Note || kind == Assigned }
 
-// ValidID reports whether a text has the form of an id, which makes it safe as a file name.
+// ValidID reports whether id has the form of a ticket's ID, which makes it safe as a file name.
 func ValidID(id string) bool {
 	rest, found := strings.CutPrefix(id, Prefix)
 	return found && len(id) == idLength && strings.Trim(rest, alphabet) == ""
 }
 
-// Typed makes an id, or its beginning, of what a person has typed.
-func Typed(word string) string {
-	return Prefix + strings.TrimPrefix(strings.ToUpper(strings.TrimSpace(word)), Prefix)
+// NormalizeID returns the standard form of an ID, or the beginning of one, that a person has typed.
+func Typed(typed string) string {
+	return Prefix + strings.TrimPrefix(strings.ToUpper(strings.TrimSpace(typed)), Prefix)
 }
 
-// IDOf is the id of the ticket that an event opens. Nobody can choose it, so a machine cannot
-// take over another's ticket. An alert has one ticket, whoever opens it.
+// IDOf returns the ID of the ticket that e opens. The ID is a hash that nobody can choose, so a
+// machine cannot take over another machine's ticket. An alert's ticket has the same ID whoever
+// opens it.
 func IDOf(e *deskv1.TicketEvent, signer ed25519.PublicKey) string {
 	seed := fmt.Sprintf("alert %q %q", e.GetAlert(), e.GetCustomer())
 	if e.GetAlert() == "" {
@@ -87,24 +90,26 @@ func IDOf(e *deskv1.TicketEvent, signer ed25519.PublicKey) string {
 	return (Prefix + base32.NewEncoding(alphabet).EncodeToString(sum[:]))[:idLength]
 }
 
-// Clean drops what could drive a terminal or turn text around, and keeps line breaks.
+// CleanText removes the characters that could control a terminal or reverse the direction of text.
+// It keeps line breaks, turns tabs into spaces and trims the ends.
 func Clean(text string) string {
 	return strings.TrimSpace(strings.Map(func(r rune) rune {
 		switch {
 		case r == '\t':
 			return ' '
-		case hostile(r):
+		case isUnsafeRune(r):
 			return -1
 		}
 		return r
 	}, text))
 }
 
-func hostile(r rune) bool {
+func isUnsafeRune(r rune) bool {
 	return r != '\n' && (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r))
 }
 
-// Sign cleans an event's texts, gives an opening its id, and signs it.
+// Sign cleans the texts of e in place, sets its ticket ID if that is derived from the event, and
+// signs it.
 func Sign(e *deskv1.TicketEvent, mesh identity.MeshID, key ed25519.PrivateKey) (*warrenv1.Statement, error) {
 	e.Mesh = mesh[:]
 	e.Text = Clean(e.GetText())
@@ -114,17 +119,19 @@ func Sign(e *deskv1.TicketEvent, mesh identity.MeshID, key ed25519.PrivateKey) (
 		public, _ := key.Public().(ed25519.PublicKey)
 		e.Ticket = IDOf(e, public)
 	}
-	if err := check(e); err != nil {
+
+	if err := checkWellFormed(e); err != nil {
 		return nil, err
 	}
 	return identity.Sign(identity.TypeTicketEvent, e, key)
 }
 
-// check refuses an event that is malformed, whoever has signed it.
-func check(e *deskv1.TicketEvent) error {
-	notOneLine := func(s string) bool {
-		return len(s) > maxName || strings.ContainsFunc(s, hostile) || strings.Contains(s, "\n")
+// checkWellFormed returns an error if e is malformed. It does not look at the signature.
+func checkWellFormed(e *deskv1.TicketEvent) error {
+	isBadField := func(s string) bool {
+		return len(s) > maxName || strings.ContainsFunc(s, isUnsafeRune) || strings.Contains(s, "\n")
 	}
+
 	switch kind := e.GetKind(); {
 	case Opens(kind) && e.GetTitle() == "":
 		return fault.New(fault.Invalid, "a ticket needs a title").Try("a few words on what is wrong")
@@ -134,33 +141,36 @@ func check(e *deskv1.TicketEvent) error {
 		return fault.New(fault.Invalid, "the text has %d bytes, but may have at most %d", len(e.GetText()), MaxText).Try("a shorter text")
 	case e.GetText() == "" && (kind == Reply || kind == Note || kind == Answer):
 		return fault.New(fault.Invalid, "the text is empty").Try("again with a text")
-	case e.GetMail() != "" && !plainAddress(e.GetMail()):
+	case e.GetMail() != "" && !isBareAddress(e.GetMail()):
 		return fault.New(fault.Invalid, "%.80q is not a mail address", e.GetMail()).Try("one like ann@example.com")
-	case !ValidID(e.GetTicket()), e.GetId() != "", e.GetSeverity() != "", strings.ContainsFunc(e.GetText(), hostile),
-		slices.ContainsFunc([]string{e.GetTitle(), e.GetAuthor(), e.GetAssignee(), e.GetCustomer(), e.GetMachine(), e.GetDevice(), e.GetAlert(), e.GetMail()}, notOneLine):
+	case !ValidID(e.GetTicket()), e.GetId() != "", e.GetSeverity() != "", strings.ContainsFunc(e.GetText(), isUnsafeRune),
+		slices.ContainsFunc([]string{e.GetTitle(), e.GetAuthor(), e.GetAssignee(), e.GetCustomer(), e.GetMachine(), e.GetDevice(), e.GetAlert(), e.GetMail()}, isBadField):
 		return fault.New(fault.Invalid, "the ticket's event is malformed").Try("warren tickets --help")
 	}
 	return nil
 }
 
-func plainAddress(text string) bool {
+// isBareAddress reports whether text is a mail address alone, without a display name or brackets.
+func isBareAddress(text string) bool {
 	a, err := mail.ParseAddress(text)
 	return err == nil && a.Address == text
 }
 
-// Record is an event with its signature and the time at which a controller took it.
+// Record is a signed event, together with the time at which a controller received it.
 type Record struct {
 	*deskv1.TicketRecord
+	// Body is the decoded event.
 	Body *deskv1.TicketEvent
+	// Hash identifies the event.
 	Hash [32]byte
 }
 
-// changesAddress reports whether the record is the note that stands for Addressed.
+// changesAddress reports whether r is an Addressed event, which is signed as a Note.
 func (r Record) changesAddress() bool {
 	return r.Body.GetKind() == Note && r.Body.GetTitle() == Addressed
 }
 
-// Signer is the key that has signed the event.
+// Signer returns the key that signed the event.
 func (r Record) Signer() ed25519.PublicKey { return r.GetEvent().GetSignatures()[0].GetKey() }
 
 // Decode reads a record without verifying it.
@@ -172,44 +182,48 @@ func Decode(m *deskv1.TicketRecord) (Record, error) {
 	return r, nil
 }
 
-// Verify checks what stays true of an event, also after its author was revoked: it is well
-// formed, and signed by a technician, machine or controller of the mesh, as its kind requires.
+// Verify decodes a record, and checks that its event is well formed and is signed by a technician,
+// machine or controller of the mesh, as its kind requires. An event stays valid after its author
+// has been revoked.
 func Verify(m *deskv1.TicketRecord, log *trust.Log) (Record, error) {
 	return verifyWith(ed25519.Verify, m, log)
 }
 
-func verifyWith(isSigned identity.Check, m *deskv1.TicketRecord, log *trust.Log) (Record, error) {
+func verifyWith(verifySignature identity.Check, m *deskv1.TicketRecord, log *trust.Log) (Record, error) {
 	r, err := Decode(m)
 	if err != nil {
 		return r, err
 	}
+
 	e, mesh := r.Body, log.Mesh()
-	if _, err := identity.OpenWith(isSigned, m.GetEvent(), identity.TypeTicketEvent, e); err != nil || string(e.GetMesh()) != string(mesh[:]) {
+	if _, err := identity.OpenWith(verifySignature, m.GetEvent(), identity.TypeTicketEvent, e); err != nil || string(e.GetMesh()) != string(mesh[:]) {
 		return r, fault.New(fault.Denied, "an event of a ticket has no valid signature for this mesh").Try("warren status")
 	}
-	if err := check(e); err != nil {
+	if err := checkWellFormed(e); err != nil {
 		return r, err
 	}
+
 	kind := e.GetKind()
-	if !entitled(e, r.Signer(), log) || (Opens(kind) || kind == Resolved) && e.GetTicket() != IDOf(e, r.Signer()) {
+	if !maySign(e, r.Signer(), log) || (Opens(kind) || kind == Resolved) && e.GetTicket() != IDOf(e, r.Signer()) {
 		return r, fault.New(fault.Denied, "an event of the kind %.20q is not signed by somebody who may write it", kind).Try("warren status")
 	}
 	return r, nil
 }
 
-func entitled(e *deskv1.TicketEvent, signer ed25519.PublicKey, log *trust.Log) bool {
+// maySign reports whether signer is, or once was, allowed to sign e.
+func maySign(e *deskv1.TicketEvent, signer ed25519.PublicKey, log *trust.Log) bool {
 	id := identity.NodeIDOf(signer)
-	d, member := log.Device(id)
+	device, isMember := log.Device(id)
 	switch kind := e.GetKind(); {
 	case ByTechnician(kind):
 		t, known := log.Technician(signer)
 		return known && t.Name == e.GetAuthor()
 	case ByMachine(kind):
-		return member && e.GetMachine() == id.String() && e.GetAlert() == ""
+		return isMember && e.GetMachine() == id.String() && e.GetAlert() == ""
 	case kind == Alerted || kind == Resolved:
-		ordered := slices.Contains(d.Roles, trust.RoleController) || log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, id[:])
+		wasController := slices.Contains(device.Roles, trust.RoleController) || log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, id[:])
 		hasNoAuthor := e.GetAuthor() == "" && e.GetMail() == ""
-		return member && ordered && e.GetAlert() != "" && hasNoAuthor
+		return isMember && wasController && e.GetAlert() != "" && hasNoAuthor
 	}
 	return false
 }

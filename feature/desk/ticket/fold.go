@@ -19,15 +19,17 @@ const (
 	StateClosed   = "closed"
 )
 
-// Unreceived is the time of an event that no controller is known to have taken.
+// Unreceived is a record's Received time while no controller is known to have the event.
 const Unreceived = math.MaxInt64
 
-// Ordered returns the events of one ticket that count: the opening, and then the others by time. It
-// is empty while the opening is missing. Only the requester's replies count.
+// Ordered sorts the records of one ticket: the opening first, and then the others by the time they
+// were received. It drops replies that are not from the ticket's requester. It returns nil if the
+// opening is missing.
 func Ordered(records []Record) []Record {
 	all := slices.SortedFunc(slices.Values(records), func(a, b Record) int {
 		return cmp.Or(cmp.Compare(a.GetReceived(), b.GetReceived()), cmp.Compare(a.Body.GetTime(), b.Body.GetTime()), bytes.Compare(a.Hash[:], b.Hash[:]))
 	})
+
 	first := slices.IndexFunc(all, func(r Record) bool { return Opens(r.Body.GetKind()) })
 	if first < 0 {
 		return nil
@@ -37,65 +39,75 @@ func Ordered(records []Record) []Record {
 	return slices.DeleteFunc(all, func(r Record) bool { return r.Body.GetKind() == Reply && !SameRequester(opening.Body, r.Body) })
 }
 
-// SameRequester reports whether e is by the local user who has opened a ticket. The name counts too,
-// since systems give the number of a deleted account to the next.
+// SameRequester reports whether e was written by the local user who opened the ticket. It compares
+// the user's name as well as the account number, because systems reuse the number of a deleted
+// account.
 func SameRequester(opening, e *deskv1.TicketEvent) bool {
 	return opening.GetKind() == Requested && opening.GetMachine() == e.GetMachine() &&
 		opening.GetAccount() == e.GetAccount() && opening.GetAuthor() == e.GetAuthor()
 }
 
-// Fold returns the ticket that Ordered events make, without deadline and timeline. It is nil for none.
+// Fold computes a ticket's state from the result of Ordered. It does not set the deadline or the
+// timeline. It returns nil if there are no records.
 func Fold(ordered []Record) *deskv1.Ticket {
 	if len(ordered) == 0 {
 		return nil
 	}
+
 	t := &deskv1.Ticket{Id: ordered[0].Body.GetTicket(), Opening: ordered[0].Shown()}
 	t.Opening.Text = ""
 	t.Opening.Id = ""
-	var calls []int64
-	var answered, closed uint32
-	var tended bool
+
+	// A call is an event that calls for an answer. answeredCalls and closedCalls are the numbers of
+	// calls that the authors of answers and of closings had seen.
+	var callTimes []int64
+	var answeredCalls, closedCalls uint32
+	var workedOn bool
 	for _, r := range ordered {
 		e := r.Body
 		switch e.GetKind() {
 		case Requested, Alerted, Opened, Reply, Reopened:
-			calls = append(calls, r.Time())
+			callTimes = append(callTimes, r.Time())
 		case Answer:
-			answered = max(answered, e.GetHeard())
+			answeredCalls = max(answeredCalls, e.GetHeard())
 		case Closed:
-			closed = max(closed, e.GetHeard())
+			closedCalls = max(closedCalls, e.GetHeard())
 		case Assigned:
 			t.Assignee = e.GetAssignee()
 		case Resolved:
-			// An alert's end closes its ticket, unless a technician has worked on it since it was last closed.
-			if !tended {
-				closed = max(closed, uint32(len(calls)))
+			// The end of an alert closes its ticket, unless a technician has worked on the ticket
+			// since it was last closed.
+			if !workedOn {
+				closedCalls = max(closedCalls, uint32(len(callTimes)))
 			}
 		}
+
 		if r.changesAddress() {
 			t.Opening.Mail = e.GetMail()
 		}
 		if ByTechnician(e.GetKind()) {
-			tended = e.GetKind() != Closed
+			workedOn = e.GetKind() != Closed
 		}
 		t.Severity = cmp.Or(r.GetSeverity(), t.GetSeverity())
 		t.Updated = cmp.Or(r.GetClock(), max(t.GetUpdated(), r.Time()))
 		t.Unsent = t.GetUnsent() || r.GetReceived() == Unreceived
 	}
-	t.Calls = uint32(len(calls))
+
+	t.Calls = uint32(len(callTimes))
 	switch {
-	case closed >= t.GetCalls():
+	case closedCalls >= t.GetCalls():
 		t.State = StateClosed
-	case answered >= t.GetCalls():
+	case answeredCalls >= t.GetCalls():
 		t.State = StateAnswered
 	default:
 		t.State = StateOpen
-		t.Since = calls[max(answered, closed)]
+		// The ticket has been waiting since the oldest unanswered call.
+		t.Since = callTimes[max(answeredCalls, closedCalls)]
 	}
 	return t
 }
 
-// WithTimeline is Fold with the events.
+// FoldWithTimeline is like Fold, but also fills in the ticket's timeline.
 func WithTimeline(ordered []Record) *deskv1.Ticket {
 	t := Fold(ordered)
 	for _, r := range ordered {
@@ -104,7 +116,7 @@ func WithTimeline(ordered []Record) *deskv1.Ticket {
 	return t
 }
 
-// Shown is the event as a timeline has it.
+// TimelineEvent returns a copy of the event in the form that a timeline shows.
 func (r Record) Shown() *deskv1.TicketEvent {
 	e := proto.CloneOf(r.Body)
 	e.Mesh = nil
@@ -118,7 +130,8 @@ func (r Record) Shown() *deskv1.TicketEvent {
 	return e
 }
 
-// Time is when a controller took the event, or else its author's time.
+// Time returns when a controller received the event, in Unix milliseconds. If no controller has, it
+// returns the author's time.
 func (r Record) Time() int64 {
 	if r.GetReceived() == Unreceived {
 		return r.Body.GetTime()

@@ -24,63 +24,68 @@ import (
 	"warren/internal/disk"
 )
 
-// Store is a folder of tickets. It verifies nothing: its caller does that before Add. It is safe
-// for concurrent use.
+// Store keeps tickets in a folder. It verifies nothing, so the caller must verify records before
+// Add. It is safe for concurrent use.
 type Store struct {
 	dir string
-	// epoch is random, so that the cursors of an earlier run start at the beginning.
+	// epoch is random, so that a cursor from an earlier run starts again at the beginning.
 	epoch uint64
-	// files is held from reading a file until its summary is in the index. It guards erasures and unsaved.
-	files    sync.Mutex
+	// filesMu is held from reading a ticket's file until its summary is in the index. It also
+	// guards erasures and unsaved.
+	filesMu  sync.Mutex
 	erasures Erasures
-	// unsaved are the records that AddOrHold could not write, by ticket.
+	// unsaved maps a ticket's ID to the records that AddOrHold could not write.
 	unsaved map[string][]Record
 
-	mu      sync.RWMutex
+	// mu guards the following fields.
+	mu sync.RWMutex
+	// index maps a ticket's ID to its summary.
 	index   map[string]Summary
 	journal changefeed.Journal[string]
 	losses  uint64
 }
 
-// Summary is what a Store keeps in memory of a ticket. It is immutable.
+// Summary is the part of a ticket that a Store keeps in memory. It is immutable.
 type Summary struct {
 	// Ticket is nil while the opening is missing.
 	*deskv1.Ticket
 	// Digest is the same in two stores that have the same records.
 	Digest uint64
-	// Damaged says that the file, or a line of it, cannot be read. The next Add mends it.
+	// Damaged is true if the ticket's file, or a line of it, cannot be read. The next Add repairs
+	// the file.
 	Damaged bool
 
-	// customer and earliest tell whether an erasure covers any of its records.
-	customer string
-	earliest int64
-	// lastReceived is the place of its last record in the order.
+	// customer and earliestTime decide whether an erasure covers any of the ticket's records.
+	customer     string
+	earliestTime int64
+	// lastReceived is the latest Received time among the ticket's records.
 	lastReceived int64
 }
 
-// OpenStore reads all files of a folder, which need not exist.
+// OpenStore reads all tickets in dir, which need not exist.
 func OpenStore(dir string) (*Store, error) {
 	s := &Store{dir: dir, epoch: rand.Uint64(), index: map[string]Summary{}}
 	files, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+
 	for _, f := range files {
 		if ValidID(f.Name()) {
-			_, _, _ = s.read(f.Name()) // its summary says that it is damaged
+			_, _, _ = s.readTicket(f.Name()) // on an error, the summary is marked as damaged
 		}
 	}
 	return s, nil
 }
 
-// Summary is the zero value for an unknown ticket.
+// Summary returns a ticket's summary, or the zero value if the ticket is unknown.
 func (s *Store) Summary(id string) Summary {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.index[id]
 }
 
-// Each shows every ticket to visit, which must be quick and must not call the store.
+// Each calls visit for every ticket. visit must be quick and must not call the store.
 func (s *Store) Each(visit func(id string, t Summary)) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -93,6 +98,7 @@ func (s *Store) Each(visit func(id string, t Summary)) {
 func (s *Store) Changes(after *changefeed.Cursor, limit int) *deskv1.TicketIndex {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+
 	page := &deskv1.TicketIndex{Tickets: map[string]uint64{}, Cursor: changefeed.Resume(after, s.epoch)}
 	changes := s.journal.Since(page.GetCursor().GetVersion(), limit+1)
 	page.More = len(changes) > limit
@@ -103,32 +109,34 @@ func (s *Store) Changes(after *changefeed.Cursor, limit int) *deskv1.TicketIndex
 	return page
 }
 
-// Version grows whenever a ticket gets other records.
+// Version returns a counter that grows whenever a ticket's records change.
 func (s *Store) Version() uint64 {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.journal.Version()
 }
 
-// Losses grows whenever a ticket has lost records, to damage or to an erasure.
+// Losses returns a counter that grows whenever a ticket loses records through damage or an erasure.
 func (s *Store) Losses() uint64 {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.losses
 }
 
-// Records returns a ticket's records that can be read, in no order.
+// Records returns the readable records of a ticket, in no particular order.
 func (s *Store) Records(id string) ([]Record, error) {
 	if !ValidID(id) {
 		return nil, nil
 	}
-	s.files.Lock()
-	defer s.files.Unlock()
-	records, _, err := s.read(id)
+	s.filesMu.Lock()
+	defer s.filesMu.Unlock()
+	records, _, err := s.readTicket(id)
 	return records, err
 }
 
-// Date gives a new event its time. It follows all that its ticket has here, whatever clocks have dated those.
+// StampReceived sets the Received time of a new record. The time is later than that of every stored
+// record of the ticket, even if a wrong clock has dated those in the future. If that puts the time
+// more than a minute ahead, r.Clock keeps the real time.
 func (s *Store) Date(r Record, now time.Time) {
 	r.Received = max(now.UnixMilli(), s.Summary(r.Body.GetTicket()).lastReceived+1)
 	if time.UnixMilli(r.GetReceived()).Sub(now) > time.Minute {
@@ -136,48 +144,49 @@ func (s *Store) Date(r Record, now time.Time) {
 	}
 }
 
-// Add returns when the records are on disk. Of an event that is there it keeps the earlier time. It
-// leaves out what is erased.
+// Add stores records, and returns once they are on disk. If an event is already stored, the copy
+// with the earlier Received time is kept. Records that an erasure covers are ignored.
 func (s *Store) Add(records ...Record) error {
 	byTicket := map[string][]Record{}
 	for _, r := range records {
 		byTicket[r.Body.GetTicket()] = append(byTicket[r.Body.GetTicket()], r)
 	}
 	for _, id := range slices.Sorted(maps.Keys(byTicket)) {
-		if err := s.add(id, byTicket[id]); err != nil {
+		if err := s.updateTicket(id, byTicket[id]); err != nil {
 			return fmt.Errorf("store ticket %s: %w", id, err)
 		}
 	}
 	return nil
 }
 
-// AddOrHold is Add, but keeps in memory what it cannot write. Those records count like the others, and
-// the next Add to their ticket, or Flush, writes them.
+// AddOrHold is like Add, but keeps the records in memory if it cannot write them. Reads return such
+// records like any others. Flush, or the next Add to their ticket, writes them.
 func (s *Store) AddOrHold(records ...Record) {
 	if s.Add(records...) == nil {
 		return
 	}
 
-	s.files.Lock()
-	defer s.files.Unlock()
+	s.filesMu.Lock()
+	defer s.filesMu.Unlock()
 	if s.unsaved == nil {
 		s.unsaved = map[string][]Record{}
 	}
+
 	changed := map[string]bool{}
 	for _, r := range records {
 		id := r.Body.GetTicket()
-		s.unsaved[id], _ = merge(s.unsaved[id], []Record{r})
+		s.unsaved[id], _ = mergeRecords(s.unsaved[id], []Record{r})
 		changed[id] = true
 	}
 	for id := range changed {
-		_, _, _ = s.read(id) // for its summary
+		_, _, _ = s.readTicket(id) // to update the summary
 	}
 }
 
-// Unsaved returns the ids of the tickets that have records in memory only.
+// Unsaved returns the IDs of the tickets that have records in memory only.
 func (s *Store) Unsaved() []string {
-	s.files.Lock()
-	defer s.files.Unlock()
+	s.filesMu.Lock()
+	defer s.filesMu.Unlock()
 	return slices.Collect(maps.Keys(s.unsaved))
 }
 
@@ -185,90 +194,99 @@ func (s *Store) Unsaved() []string {
 func (s *Store) Flush() error {
 	var errs []error
 	for _, id := range s.Unsaved() {
-		errs = append(errs, s.add(id, nil))
+		errs = append(errs, s.updateTicket(id, nil))
 	}
 	return errors.Join(errs...)
 }
 
-// CheckWritable returns why nothing can be written to the folder, or nil.
+// CheckWritable returns an error if a file cannot be written in the store's folder.
 func (s *Store) CheckWritable() error {
-	s.files.Lock()
-	defer s.files.Unlock()
+	s.filesMu.Lock()
+	defer s.filesMu.Unlock()
 	probe := filepath.Join(s.dir, "probe")
-	defer func() { _ = os.Remove(probe) }() // the next check replaces one that stays
+	defer func() { _ = os.Remove(probe) }() // a leftover is replaced by the next check
 	return disk.Save(probe, make([]byte, 2*MaxText))
 }
 
-// add also drops the records in the file that are erased.
-func (s *Store) add(id string, records []Record) error {
-	s.files.Lock()
-	defer s.files.Unlock()
-	held, appendable, err := s.read(id)
+// updateTicket merges records into the file of one ticket. It also writes the ticket's unsaved
+// records, and drops its erased ones.
+func (s *Store) updateTicket(id string, records []Record) error {
+	s.filesMu.Lock()
+	defer s.filesMu.Unlock()
+
+	stored, appendable, err := s.readTicket(id)
 	if err != nil {
 		return err
 	}
-	// Erased records are dropped before the merge. Otherwise a controller could have a newer event
-	// erased, by sending it with an earlier time.
-	erased := s.erasures.filter(slices.Concat(held, records))
-	shrinks := slices.ContainsFunc(held, erased)
-	all, news := merge(slices.DeleteFunc(held, erased), slices.DeleteFunc(records, erased))
+
+	// Erased records are dropped before the merge. Otherwise a controller could get a newer event
+	// erased by sending it again with an earlier time.
+	isErased := s.erasures.erasedFunc(slices.Concat(stored, records))
+	losesRecords := slices.ContainsFunc(stored, isErased)
+	all, changed := mergeRecords(slices.DeleteFunc(stored, isErased), slices.DeleteFunc(records, isErased))
+
 	path := filepath.Join(s.dir, id)
 	switch {
-	case len(news) == 0 && !shrinks && s.unsaved[id] == nil:
+	case len(changed) == 0 && !losesRecords && s.unsaved[id] == nil:
 		return nil
 	case len(all) == 0:
 		err = os.Remove(path)
-	case appendable && !shrinks:
-		err = disk.Append(path, encode(news))
+	case appendable && !losesRecords:
+		err = disk.Append(path, encodeRecords(changed))
 	default:
 		if err = os.MkdirAll(s.dir, 0o700); err == nil {
-			err = disk.Replace(path, encode(all), 0o600, disk.SyncFileAndDir)
+			err = disk.Replace(path, encodeRecords(all), 0o600, disk.SyncFileAndDir)
 		}
 	}
 	if err != nil {
 		return err
 	}
+
 	delete(s.unsaved, id)
-	s.summarise(id, all, false)
-	if shrinks {
+	s.updateSummary(id, all, false)
+	if losesRecords {
 		s.countLoss()
 	}
 	return nil
 }
 
-// merge returns the union, and those of records that have changed it.
-func merge(held, records []Record) (all, news []Record) {
-	places := make(map[[32]byte]int, len(held))
-	for i, r := range held {
-		places[r.Hash] = i
+// mergeRecords returns the union of stored and incoming, in which each event has its earliest
+// Received time. It also returns the incoming records that were new or had an earlier time.
+func mergeRecords(stored, incoming []Record) (all, changed []Record) {
+	indexByHash := make(map[[32]byte]int, len(stored))
+	for i, r := range stored {
+		indexByHash[r.Hash] = i
 	}
-	for _, r := range records {
-		switch i, known := places[r.Hash]; {
+
+	for _, r := range incoming {
+		switch i, known := indexByHash[r.Hash]; {
 		case !known:
-			places[r.Hash] = len(held)
-			held = append(held, r)
-		case r.GetReceived() < held[i].GetReceived():
-			held[i] = r
+			indexByHash[r.Hash] = len(stored)
+			stored = append(stored, r)
+		case r.GetReceived() < stored[i].GetReceived():
+			stored[i] = r
 		default:
 			continue
 		}
-		news = append(news, r)
+		changed = append(changed, r)
 	}
-	return held, news
+	return stored, changed
 }
 
-// read renews the ticket's summary, and counts a loss if the file is no longer what was written.
-// A file is appendable if it exists, all its lines are whole, and it lacks no record.
-func (s *Store) read(id string) (_ []Record, appendable bool, _ error) {
+// readTicket returns a ticket's records, including the unsaved ones, and updates its summary. It
+// counts a loss if the file no longer holds what was written. appendable is true if the file
+// exists, all its lines are intact, and it lacks no record.
+func (s *Store) readTicket(id string) (_ []Record, appendable bool, _ error) {
 	content, err := os.ReadFile(filepath.Join(s.dir, id))
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	lines, damaged := decode(content, id)
-	records, _ := merge(nil, append(lines, s.unsaved[id]...))
-	before := s.Summary(id).Digest
-	s.summarise(id, records, damaged || err != nil)
-	if before != 0 && s.Summary(id).Digest != before {
+	fromFile, damaged := decodeRecords(content, id)
+	records, _ := mergeRecords(nil, append(fromFile, s.unsaved[id]...))
+
+	oldDigest := s.Summary(id).Digest
+	s.updateSummary(id, records, damaged || err != nil)
+	if oldDigest != 0 && s.Summary(id).Digest != oldDigest {
 		s.countLoss()
 	}
 	return records, !damaged && s.unsaved[id] == nil && bytes.HasSuffix(content, []byte("\n")), err
@@ -280,19 +298,24 @@ func (s *Store) countLoss() {
 	s.losses++
 }
 
-func (s *Store) summarise(id string, records []Record, damaged bool) {
-	t := Summary{Ticket: Fold(Ordered(records)), Damaged: damaged, customer: customerOf(records), earliest: math.MaxInt64}
+// updateSummary recomputes a ticket's summary from all its records, and notes any change in the
+// journal.
+func (s *Store) updateSummary(id string, records []Record, damaged bool) {
+	t := Summary{Ticket: Fold(Ordered(records)), Damaged: damaged, customer: customerOf(records), earliestTime: math.MaxInt64}
 	for _, r := range records {
-		t.earliest = min(t.earliest, r.earliest())
+		t.earliestTime = min(t.earliestTime, r.earliestTime())
 		t.lastReceived = max(t.lastReceived, r.GetReceived())
 		t.Digest += binary.BigEndian.Uint64(r.Hash[:]) ^ uint64(r.GetReceived())
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(records) == 0 { // an erasure still has to find a file that cannot be read just now
+	// Keep these fields, so that an erasure still finds a file that cannot be read at the moment.
+	if len(records) == 0 {
 		t.customer = s.index[id].customer
-		t.earliest = s.index[id].earliest
+		t.earliestTime = s.index[id].earliestTime
 	}
+
 	if len(records) == 0 {
 		s.journal.Forget(id)
 	} else if t.Digest != s.index[id].Digest {
@@ -304,18 +327,20 @@ func (s *Store) summarise(id string, records []Record, damaged bool) {
 	}
 }
 
-// encode writes a line for each record: its CRC-32 and its protobuf encoding, in base64.
-func encode(records []Record) (out []byte) {
+// encodeRecords returns a line for each record. A line is the base64 of a CRC-32 followed by the
+// record's protobuf encoding.
+func encodeRecords(records []Record) (out []byte) {
 	for _, r := range records {
-		raw, _ := proto.Marshal(r.TicketRecord) // it was decoded from this form
+		raw, _ := proto.Marshal(r.TicketRecord) // cannot fail: it was decoded from this form
 		raw = append(binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(raw)), raw...)
 		out = append(base64.StdEncoding.AppendEncode(out, raw), '\n')
 	}
 	return out
 }
 
-// decode skips the lines that it cannot read.
-func decode(content []byte, id string) (records []Record, damaged bool) {
+// decodeRecords parses the file of the ticket id. It skips the lines that it cannot read, and
+// reports whether there were any.
+func decodeRecords(content []byte, id string) (records []Record, damaged bool) {
 	for line := range bytes.Lines(content) {
 		m := &deskv1.TicketRecord{}
 		raw, err := base64.StdEncoding.AppendDecode(nil, line)

@@ -142,9 +142,9 @@ func TestTextsAreCleanedAndBounded(t *testing.T) {
 
 func TestDamageCostsOneEventAndIsMended(t *testing.T) {
 	records := history(t, &event{Kind: Requested}, &event{Kind: Note}, &event{Kind: Answer, Heard: 1})
-	id, whole := records[0].Body.GetTicket(), encode(records)
+	id, whole := records[0].Body.GetTicket(), encodeRecords(records)
 	flipped := bytes.Clone(whole)
-	flipped[len(encode(records[:1]))+40] ^= 1
+	flipped[len(encodeRecords(records[:1]))+40] ^= 1
 	for name, content := range map[string][]byte{"a flipped bit": flipped, "a torn end": whole[:len(whole)-9]} {
 		dir := t.TempDir()
 		if err := os.WriteFile(filepath.Join(dir, id), content, 0o600); err != nil {
@@ -189,9 +189,9 @@ func FuzzRecord(f *testing.F) {
 	id := records[0].Body.GetTicket()
 	raw, _ := proto.Marshal(records[0].TicketRecord)
 	f.Add(raw)
-	f.Add(encode(records))
+	f.Add(encodeRecords(records))
 	f.Fuzz(func(t *testing.T, content []byte) {
-		lines, _ := decode(content, id)
+		lines, _ := decodeRecords(content, id)
 		if m := (&deskv1.TicketRecord{}); proto.Unmarshal(content, m) == nil {
 			if _, err := Verify(m, log); err == nil {
 				t.Error("an event of no member verifies")

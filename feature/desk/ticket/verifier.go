@@ -10,43 +10,48 @@ import (
 	"warren/consensus/trust"
 )
 
-// maxRemembered bounds the memory of a Verifier to about a megabyte.
-const maxRemembered = 20_000
+// maxCachedSignatures limits a Verifier's memory to about a megabyte.
+const maxCachedSignatures = 20_000
 
-// Verifier remembers valid signatures, since a ticket comes with all its events each time. It checks
-// everything else again. The zero value is ready, and it is safe for concurrent use.
+// Verifier verifies records and caches their valid signatures, because a ticket arrives with all
+// its events each time. All other checks are repeated every time. The zero value is ready to use,
+// and it is safe for concurrent use.
 type Verifier struct {
-	mu     sync.Mutex
-	valid  map[[sha256.Size]byte]bool
-	checks int
+	mu sync.Mutex
+	// validSignatures is keyed by a hash of the public key, the signature and the message.
+	validSignatures map[[sha256.Size]byte]bool
+	checks          int
 }
 
-// Checks returns how many valid signatures it has had to verify.
+// Checks returns how many valid signatures v has verified without the help of its cache.
 func (v *Verifier) Checks() int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.checks
 }
 
-// Valid returns the records that pass Verify, and why the last of the others does not.
-func (v *Verifier) Valid(all []*deskv1.TicketRecord, log *trust.Log) (valid []Record, invalid error) {
+// FilterValid returns the records that pass Verify. lastErr is the error of the last record that
+// failed, or nil if all passed.
+func (v *Verifier) Valid(all []*deskv1.TicketRecord, log *trust.Log) (valid []Record, lastErr error) {
 	for _, m := range all {
-		if r, err := verifyWith(v.isSigned, m, log); err != nil {
-			invalid = err
+		if r, err := verifyWith(v.verifySignature, m, log); err != nil {
+			lastErr = err
 		} else {
 			valid = append(valid, r)
 		}
 	}
-	return valid, invalid
+	return valid, lastErr
 }
 
-func (v *Verifier) isSigned(key ed25519.PublicKey, message, signature []byte) bool {
+// verifySignature is ed25519.Verify with a cache.
+func (v *Verifier) verifySignature(key ed25519.PublicKey, message, signature []byte) bool {
 	if len(key) != ed25519.PublicKeySize || len(signature) != ed25519.SignatureSize {
 		return false
 	}
+
 	digest := sha256.Sum256(slices.Concat(key, signature, message))
 	v.mu.Lock()
-	known := v.valid[digest]
+	known := v.validSignatures[digest]
 	v.mu.Unlock()
 	if known {
 		return true
@@ -58,10 +63,10 @@ func (v *Verifier) isSigned(key ed25519.PublicKey, message, signature []byte) bo
 
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.valid == nil || len(v.valid) >= maxRemembered {
-		v.valid = map[[sha256.Size]byte]bool{}
+	if v.validSignatures == nil || len(v.validSignatures) >= maxCachedSignatures {
+		v.validSignatures = map[[sha256.Size]byte]bool{}
 	}
-	v.valid[digest] = true
+	v.validSignatures[digest] = true
 	v.checks++
 	return true
 }
