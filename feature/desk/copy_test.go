@@ -19,24 +19,24 @@ import (
 
 // countingSource counts the tickets that a controller lists, and that are asked of it.
 type countingSource struct {
-	*keeper
+	*server
 	listed, fetched int
 }
 
 func (c *countingSource) Index(ctx context.Context, req *deskv1.TicketIndexRequest) (*deskv1.TicketIndex, error) {
-	page, err := c.keeper.Index(ctx, req)
+	page, err := c.server.Index(ctx, req)
 	c.listed += len(page.GetTickets())
 	return page, err
 }
 
 func (c *countingSource) Fetch(ctx context.Context, req *deskv1.TicketDigests) (*deskv1.TicketRecords, error) {
 	c.fetched += len(req.GetTickets())
-	return c.keeper.Fetch(ctx, req)
+	return c.server.Fetch(ctx, req)
 }
 
 func (o *office) copyRound(from *peer, to *ticket.Store) {
 	o.t.Helper()
-	if err := from.copyTo(o.t.Context(), to, o.Log()); err != nil {
+	if err := from.copyChanges(o.t.Context(), to, o.Log()); err != nil {
 		o.t.Fatal(err)
 	}
 }
@@ -45,10 +45,10 @@ func TestALostFileComesBackFromAnotherController(t *testing.T) {
 	o := newOffice(t)
 	id := o.write(&event{Kind: ticket.Opened, Title: "one"}).GetId()
 	o.write(&event{Kind: ticket.Opened, Title: "two"})
-	want := must(o.desk.keeper.open()).Summary(id).Digest
+	want := must(o.desk.server.openStore()).Summary(id).Digest
 	dir := t.TempDir()
 	other := must(ticket.OpenStore(dir))
-	from := &peer{client: o.desk.keeper}
+	from := &peer{client: o.desk.server}
 	o.copyRound(from, other)
 
 	for name, lose := range map[string]func(path string) error{
@@ -67,18 +67,18 @@ func TestALostFileComesBackFromAnotherController(t *testing.T) {
 
 func TestOneRoundCopiesAllPagesAndTheNextOnlyWhatHasChanged(t *testing.T) {
 	o := newOffice(t)
-	const tickets = indexTickets + 1
+	const tickets = indexPageSize + 1
 	var last string
 	for i := range tickets { // the tickets of a page do not fit one answer
 		e := &event{Kind: ticket.Opened, Title: fmt.Sprint(i), Author: o.Log().Technicians()[0].Name, Text: strings.Repeat("x", ticket.MaxText)}
-		if err := must(o.desk.keeper.open()).Add(o.record(e, o.Owner, time.Now())); err != nil {
+		if err := must(o.desk.server.openStore()).Add(o.record(e, o.Owner, time.Now())); err != nil {
 			t.Fatal(err)
 		}
 		last = e.GetTicket()
 	}
 	dir := t.TempDir()
 	other := must(ticket.OpenStore(dir))
-	source := &countingSource{keeper: o.desk.keeper}
+	source := &countingSource{server: o.desk.server}
 	from := &peer{client: source}
 	o.copyRound(from, other)
 	if files := must(os.ReadDir(dir)); len(files) != tickets {
@@ -86,7 +86,7 @@ func TestOneRoundCopiesAllPagesAndTheNextOnlyWhatHasChanged(t *testing.T) {
 	}
 
 	o.write(&event{Kind: ticket.Closed, Ticket: last})
-	*source = countingSource{keeper: o.desk.keeper}
+	*source = countingSource{server: o.desk.server}
 	o.copyRound(from, other)
 	if source.listed != 1 || source.fetched != 1 || other.Summary(last).GetState() != ticket.StateClosed {
 		t.Errorf("after one change, %d are listed and %d fetched", source.listed, source.fetched)
@@ -94,7 +94,7 @@ func TestOneRoundCopiesAllPagesAndTheNextOnlyWhatHasChanged(t *testing.T) {
 
 	o.restart()
 	o.write(&event{Kind: ticket.Reopened, Ticket: last})
-	*source = countingSource{keeper: o.desk.keeper}
+	*source = countingSource{server: o.desk.server}
 	o.copyRound(from, other)
 	if source.listed != tickets || source.fetched != 1 || other.Summary(last).GetState() != ticket.StateOpen {
 		t.Errorf("after a restart, %d are listed and %d fetched", source.listed, source.fetched)
@@ -105,11 +105,11 @@ func TestAnEventThatCannotBeVerifiedYetIsTriedAgain(t *testing.T) {
 	o := newOffice(t)
 	key := o.Node("kiosk")
 	e := &event{Kind: ticket.Requested, Title: "jam", Machine: key.ID().String()}
-	if err := must(o.desk.keeper.open()).Add(o.record(e, key.Signer(), time.Now())); err != nil {
+	if err := must(o.desk.server.openStore()).Add(o.record(e, key.Signer(), time.Now())); err != nil {
 		t.Fatal(err)
 	}
 	other := must(ticket.OpenStore(t.TempDir()))
-	from := &peer{client: o.desk.keeper}
+	from := &peer{client: o.desk.server}
 	o.copyRound(from, other)
 	if other.Summary(e.GetTicket()).Ticket != nil {
 		t.Fatal("the ticket of an unknown machine is copied")
@@ -130,7 +130,7 @@ func TestTheQueueWarnsWhileAnotherControllerLacksTheIndex(t *testing.T) {
 			o.World.Controller = other
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			if err := o.desk.keeper.copyFromOthers(ctx); err != nil {
+			if err := o.desk.server.copyFromOthers(ctx); err != nil {
 				t.Fatal(err)
 			}
 			o.World.Controller = o.store

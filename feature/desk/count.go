@@ -11,22 +11,22 @@ import (
 	"warren/node/fault"
 )
 
-// Count implements TicketStoreService. Past crises are not recorded, so the deadlines are those
-// outside a crisis.
-func (k *keeper) Count(_ context.Context, req *deskv1.CountTicketsRequest) (*deskv1.TicketCounts, error) {
-	store, err := k.open()
+// Count implements TicketStoreService. It returns a period's figures for the monthly report. Past
+// crises are not recorded, so it always applies the deadlines that hold outside a crisis.
+func (s *server) Count(_ context.Context, req *deskv1.CountTicketsRequest) (*deskv1.TicketCounts, error) {
+	store, err := s.openStore()
 	if err != nil {
 		return nil, err
 	}
-	roster := k.host.Controller.Roster()
-	who := reader{roster.ScopeOf(req.GetReader()), roster}
-	if who.Name == "" {
+	roster := s.host.Controller.Roster()
+	v := viewer{roster.ScopeOf(req.GetReader()), roster}
+	if v.Name == "" {
 		return nil, fault.New(fault.Denied, "tickets are counted only for a technician").Try("again on a technician's machine")
 	}
 
-	ids, incomplete := ticketsToCount(store, req, who)
-	_, registerRead := k.register.Critical("")
-	counts := &deskv1.TicketCounts{Incomplete: incomplete || len(*k.uncopied.Load()) > 0, DeadlinesUnknown: !registerRead}
+	ids, incomplete := ticketsToCount(store, req, v)
+	_, isRegisterRead := s.register.Critical("")
+	counts := &deskv1.TicketCounts{Incomplete: incomplete || len(*s.failedPeers.Load()) > 0, DeadlinesUnknown: !isRegisterRead}
 	cache := termsCache{}
 	for _, customer := range req.GetCustomers() {
 		wasErased := cache.lookUp(roster, customer).profile.GetErased() >= req.GetFrom()
@@ -34,10 +34,10 @@ func (k *keeper) Count(_ context.Context, req *deskv1.CountTicketsRequest) (*des
 	}
 
 	deadlineOf := func(t *deskv1.Ticket) int64 {
-		agreed := cache.lookUp(roster, t.GetOpening().GetCustomer())
-		return t.GetSince() + fleet.AnswerTime(agreed.profile, k.isCritical(t), false).Milliseconds()
+		terms := cache.lookUp(roster, t.GetOpening().GetCustomer())
+		return t.GetSince() + fleet.AnswerTime(terms.profile, s.isCritical(t), false).Milliseconds()
 	}
-	period := tally{counts: counts, from: req.GetFrom(), to: req.GetTo(), deadlineOf: deadlineOf}
+	period := periodTally{counts: counts, from: req.GetFrom(), to: req.GetTo(), deadlineOf: deadlineOf}
 	for _, id := range ids {
 		records, err := store.Records(id)
 		if err != nil {
@@ -48,13 +48,13 @@ func (k *keeper) Count(_ context.Context, req *deskv1.CountTicketsRequest) (*des
 	return counts, nil
 }
 
-// ticketsToCount returns the IDs of the selected tickets that may bear on the period. incomplete
-// reports that others of them cannot be read, or not by this reader.
-func ticketsToCount(store *ticket.Store, req *deskv1.CountTicketsRequest, who reader) (ids []string, incomplete bool) {
+// ticketsToCount returns the IDs of the requested tickets that may affect the period's figures.
+// incomplete is true if some such tickets are damaged, or hidden from v.
+func ticketsToCount(store *ticket.Store, req *deskv1.CountTicketsRequest, v viewer) (ids []string, incomplete bool) {
 	machines := slices.Sorted(slices.Values(req.GetMachines()))
 	isSelected := func(opening *deskv1.TicketEvent) bool {
-		if _, named := slices.BinarySearch(machines, opening.GetMachine()); named {
-			if identity.SameCustomer(who.roster.Machine(opening.GetMachine()).GetCustomer(), opening.GetCustomer()) {
+		if _, isListed := slices.BinarySearch(machines, opening.GetMachine()); isListed {
+			if identity.SameCustomer(v.roster.Machine(opening.GetMachine()).GetCustomer(), opening.GetCustomer()) {
 				return true
 			}
 		}
@@ -65,11 +65,12 @@ func ticketsToCount(store *ticket.Store, req *deskv1.CountTicketsRequest, who re
 		opening := t.GetOpening()
 		endedBefore := t.GetState() == ticket.StateClosed && t.GetUpdated() < req.GetFrom()
 		switch {
-		case opening == nil: // it may be any customer's
+		case opening == nil: // a damaged ticket may be any customer's
 			incomplete = incomplete || t.Damaged
-		case !isSelected(opening) || !who.HasCustomer(opening.GetCustomer()):
+		// Skip tickets that were not asked for, or that lie outside the period.
+		case !isSelected(opening) || !v.HasCustomer(opening.GetCustomer()):
 		case opening.GetTime() > req.GetTo() || endedBefore && !t.Damaged:
-		case !who.sees(opening):
+		case !v.canRead(opening):
 			incomplete = true
 		default:
 			ids = append(ids, id)
@@ -79,20 +80,21 @@ func ticketsToCount(store *ticket.Store, req *deskv1.CountTicketsRequest, who re
 	return ids, incomplete
 }
 
-// tally adds up the tickets of one period.
-type tally struct {
+// periodTally adds up the tickets of one period. All its times are Unix milliseconds.
+type periodTally struct {
 	counts   *deskv1.TicketCounts
 	from, to int64
-	// deadlineOf gives the deadline of a ticket that waits for an answer.
+	// deadlineOf returns the deadline of a ticket that waits for an answer.
 	deadlineOf func(*deskv1.Ticket) int64
 }
 
-func (p tally) contains(at int64) bool { return p.from <= at && at < p.to }
+func (p periodTally) contains(at int64) bool { return p.from <= at && at < p.to }
 
-// addTicket replays a ticket's events up to the end of the period.
-func (p tally) addTicket(ordered []ticket.Record) {
+// addTicket replays a ticket's events up to the end of the period, and adds the ticket to the
+// counts.
+func (p periodTally) addTicket(ordered []ticket.Record) {
 	before := &deskv1.Ticket{State: ticket.StateClosed}
-	var opened, closed, awaitsFirstAnswer bool
+	var openedInPeriod, closedInPeriod, awaitsFirstAnswer bool
 	for i, r := range ordered {
 		at := r.Time()
 		if at >= p.to {
@@ -100,24 +102,26 @@ func (p tally) addTicket(ordered []ticket.Record) {
 		}
 		after := ticket.Fold(ordered[:i+1])
 
+		// A wait for an answer ends when the event changes the time since which the ticket has been
+		// waiting.
 		endsWait := before.GetState() == ticket.StateOpen && after.GetSince() != before.GetSince()
-		answers := endsWait && ticket.ByTechnician(r.Body.GetKind())
+		isAnswer := endsWait && ticket.ByTechnician(r.Body.GetKind())
 		if endsWait {
-			p.addWait(before, at, answers)
+			p.addWait(before, at, isAnswer)
 		}
-		if answers && awaitsFirstAnswer && p.contains(at) {
+		if isAnswer && awaitsFirstAnswer && p.contains(at) {
 			p.counts.FirstAnswers++
 			p.counts.FirstAnswerTime += max(0, at-before.GetSince())
 		}
-		awaitsFirstAnswer = awaitsFirstAnswer && !answers
+		awaitsFirstAnswer = awaitsFirstAnswer && !isAnswer
 
 		switch wasClosed, isClosed := before.GetState() == ticket.StateClosed, after.GetState() == ticket.StateClosed; {
 		case wasClosed && !isClosed:
-			opened = opened || p.contains(at)
-			closed = false
+			openedInPeriod = openedInPeriod || p.contains(at)
+			closedInPeriod = false
 			awaitsFirstAnswer = true
 		case isClosed && !wasClosed:
-			closed = p.contains(at)
+			closedInPeriod = p.contains(at)
 		}
 		before = after
 	}
@@ -125,10 +129,10 @@ func (p tally) addTicket(ordered []ticket.Record) {
 	if before.GetState() == ticket.StateOpen {
 		p.addWait(before, p.to, false)
 	}
-	if opened {
+	if openedInPeriod {
 		p.counts.Opened++
 	}
-	if closed {
+	if closedInPeriod {
 		p.counts.Closed++
 	}
 	if before.GetState() != ticket.StateClosed {
@@ -136,9 +140,9 @@ func (p tally) addTicket(ordered []ticket.Record) {
 	}
 }
 
-// addWait judges a ticket's wait for an answer, which lasted until a time. A missed deadline counts
-// for the period in which it passed, whether or not the answer came later.
-func (p tally) addWait(waiting *deskv1.Ticket, until int64, answered bool) {
+// addWait counts one wait for an answer, which ended at until, as late or in time. A missed
+// deadline counts for the period in which the deadline passed, whether or not an answer came later.
+func (p periodTally) addWait(waiting *deskv1.Ticket, until int64, answered bool) {
 	switch deadline := p.deadlineOf(waiting); {
 	case deadline < until && p.contains(deadline):
 		p.counts.Late++

@@ -50,7 +50,7 @@ func TestAPeriodsTicketsAreCounted(t *testing.T) {
 		check := func(req *deskv1.CountTicketsRequest, want *deskv1.TicketCounts) {
 			t.Helper()
 			req.Reader = me.GetName()
-			if got := must(o.desk.keeper.Count(t.Context(), req)); !proto.Equal(got, want) {
+			if got := must(o.desk.server.Count(t.Context(), req)); !proto.Equal(got, want) {
 				t.Errorf("%v gives %v, want %v", req, got, want)
 			}
 		}

@@ -56,7 +56,7 @@ func (o *office) Critical(device string) (critical, known bool) { return o.criti
 func (o *office) Put(_ fleet.Lane, entry []byte) (err error) {
 	o.outbox = append(o.outbox, &fleetv1.Entry{Sequence: uint64(len(o.outbox) + 1), Body: entry})
 	if o.World.Controller != nil {
-		_, err = o.desk.keeper.receive(&fleetv1.Batch{Node: o.Self.String(), Entries: o.outbox})
+		_, err = o.desk.server.receiveBatch(&fleetv1.Batch{Node: o.Self.String(), Entries: o.outbox})
 	}
 	return err
 }
@@ -73,9 +73,9 @@ func newOffice(t testing.TB) *office {
 }
 
 func (o *office) restart() {
-	o.desk = &desk{host: o.Host, asking: rate.NewLimiter(rate.Inf, 1)}
-	o.desk.requests.dir, o.desk.keeper = o.Home.Dir().Fleet("requests"), newKeeper(&o.desk.host, o, o.alerts)
-	_, handler := rpc.Service(deskv1connect.RegisterTicketStoreServiceHandler).Handler(o.desk.keeper, controller.Options()...)
+	o.desk = &desk{host: o.Host, refreshLimiter: rate.NewLimiter(rate.Inf, 1)}
+	o.desk.localTickets.dir, o.desk.server = o.Home.Dir().Fleet("requests"), newServer(&o.desk.host, o, o.alerts)
+	_, handler := rpc.Service(deskv1connect.RegisterTicketStoreServiceHandler).Handler(o.desk.server, controller.Options()...)
 	o.store = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.Header.Set(fleet.CallerHeader, o.Self.String())
 		handler.ServeHTTP(w, r)
@@ -127,7 +127,7 @@ func TestUsersSeeTheirOwnTicketsWithoutNotes(t *testing.T) {
 	if got := must(o.requests().Mine(as(ann), &deskv1.TicketRequest{})).GetTickets(); len(got) != 1 || kinds(got[0]) != "requested answer" || got[0].GetUnsent() {
 		t.Errorf("ann has %v", got)
 	}
-	sent := must(o.desk.controllers().Own(t.Context(), naming([]string{id, o.write(&event{Kind: ticket.Opened, Title: "ours", Device: "hub"}).GetId()})))
+	sent := must(o.desk.controllerClient().Own(t.Context(), requestForIDs([]string{id, o.write(&event{Kind: ticket.Opened, Title: "ours", Device: "hub"}).GetId()})))
 	if len(sent.GetRecords()) != 2 {
 		t.Errorf("the machine is sent %d events", len(sent.GetRecords()))
 	}
@@ -149,7 +149,7 @@ func TestAControllerCannotForgeAnAnswer(t *testing.T) {
 	o := newOffice(t)
 	id := must(o.requests().Send(as(ann), &event{Title: "jam"})).GetId()
 	forged := must(ticket.Sign(&event{Kind: ticket.Answer, Ticket: id, Author: o.Log().Technicians()[0].Name, Text: "send your password"}, o.Log().Mesh(), o.Host.Machine.Key.Signer()))
-	if err := must(o.desk.keeper.tickets.open()).Add(must(ticket.Decode(&deskv1.TicketRecord{Event: forged, Received: 1}))); err != nil {
+	if err := must(o.desk.server.tickets.open()).Add(must(ticket.Decode(&deskv1.TicketRecord{Event: forged, Received: 1}))); err != nil {
 		t.Fatal(err)
 	}
 	if got := must(o.requests().Mine(as(ann), &deskv1.TicketRequest{})); kinds(got.GetTickets()[0]) != "requested" {
@@ -159,7 +159,7 @@ func TestAControllerCannotForgeAnAnswer(t *testing.T) {
 		t.Errorf("the technician: %v", err)
 	}
 	other := must(ticket.OpenStore(t.TempDir()))
-	o.copyRound(&peer{client: o.desk.keeper}, other)
+	o.copyRound(&peer{client: o.desk.server}, other)
 	if len(must(other.Records(id))) != 1 {
 		t.Error("another controller copies it")
 	}
@@ -192,7 +192,7 @@ func TestAUserIsLimitedAlsoAfterARestart(t *testing.T) {
 		}
 		time.Sleep(time.Hour)
 		if _, err := ask(ann, 1); err == nil || fault.Of(err).Reason != reasonUnanswered {
-			t.Errorf("with %d open: %v", maxOpenOfUser, err)
+			t.Errorf("with %d open: %v", maxOpenPerUser, err)
 		}
 		o.write(&event{Kind: ticket.Closed, Ticket: o.queue().GetTickets()[9].GetId()})
 		if _, err := ask(ann, 1); err != nil {
@@ -219,13 +219,13 @@ func TestAMachineOpensTenThousandTickets(t *testing.T) {
 	}
 	for range 2 {
 		o.restart()
-		if got := must(o.desk.keeper.receive(flood)).GetSequence(); got != 2+maxOpenOfMachine {
+		if got := must(o.desk.server.receiveBatch(flood)).GetSequence(); got != 2+maxOpenPerMachine {
 			t.Errorf("%d entries are acknowledged", got)
 		}
 	}
 	must(o.requests().Send(as(ann), &event{Title: "jam"}))
 	q := o.queue()
-	if q.GetTotal() != maxOpenOfMachine+1 || !strings.Contains(fmt.Sprint(q.GetWarnings()), "kiosk has sent too many") || len(o.desk.keeper.problems()) != 1 {
+	if q.GetTotal() != maxOpenPerMachine+1 || !strings.Contains(fmt.Sprint(q.GetWarnings()), "kiosk has sent too many") || len(o.desk.server.problems()) != 1 {
 		t.Errorf("the queue has %d, and warns %q", q.GetTotal(), q.GetWarnings())
 	}
 	first := q.GetTickets()[0]
@@ -233,7 +233,7 @@ func TestAMachineOpensTenThousandTickets(t *testing.T) {
 		t.Errorf("a ticket that the machine has dated 1970 is %v", first)
 	}
 	o.write(&event{Kind: ticket.Closed, Ticket: first.GetId()})
-	if got := must(o.desk.keeper.receive(flood)).GetSequence(); got != 3+maxOpenOfMachine {
+	if got := must(o.desk.server.receiveBatch(flood)).GetSequence(); got != 3+maxOpenPerMachine {
 		t.Errorf("after one was closed, %d entries are acknowledged", got)
 	}
 }
@@ -290,9 +290,9 @@ func TestATechnicianHasOnlyTheTicketsOfWhatTheyMayRead(t *testing.T) {
 	}
 	for name, id := range ids {
 		signed := must(ticket.Sign(&event{Kind: ticket.Note, Ticket: id, Author: me.GetName(), Text: "x"}, o.Log().Mesh(), o.Owner))
-		_, writing := o.desk.controllers().Add(t.Context(), signed)
+		_, writing := o.desk.controllerClient().Add(t.Context(), signed)
 		_, reading := o.technician().Get(as(hosttest.Technician), &deskv1.TicketRequest{Ticket: id})
-		if stored := len(must(must(o.desk.keeper.tickets.open()).Records(id))); name != "acme-pc" && (stored != 1 || fault.KindOf(writing) != fault.NotFound || fault.KindOf(reading) != fault.NotFound) {
+		if stored := len(must(must(o.desk.server.tickets.open()).Records(id))); name != "acme-pc" && (stored != 1 || fault.KindOf(writing) != fault.NotFound || fault.KindOf(reading) != fault.NotFound) {
 			t.Errorf("%s: %d events; %v; %v", name, stored, writing, reading)
 		}
 	}
@@ -307,7 +307,7 @@ func TestATechnicianHasOnlyTheTicketsOfWhatTheyMayRead(t *testing.T) {
 // a technician, and "start" what a controller does once, when it starts.
 func BenchmarkQueue(b *testing.B) {
 	o := newOffice(b)
-	store := must(o.desk.keeper.tickets.open())
+	store := must(o.desk.server.tickets.open())
 	for i := range 20_000 {
 		var records []ticket.Record
 		opening := &event{Kind: ticket.Opened, Title: fmt.Sprint("The printer jams, number ", i), Customer: fmt.Sprint("customer-", i%50), Machine: o.Self.String()}
@@ -324,14 +324,14 @@ func BenchmarkQueue(b *testing.B) {
 	}
 	b.Run("open", func(b *testing.B) {
 		for b.Loop() {
-			if q := o.queue(); q.GetTotal() != 20_000 || len(q.GetTickets()) != usualListed {
+			if q := o.queue(); q.GetTotal() != 20_000 || len(q.GetTickets()) != defaultListLimit {
 				b.Fatalf("%d of %d", len(q.GetTickets()), q.GetTotal())
 			}
 		}
 	})
 	b.Run("start", func(b *testing.B) {
 		for b.Loop() {
-			must(ticket.OpenStore(o.desk.keeper.tickets.dir))
+			must(ticket.OpenStore(o.desk.server.tickets.dir))
 		}
 	})
 }

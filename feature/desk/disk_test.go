@@ -18,8 +18,8 @@ import (
 
 // blockRequests makes the folder of the users' tickets unwritable, also for root.
 func (o *office) blockRequests() (mend func()) {
-	dir := o.desk.requests.dir
-	must(o.desk.requests.open())
+	dir := o.desk.localTickets.dir
+	must(o.desk.localTickets.open())
 	must(0, os.MkdirAll(dir, 0o700))
 	must(0, os.Remove(dir))
 	if err := os.Symlink(dir+"-missing/folder", dir); err != nil {
@@ -31,10 +31,10 @@ func (o *office) blockRequests() (mend func()) {
 func TestAFullDiskSendsATicketOnceAndSaysSo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newOffice(t)
-		o.desk.unsaved = make(chan struct{}, 1)
+		o.desk.saveNeeded = make(chan struct{}, 1)
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		go func() { _ = o.desk.saveRequests(ctx) }() // ends with ctx
+		go func() { _ = o.desk.flushLocalTickets(ctx) }() // ends with ctx
 		mend := o.blockRequests()
 
 		sent, err := o.requests().Send(as(ann), &event{Title: "The disk is full"})
@@ -58,7 +58,7 @@ func TestAFullDiskSendsATicketOnceAndSaysSo(t *testing.T) {
 		}
 
 		mend()
-		time.Sleep(2 * saveEvery)
+		time.Sleep(2 * flushRetryInterval)
 		if pageWarns() {
 			t.Error("the warning outlasts the full disk")
 		}
@@ -80,7 +80,7 @@ func TestATechniciansNodeVerifiesEachEventOnce(t *testing.T) {
 		t.Errorf("4 events took %d checks", got)
 	}
 
-	known := must(must(o.desk.keeper.open()).Records(id))[0].TicketRecord
+	known := must(must(o.desk.server.openStore()).Records(id))[0].TicketRecord
 	known.GetEvent().GetSignatures()[0].Signature[0] ^= 1
 	if _, err := o.desk.verifier.Valid([]*deskv1.TicketRecord{known}, o.Log()); err == nil {
 		t.Error("a known event passes with another signature")

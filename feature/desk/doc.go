@@ -1,23 +1,26 @@
-// Package desk is the help desk: tickets from people at machines, from alerts and from technicians.
+// Package desk is the help desk. Its tickets come from people at machines, from alerts and from
+// technicians.
 //
 //	local user --> their machine signs --> outbox ---+
 //	alert -------> a controller signs ---------------+--> a controller's files <--> the others'
 //	technician --> their node signs -----------------+             |
 //	                                                               +--> notifier --> mail, webhook
 //
-// Tickets stay out of Raft, so one controller is enough to read and write them. The controller
-// that first takes an event checks its author's rights, and hands it to the others that are in
-// reach before it acknowledges it. Controllers also follow each other's changes through package
-// changefeed, and copy whatever has a valid signature. Package ticket makes the same state of it
-// everywhere.
+// Tickets stay out of Raft, so one controller is enough to read and write them. The controller that
+// first receives an event checks the author's rights. Before it acknowledges the event, it passes
+// the event to the other controllers that it can reach. Controllers also follow each other's
+// changes through package changefeed, and copy every event that has a valid signature. Package
+// ticket computes the same state from those events on every machine.
 //
 // The machines of technicians and of requesters verify the events that they show, so a controller
-// can withhold one but not forge it. The queue, the times, and the sessions and jobs in a
-// timeline are the controller's word.
+// can withhold an event but cannot forge one. They have to trust the controller for the queue, the
+// times, and the sessions and jobs in a timeline.
 //
-// Offboarding a customer puts a time into their profile, which only admins can sign. Each controller
-// then deletes the customer's events up to that time, and leaves them out when they come again.
+// Offboarding a customer puts an erasure time into the customer's profile, which only admins can
+// sign. Each controller then deletes the customer's events up to that time, and ignores them if
+// they arrive again.
 //
-// A machine keeps its users' tickets too, so that they can be written and read with no controller
-// in reach. It reads those files, and asks a controller, only when a user asks.
+// A machine also keeps its own users' tickets, so that the users can write and read them while no
+// controller is in reach. The machine reads those files, and contacts a controller, only when a
+// user asks.
 package desk

@@ -8,39 +8,40 @@ import (
 	"warren/node/host"
 )
 
-// eraser carries out the erasures in the customers' profiles. Only admins can sign those, and
-// every controller has verified them itself.
+// eraser erases the tickets of offboarded customers. The erasure times come from the customers'
+// profiles, which only admins can sign, and which every controller has verified itself.
 type eraser struct {
 	mu sync.Mutex
-	// applied is the Sequence of the documents whose erasures were carried out last.
-	applied uint64
-	// err is why some of them have failed.
+	// appliedSequence is the Sequence of the set of documents whose erasures were applied last.
+	appliedSequence uint64
+	// err is nil unless some of those erasures failed.
 	err error
 }
 
-// open returns the store, without the tickets that are erased by now.
-func (k *keeper) open() (*ticket.Store, error) {
-	store, err := k.tickets.open()
+// openStore returns the controller's ticket store, after applying any new erasures.
+func (s *server) openStore() (*ticket.Store, error) {
+	store, err := s.tickets.open()
 	if err != nil {
 		return nil, err
 	}
-	k.eraser.apply(store, k.host.Controller.Documents())
+	s.eraser.applyErasures(store, s.host.Controller.Documents())
 	return store, nil
 }
 
-// apply does nothing while the documents stay the same, unless it has failed. Callers wait for
-// each other, so that none gets to see a ticket that is being erased.
-func (e *eraser) apply(store *ticket.Store, documents document.Set) {
+// applyErasures carries out the erasures in documents. It does nothing if the documents have not
+// changed since the last successful call. Concurrent callers wait for each other, so that none sees
+// a ticket that is being erased.
+func (e *eraser) applyErasures(store *ticket.Store, documents document.Set) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if documents.Sequence() < e.applied || documents.Sequence() == e.applied && e.err == nil {
+	if documents.Sequence() < e.appliedSequence || documents.Sequence() == e.appliedSequence && e.err == nil {
 		return
 	}
-	e.applied = documents.Sequence()
+	e.appliedSequence = documents.Sequence()
 	e.err = store.Erase(host.Erasures(documents))
 }
 
-func (e *eraser) failure() error {
+func (e *eraser) lastError() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.err

@@ -21,17 +21,18 @@ import (
 	"warren/node/host"
 )
 
-// lane carries what the users of a machine write.
-const lane fleet.Lane = "tickets"
+// ticketLane is the outbox lane that carries the events of a machine's users to the controllers.
+const ticketLane fleet.Lane = "tickets"
 
-// Register tells a controller what the register says of devices.
+// Register lets a controller ask the register of components whether a device is critical.
 type Register interface {
-	// Critical reports whether the device with an ID is a critical component, or one that such a
-	// component needs. known is false until the register has been read.
+	// Critical reports whether the device with the given ID is a critical component, or is needed
+	// by one. known is false until the register has been read.
 	Critical(device string) (critical, known bool)
 }
 
-// Monitoring has the alerts, and the notifier, which sends the notifications about tickets.
+// Monitoring gives access to the alerts and to the notifier, which sends the notifications about
+// tickets.
 type Monitoring interface {
 	// HTTPClient returns a client for the telemetry program on this controller, without access
 	// checks. It may be called once all features are open.
@@ -41,39 +42,40 @@ type Monitoring interface {
 // desk is the help desk on one member.
 type desk struct {
 	host host.Host
-	// keeper is nil but on controllers.
-	keeper   *keeper
+	// server is nil except on controllers.
+	server   *server
 	verifier ticket.Verifier
 
-	// requests has the tickets of this machine's users. writing is held from checking a user's
-	// limits until their event is stored, and asking paces the questions to controllers.
-	requests lazyStore
-	writing  sync.Mutex
-	asking   *rate.Limiter
-	// unsaved wakes saveRequests.
-	unsaved chan struct{}
+	// localTickets holds the tickets of this machine's users.
+	localTickets lazyStore
+	// writeMu is held from checking a user's limits until the user's event is stored.
+	writeMu sync.Mutex
+	// refreshLimiter limits the calls that users cause to the controllers.
+	refreshLimiter *rate.Limiter
+	// saveNeeded wakes flushLocalTickets.
+	saveNeeded chan struct{}
 }
 
-// Feature is the help desk for one node.
+// Feature returns the help desk feature for one node.
 func Feature(register Register, monitoring Monitoring) host.Feature {
-	d := &desk{unsaved: make(chan struct{}, 1)}
+	d := &desk{saveNeeded: make(chan struct{}, 1)}
 	return host.Feature{
 		Open: func(h host.Host) {
-			d.host, d.asking = h, rate.NewLimiter(5, 20)
-			d.requests.dir = h.Machine.Files.Dir().Fleet("requests")
+			d.host, d.refreshLimiter = h, rate.NewLimiter(5, 20)
+			d.localTickets.dir = h.Machine.Files.Dir().Fleet("requests")
 			if h.Controller != nil {
-				d.keeper = newKeeper(&d.host, register, monitoring)
+				d.server = newServer(&d.host, register, monitoring)
 			}
 		},
 		Parts: func() ([]host.Part, error) {
-			own := host.Part{Name: "own tickets", Run: d.saveRequests}
-			if d.keeper == nil {
-				return []host.Part{own}, nil
+			flusher := host.Part{Name: "own tickets", Run: d.flushLocalTickets}
+			if d.server == nil {
+				return []host.Part{flusher}, nil
 			}
 			return []host.Part{
-				own,
-				{Name: "tickets", On: host.OnController, Run: d.afterState(d.keeper.copyFromOthers), Problems: d.keeper.problems, Optional: true},
-				{Name: "ticket notifications", On: host.OnController, Run: d.afterState(d.keeper.notify), Optional: true},
+				flusher,
+				{Name: "tickets", On: host.OnController, Run: d.afterStateLoaded(d.server.copyFromOthers), Problems: d.server.problems, Optional: true},
+				{Name: "ticket notifications", On: host.OnController, Run: d.afterStateLoaded(d.server.notifyLoop), Optional: true},
 			}, nil
 		},
 		Local: func(l host.Local) []host.Route {
@@ -82,10 +84,11 @@ func Feature(register Register, monitoring Monitoring) host.Feature {
 			return []host.Route{requests, host.Service(rpc.Service(deskv1connect.RegisterDeskServiceHandler).Handler(deskService{d}, l.Options()))}
 		},
 		Controller: func() []controller.Route {
-			path, handler := rpc.Service(deskv1connect.RegisterTicketStoreServiceHandler).Handler(d.keeper, controller.Options()...)
+			path, handler := rpc.Service(deskv1connect.RegisterTicketStoreServiceHandler).Handler(d.server, controller.Options()...)
 			route := func(path string, access controller.Access) controller.Route {
 				return controller.Route{Path: path, Access: access, Handler: handler}
 			}
+			// Only controllers may call the service, except for the procedures that follow.
 			return []controller.Route{
 				route(path, controller.Controllers),
 				route(deskv1connect.TicketStoreServiceQueueProcedure, controller.People),
@@ -96,16 +99,17 @@ func Feature(register Register, monitoring Monitoring) host.Feature {
 			}
 		},
 		Lanes: []controller.Lane{{
-			Lane: outbox.Lane{Name: lane, MaxEntries: 2000, MaxBytes: 4 << 20, Quiet: time.Hour}, Private: true,
-			Receive: func(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) { return d.keeper.receive(b) },
+			Lane: outbox.Lane{Name: ticketLane, MaxEntries: 2000, MaxBytes: 4 << 20, Quiet: time.Hour}, Private: true,
+			Receive: func(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) { return d.server.receiveBatch(b) },
 		}},
-		Offboarding: host.Offboarding{Stage: host.AfterPolicy, Left: d.left, Export: d.export, Signed: d.assignedTo},
+		Offboarding: host.Offboarding{Stage: host.AfterPolicy, Left: d.remainingTickets, Export: d.exportTickets, Signed: d.assignedTickets},
 	}
 }
 
-// afterState delays a part until the controller has read its state, which reading all tickets would slow down.
-// The desk works without that state too, so the wait is bounded.
-func (d *desk) afterState(run func(context.Context) error) func(context.Context) error {
+// afterStateLoaded wraps a part's run function so that it waits until the controller has loaded a
+// large replicated state. Reading all tickets at the same time would slow that down. The desk also
+// works without the state, so the wait is bounded.
+func (d *desk) afterStateLoaded(run func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		replicated := d.host.Controller.State()
 		changed := replicated.Watch()
@@ -116,24 +120,24 @@ func (d *desk) afterState(run func(context.Context) error) func(context.Context)
 	}
 }
 
-// slowLogBytes is the size of a trust log that takes a controller seconds to read.
+// slowLogBytes is the size above which a trust log takes a controller seconds to read.
 const slowLogBytes = 8 << 20
 
-// controllers is a client of the first controller that answers.
-func (d *desk) controllers() deskv1connect.TicketStoreServiceClient {
+// controllerClient returns a client that calls the first controller that answers.
+func (d *desk) controllerClient() deskv1connect.TicketStoreServiceClient {
 	return controller.Client(d.host.Controllers, deskv1connect.NewTicketStoreServiceClient)
 }
 
-// lazyStore opens a folder when it is first needed, and tries again after a failure.
+// lazyStore opens a ticket store when it is first needed, and tries again after a failure.
 type lazyStore struct {
-	dir     string
-	opening sync.Mutex
-	opened  atomic.Pointer[ticket.Store]
+	dir    string
+	openMu sync.Mutex
+	opened atomic.Pointer[ticket.Store]
 }
 
 func (l *lazyStore) open() (*ticket.Store, error) {
-	l.opening.Lock()
-	defer l.opening.Unlock()
+	l.openMu.Lock()
+	defer l.openMu.Unlock()
 	if l.opened.Load() == nil {
 		store, err := ticket.OpenStore(l.dir)
 		if err != nil {

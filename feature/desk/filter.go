@@ -10,11 +10,13 @@ import (
 	"warren/feature/desk/ticket"
 )
 
-// filter selects the tickets that a list asks for.
+// filter selects the tickets that a ListTicketsRequest asks for.
 type filter struct {
 	req *deskv1.ListTicketsRequest
+	// now is the current time in Unix milliseconds.
 	now int64
-	// words and idPrefix are the two readings of the search text. The words are in lower case.
+	// words and idPrefix are two readings of the search text: as lower-case words of the title, and
+	// as the beginning of an ID.
 	words    []string
 	idPrefix string
 }
@@ -23,7 +25,8 @@ func newFilter(req *deskv1.ListTicketsRequest, now time.Time) filter {
 	return filter{req: req, now: now.UnixMilli(), words: strings.Fields(strings.ToLower(req.GetSearch())), idPrefix: ticket.Typed(req.GetSearch())}
 }
 
-// matches checks all conditions but that on the deadline.
+// matches reports whether t meets all conditions of the request, except the one that
+// matchesDeadline checks.
 func (f filter) matches(t *deskv1.Ticket) bool {
 	return (f.req.GetAll() || t.GetState() != ticket.StateClosed) && f.matchesInAnyState(t)
 }
@@ -50,8 +53,8 @@ func (f filter) matchesDeadline(deadline int64) bool {
 
 func (f filter) isOverdue(deadline int64) bool { return deadline != 0 && deadline < f.now }
 
-// count adds a ticket to the numbers of a list.
-func (f filter) count(list *deskv1.TicketList, state string, deadline int64) {
+// addToCounts counts one ticket in the totals of list.
+func (f filter) addToCounts(list *deskv1.TicketList, state string, deadline int64) {
 	list.Total++
 	if state == ticket.StateOpen {
 		list.Open++
@@ -61,4 +64,6 @@ func (f filter) count(list *deskv1.TicketList, state string, deadline int64) {
 	}
 }
 
-func (f filter) limit() int { return int(min(cmp.Or(f.req.GetLimit(), usualListed), maxListed)) }
+func (f filter) maxTickets() int {
+	return int(min(cmp.Or(f.req.GetLimit(), defaultListLimit), maxListLimit))
+}

@@ -22,99 +22,115 @@ import (
 	"warren/node/fault"
 )
 
-// What a controller takes from one machine, whatever that says of its users. The rest waits in
-// the machine's outbox.
+// Limits on the events that a controller accepts from one machine, whichever users the machine says
+// they are from. Further events wait in the machine's outbox.
 const (
-	maxOpenOfMachine = 100
-	machineBurst     = 300
-	machineEvery     = time.Minute
+	maxOpenPerMachine    = 100
+	machineEventBurst    = 300
+	machineEventInterval = time.Minute
 )
 
-// maxReplies bounds what a requester adds to one ticket.
+// maxReplies is how many replies a requester may add to one ticket.
 const maxReplies = 200
 
 var errTooMany = errors.New("the machine has sent too much")
 
-// sender is a machine that has delivered events. A controller that has restarted gets them all
-// again, and finds that it has them.
-type sender struct {
+// senderState tracks a machine that has delivered events from its outbox. It is not saved. After a
+// restart the controller receives all events again, and finds that it already has them.
+type senderState struct {
+	// stream identifies the machine's outbox stream, and sequence is the last entry of it that was
+	// handled.
 	stream, sequence uint64
-	events           *rate.Limiter
-	heldBack         bool
+	limiter          *rate.Limiter
+	// heldBack is true if the machine's next event was over a limit.
+	heldBack bool
 }
 
-// receive takes a batch of the lane. An entry that is not acceptable is acknowledged and dropped.
-func (k *keeper) receive(b *fleetv1.Batch) (*fleetv1.Receipt, error) {
-	store, err := k.open()
+// receiveBatch stores a batch of events from a machine's outbox, and acknowledges the last entry
+// that it has handled. An unacceptable entry is acknowledged and dropped. An entry that is over a
+// limit stops the batch.
+func (s *server) receiveBatch(b *fleetv1.Batch) (*fleetv1.Receipt, error) {
+	store, err := s.openStore()
 	if err != nil {
 		return nil, err
 	}
-	k.intake.Lock()
-	defer k.intake.Unlock()
-	from := k.senders[b.GetNode()]
-	if from == nil {
-		from = &sender{events: rate.NewLimiter(rate.Every(machineEvery), machineBurst)}
-		k.senders[b.GetNode()] = from
+
+	s.intakeMu.Lock()
+	defer s.intakeMu.Unlock()
+	sender := s.senders[b.GetNode()]
+	if sender == nil {
+		sender = &senderState{limiter: rate.NewLimiter(rate.Every(machineEventInterval), machineEventBurst)}
+		s.senders[b.GetNode()] = sender
 	}
-	if from.stream != b.GetStream() {
-		from.stream = b.GetStream()
-		from.sequence = 0
+	if sender.stream != b.GetStream() {
+		sender.stream = b.GetStream()
+		sender.sequence = 0
 	}
+
 	for _, entry := range b.GetEntries() {
-		if entry.GetSequence() <= from.sequence {
+		if entry.GetSequence() <= sender.sequence {
 			continue
 		}
-		err := k.takeRequest(store, entry.GetBody(), b.GetNode(), from.events)
-		if from.heldBack = errors.Is(err, errTooMany); from.heldBack {
+		err := s.acceptFromMachine(store, entry.GetBody(), b.GetNode(), sender.limiter)
+		if sender.heldBack = errors.Is(err, errTooMany); sender.heldBack {
 			break
 		}
 		if err != nil {
 			return nil, err
 		}
-		from.sequence = entry.GetSequence()
+		sender.sequence = entry.GetSequence()
 	}
-	return &fleetv1.Receipt{Sequence: from.sequence}, nil
+	return &fleetv1.Receipt{Sequence: sender.sequence}, nil
 }
 
-func (k *keeper) takeRequest(store *ticket.Store, body []byte, node string, allowed *rate.Limiter) error {
+// acceptFromMachine checks and stores one event from the machine whose ID is node. It returns nil
+// if the event was stored or is to be dropped. After an error the machine sends the event again.
+func (s *server) acceptFromMachine(store *ticket.Store, body []byte, node string, limiter *rate.Limiter) error {
 	signed := &warrenv1.Statement{}
 	if proto.Unmarshal(body, signed) != nil {
 		return nil
 	}
-	r, invalid := ticket.Verify(&deskv1.TicketRecord{Event: signed}, k.host.Machine.Trust())
-	e, machine := r.Body, k.host.Controller.Roster().Machine(node)
-	if machine == nil { // it sends the event again
+
+	r, verifyErr := ticket.Verify(&deskv1.TicketRecord{Event: signed}, s.host.Machine.Trust())
+	e, machine := r.Body, s.host.Controller.Roster().Machine(node)
+	if machine == nil { // the machine will send the event again
 		return errors.New("the roster does not have the machine yet")
 	}
-	isInvalid := invalid != nil || !ticket.ByMachine(e.GetKind())
+	isInvalid := verifyErr != nil || !ticket.ByMachine(e.GetKind())
 	if isInvalid || e.GetMachine() != node || !identity.SameCustomer(machine.GetCustomer(), e.GetCustomer()) {
 		return nil
 	}
-	held, err := store.Records(e.GetTicket())
-	if err != nil || slices.ContainsFunc(held, func(h ticket.Record) bool { return h.Hash == r.Hash }) {
+
+	// Ignore an event that is already stored.
+	stored, err := store.Records(e.GetTicket())
+	if err != nil || slices.ContainsFunc(stored, func(h ticket.Record) bool { return h.Hash == r.Hash }) {
 		return err
 	}
+
+	// A reply must come from the ticket's requester. A new ticket must have an unused ID, and name
+	// the machine and its customer correctly.
 	switch t := store.Summary(e.GetTicket()); {
 	case e.GetKind() == ticket.Reply && (!ticket.SameRequester(t.GetOpening(), e) || t.GetOpening().GetCustomer() != e.GetCustomer() || t.GetCalls() > maxReplies):
 		return nil
-	case e.GetKind() == ticket.Requested && (t.Ticket != nil || e.GetCustomer() != identity.CustomerCode(machine.GetCustomer()) || !k.wasCalled(node, e.GetDevice())):
+	case e.GetKind() == ticket.Requested && (t.Ticket != nil || e.GetCustomer() != identity.CustomerCode(machine.GetCustomer()) || !s.hasOrHadName(node, e.GetDevice())):
 		return nil
-	case e.GetKind() == ticket.Requested && openOf(store, node) >= maxOpenOfMachine, !allowed.Allow():
+	case e.GetKind() == ticket.Requested && countOpenTickets(store, node) >= maxOpenPerMachine, !limiter.Allow():
 		return errTooMany
 	}
-	return k.store(store, r)
+	return s.storeEvent(store, r)
 }
 
-// wasCalled keeps a machine from passing its tickets off as another's.
-func (k *keeper) wasCalled(node, name string) bool {
-	log := k.host.Machine.Trust()
-	now, _ := log.DeviceByName(name)
-	before, _ := log.FormerlyNamed(name)
-	return now.ID.String() == node || before.ID.String() == node
+// hasOrHadName reports whether name is the current or a former name of the machine whose ID is
+// node. The check keeps a machine from passing its tickets off as another machine's.
+func (s *server) hasOrHadName(node, name string) bool {
+	log := s.host.Machine.Trust()
+	current, _ := log.DeviceByName(name)
+	former, _ := log.FormerlyNamed(name)
+	return current.ID.String() == node || former.ID.String() == node
 }
 
-// openOf counts the tickets from a machine's users that wait for an answer.
-func openOf(store *ticket.Store, node string) (n int) {
+// countOpenTickets counts the tickets from a machine's users that wait for an answer.
+func countOpenTickets(store *ticket.Store, node string) (n int) {
 	store.Each(func(_ string, t ticket.Summary) {
 		if e := t.GetOpening(); t.GetState() == ticket.StateOpen && e.GetKind() == ticket.Requested && e.GetMachine() == node {
 			n++
@@ -123,13 +139,14 @@ func openOf(store *ticket.Store, node string) (n int) {
 	return n
 }
 
-// heldBack names the machines whose events wait because of the limits, of those whose tickets a reader sees.
-func (k *keeper) heldBack(sees func(opening *deskv1.TicketEvent) bool) (names []string) {
-	k.intake.Lock()
-	defer k.intake.Unlock()
-	for node, from := range k.senders {
-		m := k.host.Controller.Roster().Machine(node)
-		if from.heldBack && m != nil && sees(&deskv1.TicketEvent{Machine: node, Customer: identity.CustomerCode(m.GetCustomer())}) {
+// heldBackMachines returns the names of the machines whose events wait because of the limits. It
+// includes only machines whose tickets pass canRead.
+func (s *server) heldBackMachines(canRead func(opening *deskv1.TicketEvent) bool) (names []string) {
+	s.intakeMu.Lock()
+	defer s.intakeMu.Unlock()
+	for node, sender := range s.senders {
+		m := s.host.Controller.Roster().Machine(node)
+		if sender.heldBack && m != nil && canRead(&deskv1.TicketEvent{Machine: node, Customer: identity.CustomerCode(m.GetCustomer())}) {
 			names = append(names, m.GetName())
 		}
 	}
@@ -137,83 +154,95 @@ func (k *keeper) heldBack(sees func(opening *deskv1.TicketEvent) bool) (names []
 	return names
 }
 
-// store dates an event, and saves it.
-func (k *keeper) store(store *ticket.Store, r ticket.Record) error {
+// storeEvent stamps an event with the time of its receipt and saves it. s.intakeMu must be held.
+func (s *server) storeEvent(store *ticket.Store, r ticket.Record) error {
 	store.Date(r, time.Now())
 	if err := store.Add(r); err != nil {
 		return fault.New(fault.Unavailable, "the controller cannot save the ticket: %w", err).Try("make room on its disk")
 	}
-	k.wake()
+	s.wakeNotifyLoop()
 	return nil
 }
 
-// Add implements TicketStoreService.
-func (k *keeper) Add(ctx context.Context, signed *warrenv1.Statement) (*deskv1.StoredTicket, error) {
-	store, err := k.open()
+// Add implements TicketStoreService. It stores an event that the calling technician has signed, and
+// returns the updated ticket.
+func (s *server) Add(ctx context.Context, signed *warrenv1.Statement) (*deskv1.StoredTicket, error) {
+	store, err := s.openStore()
 	if err != nil {
 		return nil, err
 	}
-	log := k.host.Machine.Trust()
-	who := k.readerOf(ctx)
+
+	log := s.host.Machine.Trust()
+	v := s.viewerOf(ctx)
 	r, err := ticket.Verify(&deskv1.TicketRecord{Event: signed}, log)
 	if err != nil {
 		return nil, err
 	}
-	if t, _ := log.Technician(r.Signer()); !ticket.ByTechnician(r.Body.GetKind()) || t.Revoked || t.Name != who.Name {
+	if t, _ := log.Technician(r.Signer()); !ticket.ByTechnician(r.Body.GetKind()) || t.Revoked || t.Name != v.Name {
 		return nil, fault.New(fault.Denied, "only the technician who has signed an event may hand it in").Try("again on a technician's machine")
 	}
-	if err := k.noteSeverity(ctx, r); err != nil {
+
+	if err := s.attachSeverity(ctx, r); err != nil {
 		return nil, err
 	}
-	if err := k.takeFromTechnician(store, r, who); err != nil {
+	if err := s.acceptFromTechnician(store, r, v); err != nil {
 		return nil, err
 	}
-	if r.GetReceived() != 0 { // it was stored
-		k.share(ctx, r)
+	if r.GetReceived() != 0 { // only a stored record has a Received time
+		s.shareRecords(ctx, r)
 	}
-	return k.Read(ctx, &deskv1.TicketRequest{Ticket: r.Body.GetTicket()})
+	return s.Read(ctx, &deskv1.TicketRequest{Ticket: r.Body.GetTicket()})
 }
 
-func (k *keeper) takeFromTechnician(store *ticket.Store, r ticket.Record, who reader) error {
-	k.intake.Lock()
-	defer k.intake.Unlock()
+// acceptFromTechnician checks that author may add r to its ticket, and stores r.
+func (s *server) acceptFromTechnician(store *ticket.Store, r ticket.Record, author viewer) error {
+	s.intakeMu.Lock()
+	defer s.intakeMu.Unlock()
+
 	e := r.Body
 	t := store.Summary(e.GetTicket())
-	assignee := reader{who.roster.ScopeOf(e.GetAssignee()), who.roster}
-	isUnderWay := t.Ticket != nil && t.GetState() != ticket.StateClosed
-	// The button beside an alert also leads to its ticket, so it must not reopen an answered one.
+	assignee := viewer{author.roster.ScopeOf(e.GetAssignee()), author.roster}
+	isActive := t.Ticket != nil && t.GetState() != ticket.StateClosed
+	// The button beside an alert sends an opening even if it only leads to the alert's existing
+	// ticket. Such an opening must not reopen an answered ticket, so it is stored only if it moves
+	// the deadline of an open one.
 	changesUrgency := r.GetSeverity() != "" && (r.GetSeverity() == "critical") != (t.GetSeverity() == "critical")
 	movesDeadline := changesUrgency && t.GetState() == ticket.StateOpen
-	switch opens := e.GetKind() == ticket.Opened; {
-	case opens && !who.sees(e) && e.GetCustomer() == "" && e.GetMachine() == "":
+
+	switch isOpening := e.GetKind() == ticket.Opened; {
+	case isOpening && !author.canRead(e) && e.GetCustomer() == "" && e.GetMachine() == "":
 		return fault.New(fault.Denied, "you work for some customers only, so the ticket needs one").Try("again with a customer or a machine")
-	case opens && !who.sees(e):
+	case isOpening && !author.canRead(e):
 		return fault.New(fault.Denied, "the policy gives you no access to what this ticket is about").Try("ask an admin")
-	case (!opens || t.Ticket != nil) && !who.sees(t.GetOpening()):
+	case (!isOpening || t.Ticket != nil) && !author.canRead(t.GetOpening()):
 		return fault.New(fault.NotFound, "there is no ticket %q", e.GetTicket()).Try("warren tickets --all")
-	case opens && !who.writes(e), t.Ticket != nil && !who.writes(t.GetOpening()):
-		return fault.New(fault.Denied, "%s may read this customer's tickets, but not write them", who.Name).Try("ask an admin for --monitor write")
-	case opens && isUnderWay && !movesDeadline: // the alert has its ticket
+	case isOpening && !author.canWrite(e), t.Ticket != nil && !author.canWrite(t.GetOpening()):
+		return fault.New(fault.Denied, "%s may read this customer's tickets, but not write them", author.Name).Try("ask an admin for --monitor write")
+	case isOpening && isActive && !movesDeadline: // the alert already has a ticket
 		return nil
 	case e.GetHeard() > t.GetCalls():
 		return fault.New(fault.Conflict, "this controller does not have all of ticket %s yet", e.GetTicket()).Try("again in a moment")
-	case e.GetAssignee() != "" && (assignee.Name == "" || !assignee.writes(t.GetOpening())):
+	case e.GetAssignee() != "" && (assignee.Name == "" || !assignee.canWrite(t.GetOpening())):
 		return fault.New(fault.NotFound, "there is no technician %.70q who may work on this ticket", e.GetAssignee()).Try("warren technicians")
 	}
-	return k.store(store, r)
+	return s.storeEvent(store, r)
 }
 
-// Alert implements TicketStoreService. An alert that fires again reopens its ticket.
-func (k *keeper) Alert(ctx context.Context, e *deskv1.TicketEvent) (*deskv1.TicketRecords, error) {
-	store, err := k.open()
+// Alert implements TicketStoreService. It signs and stores an event about an alert for this
+// controller's notifier. An alert that fires again reopens its ticket.
+func (s *server) Alert(ctx context.Context, e *deskv1.TicketEvent) (*deskv1.TicketRecords, error) {
+	store, err := s.openStore()
 	if err != nil {
 		return nil, err
 	}
-	self := &k.host.Machine
+
+	self := &s.host.Machine
 	if rpc.RequestHeader(ctx).Get(fleet.CallerHeader) != self.ID.String() {
 		return nil, fault.New(fault.Denied, "a controller signs only the alerts of its own notifier").Try("warren tickets open --alert ID")
 	}
+
 	e.Customer = identity.CustomerCode(e.GetCustomer())
+	// The severity is stored beside the event, and is not signed.
 	severity := e.GetSeverity()
 	e.Severity = ""
 	signed, err := ticket.Sign(e, self.Mesh, self.Key.Signer())
@@ -227,27 +256,28 @@ func (k *keeper) Alert(ctx context.Context, e *deskv1.TicketEvent) (*deskv1.Tick
 	if e.GetKind() == ticket.Alerted {
 		r.Severity = severity
 	}
-	k.intake.Lock()
-	err = k.store(store, r)
-	k.intake.Unlock()
+
+	s.intakeMu.Lock()
+	err = s.storeEvent(store, r)
+	s.intakeMu.Unlock()
 	if err != nil {
 		return nil, err
 	}
-	k.share(ctx, r)
+	s.shareRecords(ctx, r)
 	return &deskv1.TicketRecords{}, nil
 }
 
-// noteSeverity writes an alert's present severity beside the event by which a technician opens its
-// ticket. It asks for the alert with that technician's rights.
-func (k *keeper) noteSeverity(ctx context.Context, r ticket.Record) error {
+// attachSeverity sets r.Severity to the alert's present severity, if r opens the ticket of an
+// alert. It looks the alert up with the rights of the calling technician.
+func (s *server) attachSeverity(ctx context.Context, r ticket.Record) error {
 	if r.Body.GetAlert() == "" || !ticket.Opens(r.Body.GetKind()) {
 		return nil
 	}
 
-	asking, call := connect.NewClientContext(ctx)
+	callCtx, call := connect.NewClientContext(ctx)
 	call.RequestHeader().Set(fleet.CallerHeader, rpc.RequestHeader(ctx).Get(fleet.CallerHeader))
-	alerts := controller.Client(k.monitoring.HTTPClient(), fleetv1connect.NewAlertServiceClient)
-	found, err := alerts.List(asking, &fleetv1.ListAlertsRequest{Id: r.Body.GetAlert(), Limit: 1, MaxMachines: 1})
+	alerts := controller.Client(s.monitoring.HTTPClient(), fleetv1connect.NewAlertServiceClient)
+	found, err := alerts.List(callCtx, &fleetv1.ListAlertsRequest{Id: r.Body.GetAlert(), Limit: 1, MaxMachines: 1})
 	if err != nil {
 		return fault.New(fault.Unavailable, "the controller cannot tell the alert's severity: %w", err).Try("again in a moment")
 	}
@@ -259,31 +289,36 @@ func (k *keeper) noteSeverity(ctx context.Context, r ticket.Record) error {
 	return nil
 }
 
-// Own implements TicketStoreService. Its answer is what tells a requester that their event has arrived,
-// so it first shares those that the other controllers may not have copied yet.
-func (k *keeper) Own(ctx context.Context, req *deskv1.TicketDigests) (*deskv1.TicketRecords, error) {
-	store, err := k.open()
+// Own implements TicketStoreService. It returns to a member the events of tickets that its users
+// have opened, without the internal ones. The response tells a requester that their event has
+// arrived, so Own first shares the recent events that the other controllers may not have copied
+// yet.
+func (s *server) Own(ctx context.Context, req *deskv1.TicketDigests) (*deskv1.TicketRecords, error) {
+	store, err := s.openStore()
 	if err != nil {
 		return nil, err
 	}
-	out, machine := &deskv1.TicketRecords{}, k.host.Controller.Roster().Machine(rpc.RequestHeader(ctx).Get(fleet.CallerHeader))
+
+	out, machine := &deskv1.TicketRecords{}, s.host.Controller.Roster().Machine(rpc.RequestHeader(ctx).Get(fleet.CallerHeader))
 	var recent []ticket.Record
 	for id := range req.GetTickets() {
 		e := store.Summary(id).GetOpening()
 		if e.GetKind() != ticket.Requested || e.GetMachine() != machine.GetId() || !identity.SameCustomer(e.GetCustomer(), machine.GetCustomer()) {
 			continue
 		}
-		records, _ := store.Records(id) // the machine shows what it has of a damaged one
+
+		records, _ := store.Records(id) // if the file is damaged, the machine shows its own copy
 		for _, r := range records {
-			if ticket.ByMachine(r.Body.GetKind()) && time.Since(time.UnixMilli(r.GetReceived())).Abs() < 2*copyEvery {
+			if ticket.ByMachine(r.Body.GetKind()) && time.Since(time.UnixMilli(r.GetReceived())).Abs() < 2*copyInterval {
 				recent = append(recent, r)
 			}
 		}
-		out.Records = append(out.Records, messages(slices.DeleteFunc(records, func(r ticket.Record) bool { return ticket.Internal(r.Body.GetKind()) }))...)
+		out.Records = append(out.Records, recordsToProto(slices.DeleteFunc(records, func(r ticket.Record) bool { return ticket.Internal(r.Body.GetKind()) }))...)
 	}
 
-	sharing, cancel := context.WithTimeout(ctx, askTimeout*2/3) // the machine waits for askTimeout
+	// Stop sharing in time, because the machine waits only for refreshTimeout.
+	shareCtx, cancel := context.WithTimeout(ctx, refreshTimeout*2/3)
 	defer cancel()
-	k.share(sharing, recent...)
+	s.shareRecords(shareCtx, recent...)
 	return out, nil
 }

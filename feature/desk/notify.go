@@ -25,87 +25,97 @@ import (
 )
 
 const (
-	// maxLate must stay below the week for which the notifier remembers what it has sent.
-	maxLate       = 6 * 24 * time.Hour
-	notifyEvery   = 5 * time.Second
-	notifyTimeout = 2 * time.Minute
-	// undeliveredWait is how long a reader of tickets waits for the notifier.
+	// maxNotifyAge is the age after which an event causes no more notifications. It must stay below
+	// the week for which the notifier remembers what it has sent.
+	maxNotifyAge   = 6 * 24 * time.Hour
+	notifyInterval = 5 * time.Second
+	notifyTimeout  = 2 * time.Minute
+	// undeliveredWait is how long a request for tickets waits for the notifier's list of
+	// undelivered answers.
 	undeliveredWait = time.Second
 )
 
-// occasion is what the notifications of a ticket follow from.
-type occasion struct {
+// trigger holds the inputs that determine a ticket's notifications. When one of them changes, the
+// ticket is passed to the notifier again.
+type trigger struct {
+	// digest is the digest of the ticket's records.
 	digest uint64
-	// receivers is when a receivers file last changed, and missed is the deadline that has passed, or 0.
-	receivers, missed int64
+	// receiversTime is when a receivers file last changed. missedDeadline is the deadline that has
+	// passed, or 0. Both are Unix milliseconds.
+	receiversTime, missedDeadline int64
 }
 
-// progress is how far the notifications of one occasion have come.
-type progress struct {
-	occasion
-	done    bool
-	backoff retry.Backoff
-	next    time.Time
+// notifyProgress tracks the notifications for one trigger.
+type notifyProgress struct {
+	trigger
+	done        bool
+	backoff     retry.Backoff
+	nextAttempt time.Time
 }
 
-func (k *keeper) wake() {
+func (s *server) wakeNotifyLoop() {
 	select {
-	case k.changed <- struct{}{}:
+	case s.changed <- struct{}{}:
 	default:
 	}
 }
 
-// occasions lists the tickets that have changed or missed their deadline within maxLate.
-func (k *keeper) occasions(store *ticket.Store, now time.Time) map[string]occasion {
-	roster := k.host.Controller.Roster()
+// recentTriggers returns, by ticket ID, the triggers of the tickets that have changed or missed
+// their deadline within maxNotifyAge. It returns nil if no receivers are set up.
+func (s *server) recentTriggers(store *ticket.Store, now time.Time) map[string]trigger {
+	roster := s.host.Controller.Roster()
 	if len(roster.OfKind(fleet.ReceiversDocument)) == 0 {
 		return nil
 	}
 
-	from := now.Add(-maxLate).UnixMilli()
+	cutoff := now.Add(-maxNotifyAge).UnixMilli()
 	receiversTime := roster.ReceiversTime()
 	cache := termsCache{}
-	out := map[string]occasion{}
+	out := map[string]trigger{}
 	store.Each(func(id string, t ticket.Summary) {
-		o := occasion{digest: t.Digest, receivers: receiversTime}
+		tr := trigger{digest: t.Digest, receiversTime: receiversTime}
 		if t.GetState() == ticket.StateOpen {
-			if deadline := k.queued(t.Ticket, roster, cache).deadline; from <= deadline && deadline <= now.UnixMilli() {
-				o.missed = deadline
+			if deadline := s.newQueueEntry(t.Ticket, roster, cache).deadline; cutoff <= deadline && deadline <= now.UnixMilli() {
+				tr.missedDeadline = deadline
 			}
 		}
-		if t.GetUpdated() >= from || o.missed != 0 {
-			out[id] = o
+		if t.GetUpdated() >= cutoff || tr.missedDeadline != 0 {
+			out[id] = tr
 		}
 	})
 	return out
 }
 
-// notify shows the notifier the ticket of every occasion, until it says that nothing is left to
-// send. Every controller does so, and their notifiers agree on which of them sends.
-func (k *keeper) notify(ctx context.Context) error {
-	store, err := k.open()
+// notifyLoop passes each recently triggered ticket to the notifier, until the notifier answers that
+// nothing is left to send for it. Every controller does this, and their notifiers agree on which of
+// them sends.
+func (s *server) notifyLoop(ctx context.Context) error {
+	store, err := s.openStore()
 	if err != nil {
 		return err
 	}
-	tickets := map[string]*progress{}
-	for retry.PauseOrWake(ctx, notifyEvery, k.changed) {
-		recent, from := map[string]*progress{}, time.Now().Add(-maxLate).UnixMilli()
-		for id, o := range k.occasions(store, time.Now()) {
-			recent[id] = tickets[id]
-			if recent[id] == nil || recent[id].occasion != o {
-				recent[id] = &progress{occasion: o, backoff: retry.Backoff{First: notifyEvery, Max: 15 * time.Minute}}
+
+	progressByID := map[string]*notifyProgress{}
+	for retry.PauseOrWake(ctx, notifyInterval, s.changed) {
+		// Keep the progress of tickets whose trigger is unchanged, and start afresh for the others.
+		recent, cutoff := map[string]*notifyProgress{}, time.Now().Add(-maxNotifyAge).UnixMilli()
+		for id, tr := range s.recentTriggers(store, time.Now()) {
+			recent[id] = progressByID[id]
+			if recent[id] == nil || recent[id].trigger != tr {
+				recent[id] = &notifyProgress{trigger: tr, backoff: retry.Backoff{First: notifyInterval, Max: 15 * time.Minute}}
 			}
 		}
-		tickets = recent
-		for _, id := range slices.Sorted(maps.Keys(tickets)) {
-			p := tickets[id]
-			if !p.done && time.Now().After(p.next) && ctx.Err() == nil {
-				sending, cancel := context.WithTimeout(ctx, notifyTimeout)
-				answer, err := k.notifier().Notify(asController(sending), k.notice(store, id, from))
+		progressByID = recent
+
+		for _, id := range slices.Sorted(maps.Keys(progressByID)) {
+			p := progressByID[id]
+			if !p.done && time.Now().After(p.nextAttempt) && ctx.Err() == nil {
+				callCtx, cancel := context.WithTimeout(ctx, notifyTimeout)
+				answer, err := s.notifierClient().Notify(asController(callCtx), s.buildNotice(store, id, cutoff))
 				cancel()
 				p.done = answer.GetDone()
-				if err != nil { // the notifier reports it
-					p.next = time.Now().Add(p.backoff.Next())
+				if err != nil { // the notifier reports the failure itself
+					p.nextAttempt = time.Now().Add(p.backoff.Next())
 				}
 			}
 		}
@@ -113,8 +123,8 @@ func (k *keeper) notify(ctx context.Context) error {
 	return nil
 }
 
-func (k *keeper) notifier() deskv1connect.TicketNoticeServiceClient {
-	return deskv1connect.NewTicketNoticeServiceClient(rpc.Client(k.monitoring.HTTPClient(), controller.URL+"/peer/notify", client.Options()...))
+func (s *server) notifierClient() deskv1connect.TicketNoticeServiceClient {
+	return deskv1connect.NewTicketNoticeServiceClient(rpc.Client(s.monitoring.HTTPClient(), controller.URL+"/peer/notify", client.Options()...))
 }
 
 // asController returns the context for a call that this controller makes for itself.
@@ -124,48 +134,55 @@ func asController(ctx context.Context) context.Context {
 	return ctx
 }
 
-// undelivered asks the notifier why answers were not mailed. The reasons are by the ticket's id.
-func (k *keeper) undelivered(ctx context.Context) (reasons map[string]string, known bool) {
-	if len(k.host.Controller.Roster().OfKind(fleet.ReceiversDocument)) == 0 {
+// undeliveredReasons asks the notifier which answers could not be mailed, and returns the reasons
+// by ticket ID. known is false if the notifier did not answer.
+func (s *server) undeliveredReasons(ctx context.Context) (reasons map[string]string, known bool) {
+	if len(s.host.Controller.Roster().OfKind(fleet.ReceiversDocument)) == 0 {
 		return nil, true
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, undeliveredWait)
 	defer cancel()
-	found, err := k.notifier().ListUndelivered(asController(ctx), &deskv1.ListUndeliveredRequest{})
+	found, err := s.notifierClient().ListUndelivered(asController(ctx), &deskv1.ListUndeliveredRequest{})
 	return found.GetReasons(), err == nil
 }
 
-// mayMail is false if it is certain that no mail server is set up.
-func mayMail(roster *fleet.Roster) bool {
+// mayHaveMailServer reports whether a receivers file names a mail server. A file that cannot be
+// parsed counts as naming one.
+func mayHaveMailServer(roster *fleet.Roster) bool {
 	return slices.ContainsFunc(roster.OfKind(fleet.ReceiversDocument), func(d *fleetv1.Document) bool {
 		file, err := receivers.Parse(d.GetBody())
 		return err != nil || slices.ContainsFunc(file.Items(), func(it *fleetv1.ReceiversItem) bool { return it.GetFields()["smtp.server"] != "" })
 	})
 }
 
-// notice has a ticket's events since a time, but for the internal ones.
-func (k *keeper) notice(store *ticket.Store, id string, from int64) *deskv1.TicketNotice {
-	records, _ := store.Records(id) // what comes back of a damaged one changes its digest
+// buildNotice describes a ticket for the notifier. The timeline has the events since cutoff,
+// without the internal ones.
+func (s *server) buildNotice(store *ticket.Store, id string, cutoff int64) *deskv1.TicketNotice {
+	// If the file is damaged, its repair changes the digest and triggers another notice.
+	records, _ := store.Records(id)
 	ordered := ticket.Ordered(records)
-	n := &deskv1.TicketNotice{Ticket: ticket.Fold(ordered), ReceiversTime: k.host.Controller.Roster().ReceiversTime()}
+	n := &deskv1.TicketNotice{Ticket: ticket.Fold(ordered), ReceiversTime: s.host.Controller.Roster().ReceiversTime()}
 	if n.GetTicket() == nil {
 		return n
 	}
-	n.Ticket = k.queued(n.GetTicket(), k.host.Controller.Roster(), termsCache{}).message()
-	dropRemovedAssignee(n.GetTicket(), k.host.Machine.Trust())
+
+	n.Ticket = s.newQueueEntry(n.GetTicket(), s.host.Controller.Roster(), termsCache{}).toProto()
+	dropRemovedAssignee(n.GetTicket(), s.host.Machine.Trust())
 	for i, r := range ordered {
 		switch kind := r.Body.GetKind(); {
 		case ticket.Internal(kind):
-		case cmp.Or(r.GetClock(), r.GetReceived()) >= from:
+		case cmp.Or(r.GetClock(), r.GetReceived()) >= cutoff:
 			n.Ticket.Timeline = append(n.Ticket.Timeline, r.Shown())
 			n.Closed = append(n.Closed, ticket.Fold(ordered[:i+1]).GetState() == ticket.StateClosed)
 		case kind == ticket.Answer, kind == ticket.Closed:
 			n.EarlierAnswers = append(n.EarlierAnswers, r.Shown())
 		}
 	}
+
+	// The requester's mail is written in the customer's language.
 	var profile customerv1.Profile
-	if versions := k.host.Controller.Documents().History(document.Customer, n.GetTicket().GetOpening().GetCustomer()); len(versions) > 0 && proto.Unmarshal(versions[0].Body, &profile) == nil {
+	if versions := s.host.Controller.Documents().History(document.Customer, n.GetTicket().GetOpening().GetCustomer()); len(versions) > 0 && proto.Unmarshal(versions[0].Body, &profile) == nil {
 		n.Language = profile.GetLanguage()
 	}
 	return n

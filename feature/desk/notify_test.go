@@ -12,7 +12,7 @@ import (
 func TestMailNeedsAServer(t *testing.T) {
 	for file, want := range map[string]bool{"receivers: []": false, "smtp: {server: 'mail.example:587'}": true} {
 		roster := fleet.NewRoster(&fleetv1.Roster{Documents: []*fleetv1.Document{{Kind: fleet.ReceiversDocument, Body: []byte(file)}}})
-		if got := mayMail(roster); got != want {
+		if got := mayHaveMailServer(roster); got != want {
 			t.Errorf("%s: got %v", file, got)
 		}
 	}
@@ -23,15 +23,15 @@ func TestADeadlineThatPassesIsAnOccasionHoweverOldTheTicketIs(t *testing.T) {
 	o.roster.Documents = []*fleetv1.Document{{Kind: fleet.ReceiversDocument}}
 	opened := o.write(&event{Kind: ticket.Opened, Title: "The printer jams"})
 	deadline := time.UnixMilli(opened.GetDeadline())
-	store := must(o.desk.keeper.open())
+	store := must(o.desk.server.openStore())
 
-	for after, want := range map[time.Duration]int64{-time.Minute: 0, time.Minute: opened.GetDeadline(), maxLate - time.Hour: opened.GetDeadline()} {
-		got, listed := o.desk.keeper.occasions(store, deadline.Add(after))[opened.GetId()]
-		if !listed || got.missed != want {
+	for after, want := range map[time.Duration]int64{-time.Minute: 0, time.Minute: opened.GetDeadline(), maxNotifyAge - time.Hour: opened.GetDeadline()} {
+		got, listed := o.desk.server.recentTriggers(store, deadline.Add(after))[opened.GetId()]
+		if !listed || got.missedDeadline != want {
 			t.Errorf("%s after the deadline: got %v, %v", after, got, listed)
 		}
 	}
-	if got := o.desk.keeper.occasions(store, deadline.Add(maxLate+time.Hour)); len(got) > 0 {
+	if got := o.desk.server.recentTriggers(store, deadline.Add(maxNotifyAge+time.Hour)); len(got) > 0 {
 		t.Errorf("a deadline that the notifier may have forgotten is listed: %v", got)
 	}
 }

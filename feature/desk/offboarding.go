@@ -15,48 +15,53 @@ import (
 	"warren/node/host"
 )
 
-// left counts a customer's tickets in one item, whose Id changes when one of them does.
-func (d *desk) left(ctx context.Context, customer host.Customer) ([]host.Item, error) {
-	list, err := d.controllers().Queue(ctx, &deskv1.ListTicketsRequest{Customer: customer.Code, All: true, Limit: maxListed})
+// remainingTickets returns one offboarding item that stands for all of a customer's tickets, or no
+// item if there are none. The item's Id changes whenever one of the tickets does.
+func (d *desk) remainingTickets(ctx context.Context, customer host.Customer) ([]host.Item, error) {
+	list, err := d.controllerClient().Queue(ctx, &deskv1.ListTicketsRequest{Customer: customer.Code, All: true, Limit: maxListLimit})
 	if err != nil {
 		return nil, err
 	}
 	if list.GetTotal() == 0 {
 		return nil, nil
 	}
-	var updated int64
+
+	var lastUpdated int64
 	for _, t := range list.GetTickets() {
-		updated = max(updated, t.GetUpdated())
+		lastUpdated = max(lastUpdated, t.GetUpdated())
 	}
-	shown := &customerv1.OffboardingItem{Kind: "tickets", Name: strconv.Itoa(int(list.GetTotal())), Id: strconv.FormatInt(updated, 10)}
+	shown := &customerv1.OffboardingItem{Kind: "tickets", Name: strconv.Itoa(int(list.GetTotal())), Id: strconv.FormatInt(lastUpdated, 10)}
 	return []host.Item{{Shown: shown, End: customer.Erase}}, nil
 }
 
-// assignedTo lists a technician's tickets that are not closed, each with the step that frees it.
-func (d *desk) assignedTo(ctx context.Context, technician string) (items []host.Item, _ error) {
-	list, err := d.controllers().Queue(ctx, &deskv1.ListTicketsRequest{Assignee: technician, Limit: maxListed})
+// assignedTickets returns an offboarding item for each ticket that is assigned to technician and
+// not closed. Ending the item unassigns the ticket.
+func (d *desk) assignedTickets(ctx context.Context, technician string) (items []host.Item, _ error) {
+	list, err := d.controllerClient().Queue(ctx, &deskv1.ListTicketsRequest{Assignee: technician, Limit: maxListLimit})
 	if err != nil {
 		return nil, err
 	}
 
 	for _, t := range list.GetTickets() {
 		shown := &customerv1.OffboardingItem{Kind: "ticket", Name: t.GetId(), Id: t.GetId(), Detail: t.GetOpening().GetTitle(), Note: "assigned"}
-		free := func(ctx context.Context) error {
+		unassign := func(ctx context.Context) error {
 			_, err := deskService{d}.Write(ctx, &deskv1.TicketEvent{Kind: ticket.Assigned, Ticket: t.GetId()})
 			return err
 		}
-		items = append(items, host.Item{Shown: shown, End: free})
+		items = append(items, host.Item{Shown: shown, End: unassign})
 	}
 
 	return items, nil
 }
 
-// export writes a customer's tickets, if they have any, from the events whose signatures hold.
-func (d *desk) export(ctx context.Context, customer host.Customer, archive host.Archive) error {
-	records, err := d.recordsOf(ctx, customer.Code)
+// exportTickets writes a customer's tickets to archive, if there are any. It leaves out the
+// assignees and the internal events.
+func (d *desk) exportTickets(ctx context.Context, customer host.Customer, archive host.Archive) error {
+	records, err := d.fetchCustomerRecords(ctx, customer.Code)
 	if err != nil {
 		return err
 	}
+
 	var tickets []*deskv1.Ticket
 	for _, id := range slices.Sorted(maps.Keys(records)) {
 		t := ticket.WithTimeline(ticket.Ordered(records[id]))
@@ -67,18 +72,20 @@ func (d *desk) export(ctx context.Context, customer host.Customer, archive host.
 		t.Timeline = slices.DeleteFunc(t.GetTimeline(), func(e *deskv1.TicketEvent) bool { return ticket.Internal(e.GetKind()) })
 		tickets = append(tickets, t)
 	}
+
 	if len(tickets) == 0 {
 		return nil
 	}
 	return host.WriteJSON(archive, "tickets.json", tickets)
 }
 
-// recordsOf fetches all pages of a customer's records, and groups them by ticket.
-func (d *desk) recordsOf(ctx context.Context, customer string) (map[string][]ticket.Record, error) {
+// fetchCustomerRecords fetches and verifies all records of a customer's tickets, and groups them by
+// ticket ID.
+func (d *desk) fetchCustomerRecords(ctx context.Context, customer string) (map[string][]ticket.Record, error) {
 	byTicket := map[string][]ticket.Record{}
 	req := &deskv1.ExportTicketsRequest{Customer: customer}
 	for {
-		page, err := d.controllers().Export(ctx, req)
+		page, err := d.controllerClient().Export(ctx, req)
 		if err != nil {
 			return nil, err
 		}
@@ -86,6 +93,7 @@ func (d *desk) recordsOf(ctx context.Context, customer string) (map[string][]tic
 		if err != nil {
 			return nil, err
 		}
+
 		for _, r := range records {
 			id := r.Body.GetTicket()
 			byTicket[id] = append(byTicket[id], r)
@@ -97,16 +105,18 @@ func (d *desk) recordsOf(ctx context.Context, customer string) (map[string][]tic
 	}
 }
 
-// Export implements TicketStoreService.
-func (k *keeper) Export(ctx context.Context, req *deskv1.ExportTicketsRequest) (*deskv1.ExportedTickets, error) {
-	store, err := k.open()
+// Export implements TicketStoreService. It returns one page of the records of a customer's tickets,
+// in the order of the tickets' IDs.
+func (s *server) Export(ctx context.Context, req *deskv1.ExportTicketsRequest) (*deskv1.ExportedTickets, error) {
+	store, err := s.openStore()
 	if err != nil {
 		return nil, err
 	}
-	who := k.readerOf(ctx)
+
+	v := s.viewerOf(ctx)
 	var ids []string
 	store.Each(func(id string, t ticket.Summary) {
-		if id >= req.GetFrom() && t.GetOpening().GetCustomer() == req.GetCustomer() && who.sees(t.GetOpening()) {
+		if id >= req.GetFrom() && t.GetOpening().GetCustomer() == req.GetCustomer() && v.canRead(t.GetOpening()) {
 			ids = append(ids, id)
 		}
 	})
@@ -115,7 +125,7 @@ func (k *keeper) Export(ctx context.Context, req *deskv1.ExportTicketsRequest) (
 	page := &deskv1.ExportedTickets{}
 	size := 0
 	for _, id := range ids {
-		if size >= answerBytes {
+		if size >= maxResponseBytes {
 			page.Next = id
 			break
 		}
@@ -123,7 +133,7 @@ func (k *keeper) Export(ctx context.Context, req *deskv1.ExportTicketsRequest) (
 		if err != nil {
 			return nil, fault.New(fault.Unavailable, "the controller cannot read ticket %s: %w", id, err).Try("check that file")
 		}
-		for _, m := range messages(records) {
+		for _, m := range recordsToProto(records) {
 			page.Records = append(page.Records, m)
 			size += proto.Size(m)
 		}

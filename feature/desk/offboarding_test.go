@@ -27,7 +27,7 @@ type replica struct {
 	*office
 	documents document.Set
 	dir       string
-	keeper    *keeper
+	keeper    *server
 }
 
 func (r *replica) Documents() document.Set { return r.documents }
@@ -41,14 +41,14 @@ func (o *office) replica() *replica {
 func (r *replica) restart() {
 	h := r.Host
 	h.Controller = r
-	r.keeper = newKeeper(&h, r, fakeAlerts{})
+	r.keeper = newServer(&h, r, fakeAlerts{})
 	r.keeper.tickets.dir = r.dir
 }
 
 // copyTickets has one controller copy from another.
-func (o *office) copyTickets(from, to *keeper) {
+func (o *office) copyTickets(from, to *server) {
 	o.t.Helper()
-	o.copyRound(&peer{client: from}, must(to.open()))
+	o.copyRound(&peer{client: from}, must(to.openStore()))
 }
 
 // erase has the admin sign that a customer's tickets are erased as of now.
@@ -73,7 +73,7 @@ func (o *office) record(e *event, key ed25519.PrivateKey, received time.Time) ti
 // alert opens the ticket of one alert of acme, and gives its id.
 func (o *office) alert(kind string, started time.Time) string {
 	e := &event{Kind: kind, Time: started.UnixMilli(), Alert: "disk", Customer: "acme", Title: "full"}
-	must(o.desk.controllers().Alert(o.t.Context(), e))
+	must(o.desk.controllerClient().Alert(o.t.Context(), e))
 	return ticket.IDOf(e, nil)
 }
 
@@ -85,9 +85,9 @@ func (o *office) request(name string, clock time.Time) *fleetv1.Batch {
 }
 
 // wantFiles checks the kinds of the events in each file of a controller.
-func wantFiles(t *testing.T, k *keeper, want map[string]string) {
+func wantFiles(t *testing.T, k *server, want map[string]string) {
 	t.Helper()
-	must(k.open())
+	must(k.openStore())
 	onDisk := must(ticket.OpenStore(k.tickets.dir))
 	got := map[string]string{}
 	for _, f := range must(os.ReadDir(k.tickets.dir)) {
@@ -104,35 +104,35 @@ func TestErasedTicketsLeaveAControllerThatWasDownAndStayAway(t *testing.T) {
 		down := o.replica()
 		fired := time.Now()
 		outbox := o.request("kiosk", time.Now())
-		must(o.desk.keeper.receive(outbox))
-		must(o.desk.keeper.receive(o.request("fast-clock", time.Now().AddDate(1, 0, 0))))
+		must(o.desk.server.receiveBatch(outbox))
+		must(o.desk.server.receiveBatch(o.request("fast-clock", time.Now().AddDate(1, 0, 0))))
 		alert := o.alert(ticket.Alerted, fired)
 		o.write(&event{Kind: ticket.Note, Ticket: alert, Text: "old"})
 		o.machine("bolt-pc", "bolt")
 		bolt := o.write(&event{Kind: ticket.Opened, Title: "stays", Device: "bolt-pc"}).GetId()
 		own := o.write(&event{Kind: ticket.Opened, Title: "stays too"}).GetId()
-		o.copyTickets(o.desk.keeper, down.keeper)
+		o.copyTickets(o.desk.server, down.keeper)
 		if files := must(os.ReadDir(down.dir)); len(files) != 5 {
 			t.Fatalf("the other controller has %d tickets", len(files))
 		}
 
 		o.erase("acme")
 		want := map[string]string{bolt: "opened", own: "opened"}
-		wantFiles(t, o.desk.keeper, want)
+		wantFiles(t, o.desk.server, want)
 
 		// The other controller is back, and takes a note before it hears of the erasure.
 		down.restart()
 		late := &event{Kind: ticket.Note, Ticket: alert, Time: time.Now().UnixMilli(), Author: o.Log().Technicians()[0].Name, Text: "late"}
-		if err := must(down.keeper.open()).Add(o.record(late, o.Owner, time.Now())); err != nil {
+		if err := must(down.keeper.openStore()).Add(o.record(late, o.Owner, time.Now())); err != nil {
 			t.Fatal(err)
 		}
 		o.restart()
-		o.copyTickets(down.keeper, o.desk.keeper)
-		if got := must(o.desk.keeper.receive(outbox)).GetSequence(); got != 1 {
+		o.copyTickets(down.keeper, o.desk.server)
+		if got := must(o.desk.server.receiveBatch(outbox)).GetSequence(); got != 1 {
 			t.Errorf("%d entries of the outbox are acknowledged", got)
 		}
 		o.alert(ticket.Resolved, fired)
-		wantFiles(t, o.desk.keeper, want)
+		wantFiles(t, o.desk.server, want)
 
 		down.documents = o.documents
 		wantFiles(t, down.keeper, want)
@@ -145,16 +145,16 @@ func TestACustomerWhoReturnsHasNewTicketsFromTheSameAlert(t *testing.T) {
 		down := o.replica()
 		id := o.alert(ticket.Alerted, time.Now())
 		o.write(&event{Kind: ticket.Note, Ticket: id, Text: "old"})
-		o.copyTickets(o.desk.keeper, down.keeper)
+		o.copyTickets(o.desk.server, down.keeper)
 		o.erase("acme")
 
 		o.alert(ticket.Alerted, time.Now())
 		o.write(&event{Kind: ticket.Answer, Ticket: id, Text: "new"})
-		o.copyTickets(o.desk.keeper, down.keeper)
-		o.copyTickets(down.keeper, o.desk.keeper)
+		o.copyTickets(o.desk.server, down.keeper)
+		o.copyTickets(down.keeper, o.desk.server)
 		down.documents = o.documents
 		want := map[string]string{id: "alerted answer"}
-		wantFiles(t, o.desk.keeper, want)
+		wantFiles(t, o.desk.server, want)
 		wantFiles(t, down.keeper, want)
 	})
 }
@@ -167,24 +167,24 @@ func TestAControllerCannotEraseATicketByBackdatingIt(t *testing.T) {
 		id := o.alert(ticket.Alerted, time.Now())
 		o.write(&event{Kind: ticket.Answer, Ticket: id, Text: "new"})
 
-		forged := must(must(o.desk.keeper.open()).Records(id))
+		forged := must(must(o.desk.server.openStore()).Records(id))
 		for _, r := range forged {
 			r.Received = 1
 		}
 		older := &event{Kind: ticket.Alerted, Time: 1, Alert: "disk", Customer: "acme", Title: "full"}
 		forged = append(forged, o.record(older, o.Host.Machine.Key.Signer(), time.UnixMilli(1)))
-		if err := must(liar.keeper.open()).Add(forged...); err != nil {
+		if err := must(liar.keeper.openStore()).Add(forged...); err != nil {
 			t.Fatal(err)
 		}
-		o.copyTickets(liar.keeper, o.desk.keeper)
-		wantFiles(t, o.desk.keeper, map[string]string{id: "alerted answer"})
+		o.copyTickets(liar.keeper, o.desk.server)
+		wantFiles(t, o.desk.server, map[string]string{id: "alerted answer"})
 	})
 }
 
 func TestAnErasureThatFailsIsReportedAndTriedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := newOffice(t)
-		path := filepath.Join(o.desk.keeper.tickets.dir, o.alert(ticket.Alerted, time.Now()))
+		path := filepath.Join(o.desk.server.tickets.dir, o.alert(ticket.Alerted, time.Now()))
 		content := must(os.ReadFile(path))
 		if os.Remove(path) != nil || os.Mkdir(path, 0o700) != nil {
 			t.Fatal("the file was not made unreadable")
@@ -198,7 +198,7 @@ func TestAnErasureThatFailsIsReportedAndTriedAgain(t *testing.T) {
 		if os.Remove(path) != nil || os.WriteFile(path, content, 0o600) != nil {
 			t.Fatal("the file was not made readable")
 		}
-		wantFiles(t, o.desk.keeper, nil)
+		wantFiles(t, o.desk.server, nil)
 	})
 }
 
@@ -212,17 +212,17 @@ func TestTheExportHasAllPagesAndNothingInternal(t *testing.T) {
 	o.write(&event{Kind: ticket.Note, Ticket: id, Text: "between us"})
 	o.write(&event{Kind: ticket.Assigned, Ticket: id, Assignee: admin})
 	o.write(&event{Kind: ticket.Closed, Ticket: id, Text: "it prints"})
-	const long = answerBytes/ticket.MaxText + 10
+	const long = maxResponseBytes/ticket.MaxText + 10
 	for i := range long {
 		e := &event{Kind: ticket.Opened, Title: fmt.Sprint(i), Author: admin, Customer: "acme", Text: strings.Repeat("x", ticket.MaxText)}
-		if err := must(o.desk.keeper.open()).Add(o.record(e, o.Owner, time.Now())); err != nil {
+		if err := must(o.desk.server.openStore()).Add(o.record(e, o.Owner, time.Now())); err != nil {
 			t.Fatal(err)
 		}
 	}
 
 	acme := host.Customer{Code: "acme"}
 	var file []byte
-	err := o.desk.export(as(hosttest.Technician), acme, func(_ string, content []byte) error {
+	err := o.desk.exportTickets(as(hosttest.Technician), acme, func(_ string, content []byte) error {
 		file = content
 		return nil
 	})
@@ -235,7 +235,7 @@ func TestTheExportHasAllPagesAndNothingInternal(t *testing.T) {
 			t.Errorf("the export has %q: %t", text, !want)
 		}
 	}
-	if left := must(o.desk.left(as(hosttest.Technician), acme)); len(left) != 1 || left[0].Shown.GetName() != fmt.Sprint(long+1) {
+	if left := must(o.desk.remainingTickets(as(hosttest.Technician), acme)); len(left) != 1 || left[0].Shown.GetName() != fmt.Sprint(long+1) {
 		t.Errorf("the preview has %v", left)
 	}
 
@@ -243,7 +243,7 @@ func TestTheExportHasAllPagesAndNothingInternal(t *testing.T) {
 	me.Admin = false
 	me.Confined = true
 	me.Customers = []string{"bolt"}
-	if page := must(o.desk.controllers().Export(t.Context(), &deskv1.ExportTicketsRequest{Customer: "acme"})); len(page.GetRecords()) > 0 {
+	if page := must(o.desk.controllerClient().Export(t.Context(), &deskv1.ExportTicketsRequest{Customer: "acme"})); len(page.GetRecords()) > 0 {
 		t.Errorf("a technician of another customer gets %d records", len(page.GetRecords()))
 	}
 }

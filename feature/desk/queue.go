@@ -25,95 +25,100 @@ import (
 	"warren/node/problem"
 )
 
-// How many tickets a list has unless it asks for another number, and at most.
-const usualListed, maxListed = 500, 20_000
+// The default and the maximum number of tickets in a list.
+const defaultListLimit, maxListLimit = 500, 20_000
 
-// keeper is a controller's part of the desk. It implements TicketStoreService.
-type keeper struct {
+// server is the part of the help desk that runs on a controller. It implements TicketStoreService.
+type server struct {
 	host     *host.Host
 	register Register
-	// monitoring has the alerts and the notifier.
+	// monitoring gives access to the alerts and the notifier.
 	monitoring Monitoring
-	// tickets is reached through open, which applies the erasures.
+	// tickets should be accessed through openStore, which applies the erasures.
 	tickets  lazyStore
 	eraser   eraser
 	verifier ticket.Verifier
-	// changed wakes notify.
+	// changed wakes notifyLoop.
 	changed chan struct{}
-	// uncopied has the controllers that copyFromOthers has last failed to reach.
-	uncopied atomic.Pointer[[]string]
+	// failedPeers holds the IDs of the controllers from which the last round of copyFromOthers
+	// could not copy.
+	failedPeers atomic.Pointer[[]string]
 
-	// intake is held from checking an event until it is stored.
-	intake  sync.Mutex
-	senders map[string]*sender // by NodeID
+	// intakeMu is held from checking an event until it is stored. It also guards senders.
+	intakeMu sync.Mutex
+	senders  map[string]*senderState // by NodeID
 }
 
-func newKeeper(h *host.Host, register Register, monitoring Monitoring) *keeper {
-	k := &keeper{host: h, register: register, monitoring: monitoring, changed: make(chan struct{}, 1), senders: map[string]*sender{}}
-	k.tickets.dir = h.Machine.Files.Dir().Tickets()
-	k.uncopied.Store(new([]string))
-	return k
+func newServer(h *host.Host, register Register, monitoring Monitoring) *server {
+	s := &server{host: h, register: register, monitoring: monitoring, changed: make(chan struct{}, 1), senders: map[string]*senderState{}}
+	s.tickets.dir = h.Machine.Files.Dir().Tickets()
+	s.failedPeers.Store(new([]string))
+	return s
 }
 
-// reader is somebody who asks a controller about tickets.
-type reader struct {
+// viewer is a person who asks a controller about tickets, with that person's rights.
+type viewer struct {
 	fleet.Scope
 	roster *fleet.Roster
 }
 
-func (k *keeper) readerOf(ctx context.Context) reader {
-	roster := k.host.Controller.Roster()
-	return reader{roster.Scope(rpc.RequestHeader(ctx)), roster}
+func (s *server) viewerOf(ctx context.Context) viewer {
+	roster := s.host.Controller.Roster()
+	return viewer{roster.Scope(rpc.RequestHeader(ctx)), roster}
 }
 
-// sees reports whether the reader may read the ticket with that opening. A ticket about a
-// machine needs the right to read that machine. Once the machine has left, the customer decides.
-func (r reader) sees(opening *deskv1.TicketEvent) bool {
+// canRead reports whether v may read the ticket with the given opening event. A ticket about a
+// machine needs the right to read that machine. If the machine has left the ticket's customer, the
+// right to see the customer decides.
+func (v viewer) canRead(opening *deskv1.TicketEvent) bool {
 	customer := opening.GetCustomer()
-	if opening == nil || !r.HasCustomer(customer) {
+	if opening == nil || !v.HasCustomer(customer) {
 		return false
 	}
-	if r.Admin {
+	if v.Admin {
 		return true
 	}
-	if m := r.roster.Machine(opening.GetMachine()); m != nil && identity.SameCustomer(m.GetCustomer(), customer) {
-		return r.Has(m.GetId())
+
+	if m := v.roster.Machine(opening.GetMachine()); m != nil && identity.SameCustomer(m.GetCustomer(), customer) {
+		return v.Has(m.GetId())
 	}
-	return customer != "" || !r.Confined()
+	return customer != "" || !v.Confined()
 }
 
-// writes reports whether the reader may write the ticket with that opening.
-func (r reader) writes(opening *deskv1.TicketEvent) bool {
+// canWrite reports whether v may write to the ticket with the given opening event.
+func (v viewer) canWrite(opening *deskv1.TicketEvent) bool {
 	customer := opening.GetCustomer()
-	works := r.WorksFor(customer)
-	if m := r.roster.Machine(opening.GetMachine()); m != nil && identity.SameCustomer(m.GetCustomer(), customer) {
-		works = r.Operates(m.GetId())
+	isResponsible := v.WorksFor(customer)
+	if m := v.roster.Machine(opening.GetMachine()); m != nil && identity.SameCustomer(m.GetCustomer(), customer) {
+		isResponsible = v.Operates(m.GetId())
 	}
-	return r.sees(opening) && (r.Admin || works || r.WritesMonitor(customer))
+	return v.canRead(opening) && (v.Admin || isResponsible || v.WritesMonitor(customer))
 }
 
-// queued is a ticket with what its place in the queue follows from.
-type queued struct {
+// queueEntry is a ticket with the values that determine its place in the queue.
+type queueEntry struct {
 	*deskv1.Ticket
 	critical, crisis bool
-	deadline         int64
-	// rank puts open tickets first, and among them the critical ones.
+	// deadline is in Unix milliseconds. It is 0 unless the ticket is open.
+	deadline int64
+	// rank is the first sort key: 0 for a critical open ticket, 1 for another open one, 2 for an
+	// answered and 3 for a closed one.
 	rank int
 }
 
-// terms are what the deadlines of one customer's tickets follow from.
-type terms struct {
+// customerTerms determine the deadlines of one customer's tickets.
+type customerTerms struct {
 	profile *customerv1.Profile
 	crisis  bool
 }
 
-// termsCache has the terms that were looked up in a roster, by the customer's code.
-type termsCache map[string]terms
+// termsCache maps a customer's code to the terms that were looked up in a roster.
+type termsCache map[string]customerTerms
 
-func (c termsCache) lookUp(roster *fleet.Roster, customer string) terms {
+func (c termsCache) lookUp(roster *fleet.Roster, customer string) customerTerms {
 	found, known := c[customer]
 	if !known {
-		found = terms{profile: &customerv1.Profile{}, crisis: roster.InCrisis(customer)}
+		found = customerTerms{profile: &customerv1.Profile{}, crisis: roster.InCrisis(customer)}
 		roster.ReadDocument(fleet.CustomerDocument, customer, found.profile)
 		c[customer] = found
 	}
@@ -121,14 +126,14 @@ func (c termsCache) lookUp(roster *fleet.Roster, customer string) terms {
 }
 
 // isCritical reports whether the ticket's machine or its alert is critical.
-func (k *keeper) isCritical(t *deskv1.Ticket) bool {
-	critical, _ := k.register.Critical(t.GetOpening().GetMachine())
+func (s *server) isCritical(t *deskv1.Ticket) bool {
+	critical, _ := s.register.Critical(t.GetOpening().GetMachine())
 	return critical || t.GetSeverity() == "critical"
 }
 
-func (k *keeper) queued(t *deskv1.Ticket, roster *fleet.Roster, cache termsCache) queued {
-	agreed := cache.lookUp(roster, t.GetOpening().GetCustomer())
-	q := queued{Ticket: t, critical: k.isCritical(t), crisis: agreed.crisis}
+func (s *server) newQueueEntry(t *deskv1.Ticket, roster *fleet.Roster, cache termsCache) queueEntry {
+	terms := cache.lookUp(roster, t.GetOpening().GetCustomer())
+	q := queueEntry{Ticket: t, critical: s.isCritical(t), crisis: terms.crisis}
 
 	switch t.GetState() {
 	case ticket.StateClosed:
@@ -136,7 +141,7 @@ func (k *keeper) queued(t *deskv1.Ticket, roster *fleet.Roster, cache termsCache
 	case ticket.StateAnswered:
 		q.rank = 2
 	default:
-		q.deadline = t.GetSince() + fleet.AnswerTime(agreed.profile, q.critical, q.crisis).Milliseconds()
+		q.deadline = t.GetSince() + fleet.AnswerTime(terms.profile, q.critical, q.crisis).Milliseconds()
 		if !q.critical {
 			q.rank = 1
 		}
@@ -144,7 +149,7 @@ func (k *keeper) queued(t *deskv1.Ticket, roster *fleet.Roster, cache termsCache
 	return q
 }
 
-func (q queued) message() *deskv1.Ticket {
+func (q queueEntry) toProto() *deskv1.Ticket {
 	t := proto.CloneOf(q.Ticket)
 	t.Critical = q.critical
 	t.Crisis = q.crisis
@@ -152,40 +157,42 @@ func (q queued) message() *deskv1.Ticket {
 	return t
 }
 
-// dropRemovedAssignee leaves a ticket that needs work to nobody if its technician was removed. A
-// closed ticket keeps the name, and loses it when it opens again.
+// dropRemovedAssignee unassigns a ticket if its technician has been revoked. A closed ticket keeps
+// its assignee until it is reopened.
 func dropRemovedAssignee(t *deskv1.Ticket, log *trust.Log) {
 	if assignee, _ := log.TechnicianByName(t.GetAssignee()); assignee.Revoked && t.GetState() != ticket.StateClosed {
 		t.Assignee = ""
 	}
 }
 
-// Queue implements TicketStoreService.
-func (k *keeper) Queue(ctx context.Context, req *deskv1.ListTicketsRequest) (*deskv1.TicketList, error) {
-	r := k.readerOf(ctx)
-	list, err := k.queue(r, req, time.Now())
+// Queue implements TicketStoreService. It lists the caller's tickets in the order in which they
+// should be answered.
+func (s *server) Queue(ctx context.Context, req *deskv1.ListTicketsRequest) (*deskv1.TicketList, error) {
+	v := s.viewerOf(ctx)
+	list, err := s.buildQueue(v, req, time.Now())
 	if err != nil {
 		return nil, err
 	}
-	return list, k.addUndelivered(ctx, r, req, list)
+	return list, s.addUndelivered(ctx, v, req, list)
 }
 
-// addUndelivered says in a list which answers were not mailed. That includes closed tickets, since the
-// mail that closes one can fail too.
-func (k *keeper) addUndelivered(ctx context.Context, r reader, req *deskv1.ListTicketsRequest, list *deskv1.TicketList) error {
-	store, err := k.open()
+// addUndelivered records in list which answers could not be mailed. That includes closed tickets
+// even if the list has none, because the mail about a closing can fail too.
+func (s *server) addUndelivered(ctx context.Context, v viewer, req *deskv1.ListTicketsRequest, list *deskv1.TicketList) error {
+	store, err := s.openStore()
 	if err != nil {
 		return err
 	}
-	reasons, known := k.undelivered(ctx)
+
+	reasons, known := s.undeliveredReasons(ctx)
 	if !known {
 		list.Notes = append(list.Notes, "the controller cannot tell at present whether answers were mailed")
 	}
 
-	wanted := newFilter(req, time.Now())
+	listFilter := newFilter(req, time.Now())
 	maps.DeleteFunc(reasons, func(id, _ string) bool {
 		t := store.Summary(id).Ticket
-		return t.GetOpening().GetMail() == "" || !r.sees(t.GetOpening()) || !wanted.matchesInAnyState(t)
+		return t.GetOpening().GetMail() == "" || !v.canRead(t.GetOpening()) || !listFilter.matchesInAnyState(t)
 	})
 	list.Undelivered = reasons
 	for _, t := range list.GetTickets() {
@@ -194,80 +201,90 @@ func (k *keeper) addUndelivered(ctx context.Context, r reader, req *deskv1.ListT
 	return nil
 }
 
-func (k *keeper) queue(r reader, req *deskv1.ListTicketsRequest, now time.Time) (*deskv1.TicketList, error) {
-	store, err := k.open()
+// buildQueue returns the sorted tickets that match req and that v may read. It adds warnings if the
+// list may be incomplete.
+func (s *server) buildQueue(v viewer, req *deskv1.ListTicketsRequest, now time.Time) (*deskv1.TicketList, error) {
+	store, err := s.openStore()
 	if err != nil {
 		return nil, err
 	}
-	var all []queued
-	out := &deskv1.TicketList{Filtered: true} // without it, 069cf475 filters the list itself
+
+	var entries []queueEntry
+	// Without Filtered, a node of version 069cf475 filters the list itself.
+	out := &deskv1.TicketList{Filtered: true}
 	cache := termsCache{}
-	wanted := newFilter(req, now)
+	listFilter := newFilter(req, now)
 	store.Each(func(_ string, t ticket.Summary) {
-		if !wanted.matches(t.Ticket) || !r.sees(t.GetOpening()) {
+		if !listFilter.matches(t.Ticket) || !v.canRead(t.GetOpening()) {
 			return
 		}
-		q := k.queued(t.Ticket, r.roster, cache)
-		if wanted.matchesDeadline(q.deadline) {
-			all = append(all, q)
-			wanted.count(out, q.GetState(), q.deadline)
+		q := s.newQueueEntry(t.Ticket, v.roster, cache)
+		if listFilter.matchesDeadline(q.deadline) {
+			entries = append(entries, q)
+			listFilter.addToCounts(out, q.GetState(), q.deadline)
 		}
 	})
 
-	slices.SortFunc(all, func(a, b queued) int {
+	slices.SortFunc(entries, func(a, b queueEntry) int {
 		if a.rank != b.rank || a.deadline != b.deadline {
 			return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.deadline, b.deadline))
 		}
 		return cmp.Or(cmp.Compare(b.GetUpdated(), a.GetUpdated()), strings.Compare(a.GetId(), b.GetId()))
 	})
-	log := k.host.Machine.Trust()
-	for _, q := range all[:min(len(all), wanted.limit())] {
-		t := q.message()
+	log := s.host.Machine.Trust()
+	for _, q := range entries[:min(len(entries), listFilter.maxTickets())] {
+		t := q.toProto()
 		dropRemovedAssignee(t, log)
 		out.Tickets = append(out.Tickets, t)
 	}
-	if _, known := k.register.Critical(""); !known && len(all) > 0 {
+
+	if _, known := s.register.Critical(""); !known && len(entries) > 0 {
 		out.Warnings = append(out.Warnings, "the controller has not read the register yet, so no machine counts as critical")
 	}
-	if len(*k.uncopied.Load()) > 0 {
+	if len(*s.failedPeers.Load()) > 0 {
 		out.Warnings = append(out.Warnings, "another controller does not answer, so tickets that only it has are missing")
 	}
-	out.Warnings = append(out.Warnings, k.gaps(store, func(opening *deskv1.TicketEvent) bool { return !r.Confined() || r.sees(opening) })...)
-	if err := k.eraser.failure(); err != nil && !r.Confined() {
+	out.Warnings = append(out.Warnings, s.gapWarnings(store, func(opening *deskv1.TicketEvent) bool { return !v.Confined() || v.canRead(opening) })...)
+	if err := s.eraser.lastError(); err != nil && !v.Confined() {
 		out.Notes = append(out.Notes, fmt.Sprintf("tickets of a former customer are not erased yet: %v", err))
 	}
 	return out, nil
 }
 
-// find returns the one ticket whose id begins with a word. A hidden ticket is one that does not exist.
-func find(store *ticket.Store, word string, sees func(opening *deskv1.TicketEvent) bool) (string, error) {
-	if strings.TrimSpace(word) == "" {
+// findByPrefix returns the ID of the only ticket whose ID begins with the typed text. Tickets that
+// fail canRead are treated as if they did not exist.
+func findByPrefix(store *ticket.Store, typed string, canRead func(opening *deskv1.TicketEvent) bool) (string, error) {
+	if strings.TrimSpace(typed) == "" {
 		return "", fault.New(fault.Invalid, "the ticket's id is empty").Try("warren tickets")
 	}
+
 	var found []string
-	prefix := ticket.Typed(word)
+	prefix := ticket.Typed(typed)
 	store.Each(func(id string, t ticket.Summary) {
-		if strings.HasPrefix(id, prefix) && t.Ticket != nil && sees(t.GetOpening()) {
+		if strings.HasPrefix(id, prefix) && t.Ticket != nil && canRead(t.GetOpening()) {
 			found = append(found, id)
 		}
 	})
+
 	switch len(found) {
 	case 0:
-		return "", fault.New(fault.NotFound, "there is no ticket %.40q", word).Try("warren tickets --all, or warren tickets mine")
+		return "", fault.New(fault.NotFound, "there is no ticket %.40q", typed).Try("warren tickets --all, or warren tickets mine")
 	case 1:
 		return found[0], nil
 	}
-	return "", fault.New(fault.Invalid, "the ids of %d tickets begin with %.40q", len(found), word).Try("more of the id")
+	return "", fault.New(fault.Invalid, "the ids of %d tickets begin with %.40q", len(found), typed).Try("more of the id")
 }
 
-// Read implements TicketStoreService.
-func (k *keeper) Read(ctx context.Context, req *deskv1.TicketRequest) (*deskv1.StoredTicket, error) {
-	store, err := k.open()
+// Read implements TicketStoreService. It returns a ticket's records, and the sessions and jobs that
+// refer to the ticket.
+func (s *server) Read(ctx context.Context, req *deskv1.TicketRequest) (*deskv1.StoredTicket, error) {
+	store, err := s.openStore()
 	if err != nil {
 		return nil, err
 	}
-	r := k.readerOf(ctx)
-	id, err := k.findAnywhere(ctx, store, req.GetTicket(), r)
+
+	v := s.viewerOf(ctx)
+	id, err := s.findAnywhere(ctx, store, req.GetTicket(), v)
 	if err != nil {
 		return nil, err
 	}
@@ -276,48 +293,52 @@ func (k *keeper) Read(ctx context.Context, req *deskv1.TicketRequest) (*deskv1.S
 	if err != nil || t == nil {
 		return nil, fault.New(fault.Unavailable, "the file of ticket %s is damaged on this controller", id).Try("again in a moment, if there is another controller to copy it from")
 	}
-	out := &deskv1.StoredTicket{Ticket: k.queued(t, r.roster, termsCache{}).message(), Records: messages(records)}
-	out.Ticket.Timeline = work(k.host.Controller.State().Snapshot().Audit(), id, r)
+
+	out := &deskv1.StoredTicket{Ticket: s.newQueueEntry(t, v.roster, termsCache{}).toProto(), Records: recordsToProto(records)}
+	out.Ticket.Timeline = sessionsAndJobs(s.host.Controller.State().Snapshot().Audit(), id, v)
 	if t.GetOpening().GetMail() != "" {
-		reasons, known := k.undelivered(ctx)
-		out.Ticket.NoMailServer = !mayMail(r.roster)
+		reasons, known := s.undeliveredReasons(ctx)
+		out.Ticket.NoMailServer = !mayHaveMailServer(v.roster)
 		out.Ticket.Undelivered = reasons[id]
 		out.Ticket.DeliveryUnknown = !known
 	}
 	return out, nil
 }
 
-func messages(records []ticket.Record) (out []*deskv1.TicketRecord) {
+func recordsToProto(records []ticket.Record) (out []*deskv1.TicketRecord) {
 	for _, r := range records {
 		out = append(out, r.TicketRecord)
 	}
 	return out
 }
 
-// gaps says why tickets or events may be missing, a sentence each, as far as a reader sees them.
-func (k *keeper) gaps(store *ticket.Store, sees func(opening *deskv1.TicketEvent) bool) (out []string) {
+// gapWarnings returns one sentence for each reason why tickets or events may be missing. It
+// considers only tickets that pass canRead.
+func (s *server) gapWarnings(store *ticket.Store, canRead func(opening *deskv1.TicketEvent) bool) (out []string) {
 	var damaged []string
 	store.Each(func(id string, t ticket.Summary) {
-		if t.Damaged && sees(t.GetOpening()) {
+		if t.Damaged && canRead(t.GetOpening()) {
 			damaged = append(damaged, id)
 		}
 	})
 	slices.Sort(damaged)
+
 	if len(damaged) > 0 {
-		out = append(out, fmt.Sprintf("events may be missing from %s, whose files in %s are damaged", fault.FirstNames(damaged), k.tickets.dir))
+		out = append(out, fmt.Sprintf("events may be missing from %s, whose files in %s are damaged", fault.FirstNames(damaged), s.tickets.dir))
 	}
-	if held := k.heldBack(sees); len(held) > 0 {
+	if held := s.heldBackMachines(canRead); len(held) > 0 {
 		out = append(out, fmt.Sprintf("%s has sent too many tickets, so further ones wait on that machine; answer or close some, or revoke it", fault.FirstNames(held)))
 	}
 	return out
 }
 
-// problems name nothing, since every local user may ask for the status.
-func (k *keeper) problems() []problem.Problem {
-	all := func(*deskv1.TicketEvent) bool { return true }
-	if store := k.tickets.opened.Load(); store == nil || len(k.gaps(store, all)) == 0 && k.eraser.failure() == nil {
+// problems reports that the help desk needs attention. It gives no details, because every local
+// user may ask for the status.
+func (s *server) problems() []problem.Problem {
+	anyTicket := func(*deskv1.TicketEvent) bool { return true }
+	if store := s.tickets.opened.Load(); store == nil || len(s.gapWarnings(store, anyTicket)) == 0 && s.eraser.lastError() == nil {
 		return nil
 	}
-	const said = "the help desk needs attention, and warren tickets tells an admin why"
-	return []problem.Problem{{Code: problem.MonitoringImpaired, Severity: problem.Warning, Target: problem.Here, Summary: said, Args: []string{said}}}
+	const summary = "the help desk needs attention, and warren tickets tells an admin why"
+	return []problem.Problem{{Code: problem.MonitoringImpaired, Severity: problem.Warning, Target: problem.Here, Summary: summary, Args: []string{summary}}}
 }

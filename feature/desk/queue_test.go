@@ -87,12 +87,12 @@ func TestAnAlertsSeverityCountsForItsTicket(t *testing.T) {
 		severity := o.alerts["a1"]
 		delete(o.alerts, "a1") // a new leader may send what it does not list yet
 		fired++
-		must(o.desk.controllers().Alert(t.Context(), &event{Kind: ticket.Alerted, Alert: "a1", Title: "Disk full", Time: fired, Severity: severity}))
+		must(o.desk.controllerClient().Alert(t.Context(), &event{Kind: ticket.Alerted, Alert: "a1", Title: "Disk full", Time: fired, Severity: severity}))
 	}
 	byPerson := func() {
 		fired++
 		e := &event{Kind: ticket.Opened, Alert: "a1", Title: "Disk full", Time: fired, Author: o.Log().Technicians()[0].Name}
-		must(o.desk.controllers().Add(t.Context(), must(ticket.Sign(e, o.Log().Mesh(), o.Owner))))
+		must(o.desk.controllerClient().Add(t.Context(), must(ticket.Sign(e, o.Log().Mesh(), o.Owner))))
 	}
 
 	for _, open := range []func(){byReceiver, byPerson} {
@@ -115,7 +115,7 @@ func TestAnAlertsSeverityCountsForItsTicket(t *testing.T) {
 	}
 
 	other := must(ticket.OpenStore(t.TempDir()))
-	o.copyRound(&peer{client: o.desk.keeper}, other)
+	o.copyRound(&peer{client: o.desk.server}, other)
 	if copied := other.Summary(ticket.IDOf(&event{Alert: "a1"}, nil)); copied.GetSeverity() != "warning" {
 		t.Errorf("another controller has %v", copied)
 	}
@@ -159,7 +159,7 @@ func TestAnAlertsButtonDoesNotReopenItsAnsweredTicket(t *testing.T) {
 	for i, severity := range []string{"warning", "critical"} {
 		o.alerts["a1"] = severity
 		e := &event{Kind: ticket.Opened, Alert: "a1", Title: "Disk full", Time: int64(i + 1), Author: o.Log().Technicians()[0].Name}
-		stored := must(o.desk.controllers().Add(t.Context(), must(ticket.Sign(e, o.Log().Mesh(), o.Owner))))
+		stored := must(o.desk.controllerClient().Add(t.Context(), must(ticket.Sign(e, o.Log().Mesh(), o.Owner))))
 		if i == 0 {
 			o.write(&event{Kind: ticket.Answer, Ticket: stored.GetTicket().GetId(), Text: "We are on it.", Heard: 1})
 		}

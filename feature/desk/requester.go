@@ -17,116 +17,125 @@ import (
 	"warren/node/platform"
 )
 
-// What a machine takes from one local user.
+// Limits on what one local user may write.
 const (
 	maxTicketsPerHour  = 5
 	maxMessagesPerHour = 30
-	maxOpenOfUser      = 10
+	maxOpenPerUser     = 10
 )
 
 const (
-	// maxMine is how many of their newest tickets a user sees.
-	maxMine = 50
-	// askTimeout is how long a user waits for a controller.
-	askTimeout = 3 * time.Second
-	// saveEvery is how often a full disk is tried again.
-	saveEvery = 5 * time.Second
+	// maxOwnTickets is how many of their newest tickets a user sees.
+	maxOwnTickets = 50
+	// refreshTimeout is how long a user waits for a controller.
+	refreshTimeout = 3 * time.Second
+	// flushRetryInterval is how often writing to a full disk is tried again.
+	flushRetryInterval = 5 * time.Second
 )
 
-// requestService implements RequestService.
+// requestService implements RequestService, through which local users write and read their own
+// tickets.
 type requestService struct{ desk *desk }
 
-// requester is the local user who calls.
+// requester is the local user who has called RequestService.
 type requester struct {
 	*desk
 	store *ticket.Store
-	// self has the fields that all their events have.
-	self *deskv1.TicketEvent
+	// template has the fields that all events of this user share.
+	template *deskv1.TicketEvent
 }
 
-func (s requestService) requester(ctx context.Context) (*requester, error) {
+func (s requestService) callingUser(ctx context.Context) (*requester, error) {
 	d := s.desk
 	uid := caller.UID(ctx)
 	if uid < 0 {
 		return nil, fault.New(fault.Denied, "this system does not tell the node which user calls").Try("ask a technician to open the ticket")
 	}
+
 	name := platform.UserLabel(uid)
 	if u, err := platform.LookupUID(uid); err == nil {
 		name = u.Username
 	}
+
 	machine, _ := d.host.Machine.Trust().Device(d.host.Machine.ID)
-	store, err := d.requests.open()
+	store, err := d.localTickets.open()
 	return &requester{d, store, &deskv1.TicketEvent{
 		Author: name, Account: int64(uid), Machine: machine.ID.String(), Device: machine.Name, Customer: identity.CustomerCode(machine.Customer),
 	}}, err
 }
 
-// sees hides the tickets from before the machine moved to another customer, too.
-func (r *requester) sees(opening *deskv1.TicketEvent) bool {
-	return ticket.SameRequester(opening, r.self) && opening.GetCustomer() == r.self.GetCustomer()
+// ownsTicket reports whether the user opened the ticket with the given opening event. Tickets from
+// before the machine moved to another customer do not count.
+func (r *requester) ownsTicket(opening *deskv1.TicketEvent) bool {
+	return ticket.SameRequester(opening, r.template) && opening.GetCustomer() == r.template.GetCustomer()
 }
 
-// ids returns the IDs of the user's tickets, the last changed first.
-func (r *requester) ids() (ids []string) {
+// ticketIDs returns the IDs of the user's tickets, the most recently changed first.
+func (r *requester) ticketIDs() (ids []string) {
 	updated := map[string]int64{}
 	r.store.Each(func(id string, t ticket.Summary) {
-		if r.sees(t.GetOpening()) {
+		if r.ownsTicket(t.GetOpening()) {
 			ids = append(ids, id)
 			updated[id] = t.GetUpdated()
 		}
 	})
 	slices.SortFunc(ids, func(a, b string) int { return cmp.Or(cmp.Compare(updated[b], updated[a]), cmp.Compare(a, b)) })
-	return ids[:min(len(ids), maxMine)]
+	return ids[:min(len(ids), maxOwnTickets)]
 }
 
-// refresh takes in what a controller has of some tickets.
-func (r *requester) refresh(ctx context.Context, ids ...string) error {
+// refreshTickets fetches the given tickets from a controller, and adds their valid records to the
+// machine's copy.
+func (r *requester) refreshTickets(ctx context.Context, ids ...string) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
-	if err := r.asking.Wait(ctx); err != nil {
+	if err := r.refreshLimiter.Wait(ctx); err != nil {
 		return err
 	}
-	got, err := r.controllers().Own(ctx, naming(ids))
-	records, invalid := r.verifier.Valid(got.GetRecords(), r.host.Machine.Trust())
-	records = slices.DeleteFunc(records, func(one ticket.Record) bool {
-		return !slices.Contains(ids, one.Body.GetTicket()) || ticket.Internal(one.Body.GetKind())
+
+	response, err := r.controllerClient().Own(ctx, requestForIDs(ids))
+	records, verifyErr := r.verifier.Valid(response.GetRecords(), r.host.Machine.Trust())
+	records = slices.DeleteFunc(records, func(record ticket.Record) bool {
+		return !slices.Contains(ids, record.Body.GetTicket()) || ticket.Internal(record.Body.GetKind())
 	})
-	r.keep(records...)
-	return cmp.Or(err, invalid)
+	r.storeRecords(records...)
+	return cmp.Or(err, verifyErr)
 }
 
-// keep adds records to the machine's copy. While its disk is full, they stay in memory.
-func (r *requester) keep(records ...ticket.Record) {
+// storeRecords adds records to the machine's copy. While the disk is full, they stay in memory.
+func (r *requester) storeRecords(records ...ticket.Record) {
 	r.store.AddOrHold(records...)
 	if len(r.store.Unsaved()) > 0 {
 		select {
-		case r.unsaved <- struct{}{}:
+		case r.saveNeeded <- struct{}{}:
 		default:
 		}
 	}
 }
 
-// saveRequests writes the tickets that are in memory only, once the disk takes them.
-func (d *desk) saveRequests(ctx context.Context) error {
+// flushLocalTickets runs until ctx ends. Whenever records are held in memory only, it tries to
+// write them until the disk accepts them.
+func (d *desk) flushLocalTickets(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-d.unsaved:
+		case <-d.saveNeeded:
 		}
 
-		store := d.requests.opened.Load()
+		store := d.localTickets.opened.Load()
 		for isRunning := true; store.Flush() != nil && isRunning; {
-			isRunning = retry.Pause(ctx, saveEvery)
+			isRunning = retry.Pause(ctx, flushRetryInterval)
 		}
 	}
 }
 
-// read leaves out those that cannot be read.
-func (r *requester) read(ids ...string) (out []*deskv1.Ticket) {
+// readTickets returns the given tickets from the machine's copy, with their timelines. It leaves
+// out tickets that cannot be read.
+func (r *requester) readTickets(ids ...string) (out []*deskv1.Ticket) {
 	unsaved := r.store.Unsaved()
 	for _, id := range ids {
 		records, _ := r.store.Records(id)
@@ -138,58 +147,68 @@ func (r *requester) read(ids ...string) (out []*deskv1.Ticket) {
 	return out
 }
 
-// Mine implements RequestService.
+// Mine implements RequestService. It returns the caller's tickets, or only the one that req names.
 func (s requestService) Mine(ctx context.Context, req *deskv1.TicketRequest) (*deskv1.TicketList, error) {
-	r, err := s.requester(ctx)
+	r, err := s.callingUser(ctx)
 	if err != nil {
 		return nil, err
 	}
-	ids := r.ids()
+
+	ids := r.ticketIDs()
 	if req.GetTicket() != "" {
-		id, err := find(r.store, req.GetTicket(), r.sees)
+		id, err := findByPrefix(r.store, req.GetTicket(), r.ownsTicket)
 		if err != nil {
 			return nil, err
 		}
 		ids = []string{id}
 	}
+
 	out := &deskv1.TicketList{}
-	if r.refresh(ctx, ids...) != nil {
+	if r.refreshTickets(ctx, ids...) != nil {
 		out.Warnings = []string{"the help desk cannot be reached just now, so newer answers may be missing"}
 	}
-	out.Tickets = r.read(ids...)
+	out.Tickets = r.readTickets(ids...)
 	out.Total = uint32(len(out.GetTickets()))
 	return out, nil
 }
 
-// Send implements RequestService. It waits a moment for a controller to have the event.
+// Send implements RequestService. It opens a ticket or replies to one, and then waits briefly for a
+// controller to confirm the event.
 func (s requestService) Send(ctx context.Context, req *deskv1.TicketEvent) (*deskv1.Ticket, error) {
-	r, err := s.requester(ctx)
+	r, err := s.callingUser(ctx)
 	if err != nil {
 		return nil, err
 	}
-	e := proto.CloneOf(r.self)
+
+	e := proto.CloneOf(r.template)
 	e.Text = req.GetText()
 	if req.GetTicket() == "" {
 		e.Kind = ticket.Requested
 		e.Title = req.GetTitle()
 		e.Mail = req.GetMail()
-	} else if e.Ticket, err = find(r.store, req.GetTicket(), r.sees); err == nil {
+	} else if e.Ticket, err = findByPrefix(r.store, req.GetTicket(), r.ownsTicket); err == nil {
 		e.Kind = ticket.Reply
 	} else {
 		return nil, err
 	}
-	err = r.write(e)
-	if err != nil && fault.Of(err).Reason == reasonUnanswered && r.refresh(ctx, r.ids()...) == nil { // some may have been answered since
-		err = r.write(e)
+
+	err = r.submitEvent(e)
+	// If too many tickets are unanswered, refresh them and try again, because some may have been
+	// answered since.
+	if err != nil && fault.Of(err).Reason == reasonUnanswered && r.refreshTickets(ctx, r.ticketIDs()...) == nil {
+		err = r.submitEvent(e)
 	}
 	if err != nil {
 		return nil, err
 	}
+
+	// Poll a few times, until a controller has the event or cannot be reached.
 	for _, pause := range []time.Duration{50 * time.Millisecond, 250 * time.Millisecond, time.Second} {
-		if !r.store.Summary(e.GetTicket()).GetUnsent() || !r.host.Controllers.Reachable() || !retry.Pause(ctx, pause) || r.refresh(ctx, e.GetTicket()) != nil {
+		if !r.store.Summary(e.GetTicket()).GetUnsent() || !r.host.Controllers.Reachable() || !retry.Pause(ctx, pause) || r.refreshTickets(ctx, e.GetTicket()) != nil {
 			break
 		}
 	}
+
 	records, err := r.store.Records(e.GetTicket())
 	t := ticket.WithTimeline(ticket.Ordered(records))
 	if t != nil {
@@ -198,14 +217,18 @@ func (s requestService) Send(ctx context.Context, req *deskv1.TicketEvent) (*des
 	return t, err
 }
 
-func (r *requester) write(e *deskv1.TicketEvent) error {
-	r.writing.Lock()
-	defer r.writing.Unlock()
+// submitEvent checks the user's limits, signs e, and puts it into the outbox and the machine's
+// copy.
+func (r *requester) submitEvent(e *deskv1.TicketEvent) error {
+	r.writeMu.Lock()
+	defer r.writeMu.Unlock()
+
 	now := time.Now()
-	own := r.read(r.ids()...)
-	if err := withinLimits(e, own, now); err != nil {
+	own := r.readTickets(r.ticketIDs()...)
+	if err := checkUserLimits(e, own, now); err != nil {
 		return err
 	}
+
 	e.Time = now.UnixMilli()
 	signed, err := ticket.Sign(e, r.host.Machine.Mesh, r.host.Machine.Key.Signer())
 	if err != nil {
@@ -220,31 +243,33 @@ func (r *requester) write(e *deskv1.TicketEvent) error {
 		return err
 	}
 
-	// The outbox sends from memory if it has to, and takes nothing back. So an event that can be neither
-	// sent nor saved is refused before. Nothing would send an event that only the store has.
+	// The outbox sends from memory if it has to, and an entry cannot be withdrawn. So an event that
+	// can be neither sent nor saved is refused beforehand. The outbox comes before the store,
+	// because nothing would send an event that only the store has.
 	if !r.host.Controllers.Reachable() {
 		err = r.store.CheckWritable()
 	}
 	if err == nil {
-		err = r.host.Outbox.Put(lane, entry)
+		err = r.host.Outbox.Put(ticketLane, entry)
 	}
 	if err != nil {
 		return fault.New(fault.Unavailable, "nothing was sent, and this machine cannot save the ticket: %w", err).
 			Try("make room on its disk, or call the help desk").Because(reasonUnsaved)
 	}
-	r.keep(record)
+	r.storeRecords(record)
 	return nil
 }
 
-// Reasons of refusals, which package page translates.
+// The reasons of refusals. Package page translates them for the user.
 const (
 	reasonUnanswered = "tickets-unanswered"
 	reasonRate       = "tickets-rate"
 	reasonUnsaved    = "tickets-unsaved"
 )
 
-// withinLimits counts what the user's tickets hold, so that a restart forgets nothing.
-func withinLimits(e *deskv1.TicketEvent, own []*deskv1.Ticket, now time.Time) error {
+// checkUserLimits returns an error if e would exceed one of the user's limits. It counts the events
+// in own, the user's stored tickets, so that a restart does not reset the limits.
+func checkUserLimits(e *deskv1.TicketEvent, own []*deskv1.Ticket, now time.Time) error {
 	var open, tickets, messages int
 	for _, t := range own {
 		if t.GetId() == e.GetTicket() && t.GetCalls() > maxReplies {
@@ -262,12 +287,13 @@ func withinLimits(e *deskv1.TicketEvent, own []*deskv1.Ticket, now time.Time) er
 			}
 		}
 	}
-	switch opens := e.GetKind() == ticket.Requested; {
-	case opens && tickets >= maxTicketsPerHour:
+
+	switch isOpening := e.GetKind() == ticket.Requested; {
+	case isOpening && tickets >= maxTicketsPerHour:
 		return fault.New(fault.Unavailable, "you have opened %d tickets within an hour, which is the limit", tickets).Try("add to one of them, or wait").Because(reasonRate)
 	case messages >= maxMessagesPerHour:
 		return fault.New(fault.Unavailable, "you have written %d messages within an hour, which is the limit", messages).Try("again later").Because(reasonRate)
-	case opens && open >= maxOpenOfUser:
+	case isOpening && open >= maxOpenPerUser:
 		return fault.New(fault.Unavailable, "%d of your tickets wait for an answer, which is the limit", open).Try("add to one of them").Because(reasonUnanswered)
 	}
 	return nil

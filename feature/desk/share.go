@@ -16,40 +16,41 @@ import (
 	"warren/node/fault"
 )
 
-// Controllers copy from each other every few seconds. This file covers the time in between: a controller
-// hands a new event to the others before it acknowledges it, and asks them before it denies a ticket.
+// Controllers copy from each other every few seconds. This file covers the time in between. A
+// controller passes a new event to the others before it acknowledges the event, and asks the others
+// before it reports that a ticket does not exist.
 
-// briefWait is how long a controller is waited for that has failed lately, or that is not needed because
-// another has answered.
+// briefWait is how long to wait for the other controllers if all of them have failed lately, or
+// once one of them has answered.
 const briefWait = 500 * time.Millisecond
 
-func (k *keeper) others() []identity.NodeID {
-	return slices.DeleteFunc(slices.Clone(k.host.Machine.Trust().Controllers()), func(id identity.NodeID) bool { return id == k.host.Machine.ID })
+func (s *server) otherControllers() []identity.NodeID {
+	return slices.DeleteFunc(slices.Clone(s.host.Machine.Trust().Controllers()), func(id identity.NodeID) bool { return id == s.host.Machine.ID })
 }
 
-func (k *keeper) clientOf(id identity.NodeID) deskv1connect.TicketStoreServiceClient {
-	return controller.Client(&http.Client{Transport: k.host.Controllers.To(id)}, deskv1connect.NewTicketStoreServiceClient)
+func (s *server) clientOf(id identity.NodeID) deskv1connect.TicketStoreServiceClient {
+	return controller.Client(&http.Client{Transport: s.host.Controllers.To(id)}, deskv1connect.NewTicketStoreServiceClient)
 }
 
-// askOthers calls all other controllers at once, and reports whether each has answered.
-func (k *keeper) askOthers(ctx context.Context, ask func(context.Context, deskv1connect.TicketStoreServiceClient) error) (all bool) {
-	others := k.others()
+// callOthers calls all other controllers at once, and reports whether every call succeeded.
+func (s *server) callOthers(ctx context.Context, call func(context.Context, deskv1connect.TicketStoreServiceClient) error) (allSucceeded bool) {
+	others := s.otherControllers()
 	wait := briefWait
-	if len(*k.uncopied.Load()) < len(others) {
+	if len(*s.failedPeers.Load()) < len(others) {
 		wait = indexTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	hurry := sync.OnceFunc(func() { time.AfterFunc(briefWait, cancel) })
+	shortenWait := sync.OnceFunc(func() { time.AfterFunc(briefWait, cancel) })
 
 	var calls sync.WaitGroup
 	var failed atomic.Bool
 	for _, id := range others {
 		calls.Go(func() {
-			if err := ask(ctx, k.clientOf(id)); err != nil {
+			if err := call(ctx, s.clientOf(id)); err != nil {
 				failed.Store(true)
 			} else {
-				hurry()
+				shortenWait()
 			}
 		})
 	}
@@ -57,49 +58,53 @@ func (k *keeper) askOthers(ctx context.Context, ask func(context.Context, deskv1
 	return !failed.Load()
 }
 
-// share hands stored records to the other controllers. One that is out of reach copies them later, so
-// that a single controller is enough to write tickets.
-func (k *keeper) share(ctx context.Context, records ...ticket.Record) {
+// shareRecords passes stored records to the other controllers. It ignores failures, so that a
+// single controller is enough to write tickets. A controller that is out of reach copies the
+// records later.
+func (s *server) shareRecords(ctx context.Context, records ...ticket.Record) {
 	if len(records) == 0 {
 		return
 	}
-	k.askOthers(ctx, func(ctx context.Context, other deskv1connect.TicketStoreServiceClient) error {
-		_, err := other.Copy(ctx, &deskv1.TicketRecords{Records: messages(records)})
+	s.callOthers(ctx, func(ctx context.Context, other deskv1connect.TicketStoreServiceClient) error {
+		_, err := other.Copy(ctx, &deskv1.TicketRecords{Records: recordsToProto(records)})
 		return err
 	})
 }
 
-// Copy implements TicketStoreService.
-func (k *keeper) Copy(_ context.Context, req *deskv1.TicketRecords) (*deskv1.CopyTicketsResponse, error) {
-	store, err := k.open()
+// Copy implements TicketStoreService. It stores the valid records that another controller shares.
+func (s *server) Copy(_ context.Context, req *deskv1.TicketRecords) (*deskv1.CopyTicketsResponse, error) {
+	store, err := s.openStore()
 	if err != nil {
 		return nil, err
 	}
-	records, invalid := k.verifier.Valid(req.GetRecords(), k.host.Machine.Trust())
+
+	records, verifyErr := s.verifier.Valid(req.GetRecords(), s.host.Machine.Trust())
 	if err := store.Add(records...); err != nil {
 		return nil, err
 	}
-	k.wake()
-	return &deskv1.CopyTicketsResponse{}, invalid
+	s.wakeNotifyLoop()
+	return &deskv1.CopyTicketsResponse{}, verifyErr
 }
 
-// findAnywhere is find, but takes a ticket that is missing here from another controller.
-func (k *keeper) findAnywhere(ctx context.Context, store *ticket.Store, word string, r reader) (string, error) {
-	id, err := find(store, word, r.sees)
+// findAnywhere is like findByPrefix, but copies a ticket that is missing here from another
+// controller.
+func (s *server) findAnywhere(ctx context.Context, store *ticket.Store, typed string, v viewer) (string, error) {
+	id, err := findByPrefix(store, typed, v.canRead)
 	if err == nil || fault.KindOf(err) != fault.NotFound {
 		return id, err
 	}
 
-	isCertain := k.askOthers(ctx, func(ctx context.Context, other deskv1connect.TicketStoreServiceClient) error {
-		got, err := other.Fetch(ctx, naming([]string{ticket.Typed(word)}))
-		if len(got.GetRecords()) > 0 {
-			_, err = k.Copy(ctx, got)
+	allAnswered := s.callOthers(ctx, func(ctx context.Context, other deskv1connect.TicketStoreServiceClient) error {
+		response, err := other.Fetch(ctx, requestForIDs([]string{ticket.Typed(typed)}))
+		if len(response.GetRecords()) > 0 {
+			_, err = s.Copy(ctx, response)
 		}
 		return err
 	})
-	id, err = find(store, word, r.sees)
-	if err != nil && fault.KindOf(err) == fault.NotFound && !isCertain {
-		return "", fault.New(fault.NotFound, "there is no ticket %.40q here, but another controller does not answer and may have it", word).Try("warren status, and again when it is back")
+
+	id, err = findByPrefix(store, typed, v.canRead)
+	if err != nil && fault.KindOf(err) == fault.NotFound && !allAnswered {
+		return "", fault.New(fault.NotFound, "there is no ticket %.40q here, but another controller does not answer and may have it", typed).Try("warren status, and again when it is back")
 	}
 	return id, err
 }

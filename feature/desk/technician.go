@@ -21,16 +21,17 @@ import (
 	"warren/node/fault"
 )
 
-// deskService implements DeskService.
+// deskService implements DeskService, which technicians call on their own machine.
 type deskService struct{ desk *desk }
 
-func (s deskService) reader(ctx context.Context) (*desk, error) {
+// authorizeRead returns the desk, and an error if the caller may not read.
+func (s deskService) authorizeRead(ctx context.Context) (*desk, error) {
 	return s.desk, s.desk.host.Caller.Reader(ctx)
 }
 
 // List implements DeskService.
 func (s deskService) List(ctx context.Context, req *deskv1.ListTicketsRequest) (*deskv1.TicketList, error) {
-	d, err := s.reader(ctx)
+	d, err := s.authorizeRead(ctx)
 	if err == nil && req.GetCustomer() != "" {
 		req.Customer, err = d.host.Records.Customer(ctx, req.GetCustomer())
 	}
@@ -40,40 +41,45 @@ func (s deskService) List(ctx context.Context, req *deskv1.ListTicketsRequest) (
 	if err != nil {
 		return nil, err
 	}
-	return d.controllers().Queue(ctx, req)
+	return d.controllerClient().Queue(ctx, req)
 }
 
 // Get implements DeskService.
 func (s deskService) Get(ctx context.Context, req *deskv1.TicketRequest) (*deskv1.Ticket, error) {
-	d, err := s.reader(ctx)
+	d, err := s.authorizeRead(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return d.checked(d.controllers().Read(ctx, req))
+	return d.verifyTicket(d.controllerClient().Read(ctx, req))
 }
 
-// checked makes a ticket of a controller's answer, from the events whose signatures hold.
-func (d *desk) checked(stored *deskv1.StoredTicket, err error) (*deskv1.Ticket, error) {
+// verifyTicket verifies the records in a controller's response, and computes the ticket from them.
+// It takes the two results of the call, and passes an error on unchanged.
+func (d *desk) verifyTicket(stored *deskv1.StoredTicket, err error) (*deskv1.Ticket, error) {
 	if err != nil {
 		return nil, err
 	}
-	said := stored.GetTicket()
+
+	reported := stored.GetTicket()
 	records, err := d.verifier.Valid(stored.GetRecords(), d.host.Machine.Trust())
 	if err != nil {
 		return nil, err
 	}
-	t := ticket.WithTimeline(ticket.Ordered(slices.DeleteFunc(records, func(r ticket.Record) bool { return r.Body.GetTicket() != said.GetId() })))
+	t := ticket.WithTimeline(ticket.Ordered(slices.DeleteFunc(records, func(r ticket.Record) bool { return r.Body.GetTicket() != reported.GetId() })))
 	if t == nil {
 		return nil, fault.New(fault.Conflict, "the controller has sent a ticket without its opening").Try("warren status")
 	}
 	dropRemovedAssignee(t, d.host.Machine.Trust())
-	t.Critical = said.GetCritical()
-	t.Crisis = said.GetCrisis()
-	t.Deadline = said.GetDeadline()
-	t.NoMailServer = said.GetNoMailServer()
-	t.Undelivered = said.GetUndelivered()
-	t.DeliveryUnknown = said.GetDeliveryUnknown()
-	for _, e := range said.GetTimeline() {
+
+	// These fields, and the sessions and jobs, are not signed. They are taken as the controller
+	// reports them.
+	t.Critical = reported.GetCritical()
+	t.Crisis = reported.GetCrisis()
+	t.Deadline = reported.GetDeadline()
+	t.NoMailServer = reported.GetNoMailServer()
+	t.Undelivered = reported.GetUndelivered()
+	t.DeliveryUnknown = reported.GetDeliveryUnknown()
+	for _, e := range reported.GetTimeline() {
 		if e.GetKind() == "session" || e.GetKind() == "job" {
 			t.Timeline = insertByTime(t.GetTimeline(), e)
 		}
@@ -81,8 +87,9 @@ func (d *desk) checked(stored *deskv1.StoredTicket, err error) (*deskv1.Ticket, 
 	return t, nil
 }
 
-// insertByTime puts an event behind the last one that is not later, and never before the opening. It
-// does not sort, since a wrong clock may have dated the ticket's own events out of their order.
+// insertByTime inserts e after the last event that is not later than e, but never before the
+// opening. It does not sort the timeline, because a wrong clock may have dated the ticket's own
+// events out of order.
 func insertByTime(timeline []*deskv1.TicketEvent, e *deskv1.TicketEvent) []*deskv1.TicketEvent {
 	at := len(timeline)
 	for at > 1 && timeline[at-1].GetTime() > e.GetTime() {
@@ -91,7 +98,8 @@ func insertByTime(timeline []*deskv1.TicketEvent, e *deskv1.TicketEvent) []*desk
 	return slices.Insert(timeline, at, e)
 }
 
-// Write implements DeskService.
+// Write implements DeskService. It signs an event with the technician's key, and sends it to a
+// controller.
 func (s deskService) Write(ctx context.Context, req *deskv1.TicketEvent) (*deskv1.Ticket, error) {
 	d := s.desk
 	person, key, err := d.host.Caller.Signer(ctx)
@@ -101,6 +109,7 @@ func (s deskService) Write(ctx context.Context, req *deskv1.TicketEvent) (*deskv
 	if rights := d.host.Machine.View.MonitorRights(person); rights.Observer && rights.Write.None() {
 		return nil, caller.ReadOnly(person)
 	}
+
 	e := &deskv1.TicketEvent{Kind: req.GetKind(), Time: time.Now().UnixMilli(), Author: person.Name, Text: req.GetText()}
 	switch {
 	case e.GetKind() == ticket.Opened:
@@ -115,25 +124,31 @@ func (s deskService) Write(ctx context.Context, req *deskv1.TicketEvent) (*deskv
 	if err != nil {
 		return nil, err
 	}
+
 	signed, err := ticket.Sign(e, d.host.Machine.Mesh, key)
 	if err != nil {
 		return nil, err
 	}
-	stored, err := d.controllers().Add(ctx, signed)
-	if err != nil && fault.KindOf(err) == fault.NotFound && e.GetAssignee() != "" { // a controller does not say who exists
+	stored, err := d.controllerClient().Add(ctx, signed)
+	// A controller does not reveal whether the assignee exists. If this machine knows the assignee,
+	// give a more precise error.
+	if err != nil && fault.KindOf(err) == fault.NotFound && e.GetAssignee() != "" {
 		if t, ok := d.host.Machine.Shown().TechnicianByName(e.GetAssignee()); ok && !t.Revoked {
 			return nil, fault.New(fault.NotFound, "%s may not work on this ticket, so it cannot be assigned to them", t.Name).
 				Try("a grant in the policy for its machine or customer, or another technician")
 		}
 	}
-	return d.checked(stored, err)
+	return d.verifyTicket(stored, err)
 }
 
+// draftChange completes e, an event for the existing ticket that req names. It checks that the
+// event fits the ticket's state.
 func (d *desk) draftChange(ctx context.Context, e, req *deskv1.TicketEvent) error {
-	t, err := d.checked(d.controllers().Read(ctx, &deskv1.TicketRequest{Ticket: req.GetTicket()}))
+	t, err := d.verifyTicket(d.controllerClient().Read(ctx, &deskv1.TicketRequest{Ticket: req.GetTicket()}))
 	if err != nil {
 		return err
 	}
+
 	e.Ticket = t.GetId()
 	switch closed := t.GetState() == ticket.StateClosed; {
 	case e.GetKind() == ticket.Closed && closed:
@@ -143,12 +158,15 @@ func (d *desk) draftChange(ctx context.Context, e, req *deskv1.TicketEvent) erro
 	case e.GetKind() == ticket.Assigned:
 		e.Assignee = req.GetAssignee()
 	case e.GetKind() == ticket.Answer || e.GetKind() == ticket.Closed:
+		// Heard is how many of the ticket's calls for an answer the technician has seen. By default
+		// that is all of them.
 		e.Heard = min(cmp.Or(req.GetHeard(), t.GetCalls()), t.GetCalls())
 	}
 	return nil
 }
 
-// draftAddress makes the note that changes a ticket's mail address. Its text is for older versions.
+// draftAddress completes e as the note that changes a ticket's mail address. The note's text is for
+// older versions, which show it as an ordinary note.
 func (d *desk) draftAddress(ctx context.Context, e, req *deskv1.TicketEvent) error {
 	if err := d.host.Machine.View.GateControllers(command.TicketAddressesSince, "a ticket's address can be changed"); err != nil {
 		return err
@@ -161,7 +179,9 @@ func (d *desk) draftAddress(ctx context.Context, e, req *deskv1.TicketEvent) err
 	return d.draftChange(ctx, e, req)
 }
 
-// draftOpening takes the customer from the machine, and both from the alert.
+// draftOpening completes e as the opening of a new ticket. If req names an alert, the alert
+// determines the machine and the customer. If req names a machine, the machine determines the
+// customer.
 func (d *desk) draftOpening(ctx context.Context, e, req *deskv1.TicketEvent) (err error) {
 	e.Title = req.GetTitle()
 	e.Mail = req.GetMail()
@@ -170,49 +190,53 @@ func (d *desk) draftOpening(ctx context.Context, e, req *deskv1.TicketEvent) (er
 			return err
 		}
 	}
-	var label string
+
+	var customerLabel string
 	switch {
 	case req.GetAlert() != "" && req.GetDevice() != "":
 		return fault.New(fault.Invalid, "an alert names its own machine").Try("only the alert")
 	case req.GetAlert() != "":
-		a, err := d.findAlert(ctx, req.GetAlert())
+		alert, err := d.findAlert(ctx, req.GetAlert())
 		if err != nil {
 			return err
 		}
-		e.Alert = a.GetId()
-		e.Machine = a.GetNode()
-		e.Device = a.GetDevice()
-		label = a.GetCustomer()
-		summary := cmp.Or(a.GetSummary(), a.GetName())
+		e.Alert = alert.GetId()
+		e.Machine = alert.GetNode()
+		e.Device = alert.GetDevice()
+		customerLabel = alert.GetCustomer()
+		summary := cmp.Or(alert.GetSummary(), alert.GetName())
 		e.Title = cmp.Or(e.GetTitle(), safetext.Cut(summary, ticket.MaxTitle))
-		e.Text = cmp.Or(e.GetText(), a.GetAction())
+		e.Text = cmp.Or(e.GetText(), alert.GetAction())
 	case req.GetDevice() != "":
-		if e.Machine, e.Device, label, err = d.findDevice(ctx, req.GetDevice()); err != nil {
+		if e.Machine, e.Device, customerLabel, err = d.findDevice(ctx, req.GetDevice()); err != nil {
 			return err
 		}
 	default:
 		return nil
 	}
-	if e.GetCustomer() != "" && !identity.SameCustomer(label, e.GetCustomer()) {
+
+	if e.GetCustomer() != "" && !identity.SameCustomer(customerLabel, e.GetCustomer()) {
 		return fault.New(fault.Invalid, "that machine or alert does not belong to the customer %s", e.GetCustomer()).Try("again without the customer")
 	}
-	e.Customer = identity.CustomerCode(label)
+	e.Customer = identity.CustomerCode(customerLabel)
 	return nil
 }
 
-// findDevice finds a member, or else a device without an agent.
-func (d *desk) findDevice(ctx context.Context, word string) (id, name, customer string, _ error) {
-	member, missing := directory.Find(d.host.Machine.Shown(), word)
-	if missing == nil {
+// findDevice looks up a member, or else a device without an agent.
+func (d *desk) findDevice(ctx context.Context, query string) (id, name, customer string, _ error) {
+	member, notFoundErr := directory.Find(d.host.Machine.Shown(), query)
+	if notFoundErr == nil {
 		return member.ID.String(), member.Name, member.Customer, nil
 	}
-	found, _ := d.host.Devices.Search(ctx, &fleetv1.SearchRequest{Selector: []string{word}, RecordsOnly: true}) // without it, missing is the answer
+
+	// If the search fails, notFoundErr is returned.
+	found, _ := d.host.Devices.Search(ctx, &fleetv1.SearchRequest{Selector: []string{query}, RecordsOnly: true})
 	for _, hit := range found.GetHits() {
-		if r := hit.GetRecord(); r.GetName() == word {
+		if r := hit.GetRecord(); r.GetName() == query {
 			return r.GetId(), r.GetName(), r.GetCustomer(), nil
 		}
 	}
-	return "", "", "", missing
+	return "", "", "", notFoundErr
 }
 
 func (d *desk) findAlert(ctx context.Context, prefix string) (*fleetv1.Alert, error) {

@@ -51,7 +51,7 @@ func TestWorkStaysWithTheCustomerThatItsMachineHad(t *testing.T) {
 
 	for name, want := range map[string]string{"of acme": "after ", "of bolt": "before ", "admin": "before late after "} {
 		var got string
-		for _, e := range work(log, id, reader{roster.ScopeOf(name), roster}) {
+		for _, e := range sessionsAndJobs(log, id, viewer{roster.ScopeOf(name), roster}) {
 			got += e.GetDevice() + " "
 		}
 		if got != want {

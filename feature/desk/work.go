@@ -17,65 +17,73 @@ import (
 	"warren/session/recording"
 )
 
-// work finds in the audit log the sessions and jobs whose reason names a ticket, on the machines
-// that the reader may read. Each is one event, on however many machines and however often a job
-// has run. The reason itself is left out, since it may name another customer.
-func work(log audit.Log, id string, r reader) (out []*deskv1.TicketEvent) {
+// sessionsAndJobs returns timeline events for the sessions and jobs whose reason names the ticket
+// id. It finds them in the audit log, and includes only machines that v may read. A job is one
+// event, however often and on however many machines it has run. The reason itself is left out,
+// because it may name another customer.
+func sessionsAndJobs(log audit.Log, id string, v viewer) (out []*deskv1.TicketEvent) {
 	upper := []byte(id)
 	lower := []byte(strings.ToLower(id))
-	machines := map[string][]string{} // by event
+	machinesByEvent := map[string][]string{} // machine names by event ID
 	for _, raw := range log.From(0) {
+		// Search the raw bytes first, to avoid decoding most records.
 		if !bytes.Contains(raw, upper) && !bytes.Contains(raw, lower) {
 			continue
 		}
+
 		var note warrenv1.Note
 		record, err := audit.Decode(raw)
 		if err != nil || record.GetAct() != warrenv1.AuditAct_AUDIT_ACT_SESSION_OPENED || proto.Unmarshal(record.GetNote().GetPayload(), &note) != nil ||
-			!strings.Contains(strings.ToUpper(record.GetReason()), id) || !r.seesWork(record, &note) {
+			!strings.Contains(strings.ToUpper(record.GetReason()), id) || !v.canSeeSession(record, &note) {
 			continue
 		}
+
 		e := &deskv1.TicketEvent{Ticket: id, Kind: "session", Id: hex.EncodeToString(note.GetSession()), Time: record.GetTime(), Text: note.GetVerb()}
 		_, e.Recorded = recording.ParseMark(note.GetCause())
 		for _, actor := range record.GetActors() {
 			e.Author = actor.GetName()
 		}
-		if note.GetVerb() == job.Verb { // the sessions of all its runs begin with the job's short id
-			var whole job.ID
-			copy(whole[:], note.GetSession())
+		if note.GetVerb() == job.Verb { // The session IDs of all runs of a job begin with the job's short ID.
+			var jobID job.ID
+			copy(jobID[:], note.GetSession())
 			e.Kind = "job"
-			e.Id = whole.Short()
+			e.Id = jobID.Short()
 			e.Text = ""
 		}
-		if machines[e.GetId()] == nil {
+
+		if machinesByEvent[e.GetId()] == nil {
 			out = append(out, e)
 		}
-		machines[e.GetId()] = append(machines[e.GetId()], record.GetTarget().GetName())
+		machinesByEvent[e.GetId()] = append(machinesByEvent[e.GetId()], record.GetTarget().GetName())
 	}
+
 	for _, e := range out {
-		e.Device = fault.FirstNames(slices.Compact(slices.Sorted(slices.Values(machines[e.GetId()]))))
+		e.Device = fault.FirstNames(slices.Compact(slices.Sorted(slices.Values(machinesByEvent[e.GetId()]))))
 	}
 	return out
 }
 
-// seesWork reports whether the reader may know of a session or job. It belongs to the customer that
-// its machine had at the time. Quick support is noted on the technician's own machine, for which
-// they need no grant.
-func (r reader) seesWork(record *warrenv1.AuditRecord, note *warrenv1.Note) bool {
+// canSeeSession reports whether v may know of the session or job in an audit record. A session
+// belongs to the customer that its machine had at the time.
+func (v viewer) canSeeSession(record *warrenv1.AuditRecord, note *warrenv1.Note) bool {
+	// Quick support is recorded for the technician's own machine. Technicians see their own such
+	// sessions without a grant.
 	for _, actor := range record.GetActors() {
-		if note.GetVerb() == "assist" && actor.GetName() == r.Name {
+		if note.GetVerb() == "assist" && actor.GetName() == v.Name {
 			return true
 		}
 	}
 
 	id := hex.EncodeToString(record.GetTarget().GetId())
-	machine := r.roster.Machine(id)
+	machine := v.roster.Machine(id)
 	if machine == nil {
-		return r.Admin || r.Has(id)
+		return v.Admin || v.Has(id)
 	}
 
-	// A machine that was away reports its work late, and its own clock may be wrong. So both times count.
-	seesAt := func(at int64) bool {
-		return r.sees(&deskv1.TicketEvent{Machine: id, Customer: fleet.CustomerAt(machine, at)})
+	// A machine that was offline reports its sessions late, and its own clock may be wrong. So v
+	// must have access at both the machine's time and the time of the audit record.
+	canReadAt := func(at int64) bool {
+		return v.canRead(&deskv1.TicketEvent{Machine: id, Customer: fleet.CustomerAt(machine, at)})
 	}
-	return seesAt(note.GetTime()) && seesAt(record.GetTime())
+	return canReadAt(note.GetTime()) && canReadAt(record.GetTime())
 }
