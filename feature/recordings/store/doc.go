@@ -1,16 +1,17 @@
-// Package store is a controller's folder of recordings, which it cannot read.
+// Package store keeps a controller's recordings in a folder. The recordings are encrypted, so the
+// store cannot read their content. Each device has these files:
 //
-//	NODE/cursor     how far the device's lane has come
-//	NODE/ID.chunks  the chunks, one after the other
-//	NODE/ID.stored  a recordingv1.Stored, which also says how much of that file counts
+//	NODE/cursor     the last entry of the device's outbox lane that has been stored
+//	NODE/ID.chunks  the chunks of one recording, one after the other
+//	NODE/ID.stored  its entry: a recordingv1.Stored, which says how much of ID.chunks is valid
 //
-// A recording is entered when its header arrives, or when the audit log first names it. It keeps the
-// device's notes, so it stays verifiable when that log has dropped their text. When its chunks are
-// deleted, the entry stays for a while and says why.
+// A recording gets its entry when its header arrives, or when the audit log first names it. The
+// entry keeps the device's signed notes, so the recording stays verifiable after the audit log has
+// dropped their text. When the chunks are deleted, the entry stays for a while and says why.
 //
-// Promises: what a receipt names is on disk, and a piece that arrives twice counts once. One device
-// cannot displace the recordings of a device that holds less. All methods are safe for concurrent
-// use.
+// The store promises that everything a receipt acknowledges is on disk, and that a piece that
+// arrives twice is stored once. A device cannot displace the recordings of a device that uses less
+// space. All methods are safe for concurrent use.
 //
 // Controllers do not copy from each other: every device sends to all of them.
 package store

@@ -12,51 +12,60 @@ import (
 	"warren/session/recording"
 )
 
-// ReadAudit enters the notes about recordings that are new in the audit log.
+// ReadAudit reads the audit log's new records, and stores the notes about recordings in their
+// entries.
 func (s *Store) ReadAudit(log audit.Log, now time.Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	for sequence, raw := range log.From(s.auditSize) {
 		s.auditSize = sequence
 		if !bytes.Contains(raw, []byte(recording.MarkWord)) {
 			continue
 		}
 		record, err := audit.Decode(raw)
-		if err != nil || now.Sub(time.UnixMilli(record.GetTime())) > lateNews {
+		if err != nil || now.Sub(time.UnixMilli(record.GetTime())) > maxNoteAge {
 			continue
 		}
-		if err := s.note(record); err != nil {
+		if err := s.applyNote(record); err != nil {
 			return err
 		}
 	}
-	// The log is shorter than before while a controller reads it again, and after a restore.
+
+	// This can also lower auditSize. The log is shorter than before while a controller is reading
+	// it again, and after a restore.
 	s.auditSize = log.Size()
 	return s.makeRoom()
 }
 
-// noteIn decodes a note whose signature the audit log has verified. It is empty where there is none.
-func noteIn(statement *warrenv1.Statement) *warrenv1.Note {
+// decodeNote decodes a note whose signature the audit log has verified. It returns an empty note if
+// statement holds none.
+func decodeNote(statement *warrenv1.Statement) *warrenv1.Note {
 	note := &warrenv1.Note{}
 	_ = identity.Decode(statement, identity.TypeNote, note)
 	return note
 }
 
-func (s *Store) note(record *warrenv1.AuditRecord) error {
-	note := noteIn(record.GetNote())
+// applyNote stores the note of an audit record in the entry of the recording that it names. The
+// note of a session's opening creates the entry if there is none.
+func (s *Store) applyNote(record *warrenv1.AuditRecord) error {
+	note := decodeNote(record.GetNote())
 	mark, ok := recording.ParseMark(note.GetCause())
 	if !ok {
 		return nil
 	}
+
 	node := identity.NodeIDOf(note.GetDevice()).String()
 	d := s.devices[node]
-	if at, found := d.find(mark.ID); found && d.entries[at].auditSize > record.GetSequence() {
-		return nil // it was entered before this controller started
+	if i, found := d.findEntry(mark.ID); found && d.entries[i].auditSize > record.GetSequence() {
+		return nil // the note was applied before the controller restarted
 	}
-	stored, err := s.lookUp(node, mark.ID)
+
+	stored, err := s.readEntryOrNil(node, mark.ID)
 	if err != nil {
 		return err
 	}
-	ended := noteIn(stored.GetConfirmed()).GetKind() == warrenv1.NoteKind_NOTE_KIND_ENDED
+	hasEnded := decodeNote(stored.GetConfirmed()).GetKind() == warrenv1.NoteKind_NOTE_KIND_ENDED
 	switch {
 	case note.GetKind() == warrenv1.NoteKind_NOTE_KIND_OPENED && !s.isErased(mark.Customer, mark.ID, record.GetTime()):
 		if stored == nil {
@@ -65,11 +74,12 @@ func (s *Store) note(record *warrenv1.AuditRecord) error {
 			}
 		}
 		stored.Opened = record.GetNote()
-	case stored != nil && mark.Confirms() && !ended: // not even the device can replace the last hash
+	case stored != nil && mark.Confirms() && !hasEnded:
+		// Once a recording has ended, not even the device can replace its last hash.
 		stored.Confirmed = record.GetNote()
 	default:
 		return nil
 	}
 	stored.AuditSize = record.GetSequence() + 1
-	return s.write(stored)
+	return s.writeEntry(stored)
 }

@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	// PageSize is how many recordings Find returns.
+	// PageSize is the most recordings that Find returns.
 	PageSize = 200
-	// MaxFetch is how many bytes Fetch returns at most. It is more than any chunk has.
+	// MaxFetch is the most bytes that Fetch returns. It is larger than any chunk.
 	MaxFetch = 1 << 20
-	// maxDescriptors is how many Index returns.
+	// maxDescriptors is the most chunk descriptors that Index returns.
 	maxDescriptors = 16_000
-	// maxKeys bounds the keys that are passed on for one recording.
+	// maxKeys is the most keys of later admins that are kept for one recording.
 	maxKeys = 256
 )
 
@@ -28,41 +28,46 @@ const (
 func (s *Store) Find(req *recordingv1.FindRequest) (*recordingv1.FindResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	type name struct{ node, id string }
-	var names []name
-	all := len(req.GetNodes())+len(req.GetCustomers())+len(req.GetHosts()) == 0
+
+	type recordingKey struct{ node, id string }
+	var matches []recordingKey
+	selectsAll := len(req.GetNodes())+len(req.GetCustomers())+len(req.GetHosts()) == 0
 	for node, d := range s.devices {
-		wholeDevice := all || slices.Contains(req.GetNodes(), node)
+		wholeDevice := selectsAll || slices.Contains(req.GetNodes(), node)
 		for _, e := range d.entries {
-			selected := wholeDevice || slices.Contains(req.GetCustomers(), e.customer) || slices.Contains(req.GetHosts(), e.host)
-			named := strings.HasPrefix(e.id, req.GetPrefix()) || strings.HasPrefix(e.session, req.GetPrefix())
+			isSelected := wholeDevice || slices.Contains(req.GetCustomers(), e.customer) || slices.Contains(req.GetHosts(), e.host)
+			hasPrefix := strings.HasPrefix(e.id, req.GetPrefix()) || strings.HasPrefix(e.session, req.GetPrefix())
 			isOnPage := req.GetBefore() == "" || e.id < req.GetBefore()
-			if selected && named && isOnPage {
-				names = append(names, name{node, e.id})
+			if isSelected && hasPrefix && isOnPage {
+				matches = append(matches, recordingKey{node, e.id})
 			}
 		}
 	}
-	slices.SortFunc(names, func(a, b name) int { return cmp.Compare(b.id, a.id) })
-	out := &recordingv1.FindResponse{Total: uint32(len(names))}
-	for _, n := range names[:min(len(names), PageSize)] {
-		stored, err := s.lookUp(n.node, n.id)
+
+	slices.SortFunc(matches, func(a, b recordingKey) int { return cmp.Compare(b.id, a.id) })
+	out := &recordingv1.FindResponse{Total: uint32(len(matches))}
+	for _, match := range matches[:min(len(matches), PageSize)] {
+		stored, err := s.readEntryOrNil(match.node, match.id)
 		if err != nil {
 			return nil, err
 		}
-		// The reader finds out that a damaged entry has neither header nor notes.
-		out.Recordings = append(out.Recordings, cmp.Or(stored, &recordingv1.Stored{Node: n.node, Id: n.id}))
+		// A damaged entry is listed with only its IDs. The admin's machine then finds that it has
+		// neither header nor notes.
+		out.Recordings = append(out.Recordings, cmp.Or(stored, &recordingv1.Stored{Node: match.node, Id: match.id}))
 	}
 	return out, nil
 }
 
-// readChunks calls read with the part of a recording's file that counts.
+// readChunks calls read with the valid part of a recording's chunk file, unless that is empty. It
+// ignores io.EOF from read.
 func (s *Store) readChunks(node, id string, read func(*io.SectionReader) error) error {
 	s.mu.Lock()
-	stored, err := s.read(node, id)
+	stored, err := s.readEntry(node, id)
 	s.mu.Unlock()
 	if err != nil || stored.GetBytes() == 0 {
 		return err
 	}
+
 	f, err := os.Open(s.path(node, id+chunksSuffix))
 	if err != nil {
 		return err
@@ -74,7 +79,8 @@ func (s *Store) readChunks(node, id string, read func(*io.SectionReader) error) 
 	return nil
 }
 
-// Index returns the descriptors from an offset on. A damaged one is the last.
+// Index returns the descriptors of a recording's chunks, from a file offset on. If a descriptor is
+// damaged, it is the last one returned.
 func (s *Store) Index(req *recordingv1.IndexRequest) (*recordingv1.IndexResponse, error) {
 	out := &recordingv1.IndexResponse{}
 	return out, s.readChunks(req.GetNode(), req.GetId(), func(file *io.SectionReader) error {
@@ -95,7 +101,8 @@ func (s *Store) Index(req *recordingv1.IndexRequest) (*recordingv1.IndexResponse
 	})
 }
 
-// Fetch returns a part of a recording's chunks, and less of it at the end of the file.
+// Fetch returns a range of a recording's chunk file. The result is shorter than requested if the
+// file ends first.
 func (s *Store) Fetch(req *recordingv1.FetchRequest) (*recordingv1.FetchResponse, error) {
 	out := &recordingv1.FetchResponse{}
 	return out, s.readChunks(req.GetNode(), req.GetId(), func(file *io.SectionReader) error {
@@ -106,21 +113,23 @@ func (s *Store) Fetch(req *recordingv1.FetchRequest) (*recordingv1.FetchResponse
 	})
 }
 
-// AddKeys stores keys for further admins. A machine's new key replaces its old one.
+// AddKeys stores a recording's key for further admins. A new key for a machine replaces that
+// machine's old one.
 func (s *Store) AddKeys(req *recordingv1.AddKeysRequest) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	stored, err := s.read(req.GetNode(), req.GetId())
-	if errors.Is(err, fs.ErrNotExist) { // it was erased meanwhile
+	stored, err := s.readEntry(req.GetNode(), req.GetId())
+	if errors.Is(err, fs.ErrNotExist) { // the recording has been erased meanwhile
 		return nil
 	}
 	if err != nil {
 		return err
 	}
+
 	for _, key := range req.GetKeys() {
 		stored.Keys = slices.DeleteFunc(stored.Keys, func(old *recordingv1.SealedKey) bool { return old.GetNode() == key.GetNode() })
 		stored.Keys = append(stored.Keys, key)
 	}
 	stored.Keys = stored.Keys[max(0, len(stored.Keys)-maxKeys):]
-	return s.write(stored)
+	return s.writeEntry(stored)
 }

@@ -18,49 +18,56 @@ import (
 
 const (
 	cursorFile = "cursor"
-	// cursorFormat has the lane's stream and its newest sequence number.
+	// cursorFormat is the content of a cursor file: the lane's stream ID and the last stored
+	// sequence number.
 	cursorFormat = "%x %x\n"
-	// maxFilterText bounds the texts of a header that stay in memory, in bytes.
-	maxFilterText = 128
+	// maxFilterField limits the length of the header fields that are kept in memory for filtering.
+	maxFilterField = 128
 )
 
-// growth is a recording, and the chunks of one batch that are not yet in its file.
-type growth struct {
+// pendingWrite is a recording's updated entry, with the chunks from one batch that are not yet in
+// its file.
+type pendingWrite struct {
 	stored *recordingv1.Stored
 	chunks []byte
 }
 
-// Receive stores a batch of the lane, whose node is the proven sender. It acknowledges and drops a
-// piece that is not valid or does not continue its recording.
+// Receive stores a batch from a device's outbox lane. The caller must have authenticated the
+// batch's node as the sender. A piece that is invalid, or does not continue its recording, is
+// acknowledged and dropped.
 func (s *Store) Receive(b *fleetv1.Batch, now time.Time) (*fleetv1.Receipt, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	node := b.GetNode()
-	had := s.cursor(node, b.GetStream())
-	receipt := &fleetv1.Receipt{Sequence: had}
-	grown := map[string]*growth{}
+	oldSequence := s.readCursor(node, b.GetStream())
+	receipt := &fleetv1.Receipt{Sequence: oldSequence}
+	pending := map[string]*pendingWrite{}
 	for _, e := range b.GetEntries() {
 		if e.GetSequence() <= receipt.GetSequence() {
 			continue
 		}
 		receipt.Sequence = e.GetSequence()
-		made := now.UnixMilli() - int64(min(e.GetAgeMs(), uint64(lateNews.Milliseconds())))
-		if err := s.take(node, e.GetBody(), made, grown); err != nil {
+		createdAt := now.UnixMilli() - int64(min(e.GetAgeMs(), uint64(maxNoteAge.Milliseconds())))
+		if err := s.addPiece(node, e.GetBody(), createdAt, pending); err != nil {
 			return nil, err
 		}
 	}
-	if receipt.GetSequence() == had {
+	if receipt.GetSequence() == oldSequence {
 		return receipt, nil
 	}
-	for _, g := range grown {
-		if err := s.grow(g); err != nil {
+
+	for _, w := range pending {
+		if err := s.flushPending(w); err != nil {
 			return nil, err
 		}
 	}
+
 	if err := os.MkdirAll(s.path(node, ""), 0o700); err != nil {
 		return nil, err
 	}
-	// A cursor that a power cut sets back only makes the device send again.
+	// The cursor is not synced. If a power cut sets it back, the device only sends some entries
+	// again.
 	cursor := fmt.Appendf(nil, cursorFormat, b.GetStream(), receipt.GetSequence())
 	if err := disk.Replace(s.path(node, cursorFile), cursor, 0o600, disk.NoSync); err != nil {
 		return nil, err
@@ -68,63 +75,71 @@ func (s *Store) Receive(b *fleetv1.Batch, now time.Time) (*fleetv1.Receipt, erro
 	return receipt, s.makeRoom()
 }
 
-func (s *Store) cursor(node string, stream uint64) uint64 {
-	text, _ := os.ReadFile(s.path(node, cursorFile)) // without one, the device sends all that it has
-	var known, sequence uint64
-	if _, err := fmt.Sscanf(string(text), cursorFormat, &known, &sequence); err != nil || known != stream {
+// readCursor returns the last sequence number that was stored from a device's stream, or 0 if the
+// stream is new.
+func (s *Store) readCursor(node string, stream uint64) uint64 {
+	text, _ := os.ReadFile(s.path(node, cursorFile)) // without the file, the device sends everything again
+	var savedStream, sequence uint64
+	if _, err := fmt.Sscanf(string(text), cursorFormat, &savedStream, &sequence); err != nil || savedStream != stream {
 		return 0
 	}
 	return sequence
 }
 
-// take adds one piece to grown. made is when the device put it, by this controller's clock.
-func (s *Store) take(node string, body []byte, made int64, grown map[string]*growth) error {
+// addPiece adds one piece, a header or a chunk, to pending, which is keyed by recording ID.
+// createdAt is when the device put the piece into its outbox, in Unix milliseconds by this
+// controller's clock.
+func (s *Store) addPiece(node string, body []byte, createdAt int64, pending map[string]*pendingWrite) error {
 	piece := &recordingv1.Piece{}
 	if proto.Unmarshal(body, piece) != nil {
 		return nil // sending it again would not help
 	}
+
 	header, _ := recording.OpenHeader(piece.GetHeader(), s.cfg.Mesh, node) // nil for a chunk
 	id := piece.GetId()
 	if header != nil {
 		id = header.GetId()
 	}
-	g := grown[id]
-	if g == nil {
-		stored, err := s.lookUp(node, id)
+
+	w := pending[id]
+	if w == nil {
+		stored, err := s.readEntryOrNil(node, id)
 		if err != nil {
 			return err
 		}
-		g = &growth{stored: stored}
+		w = &pendingWrite{stored: stored}
 	}
+
 	switch {
-	case header != nil && g.stored.GetHeader() == nil:
-		if s.isErased(header.GetCustomer(), id, made) {
+	case header != nil && w.stored.GetHeader() == nil:
+		if s.isErased(header.GetCustomer(), id, createdAt) {
 			return nil
 		}
-		g.begin(node, piece, header)
-	case !g.add(piece):
+		w.setHeader(node, piece, header)
+	case !w.appendChunk(piece):
 		return nil
 	}
-	g.stored.Received = made
-	grown[id] = g
+	w.stored.Received = createdAt
+	pending[id] = w
 	return nil
 }
 
-func (g *growth) begin(node string, piece *recordingv1.Piece, header *recordingv1.Header) {
-	if g.stored == nil {
-		g.stored = &recordingv1.Stored{Node: node, Id: header.GetId()}
+// setHeader stores a recording's header, whose hash begins the hash chain of the chunks.
+func (w *pendingWrite) setHeader(node string, piece *recordingv1.Piece, header *recordingv1.Header) {
+	if w.stored == nil {
+		w.stored = &recordingv1.Stored{Node: node, Id: header.GetId()}
 	}
 	head := identity.HashOf(piece.GetHeader())
-	g.stored.Header = piece.GetHeader()
-	g.stored.Head = head[:]
-	g.stored.Session = fmt.Sprintf("%.*s", maxFilterText, header.GetSession())
-	g.stored.Customer = fmt.Sprintf("%.*s", maxFilterText, header.GetCustomer())
-	g.stored.Host = fmt.Sprintf("%.*s", maxFilterText, header.GetHost())
+	w.stored.Header = piece.GetHeader()
+	w.stored.Head = head[:]
+	w.stored.Session = fmt.Sprintf("%.*s", maxFilterField, header.GetSession())
+	w.stored.Customer = fmt.Sprintf("%.*s", maxFilterField, header.GetCustomer())
+	w.stored.Host = fmt.Sprintf("%.*s", maxFilterField, header.GetHost())
 }
 
-// add takes a piece if it is the recording's next chunk.
-func (g *growth) add(piece *recordingv1.Piece) bool {
-	stored := g.stored
+// appendChunk adds piece if it is the recording's next chunk, and reports whether it was.
+func (w *pendingWrite) appendChunk(piece *recordingv1.Piece) bool {
+	stored := w.stored
 	chunk := piece.GetChunk()
 	if len(stored.GetHead()) != sha256.Size || stored.GetDropped() != "" || piece.GetIndex() != stored.GetChunks() {
 		return false
@@ -133,23 +148,24 @@ func (g *growth) add(piece *recordingv1.Piece) bool {
 	if err != nil || len(chunk) != recording.DescriptorSize+d.Size {
 		return false
 	}
+
 	head := d.Chained([sha256.Size]byte(stored.GetHead()))
 	stored.Head = head[:]
 	stored.Chunks++
 	stored.Millis = d.To
-	g.chunks = append(g.chunks, chunk...)
+	w.chunks = append(w.chunks, chunk...)
 	return true
 }
 
-// grow writes the chunks, and then the entry that makes them count.
-func (s *Store) grow(g *growth) error {
-	if len(g.chunks) > 0 {
-		if err := s.writeChunks(g.stored, g.chunks); err != nil {
+// flushPending writes the new chunks, and then the entry that makes them valid.
+func (s *Store) flushPending(w *pendingWrite) error {
+	if len(w.chunks) > 0 {
+		if err := s.writeChunks(w.stored, w.chunks); err != nil {
 			return err
 		}
-		g.stored.Bytes += int64(len(g.chunks))
+		w.stored.Bytes += int64(len(w.chunks))
 	}
-	return s.write(g.stored)
+	return s.writeEntry(w.stored)
 }
 
 func (s *Store) writeChunks(stored *recordingv1.Stored, chunks []byte) error {
@@ -160,6 +176,6 @@ func (s *Store) writeChunks(stored *recordingv1.Stored, chunks []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(chunks, stored.GetBytes()) // over whatever a crash has left there
+	_, err = f.WriteAt(chunks, stored.GetBytes()) // overwrites whatever a crash has left there
 	return errors.Join(err, f.Sync(), f.Close())
 }

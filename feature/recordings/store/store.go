@@ -23,41 +23,46 @@ const (
 	chunksSuffix = ".chunks"
 )
 
-// Config says where a Store is, and how large.
+// Config says where a Store is, and how large it may grow.
 type Config struct {
 	Dir  string
 	Mesh identity.MeshID
-	// MaxBytes bounds the folder; 0 is 10 GB.
+	// MaxBytes limits the size of the folder. Zero means 10 GB.
 	MaxBytes int64
 }
 
-// Store is the folder. Its memory grows with the number of recordings, not with their size.
+// Store is a folder of recordings. Its memory use grows with the number of recordings, not with
+// their size.
 type Store struct {
 	cfg Config
 
-	// mu guards the files too, except for chunks that are only read.
+	// mu guards the following fields and the files. Only reading chunks needs no lock.
 	mu      sync.Mutex
 	devices map[string]*device // by NodeID in hexadecimal
-	// erased is, by customer, the time up to which their recordings are erased, in Unix milliseconds.
-	erased map[string]int64
-	// auditSize is how many records of the audit log were read.
+	// erasedUntil maps a customer's code to the time up to which their recordings are erased, in
+	// Unix milliseconds.
+	erasedUntil map[string]int64
+	// auditSize is how many records of the audit log have been read.
 	auditSize uint64
 }
 
-// device is the recordings of one machine.
+// device indexes the recordings of one machine.
 type device struct {
-	entries []entry // by ID
-	weight  int64
+	entries []entry // sorted by ID, and so the oldest first
+	// size is the sum of the entries' sizes.
+	size int64
 }
 
-// entry is what filters and limits need of a recordingv1.Stored.
+// entry is the part of a recordingv1.Stored that stays in memory, for filters and limits.
 type entry struct {
 	id, session, customer, host string
-	received                    int64
-	auditSize                   uint64
-	// weight is what it counts towards the limit, in bytes.
-	weight int64
-	// playable tells that it has a header, and that its chunks are not deleted.
+	// received is when the newest piece arrived, in Unix milliseconds.
+	received int64
+	// auditSize is the number of audit records up to and including the recording's newest note.
+	auditSize uint64
+	// size is the number of bytes that the recording counts towards the limit.
+	size int64
+	// playable is true if the recording has a header and its chunks have not been deleted.
 	playable bool
 }
 
@@ -68,6 +73,7 @@ func Open(cfg Config) (*Store, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+
 	for _, node := range nodes {
 		if _, err := identity.ParseNodeID(node.Name()); err != nil {
 			continue
@@ -84,18 +90,20 @@ func (s *Store) loadDevice(node string) error {
 	if err != nil {
 		return err
 	}
-	var previous string
+
+	// The files are sorted by name, so the two files of a recording are adjacent.
+	var previousID string
 	for _, f := range files {
 		id, _, _ := strings.Cut(f.Name(), ".")
-		if id == previous || !recording.ValidID(id) {
+		if id == previousID || !recording.ValidID(id) {
 			continue
 		}
-		previous = id
-		switch stored, err := s.read(node, id); {
+		previousID = id
+		switch stored, err := s.readEntry(node, id); {
 		case err == nil:
-			s.index(stored)
+			s.indexEntry(stored)
 		case errors.Is(err, fs.ErrNotExist) || errors.Is(err, errDamaged):
-			if err := s.remove(node, id); err != nil {
+			if err := s.removeRecording(node, id); err != nil {
 				return err
 			}
 		default:
@@ -109,10 +117,11 @@ var errDamaged = errors.New("the file is damaged")
 
 func (s *Store) path(node, name string) string { return filepath.Join(s.cfg.Dir, node, name) }
 
-func (s *Store) read(node, id string) (*recordingv1.Stored, error) {
+func (s *Store) readEntry(node, id string) (*recordingv1.Stored, error) {
 	if _, err := identity.ParseNodeID(node); err != nil || !recording.ValidID(id) {
 		return nil, fs.ErrNotExist
 	}
+
 	path := s.path(node, id+storedSuffix)
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -125,16 +134,17 @@ func (s *Store) read(node, id string) (*recordingv1.Stored, error) {
 	return stored, nil
 }
 
-// lookUp is read, with nil for a recording that is not there or is damaged.
-func (s *Store) lookUp(node, id string) (*recordingv1.Stored, error) {
-	stored, err := s.read(node, id)
+// readEntryOrNil is like readEntry, but returns nil and no error if the entry is missing or
+// damaged.
+func (s *Store) readEntryOrNil(node, id string) (*recordingv1.Stored, error) {
+	stored, err := s.readEntry(node, id)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errDamaged) {
-		return nil, nil // its callers go on without one
+		return nil, nil
 	}
 	return stored, err
 }
 
-func (s *Store) write(stored *recordingv1.Stored) error {
+func (s *Store) writeEntry(stored *recordingv1.Stored) error {
 	data, err := proto.Marshal(stored)
 	if err != nil {
 		return err
@@ -142,49 +152,53 @@ func (s *Store) write(stored *recordingv1.Stored) error {
 	if err := disk.Save(s.path(stored.GetNode(), stored.GetId()+storedSuffix), data); err != nil {
 		return err
 	}
-	s.index(stored)
+	s.indexEntry(stored)
 	return nil
 }
 
-// find returns where the entry with that ID is, or would be. d may be nil.
-func (d *device) find(id string) (at int, found bool) {
+// findEntry returns the index at which the entry with that ID is, or would be inserted. d may be
+// nil.
+func (d *device) findEntry(id string) (i int, found bool) {
 	if d == nil {
 		return 0, false
 	}
 	return slices.BinarySearchFunc(d.entries, id, func(e entry, id string) int { return strings.Compare(e.id, id) })
 }
 
-func (s *Store) index(stored *recordingv1.Stored) {
+// indexEntry adds stored to the index in memory, or updates it there.
+func (s *Store) indexEntry(stored *recordingv1.Stored) {
 	d := s.devices[stored.GetNode()]
 	if d == nil {
 		d = &device{}
 		s.devices[stored.GetNode()] = d
 	}
-	at, found := d.find(stored.GetId())
+
+	i, found := d.findEntry(stored.GetId())
 	if !found {
-		d.entries = slices.Insert(d.entries, at, entry{})
+		d.entries = slices.Insert(d.entries, i, entry{})
 	}
-	d.weight -= d.entries[at].weight
-	d.entries[at] = entry{
+	d.size -= d.entries[i].size
+	d.entries[i] = entry{
 		id: stored.GetId(), session: stored.GetSession(), customer: stored.GetCustomer(), host: stored.GetHost(),
 		received: stored.GetReceived(), auditSize: stored.GetAuditSize(),
-		weight:   entryWeight + int64(proto.Size(stored)) + stored.GetBytes(),
+		size:     entryOverhead + int64(proto.Size(stored)) + stored.GetBytes(),
 		playable: stored.GetHeader() != nil && stored.GetDropped() == "",
 	}
-	d.weight += d.entries[at].weight
+	d.size += d.entries[i].size
 }
 
-// remove deletes a recording without a trace.
-func (s *Store) remove(node, id string) error {
+// removeRecording deletes a recording's chunks and its entry.
+func (s *Store) removeRecording(node, id string) error {
 	for _, suffix := range []string{chunksSuffix, storedSuffix} {
 		if err := os.Remove(s.path(node, id+suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
+
 	d := s.devices[node]
-	if at, found := d.find(id); found {
-		d.weight -= d.entries[at].weight
-		d.entries = slices.Delete(d.entries, at, at+1)
+	if i, found := d.findEntry(id); found {
+		d.size -= d.entries[i].size
+		d.entries = slices.Delete(d.entries, i, i+1)
 	}
 	return nil
 }
