@@ -1,3 +1,3 @@
-// Package recordingstest makes real recordings, with their batches and their notes in an audit log,
-// for tests of what stores and reads them.
+// Package recordingstest makes real recordings for tests of the code that stores and reads them.
+// Each recording comes with its outbox entries and its notes in an audit log.
 package recordingstest
