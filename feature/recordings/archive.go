@@ -20,8 +20,8 @@ import (
 	"warren/session/recording"
 )
 
-// archive is a zip file of recordings that is being written.
-type archive struct {
+// archiveWriter writes recordings into a zip file.
+type archiveWriter struct {
 	service
 	zip *zip.Writer
 	req *recordingv1.ArchiveRecordingsRequest
@@ -29,29 +29,30 @@ type archive struct {
 	summary recordingv1.ArchiveRecordingsResponse
 }
 
-// Archive implements RecordingService.
+// Archive implements RecordingService. It streams a customer's recordings as a zip file, and sends
+// nothing if there are none to save.
 func (s service) Archive(ctx context.Context, req *recordingv1.ArchiveRecordingsRequest, stream recordingv1connect.RecordingServiceArchiveServerStream) error {
-	if err := s.admit(ctx); err != nil {
+	if err := s.requireAdmin(ctx); err != nil {
 		return err
 	}
-	out := bufio.NewWriterSize(sender(func(part []byte) error {
+	out := bufio.NewWriterSize(messageWriter(func(part []byte) error {
 		return stream.Send(&recordingv1.ArchiveRecordingsResponse{Zip: part})
-	}), exportBytes)
-	a := &archive{service: s, zip: zip.NewWriter(out), req: req}
+	}), exportMessageSize)
+	a := &archiveWriter{service: s, zip: zip.NewWriter(out), req: req}
 	slices.Sort(req.GetSaved())
 
-	ask := &recordingv1.FindRequest{Customers: []string{req.GetCustomer()}}
-	for more := true; more; more = ask.GetBefore() != "" {
-		p, err := s.find(ctx, ask)
+	findReq := &recordingv1.FindRequest{Customers: []string{req.GetCustomer()}}
+	for more := true; more; more = findReq.GetBefore() != "" {
+		p, err := s.findRecordings(ctx, findReq)
 		if err != nil {
 			return err
 		}
-		for _, copies := range p.recordings {
-			if err := a.add(ctx, s.verify(copies), len(p.silent) > 0); err != nil {
+		for _, replicas := range p.recordings {
+			if err := a.addRecording(ctx, s.verifyReplicas(replicas), len(p.silent) > 0); err != nil {
 				return err
 			}
 		}
-		ask.Before = p.next()
+		findReq.Before = p.nextCursor()
 	}
 
 	if len(a.summary.GetSaved()) == 0 {
@@ -66,12 +67,13 @@ func (s service) Archive(ctx context.Context, req *recordingv1.ArchiveRecordings
 	return stream.Send(&a.summary)
 }
 
-// add writes a recording and its description, unless the caller has saved them as they are now.
-// mayBeElsewhere says that a controller has not answered.
-func (a *archive) add(ctx context.Context, v *verified, mayBeElsewhere bool) error {
-	described := v.describe(a.host.Machine.Trust())
+// addRecording writes a recording and its description to the zip file. It skips a recording that
+// the caller has already saved in its present form. hasSilentControllers is true if a controller
+// has not answered, and so might have a recording that the others lack.
+func (a *archiveWriter) addRecording(ctx context.Context, v *verifiedRecording, hasSilentControllers bool) error {
+	description := v.describe(a.host.Machine.Trust())
 	version := fnv.New64a()
-	fmt.Fprintln(version, v.id, v.node, described.GetState(), described.GetBytes())
+	fmt.Fprintln(version, v.id, v.node, description.GetState(), description.GetBytes())
 	if _, isSaved := slices.BinarySearch(a.req.GetSaved(), version.Sum64()); isSaved || v.isEmpty() {
 		return nil
 	}
@@ -79,28 +81,29 @@ func (a *archive) add(ctx context.Context, v *verified, mayBeElsewhere bool) err
 	started := recording.Started(v.id).UTC()
 	name := started.Format("2006-01-02-150405-") + v.id
 	var err error
-	if len(v.playable) > 0 || (described.GetState() == missing && mayBeElsewhere) {
+	if len(v.playable) > 0 || (description.GetState() == stateMissing && hasSilentControllers) {
 		err = a.addPlayable(ctx, v, name, started)
 	}
 	switch {
 	case err != nil && a.req.GetDiscardUnsaved() && ctx.Err() == nil:
-		a.summary.Unsaved = append(a.summary.Unsaved, described.GetSession())
+		a.summary.Unsaved = append(a.summary.Unsaved, description.GetSession())
 	case err != nil:
 		failure := fault.Of(err)
-		return fault.New(failure.Kind, "the recording of session %.8s cannot be saved: %s", described.GetSession(), failure.Message).
+		return fault.New(failure.Kind, "the recording of session %.8s cannot be saved: %s", description.GetSession(), failure.Message).
 			Try("%s, or --discard-unsaved to erase it all the same", cmp.Or(failure.Hint, "again"))
 	}
 
-	file, err := a.create(name+".json", started)
+	file, err := a.createFile(name+".json", started)
 	if err != nil {
 		return err
 	}
 	a.summary.Saved = append(a.summary.Saved, version.Sum64())
-	_, err = fmt.Fprintln(file, protojson.MarshalOptions{UseProtoNames: true, Multiline: true}.Format(described))
+	_, err = fmt.Fprintln(file, protojson.MarshalOptions{UseProtoNames: true, Multiline: true}.Format(description))
 	return err
 }
 
-func (a *archive) addPlayable(ctx context.Context, v *verified, name string, started time.Time) error {
+// addPlayable decrypts a recording, and adds it to the zip file in its export format.
+func (a *archiveWriter) addPlayable(ctx context.Context, v *verifiedRecording, name string, started time.Time) error {
 	r, err := openReader(ctx, v)
 	if err != nil {
 		return err
@@ -110,13 +113,13 @@ func (a *archive) addPlayable(ctx context.Context, v *verified, name string, sta
 		extension = ".html"
 	}
 
-	file, err := a.create(name+extension, started)
+	file, err := a.createFile(name+extension, started)
 	if err != nil {
 		return err
 	}
-	return a.export(ctx, r, file)
+	return a.writeExport(ctx, r, file)
 }
 
-func (a *archive) create(name string, modified time.Time) (io.Writer, error) {
+func (a *archiveWriter) createFile(name string, modified time.Time) (io.Writer, error) {
 	return a.zip.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Deflate, Modified: modified})
 }

@@ -16,7 +16,7 @@ import (
 	"warren/session/recording"
 )
 
-// Begin starts the recording of a session on this machine: see broker.Config.Record.
+// Begin starts the recording of a session on this machine. It implements broker.Config.Record.
 func (r *Recordings) Begin(request session.Request, subject session.Subject) (broker.Recording, error) {
 	machine := &r.host.Machine
 	log := machine.Trust()
@@ -30,16 +30,18 @@ func (r *Recordings) Begin(request session.Request, subject session.Subject) (br
 	if request.Host != nil {
 		header.Host = request.Host.String()
 	}
-	w, err := recording.Begin(recording.Config{Header: header, Key: machine.Key, Readers: adminMachines(log), Put: r.put})
-	if err != nil { // not a nil pointer in an interface
+
+	w, err := recording.Begin(recording.Config{Header: header, Key: machine.Key, Readers: adminNodeKeys(log), Put: r.putPiece})
+	if err != nil { // return an untyped nil, not a nil pointer in an interface
 		return nil, err
 	}
 	return w, nil
 }
 
-// put adds a piece to the outbox. Its errors are worded for the technician.
-func (r *Recordings) put(piece []byte) error {
-	switch err := r.host.Outbox.Put(lane, piece); {
+// putPiece adds a recording's header or chunk to the outbox. Its errors are worded for the
+// technician.
+func (r *Recordings) putPiece(piece []byte) error {
+	switch err := r.host.Outbox.Put(recordingLane, piece); {
 	case err == nil:
 		return nil
 	case errors.Is(err, outbox.ErrBacklog):
@@ -52,8 +54,8 @@ func (r *Recordings) put(piece []byte) error {
 	}
 }
 
-// adminMachines are the node keys of the machines from which admins work now.
-func adminMachines(log *trust.Log) (keys []ed25519.PublicKey) {
+// adminNodeKeys returns the node keys of the machines from which the current admins work.
+func adminNodeKeys(log *trust.Log) (keys []ed25519.PublicKey) {
 	now := time.Now()
 	for _, t := range log.Technicians() {
 		if d, known := log.Device(t.Node); t.Admin && !t.Revoked && !t.Ended(now) && known && !d.Revoked {

@@ -4,13 +4,14 @@
 //	Begin --> outbox lane ---> store <--- find, fetch --- verify, decrypt --> list, search,
 //	   `----> audit notes ---> audit log --^                                  replay, export
 //
-// The device encrypts a recording to the machines of the admins of that moment (package
-// session/recording has the format). An admin's machine passes the keys on to later admins.
+// The device encrypts a recording to the machines of those who are admins at that moment. Package
+// session/recording defines the format. An admin's machine passes the keys on to later admins.
 //
-// Promises: recording needs no controller. A reader asks all controllers, and names those that do
-// not answer. It checks headers, notes and chunks against what the device has signed. A list takes
-// the number of chunks and their hash from the controllers, and opening a recording checks both.
+// A device needs no controller in order to record. An admin's machine asks all controllers for
+// recordings, and names the controllers that do not answer. It checks headers, audit notes and
+// chunks against the device's signatures. A list trusts the controllers for the number of chunks
+// and their hash, but opening a recording checks both.
 //
-// It does not decide what is recorded, which the policy does, nor what of a session is kept, which
-// each session kind does.
+// The package does not decide which sessions are recorded, which is up to the policy. Nor does it
+// decide which parts of a session are kept, which is up to each session kind.
 package recordings

@@ -19,8 +19,9 @@ import (
 	"warren/web"
 )
 
-// pageStart begins an exported desktop. The page may run only its own player, and can load nothing.
-// It holds the recorded frames, because a video would blur text and need an encoder on this machine.
+// pageStart is the format of the beginning of an exported desktop recording. The page may run only
+// its own player, and can load nothing. The export holds the recorded frames rather than a video,
+// because a video would blur text and need an encoder on this machine.
 const pageStart = `<!doctype html>
 <html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'; script-src 'sha256-%[1]s'">
@@ -29,29 +30,29 @@ const pageStart = `<!doctype html>
 <main data-millis="%[4]d" data-chunks="%[5]d"><h1>%[2]s</h1><p>%[6]s</p></main>
 `
 
-// exportDesktop writes one HTML page with a player, and with an element for each chunk.
-// web/app/src/player reads it.
-func exportDesktop(ctx context.Context, out *bufio.Writer, r *reader, described *recordingv1.Recording) error {
+// exportDesktop writes a desktop recording as one HTML page, which has a player and an element for
+// each chunk. The player's source is in web/app/src/player.
+func exportDesktop(ctx context.Context, out *bufio.Writer, r *reader, description *recordingv1.Recording) error {
 	player, err := fs.ReadFile(web.Pages(), "player/player.js")
 	if err != nil {
 		return fault.New(fault.Internal, "this build of warren has no player for desktops").Try("a build by make build")
 	}
 
 	hash := sha256.Sum256(player)
-	title := described.GetTechnician() + " on " + described.GetDevice()
+	title := description.GetTechnician() + " on " + description.GetDevice()
 	about := fmt.Sprintf("The session began at %s UTC. When it was exported, the recording was %s.",
-		recording.Started(r.id).UTC().Format(time.DateTime), described.GetState())
+		recording.Started(r.id).UTC().Format(time.DateTime), description.GetState())
 	fmt.Fprintf(out, pageStart, base64.StdEncoding.EncodeToString(hash[:]), html.EscapeString(title), player,
-		described.GetMillis(), len(r.chunks), html.EscapeString(about))
+		description.GetMillis(), len(r.chunks), html.EscapeString(about))
 
-	var unsent error
+	var writeErr error
 	index := 0
-	_, err = r.read(ctx, 0, func(events []recording.Event) bool {
-		unsent = writeChunk(out, r.chunks[index].Descriptor, events)
+	_, err = r.readChunks(ctx, 0, func(events []recording.Event) bool {
+		writeErr = writeChunk(out, r.chunks[index].Descriptor, events)
 		index++
-		return unsent == nil
+		return writeErr == nil
 	})
-	if err := cmp.Or(err, unsent); err != nil {
+	if err := cmp.Or(err, writeErr); err != nil {
 		return err
 	}
 	return out.Flush()

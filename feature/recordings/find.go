@@ -19,102 +19,112 @@ import (
 )
 
 const (
-	// askTime bounds one question to a controller.
-	askTime = 20 * time.Second
-	// graceTime is how long the other controllers are waited for once one has answered.
-	graceTime = 2 * time.Second
+	// callTimeout bounds one call to a controller.
+	callTimeout = 20 * time.Second
+	// gracePeriod is how long to wait for the other controllers once one has answered.
+	gracePeriod = 2 * time.Second
 )
 
-// copyOn is what one controller has of a recording. Nothing in it is verified but the form of its names.
-type copyOn struct {
+// replica is one controller's copy of a recording, as that controller describes it. Only the syntax
+// of its IDs has been checked.
+type replica struct {
 	*recordingv1.Stored
 	controller string
 	client     recordingv1connect.RecordingStoreServiceClient
 }
 
-// page is one page of what all controllers have.
-type page struct {
-	// recordings has the copies of each, the newest recording first.
-	recordings [][]copyOn
-	// total counts those of the following pages too.
-	total  int
+// findResult is one page of recordings, merged from the answers of all controllers.
+type findResult struct {
+	// recordings holds the replicas of each recording, the newest recording first.
+	recordings [][]replica
+	// total is the number of recordings on this page and the following ones.
+	total int
+	// silent names the controllers that did not answer.
 	silent []string
-	// keptDays is that of FindResponse.
+	// keptDays is the largest FindResponse.KeptDays among the answers.
 	keptDays uint32
 }
 
-// next is the Before of the request for the following page; empty on the last.
-func (p page) next() string {
+// nextCursor returns the value of FindRequest.Before for the following page, or "" on the last
+// page.
+func (p findResult) nextCursor() string {
 	if p.total <= len(p.recordings) || len(p.recordings) == 0 {
 		return ""
 	}
 	return p.recordings[len(p.recordings)-1][0].GetId()
 }
 
-// answer is one controller's response to Find.
-type answer struct {
+// findAnswer is one controller's response to Find.
+type findAnswer struct {
 	controller string
 	client     recordingv1connect.RecordingStoreServiceClient
 	found      *recordingv1.FindResponse
 	err        error
 }
 
-// find asks all controllers at once. It fails only where none answers.
-func (r *Recordings) find(ctx context.Context, req *recordingv1.FindRequest) (page, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+// findRecordings asks all controllers at once, and merges their answers. It fails only if none
+// answers.
+func (r *Recordings) findRecordings(ctx context.Context, req *recordingv1.FindRequest) (findResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
+
 	controllers := r.host.Controllers.Controllers()
-	answers := make(chan answer, len(controllers))
+	answers := make(chan findAnswer, len(controllers))
 	for _, id := range controllers {
-		go func() { // its answer is waited for below
-			a := answer{controller: r.host.Devices.NameOf(id), client: r.storeOn(id)}
+		go func() { // the loop below waits for every answer
+			a := findAnswer{controller: r.host.Devices.NameOf(id), client: r.storeClient(id)}
 			a.found, a.err = a.client.Find(ctx, req)
 			answers <- a
 		}()
 	}
-	var p page
-	var failure error
-	var grace *time.Timer // runs from the first answer on
-	copies := map[[2]string][]copyOn{}
+
+	var p findResult
+	var lastErr error
+	var grace *time.Timer // started by the first answer
+	// replicas is keyed by the recording's ID and its device's ID.
+	replicas := map[[2]string][]replica{}
 	for range controllers {
 		a := <-answers
 		if a.err != nil {
 			p.silent = append(p.silent, a.controller)
-			failure = a.err
+			lastErr = a.err
 			continue
 		}
 		if grace == nil {
-			grace = time.AfterFunc(graceTime, cancel)
+			grace = time.AfterFunc(gracePeriod, cancel)
 			defer grace.Stop()
 		}
+
 		p.total = max(p.total, int(a.found.GetTotal()))
 		p.keptDays = max(p.keptDays, a.found.GetKeptDays())
 		for _, stored := range a.found.GetRecordings() {
 			_, err := identity.ParseNodeID(stored.GetNode())
 			if err == nil && recording.ValidID(stored.GetId()) && (req.GetBefore() == "" || stored.GetId() < req.GetBefore()) {
 				key := [2]string{stored.GetId(), stored.GetNode()}
-				copies[key] = append(copies[key], copyOn{Stored: stored, controller: a.controller, client: a.client})
+				replicas[key] = append(replicas[key], replica{Stored: stored, controller: a.controller, client: a.client})
 			}
 		}
 	}
 	if len(p.silent) == len(controllers) {
-		return page{}, unanswered(failure)
+		return findResult{}, explainCallError(lastErr)
 	}
+
 	slices.Sort(p.silent)
-	p.recordings = slices.SortedFunc(maps.Values(copies), func(a, b []copyOn) int { return cmp.Compare(b[0].GetId(), a[0].GetId()) })
+	p.recordings = slices.SortedFunc(maps.Values(replicas), func(a, b []replica) int { return cmp.Compare(b[0].GetId(), a[0].GetId()) })
 	p.total = max(p.total, len(p.recordings))
 	p.recordings = p.recordings[:min(len(p.recordings), store.PageSize)]
 	return p, nil
 }
 
-// unanswered returns an error that has a hint unchanged, and turns any other into client.Unanswered.
-func unanswered(err error) error {
+// explainCallError returns err unchanged if it already has a hint for the user. It turns any other
+// error into client.Unanswered.
+func explainCallError(err error) error {
 	if err != nil && fault.Of(err).Hint != "" {
 		return err
 	}
 	return client.Unanswered(err)
 }
 
-func (r *Recordings) storeOn(id identity.NodeID) recordingv1connect.RecordingStoreServiceClient {
+func (r *Recordings) storeClient(id identity.NodeID) recordingv1connect.RecordingStoreServiceClient {
 	return controller.Client(&http.Client{Transport: r.host.Controllers.To(id)}, recordingv1connect.NewRecordingStoreServiceClient)
 }

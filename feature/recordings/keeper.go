@@ -17,52 +17,56 @@ import (
 	"warren/node/problem"
 )
 
-// tidyEvery is how often a controller reads the audit log and deletes what is too old, while nobody asks.
-const tidyEvery = 10 * time.Minute
+// cleanupInterval is how often a controller deletes old recordings and reads the audit log, even if
+// it gets no requests.
+const cleanupInterval = 10 * time.Minute
 
-// keeper is the feature on a controller. It implements RecordingStoreService.
-type keeper struct {
+// server is the part of the feature that runs on a controller. It implements RecordingStoreService.
+type server struct {
 	host *host.Host
 
 	mu    sync.Mutex
 	store *store.Store // nil until it is first needed
-	// documents is the Sequence of the documents when their erasures were last applied to the store.
-	documents uint64
+	// appliedSequence is the Sequence of the set of documents whose erasures were last applied to
+	// the store.
+	appliedSequence uint64
 
-	// used and limit are the bytes of the store, as of the last round of run.
+	// used and limit are the store's size and its limit in bytes, as of the last cleanup.
 	used, limit atomic.Int64
 }
 
-// open returns the store, without the recordings that are erased by now.
-func (k *keeper) open() (*store.Store, error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.store == nil {
-		opened, err := store.Open(store.Config{Dir: k.host.Machine.Files.Dir().Fleet("recordings"), Mesh: k.host.Machine.Mesh})
+// openStore returns the store, after erasing the recordings of any newly offboarded customers.
+func (s *server) openStore() (*store.Store, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.store == nil {
+		opened, err := store.Open(store.Config{Dir: s.host.Machine.Files.Dir().Fleet("recordings"), Mesh: s.host.Machine.Mesh})
 		if err != nil {
-			return nil, storeFault(err)
+			return nil, explainStoreError(err)
 		}
-		k.store = opened
+		s.store = opened
 	}
-	if documents := k.host.Controller.Documents(); documents.Sequence() > k.documents {
-		if err := k.store.Erase(host.Erasures(documents)); err != nil {
-			return nil, storeFault(err)
+
+	if documents := s.host.Controller.Documents(); documents.Sequence() > s.appliedSequence {
+		if err := s.store.Erase(host.Erasures(documents)); err != nil {
+			return nil, explainStoreError(err)
 		}
-		k.documents = documents.Sequence()
+		s.appliedSequence = documents.Sequence()
 	}
-	return k.store, nil
+	return s.store, nil
 }
 
-// openWithNotes is open, with all that the audit log says by now.
-func (k *keeper) openWithNotes() (*store.Store, error) {
-	s, err := k.open()
+// openStoreWithNotes is like openStore, but also brings the store up to date with the audit log's
+// notes.
+func (s *server) openStoreWithNotes() (*store.Store, error) {
+	st, err := s.openStore()
 	if err != nil {
 		return nil, err
 	}
-	return s, storeFault(s.ReadAudit(k.host.Controller.State().Snapshot().Audit(), k.host.Machine.Retention.Earliest()))
+	return st, explainStoreError(st.ReadAudit(s.host.Controller.State().Snapshot().Audit(), s.host.Machine.Retention.Earliest()))
 }
 
-func storeFault(err error) error {
+func explainStoreError(err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -72,78 +76,87 @@ func storeFault(err error) error {
 	return fault.New(fault.Unavailable, "the controller cannot use its folder of recordings: %w", err).Try("check that folder and its disk")
 }
 
-func (k *keeper) run(ctx context.Context) error {
-	k.host.Machine.Retention.Earliest() // so that it notices a jump before the first round
-	for retry.Pause(ctx, tidyEvery) {
-		s, err := k.open()
+// cleanupLoop regularly deletes expired recordings and measures the store, until ctx ends.
+func (s *server) cleanupLoop(ctx context.Context) error {
+	// Read the retention clock once, so that it notices if the time jumps before the first round.
+	s.host.Machine.Retention.Earliest()
+
+	for retry.Pause(ctx, cleanupInterval) {
+		st, err := s.openStore()
 		if err != nil {
 			return err
 		}
-		if err := s.Expire(k.host.Machine.Retention.Earliest(), k.retention(), k.host.Controller.State().Snapshot().Audit()); err != nil {
-			return storeFault(err)
+		if err := st.Expire(s.host.Machine.Retention.Earliest(), s.currentRetention(), s.host.Controller.State().Snapshot().Audit()); err != nil {
+			return explainStoreError(err)
 		}
-		if _, err := k.openWithNotes(); err != nil {
+		if _, err := s.openStoreWithNotes(); err != nil {
 			return err
 		}
-		used, limit := s.Usage()
-		k.used.Store(used)
-		k.limit.Store(limit)
+
+		used, limit := st.Usage()
+		s.used.Store(used)
+		s.limit.Store(limit)
 	}
 	return nil
 }
 
-func (k *keeper) problems() []problem.Problem {
-	room := problem.Limit{
-		Word: "recordings", Of: "the recordings", Whose: k.host.Machine.Name(), Then: "the oldest go before their time",
+// problems warns when the recordings are about to run out of room.
+func (s *server) problems() []problem.Problem {
+	storageLimit := problem.Limit{
+		Word: "recordings", Of: "the recordings", Whose: s.host.Machine.Name(), Then: "the oldest go before their time",
 		Hint: "free space on that controller, record fewer sessions, or keep some with warren sessions export",
 	}
-	return room.Check(k.used.Load(), k.limit.Load())
+	return storageLimit.Check(s.used.Load(), s.limit.Load())
 }
 
-func (k *keeper) receive(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) {
-	s, err := k.open()
+func (s *server) receiveBatch(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) {
+	st, err := s.openStore()
 	if err != nil {
 		return nil, err
 	}
-	receipt, err := s.Receive(b, k.host.Machine.Retention.Latest())
-	return receipt, storeFault(err)
+	receipt, err := st.Receive(b, s.host.Machine.Retention.Latest())
+	return receipt, explainStoreError(err)
 }
 
-func (k *keeper) Find(_ context.Context, req *recordingv1.FindRequest) (*recordingv1.FindResponse, error) {
-	s, err := k.openWithNotes()
+// Find implements RecordingStoreService.
+func (s *server) Find(_ context.Context, req *recordingv1.FindRequest) (*recordingv1.FindResponse, error) {
+	st, err := s.openStoreWithNotes()
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.Find(req)
+	out, err := st.Find(req)
 	if err != nil {
-		return nil, storeFault(err)
+		return nil, explainStoreError(err)
 	}
-	out.KeptDays = uint32(k.retention() / day)
+	out.KeptDays = uint32(s.currentRetention() / day)
 	return out, nil
 }
 
-func (k *keeper) Index(_ context.Context, req *recordingv1.IndexRequest) (*recordingv1.IndexResponse, error) {
-	s, err := k.open()
+// Index implements RecordingStoreService.
+func (s *server) Index(_ context.Context, req *recordingv1.IndexRequest) (*recordingv1.IndexResponse, error) {
+	st, err := s.openStore()
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.Index(req)
-	return out, storeFault(err)
+	out, err := st.Index(req)
+	return out, explainStoreError(err)
 }
 
-func (k *keeper) Fetch(_ context.Context, req *recordingv1.FetchRequest) (*recordingv1.FetchResponse, error) {
-	s, err := k.open()
+// Fetch implements RecordingStoreService.
+func (s *server) Fetch(_ context.Context, req *recordingv1.FetchRequest) (*recordingv1.FetchResponse, error) {
+	st, err := s.openStore()
 	if err != nil {
 		return nil, err
 	}
-	out, err := s.Fetch(req)
-	return out, storeFault(err)
+	out, err := st.Fetch(req)
+	return out, explainStoreError(err)
 }
 
-func (k *keeper) AddKeys(_ context.Context, req *recordingv1.AddKeysRequest) (*recordingv1.AddKeysResponse, error) {
-	s, err := k.open()
+// AddKeys implements RecordingStoreService.
+func (s *server) AddKeys(_ context.Context, req *recordingv1.AddKeysRequest) (*recordingv1.AddKeysResponse, error) {
+	st, err := s.openStore()
 	if err != nil {
 		return nil, err
 	}
-	return &recordingv1.AddKeysResponse{}, storeFault(s.AddKeys(req))
+	return &recordingv1.AddKeysResponse{}, explainStoreError(st.AddKeys(req))
 }

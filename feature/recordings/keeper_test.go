@@ -27,19 +27,19 @@ func TestAClockThatJumpsAheadDeletesNoRecordingAtFirst(t *testing.T) {
 	view := hosttest.New(t).View
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		start := func() *keeper {
+		start := func() *server {
 			clock := steady.New(steady.Config{File: filepath.Join(dir, "clock"), Now: time.Now})
 			machine := host.Machine{Files: statedir.At(platform.Dir(dir)), Retention: clock, View: view}
-			return &keeper{host: &host.Host{Machine: machine, Controller: emptyController{}}}
+			return &server{host: &host.Host{Machine: machine, Controller: emptyController{}}}
 		}
 		device := recordingstest.NewDevice(t, &audit.Log{})
 		device.Record("", "evidence")
-		must(start().receive(t.Context(), device.Lane))
+		must(start().receiveBatch(t.Context(), device.Lane))
 
 		time.Sleep(5 * 365 * 24 * time.Hour) // while the controller is down
 		k := start()
 		go func() {
-			if err := k.run(t.Context()); err != nil {
+			if err := k.cleanupLoop(t.Context()); err != nil {
 				t.Error(err)
 			}
 		}()

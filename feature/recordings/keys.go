@@ -17,84 +17,95 @@ import (
 	"warren/session/recording"
 )
 
-// keyPasser gives admins the keys of the recordings from before their time. It works on the machine
-// of an admin who has those keys, and takes the admins from that machine's own trust log, so that no
-// controller can have a key passed to somebody else.
-type keyPasser struct {
+// keySharer gives new admins the keys of recordings that were made before they became admins. It
+// runs on the machine of an admin who has those keys. It takes the list of admins from that
+// machine's own trust log, so that no controller can get a key shared with anybody else.
+type keySharer struct {
 	recordings *Recordings
-	due        chan struct{}
-	// admins are the node keys of the admins' machines. It is nil unless this machine is one of them.
+	wakeup     chan struct{}
+	// admins holds the node keys of the admins' machines. It is nil unless this machine is one of
+	// them.
 	admins atomic.Pointer[[]ed25519.PublicKey]
 }
 
-func (k *keyPasser) apply(now view.Now, _ plan.Plan) error {
+// updateAdmins records the current admins, and starts a round of sharing if they have changed.
+func (k *keySharer) updateAdmins(now view.Now, _ plan.Plan) error {
 	if t, _ := now.Log.TechnicianOfNode(k.recordings.host.Machine.ID); !t.Admin || t.Revoked {
 		k.admins.Store(nil)
 		return nil
 	}
-	admins := adminMachines(now.Log)
-	before := k.admins.Swap(&admins)
-	same := before != nil && slices.EqualFunc(*before, admins, func(a, b ed25519.PublicKey) bool { return a.Equal(b) })
-	if !same && len(admins) > 1 && now.Policy.HasRecord() {
+
+	admins := adminNodeKeys(now.Log)
+	previous := k.admins.Swap(&admins)
+	isUnchanged := previous != nil && slices.EqualFunc(*previous, admins, func(a, b ed25519.PublicKey) bool { return a.Equal(b) })
+	if !isUnchanged && len(admins) > 1 && now.Policy.HasRecord() {
 		k.wake()
 	}
 	return nil
 }
 
-func (k *keyPasser) wake() {
+func (k *keySharer) wake() {
 	select {
-	case k.due <- struct{}{}:
+	case k.wakeup <- struct{}{}:
 	default:
 	}
 }
 
-func (k *keyPasser) run(ctx context.Context) error {
+// run shares keys whenever it is woken, until ctx ends. It repeats a failed round with back-off.
+func (k *keySharer) run(ctx context.Context) error {
 	backoff := retry.Backoff{First: 5 * time.Second, Max: 6 * time.Hour}
-	var again <-chan time.Time
+	var retryTimer <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-k.due:
-		case <-again:
+		case <-k.wakeup:
+		case <-retryTimer:
 		}
-		if err := k.passAll(ctx); err != nil {
+
+		if err := k.shareAllKeys(ctx); err != nil {
 			k.recordings.host.Machine.Log.Debug("keys of recordings were not all passed on", "part", "recordings", "err", err)
-			again = time.After(backoff.Next())
+			retryTimer = time.After(backoff.Next())
 			continue
 		}
 		backoff.Reset()
-		again = nil
+		retryTimer = nil
 	}
 }
 
-func (k *keyPasser) passAll(ctx context.Context) (failure error) {
+// shareAllKeys shares the keys of all recordings. It continues after a failure for one recording,
+// and returns the last such error.
+func (k *keySharer) shareAllKeys(ctx context.Context) (lastErr error) {
 	req := &recordingv1.FindRequest{}
 	for k.admins.Load() != nil {
-		p, err := k.recordings.find(ctx, req)
+		p, err := k.recordings.findRecordings(ctx, req)
 		if err != nil {
 			return err
 		}
 		if len(p.silent) > 0 {
-			failure = fmt.Errorf("the controllers %v did not answer", p.silent)
+			lastErr = fmt.Errorf("the controllers %v did not answer", p.silent)
 		}
-		for _, copies := range p.recordings {
-			if err := k.pass(ctx, copies); err != nil {
-				failure = err
+
+		for _, replicas := range p.recordings {
+			if err := k.shareKey(ctx, replicas); err != nil {
+				lastErr = err
 			}
 		}
-		req.Before = p.next()
+
+		req.Before = p.nextCursor()
 		if req.GetBefore() == "" {
 			break
 		}
 	}
-	return failure
+	return lastErr
 }
 
-func (k *keyPasser) pass(ctx context.Context, copies []copyOn) (failure error) {
-	v := k.recordings.verify(copies)
+// shareKey encrypts one recording's key to each admin who lacks it, and stores the results on the
+// controllers.
+func (k *keySharer) shareKey(ctx context.Context, replicas []replica) (errs error) {
+	v := k.recordings.verifyReplicas(replicas)
 	req := &recordingv1.AddKeysRequest{Node: v.node, Id: v.id}
-	for _, admin := range k.lacking(v) {
+	for _, admin := range k.adminsWithoutKey(v) {
 		sealed, err := recording.SealKey(v.id, v.key, admin)
 		if err != nil {
 			return err
@@ -104,26 +115,29 @@ func (k *keyPasser) pass(ctx context.Context, copies []copyOn) (failure error) {
 	if len(req.GetKeys()) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	for _, c := range v.playable {
 		_, err := c.client.AddKeys(ctx, req)
-		failure = errors.Join(failure, err)
+		errs = errors.Join(errs, err)
 	}
-	return failure
+	return errs
 }
 
-// lacking lists the admins' machines for which some copy has no key, if this machine has the key.
-func (k *keyPasser) lacking(v *verified) (out []ed25519.PublicKey) {
+// adminsWithoutKey returns the admins' machines for which some replica of v has no key. It returns
+// nil if this machine does not have the key itself.
+func (k *keySharer) adminsWithoutKey(v *verifiedRecording) (out []ed25519.PublicKey) {
 	admins := k.admins.Load()
 	if admins == nil || v.key == nil {
 		return nil
 	}
+
 	for _, admin := range *admins {
 		node := identity.NodeIDOf(admin).String()
-		theirs := func(key *recordingv1.SealedKey) bool { return key.GetNode() == node }
-		lacks := func(c copyOn) bool { return !slices.ContainsFunc(c.GetKeys(), theirs) }
-		if !slices.ContainsFunc(v.header.GetKeys(), theirs) && slices.ContainsFunc(v.playable, lacks) {
+		isForAdmin := func(key *recordingv1.SealedKey) bool { return key.GetNode() == node }
+		lacksKey := func(c replica) bool { return !slices.ContainsFunc(c.GetKeys(), isForAdmin) }
+		if !slices.ContainsFunc(v.header.GetKeys(), isForAdmin) && slices.ContainsFunc(v.playable, lacksKey) {
 			out = append(out, admin)
 		}
 	}

@@ -14,64 +14,72 @@ import (
 	"warren/session/recording"
 )
 
-// searchTime is how long one page of a search goes on to further recordings.
-const searchTime = 2 * time.Second
+// searchBudget is the time after which one page of a search starts on no further recording.
+const searchBudget = 2 * time.Second
 
-// List implements RecordingService.
+// List implements RecordingService. It returns one page of the selected recordings, or of those
+// that show a text.
 func (s service) List(ctx context.Context, req *recordingv1.ListRecordingsRequest) (*recordingv1.ListRecordingsResponse, error) {
-	if err := s.admit(ctx); err != nil {
+	if err := s.requireAdmin(ctx); err != nil {
 		return nil, err
 	}
 	if len(req.GetSearch()) > recording.MaxSearch {
 		return nil, fault.New(fault.Invalid, "the text has %d bytes, but a search takes at most %d", len(req.GetSearch()), recording.MaxSearch).Try("a part of it")
 	}
-	ask, err := s.selected(ctx, req.GetSelector())
+
+	findReq, err := s.resolveSelector(ctx, req.GetSelector())
 	out := &recordingv1.ListRecordingsResponse{}
-	if err != nil || ask == nil {
+	if err != nil || findReq == nil {
 		return out, err
 	}
-	ask.Before = req.GetPage()
-	p, err := s.find(ctx, ask)
+	findReq.Before = req.GetPage()
+	p, err := s.findRecordings(ctx, findReq)
 	if err != nil {
 		return nil, err
 	}
-	deadline := time.Now().Add(searchTime)
-	for i, copies := range p.recordings {
-		v := s.verify(copies)
+
+	deadline := time.Now().Add(searchBudget)
+	for i, replicas := range p.recordings {
+		v := s.verifyReplicas(replicas)
 		if v.isEmpty() {
 			continue
 		}
-		if len(s.keys.lacking(v)) > 0 {
-			s.keys.wake()
+		if len(s.keySharer.adminsWithoutKey(v)) > 0 {
+			s.keySharer.wake()
 		}
-		described := v.describe(s.host.Machine.Trust())
+
+		description := v.describe(s.host.Machine.Trust())
 		if req.GetSearch() == "" {
-			out.Recordings = append(out.Recordings, described)
+			out.Recordings = append(out.Recordings, description)
 			continue
 		}
-		search(ctx, v, described, req.GetSearch(), out)
+		searchRecording(ctx, v, description, req.GetSearch(), out)
 		if time.Now().After(deadline) {
+			// Cut the page short, so that the next page continues from here.
 			p.recordings = p.recordings[:i+1]
 			break
 		}
 	}
-	out.Next = p.next()
+
+	out.Next = p.nextCursor()
 	out.Left = uint32(p.total - len(p.recordings))
 	out.Silent = p.silent
 	out.KeptDays = p.keptDays
 	return out, ctx.Err()
 }
 
-// search adds a recording to out if it shows the text, and also if it cannot be searched in full.
-func search(ctx context.Context, v *verified, described *recordingv1.Recording, text string, out *recordingv1.ListRecordingsResponse) {
-	if described.GetKind() == session.DesktopRecording {
+// searchRecording adds a recording to out.Recordings if it shows the text. Otherwise, it adds the
+// recording to out.Unsearched if it could not be searched in full. It skips desktop recordings.
+func searchRecording(ctx context.Context, v *verifiedRecording, description *recordingv1.Recording, text string, out *recordingv1.ListRecordingsResponse) {
+	if description.GetKind() == session.DesktopRecording {
 		return
 	}
+
 	finder := recording.NewSearch(text)
 	r, err := openReader(ctx, v)
 	if err == nil {
-		r.correct(described)
-		_, err = r.read(ctx, 0, func(events []recording.Event) bool {
+		r.correctDescription(description)
+		_, err = r.readChunks(ctx, 0, func(events []recording.Event) bool {
 			for _, e := range events {
 				if !finder.Add(e) {
 					return false
@@ -80,61 +88,68 @@ func search(ctx context.Context, v *verified, described *recordingv1.Recording, 
 			return true
 		})
 	}
+
 	switch {
 	case fault.KindOf(err) == fault.Conflict:
-		described.State = altered
-	case err != nil && v.unplayable() == nil:
-		described.State = missing
+		description.State = stateAltered
+	case err != nil && v.checkPlayable() == nil:
+		description.State = stateMissing
 	}
-	described.Matches = finder.Matches()
+
+	description.Matches = finder.Matches()
 	switch {
-	case len(described.GetMatches()) > 0:
-		out.Recordings = append(out.Recordings, described)
-	case err != nil || described.GetState() == missing || described.GetState() == cut || described.GetOmittedInput() > 0:
-		out.Unsearched = append(out.Unsearched, described)
+	case len(description.GetMatches()) > 0:
+		out.Recordings = append(out.Recordings, description)
+	case err != nil || description.GetState() == stateMissing || description.GetState() == stateCut || description.GetOmittedInput() > 0:
+		out.Unsearched = append(out.Unsearched, description)
 	}
 }
 
-// selected turns a selector into a request for the controllers. It is nil where nothing is selected.
-func (s service) selected(ctx context.Context, selector []string) (*recordingv1.FindRequest, error) {
-	ask := &recordingv1.FindRequest{}
-	var others []string
+// resolveSelector turns a selector into a request for the controllers. It returns nil if the
+// selector matches nothing.
+func (s service) resolveSelector(ctx context.Context, selector []string) (*recordingv1.FindRequest, error) {
+	findReq := &recordingv1.FindRequest{}
+	var otherWords []string
 	for _, word := range selector {
 		label, isCustomer := strings.CutPrefix(word, "customer:")
 		host, _ := s.host.Devices.Host(word)
-		device, err := directory.Find(s.host.Machine.Shown(), word) // it finds revoked machines too
+		device, err := directory.Find(s.host.Machine.Shown(), word) // also finds revoked machines
 		switch {
 		case isCustomer && label != "":
 			code, err := s.host.Records.Customer(ctx, label)
+			// An unknown customer is accepted if recordings were made for them.
 			if err != nil && (fault.KindOf(err) != fault.NotFound || !s.hasRecordings(ctx, identity.CustomerCode(label))) {
 				return nil, err
 			}
-			ask.Customers = append(ask.Customers, cmp.Or(code, identity.CustomerCode(label)))
+			findReq.Customers = append(findReq.Customers, cmp.Or(code, identity.CustomerCode(label)))
 		case host != nil:
-			ask.Hosts = append(ask.Hosts, host.String())
+			findReq.Hosts = append(findReq.Hosts, host.String())
 		case err == nil:
-			ask.Nodes = append(ask.Nodes, device.ID.String())
+			findReq.Nodes = append(findReq.Nodes, device.ID.String())
 		default:
-			others = append(others, word)
+			otherWords = append(otherWords, word)
 		}
 	}
-	if len(others) > 0 {
-		devices, err := s.host.Devices.Select(ctx, others)
+
+	if len(otherWords) > 0 {
+		devices, err := s.host.Devices.Select(ctx, otherWords)
 		if err != nil {
 			return nil, err
 		}
 		for _, d := range devices {
-			ask.Nodes = append(ask.Nodes, d.ID.String())
+			findReq.Nodes = append(findReq.Nodes, d.ID.String())
 		}
 	}
-	if len(selector) > 0 && len(ask.GetNodes())+len(ask.GetCustomers())+len(ask.GetHosts()) == 0 {
+
+	if len(selector) > 0 && len(findReq.GetNodes())+len(findReq.GetCustomers())+len(findReq.GetHosts()) == 0 {
 		return nil, nil // an empty request would select all
 	}
-	return ask, nil
+	return findReq, nil
 }
 
-// hasRecordings reports whether recordings were made for a customer, who may have no machines any more.
+// hasRecordings reports whether any recording was made for a customer, even one who has no machines
+// left.
 func (s service) hasRecordings(ctx context.Context, customer string) bool {
-	p, _ := s.find(ctx, &recordingv1.FindRequest{Customers: []string{customer}})
+	p, _ := s.findRecordings(ctx, &recordingv1.FindRequest{Customers: []string{customer}})
 	return p.total > 0
 }

@@ -9,10 +9,13 @@ import (
 	"warren/node/host"
 )
 
-// left counts a customer's recordings in one item, whose Id changes when a new one is made. They are
-// not exported with the customer's other things, since they may show secrets: Archive saves them apart.
-func (r *Recordings) left(ctx context.Context, customer host.Customer) ([]host.Item, error) {
-	p, err := r.find(ctx, &recordingv1.FindRequest{Customers: []string{customer.Code}})
+// remainingRecordings returns one offboarding item that stands for all of a customer's recordings,
+// or no item if there are none. The item's Id changes when a new recording is made.
+//
+// Recordings are not part of the customer's export, because they may show secrets. Archive saves
+// them separately.
+func (r *Recordings) remainingRecordings(ctx context.Context, customer host.Customer) ([]host.Item, error) {
+	p, err := r.findRecordings(ctx, &recordingv1.FindRequest{Customers: []string{customer.Code}})
 	if err != nil || len(p.recordings) == 0 {
 		return nil, err
 	}

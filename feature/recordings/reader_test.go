@@ -70,16 +70,16 @@ func controllerOf(t *testing.T, d *recordingstest.Device) *fakeController {
 
 // play returns the output of a recording, and its state or the kind of its fault.
 func play(t *testing.T, admin identity.NodeKey, controllers ...*fakeController) string {
-	var copies []copyOn
+	var copies []replica
 	for _, c := range controllers {
-		copies = append(copies, copyOn{Stored: c.stored, controller: "hq", client: c})
+		copies = append(copies, replica{Stored: c.stored, controller: "hq", client: c})
 	}
 	var output strings.Builder
 	described := &recordingv1.Recording{}
-	r, err := openReader(t.Context(), verify(copies, identity.MeshID{}, admin))
+	r, err := openReader(t.Context(), newVerifiedRecording(copies, identity.MeshID{}, admin))
 	if err == nil {
-		r.correct(described)
-		_, err = r.read(t.Context(), 0, func(events []recording.Event) bool {
+		r.correctDescription(described)
+		_, err = r.readChunks(t.Context(), 0, func(events []recording.Event) bool {
 			for _, e := range events {
 				output.Write(e.Data)
 			}
@@ -150,7 +150,7 @@ func TestSeek(t *testing.T) {
 	for i, seek := range []bool{true, false, true, false, true, false} {
 		r.chunks = append(r.chunks, chunk{Descriptor: recording.Descriptor{From: int64(100 + 1000*i), Seek: seek}})
 	}
-	got := []int{r.seek(0, 1), r.seek(2099, 1), r.seek(2100, 1), r.seek(9000, 1), r.seek(9000, 2), r.seek(1500, 2)}
+	got := []int{r.findSeekPoint(0, 1), r.findSeekPoint(2099, 1), r.findSeekPoint(2100, 1), r.findSeekPoint(9000, 1), r.findSeekPoint(9000, 2), r.findSeekPoint(1500, 2)}
 	if want := []int{0, 0, 2, 4, 2, 0}; !slices.Equal(got, want) {
 		t.Errorf("the seeks begin at %v, want %v", got, want)
 	}

@@ -20,44 +20,47 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// earlierRetention is the default of a mesh that was founded before command.LongRecordingsSince. Its
-	// admins may have promised that time to the people who are recorded.
-	earlierRetention = 30 * day
-	// chosenFile exists once an admin has set a retention. It outlasts the history of the settings.
-	chosenFile = "recordings-retention-chosen"
+	// legacyRetention is the default for a mesh that was founded before
+	// command.LongRecordingsSince. The admins of such a mesh may have promised this period to the
+	// people who are recorded.
+	legacyRetention = 30 * day
+	// chosenMarkerFile exists once an admin has set a retention. It remains when the history of the
+	// storage settings no longer shows that.
+	chosenMarkerFile = "recordings-retention-chosen"
 )
 
-// retentionLine matches the setting in the storage settings, as a controller has written them out for the
-// admin to sign.
+// retentionLine matches the retention in the storage settings, in the form in which a controller
+// writes them out for an admin to sign.
 var retentionLine = regexp.MustCompile(`(?m)^recordings: (?:audit|(\d+)d)$`)
 
-// retention returns how long recordings are kept, or store.AsAudit.
-func (k *keeper) retention() time.Duration {
-	chosen := k.host.Machine.Files.Dir().Fleet(chosenFile)
-	settings := k.host.Controller.Documents().History(fleet.StorageDocument, "")
-	_, err := os.Stat(chosen)
+// currentRetention returns how long recordings are kept, or store.RetainWithAudit.
+func (s *server) currentRetention() time.Duration {
+	markerPath := s.host.Machine.Files.Dir().Fleet(chosenMarkerFile)
+	versions := s.host.Controller.Documents().History(fleet.StorageDocument, "")
+	_, err := os.Stat(markerPath)
 	wasChosen := !errors.Is(err, fs.ErrNotExist)
-	if !wasChosen && slices.ContainsFunc(settings, func(v *document.Version) bool { return retentionLine.Match(v.Body) }) {
-		_ = disk.Save(chosen, nil) // the next call tries again
+	if !wasChosen && slices.ContainsFunc(versions, func(v *document.Version) bool { return retentionLine.Match(v.Body) }) {
+		_ = disk.Save(markerPath, nil) // after a failure, the next call tries again
 		wasChosen = true
 	}
 
-	var inForce []byte
-	if len(settings) > 0 && !settings[0].Deleted {
-		inForce = settings[0].Body
+	var currentSettings []byte
+	if len(versions) > 0 && !versions[0].Deleted {
+		currentSettings = versions[0].Body
 	}
-	return retentionOf(inForce, wasChosen, k.host.Machine.Trust())
+	return retentionOf(currentSettings, wasChosen, s.host.Machine.Trust())
 }
 
-// retentionOf reads the storage settings. A mesh leaves earlierRetention for good once an admin has chosen,
-// so that a file without the line, or a reset, deletes nothing.
+// retentionOf returns the retention that the storage settings specify, or else the mesh's default.
+// Once an admin has chosen a retention, the mesh never returns to legacyRetention. That way, a
+// reset or a file without the line deletes no recordings.
 func retentionOf(settings []byte, wasChosen bool, log *trust.Log) time.Duration {
 	if line := retentionLine.FindSubmatch(settings); line != nil {
-		days, _ := strconv.Atoi(string(line[1])) // "audit" gives 0, which is AsAudit
+		days, _ := strconv.Atoi(string(line[1])) // "audit" gives 0, which is store.RetainWithAudit
 		return time.Duration(days) * day
 	}
 	if wasChosen || enrol.FoundingFormat(log) >= command.LongRecordingsSince {
 		return store.AsAudit
 	}
-	return earlierRetention
+	return legacyRetention
 }

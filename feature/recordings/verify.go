@@ -19,75 +19,88 @@ import (
 
 // The states of a recording, besides store.Expired and store.NoRoom.
 const (
-	// complete: a controller has all chunks that the note of the session's end confirms.
-	complete = "complete"
-	// unfinished: that note has not come. The session still runs, or its node was killed.
-	unfinished = "unfinished"
-	// cut: the session went on after its recording had stopped.
-	cut = "cut"
-	// missing: no controller has all that the audit log names.
-	missing = "missing"
-	// altered: no controller's copy fits what the device has signed.
-	altered = "altered"
+	// stateComplete means that a controller has all the chunks that the note of the session's end
+	// confirms.
+	stateComplete = "complete"
+	// stateUnfinished means that the note of the session's end has not arrived. The session is
+	// still running, or its node was killed.
+	stateUnfinished = "unfinished"
+	// stateCut means that the session continued after its recording had stopped.
+	stateCut = "cut"
+	// stateMissing means that no controller has all the chunks that the audit log confirms.
+	stateMissing = "missing"
+	// stateAltered means that no controller's copy matches the device's signatures.
+	stateAltered = "altered"
 )
 
-// verified is what the device has signed of one recording, gathered from all copies.
-type verified struct {
+// verifiedRecording holds the statements that the device has signed about one recording, gathered
+// from all replicas.
+type verifiedRecording struct {
 	node, id string
-	// header and opened are nil where no controller has them.
-	header *recordingv1.Header
-	opened *warrenv1.Note
-	// signedHeader begins the hash chain.
+	// header and openingNote are nil if no controller has them.
+	header      *recordingv1.Header
+	openingNote *warrenv1.Note
+	// signedHeader is the statement whose hash begins the hash chain of the chunks.
 	signedHeader *warrenv1.Statement
-	// confirmed is the newest mark with a hash, and ended tells that it is the last.
+	// confirmed holds the chunk count and hash from the device's newest note in the audit log.
+	// ended is true if that note reports the session's end.
 	confirmed recording.Mark
 	ended     bool
-	// playable are the copies with the header and with chunks, the most promising first.
-	playable []copyOn
-	// dropped is why a controller has deleted its chunks, and forged tells that one has sent
-	// a header that the device has not signed.
-	dropped string
-	forged  bool
-	// key is nil where this machine has none.
+	// playable holds the replicas that have the header and have not dropped their chunks. The one
+	// most likely to be complete comes first.
+	playable []replica
+	// dropReason says why a controller has deleted its chunks, if one has.
+	dropReason string
+	// hasForgedHeader is true if a controller has sent a header that the device did not sign.
+	hasForgedHeader bool
+	// key decrypts the chunks. It is nil if this machine does not have it.
 	key []byte
 }
 
-func verify(copies []copyOn, mesh identity.MeshID, self identity.NodeKey) *verified {
-	v := &verified{node: copies[0].GetNode(), id: copies[0].GetId()}
-	var passed []*recordingv1.SealedKey
-	var last copyOn
-	for _, c := range copies {
-		// Copies usually have the same notes, whose signatures need only one check.
-		if !proto.Equal(c.GetOpened(), last.GetOpened()) {
-			v.takeNote(c.GetOpened(), mesh)
+// newVerifiedRecording checks the headers and notes of a recording's replicas, and combines the
+// valid ones. self is this machine's key, with which it decrypts the recording's key.
+func newVerifiedRecording(replicas []replica, mesh identity.MeshID, self identity.NodeKey) *verifiedRecording {
+	v := &verifiedRecording{node: replicas[0].GetNode(), id: replicas[0].GetId()}
+	var sharedKeys []*recordingv1.SealedKey
+	var previous replica
+	for _, c := range replicas {
+		// Replicas usually have the same notes, whose signatures need to be checked only once.
+		if !proto.Equal(c.GetOpened(), previous.GetOpened()) {
+			v.acceptNote(c.GetOpened(), mesh)
 		}
-		if !proto.Equal(c.GetConfirmed(), last.GetConfirmed()) {
-			v.takeNote(c.GetConfirmed(), mesh)
+		if !proto.Equal(c.GetConfirmed(), previous.GetConfirmed()) {
+			v.acceptNote(c.GetConfirmed(), mesh)
 		}
-		last = c
-		passed = append(passed, c.GetKeys()...)
+		previous = c
+
+		sharedKeys = append(sharedKeys, c.GetKeys()...)
 		switch {
 		case c.GetHeader() == nil:
-		case !v.takeHeader(c.GetHeader(), mesh):
-			v.forged = true
+		case !v.acceptHeader(c.GetHeader(), mesh):
+			v.hasForgedHeader = true
 		case c.GetDropped() == store.Expired || c.GetDropped() == store.NoRoom:
-			v.dropped = c.GetDropped()
+			v.dropReason = c.GetDropped()
 		default:
 			v.playable = append(v.playable, c)
 		}
 	}
-	slices.SortStableFunc(v.playable, func(a, b copyOn) int { return cmp.Compare(b.GetChunks(), a.GetChunks()) })
-	if at := slices.IndexFunc(v.playable, v.fits); at > 0 && v.ended {
-		v.playable[0], v.playable[at] = v.playable[at], v.playable[0]
+
+	// Prefer the longest replica or, if the recording has ended, one that matches its final hash.
+	slices.SortStableFunc(v.playable, func(a, b replica) int { return cmp.Compare(b.GetChunks(), a.GetChunks()) })
+	if i := slices.IndexFunc(v.playable, v.matchesConfirmed); i > 0 && v.ended {
+		v.playable[0], v.playable[i] = v.playable[i], v.playable[0]
 	}
-	v.key = recording.UnsealKey(v.header, passed, self)
+	v.key = recording.UnsealKey(v.header, sharedKeys, self)
 	return v
 }
 
-func (v *verified) takeHeader(signed *warrenv1.Statement, mesh identity.MeshID) bool {
+// acceptHeader reports whether signed is the device's header for this recording. The first valid
+// header is kept, and later ones must equal it.
+func (v *verifiedRecording) acceptHeader(signed *warrenv1.Statement, mesh identity.MeshID) bool {
 	if v.header != nil {
 		return proto.Equal(signed, v.signedHeader)
 	}
+
 	header, err := recording.OpenHeader(signed, mesh, v.node)
 	if err != nil || header.GetId() != v.id {
 		return false
@@ -97,74 +110,80 @@ func (v *verified) takeHeader(signed *warrenv1.Statement, mesh identity.MeshID) 
 	return true
 }
 
-// takeNote ignores a note that is not the device's own about this recording.
-func (v *verified) takeNote(signed *warrenv1.Statement, mesh identity.MeshID) {
+// acceptNote verifies a note from the audit log and records its content. It ignores a note that the
+// device did not sign, or that is about another recording.
+func (v *verifiedRecording) acceptNote(signed *warrenv1.Statement, mesh identity.MeshID) {
 	note, err := audit.OpenNote(signed, mesh)
 	if err != nil || note.Device.String() != v.node {
 		return
 	}
+
 	mark, ok := recording.ParseMark(note.Body.GetCause())
-	ends := note.Body.GetKind() == warrenv1.NoteKind_NOTE_KIND_ENDED
+	isEnd := note.Body.GetKind() == warrenv1.NoteKind_NOTE_KIND_ENDED
 	switch {
 	case !ok || mark.ID != v.id:
 	case !mark.Confirms():
-		v.opened = note.Body
-	case !v.ended && (ends || mark.Chunks >= v.confirmed.Chunks):
+		v.openingNote = note.Body
+	case !v.ended && (isEnd || mark.Chunks >= v.confirmed.Chunks):
 		v.confirmed = mark
-		v.ended = ends
+		v.ended = isEnd
 	}
 }
 
-// fits tells that a controller claims exactly the chunks that are confirmed.
-func (v *verified) fits(c copyOn) bool {
+// matchesConfirmed reports whether a controller claims to have exactly the confirmed chunks.
+func (v *verifiedRecording) matchesConfirmed(c replica) bool {
 	return c.GetChunks() == v.confirmed.Chunks && bytes.Equal(c.GetHead(), v.confirmed.Head[:])
 }
 
-// isEmpty reports whether this is a desktop that never showed a picture, and so has only its last,
-// empty chunk. The device's word alone does not count, or it could hide what controllers hold.
-func (v *verified) isEmpty() bool {
-	holdsMore := slices.ContainsFunc(v.playable, func(c copyOn) bool { return c.GetChunks() > 1 })
+// isEmpty reports whether this is a desktop session that never showed a picture, and so has only
+// its final, empty chunk. The controllers must agree with the device on that, because a device
+// could otherwise hide a recording that they hold.
+func (v *verifiedRecording) isEmpty() bool {
+	holdsMore := slices.ContainsFunc(v.playable, func(c replica) bool { return c.GetChunks() > 1 })
 	return v.confirmed.NoPicture && v.confirmed.Chunks <= 1 && !holdsMore
 }
 
-// state goes by what the controllers claim to have. A reader checks that.
-func (v *verified) state() string {
+// claimedState returns the recording's state according to the chunks that the controllers claim to
+// have. openReader checks those claims.
+func (v *verifiedRecording) claimedState() string {
 	if len(v.playable) == 0 {
-		if v.forged {
-			return altered
+		if v.hasForgedHeader {
+			return stateAltered
 		}
-		return cmp.Or(v.dropped, missing)
+		return cmp.Or(v.dropReason, stateMissing)
 	}
+
 	best := v.playable[0]
 	switch {
 	case best.GetChunks() < v.confirmed.Chunks:
-		return missing
-	case v.ended && !v.fits(best):
-		return altered
+		return stateMissing
+	case v.ended && !v.matchesConfirmed(best):
+		return stateAltered
 	}
 	return v.stateIfWhole()
 }
 
-// stateIfWhole is the state where all confirmed chunks are there.
-func (v *verified) stateIfWhole() string {
+// stateIfWhole returns the state that the recording has if all its confirmed chunks are available.
+func (v *verifiedRecording) stateIfWhole() string {
 	switch {
 	case v.confirmed.Cut:
-		return cut
+		return stateCut
 	case !v.ended:
-		return unfinished
+		return stateUnfinished
 	}
-	return complete
+	return stateComplete
 }
 
-// describe is the recording as lists show it. Without a header, the names of the device and the
-// technician come from the trust log as it is now.
-func (v *verified) describe(log *trust.Log) *recordingv1.Recording {
-	out := &recordingv1.Recording{Id: v.id, Started: recording.Started(v.id).UnixMilli(), State: v.state(), OmittedInput: v.confirmed.OmittedInput}
+// describe returns the recording as lists show it. If there is no header, it uses the opening note,
+// and takes the names of the device and the technician from the current trust log.
+func (v *verifiedRecording) describe(log *trust.Log) *recordingv1.Recording {
+	out := &recordingv1.Recording{Id: v.id, Started: recording.Started(v.id).UnixMilli(), State: v.claimedState(), OmittedInput: v.confirmed.OmittedInput}
 	if len(v.playable) > 0 {
 		out.Millis = v.playable[0].GetMillis()
 		out.Bytes = v.playable[0].GetBytes()
 		out.Locked = v.key == nil
 	}
+
 	if h := v.header; h != nil {
 		out.Session = h.GetSession()
 		out.Kind = h.GetKind()
@@ -178,16 +197,17 @@ func (v *verified) describe(log *trust.Log) *recordingv1.Recording {
 		out.TakenFrom = h.GetTakenFrom()
 		return out
 	}
-	node, _ := identity.ParseNodeID(v.node) // find has checked it
+
+	node, _ := identity.ParseNodeID(v.node) // findRecordings has checked it
 	device, _ := log.Device(node)
-	technician, _ := log.Technician(v.opened.GetTechnician())
-	mark, _ := recording.ParseMark(v.opened.GetCause())
-	out.Session = hex.EncodeToString(v.opened.GetSession())
+	technician, _ := log.Technician(v.openingNote.GetTechnician())
+	mark, _ := recording.ParseMark(v.openingNote.GetCause())
+	out.Session = hex.EncodeToString(v.openingNote.GetSession())
 	out.Kind = mark.Kind
 	out.Device = cmp.Or(device.Name, node.Short())
 	out.Customer = mark.Customer
 	out.Technician = technician.Name
-	out.OsUser = v.opened.GetOsUser()
-	out.Reason = v.opened.GetReason()
+	out.OsUser = v.openingNote.GetOsUser()
+	out.Reason = v.openingNote.GetReason()
 	return out
 }
