@@ -20,103 +20,111 @@ import (
 )
 
 const (
-	// connectWait is how long a machine has to be reached, and answerWait how long it
-	// then has for its first word.
+	// connectWait limits the time for connecting to a machine. answerWait limits the time until its
+	// first message.
 	connectWait, answerWait = 5 * time.Second, 30 * time.Second
-	// A machine that was lost is waited for as long as its run had lasted, within
-	// these bounds. An action may reboot it, and work with an undo script may cut it off,
-	// so those always get the longer.
-	shortestAbsence, longestAbsence = 15 * time.Second, 15 * time.Minute
-	// Pauses between two attempts to reconnect.
-	firstPause, lastPause = 200 * time.Millisecond, 3 * time.Second
+	// After a connection is lost, a delivery waits for the machine as long as the run had lasted,
+	// within these bounds. An action may reboot the machine, and work with an undo script may cut
+	// it off, so these always get maxReconnectWait.
+	minReconnectWait, maxReconnectWait = 15 * time.Second, 15 * time.Minute
+	// The pause between two attempts to reconnect doubles from minRetryPause to maxRetryPause.
+	minRetryPause, maxRetryPause = 200 * time.Millisecond, 3 * time.Second
 
-	notStarted = "it was cancelled before it started there"
+	notStartedReason = "it was cancelled before it started there"
 )
 
-var errUnconfirmed = errors.New("the machine has not confirmed the cancellation, so the job may still run there")
+var errCancelUnconfirmed = errors.New("the machine has not confirmed the cancellation, so the job may still run there")
 
-// delivery takes a job to one machine, and follows it there.
+// delivery hands a job to one machine, and follows the run until it ends.
 type delivery struct {
 	job     *Job
 	machine *machine
-	// sent is when the machine may have got the job first; heard is when it last said
-	// something. Either is zero before.
-	sent, heard time.Time
+	// firstSent is the earliest time at which the machine may have received the job. lastAnswer is
+	// the time of the machine's latest message. Each is zero until that has happened.
+	firstSent, lastAnswer time.Time
 }
 
-// deliver leaves the machine with a result that is over.
-func (j *Job) deliver(node context.Context, m *machine) {
+// runOnMachine runs the job on one machine, and always records a final result for it.
+func (j *Job) runOnMachine(nodeCtx context.Context, m *machine) {
 	terms := j.Manifest.GetTerms()
-	longest := time.Duration(terms.GetRetries()+1)*(j.req.Signed.Longest(job.UndoAfter(j.Work))+time.Duration(terms.GetRetrySeconds())*time.Second) + longestAbsence
-	ctx, stop := context.WithTimeoutCause(node, longest, errors.New("the machine has sent no result, although the timeout is long over"))
+	maxDuration := time.Duration(terms.GetRetries()+1)*(j.req.Signed.Longest(job.UndoAfter(j.Work))+time.Duration(terms.GetRetrySeconds())*time.Second) + maxReconnectWait
+	ctx, stop := context.WithTimeoutCause(nodeCtx, maxDuration, errors.New("the machine has sent no result, although the timeout is long over"))
 	defer stop()
-	ctx, end := context.WithCancelCause(ctx)
+
+	// After a cancellation, give the machine cancelWait to confirm it.
+	ctx, abort := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
-	defer end(nil)
+	defer abort(nil)
 	watcher.Go(func() {
 		select {
 		case <-j.cancelled:
 			retry.Pause(ctx, cancelWait)
-			end(errUnconfirmed)
+			abort(errCancelUnconfirmed)
 		case <-ctx.Done():
 		}
 	})
+
 	d := &delivery{job: j, machine: m}
-	j.set(node, m, d.result(ctx))
+	j.setResult(nodeCtx, m, d.awaitResult(ctx))
 }
 
-// result tries until there is one, or no hope of one.
-func (d *delivery) result(ctx context.Context) *jobv1.Result {
-	var lost time.Time
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
-		r, err := d.attempt(ctx)
+// awaitResult returns the final result of the run. It reconnects until it has that result or gives
+// up.
+func (d *delivery) awaitResult(ctx context.Context) *jobv1.Result {
+	var lostAt time.Time
+	for pause := minRetryPause; ; pause = min(2*pause, maxRetryPause) {
+		r, err := d.attemptOnce(ctx)
 		switch {
 		case err == nil:
 			return r
 		case ctx.Err() != nil:
-			return d.unknown(context.Cause(ctx))
-		case connect.CodeOf(err) == connect.CodeUnimplemented: // it counts as unavailable, but has run nothing
-			return outcome(jobv1.State_STATE_FAILED,
+			return d.unknownResult(context.Cause(ctx))
+		case connect.CodeOf(err) == connect.CodeUnimplemented:
+			// This error counts as unavailable, but the machine has run nothing, so do not retry.
+			return newResult(jobv1.State_STATE_FAILED,
 				fault.New(fault.Unavailable, "it does not serve the call for this job").Try("upgrade warren on %s", d.machine.Name))
-		case d.sent.IsZero():
-			return unreached(d.machine, err)
+		case d.firstSent.IsZero():
+			return unreachedResult(d.machine, err)
 		case !client.Interrupted(err):
-			return d.refused(err)
-		case lost.IsZero() || d.heard.After(lost):
-			lost = time.Now()
-			pause = firstPause
-			if !d.heard.IsZero() {
+			return d.refusedResult(err)
+		// The connection has just been lost.
+		case lostAt.IsZero() || d.lastAnswer.After(lostAt):
+			lostAt = time.Now()
+			pause = minRetryPause
+			if !d.lastAnswer.IsZero() {
 				r := proto.CloneOf(d.machine.result)
 				r.Reason = "the connection was lost; reconnecting"
-				d.job.set(ctx, d.machine, r)
+				d.job.setResult(ctx, d.machine, r)
 			}
-		case time.Since(lost) < d.patience(lost):
+		// The machine still has time to come back, so try again.
+		case time.Since(lostAt) < d.reconnectWait(lostAt):
 		case rpc.IsRemote(err):
-			return d.refused(err)
+			return d.refusedResult(err)
 		default:
-			return d.unknown(errors.New("the connection was lost and the machine has not come back, so the job may or may not have finished"))
+			return d.unknownResult(errors.New("the connection was lost and the machine has not come back, so the job may or may not have finished"))
 		}
 		retry.Pause(ctx, pause/2+rand.N(pause/2))
 	}
 }
 
-func (d *delivery) patience(lost time.Time) time.Duration {
+// reconnectWait returns how long to wait for a machine whose connection was lost at lostAt.
+func (d *delivery) reconnectWait(lostAt time.Time) time.Duration {
 	if d.job.Work.GetAction() != nil || d.job.Work.GetUndo() != nil {
-		return longestAbsence
+		return maxReconnectWait
 	}
-	return min(max(lost.Sub(d.sent), shortestAbsence), longestAbsence)
+	return min(max(lostAt.Sub(d.firstSent), minReconnectWait), maxReconnectWait)
 }
 
-// unreached is the result of a machine that never got the job.
-func unreached(m *machine, err error) *jobv1.Result {
+// unreachedResult returns the result for a machine that never received the job.
+func unreachedResult(m *machine, err error) *jobv1.Result {
 	if fault.KindOf(err) == fault.Denied {
-		return outcome(jobv1.State_STATE_DENIED, fault.Of(err))
+		return newResult(jobv1.State_STATE_DENIED, fault.Of(err))
 	}
 	return m.Absent()
 }
 
-// Absent is the result of a target that cannot be reached.
+// OfflineResult returns the result for a target that cannot be reached.
 func (t Target) Absent() *jobv1.Result {
 	if t.Polled != nil {
 		return &jobv1.Result{State: jobv1.State_STATE_OFFLINE, Reason: "its poller is offline", Hint: "warren sources"}
@@ -125,152 +133,165 @@ func (t Target) Absent() *jobv1.Result {
 	if t.Explain != nil {
 		offline = t.Explain(offline)
 	}
-	return outcome(jobv1.State_STATE_OFFLINE, offline)
+	return newResult(jobv1.State_STATE_OFFLINE, offline)
 }
 
-// refused is the result of an error that trying again does not mend.
-func (d *delivery) refused(err error) *jobv1.Result {
+// refusedResult returns the result for an error that a retry would not mend.
+func (d *delivery) refusedResult(err error) *jobv1.Result {
 	switch {
-	case !d.heard.IsZero():
-		return d.unknown(err)
+	case !d.lastAnswer.IsZero():
+		return d.unknownResult(err)
 	case fault.KindOf(err) == fault.Denied:
-		return outcome(jobv1.State_STATE_DENIED, fault.Of(err))
+		return newResult(jobv1.State_STATE_DENIED, fault.Of(err))
 	}
-	return outcome(jobv1.State_STATE_FAILED, fault.Of(err))
+	return newResult(jobv1.State_STATE_FAILED, fault.Of(err))
 }
 
-// unknown is the result of a run whose end this node will not learn.
-func (d *delivery) unknown(why error) *jobv1.Result {
-	r := outcome(jobv1.State_STATE_FAILED, fault.Of(why).Try("warren audit, once %s has reported to a controller", d.machine.Name))
-	if errors.Is(why, errUnconfirmed) {
+// unknownResult returns the result for a run whose outcome this node will not learn.
+func (d *delivery) unknownResult(cause error) *jobv1.Result {
+	r := newResult(jobv1.State_STATE_FAILED, fault.Of(cause).Try("warren audit, once %s has reported to a controller", d.machine.Name))
+	if errors.Is(cause, errCancelUnconfirmed) {
 		r.State = jobv1.State_STATE_CANCELLED
 	}
-	if !d.sent.IsZero() {
-		r.Started = d.sent.UnixMilli()
+	if !d.firstSent.IsZero() {
+		r.Started = d.firstSent.UnixMilli()
 	}
 	return r
 }
 
-// attempt connects once. It gives either a result that is over, or an error.
-func (d *delivery) attempt(ctx context.Context) (*jobv1.Result, error) {
+// attemptOnce connects to the machine and follows the run. It returns either a final result or an
+// error.
+func (d *delivery) attemptOnce(ctx context.Context) (*jobv1.Result, error) {
 	j := d.job
 	select {
 	case j.connecting <- struct{}{}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	connected := sync.OnceFunc(func() { <-j.connecting })
-	defer connected()
-	if closed(j.cancelled) && d.sent.IsZero() {
-		return &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: notStarted}, nil
+	releaseSlot := sync.OnceFunc(func() { <-j.connecting })
+	defer releaseSlot()
+
+	if isClosed(j.cancelled) && d.firstSent.IsZero() {
+		return &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: notStartedReason}, nil
 	}
-	brief, stop := context.WithTimeout(ctx, connectWait)
+
+	connectCtx, stop := context.WithTimeout(ctx, connectWait)
 	defer stop()
-	runner, done, err := j.req.connect(brief, d.machine.Target)
+	runner, done, err := j.req.connectTo(connectCtx, d.machine.Target)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	if closed(j.cancelled) && d.heard.IsZero() { // to ask about the run would start it
-		if d.sent.IsZero() {
-			return &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: notStarted}, nil
+
+	// Following the run would start it if the machine does not have it yet, so only cancel it.
+	if isClosed(j.cancelled) && d.lastAnswer.IsZero() {
+		if d.firstSent.IsZero() {
+			return &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: notStartedReason}, nil
 		}
-		return &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: "it was cancelled"}, d.cancel(ctx, runner)
+		return &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: "it was cancelled"}, d.sendCancellation(ctx, runner)
 	}
-	return d.follow(ctx, runner, connected)
+	return d.followRun(ctx, runner, releaseSlot)
 }
 
-// follow calls answered when the machine has said its first word.
-func (d *delivery) follow(ctx context.Context, runner jobv1connect.RunnerServiceClient, answered func()) (*jobv1.Result, error) {
+// followRun submits the job, and records the machine's updates until the final result arrives. It
+// calls onFirstAnswer at the machine's first message.
+func (d *delivery) followRun(ctx context.Context, runner jobv1connect.RunnerServiceClient, onFirstAnswer func()) (*jobv1.Result, error) {
 	j := d.job
 	m := d.machine
 	req := &jobv1.SubmitRequest{Follow: true, StdoutOffset: m.stdout.Size(), StderrOffset: m.stderr.Size()}
 	req.Assignment, _ = j.req.Signed.Assign(m.Node)
 	var err error
-	if req.FollowProof, err = j.req.Signed.FollowProof(j.req.Key, m.runner()); err != nil {
+	if req.FollowProof, err = j.req.Signed.FollowProof(j.req.Key, m.runnerNode()); err != nil {
 		return nil, err
 	}
+
 	var canceller sync.WaitGroup
 	defer canceller.Wait()
-	call, hangUp := context.WithCancel(ctx)
+	callCtx, hangUp := context.WithCancel(ctx)
 	defer hangUp()
-	silence := time.AfterFunc(answerWait, hangUp)
-	defer silence.Stop()
-	if d.sent.IsZero() {
-		d.sent = time.Now()
+	answerTimer := time.AfterFunc(answerWait, hangUp)
+	defer answerTimer.Stop()
+
+	if d.firstSent.IsZero() {
+		d.firstSent = time.Now()
 	}
-	updates, err := rpc.Open(runner.Submit(call, req))
+	updates, err := rpc.Open(runner.Submit(callCtx, req))
 	if err != nil {
-		return nil, d.broken(err)
+		return nil, d.streamError(err)
 	}
 	defer func() {
-		hangUp() // else Close reads on
+		hangUp() // otherwise Close would read the rest of the stream
 		_ = updates.Close()
 	}()
+
 	for first := true; updates.Receive(); first = false {
-		d.heard = time.Now()
+		d.lastAnswer = time.Now()
 		if first {
-			silence.Stop()
-			answered()
-			canceller.Go(func() { d.cancelWhenAsked(call, runner) })
+			answerTimer.Stop()
+			onFirstAnswer()
+			canceller.Go(func() { d.cancelWhenAsked(callCtx, runner) })
 		}
-		d.output(ctx, updates.Msg())
+		d.recordOutput(ctx, updates.Msg())
 		switch r := updates.Msg().GetResult(); {
 		case r == nil:
 		case job.Over(r.GetState()):
 			return r, nil
 		default:
-			j.set(ctx, m, r)
+			j.setResult(ctx, m, r)
 		}
 	}
-	return nil, d.broken(updates.Err())
+	return nil, d.streamError(updates.Err())
 }
 
-// broken is why a stream ended too early: what the machine said, else a lost
-// connection.
-func (d *delivery) broken(err error) error {
+// streamError returns the error for a stream that has ended too early: the machine's own error if
+// it sent one, and otherwise a lost connection.
+func (d *delivery) streamError(err error) error {
 	if rpc.IsRemote(err) || connect.CodeOf(err) == connect.CodeUnimplemented {
 		return err
 	}
 	return client.Lost(d.machine.Name)
 }
 
-func (d *delivery) output(ctx context.Context, u *jobv1.RunUpdate) {
+// recordOutput keeps the new output in an update, and passes it on as an event.
+func (d *delivery) recordOutput(ctx context.Context, u *jobv1.RunUpdate) {
 	if len(u.GetStdout())+len(u.GetStderr()) == 0 {
 		return
 	}
+
 	j := d.job
 	m := d.machine
 	fresh := &jobv1.RunUpdate{}
 	j.mu.Lock()
-	fresh.StdoutOffset, fresh.Stdout = take(&m.stdout, u.GetStdoutOffset(), u.GetStdout())
-	fresh.StderrOffset, fresh.Stderr = take(&m.stderr, u.GetStderrOffset(), u.GetStderr())
+	fresh.StdoutOffset, fresh.Stdout = appendNewOutput(&m.stdout, u.GetStdoutOffset(), u.GetStdout())
+	fresh.StderrOffset, fresh.Stderr = appendNewOutput(&m.stderr, u.GetStderrOffset(), u.GetStderr())
 	j.mu.Unlock()
-	j.emit(ctx, &jobv1.RunEvent{Device: m.Name, Update: fresh})
+	j.sendEvent(ctx, &jobv1.RunEvent{Device: m.Name, Update: fresh})
 }
 
-// take adds a piece to what is kept, and gives the part of it that is new.
-func take(kept *client.Excerpt, offset uint64, piece []byte) (uint64, []byte) {
-	had := kept.Size()
-	if offset < had {
-		offset, piece = had, piece[min(had-offset, uint64(len(piece))):]
+// appendNewOutput adds a piece of output that starts at offset to the excerpt, without the bytes
+// that were received before. It returns the new part and its offset.
+func appendNewOutput(excerpt *client.Excerpt, offset uint64, piece []byte) (uint64, []byte) {
+	size := excerpt.Size()
+	if offset < size {
+		offset, piece = size, piece[min(size-offset, uint64(len(piece))):]
 	}
 	if len(piece) == 0 {
-		return had, nil
+		return size, nil
 	}
-	kept.Add(offset, piece)
+	excerpt.Add(offset, piece)
 	return offset, piece
 }
 
 func (d *delivery) cancelWhenAsked(ctx context.Context, runner jobv1connect.RunnerServiceClient) {
 	select {
 	case <-d.job.cancelled:
-		_ = d.cancel(ctx, runner) // without effect, it ends as errUnconfirmed
+		// If the cancellation has no effect, the delivery ends with errCancelUnconfirmed.
+		_ = d.sendCancellation(ctx, runner)
 	case <-ctx.Done():
 	}
 }
 
-func (d *delivery) cancel(ctx context.Context, runner jobv1connect.RunnerServiceClient) error {
+func (d *delivery) sendCancellation(ctx context.Context, runner jobv1connect.RunnerServiceClient) error {
 	signed, err := d.job.req.Signed.Cancel(d.job.req.Key)
 	if err == nil {
 		_, err = runner.Cancel(ctx, &jobv1.CancelRunsRequest{Cancellation: signed})

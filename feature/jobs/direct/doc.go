@@ -5,12 +5,12 @@
 //	                      ^               │
 //	                      └─── result ────┴──> events, at the reader's pace
 //
-// Each machine has one stream, which is opened again where it broke off; a machine
-// starts nothing twice, however often it is handed a run. A reader who is slow slows
-// the streams down, so nothing piles up here; what a machine drops meanwhile shows as
-// a leap in the offsets.
+// Each machine has one stream. A stream that breaks is opened again at the same offset. A machine
+// never starts a run twice, however often it is handed the run. A slow reader of the events slows
+// the streams down, so no output piles up on this node. If a machine has to drop output meanwhile,
+// the offsets show a gap.
 //
-// The table remembers recent jobs with an excerpt of their output, and saves each without
-// output and secrets when it starts and when it ends. When the node stops, what runs on
-// machines goes on and is reported to controllers, but no further machine starts.
+// The Table remembers recent jobs with an excerpt of their output. It saves each job, without
+// output and secrets, when the job starts and when it ends. When the node stops, the runs that have
+// started go on and are reported to controllers, but no further machine starts.
 package direct

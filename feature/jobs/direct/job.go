@@ -22,15 +22,15 @@ import (
 )
 
 const (
-	// For each job: how many machines are being connected to, and how many streams
-	// are open.
+	// maxConnecting limits the machines to which one job is connecting at a time, and maxStreams
+	// limits the job's open streams.
 	maxConnecting, maxStreams = 128, 1024
-	// keptOutput is shared by the streams of a job, each of which keeps at most
-	// keptOfOne. Both are in bytes.
-	keptOutput, keptOfOne = 4 << 20, 64 << 10
+	// maxJobOutput is how many bytes of output are kept for a whole job. maxStreamOutput is the
+	// limit for one machine's stdout or stderr.
+	maxJobOutput, maxStreamOutput = 4 << 20, 64 << 10
 	// cancelWait is how long machines have to confirm a cancellation.
 	cancelWait = 20 * time.Second
-	// maxReplaced is how many runs of a machine are kept, besides its latest two.
+	// maxReplaced is how many results of a machine are kept besides its latest two.
 	maxReplaced = 18
 )
 
@@ -38,32 +38,33 @@ const (
 type Request struct {
 	Manifest *jobv1.Manifest
 	Work     *jobv1.Work
-	// Signed is nil where all targets are refused.
+	// Signed is nil if all targets are refused.
 	Signed *job.Job
 	Author string
 	Key    ed25519.PrivateKey
 	// Targets are in the order of the roll-out.
 	Targets []Target
-	// Connect reaches a machine. It fails with a fault that is Unavailable, by the
-	// end of ctx at the latest, where the machine is offline.
+	// Connect connects to a machine. If the machine is offline, it fails with a fault of the kind
+	// Unavailable, at the latest when ctx ends.
 	Connect Connect
-	// ConnectPoller does that for the poller of a device without an agent.
+	// ConnectPoller is like Connect, for the poller of a device without an agent.
 	ConnectPoller Connect
-	// Events, unless nil, is sent all that happens and is closed after the last
-	// event. Its reader keeps up until then, or calls Leave.
+	// Events, unless nil, receives the job's progress and output, and is closed after the last
+	// event. The reader must keep reading until then, or call Job.DropEvents.
 	Events chan<- *jobv1.RunEvent
-	// Before is the job's previous version, if any. With KeepOthers, its machines that are not among
-	// the targets stay in the job with their results.
+	// Previous is the job's previous version, if any. If KeepOthers is true, the machines of that
+	// version that are not among Targets stay in the job with their results.
 	Before     *Job
 	KeepOthers bool
 }
 
-// Connect gives the runner of a machine, and what to call when it is no longer needed.
+// Connect returns a client for the runner of a machine. The caller calls done when it no longer
+// needs the client.
 type Connect func(ctx context.Context, node identity.NodeID) (c jobv1connect.RunnerServiceClient, done func(), err error)
 
-func (r Request) connect(ctx context.Context, t Target) (jobv1connect.RunnerServiceClient, func(), error) {
+func (r Request) connectTo(ctx context.Context, t Target) (jobv1connect.RunnerServiceClient, func(), error) {
 	if t.Polled != nil {
-		return r.ConnectPoller(ctx, t.runner())
+		return r.ConnectPoller(ctx, t.runnerNode())
 	}
 	return r.Connect(ctx, t.Node)
 }
@@ -72,21 +73,23 @@ func (r Request) connect(ctx context.Context, t Target) (jobv1connect.RunnerServ
 type Target struct {
 	Node identity.NodeID
 	Name string
-	// Customer is the code of the machine's customer when the job starts; empty for none.
+	// Customer is the code of the machine's customer when the job starts, or empty if it has none.
 	Customer string
-	// Offline is what this node believes. Such a machine gets a moment to answer.
+	// Offline is true if this node believes the machine to be offline. Such a machine still gets a
+	// moment to answer.
 	Offline bool
-	// Refusal is why it is not handed the job.
+	// Refusal, if set, is the reason why the machine is not handed the job.
 	Refusal *fault.Error
-	// Polled is set for a device without an agent. Node is then its job.TargetOf, and
-	// Offline is about its poller.
+	// Polled is set for a device without an agent. Node is then job.TargetOf(Polled), and Offline
+	// refers to the device's poller.
 	Polled *jobv1.Polled
-	// Explain adds why the machine may only seem offline. It may be nil.
+	// Explain adds to an "offline" error a reason why the machine may only seem offline. It may be
+	// nil.
 	Explain func(*fault.Error) *fault.Error
 }
 
-// runner is the machine that takes the target's run.
-func (t Target) runner() identity.NodeID {
+// runnerNode returns the machine that executes the target's run: the target itself, or its poller.
+func (t Target) runnerNode() identity.NodeID {
 	if t.Polled != nil {
 		return job.PollerOf(t.Polled)
 	}
@@ -98,38 +101,40 @@ type Job struct {
 	ID       job.ID
 	Manifest *jobv1.Manifest
 	Work     *jobv1.Work
-	// Restored means that it was read from disk, and has no output. Interrupted means that the node
-	// had not followed it to its end, so that its machines may know more.
+	// Restored is true if the job was read from disk, and so has no output. Interrupted is true if
+	// the node stopped before the job ended, so that the machines may have later results.
 	Restored, Interrupted bool
 
-	// settled are the latest results of the machines that this node does not follow: those that only
-	// an earlier version is for, and all of a restored job. replaced are the results before the latest,
-	// newest first. Neither changes.
-	settled, replaced []*jobv1.Result
+	// fixedResults are the latest results of the machines that this node does not follow: the
+	// machines kept from an earlier version, and all machines of a restored job. replaced are the
+	// results that a later version has superseded, newest first. Neither list changes.
+	fixedResults, replaced []*jobv1.Result
 
-	author     string
-	req        Request // zero once the job is over
+	author string
+	req    Request // zero once the job is over
+	// connecting is a semaphore with maxConnecting slots.
 	connecting chan struct{}
 	changed    chan struct{} // wakes the roll-out
-	cancelled  chan struct{}
-	left       chan struct{}
-	over       chan struct{}
-	cancel     func()
-	leave      func()
-	size       int // of what is remembered, once it is over
+	// Cancel closes cancelled, DropEvents closes eventsDropped, and markOver closes over.
+	cancelled     chan struct{}
+	eventsDropped chan struct{}
+	over          chan struct{}
+	cancel        func()
+	dropEvents    func()
+	size          int // the approximate bytes of memory that the job takes once it is over
 
 	mu       sync.Mutex
 	machines []*machine
 	decision rollout.Decision
 }
 
-// machine is changed under Job.mu, by one goroutine at a time. taken is the roll-out's
-// alone.
+// machine is the state of the job on one target. It is changed under Job.mu, by one goroutine at a
+// time. The exception is started, which only the roll-out's goroutine uses.
 type machine struct {
 	Target
-	result         *jobv1.Result // replaced, never changed
+	result         *jobv1.Result // replaced as a whole, never modified
 	ended          time.Time
-	taken          bool // by the roll-out, which counts it as running from then on
+	started        bool // the roll-out has started the machine, and counts it as running
 	stdout, stderr client.Excerpt
 }
 
@@ -137,37 +142,38 @@ func newJob(req Request) *Job {
 	j := &Job{
 		ID: job.ID(req.Manifest.GetId()), Manifest: req.Manifest, Work: req.Work, author: req.Author, req: req,
 		connecting: make(chan struct{}, maxConnecting), changed: make(chan struct{}, 1),
-		cancelled: make(chan struct{}), left: make(chan struct{}), over: make(chan struct{}),
+		cancelled: make(chan struct{}), eventsDropped: make(chan struct{}), over: make(chan struct{}),
 	}
-	j.cancel, j.leave = sync.OnceFunc(func() { close(j.cancelled) }), sync.OnceFunc(func() { close(j.left) })
+	j.cancel, j.dropEvents = sync.OnceFunc(func() { close(j.cancelled) }), sync.OnceFunc(func() { close(j.eventsDropped) })
+
 	for _, t := range req.Targets {
-		kept := client.Excerpt{Limit: min(keptOfOne, keptOutput/len(req.Targets)/2)}
-		m := &machine{Target: t, stdout: kept, stderr: kept}
-		m.result = j.own(m, &jobv1.Result{State: jobv1.State_STATE_QUEUED})
+		excerpt := client.Excerpt{Limit: min(maxStreamOutput, maxJobOutput/len(req.Targets)/2)}
+		m := &machine{Target: t, stdout: excerpt, stderr: excerpt}
+		m.result = j.stampResult(m, &jobv1.Result{State: jobv1.State_STATE_QUEUED})
 		j.machines = append(j.machines, m)
 	}
 	if req.Before != nil {
-		j.inherit(req.Before, req.KeepOthers)
+		j.inheritResults(req.Before, req.KeepOthers)
 	}
 	return j
 }
 
-// inherit takes over the results of the previous version.
-func (j *Job) inherit(before *Job, keepOthers bool) {
+// inheritResults takes over the results of the job's previous version.
+func (j *Job) inheritResults(previous *Job, keepOthers bool) {
 	isTarget := map[string]bool{}
 	for _, m := range j.machines {
 		isTarget[m.result.GetNode()] = true
 	}
-	for _, r := range before.Results(true) {
+	for _, r := range previous.Results(true) {
 		if keepOthers && !isTarget[r.GetNode()] {
-			j.settled = append(j.settled, r)
+			j.fixedResults = append(j.fixedResults, r)
 		} else {
 			j.replaced = append(j.replaced, r)
 		}
 	}
 
 	runs := map[string]int{}
-	for _, r := range before.replaced {
+	for _, r := range previous.replaced {
 		runs[r.GetNode()]++
 		if runs[r.GetNode()] <= maxReplaced {
 			j.replaced = append(j.replaced, r)
@@ -175,8 +181,9 @@ func (j *Job) inherit(before *Job, keepOthers bool) {
 	}
 }
 
-// own fills in what a machine is not believed about.
-func (j *Job) own(m *machine, r *jobv1.Result) *jobv1.Result {
+// stampResult overwrites the fields of r for which this node does not trust the machine, and
+// returns r.
+func (j *Job) stampResult(m *machine, r *jobv1.Result) *jobv1.Result {
 	r.Job = j.ID.String()
 	r.Version = j.Manifest.GetVersion()
 	r.Node = cmp.Or(m.Polled.GetDevice(), m.Node.String())
@@ -190,19 +197,19 @@ func (j *Job) own(m *machine, r *jobv1.Result) *jobv1.Result {
 	return r
 }
 
-// Cancel starts no further machine and ends what runs. It does not wait: see Done.
+// Cancel ends the runs that have started, and starts no further ones. It does not wait; see Done.
 func (j *Job) Cancel() { j.cancel() }
 
-// Leave says that nobody reads the events any more.
-func (j *Job) Leave() { j.leave() }
+// DropEvents tells the job that nobody reads its events any more. The job goes on.
+func (j *Job) Leave() { j.dropEvents() }
 
-// Done is closed when the job is over.
+// Done returns a channel that is closed when the job is over.
 func (j *Job) Done() <-chan struct{} { return j.over }
 
-// Over reports whether Done is closed.
-func (j *Job) Over() bool { return closed(j.over) }
+// Over reports whether the job is over.
+func (j *Job) Over() bool { return isClosed(j.over) }
 
-func closed(c <-chan struct{}) bool {
+func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
 		return true
@@ -211,18 +218,20 @@ func closed(c <-chan struct{}) bool {
 	}
 }
 
-// Summary is the job as it stands.
+// Summary returns the job's present state, with the number of machines in each state.
 func (j *Job) Summary() *jobv1.Job {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+
 	m := j.Manifest
-	d := j.decision
+	decision := j.decision
 	out := &jobv1.Job{
 		Id: j.ID.String(), Version: m.GetVersion(), Author: j.author, Created: m.GetCreated(), Expires: m.GetExpires(), User: m.GetUser(),
-		Summary: job.Summary(j.Work), Terms: m.GetTerms(), Direct: true, Reason: d.Stopped,
-		Counts: map[string]uint32{}, Ring: uint32(d.Ring), Rings: uint32(d.Rings),
+		Summary: job.Summary(j.Work), Terms: m.GetTerms(), Direct: true, Reason: decision.Stopped,
+		Counts: map[string]uint32{}, Ring: uint32(decision.Ring), Rings: uint32(decision.Rings),
 	}
-	over := true
+
+	allOver := true
 	customers := map[string]bool{}
 	count := func(r *jobv1.Result) {
 		out.Targets++
@@ -230,30 +239,30 @@ func (j *Job) Summary() *jobv1.Job {
 			out.Kept++
 		}
 		out.Counts[job.Word(r.GetState())]++
-		over = over && job.Over(r.GetState())
+		allOver = allOver && job.Over(r.GetState())
 		customers[r.GetCustomer()] = true
 	}
-	for _, one := range j.machines {
-		count(one.result)
+	for _, target := range j.machines {
+		count(target.result)
 	}
-	for _, r := range j.settled {
+	for _, r := range j.fixedResults {
 		count(r)
 	}
 	delete(customers, "")
 	out.Customers = slices.Sorted(maps.Keys(customers))
 
 	switch {
-	case !over && !d.Wake.IsZero():
+	case !allOver && !decision.Wake.IsZero():
 		out.State = jobv1.JobState_JOB_STATE_WAITING
-		out.Next = d.Wake.UnixMilli()
+		out.Next = decision.Wake.UnixMilli()
 		out.Reason = "it pauses between two rings"
-	case !over:
+	case !allOver:
 		out.State = jobv1.JobState_JOB_STATE_RUNNING
 	case out.GetCounts()[job.Word(jobv1.State_STATE_DONE)] == out.GetTargets():
 		out.State = jobv1.JobState_JOB_STATE_DONE
 	case out.GetCounts()[job.Word(jobv1.State_STATE_CANCELLED)] > 0:
 		out.State = jobv1.JobState_JOB_STATE_CANCELLED
-	case d.Stopped != "":
+	case decision.Stopped != "":
 		out.State = jobv1.JobState_JOB_STATE_STOPPED
 	default:
 		out.State = jobv1.JobState_JOB_STATE_FAILED
@@ -262,12 +271,12 @@ func (j *Job) Summary() *jobv1.Job {
 }
 
 // Replaced returns copies of the results that are no longer their machines' latest, newest first.
-func (j *Job) Replaced(output bool) []*jobv1.Result { return copyResults(j.replaced, output) }
+func (j *Job) Replaced(withOutput bool) []*jobv1.Result { return copyResults(j.replaced, withOutput) }
 
-func copyResults(results []*jobv1.Result, output bool) (out []*jobv1.Result) {
+func copyResults(results []*jobv1.Result, withOutput bool) (out []*jobv1.Result) {
 	for _, r := range results {
 		r = proto.CloneOf(r)
-		if !output {
+		if !withOutput {
 			r.Stdout = nil
 			r.Stderr = nil
 		}
@@ -276,50 +285,53 @@ func copyResults(results []*jobv1.Result, output bool) (out []*jobv1.Result) {
 	return out
 }
 
-// Results are copies of each machine's latest, failures first and then by name.
-func (j *Job) Results(output bool) []*jobv1.Result {
-	out := copyResults(j.settled, output)
+// Results returns a copy of each machine's latest result, with failures first and then sorted by
+// name.
+func (j *Job) Results(withOutput bool) []*jobv1.Result {
+	out := copyResults(j.fixedResults, withOutput)
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, m := range j.machines {
-		r := j.own(m, proto.CloneOf(m.result))
-		if output {
+		r := j.stampResult(m, proto.CloneOf(m.result))
+		if withOutput {
 			r.Stdout, r.Stderr = m.stdout.Bytes(), m.stderr.Bytes()
 		}
 		out = append(out, r)
 	}
+
 	slices.SortFunc(out, func(a, b *jobv1.Result) int {
 		return cmp.Or(job.FailuresFirst(a.GetState(), b.GetState()), strings.Compare(a.GetDevice(), b.GetDevice()))
 	})
 	return out
 }
 
-// set records a machine's state, and tells the reader and the roll-out.
-func (j *Job) set(ctx context.Context, m *machine, r *jobv1.Result) {
+// setResult records a machine's result and sends it as an event. A final result also wakes the
+// roll-out.
+func (j *Job) setResult(ctx context.Context, m *machine, r *jobv1.Result) {
 	j.mu.Lock()
-	m.result = j.own(m, r)
+	m.result = j.stampResult(m, r)
 	m.ended = time.Now()
 	j.mu.Unlock()
-	j.emit(ctx, &jobv1.RunEvent{Device: m.Name, Update: &jobv1.RunUpdate{Result: r}})
+	j.sendEvent(ctx, &jobv1.RunEvent{Device: m.Name, Update: &jobv1.RunUpdate{Result: r}})
 	if job.Over(r.GetState()) {
-		j.wake()
+		j.wakeRollout()
 	}
 }
 
-func (j *Job) wake() {
+func (j *Job) wakeRollout() {
 	select {
 	case j.changed <- struct{}{}:
 	default:
 	}
 }
 
-func (j *Job) emit(ctx context.Context, e *jobv1.RunEvent) {
+func (j *Job) sendEvent(ctx context.Context, e *jobv1.RunEvent) {
 	if j.req.Events == nil || ctx.Err() != nil {
 		return
 	}
 	select {
 	case j.req.Events <- e:
-	case <-j.left:
+	case <-j.eventsDropped:
 	case <-ctx.Done():
 	}
 }

@@ -12,19 +12,20 @@ import (
 	"warren/node/client"
 )
 
-// One command tends to follow another, and to connect costs both ends about as much
-// as to run a short one. So up to maxIdle connections stay open for idleTime.
+// One command tends to follow another, and connecting costs both ends about as much as running a
+// short command. Up to maxIdle connections therefore stay open for idleTime.
 const maxIdle, idleTime = 256, time.Minute
 
-// Link is one connection to a machine's runner. It is never dialled again, so that
-// whoever holds it knows whether a request may have arrived.
+// Link is one connection to a machine's runner. It never reconnects, so that its user knows whether
+// a request may have arrived.
 type Link struct {
 	jobv1connect.RunnerServiceClient
 	conn   *watchedConn
 	hangUp func()
-	expiry *time.Timer // while it is idle
+	expiry *time.Timer // closes the link when it has been idle for idleTime
 }
 
+// watchedConn is a connection that remembers whether it was closed.
 type watchedConn struct {
 	net.Conn
 	closed atomic.Bool
@@ -35,7 +36,7 @@ func (c *watchedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// NewLink takes over a connection to the machine of that name.
+// NewLink returns a link that owns conn. name is the machine's name, for error messages.
 func NewLink(conn net.Conn, name string) *Link {
 	l := &Link{conn: &watchedConn{Conn: conn}}
 	var dialled atomic.Bool
@@ -55,14 +56,15 @@ func (l *Link) Close() {
 	_ = l.conn.Close()
 }
 
-// Links are the idle connections, at most one for each machine.
+// Links is a pool of idle connections, with at most one for each machine.
 type Links struct {
-	mu    sync.Mutex
-	idle  map[identity.NodeID]*Link
-	ended bool
+	mu     sync.Mutex
+	idle   map[identity.NodeID]*Link
+	closed bool
 }
 
-// Take returns the idle connection to a machine; nil if there is none that seems alive.
+// Take removes the idle connection to a machine from the pool, and returns it. It returns nil if
+// there is none that seems alive.
 func (ls *Links) Take(node identity.NodeID) *Link {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -74,15 +76,18 @@ func (ls *Links) Take(node identity.NodeID) *Link {
 	return l
 }
 
-// Put keeps a connection that is no longer in use, or closes it.
+// Put adds a connection that is no longer in use to the pool. It closes the connection if the pool
+// cannot keep it.
 func (ls *Links) Put(node identity.NodeID, l *Link) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	cannotKeep := ls.ended || ls.idle[node] != nil || len(ls.idle) >= maxIdle
+
+	cannotKeep := ls.closed || ls.idle[node] != nil || len(ls.idle) >= maxIdle
 	if cannotKeep || l.conn.closed.Load() {
 		l.Close()
 		return
 	}
+
 	if ls.idle == nil {
 		ls.idle = map[identity.NodeID]*Link{}
 	}
@@ -96,7 +101,7 @@ func (ls *Links) Put(node identity.NodeID, l *Link) {
 	})
 }
 
-func (ls *Links) end() {
+func (ls *Links) closeAll() {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	for _, l := range ls.idle {
@@ -104,5 +109,5 @@ func (ls *Links) end() {
 		l.Close()
 	}
 	ls.idle = nil
-	ls.ended = true
+	ls.closed = true
 }

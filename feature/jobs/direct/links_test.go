@@ -47,7 +47,7 @@ func TestIdleLinks(t *testing.T) {
 				t.Fatalf("connection %d: closed is %t", n, l.conn.closed.Load())
 			}
 		}
-		links.end()
+		links.closeAll()
 		if _, late := put(0); !late.conn.closed.Load() {
 			t.Error("a connection is kept after the end")
 		}

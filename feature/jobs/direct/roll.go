@@ -14,42 +14,48 @@ import (
 	"warren/node/fault"
 )
 
-// offlineWait is how long the machines that are believed offline have to answer, all
-// together.
+// offlineWait is how long the machines that are believed to be offline have to answer. They all
+// share this one period.
 const offlineWait = 500 * time.Millisecond
 
-// run returns when the job is over, or the node stops. It calls save before it tells of the job's
-// start and of its end.
+// run rolls the job out, and returns when the job is over or the node stops. It calls save before
+// it sends the first event, and again before the last.
 func (j *Job) run(ctx context.Context, save func(j *Job, finished bool)) {
-	defer j.finish()
+	defer j.markOver()
 	save(j, false)
-	j.emit(ctx, &jobv1.RunEvent{Job: j.Summary()})
-	var signed, doubtful []*machine
+	j.sendEvent(ctx, &jobv1.RunEvent{Job: j.Summary()})
+
+	var allowed, believedOffline []*machine
 	for _, m := range j.machines {
 		if m.Refusal != nil {
-			j.set(ctx, m, outcome(jobv1.State_STATE_DENIED, m.Refusal))
+			j.setResult(ctx, m, newResult(jobv1.State_STATE_DENIED, m.Refusal))
 			continue
 		}
-		signed = append(signed, m)
+		allowed = append(allowed, m)
 		if m.Offline {
-			doubtful = append(doubtful, m)
+			believedOffline = append(believedOffline, m)
 		}
 	}
+
 	var workers sync.WaitGroup
-	workers.Go(func() { j.probe(ctx, doubtful) })
-	j.roll(ctx, signed, &workers)
+	workers.Go(func() { j.probeOffline(ctx, believedOffline) })
+	j.rollOut(ctx, allowed, &workers)
 	workers.Wait()
+
 	save(j, ctx.Err() == nil)
-	j.emit(ctx, &jobv1.RunEvent{Job: j.Summary()})
+	j.sendEvent(ctx, &jobv1.RunEvent{Job: j.Summary()})
 }
 
-func (j *Job) finish() {
-	const overhead = 500 // of one machine
+// markOver closes the events, drops the request, estimates the job's size in memory, and closes
+// Done.
+func (j *Job) markOver() {
+	const overhead = 500 // bytes for each result
 	if j.req.Events != nil {
 		close(j.req.Events)
 	}
+
 	j.req, j.size = Request{}, proto.Size(j.Work)
-	for _, r := range slices.Concat(j.settled, j.replaced) {
+	for _, r := range slices.Concat(j.fixedResults, j.replaced) {
 		j.size += overhead + proto.Size(r)
 	}
 	for _, m := range j.machines {
@@ -58,14 +64,16 @@ func (j *Job) finish() {
 	close(j.over)
 }
 
-func outcome(state jobv1.State, why *fault.Error) *jobv1.Result {
-	return &jobv1.Result{State: state, Reason: why.Message, Hint: why.Hint}
+func newResult(state jobv1.State, reason *fault.Error) *jobv1.Result {
+	return &jobv1.Result{State: state, Reason: reason.Message, Hint: reason.Hint}
 }
 
-// probe finds out which machines are back, without holding up the others.
-func (j *Job) probe(ctx context.Context, machines []*machine) {
-	brief, cancel := context.WithTimeout(ctx, offlineWait)
+// probeOffline tries to connect to machines that are believed to be offline, while the roll-out
+// starts the others. A machine that answers joins the roll-out, and the rest get a final result.
+func (j *Job) probeOffline(ctx context.Context, machines []*machine) {
+	probeCtx, cancel := context.WithTimeout(ctx, offlineWait)
 	defer cancel()
+
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	slots := make(chan struct{}, maxStreams)
@@ -73,55 +81,60 @@ func (j *Job) probe(ctx context.Context, machines []*machine) {
 		slots <- struct{}{}
 		probes.Go(func() {
 			defer func() { <-slots }()
-			_, done, err := j.req.connect(brief, m.Target)
+			_, done, err := j.req.connectTo(probeCtx, m.Target)
 			if err != nil {
-				j.set(ctx, m, unreached(m, err))
+				j.setResult(ctx, m, unreachedResult(m, err))
 				return
 			}
+
 			done()
 			j.mu.Lock()
 			m.Offline = false
 			j.mu.Unlock()
-			j.wake()
+			j.wakeRollout()
 		})
 	}
 }
 
-// roll starts machines until none is queued.
-func (j *Job) roll(ctx context.Context, machines []*machine, workers *sync.WaitGroup) {
+// rollOut starts the machines as rollout.Decide allows, and returns when none is queued or running.
+func (j *Job) rollOut(ctx context.Context, machines []*machine, workers *sync.WaitGroup) {
 	cancelled := j.cancelled
 	for {
-		states, d, news := j.decide(machines)
-		if news {
-			j.emit(ctx, &jobv1.RunEvent{Job: j.Summary()})
+		states, decision, stageChanged := j.decideRollout(machines)
+		if stageChanged {
+			j.sendEvent(ctx, &jobv1.RunEvent{Job: j.Summary()})
 		}
-		open := 0
+
+		// Settle the machines that will not start any more, and count the others.
+		unfinished := 0
 		running := 0
 		for i, s := range states {
-			switch waits := s.State == jobv1.State_STATE_QUEUED && s.Online; {
-			case waits && closed(j.cancelled):
-				j.set(ctx, machines[i], &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: notStarted})
-			case waits && d.Stopped != "":
-				j.set(ctx, machines[i], &jobv1.Result{State: jobv1.State_STATE_SKIPPED, Reason: d.Stopped})
+			switch isWaiting := s.State == jobv1.State_STATE_QUEUED && s.Online; {
+			case isWaiting && isClosed(j.cancelled):
+				j.setResult(ctx, machines[i], &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: notStartedReason})
+			case isWaiting && decision.Stopped != "":
+				j.setResult(ctx, machines[i], &jobv1.Result{State: jobv1.State_STATE_SKIPPED, Reason: decision.Stopped})
 			case s.State == jobv1.State_STATE_RUNNING:
-				open++
+				unfinished++
 				running++
 			case !job.Over(s.State):
-				open++
+				unfinished++
 			}
 		}
-		if open == 0 {
+		if unfinished == 0 {
 			return
 		}
-		if !closed(j.cancelled) {
-			for _, i := range d.Start[:min(len(d.Start), maxStreams-running)] {
-				machines[i].taken = true
-				workers.Go(func() { j.deliver(ctx, machines[i]) })
+
+		if !isClosed(j.cancelled) {
+			for _, i := range decision.Start[:min(len(decision.Start), maxStreams-running)] {
+				machines[i].started = true
+				workers.Go(func() { j.runOnMachine(ctx, machines[i]) })
 			}
 		}
+
 		var pauseEnds <-chan time.Time
-		if !d.Wake.IsZero() {
-			pauseEnds = time.After(time.Until(d.Wake))
+		if !decision.Wake.IsZero() {
+			pauseEnds = time.After(time.Until(decision.Wake))
 		}
 		select {
 		case <-ctx.Done():
@@ -134,19 +147,22 @@ func (j *Job) roll(ctx context.Context, machines []*machine, workers *sync.WaitG
 	}
 }
 
-// decide also reports whether a ring or a pause begins.
-func (j *Job) decide(machines []*machine) (states []rollout.Machine, d rollout.Decision, news bool) {
+// decideRollout asks rollout.Decide which machines start next, and remembers the decision.
+// stageChanged is true if a ring or a pause between rings begins.
+func (j *Job) decideRollout(machines []*machine) (states []rollout.Machine, d rollout.Decision, stageChanged bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+
 	states = make([]rollout.Machine, len(machines))
 	for i, m := range machines {
 		states[i] = rollout.Machine{State: m.result.GetState(), Online: !m.Offline, Ended: m.ended, Node: m.Node, Poller: job.PollerOf(m.Polled)}
-		if m.taken && !job.Over(m.result.GetState()) {
+		if m.started && !job.Over(m.result.GetState()) {
 			states[i].State = jobv1.State_STATE_RUNNING
 		}
 	}
+
 	d = rollout.Decide(j.Manifest.GetTerms().GetRollout(), states, time.Now())
-	news = d.Rings > 1 && (d.Ring != j.decision.Ring || !d.Wake.IsZero() && j.decision.Wake.IsZero())
+	stageChanged = d.Rings > 1 && (d.Ring != j.decision.Ring || !d.Wake.IsZero() && j.decision.Wake.IsZero())
 	j.decision = d
-	return states, d, news
+	return states, d, stageChanged
 }

@@ -15,14 +15,16 @@ import (
 	"warren/internal/disk"
 )
 
-// Controllers know a direct job only from the machines that have reported. Its work, and the machines
-// that never got it, are in one file on the author's node.
+// Controllers know a direct job only from the results that machines have reported. The job's work,
+// and the machines that never received it, are recorded only in one file on the author's node.
 
 func (t *Table) pathOf(j *Job) string { return filepath.Join(t.dir, j.ID.String()) }
 
-// save does not wait for the disk, and a failure does not hold the job up.
-func (t *Table) save(j *Job, finished bool) {
-	if j.req.Signed == nil { // it runs nowhere, and only signing seals the passwords in its work
+// saveJob writes the job's file. It does not wait for the disk, and only logs a failure.
+func (t *Table) saveJob(j *Job, finished bool) {
+	// An unsigned job runs nowhere. It must not be saved, because only signing encrypts the
+	// passwords in its work.
+	if j.req.Signed == nil {
 		return
 	}
 
@@ -38,9 +40,9 @@ func (t *Table) save(j *Job, finished bool) {
 	}
 }
 
-// load reads the saved jobs, and deletes the files that are damaged or too old.
-func (t *Table) load() {
-	files, _ := os.ReadDir(t.dir) // most machines have none
+// loadJobs reads the saved jobs, and deletes the files that are damaged or too old.
+func (t *Table) loadJobs() {
+	files, _ := os.ReadDir(t.dir) // most machines have no such directory
 	var jobs []*Job
 	for _, f := range files {
 		path := filepath.Join(t.dir, f.Name())
@@ -51,9 +53,9 @@ func (t *Table) load() {
 		}
 
 		saved := &jobv1.SavedJob{}
-		isWhole := proto.Unmarshal(data, saved) == nil && len(saved.GetManifest().GetId()) == len(job.ID{}) && len(saved.GetResults()) > 0
+		isIntact := proto.Unmarshal(data, saved) == nil && len(saved.GetManifest().GetId()) == len(job.ID{}) && len(saved.GetResults()) > 0
 		isRecent := time.Since(time.UnixMilli(saved.GetManifest().GetCreated())) < document.JobRetention
-		if !isWhole || !isRecent || f.Name() != job.ID(saved.GetManifest().GetId()).String() {
+		if !isIntact || !isRecent || f.Name() != job.ID(saved.GetManifest().GetId()).String() {
 			_ = os.Remove(path)
 			continue
 		}
@@ -64,7 +66,7 @@ func (t *Table) load() {
 				r.Reason = "the node that ran the job was stopped before it had a result from there"
 			}
 		}
-		jobs = append(jobs, restore(saved))
+		jobs = append(jobs, restoreJob(saved))
 	}
 	slices.SortFunc(jobs, func(a, b *Job) int { return cmp.Compare(a.Manifest.GetCreated(), b.Manifest.GetCreated()) })
 
@@ -73,26 +75,26 @@ func (t *Table) load() {
 	t.jobs = jobs
 }
 
-func restore(saved *jobv1.SavedJob) *Job {
+func restoreJob(saved *jobv1.SavedJob) *Job {
 	j := newJob(Request{Manifest: saved.GetManifest(), Work: saved.GetWork(), Author: saved.GetAuthor()})
 	j.Restored = true
 	j.Interrupted = !saved.GetFinished()
-	j.settled = saved.GetResults()
+	j.fixedResults = saved.GetResults()
 	j.replaced = saved.GetReplaced()
 	j.decision.Stopped = saved.GetStopped()
-	j.finish()
+	j.markOver()
 	return j
 }
 
-// WithReports returns a copy of an interrupted job with the results that its machines have reported to
-// a controller, which tell how the runs went on after this node had stopped.
+// WithReports returns a copy of an interrupted job, updated with the results that its machines have
+// reported to a controller. Those reports tell how the runs went on after this node had stopped.
 func (j *Job) WithReports(reports []*jobv1.Result) *Job {
 	byNode := map[string]*jobv1.Result{}
 	for _, r := range reports {
 		byNode[r.GetNode()] = r
 	}
 
-	latest := slices.Clone(j.settled)
+	latest := slices.Clone(j.fixedResults)
 	for i, r := range latest {
 		hasEnded := r.GetEnded() != 0
 		if report := byNode[r.GetNode()]; report.GetVersion() == r.GetVersion() && !hasEnded {
@@ -101,5 +103,5 @@ func (j *Job) WithReports(reports []*jobv1.Result) *Job {
 			latest[i] = report
 		}
 	}
-	return restore(&jobv1.SavedJob{Manifest: j.Manifest, Work: j.Work, Author: j.author, Results: latest, Replaced: j.replaced, Stopped: j.decision.Stopped})
+	return restoreJob(&jobv1.SavedJob{Manifest: j.Manifest, Work: j.Work, Author: j.author, Results: latest, Replaced: j.replaced, Stopped: j.decision.Stopped})
 }

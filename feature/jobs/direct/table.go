@@ -14,13 +14,14 @@ import (
 const (
 	// maxRunning bounds the jobs that are not over.
 	maxRunning = 64
-	// Jobs that are over are forgotten, oldest first, beyond either of these.
+	// The table forgets the oldest finished jobs when it has more than maxKept of them, or when
+	// they take more than maxKeptBytes.
 	maxKept, maxKeptBytes = 200, 16 << 20
 )
 
 // Table holds the direct jobs of this node.
 type Table struct {
-	// Links are closed when Run ends.
+	// Links is the pool of idle connections to machines. Run closes it when it returns.
 	Links  Links
 	starts chan *Job
 	dir    string
@@ -31,37 +32,38 @@ type Table struct {
 	jobs []*Job // oldest first
 }
 
-// NewTable makes a table that saves its jobs in dir, and reads them when it is first used. It starts
-// no job before Run.
+// NewTable returns a table that saves its jobs in dir, and reads them from there when it is first
+// used. No job starts before Run is called.
 func NewTable(dir string, log *slog.Logger) *Table {
 	return &Table{starts: make(chan *Job), dir: dir, log: log.With("part", "direct jobs")}
 }
 
 // Run rolls jobs out until ctx ends.
 func (t *Table) Run(ctx context.Context) error {
-	defer t.Links.end()
+	defer t.Links.closeAll()
 	var running sync.WaitGroup
 	defer running.Wait()
+
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case j := <-t.starts:
 			running.Go(func() {
-				j.run(ctx, t.save)
+				j.run(ctx, t.saveJob)
 				t.forgetOld()
 			})
 		}
 	}
 }
 
-// Start begins a job, which takes the place of its earlier version. The job outlives
-// ctx.
+// Start starts a job, which replaces its earlier version in the table. The job outlives ctx.
 func (t *Table) Start(ctx context.Context, req Request) (*Job, error) {
 	j := newJob(req)
-	if err := t.add(j); err != nil {
+	if err := t.addJob(j); err != nil {
 		return nil, err
 	}
+
 	select {
 	case t.starts <- j:
 		return j, nil
@@ -73,10 +75,11 @@ func (t *Table) Start(ctx context.Context, req Request) (*Job, error) {
 	}
 }
 
-func (t *Table) add(j *Job) error {
-	t.loaded.Do(t.load)
+func (t *Table) addJob(j *Job) error {
+	t.loaded.Do(t.loadJobs)
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	running := 0
 	for _, other := range t.jobs {
 		if other.ID == j.ID && (!other.Over() || other.Manifest.GetVersion() >= j.Manifest.GetVersion()) {
@@ -86,6 +89,7 @@ func (t *Table) add(j *Job) error {
 			running++
 		}
 	}
+
 	if running >= maxRunning {
 		return fault.New(fault.Unavailable, "%d jobs are running from this machine already", running).Try("again when one has ended; warren job list shows them")
 	}
@@ -93,7 +97,8 @@ func (t *Table) add(j *Job) error {
 	return nil
 }
 
-// forgetOld always keeps the newest job.
+// forgetOld removes the finished jobs beyond maxKept and maxKeptBytes, and deletes their files. It
+// always keeps the newest finished job.
 func (t *Table) forgetOld() {
 	var forgotten []*Job
 	t.mu.Lock()
@@ -112,13 +117,13 @@ func (t *Table) forgetOld() {
 	t.mu.Unlock()
 
 	for _, j := range forgotten {
-		_ = os.Remove(t.pathOf(j)) // one that stays is forgotten again after the next start
+		_ = os.Remove(t.pathOf(j)) // a file that stays is loaded at the next start, and forgotten again
 	}
 }
 
 // List returns the jobs, newest first.
 func (t *Table) List() []*Job {
-	t.loaded.Do(t.load)
+	t.loaded.Do(t.loadJobs)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	out := slices.Clone(t.jobs)
@@ -126,11 +131,11 @@ func (t *Table) List() []*Job {
 	return out
 }
 
-// Find returns the jobs that have word as their name or as the beginning of their id,
-// newest first. A restored job is not found by its name, which a stored job may have by now.
-func (t *Table) Find(word string) []*Job {
+// Find returns the jobs whose name is nameOrID or whose ID begins with it, newest first. A restored
+// job is not found by its name, because a stored job may have taken that name since.
+func (t *Table) Find(nameOrID string) []*Job {
 	return slices.DeleteFunc(t.List(), func(j *Job) bool {
-		hasName := j.Manifest.GetTerms().GetName() == word && !j.Restored
-		return word == "" || !hasName && !strings.HasPrefix(j.ID.String(), strings.ToLower(word))
+		hasName := j.Manifest.GetTerms().GetName() == nameOrID && !j.Restored
+		return nameOrID == "" || !hasName && !strings.HasPrefix(j.ID.String(), strings.ToLower(nameOrID))
 	})
 }
