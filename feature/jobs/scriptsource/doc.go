@@ -1,8 +1,7 @@
-// Package scriptsource finds the scripts in a folder or a git repository, for the
-// command line to put into the library. It runs with the rights of the person, never
-// in the node.
+// Package scriptsource finds the scripts in a folder or a git repository, so that the command line
+// can put them into the library. It runs with the user's rights, never in the node.
 //
-// Promises: no symbolic link is followed, and nothing of a repository is checked out,
-// so none of its filters, hooks or submodules run. Every file that is not hidden is
-// reported, as a script or with the reason why it is none.
+// It follows no symbolic link. It checks out nothing from a repository, so none of the repository's
+// filters, hooks or submodules run. It reports every file that is not hidden, either as a script or
+// with the reason why the file was skipped.
 package scriptsource

@@ -27,27 +27,29 @@ const (
 
 // Source is a folder or a repository.
 type Source struct {
-	// Location is a folder, or whatever git clones.
+	// Location is a folder, or anything that git can clone.
 	Location string
-	// Ref is a branch or a tag. With it, a folder is read as a repository.
+	// Ref is a branch or a tag. If it is set, a folder is read as a repository.
 	Ref string
-	// Path is the only folder within it that is read; empty is all.
+	// Path restricts the import to one folder within the source. If it is empty, the whole source
+	// is read.
 	Path string
 }
 
 // File is one file of a source.
 type File struct {
-	// Path has slashes, and starts at the source's Path.
+	// Path is separated by slashes, and is relative to Source.Path.
 	Path string
-	// Name is the script's, where the file has got as far as that.
+	// Name is the script's name. It is empty if the file was skipped before its name was known.
 	Name    string
 	Content []byte
-	// Skipped is why it is not imported. Faulty tells that it is meant as a script.
+	// Skipped is the reason why the file is not imported, or empty if it is. Faulty is true if a
+	// skipped file is meant to be a script.
 	Skipped string
 	Faulty  bool
 }
 
-// entry is a file before it is read.
+// entry is a file that has been listed but not read yet.
 type entry struct {
 	path string
 	mode fs.FileMode
@@ -55,47 +57,51 @@ type entry struct {
 	read func() ([]byte, error)
 }
 
-// Read lists the files, by path.
+// Read returns the files of the source, sorted by path.
 func (s Source) Read(ctx context.Context) ([]File, error) {
-	within := path.Clean("./" + s.Path)
-	if !fs.ValidPath(within) {
+	subdir := path.Clean("./" + s.Path)
+	if !fs.ValidPath(subdir) {
 		return nil, fault.New(fault.Invalid, "the path %q leads out of the source", s.Path).Try("one such as scripts/linux")
 	}
+
 	info, err := os.Stat(s.Location)
 	switch isFolder := err == nil && info.IsDir(); {
-	case isFolder && s.Ref == "" && !isBare(s.Location):
-		return readFolder(s.Location, within)
+	case isFolder && s.Ref == "" && !isBareRepository(s.Location):
+		return readFolder(s.Location, subdir)
 	case isFolder, err != nil && strings.Contains(s.Location, ":"):
-		return s.readRepository(ctx, within)
+		return s.readRepository(ctx, subdir)
 	case err == nil:
 		return nil, fault.New(fault.Invalid, "%s is a file, not a folder", s.Location).Try("warren script add")
 	}
 	return nil, fault.New(fault.NotFound, "there is no folder %s", s.Location).Try("a folder, or the URL of a git repository")
 }
 
-func readFolder(folder, within string) ([]File, error) {
+func readFolder(folder, subdir string) ([]File, error) {
 	root, err := os.OpenRoot(folder)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err).Try("a folder that you may read")
 	}
 	defer root.Close()
-	for p := within; p != "."; p = path.Dir(p) {
+
+	// No part of subdir may be a symbolic link.
+	for p := subdir; p != "."; p = path.Dir(p) {
 		if info, err := root.Lstat(p); err != nil || !info.IsDir() {
-			return nil, noFolder(within)
+			return nil, noFolderError(subdir)
 		}
 	}
+
 	var entries []entry
-	err = fs.WalkDir(root.FS(), within, func(p string, d fs.DirEntry, err error) error {
-		e := entry{path: strings.TrimPrefix(p, within+"/"), read: func() ([]byte, error) { return readFile(root, p) }}
+	err = fs.WalkDir(root.FS(), subdir, func(p string, d fs.DirEntry, err error) error {
+		e := entry{path: strings.TrimPrefix(p, subdir+"/"), read: func() ([]byte, error) { return readFile(root, p) }}
 		switch {
 		case err != nil:
 			return fault.New(fault.Invalid, "%w", err).Try("a folder that you may read")
-		case p != within && hidden(e.path) && d.IsDir():
+		case p != subdir && isHidden(e.path) && d.IsDir():
 			return fs.SkipDir
-		case d.IsDir() || hidden(e.path):
+		case d.IsDir() || isHidden(e.path):
 			return nil
 		case len(entries) == maxEntries:
-			return tooMany(maxEntries, "files")
+			return tooManyError(maxEntries, "files")
 		}
 		e.mode = d.Type()
 		entries = append(entries, e)
@@ -104,7 +110,7 @@ func readFolder(folder, within string) ([]File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return scripts(entries)
+	return readScripts(entries)
 }
 
 func readFile(root *os.Root, name string) ([]byte, error) {
@@ -116,37 +122,42 @@ func readFile(root *os.Root, name string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, script.MaxFile+1))
 }
 
-func hidden(p string) bool { return strings.Contains("/"+p, "/.") }
+func isHidden(p string) bool { return strings.Contains("/"+p, "/.") }
 
-func noFolder(within string) error {
-	return fault.New(fault.NotFound, "the source has no folder %s", within).Try("another --path; links are not followed")
+func noFolderError(subdir string) error {
+	return fault.New(fault.NotFound, "the source has no folder %s", subdir).Try("another --path; links are not followed")
 }
 
-func tooMany(limit int, what string) error {
-	return fault.New(fault.Invalid, "the source has more than %d %s", limit, what).Try("--path, to import one of its folders")
+func tooManyError(limit int, unit string) error {
+	return fault.New(fault.Invalid, "the source has more than %d %s", limit, unit).Try("--path, to import one of its folders")
 }
 
-func scripts(entries []entry) (files []File, _ error) {
+// readScripts reads the entries, and returns their files sorted by path. It fails if the scripts
+// exceed the limits of an import.
+func readScripts(entries []entry) (files []File, _ error) {
 	slices.SortFunc(entries, func(a, b entry) int { return strings.Compare(a.path, b.path) })
-	paths := map[string][]string{}
+
+	pathsByName := map[string][]string{}
 	size := 0
 	for _, e := range entries {
-		f := e.file()
+		f := e.readScript()
 		files = append(files, f)
 		if f.Skipped != "" {
 			continue
 		}
-		paths[f.Name] = append(paths[f.Name], f.Path)
-		if len(paths) > maxScripts {
-			return nil, tooMany(maxScripts, "scripts")
+		pathsByName[f.Name] = append(pathsByName[f.Name], f.Path)
+		if len(pathsByName) > maxScripts {
+			return nil, tooManyError(maxScripts, "scripts")
 		}
 		if size += len(f.Content); size > maxBytes {
-			return nil, tooMany(maxBytes>>20, "MiB of scripts")
+			return nil, tooManyError(maxBytes>>20, "MiB of scripts")
 		}
 	}
-	// Neither wins, or a new file could replace a script by where it sorts.
+
+	// Skip all scripts that share a name. If the first one won, a new file could replace a script
+	// just by sorting before it.
 	for i, f := range files {
-		if same := paths[f.Name]; len(same) > 1 {
+		if same := pathsByName[f.Name]; len(same) > 1 {
 			other := same[(slices.Index(same, f.Path)+1)%len(same)]
 			files[i] = File{Path: f.Path, Name: f.Name, Faulty: true, Skipped: fmt.Sprintf("%s has the same name: set name: in the header of one", other)}
 		}
@@ -154,11 +165,13 @@ func scripts(entries []entry) (files []File, _ error) {
 	return files, nil
 }
 
-func (e entry) file() File {
+// readScript reads the entry, and returns it as a script or with the reason why it is skipped.
+func (e entry) readScript() File {
 	base := path.Base(e.path)
 	ext := script.Extension(base)
-	meant := slices.Contains([]string{".sh", ".bash", ".zsh", ".ps1", ".cmd", ".bat"}, ext)
-	skip := func(why string) File { return File{Path: e.path, Skipped: why, Faulty: meant} }
+	meantAsScript := slices.Contains([]string{".sh", ".bash", ".zsh", ".ps1", ".cmd", ".bat"}, ext)
+	skip := func(reason string) File { return File{Path: e.path, Skipped: reason, Faulty: meantAsScript} }
+
 	switch {
 	case e.mode&fs.ModeSymlink != 0:
 		return File{Path: e.path, Skipped: "it is a symbolic link"}
@@ -171,19 +184,23 @@ func (e entry) file() File {
 	case e.size > script.MaxFile:
 		return skip(script.ErrTooLarge.Error())
 	}
+
 	content, err := e.read()
 	if err != nil {
-		meant = true
+		meantAsScript = true
 		if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 			err = pathErr.Err
 		}
 		return skip("it cannot be read: " + err.Error())
 	}
-	// A #! line is also found in UTF-16 without a mark, so that such a script is refused, not skipped.
+
+	// The decoding also finds a #! line in UTF-16 without a byte order mark, so that such a script
+	// is reported as faulty, and not just skipped.
 	start := textfile.DecodeStored(content[:min(len(content), 16)])
-	if meant = meant || bytes.HasPrefix(start, []byte("#!")); !meant {
+	if meantAsScript = meantAsScript || bytes.HasPrefix(start, []byte("#!")); !meantAsScript {
 		return skip("it is not a .sh, .ps1, .cmd or .bat file, and has no #! line")
 	}
+
 	s, err := client.ParseScript(base, content)
 	switch {
 	case err != nil:
