@@ -12,7 +12,7 @@ import (
 
 func TestAMacRefusesBuiltInWorkForOtherSystems(t *testing.T) {
 	t.Parallel()
-	for _, a := range actions() {
+	for _, a := range builtinActions() {
 		work := &jobv1.Work{What: &jobv1.Work_Action{Action: &jobv1.Action{Name: a.Name}}}
 		if err := permitOnSystem("darwin", work); (err == nil) != (a.Name == action.WakeName) {
 			t.Errorf("%s on macOS: %v", a.Name, err)

@@ -15,26 +15,29 @@ import (
 	"warren/node/host"
 )
 
-// Stored returns a job that the controllers know, by its name or the beginning of its ID. The
-// caller checks who asks.
-func (js *Jobs) Stored(ctx context.Context, word string) (*jobv1.Job, error) {
-	j, err := js.heldJob(ctx, &jobv1.GetJobRequest{Job: word, Limit: 1})
+// Stored returns a job that the controllers know, by its name or the beginning of its ID. It does
+// not check who is asking; the caller has to do that.
+func (js *Jobs) Stored(ctx context.Context, nameOrID string) (*jobv1.Job, error) {
+	j, err := js.fetchJob(ctx, &jobv1.GetJobRequest{Job: nameOrID, Limit: 1})
 	if err != nil {
 		return nil, err
 	}
-	return j.shown.GetJob(), nil
+	return j.response.GetJob(), nil
 }
 
-// meetsCrisis reports whether the draft is a roll-out to machines in a crisis. Only controllers
-// hold jobs back, so it has to be left to them. Other work is what people need in a crisis, and
-// without a controller nothing is refused.
-func (d *jobDraft) meetsCrisis(ctx context.Context) bool {
-	r := d.Manifest.GetTerms().GetRollout()
-	installs := slices.Contains([]string{patch.Apply, patch.Install, patch.Remove, update.Name}, d.Work.GetAction().GetName())
-	isUnstaged := r.GetCanary() == nil && len(r.GetRings()) == 0
-	if d.count() < 2 || !installs && isUnstaged {
+// rollsOutIntoCrisis reports whether the draft is a roll-out to machines that a crisis covers. Such
+// a job must not run directly, because only controllers can hold jobs back.
+//
+// A roll-out has several targets, and is staged or changes the installed software. Other work is
+// not held back, since people need it in a crisis. If no controller answers, the result is false.
+func (d *jobDraft) rollsOutIntoCrisis(ctx context.Context) bool {
+	rollout := d.Manifest.GetTerms().GetRollout()
+	changesSoftware := slices.Contains([]string{patch.Apply, patch.Install, patch.Remove, update.Name}, d.Work.GetAction().GetName())
+	isUnstaged := rollout.GetCanary() == nil && len(rollout.GetRings()) == 0
+	if d.targetCount() < 2 || !changesSoftware && isUnstaged {
 		return false
 	}
+
 	ctx, stop := context.WithTimeout(ctx, directory.OptionalWait)
 	defer stop()
 	crises, _ := d.jobs.documents.List(ctx, document.Crisis)
@@ -44,13 +47,14 @@ func (d *jobDraft) meetsCrisis(ctx context.Context) bool {
 	})
 }
 
-// withNewestDocuments gives rosters that are not behind the documents, or a job that is stored
-// just after the start of a crisis would slip through.
-func withNewestDocuments(c host.Controller) func() *fleet.Roster {
-	var seen atomic.Uint64
+// upToDateRoster returns a function that gives the controller's roster, and refreshes the roster
+// first if the documents have changed. With a stale roster, a job that is stored just after the
+// start of a crisis would not be held back.
+func upToDateRoster(c host.Controller) func() *fleet.Roster {
+	var lastSequence atomic.Uint64
 	return func() *fleet.Roster {
-		if sequence := c.Documents().Sequence(); sequence != seen.Load() {
-			defer seen.Store(sequence)
+		if sequence := c.Documents().Sequence(); sequence != lastSequence.Load() {
+			defer lastSequence.Store(sequence)
 			return c.Refresh()
 		}
 		return c.Roster()

@@ -22,15 +22,16 @@ import (
 )
 
 const (
-	// maxDirectDevices is how many devices of device sets a job should have if it is run directly
-	// from this machine, which opens a stream for each device.
+	// maxDirectDevices is how many devices of device sets a direct job should have at most, since
+	// this machine opens a stream for each of them.
 	maxDirectDevices = 64
-	// updateTimeout outlasts a sensor that wakes once a day.
-	updateTimeout = 26 * time.Hour
+	// firmwareUpdateTimeout is long enough for a sensor that wakes once a day.
+	firmwareUpdateTimeout = 26 * time.Hour
 )
 
-// deviceSetSources are the verified sources with a device set that the caller may read, by the
-// source's ID.
+// deviceSetSources maps the ID of a source to the verified source. It holds the sources that the
+// caller may read and that yield a device set: the sensors or virtual machines behind one broker or
+// account.
 type deviceSetSources map[string]job.Agentless
 
 func deviceSetSourcesAmong(all []job.Agentless) deviceSetSources {
@@ -43,10 +44,12 @@ func deviceSetSourcesAmong(all []job.Agentless) deviceSetSources {
 	return out
 }
 
-// target describes the device with an ID and a name. A controller can forge a record, so everything
-// else comes from the signed source, and the poller checks that the name is the device's. known is
-// false unless both the ID and the name fit one of the sources.
-func (sources deviceSetSources) target(id, name string) (d job.Agentless, known bool) {
+// deviceTarget returns the target for the device with the given ID and name. known is false unless
+// both the ID and the name fit one of the sources.
+//
+// A controller can forge a record, so all other fields come from the signed source, and the poller
+// checks that the name belongs to the device.
+func (sources deviceSetSources) deviceTarget(id, name string) (d job.Agentless, known bool) {
 	d, known = sources[fleet.SourceOf(id)]
 	source := d.Record
 	d.HasDeviceSet = false
@@ -56,7 +59,7 @@ func (sources deviceSetSources) target(id, name string) (d job.Agentless, known 
 	return d, known && id != source.GetId() && strings.HasSuffix(name, "."+source.GetName())
 }
 
-// idByName returns the ID of the source that a word names; empty if there is none.
+// idByName returns the ID of the source that a word names, or "" if there is none.
 func (sources deviceSetSources) idByName(word string) string {
 	for id, s := range sources {
 		if strings.EqualFold(s.Record.GetName(), word) || s.Record.GetId() == word {
@@ -67,12 +70,13 @@ func (sources deviceSetSources) idByName(word string) string {
 }
 
 // verifiedTargets turns the devices that a controller has found for a selector into targets, in the
-// order of the roll-out. It refuses a device that fits neither its signed source nor the words of
-// the selector. version is the firmware that the job installs, if any.
+// order of the roll-out. It fails if a device does not fit its signed source, or does not fit the
+// words of the selector. saved maps the names of saved searches to their queries. version is the
+// firmware that the job installs, if any.
 func (sources deviceSetSources) verifiedTargets(found []search.Device, words []string, saved map[string]string, version string) ([]job.Agentless, error) {
 	names := map[string]bool{}
 	var groups []func(*fleetv1.DeviceRecord) bool
-	hasExpression := false // which only the controller can evaluate
+	hasExpression := false // only the controller can evaluate an expression
 	for _, word := range words {
 		word = strings.TrimSpace(word)
 		names[strings.ToLower(word)] = true
@@ -83,10 +87,11 @@ func (sources deviceSetSources) verifiedTargets(found []search.Device, words []s
 			hasExpression = true
 		}
 	}
+
 	slices.SortStableFunc(found, func(a, b search.Device) int { return cmp.Compare(rolloutRank(a, version), rolloutRank(b, version)) })
 	targets := make([]job.Agentless, len(found))
 	for i, claimed := range found {
-		d, known := sources.target(claimed.Record.GetId(), claimed.Record.GetName())
+		d, known := sources.deviceTarget(claimed.Record.GetId(), claimed.Record.GetName())
 		r := d.Record
 		deviceNamed := names[r.GetName()] || names[r.GetId()]
 		sourceNamed := names[r.GetAgentless().GetSource()] || names[sources[fleet.SourceOf(r.GetId())].Record.GetId()]
@@ -96,6 +101,7 @@ func (sources deviceSetSources) verifiedTargets(found []search.Device, words []s
 			return nil, fault.New(fault.Conflict, "a controller has selected %.80q, which does not fit the selector and its signed source", r.GetName()).
 				Try("again in a moment, then warren audit verify")
 		}
+
 		d.Inventory = claimed.Summary.GetInventory()
 		targets[i] = d
 	}
@@ -115,9 +121,9 @@ func rolloutRank(d search.Device, version string) int64 {
 	return int64(d.Summary.GetInventory().GetSensor().GetSilentAfter()) // seconds, below 1 << 32
 }
 
-// nameSources makes the words of a scope readable, in place: the ID of a source becomes its signed
-// name, and the ID of a device gets that name appended.
-func (js *Jobs) nameSources(ctx context.Context, words []string) {
+// showSourceNames makes the words of a scope readable, in place. It replaces the ID of a source by
+// the source's signed name, and appends that name to the ID of a device.
+func (js *Jobs) showSourceNames(ctx context.Context, words []string) {
 	all, _ := js.polledTargets(ctx, js.devices.Finder(ctx)) // after an error the IDs stay as they are
 	sources := deviceSetSourcesAmong(all)
 	for i, word := range words {
@@ -129,13 +135,14 @@ func (js *Jobs) nameSources(ctx context.Context, words []string) {
 	}
 }
 
-// needsStop reports whether an action is a resize that has to stop a virtual machine. Only a
-// container shrinks while it runs.
+// needsStop reports whether an action is a resize that has to stop the virtual machine with the
+// inventory inv. Only a container can shrink while it runs.
 func needsStop(a *jobv1.Action, inv *fleetv1.Inventory) bool {
 	isLowered := func(option string, current uint64) bool {
 		n, err := strconv.ParseUint(a.GetOptions()[option], 10, 64)
 		return err == nil && n < current
 	}
+
 	vm := inv.GetVm()
 	hw := inv.GetHardware()
 	shrinks := isLowered("cpus", uint64(hw.GetCores())) || isLowered("memory", hw.GetMemoryBytes()>>20)
@@ -154,29 +161,34 @@ func firmwareVersionOf(w *jobv1.Work) string {
 
 func classFilter(class string) string { return fmt.Sprintf("device.class == %q", class) }
 
-// devicesIn implements dispatch.Config.Devices.
-func (js *Jobs) devicesIn(ctx context.Context, c fleetv1connect.CatalogServiceClient, w *jobv1.Work, scope *jobv1.Scope) ([]*jobv1.Polled, error) {
+// devicesInScope returns the sensors or virtual machines that the scope of a standing job covers,
+// each with its present poller. It implements dispatch.Config.Devices.
+func (js *Jobs) devicesInScope(ctx context.Context, catalog fleetv1connect.CatalogServiceClient, w *jobv1.Work, scope *jobv1.Scope) ([]*jobv1.Polled, error) {
 	filter := classFilter(job.ClassOf(w))
 	if scope.GetFilter() != "" {
 		filter += " && (" + scope.GetFilter() + "\n)" // the filter may end in a comment
 	}
-	records, err := js.devices.DeviceSetRecords(ctx, c, filter)
-	if version := firmwareVersionOf(w); err == nil && version != "" { // devices with that version come last, as in rolloutRank
+
+	records, err := js.devices.DeviceSetRecords(ctx, catalog, filter)
+	// Devices that have the version already come last, as in rolloutRank.
+	if version := firmwareVersionOf(w); err == nil && version != "" {
 		var current []*fleetv1.DeviceRecord
-		current, err = js.devices.DeviceSetRecords(ctx, c, fmt.Sprintf("%s && device.firmware == %q", filter, version))
+		current, err = js.devices.DeviceSetRecords(ctx, catalog, fmt.Sprintf("%s && device.firmware == %q", filter, version))
 		upToDate := make(map[string]bool, len(current))
 		for _, r := range current {
 			upToDate[r.GetId()] = true
 		}
 		records = append(slices.DeleteFunc(records, func(r *fleetv1.DeviceRecord) bool { return upToDate[r.GetId()] }), current...)
 	}
+
 	log := js.machine.Trust()
-	pollers := map[string][]byte{} // NodeIDs by name
+	pollers := map[string][]byte{} // maps a poller's name to its NodeID
 	var out []*jobv1.Polled
 	for _, r := range records {
 		if !job.Covers(scope, r.GetId(), r.GetTags(), r.GetSite(), r.GetCustomer()) {
 			continue
 		}
+
 		name := r.GetAgentless().GetPoller()
 		if pollers[name] == nil {
 			var id identity.NodeID
@@ -190,31 +202,33 @@ func (js *Jobs) devicesIn(ctx context.Context, c fleetv1connect.CatalogServiceCl
 	return out, err
 }
 
-// deviceSetTerms adds defaults to the terms of a job that controllers keep for sensors or virtual
-// machines. A firmware update waits for sensors that sleep. Both an update and a roll-out wait for
-// a poller that is offline.
-func deviceSetTerms(given *jobv1.Terms, w *jobv1.Work) *jobv1.Terms {
-	update := w.GetAction().GetName() == job.SensorUpdate
-	if !job.OnlyPolled(w) || !update && given.GetRollout() == nil {
+// withDeviceSetDefaults adds defaults to the terms of a stored job for sensors or virtual machines.
+// A firmware update waits for sensors that sleep. Both an update and a roll-out wait for a poller
+// that is offline.
+func withDeviceSetDefaults(given *jobv1.Terms, w *jobv1.Work) *jobv1.Terms {
+	isUpdate := w.GetAction().GetName() == job.SensorUpdate
+	if !job.OnlyPolled(w) || !isUpdate && given.GetRollout() == nil {
 		return given
 	}
+
 	t := &jobv1.Terms{Schedule: &jobv1.Schedule{WhenOnline: true}}
-	if update {
-		t.TimeoutSeconds = uint32(updateTimeout / time.Second)
+	if isUpdate {
+		t.TimeoutSeconds = uint32(firmwareUpdateTimeout / time.Second)
 	}
 	proto.Merge(t, given)
 	return t
 }
 
-// wantsStore reports whether the job is better left to the controllers than run from this machine,
+// shouldBeStored reports whether the job is better left to the controllers than run from this machine,
 // because it has too many devices or lasts too long.
-func (d *jobDraft) wantsStore() bool {
-	inSets := 0
+func (d *jobDraft) shouldBeStored() bool {
+	inDeviceSets := 0
 	for _, p := range d.Polled {
 		if job.InDeviceSet(p) {
-			inSets++
+			inDeviceSets++
 		}
 	}
+
 	lastsLong := d.Work.GetAction().GetName() == job.SensorUpdate || d.Manifest.GetTerms().GetRollout() != nil || d.preview.GetNeedsApproval()
-	return inSets > maxDirectDevices || job.OnlyPolled(d.Work) && lastsLong
+	return inDeviceSets > maxDirectDevices || job.OnlyPolled(d.Work) && lastsLong
 }

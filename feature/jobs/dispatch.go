@@ -35,23 +35,26 @@ type Monitoring interface {
 	HTTPClient() *http.Client
 }
 
-// openDispatch makes what a controller does for jobs.
+// openDispatch sets up the parts that only a controller has: the stores of packages and results,
+// and the dispatcher.
 func (js *Jobs) openDispatch(c host.Controller) {
 	js.packages = update.NewPublishingStore(js.machine.Files.Dir().Fleet("updates"), func() *jobv1.Publication { return publishedIn(c.Documents()) })
 	js.packageMissed = make(chan struct{}, 1)
-	own := sync.OnceValue(func() unfiltered { return unfiltered{js.Monitoring.HTTPClient()} })
+	localClient := sync.OnceValue(func() unfilteredClient { return unfilteredClient{js.Monitoring.HTTPClient()} })
+
 	js.results = results.New(results.Config{
 		File: js.machine.Files.Dir().Fleet("results"), Roster: c.Roster, Peers: &http.Client{Transport: js.controllers}, Log: js.machine.Log,
 		Clock:   js.machine.Retention,
 		InForce: func() func(job.ID, uint32) bool { return js.dispatcher.InForce() },
 	})
+
 	js.dispatcher = dispatch.New(dispatch.Config{
 		Jobs:      func() (uint64, iter.Seq[dispatch.Document]) { return jobsIn(c.State().Snapshot().Jobs()) },
 		Confirmed: c.Confirmed,
 		Changed:   func() <-chan struct{} { return c.State().Watch() },
-		Members:   (&jobMembers{view: js.machine.View}).now, Roster: withNewestDocuments(c), Results: js.results, Machines: machines{js}, Zone: time.Local, Log: js.machine.Log,
+		Members:   (&membersCache{view: js.machine.View}).current, Roster: upToDateRoster(c), Results: js.results, Machines: machineClient{js}, Zone: time.Local, Log: js.machine.Log,
 		Match: func(ctx context.Context, filter string) (out []identity.NodeID, _ error) {
-			found, err := js.devices.SearchThrough(ctx, fleetv1connect.NewCatalogServiceClient(rpc.Client(own(), controller.URL)), &fleetv1.SearchRequest{Query: filter, RecordsOnly: true})
+			found, err := js.devices.SearchThrough(ctx, fleetv1connect.NewCatalogServiceClient(rpc.Client(localClient(), controller.URL)), &fleetv1.SearchRequest{Query: filter, RecordsOnly: true})
 			for _, hit := range found.GetHits() {
 				if id, err := identity.ParseNodeID(hit.GetRecord().GetId()); err == nil {
 					out = append(out, id)
@@ -60,10 +63,10 @@ func (js *Jobs) openDispatch(c host.Controller) {
 			return out, err
 		},
 		Devices: func(ctx context.Context, w *jobv1.Work, scope *jobv1.Scope) ([]*jobv1.Polled, error) {
-			return js.devicesIn(ctx, fleetv1connect.NewCatalogServiceClient(rpc.Client(own(), controller.URL)), w, scope)
+			return js.devicesInScope(ctx, fleetv1connect.NewCatalogServiceClient(rpc.Client(localClient(), controller.URL)), w, scope)
 		},
 		Alerts: func(ctx context.Context) ([]*fleetv1.Alert, error) {
-			r, err := fleetv1connect.NewAlertServiceClient(rpc.Client(own(), controller.URL)).List(ctx, &fleetv1.ListAlertsRequest{Actionable: true})
+			r, err := fleetv1connect.NewAlertServiceClient(rpc.Client(localClient(), controller.URL)).List(ctx, &fleetv1.ListAlertsRequest{Actionable: true})
 			return r.GetAlerts(), err
 		},
 	})
@@ -72,7 +75,8 @@ func (js *Jobs) openDispatch(c host.Controller) {
 func (js *Jobs) controllerRoutes() []controller.Route {
 	path, store := rpc.Service(jobv1connect.RegisterJobStoreServiceHandler).Handler(dispatch.Service{Dispatcher: js.dispatcher}, controller.Options()...)
 	_, packages := rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(js.Images.Serve(js.packages), controller.BulkOptions()...)
-	relayPath, relayHandler := rpc.Service(jobv1connect.RegisterRunnerServiceHandler).Handler(relay{jobs: js}, controller.Options()...)
+	relayPath, relayHandler := rpc.Service(jobv1connect.RegisterRunnerServiceHandler).Handler(relayService{jobs: js}, controller.Options()...)
+
 	return []controller.Route{
 		{Path: relayPath, Access: controller.People, Handler: relayHandler},
 		{Path: path, Access: controller.People, Handler: store},
@@ -82,47 +86,54 @@ func (js *Jobs) controllerRoutes() []controller.Route {
 	}
 }
 
-// Unstored says why this controller cannot store results.
+// Unstored returns the problem that keeps this controller from storing job results, if there is
+// one.
 func (js *Jobs) Unstored() []string {
-	if err := js.results.Err(); err != nil && !disk.Unwritable(err) { // which is a problem of its own
+	// An unwritable disk is reported as a problem of its own.
+	if err := js.results.Err(); err != nil && !disk.Unwritable(err) {
 		return []string{"results of jobs cannot be stored: " + err.Error()}
 	}
 	return nil
 }
 
-// unfiltered asks this controller about all machines.
-type unfiltered struct{ *http.Client }
+// unfilteredClient is an HTTP client that asks this controller about all machines, with none
+// filtered out.
+type unfilteredClient struct{ *http.Client }
 
-func (u unfiltered) Do(r *http.Request) (*http.Response, error) {
+func (u unfilteredClient) Do(r *http.Request) (*http.Response, error) {
 	r.Header.Set(fleet.UnfilteredHeader, "1")
 	return u.Client.Do(r)
 }
 
-// jobMembers makes dispatch.Members again when the log or the policy has changed, or a
-// membership or a grant has begun or ended.
-type jobMembers struct {
+// membersCache holds the dispatcher's view of the members and the policy. It rebuilds that view
+// when the trust log or the policy has changed, or when a membership or a grant has begun or ended.
+type membersCache struct {
 	view *view.Cache
 
-	mu      sync.Mutex
-	members *dispatch.Members
-	log     *trust.Log
-	policy  *policy.Policy
-	from    time.Time
-	until   time.Time
+	mu        sync.Mutex
+	members   *dispatch.Members
+	log       *trust.Log
+	policy    *policy.Policy
+	validFrom time.Time
+	// validUntil is zero if no membership or grant is due to begin or end.
+	validUntil time.Time
 }
 
-func (c *jobMembers) now() *dispatch.Members {
+func (c *membersCache) current() *dispatch.Members {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	v, now := c.view.Now(), time.Now().Round(0) // without the monotonic reading: clocks get set
+
+	// Round(0) drops the monotonic reading, so that a change of the clock is noticed.
+	v, now := c.view.Now(), time.Now().Round(0)
 	isSameView := v.Log == c.log && v.Policy == c.policy
-	isStillValid := !now.Before(c.from) && (c.until.IsZero() || now.Before(c.until))
+	isStillValid := !now.Before(c.validFrom) && (c.validUntil.IsZero() || now.Before(c.validUntil))
 	if isSameView && isStillValid {
 		return c.members
 	}
+
 	inForce, until := v.Policy.Members(v.Log, now)
 	rules := policy.Compile(v.Policy, inForce)
-	out := &dispatch.Members{Members: membersOf(v.Log, now), Known: map[[32]byte]string{}}
+	out := &dispatch.Members{Members: activeMembers(v.Log, now), Known: map[[32]byte]string{}}
 	out.Machines = slices.Values(slices.Collect(out.Machines))
 	out.MayRun = func(technician string, node identity.NodeID, user string) bool {
 		return rules.Verb(technician, node, policy.Run, user).Allowed
@@ -140,10 +151,11 @@ func (c *jobMembers) now() *dispatch.Members {
 	for _, t := range v.Log.Technicians() {
 		out.Known[[32]byte(t.Key)] = t.Name
 	}
+
 	c.members = out
 	c.log = v.Log
 	c.policy = v.Policy
-	c.from = now
-	c.until = until
+	c.validFrom = now
+	c.validUntil = until
 	return out
 }

@@ -34,7 +34,7 @@ func TestJobScope(t *testing.T) {
 
 		{All: true, Filter: `("a" in device.tags) || (device.site == "b") || (device.online)`}: {"tag:a", "site:b", "device.online"},
 	} {
-		got, err := scopeOf(&jobv1.Scope{}, saved, words, nil)
+		got, err := buildScope(&jobv1.Scope{}, saved, words, nil)
 		if err == nil {
 			_, err = search.Compile(got.GetFilter())
 		}
@@ -42,7 +42,7 @@ func TestJobScope(t *testing.T) {
 			t.Errorf("%q: %v, %v; want %v", words, got, err, want)
 		}
 	}
-	if _, err := scopeOf(&jobv1.Scope{}, saved, []string{"loose"}, nil); fault.KindOf(err) != fault.Invalid {
+	if _, err := buildScope(&jobv1.Scope{}, saved, []string{"loose"}, nil); fault.KindOf(err) != fault.Invalid {
 		t.Errorf("free text: %v", err)
 	}
 }

@@ -27,7 +27,7 @@ import (
 	"warren/node/view"
 )
 
-// Jobs is the feature on one member. The zero value is ready for Feature.
+// Jobs is the state of the jobs feature on one member. Feature may be called on the zero value.
 type Jobs struct {
 	// Agentless may be nil.
 	Agentless Agentless
@@ -46,20 +46,21 @@ type Jobs struct {
 	actions     func() []job.Action
 
 	runner *runner.Runner
-	// ownRunner is how this node reaches that runner.
-	ownRunner *peertls.Pipe
-	// direct are the jobs that this node hands out itself.
+	// runnerPipe connects this node to its own runner.
+	runnerPipe *peertls.Pipe
+	// direct holds the jobs that this node hands to machines itself, without a controller.
 	direct *direct.Table
 
-	// These are nil but on controllers.
+	// The following fields are set only on controllers.
 	dispatcher *dispatch.Dispatcher
 	results    *results.Store
 	packages   *update.Store
-	// packageMissed wakes copyPublished.
+	// packageMissed wakes copyPublishedPackages when a download asks for a package that is not
+	// here.
 	packageMissed chan struct{}
 }
 
-// Feature is what jobs add to a node.
+// Feature returns the parts, routes and hooks that jobs add to a node.
 func (js *Jobs) Feature() host.Feature {
 	return host.Feature{
 		Open: js.open, Parts: js.parts, Local: js.localRoutes, Controller: js.controllerRoutes,
@@ -77,12 +78,12 @@ func (js *Jobs) Feature() host.Feature {
 				return js.results.DeliverPolled(ctx, batch)
 			},
 		}},
-		Actions:  actions,
+		Actions:  builtinActions,
 		Helper:   runHelper,
 		Download: js.openPublished,
 
-		Offboarding: host.Offboarding{Replaced: js.jobsOfReplaced, Stage: host.AfterPolicy, Left: js.listProposalsOf},
-		Renaming:    js.jobsNaming, RenamingUnfiltered: js.allJobsNaming,
+		Offboarding: host.Offboarding{Replaced: js.jobsToMove, Stage: host.AfterPolicy, Left: js.listProposalsOf},
+		Renaming:    js.jobsBrokenByRename, RenamingUnfiltered: js.allJobsBrokenByRename,
 	}
 }
 
@@ -96,8 +97,9 @@ func (js *Jobs) open(h host.Host) {
 	js.controllers = h.Controllers
 	js.activity = h.Activity
 	js.actions = h.Features.Actions
+
 	js.runner = js.openRunner(h.Outbox)
-	js.ownRunner = peertls.NewPipe()
+	js.runnerPipe = peertls.NewPipe()
 	js.direct = direct.NewTable(h.Machine.Files.Dir().Fleet("direct-jobs"), h.Machine.Log)
 	if h.Controller != nil {
 		js.openDispatch(h.Controller)
@@ -111,9 +113,9 @@ func (js *Jobs) parts() ([]host.Part, error) {
 			js.runner.Recheck()
 			return nil
 		}, Optional: true},
-		{Name: "own jobs", Run: js.serveSelf},
+		{Name: "own jobs", Run: js.serveOwnRunner},
 		{Name: "job results", On: host.OnController, Run: js.results.Run, Optional: true},
-		{Name: "published packages", On: host.OnController, Run: js.copyPublished, Optional: true},
+		{Name: "published packages", On: host.OnController, Run: js.copyPublishedPackages, Optional: true},
 		{Name: "dispatch", On: host.OnLeader, Run: func(ctx context.Context) error {
 			js.dispatcher.Lead(ctx)
 			return nil
@@ -122,21 +124,24 @@ func (js *Jobs) parts() ([]host.Part, error) {
 }
 
 func (js *Jobs) localRoutes(l host.Local) []host.Route {
-	starters := l.Options(jobv1connect.ScriptServiceListProcedure, jobv1connect.ScriptServiceGetProcedure, jobv1connect.ScriptServiceHistoryProcedure)
+	// The starter scripts can be read before this machine has joined a mesh.
+	scriptOptions := l.Options(jobv1connect.ScriptServiceListProcedure, jobv1connect.ScriptServiceGetProcedure, jobv1connect.ScriptServiceHistoryProcedure)
 	return []host.Route{
 		host.Service(rpc.Service(jobv1connect.RegisterRunServiceHandler).Handler(runService{js}, l.Options())),
 		host.Service(rpc.Service(jobv1connect.RegisterJobServiceHandler).Handler(jobService{js}, l.Options())),
 		host.Service(rpc.Service(jobv1connect.RegisterProposalServiceHandler).Handler(proposalService{js}, l.Options())),
 		host.Service(rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(packageService{js}, l.Options())),
 		host.Service(rpc.Service(jobv1connect.RegisterReleaseServiceHandler).Handler(releaseService{js}, l.Options())),
-		host.Service(rpc.Service(jobv1connect.RegisterScriptServiceHandler).Handler(scriptService{js, l.Joined}, starters)),
+		host.Service(rpc.Service(jobv1connect.RegisterScriptServiceHandler).Handler(scriptService{js, l.Joined}, scriptOptions)),
 		host.Service(rpc.Service(jobv1connect.RegisterPatchServiceHandler).Handler(patchService{js}, l.Options())),
 		host.Service(rpc.Service(jobv1connect.RegisterWakeServiceHandler).Handler(wakeService{js}, l.Options())),
 	}
 }
 
-func runHelper(args []string, actions func() []job.Action) (code int, ours bool) {
-	if code, ours := runner.RunHelper(args, actions); ours {
+// runHelper runs this process as a helper of the runner or of an update, and returns its exit code.
+// isHelper is false if args ask for neither.
+func runHelper(args []string, actions func() []job.Action) (code int, isHelper bool) {
+	if code, isHelper := runner.RunHelper(args, actions); isHelper {
 		return code, true
 	}
 	return update.RunHelper(args, nodeToUpdate)

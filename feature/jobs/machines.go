@@ -20,18 +20,21 @@ import (
 	"warren/node/fault"
 )
 
-// A machine's list of jobs is read up to these bounds.
+// maxHeldRuns and maxHeldBytes limit how much ListHeld reads of a machine's list of jobs.
 const maxHeldRuns, maxHeldBytes = 100_000, 16 << 20
 
-// machines implements dispatch.Machines, with a connection for each call.
-type machines struct{ jobs *Jobs }
+// machineClient implements dispatch.Machines. It opens a new connection for each call.
+type machineClient struct{ jobs *Jobs }
 
-func (m machines) call(ctx context.Context, node identity.NodeID, do func(jobv1connect.RunnerServiceClient) error) error {
+// callRunner connects to the runner of a machine and calls do with it. It turns the errors that a
+// retry cannot mend into a dispatch.RefusedError.
+func (m machineClient) callRunner(ctx context.Context, node identity.NodeID, do func(jobv1connect.RunnerServiceClient) error) error {
 	runner, err := m.jobs.linkRunner(ctx, node, &direct.Links{})
 	if err != nil {
 		return fmt.Errorf("%w: %w", dispatch.ErrUnreached, err)
 	}
 	defer runner.Close()
+
 	switch err = do(runner); {
 	case connect.CodeOf(err) == connect.CodeUnimplemented:
 		return &dispatch.RefusedError{Reason: "it does not serve the call for this job", Hint: "upgrade warren on that machine"}
@@ -44,13 +47,14 @@ func (m machines) call(ctx context.Context, node identity.NodeID, do func(jobv1c
 }
 
 // Submit implements dispatch.Machines.
-func (m machines) Submit(ctx context.Context, node identity.NodeID, req *jobv1.SubmitRequest) (result *jobv1.Result, err error) {
-	err = m.call(ctx, node, func(c jobv1connect.RunnerServiceClient) error {
+func (m machineClient) Submit(ctx context.Context, node identity.NodeID, req *jobv1.SubmitRequest) (result *jobv1.Result, err error) {
+	err = m.callRunner(ctx, node, func(c jobv1connect.RunnerServiceClient) error {
 		updates, err := rpc.Open(c.Submit(ctx, req))
 		if err != nil {
 			return err
 		}
 		defer updates.Close()
+
 		if !updates.Receive() {
 			return cmp.Or(updates.Err(), io.ErrUnexpectedEOF)
 		}
@@ -61,8 +65,8 @@ func (m machines) Submit(ctx context.Context, node identity.NodeID, req *jobv1.S
 }
 
 // SubmitMany implements dispatch.Machines.
-func (m machines) SubmitMany(ctx context.Context, node identity.NodeID, req *jobv1.SubmitManyRequest) (results []*jobv1.Result, err error) {
-	err = m.call(ctx, node, func(c jobv1connect.RunnerServiceClient) error {
+func (m machineClient) SubmitMany(ctx context.Context, node identity.NodeID, req *jobv1.SubmitManyRequest) (results []*jobv1.Result, err error) {
+	err = m.callRunner(ctx, node, func(c jobv1connect.RunnerServiceClient) error {
 		answer, err := c.SubmitMany(ctx, req)
 		results = answer.GetResults()
 		return err
@@ -71,41 +75,43 @@ func (m machines) SubmitMany(ctx context.Context, node identity.NodeID, req *job
 }
 
 // Cancel implements dispatch.Machines.
-func (m machines) Cancel(ctx context.Context, node identity.NodeID, cancellation *warrenv1.Statement) error {
-	return m.call(ctx, node, func(c jobv1connect.RunnerServiceClient) error {
+func (m machineClient) Cancel(ctx context.Context, node identity.NodeID, cancellation *warrenv1.Statement) error {
+	return m.callRunner(ctx, node, func(c jobv1connect.RunnerServiceClient) error {
 		_, err := c.Cancel(ctx, &jobv1.CancelRunsRequest{Cancellation: cancellation})
 		return err
 	})
 }
 
 // Withdraw implements dispatch.Machines.
-func (m machines) Withdraw(ctx context.Context, node identity.NodeID, ids ...job.ID) error {
+func (m machineClient) Withdraw(ctx context.Context, node identity.NodeID, ids ...job.ID) error {
 	req := &jobv1.WithdrawRequest{Id: ids[0][:]}
 	for _, id := range ids[1:] {
 		req.More = append(req.More, id[:])
 	}
-	return m.call(ctx, node, func(c jobv1connect.RunnerServiceClient) error {
+	return m.callRunner(ctx, node, func(c jobv1connect.RunnerServiceClient) error {
 		_, err := c.Withdraw(ctx, req)
 		return err
 	})
 }
 
 // ListHeld implements dispatch.Machines.
-func (m machines) ListHeld(ctx context.Context, node identity.NodeID) (*jobv1.HeldJobs, error) {
+func (m machineClient) ListHeld(ctx context.Context, node identity.NodeID) (*jobv1.HeldJobs, error) {
 	held := &jobv1.HeldJobs{}
-	err := m.call(ctx, node, func(c jobv1connect.RunnerServiceClient) error {
+	err := m.callRunner(ctx, node, func(c jobv1connect.RunnerServiceClient) error {
 		parts, err := rpc.Open(c.ListHeld(ctx, &jobv1.ListHeldRequest{}))
 		if err != nil {
 			return err
 		}
 		defer parts.Close()
 
-		// An empty run takes two bytes on the wire, but as much memory as any other.
+		// The runs are counted too, because an empty run takes only two bytes on the wire, but as
+		// much memory as any other.
 		for size := 0; size < maxHeldBytes && len(held.GetRuns())+len(held.GetEnded()) < maxHeldRuns && parts.Receive(); {
 			size += proto.Size(parts.Msg())
 			proto.Merge(held, parts.Msg())
 		}
 		return parts.Err()
 	})
+
 	return held, err
 }

@@ -10,16 +10,17 @@ import (
 	"warren/fleet/job"
 )
 
-// membersOf are the people in force at now, which leaves out service accounts, and the machines that
-// can run jobs. Those are listed only once they are iterated: a machine that checks a job for
-// itself does not need them.
-func membersOf(log *trust.Log, now time.Time) job.Members {
+// activeMembers returns the technicians who have access at the time now, without service accounts,
+// and the machines that can run jobs. The list of machines is built on first use, because a machine
+// that checks a job for itself does not need it.
+func activeMembers(log *trust.Log, now time.Time) job.Members {
 	members := job.Members{Mesh: log.Mesh()}
 	for _, t := range log.Technicians() {
 		if policy.Admits(log, t, now) && !t.ServiceAccount {
 			members.Technicians = append(members.Technicians, job.Technician{Key: t.Key, Name: t.Name, Node: t.Node, Admin: t.Admin})
 		}
 	}
+
 	devices := sync.OnceValue(func() []policy.Device {
 		inForce, _ := policy.Members(log, now)
 		return inForce.Devices

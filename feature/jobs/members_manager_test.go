@@ -25,7 +25,7 @@ func TestEscalation8DummiesSaveNoSecondSignature(t *testing.T) {
 		}
 	}
 	needsSecond := func(author string) bool {
-		return membersOf(log, statetest.Epoch.Add(time.Hour)).NeedsSecond(&jobv1.Manifest{Author: public(author), TargetCount: 11})
+		return activeMembers(log, statetest.Epoch.Add(time.Hour)).NeedsSecond(&jobv1.Manifest{Author: public(author), TargetCount: 11})
 	}
 	grow(admin.Technician(log, "jo", 1))
 	grow(admin.Append(log, &warrenv1.TechnicianRecord{Name: "ben", Key: public("ben"), Admin: true, Node: make([]byte, 16)}))

@@ -18,7 +18,7 @@ func TestADeviceRefusesAServiceAccountsJobUnderAnyPolicy(t *testing.T) {
 		t.Fatal(err)
 	}
 	now := statetest.Epoch.Add(time.Hour)
-	device := job.Plan{Members: membersOf(log, now), Authorise: func(ed25519.PublicKey, string) error { return nil }}
+	device := job.Plan{Members: activeMembers(log, now), Authorise: func(ed25519.PublicKey, string) error { return nil }}
 
 	for signer, want := range map[string]error{"founder": nil, "bot": job.ErrStranger} {
 		mesh := log.Mesh()

@@ -17,11 +17,11 @@ import (
 	"warren/node/directory"
 )
 
-// readsPlace finds the fields by which an expression selects a customer or a site.
-var readsPlace = regexp.MustCompile(`\bdevice\s*\.\s*(customer|site)\b`)
+// customerOrSiteField matches a search expression that uses a device's customer or site.
+var customerOrSiteField = regexp.MustCompile(`\bdevice\s*\.\s*(customer|site)\b`)
 
-// namedCustomers returns the codes of the customers of those devices whose customer or site a
-// selector names. saved has the queries of the saved searches.
+// namedCustomers maps the ID of each device that a selector picks by customer or site to the code
+// of the device's customer. saved maps the names of saved searches to their queries.
 func namedCustomers(words []string, saved map[string]string, devices []trust.Device) map[identity.NodeID]string {
 	var groups fleet.Groups
 	byExpression := false
@@ -34,10 +34,11 @@ func namedCustomers(words []string, saved map[string]string, devices []trust.Dev
 			groups.Sites = append(groups.Sites, site)
 		} else if customer, ok := strings.CutPrefix(query, "customer:"); ok {
 			groups.Customers = append(groups.Customers, customer)
-		} else if search.IsExpression(query) && readsPlace.MatchString(query) {
+		} else if search.IsExpression(query) && customerOrSiteField.MatchString(query) {
 			byExpression = true
 		}
 	}
+
 	customers := map[identity.NodeID]string{}
 	for _, d := range devices {
 		if d.Customer != "" && (byExpression || groups.Match(nil, d.Site, d.Customer)) {
@@ -47,33 +48,35 @@ func namedCustomers(words []string, saved map[string]string, devices []trust.Dev
 	return customers
 }
 
-// move is a machine before and after it gets another customer.
-type move struct {
+// customerMove describes a machine before and after it moves to another customer.
+type customerMove struct {
 	name, role    string
 	before, after job.Machine
 }
 
-// stops reports whether the move ends a job on the machine. code is the customer code of the job's
-// Target.
-func (m move) stops(ctx context.Context, j *heldJob, code string) bool {
-	work := j.shown.GetWork()
+// stopsJob reports whether the move ends a job on the machine. requiredCustomer is the code of the
+// customer to which the job restricts this machine, or "" for none.
+func (m customerMove) stopsJob(ctx context.Context, j *verifiedJob, requiredCustomer string) bool {
+	work := j.response.GetWork()
 	scope := j.GetScope()
 	runsOn := func(machine job.Machine) bool {
-		return job.Belongs(machine.Customer, code) && job.RunsFor(work, machine.Customer) &&
+		return job.Belongs(machine.Customer, requiredCustomer) && job.RunsFor(work, machine.Customer) &&
 			(scope == nil || machine.In(scope) && m.mayMatch(ctx, scope.GetFilter(), machine))
 	}
 	return runsOn(m.before) && !runsOn(m.after)
 }
 
-// mayMatch reports whether a machine can match a filter, as far as its record decides that.
-func (m move) mayMatch(ctx context.Context, filter string, machine job.Machine) bool {
-	if !readsPlace.MatchString(filter) {
+// mayMatch reports whether a machine can match a filter, judging only by the machine's record. If
+// in doubt, it returns true.
+func (m customerMove) mayMatch(ctx context.Context, filter string, machine job.Machine) bool {
+	if !customerOrSiteField.MatchString(filter) {
 		return true
 	}
 	query, err := search.Compile(filter)
 	if err != nil {
 		return true
 	}
+
 	record := &fleetv1.DeviceRecord{Id: machine.ID.String(), Name: m.name, Role: m.role, Tags: machine.Tags, Site: machine.Site, Customer: machine.Customer}
 	verdicts, err := query.Match(ctx, search.Device{Record: record})
 	return err != nil || verdicts[0] != search.No
@@ -85,38 +88,41 @@ func (s jobService) PreviewMove(ctx context.Context, req *jobv1.PreviewMoveReque
 	if err := js.caller.Reader(ctx); err != nil {
 		return nil, err
 	}
-	moves, err := js.movesOf(req.GetMachines())
+	moves, err := js.resolveMoves(req.GetMachines())
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, stop := context.WithTimeout(ctx, directory.RequiredWait)
 	defer stop()
-	stored, err := js.allJobs(ctx, js.jobStore())
+	stored, err := js.listAllJobs(ctx, js.jobStore())
 	if err != nil {
 		return nil, err
 	}
+
 	out := &jobv1.PreviewMoveResponse{}
-	for _, one := range stored.GetJobs() {
-		listed, _, err := js.verifyJob(one)
+	for _, storedJob := range stored.GetJobs() {
+		listed, _, err := js.verifyJob(storedJob)
 		if err != nil {
 			return nil, err
 		}
 		if listed.GetDirect() || dispatch.Ended(listed.GetState()) {
 			continue
 		}
-		j, err := js.heldJob(ctx, &jobv1.GetJobRequest{Job: listed.GetId()})
+
+		j, err := js.fetchJob(ctx, &jobv1.GetJobRequest{Job: listed.GetId()})
 		if err != nil {
 			return nil, err
 		}
-		if devices := stoppedOn(ctx, j, moves); len(devices) > 0 {
-			out.Jobs = append(out.Jobs, &jobv1.StoppedJob{Job: j.shown.GetJob(), Devices: devices})
+		if devices := machinesLosingJob(ctx, j, moves); len(devices) > 0 {
+			out.Jobs = append(out.Jobs, &jobv1.StoppedJob{Job: j.response.GetJob(), Devices: devices})
 		}
 	}
 	return out, nil
 }
 
-func (js *Jobs) movesOf(machines []*jobv1.MovedMachine) ([]move, error) {
-	var moves []move
+func (js *Jobs) resolveMoves(machines []*jobv1.MovedMachine) ([]customerMove, error) {
+	var moves []customerMove
 	for _, m := range machines {
 		d, err := js.devices.Live(m.GetNode())
 		if err != nil {
@@ -128,25 +134,26 @@ func (js *Jobs) movesOf(machines []*jobv1.MovedMachine) ([]move, error) {
 		if m.Site != nil {
 			after.Site = m.GetSite()
 		}
-		moves = append(moves, move{d.Name, d.Role(), before, after})
+		moves = append(moves, customerMove{d.Name, d.Role(), before, after})
 	}
 	return moves, nil
 }
 
-// stoppedOn names the machines on which the moves end a job.
-func stoppedOn(ctx context.Context, j *heldJob, moves []move) (names []string) {
-	over := map[string]bool{}
-	for _, r := range j.shown.GetResults() {
-		over[r.GetNode()] = job.Over(r.GetState()) && !job.Lasting(j.Manifest)
+// machinesLosingJob returns the names of the machines on which the moves end a job.
+func machinesLosingJob(ctx context.Context, j *verifiedJob, moves []customerMove) (names []string) {
+	finished := map[string]bool{}
+	for _, r := range j.response.GetResults() {
+		finished[r.GetNode()] = job.Over(r.GetState()) && !job.Lasting(j.Manifest)
 	}
+
 	for _, m := range moves {
 		id := m.before.ID
-		targeted := j.GetScope() != nil || j.whole != nil && slices.Contains(j.whole.Targets, id)
-		var code string
-		if j.whole != nil {
-			code = j.whole.Customers[id]
+		targeted := j.GetScope() != nil || j.full != nil && slices.Contains(j.full.Targets, id)
+		var requiredCustomer string
+		if j.full != nil {
+			requiredCustomer = j.full.Customers[id]
 		}
-		if targeted && !over[id.String()] && m.stops(ctx, j, code) {
+		if targeted && !finished[id.String()] && m.stopsJob(ctx, j, requiredCustomer) {
 			names = append(names, m.name)
 		}
 	}

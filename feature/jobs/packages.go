@@ -14,13 +14,14 @@ import (
 	"warren/node/fault"
 )
 
-// packageService passes warren's own packages on to the controllers, and from them.
+// packageService forwards uploads and downloads of warren's own packages to the controllers.
 type packageService struct{ jobs *Jobs }
 
-// Packages reads from the controllers' stores, once the feature is open.
+// Packages returns a client that reads from the controllers' package stores. It may be used once
+// the feature is open.
 func (js *Jobs) Packages() jobv1connect.PackageServiceClient { return packageService{js} }
 
-func (js *Jobs) packagesOn(id identity.NodeID) jobv1connect.PackageServiceClient {
+func (js *Jobs) packageClient(id identity.NodeID) jobv1connect.PackageServiceClient {
 	return jobv1connect.NewPackageServiceClient(rpc.Client(&http.Client{Transport: js.controllers.To(id)}, controller.URL, client.Options()...))
 }
 
@@ -33,26 +34,28 @@ func (s packageService) Write(ctx context.Context, req *jobv1.WritePackageReques
 	if err != nil || !slices.Contains(s.jobs.controllers.Controllers(), id) {
 		return nil, fault.New(fault.NotFound, "%.40q is not a controller", req.GetController()).Try("warren controllers")
 	}
-	return s.jobs.packagesOn(id).Write(ctx, req)
+	return s.jobs.packageClient(id).Write(ctx, req)
 }
 
-// Read implements PackageService. A package is not found only if all controllers say so.
+// Read implements PackageService. It asks one controller after another, and returns NotFound only
+// if all of them lack the package.
 func (s packageService) Read(ctx context.Context, req *jobv1.ReadPackageRequest) (*jobv1.ReadPackageResponse, error) {
-	var missing, silent error
+	var notFoundErr, noAnswerErr error
 	all := s.jobs.controllers.Controllers()
 	for i := range all {
-		r, err := s.jobs.packagesOn(all[(i+int(req.GetSkip()&0xff))%len(all)]).Read(ctx, req)
+		r, err := s.jobs.packageClient(all[(i+int(req.GetSkip()&0xff))%len(all)]).Read(ctx, req)
 		switch kind := fault.KindOf(err); {
 		case err == nil, kind == fault.Invalid:
 			return r, err
 		case kind == fault.NotFound:
-			missing = err
+			notFoundErr = err
 		default:
-			silent = err
+			noAnswerErr = err
 		}
 	}
-	if silent == nil && missing != nil {
-		return nil, missing
+
+	if noAnswerErr == nil && notFoundErr != nil {
+		return nil, notFoundErr
 	}
-	return nil, client.Unanswered(silent)
+	return nil, client.Unanswered(noAnswerErr)
 }

@@ -10,27 +10,30 @@ import (
 	"warren/mesh/identity"
 )
 
-// passwordsOf finds the settings that any of the sensors marks as a password. The pollers that
-// may read those come from the signed sources.
-func passwordsOf(w *jobv1.Work, sensors []job.Agentless, log *trust.Log) job.Passwords {
+// sensorPasswords returns the names of the settings that any of the sensors marks as a password,
+// and the keys of the pollers that may read those passwords. The pollers come from the signed
+// sources. The result is empty unless the work changes settings of sensors.
+func sensorPasswords(w *jobv1.Work, sensors []job.Agentless, log *trust.Log) job.Passwords {
 	var p job.Passwords
 	if w.GetAction().GetName() != job.SensorSet {
 		return p
 	}
-	keys := map[string]bool{}
-	pollers := map[identity.NodeID]bool{}
+
+	seenSettings := map[string]bool{}
+	seenPollers := map[identity.NodeID]bool{}
 	for _, sensor := range sensors {
 		for _, setting := range sensor.Inventory.GetSensor().GetSettings() {
-			if setting.GetReported() == source.SecretValue && !keys[setting.GetName()] {
-				keys[setting.GetName()] = true
+			if setting.GetReported() == source.SecretValue && !seenSettings[setting.GetName()] {
+				seenSettings[setting.GetName()] = true
 				p.Keys = append(p.Keys, strings.ToLower(setting.GetName()))
 			}
 		}
+
 		for _, id := range sensor.Pollers {
-			if pollers[id] {
+			if seenPollers[id] {
 				continue
 			}
-			pollers[id] = true
+			seenPollers[id] = true
 			if poller, ok := log.Device(id); ok {
 				p.Pollers = append(p.Pollers, poller.Key)
 			}

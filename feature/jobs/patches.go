@@ -13,7 +13,7 @@ import (
 	"warren/node/controller"
 )
 
-// patchService tells which updates wait, and what jobs have installed.
+// patchService reports which updates are pending, and which ones jobs have installed.
 type patchService struct{ jobs *Jobs }
 
 // Pending implements PatchService.
@@ -45,18 +45,20 @@ func (s patchService) Count(ctx context.Context, req *jobv1.PendingPatchesReques
 func (s patchService) findMachines(ctx context.Context, req *jobv1.PendingPatchesRequest) (*fleetv1.SearchResponse, error) {
 	search := &fleetv1.SearchRequest{Selector: req.GetSelector(), WithoutMany: true}
 	if code := req.GetCustomer(); code != "" {
-		// A further word of the selector would add machines, whereas a query narrows them.
+		// The customer goes into the query, which narrows the result. As a word of the selector it
+		// would add machines.
 		search.Query = "customer:" + identity.CustomerCode(code)
 	}
 	return s.jobs.devices.Search(ctx, search)
 }
 
-// Log implements PatchService. Without a selector it has revoked machines too.
+// Log implements PatchService. Without a selector, the log includes revoked machines.
 func (s patchService) Log(ctx context.Context, req *jobv1.PatchLogRequest) (*jobv1.PatchLog, error) {
 	found, err := s.jobs.devices.Search(ctx, &fleetv1.SearchRequest{Selector: req.GetSelector(), RecordsOnly: true})
 	if err != nil {
 		return nil, err
 	}
+
 	var machines []*fleetv1.DeviceRecord
 	for _, hit := range found.GetHits() {
 		if hit.GetRecord().GetRole() != client.RoleClient {

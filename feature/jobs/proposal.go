@@ -33,18 +33,20 @@ const (
 // proposalService implements ProposalService. consensus/document has the rules that controllers enforce.
 type proposalService struct{ jobs *Jobs }
 
-// proposal is a verified request, with its decision.
+// proposal is a job that its author asks somebody else to approve and sign. It is stored as two
+// documents, which have been verified: the request, and the decision on it.
 type proposal struct {
 	*jobv1.ProposedJob
 	request *fleetv1.DocumentVersion
-	// decided and decision are nil until somebody has decided.
-	decided  *fleetv1.DocumentVersion
-	decision *jobv1.ProposalDecision
-	// readAt is the controller's clock when it was read.
+	// decisionDoc is the decision's document, and decision is its decoded body. Both are nil until
+	// somebody has decided.
+	decisionDoc *fleetv1.DocumentVersion
+	decision    *jobv1.ProposalDecision
+	// readAt is the controller's time when the proposal was read.
 	readAt time.Time
 }
 
-// digest covers who has proposed what, and for which customer.
+// digest returns a hash of the proposal's ID, author, customer and content.
 func (p proposal) digest() []byte {
 	r := p.request
 	sum := sha256.Sum256(fmt.Appendf(nil, "warren request %q %x %q %x", r.GetName(), r.GetAuthorKey(), r.GetCustomer(), sha256.Sum256(r.GetBody())))
@@ -67,9 +69,10 @@ func (p proposal) state() string {
 	return proposalExpired
 }
 
-// readProposals returns those that the caller may read and that are at most maxAge old, unless that is 0.
-// hidden has the names of the others whose customer the caller sees.
-func (js *Jobs) readProposals(ctx context.Context, maxAge time.Duration) (all []proposal, hidden []string, _ error) {
+// readProposals returns the proposals that the caller may read and that are at most maxAge old. A
+// maxAge of 0 means any age. hiddenIDs lists the proposals that the caller may not read, but whose
+// customer the caller sees.
+func (js *Jobs) readProposals(ctx context.Context, maxAge time.Duration) (all []proposal, hiddenIDs []string, _ error) {
 	requests, err := js.documents.ReadRecent(ctx, document.Request, maxAge)
 	if err != nil || len(requests.Versions) == 0 {
 		return nil, requests.TakenNames, err
@@ -84,7 +87,7 @@ func (js *Jobs) readProposals(ctx context.Context, maxAge time.Duration) (all []
 		decisionByName[v.GetName()] = v
 	}
 	for _, v := range requests.Versions {
-		p, err := openProposal(v, decisionByName[v.GetName()], requests.Now)
+		p, err := decodeProposal(v, decisionByName[v.GetName()], requests.Now)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -93,8 +96,8 @@ func (js *Jobs) readProposals(ctx context.Context, maxAge time.Duration) (all []
 	return all, requests.TakenNames, nil
 }
 
-// readProposal returns the proposal with a whole id. Its request is nil if the caller is shown none, and
-// hidden then says whether there is one.
+// readProposal returns the proposal with the given full ID. If the caller can see no such proposal,
+// p.request is nil, and hidden reports whether the proposal exists all the same.
 func (js *Jobs) readProposal(ctx context.Context, id string) (p proposal, hidden bool, _ error) {
 	request, err := js.documents.Read(ctx, document.Request, &id)
 	if err != nil || request.InForce() == nil {
@@ -105,17 +108,17 @@ func (js *Jobs) readProposal(ctx context.Context, id string) (p proposal, hidden
 		return p, false, err
 	}
 
-	p, err = openProposal(request.InForce(), decision.InForce(), request.Now)
+	p, err = decodeProposal(request.InForce(), decision.InForce(), request.Now)
 	return p, false, err
 }
 
-// openProposal decodes a request and its decision, which may be nil.
-func openProposal(request, decided *fleetv1.DocumentVersion, now time.Time) (p proposal, err error) {
-	p = proposal{request: request, decided: decided, readAt: now}
+// decodeProposal decodes the documents of a proposal. decisionDoc may be nil.
+func decodeProposal(request, decisionDoc *fleetv1.DocumentVersion, now time.Time) (p proposal, err error) {
+	p = proposal{request: request, decisionDoc: decisionDoc, readAt: now}
 	p.ProposedJob, err = document.ReadRequest(request.GetBody())
-	if err == nil && decided != nil {
+	if err == nil && decisionDoc != nil {
 		p.decision = &jobv1.ProposalDecision{}
-		err = proto.Unmarshal(decided.GetBody(), p.decision)
+		err = proto.Unmarshal(decisionDoc.GetBody(), p.decision)
 	}
 	if err != nil {
 		return p, fault.New(fault.Conflict, "request %.8s cannot be read: %w", request.GetName(), err).Try("again after upgrading this machine")
@@ -123,11 +126,11 @@ func openProposal(request, decided *fleetv1.DocumentVersion, now time.Time) (p p
 	return p, nil
 }
 
-// findProposal returns the proposal whose id is or begins with a word.
-func (js *Jobs) findProposal(ctx context.Context, word string) (proposal, error) {
+// findProposal returns the proposal whose ID equals or begins with idPrefix.
+func (js *Jobs) findProposal(ctx context.Context, idPrefix string) (proposal, error) {
 	const shortestID = 8
-	id := strings.ToLower(word)
-	notFound := fault.New(fault.NotFound, "there is no request %.40q", word).Try("warren pending --requests --all")
+	id := strings.ToLower(idPrefix)
+	notFound := fault.New(fault.NotFound, "there is no request %.40q", idPrefix).Try("warren pending --requests --all")
 	if len(id) < shortestID || !identity.ValidName(id) {
 		return proposal{}, notFound
 	}
@@ -140,9 +143,9 @@ func (js *Jobs) findProposal(ctx context.Context, word string) (proposal, error)
 		for _, p := range all {
 			ids = append(ids, p.request.GetName())
 		}
-		ids = slices.DeleteFunc(ids, func(whole string) bool { return !strings.HasPrefix(whole, id) })
+		ids = slices.DeleteFunc(ids, func(fullID string) bool { return !strings.HasPrefix(fullID, id) })
 		if len(ids) > 1 {
-			return proposal{}, fault.New(fault.Conflict, "%d requests begin with %q", len(ids), word).Try("the whole id, from warren pending --requests --all")
+			return proposal{}, fault.New(fault.Conflict, "%d requests begin with %q", len(ids), idPrefix).Try("the whole id, from warren pending --requests --all")
 		}
 		if len(ids) == 0 {
 			return proposal{}, notFound
@@ -169,7 +172,7 @@ func (js *Jobs) describeProposal(p proposal) *jobv1.Proposal {
 		Id: p.request.GetName(), Kind: "job", State: p.state(), Author: p.request.GetAuthor(), ServiceAccount: author.ServiceAccount,
 		Customer: p.request.GetCustomer(), Reason: job.Reveal(p.GetReason()), Summary: job.Reveal(job.Summary(p.GetSpec().GetWork())),
 		User: job.Reveal(p.GetSpec().GetUser()), Digest: hex.EncodeToString(p.digest()), Created: p.request.GetTime(), Expires: p.openUntil().UnixMilli(),
-		DecidedBy: p.decided.GetAuthor(), Answer: job.Reveal(p.decision.GetAnswer()), Job: p.decision.GetJob(),
+		DecidedBy: p.decisionDoc.GetAuthor(), Answer: job.Reveal(p.decision.GetAnswer()), Job: p.decision.GetJob(),
 	}
 	for _, t := range p.GetTargets() {
 		name := job.Reveal(t.GetName())
@@ -181,8 +184,8 @@ func (js *Jobs) describeProposal(p proposal) *jobv1.Proposal {
 	return out
 }
 
-// describeWhole is describeProposal with all that the job would run.
-func (js *Jobs) describeWhole(p proposal) *jobv1.Proposal {
+// describeInFull is like describeProposal, but includes everything that the job would run.
+func (js *Jobs) describeInFull(p proposal) *jobv1.Proposal {
 	out := js.describeProposal(p)
 	out.Parts = job.Parts(p.GetSpec())
 	return out
@@ -215,10 +218,10 @@ func (s proposalService) Get(ctx context.Context, req *jobv1.GetProposalRequest)
 	if err != nil {
 		return nil, err
 	}
-	return s.jobs.describeWhole(p), nil
+	return s.jobs.describeInFull(p), nil
 }
 
-// listProposalsOf lists the requests of a customer who leaves.
+// listProposalsOf returns the proposals of a customer who is being offboarded, as items to delete.
 func (js *Jobs) listProposalsOf(ctx context.Context, customer host.Customer) (items []host.Item, _ error) {
 	all, _, err := js.readProposals(ctx, 0)
 	for _, p := range all {
@@ -226,17 +229,17 @@ func (js *Jobs) listProposalsOf(ctx context.Context, customer host.Customer) (it
 			continue
 		}
 
-		// The request goes last, so that an interrupted offboarding lists it again.
-		end := func(ctx context.Context) error {
-			if p.decided != nil {
-				if err := js.documents.Deleting(p.decided)(ctx); err != nil {
+		// The request is deleted last, so that an interrupted offboarding lists it again.
+		deleteProposal := func(ctx context.Context) error {
+			if p.decisionDoc != nil {
+				if err := js.documents.Deleting(p.decisionDoc)(ctx); err != nil {
 					return err
 				}
 			}
 			return js.documents.Deleting(p.request)(ctx)
 		}
 		shown := &customerv1.OffboardingItem{Kind: document.Request, Name: p.request.GetName(), Id: p.request.GetName(), Detail: js.describeProposal(p).GetSummary()}
-		items = append(items, host.Item{Shown: shown, End: end})
+		items = append(items, host.Item{Shown: shown, End: deleteProposal})
 	}
 	return items, err
 }

@@ -26,7 +26,8 @@ import (
 )
 
 const (
-	// proposalIDLength is in hexadecimal characters, and maxProposalKey in bytes.
+	// proposalIDLength counts hexadecimal characters. maxProposalKey is the limit, in bytes, of the
+	// key by which a client marks its retries.
 	proposalIDLength = 16
 	maxProposalKey   = 200
 )
@@ -42,25 +43,25 @@ func (s proposalService) Create(ctx context.Context, req *jobv1.CreateProposalRe
 	if err != nil {
 		return nil, err
 	}
-	asked := hashOf(&jobv1.CreateProposalRequest{Spec: spec, Reason: reason})
+	requestHash := hashOf(&jobv1.CreateProposalRequest{Spec: spec, Reason: reason})
 
-	// A retry gets its proposal also if the selector has come to mean something else.
+	// A retry returns the earlier proposal, even if the selector matches other devices by now.
 	if req.GetKey() != "" {
 		earlier, _, err := js.readProposal(ctx, proposalID(author, "key", req.GetKey()))
 		if err != nil {
 			return nil, err
 		}
 		if earlier.request != nil {
-			return js.describeIfAsked(earlier, asked)
+			return js.describeIfSameRequest(earlier, requestHash)
 		}
 	}
 
 	scope := controller.Scopes(js.machine.View.Now(), time.Now()).ScopeOf(author.Name)
-	d, err := js.completeDraft(ctx, &jobDraft{jobs: js, author: author, readable: &scope}, spec, false, js.selectTargets)
+	d, err := js.completeDraft(ctx, &jobDraft{jobs: js, author: author, proposerScope: &scope}, spec, false, js.selectTargets)
 	if err != nil {
 		return nil, err
 	}
-	p, leftOut, err := d.asProposal(spec, reason, asked)
+	p, leftOut, err := d.asProposal(spec, reason, requestHash)
 	if err != nil {
 		return nil, err
 	}
@@ -70,22 +71,24 @@ func (s proposalService) Create(ctx context.Context, req *jobv1.CreateProposalRe
 		}
 	}
 
-	out, err := js.describeIfAsked(p, asked)
+	out, err := js.describeIfSameRequest(p, requestHash)
 	if err == nil {
 		out.LeftOut = leftOut
 	}
 	return out, err
 }
 
-// describeIfAsked describes a proposal, unless it was made for something other than what is asked now.
-func (js *Jobs) describeIfAsked(p proposal, asked []byte) (*jobv1.Proposal, error) {
-	if !bytes.Equal(p.GetAsked(), asked) {
+// describeIfSameRequest describes a proposal. It fails if the proposal was made for another request
+// than the one with requestHash, which means that the key was reused.
+func (js *Jobs) describeIfSameRequest(p proposal, requestHash []byte) (*jobv1.Proposal, error) {
+	if !bytes.Equal(p.GetAsked(), requestHash) {
 		return nil, fault.New(fault.Conflict, "this key was used for request %.8s, which is for another job", p.request.GetName()).Try("a new key for each new request")
 	}
-	return js.describeWhole(p), nil
+	return js.describeInFull(p), nil
 }
 
-// proposedSpec returns the job that a call asks for, and the reason, which may stand in the job's terms.
+// proposedSpec checks a request, and returns the job that it proposes and the reason. If the
+// request has no reason of its own, the reason is taken from the job's terms.
 func proposedSpec(req *jobv1.CreateProposalRequest, author trust.Technician) (spec *jobv1.Spec, reason string, _ error) {
 	spec = cmp.Or(proto.CloneOf(req.GetSpec()), &jobv1.Spec{})
 	spec.Work = cmp.Or(spec.GetWork(), &jobv1.Work{})
@@ -137,17 +140,19 @@ func proposalRefusal(author fleet.Scope, d trust.Device) *fault.Error {
 	return nil
 }
 
-// asProposal returns the draft as a proposal that is not stored yet, and the names of the matches that it leaves out.
-func (d *jobDraft) asProposal(spec *jobv1.Spec, reason string, asked []byte) (_ proposal, leftOut []string, _ error) {
+// asProposal returns the draft as a proposal that is not stored yet. leftOut has the names of the
+// matches that were refused.
+func (d *jobDraft) asProposal(spec *jobv1.Spec, reason string, requestHash []byte) (_ proposal, leftOut []string, _ error) {
 	if d.Passwords.AreIn(d.Work.GetAction()) {
 		return proposal{}, nil, noSecretsError()
 	}
-	if d.preview.GetStops() > 0 { // the approver is shown this in place of a question
+	// The approver is not asked whether to stop virtual machines, but sees this option instead.
+	if d.preview.GetStops() > 0 {
 		action := d.Work.GetAction()
 		action.Options["stop"] = "true"
 	}
 
-	body := &jobv1.ProposedJob{Reason: reason, Asked: asked}
+	body := &jobv1.ProposedJob{Reason: reason, Asked: requestHash}
 	body.Spec = &jobv1.Spec{User: d.Manifest.GetUser(), Work: d.Work, Terms: spec.GetTerms(), Expires: spec.GetExpires()}
 	var customers []string
 	for _, t := range slices.SortedStableFunc(slices.Values(d.matches), func(a, b jobTarget) int { return strings.Compare(a.Name, b.Name) }) {
@@ -176,10 +181,11 @@ func (d *jobDraft) asProposal(spec *jobv1.Spec, reason string, asked []byte) (_ 
 	return proposal{ProposedJob: body, request: request, readAt: now}, leftOut, err
 }
 
-// storeProposal signs a proposal, unless the author has made one with the same key, or has the same one open.
-// It returns whichever is stored.
+// storeProposal signs and stores p, and returns the stored proposal. If the author has already made
+// a proposal with the same key, or has an identical one open, it returns that proposal instead.
 func (js *Jobs) storeProposal(ctx context.Context, p proposal, author trust.Technician, key string) (proposal, error) {
-	// Without a key, the id follows from the content and from how often that has been asked before.
+	// Without a key, the ID is derived from the content and from the number of earlier proposals
+	// with that content.
 	for repetition := 0; ; repetition++ {
 		id := proposalID(author, "key", key)
 		if key == "" {
@@ -200,32 +206,35 @@ func (js *Jobs) storeProposal(ctx context.Context, p proposal, author trust.Tech
 	}
 }
 
-// writeRequest stores a new request. If a call at the same time has stored it, it returns that one.
+// writeRequest stores a new request, and reads it back. If a concurrent call has stored the request
+// first, it returns that call's proposal.
 func (js *Jobs) writeRequest(ctx context.Context, draft document.Draft) (proposal, error) {
-	_, refusal := js.documents.Write(ctx, draft, new(uint64(0)))
-	if refusal != nil && fault.Of(refusal).Reason == "full" {
+	_, writeErr := js.documents.Write(ctx, draft, new(uint64(0)))
+	if writeErr != nil && fault.Of(writeErr).Reason == "full" {
 		return proposal{}, fault.New(fault.Conflict, "there is no room for another request: an author can have %d open, and 4 MiB in 90 days", document.MaxOpenRequests).
 			Because("full").Try("warren pending --requests; if few are open, wait until older ones are forgotten")
 	}
-	if refusal != nil && fault.KindOf(refusal) != fault.Conflict {
-		return proposal{}, refusal
+	if writeErr != nil && fault.KindOf(writeErr) != fault.Conflict {
+		return proposal{}, writeErr
 	}
 
 	stored, _, err := js.readProposal(ctx, draft.Name)
 	if err == nil && stored.request == nil {
-		err = cmp.Or[error](refusal, fault.New(fault.Unavailable, "request %.8s is stored, but cannot be read yet", draft.Name).Try("the same again"))
+		err = cmp.Or[error](writeErr, fault.New(fault.Unavailable, "request %.8s is stored, but cannot be read yet", draft.Name).Try("the same again"))
 	}
 	return stored, err
 }
 
-// proposalID derives an id from an author and from what tells their proposals apart.
+// proposalID derives an ID from an author and from the values that tell the author's proposals
+// apart.
 func proposalID(author trust.Technician, parts ...any) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "warren request id %x %v", author.Key, parts))
 	return hex.EncodeToString(sum[:])[:proposalIDLength]
 }
 
 func hashOf(m proto.Message) []byte {
-	encoded, _ := proto.MarshalOptions{Deterministic: true}.Marshal(m) // its text has come in a message
+	// Marshal cannot fail, because the strings in m have arrived in a valid message.
+	encoded, _ := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	sum := sha256.Sum256(encoded)
 	return sum[:]
 }

@@ -26,9 +26,10 @@ import (
 	"warren/node/fault"
 )
 
-// Approve implements ProposalService. It commits the decision before the job, so that one of two
-// approvers wins. The job's id follows from the request and the approver, so the same call completes
-// an approval that was interrupted between the two, and never makes a second job.
+// Approve implements ProposalService. It stores the decision before the job, so that only one of
+// two concurrent approvers wins. The job's ID is derived from the request and the approver.
+// Repeating the call therefore completes an approval that was interrupted between the two writes,
+// and never makes a second job.
 func (s proposalService) Approve(ctx context.Context, req *jobv1.ApproveProposalRequest) (*jobv1.Proposal, error) {
 	js := s.jobs
 	approver, _, err := js.caller.Person(ctx)
@@ -48,21 +49,23 @@ func (s proposalService) Approve(ctx context.Context, req *jobv1.ApproveProposal
 		return nil, err
 	}
 	if p.decision == nil {
-		if err := js.decide(ctx, &p, approver, &jobv1.ProposalDecision{Job: id.String()}); err != nil {
+		if err := js.storeDecision(ctx, &p, approver, &jobv1.ProposalDecision{Job: id.String()}); err != nil {
 			return nil, err
 		}
 	}
+
 	if _, err := js.storeJob(ctx, d); err != nil {
 		cause := fault.Of(err)
-		if cause.Kind == fault.Conflict && !js.isInterrupted(ctx, p, approver) {
+		if cause.Kind == fault.Conflict && !js.isApprovalInterrupted(ctx, p, approver) {
 			return nil, notOpenError(p)
 		}
 		return nil, fault.New(cause.Kind, "request %.8s is approved, but its job was not created: %s", p.request.GetName(), cause.Message).Try("approve it again")
 	}
-	return js.describeWhole(p), nil
+	return js.describeInFull(p), nil
 }
 
-// checkApprovable returns why a person cannot approve a proposal that they were shown with a digest.
+// checkApprovable returns an error if approver cannot approve p. digest identifies the proposal
+// that the approver was shown.
 func (js *Jobs) checkApprovable(ctx context.Context, p proposal, approver trust.Technician, digest string) error {
 	id := p.request.GetName()
 	proposer, _ := js.machine.Trust().Technician(p.request.GetAuthorKey())
@@ -73,7 +76,7 @@ func (js *Jobs) checkApprovable(ctx context.Context, p proposal, approver trust.
 		return fault.New(fault.Invalid, "an approval needs the digest of what you were shown").Try("warren pending --requests")
 	case !strings.EqualFold(digest, hex.EncodeToString(p.digest())):
 		return fault.New(fault.Conflict, "request %.8s is not what you were shown, so nothing was signed", id).Try("warren approve --request %.8s", id)
-	case p.state() != proposalOpen && !js.isInterrupted(ctx, p, approver):
+	case p.state() != proposalOpen && !js.isApprovalInterrupted(ctx, p, approver):
 		return notOpenError(p)
 	case !policy.Admits(js.machine.Trust(), proposer, time.Now()):
 		return fault.New(fault.Conflict, "the access of %s, who made request %.8s, has ended", proposer.Name, id).Try("warren reject --request %.8s", id)
@@ -81,10 +84,10 @@ func (js *Jobs) checkApprovable(ctx context.Context, p proposal, approver trust.
 	return nil
 }
 
-// isInterrupted reports whether a person has approved a proposal whose job does not exist. That counts only
-// while the proposal could be open, since controllers forget old jobs.
-func (js *Jobs) isInterrupted(ctx context.Context, p proposal, approver trust.Technician) bool {
-	if p.state() != proposalApproved || !bytes.Equal(p.decided.GetAuthorKey(), approver.Key) || !p.readAt.Before(p.openUntil()) {
+// isApprovalInterrupted reports whether approver has approved p, but its job does not exist. It
+// returns false once the proposal would have expired, because controllers forget old jobs.
+func (js *Jobs) isApprovalInterrupted(ctx context.Context, p proposal, approver trust.Technician) bool {
+	if p.state() != proposalApproved || !bytes.Equal(p.decisionDoc.GetAuthorKey(), approver.Key) || !p.readAt.Before(p.openUntil()) {
 		return false
 	}
 	stored, err := js.documents.Read(ctx, document.Job, &p.decision.Job)
@@ -95,18 +98,19 @@ func notOpenError(p proposal) error {
 	if p.decision == nil {
 		return fault.New(fault.Conflict, "request %.8s has expired", p.request.GetName()).Try("ask %s to propose it again", p.request.GetAuthor())
 	}
-	return fault.New(fault.Conflict, "request %.8s was already %s by %s", p.request.GetName(), p.state(), p.decided.GetAuthor()).Try("warren pending --requests --all")
+	return fault.New(fault.Conflict, "request %.8s was already %s by %s", p.request.GetName(), p.state(), p.decisionDoc.GetAuthor()).Try("warren pending --requests --all")
 }
 
 // proposedReason matches the reason that draftProposed gives a job.
 var proposedReason = regexp.MustCompile(`^request [0-9a-f]+ of `)
 
-// draftProposed returns a proposal as the caller's job, which is known to be acceptable, and the id that it will have.
+// draftProposed drafts the proposed job with the caller as its author, and returns the ID that the
+// job will have. It fails if any target is refused or the job cannot be signed.
 func (js *Jobs) draftProposed(ctx context.Context, p proposal) (*jobDraft, job.ID, error) {
 	spec := proto.CloneOf(p.GetSpec())
 	spec.Terms = cmp.Or(spec.GetTerms(), &jobv1.Terms{})
 	spec.Terms.Reason = fmt.Sprintf("request %s of %s", p.request.GetName(), p.request.GetAuthor())
-	d, err := js.draftFor(ctx, spec, false, func(ctx context.Context, _ *jobv1.Spec) (jobSelection, error) { return js.selectProposed(ctx, p) })
+	d, err := js.draftWithSelector(ctx, spec, false, func(ctx context.Context, _ *jobv1.Spec) (jobSelection, error) { return js.selectProposed(ctx, p) })
 	if err != nil {
 		return nil, job.ID{}, err
 	}
@@ -115,35 +119,38 @@ func (js *Jobs) draftProposed(ctx context.Context, p proposal) (*jobDraft, job.I
 	}
 
 	d.Manifest.Nonce = p.digest()[:job.NonceSize]
-	trial, err := d.sign()
+	trial, err := d.signJob()
 	if err != nil {
 		return nil, job.ID{}, err
 	}
 	return d, trial.ID, nil
 }
 
-// selectProposed returns the targets of a proposal. It fails unless all are still what the proposer could name.
+// selectProposed returns the targets of a proposal. It fails if a target has left the mesh, the
+// customer or the proposer's access.
 func (js *Jobs) selectProposed(ctx context.Context, p proposal) (out jobSelection, err error) {
 	code := p.request.GetCustomer()
-	changed := func(name string) error {
+	changedError := func(name string) error {
 		return fault.New(fault.Conflict, "%s has left the mesh, its customer or the proposer's access since request %.8s was made", name, p.request.GetName()).
 			Try("warren reject --request %.8s", p.request.GetName())
 	}
 
 	proposer := controller.Scopes(js.machine.View.Now(), time.Now()).ScopeOf(p.request.GetAuthor())
 	out.customers = map[identity.NodeID]string{}
-	polled := &jobv1.Spec{Work: p.GetSpec().GetWork(), Agentless: true}
+	polledSpec := &jobv1.Spec{Work: p.GetSpec().GetWork(), Agentless: true}
+	// polledNames maps the ID of each device without an agent to its name.
 	polledNames := map[string]string{}
+
 	for _, t := range p.GetTargets() {
 		id, err := identity.ParseNodeID(t.GetId())
 		if err != nil {
-			polled.Selector = append(polled.Selector, t.GetId())
+			polledSpec.Selector = append(polledSpec.Selector, t.GetId())
 			polledNames[t.GetId()] = t.GetName()
 			continue
 		}
 		d, known := js.machine.Shown().Device(id)
 		if !known || d.Revoked || identity.CustomerCode(d.Customer) != code || !proposer.Has(t.GetId()) {
-			return out, changed(js.targetName(id))
+			return out, changedError(js.targetName(id))
 		}
 		out.devices = append(out.devices, d)
 		out.customers[id] = code
@@ -152,18 +159,19 @@ func (js *Jobs) selectProposed(ctx context.Context, p proposal) (out jobSelectio
 		return out, nil
 	}
 
-	// The proposer has written these IDs and names, so each has to give exactly the device that was shown.
-	found, err := js.selectTargets(ctx, polled)
+	// The proposer wrote these IDs and names, so check that each pair selects exactly the device
+	// that the approver was shown.
+	found, err := js.selectTargets(ctx, polledSpec)
 	if err != nil {
 		return out, err
 	}
 	for _, d := range found.polled {
 		if name, listed := polledNames[d.Record.GetId()]; !listed || name != d.Record.GetName() || identity.CustomerCode(d.Record.GetCustomer()) != code {
-			return out, changed(d.Record.GetName())
+			return out, changedError(d.Record.GetName())
 		}
 	}
 	if len(found.polled) != len(polledNames) || len(found.devices) > 0 || !proposer.HasCustomer(code) {
-		return out, changed("a device")
+		return out, changedError("a device")
 	}
 	out.polled = found.polled
 	return out, nil
@@ -191,14 +199,15 @@ func (s proposalService) Reject(ctx context.Context, req *jobv1.RejectProposalRe
 		return nil, notOpenError(p)
 	}
 
-	if err := js.decide(ctx, &p, decider, &jobv1.ProposalDecision{Answer: answer}); err != nil {
+	if err := js.storeDecision(ctx, &p, decider, &jobv1.ProposalDecision{Answer: answer}); err != nil {
 		return nil, err
 	}
-	return js.describeWhole(p), nil
+	return js.describeInFull(p), nil
 }
 
-// decide stores the first decision on a proposal, and enters it in p.
-func (js *Jobs) decide(ctx context.Context, p *proposal, decider trust.Technician, decision *jobv1.ProposalDecision) error {
+// storeDecision stores the decision on a proposal, and records it in p. It fails if there is a
+// decision already.
+func (js *Jobs) storeDecision(ctx context.Context, p *proposal, decider trust.Technician, decision *jobv1.ProposalDecision) error {
 	hash := sha256.Sum256(p.request.GetBody())
 	decision.Request = hash[:]
 	body, err := proto.Marshal(decision)
@@ -206,12 +215,12 @@ func (js *Jobs) decide(ctx context.Context, p *proposal, decider trust.Technicia
 		return err
 	}
 
-	_, refusal := js.documents.Write(ctx, document.Draft{
+	_, writeErr := js.documents.Write(ctx, document.Draft{
 		Kind: document.RequestDecision, Name: p.request.GetName(), Customer: p.request.GetCustomer(), Body: body, Expires: time.UnixMilli(p.request.GetExpires()),
 	}, new(uint64(0)))
-	if refusal == nil {
+	if writeErr == nil {
 		p.decision = decision
-		p.decided = &fleetv1.DocumentVersion{Author: decider.Name, AuthorKey: decider.Key}
+		p.decisionDoc = &fleetv1.DocumentVersion{Author: decider.Name, AuthorKey: decider.Key}
 		return nil
 	}
 
@@ -219,5 +228,5 @@ func (js *Jobs) decide(ctx context.Context, p *proposal, decider trust.Technicia
 	if current, _, err := js.readProposal(ctx, p.request.GetName()); err == nil && current.request != nil && current.state() != proposalOpen {
 		return notOpenError(current)
 	}
-	return refusal
+	return writeErr
 }

@@ -32,6 +32,7 @@ func (s releaseService) Publish(ctx context.Context, req *jobv1.PublishPackagesR
 	if err := update.CheckPublication(req.GetPublication()); err != nil {
 		return nil, fault.New(fault.Invalid, "this cannot be published: %w", err).Try(publishHint)
 	}
+
 	writer.DryRun = req.GetDryRun()
 	if _, err := writer.Write(ctx); err != nil {
 		return nil, err
@@ -45,6 +46,7 @@ func (s releaseService) Unpublish(ctx context.Context, req *jobv1.UnpublishPacka
 	if err != nil {
 		return nil, err
 	}
+
 	writer.DryRun = req.GetDryRun()
 	_, err = writer.Write(ctx)
 	if fault.KindOf(err) == fault.NotFound {
@@ -58,6 +60,7 @@ func (s releaseService) InstallLines(ctx context.Context, req *jobv1.InstallLine
 	if _, err := s.jobs.caller.Who(ctx); err != nil {
 		return nil, err
 	}
+
 	link, err := enrol.ParseLink(req.GetLink())
 	if err != nil {
 		return nil, err
@@ -65,6 +68,7 @@ func (s releaseService) InstallLines(ctx context.Context, req *jobv1.InstallLine
 	if link.Mesh != s.jobs.machine.Mesh {
 		return nil, fault.New(fault.Invalid, "the link is for another mesh").Try("warren invite")
 	}
+
 	publication, err := s.verifiedPublication(ctx)
 	if err != nil {
 		return nil, err
@@ -73,6 +77,7 @@ func (s releaseService) InstallLines(ctx context.Context, req *jobv1.InstallLine
 	if out.GetVersion() == "" {
 		return out, nil
 	}
+
 	var urls []string
 	for _, c := range link.Controllers {
 		urls = append(urls, "https://"+c.Address+landing.DownloadPath)
@@ -84,7 +89,8 @@ func (s releaseService) InstallLines(ctx context.Context, req *jobv1.InstallLine
 	return out, nil
 }
 
-// verifiedPublication returns what an admin in force has signed. It is empty if nothing is published.
+// verifiedPublication returns the list of published packages, which is empty if nothing is
+// published. It fails unless the list's signer is still an admin.
 func (s releaseService) verifiedPublication(ctx context.Context) (*jobv1.Publication, error) {
 	publication := &jobv1.Publication{}
 	stored, err := s.jobs.documents.Read(ctx, document.Packages, new(string))
@@ -92,8 +98,9 @@ func (s releaseService) verifiedPublication(ctx context.Context) (*jobv1.Publica
 	if err != nil || version == nil {
 		return publication, err
 	}
-	// A stolen key and a controller could otherwise choose what new machines run, even after the
-	// key's revocation.
+
+	// Without this check, somebody with a stolen key and a controller could choose the software
+	// that new machines run, even after the key was revoked.
 	author, _ := s.jobs.machine.Trust().TechnicianByName(version.GetAuthor())
 	if version.GetAuthorRevoked() || !author.Admin || !policy.Admits(s.jobs.machine.Trust(), author, time.Now()) {
 		return nil, fault.New(fault.Conflict, "the packages were published by %s, who is no longer an admin", version.GetAuthor()).Try(publishHint)
@@ -122,6 +129,7 @@ func (js *Jobs) openPublished(sum string) (fs.File, error) {
 	if js.packages == nil {
 		return nil, update.ErrNotPublished
 	}
+
 	file, err := js.packages.OpenPublished(sum)
 	if errors.Is(err, fs.ErrNotExist) {
 		select {
@@ -132,10 +140,10 @@ func (js *Jobs) openPublished(sum string) (fs.File, error) {
 	return file, err
 }
 
-// copyPublished gives a controller the packages whose upload it has missed. It looks every minute,
-// and when somebody asks for one that is not there.
-func (js *Jobs) copyPublished(ctx context.Context) error {
-	failing := false
+// copyPublishedPackages fetches from other controllers the published packages that this controller
+// lacks. It checks every minute, and whenever a download asks for a missing package.
+func (js *Jobs) copyPublishedPackages(ctx context.Context) error {
+	wasFailing := false
 	for {
 		select {
 		case <-ctx.Done():
@@ -143,10 +151,11 @@ func (js *Jobs) copyPublished(ctx context.Context) error {
 		case <-js.packageMissed:
 		case <-time.After(time.Minute):
 		}
+
 		err := js.packages.CopyPublished(ctx, packageService{js})
-		if err != nil && !failing && ctx.Err() == nil {
+		if err != nil && !wasFailing && ctx.Err() == nil {
 			js.machine.Log.Warn("published packages were not copied", "err", err)
 		}
-		failing = err != nil
+		wasFailing = err != nil
 	}
 }

@@ -8,9 +8,10 @@ import (
 	"warren/node/fault"
 )
 
-// maxRelease bounds the packages of one version.
-const maxRelease = 32
+// maxReleasePackages is the largest number of packages that one version may have.
+const maxReleasePackages = 32
 
+// releaseService describes and publishes the packages of a warren release.
 type releaseService struct{ jobs *Jobs }
 
 // Describe implements ReleaseService.
@@ -19,9 +20,10 @@ func (s releaseService) Describe(ctx context.Context, req *jobv1.DescribeRelease
 	if _, err := s.jobs.caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
-	if n := len(req.GetPackages()); n == 0 || n > maxRelease {
-		return nil, fault.New(fault.Invalid, "an update takes 1 to %d packages", maxRelease).Try(hint)
+	if n := len(req.GetPackages()); n == 0 || n > maxReleasePackages {
+		return nil, fault.New(fault.Invalid, "an update takes 1 to %d packages", maxReleasePackages).Try(hint)
 	}
+
 	var all []update.Package
 	for sum, size := range req.GetPackages() {
 		p, err := update.InspectStored(ctx, packageService(s), sum, size)
@@ -32,6 +34,7 @@ func (s releaseService) Describe(ctx context.Context, req *jobv1.DescribeRelease
 		}
 		all = append(all, p)
 	}
+
 	action, err := update.Request(all, false)
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err).Try(hint)

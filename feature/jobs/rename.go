@@ -10,25 +10,27 @@ import (
 	"warren/node/records"
 )
 
-// jobsNaming lists the standing jobs that would lose machines by a rename. None can follow, since a job
-// runs with its author's rights and may need a second signature.
-func (js *Jobs) jobsNaming(ctx context.Context, r records.Rename) ([]records.Dependent, error) {
-	return js.jobsNamingIn(ctx, js.jobStore(), r)
+// jobsBrokenByRename lists the standing jobs that would lose machines by a rename. Such a job
+// cannot be updated along with the rename, since it runs with its author's rights and may need a
+// second signature.
+func (js *Jobs) jobsBrokenByRename(ctx context.Context, r records.Rename) ([]records.Dependent, error) {
+	return js.findBrokenJobs(ctx, js.jobStore(), r)
 }
 
-// allJobsNaming is jobsNaming for all jobs that this controller has.
-func (js *Jobs) allJobsNaming(ctx context.Context, r records.Rename) ([]records.Dependent, error) {
-	return js.jobsNamingIn(ctx, controller.Client(unfiltered{js.Monitoring.HTTPClient()}, jobv1connect.NewJobStoreServiceClient), r)
+// allJobsBrokenByRename is like jobsBrokenByRename, but looks at all jobs of this controller,
+// whoever may see them.
+func (js *Jobs) allJobsBrokenByRename(ctx context.Context, r records.Rename) ([]records.Dependent, error) {
+	return js.findBrokenJobs(ctx, controller.Client(unfilteredClient{js.Monitoring.HTTPClient()}, jobv1connect.NewJobStoreServiceClient), r)
 }
 
-func (js *Jobs) jobsNamingIn(ctx context.Context, store jobv1connect.JobStoreServiceClient, r records.Rename) (dependents []records.Dependent, _ error) {
-	stored, err := js.allJobs(ctx, store)
+func (js *Jobs) findBrokenJobs(ctx context.Context, store jobv1connect.JobStoreServiceClient, r records.Rename) (dependents []records.Dependent, _ error) {
+	stored, err := js.listAllJobs(ctx, store)
 	if err != nil {
 		return nil, err
 	}
 
-	for _, one := range stored.GetJobs() {
-		listed, header, err := js.verifyJob(one)
+	for _, storedJob := range stored.GetJobs() {
+		listed, header, err := js.verifyJob(storedJob)
 		if err != nil {
 			return nil, err
 		}

@@ -20,22 +20,24 @@ import (
 	"warren/node/host"
 )
 
-// jobsOfReplaced lists the jobs that have not ended, and that name a machine which is being replaced.
-func (js *Jobs) jobsOfReplaced(ctx context.Context, old trust.Device, successor identity.NodeID) (items []host.Item, _ error) {
-	stored, err := js.allJobs(ctx, js.jobStore())
+// jobsToMove lists the unfinished jobs that have to move from a replaced machine to its successor:
+// those that name the old machine, but not the successor.
+func (js *Jobs) jobsToMove(ctx context.Context, old trust.Device, successor identity.NodeID) (items []host.Item, _ error) {
+	stored, err := js.listAllJobs(ctx, js.jobStore())
 	if err != nil {
 		return nil, err
 	}
 
-	for _, one := range stored.GetJobs() {
-		listed, _, err := js.verifyJob(one)
+	for _, storedJob := range stored.GetJobs() {
+		listed, _, err := js.verifyJob(storedJob)
 		if err != nil {
 			return nil, err
 		}
 		if listed.GetDirect() || dispatch.Ended(listed.GetState()) {
 			continue
 		}
-		j, err := js.heldJob(ctx, &jobv1.GetJobRequest{Job: listed.GetId()})
+
+		j, err := js.fetchJob(ctx, &jobv1.GetJobRequest{Job: listed.GetId()})
 		if err != nil {
 			return nil, err
 		}
@@ -46,49 +48,53 @@ func (js *Jobs) jobsOfReplaced(ctx context.Context, old trust.Device, successor 
 	return items, nil
 }
 
-func (j *heldJob) namesMachine(id identity.NodeID) bool {
+func (j *verifiedJob) namesMachine(id identity.NodeID) bool {
 	inScope := slices.ContainsFunc(j.GetScope().GetNodes(), func(node []byte) bool { return bytes.Equal(node, id[:]) })
-	return inScope || j.whole != nil && slices.Contains(j.whole.Targets, id)
+	return inScope || j.full != nil && slices.Contains(j.full.Targets, id)
 }
 
-// itemToMove leaves a job alone if a new signature would repeat it on other machines, or would give
-// a technician's work the rights of an admin.
-func (js *Jobs) itemToMove(j *heldJob, old, successor identity.NodeID) host.Item {
-	shown := j.shown.GetJob()
+// itemToMove returns the offboarding item that moves a job to the successor by signing it anew. The
+// item has only a note, and no End function, if the job cannot be moved safely. For example, a new
+// signature could repeat the job on other machines, or give a technician's work the rights of an
+// admin.
+func (js *Jobs) itemToMove(j *verifiedJob, old, successor identity.NodeID) host.Item {
+	shown := j.response.GetJob()
 	terms := j.GetTerms()
-	it := host.Item{Shown: &customerv1.OffboardingItem{
+	item := host.Item{Shown: &customerv1.OffboardingItem{
 		Kind: "job", Name: cmp.Or(terms.GetName(), j.ID.Short()), Id: fmt.Sprintf("%s.%d", j.ID, j.GetVersion()),
 	}}
 
 	author, _ := js.machine.Trust().Technician(j.GetAuthor())
 	switch {
 	case terms.GetSchedule().GetEvery() == "" && terms.GetCheck() == nil && terms.GetTrigger() == nil:
-		it.Shown.Note = "runs only once; create it again if the new machine needs it"
-	case !author.Admin || author.Revoked || j.whole == nil || shown.GetState() == jobv1.JobState_JOB_STATE_NEEDS_APPROVAL:
-		it.Shown.Note = "has to be created again by " + shown.GetAuthor()
-	case len(j.whole.Work.GetSecrets()) > 0:
-		it.Shown.Note = "has secrets, so it has to be created again"
+		item.Shown.Note = "runs only once; create it again if the new machine needs it"
+	case !author.Admin || author.Revoked || j.full == nil || shown.GetState() == jobv1.JobState_JOB_STATE_NEEDS_APPROVAL:
+		item.Shown.Note = "has to be created again by " + shown.GetAuthor()
+	case len(j.full.Work.GetSecrets()) > 0:
+		item.Shown.Note = "has secrets, so it has to be created again"
 	default:
-		it.Shown.Note = fmt.Sprintf("is signed anew as yours: %s, as %s", shown.GetSummary(), j.GetUser())
+		item.Shown.Note = fmt.Sprintf("is signed anew as yours: %s, as %s", shown.GetSummary(), j.GetUser())
 		if shown.GetApprovedBy() != "" {
-			it.Shown.Note += "; it then waits for warren job approve by another admin"
+			item.Shown.Note += "; it then waits for warren job approve by another admin"
 		}
 		request := &jobv1.JobRequest{Job: shown.GetId(), Digest: shown.GetDigest()}
-		it.End = func(ctx context.Context) error { return js.moveJob(ctx, request, old, successor) }
+		item.End = func(ctx context.Context) error { return js.moveJob(ctx, request, old, successor) }
 	}
-	return it
+	return item
 }
 
-// moveJob signs the next version of the caller's own job. For another admin's it signs a new job, and
-// only then cancels theirs.
+// moveJob moves a job from the old machine to its successor. If the job is the caller's own, it
+// signs the next version. If the job is another admin's, it signs a new job, and only then cancels
+// the old one.
 func (js *Jobs) moveJob(ctx context.Context, request *jobv1.JobRequest, old, successor identity.NodeID) error {
-	j, err := js.toChange(ctx, request)
+	j, err := js.fetchJobToChange(ctx, request)
 	if err != nil {
 		return err
 	}
-	if j.whole == nil || j.shown.GetJob().GetState() == jobv1.JobState_JOB_STATE_RUNNING && j.GetTerms().GetCheck() == nil {
+	if j.full == nil || j.response.GetJob().GetState() == jobv1.JobState_JOB_STATE_RUNNING && j.GetTerms().GetCheck() == nil {
 		return fault.New(fault.Conflict, "job %s cannot be signed anew while it runs", j.ID.Short()).Try("again later")
 	}
+
 	d, err := js.draftMoved(ctx, j, old, successor)
 	if err != nil {
 		return err
@@ -98,11 +104,11 @@ func (js *Jobs) moveJob(ctx context.Context, request *jobv1.JobRequest, old, suc
 		return err
 	}
 
-	// The new job's ID follows from the old one's, so that a second attempt makes no second job.
+	// The new job's ID is derived from the old job, so that a second attempt makes no second job.
 	nonce := sha256.Sum256(slices.Concat(request.GetDigest(), successor[:]))
 	d.Manifest.Nonce = nonce[:len(j.GetNonce())]
 	job.SetAuthor(d.Manifest, d.author.Key)
-	_, err = js.heldJob(ctx, &jobv1.GetJobRequest{Job: job.ID(d.Manifest.GetId()).String(), Limit: 1})
+	_, err = js.fetchJob(ctx, &jobv1.GetJobRequest{Job: job.ID(d.Manifest.GetId()).String(), Limit: 1})
 	if fault.KindOf(err) == fault.NotFound {
 		_, err = js.storeJob(ctx, d)
 	}
@@ -114,7 +120,7 @@ func (js *Jobs) moveJob(ctx context.Context, request *jobv1.JobRequest, old, suc
 
 // draftMoved returns the job with the successor in place of the old machine. All other targets stay,
 // even revoked ones, which may be replaced next. Each machine checks the policy before it runs the job.
-func (js *Jobs) draftMoved(ctx context.Context, j *heldJob, old, successor identity.NodeID) (d *jobDraft, err error) {
+func (js *Jobs) draftMoved(ctx context.Context, j *verifiedJob, old, successor identity.NodeID) (d *jobDraft, err error) {
 	d = &jobDraft{jobs: js}
 	if d.author, d.key, err = js.caller.Admin(ctx); err != nil {
 		return nil, err
@@ -122,12 +128,12 @@ func (js *Jobs) draftMoved(ctx context.Context, j *heldJob, old, successor ident
 	if d.Manifest, err = nextManifest(j.Header, d.author, time.Now()); err != nil {
 		return nil, err
 	}
-	d.Work = j.whole.Work
-	d.Customers = maps.Clone(j.whole.Customers)
+	d.Work = j.full.Work
+	d.Customers = maps.Clone(j.full.Customers)
 	d.Customers[successor] = d.Customers[old]
 	d.Manifest.Scope = job.ReplaceInScope(j.GetScope(), old, successor)
 
-	for _, id := range j.whole.Targets {
+	for _, id := range j.full.Targets {
 		if id == old {
 			id = successor
 		}

@@ -9,8 +9,9 @@ import (
 	"warren/session/account"
 )
 
-// runAs starts programs as a terminal does, but suspended.
-func (*Jobs) runAs(a account.Account) (runner.User, error) {
+// runnerUser returns the runner.User for an account. Its programs start as they do in a terminal
+// session, but suspended.
+func (*Jobs) runnerUser(a account.Account) (runner.User, error) {
 	environment, err := a.Environment()
 	start := func(path string, argv, environment []string, files []*os.File) (*os.Process, error) {
 		return a.StartWith(account.Command{Path: path, Argv: argv, Env: environment, Files: files}, account.Options{Flags: windows.CREATE_SUSPENDED})
@@ -18,5 +19,6 @@ func (*Jobs) runAs(a account.Account) (runner.User, error) {
 	return runner.User{Environment: environment, Start: start, LookPath: a.LookPath}, err
 }
 
-// jobFiles runs f: programs see the same files as the node.
-func (*Jobs) jobFiles(f func() error) error { return f() }
+// withJobFiles only calls f, because on Windows the programs of jobs see the same files as the
+// node.
+func (*Jobs) withJobFiles(f func() error) error { return f() }

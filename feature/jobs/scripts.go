@@ -21,16 +21,18 @@ import (
 	"warren/node/fault"
 )
 
-// scriptService is the library: starter scripts, and documents of the kind "script".
+// scriptService serves the script library, which consists of the built-in starter scripts and the
+// documents of the kind "script".
 type scriptService struct {
 	jobs *Jobs
-	// checkJoined is for reading, since the starter scripts need no mesh.
+	// checkJoined fails if this machine has not joined a mesh. The reading calls check that
+	// themselves, since the starter scripts need no mesh.
 	checkJoined func() error
 }
 
-// libraryScript reads a verified version. Controllers do not look into bodies, so one
-// that cannot be read is a script with a problem, and no error.
-func libraryScript(v *fleetv1.DocumentVersion) *jobv1.LibraryScript {
+// decodeLibraryScript turns a verified document version into a script. Controllers do not check the
+// body, so it may be unreadable. That is no error: the script is returned with its Problem set.
+func decodeLibraryScript(v *fleetv1.DocumentVersion) *jobv1.LibraryScript {
 	s := &jobv1.LibraryScript{}
 	var stored jobv1.StoredScript
 	switch {
@@ -42,10 +44,11 @@ func libraryScript(v *fleetv1.DocumentVersion) *jobv1.LibraryScript {
 		if s, err = script.Parse(stored.GetExtension(), string(stored.GetText())); err != nil {
 			s = &jobv1.LibraryScript{Problem: err.Error(), Text: strings.ToValidUTF8(string(stored.GetText()), "\ufffd")}
 		} else if v.GetAuthorRevoked() {
-			// Whoever has that key and a controller can still sign in its name.
+			// Somebody who has the revoked key and a controller can still sign with that key.
 			s.Problem = "its author was revoked, so an admin has to read it and save it again"
 		}
 	}
+
 	s.Name = v.GetName()
 	s.Version = v.GetRevision()
 	s.UniqueRevision = v.GetUniqueRevision()
@@ -61,17 +64,20 @@ func withoutText(s *jobv1.LibraryScript) *jobv1.LibraryScript {
 	return s
 }
 
-// stored reads all scripts, or the history of one.
-func (s scriptService) stored(ctx context.Context, name *string) (documents.Stored, error) {
+// readStored reads the versions of the named script from a controller. If name is nil, it reads the
+// newest version of every script.
+func (s scriptService) readStored(ctx context.Context, name *string) (documents.Stored, error) {
 	if err := s.checkJoined(); err != nil {
 		return documents.Stored{}, err
 	}
+
 	wait := directory.RequiredWait
 	if name == nil {
 		wait = 2 * directory.OptionalWait
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
+
 	stored, err := s.jobs.documents.Read(ctx, fleet.ScriptDocument, name)
 	if err != nil && ctx.Err() != nil {
 		err = fault.New(fault.Unavailable, "no controller answered within %s", wait).Try("warren status")
@@ -79,15 +85,17 @@ func (s scriptService) stored(ctx context.Context, name *string) (documents.Stor
 	return stored, err
 }
 
-// history returns the kept versions of a script, newest first: at least one.
-func (s scriptService) history(ctx context.Context, name string) ([]*jobv1.LibraryScript, error) {
+// readHistory returns the kept versions of a script, newest first. Without an error there is at
+// least one.
+func (s scriptService) readHistory(ctx context.Context, name string) ([]*jobv1.LibraryScript, error) {
 	if starter := script.Starter(name); starter != nil {
 		return []*jobv1.LibraryScript{starter}, nil
 	}
 	if !identity.ValidName(name) {
-		return nil, noScript(name)
+		return nil, noScriptError(name)
 	}
-	stored, err := s.stored(ctx, &name)
+
+	stored, err := s.readStored(ctx, &name)
 	switch {
 	case fault.KindOf(err) == fault.Unavailable:
 		return nil, fault.New(fault.Unavailable, "the script %s is kept by the controllers, but %s", name, fault.Of(err).Message).
@@ -95,31 +103,33 @@ func (s scriptService) history(ctx context.Context, name string) ([]*jobv1.Libra
 	case err != nil:
 		return nil, err
 	case len(stored.Versions) == 0:
-		return nil, noScript(name)
+		return nil, noScriptError(name)
 	}
+
 	var out []*jobv1.LibraryScript
 	for _, v := range stored.Versions {
-		out = append(out, libraryScript(v))
+		out = append(out, decodeLibraryScript(v))
 	}
 	return out, nil
 }
 
-func noScript(name string) error {
+func noScriptError(name string) error {
 	return fault.New(fault.NotFound, "there is no script %.70q in the library", name).Try("warren script list")
 }
 
 // List implements ScriptService.
 func (s scriptService) List(ctx context.Context, _ *jobv1.ListScriptsRequest) (*jobv1.ListScriptsResponse, error) {
 	out := &jobv1.ListScriptsResponse{}
-	stored, err := s.stored(ctx, nil)
+	stored, err := s.readStored(ctx, nil)
 	if fault.KindOf(err) == fault.Unavailable {
 		out.Warning = "only the starter scripts are listed: " + fault.Of(err).Message
 	} else if err != nil {
 		return nil, err
 	}
+
 	for _, v := range stored.Versions {
 		if script.Starter(v.GetName()) == nil {
-			out.Scripts = append(out.Scripts, withoutText(libraryScript(v)))
+			out.Scripts = append(out.Scripts, withoutText(decodeLibraryScript(v)))
 		}
 	}
 	for _, starter := range script.Starters() {
@@ -131,14 +141,16 @@ func (s scriptService) List(ctx context.Context, _ *jobv1.ListScriptsRequest) (*
 // Get implements ScriptService. The earlier versions of a removed script can be read
 // for as long as they are kept.
 func (s scriptService) Get(ctx context.Context, req *jobv1.ScriptRequest) (*jobv1.LibraryScript, error) {
-	versions, err := s.history(ctx, req.GetName())
+	versions, err := s.readHistory(ctx, req.GetName())
 	if err != nil {
 		return nil, err
 	}
-	return scriptVersion(versions, req.GetVersion())
+	return pickVersion(versions, req.GetVersion())
 }
 
-func scriptVersion(versions []*jobv1.LibraryScript, version uint64) (*jobv1.LibraryScript, error) {
+// pickVersion returns the given version of a script, or the newest if version is 0. It fails if
+// that version is a removal.
+func pickVersion(versions []*jobv1.LibraryScript, version uint64) (*jobv1.LibraryScript, error) {
 	newest := versions[0]
 	i := slices.IndexFunc(versions, func(v *jobv1.LibraryScript) bool { return v.GetVersion() == cmp.Or(version, newest.GetVersion()) })
 	switch {
@@ -152,7 +164,7 @@ func scriptVersion(versions []*jobv1.LibraryScript, version uint64) (*jobv1.Libr
 
 // History implements ScriptService.
 func (s scriptService) History(ctx context.Context, req *jobv1.ScriptRequest) (*jobv1.ListScriptsResponse, error) {
-	versions, err := s.history(ctx, req.GetName())
+	versions, err := s.readHistory(ctx, req.GetName())
 	for _, v := range versions {
 		withoutText(v)
 	}
@@ -165,35 +177,41 @@ func (s scriptService) Prepare(ctx context.Context, req *jobv1.PrepareScriptRequ
 	if err != nil {
 		return nil, err
 	}
-	versions, err := s.history(ctx, req.GetScript().GetName())
+	versions, err := s.readHistory(ctx, req.GetScript().GetName())
 	if err != nil {
 		return nil, err
 	}
+
 	version := req.GetScript().GetVersion()
-	for _, later := range versions { // what was removed stays so when its name is used again
+	// A version from before a removal must not run, even if the name has been used again since.
+	// Pick the removal instead, which fails below.
+	for _, later := range versions {
 		if version != 0 && later.GetRemoved() && later.GetVersion() > version {
 			version = later.GetVersion()
 		}
 	}
-	v, err := scriptVersion(versions, version)
+
+	v, err := pickVersion(versions, version)
 	if err != nil {
 		return nil, err
 	}
 	if v.GetProblem() != "" {
 		return nil, fault.New(fault.Conflict, "%s by %s cannot be run: %s", script.Label(v), v.GetAuthor(), v.GetProblem()).Try("warren script edit %s", v.GetName())
 	}
+
 	work, err := script.Bind(v, req.GetParameters(), req.GetSecrets(), req.GetArgs())
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err).Try("warren script show %s", script.Label(v)).Says(fault.ParametersRefused, err.Error())
 	}
+
 	byAdmin := slices.ContainsFunc(s.jobs.machine.Trust().Technicians(), func(t trust.Technician) bool { return t.Name == v.GetAuthor() && t.Admin && !t.Revoked })
 	return &jobv1.PreparedScript{
 		Script: withoutText(v), Work: work, Changes: script.ChangesMachine(work), Foreign: !v.GetStarter() && v.GetAuthor() != caller.Name && !byAdmin,
 	}, nil
 }
 
-// checkParameters refuses the work of a script whose parameters its header does not allow, and
-// otherwise returns it with the header's defaults.
+// checkParameters checks the parameters of a script against the script's header, and returns the
+// work with the header's defaults filled in.
 func checkParameters(work *jobv1.Work) (*jobv1.Work, error) {
 	bound, err := script.Rebind(work)
 	if err != nil {
@@ -216,37 +234,43 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 	case script.Starter(next.GetName()) != nil:
 		return nil, fault.New(fault.Conflict, "%s is a starter script, which is built in", next.GetName()).Try("another name for your copy")
 	}
+
 	w, err := s.jobs.documents.NewWriter(ctx, document.Draft{Kind: fleet.ScriptDocument, Name: next.GetName()})
 	if err != nil {
 		return nil, err
 	}
-	stored, err := s.stored(ctx, &next.Name)
+	stored, err := s.readStored(ctx, &next.Name)
 	if err != nil {
 		return nil, err
 	}
+
 	out, old := &jobv1.PutScriptResponse{Script: next, Outcome: client.ScriptAdded}, stored.InForce()
 	if next.Customer, err = s.jobs.documents.CustomerFor(ctx, req.Customer, old); err != nil {
 		return nil, err
 	}
 	w.Draft.Customer = next.GetCustomer()
+
 	if old != nil {
-		before := libraryScript(old)
+		oldScript := decodeLibraryScript(old)
 		out.Outcome = client.ScriptChanged
 		if req.GetFile() == "" {
-			next.Extension = before.GetExtension()
+			next.Extension = oldScript.GetExtension()
 		}
-		same := before.GetText() == next.GetText() && before.GetExtension() == next.GetExtension() && before.GetCustomer() == next.GetCustomer()
+		same := oldScript.GetText() == next.GetText() && oldScript.GetExtension() == next.GetExtension() && oldScript.GetCustomer() == next.GetCustomer()
 		mayExist := req.IfVersion == nil || req.GetIfVersion() != 0
-		if same && before.GetProblem() == "" && mayExist {
-			return &jobv1.PutScriptResponse{Script: withoutText(before), Outcome: client.ScriptUnchanged}, nil
+		if same && oldScript.GetProblem() == "" && mayExist {
+			return &jobv1.PutScriptResponse{Script: withoutText(oldScript), Outcome: client.ScriptUnchanged}, nil
 		}
 	}
-	if _, err := script.Parse(next.GetExtension(), next.GetText()); err != nil { // with the extension that it has kept
+
+	// Parse the script again, since it may have kept the extension of the old version.
+	if _, err := script.Parse(next.GetExtension(), next.GetText()); err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
-	if err := cmp.Or(documents.CheckRevision(fleet.ScriptDocument, next.GetName(), old, req.IfVersion), mayReplaceScript(old, w.Author, req)); err != nil {
+	if err := cmp.Or(documents.CheckRevision(fleet.ScriptDocument, next.GetName(), old, req.IfVersion), checkMayReplaceScript(old, w.Author, req)); err != nil {
 		return nil, err
 	}
+
 	if w.Draft.Body, err = proto.Marshal(&jobv1.StoredScript{Extension: next.GetExtension(), Text: []byte(next.GetText())}); err != nil {
 		return nil, err
 	}
@@ -259,6 +283,7 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 	if req.GetDryRun() {
 		return out, nil
 	}
+
 	w.IfRevision = new(old.GetRevision())
 	written, err := w.Write(ctx)
 	next.Version = written.GetRevision()
@@ -267,16 +292,17 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 	return out, err
 }
 
-// mayReplaceScript judges a request by the version in force, which may be nil.
-func mayReplaceScript(old *fleetv1.DocumentVersion, by trust.Technician, req *jobv1.PutScriptRequest) error {
+// checkMayReplaceScript returns an error if the script belongs to somebody other than author,
+// unless author is an admin who takes it over. old is the version in force, and may be nil.
+func checkMayReplaceScript(old *fleetv1.DocumentVersion, author trust.Technician, req *jobv1.PutScriptRequest) error {
 	name := old.GetName()
 	owner := old.GetAuthor()
 	switch {
 	case old == nil:
-	case owner != by.Name && !by.Admin:
+	case owner != author.Name && !author.Admin:
 		return fault.New(fault.Denied, "the script %s belongs to %s", name, owner).Because(client.OthersScript).
 			Try("ask %s or an admin, or save a copy under another name", owner)
-	case owner != by.Name && !req.GetTakeOver():
+	case owner != author.Name && !req.GetTakeOver():
 		return fault.New(fault.Conflict, "the script %s belongs to %s, and saving it would make you its owner", name, owner).Try("--take-over")
 	}
 	return nil
@@ -291,6 +317,7 @@ func (s scriptService) Remove(ctx context.Context, req *jobv1.RemoveScriptReques
 	if v.GetStarter() {
 		return nil, fault.New(fault.Conflict, "%s is a starter script, which is built in and cannot be removed", v.GetName()).Try("warren script list")
 	}
+
 	w, err := s.jobs.documents.NewWriter(ctx, document.Draft{Kind: fleet.ScriptDocument, Name: v.GetName(), Deleted: true})
 	if err != nil {
 		return nil, err

@@ -22,80 +22,91 @@ import (
 // also that of a saved search.
 const ambiguityWait = time.Second
 
-// jobSelection is what a job's selector stands for.
+// jobSelection is the result of applying a job's selector.
 type jobSelection struct {
-	devices            []trust.Device             // by name
-	polled             []job.Agentless            // in the order of the roll-out
-	customers          map[identity.NodeID]string // see job.Draft
-	scope              *jobv1.Scope               // of a continuous job
+	devices   []trust.Device             // the members, sorted by name
+	polled    []job.Agentless            // the devices without an agent, in roll-out order
+	customers map[identity.NodeID]string // see job.Draft.Customers
+	scope     *jobv1.Scope               // set only for a continuous job
+	// single is true if the selector is the name of one device. everything is true if the selector
+	// matches all machines.
 	single, everything bool
-	leftOut            uint32
+	// leftOut counts the machines that were left out because a field of a search is unknown.
+	leftOut uint32
 }
 
-// selectTargets leaves out WireGuard clients, unless they are named.
+// selectTargets applies the selector of a spec. It leaves out revoked machines. It also leaves out
+// the members that cannot do the work, such as WireGuard clients, unless the selector names them.
 func (js *Jobs) selectTargets(ctx context.Context, spec *jobv1.Spec) (out jobSelection, err error) {
 	var words []string
 	for _, word := range spec.GetSelector() {
 		words = append(words, strings.TrimSpace(word))
 	}
-	if len(words) == 0 || slices.Contains(words, "") { // as from "$UNSET"
+	if len(words) == 0 || slices.Contains(words, "") { // an unset shell variable gives an empty word
 		return out, fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, or true for all machines")
 	}
-	f := js.devices.Finder(ctx)
-	f.ExpectsDevices = true
-	named := map[string]bool{}
-	searches := false
+
+	finder := js.devices.Finder(ctx)
+	finder.ExpectsDevices = true
+	namedIDs := map[string]bool{}
+	maySearch := false
 	onlyPolled := job.OnlyPolled(spec.GetWork())
 	agentless := spec.GetAgentless() || onlyPolled
 	for _, word := range words[:min(len(words), directory.MaxSelector)] {
 		if d, err := js.devices.Live(word); err == nil {
-			named[d.ID.String()] = true
+			namedIDs[d.ID.String()] = true
 		} else if search.Group(word) == nil {
-			searches = true
+			maySearch = true
 		}
 	}
-	if searches || agentless {
+
+	if maySearch || agentless {
 		js.peers.LookFirst(ctx)
 	} else {
-		js.avoidWaiting(f, spec)
+		js.avoidWaiting(finder, spec)
 	}
-	all := f.Known()
-	runsNothing := func(d search.Device) bool {
+
+	all := finder.Known()
+	isExcluded := func(d search.Device) bool {
 		unfit := d.Record.GetRole() == client.RoleClient || onlyPolled || spec.GetWork().GetAction().GetName() == job.PowerOn
-		return d.Record.GetRevoked() || unfit && !named[d.Record.GetId()]
+		return d.Record.GetRevoked() || unfit && !namedIDs[d.Record.GetId()]
 	}
-	all = slices.DeleteFunc(all, runsNothing)
-	found, polled, err := js.selectAmong(ctx, f, words, all, agentless, spec.GetWork())
+	all = slices.DeleteFunc(all, isExcluded)
+	found, polled, err := js.selectDevices(ctx, finder, words, all, agentless, spec.GetWork())
 	if err != nil {
 		return out, err
 	}
+
 	for _, d := range polled {
 		if r := d.Record; strings.EqualFold(words[0], r.GetName()) || strings.EqualFold(words[0], r.GetId()) {
-			named[r.GetId()] = true
+			namedIDs[r.GetId()] = true
 		}
 	}
-	out.single = len(words) == 1 && len(named) == 1
+	out.single = len(words) == 1 && len(namedIDs) == 1
 	out.everything = len(found) == len(all) && len(polled) == 0
-	out.leftOut = f.Undecided
+	out.leftOut = finder.Undecided
 	out.polled = polled
+
 	if spec.GetContinuous() && onlyPolled {
-		out.scope, err = js.deviceScope(ctx, f, words, polled, spec.GetWork())
+		out.scope, err = js.deviceScope(ctx, finder, words, polled, spec.GetWork())
 	} else if spec.GetContinuous() && len(polled) > 0 {
 		err = fault.New(fault.Invalid, "%q is a device without an agent, which a continuous job cannot include", polled[0].Record.GetName()).Try("again without --continuous")
 	} else if spec.GetContinuous() {
-		out.scope, err = scopeOf(&jobv1.Scope{}, f.Saved, words, js.addMember)
+		out.scope, err = buildScope(&jobv1.Scope{}, finder.Saved, words, js.addMember)
 	} else if len(found)+len(polled) == 0 {
-		err = noTarget(f, words, agentless, spec.GetWork())
+		err = noTargetError(finder, words, agentless, spec.GetWork())
 	}
+
 	if err == nil {
-		out.devices, err = f.Trusted(found)
-		out.customers = namedCustomers(words, f.Saved, out.devices)
+		out.devices, err = finder.Trusted(found)
+		out.customers = namedCustomers(words, finder.Saved, out.devices)
 	}
 	return out, err
 }
 
-// avoidWaiting is for a selector of devices and groups alone. Controllers could
-// only add that a name is ambiguous, which a preview has ruled out already.
+// avoidWaiting shortens or skips the wait for a controller, for a selector that has only devices
+// and groups. A controller could only add that a name is ambiguous, and a preview, if there was
+// one, has ruled that out already.
 func (js *Jobs) avoidWaiting(f *directory.Finder, spec *jobv1.Spec) {
 	f.OptionalWait = ambiguityWait
 	if len(spec.GetPreviewed()) > 0 || !js.controllers.Reachable() {
@@ -103,9 +114,11 @@ func (js *Jobs) avoidWaiting(f *directory.Finder, spec *jobv1.Spec) {
 	}
 }
 
-// addName adds what a word names to a scope, and gives the expression that means the same.
-type addName func(s *jobv1.Scope, word string) (term string, err error)
+// scopeAdder adds the device that word names to a scope, and returns the search expression that
+// selects the same device.
+type scopeAdder func(s *jobv1.Scope, word string) (term string, err error)
 
+// addMember is the scopeAdder for members.
 func (js *Jobs) addMember(s *jobv1.Scope, word string) (string, error) {
 	d, err := js.devices.Live(word)
 	s.Nodes = append(s.Nodes, d.ID[:])
@@ -120,24 +133,25 @@ func (js *Jobs) deviceScope(ctx context.Context, f *directory.Finder, words []st
 		return nil, err
 	}
 	sources := deviceSetSourcesAmong(all)
-	return scopeOf(&jobv1.Scope{Agentless: true}, f.Saved, words, func(s *jobv1.Scope, word string) (string, error) {
-		if id := sources.idByName(word); id != "" && takes(sources[id], w) {
+	return buildScope(&jobv1.Scope{Agentless: true}, f.Saved, words, func(s *jobv1.Scope, word string) (string, error) {
+		if id := sources.idByName(word); id != "" && supportsWork(sources[id], w) {
 			s.Devices = append(s.Devices, id)
 			return fmt.Sprintf("device.source.name == %q", sources[id].Record.GetName()), nil
 		}
 		for _, d := range selected {
-			if r := d.Record; takes(d, w) && (strings.EqualFold(word, r.GetName()) || strings.EqualFold(word, r.GetId())) {
+			if r := d.Record; supportsWork(d, w) && (strings.EqualFold(word, r.GetName()) || strings.EqualFold(word, r.GetId())) {
 				s.Devices = append(s.Devices, r.GetId())
 				return fmt.Sprintf("device.id == %q", r.GetId()), nil
 			}
 		}
-		return "", notOfClass(word, w)
+		return "", wrongClassError(word, w)
 	})
 }
 
-// scopeOf fills in s with a selector as a standing job signs it. Machines cannot check a
-// search, so with one the scope is all machines, which controllers narrow.
-func scopeOf(s *jobv1.Scope, saved map[string]string, words []string, add addName) (*jobv1.Scope, error) {
+// buildScope turns the words of a selector into the scope that a standing job signs, starting from
+// s. A machine cannot evaluate a search. If the selector has one, the scope therefore covers all
+// machines, and has a filter by which controllers narrow it.
+func buildScope(s *jobv1.Scope, saved map[string]string, words []string, add scopeAdder) (*jobv1.Scope, error) {
 	var terms []string
 	for _, word := range words {
 		kind, name, _ := strings.Cut(word, ":")
@@ -164,6 +178,7 @@ func scopeOf(s *jobv1.Scope, saved map[string]string, words []string, add addNam
 			terms = append(terms, term)
 		}
 	}
+
 	all := &jobv1.Scope{All: true, Agentless: s.GetAgentless()}
 	switch {
 	case !s.GetAll():
@@ -174,6 +189,7 @@ func scopeOf(s *jobv1.Scope, saved map[string]string, words []string, add addNam
 		all.Filter = terms[0]
 		return all, nil
 	}
+
 	all.Filter = "(" + strings.Join(terms, ") || (") + ")"
 	_, err := search.Compile(all.GetFilter())
 	return all, err

@@ -23,45 +23,47 @@ import (
 	"warren/node/proposer"
 )
 
-// defaultJobs is how many jobs a list has.
-const defaultJobs = 200
+// defaultListLimit is the number of jobs that List returns if the request has no limit.
+const defaultListLimit = 200
 
-// hiddenWork stands for a summary that controllers keep from this reader.
+// hiddenWork replaces the summary of a job whose work the caller may not see.
 const hiddenWork = "(hidden)"
 
-// jobService answers for the jobs that controllers know, and this node's direct ones.
+// jobService serves both the jobs that controllers know and this node's direct jobs.
 type jobService struct{ jobs *Jobs }
 
 func (js *Jobs) jobStore() jobv1connect.JobStoreServiceClient {
 	return controller.Client(js.controllers, jobv1connect.NewJobStoreServiceClient)
 }
 
-// allJobs lists the jobs for a decision that must not overlook any. Like the change that follows, it
-// waits for a controller that has just started.
-func (js *Jobs) allJobs(ctx context.Context, store jobv1connect.JobStoreServiceClient) (*jobv1.StoredJobs, error) {
+// listAllJobs lists the jobs for a decision that must not overlook any. A controller that has just
+// started has an incomplete list, so listAllJobs waits for it, as long as a change would.
+func (js *Jobs) listAllJobs(ctx context.Context, store jobv1connect.JobStoreServiceClient) (*jobv1.StoredJobs, error) {
 	for deadline := time.Now().Add(proposer.Patience); ; {
 		stored, err := store.List(ctx, &jobv1.ListJobsRequest{Limit: job.MaxListed, ExtendedSchedules: true, ManyDevices: true})
 		if !dispatch.IsIncomplete(stored.GetWarning()) {
 			return stored, err
 		}
 		if time.Now().After(deadline) || !retry.Pause(ctx, time.Second) {
-			return nil, uncertainJobs(stored)
+			return nil, incompleteListError(stored)
 		}
 	}
 }
 
-func uncertainJobs(stored *jobv1.StoredJobs) error {
+func incompleteListError(stored *jobv1.StoredJobs) error {
 	return fault.New(fault.Unavailable, "it is not certain which jobs there are: %s", stored.GetWarning()).Try("again in a moment, then warren status")
 }
 
-// nodeOf is the ID of a device, which may be revoked or have no agent; empty for none.
-func (js *Jobs) nodeOf(ctx context.Context, device string) (string, error) {
+// resolveDeviceID returns the ID of the named device, which may be revoked or have no agent. It
+// returns "" if device is empty.
+func (js *Jobs) resolveDeviceID(ctx context.Context, device string) (string, error) {
 	if device == "" || fleet.SourceOf(device) != "" {
 		return device, nil
 	}
+
 	d, err := directory.Find(js.machine.Shown(), device)
 	if fault.KindOf(err) == fault.NotFound {
-		if _, named, _ := js.selectAmong(ctx, js.devices.Finder(ctx), []string{device}, nil, false, nil); len(named) == 1 && strings.EqualFold(named[0].Record.GetName(), device) {
+		if _, named, _ := js.selectDevices(ctx, js.devices.Finder(ctx), []string{device}, nil, false, nil); len(named) == 1 && strings.EqualFold(named[0].Record.GetName(), device) {
 			return named[0].Record.GetId(), nil
 		}
 	}
@@ -75,15 +77,17 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 		return nil, err
 	}
 	var err error
-	if req.Device, err = js.nodeOf(ctx, req.GetDevice()); err != nil {
+	if req.Device, err = js.resolveDeviceID(ctx, req.GetDevice()); err != nil {
 		return nil, err
 	}
+
+	// List this node's direct jobs first.
 	out := &jobv1.ListJobsResponse{}
-	own := map[string]bool{}
+	ownIDs := map[string]bool{}
 	visible := js.caller.Visible(ctx)
 	for _, j := range js.listOwnJobs(ctx) {
-		results := resultsOn(j, req.GetDevice(), false)
-		if req.GetAlert() != "" || req.GetRemediations() || !anyOf(req.GetCustomer(), results) {
+		results := latestResults(j, req.GetDevice(), false)
+		if req.GetAlert() != "" || req.GetRemediations() || !includesCustomer(req.GetCustomer(), results) {
 			continue
 		}
 		summary := j.Summary()
@@ -91,7 +95,7 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 		if req.GetCustomer() != "" && !slices.Contains(summary.GetCustomers(), identity.CustomerCode(req.GetCustomer())) {
 			continue
 		}
-		own[j.ID.String()] = true
+		ownIDs[j.ID.String()] = true
 		if req.GetAttentionSince() != 0 && failsOnlyElsewhere(req.GetCustomer(), results) {
 			continue
 		}
@@ -100,48 +104,55 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 			out.Results = append(out.Results, results...)
 		}
 	}
+
+	// Add the jobs that the controllers know.
 	wait := directory.RequiredWait
-	if len(own) > 0 {
+	if len(ownIDs) > 0 {
 		wait = directory.OptionalWait
 	}
-	asking, stop := context.WithTimeout(ctx, wait)
+	listCtx, stop := context.WithTimeout(ctx, wait)
 	defer stop()
-	// Without these two, a controller of 069cf475 leaves some jobs out.
+	// Without these two flags, a controller of release 069cf475 leaves some jobs out.
 	req.ExtendedSchedules = true
 	req.ManyDevices = true
-	stored, err := js.jobStore().List(asking, req)
-	if err != nil && asking.Err() != nil {
+	stored, err := js.jobStore().List(listCtx, req)
+	if err != nil && listCtx.Err() != nil {
 		err = fault.New(fault.Unavailable, "no controller answered within %s", wait).Try("warren status")
 	}
+
 	switch {
 	case err == nil:
 		out.Warning = stored.GetWarning()
-	case len(own) == 0:
+	case len(ownIDs) == 0:
 		return nil, err
 	default:
 		out.Warning = "only the jobs that were run from this machine are listed: " + fault.Of(err).Message
 	}
-	for _, one := range stored.GetJobs() {
-		j, _, err := js.verifyJob(one)
+
+	for _, storedJob := range stored.GetJobs() {
+		j, _, err := js.verifyJob(storedJob)
 		if err != nil {
 			return nil, err
 		}
-		if !own[j.GetId()] {
+		if !ownIDs[j.GetId()] {
 			out.Jobs = append(out.Jobs, j)
 		}
 	}
 	if since := req.GetAttentionSince(); since != 0 {
 		out.Jobs = slices.DeleteFunc(out.Jobs, func(j *jobv1.Job) bool { return !job.NeedsAttention(j, j, since) })
 	}
-	// Of a job that this node still has, controllers add only earlier versions.
+
+	// Keep the newest jobs, and only their results. For a direct job that this node still has, take
+	// only the results of earlier versions from the controller.
 	versions := map[string]uint32{}
 	slices.SortStableFunc(out.Jobs, func(a, b *jobv1.Job) int { return cmp.Compare(b.GetCreated(), a.GetCreated()) })
-	out.Jobs = out.GetJobs()[:min(len(out.GetJobs()), int(cmp.Or(req.GetLimit(), defaultJobs)))]
+	out.Jobs = out.GetJobs()[:min(len(out.GetJobs()), int(cmp.Or(req.GetLimit(), defaultListLimit)))]
 	for _, j := range out.GetJobs() {
 		versions[j.GetId()] = j.GetVersion()
 	}
+
 	for _, r := range stored.GetResults() {
-		if !own[r.GetJob()] || r.GetVersion() < versions[r.GetJob()] {
+		if !ownIDs[r.GetJob()] || r.GetVersion() < versions[r.GetJob()] {
 			out.Results = append(out.Results, r)
 		}
 	}
@@ -149,20 +160,20 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 	return out, nil
 }
 
-// failsOnlyElsewhere reports whether some of a direct job's results have failed, but none at the
-// customer with a code.
+// failsOnlyElsewhere reports whether a direct job has failed on some machines, but on none of the
+// customer with the given code.
 func failsOnlyElsewhere(code string, results []*jobv1.Result) bool {
 	failed := slices.DeleteFunc(slices.Clone(results), func(r *jobv1.Result) bool { return !job.HasFailed(r.GetState()) })
-	return len(failed) > 0 && !anyOf(code, failed)
+	return len(failed) > 0 && !includesCustomer(code, failed)
 }
 
-// anyOf reports whether one of a direct job's results is of the customer with a code. Every result
-// is of the empty code.
-func anyOf(code string, results []*jobv1.Result) bool {
+// includesCustomer reports whether any of the results belongs to the customer with the given code.
+// An empty code matches every result.
+func includesCustomer(code string, results []*jobv1.Result) bool {
 	return slices.ContainsFunc(results, func(r *jobv1.Result) bool { return job.Belongs(r.GetCustomer(), code) })
 }
 
-// hasCustomers reports whether any member that this machine is shown has a customer.
+// hasCustomers reports whether any member that is visible to this machine belongs to a customer.
 func (js *Jobs) hasCustomers() bool {
 	for d := range js.machine.Shown().Devices() {
 		if d.Customer != "" {
@@ -179,69 +190,76 @@ func (s jobService) Get(ctx context.Context, req *jobv1.GetJobRequest) (*jobv1.G
 		return nil, err
 	}
 	var err error
-	if req.Device, err = js.nodeOf(ctx, req.GetDevice()); err != nil {
+	if req.Device, err = js.resolveDeviceID(ctx, req.GetDevice()); err != nil {
 		return nil, err
 	}
-	own, err := js.ownJob(ctx, req.GetJob())
+
+	own, err := js.findOwnJob(ctx, req.GetJob())
 	if err != nil {
 		return nil, err
 	}
 	if own != nil {
 		return js.showOwnJob(ctx, own, req), nil
 	}
-	j, err := js.heldJob(ctx, req)
+
+	j, err := js.fetchJob(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	return j.shown, nil
+	return j.response, nil
 }
 
-// heldJob is a controller's answer for one job, verified.
-type heldJob struct {
+// verifiedJob is a job that a controller has sent and this machine has verified.
+type verifiedJob struct {
 	job.Header
-	shown *jobv1.GetJobResponse
-	// whole is nil for a direct job, after a request with a limit, and where the caller may not read the work.
-	whole *job.Job
+	response *jobv1.GetJobResponse
+	// full is the signed job with its work and targets. It is nil for a direct job, after a request
+	// with a limit, and if the caller may not read the work.
+	full *job.Job
 }
 
-func (js *Jobs) heldJob(ctx context.Context, req *jobv1.GetJobRequest) (*heldJob, error) {
-	req.ManyDevices = true // without it, a controller of 069cf475 refuses a large job
+// fetchJob gets a job from a controller, and verifies it.
+func (js *Jobs) fetchJob(ctx context.Context, req *jobv1.GetJobRequest) (*verifiedJob, error) {
+	req.ManyDevices = true // without it, a controller of release 069cf475 refuses a large job
 	stored, err := js.jobStore().Get(ctx, req)
 	if err != nil {
 		return nil, err
 	}
 	if len(stored.GetJobs()) != 1 {
-		return nil, unverifiedJob(errors.New("the answer has no job"))
+		return nil, unverifiedJobError(errors.New("the answer has no job"))
 	}
-	one := stored.GetJobs()[0]
-	out := &heldJob{shown: &jobv1.GetJobResponse{Results: stored.GetResults(), Warning: stored.GetWarning(), More: stored.GetMore(), PastRuns: stored.GetPastRuns()}}
-	if out.shown.Job, out.Header, err = js.verifyJob(one); err != nil {
+
+	storedJob := stored.GetJobs()[0]
+	out := &verifiedJob{response: &jobv1.GetJobResponse{Results: stored.GetResults(), Warning: stored.GetWarning(), More: stored.GetMore(), PastRuns: stored.GetPastRuns()}}
+	if out.response.Job, out.Header, err = js.verifyJob(storedJob); err != nil {
 		return nil, err
 	}
-	if word := req.GetJob(); out.GetTerms().GetName() != word && !strings.HasPrefix(out.ID.String(), strings.ToLower(word)) {
-		return nil, unverifiedJob(errors.New("it is not the one that was asked for"))
+	if nameOrID := req.GetJob(); out.GetTerms().GetName() != nameOrID && !strings.HasPrefix(out.ID.String(), strings.ToLower(nameOrID)) {
+		return nil, unverifiedJobError(errors.New("it is not the one that was asked for"))
 	}
 	if len(out.GetScope().GetDevices()) > 0 {
-		js.nameSources(ctx, out.shown.GetJob().GetScope())
+		js.showSourceNames(ctx, out.response.GetJob().GetScope())
 	}
-	if len(one.GetSigned().GetWork()) == 0 {
+
+	if len(storedJob.GetSigned().GetWork()) == 0 {
 		return out, nil
 	}
-	if out.shown.Work, err = out.WorkOf(one.GetSigned()); err != nil {
-		return nil, unverifiedJob(err)
+	if out.response.Work, err = out.WorkOf(storedJob.GetSigned()); err != nil {
+		return nil, unverifiedJobError(err)
 	}
-	out.shown.Job.Summary = job.Summary(out.shown.GetWork())
+	out.response.Job.Summary = job.Summary(out.response.GetWork())
+
 	if req.GetLimit() > 0 {
 		return out, nil
 	}
-	if out.whole, err = job.Open(one.GetSigned()); err != nil {
-		return nil, unverifiedJob(err)
+	if out.full, err = job.Open(storedJob.GetSigned()); err != nil {
+		return nil, unverifiedJobError(err)
 	}
-	for _, id := range out.whole.Targets {
-		out.shown.Targets = append(out.shown.Targets, cmp.Or(out.whole.Polled[id].GetName(), js.targetName(id)))
+	for _, id := range out.full.Targets {
+		out.response.Targets = append(out.response.Targets, cmp.Or(out.full.Polled[id].GetName(), js.targetName(id)))
 	}
-	for _, target := range out.whole.Kept() {
-		out.shown.Kept = append(out.shown.Kept, cmp.Or(target.Polled.GetName(), js.targetName(target.ID)))
+	for _, target := range out.full.Kept() {
+		out.response.Kept = append(out.response.Kept, cmp.Or(target.Polled.GetName(), js.targetName(target.ID)))
 	}
 	return out, nil
 }
@@ -253,44 +271,50 @@ func (js *Jobs) targetName(id identity.NodeID) string {
 	return id.String()
 }
 
-func unverifiedJob(err error) error {
+func unverifiedJobError(err error) error {
 	return fault.New(fault.Conflict, "a controller sent a job that this machine cannot verify: %w", err).Try("again in a moment, then warren audit verify")
 }
 
-// verifyJob takes from the signed manifest all that it says, and only a job's
-// progress from the controller.
+// verifyJob checks the signed manifest of a stored job, and returns the job as users see it. Every
+// field that the manifest has is taken from there. Only the job's progress is taken on the
+// controller's word.
 func (js *Jobs) verifyJob(stored *jobv1.StoredJob) (*jobv1.Job, job.Header, error) {
 	if stored.GetSigned() == nil && js.machine.Shown().Hides() {
-		// It is also for hidden customers. Nothing is signed or run on the word of such a job.
-		p := stored.GetProgress()
-		id, err := hex.DecodeString(p.GetId())
+		// The controller has withheld the manifest, because the job is also for customers that are
+		// hidden from this machine. Such an unverified job is only shown. Nothing is signed or run
+		// on the basis of it.
+		progress := stored.GetProgress()
+		id, err := hex.DecodeString(progress.GetId())
 		if err != nil || len(id) != len(job.ID{}) {
-			return nil, job.Header{}, unverifiedJob(errors.New("it has no ID"))
+			return nil, job.Header{}, unverifiedJobError(errors.New("it has no ID"))
 		}
-		p.Summary = cmp.Or(p.GetSummary(), hiddenWork)
-		p.ApprovedBy = ""
-		p.Digest = nil
-		return p, job.Header{ID: job.ID(id), Manifest: &jobv1.Manifest{User: p.GetUser(), Direct: p.GetDirect()}}, nil
+		progress.Summary = cmp.Or(progress.GetSummary(), hiddenWork)
+		progress.ApprovedBy = ""
+		progress.Digest = nil
+		return progress, job.Header{ID: job.ID(id), Manifest: &jobv1.Manifest{User: progress.GetUser(), Direct: progress.GetDirect()}}, nil
 	}
+
 	h, err := job.OpenManifest(stored.GetSigned().GetManifest())
 	if err != nil {
-		return nil, h, unverifiedJob(err)
+		return nil, h, unverifiedJobError(err)
 	}
+
 	log := js.machine.Trust()
-	p := stored.GetProgress()
+	progress := stored.GetProgress()
 	digest := identity.HashOf(stored.GetSigned().GetManifest())
 	author, known := log.Technician(h.GetAuthor())
 	if mesh := log.Mesh(); !known || !bytes.Equal(h.GetMesh(), mesh[:]) {
-		return nil, h, unverifiedJob(job.ErrStranger)
+		return nil, h, unverifiedJobError(job.ErrStranger)
 	}
+
 	out := &jobv1.Job{
 		Id: h.ID.String(), Version: h.GetVersion(), Digest: digest[:], Author: author.Name, Created: h.GetCreated(), Expires: h.GetExpires(),
-		User: h.GetUser(), Terms: h.GetTerms(), Direct: h.GetDirect(), Scope: js.scopeWords(h.GetScope()), Targets: p.GetTargets(),
-		Summary: cmp.Or(p.GetSummary(), hiddenWork), State: p.GetState(), Reason: p.GetReason(), Counts: p.GetCounts(), Ring: p.GetRing(), Rings: p.GetRings(), Next: p.GetNext(),
-		Customers: p.GetCustomers(), AuthorKey: author.Key, Kept: p.GetKept(), FailedEarlier: p.GetFailedEarlier(),
+		User: h.GetUser(), Terms: h.GetTerms(), Direct: h.GetDirect(), Scope: js.scopeWords(h.GetScope()), Targets: progress.GetTargets(),
+		Summary: cmp.Or(progress.GetSummary(), hiddenWork), State: progress.GetState(), Reason: progress.GetReason(), Counts: progress.GetCounts(), Ring: progress.GetRing(), Rings: progress.GetRings(), Next: progress.GetNext(),
+		Customers: progress.GetCustomers(), AuthorKey: author.Key, Kept: progress.GetKept(), FailedEarlier: progress.GetFailedEarlier(),
 	}
 	if signed := h.GetTargetCount(); signed > 0 {
-		out.Targets = signed + p.GetKept()
+		out.Targets = signed + progress.GetKept()
 	}
 	for _, key := range h.Signers {
 		if t, ok := log.Technician(key); ok && t.Admin && !bytes.Equal(key, h.GetAuthor()) {
@@ -300,7 +324,8 @@ func (js *Jobs) verifyJob(stored *jobv1.StoredJob) (*jobv1.Job, job.Header, erro
 	return out, h, nil
 }
 
-// scopeWords is a scope as a selector. A filter, which only narrows, comes last.
+// scopeWords returns a scope as the words of a selector. The filter comes last, since it only
+// narrows the other words.
 func (js *Jobs) scopeWords(s *jobv1.Scope) (out []string) {
 	if s.GetAll() {
 		out = append(out, "true")
@@ -310,6 +335,7 @@ func (js *Jobs) scopeWords(s *jobv1.Scope) (out []string) {
 		copy(id[:], node)
 		out = append(out, js.targetName(id))
 	}
+
 	add := func(prefix string, names []string) {
 		for _, name := range names {
 			out = append(out, prefix+name)

@@ -70,7 +70,7 @@ func TestRenameIsRefusedWhileJobsMayBeMissing(t *testing.T) {
 		_, w.Controller = rpc.Service(jobv1connect.RegisterJobStoreServiceHandler).Handler(warningStore{warning: warning})
 		js := jobsOf(w)
 		ctx, cancel := context.WithTimeout(caller.As(t.Context(), 0), 3*time.Second/2)
-		_, err := js.jobsNaming(ctx, records.Rename{Old: []string{"till"}, New: "kiosk"})
+		_, err := js.jobsBrokenByRename(ctx, records.Rename{Old: []string{"till"}, New: "kiosk"})
 		cancel()
 		if (err != nil) != isRefused {
 			t.Errorf("with the warning %q, the rename gives %v", warning, err)
@@ -93,7 +93,7 @@ func TestARetryThatCannotKeepTheOtherMachinesIsRefused(t *testing.T) {
 		key, _, _ := ed25519.GenerateKey(nil)
 		d.Targets = append(d.Targets, key)
 	}
-	first, err := d.sign()
+	first, err := d.signJob()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestARetryKeepsAMachineThatIsRefusedNow(t *testing.T) {
 	laptop := w.Device("laptop", "laptop")
 	for before, want := range map[*job.Job]int{nil: 0, {}: 1} {
 		d := &jobDraft{jobs: jobsOf(w), author: trust.Technician{Name: "nobody"}, Draft: job.Draft{Manifest: &jobv1.Manifest{User: "root"}, Continues: before}}
-		d.admit([]trust.Device{laptop}, nil)
+		d.setTargets([]trust.Device{laptop}, nil)
 		if d.matches[0].refusal == nil || len(d.Targets) != want {
 			t.Errorf("with the refusal %v, it signs for %d machines, want %d", d.matches[0].refusal, len(d.Targets), want)
 		}

@@ -42,12 +42,14 @@ func (s jobService) Create(ctx context.Context, spec *jobv1.Spec) (*jobv1.Job, e
 	return s.jobs.storeJob(ctx, d)
 }
 
-// checkTrigger refuses a rule that is not in force, which would never start the job.
+// checkTrigger refuses a trigger whose alert rule is not in force, since it would never start the
+// job.
 func (js *Jobs) checkTrigger(ctx context.Context, t *jobv1.Trigger) error {
-	// Limits on the values of sensors hold whichever rule file is in force.
+	// The alerts for the limits of sensors work with any rule file.
 	if t == nil || t.GetAlert() == fleet.SensorHigh || t.GetAlert() == fleet.SensorLow {
 		return nil
 	}
+
 	alerts := controller.Client(js.controllers, fleetv1connect.NewAlertServiceClient)
 	rules, err := alerts.GetRules(ctx, &fleetv1.GetRulesRequest{})
 	if err != nil {
@@ -60,91 +62,100 @@ func (js *Jobs) checkTrigger(ctx context.Context, t *jobv1.Trigger) error {
 		}
 		rules.Text += "\n" + defaults.GetText()
 	}
+
 	if found, _ := regexp.MatchString(`\balert["']?\s*:\s*["']?`+regexp.QuoteMeta(t.GetAlert())+`(["'\s,}]|$)`, rules.GetText()); !found {
 		return fault.New(fault.NotFound, "there is no alert rule %.70q", t.GetAlert()).Try("warren alerts rules show")
 	}
 	return nil
 }
 
-// storeJob signs a draft and leaves it to the controllers. Its version is its
-// document's revision.
+// storeJob signs a draft and stores it on the controllers, which then hand it out. The job's
+// version is also the revision of its document.
 func (js *Jobs) storeJob(ctx context.Context, d *jobDraft) (*jobv1.Job, error) {
-	j, err := d.sign()
+	j, err := d.signJob()
 	if err != nil {
 		return nil, err
 	}
+
 	draft := document.Draft{Kind: document.Job, Name: j.ID.String(), Customer: documents.OnlyCustomer(d.customerCodes()...)}
 	kind, _ := document.KindOf(draft.Kind)
 	if draft.Body, err = proto.Marshal(j.Signed); err != nil {
 		return nil, err
 	}
+
 	if len(draft.Body) > kind.MaxBody && len(j.Signed.GetEarlier()) > 0 {
 		return nil, fault.New(fault.Conflict, "job %s cannot keep its other machines and their results, since it would be larger than %d KiB", j.ID.Short(), kind.MaxBody>>10).
 			Try("warren job create for the machines that warren job show %s lists as not done, or again without --failed", j.ID.Short())
 	}
 	if len(draft.Body) > kind.MaxBody {
-		with := "its secrets sealed to"
+		cause := "its secrets sealed to"
 		if len(d.Secrets) == 0 {
-			with = "the names of its"
+			cause = "the names of its"
 		}
-		return nil, fault.New(fault.Invalid, "with %s %d machines, the job is larger than %d KiB", with, len(j.Targets), kind.MaxBody>>10).
+		return nil, fault.New(fault.Invalid, "with %s %d machines, the job is larger than %d KiB", cause, len(j.Targets), kind.MaxBody>>10).
 			Try("several jobs for fewer machines")
 	}
+
 	if j.GetExpires() != 0 {
 		draft.Expires = time.UnixMilli(j.GetExpires()).Add(document.JobRetention)
 	}
 	if _, err := js.documents.Write(ctx, draft, new(uint64(j.GetVersion()-1))); err != nil {
 		return nil, err
 	}
+
 	state := jobv1.JobState_JOB_STATE_WAITING
 	if d.preview.GetNeedsApproval() {
 		state = jobv1.JobState_JOB_STATE_NEEDS_APPROVAL
 	}
 	expected, _, err := js.verifyJob(&jobv1.StoredJob{Signed: j.Signed, Progress: &jobv1.Job{Summary: job.Summary(j.Work), State: state}})
-	return js.afterChange(ctx, expected), err
+	return js.refreshJob(ctx, expected), err
 }
 
-// afterChange returns a job as a controller has it now, or else as it is expected.
-func (js *Jobs) afterChange(ctx context.Context, expected *jobv1.Job) *jobv1.Job {
+// refreshJob returns a controller's view of a job that has just been changed. It returns expected
+// if the controller does not answer with that version.
+func (js *Jobs) refreshJob(ctx context.Context, expected *jobv1.Job) *jobv1.Job {
 	ctx, stop := context.WithTimeout(ctx, directory.OptionalWait)
 	defer stop()
 	// Asking about one device keeps the answer small.
-	j, err := js.heldJob(ctx, &jobv1.GetJobRequest{Job: expected.GetId(), Device: js.machine.ID.String(), Limit: 1})
+	j, err := js.fetchJob(ctx, &jobv1.GetJobRequest{Job: expected.GetId(), Device: js.machine.ID.String(), Limit: 1})
 	if err != nil || j.GetVersion() != expected.GetVersion() {
 		return expected
 	}
-	return j.shown.GetJob()
+	return j.response.GetJob()
 }
 
-// toChange returns the job that a request names, unless it has changed since it was shown.
-func (js *Jobs) toChange(ctx context.Context, req *jobv1.JobRequest) (*heldJob, error) {
-	j, err := js.heldJob(ctx, &jobv1.GetJobRequest{Job: req.GetJob()})
+// fetchJobToChange returns the job that a request names. It fails if the request's digest shows
+// that the job has changed since the user saw it.
+func (js *Jobs) fetchJobToChange(ctx context.Context, req *jobv1.JobRequest) (*verifiedJob, error) {
+	j, err := js.fetchJob(ctx, &jobv1.GetJobRequest{Job: req.GetJob()})
 	switch {
 	case err != nil:
 		return nil, err
-	case len(req.GetDigest()) > 0 && !bytes.Equal(req.GetDigest(), j.shown.GetJob().GetDigest()):
+	case len(req.GetDigest()) > 0 && !bytes.Equal(req.GetDigest(), j.response.GetJob().GetDigest()):
 		return nil, fault.New(fault.Conflict, "job %s has changed since it was shown, so nothing was signed", j.ID.Short()).Try("again")
 	}
 	return j, nil
 }
 
-func hasEnded(j *jobv1.Job) error {
+func alreadyEndedError(j *jobv1.Job) error {
 	return fault.New(fault.Conflict, "job %.8s has already ended", j.GetId()).Try("warren job show %.8s", j.GetId())
 }
 
-// attach writes a document that belongs to a job.
-func (js *Jobs) attach(ctx context.Context, to *jobv1.Job, d document.Draft, body proto.Message, ifRevision *uint64) (err error) {
-	d.Customer = documents.OnlyCustomer(to.GetCustomers()...)
+// attachDocument stores body as a document that belongs to a job, such as its approval or
+// cancellation.
+func (js *Jobs) attachDocument(ctx context.Context, owner *jobv1.Job, d document.Draft, body proto.Message, ifRevision *uint64) (err error) {
+	d.Customer = documents.OnlyCustomer(owner.GetCustomers()...)
 	if d.Body, err = proto.Marshal(body); err == nil {
 		_, err = js.documents.Write(ctx, d, ifRevision)
 	}
 	return err
 }
 
-// storeCancellation attaches a cancellation to a job. ifRevision is as in documents.Writer.
-func (js *Jobs) storeCancellation(ctx context.Context, of *jobv1.Job, cancellation *warrenv1.Statement, ifRevision *uint64) error {
-	draft := document.Draft{Kind: document.JobCancellation, Name: of.GetId(), Expires: time.Now().Add(document.JobRetention)}
-	return js.attach(ctx, of, draft, cancellation, ifRevision)
+// storeCancellation attaches a cancellation to a job. For ifRevision, see
+// documents.Writer.IfRevision.
+func (js *Jobs) storeCancellation(ctx context.Context, j *jobv1.Job, cancellation *warrenv1.Statement, ifRevision *uint64) error {
+	draft := document.Draft{Kind: document.JobCancellation, Name: j.GetId(), Expires: time.Now().Add(document.JobRetention)}
+	return js.attachDocument(ctx, j, draft, cancellation, ifRevision)
 }
 
 // Cancel implements JobService.
@@ -154,12 +165,14 @@ func (s jobService) Cancel(ctx context.Context, req *jobv1.JobRequest) (*jobv1.J
 	if err != nil {
 		return nil, err
 	}
-	switch own, err := js.ownJob(ctx, req.GetJob()); {
+
+	switch own, err := js.findOwnJob(ctx, req.GetJob()); {
 	case err != nil:
 		return nil, err
-	case own != nil && own.Interrupted: // the controllers know where it still runs
+	case own != nil && own.Interrupted:
+		// Treat it like any other job below, since only the controllers know where it still runs.
 	case own != nil && own.Over():
-		return nil, hasEnded(own.Summary())
+		return nil, alreadyEndedError(own.Summary())
 	case own != nil:
 		own.Cancel()
 		select {
@@ -168,53 +181,58 @@ func (s jobService) Cancel(ctx context.Context, req *jobv1.JobRequest) (*jobv1.J
 		}
 		return own.Summary(), nil
 	}
-	j, err := js.toChange(ctx, req)
+
+	j, err := js.fetchJobToChange(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	shown := j.shown.GetJob()
+	shown := j.response.GetJob()
 	if !person.Admin && !bytes.Equal(person.Key, j.GetAuthor()) {
 		return nil, fault.New(fault.Denied, "job %s belongs to %s", j.ID.Short(), shown.GetAuthor()).Try("ask %s or an admin", shown.GetAuthor())
 	}
+
 	cancellation, err := j.Cancel(key)
-	// A machine that was found silent may still have a job that has stopped or failed. One that
-	// was rolled back may have a cancelled job, so the leader is given its cancellation again.
+	// A stored job is cancelled even if it has stopped or failed, because a machine that did not
+	// answer may still have it. A cancelled job is cancelled again, because a machine that was
+	// rolled back may still have it, and the leader then hands out the cancellation again.
 	switch state := shown.GetState(); {
 	case err != nil:
 		return nil, err
 	case state == jobv1.JobState_JOB_STATE_CANCELLED && j.GetDirect():
 		return shown, nil
 	case state == jobv1.JobState_JOB_STATE_DONE, j.GetDirect() && dispatch.Ended(state):
-		return nil, hasEnded(shown)
+		return nil, alreadyEndedError(shown)
 	case j.GetDirect():
-		return shown, js.cancelOnMachines(ctx, j.shown.GetResults(), cancellation)
+		return shown, js.cancelOnMachines(ctx, j.response.GetResults(), cancellation)
 	}
+
 	if err := js.storeCancellation(ctx, shown, cancellation, nil); err != nil {
 		return nil, err
 	}
 	shown.State = jobv1.JobState_JOB_STATE_CANCELLED
-	return js.afterChange(ctx, shown), nil
+	return js.refreshJob(ctx, shown), nil
 }
 
 // cancelOnMachines ends the runs of a direct job that this node does not hand out.
 func (js *Jobs) cancelOnMachines(ctx context.Context, results []*jobv1.Result, cancellation *warrenv1.Statement) error {
 	var g errgroup.Group
 	g.SetLimit(64)
-	told := map[identity.NodeID]bool{}
+	notified := map[identity.NodeID]bool{}
 	for _, r := range results {
 		node, err := identity.ParseNodeID(r.GetNode())
 		if r.GetPolled() != nil {
 			node = job.PollerOf(r.GetPolled())
 			err = nil
 		}
-		if err != nil || job.Over(r.GetState()) || told[node] {
+		if err != nil || job.Over(r.GetState()) || notified[node] {
 			continue
 		}
-		told[node] = true
+
+		notified[node] = true
 		g.Go(func() error {
 			ctx, stop := context.WithTimeout(ctx, directory.RequiredWait)
 			defer stop()
-			if (machines{js}).Cancel(ctx, node, cancellation) != nil {
+			if (machineClient{js}).Cancel(ctx, node, cancellation) != nil {
 				return fault.New(fault.Unavailable, "not every machine took the cancellation; %s did not", js.targetName(node)).Try("again once it is online")
 			}
 			return nil
@@ -230,30 +248,33 @@ func (s jobService) Approve(ctx context.Context, req *jobv1.JobRequest) (*jobv1.
 	if err != nil {
 		return nil, err
 	}
-	j, err := js.toChange(ctx, req)
+
+	j, err := js.fetchJobToChange(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	shown := j.shown.GetJob()
+	shown := j.response.GetJob()
 	switch {
-	case shown.GetState() != jobv1.JobState_JOB_STATE_NEEDS_APPROVAL || j.whole == nil:
+	case shown.GetState() != jobv1.JobState_JOB_STATE_NEEDS_APPROVAL || j.full == nil:
 		return nil, client.NoApprovalNeeded(shown)
 	case bytes.Equal(admin.Key, j.GetAuthor()):
 		return nil, fault.New(fault.Denied, "job %s is your own, and needs the signature of another admin", j.ID.Short()).Try("warren technicians")
 	}
-	signatures := identity.Countersign(j.whole.Signed.GetManifest(), key).GetSignatures()
+
+	signatures := identity.Countersign(j.full.Signed.GetManifest(), key).GetSignatures()
 	approve := func() error {
-		return js.attach(ctx, shown, document.Draft{Kind: document.JobApproval, Name: j.ID.String()}, signatures[len(signatures)-1], nil)
+		return js.attachDocument(ctx, shown, document.Draft{Kind: document.JobApproval, Name: j.ID.String()}, signatures[len(signatures)-1], nil)
 	}
-	if err := js.approveInPlace(ctx, j, approve); err != nil {
+	if err := js.approveAndReplace(ctx, j, approve); err != nil {
 		return nil, err
 	}
+
 	shown.State = jobv1.JobState_JOB_STATE_WAITING
 	shown.ApprovedBy = admin.Name
-	return js.afterChange(ctx, shown), nil
+	return js.refreshJob(ctx, shown), nil
 }
 
-// Again implements JobService.
+// Again implements JobService. It runs a job again, or makes an extra run of a recurring job.
 func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.Job, error) {
 	js := s.jobs
 	d := &jobDraft{jobs: js}
@@ -261,12 +282,13 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 	if d.author, d.key, err = js.caller.Person(ctx); err != nil {
 		return nil, err
 	}
-	own, err := js.ownJob(ctx, req.GetJob())
+
+	own, err := js.findOwnJob(ctx, req.GetJob())
 	if err != nil {
 		return nil, err
 	}
 	if own != nil && req.GetNow() {
-		return nil, notRecurring(own.ID)
+		return nil, notRecurringError(own.ID)
 	}
 	if own != nil {
 		if own, err = js.runAgain(ctx, own, req); err != nil {
@@ -274,16 +296,18 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 		}
 		return own.Summary(), nil
 	}
-	j, err := js.toChange(ctx, &jobv1.JobRequest{Job: req.GetJob(), Digest: req.GetDigest()})
+
+	j, err := js.fetchJobToChange(ctx, &jobv1.JobRequest{Job: req.GetJob(), Digest: req.GetDigest()})
 	if err != nil {
 		return nil, err
 	}
 	isImmediate := req.GetNow()
 	req.Now = req.GetNow() || req.GetFailed() && j.Schedule.Recurs()
-	if err := j.repeatable(d.author, req); err != nil {
+	if err := j.checkRepeatable(d.author, req); err != nil {
 		return nil, err
 	}
-	d.Work = j.whole.Work
+
+	d.Work = j.full.Work
 	if _, err := checkParameters(d.Work); err != nil {
 		return nil, err
 	}
@@ -291,14 +315,16 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 	if d.Manifest, err = nextManifest(j.Header, d.author, time.Now()); err != nil {
 		return nil, err
 	}
-	if j.shown.GetJob().GetReason() == dispatch.LostEnd { // machines may have had the next version already
+	// Machines may have seen the next version already, so make a new job.
+	if j.response.GetJob().GetReason() == dispatch.LostEnd {
 		d.Manifest.Nonce = nil
 		d.Manifest.Version = 1
 	}
+
 	if req.GetFailed() {
-		d.Continues = j.whole
+		d.Continues = j.full
 	}
-	listed := slices.Concat(j.whole.Listed(), j.whole.Kept())
+	listed := slices.Concat(j.full.Listed(), j.full.Kept())
 	if req.GetNow() {
 		listed = append(listed, js.machinesInScope(j)...)
 		if err := makeExtraRun(d.Manifest, j.ID, isImmediate); err != nil {
@@ -306,17 +332,19 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 		}
 	}
 
-	done := map[string]bool{}
-	for _, r := range j.shown.GetResults() {
-		done[r.GetNode()] = req.GetFailed() && r.GetState() == jobv1.State_STATE_DONE
+	// Keep the targets that still exist. With --failed, leave out those that have succeeded.
+	skip := map[string]bool{}
+	for _, r := range j.response.GetResults() {
+		skip[r.GetNode()] = req.GetFailed() && r.GetState() == jobv1.State_STATE_DONE
 	}
+
 	var devices []trust.Device
 	var polled []*jobv1.Polled
 	d.Customers = map[identity.NodeID]string{}
 	for _, target := range listed {
 		device, isMember := js.machine.Shown().Device(target.ID)
 		switch {
-		case done[target.Node()]:
+		case skip[target.Node()]:
 		case target.Polled != nil:
 			polled = append(polled, target.Polled)
 		case isMember && !device.Revoked && job.Belongs(device.Customer, target.Customer):
@@ -324,7 +352,8 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 			d.Customers[target.ID] = target.Customer
 		}
 	}
-	if err := d.admitAgain(ctx, j.ID, devices, polled); err != nil {
+
+	if err := d.setRerunTargets(ctx, j.ID, devices, polled); err != nil {
 		return nil, err
 	}
 	return js.storeJob(ctx, d)
@@ -332,8 +361,8 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 
 // machinesInScope returns the machines that a standing job has a result for, and that its signed scope
 // still covers.
-func (js *Jobs) machinesInScope(j *heldJob) (out []job.Listed) {
-	for _, r := range j.shown.GetResults() {
+func (js *Jobs) machinesInScope(j *verifiedJob) (out []job.Listed) {
+	for _, r := range j.response.GetResults() {
 		d, err := js.devices.Live(r.GetNode())
 		if err == nil && (job.Machine{ID: d.ID, Tags: d.Tags, Site: d.Site, Customer: d.Customer}).In(j.GetScope()) {
 			out = append(out, job.Listed{ID: d.ID, Customer: identity.CustomerCode(d.Customer)})
@@ -342,14 +371,14 @@ func (js *Jobs) machinesInScope(j *heldJob) (out []job.Listed) {
 	return out
 }
 
-// makeExtraRun turns the manifest of a recurring job into that of a new job which runs once. Unless it
-// is immediate, it keeps the window, and waits for offline machines as before. The name stays with the
-// recurring job.
-func makeExtraRun(m *jobv1.Manifest, of job.ID, isImmediate bool) (err error) {
+// makeExtraRun turns the manifest of a recurring job into that of a new job that runs once and has
+// no name. Unless isImmediate is true, the new job keeps the window, and waits for offline machines
+// as the recurring job does.
+func makeExtraRun(m *jobv1.Manifest, recurringID job.ID, isImmediate bool) (err error) {
 	m.Nonce = nil
 	m.Version = 1
 	m.Scope = nil
-	m.Terms.Reason = cmp.Or(m.GetTerms().GetReason(), "an extra run of the job "+cmp.Or(m.GetTerms().GetName(), of.Short()))
+	m.Terms.Reason = cmp.Or(m.GetTerms().GetReason(), "an extra run of the job "+cmp.Or(m.GetTerms().GetName(), recurringID.Short()))
 	m.Terms.Name = ""
 	m.Terms.Schedule.At = ""
 	m.Terms.Schedule.Every = ""
@@ -360,87 +389,95 @@ func makeExtraRun(m *jobv1.Manifest, of job.ID, isImmediate bool) (err error) {
 	return err
 }
 
-// admitAgain takes the machines that are left of an earlier job, and its devices without
-// an agent. Their pollers are chosen again.
-func (d *jobDraft) admitAgain(ctx context.Context, id job.ID, devices []trust.Device, leaves []*jobv1.Polled) error {
+// setRerunTargets sets the targets of a draft that repeats the job id. devices are the remaining
+// members of that job, and oldPolled its devices without an agent, whose pollers are chosen afresh.
+func (d *jobDraft) setRerunTargets(ctx context.Context, id job.ID, devices []trust.Device, oldPolled []*jobv1.Polled) error {
 	var polled []job.Agentless
-	if len(leaves) > 0 {
+	if len(oldPolled) > 0 {
 		all, err := d.jobs.polledTargets(ctx, d.jobs.devices.Finder(ctx))
 		if err != nil {
 			return err
 		}
+
 		sources := deviceSetSourcesAmong(all)
-		left := map[string]bool{}
-		for _, p := range leaves {
-			left[p.GetDevice()] = true
+		wasTarget := map[string]bool{}
+		for _, p := range oldPolled {
+			wasTarget[p.GetDevice()] = true
 		}
-		polled = slices.DeleteFunc(all, func(one job.Agentless) bool { return !left[one.Record.GetId()] })
-		for _, p := range leaves {
-			if one, known := sources.target(p.GetDevice(), p.GetName()); known {
-				polled = append(polled, one)
+		polled = slices.DeleteFunc(all, func(device job.Agentless) bool { return !wasTarget[device.Record.GetId()] })
+		for _, p := range oldPolled {
+			if device, known := sources.deviceTarget(p.GetDevice(), p.GetName()); known {
+				polled = append(polled, device)
 			}
 		}
 	}
+
 	if len(devices)+len(polled) == 0 && d.Manifest.GetScope() == nil {
 		return fault.New(fault.Conflict, "job %s has no machine left to run on", id.Short()).Try("warren job show %s", id.Short())
 	}
 	slices.SortFunc(devices, func(a, b trust.Device) int { return strings.Compare(a.Name, b.Name) })
-	d.admit(devices, polled)
+	d.setTargets(devices, polled)
 	return nil
 }
 
-// repeatable says why a technician cannot have the job run again.
-func (j *heldJob) repeatable(by trust.Technician, req *jobv1.AgainRequest) error {
+// checkRepeatable returns an error if the technician cannot run the job again.
+func (j *verifiedJob) checkRepeatable(technician trust.Technician, req *jobv1.AgainRequest) error {
 	id := j.ID.Short()
-	shown := j.shown.GetJob()
+	shown := j.response.GetJob()
 	switch {
 	case j.GetDirect():
 		return fault.New(fault.Conflict, "controllers keep only the results of job %s, not what it ran", id).Try("warren run")
-	case j.whole == nil:
+	case j.full == nil:
 		return fault.New(fault.Denied, "you may not run jobs as %s on the machines of job %s", j.GetUser(), id).Try("ask %s or an admin", shown.GetAuthor())
 	case req.GetNow() && !j.Schedule.Recurs():
-		return notRecurring(j.ID)
-	case req.GetNow() && shown.GetState() != jobv1.JobState_JOB_STATE_RUNNING: // the job itself stays as it is
-	case shown.GetState() == jobv1.JobState_JOB_STATE_RUNNING, !dispatch.Ended(shown.GetState()) && !bytes.Equal(by.Key, j.GetAuthor()):
+		return notRecurringError(j.ID)
+	case req.GetNow() && shown.GetState() != jobv1.JobState_JOB_STATE_RUNNING:
+		// This is allowed, since an extra run leaves the recurring job unchanged.
+	case shown.GetState() == jobv1.JobState_JOB_STATE_RUNNING, !dispatch.Ended(shown.GetState()) && !bytes.Equal(technician.Key, j.GetAuthor()):
 		return fault.New(fault.Conflict, "job %s has not ended", id).Try("again when it has, or warren job cancel %s", id)
 	case req.GetFailed() && job.Lasting(j.Manifest):
 		return fault.New(fault.Invalid, "--failed is not for checks, remediations and continuous jobs that run once").Try("warren job again %s, or warren run on the machines that failed", id)
 	}
-	return sameSecrets(j.ID, j.whole.Work, req)
+	return checkSameSecrets(j.ID, j.full.Work, req)
 }
 
-func notRecurring(id job.ID) error {
+func notRecurringError(id job.ID) error {
 	return fault.New(fault.Invalid, "--now is for recurring jobs, and job %s has no such schedule", id.Short()).Try("again without --now")
 }
 
-// sameSecrets refuses a request that does not bring exactly the secrets of the work.
-func sameSecrets(id job.ID, work *jobv1.Work, req *jobv1.AgainRequest) error {
-	switch need := work.GetSecrets(); {
-	case len(need) == 0 && len(req.GetSecrets()) > 0:
+// checkSameSecrets returns an error unless the request supplies exactly the secrets that the work
+// needs.
+func checkSameSecrets(id job.ID, work *jobv1.Work, req *jobv1.AgainRequest) error {
+	switch needed := work.GetSecrets(); {
+	case len(needed) == 0 && len(req.GetSecrets()) > 0:
 		return fault.New(fault.Invalid, "job %s has no secrets", id.Short()).Try("again without --secret")
-	case !slices.Equal(need, slices.Sorted(maps.Keys(req.GetSecrets()))):
-		return fault.New(fault.Invalid, "job %s needs its secrets again", id.Short()).Try("--secret %s", strings.Join(need, " --secret "))
+	case !slices.Equal(needed, slices.Sorted(maps.Keys(req.GetSecrets()))):
+		return fault.New(fault.Invalid, "job %s needs its secrets again", id.Short()).Try("--secret %s", strings.Join(needed, " --secret "))
 	}
 	return nil
 }
 
-// nextManifest is the next version of the author's own job, and else a new job. It is
-// good for as long as the one before it was, and a time that has passed is dropped.
+// nextManifest returns the manifest for running a job again. It is the job's next version if author
+// has signed the job, and version 1 of a new job otherwise. The lifetime stays the same, and a
+// start time that has passed is dropped.
 func nextManifest(h job.Header, author trust.Technician, now time.Time) (*jobv1.Manifest, error) {
 	zone, err := h.Schedule.Zone(now.Location())
 	if err != nil {
-		return nil, jobFault(err)
+		return nil, asJobFault(err)
 	}
+
 	m := proto.CloneOf(h.Manifest)
 	m.Version = m.GetVersion() + 1
 	m.Created = now.UnixMilli()
-	if terms := m.GetTerms(); terms != nil { // only the job that was signed as a successor replaces another
+	// Drop the note "replaces job …", which applies only to the version that was signed with it.
+	if terms := m.GetTerms(); terms != nil {
 		terms.Reason = predecessorNote.ReplaceAllString(terms.GetReason(), "")
 	}
 	if !bytes.Equal(author.Key, h.GetAuthor()) {
 		m.Nonce = nil
 		m.Version = 1
 	}
+
 	if at, err := time.Parse(job.AtLayout, m.GetTerms().GetSchedule().GetAt()); err == nil && job.Minute(at) <= job.Minute(now.In(zone)) {
 		m.Terms.Schedule.At = ""
 	}

@@ -20,15 +20,16 @@ import (
 )
 
 const (
-	// callBackWait bounds a call and its call back.
+	// callBackWait limits the time for asking a witness and for its call back.
 	callBackWait = 4 * time.Second
-	// moreWitnesses is how many further members a controller asks.
-	moreWitnesses = 4
+	// extraWitnesses is how many further members a controller asks to be witnesses.
+	extraWitnesses = 4
 )
 
-// reachable has members connect to this machine, since a firewall may let it call out and
-// nobody in.
-func (js *Jobs) reachable(ctx context.Context, ask ...identity.NodeID) bool {
+// isReachable reports whether a witness (see anyWitness) can connect to this machine. Work with an
+// undo script needs this check. The witness has to call back, since a firewall may let this machine
+// connect out but let nobody in.
+func (js *Jobs) isReachable(ctx context.Context, ask ...identity.NodeID) bool {
 	return js.anyWitness(ctx, ask, func(ctx context.Context, d trust.Device) bool {
 		witness, hangUp := client.PeerService(func(context.Context) (net.Conn, error) { return js.peers.Dial(ctx, d) }, jobv1connect.NewProbationServiceClient)
 		defer hangUp()
@@ -37,8 +38,8 @@ func (js *Jobs) reachable(ctx context.Context, ask ...identity.NodeID) bool {
 	})
 }
 
-// firewallOpen reports whether the host's firewall lets connections with a witness pass.
-func (js *Jobs) firewallOpen(ctx context.Context, ask ...identity.NodeID) bool {
+// isFirewallOpen reports whether the host's firewall lets connections with a witness pass.
+func (js *Jobs) isFirewallOpen(ctx context.Context, ask ...identity.NodeID) bool {
 	return js.anyWitness(ctx, ask, func(ctx context.Context, d trust.Device) bool {
 		return js.firewall.OpenTo(ctx, js.machine.Mesh.Address(d.ID))
 	})
@@ -51,44 +52,49 @@ func (js *Jobs) firewallLetsOut(ctx context.Context, ask ...identity.NodeID) boo
 	})
 }
 
-// anyWitness reports whether confirms is true for a controller or one of the members in ask.
-// Neighbours do not count: they still reach a machine that has lost its default route. Only a
-// controller asks others too, as it may be the only one.
+// anyWitness reports whether confirms returns true for any witness. The witnesses are the
+// controllers and the members in ask. Other neighbours do not count, because they can still reach a
+// machine that has lost its default route. Only a controller also asks some of its peers, as it may
+// be the only controller.
 func (js *Jobs) anyWitness(ctx context.Context, ask []identity.NodeID, confirms func(context.Context, trust.Device) bool) bool {
 	log := js.machine.Trust()
 	ask = append(ask, log.Controllers()...)
 	if log.IsController(js.machine.ID) {
 		var online, others []identity.NodeID
-		heard := js.peers.Heard()
+		gossip := js.peers.Heard()
 		for _, p := range js.machine.Plan().Mesh.Peers {
-			if heard[p.ID].Online {
+			if gossip[p.ID].Online {
 				online = append(online, p.ID)
 			} else {
 				others = append(others, p.ID)
 			}
 		}
-		ask = append(ask, append(online, others...)[:min(len(online)+len(others), moreWitnesses)]...)
+		ask = append(ask, append(online, others...)[:min(len(online)+len(others), extraWitnesses)]...)
 	}
+
 	ctx, stop := context.WithTimeout(ctx, callBackWait)
 	defer stop()
-	var asking sync.WaitGroup
-	var reached atomic.Bool
+	var wg sync.WaitGroup
+	var confirmed atomic.Bool
 	for i, id := range ask {
-		d, member := log.Device(id)
-		if !member || id == js.machine.ID || slices.Index(ask, id) < i {
+		d, isMember := log.Device(id)
+		if !isMember || id == js.machine.ID || slices.Index(ask, id) < i {
 			continue
 		}
-		asking.Go(func() {
+		wg.Go(func() {
 			if confirms(ctx, d) {
-				reached.Store(true)
+				confirmed.Store(true)
 				stop()
 			}
 		})
 	}
-	asking.Wait()
-	return reached.Load()
+
+	wg.Wait()
+	return confirmed.Load()
 }
 
+// callBackService makes this machine a witness: it connects back to a member that wants to know
+// whether it is reachable.
 type callBackService struct{ jobs *Jobs }
 
 func (js *Jobs) callBackRoute() host.Route {
@@ -97,11 +103,12 @@ func (js *Jobs) callBackRoute() host.Route {
 
 // CallBack implements ProbationService.
 func (s callBackService) CallBack(ctx context.Context, _ *jobv1.CallBackRequest) (*jobv1.CallBackResponse, error) {
-	peer, _ := peertls.PeerFrom(ctx) // no device has the zero ID
-	d, member := s.jobs.machine.Trust().Device(peer.ID)
-	if !member {
+	peer, _ := peertls.PeerFrom(ctx) // an unknown peer has the zero ID, which no device has
+	d, isMember := s.jobs.machine.Trust().Device(peer.ID)
+	if !isMember {
 		return nil, fault.New(fault.Denied, "only members are called back").Try("warren status")
 	}
+
 	ctx, stop := context.WithTimeout(ctx, callBackWait)
 	defer stop()
 	conn, err := s.jobs.peers.Dial(ctx, d)

@@ -20,8 +20,8 @@ import (
 	"warren/node/platform/service"
 )
 
-// permitUpdate refuses an update that is not for this machine. Unlike a failure, that
-// stops no roll-out.
+// permitUpdate refuses an update that is not meant for this machine. Unlike a failure, a refusal
+// does not stop the roll-out.
 func permitUpdate(a *jobv1.Action) error {
 	if a.GetName() != update.Name {
 		return nil
@@ -32,9 +32,9 @@ func permitUpdate(a *jobv1.Action) error {
 	return nil
 }
 
-// checkOutdatedGoFirst refuses to update other machines while a member is older than the previous
-// release, since that would leave it further behind.
-func (d *jobDraft) checkOutdatedGoFirst() error {
+// checkOutdatedUpdateFirst refuses to update other machines while a member is older than the
+// previous release, since that would leave the member even further behind.
+func (d *jobDraft) checkOutdatedUpdateFirst() error {
 	action, machine := d.Work.GetAction(), d.jobs.machine
 	if action.GetName() != update.Name || action.GetOptions()[update.DowngradeOption] != "" {
 		return nil
@@ -49,15 +49,16 @@ func (d *jobDraft) checkOutdatedGoFirst() error {
 		Because("early").Try("warren update %s -- FILE, with the package of %s; or warren revoke %[1]s", outdated[0], command.PreviousRelease)
 }
 
-// updatedNode is the node as an update sees it, from another process.
+// updatedNode implements update.Node. An update runs in a process of its own, and reaches the node
+// through the local API.
 type updatedNode struct {
 	jobv1connect.PackageServiceClient
 	node warrenv1connect.NodeServiceClient
 	dir  platform.Dir
 }
 
-func nodeToUpdate(state string) update.Node {
-	d := platform.Dir(state)
+func nodeToUpdate(stateDir string) update.Node {
+	d := platform.Dir(stateDir)
 	if d == "" {
 		d = platform.SystemDir()
 	}
@@ -82,7 +83,7 @@ func (n updatedNode) Logs() (log, crashes string) {
 	return service.LogFile(n.dir), service.CrashFile(n.dir)
 }
 
-// RemoveFiles deletes what built-in actions keep outside the state folder.
+// RemoveFiles deletes the files that built-in actions keep outside the state folder.
 func RemoveFiles(ctx context.Context) error {
 	return errors.Join(update.Remove(ctx), patch.RemoveJournal())
 }

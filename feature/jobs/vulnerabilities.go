@@ -42,7 +42,7 @@ func (s patchService) Vulnerabilities(ctx context.Context, query *jobv1.Vulnerab
 	switch {
 	case err != nil:
 		return nil, err
-	case !answersRequest(out.GetReport(), req):
+	case !matchesRequest(out.GetReport(), req):
 		return nil, fault.New(fault.Unavailable, "the controller has answered about machines that it was not asked for").Try("warren controllers")
 	}
 
@@ -55,6 +55,7 @@ func (s patchService) Vulnerabilities(ctx context.Context, query *jobv1.Vulnerab
 }
 
 // findManaged returns the IDs of the managed members that a query selects, sorted by name.
+// undecided counts the machines that were left out because a field of the search is unknown.
 func (s patchService) findManaged(ctx context.Context, query *jobv1.VulnerabilityQuery) (ids []string, undecided uint32, _ error) {
 	search := &fleetv1.SearchRequest{Selector: query.GetSelector(), RecordsOnly: true}
 	if code := query.GetCustomer(); code != "" {
@@ -70,9 +71,10 @@ func (s patchService) findManaged(ctx context.Context, query *jobv1.Vulnerabilit
 	return ids, found.GetUndecided(), err
 }
 
-// answersRequest reports whether a report has only machines of its request, in their order, and findings only
-// on those. So a controller cannot add a machine to the job that follows.
-func answersRequest(report *fleetv1.VulnerabilityReport, req *fleetv1.VulnerabilitiesRequest) bool {
+// matchesRequest reports whether a report lists only machines that the request asked about, in the
+// same order, and has findings only on those machines. The check keeps a controller from adding a
+// machine to the job that fixes the findings.
+func matchesRequest(report *fleetv1.VulnerabilityReport, req *fleetv1.VulnerabilitiesRequest) bool {
 	rest := req.GetNodes()
 	for _, m := range report.GetMachines() {
 		at := slices.Index(rest, m.GetId())
@@ -87,9 +89,11 @@ func answersRequest(report *fleetv1.VulnerabilityReport, req *fleetv1.Vulnerabil
 	})
 }
 
-// vulnerabilitiesCSV returns nil unless by asks for a spreadsheet.
-func vulnerabilitiesCSV(report *fleetv1.VulnerabilityReport, by string) ([]byte, error) {
-	switch by {
+// vulnerabilitiesCSV returns the report as a spreadsheet. It has a row for each machine if rowKind
+// is "machine", and otherwise a row for each finding on each machine. It returns nil if rowKind is
+// empty.
+func vulnerabilitiesCSV(report *fleetv1.VulnerabilityReport, rowKind string) ([]byte, error) {
+	switch rowKind {
 	case "":
 		return nil, nil
 	case "machine":
@@ -108,9 +112,10 @@ func vulnerabilitiesCSV(report *fleetv1.VulnerabilityReport, by string) ([]byte,
 
 // PlanFix implements PatchService.
 func (s patchService) PlanFix(ctx context.Context, query *jobv1.VulnerabilityQuery) (*jobv1.FixPlan, error) {
-	// With a CVE, the plan also names the machines on which it has no fix.
-	asked := query.GetFilter()
-	filter := &fleetv1.VulnerabilityFilter{Cve: asked.GetCve(), Exploited: asked.GetExploited(), All: asked.GetCve() != ""}
+	// For a single CVE, ask for all findings, so that the plan also names the machines on which the
+	// CVE has no fix.
+	requested := query.GetFilter()
+	filter := &fleetv1.VulnerabilityFilter{Cve: requested.GetCve(), Exploited: requested.GetExploited(), All: requested.GetCve() != ""}
 	found, err := s.Vulnerabilities(ctx, &jobv1.VulnerabilityQuery{Selector: query.GetSelector(), Customer: query.GetCustomer(), Filter: filter})
 	if err != nil {
 		return nil, err

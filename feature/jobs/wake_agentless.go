@@ -15,29 +15,32 @@ func powerOnWork() *jobv1.Work {
 	return &jobv1.Work{What: &jobv1.Work_Action{Action: &jobv1.Action{Name: job.PowerOn}}}
 }
 
-// switchOn wakes devices without an agent, by one job for all. alone says that nothing
-// else is selected.
-func (js *Jobs) switchOn(ctx context.Context, devices []job.Agentless, req *jobv1.WakeRequest, alone bool) (out []*jobv1.WakeResult, _ error) {
+// switchOnPolled switches on devices without an agent, with one job for all of them. If the
+// selector matches only a single device, and that device is refused, the refusal is returned as an
+// error.
+func (js *Jobs) switchOnPolled(ctx context.Context, devices []job.Agentless, req *jobv1.WakeRequest, noMembersSelected bool) (out []*jobv1.WakeResult, _ error) {
 	if len(devices) == 0 {
 		return nil, nil
 	}
+
 	spec := &jobv1.Spec{Work: powerOnWork(), Terms: &jobv1.Terms{Reason: req.GetReason()}}
-	d, err := js.draftFor(ctx, spec, true, func(context.Context, *jobv1.Spec) (jobSelection, error) { return jobSelection{polled: devices}, nil })
+	d, err := js.draftWithSelector(ctx, spec, true, func(context.Context, *jobv1.Spec) (jobSelection, error) { return jobSelection{polled: devices}, nil })
 	switch {
 	case err != nil:
 		return nil, err
 	case d.preview.GetNeedsApproval():
 		return nil, fault.Of(client.NeedsApproval(len(d.Polled))).Try("warren job create SELECTOR --agentless --action %s, which another admin then approves", job.PowerOn)
-	case alone && len(d.matches) == 1 && d.matches[0].refusal != nil:
+	case noMembersSelected && len(d.matches) == 1 && d.matches[0].refusal != nil:
 		return nil, d.matches[0].refusal
 	}
+
 	results := d.preview.GetTargets()
 	if !req.GetDryRun() {
 		j, err := js.startDirect(ctx, d, nil)
 		if err != nil {
 			return nil, err
 		}
-		defer j.Cancel() // harmless once it is over
+		defer j.Cancel() // harmless once the job is over
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -45,21 +48,22 @@ func (js *Jobs) switchOn(ctx context.Context, devices []job.Agentless, req *jobv
 		}
 		results = j.Results(true)
 	}
+
 	for _, r := range results {
-		one := &jobv1.WakeResult{Node: r.GetNode(), Device: r.GetDevice(), Job: r.GetJob(), Agentless: true, Done: strings.TrimSpace(validText(r.GetStdout()))}
+		result := &jobv1.WakeResult{Node: r.GetNode(), Device: r.GetDevice(), Job: r.GetJob(), Agentless: true, Done: strings.TrimSpace(validText(r.GetStdout()))}
 		if poller := job.PollerOf(r.GetPolled()); !poller.IsZero() {
-			one.Via = js.targetName(poller)
+			result.Via = js.targetName(poller)
 		}
 		switch r.GetState() {
 		case jobv1.State_STATE_QUEUED:
-			one.State = jobv1.WakeState_WAKE_STATE_PLANNED
+			result.State = jobv1.WakeState_WAKE_STATE_PLANNED
 		case jobv1.State_STATE_DONE:
-			one.State = jobv1.WakeState_WAKE_STATE_SENT
+			result.State = jobv1.WakeState_WAKE_STATE_SENT
 		default:
-			one.State, one.Reason = jobv1.WakeState_WAKE_STATE_FAILED, cmp.Or(r.GetReason(), job.Word(r.GetState()))
-			one.Hint = cmp.Or(r.GetHint(), "warren device "+r.GetDevice())
+			result.State, result.Reason = jobv1.WakeState_WAKE_STATE_FAILED, cmp.Or(r.GetReason(), job.Word(r.GetState()))
+			result.Hint = cmp.Or(r.GetHint(), "warren device "+r.GetDevice())
 		}
-		out = append(out, one)
+		out = append(out, result)
 	}
 	return out, nil
 }
