@@ -18,12 +18,13 @@ import (
 	"warren/node/fault"
 )
 
-// customer is a customer who is being offboarded, with what belongs to them at the time of one request.
+// customer is a customer who is being offboarded. It holds their devices, sites and searches as
+// they were when the request arrived.
 type customer struct {
 	*admin
 	code    string
 	profile *customerv1.Profile
-	// members include the revoked ones.
+	// members are the customer's machines, including the revoked ones.
 	members []trust.Device
 	sources []*agentlessv1.Source
 	// deviceIDs has the IDs of the members and sources.
@@ -32,10 +33,11 @@ type customer struct {
 	deviceNames map[string]bool
 	// searchNames has the names of the customer's saved searches.
 	searchNames map[string]bool
-	// ownsSiteLabel says, for the label of each site with a member of the customer, whether the site is
-	// the customer's.
+	// ownsSiteLabel maps the label of each site that has a member of the customer to whether the
+	// customer owns that site.
 	ownsSiteLabel map[string]bool
-	// othersSiteLabels has the labels with which "site:" selects a site of another customer.
+	// othersSiteLabels has the labels for which the selector "site:LABEL" selects a site of another
+	// customer.
 	othersSiteLabels map[string]bool
 }
 
@@ -45,6 +47,7 @@ func (s service) findCustomer(ctx context.Context, name string) (*customer, erro
 	if err != nil {
 		return nil, err
 	}
+
 	code, lookupErr := a.records.Customer(ctx, name)
 	if fault.KindOf(lookupErr) == fault.NotFound { // a former customer has only a profile, which is stored under the code
 		code = identity.CustomerCode(strings.TrimPrefix(name, "customer:"))
@@ -52,6 +55,7 @@ func (s service) findCustomer(ctx context.Context, name string) (*customer, erro
 	if code == "" {
 		return nil, lookupErr
 	}
+
 	profile := &customerv1.Profile{Name: code}
 	stored, err := a.documents.Get(ctx, document.Customer, code)
 	switch {
@@ -64,12 +68,14 @@ func (s service) findCustomer(ctx context.Context, name string) (*customer, erro
 	case lookupErr != nil:
 		return nil, lookupErr
 	}
+
 	c := &customer{
 		admin: a, code: code, profile: profile,
 		deviceIDs: map[string]bool{}, deviceNames: map[string]bool{}, searchNames: map[string]bool{},
 		ownsSiteLabel: map[string]bool{}, othersSiteLabels: map[string]bool{},
 	}
-	log := c.log()
+
+	log := c.trustLog()
 	c.loadMembers(log)
 	c.loadSites(log)
 	if err := c.loadSources(ctx); err != nil {
@@ -83,24 +89,25 @@ func (s service) findCustomer(ctx context.Context, name string) (*customer, erro
 
 func (c *customer) loadMembers(log *trust.Log) {
 	for d := range log.Devices() {
-		if !c.hasLabel(d.Customer) {
+		if !c.matchesLabel(d.Customer) {
 			continue
 		}
 		c.members = append(c.members, d)
 		c.deviceIDs[d.ID.String()] = true
-		// The name of a revoked member may have gone to another machine.
+		// A revoked member's name may belong to another machine by now.
 		if current, taken := log.DeviceByName(d.Name); !taken || current.ID == d.ID {
 			c.deviceNames[d.Name] = true
 		}
 	}
 }
 
-// loadSites decides who owns the sites of the customer's members. A site is the customer's if it has
-// their gateway, or if it has neither another customer's machine nor the provider's gateway.
+// loadSites decides which of the sites of the customer's members the customer owns. The customer
+// owns a site if one of their machines is its gateway. They also own a site that has no machine of
+// another customer and no gateway of the provider.
 func (c *customer) loadSites(log *trust.Log) {
 	usedByOthers := map[string]bool{}
 	for d := range log.Devices() {
-		if d.Revoked || c.hasLabel(d.Customer) {
+		if d.Revoked || c.matchesLabel(d.Customer) {
 			continue
 		}
 		if short := identity.ShortSite(d.Site, d.Customer); short != d.Site {
@@ -110,6 +117,7 @@ func (c *customer) loadSites(log *trust.Log) {
 			usedByOthers[trust.SiteLabel(d.Site)] = true
 		}
 	}
+
 	for _, d := range c.members {
 		site := trust.SiteLabel(d.Site)
 		isGateway := d.IsGateway() && !d.Revoked
@@ -125,13 +133,14 @@ func (c *customer) loadSources(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for _, v := range versions {
 		source := &agentlessv1.Source{}
 		if err := proto.Unmarshal(v.GetBody(), source); err != nil {
 			continue
 		}
 		unlabelledAtOwnSite := source.GetCustomer() == "" && c.ownsSite(source.GetSite())
-		if c.hasLabel(source.GetCustomer()) || unlabelledAtOwnSite {
+		if c.matchesLabel(source.GetCustomer()) || unlabelledAtOwnSite {
 			c.sources = append(c.sources, source)
 			c.deviceIDs[source.GetId()] = true
 			c.deviceNames[source.GetName()] = true
@@ -160,11 +169,11 @@ func (c *customer) ownDocuments(ctx context.Context, kind string) ([]*fleetv1.Do
 	return slices.DeleteFunc(all, func(v *fleetv1.DocumentVersion) bool { return v.GetCustomer() != c.code }), nil
 }
 
-// hasLabel reports whether a customer's label, as records have it, stands for this customer.
-func (c *customer) hasLabel(label string) bool { return identity.CustomerCode(label) == c.code }
+// matchesLabel reports whether the customer label of a member or source refers to this customer.
+func (c *customer) matchesLabel(label string) bool { return identity.CustomerCode(label) == c.code }
 
-// ownsSite reports whether a site is the customer's: by the code at the start of its name, or as loadSites
-// has decided.
+// ownsSite reports whether a site is the customer's. It is if its name begins with the customer's
+// code, or if loadSites has decided so.
 func (c *customer) ownsSite(name string) bool {
 	hasCode := identity.ShortSite(name, c.code) != name
 	return hasCode || c.ownsSiteLabel[trust.SiteLabel(name)]
@@ -185,11 +194,13 @@ func (c *customer) hasDevice(id string) bool {
 func (c *customer) selectsOnlyOwn(word string) bool {
 	switch kind, name, _ := strings.Cut(word, ":"); kind {
 	case "customer":
-		return c.hasLabel(name)
+		return c.matchesLabel(name)
 	case "site":
 		return c.selectsOwnSite(name)
 	}
-	// The only expression that is understood here is a conjunction that begins with the customer.
+
+	// The only search expression that is recognised is a chain of && whose first condition names
+	// the customer.
 	if strings.HasPrefix(word, fmt.Sprintf("device.customer == %q", c.code)) {
 		return !strings.Contains(word, "||") && !strings.Contains(word, "?")
 	}

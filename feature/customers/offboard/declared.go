@@ -7,7 +7,8 @@ import (
 	"warren/node/host"
 )
 
-// featureSteps returns a step for each feature that ends things in a stage.
+// featureSteps returns a step for each feature that removes the customer's items at the given
+// stage.
 func (c *customer) featureSteps(stage host.Stage) (steps []step) {
 	for _, f := range c.features {
 		if f.Offboarding.Left == nil || f.Offboarding.Stage != stage {
@@ -38,7 +39,8 @@ func (e *export) addFeatureFiles(ctx context.Context) error {
 	return nil
 }
 
-// planFeatureItems adds to the plan what the leaving technician has signed in each feature.
+// planFeatureItems adds to the plan the items that the leaving technician has signed in each
+// feature.
 func (h *handOver) planFeatureItems(ctx context.Context) error {
 	for _, f := range h.features {
 		if f.Offboarding.Signed == nil {
@@ -49,28 +51,32 @@ func (h *handOver) planFeatureItems(ctx context.Context) error {
 			return err
 		}
 
-		ofNamesake := func(it host.Item) bool {
+		// Features list items by the technician's name, which another technician may have had
+		// before or may have now.
+		belongsToNamesake := func(it host.Item) bool {
 			if it.Signer == nil {
-				return !h.holdsName()
+				return !h.stillHasName()
 			}
 			return !h.hasKey(it.Signer)
 		}
-		h.plan.addFeatureItems(slices.DeleteFunc(items, ofNamesake))
+		h.plan.addFeatureItems(slices.DeleteFunc(items, belongsToNamesake))
 	}
 	return nil
 }
 
 // forFeatures returns the customer as other features see them.
 func (c *customer) forFeatures() host.Customer {
-	return host.Customer{Code: c.code, HasDevice: c.hasDevice, SelectsOwnSite: c.selectsOwnSite, Erase: c.erase}
+	return host.Customer{Code: c.code, HasDevice: c.hasDevice, SelectsOwnSite: c.selectsOwnSite, Erase: c.orderErasure}
 }
 
+// addFeatureItems adds a feature's items to the plan. An item without an End function is listed as
+// kept.
 func (p *plan) addFeatureItems(items []host.Item) {
 	for _, it := range items {
 		if it.End == nil {
-			p.keep(it.Shown)
+			p.keepItem(it.Shown)
 		} else {
-			p.add(it.Shown, it.End)
+			p.addItem(it.Shown, it.End)
 		}
 	}
 }

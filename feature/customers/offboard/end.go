@@ -12,13 +12,13 @@ import (
 	"warren/node/host"
 )
 
-// step adds to a plan what a customer still has of one kind.
+// step adds to a plan the customer's remaining things of one kind, such as invites or jobs.
 type step func(context.Context, *plan) error
 
-// steps returns the steps in the order in which things end. Invites come first, so that no machine
-// joins meanwhile. The policy is edited while the names in it still stand for something. Members come
-// last, since the customer's other things are recognised by them.
-func (c *customer) steps() []step {
+// orderedSteps returns the steps in the order in which they are carried out. Invites come first, so
+// that no machine joins meanwhile. The policy is edited while the devices and sites that it names
+// still exist. Members come last, since they are needed to recognise the customer's other things.
+func (c *customer) orderedSteps() []step {
 	return slices.Concat(
 		[]step{c.planInvites, c.planJobs, c.planSilences, c.planReports, c.planLibrary},
 		c.featureSteps(host.WithLibrary),
@@ -32,7 +32,7 @@ func (c *customer) steps() []step {
 // planAllSteps returns one plan with the items of all steps.
 func (c *customer) planAllSteps(ctx context.Context) (*plan, error) {
 	p := &plan{}
-	for _, addTo := range c.steps() {
+	for _, addTo := range c.orderedSteps() {
 		if err := addTo(ctx, p); err != nil {
 			return nil, err
 		}
@@ -40,8 +40,8 @@ func (c *customer) planAllSteps(ctx context.Context) (*plan, error) {
 	return p, nil
 }
 
-// response returns a plan as the API shows it.
-func (c *customer) response(p *plan) *customerv1.Offboarding {
+// newResponse returns a plan as the API shows it.
+func (c *customer) newResponse(p *plan) *customerv1.Offboarding {
 	return &customerv1.Offboarding{
 		Code: c.code, Name: c.profile.GetName(), Offboarding: c.profile.GetOffboarding(), Offboarded: c.profile.GetOffboarded(),
 		Items: p.items, Left: p.kept, Shown: p.digest(),
@@ -54,30 +54,33 @@ func (s service) Preview(ctx context.Context, req *customerv1.OffboardRequest) (
 	if err != nil {
 		return nil, err
 	}
-	whole, err := c.planAllSteps(ctx)
+	fullPlan, err := c.planAllSteps(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return c.response(whole), nil
+	return c.newResponse(fullPlan), nil
 }
 
-// End implements OffboardingService. It carries out the first step from req.From on that has anything
-// to end. If there is no such step, it finishes the offboarding.
+// End implements OffboardingService. Starting at the index req.From, it finds the first step that
+// has anything to remove, and carries out that step. If there is no such step, it finishes the
+// offboarding.
 func (s service) End(ctx context.Context, req *customerv1.OffboardRequest) (*customerv1.Offboarding, error) {
 	c, err := s.findCustomer(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
+
 	if req.GetShown() != "" {
-		whole, err := c.planAllSteps(ctx)
+		fullPlan, err := c.planAllSteps(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if err := whole.checkShown(req.GetShown()); err != nil {
+		if err := fullPlan.checkShown(req.GetShown()); err != nil {
 			return nil, err
 		}
 	}
-	steps := c.steps()
+
+	steps := c.orderedSteps()
 	for i := req.GetFrom(); int(i) < len(steps); i++ {
 		p := &plan{}
 		if err := steps[i](ctx, p); err != nil {
@@ -86,24 +89,26 @@ func (s service) End(ctx context.Context, req *customerv1.OffboardRequest) (*cus
 		if len(p.items) == 0 {
 			continue
 		}
-		if err := c.begin(ctx); err != nil {
+
+		if err := c.markStarted(ctx); err != nil {
 			return nil, err
 		}
-		for _, end := range p.ends {
+		for _, end := range p.actions {
 			if err := end(ctx); err != nil {
 				return nil, err
 			}
 		}
-		response := c.response(p)
+
+		response := c.newResponse(p)
 		response.Next = i + 1
 		return response, nil
 	}
-	return c.finish(ctx)
+	return c.markFinished(ctx)
 }
 
-// begin marks the customer as being offboarded, unless that has been done. If something has turned up
-// of a former customer, their offboarding starts over.
-func (c *customer) begin(ctx context.Context) error {
+// markStarted records in the profile that the offboarding has begun, unless the profile says so
+// already. If a former customer turns out to have something left, their offboarding starts over.
+func (c *customer) markStarted(ctx context.Context) error {
 	if c.isBeingOffboarded() {
 		return nil
 	}
@@ -117,17 +122,20 @@ func (c *customer) isBeingOffboarded() bool {
 	return c.profile.GetOffboarding() != 0 && c.profile.GetOffboarded() == 0
 }
 
-// finish marks the customer as offboarded. It refuses while any step still has something to end.
-func (c *customer) finish(ctx context.Context) (*customerv1.Offboarding, error) {
-	rest, err := c.planAllSteps(ctx)
+// markFinished marks the customer as offboarded. It refuses while any step still has something to
+// remove.
+func (c *customer) markFinished(ctx context.Context) (*customerv1.Offboarding, error) {
+	remaining, err := c.planAllSteps(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if len(rest.items) > 0 {
-		return nil, fault.New(fault.Conflict, "%s %q has not ended yet", rest.items[0].GetKind(), rest.items[0].GetName()).Try("warren customers offboard %s", c.code)
+	if len(remaining.items) > 0 {
+		return nil, fault.New(fault.Conflict, "%s %q has not ended yet", remaining.items[0].GetKind(), remaining.items[0].GetName()).Try("warren customers offboard %s", c.code)
 	}
+
 	if c.profile.GetOffboarded() == 0 {
-		// The erasure covers what no step has listed because only a controller that is down has it.
+		// Order one last erasure. It covers data that no step has listed because that data is only
+		// on a controller that is down.
 		err := c.editProfile(ctx, func(p *customerv1.Profile) {
 			p.Erased = max(p.GetErased(), time.Now().UnixMilli())
 			p.Offboarded = time.Now().UnixMilli()
@@ -136,15 +144,16 @@ func (c *customer) finish(ctx context.Context) (*customerv1.Offboarding, error) 
 			return nil, err
 		}
 	}
-	return c.response(rest), nil
+	return c.newResponse(remaining), nil
 }
 
-// erase has the controllers erase what they have kept of the customer outside Raft until now.
-func (c *customer) erase(ctx context.Context) error {
+// orderErasure tells the controllers to erase all data of the customer that they have stored
+// outside Raft so far.
+func (c *customer) orderErasure(ctx context.Context) error {
 	return c.editProfile(ctx, func(p *customerv1.Profile) { p.Erased = max(p.GetErased(), time.Now().UnixMilli()) })
 }
 
-// editProfile signs a change of the profile in force, and leaves the result in c.profile.
+// editProfile signs a change of the customer's current profile, and leaves the result in c.profile.
 func (c *customer) editProfile(ctx context.Context, edit func(*customerv1.Profile)) error {
 	w, err := c.documents.NewWriter(ctx, document.Draft{Kind: document.Customer, Name: c.code, Customer: c.code})
 	if err != nil {

@@ -25,16 +25,16 @@ import (
 	"warren/node/host"
 )
 
-// export is a zip archive that is being written. It may go to the customer, so it has no secrets, and
-// nothing about other customers.
+// export is a zip archive of a customer's data that is being written. The archive may be given to
+// the customer, so it must hold no secrets, and nothing about other customers.
 type export struct {
 	*customer
 	zip *zip.Writer
 	now time.Time
 	// report is the content of report.html, which addReports sets.
 	report []byte
-	// jobTargets has the IDs of the customer's devices that jobs can have run on, and hasDevices says
-	// that the customer has a device that is not revoked. addInventories sets both.
+	// jobTargets has the IDs of the customer's devices on which jobs may have run. hasDevices is
+	// true if the customer has a device that is not revoked. addInventories sets both.
 	jobTargets []string
 	hasDevices bool
 }
@@ -50,6 +50,7 @@ func (s service) Export(ctx context.Context, req *customerv1.OffboardRequest) (*
 		return nil, fault.New(fault.Conflict, "the offboarding of %s began on %s, and its export was made then", c.code, began.Format(time.DateOnly)).
 			Try("warren report summary customer:%s, which still works", c.code)
 	}
+
 	var archive bytes.Buffer
 	e := &export{customer: c, zip: zip.NewWriter(&archive), now: time.Now()}
 	parts := []func(context.Context) error{e.addInventories, e.addReports, e.addSettings, e.addJobs, e.addLibrary, e.addFeatureFiles, e.addAudit}
@@ -58,6 +59,7 @@ func (s service) Export(ctx context.Context, req *customerv1.OffboardRequest) (*
 			return nil, err
 		}
 	}
+
 	if err := e.zip.Close(); err != nil {
 		return nil, err
 	}
@@ -83,7 +85,8 @@ func (e *export) addInventories(ctx context.Context) error {
 	if err != nil && fault.KindOf(err) != fault.NotFound {
 		return err
 	}
-	whyMissing := found.GetNoInventory() + found.GetNoAgentless()
+
+	missingReason := found.GetNoInventory() + found.GetNoAgentless()
 	var records []*fleetv1.DeviceRecord
 	for _, hit := range found.GetHits() {
 		record := hit.GetRecord()
@@ -98,10 +101,11 @@ func (e *export) addInventories(ctx context.Context) error {
 				return err
 			}
 			inventory = described.GetInventory()
-			whyMissing += described.GetNoInventory()
+			missingReason += described.GetNoInventory()
 			e.jobTargets = append(e.jobTargets, record.GetId())
 		}
-		if whyMissing != "" {
+
+		if missingReason != "" {
 			break
 		}
 		if inventory != nil {
@@ -111,8 +115,9 @@ func (e *export) addInventories(ctx context.Context) error {
 			}
 		}
 	}
-	if whyMissing != "" {
-		return fault.New(fault.Unavailable, "the export would lack inventories: %s", whyMissing).Try("again once a controller answers; warren status")
+
+	if missingReason != "" {
+		return fault.New(fault.Unavailable, "the export would lack inventories: %s", missingReason).Try("again once a controller answers; warren status")
 	}
 	return host.WriteJSON(e.addFile, "machines.json", records)
 }
@@ -128,6 +133,7 @@ func (e *export) addReports(ctx context.Context) error {
 		requestByFile["availability.csv"] = &fleetv1.RenderReportRequest{Report: "availability", Format: "csv"}
 		requestByFile["changes.csv"] = &fleetv1.RenderReportRequest{Report: "changes", Format: "csv"}
 	}
+
 	for name, req := range requestByFile {
 		req.Selector = e.selector()
 		rendered, err := e.needs.Reports.Render(ctx, req)
@@ -137,6 +143,7 @@ func (e *export) addReports(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("make %s: %w", name, err)
 		}
+
 		if name == "report.html" {
 			e.report = rendered.GetContent()
 		}
@@ -147,8 +154,8 @@ func (e *export) addReports(ctx context.Context) error {
 	return nil
 }
 
-// addSettings adds the profile, the sites and the sources. It leaves out with whom routes are shared,
-// and the secrets of sources.
+// addSettings adds the profile, the sites and the sources. It leaves out the secrets of sources,
+// and the lists of customers with whom routes are shared.
 func (e *export) addSettings(ctx context.Context) error {
 	all, err := e.needs.Sites.List(ctx, &gatewayv1.ListSitesRequest{RecordsOnly: true})
 	if err != nil {
@@ -160,6 +167,7 @@ func (e *export) addSettings(ctx context.Context) error {
 			route.SharedWith = nil
 		}
 	}
+
 	for _, source := range e.sources {
 		source.Secret = nil
 	}
@@ -176,7 +184,7 @@ func (e *export) addJobs(ctx context.Context) error {
 	var results []*jobv1.Result
 	listed := map[string]bool{}
 	for _, id := range e.jobTargets {
-		list, err := e.allJobs(ctx, id, e.code)
+		list, err := e.listAllJobs(ctx, id, e.code)
 		if err != nil {
 			return err
 		}
@@ -188,11 +196,12 @@ func (e *export) addJobs(ctx context.Context) error {
 			}
 		}
 	}
+
 	return errors.Join(host.WriteJSON(e.addFile, "jobs.json", jobs), host.WriteJSON(e.addFile, "job-runs.json", results))
 }
 
-// redactedJob returns the fields of a job that the customer may see. The reason, the scope and the counts
-// may tell of other customers, and the work and the output may hold passwords.
+// redactedJob returns the fields of a job that the customer may see. The job's reason, scope and
+// counts may reveal other customers, and its work and output may hold passwords.
 func redactedJob(j *jobv1.Job) *jobv1.Job {
 	terms := j.GetTerms()
 	return &jobv1.Job{
@@ -207,6 +216,7 @@ func (e *export) addLibrary(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for _, v := range scripts {
 		var script jobv1.StoredScript
 		if err := proto.Unmarshal(v.GetBody(), &script); err != nil {
@@ -220,6 +230,7 @@ func (e *export) addLibrary(ctx context.Context) error {
 			return err
 		}
 	}
+
 	searches, err := e.needs.Search.SavedSearches(ctx, &fleetv1.SavedSearchesRequest{})
 	if err != nil {
 		return err
@@ -234,14 +245,16 @@ func (e *export) addAudit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for _, record := range list.GetRecords() {
 		values := map[string]string{}
 		for _, v := range record.GetAfter() {
 			values[v.GetName()] = v.GetValue()
 		}
 
-		// A note that names the customer is about their secret, backup or polled device. The machine
-		// that signed it may be another customer's.
+		// A machine's note that names the customer is about the customer's secret, backup or polled
+		// device. The record's target is the machine that signed the note, which may belong to
+		// another customer.
 		namesCustomer := record.GetNote() != nil && values["customer"] != ""
 		record.Note = nil
 		if namesCustomer {
@@ -251,7 +264,8 @@ func (e *export) addAudit(ctx context.Context) error {
 			continue
 		}
 
-		// A shared job's reason, or a move, may name another customer.
+		// The remaining details may name another customer, as in the reason of a shared job or in
+		// the move of a machine.
 		record.Before = nil
 		record.After = nil
 		record.Reason = ""

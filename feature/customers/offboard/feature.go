@@ -14,8 +14,8 @@ import (
 	"warren/node/view"
 )
 
-// kernel is what offboarding uses of a node.
-type kernel struct {
+// nodeParts holds the parts of the node that offboarding uses.
+type nodeParts struct {
 	view      *view.Cache
 	caller    caller.Keys
 	documents *documents.Client
@@ -25,39 +25,39 @@ type kernel struct {
 
 // service implements OffboardingService.
 type service struct {
-	kernel *kernel
-	needs  Needs
+	node  *nodeParts
+	needs Needs
 }
 
-// Feature serves OffboardingService.
+// Feature returns the feature that serves OffboardingService.
 func Feature(needs Needs) host.Feature {
-	k := &kernel{}
+	parts := &nodeParts{}
 	return host.Feature{
 		Open: func(h host.Host) {
-			*k = kernel{view: h.Machine.View, caller: h.Caller, documents: h.Documents, records: h.Records, features: h.Features}
+			*parts = nodeParts{view: h.Machine.View, caller: h.Caller, documents: h.Documents, records: h.Records, features: h.Features}
 		},
 		Local: func(l host.Local) []host.Route {
-			s := service{k, needs}
+			s := service{parts, needs}
 			return []host.Route{host.Service(rpc.Service(customerv1connect.RegisterOffboardingServiceHandler).Handler(s, l.Options()))}
 		},
 	}
 }
 
-// admin acts for the admin who has made one request, and signs with their key.
+// admin acts for the admin who has made a request, and signs with that admin's key.
 type admin struct {
-	*kernel
+	*nodeParts
 	needs Needs
 	key   ed25519.PrivateKey
 }
 
-// asAdmin refuses a local caller who is no admin.
+// asAdmin returns an admin that acts for the local caller. It fails if the caller is not an admin.
 func (s service) asAdmin(ctx context.Context) (*admin, error) {
-	_, key, err := s.kernel.caller.Admin(ctx)
+	_, key, err := s.node.caller.Admin(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return &admin{kernel: s.kernel, needs: s.needs, key: key}, nil
+	return &admin{nodeParts: s.node, needs: s.needs, key: key}, nil
 }
 
-// log returns the newest trust log, which may differ from one call to the next.
-func (a *admin) log() *trust.Log { return a.view.Now().Log }
+// trustLog returns the newest trust log, which may differ from one call to the next.
+func (a *admin) trustLog() *trust.Log { return a.view.Now().Log }

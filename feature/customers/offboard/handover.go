@@ -26,11 +26,13 @@ import (
 // stopTimeout is how long a job may take to stop after its author has been revoked.
 const stopTimeout = 10 * time.Second
 
-// handOver finds what stops working without one technician, so that the admin can take it over.
+// handOver finds the things that stop working when a technician leaves, such as their standing
+// jobs, so that an admin can take them over.
 type handOver struct {
 	*admin
 	technician trust.Technician
-	// plan has one function in ends for each item, at the same index. That function takes the item over.
+	// In plan, each item has its own function in actions, at the same index. That function takes
+	// the item over.
 	plan plan
 }
 
@@ -40,6 +42,7 @@ func (s service) HandOver(ctx context.Context, req *customerv1.HandOverRequest) 
 	if err != nil {
 		return nil, err
 	}
+
 	technician, found := a.findTechnician(req.GetTechnician())
 	switch {
 	case !found:
@@ -47,27 +50,30 @@ func (s service) HandOver(ctx context.Context, req *customerv1.HandOverRequest) 
 	case !technician.Revoked && !req.GetDryRun():
 		return nil, fault.New(fault.Conflict, "%s is still a technician", technician.Name).Try("warren technicians remove %s", technician.Name)
 	}
+
 	h := &handOver{admin: a, technician: technician}
 	h.planPolicy()
-	h.planApproved()
+	h.planApprovedMachines()
 	for _, addToPlan := range []func(context.Context) error{h.planJobs, h.planSchedules, h.planFeatureItems, h.planInvites} {
 		if err := addToPlan(ctx); err != nil {
 			return nil, err
 		}
 	}
+
 	if !req.GetDryRun() {
 		h.takeOver(ctx, req.GetTake())
 	}
 	return &customerv1.Offboarding{Code: hex.EncodeToString(technician.Key), Name: technician.Name, Items: h.plan.items, Left: h.plan.kept}, nil
 }
 
-// findTechnician returns the last technician to get a name. There may be several, since an
-// approval can hand the name over. An earlier one is found by their ID.
+// findTechnician finds a technician by name or ID. Several technicians can have had the same name,
+// since an approval can pass a name on. A name finds the latest of them, and an earlier one is
+// found only by ID.
 func (a *admin) findTechnician(nameOrID string) (trust.Technician, bool) {
-	if t, found := a.log().TechnicianByName(nameOrID); found {
+	if t, found := a.trustLog().TechnicianByName(nameOrID); found {
 		return t, true
 	}
-	matches := slices.DeleteFunc(a.log().Technicians(), func(t trust.Technician) bool { return !t.HasID(nameOrID) })
+	matches := slices.DeleteFunc(a.trustLog().Technicians(), func(t trust.Technician) bool { return !t.HasID(nameOrID) })
 	if len(matches) != 1 {
 		return trust.Technician{}, false
 	}
@@ -76,18 +82,21 @@ func (a *admin) findTechnician(nameOrID string) (trust.Technician, bool) {
 
 func (h *handOver) hasKey(key []byte) bool { return bytes.Equal(key, h.technician.Key) }
 
-// holdsName tells that nobody has got the technician's name after them.
-func (h *handOver) holdsName() bool { return h.log().NameOrID(h.technician) == h.technician.Name }
+// stillHasName reports whether the technician's name has not been passed on to somebody else.
+func (h *handOver) stillHasName() bool {
+	return h.trustLog().NameOrID(h.technician) == h.technician.Name
+}
 
-// takeOver edits the policy, frees the tickets, and takes over the items with the chosen IDs. It notes the
-// outcome in each of those items, and goes on after a failure.
+// takeOver takes over the items with the chosen IDs. It always edits the policy and frees the
+// technician's tickets, whether they are chosen or not. It records the outcome in each item, and
+// goes on after a failure.
 func (h *handOver) takeOver(ctx context.Context, chosenIDs []string) {
 	for i, it := range h.plan.items {
 		optional := it.GetKind() != "policy" && it.GetKind() != "ticket"
 		if optional && !slices.Contains(chosenIDs, it.GetId()) {
 			continue
 		}
-		if err := h.plan.ends[i](ctx); err != nil {
+		if err := h.plan.actions[i](ctx); err != nil {
 			it.Error = fault.Of(err).Error()
 		} else {
 			it.Taken = true
@@ -95,31 +104,38 @@ func (h *handOver) takeOver(ctx context.Context, chosenIDs []string) {
 	}
 }
 
-// planPolicy takes the technician's name out of the policy. If the policy cannot be edited, that becomes
-// the error of this one item.
+// planPolicy plans to remove the technician's name from the policy. If the policy cannot be edited,
+// only this item fails.
 func (h *handOver) planPolicy() {
 	now := h.view.Now()
 	it := &item{Kind: "policy", Name: h.technician.Name}
-	text, err := policy.RemoveTechnician(now.PolicyText, h.technician.Name, h.revokedMachine(now.Log)...)
+	text, err := policy.RemoveTechnician(now.PolicyText, h.technician.Name, h.revokedMachineName(now.Log)...)
+	// If the technician made the latest changes to machines and sites, list those changes: the
+	// admin will vouch for them.
 	if signer, unvouched := now.Log.UnvouchedSigner(); unvouched && h.hasKey(signer.Key) {
 		it.Targets = now.Log.LastChangedBy(signer.Key)
 	}
-	finish := func(ctx context.Context) error { return h.records.SettleRevocation(ctx, h.key) }
+	settleRevocation := func(ctx context.Context) error { return h.records.SettleRevocation(ctx, h.key) }
 
 	switch {
 	case err != nil:
-		h.plan.add(it, func(context.Context) error { return err })
-	case !bytes.Equal(text, now.PolicyText) && h.holdsName():
-		h.plan.add(it, func(ctx context.Context) error { return errors.Join(h.replacePolicy(ctx, now, text), finish(ctx)) })
-	case h.technician.Revoked && (len(it.GetTargets()) > 0 || len(now.Log.Mandates(h.technician.Key)) > 0): // no controller answered at the revocation
+		h.plan.addItem(it, func(context.Context) error { return err })
+	case !bytes.Equal(text, now.PolicyText) && h.stillHasName():
+		h.plan.addItem(it, func(ctx context.Context) error {
+			return errors.Join(h.replacePolicy(ctx, now, text), settleRevocation(ctx))
+		})
+	case h.technician.Revoked && (len(it.GetTargets()) > 0 || len(now.Log.Mandates(h.technician.Key)) > 0):
+		// The revocation is not settled, because no controller answered when it was made.
 		it.Note = "unsettled"
-		h.plan.add(it, finish)
+		h.plan.addItem(it, settleRevocation)
 	}
 }
 
-// revokedMachine returns the name of the machine that the technician worked from, if it is revoked and
-// nobody else has that name. A test that names it would fail, and a grant would pass to a newcomer.
-func (h *handOver) revokedMachine(log *trust.Log) []string {
+// revokedMachineName returns the name of the machine that the technician worked from, as a list of
+// one. It returns nil unless that machine is revoked and nobody else has its name. The name has to
+// leave the policy too: a policy test that uses it would fail, and a grant to it would pass to the
+// next machine with that name.
+func (h *handOver) revokedMachineName(log *trust.Log) []string {
 	d, _ := log.Device(h.technician.Node)
 	holder, _ := log.DeviceByName(d.Name)
 	namesake, isTechnician := log.TechnicianByName(d.Name)
@@ -129,45 +145,49 @@ func (h *handOver) revokedMachine(log *trust.Log) []string {
 	return []string{d.Name}
 }
 
-// planApproved lists the machines that the technician has let in as a manager. They stay, and some may be
-// the technician's own.
-func (h *handOver) planApproved() {
+// planApprovedMachines lists the machines that the technician has approved as a manager. They stay
+// in the mesh, but the admin should see them, since some may be the technician's own.
+func (h *handOver) planApprovedMachines() {
 	if h.technician.Admin {
 		return
 	}
-	for d := range h.log().Devices() {
+	for d := range h.trustLog().Devices() {
 		if d.Approver == h.technician.Name && !d.Gone() {
-			h.plan.keep(&item{Kind: "machine", Name: d.Name, Id: d.ID.String(), Detail: d.Customer, Note: "managed"})
+			h.plan.keepItem(&item{Kind: "machine", Name: d.Name, Id: d.ID.String(), Detail: d.Customer, Note: "managed"})
 		}
 	}
 }
 
-// planJobs lists the technician's standing jobs. A job with secrets cannot be signed again and is listed as
-// kept, and so is a job that the technician has approved.
+// planJobs lists the technician's standing jobs. It lists a job with secrets as kept, because such
+// a job cannot be signed again. It also lists as kept the jobs that the technician has approved.
 func (h *handOver) planJobs(ctx context.Context) error {
 	jobs, err := h.standingJobs(ctx)
 	if err != nil {
 		return err
 	}
+
 	for _, j := range jobs {
 		it := jobItem(j)
-		if j.GetApprovedBy() == h.technician.Name && h.holdsName() && !dispatch.Ended(j.GetState()) {
+		if j.GetApprovedBy() == h.technician.Name && h.stillHasName() && !dispatch.Ended(j.GetState()) {
 			it.Note = "approval"
-			h.plan.keep(it)
+			h.plan.keepItem(it)
 		}
 		if !h.hasKey(j.GetAuthorKey()) {
 			continue
 		}
+
 		details, err := h.needs.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: j.GetId()})
 		if err != nil {
 			return err
 		}
 		if len(details.GetWork().GetSecrets()) > 0 {
 			it.Note = "secrets"
-			h.plan.keep(it)
+			h.plan.keepItem(it)
 			continue
 		}
-		// With an admin's signature, a scope covers machines that the technician had no right to.
+
+		// Warn that, with an admin's signature, the scope also covers machines to which the
+		// technician had no right.
 		if len(j.GetScope()) > 0 && !h.technician.Admin {
 			it.Note = "wider"
 		}
@@ -176,7 +196,7 @@ func (h *handOver) planJobs(ctx context.Context) error {
 		if len(it.GetTargets()) == 0 {
 			it.Targets = details.GetTargets()
 		}
-		h.plan.add(it, func(ctx context.Context) error { return h.takeOverJob(ctx, j, it) })
+		h.plan.addItem(it, func(ctx context.Context) error { return h.takeOverJob(ctx, j, it) })
 	}
 	return nil
 }
@@ -196,8 +216,8 @@ func (h *handOver) takeOverJob(ctx context.Context, j *jobv1.Job, it *item) erro
 	return h.cancelJob(context.WithoutCancel(ctx), j)
 }
 
-// awaitStop waits up to stopTimeout for a job to stop. It reports no failure, because signing the job
-// again then says what is wrong.
+// awaitStop waits up to stopTimeout for a job to stop. It returns no error, because the attempt to
+// sign the job again will report any problem.
 func (h *handOver) awaitStop(ctx context.Context, j *jobv1.Job) {
 	deadline := time.Now().Add(stopTimeout)
 	for time.Now().Before(deadline) {
@@ -223,23 +243,26 @@ func (h *handOver) planSchedules(ctx context.Context) error {
 			if !h.hasKey(v.GetAuthorKey()) {
 				continue
 			}
+
 			it := &item{Kind: "report", Name: v.GetName()}
 			selectsGroups := true
 			if kind == fleet.SilenceDocument {
 				window := &fleetv1.Silence{}
-				_ = proto.Unmarshal(v.GetBody(), window) // a document that cannot be read is no window
+				_ = proto.Unmarshal(v.GetBody(), window) // an unreadable document does not count as a window
 				it = h.silenceItem(ctx, v, window)
 				if it.GetKind() != "window" {
 					continue
 				}
 				selectsGroups = len(window.GetTags())+len(window.GetSites())+len(window.GetCustomers()) > 0
 			}
-			// With an admin's signature, a group covers machines that the technician had no right to.
+
+			// Warn that, with an admin's signature, a tag, site or customer also covers machines to
+			// which the technician had no right.
 			if selectsGroups && !h.technician.Admin {
 				it.Note = "wider"
 			}
 			it.Id = fmt.Sprintf("%s.%s.%d", kind, v.GetName(), v.GetRevision())
-			h.plan.add(it, func(ctx context.Context) error { return h.documents.SignAnew(ctx, v) })
+			h.plan.addItem(it, func(ctx context.Context) error { return h.documents.SignAnew(ctx, v) })
 		}
 	}
 	return nil
@@ -253,8 +276,8 @@ func (h *handOver) planInvites(ctx context.Context) error {
 		return err
 	}
 	for _, inv := range list.GetInvites() {
-		if inv.GetInviter() == h.technician.Name && h.holdsName() && inv.GetState() == "open" {
-			h.plan.keep(&item{Kind: "invite", Name: inv.GetId(), Detail: inv.GetCustomer(), Note: "link"})
+		if inv.GetInviter() == h.technician.Name && h.stillHasName() && inv.GetState() == "open" {
+			h.plan.keepItem(&item{Kind: "invite", Name: inv.GetId(), Detail: inv.GetCustomer(), Note: "link"})
 		}
 	}
 	return nil

@@ -13,8 +13,9 @@ import (
 	"warren/node/fault"
 )
 
-// allJobs lists the jobs, or those of a device and a customer. It fails if any may be missing.
-func (a *admin) allJobs(ctx context.Context, device, customer string) (*jobv1.ListJobsResponse, error) {
+// listAllJobs lists the jobs of a device and a customer. An empty device or customer matches all
+// jobs. It fails if the list may be incomplete.
+func (a *admin) listAllJobs(ctx context.Context, device, customer string) (*jobv1.ListJobsResponse, error) {
 	list, err := a.needs.Jobs.List(ctx, &jobv1.ListJobsRequest{Device: device, Customer: customer, Limit: job.MaxListed})
 	if warning := list.GetWarning(); dispatch.IsIncomplete(warning) || strings.Contains(warning, "only the jobs that were run from this machine") {
 		return nil, fault.New(fault.Unavailable, "%s", warning).Try("warren status")
@@ -25,7 +26,7 @@ func (a *admin) allJobs(ctx context.Context, device, customer string) (*jobv1.Li
 // standingJobs returns the jobs that controllers may still start, and the jobs that have stopped only
 // because their author was revoked.
 func (a *admin) standingJobs(ctx context.Context) ([]*jobv1.Job, error) {
-	list, err := a.allJobs(ctx, "", "")
+	list, err := a.listAllJobs(ctx, "", "")
 	if err != nil {
 		return nil, err
 	}

@@ -10,8 +10,8 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
-// Needs are the local services that offboarding calls. Each answers with the rights of the local
-// caller of the context.
+// Needs are the local services that offboarding calls. Each service acts with the rights of the
+// local caller in the context.
 type Needs struct {
 	Jobs    Jobs
 	Reports Reports
@@ -70,7 +70,8 @@ type Records interface {
 	Change(context.Context, *warrenv1.ChangeRecordsRequest) (*warrenv1.ChangeRecordsResponse, error)
 }
 
-// Search is the part of SearchService that reads devices, inventories and saved searches, and removes these.
+// Search is the part of SearchService that reads devices, inventories and saved searches, and
+// removes saved searches.
 type Search interface {
 	Search(context.Context, *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error)
 	Describe(context.Context, *fleetv1.DescribeRequest) (*fleetv1.DescribeResponse, error)

@@ -11,43 +11,45 @@ import (
 	"warren/node/fault"
 )
 
-// item is one thing that is ended or kept, as people see it.
+// item describes to the user one thing that is ended or kept.
 type item = customerv1.OffboardingItem
 
-// plan lists what has to be ended, and how to end it. Making a plan changes nothing.
+// plan lists the items to end, and the functions that end them. To end an item means to delete,
+// cancel, revoke or transfer it. Making a plan changes nothing.
 type plan struct {
-	// items will be ended. kept are not, and the Note or Error of each says why.
+	// items will be ended. The items in kept will not, and the Note or Error of each says why.
 	items, kept []*item
-	// ends are called in their order. One of them may end several items.
-	ends []func(context.Context) error
+	// actions end the items, and are called in order. One action may end several items.
+	actions []func(context.Context) error
 }
 
-// add lists an item that will be ended. end is nil if another function in ends covers the item.
-func (p *plan) add(it *item, end func(context.Context) error) {
+// addItem lists an item that will be ended. action is nil if another of the plan's actions ends the
+// item.
+func (p *plan) addItem(it *item, action func(context.Context) error) {
 	p.items = append(p.items, it)
-	if end != nil {
-		p.ends = append(p.ends, end)
+	if action != nil {
+		p.actions = append(p.actions, action)
 	}
 }
 
-// keep lists an item that will not be ended.
-func (p *plan) keep(it *item) { p.kept = append(p.kept, it) }
+// keepItem lists an item that will not be ended.
+func (p *plan) keepItem(it *item) { p.kept = append(p.kept, it) }
 
-// addUnlessShared adds an item whose targets are all the customer's, and keeps an item that has other
-// targets too. It ignores an item that has no target of the customer.
-func (p *plan) addUnlessShared(targets targetCount, it *item, end func(context.Context) error) {
+// addUnlessShared lists an item to be ended if all its targets are the customer's. It lists the
+// item as kept if only some are, and ignores it if none is.
+func (p *plan) addUnlessShared(targets targetCount, it *item, action func(context.Context) error) {
 	if targets.owned == 0 {
 		return
 	}
 	if targets.owned == targets.total {
-		p.add(it, end)
+		p.addItem(it, action)
 		return
 	}
 	it.Note = "shared"
-	p.keep(it)
+	p.keepItem(it)
 }
 
-// digest identifies the items that will be ended, in any order.
+// digest returns a hash of the items that will be ended. It does not depend on their order.
 func (p *plan) digest() string {
 	var lines []string
 	for _, it := range p.items {
@@ -57,8 +59,8 @@ func (p *plan) digest() string {
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(lines, "\n"))))
 }
 
-// checkShown refuses a plan that differs from the preview that a person has seen. shown is the digest
-// of that preview, or empty to accept any plan.
+// checkShown refuses a plan that differs from the preview that the user has seen. shown is the
+// digest of that preview, or empty to accept any plan.
 func (p *plan) checkShown(shown string) error {
 	if shown != "" && shown != p.digest() {
 		return fault.New(fault.Conflict, "something has come or gone since the preview, so nothing was ended").Try("again")
@@ -69,7 +71,7 @@ func (p *plan) checkShown(shown string) error {
 // targetCount counts the targets of a job or a silence, and how many of them the customer owns.
 type targetCount struct{ owned, total int }
 
-func (t *targetCount) add(targets []string, isOwned func(string) bool) {
+func (t *targetCount) countTargets(targets []string, isOwned func(string) bool) {
 	for _, target := range targets {
 		t.total++
 		if isOwned(target) {

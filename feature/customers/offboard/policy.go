@@ -11,7 +11,7 @@ import (
 	"warren/node/view"
 )
 
-// planPolicy takes the customer and the customer's own technicians out of the policy.
+// planPolicy plans to remove the customer and the customer's own technicians from the policy.
 func (c *customer) planPolicy(_ context.Context, p *plan) error {
 	now := c.view.Now()
 	text, err := c.policyWithoutCustomer(now)
@@ -21,10 +21,12 @@ func (c *customer) planPolicy(_ context.Context, p *plan) error {
 	if bytes.Equal(text, now.PolicyText) {
 		return nil
 	}
-	p.add(&item{Kind: "policy", Name: c.code}, func(ctx context.Context) error { return c.replacePolicy(ctx, now, text) })
-	// A test in the policy may need what is removed. The preview says so before anything has ended.
+
+	p.addItem(&item{Kind: "policy", Name: c.code}, func(ctx context.Context) error { return c.replacePolicy(ctx, now, text) })
+	// A test in the policy may depend on the removed parts. Report that in the preview, before
+	// anything has been ended.
 	if err := checkPolicy(now, text); err != nil {
-		p.keep(&item{Kind: "policy", Name: c.code, Error: fault.Of(err).Error()})
+		p.keepItem(&item{Kind: "policy", Name: c.code, Error: fault.Of(err).Error()})
 	}
 	return nil
 }
@@ -36,11 +38,12 @@ func (c *customer) policyWithoutCustomer(now view.Now) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, t := range now.Log.Technicians() {
 		if !c.leavesWithCustomer(t) {
 			continue
 		}
-		// The name of a revoked technician may have gone to another person, whose grants stay.
+		// A revoked technician's name may belong to another person by now, whose grants must stay.
 		if current, taken := now.Log.TechnicianByName(t.Name); taken && !current.Revoked && !current.Key.Equal(t.Key) {
 			continue
 		}
@@ -76,6 +79,7 @@ func (c *customer) policyNames(log *trust.Log) (names []string) {
 			staying[name] = true
 		}
 	}
+
 	for d := range log.Devices() {
 		switch owned := c.deviceIDs[d.ID.String()]; {
 		case owned:
@@ -84,6 +88,7 @@ func (c *customer) policyNames(log *trust.Log) (names []string) {
 			addName(d.Name, false)
 		}
 	}
+
 	for _, t := range log.Technicians() {
 		if !t.Revoked {
 			addName(t.Name, c.deviceIDs[t.Node.String()] && !c.isSpared(t.Node))
@@ -92,6 +97,7 @@ func (c *customer) policyNames(log *trust.Log) (names []string) {
 	for _, source := range c.sources {
 		addName(source.GetName(), true)
 	}
+
 	for label, owned := range c.ownsSiteLabel {
 		addName("site:"+label, owned && !c.othersSiteLabels[label])
 	}
@@ -107,6 +113,7 @@ func (c *customer) policyNames(log *trust.Log) (names []string) {
 			addName(site.Exit.Name, owned)
 		}
 	}
+
 	for name := range leaving {
 		if !staying[name] {
 			names = append(names, name)
@@ -121,6 +128,7 @@ func checkPolicy(now view.Now, text []byte) error {
 	if err != nil {
 		return fault.New(fault.Invalid, "%w", err)
 	}
+
 	members, _ := parsed.Members(now.Log, time.Now())
 	if _, err := parsed.Check(members, now.Policy); err != nil {
 		return fault.New(fault.Invalid, "%w", err)
@@ -128,8 +136,8 @@ func checkPolicy(now view.Now, text []byte) error {
 	return nil
 }
 
-// replacePolicy signs text in place of the policy in base. It does not use PolicyService, which would
-// refuse to drop a customer who still has machines.
+// replacePolicy signs text as the successor of the policy in base. It does not use PolicyService,
+// which would refuse to drop a customer who still has machines.
 func (a *admin) replacePolicy(ctx context.Context, base view.Now, text []byte) error {
 	if err := checkPolicy(base, text); err != nil {
 		return err

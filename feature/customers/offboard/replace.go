@@ -15,14 +15,16 @@ import (
 	"warren/node/records"
 )
 
-// replacement gives a newer machine what an old one had.
+// replacement makes a newer machine, the successor, take the place of an old one. It revokes the
+// old machine, and gives the successor its name, site, owner, tags and jobs.
 type replacement struct {
 	*admin
-	// While the successor waits, it has what its claim says. old has the name that was last signed for it.
+	// old has the name that was last signed for it. If the successor still waits for approval, its
+	// fields come from its claim.
 	old, successor trust.Device
-	// claim is nil if the successor needs no approval.
+	// claim is the successor's request to join. It is nil if the successor needs no approval.
 	claim *warrenv1.PendingClaim
-	// plan has one function in ends for each item, at the same index.
+	// In plan, each item has its own function in actions, at the same index.
 	plan plan
 }
 
@@ -32,6 +34,7 @@ func (s service) Replace(ctx context.Context, req *customerv1.ReplaceRequest) (*
 	if err != nil {
 		return nil, err
 	}
+
 	r := &replacement{admin: a}
 	if err := r.findSuccessor(ctx, req); err != nil {
 		return nil, err
@@ -39,20 +42,20 @@ func (s service) Replace(ctx context.Context, req *customerv1.ReplaceRequest) (*
 	if r.claim.GetPerson() != "" {
 		return r.replacePerson(ctx, req)
 	}
-	if err := r.findOld(req.GetOld()); err != nil {
+	if err := r.findOldMachine(req.GetOld()); err != nil {
 		return nil, err
 	}
-	if err := r.checkPair(); err != nil {
+	if err := r.checkReplaceable(); err != nil {
 		return nil, err
 	}
 
 	r.planMembership()
-	essential := len(r.plan.items)
+	essentialCount := len(r.plan.items)
 	if err := cmp.Or(r.checkRename(ctx), r.planFeatureItems(ctx), r.plan.checkShown(req.GetShown())); err != nil {
 		return nil, err
 	}
 	if !req.GetDryRun() {
-		if err := r.carryOut(ctx, essential); err != nil {
+		if err := r.runActions(ctx, essentialCount); err != nil {
 			return nil, err
 		}
 	}
@@ -61,19 +64,20 @@ func (s service) Replace(ctx context.Context, req *customerv1.ReplaceRequest) (*
 		Successor: r.successor.ID.String(), Old: r.old.ID.String(), Name: r.old.Name,
 		Items: r.plan.items, Left: r.plan.kept, Shown: r.plan.digest(),
 	}
-	if member, ok := r.log().Device(r.successor.ID); ok {
-		out.Addresses = directory.Addresses(r.log(), member)
+	if member, ok := r.trustLog().Device(r.successor.ID); ok {
+		out.Addresses = directory.Addresses(r.trustLog(), member)
 	}
 	return out, nil
 }
 
-// carryOut stops at a failure among the first essential items. It notes a later one in its item, and goes on.
-func (r *replacement) carryOut(ctx context.Context, essential int) error {
+// runActions carries out the plan. A failure among the first essentialCount items stops it. A later
+// failure is only recorded in its item.
+func (r *replacement) runActions(ctx context.Context, essentialCount int) error {
 	for i, it := range r.plan.items {
-		switch err := r.plan.ends[i](ctx); {
+		switch err := r.plan.actions[i](ctx); {
 		case err == nil:
 			it.Taken = true
-		case i < essential:
+		case i < essentialCount:
 			return err
 		default:
 			it.Error = fault.Of(err).Error()
@@ -82,28 +86,30 @@ func (r *replacement) carryOut(ctx context.Context, essential int) error {
 	return nil
 }
 
-// findSuccessor finds a machine that waits, or a member. A member is also found by the name that it
-// joined under, so that the same command can be repeated after it was renamed.
+// findSuccessor sets r.successor to a machine that waits for approval, or to a member. A member is
+// also found by the name under which it joined, so that the same command can be repeated after the
+// rename.
 func (r *replacement) findSuccessor(ctx context.Context, req *customerv1.ReplaceRequest) error {
-	word := req.GetSuccessor()
+	nameOrID := req.GetSuccessor()
 	waiting, err := r.needs.Invites.Pending(ctx, &warrenv1.PendingRequest{})
 	if err != nil {
 		return err
 	}
+
 	for _, claim := range waiting.GetPending() {
-		if claim.GetId() == word {
+		if claim.GetId() == nameOrID {
 			r.claim = claim
 		}
 	}
 	if r.claim.GetShown() != req.GetClaimShown() {
-		return fault.New(fault.Conflict, "the request of %.70q has changed since it was shown", word).Try("warren pending")
+		return fault.New(fault.Conflict, "the request of %.70q has changed since it was shown", nameOrID).Try("warren pending")
 	}
 
 	if c := r.claim; c != nil && !c.GetUnconfirmed() {
 		id, err := identity.ParseNodeID(c.GetId())
 		r.successor = trust.Device{
 			ID: id, Name: cmp.Or(c.GetRenamed(), c.GetName()), Roles: []string{c.GetRole()}, Tags: c.GetTags(), Site: c.GetSite(), Customer: c.GetCustomer(),
-			Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED, Sequence: r.log().Len(),
+			Ownership: warrenv1.Ownership_OWNERSHIP_MANAGED, Sequence: r.trustLog().Len(),
 		}
 		if c.GetOwnership() == "byod" {
 			r.successor.Ownership = warrenv1.Ownership_OWNERSHIP_BYOD
@@ -111,28 +117,29 @@ func (r *replacement) findSuccessor(ctx context.Context, req *customerv1.Replace
 		return err
 	}
 
-	r.successor, err = directory.Find(r.log().Unfiltered(), word)
+	r.successor, err = directory.Find(r.trustLog().Unfiltered(), nameOrID)
 	found := err == nil
 	if !found {
-		r.successor, found = r.log().FormerlyNamed(word)
+		r.successor, found = r.trustLog().FormerlyNamed(nameOrID)
 	}
 	if !found || r.successor.Gone() || r.successor.Unconfirmed && r.claim == nil {
-		return fault.New(fault.NotFound, "no machine is waiting or has joined under the name or ID %.70q", word).Try("warren pending")
+		return fault.New(fault.NotFound, "no machine is waiting or has joined under the name or ID %.70q", nameOrID).Try("warren pending")
 	}
 	return nil
 }
 
-// findOld finds a machine other than the successor. A name means the member that has it, or else the
-// machine that joined last among those that left with it.
-func (r *replacement) findOld(word string) (err error) {
-	log := r.log()
+// findOldMachine sets r.old to the machine that is replaced, which must not be the successor. A
+// name means the member that has the name. If no other member has it, the name means the newest of
+// the revoked machines that had it last.
+func (r *replacement) findOldMachine(nameOrID string) (err error) {
+	log := r.trustLog()
 	names := log.Names()
 	lastName := func(id identity.NodeID) string { return names[id][len(names[id])-1] }
 
-	r.old, err = directory.Find(log.Unfiltered(), word)
+	r.old, err = directory.Find(log.Unfiltered(), nameOrID)
 	found := err == nil && r.old.ID != r.successor.ID
 	for id := range names {
-		if id == r.successor.ID || lastName(id) != word {
+		if id == r.successor.ID || lastName(id) != nameOrID {
 			continue
 		}
 		if d, _ := log.Device(id); !found || r.old.Revoked && d.Sequence > r.old.Sequence {
@@ -151,22 +158,22 @@ func (r *replacement) findOld(word string) (err error) {
 	return fault.New(fault.Invalid, "%s cannot replace itself", r.successor.Name).Try("warren pending, which has the name and ID of the new machine")
 }
 
-// checkPair says why the successor cannot take the old machine's place.
-func (r *replacement) checkPair() error {
+// checkReplaceable returns an error if the successor cannot take the old machine's place.
+func (r *replacement) checkReplaceable() error {
 	old := r.old
 	successor := r.successor
 	for _, d := range []trust.Device{old, successor} {
-		_, hasPerson := r.log().TechnicianOfNode(d.ID)
-		isPlain := d.Role() == trust.RoleDevice || d.Role() == trust.RoleGateway
+		_, hasTechnician := r.trustLog().TechnicianOfNode(d.ID)
+		isDeviceOrGateway := d.Role() == trust.RoleDevice || d.Role() == trust.RoleGateway
 		isTemporary := d.Final && !d.Removed
 		isUnmanaged := d.Client != nil || d.Ownership == warrenv1.Ownership_OWNERSHIP_BYOD
-		if !isPlain || hasPerson || isTemporary || isUnmanaged {
+		if !isDeviceOrGateway || hasTechnician || isTemporary || isUnmanaged {
 			return fault.New(fault.Invalid, "--replaces is for managed devices and gateways that were let in without an end, and %s is none", d.Name).
 				Try("warren revoke, and warren approve without --replaces; a technician replaces another only while waiting for approval")
 		}
 	}
 
-	holder, named := r.log().DeviceByName(old.Name)
+	holder, isNameTaken := r.trustLog().DeviceByName(old.Name)
 	switch {
 	case identity.CustomerCode(old.Customer) != identity.CustomerCode(successor.Customer):
 		return fault.New(fault.Denied, "a machine cannot replace one of another customer: the old one belongs to %s, and the new one to %s",
@@ -175,36 +182,39 @@ func (r *replacement) checkPair() error {
 		return fault.New(fault.Invalid, "a gateway replaces only a gateway of its own site, and a device only a device").Try("an invite with the role and site of %s", old.Name)
 	case successor.Sequence < old.Sequence:
 		return fault.New(fault.Invalid, "%s has joined before %s, so it cannot replace it", successor.Name, old.Name).Try("warren approve NEW --replaces OLD")
-	case named && !holder.Revoked && holder.ID != old.ID && holder.ID != successor.ID:
+	case isNameTaken && !holder.Revoked && holder.ID != old.ID && holder.ID != successor.ID:
 		return fault.New(fault.Conflict, "another member is called %s by now", old.Name).Try("--replaces %s, or rename that member first", holder.ID.Short())
 	}
 	return nil
 }
 
-// planMembership revokes before it approves, since the entry of the approval frees the old name.
+// planMembership plans to revoke the old machine, to approve the successor, and to edit the
+// successor's record. The revocation comes first, because the approval's log entry then frees the
+// old name.
 func (r *replacement) planMembership() {
 	if !r.old.Revoked {
-		r.plan.add(&item{Kind: "machine", Name: r.old.Name, Id: r.old.ID.String(), Note: "is revoked for good"}, func(ctx context.Context) error {
+		r.plan.addItem(&item{Kind: "machine", Name: r.old.Name, Id: r.old.ID.String(), Note: "is revoked for good"}, func(ctx context.Context) error {
 			_, err := r.needs.Nodes.Revoke(ctx, &warrenv1.RevokeRequest{Target: r.old.ID.String(), Reason: "replaced by " + r.successor.ID.String()})
 			return err
 		})
 	}
-	for d := range r.log().Devices() {
+
+	for d := range r.trustLog().Devices() {
 		if d.Client != nil && d.Client.Gateway == r.old.ID && !d.Revoked {
-			r.plan.keep(&item{Kind: "client", Name: d.Name, Id: d.ID.String(), Note: "ends with its gateway; add it again"})
+			r.plan.keepItem(&item{Kind: "client", Name: d.Name, Id: d.ID.String(), Note: "ends with its gateway; add it again"})
 		}
 	}
 
 	if r.claim != nil {
-		r.plan.add(&item{Kind: "claim", Name: r.claim.GetName(), Id: r.claim.GetId(), Note: "is approved"}, func(ctx context.Context) error {
+		r.plan.addItem(&item{Kind: "claim", Name: r.claim.GetName(), Id: r.claim.GetId(), Note: "is approved"}, func(ctx context.Context) error {
 			_, err := r.needs.Invites.Approve(ctx, &warrenv1.ApproveRequest{Id: r.claim.GetId(), Shown: r.claim.GetShown()})
 			return err
 		})
 	}
 
-	if edit, words := r.recordEdit(); len(words) > 0 {
-		summary := strings.Join(words, ", ")
-		r.plan.add(&item{Kind: "record", Name: r.old.Name, Id: summary, Note: "gets " + summary}, func(ctx context.Context) error {
+	if edit, descriptions := r.recordEdit(); len(descriptions) > 0 {
+		summary := strings.Join(descriptions, ", ")
+		r.plan.addItem(&item{Kind: "record", Name: r.old.Name, Id: summary, Note: "gets " + summary}, func(ctx context.Context) error {
 			if err := r.freeOldName(ctx); err != nil {
 				return err
 			}
@@ -214,7 +224,8 @@ func (r *replacement) planMembership() {
 	}
 }
 
-// checkRename finds what names the successor by the name that it is to give up, before the old machine is revoked.
+// checkRename fails if something refers to the successor's present name and cannot follow the
+// rename. The check is made early, before the old machine is revoked.
 func (r *replacement) checkRename(ctx context.Context) error {
 	if r.successor.Name == r.old.Name {
 		return nil
@@ -223,31 +234,33 @@ func (r *replacement) checkRename(ctx context.Context) error {
 	return err
 }
 
-// recordEdit returns what the successor's record lacks of the old one's, and the same in words.
-func (r *replacement) recordEdit() (edit *warrenv1.RecordEdit, words []string) {
-	ifLacking := func(field, wanted, has string) *string {
-		if wanted == "" || wanted == has {
+// recordEdit returns the edit that gives the successor the old machine's name, site, owner and
+// tags, and a description of each change.
+func (r *replacement) recordEdit() (edit *warrenv1.RecordEdit, descriptions []string) {
+	changeIfDifferent := func(field, wanted, current string) *string {
+		if wanted == "" || wanted == current {
 			return nil
 		}
-		words = append(words, field+" "+wanted)
+		descriptions = append(descriptions, field+" "+wanted)
 		return &wanted
 	}
 
 	edit = &warrenv1.RecordEdit{Devices: []string{r.successor.ID.String()}}
-	edit.Name = ifLacking("name", r.old.Name, r.successor.Name)
-	edit.Site = ifLacking("site", r.old.Site, r.successor.Site)
-	edit.Owner = ifLacking("owner", r.old.Owner, r.successor.Owner)
+	edit.Name = changeIfDifferent("name", r.old.Name, r.successor.Name)
+	edit.Site = changeIfDifferent("site", r.old.Site, r.successor.Site)
+	edit.Owner = changeIfDifferent("owner", r.old.Owner, r.successor.Owner)
 	for _, tag := range r.old.Tags {
 		if !slices.Contains(r.successor.Tags, tag) {
 			edit.AddTags = append(edit.AddTags, tag)
-			words = append(words, "tag "+tag)
+			descriptions = append(descriptions, "tag "+tag)
 		}
 	}
-	return edit, words
+	return edit, descriptions
 }
 
-// freeOldName folds the old machine's revocation into the log, if no entry has done so. That is so
-// where the successor was a member already.
+// freeOldName makes the old machine's name available, if it is not yet. A revoked machine's name
+// becomes free only with the next trust log entry. Usually that is the successor's approval. If the
+// successor was a member already, signing the policy again supplies the entry.
 func (r *replacement) freeOldName(ctx context.Context) error {
 	log := r.view.Now().Log
 	freeNow := log.FreeName(r.old.Name, false)

@@ -12,8 +12,9 @@ import (
 	"warren/node/fault"
 )
 
-// replacePerson approves a waiting technician under the name of an earlier one, whom it revokes if
-// need be. What goes by the name passes to the new key, and what goes by the old key does not.
+// replacePerson approves a waiting technician under the name of an earlier one, and revokes the
+// earlier one if necessary. Everything that is tied to the name passes to the new technician.
+// Everything that is tied to the old key does not.
 func (r *replacement) replacePerson(ctx context.Context, req *customerv1.ReplaceRequest) (*customerv1.Replacement, error) {
 	old, err := r.findOldPerson(req.GetOld())
 	if err != nil {
@@ -26,20 +27,20 @@ func (r *replacement) replacePerson(ctx context.Context, req *customerv1.Replace
 		return nil, err
 	}
 	note := fmt.Sprintf("is approved, and its technician becomes %s, with the grants, groups and tickets of that name", old.Name)
-	r.plan.add(&item{Kind: "claim", Name: r.claim.GetName(), Id: r.claim.GetId(), Note: note}, func(ctx context.Context) error {
+	r.plan.addItem(&item{Kind: "claim", Name: r.claim.GetName(), Id: r.claim.GetId(), Note: note}, func(ctx context.Context) error {
 		approved, err := r.needs.Invites.Approve(ctx, &warrenv1.ApproveRequest{Id: r.claim.GetId(), Shown: r.claim.GetShown(), Replaces: old.Name})
 		out.Addresses = approved.GetAddresses()
 		out.Name = approved.GetName()
 		return err
 	})
-	r.plan.keep(&item{Kind: "key", Name: old.Name, Id: oldID, Note: fmt.Sprintf(
+	r.plan.keepItem(&item{Kind: "key", Name: old.Name, Id: oldID, Note: fmt.Sprintf(
 		"mandates and secrets have to be given again; for standing work: warren technicians remove %.16s --take-over", oldID)})
 
 	if err := r.plan.checkShown(req.GetShown()); err != nil {
 		return nil, err
 	}
 	if !req.GetDryRun() {
-		if err := r.carryOut(ctx, len(r.plan.items)); err != nil {
+		if err := r.runActions(ctx, len(r.plan.items)); err != nil {
 			return nil, err
 		}
 	}
@@ -50,30 +51,32 @@ func (r *replacement) replacePerson(ctx context.Context, req *customerv1.Replace
 	return out, nil
 }
 
-// findOldPerson finds the technician whom the claim may replace, by their name or ID, or by the
-// machine that they work from.
-func (r *replacement) findOldPerson(word string) (trust.Technician, error) {
-	log := r.log()
-	old, found := r.findTechnician(word)
-	if d, err := directory.Find(log.Unfiltered(), word); !found && err == nil {
+// findOldPerson finds the technician to be replaced, by name, by ID, or by the machine that they
+// work from. It fails if the claim may not replace that technician.
+func (r *replacement) findOldPerson(nameOrID string) (trust.Technician, error) {
+	log := r.trustLog()
+	old, found := r.findTechnician(nameOrID)
+	if d, err := directory.Find(log.Unfiltered(), nameOrID); !found && err == nil {
 		old, found = log.TechnicianOfNode(d.ID)
 	}
 
 	switch {
 	case !found:
-		return old, fault.New(fault.NotFound, "%s joins with a technician, and %.70q is neither a technician nor the machine of one", r.claim.GetName(), word).Try("warren technicians")
+		return old, fault.New(fault.NotFound, "%s joins with a technician, and %.70q is neither a technician nor the machine of one", r.claim.GetName(), nameOrID).Try("warren technicians")
 	case log.NameOrID(old) != old.Name:
 		return old, fault.New(fault.Conflict, "the name %s has been handed over already", old.Name).Try("--replaces %s, to replace whoever has it now", old.Name)
 	case old.Node == r.caller.Self && !old.Revoked:
 		return old, fault.New(fault.Invalid, "you cannot approve your own replacement").Try("again on another admin's machine")
 	}
+
 	if err := old.CheckSuccessor(r.claim.GetServiceAccount()); err != nil {
 		return old, fault.New(fault.Invalid, "%w", err).Try("warren approve without --replaces")
 	}
 	return old, nil
 }
 
-// planRevocationOf revokes a technician who is not revoked yet, as warren revoke would.
+// planRevocationOf plans to revoke a technician as "warren revoke" would, unless they are revoked
+// already.
 func (r *replacement) planRevocationOf(ctx context.Context, old trust.Technician) error {
 	if old.Revoked {
 		return nil
@@ -88,11 +91,12 @@ func (r *replacement) planRevocationOf(ctx context.Context, old trust.Technician
 	req.DryRun = false
 	if machine := preview.GetMachine(); machine.GetStays() != "" {
 		req.KeepMachine = true
-		r.plan.keep(&item{Kind: "machine", Name: machine.GetName(), Id: machine.GetId(), Note: "stays in the mesh (" + machine.GetStays() + ")"})
+		r.plan.keepItem(&item{Kind: "machine", Name: machine.GetName(), Id: machine.GetId(), Note: "stays in the mesh (" + machine.GetStays() + ")"})
 	} else if machine != nil {
 		note += ", with the machine " + machine.GetName()
 	}
-	r.plan.add(&item{Kind: "technician", Name: old.Name, Id: preview.GetId(), Note: note}, func(ctx context.Context) error {
+
+	r.plan.addItem(&item{Kind: "technician", Name: old.Name, Id: preview.GetId(), Note: note}, func(ctx context.Context) error {
 		_, err := r.needs.Nodes.Revoke(ctx, req)
 		return err
 	})

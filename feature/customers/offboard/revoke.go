@@ -25,7 +25,8 @@ const (
 	batchSize = trust.MaxFolds
 	// batchTimeout is how long the controllers have to accept one batch.
 	batchTimeout = 5 * time.Second
-	// maxParallelRevocations is how many single revocations run at once, where no controller takes a batch.
+	// maxParallelRevocations is how many single revocations run at once if no controller accepts a
+	// batch.
 	maxParallelRevocations = 32
 )
 
@@ -42,6 +43,7 @@ func (s service) Revoke(ctx context.Context, req *customerv1.RevokeGroupRequest)
 	if !identity.ValidText(req.GetReason(), trust.MaxReason) {
 		return nil, fault.New(fault.Invalid, "the reason must be one line of at most %d bytes", trust.MaxReason).Try("a shorter one")
 	}
+
 	p := &plan{}
 	targets := a.planRevocations(members, p)
 	if len(p.items) == 0 {
@@ -51,11 +53,13 @@ func (s service) Revoke(ctx context.Context, req *customerv1.RevokeGroupRequest)
 	if err := p.checkShown(req.GetShown()); err != nil {
 		return nil, err
 	}
+
 	response := &customerv1.Offboarding{Items: p.items, Left: p.kept, Shown: p.digest()}
 	if req.GetDryRun() {
 		return response, nil
 	}
-	recorded, err := a.revoke(ctx, targets, req.GetReason())
+
+	recorded, err := a.revokeAll(ctx, targets, req.GetReason())
 	response.Outcome = "spreading"
 	if recorded {
 		response.Outcome = "entered"
@@ -63,20 +67,23 @@ func (s service) Revoke(ctx context.Context, req *customerv1.RevokeGroupRequest)
 	return response, err
 }
 
-// membersOfGroup returns the members that "tag:T", "site:S" or "customer:C" selects, without the revoked
-// ones. It refuses a site's name that several customers use, and a selector that matches nothing.
-// "invite:ID" selects what an invite has let in, and "unconfirmed:ID" the unconfirmed part of that.
+// membersOfGroup returns the members that "tag:T", "site:S" or "customer:C" selects, without the
+// revoked ones. "invite:ID" selects the members that joined with an invite, and "unconfirmed:ID"
+// only the unconfirmed ones among them. It refuses a site's name that several customers use, and a
+// selector that matches nothing.
 func (a *admin) membersOfGroup(selector string) (members []trust.Device, _ error) {
 	inGroup := search.Group(selector)
 	kind, name, _ := strings.Cut(selector, ":")
 	if kind == "invite" || kind == "unconfirmed" {
 		return a.admittedBy(name, kind == "unconfirmed")
 	}
+
 	noCode := kind == "customer" && identity.CustomerCode(name) == ""
 	if inGroup == nil || strings.TrimSpace(name) == "" || noCode {
 		return nil, fault.New(fault.Invalid, "%.80q names no tag, site or customer", selector).Try("tag:T, site:S or customer:C")
 	}
-	for d := range a.log().Devices() {
+
+	for d := range a.trustLog().Devices() {
 		if d.Revoked || !inGroup(&fleetv1.DeviceRecord{Tags: d.Tags, Site: d.Site, Customer: d.Customer}) {
 			continue
 		}
@@ -85,33 +92,36 @@ func (a *admin) membersOfGroup(selector string) (members []trust.Device, _ error
 			return nil, fault.New(fault.Conflict, "%.80q stands for several sites", selector).Try("%q or %q", "site:"+members[0].Site, "site:"+d.Site)
 		}
 	}
+
 	if len(members) == 0 {
 		return nil, fault.New(fault.NotFound, "no machine matches %.80q", selector).Try("warren devices")
 	}
 	return members, nil
 }
 
-// admittedBy returns the members that came with the invite whose whole ID is given.
-func (a *admin) admittedBy(invite string, unconfirmedOnly bool) (members []trust.Device, _ error) {
-	log := a.log()
-	id, _ := hex.DecodeString(invite) // a malformed ID has let nobody in
+// admittedBy returns the members that joined with an invite, without the revoked ones. inviteID is
+// the full ID in hexadecimal.
+func (a *admin) admittedBy(inviteID string, unconfirmedOnly bool) (members []trust.Device, _ error) {
+	log := a.trustLog()
+	id, _ := hex.DecodeString(inviteID) // a malformed ID matches no invite
 	for _, node := range log.InviteUses(id) {
 		if d, _ := log.Device(node); !d.Revoked && (d.Unconfirmed || !unconfirmedOnly) {
 			members = append(members, d)
 		}
 	}
 	if len(members) == 0 {
-		return nil, fault.New(fault.NotFound, "no such machine of the invite %.40q is in the mesh", invite).Try("warren invites")
+		return nil, fault.New(fault.NotFound, "no such machine of the invite %.40q is in the mesh", inviteID).Try("warren invites")
 	}
 	return members, nil
 }
 
-// reasonToSpare says why a machine is never revoked as part of a group, as the Note of its item. The mesh
-// depends on such a machine, so it can be revoked only by its name. For other machines it returns "".
+// reasonToSpare returns the reason why a machine is never revoked as part of a group, in the form
+// of an item's Note, or "" if there is none. The mesh depends on such a machine, so it can be
+// revoked only by its name.
 func (a *admin) reasonToSpare(id identity.NodeID) string {
-	technician, _ := a.log().TechnicianOfNode(id)
+	technician, _ := a.trustLog().TechnicianOfNode(id)
 	switch {
-	case a.log().IsController(id):
+	case a.trustLog().IsController(id):
 		return "controller"
 	case id == a.caller.Self:
 		return "own"
@@ -129,20 +139,21 @@ type revocations struct {
 	technicians []trust.Technician
 }
 
-// planRevocations returns what revoking some members covers: those members unless they are spared, the
-// WireGuard clients whose gateway is among them, and the technicians who work from them. It lists all
-// of that in p, but leaves it to the caller to end it.
+// planRevocations returns everything that is revoked along with members: the members that are not
+// spared, the WireGuard clients whose gateway is among them, and the technicians who work from
+// them. It lists all of these in p, but adds no action. The caller has to revoke them.
 func (a *admin) planRevocations(members []trust.Device, p *plan) (targets revocations) {
-	log := a.log()
+	log := a.trustLog()
 	leaving := map[identity.NodeID]bool{}
 	for _, d := range members {
 		reason := a.reasonToSpare(d.ID)
 		if reason == "" {
 			leaving[d.ID] = true
 		} else if !d.Revoked {
-			p.keep(&item{Kind: "machine", Name: d.Name, Id: d.ID.String(), Note: reason})
+			p.keepItem(&item{Kind: "machine", Name: d.Name, Id: d.ID.String(), Note: reason})
 		}
 	}
+
 	for d := range log.Devices() {
 		kind := "machine"
 		if d.Client != nil {
@@ -153,26 +164,28 @@ func (a *admin) planRevocations(members []trust.Device, p *plan) (targets revoca
 		}
 		if leaving[d.ID] && !d.Revoked {
 			targets.members = append(targets.members, d)
-			p.add(&item{Kind: kind, Name: d.Name, Id: d.ID.String()}, nil)
+			p.addItem(&item{Kind: kind, Name: d.Name, Id: d.ID.String()}, nil)
 		}
 	}
+
 	for _, t := range log.Technicians() {
 		if leaving[t.Node] && !t.Revoked && !t.Admin {
 			targets.technicians = append(targets.technicians, t)
-			p.add(&item{Kind: "technician", Name: t.Name}, nil)
+			p.addItem(&item{Kind: "technician", Name: t.Name}, nil)
 		}
 	}
 	return targets
 }
 
-// revoke proposes revocations to the controllers in batches. If they take no batch, as when they are
-// down, it falls back to revokeOneByOne. recorded reports whether the controllers have all the
-// revocations.
-func (a *admin) revoke(ctx context.Context, targets revocations, reason string) (recorded bool, _ error) {
+// revokeAll proposes the revocations to the controllers in batches. If a batch is not accepted, as
+// when the controllers are down, it falls back to revokeOneByOne. recorded reports whether the
+// controllers have all the revocations.
+func (a *admin) revokeAll(ctx context.Context, targets revocations, reason string) (recorded bool, _ error) {
 	statements, err := a.signRevocations(targets, reason)
 	if err != nil {
 		return false, err
 	}
+
 	for batch := range slices.Chunk(statements, batchSize) {
 		batchCtx, cancel := context.WithTimeout(ctx, batchTimeout)
 		_, err := a.records.Propose(batchCtx, &warrenv1.Revoked{Revocation: batch[0], More: batch[1:]})
@@ -181,6 +194,7 @@ func (a *admin) revoke(ctx context.Context, targets revocations, reason string) 
 			return a.revokeOneByOne(ctx, targets, reason)
 		}
 	}
+
 	if len(targets.technicians) > 0 {
 		a.records.FollowRevocation(ctx, a.key)
 	}
@@ -192,10 +206,11 @@ func (a *admin) revoke(ctx context.Context, targets revocations, reason string) 
 func (a *admin) signRevocations(targets revocations, reason string) (statements []*warrenv1.Statement, _ error) {
 	var errs []error
 	sign := func(kind warrenv1.RevocationKind, target []byte) {
-		signed, err := trust.SignRevocation(a.log().Mesh(), kind, target, reason, time.Now(), a.key)
+		signed, err := trust.SignRevocation(a.trustLog().Mesh(), kind, target, reason, time.Now(), a.key)
 		statements = append(statements, signed)
 		errs = append(errs, err)
 	}
+
 	for _, t := range targets.technicians {
 		sign(warrenv1.RevocationKind_REVOCATION_KIND_TECHNICIAN, t.Key)
 	}
@@ -216,12 +231,15 @@ func (a *admin) revokeOneByOne(ctx context.Context, targets revocations, reason 
 			if response.GetOutcome() == "spreading" {
 				spreading.Store(true)
 			}
-			if fault.KindOf(err) == fault.Conflict { // the target was revoked with its gateway, its machine or a batch
+			// A conflict means that the target has already been revoked with its gateway, its
+			// machine or a batch.
+			if fault.KindOf(err) == fault.Conflict {
 				return nil
 			}
 			return err
 		})
 	}
+
 	for _, t := range targets.technicians {
 		start(&warrenv1.RevokeRequest{Target: t.Name, Technician: true, KeepMachine: true, Reason: reason})
 	}

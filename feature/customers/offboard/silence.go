@@ -18,6 +18,7 @@ func (a *admin) silenceItem(ctx context.Context, v *fleetv1.DocumentVersion, sil
 	if silence.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE {
 		it.Kind = "window"
 	}
+
 	it.Targets = a.namesOfDevices(ctx, silence.GetMachines())
 	for prefix, words := range map[string][]string{"tag:": silence.GetTags(), "site:": silence.GetSites(), "customer:": silence.GetCustomers()} {
 		for _, word := range words {
@@ -28,13 +29,13 @@ func (a *admin) silenceItem(ctx context.Context, v *fleetv1.DocumentVersion, sil
 	return it
 }
 
-// namesOfDevices returns the names of members and of devices without an agent. A device whose name is
-// not known keeps its ID.
+// namesOfDevices returns the names for the IDs of members and of devices without an agent. For a
+// device whose name is not known, it returns the ID.
 func (a *admin) namesOfDevices(ctx context.Context, ids []string) (names []string) {
 	var agentless []string
 	for _, id := range ids {
 		if node, err := identity.ParseNodeID(id); err == nil {
-			d, _ := a.log().Device(node)
+			d, _ := a.trustLog().Device(node)
 			names = append(names, cmp.Or(d.Name, id))
 		} else {
 			agentless = append(agentless, id)
@@ -43,6 +44,7 @@ func (a *admin) namesOfDevices(ctx context.Context, ids []string) (names []strin
 	if len(agentless) == 0 {
 		return names
 	}
+
 	found, _ := a.needs.Search.Search(ctx, &fleetv1.SearchRequest{Selector: agentless, RecordsOnly: true}) // after an error, the IDs stay
 	nameByID := map[string]string{}
 	for _, hit := range found.GetHits() {
