@@ -30,6 +30,7 @@ func (s service) Add(ctx context.Context, req *customerv1.AddCustomerRequest) (*
 	if err != nil {
 		return nil, err
 	}
+
 	code, profile, err := parseAddRequest(req)
 	if err != nil {
 		return nil, err
@@ -37,11 +38,14 @@ func (s service) Add(ctx context.Context, req *customerv1.AddCustomerRequest) (*
 	if req.GetReplace() && c.view.Now().Policy.Declares(code) {
 		return c.replaceProfile(ctx, code, profile, req)
 	}
+
 	a, err := c.planAddition(ctx, code, profile)
 	if err != nil {
 		return nil, err
 	}
-	// The preview's digest comes back with the real request, which is refused if its effect differs.
+
+	// The client sends the preview's digest back with the real request. That request is refused if
+	// its effect would differ from the preview.
 	encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(a.preview)
 	if err != nil {
 		return nil, err
@@ -57,7 +61,8 @@ func (s service) Add(ctx context.Context, req *customerv1.AddCustomerRequest) (*
 	return a.preview, c.signAddition(ctx, a, key)
 }
 
-// replaceProfile gives an existing customer a profile, unless they have it.
+// replaceProfile replaces the profile of an existing customer. With req.Keep, the settings that the
+// request leaves empty stay as they are. Nothing is signed if the profile would not change.
 func (c *customers) replaceProfile(ctx context.Context, code string, profile *customerv1.Profile, req *customerv1.AddCustomerRequest) (*customerv1.AddCustomerResponse, error) {
 	profiles, err := c.records.Profiles(ctx)
 	if err != nil {
@@ -107,9 +112,9 @@ func profileChanges(before, after *customerv1.Profile) (sentences []string) {
 	return sentences
 }
 
-// maxCode is the longest code, in bytes. It leaves room in the names of sites and machines, which
-// contain the code.
-const maxCode = 32
+// maxCodeLength is the limit of a customer's code, in bytes. It leaves room in the names of sites
+// and machines, which contain the code.
+const maxCodeLength = 32
 
 // parseAddRequest returns the code and the profile that a request asks for. If the request has only a
 // code or only a name, the other is derived from it.
@@ -122,37 +127,41 @@ func parseAddRequest(req *customerv1.AddCustomerRequest) (code string, profile *
 	if err := normalizeProfile(profile); err != nil {
 		return "", nil, err
 	}
+
 	code = identity.CustomerCode(cmp.Or(typedCode, profile.GetName()))
 	hasInvalidCharacters := typedCode != "" && code != strings.ToLower(typedCode)
-	if hasInvalidCharacters || len(code) > maxCode {
+	if hasInvalidCharacters || len(code) > maxCodeLength {
 		example := "acme"
-		// A text in another script, such as Cyrillic, gets a code that begins with "site-", which is no good example.
-		if len(code) <= maxCode && !strings.HasPrefix(code, "site-") {
+		// A name in another alphabet, such as Cyrillic, gets a code that begins with "site-", which
+		// would be a poor example.
+		if len(code) <= maxCodeLength && !strings.HasPrefix(code, "site-") {
 			example = code
 		}
-		return "", nil, fault.New(fault.Invalid, "%.80q cannot be a customer's code, which is 1 to %d of a-z, 0-9 and -", cmp.Or(typedCode, code), maxCode).
+		return "", nil, fault.New(fault.Invalid, "%.80q cannot be a customer's code, which is 1 to %d of a-z, 0-9 and -", cmp.Or(typedCode, code), maxCodeLength).
 			Try("warren customers add %s --name NAME; the name can be any text", example)
 	}
 	return code, profile, nil
 }
 
-// addition holds all that has to be signed to add a customer.
+// addition holds everything that has to be signed to add a customer.
 type addition struct {
 	preview *customerv1.AddCustomerResponse
-	// profiles are by code. The first customer brings along profiles for existing labels.
-	profiles map[string]*customerv1.Profile
-	moves    moves
-	// policyText is the new policy, which replaces the one with the revision policyRevision.
+	// profiles maps customer codes to new profiles. It has more than one only for the first
+	// customer, when existing labels become customers too.
+	profiles    map[string]*customerv1.Profile
+	relabelling relabelling
+	// policyText is the new policy. policyRevision is the revision of the policy that it replaces.
 	policyText     []byte
 	policyRevision uint64
 }
 
-// planAddition works out what adding a customer would sign, and signs nothing.
+// planAddition works out the changes that adding a customer needs, without signing any of them.
 func (c *customers) planAddition(ctx context.Context, code string, profile *customerv1.Profile) (*addition, error) {
 	now := c.view.Now()
 	if now.Policy == nil {
 		return nil, fault.New(fault.Unavailable, "this machine cannot read the policy in force").Try("warren status")
 	}
+
 	profiles, err := c.records.Profiles(ctx)
 	if err != nil {
 		return nil, err
@@ -163,20 +172,23 @@ func (c *customers) planAddition(ctx context.Context, code string, profile *cust
 	if err := checkNameIsFree(code, profile.GetName(), profiles); err != nil {
 		return nil, err
 	}
+
 	a := &addition{
 		preview:  &customerv1.AddCustomerResponse{Code: code, First: !now.Policy.HasBoundaries()},
 		profiles: map[string]*customerv1.Profile{code: profile},
 	}
 	if former := profiles[code]; former.GetOffboarded() != 0 {
-		a.note("The code %s was that of %q, who was offboarded. Reports on %[1]s will include their history.", code, former.GetName())
+		a.addNote("The code %s was that of %q, who was offboarded. Reports on %[1]s will include their history.", code, former.GetName())
 	}
+
 	codes := []string{code}
 	if a.preview.GetFirst() {
-		codes, err = c.carryOver(ctx, now, a)
+		codes, err = c.planFirstCustomer(ctx, now, a)
 		if err != nil {
 			return nil, err
 		}
 	}
+
 	_, a.policyRevision = now.Log.Policy()
 	a.policyText, err = policyWithCustomers(now, codes)
 	if err != nil {
@@ -197,6 +209,7 @@ func policyWithCustomers(now view.Now, codes []string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	members, _ := policy.Members(now.Log, time.Now())
 	_, err = parsed.Check(members, now.Policy)
 	return text, err
@@ -210,33 +223,37 @@ func (c *customers) signAddition(ctx context.Context, a *addition, key ed25519.P
 			return err
 		}
 	}
-	if err := a.moves.signSources(ctx, c.documents); err != nil {
+	if err := a.relabelling.signSources(ctx, c.documents); err != nil {
 		return err
 	}
-	if _, err := c.records.Amend(ctx, key, func(view.Now) (records.Amendment, error) { return a.moves.records, nil }); err != nil {
+	if _, err := c.records.Amend(ctx, key, func(view.Now) (records.Amendment, error) { return a.relabelling.records, nil }); err != nil {
 		return err
 	}
 	_, err := c.records.ReplacePolicy(ctx, key, a.policyText, a.policyRevision)
 	return err
 }
 
-// additionTime is how long the steps of an addition may take. A profile that is older, and whose customer
-// the policy does not declare, is left over from an interrupted one.
-const additionTime = time.Minute
+// maxAdditionDuration is how long the steps of an addition may take. An older profile whose
+// customer the policy does not declare is left over from an interrupted addition.
+const maxAdditionDuration = time.Minute
 
-// addProfile signs a new customer's profile, unless a colleague is adding the code with another one.
+// addProfile signs a new customer's profile. It fails if another admin is adding the same code with
+// a different profile.
 func (c *customers) addProfile(ctx context.Context, code string, profile *customerv1.Profile) error {
 	w, err := c.documents.NewWriter(ctx, document.Draft{Kind: document.Customer, Name: code, Customer: code})
 	if err != nil {
 		return err
 	}
+
 	_, err = w.Edit(ctx, func(old *fleetv1.DocumentVersion) (err error) {
 		before := &customerv1.Profile{}
-		_ = proto.Unmarshal(old.GetBody(), before) // a profile that cannot be read orders no erasure
+		_ = proto.Unmarshal(old.GetBody(), before) // an unreadable profile counts as empty
 		next := proto.CloneOf(profile)
-		next.Erased = before.GetErased() // a controller that has been down may have yet to carry out that erasure
+		// Keep the erasure time of a former customer with this code, because a controller that has
+		// been down may still have to carry out that erasure.
+		next.Erased = before.GetErased()
 
-		isBeingAdded := before.GetOffboarding() == 0 && time.Since(time.UnixMilli(old.GetTime())) < additionTime
+		isBeingAdded := before.GetOffboarding() == 0 && time.Since(time.UnixMilli(old.GetTime())) < maxAdditionDuration
 		if isBeingAdded && old.GetAuthor() != w.Author.Name && !proto.Equal(before, next) {
 			return documents.Overtaken("%s has just added a customer %s", old.GetAuthor(), code)
 		}

@@ -12,7 +12,8 @@ import (
 	"warren/node/view"
 )
 
-// customers holds what the feature uses of the kernel. Its methods work for the local caller of each context.
+// customers holds the parts of the node that this feature uses. Its methods act with the rights of
+// the local caller in their context.
 type customers struct {
 	view        *view.Cache
 	caller      caller.Keys
@@ -25,7 +26,7 @@ type customers struct {
 // service implements CustomerService.
 type service struct{ customers *customers }
 
-// Feature serves CustomerService.
+// Feature returns the feature that serves CustomerService.
 func Feature() host.Feature {
 	c := &customers{}
 	return host.Feature{

@@ -24,17 +24,18 @@ func (s service) List(ctx context.Context, req *customerv1.ListCustomersRequest)
 	if req.GetOnlyBoundaries() {
 		return &customerv1.ListCustomersResponse{Boundaries: s.customers.view.Now().Policy.HasBoundaries()}, nil
 	}
-	return s.customers.list(ctx), nil
+	return s.customers.listCustomers(ctx), nil
 }
 
-// list returns the customers that the caller may see. Where the controllers do not answer, it returns
-// what this machine knows, with notes on what is missing.
-func (c *customers) list(ctx context.Context) *customerv1.ListCustomersResponse {
+// listCustomers returns the customers that the caller may see. If the controllers do not answer, it
+// returns the part that this machine knows, with notes that say what is missing.
+func (c *customers) listCustomers(ctx context.Context) *customerv1.ListCustomersResponse {
 	response := &customerv1.ListCustomersResponse{Boundaries: c.view.Now().Policy.HasBoundaries()}
 	codes := c.records.Customers(ctx)
 	if len(codes) == 0 {
 		return response
 	}
+
 	var (
 		requests               sync.WaitGroup
 		profiles               map[string]*customerv1.Profile
@@ -43,12 +44,14 @@ func (c *customers) list(ctx context.Context) *customerv1.ListCustomersResponse 
 	)
 	requests.Go(func() { profiles, profilesErr = c.records.Profiles(ctx) })
 	requests.Go(func() { alerts, alertsErr = c.countFiringAlerts(ctx) })
+
 	byCode := map[string]*customerv1.Customer{}
 	for _, code := range codes {
 		byCode[code] = &customerv1.Customer{Code: code}
 	}
 	labels, devicesNote := c.countDevices(ctx, byCode)
 	requests.Wait()
+
 	for _, code := range codes {
 		customer := byCode[code]
 		customer.Profile = profiles[code]
@@ -60,6 +63,7 @@ func (c *customers) list(ctx context.Context) *customerv1.ListCustomersResponse 
 		}
 		response.Customers = append(response.Customers, customer)
 	}
+
 	switch {
 	case profilesErr != nil:
 		response.Notes = append(response.Notes, "Names and alerts are not known: "+fault.Of(profilesErr).Message+".")
@@ -72,11 +76,12 @@ func (c *customers) list(ctx context.Context) *customerv1.ListCustomersResponse 
 	return response
 }
 
-// countDevices adds each device to the counts of its customer in byCode. labels maps each code to the
-// label that one of its devices has. note is a sentence for people if some devices are not counted.
+// countDevices adds each device to the counts of its customer in byCode. labels maps each code to
+// the label that one of the customer's devices has. If some devices could not be counted, note says
+// so in a sentence for the user.
 func (c *customers) countDevices(ctx context.Context, byCode map[string]*customerv1.Customer) (labels map[string]string, note string) {
 	labels = map[string]string{}
-	add := func(label, state string, n uint32) {
+	addCount := func(label, state string, n uint32) {
 		customer := byCode[identity.CustomerCode(label)]
 		if customer == nil {
 			return
@@ -89,24 +94,27 @@ func (c *customers) countDevices(ctx context.Context, byCode map[string]*custome
 			customer.Unknown += n
 		}
 	}
+
 	finder := c.devices.Finder(ctx)
 	devices, note := finder.WithAgentless(ctx, finder.All(ctx))
 	for _, d := range devices {
 		if !d.Record.GetRevoked() {
-			add(d.Record.GetCustomer(), d.Record.GetState(), 1)
+			addCount(d.Record.GetCustomer(), d.Record.GetState(), 1)
 		}
 	}
 	if note != "" || len(finder.Sources(ctx)) == 0 {
 		return labels, note
 	}
-	// That list lacks the devices of device sets, so a controller counts them.
+
+	// The list above lacks the sensors and virtual machines of device sets, so ask a controller to
+	// count them.
 	for _, state := range []string{"online", "offline", "unknown"} {
 		found, err := c.devices.SearchAll(ctx, &fleetv1.SearchRequest{Query: `device.state == "` + state + `"`, CountBy: "customer", OnlyMany: true})
 		if err != nil {
 			return labels, "Sensors and virtual machines are not counted: " + fault.Of(err).Message + "."
 		}
 		for _, group := range found.GetCounts() {
-			add(group.GetValue(), state, group.GetCount())
+			addCount(group.GetValue(), state, group.GetCount())
 		}
 	}
 	return labels, ""
@@ -119,6 +127,7 @@ func (c *customers) countFiringAlerts(ctx context.Context) (map[string]uint32, e
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, directory.OptionalWait)
 	defer cancel()
 	list, err := client.List(ctx, &fleetv1.ListAlertsRequest{})
@@ -130,6 +139,7 @@ func (c *customers) countFiringAlerts(ctx context.Context) (map[string]uint32, e
 	case list.GetEvaluatedAt() == 0:
 		return nil, fault.New(fault.Unavailable, "the rules have not been evaluated yet")
 	}
+
 	counts := map[string]uint32{}
 	for _, alert := range list.GetAlerts() {
 		if alert.GetState() != "firing" {
@@ -153,13 +163,15 @@ func (s service) Get(ctx context.Context, req *customerv1.GetCustomerRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	all := c.list(ctx)
+
+	all := c.listCustomers(ctx)
 	response := &customerv1.GetCustomerResponse{Notes: all.GetNotes()}
 	for _, customer := range all.GetCustomers() {
 		if customer.GetCode() == code {
 			response.Customer = customer
 		}
 	}
+
 	sites := records.SitesOf(c.view.Now().Log)
 	for _, label := range slices.Sorted(maps.Keys(sites)) {
 		if sites[label].Customer == code {
@@ -179,6 +191,7 @@ func (c *customers) technicianNames(ctx context.Context, code string) (names []s
 	// A made-up device shows who will have access to a customer that has no machine yet.
 	members.Devices = append(members.Devices, policy.Device{Customer: code, Roles: []string{"device"}})
 	compiled := policy.Compile(now.Policy, members)
+
 	for _, d := range members.Devices {
 		if identity.CustomerCode(d.Customer) != code {
 			continue
@@ -190,6 +203,7 @@ func (c *customers) technicianNames(ctx context.Context, code string) (names []s
 			}
 		}
 	}
+
 	slices.Sort(names)
 	return names
 }

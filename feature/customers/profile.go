@@ -14,10 +14,10 @@ import (
 	"warren/node/fault"
 )
 
-// The longest texts of a profile, in bytes.
+// These are the limits of a profile's texts, in bytes.
 const (
-	maxName    = 200
-	maxContact = 1000
+	maxNameLength    = 200
+	maxContactLength = 1000
 )
 
 // maxAnswerHours is the longest deadline for the answer to a ticket, which is 30 days.
@@ -29,6 +29,7 @@ func (s service) Set(ctx context.Context, req *customerv1.SetCustomerRequest) (*
 	if _, err := c.caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
+
 	code, err := c.records.Customer(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err
@@ -36,13 +37,14 @@ func (s service) Set(ctx context.Context, req *customerv1.SetCustomerRequest) (*
 	if !c.view.Now().Policy.HasBoundaries() {
 		return nil, fault.New(fault.NotFound, "%s is only a label so far", code).Try("warren customers add %s", code)
 	}
+
 	profiles, err := c.records.Profiles(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return c.editProfile(ctx, code, false, func(p *customerv1.Profile) error {
 		p.Name = cmp.Or(p.GetName(), code)
-		if seen := req.GetSeen(); seen != nil && undoesChange(req, seen, p) {
+		if seen := req.GetSeen(); seen != nil && overwritesNewerChange(req, seen, p) {
 			return documents.Overtaken("somebody else has changed the same setting of the customer %s meanwhile", code)
 		}
 		setGivenFields(p, req)
@@ -63,9 +65,10 @@ func setGivenFields(p *customerv1.Profile, req *customerv1.SetCustomerRequest) {
 	setIfGiven(&p.CriticalAnswerHours, req.CriticalAnswerHours)
 }
 
-// undoesChange reports whether a request sets a field that differs between the profile that was seen and
-// the one in force. The fields of a request have the names of the profile's.
-func undoesChange(req *customerv1.SetCustomerRequest, seen, inForce *customerv1.Profile) bool {
+// overwritesNewerChange reports whether a request sets a field that somebody else has changed
+// meanwhile. seen is the profile that the client had read, and inForce is the current one. The
+// request's fields have the same names as the profile's.
+func overwritesNewerChange(req *customerv1.SetCustomerRequest, seen, inForce *customerv1.Profile) bool {
 	for given := range req.ProtoReflect().Range {
 		field := seen.ProtoReflect().Descriptor().Fields().ByName(given.Name())
 		if field != nil && !seen.ProtoReflect().Get(field).Equal(inForce.ProtoReflect().Get(field)) {
@@ -88,12 +91,13 @@ func normalizeProfile(p *customerv1.Profile) error {
 	p.Name = strings.TrimSpace(p.GetName())
 	p.Contact = strings.TrimSpace(p.GetContact())
 	p.Language = strings.ToLower(p.GetLanguage())
+
 	_, zoneErr := time.LoadLocation(p.GetTimezone())
 	switch target := p.GetAvailabilityTarget(); {
-	case p.GetName() == "" || !identity.ValidText(p.GetName(), maxName):
-		return fault.New(fault.Invalid, "a customer's name has to be one line of 1 to %d bytes", maxName).Try("--name 'Acme Ltd'")
-	case !identity.ValidText(p.GetContact(), maxContact):
-		return fault.New(fault.Invalid, "a contact has to be one line of at most %d bytes", maxContact).Try("a shorter one")
+	case p.GetName() == "" || !identity.ValidText(p.GetName(), maxNameLength):
+		return fault.New(fault.Invalid, "a customer's name has to be one line of 1 to %d bytes", maxNameLength).Try("--name 'Acme Ltd'")
+	case !identity.ValidText(p.GetContact(), maxContactLength):
+		return fault.New(fault.Invalid, "a contact has to be one line of at most %d bytes", maxContactLength).Try("a shorter one")
 	case p.GetLanguage() != "" && p.GetLanguage() != "en" && p.GetLanguage() != "de":
 		return fault.New(fault.Invalid, "reports cannot be written in the language %.20q", p.GetLanguage()).Try("--language en or de")
 	case zoneErr != nil || p.GetTimezone() == "Local":
@@ -104,7 +108,8 @@ func normalizeProfile(p *customerv1.Profile) error {
 	return checkDeadlines(p)
 }
 
-// checkDeadlines refuses deadlines for tickets that are too long, or that let critical tickets wait longest.
+// checkDeadlines refuses deadlines for tickets that are too long, or that give critical tickets
+// more time than others.
 func checkDeadlines(p *customerv1.Profile) error {
 	if longest := max(p.GetAnswerHours(), p.GetCriticalAnswerHours()); longest > maxAnswerHours {
 		return fault.New(fault.Invalid, "an answer can be due within at most %d hours, not %d", maxAnswerHours, longest).Try("fewer hours, or 0 for the default")
@@ -118,8 +123,8 @@ func checkDeadlines(p *customerv1.Profile) error {
 	return nil
 }
 
-// checkNameIsFree refuses a name that another current customer has, and a name that would be exactly
-// another's code, since people may type a name in place of a code.
+// checkNameIsFree refuses a name that another current customer has. It also refuses a name that
+// equals another customer's code, and the reverse, since users may type a name in place of a code.
 func checkNameIsFree(code, name string, profiles map[string]*customerv1.Profile) error {
 	for otherCode, p := range profiles {
 		switch {
@@ -135,8 +140,8 @@ func checkNameIsFree(code, name string, profiles map[string]*customerv1.Profile)
 	return nil
 }
 
-// editProfile passes a customer's profile through edit, and signs and returns the result. The profile is
-// empty if there is none.
+// editProfile passes a customer's profile to edit, and signs and returns the result. If the
+// customer has no profile yet, edit gets an empty one.
 func (c *customers) editProfile(ctx context.Context, code string, dryRun bool, edit func(*customerv1.Profile) error) (*customerv1.Profile, error) {
 	w, err := c.documents.NewWriter(ctx, document.Draft{Kind: document.Customer, Name: code, Customer: code})
 	if err != nil {
