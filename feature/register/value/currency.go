@@ -5,8 +5,8 @@ import (
 	"unicode"
 )
 
-// isoCodes are the currency codes of ISO 4217, with the withdrawn codes that old inventories still
-// have.
+// isoCodes lists the currency codes of ISO 4217, including withdrawn codes that old inventories
+// still use.
 const isoCodes = "AED AFN ALL AMD ANG AOA ARS ATS AUD AWG AZN BAM BBD BDT BGN BHD BIF BMD BND BOB BRL BSD BTN BWP BYN BZD " +
 	"CAD CDF CHF CLP CNY COP CRC CUP CVE CZK DEM DJF DKK DOP DZD EGP ERN ETB EUR FJD FKP GBP GEL GHS GIP GMD GNF GTQ GYD " +
 	"HKD HNL HRK HTG HUF IDR ILS INR IQD IRR ISK JMD JOD JPY KES KGS KHR KMF KPW KRW KWD KYD KZT LAK LBP LKR LRD LSL LYD " +
@@ -25,8 +25,9 @@ func Decimals(currency string) int {
 	return 2
 }
 
-// Currency returns the ISO code for a word, which is a code in any letter case or a sign that only
-// one currency has, such as €. It returns "" for anything else, such as $.
+// Currency returns the ISO code of the currency that word names. The word may be a code in any
+// letter case, or a symbol that only one currency uses, such as €. For any other word, such as $,
+// Currency returns "".
 func Currency(word string) string {
 	switch word = strings.ToUpper(word); word {
 	case "€", "EUR", "EURO", "EUROS":
@@ -70,16 +71,18 @@ func Currency(word string) string {
 	case "RMB", "CN¥":
 		return "CNY"
 	}
-	if i := strings.Index(isoCodes, word); len(word) == 3 && i%4 == 0 { // a code and its space take four bytes
+
+	// The offset must be the start of a code. A code and its space take four bytes.
+	if i := strings.Index(isoCodes, word); len(word) == 3 && i%4 == 0 {
 		return isoCodes[i : i+3]
 	}
 	return ""
 }
 
-// currenciesWithSign returns the codes of the currencies that share a sign such as $, with spaces
-// between them. It returns "" for any other word.
-func currenciesWithSign(sign string) string {
-	switch strings.ToLower(sign) {
+// currenciesWithSymbol returns the space-separated codes of the currencies that share a symbol such
+// as $. It returns "" for any other word.
+func currenciesWithSymbol(symbol string) string {
+	switch strings.ToLower(symbol) {
 	case "$":
 		return "USD CAD AUD NZD SGD HKD TWD MXN ARS CLP COP BRL UYU DOP CUP NIO BBD BMD BND BSD BZD FJD GYD JMD KYD LRD NAD SBD SRD TTD XCD"
 	case "¥", "￥":
@@ -92,18 +95,20 @@ func currenciesWithSign(sign string) string {
 	return ""
 }
 
-// CurrencyIn finds the currency in a heading such as "Cost (EUR)" or "Preis in €", and also returns
-// the heading without it. A code other than EUR, USD, GBP and CHF must be in capitals, since "all"
-// and "top" are words too.
+// CurrencyIn returns the code of the currency in a heading such as "Cost (EUR)" or "Preis in €",
+// and the heading without the currency. A code other than EUR, USD, GBP and CHF must be in
+// capitals, because some codes, such as ALL and TOP, are also ordinary words.
 func CurrencyIn(heading string) (currency, rest string) {
 	isSeparator := func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune("()（）[]_/,:-", r) }
 	words := strings.FieldsFunc(strings.NewReplacer("€", " € ", "£", " £ ").Replace(heading), isSeparator)
+
 	for i, word := range words {
 		code := Currency(word)
 		codeNotInCapitals := word != code && strings.EqualFold(word, code)
 		if code == "" || codeNotInCapitals && !OneOf(code, "EUR USD GBP CHF") {
 			continue
 		}
+
 		before := words[:i:i]
 		if i > 0 && strings.EqualFold(words[i-1], "in") {
 			before = words[: i-1 : i-1]

@@ -9,11 +9,11 @@ import (
 	"unicode"
 )
 
-// Date is a day, as a count of days, so that dates can be compared and subtracted. The zero Date
-// means that there is no date.
+// Date is a calendar day. It is a count of days, so that dates can be compared and subtracted. The
+// zero Date means that there is no date.
 type Date int32
 
-// unixEpoch is the Date of 1970-01-01, where 0001-01-01 is 1.
+// unixEpoch is the Date of 1970-01-01. Dates are counted so that 0001-01-01 is Date 1.
 const unixEpoch, secondsInDay = 719163, 24 * 60 * 60
 
 // DateOf returns the day of t in t's own time zone.
@@ -42,16 +42,16 @@ const (
 	firstSerial = 61
 	// lastSerial is 9999-12-31.
 	lastSerial = 2958465
-	// daysTo1904 converts the serial numbers of workbooks that count from 1904.
+	// daysTo1904 is added to the serial numbers of a workbook that counts its days from 1904.
 	daysTo1904 = 1462
 )
 
-// Serial returns the day's serial number in a spreadsheet. ok is false for a day on whose number
-// spreadsheets disagree.
+// Serial returns the day's serial number in a spreadsheet. ok is false for days before 1900-03-01,
+// because spreadsheets disagree about their numbers.
 func (d Date) Serial() (n int, ok bool) { return int(d - serialZero), d-serialZero >= firstSerial }
 
 // DateOfSerial returns the day that a spreadsheet's serial number stands for, or zero if the number
-// is out of range.
+// is out of range. epoch1904 is true if the workbook counts its days from 1904.
 func DateOfSerial(n float64, epoch1904 bool) Date {
 	if epoch1904 && n >= 1 {
 		n += daysTo1904
@@ -65,8 +65,8 @@ func DateOfSerial(n float64, epoch1904 bool) Date {
 // ParseDate reads a date such as 2026-04-03, 3.4.2026 or 3 April 2026, and drops a time of day.
 func ParseDate(text string) (Date, error) { return parseDate(text, "") }
 
-// Date is like ParseDate, for a cell of a file in this notation. The cell may also hold a date that
-// has lost its format, which is a serial number of five digits.
+// Date is like ParseDate, but reads a cell of a file that uses notation n. It also accepts a
+// five-digit serial number, which is how a date appears once it has lost its format.
 func (n Notation) Date(text string) (Date, error) {
 	whole, fraction, _ := strings.Cut(strings.Replace(text, ",", ".", 1), ".")
 	if serial := parseDigits(whole); len(whole) == 5 && serial >= 20_000 && serial < 80_000 && allDigits(fraction) {
@@ -75,10 +75,10 @@ func (n Notation) Date(text string) (Date, error) {
 	return parseDate(text, n.Order)
 }
 
-// OrderOf finds out whether the day or the month comes first, from the dates of a whole file. cells
-// yields each date with the number of its line.
+// DetectOrder works out from the dates of a whole file whether the day or the month comes first.
+// cells yields the line number and the text of each date.
 func OrderOf(cells iter.Seq2[int, string]) (Order, Finding) {
-	return decide(cells, func(text string) (Order, bool) {
+	return inferAnswer(cells, func(text string) (Order, bool) {
 		dmy, _ := parseDate(text, DMY)
 		mdy, _ := parseDate(text, MDY)
 		switch {
@@ -93,15 +93,21 @@ func OrderOf(cells iter.Seq2[int, string]) (Order, Finding) {
 	})
 }
 
+// parseDate reads a date in any supported form. order applies only to dates such as 03/04/2026 and
+// 03-04-2026. If order is empty, such a date is an error unless it has just one possible meaning.
 func parseDate(text string, order Order) (Date, error) {
 	if len(text) == len(time.DateOnly) && text[4] == '-' && text[7] == '-' { // the stored form
 		return makeDate(parseDigits(text[:4]), parseDigits(text[5:7]), parseDigits(text[8:]))
 	}
+
 	text = withoutTime(strings.ToLower(strings.TrimSpace(text)))
+	// The compact form YYYYMMDD is accepted for years before 2200.
 	if len(text) == len("20260403") && allDigits(text) && text < "22" {
 		return makeDate(parseDigits(text[:4]), parseDigits(text[4:6]), parseDigits(text[6:]))
 	}
-	numbers, month, ok := dateParts(text)
+
+	// Read a date with the name of a month, such as 3 April 2026.
+	numbers, month, ok := splitDate(text)
 	switch {
 	case !ok:
 		return 0, errNotDate()
@@ -112,11 +118,15 @@ func parseDate(text string, order Order) (Date, error) {
 	case month != 0 || len(numbers) != 3:
 		return 0, errNotDate()
 	}
+
+	// The date consists of three numbers. Their order is clear if the first is a four-digit year,
+	// or if dots separate them, which means that the day comes first.
 	first := parseDigits(numbers[0])
 	second := parseDigits(numbers[1])
 	hasSlashes := strings.Count(text, "/") == 2
 	// With hyphens the year needs four digits, since 26-04-03 may begin with its year.
 	hasHyphens := strings.Count(text, "-") == 2 && len(numbers[2]) == 4
+
 	switch {
 	case len(numbers[0]) == 4:
 		return makeDate(first, second, parseDigits(numbers[2]))
@@ -125,6 +135,8 @@ func parseDate(text string, order Order) (Date, error) {
 	case !hasSlashes && !hasHyphens:
 		return 0, errNotDate()
 	}
+
+	// The day or the month may come first, so try both orders.
 	dmy, err := makeDate(parseYear(numbers[2]), second, first)
 	mdy, _ := makeDate(parseYear(numbers[2]), first, second)
 	switch {
@@ -142,7 +154,8 @@ func parseDate(text string, order Order) (Date, error) {
 
 func errNotDate() error { return errors.New("it is not a date such as 2026-04-03") }
 
-// makeDate returns the Date of a day, and refuses one before 1900 or one that the calendar lacks.
+// makeDate returns the Date of a day. It returns an error if the day is before 1900 or does not
+// exist.
 func makeDate(year, month, day int) (Date, error) {
 	if year < 1900 || month < 0 || day < 0 {
 		return 0, errNotDate()
@@ -154,7 +167,7 @@ func makeDate(year, month, day int) (Date, error) {
 	return Date(t.Unix()/secondsInDay + unixEpoch), nil
 }
 
-// parseYear reads a year. It reads two digits as POSIX strptime does, from 1969 to 2068.
+// parseYear reads a year. A two-digit year falls between 1969 and 2068, as in POSIX strptime.
 func parseYear(text string) int {
 	switch n := parseDigits(text); {
 	case len(text) != 2:
@@ -166,18 +179,21 @@ func parseYear(text string) int {
 	}
 }
 
-// withoutTime drops a time of day and its zone from the end of a text in lower case.
+// withoutTime removes a time of day and its zone from the end of text, which must be in lower case.
 func withoutTime(text string) string {
 	before, after, found := strings.Cut(text, ":")
 	date := strings.TrimRight(before, "0123456789")
 	if hourDigits := len(before) - len(date); !found || hourDigits < 1 || hourDigits > 2 {
 		return text
 	}
-	for word := range strings.FieldsSeq(after) { // "9:00 to 4 May" is more than a time
-		if numbers, month, ok := dateParts(word); ok && (month != 0 || len(numbers) == 3) {
+
+	// Keep the text whole if another date follows the time, as in "9:00 to 4 May".
+	for word := range strings.FieldsSeq(after) {
+		if numbers, month, ok := splitDate(word); ok && (month != 0 || len(numbers) == 3) {
 			return text
 		}
 	}
+
 	if n := len(date); n > 1 && date[n-1] == 't' && allDigits(date[n-2:n-1]) { // the T of ISO 8601
 		return date[:n-1]
 	}
@@ -186,13 +202,15 @@ func withoutTime(text string) string {
 
 func isDateSeparator(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune("./-,", r) }
 
-// dateParts splits a date into its numbers and the month that it names, which is 0 if it names
-// none. ok is false if the text has any other word than a month, a weekday or an ordinal's ending.
-func dateParts(text string) (numbers []string, month int, ok bool) {
+// splitDate splits a date into its numbers and the month that it names. month is 0 if the text
+// names no month. ok is false if the text has a word that is not a month, a weekday or an ordinal
+// suffix such as "th".
+func splitDate(text string) (numbers []string, month int, ok bool) {
 	for rest := text; ; {
 		if rest = strings.TrimLeftFunc(rest, isDateSeparator); rest == "" {
 			return numbers, month, !strings.HasPrefix(text, "-")
 		}
+
 		after := strings.TrimLeft(rest, "0123456789")
 		if number := rest[:len(rest)-len(after)]; number != "" {
 			if len(number) > 4 || len(number) == 3 || len(numbers) == 3 {
@@ -202,11 +220,14 @@ func dateParts(text string) (numbers []string, month int, ok bool) {
 			rest = after
 			continue
 		}
+
 		after = strings.TrimLeftFunc(rest, unicode.IsLetter)
 		switch word := rest[:len(rest)-len(after)]; {
-		case month == 0 && monthOf(word) != 0:
-			month = monthOf(word)
+		case month == 0 && parseMonth(word) != 0:
+			month = parseMonth(word)
+		// Skip an ordinal suffix or "of".
 		case len(numbers) > 0 && OneOf(word, "st nd rd th of"):
+		// Skip a leading weekday.
 		case len(numbers) == 0 && len(word) >= 2 && strings.Contains(weekdays, " "+word):
 		default:
 			return nil, 0, false
@@ -215,11 +236,12 @@ func dateParts(text string) (numbers []string, month int, ok bool) {
 	}
 }
 
+// weekdays has a space before each name, so that a search for " "+word matches the start of a name.
 const weekdays = " monday tuesday wednesday thursday friday saturday sunday montag dienstag mittwoch donnerstag freitag samstag sonntag"
 
-// monthOf returns the number of a month from its English or German name, or from the first three or
-// more letters of that name. It returns 0 for any other word.
-func monthOf(word string) int {
+// parseMonth returns the number of a month from its English or German name, or from the first three
+// or more letters of that name. It returns 0 for any other word.
+func parseMonth(word string) int {
 	for i, names := range [...]string{
 		" january januar jänner", " february februar", " march märz maerz mrz", " april", " may mai", " june juni",
 		" july juli", " august", " september", " october oktober", " november", " december dezember",
@@ -231,7 +253,7 @@ func monthOf(word string) int {
 	return 0
 }
 
-// OneOf reports whether word is in the list words, which is separated by white space.
+// OneOf reports whether word occurs in words, a list that is separated by white space.
 func OneOf(word, words string) bool {
 	for w := range strings.FieldsSeq(words) {
 		if w == word {

@@ -1,6 +1,7 @@
-// Package value has the dates, amounts and periods of the register.
+// Package value defines the dates, amounts of money and periods that the register stores.
 //
-// A date is a day without a time zone, and money is a whole number of minor units of one
-// currency. String returns the one form in which rows store a value. The Parse functions read
-// that form and what people type, and refuse a text that could be read in two ways.
+// A date is a day without a time zone, and money is a whole number of minor units (such as cents)
+// of one currency. Each type's String method returns the stored form, which is the one form in
+// which rows keep a value. The Parse functions read the stored form and also the forms that people
+// type. They refuse a text that could be read in two ways.
 package value

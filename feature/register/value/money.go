@@ -15,7 +15,7 @@ import (
 // Money is an amount in one currency. The zero Money means that there is no amount, which differs
 // from EUR 0.00.
 type Money struct {
-	// Minor is in the currency's smallest unit.
+	// Minor is the amount in the currency's smallest unit, such as cents.
 	Minor int64
 	// Currency is a code of ISO 4217.
 	Currency string
@@ -42,7 +42,7 @@ func (m Money) String() string {
 	return m.Currency + " " + m.Amount()
 }
 
-// Sum has one amount for each currency, in the order of their codes.
+// Sum holds one total for each currency, sorted by currency code.
 type Sum []Money
 
 // Add adds m to the total of its currency. The zero Money adds nothing. A total that would overflow
@@ -51,10 +51,12 @@ func (s *Sum) Add(m Money) {
 	if m.Currency == "" {
 		return
 	}
+
 	i, found := slices.BinarySearchFunc(*s, m, func(a, b Money) int { return cmp.Compare(a.Currency, b.Currency) })
 	if !found {
 		*s = slices.Insert(*s, i, Money{0, m.Currency})
 	}
+
 	total := &(*s)[i].Minor
 	switch {
 	case m.Minor > 0 && *total > math.MaxInt64-m.Minor:
@@ -78,29 +80,34 @@ func (s Sum) String() string {
 // ParseMoney reads an amount with its currency, such as EUR 1299.00 or 27,83 €.
 func ParseMoney(text string) (Money, error) { return Notation{}.Money(text) }
 
-// Money is like ParseMoney, for a cell of a column in this notation.
+// Money is like ParseMoney, but reads a cell of a column that uses notation n.
 func (n Notation) Money(text string) (Money, error) {
-	written, ok := splitAmount(text)
+	amount, ok := splitAmount(text)
 	if !ok {
 		return Money{}, errNotAmount()
 	}
-	currency := cmp.Or(written.currency, n.Currency)
+
+	currency := cmp.Or(amount.currency, n.Currency)
 	switch {
-	case written.sign != "" && currency == "":
-		return Money{}, fmt.Errorf("several currencies have the sign %s; write a code, such as %s", written.sign, currenciesWithSign(written.sign)[:3])
-	case written.sign != "" && !OneOf(currency, currenciesWithSign(written.sign)):
-		return Money{}, fmt.Errorf("%s is not the sign of %s; write a code, such as %s", written.sign, currency, currenciesWithSign(written.sign)[:3])
+	case amount.symbol != "" && currency == "":
+		return Money{}, fmt.Errorf("several currencies have the sign %s; write a code, such as %s", amount.symbol, currenciesWithSymbol(amount.symbol)[:3])
+	case amount.symbol != "" && !OneOf(currency, currenciesWithSymbol(amount.symbol)):
+		return Money{}, fmt.Errorf("%s is not the sign of %s; write a code, such as %s", amount.symbol, currency, currenciesWithSymbol(amount.symbol)[:3])
 	case currency == "":
 		return Money{}, errors.New("it names no currency; write one, as in EUR 1299.00")
 	}
+
 	decimals := Decimals(currency)
-	whole, fraction, err := written.split(n.Decimal, decimals)
+	whole, fraction, err := amount.splitNumber(n.Decimal, decimals)
 	if err != nil {
 		return Money{}, err
 	}
+
 	if n.Decimal == 0 && len(strings.TrimRight(fraction, "0")) > decimals {
 		return Money{}, fmt.Errorf("%s has %d decimals", currency, decimals)
 	}
+
+	// Round half up to whole minor units. The padding ensures that the fraction has enough digits.
 	fraction += "0000"
 	minor, err := strconv.ParseInt("0"+whole+fraction[:decimals], 10, 64)
 	if fraction[decimals] >= '5' && minor < maxMinor {
@@ -109,7 +116,7 @@ func (n Notation) Money(text string) (Money, error) {
 	if err != nil || minor >= maxMinor {
 		return Money{}, errors.New("the amount is too large")
 	}
-	if written.negative {
+	if amount.negative {
 		minor = -minor
 	}
 	return Money{minor, currency}, nil
@@ -123,12 +130,12 @@ func errNotAmount() error { return errors.New("it is not an amount such as EUR 1
 // ParseNumber reads a whole number that is not negative, such as 25 or 1 200.
 func ParseNumber(text string) (int, error) { return Notation{}.Number(text) }
 
-// Number is like ParseNumber, for a cell of a column in this notation, where 25 may be written as
-// 25.00.
+// Number is like ParseNumber, but reads a cell of a column that uses notation n. It also accepts
+// 25.00 for 25.
 func (n Notation) Number(text string) (int, error) {
-	if written, ok := splitAmount(text); ok && !written.negative && !written.dash && written.currency == "" && written.sign == "" {
-		whole, fraction, err := written.split(n.Decimal, 2)
-		if err != nil && written.ambiguous() && n.Decimal == 0 {
+	if amount, ok := splitAmount(text); ok && !amount.negative && !amount.isDash && amount.currency == "" && amount.symbol == "" {
+		whole, fraction, err := amount.splitNumber(n.Decimal, 2)
+		if err != nil && amount.isAmbiguous() && n.Decimal == 0 {
 			return 0, err
 		}
 		if number := parseDigits(whole); err == nil && number >= 0 && strings.Trim(fraction, "0") == "" {
@@ -138,19 +145,21 @@ func (n Notation) Number(text string) (int, error) {
 	return 0, errors.New("it is not a whole number")
 }
 
-// DecimalOf finds the decimal sign, '.' or ',', from the amounts or numbers of a column.
+// DetectDecimal works out the decimal sign, '.' or ',', from the amounts or numbers of a column.
+// cells yields the line number and the text of each cell.
 func DecimalOf(cells iter.Seq2[int, string]) (byte, Finding) {
-	return decide(cells, func(text string) (byte, bool) {
-		written, ok := splitAmount(text)
+	return inferAnswer(cells, func(text string) (byte, bool) {
+		amount, ok := splitAmount(text)
 		if !ok {
 			return 0, false
 		}
-		if written.ambiguous() {
-			_, _, err := written.split(0, Decimals(written.currency))
+		if amount.isAmbiguous() {
+			_, _, err := amount.splitNumber(0, Decimals(amount.currency))
 			return 0, err != nil
 		}
-		_, _, fitsPoint := written.splitAt('.')
-		_, _, fitsComma := written.splitAt(',')
+
+		_, _, fitsPoint := amount.splitAt('.')
+		_, _, fitsComma := amount.splitAt(',')
 		switch {
 		case fitsPoint == fitsComma:
 			return 0, false
@@ -161,57 +170,64 @@ func DecimalOf(cells iter.Seq2[int, string]) (byte, Finding) {
 	})
 }
 
-// CurrencyOf finds the currency for those amounts of a column that name none. It is the only
-// currency that the other amounts name. If every amount names its own currency, several currencies
-// are no contradiction.
+// DetectCurrency works out which currency a column's amounts have if they name none. The answer is
+// the single currency that the column's other amounts name. If every amount names its own currency,
+// a mix of currencies is not a contradiction.
 func CurrencyOf(cells iter.Seq2[int, string]) (string, Finding) {
-	// bare has the first amount without a currency for each of signs. The sign "" stands for none.
-	var bare []Example
-	var signs []string
-	// recording passes the cells on, and goes on to fill bare and signs after decide has stopped.
-	recording := func(yield func(int, string) bool) {
-		more := true
+	// examples holds the first currency-less amount for each distinct shared symbol, and symbols
+	// holds those symbols at the same indexes. The symbol "" stands for a plain number.
+	var examples []Example
+	var symbols []string
+	// recordingCells yields the same cells as cells, and fills examples and symbols on the way. It
+	// reads all cells, even if inferAnswer stops early.
+	recordingCells := func(yield func(int, string) bool) {
+		wantsMore := true
 		for line, text := range cells {
-			if written, ok := splitAmount(text); ok && written.currency == "" && !slices.Contains(signs, written.sign) {
-				bare = append(bare, Example{line, text})
-				signs = append(signs, written.sign)
+			if amount, ok := splitAmount(text); ok && amount.currency == "" && !slices.Contains(symbols, amount.symbol) {
+				examples = append(examples, Example{line, text})
+				symbols = append(symbols, amount.symbol)
 			}
-			if more {
-				more = yield(line, text)
+			if wantsMore {
+				wantsMore = yield(line, text)
 			}
 		}
 	}
-	currency, finding := decide(recording, func(text string) (string, bool) {
-		written, _ := splitAmount(text)
-		return written.currency, false
+
+	currency, finding := inferAnswer(recordingCells, func(text string) (string, bool) {
+		amount, _ := splitAmount(text)
+		return amount.currency, false
 	})
-	if bare == nil && finding.Verdict == Contradictory {
+
+	if examples == nil && finding.Verdict == Contradictory {
 		return "", Finding{}
 	}
-	for i, sign := range signs {
-		fits := currency != "" && (sign == "" || OneOf(currency, currenciesWithSign(sign)))
+
+	// The column's currency must suit each shared symbol: EUR does not explain an amount with $.
+	for i, symbol := range symbols {
+		fits := currency != "" && (symbol == "" || OneOf(currency, currenciesWithSymbol(symbol)))
 		if finding.Verdict == Decided && !fits {
-			return "", Finding{Undecided, bare[i : i+1]}
+			return "", Finding{Undecided, examples[i : i+1]}
 		}
 	}
 	return currency, finding
 }
 
-// amount is an amount as it is written in a cell, before the separators in its number are
-// understood.
-type amount struct {
+// rawAmount is an amount as it is written in a cell. The separators in its number have not been
+// interpreted yet.
+type rawAmount struct {
 	number   string
 	currency string
-	// sign is a currency sign that several currencies share, such as $.
-	sign     string
+	// symbol is a currency symbol that several currencies share, such as $.
+	symbol   string
 	negative bool
-	// dash says that the number was a dash, as the accounting format writes zero.
-	dash bool
+	// isDash is true if the cell has a dash in place of the number, which is how the accounting
+	// format shows zero.
+	isDash bool
 }
 
-// splitAmount divides a text into its number, its currency and its minus sign or parentheses. ok is
-// false if the text has anything else.
-func splitAmount(text string) (a amount, ok bool) {
+// splitAmount divides a text into its number, its currency, and the minus sign or parentheses that
+// make it negative. ok is false if the text contains anything else.
+func splitAmount(text string) (a rawAmount, ok bool) {
 	text = strings.TrimSpace(text)
 	isDigit := func(r rune) bool { return r >= '0' && r <= '9' }
 	first := strings.IndexFunc(text, isDigit)
@@ -223,16 +239,21 @@ func splitAmount(text string) (a amount, ok bool) {
 		a.number = text[first : last+1]
 		after = text[last+1:]
 	}
-	if n := len(before); first > 0 && isDecimalSign(before[n-1]) && !strings.HasSuffix(strings.ToLower(before), "r.") { // .50, but not Fr.50
+
+	// A leading decimal sign belongs to the number, as in ".50". The dot in "Fr.50" does not.
+	if n := len(before); first > 0 && isDecimalSign(before[n-1]) && !strings.HasSuffix(strings.ToLower(before), "r.") {
 		a.number = "0" + before[n-1:] + a.number
 		before = before[:n-1]
 	}
-	if len(after) > 1 && isDecimalSign(after[0]) { // 1.299,- has no cents
+	// Dashes after the decimal sign stand for zero cents, as in "1.299,-".
+	if len(after) > 1 && isDecimalSign(after[0]) {
 		if rest := strings.TrimLeft(after[1:], "-–—"); len(rest) < len(after)-1 {
 			a.number += after[:1] + "0"
 			after = rest
 		}
 	}
+
+	// Read the text on both sides of the number. Enclosing parentheses count as a minus sign.
 	minusSigns := 0
 	if strings.Contains(before, "(") && strings.Contains(after, ")") {
 		before = strings.Replace(before, "(", " ", 1)
@@ -247,16 +268,18 @@ func splitAmount(text string) (a amount, ok bool) {
 		}
 		if code := Currency(word); code != "" && (a.currency == "" || a.currency == code) {
 			a.currency = code
-		} else if currenciesWithSign(word) != "" && a.sign == "" {
-			a.sign = word
+		} else if currenciesWithSymbol(word) != "" && a.symbol == "" {
+			a.symbol = word
 		} else {
-			return amount{}, false
+			return rawAmount{}, false
 		}
 	}
+
+	// A text without digits is an amount only if it is a dash with a currency, which means zero.
 	if first < 0 {
 		a.number = "0"
-		a.dash = true
-		return a, minusSigns == 1 && (a.currency != "" || a.sign != "")
+		a.isDash = true
+		return a, minusSigns == 1 && (a.currency != "" || a.symbol != "")
 	}
 	a.negative = minusSigns == 1
 	return a, minusSigns <= 1 && !strings.ContainsFunc(a.number, func(r rune) bool { return !isDigit(r) && !isDigitSeparator(r) })
@@ -266,34 +289,35 @@ func isDecimalSign(c byte) bool { return c == '.' || c == ',' }
 
 func isDigitSeparator(r rune) bool { return strings.ContainsRune(".,'’ \u00a0\u202f\u2009", r) }
 
-// ambiguous reports whether the separator in the number could mark thousands or decimals, as in
+// isAmbiguous reports whether the separator in the number could mark thousands or decimals, as in
 // 1.250.
-func (a amount) ambiguous() bool {
+func (a rawAmount) isAmbiguous() bool {
 	n := len(a.number)
 	hasSignBeforeThreeDigits := n >= 5 && n <= 7 && isDecimalSign(a.number[n-4])
 	return hasSignBeforeThreeDigits && a.number[0] != '0' && allDigits(a.number[:n-4]) && allDigits(a.number[n-3:])
 }
 
-// split returns the digits before and after the decimal sign. decimal is that sign, or 0 if it is
-// unknown. decimals is the number of decimal places that the currency has.
-func (a amount) split(decimal byte, decimals int) (whole, fraction string, err error) {
-	if decimal == 0 && a.ambiguous() {
+// splitNumber returns the digits before and after the decimal sign. decimalSign is 0 if the sign is
+// unknown. decimalPlaces is the number of decimal places that the currency has.
+func (a rawAmount) splitNumber(decimalSign byte, decimalPlaces int) (whole, fraction string, err error) {
+	if decimalSign == 0 && a.isAmbiguous() {
 		whole = a.number[:len(a.number)-4]
 		fraction = a.number[len(a.number)-3:]
 		switch {
-		case decimals == 0:
+		case decimalPlaces == 0:
 			return whole + fraction, "", nil
-		case decimals == 3 && a.number[len(whole)] == '.': // the stored form
+		case decimalPlaces == 3 && a.number[len(whole)] == '.': // the stored form
 			return whole, fraction, nil
 		}
 		return "", "", fmt.Errorf("the %c in it could mark thousands or decimals; write %s, or %s.%s", a.number[len(whole)], whole+fraction, whole, fraction[:2])
 	}
+
 	for _, mark := range [...]byte{'.', ','} {
 		whole, fraction, ok := a.splitAt(mark)
-		if ok && (decimal == 0 || decimal == mark) {
+		if ok && (decimalSign == 0 || decimalSign == mark) {
 			return whole, fraction, nil
 		} else if ok {
-			err = fmt.Errorf("its decimal sign is not the %c of its column", decimal)
+			err = fmt.Errorf("its decimal sign is not the %c of its column", decimalSign)
 		}
 	}
 	return "", "", cmp.Or(err, errNotAmount())
@@ -301,11 +325,13 @@ func (a amount) split(decimal byte, decimals int) (whole, fraction string, err e
 
 // splitAt returns the digits before and after the given decimal sign, and whether the number can be
 // read that way. The digits before the sign may be grouped in threes, or as in India (12,34,567).
-func (a amount) splitAt(decimal byte) (whole, fraction string, ok bool) {
-	whole, fraction, _ = strings.Cut(a.number, string(decimal))
+func (a rawAmount) splitAt(decimalSign byte) (whole, fraction string, ok bool) {
+	whole, fraction, _ = strings.Cut(a.number, string(decimalSign))
 	if !allDigits(fraction) || allDigits(whole) {
 		return whole, fraction, allDigits(fraction)
 	}
+
+	// The whole part has group separators. Check the size of each group.
 	separator := []rune(strings.TrimLeft(whole, "0123456789"))[0]
 	groups := strings.Split(whole, string(separator))
 	for i, group := range groups {

@@ -2,43 +2,45 @@ package value
 
 import "iter"
 
-// Notation is how a file or a column writes its values, as far as a single cell does not show that.
-// With the zero Notation, a text that could be read in two ways is refused.
+// Notation describes the conventions of a file or a column that a single cell may not reveal. With
+// the zero Notation, a text that could be read in two ways is refused.
 type Notation struct {
 	// Order is the order of day and month in dates such as 03/04/2026 and 03-04-2026.
 	Order Order
-	// Epoch1904 says that a serial date counts from 1904, as in workbooks of old Macs.
+	// Epoch1904 is true if serial dates count from 1904, as they do in workbooks from old Macs.
 	Epoch1904 bool
 	// Decimal is the decimal sign: '.', ',', or 0 if it is unknown. If it is known, amounts are
 	// rounded to whole minor units.
 	Decimal byte
-	// Currency is the currency of amounts that name none.
+	// Currency is the ISO code that applies to amounts without a currency of their own.
 	Currency string
 }
 
 // Order says whether the day or the month comes first. The zero Order is unknown.
 type Order string
 
-// The orders, as the flag --dates names them.
+// The values of Order are spelled as in the flag --dates.
 const (
 	DMY Order = "dmy"
 	MDY Order = "mdy"
 )
 
-// Verdict says whether the cells of a file or column together settle a question of Notation.
+// Verdict is the outcome of inferring one part of a Notation, such as the decimal sign, from all
+// the cells of a file or column.
 type Verdict int
 
 const (
-	// Decided says that the cells settle it, or that no cell depends on the answer.
+	// Decided means that the cells give the answer, or that no cell depends on the answer.
 	Decided Verdict = iota
-	// Undecided says that a cell depends on the answer, and none gives it.
+	// Undecided means that a cell depends on the answer, but no cell gives the answer.
 	Undecided
-	// Contradictory says that two cells give different answers.
+	// Contradictory means that two cells give different answers.
 	Contradictory
 )
 
-// Finding is a Verdict with the cells that show it. Undecided has one cell that needs the answer,
-// Contradictory has the two cells that disagree, and Decided has the cell that decided, if any.
+// Finding is a Verdict with example cells as evidence. For Undecided, the example is a cell that
+// needs the answer. For Contradictory, the examples are the two cells that disagree. For Decided,
+// the example is the cell that gave the answer, if there is one.
 type Finding struct {
 	Verdict  Verdict
 	Examples []Example
@@ -50,19 +52,20 @@ type Example struct {
 	Text string
 }
 
-// decide finds the answer on which all cells agree. ask returns the answer that one cell proves, or
-// the zero value if it proves none, and whether the cell cannot be read without the answer.
-func decide[T comparable](cells iter.Seq2[int, string], ask func(string) (proves T, needs bool)) (T, Finding) {
+// inferAnswer returns the answer on which all cells agree, such as their decimal sign. It calls
+// examine for each cell. examine returns the answer that the cell proves, or the zero value if the
+// cell proves nothing. It also reports whether the cell is unreadable without the answer.
+func inferAnswer[T comparable](cells iter.Seq2[int, string], examine func(string) (cellAnswer T, needsAnswer bool)) (T, Finding) {
 	var answer, none T
 	var finding Finding
 	for line, text := range cells {
-		switch proves, needs := ask(text); {
-		case proves != none && answer == none:
-			answer = proves
+		switch cellAnswer, needsAnswer := examine(text); {
+		case cellAnswer != none && answer == none:
+			answer = cellAnswer
 			finding = Finding{Decided, []Example{{line, text}}}
-		case proves != none && proves != answer:
+		case cellAnswer != none && cellAnswer != answer:
 			return none, Finding{Contradictory, append(finding.Examples, Example{line, text})}
-		case needs && finding.Examples == nil:
+		case needsAnswer && finding.Examples == nil:
 			finding = Finding{Undecided, []Example{{line, text}}}
 		}
 	}

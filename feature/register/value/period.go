@@ -7,34 +7,37 @@ import (
 	"strings"
 )
 
-// Period is a number of calendar months or of days, never of both.
+// Period is a length of time in calendar months or in days. At most one of the fields is set.
 type Period struct{ Months, Days int }
 
-// beforeTermEnds matches a closing phrase such as "before the end of the term", which adds nothing
+// termEndPhrase matches a closing phrase such as "before the end of the term", which adds nothing
 // to a notice period.
-var beforeTermEnds = regexp.MustCompile(` (` +
+var termEndPhrase = regexp.MustCompile(` (` +
 	`(before|prior to|to) (the )?(end of (the )?(current )?(term|contract)|(term|contract) end|expiry|expiration|renewal)( date)?|` +
 	`(zum|vor)( dem)? (laufzeitende|vertragsende|vertragsablauf|(ablauf|ende)( der (vertrags)?laufzeit| des vertrage?s)?)` +
 	`)\.?$`)
 
-// ParsePeriod reads a number of days, weeks, months, quarters or years, in English or German.
-// "Before the end of the term" may follow. It refuses more than that, such as "3 months to the
-// end of a quarter", which is another deadline.
+// ParsePeriod reads a number of days, weeks, months, quarters or years, in English or German. A
+// phrase such as "before the end of the term" may follow. Other additions are refused, because a
+// text such as "3 months to the end of a quarter" means a different deadline.
 func ParsePeriod(text string) (Period, error) {
 	text = strings.ToLower(strings.Join(strings.Fields(text), " "))
 	if strings.Count(text, " ") >= 2 {
-		text = beforeTermEnds.ReplaceAllString(text, "")
+		text = termEndPhrase.ReplaceAllString(text, "")
 	}
-	for _, tail := range [...]string{" notice", "'", "’"} {
-		text = strings.TrimSuffix(text, tail)
+	for _, suffix := range [...]string{" notice", "'", "’"} {
+		text = strings.TrimSuffix(text, suffix)
 	}
+
+	// Split the text into the number, which may be spelled out, and the unit.
 	unit := strings.TrimLeft(text, "0123456789")
 	n := parseDigits(text[:len(text)-len(unit)])
 	if n < 0 {
 		word, rest, _ := strings.Cut(text, " ")
-		n = numberWord(word)
+		n = parseNumberWord(word)
 		unit = rest
 	}
+
 	var perUnit Period
 	switch unit = strings.Trim(unit, " -."); {
 	case OneOf(unit, "d day days day(s) t tag tage tagen tag(e)"):
@@ -52,15 +55,17 @@ func ParsePeriod(text string) (Period, error) {
 	case unit == "" && n > 0 && allDigits(text):
 		return Period{}, fmt.Errorf("it has no unit; write %d days or %d months", n, n)
 	}
+
 	isOutOfRange := n < 0 || n > 9999 || n*(perUnit.Months+perUnit.Days) > 9999
 	if perUnit == (Period{}) || isOutOfRange {
 		return Period{}, errors.New("it is not a period such as 3 months or 60 days")
 	}
+
 	return Period{n * perUnit.Months, n * perUnit.Days}, nil
 }
 
-// numberWord returns the value of an English or German word for one to twelve, or -1.
-func numberWord(word string) int {
+// parseNumberWord returns the value of an English or German word for one to twelve, or -1.
+func parseNumberWord(word string) int {
 	for i, words := range [...]string{
 		"a one ein eine einen", "two zwei", "three drei", "four vier", "five fünf", "six sechs",
 		"seven sieben", "eight acht", "nine neun", "ten zehn", "eleven elf", "twelve zwölf",
@@ -72,6 +77,7 @@ func numberWord(word string) int {
 	return -1
 }
 
+// String returns the stored form, such as "3 months" or "60 days".
 func (p Period) String() string {
 	n := p.Days
 	unit := "day"
