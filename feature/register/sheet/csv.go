@@ -21,19 +21,21 @@ func readCSV(data []byte) (*File, error) {
 	if err := refuseOtherFormats(data, text); err != nil {
 		return nil, err
 	}
+
 	s := scanner{rest: text, line: 1}
 	firstLine := text[:strings.IndexAny(text[:min(len(text), MaxColumns)]+"\n", "\r\n")]
-	if separator, ok := separatorHint(firstLine); ok {
+	if separator, ok := parseSeparatorHint(firstLine); ok {
 		s.separator = separator
 		s.rest = text[len(firstLine):]
 	} else {
 		s.separator = guessSeparator(text)
 	}
+
 	var lines []Line
-	var used budget
-	var cells []Cell
+	var usage limitUsage
+	var cellBuffer []Cell
 	for s.rest != "" {
-		line := Line{Number: s.line, Cells: cells[:0]}
+		line := Line{Number: s.line, Cells: cellBuffer[:0]}
 		for more := true; more; line.Width++ {
 			var field string
 			field, more = s.nextField()
@@ -42,21 +44,24 @@ func readCSV(data []byte) (*File, error) {
 					Try("close or remove it; if the file was cut off, export it again")
 			}
 			if c := csvCell(field); c.Text != "" {
-				if err := used.addCell(&line, line.Width, c); err != nil {
+				if err := usage.addCell(&line, line.Width, c); err != nil {
 					return nil, err
 				}
 			}
 		}
-		cells = line.Cells // the next line reuses the array
-		if len(cells) > 0 {
-			lines = append(lines, Line{Number: line.Number, Cells: slices.Clone(cells), Width: line.Width})
+
+		cellBuffer = line.Cells // the next line reuses the array
+		if len(cellBuffer) > 0 {
+			lines = append(lines, Line{Number: line.Number, Cells: slices.Clone(cellBuffer), Width: line.Width})
 		}
 	}
+
 	return &File{Format: "csv", Windows1252: isWindows1252, Separator: s.separator, Sheets: []Sheet{{Lines: lines}}}, nil
 }
 
-// separatorHint reads a first line such as sep=; by which a file names its separator for Excel.
-func separatorHint(firstLine string) (separator byte, ok bool) {
+// parseSeparatorHint reads a first line such as "sep=;", with which a file tells Excel its
+// separator.
+func parseSeparatorHint(firstLine string) (separator byte, ok bool) {
 	hint := strings.TrimPrefix(firstLine, `"`)
 	if len(hint) <= 4 || !strings.EqualFold(hint[:4], "sep=") {
 		return 0, false
@@ -69,69 +74,74 @@ func separatorHint(firstLine string) (separator byte, ok bool) {
 // some programs keep leading zeros.
 func csvCell(field string) Cell {
 	if inner, ok := strings.CutPrefix(strings.TrimSpace(field), `="`); ok && inner != "" && strings.IndexByte(inner, '"') == len(inner)-1 {
-		return Cell{Text: tidy(inner[:len(inner)-1])}
+		return Cell{Text: normaliseText(inner[:len(inner)-1])}
 	}
 	return textCell(field)
 }
 
-// decodeCSV converts a file to UTF-8. One that has no byte order mark and is not UTF-8 is read as
-// Windows-1252, in which Excel saves CSV in western Europe and the Americas.
+// decodeCSV converts a file to UTF-8. A file that has no byte order mark and is not valid UTF-8 is
+// read as Windows-1252, the encoding in which Excel saves CSV in western Europe and the Americas.
 func decodeCSV(data []byte) (_ string, isWindows1252 bool, err error) {
 	text := textfile.ByMark(data)
 	switch hasMark := !bytes.Equal(text, data); {
 	case utf8.Valid(text):
 		return string(text), false, nil
 	case hasMark:
-		_, err = textfile.Decode(data) // it names the line
-		return "", false, fault.New(fault.Invalid, "%w", err).Try(saveAs)
+		_, err = textfile.Decode(data) // Decode's error names the invalid line
+		return "", false, fault.New(fault.Invalid, "%w", err).Try(saveAsHint)
 	}
 	text, err = charmap.Windows1252.NewDecoder().Bytes(data)
 	return string(text), true, err
 }
 
-const saveAs = "open it in a spreadsheet program and save it as .xlsx or as CSV"
+const saveAsHint = "open it in a spreadsheet program and save it as .xlsx or as CSV"
 
-// refuseOtherFormats returns an error for the files that people take for tables, but that are
-// neither CSV nor xlsx. text is the decoded data.
+// refuseOtherFormats returns an error if the file is in a format that people mistake for CSV or
+// xlsx, such as .xls or PDF. data is the raw file, and text is the decoded file.
 func refuseOtherFormats(data []byte, text string) error {
 	start := strings.ToLower(strings.TrimSpace(text[:min(len(text), 1024)]))
-	starts := func(marks ...string) bool {
-		for _, mark := range marks {
-			if strings.HasPrefix(start, mark) {
+	startsWith := func(prefixes ...string) bool {
+		for _, prefix := range prefixes {
+			if strings.HasPrefix(start, prefix) {
 				return true
 			}
 		}
 		return false
 	}
+
+	// OLE is the container of old Office files. It also wraps encrypted workbooks, and then has a
+	// stream whose name, in UTF-16, is "EncryptedPackage".
 	isOLE := bytes.HasPrefix(data, []byte("\xd0\xcf\x11\xe0"))
 	switch {
 	case isOLE && bytes.Contains(data, []byte("E\x00n\x00c\x00r\x00y\x00p\x00t\x00e\x00d\x00P\x00a\x00c\x00k\x00")):
 		return fault.New(fault.Invalid, "the workbook is protected by a password").Try("save a copy without the password")
 	case isOLE:
-		return fault.New(fault.Invalid, "the file is in an old format of Microsoft Office, such as .xls").Try(saveAs)
-	case starts("%pdf-"):
+		return fault.New(fault.Invalid, "the file is in an old format of Microsoft Office, such as .xls").Try(saveAsHint)
+	case startsWith("%pdf-"):
 		return fault.New(fault.Invalid, "the file is a PDF document").Try("export the list as .xlsx or as CSV from the program that made it")
-	case starts("<!doctype", "<html", "<head", "<meta", "<body", "<table", "<?xml", "mime-version:"):
-		return fault.New(fault.Invalid, "the file is a web page or XML, whatever its name says").Try(saveAs)
-	case starts(`{"`, `[{`, "{\n", "[\n", "{\r", "[\r", `{\rtf`):
+	case startsWith("<!doctype", "<html", "<head", "<meta", "<body", "<table", "<?xml", "mime-version:"):
+		return fault.New(fault.Invalid, "the file is a web page or XML, whatever its name says").Try(saveAsHint)
+	case startsWith(`{"`, `[{`, "{\n", "[\n", "{\r", "[\r", `{\rtf`):
 		return fault.New(fault.Invalid, "the file is JSON or formatted text, not a table").Try("export the list as .xlsx or as CSV")
 	}
-	controls := 0
+
+	// Refuse binary files, which have many control characters or the magic number of gzip.
+	controlChars := 0
 	for _, c := range []byte(start) {
 		if c < '\t' || c > '\r' && c < ' ' {
-			controls++
+			controlChars++
 		}
 	}
-	if controls > 2+len(start)/50 || bytes.HasPrefix(data, []byte("\x1f\x8b")) {
+	if controlChars > 2+len(start)/50 || bytes.HasPrefix(data, []byte("\x1f\x8b")) {
 		return fault.New(fault.Invalid, "the file is neither text nor a workbook").Try("unpack it if it is an archive, or save the list as .xlsx or as CSV in UTF-8")
 	}
 	return nil
 }
 
-// guessSeparator tries each separator on the first records, and returns the one with the best
-// score. A record scores by its number of cells, and the records of the commonest width count
-// double, so that title lines do not decide. Stray quotation marks lower the score. Among equal
-// scores, the separator that is rarer in text wins.
+// guessSeparator splits the start of text with each possible separator, and returns the separator
+// with the best score. A record scores more the more cells it has. The records of the best-scoring
+// width count double, so that title lines do not decide. Stray quotation marks lower the score. A
+// tie goes to the separator that is rarer in ordinary text.
 func guessSeparator(text string) byte {
 	best := byte(',')
 	bestScore := 0
@@ -140,41 +150,48 @@ func guessSeparator(text string) byte {
 		scoreByWidth := map[int]int{}
 		score := 0
 		bestWidthScore := 0
+
 		for s.rest != "" {
 			field, more := s.nextField()
 			width := 1
-			weight := 0
-			filled := field != ""
+			recordScore := 0
+			hasText := field != ""
 			for ; more; width++ {
 				field, more = s.nextField()
-				filled = filled || field != ""
-				if strings.HasPrefix(field, " ") { // as in a sentence
-					weight++
+				hasText = hasText || field != ""
+				if strings.HasPrefix(field, " ") { // probably punctuation in a sentence
+					recordScore++
 				} else {
-					weight += 8
+					recordScore += 8
 				}
 			}
-			if filled {
-				weight = min(weight, 64)
-				scoreByWidth[width] += weight
-				score += weight
+
+			if hasText {
+				recordScore = min(recordScore, 64)
+				scoreByWidth[width] += recordScore
+				score += recordScore
 				bestWidthScore = max(bestWidthScore, scoreByWidth[width])
 			}
 		}
+
 		score = 2*(score+bestWidthScore) - min(s.strayQuotes, score)
 		if score > bestScore {
 			best = separator
 			bestScore = score
 		}
 	}
+
 	return best
 }
 
-// scanner splits text as RFC 4180 says, and forgives what spreadsheet programs forgive.
+// scanner splits CSV text into fields according to RFC 4180. It tolerates the same mistakes as
+// spreadsheet programs do.
 type scanner struct {
+	// rest is the text that has not been consumed yet.
 	rest      string
 	separator byte
-	line      int
+	// line is the number of the current line.
+	line int
 	// strayQuotes counts quotation marks that neither open nor close a cell.
 	strayQuotes int
 	// unclosedLine is the line of a quotation mark that is never closed, or 0.
@@ -193,6 +210,8 @@ func (s *scanner) nextField() (text string, more bool) {
 		s.rest = s.rest[n:]
 		s.strayQuotes += strings.Count(text, `"`)
 	}
+
+	// Consume the separator or the line end after the field.
 	switch {
 	case s.rest == "":
 	case s.rest[0] == s.separator:
@@ -220,32 +239,41 @@ func (s *scanner) skipSpaces(text string) string {
 	return strings.TrimLeft(text, " ")
 }
 
-// nextQuoted consumes and returns a field in quotation marks. If the next field is not quoted, as
-// `"Big" screen` is not, it consumes nothing and ok is false. If the quotation mark is never
-// closed, it consumes all the rest and sets s.unclosedLine.
+// nextQuoted consumes and returns a field in quotation marks. If the next field is not quoted, it
+// consumes nothing and ok is false. A field that merely begins with a quoted word, such as `"Big"
+// screen`, is not quoted.
+//
+// If the opening quotation mark is never closed, nextQuoted consumes the rest of the text and sets
+// s.unclosedLine.
 func (s *scanner) nextQuoted() (text string, ok bool) {
 	inner, ok := strings.CutPrefix(s.skipSpaces(s.rest), `"`)
 	if !ok {
 		return "", false
 	}
+
 	sawStrayQuote := false
-	for n := 0; ; {
-		i := strings.IndexByte(inner[n:], '"')
-		endsLine := i < 0 || strings.ContainsAny(inner[n:n+i], "\r\n")
-		if sawStrayQuote && (endsLine || strings.IndexByte(inner[n:n+i], s.separator) >= 0) {
+	for offset := 0; ; {
+		// Find the next quotation mark. After a stray one, the field counts as quoted only if it is
+		// closed before the next separator or line end.
+		i := strings.IndexByte(inner[offset:], '"')
+		passesLineEnd := i < 0 || strings.ContainsAny(inner[offset:offset+i], "\r\n")
+		if sawStrayQuote && (passesLineEnd || strings.IndexByte(inner[offset:offset+i], s.separator) >= 0) {
 			return "", false
 		} else if i < 0 {
 			break
 		}
-		n += i + 1
-		after := s.skipSpaces(inner[n:])
-		closes := after == "" || s.endsField(after[0])
-		if strings.HasPrefix(inner[n:], `"`) {
-			n++
+
+		offset += i + 1
+		after := s.skipSpaces(inner[offset:])
+		closesField := after == "" || s.endsField(after[0])
+		// A doubled quotation mark is part of the text.
+		if strings.HasPrefix(inner[offset:], `"`) {
+			offset++
 			continue
 		}
-		text = inner[:n-1]
-		if closes {
+
+		text = inner[:offset-1]
+		if closesField {
 			s.rest = after
 			s.line += strings.Count(text, "\n") + strings.Count(text, "\r") - strings.Count(text, "\r\n")
 			return strings.ReplaceAll(text, `""`, `"`), true
@@ -255,6 +283,7 @@ func (s *scanner) nextQuoted() (text string, ok bool) {
 		}
 		sawStrayQuote = true
 	}
+
 	s.unclosedLine = max(s.line, 1)
 	s.rest = ""
 	return "", true

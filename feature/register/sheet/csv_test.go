@@ -131,7 +131,7 @@ func TestWhatIsNoTableIsRefusedWithAdvice(t *testing.T) {
 		mustRefuse(t, []byte(data), cause)
 	}
 	mustRefuse(t, make([]byte, MaxBytes+1), "64 MB")
-	if err := (&budget{cells: MaxCells - 5}).addCell(&Line{}, 5, Cell{Text: "x"}); err == nil {
+	if err := (&limitUsage{cells: MaxCells - 5}).addCell(&Line{}, 5, Cell{Text: "x"}); err == nil {
 		t.Error("the empty cells before one that holds something do not count")
 	}
 }

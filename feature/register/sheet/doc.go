@@ -1,10 +1,10 @@
 // Package sheet reads and writes tables in the files that people exchange: CSV and xlsx.
 //
-// Read detects the format, the encoding and the separator from the bytes. It returns lines of
-// cells, with the line numbers that a person sees in the file. It does not know what a column means
-// or which line has the headings. It refuses a file that it cannot read as a whole, and says what
-// to do; it never returns a part of a file.
+// Read detects the format, the encoding and the separator from the file's bytes. It returns lines
+// of cells, with the line numbers that a person sees in the file. It does not know what a column
+// means or which line has the headings. Read never returns part of a file: if it cannot read the
+// whole file, it returns an error that tells the user what to do.
 //
-// Time and memory are linear in the number of cells that are not empty, and the limits bound that
-// number.
+// Reading takes time and memory in proportion to the number of non-empty cells, which limits such
+// as MaxCells bound.
 package sheet

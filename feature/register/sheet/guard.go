@@ -5,14 +5,14 @@ import (
 	"unicode"
 )
 
-// A spreadsheet takes a cell of a CSV file for a formula, a number or a date if it looks like
-// one. An apostrophe before it prevents that. So that a reader can take exactly that apostrophe
-// away again, text that already has apostrophes in such a place gets one more.
+// A spreadsheet treats a cell of a CSV file as a formula, a number or a date if the cell looks like
+// one. A leading apostrophe, called a guard, prevents that. Text that already has apostrophes in
+// that position gets one more, so that removing one apostrophe always restores the original.
 
-// guard returns text with the apostrophes that it needs in a CSV file. unguard(guard(text)) is
-// text.
-func guard(text string) string {
-	if bare := strings.TrimLeft(text, "'"); mayBeMisread(bare) && (bare != text || !survivesAsNumber(text)) {
+// addGuards returns text with the apostrophes that it needs in a CSV file. removeGuards reverses
+// this exactly.
+func addGuards(text string) string {
+	if trimmed := strings.TrimLeft(text, "'"); mayBeMisread(trimmed) && (trimmed != text || !survivesAsNumber(text)) {
 		return "'" + text
 	}
 	return replacePieces(text, func(piece string) string {
@@ -23,13 +23,14 @@ func guard(text string) string {
 	})
 }
 
-func unguard(text string) string {
+func removeGuards(text string) string {
 	if !strings.Contains(text, "'") {
 		return text
 	}
 	if text[0] == '\'' && mayBeMisread(strings.TrimLeft(text, "'")) {
 		return text[1:]
 	}
+
 	return replacePieces(text, func(piece string) string {
 		if looksLikeFormula(strings.TrimLeft(piece, "'")) {
 			return strings.TrimPrefix(piece, "'")
@@ -38,8 +39,9 @@ func unguard(text string) string {
 	})
 }
 
-// replacePieces applies replace to each piece of a cell that would become a cell of its own in a
-// spreadsheet that expects another separator, as a German one does.
+// replacePieces applies replace to each piece of text between semicolons, tabs and line feeds. Each
+// piece would become a cell of its own in a spreadsheet that does not expect commas as separators,
+// such as a German one.
 func replacePieces(text string, replace func(string) string) string {
 	var b strings.Builder
 	for {
@@ -49,6 +51,7 @@ func replacePieces(text string, replace func(string) string) string {
 		} else if i < 0 {
 			return b.String() + replace(text)
 		}
+
 		b.WriteString(replace(text[:i]))
 		b.WriteByte(text[i])
 		text = text[i+1:]
@@ -60,13 +63,15 @@ func looksLikeFormula(text string) bool {
 	return strings.IndexAny(text, "=+-@＝＋－＠") == 0 && text != "-"
 }
 
-// mayBeMisread reports whether a spreadsheet in some language may take text for a number, a date, a
-// time or an error.
+// mayBeMisread reports whether a spreadsheet in any locale might read text as a number, a date, a
+// time or an error value.
 func mayBeMisread(text string) bool {
-	if isError(text) {
+	if isErrorValue(text) {
 		return true
 	}
+
 	onlyNumeric := strings.ContainsAny(text, "0123456789") && strings.Trim(text, "0123456789 .,:/%()+-eE") == ""
+	// The e or E of an exponent cannot begin a number.
 	return onlyNumeric && text[0]|0x20 != 'e'
 }
 

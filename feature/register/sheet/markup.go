@@ -9,28 +9,30 @@ import (
 	"strings"
 )
 
-// maxToken bounds the bytes of a tag together with the text before it. A cell of Excel has at most
-// 32,767 characters.
-const maxToken = 1 << 20
+// maxTokenBytes limits the size of a tag together with the text before it. It is ample, because a
+// cell in Excel has at most 32,767 characters.
+const maxTokenBytes = 1 << 20
 
 // tag is the start or the end of an XML element. Its slices are valid only until the next tag is
 // read.
 type tag struct {
-	// name has no namespace prefix, so transitional and strict OOXML read alike.
-	name []byte
-	end  bool
+	// name is the element's name without its namespace prefix, so that the transitional and the
+	// strict variant of OOXML are read alike.
+	name  []byte
+	isEnd bool
 
-	// attributes is the rest of the tag after its name, and before is the text since the previous
-	// tag.
-	attributes, before []byte
+	// attributes is the rest of the tag after its name. textBefore is the raw text between the
+	// previous tag and this one.
+	attributes, textBefore []byte
 }
 
-// walkXML calls visit for each tag of an XML document; an empty element is visited as a start and
-// an end. It takes the place of encoding/xml, which would hold text of any length in memory. It
-// expands no entities that the document defines, and checks only that all elements are closed.
+// walkXML calls visit for each tag of an XML document. An empty element is visited as a start tag
+// and an end tag. walkXML replaces encoding/xml, which would hold text of any length in memory. It
+// does not expand entities that the document defines, and its only check is that all elements are
+// closed.
 func walkXML(r io.Reader, visit func(*tag) error) error {
 	s := bufio.NewScanner(r)
-	s.Buffer(make([]byte, 32<<10), maxToken)
+	s.Buffer(make([]byte, 32<<10), maxTokenBytes)
 	var tagStart int
 	s.Split(func(data []byte, _ bool) (n int, token []byte, _ error) {
 		if tagStart, n = nextTag(data); n == 0 {
@@ -38,6 +40,7 @@ func walkXML(r io.Reader, visit func(*tag) error) error {
 		}
 		return n, data[:n], nil
 	})
+
 	var t tag
 	depth := 0
 	sawTag := false
@@ -47,15 +50,18 @@ func walkXML(r io.Reader, visit func(*tag) error) error {
 		if len(inner) == 0 || inner[0] == '?' || inner[0] == '!' {
 			continue
 		}
-		empty := inner[len(inner)-1] == '/'
-		t.end = inner[0] == '/'
-		if t.end {
+
+		isEmptyElement := inner[len(inner)-1] == '/'
+		t.isEnd = inner[0] == '/'
+		if t.isEnd {
 			inner = inner[1:]
-			empty = false
+			isEmptyElement = false
 			depth--
-		} else if !empty {
+		} else if !isEmptyElement {
 			depth++
 		}
+
+		// Find the element's name, after any namespace prefix.
 		nameStart := 0
 		nameEnd := 0
 		for ; nameEnd < len(inner) && inner[nameEnd] > ' ' && inner[nameEnd] != '/'; nameEnd++ {
@@ -65,18 +71,20 @@ func walkXML(r io.Reader, visit func(*tag) error) error {
 		}
 		t.name = inner[nameStart:nameEnd]
 		t.attributes = inner[nameEnd:]
-		t.before = token[:tagStart]
+		t.textBefore = token[:tagStart]
 		sawTag = true
+
 		err := visit(&t)
-		if empty && err == nil {
-			t.end = true
-			t.before = nil
+		if isEmptyElement && err == nil {
+			t.isEnd = true
+			t.textBefore = nil
 			err = visit(&t)
 		}
 		if err != nil {
 			return err
 		}
 	}
+
 	if s.Err() == nil && (depth != 0 || !sawTag) {
 		return errors.New("its XML is incomplete")
 	}
@@ -106,6 +114,8 @@ func nextTag(data []byte) (start, end int) {
 		}
 		start += i
 	}
+
+	// Find the closing ">", which must be outside the quoted values of attributes.
 	var quote byte
 	for i, c := range data[start:] {
 		switch {
@@ -121,11 +131,12 @@ func nextTag(data []byte) (start, end int) {
 	return 0, 0
 }
 
-// text returns the decoded text before the tag. For the end of an element without children, that is
-// the element's content. Its line ends are line feeds (XML 1.0, section 2.11).
-func (t *tag) text() string {
+// decodeText returns the text before the tag, with entities decoded and comments removed. For the
+// end tag of an element without children, that text is the element's content. All line ends become
+// line feeds (XML 1.0, section 2.11).
+func (t *tag) decodeText() string {
 	var b strings.Builder
-	for rest := withLineFeeds(string(t.before)); ; {
+	for rest := withLineFeeds(string(t.textBefore)); ; {
 		plain, markup, found := strings.Cut(rest, "<")
 		if !found && b.Len() == 0 {
 			return html.UnescapeString(plain)
@@ -134,6 +145,7 @@ func (t *tag) text() string {
 		if !found {
 			return b.String()
 		}
+
 		if data, ok := strings.CutPrefix(markup, "![CDATA["); ok {
 			data, rest, _ = strings.Cut(data, "]]>")
 			b.WriteString(data)
@@ -143,14 +155,15 @@ func (t *tag) text() string {
 	}
 }
 
-// rawAttribute returns the value of an attribute as it is written, or nil. name has no namespace
-// prefix.
+// rawAttribute returns the undecoded value of an attribute, or nil if the tag lacks the attribute.
+// name must be given without a namespace prefix.
 func (t *tag) rawAttribute(name string) []byte {
 	for rest := t.attributes; ; {
 		equals := bytes.IndexByte(rest, '=')
 		if equals < 0 {
 			return nil
 		}
+
 		key := bytes.TrimSpace(rest[:equals])
 		after := bytes.TrimSpace(rest[equals+1:])
 		if len(after) == 0 {

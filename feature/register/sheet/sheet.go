@@ -12,15 +12,17 @@ import (
 
 // The limits of Read.
 const (
-	// MaxBytes bounds a file.
+	// MaxBytes is the maximum size of a file.
 	MaxBytes = 64 << 20
-	// MaxLines bounds the lines that are not empty, in all sheets together.
+	// MaxLines is the maximum number of non-empty lines in all sheets together.
 	MaxLines = 250_000
-	// MaxColumns bounds the number of the last column that is not empty.
+	// MaxColumns is the highest column number at which a cell may have text.
 	MaxColumns = 1_000
-	// MaxCells bounds the cells of all lines together. A line counts up to its last cell with text.
+	// MaxCells is the maximum number of cells in all lines together. Each line counts up to its
+	// last cell with text.
 	MaxCells = 4_000_000
-	// MaxUnpacked bounds the parts of a workbook that are read, and the text of all its cells.
+	// MaxUnpacked limits two sizes in bytes: the unpacked parts that are read from a workbook, and
+	// the text of all cells.
 	MaxUnpacked = 256 << 20
 )
 
@@ -28,15 +30,15 @@ const (
 type File struct {
 	// Format is "csv" or "xlsx".
 	Format string
-	// Windows1252 says that a CSV file was read in that encoding.
+	// Windows1252 is true if a CSV file was decoded as Windows-1252.
 	Windows1252 bool
-	// Separator is 0 for a workbook.
+	// Separator is the field separator of a CSV file. It is 0 for a workbook.
 	Separator byte
 	// Sheets are in the workbook's order. A CSV file has one, without a name.
 	Sheets []Sheet
 }
 
-// Sheet has the lines of one sheet that are not empty, in their order.
+// Sheet holds the non-empty lines of one sheet, in order.
 type Sheet struct {
 	Name   string
 	Hidden bool
@@ -45,17 +47,19 @@ type Sheet struct {
 
 // Line is a row of a workbook or a record of a CSV file.
 type Line struct {
-	// Number counts from 1. A record that spans several lines has the number of its first line.
+	// Number is the line number, from 1. A record that spans several lines has the number of its
+	// first line.
 	Number int
 	Hidden bool
 	// Cells end with the last cell that has text.
 	Cells []Cell
-	// Width counts the fields of a CSV record, with the empty ones at its end. It is 0 in a workbook.
+	// Width is the number of fields in a CSV record, including empty fields at the end. It is 0 in
+	// a workbook.
 	Width int
 }
 
-// Cell returns the cell in a column, which counts from 0. Outside the line it returns an empty
-// cell.
+// Cell returns the cell in the given column, counting from 0. It returns an empty cell if the
+// column is outside the line.
 func (l Line) Cell(column int) Cell {
 	if column < 0 || column >= len(l.Cells) {
 		return Cell{}
@@ -63,37 +67,41 @@ func (l Line) Cell(column int) Cell {
 	return l.Cells[column]
 }
 
-// Kind says how a cell's text is to be taken.
+// Kind says how to interpret a cell's text.
 type Kind uint8
 
 const (
-	// Text is as somebody wrote it. A CSV file has only the kinds Text, Rounded and Error.
+	// Text is text as somebody typed it. A CSV file has only the kinds Text, Rounded and Error.
 	Text Kind = iota
 	// Number is written with a decimal point, without separators for thousands, and with the
 	// leading zeros of its format.
 	Number
 	// Date is written as 2026-04-03, and may have a time after it.
 	Date
-	// Rounded has lost digits in a spreadsheet: 1.23E+11, or a number of more than 15 digits.
+	// Rounded is a number that has lost digits in a spreadsheet, such as 1.23E+11 or any number of
+	// more than 15 digits.
 	Rounded
-	// Error is what a spreadsheet shows in place of a value, such as #N/A or ########, or a
-	// formula that was saved without its result.
+	// Error is an error value such as #N/A or ########, or a formula that was saved without its
+	// result.
 	Error
 )
 
-// Cell is one cell. Its text is trimmed, in Unicode NFC, and without the apostrophes that guard
-// adds.
+// Cell is one cell. Its text is trimmed and in Unicode NFC, and the protective apostrophes of
+// addGuards have been removed.
 type Cell struct {
 	Text string
 	Kind Kind
-	// Merged says that the cell repeats the one above it, with which it is merged.
+	// MergedAbove is true if the cell is merged with the cell above it. It then repeats that cell's
+	// value.
 	Merged bool
-	// Wide says that the cell is merged with the cells to its right, which are empty.
+	// MergedRight is true if the cell is merged with cells to its right. Those cells are empty.
 	Wide bool
 
+	// epoch1904 is true if the cell is a Number from a workbook that counts its days from 1904.
 	epoch1904 bool
+
 	// format is the number format of a Number, and nil for other kinds.
-	format *format
+	format *numberFormat
 }
 
 // Date reads the cell as a date.
@@ -103,12 +111,15 @@ func (c Cell) Date(n value.Notation) (value.Date, error) {
 }
 
 // Money reads the cell as an amount.
-func (c Cell) Money(n value.Notation) (value.Money, error) { return c.notation(n).Money(c.Amount()) }
+func (c Cell) Money(n value.Notation) (value.Money, error) {
+	return c.adaptNotation(n).Money(c.Amount())
+}
 
 // Number reads the cell as a whole number.
-func (c Cell) Number(n value.Notation) (int, error) { return c.notation(n).Number(c.Text) }
+func (c Cell) Number(n value.Notation) (int, error) { return c.adaptNotation(n).Number(c.Text) }
 
-// Amount returns the text, after the currency that the format of a Number shows, if any.
+// WithCurrency returns the cell's text. If the cell's number format shows a currency, that currency
+// precedes the text.
 func (c Cell) Amount() string {
 	if c.format == nil || c.format.currency == "" {
 		return c.Text
@@ -116,7 +127,7 @@ func (c Cell) Amount() string {
 	return c.format.currency + " " + c.Text
 }
 
-// Unit returns the words that the format of a Number shows apart from a currency, such as "years"
+// Unit returns the words other than a currency that the cell's number format shows, such as "years"
 // or "/ month".
 func (c Cell) Unit() string {
 	if c.format == nil {
@@ -133,8 +144,9 @@ func (c Cell) WithUnit() string {
 	return c.Text + " " + c.Unit()
 }
 
-// notation adapts a column's notation to the cell: a Number always has a decimal point.
-func (c Cell) notation(n value.Notation) value.Notation {
+// adaptNotation adapts a column's notation to the cell. The text of a Number always has a decimal
+// point, whichever sign the rest of the column uses.
+func (c Cell) adaptNotation(n value.Notation) value.Notation {
 	if c.Kind == Number {
 		n.Decimal = '.'
 	}
@@ -144,7 +156,7 @@ func (c Cell) notation(n value.Notation) value.Notation {
 // Read reads a CSV file or a workbook. Its errors are of the kind fault.Invalid.
 func Read(data []byte) (*File, error) {
 	if len(data) > MaxBytes {
-		return nil, tooLarge("%d MB", MaxBytes>>20)
+		return nil, errTooLarge("%d MB", MaxBytes>>20)
 	}
 	if bytes.HasPrefix(data, []byte("PK\x03\x04")) {
 		return readWorkbook(data)
@@ -152,39 +164,43 @@ func Read(data []byte) (*File, error) {
 	return readCSV(data)
 }
 
-func tooLarge(limit string, n int) error {
-	return fault.New(fault.Invalid, "the file has more than "+limit, n).Try("split it, or copy only the list into a new file")
+func errTooLarge(limitFormat string, limit int) error {
+	return fault.New(fault.Invalid, "the file has more than "+limitFormat, limit).Try("split it, or copy only the list into a new file")
 }
 
-// budget counts how much of each limit a file has used.
-type budget struct{ lines, cells, text int }
+// limitUsage counts how much of each limit a file has used.
+type limitUsage struct{ lines, cells, textBytes int }
 
-// addCell puts a cell with text into a column of a line, and returns an error if that exceeds a
-// limit.
-func (b *budget) addCell(l *Line, column int, c Cell) error {
+// addCell stores the non-empty cell c in a column of l and counts it against the limits. It returns
+// an error if a limit is exceeded.
+func (u *limitUsage) addCell(l *Line, column int, c Cell) error {
 	if len(l.Cells) == 0 {
-		b.lines++
+		u.lines++
 	}
 	added := max(0, column+1-len(l.Cells))
-	b.cells += added
-	b.text += len(c.Text)
+	u.cells += added
+	u.textBytes += len(c.Text)
+
 	switch {
 	case column >= MaxColumns:
-		return tooLarge("%d columns", MaxColumns)
-	case b.lines > MaxLines:
-		return tooLarge("%d lines", MaxLines)
-	case b.cells > MaxCells:
-		return tooLarge("%d cells", MaxCells)
-	case b.text > MaxUnpacked:
-		return tooLarge("%d MB of text", MaxUnpacked>>20)
+		return errTooLarge("%d columns", MaxColumns)
+	case u.lines > MaxLines:
+		return errTooLarge("%d lines", MaxLines)
+	case u.cells > MaxCells:
+		return errTooLarge("%d cells", MaxCells)
+	case u.textBytes > MaxUnpacked:
+		return errTooLarge("%d MB of text", MaxUnpacked>>20)
 	}
+
 	l.Cells = append(l.Cells, make([]Cell, added)...)
 	l.Cells[column] = c
 	return nil
 }
 
-// tidy returns text trimmed, in Unicode NFC, and with line feeds as its line ends.
-func tidy(text string) string { return norm.NFC.String(strings.TrimSpace(withLineFeeds(text))) }
+// normaliseText returns text trimmed, in Unicode NFC, and with line feeds as its line ends.
+func normaliseText(text string) string {
+	return norm.NFC.String(strings.TrimSpace(withLineFeeds(text)))
+}
 
 func withLineFeeds(text string) string {
 	if !strings.Contains(text, "\r") {
@@ -193,20 +209,22 @@ func withLineFeeds(text string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
 }
 
-// textCell returns the cell for a text that a person or a program has written. It recognises error
-// values and rounded numbers, and removes guarding apostrophes.
+// textCell returns the cell for a value that the file stores as text. It recognises error values
+// and rounded numbers, and removes the apostrophes of addGuards.
 func textCell(text string) Cell {
-	text = tidy(text)
+	text = normaliseText(text)
 	switch {
-	case isError(text):
+	case isErrorValue(text):
 		return Cell{Text: text, Kind: Error}
 	case isRounded(text):
 		return Cell{Text: text, Kind: Rounded}
 	}
-	return Cell{Text: strings.TrimSpace(unguard(text))}
+	return Cell{Text: strings.TrimSpace(removeGuards(text))}
 }
 
-func isError(text string) bool {
+// isErrorValue reports whether text is an English or German error value, or the run of # signs that
+// a spreadsheet shows in a column that is too narrow.
+func isErrorValue(text string) bool {
 	switch text {
 	case "#N/A", "#REF!", "#VALUE!", "#DIV/0!", "#NAME?", "#NUM!", "#NULL!", "#SPILL!", "#ERROR!", "#NV", "#BEZUG!", "#WERT!", "#ZAHL!":
 		return true
@@ -214,8 +232,8 @@ func isError(text string) bool {
 	return len(text) >= 3 && strings.Trim(text, "#") == ""
 }
 
-// isRounded reports whether text is a number such as 1.23E+11 or 1,23E+11. A serial number such as
-// 12E4567 is not, because it has no plus sign.
+// isRounded reports whether text is a number in scientific notation, such as 1.23E+11 or 1,23E+11.
+// A serial number such as 12E4567 does not count, because it has no plus sign.
 func isRounded(text string) bool {
 	i := strings.IndexAny(text, "Ee")
 	lacksExponent := i < 1 || len(text) < i+3 || text[i+1] != '+'

@@ -13,14 +13,17 @@ import (
 	"warren/node/fault"
 )
 
-// maxParts bounds the files and the sheets of a workbook, and maxStyles its formats.
+// maxParts limits both the number of parts (files in the ZIP archive) and the number of sheets.
+// maxStyles limits the number of cell styles and number formats together.
 const maxParts, maxStyles = 10_000, 200_000
 
-// workbook reads SpreadsheetML (ECMA-376, part 1, section 18).
-type workbook struct {
+// workbookReader reads an xlsx file, which is a ZIP archive of XML files, called parts, in
+// SpreadsheetML (ECMA-376, part 1, section 18).
+type workbookReader struct {
+	// parts is keyed by the result of partName.
 	parts         map[string]*zip.File
 	unpackedBytes uint64
-	used          budget
+	usage         limitUsage
 	epoch1904     bool
 	sharedStrings []string
 	styles        []style
@@ -28,23 +31,27 @@ type workbook struct {
 
 // style is the part of a cell's style that affects the cell's value.
 type style struct {
-	*format
-	// literal says that the text was entered after an apostrophe, which is not part of it.
-	literal bool
+	*numberFormat
+	// hasQuotePrefix is true if the text was typed after an apostrophe, which marks it as literal
+	// text. The apostrophe is not stored.
+	hasQuotePrefix bool
 }
 
 func readWorkbook(data []byte) (*File, error) {
-	f, err := new(workbook).read(data)
+	f, err := new(workbookReader).read(data)
 	if err != nil && fault.KindOf(err) != fault.Invalid {
-		return nil, fault.New(fault.Invalid, "the workbook is damaged or was cut off: %w", err).Try("copy it again, or " + saveAs)
+		return nil, fault.New(fault.Invalid, "the workbook is damaged or was cut off: %w", err).Try("copy it again, or " + saveAsHint)
 	}
 	return f, err
 }
 
-func (w *workbook) read(data []byte) (*File, error) {
-	if bytes.Count(data, []byte("PK\x01\x02")) > maxParts { // archive/zip keeps every entry in memory
-		return nil, tooLarge("%d parts", maxParts)
+func (w *workbookReader) read(data []byte) (*File, error) {
+	// Count the signatures of the ZIP directory's entries first, because archive/zip keeps every
+	// entry in memory.
+	if bytes.Count(data, []byte("PK\x01\x02")) > maxParts {
+		return nil, errTooLarge("%d parts", maxParts)
 	}
+
 	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
 	if err != nil && !errors.Is(err, zip.ErrInsecurePath) {
 		return nil, err
@@ -53,26 +60,29 @@ func (w *workbook) read(data []byte) (*File, error) {
 	for _, f := range archive.File {
 		w.parts[partName("", f.Name)] = f
 	}
+
 	main, err := w.mainPart()
 	if err != nil {
 		return nil, err
 	}
-	byID, byType, err := w.relations(main)
+	byID, byType, err := w.readRelationships(main)
 	if err != nil {
 		return nil, err
 	}
+
+	// List the sheets, and the part that holds each sheet.
 	file := &File{Format: "xlsx"}
 	var sheetParts []string
 	err = w.walkPart(main, func(t *tag) error {
 		switch {
-		case t.end:
+		case t.isEnd:
 		case string(t.name) == "workbookPr":
 			w.epoch1904 = w.epoch1904 || t.boolAttribute("date1904")
 		case string(t.name) == "sheet" && len(sheetParts) == maxParts:
-			return tooLarge("%d sheets", maxParts)
-		case string(t.name) == "sheet" && t.attribute("id") != "": // a module of macros has no part
-			hidden := strings.HasSuffix(t.attribute("state"), "idden") // or veryHidden
-			file.Sheets = append(file.Sheets, Sheet{Name: tidy(unescape(t.attribute("name"))), Hidden: hidden})
+			return errTooLarge("%d sheets", maxParts)
+		case string(t.name) == "sheet" && t.attribute("id") != "": // a macro module has no ID and no part
+			hidden := strings.HasSuffix(t.attribute("state"), "idden") // "hidden" or "veryHidden"
+			file.Sheets = append(file.Sheets, Sheet{Name: normaliseText(decodeEscapes(t.attribute("name"))), Hidden: hidden})
 			sheetParts = append(sheetParts, byID[t.attribute("id")])
 		}
 		return nil
@@ -80,39 +90,43 @@ func (w *workbook) read(data []byte) (*File, error) {
 	if err == nil && len(sheetParts) == 0 {
 		return nil, fault.New(fault.Invalid, "the file is a document of Office, but no workbook").Try("copy the list into a spreadsheet")
 	}
+
+	// Read the styles and the shared strings before the sheets, whose cells refer to them.
 	if name := byType["styles"]; err == nil && w.parts[name] != nil {
 		err = w.readStyles(name)
 	}
 	if name := byType["sharedStrings"]; err == nil && w.parts[name] != nil {
-		err = w.readStrings(name)
+		err = w.readSharedStrings(name)
 	}
 	for i := 0; i < len(sheetParts) && err == nil; i++ {
 		file.Sheets[i].Lines, err = w.readSheet(sheetParts[i])
 	}
+
 	if err != nil {
 		return nil, err
 	}
 	return file, nil
 }
 
-// mainPart returns the name of the part that lists the sheets. If the archive is no workbook, the
-// error says what it is instead.
-func (w *workbook) mainPart() (string, error) {
+// mainPart returns the name of the part that lists the sheets. If the archive is not a workbook,
+// the error says what kind of file it is.
+func (w *workbookReader) mainPart() (string, error) {
 	switch {
 	case w.parts["mimetype"] != nil:
-		return "", fault.New(fault.Invalid, "the file is in an OpenDocument format, such as .ods").Try(saveAs)
+		return "", fault.New(fault.Invalid, "the file is in an OpenDocument format, such as .ods").Try(saveAsHint)
 	case w.parts["index/document.iwa"] != nil, w.parts["index.zip"] != nil:
 		return "", fault.New(fault.Invalid, "the file is a document of Apple's, such as one of Numbers").Try("export it to Excel or to CSV")
 	case w.parts["xl/workbook.bin"] != nil:
-		return "", fault.New(fault.Invalid, "the file is a binary workbook (.xlsb)").Try(saveAs)
+		return "", fault.New(fault.Invalid, "the file is a binary workbook (.xlsb)").Try(saveAsHint)
 	case w.parts["_rels/.rels"] == nil:
 		return "", fault.New(fault.Invalid, "the file is a ZIP archive, not a workbook").Try("unpack it, and import the .xlsx or CSV file in it")
 	}
-	_, byType, err := w.relations("")
+	_, byType, err := w.readRelationships("")
 	return byType["officeDocument"], err
 }
 
-// partName returns the key in workbook.parts for a name, which may be relative to a folder.
+// partName returns the key in workbookReader.parts for a file name, which may be relative to
+// folder.
 func partName(folder, name string) string {
 	if name = strings.ReplaceAll(name, `\`, "/"); strings.HasPrefix(name, "/") {
 		folder = ""
@@ -120,37 +134,39 @@ func partName(folder, name string) string {
 	return strings.ToLower(path.Join("/", folder, name)[1:])
 }
 
-// relations returns the names of the parts that a part refers to, by the ID and by the type of the
-// relationship.
-func (w *workbook) relations(part string) (byID, byType map[string]string, _ error) {
+// readRelationships returns the names of the parts that part refers to. byID is keyed by the
+// relationship's ID, and byType by the last element of its type, such as "styles".
+func (w *workbookReader) readRelationships(part string) (byID, byType map[string]string, _ error) {
 	folder, file := path.Split(part)
 	byID = map[string]string{}
 	byType = map[string]string{}
+
 	err := w.walkPart(folder+"_rels/"+file+".rels", func(t *tag) error {
-		if !t.end && string(t.name) == "Relationship" {
+		if !t.isEnd && string(t.name) == "Relationship" {
 			target := partName(folder, t.attribute("Target"))
 			byID[t.attribute("Id")] = target
 			byType[path.Base(t.attribute("Type"))] = target
 		}
 		if len(byID)+len(byType) > 2*maxParts {
-			return tooLarge("%d parts", maxParts)
+			return errTooLarge("%d parts", maxParts)
 		}
 		return nil
 	})
 	return byID, byType, err
 }
 
-// walkPart calls visit for each tag of a part. It counts the size that the part declares against
-// MaxUnpacked; archive/zip reads no more than that size.
-func (w *workbook) walkPart(part string, visit func(*tag) error) error {
+// walkPart calls visit for each XML tag of a part. It counts the part's declared size against
+// MaxUnpacked, which is safe because archive/zip reads no more than that size.
+func (w *workbookReader) walkPart(part string, visit func(*tag) error) error {
 	f := w.parts[part]
 	if f == nil {
 		return fmt.Errorf("it lacks the part %.60q", part)
 	}
 	if f.UncompressedSize64 > MaxUnpacked-w.unpackedBytes {
-		return tooLarge("%d MB once it is unpacked", MaxUnpacked>>20)
+		return errTooLarge("%d MB once it is unpacked", MaxUnpacked>>20)
 	}
 	w.unpackedBytes += f.UncompressedSize64
+
 	r, err := f.Open()
 	if err != nil {
 		return err
@@ -159,98 +175,103 @@ func (w *workbook) walkPart(part string, visit func(*tag) error) error {
 	return walkXML(r, visit)
 }
 
-func (w *workbook) readStyles(part string) error {
-	formats := map[int]*format{}
-	within := "" // the list whose elements are being read
+// readStyles fills w.styles from the workbook's number formats (numFmts) and cell styles (cellXfs).
+func (w *workbookReader) readStyles(part string) error {
+	formatByID := map[int]*numberFormat{}
+	currentList := "" // "numFmts", "cellXfs", or "" outside both
 	return w.walkPart(part, func(t *tag) error {
 		switch name := string(t.name); {
 		case name == "numFmts" || name == "cellXfs":
-			within = name
-			if t.end {
-				within = ""
+			currentList = name
+			if t.isEnd {
+				currentList = ""
 			}
-		case t.end:
-		case len(formats)+len(w.styles) > maxStyles:
-			return tooLarge("%d formats", maxStyles)
-		case name == "numFmt" && within == "numFmts":
-			formats[parseDigits(t.rawAttribute("numFmtId"))] = parseFormat(t.attribute("formatCode"))
-		case name == "xf" && within == "cellXfs":
+		case t.isEnd:
+		case len(formatByID)+len(w.styles) > maxStyles:
+			return errTooLarge("%d formats", maxStyles)
+		case name == "numFmt" && currentList == "numFmts":
+			formatByID[parseDigits(t.rawAttribute("numFmtId"))] = parseFormat(t.attribute("formatCode"))
+		case name == "xf" && currentList == "cellXfs":
 			id := parseDigits(t.rawAttribute("numFmtId"))
-			if formats[id] == nil {
-				formats[id] = parseFormat(builtInFormat(id))
+			if formatByID[id] == nil {
+				formatByID[id] = parseFormat(builtInFormat(id))
 			}
-			w.styles = append(w.styles, style{formats[id], t.boolAttribute("quotePrefix")})
+			w.styles = append(w.styles, style{formatByID[id], t.boolAttribute("quotePrefix")})
 		}
 		return nil
 	})
 }
 
-func (w *workbook) readStrings(part string) error {
+// readSharedStrings fills w.sharedStrings. Each si element is one string.
+func (w *workbookReader) readSharedStrings(part string) error {
 	var text richText
 	return w.walkPart(part, func(t *tag) error {
-		if !t.end || string(t.name) != "si" {
-			return text.visit(t)
+		if !t.isEnd || string(t.name) != "si" {
+			return text.visitTag(t)
 		}
-		w.sharedStrings = append(w.sharedStrings, text.take())
+		w.sharedStrings = append(w.sharedStrings, text.takeText())
 		if len(w.sharedStrings) > MaxCells {
-			return tooLarge("%d cells", MaxCells)
+			return errTooLarge("%d cells", MaxCells)
 		}
 		return nil
 	})
 }
 
-// richText joins the runs of a formatted string. It leaves out phonetic runs, which are reading
-// aids in Japanese.
+// richText joins the runs (differently formatted pieces) of a string. It leaves out phonetic runs,
+// which are reading aids in Japanese.
 type richText struct {
-	runs     []byte
-	phonetic bool
+	runs          []byte
+	inPhoneticRun bool
 }
 
-func (r *richText) visit(t *tag) error {
+func (r *richText) visitTag(t *tag) error {
 	if string(t.name) == "rPh" {
-		r.phonetic = !t.end
-	} else if string(t.name) == "t" && t.end && !r.phonetic {
-		r.runs = append(r.runs, t.text()...)
+		r.inPhoneticRun = !t.isEnd
+	} else if string(t.name) == "t" && t.isEnd && !r.inPhoneticRun {
+		r.runs = append(r.runs, t.decodeText()...)
 	}
-	if len(r.runs) > maxToken {
-		return tooLarge("%d MB in one cell", maxToken>>20)
+	if len(r.runs) > maxTokenBytes {
+		return errTooLarge("%d MB in one cell", maxTokenBytes>>20)
 	}
 	return nil
 }
 
-// take returns the text that was collected, and resets r for the next string.
-func (r *richText) take() string {
+// takeText returns the collected text, and resets r for the next string.
+func (r *richText) takeText() string {
 	text := string(r.runs)
 	r.runs = r.runs[:0]
-	return tidy(unescape(text))
+	return normaliseText(decodeEscapes(text))
 }
 
-// unescape decodes escapes such as _x000D_, with which a workbook writes the characters that XML
-// does not allow.
-func unescape(text string) string {
+// decodeEscapes decodes escapes such as _x000D_, with which a workbook writes the characters that
+// XML does not allow.
+func decodeEscapes(text string) string {
 	if !strings.Contains(text, "_x") {
 		return strings.ToValidUTF8(text, "\ufffd")
 	}
-	var units []uint16
+
+	var codeUnits []uint16
 	for text != "" {
-		if unit, ok := escapeAt(text); ok {
-			units = append(units, unit)
+		if unit, ok := parseEscape(text); ok {
+			codeUnits = append(codeUnits, unit)
 			text = text[len("_x000D_"):]
 			continue
 		}
+
 		// The plain text runs up to the next underscore, where an escape may begin.
 		plainLen := strings.IndexByte(text[1:], '_') + 1
 		if plainLen == 0 {
 			plainLen = len(text)
 		}
-		units = append(units, utf16.Encode([]rune(text[:plainLen]))...)
+
+		codeUnits = append(codeUnits, utf16.Encode([]rune(text[:plainLen]))...)
 		text = text[plainLen:]
 	}
-	return string(utf16.Decode(units))
+	return string(utf16.Decode(codeUnits))
 }
 
-// escapeAt returns the UTF-16 code unit of the escape at the start of text, if there is one.
-func escapeAt(text string) (unit uint16, ok bool) {
+// parseEscape returns the UTF-16 code unit of the escape at the start of text, if there is one.
+func parseEscape(text string) (unit uint16, ok bool) {
 	if len(text) < len("_x000D_") || text[:2] != "_x" || text[6] != '_' {
 		return 0, false
 	}

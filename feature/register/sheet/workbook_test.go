@@ -35,7 +35,7 @@ func (p parts) zipped() []byte {
 		"_rels/.rels", `<Relationships><Relationship Id="a" Type="`+strict+`officeDocument" Target="/xl/workbook.xml"/></Relationships>`,
 		`xl\_rels\workbook.xml.rels`, `<Relationships><Relationship Target="../xl/Sheet.xml" Id="s" Type="worksheet"/>`+
 			`<Relationship Id="t" Type="`+strict+`sharedStrings" Target="/xl/t.xml"/><Relationship Id="u" Type="`+strict+`styles" Target="u.xml"/></Relationships>`,
-		"xl/workbook.xml", "\ufeff"+xmlHead+`<x:workbook>`+p.properties+`<x:sheets><x:sheet name='R&amp;D > 1' sheetId="9" state="veryHidden" r:id="s"/></x:sheets></x:workbook>`,
+		"xl/workbook.xml", "\ufeff"+xmlDeclaration+`<x:workbook>`+p.properties+`<x:sheets><x:sheet name='R&amp;D > 1' sheetId="9" state="veryHidden" r:id="s"/></x:sheets></x:workbook>`,
 		"xl/t.xml", "<sst>"+p.strings+"</sst>",
 		"xl/u.xml", "<styleSheet>"+p.styles+"</styleSheet>",
 		"xl/sheet.xml", "<worksheet><sheetData>"+p.rows+"</sheetData>"+p.after+"</worksheet>")
@@ -206,7 +206,7 @@ func TestAWorkbookThatUnpacksToGigabytesIsRefused(t *testing.T) {
 	mustRefuse(t, claiming(100), "damaged") // it holds more than it says
 	long := "<si><t>" + strings.Repeat("x", 30_000) + "</t></si>"
 	mustRefuse(t, parts{strings: long, rows: strings.Repeat(`<row><c t="s"><v>0</v></c></row>`, 10_000)}.zipped(), "256 MB of text")
-	mustRefuse(t, parts{strings: "<si><t>" + strings.Repeat("x", 2*maxToken) + "</t></si>"}.zipped(), "too long")
+	mustRefuse(t, parts{strings: "<si><t>" + strings.Repeat("x", 2*maxTokenBytes) + "</t></si>"}.zipped(), "too long")
 }
 
 func FuzzWorkbook(f *testing.F) {

@@ -8,34 +8,36 @@ import (
 	"strings"
 )
 
-// worksheet is the state of reading one sheet. It keeps nothing of empty cells and rows.
-type worksheet struct {
-	*workbook
+// worksheetReader collects the lines of one sheet from its XML tags. It discards empty cells and
+// rows.
+type worksheetReader struct {
+	*workbookReader
+	// lines holds the finished lines, and line is the line that is being read.
 	lines []Line
 	line  Line
 	// extensionDepth counts the open extLst elements, whose content belongs to other programs.
 	extensionDepth int
 
-	// These fields describe the cell that is being read. cellType is its attribute t, and stored
-	// the content of its element v.
-	column     int
-	cellType   string
-	styleIndex int
-	stored     string
-	formula    string
-	hasFormula bool
-	inline     richText
+	// The remaining fields describe the cell that is being read. cellType is its XML attribute "t",
+	// and storedValue is the content of its element "v".
+	column      int
+	cellType    string
+	styleIndex  int
+	storedValue string
+	formula     string
+	hasFormula  bool
+	inlineText  richText
 }
 
-func (w *workbook) readSheet(part string) ([]Line, error) {
-	s := &worksheet{workbook: w}
-	err := w.walkPart(part, s.visit)
+func (w *workbookReader) readSheet(part string) ([]Line, error) {
+	s := &worksheetReader{workbookReader: w}
+	err := w.walkPart(part, s.visitTag)
 	return s.lines, err
 }
 
-func (s *worksheet) visit(t *tag) error {
+func (s *worksheetReader) visitTag(t *tag) error {
 	switch isExtension := string(t.name) == "extLst"; {
-	case isExtension && t.end:
+	case isExtension && t.isEnd:
 		s.extensionDepth--
 		return nil
 	case isExtension:
@@ -43,8 +45,8 @@ func (s *worksheet) visit(t *tag) error {
 		return nil
 	case s.extensionDepth > 0:
 		return nil
-	case t.end:
-		return s.visitEnd(t)
+	case t.isEnd:
+		return s.visitEndTag(t)
 	}
 
 	switch string(t.name) {
@@ -58,21 +60,21 @@ func (s *worksheet) visit(t *tag) error {
 		}
 		s.cellType = string(t.rawAttribute("t"))
 		s.styleIndex = max(0, parseDigits(t.rawAttribute("s")))
-		s.stored = ""
+		s.storedValue = ""
 		s.hasFormula = false
-		s.inline.runs = s.inline.runs[:0]
+		s.inlineText.runs = s.inlineText.runs[:0]
 	case "mergeCell":
-		return s.merge(t.rawAttribute("ref"))
+		return s.applyMerge(t.rawAttribute("ref"))
 	}
-	return s.inline.visit(t)
+	return s.inlineText.visitTag(t)
 }
 
-func (s *worksheet) visitEnd(t *tag) error {
+func (s *worksheetReader) visitEndTag(t *tag) error {
 	switch string(t.name) {
 	case "v":
-		s.stored = strings.TrimSpace(t.text())
+		s.storedValue = strings.TrimSpace(t.decodeText())
 	case "f":
-		s.formula = t.text()
+		s.formula = t.decodeText()
 		s.hasFormula = true
 	case "c":
 		c, err := s.finishCell()
@@ -82,28 +84,31 @@ func (s *worksheet) visitEnd(t *tag) error {
 		if s.column < 0 {
 			return errors.New("a cell has no column")
 		}
-		return s.used.addCell(&s.line, s.column, c)
+		return s.usage.addCell(&s.line, s.column, c)
 	case "row":
 		if len(s.line.Cells) > 0 {
 			s.lines = append(s.lines, Line{Number: s.line.Number, Hidden: s.line.Hidden, Cells: slices.Clone(s.line.Cells)})
 			s.line.Cells = s.line.Cells[:0]
 		}
 	}
-	return s.inline.visit(t)
+	return s.inlineText.visitTag(t)
 }
 
-// finishCell returns the cell whose element has just ended.
-func (s *worksheet) finishCell() (Cell, error) {
+// finishCell returns the cell whose element has just ended. The cell's type is "s" for a shared
+// string, "str" for a formula's text result, "e" for an error value, "b" for a boolean, "d" for a
+// date in ISO 8601, and "n" or empty for a number.
+func (s *worksheetReader) finishCell() (Cell, error) {
 	var cellStyle style
 	if s.styleIndex < len(s.styles) {
 		cellStyle = s.styles[s.styleIndex]
 	}
-	text := s.stored
+
+	text := s.storedValue
 	switch {
-	case len(s.inline.runs) > 0:
-		text = s.inline.take()
+	case len(s.inlineText.runs) > 0:
+		text = s.inlineText.takeText()
 	case text == "" && s.hasFormula && s.cellType != "str": // a formula that was saved without its result
-		return Cell{Text: tidy("=" + unescape(s.formula)), Kind: Error}, nil
+		return Cell{Text: normaliseText("=" + decodeEscapes(s.formula)), Kind: Error}, nil
 	case text == "":
 		return Cell{}, nil
 	case s.cellType == "s": // an index into the shared strings
@@ -113,22 +118,23 @@ func (s *worksheet) finishCell() (Cell, error) {
 		}
 		text = s.sharedStrings[i]
 	case s.cellType == "e":
-		return Cell{Text: tidy(unescape(text)), Kind: Error}, nil
+		return Cell{Text: normaliseText(decodeEscapes(text)), Kind: Error}, nil
 	case s.cellType == "b" && (text == "0" || text == "false"):
 		return Cell{Text: "FALSE"}, nil
 	case s.cellType == "b" && (text == "1" || text == "true"):
 		return Cell{Text: "TRUE"}, nil
 	case s.cellType == "d":
-		return isoDateCell(tidy(unescape(text))), nil
+		return isoDateCell(normaliseText(decodeEscapes(text))), nil
 	default:
 		if s.cellType == "" || s.cellType == "n" {
 			if c, ok := cellStyle.numberCell(text, s.epoch1904); ok {
 				return c, nil
 			}
 		}
-		text = tidy(unescape(text))
+		text = normaliseText(decodeEscapes(text))
 	}
-	if cellStyle.literal {
+
+	if cellStyle.hasQuotePrefix {
 		return Cell{Text: text}, nil
 	}
 	return textCell(text), nil
@@ -136,18 +142,18 @@ func (s *worksheet) finishCell() (Cell, error) {
 
 // isoDateCell returns the cell for a date of strict OOXML, such as 2026-04-03T00:00:00.
 func isoDateCell(text string) Cell {
-	day, clock, _ := strings.Cut(text, "T")
+	day, timeOfDay, _ := strings.Cut(text, "T")
 	switch {
 	case len(day) != len("2026-04-03") || day[4] != '-':
 		return Cell{Text: text}
-	case len(clock) >= len("09:30") && strings.Trim(clock, "0:.Z") != "":
-		day += " " + clock[:len("09:30")]
+	case len(timeOfDay) >= len("09:30") && strings.Trim(timeOfDay, "0:.Z") != "":
+		day += " " + timeOfDay[:len("09:30")]
 	}
 	return Cell{Text: strings.ToValidUTF8(strings.TrimSpace(day), "\ufffd"), Kind: Date}
 }
 
-// parseReference reads a cell reference such as B7, which is column 1 and row 7. A missing part is
-// -1.
+// parseReference reads a cell reference such as B7, which is column 1 and row 7: columns count from
+// 0, and rows from 1. It returns -1 for a missing column or row.
 func parseReference(text []byte) (column, row int) {
 	for len(text) > 0 && text[0]|0x20 >= 'a' && text[0]|0x20 <= 'z' && column < 1<<20 {
 		column = column*26 + int(text[0]|0x20-'a') + 1
@@ -156,10 +162,10 @@ func parseReference(text []byte) (column, row int) {
 	return column - 1, parseDigits(text)
 }
 
-// merge applies a range of merged cells, such as A2:B5. It marks the range's first cell as Wide if
-// the range has several columns, and repeats that cell in the range's other lines that are not
-// empty.
-func (s *worksheet) merge(ref []byte) error {
+// applyMerge applies a range of merged cells, such as A2:B5. If the range has several columns, it
+// marks the first cell as MergedRight. It then copies that cell into each later non-empty line of
+// the range.
+func (s *worksheetReader) applyMerge(ref []byte) error {
 	from, to, _ := bytes.Cut(ref, []byte(":"))
 	column, firstRow := parseReference(from)
 	lastColumn, lastRow := parseReference(to)
@@ -167,13 +173,15 @@ func (s *worksheet) merge(ref []byte) error {
 	if !found || s.lines[i].Cell(column).Text == "" {
 		return nil
 	}
+
 	s.lines[i].Cells[column].Wide = lastColumn > column
 	c := s.lines[i].Cells[column]
 	c.Merged = true
-	// Stopping at a cell that another range has filled bounds the work, however many ranges
-	// overlap.
+
+	// Stop at a cell that another range has already filled. This bounds the work, however many
+	// ranges overlap.
 	for i++; i < len(s.lines) && s.lines[i].Number <= lastRow && !s.lines[i].Cell(column).Merged; i++ {
-		if err := s.used.addCell(&s.lines[i], column, c); err != nil {
+		if err := s.usage.addCell(&s.lines[i], column, c); err != nil {
 			return err
 		}
 	}

@@ -80,7 +80,7 @@ func TestWhatIsWrittenReadsBack(t *testing.T) {
 			for range random.IntN(6) {
 				row[i] += pieces[random.IntN(len(pieces))]
 			}
-			row[i] = tidy(row[i])
+			row[i] = normaliseText(row[i])
 		}
 		table.Rows = append(table.Rows, row)
 	}
@@ -90,7 +90,7 @@ func TestWhatIsWrittenReadsBack(t *testing.T) {
 func FuzzWrite(f *testing.F) {
 	f.Add("'=1;'+2", "EUR 1.00")
 	f.Fuzz(func(t *testing.T, a, b string) {
-		a, b = tidy(strings.ToValidUTF8(a, "")), tidy(strings.ToValidUTF8(b, ""))
+		a, b = normaliseText(strings.ToValidUTF8(a, "")), normaliseText(strings.ToValidUTF8(b, ""))
 		if strings.ContainsFunc(a+b, func(r rune) bool { return r < ' ' && r != '\n' && r != '\t' }) || len(a+b) > maxCellText {
 			return // no row holds these
 		}
