@@ -16,13 +16,14 @@ import (
 	"warren/node/fault"
 )
 
-// maxKey bounds the key of an extra field, in bytes.
-const maxKey = 100
+// maxKeyBytes is the maximum length of an extra field's key.
+const maxKeyBytes = 100
 
-// The ranks of columns, apart from those that the vocabulary and rankCosts give. Of the columns that
-// want one target, the lowest rank wins. Rank 0 is a heading that is the field's own key.
+// When several columns compete for one target, the column with the lowest rank wins. A heading that
+// equals the field's key has rank 0. Most other ranks come from the vocabulary and from rankCosts,
+// and these are the special ones.
 const (
-	// rankChosen is for a column whose target the person has chosen with --map.
+	// rankChosen is for a column whose target the user has chosen with --map.
 	rankChosen = -2
 	// rankExported is for a column of a file that warren has exported.
 	rankExported = -1
@@ -30,129 +31,141 @@ const (
 	rankLastResort = 2000
 )
 
-// column is a column of the file, with what the import does with it.
+// column describes a column of the file and how the import reads it.
 type column struct {
 	// index is the column's position in the file, from 0.
 	index int
 	// heading is unique in the file.
 	heading string
-	// target is what the column is read as: a field's key, or one of the constants asID to asLastName.
+	// target says how the column is read. It is a field's key, or a constant such as targetID.
 	target string
-	// rank decides between columns that want the same target: the lower wins. It is negative if the
-	// target was not guessed.
+	// rank decides between columns with the same target. The lower rank wins. It is negative if the
+	// target was chosen by the user or comes from an export, and so is not a guess.
 	rank int
-	// role is set for an extra field from which another value is worked out. It is one of the
-	// constants asWarrantyStart to asSeatHolder, or "cost". field then says how the cells are read.
+	// role is set if the column is an extra field from which another value is worked out. It is a
+	// constant such as roleWarrantyStart, or "cost" for a fallback column of costs.
 	role string
-	// key is the key of the field or extra field that gets the column's values, if any.
-	key   string
+	// fieldKey is the key of the field or extra field that stores the column's values, if any.
+	fieldKey string
+	// field is the definition of the target field. For a column with a role, only its Type is set.
 	field book.Field
-	// example is the column's first value, or "" if the column is empty.
-	example string
+	// firstValue is the text of the column's first non-empty cell, or "" if the column is empty.
+	firstValue string
 
-	// choices maps the bare form of a cell to the field's choice that it stands for.
+	// choices is set for a choice field. It maps a cell's normalised text to the choice that it
+	// means.
 	choices  map[string]string
 	notation value.Notation
-	// unit is the unit of time for numbers that have none. It usually comes from the heading.
-	unit string
-	// currencies are the currencies that an amount without one may have, the likeliest first.
+	// timeUnit applies to numbers that have no unit of their own. It usually comes from the
+	// heading.
+	timeUnit string
+	// currencies lists the currencies to try for an amount that names none, the likeliest first.
 	currencies []string
-	// givenCurrency is the currency that the person has given, if any. It is the last of
-	// currencies.
-	givenCurrency string
-	// rate is what the heading says that an amount pays for.
+	// userCurrency is the currency that the user has given with --currency, if any. It is also the
+	// last element of currencies.
+	userCurrency string
+	// rate says what the column's amounts pay for according to its heading, such as one month or
+	// one seat.
 	rate rate
 }
 
-// readChosenTargets checks the targets that the person has given with --map, and fills
+// readChosenTargets checks the targets that the user has given with --map, and fills
 // p.chosenTargets.
 func (p *planner) readChosenTargets() error {
 	p.chosenTargets = map[string]string{}
 	for _, heading := range slices.Sorted(maps.Keys(p.Columns)) {
-		word := strings.TrimSpace(p.Columns[heading])
-		target := strings.NewReplacer("-", "_", " ", "_").Replace(strings.ToLower(word))
-		_, known := p.table.Field(target)
-		if word == "" || word == asNothing {
-			target = asNothing
-		} else if m, ok := p.vocabulary.known[bareForm(word)]; ok && !known {
-			target = m.field
-		} else if !known && target != asExtra {
-			keys := []string{asCustomer, asExtra}
+		input := strings.TrimSpace(p.Columns[heading])
+		target := strings.NewReplacer("-", "_", " ", "_").Replace(strings.ToLower(input))
+		_, isField := p.table.Field(target)
+
+		if input == "" || input == targetIgnored {
+			target = targetIgnored
+		} else if m, ok := p.vocabulary.meanings[normaliseText(input)]; ok && !isField {
+			target = m.target
+		} else if !isField && target != targetExtra {
+			keys := []string{targetCustomer, targetExtra}
 			for _, f := range p.table.Fields {
 				keys = append(keys, f.Key)
 			}
-			return fault.New(fault.Invalid, "%s have no field %.60q", p.table.Name, word).
+			return fault.New(fault.Invalid, "%s have no field %.60q", p.table.Name, input).
 				Try("%s", cmp.Or(identity.Nearest(target, keys), "one of "+strings.Join(keys, ", ")+", or - to leave the column out"))
 		}
+
 		p.chosenTargets[book.Fold(book.Clean(heading))] = target
 	}
 	return nil
 }
 
-// mapColumns makes p.columns, and decides what each column is from its heading and the lines below
-// it.
-func (p *planner) mapColumns(header sheet.Line, below []sheet.Line, isWorkbook bool) error {
+// mapColumns creates p.columns, and decides each column's target from its heading and from the
+// lines below the header.
+func (p *planner) mapColumns(header sheet.Line, lines []sheet.Line, isWorkbook bool) error {
 	width := len(header.Cells)
-	for _, l := range below {
+	for _, l := range lines {
 		if isWorkbook || len(l.Cells) <= header.Width {
 			width = max(width, len(l.Cells))
 		}
 	}
+
 	takenHeadings := map[string]bool{}
 	unusedChoices := maps.Clone(p.chosenTargets)
 	for index := range width {
-		heading := cmp.Or(headingText(header.Cell(index).Text), "Column "+columnLetters(index))
+		heading := cmp.Or(cleanHeading(header.Cell(index).Text), "Column "+columnLetters(index))
 		c := &column{index: index, heading: reserveUnique(heading, takenHeadings)}
-		if i := slices.IndexFunc(below, func(l sheet.Line) bool { return l.Cell(index).Text != "" }); i >= 0 {
-			c.example = below[i].Cell(index).Text
+		if i := slices.IndexFunc(lines, func(l sheet.Line) bool { return l.Cell(index).Text != "" }); i >= 0 {
+			c.firstValue = lines[i].Cell(index).Text
 		}
-		c.unit = timeUnit(c.heading)
-		c.rate = rateOf(c.heading)
+		c.timeUnit = findTimeUnit(c.heading)
+		c.rate = parseRate(c.heading)
 		p.columns = append(p.columns, c)
 	}
+
 	extraKeys := p.storedExtraKeys()
-	// In warren's own export, only exact keys are fields.
-	exported := width > 2 && slices.Equal(p.headings()[:3], []string{asID, asCustomer, "name"}) && holdsIDs(p.columns[0], below)
+	// An export of warren begins with the columns id, customer and name. In an export, only a
+	// heading that is exactly a field's key means that field.
+	isExport := width > 2 && slices.Equal(p.headings()[:3], []string{targetID, targetCustomer, "name"}) && holdsIDs(p.columns[0], lines)
 	for _, c := range p.columns {
 		rawHeading := header.Cell(c.index).Text
 		choice, chosen := takeChoice(unusedChoices, rawHeading, c.heading)
 		_, isFieldKey := p.table.Field(c.heading)
-		switch secret, certain := secrecy(p.table.Name, rawHeading); {
-		case certain, secret && !chosen:
-			c.target = asSecret
+		switch isSecret, isCertain := detectSecret(p.table.Name, rawHeading); {
+		case isCertain, isSecret && !chosen:
+			c.target = targetSecret
 			if p.table.Name == book.Contracts && isLicenceKey(rawHeading) {
 				p.licenceKeyColumns = append(p.licenceKeyColumns, c)
 			}
 		case chosen:
 			c.target = choice
 			c.rank = rankChosen
-		case exported && (isFieldKey || c.index < 2):
+		case isExport && (isFieldKey || c.index < 2):
 			c.target = c.heading
 			c.rank = rankExported
-		case exported:
-			c.target = asExtra
-			c.key = extraKeys[rawHeading]
+		case isExport:
+			c.target = targetExtra
+			c.fieldKey = extraKeys[rawHeading]
 			c.rank = rankExported
 		default:
-			c.target, c.rank = p.guessTarget(c, rawHeading, below)
+			c.target, c.rank = p.guessTarget(c, rawHeading, lines)
 		}
 	}
+
+	// Refuse a --map for a heading that the file does not have.
 	if len(unusedChoices) > 0 {
 		for _, heading := range slices.Sorted(maps.Keys(p.Columns)) {
-			if _, left := unusedChoices[book.Fold(book.Clean(heading))]; left {
+			if _, isUnused := unusedChoices[book.Fold(book.Clean(heading))]; isUnused {
 				return fault.New(fault.Invalid, "the file has no column %.60q", heading).Try("one of %s", quotedList(p.headings()))
 			}
 		}
 	}
-	p.findPersonColumn(below)
+
+	p.retargetPersonName(lines)
 	if p.table.Name == book.Contracts {
 		p.rankCosts()
 	}
-	return p.settleColumns(extraKeys, below)
+	return p.assignTargets(extraKeys, lines)
 }
 
-// takeChoice returns the target that the person has chosen for the first of some spellings of a
-// heading, and deletes that choice from unused.
+// takeChoice returns the target that the user has chosen for a column, and deletes that choice from
+// unused. headings are the spellings of the column's heading to try, in order.
 func takeChoice(unused map[string]string, headings ...string) (target string, found bool) {
 	for _, heading := range headings {
 		folded := book.Fold(heading)
@@ -171,26 +184,27 @@ func (p *planner) headings() (headings []string) {
 	return headings
 }
 
-// headingText returns a heading as one line that is short enough to be the key of an extra field.
-func headingText(text string) string {
+// cleanHeading returns a heading as a single line that is short enough to be the key of an extra
+// field.
+func cleanHeading(text string) string {
 	if text = book.Clean(text); strings.ContainsAny(text, "\n\t") {
 		text = strings.Join(strings.Fields(text), " ")
 	}
-	return strings.TrimSpace(safetext.Cut(text, maxKey))
+	return strings.TrimSpace(safetext.Cut(text, maxKeyBytes))
 }
 
-// reserveUnique returns text, with a number after it if text is in taken, and adds the result to
-// taken.
+// reserveUnique returns a text that is not yet in taken, and adds it to taken. The result is text
+// itself, or text followed by a number.
 func reserveUnique(text string, taken map[string]bool) string {
 	candidate := text
 	for n := 2; taken[candidate]; n++ {
-		candidate = fmt.Sprintf("%s %d", safetext.Cut(text, maxKey-5), n)
+		candidate = fmt.Sprintf("%s %d", safetext.Cut(text, maxKeyBytes-5), n)
 	}
 	taken[candidate] = true
 	return candidate
 }
 
-// columnLetters returns the name that spreadsheets give the column with an index: A to Z, then AA.
+// columnLetters returns the spreadsheet name of the column at index: A to Z, then AA, and so on.
 func columnLetters(index int) string {
 	if index < 26 {
 		return string(rune('A' + index))
@@ -198,8 +212,9 @@ func columnLetters(index int) string {
 	return columnLetters(index/26-1) + columnLetters(index%26)
 }
 
-// storedExtraKeys returns the keys of the extra fields that the table's rows have. Each key is in
-// the map twice: under itself, and under a line feed followed by its folded form.
+// storedExtraKeys returns the keys of the extra fields that the table's rows already have. Each key
+// is in the map twice: under its exact spelling, and under "\n"+book.Fold(key) for lookups that
+// ignore case and spacing.
 func (p *planner) storedExtraKeys() map[string]string {
 	seen := map[string]bool{}
 	keys := map[string]string{}
@@ -208,8 +223,9 @@ func (p *planner) storedExtraKeys() map[string]string {
 			seen[key] = true
 		}
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(seen)) {
-		if _, known := p.table.Field(key); !known {
+		if _, isField := p.table.Field(key); !isField {
 			keys[key] = key
 			keys["\n"+book.Fold(key)] = key
 		}
@@ -217,103 +233,114 @@ func (p *planner) storedExtraKeys() map[string]string {
 	return keys
 }
 
-// effectiveRank returns a column's rank, made worse if the column is empty or its cells do not suit
-// the field, as with a column "State" that holds TX beside a column "Status".
-func (p *planner) effectiveRank(c *column, below []sheet.Line) int {
+// effectiveRank returns a column's rank plus a penalty if the column is empty, or if it has a rival
+// and its cells do not suit the field. For example, a column "State" that holds "TX" loses to a
+// column "Status".
+func (p *planner) effectiveRank(c *column, lines []sheet.Line) int {
 	f, _ := p.table.Field(c.target)
-	contested := slices.ContainsFunc(p.columns, func(other *column) bool { return other != c && other.target == c.target })
+	hasRival := slices.ContainsFunc(p.columns, func(other *column) bool { return other != c && other.target == c.target })
 	switch {
 	case c.rank < 0:
 		return c.rank
-	case c.example == "":
+	case c.firstValue == "":
 		return c.rank + 1000
-	case contested && (f.Type == book.Choice || f.Type == book.Date || f.Type == book.Number) && !mostCellsPass(c, below, p.readableAs(f)):
+	case hasRival && (f.Type == book.Choice || f.Type == book.Date || f.Type == book.Number) && !mostCellsPass(c, lines, p.readabilityTest(f)):
 		return c.rank + 1500
 	}
 	return c.rank
 }
 
-// settleColumns gives each target its best column, makes the other columns extra fields, and lists
-// all columns in the preview. extraKeys comes from storedExtraKeys.
-func (p *planner) settleColumns(extraKeys map[string]string, below []sheet.Line) error {
+// assignTargets gives each target to its best-ranked column, turns the losing columns into extra
+// fields, and lists all columns in the preview. extraKeys is the result of storedExtraKeys.
+func (p *planner) assignTargets(extraKeys map[string]string, lines []sheet.Line) error {
 	ranked := slices.Clone(p.columns)
 	ranks := map[*column]int{}
 	for _, c := range ranked {
-		ranks[c] = p.effectiveRank(c, below)
+		ranks[c] = p.effectiveRank(c, lines)
 	}
 	slices.SortStableFunc(ranked, func(a, b *column) int { return ranks[a] - ranks[b] })
+
 	for _, c := range ranked {
-		winner := p.columnFor[c.target]
+		winner := p.columnByTarget[c.target]
 		switch {
-		case c.target == asExtra || c.target == asNothing || c.target == asSecret:
-		case c.target == "holder": // an e-mail address and a name are two ways to find one person
+		// Any number of columns may have these targets.
+		case c.target == targetExtra || c.target == targetIgnored || c.target == targetSecret:
+		case c.target == "holder":
+			// Keep all of the holder's columns, because an e-mail address and a name are two ways
+			// to find the same person.
 			p.holderColumns = append(p.holderColumns, c)
-			p.columnFor[c.target] = cmp.Or(winner, c)
-		case winner == nil, c.target == asSeatHolder, c.target == asRenewalFlag:
-			p.columnFor[c.target] = cmp.Or(winner, c)
+			p.columnByTarget[c.target] = cmp.Or(winner, c)
+		case winner == nil, c.target == roleSeatHolder, c.target == roleRenewalFlag:
+			p.columnByTarget[c.target] = cmp.Or(winner, c)
 			if c.target == "cost" {
 				p.costColumns = append(p.costColumns, c)
 			}
 		case c.rank == rankChosen:
 			return fault.New(fault.Invalid, "the columns %q and %q cannot both be the %s", winner.heading, c.heading, c.target).Try("--map for one of them")
 		case c.target == "cost" && p.table.Name == book.Contracts && c.rank < rankLastResort && winner.rank >= 0:
+			// Keep the column as a fallback for lines whose better cost columns are empty.
 			p.costColumns = append(p.costColumns, c)
 			c.role = "cost"
-			c.target = asExtra
+			c.target = targetExtra
 		default:
-			c.target = asExtra
+			c.target = targetExtra
 		}
+
 		if roleType(c.target) != "" {
 			c.role = c.target
-			c.target = asExtra
+			c.target = targetExtra
 		}
 	}
-	// "Name" beside "Vorname" is the last name.
-	name := p.columnFor["name"]
-	firstName := p.columnFor[asFirstName]
-	lacksLastName := p.table.Name == book.People && firstName != nil && p.columnFor[asLastName] == nil
-	if lacksLastName && name != nil && name.rank == 0 && !strings.Contains(name.example, firstName.example) {
-		name.target = asLastName
-		p.columnFor[asLastName] = name
-		delete(p.columnFor, "name")
+
+	// Beside a column of first names, such as "Vorname", a column "Name" holds the last name.
+	name := p.columnByTarget["name"]
+	firstName := p.columnByTarget[targetFirstName]
+	lacksLastName := p.table.Name == book.People && firstName != nil && p.columnByTarget[targetLastName] == nil
+	if lacksLastName && name != nil && name.rank == 0 && !strings.Contains(name.firstValue, firstName.firstValue) {
+		name.target = targetLastName
+		p.columnByTarget[targetLastName] = name
+		delete(p.columnByTarget, "name")
 	}
 
-	takenKeys := map[string]bool{asID: true, asCustomer: true}
+	takenKeys := map[string]bool{targetID: true, targetCustomer: true}
 	for _, f := range p.table.Fields {
 		takenKeys[f.Key] = true
 	}
+
+	// Give each column the key under which its values are stored, and list it in the preview.
 	for _, c := range p.columns {
 		c.field, _ = p.table.Field(c.target)
-		if c.target == asExtra {
-			// A heading that an extra field has already, in any spelling, continues that field.
-			wanted := cmp.Or(extraKeys[c.heading], extraKeys["\n"+book.Fold(c.heading)], c.heading)
-			free := reserveUnique(wanted, takenKeys)
-			c.key = cmp.Or(c.key, free)
-		} else if _, known := p.table.Field(c.target); known {
-			c.key = c.target
-			c.choices = choicesOf(p.table.Name, c.field)
+		if c.target == targetExtra {
+			// If the heading matches an existing extra field in any spelling, use that field's key.
+			preferredKey := cmp.Or(extraKeys[c.heading], extraKeys["\n"+book.Fold(c.heading)], c.heading)
+			uniqueKey := reserveUnique(preferredKey, takenKeys)
+			c.fieldKey = cmp.Or(c.fieldKey, uniqueKey)
+		} else if _, isField := p.table.Field(c.target); isField {
+			c.fieldKey = c.target
+			c.choices = choicesBySynonym(p.table.Name, c.field)
 		}
 		if c.role != "" {
 			c.field.Type = cmp.Or(roleType(c.role), book.Money)
 		}
-		shown := &registerv1.ImportColumn{Heading: c.heading, Field: c.target}
-		if c.target == asSecret {
-			p.note("secret", c.heading, "", "the column %q is left out, because the register holds no passwords or keys", c.heading)
-		} else if c.target != asNothing {
-			shown.Example = clip(c.example)
+
+		previewColumn := &registerv1.ImportColumn{Heading: c.heading, Field: c.target}
+		if c.target == targetSecret {
+			p.addNote("secret", c.heading, "", "the column %q is left out, because the register holds no passwords or keys", c.heading)
+		} else if c.target != targetIgnored {
+			previewColumn.Example = clipForPreview(c.firstValue)
 		}
-		p.Preview.Columns = append(p.Preview.Columns, shown)
+		p.Preview.Columns = append(p.Preview.Columns, previewColumn)
 	}
 	return nil
 }
 
-// headingOf returns the heading of the column for a target or for an extra field's key, or "" if
-// there is no such column.
+// headingOf returns the heading of the column with the given target or extra field key. It returns
+// "" if there is no such column.
 func (p *planner) headingOf(key string) string {
-	if c := p.columnFor[key]; c != nil {
+	if c := p.columnByTarget[key]; c != nil {
 		return c.heading
 	}
-	if i := slices.IndexFunc(p.columns, func(c *column) bool { return c.key == key }); i >= 0 {
+	if i := slices.IndexFunc(p.columns, func(c *column) bool { return c.fieldKey == key }); i >= 0 {
 		return p.columns[i].heading
 	}
 	return ""

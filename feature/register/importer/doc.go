@@ -1,20 +1,27 @@
-// Package importer brings spreadsheets into the register.
+// Package importer imports spreadsheets into the register.
 //
-// A plan is a function of a Book, a file and the answers to its questions. It writes nothing,
-// and the service writes its edits as one change, which can be undone.
+// An import first makes a plan from three inputs: the register (a book.Book), the file, and the
+// user's options. Planning writes nothing. The service then writes the plan's edits as one change,
+// which can be undone. Planning has these steps:
 //
 //	sheets -> header line -> columns -> lines -> groups    -> edits and preview
 //	          shape.go       column.go  line.go  match.go     plan.go
 //	          header.go      guess.go   cost.go  namesake.go  link.go, state.go
 //
-// The target of a column is what it is read as: a field, or something else such as the customer.
-// A group is the lines that are about one row. Importing the same file again gives no edit, and
-// neither does importing an export.
+// A line is a line of the file, and a row is a row of the register. The target of a column says how
+// the column is read: as a field of the table, or as something else, such as the customer. An extra
+// field is a field of a row that its table does not define. A group is the set of lines that
+// describe the same row. Importing the same file again produces no edits, and neither does
+// importing an unchanged export.
 //
-// The importer never guesses what the file does not say. It asks a question, which stops the whole
-// import; or reports a problem, which leaves out one cell; or holds a line back, which leaves out
-// the line. No cell of a column with passwords or keys leaves the plan, not even in a remark. Of a
-// licence key, only a short fingerprint does.
+// The importer never guesses what the file does not say. It has three ways to react instead:
+//
+//   - It asks a question, which stops the whole import.
+//   - It holds a line back, which leaves out that line.
+//   - It reports a problem, which leaves out one cell.
+//
+// The cells of a column with passwords or keys never appear in the edits or the preview. For a
+// licence key, only a short fingerprint is stored.
 //
 // docs/import.md has the rules.
 package importer

@@ -11,131 +11,144 @@ import (
 	"warren/feature/register/value"
 )
 
-// The targets that a column can have, apart from the fields of its table.
+// A column's target says how the column is read. It is either the key of a field of the table, or
+// one of these constants.
 const (
-	asID       = "id"
-	asCustomer = "customer"
-	asCurrency = "currency"
-	asExtra    = "extra"
-	asNothing  = "-"
-	asSecret   = "secret"
-	// Two columns together give one name. In a list of components it is the holder's name, and
-	// otherwise the row's own.
-	asFirstName = "first_name"
-	asLastName  = "last_name"
+	targetID       = "id"
+	targetCustomer = "customer"
+	targetCurrency = "currency"
+	targetExtra    = "extra"
+	targetIgnored  = "-"
+	targetSecret   = "secret"
+	// The first and the last name are joined into one name. In a list of components that is the
+	// holder's name. In other tables it is the name of the row.
+	targetFirstName = "first_name"
+	targetLastName  = "last_name"
 )
 
-// The roles of extra fields from which another value is worked out.
+// A role marks a column that is stored as an extra field, but that also helps to work out another
+// value. For example, a warranty's start and length give its end.
 const (
-	asWarrantyStart  = "warranty_start"
-	asWarrantyLength = "warranty_length"
-	asRenewalDate    = "renewal_date"
-	asRenewalFlag    = "renewal_flag"
-	asSeatHolder     = "seat_holder"
+	roleWarrantyStart  = "warranty_start"
+	roleWarrantyLength = "warranty_length"
+	roleRenewalDate    = "renewal_date"
+	roleRenewalFlag    = "renewal_flag"
+	roleSeatHolder     = "seat_holder"
 )
 
-// roleType returns the type as which the cells of a role are read, or "" for a target that is no
-// role.
+// roleType returns the type of the values in a column with the given role. It returns "" if target
+// is not a role.
 func roleType(target string) book.Type {
 	switch target {
-	case asWarrantyStart, asRenewalDate:
+	case roleWarrantyStart, roleRenewalDate:
 		return book.Date
-	case asWarrantyLength:
+	case roleWarrantyLength:
 		return book.Period
-	case asRenewalFlag, asSeatHolder:
+	case roleRenewalFlag, roleSeatHolder:
 		return book.Text
 	}
 	return ""
 }
 
-// meaning is what a heading stands for.
-type meaning struct {
-	// field is a field's key, another target or a role.
-	field string
-	// rank decides between two columns for one field: the lower wins.
+// headingMeaning says how to read a column with a known heading.
+type headingMeaning struct {
+	// target is a field's key, a target constant or a role.
+	target string
+	// rank decides between two columns with the same target. The lower rank wins.
 	rank int
-	// doubtful says that the heading counts only if the column's cells can be read as the field.
-	doubtful bool
+	// isTentative is true if the meaning applies only when the column's cells can be read as the
+	// target field.
+	isTentative bool
 }
 
-// vocabulary has the meanings of a table's headings.
+// vocabulary holds the headings that are known for one table.
 type vocabulary struct {
 	table book.Table
-	// known maps the bare form of a heading to its meaning.
-	known map[string]meaning
+	// meanings maps a heading, in the form of normaliseText, to its meaning.
+	meanings map[string]headingMeaning
 }
 
-// vocabularyOf builds the vocabulary of a table. A heading keeps the first meaning that it is
-// given.
-func vocabularyOf(table book.Table) vocabulary {
-	v := vocabulary{table, map[string]meaning{}}
-	add := func(field, heading string, rank int) {
-		if _, taken := v.known[bareForm(heading)]; !taken {
-			v.known[bareForm(heading)] = meaning{field, rank, strings.HasSuffix(heading, "?")}
+// newVocabulary builds the vocabulary of a table. If a heading is listed more than once, its first
+// meaning wins.
+func newVocabulary(table book.Table) vocabulary {
+	v := vocabulary{table, map[string]headingMeaning{}}
+	add := func(target, heading string, rank int) {
+		if _, taken := v.meanings[normaliseText(heading)]; !taken {
+			v.meanings[normaliseText(heading)] = headingMeaning{target, rank, strings.HasSuffix(heading, "?")}
 		}
 	}
+
 	for _, f := range table.Fields {
 		if !f.Internal && f.Key != "owner" { // most spreadsheets mean a person by "Owner"
 			add(f.Key, f.Key, 0)
 		}
 	}
-	for field, headings := range parseWordLists(tableHeadings(table.Name) + commonHeadings) {
-		if _, known := table.Field(field); known || roleType(field) != "" || slices.Contains([]string{asID, asCustomer, asCurrency, asFirstName, asLastName}, field) {
+
+	for target, headings := range parseWordLists(tableHeadings(table.Name) + commonHeadings) {
+		if _, known := table.Field(target); known || roleType(target) != "" || slices.Contains([]string{targetID, targetCustomer, targetCurrency, targetFirstName, targetLastName}, target) {
 			for i, heading := range headings {
-				add(field, heading, i+1)
+				add(target, heading, i+1)
 			}
 		}
 	}
+
 	return v
 }
 
-// lookup returns the meaning of a heading. It also knows a heading with a unit or a remark, such as
-// "Price in EUR" or "Serial (BIOS)", which gets a worse rank.
-func (v vocabulary) lookup(heading string) (meaning, bool) {
-	// GLPI puts the name of a form's section before some headings.
+// lookUpHeading returns the meaning of a heading, and whether the heading is known. It also
+// recognises a heading with a unit or a remark, such as "Price in EUR" or "Serial (BIOS)", but
+// gives that a worse rank.
+func (v vocabulary) lookUpHeading(heading string) (headingMeaning, bool) {
+	// The asset manager GLPI prefixes some headings with the name of a section of its form.
 	glpiSections := []string{"financialandadministrativeinformation", "financialandadministrativeinformations", "finanzundverwaltungsinformationen"}
-	if section, rest, found := strings.Cut(heading, " - "); found && slices.Contains(glpiSections, bareForm(section)) {
+	if section, rest, found := strings.Cut(heading, " - "); found && slices.Contains(glpiSections, normaliseText(section)) {
 		heading = rest
 	}
-	if m, ok := v.known[bareForm(heading)]; ok || len(heading) > maxKey {
+	if m, ok := v.meanings[normaliseText(heading)]; ok || len(heading) > maxKeyBytes {
 		return m, ok
 	}
+
 	if v.table.Name == book.Contracts && due.IsRenewalDate(heading) {
-		return meaning{field: asRenewalDate, rank: 100}, true
+		return headingMeaning{target: roleRenewalDate, rank: 100}, true
 	}
-	paidFor := rateOf(heading)
+
+	// Recognise a heading that describes a cost, such as "Monthly fee".
+	paidFor := parseRate(heading)
 	currency, heading := value.CurrencyIn(heading) // this also drops brackets, if it finds a currency
-	namesCost := paidFor.namesCost || currency != "" && (paidFor.months != 0 || paidFor.total)
+	namesCost := paidFor.hasCostWord || currency != "" && (paidFor.months != 0 || paidFor.isTotal)
 	if _, hasCost := v.table.Field("cost"); hasCost && namesCost {
 		// A contract's total is the cost of its whole term, which no field holds.
-		ofTerm := paidFor.total && paidFor.months == 0 && hasAny(rateWords(heading), "contract vertrags")
-		if paidFor.unknown || paidFor.unusable || ofTerm {
-			return meaning{}, false
+		isTermTotal := paidFor.isTotal && paidFor.months == 0 && hasAnyWord(splitRateWords(heading), "contract vertrags")
+		if paidFor.hasUnknownWord || paidFor.isUnusable || isTermTotal {
+			return headingMeaning{}, false
 		}
-		return meaning{field: "cost", rank: 100}, true
+		return headingMeaning{target: "cost", rank: 100}, true
 	}
+
+	// Try the heading without its remark in brackets.
 	if i := strings.IndexAny(heading, "(["); i > 0 {
 		heading = heading[:i]
 	}
-	m, ok := v.known[bareForm(heading)]
+	m, ok := v.meanings[normaliseText(heading)]
 	if !ok {
-		// Try the heading without its units, which only amounts and lengths of time have.
-		m, ok = v.known[strings.Join(slices.DeleteFunc(splitWords(heading), isUnit), "")]
-		takesUnit := value.OneOf(m.field, "cost notice term_months renews_months "+asWarrantyLength) || m.field == "warranty_ends" && m.doubtful
+		// Try the heading without its units. Only amounts and lengths of time can have a unit.
+		m, ok = v.meanings[strings.Join(slices.DeleteFunc(splitWords(heading), isUnit), "")]
+		takesUnit := value.OneOf(m.target, "cost notice term_months renews_months "+roleWarrantyLength) || m.target == "warranty_ends" && m.isTentative
 		ok = ok && takesUnit
 	}
-	hasUnclearRate := m.field == "cost" && (paidFor.unknown || paidFor.unusable)
+
+	hasUnclearRate := m.target == "cost" && (paidFor.hasUnknownWord || paidFor.isUnusable)
 	if !ok || hasUnclearRate {
-		return meaning{}, false
+		return headingMeaning{}, false
 	}
 	m.rank += 100
 	return m, true
 }
 
-// isUnit reports whether a word of a heading is a unit of time, or qualifies an amount as "net"
-// does.
+// isUnit reports whether a word of a heading is a unit of time, or a word such as "net" that
+// qualifies an amount.
 func isUnit(word string) bool {
-	return len(word) > 1 && isTimeUnit(word) || monthsOf(word, "") != 0 ||
+	return len(word) > 1 && isTimeUnit(word) || monthsInPeriod(word, "") != 0 ||
 		slices.Contains([]string{"in", "per", "pro", "je", "net", "gross", "netto", "brutto", "excl", "incl", "vat", "total"}, word)
 }
 
@@ -151,7 +164,7 @@ func parseWordLists(text string) iter.Seq2[string, []string] {
 }
 
 // splitWords returns the runs of letters and digits in text, in lower case and with umlauts spelled
-// out. It spells "license" as "licence".
+// out. It also changes "license" to "licence".
 func splitWords(text string) []string {
 	text = strings.ToLower(text)
 	for _, pair := range [...][2]string{{"ä", "ae"}, {"ö", "oe"}, {"ü", "ue"}, {"ß", "ss"}, {"license", "licence"}} {
@@ -160,12 +173,12 @@ func splitWords(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 }
 
-// bareForm returns text without letter case, spacing and punctuation. Headings and choices are
-// compared in this form.
-func bareForm(text string) string { return strings.Join(splitWords(text), "") }
+// normaliseText returns text in lower case and without spaces and punctuation. Headings and the
+// values of choice fields are compared in this form.
+func normaliseText(text string) string { return strings.Join(splitWords(text), "") }
 
-// hasAny reports whether any of words is in a list that is separated by white space.
-func hasAny(words []string, list string) bool {
+// hasAnyWord reports whether any of words occurs in list, which is separated by white space.
+func hasAnyWord(words []string, list string) bool {
 	for word := range strings.FieldsSeq(list) {
 		if slices.Contains(words, word) {
 			return true
@@ -174,47 +187,53 @@ func hasAny(words []string, list string) bool {
 	return false
 }
 
-// secrecy reports whether a heading announces passwords or keys, and whether it can mean nothing
-// else.
-func secrecy(table, heading string) (secret, certain bool) {
+// detectSecret reports whether a heading suggests a column of passwords or keys. isCertain is true
+// if the heading can mean nothing else.
+func detectSecret(table, heading string) (isSecret, isCertain bool) {
 	words := splitWords(heading)
-	whole := strings.Join(words, "")
-	if hasAny(words, "changed expires expiry expiration last date age required enabled policy status escrowed type geaendert ablauf") {
+	normalised := strings.Join(words, "")
+
+	// A heading such as "Password last changed" describes a secret, but its column holds none.
+	if hasAnyWord(words, "changed expires expiry expiration last date age required enabled policy status escrowed type geaendert ablauf") {
 		return false, false
 	}
+
 	for part := range strings.FieldsSeq(`password passwort passwoert kennwort kennwoert passphrase passcode licencekey productkey serialkey
 		activationkey activationcode licencecode recoverykey recoverycode bitlockerkey apikey privatekey secretkey accesskey presharedkey
 		softwarekey windowskey officekey cdkey registrationkey installationkey encryptionkey unlockcode bypasscode
 		wifikey wlankey wpakey wpa2key wepkey networkkey wlanschluessel netzwerkschluessel snmpcommunity communitystring
 		lizenzschluessel lizenzkey lizenzcode produktschluessel produktkey aktivierungsschluessel aktivierungscode wiederherstellungsschluessel`) {
-		if strings.Contains(whole, part) {
+		if strings.Contains(normalised, part) {
 			return true, true
 		}
 	}
-	if table == book.Contracts && (hasAny(words, "key keys schluessel serial serials serialnumber seriennummer seriennr") || whole == "sn") {
+
+	if table == book.Contracts && (hasAnyWord(words, "key keys schluessel serial serials serialnumber seriennummer seriennr") || normalised == "sn") {
 		return true, true // Snipe-IT calls a licence's key its serial number
 	}
-	return hasAny(words, "pwd pw passwd secret pin puk psk otp totp token credentials zugangsdaten") || whole == "key" || whole == "pass", false
+	return hasAnyWord(words, "pwd pw passwd secret pin puk psk otp totp token credentials zugangsdaten") || normalised == "key" || normalised == "pass", false
 }
 
-// isLicenceKey reports whether a secret column of contracts holds licence keys, and not passwords
-// or PINs. Only keys are too long to be guessed from their fingerprint.
+// isLicenceKey reports whether the heading of a secret column in a list of contracts means licence
+// keys rather than passwords or PINs. Only licence keys get a fingerprint, because only they are
+// too long to be guessed from it.
 func isLicenceKey(heading string) bool {
-	whole := bareForm(heading)
-	if value.OneOf(whole, "key keys schluessel sn") || strings.Contains(whole, "seri") && !strings.Contains(whole, "pass") {
+	normalised := normaliseText(heading)
+	if value.OneOf(normalised, "key keys schluessel sn") || strings.Contains(normalised, "seri") && !strings.Contains(normalised, "pass") {
 		return true
 	}
+
 	for _, suffix := range []string{"key", "keys", "code", "schluessel"} {
-		if kind, found := strings.CutSuffix(whole, suffix); found && value.OneOf(kind, "licence lizenz product produkt activation aktivierungs software windows office cd registration installation") {
+		if kind, found := strings.CutSuffix(normalised, suffix); found && value.OneOf(kind, "licence lizenz product produkt activation aktivierungs software windows office cd registration installation") {
 			return true
 		}
 	}
 	return false
 }
 
-// commonHeadings lists the headings that mean a field in every table. They count after those of
-// tableHeadings. Among a field's headings an earlier one has the better rank, and a question mark
-// makes a heading doubtful.
+// commonHeadings lists the headings that are known in every table. Each line names a target and
+// then its headings, from the best rank to the worst. A question mark makes a heading tentative
+// (see headingMeaning). The lists of tableHeadings take precedence.
 const commonHeadings = `
 id: id, row id, warren id
 customer: customer, client, kunde, mandant, tenant, entity, company, firma, customer name, client name, company name, organisation, organization, unternehmen, einheit, entität
@@ -237,7 +256,7 @@ due: due date, fällig, fällig am, fälligkeit, deadline, frist, return by, exp
 about: betrifft
 `
 
-// tableHeadings returns the headings that mean a field only in this table, in the form of
+// tableHeadings returns the headings that are specific to one table, in the format of
 // commonHeadings.
 func tableHeadings(table string) string {
 	switch table {
@@ -310,10 +329,10 @@ reason: grund, begründung
 	return ""
 }
 
-// choiceWords returns what other programs call the choices of a field, in English and German, in
-// the form that parseWordLists reads.
-func choiceWords(table, key string) string {
-	switch table + " " + key {
+// choiceSynonyms returns the English and German words that other programs use for the choices of a
+// field, in the format that parseWordLists reads.
+func choiceSynonyms(table, fieldKey string) string {
+	switch table + " " + fieldKey {
 	case "components state":
 		return `
 in use: deployed, active, assigned, checked out, in service, in production, production, used, installed, online, offline, ready to deploy deployed, in benutzung, in betrieb, in verwendung, im einsatz, in gebrauch, aktiv, ausgegeben, herausgegeben, produktiv
@@ -355,16 +374,18 @@ yearly: annual, annually, year, per year, per annum, p.a., 12 months, 1 year, j�
 	return ""
 }
 
-// choicesOf returns a map from the bare form of each word for a field's choices to the choice.
-func choicesOf(table string, f book.Field) map[string]string {
+// choicesBySynonym returns a map from each normalised word for one of a field's choices to that
+// choice.
+func choicesBySynonym(table string, f book.Field) map[string]string {
 	choices := map[string]string{}
-	for choice, synonyms := range parseWordLists(choiceWords(table, f.Key)) {
+	for choice, synonyms := range parseWordLists(choiceSynonyms(table, f.Key)) {
 		for _, word := range synonyms {
-			choices[bareForm(word)] = choice
+			choices[normaliseText(word)] = choice
 		}
 	}
+
 	for _, choice := range f.Choices {
-		choices[bareForm(choice)] = choice
+		choices[normaliseText(choice)] = choice
 	}
 	return choices
 }
@@ -374,13 +395,13 @@ func isTimeUnit(word string) bool {
 	return err == nil
 }
 
-// timeUnit returns the unit of time that a heading names, or "". A single letter counts only as the
-// last of several words.
-func timeUnit(heading string) string {
+// findTimeUnit returns the unit of time that a heading names, or "". An abbreviation of one letter
+// counts only as the last of several words.
+func findTimeUnit(heading string) string {
 	words := splitWords(heading)
 	for i, word := range words {
-		for _, compound := range []string{"garantie", "laufzeit"} {
-			word = strings.TrimPrefix(word, compound)
+		for _, germanPrefix := range []string{"garantie", "laufzeit"} {
+			word = strings.TrimPrefix(word, germanPrefix)
 		}
 		isUnambiguous := len(word) > 1 || i > 0 && i == len(words)-1
 		if isTimeUnit(word) && isUnambiguous {

@@ -13,17 +13,19 @@ import (
 	"warren/feature/register/value"
 )
 
-// linkIndex has the rows that links may lead to. The field of each matchKey is "id" for a foreign
-// ID, "key" for one of keyFields, or "name".
+// linkIndex finds the rows that a link may refer to. The field of each matchKey says how the row is
+// named: "id" for an ID from another mesh, "key" for an identifier such as a serial number, or
+// "name".
 type linkIndex map[matchKey][]*book.Row
 
-// linksToFile reports whether a field may link to a row that the same import writes.
-func (p *planner) linksToFile(f book.Field) bool {
+// mayLinkWithinFile reports whether f is a link field that may refer to a row that the same import
+// writes.
+func (p *planner) mayLinkWithinFile(f book.Field) bool {
 	return f.IsLink() && (f.To == "" || f.To == p.table.Name)
 }
 
-// rowsAfterImport returns the rows of a table, or of all tables, together with the rows that the
-// import adds.
+// rowsAfterImport yields the stored rows of a table and the rows that the import adds to it. The
+// table "" stands for all tables.
 func (p *planner) rowsAfterImport(table string) iter.Seq[*book.Row] {
 	return func(yield func(*book.Row) bool) {
 		for r := range p.book.Rows(table) {
@@ -31,12 +33,14 @@ func (p *planner) rowsAfterImport(table string) iter.Seq[*book.Row] {
 				return
 			}
 		}
+
 		for _, g := range p.groups {
 			isAdded := g.isNew() && !g.heldBack
 			if isAdded && (table == "" || table == p.table.Name) && !yield(g.row) {
 				return
 			}
 		}
+
 		for _, r := range p.addedVendors {
 			if table == "" && !yield(r) {
 				return
@@ -45,57 +49,66 @@ func (p *planner) rowsAfterImport(table string) iter.Seq[*book.Row] {
 	}
 }
 
-// linkIndexOf returns the index of a table, or of all tables for "". It builds the index on first
-// use, from the rows as they are matched by then.
+// linkIndexOf returns the link index of a table, or of all tables if table is "". The index is
+// built on first use and then cached, so it reflects only the lines that were matched before that
+// use.
 func (p *planner) linkIndexOf(table string) linkIndex {
-	if index := p.indexes[table]; index != nil {
+	if index := p.linkIndexes[table]; index != nil {
 		return index
 	}
+
 	index := linkIndex{}
-	add := func(r *book.Row, by, text string) {
-		k := matchKey{r.Customer, by, book.Fold(text)}
-		justAdded := len(index[k]) > 0 && index[k][len(index[k])-1] == r
-		if k.word != "" && !justAdded {
+	add := func(r *book.Row, namedBy, text string) {
+		k := matchKey{r.Customer, namedBy, book.Fold(text)}
+		isDuplicate := len(index[k]) > 0 && index[k][len(index[k])-1] == r
+		if k.value != "" && !isDuplicate {
 			index[k] = append(index[k], r)
 		}
 	}
+
 	for r := range p.rowsAfterImport(table) {
-		for _, field := range keyFields(r.Table) {
-			add(r, "key", p.valueOf(r, field))
+		for _, field := range identifierFields(r.Table) {
+			add(r, "key", p.valueAfterImport(r, field))
 		}
-		add(r, "name", p.valueOf(r, "name"))
+		add(r, "name", p.valueAfterImport(r, "name"))
 		add(r, "name", r.Facts.GetName())
-		if g := p.groupOf[r]; g != nil {
+		if g := p.groupByRow[r]; g != nil {
 			for _, l := range g.lines {
 				add(r, "id", l.foreignID)
 			}
 		}
 	}
-	p.indexes[table] = index
+
+	p.linkIndexes[table] = index
 	return index
 }
 
-// findTargets returns the rows that a word names as the target of the link field f, in a row of a
-// customer. It searches as book.FindLink does, but includes the rows that the import adds.
-func (p *planner) findTargets(customer string, f book.Field, word string) []*book.Row {
-	if id, ok := book.ParseID(word); ok {
+// findLinkedRows returns the rows that text may refer to, as a value of the link field f in a row
+// of the given customer. It searches like book.FindLink, but includes the rows that the import
+// adds.
+func (p *planner) findLinkedRows(customer string, f book.Field, text string) []*book.Row {
+	if id, ok := book.ParseID(text); ok {
 		if r := p.book.Row(id); r != nil && book.MayLink(customer, r) && (f.To == "" || f.To == r.Table) {
 			return []*book.Row{r}
 		}
 	}
+
 	index := p.linkIndexOf(f.To)
-	spellings := []string{book.Fold(word), book.Fold(emailAddress(word))}
-	if last, first, found := strings.Cut(word, ","); found && f.To == book.People {
+	spellings := []string{book.Fold(text), book.Fold(extractEmailAddress(text))}
+	// Also try "Last, First" as "First Last".
+	if last, first, found := strings.Cut(text, ","); found && f.To == book.People {
 		spellings = append(spellings, book.Fold(first+last))
 	}
-	owners := []string{customer, ""}
-	if f.To == book.Vendors { // a customer gets its own vendors, which its technicians can read
-		owners = owners[:1]
+	// Search the customer's own rows first, and then the provider's, whose customer code is "".
+	customers := []string{customer, ""}
+	if f.To == book.Vendors { // Each customer gets vendors of its own, so that its technicians can read them.
+		customers = customers[:1]
 	}
-	for _, owner := range owners {
+
+	for _, candidateCustomer := range customers {
 		for _, spelling := range spellings {
-			for _, by := range []string{"id", "key", "name"} {
-				if rows := index[matchKey{owner, by, spelling}]; len(rows) > 0 {
+			for _, namedBy := range []string{"id", "key", "name"} {
+				if rows := index[matchKey{candidateCustomer, namedBy, spelling}]; len(rows) > 0 {
 					return rows
 				}
 			}
@@ -104,15 +117,18 @@ func (p *planner) findTargets(customer string, f book.Field, word string) []*boo
 	return nil
 }
 
-// resolveLinks returns the stored form of a cell with links, or the code and the error of its
-// problem. from is the row that gets the links, and may be nil. Where several rows have a name, the
-// one that from links to already is meant.
-func (p *planner) resolveLinks(customer string, from *book.Row, f book.Field, text string) (stored, code string, _ error) {
-	if from != nil && text == p.book.Shown(from, f.Key) {
-		return from.Get(f.Key), "", nil
+// resolveLinks converts the text of a link cell to its stored form, a list of row IDs. On failure
+// it returns an error, with a code for the preview's problem. source is the row that will hold the
+// links, and may be nil. If several rows have the same name, a row that source already links to is
+// preferred.
+func (p *planner) resolveLinks(customer string, source *book.Row, f book.Field, text string) (stored, code string, _ error) {
+	if source != nil && text == p.book.Shown(source, f.Key) {
+		return source.Get(f.Key), "", nil
 	}
+
+	// Split the text into links, unless the whole text names a row.
 	links := sheet.SplitLinks(text)
-	if len(p.findTargets(customer, f, text)) > 0 || f.Type == book.Link && len(links) != 1 {
+	if len(p.findLinkedRows(customer, f, text)) > 0 || f.Type == book.Link && len(links) != 1 {
 		links = []sheet.Link{{Name: text}}
 	} else if f.Type == book.Links && len(links) == 1 && links[0].ID == "" {
 		links = nil
@@ -120,30 +136,34 @@ func (p *planner) resolveLinks(customer string, from *book.Row, f book.Field, te
 			links = append(links, sheet.SplitLinks(name)...)
 		}
 	}
+
 	var ids, linkedBefore []book.ID
-	if from != nil {
-		for _, r := range p.book.Linked(from, f.Key) {
+	if source != nil {
+		for _, r := range p.book.Linked(source, f.Key) {
 			linkedBefore = append(linkedBefore, r.ID)
 		}
 	}
+
 	for _, link := range links {
 		name := link.Name
-		rows := p.findTargets(customer, f, link.ID)
+		rows := p.findLinkedRows(customer, f, link.ID)
 		if len(rows) == 0 {
-			rows = p.findTargets(customer, f, name)
+			rows = p.findLinkedRows(customer, f, name)
 		}
 		if len(rows) > 1 && len(linkedBefore) > 0 {
-			if linked := slices.DeleteFunc(slices.Clone(rows), func(r *book.Row) bool { return !slices.Contains(linkedBefore, r.ID) }); len(linked) > 0 {
-				rows = linked
+			if alreadyLinked := slices.DeleteFunc(slices.Clone(rows), func(r *book.Row) bool { return !slices.Contains(linkedBefore, r.ID) }); len(alreadyLinked) > 0 {
+				rows = alreadyLinked
 			}
 		}
+
 		switch id, isID := book.ParseID(name); {
-		case len(rows) == 0 && isID && from != nil && slices.Contains(from.IDs(f.Key), id): // a link to a removed or hidden row, which keepLinks keeps
+		case len(rows) == 0 && isID && source != nil && slices.Contains(source.IDs(f.Key), id):
+			// The link refers to a removed or hidden row. keepHiddenLinks preserves it.
 		case len(rows) == 0:
 			return "", "unknown", fmt.Errorf("there is no %.100q among the %s", name, cmp.Or(f.To, "rows of the register"))
 		case len(rows) > 1:
 			return "", "ambiguous", fmt.Errorf("%.100q names %d rows", name, len(rows))
-		case rows[0] == from:
+		case rows[0] == source:
 			return "", "itself", errors.New("a row cannot link to itself")
 		default:
 			ids = append(ids, rows[0].ID)
@@ -152,24 +172,25 @@ func (p *planner) resolveLinks(customer string, from *book.Row, f book.Field, te
 	return book.JoinIDs(ids...), "", nil
 }
 
-// splitNames splits a list as people write one: by lines, by spaces if it has only IDs, or else by
-// commas.
+// splitNames splits a list that a person has typed. It splits at line breaks if there are any, at
+// spaces if the list has only IDs, and otherwise at commas.
 func splitNames(text string) []string {
 	switch {
 	case strings.Contains(text, "\n"):
 		return strings.Split(text, "\n")
-	case len(idsIn(text)) == len(strings.Fields(text)):
+	case len(parseIDs(text)) == len(strings.Fields(text)):
 		return strings.Fields(text)
 	}
 	return strings.Split(text, ",")
 }
 
-// readLink reads a cell with links to another table. A vendor that does not exist is put into
-// p.missingVendors, and is added only if an imported row links to it.
+// readLink reads a cell that links to another table. For an unknown vendor it prepares a new row in
+// p.missingVendors. That vendor is added only if an imported row links to it.
 func (p *planner) readLink(l *line, c *column, text string) {
-	stored, code, err := p.resolveLinks(l.customer, l.row, c.field, text)
+	stored, code, err := p.resolveLinks(l.customer, l.rowByID, c.field, text)
+
 	_, isID := book.ParseID(text)
-	isNewVendor := code == "unknown" && c.field.To == book.Vendors && !isID && len(text) <= 2*maxText
+	isNewVendor := code == "unknown" && c.field.To == book.Vendors && !isID && len(text) <= 2*maxPreviewChars
 	if isNewVendor {
 		if links := sheet.SplitLinks(text); len(links) == 1 {
 			text = cmp.Or(links[0].Name, text)
@@ -181,51 +202,60 @@ func (p *planner) readLink(l *line, c *column, text string) {
 		err = nil
 		p.missingVendors[r.ID] = r
 	}
+
 	if err != nil {
 		l.addProblem(c, code, err)
 	} else if stored != "" {
-		l.values[c.key] = stored
+		l.values[c.fieldKey] = stored
 	}
 }
 
-// readHolder sets a line's holder. It tries each column that names the holder, and last fullName,
-// which is joined from the first and the last name. After an unknown e-mail address, a name does
-// not lead to a person who has another address. If nobody is found, the first failure becomes a
-// problem of the line.
+// readHolder sets a line's holder to a person in the register. It tries each of the holder's
+// columns in turn, and then fullName, which is joined from the columns for first and last name. If
+// nobody is found, the first failure becomes a problem of the line.
 func (p *planner) readHolder(l *line, fullName string) {
 	f, _ := p.table.Field("holder")
+	// firstFailure is a scratch line that only collects the first problem.
 	var firstFailure line
-	hadAddress := false
-	trySet := func(c *column, text string) bool {
+	sawUnknownAddress := false
+	trySetHolder := func(c *column, text string) bool {
 		text = book.Clean(text)
 		if isPlaceholder(text) {
 			return false
 		}
-		stored, code, err := p.resolveLinks(l.customer, l.row, f, text)
-		// A name that is not in the register still names a holder, but an unknown "owner" may be the firm.
-		if err == nil || !meansNobody(text) && bareForm(c.heading) != "owner" {
+
+		stored, code, err := p.resolveLinks(l.customer, l.rowByID, f, text)
+		// A name that is not in the register still means that somebody holds the component. The
+		// exception is a column "Owner", where the name may be the firm's.
+		if err == nil || !meansNobody(text) && normaliseText(c.heading) != "owner" {
 			l.hasHolder = true
 		}
+
+		// Once an e-mail address of the line has proved unknown, a name must not match a person who
+		// has a different address.
 		id, _ := book.ParseID(stored)
 		isAddress := strings.Contains(text, "@")
-		if person := p.book.Row(id); person != nil && (isAddress || !hadAddress || person.Get("email") == "") {
+		if person := p.book.Row(id); person != nil && (isAddress || !sawUnknownAddress || person.Get("email") == "") {
 			l.values["holder"] = stored
 			return true
 		}
-		hadAddress = hadAddress || isAddress
+
+		sawUnknownAddress = sawUnknownAddress || isAddress
 		if err != nil && firstFailure.problems == nil {
 			firstFailure.Line = l.Line
 			firstFailure.addProblem(c, code, err)
 		}
 		return false
 	}
+
 	for _, c := range p.holderColumns {
-		if done := trySet(c, l.Cell(c.index).Text); done {
+		if found := trySetHolder(c, l.Cell(c.index).Text); found {
 			return
 		}
 	}
-	nameColumn := cmp.Or(p.columnFor[asLastName], p.columnFor[asFirstName])
-	if done := trySet(nameColumn, fullName); done {
+
+	nameColumn := cmp.Or(p.columnByTarget[targetLastName], p.columnByTarget[targetFirstName])
+	if found := trySetHolder(nameColumn, fullName); found {
 		return
 	}
 	l.problems = append(l.problems, firstFailure.problems...)
@@ -234,17 +264,18 @@ func (p *planner) readHolder(l *line, fullName string) {
 // meansNobody reports whether a holder's cell has only words such as "Spare" or "IT storage" in
 // place of a person.
 func meansNobody(text string) bool {
-	const nobody = "no not false assigned in it stock spare pool storage store storeroom room warehouse available free vacant dept department team " +
+	const nobodyWords = "no not false assigned in it stock spare pool storage store storeroom room warehouse available free vacant dept department team " +
 		"nein nicht niemand falsch zugewiesen im auf edv frei lager reserve abteilung"
-	return !slices.ContainsFunc(splitWords(text), func(word string) bool { return !value.OneOf(word, nobody) && !isDigits(word) })
+	return !slices.ContainsFunc(splitWords(text), func(word string) bool { return !value.OneOf(word, nobodyWords) && !isDigits(word) })
 }
 
-// resolveLinksToFile resolves those links of a group that may lead to other lines of the file.
-func (p *planner) resolveLinksToFile(g *group) {
+// resolveLinksWithinFile resolves the links that readCells has left as text because they may refer
+// to other lines of the file.
+func (p *planner) resolveLinksWithinFile(g *group) {
 	for _, c := range p.columns {
-		if text := g.values[c.key]; text != "" && p.linksToFile(c.field) {
+		if text := g.values[c.fieldKey]; text != "" && p.mayLinkWithinFile(c.field) {
 			stored, code, err := p.resolveLinks(g.customer(), g.row, c.field, text)
-			g.values[c.key] = stored
+			g.values[c.fieldKey] = stored
 			if err != nil {
 				first := slices.IndexFunc(g.lines, func(l *line) bool { return l.Cell(c.index).Text != "" })
 				g.lines[max(0, first)].addProblem(c, code, err)
@@ -253,28 +284,29 @@ func (p *planner) resolveLinksToFile(g *group) {
 	}
 }
 
-// keepLinks returns the links that the field f of a row is to have, given the links from the file
-// in their stored form. It keeps the row's links to removed or hidden rows, since the file cannot
-// name them.
-func (p *planner) keepLinks(r *book.Row, f book.Field, stored string) string {
-	var visible, invisible []book.ID
+// keepHiddenLinks returns the new value of the link field f in row r. imported holds the links from
+// the file, in stored form. The result also keeps the row's links to removed or hidden rows,
+// because the file cannot name those rows.
+func (p *planner) keepHiddenLinks(r *book.Row, f book.Field, imported string) string {
+	var visible, hidden []book.ID
 	for _, id := range r.IDs(f.Key) {
-		if to := p.book.Row(id); to != nil && book.MayLink(r.Customer, to) {
-			visible = append(visible, to.ID)
+		if linked := p.book.Row(id); linked != nil && book.MayLink(r.Customer, linked) {
+			visible = append(visible, linked.ID)
 		} else {
-			invisible = append(invisible, id)
+			hidden = append(hidden, id)
 		}
 	}
+
 	switch {
-	case stored == r.Get(f.Key) || stored == book.JoinIDs(visible...):
+	case imported == r.Get(f.Key) || imported == book.JoinIDs(visible...):
 		return r.Get(f.Key)
-	case f.Type == book.Link || len(invisible) == 0:
-		return stored
+	case f.Type == book.Link || len(hidden) == 0:
+		return imported
 	}
-	return book.JoinIDs(append(invisible, idsIn(stored)...)...)
+	return book.JoinIDs(append(hidden, parseIDs(imported)...)...)
 }
 
-func idsIn(text string) (ids []book.ID) {
+func parseIDs(text string) (ids []book.ID) {
 	for word := range strings.FieldsSeq(text) {
 		if id, ok := book.ParseID(word); ok {
 			ids = append(ids, id)

@@ -10,12 +10,13 @@ import (
 	"warren/feature/register/book"
 )
 
-// matchKey identifies a row within its customer, by the folded value word of a field.
-type matchKey struct{ customer, field, word string }
+// matchKey is a map key for finding a customer's rows by the value of one field. The value is
+// folded (see book.Fold).
+type matchKey struct{ customer, field, value string }
 
-// keyFields returns the fields that identify a table's rows, the strongest first. Their values are
-// what this package calls the keys of a line or row.
-func keyFields(table string) []string {
+// identifierFields returns the fields whose values identify a row of the table, the most reliable
+// first. This package calls their values identifiers, as distinct from the row's ID.
+func identifierFields(table string) []string {
 	switch table {
 	case book.Components:
 		return []string{"tag", "serial"}
@@ -25,22 +26,23 @@ func keyFields(table string) []string {
 	return nil
 }
 
-// keyWord returns the form in which a field's value is matched. It returns "" for a value that
-// matches nothing.
-func keyWord(field, text string) string {
+// foldValue returns the form in which a field's value is compared. It returns "" for a value that
+// must match nothing, such as a placeholder for a serial number.
+func foldValue(field, text string) string {
 	if field == "serial" && text != "" {
 		return book.SerialKey(text)
 	}
 	return book.Fold(text)
 }
 
-// group is the lines that are about one row.
+// group is a set of lines that describe the same row.
 type group struct {
 	lines []*line
-	// row is the stored row that the lines are about, or a new row. It is nil until assign is
+	// row is the stored row that the lines describe, or a new row. It is nil until assignRow is
 	// called.
 	row *book.Row
-	// values are the values of all the lines together, and fields are all that the row is to have.
+	// values holds the merged values of all the lines. fields holds all the fields that the row
+	// will have after the import.
 	values   map[string]string
 	fields   book.Fields
 	heldBack bool
@@ -50,167 +52,182 @@ func (g *group) customer() string { return g.lines[0].customer }
 
 func (g *group) isNew() bool { return g.row.Revision == 0 && !g.row.Automatic }
 
-// partition is a union-find structure.
-type partition []int
+// unionFind keeps disjoint sets of nodes. A node is an index, and the element at that index is the
+// node's parent. The root of a set is its own parent.
+type unionFind []int
 
-func (p *partition) add() int {
-	*p = append(*p, len(*p))
-	return len(*p) - 1
+func (u *unionFind) addNode() int {
+	*u = append(*u, len(*u))
+	return len(*u) - 1
 }
 
-func (p partition) root(i int) int {
-	for ; p[i] != i; i = p[i] {
-		p[i] = p[p[i]]
+func (u unionFind) findRoot(i int) int {
+	for ; u[i] != i; i = u[i] {
+		u[i] = u[u[i]]
 	}
 	return i
 }
 
-func (p partition) join(a, b int) { p[p.root(b)] = p.root(a) }
+func (u unionFind) joinSets(a, b int) { u[u.findRoot(b)] = u.findRoot(a) }
 
-// keyIndex has the stored rows by their keys. typed has the rows that somebody has entered or
-// imported.
-type keyIndex struct {
-	typed map[matchKey][]*book.Row
-	// automatic rows match only where no typed row does, because a typed row that gets a device's
-	// serial number takes the place of the device's automatic row.
+// identifierIndex finds stored rows by their identifiers.
+type identifierIndex struct {
+	// manual holds the rows that somebody has entered or imported.
+	manual map[matchKey][]*book.Row
+	// automatic holds the rows that warren derives from devices. They match only if no manual row
+	// does, because a manual row with a device's serial number replaces the device's automatic row.
 	automatic map[matchKey][]*book.Row
 }
 
-func (p *planner) indexKeys() keyIndex {
-	index := keyIndex{typed: map[matchKey][]*book.Row{}, automatic: map[matchKey][]*book.Row{}}
-	fields := keyFields(p.table.Name)
+func (p *planner) indexByIdentifier() identifierIndex {
+	index := identifierIndex{manual: map[matchKey][]*book.Row{}, automatic: map[matchKey][]*book.Row{}}
+	fields := identifierFields(p.table.Name)
 	for r := range p.book.Rows(p.table.Name) {
 		for _, field := range fields {
-			k := matchKey{r.Customer, field, storedKey(r, field)}
+			k := matchKey{r.Customer, field, storedIdentifier(r, field)}
 			switch {
-			case k.word == "":
+			case k.value == "":
 			case r.Automatic:
 				index.automatic[k] = append(index.automatic[k], r)
 			default:
-				index.typed[k] = append(index.typed[k], r)
+				index.manual[k] = append(index.manual[k], r)
 			}
 		}
 	}
 	return index
 }
 
-// storedKey returns the keyWord of a stored row's field. A row without a serial number has the one
-// that its device reports.
-func storedKey(r *book.Row, field string) string {
-	word := keyWord(field, r.Get(field))
-	if word == "" && field == "serial" {
-		return keyWord(field, r.Facts.GetSerial())
+// storedIdentifier returns the folded value of a stored row's field. If the row has no serial
+// number, the serial number that its device reports is used.
+func storedIdentifier(r *book.Row, field string) string {
+	folded := foldValue(field, r.Get(field))
+	if folded == "" && field == "serial" {
+		return foldValue(field, r.Facts.GetSerial())
 	}
-	return word
+	return folded
 }
 
-// match sorts the lines into groups, and gives each group its row. Lines with keys are matched
-// first, so that the other lines are compared with the names that rows will have. A repeated import
-// then matches alike.
-func (p *planner) match(lines []*line) {
-	var keyed, unkeyed []*line
+// matchLines sorts the lines into groups, and gives each group its row. Lines with an ID or an
+// identifier are matched first, so that the other lines are compared with the names that rows will
+// have after the import. That makes a repeated import match the same rows.
+func (p *planner) matchLines(lines []*line) {
+	var identified, unidentified []*line
 	for _, l := range lines {
-		if l.row != nil || l.foreignID != "" || p.hasKey(l.values) {
-			keyed = append(keyed, l)
+		if l.rowByID != nil || l.foreignID != "" || p.hasIdentifier(l.values) {
+			identified = append(identified, l)
 		} else {
-			unkeyed = append(unkeyed, l)
+			unidentified = append(unidentified, l)
 		}
 	}
-	// Groups that are known to be different things are never merged by their name.
-	distinct := p.matchKeys(keyed)
-	var named, matchedByName []*group
+
+	// distinct collects the groups that are known to be different things. They are never merged,
+	// even if they have the same name.
+	distinct := p.matchByIdentifiers(identified)
+
+	// Group the remaining lines by name.
+	var nameGroups, toMatchByName []*group
 	byName := map[matchKey]*group{}
-	for _, l := range unkeyed {
+	for _, l := range unidentified {
 		switch k := nameKey(l.customer, l.values["name"]); {
-		case k.word == "" || l.lostKey:
+		case k.value == "" || l.hasDamagedIdentifier:
 			distinct = append(distinct, &group{lines: []*line{l}, values: l.values})
 		case byName[k] == nil:
 			byName[k] = &group{lines: []*line{l}}
-			named = append(named, byName[k])
+			nameGroups = append(nameGroups, byName[k])
 		default:
 			byName[k].lines = append(byName[k].lines, l)
 		}
 	}
-	for _, g := range named {
-		// Contracts have no keys, so a name alone never says that a line is about a stored
-		// contract.
-		if groups, severalThings := p.splitNamesakes(g.lines); severalThings || p.table.Name == book.Contracts {
+
+	for _, g := range nameGroups {
+		// Contracts have no identifiers, so the name alone never proves that a line describes a
+		// stored contract.
+		if groups, isSeveralThings := p.splitNamesakes(g.lines); isSeveralThings || p.table.Name == book.Contracts {
 			distinct = append(distinct, groups...)
 		} else {
-			matchedByName = append(matchedByName, groups...)
+			toMatchByName = append(toMatchByName, groups...)
 		}
 	}
+
 	p.matchDistinct(distinct)
-	p.matchNames(matchedByName)
+	p.matchByName(toMatchByName)
 }
 
-func (p *planner) hasKey(values map[string]string) bool {
-	return slices.ContainsFunc(keyFields(p.table.Name), func(field string) bool { return keyWord(field, values[field]) != "" })
+func (p *planner) hasIdentifier(values map[string]string) bool {
+	return slices.ContainsFunc(identifierFields(p.table.Name), func(field string) bool { return foldValue(field, values[field]) != "" })
 }
 
 func nameKey(customer, name string) matchKey { return matchKey{customer, "name", book.Fold(name)} }
 
-// matchKeys groups the lines that share a key or a stored row, directly or through other lines, and
-// gives each group its row. It returns the groups that are left to be matched by name.
-func (p *planner) matchKeys(lines []*line) (unmatched []*group) {
+// matchByIdentifiers groups the lines that share an identifier or a stored row, directly or through
+// other lines, and gives each group its row. It returns the groups that still have to be matched by
+// name.
+func (p *planner) matchByIdentifiers(lines []*line) (unmatched []*group) {
 	if len(lines) == 0 {
 		return nil
 	}
-	index := p.indexKeys()
-	fields := keyFields(p.table.Name)
-	// The partition has a node for each line, at the line's index, and one for each key and each
-	// stored row that the lines reach.
-	sets := make(partition, 0, 3*len(lines))
-	keyNodes := map[matchKey]int{}
+
+	index := p.indexByIdentifier()
+	fields := identifierFields(p.table.Name)
+	// sets has a node for each line, at the line's index. It gains a node for each identifier and
+	// each stored row that the lines lead to.
+	sets := make(unionFind, 0, 3*len(lines))
+	identifierNodes := map[matchKey]int{}
 	rowNodes := map[*book.Row]int{}
-	var reached []*book.Row
+	var reachedRows []*book.Row
 	for range lines {
-		sets.add()
+		sets.addNode()
 	}
+
 	joinRow := func(node int, r *book.Row) {
 		if _, ok := rowNodes[r]; !ok {
-			rowNodes[r] = sets.add()
-			reached = append(reached, r)
+			rowNodes[r] = sets.addNode()
+			reachedRows = append(reachedRows, r)
 		}
-		sets.join(node, rowNodes[r])
+		sets.joinSets(node, rowNodes[r])
 	}
-	joinKey := func(node int, k matchKey) {
-		if _, ok := keyNodes[k]; !ok {
-			keyNodes[k] = sets.add()
-			for _, r := range index.typed[k] {
-				joinRow(keyNodes[k], r)
+	joinIdentifier := func(node int, k matchKey) {
+		if _, ok := identifierNodes[k]; !ok {
+			identifierNodes[k] = sets.addNode()
+			for _, r := range index.manual[k] {
+				joinRow(identifierNodes[k], r)
 			}
 		}
-		sets.join(node, keyNodes[k])
+		sets.joinSets(node, identifierNodes[k])
 	}
+
+	// Join each line with its identifiers, and through them with the stored rows.
 	for i, l := range lines {
-		chosen := l.row
-		if chosen != nil {
-			joinRow(i, chosen)
+		matchedRow := l.rowByID
+		if matchedRow != nil {
+			joinRow(i, matchedRow)
 		} else if l.foreignID != "" {
-			joinKey(i, matchKey{l.customer, asID, l.foreignID})
+			joinIdentifier(i, matchKey{l.customer, targetID, l.foreignID})
 		}
 		for _, field := range fields {
-			k := matchKey{l.customer, field, keyWord(field, l.values[field])}
-			if k.word == "" || chosen != nil && storedKey(chosen, field) == k.word { // other rows may have the chosen row's key too
+			k := matchKey{l.customer, field, foldValue(field, l.values[field])}
+			// Skip an identifier that the matched row already has, because other rows may have it
+			// too.
+			if k.value == "" || matchedRow != nil && storedIdentifier(matchedRow, field) == k.value {
 				continue
 			}
-			joinKey(i, k)
-			if chosen == nil && len(index.typed[k]) == 1 {
-				chosen = index.typed[k][0]
+			joinIdentifier(i, k)
+			if matchedRow == nil && len(index.manual[k]) == 1 {
+				matchedRow = index.manual[k][0]
 			}
 		}
 	}
 
+	// Make one group of the lines in each set.
 	var groups []*group
 	groupByRoot := map[int]*group{}
 	rowsByRoot := map[int][]*book.Row{}
-	for _, r := range reached {
-		root := sets.root(rowNodes[r])
+	for _, r := range reachedRows {
+		root := sets.findRoot(rowNodes[r])
 		rowsByRoot[root] = append(rowsByRoot[root], r)
 	}
 	for i, l := range lines {
-		root := sets.root(i)
+		root := sets.findRoot(i)
 		if groupByRoot[root] == nil {
 			groupByRoot[root] = &group{}
 			groups = append(groups, groupByRoot[root])
@@ -218,26 +235,32 @@ func (p *planner) matchKeys(lines []*line) (unmatched []*group) {
 		l.setRoot = root
 		groupByRoot[root].lines = append(groupByRoot[root].lines, l)
 	}
+
+	// Give each group the stored row in its set, or else an automatic row or a new row.
 	for _, g := range groups {
 		rows := rowsByRoot[g.lines[0].setRoot]
 		if len(rows) > 1 {
-			p.holdBack(g, "several-rows", "", fmt.Sprintf("it is not clear whether %s or %s is meant", describeRow(rows[0]), describeRow(rows[1])))
+			p.holdBackGroup(g, "several-rows", "", fmt.Sprintf("it is not clear whether %s or %s is meant", describeRow(rows[0]), describeRow(rows[1])))
 			continue
 		}
 		if merged := p.mergeLines(g); !merged {
 			continue
 		}
-		automatic := index.automatic[matchKey{g.customer(), "serial", keyWord("serial", g.values["serial"])}]
+
+		automatic := index.automatic[matchKey{g.customer(), "serial", foldValue("serial", g.values["serial"])}]
 		if len(rows) == 0 && len(automatic) == 1 {
 			if _, taken := rowNodes[automatic[0]]; !taken {
 				rows = automatic
 			}
 		}
+
 		switch {
 		case len(rows) == 1:
-			p.assign(g, rows[0])
-		case p.hasKey(g.values) && p.table.Name != book.Vendors: // vendors are often added with a name alone
-			p.assign(g, nil)
+			p.assignRow(g, rows[0])
+		case p.hasIdentifier(g.values) && p.table.Name != book.Vendors:
+			// Vendors are excluded because a stored vendor often has only a name. They go on to be
+			// matched by name.
+			p.assignRow(g, nil)
 		default:
 			unmatched = append(unmatched, g)
 		}
@@ -254,8 +277,9 @@ func (p *planner) mergeLines(g *group) bool {
 	if len(g.lines) > 1 {
 		g.values = maps.Clone(g.values)
 	}
+
 	for _, l := range g.lines[1:] {
-		if field := p.addValues(g.values, l.values); field != "" {
+		if field := p.mergeValues(g.values, l.values); field != "" {
 			p.holdBackContradiction(g, field)
 			return false
 		}
@@ -264,149 +288,160 @@ func (p *planner) mergeLines(g *group) bool {
 }
 
 func (p *planner) holdBackContradiction(g *group, field string, others ...*line) {
-	p.holdBack(g, "contradiction", p.headingOf(field), "another line is about the same row, with a different "+field, others...)
+	p.holdBackGroup(g, "contradiction", p.headingOf(field), "another line is about the same row, with a different "+field, others...)
 }
 
-// addValues adds to values the entries of more that it lacks. If the two differ in a field, it adds
-// nothing and returns that field's key.
-func (p *planner) addValues(values, more map[string]string) (differing string) {
-	for _, field := range slices.Concat(keyFields(p.table.Name), slices.Sorted(maps.Keys(more))) {
-		if a, b := values[field], more[field]; a != "" && b != "" && a != b && book.Fold(a) != book.Fold(b) {
+// mergeValues copies into values the entries of additions that values lacks. If the two maps have
+// different values for a field, it copies nothing and returns that field's key.
+func (p *planner) mergeValues(values, additions map[string]string) (conflictingField string) {
+	for _, field := range slices.Concat(identifierFields(p.table.Name), slices.Sorted(maps.Keys(additions))) {
+		if a, b := values[field], additions[field]; a != "" && b != "" && a != b && book.Fold(a) != book.Fold(b) {
 			return field
 		}
 	}
-	for field, text := range more {
+
+	for field, text := range additions {
 		values[field] = cmp.Or(values[field], text)
 	}
 	return ""
 }
 
-// assign gives a group the row r, or a new row if r is nil, and adds the group to the plan.
-func (p *planner) assign(g *group, r *book.Row) {
+// assignRow gives a group the row r, or a new row if r is nil, and adds the group to the plan.
+func (p *planner) assignRow(g *group, r *book.Row) {
 	if r == nil {
 		r = book.NewRow(p.table.Name, g.customer())
 	}
 	g.row = r
-	p.groupOf[r] = g
+	p.groupByRow[r] = g
 	p.groups = append(p.groups, g)
 }
 
-// valueOf returns the value that a row will have in a field, given the lines that are matched so
-// far.
-func (p *planner) valueOf(r *book.Row, field string) string {
-	if g := p.groupOf[r]; g != nil && !g.heldBack && g.values[field] != "" {
+// valueAfterImport returns the value that a row's field will have, given the lines that have been
+// matched so far.
+func (p *planner) valueAfterImport(r *book.Row, field string) string {
+	if g := p.groupByRow[r]; g != nil && !g.heldBack && g.values[field] != "" {
 		return g.values[field]
 	}
 	return r.Get(field)
 }
 
-// signature returns a key that is equal for rows and lines which agree in all the columns of the
-// file, apart from links within the file. get returns the value of a field.
-func (p *planner) signature(customer string, get func(field string) string) matchKey {
+// makeSignature returns the signature of a row or a group. Two signatures are equal if the values
+// agree in all the file's columns, ignoring links that may refer to other lines. getValue returns
+// the value of a field.
+func (p *planner) makeSignature(customer string, getValue func(field string) string) matchKey {
 	var b strings.Builder
 	for _, c := range p.columns {
-		if c.key != "" && !p.linksToFile(c.field) {
-			b.WriteString(keyWord(c.key, get(c.key)) + "\n")
+		if c.fieldKey != "" && !p.mayLinkWithinFile(c.field) {
+			b.WriteString(foldValue(c.fieldKey, getValue(c.fieldKey)) + "\n")
 		}
 	}
 	if len(p.licenceKeyColumns) > 0 {
-		b.WriteString(get("fingerprint"))
+		b.WriteString(getValue("fingerprint"))
 	}
-	return matchKey{customer: customer, word: book.Fold(get("name")) + "\n" + b.String()}
+	return matchKey{customer: customer, value: book.Fold(getValue("name")) + "\n" + b.String()}
 }
 
-// namesakes returns the rows that have the name of one of the groups, indexed by nameKey and by
-// signature. It includes the rows that have a group already only if matchedToo is set.
-func (p *planner) namesakes(groups []*group, matchedToo bool) (byName, bySignature map[matchKey][]*book.Row) {
+// indexNamesakes returns the rows that have the same name as one of the groups, indexed by nameKey
+// and by signature. Rows that already belong to a group are left out unless includeMatched is set.
+func (p *planner) indexNamesakes(groups []*group, includeMatched bool) (byName, bySignature map[matchKey][]*book.Row) {
 	byName = map[matchKey][]*book.Row{}
 	bySignature = map[matchKey][]*book.Row{}
 	if len(groups) == 0 {
 		return byName, bySignature
 	}
+
 	for _, g := range groups {
 		byName[nameKey(g.customer(), g.values["name"])] = nil
 	}
 	for r := range p.rowsAfterImport(p.table.Name) {
-		k := nameKey(r.Customer, p.valueOf(r, "name"))
-		if others, wanted := byName[k]; wanted && (matchedToo || p.groupOf[r] == nil) {
-			s := p.signature(r.Customer, func(field string) string { return p.valueOf(r, field) })
+		k := nameKey(r.Customer, p.valueAfterImport(r, "name"))
+		if others, isNamesake := byName[k]; isNamesake && (includeMatched || p.groupByRow[r] == nil) {
+			signature := p.makeSignature(r.Customer, func(field string) string { return p.valueAfterImport(r, field) })
 			byName[k] = append(others, r)
-			bySignature[s] = append(bySignature[s], r)
+			bySignature[signature] = append(bySignature[signature], r)
 		}
 	}
 	return byName, bySignature
 }
 
 func (p *planner) signatureOf(g *group) matchKey {
-	return p.signature(g.customer(), func(field string) string { return g.values[field] })
+	return p.makeSignature(g.customer(), func(field string) string { return g.values[field] })
 }
 
-// matchDistinct gives rows to groups that are known to be different things, although they may share
-// a name. It first pairs groups with rows that have their values already, and then compares their
-// traits.
+// matchDistinct gives a row to each of the groups, which are known to be different things although
+// they may share a name. It first pairs groups with rows that already have the same values, and
+// leaves the rest to matchByTraits.
 func (p *planner) matchDistinct(groups []*group) {
 	if len(groups) == 0 {
 		return
 	}
-	byName, bySignature := p.namesakes(groups, false)
-	// pairBy gives each group the first free row under its key, and leaves only the other groups in
-	// groups.
+
+	byName, bySignature := p.indexNamesakes(groups, false)
+	// pairBy assigns to each group the first unmatched row under the group's key. It removes the
+	// paired groups from groups.
 	pairBy := func(rows map[matchKey][]*book.Row, keyOf func(*group) matchKey) {
-		left := groups[:0]
+		remaining := groups[:0]
 		for _, g := range groups {
 			k := keyOf(g)
 			for len(rows[k]) > 0 && g.row == nil {
 				candidate := rows[k][0]
 				rows[k] = rows[k][1:]
-				if p.groupOf[candidate] == nil {
-					p.assign(g, candidate)
+				if p.groupByRow[candidate] == nil {
+					p.assignRow(g, candidate)
 				}
 			}
 			if g.row == nil {
-				left = append(left, g)
+				remaining = append(remaining, g)
 			}
 		}
-		groups = left
+		groups = remaining
 	}
-	linkColumns := p.columnsWhere(func(c *column) bool { return p.linksToFile(c.field) && c.example != "" })
+
+	linkColumns := p.columnsWhere(func(c *column) bool { return p.mayLinkWithinFile(c.field) && c.firstValue != "" })
 	if len(linkColumns) > 0 {
-		// Rows may differ only in their links.
+		// Rows may differ only in their links, so first pair by signature and links together.
 		byLinks := map[matchKey][]*book.Row{}
-		for s, rows := range bySignature {
+		for signature, rows := range bySignature {
 			for _, r := range rows {
-				k := s
+				k := signature
 				for _, c := range linkColumns {
-					k.field += r.Get(c.key) + "\n"
+					k.field += r.Get(c.fieldKey) + "\n"
 				}
 				byLinks[k] = append(byLinks[k], r)
 			}
 		}
+
 		pairBy(byLinks, func(g *group) matchKey {
 			k := p.signatureOf(g)
 			for _, c := range linkColumns {
-				stored, _, _ := p.resolveLinks(g.customer(), nil, c.field, g.values[c.key])
+				stored, _, _ := p.resolveLinks(g.customer(), nil, c.field, g.values[c.fieldKey])
 				k.field += stored + "\n"
 			}
 			return k
 		})
-		// resolveLinks has built these indexes before all lines were matched.
-		delete(p.indexes, "")
-		delete(p.indexes, p.table.Name)
+		// resolveLinks has cached these indexes before all lines were matched, so they are stale.
+		delete(p.linkIndexes, "")
+		delete(p.linkIndexes, p.table.Name)
 	}
+
 	pairBy(bySignature, p.signatureOf)
-	if len(p.licenceKeyColumns) > 0 { // rows that were typed, or imported without their keys, have no fingerprint
+	// Try again without the fingerprint, which a row lacks if it was entered by hand or imported
+	// without its licence key.
+	if len(p.licenceKeyColumns) > 0 {
 		pairBy(bySignature, func(g *group) matchKey {
 			k := p.signatureOf(g)
-			k.word = strings.TrimSuffix(k.word, g.values["fingerprint"])
+			k.value = strings.TrimSuffix(k.value, g.values["fingerprint"])
 			return k
 		})
 	}
+
+	// Give a group a new row if no stored row has its name. Collect the other groups by name.
 	var names []matchKey
 	unpaired := map[matchKey][]*group{}
 	for _, g := range groups {
 		k := nameKey(g.customer(), g.values["name"])
-		if k.word == "" || len(byName[k]) == 0 {
-			p.assign(g, nil)
+		if k.value == "" || len(byName[k]) == 0 {
+			p.assignRow(g, nil)
 			continue
 		}
 		if unpaired[k] == nil {
@@ -414,25 +449,28 @@ func (p *planner) matchDistinct(groups []*group) {
 		}
 		unpaired[k] = append(unpaired[k], g)
 	}
-	compare := comparison{
+
+	comparer := traitComparer{
 		keys: p.traitKeys(), isContracts: p.table.Name == book.Contracts,
-		startIsPurchase: hasAny(splitWords(p.headingOf("start")), "purchase purchased bought kaufdatum kauf gekauft"),
+		startIsPurchase: hasAnyWord(splitWords(p.headingOf("start")), "purchase purchased bought kaufdatum kauf gekauft"),
 	}
 	for _, k := range names {
-		p.matchByTraits(compare, unpaired[k], byName[k])
+		p.matchByTraits(comparer, unpaired[k], byName[k])
 	}
 }
 
-// matchNames gives each group the only row of its name or, among several such rows, the only one
-// that has the group's values. A group whose name no row has gets a new row.
-func (p *planner) matchNames(groups []*group) {
-	byName, bySignature := p.namesakes(groups, true)
+// matchByName gives each group the row that has its name. If several rows have that name, exactly
+// one of them must have the group's values, or the group is held back. If no row has the name, the
+// group gets a new row.
+func (p *planner) matchByName(groups []*group) {
+	byName, bySignature := p.indexNamesakes(groups, true)
 	for _, g := range groups {
 		rows := byName[nameKey(g.customer(), g.values["name"])]
 		if len(rows) == 0 {
-			p.assign(g, nil)
+			p.assignRow(g, nil)
 			continue
 		}
+
 		if len(rows) > 1 {
 			rows = bySignature[p.signatureOf(g)]
 		}
@@ -440,15 +478,17 @@ func (p *planner) matchNames(groups []*group) {
 			p.holdBackNamesake(g)
 			continue
 		}
-		other := p.groupOf[rows[0]]
+
+		other := p.groupByRow[rows[0]]
 		if other == nil {
-			p.assign(g, rows[0])
+			p.assignRow(g, rows[0])
 			continue
 		}
-		// The row has a group already, which takes these lines unless they contradict it.
-		differing := p.addValues(other.values, g.values)
-		if differing != "" {
-			p.holdBackContradiction(g, differing, other.lines...)
+
+		// The row already has a group. Add these lines to that group unless they contradict it.
+		conflictingField := p.mergeValues(other.values, g.values)
+		if conflictingField != "" {
+			p.holdBackContradiction(g, conflictingField, other.lines...)
 		} else {
 			other.lines = append(other.lines, g.lines...)
 		}
@@ -456,5 +496,5 @@ func (p *planner) matchNames(groups []*group) {
 }
 
 func (p *planner) holdBackNamesake(g *group) {
-	p.holdBack(g, "several-names", p.headingOf("name"), "several rows have this name, and the line has no ID, asset tag, serial number or e-mail address to choose one by; add one")
+	p.holdBackGroup(g, "several-names", p.headingOf("name"), "several rows have this name, and the line has no ID, asset tag, serial number or e-mail address to choose one by; add one")
 }

@@ -15,41 +15,45 @@ import (
 	"warren/node/fault"
 )
 
-// These bound a preview: the characters of a text, the added rows and the changed rows that it
-// shows, and the lines that a remark names.
+// The limits of a preview.
 const (
-	maxText  = 200
-	maxRows  = 200
-	maxLines = 20
+	// maxPreviewChars limits the length of each text.
+	maxPreviewChars = 200
+	// maxPreviewRows limits the added rows that are shown, and separately the changed rows.
+	maxPreviewRows = 200
+	// maxRemarkLines limits the line numbers that a remark lists for one group.
+	maxRemarkLines = 20
 )
 
-// options are what a plan needs beside the file and the register.
+// options holds the inputs of a plan other than the file and the register.
 type options struct {
-	// Scope has the customer that the person has named, if any.
+	// Scope holds the customer that the user has named, if any.
 	Scope book.Scope
-	// DefaultCustomers are the customers that may get a line which names none. Unless there is
-	// exactly one, the plan asks.
+	// DefaultCustomers lists the possible customers of a line that names no customer. Unless there
+	// is exactly one, the plan asks the user.
 	DefaultCustomers []string
-	// Customer returns the code of the customer with a code or a name.
-	Customer func(word string) (code string, found bool)
-	// Licences says that the person has called the table "licences", so new contracts are of that
-	// kind.
+	// LookUpCustomer returns the code of the customer that has the given code or name.
+	Customer func(codeOrName string) (code string, found bool)
+	// IsLicenceList is true if the user has called the table "licences". New contracts then get the
+	// kind "licence".
 	Licences bool
 
-	// These are as in ImportRequest.
+	// These fields have the same meaning as in ImportRequest. Columns holds the user's --map
+	// choices, from heading to target.
 	Dates           value.Order
 	Currency, Sheet string
 	Columns         map[string]string
 }
 
-// plan is what an import would do. While its preview has questions, it has no edits.
+// plan describes what an import would do. If its preview has questions for the user, it has no
+// edits.
 type plan struct {
 	Preview *registerv1.ImportPreview
-	// Edits begin with the new vendors.
+	// Edits lists the rows to write, beginning with the new vendors.
 	Edits []book.Edit
 }
 
-// planner holds the state while a plan is worked out.
+// planner holds the working state of makePlan.
 type planner struct {
 	plan
 	options
@@ -57,25 +61,25 @@ type planner struct {
 	table      book.Table
 	vocabulary vocabulary
 
-	// chosenTargets has the targets that the person has given, by folded heading.
+	// chosenTargets maps a folded heading to the target that the user has chosen with --map.
 	chosenTargets map[string]string
 	columns       []*column
-	// columnFor has the best column of each target.
-	columnFor map[string]*column
+	// columnByTarget maps each target or role to its best-ranked column.
+	columnByTarget map[string]*column
 	// holderColumns are all the columns that name the holder.
 	holderColumns []*column
-	// costColumns may give a line its cost, the best first.
+	// costColumns lists the columns that may hold a line's cost, the best first.
 	costColumns       []*column
 	licenceKeyColumns []*column
-	// noted has the code and the heading of each note, so that none is repeated.
-	noted map[[2]string]bool
+	// seenNotes holds the code and the heading of each note, so that no note is repeated.
+	seenNotes map[[2]string]bool
 
-	groups  []*group
-	groupOf map[*book.Row]*group
-	// indexes caches the results of linkIndexOf.
-	indexes map[string]linkIndex
-	// missingVendors are new rows for the vendors that lines name and the register lacks. Those
-	// that an imported row links to move to addedVendors.
+	groups     []*group
+	groupByRow map[*book.Row]*group
+	// linkIndexes caches the results of linkIndexOf, by table.
+	linkIndexes map[string]linkIndex
+	// missingVendors holds a new row for each vendor that a line names and the register lacks. A
+	// vendor moves to addedVendors once an imported row links to it.
 	missingVendors map[book.ID]*book.Row
 	addedVendors   []*book.Row
 	// loanByComponent caches the result of openLoans.
@@ -85,56 +89,70 @@ type planner struct {
 // makePlan works out the import of a file into a table.
 func makePlan(b *book.Book, table book.Table, file *sheet.File, opts options) (plan, error) {
 	p := &planner{
-		plan: plan{Preview: &registerv1.ImportPreview{Freshness: b.Freshness}}, options: opts, book: b, table: table, vocabulary: vocabularyOf(table),
-		columnFor: map[string]*column{}, groupOf: map[*book.Row]*group{}, indexes: map[string]linkIndex{}, missingVendors: map[book.ID]*book.Row{},
-		noted: map[[2]string]bool{},
+		plan: plan{Preview: &registerv1.ImportPreview{Freshness: b.Freshness}}, options: opts, book: b, table: table, vocabulary: newVocabulary(table),
+		columnByTarget: map[string]*column{}, groupByRow: map[*book.Row]*group{}, linkIndexes: map[string]linkIndex{}, missingVendors: map[book.ID]*book.Row{},
+		seenNotes: map[[2]string]bool{},
 	}
 	if err := p.readChosenTargets(); err != nil {
 		return plan{}, err
 	}
+
+	// Find the sheet and its header, and decide what each column means.
 	chosenSheet, headerIndex, err := p.chooseSheet(file)
 	if err != nil {
 		return plan{}, err
 	}
 	if file.Windows1252 {
-		p.note("encoding", "", "Windows-1252", "the file is not UTF-8, so it is read as Windows-1252")
+		p.addNote("encoding", "", "Windows-1252", "the file is not UTF-8, so it is read as Windows-1252")
 	}
-	head := p.headerAt(chosenSheet.Lines, headerIndex)
-	if err := p.mapColumns(head.Line, chosenSheet.Lines[head.last+1:], file.Format == "xlsx"); err != nil {
+
+	header := p.headerAt(chosenSheet.Lines, headerIndex)
+	if err := p.mapColumns(header.Line, chosenSheet.Lines[header.lastIndex+1:], file.Format == "xlsx"); err != nil {
 		return plan{}, err
 	}
-	namesRows := slices.ContainsFunc(p.columns, func(c *column) bool { return p.identifies(c.target) || c.target == "model" || c.target == asFirstName })
-	if !namesRows {
-		p.ask("columns", head.Number, "", "none of the headings in line %d is known as the name of a row: %s", head.Number, quotedList(p.headings()))
+	canIdentifyRows := slices.ContainsFunc(p.columns, func(c *column) bool {
+		return p.identifiesRow(c.target) || c.target == "model" || c.target == targetFirstName
+	})
+	if !canIdentifyRows {
+		p.addQuestion("columns", header.Number, "", "none of the headings in line %d is known as the name of a row: %s", header.Number, quotedList(p.headings()))
 	}
-	rows := p.dataLines(chosenSheet.Lines, head)
-	p.explainColumns(rows)
-	p.settleDates(rows)
-	p.settleAmounts(rows)
-	p.settleLengths(rows)
-	lines := make([]*line, 0, len(rows))
-	hidden := 0
-	for _, row := range rows {
-		l := &line{Line: row}
+
+	// Select the lines that describe rows, and work out how their values are written.
+	dataLines := p.selectDataLines(chosenSheet.Lines, header)
+	p.explainColumns(dataLines)
+	p.detectDateOrder(dataLines)
+	p.detectAmountNotation(dataLines)
+	p.detectTimeUnits(dataLines)
+
+	// Find each line's customer.
+	lines := make([]*line, 0, len(dataLines))
+	hiddenCount := 0
+	for _, dataLine := range dataLines {
+		l := &line{Line: dataLine}
 		if resolved := p.resolveCustomer(l); resolved {
 			lines = append(lines, l)
 		}
-		if row.Hidden {
-			hidden++
+		if dataLine.Hidden {
+			hiddenCount++
 		}
 	}
-	if hidden > 0 {
+
+	if hiddenCount > 0 {
 		rowsWere := "rows were"
-		if hidden == 1 {
+		if hiddenCount == 1 {
 			rowsWere = "row was"
 		}
-		p.note("hidden", "", fmt.Sprint(hidden), "%d %s hidden in the workbook, and read like the others", hidden, rowsWere)
+		p.addNote("hidden", "", fmt.Sprint(hiddenCount), "%d %s hidden in the workbook, and read like the others", hiddenCount, rowsWere)
 	}
+
+	// An open question stops the import.
 	if len(p.Preview.Questions) > 0 {
 		p.Preview.Held = nil
 		p.Preview.Skipped = nil
 		return p.plan, nil
 	}
+
+	// Read the lines, match them with stored rows, and make the edits.
 	for i, l := range lines {
 		var next *line
 		if i+1 < len(lines) {
@@ -142,140 +160,151 @@ func makePlan(b *book.Book, table book.Table, file *sheet.File, opts options) (p
 		}
 		p.readCells(l, next)
 	}
-	p.match(p.dropEmptyLines(lines))
-	p.settleRows()
-	p.finish()
+
+	p.matchLines(p.dropEmptyLines(lines))
+	p.computeRowFields()
+	p.finishPlan()
 	return p.plan, nil
 }
 
-// dropEmptyLines returns the lines that have something to import, in the array of lines. It
-// reports the others as skipped or held back.
+// dropEmptyLines returns the lines that have something to import, and reports the others as skipped
+// or held back. It filters lines in place.
 func (p *planner) dropEmptyLines(lines []*line) []*line {
 	kept := lines[:0]
 	for _, l := range lines {
 		switch {
-		case p.namesOnlySeat(l):
-			p.skip(l.Line, "empty", "it names somebody who has a seat, and no licence")
-		case len(l.values) > 0 || l.row != nil:
+		case p.hasOnlySeatHolder(l):
+			p.skipLine(l.Line, "empty", "it names somebody who has a seat, and no licence")
+		case len(l.values) > 0 || l.rowByID != nil:
 			kept = append(kept, l)
 		case len(l.problems) > 0:
 			p.Preview.Problems = append(p.Preview.Problems, l.problems...)
 			p.holdBackLine(l.Number, "unreadable", "", "", "none of its cells can be read")
 		default:
-			p.skip(l.Line, "empty", "it has nothing to import")
+			p.skipLine(l.Line, "empty", "it has nothing to import")
 		}
 	}
 	return kept
 }
 
-// namesOnlySeat reports whether a line says who has a seat, and nothing about a licence.
-func (p *planner) namesOnlySeat(l *line) bool {
-	return p.columnFor[asSeatHolder] != nil && len(l.values) > 0 &&
+// hasOnlySeatHolder reports whether a line names the holder of a seat, but says nothing about a
+// licence.
+func (p *planner) hasOnlySeatHolder(l *line) bool {
+	return p.columnByTarget[roleSeatHolder] != nil && len(l.values) > 0 &&
 		!slices.ContainsFunc(p.columns, func(c *column) bool { return p.describesLicence(c) && l.Cell(c.index).Text != "" })
 }
 
-// settleRows works out the fields that each group's row is to have. Links within the file are
-// resolved in a second pass, when it is known which rows and vendors are added.
-func (p *planner) settleRows() {
-	imply := p.implications()
+// computeRowFields works out the fields that each group's row will have. Links to other lines of
+// the file are resolved in a second pass, when it is known which rows and vendors are added.
+func (p *planner) computeRowFields() {
+	fillKind := p.newKindFiller()
 	for _, g := range p.groups {
-		p.reconcile(g)
-		g.fields = p.fieldsOf(g, imply, false)
-		p.holdBackIfRefused(g)
+		p.reconcileWithRow(g)
+		g.fields = p.updatedFields(g, fillKind, false)
+		p.holdBackIfInvalid(g)
 		if id, ok := book.ParseID(g.values["vendor"]); ok && !g.heldBack && p.missingVendors[id] != nil {
 			p.addedVendors = append(p.addedVendors, p.missingVendors[id])
 			delete(p.missingVendors, id)
 		}
 	}
-	if !slices.ContainsFunc(p.columns, func(c *column) bool { return p.linksToFile(c.field) && c.example != "" }) {
+
+	if !slices.ContainsFunc(p.columns, func(c *column) bool { return p.mayLinkWithinFile(c.field) && c.firstValue != "" }) {
 		return
 	}
 	for _, g := range p.groups {
 		if !g.heldBack {
-			p.resolveLinksToFile(g)
-			g.fields = p.fieldsOf(g, imply, true)
-			p.holdBackIfRefused(g)
+			p.resolveLinksWithinFile(g)
+			g.fields = p.updatedFields(g, fillKind, true)
+			p.holdBackIfInvalid(g)
 		}
 	}
 }
 
-func (p *planner) holdBackIfRefused(g *group) {
+// holdBackIfInvalid holds a group back if the register would refuse its edit.
+func (p *planner) holdBackIfInvalid(g *group) {
 	edit := book.Edit{Row: g.row, Fields: g.fields}
 	if err := store.CheckSize(edit); err != nil {
-		p.holdBack(g, "too-long", "", err.Error())
+		p.holdBackGroup(g, "too-long", "", err.Error())
 	} else if err := book.CheckEdit(p.table, edit); err != nil && !g.heldBack {
 		code := "impossible"
 		if err.Said.Code == fault.RowNameless {
 			code = "no-name"
 		}
-		p.holdBack(g, code, "", err.Message)
+		p.holdBackGroup(g, code, "", err.Message)
 	}
 }
 
-// fieldsOf returns the fields of a group's row with the group's values set. Links within the file
-// are left out unless linksResolved is set. imply comes from implications.
-func (p *planner) fieldsOf(g *group, imply func(*group, map[string]string), linksResolved bool) book.Fields {
-	matchedByID := slices.ContainsFunc(g.lines, func(l *line) bool { return l.row != nil })
-	values := make(map[string]string, len(g.values)+2)
+// updatedFields returns the fields of a group's row with the group's values applied. Links that may
+// refer to other lines are left out unless linksResolved is set. fillKind is the result of
+// newKindFiller.
+func (p *planner) updatedFields(g *group, fillKind func(*group, map[string]string), linksResolved bool) book.Fields {
+	matchedByID := slices.ContainsFunc(g.lines, func(l *line) bool { return l.rowByID != nil })
+	changes := make(map[string]string, len(g.values)+2)
 	stored := g.row.Map()
 	for field, text := range g.values {
 		switch f, _ := p.table.Field(field); {
-		case text == "" || text == stored[field] || !linksResolved && p.linksToFile(f):
+		case text == "" || text == stored[field] || !linksResolved && p.mayLinkWithinFile(f):
 		case f.IsLink():
-			values[field] = p.keepLinks(g.row, f, text)
-		case !matchedByID && p.identifies(field) && book.Fold(text) == book.Fold(stored[field]): // the row keeps its spelling
+			changes[field] = p.keepHiddenLinks(g.row, f, text)
+		case !matchedByID && p.identifiesRow(field) && book.Fold(text) == book.Fold(stored[field]):
+			// The value differs only in letter case or spacing, so the row keeps its spelling.
 		default:
-			values[field] = text
+			changes[field] = text
 		}
 	}
-	imply(g, values)
-	if len(values) == 0 {
+
+	fillKind(g, changes)
+	if len(changes) == 0 {
 		return g.row.Fields
 	}
-	return g.row.With(values)
+	return g.row.With(changes)
 }
 
-// implications returns a function that adds to a group's changed values the empty fields that
-// follow from them. The kind of a row follows from its category, and a new contract is a licence if
-// it has seats or the file is a list of licences.
-func (p *planner) implications() func(*group, map[string]string) {
+// newKindFiller returns a function that adds the field "kind" to a group's changed values, if the
+// field is empty and follows from other values. A row's kind follows from its category. A new
+// contract is a licence if it has seats or the file is a list of licences.
+func (p *planner) newKindFiller() func(*group, map[string]string) {
 	kind, hasKind := p.table.Field("kind")
-	kinds := &column{choices: choicesOf(p.table.Name, kind)}
+	kindReader := &column{choices: choicesBySynonym(p.table.Name, kind)}
+
 	listsLicences := p.Licences
 	for _, c := range p.columns {
 		words := splitWords(c.heading)
-		mentionsLicence := hasAny(words, "licence licences licenced lizenz lizenzen lizenzschluessel")
-		holdsKeys := c.target == asSecret && hasAny(words, "key serial")
+		mentionsLicence := hasAnyWord(words, "licence licences licenced lizenz lizenzen lizenzschluessel")
+		holdsKeys := c.target == targetSecret && hasAnyWord(words, "key serial")
 		if c.target == "maintained" || mentionsLicence || holdsKeys {
 			listsLicences = true
 		}
 	}
-	return func(g *group, values map[string]string) {
-		fill := func(field, text string) {
+
+	return func(g *group, changes map[string]string) {
+		fillIfUnset := func(field, text string) {
 			isUnset := text != "" && g.values[field] == "" && g.row.Get(field) == ""
-			if isUnset && p.columnFor[field] == nil {
-				values[field] = text
+			if isUnset && p.columnByTarget[field] == nil {
+				changes[field] = text
 			}
 		}
-		if hasKind && values["category"] != "" && g.row.Facts.GetKind() == "" {
-			fill("kind", kinds.readChoice(values["category"]))
+
+		if hasKind && changes["category"] != "" && g.row.Facts.GetKind() == "" {
+			fillIfUnset("kind", kindReader.readChoice(changes["category"]))
 		}
-		lacksKind := p.table.Name == book.Contracts && g.isNew() && values["kind"] == ""
-		if lacksKind && (listsLicences || values["seats"] != "") {
-			fill("kind", "licence")
+		lacksKind := p.table.Name == book.Contracts && g.isNew() && changes["kind"] == ""
+		if lacksKind && (listsLicences || changes["seats"] != "") {
+			fillIfUnset("kind", "licence")
 		}
 	}
 }
 
-// finish makes the edits and completes the preview.
-func (p *planner) finish() {
+// finishPlan makes the edits and completes the preview.
+func (p *planner) finishPlan() {
 	preview := p.Preview
-	written := map[book.ID]*book.Row{}
+	editedRows := map[book.ID]*book.Row{}
 	for _, r := range p.addedVendors {
 		p.Edits = append(p.Edits, book.Edit{Row: &book.Row{ID: r.ID, Table: r.Table, Customer: r.Customer}, Fields: r.Fields})
 		preview.Vendors = append(preview.Vendors, r.Name())
-		written[r.ID] = r
+		editedRows[r.ID] = r
 	}
+
 	slices.SortFunc(p.groups, func(a, b *group) int { return a.lines[0].Number - b.lines[0].Number })
 	var changed, added []*group
 	for _, g := range p.groups {
@@ -286,6 +315,7 @@ func (p *planner) finish() {
 			preview.Problems = append(preview.Problems, l.problems...)
 		}
 		preview.Merged += uint32(len(g.lines) - 1)
+
 		switch {
 		case g.fields == g.row.Fields && g.isNew():
 			p.holdBackLine(g.lines[0].Number, "unreadable", "", "", "none of its cells can be read")
@@ -299,83 +329,87 @@ func (p *planner) finish() {
 			changed = append(changed, g)
 		}
 		p.Edits = append(p.Edits, book.Edit{Row: g.row, Fields: g.fields})
-		written[g.row.ID] = &book.Row{ID: g.row.ID, Fields: g.fields, Facts: g.row.Facts}
+		editedRows[g.row.ID] = &book.Row{ID: g.row.ID, Fields: g.fields, Facts: g.row.Facts}
 	}
-	for _, g := range slices.Concat(changed[:min(len(changed), maxRows)], added[:min(len(added), maxRows)]) {
-		preview.Rows = append(preview.Rows, p.previewRow(g, written))
+
+	for _, g := range slices.Concat(changed[:min(len(changed), maxPreviewRows)], added[:min(len(added), maxPreviewRows)]) {
+		preview.Rows = append(preview.Rows, p.previewRow(g, editedRows))
 	}
 	for _, list := range [][]*registerv1.ImportRemark{preview.Problems, preview.Held, preview.Skipped} {
 		slices.SortStableFunc(list, func(a, b *registerv1.ImportRemark) int { return cmp.Compare(a.GetLine(), b.GetLine()) })
 	}
+
 	preview.Added = uint32(len(added))
 	preview.Changed = uint32(len(changed))
 	preview.HeldBack = uint32(len(preview.Held))
 	preview.TotalProblems = uint32(len(preview.Problems))
 	preview.TotalSkipped = uint32(len(preview.Skipped))
 	if preview.HeldBack > 0 && preview.Added+preview.Changed+preview.Unchanged == 0 {
-		p.explainAllHeld()
+		p.explainAllHeldBack()
 	}
 }
 
-// previewRow describes a group's edit for the preview. written has the rows of all edits, as they
-// will be.
-func (p *planner) previewRow(g *group, written map[book.ID]*book.Row) *registerv1.ImportRow {
-	row := &registerv1.ImportRow{Line: uint32(g.lines[0].Number), Name: clip(written[g.row.ID].Name()), Customer: g.row.Customer, Added: g.isNew()}
+// previewRow describes a group's edit for the preview. editedRows holds every edited row as it will
+// be after the import.
+func (p *planner) previewRow(g *group, editedRows map[book.ID]*book.Row) *registerv1.ImportRow {
+	row := &registerv1.ImportRow{Line: uint32(g.lines[0].Number), Name: clipForPreview(editedRows[g.row.ID].Name()), Customer: g.row.Customer, Added: g.isNew()}
 	for _, field := range book.Differing(g.row.Fields, g.fields) {
 		after := g.fields.Get(field)
 		if f, _ := p.table.Field(field); f.IsLink() {
 			var names []string
-			for _, id := range idsIn(after) {
-				if to := cmp.Or(written[id], p.book.Row(id)); to != nil {
-					names = append(names, to.Name())
+			for _, id := range parseIDs(after) {
+				if linked := cmp.Or(editedRows[id], p.book.Row(id)); linked != nil {
+					names = append(names, linked.Name())
 				}
 			}
 			after = strings.Join(names, ", ")
 		}
-		row.Differences = append(row.Differences, &registerv1.Difference{Key: field, Before: clip(p.book.Shown(g.row, field)), After: clip(after)})
+		row.Differences = append(row.Differences, &registerv1.Difference{Key: field, Before: clipForPreview(p.book.Shown(g.row, field)), After: clipForPreview(after)})
 	}
 	return row
 }
 
-// clip shortens a text to maxText characters for the preview, and makes it valid UTF-8.
-func clip(text string) string {
-	if utf8.RuneCountInString(text) > maxText {
-		text = fmt.Sprintf("%.*s…", maxText, text)
+// clipForPreview shortens a text to maxPreviewChars characters, and makes it valid UTF-8.
+func clipForPreview(text string) string {
+	if utf8.RuneCountInString(text) > maxPreviewChars {
+		text = fmt.Sprintf("%.*s…", maxPreviewChars, text)
 	}
 	return strings.ToValidUTF8(text, "\ufffd")
 }
 
-// note adds a note to the preview, unless the column has a note with this code already.
-func (p *planner) note(code, heading, text, format string, args ...any) {
-	if p.noted[[2]string{code, heading}] {
+// addNote adds a note to the preview, unless there is already a note with this code and heading.
+func (p *planner) addNote(code, heading, text, format string, args ...any) {
+	if p.seenNotes[[2]string{code, heading}] {
 		return
 	}
-	p.noted[[2]string{code, heading}] = true
-	p.Preview.Notes = append(p.Preview.Notes, &registerv1.ImportRemark{Code: code, Reason: fmt.Sprintf(format, args...), Column: heading, Text: clip(text)})
+	p.seenNotes[[2]string{code, heading}] = true
+	p.Preview.Notes = append(p.Preview.Notes, &registerv1.ImportRemark{Code: code, Reason: fmt.Sprintf(format, args...), Column: heading, Text: clipForPreview(text)})
 }
 
-// ask adds a question to the preview, unless it has a question with this code already.
-func (p *planner) ask(code string, line int, text, format string, args ...any) {
+// addQuestion adds a question for the user to the preview, unless there is already a question with
+// this code.
+func (p *planner) addQuestion(code string, line int, text, format string, args ...any) {
 	if !slices.ContainsFunc(p.Preview.Questions, func(q *registerv1.ImportRemark) bool { return q.GetCode() == code }) {
-		p.Preview.Questions = append(p.Preview.Questions, &registerv1.ImportRemark{Code: code, Reason: fmt.Sprintf(format, args...), Line: uint32(line), Text: clip(text)})
+		p.Preview.Questions = append(p.Preview.Questions, &registerv1.ImportRemark{Code: code, Reason: fmt.Sprintf(format, args...), Line: uint32(line), Text: clipForPreview(text)})
 	}
 }
 
-// holdBackLine reports that a line is not imported, and returns the remark that it has added.
+// holdBackLine records in the preview that a line is not imported, and returns the new remark.
 func (p *planner) holdBackLine(line int, code, heading, text, reason string) *registerv1.ImportRemark {
-	remark := &registerv1.ImportRemark{Code: code, Reason: reason, Line: uint32(line), Column: heading, Text: clip(text)}
+	remark := &registerv1.ImportRemark{Code: code, Reason: reason, Line: uint32(line), Column: heading, Text: clipForPreview(text)}
 	p.Preview.Held = append(p.Preview.Held, remark)
 	return remark
 }
 
-// holdBack reports that none of a group's lines is imported. Each remark names the group's lines
-// and the related lines together.
-func (p *planner) holdBack(g *group, code, heading, reason string, related ...*line) {
+// holdBackGroup records in the preview that none of a group's lines is imported. Each line's remark
+// lists the numbers of the group's lines and of the related lines.
+func (p *planner) holdBackGroup(g *group, code, heading, reason string, related ...*line) {
 	var numbers []uint32
-	for _, l := range slices.Concat(related[:min(len(related), maxLines)], g.lines[:min(len(g.lines), maxLines)]) {
+	for _, l := range slices.Concat(related[:min(len(related), maxRemarkLines)], g.lines[:min(len(g.lines), maxRemarkLines)]) {
 		numbers = append(numbers, uint32(l.Number))
 	}
 	slices.Sort(numbers)
+
 	columnIndex := slices.IndexFunc(p.columns, func(c *column) bool { return c.heading == heading })
 	for _, l := range g.lines {
 		remark := p.holdBackLine(l.Number, code, heading, l.Cell(columnIndex).Text, reason)

@@ -190,7 +190,7 @@ func TestTwoImportsAtOnceAddEachRowOnce(t *testing.T) {
 	for range 4 {
 		go func() {
 			req := &request{Table: "vendors", File: &registerv1.ImportPart{Data: []byte("Name\na\nb\n")}}
-			done <- w.service.run(w.Ctx, req, func(*registerv1.ImportResponse) error { return nil })
+			done <- w.service.runImport(w.Ctx, req, func(*registerv1.ImportResponse) error { return nil })
 		}()
 	}
 	for range 4 {

@@ -8,57 +8,62 @@ import (
 	"warren/feature/register/sheet"
 )
 
-// dropSections returns rows without the lines that only head a section of the list, such as
-// "Laptops". It reports those lines as skipped.
-func (p *planner) dropSections(rows []sheet.Line, h header) []sheet.Line {
-	if countFilled(h.Line) < 2 {
-		return rows
+// dropSectionTitles returns lines without the titles of sections, such as a line that only says
+// "Laptops". It reports those titles as skipped.
+func (p *planner) dropSectionTitles(lines []sheet.Line, h header) []sheet.Line {
+	if countFilledCells(h.Line) < 2 {
+		return lines
 	}
+
 	kind, _ := p.table.Field("kind")
-	kinds := &column{choices: choicesOf(p.table.Name, kind)}
-	sectioned := p.isSectioned(rows)
-	kept := make([]sheet.Line, 0, len(rows))
-	for i, l := range rows {
-		index, text := firstCell(l)
+	kindReader := &column{choices: choicesBySynonym(p.table.Name, kind)}
+	isSectioned := p.hasSections(lines)
+
+	kept := make([]sheet.Line, 0, len(lines))
+	for i, l := range lines {
+		index, text := firstFilledCell(l)
 		switch {
-		case countFilled(l) > 1:
+		// A line with several cells is not a title.
+		case countFilledCells(l) > 1:
 		case l.Cell(index).Wide && !h.Cell(index).Wide:
-			p.skip(l, "section", "it is the title of a section")
+			p.skipLine(l, "section", "it is the title of a section")
 			continue
-		case !mayHeadSection(rows, i):
-		case sectioned || kinds.readChoice(text) != "" || strings.HasSuffix(text, ":"):
-			p.skip(l, "section", "it is the title of a section")
+		case !mayBeSectionTitle(lines, i):
+		case isSectioned || kindReader.readChoice(text) != "" || strings.HasSuffix(text, ":"):
+			p.skipLine(l, "section", "it is the title of a section")
 			continue
-		case countFilled(rows[i+1]) > 2:
-			p.note("name-only", "", text, "lines such as %.40q (line %d) have only a name, and are imported; remove them if they are titles", text, l.Number)
+		case countFilledCells(lines[i+1]) > 2:
+			p.addNote("name-only", "", text, "lines such as %.40q (line %d) have only a name, and are imported; remove them if they are titles", text, l.Number)
 		}
 		kept = append(kept, l)
 	}
 	return kept
 }
 
-// mayHeadSection reports whether rows[i] has a single cell without digits, and is followed by a
-// fuller line.
-func mayHeadSection(rows []sheet.Line, i int) bool {
-	_, text := firstCell(rows[i])
-	looksLikeTitle := countFilled(rows[i]) == 1 && !strings.ContainsAny(text, "0123456789")
-	return looksLikeTitle && i+1 < len(rows) && countFilled(rows[i+1]) > 1
+// mayBeSectionTitle reports whether lines[i] has a single cell, without digits, and the next line
+// has several cells.
+func mayBeSectionTitle(lines []sheet.Line, i int) bool {
+	_, text := firstFilledCell(lines[i])
+	looksLikeTitle := countFilledCells(lines[i]) == 1 && !strings.ContainsAny(text, "0123456789")
+	return looksLikeTitle && i+1 < len(lines) && countFilledCells(lines[i+1]) > 1
 }
 
-// isSectioned reports whether a list of components or contracts begins with a title and has more
-// titles, while each of its other lines has a key or an amount.
-func (p *planner) isSectioned(rows []sheet.Line) bool {
-	hasNoSections := p.table.Name != book.Components && p.table.Name != book.Contracts
-	if len(rows) == 0 || !mayHeadSection(rows, 0) || hasNoSections {
+// hasSections reports whether a list of components or contracts is clearly divided into sections.
+// Such a list begins with a title and has at least one more title. Each of its other lines has an
+// asset tag, a serial number, a reference or a cost.
+func (p *planner) hasSections(lines []sheet.Line) bool {
+	isOtherTable := p.table.Name != book.Components && p.table.Name != book.Contracts
+	if len(lines) == 0 || !mayBeSectionTitle(lines, 0) || isOtherTable {
 		return false
 	}
-	titles := 0
-	for i, l := range rows {
-		if mayHeadSection(rows, i) {
-			titles++
-		} else if !slices.ContainsFunc([]string{"tag", "serial", "reference", "cost"}, func(key string) bool { return p.cell(l, key).Text != "" }) {
+
+	titleCount := 0
+	for i, l := range lines {
+		if mayBeSectionTitle(lines, i) {
+			titleCount++
+		} else if !slices.ContainsFunc([]string{"tag", "serial", "reference", "cost"}, func(key string) bool { return p.cellForTarget(l, key).Text != "" }) {
 			return false
 		}
 	}
-	return titles > 1
+	return titleCount > 1
 }

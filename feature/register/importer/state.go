@@ -12,26 +12,30 @@ import (
 	"warren/feature/register/value"
 )
 
+// These are two choices of a component's field "state".
 const inUse, inStock = "in use", "in stock"
 
-// takeFromStock sets the state in values to "in use" if the component is in stock although the line
-// gives it a holder, as Snipe-IT does with "Ready to Deploy". stored is the component's row, or
-// nil. An unchanged line of an export stays as it is.
-func (p *planner) takeFromStock(l *line, values map[string]string, stored *book.Row) {
+// markInUseIfHeld changes the state in values from "in stock" to "in use" if the line names a
+// holder. Snipe-IT, for example, exports components that have a holder as "Ready to Deploy". stored
+// is the component's row, or nil; its state applies if values has none. An unchanged line of an
+// export is left alone.
+func (p *planner) markInUseIfHeld(l *line, values map[string]string, stored *book.Row) {
 	state := values["state"]
 	if state == "" && stored != nil {
 		state = stored.Get("state")
 	}
-	unchanged := l.row != nil && l.row.Get("state") == inStock && l.row.Get("holder") == values["holder"]
+
+	unchanged := l.rowByID != nil && l.rowByID.Get("state") == inStock && l.rowByID.Get("holder") == values["holder"]
 	if state == inStock && l.hasHolder && !unchanged {
 		values["state"] = inUse
-		p.note("held-stock", p.headingOf("state"), "", "components with a holder, such as that of line %d, are in use and not in stock", l.Number)
+		p.addNote("held-stock", p.headingOf("state"), "", "components with a holder, such as that of line %d, are in use and not in stock", l.Number)
 	}
 }
 
-// reconcile compares a group's values with its stored row. It removes the values that would undo a
-// loan, or would put into stock a component that somebody has, and completes the end of a warranty.
-func (p *planner) reconcile(g *group) {
+// reconcileWithRow checks a group's values against its stored row. It removes values that would
+// undo a loan, or would put a component into stock while somebody holds it. It also works out the
+// end of a component's warranty.
+func (p *planner) reconcileWithRow(g *group) {
 	switch p.table.Name {
 	case book.Loans:
 		p.protectLoan(g)
@@ -41,9 +45,12 @@ func (p *planner) reconcile(g *group) {
 			p.protectLentComponent(g, loan)
 			return
 		}
+
 		for _, l := range g.lines {
-			p.takeFromStock(l, g.values, g.row)
+			p.markInUseIfHeld(l, g.values, g.row)
 		}
+
+		// Refuse to put a component into stock while its stored row has a holder.
 		if g.values["state"] != inStock || g.row.Get("state") == inStock {
 			return
 		}
@@ -53,7 +60,7 @@ func (p *planner) reconcile(g *group) {
 	}
 }
 
-// openLoans returns the loans that keep a component out of stock, by the component's ID.
+// openLoans returns the loans that keep a component out of stock, keyed by the component's ID.
 func (p *planner) openLoans() map[book.ID]*book.Row {
 	if p.loanByComponent == nil {
 		p.loanByComponent = map[book.ID]*book.Row{}
@@ -66,29 +73,31 @@ func (p *planner) openLoans() map[book.ID]*book.Row {
 	return p.loanByComponent
 }
 
-// protectLentComponent lets a file change the state, the holder and the loan of a lent component
-// only to the values that its loan implies.
+// protectLentComponent refuses changes to the state, the holder and the loan of a lent component,
+// unless the new value is the one that the loan implies.
 func (p *planner) protectLentComponent(g *group, loan *book.Row) {
 	state := loan.Get("state")
-	ofLoan := map[string]string{"state": loans.ComponentState(state), "loan": loan.ID.String()}
+	impliedByLoan := map[string]string{"state": loans.ComponentState(state), "loan": loan.ID.String()}
 	if state != "returned" {
-		ofLoan["holder"] = loan.Get("person")
+		impliedByLoan["holder"] = loan.Get("person")
 	}
+
 	for _, key := range []string{"state", "holder", "loan"} {
-		if text := g.values[key]; text != "" && text != g.row.Get(key) && text != ofLoan[key] {
+		if text := g.values[key]; text != "" && text != g.row.Get(key) && text != impliedByLoan[key] {
 			p.refuseValue(g, key, "on-loan", fmt.Errorf("the loan %.60q is %s, and decides the %s; end it first with warren loans", loan.Name(), state, key))
 		}
 	}
 }
 
-// protectLoan does not let a file change the state, the person or the component of a loan that has
-// reached its state by a step of warren loans. Such a step has recorded its day in the field that
-// is named like the state, and has changed the component too.
+// protectLoan refuses changes to the state, the person and the component of a loan whose state was
+// set by the command "warren loans", because that command has changed the component too. Such a
+// loan is recognised by a date in the field that has the same name as its state.
 func (p *planner) protectLoan(g *group) {
 	state := g.row.Get("state")
 	if state == "" || g.row.Get(state) == "" {
 		return
 	}
+
 	for _, key := range []string{"state", "person", "component"} {
 		if text, stored := g.values[key], g.row.Get(key); text != "" && stored != "" && text != stored {
 			p.refuseValue(g, key, "on-loan", fmt.Errorf("the loan has been %s since %s; take its next step with warren loans", state, g.row.Get(state)))
@@ -100,10 +109,11 @@ func (p *planner) protectLoan(g *group) {
 // from.
 func (p *planner) refuseValue(g *group, key, code string, err error) {
 	delete(g.values, key)
-	candidates := []*column{p.columnFor[key]}
+	candidates := []*column{p.columnByTarget[key]}
 	if key == "holder" {
-		candidates = append(slices.Clone(p.holderColumns), p.columnFor[asLastName], p.columnFor[asFirstName])
+		candidates = append(slices.Clone(p.holderColumns), p.columnByTarget[targetLastName], p.columnByTarget[targetFirstName])
 	}
+
 	for _, l := range g.lines {
 		for _, c := range candidates {
 			if c != nil && l.Cell(c.index).Text != "" {
@@ -114,27 +124,29 @@ func (p *planner) refuseValue(g *group, key, code string, err error) {
 	}
 }
 
-// deriveWarrantyEnd sets warranty_ends in values from the warranty's length and its first day. That
-// day is the warranty's start, or else the purchase date in values, or else storedBought. It
-// returns true if there is a length but no such day.
-func (p *planner) deriveWarrantyEnd(values map[string]string, storedBought string) (lacksStart bool) {
-	c := p.columnFor[asWarrantyLength]
+// deriveWarrantyEnd sets "warranty_ends" in values from the warranty's length and its first day.
+// The first day is the warranty's start, or else the purchase date in values, or else
+// storedPurchaseDate. lacksStart is true if values has a length but the first day is unknown.
+func (p *planner) deriveWarrantyEnd(values map[string]string, storedPurchaseDate string) (lacksStart bool) {
+	c := p.columnByTarget[roleWarrantyLength]
 	if c == nil || values["warranty_ends"] != "" {
 		return false
 	}
-	length, err := value.ParsePeriod(values[c.key])
+	length, err := value.ParsePeriod(values[c.fieldKey])
 	if err != nil || length == (value.Period{}) {
 		return false
 	}
-	var begins string
-	if start := p.columnFor[asWarrantyStart]; start != nil {
-		begins = values[start.key]
+
+	var warrantyStart string
+	if startColumn := p.columnByTarget[roleWarrantyStart]; startColumn != nil {
+		warrantyStart = values[startColumn.fieldKey]
 	}
-	day, err := value.ParseDate(cmp.Or(begins, values["bought"], storedBought))
+	firstDay, err := value.ParseDate(cmp.Or(warrantyStart, values["bought"], storedPurchaseDate))
 	if err != nil {
 		return true
 	}
-	values["warranty_ends"] = due.LastDay(day, length).String()
+
+	values["warranty_ends"] = due.LastDay(firstDay, length).String()
 	return false
 }
 
@@ -145,7 +157,8 @@ func (p *planner) deriveWarrantyEndOfRow(g *group) {
 	if !lacksStart || g.row.Get("warranty_ends") != "" {
 		return
 	}
-	c := p.columnFor[asWarrantyLength]
+
+	c := p.columnByTarget[roleWarrantyLength]
 	i := slices.IndexFunc(g.lines, func(l *line) bool { return l.Cell(c.index).Text != "" })
 	g.lines[i].addProblem(c, "no-start", errors.New("the end of the warranty cannot be worked out without a purchase date; add one"))
 }

@@ -57,7 +57,7 @@ func (w *world) try(table, file string, options ...func(*request)) (v *registerv
 	for _, o := range options {
 		o(req)
 	}
-	err = w.service.run(w.Ctx, req, func(m *registerv1.ImportResponse) error {
+	err = w.service.runImport(w.Ctx, req, func(m *registerv1.ImportResponse) error {
 		w.change = m.GetChange()
 		if m.GetPreview() != nil {
 			v = m.GetPreview()
