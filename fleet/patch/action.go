@@ -15,7 +15,7 @@ import (
 	"warren/fleet/job"
 )
 
-// The names of the actions.
+// These are the names of the actions that change packages.
 const (
 	Apply   = "patch.apply"
 	Undo    = "patch.undo"
@@ -26,14 +26,14 @@ const (
 // Actions returns the actions that change or search this machine's packages.
 func Actions() []job.Action {
 	h := thisHost()
-	h.lockWait = 10 * time.Minute
+	h.lockTimeout = 10 * time.Minute
 	h.reboot = reboot
-	h.job = os.Getenv("WARREN_JOB")
+	h.jobID = os.Getenv("WARREN_JOB")
 	return h.actions()
 }
 
 func (h host) actions() []job.Action {
-	define := func(name string, parse func(*jobv1.Action) (request, error), work func(*run, context.Context) error) job.Action {
+	newAction := func(name string, parse func(*jobv1.Action) (request, error), work func(*run, context.Context) error) job.Action {
 		return job.Action{
 			Name: name,
 			Check: func(a *jobv1.Action) error {
@@ -45,63 +45,68 @@ func (h host) actions() []job.Action {
 				if err != nil {
 					return err
 				}
+
 				r := &run{host: h, request: req, call: c}
-				if h.programs != nil && (name == Install || name == Remove) {
-					return h.programs(ctx, r)
+				if h.changePrograms != nil && (name == Install || name == Remove) {
+					return h.changePrograms(ctx, r)
 				}
-				if agent := newAgent(); agent != nil {
+				if agent := newUpdateAgent(); agent != nil {
 					defer agent.Close()
-					return r.onWindows(ctx, agent)
+					return r.runOnWindows(ctx, agent)
 				}
-				return r.withManager(ctx, work)
+				return r.runOnLinux(ctx, work)
 			},
 		}
 	}
+
 	return []job.Action{
-		define(Apply, parseApply, (*run).apply), define(Undo, parseUndo, (*run).undo),
-		define(Install, parseInstall, (*run).install), define(Remove, parseRemove, (*run).remove),
+		newAction(Apply, parseApply, (*run).applyUpdates), newAction(Undo, parseUndo, (*run).undoJob),
+		newAction(Install, parseInstall, (*run).installSoftware), newAction(Remove, parseRemove, (*run).removeSoftware),
 		h.searchAction(),
 	}
 }
 
-// manager changes packages. Each method asks no question, and changes the machine
-// only through run.transact.
-type manager interface {
-	// locks are held while another program uses the package manager.
-	locks() []lock
-	// repair finishes a transaction that was interrupted, if there is one.
-	repair(context.Context) error
-	// refresh fetches the lists of all sources that answer, and notes the others in dead.
-	refresh(context.Context) error
-	// upgrade brings only those up to date, or all if there are none, and leaves the
-	// held ones as they are.
-	upgrade(ctx context.Context, only, held []spec) error
-	// install may go to an older version where one is named.
-	install(context.Context, []spec) error
-	// remove refuses if other packages would have to go too.
-	remove(context.Context, []spec) error
-	// revert installs earlier versions, and removes what came with the later ones.
-	revert(ctx context.Context, earlier, added []spec) error
+// packageManager drives one of the package managers of Linux. Its methods ask no questions, and
+// change the machine only through run.runTransaction.
+type packageManager interface {
+	// lockFiles returns the files that are locked while a program uses the package manager.
+	lockFiles() []lockFile
+	// repairInterrupted finishes a transaction that was interrupted, if there is one.
+	repairInterrupted(context.Context) error
+	// refreshLists fetches the package lists of all sources that answer, and records the other
+	// sources in run.deadSources.
+	refreshLists(context.Context) error
+	// upgradePackages upgrades the packages in only, or all packages if only is nil. It leaves the
+	// held packages as they are.
+	upgradePackages(ctx context.Context, only, held []packageSpec) error
+	// installPackages installs packages. It may downgrade a package whose version is named.
+	installPackages(context.Context, []packageSpec) error
+	// removePackages removes packages. It refuses if other packages would have to be removed too.
+	removePackages(context.Context, []packageSpec) error
+	// revertPackages installs the earlier versions, and removes the packages that were added with
+	// the later ones.
+	revertPackages(ctx context.Context, earlier, added []packageSpec) error
 }
 
-// run is one attempt at an action.
+// run holds the state of one attempt at an action.
 type run struct {
 	host
 	request  request
 	call     job.Call
 	software inventory.Software
-	manager  manager
-	// before is what was installed when the run began.
+	manager  packageManager
+	// before maps the name of each package that was installed at the start of the run to its
+	// version.
 	before map[string]string
-	// security are the packages for which a security update was waiting.
-	security []string
-	// dead are the package sources that could not be refreshed, as far as they are known,
-	// and live the other repositories of dnf or zypper.
-	dead, live []string
+	// securityUpdates names the packages for which a security update was pending.
+	securityUpdates []string
+	// deadSources are the package sources that are known to have failed to refresh. liveSources are
+	// the other repositories, and are set only for dnf and zypper.
+	deadSources, liveSources []string
 	// planned are the changes that a run on Windows has set out to make.
 	planned []change
-	// begun tells that the journal has an entry for this run.
-	begun bool
+	// inJournal is true once the journal has an entry for this run.
+	inJournal bool
 }
 
 // inTransaction is the checkpoint of a run that has begun to change packages.
@@ -109,14 +114,16 @@ const inTransaction = "transaction"
 
 var errInterrupted = errors.New("the job was interrupted, as by a loss of power: run it again")
 
-// withManager does work with the machine's package manager.
-func (r *run) withManager(ctx context.Context, work func(*run, context.Context) error) error {
+// runOnLinux refuses requests that only suit Windows, and then does work with the machine's package
+// manager.
+func (r *run) runOnLinux(ctx context.Context, work func(*run, context.Context) error) error {
 	const onlyWindows = `%s is for Windows: select only Windows machines, with 'device.os.name == "windows"'`
 	if r.request.updatePrograms && !r.leaveOutPrograms() {
 		return nil
 	}
+
 	for _, p := range r.request.packages {
-		if namesManager(p) {
+		if hasManagerPrefix(p) {
 			return fmt.Errorf(onlyWindows, p.name)
 		}
 	}
@@ -126,27 +133,30 @@ func (r *run) withManager(ctx context.Context, work func(*run, context.Context) 
 	case len(r.request.programs) > 0:
 		return fmt.Errorf("%.80q is not a package on this machine, which does not run Windows: use a name such as nginx", r.request.programs[0])
 	}
-	return r.do(ctx, func() (rebootRequired bool, _ error) {
+
+	return r.changeAndReboot(ctx, func() (rebootRequired bool, _ error) {
 		r.software = inventory.Host{Root: r.root, Command: r.command}.Software()
-		r.manager = map[string]manager{"apt": apt{r}, "dnf": dnf{r}, "zypper": zypper{r}, "apk": apk{r}, "pacman": pacman{r}}[r.software.Manager()]
+		r.manager = map[string]packageManager{"apt": apt{r}, "dnf": dnf{r}, "zypper": zypper{r}, "apk": apk{r}, "pacman": pacman{r}}[r.software.Manager()]
 		if r.call.Resumed != nil {
-			r.resume()
+			r.restoreFromJournal()
 			work = func(*run, context.Context) error { return errInterrupted }
 		}
-		err := r.change(ctx, work)
+
+		err := r.changePackages(ctx, work)
 		return err == nil && r.rebootRequired(ctx), err
 	})
 }
 
-// do makes the changes, and sees to the reboot after them.
-func (r *run) do(ctx context.Context, change func() (rebootRequired bool, _ error)) error {
+// changeAndReboot calls makeChanges, and then reboots if that is both required and requested.
+func (r *run) changeAndReboot(ctx context.Context, makeChanges func() (rebootRequired bool, _ error)) error {
 	if r.call.Resumed != nil && string(r.call.Resumed) != inTransaction {
-		return r.reboot(ctx, r.call, r.request.notice) // the checkpoint is the reboot's
+		return r.reboot(ctx, r.call, r.request.notice) // resumed from the reboot's own checkpoint
 	}
 	if !r.privileged {
 		return errors.New("only root can change packages: run the job with --user root")
 	}
-	switch required, err := change(); {
+
+	switch required, err := makeChanges(); {
 	case err != nil:
 		return err
 	case required && r.request.reboot && ctx.Err() != nil:
@@ -154,18 +164,20 @@ func (r *run) do(ctx context.Context, change func() (rebootRequired bool, _ erro
 	case required && r.request.reboot:
 		return r.reboot(ctx, r.call, r.request.notice)
 	case required:
-		r.say("This machine needs a reboot.")
+		r.printLine("This machine needs a reboot.")
 	}
 	return nil
 }
 
-// change does the work alone, and reports what differs afterwards even if it fails.
-func (r *run) change(ctx context.Context, work func(*run, context.Context) error) (err error) {
-	release, err := r.takeTurn(ctx)
+// changePackages does work while no other job changes packages. It reports the resulting changes
+// even if work fails.
+func (r *run) changePackages(ctx context.Context, work func(*run, context.Context) error) (err error) {
+	release, err := r.lockOutOtherJobs(ctx)
 	if err != nil {
 		return err
 	}
 	defer release()
+
 	if err := r.awaitLocks(ctx); err != nil {
 		return err
 	}
@@ -174,27 +186,30 @@ func (r *run) change(ctx context.Context, work func(*run, context.Context) error
 			return err
 		}
 	}
-	// The work may be the cure: it may remove or replace a package that is broken.
-	broken := r.manager.repair(ctx)
-	if broken != nil {
-		r.say("%v", broken)
+
+	// Go on even if the repair fails, since work may remove or replace the broken package.
+	repairErr := r.manager.repairInterrupted(ctx)
+	if repairErr != nil {
+		r.printLine("%v", repairErr)
 	}
-	if err = work(r, ctx); err == nil && broken != nil {
-		err = r.manager.repair(ctx)
+	if err = work(r, ctx); err == nil && repairErr != nil {
+		err = r.manager.repairInterrupted(ctx)
 	}
-	return errors.Join(err, r.compare(context.WithoutCancel(ctx)))
+
+	return errors.Join(err, r.compareAndReport(context.WithoutCancel(ctx)))
 }
 
-func (r *run) compare(ctx context.Context) error {
+// compareAndReport reports how the installed packages differ from those at the start of the run.
+func (r *run) compareAndReport(ctx context.Context) error {
 	after, err := r.software.Installed(ctx)
 	if err != nil {
 		return fmt.Errorf("read what has changed: %w", err)
 	}
-	r.reportAll(r.changesTo(after))
+	r.reportChanges(r.changesTo(after))
 	return nil
 }
 
-// changesTo returns what differs from the beginning of the run.
+// changesTo returns the differences between r.before and after, sorted by name.
 func (r *run) changesTo(after map[string]string) (changes []change) {
 	all := maps.Clone(after)
 	maps.Copy(all, r.before)
@@ -206,25 +221,26 @@ func (r *run) changesTo(after map[string]string) (changes []change) {
 	return changes
 }
 
-func (r *run) reportAll(changes []change) {
+func (r *run) reportChanges(changes []change) {
 	for _, c := range changes {
-		r.report(c)
+		r.reportChange(c)
 	}
-	r.keep(changes)
+	r.saveForUndo(changes)
 }
 
-func (r *run) report(c change) {
-	r.call.Changed(&jobv1.Change{Kind: "package", Subject: c.Name, Before: c.Before, After: c.After, Security: slices.Contains(r.security, c.Name)})
-	r.say("%s", c)
+func (r *run) reportChange(c change) {
+	r.call.Changed(&jobv1.Change{Kind: "package", Subject: c.Name, Before: c.Before, After: c.After, Security: slices.Contains(r.securityUpdates, c.Name)})
+	r.printLine("%s", c)
 }
 
-// keep records all of a run's changes for undo.
-func (r *run) keep(changes []change) {
+// saveForUndo records all of a run's changes in the journal. It tells the user if there are none,
+// or if they cannot be recorded.
+func (r *run) saveForUndo(changes []change) {
 	if len(changes) == 0 {
-		r.say("No package has changed.")
+		r.printLine("No package has changed.")
 	}
-	if err := r.record(changes, time.Now()); err != nil {
-		r.say("These changes cannot be undone, since they were not recorded: %v", err)
+	if err := r.endJournalEntry(changes, time.Now()); err != nil {
+		r.printLine("These changes cannot be undone, since they were not recorded: %v", err)
 	}
 }
 
@@ -233,26 +249,27 @@ func (r *run) rebootRequired(ctx context.Context) bool {
 	return r.software.RebootRequired() || r.request.reboot && isDnf && d.needsRestarting(ctx)
 }
 
-// removable refuses the packages without which the machine or warren would not run.
-func (r *run) removable(packages []spec) error {
+// checkRemovable fails if one of the packages is needed to run the machine or warren.
+func (r *run) checkRemovable(packages []packageSpec) error {
 	release, _ := os.ReadFile(r.path("/proc/sys/kernel/osrelease"))
-	running := strings.TrimSpace(string(release))
+	runningKernel := strings.TrimSpace(string(release))
+
 	for _, p := range packages {
 		switch isKernel := strings.HasPrefix(p.name, "kernel") && p.version != ""; {
-		case running != "" && strings.Contains(p.name, running), isKernel && strings.HasPrefix(running, p.version):
+		case runningKernel != "" && strings.Contains(p.name, runningKernel), isKernel && strings.HasPrefix(runningKernel, p.version):
 			return fmt.Errorf("%s belongs to the running kernel: boot another kernel before it is removed", p)
-		case !isKernel && essential(p.name):
+		case !isKernel && isEssential(p.name):
 			return essentialError(p.name)
 		}
 	}
 	return nil
 }
 
-// missing divides packages into the uninstalled and the installed ones.
-func (r *run) missing(ctx context.Context, packages []spec) (missing, present []spec, err error) {
+// splitByInstalled divides packages into those that are not installed and those that are.
+func (r *run) splitByInstalled(ctx context.Context, packages []packageSpec) (missing, present []packageSpec, err error) {
 	installed, err := r.software.Installed(context.WithoutCancel(ctx))
 	for _, p := range packages {
-		if p.in(installed) {
+		if p.isInstalledIn(installed) {
 			present = append(present, p)
 		} else {
 			missing = append(missing, p)
@@ -261,13 +278,13 @@ func (r *run) missing(ctx context.Context, packages []spec) (missing, present []
 	return missing, present, err
 }
 
-func (r *run) say(format string, args ...any) { fmt.Fprintf(r.call.Stdout, format+"\n", args...) }
+func (r *run) printLine(format string, args ...any) { fmt.Fprintf(r.call.Stdout, format+"\n", args...) }
 
-// list names a few, and counts the rest.
-func list(all []string) string {
-	const most = 10
-	if len(all) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(all[:most], ", "), len(all)-most)
+// shortList joins the first few names with commas, and gives the number of the others.
+func shortList(all []string) string {
+	const maxListed = 10
+	if len(all) > maxListed {
+		return fmt.Sprintf("%s and %d more", strings.Join(all[:maxListed], ", "), len(all)-maxListed)
 	}
 	return strings.Join(all, ", ")
 }

@@ -12,141 +12,157 @@ import (
 	"warren/fleet/posture"
 )
 
-func (r *run) apply(ctx context.Context) error {
+// applyUpdates is the action patch.apply on Linux.
+func (r *run) applyUpdates(ctx context.Context) error {
 	switch name := r.software.Manager(); {
-	case r.request.security && (name == "apk" || name == "pacman"):
+	case r.request.securityOnly && (name == "apk" || name == "pacman"):
 		return fmt.Errorf("%s does not tell security updates apart: apply all updates, without --security", name)
 	case len(r.request.packages) > 0 && name == "pacman":
 		return errors.New("upgrading single packages can break Arch Linux: apply all updates, without --package")
 	}
-	// One repository that is down must not keep the updates of the others away.
-	stale := r.manager.refresh(ctx)
+
+	// One repository that is down must not block the updates from the others.
+	refreshErr := r.manager.refreshLists(ctx)
 	if ctx.Err() != nil {
-		return stale
+		return refreshErr
 	}
-	if stale != nil {
-		stale = fmt.Errorf("not all package lists were refreshed, so updates may be missing: %w", stale)
+	if refreshErr != nil {
+		refreshErr = fmt.Errorf("not all package lists were refreshed, so updates may be missing: %w", refreshErr)
 	}
-	// Kernels go first to make room for a new one, and again once that has superseded another.
+
+	// Old kernels are removed twice: first to make room for a new kernel, and again once the new
+	// kernel has superseded another one.
 	if err := r.removeOldKernels(ctx); err != nil {
-		r.say("%v", err)
+		r.printLine("%v", err)
 	}
 	updates, err := r.software.Updates(ctx)
 	if err == nil {
-		err = r.upgrade(ctx, updates.GetPackages())
+		err = r.upgradeChosen(ctx, updates.GetPackages())
 	}
 	if err == nil {
 		err = r.removeOldKernels(ctx)
 	}
-	if r.request.security && updates.GetSecurityUnknown() {
+
+	if r.request.securityOnly && updates.GetSecurityUnknown() {
 		err = errors.Join(err, fmt.Errorf("security updates cannot be identified for certain, since %s: apply all updates, without --security", updates.GetSecurityReason()))
 	}
-	if old := posture.OldLists(updates, time.Now()); old != "" && stale == nil {
-		r.say("More updates may be waiting: %s.", old)
+	if staleReason := posture.OldLists(updates, time.Now()); staleReason != "" && refreshErr == nil {
+		r.printLine("More updates may be waiting: %s.", staleReason)
 	}
-	return errors.Join(err, stale)
+	return errors.Join(err, refreshErr)
 }
 
-// refreshEach finds the dead repositories after a refresh of all has failed.
-func (r *run) refreshEach(ctx context.Context, failed error, command func(repository string) []string) error {
-	if failed == nil || ctx.Err() != nil {
-		return failed
+// findDeadSources refreshes each repository separately to find out which are down. It does so only
+// if refreshErr, the result of refreshing all at once, is not nil.
+func (r *run) findDeadSources(ctx context.Context, refreshErr error, refreshCommand func(repository string) []string) error {
+	if refreshErr == nil || ctx.Err() != nil {
+		return refreshErr
 	}
+
 	all, err := r.software.Repositories(ctx)
 	if err != nil || len(all) == 0 {
-		return errors.Join(failed, err)
+		return errors.Join(refreshErr, err)
 	}
+
 	for _, repository := range all {
-		switch err := r.fetch(ctx, command(repository)...); {
+		switch err := r.runDownload(ctx, refreshCommand(repository)...); {
 		case err == nil:
-			r.live = append(r.live, repository)
+			r.liveSources = append(r.liveSources, repository)
 		case exitcode.Of(err) > 0:
-			r.dead = append(r.dead, repository)
+			r.deadSources = append(r.deadSources, repository)
 		default:
 			return err
 		}
 	}
-	return r.unfetched(nil)
+	return r.deadSourcesError(nil)
 }
 
-// unfetched is an error that names the dead sources, or fallback if none is known.
-func (r *run) unfetched(fallback error) error {
-	if len(r.dead) == 0 {
+// deadSourcesError returns an error that names the dead sources, or fallback if none is known.
+func (r *run) deadSourcesError(fallback error) error {
+	if len(r.deadSources) == 0 {
 		return fallback
 	}
-	return fmt.Errorf("%s could not fetch the list of %s (its output says why): repair or disable that source", r.software.Manager(), list(r.dead))
+	return fmt.Errorf("%s could not fetch the list of %s (its output says why): repair or disable that source", r.software.Manager(), shortList(r.deadSources))
 }
 
-func (r *run) upgrade(ctx context.Context, pending []*fleetv1.PendingUpdate) error {
-	chosen, held := r.choose(pending)
+// upgradeChosen installs the pending updates that the request asks for, and reports those that the
+// package manager has kept back.
+func (r *run) upgradeChosen(ctx context.Context, pending []*fleetv1.PendingUpdate) error {
+	chosen, held := r.chooseUpdates(pending)
 	if len(held) > 0 {
-		r.say("Held back: %s.", list(names(held)))
+		r.printLine("Held back: %s.", shortList(packageNames(held)))
 	}
 	if len(chosen) == 0 {
 		return nil
 	}
+
+	// A nil list makes the package manager upgrade everything.
 	only := chosen
-	if !r.request.security && len(r.request.packages) == 0 {
+	if !r.request.securityOnly && len(r.request.packages) == 0 {
 		only = nil
 	}
-	if err := r.manager.upgrade(ctx, only, held); err != nil {
+	if err := r.manager.upgradePackages(ctx, only, held); err != nil {
 		return err
 	}
+
 	after, err := r.software.Installed(context.WithoutCancel(ctx))
 	if err != nil {
 		return err
 	}
-	kept := slices.DeleteFunc(chosen, func(p spec) bool {
-		// A package that another has replaced is gone.
-		hasWantedVersion := p.version != "" && p.in(after)
+	keptBack := slices.DeleteFunc(chosen, func(p packageSpec) bool {
+		// A package without a named version counts as upgraded if it has changed at all. It may be
+		// gone, because another package has replaced it.
+		hasWantedVersion := p.version != "" && p.isInstalledIn(after)
 		return hasWantedVersion || p.version == "" && (after[p.name] != r.before[p.name])
 	})
-	left := list(words(kept, "="))
+
+	keptBackList := shortList(formatSpecs(keptBack, "="))
 	switch {
-	case len(kept) == 0:
+	case len(keptBack) == 0:
 	case len(r.request.packages) > 0:
-		return fmt.Errorf("%s did not install %s: its output says why", r.software.Manager(), left)
+		return fmt.Errorf("%s did not install %s: its output says why", r.software.Manager(), keptBackList)
 	case len(held) > 0:
-		r.say("Kept back too: %s.", left)
-	case len(r.dead) > 0:
-		return fmt.Errorf("%s kept back %s, for lack of a source that answers or because other packages are in the way", r.software.Manager(), left)
+		r.printLine("Kept back too: %s.", keptBackList)
+	case len(r.deadSources) > 0:
+		return fmt.Errorf("%s kept back %s, for lack of a source that answers or because other packages are in the way", r.software.Manager(), keptBackList)
 	default:
-		return fmt.Errorf("%s kept back %s, as it does where other packages are in the way: name each with --package, or with --hold", r.software.Manager(), left)
+		return fmt.Errorf("%s kept back %s, as it does where other packages are in the way: name each with --package, or with --hold", r.software.Manager(), keptBackList)
 	}
 	return nil
 }
 
-// choose returns the updates that were asked for, and the held packages in the
-// versions that they keep.
-func (r *run) choose(pending []*fleetv1.PendingUpdate) (chosen, held []spec) {
+// chooseUpdates returns the updates that the request asks for, and the held packages with their
+// installed versions. It also fills r.securityUpdates.
+func (r *run) chooseUpdates(pending []*fleetv1.PendingUpdate) (chosen, held []packageSpec) {
 	wanted := r.request.packages
-	waits := map[string]bool{}
+	isPending := map[string]bool{}
 	for _, u := range pending {
-		waits[u.GetName()] = true
+		isPending[u.GetName()] = true
 		if u.GetSecurity() {
-			r.security = append(r.security, u.GetName())
+			r.securityUpdates = append(r.securityUpdates, u.GetName())
 		}
-		if r.request.holds(u.GetName()) {
-			held = append(held, spec{u.GetName(), u.GetInstalled()})
+		if r.request.isHeld(u.GetName()) {
+			held = append(held, packageSpec{u.GetName(), u.GetInstalled()})
 		}
 		if len(r.request.packages) == 0 {
-			wanted = append(wanted, spec{name: u.GetName()})
+			wanted = append(wanted, packageSpec{name: u.GetName()})
 		}
 	}
+
 	for _, p := range wanted {
 		switch {
-		case r.request.holds(p.name), r.request.security && !slices.Contains(r.security, p.name):
+		case r.request.isHeld(p.name), r.request.securityOnly && !slices.Contains(r.securityUpdates, p.name):
 		case r.before[p.name] == "":
-			r.say("%s is not installed here.", p.name)
-		case p.version == "" && waits[p.name], p.version != "" && !p.in(r.before):
+			r.printLine("%s is not installed here.", p.name)
+		case p.version == "" && isPending[p.name], p.version != "" && !p.isInstalledIn(r.before):
 			chosen = append(chosen, p)
 		}
 	}
 	return chosen, held
 }
 
-// spares refuses a transaction that would change a held package.
-func spares(held []spec, changing []string) error {
+// checkHeldUnchanged fails if a held package is among the names that a transaction would change.
+func checkHeldUnchanged(held []packageSpec, changing []string) error {
 	for _, p := range held {
 		if slices.Contains(changing, p.name) {
 			return fmt.Errorf("other updates need a newer %s, which is held: hold those too, or release it", p.name)

@@ -154,10 +154,10 @@ func TestAptWaitsForItsLock(t *testing.T) {
 	check(t, admin.Start())
 	d.says("at work")
 
-	patience := d.lockWait
-	d.lockWait = time.Millisecond
+	patience := d.lockTimeout
+	d.lockTimeout = time.Millisecond
 	d.fails("patch.apply", fmt.Sprintf(`still locked: dpkg \(pid %d\) holds /var/lib/dpkg/lock`, admin.Process.Pid))
-	d.lockWait = patience
+	d.lockTimeout = patience
 	done := d.start(t.Context(), "patch.apply", nil)
 	d.says("Waiting: dpkg")
 	input.Close()
@@ -207,7 +207,7 @@ func TestAptFinishesItsTransactionWhenStopped(t *testing.T) {
 
 	// Had the machine gone down instead, the changes would be reported afterwards.
 	d.write(journalDir+"/"+journalFile, journal)
-	if _, err := (&run{host: d.host}).undoable(); err == nil {
+	if _, err := (&run{host: d.host}).findEntryToUndo(); err == nil {
 		t.Error("a run whose changes are not known can be undone")
 	}
 	d.ends(d.start(t.Context(), "patch.apply --reboot=auto", d.checkpoint), "interrupted", "nginx 1>2")

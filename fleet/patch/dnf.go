@@ -15,106 +15,108 @@ type dnf struct{ *run }
 
 const rpmLock = "/var/lib/rpm/.rpm.lock"
 
-func (dnf) locks() []lock {
-	return []lock{
-		{"/var/lib/dnf/rpmdb_lock.pid", pidLocked},
-		{"/var/cache/dnf/metadata_lock.pid", pidLocked},
-		{"/var/cache/dnf/download_lock.pid", pidLocked},
+func (dnf) lockFiles() []lockFile {
+	return []lockFile{
+		{"/var/lib/dnf/rpmdb_lock.pid", pidFileHolder},
+		{"/var/cache/dnf/metadata_lock.pid", pidFileHolder},
+		{"/var/cache/dnf/download_lock.pid", pidFileHolder},
 		{"/run/dnf/rpmtransaction.lock", disk.RecordLockHolder}, // dnf 5
 		{rpmLock, disk.RecordLockHolder},
 	}
 }
 
-// dnfCommand would wait for a lock for ever without exit_on_lock.
+// dnfCommand returns a command line of dnf. Without exit_on_lock, dnf would wait for a lock for
+// ever.
 func dnfCommand(args ...string) []string {
 	return append([]string{"dnf", "--assumeyes", "--setopt=exit_on_lock=True", "--setopt=clean_requirements_on_remove=False"}, args...)
 }
 
-// repair does nothing, since rpm keeps no note of an interrupted transaction.
-func (dnf) repair(context.Context) error { return nil }
+// repairInterrupted does nothing, since rpm keeps no record of an interrupted transaction.
+func (dnf) repairInterrupted(context.Context) error { return nil }
 
-// refresh makes dnf fail if a repository is down. It stops at the first such one, so
-// each is then refreshed alone.
-func (d dnf) refresh(ctx context.Context) error {
+// refreshLists makes dnf fail if a repository is down. dnf stops at the first such repository, so
+// after a failure each repository is refreshed separately.
+func (d dnf) refreshLists(ctx context.Context) error {
 	makecache := func(options ...string) []string {
 		return dnfCommand(append(options, "--refresh", "--setopt=*.skip_if_unavailable=False", "makecache")...)
 	}
-	return d.refreshEach(ctx, d.fetch(ctx, makecache()...), func(repository string) []string { return makecache("--repo=" + repository) })
+	return d.findDeadSources(ctx, d.runDownload(ctx, makecache()...), func(repository string) []string { return makecache("--repo=" + repository) })
 }
 
-// withoutDead is a command that goes on without the repositories that are down.
-func (d dnf) withoutDead(args ...string) []string {
+// commandWithoutDead returns a command line of dnf that skips the repositories that are down.
+func (d dnf) commandWithoutDead(args ...string) []string {
 	options := []string{"--setopt=*.skip_if_unavailable=True"}
-	for _, repository := range d.dead {
+	for _, repository := range d.deadSources {
 		options = append(options, "--disablerepo="+repository)
 	}
 	return dnfCommand(append(options, args...)...)
 }
 
-func (d dnf) upgrade(ctx context.Context, only, held []spec) error {
-	// With best, one update that cannot be installed would make dnf refuse them all.
-	command := d.withoutDead("--setopt=best=False")
+func (d dnf) upgradePackages(ctx context.Context, only, held []packageSpec) error {
+	// With best=True, one update that cannot be installed would make dnf refuse them all.
+	command := d.commandWithoutDead("--setopt=best=False")
 	for _, p := range held {
 		command = append(command, "--exclude="+p.name)
 	}
-	return d.downloadAnd(ctx, "--downloadonly", append(command, "upgrade"), words(only, "-"))
+	return d.downloadThenRun(ctx, "--downloadonly", append(command, "upgrade"), formatSpecs(only, "-"))
 }
 
-func (d dnf) install(ctx context.Context, packages []spec) error {
-	return d.downloadAnd(ctx, "--downloadonly", d.withoutDead("install"), words(packages, "-"))
+func (d dnf) installPackages(ctx context.Context, packages []packageSpec) error {
+	return d.downloadThenRun(ctx, "--downloadonly", d.commandWithoutDead("install"), formatSpecs(packages, "-"))
 }
 
-func (d dnf) remove(ctx context.Context, packages []spec) error {
-	if err := d.unneeded(ctx, packages); err != nil {
+func (d dnf) removePackages(ctx context.Context, packages []packageSpec) error {
+	if err := d.checkNoDependants(ctx, packages); err != nil {
 		return err
 	}
-	return d.transact(ctx, append(dnfCommand("remove"), words(packages, "-")...)...)
+	return d.runTransaction(ctx, append(dnfCommand("remove"), formatSpecs(packages, "-")...)...)
 }
 
-// unneeded asks rpm whether packages can go without taking others with them.
-func (r *run) unneeded(ctx context.Context, packages []spec) error {
-	_, err := r.try(ctx, append([]string{"rpm", "--erase", "--test"}, words(packages, "-")...)...)
+// checkNoDependants asks rpm whether other packages depend on packages, and fails if so.
+func (r *run) checkNoDependants(ctx context.Context, packages []packageSpec) error {
+	_, err := r.dryRun(ctx, append([]string{"rpm", "--erase", "--test"}, formatSpecs(packages, "-")...)...)
 	if exitcode.Of(err) > 0 {
-		return fmt.Errorf("other packages need %s: remove those too with warren software remove, if they may go", list(names(packages)))
+		return fmt.Errorf("other packages need %s: remove those too with warren software remove, if they may go", shortList(packageNames(packages)))
 	}
 	return err
 }
 
-func (d dnf) revert(ctx context.Context, earlier, added []spec) error {
+func (d dnf) revertPackages(ctx context.Context, earlier, added []packageSpec) error {
 	if len(earlier) > 0 {
-		offered, err := d.try(ctx, append(d.withoutDead("--quiet", "repoquery", "--queryformat", "%{name}=%{evr}\n"), names(earlier)...)...)
+		offered, err := d.dryRun(ctx, append(d.commandWithoutDead("--quiet", "repoquery", "--queryformat", "%{name}=%{evr}\n"), packageNames(earlier)...)...)
 		if err != nil {
 			return err
 		}
-		if gone := slices.DeleteFunc(slices.Clone(earlier), func(p spec) bool { return slices.Contains(strings.Fields(offered), p.String()) }); len(gone) > 0 {
-			return unavailable(gone...)
+		if unobtainable := slices.DeleteFunc(slices.Clone(earlier), func(p packageSpec) bool { return slices.Contains(strings.Fields(offered), p.String()) }); len(unobtainable) > 0 {
+			return unavailableError(unobtainable...)
 		}
 	}
-	return d.inTurn(ctx, earlier, added)
+	return d.revertInTwoSteps(ctx, earlier, added)
 }
 
-// inTurn reverts in two transactions.
-func (r *run) inTurn(ctx context.Context, earlier, added []spec) error {
+// revertInTwoSteps installs the earlier versions in one transaction, and removes the added packages
+// in another.
+func (r *run) revertInTwoSteps(ctx context.Context, earlier, added []packageSpec) error {
 	if len(earlier) > 0 {
-		if err := r.manager.install(ctx, earlier); err != nil {
+		if err := r.manager.installPackages(ctx, earlier); err != nil {
 			return err
 		}
 	}
-	return r.removeLeft(ctx, added)
+	return r.removeIfInstalled(ctx, added)
 }
 
-// removeLeft removes those of the packages that are still there.
-func (r *run) removeLeft(ctx context.Context, packages []spec) error {
-	_, left, err := r.missing(ctx, packages)
-	if err != nil || len(left) == 0 {
+// removeIfInstalled removes those of the packages that are still installed.
+func (r *run) removeIfInstalled(ctx context.Context, packages []packageSpec) error {
+	_, present, err := r.splitByInstalled(ctx, packages)
+	if err != nil || len(present) == 0 {
 		return err
 	}
-	return r.manager.remove(ctx, left)
+	return r.manager.removePackages(ctx, present)
 }
 
-// needsRestarting knows of more than kernels. It is a plug-in that may be missing,
-// for which the exit code is the same.
+// needsRestarting asks dnf whether a reboot is required, which covers more than new kernels. It
+// goes by the output, because the exit code is the same if the needs-restarting plug-in is missing.
 func (d dnf) needsRestarting(ctx context.Context) bool {
-	out, _ := d.ask(ctx, "dnf", "needs-restarting", "-r")
+	out, _ := d.captureOutput(ctx, "dnf", "needs-restarting", "-r")
 	return strings.Contains(out, "Reboot is required")
 }

@@ -1,23 +1,23 @@
-// Package patch installs updates and software through the machine's package manager,
-// and tells people what waits and what was done.
+// Package patch installs updates and software through the machine's package manager, and reports
+// which updates are pending and which changes were made.
 //
 //	wait for locks ─> repair ─> refresh ─> download ─> transaction ─> changes ─> reboot
 //	└──────── a timeout or cancellation ends these ──┘ └ runs to its end ┘
 //
-// Actions are the work of jobs. They drive apt, dnf, zypper, apk or pacman, ask no
-// question, and keep changed configuration files. What is installed and what waits
-// is read by fleet/inventory, so a job and the inventory agree. Changes are the
-// difference between the package database before and after, never what a program
-// printed; a journal on the machine keeps them for undo.
+// Jobs run the package's actions. On Linux, the actions drive apt, dnf, zypper, apk or pacman. They
+// ask no questions, and keep configuration files that were changed locally. They read the installed
+// packages and the pending updates through fleet/inventory, so a job and the inventory agree. The
+// reported changes are the difference between the package database before and after a run, and are
+// never taken from a program's output. A journal on the machine keeps the changes for undo.
 //
-// On Windows they drive the Windows Update Agent, and its word on each update is the
-// change. Software comes from MSIs, Chocolatey or winget there, and is removed by the
-// silent uninstaller that it has registered. A file runs only if its SHA-256 was
-// signed, or if only administrators can change it. With the option programs, patch.apply
-// goes on to update the programs that Chocolatey and winget list as outdated.
+// On Windows, the actions drive the Windows Update Agent, and its result for each update becomes a
+// change. Software comes from MSIs, Chocolatey or winget there, and is removed by the silent
+// uninstaller that it has registered. A file runs only if its SHA-256 was signed, or if only
+// administrators can change it. With the option "programs", patch.apply also updates the programs
+// that Chocolatey and winget list as outdated.
 //
-// Names and versions are checked against a short alphabet and passed as arguments,
-// which no shell interprets. The name of a program on Windows is only looked up.
+// Package names and versions may have only a few kinds of characters, and are passed as arguments
+// that no shell interprets. The name of a Windows program is never passed on, but only looked up.
 //
 // Overview and Log run on a technician's node, and change nothing.
 //

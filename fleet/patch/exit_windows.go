@@ -1,7 +1,7 @@
 package patch
 
-// Exit codes of Windows Installer, which other installers and Chocolatey share, and
-// those of winget, from its AppInstallerErrors.h.
+// The first group are exit codes of Windows Installer, which other installers and Chocolatey use
+// too. The second group are exit codes of winget, from its AppInstallerErrors.h.
 const (
 	anotherInstallation = 1618
 	restartBegun        = 1641
@@ -16,8 +16,8 @@ const (
 	wingetRestartBegun        = 0x8A15010B
 )
 
-// explain says what the exit code of a failure means, and what to do.
-func explain(code uint32) string {
+// explainExitCode returns what the exit code of a failure means, and what to do about it.
+func explainExitCode(code uint32) string {
 	switch code {
 	case 1603:
 		return "the installation has failed and was undone; its output may say why"

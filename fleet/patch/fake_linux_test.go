@@ -48,7 +48,7 @@ func newPrivateRoot(t *testing.T, needs ...string) *privateRoot {
 	}
 	p := &privateRoot{t: t, programs: map[string]string{}}
 	p.host = host{
-		root: t.TempDir(), lockWait: waittest.Patience, privileged: true,
+		root: t.TempDir(), lockTimeout: waittest.Patience, privileged: true,
 		command: func(ctx context.Context, name string, args ...string) *exec.Cmd {
 			if script, ok := p.programs[name]; ok {
 				return p.shell(ctx, script, args...)
@@ -126,7 +126,7 @@ func (p *privateRoot) start(ctx context.Context, line string, resumed []byte) <-
 	if resumed == nil {
 		p.jobs++
 	}
-	p.job = fmt.Sprintf("%04d", p.jobs)
+	p.jobID = fmt.Sprintf("%04d", p.jobs)
 	p.output.Reset()
 	p.changes = nil
 	c := job.Call{

@@ -128,11 +128,11 @@ func writeMSI(path string, p product) {
 		isText   = 30
 	)
 	var db, summary uint32
-	check(msiCall("MsiOpenDatabaseW", uintptr(wide(path)), create, uintptr(unsafe.Pointer(&db))))
+	check(msiCall("MsiOpenDatabaseW", uintptr(utf16Pointer(path)), create, uintptr(unsafe.Pointer(&db))))
 	defer closeMSI(db)
 	run := func(query string) {
 		var view uint32
-		check(msiCall("MsiDatabaseOpenViewW", uintptr(db), uintptr(wide(query)), uintptr(unsafe.Pointer(&view))))
+		check(msiCall("MsiDatabaseOpenViewW", uintptr(db), uintptr(utf16Pointer(query)), uintptr(unsafe.Pointer(&view))))
 		defer closeMSI(view)
 		check(msiCall("MsiViewExecute", uintptr(view), 0))
 	}
@@ -169,7 +169,7 @@ func writeMSI(path string, p product) {
 	check(msiCall("MsiGetSummaryInformationW", uintptr(db), 0, 4, uintptr(unsafe.Pointer(&summary))))
 	defer closeMSI(summary)
 	for id, text := range map[uintptr]string{template: "x64;1033", revision: fmt.Sprintf("%s%012s}", p.code[:25], strings.ReplaceAll(p.version, ".", ""))} {
-		check(msiCall("MsiSummaryInfoSetPropertyW", uintptr(summary), id, isText, 0, 0, uintptr(wide(text))))
+		check(msiCall("MsiSummaryInfoSetPropertyW", uintptr(summary), id, isText, 0, 0, uintptr(utf16Pointer(text))))
 	}
 	for id, number := range map[uintptr]uintptr{pages: 200, words: 0} {
 		check(msiCall("MsiSummaryInfoSetPropertyW", uintptr(summary), id, isInt, number, 0, 0))

@@ -9,12 +9,13 @@ import (
 	"warren/fleet/report"
 )
 
-// MachinesCSV returns a spreadsheet with a row for each machine of a report. An unknown count is empty.
+// MachinesCSV returns a spreadsheet with a row for each machine of a vulnerability report. The cell
+// of an unknown count is empty.
 func MachinesCSV(r *fleetv1.VulnerabilityReport) []byte {
 	records := [][]string{strings.Fields("device customer system exploited fixable open unknown unchecked_packages support support_ends at_least")}
 	for _, m := range r.GetMachines() {
 		records = append(records, []string{
-			m.GetDevice(), m.GetCustomer(), m.GetSystem(), cellOf(m.Exploited), cellOf(m.Fixable), cellOf(m.Open), m.GetUnknown(),
+			m.GetDevice(), m.GetCustomer(), m.GetSystem(), optionalCell(m.Exploited), optionalCell(m.Fixable), optionalCell(m.Open), m.GetUnknown(),
 			strings.Join(m.GetUncheckedPackages(), " "), m.GetSupport(), dateCell(m.GetSupportEnds()), strings.Join(m.GetAtLeast(), " "),
 		})
 	}
@@ -27,11 +28,11 @@ func FindingsCSV(r *fleetv1.VulnerabilityReport) []byte {
 	heading := strings.Fields("device customer state note cve urgency exploited epss source packages installed fixed advisories accepted_until")
 	records := [][]string{heading}
 	for _, f := range r.GetFindings() {
-		exploited := map[string]string{"true": "yes", "false": "no"}[cellOf(f.Exploited)]
+		exploited := map[string]string{"true": "yes", "false": "no"}[optionalCell(f.Exploited)]
 		for _, position := range f.GetMachines() {
 			m := r.GetMachines()[position]
 			records = append(records, []string{
-				m.GetDevice(), m.GetCustomer(), f.GetState(), f.GetAcceptedReason(), f.GetCve(), f.GetUrgency(), exploited, cellOf(f.Epss), f.GetSource(),
+				m.GetDevice(), m.GetCustomer(), f.GetState(), f.GetAcceptedReason(), f.GetCve(), f.GetUrgency(), exploited, optionalCell(f.Epss), f.GetSource(),
 				strings.Join(f.GetPackages(), " "), f.GetInstalled(), f.GetFixed(), strings.Join(f.GetAdvisories(), " "), dateCell(f.GetAcceptedUntil()),
 			})
 		}
@@ -47,14 +48,15 @@ func FindingsCSV(r *fleetv1.VulnerabilityReport) []byte {
 	return report.CSV(records)
 }
 
-// cellOf is empty for a value that is unknown.
-func cellOf[T any](value *T) string {
+// optionalCell formats *value. It returns "" for nil, which stands for an unknown value.
+func optionalCell[T any](value *T) string {
 	if value == nil {
 		return ""
 	}
 	return fmt.Sprint(*value)
 }
 
+// dateCell formats a Unix time as a date in UTC. It returns "" for 0.
 func dateCell(milliseconds int64) string {
 	if milliseconds == 0 {
 		return ""

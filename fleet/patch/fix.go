@@ -14,15 +14,18 @@ import (
 	"warren/internal/rpc"
 )
 
-// The reasons, besides the states of findings, for which no job closes a finding.
+// These are reasons for which no job can fix a finding. A finding's state can be such a reason too.
 const (
-	// noMetapackage is for a kernel on a machine where no installed package brings a newer one.
-	noMetapackage  = "no-metapackage"
+	// noMetapackage applies to a vulnerable kernel if no installed package would pull in a newer
+	// one.
+	noMetapackage = "no-metapackage"
+	// unknownFinding applies to a machine whose findings are not known.
 	unknownFinding = "unknown"
 )
 
-// fixDraft gathers one job of a plan.
+// fixDraft collects the machines, packages and CVEs for one job of a fix plan.
 type fixDraft struct {
+	// machines is a set of positions in the report's list of machines.
 	machines       map[uint32]bool
 	packages, cves map[string]bool
 	isWindows      bool
@@ -32,53 +35,55 @@ func newFixDraft(isWindows bool) *fixDraft {
 	return &fixDraft{machines: map[uint32]bool{}, packages: map[string]bool{}, cves: map[string]bool{}, isWindows: isWindows}
 }
 
-func (d *fixDraft) add(finding *fleetv1.VulnerabilityFinding) {
+func (d *fixDraft) addFinding(finding *fleetv1.VulnerabilityFinding) {
 	addAll(d.machines, finding.GetMachines())
 	addAll(d.packages, finding.GetUpdates())
 	d.cves[finding.GetCve()] = true
 }
 
-// PlanFix returns the jobs that close a report's fixable findings. They name packages and never a version, so
-// each machine installs what its own repositories offer. maxWords is how many words a selector may have.
+// PlanFix returns the jobs that fix a report's fixable findings. The jobs name packages but never
+// versions, so each machine installs the versions that its own repositories offer. maxWords is how
+// many words a job's selector may have.
 func PlanFix(report *fleetv1.VulnerabilityReport, maxWords int) (*jobv1.FixPlan, error) {
 	linux := newFixDraft(false)
 	windows := newFixDraft(true)
+	// unfixed maps a reason to the positions of the machines that stay unfixed for that reason.
 	unfixed := map[string]map[uint32]bool{}
-	leave := func(why string, positions ...uint32) {
-		if unfixed[why] == nil {
-			unfixed[why] = map[uint32]bool{}
+	leaveUnfixed := func(reason string, positions ...uint32) {
+		if unfixed[reason] == nil {
+			unfixed[reason] = map[uint32]bool{}
 		}
-		addAll(unfixed[why], positions)
+		addAll(unfixed[reason], positions)
 	}
 
 	for _, finding := range report.GetFindings() {
 		switch {
 		case finding.GetState() != vulnerability.Fixable:
-			leave(finding.GetState(), finding.GetMachines()...)
+			leaveUnfixed(finding.GetState(), finding.GetMachines()...)
 		case finding.GetSource() == vulnerability.WindowsSource:
-			windows.add(finding)
+			windows.addFinding(finding)
 		case len(finding.GetUpdates()) == 0:
-			leave(noMetapackage, finding.GetMachines()...)
+			leaveUnfixed(noMetapackage, finding.GetMachines()...)
 		default:
-			linux.add(finding)
+			linux.addFinding(finding)
 		}
 	}
 	for position, m := range report.GetMachines() {
 		if m.Open == nil {
-			leave(unknownFinding, uint32(position))
+			leaveUnfixed(unknownFinding, uint32(position))
 		}
 	}
 
 	plan := &jobv1.FixPlan{CveUnlisted: report.GetCveUnlisted()}
-	for _, why := range slices.Sorted(maps.Keys(unfixed)) {
-		_, names := identify(report, unfixed[why])
-		plan.Unfixed = append(plan.Unfixed, &jobv1.UnfixedMachines{Why: why, Devices: names})
+	for _, reason := range slices.Sorted(maps.Keys(unfixed)) {
+		_, names := idsAndNames(report, unfixed[reason])
+		plan.Unfixed = append(plan.Unfixed, &jobv1.UnfixedMachines{Why: reason, Devices: names})
 	}
 	for _, draft := range []*fixDraft{linux, windows} {
 		if len(draft.machines) == 0 {
 			continue
 		}
-		job, err := draft.job(report, maxWords)
+		job, err := draft.buildJob(report, maxWords)
 		if err != nil {
 			return nil, err
 		}
@@ -93,8 +98,8 @@ func addAll[T comparable](set map[T]bool, elements []T) {
 	}
 }
 
-// identify returns the IDs and names of the machines at some positions of a report.
-func identify(report *fleetv1.VulnerabilityReport, positions map[uint32]bool) (ids, names []string) {
+// idsAndNames returns the IDs and names of the machines at the given positions in a report.
+func idsAndNames(report *fleetv1.VulnerabilityReport, positions map[uint32]bool) (ids, names []string) {
 	for position, m := range report.GetMachines() {
 		if positions[uint32(position)] {
 			ids = append(ids, m.GetId())
@@ -104,9 +109,9 @@ func identify(report *fleetv1.VulnerabilityReport, positions map[uint32]bool) (i
 	return ids, names
 }
 
-func (d *fixDraft) job(report *fleetv1.VulnerabilityReport, maxWords int) (*jobv1.FixJob, error) {
+func (d *fixDraft) buildJob(report *fleetv1.VulnerabilityReport, maxWords int) (*jobv1.FixJob, error) {
 	action := &jobv1.Action{Name: "patch.apply", Options: map[string]string{}}
-	if d.isWindows { // its updates are cumulative
+	if d.isWindows { // updates of Windows are cumulative
 		action.Options["security"] = "true"
 	} else {
 		action.Args = slices.Sorted(maps.Keys(d.packages))
@@ -115,26 +120,27 @@ func (d *fixDraft) job(report *fleetv1.VulnerabilityReport, maxWords int) (*jobv
 	if len(action.GetArgs()) > maxPackages {
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "warren patches apply SELECTOR --security", "the fix has %d packages, and a job may name at most %d", len(action.GetArgs()), maxPackages)
 	}
-	// The names come from a controller, which must not choose a version.
+	// The names come from a controller, which must not be able to choose a version.
 	specs, err := parsePackages(action.GetArgs())
-	if err != nil || slices.ContainsFunc(specs, func(p spec) bool { return p.version != "" }) {
+	if err != nil || slices.ContainsFunc(specs, func(p packageSpec) bool { return p.version != "" }) {
 		return nil, rpc.Refuse(connect.CodeFailedPrecondition, "warren patches vulnerabilities --json, and then warren patches apply --package NAME", "one of the affected packages has a name that no package can have")
 	}
 
-	ids, names := identify(report, d.machines)
+	ids, names := idsAndNames(report, d.machines)
 	return &jobv1.FixJob{Selector: selectorOf(ids, maxWords), Devices: names, Action: action, Cves: slices.Sorted(maps.Keys(d.cves))}, nil
 }
 
-// selectorOf returns the IDs themselves, or expressions with several of them if they are too many.
+// selectorOf returns a selector for the machines with these IDs. Its words are the IDs themselves.
+// If those exceed maxWords, each word is instead an expression that lists several IDs.
 func selectorOf(ids []string, maxWords int) (words []string) {
 	if len(ids) <= maxWords {
 		return ids
 	}
 
 	const idsPerExpression = 50
-	for some := range slices.Chunk(ids, idsPerExpression) {
-		quoted := make([]string, len(some))
-		for i, id := range some {
+	for chunk := range slices.Chunk(ids, idsPerExpression) {
+		quoted := make([]string, len(chunk))
+		for i, id := range chunk {
 			quoted[i] = strconv.Quote(id)
 		}
 		words = append(words, "device.id in ["+strings.Join(quoted, ", ")+"]")

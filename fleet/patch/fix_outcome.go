@@ -17,10 +17,12 @@ type MissedFix struct {
 	Devices []string
 }
 
-// MissedFixes compares the results of PlanFix's jobs with the report from before them. A job succeeds where
-// its packages are up to date, also if the machine's repositories do not offer the fix yet. Only the
-// machines on which it has succeeded are judged.
+// MissedFixes compares the results of PlanFix's jobs with the report from which they were planned,
+// and returns the fixes that were not installed. That can happen because a job succeeds once its
+// packages are up to date, even if the machine's repositories do not offer the fix yet. Only
+// machines on which the job has succeeded are checked.
 func MissedFixes(report *fleetv1.VulnerabilityReport, results []*jobv1.Result) (missed []MissedFix) {
+	// done maps a node's ID to its successful result.
 	done := map[string]*jobv1.Result{}
 	for _, r := range results {
 		if r.GetState() == jobv1.State_STATE_DONE {
@@ -37,8 +39,8 @@ func MissedFixes(report *fleetv1.VulnerabilityReport, results []*jobv1.Result) (
 		var devices []string
 		for _, position := range finding.GetMachines() {
 			m := report.GetMachines()[position]
-			closes := func(c *jobv1.Change) bool { return mayClose(c, finding, m.GetFeed()) }
-			if r := done[m.GetId()]; r != nil && !slices.ContainsFunc(r.GetChanges(), closes) {
+			fixesFinding := func(c *jobv1.Change) bool { return mayFix(c, finding, m.GetFeed()) }
+			if r := done[m.GetId()]; r != nil && !slices.ContainsFunc(r.GetChanges(), fixesFinding) {
 				devices = append(devices, m.GetDevice())
 			}
 		}
@@ -49,9 +51,10 @@ func MissedFixes(report *fleetv1.VulnerabilityReport, results []*jobv1.Result) (
 	return missed
 }
 
-// mayClose is false if a change is known not to close a finding. Findings have the versions of sources, and
-// a few packages, like the updates of Windows, are numbered in another way.
-func mayClose(c *jobv1.Change, finding *fleetv1.VulnerabilityFinding, feed string) bool {
+// mayFix reports false only if a change is known not to fix a finding. A finding gives the versions
+// of a source package. A few binary packages, and the updates of Windows, are numbered differently,
+// so their versions cannot be compared, and any change to them counts as a fix.
+func mayFix(c *jobv1.Change, finding *fleetv1.VulnerabilityFinding, feed string) bool {
 	if finding.GetSource() == vulnerability.WindowsSource {
 		return true
 	}
@@ -59,7 +62,7 @@ func mayClose(c *jobv1.Change, finding *fleetv1.VulnerabilityFinding, feed strin
 		return false
 	}
 
-	isNumberedAsSource := slices.Contains(versionsOf(c.GetBefore()), finding.GetInstalled()) || strings.HasPrefix(c.GetSubject(), "linux-image-")
+	isNumberedAsSource := slices.Contains(splitVersions(c.GetBefore()), finding.GetInstalled()) || strings.HasPrefix(c.GetSubject(), "linux-image-")
 	hasFix := func(version string) bool { return vulnerability.HasFix(feed, version, finding.GetFixed()) }
-	return !isNumberedAsSource || c.GetAfter() == "" || slices.ContainsFunc(versionsOf(c.GetAfter()), hasFix)
+	return !isNumberedAsSource || c.GetAfter() == "" || slices.ContainsFunc(splitVersions(c.GetAfter()), hasFix)
 }

@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// isolate starts a program in a session of its own. It is stopped as by Ctrl-C, on
-// which every package manager releases its locks.
-func isolate(cmd *exec.Cmd) {
+// isolateCommand makes cmd start in a session of its own. Cancelling cmd sends SIGINT, as Ctrl-C
+// does, because every package manager releases its locks on that signal.
+func isolateCommand(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGINT) }
 }

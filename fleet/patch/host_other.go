@@ -4,4 +4,4 @@ package patch
 
 import "os/exec"
 
-func isolate(*exec.Cmd) {}
+func isolateCommand(*exec.Cmd) {}

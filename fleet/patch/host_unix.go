@@ -8,16 +8,19 @@ import (
 	"warren/fleet/inventory"
 )
 
-// journalDir belongs to the machine, as its packages do, whichever node runs a job.
+// journalDir is outside any node's state folder, because the journal belongs to the machine, as its
+// packages do.
 const journalDir = "/var/lib/warren-patches"
 
 func thisHost() host {
 	return host{root: "/", command: inventory.ThisHost().Command, privileged: os.Geteuid() == 0}
 }
 
-func newAgent() updateAgent { return nil }
+// newUpdateAgent returns nil, since only Windows has an update agent.
+func newUpdateAgent() updateAgent { return nil }
 
 func (host) programAwaitsRestart() bool { return false }
 
-// openTurn returns what jobs lock.
-func openTurn(dir string) (*os.File, error) { return os.Open(dir) }
+// openJobLock opens the file that a job locks while it changes packages. On Unix that is the folder
+// itself.
+func openJobLock(dir string) (*os.File, error) { return os.Open(dir) }

@@ -14,29 +14,30 @@ import (
 	"warren/fleet/internal/wua"
 )
 
-// journalDir is the host's root itself.
+// journalDir is empty, because on Windows host.root is the journal's folder.
 const journalDir = ""
 
 func thisHost() host {
 	return host{
 		root: wua.Folder(), privileged: windows.GetCurrentProcessToken().IsElevated(),
-		programs:     func(ctx context.Context, r *run) error { return usualSources().change(ctx, r) },
-		withPrograms: func(ctx context.Context, w *windowsUpdate) error { return usualSources().applyWithPrograms(ctx, w) },
+		changePrograms:    func(ctx context.Context, r *run) error { return defaultSources().changePrograms(ctx, r) },
+		applyWithPrograms: func(ctx context.Context, w *windowsUpdate) error { return defaultSources().applyWithPrograms(ctx, w) },
 	}
 }
 
-func usualSources() sources {
-	return sources{web: &http.Client{}, Folders: winpkg.UsualFolders()}
+func defaultSources() softwareSources {
+	return softwareSources{web: &http.Client{}, Folders: winpkg.UsualFolders()}
 }
 
-func newAgent() updateAgent { return &wua.Agent{} }
+func newUpdateAgent() updateAgent { return &wua.Agent{} }
 
 // programAwaitsRestart reports whether an installer has asked for a restart since the last boot.
 func (h host) programAwaitsRestart() bool { return winsys.AwaitsRestart(h.root) }
 
-func isolate(*exec.Cmd) {}
+func isolateCommand(*exec.Cmd) {}
 
-// openTurn returns a file, since a folder cannot be locked here.
-func openTurn(dir string) (*os.File, error) {
+// openJobLock opens the file that a job locks while it changes packages. Windows cannot lock the
+// folder itself.
+func openJobLock(dir string) (*os.File, error) {
 	return os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
 }

@@ -8,37 +8,40 @@ import (
 	"warren/fleet/inventory"
 )
 
-// removeOldKernels removes, if it was asked for, the kernels that apt marks as removable.
-// dnf and zypper limit their number themselves, and the others have only one.
+// removeOldKernels removes the kernels that apt marks as removable, if the request asks for that.
+// dnf and zypper limit the number of kernels themselves, and apk and pacman keep only one.
 func (r *run) removeOldKernels(ctx context.Context) error {
 	a, isApt := r.manager.(apt)
 	if !r.request.removeOldKernels || !isApt {
 		return nil
 	}
+
 	unneeded, err := r.software.Unneeded(ctx)
 	if err != nil {
 		return fmt.Errorf("find the old kernels: %w", err)
 	}
-	// A kernel stays whole if one of its packages is held.
-	var held []string
+
+	// If one package of a kernel is held, all packages of that kernel stay.
+	var heldVersions []string
 	for _, name := range unneeded {
-		if r.request.holds(name) {
-			held = append(held, inventory.KernelVersion(name))
+		if r.request.isHeld(name) {
+			heldVersions = append(heldVersions, inventory.KernelVersion(name))
 		}
 	}
-	old := slices.DeleteFunc(slices.Clone(unneeded), func(name string) bool {
+	oldKernels := slices.DeleteFunc(slices.Clone(unneeded), func(name string) bool {
 		version := inventory.KernelVersion(name)
-		return version == "" || slices.Contains(held, version)
+		return version == "" || slices.Contains(heldVersions, version)
 	})
-	if len(old) == 0 {
+	if len(oldKernels) == 0 {
 		return nil
 	}
-	err = a.commit(ctx, aptGet("remove"), old, func(installs, removes []spec) error {
-		others := slices.DeleteFunc(names(removes), func(name string) bool { return slices.Contains(unneeded, name) && !r.request.holds(name) })
-		if others = append(others, names(installs)...); len(others) > 0 {
-			return fmt.Errorf("that would also change %s: remove them with warren software remove", list(others))
+
+	err = a.runIfAccepted(ctx, aptGet("remove"), oldKernels, func(installs, removes []packageSpec) error {
+		others := slices.DeleteFunc(packageNames(removes), func(name string) bool { return slices.Contains(unneeded, name) && !r.request.isHeld(name) })
+		if others = append(others, packageNames(installs)...); len(others) > 0 {
+			return fmt.Errorf("that would also change %s: remove them with warren software remove", shortList(others))
 		}
-		return r.removable(removes)
+		return r.checkRemovable(removes)
 	})
 	if err != nil {
 		return fmt.Errorf("remove the old kernels: %w", err)

@@ -13,15 +13,16 @@ import (
 	"warren/internal/retry"
 )
 
-// lock is a file by which a package manager keeps others out.
-type lock struct {
+// lockFile is a file by which a package manager keeps other programs out.
+type lockFile struct {
 	path string
-	// held gives the holder's pid, which is not positive where it is unknown.
-	held func(*os.File) (pid int, held bool)
+	// findHolder reports whether the lock is held, and by which process. pid is not positive if the
+	// process is unknown.
+	findHolder func(*os.File) (pid int, held bool)
 }
 
-// pidLocked is for a file that names its holder.
-func pidLocked(f *os.File) (pid int, held bool) {
+// pidFileHolder is the findHolder for a lock file that contains its holder's PID.
+func pidFileHolder(f *os.File) (pid int, held bool) {
 	if _, err := fmt.Fscan(f, &pid); err != nil {
 		return 0, false
 	}
@@ -29,18 +30,19 @@ func pidLocked(f *os.File) (pid int, held bool) {
 	return pid, err == nil
 }
 
-func flocked(f *os.File) (pid int, held bool) {
+// flockHolder is the findHolder for a file that is locked with flock(2).
+func flockHolder(f *os.File) (pid int, held bool) {
 	if disk.TryLock(f, disk.FirstByte) {
 		return 0, false
 	}
-	return opener(f), true
+	return findOpener(f), true
 }
 
-// existenceLocked is for a file that locks by being there.
-func existenceLocked(f *os.File) (pid int, held bool) { return opener(f), true }
+// existenceLockHolder is the findHolder for a lock that is held as long as its file exists.
+func existenceLockHolder(f *os.File) (pid int, held bool) { return findOpener(f), true }
 
-// opener is another process that has the file open; 0 if there is none.
-func opener(f *os.File) int {
+// findOpener returns the PID of another process that has f open, or 0 if there is none.
+func findOpener(f *os.File) int {
 	name, _ := filepath.EvalSymlinks(f.Name())
 	links, _ := filepath.Glob("/proc/[0-9]*/fd/*")
 	for _, link := range links {
@@ -52,18 +54,20 @@ func opener(f *os.File) int {
 	return 0
 }
 
-// holder says who holds one of the package manager's locks; empty if nobody does.
-func (r *run) holder() string {
-	for _, l := range r.manager.locks() {
+// describeLockHolder says which program holds one of the package manager's locks. It returns "" if
+// no lock is held.
+func (r *run) describeLockHolder() string {
+	for _, l := range r.manager.lockFiles() {
 		f, err := os.Open(r.path(l.path))
 		if err != nil {
 			continue
 		}
-		pid, held := l.held(f)
+		pid, held := l.findHolder(f)
 		f.Close()
 		if !held {
 			continue
 		}
+
 		if name, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid)); err == nil {
 			return fmt.Sprintf("%s (pid %d) holds %s", strings.TrimSpace(string(name)), pid, l.path)
 		}
@@ -72,45 +76,49 @@ func (r *run) holder() string {
 	return ""
 }
 
-func (r *run) awaitLocks(ctx context.Context) error { return r.await(ctx, r.holder) }
+func (r *run) awaitLocks(ctx context.Context) error { return r.awaitClear(ctx, r.describeLockHolder) }
 
-// takeTurn keeps two jobs from reporting each other's changes.
-func (r *run) takeTurn(ctx context.Context) (release func(), err error) {
+// lockOutOtherJobs waits until no other job is changing packages, and keeps other jobs waiting
+// until release is called. Otherwise two jobs would report each other's changes.
+func (r *run) lockOutOtherJobs(ctx context.Context) (release func(), err error) {
 	if err := os.MkdirAll(r.path(journalDir), 0o700); err != nil {
 		return nil, err
 	}
-	dir, err := openTurn(r.path(journalDir))
+	jobLock, err := openJobLock(r.path(journalDir))
 	if err != nil {
 		return nil, err
 	}
-	err = r.await(ctx, func() string {
-		if disk.TryLock(dir, disk.FirstByte) {
+
+	err = r.awaitClear(ctx, func() string {
+		if disk.TryLock(jobLock, disk.FirstByte) {
 			return ""
 		}
 		return "another job is changing packages"
 	})
 	if err != nil {
-		dir.Close()
+		jobLock.Close()
 		return nil, err
 	}
-	return func() { dir.Close() }, nil
+	return func() { jobLock.Close() }, nil
 }
 
-// await returns once nothing is in the way.
-func (r *run) await(ctx context.Context, obstacle func() string) error {
-	ctx, cancel := context.WithTimeout(ctx, r.lockWait)
+// awaitClear calls obstacle repeatedly until it returns "", for at most r.lockTimeout. Any other
+// result describes what the run is waiting for, and is shown to the user.
+func (r *run) awaitClear(ctx context.Context, obstacle func() string) error {
+	ctx, cancel := context.WithTimeout(ctx, r.lockTimeout)
 	defer cancel()
-	for said := ""; ; {
-		why := obstacle()
-		if why == "" {
+
+	for lastReason := ""; ; {
+		reason := obstacle()
+		if reason == "" {
 			return nil
 		}
-		if why != said {
-			said = why
-			r.say("Waiting: %s.", why)
+		if reason != lastReason {
+			lastReason = reason
+			r.printLine("Waiting: %s.", reason)
 		}
 		if !retry.Pause(ctx, 250*time.Millisecond) {
-			return fmt.Errorf("the package manager is still locked: %s; run the job again when that is over", why)
+			return fmt.Errorf("the package manager is still locked: %s; run the job again when that is over", reason)
 		}
 	}
 }

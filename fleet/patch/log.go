@@ -21,6 +21,7 @@ import (
 	"warren/internal/rpc"
 )
 
+// These limit the jobs that Log reads, and the changes that it returns.
 const (
 	maxJobs    = 20_000
 	maxChanges = 100_000
@@ -32,21 +33,24 @@ type Jobs interface {
 	Get(context.Context, *jobv1.GetJobRequest) (*jobv1.GetJobResponse, error)
 }
 
-// logbook gathers a log.
-type logbook struct {
-	jobs     Jobs
+// logBuilder collects the runs for one call of Log.
+type logBuilder struct {
+	jobs Jobs
+	// machines maps an ID to the machine's record. Only these machines appear in the log.
 	machines map[string]*fleetv1.DeviceRecord
 	since    time.Time
 
-	mu       sync.Mutex
-	runs     []*jobv1.PatchRun
-	changes  int
-	warnings []string
+	// mu guards the following fields.
+	mu          sync.Mutex
+	runs        []*jobv1.PatchRun
+	changeCount int
+	warnings    []string
 }
 
-// Log lists the runs of this package's actions that have ended on the machines.
+// Log lists the finished runs of this package's actions on the given machines, newest first. By
+// default it covers the last 30 days.
 func Log(ctx context.Context, jobs Jobs, machines []*fleetv1.DeviceRecord, req *jobv1.PatchLogRequest, now time.Time) (*jobv1.PatchLog, error) {
-	b := &logbook{jobs: jobs, machines: map[string]*fleetv1.DeviceRecord{}, since: now.AddDate(0, 0, -30)}
+	b := &logBuilder{jobs: jobs, machines: map[string]*fleetv1.DeviceRecord{}, since: now.AddDate(0, 0, -30)}
 	for _, m := range machines {
 		b.machines[m.GetId()] = m
 	}
@@ -54,50 +58,59 @@ func Log(ctx context.Context, jobs Jobs, machines []*fleetv1.DeviceRecord, req *
 		b.since = time.UnixMilli(req.GetSince())
 	}
 	if now.Sub(b.since) > results.Retention+time.Hour {
-		b.warn(fmt.Sprintf("controllers keep results for %.0f days", results.Retention.Hours()/24))
+		b.addWarning(fmt.Sprintf("controllers keep results for %.0f days", results.Retention.Hours()/24))
 	}
+
 	all, err := jobs.List(ctx, &jobv1.ListJobsRequest{Limit: maxJobs})
 	if err != nil {
 		return nil, err
 	}
-	b.warn(all.GetWarning())
+	b.addWarning(all.GetWarning())
 	if len(all.GetJobs()) >= maxJobs {
-		b.warn("only the newest 20,000 jobs were read")
+		b.addWarning("only the newest 20,000 jobs were read")
 	}
+
 	for _, j := range all.GetJobs() {
-		over := j.GetExpires() != 0 && time.UnixMilli(j.GetExpires()).Add(job.MaxTimeout).Before(b.since)
-		if !over && (strings.HasPrefix(j.GetSummary(), "patch ") || strings.HasPrefix(j.GetSummary(), "software ")) {
-			if err := b.read(ctx, j.GetId()); err != nil {
+		endedEarlier := j.GetExpires() != 0 && time.UnixMilli(j.GetExpires()).Add(job.MaxTimeout).Before(b.since)
+		if !endedEarlier && (strings.HasPrefix(j.GetSummary(), "patch ") || strings.HasPrefix(j.GetSummary(), "software ")) {
+			if err := b.addJob(ctx, j.GetId()); err != nil {
 				return nil, err
 			}
 		}
 	}
+
 	slices.SortFunc(b.runs, func(x, y *jobv1.PatchRun) int {
 		a := x.GetResult()
 		b := y.GetResult()
 		return cmp.Or(cmp.Compare(b.GetEnded(), a.GetEnded()), cmp.Compare(a.GetDevice(), b.GetDevice()))
 	})
+
 	out := &jobv1.PatchLog{Runs: b.runs, Warning: strings.Join(b.warnings, "; ")}
 	if req.GetCsv() {
-		out.Runs, out.Csv = nil, b.csv()
+		out.Runs, out.Csv = nil, b.formatCSV()
 	}
 	return out, nil
 }
 
-func (b *logbook) read(ctx context.Context, id string) error {
+// addJob reads the results of one job, and adds its runs to the log.
+func (b *logBuilder) addJob(ctx context.Context, id string) error {
 	newest, err := b.jobs.Get(ctx, &jobv1.GetJobRequest{Job: id})
 	if err != nil {
 		return err
 	}
 	j := newest.GetJob()
-	if newest.GetWork() != nil && newest.GetWork().GetAction() == nil { // a command that is named so
+	// Skip a plain command whose summary only looks like an action's.
+	if newest.GetWork() != nil && newest.GetWork().GetAction() == nil {
 		return nil
 	}
+
 	repeats := j.GetVersion() > 1 || j.GetTerms().GetSchedule().GetEvery() != "" || j.GetTerms().GetTrigger() != nil
 	if !repeats && newest.GetWarning() == "" {
-		return b.add(newest, false)
+		return b.addRuns(newest, false)
 	}
-	// Earlier runs, and more than one answer can hold, are given for one machine at a time.
+
+	// Ask for one machine at a time. Only such a request returns earlier runs, or the results that
+	// did not fit into the first answer.
 	nodes := slices.Collect(maps.Keys(b.machines))
 	if len(j.GetScope()) == 0 && j.GetVersion() == 1 {
 		nodes = nil
@@ -107,6 +120,7 @@ func (b *logbook) read(ctx context.Context, id string) error {
 			}
 		}
 	}
+
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(8)
 	for _, node := range nodes {
@@ -115,58 +129,68 @@ func (b *logbook) read(ctx context.Context, id string) error {
 			if err != nil {
 				return err
 			}
-			return b.add(history, true)
+			return b.addRuns(history, true)
 		})
 	}
 	return group.Wait()
 }
 
-// add takes the runs in an answer, which may be the history of one machine.
-func (b *logbook) add(answer *jobv1.GetJobResponse, history bool) error {
+// addRuns adds the finished runs in an answer to the log. isHistory is true if the answer lists the
+// successive runs of one machine.
+func (b *logBuilder) addRuns(answer *jobv1.GetJobResponse, isHistory bool) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.warn(answer.GetWarning())
+
+	b.addWarning(answer.GetWarning())
 	j := answer.GetJob()
-	within := len(answer.GetResults())
+	inPeriod := len(answer.GetResults())
 	summary := j.GetSummary()
-	if a := answer.GetWork().GetAction(); len(a.GetOptions()) > 0 { // all of them, which the job's summary may cut short
+	// List all options, since the job's own summary may be cut short.
+	if a := answer.GetWork().GetAction(); len(a.GetOptions()) > 0 {
 		bare := job.Summary(&jobv1.Work{What: &jobv1.Work_Action{Action: &jobv1.Action{Name: a.GetName(), Args: a.GetArgs()}}})
 		summary = strings.Join(append([]string{bare}, job.Flags(a)...), " ")
 	}
+
 	for _, r := range answer.GetResults() {
 		r.Ended = cmp.Or(r.GetEnded(), r.GetStarted())
 		switch {
-		case b.machines[r.GetNode()] == nil || !job.Over(r.GetState()) || r.GetEnded() == 0: // it never got there
+		case b.machines[r.GetNode()] == nil || !job.Over(r.GetState()) || r.GetEnded() == 0:
+			// Skip other machines, and runs that are unfinished or never began.
 		case r.GetEnded() < b.since.UnixMilli():
-			within--
+			inPeriod--
 		default:
 			r.Summary = summary
 			r.Manifest = nil
-			b.changes += max(1, len(r.GetChanges()))
+			b.changeCount += max(1, len(r.GetChanges()))
 			b.runs = append(b.runs, &jobv1.PatchRun{
 				Result: r, Author: j.GetAuthor(), ApprovedBy: j.GetApprovedBy(), Name: j.GetTerms().GetName(), Reason: j.GetTerms().GetReason(),
 			})
 		}
 	}
+
+	// If the period has about as many runs as controllers keep, earlier runs in it may have been
+	// dropped.
 	switch {
-	case history && within >= results.MaxEvidence-1:
-		b.warn(fmt.Sprintf("earlier runs of job %.8s may be missing, since controllers keep %d for each machine", j.GetId(), results.MaxEvidence))
-	case history && within >= results.MaxRuns-1:
-		b.warn(fmt.Sprintf("earlier runs of job %.8s may be missing if they changed nothing", j.GetId()))
+	case isHistory && inPeriod >= results.MaxEvidence-1:
+		b.addWarning(fmt.Sprintf("earlier runs of job %.8s may be missing, since controllers keep %d for each machine", j.GetId(), results.MaxEvidence))
+	case isHistory && inPeriod >= results.MaxRuns-1:
+		b.addWarning(fmt.Sprintf("earlier runs of job %.8s may be missing if they changed nothing", j.GetId()))
 	}
-	if b.changes > maxChanges {
+	if b.changeCount > maxChanges {
 		return rpc.Refuse(connect.CodeInvalidArgument, "a shorter period, or one site or customer at a time", "there are more than 100,000 changes, which is the limit of one log")
 	}
 	return nil
 }
 
-func (b *logbook) warn(text string) {
+func (b *logBuilder) addWarning(text string) {
 	if text != "" && !slices.Contains(b.warnings, text) {
 		b.warnings = append(b.warnings, text)
 	}
 }
 
-func (b *logbook) csv() []byte {
+// formatCSV returns a spreadsheet with a row for each change, and one for each run that changed
+// nothing.
+func (b *logBuilder) formatCSV() []byte {
 	records := [][]string{strings.Fields("time_utc device site customer job name work author approved_by reason state detail kind subject before after security")}
 	for _, run := range b.runs {
 		r := run.GetResult()
@@ -175,6 +199,7 @@ func (b *logbook) csv() []byte {
 		if len(changes) == 0 {
 			changes = []*jobv1.Change{nil}
 		}
+
 		for _, c := range changes {
 			security := ""
 			if c.GetSecurity() {

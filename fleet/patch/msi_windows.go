@@ -22,24 +22,27 @@ import (
 	"warren/internal/textfile"
 )
 
-// logLines is how much of Windows Installer's log a failure shows.
+// logLines is how many lines of Windows Installer's log are shown after a failure.
 const logLines = 20
 
 var msiDLL = windows.NewLazySystemDLL("msi.dll") //nolint:gochecknoglobals // a library
 
-// product is what an MSI installs.
+// product identifies the program that an MSI installs. code is its product code, a GUID.
 type product struct{ code, version, name string }
 
-func (s *setup) installMSI(ctx context.Context, i installer) (err error) {
+// installMSI installs an MSI, unless the same version of its product is already installed.
+func (s *programRun) installMSI(ctx context.Context, i installer) (err error) {
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("install %s: %w", i.location, orStopped(ctx, err))
+			err = fmt.Errorf("install %s: %w", i.location, errOrStopped(ctx, err))
 		}
 	}()
-	if p := s.recall(i); p.code != "" && s.present(p) {
+
+	if p := s.cachedProduct(i); p.code != "" && s.reportIfInstalled(p) {
 		return nil
 	}
-	path, err := s.obtain(ctx, i)
+
+	path, err := s.obtainMSI(ctx, i)
 	if err != nil {
 		return err
 	}
@@ -50,48 +53,55 @@ func (s *setup) installMSI(ctx context.Context, i installer) (err error) {
 	if strings.EqualFold(p.name, "warren") {
 		return errors.New("it is warren's own installer: use warren update")
 	}
-	s.remember(i, p)
-	if s.present(p) {
+
+	s.cacheProduct(i, p)
+	if s.reportIfInstalled(p) {
 		return nil
 	}
+
 	properties := map[string]string{}
-	switch have := installedVersion(p.code); {
-	case have == "":
-	case winpkg.CompareDotted(have, p.version) > 0:
-		return fmt.Errorf("it has %s %s, and %s is installed: remove that first", p.name, p.version, have)
+	switch installed := installedVersion(p.code); {
+	case installed == "":
+	case winpkg.CompareDotted(installed, p.version) > 0:
+		return fmt.Errorf("it has %s %s, and %s is installed: remove that first", p.name, p.version, installed)
 	default: // a minor upgrade, which keeps the product code
 		properties = map[string]string{"REINSTALL": "ALL", "REINSTALLMODE": "vomus"}
 	}
 	maps.Copy(properties, s.request.properties)
-	s.say("Installing %s %s.", p.name, p.version)
-	if err := s.msiexec(ctx, `/i "`+path+`"`, propertyWords(properties)); err != nil {
+
+	s.printLine("Installing %s %s.", p.name, p.version)
+	if err := s.runMsiexec(ctx, `/i "`+path+`"`, formatProperties(properties)); err != nil {
 		return err
 	}
 	if installedVersion(p.code) == "" && s.restartsAsked == 0 {
-		// Some MSIs only wrap another installer, and leave the listing to that.
-		s.say("%s has not registered itself with Windows Installer, so the next run installs it again.", p.name)
+		// Some MSIs only wrap another installer, and leave the registration to that installer.
+		s.printLine("%s has not registered itself with Windows Installer, so the next run installs it again.", p.name)
 	}
 	return nil
 }
 
-// present says so if the product is installed in this version.
-func (s *setup) present(p product) bool {
-	have := installedVersion(p.code)
-	if have == "" || winpkg.CompareDotted(have, p.version) != 0 {
+// reportIfInstalled reports whether this version of the product is installed, and if so tells the
+// user.
+func (s *programRun) reportIfInstalled(p product) bool {
+	installed := installedVersion(p.code)
+	if installed == "" || winpkg.CompareDotted(installed, p.version) != 0 {
 		return false
 	}
-	s.say("%s %s is already installed.", p.name, p.version)
+	s.printLine("%s %s is already installed.", p.name, p.version)
 	return true
 }
 
-// remember notes what a sum stands for, so that a recurring job downloads only once.
-func (s *setup) remember(i installer, p product) {
+// cacheProduct records which product the MSI with this hash contains, so that a recurring job
+// downloads the file only once.
+func (s *programRun) cacheProduct(i installer, p product) {
 	if i.sum != "" {
-		_ = disk.Save(s.path(i.sum+".product"), []byte(p.code+"\n"+p.version+"\n"+p.name)) // else it is fetched again
+		// If this fails, the MSI is only fetched again.
+		_ = disk.Save(s.path(i.sum+".product"), []byte(p.code+"\n"+p.version+"\n"+p.name))
 	}
 }
 
-func (s *setup) recall(i installer) product {
+// cachedProduct returns the product that cacheProduct has recorded for an MSI, or the zero value.
+func (s *programRun) cachedProduct(i installer) product {
 	data, _ := os.ReadFile(s.path(i.sum + ".product"))
 	if lines := strings.Split(string(data), "\n"); len(lines) == 3 {
 		return product{lines[0], lines[1], lines[2]}
@@ -99,15 +109,17 @@ func (s *setup) recall(i installer) product {
 	return product{}
 }
 
-// obtain returns the path of a file that no user can change, in a folder to which none can
-// add. Windows Installer takes cabinets from beside it, and goes back to that path for a
-// repair, which any user may ask for, also after the file is gone.
-func (s *setup) obtain(ctx context.Context, i installer) (string, error) {
+// obtainMSI returns a path of the MSI at which no user can change the file or add to its folder. If
+// necessary, it copies or downloads the file to such a place.
+//
+// The folder matters because Windows Installer takes cabinet files from beside the MSI. It also
+// returns to that path for a repair, which any user may ask for, even after the file is gone.
+func (s *programRun) obtainMSI(ctx context.Context, i installer) (string, error) {
 	if i.sum == "" {
 		path, err := winpkg.TrustedFile(i.location, false)
-		switch _, exposed := errors.AsType[*winpkg.ExposedError](err); {
-		case exposed:
-			err = fmt.Errorf(`%w: add %sHASH to the path, or copy the file into C:\Windows\Temp as root`, err, pinMark)
+		switch _, isExposed := errors.AsType[*winpkg.ExposedError](err); {
+		case isExposed:
+			err = fmt.Errorf(`%w: add %sHASH to the path, or copy the file into C:\Windows\Temp as root`, err, hashMarker)
 		case errors.Is(err, os.ErrNotExist):
 			err = errors.New("this machine has no such file: copy it there with warren cp")
 		}
@@ -116,23 +128,26 @@ func (s *setup) obtain(ctx context.Context, i installer) (string, error) {
 		}
 		i.location = path
 	}
+
 	dir, err := s.scratchDir()
 	if err != nil {
 		return "", err
 	}
-	// A minor upgrade has to have the name of the file that it follows.
+	// Keep the file's name, since a minor upgrade must have the same name as the MSI that it
+	// upgrades.
 	name, _, _ := strings.Cut(i.location, "?")
-	if name = filepath.Base(name); !spelled(name, " +._-()") || !strings.EqualFold(filepath.Ext(name), ".msi") {
+	if name = filepath.Base(name); !isWord(name, " +._-()") || !strings.EqualFold(filepath.Ext(name), ".msi") {
 		name = "installer.msi"
 	}
 	if dir, err = os.MkdirTemp(dir, ""); err != nil {
 		return "", err
 	}
-	s.say("Fetching %s.", i.location)
+
+	s.printLine("Fetching %s.", i.location)
 	return filepath.Join(dir, name), i.copyTo(ctx, s.web, filepath.Join(dir, name))
 }
 
-func (s *setup) scratchDir() (string, error) {
+func (s *programRun) scratchDir() (string, error) {
 	if s.scratch != "" {
 		return s.scratch, nil
 	}
@@ -143,35 +158,36 @@ func (s *setup) scratchDir() (string, error) {
 	return s.scratch, err
 }
 
-func (s *setup) removeScratch() {
+func (s *programRun) removeScratch() {
 	if s.scratch != "" {
 		_ = os.RemoveAll(s.scratch) // a virus scanner may hold a file
 	}
 }
 
-// msiexec asks nothing and restarts nothing. After a failure it shows the end of the log,
-// which has messages only, and not the list of properties.
-func (s *setup) msiexec(ctx context.Context, order, properties string) error {
+// runMsiexec runs msiexec without questions and without a restart. After a failure it shows the
+// last messages of the log, leaving out the list of properties.
+func (s *programRun) runMsiexec(ctx context.Context, operation, properties string) error {
 	dir, err := s.scratchDir()
 	if err != nil {
 		return err
 	}
+
 	path := winsys.SystemFile(msiexec)
 	log := filepath.Join(dir, rand.Text()+".log")
-	code, err := s.transact(ctx, path, order+` /qn /norestart /liwe "`+log+`" REBOOT=ReallySuppress`+properties)
-	if err = s.judge(path, code, err); err != nil {
-		data, _ := os.ReadFile(log) // it may have failed before it wrote one
+	code, err := s.runInstaller(ctx, path, operation+` /qn /norestart /liwe "`+log+`" REBOOT=ReallySuppress`+properties)
+	if err = s.checkExitCode(path, code, err); err != nil {
+		data, _ := os.ReadFile(log) // msiexec may have failed before it wrote a log
 		lines := slices.DeleteFunc(strings.Split(string(textfile.ByMark(data)), "\n"), func(line string) bool {
 			return strings.TrimSpace(line) == "" || strings.HasPrefix(line, "Property(")
 		})
 		for _, line := range lines[max(0, len(lines)-logLines):] {
-			s.say("%.500s", safetext.Line(line))
+			s.printLine("%.500s", safetext.Line(line))
 		}
 	}
 	return err
 }
 
-// msiCall calls a function that returns an error code.
+// msiCall calls the named function of msi.dll, and converts its return code to an error.
 //
 //go:uintptrescapes
 func msiCall(name string, args ...uintptr) error {
@@ -185,19 +201,21 @@ func msiCall(name string, args ...uintptr) error {
 	return nil
 }
 
-func wide(s string) unsafe.Pointer { return unsafe.Pointer(windows.StringToUTF16Ptr(s)) }
+func utf16Pointer(s string) unsafe.Pointer { return unsafe.Pointer(windows.StringToUTF16Ptr(s)) }
 
 func closeMSI(handle uint32) { _ = msiCall("MsiCloseHandle", uintptr(handle)) }
 
-// readProduct opens the file as a database, which runs none of its code.
+// readProduct reads the product of an MSI. It opens the file as a database, which runs none of the
+// file's code.
 func readProduct(path string) (p product, err error) {
 	runtime.LockOSThread() // a handle has to be closed by the thread that opened it
 	defer runtime.UnlockOSThread()
+
 	const readOnly = 0
 	var db uint32
-	if err = msiCall("MsiOpenDatabaseW", uintptr(wide(path)), readOnly, uintptr(unsafe.Pointer(&db))); err == nil {
+	if err = msiCall("MsiOpenDatabaseW", uintptr(utf16Pointer(path)), readOnly, uintptr(unsafe.Pointer(&db))); err == nil {
 		defer closeMSI(db)
-		p = product{property(db, "ProductCode"), property(db, "ProductVersion"), property(db, "ProductName")}
+		p = product{readProperty(db, "ProductCode"), readProperty(db, "ProductVersion"), readProperty(db, "ProductName")}
 	}
 	if !isProductCode(p.code) {
 		return p, errors.Join(errors.New("the file cannot be read as an MSI: copy it again, or start another kind of installer with warren run"), err)
@@ -205,18 +223,20 @@ func readProduct(path string) (p product, err error) {
 	return p, nil
 }
 
-// property is empty where the database has none of that name.
-func property(db uint32, name string) string {
+// readProperty returns a property of an open MSI database, or "" if there is none of that name.
+func readProperty(db uint32, name string) string {
 	var view, record uint32
 	query := "SELECT `Value` FROM `Property` WHERE `Property` = '" + name + "'"
-	if msiCall("MsiDatabaseOpenViewW", uintptr(db), uintptr(wide(query)), uintptr(unsafe.Pointer(&view))) != nil {
+	if msiCall("MsiDatabaseOpenViewW", uintptr(db), uintptr(utf16Pointer(query)), uintptr(unsafe.Pointer(&view))) != nil {
 		return ""
 	}
 	defer closeMSI(view)
+
 	if msiCall("MsiViewExecute", uintptr(view), 0) != nil || msiCall("MsiViewFetch", uintptr(view), uintptr(unsafe.Pointer(&record))) != nil {
 		return ""
 	}
 	defer closeMSI(record)
+
 	var value [1024]uint16
 	size := uint32(len(value))
 	if msiCall("MsiRecordGetStringW", uintptr(record), 1, uintptr(unsafe.Pointer(&value)), uintptr(unsafe.Pointer(&size))) != nil {
@@ -225,11 +245,12 @@ func property(db uint32, name string) string {
 	return safetext.WithoutControls(windows.UTF16ToString(value[:]))
 }
 
-// installedVersion is empty for a product that is not installed.
+// installedVersion returns the installed version of the product with that code, or "" if the
+// product is not installed.
 func installedVersion(code string) string {
 	var value [256]uint16
 	size := uint32(len(value))
-	if msiCall("MsiGetProductInfoW", uintptr(wide(code)), uintptr(wide("VersionString")), uintptr(unsafe.Pointer(&value)), uintptr(unsafe.Pointer(&size))) != nil {
+	if msiCall("MsiGetProductInfoW", uintptr(utf16Pointer(code)), uintptr(utf16Pointer("VersionString")), uintptr(unsafe.Pointer(&value)), uintptr(unsafe.Pointer(&size))) != nil {
 		return ""
 	}
 	return windows.UTF16ToString(value[:])

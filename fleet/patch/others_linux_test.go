@@ -53,7 +53,7 @@ func TestPacman(t *testing.T) {
 	p.ok("software.remove extra", "extra 1-1>")
 
 	p.write("/var/lib/pacman/db.lck", "")
-	p.lockWait = time.Millisecond
+	p.lockTimeout = time.Millisecond
 	p.fails("patch.apply", "or has crashed, holds /var/lib/pacman/db.lck")
 }
 
@@ -155,30 +155,30 @@ func TestOnlyRootChangesPackages(t *testing.T) {
 func TestJournal(t *testing.T) {
 	p := newPrivateRoot(t)
 	p.write(journalDir+"/"+journalFile, "[{")
-	r := &run{host: p.host, call: job.Call{Action: actionOf(Apply), Stdout: p}, begun: true}
-	if _, err := r.undoable(); err == nil {
+	r := &run{host: p.host, call: job.Call{Action: actionOf(Apply), Stdout: p}, inJournal: true}
+	if _, err := r.findEntryToUndo(); err == nil {
 		t.Error("a damaged journal counts as empty")
 	}
 	// Two attempts of one run are undone together.
 	now := time.Now()
-	check(t, r.record([]change{{Name: "a", Before: "0", After: "1"}}, now.Add(-24*time.Hour)))
-	check(t, r.record([]change{{Name: "a", Before: "1", After: "2"}, {Name: "kernel", Before: "1, 2", After: "2, 3"}}, now))
-	check(t, r.record([]change{{Name: "a", Before: "2", After: "3"}, {Name: "warren", Before: "1", After: "2"}}, now.Add(time.Minute)))
-	e, err := r.undoable()
+	check(t, r.endJournalEntry([]change{{Name: "a", Before: "0", After: "1"}}, now.Add(-24*time.Hour)))
+	check(t, r.endJournalEntry([]change{{Name: "a", Before: "1", After: "2"}, {Name: "kernel", Before: "1, 2", After: "2, 3"}}, now))
+	check(t, r.endJournalEntry([]change{{Name: "a", Before: "2", After: "3"}, {Name: "warren", Before: "1", After: "2"}}, now.Add(time.Minute)))
+	e, err := r.findEntryToUndo()
 	check(t, err)
-	earlier, added, err := r.reversal(e, map[string]string{"a": "3", "kernel": "2, 3", "warren": "2"})
+	earlier, added, err := r.planUndo(e, map[string]string{"a": "3", "kernel": "2, 3", "warren": "2"})
 	check(t, err)
-	equal(t, [][]string{words(earlier, "="), words(added, "=")}, [][]string{{"a=1", "kernel=1"}, {"kernel=3"}})
-	check(t, r.removable(added))
+	equal(t, [][]string{formatSpecs(earlier, "="), formatSpecs(added, "=")}, [][]string{{"a=1", "kernel=1"}, {"kernel=3"}})
+	check(t, r.checkRemovable(added))
 	p.write("/proc/sys/kernel/osrelease", "3.x86_64\n")
-	if r.removable(added) == nil {
+	if r.checkRemovable(added) == nil {
 		t.Error("the running kernel may be removed")
 	}
 
-	check(t, p.amend(func(all []entry) []entry {
-		return append(all, slices.Repeat([]entry{{Action: Install, Ended: now}}, maxEntries)...)
+	check(t, p.editJournal(func(all []journalEntry) []journalEntry {
+		return append(all, slices.Repeat([]journalEntry{{Action: Install, Ended: now}}, maxEntries)...)
 	}))
-	if _, err := r.undoable(); err == nil {
+	if _, err := r.findEntryToUndo(); err == nil {
 		t.Error("a run that is forgotten counts as having changed nothing")
 	}
 }

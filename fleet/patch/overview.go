@@ -16,8 +16,9 @@ import (
 	"warren/internal/rpc"
 )
 
-// Overview tells which updates wait on the machines that a search has found. read
-// gives a machine's inventory, and is called from several goroutines.
+// Overview lists the pending updates of the machines that a search has found. If byUpdate is true,
+// it also lists the machines of each update. read must return a machine's inventory, and is called
+// from several goroutines.
 func Overview(ctx context.Context, found *fleetv1.SearchResponse, byUpdate bool, now time.Time,
 	read func(context.Context, *fleetv1.InventoryRequest) (*fleetv1.InventoryResponse, error),
 ) (*jobv1.PendingPatches, error) {
@@ -28,15 +29,17 @@ func Overview(ctx context.Context, found *fleetv1.SearchResponse, byUpdate bool,
 
 	out := &jobv1.PendingPatches{Undecided: found.GetUndecided(), NoAccess: noAccess}
 	out.Machines = make([]*jobv1.MachinePatches, len(hits))
-	waiting := make([][]*fleetv1.PendingUpdate, len(hits))
+	pending := make([][]*fleetv1.PendingUpdate, len(hits))
 	outdated := make([][]*fleetv1.OutdatedProgram, len(hits))
+
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(8)
 	for i, hit := range hits {
 		group.Go(func() error {
 			inv := hit.GetSummary().GetInventory()
-			// A summary has neither the updates nor the reason why they are unknown, and only
-			// the first of those that are held back.
+			// The summary lacks the list of updates and the reason why updates are unknown, and
+			// names only the first held security updates. Read the whole inventory if any of those
+			// is needed.
 			needsLists := byUpdate && (inv.GetUpdates().GetPending() > 0 || hasOutdatedPrograms(inv))
 			if u := inv.GetUpdates(); inv != nil && (u == nil || len(u.GetHeldSecurity()) > posture.MaxHeldNamed || needsLists) {
 				whole, err := read(ctx, &fleetv1.InventoryRequest{Node: hit.GetRecord().GetId(), WithoutPackages: true})
@@ -45,12 +48,13 @@ func Overview(ctx context.Context, found *fleetv1.SearchResponse, byUpdate bool,
 				}
 				inv = whole.GetInventory()
 			}
+
 			out.Machines[i] = machinePatches(hit, inv, now)
 			if byUpdate {
 				u := inv.GetUpdates()
-				waiting[i] = u.GetPackages()
+				pending[i] = u.GetPackages()
 				outdated[i] = inv.GetPrograms().GetPrograms()
-				out.Machines[i].Unlisted = u.GetPending() - min(u.GetPending(), uint32(len(waiting[i])))
+				out.Machines[i].Unlisted = u.GetPending() - min(u.GetPending(), uint32(len(pending[i])))
 			}
 			return nil
 		})
@@ -58,12 +62,14 @@ func Overview(ctx context.Context, found *fleetv1.SearchResponse, byUpdate bool,
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
-	out.Updates = byVersion(out.GetMachines(), waiting)
+
+	out.Updates = updatesByVersion(out.GetMachines(), pending)
 	out.Programs = programsByVersion(out.GetMachines(), outdated)
 	return out, nil
 }
 
-// Count sums up what Overview would list. It needs only the summaries that the search has found.
+// Count returns the totals of the machines that Overview would list. It needs only the summaries in
+// the search's response.
 func Count(found *fleetv1.SearchResponse, now time.Time) (*jobv1.PatchCounts, error) {
 	hits, noAccess, err := patchableHits(found)
 	if err != nil {
@@ -83,8 +89,8 @@ func Count(found *fleetv1.SearchResponse, now time.Time) (*jobv1.PatchCounts, er
 	return out, nil
 }
 
-// patchableHits returns the managed machines among those found, and counts those that the caller
-// may not read.
+// patchableHits returns the managed machines among the search's hits, and the number of those that
+// the caller may not read.
 func patchableHits(found *fleetv1.SearchResponse) (hits []*fleetv1.SearchHit, noAccess uint32, err error) {
 	if reason := found.GetNoInventory(); reason != "" {
 		return nil, 0, rpc.Refuse(connect.CodeUnavailable, "warren controllers; warren patches apply works without them", "only controllers know which updates are waiting: %s", reason)
@@ -102,12 +108,15 @@ func patchableHits(found *fleetv1.SearchResponse) (hits []*fleetv1.SearchHit, no
 	return hits, noAccess, nil
 }
 
+// machinePatches summarises the state of one machine's updates. inv is nil if the machine has not
+// reported yet.
 func machinePatches(hit *fleetv1.SearchHit, inv *fleetv1.Inventory, now time.Time) *jobv1.MachinePatches {
 	m := &jobv1.MachinePatches{Record: hit.GetRecord(), Os: inv.GetOs().GetPrettyName(), LastSeen: hit.GetSummary().GetLastSeen()}
 	if inv == nil {
 		m.Unknown = "it has not reported yet"
 		return m
 	}
+
 	m.RebootRequired = inv.RebootRequired
 	m.Programs = countPrograms(inv, now)
 	u := inv.GetUpdates()
@@ -120,13 +129,16 @@ func machinePatches(hit *fleetv1.SearchHit, inv *fleetv1.Inventory, now time.Tim
 		}
 		return m
 	}
-	// A machine keeps its last reading through a few failures.
+
+	// A machine keeps its last reading through a few failures, so a count of zero may be out of
+	// date.
 	for _, unread := range hit.GetSummary().GetUnread() {
 		if unread.GetSection() == "updates" && unread.GetCause() == "failed" && u.GetPending() == 0 {
 			m.Unknown = unread.GetReason()
 			return m
 		}
 	}
+
 	m.Pending = u.GetPending()
 	m.Security = u.GetSecurity()
 	m.SecurityUnknown = u.GetSecurityUnknown()
@@ -135,25 +147,29 @@ func machinePatches(hit *fleetv1.SearchHit, inv *fleetv1.Inventory, now time.Tim
 	m.StalestSource = u.GetStalestSource()
 	m.OldKernels = u.GetOldKernels()
 	m.HeldSecurity = u.GetHeldSecurity()
-	// Old lists can show that security updates wait, but not that none does.
+
+	// Stale package lists can show that security updates are pending, but not that none is.
 	if m.SecurityUnknown || m.Stale && m.Security == 0 {
 		m.SecurityUnknown, m.SecurityReason = true, cmp.Or(posture.SecurityDoubt(u, now), "the age of the package lists is unknown")
 	}
 	return m
 }
 
-// byVersion turns each machine's updates into each update's machines.
-func byVersion(machines []*jobv1.MachinePatches, waiting [][]*fleetv1.PendingUpdate) (out []*jobv1.Patch) {
-	known := map[spec]*jobv1.Patch{}
-	for i, updates := range waiting {
+// updatesByVersion returns an entry for each available version of a package, with the machines on
+// which it is pending. Security updates come first, and then the more urgent ones. pending[i] holds
+// the updates of machines[i].
+func updatesByVersion(machines []*jobv1.MachinePatches, pending [][]*fleetv1.PendingUpdate) (out []*jobv1.Patch) {
+	byKey := map[packageSpec]*jobv1.Patch{}
+	for i, updates := range pending {
 		for _, u := range updates {
-			key := spec{u.GetName(), u.GetAvailable()}
-			p := known[key]
+			key := packageSpec{u.GetName(), u.GetAvailable()}
+			p := byKey[key]
 			if p == nil {
 				p = &jobv1.Patch{Name: key.name, Available: key.version}
-				known[key] = p
+				byKey[key] = p
 				out = append(out, p)
 			}
+
 			p.Security = p.GetSecurity() || u.GetSecurity()
 			p.Devices = append(p.Devices, machines[i].GetRecord().GetName())
 			if inventory.Urgency(u.GetUrgency()) > inventory.Urgency(p.GetUrgency()) {
@@ -164,6 +180,7 @@ func byVersion(machines []*jobv1.MachinePatches, waiting [][]*fleetv1.PendingUpd
 			}
 		}
 	}
+
 	rank := func(p *jobv1.Patch) int {
 		if p.GetSecurity() {
 			return 10 + inventory.Urgency(p.GetUrgency())

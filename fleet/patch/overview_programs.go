@@ -12,8 +12,8 @@ import (
 	"warren/fleet/posture"
 )
 
-// countPrograms returns a machine's outdated programs without their list, or nil if it does not
-// run Windows.
+// countPrograms returns the counts of a machine's outdated programs, without the list of them. It
+// returns nil if the machine does not run Windows.
 func countPrograms(inv *fleetv1.Inventory, now time.Time) *fleetv1.OutdatedPrograms {
 	if inv.GetOs().GetName() != "windows" {
 		return nil
@@ -34,20 +34,21 @@ func hasOutdatedPrograms(inv *fleetv1.Inventory) bool {
 	return inv.GetPrograms().GetOutdated() > 0 || inv.GetPrograms().GetPinned() > 0
 }
 
-// programsByVersion turns each machine's outdated programs into each new version's machines.
+// programsByVersion returns an entry for each available version of a program, with the machines on
+// which the program is outdated. outdated[i] holds the programs of machines[i].
 func programsByVersion(machines []*jobv1.MachinePatches, outdated [][]*fleetv1.OutdatedProgram) (out []*jobv1.Patch) {
 	type key struct {
-		spec
+		packageSpec
 		pinned bool
 	}
-	known := map[key]*jobv1.Patch{}
+	byKey := map[key]*jobv1.Patch{}
 	for i, programs := range outdated {
 		for _, program := range programs {
-			k := key{spec{winpkg.PackageName(program), program.GetAvailable()}, program.GetPinned()}
-			p := known[k]
+			k := key{packageSpec{winpkg.PackageName(program), program.GetAvailable()}, program.GetPinned()}
+			p := byKey[k]
 			if p == nil {
 				p = &jobv1.Patch{Name: k.name, Available: k.version, Pinned: k.pinned, Program: program.GetName()}
-				known[k] = p
+				byKey[k] = p
 				out = append(out, p)
 			}
 			p.Installed = append(p.Installed, program.GetInstalled())

@@ -20,12 +20,12 @@ func wantError(t *testing.T, what any, err error, want string) {
 }
 
 func TestWhatMayBeAskedOfWindows(t *testing.T) {
-	pin := pinMark + strings.Repeat("aB", 32)
+	pin := hashMarker + strings.Repeat("aB", 32)
 	for arg, want := range map[string]string{
 		`C:\Grüße & Co\a b.MSI`: "", "d:/a.msi" + pin: "", `\\files\it\a.msi` + pin: "", "https://example.com/get?id=1" + pin: "", "winget:Mozilla.Firefox=1.2": "",
 		"a.msi": "warren cp", "/tmp/a.msi": "warren cp", `\\?\C:\a.msi`: "whole path", `C:\a.exe` + pin: "whole path", `C:\a.exe`: "not a package",
 		`C:\Temp\setup.exe`: `"C:\Temp\setup.exe" is not a package or an MSI`, "C:/setup.exe": "warren run", `Temp\a.msi`: `"Temp\a.msi" is not the whole path`,
-		`\\files\it\a.msi`: "needs its hash", "https://example.com/a.msi": "needs its hash", `C:\a.msi` + pinMark + "12": "64 digits",
+		`\\files\it\a.msi`: "needs its hash", "https://example.com/a.msi": "needs its hash", `C:\a.msi` + hashMarker + "12": "64 digits",
 		"http://example.com/a.msi" + pin: "https://", "https://u:p@example.com/a.msi" + pin: "no user", `C:\a" /x ".msi`: "not the path", "C:\\a\n.msi": "not the path",
 	} {
 		_, err := parseInstall(&jobv1.Action{Args: []string{arg}})
@@ -42,7 +42,7 @@ func TestWhatMayBeAskedOfWindows(t *testing.T) {
 		_, err := parseRemove(&jobv1.Action{Args: []string{arg}})
 		wantError(t, arg, err, want)
 	}
-	if got, want := propertyWords(map[string]string{"B": `x /y\`, "ALLUSERS": ""}), ` ALLUSERS="" B="x /y\"`; got != want {
+	if got, want := formatProperties(map[string]string{"B": `x /y\`, "ALLUSERS": ""}), ` ALLUSERS="" B="x /y\"`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
@@ -51,16 +51,16 @@ const codeA, codeB = "{AAAAAAAA-1111-2222-3333-444444444444}", "{BBBBBBBB-1111-2
 
 func TestHowAProgramIsRemoved(t *testing.T) {
 	all := []program{
-		{key: codeA, name: "Twin", version: "1", msi: true},
+		{key: codeA, name: "Twin", version: "1", isMSI: true},
 		{key: "twin", name: "Twin", version: "2"},
-		{key: codeB, name: "warren", msi: true},
-		{key: "alias", name: "Agent", uninstall: "MsiExec.exe /X" + codeB},
-		{key: "w", name: "Wrapped", uninstall: `"C:\Windows\System32\MsiExec.exe" /I` + codeA},
-		{key: "App_is1", name: "Inno App", quiet: `"C:\Program Files\App\unins000.exe" /SILENT`},
-		{key: "b", name: "Bundle", bundle: true, quiet: `C:\Package Cache\a.exe.d\Setup.EXE /uninstall /quiet`},
-		{key: "c", name: "Bare", quiet: `cmd /c C:\x.exe`},
-		{key: "l", name: "Loud", uninstall: `C:\u.exe`},
-		{key: "e", name: "Edge", quiet: `C:\u.exe`, noRemove: true},
+		{key: codeB, name: "warren", isMSI: true},
+		{key: "alias", name: "Agent", uninstallCommand: "MsiExec.exe /X" + codeB},
+		{key: "w", name: "Wrapped", uninstallCommand: `"C:\Windows\System32\MsiExec.exe" /I` + codeA},
+		{key: "App_is1", name: "Inno App", quietCommand: `"C:\Program Files\App\unins000.exe" /SILENT`},
+		{key: "b", name: "Bundle", isBundle: true, quietCommand: `C:\Package Cache\a.exe.d\Setup.EXE /uninstall /quiet`},
+		{key: "c", name: "Bare", quietCommand: `cmd /c C:\x.exe`},
+		{key: "l", name: "Loud", uninstallCommand: `C:\u.exe`},
+		{key: "e", name: "Edge", quietCommand: `C:\u.exe`, noRemove: true},
 	}
 	for name, want := range map[string]string{
 		"twin": "name one by its key, '" + codeA + "' (version 1), 'twin' (version 2)", strings.ToLower(codeA): "msiexec.exe|/x " + codeA,
@@ -68,18 +68,18 @@ func TestHowAProgramIsRemoved(t *testing.T) {
 		"inno app": `C:\Program Files\App\unins000.exe|/SILENT /SUPPRESSMSGBOXES /NORESTART`, "Bundle": `C:\Package Cache\a.exe.d\Setup.EXE|/uninstall /quiet /norestart`,
 		"Bare": `cmd|/c C:\x.exe`, "Loud": "no silent way", "Edge": "not removable", "inno": "['Inno App']",
 	} {
-		got := fmt.Sprint(similar(all, name))
+		got := fmt.Sprint(similarNames(all, name))
 		p, err := findProgram(all, name)
 		if p != nil {
 			var path, args string
-			path, args, err = p.uninstaller()
+			path, args, err = p.silentUninstaller()
 			got = path + "|" + args
 		}
 		if err == nil && got != want || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %s, %v; want %s", name, got, err, want)
 		}
 	}
-	if got := versions(all); got["Twin"] != "1, 2" || got["Loud"] != "-" {
+	if got := versionsByName(all); got["Twin"] != "1, 2" || got["Loud"] != "-" {
 		t.Errorf("versions: %v", got)
 	}
 }

@@ -5,20 +5,20 @@ import (
 	"strings"
 )
 
-// namesManager reports whether a package is written as choco:NAME or winget:ID.
-func namesManager(p spec) bool {
+// hasManagerPrefix reports whether a package is written as choco:NAME or winget:ID.
+func hasManagerPrefix(p packageSpec) bool {
 	return strings.HasPrefix(p.name, chocoPrefix) || strings.HasPrefix(p.name, wingetPrefix)
 }
 
-// leaveOutPrograms prepares a run with the option programs on a machine that does not run Windows.
-// It reports whether anything is left to do.
+// leaveOutPrograms drops the Windows programs from a request with the option "programs", for a
+// machine that does not run Windows. It reports whether anything is left to do.
 func (r *run) leaveOutPrograms() (hasWork bool) {
-	r.say("This machine does not run Windows, so it has no programs of winget or Chocolatey.")
+	r.printLine("This machine does not run Windows, so it has no programs of winget or Chocolatey.")
 	if len(r.request.packages) == 0 {
 		return true
 	}
 
-	// An empty list would mean all updates.
-	r.request.packages = slices.DeleteFunc(r.request.packages, namesManager)
+	// If no package remains, the run must end, since an empty list would mean all updates.
+	r.request.packages = slices.DeleteFunc(r.request.packages, hasManagerPrefix)
 	return len(r.request.packages) > 0
 }

@@ -19,47 +19,48 @@ import (
 
 // programUpdate is the part of a run of patch.apply that updates programs.
 type programUpdate struct {
-	*setup
-	// named are the programs of --package. Without any, all outdated programs are updated.
-	named []spec
-	// seen has the names of --package that a manager has listed.
-	seen map[string]bool
+	*programRun
+	// named holds the programs that --package names. If it is empty, all outdated programs are
+	// updated.
+	named []packageSpec
+	// isListed is true for each program of --package that a package manager has listed as outdated.
+	isListed map[string]bool
 }
 
-// applyWithPrograms runs Windows Update, and then updates the programs even if that has failed.
-// Both add to w.changes, so the run has one entry in the journal and one reboot.
-func (from sources) applyWithPrograms(ctx context.Context, w *windowsUpdate) error {
+// applyWithPrograms runs Windows Update, and then updates the programs, even if Windows Update has
+// failed. Both steps add to w.changes, so the run has one entry in the journal and one reboot.
+func (src softwareSources) applyWithPrograms(ctx context.Context, w *windowsUpdate) error {
 	before, err := installedPrograms()
 	if err != nil {
 		return err
 	}
-	w.before = versions(before)
+	w.before = versionsByName(before)
 
 	updates, programs := splitPrograms(w.request.packages)
 	wantsAll := len(w.request.packages) == 0
 	w.request.packages = updates
-	u := &programUpdate{setup: &setup{run: w.run, sources: from}, named: programs, seen: map[string]bool{}}
+	u := &programUpdate{programRun: &programRun{run: w.run, softwareSources: src}, named: programs, isListed: map[string]bool{}}
 
 	if w.call.Resumed != nil {
-		err = w.resume(ctx)
+		err = w.recoverChanges(ctx)
 	} else {
 		if wantsAll || len(updates) > 0 {
-			err = w.apply(ctx)
+			err = w.applyUpdates(ctx)
 		}
 		if wantsAll || len(programs) > 0 {
 			err = errors.Join(err, u.updateAll(ctx))
 		}
 	}
 
-	changes, unread := u.findChanges()
+	changes, readErr := u.findChanges()
 	w.changes = append(w.changes, changes...)
-	u.askForReading()
-	return errors.Join(err, unread)
+	u.requestInventoryRefresh()
+	return errors.Join(err, readErr)
 }
 
 // splitPrograms divides the names of --package into those of Windows Update, which are KB numbers
 // or the IDs of updates, and those of programs.
-func splitPrograms(packages []spec) (updates, programs []spec) {
+func splitPrograms(packages []packageSpec) (updates, programs []packageSpec) {
 	updateName := regexp.MustCompile(`(?i)^(KB\d+|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
 	for _, p := range packages {
 		if updateName.MatchString(p.name) {
@@ -71,93 +72,99 @@ func splitPrograms(packages []spec) (updates, programs []spec) {
 	return updates, programs
 }
 
-// askForReading has the inventory read the outdated programs again.
-func (s *setup) askForReading() {
-	_ = os.WriteFile(s.path(inventory.ProgramsJobFile), []byte(time.Now().String()), 0o600) // else its next regular reading follows
+// requestInventoryRefresh makes the inventory read the outdated programs again.
+func (s *programRun) requestInventoryRefresh() {
+	// If this fails, the inventory catches up at its next regular reading.
+	_ = os.WriteFile(s.path(inventory.ProgramsJobFile), []byte(time.Now().String()), 0o600)
 }
 
-// updateAll begins with Chocolatey. winget also lists the programs that Chocolatey has installed,
-// and would update them behind its back.
+// updateAll updates the chosen programs of both package managers. Chocolatey goes first, because
+// winget also lists the programs that Chocolatey has installed, and would update them without
+// Chocolatey's knowledge.
 func (u *programUpdate) updateAll(ctx context.Context) (err error) {
-	missing := 0
+	missingManagers := 0
 	managers := []string{winpkg.Choco, winpkg.Winget}
 	for _, manager := range managers {
 		if ctx.Err() != nil {
 			return errors.Join(err, errStopped)
 		}
 
-		outdated, unread := u.Outdated(ctx, manager)
-		if errors.Is(unread, winpkg.ErrNotInstalled) {
-			missing++
-			u.say("This machine has no %s.", manager)
+		outdated, readErr := u.Outdated(ctx, manager)
+		if errors.Is(readErr, winpkg.ErrNotInstalled) {
+			missingManagers++
+			u.printLine("This machine has no %s.", manager)
 			continue
 		}
-		if unread != nil {
-			err = errors.Join(err, orStopped(ctx, unread))
+		if readErr != nil {
+			err = errors.Join(err, errOrStopped(ctx, readErr))
 		}
 		err = errors.Join(err, u.updateWith(ctx, manager, u.choosePrograms(outdated)))
 	}
 
-	if missing == len(managers) {
-		u.say("No program was checked: install winget or Chocolatey.")
+	if missingManagers == len(managers) {
+		u.printLine("No program was checked: install winget or Chocolatey.")
 	}
 	for _, p := range u.named {
-		if !u.seen[p.name] {
-			u.say("%s is not listed as outdated here: it is current, pinned or not installed.", p.name)
+		if !u.isListed[p.name] {
+			u.printLine("%s is not listed as outdated here: it is current, pinned or not installed.", p.name)
 		}
 	}
 	return err
 }
 
-// chosenProgram is an outdated program, and the version to install; empty is the newest.
+// chosenProgram is an outdated program that is to be updated.
 type chosenProgram struct {
 	*fleetv1.OutdatedProgram
+	// version is the version to install. It is empty for the newest.
 	version string
-	// needsRestart tells that its installer has asked for one.
+	// needsRestart is true if the program's installer has asked for a restart.
 	needsRestart bool
 }
 
 func (p chosenProgram) packageName() string { return winpkg.PackageName(p.OutdatedProgram) }
 
-// choosePrograms returns the programs that were asked for, and says which of them stay as they are.
+// choosePrograms returns the outdated programs that are to be updated. It tells the user which
+// programs are skipped because they are held or pinned.
 func (u *programUpdate) choosePrograms(outdated []*fleetv1.OutdatedProgram) (chosen []chosenProgram) {
 	var held, pinned []string
 	for _, p := range outdated {
-		p.Id = completeID(p.GetId(), slices.Concat(u.request.hold, names(u.named)))
-		next := chosenProgram{OutdatedProgram: p}
+		p.Id = completeID(p.GetId(), slices.Concat(u.request.holdPatterns, packageNames(u.named)))
+		candidate := chosenProgram{OutdatedProgram: p}
 		matches := func(pattern string) bool { return matchesProgram(pattern, p) }
 
-		i := slices.IndexFunc(names(u.named), matches)
+		i := slices.IndexFunc(packageNames(u.named), matches)
 		isNamed := i >= 0
 		if isNamed {
-			u.seen[u.named[i].name] = true
-			next.version = u.named[i].version
+			u.isListed[u.named[i].name] = true
+			candidate.version = u.named[i].version
 		}
 
-		// What winget lists as pinned, it upgrades by name. It does not list what a person has pinned.
+		// The programs that winget lists as pinned are those that it upgrades only by name. It does
+		// not list the programs that a person has pinned.
 		mayUpdate := !p.GetPinned() || isNamed && p.GetManager() == winpkg.Winget
 		isRepeated := slices.ContainsFunc(chosen, func(c chosenProgram) bool { return c.GetId() == p.GetId() })
 		switch {
-		case !isNamed && len(u.named) > 0, isRepeated, next.version == p.GetInstalled():
-		case slices.ContainsFunc(u.request.hold, matches):
-			held = append(held, next.packageName())
+		case !isNamed && len(u.named) > 0, isRepeated, candidate.version == p.GetInstalled():
+		case slices.ContainsFunc(u.request.holdPatterns, matches):
+			held = append(held, candidate.packageName())
 		case !mayUpdate:
-			pinned = append(pinned, next.packageName())
+			pinned = append(pinned, candidate.packageName())
 		default:
-			chosen = append(chosen, next)
+			chosen = append(chosen, candidate)
 		}
 	}
 
 	if len(held) > 0 {
-		u.say("Held back: %s.", list(held))
+		u.printLine("Held back: %s.", shortList(held))
 	}
 	if len(pinned) > 0 {
-		u.say("Pinned: %s.", list(pinned))
+		u.printLine("Pinned: %s.", shortList(pinned))
 	}
 	return chosen
 }
 
-// matchesProgram compares a name or a pattern with a program's ID, with or without its manager.
+// matchesProgram reports whether a name or pattern matches a program's ID, with or without the
+// prefix of its manager.
 func matchesProgram(pattern string, p *fleetv1.OutdatedProgram) bool {
 	return slices.ContainsFunc([]string{p.GetId(), winpkg.PackageName(p)}, func(name string) bool {
 		matches, _ := path.Match(strings.ToLower(pattern), strings.ToLower(name))
@@ -165,25 +172,27 @@ func matchesProgram(pattern string, p *fleetv1.OutdatedProgram) bool {
 	})
 }
 
-// completeID replaces an ID that winget has cut by the first of the job's names that begins so.
+// completeID restores an ID that winget has truncated. It returns the first of the known names that
+// begins like the ID. If there is none, or the ID is complete, it returns id.
 func completeID(id string, known []string) string {
-	start, isCut := strings.CutSuffix(id, winpkg.Ellipsis)
+	prefix, isTruncated := strings.CutSuffix(id, winpkg.Ellipsis)
 	for _, name := range known {
 		name = strings.TrimPrefix(name, wingetPrefix)
-		if isCut && strings.HasPrefix(strings.ToLower(name), strings.ToLower(start)) {
+		if isTruncated && strings.HasPrefix(strings.ToLower(name), strings.ToLower(prefix)) {
 			return name
 		}
 	}
 	return id
 }
 
-// updateWith updates programs of one manager. One that fails holds up no other.
+// updateWith updates the chosen programs of one package manager. A failure does not stop the other
+// updates.
 func (u *programUpdate) updateWith(ctx context.Context, manager string, chosen []chosenProgram) error {
 	var updated []chosenProgram
-	err := each(ctx, chosen, func(ctx context.Context, p chosenProgram) error {
+	err := tryEach(ctx, chosen, func(ctx context.Context, p chosenProgram) error {
 		askedBefore := u.restartsAsked
 		if err := u.updateProgram(ctx, p); err != nil {
-			u.say("%s was not updated: %v.", p.packageName(), err)
+			u.printLine("%s was not updated: %v.", p.packageName(), err)
 			return fmt.Errorf("update %s: %w", p.packageName(), err)
 		}
 		p.needsRestart = u.restartsAsked > askedBefore
@@ -207,7 +216,7 @@ func (u *programUpdate) updateProgram(ctx context.Context, p chosenProgram) erro
 		return errors.New("a job cannot pass this ID on: update it with warren run, and leave it out with --hold")
 	}
 
-	// The manager is looked for each time, since it may have just updated itself.
+	// The manager's path is looked up each time, since the manager may have just updated itself.
 	program, env, err := u.Find(p.GetManager())
 	if err != nil {
 		return err
@@ -217,10 +226,10 @@ func (u *programUpdate) updateProgram(ctx context.Context, p chosenProgram) erro
 		version = " --version " + p.version
 	}
 
-	u.say("Updating %s from %s to %s.", p.packageName(), p.GetInstalled(), cmp.Or(p.version, p.GetAvailable()))
+	u.printLine("Updating %s from %s to %s.", p.packageName(), p.GetInstalled(), cmp.Or(p.version, p.GetAvailable()))
 	if p.GetManager() == winpkg.Winget {
-		code, err := u.transact(ctx, program, "upgrade --id "+p.GetId()+wingetQuery+version+wingetSilently, env...)
-		return u.judge(program, code, err)
+		code, err := u.runInstaller(ctx, program, "upgrade --id "+p.GetId()+wingetMatchOptions+version+wingetSilentOptions, env...)
+		return u.checkExitCode(program, code, err)
 	}
 
 	after, err := u.chocoChange(ctx, program, "upgrade "+p.GetId()+version, p.GetId(), p.GetInstalled())
@@ -230,7 +239,8 @@ func (u *programUpdate) updateProgram(ctx context.Context, p chosenProgram) erro
 	return err
 }
 
-// confirmWinget asks winget again, since an installer can report success and leave the old version.
+// confirmWinget asks winget again for the outdated programs, and records the updates that took
+// effect. An installer can report success and still leave the old version.
 func (u *programUpdate) confirmWinget(ctx context.Context, updated []chosenProgram) (err error) {
 	outdated, err := u.Outdated(ctx, winpkg.Winget)
 	if err != nil {
@@ -243,9 +253,9 @@ func (u *programUpdate) confirmWinget(ctx context.Context, updated []chosenProgr
 		})
 		switch {
 		case !isUnchanged:
-			u.unlisted = append(u.unlisted, change{Name: p.packageName(), Before: p.GetInstalled(), After: cmp.Or(p.version, p.GetAvailable())})
+			u.managerChanges = append(u.managerChanges, change{Name: p.packageName(), Before: p.GetInstalled(), After: cmp.Or(p.version, p.GetAvailable())})
 		case p.needsRestart:
-			u.say("%s keeps its version until the restart.", p.packageName())
+			u.printLine("%s keeps its version until the restart.", p.packageName())
 		default:
 			err = errors.Join(err, fmt.Errorf("update %s: winget still finds version %s: remove that with warren software remove, or leave it out with --hold", p.packageName(), p.GetInstalled()))
 		}

@@ -81,7 +81,7 @@ func (d *outdatedDesk) apply(line, changes string, words ...string) {
 	var said bytes.Buffer
 	var got []string
 	r := &run{request: must(parseApply(action)), host: host{
-		root: d.dir + `\journal`, lockWait: d.wait, privileged: true, job: fmt.Sprint("job", d.jobs), withPrograms: d.applyWithPrograms,
+		root: d.dir + `\journal`, lockTimeout: d.wait, privileged: true, jobID: fmt.Sprint("job", d.jobs), applyWithPrograms: d.applyWithPrograms,
 		reboot: func(context.Context, job.Call, time.Duration) error { d.updates.reboots++; return nil },
 	}, call: job.Call{
 		Action: action, Stdout: &said, Resumed: d.resumed,
@@ -90,7 +90,7 @@ func (d *outdatedDesk) apply(line, changes string, words ...string) {
 			got = append(got, fmt.Sprintf("%s %s>%s", c.GetSubject(), c.GetBefore(), c.GetAfter()))
 		},
 	}}
-	fmt.Fprintf(&said, "error: %v", r.onWindows(d.t.Context(), d.updates))
+	fmt.Fprintf(&said, "error: %v", r.runOnWindows(d.t.Context(), d.updates))
 	if strings.Join(got, ", ") != changes || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(said.String(), w) }) {
 		d.t.Errorf("%s: changes %q, want %q; want %q in:\n%s", line, got, changes, words, &said)
 	}
@@ -102,7 +102,9 @@ const (
 	wingetListing = "upgrade" + winpkg.WingetSource
 )
 
-func wingetUpgrade(id string) string { return "upgrade --id " + id + wingetQuery + wingetSilently }
+func wingetUpgrade(id string) string {
+	return "upgrade --id " + id + wingetMatchOptions + wingetSilentOptions
+}
 
 func TestProgramsAreLeftAloneWithoutTheOption(t *testing.T) {
 	d := newOutdatedDesk(t)

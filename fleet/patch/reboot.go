@@ -8,7 +8,7 @@ import (
 	"warren/fleet/job/action"
 )
 
-// reboot waits only where somebody is logged in.
+// reboot restarts the machine. It waits for the notice period only if somebody is logged in.
 func reboot(ctx context.Context, c job.Call, notice time.Duration) error {
 	if !action.InUse(ctx) {
 		notice = 0

@@ -40,7 +40,7 @@ func TestDnf(t *testing.T) {
 	rpmStory(p)
 
 	p.write("/var/lib/dnf/rpmdb_lock.pid", fmt.Sprint(os.Getpid()))
-	p.lockWait = time.Millisecond
+	p.lockTimeout = time.Millisecond
 	p.fails("patch.apply", fmt.Sprintf(`pid %d\) holds /var/lib/dnf/rpmdb_lock.pid`, os.Getpid()))
 }
 

@@ -10,8 +10,9 @@ import (
 	"warren/fleet/job"
 )
 
-// Search is the action that counts the waiting updates and changes nothing. Windows asks its update
-// server. Linux reads the package lists that it has, since fetching them would be a change.
+// Search is the name of the action that counts the pending updates and changes nothing. On Windows
+// it asks the update server. On Linux it reads the existing package lists, since fetching new ones
+// would be a change.
 const Search = "patch.search"
 
 func (h host) searchAction() job.Action {
@@ -25,22 +26,24 @@ func (h host) searchAction() job.Action {
 		},
 		Do: func(ctx context.Context, c job.Call) error {
 			r := &run{host: h, call: c}
-			where, waiting, err := r.countWaiting(ctx)
+			source, count, err := r.countPending(ctx)
 			if err != nil {
 				return fmt.Errorf("search for updates: %w", err)
 			}
-			r.say("%d found in %s", waiting, where)
+			r.printLine("%d found in %s", count, source)
 			return nil
 		},
 	}
 }
 
-func (r *run) countWaiting(ctx context.Context) (where string, waiting int, _ error) {
-	if agent := newAgent(); agent != nil {
+// countPending returns the number of pending updates, and a description of where they were found.
+func (r *run) countPending(ctx context.Context) (source string, count int, _ error) {
+	if agent := newUpdateAgent(); agent != nil {
 		defer agent.Close()
 		missing, err := agent.Missing(ctx, true)
 		return "Windows Update", len(missing), err
 	}
+
 	software := inventory.Host{Root: r.root, Command: r.command}.Software()
 	pending, err := software.Pending(ctx)
 	return "the package lists that " + software.Manager() + " has", len(pending), err

@@ -26,7 +26,7 @@ import (
 
 // desk is the Windows that the tests run on, with package managers of their own.
 type desk struct {
-	sources
+	softwareSources
 	t          *testing.T
 	dir        string
 	wait       time.Duration
@@ -40,7 +40,7 @@ func newDesk(t *testing.T) *desk {
 		t.Skip("it installs programs, so it runs in a Wine prefix only")
 	}
 	dir := t.TempDir()
-	return &desk{t: t, dir: dir, wait: time.Minute, checkpoint: func([]byte) {}, sources: sources{Folders: winpkg.Folders{Chocolatey: dir + `\choco`, Apps: dir + `\apps`}}}
+	return &desk{t: t, dir: dir, wait: time.Minute, checkpoint: func([]byte) {}, softwareSources: softwareSources{Folders: winpkg.Folders{Chocolatey: dir + `\choco`, Apps: dir + `\apps`}}}
 }
 
 // want does an action. Its output and error together must have these words.
@@ -48,7 +48,7 @@ func (d *desk) want(name, arg, changes string, words ...string) {
 	d.t.Helper()
 	var said bytes.Buffer
 	var got []string
-	all := host{root: d.dir + `\journal`, lockWait: d.wait, privileged: true, job: "job", programs: d.change}.actions()
+	all := host{root: d.dir + `\journal`, lockTimeout: d.wait, privileged: true, jobID: "job", changePrograms: d.changePrograms}.actions()
 	err := all[slices.IndexFunc(all, func(a job.Action) bool { return a.Name == name })].Do(d.t.Context(), job.Call{
 		Action: &jobv1.Action{Name: name, Args: strings.Split(arg, "|"), Options: d.properties}, Stdout: &said, Resumed: d.resumed,
 		Checkpoint: func(state []byte) error { d.checkpoint(state); return nil },
@@ -74,7 +74,7 @@ func (d *desk) msi(file string, p product) string {
 }
 
 func pinOf(path string) string {
-	return fmt.Sprintf("%s%x", pinMark, sha256.Sum256(must(os.ReadFile(path))))
+	return fmt.Sprintf("%s%x", hashMarker, sha256.Sum256(must(os.ReadFile(path))))
 }
 
 func greeting() string {
@@ -83,7 +83,7 @@ func greeting() string {
 		return ""
 	}
 	defer k.Close()
-	return text(k, "Greeting")
+	return registryString(k, "Greeting")
 }
 
 func openToAll(path string) {
@@ -124,7 +124,7 @@ func TestAnMSIIsDownloadedOnce(t *testing.T) {
 	}))
 	defer server.Close()
 	d.web = server.Client()
-	d.want(Install, server.URL+pinMark+strings.Repeat("0", 64), "", "not the one given")
+	d.want(Install, server.URL+hashMarker+strings.Repeat("0", 64), "", "not the one given")
 	d.want(Install, server.URL+"/get?a"+pinOf(path), "Fetched >2.0.0", noError)
 	d.want(Install, server.URL+"/get?a"+pinOf(path), "", "already installed", noError)
 	if n := requests.Load(); n != 2 {
@@ -139,7 +139,7 @@ func TestInstallersStayOutOfTheCommonTemp(t *testing.T) {
 	path := d.msi("a.msi", product{codeB, "2.0.0", "Copied"})
 	d.want(Install, path+pinOf(path), "Copied >2.0.0", noError)
 	k := must(registry.OpenKey(registry.LOCAL_MACHINE, uninstallKey+codeB, registry.QUERY_VALUE))
-	source := text(k, "InstallSource")
+	source := registryString(k, "InstallSource")
 	k.Close()
 	if !strings.HasPrefix(strings.ToLower(source), closed+`\`) {
 		t.Errorf("a repair would look in %q", source)
@@ -237,8 +237,8 @@ func TestPackagesOfAFakeWinget(t *testing.T) {
 	d.want(Remove, "A.B", "", "remove it by the name")
 	d.want(Remove, "A.B", "", "is not installed", noError)
 	d.want(Remove, "winget:A.B", "", "remove it by the name")
-	const install, rest = "install --id A.B" + wingetQuery, " --scope machine --silent --accept-package-agreements"
-	fake.wantCalls(t, install+" --version 1.2"+rest, install+" --no-upgrade"+rest, install+" --no-upgrade"+rest, "list --id A.B"+wingetQuery, "list --id A.B"+wingetQuery)
+	const install, rest = "install --id A.B" + wingetMatchOptions, " --scope machine --silent --accept-package-agreements"
+	fake.wantCalls(t, install+" --version 1.2"+rest, install+" --no-upgrade"+rest, install+" --no-upgrade"+rest, "list --id A.B"+wingetMatchOptions, "list --id A.B"+wingetMatchOptions)
 }
 
 func TestFilesInAnUninstallersArgumentsAreChecked(t *testing.T) {
@@ -296,7 +296,7 @@ func TestWingetFindsItsRuntimeLibraries(t *testing.T) {
 func TestWingetInstallsAPackageThatDeclaresNoScope(t *testing.T) {
 	d := newDesk(t)
 	fake := newFakeProgram(d.Apps + `\Microsoft.DesktopAppInstaller_1.24.0.0_x64__8wekyb3d8bbwe\winget.exe`)
-	const which, rest = " --id A.B" + wingetQuery + " --version 2", " --silent --accept-package-agreements"
+	const which, rest = " --id A.B" + wingetMatchOptions + " --version 2", " --silent --accept-package-agreements"
 	calls := []string{"install" + which + " --scope machine" + rest, "show" + which, "show" + which + " --scope user", "install" + which + rest}
 	for _, c := range []struct {
 		scope, said string

@@ -15,72 +15,83 @@ import (
 	"warren/fleet/job"
 )
 
-// watcher runs a program from a subshell, which is an orphan once the outer shell has
-// been killed. It writes an empty line to descriptor 3, and later the exit code.
-const watcher = `(echo >&3; "$@" 3>&-; echo $? >&3); exit`
+// watcherScript runs a program from a subshell, which becomes an orphan once the outer shell is
+// killed. The subshell writes an empty line to descriptor 3 when it starts, and the program's exit
+// code when the program ends.
+const watcherScript = `(echo >&3; "$@" 3>&-; echo $? >&3); exit`
 
-// transact runs a program that changes packages. Once started, it runs to its end
-// whatever becomes of ctx or of this process.
-func (r *run) transact(ctx context.Context, argv ...string) error {
+// runTransaction runs a program that changes packages. Once started, the program runs to its end,
+// even if ctx ends or this process dies.
+func (r *run) runTransaction(ctx context.Context, argv ...string) error {
 	if err := r.awaitLocks(ctx); err != nil {
 		return err
 	}
 	if ctx.Err() != nil {
 		return errStopped
 	}
-	if err := r.begin(); err != nil {
+	if err := r.beginJournalEntry(); err != nil {
 		return err
 	}
-	// Writing to a pipe would end it together with this process.
+
+	// The output goes to an unlinked file. A program that wrote to a pipe would die together with
+	// this process.
 	output, err := os.CreateTemp(r.path(journalDir), "output")
 	if err != nil {
 		return err
 	}
 	defer output.Close()
-	follower, err := os.Open(output.Name())
+	outputReader, err := os.Open(output.Name())
 	if err = errors.Join(err, os.Remove(output.Name())); err != nil {
 		return err
 	}
-	defer follower.Close()
-	ended, err := r.detach(context.WithoutCancel(ctx), argv, output)
+	defer outputReader.Close()
+
+	ended, err := r.startDetached(context.WithoutCancel(ctx), argv, output)
 	if err != nil {
 		return err
 	}
+
 	for stopped := ctx.Done(); ; {
-		_, _ = io.Copy(r.call.Stdout, follower) // the transaction matters more than its output
+		_, _ = io.Copy(r.call.Stdout, outputReader) // the transaction matters more than its output
 		select {
 		case err := <-ended:
-			_, _ = io.Copy(r.call.Stdout, follower)
-			return failure(argv[0], err)
+			_, _ = io.Copy(r.call.Stdout, outputReader)
+			return programError(argv[0], err)
 		case <-stopped:
 			stopped = nil
-			r.say("%s is in the middle of a transaction, and is left to finish it.", argv[0])
+			r.printLine("%s is in the middle of a transaction, and is left to finish it.", argv[0])
 		case <-time.After(200 * time.Millisecond):
 		}
 	}
 }
 
-// detach starts a program apart from the job's processes, which are all killed in the
-// end if it is stopped: its descendants, those in its control group, and those with its
-// mark. A transaction, and the services that it restarts, must be none of these.
-func (r *run) detach(ctx context.Context, argv []string, output *os.File) (ended <-chan error, err error) {
+// startDetached starts a program so that it does not count as one of the job's processes, and
+// returns a channel for its result.
+//
+// When a job is stopped, all its processes are eventually killed: its descendants, the members of
+// its control group, and the processes with its mark in their environment. A transaction, and the
+// services that it restarts, must be none of these.
+func (r *run) startDetached(ctx context.Context, argv []string, output *os.File) (ended <-chan error, err error) {
 	prefixes := [][]string{nil}
 	if _, err := os.Stat(r.path("/run/systemd/system")); err == nil {
 		if scope := r.command(ctx, "systemd-run", "--scope", "--quiet", "--collect", "--description=warren: "+argv[0], "--"); scope != nil {
-			prefixes = [][]string{commandLine(scope), nil} // a systemd that fails is no reason to stay unpatched
+			// If systemd-run fails, try again without it, rather than leave the machine unpatched.
+			prefixes = [][]string{commandLine(scope), nil}
 		}
 	}
+
 	for _, prefix := range prefixes {
 		var cmd *exec.Cmd
-		if cmd, err = r.prepare(ctx, argv); err != nil {
+		if cmd, err = r.prepareCommand(ctx, argv); err != nil {
 			return nil, err
 		}
-		cmd.Args = slices.Concat(prefix, []string{"/bin/sh", "-c", watcher, "sh"}, commandLine(cmd))
+
+		cmd.Args = slices.Concat(prefix, []string{"/bin/sh", "-c", watcherScript, "sh"}, commandLine(cmd))
 		cmd.Path = cmd.Args[0]
 		cmd.Stdout = output
 		cmd.Stderr = output
 		cmd.Env = slices.DeleteFunc(cmd.Env, func(v string) bool { return strings.HasPrefix(v, job.MarkVariable+"=") })
-		if ended, err = orphan(cmd); err == nil {
+		if ended, err = startOrphan(cmd); err == nil {
 			return ended, nil
 		}
 	}
@@ -89,27 +100,32 @@ func (r *run) detach(ctx context.Context, argv []string, output *os.File) (ended
 
 func commandLine(cmd *exec.Cmd) []string { return append([]string{cmd.Path}, cmd.Args[1:]...) }
 
-// orphan starts a watcher. After an error its program has not run.
-func orphan(cmd *exec.Cmd) (<-chan error, error) {
-	status, theirs, err := os.Pipe()
+// startOrphan starts cmd, which runs watcherScript, and kills the outer shell once the subshell has
+// started. The returned channel receives the program's result. After an error, the program has not
+// run.
+func startOrphan(cmd *exec.Cmd) (<-chan error, error) {
+	statusReader, statusWriter, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	cmd.ExtraFiles = []*os.File{theirs}
+
+	cmd.ExtraFiles = []*os.File{statusWriter}
 	err = cmd.Start()
-	theirs.Close()
-	lines := bufio.NewReader(status)
+	statusWriter.Close()
+	lines := bufio.NewReader(statusReader)
 	if err == nil {
 		_, err = lines.ReadString('\n')
-		_, _ = cmd.Process.Kill(), cmd.Wait() // it has done its part, or has ended
+		// The outer shell has started the subshell, or has already ended.
+		_, _ = cmd.Process.Kill(), cmd.Wait()
 	}
 	if err != nil {
-		status.Close()
+		statusReader.Close()
 		return nil, err
 	}
+
 	ended := make(chan error, 1)
-	go func() { // transact waits for it
-		defer status.Close()
+	go func() { // runTransaction waits for its result
+		defer statusReader.Close()
 		var code exitError
 		switch _, err := fmt.Fscan(lines, &code); {
 		case err != nil:

@@ -11,7 +11,7 @@ import (
 	"warren/fleet/internal/wua"
 )
 
-// updateAgent is what jobs need of a wua.Agent.
+// updateAgent is the part of wua.Agent that jobs need.
 type updateAgent interface {
 	Missing(ctx context.Context, online bool) ([]wua.Update, error)
 	Installed(ctx context.Context, id string) ([]wua.Update, error)
@@ -24,43 +24,47 @@ type updateAgent interface {
 	Close()
 }
 
-// windowsUpdate is a run on Windows. It is no manager, since Windows has no database
-// to compare: an update vanishes from it when the next one supersedes it. So updates
-// are installed one by one, and each result is a change.
+// windowsUpdate is a run that installs or removes updates of Windows. It is not a packageManager,
+// since Windows has no database that could be compared before and after: an update vanishes from
+// the list of installed updates when the next one supersedes it. So updates are installed one by
+// one, and each success is recorded as a change.
 type windowsUpdate struct {
 	*run
 	agent   updateAgent
 	changes []change
 }
 
-// onWindows does what an action's name says.
-func (r *run) onWindows(ctx context.Context, agent updateAgent) error {
+// runOnWindows runs the action patch.apply or patch.undo on Windows.
+func (r *run) runOnWindows(ctx context.Context, agent updateAgent) error {
 	w := &windowsUpdate{run: r, agent: agent}
-	work := w.apply
+	work := w.applyUpdates
 	switch name := r.call.GetName(); {
 	case r.request.updatePrograms:
-		work = func(ctx context.Context) error { return r.withPrograms(ctx, w) }
+		work = func(ctx context.Context) error { return r.applyWithPrograms(ctx, w) }
 	case r.call.Resumed != nil:
-		work = w.resume
+		work = w.recoverChanges
 	case name == Undo:
-		work = w.undo
+		work = w.undoJob
 	}
-	return r.do(ctx, func() (rebootRequired bool, _ error) {
-		release, err := r.takeTurn(ctx)
+
+	return r.changeAndReboot(ctx, func() (rebootRequired bool, _ error) {
+		release, err := r.lockOutOtherJobs(ctx)
 		if err != nil {
 			return false, err
 		}
 		defer release()
+
 		if err = w.awaitAgent(ctx); err == nil {
 			err = work(ctx)
-			r.reportAll(w.changes) // at the end, since a run that is resumed tells them all
+			// Changes are reported only at the end, since a resumed run reports all of them again.
+			r.reportChanges(w.changes)
 		}
 		return agent.RebootRequired() || r.programAwaitsRestart(), err
 	})
 }
 
 func (w *windowsUpdate) awaitAgent(ctx context.Context) error {
-	return w.await(ctx, func() string {
+	return w.awaitClear(ctx, func() string {
 		if w.agent.Busy() {
 			return "Windows is installing updates"
 		}
@@ -68,125 +72,140 @@ func (w *windowsUpdate) awaitAgent(ctx context.Context) error {
 	})
 }
 
-func (w *windowsUpdate) apply(ctx context.Context) (err error) {
-	if i := slices.IndexFunc(w.request.packages, func(p spec) bool { return p.version != "" }); i >= 0 {
+// applyUpdates searches for updates, downloads the chosen ones, and then installs them.
+func (w *windowsUpdate) applyUpdates(ctx context.Context) (err error) {
+	if i := slices.IndexFunc(w.request.packages, func(p packageSpec) bool { return p.version != "" }); i >= 0 {
 		return fmt.Errorf("the updates of Windows have no versions: write %s alone", w.request.packages[i].name)
 	}
+
 	missing, err := w.agent.Missing(ctx, true)
 	if err != nil {
-		return orStopped(ctx, fmt.Errorf("search for updates: %w", err))
+		return errOrStopped(ctx, fmt.Errorf("search for updates: %w", err))
 	}
-	chosen, err := w.choose(missing)
-	var fetched []wua.Update
+
+	chosen, err := w.chooseUpdates(missing)
+	var downloaded []wua.Update
 	for _, u := range chosen {
-		w.say("Downloading %s.", u.Title)
-		switch failed := w.agent.Download(ctx, u); {
+		w.printLine("Downloading %s.", u.Title)
+		switch downloadErr := w.agent.Download(ctx, u); {
 		case ctx.Err() != nil:
 			return errors.Join(err, errStopped)
-		case failed != nil:
-			err = errors.Join(err, fmt.Errorf("download %s: %w", u.Name(), failed))
+		case downloadErr != nil:
+			err = errors.Join(err, fmt.Errorf("download %s: %w", u.Name(), downloadErr))
 		default:
-			fetched = append(fetched, u)
+			downloaded = append(downloaded, u)
 		}
 	}
-	err = errors.Join(err, w.transact(ctx, fetched, false))
-	return errors.Join(err, w.commit(fetched))
+
+	err = errors.Join(err, w.installOrRemove(ctx, downloaded, false))
+	return errors.Join(err, w.commitStaged(downloaded))
 }
 
-// maxDownloads bounds how often one update is downloaded in a run.
+// maxDownloads limits how often one update is downloaded in a run.
 const maxDownloads = 4
 
-// install searches and downloads again for as long as the update asks for that.
-func (w *windowsUpdate) install(ctx context.Context, u wua.Update) error {
+// installUpdate installs one update. Each time that the update asks for another download, it
+// searches, downloads and installs again.
+func (w *windowsUpdate) installUpdate(ctx context.Context, u wua.Update) error {
 	for downloads := 1; ; downloads++ {
 		err := w.agent.Install(u)
 		if !errors.Is(err, wua.ErrDownloadAgain) || downloads == maxDownloads {
 			return err
 		}
-		w.say("Downloading more of %s.", u.Title)
+
+		w.printLine("Downloading more of %s.", u.Title)
 		if _, err = w.agent.Missing(ctx, true); err == nil {
 			err = w.agent.Download(ctx, u)
 		}
 		if err != nil || ctx.Err() != nil {
-			return orStopped(ctx, err)
+			return errOrStopped(ctx, err)
 		}
 	}
 }
 
-// commit finalizes a feature update or a preview that the run has installed. It does so
-// also if the run fails or does not reboot, since anybody may reboot next.
-func (w *windowsUpdate) commit(tried []wua.Update) error {
+// commitStaged makes the next reboot finish a feature update or a preview that the run has
+// installed. It does so even if the run has failed or will not reboot, since anybody may reboot the
+// machine next.
+func (w *windowsUpdate) commitStaged(tried []wua.Update) error {
 	staged := slices.DeleteFunc(tried, func(u wua.Update) bool {
 		return u.Waits() || !slices.ContainsFunc(w.changes, func(c change) bool { return c.Update == u.ID })
 	})
-	feature := slices.IndexFunc(staged, wua.Update.Feature)
-	if len(staged) == 0 || feature < 0 && !w.agent.RebootRequired() {
+	featureIndex := slices.IndexFunc(staged, wua.Update.Feature)
+	if len(staged) == 0 || featureIndex < 0 && !w.agent.RebootRequired() {
 		return nil
 	}
-	u := staged[max(feature, 0)]
+
+	u := staged[max(featureIndex, 0)]
 	if err := w.agent.Commit(u); err != nil {
 		return fmt.Errorf("%s is staged, but a reboot may not finish it: reboot, and run the job again: %w", u.Name(), err)
 	}
 	return nil
 }
 
-func orStopped(ctx context.Context, err error) error {
+// errOrStopped returns errStopped if ctx has ended, and otherwise err.
+func errOrStopped(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return errStopped
 	}
 	return err
 }
 
-// choose returns the updates that were asked for. The error is about those left out.
-func (w *windowsUpdate) choose(missing []wua.Update) (chosen []wua.Update, err error) {
-	is := func(u wua.Update, pattern string) bool {
-		matches, _ := path.Match(strings.ToUpper(pattern), strings.ToUpper(u.Name()))
-		return matches
+// chooseUpdates returns the missing updates that the request asks for. The error lists those that
+// it asks for, but that cannot be installed.
+func (w *windowsUpdate) chooseUpdates(missing []wua.Update) (chosen []wua.Update, err error) {
+	matchesName := func(u wua.Update, pattern string) bool {
+		ok, _ := path.Match(strings.ToUpper(pattern), strings.ToUpper(u.Name()))
+		return ok
 	}
-	// Windows takes one commit before a reboot, and this one has had it.
-	committed := slices.IndexFunc(missing, func(u wua.Update) bool { return u.Staged && (u.Optional || u.Feature()) })
+
+	// Windows allows one commit before each reboot. A staged preview or feature update has already
+	// used it.
+	committedIndex := slices.IndexFunc(missing, func(u wua.Update) bool { return u.Staged && (u.Optional || u.Feature()) })
 	var held, optional []string
 	for _, u := range missing {
-		named := slices.ContainsFunc(w.request.packages, func(p spec) bool { return is(u, p.name) })
+		isNamed := slices.ContainsFunc(w.request.packages, func(p packageSpec) bool { return matchesName(u, p.name) })
 		switch {
-		case u.Staged, !named && len(w.request.packages) > 0, w.request.security && !u.Security():
-		case !named && !u.Waits():
+		case u.Staged, !isNamed && len(w.request.packages) > 0, w.request.securityOnly && !u.Security():
+		case !isNamed && !u.Waits():
 			optional = append(optional, fmt.Sprintf("%s (%s)", u.Name(), u.Title))
-		case slices.ContainsFunc(w.request.hold, func(pattern string) bool { return is(u, pattern) }):
+		case slices.ContainsFunc(w.request.holdPatterns, func(pattern string) bool { return matchesName(u, pattern) }):
 			held = append(held, u.Name())
-		case !u.Waits() && committed >= 0:
-			err = errors.Join(err, fmt.Errorf("%s cannot be installed while %s waits for a reboot: warren reboot does that", u.Name(), missing[committed].Name()))
-		case u.Licensed && !named:
+		case !u.Waits() && committedIndex >= 0:
+			err = errors.Join(err, fmt.Errorf("%s cannot be installed while %s waits for a reboot: warren reboot does that", u.Name(), missing[committedIndex].Name()))
+		case u.Licensed && !isNamed:
 			err = errors.Join(err, fmt.Errorf("%s has licence terms: accept them by naming it with --package, or leave it out with --hold", u.Name()))
 		default:
 			chosen = append(chosen, u)
 		}
 	}
+
 	for _, p := range w.request.packages {
-		if !slices.ContainsFunc(missing, func(u wua.Update) bool { return is(u, p.name) && !u.Staged }) {
-			w.say("%s does not wait here.", p.name)
+		if !slices.ContainsFunc(missing, func(u wua.Update) bool { return matchesName(u, p.name) && !u.Staged }) {
+			w.printLine("%s does not wait here.", p.name)
 		}
 	}
-	if slices.ContainsFunc(w.request.packages, namesManager) {
-		w.say("Programs are updated only with --programs.")
+	if slices.ContainsFunc(w.request.packages, hasManagerPrefix) {
+		w.printLine("Programs are updated only with --programs.")
 	}
 	if len(held) > 0 {
-		w.say("Held back: %s.", list(held))
+		w.printLine("Held back: %s.", shortList(held))
 	}
 	if len(optional) > 0 {
-		w.say("Installed only if --package names them: %s.", list(optional))
+		w.printLine("Installed only if --package names them: %s.", shortList(optional))
 	}
 	return chosen, err
 }
 
-// transact stops only between two updates. One that fails holds up no other.
-func (w *windowsUpdate) transact(ctx context.Context, updates []wua.Update, remove bool) (err error) {
+// installOrRemove installs the updates, or removes them if remove is true. It stops only between
+// two updates, and goes on with the others if one fails.
+func (w *windowsUpdate) installOrRemove(ctx context.Context, updates []wua.Update, remove bool) (err error) {
 	verb := "Installing"
-	do := func(u wua.Update) error { return w.install(ctx, u) }
+	changeUpdate := func(u wua.Update) error { return w.installUpdate(ctx, u) }
 	if remove {
 		verb = "Removing"
-		do = w.agent.Uninstall
+		changeUpdate = w.agent.Uninstall
 	}
+
 	for _, u := range updates {
 		c := change{Name: u.Name(), After: u.Title, Update: u.ID}
 		if remove {
@@ -195,19 +214,20 @@ func (w *windowsUpdate) transact(ctx context.Context, updates []wua.Update, remo
 		}
 		w.planned = append(w.planned, c)
 		if u.Security() && !remove {
-			w.security = append(w.security, c.Name)
+			w.securityUpdates = append(w.securityUpdates, c.Name)
 		}
 	}
+
 	for i, u := range updates {
-		if failed := w.awaitAgent(ctx); failed != nil || ctx.Err() != nil {
-			return errors.Join(err, orStopped(ctx, failed))
+		if waitErr := w.awaitAgent(ctx); waitErr != nil || ctx.Err() != nil {
+			return errors.Join(err, errOrStopped(ctx, waitErr))
 		}
-		if failed := w.begin(); failed != nil {
-			return failed
+		if journalErr := w.beginJournalEntry(); journalErr != nil {
+			return journalErr
 		}
-		w.say("%s %s.", verb, u.Title)
-		if failed := do(u); failed != nil {
-			err = errors.Join(err, fmt.Errorf("%s: %w", u.Name(), failed))
+		w.printLine("%s %s.", verb, u.Title)
+		if updateErr := changeUpdate(u); updateErr != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %w", u.Name(), updateErr))
 			continue
 		}
 		w.changes = append(w.changes, w.planned[i])
@@ -215,13 +235,14 @@ func (w *windowsUpdate) transact(ctx context.Context, updates []wua.Update, remo
 	return err
 }
 
-// resume tells which of the planned changes were made before the machine went down.
-func (w *windowsUpdate) resume(ctx context.Context) error {
-	w.run.resume()
+// recoverChanges finds out which of the planned changes were made before the machine went down. It
+// always returns errInterrupted.
+func (w *windowsUpdate) recoverChanges(ctx context.Context) error {
+	w.run.restoreFromJournal()
 	for _, c := range w.planned {
 		found, err := w.agent.Installed(ctx, c.Update)
 		if err != nil {
-			w.begun = false // its entry stays open, as that of a run whose changes are unknown
+			w.inJournal = false // Leave the journal's entry open, which marks its changes as unknown.
 			return errors.Join(errInterrupted, err)
 		}
 		if (len(found) > 0) == (c.After != "") {
@@ -231,14 +252,16 @@ func (w *windowsUpdate) resume(ctx context.Context) error {
 	return errInterrupted
 }
 
-func (w *windowsUpdate) undo(ctx context.Context) (err error) {
-	e, err := w.undoable()
+// undoJob removes the updates that a job has installed, newest first.
+func (w *windowsUpdate) undoJob(ctx context.Context) (err error) {
+	e, err := w.findEntryToUndo()
 	if e == nil {
 		return err
 	}
 	if e.Action == Install || e.Action == Remove {
 		return fmt.Errorf("job %.8s changed programs, whose installers Windows does not keep: use warren software install or remove", e.Job)
 	}
+
 	var removable []wua.Update
 	var programs []string
 	for _, c := range slices.Backward(e.Changes) {
@@ -246,15 +269,15 @@ func (w *windowsUpdate) undo(ctx context.Context) (err error) {
 			programs = append(programs, c.Name)
 			continue
 		}
-		switch found, failed := w.agent.Installed(ctx, c.Update); {
-		case failed != nil:
-			return orStopped(ctx, failed)
+		switch found, searchErr := w.agent.Installed(ctx, c.Update); {
+		case searchErr != nil:
+			return errOrStopped(ctx, searchErr)
 		case c.After == "":
 			return fmt.Errorf("job %.8s removed updates: warren patches apply installs them again", e.Job)
 		case len(found) == 0 && w.agent.RebootRequired():
 			return errors.New("updates wait for a reboot, and cannot be removed before it: warren reboot does that")
 		case len(found) == 0:
-			w.say("%s is no longer installed, or a later update has replaced it.", c.Name)
+			w.printLine("%s is no longer installed, or a later update has replaced it.", c.Name)
 		case !found[0].Removable:
 			err = errors.Join(err, fmt.Errorf("%s cannot be removed through Windows Update: "+
 				"if dism /online /get-packages lists it, remove it with warren run and dism /online /remove-package", c.Name))
@@ -262,8 +285,9 @@ func (w *windowsUpdate) undo(ctx context.Context) (err error) {
 			removable = append(removable, found[0])
 		}
 	}
+
 	if len(programs) > 0 {
-		err = errors.Join(err, fmt.Errorf("programs are not undone (%s): install the versions that warren patches log lists with warren software install", list(programs)))
+		err = errors.Join(err, fmt.Errorf("programs are not undone (%s): install the versions that warren patches log lists with warren software install", shortList(programs)))
 	}
-	return errors.Join(err, w.transact(ctx, removable, true))
+	return errors.Join(err, w.installOrRemove(ctx, removable, true))
 }

@@ -84,7 +84,7 @@ func (f *fakeWindowsUpdate) want(ctx context.Context, name string, req request, 
 	var said bytes.Buffer
 	var got []string
 	r := &run{request: req, host: host{
-		root: f.root, lockWait: time.Hour, privileged: true, job: fmt.Sprint("job", f.jobs),
+		root: f.root, lockTimeout: time.Hour, privileged: true, jobID: fmt.Sprint("job", f.jobs),
 		reboot: func(context.Context, job.Call, time.Duration) error { f.reboots++; return nil },
 	}, call: job.Call{
 		Action: &jobv1.Action{Name: name}, Stdout: &said, Resumed: f.resumed,
@@ -93,7 +93,7 @@ func (f *fakeWindowsUpdate) want(ctx context.Context, name string, req request, 
 			got = append(got, fmt.Sprintf("%s %s>%s %t", c.GetSubject(), c.GetBefore(), c.GetAfter(), c.GetSecurity()))
 		},
 	}}
-	fmt.Fprintf(&said, "error: %v", r.onWindows(ctx, f))
+	fmt.Fprintf(&said, "error: %v", r.runOnWindows(ctx, f))
 	if strings.Join(got, ", ") != changes || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(said.String(), w) }) {
 		f.t.Errorf("%s: changes %q, want %q; want %q in:\n%s", name, got, changes, words, &said)
 	}
@@ -104,15 +104,15 @@ const noError = "error: <nil>"
 func TestWindowsUpdateInstallsWhatIsAskedFor(t *testing.T) {
 	f, ctx := newFakeWindowsUpdate(t), t.Context()
 	f.busy = 1
-	f.want(ctx, Apply, request{security: true, hold: []string{"kb1*"}}, "", "Waiting: Windows is installing", "Held back: KB1.", noError)
-	f.want(ctx, Apply, request{security: true, reboot: true}, "KB1 >title1 true", noError)
+	f.want(ctx, Apply, request{securityOnly: true, holdPatterns: []string{"kb1*"}}, "", "Waiting: Windows is installing", "Held back: KB1.", noError)
+	f.want(ctx, Apply, request{securityOnly: true, reboot: true}, "KB1 >title1 true", noError)
 	f.needsReboot = true
 	f.want(ctx, Apply, request{}, "KB2 >title2 false", "needs a reboot", noError)
-	f.want(ctx, Apply, request{packages: []spec{{name: "kb3"}, {name: "nginx"}}, reboot: true}, "KB3 >title3 false", "nginx does not wait here", noError)
+	f.want(ctx, Apply, request{packages: []packageSpec{{name: "kb3"}, {name: "nginx"}}, reboot: true}, "KB3 >title3 false", "nginx does not wait here", noError)
 	if f.reboots != 1 {
 		t.Errorf("%d reboots", f.reboots)
 	}
-	f.want(ctx, Apply, request{packages: []spec{{"KB3", "1"}}}, "", "write KB3 alone")
+	f.want(ctx, Apply, request{packages: []packageSpec{{"KB3", "1"}}}, "", "write KB3 alone")
 }
 
 func TestWindowsUpdateGoesOnAfterAFailure(t *testing.T) {
@@ -124,7 +124,7 @@ func TestWindowsUpdateGoesOnAfterAFailure(t *testing.T) {
 	f.want(ctx, Apply, request{}, "", "download KB1", "the disk is full", "KB2: error 0x80240016")
 	f.broken, f.offered[0].Licensed = nil, true
 	f.want(ctx, Apply, request{reboot: true}, "KB2 >title2 false", "KB1 has licence terms")
-	f.want(ctx, Apply, request{packages: []spec{{name: "KB1"}}}, "KB1 >title1 true", noError)
+	f.want(ctx, Apply, request{packages: []packageSpec{{name: "KB1"}}}, "KB1 >title1 true", noError)
 	if f.reboots != 0 {
 		t.Error("a run that failed has rebooted")
 	}
@@ -136,11 +136,13 @@ func TestWindowsUpdateIsUndoneWhereItCanBe(t *testing.T) {
 	f.want(ctx, Apply, request{}, "KB1 >title1 true, KB2 >title2 false", noError)
 	f.want(ctx, Undo, request{}, "KB1 title1> false", "KB2 cannot be removed", "dism")
 	f.want(ctx, Undo, request{}, "", "KB1 is no longer installed")
-	err := host{root: f.root}.amend(func(all []entry) []entry { return append(all, entry{Job: "abcd", Action: Install, Ended: time.Now()}) })
+	err := host{root: f.root}.editJournal(func(all []journalEntry) []journalEntry {
+		return append(all, journalEntry{Job: "abcd", Action: Install, Ended: time.Now()})
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.want(ctx, Undo, request{job: "abcd"}, "", "use warren software install or remove")
+	f.want(ctx, Undo, request{jobPrefix: "abcd"}, "", "use warren software install or remove")
 }
 
 func TestWindowsUpdateStopsBetweenUpdates(t *testing.T) {
@@ -176,7 +178,7 @@ func TestWindowsUpdateDownloadsAgainWhenAnUpdateAsksForIt(t *testing.T) {
 func TestWindowsUpdateCommitsAFeatureUpdateOnce(t *testing.T) {
 	naming := func(names ...string) (r request) {
 		for _, name := range names {
-			r.packages = append(r.packages, spec{name: name})
+			r.packages = append(r.packages, packageSpec{name: name})
 		}
 		return r
 	}
@@ -214,6 +216,6 @@ func TestWindowsUpdateCommitsAFeatureUpdateOnce(t *testing.T) {
 func TestTheArticleOfAMonthlyUpdateDoesNotNameAnotherReleaseOfWindows(t *testing.T) {
 	f := newFakeWindowsUpdate(t)
 	f.offered[2].Categories = []string{wua.Upgrades}
-	f.want(t.Context(), Apply, request{packages: []spec{{name: "KB3"}}}, "", "KB3 does not wait here", noError)
-	f.want(t.Context(), Apply, request{packages: []spec{{name: "id3"}}}, "id3 >title3 false", noError)
+	f.want(t.Context(), Apply, request{packages: []packageSpec{{name: "KB3"}}}, "", "KB3 does not wait here", noError)
+	f.want(t.Context(), Apply, request{packages: []packageSpec{{name: "id3"}}}, "id3 >title3 false", noError)
 }

@@ -12,96 +12,102 @@ import (
 // zypper is the package manager of SUSE.
 type zypper struct{ *run }
 
-func (zypper) locks() []lock {
-	return []lock{{"/run/zypp.pid", pidLocked}, {rpmLock, disk.RecordLockHolder}}
+func (zypper) lockFiles() []lockFile {
+	return []lockFile{{"/run/zypp.pid", pidFileHolder}, {rpmLock, disk.RecordLockHolder}}
 }
 
 func zypperCommand(args ...string) []string {
 	return append([]string{"zypper", "--non-interactive", "--no-refresh"}, args...)
 }
 
-func (zypper) repair(context.Context) error { return nil }
+func (zypper) repairInterrupted(context.Context) error { return nil }
 
-func (z zypper) refresh(ctx context.Context) error {
+func (z zypper) refreshLists(ctx context.Context) error {
 	refresh := func(repositories ...string) []string {
 		return append([]string{"zypper", "--non-interactive", "refresh"}, repositories...)
 	}
-	return z.refreshEach(ctx, z.fetch(ctx, refresh()...), func(repository string) []string { return refresh("--repo=" + repository) })
+	return z.findDeadSources(ctx, z.runDownload(ctx, refresh()...), func(repository string) []string { return refresh("--repo=" + repository) })
 }
 
-// withoutDead are the options that keep a command from the repositories that are down,
-// since one package that cannot be fetched makes zypper install none.
-func (z zypper) withoutDead() (options []string) {
-	if len(z.dead) == 0 {
+// liveRepoOptions returns the options that keep a command away from the repositories that are down.
+// One package that cannot be fetched would make zypper install none.
+func (z zypper) liveRepoOptions() (options []string) {
+	if len(z.deadSources) == 0 {
 		return nil
 	}
-	for _, repository := range z.live {
+	for _, repository := range z.liveSources {
 		options = append(options, "--repo="+repository)
 	}
 	return options
 }
 
-func (z zypper) upgrade(ctx context.Context, only, held []spec) error {
+func (z zypper) upgradePackages(ctx context.Context, only, held []packageSpec) error {
 	if len(held) == 0 {
-		return z.commit(ctx, []string{"update"}, only)
+		return z.downloadAndRun(ctx, []string{"update"}, only)
 	}
-	// zypper's own locks are for good, so the held ones are left out by naming the others.
+
+	// zypper's own locks are permanent, so the held packages are left out by naming all the others.
 	if only == nil {
 		pending, err := z.software.Pending(ctx)
 		if err != nil {
 			return err
 		}
 		for _, u := range pending {
-			if !z.request.holds(u.GetName()) {
-				only = append(only, spec{name: u.GetName()})
+			if !z.request.isHeld(u.GetName()) {
+				only = append(only, packageSpec{name: u.GetName()})
 			}
 		}
 	}
-	plan, err := z.try(ctx, slices.Concat(zypperCommand("--xmlout", "update", "--dry-run"), z.withoutDead(), words(only, "="))...)
-	if err := informational(err); err != nil {
+
+	plan, err := z.dryRun(ctx, slices.Concat(zypperCommand("--xmlout", "update", "--dry-run"), z.liveRepoOptions(), formatSpecs(only, "="))...)
+	if err := ignoreInformational(err); err != nil {
 		return err
 	}
 	var changing []string
 	for _, match := range regexp.MustCompile(`<solvable [^>]*\bname="([^"]+)"`).FindAllStringSubmatch(plan, -1) {
 		changing = append(changing, match[1])
 	}
-	if err := spares(held, changing); err != nil {
+	if err := checkHeldUnchanged(held, changing); err != nil {
 		return err
 	}
-	return z.commit(ctx, []string{"update"}, only)
+
+	return z.downloadAndRun(ctx, []string{"update"}, only)
 }
 
-func (z zypper) install(ctx context.Context, packages []spec) error {
-	return z.commit(ctx, []string{"install", "--name", "--oldpackage"}, packages)
+func (z zypper) installPackages(ctx context.Context, packages []packageSpec) error {
+	return z.downloadAndRun(ctx, []string{"install", "--name", "--oldpackage"}, packages)
 }
 
-func (z zypper) remove(ctx context.Context, packages []spec) error {
-	if err := z.unneeded(ctx, packages); err != nil {
+func (z zypper) removePackages(ctx context.Context, packages []packageSpec) error {
+	if err := z.checkNoDependants(ctx, packages); err != nil {
 		return err
 	}
-	return informational(z.transact(ctx, append(zypperCommand("remove", "--name", "--no-clean-deps"), words(packages, "=")...)...))
+	return ignoreInformational(z.runTransaction(ctx, append(zypperCommand("remove", "--name", "--no-clean-deps"), formatSpecs(packages, "=")...)...))
 }
 
-func (z zypper) revert(ctx context.Context, earlier, added []spec) error {
+func (z zypper) revertPackages(ctx context.Context, earlier, added []packageSpec) error {
 	const notFound = 104
-	err := z.inTurn(ctx, earlier, added)
+	err := z.revertInTwoSteps(ctx, earlier, added)
 	if exitcode.Of(err) == notFound {
-		return unavailable(earlier...)
+		return unavailableError(earlier...)
 	}
 	return err
 }
 
-func (z zypper) commit(ctx context.Context, command []string, packages []spec) error {
-	command = append(zypperCommand(command...), z.withoutDead()...)
-	if err := informational(z.fetch(ctx, slices.Concat(command, []string{"--download-only"}, words(packages, "="))...)); err != nil {
+// downloadAndRun first downloads the packages for a command of zypper, and then runs it as a
+// transaction.
+func (z zypper) downloadAndRun(ctx context.Context, command []string, packages []packageSpec) error {
+	command = append(zypperCommand(command...), z.liveRepoOptions()...)
+	if err := ignoreInformational(z.runDownload(ctx, slices.Concat(command, []string{"--download-only"}, formatSpecs(packages, "="))...)); err != nil {
 		return err
 	}
-	return informational(z.transact(ctx, append(command, words(packages, "=")...)...))
+	return ignoreInformational(z.runTransaction(ctx, append(command, formatSpecs(packages, "=")...)...))
 }
 
-// informational drops the exit codes for a reboot, a restart of zypper and a
-// repository that was skipped.
-func informational(err error) error {
+// ignoreInformational returns nil for zypper's exit codes that only inform: a reboot is needed
+// (102), zypper must be restarted (103), or a repository was skipped (106). It returns any other
+// err unchanged.
+func ignoreInformational(err error) error {
 	if slices.Contains([]int{102, 103, 106}, exitcode.Of(err)) {
 		return nil
 	}
