@@ -18,41 +18,48 @@ import (
 	"warren/internal/retry"
 )
 
-// Action updates the node that runs as this machine's service.
+// Action returns the job action that updates the node which runs as this machine's service.
 func Action(connect Connect) job.Action {
 	return job.Action{
 		Name: Name,
 		Check: func(a *jobv1.Action) error {
-			_, err := parse(a)
+			_, err := parseRequest(a)
 			return err
 		},
 		Do: func(ctx context.Context, c job.Call) error {
-			if !privileged() {
+			if !isPrivileged() {
 				return errors.New("only root can update warren: run the job as root")
 			}
-			return thisHost(connect).do(ctx, c)
+			return thisHost(connect).runAction(ctx, c)
 		},
 	}
 }
 
-func (h host) do(ctx context.Context, c job.Call) error {
-	m := h.manager()
-	lock, err := m.openLock()
+// runAction prepares a trial, hands it over to the watcher, and waits for the outcome. A run that
+// is resumed, as after a reboot, only waits.
+func (h host) runAction(ctx context.Context, c job.Call) error {
+	platform := h.platform()
+	lock, err := platform.openLock()
 	if err != nil {
-		return unchanged(err)
+		return unchangedError(err)
 	}
 	defer lock.Close()
+
 	if c.Resumed != nil {
-		disk.TryLock(lock, disk.FirstByte) // another job that has it will find the watcher
-		return h.report(ctx, c, string(c.Resumed))
+		// Failing to get the lock is harmless: the job that holds it will see the watcher, and give
+		// up.
+		disk.TryLock(lock, disk.FirstByte)
+		return h.awaitOutcome(ctx, c, string(c.Resumed))
 	}
-	if alone := disk.TryLock(lock, disk.FirstByte); !alone || h.armed() {
-		if alone { // the watcher has no job that would start it again
-			_ = m.startWatcher(ctx)
+
+	if hasLock := disk.TryLock(lock, disk.FirstByte); !hasLock || h.hasWatcher() {
+		if hasLock { // no other job is there to start the watcher
+			_ = platform.startWatcher(ctx)
 		}
-		return fmt.Errorf("another update is under way on this machine: run the job again when that is over; %s shows how it ends", m.record())
+		return fmt.Errorf("another update is under way on this machine: run the job again when that is over; %s shows how it ends", platform.watcherLogName())
 	}
-	t, err := h.prepare(ctx, c)
+
+	t, err := h.prepareTrial(ctx, c)
 	if err == nil && t.ID == "" {
 		return nil
 	}
@@ -60,159 +67,178 @@ func (h host) do(ctx context.Context, c job.Call) error {
 		err = cmp.Or(ctx.Err(), c.Checkpoint([]byte(t.ID)))
 	}
 	if err == nil {
-		err = m.arm(context.WithoutCancel(ctx), t)
+		err = platform.installWatcher(context.WithoutCancel(ctx), t)
 	}
 	if err != nil {
-		return errors.Join(unchanged(err), h.disarm(context.WithoutCancel(ctx), t))
+		return errors.Join(unchangedError(err), h.cleanUpTrial(context.WithoutCancel(ctx), t))
 	}
-	return h.report(ctx, c, t.ID)
+	return h.awaitOutcome(ctx, c, t.ID)
 }
 
-func unchanged(err error) error { return fmt.Errorf("nothing was changed: %w", err) }
+func unchangedError(err error) error { return fmt.Errorf("nothing was changed: %w", err) }
 
-// prepare does all that can be done while the node runs. The trial has no ID if there
-// is nothing to do.
-func (h host) prepare(ctx context.Context, c job.Call) (t trial, err error) {
-	r, err := parse(c.Action)
+// prepareTrial does all the steps that are possible while the node runs: it downloads and checks
+// the package, stages the new files, and saves the trial. The trial has no ID if there is nothing
+// to do.
+func (h host) prepareTrial(ctx context.Context, c job.Call) (t trial, err error) {
+	req, err := parseRequest(c.Action)
 	if err != nil {
 		return t, err
 	}
-	s, err := h.manager().service(ctx)
+	status, err := h.platform().nodeStatus(ctx)
 	if err != nil {
 		return t, err
 	}
-	in, err := h.survey(ctx, s.pid)
+	inst, err := h.inspectInstallation(ctx, status.pid)
 	if err != nil {
 		return t, err
 	}
-	p, refusal := h.fit(in, r)
+
+	p, refusal := h.choosePackage(inst, req)
 	switch {
 	case refusal != nil:
 		return t, refusal
 	case p == nil:
-		fmt.Fprintf(c.Stdout, "warren is already at %s.\n", r.version)
+		fmt.Fprintf(c.Stdout, "warren is already at %s.\n", req.version)
 		return t, nil
 	}
-	// Only a program that is known to work is worth returning to.
-	running, err := sumOf(in.image)
-	if installed, _ := sumOf(in.program); err != nil || installed != running {
-		return t, cmp.Or(err, fmt.Errorf("%s is not the program that the node runs: restart the node, then run the job again", in.program))
+
+	// Only a program that is known to work is worth rolling back to.
+	runningSum, err := hashFile(inst.image)
+	if installedSum, _ := hashFile(inst.program); err != nil || installedSum != runningSum {
+		return t, cmp.Or(err, fmt.Errorf("%s is not the program that the node runs: restart the node, then run the job again", inst.program))
 	}
+
 	t = trial{
-		ID: rand.Text(), Phase: staged, From: in.version, To: r.version, Program: in.program, State: in.state,
-		Package: filepath.Join(h.folder(), p.Sum+"."+p.Format), Format: in.format,
+		ID: rand.Text(), Phase: staged, From: inst.version, To: req.version, Program: inst.program, State: inst.stateDir,
+		Package: filepath.Join(h.workDir(), p.Sum+"."+p.Format), Format: inst.format,
 	}
-	if Same(in.version, r.version) { // only the package manager's record is behind
+	if Same(inst.version, req.version) { // only the package manager's record is out of date
 		t.Phase = passed
 	} else {
-		t.Files = []string{in.program}
-		if in.format != "" && exists(h.path(packageUnit)) {
+		t.Files = []string{inst.program}
+		if inst.format != "" && fileExists(h.path(packageUnit)) {
 			t.Files = append(t.Files, h.path(packageUnit))
 		}
 	}
-	node := h.connect(in.state)
-	if err := h.obtain(ctx, node, *p, t); err != nil {
+
+	node := h.connect(inst.stateDir)
+	if err := h.obtainPackage(ctx, node, *p, t); err != nil {
 		return t, err
 	}
-	if h.busy(t.Format) {
+
+	if h.isPackageManagerBusy(t.Format) {
 		fmt.Fprintln(c.Stdout, "Waiting for the package manager, which another program is using.")
 	}
 	if err := h.awaitPackageManager(ctx, t.Format); err != nil {
 		return t, fmt.Errorf("%w: run the job again when that is over", err)
 	}
-	if err := h.stage(ctx, t); err != nil {
+
+	if err := h.stageFiles(ctx, t); err != nil {
 		return t, err
 	}
-	if t.Before, err = health(ctx, node); err != nil {
+	if t.Before, err = queryHealth(ctx, node); err != nil {
 		return t, fmt.Errorf("the node does not answer (%w): run the job again when it does", err)
 	}
-	if err := h.reads(ctx, next(t.Program), t.Before.Needs); err != nil {
+	if err := h.checkReadsFormat(ctx, nextPath(t.Program), t.Before.Needs); err != nil {
 		return t, err
 	}
-	return t, h.save(t)
+	return t, h.saveTrial(t)
 }
 
-// obtain leaves the package as the only download. The trial is saved first, so that
-// whatever follows is found after a power failure.
-func (h host) obtain(ctx context.Context, node Node, p Package, t trial) error {
-	if earlier, err := h.load(); err == nil {
-		if err := h.disarm(ctx, earlier); err != nil {
+// obtainPackage removes the remains of earlier trials, and downloads the package. It saves the
+// trial before the download, so that the files that the trial creates are found after a power
+// failure.
+func (h host) obtainPackage(ctx context.Context, node Node, p Package, t trial) error {
+	if earlier, err := h.loadTrial(); err == nil {
+		if err := h.cleanUpTrial(ctx, earlier); err != nil {
 			return err
 		}
 	}
-	entries, _ := os.ReadDir(h.folder())
+
+	entries, _ := os.ReadDir(h.workDir())
 	for _, e := range entries {
-		if name := filepath.Join(h.folder(), e.Name()); name != t.Package && e.Name() != lockName {
-			_ = os.Remove(name) // it only takes room
+		if name := filepath.Join(h.workDir(), e.Name()); name != t.Package && e.Name() != lockName {
+			_ = os.Remove(name) // a file that stays only wastes space
 		}
 	}
-	if err := h.room(h.folder(), p.Size-sizeOf(t.Package)); err != nil {
+
+	if err := h.checkSpace(h.workDir(), p.Size-fileSize(t.Package)); err != nil {
 		return err
 	}
-	if err := h.save(t); err != nil {
+	if err := h.saveTrial(t); err != nil {
 		return err
 	}
-	return download(ctx, node, p, t.Package)
+	return downloadPackage(ctx, node, p, t.Package)
 }
 
-func (h host) room(dir string, size int64) error {
-	if free := h.free(dir); free < size+spare {
-		return fmt.Errorf("the update needs %d MiB in %s, where %d MiB are free: make room, then run the job again", (size+spare)>>20, dir, free>>20)
+// checkSpace fails unless dir has room for size bytes and the reserve.
+func (h host) checkSpace(dir string, size int64) error {
+	if free := h.freeSpace(dir); free < size+reservedSpace {
+		return fmt.Errorf("the update needs %d MiB in %s, where %d MiB are free: make room, then run the job again", (size+reservedSpace)>>20, dir, free>>20)
 	}
 	return nil
 }
 
-// stage puts the new files beside the old ones, and keeps the old ones.
-func (h host) stage(ctx context.Context, t trial) error {
+// stageFiles puts the package's new files beside the installed ones, and backs the installed ones
+// up. It checks that the new program runs and has the right version, and then copies the installed
+// program to serve as the watcher.
+func (h host) stageFiles(ctx context.Context, t trial) error {
 	f, err := os.Open(t.Package)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	_, err = unpack(f, func(name string, size int64, content io.Reader) error {
+
+	_, err = walkPackage(f, func(name string, size int64, content io.Reader) error {
 		file := map[string]string{packageProgram: t.Program, packageUnit: h.path(packageUnit)}[name]
 		if !slices.Contains(t.Files, file) {
 			return nil
 		}
+
 		switch {
 		case t.Format != "":
 			size *= 2 // the package manager unpacks it again
 		case h.services != nil:
-			size += 2 * sizeOf(file) // the old one is kept in copies
+			size += 2 * fileSize(file) // Windows copies the old file twice: as the backup and as the watcher.
 		}
-		if err := h.room(filepath.Dir(file), size); err != nil {
+		if err := h.checkSpace(filepath.Dir(file), size); err != nil {
 			return err
 		}
-		return writeLike(file, next(file), content)
+		return writeWithModeOf(file, nextPath(file), content)
 	})
 	if err != nil {
 		return err
 	}
+
 	for _, file := range t.Files {
-		if !exists(next(file)) {
+		if !fileExists(nextPath(file)) {
 			return fmt.Errorf("the package has no %s: use the packages of make dist", filepath.Base(file))
 		}
-		if err := h.manager().keep(file, previous(file)); err != nil {
+		if err := h.platform().duplicateFile(file, previousPath(file)); err != nil {
 			return err
 		}
 	}
+
 	if t.Phase == staged {
-		switch said, err := h.versionOf(ctx, next(t.Program)); {
+		switch reported, err := h.programVersion(ctx, nextPath(t.Program)); {
 		case err != nil:
 			return fmt.Errorf("the new program does not run on this machine: %w", err)
-		case !Same(said, t.To):
-			return fmt.Errorf("the package is of version %s, but its program says %.64q: use the packages of make dist", t.To, said)
+		case !Same(reported, t.To):
+			return fmt.Errorf("the package is of version %s, but its program says %.64q: use the packages of make dist", t.To, reported)
 		}
 	}
-	return h.manager().keep(t.Program, watcher(t.Program))
+	return h.platform().duplicateFile(t.Program, watcherPath(t.Program))
 }
 
-// writeLike writes name with the mode of file.
-func writeLike(file, name string, content io.Reader) error {
-	old, err := os.Stat(file)
+// writeWithModeOf writes content to the file name, and gives that file the permissions of the file
+// model.
+func writeWithModeOf(model, name string, content io.Reader) error {
+	old, err := os.Stat(model)
 	if err != nil {
 		return err
 	}
+
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
@@ -221,27 +247,30 @@ func writeLike(file, name string, content io.Reader) error {
 	return cmp.Or(err, f.Chmod(old.Mode().Perm()), f.Sync(), f.Close())
 }
 
-// report waits for the watcher, and says what became of the trial.
-func (h host) report(ctx context.Context, c job.Call, id string) error {
-	const startEvery = 30
-	for i := 0; h.armed(); i++ {
-		if i%startEvery == 0 { // again, in case somebody has stopped it
-			if err := h.manager().startWatcher(ctx); err != nil && h.armed() {
+// awaitOutcome waits until the watcher has finished the trial with that ID, and reports the outcome
+// to the job.
+func (h host) awaitOutcome(ctx context.Context, c job.Call, id string) error {
+	const secondsBetweenStarts = 30
+	for i := 0; h.hasWatcher(); i++ {
+		if i%secondsBetweenStarts == 0 { // repeatedly, in case somebody has stopped the watcher
+			if err := h.platform().startWatcher(ctx); err != nil && h.hasWatcher() {
 				fmt.Fprintln(c.Stderr, err)
 			}
 		}
 		if !retry.Pause(ctx, time.Second) {
-			return fmt.Errorf("the update goes on without this job, and is rolled back if it fails: %s shows how it ends", h.manager().record())
+			return fmt.Errorf("the update goes on without this job, and is rolled back if it fails: %s shows how it ends", h.platform().watcherLogName())
 		}
 	}
-	t, err := h.load()
+
+	t, err := h.loadTrial()
 	if err != nil || t.ID != id {
 		return errors.New("the update was interrupted, and its record is gone: warren version on that machine shows what runs")
 	}
-	h.manager().sweep(ctx, t)
+	h.platform().removeLeftovers(ctx, t)
 	if t.Phase == updated || t.Phase == unrecorded {
 		c.Changed(&jobv1.Change{Kind: "version", Subject: "warren", Before: t.From, After: t.To})
 	}
+
 	switch t.Phase {
 	case updated:
 		fmt.Fprintf(c.Stdout, "warren was updated to %s.\n", t.To)
@@ -256,5 +285,5 @@ func (h host) report(ctx context.Context, c job.Call, id string) error {
 		return fmt.Errorf("rolled back to %s: warren %s %s", t.From, t.To, t.Why)
 	case staged, onProbation, passed:
 	}
-	return errors.Join(errors.New("the update was interrupted, or its result could not be saved: warren version on that machine shows what runs"), h.disarm(ctx, t))
+	return errors.Join(errors.New("the update was interrupted, or its result could not be saved: warren version on that machine shows what runs"), h.cleanUpTrial(ctx, t))
 }

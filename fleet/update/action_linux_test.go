@@ -10,12 +10,12 @@ import (
 )
 
 func TestUpdate(t *testing.T) {
-	for _, format := range []string{deb, rpm, ""} {
+	for _, format := range []string{formatDeb, formatRPM, ""} {
 		play(t, format, func(m *fakeMachine) {
 			a := m.release("1.1", programOf("1.1", "works"))
 			m.says(a, "warren was updated to 1.1.")
 			m.at("1.1")
-			if left, _ := os.ReadDir(m.path(workDir)); len(left) != 1 || len(m.changes) != 1 || m.changes[0].GetBefore() != "v1.0" {
+			if left, _ := os.ReadDir(m.path(linuxWorkDir)); len(left) != 1 || len(m.changes) != 1 || m.changes[0].GetBefore() != "v1.0" {
 				t.Errorf("%q: %v are left, and the changes are %v", format, left, m.changes)
 			}
 			m.says(a, "already at 1.1")
@@ -31,7 +31,7 @@ func TestRollback(t *testing.T) {
 		"exits": "exited with an error", "crashes": "crashed 3 times", "hangs": "did not start and answer within 120 s",
 		"alone": "reached no other member within 120 s", "freezes": "stopped answering",
 	} {
-		play(t, deb, func(m *fakeMachine) {
+		play(t, formatDeb, func(m *fakeMachine) {
 			m.says(m.release("1.1", programOf("1.1", behaviour)), "the node's last words\nfailed: rolled back to v1.0: warren 1.1 "+why+"\n")
 			m.at("1.0")
 			m.says(m.release("1.2", programOf("1.2", "works")), "updated to 1.2")
@@ -51,7 +51,7 @@ func TestOutagesDuringProbation(t *testing.T) {
 		{Health{Peer: true, Leader: true}, Health{Peer: true}, "found no leader", "1.0"},
 		{Health{Peer: true}, Health{}, "its network may be at fault", "1.0"},
 	} {
-		play(t, deb, func(m *fakeMachine) {
+		play(t, formatDeb, func(m *fakeMachine) {
 			m.reach = c.before
 			m.run = func(ctx context.Context, name string, args ...string) (string, error) {
 				if args[0] == "stop" {
@@ -70,12 +70,12 @@ func TestPowerFailureAtEveryStep(t *testing.T) {
 	for _, behaviour := range []string{"works", "crashes"} {
 		var moments []string
 		var ids [][]byte
-		play(t, deb, func(m *fakeMachine) {
+		play(t, formatDeb, func(m *fakeMachine) {
 			last := ""
 			m.run = func(ctx context.Context, name string, args ...string) (string, error) {
 				m.with(func() {
 					// The action starts the watcher again while that changes files.
-					if call := name + args[0]; call != last && m.checkpoint != nil && !slices.Contains(args, watcherName) {
+					if call := name + args[0]; call != last && m.checkpoint != nil && !slices.Contains(args, watcherUnitName) {
 						last = call
 						moments = append(moments, t.TempDir())
 						ids = append(ids, m.checkpoint)
@@ -88,10 +88,10 @@ func TestPowerFailureAtEveryStep(t *testing.T) {
 		})
 		ends := map[string]bool{}
 		for i, moment := range moments {
-			play(t, deb, func(m *fakeMachine) {
+			play(t, formatDeb, func(m *fakeMachine) {
 				must(t, os.RemoveAll(m.root))
 				copyFiles(t, moment, m.root)
-				if before, _ := m.load(); before.Phase == updated {
+				if before, _ := m.loadTrial(); before.Phase == updated {
 					m.recorded = "1.1"
 				}
 				m.boot()
@@ -117,14 +117,14 @@ func copyFiles(t *testing.T, from, to string) {
 	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
 		t.Error(err)
 	}
-	const trialFile = workDir + "/" + trialName
+	const trialFile = linuxWorkDir + "/" + trialFile
 	if err := os.WriteFile(to+trialFile, []byte(strings.ReplaceAll(read(to+trialFile), from, to)), 0o600); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestShutdownDuringProbationBootsTheOldVersion(t *testing.T) {
-	play(t, deb, func(m *fakeMachine) {
+	play(t, formatDeb, func(m *fakeMachine) {
 		a := m.release("1.1", programOf("1.1", "hangs"))
 		ctx, stop := context.WithTimeout(m.t.Context(), 20*time.Second)
 		defer stop()
@@ -154,13 +154,13 @@ func TestNothingIsChanged(t *testing.T) {
 		`its program says "v1.2"`:      {programOf("1.2", "works"), func(*fakeMachine) {}},
 		"SHA-256 that was signed":      {works, func(m *fakeMachine) { m.damages = func(uint32) bool { return true } }},
 		"could not be fetched":         {works, func(m *fakeMachine) { m.down = func(int64) bool { return true } }},
-		"package manager locked":       {works, func(m *fakeMachine) { m.locked = func(string) bool { return true } }},
-		"warren-update, where 0 MiB":   {works, func(m *fakeMachine) { m.host.free = func(string) int64 { return 0 } }},
+		"package manager locked":       {works, func(m *fakeMachine) { m.isLocked = func(string) bool { return true } }},
+		"warren-update, where 0 MiB":   {works, func(m *fakeMachine) { m.host.freeSpace = func(string) int64 { return 0 } }},
 		"systemd/system, where 0 MiB": {works, func(m *fakeMachine) {
-			m.host.free = func(dir string) int64 { return map[bool]int64{false: 1 << 40}[strings.HasSuffix(dir, "system")] }
+			m.host.freeSpace = func(dir string) int64 { return map[bool]int64{false: 1 << 40}[strings.HasSuffix(dir, "system")] }
 		}},
 	} {
-		play(t, deb, func(m *fakeMachine) {
+		play(t, formatDeb, func(m *fakeMachine) {
 			a := m.release("1.1", c.program)
 			c.before(m)
 			if said := m.job(m.t.Context(), a, nil); !strings.Contains(said, "nothing was changed") || !strings.Contains(said, why) || m.starts != 1 {
@@ -172,9 +172,9 @@ func TestNothingIsChanged(t *testing.T) {
 }
 
 func TestPackageManagerCatchesUp(t *testing.T) {
-	play(t, deb, func(m *fakeMachine) {
+	play(t, formatDeb, func(m *fakeMachine) {
 		a, free := m.release("1.1", programOf("1.1", "works")), time.Now().Add(time.Minute)
-		m.refuses, m.locked = true, func(string) bool { return time.Now().Before(free) }
+		m.refuses, m.isLocked = true, func(string) bool { return time.Now().Before(free) }
 		m.says(a, "Waiting for the package manager, which another program is using.\nfailed: warren 1.1 runs, but the package manager has not recorded it")
 		m.with(func() { m.refuses = false })
 		m.says(a, "updated to 1.1")
@@ -193,13 +193,13 @@ func TestRefusals(t *testing.T) {
 		"no arm64 deb package":      func(m *fakeMachine) { m.arch = "arm64" },
 		"held back":                 func(m *fakeMachine) { m.held = true },
 	} {
-		play(t, deb, func(m *fakeMachine) {
+		play(t, formatDeb, func(m *fakeMachine) {
 			a := m.release("1.1", programOf("1.1", "works"))
-			if r := m.admit(m.t.Context(), a, nodePID); r != nil {
+			if r := m.checkAdmission(m.t.Context(), a, nodePID); r != nil {
 				t.Fatal(r)
 			}
 			change(m)
-			if r := m.admit(m.t.Context(), a, nodePID); r == nil || !strings.Contains(r.Reason, why) {
+			if r := m.checkAdmission(m.t.Context(), a, nodePID); r == nil || !strings.Contains(r.Reason, why) {
 				t.Errorf("%v, want %q", r, why)
 			}
 		})
@@ -210,7 +210,7 @@ func TestDowngradeHasToBeSigned(t *testing.T) {
 	play(t, "", func(m *fakeMachine) {
 		a := m.release("0.9", programOf("0.9", "works"))
 		m.says(a, "it runs warren 1.0, which is newer than 0.9")
-		if m.admit(m.t.Context(), a, nodePID) == nil {
+		if m.checkAdmission(m.t.Context(), a, nodePID) == nil {
 			t.Error("the node would accept it")
 		}
 		a.Options[DowngradeOption] = "true"

@@ -61,7 +61,7 @@ func play(t *testing.T, format string, story func(*fakeMachine)) {
 		m := &fakeMachine{t: t, line: &line{Store: newStore(t)}, format: format, recorded: "1.0", reach: Health{Peer: true, Controller: true}}
 		m.host = host{
 			root: t.TempDir(), os: "linux", arch: "amd64", run: m.command, connect: func(string) Node { return m },
-			free: func(string) int64 { return math.MaxInt64 }, locked: func(string) bool { return false },
+			freeSpace: func(string) int64 { return math.MaxInt64 }, isLocked: func(string) bool { return false },
 		}
 		m.program = m.path(packageProgram)
 		if format == "" {
@@ -89,7 +89,7 @@ func (m *fakeMachine) boot() {
 	m.with(func() {
 		m.power, m.cut = context.WithCancel(context.Background())
 		m.startNode()
-		if exists(m.path(watcherWant)) {
+		if fileExists(m.path(watcherWantsLink)) {
 			m.startWatcher()
 		}
 	})
@@ -111,12 +111,12 @@ func (m *fakeMachine) startWatcher() {
 		return
 	}
 	m.watching = true
-	if !strings.Contains(read(watcher(m.program)), "works") {
+	if !strings.Contains(read(watcherPath(m.program)), "works") {
 		m.t.Error("the watcher is not a program that is known to work")
 	}
 	power := m.power
 	m.watchers.Go(func() {
-		if _, err := m.watch(power); err != nil && power.Err() == nil {
+		if _, err := m.finishTrial(power); err != nil && power.Err() == nil {
 			m.t.Errorf("watcher: %v", err)
 		}
 		m.with(func() { m.watching = false })
@@ -147,8 +147,8 @@ func (m *fakeMachine) command(ctx context.Context, name string, args ...string) 
 		return fmt.Sprintf("MainPID=%d\nNRestarts=0\nActiveState=active\n", nodePID), nil
 	case call == "systemctl stop":
 		m.running = ""
-	case call == "systemctl start" && slices.Contains(args, watcherName):
-		if !m.armed() {
+	case call == "systemctl start" && slices.Contains(args, watcherUnitName):
+		if !m.hasWatcher() {
 			return "", errors.New("there is no such unit")
 		}
 		m.startWatcher()
@@ -157,11 +157,11 @@ func (m *fakeMachine) command(ctx context.Context, name string, args ...string) 
 	case name == "systemctl":
 	case name == "journalctl":
 		return "the node's last words\n", nil
-	case name == "dpkg-query" && m.format == deb:
+	case name == "dpkg-query" && m.format == formatDeb:
 		return map[bool]string{true: "hold", false: "install"}[m.held] + " installed " + m.recorded + "-1", nil
-	case call == "rpm --query" && m.format == rpm:
+	case call == "rpm --query" && m.format == formatRPM:
 		return m.recorded, nil
-	case !m.refuses && (name == "dpkg" && m.format == deb || name == "rpm" && m.format == rpm):
+	case !m.refuses && (name == "dpkg" && m.format == formatDeb || name == "rpm" && m.format == formatRPM):
 		p, err := Inspect(args[len(args)-1])
 		m.recorded = p.Version
 		return "", err
@@ -201,7 +201,7 @@ func (m *fakeMachine) release(version, program string) *jobv1.Action {
 // job runs the action, or resumes it, and gives all that it has said.
 func (m *fakeMachine) job(ctx context.Context, a *jobv1.Action, resumed []byte) string {
 	var out bytes.Buffer
-	err := m.do(ctx, job.Call{
+	err := m.runAction(ctx, job.Call{
 		Action: a, Stdout: &out, Stderr: &out, Resumed: resumed, Changed: func(c *jobv1.Change) { m.changes = append(m.changes, c) },
 		Checkpoint: func(state []byte) error { m.checkpoint = state; return nil },
 	})
@@ -229,7 +229,7 @@ func (m *fakeMachine) at(version string) {
 		m.t.Errorf("%s is recorded with %q, want %s", m.recorded, unit, version)
 	}
 	must(m.t, filepath.WalkDir(m.root, func(name string, d fs.DirEntry, err error) error {
-		if err == nil && (strings.HasPrefix(d.Name(), ".") || d.Name() == watcherName) {
+		if err == nil && (strings.HasPrefix(d.Name(), ".") || d.Name() == watcherUnitName) {
 			m.t.Errorf("%s is left", name)
 		}
 		return err

@@ -7,8 +7,8 @@ import (
 	"warren/internal/disk"
 )
 
-// sizeOf is 0 for a file that is not there.
-func sizeOf(name string) int64 {
+// fileSize returns the size of a file in bytes, or 0 if the file does not exist.
+func fileSize(name string) int64 {
 	info, err := os.Stat(name)
 	if err != nil {
 		return 0
@@ -16,22 +16,22 @@ func sizeOf(name string) int64 {
 	return info.Size()
 }
 
-func exists(name string) bool {
+func fileExists(name string) bool {
 	_, err := os.Lstat(name)
 	return err == nil
 }
 
-// remove takes files that are not there for removed.
-func remove(names ...string) error {
+// removeFiles removes the named files. A file that does not exist is not an error.
+func removeFiles(names ...string) error {
 	for _, name := range names {
-		if err := os.Remove(name); err != nil && exists(name) {
+		if err := os.Remove(name); err != nil && fileExists(name) {
 			return err
 		}
 	}
 	return nil
 }
 
-func appendTo(name string, data []byte) error {
+func appendToFile(name string, data []byte) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
@@ -40,8 +40,8 @@ func appendTo(name string, data []byte) error {
 	return cmp.Or(err, f.Close())
 }
 
-// recordLocked reports whether another process has a lock of fcntl(2) on a file.
-func recordLocked(name string) bool {
+// isRecordLocked reports whether another process holds an fcntl(2) lock on a file.
+func isRecordLocked(name string) bool {
 	f, err := os.Open(name)
 	if err != nil {
 		return false

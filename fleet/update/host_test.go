@@ -9,8 +9,8 @@ import (
 )
 
 func TestWhoTakesTheSmallPackage(t *testing.T) {
-	full := Package{Version: "1.1", Arch: "amd64", Format: deb, Sum: strings.Repeat("a", 64), Size: 2}
-	device := Package{Version: "1.1", Arch: "amd64", Format: deb, Sum: strings.Repeat("b", 64), Size: 1, Small: true}
+	full := Package{Version: "1.1", Arch: "amd64", Format: formatDeb, Sum: strings.Repeat("a", 64), Size: 2}
+	device := Package{Version: "1.1", Arch: "amd64", Format: formatDeb, Sum: strings.Repeat("b", 64), Size: 1, Small: true}
 	for name, c := range map[string]struct {
 		small, fetched bool
 		given          []Package
@@ -23,15 +23,15 @@ func TestWhoTakesTheSmallPackage(t *testing.T) {
 		"a full machine stays full":          {given: []Package{device, full}, want: &full},
 		"a full machine refuses the small":   {given: []Package{device}},
 	} {
-		h := host{root: t.TempDir(), arch: "amd64", small: c.small}
+		h := host{root: t.TempDir(), arch: "amd64", isSmall: c.small}
 		if c.fetched {
-			must(t, os.MkdirAll(small.Folder(h.path(systemState)), 0o700))
+			must(t, os.MkdirAll(small.Folder(h.path(defaultStateDir)), 0o700))
 		}
 		action, err := Request(c.given, false)
 		must(t, err)
-		r, err := parse(action)
+		r, err := parseRequest(action)
 		must(t, err)
-		got, refusal := h.fit(installation{version: "v1.0", format: deb, recorded: "1.0"}, r)
+		got, refusal := h.choosePackage(installation{version: "v1.0", format: formatDeb, packageVersion: "1.0"}, r)
 		if c.want == nil && (refusal == nil || !strings.Contains(refusal.Reason, "needs the full package")) {
 			t.Errorf("%s: it takes %v, and the refusal is %v", name, got, refusal)
 		}

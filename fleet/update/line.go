@@ -10,13 +10,22 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 )
 
-// Both lines accept any certificate, because only the hash is trusted. They go round the
-// controllers three times, since a port drops handshakes when a whole office starts at once.
+// An install line is a one-line command that downloads warren from a controller, installs it and
+// joins the mesh. InstallLines fills in the {PLACEHOLDERS} of the two templates below.
+//
+// Both lines accept any certificate, because only the hash is trusted. They try every controller
+// three times, since a controller's port drops handshakes when a whole office starts at once.
 
-// linuxLine leaves an installed warren alone: a line in a deployment tool outlives its version, and
-// dpkg would downgrade. It looks for one on root's PATH, where it also runs it. It asks dpkg for the
-// architecture, since a 32-bit system may have a 64-bit kernel. Words after the link go to warren install.
-// The signed hash takes the place of the signature that rpm 6 demands.
+// linuxLine is the install line for Linux.
+//
+//   - It does not replace an installed warren, since a line in a deployment tool outlives its
+//     version, and dpkg would downgrade. It looks for warren on root's PATH, since root runs it.
+//   - It asks dpkg for the architecture, since a 32-bit system may have a 64-bit kernel.
+//   - It passes any arguments after the link on to "warren install".
+//   - It tells rpm not to check a signature, which rpm 6 would demand. The signed hash replaces it.
+//
+// Its variables are s (sudo, if needed), t (target), i and o (install command and its option),
+// g (download command), h and n (the package's hash and size), f (downloaded file) and u (URLs).
 const linuxLine = `sh -c 'set -ef;
 	fail() { echo "error: $*" >&2; exit 1; };
 	has() { command -v $1 >/dev/null; };
@@ -39,10 +48,14 @@ const linuxLine = `sh -c 'set -ef;
 	fi;
 	$s warren install --now --invite "$@"' sh '{LINK}'`
 
-// windowsLine uses Windows' own curl.exe, because PowerShell 5.1 and 7 have no common way to accept
-// a certificate. The installer's exit code 3010 is a success that asks for a restart. The download has
-// the release's file name, because Windows repairs only from a file of the name that it installed.
-// ProgramW6432 is Program Files also in the 32-bit PowerShell of a deployment tool.
+// windowsLine is the install line for PowerShell.
+//
+//   - It uses Windows' own curl.exe, because PowerShell 5.1 and 7 have no common way to accept any
+//     certificate.
+//   - It accepts the installer's exit code 3010, which is a success that asks for a restart.
+//   - It gives the download the release's file name, because Windows repairs a program only from a
+//     file with the name that it was installed from.
+//   - It uses ProgramW6432, which is Program Files even in a deployment tool's 32-bit PowerShell.
 const windowsLine = `& {
 	$w = "$env:ProgramW6432\warren\warren.exe";
 	if (Test-Path $w) {
@@ -70,33 +83,37 @@ const windowsLine = `& {
 	} finally { Remove-Item $d -Recurse -ErrorAction Ignore }
 }`
 
-const refusal = "no download had the signed SHA-256, so nothing was installed; check the network, or ask for a new line"
+const badHashMessage = "no download had the signed SHA-256, so nothing was installed; check the network, or ask for a new line"
 
-// InstallLines returns the commands that download a published package, compare its hash, install it
-// and join with link. A package is at one of urls followed by its hash. A line is empty where no
-// package for its system is published.
+// InstallLines returns the commands that download a published package, check its hash, install it
+// and join the mesh with link. A package's URL is one of urls followed by the package's hash. A
+// line is empty if no package for its system is published.
 func InstallLines(publication *jobv1.Publication, urls []string, link string) (linux, windows string, _ error) {
 	if err := CheckPublication(publication); err != nil {
 		return "", "", err
 	}
-	// Controllers announce their own addresses, and the zone of an IPv6 address may be any text.
-	urls = slices.DeleteFunc(slices.Clone(urls), func(url string) bool { return !plainInShells(url) })
-	if len(urls) == 0 || !plainInShells(link) {
+
+	// Drop unsafe URLs. Controllers announce their own addresses, and the zone of an IPv6 address
+	// may be any text.
+	urls = slices.DeleteFunc(slices.Clone(urls), func(url string) bool { return !isShellSafe(url) })
+	if len(urls) == 0 || !isShellSafe(link) {
 		return "", "", errors.New("the link has no address that a command can use")
 	}
-	fill := func(line string, more ...string) string {
+
+	fill := func(line string, replacements ...string) string {
 		line = strings.NewReplacer("\n", " ", "\t", "").Replace(line)
-		more = append(more, "{URLS}", strings.Join(urls, " "), "{LINK}", link, "{REFUSAL}", refusal)
-		return strings.NewReplacer(more...).Replace(line)
+		replacements = append(replacements, "{URLS}", strings.Join(urls, " "), "{LINK}", link, "{REFUSAL}", badHashMessage)
+		return strings.NewReplacer(replacements...).Replace(line)
 	}
+
 	var cases []string
-	asUname := strings.NewReplacer("amd64.rpm", "x86_64.rpm", "arm64.rpm", "aarch64.rpm")
+	toUnameArch := strings.NewReplacer("amd64.rpm", "x86_64.rpm", "arm64.rpm", "aarch64.rpm")
 	for _, p := range publication.GetPackages() {
 		switch {
 		case p.GetTarget() == windowsTarget:
 			windows = fill(windowsLine, "{VERSION}", publication.GetVersion(), "{SUM}", p.GetSha256(), "{SIZE}", strconv.FormatInt(p.GetSize(), 10))
 		case slices.Contains(installTargets(), p.GetTarget()):
-			cases = append(cases, fmt.Sprintf("%s) h=%s n=%d;;", asUname.Replace(p.GetTarget()), p.GetSha256(), p.GetSize()))
+			cases = append(cases, fmt.Sprintf("%s) h=%s n=%d;;", toUnameArch.Replace(p.GetTarget()), p.GetSha256(), p.GetSize()))
 		}
 	}
 	if len(cases) > 0 {
@@ -105,7 +122,7 @@ func InstallLines(publication *jobv1.Publication, urls []string, link string) (l
 	return linux, windows, nil
 }
 
-// plainInShells reports whether text means nothing but itself between quotes, to sh and PowerShell.
-func plainInShells(text string) bool {
-	return only(text, digits+letters+strings.ToUpper(letters)+"-_.:/#[]")
+// isShellSafe reports whether both sh and PowerShell take text literally when it is quoted.
+func isShellSafe(text string) bool {
+	return consistsOf(text, digits+letters+strings.ToUpper(letters)+"-_.:/#[]")
 }

@@ -28,12 +28,12 @@ printf 'Package: empty\nVersion: 1\nArchitecture: all\nMaintainer: nobody\nDescr
 printf '#!/bin/sh\ntouch /var/configured\n' >tree/DEBIAN/postinst
 chmod 755 tree/DEBIAN/postinst
 dpkg-deb --build tree empty.deb`
-	if _, err := run(t.Context(), "sh", "-ec", prepare); err != nil {
+	if _, err := runCommand(t.Context(), "sh", "-ec", prepare); err != nil {
 		t.Fatal(err)
 	}
 
-	err := thisHost(nil).record(t.Context(), trial{Format: deb, Package: "/var/empty.deb"})
-	if err != nil || !exists("/var/configured") {
+	err := thisHost(nil).recordPackage(t.Context(), trial{Format: formatDeb, Package: "/var/empty.deb"})
+	if err != nil || !fileExists("/var/configured") {
 		t.Errorf("the package's script has not run: %v", err)
 	}
 	if !executable.Noexec("/var/lib/dpkg") {

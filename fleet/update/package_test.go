@@ -53,10 +53,10 @@ func TestPackagesSayWhatTheyAre(t *testing.T) {
 	}
 	a, err := Request(all, false)
 	must(t, err)
-	r, err := parse(a)
+	r, err := parseRequest(a)
 	must(t, err)
 	for _, want := range all {
-		if got, _ := r.choose(want.Arch, want.Format, want.Small); got != want {
+		if got, _ := r.findPackage(want.Arch, want.Format, want.Small); got != want {
 			t.Errorf("signed and read again: %s", cmp.Diff(want, got))
 		}
 	}
@@ -95,12 +95,12 @@ func TestBadRequests(t *testing.T) {
 		{"amd64.deb": "../" + sum[3:] + ":1"},
 		{"amd64.deb": sum + ":1", "downgrade": "maybe"},
 	} {
-		if _, err := parse(&jobv1.Action{Args: []string{"1.0"}, Options: options}); err == nil {
+		if _, err := parseRequest(&jobv1.Action{Args: []string{"1.0"}, Options: options}); err == nil {
 			t.Errorf("%v is taken", options)
 		}
 	}
-	one := Package{Version: "1.0", Arch: "amd64", Format: deb, Sum: sum, Size: 1}
-	for _, other := range []Package{{Version: "1.1", Arch: "arm64", Format: deb}, {Version: "1.0", Arch: "amd64", Format: deb}} {
+	one := Package{Version: "1.0", Arch: "amd64", Format: formatDeb, Sum: sum, Size: 1}
+	for _, other := range []Package{{Version: "1.1", Arch: "arm64", Format: formatDeb}, {Version: "1.0", Arch: "amd64", Format: formatDeb}} {
 		if _, err := Request([]Package{one, other}, false); err == nil {
 			t.Errorf("%+v goes with %+v", other, one)
 		}
@@ -110,16 +110,16 @@ func TestBadRequests(t *testing.T) {
 // A member that knows no zip fails a job with any other kind of option, and takes a
 // package whose architecture is its own.
 func TestOlderMembersPassOverTheZip(t *testing.T) {
-	a, err := Request([]Package{{Version: "1.0", Arch: "amd64", Format: zipped, Sum: strings.Repeat("a", 64), Size: 1}}, false)
+	a, err := Request([]Package{{Version: "1.0", Arch: "amd64", Format: formatZip, Sum: strings.Repeat("a", 64), Size: 1}}, false)
 	must(t, err)
 	for key := range a.GetOptions() {
 		if !regexp.MustCompile(`^[a-z0-9]{1,16}\.(deb|rpm|tar)$`).MatchString(key) || strings.HasPrefix(key, "amd64.") {
 			t.Errorf("the option is %q", key)
 		}
 	}
-	r, err := parse(a)
+	r, err := parseRequest(a)
 	must(t, err)
-	if p, found := r.choose("amd64", "", false); found {
+	if p, found := r.findPackage("amd64", "", false); found {
 		t.Errorf("Linux takes %+v", p)
 	}
 }
@@ -151,6 +151,6 @@ func FuzzUnpack(f *testing.F) {
 		f.Add(data)
 	}
 	f.Fuzz(func(_ *testing.T, data []byte) {
-		_, _ = unpack(bytes.NewReader(data), func(string, int64, io.Reader) error { return nil })
+		_, _ = walkPackage(bytes.NewReader(data), func(string, int64, io.Reader) error { return nil })
 	})
 }

@@ -44,8 +44,8 @@ func TestPublishedPackageIsNotDisplaced(t *testing.T) {
 	for i := range maxFiles {
 		upload(fmt.Sprint(i))
 	}
-	if sizeOf(published) == 0 || sizeOf(other) != 0 {
-		t.Errorf("the published package has %d bytes, and the other %d", sizeOf(published), sizeOf(other))
+	if fileSize(published) == 0 || fileSize(other) != 0 {
+		t.Errorf("the published package has %d bytes, and the other %d", fileSize(published), fileSize(other))
 	}
 }
 

@@ -45,11 +45,11 @@ func TestAnRPMThatDemandsSignaturesTakesTheSignedHash(t *testing.T) {
 		t.Errorf("the install line: %v\n%s", err, out)
 	}
 
-	h := host{root: root, locked: func(string) bool { return false }}
+	h := host{root: root, isLocked: func(string) bool { return false }}
 	h.run = func(_ context.Context, _ string, args ...string) (string, error) {
 		return shell(strictRPM + strings.Join(args, " "))
 	}
-	if err := h.record(t.Context(), trial{Format: rpm, Package: file}); err != nil {
+	if err := h.recordPackage(t.Context(), trial{Format: formatRPM, Package: file}); err != nil {
 		t.Errorf("an update: %v", err)
 	}
 }

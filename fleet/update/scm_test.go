@@ -59,7 +59,7 @@ func playWindows(t *testing.T, root string, story func(*fakeWindows)) {
 		w := &fakeWindows{t: t, line: &line{Store: newStore(t)}, logs: t.TempDir(), before: func() {}}
 		w.host = host{
 			root: root, os: "windows", arch: "amd64", services: w, connect: func(string) Node { return w },
-			free: func(string) int64 { return math.MaxInt64 },
+			freeSpace: func(string) int64 { return math.MaxInt64 },
 			run: func(_ context.Context, name string, _ ...string) (string, error) {
 				return fmt.Sprintf(`{"version": %q}`, strings.Fields(read(name))[1]), nil
 			},
@@ -115,12 +115,12 @@ func (w *fakeWindows) query(name string) (scmStatus, error) {
 	case name == watcherService && !w.enabled && !w.watched:
 		return scmStatus{}, fs.ErrNotExist
 	case name == watcherService:
-		return scmStatus{atBoot: w.enabled}, nil
+		return scmStatus{startsAtBoot: w.enabled}, nil
 	case w.is("exits"):
 		return scmStatus{stopped: true, gaveUp: true}, nil
 	case w.is("crashes") && old:
 		w.running = ""
-		_ = appendTo(filepath.Join(w.logs, "crash"), []byte("panic: why\n"+strings.Repeat("a frame\n", 100)))
+		_ = appendToFile(filepath.Join(w.logs, "crash"), []byte("panic: why\n"+strings.Repeat("a frame\n", 100)))
 	case w.is("recovers") && old: // before anybody has seen it stopped
 		w.pid++
 		w.started = time.Now()
@@ -141,13 +141,13 @@ func (w *fakeWindows) start(name string) error {
 	switch {
 	case w.running != "":
 		return nil
-	case !exists(w.program), strings.HasSuffix(read(w.program), "is-no-service"):
+	case !fileExists(w.program), strings.HasSuffix(read(w.program), "is-no-service"):
 		return errors.New("no answer")
 	}
 	w.running = read(w.program)
 	w.pid++
 	w.started = time.Now()
-	return appendTo(filepath.Join(w.logs, "log"), []byte("started"+strings.TrimPrefix(w.running, updatetest.PE)+"\n"))
+	return appendToFile(filepath.Join(w.logs, "log"), []byte("started"+strings.TrimPrefix(w.running, updatetest.PE)+"\n"))
 }
 
 func (w *fakeWindows) startWatcher() error {
@@ -158,12 +158,12 @@ func (w *fakeWindows) startWatcher() error {
 		return nil
 	}
 	w.watched = true
-	if !strings.HasSuffix(read(watcher(w.program)), "works") {
+	if !strings.HasSuffix(read(watcherPath(w.program)), "works") {
 		w.t.Error("the watcher is not a program that is known to work")
 	}
 	power := w.power
 	w.watchers.Go(func() {
-		if _, err := w.watch(power); err != nil && power.Err() == nil {
+		if _, err := w.finishTrial(power); err != nil && power.Err() == nil {
 			w.t.Errorf("watcher: %v", err)
 		}
 		w.change(func() { w.watched = false })
@@ -193,9 +193,9 @@ func (w *fakeWindows) uninstall(string) error {
 	return nil
 }
 
-func (w *fakeWindows) imageOf(int) (string, error) { return w.program, nil }
+func (w *fakeWindows) processImage(int) (string, error) { return w.program, nil }
 
-func (*fakeWindows) makePrivate(dir string) error { return os.MkdirAll(dir, 0o700) }
+func (*fakeWindows) makePrivateDir(dir string) error { return os.MkdirAll(dir, 0o700) }
 
 func (w *fakeWindows) Logs() (log, crashes string) {
 	return filepath.Join(w.logs, "log"), filepath.Join(w.logs, "crash")
@@ -230,7 +230,7 @@ func (w *fakeWindows) job(a *jobv1.Action) string {
 	if a == nil {
 		c.Resumed = w.checkpoint
 	}
-	if err := w.do(w.t.Context(), c); err != nil {
+	if err := w.runAction(w.t.Context(), c); err != nil {
 		fmt.Fprintln(&out, "failed:", err)
 	}
 	return out.String()
@@ -313,7 +313,7 @@ func TestWindowsPowerFailureAtEveryStep(t *testing.T) {
 					return
 				}
 				moments = append(moments, d)
-				if trial, _ := w.load(); trial.Phase == onProbation && exists(previous(w.program)) { // between two renames
+				if trial, _ := w.loadTrial(); trial.Phase == onProbation && fileExists(previousPath(w.program)) { // between two renames
 					d.files = maps.Clone(d.files)
 					d.files[w.program+".x.old"] = d.files[w.program]
 					delete(d.files, w.program)
@@ -344,11 +344,11 @@ func TestWindowsPowerFailureAtEveryStep(t *testing.T) {
 
 func TestWindowsNeedsRoomForItsCopies(t *testing.T) {
 	playWindows(t, t.TempDir(), func(w *fakeWindows) {
-		w.host.free = func(dir string) int64 {
-			if dir == w.folder() {
+		w.host.freeSpace = func(dir string) int64 {
+			if dir == w.workDir() {
 				return math.MaxInt64
 			}
-			return spare + 3*sizeOf(w.program) - 1
+			return reservedSpace + 3*fileSize(w.program) - 1
 		}
 		w.says(w.release("1.1", "works"), "nothing was changed: the update needs")
 		w.at("1.0")
@@ -360,10 +360,10 @@ func TestWindowsRefusals(t *testing.T) {
 		a, linuxOnly := w.release("1.1", "works"), w.release("1.1", "works")
 		delete(linuxOnly.GetOptions(), "windowsamd64.tar")
 		for why, r := range map[string]*Refusal{
-			"":                               w.admit(w.t.Context(), a, w.pid),
-			"not run as the Windows service": w.admit(w.t.Context(), a, w.pid+1),
-			"no amd64 zip package":           w.admit(w.t.Context(), linuxOnly, w.pid),
-			"newer than 0.9":                 w.admit(w.t.Context(), w.release("0.9", "works"), w.pid),
+			"":                               w.checkAdmission(w.t.Context(), a, w.pid),
+			"not run as the Windows service": w.checkAdmission(w.t.Context(), a, w.pid+1),
+			"no amd64 zip package":           w.checkAdmission(w.t.Context(), linuxOnly, w.pid),
+			"newer than 0.9":                 w.checkAdmission(w.t.Context(), w.release("0.9", "works"), w.pid),
 		} {
 			if (r == nil) != (why == "") || r != nil && !strings.Contains(r.Reason, why) {
 				t.Errorf("%v, want %q", r, why)

@@ -21,7 +21,7 @@ import (
 
 func newStore(t *testing.T) *Store {
 	t.Helper()
-	return &Store{dir: filepath.Join(t.TempDir(), "updates"), free: func(string) int64 { return math.MaxInt64 }}
+	return &Store{dir: filepath.Join(t.TempDir(), "updates"), freeSpace: func(string) int64 { return math.MaxInt64 }}
 }
 
 func describe(data []byte) Package {
@@ -69,7 +69,7 @@ func TestTransfersResume(t *testing.T) {
 		l := &line{Store: newStore(t)}
 		for _, transfer := range []func() error{
 			func() error { return upload(t, l, data) },
-			func() error { return download(t.Context(), l, describe(data), to) },
+			func() error { return downloadPackage(t.Context(), l, describe(data), to) },
 		} {
 			l.moved, l.down = 0, func(offset int64) bool { return offset > PartSize }
 			if err := transfer(); !errors.Is(err, errDown) {
@@ -96,17 +96,17 @@ func TestWrongHashes(t *testing.T) {
 	if err := Upload(t.Context(), l, "", p, strings.NewReader("a changed one"), func(int64) {}); connect.CodeOf(err) != connect.CodeInvalidArgument {
 		t.Errorf("an upload of other bytes: %v", err)
 	}
-	if err := download(t.Context(), l, p, to); err == nil || !strings.Contains(err.Error(), "no controller has the package") {
+	if err := downloadPackage(t.Context(), l, p, to); err == nil || !strings.Contains(err.Error(), "no controller has the package") {
 		t.Errorf("a download after that: %v", err)
 	}
 
 	must(t, os.WriteFile(filepath.Join(l.dir, p.Sum), []byte("a forgery"), 0o600))
-	if err := download(t.Context(), l, p, to); err == nil || !strings.Contains(err.Error(), "SHA-256 that was signed") || exists(to) {
-		t.Errorf("a download of other bytes: %v; kept: %t", err, exists(to))
+	if err := downloadPackage(t.Context(), l, p, to); err == nil || !strings.Contains(err.Error(), "SHA-256 that was signed") || fileExists(to) {
+		t.Errorf("a download of other bytes: %v; kept: %t", err, fileExists(to))
 	}
 	must(t, upload(t, l, data)) // which mends the copy
 	l.damages = func(skip uint32) bool { return skip == 0 }
-	must(t, download(t.Context(), l, p, to))
+	must(t, downloadPackage(t.Context(), l, p, to))
 }
 
 func TestStoreIsBounded(t *testing.T) {
@@ -117,16 +117,16 @@ func TestStoreIsBounded(t *testing.T) {
 		must(t, os.Chtimes(path(i), time.Time{}, time.Unix(int64(1000+i), 0)))
 		must(t, upload(t, l, []byte("0"))) // which is thereby still in use
 	}
-	if all, _ := os.ReadDir(l.dir); len(all) != maxFiles || !exists(path(0)) || exists(path(2)) || !exists(path(3)) {
+	if all, _ := os.ReadDir(l.dir); len(all) != maxFiles || !fileExists(path(0)) || fileExists(path(2)) || !fileExists(path(3)) {
 		t.Errorf("%d files are left, or not the newest", len(all))
 	}
-	l.free = func(string) int64 { return spare }
+	l.freeSpace = func(string) int64 { return reservedSpace }
 	if err := upload(t, l, []byte("more")); connect.CodeOf(err) != connect.CodeFailedPrecondition {
 		t.Errorf("on a full disk: %v", err)
 	}
 	sum := describe(nil).Sum
 	for _, req := range []*jobv1.WritePackageRequest{
-		{Sha256: "../node.key", Size: 1}, {Sha256: sum}, {Sha256: sum, Size: maxPackage + 1}, {Sha256: sum, Size: 1, Data: []byte("ab")},
+		{Sha256: "../node.key", Size: 1}, {Sha256: sum}, {Sha256: sum, Size: maxPackageSize + 1}, {Sha256: sum, Size: 1, Data: []byte("ab")},
 	} {
 		if _, err := l.Write(t.Context(), req); connect.CodeOf(err) != connect.CodeInvalidArgument {
 			t.Errorf("%v: %v", req, err)

@@ -10,12 +10,15 @@ import (
 	"syscall"
 )
 
-func place() (root string, services scm) { return "/", nil }
+// rootAndServices returns the values of host.root and host.services for this system.
+func rootAndServices() (root string, services scm) { return "/", nil }
 
-func privileged() bool { return os.Geteuid() == 0 }
+func isPrivileged() bool { return os.Geteuid() == 0 }
 
-// asService runs the watcher until it is told to stop, and gives the exit code.
-func asService(watch func(ctx context.Context, say func(string)) (again bool)) int {
+// runAsService calls watch once, with a context that ends when the service is told to stop. It
+// returns the exit code. That is 1 if watch asks to run again, so that systemd restarts the
+// watcher.
+func runAsService(watch func(ctx context.Context, log func(string)) (runAgain bool)) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	if watch(ctx, func(line string) { fmt.Fprintln(os.Stderr, line) }) {

@@ -14,8 +14,9 @@ import (
 	"warren/internal/retry"
 )
 
-// place does not go by %ProgramFiles%, which whoever starts a process can set.
-func place() (root string, services scm) {
+// rootAndServices returns the values of host.root and host.services for this system. It does not
+// use %ProgramFiles%, since the parent of a process can set that variable.
+func rootAndServices() (root string, services scm) {
 	root, err := windows.KnownFolderPath(windows.FOLDERID_ProgramFiles, windows.KF_FLAG_DONT_VERIFY)
 	if err != nil {
 		root = `C:\Program Files`
@@ -23,37 +24,41 @@ func place() (root string, services scm) {
 	return root, realSCM{}
 }
 
-// privileged reports whether this process may install services.
-func privileged() bool {
+// isPrivileged reports whether this process may install services.
+func isPrivileged() bool {
 	h, err := windows.OpenSCManager(nil, nil, windows.SC_MANAGER_CREATE_SERVICE)
 	return err == nil && windows.CloseServiceHandle(h) == nil
 }
 
-// watching is the watcher as a svc.Handler.
-type watching func(ctx context.Context, say func(string)) (again bool)
+// watchFunc runs the watcher once, and reports whether it must run again. It implements
+// svc.Handler.
+type watchFunc func(ctx context.Context, log func(string)) (runAgain bool)
 
-// asService runs the watcher until it is done or told to stop, and gives the exit code.
-func asService(watch watching) int {
+// runAsService runs the watcher until it is done or told to stop, and returns the exit code.
+func runAsService(watch watchFunc) int {
 	if err := svc.Run(watcherService, watch); err != nil {
-		fmt.Fprintf(os.Stderr, "warren: %s is only for an update to run: %v\n", watcherWord, err)
+		fmt.Fprintf(os.Stderr, "warren: %s is only for an update to run: %v\n", watcherArg, err)
 		return 2
 	}
 	return 0
 }
 
-// Execute asks to be told of a shutdown early, so that there is time to put the old
-// program back.
-func (watch watching) Execute(_ []string, requests <-chan svc.ChangeRequest, status chan<- svc.Status) (own bool, code uint32) {
+// Execute implements svc.Handler. It calls watch, with growing pauses, until watch is done or the
+// service is told to stop. It asks for early notice of a shutdown, so that there is time to put the
+// old program back.
+func (watch watchFunc) Execute(_ []string, requests <-chan svc.ChangeRequest, status chan<- svc.Status) (isServiceSpecific bool, code uint32) {
 	status <- svc.Status{State: svc.Running, Accepts: svc.AcceptStop | svc.AcceptShutdown | svc.AcceptPreShutdown}
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
+
 	done := make(chan struct{})
 	go func() { // waited for below
 		defer close(done)
-		for wait := time.Duration(0); retry.Pause(ctx, wait) && watch(ctx, note); {
-			wait = min(2*wait+againTime, time.Minute)
+		for wait := time.Duration(0); retry.Pause(ctx, wait) && watch(ctx, logEvent); {
+			wait = min(2*wait+restartDelay, time.Minute)
 		}
 	}()
+
 	for {
 		select {
 		case <-done:
@@ -63,21 +68,22 @@ func (watch watching) Execute(_ []string, requests <-chan svc.ChangeRequest, sta
 				status <- r.CurrentStatus
 				continue
 			}
-			status <- svc.Status{State: svc.StopPending, WaitHint: uint32(stopTime / time.Millisecond)}
+			status <- svc.Status{State: svc.StopPending, WaitHint: uint32(stopTimeout / time.Millisecond)}
 			stop()
 		}
 	}
 }
 
-// note writes to the event log Application, under the node's name.
-func note(line string) {
+// logEvent writes a line to the Application event log, under the node's name.
+func logEvent(line string) {
 	if events, err := eventlog.Open(nodeService); err == nil {
 		_, _ = events.Info(2, line), events.Close()
 	}
 }
 
-// explained gives the errors of the service control manager the meanings of scm.
-func explained(err error) error {
+// translateSCMError converts errors of the service control manager: a missing service becomes
+// fs.ErrNotExist, as scm promises, and a pending deletion becomes advice for the user.
+func translateSCMError(err error) error {
 	switch {
 	case errors.Is(err, windows.ERROR_SERVICE_DOES_NOT_EXIST):
 		return fmt.Errorf("the service is not installed: %w", os.ErrNotExist)

@@ -17,12 +17,13 @@ import (
 )
 
 const (
-	// partTime bounds the transfer of one part, which makes 35 kbit/s the slowest link.
-	partTime = 2 * time.Minute
-	// outageTime is how long a download outlasts controllers that do not answer.
-	outageTime = 10 * time.Minute
-	// copies is how often a package is fetched before its hash counts as wrong.
-	copies = 3
+	// partTimeout limits the transfer of one part, so a link needs at least 35 kbit/s.
+	partTimeout = 2 * time.Minute
+	// maxOutage is how long a download keeps trying while no controller answers.
+	maxOutage = 10 * time.Minute
+	// maxDownloads is how many times a package with the wrong hash is fetched before the download
+	// fails.
+	maxDownloads = 3
 )
 
 // The errors of a download wrap these.
@@ -32,23 +33,26 @@ var (
 	ErrNotFetched = errors.New("the package could not be fetched")
 )
 
-// Upload sends p, which is in file, to one controller. It goes on where an earlier
-// upload has stopped, and tells progress how many bytes are there.
-func Upload(ctx context.Context, to jobv1connect.PackageServiceClient, controller string, p Package, file io.ReaderAt, progress func(int64)) error {
-	const attempts = 4
+// Upload sends the package p, whose content is in file, to one controller. It continues where an
+// earlier upload has stopped, and calls progress with the number of bytes that the controller has.
+func Upload(ctx context.Context, client jobv1connect.PackageServiceClient, controller string, p Package, file io.ReaderAt, progress func(int64)) error {
+	const maxAttempts = 4
+	// The first request has no data, and only asks how much the controller already has.
 	req := &jobv1.WritePackageRequest{Controller: controller, Sha256: p.Sum, Size: p.Size}
 	buffer := make([]byte, PartSize)
+
 	for failures := 0; ; {
-		call, stop := context.WithTimeout(ctx, partTime)
-		r, err := to.Write(call, req)
+		callCtx, stop := context.WithTimeout(ctx, partTimeout)
+		r, err := client.Write(callCtx, req)
 		stop()
 		if err != nil {
-			// Among these errors is the controller's limit of calls per second.
-			if failures++; failures == attempts || !passing(err) || !retry.Pause(ctx, time.Duration(failures)*250*time.Millisecond) {
+			// The transient errors include hitting the controller's limit of calls per second.
+			if failures++; failures == maxAttempts || !isTransient(err) || !retry.Pause(ctx, time.Duration(failures)*250*time.Millisecond) {
 				return err
 			}
 			continue
 		}
+
 		switch stored := r.GetStored(); {
 		case stored < 0 || stored > p.Size || len(req.GetData()) > 0 && stored <= req.GetOffset():
 			return errors.New("the controller did not keep what it was sent")
@@ -61,14 +65,15 @@ func Upload(ctx context.Context, to jobv1connect.PackageServiceClient, controlle
 			req.Offset = stored
 			req.Data = buffer[:min(PartSize, p.Size-stored)]
 		}
+
 		if n, err := file.ReadAt(req.GetData(), req.GetOffset()); n < len(req.GetData()) {
 			return fmt.Errorf("read the package: %w", err)
 		}
 	}
 }
 
-// passing reports whether the same call may work a little later.
-func passing(err error) bool {
+// isTransient reports whether the call that returned err may work a little later.
+func isTransient(err error) bool {
 	switch connect.CodeOf(err) { //nolint:exhaustive // all others are verdicts
 	case connect.CodeUnavailable, connect.CodeDeadlineExceeded, connect.CodeCanceled, connect.CodeUnknown:
 		return true
@@ -76,42 +81,46 @@ func passing(err error) bool {
 	return false
 }
 
-// download completes the file to, of which a beginning may be there, and checks its hash.
-func download(ctx context.Context, from jobv1connect.PackageServiceClient, p Package, to string) error {
-	for skip := range uint32(copies) {
-		if err := fetch(ctx, from, &jobv1.ReadPackageRequest{Sha256: p.Sum, Skip: skip}, p.Size, to); err != nil {
+// downloadPackage fetches p into file, continuing a partial file, and checks the hash. After a
+// wrong hash it starts again, and skips one more controller.
+func downloadPackage(ctx context.Context, from jobv1connect.PackageServiceClient, p Package, file string) error {
+	for skip := range uint32(maxDownloads) {
+		if err := fetchParts(ctx, from, &jobv1.ReadPackageRequest{Sha256: p.Sum, Skip: skip}, p.Size, file); err != nil {
 			return err
 		}
-		if sum, err := sumOf(to); err == nil && sum == p.Sum {
-			return disk.SyncPath(to)
+		if sum, err := hashFile(file); err == nil && sum == p.Sum {
+			return disk.SyncPath(file)
 		}
-		_ = os.Remove(to) // else the next attempt fails too
+		_ = os.Remove(file) // or the next attempt would continue the bad file
 	}
 	return fmt.Errorf("%w (%.12s): warren update uploads it again", ErrAltered, p.Sum)
 }
 
-func fetch(ctx context.Context, from jobv1connect.PackageServiceClient, req *jobv1.ReadPackageRequest, size int64, to string) error {
+// fetchParts appends parts to file until the file has size bytes, or the controller has no more. It
+// retries transient errors until it has made no progress for maxOutage.
+func fetchParts(ctx context.Context, from jobv1connect.PackageServiceClient, req *jobv1.ReadPackageRequest, size int64, file string) error {
 	backoff := retry.Backoff{First: time.Second, Max: 30 * time.Second}
-	for progressed := time.Now(); ; {
-		req.Offset = sizeOf(to)
+	for lastProgress := time.Now(); ; {
+		req.Offset = fileSize(file)
 		if req.GetOffset() >= size {
 			return nil
 		}
-		call, stop := context.WithTimeout(ctx, partTime)
-		r, err := from.Read(call, req)
+
+		callCtx, stop := context.WithTimeout(ctx, partTimeout)
+		r, err := from.Read(callCtx, req)
 		stop()
 		switch {
 		case err == nil && len(r.GetData()) == 0:
 			return nil
 		case err == nil:
-			if err := appendTo(to, r.GetData()); err != nil {
+			if err := appendToFile(file, r.GetData()); err != nil {
 				return err
 			}
-			progressed = time.Now()
+			lastProgress = time.Now()
 			backoff.Reset()
 		case connect.CodeOf(err) == connect.CodeNotFound:
 			return fmt.Errorf("%w: warren update uploads it again", ErrNotStored)
-		case !passing(err) || time.Since(progressed) > outageTime || !retry.Pause(ctx, backoff.Next()):
+		case !isTransient(err) || time.Since(lastProgress) > maxOutage || !retry.Pause(ctx, backoff.Next()):
 			return fmt.Errorf("%w (%w): run the job again, which goes on where this stopped", ErrNotFetched, err)
 		}
 	}

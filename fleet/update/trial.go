@@ -11,12 +11,13 @@ import (
 )
 
 const (
-	trialName = "trial.json"
-	// watcherWord is the argument that makes the program the watcher.
-	watcherWord = "watch-update"
+	trialFile = "trial.json"
+	// watcherArg is the command line argument that makes the program run as the watcher.
+	watcherArg = "watch-update"
 )
 
-// phase is how far a trial is.
+// phase says how far a trial has got. In the phase unrecorded, the new version runs, but the
+// package manager has failed to record it.
 //
 //	staged ─> probation ─┬─> passed ─┬─> updated
 //	                     │           └─> unrecorded
@@ -32,93 +33,97 @@ const (
 	rolledBack  phase = "rolled-back"
 )
 
-// trial is what the action and the watcher tell each other. After a reboot the new
-// version reads what the old one has written, so fields are only ever added.
+// trial is the record of one attempt at an update. The action and the watcher communicate through
+// its file. After a reboot the new version reads a file that the old version has written, so fields
+// may only be added.
 type trial struct {
 	ID    string `json:"id"`
 	Phase phase  `json:"phase"`
 	From  string `json:"from"`
 	To    string `json:"to"`
-	// Program is the installed one, and State the node's folder.
+	// Program is the path of the installed program, and State is the node's state folder.
 	Program string `json:"program"`
 	State   string `json:"state"`
-	// Files are those to be replaced, the program among them.
+	// Files are the paths of the files to replace, including the program.
 	Files []string `json:"files"`
-	// Package is the download, and Format is set where a package manager has to record it.
+	// Package is the path of the download. Format is set if a package manager has to record the
+	// package.
 	Package string `json:"package"`
 	Format  string `json:"format"`
-	// Before is what the old version reached.
+	// Before is the node's health under the old version.
 	Before Health `json:"before"`
-	// Why says what went wrong; Log is the end of the new version's log, and Since what
-	// is wrong with the old version after a rollback.
+	// Why is the reason for a failure. Log is the end of the new version's log. Since describes a
+	// problem that the old version has shown since the rollback.
 	Why   string `json:"why"`
 	Log   string `json:"log"`
 	Since string `json:"since"`
 }
 
-// The files beside one that is replaced. They are on its file system, so that renaming
-// works and programs may run.
-func next(file string) string     { return beside(file, "next") }
-func previous(file string) string { return beside(file, "previous") }
-func watcher(file string) string  { return beside(file, "watcher") }
+// These functions return the paths of the new version, the backup and the watcher of an installed
+// file. All are in the file's own folder, and thus on its file system, so that renaming works and
+// programs may run.
+func nextPath(file string) string     { return hiddenSibling(file, "next") }
+func previousPath(file string) string { return hiddenSibling(file, "previous") }
+func watcherPath(file string) string  { return hiddenSibling(file, "watcher") }
 
-func beside(file, suffix string) string {
+func hiddenSibling(file, suffix string) string {
 	return filepath.Join(filepath.Dir(file), "."+filepath.Base(file)+"."+suffix)
 }
 
-func (h host) load() (t trial, err error) {
-	data, err := os.ReadFile(filepath.Join(h.folder(), trialName))
+func (h host) loadTrial() (t trial, err error) {
+	data, err := os.ReadFile(filepath.Join(h.workDir(), trialFile))
 	if err == nil {
 		err = json.Unmarshal(data, &t)
 	}
 	return t, err
 }
 
-func (h host) save(t trial) error {
+func (h host) saveTrial(t trial) error {
 	data, err := json.Marshal(t)
 	if err == nil {
-		err = disk.Save(filepath.Join(h.folder(), trialName), data)
+		err = disk.Save(filepath.Join(h.workDir(), trialFile), data)
 	}
 	if err != nil {
 		return err
 	}
-	return disk.SyncPath(h.folder())
+	return disk.SyncPath(h.workDir())
 }
 
-func (h host) folder() string { return h.manager().folder() }
+func (h host) workDir() string { return h.platform().workDir() }
 
-func (h host) armed() bool { return h.manager().armed() }
+func (h host) hasWatcher() bool { return h.platform().hasWatcher() }
 
-// OnProbation tells that an update of this machine is under way, and may still be rolled back.
+// OnProbation reports whether an update of this machine is under way, and may still be rolled back.
 func OnProbation() bool { return thisHost(nil).mayRollBack() }
 
 func (h host) mayRollBack() bool {
-	if !h.armed() {
+	if !h.hasWatcher() {
 		return false
 	}
-	t, err := h.load()
+	t, err := h.loadTrial()
 	return err != nil || t.Phase == staged || t.Phase == onProbation
 }
 
-// disarm removes all of a trial but its file and the download. The watcher goes last,
-// since it stands for a trial that is not over.
-func (h host) disarm(ctx context.Context, t trial) error {
+// cleanUpTrial removes a trial's staged files, its backups and the watcher, but not its record or
+// the download. The watcher goes last, since its presence marks a trial as unfinished.
+func (h host) cleanUpTrial(ctx context.Context, t trial) error {
 	for _, file := range t.Files {
-		if err := remove(next(file), previous(file)); err != nil {
+		if err := removeFiles(nextPath(file), previousPath(file)); err != nil {
 			return err
 		}
 	}
-	return h.manager().disarm(ctx, t)
+	return h.platform().removeWatcher(ctx, t)
 }
 
-// Remove ends an update that is under way, and deletes all that updates have left.
+// Remove ends an update that is under way, and deletes all files that updates have left.
 func Remove(ctx context.Context) error {
 	h := thisHost(nil)
-	if h.armed() {
-		if err := h.manager().stopWatcher(ctx); err != nil {
+	if h.hasWatcher() {
+		if err := h.platform().stopWatcher(ctx); err != nil {
 			return err
 		}
 	}
-	t, _ := h.load() // there may be none
-	return errors.Join(h.disarm(ctx, t), os.RemoveAll(h.folder()))
+
+	t, _ := h.loadTrial() // there may be none
+	return errors.Join(h.cleanUpTrial(ctx, t), os.RemoveAll(h.workDir()))
 }

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// A program says its version as git describe does, and its packages in a form that
-// dpkg and rpm can order:
+// A program reports its version in the form of "git describe" (left). Its packages use a form that
+// dpkg and rpm can order (right):
 //
 //	v1.2.3           1.2.3
 //	v1.2.3-rc1       1.2.3~rc1
@@ -18,44 +18,48 @@ const (
 	letters = "abcdefghijklmnopqrstuvwxyz"
 )
 
-func only(s, alphabet string) bool { return s != "" && strings.Trim(s, alphabet) == "" }
+// consistsOf reports whether s is not empty, and has only characters of alphabet.
+func consistsOf(s, alphabet string) bool { return s != "" && strings.Trim(s, alphabet) == "" }
 
 func validVersion(v string) bool {
-	return len(v) <= 64 && only(v, digits+letters+".+~") && only(v[:1], digits)
+	return len(v) <= 64 && consistsOf(v, digits+letters+".+~") && consistsOf(v[:1], digits)
 }
 
-func validArch(arch string) bool { return len(arch) <= 16 && only(arch, digits+letters) }
+func validArch(arch string) bool { return len(arch) <= 16 && consistsOf(arch, digits+letters) }
 
-func validSum(sum string) bool { return len(sum) == 64 && only(sum, digits+"abcdef") }
+func validSum(sum string) bool { return len(sum) == 64 && consistsOf(sum, digits+"abcdef") }
 
 func withoutRevision(version string) string {
 	upstream, _, _ := strings.Cut(version, "-")
 	return upstream
 }
 
-// PackageForm returns the version of a program's packages. It is empty for a build
-// without a tag.
+// PackageForm converts a program's version from the form of "git describe" to the form of its
+// packages. It returns "" for a build without a tag.
 func PackageForm(described string) string {
 	m := regexp.MustCompile(`^v?(\d+(?:\.\d+)+)(?:-((?:alpha|beta|rc)[.\d]*))?(?:-(\d+)-g([0-9a-f]+))?(-dirty)?$`).FindStringSubmatch(described)
 	if m == nil {
 		return ""
 	}
+
+	// The groups are: 1 release, 2 pre-release, 3 commits since the tag, 4 commit hash, 5 "-dirty".
 	version := m[1]
-	beforeDirty := "+"
+	dirtySeparator := "+"
 	if m[2] != "" {
 		version += "~" + m[2]
 	}
 	if m[3] != "" {
 		version = version + "+" + m[3] + ".g" + m[4]
-		beforeDirty = "."
+		dirtySeparator = "."
 	}
 	if m[5] != "" {
-		version += beforeDirty + "dirty"
+		version += dirtySeparator + "dirty"
 	}
 	return version
 }
 
-// Same reports whether a binary's own version, described, matches a package's version.
+// SameVersion reports whether a program's version, in the form of "git describe", matches a
+// package's version.
 func Same(described, version string) bool {
 	if form := PackageForm(described); form != "" {
 		return form == version

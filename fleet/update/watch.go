@@ -12,40 +12,44 @@ import (
 	"warren/fleet/probation"
 )
 
-// RunHelper is main for the watcher. For any other command line ours is false, and it
-// has done nothing.
-func RunHelper(args []string, connect Connect) (code int, ours bool) {
-	if len(args) != 2 || args[1] != watcherWord {
+// RunHelper runs the watcher if args are the watcher's command line, and returns its exit code. For
+// any other command line it does nothing, and isWatcher is false.
+func RunHelper(args []string, connect Connect) (code int, isWatcher bool) {
+	if len(args) != 2 || args[1] != watcherArg {
 		return 0, false
 	}
 	if !strings.HasSuffix(args[0], ".watcher") {
-		fmt.Fprintf(os.Stderr, "warren: %s is only for an update to run\n", watcherWord)
+		fmt.Fprintf(os.Stderr, "warren: %s is only for an update to run\n", watcherArg)
 		return 2, true
 	}
+
 	h := thisHost(connect)
-	return asService(func(ctx context.Context, say func(string)) (again bool) {
-		t, err := h.watch(ctx)
-		say(strings.TrimSuffix(fmt.Sprintf("update from %s to %s: %s: %s", t.From, t.To, t.Phase, t.Why), ": "))
+	return runAsService(func(ctx context.Context, log func(string)) (runAgain bool) {
+		t, err := h.finishTrial(ctx)
+		log(strings.TrimSuffix(fmt.Sprintf("update from %s to %s: %s: %s", t.From, t.To, t.Phase, t.Why), ": "))
 		if err != nil {
-			say(err.Error())
+			log(err.Error())
 		}
-		return h.armed() && ctx.Err() == nil
+		return h.hasWatcher() && ctx.Err() == nil
 	}), true
 }
 
-// watch sees the trial through from wherever it is. After an error it has to run again.
-func (h host) watch(ctx context.Context) (trial, error) {
-	t, err := h.load()
+// finishTrial takes the saved trial from its current phase to its end. After an error it must be
+// called again.
+func (h host) finishTrial(ctx context.Context) (trial, error) {
+	t, err := h.loadTrial()
 	if err != nil {
-		return t, errors.Join(err, h.disarm(ctx, t))
+		return t, errors.Join(err, h.cleanUpTrial(ctx, t))
 	}
+
 	if t.Phase == staged || t.Phase == onProbation {
-		if err := h.decide(ctx, &t); err != nil {
+		if err := h.tryOrRollBack(ctx, &t); err != nil {
 			return t, err
 		}
 	}
+
 	if t.Phase == passed {
-		err := h.record(ctx, t)
+		err := h.recordPackage(ctx, t)
 		t.Phase = updated
 		if err != nil {
 			t.Phase, t.Why = unrecorded, err.Error()
@@ -54,25 +58,29 @@ func (h host) watch(ctx context.Context) (trial, error) {
 			return t, ctx.Err()
 		}
 	}
-	_ = os.Remove(t.Package) // first, to make room
-	return t, errors.Join(h.save(t), h.disarm(context.WithoutCancel(ctx), t))
+
+	_ = os.Remove(t.Package) // first, to make room for saving the trial
+	return t, errors.Join(h.saveTrial(t), h.cleanUpTrial(context.WithoutCancel(ctx), t))
 }
 
-// decide leaves the trial passed or rolled back.
-func (h host) decide(ctx context.Context, t *trial) error {
-	// A version that has taken the machine down gets no second chance.
+// tryOrRollBack puts a staged version on probation, and rolls it back if it fails. Unless it
+// returns an error, the trial's phase is then passed or rolledBack.
+func (h host) tryOrRollBack(ctx context.Context, t *trial) error {
+	// A trial that is already on probation was interrupted. Its version gets no second chance,
+	// since it may have taken the machine down.
 	failure := errors.New("was still on probation when the machine restarted or the update was interrupted")
 	if t.Phase == staged {
-		log := h.manager().followLog(*t)
-		if failure = h.try(ctx, t); failure == nil {
+		readLog := h.platform().followLog(*t)
+		if failure = h.tryNewVersion(ctx, t); failure == nil {
 			return nil
 		}
-		t.Log = log(ctx)
+		t.Log = readLog(ctx)
 	}
-	// Also when the machine is going down, so that it boots the old version.
+
+	// Restore the old files even if the machine is shutting down, so that it boots the old version.
 	for _, file := range t.Files {
-		if exists(previous(file)) {
-			if err := h.manager().replace(previous(file), file); err != nil {
+		if fileExists(previousPath(file)) {
+			if err := h.platform().replaceFile(previousPath(file), file); err != nil {
 				return fmt.Errorf("roll back: %w", err)
 			}
 		}
@@ -80,65 +88,70 @@ func (h host) decide(ctx context.Context, t *trial) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	old, err := h.restart(ctx, nil)
+
+	oldNode, err := h.restartNode(ctx, nil)
 	if err != nil {
 		return fmt.Errorf("roll back: %w", err)
 	}
 	t.Phase, t.Why = rolledBack, failure.Error()
-	if err := h.prove(ctx, *t, old, 0); err != nil && ctx.Err() == nil {
+	if err := h.awaitHealthy(ctx, *t, oldNode, 0); err != nil && ctx.Err() == nil {
 		t.Since = err.Error()
 	}
 	return nil
 }
 
-// try gives what the new version has done wrong, as the rest of a sentence about it.
-func (h host) try(ctx context.Context, t *trial) error {
-	enter := func(p phase) error {
+// tryNewVersion swaps the new files in, and runs the probation. The text of its error continues a
+// sentence about the new version, as in "crashed 3 times".
+func (h host) tryNewVersion(ctx context.Context, t *trial) error {
+	enterPhase := func(p phase) error {
 		t.Phase = p
-		if h.save(*t) != nil {
+		if h.saveTrial(*t) != nil {
 			return errors.New("could not be put on record: the disk is full or read-only")
 		}
 		return nil
 	}
-	if err := enter(onProbation); err != nil {
+
+	if err := enterPhase(onProbation); err != nil {
 		return err
 	}
-	started, err := h.restart(ctx, func() (err error) {
+
+	newNode, err := h.restartNode(ctx, func() (err error) {
 		for _, file := range t.Files {
-			err = cmp.Or(err, h.manager().replace(next(file), file))
+			err = cmp.Or(err, h.platform().replaceFile(nextPath(file), file))
 		}
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("could not be started (%w)", err)
 	}
-	if err := h.prove(ctx, *t, started, probation.Steady); err != nil {
+
+	if err := h.awaitHealthy(ctx, *t, newNode, probation.Steady); err != nil {
 		return err
 	}
-	return enter(passed)
+	return enterPhase(passed)
 }
 
-// restart calls between, if there is one, while no node runs: whichever answers
-// afterwards is the new one.
-func (h host) restart(ctx context.Context, between func() error) (monitor, error) {
-	if err := h.manager().stopNode(ctx); err != nil {
+// restartNode stops the node, calls whileStopped unless it is nil, and starts the node. So any node
+// that answers afterwards is the new one.
+func (h host) restartNode(ctx context.Context, whileStopped func() error) (monitor, error) {
+	if err := h.platform().stopNode(ctx); err != nil {
 		return nil, err
 	}
-	if between != nil {
-		if err := between(); err != nil {
+	if whileStopped != nil {
+		if err := whileStopped(); err != nil {
 			return nil, err
 		}
 	}
-	return h.manager().startNode(ctx)
+	return h.platform().startNode(ctx)
 }
 
-// prove waits until the node has become as healthy as before, and the same process
-// still answers steady later.
-func (h host) prove(ctx context.Context, t trial, state monitor, steady time.Duration) error {
+// awaitHealthy waits until the node is as healthy as before the update, and the same process still
+// answers after a further wait of steady.
+func (h host) awaitHealthy(ctx context.Context, t trial, nodeStatus monitor, steady time.Duration) error {
 	node := h.connect(t.State)
 	pid := 0
 	return probation.Await(ctx, probation.Limit, steady, func(ctx context.Context) (r probation.Reading, _ error) {
-		s, err := state(ctx)
+		s, err := nodeStatus(ctx)
 		switch {
 		case s.failed:
 			return r, errors.New("exited with an error")
@@ -148,26 +161,28 @@ func (h host) prove(ctx context.Context, t trial, state monitor, steady time.Dur
 			pid = s.pid
 			r.Restarted = true
 		}
-		now, err := health(ctx, node)
+
+		current, err := queryHealth(ctx, node)
 		r.Lack = "did not start and answer"
 		r.Silent = err != nil
 		if err == nil && pid != 0 {
-			r.Lack = now.lacks(t.Before)
+			r.Lack = current.regressionFrom(t.Before)
 		}
 		return r, nil
 	})
 }
 
-// health is patient, since a node first asks all its peers.
-func health(ctx context.Context, node Node) (Health, error) {
+// queryHealth asks the node for its health. The timeout is long, since the node first asks all its
+// peers.
+func queryHealth(ctx context.Context, node Node) (Health, error) {
 	ctx, stop := context.WithTimeout(ctx, time.Minute)
 	defer stop()
 	return node.Health(ctx)
 }
 
-// lacks asks no more of a node than it had before. Any peer will do, so that
-// controllers may be away.
-func (h Health) lacks(before Health) string {
+// regressionFrom describes how h is worse than before, or returns "" if it is not. Reaching any
+// peer is enough, so that an outage of the controllers does not fail the update.
+func (h Health) regressionFrom(before Health) string {
 	switch {
 	case before.Peer && !h.Peer:
 		return "reached no other member"
@@ -179,24 +194,27 @@ func (h Health) lacks(before Health) string {
 	return ""
 }
 
-// record has the package manager install the version that already runs. The package has matched
-// the hash that an admin signed, which takes the place of the signature that rpm 6 demands.
-func (h host) record(ctx context.Context, t trial) error {
+// recordPackage has the package manager install the version that already runs, so that its database
+// is right. rpm 6 would demand a signature. Its check is turned off, since the package has matched
+// the hash that an admin signed.
+func (h host) recordPackage(ctx context.Context, t trial) error {
 	argv := map[string][]string{
-		deb: h.allowPackageScripts("dpkg", "--force-confold", "--install", t.Package),
-		rpm: {"rpm", "--upgrade", "--oldpackage", "--replacepkgs", "--nosignature", t.Package},
+		formatDeb: h.allowPackageScripts("dpkg", "--force-confold", "--install", t.Package),
+		formatRPM: {"rpm", "--upgrade", "--oldpackage", "--replacepkgs", "--nosignature", t.Package},
 	}[t.Format]
 	if argv == nil {
 		return nil
 	}
+
 	for attempt := 1; ; attempt++ {
 		if err := h.awaitPackageManager(ctx, t.Format); err != nil {
 			return err
 		}
-		transaction, stop := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Minute)
-		_, err := h.run(transaction, argv[0], argv[1:]...)
+		transactionCtx, stop := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Minute)
+		_, err := h.run(transactionCtx, argv[0], argv[1:]...)
 		stop()
-		if err == nil || attempt == 3 || !h.busy(t.Format) { // another program may have been quicker
+		// Try again only if another program may have taken the lock first.
+		if err == nil || attempt == 3 || !h.isPackageManagerBusy(t.Format) {
 			return err
 		}
 	}
