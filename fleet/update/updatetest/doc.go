@@ -1,2 +1,3 @@
-// Package updatetest makes small packages of warren, in the formats of make dist.
+// Package updatetest builds minimal packages of warren for tests, in the formats that "make dist"
+// produces.
 package updatetest
