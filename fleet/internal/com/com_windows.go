@@ -11,51 +11,57 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// keepApartment spares each Do loading COM's libraries and unloading them again.
+// keepApartment keeps the multithreaded apartment alive, so that COM's libraries are not loaded and
+// unloaded again for each call of Do.
 var keepApartment = sync.OnceFunc(func() { //nolint:gochecknoglobals // the apartment is the process's
-	if keep := windows.NewLazySystemDLL("ole32.dll").NewProc("CoIncrementMTAUsage"); keep.Find() == nil {
+	if incrementUsage := windows.NewLazySystemDLL("ole32.dll").NewProc("CoIncrementMTAUsage"); incrementUsage.Find() == nil {
 		var cookie uintptr
-		_, _, _ = keep.Call(uintptr(unsafe.Pointer(&cookie))) // without it Do is only slower
+		_, _, _ = incrementUsage.Call(uintptr(unsafe.Pointer(&cookie))) // if this fails, Do is only slower
 	}
 })
 
-// Do runs work on a thread of the multithreaded apartment. work releases the objects
-// that it makes before it returns.
+// Do runs work on a thread of the multithreaded apartment. Before it returns, work must release the
+// objects that it has created.
 func Do(work func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+
 	if err := ole.CoInitializeEx(0, ole.COINIT_MULTITHREADED); err != nil && Code(err) != uint32(windows.S_FALSE) {
-		return fmt.Errorf("start COM: %w", explained(err))
+		return fmt.Errorf("start COM: %w", toHRESULT(err))
 	}
 	defer ole.CoUninitialize()
+
 	keepApartment()
 	return work()
 }
 
-// Create makes an object such as "HNetCfg.FwPolicy2", within Do.
+// Create returns a new object of a class such as "HNetCfg.FwPolicy2". It must be called within Do.
 func Create(class string) (*ole.IDispatch, error) {
 	id, err := ole.CLSIDFromProgID(class)
 	if err != nil {
-		return nil, fmt.Errorf("find %s: %w", class, explained(err))
+		return nil, fmt.Errorf("find %s: %w", class, toHRESULT(err))
 	}
+
 	unknown, err := ole.CreateInstance(id, ole.IID_IUnknown)
 	if err != nil {
-		return nil, fmt.Errorf("create %s: %w", class, explained(err))
+		return nil, fmt.Errorf("create %s: %w", class, toHRESULT(err))
 	}
 	defer unknown.Release()
+
 	object, err := unknown.QueryInterface(ole.IID_IDispatch)
 	if err != nil {
-		return nil, fmt.Errorf("create %s: %w", class, explained(err))
+		return nil, fmt.Errorf("create %s: %w", class, toHRESULT(err))
 	}
 	return object, nil
 }
 
-// Code is the HRESULT behind an error of a call, and 0 for any other error. For an
-// exception it is the object's own code.
+// Code returns the HRESULT of a failed COM call, and 0 for any other error. If the object raised an
+// exception, Code returns the exception's own code.
 func Code(err error) uint32 {
-	if f, ok := errors.AsType[failure](err); ok {
-		return uint32(f)
+	if hresult, ok := errors.AsType[hresultError](err); ok {
+		return uint32(hresult)
 	}
+
 	e, ok := errors.AsType[*ole.OleError](err)
 	if !ok {
 		return 0
@@ -66,14 +72,16 @@ func Code(err error) uint32 {
 	return uint32(e.Code())
 }
 
-// failure is an HRESULT. Its text is the same in every language of Windows.
-type failure uint32
+// hresultError is an HRESULT as an error. Its text is the same in every language of Windows.
+type hresultError uint32
 
-func (f failure) Error() string { return fmt.Sprintf("error 0x%08X", uint32(f)) }
+func (e hresultError) Error() string { return fmt.Sprintf("error 0x%08X", uint32(e)) }
 
-func explained(err error) error {
+// toHRESULT replaces the error of a COM call by its hresultError. It returns any other error
+// unchanged.
+func toHRESULT(err error) error {
 	if code := Code(err); code != 0 {
-		return failure(code)
+		return hresultError(code)
 	}
 	return err
 }

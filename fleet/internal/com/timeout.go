@@ -8,51 +8,58 @@ import (
 )
 
 const (
-	// Patience is how long a question to Windows may take. It is WMI's own limit for connecting.
+	// Timeout is how long a call to Windows may take. It equals WMI's own limit for connecting.
 	Patience = 2 * time.Minute
-	// maxOpen bounds the calls of one name that have not returned. Each holds a thread.
-	maxOpen = 3
+	// maxRunning limits the calls of one name that have not returned, since each of them holds a
+	// thread.
+	maxRunning = 3
 )
 
 //nolint:gochecknoglobals // the threads are the process's
-var open struct {
+var running struct {
 	sync.Mutex
+	// calls maps a name given to WithTimeout to the number of its unfinished calls.
 	calls map[string]int
 }
 
-// countOpen changes the number of open calls of a name, unless that would pass maxOpen.
-func countOpen(name string, by int) bool {
-	open.Lock()
-	defer open.Unlock()
-	if open.calls[name]+by > maxOpen {
+// addRunning adds delta to the number of running calls of a name. It reports false, and changes
+// nothing, if the number would exceed maxRunning.
+func addRunning(name string, delta int) bool {
+	running.Lock()
+	defer running.Unlock()
+	if running.calls[name]+delta > maxRunning {
 		return false
 	}
-	if open.calls == nil {
-		open.calls = map[string]int{}
+
+	if running.calls == nil {
+		running.calls = map[string]int{}
 	}
-	open.calls[name] += by
+	running.calls[name] += delta
 	return true
 }
 
-// Timed gives what call gives, or os.ErrDeadlineExceeded after Patience. The call then
-// goes on unseen. While three calls of the same name do so, the next fails at once.
+// WithTimeout returns the result of call, or os.ErrDeadlineExceeded after Timeout. A call that has
+// timed out goes on in the background. While three calls of the same name are still running, the
+// next one fails at once.
 func Timed[T any](name string, call func() (T, error)) (T, error) {
-	var value, none T
-	if !countOpen(name, 1) {
-		return none, timeoutError{}
+	var value, zero T
+	if !addRunning(name, 1) {
+		return zero, timeoutError{}
 	}
+
 	done := make(chan error, 1)
 	go func() { // a call cannot be cancelled, so it may be left behind
 		var err error
 		value, err = call()
-		countOpen(name, -1)
+		addRunning(name, -1)
 		done <- err
 	}()
+
 	select {
 	case err := <-done:
 		return value, err
 	case <-time.After(Patience):
-		return none, timeoutError{}
+		return zero, timeoutError{}
 	}
 }
 

@@ -18,15 +18,15 @@ func TestACallThatHangsIsTimedOutAndTriedAgain(t *testing.T) {
 			return "late", nil
 		}
 		answers := func() (string, error) { return "answer", nil }
-		for i := range 2 * maxOpen {
+		for i := range 2 * maxRunning {
 			if got, err := Timed("provider", hangs); got != "" || !errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("a call that hangs gives %q, %v", got, err)
 			}
-			if got, _ := Timed("provider", answers); (got == "answer") != (i+1 < maxOpen) {
+			if got, _ := Timed("provider", answers); (got == "answer") != (i+1 < maxRunning) {
 				t.Errorf("after %d calls that hang, the next gives %q", i+1, got)
 			}
 		}
-		if got, err := Timed("another", answers); got != "answer" || started.Load() != maxOpen {
+		if got, err := Timed("another", answers); got != "answer" || started.Load() != maxRunning {
 			t.Errorf("another provider gives %q, %v; %d calls hang", got, err, started.Load())
 		}
 		close(restarted)

@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// The constants of WbemErrorEnum that callers branch on.
+// These are the constants of WbemErrorEnum that become the errors fs.ErrNotExist and
+// fs.ErrPermission.
 const (
 	notFound         = 0x80041002
 	accessDenied     = 0x80041003
@@ -17,68 +18,74 @@ const (
 	invalidClass     = 0x80041010
 )
 
-// maxInstances bounds the answer to a query.
+// maxInstances limits the number of instances that a query returns.
 const maxInstances = 2000
 
-// Instances gives properties of the instances of a WMI class, by name. A value is a
-// string, a bool, an int64 or a []string; WMI gives dates and 64-bit numbers as
-// strings. Properties that are null or unknown are left out.
+// Instances returns a map from property name to value for each instance of a WMI class. A value is
+// a string, a bool, an int64 or a []string; WMI returns dates and 64-bit numbers as strings.
+// Properties that are null or unknown are left out.
 //
 // The error is fs.ErrNotExist where the machine lacks the namespace or the class,
 // fs.ErrPermission where the process may not ask, and os.ErrDeadlineExceeded where
 // the class's provider hangs.
 func Instances(namespace, class string, properties ...string) ([]map[string]any, error) {
-	all, err := Timed(class, func() ([]map[string]any, error) { return query(namespace, class, properties) })
+	all, err := Timed(class, func() ([]map[string]any, error) { return queryInstances(namespace, class, properties) })
 	if err != nil {
 		return nil, fmt.Errorf("ask WMI for %s: %w", class, err)
 	}
 	return all, nil
 }
 
-func query(namespace, class string, properties []string) (all []map[string]any, err error) {
+func queryInstances(namespace, class string, properties []string) (all []map[string]any, err error) {
 	err = Do(func() error {
 		locator, err := Create("WbemScripting.SWbemLocator")
 		if err != nil {
 			return err
 		}
 		defer locator.Release()
-		const useMaxWait, forwardOnlyAtOnce = 0x80, 0x30
-		services, err := object(locator.CallMethod("ConnectServer", ".", namespace, "", "", "", "", useMaxWait))
+
+		const useMaxWait, forwardOnlyImmediately = 0x80, 0x30
+		services, err := asObject(locator.CallMethod("ConnectServer", ".", namespace, "", "", "", "", useMaxWait))
 		if err != nil {
 			return err
 		}
 		defer services.Release()
-		// BitLocker's namespace takes encrypted calls only. Where this fails, the query tells.
-		if security, err := object(services.GetProperty("Security_")); err == nil {
+
+		// BitLocker's namespace accepts only encrypted calls. If encryption cannot be set, the
+		// query reports the error.
+		if security, err := asObject(services.GetProperty("Security_")); err == nil {
 			const packetPrivacy = 6
 			_, _ = security.PutProperty("AuthenticationLevel", packetPrivacy)
 			security.Release()
 		}
-		set, err := object(services.CallMethod("ExecQuery", "SELECT * FROM "+class, "WQL", forwardOnlyAtOnce))
+
+		set, err := asObject(services.CallMethod("ExecQuery", "SELECT * FROM "+class, "WQL", forwardOnlyImmediately))
 		if err != nil {
 			return err
 		}
 		defer set.Release()
-		all, err = read(set, properties)
+		all, err = readInstances(set, properties)
 		return err
 	})
 	if err == nil {
 		return all, nil
 	}
+
 	switch Code(err) {
 	case notFound, invalidNamespace, invalidClass:
 		err = fs.ErrNotExist
 	case accessDenied, uint32(windows.E_ACCESSDENIED):
 		err = fs.ErrPermission
 	default:
-		if _, bare := errors.AsType[*ole.OleError](err); bare {
-			err = explained(err)
+		if _, isOLEError := errors.AsType[*ole.OleError](err); isOLEError {
+			err = toHRESULT(err)
 		}
 	}
 	return nil, err
 }
 
-func object(v *ole.VARIANT, err error) (*ole.IDispatch, error) {
+// asObject converts the result of a COM call to an object, or passes the call's error on.
+func asObject(v *ole.VARIANT, err error) (*ole.IDispatch, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -88,8 +95,9 @@ func object(v *ole.VARIANT, err error) (*ole.IDispatch, error) {
 	return nil, errors.Join(errors.New("the answer is no object"), v.Clear())
 }
 
-// read does not use oleutil.ForEach, which takes a query that fails for an empty one.
-func read(set *ole.IDispatch, properties []string) (all []map[string]any, err error) {
+// readInstances reads the properties of each instance in a query's result set. It does not use
+// oleutil.ForEach, which mistakes a failed query for an empty one.
+func readInstances(set *ole.IDispatch, properties []string) (all []map[string]any, err error) {
 	v, err := set.GetProperty("_NewEnum")
 	if err != nil {
 		return nil, err
@@ -98,27 +106,31 @@ func read(set *ole.IDispatch, properties []string) (all []map[string]any, err er
 	if v.ToIUnknown() == nil {
 		return nil, errors.New("the answer is no list")
 	}
-	list, err := v.ToIUnknown().IEnumVARIANT(ole.IID_IEnumVariant)
+
+	enumerator, err := v.ToIUnknown().IEnumVARIANT(ole.IID_IEnumVariant)
 	if err != nil {
 		return nil, err
 	}
-	defer list.Release()
+	defer enumerator.Release()
+
 	for len(all) < maxInstances {
-		item, n, err := list.Next(1)
+		item, n, err := enumerator.Next(1)
 		if err != nil && Code(err) != uint32(windows.S_FALSE) {
 			return nil, err
 		}
 		if n == 0 {
 			break
 		}
-		instance, err := object(&item, nil)
+		instance, err := asObject(&item, nil)
 		if err != nil {
 			return nil, err
 		}
+
 		values := map[string]any{}
 		for _, name := range properties {
-			if p, err := instance.InvokeWithOptionalArgs(name, ole.DISPATCH_METHOD|ole.DISPATCH_PROPERTYGET, nil); err == nil { // as scripts ask
-				if value := plain(p); value != nil {
+			// Read the property with the flags that a script would use.
+			if p, err := instance.InvokeWithOptionalArgs(name, ole.DISPATCH_METHOD|ole.DISPATCH_PROPERTYGET, nil); err == nil {
+				if value := goValue(p); value != nil {
 					values[name] = value
 				}
 				_ = p.Clear()
@@ -130,7 +142,9 @@ func read(set *ole.IDispatch, properties []string) (all []map[string]any, err er
 	return all, nil
 }
 
-func plain(v *ole.VARIANT) any {
+// goValue converts v to a string, a bool, an int64 or a []string. It returns nil for any other
+// type.
+func goValue(v *ole.VARIANT) any {
 	if v.VT == ole.VT_ARRAY|ole.VT_VARIANT {
 		var texts []string
 		for _, element := range v.ToArray().ToValueArray() {
@@ -140,6 +154,7 @@ func plain(v *ole.VARIANT) any {
 		}
 		return texts
 	}
+
 	switch x := v.Value().(type) {
 	case string, bool:
 		return x
