@@ -6,17 +6,21 @@ import (
 	"strings"
 )
 
-// Compare orders [EPOCH:]UPSTREAM[-REVISION]. It takes any text.
+// Compare returns -1, 0 or 1 as version a is older than, equal to or newer than b. Versions have
+// the form [EPOCH:]UPSTREAM[-REVISION], but any text is accepted.
 func Compare(a, b string) int {
-	x := split(a)
-	y := split(b)
+	x := splitVersion(a)
+	y := splitVersion(b)
 	return slices.CompareFunc(x[:], y[:], CompareText)
 }
 
-func split(v string) (parts [3]string) {
+// splitVersion returns the epoch, the upstream version and the revision of v. It drops the "v" of a
+// version such as v1.2.
+func splitVersion(v string) (parts [3]string) {
 	if len(v) > 1 && v[0] == 'v' && isDigit(v[1]) {
 		v = v[1:]
 	}
+
 	if epoch, rest := cutNumber(v); strings.HasPrefix(rest, ":") {
 		parts[0], v = epoch, rest[1:]
 	}
@@ -27,31 +31,35 @@ func split(v string) (parts [3]string) {
 	return parts
 }
 
-// CompareText compares runs of digits as numbers, and what is between them by rank.
+// CompareText compares one part of two versions. Runs of digits are compared as numbers, and the
+// other characters one by one, in the order of firstCharRank.
 func CompareText(a, b string) int {
 	for a != "" || b != "" {
-		x := rank(a)
-		y := rank(b)
-		if x != y {
-			return cmp.Compare(x, y)
+		rankA := firstCharRank(a)
+		rankB := firstCharRank(b)
+		if rankA != rankB {
+			return cmp.Compare(rankA, rankB)
 		}
-		if x != 0 {
+		if rankA != 0 {
 			a = a[1:]
 			b = b[1:]
 			continue
 		}
-		var m, n string
-		m, a = cutNumber(a)
-		n, b = cutNumber(b)
-		if order := cmp.Or(cmp.Compare(len(m), len(n)), strings.Compare(m, n)); order != 0 {
+
+		var numberA, numberB string
+		numberA, a = cutNumber(a)
+		numberB, b = cutNumber(b)
+		if order := cmp.Or(cmp.Compare(len(numberA), len(numberB)), strings.Compare(numberA, numberB)); order != 0 {
 			return order
 		}
 	}
 	return 0
 }
 
-// rank orders the start of s: a tilde, then the end or a digit, letters, all else.
-func rank(s string) int {
+// firstCharRank returns the sort position of the first character of s. A tilde sorts first. It is
+// followed by a digit or the end of the text, which both have rank 0, then by letters, and then by
+// all other characters.
+func firstCharRank(s string) int {
 	switch {
 	case s == "" || isDigit(s[0]):
 		return 0
@@ -63,7 +71,7 @@ func rank(s string) int {
 	return int(s[0]) + 256
 }
 
-// cutNumber takes the digits off the start of s, and drops their leading zeros.
+// cutNumber splits s after its leading digits, and returns those digits without leading zeros.
 func cutNumber(s string) (number, rest string) {
 	end := 0
 	for end < len(s) && isDigit(s[end]) {

@@ -1,2 +1,2 @@
-// Package debver orders versions as deb-version(7) says.
+// Package debver compares versions by the rules of Debian's deb-version(7).
 package debver
