@@ -1,3 +1,3 @@
-// Package exitcode finds a program's exit code in an error. Package managers say by it
-// what they found, so inventory and patching both read it.
+// Package exitcode finds a program's exit code in an error. Package managers report their findings
+// by exit code, so both the inventory and the patch jobs need it.
 package exitcode

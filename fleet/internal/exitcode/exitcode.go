@@ -2,15 +2,16 @@ package exitcode
 
 import "errors"
 
-// exit is an *exec.ExitError, or the like for a program that is no child of this process.
-type exit interface {
+// exitCoder is an *exec.ExitError, or a similar error from a program that is not a child of this
+// process.
+type exitCoder interface {
 	error
 	ExitCode() int
 }
 
-// Of is the exit code of the program behind err; 0 where there is none.
+// Of returns the exit code that err carries, or 0 if it carries none.
 func Of(err error) int {
-	if e, ok := errors.AsType[exit](err); ok {
+	if e, ok := errors.AsType[exitCoder](err); ok {
 		return e.ExitCode()
 	}
 	return 0
