@@ -14,9 +14,11 @@ import (
 	"warren/fleet/internal/winsys"
 )
 
-// Command passes args on as they are, since installers have their own rules for quotes.
-// The program starts in System32, where no user can have put a DLL. Chocolatey and many
-// uninstallers run files from a fixed path below TEMP, so no user can write there either.
+// Command prepares a program to run with its output going to out. It passes args on verbatim, since
+// installers have their own rules for quotes.
+//
+// The program starts in System32, where no user can have put a DLL. Its TEMP is closed to users
+// too, because Chocolatey and many uninstallers run files from a fixed path below TEMP.
 func Command(ctx context.Context, out io.Writer, path, args string, env ...string) (*exec.Cmd, error) {
 	temp, err := SystemTemp()
 	if err != nil {
@@ -33,9 +35,9 @@ func Command(ctx context.Context, out io.Writer, path, args string, env ...strin
 	return cmd, nil
 }
 
-// SystemTemp returns the temporary folder that newer versions of Windows keep for SYSTEM,
-// and makes it on older ones. Unlike Temp beside it, it is closed to users, and unlike
-// SYSTEM's profile it is outside System32, which 32-bit programs would not find.
+// SystemTemp returns the temporary folder that newer versions of Windows keep for SYSTEM, and
+// creates it on older versions. Unlike Windows\Temp, the folder is closed to users. Unlike SYSTEM's
+// profile, it is outside System32, so 32-bit programs find it too.
 func SystemTemp() (string, error) {
 	dir := winsys.SystemFile(`..\SystemTemp`)
 	access, err := winsys.Private("")

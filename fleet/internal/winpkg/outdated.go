@@ -8,7 +8,7 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// The managers, as OutdatedProgram.manager names them.
+// These are the names of the package managers, as in the field OutdatedProgram.manager.
 const (
 	Choco  = "choco"
 	Winget = "winget"
@@ -48,8 +48,8 @@ func ParseChoco(output string) (programs []*fleetv1.OutdatedProgram, err error) 
 	return programs, err
 }
 
-// visibleLines returns the lines that a terminal would show in the end, without the empty ones.
-// Spinners and progress bars return to the start of their line, and are overwritten.
+// visibleLines returns the non-empty lines that a terminal would show after all of the output. That
+// drops spinners and progress bars, which return to the start of their line and are overwritten.
 func visibleLines(output string) (lines []string) {
 	for line := range strings.Lines(strings.ToValidUTF8(output, "\uFFFD")) {
 		line = strings.TrimRight(line, "\r\n")

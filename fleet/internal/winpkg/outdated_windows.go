@@ -10,28 +10,31 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// WingetSource leaves out the Store, which needs a user's account.
+// WingetSource holds the options that restrict winget to its own source. They leave out the Store,
+// which needs a user's account.
 const WingetSource = " --source winget --accept-source-agreements --disable-interactivity"
 
-// These are the limits of one question to a manager.
+// These limit the duration and the output, in bytes, of one query to a package manager.
 const (
-	askLimit  = 4 * time.Minute
-	maxOutput = 1 << 20
+	queryTimeout = 4 * time.Minute
+	maxOutput    = 1 << 20
 )
 
 const (
-	// chocoFoundOutdated is Chocolatey's exit code where the feature useEnhancedExitCodes is on.
+	// chocoFoundOutdated is Chocolatey's exit code if it has found outdated packages and its
+	// feature useEnhancedExitCodes is on.
 	chocoFoundOutdated = 2
-	// wingetFoundNothing is winget's exit code where no installed program matches.
+	// wingetFoundNothing is winget's exit code if no installed program matches.
 	wingetFoundNothing = 0x8A150014
 )
 
-// Find returns a manager's program and the variables that it needs, or ErrNotInstalled.
-func (from Folders) Find(manager string) (path string, env []string, err error) {
+// Find returns the path of a package manager's executable and the environment variables that it
+// needs. It returns ErrNotInstalled if the machine lacks that manager.
+func (f Folders) Find(manager string) (path string, env []string, err error) {
 	if manager == Choco {
-		path, err = from.Choco()
+		path, err = f.Choco()
 	} else {
-		path, env, err = from.Winget()
+		path, env, err = f.Winget()
 	}
 
 	if path == "" && err == nil {
@@ -40,15 +43,16 @@ func (from Folders) Find(manager string) (path string, env []string, err error) 
 	return path, env, err
 }
 
-// Outdated asks a manager, at low priority, which programs its sources have newer versions of. With
-// an error it still returns those that it could read. The error may be ErrNotInstalled.
-func (from Folders) Outdated(ctx context.Context, manager string) ([]*fleetv1.OutdatedProgram, error) {
-	path, env, err := from.Find(manager)
+// Outdated asks a package manager, at low priority, which installed programs have a newer version.
+// Together with an error, it still returns the programs that it could read. The error may be
+// ErrNotInstalled.
+func (f Folders) Outdated(ctx context.Context, manager string) ([]*fleetv1.OutdatedProgram, error) {
+	path, env, err := f.Find(manager)
 	if err != nil {
 		return nil, err
 	}
 
-	args := "upgrade" + WingetSource // without a package it only lists
+	args := "upgrade" + WingetSource // without a package name, upgrade only lists
 	parse := ParseWinget
 	if manager == Choco {
 		args = "outdated --limit-output"
@@ -70,7 +74,7 @@ func (from Folders) Outdated(ctx context.Context, manager string) ([]*fleetv1.Ou
 
 // captureOutput runs a program that changes nothing, and returns what it prints and its exit code.
 func captureOutput(ctx context.Context, path, args string, env []string) (output string, code uint32, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 
 	var out boundedOutput
@@ -84,7 +88,7 @@ func captureOutput(ctx context.Context, path, args string, env []string) (output
 	err = cmd.Run()
 	switch {
 	case ctx.Err() != nil:
-		return "", 0, fmt.Errorf("it did not answer within %.0f minutes; check the machine's network and proxy", askLimit.Minutes())
+		return "", 0, fmt.Errorf("it did not answer within %.0f minutes; check the machine's network and proxy", queryTimeout.Minutes())
 	case cmd.ProcessState == nil:
 		return "", 0, err
 	case len(out) == maxOutput:

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// RestartWatcher is a writer for the output of winget's install or upgrade. Since version 1.7, winget
-// ends with 0 where an installer needs a restart, and only prints the message
-// InstallFlowReturnCodeRebootRequiredToFinish.
+// RestartWatcher is a writer that scans the output of winget's install or upgrade for a request to
+// restart. Since version 1.7, winget exits with 0 if an installer needs a restart, and only prints
+// the message InstallFlowReturnCodeRebootRequiredToFinish.
 type RestartWatcher struct {
-	// Seen tells that the message has been written.
+	// Seen is true once the message has been written.
 	Seen bool
-	// tail may have the beginning of the message.
+	// tail is the end of the output so far, since the message may be split between two writes.
 	tail string
 }
 

@@ -11,55 +11,59 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Rights on files and folders.
+// These are sets of access rights on files and folders.
 const (
-	// mayReplace lets somebody put another in its place, or in that of one inside it.
+	// mayReplace holds the rights to replace a file or folder, or an entry within a folder.
 	mayReplace = windows.DELETE | windows.WRITE_DAC | windows.WRITE_OWNER | windows.GENERIC_ALL | 0x40 // FILE_DELETE_CHILD
-	// MayWrite is to change a file, or to add to a folder.
+	// MayWrite holds the rights to change a file, or to add to a folder.
 	MayWrite = windows.FILE_WRITE_DATA | windows.FILE_APPEND_DATA | windows.GENERIC_WRITE
 
-	trustedInstaller = "S-1-5-80-956008885-3418522649-1831038044-1853292631-2271478464"
+	trustedInstallerSID = "S-1-5-80-956008885-3418522649-1831038044-1853292631-2271478464"
 )
 
-// ExposedError is about a file through which a user could make SYSTEM run their code.
+// ExposedError reports a file through which a user could make SYSTEM run their code. Who names the
+// account or other party that can change Path.
 type ExposedError struct{ Path, Who string }
 
 func (e *ExposedError) Error() string {
 	return fmt.Sprintf("%s can change %s, so SYSTEM does not run it", e.Who, e.Path)
 }
 
-// TrustedProgram is TrustedFile for a program.
+// TrustedProgram is TrustedFile for an executable. It adds advice to an ExposedError.
 func TrustedProgram(path string) (string, error) {
 	path, err := TrustedFile(path, true)
-	if _, exposed := errors.AsType[*ExposedError](err); exposed {
+	if _, isExposed := errors.AsType[*ExposedError](err); isExposed {
 		err = fmt.Errorf("%w: check the program, and close its folder to users or start it with warren run", err)
 	}
 	return path, err
 }
 
-// TrustedFile returns the path without links, if only administrators can change the file or
-// put another in its place. A program also loads what is beside it, so nobody else may
-// add to its folder.
-func TrustedFile(path string, program bool) (string, error) {
+// TrustedFile checks that only administrators can change or replace a file, and returns its path
+// with all links resolved. If isProgram is true, nobody else may add to the file's folder either,
+// since a program loads the files beside it.
+func TrustedFile(path string, isProgram bool) (string, error) {
 	if len(filepath.VolumeName(path)) != len("C:") || !filepath.IsAbs(path) {
 		return "", &ExposedError{path, "another machine or user"}
 	}
-	final, err := finalPath(path)
+	resolved, err := resolvePath(path)
 	if err != nil {
 		return "", err
 	}
-	// The way that was named counts too: whoever can bend it chooses the file.
-	for _, at := range []string{filepath.Clean(path), final} {
-		for depth := 0; ; depth, at = depth+1, filepath.Dir(at) {
+
+	// Check both paths, up to their roots. The given path counts too, since a user who can redirect
+	// it chooses the file.
+	for _, current := range []string{filepath.Clean(path), resolved} {
+		for depth := 0; ; depth, current = depth+1, filepath.Dir(current) {
 			rights := windows.ACCESS_MASK(mayReplace)
-			isRoot := at == filepath.Dir(at)
-			if depth == 0 || depth == 1 && program {
+			isRoot := current == filepath.Dir(current)
+			if depth == 0 || depth == 1 && isProgram {
 				rights |= MayWrite
 			}
 			if isRoot {
 				rights &^= windows.DELETE // a drive cannot be renamed
 			}
-			if err := OnlyAdministrators(at, rights); err != nil {
+
+			if err := OnlyAdministrators(current, rights); err != nil {
 				return "", err
 			}
 			if isRoot {
@@ -67,27 +71,31 @@ func TrustedFile(path string, program bool) (string, error) {
 			}
 		}
 	}
-	return final, nil
+	return resolved, nil
 }
 
-func finalPath(path string) (string, error) {
+// resolvePath returns path with all links resolved. It fails if the links lead to another machine.
+func resolvePath(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return "", err
 	}
 	defer f.Close()
+
 	name := make([]uint16, windows.MAX_LONG_PATH)
 	if _, err := windows.GetFinalPathNameByHandle(windows.Handle(f.Fd()), &name[0], uint32(len(name)), 0); err != nil {
 		return "", &os.PathError{Op: "resolve", Path: path, Err: err}
 	}
-	final := strings.TrimPrefix(windows.UTF16ToString(name), `\\?\`)
-	if len(filepath.VolumeName(final)) != len("C:") {
+
+	resolved := strings.TrimPrefix(windows.UTF16ToString(name), `\\?\`)
+	if len(filepath.VolumeName(resolved)) != len("C:") {
 		return "", &ExposedError{path, "another machine"}
 	}
-	return final, nil
+	return resolved, nil
 }
 
-// OnlyAdministrators fails if anybody else owns a file or has one of the rights on it.
+// CheckAdminsOnly returns an ExposedError if anybody but an administrator owns a file, or has one
+// of the given rights on it.
 func OnlyAdministrators(path string, rights windows.ACCESS_MASK) error {
 	sd, err := windows.GetNamedSecurityInfo(path, windows.SE_FILE_OBJECT, windows.OWNER_SECURITY_INFORMATION|windows.DACL_SECURITY_INFORMATION)
 	if err != nil {
@@ -98,20 +106,24 @@ func OnlyAdministrators(path string, rights windows.ACCESS_MASK) error {
 	if owner == nil || entries == nil { // as on FAT
 		return &ExposedError{path, "everybody"}
 	}
+
+	// Collect the owner and every account to which an entry grants one of the rights.
 	holders := []*windows.SID{owner}
 	for i := range uint32(entries.AceCount) {
-		const allowedIf = 9 // ACCESS_ALLOWED_CALLBACK_ACE_TYPE, which begins alike
+		// ACCESS_ALLOWED_CALLBACK_ACE_TYPE, whose entries begin with the same fields
+		const allowedCallback = 9
 		var ace *windows.ACCESS_ALLOWED_ACE
 		if err := windows.GetAce(entries, i, &ace); err != nil {
 			return &os.PathError{Op: "read the access list of", Path: path, Err: err}
 		}
-		allows := ace.Header.AceType == windows.ACCESS_ALLOWED_ACE_TYPE || ace.Header.AceType == allowedIf
+		allows := ace.Header.AceType == windows.ACCESS_ALLOWED_ACE_TYPE || ace.Header.AceType == allowedCallback
 		if allows && ace.Header.AceFlags&windows.INHERIT_ONLY_ACE == 0 && ace.Mask&rights != 0 {
 			holders = append(holders, (*windows.SID)(unsafe.Pointer(&ace.SidStart)))
 		}
 	}
+
 	for _, sid := range holders {
-		if administers(sid) {
+		if isAdministrator(sid) {
 			continue
 		}
 		who, _, _, err := sid.LookupAccount("")
@@ -123,10 +135,11 @@ func OnlyAdministrators(path string, rights windows.ACCESS_MASK) error {
 	return nil
 }
 
-// administers is true of this process's own user too, who is an administrator.
-func administers(sid *windows.SID) bool {
-	own, err := windows.GetCurrentProcessToken().GetTokenUser()
+// isAdministrator reports whether sid is trusted like an administrator. That includes this
+// process's own user, who is an administrator.
+func isAdministrator(sid *windows.SID) bool {
+	self, err := windows.GetCurrentProcessToken().GetTokenUser()
 	return sid.IsWellKnown(windows.WinLocalSystemSid) || sid.IsWellKnown(windows.WinBuiltinAdministratorsSid) ||
 		sid.IsWellKnown(windows.WinCreatorOwnerSid) || sid.IsWellKnown(windows.WinCreatorOwnerRightsSid) ||
-		sid.String() == trustedInstaller || err == nil && sid.Equals(own.User.Sid)
+		sid.String() == trustedInstallerSID || err == nil && sid.Equals(self.User.Sid)
 }

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// CompareDotted orders versions such as 1.10.2. Missing numbers count as 0.
+// CompareDotted compares versions such as 1.10.2 number by number, and returns -1, 0 or 1. Missing
+// numbers count as 0.
 func CompareDotted(a, b string) (order int) {
 	for order == 0 && a+b != "" {
 		var x, y string

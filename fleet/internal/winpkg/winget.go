@@ -13,8 +13,8 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// Ellipsis ends a cell that winget has cut. Before version 1.29 it fits its tables into 120
-// columns, also where it writes to a pipe.
+// Ellipsis ends a cell that winget has truncated. Before version 1.29, winget fits its tables into
+// 120 columns, even when it writes to a pipe.
 const Ellipsis = "…"
 
 var errNotUnderstood = errors.New("winget's list is incomplete or not understood; run winget upgrade on the machine, and update winget or warren")
@@ -29,20 +29,21 @@ var errNotUnderstood = errors.New("winget's list is incomplete or not understood
 //
 // The programs of the second table are returned as pinned.
 func ParseWinget(output string) (programs []*fleetv1.OutdatedProgram, err error) {
-	var starts []int // the columns of the current table
+	var columnStarts []int // of the current table
 	var mainTableEnded bool
-	announced := -1
+	// statedCount is the number of rows according to the sentence below the table, or -1.
+	statedCount := -1
 
 	lines := visibleLines(output)
 	for i := 0; i < len(lines); i++ {
 		line := lines[i]
 		if i+2 < len(lines) && isRule(lines[i+1]) {
-			starts = findColumns(line, lines[i+2])
+			columnStarts = findColumns(line, lines[i+2])
 			i++
 			continue
 		}
 
-		switch p := parseRow(line, starts); {
+		switch p := parseRow(line, columnStarts); {
 		case p != nil:
 			p.Pinned = mainTableEnded
 			programs = append(programs, p)
@@ -50,8 +51,8 @@ func ParseWinget(output string) (programs []*fleetv1.OutdatedProgram, err error)
 			return programs, errNotUnderstood // a table has ended before its first row
 		case mainTableEnded:
 		case len(programs) > 0:
-			announced = parseCount(line)
-			mainTableEnded = announced >= 0
+			statedCount = parseCount(line)
+			mainTableEnded = statedCount >= 0
 		case saysNoneFound(line):
 			mainTableEnded = true
 		case strings.HasSuffix(strings.TrimRight(line, "'."), Winget): // a warning ends with the source's name
@@ -59,18 +60,19 @@ func ParseWinget(output string) (programs []*fleetv1.OutdatedProgram, err error)
 		}
 	}
 
-	isComplete := mainTableEnded && (announced < 0 || announced == len(programs))
+	isComplete := mainTableEnded && (statedCount < 0 || statedCount == len(programs))
 	if err == nil && !isComplete {
 		err = errNotUnderstood
 	}
 	return programs, err
 }
 
-// isRule recognises the line below a table's heading.
+// isRule reports whether line is the row of dashes below a table's heading.
 func isRule(line string) bool { return len(line) > 10 && strings.Trim(line, "-") == "" }
 
-// findColumns returns the positions at which the columns of a table start. Korean headings have
-// spaces in them, so a word of the heading counts only if one starts below it too.
+// findColumns returns the positions at which the columns of a table start. Korean headings contain
+// spaces, so a word of the heading counts only if a word of the first row starts at the same
+// position.
 func findColumns(heading, firstRow string) (starts []int) {
 	below := findWords(firstRow)
 	for position := range findWords(heading) {
@@ -82,8 +84,9 @@ func findColumns(heading, firstRow string) (starts []int) {
 	return starts
 }
 
-// findWords maps the position at which each word of a line starts on a terminal to its offset in
-// bytes. As in winget, East Asian characters take two positions, and ambiguous ones take one.
+// findWords returns a map from each word's starting position on a terminal to the word's byte
+// offset in line. As in winget, East Asian characters take two positions, and characters of
+// ambiguous width take one.
 func findWords(line string) map[int]int {
 	ruler := runewidth.Condition{StrictEmojiNeutral: true}
 	offsets := map[int]int{}
@@ -99,8 +102,9 @@ func findWords(line string) map[int]int {
 	return offsets
 }
 
-// parseRow returns nil for a line that is no row of the table. Names and versions can have spaces,
-// so the cells are found by their positions. A fifth column would name the source.
+// parseRow returns the program in a row of the table, or nil if line is not a row. Names and
+// versions can contain spaces, so the cells are found by the positions in starts. A fifth column,
+// if there is one, names the source.
 func parseRow(line string, starts []int) *fleetv1.OutdatedProgram {
 	if len(starts) != 4 && len(starts) != 5 {
 		return nil
@@ -124,7 +128,8 @@ func parseRow(line string, starts []int) *fleetv1.OutdatedProgram {
 	return &fleetv1.OutdatedProgram{Manager: Winget, Name: cells[0], Id: cells[1], Installed: cells[2], Available: cells[3]}
 }
 
-// parseCount returns the number of the sentence below the table, or -1. It comes first, but last in Russian.
+// parseCount returns the number in the sentence below the table, or -1 if line is not that
+// sentence. The number begins the sentence, except in Russian, where it ends it.
 func parseCount(line string) int {
 	match := regexp.MustCompile(`^(\d{1,6}) \D+$|^\D+: (\d{1,6})\.$`).FindStringSubmatch(line)
 	if match == nil {
@@ -134,8 +139,9 @@ func parseCount(line string) int {
 	return count
 }
 
-// saysNoneFound recognises the message NoInstalledPackageFound, by a few words of it in each of
-// winget's eleven languages. Nothing else tells an empty list from an output of another kind.
+// saysNoneFound reports whether line is the message NoInstalledPackageFound, by a few words of it
+// in each of winget's eleven languages. Only that message distinguishes an empty list from output
+// of another kind.
 func saysNoneFound(line string) bool {
 	phrases := []string{
 		"No installed package", "kein installiertes Paket", "Aucun package installé", "encontró ningún paquete", "alcun pacchetto installato",
