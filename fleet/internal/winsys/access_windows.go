@@ -7,25 +7,26 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Private admits SYSTEM, administrators and this process's user, and those of more, which
-// is in SDDL.
-func Private(more string) (*windows.SecurityAttributes, error) {
-	own, err := windows.GetCurrentProcessToken().GetTokenUser()
+// PrivateAccess returns security attributes that admit SYSTEM, administrators and this process's
+// user. extraEntries holds further access control entries, in SDDL.
+func Private(extraEntries string) (*windows.SecurityAttributes, error) {
+	self, err := windows.GetCurrentProcessToken().GetTokenUser()
 	if err != nil {
 		return nil, err
 	}
-	return AdminsAnd("(A;OICI;GA;;;" + own.User.Sid.String() + ")" + more)
+	return AdminsAnd("(A;OICI;GA;;;" + self.User.Sid.String() + ")" + extraEntries)
 }
 
-// AdminsAnd is Private without this process's user, who may also work without elevation.
-func AdminsAnd(more string) (*windows.SecurityAttributes, error) {
-	d, err := windows.SecurityDescriptorFromString("D:P(A;OICI;GA;;;SY)(A;OICI;GA;;;BA)" + more)
-	return &windows.SecurityAttributes{Length: uint32(unsafe.Sizeof(windows.SecurityAttributes{})), SecurityDescriptor: d}, err
+// AdminAccess is like PrivateAccess, but does not admit this process's user, since that user may
+// also run programs without elevation.
+func AdminsAnd(extraEntries string) (*windows.SecurityAttributes, error) {
+	descriptor, err := windows.SecurityDescriptorFromString("D:P(A;OICI;GA;;;SY)(A;OICI;GA;;;BA)" + extraEntries)
+	return &windows.SecurityAttributes{Length: uint32(unsafe.Sizeof(windows.SecurityAttributes{})), SecurityDescriptor: descriptor}, err
 }
 
-// Temporary is a path that every user can reach, and at which none can rename or
-// remove what another has made.
+// TempPath returns a path in the Temp folder of Windows. Every user can reach that folder, but no
+// user can rename or remove another user's files in it.
 func Temporary(name string) string {
-	dir, _ := windows.GetSystemWindowsDirectory() // without it, making the file fails
+	dir, _ := windows.GetSystemWindowsDirectory() // if this fails, so does creating the file
 	return filepath.Join(dir+`\`, "Temp", "warren-"+name)
 }

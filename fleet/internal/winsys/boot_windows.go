@@ -8,14 +8,15 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Boot is the kernel's last start. Sleep, hibernation and Fast Startup are none.
+// Boot describes the kernel's last start. Resuming from sleep, hibernation or Fast Startup does not
+// count as a start.
 type Boot struct {
-	// ID stays the same when the clock is set.
+	// ID identifies the boot. Unlike Time, it stays the same when the clock is set.
 	ID   uint64
 	Time time.Time
 }
 
-// LastBoot reads SYSTEM_TIMEOFDAY_INFORMATION.
+// LastBoot returns the last boot, which it reads from SYSTEM_TIMEOFDAY_INFORMATION.
 func LastBoot() (Boot, error) {
 	var info struct {
 		bootTime windows.Filetime
@@ -27,6 +28,7 @@ func LastBoot() (Boot, error) {
 	if err := windows.NtQuerySystemInformation(windows.SystemTimeOfDayInformation, unsafe.Pointer(&info), uint32(unsafe.Sizeof(info)), nil); err != nil {
 		return Boot{}, fmt.Errorf("read the time of the boot: %w", err)
 	}
+
 	ticks := uint64(info.bootTime.HighDateTime)<<32 | uint64(info.bootTime.LowDateTime)
 	return Boot{ID: ticks - info.bootTimeBias, Time: time.Unix(0, info.bootTime.Nanoseconds())}, nil
 }

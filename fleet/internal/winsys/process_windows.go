@@ -9,17 +9,19 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Process is what the kernel tells of one without its being opened.
+// Process holds the facts about a process that the kernel reports without the process being opened.
 type Process struct {
 	PID uint32
 	// Name is the file name of the process's program, such as "svchost.exe".
 	Name string
-	// Started tells it from a later one with the same PID.
+	// Started is the creation time, as a FILETIME. It distinguishes the process from a later one
+	// with the same PID.
 	Started uint64
 	CPU     time.Duration
 	// WorkingSet is in bytes.
 	WorkingSet uint64
-	// Threads are all of them; Runnable run or wait for a processor.
+	// Threads counts all threads. Runnable counts those that run or wait for a processor, and
+	// Suspended those that are suspended.
 	Threads, Runnable, Suspended uint32
 }
 
@@ -32,14 +34,14 @@ type thread struct {
 	state, waitReason uint32
 }
 
-// Processes lists all but the idle process.
+// Processes lists all processes except the idle process.
 func Processes() ([]Process, error) {
 	buffer := make([]uint64, 32<<10)
 	for range 5 { // processes may start between two calls
 		var needed uint32
 		err := windows.NtQuerySystemInformation(windows.SystemProcessInformation, unsafe.Pointer(&buffer[0]), uint32(8*len(buffer)), &needed)
 		if err == nil {
-			return processesIn(unsafe.Pointer(&buffer[0])), nil
+			return parseProcesses(unsafe.Pointer(&buffer[0])), nil
 		}
 		if !errors.Is(err, windows.STATUS_INFO_LENGTH_MISMATCH) {
 			return nil, fmt.Errorf("list processes: %w", err)
@@ -49,7 +51,10 @@ func Processes() ([]Process, error) {
 	return nil, errors.New("list processes: their number keeps growing")
 }
 
-func processesIn(entry unsafe.Pointer) (all []Process) {
+// parseProcesses reads a chain of SYSTEM_PROCESS_INFORMATION entries, each of which is followed by
+// the entries of its threads.
+func parseProcesses(entry unsafe.Pointer) (all []Process) {
+	// These are thread states, except for suspended, which is a reason for waiting.
 	const (
 		ready     = 1
 		running   = 2
@@ -57,6 +62,7 @@ func processesIn(entry unsafe.Pointer) (all []Process) {
 		waiting   = 5
 		suspended = 5
 	)
+
 	for {
 		info := (*windows.SYSTEM_PROCESS_INFORMATION)(entry)
 		p := Process{
@@ -66,6 +72,7 @@ func processesIn(entry unsafe.Pointer) (all []Process) {
 		if name := info.ImageName; name.Buffer != nil {
 			p.Name = windows.UTF16ToString(unsafe.Slice(name.Buffer, name.Length/2))
 		}
+
 		for i := range uintptr(p.Threads) {
 			switch t := (*thread)(unsafe.Add(entry, unsafe.Sizeof(*info)+i*unsafe.Sizeof(thread{}))); {
 			case t.state == ready || t.state == running || t.state == standby:
@@ -74,6 +81,7 @@ func processesIn(entry unsafe.Pointer) (all []Process) {
 				p.Suspended++
 			}
 		}
+
 		if p.PID != 0 {
 			all = append(all, p)
 		}

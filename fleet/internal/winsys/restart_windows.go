@@ -6,10 +6,11 @@ import (
 	"strconv"
 )
 
-// restartFile has the ID of the boot during which an installer has asked for a restart.
+// restartFile holds the ID of the boot during which an installer asked for a restart.
 const restartFile = "restart"
 
-// MarkRestart notes in a folder that an installer needs a restart, of which Windows keeps no sure sign.
+// MarkRestart records in a folder that an installer needs a restart. Windows itself keeps no
+// reliable record of that.
 func MarkRestart(folder string) error {
 	boot, err := LastBoot()
 	if err != nil {
@@ -20,7 +21,7 @@ func MarkRestart(folder string) error {
 
 // AwaitsRestart reports whether MarkRestart has been called since the last boot.
 func AwaitsRestart(folder string) bool {
-	marked, _ := os.ReadFile(filepath.Join(folder, restartFile)) // most machines have none
+	marked, _ := os.ReadFile(filepath.Join(folder, restartFile)) // most machines have no such file
 	boot, err := LastBoot()
 	return err == nil && string(marked) == strconv.FormatUint(boot.ID, 16)
 }

@@ -10,13 +10,14 @@ import (
 // Session is a session of Windows, with or without a user.
 type Session struct {
 	ID uint32
-	// Station is "Console" or "RDP-Tcp#1"; empty while it is disconnected.
+	// Station is a name such as "Console" or "RDP-Tcp#1". It is empty while the session is
+	// disconnected.
 	Station string
-	// Active tells that somebody is logged in and connected.
+	// Active is true if somebody is logged in and connected.
 	Active bool
 }
 
-// Sessions lists all, also that of the services.
+// Sessions lists all sessions, including the one in which services run.
 func Sessions() (all []Session, _ error) {
 	var first *windows.WTS_SESSION_INFO
 	var n uint32
@@ -24,6 +25,7 @@ func Sessions() (all []Session, _ error) {
 		return nil, fmt.Errorf("list sessions: %w", err)
 	}
 	defer windows.WTSFreeMemory(uintptr(unsafe.Pointer(first)))
+
 	for _, s := range unsafe.Slice(first, n) {
 		all = append(all, Session{s.SessionID, windows.UTF16PtrToString(s.WindowStationName), s.State == windows.WTSActive})
 	}

@@ -14,23 +14,23 @@ import (
 
 // Volume is a file system on a fixed disk.
 type Volume struct {
-	// Mount is "C:", or a folder for a volume that has no letter.
+	// Mount is a drive such as "C:", or a folder for a volume that has no letter.
 	Mount string
-	// Device is `\\?\Volume{GUID}\`.
+	// Device has the form `\\?\Volume{GUID}\`.
 	Device string
 }
 
-// SystemFile is the path of a file in System32, whatever the environment says.
+// SystemFile returns the path of a file in System32. It does not depend on environment variables.
 func SystemFile(name string) string {
 	dir, _ := windows.GetSystemDirectory() // fails only for lack of memory
 	return filepath.Join(dir+`\`, name)
 }
 
-// SystemDrive is the letter of the volume that Windows is on: "C:".
+// SystemDrive returns the drive that Windows is installed on, such as "C:".
 func SystemDrive() string { return strings.ToUpper(filepath.VolumeName(SystemFile(""))) }
 
-// Volumes lists each once, the system's first. Those that are mounted nowhere, such as
-// the recovery partition, are left out. It reads no disk.
+// Volumes lists each volume once, with the system drive first. It leaves out volumes that are not
+// mounted, such as the recovery partition. It does not read from any disk.
 func Volumes() (all []Volume, err error) {
 	var name [windows.MAX_PATH]uint16
 	search, err := windows.FindFirstVolume(&name[0], uint32(len(name)))
@@ -38,6 +38,7 @@ func Volumes() (all []Volume, err error) {
 		return nil, fmt.Errorf("list volumes: %w", err)
 	}
 	defer func() { _ = windows.FindVolumeClose(search) }()
+
 	for ; err == nil; err = windows.FindNextVolume(search, &name[0], uint32(len(name))) {
 		if mount := shortestMount(&name[0]); mount != "" && windows.GetDriveType(windows.StringToUTF16Ptr(mount)) == windows.DRIVE_FIXED {
 			all = append(all, Volume{strings.TrimSuffix(mount, `\`), windows.UTF16ToString(name[:])})
@@ -46,17 +47,20 @@ func Volumes() (all []Volume, err error) {
 	if !errors.Is(err, windows.ERROR_NO_MORE_FILES) {
 		return nil, fmt.Errorf("list volumes: %w", err)
 	}
+
 	system := SystemDrive()
-	key := func(v Volume) string {
+	sortKey := func(v Volume) string {
 		if v.Mount == system {
 			return ""
 		}
 		return v.Mount
 	}
-	slices.SortFunc(all, func(a, b Volume) int { return cmp.Compare(key(a), key(b)) })
+	slices.SortFunc(all, func(a, b Volume) int { return cmp.Compare(sortKey(a), sortKey(b)) })
 	return all, nil
 }
 
+// shortestMount returns the shortest of the paths at which a volume is mounted, or "" if there is
+// none.
 func shortestMount(volume *uint16) (mount string) {
 	paths := make([]uint16, windows.MAX_PATH)
 	needed := uint32(0)
@@ -65,6 +69,8 @@ func shortestMount(volume *uint16) (mount string) {
 		paths = make([]uint16, needed+1)
 		err = windows.GetVolumePathNamesForVolumeName(volume, &paths[0], uint32(len(paths)), &needed)
 	}
+
+	// Each of the paths ends with a NUL, and an empty path ends the list.
 	for end := slices.Index(paths, 0); err == nil && end > 0; end = slices.Index(paths, 0) {
 		if path := windows.UTF16ToString(paths); mount == "" || len(path) < len(mount) {
 			mount = path
@@ -76,15 +82,15 @@ func shortestMount(volume *uint16) (mount string) {
 
 // Disk is a physical disk, opened with no right to read or write it.
 type Disk struct {
-	// Name is "PhysicalDrive0".
+	// Name has the form "PhysicalDrive0".
 	Name   string
 	Handle windows.Handle
 }
 
-// maxDisks bounds the numbers that are tried. They have gaps where disks were removed.
+// maxDisks is how many disk numbers Disks tries. The numbers have gaps where disks were removed.
 const maxDisks = 64
 
-// Disks opens each for one turn of the loop.
+// Disks iterates over the physical disks. Each disk is open only during its own iteration.
 func Disks() iter.Seq[Disk] {
 	return func(yield func(Disk) bool) {
 		for n, more := 0, true; n < maxDisks && more; n++ {
@@ -98,19 +104,20 @@ func Disks() iter.Seq[Disk] {
 	}
 }
 
-// Ask sends a control code, and gives an answer of at most size bytes. An answer of
-// less than least bytes is an error.
-func (d Disk) Ask(code uint32, question []byte, least, size int) ([]byte, error) {
-	buffer := make([]byte, max(size, len(question)))
+// Query sends a control code and its input to the disk, and returns an answer of at most maxSize
+// bytes. An answer of less than minSize bytes is an error.
+func (d Disk) Ask(code uint32, input []byte, minSize, maxSize int) ([]byte, error) {
+	buffer := make([]byte, max(maxSize, len(input)))
 	n := uint32(0)
 	var in *byte
-	if copy(buffer, question) > 0 {
+	if copy(buffer, input) > 0 {
 		in = &buffer[0]
 	}
-	if err := windows.DeviceIoControl(d.Handle, code, in, uint32(len(question)), &buffer[0], uint32(len(buffer)), &n, nil); err != nil {
+
+	if err := windows.DeviceIoControl(d.Handle, code, in, uint32(len(input)), &buffer[0], uint32(len(buffer)), &n, nil); err != nil {
 		return nil, err
 	}
-	if int(n) < least {
+	if int(n) < minSize {
 		return nil, windows.ERROR_NOT_SUPPORTED
 	}
 	return buffer[:n], nil
