@@ -1,3 +1,3 @@
-// Package wire weighs an encoded message before it is decoded, since two bytes on the wire
-// can be a hundred in memory.
+// Package wire counts the values in an encoded protobuf message, so that an oversized message can
+// be refused before it is decoded. Two bytes on the wire can take a hundred in memory.
 package wire
