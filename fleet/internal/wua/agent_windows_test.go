@@ -8,15 +8,15 @@ import (
 
 // Wine's agent finds no updates, so a dictionary stands for its collections.
 func TestCallsPassValuesAndStopAtTheFirstError(t *testing.T) {
-	_, err := within(t.Context(), func(c *calls) any {
-		outer, inner := c.hold(com.Create("Scripting.Dictionary")), c.hold(com.Create("Scripting.Dictionary"))
-		c.put(inner, "CompareMode", int32(1))
+	_, err := runBatch(t.Context(), func(c *batch) any {
+		outer, inner := c.releaseLater(com.Create("Scripting.Dictionary")), c.releaseLater(com.Create("Scripting.Dictionary"))
+		c.setProperty(inner, "CompareMode", int32(1))
 		c.call(inner, "Add", int32(0), "grün")
 		c.call(outer, "Add", int32(0), inner)
-		if got := c.text(c.object(outer, "Item", int32(0)), "Item", int32(0)); got != "grün" || c.number(inner, "Count") != 1 || c.err != nil {
+		if got := c.getString(c.getObject(outer, "Item", int32(0)), "Item", int32(0)); got != "grün" || c.getInt(inner, "Count") != 1 || c.err != nil {
 			t.Errorf("got %q, %v", got, c.err)
 		}
-		return c.number(c.object(outer, "Nothing"), "Count")
+		return c.getInt(c.getObject(outer, "Nothing"), "Count")
 	})
 	if err == nil {
 		t.Error("an unknown member is no error")

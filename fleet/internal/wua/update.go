@@ -9,39 +9,42 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// Update is what IUpdate2 tells of one.
+// Update describes an update, from the properties of its IUpdate2 object.
 type Update struct {
 	// ID is a GUID.
 	ID, Title string
-	// Articles are numbers in Microsoft's knowledge base, Categories are GUIDs.
+	// Articles are the numbers of articles in Microsoft's knowledge base. Categories are GUIDs.
 	Articles, Categories []string
-	// Severity is the MSRC's rating, and empty for most that are not for security.
+	// Severity is the rating by Microsoft's Security Response Center. It is empty for most updates
+	// that are not for security.
 	Severity string
-	// Optional updates are previews and the like, which people have to ask for.
+	// Optional is true for previews and similar updates, which people have to ask for.
 	Optional bool
-	// Staged ones are installed, but for a reboot.
+	// Staged is true if the update is installed, but needs a reboot to finish.
 	Staged bool
-	// Licensed ones have terms that nobody has accepted yet.
+	// NeedsLicence is true if the update has licence terms that nobody has accepted yet.
 	Licensed  bool
 	Removable bool
 }
 
-// The classifications of WSUS.
+// These are the GUIDs of two WSUS classifications, which appear in Update.Categories.
 const (
 	SecurityUpdates = "0fa1201d-4330-4fa8-8ae9-b877473b6441"
 	Upgrades        = "3689bdc8-b205-4af4-8d4a-a63924c5e9d5"
 )
 
-func (u Update) in(category string) bool {
+func (u Update) hasCategory(category string) bool {
 	return slices.ContainsFunc(u.Categories, func(id string) bool { return strings.EqualFold(id, category) })
 }
 
-// Feature tells that it is a feature update: another release of Windows.
-func (u Update) Feature() bool { return u.in(Upgrades) }
+// IsFeature reports whether u is a feature update, which installs another release of Windows.
+func (u Update) Feature() bool { return u.hasCategory(Upgrades) }
 
-// Name returns the article, such as "KB5034441", or the ID if there is none. An optional feature
-// update goes by its ID too. It shares its article with the new release's monthly update, and an
-// admin who names that article for a fleet does not mean to upgrade the older machines.
+// Name returns the update's article, such as "KB5034441", or its ID if it has no article.
+//
+// An optional feature update is named by its ID too, because it shares its article with the new
+// release's monthly update. An admin who names that article for a fleet does not mean to upgrade
+// the older machines.
 func (u Update) Name() string {
 	if len(u.Articles) == 0 || u.Optional && u.Feature() {
 		return strings.ToLower(u.ID)
@@ -49,17 +52,20 @@ func (u Update) Name() string {
 	return "KB" + u.Articles[0]
 }
 
-// Security is false for Defender's signatures, which are new several times a day.
-func (u Update) Security() bool { return u.in(SecurityUpdates) || u.urgency() != "" }
+// IsSecurity reports whether u is a security update. Defender's signatures, which change several
+// times a day, do not count.
+func (u Update) Security() bool { return u.hasCategory(SecurityUpdates) || u.urgency() != "" }
 
+// urgency returns the severity in the inventory's terms, or "" if the update has none.
 func (u Update) urgency() string {
 	return map[string]string{"low": "low", "moderate": "medium", "important": "high", "critical": "critical"}[strings.ToLower(u.Severity)]
 }
 
-// Waits is false for what is not installed unasked, such as another release of Windows.
+// IsPending reports whether u is yet to be installed, and would be installed without being asked
+// for by name. That excludes optional updates and other releases of Windows.
 func (u Update) Waits() bool { return !u.Optional && !u.Staged && !u.Feature() }
 
-// Pending returns the waiting updates in the inventory's form, with the title as the version.
+// Pending returns the pending updates in the inventory's form, with the title as the version.
 func Pending(all []Update) (out []*fleetv1.PendingUpdate) {
 	for _, u := range all {
 		if u.Waits() {
@@ -69,11 +75,12 @@ func Pending(all []Update) (out []*fleetv1.PendingUpdate) {
 	return out
 }
 
-// SearchAll searches for optional updates too, which criteria leave out unless they name
-// that deployment action. An older agent refuses it, and is asked for the others alone.
+// SearchAll calls search with criteria that are extended to include optional updates. The agent
+// leaves those out unless the criteria name their deployment action. An older agent refuses the
+// extended criteria, and is then asked with the original ones.
 func SearchAll(criteria string, search func(criteria string) ([]Update, error)) ([]Update, error) {
 	all, err := search(fmt.Sprintf("(%s and DeploymentAction='Installation') or (%[1]s and DeploymentAction='OptionalInstallation')", criteria))
-	if errors.Is(err, errCriteria) {
+	if errors.Is(err, errInvalidCriteria) {
 		return search(criteria)
 	}
 	return all, err
@@ -83,13 +90,14 @@ func SearchAll(criteria string, search func(criteria string) ([]Update, error)) 
 type Error uint32
 
 const (
-	// ErrBusy is WU_E_INSTALL_NOT_ALLOWED.
+	// ErrBusy is WU_E_INSTALL_NOT_ALLOWED: another installation is under way, or needs a reboot
+	// first.
 	ErrBusy Error = 0x80240016
-	// ErrDownloadAgain is WU_E_UH_NEEDANOTHERDOWNLOAD: the installation has found out
-	// what else it needs, and goes on once that is downloaded.
+	// ErrDownloadAgain is WU_E_UH_NEEDANOTHERDOWNLOAD: the installation needs further files, and
+	// can go on once they are downloaded.
 	ErrDownloadAgain Error = 0x8024200D
-	// errCriteria is WU_E_INVALID_CRITERIA.
-	errCriteria Error = 0x80240032
+	// errInvalidCriteria is WU_E_INVALID_CRITERIA.
+	errInvalidCriteria Error = 0x80240032
 )
 
 func (e Error) Error() string {

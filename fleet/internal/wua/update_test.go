@@ -31,7 +31,7 @@ func TestASearchAsksForOptionalUpdatesWhereTheAgentKnowsThem(t *testing.T) {
 		fails bool
 	}{
 		{nil, both, false},
-		{fmt.Errorf("call Search: %w", errCriteria), both + "|A=1", false},
+		{fmt.Errorf("call Search: %w", errInvalidCriteria), both + "|A=1", false},
 		{ErrBusy, both, true},
 	} {
 		var asked []string
