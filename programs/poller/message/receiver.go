@@ -15,14 +15,16 @@ import (
 	"warren/programs/poller/kind"
 )
 
-// reportPause is the least time between two reports of a device.
-const reportPause = time.Second
+// minReportInterval is the shortest time between two reports for the same device.
+const minReportInterval = time.Second
 
 // Config configures a Receiver.
 type Config struct {
-	// Report takes what a device has sent. One goroutine calls it, and it may block.
+	// Report receives a device's message counts and events. Only one goroutine calls Report, which
+	// may block.
 	Report func(*agentlessv1.Poll)
-	// Client returns the version and the credentials of a source that takes traps. It does no I/O.
+	// Client returns an SNMP client with the version and the credentials that a source's traps must
+	// have. It does no I/O.
 	Client func(kind.Source) (*gosnmp.GoSNMP, error)
 	Log    *slog.Logger
 }
@@ -30,21 +32,21 @@ type Config struct {
 // Receiver listens for the messages of a poller's sources.
 type Receiver struct {
 	cfg Config
-	// applied is signalled by Apply, and heard by each message.
-	applied, heard chan struct{}
+	// Apply signals sourcesChanged, and updateTally signals messageArrived.
+	sourcesChanged, messageArrived chan struct{}
 
 	// socketsMu guards sockets, and is held while ports are opened.
 	socketsMu sync.Mutex
 	sockets   map[endpoint]*socket
 
-	mu      sync.Mutex
-	sources []kind.Source
-	routes  map[route][]*device
-	// active holds the tallies that have something to report, now or later.
-	active map[*tally]bool
+	mu             sync.Mutex
+	sources        []kind.Source
+	devicesByRoute map[route][]*device
+	// activeTallies holds the tallies that have something to report, now or later.
+	activeTallies map[*tally]bool
 }
 
-// route is the way by which a message comes: a local port and a sender.
+// route is the path by which a message arrives: a local endpoint and the sender's address.
 type route struct {
 	endpoint
 	sender netip.Addr
@@ -52,10 +54,11 @@ type route struct {
 
 // New returns a Receiver. It opens no port before Run.
 func New(cfg Config) *Receiver {
-	return &Receiver{cfg: cfg, applied: make(chan struct{}, 1), heard: make(chan struct{}, 1), sockets: map[endpoint]*socket{}, active: map[*tally]bool{}}
+	return &Receiver{cfg: cfg, sourcesChanged: make(chan struct{}, 1), messageArrived: make(chan struct{}, 1), sockets: map[endpoint]*socket{}, activeTallies: map[*tally]bool{}}
 }
 
-// Apply replaces the sources, whether they are held or not. It does not block.
+// Apply replaces the sources that the Receiver listens for with those in tasks, whether or not this
+// poller holds their leases. It does not block.
 func (r *Receiver) Apply(kinds []kind.Kind, tasks []*agentlessv1.Task) {
 	var listening []kind.Source
 	for _, task := range tasks {
@@ -63,14 +66,15 @@ func (r *Receiver) Apply(kinds []kind.Kind, tasks []*agentlessv1.Task) {
 			listening = append(listening, s)
 		}
 	}
+
 	r.mu.Lock()
 	r.sources = listening
 	r.mu.Unlock()
-	wake(r.applied)
+	signal(r.sourcesChanged)
 }
 
-// listeningSource returns the source of a task, and whether it is valid and has a port for
-// messages.
+// listeningSource returns the source of a task, and reports whether that source is valid and has a
+// port for messages.
 func listeningSource(kinds []kind.Kind, task *agentlessv1.Task) (kind.Source, bool) {
 	for _, k := range kinds {
 		if s := task.GetSource(); k.GetName() == s.GetKind() && source.Value(k.Kind, s, syslogOption) != "" {
@@ -81,7 +85,7 @@ func listeningSource(kinds []kind.Kind, task *agentlessv1.Task) (kind.Source, bo
 	return kind.Source{}, false
 }
 
-func wake(c chan struct{}) {
+func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
@@ -90,61 +94,67 @@ func wake(c chan struct{}) {
 
 // Run listens and reports until ctx ends.
 func (r *Receiver) Run(ctx context.Context) error {
-	var ports sync.WaitGroup
-	defer ports.Wait()
-	ports.Go(func() { r.listen(ctx) })
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { r.maintainSockets(ctx) })
+
 	for {
-		polls, active := r.takeDue(time.Now())
+		polls, hasMore := r.takeDueReports(time.Now())
 		for _, p := range polls {
 			r.cfg.Report(p)
 		}
-		var goOn bool
-		if active {
-			goOn = retry.Pause(ctx, reportPause)
+
+		var keepRunning bool
+		if hasMore {
+			keepRunning = retry.Pause(ctx, minReportInterval)
 		} else {
-			goOn = retry.PauseOrWake(ctx, time.Hour, r.heard)
+			keepRunning = retry.PauseOrWake(ctx, time.Hour, r.messageArrived)
 		}
-		if !goOn {
+		if !keepRunning {
 			return nil
 		}
 	}
 }
 
-// takeDue returns the polls that are to be reported now, and whether there will be more.
-func (r *Receiver) takeDue(now time.Time) (polls []*agentlessv1.Poll, active bool) {
+// takeDueReports returns the reports that are due, and whether any tally has more to report later.
+func (r *Receiver) takeDueReports(now time.Time) (polls []*agentlessv1.Poll, hasMore bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for t := range r.active {
+
+	for t := range r.activeTallies {
 		if p := t.takeReport(now); p != nil {
 			polls = append(polls, p)
 		}
-		if t.idle() {
-			delete(r.active, t)
+		if t.isIdle() {
+			delete(r.activeTallies, t)
 		}
 	}
-	return polls, len(r.active) > 0
+
+	return polls, len(r.activeTallies) > 0
 }
 
-func (r *Receiver) devicesOn(way route) []*device {
+func (r *Receiver) devicesOnRoute(rt route) []*device {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.routes[way]
+	return r.devicesByRoute[rt]
 }
 
-// record counts a message for a device, and returns whether it has become an event.
-func (r *Receiver) record(d *device, m message) (kept bool) {
-	matches := d.matches(m)
+// recordMessage adds a message to a device's tally, without the source's secret. It reports whether
+// the message became an event.
+func (r *Receiver) recordMessage(d *device, m message) (becameEvent bool) {
+	matches := d.matchesPattern(m)
 	m.subject = kind.Redact(m.subject, d.source.Secret)
 	m.text = kind.Redact(m.text, d.source.Secret)
-	r.updateTally(d, func(t *tally) { kept = t.add(m, matches, time.Now()) })
-	return kept
+	r.updateTally(d, func(t *tally) { becameEvent = t.addMessage(m, matches, time.Now()) })
+	return becameEvent
 }
 
-// updateTally calls update with a device's tally under the lock, and has the tally reported.
+// updateTally calls update with a device's tally while it holds r.mu. It then wakes Run to report
+// the tally.
 func (r *Receiver) updateTally(d *device, update func(*tally)) {
 	r.mu.Lock()
 	update(d.tally)
-	r.active[d.tally] = true
+	r.activeTallies[d.tally] = true
 	r.mu.Unlock()
-	wake(r.heard)
+	signal(r.messageArrived)
 }

@@ -244,7 +244,7 @@ func TestASendersConnectionsAreBounded(t *testing.T) {
 	r := newRig(t)
 	r.apply(2, r.source(1, "127.0.0.1", "", syslogOption))
 	var streams []net.Conn
-	for range maxStreams + 1 {
+	for range maxConnsPerSender + 1 {
 		conn, err := net.Dial("tcp", "127.0.0.1:"+r.port)
 		if err != nil {
 			t.Fatal(err)
@@ -276,7 +276,7 @@ func FuzzTrap(f *testing.F) {
 		var devices []*device
 		for _, secret := range []string{"lab", "v3"} {
 			client, _ := clientOf(kind.Source{Secret: []byte(secret)})
-			devices = append(devices, &device{client: client, tally: &tally{}})
+			devices = append(devices, &device{trapClient: client, tally: &tally{}})
 		}
 		r.receiveTrap(devices, packet, kind.AddressOf(&net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)}))
 		if len(devices[0].tally.events) > 0 && !strings.Contains(string(packet), "lab") {

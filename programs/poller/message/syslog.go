@@ -11,39 +11,50 @@ import (
 	"strings"
 )
 
-// maxLine is how much of a syslog message is read, in bytes.
-const maxLine = 8 << 10
+// maxLineBytes is how much of a syslog message is kept.
+const maxLineBytes = 8 << 10
 
+// The patterns for the two forms of timestamp in a header.
 const (
 	isoTime = `\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:?\d\d)?`
 	bsdTime = `[A-Z][a-z]{2} +\d\d? (?:\d{4} )?\d\d:\d\d:\d\d(?:\.\d+)?`
 )
 
 var (
-	priority = regexp.MustCompile(`^<(\d{1,3})> ?`)
-	// rfc5424 matches the header of RFC 5424, and captures the application and the structured data.
-	rfc5424 = regexp.MustCompile(`^1 (?:-|` + isoTime + `) \S+ (\S+) \S+ \S+ (-|(?:\[(?:[^\]\\]|\\.)*\])+)(?: |$)`)
-	// ciscoHeader matches counters, a name and a time in any mix, before "%FACILITY-5-MNEMONIC:".
+	// priorityPrefix matches the "<13>" at the start of a message, and captures the number.
+	priorityPrefix = regexp.MustCompile(`^<(\d{1,3})> ?`)
+	// rfc5424Header matches the header of RFC 5424, and captures the application and the structured
+	// data.
+	rfc5424Header = regexp.MustCompile(`^1 (?:-|` + isoTime + `) \S+ (\S+) \S+ \S+ (-|(?:\[(?:[^\]\\]|\\.)*\])+)(?: |$)`)
+	// ciscoHeader matches any mix of counters, a host name and a time, up to and including the % of
+	// "%FACILITY-5-MNEMONIC:".
 	ciscoHeader = regexp.MustCompile(`^(?:(?:\d+|[\w.-]+|[*.]?(?:\d{4} )?` + bsdTime + `(?: [\w.-]+)? ?|\d\d:\d\d:\d\d)?: )+%`)
-	// bsdHeader matches the header of RFC 3164, also with ESXi's form of time. OpenWrt may leave
-	// the host's name out, so a word counts as the name only before a tag.
-	bsdHeader   = regexp.MustCompile(`^(?:` + bsdTime + `|` + isoTime + `) +(?:[\w.-]+ ([^\s:]*: ))?`)
-	tag         = regexp.MustCompile(`^%?([\w./-]{1,48})(?:\[\d*\])?: `)
-	timeQuality = regexp.MustCompile(`^-$|\[timeQuality [^\]]*\]`)
+	// bsdHeader matches the header of RFC 3164, also with ESXi's form of timestamp. OpenWrt may
+	// leave the host name out, so a word counts as the host name only if a tag follows it. That tag
+	// is captured.
+	bsdHeader = regexp.MustCompile(`^(?:` + bsdTime + `|` + isoTime + `) +(?:[\w.-]+ ([^\s:]*: ))?`)
+	// tagPrefix matches a tag such as "sshd[42]: ", and captures the program's name.
+	tagPrefix = regexp.MustCompile(`^%?([\w./-]{1,48})(?:\[\d*\])?: `)
+	// ignoredStructuredData matches empty structured data, and the element that describes the
+	// quality of the sender's clock.
+	ignoredStructuredData = regexp.MustCompile(`^-$|\[timeQuality [^\]]*\]`)
 )
 
-// parseSyslog takes off the header if it knows its form, and keeps everything else as the text.
+// parseSyslog parses a syslog line. It removes a header of a known form, and keeps everything else
+// as the message's text.
 func parseSyslog(line []byte) message {
 	m := message{kind: "syslog", severity: info}
-	text := strings.TrimRight(string(line[:min(len(line), maxLine)]), "\x00\r\n")
-	if p := priority.FindStringSubmatch(text); p != nil {
+	text := strings.TrimRight(string(line[:min(len(line), maxLineBytes)]), "\x00\r\n")
+	if p := priorityPrefix.FindStringSubmatch(text); p != nil {
 		n, _ := strconv.Atoi(p[1])
 		severities := [8]category{critical, critical, critical, failure, warning, info, info, info}
+		// The priority is eight times the facility, plus the severity.
 		m.severity = severities[n%8]
 		text = text[len(p[0]):]
 	}
-	if header := rfc5424.FindStringSubmatch(text); header != nil {
-		m.text = strings.TrimSpace(strings.TrimPrefix(text[len(header[0]):], "\ufeff") + " " + timeQuality.ReplaceAllString(header[2], ""))
+
+	if header := rfc5424Header.FindStringSubmatch(text); header != nil {
+		m.text = strings.TrimSpace(strings.TrimPrefix(text[len(header[0]):], "\ufeff") + " " + ignoredStructuredData.ReplaceAllString(header[2], ""))
 		if header[1] != "-" {
 			m.subject = header[1]
 			m.text = header[1] + ": " + m.text
@@ -54,49 +65,55 @@ func parseSyslog(line []byte) message {
 		} else if header := bsdHeader.FindStringSubmatch(text); header != nil {
 			m.text = header[1] + text[len(header[0]):]
 		}
+
 		m.text = cmp.Or(m.text, text)
-		if t := tag.FindStringSubmatch(m.text); t != nil {
+		if t := tagPrefix.FindStringSubmatch(m.text); t != nil {
 			m.subject = t[1]
 		}
 	}
+
 	return m
 }
 
 func (r *Receiver) receiveSyslog(devices []*device, line []byte) {
 	if m := parseSyslog(line); m.text != "" {
 		for _, d := range devices {
-			r.record(d, m)
+			r.recordMessage(d, m)
 		}
 	}
 }
 
-// frames yields the messages of a stream. Each is preceded by its length, or ended by a newline or
-// NUL (RFC 6587). Of a message that is too long it yields the first maxLine bytes.
-func frames(stream io.Reader) iter.Seq[[]byte] {
+// readFrames yields the syslog messages in a TCP stream. Each message is preceded by its length, or
+// ends with a newline or NUL (RFC 6587). A message that is too long is cut to maxLineBytes.
+func readFrames(stream io.Reader) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		in := bufio.NewReader(stream)
 		for line := []byte{}; ; line = line[:0] {
-			// left is how many bytes of a frame with a length remain. It is negative for any other
-			// frame.
+			// Read one frame. In a frame that is preceded by its length, remaining counts the bytes
+			// that are still to be read. In any other frame it is negative.
 			var err error
-			for left := -1; left != 0; left-- {
+			for remaining := -1; remaining != 0; remaining-- {
 				var b byte
 				b, err = in.ReadByte()
-				isLineEnd := left < 0 && (b == '\n' || b == 0)
+				isLineEnd := remaining < 0 && (b == '\n' || b == 0)
 				if err != nil || isLineEnd {
 					break
 				}
-				mayFollowLength := left < 0 && b == '<' && len(line) < 8
+
+				// A number and a space before the message's opening "<" are the frame's length.
+				mayFollowLength := remaining < 0 && b == '<' && len(line) < 8
 				if mayFollowLength && bytes.HasSuffix(line, []byte(" ")) {
 					if n, err := strconv.Atoi(string(line[:len(line)-1])); err == nil && n > 0 {
 						line = line[:0]
-						left = n
+						remaining = n
 					}
 				}
-				if len(line) < maxLine {
+
+				if len(line) < maxLineBytes {
 					line = append(line, b)
 				}
 			}
+
 			if len(line) > 0 && !yield(line) {
 				return
 			}

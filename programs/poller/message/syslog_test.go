@@ -42,13 +42,13 @@ func TestSyslogIsKeptInEveryForm(t *testing.T) {
 }
 
 func TestFrames(t *testing.T) {
-	long := "<1>" + strings.Repeat("x", 3*maxLine)
+	long := "<1>" + strings.Repeat("x", 3*maxLineBytes)
 	stream := "<1>a\n\n6 <1>b\nc<1>d\x0012 apples\n" + long + "\n" + fmt.Sprint(len(long), " ", long) + "99 <1>cut"
 	var got []string
-	for frame := range frames(iotest.OneByteReader(strings.NewReader(stream))) {
+	for frame := range readFrames(iotest.OneByteReader(strings.NewReader(stream))) {
 		got = append(got, string(frame))
 	}
-	if diff := cmp.Diff([]string{"<1>a", "<1>b\nc", "<1>d", "12 apples", long[:maxLine], long[:maxLine], "<1>cut"}, got); diff != "" {
+	if diff := cmp.Diff([]string{"<1>a", "<1>b\nc", "<1>d", "12 apples", long[:maxLineBytes], long[:maxLineBytes], "<1>cut"}, got); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -59,8 +59,8 @@ func FuzzSyslog(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, stream []byte) {
 		var all tally
-		for frame := range frames(bytes.NewReader(stream)) {
-			all.add(parseSyslog(frame), false, time.Time{})
+		for frame := range readFrames(bytes.NewReader(stream)) {
+			all.addMessage(parseSyslog(frame), false, time.Time{})
 		}
 		for _, e := range all.events {
 			if !identity.ValidText(strings.ReplaceAll(e.GetSubject()+e.GetSummary(), "\ufffd", ""), 512) {

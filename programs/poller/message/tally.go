@@ -13,14 +13,15 @@ import (
 )
 
 const (
-	// windowMinutes is how long a message counts.
+	// windowMinutes is how long a message stays in the counts.
 	windowMinutes = 15
-	// A device may send eventsAtOnce messages, and then eventsPerSecond. Traps, syslog lines and
-	// messages that alert each have such an allowance, so that a flood of one loses none of the others.
-	eventsAtOnce    = 200
+	// A device may cause eventBurst events at once, and then eventsPerSecond. Traps, syslog lines
+	// and messages that raise an alert each have their own rate limiter, so that a flood of one
+	// sort does not drop the others.
+	eventBurst      = 200
 	eventsPerSecond = 2
-	// floodOver is the silence after which a flood has ended.
-	floodOver = 3 * time.Second
+	// floodEndDelay is how long after the last dropped message a flood counts as ended.
+	floodEndDelay = 3 * time.Second
 )
 
 // category is a value of the label "kind" of warren_messages. The first four are severities.
@@ -31,8 +32,8 @@ const (
 	failure
 	warning
 	info
-	match // the message matches one of the source's patterns
-	// refused are traps that are malformed, or lack the source's credentials.
+	matched // the message matches one of the source's patterns
+	// refused counts the traps that are malformed or lack the source's credentials.
 	refused
 	numCategories
 )
@@ -41,61 +42,66 @@ func (c category) String() string {
 	return [...]string{"critical", "error", "warning", "info", "match", "refused"}[c]
 }
 
-// message is a trap or a syslog line, in the device's own words.
+// message is a parsed trap or syslog line.
 type message struct {
+	// kind is "trap" or "syslog". subject is the trap's name or OID, or the program that logged the
+	// line.
 	kind, subject, text string
 	severity            category
 }
 
-// tally holds what a device has sent lately: the counts, and the events that wait to be reported.
+// tally holds the counts of a device's recent messages, and the events that wait to be reported.
 type tally struct {
-	device string
+	deviceID string
 	// minutes has the counts of each minute of the window, the oldest first.
-	minutes []minute
-	limits  map[string]*rate.Limiter // by allowance: "trap", "syslog" or "alert"
-	events  []*fleetv1.Event
+	minutes  []minuteCounts
+	limiters map[string]*rate.Limiter // keyed by "trap", "syslog" or "alert"
+	events   []*fleetv1.Event
 
-	// These describe the messages that a flood has kept from becoming events.
+	// These fields describe the messages that did not become events because of a flood.
 	dropped             int
 	droppedKind         string
 	firstDrop, lastDrop time.Time
 
-	// These describe the last report.
-	reported   [numCategories]int
-	reportedAt time.Time
+	// These fields describe the last report.
+	reportedCounts [numCategories]int
+	reportedAt     time.Time
 }
 
-type minute struct {
+type minuteCounts struct {
 	start  time.Time
 	counts [numCategories]int
 }
 
-func (t *tally) count(c category, now time.Time) {
+func (t *tally) incrementCount(c category, now time.Time) {
 	if len(t.minutes) == 0 || now.Sub(t.minutes[len(t.minutes)-1].start) >= time.Minute {
-		t.minutes = append(t.minutes, minute{start: now})
+		t.minutes = append(t.minutes, minuteCounts{start: now})
 	}
 	t.minutes[len(t.minutes)-1].counts[c]++
 }
 
-// add counts a message, and returns whether it has become an event. matches says that it matches
-// one of the source's patterns.
-func (t *tally) add(m message, matches bool, now time.Time) bool {
-	allowance := m.kind
-	t.count(m.severity, now)
-	if matches {
-		t.count(match, now)
+// addMessage counts a message, and queues an event for it unless the device is flooding. It reports
+// whether it queued the event. matchesPattern is true if the message matches one of the source's
+// patterns.
+func (t *tally) addMessage(m message, matchesPattern bool, now time.Time) bool {
+	limiterKey := m.kind
+	t.incrementCount(m.severity, now)
+	if matchesPattern {
+		t.incrementCount(matched, now)
 	}
-	if matches || m.severity == critical {
-		allowance = "alert"
+
+	if matchesPattern || m.severity == critical {
+		limiterKey = "alert"
 	}
-	if t.limits == nil {
-		t.limits = map[string]*rate.Limiter{}
+	if t.limiters == nil {
+		t.limiters = map[string]*rate.Limiter{}
 	}
-	if t.limits[allowance] == nil {
-		t.limits[allowance] = rate.NewLimiter(eventsPerSecond, eventsAtOnce)
+	if t.limiters[limiterKey] == nil {
+		t.limiters[limiterKey] = rate.NewLimiter(eventsPerSecond, eventBurst)
 	}
-	// The bound on waiting events matters while nobody takes the reports.
-	if !t.limits[allowance].AllowN(now, 1) || len(t.events) >= 5*eventsAtOnce {
+
+	// The bound on waiting events applies while Config.Report is blocked.
+	if !t.limiters[limiterKey].AllowN(now, 1) || len(t.events) >= 5*eventBurst {
 		t.dropped++
 		if t.dropped == 1 {
 			t.firstDrop = now
@@ -104,20 +110,24 @@ func (t *tally) add(m message, matches bool, now time.Time) bool {
 		t.lastDrop = now
 		return false
 	}
+
 	t.events = append(t.events, &fleetv1.Event{Kind: m.kind, Subject: kind.Text(m.subject), Summary: kind.Text(m.text), Severity: m.severity.String()})
 	return true
 }
 
-// takeReport returns a poll with the waiting events and the counts. It returns nil if nothing has
+// takeReport returns a poll with the counts and the waiting events. It returns nil if nothing has
 // changed and the last report is less than a minute old.
 func (t *tally) takeReport(now time.Time) *agentlessv1.Poll {
-	if t.dropped > 0 && (now.Sub(t.lastDrop) >= floodOver || now.Sub(t.firstDrop) >= windowMinutes*time.Minute) {
+	// Report a flood once it has ended, or has lasted for a whole window.
+	if t.dropped > 0 && (now.Sub(t.lastDrop) >= floodEndDelay || now.Sub(t.firstDrop) >= windowMinutes*time.Minute) {
 		t.events = append(t.events, &fleetv1.Event{
 			Kind: t.droppedKind, Subject: "flood", Severity: warning.String(),
 			Summary: fmt.Sprintf("messages dropped: %d, because the device sent more than %d a second", t.dropped, eventsPerSecond),
 		})
 		t.dropped = 0
 	}
+
+	// Sum up the minutes that are still within the window.
 	for len(t.minutes) > 0 && now.Sub(t.minutes[0].start) >= windowMinutes*time.Minute {
 		t.minutes = t.minutes[1:]
 	}
@@ -127,18 +137,21 @@ func (t *tally) takeReport(now time.Time) *agentlessv1.Poll {
 			sums[c] += n
 		}
 	}
-	if len(t.events) == 0 && sums == t.reported && now.Sub(t.reportedAt) < time.Minute {
+	if len(t.events) == 0 && sums == t.reportedCounts && now.Sub(t.reportedAt) < time.Minute {
 		return nil
 	}
-	p := &agentlessv1.Poll{Device: t.device, Events: t.events}
+
+	p := &agentlessv1.Poll{Device: t.deviceID, Events: t.events}
 	for c, n := range sums {
 		p.Series = append(p.Series, &agentlessv1.Series{Name: series.Messages, Labels: []string{"kind", category(c).String()}, Value: float64(n)})
 	}
+
 	t.events = nil
-	t.reported = sums
+	t.reportedCounts = sums
 	t.reportedAt = now
 	return p
 }
 
-// idle reports, after takeReport, whether all counts have been reported as 0.
-func (t *tally) idle() bool { return len(t.minutes) == 0 && t.dropped == 0 }
+// isIdle reports whether the tally has nothing more to report. It is valid only right after
+// takeReport, which has then reported all counts as 0.
+func (t *tally) isIdle() bool { return len(t.minutes) == 0 && t.dropped == 0 }

@@ -23,9 +23,9 @@ func countsOf(p *agentlessv1.Poll) string {
 func TestCountsAreRepeatedUntilTheyHaveBeenZero(t *testing.T) {
 	var all tally
 	start := time.Now()
-	all.add(message{kind: "trap", severity: critical}, true, start)
+	all.addMessage(message{kind: "trap", severity: critical}, true, start)
 	var got []string
-	for second := 0; second == 0 || !all.idle(); second++ {
+	for second := 0; second == 0 || !all.isIdle(); second++ {
 		if p := all.takeReport(start.Add(time.Duration(second) * time.Second)); p != nil {
 			got = append(got, countsOf(p))
 			if second%60 != 0 || len(p.GetSeries()) != int(numCategories) {
@@ -42,18 +42,18 @@ func TestAFloodIsOneEventAndHidesNothingElse(t *testing.T) {
 	var all tally
 	now := time.Now()
 	for range 100_000 {
-		all.add(message{kind: "syslog", severity: info, text: "noise"}, false, now)
+		all.addMessage(message{kind: "syslog", severity: info, text: "noise"}, false, now)
 	}
-	if !all.add(message{kind: "syslog", severity: critical}, false, now) || !all.add(message{kind: "trap", severity: info}, false, now) {
+	if !all.addMessage(message{kind: "syslog", severity: critical}, false, now) || !all.addMessage(message{kind: "trap", severity: info}, false, now) {
 		t.Error("the flood has pushed out another kind of message")
 	}
-	if p := all.takeReport(now); len(p.GetEvents()) != eventsAtOnce+2 || countsOf(p) != "critical=1 info=100001" {
+	if p := all.takeReport(now); len(p.GetEvents()) != eventBurst+2 || countsOf(p) != "critical=1 info=100001" {
 		t.Errorf("%d events, and the counts %s", len(p.GetEvents()), countsOf(p))
 	}
-	if e := all.takeReport(now.Add(floodOver)).GetEvents(); len(e) != 1 || !strings.Contains(e[0].GetSummary(), "dropped: 99800,") {
+	if e := all.takeReport(now.Add(floodEndDelay)).GetEvents(); len(e) != 1 || !strings.Contains(e[0].GetSummary(), "dropped: 99800,") {
 		t.Errorf("after the flood: %v", e)
 	}
-	if p := all.takeReport(now.Add(2 * floodOver)); p != nil {
+	if p := all.takeReport(now.Add(2 * floodEndDelay)); p != nil {
 		t.Errorf("said again: %v", p)
 	}
 }

@@ -16,73 +16,82 @@ import (
 	snmpclient "warren/programs/poller/snmp/client"
 )
 
+// The OIDs of standard objects.
 const (
-	sysUpTime        = ".1.3.6.1.2.1.1.3.0"
-	snmpTrapOID      = ".1.3.6.1.6.3.1.1.4.1.0"
-	unknownEngineIDs = ".1.3.6.1.6.3.15.1.1.4.0"
+	sysUpTime                = ".1.3.6.1.2.1.1.3.0"
+	snmpTrapOID              = ".1.3.6.1.6.3.1.1.4.1.0"
+	usmStatsUnknownEngineIDs = ".1.3.6.1.6.3.15.1.1.4.0"
 )
 
-// receiveTrap passes a datagram to the devices whose credentials it has. It returns the answer to
-// send, if one is needed.
+// receiveTrap records a trap or inform for each device whose credentials the packet carries. If no
+// device accepts the packet, it counts as refused for all of them. receiveTrap returns the answer
+// to send, or nil if there is none.
 func (r *Receiver) receiveTrap(devices []*device, packet []byte, local netip.Addr) (answer []byte) {
 	accepted := false
 	for _, d := range devices {
-		p := openTrap(d.client, packet)
+		p := decodeTrap(d.trapClient, packet)
 		if p == nil {
 			continue
 		}
 		if p.PDUType == gosnmp.GetRequest {
-			return reportEngine(p, local)
+			return answerDiscovery(p, local)
 		}
+
 		accepted = true
 		// An inform that was dropped is not confirmed, so that the device sends it again.
-		kept := r.record(d, describeTrap(p))
-		if kept && p.PDUType == gosnmp.InformRequest {
+		becameEvent := r.recordMessage(d, describeTrap(p))
+		if becameEvent && p.PDUType == gosnmp.InformRequest {
 			answer = confirmInform(p)
 		}
 	}
+
 	if !accepted {
 		for _, d := range devices {
-			r.updateTally(d, func(t *tally) { t.count(refused, time.Now()) })
+			r.updateTally(d, func(t *tally) { t.incrementCount(refused, time.Now()) })
 		}
 	}
 	return answer
 }
 
-// openTrap decodes a trap or inform that has the client's credentials, or the GetRequest by which
-// the sender of an SNMPv3 inform asks for the engine ID. It returns nil for anything else.
-func openTrap(client *gosnmp.GoSNMP, packet []byte) *gosnmp.SnmpPacket {
+// decodeTrap decodes a trap or inform that carries the client's credentials. It also decodes the
+// GetRequest by which the sender of an SNMPv3 inform asks for the engine ID. It returns nil for any
+// other packet.
+func decodeTrap(client *gosnmp.GoSNMP, packet []byte) *gosnmp.SnmpPacket {
 	if client == nil {
 		return nil
 	}
+
 	p, err := client.UnmarshalTrap(snmpclient.Mend(bytes.Clone(packet)), true) // both calls change the packet in place
 	if err != nil || (p.Version == gosnmp.Version3) != (client.Version == gosnmp.Version3) {
 		return nil
 	}
-	notification := p.PDUType == gosnmp.Trap || p.PDUType == gosnmp.SNMPv2Trap || p.PDUType == gosnmp.InformRequest
+
+	isNotification := p.PDUType == gosnmp.Trap || p.PDUType == gosnmp.SNMPv2Trap || p.PDUType == gosnmp.InformRequest
 	if p.Version != gosnmp.Version3 {
-		if notification && subtle.ConstantTimeCompare([]byte(p.Community), []byte(client.Community)) == 1 {
+		if isNotification && subtle.ConstantTimeCompare([]byte(p.Community), []byte(client.Community)) == 1 {
 			return p
 		}
 		return nil
 	}
-	// The library checks the user and the digest, but only for the user security model, and it
-	// accepts any security level.
+
+	// gosnmp checks the user and the digest, but only for the user security model. It also accepts
+	// any security level. So the model and the level are checked here.
 	user, ok := p.SecurityParameters.(*gosnmp.UsmSecurityParameters)
 	if !ok || p.SecurityModel != gosnmp.UserSecurityModel {
 		return nil
 	}
-	discovery := p.PDUType == gosnmp.GetRequest && user.UserName == ""
-	secureEnough := p.MsgFlags&gosnmp.AuthPriv >= client.MsgFlags&gosnmp.AuthPriv
-	if discovery || (notification && secureEnough) {
+	isDiscovery := p.PDUType == gosnmp.GetRequest && user.UserName == ""
+	isSecureEnough := p.MsgFlags&gosnmp.AuthPriv >= client.MsgFlags&gosnmp.AuthPriv
+	if isDiscovery || (isNotification && isSecureEnough) {
 		return p
 	}
 	return nil
 }
 
-// engineID derives the poller's engine ID from an address, as RFC 3411 allows, so that it outlasts
-// a restart.
+// engineID derives the poller's engine ID from a local address, as RFC 3411 allows, so that the ID
+// stays the same after a restart.
 func engineID(local netip.Addr) []byte {
+	// The ID's format is 1 for an IPv4 address, and 2 for an IPv6 address.
 	format := byte(2)
 	if local.Is4() {
 		format = 1
@@ -90,40 +99,44 @@ func engineID(local netip.Addr) []byte {
 	return append([]byte{0x80, 0, 0, 0, format}, local.AsSlice()...)
 }
 
-// reportEngine answers the discovery of RFC 3414, section 4.
-func reportEngine(p *gosnmp.SnmpPacket, local netip.Addr) []byte {
+// answerDiscovery turns a discovery request (RFC 3414, section 4) into the report that gives the
+// poller's engine ID, and returns the encoded report.
+func answerDiscovery(p *gosnmp.SnmpPacket, local netip.Addr) []byte {
 	p.ContextEngineID = string(engineID(local))
 	p.PDUType = gosnmp.Report
 	p.MsgFlags = gosnmp.NoAuthNoPriv
 	p.SecurityParameters = &gosnmp.UsmSecurityParameters{AuthoritativeEngineID: p.ContextEngineID, AuthoritativeEngineBoots: 1, AuthoritativeEngineTime: 1}
-	p.Variables = []gosnmp.SnmpPDU{{Name: unknownEngineIDs, Type: gosnmp.Counter32, Value: uint32(1)}}
+	p.Variables = []gosnmp.SnmpPDU{{Name: usmStatsUnknownEngineIDs, Type: gosnmp.Counter32, Value: uint32(1)}}
 	answer, _ := p.MarshalMsg() // without an answer, the device asks again
 	return answer
 }
 
-// confirmInform turns an inform into its response, and returns that encoded.
+// confirmInform turns an inform into its response, and returns the encoded response.
 func confirmInform(p *gosnmp.SnmpPacket) []byte {
 	p.PDUType = gosnmp.GetResponse
 	p.Error = gosnmp.NoError
 	p.ErrorIndex = 0
 	p.MsgFlags = p.MsgFlags & gosnmp.AuthPriv
 	if user, ok := p.SecurityParameters.(*gosnmp.UsmSecurityParameters); ok && p.MsgFlags == gosnmp.AuthPriv {
-		user.PrivacyParameters = make([]byte, 8) // a salt is used once
+		user.PrivacyParameters = make([]byte, 8) // a salt must not be used twice
 		_, _ = rand.Read(user.PrivacyParameters)
 	}
-	answer, _ := p.MarshalMsg() // without an answer, the device asks again
+
+	answer, _ := p.MarshalMsg() // without an answer, the device repeats the inform
 	return answer
 }
 
-// describeTrap writes a trap as "linkDown (OID): ifIndex.3=3, OID=VALUE".
+// describeTrap converts a trap to a message, whose text has the form "linkDown (OID): ifIndex.3=3,
+// OID=VALUE".
 func describeTrap(p *gosnmp.SnmpPacket) message {
 	var oid string
-	switch { // RFC 3584, 3.1
+	switch { // An SNMPv1 trap has no OID, so one is derived as in RFC 3584, section 3.1.
 	case p.PDUType == gosnmp.Trap && p.GenericTrap < 6:
 		oid = fmt.Sprintf("1.3.6.1.6.3.1.1.5.%d", p.GenericTrap+1)
 	case p.PDUType == gosnmp.Trap:
 		oid = fmt.Sprintf("%s.0.%d", p.Enterprise, p.SpecificTrap)
 	}
+
 	var values []string
 	for _, v := range p.Variables {
 		if v.Name == snmpTrapOID {
@@ -133,6 +146,7 @@ func describeTrap(p *gosnmp.SnmpPacket) message {
 		}
 	}
 	oid = strings.TrimPrefix(oid, ".")
+
 	m := message{kind: "trap", subject: oid, text: "trap " + oid, severity: info}
 	if name, severity := knownTrap(oid); name != "" {
 		m.subject = name
@@ -145,9 +159,9 @@ func describeTrap(p *gosnmp.SnmpPacket) message {
 	return m
 }
 
-// knownTrap returns the name and severity of a trap of the standard MIBs or of APC, and "" for any
-// other. Only traps of a UPS are critical: a link also goes down when somebody switches a desk's
-// computer off.
+// knownTrap returns the name and severity of a trap from the standard MIBs or from APC. For any
+// other trap, the name is "". Only a UPS's traps are critical. linkDown is not, because a link also
+// goes down when somebody switches off a desktop computer.
 func knownTrap(oid string) (name string, severity category) {
 	switch oid {
 	case "1.3.6.1.6.3.1.1.5.1":
@@ -187,7 +201,8 @@ func knownTrap(oid string) (name string, severity category) {
 	}
 }
 
-// objectName returns an OID with the name of its object if that is a common one, as in "ifIndex.3".
+// objectName replaces the OID of a common object by its name and index, as in "ifIndex.3". It
+// returns any other OID without the leading dot.
 func objectName(oid string) string {
 	for _, known := range [...][2]string{
 		{".1.3.6.1.2.1.1.5.", "sysName."},
