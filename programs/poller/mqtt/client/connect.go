@@ -14,24 +14,25 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 )
 
-// The protocol's numbers for its versions.
+// The numbers by which MQTT identifies its versions.
 const (
 	Version311 = 4
 	Version5   = 5
 )
 
-// keepAlive is how long either side may hear nothing of the other.
+// keepAlive is how long the client or the broker may be silent before the other side gives up the
+// connection.
 const keepAlive = 30 * time.Second
 
-// Random is a placeholder in a client ID for 16 letters and digits that differ with each
-// connection.
+// RandomPlaceholder may be part of a client ID. Each connection replaces it by 16 random letters
+// and digits.
 const Random = "{random}"
 
 // maxInFlight bounds the requests that wait for the broker's answer.
 const maxInFlight = 64
 
 var (
-	// ErrLogin is wrapped where the broker refuses the user.
+	// ErrLogin is wrapped by the errors that mean that the broker refuses the user.
 	ErrLogin = errors.New("login refused")
 	// ErrVersion means that the broker does not speak the version that was tried.
 	ErrVersion = errors.New("the broker does not speak this version of MQTT; set --mqtt-version to another, or leave it out")
@@ -39,29 +40,34 @@ var (
 	ErrProtocol = errors.New("the server does not speak MQTT; check the port, and whether it needs mqtts://")
 )
 
-// Config is how to log in.
+// Config holds the protocol version and the credentials for logging in.
 type Config struct {
+	// Version is Version5 or Version311.
 	Version            byte
 	Username, Password string
-	// ClientID may contain Random. If it is empty, "warren" followed by Random is used.
+	// ClientID may contain RandomPlaceholder. The default is "warren{random}".
 	ClientID string
 }
 
-// Connect logs in, and gives up when ctx ends. The caller closes conn.
+// Connect logs in to the broker on conn, and gives up when ctx ends. The caller closes conn.
 func Connect(ctx context.Context, conn net.Conn, cfg Config) (*Client, error) {
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
-	c := &Client{conn: conn, version: cfg.Version, keepAlive: keepAlive, qos: 1, waiting: map[uint16]chan []byte{}, ended: make(chan struct{})}
+
+	c := &Client{conn: conn, version: cfg.Version, keepAlive: keepAlive, qos: 1, pending: map[uint16]chan []byte{}, readDone: make(chan struct{})}
 	c.pong = make(chan struct{}, 1)
 	c.in = bufio.NewReaderSize(idleTimeoutReader{conn}, 32<<10)
-	hello := c.packet(packets.Connect)
-	hello.Connect = packets.ConnectParams{
+
+	login := c.newPacket(packets.Connect)
+	login.Connect = packets.ConnectParams{
 		ProtocolName: []byte("MQTT"), Clean: true, Keepalive: uint16(keepAlive / time.Second),
-		ClientIdentifier: strings.ReplaceAll(cmp.Or(cfg.ClientID, "warren"+Random), Random, rand.Text()[:16]), // every broker has to take 23 letters and digits
+		// The default ID stays within the 23 letters and digits that every broker must accept.
+		ClientIdentifier: strings.ReplaceAll(cmp.Or(cfg.ClientID, "warren"+Random), Random, rand.Text()[:16]),
 		UsernameFlag:     cfg.Username != "", Username: []byte(cfg.Username),
 		PasswordFlag: cfg.Password != "", Password: []byte(cfg.Password),
 	}
-	err := c.write(hello.ConnectEncode)
+
+	err := c.writePacket(login.ConnectEncode)
 	if err == nil {
 		err = c.readConnack()
 	}
@@ -71,11 +77,12 @@ func Connect(ctx context.Context, conn net.Conn, cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// readConnack reads the broker's answer to the login, and takes over its limits.
+// readConnack reads the broker's answer to the login, and stores the broker's limits in c.
 func (c *Client) readConnack() error {
 	if first, err := c.in.Peek(1); err == nil && first[0] != packets.Connack<<4 {
 		return ErrProtocol
 	}
+
 	ack, err := c.readHeader()
 	if err != nil {
 		return err
@@ -86,15 +93,17 @@ func (c *Client) readConnack() error {
 		return err
 	case len(body) < 2:
 		return ErrProtocol
+	// The second byte is the reason code.
 	case body[1] != 0:
-		return refusal(body[1])
+		return errorForCode(body[1])
 	case ack.ConnackDecode(body) != nil:
 		return ErrProtocol
 	}
+
 	limits := ack.Properties
-	c.slots = make(chan struct{}, min(cmp.Or(limits.ReceiveMaximum, maxInFlight), maxInFlight))
-	c.maxPacket = int(limits.MaximumPacketSize)
-	c.retains = !limits.RetainAvailableFlag || limits.RetainAvailable != 0
+	c.inFlight = make(chan struct{}, min(cmp.Or(limits.ReceiveMaximum, maxInFlight), maxInFlight))
+	c.maxPacketBytes = int(limits.MaximumPacketSize)
+	c.retainAvailable = !limits.RetainAvailableFlag || limits.RetainAvailable != 0
 	if limits.MaximumQosFlag {
 		c.qos = min(limits.MaximumQos, 1)
 	}
@@ -104,9 +113,9 @@ func (c *Client) readConnack() error {
 	return nil
 }
 
-// refusal returns the error for a reason code of CONNACK or DISCONNECT. The codes of 3.1.1 lie
-// below 0x80.
-func refusal(code byte) error {
+// errorForCode returns the error for a reason code in a CONNACK or DISCONNECT packet. The codes of
+// version 3.1.1 are below 0x80, and those of version 5 start there.
+func errorForCode(code byte) error {
 	switch code {
 	case 0x01, 0x84:
 		return ErrVersion
@@ -124,8 +133,9 @@ func refusal(code byte) error {
 	return fmt.Errorf("the broker has ended the connection with the reason code 0x%02x; its log may say why", code)
 }
 
-// idleTimeoutReader renews the deadline with each read, so that it waits as long as bytes keep
-// coming. A large message can hold up the answer to a ping.
+// idleTimeoutReader renews the read deadline before each read, so that the connection lasts as long
+// as bytes keep arriving. A deadline for the answer to a ping would not do, because a large message
+// can delay that answer.
 type idleTimeoutReader struct{ conn net.Conn }
 
 func (r idleTimeoutReader) Read(b []byte) (int, error) {

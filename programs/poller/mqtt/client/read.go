@@ -7,33 +7,36 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 )
 
-// maxControl bounds a packet other than a message, in bytes.
-const maxControl = 64 << 10
+// maxControlBytes bounds the size of every incoming packet other than PUBLISH.
+const maxControlBytes = 64 << 10
 
-// Message is what somebody has published.
+// Message is a published message that the client has received.
 type Message struct {
 	Topic, Payload string
 	// Retained means that the broker had stored the message before the subscription, so it can be
 	// of any age.
 	Retained bool
-	// TooLarge means that the payload was skipped.
+	// TooLarge means that the payload was over the Receiver's limit and was skipped.
 	TooLarge bool
 }
 
-// Receiver takes the messages of a connection, one at a time. It must not wait for the client.
+// Receiver receives the messages of a connection, one at a time. Its methods run on the goroutine
+// that reads the connection, so they must not wait for a call on the Client.
 type Receiver interface {
-	// Limit returns the size in bytes of the largest payload that is read on a topic.
+	// PayloadLimit returns the size in bytes of the largest payload that the client should read on
+	// a topic.
 	Limit(topic string) int
 	Receive(Message)
 }
 
-// read reads packets until the connection ends.
-func (c *Client) read(receiver Receiver) error {
+// readPackets reads and dispatches packets until the connection ends.
+func (c *Client) readPackets(receiver Receiver) error {
 	for {
 		p, err := c.readHeader()
 		if err != nil {
 			return err
 		}
+
 		if p.FixedHeader.Type == packets.Publish {
 			err = c.readMessage(p.FixedHeader, receiver)
 		} else {
@@ -46,7 +49,7 @@ func (c *Client) read(receiver Receiver) error {
 }
 
 func (c *Client) readHeader() (packets.Packet, error) {
-	p := c.packet(0)
+	p := c.newPacket(0)
 	first, err := c.in.ReadByte()
 	if err != nil {
 		return p, err
@@ -54,28 +57,29 @@ func (c *Client) readHeader() (packets.Packet, error) {
 	if p.FixedHeader.Decode(first) != nil {
 		return p, ErrProtocol
 	}
+
 	p.FixedHeader.Remaining, _, err = c.readLength()
 	return p, err
 }
 
-// readLength reads a variable byte integer, and also returns how many bytes it took.
-func (c *Client) readLength() (n, size int, _ error) {
-	for size < 4 {
+// readLength reads a length that is encoded as MQTT's variable byte integer.
+func (c *Client) readLength() (length, bytesRead int, _ error) {
+	for bytesRead < 4 {
 		b, err := c.in.ReadByte()
 		if err != nil {
 			return 0, 0, err
 		}
-		n |= int(b&0x7f) << (7 * size)
-		size++
+		length |= int(b&0x7f) << (7 * bytesRead)
+		bytesRead++
 		if b < 0x80 {
-			return n, size, nil
+			return length, bytesRead, nil
 		}
 	}
 	return 0, 0, ErrProtocol
 }
 
 func (c *Client) readBody(p packets.Packet) ([]byte, error) {
-	if p.FixedHeader.Remaining > maxControl {
+	if p.FixedHeader.Remaining > maxControlBytes {
 		return nil, ErrProtocol
 	}
 	return c.readBytes(p.FixedHeader.Remaining)
@@ -90,36 +94,41 @@ func (c *Client) readBytes(n int) ([]byte, error) {
 // readMessage reads the rest of a PUBLISH packet, and passes it to receiver. It skips the
 // properties, and a payload that is too large.
 func (c *Client) readMessage(h packets.FixedHeader, receiver Receiver) error {
-	length, err := c.readBytes(2)
+	topicLength, err := c.readBytes(2)
 	if err != nil {
 		return err
 	}
-	topic, err := c.readBytes(int(binary.BigEndian.Uint16(length)))
+	topic, err := c.readBytes(int(binary.BigEndian.Uint16(topicLength)))
 	if err != nil {
 		return err
 	}
-	left := h.Remaining - 2 - len(topic)
-	skipped := 0
+
+	// The payload is the rest of the packet after the topic and, in version 5, the properties.
+	payloadSize := h.Remaining - 2 - len(topic)
+	toSkip := 0
 	if c.version == Version5 {
-		var size int
-		if skipped, size, err = c.readLength(); err != nil { // of the properties
+		var lengthSize int
+		if toSkip, lengthSize, err = c.readLength(); err != nil { // the properties' length
 			return err
 		}
-		left -= size + skipped
+		payloadSize -= lengthSize + toSkip
 	}
-	if left < 0 || h.Qos > 0 {
+	// A higher QoS is an error, because all subscriptions are at QoS 0.
+	if payloadSize < 0 || h.Qos > 0 {
 		return ErrProtocol
 	}
+
 	m := Message{Topic: string(topic), Retained: h.Retain}
-	m.TooLarge = left > receiver.Limit(m.Topic)
+	m.TooLarge = payloadSize > receiver.Limit(m.Topic)
 	if m.TooLarge {
-		skipped += left
-		left = 0
+		toSkip += payloadSize
+		payloadSize = 0
 	}
-	if _, err := c.in.Discard(skipped); err != nil {
+	if _, err := c.in.Discard(toSkip); err != nil {
 		return err
 	}
-	payload, err := c.readBytes(left)
+
+	payload, err := c.readBytes(payloadSize)
 	if err != nil {
 		return err
 	}
@@ -128,12 +137,14 @@ func (c *Client) readMessage(h packets.FixedHeader, receiver Receiver) error {
 	return nil
 }
 
-// readAnswer passes the reason codes of an acknowledgement to the request that waits for them.
+// readAnswer reads the rest of a packet other than PUBLISH. It passes the reason codes of an
+// acknowledgement to the request that waits for them.
 func (c *Client) readAnswer(p packets.Packet) error {
 	body, err := c.readBody(p)
 	if err != nil {
 		return err
 	}
+
 	switch p.FixedHeader.Type {
 	case packets.Pingresp:
 		select {
@@ -142,7 +153,7 @@ func (c *Client) readAnswer(p packets.Packet) error {
 		}
 		return nil
 	case packets.Disconnect:
-		return refusal(append(body, 0)[0]) // a DISCONNECT without a body has the code 0
+		return errorForCode(append(body, 0)[0]) // a DISCONNECT without a body has the code 0
 	case packets.Puback:
 		err = p.PubackDecode(body)
 		p.ReasonCodes = []byte{p.ReasonCode}
@@ -156,7 +167,8 @@ func (c *Client) readAnswer(p packets.Packet) error {
 	if err != nil {
 		return ErrProtocol
 	}
-	if answer := c.release(p.PacketID); answer != nil {
+
+	if answer := c.releaseRequest(p.PacketID); answer != nil {
 		answer <- p.ReasonCodes
 	}
 	return nil
