@@ -7,13 +7,14 @@ import (
 	"warren/programs/poller/kind"
 )
 
-// A battery is low once it is at lowBattery percent or below, until it is above goodBattery again.
+// A battery becomes low at or below lowBatteryPercent, and stays low until it is above
+// goodBatteryPercent.
 const (
-	lowBattery  = 15
-	goodBattery = 20
+	lowBatteryPercent  = 15
+	goodBatteryPercent = 20
 )
 
-// maxCellVolts is more than any single cell has.
+// maxCellVolts is higher than the voltage of any single cell.
 const maxCellVolts = 5
 
 // Battery says whether and how a value describes a battery of its sensor.
@@ -24,17 +25,17 @@ const (
 	NoBattery Battery = iota
 	// Charge is a number in percent, or a boolean that is true when the battery is low.
 	Charge
-	// ChargeOrVolts is a Charge without a unit, which may really be a voltage. It counts as a
-	// voltage once it has been a fraction below maxCellVolts, unless it has ever reached
-	// maxCellVolts.
+	// ChargeOrVolts is a number without a unit, which may be a Charge or a voltage. Once the number
+	// has reached maxCellVolts, it is a Charge for good. Otherwise it counts as a voltage as soon
+	// as it has had a fractional part.
 	ChargeOrVolts
 	// volts is a ChargeOrVolts that has turned out to be a voltage.
 	volts
 )
 
-// updateBattery works out, from a value that has just been reported live, whether it is a battery's
-// charge and whether that is low. declared is what the dialect says about the value.
-func (v *value) updateBattery(declared Battery) {
+// updateBattery decides, after a live report of v, whether v is a battery's charge and whether that
+// charge is low. declared is the dialect's classification of the value.
+func (v *trackedValue) updateBattery(declared Battery) {
 	switch {
 	case declared != ChargeOrVolts:
 		v.battery = declared
@@ -47,37 +48,40 @@ func (v *value) updateBattery(declared Battery) {
 	default:
 		v.battery = ChargeOrVolts
 	}
-	stillLow := v.drained && v.Number <= goodBattery
-	v.drained = v.isPercent() && (v.Number <= lowBattery || stillLow)
+
+	isStillLow := v.isLowBattery && v.Number <= goodBatteryPercent
+	v.isLowBattery = v.isChargePercent() && (v.Number <= lowBatteryPercent || isStillLow)
 }
 
-func (v *value) isPercent() bool {
+func (v *trackedValue) isChargePercent() bool {
 	isCharge := v.battery == Charge || v.battery == ChargeOrVolts
 	isInRange := v.Number >= 0 && v.Number <= 100
 	return isCharge && v.Kind == Number && isInRange
 }
 
-// addBatterySeries adds the charge of the sensor's emptiest battery, and whether any battery is
-// low.
+// addBatterySeries adds two series to r: the charge of the sensor's emptiest battery, and whether
+// any battery is low.
 func (s *Sensor) addBatterySeries(r *kind.Reading) {
 	emptiest := math.Inf(1)
-	var known, low bool
+	var hasBattery, anyLow bool
 	for i := range s.values {
 		switch v := &s.values[i]; {
+		// An expired value is skipped.
 		case v.validUntil == 0:
-		case v.isPercent():
+		case v.isChargePercent():
 			emptiest = min(emptiest, v.Number)
-			known = true
-			low = low || v.drained
+			hasBattery = true
+			anyLow = anyLow || v.isLowBattery
 		case v.battery == Charge && v.Kind == Boolean:
-			known = true
-			low = low || v.Number != 0
+			hasBattery = true
+			anyLow = anyLow || v.Number != 0
 		}
 	}
+
 	if emptiest <= 100 {
 		r.Add(series.Battery, emptiest/100)
 	}
-	if known {
-		r.AddBool(series.BatteryLow, low)
+	if hasBattery {
+		r.AddBool(series.BatteryLow, anyLow)
 	}
 }

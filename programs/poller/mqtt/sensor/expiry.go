@@ -7,16 +7,17 @@ import (
 )
 
 const (
-	// maxAge is how long a value stays valid without being sent again, unless its sensor gives
-	// another time.
-	maxAge = 8 * 24 * time.Hour
-	// maxGap bounds what counts as the usual time between two reports of a value.
+	// maxValueAge is how long a value stays valid after its last report, unless the sensor gives an
+	// expiry time of its own.
+	maxValueAge = 8 * 24 * time.Hour
+	// maxGap caps the recorded time between two reports of a value.
 	maxGap = time.Hour
-	// A value counts as missing once it was absent from wholeReports whole reports in a row.
-	wholeReports = 3
-	// In partial reports, a value counts as missing if it was in partialReports of them in a row, and
-	// is then absent from as many.
-	partialReports = 10
+	// A value counts as missing once it has been absent from wholeReportsToMiss whole reports in a
+	// row.
+	wholeReportsToMiss = 3
+	// With partial reports, a value counts as missing if it was in partialReportsToMiss reports in
+	// a row, and is then absent from as many.
+	partialReportsToMiss = 10
 )
 
 // Completeness says how many of a sensor's values a message can be expected to have.
@@ -29,77 +30,83 @@ const (
 	Whole
 )
 
-// regularity records how regularly a value is in the reports that could have it.
+// regularity records how regularly a value appears in the reports that could contain it.
 type regularity struct {
-	// gap is the number of seconds between the value's last two reports.
-	gap uint16
-	// streak counts the reports in a row that had the value, and missed counts the reports without
-	// it since then.
+	// gapSeconds is the time between the value's last two reports.
+	gapSeconds uint16
+	// streak counts the consecutive reports that contained the value. missed counts the reports
+	// without the value since then.
 	streak, missed uint8
-	// present means that the value has been reported since the last EndReport.
-	present bool
+	// inCurrentReport is true if the value has been reported since the last call of EndReport.
+	inCurrentReport bool
 }
 
-// renew records that a value has just been reported live, and sets when it expires or is reset.
-func (s *Sensor) renew(v *value, m Meaning, now unixSeconds) {
+// renewValue records that a value has just been reported live. It sets the time at which the value
+// expires and, for a boolean with an OffDelay, the time at which it is reset.
+func (s *Sensor) renewValue(v *trackedValue, traits Meaning, now unixSeconds) {
 	if v.reportedAt != 0 && now > v.reportedAt {
-		v.gap = uint16(min(now.since(v.reportedAt), maxGap) / time.Second) // within maxGap
+		v.gapSeconds = uint16(min(now.since(v.reportedAt), maxGap) / time.Second) // maxGap fits in a uint16
 	}
 	if v.missed > 0 {
 		v.streak = 0
 		v.missed = 0
 	}
-	v.present = true
+
+	v.inCurrentReport = true
 	v.reportedAt = now
-	v.validUntil = now.add(maxAge)
-	if m.Expiry > 0 {
-		v.validUntil = now.add(m.Expiry)
+	v.validUntil = now.add(maxValueAge)
+	if traits.Expiry > 0 {
+		v.validUntil = now.add(traits.Expiry)
 	}
+
 	v.resetsAt = 0
-	if m.OffDelay > 0 && v.Kind == Boolean && v.Number != 0 {
-		v.resetsAt = now.add(m.OffDelay)
+	if traits.OffDelay > 0 && v.Kind == Boolean && v.Number != 0 {
+		v.resetsAt = now.add(traits.OffDelay)
 	}
 	s.scheduleExpiry(v.validUntil)
 	s.scheduleExpiry(v.resetsAt)
 }
 
-// EndReport is called after all values of a live message have been reported. covers selects the
-// values that the message could have had, and is nil for all. A value that is missing expires only
-// when twice its usual gap has passed, since some sensors send a few values often and the rest
-// seldom.
+// EndReport expires the values that the sensor has stopped sending. A dialect calls it after it has
+// reported all values of a live message. covers selects the values that the message could have
+// contained; nil selects all.
+//
+// A missing value does not expire until twice its last gap between reports has passed, because some
+// sensors send a few values often and the rest seldom.
 func (s *Sensor) EndReport(completeness Completeness, covers func(name string) bool) {
 	for i := range s.values {
 		v := &s.values[i]
 		if v.validUntil == 0 || (covers != nil && !covers(v.name)) {
 			continue
 		}
-		if v.present {
-			v.present = false
-			v.streak = min(v.streak+1, partialReports)
+		if v.inCurrentReport {
+			v.inCurrentReport = false
+			v.streak = min(v.streak+1, partialReportsToMiss)
 			continue
 		}
-		v.missed = min(v.missed+1, partialReports)
-		missingFromWhole := completeness == Whole && v.missed >= wholeReports
-		missingFromPartial := v.streak == partialReports && v.missed == partialReports
+
+		v.missed = min(v.missed+1, partialReportsToMiss)
+		missingFromWhole := completeness == Whole && v.missed >= wholeReportsToMiss
+		missingFromPartial := v.streak == partialReportsToMiss && v.missed == partialReportsToMiss
 		if missingFromWhole || missingFromPartial {
-			v.validUntil = min(v.validUntil, v.reportedAt+2*unixSeconds(v.gap))
+			v.validUntil = min(v.validUntil, v.reportedAt+2*unixSeconds(v.gapSeconds))
 			s.scheduleExpiry(v.validUntil)
 		}
 	}
 }
 
-// Withdraw expires a value at once. It is valid again when it is next reported.
+// ExpireValue expires a value at once. The value becomes valid again when it is next reported.
 func (s *Sensor) Withdraw(name string) {
-	if v := s.value(name); v != nil && v.validUntil != 0 {
+	if v := s.findValue(name); v != nil && v.validUntil != 0 {
 		v.validUntil = 0
 		s.markChanged(kind.Urgent)
 	}
 }
 
-// withdrawAll expires the values of a sensor that has gone offline, so that they do not come back
-// with it. Battery values stay, or the alert for a low battery would end although nobody has
-// replaced it.
-func (s *Sensor) withdrawAll() {
+// expireAllButBattery expires the values of a sensor that has gone offline, so that the old values
+// do not reappear when the sensor returns. Battery values stay valid, because otherwise the alert
+// for a low battery would end although nobody has replaced the battery.
+func (s *Sensor) expireAllButBattery() {
 	for i := range s.values {
 		if v := &s.values[i]; v.battery == NoBattery {
 			v.validUntil = 0
@@ -107,18 +114,21 @@ func (s *Sensor) withdrawAll() {
 	}
 }
 
-// scheduleExpiry makes sure that expire looks at the values once when has passed. 0 means never.
-func (s *Sensor) scheduleExpiry(when unixSeconds) {
-	if when != 0 && (s.nextExpiry == 0 || when < s.nextExpiry) {
-		s.nextExpiry = when
+// scheduleExpiry makes sure that expireDueValues checks the values once deadline has passed. A
+// deadline of 0 is ignored.
+func (s *Sensor) scheduleExpiry(deadline unixSeconds) {
+	if deadline != 0 && (s.nextExpiry == 0 || deadline < s.nextExpiry) {
+		s.nextExpiry = deadline
 	}
 }
 
-// expire ends the values that have expired, and resets the booleans whose OffDelay has passed.
-func (s *Sensor) expire(now unixSeconds) {
+// expireDueValues expires the values whose time is up, and resets the booleans whose OffDelay has
+// passed.
+func (s *Sensor) expireDueValues(now unixSeconds) {
 	if s.nextExpiry == 0 || now <= s.nextExpiry {
 		return
 	}
+
 	s.nextExpiry = 0
 	for i := range s.values {
 		v := &s.values[i]

@@ -11,9 +11,9 @@ import (
 	"warren/programs/poller/kind"
 )
 
-// keepLeft is how long a sensor that has left is remembered. Controllers keep its desired
-// settings and its events for as long.
-const keepLeft = 30 * 24 * time.Hour
+// departedRetention is how long the table remembers a sensor that has left. Controllers keep the
+// sensor's desired settings and events for the same time.
+const departedRetention = 30 * 24 * time.Hour
 
 // The kinds of the events for a sensor that leaves or returns.
 const (
@@ -21,55 +21,60 @@ const (
 	sensorReturned = "sensor.returned"
 )
 
-// Leave takes a sensor off all lists because its description has gone from the broker. That may be
-// an accident, so the sensor keeps what people have set, in case it is claimed again.
+// Leave takes a sensor off all lists because its description has gone from the broker. The
+// description may have been deleted by accident, so the sensor keeps its desired settings in case
+// it is claimed again.
 func (t *Table) Leave(key string) {
 	s := t.sensors[key]
 	if s == nil {
 		return
 	}
+
 	s.events = append(s.events, &fleetv1.Event{Kind: sensorLeft, Summary: "left: its description has gone from the broker"})
-	if len(t.departed) < maxEvents {
-		t.departed = append(t.departed, cmp.Or(s.Fact(Name), key))
+	if len(t.newDepartureNames) < maxEvents {
+		t.newDepartureNames = append(t.newDepartureNames, cmp.Or(s.Fact(Name), key))
 	}
-	t.departures++
-	t.setAside(s)
+	t.newDepartures++
+
+	t.moveToDeparted(s)
 	t.devices.Leave(key)
 	t.devices.PollAgain()
 }
 
-// TakeEvents returns the events of the source itself, each only once.
+// TakeEvents returns the source's own events, which say that sensors have left. It returns each
+// event only once.
 func (t *Table) TakeEvents() []*fleetv1.Event {
 	var events []*fleetv1.Event
-	for _, name := range t.departed {
+	for _, name := range t.newDepartureNames {
 		summary := fmt.Sprintf("%.100s has left; its settings and events are kept for 30 days", name)
 		events = append(events, &fleetv1.Event{Kind: sensorLeft, Subject: name, Summary: kind.Text(summary)})
 	}
-	if more := t.departures - len(t.departed); more > 0 {
+	if more := t.newDepartures - len(t.newDepartureNames); more > 0 {
 		events = append(events, &fleetv1.Event{Kind: sensorLeft, Summary: fmt.Sprintf("%d more sensors have left", more)})
 	}
-	t.departed = nil
-	t.departures = 0
+
+	t.newDepartureNames = nil
+	t.newDepartures = 0
 	return events
 }
 
-// setAside moves a sensor from the listed sensors to those that have left.
-func (t *Table) setAside(s *Sensor) {
-	t.unlist(s)
+// moveToDeparted moves a sensor from t.sensors to t.departed.
+func (t *Table) moveToDeparted(s *Sensor) {
+	t.unlistSensor(s)
 	s.leftAt = time.Now()
-	if len(t.left) < t.limit { // beyond the limit, only the controllers remember it
-		t.left[s.key] = s
+	if len(t.departed) < t.maxSensors { // Beyond the limit, only the controllers remember the sensor.
+		t.departed[s.key] = s
 	}
 }
 
-// resetForReturn prepares a sensor that had left for its dialect's new description.
+// resetForReturn prepares a sensor that had left to be described anew by its dialect.
 func (s *Sensor) resetForReturn() {
 	s.claimed = false
-	s.live = false
+	s.seenLive = false
 	s.unconfirmed = true
-	s.withdrawAll()
+	s.expireAllButBattery()
 	s.waitingSince = time.Now()
-	s.tableDeaf = s.table.deafTime()
+	s.downtimeAtWaitStart = s.table.totalDowntime()
 	s.addReturnEvent()
 }
 
@@ -79,34 +84,36 @@ func (s *Sensor) addReturnEvent() {
 	s.notifyChanged()
 }
 
-// recallLeft takes in what a controller has kept of a sensor that has left. The sensor may have
-// returned since.
-func (t *Table) recallLeft(key string, kept *fleetv1.Sensor) {
-	s := cmp.Or(t.sensors[key], t.left[key])
+// recallDeparted merges a controller's record of a sensor that has left. The sensor may have
+// returned in the meantime.
+func (t *Table) recallDeparted(key string, record *fleetv1.Sensor) {
+	s := cmp.Or(t.sensors[key], t.departed[key])
 	switch {
 	case s == nil:
 		s = &Sensor{table: t, key: strings.Clone(key)}
-		t.setAside(s)
-	case s.listed() && !s.claimed: // only an earlier recall has listed it
-		t.setAside(s)
+		t.moveToDeparted(s)
+	case s.isListed() && !s.claimed: // Only an earlier call of Recall has listed the sensor.
+		t.moveToDeparted(s)
 		t.devices.Leave(key)
-	case s.leftAt.IsZero(): // it has returned, and this poller did not know that it had left
+	case s.leftAt.IsZero(): // The sensor has returned, and this poller did not know that it had left.
 		s.leftAt = time.Now()
 		s.addReturnEvent()
 	}
-	for _, recalledSetting := range kept.GetSettings() {
+
+	for _, recalledSetting := range record.GetSettings() {
 		s.recallSetting(recalledSetting)
 	}
 }
 
-// forgetLeft drops the sensors that left more than keepLeft ago.
-func (t *Table) forgetLeft(now time.Time) {
-	maps.DeleteFunc(t.left, func(_ string, s *Sensor) bool { return now.Sub(s.leftAt) > keepLeft })
+// pruneDeparted forgets the sensors that left more than departedRetention ago.
+func (t *Table) pruneDeparted(now time.Time) {
+	maps.DeleteFunc(t.departed, func(_ string, s *Sensor) bool { return now.Sub(s.leftAt) > departedRetention })
 }
 
-// Inherit takes over what people have set for the same device under an earlier key.
+// InheritSettings copies the desired settings from earlier, which is the same device under its
+// previous key.
 func (s *Sensor) Inherit(earlier *Sensor) {
 	for _, set := range earlier.settings {
-		s.recallSetting(&fleetv1.Setting{Name: set.name, Desired: set.desired, Asked: set.askedAt})
+		s.recallSetting(&fleetv1.Setting{Name: set.name, Desired: set.desired, Asked: set.desiredAtMs})
 	}
 }

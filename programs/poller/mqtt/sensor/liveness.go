@@ -17,96 +17,100 @@ const (
 	unknown = agentlessv1.PollState_POLL_STATE_UNKNOWN
 )
 
-// The reasons why a sensor is offline. Its inventory lists the reason as a fault, so that the next
-// poller knows it.
+// The reasons why a sensor is offline. The sensor's inventory lists the reason as a fault, so that
+// the next poller to hold the source knows it too.
 const (
 	silent       = "silent"
 	disconnected = "disconnected"
 )
 
-// awakeFor is how long a sensor that sleeps is assumed to listen after it has sent a message.
-const awakeFor = 500 * time.Millisecond
+// awakeWindow is how long a sensor that sleeps is assumed to listen after it has sent a message.
+const awakeWindow = 500 * time.Millisecond
 
-// Hear records a live message from the sensor itself, which is the only sign of life that counts.
+// MarkHeard records a live message from the sensor itself. No other message counts as a sign of
+// life.
 func (s *Sensor) Hear() {
 	now := time.Now()
-	hasBoolean := slices.ContainsFunc(s.values, func(v value) bool { return v.Kind == Boolean })
-	s.rhythm.hear(now, s.heardWhileListening(), hasBoolean)
-	s.heard = now
+	hasBoolean := slices.ContainsFunc(s.values, func(v trackedValue) bool { return v.Kind == Boolean })
+	s.rhythm.recordMessage(now, s.hasListenedSinceHeard(), hasBoolean)
+
+	s.lastHeard = now
 	s.waitingSince = now
-	s.tableDeaf = s.table.deafTime()
-	s.absence = ""
-	s.doubt = ""
+	s.downtimeAtWaitStart = s.table.totalDowntime()
+	s.offlineReason = ""
+	s.unknownReason = ""
 	s.unconfirmed = false
 	s.unanswered = false
-	s.confirmedOn = s.table.connection
+	s.confirmedConnection = s.table.connectionNumber
+
 	s.markChanged(kind.Values)
 	s.updateState(now)
-	s.wake()
+	s.wakeWaiters()
 }
 
-// Heard returns when the sensor last sent something, or zero.
-func (s *Sensor) Heard() time.Time { return s.heard }
+// LastHeard returns when the sensor last sent a message, or the zero time if that is not known.
+func (s *Sensor) Heard() time.Time { return s.lastHeard }
 
 // Offline reports whether the sensor is silent or disconnected.
-func (s *Sensor) Offline() bool { return s.absence != "" }
+func (s *Sensor) Offline() bool { return s.offlineReason != "" }
 
 // Silent reports whether the sensor is offline for lack of messages.
-func (s *Sensor) Silent() bool { return s.absence == silent }
+func (s *Sensor) Silent() bool { return s.offlineReason == silent }
 
-// InTime reports whether the sensor may be silent for as long as pause.
+// AllowsSilence reports whether a pause of the given length is within the sensor's silence limit.
 func (s *Sensor) InTime(pause time.Duration) bool {
 	return pause <= cmp.Or(s.silenceLimit(), defaultSilenceLimit)
 }
 
-// ConfirmByBridge records that the bridge which watches the sensor has been heard, and so would say
-// if the sensor were gone.
+// ConfirmByBridge records that the sensor's bridge has been heard on this connection. That vouches
+// for the sensor, since a working bridge reports the sensors that are gone.
 func (s *Sensor) ConfirmByBridge() {
-	s.confirmedOn = s.table.connection
+	s.confirmedConnection = s.table.connectionNumber
 	s.updateState(time.Now())
 }
 
-// MarkUnanswered makes a sensor silent because it no longer answers the questions that it once did.
+// MarkUnanswered marks a sensor as silent because it has stopped answering requests.
 func (s *Sensor) MarkUnanswered() {
-	if s.absence == "" {
-		s.absence = silent
+	if s.offlineReason == "" {
+		s.offlineReason = silent
 		s.unanswered = true
 		s.updateState(time.Now())
 	}
 }
 
-// heardWhileListening reports whether this poller has heard the sensor's last message and has
-// listened ever since, so that it cannot have missed a later one.
-func (s *Sensor) heardWhileListening() bool {
-	return s.heard.Equal(s.waitingSince) && s.tableDeaf == s.table.deafTime()
+// hasListenedSinceHeard reports whether this poller received the sensor's last known message and
+// has listened ever since, so that it cannot have missed a later message.
+func (s *Sensor) hasListenedSinceHeard() bool {
+	return s.lastHeard.Equal(s.waitingSince) && s.downtimeAtWaitStart == s.table.totalDowntime()
 }
 
-// ReportPresence records what a last will or a bridge says about the sensor. Being present is no
-// sign of life: it only cancels an earlier report of absence. A retained report of absence is
-// ignored if the sensor was heard on this connection.
+// ReportPresence records that a last will or a bridge reports the sensor as present or absent. A
+// report of presence is no sign of life; it only cancels an earlier report of absence. A retained
+// report of absence is ignored if the sensor has been heard on this connection.
 func (s *Sensor) ReportPresence(present, live bool) {
 	switch {
-	case present && s.absence == disconnected:
-		s.absence = ""
+	case present && s.offlineReason == disconnected:
+		s.offlineReason = ""
 		s.unconfirmed = true
 		s.waitingSince = time.Now()
-	case !present && (live || !s.heardWhileListening()):
-		s.absence = disconnected
+	case !present && (live || !s.hasListenedSinceHeard()):
+		s.offlineReason = disconnected
 		if u := s.Update; u != nil && live {
 			u.recordWill()
 		}
 	default:
 		return
 	}
+
 	s.updateState(time.Now())
 	s.notifyChanged()
 }
 
-// SetDoubt makes the sensor unknown, and says why it cannot be heard although the broker can. An
-// empty text ends the doubt.
-func (s *Sensor) SetDoubt(why string) {
-	if why != s.doubt {
-		s.doubt = why
+// SetUnknownReason makes the sensor's state unknown. reason says why the sensor cannot be heard
+// although the broker is connected. An empty reason clears the previous one.
+func (s *Sensor) SetDoubt(reason string) {
+	if reason != s.unknownReason {
+		s.unknownReason = reason
 		s.waitingSince = time.Now()
 		s.updateState(s.waitingSince)
 		s.notifyChanged()
@@ -115,69 +119,76 @@ func (s *Sensor) SetDoubt(why string) {
 
 // Awake reports whether a command that is sent now is likely to arrive.
 func (s *Sensor) Awake() bool {
-	reachable := s.table.listening && s.claimed && s.absence == "" && s.doubt == ""
+	reachable := s.table.listening && s.claimed && s.offlineReason == "" && s.unknownReason == ""
 	if !reachable || !s.Sleeps {
 		return reachable
 	}
-	return s.heardWhileListening() && time.Since(s.heard) < awakeFor
+	return s.hasListenedSinceHeard() && time.Since(s.lastHeard) < awakeWindow
 }
 
-// silenceLimit returns how long the sensor may be silent, or 0 if there is no limit.
+// silenceLimit returns how long the sensor may be silent, or 0 if there is no limit. A limit that
+// the sensor or the source gives takes precedence over a learnt one.
 func (s *Sensor) silenceLimit() time.Duration {
-	if given := cmp.Or(s.Expiry, s.table.silentAfter); given > 0 || s.Watched {
-		return given
+	if explicitLimit := cmp.Or(s.Expiry, s.table.silentAfter); explicitLimit > 0 || s.Watched {
+		return explicitLimit
 	}
 	return cmp.Or(s.rhythm.limit, defaultSilenceLimit)
 }
 
-// updateState works out whether the sensor is online, offline or unknown. It is silent once the
-// poller has listened in vain for its whole limit without a break, or for three times the limit in
-// all. It is unknown if it is overdue only because nobody has listened.
+// updateState works out whether the sensor is online, offline or unknown.
+//
+// A sensor is silent once the poller has listened for a whole silence limit without hearing it. If
+// the poller's connection had breaks, the time spent listening must add up to three times the
+// limit. A sensor that is overdue only because no poller was listening is unknown.
 func (s *Sensor) updateState(now time.Time) {
 	t := s.table
 	limit := s.silenceLimit()
 	waited := now.Sub(s.waitingSince)
 	overdue := limit > 0 && waited > limit
-	seemsPresent := s.absence == "" && s.doubt == ""
+	seemsPresent := s.offlineReason == "" && s.unknownReason == ""
 	if overdue && t.listening && seemsPresent {
 		listenedWithoutBreak := now.Sub(t.listeningChangedAt)
-		listenedInAll := waited - (t.deaf - s.tableDeaf)
-		if listenedWithoutBreak > limit || listenedInAll > 3*limit {
-			s.absence = silent
+		listenedInTotal := waited - (t.pastDowntime - s.downtimeAtWaitStart)
+		if listenedWithoutBreak > limit || listenedInTotal > 3*limit {
+			s.offlineReason = silent
 		}
 	}
+
 	state := online
 	switch {
-	case s.absence != "":
+	case s.offlineReason != "":
 		state = offline
-	case s.doubt != "", s.unconfirmed, s.heard.IsZero(), !s.claimed, s.HasWill && s.confirmedOn != t.connection:
+	// Nothing reliable shows that the sensor is alive.
+	case s.unknownReason != "", s.unconfirmed, s.lastHeard.IsZero(), !s.claimed, s.HasWill && s.confirmedConnection != t.connectionNumber:
 		state = unknown
-	case limit > 0 && now.Sub(s.heard) > limit, limit == 0 && now.Sub(s.heard) > defaultSilenceLimit && !s.heardWhileListening():
+	// The sensor's last message is too old, and the poller may have missed a later one.
+	case limit > 0 && now.Sub(s.lastHeard) > limit, limit == 0 && now.Sub(s.lastHeard) > defaultSilenceLimit && !s.hasListenedSinceHeard():
 		state = unknown
 	}
+
 	if state != s.state {
 		s.state = state
 		if state == offline {
-			s.withdrawAll()
+			s.expireAllButBattery()
 		}
 		s.notifyChanged()
 	}
 }
 
-// reason says why the sensor is not online.
-func (s *Sensor) reason() string {
+// stateReason returns why the sensor is not online, or "" if it is online.
+func (s *Sensor) stateReason() string {
 	switch {
 	case s.state == online:
 		return ""
-	case s.absence == disconnected:
+	case s.offlineReason == disconnected:
 		return "disconnected: its last will or its bridge says that it is offline"
-	case s.absence == silent && (s.unanswered || s.silenceLimit() == 0):
+	case s.offlineReason == silent && (s.unanswered || s.silenceLimit() == 0):
 		return "silent: it no longer answers, although the broker has sent no last will for it"
-	case s.absence == silent:
+	case s.offlineReason == silent:
 		return fmt.Sprintf("silent: it has sent nothing for more than %s", formatDuration(s.silenceLimit()))
-	case s.doubt != "":
-		return s.doubt
-	case s.heard.IsZero():
+	case s.unknownReason != "":
+		return s.unknownReason
+	case s.lastHeard.IsZero():
 		return "not heard yet: only a retained message or an announcement tells of it"
 	}
 	return "not heard yet since the poller could listen for it again"

@@ -11,30 +11,35 @@ import (
 	"warren/programs/poller/kind"
 )
 
-// Read implements the method of kind.DeviceSet. Only a sensor that is online has series.
+// Read fills r with the current state of the sensor with the given key, as kind.DeviceSet
+// specifies. Only a sensor that is online has series.
 func (t *Table) Read(key string, r *kind.Reading) kind.Status {
-	s := cmp.Or(t.sensors[key], t.left[key])
+	s := cmp.Or(t.sensors[key], t.departed[key])
 	if s == nil {
 		return kind.Status{State: unknown, Reason: "the sensor has been removed"}
 	}
+
 	now := time.Now()
 	s.updateState(now)
-	s.expire(toSeconds(now))
-	for which := range s.facts { // a change that was held back may be due by now
-		s.publishFact(Fact(which))
+	s.expireDueValues(toUnixSeconds(now))
+	// Publish the changes that the rate limit has held back, if they are due by now.
+	for factKind := range s.facts {
+		s.publishFact(Fact(factKind))
 	}
 	for _, set := range s.settings {
 		s.publishSetting(set)
 	}
-	s.reviseUsual(toSeconds(now))
+	s.updateUsualRanges(toUnixSeconds(now))
+
 	s.fillInventory(r.Inventory)
 	r.Events = s.events
 	s.events = nil
 	if s.state == online {
 		s.addSeries(r)
 	}
+
 	name := s.facts[Name].published
-	status := kind.Status{Name: cmp.Or(name, s.key), NameUnconfirmed: name != s.nameFromBroker, State: s.state, Reason: s.reason(), Heard: s.heard}
+	status := kind.Status{Name: cmp.Or(name, s.key), NameUnconfirmed: name != s.nameFromBroker, State: s.state, Reason: s.stateReason(), Heard: s.lastHeard}
 	if ip, err := netip.ParseAddr(s.facts[Address].published); err == nil {
 		status.Address = ip.WithZone("").String()
 	}
@@ -42,31 +47,35 @@ func (t *Table) Read(key string, r *kind.Reading) kind.Status {
 }
 
 func (s *Sensor) fillInventory(inv *fleetv1.Inventory) {
-	published := func(which Fact) string { return s.facts[which].published }
+	published := func(factKind Fact) string { return s.facts[factKind].published }
 	inv.Area = published(Area)
 	inv.Hardware = &fleetv1.Hardware{Vendor: published(Vendor), Model: published(Model), Serial: published(Serial), Firmware: published(Firmware)}
 	inv.Sensor = &fleetv1.Sensor{Dialect: s.dialect, SilentAfter: uint32((s.silenceLimit() + time.Second - 1) / time.Second)}
 	if !s.Runs(published(Offered)) {
 		inv.Sensor.AvailableFirmware = published(Offered)
 	}
-	if s.absence != "" {
-		inv.Equipment = &fleetv1.Equipment{Faults: []string{s.absence}}
+	if s.offlineReason != "" {
+		inv.Equipment = &fleetv1.Equipment{Faults: []string{s.offlineReason}}
 	}
 	if ip, err := netip.ParseAddr(published(Address)); err == nil {
 		inv.Interfaces = []*fleetv1.NetworkInterface{{Mac: s.mac, Up: true, Addresses: []string{netip.PrefixFrom(ip, ip.BitLen()).String()}}}
 	}
+
 	for _, set := range s.settings {
 		reported := set.reported.published
+		// The area is set like a setting, but is never sent to the sensor. The desired area
+		// replaces the reported one in the inventory.
 		if set.name == source.AreaSetting {
 			reported = inv.GetArea()
 			inv.Area = cmp.Or(set.desired, inv.GetArea())
 		}
-		listed := &fleetv1.Setting{Name: set.name, Desired: set.desired, Asked: set.askedAt, Drifted: set.drifted}
+		listed := &fleetv1.Setting{Name: set.name, Desired: set.desired, Asked: set.desiredAtMs, Drifted: set.drifted}
 		if reported != "" {
 			listed.Reported = &reported
 		}
 		inv.Sensor.Settings = append(inv.Sensor.Settings, listed)
 	}
+
 	for i := range s.values {
 		if v := &s.values[i]; v.unit != "" {
 			if inv.Sensor.Units == nil {
@@ -75,10 +84,11 @@ func (s *Sensor) fillInventory(inv *fleetv1.Inventory) {
 			inv.Sensor.Units[v.name] = v.unit
 		}
 	}
-	if len(s.usual) > 0 {
-		inv.Sensor.Usual = make(map[string]*fleetv1.UsualRange, len(s.usual))
+
+	if len(s.usualRanges) > 0 {
+		inv.Sensor.Usual = make(map[string]*fleetv1.UsualRange, len(s.usualRanges))
 	}
-	for name, r := range s.usual {
+	for name, r := range s.usualRanges {
 		inv.Sensor.Usual[name] = &fleetv1.UsualRange{Low: r[0], High: r[1]}
 	}
 }
@@ -96,17 +106,21 @@ func (s *Sensor) addSeries(r *kind.Reading) {
 			r.AddBool(series.SensorUnusual, h.unusualSince != 0, "name", v.name)
 		}
 	}
+
 	s.addBatterySeries(r)
 	s.addProblems(r)
+
 	for _, set := range s.settings {
-		if set.askedAt == 0 || set.name == source.AreaSetting {
+		if set.desiredAtMs == 0 || set.name == source.AreaSetting {
 			continue
 		}
-		// While a new wish waits for the sensor's answer, it is not known whether there is a drift.
+		// While the sensor has yet to answer a new desired value, it is not known whether the
+		// setting has drifted.
 		if set.drifted || set.desired == "" || s.Agrees(set.name, set.desired) {
 			r.AddBool(series.SensorDrift, set.drifted, "setting", set.name)
 		}
 	}
+
 	if n := s.omitted.count(); n > 0 {
 		r.Omitted["series"] += n
 	}

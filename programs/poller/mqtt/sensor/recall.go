@@ -10,157 +10,175 @@ import (
 	"warren/programs/poller/kind"
 )
 
-// Recall implements the method of kind.DeviceSet. What this poller has heard itself takes
-// precedence.
+// Recall merges a controller's record of a sensor into the table, as kind.DeviceSet specifies.
+// Anything that this poller has heard itself takes precedence over the record.
 func (t *Table) Recall(known *agentlessv1.KnownDevice) {
 	inv := known.GetInventory()
 	key := inv.GetOrigin().GetKey()
 	s := t.sensors[key]
+
+	// A sensor that is gone has left if its record still has an inventory, and was removed
+	// otherwise.
 	if known.GetGone() && inv.GetSensor() != nil {
-		t.recallLeft(key, inv.GetSensor())
+		t.recallDeparted(key, inv.GetSensor())
 		return
 	}
 	if known.GetGone() {
-		delete(t.left, key)
+		delete(t.departed, key)
 		if s == nil {
 			t.markRemoved(key)
-		} else if !s.live {
+		} else if !s.seenLive {
 			t.Remove(key)
 		}
 		return
 	}
+
 	if s == nil {
-		if t.left[key] != nil { // it has left, which the controller has yet to learn
-			t.recallLeft(key, inv.GetSensor())
+		if t.departed[key] != nil { // The sensor has left, and the controller has yet to learn that.
+			t.recallDeparted(key, inv.GetSensor())
 			return
 		}
 		if t.removed[key] {
 			return
 		}
-		s = t.add(key)
+		s = t.addSensor(key)
 		if s == nil {
 			return
 		}
 		s.dialect = kind.Text(inv.GetSensor().GetDialect())
 	}
+
 	s.recallFacts(inv)
 	for _, setting := range inv.GetSensor().GetSettings() {
 		s.recallSetting(setting)
 	}
-	if !s.recalled { // later answers mostly repeat what this poller has reported
-		s.recallHabits(known)
+	if !s.recalled { // Later records mostly repeat this poller's own reports, so only the first is used.
+		s.recallLearntState(known)
 	}
 	s.recalled = true
 	s.updateState(time.Now())
 }
 
-// recallFacts takes the facts from a controller's inventory.
+// recallFacts copies the facts from a controller's inventory.
 func (s *Sensor) recallFacts(inv *fleetv1.Inventory) {
 	area := inv.GetArea()
 	hardware := inv.GetHardware()
 	for _, set := range inv.GetSensor().GetSettings() {
+		// If somebody has set the area, the sensor's own area is this setting's reported value.
 		if set.GetName() == source.AreaSetting {
 			area = set.GetReported()
 		}
 	}
-	s.recallChange(&s.facts[Firmware], firmwareChanged, "", kind.Text(hardware.GetFirmware()))
-	for which, text := range []string{
+
+	s.correctChangeEvents(&s.facts[Firmware], firmwareChanged, "", kind.Text(hardware.GetFirmware()))
+	for factKind, text := range []string{
 		Name: inv.GetOrigin().GetName(), Vendor: hardware.GetVendor(), Model: hardware.GetModel(), Serial: hardware.GetSerial(),
 		Firmware: hardware.GetFirmware(), Offered: inv.GetSensor().GetAvailableFirmware(), Area: area,
 	} {
 		if text != "" {
-			s.ReportFact(Fact(which), text, recalled)
+			s.ReportFact(Fact(factKind), text, recalled)
 		}
 	}
 }
 
-// recallChange corrects the events of a fact that was heard before the controller said what it had
-// been. Its events so far started from nothing, or from a retained message that may be stale. If
-// they are still unread, or there were none, they are replaced by one event that starts from was,
-// the recalled value.
-func (s *Sensor) recallChange(f *fact, eventKind, subject, was string) {
-	if s.recalled || f.trust != Current || was == "" {
+// correctChangeEvents corrects the change events of a fact that this poller heard before it had the
+// controller's record. Those events compared the fact with nothing, or with a retained message that
+// may be stale. If the events are still unread, or there were none, they are replaced by one event
+// for the change from recalledValue to the published value.
+func (s *Sensor) correctChangeEvents(f *fact, eventKind, subject, recalledValue string) {
+	if s.recalled || f.trust != Current || recalledValue == "" {
 		return
 	}
-	unread := len(s.events)
+
+	oldCount := len(s.events)
 	s.events = slices.DeleteFunc(s.events, func(e *fleetv1.Event) bool { return e.GetKind() == eventKind && e.GetSubject() == subject })
-	if f.limitedUntil == 0 || len(s.events) < unread {
-		s.addChangeEvent(eventKind, subject, was, f.published)
+	// Either no change has been published yet, or its events have just been deleted.
+	if f.limitedUntil == 0 || len(s.events) < oldCount {
+		s.addChangeEvent(eventKind, subject, recalledValue, f.published)
 	}
 }
 
-// recallSetting merges a controller's view of a setting. The later wish wins.
+// recallSetting merges a controller's record of a setting. Of two desired values, the one that was
+// set later wins.
 func (s *Sensor) recallSetting(known *fleetv1.Setting) {
-	set := s.setting(known.GetName())
+	set := s.findSetting(known.GetName())
 	if set == nil && (known.GetAsked() != 0 || !s.claimed) {
-		set = s.addSetting(known.GetName(), 2*maxSettings)
+		set = s.findOrAddSetting(known.GetName(), 2*maxSettings)
 	}
 	if set == nil {
 		return
 	}
+
 	if known.GetReported() == source.SecretValue && set.control == nil {
 		s.makeSecret(set)
 	}
 	if set.secret {
-		if known.GetDesired() != "" && known.GetAsked() >= set.askedAt { // a later, empty wish makes the controllers drop the password
-			set.askedAt = known.GetAsked() + 1
+		// If the controllers still hold a password, a later and empty desired value makes them drop
+		// it.
+		if known.GetDesired() != "" && known.GetAsked() >= set.desiredAtMs {
+			set.desiredAtMs = known.GetAsked() + 1
 			s.notifyChanged()
 		}
 		return
 	}
-	if known.GetAsked() > set.askedAt {
+
+	if known.GetAsked() > set.desiredAtMs {
 		set.setDesired(kind.Text(known.GetDesired()), known.GetAsked())
 		if known.GetDrifted() && set.name != source.AreaSetting {
 			set.drifted = true
 		}
-		// If the wish is older than this poller, everything that the poller has heard is an answer
-		// to it.
-		if known.GetDrifted() || known.GetAsked() < s.table.started.UnixMilli() {
+		// If the desired value was set before this poller started, every report that the poller has
+		// heard is an answer to it.
+		if known.GetDrifted() || known.GetAsked() < s.table.createdAt.UnixMilli() {
 			set.answered = set.reported.trust == Current
 		}
 		s.notifyChanged()
 	}
+
 	if reported := kind.Text(known.GetReported()); reported != "" && reported != source.SecretValue && set.name != source.AreaSetting {
-		if set.same(reported, set.reported.published) {
+		if set.isSameValue(reported, set.reported.published) {
 			reported = set.reported.published
 		}
-		s.recallChange(&set.reported, settingChanged, set.name, reported)
+		s.correctChangeEvents(&set.reported, settingChanged, set.name, reported)
 		set.reported.set(reported, recalled)
 	}
 	s.publishSetting(set)
 }
 
-// recallHabits takes over what earlier pollers have learnt: how long the sensor may be silent, when
-// it was last heard, whether it is offline, and the usual ranges of its values.
-func (s *Sensor) recallHabits(known *agentlessv1.KnownDevice) {
-	const longest = 10 * 365 * 24 * time.Hour
+// recallLearntState copies the state that earlier pollers have learnt: how long the sensor may be
+// silent, when it was last heard, whether it is offline, and the usual ranges of its values.
+func (s *Sensor) recallLearntState(known *agentlessv1.KnownDevice) {
+	const maxDuration = 10 * 365 * 24 * time.Hour
 	inv := known.GetInventory()
 	now := time.Now()
 	if s.rhythm.limit == 0 {
-		s.rhythm.limit = min(time.Duration(inv.GetSensor().GetSilentAfter())*time.Second, longest)
+		s.rhythm.limit = min(time.Duration(inv.GetSensor().GetSilentAfter())*time.Second, maxDuration)
 	}
-	if s.heard.IsZero() {
+
+	if s.lastHeard.IsZero() {
 		if known.QuietMs != nil {
-			quietMs := min(known.GetQuietMs(), uint64(longest.Milliseconds())) + 1
-			s.heard = now.Add(-time.Duration(quietMs) * time.Millisecond)
+			quietMs := min(known.GetQuietMs(), uint64(maxDuration.Milliseconds())) + 1
+			s.lastHeard = now.Add(-time.Duration(quietMs) * time.Millisecond)
 		}
 		for _, absence := range []string{silent, disconnected} {
-			if s.absence == "" && slices.Contains(inv.GetEquipment().GetFaults(), absence) {
-				s.absence = absence
+			if s.offlineReason == "" && slices.Contains(inv.GetEquipment().GetFaults(), absence) {
+				s.offlineReason = absence
 			}
 		}
 	}
+
 	for name, usual := range inv.GetSensor().GetUsual() {
-		if r := [2]float64{usual.GetLow(), usual.GetHigh()}; validRange(r) && validName(name) && len(s.usual) < MaxValues {
-			if s.usual == nil {
-				s.usual = map[string][2]float64{}
+		if r := [2]float64{usual.GetLow(), usual.GetHigh()}; isValidRange(r) && isValidName(name) && len(s.usualRanges) < MaxValues {
+			if s.usualRanges == nil {
+				s.usualRanges = map[string][2]float64{}
 			}
-			s.usual[name] = r
-			s.usualAt = toSeconds(now)
+			s.usualRanges[name] = r
+			s.usualRangesChangedAt = toUnixSeconds(now)
 		}
 	}
+
 	for i := range s.values {
-		s.values[i].history.resume(s.usual, s.values[i].name, toSeconds(now))
+		s.values[i].history.resumeFrom(s.usualRanges, s.values[i].name, toUnixSeconds(now))
 	}
 	s.notifyChanged()
 }

@@ -3,99 +3,115 @@ package sensor
 import "time"
 
 const (
-	// defaultSilenceLimit is the limit of a sensor whose rhythm is not known. It is also how long
-	// it takes to see all of a day's pauses.
+	// defaultSilenceLimit is the silence limit of a sensor whose rhythm is not known. It is also
+	// how long a sensor has to be observed to see all the pauses of a day.
 	defaultSilenceLimit = 26 * time.Hour
 	// Messages within sameReportWindow of each other are parts of one report.
 	sameReportWindow = 5 * time.Second
-	// A sensor is regular after steadyGaps similar gaps in a row that last steadyFor together.
-	steadyGaps = 10
-	steadyFor  = 10 * time.Minute
-	// pausesKept is how long a pause is remembered: two weekends.
-	pausesKept = 15 * 24 * time.Hour
+	// A sensor is regular after steadyGaps similar gaps in a row, if they add up to at least
+	// steadyDuration.
+	steadyGaps     = 10
+	steadyDuration = 10 * time.Minute
+	// pauseRetention is how long a pause is remembered. It covers two weekends.
+	pauseRetention = 15 * 24 * time.Hour
 )
 
-// rhythm learns how long a sensor may be silent.
+// rhythm learns from the gaps between a sensor's reports how long the sensor may be silent.
+//
+// A regular sensor may miss three reports, or pause a little longer than its second longest pause.
+// A single outage therefore does not raise the limit, but sleeping every night does. Any other
+// sensor is observed for a day, and may then be silent for three times its longest pause.
 //
 // A regular sensor may miss three reports, or pause a little longer than it has done twice. One
 // outage thus teaches nothing, but sleeping each night does. Any other sensor is watched for a day,
 // and may then be silent for three times its longest pause.
 type rhythm struct {
-	// limit is 0 until something is known.
-	limit time.Duration
-	last  time.Time // when the last report began
-	// watched is the sum of all gaps. period is the usual gap of a regular sensor, and otherwise 0.
-	watched, period time.Duration
-	// run describes the latest gaps that were similar to the first of them.
-	run struct {
+	// limit is the learnt silence limit, or 0 while none has been learnt.
+	limit      time.Duration
+	lastReport time.Time // when the last report began
+	// observed is the sum of all gaps. period is the usual gap of a regular sensor, and 0 for any
+	// other sensor.
+	observed, period time.Duration
+	// streak describes the latest series of similar gaps. Each gap is compared with the first of
+	// the series.
+	streak struct {
 		first, sum time.Duration
 		count      int
 	}
-	// pauses are the two longest gaps, the longer first.
-	pauses [2]pause
+	// longestPauses are the two longest gaps, the longer first.
+	longestPauses [2]pause
 }
 
 type pause struct {
-	length time.Duration
-	ended  unixSeconds
+	length  time.Duration
+	endedAt unixSeconds
 }
 
-// hear records a message. unbroken means that no message since the last one can have been missed. A
-// sensor with a boolean value, such as a motion detector, can seem regular for as long as people
-// are about, so it has to be regular for a whole day.
-func (r *rhythm) hear(now time.Time, unbroken, hasBoolean bool) {
-	gap := now.Sub(r.last)
-	if !unbroken || r.last.IsZero() {
-		r.last = now
+// recordMessage records a message, and updates the limit. noneMissed is true if the poller cannot
+// have missed a message since the previous one.
+//
+// A sensor with a boolean value, such as a motion detector, can seem regular for as long as people
+// are about. So if hasBoolean is true, the sensor has to be regular for a whole day.
+func (r *rhythm) recordMessage(now time.Time, noneMissed, hasBoolean bool) {
+	gap := now.Sub(r.lastReport)
+	if !noneMissed || r.lastReport.IsZero() {
+		r.lastReport = now
 		return
 	}
 	if gap < sameReportWindow {
 		return
 	}
-	r.last = now
-	r.watched += gap
+
+	r.lastReport = now
+	r.observed += gap
+	// A gap beyond the limit shows that the learnt rhythm is wrong.
 	if r.limit > 0 && gap > r.limit {
 		r.limit = 0
 		r.period = 0
 	}
-	r.recordPause(pause{gap, toSeconds(now)})
-	if (gap - r.run.first).Abs() > r.run.first/4+2*sameReportWindow {
-		r.run.first = gap
-		r.run.sum = 0
-		r.run.count = 0
+	r.recordPause(pause{gap, toUnixSeconds(now)})
+
+	// A gap that differs from the streak's first gap begins a new streak.
+	if (gap - r.streak.first).Abs() > r.streak.first/4+2*sameReportWindow {
+		r.streak.first = gap
+		r.streak.sum = 0
+		r.streak.count = 0
 	}
-	r.run.sum += gap
-	r.run.count++
-	isSteady := r.run.count >= steadyGaps && r.run.sum >= steadyFor
-	if isSteady && (!hasBoolean || r.run.sum >= defaultSilenceLimit) {
-		r.period = r.run.sum / time.Duration(r.run.count)
+	r.streak.sum += gap
+	r.streak.count++
+
+	isSteady := r.streak.count >= steadyGaps && r.streak.sum >= steadyDuration
+	if isSteady && (!hasBoolean || r.streak.sum >= defaultSilenceLimit) {
+		r.period = r.streak.sum / time.Duration(r.streak.count)
 	}
+
 	switch {
 	case r.period > 0:
-		r.setLimit(max(4*r.period, r.pauses[1].length*3/2))
-	case r.watched >= defaultSilenceLimit || 3*gap > defaultSilenceLimit:
-		r.setLimit(3 * r.pauses[0].length)
+		r.setLimit(max(4*r.period, r.longestPauses[1].length*3/2))
+	case r.observed >= defaultSilenceLimit || 3*gap > defaultSilenceLimit:
+		r.setLimit(3 * r.longestPauses[0].length)
 	}
 }
 
-// recordPause forgets the pauses that are older than pausesKept, and keeps p if it is one of the
-// two longest.
+// recordPause forgets the pauses that are older than pauseRetention, and keeps p if it is one of
+// the two longest.
 func (r *rhythm) recordPause(p pause) {
 	for i := 1; i >= 0; i-- {
-		if p.ended.since(r.pauses[i].ended) > pausesKept {
-			r.pauses[i] = r.pauses[1]
-			r.pauses[1] = pause{}
+		if p.endedAt.since(r.longestPauses[i].endedAt) > pauseRetention {
+			r.longestPauses[i] = r.longestPauses[1]
+			r.longestPauses[1] = pause{}
 		}
 	}
-	if p.length >= r.pauses[0].length {
-		r.pauses = [2]pause{p, r.pauses[0]}
-	} else if p.length >= r.pauses[1].length {
-		r.pauses[1] = p
+
+	if p.length >= r.longestPauses[0].length {
+		r.longestPauses = [2]pause{p, r.longestPauses[0]}
+	} else if p.length >= r.longestPauses[1].length {
+		r.longestPauses[1] = p
 	}
 }
 
 // setLimit sets the limit to needed, rounded up to 5 minutes times a power of two. It lowers the
-// present limit only if that is much too long, since each change makes a new inventory.
+// limit only if the limit is much too long, since each change causes a new inventory.
 func (r *rhythm) setLimit(needed time.Duration) {
 	if needed <= r.limit && (needed*5/2 > r.limit || r.limit == 5*time.Minute) {
 		return

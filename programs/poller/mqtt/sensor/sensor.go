@@ -12,11 +12,11 @@ import (
 	"warren/programs/poller/kind"
 )
 
-// A fact may change changeBurst times at once, and then once in changeEvery. Further changes
-// are held back, and the last of them is published when its turn comes.
+// A fact may change changeBurst times at once, and then once per changeInterval. Further changes
+// are held back, and the latest of them is published when the rate allows it.
 const (
-	changeBurst = 10
-	changeEvery = 5 * time.Minute
+	changeBurst    = 10
+	changeInterval = 5 * time.Minute
 )
 
 // The kinds of the events for changes.
@@ -28,54 +28,58 @@ const (
 // maxEvents bounds the events that wait to be read.
 const maxEvents = 64
 
-// Sensor is one device of a broker.
+// Sensor is the state of one device behind a broker.
 type Sensor struct {
 	Traits
 	// Update is the firmware update that a job is working on, or nil.
 	Update *Update
 
 	table *Table
-	// claimed means that the sensor's dialect has described it.
+	// claimed is true once a dialect has claimed the sensor, and so described it.
 	claimed bool
-	// live means that a live message has been about it.
-	live bool
-	// recalled means that a controller has described it.
+	// seenLive is true once a live message about the sensor has arrived.
+	seenLive bool
+	// recalled is true once a controller's record of the sensor has been merged.
 	recalled     bool
 	key, dialect string
-	// build is another name for the version of its firmware.
+	// mac is the sensor's hardware address. build is another name for its firmware version.
 	mac, build string
-	// nameFromBroker is the last name that came from the broker, and not from a controller.
+	// nameFromBroker is the sensor's last name that came from the broker, and not from a
+	// controller.
 	nameFromBroker string
 	facts          [Address + 1]fact
-	values         []value
-	omitted        *omissions
-	// problems are the errors that it reports itself.
+	values         []trackedValue
+	// omitted records the values and settings for which there was no room. It may be nil.
+	omitted *omissions
+	// problems are the errors that the sensor itself reports.
 	problems []problem
 	// settings are sorted by name.
 	settings []*setting
-	// usual holds the usual range of each value as the inventory gives it, and usualAt is when one
-	// last changed.
-	usual   map[string][2]float64
-	usualAt unixSeconds
-	events  []*fleetv1.Event
+	// usualRanges maps a value's name to the usual range that the inventory shows for it.
+	usualRanges          map[string][2]float64
+	usualRangesChangedAt unixSeconds
+	// events wait here until Read returns them.
+	events []*fleetv1.Event
 
-	// heard is when the sensor last sent something, to this or another poller. It is zero if that
-	// is not known.
-	heard time.Time
-	// waitingSince is when this poller last heard the sensor or began to wait for it. tableDeaf is
-	// what Table.deafTime was at that moment.
-	waitingSince time.Time
-	tableDeaf    time.Duration
-	// absence is why the sensor is offline, and doubt is why its state cannot be known. Either may
-	// be empty.
-	absence, doubt string
-	// unconfirmed means that the sensor was offline, and only a retained message says otherwise.
+	// lastHeard is when the sensor last sent a message, to this or another poller. It is zero if
+	// that is not known.
+	lastHeard time.Time
+	// waitingSince is when this poller last heard the sensor or began to wait for it.
+	// downtimeAtWaitStart is the result of Table.totalDowntime at that moment.
+	waitingSince        time.Time
+	downtimeAtWaitStart time.Duration
+	// offlineReason is "silent" or "disconnected" while the sensor is offline. unknownReason says
+	// why the sensor's state cannot be known. Either may be empty.
+	offlineReason, unknownReason string
+	// unconfirmed is true if the sensor is said to be back after it was offline or had left, but
+	// has not been heard yet.
 	unconfirmed bool
-	// unanswered means that the sensor is silent because it has not answered questions.
+	// unanswered is true if the sensor is silent because it has not answered requests.
 	unanswered bool
-	// confirmedOn is the number of the connection on which the sensor or its bridge was last heard.
-	confirmedOn uint32
-	// No value expires or is reset before nextExpiry, which is 0 if none will.
+	// confirmedConnection is the number of the connection on which the sensor or its bridge was
+	// last heard.
+	confirmedConnection uint32
+	// nextExpiry is the earliest time at which a value may expire or be reset, or 0 if none will.
 	nextExpiry unixSeconds
 	state      agentlessv1.PollState
 	rhythm     rhythm
@@ -85,25 +89,25 @@ type Sensor struct {
 	waiters []*func()
 }
 
-// Traits are what a dialect knows of a sensor's habits.
+// Traits describe how a sensor behaves. The sensor's dialect sets them.
 type Traits struct {
 	// Expiry is how long the sensor says that it may be silent, or 0.
 	Expiry time.Duration
 	// Sleeps means that the sensor may listen only just after it has sent something.
 	Sleeps bool
-	// HasWill means that a last will or a bridge will say when the sensor is gone. A broker that
-	// loses power sends no wills, so the sensor has to be heard again on each connection.
+	// HasWill means that a last will or a bridge reports when the sensor is gone. A broker that
+	// loses power sends no wills, so such a sensor has to be heard again on each connection.
 	HasWill bool
-	// Watched means that the sensor has such a will and reports only changes, so its silence means
-	// nothing.
+	// MayStaySilent means that the sensor has a will and reports only changes, so its silence is no
+	// sign of a failure.
 	Watched bool
 }
 
 // Fact names a part of a sensor's inventory.
 type Fact int
 
-// The facts. Offered is the firmware version that the sensor could update to, and Address is its IP
-// address.
+// The facts. OfferedFirmware is the version that the sensor could update to, and Address is the
+// sensor's IP address.
 const (
 	Name Fact = iota
 	Vendor
@@ -115,20 +119,23 @@ const (
 	Address
 )
 
-// Trust ranks how current a statement about a sensor is. A statement replaces only those of the
-// same or a lower rank.
+// Trust ranks how current a reported fact is. A report replaces the known fact only if its rank is
+// the same or higher.
 type Trust uint8
 
 const (
-	// Stored is a retained or cached state, which can be older than what is known. It only fills gaps.
+	// Cached is the rank of a retained or cached state, which can be older than the known fact.
+	// Such a state only fills gaps.
 	Stored Trust = iota
-	// recalled is what a controller has stored.
+	// recalled is the rank of a controller's record.
 	recalled
-	// Current is a live message, or a description that is replaced whenever the device changes.
+	// Current is the rank of a live message, and of a description that is replaced whenever the
+	// device changes.
 	Current
 )
 
-// TrustOf returns the Trust of a live or a retained message with a sensor's state.
+// TrustOf returns the Trust of a message with a sensor's state: Current if the message is live, and
+// Cached if it is retained.
 func TrustOf(live bool) Trust {
 	if live {
 		return Current
@@ -136,11 +143,11 @@ func TrustOf(live bool) Trust {
 	return Stored
 }
 
-// unixSeconds is a point in time. It takes 4 bytes where a time.Time takes 24, which matters for
-// what each value of each sensor holds.
+// unixSeconds is a point in time. It takes 4 bytes where a time.Time takes 24, which matters
+// because there are several timestamps for every value of every sensor.
 type unixSeconds uint32
 
-func toSeconds(t time.Time) unixSeconds { return unixSeconds(t.Unix()) }
+func toUnixSeconds(t time.Time) unixSeconds { return unixSeconds(t.Unix()) }
 
 func (s unixSeconds) add(d time.Duration) unixSeconds { return s + unixSeconds(d/time.Second) }
 
@@ -148,17 +155,19 @@ func (s unixSeconds) since(earlier unixSeconds) time.Duration {
 	return (time.Duration(s) - time.Duration(earlier)) * time.Second
 }
 
-// fact is a text about a sensor. value is what was last reported, and published is what inventories
-// and events have said, which lags behind while changes are held back.
+// fact is a text about a sensor, such as its model or the reported value of a setting.
 type fact struct {
+	// value is the text that was last reported. published is the text that inventories and events
+	// show, which lags behind while the rate limit holds changes back.
 	value, published string
-	// limitedUntil limits the rate of changes: each change moves it on by changeEvery. It is 0
-	// before the first change.
+	// limitedUntil implements the rate limit. Each change moves it changeInterval further into the
+	// future, and changes are held back while it is changeBurst intervals ahead. It is 0 before the
+	// first change.
 	limitedUntil unixSeconds
 	trust        Trust
 }
 
-// set stores a value, unless the present one is more trusted.
+// set stores a value, unless the present value has a higher Trust.
 func (f *fact) set(value string, trust Trust) {
 	if trust < f.trust {
 		return
@@ -169,68 +178,73 @@ func (f *fact) set(value string, trust Trust) {
 	}
 }
 
-// publish brings published up to date, unless the fact changes too often. before is the old text if
-// the change deserves an event, and otherwise "".
+// publish copies f.value to f.published, unless the fact changes too often. before is the
+// previously published text if the change should become an event, and "" otherwise.
 func (f *fact) publish() (before string, changed bool) {
 	if f.published == f.value {
 		return "", false
 	}
+
 	if f.published != "" && f.trust == Current {
-		now := toSeconds(time.Now())
-		if f.limitedUntil.since(now) >= changeBurst*changeEvery {
+		now := toUnixSeconds(time.Now())
+		if f.limitedUntil.since(now) >= changeBurst*changeInterval {
 			return "", false
 		}
 		before = f.published
-		f.limitedUntil = max(f.limitedUntil, now) + unixSeconds(changeEvery/time.Second)
+		f.limitedUntil = max(f.limitedUntil, now) + unixSeconds(changeInterval/time.Second)
 	}
+
 	f.published = f.value
 	return before, true
 }
 
-// Key returns the sensor's lasting key, which is unique within the source.
+// Key returns the sensor's stable key, which is unique within the source.
 func (s *Sensor) Key() string { return s.key }
 
 // Dialect returns the name of the dialect that the sensor speaks.
 func (s *Sensor) Dialect() string { return s.dialect }
 
 // Fact returns a fact as it was last reported.
-func (s *Sensor) Fact(which Fact) string { return s.facts[which].value }
+func (s *Sensor) Fact(factKind Fact) string { return s.facts[factKind].value }
 
 // HasNamesake reports whether another sensor of the source has the same name.
-func (s *Sensor) HasNamesake() bool { return s.table.names[s.Fact(Name)] > 1 }
+func (s *Sensor) HasNamesake() bool { return s.table.countByName[s.Fact(Name)] > 1 }
 
-// ReportFact records a part of the inventory. An empty text is ignored, except for Offered, where
-// it means that no update is offered.
-func (s *Sensor) ReportFact(which Fact, text string, trust Trust) {
+// ReportFact records a part of the inventory. An empty text is ignored, except for OfferedFirmware,
+// where it means that no update is offered.
+func (s *Sensor) ReportFact(factKind Fact, text string, trust Trust) {
 	text = strings.TrimSpace(text)
-	if text == "" && which != Offered {
+	if text == "" && factKind != Offered {
 		return
 	}
+
 	oldName := s.Fact(Name)
-	s.facts[which].set(text, trust)
-	if which == Name && trust != recalled {
+	s.facts[factKind].set(text, trust)
+	if factKind == Name && trust != recalled {
 		s.nameFromBroker = strings.Clone(kind.Text(text))
 	}
-	if oldName != s.Fact(Name) && s.listed() {
-		s.table.countName(oldName, -1)
-		s.table.countName(s.Fact(Name), 1)
+	if oldName != s.Fact(Name) && s.isListed() {
+		s.table.adjustNameCount(oldName, -1)
+		s.table.adjustNameCount(s.Fact(Name), 1)
 	}
-	s.publishFact(which)
+
+	s.publishFact(factKind)
 }
 
-// publishFact publishes a fact if it may, and adds the event for a change of firmware.
-func (s *Sensor) publishFact(which Fact) {
-	before, changed := s.facts[which].publish()
+// publishFact publishes a fact if the rate limit allows it. If the firmware has changed, it also
+// adds an event.
+func (s *Sensor) publishFact(factKind Fact) {
+	before, changed := s.facts[factKind].publish()
 	if changed {
 		s.notifyChanged()
 	}
-	if which == Firmware {
-		s.addChangeEvent(firmwareChanged, "", before, s.facts[which].published)
+	if factKind == Firmware {
+		s.addChangeEvent(firmwareChanged, "", before, s.facts[factKind].published)
 	}
 }
 
-// SetMAC records the sensor's hardware address, in the form "00:11:22:aa:bb:cc". The first address
-// that it gets stays.
+// SetMAC records the sensor's hardware address, in the form "00:11:22:aa:bb:cc". A sensor keeps the
+// first address that it is given.
 func (s *Sensor) SetMAC(mac string) {
 	s.mac = cmp.Or(s.mac, mac)
 	if s.mac != "" {
@@ -239,7 +253,7 @@ func (s *Sensor) SetMAC(mac string) {
 }
 
 // addChangeEvent adds an event for a change from before to after. It does nothing if before is
-// empty or too many events wait.
+// empty or equal to after, or if too many events are waiting.
 func (s *Sensor) addChangeEvent(eventKind, subject, before, after string) {
 	if before != "" && before != after && len(s.events) < maxEvents {
 		summary := kind.Text(fmt.Sprintf("%s %s -> %s", cmp.Or(subject, "firmware"), before, after))
@@ -247,32 +261,35 @@ func (s *Sensor) addChangeEvent(eventKind, subject, before, after string) {
 	}
 }
 
-// notifyChanged has the sensor reported at once, and wakes the orders that wait for it.
+// notifyChanged asks the scheduler to report the sensor at once, and wakes the orders that wait for
+// the sensor.
 func (s *Sensor) notifyChanged() {
 	s.markChanged(kind.Urgent)
-	s.wake()
+	s.wakeWaiters()
 }
 
-// listed reports whether the sensor is in its table, and has not left or been removed.
-func (s *Sensor) listed() bool { return s.table.sensors[s.key] == s }
+// isListed reports whether the sensor is in its table, which means that it has neither left nor
+// been removed.
+func (s *Sensor) isListed() bool { return s.table.sensors[s.key] == s }
 
 // markChanged tells the scheduler that a listed sensor has changed.
 func (s *Sensor) markChanged(change kind.Change) {
-	if s.listed() {
+	if s.isListed() {
 		s.table.devices.MarkChanged(s.key, change)
 	}
 }
 
-// Await arranges for wake to be called once: when the sensor is next heard, changes or is removed,
-// or at WakeAll. With wanted false it cancels that. The pointer identifies the waiter.
-func (s *Sensor) Await(wake *func(), wanted bool) {
+// SetWaiter registers wake if waiting is true, and unregisters it otherwise. The pointer identifies
+// the waiter. A registered function is called once: when the sensor is next heard, changes or is
+// removed, or when Table.WakeAll is called.
+func (s *Sensor) Await(wake *func(), waiting bool) {
 	s.waiters = slices.DeleteFunc(s.waiters, func(other *func()) bool { return other == wake })
-	if wanted {
+	if waiting {
 		s.waiters = append(s.waiters, wake)
 	}
 }
 
-func (s *Sensor) wake() {
+func (s *Sensor) wakeWaiters() {
 	for _, wake := range s.waiters {
 		(*wake)()
 	}

@@ -147,7 +147,7 @@ func TestTextsThatChangeWithEachMessageAreHeldBack(t *testing.T) {
 		if events < 20 || events > 50 || len(inventories) > 50 {
 			p.t.Errorf("an hour gives %d events and %d inventories", events, len(inventories))
 		}
-		time.Sleep(changeEvery)
+		time.Sleep(changeInterval)
 		r, _ := p.read()
 		same(p.t, "the last version", r.Inventory.GetHardware().GetFirmware(), "v3599")
 	})

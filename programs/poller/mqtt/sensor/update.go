@@ -2,14 +2,14 @@ package sensor
 
 import "strings"
 
-// Outcome is what has become of the command to update.
+// Outcome is the result of sending an update command to a sensor.
 type Outcome uint8
 
 // The outcomes. Only after Missed may the command be sent again.
 const (
 	// Unanswered means that nothing is known about the command.
 	Unanswered Outcome = iota
-	// Taken means that the sensor or its bridge has confirmed the command.
+	// Accepted means that the sensor or its bridge has confirmed the command.
 	Taken
 	// Missed means that the command has not reached the sensor.
 	Missed
@@ -20,32 +20,32 @@ const (
 // Update is a job's attempt to update a sensor.
 type Update struct {
 	Outcome Outcome
-	// Detail is what the sensor or its bridge has said, if anything.
+	// Detail is the text with which the sensor or its bridge explains the outcome. It may be empty.
 	Detail string
-	// AwaitsConfirmation means that a command is under way which the sensor confirms when it gets
-	// it.
+	// AwaitsConfirmation means that a command is under way, and that the sensor confirms such a
+	// command on receipt.
 	AwaitsConfirmation bool
 	// HeardSinceMissed means that the sensor has been heard since it missed the command.
 	HeardSinceMissed bool
-	// lost means that the sensor's last will has come instead of the confirmation.
-	lost bool
+	// disconnectedEarly means that the sensor's last will has arrived instead of the confirmation.
+	disconnectedEarly bool
 }
 
-func (u *Update) recordWill() { u.lost = u.AwaitsConfirmation && u.Outcome == Unanswered }
+func (u *Update) recordWill() { u.disconnectedEarly = u.AwaitsConfirmation && u.Outcome == Unanswered }
 
-// ReportUpdate records what the sensor or its bridge says about the command to update, if a job is
-// updating it.
+// ReportUpdate records the outcome of the update command, as the sensor or its bridge reports it.
+// It does nothing unless a job is updating the sensor.
 func (s *Sensor) ReportUpdate(outcome Outcome, detail string) {
 	if u := s.Update; u != nil {
 		*u = Update{Outcome: outcome, Detail: detail}
-		s.wake()
+		s.wakeWaiters()
 	}
 }
 
-// Restarted records that the sensor has connected again and has said which firmware it runs. If it
-// had disconnected without confirming the command to update, it has missed that command.
+// ReportRestart records that the sensor has connected again and has reported its firmware version.
+// If the sensor had disconnected without confirming an update command, it has missed that command.
 func (s *Sensor) Restarted() {
-	if s.Update != nil && s.Update.lost {
+	if s.Update != nil && s.Update.disconnectedEarly {
 		s.ReportUpdate(Missed, "it had lost its connection")
 		s.Update.HeardSinceMissed = true
 	}
@@ -54,10 +54,11 @@ func (s *Sensor) Restarted() {
 // EndUpdate lets another job update the sensor.
 func (s *Sensor) EndUpdate() {
 	s.Update = nil
-	s.wake()
+	s.wakeWaiters()
 }
 
-// ReportBuild records another name for the version that the sensor runs.
+// ReportBuild records another name for the firmware version that the sensor runs, such as a build
+// ID.
 func (s *Sensor) ReportBuild(build string) {
 	if build != s.build {
 		s.build = build
@@ -65,8 +66,8 @@ func (s *Sensor) ReportBuild(build string) {
 	}
 }
 
-// Runs reports whether version is the firmware that the sensor has last reported, under either of
-// its names.
+// RunsVersion reports whether version equals the firmware version or the build that the sensor has
+// last reported.
 func (s *Sensor) Runs(version string) bool {
 	return SameVersion(s.Fact(Firmware), version) || SameVersion(s.build, version)
 }

@@ -14,12 +14,13 @@ import (
 	"warren/programs/poller/kind"
 )
 
-// The limits of one sensor. Texts make no series, and are kept only in case somebody sets them.
+// The limits on the values of one sensor. Texts do not become series. They are kept only in case
+// somebody later sets a setting of that name.
 const (
 	MaxValues = 64
 	maxTexts  = 16
-	// maxBatteries is how many battery values find room beyond MaxValues, since alerts depend on
-	// them.
+	// maxBatteries is how many battery values a sensor may have beyond MaxValues. They get extra
+	// room because alerts depend on them.
 	maxBatteries = 4
 )
 
@@ -34,7 +35,8 @@ const (
 	Text
 )
 
-// Value is what a sensor reports under a name, or what is sent to it.
+// Value is a number, boolean or text that a sensor reports or that is sent to a sensor. A boolean's
+// Number is 1 or 0.
 type Value struct {
 	// Text is the value of a text, or the sensor's own word for a boolean.
 	Text   string
@@ -42,7 +44,8 @@ type Value struct {
 	Kind   Kind
 }
 
-// Bool returns a boolean. word is what the sensor calls it, or empty for true or false.
+// Bool returns a boolean Value. word is the sensor's spelling of it, such as "ON", or empty if the
+// sensor uses true and false.
 func Bool(b bool, word string) Value {
 	if b {
 		return Value{Kind: Boolean, Number: 1, Text: word}
@@ -50,7 +53,7 @@ func Bool(b bool, word string) Value {
 	return Value{Kind: Boolean, Text: word}
 }
 
-// Parse reads true, false, or a number as JSON writes it. Anything else is a text.
+// Parse parses true, false, or a number as JSON writes it. Anything else is a text.
 func Parse(text string) Value {
 	if text == "true" || text == "false" {
 		return Bool(text == "true", "")
@@ -75,29 +78,30 @@ func (v Value) String() string {
 
 func (v Value) isSeries() bool { return v.Kind == Number || v.Kind == Boolean }
 
-// value is the last Value that was reported under a name, with what is known about it.
-type value struct {
+// trackedValue is the last Value that a sensor has reported under a name, together with its history
+// and expiry.
+type trackedValue struct {
 	Value
 	name, unit string
 	history    history
-	// reportedAt is when a live message last had the value. It is 0 if only a retained message had
-	// it.
+	// reportedAt is when a live message last contained the value. It is 0 if only retained messages
+	// have contained it.
 	reportedAt unixSeconds
-	// validUntil is when the value expires, and 0 once it has. resetsAt is when a boolean turns
-	// false, or 0.
+	// validUntil is when the value expires, or 0 once it has expired. resetsAt is when a boolean
+	// turns false by itself, or 0 if it does not.
 	validUntil, resetsAt unixSeconds
 	regularity
 	battery Battery
-	// drained means that the value is the charge of a battery that is low.
-	drained bool
+	// isLowBattery is true if the value is the charge of a battery that is low.
+	isLowBattery bool
 }
 
-// omissions counts the names that found no room, as a set of 1,024 bits. Names that hash to the
-// same bit count once.
+// omissions counts the distinct names of the values and settings for which a sensor had no room. It
+// is a set of 1,024 bits, so names that hash to the same bit count once.
 type omissions [16]uint64
 
-// omit records that a name has found no room.
-func (s *Sensor) omit(name string) {
+// recordOmission records that the sensor had no room for the named value or setting.
+func (s *Sensor) recordOmission(name string) {
 	if s.omitted == nil {
 		s.omitted = &omissions{}
 	}
@@ -112,11 +116,11 @@ func (o *omissions) count() (n int) {
 	return n
 }
 
-func validName(name string) bool {
+func isValidName(name string) bool {
 	return name != "" && len(name) <= series.MaxLabelLength && kind.Text(name) == name
 }
 
-func (s *Sensor) value(name string) *value {
+func (s *Sensor) findValue(name string) *trackedValue {
 	for i := range s.values {
 		if s.values[i].name == name {
 			return &s.values[i]
@@ -125,105 +129,118 @@ func (s *Sensor) value(name string) *value {
 	return nil
 }
 
-// addValue adds an empty value, and returns nil if there is no room or the name is not valid. A
-// value that has not been reported for a day is dropped to make room.
-func (s *Sensor) addValue(name string, isSeries, isBattery bool) *value {
-	room := MaxValues
-	now := toSeconds(time.Now())
+// addValue adds an empty value. If the sensor is full, a value that has not been reported for a day
+// is dropped to make room. addValue returns nil if there is no room, or if the name is not valid.
+func (s *Sensor) addValue(name string, isSeries, isBattery bool) *trackedValue {
+	limit := MaxValues
+	now := toUnixSeconds(time.Now())
 	if !isSeries {
-		room = maxTexts
+		limit = maxTexts
 	} else if isBattery {
-		room += maxBatteries
+		limit += maxBatteries
 	}
-	sameKind := 0
-	stale := -1
+
+	sameKindCount := 0
+	staleIndex := -1
 	for i := range s.values {
 		if v := &s.values[i]; v.isSeries() == isSeries {
-			sameKind++
+			sameKindCount++
 			if now.since(v.reportedAt) > defaultSilenceLimit {
-				stale = i
+				staleIndex = i
 			}
 		}
 	}
-	full := sameKind >= room || len(s.values) >= MaxValues+maxTexts
-	if !validName(name) || (full && stale < 0) {
+
+	full := sameKindCount >= limit || len(s.values) >= MaxValues+maxTexts
+	if !isValidName(name) || (full && staleIndex < 0) {
 		if isSeries {
-			s.omit(name)
+			s.recordOmission(name)
 		}
 		return nil
 	}
 	if full {
-		s.values = slices.Delete(s.values, stale, stale+1)
+		s.values = slices.Delete(s.values, staleIndex, staleIndex+1)
 		s.omitted = nil
 	}
-	grown := make([]value, 0, len(s.values)+1) // append would leave up to half of it unused for good
-	s.values = append(append(grown, s.values...), value{name: strings.Clone(name)})
+
+	// Grow by exactly one element, since append would leave up to half of the array unused for
+	// good.
+	grown := make([]trackedValue, 0, len(s.values)+1)
+	s.values = append(append(grown, s.values...), trackedValue{name: strings.Clone(name)})
 	return &s.values[len(s.values)-1]
 }
 
-// Meaning is what a dialect knows about a value.
+// ValueTraits describe a value, as far as its dialect knows them.
 type Meaning struct {
 	Unit string
 	// Expiry is how long the sensor says that the value is valid, or 0.
 	Expiry time.Duration
-	// OffDelay is how long a boolean stays true, or 0 if the sensor reports its end.
+	// OffDelay is how long a boolean stays true, or 0 if the sensor itself reports when it turns
+	// false.
 	OffDelay time.Duration
 	Battery  Battery
 }
 
-// Report records a value, which also counts as the report of a setting with that name. A value that
-// is not live never becomes a series.
-func (s *Sensor) Report(name string, v Value, live bool, m Meaning) {
+// ReportValue records a value. If the sensor has a setting of the same name, the value also counts
+// as that setting's report. A value that is not live never becomes a series.
+func (s *Sensor) Report(name string, v Value, live bool, traits Meaning) {
 	isSetting := s.ReportSetting(name, v, live)
-	kept := s.value(name)
+	tracked := s.findValue(name)
 	if (v.Kind == Number || v.Kind == Text) && IsSecretName(name) {
 		return
 	}
-	if kept == nil && v.Kind != None {
-		kept = s.addValue(name, v.isSeries(), m.Battery != NoBattery)
+
+	if tracked == nil && v.Kind != None {
+		tracked = s.addValue(name, v.isSeries(), traits.Battery != NoBattery)
 	}
-	if kept == nil || (!live && kept.reportedAt != 0) {
+	if tracked == nil || (!live && tracked.reportedAt != 0) {
 		return
 	}
-	if v.Text == kept.Text {
-		v.Text = kept.Text // v.Text is a slice of the payload, and would keep all of that in memory
+
+	if v.Text == tracked.Text {
+		// v.Text is a slice of the payload, and storing it would keep the whole payload in memory.
+		v.Text = tracked.Text
 	} else {
 		v.Text = strings.Clone(kind.Text(v.Text))
 	}
-	if kept.unit == "" && m.Unit != "" {
-		kept.unit = strings.Clone(kind.Text(m.Unit))
+	if tracked.unit == "" && traits.Unit != "" {
+		tracked.unit = strings.Clone(kind.Text(traits.Unit))
 	}
-	before := kept.Number
-	kept.Value = v
+	previous := tracked.Number
+	tracked.Value = v
 	if !live {
 		return
 	}
-	now := toSeconds(time.Now())
-	if kept.reportedAt == 0 {
-		kept.history.resume(s.usual, name, now)
+
+	now := toUnixSeconds(time.Now())
+	if tracked.reportedAt == 0 {
+		tracked.history.resumeFrom(s.usualRanges, name, now)
 		s.markChanged(kind.Urgent)
 	}
 	if v.Kind == Number && !isSetting {
-		if unusualChanged := kept.history.add(name, v.Number, before, now); unusualChanged {
+		if unusualChanged := tracked.history.addSample(name, v.Number, previous, now); unusualChanged {
 			s.notifyChanged()
 		}
 	}
-	if m.OffDelay > 0 && v.Number != before { // otherwise it could be reset before it is read
+	// Have the change read at once, or the boolean could be reset before it is read.
+	if traits.OffDelay > 0 && v.Number != previous {
 		s.markChanged(kind.Urgent)
 	}
-	s.renew(kept, m, now)
-	kept.updateBattery(m.Battery)
+
+	s.renewValue(tracked, traits, now)
+	tracked.updateBattery(traits.Battery)
 }
 
-// Last returns the value that was last reported under a name.
+// LastValue returns the value that was last reported under a name. Its kind is None if there is no
+// such value.
 func (s *Sensor) Last(name string) Value {
-	if v := s.value(name); v != nil {
+	if v := s.findValue(name); v != nil {
 		return v.Value
 	}
 	return Value{}
 }
 
-// Drop forgets the values that which selects, because the sensor no longer has them.
-func (s *Sensor) Drop(which func(name string) bool) {
-	s.values = slices.DeleteFunc(s.values, func(v value) bool { return which(v.name) })
+// DropValues forgets the values whose names match, because the sensor no longer has them.
+func (s *Sensor) Drop(match func(name string) bool) {
+	s.values = slices.DeleteFunc(s.values, func(v trackedValue) bool { return match(v.name) })
 }
