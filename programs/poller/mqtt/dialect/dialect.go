@@ -22,19 +22,19 @@ import (
 
 // Dialect is one convention for the topics and payloads of sensors.
 type Dialect interface {
-	// Name returns the dialect's name as inventories have it.
+	// Name returns the dialect's name as it appears in inventories.
 	Name() string
 	// Start is called for each connection. It subscribes to the topics on which sensors are found.
 	Start()
-	// Receive reads a message, and returns whether its topic belongs to the dialect.
+	// Receive reads a message, and reports whether its topic belongs to the dialect.
 	Receive(m client.Message) bool
 	// Set builds the command that changes some settings.
-	Set(s *sensor.Sensor, wishes []Wish) (Command, error)
+	Set(s *sensor.Sensor, settings []Wish) (Command, error)
 	// Update builds the command that installs a version. url may be empty.
 	Update(s *sensor.Sensor, version, url string) (Command, error)
 }
 
-// Wish is a setting and its value, as a person has typed them.
+// DesiredSetting is a setting's name and value, as a person has typed them.
 type Wish struct{ Name, Text string }
 
 // Publication is a message to send.
@@ -48,7 +48,7 @@ type Publication struct {
 // the installation.
 type Command struct {
 	Messages []Publication
-	// Confirmed means that the sensor answers when it gets the command.
+	// ExpectsConfirmation means that the sensor answers when it receives the command.
 	Confirmed bool
 }
 
@@ -65,21 +65,22 @@ var (
 	ErrNoUpdate = errors.New("the sensor has no known command for updates; give the source one with warren sources set --update-topic and --update-payload")
 )
 
-// notSentAmbiguous begins the error for a command that would also reach another device. The caller
-// appends what to do.
-const notSentAmbiguous = "nothing was sent, since another device would obey the command too; "
+// ambiguousCommandPrefix begins the error for a command that another device would obey too. The
+// caller appends advice on how to tell the devices apart.
+const ambiguousCommandPrefix = "nothing was sent, since another device would obey the command too; "
 
-// removeFrom takes a device off the list for a key, and deletes the key if the list is then empty.
-func removeFrom[T comparable](lists map[string][]T, key string, device T) {
-	lists[key] = slices.DeleteFunc(lists[key], func(other T) bool { return other == device })
-	if len(lists[key]) == 0 {
-		delete(lists, key)
+// removeFromIndex removes a device from the list index[key], and deletes the key if the list is
+// then empty.
+func removeFromIndex[T comparable](index map[string][]T, key string, device T) {
+	index[key] = slices.DeleteFunc(index[key], func(other T) bool { return other == device })
+	if len(index[key]) == 0 {
+		delete(index, key)
 	}
 }
 
-// parseJSON parses a payload. The result does not exist if the payload is not JSON or is nested too
-// deeply. It tolerates two habits of firmware written in C: a NUL after an object, and nan or inf
-// in place of null.
+// parseJSON parses a payload. It returns the zero Result if the payload is not JSON or is nested
+// too deeply. It tolerates two habits of firmware written in C: a NUL after an object, and nan or
+// inf in place of null.
 func parseJSON(payload string) gjson.Result {
 	if json.Valid([]byte(payload)) {
 		return gjson.Parse(payload)
@@ -87,6 +88,9 @@ func parseJSON(payload string) gjson.Result {
 	if !strings.HasPrefix(payload, "{") {
 		return gjson.Result{}
 	}
+
+	// Replace nan and inf by null. The pattern also matches whole strings, so that their content is
+	// left alone.
 	tokens := regexp.MustCompile(`"(\\.|[^"\\])*"?|-?(?i:nan|inf(inity)?)`)
 	payload = tokens.ReplaceAllStringFunc(strings.TrimRight(payload, "\x00"), func(token string) string {
 		if token[0] == '"' {
@@ -97,10 +101,12 @@ func parseJSON(payload string) gjson.Result {
 	if !json.Valid([]byte(payload)) {
 		return gjson.Result{}
 	}
+
 	return gjson.Parse(payload)
 }
 
-// valueOf converts a JSON value. It returns None for null, an object and an array.
+// valueOf converts a JSON value to a sensor.Value. The result has the kind None for null, an object
+// or an array.
 func valueOf(r gjson.Result) sensor.Value {
 	switch {
 	case r.Type == gjson.Number && !math.IsInf(r.Num, 0):
@@ -113,8 +119,8 @@ func valueOf(r gjson.Result) sensor.Value {
 	return sensor.Value{}
 }
 
-// textOf returns a string, or a number or boolean as it is written, so that the version 1.10 does
-// not become 1.1.
+// textOf returns a JSON string's content, or a number or boolean exactly as it is written, so that
+// the version 1.10 does not become 1.1. It returns "" for any other value.
 func textOf(r gjson.Result) string {
 	switch r.Type {
 	case gjson.String:
@@ -126,8 +132,8 @@ func textOf(r gjson.Result) string {
 	}
 }
 
-// shortText is textOf for text that a dialect keeps. It returns a copy, which does not keep the
-// payload in memory, and "" for a text over 1 KiB.
+// shortText is like textOf, but is for text that a dialect keeps. It returns a copy, so that the
+// payload does not stay in memory. It returns "" for a text over 1 KiB.
 func shortText(r gjson.Result) string {
 	if len(r.Raw) > 1024 {
 		return ""
@@ -135,8 +141,9 @@ func shortText(r gjson.Result) string {
 	return strings.Clone(textOf(r))
 }
 
-// texts returns the first 256 elements of a list as texts. A single value counts as a list of one.
-func texts(list gjson.Result) (elements []string) {
+// shortTexts applies shortText to the first 256 elements of a list. A single value counts as a list
+// of one.
+func shortTexts(list gjson.Result) (elements []string) {
 	list.ForEach(func(_, r gjson.Result) bool {
 		elements = append(elements, shortText(r))
 		return len(elements) < 256
@@ -144,16 +151,17 @@ func texts(list gjson.Result) (elements []string) {
 	return elements
 }
 
-// jsonOf writes a value as JSON.
+// jsonOf encodes a value as JSON. A boolean that has a word of its own, such as "ON", becomes a
+// string.
 func jsonOf(v sensor.Value) string {
 	if v.Text != "" || v.Kind == sensor.Text {
-		return quote(v.Text)
+		return jsonString(v.Text)
 	}
 	return v.String()
 }
 
-// wordsToBool turns a text that is one of the words on and off into a boolean. It returns any other
-// value unchanged.
+// wordsToBool converts a text that equals on or off to a boolean. It returns any other value
+// unchanged.
 func wordsToBool(v sensor.Value, on, off string) sensor.Value {
 	isOnOrOff := (v.Text == on || v.Text == off) && v.Text != ""
 	if v.Kind == sensor.Text && isOnOrOff {
@@ -162,13 +170,13 @@ func wordsToBool(v sensor.Value, on, off string) sensor.Value {
 	return v
 }
 
-// flatten calls take for each value within r, down to three levels. A value's name is its path in
-// lower case, with _ between the parts, after the given name.
-func flatten(name string, r gjson.Result, take func(name string, v sensor.Value)) {
+// flattenJSON calls visit for each scalar value within r, down to three levels. A value's name is
+// prefix followed by the value's path in lower case, with _ between the parts.
+func flattenJSON(prefix string, r gjson.Result, visit func(name string, v sensor.Value)) {
 	var walk func(string, gjson.Result, int)
 	walk = func(name string, r gjson.Result, depth int) {
 		if r.Type != gjson.JSON {
-			take(strings.TrimPrefix(name, "_"), valueOf(r))
+			visit(strings.TrimPrefix(name, "_"), valueOf(r))
 		} else if depth > 0 && len(name) < series.MaxLabelLength {
 			r.ForEach(func(key, v gjson.Result) bool {
 				walk(name+"_"+strings.ToLower(key.String()), v, depth-1)
@@ -176,11 +184,12 @@ func flatten(name string, r gjson.Result, take func(name string, v sensor.Value)
 			})
 		}
 	}
-	walk(name, r, 3)
+	walk(prefix, r, 3)
 }
 
-// macOf returns a MAC address in the form "00:11:22:aa:bb:cc", and "" for any other text.
-func macOf(text string) string {
+// normalizeMAC converts a MAC address to the form "00:11:22:aa:bb:cc". It returns "" if text is no
+// MAC address.
+func normalizeMAC(text string) string {
 	b, err := hex.DecodeString(strings.NewReplacer(":", "", "-", "").Replace(text))
 	if err != nil || len(b) != 6 {
 		return ""
@@ -188,21 +197,22 @@ func macOf(text string) string {
 	return net.HardwareAddr(b).String()
 }
 
-// digest hashes a payload, so that it can be compared with a later one without being kept.
-func digest(payload string) uint64 {
+// digestOf hashes a payload, so that the payload can be compared with a later one without being
+// kept.
+func digestOf(payload string) uint64 {
 	sum := fnv.New64a()
 	_, _ = io.WriteString(sum, payload) // writing to a hash never fails
 	return sum.Sum64()
 }
 
-// cutLast takes the last level off a topic.
-func cutLast(topic string) (rest, last string) {
+// cutLastLevel splits a topic at its last slash. Without a slash, rest is empty.
+func cutLastLevel(topic string) (rest, last string) {
 	i := strings.LastIndex(topic, "/")
 	return topic[:max(i, 0)], topic[i+1:]
 }
 
-// checkOfferedVersion is for sensors that can only install the version that they are offered. It
-// refuses a URL, and any other version.
+// checkOfferedVersion validates an update for a sensor that can only install the version that it is
+// offered. It refuses any URL, and any other version unless offered is empty.
 func checkOfferedVersion(offered, version, url string) error {
 	if url != "" {
 		return errors.New("the sensor fetches its firmware by itself, and takes no address; leave out --url")
@@ -213,21 +223,21 @@ func checkOfferedVersion(offered, version, url string) error {
 	return nil
 }
 
-// quote returns text as a JSON string.
-func quote(text string) string {
+// jsonString encodes text as a JSON string.
+func jsonString(text string) string {
 	var b strings.Builder
 	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false) // small parsers leave \u0026 in a URL as it is
+	e.SetEscapeHTML(false) // small parsers would not decode \u0026 in a URL
 	_ = e.Encode(text)     // encoding a string never fails
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// jsonObject builds a JSON object. members alternates between names and values, which are JSON
-// already.
+// jsonObject builds a JSON object. members alternates between names and values. The values must
+// already be encoded as JSON.
 func jsonObject(members ...string) string {
 	var parts []string
 	for i := 0; i < len(members); i += 2 {
-		parts = append(parts, quote(members[i])+":"+members[i+1])
+		parts = append(parts, jsonString(members[i])+":"+members[i+1])
 	}
 	return "{" + strings.Join(parts, ",") + "}"
 }

@@ -18,11 +18,13 @@ import (
 // Flat is the dialect of sensors that send one flat JSON object in each message, on topics that the
 // source names.
 //
-// A sensor's key is its topic up to its name. So sensors/+/state and sensors/+/info are two topics
-// of one sensor, while hall/+ and yard/+ can have two sensors of one name.
+// A sensor's key is its topic up to and including its name. So sensors/+/state and sensors/+/info
+// are two topics of one sensor, while hall/+ and yard/+ can have two different sensors of the same
+// name.
 type Flat struct {
 	Hub *Hub
-	// Patterns, SetTopic and UpdateTopic each have one level +, which is the sensor's name.
+	// Patterns are the filters for the sensors' states. Each pattern, SetTopic and UpdateTopic has
+	// one level +, which stands for the sensor's name.
 	Patterns              []string
 	SetTopic, UpdateTopic string
 	// UpdatePayload may contain the placeholders {version} and {url}.
@@ -37,21 +39,21 @@ const flatKeyPrefix = "json:"
 func (*Flat) Name() string { return "json" }
 
 // Start implements Dialect.
-func (f *Flat) Start() { f.Hub.follow(f.Patterns...) }
+func (f *Flat) Start() { f.Hub.subscribe(f.Patterns...) }
 
 // Key returns the key of the sensor that publishes on a topic, or "" if the topic matches no
 // pattern.
 func (f *Flat) Key(topic string) string {
 	for _, pattern := range f.Patterns {
 		if client.Match(pattern, topic) {
-			afterName := len(pattern) - strings.Index(pattern, "+") - 1
-			return flatKeyPrefix + topic[:len(topic)-afterName]
+			suffixLen := len(pattern) - strings.Index(pattern, "+") - 1
+			return flatKeyPrefix + topic[:len(topic)-suffixLen]
 		}
 	}
 	return ""
 }
 
-// flatName returns the sensor's name, which is the last level of its key.
+// flatName returns a flat sensor's name, which is the last level of its key.
 func flatName(key string) string { return key[max(strings.LastIndex(key, "/")+1, len(flatKeyPrefix)):] }
 
 // Receive implements Dialect.
@@ -60,6 +62,7 @@ func (f *Flat) Receive(m client.Message) bool {
 	if key == "" {
 		return false
 	}
+
 	state := parseJSON(m.Payload)
 	switch {
 	case m.Payload == "": // an empty payload only deletes a retained message
@@ -71,11 +74,13 @@ func (f *Flat) Receive(m client.Message) bool {
 		f.Hub.Ignore("has an empty name", m.Topic)
 		return true
 	}
+
 	live := f.Hub.trackLive(key, m)
-	s := f.claim(key, live)
+	s := f.claimSensor(key, live)
 	if s == nil {
 		return true
 	}
+
 	state.ForEach(func(name, v gjson.Result) bool {
 		switch name.Str {
 		case "firmware":
@@ -88,10 +93,11 @@ func (f *Flat) Receive(m client.Message) bool {
 			if v.Type == gjson.JSON {
 				f.Hub.Ignore("has a nested object or array, which is left out", m.Topic)
 			}
-			reportValue(s, name.Str, valueOf(v), live, sensor.Meaning{})
+			reportWithBattery(s, name.Str, valueOf(v), live, sensor.Meaning{})
 		}
 		return true
 	})
+
 	if live {
 		s.EndReport(sensor.Partial, nil)
 		s.Hear()
@@ -99,33 +105,36 @@ func (f *Flat) Receive(m client.Message) bool {
 	return true
 }
 
-func (f *Flat) claim(key string, live bool) *sensor.Sensor {
-	s, fresh := f.Hub.Claim(key, f.Name(), live)
-	if fresh {
+// claimSensor returns the sensor with the given key, and adds it if it is new. It returns nil if
+// the table refuses the sensor.
+func (f *Flat) claimSensor(key string, live bool) *sensor.Sensor {
+	s, needsDescription := f.Hub.Claim(key, f.Name(), live)
+	if needsDescription {
 		s.Sleeps = !f.Awake
 		s.ReportFact(sensor.Name, flatName(key), sensor.Current)
 	}
 	return s
 }
 
-// Recall takes in what a controller knows of a sensor of any dialect. A flat sensor announces
-// nothing, so its dialect and name follow from its key, whatever the controller says.
+// Recall merges a controller's record of a sensor of any dialect. A flat sensor never announces
+// itself, so Recall claims it at once. Its dialect and name follow from its key, whatever the
+// record says.
 func (f *Flat) Recall(known *agentlessv1.KnownDevice) {
 	f.Hub.Recall(known)
 	if key := known.GetInventory().GetOrigin().GetKey(); strings.HasPrefix(key, flatKeyPrefix) && f.Hub.Get(key) != nil {
-		f.claim(key, false)
+		f.claimSensor(key, false)
 	}
 }
 
-// reportValue is Sensor.Report, and also recognises the usual names of values about a battery.
-func reportValue(s *sensor.Sensor, name string, v sensor.Value, live bool, m sensor.Meaning) {
-	m.Battery = batteryOf(name, v, m.Unit)
-	s.Report(name, v, live, m)
+// reportWithBattery is like Sensor.ReportValue, but also recognises a battery's value by its name.
+func reportWithBattery(s *sensor.Sensor, name string, v sensor.Value, live bool, traits sensor.Meaning) {
+	traits.Battery = classifyBattery(name, v, traits.Unit)
+	s.Report(name, v, live, traits)
 }
 
-// batteryOf says by its name and unit whether a value is about a battery. It also recognises
-// further batteries, such as battery_2, and battery_l2 of a Zigbee endpoint.
-func batteryOf(name string, v sensor.Value, unit string) sensor.Battery {
+// classifyBattery decides by a value's name and unit whether the value describes a battery. It also
+// recognises further batteries, such as battery_2, and battery_l2 of a Zigbee endpoint.
+func classifyBattery(name string, v sensor.Value, unit string) sensor.Battery {
 	if !strings.Contains(name, "battery") {
 		return sensor.NoBattery
 	}
@@ -142,8 +151,10 @@ func batteryOf(name string, v sensor.Value, unit string) sensor.Battery {
 }
 
 // Set implements Dialect. It accepts any setting, since these sensors declare none.
-func (f *Flat) Set(s *sensor.Sensor, wishes []Wish) (Command, error) {
+func (f *Flat) Set(s *sensor.Sensor, settings []Wish) (Command, error) {
 	pattern := f.SetTopic
+	// By default, "set" replaces the last level of the sensor's own pattern, or follows it if that
+	// level is the sensor's name.
 	if pattern == "" {
 		i := slices.IndexFunc(f.Patterns, func(p string) bool {
 			return flatKeyPrefix+p[:strings.Index(p, "+")]+flatName(s.Key()) == s.Key()
@@ -157,17 +168,19 @@ func (f *Flat) Set(s *sensor.Sensor, wishes []Wish) (Command, error) {
 		}
 		pattern += "/set"
 	}
+
 	var members []string
-	for _, w := range wishes {
+	for _, setting := range settings {
 		// A value that looks like a number is still sent as a string if the sensor reports it as one.
-		isString := gjson.Parse(w.Text).Type == gjson.String
-		reportedAsText := s.Last(w.Name).Kind == sensor.Text
-		if !json.Valid([]byte(w.Text)) || (!isString && reportedAsText) {
-			w.Text = quote(w.Text)
+		isString := gjson.Parse(setting.Text).Type == gjson.String
+		reportedAsText := s.Last(setting.Name).Kind == sensor.Text
+		if !json.Valid([]byte(setting.Text)) || (!isString && reportedAsText) {
+			setting.Text = jsonString(setting.Text)
 		}
-		members = append(members, w.Name, w.Text)
+		members = append(members, setting.Name, setting.Text)
 	}
-	return f.commandOn(s, "set-topic", pattern, jsonObject(members...))
+
+	return f.buildCommand(s, "set-topic", pattern, jsonObject(members...))
 }
 
 // Update implements Dialect. It also serves sensors of other dialects that have no command for
@@ -181,32 +194,34 @@ func (f *Flat) Update(s *sensor.Sensor, version, url string) (Command, error) {
 	case !hasURL && url != "":
 		return Command{}, fmt.Errorf("the source's --update-payload has no {url} for %.60q; add that, or leave out --url", url)
 	}
-	return f.commandOn(s, "update-topic", f.UpdateTopic, fillPlaceholders(f.UpdatePayload, version, url))
+	return f.buildCommand(s, "update-topic", f.UpdateTopic, fillPlaceholders(f.UpdatePayload, version, url))
 }
 
-// fillPlaceholders replaces {version} and {url} in a payload. In JSON their values always become
-// strings, with or without quotes around the placeholder.
+// fillPlaceholders replaces {version} and {url} in a payload. If the payload is JSON, the values
+// always become JSON strings, whether or not the placeholder is in quotes.
 func fillPlaceholders(payload, version, url string) string {
 	withNumbers := strings.NewReplacer("{version}", "0", "{url}", "0").Replace(payload)
 	if isJSON := json.Valid([]byte(withNumbers)) && strings.Contains(payload, `"`); !isJSON {
 		return strings.NewReplacer("{version}", version, "{url}", url).Replace(payload)
 	}
+
 	var b strings.Builder
 	for inString := false; payload != ""; {
-		n := 1 // how many bytes of payload this round consumes
+		n := 1 // the bytes of payload that this iteration consumes
 		value := ""
 		switch {
 		case strings.HasPrefix(payload, "{version}"):
 			n = len("{version}")
-			value = quote(version)
+			value = jsonString(version)
 		case strings.HasPrefix(payload, "{url}"):
 			n = len("{url}")
-			value = quote(url)
+			value = jsonString(url)
 		case payload[0] == '\\':
 			n = 2
 		case payload[0] == '"':
 			inString = !inString
 		}
+
 		if value != "" && inString {
 			b.WriteString(value[1 : len(value)-1])
 		} else {
@@ -217,35 +232,38 @@ func fillPlaceholders(payload, version, url string) string {
 	return b.String()
 }
 
-// commandOn builds a command on the topic that a pattern gives for a sensor. option is the source's
-// option that errors name.
-func (f *Flat) commandOn(s *sensor.Sensor, option, pattern, payload string) (Command, error) {
+// buildCommand builds a command for a sensor. The command's topic is pattern with the sensor's name
+// in place of the +. option names the source's option that configures the pattern, for use in
+// errors.
+func (f *Flat) buildCommand(s *sensor.Sensor, option, pattern, payload string) (Command, error) {
 	name := s.Fact(sensor.Name)
 	if strings.HasPrefix(s.Key(), flatKeyPrefix) {
 		name = flatName(s.Key())
 	}
+
 	topic := strings.Replace(pattern, "+", name, 1)
 	switch {
 	case name == "" || strings.Contains(name, "/") || !client.ValidTopic(topic):
 		return Command{}, fmt.Errorf("the sensor's name %.60q cannot be a level of a topic; rename it", name)
 	case f.Key(topic) != "":
 		return Command{}, fmt.Errorf("a command on %q would be read as a sensor's state; give the source another --%s", topic, option)
-	case f.reachesOthers(s, option, topic):
-		return Command{}, errors.New(notSentAmbiguous + "rename one of them, since --" + option + " tells them apart only by name, or forget one that is gone")
+	case f.reachesNamesake(s, option, topic):
+		return Command{}, errors.New(ambiguousCommandPrefix + "rename one of them, since --" + option + " tells them apart only by name, or forget one that is gone")
 	}
 	return singleCommand(topic, payload), nil
 }
 
-// reachesOthers reports whether another sensor of the same name takes commands on a topic too. A
-// topic below a flat sensor's own topic is meant only for that sensor.
-func (f *Flat) reachesOthers(s *sensor.Sensor, option, topic string) bool {
-	own, flat := strings.CutPrefix(s.Key(), flatKeyPrefix)
-	if !s.HasNamesake() || (flat && strings.HasPrefix(topic, own+"/")) {
+// reachesNamesake reports whether a command on topic would also reach another sensor with the same
+// name as s. A topic below a flat sensor's own topic reaches only that sensor.
+func (f *Flat) reachesNamesake(s *sensor.Sensor, option, topic string) bool {
+	ownTopic, isFlat := strings.CutPrefix(s.Key(), flatKeyPrefix)
+	if !s.HasNamesake() || (isFlat && strings.HasPrefix(topic, ownTopic+"/")) {
 		return false
 	}
+
 	return option == "update-topic" || slices.ContainsFunc(f.Patterns, func(pattern string) bool {
-		above, _, _ := strings.Cut(pattern, "+")
-		key := flatKeyPrefix + above + flatName(s.Key())
+		beforeName, _, _ := strings.Cut(pattern, "+")
+		key := flatKeyPrefix + beforeName + flatName(s.Key())
 		return key != s.Key() && f.Hub.Get(key) != nil
 	})
 }

@@ -20,7 +20,7 @@ func TestHomeAssistantEntities(t *testing.T) {
 	s.retained("acme/b1/state", `{"temperature":50}`)
 	same(t, "about", s.about("ha:b1"), "Boiler|Acme|B2|1.0")
 	same(t, "after retained messages", s.state("ha:b1"), unknown)
-	same(t, "refused templates", *s.Ignored[badTemplate], Tally{1, "homeassistant/sensor/b1/odd/config"})
+	same(t, "refused templates", *s.Ignored[badTemplateReason], Tally{1, "homeassistant/sensor/b1/odd/config"})
 	s.connect() // to a broker that has lost its retained messages
 	s.live("acme/b1/state", `{"temperature":"60.5"}`)
 	s.live("acme/b1/state", `{"other":1}`)
@@ -116,8 +116,8 @@ func TestTemplates(t *testing.T) {
 		"{{ (((":                                             "refused",
 	} {
 		got := "refused"
-		if compiled := newTemplates().compile(text); compiled != nil {
-			got = spelling(compiled.render(payload{message, parseJSON(message)}))
+		if compiled := newTemplateCache().compile(text); compiled != nil {
+			got = jinjaText(compiled.render(payload{message, parseJSON(message)}))
 		}
 		same(t, text, got, want)
 	}

@@ -9,38 +9,39 @@ import (
 	"warren/programs/poller/mqtt/sensor"
 )
 
-// topicsPerSensor times the limit of sensors bounds the subscriptions, and what dialects remember
-// about topics.
+// topicsPerSensor, multiplied by the source's maximum number of sensors, bounds the subscriptions
+// and each of the dialects' maps of topics.
 const topicsPerSensor = 16
 
-// Hub is what the dialects of one source share.
+// Hub holds the state that the dialects of one source share: the sensors, and the subscriptions and
+// questions that wait to be sent.
 type Hub struct {
 	*sensor.Table
-	// Work is signalled when there is something to Take.
+	// WorkPending is signalled when TakePending has something to return.
 	Work chan struct{}
-	// Ignored counts the messages that were of no use, by the reason.
+	// Ignored counts the messages that could not be used, by the reason for ignoring them.
 	Ignored map[string]*Tally
-	// Down holds the base topics of the bridges that are offline.
+	// OfflineBridges holds the base topics of the Zigbee2MQTT bridges that are offline.
 	Down map[string]bool
 
-	followed       map[string]bool // the filters of this connection
-	wildcards      []string        // the followed filters that have a +
-	pendingFilters []string        // followed since the last Take
-	questions      []Publication   // asked since the last Take
-	// wills holds the last payload on each topic of presence, since that can come before the
-	// sensor's description.
-	wills map[string]string
-	// stored describes the sensors' retained messages, by a hash of the key and the topic.
-	stored map[uint64]storedMessage
-	seed   maphash.Seed
-	// sweeps are the functions that dialects want to have called about once a second.
-	sweeps []func()
+	subscribed       map[string]bool // the filters of this connection
+	wildcards        []string        // the subscribed filters that have a +
+	pendingFilters   []string        // added since the last TakePending
+	pendingQuestions []Publication   // queued since the last TakePending
+	// lastPresence maps the topic of a last will or of availability to its last payload. The
+	// payload is kept because it can arrive before the sensor's description.
+	lastPresence map[string]string
+	// retained records the sensors' retained messages, keyed by a hash of the sensor's key and the
+	// topic.
+	retained map[uint64]retainedMessage
+	seed     maphash.Seed
+	// sweepFuncs are the dialects' periodic tasks, which Sweep calls.
+	sweepFuncs []func()
 }
 
-// Tally counts messages.
+// MessageCount counts messages, and remembers the topic of the last one.
 type Tally struct {
 	Count int
-	// Topic is the topic of the last one.
 	Topic string
 }
 
@@ -48,13 +49,14 @@ type Tally struct {
 func NewHub(table *sensor.Table) *Hub {
 	return &Hub{
 		Table: table, Work: make(chan struct{}, 1), Ignored: map[string]*Tally{}, Down: map[string]bool{},
-		followed: map[string]bool{}, wills: map[string]string{}, stored: map[uint64]storedMessage{}, seed: maphash.MakeSeed(),
+		subscribed: map[string]bool{}, lastPresence: map[string]string{}, retained: map[uint64]retainedMessage{}, seed: maphash.MakeSeed(),
 	}
 }
 
-// Sweep is called about once a second while there is a connection.
+// Sweep runs the periodic tasks of the dialects and of the table. It is called about once a second
+// while there is a connection.
 func (h *Hub) Sweep() {
-	for _, sweep := range h.sweeps {
+	for _, sweep := range h.sweepFuncs {
 		sweep()
 	}
 	h.Table.Sweep()
@@ -62,86 +64,88 @@ func (h *Hub) Sweep() {
 
 // Reset forgets the subscriptions and questions of a connection that has ended.
 func (h *Hub) Reset() {
-	clear(h.followed)
-	clear(h.wills)
+	clear(h.subscribed)
+	clear(h.lastPresence)
 	h.wildcards = nil
 	h.pendingFilters = nil
-	h.questions = nil
+	h.pendingQuestions = nil
 }
 
-// Take returns the new filters to subscribe to, and the questions to publish after that. It returns
-// each only once.
+// TakePending returns the new filters to subscribe to, and the questions to publish after
+// subscribing. It returns each filter and question only once.
 func (h *Hub) Take() (filters []string, questions []Publication) {
 	filters = h.pendingFilters
-	questions = h.questions
+	questions = h.pendingQuestions
 	h.pendingFilters = nil
-	h.questions = nil
+	h.pendingQuestions = nil
 	return filters, questions
 }
 
-// Refused records that the broker has refused a filter, so that narrower filters are still tried.
+// RecordRefused records that the broker has refused a filter, so that narrower filters are still
+// tried.
 func (h *Hub) Refused(filter string) {
 	h.wildcards = slices.DeleteFunc(h.wildcards, func(w string) bool { return w == filter })
 }
 
-// Ignore counts a message that was of no use. why is one of a few constant phrases, which continues
-// "a message that".
-func (h *Hub) Ignore(why, topic string) {
-	if h.Ignored[why] == nil {
-		h.Ignored[why] = &Tally{}
+// Ignore counts a message that could not be used. reason is one of a few constant phrases, and
+// continues the words "a message that".
+func (h *Hub) Ignore(reason, topic string) {
+	if h.Ignored[reason] == nil {
+		h.Ignored[reason] = &Tally{}
 	}
-	h.Ignored[why].Count++
-	h.Ignored[why].Topic = topic
+	h.Ignored[reason].Count++
+	h.Ignored[reason].Topic = topic
 }
 
-// follow subscribes to filters. It skips those that a wider filter covers, since brokers may
-// deliver a message once for each filter that it matches.
-func (h *Hub) follow(filters ...string) {
+// subscribe queues subscriptions to filters. It skips a filter that a wider one already covers,
+// since brokers may deliver a message once for each filter that it matches.
+func (h *Hub) subscribe(filters ...string) {
 	const maxWildcards = 128 // each new filter is compared with all of them
 	for _, filter := range filters {
 		switch {
-		case h.followed[filter], slices.ContainsFunc(h.wildcards, func(w string) bool { return client.Match(w, filter) }):
+		case h.subscribed[filter], slices.ContainsFunc(h.wildcards, func(w string) bool { return client.Match(w, filter) }):
 		case !client.ValidFilter(filter):
 			h.Ignore("names a topic that cannot be subscribed to", filter)
-		case h.admit(len(h.followed), filter):
+		case h.checkRoom(len(h.subscribed), filter):
 			filter = strings.Clone(filter)
-			h.followed[filter] = true
+			h.subscribed[filter] = true
 			h.pendingFilters = append(h.pendingFilters, filter)
 			if strings.Contains(filter, "+") && len(h.wildcards) < maxWildcards {
 				h.wildcards = append(h.wildcards, filter)
 			}
-			h.signal()
+			h.signalPending()
 		}
 	}
 }
 
-// ask queues a question that discovery needs.
-func (h *Hub) ask(topic, payload string) {
-	if h.admit(len(h.questions), topic) {
-		h.questions = append(h.questions, Publication{Topic: topic, Payload: payload})
-		h.signal()
+// queueQuestion queues a message that asks a device to describe itself.
+func (h *Hub) queueQuestion(topic, payload string) {
+	if h.checkRoom(len(h.pendingQuestions), topic) {
+		h.pendingQuestions = append(h.pendingQuestions, Publication{Topic: topic, Payload: payload})
+		h.signalPending()
 	}
 }
 
-// keepWill remembers a message that may tell whether a sensor is present.
-func (h *Hub) keepWill(m client.Message) {
-	if len(m.Payload)+len(m.Topic) <= 512 && h.admit(len(h.wills), m.Topic) {
-		h.wills[m.Topic] = m.Payload
+// rememberPresence stores a message that may say whether a sensor is present, unless the message is
+// large.
+func (h *Hub) rememberPresence(m client.Message) {
+	if len(m.Payload)+len(m.Topic) <= 512 && h.checkRoom(len(h.lastPresence), m.Topic) {
+		h.lastPresence[m.Topic] = m.Payload
 	}
 }
 
-// setMAC gives a sensor its MAC address. If Home Assistant's discovery has made a sensor of the
-// same device, that one is removed.
+// setMAC gives a sensor its MAC address. If Home Assistant's discovery has made another sensor of
+// the same device, that duplicate is removed.
 func (h *Hub) setMAC(s *sensor.Sensor, mac string) {
-	if twin := h.ByMAC(mac); twin != nil && twin != s && twin.Dialect() == homeAssistantName {
-		h.Remove(twin.Key())
+	if duplicate := h.ByMAC(mac); duplicate != nil && duplicate != s && duplicate.Dialect() == homeAssistantName {
+		h.Remove(duplicate.Key())
 	}
 	s.SetMAC(mac)
 }
 
-// admit returns whether a collection of the given size may grow. If not, it counts the message on
-// topic as ignored.
-func (h *Hub) admit(size int, topic string) bool {
+// checkRoom reports whether a collection of the given size may grow. If it may not, the message on
+// topic is counted as ignored.
+func (h *Hub) checkRoom(size int, topic string) bool {
 	if size >= 100+topicsPerSensor*h.Limit() {
 		h.Ignore("is beyond what the source has room for; raise --max-devices", topic)
 		return false
@@ -149,7 +153,7 @@ func (h *Hub) admit(size int, topic string) bool {
 	return true
 }
 
-func (h *Hub) signal() {
+func (h *Hub) signalPending() {
 	select {
 	case h.Work <- struct{}{}:
 	default:

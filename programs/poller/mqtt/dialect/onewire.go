@@ -7,30 +7,33 @@ import (
 )
 
 const (
-	// powerOnCelsius is what a DS18B20 gives when it has lost power before it could measure.
+	// powerOnCelsius is the reading of a DS18B20 that has lost power before it could measure.
 	powerOnCelsius = 85
-	// unreadCelsius is what common drivers give when the thermometer does not answer.
+	// unreadCelsius is the reading that common drivers report when the thermometer does not answer.
 	unreadCelsius = -127
-	// maxStep is how near the previous value has to be, in kelvins, for one of these codes to count
-	// as a real temperature.
-	maxStep = 10
+	// maxStepKelvins is how close to the previous reading an error code must be to count as a real
+	// temperature.
+	maxStepKelvins = 10
 )
 
-// oneWireValue returns None if v is an error code of a 1-Wire thermometer, and otherwise v.
-func oneWireValue(s *sensor.Sensor, name string, v sensor.Value, fahrenheit bool) sensor.Value {
-	celsius := func(v sensor.Value) float64 {
+// dropOneWireError returns v, unless v is an error code of a 1-Wire thermometer. It then returns a
+// value of the kind None.
+func dropOneWireError(s *sensor.Sensor, name string, v sensor.Value, fahrenheit bool) sensor.Value {
+	toCelsius := func(v sensor.Value) float64 {
 		if fahrenheit {
 			return (v.Number - 32) / 1.8
 		}
 		return v.Number
 	}
-	near := func(other, margin float64) bool { return math.Abs(celsius(v)-other) <= margin }
+	isNear := func(other, margin float64) bool { return math.Abs(toCelsius(v)-other) <= margin }
+
 	const rounding = 0.001
-	isCode := near(powerOnCelsius, rounding) || near(unreadCelsius, rounding)
+	isCode := isNear(powerOnCelsius, rounding) || isNear(unreadCelsius, rounding)
 	if v.Kind != sensor.Number || !isCode {
 		return v
 	}
-	if last := s.Last(name); last.Kind == sensor.Number && near(celsius(last), maxStep) {
+
+	if last := s.Last(name); last.Kind == sensor.Number && isNear(toCelsius(last), maxStepKelvins) {
 		return v
 	}
 	return sensor.Value{}

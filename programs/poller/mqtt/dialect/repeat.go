@@ -8,56 +8,63 @@ import (
 )
 
 const (
-	// A bridge publishes its cache of each device's state within cacheWindow of its own start, or
-	// of Home Assistant's.
+	// cacheWindow is how long after its own start, or after Home Assistant's, a bridge may repeat
+	// its cached state of each device.
 	cacheWindow = time.Minute
-	// A state that comes up to holdFor before its device is said to be available is held back, and
-	// counts from then on.
-	holdFor = 5 * time.Second
+	// A state that arrives while its device is unavailable is held back. It counts as live if the
+	// device becomes available within holdWindow.
+	holdWindow = 5 * time.Second
 )
 
-// storedMessage describes a message that the broker has retained for a sensor.
-type storedMessage struct {
+// retainedMessage records a message that the broker has retained for a sensor.
+type retainedMessage struct {
 	digest uint64
-	// repeatedAt is when it last came again as a new message while the sensor was offline, or zero.
+	// repeatedAt is when a copy of the message last arrived as a new message while the sensor was
+	// offline, or zero.
 	repeatedAt time.Time
 }
 
-// trackLive returns whether a message comes from the sensor with the given key now. It remembers
-// retained messages for that purpose: a broker that forwards to this one sends its retained
+// trackLive reports whether the sensor with the given key has just sent m. It remembers retained
+// messages in order to recognise copies of them.
+//
+// The retain flag alone does not tell. A broker that forwards to this broker sends its retained
 // messages again whenever it connects, and they arrive as new ones. So while a sensor is offline, a
-// copy of its retained message counts as live only once it keeps coming.
+// copy of its retained message counts as live only if such copies keep arriving.
 func (h *Hub) trackLive(key string, m client.Message) bool {
-	if !m.Retained && len(h.stored) == 0 {
+	if !m.Retained && len(h.retained) == 0 {
 		return true
 	}
+
 	hash := maphash.Comparable(h.seed, [2]string{key, m.Topic})
 	if m.Retained {
-		if len(h.stored) < topicsPerSensor*h.Limit() {
-			h.stored[hash] = storedMessage{digest: digest(m.Payload)}
+		if len(h.retained) < topicsPerSensor*h.Limit() {
+			h.retained[hash] = retainedMessage{digest: digestOf(m.Payload)}
 		}
 		return false
 	}
-	stored, known := h.stored[hash]
+
+	retained, known := h.retained[hash]
 	if !known {
 		return true
 	}
-	if stored.digest != digest(m.Payload) {
-		delete(h.stored, hash)
+	if retained.digest != digestOf(m.Payload) {
+		delete(h.retained, hash)
 		return true
 	}
+
+	// m is a copy of the retained message.
 	s := h.Get(key)
 	if s == nil || !s.Offline() {
 		return true
 	}
-	if pause := time.Since(stored.repeatedAt); s.Silent() && s.InTime(pause) {
+	if pause := time.Since(retained.repeatedAt); s.Silent() && s.InTime(pause) {
 		return pause >= time.Second // a message that matches two subscriptions may come twice
 	}
-	stored.repeatedAt = time.Now()
-	h.stored[hash] = stored
+	retained.repeatedAt = time.Now()
+	h.retained[hash] = retained
 	return false
 }
 
-// isBirth reports whether a message on Home Assistant's status topic says that it has started,
-// which makes bridges repeat their caches.
-func isBirth(m client.Message) bool { return m.Payload == "online" && !m.Retained }
+// isBirthMessage reports whether a message on Home Assistant's status topic says that Home
+// Assistant has just started. Bridges then repeat their cached states.
+func isBirthMessage(m client.Message) bool { return m.Payload == "online" && !m.Retained }

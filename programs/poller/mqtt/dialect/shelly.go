@@ -16,203 +16,219 @@ import (
 
 const shellyKeyPrefix = "shelly:"
 
-// announceEvery is the least time between two requests that all devices announce themselves. They
-// do so by themselves when they connect, and a broker may hang up on a user who is not allowed to
-// ask.
-const announceEvery = 10 * time.Minute
+// minAnnounceInterval is the shortest time between two requests to all devices to announce
+// themselves. The requests are rare because devices announce themselves anyway when they connect,
+// and because a broker may hang up on a user who is not allowed to publish the request.
+const minAnnounceInterval = 10 * time.Minute
 
 // Shelly returns the dialect of Shelly devices. It reads the first generation, which has a topic
-// for each value, and the later ones, which speak JSON-RPC. A sensor's key is its ID.
+// for each value, and the later generations, which speak JSON-RPC. A sensor's key is the device's
+// ID.
 //
-// It publishes "announce" on shellies/command or a device's own command topic, and calls
-// Shelly.GetDeviceInfo, Shelly.GetStatus and Switch.GetConfig.
+// The dialect's questions are "announce", on shellies/command or on a device's own command topic,
+// and the calls Shelly.GetDeviceInfo, Shelly.GetStatus and Switch.GetConfig.
 func Shelly(hub *Hub) Dialect {
 	sh := &shelly{
-		hub: hub, src: "warren-" + strings.ToLower(rand.Text()[:10]), topics: strings.Fields(firstGenerationTopics),
-		byKey: map[string]*shellyDevice{}, byMAC: map[string]*shellyDevice{}, byPrefix: map[string]*shellyPrefix{}, byNumber: map[int64]*shellyPrefix{},
+		hub: hub, replyPrefix: "warren-" + strings.ToLower(rand.Text()[:10]), gen1Filters: strings.Fields(firstGenerationTopics),
+		byKey: map[string]*shellyDevice{}, byMAC: map[string]*shellyDevice{}, prefixesByTopic: map[string]*shellyPrefix{}, prefixesByNumber: map[int64]*shellyPrefix{},
 	}
-	hub.sweeps = append(hub.sweeps, sh.askAgain)
+	hub.sweepFuncs = append(hub.sweepFuncs, sh.pollDueDevices)
 	return sh
 }
 
 type shelly struct {
 	hub *Hub
-	// src is the topic below which devices answer calls.
-	src         string
-	topics      []string  // firstGenerationTopics as a list
+	// replyPrefix is the "src" of this poller's calls. Devices send their answers below that topic.
+	replyPrefix string
+	gen1Filters []string  // firstGenerationTopics as a list
 	announcedAt time.Time // when all devices were last asked to announce themselves
-	// byMAC has only devices of the first generation.
-	byKey, byMAC map[string]*shellyDevice
-	byPrefix     map[string]*shellyPrefix
-	byNumber     map[int64]*shellyPrefix
+	// byKey maps a sensor's key to its device. byMAC holds only devices of the first generation.
+	byKey, byMAC     map[string]*shellyDevice
+	prefixesByTopic  map[string]*shellyPrefix
+	prefixesByNumber map[int64]*shellyPrefix
 }
 
 type shellyDevice struct {
 	key, id string
 	prefix  *shellyPrefix
-	// rpc is true from the second generation on.
-	rpc bool
-	// asked means that the device has been asked to describe itself, or has done so, on this
-	// connection.
-	asked bool
-	// heard means that the device has sent something on this connection, and hasAnswered that it
+	// speaksRPC is true from the second generation on.
+	speaksRPC bool
+	// askedToDescribe is true if, on this connection, the device has been asked to describe itself
+	// or has done so.
+	askedToDescribe bool
+	// heard is true if the device has sent something on this connection. hasAnswered is true if it
 	// has ever answered a call.
 	heard, hasAnswered bool
-	// unanswered counts the questions since the device's last message, and nextQuestion is when it
-	// is asked again.
-	unanswered   int
-	nextQuestion time.Time
-	// macs are the addresses of the first-generation devices that have announced this ID. More than
-	// one is a conflict.
+	// unanswered counts the requests for the device's status since its last message. nextQuestionAt
+	// is when the device is asked for its status again.
+	unanswered     int
+	nextQuestionAt time.Time
+	// macs are the MAC addresses of the first-generation devices that have announced this ID. More
+	// than one address means that several devices share the ID.
 	macs []string
-	// beta is the version that the device is offered beside the stable one.
-	beta string
-	// switches are the IDs of the switches that the device has reported.
-	switches []string
+	// betaVersion is the firmware that the device is offered in addition to the stable version.
+	betaVersion string
+	// switchIDs identify the switches that the device has reported.
+	switchIDs []string
 }
 
 func (*shelly) Name() string { return "shelly" }
 
-// Start also subscribes to the main values of IDs that contain a slash, since these come right
-// after an announcement.
+// Start subscribes to the topics on which devices are found and to those of known devices, and asks
+// all devices to announce themselves.
 func (sh *shelly) Start() {
-	sh.hub.follow("+/online", sh.src+"/rpc")
+	sh.hub.subscribe("+/online", sh.replyPrefix+"/rpc")
 	for levels := 1; levels <= maxPrefixLevels; levels++ {
 		prefix := strings.Repeat("+/", levels)
-		sh.hub.follow(prefix+"announce", prefix+"events/rpc")
+		sh.hub.subscribe(prefix+"announce", prefix+"events/rpc")
 	}
-	for _, topic := range sh.topics {
-		sh.hub.follow("shellies/+/" + topic)
+	for _, topic := range sh.gen1Filters {
+		sh.hub.subscribe("shellies/+/" + topic)
 	}
-	sh.hub.follow("shellies/+/+/relay/+", "shellies/+/+/sensor/+")
+	// These filters cover the main values of a device whose ID contains a slash. The values arrive
+	// right after its announcement, so a later subscription would miss them.
+	sh.hub.subscribe("shellies/+/+/relay/+", "shellies/+/+/sensor/+")
+
 	for _, d := range sh.byKey {
-		d.asked = false
+		d.askedToDescribe = false
 		d.heard = false
 		d.unanswered = 0
-		d.nextQuestion = time.Time{}
-		sh.follow(d)
+		d.nextQuestionAt = time.Time{}
+		sh.subscribeDevice(d)
 	}
-	if sh.announcedAt.IsZero() || time.Since(sh.announcedAt) >= announceEvery {
+
+	if sh.announcedAt.IsZero() || time.Since(sh.announcedAt) >= minAnnounceInterval {
 		sh.announcedAt = time.Now()
-		sh.hub.ask("shellies/command", "announce")
+		sh.hub.queueQuestion("shellies/command", "announce")
 	}
 }
 
-// follow subscribes to the topics of a device that the filters of Start may not cover.
-func (sh *shelly) follow(d *shellyDevice) {
+// subscribeDevice subscribes to those topics of a device that Start's general filters may not
+// cover.
+func (sh *shelly) subscribeDevice(d *shellyDevice) {
 	prefix := d.prefix.topic
-	if d.rpc {
-		sh.hub.follow(prefix+"/online", prefix+"/events/rpc", prefix+"/status/+")
+	if d.speaksRPC {
+		sh.hub.subscribe(prefix+"/online", prefix+"/events/rpc", prefix+"/status/+")
 	} else if strings.Contains(d.id, "/") {
-		for _, topic := range sh.topics {
-			sh.hub.follow(prefix + "/" + topic)
+		for _, topic := range sh.gen1Filters {
+			sh.hub.subscribe(prefix + "/" + topic)
 		}
 	}
 }
 
-// findOrAddDevice returns the device with an ID, or nil if it cannot be added. prefix replaces the
-// device's prefix, unless it is empty.
-func (sh *shelly) findOrAddDevice(id, prefix string, rpc bool) *shellyDevice {
+// findOrAddDevice returns the device with the given ID, and adds it if it is new. It returns nil if
+// the device cannot be added. If prefix is not empty, it replaces the device's prefix.
+func (sh *shelly) findOrAddDevice(id, prefix string, speaksRPC bool) *shellyDevice {
 	key := shellyKeyPrefix + strings.ToLower(id)
 	d := sh.byKey[key]
-	hasPrefix := d != nil && (prefix == "" || prefix == d.prefix.topic)
-	if hasPrefix && (d.rpc || !rpc) {
+	keepsPrefix := d != nil && (prefix == "" || prefix == d.prefix.topic)
+	if keepsPrefix && (d.speaksRPC || !speaksRPC) {
 		return d
 	}
+
+	// Without a given prefix, keep the device's own, or use its generation's default.
 	if prefix == "" && d != nil {
 		prefix = d.prefix.topic
-	} else if prefix == "" && rpc {
+	} else if prefix == "" && speaksRPC {
 		prefix = id
 	}
 	prefix = cmp.Or(prefix, "shellies/"+id)
+
 	if id == "" || len(id) > 64 {
 		return nil
 	}
-	if d == nil && !sh.hub.admit(len(sh.byKey), prefix) {
+	if d == nil && !sh.hub.checkRoom(len(sh.byKey), prefix) {
 		return nil
 	}
 	p := sh.findOrAddPrefix(prefix)
 	if p == nil {
 		return nil
 	}
+
 	if d == nil {
 		d = &shellyDevice{key: key, id: strings.Clone(id)}
 		sh.byKey[key] = d
 	} else {
 		d.prefix.devices = slices.DeleteFunc(d.prefix.devices, func(other *shellyDevice) bool { return other == d })
 	}
+
 	d.prefix = p
-	d.rpc = rpc
-	d.asked = false
+	d.speaksRPC = speaksRPC
+	d.askedToDescribe = false
 	p.devices = append(p.devices, d)
-	sh.follow(d)
+	sh.subscribeDevice(d)
 	return d
 }
 
-// withSensor calls read with the sensor of a device. If the message is live, it then counts as a
-// sign of life. It returns false only if d is nil.
-func (sh *shelly) withSensor(d *shellyDevice, live bool, read func(*sensor.Sensor)) bool {
+// withSensor claims the sensor of a device, and calls report with that sensor. If live is true, it
+// then marks the sensor as heard. It returns false only if d is nil, which tells Receive that the
+// message is not from a Shelly device.
+func (sh *shelly) withSensor(d *shellyDevice, live bool, report func(*sensor.Sensor)) bool {
 	if d == nil {
 		return false
 	}
-	s, fresh := sh.hub.Claim(d.key, sh.Name(), live)
+	s, needsDescription := sh.hub.Claim(d.key, sh.Name(), live)
 	if s == nil {
 		return true
 	}
-	if fresh {
+
+	if needsDescription {
 		s.ReportFact(sensor.Name, d.id, sensor.Stored)
 		s.ReportFact(sensor.Vendor, "Shelly", sensor.Current)
-		family, _, _ := strings.Cut(strings.TrimPrefix(d.key, shellyKeyPrefix+"shelly"), "-")
-		s.Sleeps = slices.Contains(strings.Fields("ht flood dw dw2 button1 smoke plusht plussmoke htg3 floodg4"), family)
-		d.asked = false
-		d.switches = nil
+		model, _, _ := strings.Cut(strings.TrimPrefix(d.key, shellyKeyPrefix+"shelly"), "-")
+		// These models sleep between their reports.
+		s.Sleeps = slices.Contains(strings.Fields("ht flood dw dw2 button1 smoke plusht plussmoke htg3 floodg4"), model)
+		d.askedToDescribe = false
+		d.switchIDs = nil
 		sh.forgetMACs(d)
 	}
-	read(s)
+
+	report(s)
 	s.HasWill = !s.Sleeps
-	s.Watched = d.rpc && !s.Sleeps
+	s.Watched = d.speaksRPC && !s.Sleeps
 	if len(d.macs) > 1 {
 		s.SetDoubt("another Shelly device has its ID; " + sharedPrefixHint)
 	} else if live {
-		sh.askDescription(d)
-		d.hear()
+		sh.askForDescription(d)
+		d.markHeard()
 		s.Hear()
 	}
 	return true
 }
 
-// askDescription asks a device to describe itself, once for each connection.
-func (sh *shelly) askDescription(d *shellyDevice) {
-	if !d.asked && d.rpc {
-		sh.ask(d, callInfo, "Shelly.GetDeviceInfo", "")
-		sh.askStatus(d)
-	} else if !d.asked {
-		sh.hub.ask(d.prefix.topic+"/command", "announce")
+// askForDescription asks a device to describe itself, once for each connection.
+func (sh *shelly) askForDescription(d *shellyDevice) {
+	if !d.askedToDescribe && d.speaksRPC {
+		sh.queueCall(d, callInfo, "Shelly.GetDeviceInfo", "")
+		sh.askForStatus(d)
+	} else if !d.askedToDescribe {
+		sh.hub.queueQuestion(d.prefix.topic+"/command", "announce")
 	}
-	d.asked = true
+	d.askedToDescribe = true
 }
 
 func (sh *shelly) Receive(m client.Message) bool {
-	rest, last := cutLast(m.Topic)
-	above, level := cutLast(rest)
+	parent, lastLevel := cutLastLevel(m.Topic)
+	grandparent, parentLevel := cutLastLevel(parent)
 	live := !m.Retained
 	switch {
 	case m.Payload == "":
 		return false
-	case last == "announce":
-		return sh.readAnnouncement(rest, parseJSON(m.Payload), live)
-	case last == "online":
-		return sh.readWill(rest, m)
-	case last == "rpc" && (rest == sh.src || level == "events"):
-		return sh.readFrame(above, parseJSON(m.Payload), live)
-	case level == "status" && len(sh.devicesAt(above)) > 0:
-		return sh.readStatus(sh.devicesAt(above), last, m)
+	case lastLevel == "announce":
+		return sh.readAnnouncement(parent, parseJSON(m.Payload), live)
+	case lastLevel == "online":
+		return sh.readWill(parent, m)
+	case lastLevel == "rpc" && (parent == sh.replyPrefix || parentLevel == "events"):
+		return sh.readFrame(grandparent, parseJSON(m.Payload), live)
+	case parentLevel == "status" && len(sh.devicesAt(grandparent)) > 0:
+		return sh.readStatus(sh.devicesAt(grandparent), lastLevel, m)
 	}
 	return sh.readFirstGeneration(m)
 }
 
-// readWill reads a message on the topic "online" below a prefix. It ignores the will of a device
-// that sleeps, since that goes offline after each report.
+// readWill reads a message on the topic "online" below a prefix, and reports whether the topic
+// belongs to a Shelly device. It ignores the will of a device that sleeps, since such a device goes
+// offline after each report.
 func (sh *shelly) readWill(prefix string, m client.Message) bool {
 	devices := sh.devicesAt(prefix)
 	present := m.Payload == "true"
@@ -223,49 +239,52 @@ func (sh *shelly) readWill(prefix string, m client.Message) bool {
 		sh.readSharedWill(devices, present)
 		return true
 	}
+
 	var d *shellyDevice
 	if len(devices) == 1 {
 		d = devices[0]
 	} else {
-		d = sh.deviceOfWill(prefix, m.Retained)
+		d = sh.findOrAddByWill(prefix, m.Retained)
 	}
 	if d == nil {
 		return false
 	}
+
 	live := sh.hub.trackLive(d.key, m)
 	return sh.withSensor(d, live && present, func(s *sensor.Sensor) {
 		if !s.Sleeps {
 			s.ReportPresence(present, !m.Retained)
 		}
-		if !present && len(d.macs) == 1 { // the next device that announces this ID replaces it
+		// The next device that announces this ID counts as a replacement, and not as a conflict.
+		if !present && len(d.macs) == 1 {
 			sh.forgetMACs(d)
 		}
-		if present && d.rpc { // it may have restarted with other firmware
-			d.asked = d.asked && m.Retained
-			sh.askDescription(d)
+		if present && d.speaksRPC { // The device may have restarted with other firmware.
+			d.askedToDescribe = d.askedToDescribe && m.Retained
+			sh.askForDescription(d)
 		}
 	})
 }
 
-// deviceOfWill finds or adds a device by a prefix that ends in an ID of the maker's form, or
-// returns nil. It ignores a retained will for a known device, which may be from before the device
-// got another prefix.
-func (sh *shelly) deviceOfWill(prefix string, retained bool) *shellyDevice {
-	above, id := cutLast(prefix)
-	if !strings.HasPrefix(id, "shelly") || !strings.Contains(id, "-") || strings.HasPrefix(above, "shellies/") {
+// findOrAddByWill finds or adds the device whose will has arrived below prefix. It returns nil
+// unless the prefix ends in an ID of Shelly's own form. It also returns nil for a known device's
+// retained will, which may date from before the device got another prefix.
+func (sh *shelly) findOrAddByWill(prefix string, retained bool) *shellyDevice {
+	parent, id := cutLastLevel(prefix)
+	if !strings.HasPrefix(id, "shelly") || !strings.Contains(id, "-") || strings.HasPrefix(parent, "shellies/") {
 		return nil
 	}
 	if retained && sh.byKey[shellyKeyPrefix+strings.ToLower(id)] != nil {
 		return nil
 	}
-	return sh.findOrAddDevice(id, prefix, above != "shellies")
+	return sh.findOrAddDevice(id, prefix, parent != "shellies")
 }
 
-// readSharedWill handles a will on a prefix that several devices have. The will does not say whose
-// it is, so all of them are asked.
+// readSharedWill reads a will on a prefix that several devices share. The will does not name its
+// device, so all these devices are asked for their status.
 func (sh *shelly) readSharedWill(devices []*shellyDevice, present bool) {
 	for _, d := range devices {
-		d.nextQuestion = time.Time{}
+		d.nextQuestionAt = time.Time{}
 		if s := sh.hub.Get(d.key); !present && !s.Sleeps {
 			d.heard = false
 			s.SetDoubt("one of the Shelly devices with its prefix has disconnected; " + sharedPrefixHint)
@@ -273,66 +292,72 @@ func (sh *shelly) readSharedWill(devices []*shellyDevice, present bool) {
 	}
 }
 
-// readAnnouncement reads a message on the topic "announce" below a prefix. It returns false if that
-// is not from a Shelly device.
+// readAnnouncement reads a message on the topic "announce" below a prefix. It returns false if the
+// message is not from a Shelly device.
 func (sh *shelly) readAnnouncement(prefix string, r gjson.Result, live bool) bool {
 	id := r.Get("id").Str
-	rpc := r.Get("gen").Int() >= 2
+	speaksRPC := r.Get("gen").Int() >= 2
 	hasFirmware := r.Get("fw_ver").Exists() || r.Get("fw_id").Exists()
 	if !hasFirmware || strings.HasSuffix(prefix, "/shellies") {
 		return false
 	}
+
 	if prefix == "shellies" {
 		prefix = ""
-	} else if !rpc && prefix != "shellies/"+id { // its values could not be read there
+	} else if !speaksRPC && prefix != "shellies/"+id {
+		// A first-generation device's values are read only below shellies/ID.
 		return false
 	}
-	d := sh.findOrAddDevice(id, prefix, rpc)
+
+	d := sh.findOrAddDevice(id, prefix, speaksRPC)
 	return sh.withSensor(d, live, func(s *sensor.Sensor) {
-		if !d.rpc && live {
-			sh.recordMAC(d, macOf(r.Get("mac").Str))
+		if !d.speaksRPC && live {
+			sh.recordMAC(d, normalizeMAC(r.Get("mac").Str))
 		}
-		d.asked = d.asked || !d.rpc
-		sh.describe(s, r, live)
+		d.askedToDescribe = d.askedToDescribe || !d.speaksRPC
+		sh.describeSensor(s, r, live)
 	})
 }
 
-// describe takes a sensor's facts from an announcement of any generation, or from the result of
-// Shelly.GetDeviceInfo.
-func (sh *shelly) describe(s *sensor.Sensor, r gjson.Result, live bool) {
+// describeSensor reads a sensor's facts from an announcement of any generation, or from the result
+// of Shelly.GetDeviceInfo.
+func (sh *shelly) describeSensor(s *sensor.Sensor, r gjson.Result, live bool) {
 	trust := sensor.TrustOf(live)
 	s.ReportFact(sensor.Name, cmp.Or(r.Get("name").Str, r.Get("id").Str), trust)
 	s.ReportFact(sensor.Model, r.Get("model").Str, trust)
 	s.ReportFact(sensor.Firmware, shellyVersion(cmp.Or(r.Get("ver").Str, r.Get("fw_ver").Str)), trust)
 	s.ReportFact(sensor.Address, r.Get("ip").Str, trust)
-	sh.hub.setMAC(s, macOf(r.Get("mac").Str))
+	sh.hub.setMAC(s, normalizeMAC(r.Get("mac").Str))
+
 	if live {
 		s.ReportBuild(cmp.Or(shortText(r.Get("fw_id")), shortText(r.Get("fw_ver"))))
 		s.Restarted()
 	}
 }
 
-// shellyVersion takes the date and the commit off "20230913-113421/v1.14.0-gcb84623".
+// shellyVersion returns the version in a build's name, such as "v1.14.0" in
+// "20230913-113421/v1.14.0-gcb84623".
 func shellyVersion(build string) string {
-	_, version := cutLast(build)
+	_, version := cutLastLevel(build)
 	version, _, _ = strings.Cut(version, "@")
 	version, _, _ = strings.Cut(version, "-g")
 	return version
 }
 
 // readFirstGeneration reads a message below shellies/, which is a single value or the JSON object
-// "info".
+// "info". It reports whether the message is from a first-generation device.
 func (sh *shelly) readFirstGeneration(m client.Message) bool {
-	below, found := strings.CutPrefix(m.Topic, "shellies/")
+	subtopic, found := strings.CutPrefix(m.Topic, "shellies/")
 	if !found {
 		return false
 	}
-	id, path := sh.splitFirstGeneration(below)
+	id, path := sh.splitFirstGeneration(subtopic)
 	devices := sh.devicesAt("shellies/" + id)
-	speaksRPC := len(devices) > 0 && devices[0].rpc
+	speaksRPC := len(devices) > 0 && devices[0].speaksRPC
 	if path == "" || speaksRPC || strings.HasSuffix(path, "command") {
 		return false
 	}
+
 	live := sh.hub.trackLive(shellyKeyPrefix+strings.ToLower(id), m)
 	info := parseJSON(m.Payload)
 	v := wordsToBool(sensor.Parse(m.Payload), "on", "off")
@@ -343,13 +368,15 @@ func (sh *shelly) readFirstGeneration(m client.Message) bool {
 	if path != "info" && v.Kind == sensor.Text && len(v.Text) > 32 {
 		return false
 	}
+
 	d := sh.findOrAddDevice(id, "", false)
 	return sh.withSensor(d, live, func(s *sensor.Sensor) {
 		if path != "info" {
 			reportFirstGeneration(s, strings.ReplaceAll(strings.TrimPrefix(path, "sensor/"), "/", "_"), v, live)
 			return
 		}
-		take := func(name string, r gjson.Result) {
+
+		reportIfPresent := func(name string, r gjson.Result) {
 			if r.Exists() {
 				reportFirstGeneration(s, name, valueOf(r), live)
 			}
@@ -358,15 +385,17 @@ func (sh *shelly) readFirstGeneration(m client.Message) bool {
 		for i, relay := range relays[:min(len(relays), maxSwitches)] {
 			n := strconv.Itoa(i)
 			reportFirstGeneration(s, "relay_"+n, relayState(relay), live)
-			take("relay_"+n+"_power", info.Get("meters."+n+".power"))
-			take("relay_"+n+"_energy", info.Get("meters."+n+".total"))
+			reportIfPresent("relay_"+n+"_power", info.Get("meters."+n+".power"))
+			reportIfPresent("relay_"+n+"_energy", info.Get("meters."+n+".total"))
 		}
-		if hot := info.Get(overtemperature); hot.Exists() && live {
-			readFirstGenerationProblem(s, overtemperature, valueOf(hot))
+
+		if overheated := info.Get(overtemperature); overheated.Exists() && live {
+			readFirstGenerationProblem(s, overtemperature, valueOf(overheated))
 		}
-		take("wifi_rssi", info.Get("wifi_sta.rssi"))
-		take("temperature", info.Get("temperature"))
-		take("battery", info.Get("bat.value"))
+		reportIfPresent("wifi_rssi", info.Get("wifi_sta.rssi"))
+		reportIfPresent("temperature", info.Get("temperature"))
+		reportIfPresent("battery", info.Get("bat.value"))
+
 		s.ReportFact(sensor.Address, info.Get("wifi_sta.ip").Str, sensor.TrustOf(live))
 		s.ReportFact(sensor.Firmware, shellyVersion(info.Get("update.old_version").Str), sensor.TrustOf(live))
 		offered := ""
@@ -377,34 +406,38 @@ func (sh *shelly) readFirstGeneration(m client.Message) bool {
 	})
 }
 
-func onOff(on bool) sensor.Value {
+func onOffValue(on bool) sensor.Value {
 	if on {
 		return sensor.Bool(true, "on")
 	}
 	return sensor.Bool(false, "off")
 }
 
-// reportFirstGeneration reports one value with its unit. It declares relays and lights as settings,
-// and drops the codes of probes that have failed.
+// reportFirstGeneration reports one value of a first-generation device, with its unit. It declares
+// relays and lights as settings, and drops the error codes of probes that have failed.
 func reportFirstGeneration(s *sensor.Sensor, name string, v sensor.Value, live bool) {
 	if live {
 		readFirstGenerationProblem(s, name, v)
 	}
 	if isRelay(name) && v.Text == overpower {
-		v = onOff(false)
+		v = onOffValue(false)
 	}
+
 	parts := strings.Split(name, "_")
 	unit := ""
 	isSwitch := len(parts) == 2 && (parts[0] == "relay" || parts[0] == "light")
 	if isSwitch && v.Kind == sensor.Boolean {
 		s.Declare(name, &sensor.Control{Kind: sensor.Boolean, On: "on", Off: "off"})
 	}
-	if v.Number == 999 && (slices.Contains(parts, "temperature") || slices.Contains(parts, "humidity")) { // a probe that does not answer
+
+	// A probe that does not answer reads 999.
+	if v.Number == 999 && (slices.Contains(parts, "temperature") || slices.Contains(parts, "humidity")) {
 		v = sensor.Value{}
 	}
 	if strings.HasPrefix(name, "ext_temperature_") {
-		v = oneWireValue(s, name, v, false)
+		v = dropOneWireError(s, name, v, false)
 	}
+
 	switch parts[len(parts)-1] {
 	case "power":
 		unit = "W"
@@ -413,23 +446,24 @@ func reportFirstGeneration(s *sensor.Sensor, name string, v sensor.Value, live b
 	case "humidity", "battery":
 		unit = "%"
 	}
-	reportValue(s, name, v, live, sensor.Meaning{Unit: unit})
+	reportWithBattery(s, name, v, live, sensor.Meaning{Unit: unit})
 }
 
-func (sh *shelly) Set(s *sensor.Sensor, wishes []Wish) (c Command, _ error) {
+func (sh *shelly) Set(s *sensor.Sensor, settings []Wish) (c Command, _ error) {
 	d, err := sh.commandTarget(s)
 	if err != nil {
 		return c, err
 	}
-	for _, w := range wishes {
-		v, err := s.ParseSetting(w.Name, w.Text)
+
+	for _, setting := range settings {
+		v, err := s.ParseSetting(setting.Name, setting.Text)
 		switch {
 		case err != nil:
 			return c, err
-		case d.rpc:
-			c.Messages = append(c.Messages, sh.setSwitch(d, w.Name, v)...)
+		case d.speaksRPC:
+			c.Messages = append(c.Messages, sh.buildSwitchCalls(d, setting.Name, v)...)
 		default:
-			c.Messages = append(c.Messages, Publication{Topic: d.prefix.topic + "/" + strings.ReplaceAll(w.Name, "_", "/") + "/command", Payload: v.String()})
+			c.Messages = append(c.Messages, Publication{Topic: d.prefix.topic + "/" + strings.ReplaceAll(setting.Name, "_", "/") + "/command", Payload: v.String()})
 		}
 	}
 	return c, nil
@@ -440,18 +474,20 @@ func (sh *shelly) Update(s *sensor.Sensor, version, url string) (Command, error)
 	if err != nil {
 		return Command{}, err
 	}
+
 	offered := s.Fact(sensor.Offered)
 	version = shellyVersion(version)
-	call := func(name, value string) Command {
-		return Command{Messages: []Publication{sh.call(d, callUpdate, "Shelly.Update", jsonObject(name, quote(value)))}, Confirmed: true}
+	updateCommand := func(name, value string) Command {
+		return Command{Messages: []Publication{sh.buildCall(d, callUpdate, "Shelly.Update", jsonObject(name, jsonString(value)))}, Confirmed: true}
 	}
+
 	switch {
-	case !d.rpc:
+	case !d.speaksRPC:
 		return singleCommand(d.prefix.topic+"/command", "update_fw"), checkOfferedVersion(offered, version, url)
 	case url != "":
-		return call("url", url), nil
-	case sensor.SameVersion(d.beta, version):
-		return call("stage", "beta"), nil
+		return updateCommand("url", url), nil
+	case sensor.SameVersion(d.betaVersion, version):
+		return updateCommand("stage", "beta"), nil
 	}
-	return call("stage", "stable"), checkOfferedVersion(offered, version, "")
+	return updateCommand("stage", "stable"), checkOfferedVersion(offered, version, "")
 }

@@ -10,41 +10,43 @@ import (
 )
 
 const (
-	// Devices from the second generation on are found below prefixes of up to maxPrefixLevels.
+	// maxPrefixLevels is the longest prefix, in topic levels, below which devices are found from
+	// the second generation on.
 	maxPrefixLevels  = 5
 	sharedPrefixHint = "give each an MQTT prefix of its own, or forget one that is gone"
-	// maxMACs bounds the addresses that are kept for one ID.
+	// maxMACs bounds the MAC addresses that are kept for one device ID.
 	maxMACs = 8
 )
 
-// firstGenerationTopics are the topics below a device's prefix that are read.
+// firstGenerationTopics are the topics that are read below a first-generation device's prefix.
 const firstGenerationTopics = `announce online info temperature overtemperature voltage sensor/+ input/+ adc/+ ext_temperature/+
 	ext_humidity/+ emeter/+/+ roller/+/pos relay/+ relay/+/power relay/+/energy light/+ light/+/power light/+/energy`
 
-// shellyPrefix is the start of a device's topics. People can set it freely, so several devices can
-// have the same one.
+// shellyPrefix is the start of a device's topics. People can set the prefix freely, so several
+// devices can share one.
 type shellyPrefix struct {
 	topic string
-	// number is part of the ID of each call on this prefix, since an answer does not say where the
-	// call went.
+	// number identifies the prefix within the ID of each call. An answer repeats that ID, but does
+	// not otherwise say where the call was sent.
 	number  int64
 	devices []*shellyDevice
 }
 
-// findOrAddPrefix returns the prefix for a topic, or nil if it is not valid or there is no room.
+// findOrAddPrefix returns the shellyPrefix for a topic, and adds it if it is new. It returns nil if
+// the topic is not valid or there is no room.
 func (sh *shelly) findOrAddPrefix(topic string) *shellyPrefix {
-	if sh.byPrefix[topic] == nil && client.ValidTopic(topic) && sh.hub.admit(len(sh.byPrefix), topic) {
-		p := &shellyPrefix{topic: strings.Clone(topic), number: int64(len(sh.byNumber) + 1)}
-		sh.byPrefix[p.topic] = p
-		sh.byNumber[p.number] = p
+	if sh.prefixesByTopic[topic] == nil && client.ValidTopic(topic) && sh.hub.checkRoom(len(sh.prefixesByTopic), topic) {
+		p := &shellyPrefix{topic: strings.Clone(topic), number: int64(len(sh.prefixesByNumber) + 1)}
+		sh.prefixesByTopic[p.topic] = p
+		sh.prefixesByNumber[p.number] = p
 	}
-	return sh.byPrefix[topic]
+	return sh.prefixesByTopic[topic]
 }
 
-// devicesAt returns the devices with a prefix. A device whose sensor has been forgotten counts only
-// if it is alone.
+// devicesAt returns the devices that have the given prefix. A device whose sensor has been
+// forgotten is left out, unless it is the only device there.
 func (sh *shelly) devicesAt(prefix string) []*shellyDevice {
-	p := sh.byPrefix[prefix]
+	p := sh.prefixesByTopic[prefix]
 	if p == nil {
 		return nil
 	}
@@ -54,14 +56,14 @@ func (sh *shelly) devicesAt(prefix string) []*shellyDevice {
 	return slices.DeleteFunc(slices.Clone(p.devices), func(d *shellyDevice) bool { return sh.hub.Get(d.key) == nil })
 }
 
-// recordMAC records the address in an announcement of the first generation, whose prefix is its ID.
-// Nothing else tells two devices with the same prefix apart.
+// recordMAC records the MAC address in a first-generation device's announcement. Such a device's ID
+// follows from its prefix, so only the MAC address tells two devices with the same prefix apart.
 func (sh *shelly) recordMAC(d *shellyDevice, mac string) {
 	if mac == "" || slices.Contains(d.macs, mac) || len(d.macs) >= maxMACs {
 		return
 	}
-	if was := sh.byMAC[mac]; was != nil {
-		was.macs = slices.DeleteFunc(was.macs, func(other string) bool { return other == mac })
+	if previousOwner := sh.byMAC[mac]; previousOwner != nil {
+		previousOwner.macs = slices.DeleteFunc(previousOwner.macs, func(other string) bool { return other == mac })
 	}
 	d.macs = append(d.macs, mac)
 	sh.byMAC[mac] = d
@@ -74,34 +76,36 @@ func (sh *shelly) forgetMACs(d *shellyDevice) {
 	d.macs = nil
 }
 
-// commandTarget returns the device of a sensor. It refuses one whose commands other devices would
-// obey too.
+// commandTarget returns the device of a sensor. It returns an error if other devices would obey
+// that device's commands too.
 func (sh *shelly) commandTarget(s *sensor.Sensor) (*shellyDevice, error) {
 	d := sh.byKey[s.Key()]
 	if d == nil {
 		return nil, ErrUndiscovered
 	}
 	if len(sh.devicesAt(d.prefix.topic)) > 1 || len(d.macs) > 1 {
-		return nil, errors.New(notSentAmbiguous + sharedPrefixHint)
+		return nil, errors.New(ambiguousCommandPrefix + sharedPrefixHint)
 	}
 	return d, nil
 }
 
-// splitFirstGeneration splits a topic below shellies/ into the device's ID and the rest. An ID can
-// have slashes, so the longest ID that is known counts, and otherwise the shortest that leaves one
-// of the usual topics.
-func (sh *shelly) splitFirstGeneration(below string) (id, path string) {
-	for i := range len(below) {
-		if below[i] != '/' || !slices.ContainsFunc(sh.topics, func(filter string) bool { return client.Match(filter, below[i+1:]) }) {
+// splitFirstGeneration splits a topic below shellies/ into the device's ID and the value's path. An
+// ID can contain slashes, so several splits may leave a path that is one of firstGenerationTopics.
+// Of these, the longest known ID wins, or else the shortest ID. If there is no such split, the ID
+// is the first level.
+func (sh *shelly) splitFirstGeneration(subtopic string) (id, path string) {
+	for i := range len(subtopic) {
+		if subtopic[i] != '/' || !slices.ContainsFunc(sh.gen1Filters, func(filter string) bool { return client.Match(filter, subtopic[i+1:]) }) {
 			continue
 		}
-		if id == "" || len(sh.devicesAt("shellies/"+below[:i])) > 0 {
-			id = below[:i]
+		if id == "" || len(sh.devicesAt("shellies/"+subtopic[:i])) > 0 {
+			id = subtopic[:i]
 		}
 	}
+
 	if id == "" {
-		id, path, _ = strings.Cut(below, "/")
+		id, path, _ = strings.Cut(subtopic, "/")
 		return id, path
 	}
-	return id, below[len(id)+1:]
+	return id, subtopic[len(id)+1:]
 }

@@ -9,26 +9,27 @@ import (
 	"warren/programs/poller/mqtt/sensor"
 )
 
-// The words with which the first generation says why it has switched a relay off.
+// The words with which a first-generation device says why it has switched a relay off.
 const (
 	overpower       = "overpower"
 	overtemperature = "overtemperature"
 )
 
-// readErrors reports the errors in the live status of a component. A status that is not whole lists
-// errors only if they have changed.
-func readErrors(s *sensor.Sensor, component string, status gjson.Result, whole bool) {
+// readErrors reports the errors in a component's live status as the sensor's problems. A partial
+// status lists the errors only if they have changed.
+func readErrors(s *sensor.Sensor, component string, status gjson.Result, isFullStatus bool) {
 	list := status.Get("errors")
-	if !whole && !list.Exists() {
+	if !isFullStatus && !list.Exists() {
 		return
 	}
-	// An output or a phase to which nothing is connected is healthy.
-	words := slices.DeleteFunc(texts(list), func(word string) bool { return word == "" || word == "no_load" })
-	s.ReportProblems(component, words...)
+	// "no_load" is no problem: an output or a phase to which nothing is connected is healthy.
+	codes := slices.DeleteFunc(shortTexts(list), func(code string) bool { return code == "" || code == "no_load" })
+	s.ReportProblems(component, codes...)
 }
 
-// readFirstGenerationProblem reports the problem, or the end of the problem, that a live value
-// stands for.
+// readFirstGenerationProblem reports the start or the end of a problem, if a live value of a
+// first-generation device indicates one. A relay that has a problem reports a text in place of on
+// or off.
 func readFirstGenerationProblem(s *sensor.Sensor, name string, v sensor.Value) {
 	switch {
 	case isRelay(name) && v.Kind == sensor.Text:
@@ -47,11 +48,11 @@ func isRelay(name string) bool {
 	return found && isSwitchID(id)
 }
 
-// relayState converts an element of the relays in a device's info to the value that the relay's own
-// topic would have.
+// relayState converts an element of "relays" in a device's info message to the value that the
+// relay's own topic would have.
 func relayState(relay gjson.Result) sensor.Value {
 	if relay.Get(overpower).Bool() {
 		return sensor.Value{Kind: sensor.Text, Text: overpower}
 	}
-	return onOff(relay.Get("ison").Bool())
+	return onOffValue(relay.Get("ison").Bool())
 }

@@ -38,7 +38,7 @@ func TestShellyErrorsAreProblems(t *testing.T) {
 		same(t, "in a component's status", s.problems(plusKey), both)
 		s.live(plusID+"/status/switch:0", `{"output":true}`)
 		same(t, "after a component's status without errors", s.problems(plusKey), "temperature:100 reports read")
-		s.wait(statusEvery + 10*time.Second)
+		s.wait(statusInterval + 10*time.Second)
 		s.answer(plusID, `{"switch:0":{"output":true}}`, plusID)
 		same(t, "after a status without the component", s.problems(plusKey), "")
 	})

@@ -12,101 +12,108 @@ import (
 	"warren/programs/poller/mqtt/sensor"
 )
 
-// The kinds of calls. A call's ID is its kind plus callKinds times the number of its prefix.
+// The kinds of calls. A call's ID is kind + numCallKinds*number, where number identifies the prefix
+// to which the call is sent.
 const (
 	callInfo = iota + 1
 	callStatus
 	callConfig
 	callSet
 	callUpdate
-	callKinds
+	numCallKinds
 )
 
 const (
-	// A device is asked for its status every statusEvery, since it notifies only of changes. After
-	// a question without an answer it is asked every retryEvery, and it is offline after retries
-	// such questions.
-	statusEvery = 3 * time.Minute
-	retryEvery  = 30 * time.Second
-	retries     = 4
-	// A device that has never answered may not be able to, and is offline only after about a day.
-	retriesIfNeverAnswered = int(26 * time.Hour / statusEvery)
+	// A device is asked for its status once per statusInterval, since it sends notifications only
+	// for changes. While it does not answer, it is asked once per retryInterval. It is offline
+	// after maxUnanswered questions without an answer.
+	statusInterval = 3 * time.Minute
+	retryInterval  = 30 * time.Second
+	maxUnanswered  = 4
+	// A device that has never answered may be unable to answer calls, so it is offline only after
+	// about a day.
+	maxUnansweredIfNeverAnswered = int(26 * time.Hour / statusInterval)
 )
 
-// maxSwitches is more than any device has.
+// maxSwitches is more switches than any device has.
 const maxSwitches = 8
 
-// call builds the message of an RPC call. params is empty or a JSON object.
-func (sh *shelly) call(d *shellyDevice, callKind int64, method, params string) Publication {
-	members := []string{"id", strconv.FormatInt(callKind+callKinds*d.prefix.number, 10), "src", quote(sh.src), "method", quote(method)}
+// buildCall builds the message of an RPC call. params is empty or a JSON object.
+func (sh *shelly) buildCall(d *shellyDevice, callKind int64, method, params string) Publication {
+	members := []string{"id", strconv.FormatInt(callKind+numCallKinds*d.prefix.number, 10), "src", jsonString(sh.replyPrefix), "method", jsonString(method)}
 	if params != "" {
 		members = append(members, "params", params)
 	}
 	return Publication{Topic: d.prefix.topic + "/rpc", Payload: jsonObject(members...)}
 }
 
-// ask queues a call as a question.
-func (sh *shelly) ask(d *shellyDevice, callKind int64, method, params string) {
-	p := sh.call(d, callKind, method, params)
-	sh.hub.ask(p.Topic, p.Payload)
+// queueCall queues an RPC call as one of the Hub's questions.
+func (sh *shelly) queueCall(d *shellyDevice, callKind int64, method, params string) {
+	p := sh.buildCall(d, callKind, method, params)
+	sh.hub.queueQuestion(p.Topic, p.Payload)
 }
 
-// askStatus asks a device for its status, and counts the question as unanswered until the device is
-// heard.
-func (sh *shelly) askStatus(d *shellyDevice) {
-	sh.ask(d, callStatus, "Shelly.GetStatus", "")
+// askForStatus asks a device for its status, and counts the question as unanswered until the device
+// is heard.
+func (sh *shelly) askForStatus(d *shellyDevice) {
+	sh.queueCall(d, callStatus, "Shelly.GetStatus", "")
 	d.unanswered++
-	d.nextQuestion = time.Now().Add(retryEvery)
-	if d.unanswered > retries {
-		d.nextQuestion = time.Now().Add(statusEvery)
+	d.nextQuestionAt = time.Now().Add(retryInterval)
+	if d.unanswered > maxUnanswered {
+		d.nextQuestionAt = time.Now().Add(statusInterval)
 	}
 }
 
-// hear records a live message. Any such message counts as an answer.
-func (d *shellyDevice) hear() {
+// markHeard records a live message from the device. Any live message counts as an answer.
+func (d *shellyDevice) markHeard() {
 	if d.unanswered > 0 {
-		d.nextQuestion = time.Now().Add(statusEvery)
+		d.nextQuestionAt = time.Now().Add(statusInterval)
 	}
 	d.unanswered = 0
 	d.heard = true
 }
 
-// askAgain asks the devices that are due, and marks those that no longer answer. A device that is
-// heard but has never answered a call is left to its last will.
-func (sh *shelly) askAgain() {
-	if len(sh.hub.questions) > 0 { // earlier ones have not been sent yet
+// pollDueDevices asks the devices that are due for their status, and marks those that have stopped
+// answering as silent. It skips a device that sends messages but has never answered a call; only
+// its last will makes such a device offline.
+func (sh *shelly) pollDueDevices() {
+	if len(sh.hub.pendingQuestions) > 0 { // earlier questions are still unsent
 		return
 	}
+
 	now := time.Now()
 	for _, d := range sh.byKey {
 		neverAnswers := d.heard && !d.hasAnswered
-		if !d.rpc || now.Before(d.nextQuestion) || neverAnswers {
+		if !d.speaksRPC || now.Before(d.nextQuestionAt) || neverAnswers {
 			continue
 		}
 		s := sh.hub.Get(d.key)
 		if s == nil || s.Sleeps {
 			continue
 		}
-		if (d.hasAnswered && d.unanswered >= retries) || d.unanswered >= retriesIfNeverAnswered {
+
+		if (d.hasAnswered && d.unanswered >= maxUnanswered) || d.unanswered >= maxUnansweredIfNeverAnswered {
 			s.MarkUnanswered()
 		}
-		sh.askStatus(d)
+		sh.askForStatus(d)
 	}
 }
 
-// readStatus reads the whole status of a component from a topic of its own. Such a message does not
-// name its sender, so it is ignored if several devices have the prefix.
+// readStatus reads the whole status of a component from that component's own topic. Such a message
+// does not name its sender, so it is ignored if several devices share the prefix.
 func (sh *shelly) readStatus(devices []*shellyDevice, component string, m client.Message) bool {
 	if len(devices) > 1 {
 		sh.hub.Ignore("is on a topic of several Shelly devices; "+sharedPrefixHint, m.Topic)
 		return true
 	}
+
 	d := devices[0]
 	status := parseJSON(m.Payload)
 	live := sh.hub.trackLive(d.key, m)
 	if !status.IsObject() {
 		return false
 	}
+
 	return sh.withSensor(d, live, func(s *sensor.Sensor) {
 		sh.readComponent(d, s, component, status, live)
 		if live {
@@ -117,73 +124,80 @@ func (sh *shelly) readStatus(devices []*shellyDevice, component string, m client
 	})
 }
 
-// readFrame reads a notification below a prefix, or with an empty prefix the answer to a call.
+// readFrame reads a JSON-RPC frame, and reports whether it is from a Shelly device. The frame is a
+// notification below prefix, or the answer to a call if prefix is empty.
 func (sh *shelly) readFrame(prefix string, frame gjson.Result, live bool) bool {
-	src := frame.Get("src").Str
+	senderID := frame.Get("src").Str
 	isAnswer := prefix == ""
-	if !strings.HasPrefix(strings.ToLower(src), "shelly") {
+	if !strings.HasPrefix(strings.ToLower(senderID), "shelly") {
 		return false
 	}
-	// A device that answers takes commands on the prefix to which the call went. Its ID is only the
-	// prefix that is tried first.
-	if called := sh.byNumber[frame.Get("id").Int()/callKinds]; isAnswer && called != nil && called.topic != src {
-		prefix = called.topic
+
+	// An answer shows that the device takes commands on the prefix to which the call was sent. The
+	// device's ID is only the first guess at that prefix.
+	if calledPrefix := sh.prefixesByNumber[frame.Get("id").Int()/numCallKinds]; isAnswer && calledPrefix != nil && calledPrefix.topic != senderID {
+		prefix = calledPrefix.topic
 	}
-	d := sh.findOrAddDevice(src, prefix, true)
+
+	d := sh.findOrAddDevice(senderID, prefix, true)
 	return sh.withSensor(d, live, func(s *sensor.Sensor) {
 		d.hasAnswered = d.hasAnswered || isAnswer
-		whole := frame.Get("method").Str == "NotifyFullStatus"
+		isFullStatus := frame.Get("method").Str == "NotifyFullStatus"
 		status := frame.Get("params")
 		result := frame.Get("result")
 		failure := frame.Get("error.message")
-		switch id := frame.Get("id").Int() % callKinds; {
+
+		switch callKind := frame.Get("id").Int() % numCallKinds; {
 		case !isAnswer:
 			sh.readEvents(d, s, status.Get("events"), live)
-		case id == callUpdate && failure.Exists():
+		case callKind == callUpdate && failure.Exists():
 			s.ReportUpdate(sensor.Failed, shortText(failure))
-		case id == callUpdate:
+		case callKind == callUpdate:
 			s.ReportUpdate(sensor.Taken, "")
 		case failure.Exists():
 			sh.hub.Ignore("is the error of a Shelly device, which may want a password for calls", d.prefix.topic+"/rpc")
-		case id == callInfo:
-			sh.describe(s, result, live)
-		case id == callConfig:
+		case callKind == callInfo:
+			sh.describeSensor(s, result, live)
+		case callKind == callConfig:
 			readSwitchConfig(s, result, live)
-		case id == callStatus:
+		case callKind == callStatus:
 			status = result
-			whole = true
+			isFullStatus = true
 		}
+
 		status.ForEach(func(component, r gjson.Result) bool {
 			if r.IsObject() {
 				sh.readComponent(d, s, component.Str, r, live)
 			}
 			if r.IsObject() && live {
-				readErrors(s, component.Str, r, whole)
+				readErrors(s, component.Str, r, isFullStatus)
 			}
 			return true
 		})
-		if whole && live {
+
+		if isFullStatus && live {
 			s.EndReport(sensor.Whole, nil)
 			s.EndProblems(func(component string) bool { return !status.Get(gjson.Escape(component)).Exists() })
 		}
 	})
 }
 
-// readEvents reads the events of a notification. After a change of configuration it asks for the
-// new one.
+// readEvents reads the events of a notification. If the device's configuration has changed, it asks
+// for the new configuration.
 func (sh *shelly) readEvents(d *shellyDevice, s *sensor.Sensor, events gjson.Result, live bool) {
-	changed := false
+	configChanged := false
 	events.ForEach(func(_, e gjson.Result) bool {
-		changed = changed || e.Get("event").Str == "config_changed"
+		configChanged = configChanged || e.Get("event").Str == "config_changed"
 		if live && e.Get("event").Str == "ota_error" {
 			s.ReportUpdate(sensor.Failed, shortText(e.Get("msg")))
 		}
 		return true
 	})
-	if changed && live {
-		sh.ask(d, callInfo, "Shelly.GetDeviceInfo", "")
-		for _, id := range d.switches {
-			sh.ask(d, callConfig, "Switch.GetConfig", jsonObject("id", id))
+
+	if configChanged && live {
+		sh.queueCall(d, callInfo, "Shelly.GetDeviceInfo", "")
+		for _, id := range d.switchIDs {
+			sh.queueCall(d, callConfig, "Switch.GetConfig", jsonObject("id", id))
 		}
 	}
 }
@@ -193,7 +207,7 @@ func (sh *shelly) readComponent(d *shellyDevice, s *sensor.Sensor, component str
 	switch kind, id, _ := strings.Cut(component, ":"); kind {
 	case "sys":
 		if updates := status.Get("available_updates"); updates.Exists() {
-			d.beta = shortText(updates.Get("beta.version"))
+			d.betaVersion = shortText(updates.Get("beta.version"))
 			s.ReportFact(sensor.Offered, updates.Get("stable.version").Str, sensor.TrustOf(live))
 		}
 		s.Sleeps = s.Sleeps || status.Get("wakeup_period").Num > 0
@@ -208,29 +222,32 @@ func (sh *shelly) readComponent(d *shellyDevice, s *sensor.Sensor, component str
 			name += "_" + id
 		}
 		if percent := status.Get("battery.percent"); percent.Exists() {
-			reportValue(s, name, valueOf(percent), live, sensor.Meaning{Unit: "%"})
+			reportWithBattery(s, name, valueOf(percent), live, sensor.Meaning{Unit: "%"})
 		}
 		return
 	case "switch":
-		if isSwitchID(id) && !slices.Contains(d.switches, id) {
-			d.switches = append(d.switches, strings.Clone(id))
+		if isSwitchID(id) && !slices.Contains(d.switchIDs, id) {
+			d.switchIDs = append(d.switchIDs, strings.Clone(id))
 			s.Declare("switch_"+id+"_output", &sensor.Control{Kind: sensor.Boolean})
-			sh.ask(d, callConfig, "Switch.GetConfig", jsonObject("id", id))
+			sh.queueCall(d, callConfig, "Switch.GetConfig", jsonObject("id", id))
 		}
 	}
-	flatten(strings.ReplaceAll(component, ":", "_"), status, func(name string, v sensor.Value) {
-		last := name[strings.LastIndex(name, "_")+1:]
-		if last == "tc" && isAddOnThermometer(component) {
-			v = oneWireValue(s, name, v, false)
+
+	// Report the numbers and booleans, except IDs, temperatures in Fahrenheit, per-minute counters
+	// and timers.
+	flattenJSON(strings.ReplaceAll(component, ":", "_"), status, func(name string, v sensor.Value) {
+		lastKey := name[strings.LastIndex(name, "_")+1:]
+		if lastKey == "tc" && isAddOnThermometer(component) {
+			v = dropOneWireError(s, name, v, false)
 		}
-		if v.Kind != sensor.Text && last != "id" && last != "tf" && !strings.Contains(name, "minute") && !strings.Contains(name, "timer") {
-			s.Report(name, v, live, sensor.Meaning{Unit: shellyUnit(last)})
+		if v.Kind != sensor.Text && lastKey != "id" && lastKey != "tf" && !strings.Contains(name, "minute") && !strings.Contains(name, "timer") {
+			s.Report(name, v, live, sensor.Meaning{Unit: shellyUnit(lastKey)})
 		}
 	})
 }
 
-// isAddOnThermometer recognises an add-on's thermometer by its ID, which begins at 100 for the
-// components of an add-on.
+// isAddOnThermometer reports whether a component is a thermometer on an add-on. The IDs of an
+// add-on's components begin at 100.
 func isAddOnThermometer(component string) bool {
 	id, found := strings.CutPrefix(component, "temperature:")
 	return found && len(id) == 3
@@ -238,6 +255,7 @@ func isAddOnThermometer(component string) bool {
 
 func isSwitchID(id string) bool { return len(id) == 1 && id[0] >= '0' && id[0] < '0'+maxSwitches }
 
+// shellyUnit returns the unit of the value with the given JSON key, or "".
 func shellyUnit(key string) string {
 	switch key {
 	case "tc":
@@ -256,7 +274,8 @@ func shellyUnit(key string) string {
 	return ""
 }
 
-// readSwitchConfig makes a setting of each key of a switch's configuration.
+// readSwitchConfig declares a setting for each key of a switch's configuration, and reports its
+// value.
 func readSwitchConfig(s *sensor.Sensor, config gjson.Result, live bool) {
 	id := config.Get("id").Raw
 	config.ForEach(func(key, r gjson.Result) bool {
@@ -268,15 +287,16 @@ func readSwitchConfig(s *sensor.Sensor, config gjson.Result, live bool) {
 	})
 }
 
-// setSwitch builds the calls for a setting that has been declared. The configuration is read back,
-// since a device notifies only of a change.
-func (sh *shelly) setSwitch(d *shellyDevice, name string, v sensor.Value) []Publication {
+// buildSwitchCalls builds the calls that change a declared setting of a switch. After setting the
+// configuration, the calls read it back, since the device sends no notification if the value was
+// already the same.
+func (sh *shelly) buildSwitchCalls(d *shellyDevice, name string, v sensor.Value) []Publication {
 	id, key, _ := strings.Cut(strings.TrimPrefix(name, "switch_"), "_")
 	if key == "output" {
-		return []Publication{sh.call(d, callSet, "Switch.Set", jsonObject("id", id, "on", jsonOf(v)))}
+		return []Publication{sh.buildCall(d, callSet, "Switch.Set", jsonObject("id", id, "on", jsonOf(v)))}
 	}
 	return []Publication{
-		sh.call(d, callSet, "Switch.SetConfig", jsonObject("id", id, "config", jsonObject(key, jsonOf(v)))),
-		sh.call(d, callConfig, "Switch.GetConfig", jsonObject("id", id)),
+		sh.buildCall(d, callSet, "Switch.SetConfig", jsonObject("id", id, "config", jsonObject(key, jsonOf(v)))),
+		sh.buildCall(d, callConfig, "Switch.GetConfig", jsonObject("id", id)),
 	}
 }

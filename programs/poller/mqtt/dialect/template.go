@@ -13,16 +13,18 @@ import (
 	"warren/programs/poller/mqtt/sensor"
 )
 
-// maxTemplate bounds a template, and with it the work for each message.
-const maxTemplate = 256
+// maxTemplateBytes bounds the size of a template, and thereby the work for each message.
+const maxTemplateBytes = 256
 
-// template is one of the common forms of Home Assistant's Jinja templates:
+// template is a compiled Jinja template from Home Assistant's discovery. Only the common forms are
+// supported:
 //
 //	{{ value }}   {{ value_json.a['b'][0] }}   {{ (value_json.a | float / 10) | round(1) }}
 //	{{ 'ON' if value_json.a == 1 else 'OFF' }}   {% if value_json.a %}ON{% else %}OFF{% endif %}
 type template struct {
 	render expression
-	// key is the first path into the JSON that it reads, with _ between the parts.
+	// key is the first JSON path that the template reads, with _ between the parts, or "" if it
+	// reads none.
 	key string
 }
 
@@ -32,61 +34,68 @@ type payload struct {
 	json gjson.Result
 }
 
-// An expression evaluates a part of a template for a payload. It returns None for what the payload
-// lacks. A number has its spelling as its Text. An empty list or object is the boolean false, and
-// also has its spelling as its Text.
+// An expression evaluates a part of a template for a payload. The result has the kind None if the
+// payload lacks the value. A number from the payload keeps its original spelling in Text. An empty
+// list or object is the boolean false, and also keeps its spelling in Text.
 type expression func(payload) sensor.Value
 
-// templates compiles each text once.
-type templates struct {
-	compiled  map[string]*template
-	condition *regexp.Regexp // matches the form {% if %}, which compile rewrites
+// templateCache compiles templates, and remembers the result for each text.
+type templateCache struct {
+	compiled map[string]*template
+	ifBlock  *regexp.Regexp // matches the form {% if %}, which compile rewrites
 }
 
-func newTemplates() templates {
+func newTemplateCache() templateCache {
 	block := func(words string) string { return `\{%-?\s*` + words + `\s*-?%\}` }
 	word := `\s*([\w ]*?)\s*`
-	return templates{map[string]*template{}, regexp.MustCompile(`^` + block(`if (.+?)`) + word + block(`else`) + word + block(`endif`) + `$`)}
+	return templateCache{map[string]*template{}, regexp.MustCompile(`^` + block(`if (.+?)`) + word + block(`else`) + word + block(`endif`) + `$`)}
 }
 
-// compile returns nil for a form that is not supported. An empty text yields the whole payload.
-func (ts templates) compile(text string) *template {
-	if t, known := ts.compiled[text]; known || len(text) > maxTemplate {
+// compile compiles a template, and returns nil if its form is not supported. An empty text gives a
+// template that yields the whole payload.
+func (ts templateCache) compile(text string) *template {
+	if t, known := ts.compiled[text]; known || len(text) > maxTemplateBytes {
 		return t
 	}
-	source := ts.condition.ReplaceAllString(strings.TrimSpace(text), `{{ '$2' if $1 else '$3' }}`)
+
+	source := ts.ifBlock.ReplaceAllString(strings.TrimSpace(text), `{{ '$2' if $1 else '$3' }}`)
 	if source == "" {
 		source = "{{ value }}"
 	}
+
 	p := &parser{}
 	p.scanner.Init(strings.NewReader(strings.ReplaceAll(source, "'", `"`)))
 	p.scanner.Error = func(*scanner.Scanner, string) { p.failed = true }
 	p.scanner.Mode = scanner.ScanIdents | scanner.ScanFloats | scanner.ScanStrings
 	p.next()
+
 	p.expect("{", "{")
-	t := &template{render: p.conditional()}
+	t := &template{render: p.parseConditional()}
+	// "" is the end of the text.
 	p.expect("}", "}", "")
 	if p.failed {
 		t = nil
 	} else {
 		t.key = p.key
 	}
+
 	if len(ts.compiled) < 10_000 {
 		ts.compiled[text] = t
 	}
 	return t
 }
 
-// parser is a recursive descent parser for a part of Jinja's grammar, in which a filter binds more
-// tightly than arithmetic.
+// parser is a recursive descent parser for a subset of Jinja's grammar, in which a filter binds
+// more tightly than arithmetic.
 type parser struct {
-	scanner    scanner.Scanner
+	scanner scanner.Scanner
+	// token is the current token, and key becomes template.key.
 	token, key string
 	failed     bool
 }
 
-// next returns the current token, and moves to the following one. A token is empty at the end, and
-// after a failure.
+// next returns the current token, and moves to the following one. The token is empty at the end of
+// the text, and after a failure.
 func (p *parser) next() string {
 	token := p.token
 	p.token = ""
@@ -96,7 +105,7 @@ func (p *parser) next() string {
 	return token
 }
 
-// accept moves on if the current token is the given one, and returns whether it was.
+// accept consumes the current token if it is the given one, and reports whether it was.
 func (p *parser) accept(token string) bool {
 	if p.token != token {
 		return false
@@ -105,7 +114,7 @@ func (p *parser) accept(token string) bool {
 	return true
 }
 
-// expect moves past the given tokens, and fails if they are not next.
+// expect consumes the given tokens, and marks the parse as failed if they are not next.
 func (p *parser) expect(tokens ...string) {
 	for _, token := range tokens {
 		if !p.accept(token) {
@@ -114,44 +123,50 @@ func (p *parser) expect(tokens ...string) {
 	}
 }
 
-// conditional parses A, or A if TEST else B. TEST is a value, a comparison by == or !=, or a value
-// followed by "is defined".
-func (p *parser) conditional() expression {
-	then := p.sum()
+// parseConditional parses "A" or "A if TEST else B". TEST is a value, a comparison by == or !=, or
+// a value followed by "is defined".
+func (p *parser) parseConditional() expression {
+	then := p.parseSum()
 	if !p.accept("if") {
 		return then
 	}
-	test := p.sum()
+
+	test := p.parseSum()
 	negated := p.token == "!"
-	var other expression
-	defined := p.accept("is")
-	if defined {
+	var compareTo expression
+	isDefinedTest := p.accept("is")
+	if isDefinedTest {
 		p.expect("defined")
 	} else if p.accept("=") || p.accept("!") {
 		p.expect("=")
-		other = p.sum()
+		compareTo = p.parseSum()
 	}
 	p.expect("else")
-	otherwise := p.conditional()
+	otherwise := p.parseConditional()
+
 	return func(in payload) sensor.Value {
 		v := test(in)
 		holds := v.Number != 0 || (v.Kind == sensor.Text && v.Text != "")
-		if other != nil {
-			holds = equalValues(v, other(in)) != negated
+		if compareTo != nil {
+			holds = equalValues(v, compareTo(in)) != negated
 		}
+
 		switch {
-		case defined && v.Kind == sensor.None && then(in).Kind != sensor.None: // then does not depend on what is missing, so otherwise is no default for a missing reading
+		case isDefinedTest && v.Kind == sensor.None && then(in).Kind != sensor.None:
+			// The else branch must not supply a default for a missing reading. So it is used for an
+			// undefined value only if the first branch does not depend on that value.
 			return otherwise(in)
 		case v.Kind == sensor.None:
 			return v
-		case holds, defined:
+		case holds, isDefinedTest:
 			return then(in)
 		}
 		return otherwise(in)
 	}
 }
 
-// equalValues compares two texts, or two other values as numbers. A text equals no other kind.
+// equalValues reports whether two values are equal. A text equals only the same text. All other
+// values are compared as numbers.
 func equalValues(a, b sensor.Value) bool {
 	if a.Kind == sensor.Text || b.Kind == sensor.Text {
 		return a.Kind == b.Kind && a.Text == b.Text
@@ -159,40 +174,42 @@ func equalValues(a, b sensor.Value) bool {
 	return numberOf(a) == numberOf(b)
 }
 
-func (p *parser) sum() expression { return p.chain("+", "-", p.product) }
+func (p *parser) parseSum() expression { return p.parseChain("+", "-", p.parseProduct) }
 
-func (p *parser) product() expression { return p.chain("*", "/", p.filtered) }
+func (p *parser) parseProduct() expression { return p.parseChain("*", "/", p.parseFiltered) }
 
-// chain parses operands that are joined by either of two operators, from left to right.
-func (p *parser) chain(one, other string, operand func() expression) expression {
-	e := operand()
-	for p.token == one || p.token == other {
+// parseChain parses operands that are joined by either of two operators, from left to right.
+func (p *parser) parseChain(operatorA, operatorB string, parseOperand func() expression) expression {
+	e := parseOperand()
+	for p.token == operatorA || p.token == operatorB {
 		operator := p.next()
-		right := operand()
-		e = calculate(e, operator, right)
+		right := parseOperand()
+		e = binaryOperation(e, operator, right)
 	}
 	return e
 }
 
-func calculate(left expression, operator string, right expression) expression {
+// binaryOperation returns the expression that applies +, -, *, / or "round" to two numbers. For
+// "round", right is the number of decimal places.
+func binaryOperation(left expression, operator string, right expression) expression {
 	return func(in payload) sensor.Value {
 		a := numberOf(left(in))
 		b := numberOf(right(in))
 		switch operator {
 		case "+":
-			return number(a + b)
+			return numberValue(a + b)
 		case "-":
-			return number(a - b)
+			return numberValue(a - b)
 		case "*":
-			return number(a * b)
+			return numberValue(a * b)
 		case "round":
-			return number(math.RoundToEven(a*math.Pow(10, b)) / math.Pow(10, b))
+			return numberValue(math.RoundToEven(a*math.Pow(10, b)) / math.Pow(10, b))
 		}
-		return number(a / b)
+		return numberValue(a / b)
 	}
 }
 
-// numberOf converts a value to a number. It returns NaN for a value that is none.
+// numberOf converts a value to a number. It returns NaN if the value is not numeric.
 func numberOf(v sensor.Value) float64 {
 	if v.Kind == sensor.Text {
 		if n, err := strconv.ParseFloat(strings.TrimSpace(v.Text), 64); err == nil {
@@ -204,43 +221,43 @@ func numberOf(v sensor.Value) float64 {
 	return math.NaN()
 }
 
-// number returns n as a Value, and None if it is not finite.
-func number(n float64) sensor.Value {
+// numberValue returns n as a Value, whose kind is None if n is not finite.
+func numberValue(n float64) sensor.Value {
 	if math.IsNaN(n) || math.IsInf(n, 0) {
 		return sensor.Value{}
 	}
 	return sensor.Value{Kind: sensor.Number, Number: n}
 }
 
-func constant(v sensor.Value) expression { return func(payload) sensor.Value { return v } }
+func constantExpression(v sensor.Value) expression { return func(payload) sensor.Value { return v } }
 
-// filtered parses a value followed by any number of filters.
-func (p *parser) filtered() expression {
-	e := p.primary()
+// parseFiltered parses a value followed by any number of filters.
+func (p *parser) parseFiltered() expression {
+	e := p.parsePrimary()
 	for p.accept("|") {
 		name := p.next()
-		argument := constant(number(0))
+		argument := constantExpression(numberValue(0))
 		if p.accept("(") && !p.accept(")") {
-			argument = p.sum()
+			argument = p.parseSum()
 			p.expect(")")
 		}
-		e = p.filter(name, e, argument)
+		e = p.applyFilter(name, e, argument)
 	}
 	return e
 }
 
-// filter applies the named filter to e. No filter gives a default for a missing value, since that
-// would be a reading which nobody took.
-func (p *parser) filter(name string, e, argument expression) expression {
+// applyFilter returns the expression that applies the named filter to e. No filter gives a default
+// for a missing value, since the default would be a reading that nobody took.
+func (p *parser) applyFilter(name string, e, argument expression) expression {
 	switch name {
 	case "float":
-		return func(in payload) sensor.Value { return number(numberOf(e(in))) }
+		return func(in payload) sensor.Value { return numberValue(numberOf(e(in))) }
 	case "int":
-		return func(in payload) sensor.Value { return number(math.Trunc(numberOf(e(in)))) }
+		return func(in payload) sensor.Value { return numberValue(math.Trunc(numberOf(e(in)))) }
 	case "round":
-		return calculate(e, "round", argument)
+		return binaryOperation(e, "round", argument)
 	case "multiply":
-		return calculate(e, "*", argument)
+		return binaryOperation(e, "*", argument)
 	case "upper", "lower":
 		return func(in payload) sensor.Value {
 			v := e(in)
@@ -252,32 +269,34 @@ func (p *parser) filter(name string, e, argument expression) expression {
 			return v
 		}
 	}
+
+	// These filters are accepted, but leave the value unchanged.
 	p.failed = p.failed || !slices.Contains([]string{"is_defined", "default", "string", "trim", "to_json", "tojson"}, name)
 	return e
 }
 
-// primary parses a name, a literal, a conversion, a negation or an expression in parentheses.
-func (p *parser) primary() expression {
+// parsePrimary parses a name, a literal, a conversion, a negation or an expression in parentheses.
+func (p *parser) parsePrimary() expression {
 	switch token := p.next(); token {
 	case "value":
 		return func(in payload) sensor.Value {
 			return sensor.Value{Kind: sensor.Text, Text: strings.TrimSpace(in.text)}
 		}
 	case "None", "none":
-		return constant(sensor.Value{})
+		return constantExpression(sensor.Value{})
 	case "value_json":
-		return p.path()
+		return p.parsePath()
 	case "(":
-		inner := p.conditional()
+		inner := p.parseConditional()
 		p.expect(")")
 		return inner
 	case "float", "int":
 		p.expect("(")
-		converted := p.filter(token, p.conditional(), nil)
+		converted := p.applyFilter(token, p.parseConditional(), nil)
 		p.expect(")")
 		return converted
 	case "-":
-		return calculate(constant(number(0)), "-", p.primary())
+		return binaryOperation(constantExpression(numberValue(0)), "-", p.parsePrimary())
 	default:
 		v := sensor.Parse(strings.ToLower(token))
 		if v.Kind == sensor.Text {
@@ -285,12 +304,12 @@ func (p *parser) primary() expression {
 			v.Text = text
 			p.failed = p.failed || err != nil
 		}
-		return constant(v)
+		return constantExpression(v)
 	}
 }
 
-// path parses the keys after value_json, in the forms .a, ["a"], [0] and .get("a").
-func (p *parser) path() expression {
+// parsePath parses the keys after value_json, in the forms .a, ["a"], [0] and .get("a").
+func (p *parser) parsePath() expression {
 	var keys, escaped []string
 	for p.token == "." || p.token == "[" {
 		opening := p.next()
@@ -304,24 +323,30 @@ func (p *parser) path() expression {
 			key = p.next()
 			p.expect(")")
 		}
+
 		key = strings.Trim(key, `"`)
 		keys = append(keys, key)
 		escaped = append(escaped, gjson.Escape(key))
 	}
+
 	if p.key == "" {
 		p.key = strings.Join(keys, "_")
 	}
 	path := strings.Join(escaped, ".")
+
 	return func(in payload) sensor.Value {
 		r := in.json
 		if path != "" {
 			r = r.Get(path)
 		}
+
 		v := valueOf(r)
 		if r.Type == gjson.Number {
 			v.Text = r.Raw
+			// An empty list or object is false.
 		} else if r.Type == gjson.JSON && strings.Trim(r.Raw[1:], " \t\r\n]}") == "" {
 			v = sensor.Bool(false, r.Raw)
+			// Any other list or object is its JSON text, and null is the empty text.
 		} else if r.Type == gjson.JSON || (r.Exists() && r.Type == gjson.Null) {
 			v = sensor.Value{Kind: sensor.Text, Text: strings.TrimPrefix(r.Raw, "null")}
 		}

@@ -18,14 +18,16 @@ import (
 const (
 	zigbeeName      = "zigbee2mqtt"
 	zigbeeKeyPrefix = "zigbee:"
-	// homeAssistantStatus is where a bridge learns, by default, that Home Assistant has started.
-	homeAssistantStatus = "homeassistant/status"
-	sharedNameHint      = "give each a friendly name of its own"
-	updateAnswer        = "/bridge/response/device/ota_update/update"
+	// homeAssistantStatus is the default topic on which a bridge learns that Home Assistant has
+	// started.
+	homeAssistantStatus  = "homeassistant/status"
+	sharedNameHint       = "give each a friendly name of its own"
+	updateResponseSuffix = "/bridge/response/device/ota_update/update"
 )
 
-// Zigbee2MQTT returns the dialect that reads the bridge at a base topic, and any other bridge whose
-// base topic has one level. A sensor's key is its IEEE address, so it outlasts a new name.
+// Zigbee2MQTT returns the dialect of Zigbee2MQTT. It reads the bridge whose base topic is base, and
+// any other bridge whose base topic has one level. A sensor's key is the device's IEEE address, so
+// the key survives renaming.
 func Zigbee2MQTT(hub *Hub, base string) Dialect {
 	return &zigbee{hub: hub, base: base, bridges: map[string]*bridge{}, byKey: map[string]*zigbeeDevice{}, byTopic: map[string][]*zigbeeDevice{}}
 }
@@ -35,10 +37,10 @@ type zigbee struct {
 	base string
 	// bridges holds the bridges by their base topics.
 	bridges map[string]*bridge
-	// byKey holds the entry that counts for each sensor. There can be others, since a device that
-	// has moved to another bridge can still be in the list of the earlier one.
+	// byKey maps a sensor's key to its active entry. A sensor can have further entries, since a
+	// device that has moved to another bridge can still be in the earlier bridge's list.
 	byKey map[string]*zigbeeDevice
-	// byTopic holds all entries by the topics of their states.
+	// byTopic maps the topic of a state to all entries that have that topic.
 	byTopic map[string][]*zigbeeDevice
 }
 
@@ -47,39 +49,44 @@ type bridge struct {
 	base string
 	// listDigest is the digest of the bridge's last list of devices.
 	listDigest uint64
-	// devices holds the listed devices, and grouped those that are in a group, both by IEEE address.
+	// devices holds the entries in the bridge's list, by IEEE address. grouped holds the IEEE
+	// addresses of the devices that are in a group.
 	devices map[string]*zigbeeDevice
 	grouped map[string]bool
-	// restartedAt is when the bridge or Home Assistant last came back.
+	// restartedAt is when the bridge or Home Assistant last restarted.
 	restartedAt time.Time
-	// stateKnown means that the bridge has said whether it is online, and heard that it has sent
-	// something live on this connection.
+	// stateKnown is true once the bridge has said whether it is online. heard is true if the bridge
+	// has sent a live message on this connection.
 	stateKnown, heard bool
 }
 
-// zigbeeDevice is an entry in the list of a bridge.
+// zigbeeDevice is an entry in a bridge's list of devices.
 type zigbeeDevice struct {
 	bridge                                     *bridge
 	ieee, name, vendor, model, firmware, topic string
-	exposes                                    map[string]expose
-	// lastSeen is the property last_seen of the device's last state.
+	// exposes maps a property's name to its description. Entries of the same model share the map.
+	exposes map[string]expose
+	// lastSeen is the property last_seen in the device's last state.
 	lastSeen string
-	// bridgeRestartedAt is what bridge.restartedAt was at the last state.
+	// bridgeRestartedAt is the value of bridge.restartedAt when the device's last state arrived.
 	bridgeRestartedAt time.Time
-	// hadState means that a state has come, and heard that one has come from the device itself.
+	// hadState is true once any state has arrived. heard is true once a state has come from the
+	// device itself, and not from the bridge's cache or a group.
 	hadState, heard bool
-	// watched means that the bridge reports the device's availability.
-	watched bool
-	// unavailableSince is since when the bridge says that the device is offline, or zero.
+	// hasAvailability is true if the bridge reports the device's availability.
+	hasAvailability bool
+	// unavailableSince is when the bridge began to report the device as offline, or zero if it does
+	// not.
 	unavailableSince time.Time
-	// held is the last state that came from the device while it was unavailable, at heldAt.
-	held   string
-	heldAt time.Time
+	// heldState is the last state that came from the device while it was unavailable, and heldAt is
+	// when it arrived. See holdWindow.
+	heldState string
+	heldAt    time.Time
 }
 
 func (d *zigbeeDevice) key() string { return zigbeeKeyPrefix + d.ieee }
 
-// expose is one property of a device's state.
+// expose is Zigbee2MQTT's description of one property of a device's state.
 type expose struct {
 	sensor.Control
 	unit     string
@@ -89,47 +96,47 @@ type expose struct {
 func (*zigbee) Name() string { return zigbeeName }
 
 func (z *zigbee) Start() {
-	z.followBridge(z.base)
-	z.hub.follow("+/bridge/devices", homeAssistantStatus)
+	z.subscribeBridge(z.base)
+	z.hub.subscribe("+/bridge/devices", homeAssistantStatus)
 	for base, b := range z.bridges {
 		b.heard = false
-		z.followBridge(base)
+		z.subscribeBridge(base)
 	}
 	for topic := range z.byTopic {
-		z.hub.follow(topic, topic+"/availability")
+		z.hub.subscribe(topic, topic+"/availability")
 	}
 }
 
-func (z *zigbee) followBridge(base string) {
-	z.hub.follow(base+"/bridge/devices", base+"/bridge/state", base+"/bridge/groups", base+"/bridge/health", base+updateAnswer, base+"/+", base+"/+/availability")
+func (z *zigbee) subscribeBridge(base string) {
+	z.hub.subscribe(base+"/bridge/devices", base+"/bridge/state", base+"/bridge/groups", base+"/bridge/health", base+updateResponseSuffix, base+"/+", base+"/+/availability")
 }
 
 func (z *zigbee) Receive(m client.Message) bool {
 	if devices := z.byTopic[m.Topic]; len(devices) > 1 {
 		z.hub.Ignore("is on a topic of several Zigbee devices; "+sharedNameHint, m.Topic)
 	} else if len(devices) == 1 {
-		z.hearBridge(devices[0].bridge, m)
+		z.markBridgeHeard(devices[0].bridge, m)
 		z.readState(devices[0], m)
 	} else if base, found := strings.CutSuffix(m.Topic, "/bridge/devices"); found {
-		return z.readList(base, m)
+		return z.readDeviceList(base, m)
 	} else if base, found := strings.CutSuffix(m.Topic, "/bridge/state"); found {
-		z.hub.keepWill(m)
+		z.hub.rememberPresence(m)
 		return z.readBridgeState(z.bridges[base], m)
 	} else if topic, found := strings.CutSuffix(m.Topic, "/availability"); found {
-		z.hub.keepWill(m)
+		z.hub.rememberPresence(m)
 		if devices := z.byTopic[topic]; len(devices) == 1 {
-			z.hearBridge(devices[0].bridge, m)
+			z.markBridgeHeard(devices[0].bridge, m)
 			z.readAvailability(devices[0], m.Payload, !m.Retained)
 		}
 		return len(z.byTopic[topic]) > 0
 	} else if base, found := strings.CutSuffix(m.Topic, "/bridge/groups"); found && z.bridges[base] != nil {
 		z.bridges[base].readGroups(parseJSON(m.Payload))
 	} else if base, found := strings.CutSuffix(m.Topic, "/bridge/health"); found && z.bridges[base] != nil {
-		z.hearBridge(z.bridges[base], m)
-	} else if strings.HasSuffix(m.Topic, updateAnswer) && !m.Retained {
-		z.readAnswer(parseJSON(m.Payload))
+		z.markBridgeHeard(z.bridges[base], m)
+	} else if strings.HasSuffix(m.Topic, updateResponseSuffix) && !m.Retained {
+		z.readUpdateResponse(parseJSON(m.Payload))
 	} else {
-		if m.Topic == homeAssistantStatus && isBirth(m) {
+		if m.Topic == homeAssistantStatus && isBirthMessage(m) {
 			for _, b := range z.bridges {
 				b.restartedAt = time.Now()
 			}
@@ -139,12 +146,13 @@ func (z *zigbee) Receive(m client.Message) bool {
 	return true
 }
 
-// hearBridge records a message from a bridge. The first live one on a connection shows that the
-// bridge still watches its devices.
-func (z *zigbee) hearBridge(b *bridge, m client.Message) {
+// markBridgeHeard records a message from a bridge. The first live message on a connection shows
+// that the bridge still watches its devices.
+func (z *zigbee) markBridgeHeard(b *bridge, m client.Message) {
 	if m.Retained || b.heard {
 		return
 	}
+
 	b.heard = true
 	for _, d := range b.devices {
 		if s := z.sensorOf(d); s != nil {
@@ -153,8 +161,8 @@ func (z *zigbee) hearBridge(b *bridge, m client.Message) {
 	}
 }
 
-// sensorOf returns the sensor of an entry. It returns nil for an entry that does not count, and for
-// a sensor that has been forgotten.
+// sensorOf returns the sensor of an entry. It returns nil if the entry is not the sensor's active
+// one, or if the sensor has been forgotten.
 func (z *zigbee) sensorOf(d *zigbeeDevice) *sensor.Sensor {
 	if z.byKey[d.key()] != d {
 		return nil
@@ -170,41 +178,46 @@ func (b *bridge) readGroups(groups gjson.Result) {
 	})
 }
 
-// parsePresence reads both forms of a presence: online, and {"state":"online"}. known is false for
-// any other payload.
+// parsePresence parses a payload that says online or offline, either as the bare word or as in
+// {"state":"online"}. known is false for any other payload.
 func parsePresence(payload string) (present, known bool) {
 	word := cmp.Or(gjson.Get(payload, "state").Str, payload)
 	return word == "online", word == "online" || word == "offline"
 }
 
-// readBridgeState reads whether a bridge is online. Each live "online" after the first state counts
-// as a restart, since the bridge says it again before it repeats its cache for Home Assistant. b
-// may be nil.
+// readBridgeState reads a message that says whether a bridge is online. It returns false if b is
+// nil, which stands for an unknown bridge.
+//
+// Each live "online" after the bridge's first state counts as a restart, since the bridge says
+// "online" again before it repeats its cache for Home Assistant.
 func (z *zigbee) readBridgeState(b *bridge, m client.Message) bool {
 	present, known := parsePresence(m.Payload)
 	if b == nil || !known {
 		return b != nil
 	}
+
 	if present && !m.Retained && b.stateKnown {
 		b.restartedAt = time.Now()
 	}
 	b.stateKnown = true
 	if present {
 		delete(z.hub.Down, b.base)
-		z.hearBridge(b, m)
+		z.markBridgeHeard(b, m)
 	} else {
 		z.hub.Down[b.base] = true
 	}
+
 	for _, d := range b.devices {
 		if s := z.sensorOf(d); s != nil {
-			z.updateDoubt(d, s)
+			z.updateUnknownReason(d, s)
 		}
 	}
 	return true
 }
 
-// updateDoubt makes a sensor unknown while its bridge is offline or another device has its topic.
-func (z *zigbee) updateDoubt(d *zigbeeDevice, s *sensor.Sensor) {
+// updateUnknownReason makes a sensor unknown while its bridge is offline or another device has its
+// topic.
+func (z *zigbee) updateUnknownReason(d *zigbeeDevice, s *sensor.Sensor) {
 	switch {
 	case z.hub.Down[d.bridge.base]:
 		s.SetDoubt("its bridge, Zigbee2MQTT, is offline")
@@ -215,30 +228,33 @@ func (z *zigbee) updateDoubt(d *zigbeeDevice, s *sensor.Sensor) {
 	}
 }
 
-// readList reads a bridge's list of devices, and adds the bridge if it is new. It returns whether
-// base belongs to a bridge.
-func (z *zigbee) readList(base string, m client.Message) bool {
+// readDeviceList reads a bridge's list of devices, and adds the bridge if it is new. It reports
+// whether base is the base topic of a bridge.
+func (z *zigbee) readDeviceList(base string, m client.Message) bool {
 	b := z.bridges[base]
-	sum := digest(m.Payload)
-	unchanged := b != nil && b.listDigest == sum
+	digest := digestOf(m.Payload)
+	unchanged := b != nil && b.listDigest == digest
 	if unchanged || m.Payload == "" {
 		return b != nil
 	}
+
 	list := parseJSON(m.Payload)
 	if !list.IsArray() || !client.ValidTopic(base) {
 		z.hub.Ignore("is not Zigbee2MQTT's list of devices", m.Topic)
 		return b != nil
 	}
+
 	if b == nil {
-		if !z.hub.admit(len(z.bridges), m.Topic) {
+		if !z.hub.checkRoom(len(z.bridges), m.Topic) {
 			return false
 		}
 		b = &bridge{base: base, devices: map[string]*zigbeeDevice{}}
 		z.bridges[base] = b
-		z.followBridge(base)
-		z.readBridgeState(b, client.Message{Payload: z.hub.wills[base+"/bridge/state"], Retained: true})
+		z.subscribeBridge(base)
+		z.readBridgeState(b, client.Message{Payload: z.hub.lastPresence[base+"/bridge/state"], Retained: true})
 	}
-	b.listDigest = sum
+
+	b.listDigest = digest
 	z.readEntries(b, list, !m.Retained)
 	return true
 }
@@ -246,9 +262,9 @@ func (z *zigbee) readList(base string, m client.Message) bool {
 // readEntries replaces a bridge's devices by those in list, and describes their sensors.
 func (z *zigbee) readEntries(b *bridge, list gjson.Result, live bool) {
 	var listed []*zigbeeDevice
-	earlier := b.devices
+	previous := b.devices
 	b.devices = map[string]*zigbeeDevice{}
-	models := map[uint64]map[string]expose{}
+	exposesByDigest := map[uint64]map[string]expose{}
 	list.ForEach(func(_, entry gjson.Result) bool {
 		ieee := strings.ToLower(shortText(entry.Get("ieee_address")))
 		hasBadAddress := ieee == "" || len(ieee) > 32
@@ -256,20 +272,23 @@ func (z *zigbee) readEntries(b *bridge, list gjson.Result, live bool) {
 		if hasBadAddress || isIgnored || b.devices[ieee] != nil {
 			return true
 		}
-		if earlier[ieee] == nil && !z.hub.admit(len(z.byTopic)+len(listed), b.base) {
+
+		if previous[ieee] == nil && !z.hub.checkRoom(len(z.byTopic)+len(listed), b.base) {
 			return true
 		}
-		d := cmp.Or(earlier[ieee], &zigbeeDevice{bridge: b, ieee: ieee})
+		d := cmp.Or(previous[ieee], &zigbeeDevice{bridge: b, ieee: ieee})
 		b.devices[ieee] = d
 		listed = append(listed, d)
-		z.readDevice(d, entry, models)
+		z.readDevice(d, entry, exposesByDigest)
 		return true
 	})
-	for ieee, d := range earlier {
+
+	for ieee, d := range previous {
 		if b.devices[ieee] == nil {
-			z.unlist(d)
+			z.removeEntry(d)
 		}
 	}
+
 	for _, d := range listed {
 		if z.byKey[d.key()] == nil {
 			z.byKey[d.key()] = d
@@ -277,27 +296,29 @@ func (z *zigbee) readEntries(b *bridge, list gjson.Result, live bool) {
 		if z.byKey[d.key()] != d {
 			continue
 		}
-		if s, _ := z.hub.Claim(d.key(), zigbeeName, live && earlier[d.ieee] == nil); s != nil {
-			z.describe(d, s)
+		if s, _ := z.hub.Claim(d.key(), zigbeeName, live && previous[d.ieee] == nil); s != nil {
+			z.describeSensor(d, s)
 		}
 	}
 }
 
-// unlist drops an entry. Its sensor leaves, unless another bridge lists the device too.
-func (z *zigbee) unlist(d *zigbeeDevice) {
-	removeFrom(z.byTopic, d.topic, d)
+// removeEntry removes an entry that has gone from its bridge's list. The entry's sensor leaves,
+// unless another bridge lists the device too.
+func (z *zigbee) removeEntry(d *zigbeeDevice) {
+	removeFromIndex(z.byTopic, d.topic, d)
 	if z.byKey[d.key()] != d {
 		return
 	}
 	if other := z.otherEntry(d); other != nil {
-		z.prefer(other)
+		z.makeActive(other)
 		return
 	}
+
 	delete(z.byKey, d.key())
 	z.hub.Leave(d.key())
 }
 
-// otherEntry returns the same device in the list of another bridge, or nil.
+// otherEntry returns the same device's entry in another bridge's list, or nil.
 func (z *zigbee) otherEntry(d *zigbeeDevice) *zigbeeDevice {
 	for _, b := range z.bridges {
 		if other := b.devices[d.ieee]; other != nil && other != d {
@@ -307,58 +328,63 @@ func (z *zigbee) otherEntry(d *zigbeeDevice) *zigbeeDevice {
 	return nil
 }
 
-// prefer makes an entry the one that counts for its sensor.
-func (z *zigbee) prefer(d *zigbeeDevice) {
+// makeActive makes d the active entry of its sensor.
+func (z *zigbee) makeActive(d *zigbeeDevice) {
 	if z.byKey[d.key()] == d {
 		return
 	}
 	z.byKey[d.key()] = d
 	if s := z.hub.Get(d.key()); s != nil {
-		z.describe(d, s)
+		z.describeSensor(d, s)
 	}
 }
 
-// readDevice updates d from its entry in the list. models caches the exposes by their digest, so
-// that devices of one model share them.
-func (z *zigbee) readDevice(d *zigbeeDevice, entry gjson.Result, models map[uint64]map[string]expose) {
+// readDevice updates d from its JSON in the bridge's list. exposesByDigest caches the parsed
+// exposes, so that devices of the same model share them.
+func (z *zigbee) readDevice(d *zigbeeDevice, entry gjson.Result, exposesByDigest map[uint64]map[string]expose) {
 	definition := entry.Get("definition")
-	removeFrom(z.byTopic, d.topic, d)
+	removeFromIndex(z.byTopic, d.topic, d)
 	d.name = cmp.Or(shortText(entry.Get("friendly_name")), d.ieee)
 	d.firmware = shortText(entry.Get("software_build_id"))
 	d.vendor = cmp.Or(shortText(definition.Get("vendor")), shortText(entry.Get("manufacturer")))
 	d.model = cmp.Or(shortText(definition.Get("model")), shortText(entry.Get("model_id")))
+
 	exposes := definition.Get("exposes")
-	sum := digest(exposes.Raw)
-	if models[sum] == nil {
-		models[sum] = map[string]expose{}
-		readExposes(exposes, models[sum], true)
+	digest := digestOf(exposes.Raw)
+	if exposesByDigest[digest] == nil {
+		exposesByDigest[digest] = map[string]expose{}
+		readExposes(exposes, exposesByDigest[digest], true)
 	}
-	d.exposes = models[sum]
+	d.exposes = exposesByDigest[digest]
+
 	d.topic = d.bridge.base + "/" + d.name
 	if client.ValidTopic(d.topic) && !strings.HasSuffix(d.topic, "/set") {
 		z.byTopic[d.topic] = append(z.byTopic[d.topic], d)
-		z.hub.follow(d.topic, d.topic+"/availability")
+		z.hub.subscribe(d.topic, d.topic+"/availability")
 	} else {
 		z.hub.Ignore("names a topic that cannot be subscribed to", d.topic)
 	}
-	if payload, known := z.hub.wills[d.topic+"/availability"]; known {
+
+	if payload, known := z.hub.lastPresence[d.topic+"/availability"]; known {
 		d.recordAvailability(payload)
 	}
 }
 
-// readExposes adds a list of exposes to into. It descends into the features of a light or a switch,
-// since these are properties at the top of the state. The features of a composite are not.
-func readExposes(list gjson.Result, into map[string]expose, top bool) {
+// readExposes parses a list of exposes into a map, keyed by property. It descends into the features
+// of a light or a switch, since these are top-level properties of the state. It skips the features
+// of a composite, which are nested.
+func readExposes(list gjson.Result, into map[string]expose, isTopLevel bool) {
 	list.ForEach(func(_, r gjson.Result) bool {
+		// In "access", the bit with the value 2 means that the property can be set.
 		e := expose{unit: shortText(r.Get("unit")), writable: r.Get("access").Int()&2 != 0}
-		on := r.Get("value_on")
+		valueOn := r.Get("value_on")
 		switch r.Get("type").Str {
 		case "binary":
 			e.Kind = sensor.Boolean
-			if on.Type == gjson.String {
-				e.On = shortText(on)
+			if valueOn.Type == gjson.String {
+				e.On = shortText(valueOn)
 				e.Off = shortText(r.Get("value_off"))
-			} else if on.Type == gjson.Number {
+			} else if valueOn.Type == gjson.Number {
 				e.Kind = sensor.Number
 			}
 		case "numeric":
@@ -369,74 +395,78 @@ func readExposes(list gjson.Result, into map[string]expose, top bool) {
 			}
 		case "enum":
 			e.Kind = sensor.Text
-			e.Choices = texts(r.Get("values"))
+			e.Choices = shortTexts(r.Get("values"))
 			if r.Get("values.0").Type == gjson.Number {
 				e.Kind = sensor.Number
 			}
 		case "text":
 			e.Kind = sensor.Text
 		default:
-			if top && !r.Get("property").Exists() {
+			if isTopLevel && !r.Get("property").Exists() {
 				readExposes(r.Get("features"), into, false)
 			}
 			return true
 		}
+
 		into[shortText(r.Get("property"))] = e
 		return len(into) < 1000
 	})
 }
 
-// claim returns the sensor of an entry, and describes it if it is fresh. It returns nil if there is
-// no sensor, or if the entry does not count.
-func (z *zigbee) claim(d *zigbeeDevice, live bool) *sensor.Sensor {
+// claimSensor returns the sensor of an entry, and describes the sensor if that is needed. It
+// returns nil if the entry is not the active one, or if the table refuses the sensor.
+func (z *zigbee) claimSensor(d *zigbeeDevice, live bool) *sensor.Sensor {
 	key := d.key()
 	if z.byKey[key] != d {
 		return nil
 	}
-	s, fresh := z.hub.Claim(key, zigbeeName, live)
-	if fresh {
-		z.describe(d, s)
+	s, needsDescription := z.hub.Claim(key, zigbeeName, live)
+	if needsDescription {
+		z.describeSensor(d, s)
 	}
 	return s
 }
 
-func (z *zigbee) describe(d *zigbeeDevice, s *sensor.Sensor) {
+// describeSensor gives a sensor the facts, settings and availability of an entry.
+func (z *zigbee) describeSensor(d *zigbeeDevice, s *sensor.Sensor) {
 	s.ReportFact(sensor.Name, d.name, sensor.Current)
 	s.ReportFact(sensor.Vendor, d.vendor, sensor.Current)
 	s.ReportFact(sensor.Model, d.model, sensor.Current)
 	s.ReportFact(sensor.Serial, d.ieee, sensor.Current)
 	s.ReportFact(sensor.Firmware, d.firmware, sensor.Current)
+
 	s.Undeclare(func(name string) bool { return !d.exposes[name].writable })
 	for _, name := range slices.Sorted(maps.Keys(d.exposes)) {
 		if e := d.exposes[name]; e.writable {
 			s.Declare(name, &e.Control)
 		}
 	}
-	z.updateDoubt(d, s)
+
+	z.updateUnknownReason(d, s)
 	d.applyAvailability(s, false)
 	if d.bridge.heard {
 		s.ConfirmByBridge()
 	}
 }
 
-// readAnswer reads the bridge's answer to a request for an update.
-func (z *zigbee) readAnswer(answer gjson.Result) {
-	key, ours := strings.CutPrefix(answer.Get("transaction").Str, "warren-")
-	s := z.hub.Get(zigbeeKeyPrefix + key)
-	why := shortText(answer.Get("error"))
+// readUpdateResponse reads the bridge's response to a request for a firmware update.
+func (z *zigbee) readUpdateResponse(response gjson.Result) {
+	ieee, isOurs := strings.CutPrefix(response.Get("transaction").Str, "warren-")
+	s := z.hub.Get(zigbeeKeyPrefix + ieee)
+	errorText := shortText(response.Get("error"))
 	switch {
-	case !ours || s == nil:
-	case answer.Get("status").Str != "error", strings.Contains(why, "already in progress"):
+	case !isOurs || s == nil:
+	case response.Get("status").Str != "error", strings.Contains(errorText, "already in progress"):
 		s.ReportUpdate(sensor.Taken, "")
-	case strings.Contains(why, "respond to OTA request"):
-		s.ReportUpdate(sensor.Missed, why)
+	case strings.Contains(errorText, "respond to OTA request"):
+		s.ReportUpdate(sensor.Missed, errorText)
 	default:
-		s.ReportUpdate(sensor.Failed, why)
+		s.ReportUpdate(sensor.Failed, errorText)
 	}
 }
 
-// commandTarget returns the entry of a sensor. It refuses a device if it is not known through which
-// bridge the device takes commands.
+// commandTarget returns the active entry of a sensor. It returns an error if two bridges list the
+// device, and it is not known through which of them the device takes commands.
 func (z *zigbee) commandTarget(s *sensor.Sensor) (*zigbeeDevice, error) {
 	d := z.byKey[s.Key()]
 	if d == nil {
@@ -448,36 +478,39 @@ func (z *zigbee) commandTarget(s *sensor.Sensor) (*zigbeeDevice, error) {
 	return d, nil
 }
 
-func (z *zigbee) Set(s *sensor.Sensor, wishes []Wish) (Command, error) {
+func (z *zigbee) Set(s *sensor.Sensor, settings []Wish) (Command, error) {
 	d, err := z.commandTarget(s)
 	if err != nil {
 		return Command{}, err
 	}
 	if len(z.byTopic[d.topic]) > 1 {
-		return Command{}, errors.New(notSentAmbiguous + sharedNameHint)
+		return Command{}, errors.New(ambiguousCommandPrefix + sharedNameHint)
 	}
+
 	var members []string
-	for _, w := range wishes {
-		v, err := s.ParseSetting(w.Name, w.Text)
+	for _, setting := range settings {
+		v, err := s.ParseSetting(setting.Name, setting.Text)
 		if err != nil {
 			return Command{}, err
 		}
-		members = append(members, w.Name, jsonOf(v))
+		members = append(members, setting.Name, jsonOf(v))
 	}
 	return singleCommand(d.topic+"/set", jsonObject(members...)), nil
 }
 
-// Update accepts as the version either the build's name or the number of its file. The bridge
-// offers only a number, so only a number can be checked against the offer.
+// Update builds the request for a firmware update. version is either the build's name or the number
+// of its file. The bridge offers only a number, so only a number can be checked against the offer.
 func (z *zigbee) Update(s *sensor.Sensor, version, url string) (Command, error) {
 	d, err := z.commandTarget(s)
 	if err != nil {
 		return Command{}, err
 	}
+
 	offered := s.Fact(sensor.Offered)
 	if _, err := strconv.ParseUint(version, 10, 32); err != nil {
 		offered = ""
 	}
-	request := jsonObject("id", quote(d.ieee), "transaction", quote("warren-"+d.ieee))
+
+	request := jsonObject("id", jsonString(d.ieee), "transaction", jsonString("warren-"+d.ieee))
 	return singleCommand(d.bridge.base+"/bridge/request/device/ota_update/update", request), checkOfferedVersion(offered, version, url)
 }

@@ -10,80 +10,89 @@ import (
 	"warren/programs/poller/mqtt/sensor"
 )
 
-// A state whose last_seen is older than staleAfter can be taken for a repeat from the cache. The
-// margin allows for a wrong clock.
+// staleAfter is the age of last_seen from which a state may be taken for a repeat from the bridge's
+// cache. The margin allows for a wrong clock.
 const staleAfter = 15 * time.Minute
 
-// origin is why a bridge has published a device's state. The message itself does not say.
-type origin int
+// stateOrigin is the reason why a bridge has published a device's state. The message itself does
+// not give the reason.
+type stateOrigin int
 
 const (
-	// fromCache is a state that the bridge repeats.
-	fromCache origin = iota
-	// fromGroup is what the bridge assumes after a command to a group, which no member confirms.
+	// fromCache is an old state that the bridge repeats.
+	fromCache stateOrigin = iota
+	// fromGroup is a state that the bridge assumes after a command to a group. The group's members
+	// do not confirm such a command.
 	fromGroup
 	// fromDevice is a state that the device has just sent.
 	fromDevice
 )
 
-// difference is how a state differs from what is known of its device.
-type difference struct {
-	// measured means that a value has changed which only the device changes. switched means that a
-	// value has changed which a command to a group changes too.
-	measured, switched bool
-	// received means that there is a trace of a radio message, which may have come at any time
-	// since the last state.
-	received bool
+// stateDiff describes how a new state differs from the sensor's last values.
+type stateDiff struct {
+	// measurementChanged is true if a value has changed that only the device itself can change.
+	// outputChanged is true if the state, brightness or colour has changed, which a command to a
+	// group can also do.
+	measurementChanged, outputChanged bool
+	// hasRadioTrace is true if an action or a new link quality shows that the bridge has received a
+	// radio message. That message may have come at any time since the last state.
+	hasRadioTrace bool
 }
 
-// compare returns how a state differs from the sensor's last values. It ignores what the state
-// lacks, since the cache does not keep everything.
-func (d *zigbeeDevice) compare(state gjson.Result, s *sensor.Sensor) (diff difference) {
+// diffState returns how a state differs from the sensor's last values. It ignores values that the
+// state lacks, since the bridge's cache does not keep everything.
+func (d *zigbeeDevice) diffState(state gjson.Result, s *sensor.Sensor) (diff stateDiff) {
 	state.ForEach(func(key, r gjson.Result) bool {
 		name := key.Str
 		e := d.exposes[name]
 		v := wordsToBool(valueOf(r), e.On, e.Off)
 		last := s.Last(name)
 		if name == "action" && v.Text != "" {
-			diff.received = true
+			diff.hasRadioTrace = true
 		}
+
 		switch stem, _, _ := strings.Cut(name, "_"); {
 		case v == last, v.Kind == sensor.None, name == "elapsed", name == "update_available":
 		case v.Kind == sensor.Text && last.Kind == sensor.None: // a sensor keeps only a few texts
-		case v.Kind == sensor.Number && sensor.IsSecretName(name): // it keeps no secrets either
+		case v.Kind == sensor.Number && sensor.IsSecretName(name): // a sensor keeps no secrets
 		case name == "linkquality":
-			diff.received = diff.received || last.Kind != sensor.None
+			diff.hasRadioTrace = diff.hasRadioTrace || last.Kind != sensor.None
 		case stem == "state", stem == "brightness", stem == "color":
-			diff.switched = true
+			diff.outputChanged = true
 		default:
-			diff.measured = true
+			diff.measurementChanged = true
 		}
 		return true
 	})
 	return diff
 }
 
-// trackOrigin works out why the bridge has published a state, and records that the state has come.
-// s is nil for a sensor that has been forgotten.
-func (d *zigbeeDevice) trackOrigin(state gjson.Result, s *sensor.Sensor) origin {
-	// The cache is sent once after each start.
+// trackOrigin works out why the bridge has published a state, and records that the state has
+// arrived. s is nil for a sensor that has been forgotten.
+func (d *zigbeeDevice) trackOrigin(state gjson.Result, s *sensor.Sensor) stateOrigin {
+	// The bridge repeats each cached state once after each restart.
 	cacheExpected := !d.bridgeRestartedAt.Equal(d.bridge.restartedAt) && time.Since(d.bridge.restartedAt) < cacheWindow
-	first := !d.hadState
+	isFirstState := !d.hadState
 	d.bridgeRestartedAt = d.bridge.restartedAt
 	d.hadState = true
+
 	if seen := state.Get("last_seen"); seen.Type == gjson.String || seen.Type == gjson.Number {
 		return d.trackOriginByLastSeen(seen, cacheExpected)
 	}
+
+	// Without last_seen, decide by the circumstances if possible.
 	switch {
-	case cacheExpected && (first || s == nil || s.Offline()):
+	case cacheExpected && (isFirstState || s == nil || s.Offline()):
 		return fromCache
-	case s == nil, !cacheExpected && !s.Silent() && (first || !d.bridge.grouped[d.ieee]):
+	case s == nil, !cacheExpected && !s.Silent() && (isFirstState || !d.bridge.grouped[d.ieee]):
 		return fromDevice
 	}
-	switch diff := d.compare(state, s); {
-	case diff.measured, diff.received && !cacheExpected:
+
+	// Otherwise, decide by the values that have changed.
+	switch diff := d.diffState(state, s); {
+	case diff.measurementChanged, diff.hasRadioTrace && !cacheExpected:
 		return fromDevice
-	case s.Silent(), cacheExpected && !diff.switched:
+	case s.Silent(), cacheExpected && !diff.outputChanged:
 		return fromCache
 	case d.bridge.grouped[d.ieee]:
 		return fromGroup
@@ -91,26 +100,31 @@ func (d *zigbeeDevice) trackOrigin(state gjson.Result, s *sensor.Sensor) origin 
 	return fromDevice
 }
 
-// trackOriginByLastSeen is trackOrigin for a state that says when the device was last seen.
-func (d *zigbeeDevice) trackOriginByLastSeen(seen gjson.Result, cacheExpected bool) origin {
-	when, err := time.Parse(time.RFC3339, seen.Str)
+// trackOriginByLastSeen is like trackOrigin, but for a state whose property last_seen says when the
+// bridge last heard the device.
+func (d *zigbeeDevice) trackOriginByLastSeen(seen gjson.Result, cacheExpected bool) stateOrigin {
+	seenAt, err := time.Parse(time.RFC3339, seen.Str)
 	if err != nil {
-		when = time.UnixMilli(seen.Int())
+		seenAt = time.UnixMilli(seen.Int())
 	}
-	before := d.lastSeen
+
+	previous := d.lastSeen
 	d.lastSeen = shortText(seen)
-	mayBeOld := before == "" || cacheExpected
-	if d.lastSeen == before || (mayBeOld && time.Since(when) > staleAfter) {
+	mayBeOld := previous == "" || cacheExpected
+	if d.lastSeen == previous || (mayBeOld && time.Since(seenAt) > staleAfter) {
 		return fromCache
 	}
-	if before != "" && when.After(d.unavailableSince) { // the bridge's "offline" is left over from when it still watched the device
+
+	// The device has been seen since the bridge reported it offline, so that report is left over
+	// from when the bridge still watched the device.
+	if previous != "" && seenAt.After(d.unavailableSince) {
 		d.unavailableSince = time.Time{}
 	}
 	return fromDevice
 }
 
 // readState reads a message on a device's topic. While the device is unavailable, its state counts
-// as cached, and is held back in case it becomes available at once.
+// as cached. The state is also held back, in case the device becomes available right afterwards.
 func (z *zigbee) readState(d *zigbeeDevice, m client.Message) {
 	state := parseJSON(m.Payload)
 	if !state.IsObject() {
@@ -119,60 +133,68 @@ func (z *zigbee) readState(d *zigbeeDevice, m client.Message) {
 		}
 		return
 	}
-	from := d.trackOrigin(state, z.hub.Get(d.key()))
+
+	origin := d.trackOrigin(state, z.hub.Get(d.key()))
 	if m.Retained {
-		from = fromCache
+		origin = fromCache
 	}
+
 	available := d.unavailableSince.IsZero()
-	if !available && from == fromDevice {
-		d.held = m.Payload
+	if !available && origin == fromDevice {
+		d.heldState = m.Payload
 		d.heldAt = time.Now()
 	}
 	if !available {
-		from = fromCache
+		origin = fromCache
 	}
-	z.applyState(d, state, from, available && !m.Retained)
+
+	z.applyState(d, state, origin, available && !m.Retained)
 }
 
-// applyState reports a state to the sensor. If confirmsSettings is set, its settings count as live
-// even if it is from the cache, since the bridge confirms a command with the last_seen that it had
-// before.
-func (z *zigbee) applyState(d *zigbeeDevice, state gjson.Result, from origin, confirmsSettings bool) {
-	if from == fromDevice {
+// applyState reports the values in a state to the sensor. If confirmsSettings is true, the settings
+// count as live even if the state seems to come from the cache. That is because the bridge confirms
+// a command with an unchanged last_seen.
+func (z *zigbee) applyState(d *zigbeeDevice, state gjson.Result, origin stateOrigin, confirmsSettings bool) {
+	if origin == fromDevice {
 		d.heard = true
-		z.prefer(d)
+		z.makeActive(d)
 	}
-	s := z.claim(d, from == fromDevice)
+	s := z.claimSensor(d, origin == fromDevice)
 	if s == nil {
 		return
 	}
+
 	state.ForEach(func(key, r gjson.Result) bool {
 		e := d.exposes[key.Str]
 		switch key.Str {
 		case "last_seen", "elapsed":
 		case "update":
-			d.readUpdate(s, r)
+			d.readUpdateProperty(s, r)
 		default:
 			v := wordsToBool(valueOf(r), e.On, e.Off)
 			if confirmsSettings {
 				s.ReportSetting(key.Str, v, true)
 			}
-			if from == fromGroup && v == s.Last(key.Str) { // a repeated value is no newer than it was
+			// A value that is merely repeated after a group's command does not count as a new
+			// reading.
+			if origin == fromGroup && v == s.Last(key.Str) {
 				return true
 			}
-			reportValue(s, key.Str, v, from != fromCache, sensor.Meaning{Unit: e.unit})
+			reportWithBattery(s, key.Str, v, origin != fromCache, sensor.Meaning{Unit: e.unit})
 		}
 		return true
 	})
-	if from == fromDevice {
+
+	if origin == fromDevice {
 		s.EndReport(sensor.Partial, nil)
 		s.Hear()
 	}
 }
 
-// readUpdate reads the property "update". That is the bridge's own knowledge, so it is current even
-// in a cached state. It has -1 for a version that is not known.
-func (d *zigbeeDevice) readUpdate(s *sensor.Sensor, update gjson.Result) {
+// readUpdateProperty reads the firmware versions in a state's property "update", where -1 stands
+// for an unknown version. The bridge itself maintains this property, so it is current even in a
+// cached state.
+func (d *zigbeeDevice) readUpdateProperty(s *sensor.Sensor, update gjson.Result) {
 	if installed := update.Get("installed_version"); installed.Num > 0 {
 		s.ReportBuild(shortText(installed))
 		if d.firmware == "" {
@@ -184,26 +206,28 @@ func (d *zigbeeDevice) readUpdate(s *sensor.Sensor, update gjson.Result) {
 	}
 }
 
-// readAvailability reads what the bridge says about a device's presence. An "offline" holds until
-// the bridge says otherwise.
+// readAvailability reads the bridge's report of whether a device is online. An "offline" applies
+// until the bridge reports otherwise.
 func (z *zigbee) readAvailability(d *zigbeeDevice, payload string, live bool) {
 	d.recordAvailability(payload)
-	if s := z.claim(d, false); s != nil {
+	if s := z.claimSensor(d, false); s != nil {
 		d.applyAvailability(s, live)
 	}
 	if !d.unavailableSince.IsZero() {
 		return
 	}
-	held := d.held
-	d.held = ""
-	if held != "" && time.Since(d.heldAt) <= holdFor {
+
+	// The device is available, so a state that was just held back counts as live.
+	held := d.heldState
+	d.heldState = ""
+	if held != "" && time.Since(d.heldAt) <= holdWindow {
 		z.applyState(d, parseJSON(held), fromDevice, true)
 	}
 }
 
 func (d *zigbeeDevice) recordAvailability(payload string) {
 	present, known := parsePresence(payload)
-	d.watched = known
+	d.hasAvailability = known
 	if present || !known {
 		d.unavailableSince = time.Time{}
 	} else if d.unavailableSince.IsZero() {
@@ -213,9 +237,9 @@ func (d *zigbeeDevice) recordAvailability(payload string) {
 
 // applyAvailability passes the recorded availability on to the sensor.
 func (d *zigbeeDevice) applyAvailability(s *sensor.Sensor, live bool) {
-	s.Watched = d.watched
-	s.HasWill = d.watched
-	if d.watched {
+	s.Watched = d.hasAvailability
+	s.HasWill = d.hasAvailability
+	if d.hasAvailability {
 		s.ReportPresence(d.unavailableSince.IsZero(), live)
 	}
 }

@@ -99,7 +99,7 @@ func TestZigbeeUpdate(t *testing.T) {
 		"Update or check for update already in progress for 'a'":      sensor.Taken,
 		"Device 'a' does not support OTA updates":                     sensor.Failed,
 	} {
-		s.live("zigbee2mqtt"+updateAnswer, fmt.Sprintf(`{"data":{},"status":"error","error":%q,"transaction":"warren-0x01"}`, why))
+		s.live("zigbee2mqtt"+updateResponseSuffix, fmt.Sprintf(`{"data":{},"status":"error","error":%q,"transaction":"warren-0x01"}`, why))
 		same(t, why, a.Update.Outcome, want)
 	}
 	s.live("zigbee2mqtt/a", `{"update":{"installed_version":17,"latest_version":17,"state":"idle"}}`)
