@@ -17,13 +17,13 @@ import (
 	"warren/programs/poller/mqtt/dialect"
 )
 
-// The limits of a payload, in bytes.
+// The limits on the size of a payload.
 const (
-	maxPayload    = 256 << 10
-	maxDeviceList = 16 << 20 // Zigbee2MQTT describes all its devices in one message
+	maxPayloadBytes    = 256 << 10
+	maxDeviceListBytes = 16 << 20 // Zigbee2MQTT describes all its devices in one message
 )
 
-// broker is a source that has been opened. It implements kind.DeviceSet and kind.Listener.
+// broker is an opened source of the kind "mqtt". It implements kind.DeviceSet and kind.Listener.
 type broker struct {
 	source kind.Source
 	login  client.Config
@@ -31,90 +31,98 @@ type broker struct {
 	// none.
 	tls         *tls.Config
 	certificate tls.Certificate
-	// firstAttemptDone is closed once the first attempt to connect has an outcome.
+	// firstAttemptDone is closed once the first attempt to connect has succeeded or failed.
 	firstAttemptDone chan struct{}
 
+	// mu guards the following fields.
 	mu   sync.Mutex
 	hub  *dialect.Hub
 	flat *dialect.Flat
-	// discovering are the dialects that find their sensors by themselves, which is all but flat.
-	discovering []dialect.Dialect
-	// client is nil while there is no connection, and failure then says why.
+	// discoveryDialects are the dialects that find their sensors by themselves. Only flat does not.
+	discoveryDialects []dialect.Dialect
+	// client is nil while there is no connection, and connErr then says why.
 	client  *client.Client
-	failure error
-	// refused counts the filters that this connection may not subscribe to.
-	refused  dialect.Tally
-	messages int // received so far
-	// reportedReasons are the reasons for ignoring a message that have already been an event of the
-	// source.
+	connErr error
+	// refusedFilters counts the subscriptions that the broker has refused on this connection.
+	refusedFilters   dialect.Tally
+	messagesReceived int
+	// reportedReasons are the reasons for ignoring a message for which Poll has already added an
+	// event.
 	reportedReasons []string
-	// burst holds the topics of the retained messages that have come since beginBurst. It is nil at
-	// other times.
-	burst []string
-	// dropped are the filters for which the broker has dropped some retained messages.
-	dropped []string
+	// burstTopics holds the topics of the retained messages that have arrived since beginBurst. It
+	// is nil outside a burst.
+	burstTopics []string
+	// incompleteFilters are the filters for which the broker has dropped some retained messages.
+	incompleteFilters []string
 }
 
-// Limit implements client.Receiver.
+// PayloadLimit implements client.Receiver.
 func (*broker) Limit(topic string) int {
 	if strings.HasSuffix(topic, "/bridge/devices") {
-		return maxDeviceList
+		return maxDeviceListBytes
 	}
-	return maxPayload
+	return maxPayloadBytes
 }
 
-// Receive implements client.Receiver. It offers a message to every discovering dialect. If one of
-// them takes it, the message is not read as flat JSON too.
+// Receive implements client.Receiver. It offers a message to every discovery dialect. The message
+// is read as flat JSON only if none of these dialects accepts it.
 func (b *broker) Receive(m client.Message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if m.Retained && b.burst != nil && len(b.burst) < maxBurst {
-		b.burst = append(b.burst, m.Topic)
+
+	if m.Retained && b.burstTopics != nil && len(b.burstTopics) < maxBurstTopics {
+		b.burstTopics = append(b.burstTopics, m.Topic)
 	}
-	b.messages++
+	b.messagesReceived++
 	if m.TooLarge {
 		b.hub.Ignore(fmt.Sprintf("is larger than %d KiB", b.Limit(m.Topic)>>10), m.Topic)
 		return
 	}
-	taken := false
-	for _, d := range b.discovering {
+
+	isDiscovered := false
+	for _, d := range b.discoveryDialects {
 		if accepted := d.Receive(m); accepted {
-			taken = true
+			isDiscovered = true
 		}
 	}
-	if taken {
+	if isDiscovered {
+		// An earlier message on this topic may have been taken for a flat sensor's.
 		b.hub.Remove(b.flat.Key(m.Topic))
 	} else {
 		b.flat.Receive(m)
 	}
 }
 
+// Read implements kind.DeviceSet.
 func (b *broker) Read(key string, r *kind.Reading) kind.Status {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.hub.Read(key, r)
 }
 
+// Recall implements kind.DeviceSet. Flat.Recall serves the sensors of all dialects.
 func (b *broker) Recall(known *agentlessv1.KnownDevice) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.flat.Recall(known)
 }
 
-// Poll reports on the connection that Listen keeps. It does no I/O, but waits for the first attempt
-// to connect.
+// Poll reports the state of the connection that Listen maintains, and findings about the sensors
+// and their messages. It does no I/O, but waits for the first attempt to connect.
 func (b *broker) Poll(ctx context.Context, r *kind.Reading) error {
 	select {
 	case <-b.firstAttemptDone:
 	case <-ctx.Done():
 		return b.source.Explain(ctx.Err())
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.client == nil {
-		return b.failure
+		return b.connErr
 	}
-	r.Found("The broker speaks MQTT %s. Messages so far: %d.", b.client.Version(), b.messages)
+
+	r.Found("The broker speaks MQTT %s. Messages so far: %d.", b.client.Version(), b.messagesReceived)
 	counts, unheard := b.hub.Count()
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
 		r.Found("Sensors of the dialect %s: %d.", name, counts[name])
@@ -127,28 +135,31 @@ func (b *broker) Poll(ctx context.Context, r *kind.Reading) error {
 	case len(counts) == 0:
 		r.Found("No sensor has been heard yet; each appears when it next reports. If none does, check --topic, and that the user may read those topics.")
 	}
+
 	r.Events = append(r.Events, b.hub.TakeEvents()...)
-	if len(b.dropped) > 0 {
-		r.Problem(kind.Warning, mayBeMissing)
-		r.Found("On %.60q %s.", b.dropped[0], mayBeMissing)
-	} else if len(b.burst) > crowdedFrom {
+	if len(b.incompleteFilters) > 0 {
+		r.Problem(kind.Warning, droppedMessagesWarning)
+		r.Found("On %.60q %s.", b.incompleteFilters[0], droppedMessagesWarning)
+	} else if len(b.burstTopics) > crowdedThreshold {
 		r.Found("Retained messages are still being read, so there may be more sensors.")
 	}
-	if b.refused.Count > 0 {
-		r.Found("Subscriptions that the broker refuses: %d, such as %.80q. Let the user read them, or choose dialects with --dialect.", b.refused.Count, b.refused.Topic)
+	if b.refusedFilters.Count > 0 {
+		r.Found("Subscriptions that the broker refuses: %d, such as %.80q. Let the user read them, or choose dialects with --dialect.", b.refusedFilters.Count, b.refusedFilters.Topic)
 	}
-	for _, why := range slices.Sorted(maps.Keys(b.hub.Ignored)) {
-		ignored := b.hub.Ignored[why]
-		r.Found("Ignored %d times, last on %.60q: a message that %s.", ignored.Count, ignored.Topic, why)
-		if !slices.Contains(b.reportedReasons, why) {
-			b.reportedReasons = append(b.reportedReasons, why)
-			r.Events = append(r.Events, &fleetv1.Event{Kind: "message.ignored", Summary: kind.Text(fmt.Sprintf("ignored on %.60q: a message that %s", ignored.Topic, why))})
+
+	for _, reason := range slices.Sorted(maps.Keys(b.hub.Ignored)) {
+		ignored := b.hub.Ignored[reason]
+		r.Found("Ignored %d times, last on %.60q: a message that %s.", ignored.Count, ignored.Topic, reason)
+		if !slices.Contains(b.reportedReasons, reason) {
+			b.reportedReasons = append(b.reportedReasons, reason)
+			r.Events = append(r.Events, &fleetv1.Event{Kind: "message.ignored", Summary: kind.Text(fmt.Sprintf("ignored on %.60q: a message that %s", ignored.Topic, reason))})
 		}
 	}
-	if down := slices.Sorted(maps.Keys(b.hub.Down)); len(down) > 0 {
-		why := "Zigbee2MQTT is offline on " + strings.Join(down, ", ") + ", so its sensors are unknown; start it"
-		r.Unread("zigbee2mqtt", errors.New(why))
-		r.Found("%s.", why)
+
+	if offlineBridges := slices.Sorted(maps.Keys(b.hub.Down)); len(offlineBridges) > 0 {
+		reason := "Zigbee2MQTT is offline on " + strings.Join(offlineBridges, ", ") + ", so its sensors are unknown; start it"
+		r.Unread("zigbee2mqtt", errors.New(reason))
+		r.Found("%s.", reason)
 	}
 	return nil
 }

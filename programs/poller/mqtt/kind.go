@@ -19,24 +19,25 @@ import (
 
 // Kind describes the kind "mqtt".
 func Kind() kind.Kind {
-	pattern := func(name, help string, list bool) *agentlessv1.Option {
+	patternOption := func(name, help string, list bool) *agentlessv1.Option {
 		return &agentlessv1.Option{
 			Name: name, Type: kind.TextOption, Help: help, List: list,
 			Pattern: `(([^+#$/][^+#]*|/[^+#]*)?/)?\+(/[^+#]*)?`, Form: "a topic without #, in which one whole level is + for the sensor's name, such as sensors/+/state",
 		}
 	}
-	prefix := func(name, help, usual string) *agentlessv1.Option {
-		return &agentlessv1.Option{Name: name, Type: kind.TextOption, Help: help, Default: usual, Pattern: `[^+#$]([^+#]*[^+#/])?`, Form: "a topic without + and #"}
+	prefixOption := func(name, help, defaultValue string) *agentlessv1.Option {
+		return &agentlessv1.Option{Name: name, Type: kind.TextOption, Help: help, Default: defaultValue, Pattern: `[^+#$]([^+#]*[^+#/])?`, Form: "a topic without + and #"}
 	}
+
 	return kind.Kind{
 		Kind: &agentlessv1.Kind{
 			Name: "mqtt", Help: "Listens to an MQTT broker, and makes a device of each sensor.",
 			Target: agentlessv1.TargetForm_TARGET_FORM_BROKER, Example: "mqtt://10.1.0.8:1883", Many: true,
 			Secret: "the password, or the key of --certificate in PEM, or both", Actions: []string{"set", "update", "forget"},
 			Options: slices.Concat([]*agentlessv1.Option{
-				pattern("topic", "read flat JSON on these topics, the + being the sensor's name", true),
-				pattern("set-topic", "where flat JSON sensors take settings, if not on set in place of the last level of --topic", false),
-				pattern("update-topic", "where sensors without a command of their own take firmware updates", false),
+				patternOption("topic", "read flat JSON on these topics, the + being the sensor's name", true),
+				patternOption("set-topic", "where flat JSON sensors take settings, if not on set in place of the last level of --topic", false),
+				patternOption("update-topic", "where sensors without a command of their own take firmware updates", false),
 				{Name: "update-payload", Type: kind.TextOption, Help: "what is sent on --update-topic, with {version} and {url} filled in"},
 				{Name: "awake", Type: kind.FlagOption, Help: "flat JSON sensors stay connected, so an update need not wait for their next message"},
 				{Name: "silent-after", Type: kind.DurationOption, Help: "when a sensor counts as silent, if that is not to be learnt from each"},
@@ -44,8 +45,8 @@ func Kind() kind.Kind {
 					Name: "dialect", Type: kind.TextOption, List: true, Help: "look only for these dialects; json is only --topic",
 					Choices: []string{"json", "home-assistant", "zigbee2mqtt", "tasmota", "shelly"},
 				},
-				prefix("discovery-prefix", "the topic below which Home Assistant's discovery lies", "homeassistant"),
-				prefix("zigbee2mqtt-topic", "Zigbee2MQTT's base topic; one of a single level is found by itself", "zigbee2mqtt"),
+				prefixOption("discovery-prefix", "the topic below which Home Assistant's discovery lies", "homeassistant"),
+				prefixOption("zigbee2mqtt-topic", "Zigbee2MQTT's base topic; one of a single level is found by itself", "zigbee2mqtt"),
 				kind.Username(),
 				{
 					Name: "client-id", Type: kind.TextOption, Help: "the MQTT client ID, in which {random} keeps two connections from replacing each other",
@@ -59,11 +60,11 @@ func Kind() kind.Kind {
 			}),
 		},
 		Class: "sensor", Timeout: 10 * time.Second,
-		Open: open,
+		Open: openBroker,
 	}
 }
 
-func open(s kind.Source) (kind.Prober, error) {
+func openBroker(s kind.Source) (kind.Prober, error) {
 	silentAfter, _ := time.ParseDuration(s.Option("silent-after")) // source.Check has validated it
 	hub := dialect.NewHub(sensor.NewTable(s.Devices, s.Number(source.MaxDevicesOption), silentAfter))
 	b := &broker{source: s, hub: hub, firstAttemptDone: make(chan struct{})}
@@ -72,40 +73,44 @@ func open(s kind.Source) (kind.Prober, error) {
 	if i := slices.IndexFunc(b.flat.Patterns, func(p string) bool { return !client.ValidFilter(p) }); i >= 0 {
 		return nil, fmt.Errorf("--topic %.60q is too long or has too many levels", b.flat.Patterns[i])
 	}
+
 	for _, d := range []dialect.Dialect{
 		dialect.Zigbee2MQTT(hub, s.Option("zigbee2mqtt-topic")), dialect.Tasmota(hub), dialect.Shelly(hub),
-		dialect.HomeAssistant(hub, s.Option("discovery-prefix")), // last, since it yields to the others
+		dialect.HomeAssistant(hub, s.Option("discovery-prefix")), // last, since it leaves the other dialects' devices to them
 	} {
 		if chosen := s.List("dialect"); len(chosen) == 0 || slices.Contains(chosen, d.Name()) {
-			b.discovering = append(b.discovering, d)
+			b.discoveryDialects = append(b.discoveryDialects, d)
 		}
 	}
-	if len(b.discovering)+len(b.flat.Patterns) == 0 {
+	if len(b.discoveryDialects)+len(b.flat.Patterns) == 0 {
 		return nil, errors.New("--dialect json reads nothing without --topic; give one, such as sensors/+/state")
 	}
+
 	err := b.readCredentials()
 	return b, err
 }
 
-// readCredentials sets the login and the TLS configuration. The secret may hold blocks of PEM, and
-// whatever is left beside them is the password.
+// readCredentials sets the login and the TLS configuration from the source's options and secret.
+// The secret may contain PEM blocks, and the rest of the secret is the password.
 func (b *broker) readCredentials() (err error) {
 	s := b.source
-	blocks := regexp.MustCompile(`(?s)-----BEGIN [A-Z0-9 ]+-----.*?-----END [A-Z0-9 ]+-----`)
+	pemBlock := regexp.MustCompile(`(?s)-----BEGIN [A-Z0-9 ]+-----.*?-----END [A-Z0-9 ]+-----`)
 	b.login = client.Config{Username: s.Option("username"), Password: string(s.Secret), ClientID: s.Option("client-id")}
 	certificate := s.Option("certificate")
-	hasKey := blocks.Match(s.Secret)
+	hasKey := pemBlock.Match(s.Secret)
 	if hasKey {
-		b.login.Password = strings.Trim(blocks.ReplaceAllString(b.login.Password, ""), "\r\n")
+		b.login.Password = strings.Trim(pemBlock.ReplaceAllString(b.login.Password, ""), "\r\n")
 	}
-	switch secure := s.Target.URL.Scheme == "mqtts"; {
+
+	switch usesTLS := s.Target.URL.Scheme == "mqtts"; {
 	case b.login.Password != "" && b.login.Username == "" && certificate == "" && !hasKey:
 		return errors.New("the secret is a password, which needs --username")
-	case !secure && (hasKey || certificate+s.Option("ca")+s.Option("fingerprint") != ""):
+	case !usesTLS && (hasKey || certificate+s.Option("ca")+s.Option("fingerprint") != ""):
 		return errors.New("certificates and keys need TLS; give a target that begins with mqtts://")
-	case !secure:
+	case !usesTLS:
 		return nil
 	}
+
 	b.tls, err = s.TLS(nil)
 	if err != nil {
 		return err
@@ -113,7 +118,8 @@ func (b *broker) readCredentials() (err error) {
 	if certificate == "" && !hasKey {
 		return nil
 	}
-	if b.login.Username == "" { // what openssl writes around a key is no password
+
+	if b.login.Username == "" { // The text that openssl writes around a key is not a password.
 		b.login.Password = ""
 	}
 	if certificate == "" {

@@ -62,7 +62,7 @@ func newLab(t *testing.T, m *mqtttest.Broker, options map[string]string) *lab {
 func (l *lab) received() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.messages
+	return l.messagesReceived
 }
 
 // say publishes a message, and waits until the source has it.

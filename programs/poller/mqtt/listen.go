@@ -19,27 +19,30 @@ import (
 	"warren/programs/poller/mqtt/dialect"
 )
 
-// filtersAtOnce is how many filters one request has. Some brokers take no more.
-const filtersAtOnce = 8
+// maxFiltersPerRequest bounds the filters in one SUBSCRIBE packet, since some brokers accept no
+// more.
+const maxFiltersPerRequest = 8
 
-// requestsAtOnce bounds the subscriptions or questions that wait for the broker.
-const requestsAtOnce = 16
+// maxConcurrentRequests bounds the subscriptions or questions that wait for the broker's answer.
+const maxConcurrentRequests = 16
 
-// errSubscription is wrapped if the broker refuses a subscription without which the source would be
-// useless.
+// errSubscription means that the broker has refused a subscription without which the source would
+// be useless.
 var errSubscription = errors.New("subscription refused")
 
-// Listen implements kind.Listener.
+// Listen implements kind.Listener. It connects to the broker, and reconnects until ctx ends.
 func (b *broker) Listen(ctx context.Context) {
 	backoff := retry.Backoff{First: 250 * time.Millisecond, Max: 5 * time.Second}
 	for {
 		began := time.Now()
 		err := b.runConnection(ctx)
-		b.setConnection(nil, b.explain(err))
+		b.setConnection(nil, b.explainError(err))
+
 		if time.Since(began) > time.Minute {
 			backoff.Reset()
 		}
-		if errors.Is(err, client.ErrLogin) || errors.Is(err, errSubscription) { // brokers ban clients that keep trying
+		// Wait longer after a refusal, since brokers ban clients that keep trying.
+		if errors.Is(err, client.ErrLogin) || errors.Is(err, errSubscription) {
 			retry.Pause(ctx, 10*time.Second)
 		}
 		if !backoff.Wait(ctx) {
@@ -48,11 +51,12 @@ func (b *broker) Listen(ctx context.Context) {
 	}
 }
 
-// setConnection records the connection, or why there is none. After a change it has the source
-// polled and wakes the waiting orders.
-func (b *broker) setConnection(c *client.Client, failure error) {
+// setConnection records the connection c, or the reason why there is none. If the connection has
+// changed, it asks the scheduler to poll the source, and wakes the waiting orders.
+func (b *broker) setConnection(c *client.Client, connErr error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	select {
 	case <-b.firstAttemptDone:
 		if c != b.client {
@@ -64,14 +68,15 @@ func (b *broker) setConnection(c *client.Client, failure error) {
 	if c != b.client {
 		b.hub.WakeAll()
 	}
+
 	b.client = c
-	b.failure = failure
+	b.connErr = connErr
 	b.hub.SetListening(c != nil)
 }
 
-// explain says in plain words why a connection has failed or ended.
-func (b *broker) explain(err error) error {
-	if errors.Is(err, net.ErrClosed) { // after a write has failed
+// explainError returns an error that says in plain words why a connection has failed or ended.
+func (b *broker) explainError(err error) error {
+	if errors.Is(err, net.ErrClosed) { // the client closes the connection after a failed write
 		err = io.EOF
 	}
 	if id := b.login.ClientID; errors.Is(err, io.EOF) && id != "" && !strings.Contains(id, client.Random) {
@@ -86,10 +91,11 @@ func (b *broker) runConnection(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	b.startDialects()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return c.Run(ctx, b) })
-	g.Go(func() error { return b.serve(ctx, c) })
+	g.Go(func() error { return b.runRounds(ctx, c) })
 	g.Go(func() error {
 		for retry.Pause(ctx, time.Second) {
 			b.mu.Lock()
@@ -101,29 +107,31 @@ func (b *broker) runConnection(ctx context.Context) error {
 	return g.Wait()
 }
 
-// connect tries version 5 first. An older broker refuses that, hangs up or says nothing.
+// connect connects with MQTT 5, and falls back to 3.1.1 unless the source sets a version. An older
+// broker may refuse version 5, hang up or not answer at all.
 func (b *broker) connect(ctx context.Context) (*client.Client, error) {
-	forced := b.source.Option("mqtt-version")
-	if forced != "3.1.1" {
-		c, reached, err := b.connectAs(ctx, client.Version5)
-		if err == nil || !reached || forced != "" || errors.Is(err, client.ErrLogin) {
+	forcedVersion := b.source.Option("mqtt-version")
+	if forcedVersion != "3.1.1" {
+		c, reached, err := b.connectWithVersion(ctx, client.Version5)
+		if err == nil || !reached || forcedVersion != "" || errors.Is(err, client.ErrLogin) {
 			return c, err
 		}
 	}
-	c, _, err := b.connectAs(ctx, client.Version311)
+	c, _, err := b.connectWithVersion(ctx, client.Version311)
 	return c, err
 }
 
-// connectAs connects and logs in with one version of MQTT. reached means that TCP and TLS have
-// worked, so that another version may.
-func (b *broker) connectAs(ctx context.Context, version byte) (_ *client.Client, reached bool, _ error) {
-	chosen, _ := time.ParseDuration(b.source.Option("timeout")) // source.Check has validated it
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(chosen, 10*time.Second))
+// connectWithVersion connects and logs in with one version of MQTT. reached is true if TCP and TLS
+// have worked, so that another version is worth trying.
+func (b *broker) connectWithVersion(ctx context.Context, version byte) (_ *client.Client, reached bool, _ error) {
+	timeout, _ := time.ParseDuration(b.source.Option("timeout")) // source.Check has validated it
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, 10*time.Second))
 	defer cancel()
 	conn, err := b.source.Dialer.DialContext(ctx, "tcp", b.source.Target.Address())
 	if err != nil {
 		return nil, false, err
 	}
+
 	var certificateRequested bool
 	if b.tls != nil {
 		config := b.tls.Clone()
@@ -131,13 +139,14 @@ func (b *broker) connectAs(ctx context.Context, version byte) (_ *client.Client,
 			certificateRequested = true
 			return &b.certificate, nil
 		}
-		secure := tls.Client(conn, config)
-		if err := secure.HandshakeContext(ctx); err != nil {
+		tlsConn := tls.Client(conn, config)
+		if err := tlsConn.HandshakeContext(ctx); err != nil {
 			conn.Close()
 			return nil, false, explainCertificateRequest(err, certificateRequested)
 		}
-		conn = secure
+		conn = tlsConn
 	}
+
 	login := b.login
 	login.Version = version
 	c, err := client.Connect(ctx, conn, login)
@@ -147,54 +156,59 @@ func (b *broker) connectAs(ctx context.Context, version byte) (_ *client.Client,
 	return c, true, explainCertificateRequest(err, certificateRequested)
 }
 
-// explainCertificateRequest replaces the error of a broker that hangs up after it has asked for a
-// client certificate. Under TLS 1.3 it does so after the handshake, and its alert can get lost.
+// explainCertificateRequest returns a clearer error in place of err if the broker has hung up after
+// asking for a client certificate. Under TLS 1.3 a broker hangs up only after the handshake, and
+// its TLS alert can get lost.
 func explainCertificateRequest(err error, certificateRequested bool) error {
-	var network *net.OpError
-	brokenOff := errors.As(err, &network) && !network.Timeout()
+	var opErr *net.OpError
+	brokenOff := errors.As(err, &opErr) && !opErr.Timeout()
 	if certificateRequested && (errors.Is(err, io.EOF) || brokenOff) {
 		return errors.New("login refused: the broker wants a client certificate that it trusts; give one with --certificate, and its key as the secret")
 	}
 	return err
 }
 
-// startDialects has the dialects say which subscriptions they need on a new connection. The table
-// counts as listening from now on, since the first messages come before the last subscription is
-// confirmed.
+// startDialects lets the dialects queue the subscriptions that they need on a new connection. The
+// sensor table already counts as listening from here on, since the first messages arrive before the
+// last subscription is confirmed.
 func (b *broker) startDialects() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.hub.Reset()
 	b.hub.SetListening(true)
-	b.refused = dialect.Tally{}
-	for _, d := range b.discovering {
+	b.refusedFilters = dialect.Tally{}
+
+	for _, d := range b.discoveryDialects {
 		d.Start()
 	}
 	b.flat.Start()
 }
 
-// serve makes the subscriptions and publishes the questions that the dialects ask for, in rounds,
-// until the connection ends.
-func (b *broker) serve(ctx context.Context, c *client.Client) error {
-	recheck := time.NewTicker(recheckEvery)
+// runRounds sends the subscriptions and questions that the dialects queue, one round at a time,
+// until the connection ends. Once per recheckInterval, it also subscribes again to the filters
+// whose retained messages were incomplete.
+func (b *broker) runRounds(ctx context.Context, c *client.Client) error {
+	recheck := time.NewTicker(recheckInterval)
 	defer recheck.Stop()
+
 	var recheckFilters []string
-	for first := true; ; first = false {
+	for isFirstRound := true; ; isFirstRound = false {
 		b.mu.Lock()
 		filters, questions := b.hub.Take()
 		b.mu.Unlock()
-		err := b.serveRound(ctx, c, append(filters, recheckFilters...), questions, first)
+		err := b.runRound(ctx, c, append(filters, recheckFilters...), questions, isFirstRound)
 		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errSubscription) {
 			return err
 		} else if err != nil {
-			return nil // the client's Run says why the connection has ended
+			return nil // Client.Run returns why the connection has ended
 		}
+
 		select {
 		case <-b.hub.Work:
 			recheckFilters = nil
 		case <-recheck.C:
 			b.mu.Lock()
-			recheckFilters = slices.Clone(b.dropped)
+			recheckFilters = slices.Clone(b.incompleteFilters)
 			b.mu.Unlock()
 		case <-ctx.Done():
 			return nil
@@ -202,25 +216,29 @@ func (b *broker) serve(ctx context.Context, c *client.Client) error {
 	}
 }
 
-// serveRound subscribes to filters, publishes questions, and recovers retained messages that the
+// runRound subscribes to filters, publishes questions, and recovers the retained messages that the
 // broker has dropped. The source is online once the first round has subscribed.
-func (b *broker) serveRound(ctx context.Context, c *client.Client, filters []string, questions []dialect.Publication, first bool) error {
+func (b *broker) runRound(ctx context.Context, c *client.Client, filters []string, questions []dialect.Publication, isFirstRound bool) error {
 	b.beginBurst()
 	defer b.endBurst()
-	refused, err := subscribe(ctx, c, filters)
+
+	refused, err := subscribeAll(ctx, c, filters)
 	if err != nil {
 		return err
 	}
-	if err := b.recordRefused(refused, first && len(refused) == len(filters)); err != nil {
+	if err := b.recordRefused(refused, isFirstRound && len(refused) == len(filters)); err != nil {
 		return err
 	}
-	if first {
+	if isFirstRound {
 		b.setConnection(c, nil)
 	}
+
+	// Only a filter with a wildcard can bring enough retained messages for some to be dropped.
 	if !slices.ContainsFunc(filters, func(filter string) bool { return strings.Contains(filter, "+") }) {
 		b.publishQuestions(ctx, c, questions)
 		return nil
 	}
+
 	if err := c.Flush(ctx); err != nil {
 		return err
 	}
@@ -228,18 +246,20 @@ func (b *broker) serveRound(ctx context.Context, c *client.Client, filters []str
 	return b.recoverRetained(ctx, c, filters, b.burstSoFar())
 }
 
-// subscribe returns the filters that the broker refuses. It subscribes to a few filters in order,
-// so that descriptions come before states. Over a hundred go in parallel, since each cannot wait
-// for the answer to the one before.
-func subscribe(ctx context.Context, c *client.Client, filters []string) (refused []string, _ error) {
+// subscribeAll subscribes to filters, and returns the filters that the broker refuses. Up to 100
+// filters are subscribed to in order, so that descriptions arrive before states. With more filters,
+// the requests run in parallel, since waiting for each answer would take too long.
+func subscribeAll(ctx context.Context, c *client.Client, filters []string) (refused []string, _ error) {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(1)
 	if len(filters) > 100 {
-		g.SetLimit(requestsAtOnce)
+		g.SetLimit(maxConcurrentRequests)
 	}
-	chunks := slices.Collect(slices.Chunk(filters, filtersAtOnce))
+
+	chunks := slices.Collect(slices.Chunk(filters, maxFiltersPerRequest))
 	for i := range chunks {
 		g.Go(func() (err error) {
+			// Each chunk is replaced by those of its filters that the broker refuses.
 			chunks[i], err = c.Subscribe(ctx, chunks[i])
 			return err
 		})
@@ -250,7 +270,7 @@ func subscribe(ctx context.Context, c *client.Client, filters []string) (refused
 
 func (b *broker) publishQuestions(ctx context.Context, c *client.Client, questions []dialect.Publication) {
 	var g errgroup.Group
-	g.SetLimit(requestsAtOnce)
+	g.SetLimit(maxConcurrentRequests)
 	for _, q := range questions {
 		g.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
@@ -263,11 +283,11 @@ func (b *broker) publishQuestions(ctx context.Context, c *client.Client, questio
 			return nil
 		})
 	}
-	_ = g.Wait() // a question may go unanswered
+	_ = g.Wait() // a question that fails is not repeated here
 }
 
-// recordRefused records the filters that the broker has refused. It returns an error if it has
-// refused all of them, or one that the source's options name.
+// recordRefused records the filters that the broker has refused. It returns an error if the broker
+// has refused all filters, or one that the option --topic gives.
 func (b *broker) recordRefused(refused []string, allRefused bool) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -276,7 +296,7 @@ func (b *broker) recordRefused(refused []string, allRefused bool) error {
 			return fmt.Errorf("%w: the broker does not let this user read %.80q; allow that in its access rules", errSubscription, filter)
 		}
 		b.hub.Refused(filter)
-		b.refused = dialect.Tally{Count: b.refused.Count + 1, Topic: filter}
+		b.refusedFilters = dialect.Tally{Count: b.refusedFilters.Count + 1, Topic: filter}
 	}
 	return nil
 }

@@ -102,7 +102,7 @@ func TestTLSWithAClientCertificate(t *testing.T) {
 		"need TLS":       {Target: m.URL(), Secret: ourKey, Options: flat("certificate", ours, "username", "lab")},
 		"--username":     {Target: target, Secret: "pass word"},
 	} {
-		if _, err := open(d.Source(t, Kind())); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := openBroker(d.Source(t, Kind())); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the error %v lacks %q", err, want)
 		}
 	}
@@ -218,7 +218,7 @@ func TestTheFirstIgnoredMessageOfEachSortIsAnEvent(t *testing.T) {
 		return all
 	}
 	l.say(stateOfA, "21.5")
-	l.say(stateOfA, strings.Repeat(" ", maxPayload+1))
+	l.say(stateOfA, strings.Repeat(" ", maxPayloadBytes+1))
 	contains(t, strings.Join(events(), "\n"), "is not a JSON object", "is larger than 256 KiB", stateOfA)
 	l.say(stateOfA, "22")
 	if again := events(); len(again) > 0 {

@@ -12,15 +12,17 @@ import (
 	"warren/programs/poller/mqtt/sensor"
 )
 
+// checkReady returns these errors for an order that is not ready.
 var (
-	errWait  = errors.New("the order has to wait")
-	errEnded = errors.New("the order has waited in vain")
+	errMustWait  = errors.New("the order has to wait")
+	errWaitEnded = errors.New("the order has waited in vain")
 )
 
+// Carry implements kind.DeviceSet. It carries out the actions "set", "update" and "forget".
 func (b *broker) Carry(ctx context.Context, o kind.Order) (string, error) {
 	switch o.Action {
 	case "set":
-		return b.set(ctx, o)
+		return b.startSet(ctx, o)
 	case "update":
 		return b.startUpdate(ctx, o)
 	case "forget":
@@ -32,41 +34,45 @@ func (b *broker) Carry(ctx context.Context, o kind.Order) (string, error) {
 	return "", fmt.Errorf("a sensor has no action %.40q; it has set, update and forget", o.Action)
 }
 
-// decide calls ready with the order's sensor and with the lock held. It returns nil if ready
-// returns true, and ready's error if there is one. Otherwise it returns errWait, and has the order
-// woken when the sensor is next heard or changes. If ctx has ended, it returns errEnded instead of
-// waiting.
-func (b *broker) decide(ctx context.Context, o *kind.Order, ready func(*sensor.Sensor) (bool, error)) error {
+// checkReady takes b.mu and calls isReady with the order's sensor. It returns nil if the order is
+// ready, and isReady's error if there is one.
+//
+// If the order is not ready, checkReady returns errMustWait, and arranges to wake the order when
+// the sensor is next heard or changes. If ctx has already ended, it returns errWaitEnded instead.
+func (b *broker) checkReady(ctx context.Context, o *kind.Order, isReady func(*sensor.Sensor) (bool, error)) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	s := b.hub.Get(o.Key)
 	if s == nil {
 		return errors.New("the source no longer has this sensor")
 	}
+
 	s.Await(&o.Wake, false)
-	switch done, err := ready(s); {
-	case done || err != nil:
+	switch ready, err := isReady(s); {
+	case ready || err != nil:
 		return err
 	case ctx.Err() != nil:
-		return errEnded
+		return errWaitEnded
 	}
+
 	s.Await(&o.Wake, true)
-	return errWait
+	return errMustWait
 }
 
 func (b *broker) dialectOf(s *sensor.Sensor) (dialect.Dialect, error) {
 	if s.Dialect() == b.flat.Name() {
 		return b.flat, nil
 	}
-	if i := slices.IndexFunc(b.discovering, func(d dialect.Dialect) bool { return d.Name() == s.Dialect() }); i >= 0 {
-		return b.discovering[i], nil
+	if i := slices.IndexFunc(b.discoveryDialects, func(d dialect.Dialect) bool { return d.Name() == s.Dialect() }); i >= 0 {
+		return b.discoveryDialects[i], nil
 	}
 	return nil, fmt.Errorf("the source does not speak the sensor's dialect %.40q; add it to --dialect", s.Dialect())
 }
 
-// record writes to disk that a command is about to be sent, or with sent false that it has not
-// arrived. The latter is written even if the job has just ended.
-func record(ctx context.Context, o kind.Order, sent bool) error {
+// recordSent writes to disk that a command is about to be sent or, if sent is false, that the
+// command has not arrived. The latter is written even if ctx has just ended.
+func recordSent(ctx context.Context, o kind.Order, sent bool) error {
 	if !sent {
 		var cancel func()
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)

@@ -11,110 +11,124 @@ import (
 	"warren/programs/poller/mqtt/client"
 )
 
-// A broker sends all retained messages of a subscription at once. Mosquitto drops the rest of them
-// when 1,000 wait for the connection, and does not tell the client. So a crowded filter is read
-// again, in a request that ends with one known topic, the marker. If the marker arrives, nothing
-// before it was dropped.
+// This file recovers retained messages that the broker has dropped.
+//
+// A broker sends all retained messages of a subscription in one burst. Once 1,000 messages are
+// queued for the connection, Mosquitto drops the rest without telling the client. So a filter with
+// many retained messages, called a crowded filter, is subscribed to again. The same request then
+// subscribes to one known topic, the marker. If the marker's message arrives, no message before it
+// was dropped.
 const (
-	// crowdedFrom is the number of retained messages from which a filter counts as crowded.
-	crowdedFrom = 50
-	// wholeAttempts is how often a crowded filter is read as a whole before it is read in parts.
-	// Known messages cost less, so a later attempt keeps up better.
-	wholeAttempts = 4
-	// recheckEvery is how often filters whose messages were dropped are read again.
-	recheckEvery = 10 * time.Minute
-	// maxBurst bounds the topics that are recorded in one round of subscriptions.
-	maxBurst = 1 << 18
+	// crowdedThreshold is the number of retained messages from which a filter counts as crowded.
+	crowdedThreshold = 50
+	// maxWholeAttempts is how often a crowded filter is read as a whole before it is read in parts.
+	// A later attempt keeps up with the broker better, since known messages take less time to
+	// process.
+	maxWholeAttempts = 4
+	// recheckInterval is how often the filters whose messages were dropped are read again.
+	recheckInterval = 10 * time.Minute
+	// maxBurstTopics bounds the topics that are recorded in one burst.
+	maxBurstTopics = 1 << 18
 )
 
-const mayBeMissing = "some sensors may be missing, since the broker drops retained messages; raise its limit, which Mosquitto calls max_queued_messages"
+const droppedMessagesWarning = "some sensors may be missing, since the broker drops retained messages; raise its limit, which Mosquitto calls max_queued_messages"
 
-// beginBurst has Receive record the topics of retained messages, starting from none.
+// beginBurst empties b.burstTopics, and makes Receive record the topics of retained messages there.
 func (b *broker) beginBurst() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.burst = []string{}
+	b.burstTopics = []string{}
 }
 
 func (b *broker) burstSoFar() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.burst
+	return b.burstTopics
 }
 
 func (b *broker) endBurst() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.burst = nil
+	b.burstTopics = nil
 }
 
-// fetchRetained subscribes to filters, and returns the topics of the retained messages that they bring.
+// fetchRetained subscribes to filters, and returns the topics of the retained messages that arrive.
 func (b *broker) fetchRetained(ctx context.Context, c *client.Client, filters ...string) ([]string, error) {
 	b.beginBurst()
-	if _, err := subscribe(ctx, c, filters); err != nil {
+	if _, err := subscribeAll(ctx, c, filters); err != nil {
 		return nil, err
 	}
 	err := c.Flush(ctx)
 	return b.burstSoFar(), err
 }
 
-// recoverRetained reads again what the broker may have dropped. topics has the topics of the
-// retained messages that subscribing to filters has brought.
+// recoverRetained finds the crowded filters and reads them again, in case the broker has dropped
+// some of their messages. topics lists the retained messages that arrived when filters were first
+// subscribed to.
 func (b *broker) recoverRetained(ctx context.Context, c *client.Client, filters, topics []string) error {
-	var dropped []string
-	rest := slices.Clone(filters)
-	for i := findCrowded(rest, topics); i >= 0; i = findCrowded(rest, topics) {
-		whole, err := b.readCrowded(ctx, c, rest[i], topics)
+	var incomplete []string
+	remaining := slices.Clone(filters)
+	for i := findCrowded(remaining, topics); i >= 0; i = findCrowded(remaining, topics) {
+		complete, err := b.readCrowded(ctx, c, remaining[i], topics)
 		if err != nil {
 			return err
 		}
-		if !whole {
-			dropped = append(dropped, rest[i])
+		if !complete {
+			incomplete = append(incomplete, remaining[i])
 		}
-		// The messages of the other filters may have been dropped behind those of this one.
-		rest = slices.Delete(rest, i, i+1)
-		if topics, err = b.fetchRetained(ctx, c, rest...); err != nil {
+
+		// The broker may also have dropped the other filters' messages, which were queued behind
+		// this filter's.
+		remaining = slices.Delete(remaining, i, i+1)
+		if topics, err = b.fetchRetained(ctx, c, remaining...); err != nil {
 			return err
 		}
 	}
-	b.recordDropped(filters, dropped)
+
+	b.recordIncomplete(filters, incomplete)
 	return nil
 }
 
-// findCrowded returns the index of a filter that matches two of the topics that are crowdedFrom
-// apart, or -1. The messages of one filter come in a row.
+// findCrowded returns the index of a crowded filter, or -1 if there is none. The messages of one
+// filter arrive in a row, so a filter is crowded if it matches two topics that are crowdedThreshold
+// positions apart.
 func findCrowded(filters, topics []string) int {
-	for i := 0; i+crowdedFrom < len(topics); i += crowdedFrom {
-		both := func(filter string) bool {
-			return client.Match(filter, topics[i]) && client.Match(filter, topics[i+crowdedFrom])
+	for i := 0; i+crowdedThreshold < len(topics); i += crowdedThreshold {
+		matchesBoth := func(filter string) bool {
+			return client.Match(filter, topics[i]) && client.Match(filter, topics[i+crowdedThreshold])
 		}
-		if found := slices.IndexFunc(filters, both); found >= 0 {
+		if found := slices.IndexFunc(filters, matchesBoth); found >= 0 {
 			return found
 		}
 	}
 	return -1
 }
 
-// readCrowded reads the retained messages of a crowded filter again, some of which are among
-// topics. whole is false if some may still be missing.
-func (b *broker) readCrowded(ctx context.Context, c *client.Client, filter string, topics []string) (whole bool, err error) {
+// readCrowded reads the retained messages of a crowded filter again. It picks the marker from
+// topics, which are the topics of the previous burst. complete is false if some messages may still
+// be missing.
+func (b *broker) readCrowded(ctx context.Context, c *client.Client, filter string, topics []string) (complete bool, err error) {
 	var marker string
-	for range wholeAttempts {
+	for range maxWholeAttempts {
 		i := slices.IndexFunc(topics, func(topic string) bool { return client.Match(filter, topic) })
-		if i < 0 { // they have been deleted meanwhile
+		if i < 0 { // the messages have been deleted meanwhile
 			return true, nil
 		}
 		marker = topics[i]
-		topics, whole, err = b.fetchMarked(ctx, c, filter, marker)
-		if whole || err != nil {
-			return whole, err
+		topics, complete, err = b.fetchWithMarker(ctx, c, filter, marker)
+		if complete || err != nil {
+			return complete, err
 		}
 	}
-	// A broker that sends a message only once for a request cannot be checked in this way.
-	_, checkable, err := b.fetchMarked(ctx, c, marker, marker)
+
+	// Some brokers send a message only once per request, even if two filters match it. The marker
+	// then proves nothing, and the filter is taken to be complete.
+	_, checkable, err := b.fetchWithMarker(ctx, c, marker, marker)
 	if !checkable || err != nil {
 		return true, err
 	}
+
+	// The filter has too many messages for one burst, so read as many as possible in parts.
 	for _, part := range narrowerFilters(filter, topics) {
 		if _, err := b.fetchRetained(ctx, c, part); err != nil {
 			return false, err
@@ -126,32 +140,37 @@ func (b *broker) readCrowded(ctx context.Context, c *client.Client, filter strin
 	return false, nil
 }
 
-// fetchMarked subscribes to a filter and then to marker, the topic of one of its messages. whole
-// means that this message came twice, once for each subscription.
-func (b *broker) fetchMarked(ctx context.Context, c *client.Client, filter, marker string) (topics []string, whole bool, err error) {
+// fetchWithMarker subscribes to a filter and then to marker, which is the topic of one of the
+// filter's messages. complete is true if the marker's message arrived twice, once for each
+// subscription.
+func (b *broker) fetchWithMarker(ctx context.Context, c *client.Client, filter, marker string) (topics []string, complete bool, err error) {
 	topics, err = b.fetchRetained(ctx, c, filter, marker)
 	if err != nil {
 		return nil, false, err
 	}
+
 	cameTwice := func() bool {
 		first := slices.Index(topics, marker)
 		return first >= 0 && slices.Contains(topics[first+1:], marker)
 	}
-	// Some brokers go on sending retained messages after they have answered the ping, so wait while
-	// more come.
+
+	// Some brokers go on sending retained messages after they have answered Flush's ping, so wait
+	// while more messages arrive.
 	for !cameTwice() && retry.Pause(ctx, 250*time.Millisecond) {
-		before := len(topics)
+		previousCount := len(topics)
 		topics = b.burstSoFar()
-		if len(topics) <= before {
+		if len(topics) <= previousCount {
 			break
 		}
 	}
+
 	err = c.Unsubscribe(ctx, marker)
 	return topics, cameTwice(), err
 }
 
-// narrowerFilters returns filters for parts of a filter. Each replaces one + by a level that many
-// of the topics share, such as the name of an entity that every device has.
+// narrowerFilters returns filters that each match a part of filter's topics. Each narrower filter
+// replaces one + by a level that many of the topics share, such as the name of an entity that every
+// device has.
 func narrowerFilters(filter string, topics []string) []string {
 	levels := strings.Split(filter, "/")
 	counts := map[string]int{}
@@ -167,19 +186,20 @@ func narrowerFilters(filter string, topics []string) []string {
 			}
 		}
 	}
-	maps.DeleteFunc(counts, func(_ string, n int) bool { return n < crowdedFrom || n == len(topics) })
+
+	maps.DeleteFunc(counts, func(_ string, n int) bool { return n < crowdedThreshold || n == len(topics) })
 	return slices.Sorted(maps.Keys(counts))
 }
 
-// recordDropped updates b.dropped. read are the filters that have just been read, and dropped are
-// those among them that lack messages.
-func (b *broker) recordDropped(read, dropped []string) {
+// recordIncomplete updates b.incompleteFilters. checked are the filters that have just been read,
+// and incomplete are those among them that lack messages.
+func (b *broker) recordIncomplete(checked, incomplete []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	had := len(b.dropped) > 0
-	b.dropped = slices.DeleteFunc(b.dropped, func(filter string) bool { return slices.Contains(read, filter) })
-	b.dropped = append(b.dropped, dropped...)
-	if had != (len(b.dropped) > 0) {
+	wasIncomplete := len(b.incompleteFilters) > 0
+	b.incompleteFilters = slices.DeleteFunc(b.incompleteFilters, func(filter string) bool { return slices.Contains(checked, filter) })
+	b.incompleteFilters = append(b.incompleteFilters, incomplete...)
+	if wasIncomplete != (len(b.incompleteFilters) > 0) {
 		b.source.Devices.PollAgain()
 	}
 }

@@ -14,132 +14,141 @@ import (
 	"warren/programs/poller/mqtt/sensor"
 )
 
-// settingsOrder is one job's change of one sensor's settings. It does not wait for the sensor, only
-// for a connection to the broker and for the sensor's description.
+// settingsOrder is one job's change of one sensor's settings. It waits for a connection to the
+// broker and for the sensor's description, but not for the sensor to be awake.
 type settingsOrder struct {
 	*broker
-	order  kind.Order
-	wishes []dialect.Wish
-	// failedConn is the connection on which sending has failed. obstacle says why nothing could be
-	// sent.
+	order    kind.Order
+	settings []dialect.Wish
+	// failedConn is the connection on which sending has failed. waitReason says why nothing could
+	// be sent yet.
 	failedConn *client.Client
-	obstacle   error
+	waitReason error
 
-	// The remaining fields are set by prepare. A command has no messages if the wishes are only
-	// recorded.
-	conn    *client.Client
-	command dialect.Command
-	agrees  bool // the sensor has reported all wishes
-	// secret means that one of the settings is a password.
-	secret bool
+	// prepareCommand sets the remaining fields. The command has no messages if the desired values
+	// only have to be recorded.
+	conn        *client.Client
+	command     dialect.Command
+	allReported bool // the sensor reports all desired values
+	// hasSecret is true if one of the settings is a password.
+	hasSecret bool
 }
 
-// set carries out the action "set", whose arguments have the form KEY=VALUE.
-func (b *broker) set(ctx context.Context, o kind.Order) (string, error) {
-	c := &settingsOrder{broker: b, order: o}
+// startSet starts an order with the action "set", whose arguments have the form KEY=VALUE.
+func (b *broker) startSet(ctx context.Context, o kind.Order) (string, error) {
+	so := &settingsOrder{broker: b, order: o}
 	for _, arg := range o.Args {
 		name, text, found := strings.Cut(arg, "=")
-		w := dialect.Wish{Name: name, Text: strings.TrimSpace(text)}
-		repeated := slices.ContainsFunc(c.wishes, func(other dialect.Wish) bool { return other.Name == name })
+		setting := dialect.Wish{Name: name, Text: strings.TrimSpace(text)}
+		repeated := slices.ContainsFunc(so.settings, func(other dialect.Wish) bool { return other.Name == name })
 		lacksKey := !found || name == ""
-		if lacksKey || kind.Text(w.Text) != w.Text || repeated {
+		if lacksKey || kind.Text(setting.Text) != setting.Text || repeated {
 			return "", fmt.Errorf("%.60q is not KEY=VALUE with a key of its own and one line of at most 256 bytes", arg)
 		}
-		c.wishes = append(c.wishes, w)
+		so.settings = append(so.settings, setting)
 	}
-	if len(c.wishes) == 0 {
+
+	if len(so.settings) == 0 {
 		return "", errors.New("no setting was given; give one as KEY=VALUE")
 	}
-	return c.run(ctx)
+	return so.run(ctx)
 }
 
-// run sends the settings. If the connection has ended before anything was sent, it waits for the
-// next one.
-func (c *settingsOrder) run(ctx context.Context) (string, error) {
+// run sends the settings, and returns a sentence that says what was done. If the connection ends
+// before anything is sent, it waits for the next connection.
+func (so *settingsOrder) run(ctx context.Context) (string, error) {
 	for {
-		switch err := c.decide(ctx, &c.order, c.prepare); {
-		case errors.Is(err, errWait):
-			return "", kind.Suspended(c.run)
-		case errors.Is(err, errEnded):
-			return "", fmt.Errorf("nothing was sent, since %w", c.obstacle)
+		switch err := so.checkReady(ctx, &so.order, so.prepareCommand); {
+		case errors.Is(err, errMustWait):
+			return "", kind.Suspended(so.run)
+		case errors.Is(err, errWaitEnded):
+			return "", fmt.Errorf("nothing was sent, since %w", so.waitReason)
 		case err != nil:
 			return "", err
-		case c.order.Sent && c.agrees:
+		case so.order.Sent && so.allReported:
 			return "The sensor reports these settings.", nil
-		case c.order.Sent:
+		case so.order.Sent:
 			return "", errors.New("the poller restarted while it sent the settings, and the sensor has not reported them; set them again")
-		case len(c.command.Messages) == 0:
+		case len(so.command.Messages) == 0:
 			return "Noted; nothing had to be sent.", nil
 		}
-		if err := record(ctx, c.order, true); err != nil {
+
+		if err := recordSent(ctx, so.order, true); err != nil {
 			return "", err
 		}
-		done, err := c.send(ctx)
+		summary, err := so.sendCommand(ctx)
 		if !errors.Is(err, client.ErrNotSent) {
-			return done, err
+			return summary, err
 		}
-		if err := record(ctx, c.order, false); err != nil {
+
+		if err := recordSent(ctx, so.order, false); err != nil {
 			return "", err
 		}
-		c.failedConn = c.conn
+		so.failedConn = so.conn
 	}
 }
 
-// prepare builds the command, and returns false while it cannot be sent. It records the wishes in
-// the sensor before they are sent, since the sensor can answer before the broker does.
-func (c *settingsOrder) prepare(s *sensor.Sensor) (bool, error) {
+// prepareCommand builds the command, and reports whether the order is ready to go on. It records
+// the desired values in the sensor before they are sent, since the sensor can answer before the
+// broker does.
+func (so *settingsOrder) prepareCommand(s *sensor.Sensor) (bool, error) {
 	var toSend []dialect.Wish
-	for i := range c.wishes {
-		w := &c.wishes[i]
-		w.Name = s.SettingName(w.Name)
-		if w.Text != "" && w.Name != source.AreaSetting {
-			toSend = append(toSend, *w)
+	for i := range so.settings {
+		setting := &so.settings[i]
+		setting.Name = s.SettingName(setting.Name)
+		// An empty text only clears the desired value, and the area is never sent to the sensor.
+		if setting.Text != "" && setting.Name != source.AreaSetting {
+			toSend = append(toSend, *setting)
 		}
 	}
-	if len(toSend) > 0 && !c.order.Sent {
-		d, err := c.dialectOf(s)
+
+	if len(toSend) > 0 && !so.order.Sent {
+		d, err := so.dialectOf(s)
 		if err == nil {
-			c.command, err = d.Set(s, toSend)
+			so.command, err = d.Set(s, toSend)
 		}
-		c.conn = c.client
-		c.obstacle = err
+		so.conn = so.client
+		so.waitReason = err
 		if err != nil && !errors.Is(err, dialect.ErrUndiscovered) {
 			return false, err
 		}
-		if c.conn == nil || c.conn == c.failedConn {
-			c.obstacle = errors.New("the poller has no connection to the broker")
+
+		if so.conn == nil || so.conn == so.failedConn {
+			so.waitReason = errors.New("the poller has no connection to the broker")
 		}
-		if c.obstacle != nil {
+		if so.waitReason != nil {
 			return false, nil
 		}
 	}
-	for _, w := range c.wishes {
-		if err := s.SetDesired(w.Name, w.Text); err != nil {
+
+	for _, setting := range so.settings {
+		if err := s.SetDesired(setting.Name, setting.Text); err != nil {
 			return false, err
 		}
-		c.secret = c.secret || s.Secret(w.Name)
+		so.hasSecret = so.hasSecret || s.Secret(setting.Name)
 	}
-	c.agrees = !slices.ContainsFunc(toSend, func(w dialect.Wish) bool { return !s.Agrees(w.Name, w.Text) })
+	so.allReported = !slices.ContainsFunc(toSend, func(setting dialect.Wish) bool { return !s.Agrees(setting.Name, setting.Text) })
 	return true, nil
 }
 
-// send publishes the command. It fails with client.ErrNotSent only if none of the messages was
-// sent.
-func (c *settingsOrder) send(ctx context.Context) (string, error) {
-	done := "The broker has taken the settings."
-	for i, m := range c.command.Messages {
-		switch err := c.conn.Publish(ctx, m.Topic, m.Payload, m.Retain); {
+// sendCommand publishes the command, and returns a sentence that says what was done. It fails with
+// client.ErrNotSent only if none of the messages was sent.
+func (so *settingsOrder) sendCommand(ctx context.Context) (string, error) {
+	summary := "The broker has taken the settings."
+	for i, m := range so.command.Messages {
+		switch err := so.conn.Publish(ctx, m.Topic, m.Payload, m.Retain); {
 		case errors.Is(err, client.ErrNoSubscribers):
-			done = "The broker has taken the settings, but nobody listens for them; the sensor may be asleep."
+			summary = "The broker has taken the settings, but nobody listens for them; the sensor may be asleep."
 		case i > 0 && errors.Is(err, client.ErrNotSent):
 			return "", errors.New("only some of the settings were sent; set them again")
 		case err != nil:
 			return "", err
 		}
 	}
-	sealed := len(c.order.Options) > 0 // the only options of this action are sealed passwords
-	if c.secret && !sealed {
-		done += " The job was made before it was known that this is a password, so it has the password as it was typed."
+
+	sealed := len(so.order.Options) > 0 // the only options of this action are sealed passwords
+	if so.hasSecret && !sealed {
+		summary += " The job was made before it was known that this is a password, so it has the password as it was typed."
 	}
-	return done, nil
+	return summary, nil
 }

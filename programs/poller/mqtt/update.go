@@ -21,35 +21,35 @@ import (
 //	     ^                                              |
 //	     '---- evidence that the command was missed ----'
 //
-// Its fields are used by one goroutine at a time, and the sensor only under the broker's lock.
+// Only one goroutine at a time uses its fields. The sensor is used only under the broker's lock.
 type updateOrder struct {
 	*broker
 	order        kind.Order
 	version, url string
 
-	// sent means that the command may have arrived. missedAt is when the last command was found not
+	// sent is true if the command may have arrived. missedAt is when the last command was found not
 	// to have arrived.
 	sent     bool
 	missedAt time.Time
-	// heldSensor is the sensor whose Update belongs to this order, so that no other job sends to it
-	// meanwhile.
+	// heldSensor is the sensor that this order has reserved by setting Sensor.Update. The
+	// reservation keeps other jobs from updating the sensor at the same time.
 	heldSensor *sensor.Sensor
-	// waitReason and lastVersionText go into the error if the job ends first.
+	// waitReason and lastVersionText go into the error if the job ends before the update does.
 	waitReason, lastVersionText string
 
-	// The remaining fields are set by nextStep.
-	step    step
+	// chooseNextStep sets the remaining fields.
+	step    updateStep
 	conn    *client.Client
 	command dialect.Command
 }
 
-// step is what an update does next.
-type step int
+// updateStep is the next thing that an update does.
+type updateStep int
 
 const (
-	stepFinished step = iota
+	stepFinished updateStep = iota
 	stepSend
-	stepTakeBack // record that the command has not arrived
+	stepRecordMissed // record that the command has not arrived
 )
 
 func (b *broker) startUpdate(ctx context.Context, o kind.Order) (string, error) {
@@ -60,22 +60,23 @@ func (b *broker) startUpdate(ctx context.Context, o kind.Order) (string, error) 
 	return u.run(ctx)
 }
 
-// run goes on with the update, and suspends it where it has to wait.
+// run continues the update, and suspends the order when it has to wait.
 func (u *updateOrder) run(ctx context.Context) (string, error) {
-	done, err := u.advance(ctx)
-	if errors.Is(err, errWait) {
+	summary, err := u.runSteps(ctx)
+	if errors.Is(err, errMustWait) {
 		return "", kind.Suspended(u.run)
 	}
-	u.release()
-	return done, err
+	u.releaseSensor()
+	return summary, err
 }
 
-// advance takes steps until the update has ended, or returns errWait.
-func (u *updateOrder) advance(ctx context.Context) (string, error) {
+// runSteps takes steps until the update has ended, and returns a sentence that says what was done.
+// It returns errMustWait if the update has to wait for the sensor.
+func (u *updateOrder) runSteps(ctx context.Context) (string, error) {
 	for {
-		err := u.decide(ctx, &u.order, u.nextStep)
+		err := u.checkReady(ctx, &u.order, u.chooseNextStep)
 		switch {
-		case errors.Is(err, errEnded), err == nil && u.step == stepSend && ctx.Err() != nil:
+		case errors.Is(err, errWaitEnded), err == nil && u.step == stepSend && ctx.Err() != nil:
 			return "", fmt.Errorf("the sensor has not reported version %s: %s; %s", u.version, u.waitReason, u.lastVersionText)
 		case err != nil:
 			return "", err
@@ -84,9 +85,9 @@ func (u *updateOrder) advance(ctx context.Context) (string, error) {
 		case u.step == stepFinished:
 			return fmt.Sprintf("The sensor has version %s already.", u.version), nil
 		case u.step == stepSend:
-			err = u.send(ctx)
+			err = u.sendCommand(ctx)
 		default:
-			err = u.takeBack(ctx)
+			err = u.recordMissed(ctx)
 		}
 		if err != nil {
 			return "", err
@@ -94,30 +95,34 @@ func (u *updateOrder) advance(ctx context.Context) (string, error) {
 	}
 }
 
-// nextStep sets u.step, or returns false to wait for the sensor.
-func (u *updateOrder) nextStep(s *sensor.Sensor) (bool, error) {
+// chooseNextStep sets u.step and returns true, or returns false if the update has to wait for the
+// sensor.
+func (u *updateOrder) chooseNextStep(s *sensor.Sensor) (bool, error) {
 	u.lastVersionText = "it has reported no version"
 	if firmware := s.Fact(sensor.Firmware); firmware != "" {
 		u.lastVersionText = "it last reported " + firmware
 	}
+
 	if s.Runs(u.version) {
 		u.step = stepFinished
 		return true, nil
 	}
+
 	if s.Update == nil {
 		s.Update = &sensor.Update{}
 		u.heldSensor = s
 	}
+
 	switch {
 	case u.heldSensor != s:
 		u.waitReason = "another job was updating it"
 		return false, nil
 	case !u.sent:
-		return u.prepare(s)
+		return u.prepareCommand(s)
 	case s.Update.Outcome == sensor.Failed:
 		return false, fmt.Errorf("the update has failed (%s); %s", kind.Text(s.Update.Detail), u.lastVersionText)
 	case s.Update.Outcome == sensor.Missed:
-		u.step = stepTakeBack
+		u.step = stepRecordMissed
 		u.waitReason = fmt.Sprintf("the command has not reached it (%s), and it has not been heard since", kind.Text(s.Update.Detail))
 		if s.Update.HeardSinceMissed {
 			u.missedAt = time.Time{}
@@ -133,8 +138,9 @@ func (u *updateOrder) nextStep(s *sensor.Sensor) (bool, error) {
 	return false, nil
 }
 
-// prepare builds the command, and chooses stepSend if the sensor is likely to get it now.
-func (u *updateOrder) prepare(s *sensor.Sensor) (bool, error) {
+// prepareCommand builds the command. If the sensor is likely to receive the command now, it chooses
+// stepSend and returns true.
+func (u *updateOrder) prepareCommand(s *sensor.Sensor) (bool, error) {
 	d, err := u.dialectOf(s)
 	if err != nil {
 		return false, err
@@ -143,6 +149,7 @@ func (u *updateOrder) prepare(s *sensor.Sensor) (bool, error) {
 	if errors.Is(err, dialect.ErrNoUpdate) {
 		command, err = u.flat.Update(s, u.version, u.url)
 	}
+
 	switch {
 	case errors.Is(err, dialect.ErrUndiscovered):
 		u.waitReason = "nothing was sent, since " + err.Error()
@@ -150,7 +157,9 @@ func (u *updateOrder) prepare(s *sensor.Sensor) (bool, error) {
 		return false, err
 	case u.client == nil:
 		u.waitReason = "nothing was sent, since the poller has no connection to the broker"
-	case !u.missedAt.IsZero() && !s.Heard().After(u.missedAt) && u.client == u.conn: // after a miss, wait until the sensor is heard or the connection is new
+	case !u.missedAt.IsZero() && !s.Heard().After(u.missedAt) && u.client == u.conn:
+		// After a missed command, wait until the sensor is heard again or there is a new
+		// connection.
 	case !s.Awake():
 		u.waitReason = "nothing was sent, since it is asleep or offline and has not been heard"
 	default:
@@ -164,45 +173,48 @@ func (u *updateOrder) prepare(s *sensor.Sensor) (bool, error) {
 	return false, nil
 }
 
-// send records and publishes the command. It takes the record back if the command has certainly not
-// arrived.
-func (u *updateOrder) send(ctx context.Context) error {
-	if err := record(ctx, u.order, true); err != nil {
+// sendCommand records the command as sent, and publishes it. It reverses the record if the command
+// has certainly not arrived.
+func (u *updateOrder) sendCommand(ctx context.Context) error {
+	if err := recordSent(ctx, u.order, true); err != nil {
 		return err
 	}
 	u.sent = true
+
 	for i, m := range u.command.Messages {
 		began := time.Now()
 		err := u.conn.Publish(ctx, m.Topic, m.Payload, m.Retain)
-		// A sensor that has just woken may report first, and subscribe then.
+		// A sensor that has just woken may report first and subscribe only afterwards, so try a few
+		// more times.
 		for range 3 {
 			if !errors.Is(err, client.ErrNoSubscribers) || !retry.Pause(ctx, 200*time.Millisecond) {
 				break
 			}
 			err = u.conn.Publish(ctx, m.Topic, m.Payload, m.Retain)
 		}
+
 		if errors.Is(err, client.ErrRefused) {
-			return cmp.Or(u.takeBack(ctx), err)
+			return cmp.Or(u.recordMissed(ctx), err)
 		}
 		reachedNobody := errors.Is(err, client.ErrNotSent) || errors.Is(err, client.ErrNoSubscribers)
 		incomplete := err != nil && i < len(u.command.Messages)-1
 		if reachedNobody || incomplete {
 			u.missedAt = began
 			u.waitReason = fmt.Sprintf("the command has not reached it (%v), and it has not been heard since", err)
-			return u.takeBack(ctx)
+			return u.recordMissed(ctx)
 		}
 	}
 	return nil
 }
 
-// takeBack records that the command has not arrived, so that it may be sent again.
-func (u *updateOrder) takeBack(ctx context.Context) error {
+// recordMissed records that the command has not arrived, so that it may be sent again.
+func (u *updateOrder) recordMissed(ctx context.Context) error {
 	u.sent = false
-	return record(ctx, u.order, false)
+	return recordSent(ctx, u.order, false)
 }
 
-// release lets other jobs update the sensor.
-func (u *updateOrder) release() {
+// releaseSensor lets other jobs update the sensor.
+func (u *updateOrder) releaseSensor() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.heldSensor != nil {
