@@ -23,8 +23,8 @@ type Message struct {
 // Receiver receives the messages of a connection, one at a time. Its methods run on the goroutine
 // that reads the connection, so they must not wait for a call on the Client.
 type Receiver interface {
-	// PayloadLimit returns the size in bytes of the largest payload that the client should read on
-	// a topic.
+	// Limit returns the size in bytes of the largest payload that the client should read on a
+	// topic.
 	Limit(topic string) int
 	Receive(Message)
 }
