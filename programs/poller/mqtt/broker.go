@@ -56,7 +56,8 @@ type broker struct {
 	incompleteFilters []string
 }
 
-// PayloadLimit implements client.Receiver.
+// Limit implements client.Receiver. It returns the largest payload, in bytes, that is read on a
+// topic.
 func (*broker) Limit(topic string) int {
 	if strings.HasSuffix(topic, "/bridge/devices") {
 		return maxDeviceListBytes
