@@ -23,8 +23,8 @@ func TestReportsKnowDevicesWithoutAnAgent(t *testing.T) {
 
 func TestTheAvailabilityOfThousandsSaysThatItIsEstimated(t *testing.T) {
 	f := &fakeFleet{}
-	for i := range 2 * manyPolled {
-		if i == manyPolled && strings.Contains(f.text(t, "availability", "html"), "estimated") {
+	for i := range 2 * maxExactPolled {
+		if i == maxExactPolled && strings.Contains(f.text(t, "availability", "html"), "estimated") {
 			t.Errorf("that of %d is estimated", i)
 		}
 		f.add(fmt.Sprint("s", i)).Record.Agentless = &fleetv1.AgentlessRecord{}

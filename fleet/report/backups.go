@@ -7,7 +7,7 @@ import (
 	"warren/fleet"
 )
 
-// The alerts about backup plans, which no rule file has or replaces.
+// The names of the alerts about backup plans. No rule file defines them or can replace them.
 const (
 	BackupFailed     = "BackupFailed"
 	BackupOverdue    = "BackupOverdue"
@@ -17,31 +17,34 @@ const (
 	BackupUnverified = "BackupUnverified"
 )
 
-// BackupRules lists their names.
+// BackupRules returns the names of the alerts about backup plans.
 func BackupRules() []string {
 	return []string{BackupFailed, BackupOverdue, BackupNever, BackupPartial, BackupShrunk, BackupUnverified}
 }
 
-// JudgedRules lists the names of all judged alerts but those of saved searches.
+// ComputedRules returns the names of all computed alerts except those of saved searches.
 func JudgedRules() []string {
 	return append(BackupRules(), fleet.SupportEnded, fleet.VulnerabilityExploited, fleet.VulnerabilityFeedOld, fleet.RequestWaiting)
 }
 
-// UnverifiedFor gives a store the time to verify a first backup that has come late.
+// UnverifiedWait is how long a BackupUnverified alert waits before it fires. The wait gives a store
+// time to verify a first backup that has arrived late.
 const UnverifiedFor = time.Hour
 
 // BackupAlert is an alert that holds for one plan on one machine.
 type BackupAlert struct {
 	Node, Plan, Rule string
-	// Reason is foreign text, and may be empty.
+	// Reason is untrusted text, and may be empty.
 	Reason string
-	// Unknown tells that the alert neither begins nor ends now. Without a Rule, that goes for all.
+	// Unknown is true if the alert must neither begin nor end now. If Rule is empty, the same goes
+	// for all alerts about the plan.
 	Unknown bool
-	// Accepted tells that the alert is over because somebody has accepted its cause.
+	// Accepted is true if the alert has ended because somebody has accepted its cause.
 	Accepted bool
 }
 
-// Judged returns the alerts that a stands for. device is the name of its machine.
+// ComputedAlerts converts a to computed alerts: one, or one for each backup rule if a.Rule is
+// empty. device is the name of a's machine.
 func (a BackupAlert) Judged(device string) []fleet.JudgedAlert {
 	if a.Rule == "" {
 		var all []fleet.JudgedAlert
@@ -51,22 +54,23 @@ func (a BackupAlert) Judged(device string) []fleet.JudgedAlert {
 		return all
 	}
 
-	what, action := backupWords(a.Rule)
-	judged := fleet.JudgedAlert{
+	problem, action := backupAlertTexts(a.Rule)
+	alert := fleet.JudgedAlert{
 		Rule: a.Rule, Node: a.Node, Thing: a.Plan, Unknown: a.Unknown, Severity: "warning", Labels: map[string]string{"plan": a.Plan},
-		Summary: fmt.Sprintf("The backup %s of %s %s", a.Plan, device, what), Action: fmt.Sprintf(action, device), Quote: a.Reason,
+		Summary: fmt.Sprintf("The backup %s of %s %s", a.Plan, device, problem), Action: fmt.Sprintf(action, device), Quote: a.Reason,
 	}
 	if a.Accepted {
-		judged = judged.EndedAs(fleet.RiskAccepted)
+		alert = alert.EndedAs(fleet.RiskAccepted)
 	}
 	if a.Rule == BackupUnverified {
-		judged.Wait = UnverifiedFor
+		alert.Wait = UnverifiedFor
 	}
-	return []fleet.JudgedAlert{judged}
+	return []fleet.JudgedAlert{alert}
 }
 
-// backupWords returns the end of an alert's summary, and its action with %s for the machine's name.
-func backupWords(rule string) (what, action string) {
+// backupAlertTexts returns the end of an alert's summary, and the recommended action. The action is
+// a format string that takes the machine's name.
+func backupAlertTexts(rule string) (problem, action string) {
 	switch rule {
 	case BackupFailed:
 		return "has failed", "Remove the cause, and then run: warren snapshots take %s"
@@ -82,14 +86,16 @@ func backupWords(rule string) (what, action string) {
 	return "has not been verified for too long", "Check its store, and then run: warren snapshots verify %s"
 }
 
-// Backup is how one plan stood on a machine. It is part of the history's files.
+// Backup is the state of one backup plan on a machine. It is stored in the history's files.
 type Backup struct {
 	Plan string `json:"plan"`
-	// State is as in "warren snapshots", or empty where it was not known.
+	// State is the state that "warren snapshots" shows, or "" if it was not known.
 	State string `json:"state,omitempty"`
-	// Last is when the last backup arrived, and Verified when a restore last passed; 0 is never.
+	// Last is when the last backup arrived, and Verified is when a test restore last passed. Both
+	// are in Unix seconds, and 0 means never.
 	Last     int64 `json:"last,omitempty"`
 	Verified int64 `json:"verified,omitempty"`
-	// Alerts are the names of those that held, also if they were switched off.
+	// Alerts are the names of the alerts whose conditions held, including alerts that were switched
+	// off.
 	Alerts []string `json:"alerts,omitempty"`
 }

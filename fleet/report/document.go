@@ -16,19 +16,19 @@ import (
 	"warren/internal/safetext"
 )
 
-// Document is a report of several tables, whose content a feature has worked out itself.
+// Document is a report with several tables, whose content a feature computes itself.
 type Document struct {
 	// Name is the word after "warren report".
 	Name           string
 	Title, Summary string
-	// Selection says whose things it covers.
+	// Selection tells the reader whose machines or components the report covers.
 	Selection string
 	Machines  int
-	// Warnings say what it lacks. Every format but CSV has them at its top.
+	// Warnings say what the report lacks. Every format except CSV has them at its top.
 	Warnings []string
-	// Sections without rows are left out.
+	// Sections are the tables of the text and HTML formats. Those without rows are left out.
 	Sections []Section
-	// Sheet is all of it as one table, for CSV.
+	// Sheet is the whole report as one table, for CSV.
 	Sheet Section
 }
 
@@ -41,32 +41,35 @@ type Section struct {
 	Rows    [][]string
 }
 
-// Render writes d as "text", "html" or "csv".
+// Render returns d in the given format, which is "text", "html" or "csv". mesh is the mesh's name.
 func (d Document) Render(format string, l Language, mesh string, now time.Time) (*fleetv1.RenderedReport, error) {
 	out := &fleetv1.RenderedReport{Machines: uint32(d.Machines), Summary: d.Summary, Title: d.Title, Language: l.Code()}
 	d.Sections = slices.DeleteFunc(slices.Clone(d.Sections), func(s Section) bool { return len(s.Rows) == 0 })
+
 	switch format {
 	case "text":
 		format = "txt"
 		out.ContentType = "text/plain; charset=utf-8"
-		out.Content = d.text()
+		out.Content = d.renderText()
 	case "html":
-		out.ContentType, out.Content = "text/html; charset=utf-8", d.html(l, mesh, now)
+		out.ContentType, out.Content = "text/html; charset=utf-8", d.renderHTML(l, mesh, now)
 	case "csv":
 		out.ContentType, out.Content = "text/csv; charset=utf-8", CSV(append([][]string{d.Sheet.Heading}, d.Sheet.Rows...), d.Sheet.Numeric...)
 	default:
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "--format text, html or csv", "there is no format named %.20q", format)
 	}
+
 	out.Filename = fmt.Sprintf("%s-%s.%s", d.Name, now.Format(time.DateOnly), format)
 	return out, nil
 }
 
-func (d Document) text() []byte {
+func (d Document) renderText() []byte {
 	var b bytes.Buffer
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, line := range append([]string{d.Summary}, d.Warnings...) {
 		fmt.Fprintln(w, safetext.Typeset(line))
 	}
+
 	for _, s := range d.Sections {
 		fmt.Fprintf(w, "\n%s\n", safetext.Typeset(s.Title))
 		for i, row := range append([][]string{s.Heading}, s.Rows...) {
@@ -83,34 +86,38 @@ func (d Document) text() []byte {
 			fmt.Fprintf(w, "  %s\n", safetext.Typeset(s.Note))
 		}
 	}
-	_ = w.Flush() // a buffer takes everything
+
+	_ = w.Flush() // writing to a buffer cannot fail
 	return b.Bytes()
 }
 
-func (d Document) html(l Language, mesh string, now time.Time) []byte {
+func (d Document) renderHTML(l Language, mesh string, now time.Time) []byte {
 	var p Page
-	p.Begin(l, joined(" · ", d.Title, mesh, now.Format(time.DateOnly)), styleSheet+"td { white-space: pre-wrap; }\n")
+	p.Begin(l, joinNonEmpty(" · ", d.Title, mesh, now.Format(time.DateOnly)), styleSheet+"td { white-space: pre-wrap; }\n")
 	p.Add("<h1>%s</h1>\n<p class=\"aside\">%s</p>\n<p class=\"summary\">%s</p>\n",
-		d.Title, joined(" · ", mesh, d.Selection, l.T("created ", "erstellt ")+l.minute(now)+now.Format(" MST")), d.Summary)
+		d.Title, joinNonEmpty(" · ", mesh, d.Selection, l.T("created ", "erstellt ")+l.formatTime(now)+now.Format(" MST")), d.Summary)
 	for _, warning := range d.Warnings {
 		p.Add("<p class=\"warning\">%s</p>\n", warning)
 	}
+
 	for _, s := range d.Sections {
-		line := func(markup string, cells []string) {
+		addRow := func(cellMarkup string, cells []string) {
 			p.Add("<tr>")
 			for i, c := range cells {
-				p.Add(markup, column{numeric: slices.Contains(s.Numeric, i)}.class(), text(c).onPage())
+				p.Add(cellMarkup, column{numeric: slices.Contains(s.Numeric, i)}.cssClass(), textCell(c).pageText())
 			}
 			p.Add("</tr>\n")
 		}
+
 		p.Add("<h2>%s</h2>\n<table>\n<thead>", s.Title)
-		line(`<th class="%s">%s</th>`, s.Heading)
+		addRow(`<th class="%s">%s</th>`, s.Heading)
 		p.Add("</thead>\n<tbody>\n")
 		for _, row := range s.Rows {
-			line(`<td class="%s">%s</td>`, row)
+			addRow(`<td class="%s">%s</td>`, row)
 		}
 		p.Add("</tbody>\n</table>\n<p class=\"aside\">%s</p>\n", s.Note)
 	}
+
 	p.Add("</body>\n</html>\n")
 	return p.Bytes()
 }

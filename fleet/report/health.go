@@ -12,15 +12,18 @@ import (
 	"warren/fleet/posture"
 )
 
-// staleAfter is the age, at the last evaluation of the rules, from which a reading
-// vouches for nothing.
+// staleAfter is the age beyond which a reading does not show that a machine is healthy. The age is
+// taken at the last evaluation of the alert rules, and the same limit applies to that evaluation.
 const staleAfter = 10 * time.Minute
 
-func (src Source) health(ctx context.Context, s subject) (*table, error) {
+// buildHealth builds the report of each machine's current health, alerts and readings.
+func (src Source) buildHealth(ctx context.Context, s subject) (*table, error) {
 	list, err := src.Alerts.List(ctx, &fleetv1.ListAlertsRequest{})
 	if err != nil {
 		return nil, err
 	}
+
+	// Collect the firing alerts by machine ID.
 	firing := map[string][]*fleetv1.Alert{}
 	for _, a := range list.GetAlerts() {
 		if a.GetState() != "firing" {
@@ -28,14 +31,16 @@ func (src Source) health(ctx context.Context, s subject) (*table, error) {
 		}
 		firing[a.GetNode()] = append(firing[a.GetNode()], a)
 		for _, m := range a.GetMachines() {
-			// Its own summary may name machines that this report is not about.
-			own := &fleetv1.Alert{Severity: a.GetSeverity(), Summary: s.T("Went down together with other machines", "Zusammen mit anderen Geräten ausgefallen")}
+			// The summary of an alert about several machines may name some that this report does
+			// not cover, so each machine gets an alert with a neutral summary.
+			neutral := &fleetv1.Alert{Severity: a.GetSeverity(), Summary: s.T("Went down together with other machines", "Zusammen mit anderen Geräten ausgefallen")}
 			if a.GetCause() == "source" {
-				own.Summary = s.T("%[1]s, like other devices of its source", "%[2]s, wie andere Geräte seiner Quelle", a.GetName(), cmp.Or(s.Rule(a.GetName()), a.GetName()))
+				neutral.Summary = s.T("%[1]s, like other devices of its source", "%[2]s, wie andere Geräte seiner Quelle", a.GetName(), cmp.Or(s.Rule(a.GetName()), a.GetName()))
 			}
-			firing[m.GetNode()] = append(firing[m.GetNode()], own)
+			firing[m.GetNode()] = append(firing[m.GetNode()], neutral)
 		}
 	}
+
 	t := &table{
 		title: s.T("Health report", "Zustandsbericht"),
 		note: s.T("Readings are each machine's latest, and Disk is its fullest file system. A dash stands for none or unknown.",
@@ -54,7 +59,8 @@ func (src Source) health(ctx context.Context, s subject) (*table, error) {
 			{"last_seen_utc", s.T("Last seen", "Zuletzt gesehen"), false},
 		},
 	}
-	tally := map[string]int{}
+
+	countByHealth := map[string]int{}
 	unpatched := 0
 	for _, hit := range s.machines {
 		summary := cmp.Or(hit.GetSummary(), &fleetv1.DeviceSummary{})
@@ -63,50 +69,56 @@ func (src Source) health(ctx context.Context, s subject) (*table, error) {
 		alerts := firing[hit.GetRecord().GetId()]
 		disk := readings.GetFullestDisk()
 		updates := inventory.GetUpdates()
-		var wrong []string
+
+		var problems []string
 		for _, a := range alerts {
-			said := cmp.Or(strings.TrimSuffix(a.GetSummary(), "."), a.GetName())
+			problem := cmp.Or(strings.TrimSuffix(a.GetSummary(), "."), a.GetName())
 			if title := s.Rule(a.GetName()); s.Language == German && a.GetDefaultRule() && title != "" {
-				said = joined(": ", title, a.GetThing())
+				problem = joinNonEmpty(": ", title, a.GetThing())
 			}
-			wrong = append(wrong, said)
+			problems = append(problems, problem)
 		}
-		if reason := hit.GetRecord().GetAgentless().GetReason(); len(wrong) == 0 && reason != "" {
-			wrong = append(wrong, s.T("%s", "Keine aktuelle Antwort (%s)", reason))
+		if reason := hit.GetRecord().GetAgentless().GetReason(); len(problems) == 0 && reason != "" {
+			problems = append(problems, s.T("%s", "Keine aktuelle Antwort (%s)", reason))
 		}
-		health := verdict(hit, alerts, list.GetEvaluatedAt(), s.until)
-		if note, otherwise := s.waiting(summary, s.until); note != "" && !private(hit) {
-			// The default rule says the same of security updates, but only after two days.
+
+		// Security updates that wait or are held back count as problems even without an alert.
+		health := machineHealth(hit, alerts, list.GetEvaluatedAt(), s.until)
+		if note, bestHealth := s.securityUpdatesNote(summary, s.until); note != "" && !isPrivate(hit) {
+			// The default rule reports the same problem, but only after two days. Do not list it
+			// twice.
 			if !slices.ContainsFunc(alerts, func(a *fleetv1.Alert) bool { return a.GetName() == "SecurityUpdatesPending" }) {
-				wrong = append(wrong, note)
+				problems = append(problems, note)
 			}
 			if health == "ok" {
-				health = otherwise
+				health = bestHealth
 			}
 		}
 		held := posture.HeldBack(updates.GetHeldSecurity())
-		if held != "" && !private(hit) {
-			wrong = append(wrong, s.T("Security updates are held back for %s", "Sicherheitsupdates werden zurückgehalten für %s", held))
+		if held != "" && !isPrivate(hit) {
+			problems = append(problems, s.T("Security updates are held back for %s", "Sicherheitsupdates werden zurückgehalten für %s", held))
 			if health == "ok" {
 				health = "warning"
 			}
 		}
-		tally[health]++
-		counted := updates.GetSecurity() > 0 || updates != nil && posture.SecurityDoubt(updates, s.until) == ""
+
+		countByHealth[health]++
+		securityKnown := updates.GetSecurity() > 0 || updates != nil && posture.SecurityDoubt(updates, s.until) == ""
 		if updates.GetSecurity() > 0 || held != "" {
 			unpatched++
 		}
-		t.add(hit, cell{value: health, shown: s.word(health), class: health}, text(strings.Join(wrong, ". ")),
-			optional(readings.CpuUsed, percent), optional(readings.MemoryUsed, percent),
-			percent(disk.GetUsed()).when(disk != nil), text(disk.GetMount()),
-			integer(updates.GetPending()).when(updates != nil), integer(updates.GetSecurity()).when(counted),
-			optional(summary.ServicesFailed, integer), optional(inventory.RebootRequired, s.yesNo),
-			s.moment(summary.GetLastSeen()).when(!private(hit)))
+		t.addRow(hit, cell{value: health, display: s.translateWord(health), class: health}, textCell(strings.Join(problems, ". ")),
+			optionalCell(readings.CpuUsed, percentCell), optionalCell(readings.MemoryUsed, percentCell),
+			percentCell(disk.GetUsed()).onlyIf(disk != nil), textCell(disk.GetMount()),
+			integerCell(updates.GetPending()).onlyIf(updates != nil), integerCell(updates.GetSecurity()).onlyIf(securityKnown),
+			optionalCell(summary.ServicesFailed, integerCell), optionalCell(inventory.RebootRequired, s.yesNoCell),
+			s.timeCell(summary.GetLastSeen()).onlyIf(!isPrivate(hit)))
 	}
+
 	var parts []string
 	for _, health := range []string{"offline", "critical", "warning", "ok", "unknown", "private"} {
-		if tally[health] > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", tally[health], s.word(health)))
+		if countByHealth[health] > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", countByHealth[health], s.translateWord(health)))
 		}
 	}
 	t.summary = s.Machines(len(s.machines), false) + ": " + strings.Join(parts, ", ") + "."
@@ -119,16 +131,19 @@ func (src Source) health(ctx context.Context, s subject) (*table, error) {
 	return t, nil
 }
 
-// waiting says which security updates wait on a machine, or why that is not known, and
-// what its health then is at best. It is empty where none waits.
-func (l Language) waiting(summary *fleetv1.DeviceSummary, now time.Time) (note, health string) {
+// securityUpdatesNote returns a note that says how many security updates wait on a machine, or why
+// that is unknown, and the best health that the machine can then have. Both are "" if no update
+// waits.
+func (l Language) securityUpdatesNote(summary *fleetv1.DeviceSummary, now time.Time) (note, bestHealth string) {
 	u := summary.GetInventory().GetUpdates()
 	var unread *fleetv1.UnreadSection
 	if i := slices.IndexFunc(summary.GetUnread(), func(u *fleetv1.UnreadSection) bool { return u.GetSection() == "updates" }); i >= 0 {
 		unread = summary.GetUnread()[i]
 	}
-	unknown := func(why string) string { // machines give their reasons in English
-		return l.T("Security updates are unknown: %s", "Ob Sicherheitsupdates ausstehen, ist unbekannt%.0s", why)
+
+	// Machines give their reasons in English, so the German text omits the reason.
+	unknownNote := func(reason string) string {
+		return l.T("Security updates are unknown: %s", "Ob Sicherheitsupdates ausstehen, ist unbekannt%.0s", reason)
 	}
 	switch doubt := posture.SecurityDoubt(u, now); {
 	case u.GetSecurity() == 1:
@@ -136,19 +151,20 @@ func (l Language) waiting(summary *fleetv1.DeviceSummary, now time.Time) (note, 
 	case u.GetSecurity() > 0:
 		return l.T("%d security updates are waiting", "%d Sicherheitsupdates stehen aus", u.GetSecurity()), "warning"
 	case doubt != "":
-		return unknown(doubt), "warning"
+		return unknownNote(doubt), "warning"
 	case unread.GetCause() == "pending":
-		return unknown(unread.GetReason()), "unknown"
+		return unknownNote(unread.GetReason()), "unknown"
 	case unread != nil:
-		return unknown(unread.GetReason()), "warning"
+		return unknownNote(unread.GetReason()), "warning"
 	}
 	return "", ""
 }
 
-// verdict is a machine's health in one word.
-func verdict(hit *fleetv1.SearchHit, firing []*fleetv1.Alert, evaluated int64, now time.Time) string {
+// machineHealth returns a machine's health in one word. evaluatedAt is the time of the last
+// evaluation of the alert rules, in Unix milliseconds.
+func machineHealth(hit *fleetv1.SearchHit, firing []*fleetv1.Alert, evaluatedAt int64, now time.Time) string {
 	switch {
-	case private(hit):
+	case isPrivate(hit):
 		return "private"
 	case hit.GetRecord().GetState() == "offline":
 		return "offline"
@@ -156,9 +172,9 @@ func verdict(hit *fleetv1.SearchHit, firing []*fleetv1.Alert, evaluated int64, n
 		return "critical"
 	case slices.ContainsFunc(firing, func(a *fleetv1.Alert) bool { return a.GetSeverity() != "info" }):
 		return "warning"
-	case agentless(hit) && !hit.GetRecord().GetOnline(), hit.GetRecord().GetState() == "expired":
+	case isAgentless(hit) && !hit.GetRecord().GetOnline(), hit.GetRecord().GetState() == "expired":
 		return "unknown"
-	case now.Sub(time.UnixMilli(evaluated)) > staleAfter, evaluated-hit.GetSummary().GetReadings().GetTime() > staleAfter.Milliseconds():
+	case now.Sub(time.UnixMilli(evaluatedAt)) > staleAfter, evaluatedAt-hit.GetSummary().GetReadings().GetTime() > staleAfter.Milliseconds():
 		return "unknown"
 	}
 	return "ok"

@@ -17,10 +17,11 @@ import (
 //go:embed page.css
 var styleSheet string
 
-// Page is an HTML page while it is written.
+// Page is a buffer in which an HTML page is built.
 type Page struct{ bytes.Buffer }
 
-// Add writes markup, in which each %s stands for a text that is escaped.
+// Add appends markup to the page. It replaces each %s in markup by one of the texts, which it
+// escapes.
 func (p *Page) Add(markup string, texts ...string) {
 	args := make([]any, len(texts))
 	for i, s := range texts {
@@ -29,7 +30,8 @@ func (p *Page) Add(markup string, texts ...string) {
 	fmt.Fprintf(p, markup, args...)
 }
 
-// Begin writes all up to the body of a page that loads nothing and runs nothing.
+// Begin writes the page's head and opens its body. The head forbids the page to load or run
+// anything.
 func (p *Page) Begin(l Language, title, style string) {
 	p.Add(`<!DOCTYPE html>
 <html lang="%s">
@@ -42,16 +44,15 @@ func (p *Page) Begin(l Language, title, style string) {
 	p.WriteString("<style>\n" + style + "</style>\n</head>\n<body>\n")
 }
 
-// joined leaves out the empty parts.
-func joined(separator string, parts ...string) string {
+func joinNonEmpty(separator string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), separator)
 }
 
-func (t *table) html(l Language, mesh, selection string, now time.Time) []byte {
+func (t *table) renderHTML(l Language, mesh, selection string, now time.Time) []byte {
 	var p Page
-	p.Begin(l, joined(" · ", t.title, mesh, now.Format(time.DateOnly)), styleSheet)
+	p.Begin(l, joinNonEmpty(" · ", t.title, mesh, now.Format(time.DateOnly)), styleSheet)
 	p.Add("<h1>%s</h1>\n<p class=\"aside\">%s</p>\n<p class=\"summary\">%s</p>\n",
-		t.title, joined(" · ", mesh, selection, t.period, l.T("created ", "erstellt ")+l.minute(now)+now.Format(" MST")), t.summary)
+		t.title, joinNonEmpty(" · ", mesh, selection, t.period, l.T("created ", "erstellt ")+l.formatTime(now)+now.Format(" MST")), t.summary)
 	if len(t.rows) > 0 {
 		t.writeRows(&p, l)
 		p.Add("<p class=\"aside\">%s</p>\n", t.note)
@@ -60,43 +61,48 @@ func (t *table) html(l Language, mesh, selection string, now time.Time) []byte {
 	return p.Bytes()
 }
 
-func (c column) class() string {
+func (c column) cssClass() string {
 	if c.numeric {
 		return "number"
 	}
 	return ""
 }
 
-// writeRows puts a heading above each site, unless no machine has a site or customer.
+// writeRows writes the HTML table. It puts a heading above the rows of each site, unless no machine
+// has a site or customer.
 func (t *table) writeRows(p *Page, l Language) {
 	p.Add("<table>\n<thead><tr><th>%s</th>", l.T("Device", "Gerät"))
-	width := 1
+	columnCount := 1
 	for _, c := range t.columns {
 		if c.label != "" {
-			p.Add(`<th class="%s">%s</th>`, c.class(), c.label)
-			width++
+			p.Add(`<th class="%s">%s</th>`, c.cssClass(), c.label)
+			columnCount++
 		}
 	}
 	p.Add("</tr></thead>\n<tbody>\n")
-	place := func(r row) string {
-		return joined(" · ", r.machine.GetCustomer(), identity.ShortSite(r.machine.GetSite(), r.machine.GetCustomer()))
+
+	groupTitle := func(r row) string {
+		return joinNonEmpty(" · ", r.machine.GetCustomer(), identity.ShortSite(r.machine.GetSite(), r.machine.GetCustomer()))
 	}
-	grouped := place(t.rows[len(t.rows)-1]) != ""
+	// Rows without a site or customer sort first, so the last row decides.
+	grouped := groupTitle(t.rows[len(t.rows)-1]) != ""
 	for i, r := range t.rows {
-		if grouped && (i == 0 || place(r) != place(t.rows[i-1])) {
-			p.Add("<tr class=\"group\"><th colspan=\"%s\">%s</th></tr>\n", fmt.Sprint(width), cmp.Or(place(r), l.T("No site or customer", "Ohne Standort und Kunden")))
+		if grouped && (i == 0 || groupTitle(r) != groupTitle(t.rows[i-1])) {
+			p.Add("<tr class=\"group\"><th colspan=\"%s\">%s</th></tr>\n", fmt.Sprint(columnCount), cmp.Or(groupTitle(r), l.T("No site or customer", "Ohne Standort und Kunden")))
 		}
+
 		p.Add(`<tr><th scope="row">%s</th>`, r.machine.GetName())
 		for j, c := range r.cells {
 			if t.columns[j].numeric {
-				c.shown = l.Decimal(c.shown)
+				c.display = l.Decimal(c.display)
 			}
-			switch class := joined(" ", t.columns[j].class(), c.class); {
+			switch class := joinNonEmpty(" ", t.columns[j].cssClass(), c.class); {
+			// The column is only in CSV.
 			case t.columns[j].label == "":
 			case class == "":
-				p.Add("<td>%s</td>", c.onPage())
+				p.Add("<td>%s</td>", c.pageText())
 			default:
-				p.Add(`<td class="%s">%s</td>`, class, c.onPage())
+				p.Add(`<td class="%s">%s</td>`, class, c.pageText())
 			}
 		}
 		p.Add("</tr>\n")

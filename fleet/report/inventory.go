@@ -8,7 +8,8 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-func (Source) inventory(_ context.Context, s subject) (*table, error) {
+// buildInventory builds the report of each machine's hardware and operating system.
+func (Source) buildInventory(_ context.Context, s subject) (*table, error) {
 	t := &table{
 		title: s.T("Inventory report", "Inventarbericht"),
 		note: s.T("As each machine last reported it. Disk is the root file system. A dash stands for unknown.",
@@ -38,6 +39,7 @@ func (Source) inventory(_ context.Context, s subject) (*table, error) {
 			{"id", "", false},
 		},
 	}
+
 	reported := 0
 	for _, hit := range s.machines {
 		record := hit.GetRecord()
@@ -45,26 +47,31 @@ func (Source) inventory(_ context.Context, s subject) (*table, error) {
 		inventory := cmp.Or(summary.GetInventory(), &fleetv1.Inventory{})
 		os := inventory.GetOs()
 		hardware := inventory.GetHardware()
+
+		// In place of the operating system, the page shows the state of an inventory that has not
+		// been reported, or the class of a device that names no system.
 		state := strings.ToLower(strings.NewReplacer("INVENTORY_STATE_", "", "_", " ").Replace(hit.GetInventoryState().String()))
-		system := text(cmp.Or(os.GetPrettyName(), os.GetName()))
+		system := textCell(cmp.Or(os.GetPrettyName(), os.GetName()))
 		if class := inventory.GetClass(); class != "" && system.value == "" {
-			system.shown = "(" + s.word(class) + ")"
+			system.display = "(" + s.translateWord(class) + ")"
 		}
 		if hit.GetInventoryState() == fleetv1.InventoryState_INVENTORY_STATE_REPORTED {
 			reported++
 		} else {
-			system.shown = "(" + s.word(state) + ")"
+			system.display = "(" + s.translateWord(state) + ")"
 		}
-		t.add(hit, text(inventory.GetHostname()), system, text(os.GetVersion()), text(os.GetKernel()),
-			text(joined(" ", hardware.GetVendor(), hardware.GetModel())), text(hardware.GetSerial()), text(hardware.GetFirmware()),
-			text(hardware.GetCpu()), integer(hardware.GetCores()).when(hardware.GetCores() > 0), gibibytes(float64(hardware.GetMemoryBytes())),
-			gigabytes(float64(summary.GetReadings().GetDisk().GetSize())), optional(inventory.DiskEncrypted, s.yesNo),
-			integer(inventory.GetPackageCount()).when(inventory.GetPackageCount() > 0),
-			text(strings.Join(summary.GetIps(), " ")), text(strings.Join(summary.GetMacs(), " ")),
-			text(record.GetRole()), text(strings.Join(record.GetTags(), " ")), text(record.GetOwner()),
-			text(inventory.GetAgentVersion()), text(state),
-			s.moment(summary.GetLastSeen()).when(!private(hit)), text(record.GetId()))
+
+		t.addRow(hit, textCell(inventory.GetHostname()), system, textCell(os.GetVersion()), textCell(os.GetKernel()),
+			textCell(joinNonEmpty(" ", hardware.GetVendor(), hardware.GetModel())), textCell(hardware.GetSerial()), textCell(hardware.GetFirmware()),
+			textCell(hardware.GetCpu()), integerCell(hardware.GetCores()).onlyIf(hardware.GetCores() > 0), gibibytesCell(float64(hardware.GetMemoryBytes())),
+			gigabytesCell(float64(summary.GetReadings().GetDisk().GetSize())), optionalCell(inventory.DiskEncrypted, s.yesNoCell),
+			integerCell(inventory.GetPackageCount()).onlyIf(inventory.GetPackageCount() > 0),
+			textCell(strings.Join(summary.GetIps(), " ")), textCell(strings.Join(summary.GetMacs(), " ")),
+			textCell(record.GetRole()), textCell(strings.Join(record.GetTags(), " ")), textCell(record.GetOwner()),
+			textCell(inventory.GetAgentVersion()), textCell(state),
+			s.timeCell(summary.GetLastSeen()).onlyIf(!isPrivate(hit)), textCell(record.GetId()))
 	}
+
 	t.summary = s.Machines(len(s.machines), false) + "."
 	if reported < len(s.machines) {
 		t.summary = s.T("%s, %d without an inventory.", "%s, davon %d ohne Inventar.", s.Machines(len(s.machines), false), len(s.machines)-reported)

@@ -12,13 +12,14 @@ import (
 	"warren/internal/rpc"
 )
 
-// Language is "en" or "de". Anything else reads as English.
+// Language is the language of a report: "en" or "de". Any other value counts as English.
 type Language string
 
 // German is the one language besides English.
 const German Language = "de"
 
-// ParseLanguage refuses a language in which there are no reports. Empty stays empty.
+// ParseLanguage returns the Language with the given code, or an error if there are no reports in
+// that language. An empty code gives the empty Language.
 func ParseLanguage(code string) (Language, error) {
 	switch l := Language(strings.ToLower(code)); l {
 	case "", "en", German:
@@ -27,7 +28,8 @@ func ParseLanguage(code string) (Language, error) {
 	return "", rpc.Refuse(connect.CodeInvalidArgument, "--language en, or --language de", "there are no reports in the language %.20q", code)
 }
 
-// T formats the text in this language. Both are given, so that neither can be missing.
+// T formats the English or the German text with args, as fmt.Sprintf does. Callers pass both texts,
+// so that no translation can be missing.
 func (l Language) T(english, german string, args ...any) string {
 	format := english
 	if l == German {
@@ -36,7 +38,8 @@ func (l Language) T(english, german string, args ...any) string {
 	return fmt.Sprintf(format, args...)
 }
 
-// Count is a number with its noun. The English plural adds an s.
+// Count returns n followed by a noun in the singular or plural. The English plural is formed by
+// adding an s.
 func (l Language) Count(n int, english, germanOne, germanMany string) string {
 	if n == 1 {
 		return "1 " + l.T(english, germanOne)
@@ -44,7 +47,8 @@ func (l Language) Count(n int, english, germanOne, germanMany string) string {
 	return strconv.Itoa(n) + " " + l.T(english+"s", germanMany)
 }
 
-// Machines counts machines. dative is for after a German preposition such as "auf".
+// Machines returns a phrase such as "3 machines". dative selects the German form that follows a
+// preposition such as "auf".
 func (l Language) Machines(n int, dative bool) string {
 	if dative {
 		return l.Count(n, "machine", "Gerät", "Geräten")
@@ -52,7 +56,7 @@ func (l Language) Machines(n int, dative bool) string {
 	return l.Count(n, "machine", "Gerät", "Geräte")
 }
 
-// Devices counts things of which some may have no agent, such as switches.
+// Devices is like Machines, for devices of which some may have no agent, such as switches.
 func (l Language) Devices(n int, dative bool) string {
 	if l == German {
 		return l.Machines(n, dative)
@@ -60,7 +64,7 @@ func (l Language) Devices(n int, dative bool) string {
 	return l.Count(n, "device", "", "")
 }
 
-// Decimal gives a number that is written with a point the language's decimal sign.
+// Decimal converts a number that is written with a decimal point to the language's notation.
 func (l Language) Decimal(number string) string {
 	if l == German {
 		return strings.NewReplacer(".", ",", "%", "\u00a0%").Replace(number)
@@ -68,13 +72,16 @@ func (l Language) Decimal(number string) string {
 	return number
 }
 
-// Code is the value of HTML's attribute lang.
+// Code returns the language's code, as HTML's lang attribute takes it.
 func (l Language) Code() string { return l.T("en", "de") }
 
-func (l Language) minute(t time.Time) string { return t.Format(l.T(minuteLayout, "02.01.2006 15:04")) }
+func (l Language) formatTime(t time.Time) string {
+	return t.Format(l.T(minuteLayout, "02.01.2006 15:04"))
+}
 
-// word translates the fixed values of cells, which CSV has in English.
-func (l Language) word(english string) string {
+// translateWord translates one of the fixed values of cells for the page. CSV keeps these values in
+// English.
+func (l Language) translateWord(english string) string {
 	if l != German {
 		return english
 	}
@@ -90,7 +97,8 @@ func (l Language) word(english string) string {
 	return english
 }
 
-// Rule says in a few plain words what an alert of a default rule means. It is empty for others.
+// RuleTitle returns a few plain words that say what an alert of the named default rule means. It
+// returns "" for other rules.
 func (l Language) Rule(name string) string {
 	for _, r := range ruleTitles {
 		if r[0] == name {

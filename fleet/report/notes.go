@@ -13,25 +13,29 @@ import (
 	"warren/fleet/support"
 )
 
-// NotesPath is where the telemetry program takes Notes, as JSON. Only its own node can reach it.
+// NotesPath is the HTTP path at which the telemetry program accepts Notes, as JSON. Only the
+// program's own node can reach it.
 const NotesPath = "/history/notes"
 
-// Notes are what the history needs of the catalogue and the audit log, which forget sooner or
-// know only the present. They are by a machine's ID. Times are Unix seconds.
+// Notes are the facts that the history needs from the catalogue and the audit log, which keep them
+// for less long or know only the present. The maps are keyed by machine ID. Times are Unix seconds.
 type Notes struct {
 	Conditions map[string]*Condition
-	// Work is all that is known since some midnight in UTC.
+	// Work lists all known work since some midnight in UTC.
 	Work map[string][]Work
 }
 
-// Condition is how a machine was at one time. It is also part of the history's files.
+// Condition is the state of a machine at one time. It is also stored in the history's files.
 type Condition struct {
 	Time int64 `json:"time"`
-	// Score is absent where no posture check passes or fails. Failed and Unknown are checks' ids.
+	// Score is the posture score, or nil if no posture check passes or fails. Failed and Unknown
+	// are the IDs of the checks with those results.
 	Score   *uint32  `json:"score,omitempty"`
 	Failed  []string `json:"failed,omitempty"`
 	Unknown []string `json:"unknown,omitempty"`
-	// Pending includes Security. More may be waiting unless UpdatesKnown.
+	// Pending counts the pending updates, including the Security updates. Held is true if security
+	// updates are held back. Unless UpdatesKnown is true, more updates may be pending than are
+	// counted.
 	Pending      uint32 `json:"pending,omitempty"`
 	Security     uint32 `json:"security,omitempty"`
 	Held         bool   `json:"held,omitempty"`
@@ -42,20 +46,21 @@ type Condition struct {
 	System  string `json:"system,omitempty"`
 	// ImportedSupportEnd is as in a DeviceSummary, in Unix milliseconds.
 	ImportedSupportEnd int64 `json:"imported_support_end,omitempty"`
-	// Mount is the fullest file system, and Used how full it is, from 0 to 1.
+	// Mount is the mount point of the fullest file system, and Used is how full it is, from 0 to 1.
 	Mount string  `json:"mount,omitempty"`
 	Used  float64 `json:"used,omitempty"`
 	// Failing are disks and other parts that should be replaced.
 	Failing []string `json:"failing,omitempty"`
-	// Certificates are when those expire that do so soon, by subject.
+	// Certificates maps the subject of each certificate that expires within Horizon to its expiry
+	// time.
 	Certificates map[string]int64 `json:"certificates,omitempty"`
 	// Unlisted counts the parts and certificates for which Failing and Certificates have no room.
 	Unlisted int `json:"unlisted,omitempty"`
-	// Backups has one for each plan that covers the machine.
+	// Backups has an entry for each backup plan that covers the machine.
 	Backups []Backup `json:"backups,omitempty"`
 	// Unplanned marks a server that no backup plan covers, and that is not BackedUpElsewhere.
 	Unplanned bool `json:"unplanned,omitempty"`
-	// BackedUpElsewhere is what fleet.IsBackedUpElsewhere said of it.
+	// BackedUpElsewhere is the result of fleet.IsBackedUpElsewhere for the machine.
 	BackedUpElsewhere bool `json:"backed_up_elsewhere,omitempty"`
 	// AcceptedRisks counts the vulnerabilities that would be open, had nobody accepted them.
 	AcceptedRisks uint32 `json:"accepted_risks,omitempty"`
@@ -68,22 +73,23 @@ func (c *Condition) Release() support.Release {
 	return support.Of(&fleetv1.OperatingSystem{Name: c.OS, Version: c.Version, PrettyName: c.System}, c.ImportedSupportEnd)
 }
 
-// SelfTestReason is the reason of the sessions and jobs of warren doctor, which are no Work.
+// SelfTestReason is the reason that warren doctor gives for its sessions and jobs. They do not
+// count as Work.
 const SelfTestReason = "self-test by warren doctor"
 
-// Work is one thing that was done on a machine.
+// Work is one piece of work that was done on a machine, such as a session, a job or an update.
 type Work struct {
 	Time int64
 	Kind string
-	// Count is how many times it was done at once. 0 stands for 1.
+	// Count is how many times the work was done at once. 0 stands for 1.
 	Count int `json:",omitempty"`
 }
 
-// The kinds of Work, besides the verbs of sessions.
+// The kinds of Work. A session's kind is its verb instead.
 const (
-	// Updated is a package that got another version, or a cumulative update of Windows.
+	// Updated means that a package got another version, or that Windows got a cumulative update.
 	Updated = "updated"
-	// PatchJob is a run of a job that installs updates, and Job that of any other.
+	// PatchJob is a run of a job that installs updates, and Job is a run of any other job.
 	PatchJob, Job = "patch", "run"
 )
 
@@ -94,20 +100,23 @@ const (
 	maxListed = 10
 )
 
-// TakeNotes reads the conditions of some machines, and what was updated on them since a time.
+// TakeNotes reads from the catalogue the current conditions of the given machines, and the updates
+// that they have installed since the given time. It skips machines without an inventory.
 func TakeNotes(ctx context.Context, catalog fleetv1connect.CatalogServiceClient, nodes []string, since, now time.Time) (Notes, error) {
 	notes := Notes{Conditions: map[string]*Condition{}, Work: map[string][]Work{}}
 	for _, node := range nodes {
-		held, err := catalog.Inventory(ctx, &fleetv1.InventoryRequest{Node: node, WithoutPackages: true})
+		stored, err := catalog.Inventory(ctx, &fleetv1.InventoryRequest{Node: node, WithoutPackages: true})
 		if err != nil {
 			return notes, err
 		}
-		if held.GetInventory() == nil {
+		if stored.GetInventory() == nil {
 			continue
 		}
-		c := conditionOf(held.GetSummary(), held.GetInventory(), now)
+
+		c := conditionOf(stored.GetSummary(), stored.GetInventory(), now)
 		notes.Conditions[node] = c
-		events, err := readEvents(ctx, catalog, &fleetv1.EventsRequest{Nodes: []string{node}, Since: since.UnixMilli(), Until: now.UnixMilli() + 1, Limit: eventsPerCall, Text: ".changed"})
+
+		events, err := readEvents(ctx, catalog, &fleetv1.EventsRequest{Nodes: []string{node}, Since: since.UnixMilli(), Until: now.UnixMilli() + 1, Limit: maxEventsPerCall, Text: ".changed"})
 		if err != nil {
 			return notes, err
 		}
@@ -120,6 +129,7 @@ func TakeNotes(ctx context.Context, catalog fleetv1connect.CatalogServiceClient,
 	return notes, nil
 }
 
+// conditionOf returns the part of a Condition that follows from a machine's summary and inventory.
 func conditionOf(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory, now time.Time) *Condition {
 	os := inv.GetOs()
 	disk := s.GetReadings().GetFullestDisk()
@@ -129,6 +139,7 @@ func conditionOf(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory, now time.Time
 		Mount: disk.GetMount(), Used: float64(int(disk.GetUsed()*1e4)) / 1e4,
 		Pending: updates.GetPending(), Security: updates.GetSecurity(), Held: len(updates.GetHeldSecurity()) > 0,
 	}
+
 	if s.GetRecord().GetAgentless() == nil {
 		checks := posture.Judge(s, now)
 		if score, known := posture.Score(checks); known {
@@ -145,6 +156,8 @@ func conditionOf(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory, now time.Time
 		}
 		c.UpdatesKnown = !slices.Contains(c.Unknown, posture.SecurityUpdates) && posture.SecurityDoubt(updates, now) == ""
 	}
+
+	// List the failing parts.
 	for _, d := range inv.GetDisks() {
 		if d.GetHealth() == "failing" {
 			c.Failing = append(c.Failing, strings.TrimSpace(d.GetName()+" "+d.GetModel()))
@@ -157,21 +170,23 @@ func conditionOf(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory, now time.Time
 	}
 	c.Unlisted = max(0, len(c.Failing)-maxListed)
 	c.Failing = c.Failing[:min(len(c.Failing), maxListed)]
-	soonest := slices.SortedFunc(slices.Values(inv.GetCertificates()), func(a, b *fleetv1.WatchedCertificate) int {
+
+	// List the certificates that expire soon, the earliest first.
+	byExpiry := slices.SortedFunc(slices.Values(inv.GetCertificates()), func(a, b *fleetv1.WatchedCertificate) int {
 		return cmp.Compare(a.GetNotAfter(), b.GetNotAfter())
 	})
 	c.Certificates = map[string]int64{}
 	seen := map[string]bool{}
-	for _, cert := range soonest {
+	for _, cert := range byExpiry {
 		name := cmp.Or(cert.GetSubject(), cert.GetPath())
-		end := cert.GetNotAfter()
-		endsSoon := end != 0 && end < now.Add(Horizon).UnixMilli()
-		if !endsSoon || seen[name] {
+		expiry := cert.GetNotAfter()
+		expiresSoon := expiry != 0 && expiry < now.Add(Horizon).UnixMilli()
+		if !expiresSoon || seen[name] {
 			continue
 		}
 		seen[name] = true
 		if len(c.Certificates) < maxListed {
-			c.Certificates[name] = end / 1000
+			c.Certificates[name] = expiry / 1000
 		} else {
 			c.Unlisted++
 		}

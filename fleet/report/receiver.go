@@ -12,22 +12,23 @@ import (
 	"warren/mesh/identity"
 )
 
-// CheckReceiver returns an error unless the report of a selector may go to the named one of the known
-// receivers. A receiver that is only for some customers gets no report that covers anybody else.
+// CheckReceiver returns an error unless a report for selector may be sent to the named receiver,
+// which must be a mail receiver in known. A receiver that is restricted to some customers gets no
+// report that covers anybody else.
 func (src Source) CheckReceiver(ctx context.Context, known *fleetv1.ReceiverList, name string, selector []string) error {
-	at := slices.IndexFunc(known.GetReceivers(), func(r *fleetv1.ReceiverState) bool { return r.GetName() == name && r.GetKind() == "mail" })
+	index := slices.IndexFunc(known.GetReceivers(), func(r *fleetv1.ReceiverState) bool { return r.GetName() == name && r.GetKind() == "mail" })
 	switch {
-	case at < 0:
+	case index < 0:
 		return rpc.Refuse(connect.CodeNotFound, "warren alerts notify show, or add one with warren alerts notify apply FILE", "there is no mail receiver named %q", name)
-	case strings.Contains(name, ":"): // see receivers.CustomerName
+	case strings.Contains(name, ":"): // a receiver in a customer's own file; see receivers.CustomerName
 		return rpc.Refuse(connect.CodeInvalidArgument, "a receiver from warren alerts notify show", "managers choose the addresses of %q, so it gets no reports", name)
 	}
 
-	allowed := known.GetReceivers()[at].GetCustomers()
+	allowed := known.GetReceivers()[index].GetCustomers()
 	if len(allowed) == 0 {
 		return nil
 	}
-	other, err := src.coveredBeyond(ctx, selector, allowed)
+	other, err := src.findOutsideCustomers(ctx, selector, allowed)
 	if err != nil || other == "" {
 		return err
 	}
@@ -35,14 +36,15 @@ func (src Source) CheckReceiver(ctx context.Context, known *fleetv1.ReceiverList
 		"the receiver %q is only for %s, and the report covers %s", name, strings.Join(allowed, ", "), other)
 }
 
-// coveredBeyond describes something that a selector covers and that belongs to none of the allowed
-// customers. It returns "" if there is no such thing.
-func (src Source) coveredBeyond(ctx context.Context, selector, allowed []string) (string, error) {
+// findOutsideCustomers looks for a machine or customer that selector covers and that is outside the
+// allowed customers. It returns a description for an error message, or "" if it finds none.
+func (src Source) findOutsideCustomers(ctx context.Context, selector, allowed []string) (string, error) {
 	if len(selector) == 0 {
 		return "all machines", nil
 	}
 
-	// A customer counts even without machines, since a summary has those that they had earlier.
+	// A customer counts even if it has no machines, since a summary includes the machines that it
+	// had earlier.
 	needsSearch := false
 	for _, word := range selector {
 		code := CustomerOf([]string{word})
@@ -55,7 +57,7 @@ func (src Source) coveredBeyond(ctx context.Context, selector, allowed []string)
 		return "", nil
 	}
 
-	machines, _, err := src.machines(ctx, selector)
+	machines, _, err := src.selectMachines(ctx, selector)
 	for _, hit := range machines {
 		switch code := identity.CustomerCode(hit.GetRecord().GetCustomer()); {
 		case code == "":

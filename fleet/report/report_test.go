@@ -131,12 +131,12 @@ func TestHealthSaysWhatIsWaiting(t *testing.T) {
 		"failed,köln,acme,warning,Security updates are unknown: why,", "pending,köln,acme,unknown,")
 	contains(t, f.text(t, "health", "html"), "6 machines: 5 warning, 1 unknown. Security updates are waiting on 2 machines.")
 
-	if got := verdict(f.add("unchecked"), nil, noon.Add(-time.Hour).UnixMilli(), noon); got != "unknown" {
+	if got := machineHealth(f.add("unchecked"), nil, noon.Add(-time.Hour).UnixMilli(), noon); got != "unknown" {
 		t.Errorf("an hour after the rules were last evaluated, a machine is %s", got)
 	}
 	expired := f.add("expired")
 	expired.Record.State = "expired"
-	if got := verdict(expired, nil, noon.UnixMilli(), noon); got != "unknown" {
+	if got := machineHealth(expired, nil, noon.UnixMilli(), noon); got != "unknown" {
 		t.Errorf("an expired machine that still reports is %s", got)
 	}
 }
@@ -193,7 +193,7 @@ func TestChangesBeyondOneAnswer(t *testing.T) {
 	lost.InventoryState = fleetv1.InventoryState_INVENTORY_STATE_NOTHING_YET
 	contains(t, f.text(t, "changes", "html"), "0 changes on 0 machines. The changes of 1 machine are unknown")
 	lost.InventoryState = fleetv1.InventoryState_INVENTORY_STATE_REPORTED
-	change("b", eventsPerCall+1, day)
+	change("b", maxEventsPerCall+1, day)
 	change("c", 2, day)
 	contains(t, f.text(t, "changes", "html"), "10003 changes on 2 machines.", "nginx 1.22 -&gt; 1.24")
 	f.events = f.events[len(f.events)-2:]
@@ -209,9 +209,9 @@ func TestChangesSayThatTheyCoverLessThanThePeriod(t *testing.T) {
 
 func TestNotesCountBeforeAnythingIsCut(t *testing.T) {
 	updated := &fleetv1.DeviceEvent{Node: "web", Time: noon.UnixMilli(), Event: &fleetv1.Event{Kind: "package.changed"}}
-	f := &fakeFleet{events: slices.Repeat([]*fleetv1.DeviceEvent{updated}, eventsPerCall+5)}
+	f := &fakeFleet{events: slices.Repeat([]*fleetv1.DeviceEvent{updated}, maxEventsPerCall+5)}
 	notes, err := TakeNotes(t.Context(), f, []string{"web"}, noon.Add(-day), noon)
-	if updates, unlisted := len(notes.Work["web"]), notes.Conditions["web"].Unlisted; err != nil || updates != eventsPerCall+5 || unlisted != 2 {
+	if updates, unlisted := len(notes.Work["web"]), notes.Conditions["web"].Unlisted; err != nil || updates != maxEventsPerCall+5 || unlisted != 2 {
 		t.Errorf("%d updates and %d unlisted parts, %v", updates, unlisted, err)
 	}
 }

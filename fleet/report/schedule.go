@@ -13,17 +13,20 @@ import (
 
 // Schedule says when a report is due.
 type Schedule struct {
+	// every is "day", "week" or "month".
 	every        string
 	hour, minute int
 	zone         *time.Location
 }
 
-// NewSchedule checks all of s but its name, its selector and whether its receivers exist.
+// NewSchedule validates s and returns its Schedule. It does not check the name, the selector, or
+// whether the receivers exist.
 func NewSchedule(s *fleetv1.ReportSchedule) (Schedule, error) {
-	_, zone, err := options(s.GetReport(), s.GetFormat(), s.GetTimezone(), s.GetLanguage())
+	_, zone, err := parseOptions(s.GetReport(), s.GetFormat(), s.GetTimezone(), s.GetLanguage())
 	if err != nil {
 		return Schedule{}, err
 	}
+
 	at, err := time.Parse("15:04", s.GetAt())
 	switch {
 	case err != nil:
@@ -40,8 +43,9 @@ func NewSchedule(s *fleetv1.ReportSchedule) (Schedule, error) {
 	return Schedule{every: s.GetEvery(), hour: at.Hour(), minute: at.Minute(), zone: zone}, err
 }
 
-// FollowMachines gives the machines in a schedule's selector their present names. nameOf returns "" for the
-// ID of a machine that is gone, whose name may have passed to its successor.
+// FollowRenames replaces the machine names in a schedule's selector by the machines' current names,
+// and clears s.Machines. nameOf returns "" for the ID of a machine that is gone. The selector then
+// keeps the old name, which may have passed to the machine's successor.
 func FollowMachines(s *fleetv1.ReportSchedule, nameOf func(id string) string) {
 	for i, word := range s.GetSelector() {
 		if id := s.GetMachines()[word]; id != "" {
@@ -51,27 +55,31 @@ func FollowMachines(s *fleetv1.ReportSchedule, nameOf func(id string) string) {
 	s.Machines = nil
 }
 
-// Next is the first time after now at which the report is due.
-func (s Schedule) Next(now time.Time) time.Time { return s.due(now, 1) }
+// Next returns the first time after now at which the report is due.
+func (s Schedule) Next(now time.Time) time.Time { return s.dueTime(now, 1) }
 
-// due counts from the last time, up to now, at which the report was due.
-func (s Schedule) due(now time.Time, offset int) time.Time {
+// dueTime returns a time at which the report is due. Offset 0 gives the latest such time up to now,
+// -1 the one before it, and 1 the next one.
+func (s Schedule) dueTime(now time.Time, offset int) time.Time {
 	now = now.In(s.zone)
-	nth := func(n int) time.Time {
+	// dueInPeriod returns the due time in the nth day, week or month after the current one.
+	dueInPeriod := func(n int) time.Time {
 		year, month, date := now.Date()
 		switch s.every {
 		case "month":
 			month += time.Month(n)
 			date = 1
 		case "week":
+			// Weeks begin on Monday.
 			date += 7*n - int(now.Weekday()+6)%7
 		default:
 			date += n
 		}
 		return time.Date(year, month, date, s.hour, s.minute, 0, 0, s.zone)
 	}
-	if nth(0).After(now) {
+
+	if dueInPeriod(0).After(now) {
 		offset--
 	}
-	return nth(offset)
+	return dueInPeriod(offset)
 }

@@ -110,7 +110,7 @@ func TestAScheduledSummaryCoversTheCalendarMonthBefore(t *testing.T) {
 		t.Fatal(err)
 	}
 	roster := fleet.NewRoster(&fleetv1.Roster{Readers: []*fleetv1.Reader{{Name: "ann", Node: "anns"}}})
-	mail, err := NewScheduler(SchedulerConfig{Controller: &fakeController{}}).compose(t.Context(), roster, i)
+	mail, err := NewScheduler(SchedulerConfig{Controller: &fakeController{}}).composeMail(t.Context(), roster, i)
 	if err != nil || mail.GetSubject() != "[acme]2026-02" || mail.GetText() != "Alles gut.\n\nDer Bericht ist angehängt.\n" {
 		t.Errorf("the mail is %v, %v", mail, err)
 	}

@@ -17,54 +17,62 @@ import (
 // Summary is the name of the monthly report for a customer.
 const Summary = "summary"
 
-// NoMatch begins the refusal of a summary for a word that stands for nothing. The word follows.
+// NoMatchPrefix begins the error message of a summary whose selector has a word that matches
+// nothing. The word follows the prefix.
 const NoMatch = "no machine matches "
 
-// CustomerOf is the code of the one customer that a selector consists of, or empty.
+// CustomerOf returns the customer's code if selector consists of exactly one customer, and
+// otherwise "".
 func CustomerOf(selector []string) string {
-	if kind, name := groupOf(strings.Join(selector, " ")); kind == "customer" && len(selector) == 1 {
+	if kind, name := parseGroup(strings.Join(selector, " ")); kind == "customer" && len(selector) == 1 {
 		return identity.CustomerCode(name)
 	}
 	return ""
 }
 
-// summary resolves the selector, and has a controller make the report from its history.
-// Customers are passed on as such, since they may have had other machines in that month.
-func (src Source) summary(ctx context.Context, req *fleetv1.RenderReportRequest) (*fleetv1.RenderedReport, error) {
+// renderSummary resolves the selector, and has a controller make the summary from its history.
+// Customers are not resolved to their machines, since they may have had other machines in the
+// summary's month.
+func (src Source) renderSummary(ctx context.Context, req *fleetv1.RenderReportRequest) (*fleetv1.RenderedReport, error) {
 	noMatch := func(word string) error {
-		return rpc.Refuse(connect.CodeNotFound, cmp.Or(src.nearMatch(ctx, word), "warren devices"), "%s%.200s", NoMatch, word)
+		return rpc.Refuse(connect.CodeNotFound, cmp.Or(src.suggestGroup(ctx, word), "warren devices"), "%s%.200s", NoMatch, word)
 	}
-	ask := &fleetv1.RenderSummaryRequest{Request: req, LocalTimezone: localZone()}
-	var others []string
+
+	summaryReq := &fleetv1.RenderSummaryRequest{Request: req, LocalTimezone: localZone()}
+	var otherWords []string
 	for _, word := range req.GetSelector() {
 		if code := CustomerOf([]string{word}); code != "" {
-			ask.Customers = append(ask.Customers, code)
+			summaryReq.Customers = append(summaryReq.Customers, code)
 		} else {
-			others = append(others, word)
+			otherWords = append(otherWords, word)
 		}
 	}
-	if len(others) > 0 {
-		machines, _, err := src.machines(ctx, others)
+
+	if len(otherWords) > 0 {
+		machines, _, err := src.selectMachines(ctx, otherWords)
 		if err != nil {
 			return nil, err
 		}
-		if words := unmatched(others, machines); len(words) > 0 || len(machines) == 0 {
-			return nil, noMatch(append(words, strings.Join(others, " "))[0])
+		if words := unmatchedGroups(otherWords, machines); len(words) > 0 || len(machines) == 0 {
+			return nil, noMatch(append(words, strings.Join(otherWords, " "))[0])
 		}
-		ask.Nodes = ids(machines)
+		summaryReq.Nodes = machineIDs(machines)
 	}
-	out, err := src.Summaries.Render(ctx, ask)
-	for _, code := range ask.GetCustomers() {
-		if err != nil && strings.Contains(err.Error()+";", NoMatch+"customer:"+code+";") { // a hint may follow
+
+	out, err := src.Summaries.Render(ctx, summaryReq)
+	// If the controller does not know a customer, add a suggestion to its error.
+	for _, code := range summaryReq.GetCustomers() {
+		// In the message, a semicolon and a hint may follow the code.
+		if err != nil && strings.Contains(err.Error()+";", NoMatch+"customer:"+code+";") {
 			return nil, noMatch("customer:" + code)
 		}
 	}
 	return out, err
 }
 
-// localZone is the IANA name of this machine's time zone, or empty where it has none.
+// localZone returns the IANA name of this machine's time zone, or "" if the zone has no such name.
 func localZone() string {
-	link, _ := os.Readlink("/etc/localtime") // Windows has none
+	link, _ := os.Readlink("/etc/localtime") // Windows has no such link
 	_, name, _ := strings.Cut(link, "zoneinfo/")
 	name = cmp.Or(strings.TrimPrefix(os.Getenv("TZ"), ":"), name)
 	if _, err := time.LoadLocation(name); err != nil {

@@ -39,7 +39,7 @@ func TestTheNearMatchIsAmongWhatTheReaderMayRead(t *testing.T) {
 	theirs.Record.Customer, theirs.InventoryState = "globex", fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS
 	src := Source{Search: func(context.Context, *fleetv1.SearchRequest) (*fleetv1.SearchResponse, error) { return &f.found, nil }}
 	for word, want := range map[string]string{"customer:acem": "customer:acme", "tag:acme": "customer:acme", "site:main ofice": "'site:Main Office'", "customer:globx": "", "tag:x": ""} {
-		if got := src.nearMatch(t.Context(), word); got != want {
+		if got := src.suggestGroup(t.Context(), word); got != want {
 			t.Errorf("%s is near %q, want %q", word, got, want)
 		}
 	}

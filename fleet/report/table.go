@@ -15,18 +15,19 @@ import (
 	"warren/internal/safetext"
 )
 
-// table is a report before it is given a format.
+// table is the content of a report, before it is rendered as HTML or CSV.
 type table struct {
 	title, summary string
-	period         string // empty for a report of how things are now
+	period         string // empty for a report of the present state
 	note           string
 	columns        []column
 	rows           []row
 }
 
-// column is one of those after the machine's name, site and customer.
+// column describes one of the columns that follow the machine's name, site and customer.
 type column struct {
-	// key heads it in CSV, and label on the page; without a label it is not on the page.
+	// key is the column's heading in CSV, and label is its heading on the HTML page. A column
+	// without a label is left off the page.
 	key, label string
 	numeric    bool
 }
@@ -36,65 +37,69 @@ type row struct {
 	cells   []cell
 }
 
-// cell is unknown when it is the zero value.
+// cell is one value in a row. The zero cell stands for an unknown value.
 type cell struct {
-	value string
-	shown string // on the page, where that differs
-	class string // of the style sheet
+	// value is the text in CSV.
+	value   string
+	display string // display is the text on the HTML page, if that differs from value.
+	class   string // class is the cell's CSS class.
 }
 
 const minuteLayout = "2006-01-02 15:04"
 
-func (t *table) add(hit *fleetv1.SearchHit, cells ...cell) {
+func (t *table) addRow(hit *fleetv1.SearchHit, cells ...cell) {
 	t.rows = append(t.rows, row{hit.GetRecord(), cells})
 }
 
-func text(s string) cell { return cell{value: s} }
+func textCell(s string) cell { return cell{value: s} }
 
-func number(v float64, decimals int, unit string) cell {
+func numberCell(v float64, decimals int, unit string) cell {
 	s := strconv.FormatFloat(v, 'f', decimals, 64)
-	return cell{value: s, shown: s + unit}
+	return cell{value: s, display: s + unit}
 }
 
-func integer(n uint32) cell { return number(float64(n), 0, "") }
+func integerCell(n uint32) cell { return numberCell(float64(n), 0, "") }
 
-func percent(ratio float64) cell { return number(100*ratio, 0, "%") }
+func percentCell(ratio float64) cell { return numberCell(100*ratio, 0, "%") }
 
-// gibibytes is in GB on the page, as all sizes are.
-func gibibytes(n float64) cell {
-	return cell{value: number(n/(1<<30), 1, "").value, shown: gigabytes(n).shown}.when(n > 0)
+// gibibytesCell returns a cell that has n bytes in GiB for CSV. The page shows GB, as it does for
+// all sizes.
+func gibibytesCell(n float64) cell {
+	return cell{value: numberCell(n/(1<<30), 1, "").value, display: gigabytesCell(n).display}.onlyIf(n > 0)
 }
 
-func gigabytes(n float64) cell { return number(n/1e9, 1, " GB").when(n > 0) }
+func gigabytesCell(n float64) cell { return numberCell(n/1e9, 1, " GB").onlyIf(n > 0) }
 
-func (s subject) yesNo(b bool) cell {
+func (s subject) yesNoCell(b bool) cell {
 	if b {
-		return cell{value: "yes", shown: s.word("yes")}
+		return cell{value: "yes", display: s.translateWord("yes")}
 	}
-	return cell{value: "no", shown: s.word("no")}
+	return cell{value: "no", display: s.translateWord("no")}
 }
 
-// moment is in UTC for spreadsheets, which have no time zones.
-func (s subject) moment(millis int64) cell {
+// timeCell returns a cell for a time in Unix milliseconds, where 0 means unknown. CSV has the time
+// in UTC, because spreadsheets have no time zones.
+func (s subject) timeCell(millis int64) cell {
 	t := time.UnixMilli(millis)
-	return cell{value: t.UTC().Format(time.DateTime), shown: s.minute(t.In(s.until.Location())), class: "time"}.when(millis != 0)
+	return cell{value: t.UTC().Format(time.DateTime), display: s.formatTime(t.In(s.until.Location())), class: "time"}.onlyIf(millis != 0)
 }
 
-func (c cell) when(known bool) cell {
+// onlyIf returns c if known is true, and otherwise the unknown cell.
+func (c cell) onlyIf(known bool) cell {
 	if !known {
 		return cell{}
 	}
 	return c
 }
 
-func optional[T any](v *T, format func(T) cell) cell {
+func optionalCell[T any](v *T, format func(T) cell) cell {
 	if v == nil {
 		return cell{}
 	}
 	return format(*v)
 }
 
-func (t *table) csv() []byte {
+func (t *table) renderCSV() []byte {
 	heading := []string{"device", "site", "customer"}
 	var numeric []int
 	for _, c := range t.columns {
@@ -103,6 +108,7 @@ func (t *table) csv() []byte {
 		}
 		heading = append(heading, c.key)
 	}
+
 	records := [][]string{heading}
 	for _, r := range t.rows {
 		record := []string{r.machine.GetName(), r.machine.GetSite(), r.machine.GetCustomer()}
@@ -114,25 +120,28 @@ func (t *table) csv() []byte {
 	return CSV(records, numeric...)
 }
 
-// CSV is RFC 4180 with a byte-order mark, without which Excel does not assume UTF-8.
-// Outside the numeric columns, no cell is taken for a formula or loses digits.
+// CSV encodes records as RFC 4180 specifies, after a byte-order mark, without which Excel does not
+// assume UTF-8. numeric lists the indexes of the numeric columns. Cells in the other columns are
+// escaped, so that a spreadsheet neither takes them for formulas nor drops digits.
 func CSV(records [][]string, numeric ...int) []byte {
-	// A spreadsheet set to split at semicolons starts a cell after each.
+	// A spreadsheet that is set to split at semicolons starts a new cell after each semicolon.
 	formula := regexp.MustCompile(`(^|;)([\pZ"]*[-=+@－＝＋＠])`)
-	// These would lose digits as numbers: 0042, 1.20, 12E4, a long serial number.
+	// These texts would lose digits if they were read as numbers: 0042, 1.20, 12E4, a long serial
+	// number.
 	lossy := regexp.MustCompile(`^(0\d+|\d+\.\d*0|\d+[eE]\d+|\d{12,})$`)
-	literal := func(s string) string {
+	escape := func(s string) string {
 		if s = safetext.Typeset(s); lossy.MatchString(s) {
 			return "'" + s
 		}
 		return formula.ReplaceAllString(s, "$1'$2")
 	}
+
 	b := bytes.NewBufferString("\ufeff")
 	for _, record := range records {
 		record = slices.Clone(record)
 		for i, value := range record {
 			if !slices.Contains(numeric, i) {
-				record[i] = literal(value)
+				record[i] = escape(value)
 			}
 		}
 		b.WriteString(csvLine(record))
@@ -140,19 +149,20 @@ func CSV(records [][]string, numeric ...int) []byte {
 	return b.Bytes()
 }
 
-// csvLine also quotes a cell that follows a quoted one and starts with a sign, which
-// encoding/csv cannot. Gnumeric would take that sign for the file's separator.
+// csvLine encodes one record. Besides the usual cases, it quotes a cell that follows a quoted cell
+// and starts with a symbol, because Gnumeric would take that symbol for the file's separator.
+// encoding/csv cannot do that.
 func csvLine(cells []string) string {
 	out := slices.Clone(cells)
 	quoted := false
 	for i, c := range cells {
 		first, _ := utf8.DecodeRuneInString(c)
-		sign := c != "" && !unicode.IsLetter(first) && !unicode.IsDigit(first)
-		if quoted = quoted && sign || unicode.IsSpace(first) || strings.ContainsAny(c, ",\"\r\n"); quoted {
+		startsWithSymbol := c != "" && !unicode.IsLetter(first) && !unicode.IsDigit(first)
+		if quoted = quoted && startsWithSymbol || unicode.IsSpace(first) || strings.ContainsAny(c, ",\"\r\n"); quoted {
 			out[i] = `"` + strings.ReplaceAll(c, `"`, `""`) + `"`
 		}
 	}
 	return strings.Join(out, ",") + "\r\n"
 }
 
-func (c cell) onPage() string { return cmp.Or(c.shown, c.value, "–") }
+func (c cell) pageText() string { return cmp.Or(c.display, c.value, "–") }

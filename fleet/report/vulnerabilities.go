@@ -2,21 +2,23 @@ package report
 
 import fleetv1 "warren/api/warren/fleet/v1"
 
-// Vulnerabilities counts a machine's open findings. It is part of the history's files.
+// Vulnerabilities counts a machine's open vulnerabilities. It is stored in the history's files.
 type Vulnerabilities struct {
-	// Open includes Exploited. There may be more of either unless Known.
+	// Open includes Exploited. Unless Known is true, either count may be too low.
 	Open      uint32 `json:"open,omitempty"`
 	Exploited uint32 `json:"exploited,omitempty"`
 	Known     bool   `json:"known,omitempty"`
-	// OpenKnown is true if Open is exact, which it can be while it is unknown what is exploited.
+	// OpenKnown is true if Open is exact. It can be exact even while it is unknown which
+	// vulnerabilities are exploited.
 	OpenKnown bool `json:"open_known,omitempty"`
-	// Uncompared marks a system for which advisories are published, but whose feed or inventory was missing.
+	// Uncompared is true if advisories are published for the machine's system, but the feed or the
+	// inventory was missing.
 	Uncompared bool `json:"uncompared,omitempty"`
 	// Unchecked are the packages that were not checked although the feed has advisories for them.
 	Unchecked []string `json:"unchecked,omitempty"`
 }
 
-// VulnerabilitiesOf returns what the history keeps of a machine's counts.
+// VulnerabilitiesOf converts a machine's counts to the form that the history keeps.
 func VulnerabilitiesOf(m *fleetv1.MachineVulnerabilities) *Vulnerabilities {
 	return &Vulnerabilities{
 		Open: m.GetOpen(), Exploited: m.GetExploited(), Known: len(m.GetAtLeast()) == 0, OpenKnown: m.GetUnknown() == "",
@@ -24,14 +26,17 @@ func VulnerabilitiesOf(m *fleetv1.MachineVulnerabilities) *Vulnerabilities {
 	}
 }
 
-// The kinds of Work for closed vulnerabilities. They count the late ones and not the prompt ones, since the
-// history keeps the highest count of any controller, and a new controller has found each vulnerability later.
+// The kinds of Work for closed vulnerabilities. The ClosedAfter kinds count those that were closed
+// late, and no kind counts those that were closed promptly. The reason is that the history keeps
+// the highest count of any controller, and a new controller, which found each vulnerability later,
+// would count too many as prompt.
 const (
 	Closed           = "closed"
 	ClosedAfterDay   = "closed-after-day"
 	ClosedAfterWeek  = "closed-after-week"
 	ClosedAfterMonth = "closed-after-month"
-	// ClosedExploited is followed by the CVE of one that was known to be exploited.
+	// ClosedExploited is a prefix. The CVE of a closed vulnerability that was known to be exploited
+	// follows it.
 	ClosedExploited = "closed:"
 )
 
