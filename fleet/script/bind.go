@@ -13,7 +13,8 @@ import (
 	jobv1 "warren/api/warren/job/v1"
 )
 
-// Label is "tidy@3", or a starter script's name.
+// Label returns a script's name and version, such as "tidy@3". A starter script has no version, so
+// its label is its name.
 func Label(s *jobv1.LibraryScript) string {
 	if s.GetVersion() == 0 {
 		return s.GetName()
@@ -21,59 +22,65 @@ func Label(s *jobv1.LibraryScript) string {
 	return fmt.Sprintf("%s@%d", s.GetName(), s.GetVersion())
 }
 
-// Bind checks values and the names of secrets against what a script declares, and
-// gives the work. Each declared parameter is set in it, if only to the empty string,
-// so that none is inherited from the login. A script without a header takes any.
+// Bind checks parameter values and the names of secrets against the script's header, and returns
+// the Work that runs the script. The Work sets every declared parameter, if only to the empty
+// string, so that none is inherited from the login's environment. A script without a header accepts
+// any parameters.
 func Bind(s *jobv1.LibraryScript, values map[string]string, secrets, args []string) (*jobv1.Work, error) {
 	// The name ends in the extension, by which machines may choose an interpreter.
 	program := &jobv1.Script{Name: Label(s) + s.GetExtension(), Text: []byte(s.GetText()), Args: args}
-	if s.GetCustomer() != "*" { // which is for all
+	if s.GetCustomer() != "*" { // "*" stands for all customers
 		program.Customer = s.GetCustomer()
 	}
 	work := &jobv1.Work{What: &jobv1.Work_Script{Script: program}, Parameters: map[string]string{}, Secrets: slices.Clone(secrets)}
 	maps.Copy(work.Parameters, values)
+
 	for _, name := range append(slices.Sorted(maps.Keys(values)), secrets...) {
-		if s.GetDeclared() && parameter(s, name) == nil {
-			return nil, unknownParameter(s, name)
+		if s.GetDeclared() && findParameter(s, name) == nil {
+			return nil, unknownParameterError(s, name)
 		}
 	}
+
 	for _, p := range s.GetParameters() {
 		name := p.GetName()
-		sealed := slices.Contains(secrets, p.GetName())
+		givenAsSecret := slices.Contains(secrets, p.GetName())
 		value, given := values[name]
 		switch {
 		case p.GetSecret() && given:
 			return nil, fmt.Errorf("%s is a secret, and cannot be given as a parameter, which others can read", name)
-		case !p.GetSecret() && sealed:
+		case !p.GetSecret() && givenAsSecret:
 			return nil, fmt.Errorf("%s is not a secret: give it as a parameter", name)
-		case p.GetSecret() && (sealed || p.GetRequired()):
+		case p.GetSecret() && (givenAsSecret || p.GetRequired()):
 			work.Secrets = append(work.Secrets, name)
 		case p.GetRequired() && value == "":
 			return nil, fmt.Errorf("the parameter %s is required", name)
-		case value != "" && !allows(p, value):
+		case value != "" && !allowsValue(p, value):
 			return nil, fmt.Errorf("%s cannot be %.70q: it is one of %s", name, value, strings.Join(p.GetChoices(), ", "))
 		case given && value == "" && p.GetDefaultValue() != "":
-			// As from a variable that is not set, and the default may not be meant.
+			// The empty value may come from an unset shell variable, so the caller may not want the
+			// default.
 			return nil, fmt.Errorf("%s is empty: leave it out to get its default", name)
 		default:
 			work.Parameters[name] = cmp.Or(value, p.GetDefaultValue())
 		}
 	}
+
 	work.Secrets = slices.Compact(slices.Sorted(slices.Values(work.Secrets)))
 	return work, nil
 }
 
-// Rebind checks the work of a script as Bind does, by the header in the work's own text, and gives it with
-// the defaults filled in. It needs no library, and returns work without a readable header as it is.
+// Rebind repeats the checks of Bind on existing work, and returns a copy with the defaults filled
+// in. It reads the header from the work's own script, so it needs no library. It returns work
+// without a readable header unchanged.
 func Rebind(work *jobv1.Work) (*jobv1.Work, error) {
-	s := declaredBy(work)
+	s := parseWorkHeader(work)
 	if s == nil {
 		return work, nil
 	}
 
 	values := maps.Clone(work.GetParameters())
 	// Bind has set the secrets that were not given to the empty string.
-	maps.DeleteFunc(values, func(name, value string) bool { return value == "" && parameter(s, name).GetSecret() })
+	maps.DeleteFunc(values, func(name, value string) bool { return value == "" && findParameter(s, name).GetSecret() })
 	bound, err := Bind(s, values, work.GetSecrets(), nil)
 	if err != nil {
 		return nil, err
@@ -89,11 +96,12 @@ func Rebind(work *jobv1.Work) (*jobv1.Work, error) {
 	return work, nil
 }
 
-// declaredBy returns what the header of a work's script declares, or nil. A file that is not from the
-// library takes further variables, and any of its parameters may be sealed.
-func declaredBy(work *jobv1.Work) *jobv1.LibraryScript {
+// parseWorkHeader returns the declarations in the header of work's script, or nil if there is no
+// valid header. It relaxes them for a file that is not from the library: such a file accepts
+// undeclared variables, and any of its parameters may be given as a secret.
+func parseWorkHeader(work *jobv1.Work) *jobv1.LibraryScript {
 	program := work.GetScript()
-	text, err := normalise(program.GetText())
+	text, err := normaliseText(program.GetText())
 	if err != nil {
 		return nil
 	}
@@ -113,10 +121,10 @@ func declaredBy(work *jobv1.Work) *jobv1.LibraryScript {
 	return s
 }
 
-// versionedLabel matches the Label of a script that is no starter script.
+// versionedLabel matches the Label of any library script except a starter script.
 var versionedLabel = regexp.MustCompile(`^[a-z0-9-]+@\d+$`)
 
-func parameter(s *jobv1.LibraryScript, name string) *jobv1.ScriptParameter {
+func findParameter(s *jobv1.LibraryScript, name string) *jobv1.ScriptParameter {
 	for _, p := range s.GetParameters() {
 		if p.GetName() == name {
 			return p
@@ -125,11 +133,11 @@ func parameter(s *jobv1.LibraryScript, name string) *jobv1.ScriptParameter {
 	return nil
 }
 
-func allows(p *jobv1.ScriptParameter, value string) bool {
+func allowsValue(p *jobv1.ScriptParameter, value string) bool {
 	return len(p.GetChoices()) == 0 || slices.Contains(p.GetChoices(), value)
 }
 
-func unknownParameter(s *jobv1.LibraryScript, name string) error {
+func unknownParameterError(s *jobv1.LibraryScript, name string) error {
 	var names []string
 	for _, p := range s.GetParameters() {
 		names = append(names, p.GetName())
@@ -145,12 +153,13 @@ func BindTest(s *jobv1.LibraryScript, t *jobv1.ScriptTest) (*jobv1.Work, map[str
 	values := map[string]string{}
 	secrets := map[string]string{}
 	for name, value := range t.GetParameters() {
-		if parameter(s, name).GetSecret() {
+		if findParameter(s, name).GetSecret() {
 			secrets[name] = value
 		} else {
 			values[name] = value
 		}
 	}
+
 	work, err := Bind(s, values, slices.Sorted(maps.Keys(secrets)), t.GetArgs())
 	for _, name := range work.GetSecrets() {
 		if secrets[name] == "" {
@@ -160,21 +169,21 @@ func BindTest(s *jobv1.LibraryScript, t *jobv1.ScriptTest) (*jobv1.Work, map[str
 	return work, secrets, err
 }
 
-// Judge says why a run fails a test; empty where it passes.
+// FailureReason returns the reason why the result r fails the test t, or "" if it passes.
 func Judge(t *jobv1.ScriptTest, r *jobv1.Result) string {
 	switch {
 	case r == nil || r.Exit == nil:
 		return cmp.Or(r.GetReason(), "it did not run to its end")
 	case r.GetExit() != t.GetExit():
 		return fmt.Sprintf("the exit code is %d, not %d", r.GetExit(), t.GetExit())
-	case !contains(r.GetStdout(), t.GetStdout()):
+	case !outputContains(r.GetStdout(), t.GetStdout()):
 		return fmt.Sprintf("standard output lacks %q", t.GetStdout())
-	case !contains(r.GetStderr(), t.GetStderr()):
+	case !outputContains(r.GetStderr(), t.GetStderr()):
 		return fmt.Sprintf("standard error lacks %q", t.GetStderr())
 	}
 	return ""
 }
 
-func contains(output []byte, text string) bool {
+func outputContains(output []byte, text string) bool {
 	return strings.Contains(strings.ReplaceAll(string(output), "\r\n", "\n"), text)
 }

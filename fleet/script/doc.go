@@ -1,9 +1,9 @@
-// Package script is the file format of the library's scripts, and the starter scripts
+// Package script defines the file format of the library's scripts, and holds the starter scripts
 // that are built into warren.
 //
 //	file ── Decode ──> text ── Parse ──> LibraryScript ── Bind ──> Work
 //
-// All that is known of a script stands in the file, as YAML in a comment:
+// A script declares everything about itself in a header, which is YAML in a comment:
 //
 //	#!/bin/sh
 //	# --- warren
@@ -15,11 +15,10 @@
 //	# ---
 //	echo "hello $WHO"
 //
-// The fence keeps existing comments such as "# description:" out of the header, and
-// lets unknown keys be errors. Starter scripts' names are reserved, so that they mean
-// the same with and without a controller.
+// The two lines with dashes are called fences. They keep existing comments such as "# description:"
+// out of the header, so that unknown keys can be errors. The names of starter scripts are reserved,
+// so that they mean the same with and without a controller.
 //
-// Errors are sentences for people, and name the line where there is one. Nothing here
-// does I/O or knows of signatures: scripts are stored as documents, which the node
-// verifies.
+// Errors are sentences for people, and name the line if there is one. The package does no I/O and
+// checks no signatures: scripts are stored as documents, which the node verifies.
 package script

@@ -26,7 +26,8 @@ const (
 	maxWord        = 64
 )
 
-// Parse reads a text that Decode gave. The script has a name only if its header does.
+// Parse parses a script's text, as Decode returns it. extension is the result of Extension for the
+// script's file. The script has a name only if its header gives one.
 func Parse(extension, text string) (*jobv1.LibraryScript, error) {
 	if err := checkText(text); err != nil {
 		return nil, err
@@ -39,35 +40,38 @@ func Parse(extension, text string) (*jobv1.LibraryScript, error) {
 	case !strings.HasPrefix(text, "#!") && !slices.Contains([]string{"", ".sh", ".ps1", ".cmd", ".bat"}, extension):
 		return nil, fmt.Errorf("a %s file has to name its interpreter in its first line, such as #!/usr/bin/env python3", extension)
 	}
+
 	s := &jobv1.LibraryScript{Extension: extension, Text: text, System: systemOf(extension, text)}
 	lines := strings.Split(text, "\n")
-	root, err := header(lines)
+	root, err := decodeHeader(lines)
 	if err != nil {
 		return nil, err
 	}
 	if s.Declared = root != nil; !s.Declared {
-		s.Description = describe(lines)
-		s.Warning = warnOfNearHeader(lines)
+		s.Description = guessDescription(lines)
+		s.Warning = mistypedFenceWarning(lines)
 		return s, nil
 	}
-	var r reader
-	r.script(root, s)
+
+	var r headerReader
+	r.readHeader(root, s)
 	if r.err != nil {
 		return nil, r.err
 	}
 	if s.Description == "" {
-		s.Description, _ = synopsis(lines)
+		s.Description, _ = findSynopsis(lines)
 	}
 	return s, nil
 }
 
-// The systems that a script can be for, as runtime.GOOS has them.
+// The operating systems that a script can be written for, as runtime.GOOS names them.
 const (
 	Linux   = "linux"
 	Windows = "windows"
 )
 
-// systemOf is empty for a script that asks for PowerShell 7, which both can have.
+// systemOf returns the operating system that a script is written for. It returns "" for a script
+// that asks for PowerShell 7, which both systems can have.
 func systemOf(extension, text string) string {
 	switch job.LanguageOf(&jobv1.Script{Name: "script@1" + extension, Text: []byte(text)}) {
 	case job.UnnamedLanguage, job.UnixScript:
@@ -79,44 +83,49 @@ func systemOf(extension, text string) string {
 	return ""
 }
 
-// fence is what follows the dashes of a line such as "# --- warren".
-func fence(line string) (label string, ok bool) {
+// parseFence reports whether line is a fence, such as "# --- warren", and returns the label that
+// follows the dashes, in lower case. The closing fence has an empty label.
+func parseFence(line string) (label string, ok bool) {
 	comment, isComment := strings.CutPrefix(strings.TrimSpace(line), "#")
 	label, ok = strings.CutPrefix(strings.TrimSpace(comment), "---")
 	return strings.ToLower(strings.TrimSpace(strings.Trim(label, "-"))), isComment && ok
 }
 
-// warnOfNearHeader names a line that was probably meant to begin a header, such as one with two
-// dashes, or with the long dash that a word processor makes of three.
-func warnOfNearHeader(lines []string) string {
+// mistypedFenceWarning returns a warning about a line that was probably meant to begin a header, or
+// "" if there is none. Such a line may have two dashes, or the long dash into which a word
+// processor turns three.
+func mistypedFenceWarning(lines []string) string {
 	nearFence := regexp.MustCompile(`(?i)^[\s\pZ]*(#*|//|::|@?rem)[\s\pZ]*[\p{Pd}=_]+[\s\pZ]*warren[\s\pZ\p{Pd}=_:]*$`)
-	at := slices.IndexFunc(lines, nearFence.MatchString)
-	if at < 0 {
+	index := slices.IndexFunc(lines, nearFence.MatchString)
+	if index < 0 {
 		return ""
 	}
-	return fmt.Sprintf("line %d begins no header, so the lines after it set no user and no parameters: write it as # --- warren", at+1)
+	return fmt.Sprintf("line %d begins no header, so the lines after it set no user and no parameters: write it as # --- warren", index+1)
 }
 
-// header returns the YAML between the fences, with the line numbers of the file. It is
-// nil where there are none.
-func header(lines []string) (*yaml.Node, error) {
+// decodeHeader decodes the YAML between the fences. It returns nil if the script has no header.
+func decodeHeader(lines []string) (*yaml.Node, error) {
 	start := slices.IndexFunc(lines, func(line string) bool {
-		label, ok := fence(line)
+		label, ok := parseFence(line)
 		return ok && label == "warren"
 	})
 	if start < 0 {
 		return nil, nil
 	}
+
 	var text strings.Builder
 	for _, line := range lines[start+1:] {
-		if label, ok := fence(line); ok && label == "" {
+		if label, ok := parseFence(line); ok && label == "" {
+			// The leading newlines give the YAML nodes the line numbers of the file.
 			return decodeYAML(strings.Repeat("\n", start+1) + text.String())
 		}
+
 		comment, ok := strings.CutPrefix(strings.TrimSpace(line), "#")
 		if !ok && comment != "" {
 			break
 		}
-		comment = strings.ReplaceAll(comment, "\u00a0", " ") // as in text that is copied from a web page
+		// Text that is copied from a web page has no-break spaces.
+		comment = strings.ReplaceAll(comment, "\u00a0", " ")
 		text.WriteString(strings.TrimPrefix(comment, " ") + "\n")
 		if text.Len() > maxHeader {
 			return nil, fmt.Errorf("line %d: a header may have at most %d KiB", start+1, maxHeader>>10)
@@ -139,11 +148,12 @@ func decodeYAML(text string) (*yaml.Node, error) {
 	return doc.Content[0], nil
 }
 
-// reader walks a header, and keeps the first mistake. Values are taken as they are
-// written, so that 010 and no stay text. Aliases are not followed.
-type reader struct{ err error }
+// headerReader reads the YAML nodes of a header, and keeps the first error. It takes values as they
+// are written, so that "010" and "no" stay text. It does not follow YAML aliases.
+type headerReader struct{ err error }
 
-func (r *reader) fail(n *yaml.Node, format string, args ...any) {
+// fail records an error at the line of n, unless there is an earlier error.
+func (r *headerReader) fail(n *yaml.Node, format string, args ...any) {
 	if r.err == nil {
 		r.err = fmt.Errorf("line %d: %s", n.Line, fmt.Sprintf(format, args...))
 	}
@@ -151,25 +161,26 @@ func (r *reader) fail(n *yaml.Node, format string, args ...any) {
 
 func isBlank(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.Value == "" }
 
-func (r *reader) pairs(n *yaml.Node, each func(key, value *yaml.Node)) {
+func (r *headerReader) forEachPair(n *yaml.Node, visit func(key, value *yaml.Node)) {
 	if n.Kind != yaml.MappingNode {
 		if !isBlank(n) {
 			r.fail(n, "expected lines of the form KEY: VALUE")
 		}
 		return
 	}
+
 	seen := map[string]bool{}
 	for pair := range slices.Chunk(n.Content, 2) {
-		key := r.text(pair[0])
+		key := r.readText(pair[0])
 		if seen[key] {
 			r.fail(pair[0], "%.70q is there twice", key)
 		}
 		seen[key] = true
-		each(pair[0], pair[1])
+		visit(pair[0], pair[1])
 	}
 }
 
-func (r *reader) items(n *yaml.Node) []*yaml.Node {
+func (r *headerReader) readList(n *yaml.Node) []*yaml.Node {
 	if n.Kind != yaml.SequenceNode {
 		if !isBlank(n) {
 			r.fail(n, "expected a list, such as [a, b] or lines that begin with -")
@@ -179,7 +190,7 @@ func (r *reader) items(n *yaml.Node) []*yaml.Node {
 	return n.Content
 }
 
-func (r *reader) text(n *yaml.Node) string {
+func (r *headerReader) readText(n *yaml.Node) string {
 	isNotPlainScalar := n.Kind != yaml.ScalarNode || n.Style&yaml.TaggedStyle != 0 || n.Anchor != ""
 	if isNotPlainScalar || strings.ContainsRune(n.Value, 0) {
 		r.fail(n, "expected text: put it in quotes")
@@ -187,80 +198,85 @@ func (r *reader) text(n *yaml.Node) string {
 	return n.Value
 }
 
-func (r *reader) texts(n *yaml.Node) (out []string) {
-	for _, item := range r.items(n) {
-		out = append(out, r.text(item))
+func (r *headerReader) readTextList(n *yaml.Node) (out []string) {
+	for _, item := range r.readList(n) {
+		out = append(out, r.readText(item))
 	}
 	return out
 }
 
-// line is text that is shown in lists.
-func (r *reader) line(n *yaml.Node, longest int) string {
-	joiners := strings.NewReplacer("\u200c", "", "\u200d", "") // of emoji and Persian; they count as not printable
-	text := strings.Join(strings.Fields(joiners.Replace(r.text(n))), " ")
+// readLine reads text that is shown in lists, and reduces it to one line of printable characters.
+func (r *headerReader) readLine(n *yaml.Node, maxBytes int) string {
+	// Emoji and Persian use these zero-width joiners, which count as not printable.
+	joiners := strings.NewReplacer("\u200c", "", "\u200d", "")
+	text := strings.Join(strings.Fields(joiners.Replace(r.readText(n))), " ")
 	text = norm.NFC.String(text) // a letter with a separate accent would count as more bytes
-	if !identity.ValidText(text, longest) {
-		r.fail(n, "expected at most %d bytes of printable text", longest)
+	if !identity.ValidText(text, maxBytes) {
+		r.fail(n, "expected at most %d bytes of printable text", maxBytes)
 	}
 	return text
 }
 
-func (r *reader) flag(n *yaml.Node) bool {
-	word := strings.ToLower(r.text(n))
+func (r *headerReader) readBool(n *yaml.Node) bool {
+	word := strings.ToLower(r.readText(n))
 	if !slices.Contains([]string{"true", "yes", "false", "no"}, word) {
 		r.fail(n, "expected true or false")
 	}
 	return word == "true" || word == "yes"
 }
 
-func (r *reader) script(n *yaml.Node, s *jobv1.LibraryScript) {
+// readHeader reads the whole header n into s.
+func (r *headerReader) readHeader(n *yaml.Node, s *jobv1.LibraryScript) {
 	var tests []*yaml.Node
-	r.pairs(n, func(key, value *yaml.Node) {
+	r.forEachPair(n, func(key, value *yaml.Node) {
 		switch key.Value {
 		case "name":
-			if s.Name = r.text(value); !identity.ValidName(s.Name) {
+			if s.Name = r.readText(value); !identity.ValidName(s.Name) {
 				r.fail(value, "a name has up to %d of a-z, 0-9 and -", identity.MaxName)
 			}
 		case "description":
-			s.Description = r.line(value, maxDescription)
+			s.Description = r.readLine(value, maxDescription)
 		case "user":
-			s.User = r.line(value, maxWord)
+			s.User = r.readLine(value, maxWord)
 		case "parameters":
-			r.pairs(value, func(name, p *yaml.Node) { s.Parameters = append(s.Parameters, r.parameter(name, p)) })
+			r.forEachPair(value, func(name, p *yaml.Node) { s.Parameters = append(s.Parameters, r.readParameter(name, p)) })
 			if len(s.Parameters) > maxParameters {
 				r.fail(key, "a script may have at most %d parameters", maxParameters)
 			}
 		case "tests":
-			if tests = r.items(value); len(tests) > maxTests {
+			if tests = r.readList(value); len(tests) > maxTests {
 				r.fail(key, "a script may have at most %d tests", maxTests)
 			}
 		default:
 			r.fail(key, "unknown key %.70q: a header has name, description, user, parameters and tests", key.Value)
 		}
 	})
+
+	// Tests are read last, because they are checked against the parameters.
 	for _, test := range tests {
-		s.Tests = append(s.Tests, r.test(test, s))
+		s.Tests = append(s.Tests, r.readTest(test, s))
 	}
 }
 
-func (r *reader) parameter(name, n *yaml.Node) *jobv1.ScriptParameter {
+func (r *headerReader) readParameter(name, n *yaml.Node) *jobv1.ScriptParameter {
 	p := &jobv1.ScriptParameter{Name: name.Value}
-	r.pairs(n, func(key, value *yaml.Node) {
+	r.forEachPair(n, func(key, value *yaml.Node) {
 		switch key.Value {
 		case "description":
-			p.Description = r.line(value, maxDescription)
+			p.Description = r.readLine(value, maxDescription)
 		case "required":
-			p.Required = r.flag(value)
+			p.Required = r.readBool(value)
 		case "secret":
-			p.Secret = r.flag(value)
+			p.Secret = r.readBool(value)
 		case "default":
-			p.DefaultValue = r.text(value)
+			p.DefaultValue = r.readText(value)
 		case "choices":
-			p.Choices = r.texts(value)
+			p.Choices = r.readTextList(value)
 		default:
 			r.fail(key, "unknown key %.70q: a parameter has description, required, default, choices and secret", key.Value)
 		}
 	})
+
 	switch {
 	case !job.ValidVariable(p.Name):
 		r.fail(name, "%.70q is not the name of a variable: use letters, digits and underscores", p.Name)
@@ -272,36 +288,37 @@ func (r *reader) parameter(name, n *yaml.Node) *jobv1.ScriptParameter {
 		r.fail(name, "%s is required and has a default: remove one of the two", p.Name)
 	case slices.ContainsFunc(p.Choices, func(c string) bool { return c == "" || !identity.ValidText(c, maxDescription) }):
 		r.fail(name, "each choice of %s has to be one line of text", p.Name)
-	case p.DefaultValue != "" && !allows(p, p.DefaultValue):
+	case p.DefaultValue != "" && !allowsValue(p, p.DefaultValue):
 		r.fail(name, "the default of %s is not among its choices", p.Name)
 	}
 	return p
 }
 
-func (r *reader) test(n *yaml.Node, s *jobv1.LibraryScript) *jobv1.ScriptTest {
+func (r *headerReader) readTest(n *yaml.Node, s *jobv1.LibraryScript) *jobv1.ScriptTest {
 	t := &jobv1.ScriptTest{Name: fmt.Sprintf("test %d", len(s.Tests)+1), Parameters: map[string]string{}}
-	r.pairs(n, func(key, value *yaml.Node) {
+	r.forEachPair(n, func(key, value *yaml.Node) {
 		switch key.Value {
 		case "name":
-			t.Name = r.line(value, maxWord)
+			t.Name = r.readLine(value, maxWord)
 		case "parameters":
-			r.pairs(value, func(name, v *yaml.Node) { t.Parameters[name.Value] = r.text(v) })
+			r.forEachPair(value, func(name, v *yaml.Node) { t.Parameters[name.Value] = r.readText(v) })
 		case "args":
-			t.Args = r.texts(value)
+			t.Args = r.readTextList(value)
 		case "exit":
-			code, err := strconv.ParseUint(r.text(value), 10, 8)
+			code, err := strconv.ParseUint(r.readText(value), 10, 8)
 			t.Exit = int32(code)
 			if err != nil {
 				r.fail(value, "an exit code is a number from 0 to 255")
 			}
 		case "stdout":
-			t.Stdout = r.text(value)
+			t.Stdout = r.readText(value)
 		case "stderr":
-			t.Stderr = r.text(value)
+			t.Stderr = r.readText(value)
 		default:
 			r.fail(key, "unknown key %.70q: a test has name, parameters, args, exit, stdout and stderr", key.Value)
 		}
 	})
+
 	if _, _, err := BindTest(s, t); err != nil {
 		r.fail(n, "%v", err)
 	}

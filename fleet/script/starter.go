@@ -12,13 +12,13 @@ import (
 //go:embed starter/*.sh starter/*.ps1
 var starters embed.FS
 
-// windowsSuffix ends the name of the starter script that does on Windows what the one
-// without it does on Linux.
+// windowsSuffix ends the name of a starter script for Windows. Its counterpart for Linux has the
+// same name without the suffix.
 const windowsSuffix = "-windows"
 
-// Starters lists the scripts that are built in, by name.
+// Starters returns the built-in scripts, sorted by name.
 func Starters() (out []*jobv1.LibraryScript) {
-	files, _ := starters.ReadDir("starter") // it is embedded
+	files, _ := starters.ReadDir("starter") // reading an embedded directory cannot fail
 	for _, f := range files {
 		out = append(out, Starter(NameOf(f.Name())))
 	}
@@ -26,51 +26,54 @@ func Starters() (out []*jobv1.LibraryScript) {
 	return out
 }
 
-// Starter is the built-in script of a name, or nil.
+// Starter returns the built-in script with the given name, or nil.
 func Starter(name string) *jobv1.LibraryScript {
 	file := name + ".sh"
 	if strings.HasSuffix(name, windowsSuffix) {
 		file = name + ".ps1"
 	}
+
 	text, err := starters.ReadFile("starter/" + file)
 	if err != nil {
 		return nil
 	}
 	s, err := Parse(path.Ext(file), string(text))
-	if err != nil { // a test reads each
+	if err != nil { // A test checks that every starter script parses.
 		return nil
 	}
+
 	s.Name = name
 	s.Starter = true
 	return s
 }
 
-// starterOf is the starter script that work is, under whatever name, or nil.
+// starterOf returns the starter script whose text w runs, under whatever name, or nil.
 func starterOf(w *jobv1.Work) *jobv1.LibraryScript {
-	text, err := normalise(w.GetScript().GetText())
+	text, err := normaliseText(w.GetScript().GetText())
 	if err != nil {
 		return nil
 	}
-	files, _ := starters.ReadDir("starter") // it is embedded
+
+	files, _ := starters.ReadDir("starter") // reading an embedded directory cannot fail
 	for _, f := range files {
-		if own, _ := starters.ReadFile("starter/" + f.Name()); string(own) == text {
+		if starterText, _ := starters.ReadFile("starter/" + f.Name()); string(starterText) == text {
 			return Starter(NameOf(f.Name()))
 		}
 	}
 	return nil
 }
 
-// IsStarter reports whether work is a starter script.
+// IsStarter reports whether w runs a starter script.
 func IsStarter(w *jobv1.Work) bool { return starterOf(w) != nil }
 
-// ChangesMachine reports whether work is a starter script, and not its dry run.
+// ChangesMachine reports whether w runs a starter script other than as a dry run.
 func ChangesMachine(w *jobv1.Work) bool {
-	dry := w.GetParameters()["DRY_RUN"] == "yes" && !slices.Contains(w.GetSecrets(), "DRY_RUN")
-	return !dry && IsStarter(w)
+	isDryRun := w.GetParameters()["DRY_RUN"] == "yes" && !slices.Contains(w.GetSecrets(), "DRY_RUN")
+	return !isDryRun && IsStarter(w)
 }
 
-// Counterpart names the starter script to run on a system instead of work. It is empty
-// unless work is a starter script for the other system.
+// Counterpart returns the name of the starter script to run instead of w on the given operating
+// system. It returns "" unless w runs a starter script for the other system.
 func Counterpart(w *jobv1.Work, system string) string {
 	switch s := starterOf(w); {
 	case s.GetSystem() == Linux && system == Windows:

@@ -13,18 +13,19 @@ import (
 )
 
 const (
-	// MaxText bounds a script in bytes, and leaves a job room for its parameters.
+	// MaxText is the largest size of a script's text, in bytes. It leaves room in a job for the
+	// parameters.
 	MaxText = job.MaxWork - 16<<10
-	// MaxFile bounds a file, which may be UTF-16 with CRLF.
+	// MaxFile is the largest size of a script's file, which may be UTF-16 with CRLF line ends.
 	MaxFile = 4 * MaxText
 
 	maxExtension = 12
 )
 
-// ErrTooLarge is the error of a script beyond MaxText.
+// ErrTooLarge is the error for a script that is larger than MaxText.
 var ErrTooLarge = fmt.Errorf("a script of the library may have at most %d KiB", MaxText>>10)
 
-// Decode turns a file that is handed in into UTF-8 with LF line ends.
+// Decode converts the content of a script's file to UTF-8 with LF line ends, and checks the text.
 func Decode(file []byte) (string, error) {
 	if len(file) > MaxFile {
 		return "", ErrTooLarge
@@ -33,11 +34,12 @@ func Decode(file []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return normalise(text)
+	return normaliseText(text)
 }
 
-// normalise returns a script as machines read it, with LF line ends throughout, and checks it.
-func normalise(script []byte) (string, error) {
+// normaliseText returns a script's text as machines read it, with LF line ends throughout, and
+// checks it.
+func normaliseText(script []byte) (string, error) {
 	lines := strings.Split(string(job.ScriptText(script)), "\n")
 	for i, line := range lines {
 		lines[i] = strings.TrimRight(line, "\r")
@@ -55,8 +57,9 @@ func checkText(text string) error {
 	case !utf8.ValidString(text):
 		return errors.New("the script is not UTF-8 text")
 	}
+
 	for i, line := range strings.Split(text, "\n") {
-		if at := strings.IndexFunc(line, conceals); at >= 0 {
+		if at := strings.IndexFunc(line, canHideCode); at >= 0 {
 			r, _ := utf8.DecodeRuneInString(line[at:])
 			return fmt.Errorf("line %d has the control character %U, which can hide code from its readers: write it as an escape", i+1, r)
 		}
@@ -64,8 +67,8 @@ func checkText(text string) error {
 	return nil
 }
 
-// conceals reports whether a character moves a terminal's cursor or reorders text.
-func conceals(r rune) bool {
+// canHideCode reports whether r is a character that moves a terminal's cursor or reorders text.
+func canHideCode(r rune) bool {
 	isASCIIControl := r < ' ' && r != '\t' && r != '\f'
 	isOtherControl := r >= 0x7f && r <= 0x9f
 	isBidiOverride := r >= 0x202a && r <= 0x202e
@@ -74,7 +77,7 @@ func conceals(r rune) bool {
 }
 
 // Extension returns a file name's extension in lower case, with its dot. It returns "" unless the
-// extension is a few letters and digits.
+// extension is a few letters and digits and begins with a letter.
 func Extension(file string) string {
 	ext := strings.ToLower(path.Ext(file))
 	hasBadLength := len(ext) < 2 || len(ext) > maxExtension || len(ext) == len(file)
@@ -86,8 +89,8 @@ func Extension(file string) string {
 
 func notAlphanumeric(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') }
 
-// NameOf makes a script's name of a file's: "Clear_Cache.sh" gives "clear-cache". It
-// is empty where letters would be lost.
+// NameOf derives a script's name from its file's name: "Clear_Cache.sh" gives "clear-cache". It
+// returns "" if no valid name results, as for a file name with letters outside ASCII.
 func NameOf(file string) string {
 	stem := strings.ToLower(file[:len(file)-len(Extension(file))])
 	name := strings.Join(strings.FieldsFunc(stem, func(r rune) bool { return r < utf8.RuneSelf && notAlphanumeric(r) }), "-")
