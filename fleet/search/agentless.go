@@ -9,13 +9,14 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// memberClass is the class of whatever is in the trust log.
+// memberClass is the class of every member, that is, of every device in the trust log.
 const memberClass = "computer"
 
 // Agentless reports whether d is a device without an agent.
 func (d *Device) Agentless() bool { return d.Record.GetAgentless() != nil }
 
-// classOf is empty until a device without an agent has been reported.
+// classOf returns a device's class, such as "printer". It is "" for a device without an agent until
+// that device has been reported.
 func classOf(d *Device) string {
 	if !d.Agentless() {
 		return memberClass
@@ -23,42 +24,44 @@ func classOf(d *Device) string {
 	return cmp.Or(d.Summary.GetInventory().GetClass(), d.Record.GetAgentless().GetClass())
 }
 
-// agentlessFields have a value for members too, but are not in the JSON of their inventories.
+// agentlessFields returns the fields that describe devices without an agent. Members have values
+// for these fields too, but the JSON of a member's inventory leaves them out.
 func agentlessFields() []field {
 	type (
 		inventory = fleetv1.Inventory
 		record    = fleetv1.AgentlessRecord
 		equipment = fleetv1.Equipment
 	)
-	ofSource := func(get func(*record) string) value {
-		return value{"string", Record, func(d *Device) ref.Val { return types.String(get(d.Record.GetAgentless())) }}
+	sourceValue := func(get func(*record) string) accessor {
+		return accessor{"string", Record, func(d *Device) ref.Val { return types.String(get(d.Record.GetAgentless())) }}
 	}
 	inv := section[inventory](func(d *Device) *inventory { return d.Summary.GetInventory() })
-	ofEquipment := func(get func(*equipment) string) value {
-		return inv.value("string", func(i *inventory) ref.Val { return types.String(get(i.GetEquipment())) })
+	equipmentValue := func(get func(*equipment) string) accessor {
+		return inv.newAccessor("string", func(i *inventory) ref.Val { return types.String(get(i.GetEquipment())) })
 	}
+
 	return []field{
-		{"class", "switch, router, firewall, access point, printer, ups, pdu, storage, server, vm, sensor, service or other; computer for a member", value{"string", Summary, func(d *Device) ref.Val {
+		{"class", "switch, router, firewall, access point, printer, ups, pdu, storage, server, vm, sensor, service or other; computer for a member", accessor{"string", Summary, func(d *Device) ref.Val {
 			return nonZero(types.String(classOf(d)))
 		}}},
-		{"firmware", "short for hardware.firmware", within(inv, (*inventory).GetHardware).text((*fleetv1.Hardware).GetFirmware)},
-		{"model", "short for hardware.model", within(inv, (*inventory).GetHardware).text((*fleetv1.Hardware).GetModel)},
-		{"source.name", "source that polls it; empty for a member", ofSource((*record).GetSource)},
-		{"source.kind", "kind of that source, such as snmp", ofSource((*record).GetKind)},
-		{"source.target", "what that source polls", ofSource((*record).GetTarget)},
-		{"source.poller", "machine that polls it now", ofSource((*record).GetPoller)},
-		{"description", "what a device without an agent says that it is", ofEquipment((*equipment).GetDescription)},
-		{"location", "where it says that it is", ofEquipment((*equipment).GetLocation)},
-		{"power", "on or off, for a server without an agent", ofEquipment((*equipment).GetPower)},
-		{"faults", "what it complains of, such as a paper jam", value{"list", Lists, func(d *Device) ref.Val {
+		{"firmware", "short for hardware.firmware", subsection(inv, (*inventory).GetHardware).textValue((*fleetv1.Hardware).GetFirmware)},
+		{"model", "short for hardware.model", subsection(inv, (*inventory).GetHardware).textValue((*fleetv1.Hardware).GetModel)},
+		{"source.name", "source that polls it; empty for a member", sourceValue((*record).GetSource)},
+		{"source.kind", "kind of that source, such as snmp", sourceValue((*record).GetKind)},
+		{"source.target", "what that source polls", sourceValue((*record).GetTarget)},
+		{"source.poller", "machine that polls it now", sourceValue((*record).GetPoller)},
+		{"description", "what a device without an agent says that it is", equipmentValue((*equipment).GetDescription)},
+		{"location", "where it says that it is", equipmentValue((*equipment).GetLocation)},
+		{"power", "on or off, for a server without an agent", equipmentValue((*equipment).GetPower)},
+		{"faults", "what it complains of, such as a paper jam", accessor{"list", Lists, func(d *Device) ref.Val {
 			if d.Inventory == nil {
 				return nil
 			}
 			return stringList(d.Inventory.GetEquipment().GetFaults())
 		}}},
-		objects("ports", "ports of a switch", "", func(i *inventory) []*fleetv1.Port { return i.GetEquipment().GetPorts() }),
-		objects("neighbours", "what it has heard by LLDP", "", func(i *inventory) []*fleetv1.Neighbour { return i.GetEquipment().GetNeighbours() }),
-		objects("supplies", "supplies of a printer", "", func(i *inventory) []*fleetv1.Supply { return i.GetEquipment().GetSupplies() }),
-		objects("components", "parts that can fail", "", func(i *inventory) []*fleetv1.Component { return i.GetEquipment().GetComponents() }),
+		objectListField("ports", "ports of a switch", "", func(i *inventory) []*fleetv1.Port { return i.GetEquipment().GetPorts() }),
+		objectListField("neighbours", "what it has heard by LLDP", "", func(i *inventory) []*fleetv1.Neighbour { return i.GetEquipment().GetNeighbours() }),
+		objectListField("supplies", "supplies of a printer", "", func(i *inventory) []*fleetv1.Supply { return i.GetEquipment().GetSupplies() }),
+		objectListField("components", "parts that can fail", "", func(i *inventory) []*fleetv1.Component { return i.GetEquipment().GetComponents() }),
 	}
 }

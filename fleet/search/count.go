@@ -13,61 +13,65 @@ import (
 	"warren/fleet/internal/debver"
 )
 
-// Counter counts machines by the values of a field. A machine counts once for each
-// entry of a list or a map, and under "" where the field is unknown.
+// Counter counts machines by the values of a field. For a list or a map, a machine counts once for
+// each entry. A machine whose field is unknown counts under "".
 type Counter struct {
 	field field
-	// key is set where one entry of a map is counted.
-	key    string
+	// key is set if the field is a map and only the entry with this key is counted.
+	key string
+	// counts maps a value of the field to the number of machines. The key nil stands for unknown.
 	counts map[ref.Val]uint32
 }
 
-// NewCounter takes a field's path, with or without "device.", or that of a map and one of its keys.
+// NewCounter returns a Counter for the field with the given path, with or without the prefix
+// "device.". The path of a map may be followed by a dot and one of its keys.
 func NewCounter(path string) (*Counter, error) {
-	short := strings.TrimPrefix(path, "device.")
-	for _, f := range fields() {
-		switch key, below := strings.CutPrefix(short, f.path+"."); {
-		case !f.countable():
-		case f.path == short, f.path == "source.name" && short == "source":
+	fieldPath := strings.TrimPrefix(path, "device.")
+	for _, f := range allFields() {
+		switch key, hasKey := strings.CutPrefix(fieldPath, f.path+"."); {
+		case !f.isCountable():
+		case f.path == fieldPath, f.path == "source.name" && fieldPath == "source":
 			return &Counter{f, "", map[ref.Val]uint32{}}, nil
-		case f.kind == "map" && below && key != "":
+		case f.kind == "map" && hasKey && key != "":
 			return &Counter{f, key, map[ref.Val]uint32{}}, nil
 		}
 	}
-	return nil, invalid("--count-by role, site, tags or os.version; warren devices --fields lists more", "cannot count by %.100q", path)
+	return nil, invalidArgument("--count-by role, site, tags or os.version; warren devices --fields lists more", "cannot count by %.100q", path)
 }
 
-// Needs is what must be known of the machines.
+// Needs returns how much must be known of the machines to count them.
 func (c *Counter) Needs() Depth { return c.field.depth }
 
 // Add counts one machine.
-func (c *Counter) Add(d *Device) { c.add(c.field.get(d), 1) }
+func (c *Counter) Add(d *Device) { c.addValue(c.field.get(d), 1) }
 
-func (c *Counter) add(v ref.Val, times uint32) {
+// addValue counts the given number of machines, whose field has the value v.
+func (c *Counter) addValue(v ref.Val, machines uint32) {
 	if v == nil || c.field.kind != "list" && c.field.kind != "map" {
-		c.counts[v] += times
+		c.counts[v] += machines
 		return
 	}
+
 	list, _ := v.Value().([]string)
 	entries, _ := v.Value().(map[string]string)
 	switch text, has := entries[c.key]; {
 	case c.key != "" && has:
 		list = []string{text}
 	case c.key != "":
-		c.counts[nil] += times
+		c.counts[nil] += machines
 	case c.field.kind == "map":
-		list = pairs(entries)
+		list = formatPairs(entries)
 	}
 	for _, entry := range list {
-		c.counts[types.String(entry)] += times
+		c.counts[types.String(entry)] += machines
 	}
 }
 
-// Counts are sorted by value, with 9 before 10.
+// Counts returns the counts, sorted by value in natural order, with 9 before 10.
 func (c *Counter) Counts() []*fleetv1.SearchCount {
 	var out []*fleetv1.SearchCount
 	for v, n := range c.counts {
-		count := &fleetv1.SearchCount{Count: n, Expression: c.expression(v)}
+		count := &fleetv1.SearchCount{Count: n, Expression: c.expressionFor(v)}
 		if v != nil {
 			count.Value = fmt.Sprint(v.Value())
 		}
@@ -76,8 +80,8 @@ func (c *Counter) Counts() []*fleetv1.SearchCount {
 	return MergeCounts(out, nil)
 }
 
-// expression is for the machines that are counted under v.
-func (c *Counter) expression(v ref.Val) string {
+// expressionFor returns the expression that selects the machines that are counted under v.
+func (c *Counter) expressionFor(v ref.Val) string {
 	path := "device." + c.field.path
 	switch {
 	case v == nil && c.key != "":
@@ -95,12 +99,14 @@ func (c *Counter) expression(v ref.Val) string {
 	}
 }
 
-// MergeCounts adds up counts by one field, and sorts them as Counts does. It changes them.
+// MergeCounts adds up two lists of counts by the same field, and sorts the result as Counts does.
+// It may modify the elements of a and b.
 func MergeCounts(a, b []*fleetv1.SearchCount) (out []*fleetv1.SearchCount) {
 	all := slices.Concat(a, b)
 	slices.SortFunc(all, func(a, b *fleetv1.SearchCount) int {
 		return cmp.Or(debver.CompareText(a.GetValue(), b.GetValue()), strings.Compare(a.GetValue(), b.GetValue()), strings.Compare(a.GetExpression(), b.GetExpression()))
 	})
+
 	for _, c := range all {
 		if last := len(out) - 1; last >= 0 && out[last].GetExpression() == c.GetExpression() {
 			out[last].Count += c.GetCount()

@@ -15,21 +15,26 @@ import (
 	"warren/fleet/vulnerability"
 )
 
-// cvesPath is the field of a machine's vulnerabilities, which is no part of its inventory's JSON.
+// cvesPath is the path of the field with a machine's vulnerabilities. The JSON of an inventory
+// leaves this field out.
 const cvesPath = "cves"
 
-// CVEs is what is known of a machine's open vulnerabilities. The zero value knows nothing.
+// CVEs describes a machine's open vulnerabilities, as far as they are known. The zero value means
+// that nothing is known.
 type CVEs struct {
-	// Open is sorted. Complete is true if the machine is known to have no others.
+	// Open lists the IDs of the known ones, sorted. Complete is true if the machine is known to
+	// have no others.
 	Open     []string
 	Complete bool
-	// MayHave reports whether the machine may have a CVE that Open lacks. If it is nil, it may have any.
+	// MayHave reports whether the machine may have a CVE that is not in Open. If MayHave is nil,
+	// the machine may have any CVE.
 	MayHave func(cve string) bool
 }
 
-// cvesValue is a value that get works out from a machine's CVEs. It is unknown where nothing is known of them.
-func cvesValue(kind string, get func(CVEs) ref.Val) value {
-	return value{kind, Lists, func(d *Device) ref.Val {
+// cvesAccessor returns an accessor that applies get to a machine's CVEs. The value is unknown if
+// nothing is known of them.
+func cvesAccessor(kind string, get func(CVEs) ref.Val) accessor {
+	return accessor{kind, Lists, func(d *Device) ref.Val {
 		if d.OpenCVEs == nil {
 			return nil
 		}
@@ -42,42 +47,45 @@ func cvesValue(kind string, get func(CVEs) ref.Val) value {
 	}}
 }
 
-// cvesField is unknown unless the list is complete. partialCVEsField has the uses that a part of it can decide.
+// cvesField returns the field device.cves, which is unknown unless the machine's list is complete.
+// partialCVEsField covers the uses that an incomplete list can decide.
 func cvesField() field {
-	return field{cvesPath, "known vulnerabilities that are open, such as CVE-2023-4911", cvesValue("list", func(cves CVEs) ref.Val {
+	return field{cvesPath, "known vulnerabilities that are open, such as CVE-2023-4911", cvesAccessor("list", func(cves CVEs) ref.Val {
 		if !cves.Complete {
 			return nil
 		}
-		return cves.list()
+		return cves.celList()
 	})}
 }
 
-// partialCVEsField returns the field that stands for x, if x compares the number of CVEs with a constant, or
-// is their list where that is searched, looped over, or asked for with has().
+// partialCVEsField returns a field to evaluate in place of x, if an incomplete list of CVEs may be
+// enough to decide x. That is so if x compares the number of CVEs with a constant, or if x is the
+// list itself as the operand of "in", of a loop or of has().
 func partialCVEsField(x ast.NavigableExpr) (_ field, ok bool) {
-	if holds := countComparison(x); holds != nil && !shadowed(x) {
-		return field{value: cvesValue("bool", holds)}, true
+	if compare := countComparison(x); compare != nil && !isDeviceShadowed(x) {
+		return field{accessor: cvesAccessor("bool", compare)}, true
 	}
-	if !isCVEs(x) || shadowed(x) {
+	if !isCVEsPath(x) || isDeviceShadowed(x) {
 		return field{}, false
 	}
 
 	isSearched := x.Kind() == ast.SelectKind && x.AsSelect().IsTestOnly()
 	if parent, hasParent := x.Parent(); hasParent {
-		in := operands(parent, operators.In)
+		in := operandsOf(parent, operators.In)
 		isLoop := parent.Kind() == ast.ComprehensionKind && parent.AsComprehension().IterRange().ID() == x.ID()
 		isSearched = isSearched || isLoop || in != nil && in[1].ID() == x.ID()
 	}
-	return field{value: cvesValue("list", CVEs.list)}, isSearched
+	return field{accessor: cvesAccessor("list", CVEs.celList)}, isSearched
 }
 
-func isCVEs(x ast.Expr) bool {
+func isCVEsPath(x ast.Expr) bool {
 	path, isPath := pathOf(x)
 	return isPath && path == "device."+cvesPath
 }
 
-// countComparison returns the result of x for a machine, if x compares the number of CVEs with an integer, or
-// their list with the empty one. Otherwise it returns nil.
+// countComparison returns a function that evaluates x for a machine, if x compares the number of
+// CVEs with an integer or their list with the empty list. Otherwise it returns nil. The function
+// returns nil if CVEs that the list lacks could change the result.
 func countComparison(x ast.Expr) func(CVEs) ref.Val {
 	if x.Kind() != ast.CallKind || len(x.AsCall().Args()) != 2 {
 		return nil
@@ -90,9 +98,9 @@ func countComparison(x ast.Expr) func(CVEs) ref.Val {
 		operators.Greater: {false, false, true}, operators.GreaterEquals: {false, true, true},
 	}[x.AsCall().FunctionName()]
 	args := x.AsCall().Args()
-	limit, isCount := countLimit(args[0], args[1])
+	limit, isCount := comparedCount(args[0], args[1])
 	if !isCount {
-		limit, isCount = countLimit(args[1], args[0])
+		limit, isCount = comparedCount(args[1], args[0])
 		results[0], results[2] = results[2], results[0]
 	}
 	if !isComparison || !isCount {
@@ -101,9 +109,9 @@ func countComparison(x ast.Expr) func(CVEs) ref.Val {
 
 	holdsFor := func(count int64) bool { return results[1+cmp.Compare(count, limit)] }
 	return func(cves CVEs) ref.Val {
-		least := int64(len(cves.Open))
-		holds := holdsFor(least)
-		moreCouldChangeIt := holdsFor(max(least, limit)) != holds || holdsFor(math.MaxInt64) != holds
+		knownCount := int64(len(cves.Open))
+		holds := holdsFor(knownCount)
+		moreCouldChangeIt := holdsFor(max(knownCount, limit)) != holds || holdsFor(math.MaxInt64) != holds
 		if moreCouldChangeIt && !cves.Complete {
 			return nil
 		}
@@ -111,22 +119,25 @@ func countComparison(x ast.Expr) func(CVEs) ref.Val {
 	}
 }
 
-// countLimit returns the number with which one operand has the number of CVEs compared, if it does.
-func countLimit(counted, constant ast.Expr) (limit int64, ok bool) {
-	if isCVEs(counted) {
+// comparedCount returns the constant with which the number of CVEs is compared. ok is true if
+// operand is the size of the list of CVEs and constant is an integer, or if operand is the list
+// itself and constant is the empty list.
+func comparedCount(operand, constant ast.Expr) (limit int64, ok bool) {
+	if isCVEsPath(operand) {
 		return 0, constant.Kind() == ast.ListKind && constant.AsList().Size() == 0
 	}
 
-	sized := operands(counted, overloads.Size)
-	if call := counted.AsCall(); call.FunctionName() == overloads.Size && call.IsMemberFunction() {
-		sized = []ast.Expr{call.Target()}
+	sizeArgs := operandsOf(operand, overloads.Size)
+	if call := operand.AsCall(); call.FunctionName() == overloads.Size && call.IsMemberFunction() {
+		sizeArgs = []ast.Expr{call.Target()}
 	}
 	number, isNumber := constant.AsLiteral().(types.Int)
-	return int64(number), isNumber && len(sized) == 1 && isCVEs(sized[0])
+	return int64(number), isNumber && len(sizeArgs) == 1 && isCVEsPath(sizeArgs[0])
 }
 
-// list ends in an unknown element unless it is complete, so that a loop decides only by what it has found.
-func (cves CVEs) list() ref.Val {
+// celList returns the CVEs as a CEL list. An incomplete list ends in an unknown element, so that a
+// loop over it has a definite result only if the known elements decide it.
+func (cves CVEs) celList() ref.Val {
 	if cves.Complete {
 		return cveList{types.NewStringList(types.DefaultTypeAdapter, cves.Open), cves}
 	}
@@ -138,7 +149,8 @@ func (cves CVEs) list() ref.Val {
 	return cveList{types.NewRefValList(types.DefaultTypeAdapter, append(elements, types.NewUnknown(0, nil))), cves}
 }
 
-// cveList is a list of CVEs that may lack some, and that finds an ID as people type it.
+// cveList is a CEL list of CVEs that may be incomplete. Its "in" operator accepts an ID in any form
+// in which people type it.
 type cveList struct {
 	traits.Lister
 	cves CVEs

@@ -16,33 +16,34 @@ import (
 func sensorFields() []field {
 	type setting = fleetv1.Setting
 	sensor := section[fleetv1.Sensor](func(d *Device) *fleetv1.Sensor { return d.Summary.GetInventory().GetSensor() })
-	settings := func(get func(*setting) (string, bool)) value {
-		return sensor.value("map", func(s *fleetv1.Sensor) ref.Val {
+	settingsMap := func(get func(*setting) (string, bool)) accessor {
+		return sensor.newAccessor("map", func(s *fleetv1.Sensor) ref.Val {
 			out := map[string]string{}
-			for _, one := range s.GetSettings() {
-				if text, has := get(one); has {
-					out[one.GetName()] = text
+			for _, entry := range s.GetSettings() {
+				if text, has := get(entry); has {
+					out[entry.GetName()] = text
 				}
 			}
 			return stringMap(out)
 		})
 	}
+
 	return []field{
-		{"area", "where a sensor is; empty without one", value{"string", Summary, func(d *Device) ref.Val { return types.String(d.Summary.GetInventory().GetArea()) }}},
+		{"area", "where a sensor is; empty without one", accessor{"string", Summary, func(d *Device) ref.Val { return types.String(d.Summary.GetInventory().GetArea()) }}},
 		{"battery", "charge of a sensor's battery, from 0 to 1", section[float64](func(d *Device) *float64 {
-			if now := d.readings(); now != nil {
-				return now.Battery
+			if latest := d.latestReadings(); latest != nil {
+				return latest.Battery
 			}
 			return nil
-		}).ratio(deref)},
-		{"dialect", "json, home-assistant, zigbee2mqtt, tasmota or shelly", sensor.text((*fleetv1.Sensor).GetDialect)},
-		{"available_firmware", "version that a sensor offers to update to", sensor.text((*fleetv1.Sensor).GetAvailableFirmware)},
-		{"settings", "what a sensor reports of each setting, by name, as text", settings(func(s *setting) (string, bool) { return s.GetReported(), s.Reported != nil })},
-		{"desired", "what was asked of each setting, by name, as text", settings(func(s *setting) (string, bool) { return s.GetDesired(), s.GetDesired() != "" })},
-		{"drift", "whether a sensor keeps reporting another value than was asked for", value{"bool", Summary, func(d *Device) ref.Val {
+		}).doubleValue(deref)},
+		{"dialect", "json, home-assistant, zigbee2mqtt, tasmota or shelly", sensor.textValue((*fleetv1.Sensor).GetDialect)},
+		{"available_firmware", "version that a sensor offers to update to", sensor.textValue((*fleetv1.Sensor).GetAvailableFirmware)},
+		{"settings", "what a sensor reports of each setting, by name, as text", settingsMap(func(s *setting) (string, bool) { return s.GetReported(), s.Reported != nil })},
+		{"desired", "what was asked of each setting, by name, as text", settingsMap(func(s *setting) (string, bool) { return s.GetDesired(), s.GetDesired() != "" })},
+		{"drift", "whether a sensor keeps reporting another value than was asked for", accessor{"bool", Summary, func(d *Device) ref.Val {
 			return types.Bool(slices.ContainsFunc(d.Summary.GetInventory().GetSensor().GetSettings(), (*setting).GetDrifted))
 		}}},
-		{"drifted", "settings that have drifted", sensor.list(driftedSettings)},
+		{"drifted", "settings that have drifted", sensor.listValue(driftedSettings)},
 	}
 }
 
@@ -55,24 +56,25 @@ func driftedSettings(s *fleetv1.Sensor) (names []string) {
 	return names
 }
 
+// vmFields returns the search fields of virtual machines without an agent.
 func vmFields() []field {
 	type machine = fleetv1.VirtualMachine
 	vm := section[machine](func(d *Device) *machine { return d.Summary.GetInventory().GetVm() })
 	return []field{
-		{"stopped", "whether it is a virtual machine that somebody has stopped", value{"bool", Record, func(d *Device) ref.Val { return types.Bool(d.Record.GetAgentless().GetStopped()) }}},
-		{"vm.state", "running, stopped, starting, stopping, suspended, terminated or unknown", vm.text((*machine).GetState)},
-		{"vm.size", "instance type, or processors and memory", vm.text((*machine).GetSize)},
-		{"vm.zone", "availability zone or cluster", vm.text((*machine).GetZone)},
-		{"vm.host", "hypervisor that it runs on", vm.text((*machine).GetHost)},
-		{"vm.tags", "the provider's tags, by key", vm.value("map", func(m *machine) ref.Val { return stringMap(m.GetTags()) })},
-		{"vm.open_ports", "what its security groups open to everybody, such as tcp/22", vm.value("list", func(m *machine) ref.Val {
+		{"stopped", "whether it is a virtual machine that somebody has stopped", accessor{"bool", Record, func(d *Device) ref.Val { return types.Bool(d.Record.GetAgentless().GetStopped()) }}},
+		{"vm.state", "running, stopped, starting, stopping, suspended, terminated or unknown", vm.textValue((*machine).GetState)},
+		{"vm.size", "instance type, or processors and memory", vm.textValue((*machine).GetSize)},
+		{"vm.zone", "availability zone or cluster", vm.textValue((*machine).GetZone)},
+		{"vm.host", "hypervisor that it runs on", vm.textValue((*machine).GetHost)},
+		{"vm.tags", "the provider's tags, by key", vm.newAccessor("map", func(m *machine) ref.Val { return stringMap(m.GetTags()) })},
+		{"vm.open_ports", "what its security groups open to everybody, such as tcp/22", vm.newAccessor("list", func(m *machine) ref.Val {
 			if !m.GetOpenPortsKnown() {
 				return nil
 			}
 			return stringList(m.GetOpenPorts())
 		})},
-		{"vm.open_ports_known", "whether it has security groups, and they have been read", vm.flag((*machine).GetOpenPortsKnown)},
-		{"vm.resize_stops", "whether a resize has to stop it", vm.flag((*machine).GetResizeStops)},
+		{"vm.open_ports_known", "whether it has security groups, and they have been read", vm.boolValue((*machine).GetOpenPortsKnown)},
+		{"vm.resize_stops", "whether a resize has to stop it", vm.boolValue((*machine).GetResizeStops)},
 	}
 }
 
@@ -83,16 +85,17 @@ func stringMap(m map[string]string) ref.Val {
 	return types.NewStringStringMap(types.DefaultTypeAdapter, m)
 }
 
-// pairs returns the entries of a map as KEY=VALUE, sorted by key.
-func pairs(m map[string]string) (out []string) {
+// formatPairs returns the entries of a map as KEY=VALUE, sorted by key.
+func formatPairs(m map[string]string) (out []string) {
 	for _, key := range slices.Sorted(maps.Keys(m)) {
 		out = append(out, key+"="+m[key])
 	}
 	return out
 }
 
-// classOfField returns the only class of devices for which a field can be known, for the fields
-// whose absence is counted as undecided. It is empty for all other fields.
+// classOfField returns the class of devices to which a field belongs, such as "vm". A search counts
+// a device of that class as undecided if it lacks the field. The result is "" for a field whose
+// absence is not counted.
 func classOfField(path string) string {
 	switch {
 	case path == "battery":

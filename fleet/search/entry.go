@@ -8,20 +8,24 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// entry is what sets a device of an Index apart from its cohort. It repeats what searches read
-// most, so that they follow few pointers. It is immutable, but for the one that stands for a
-// whole cohort.
+// entry holds the individual fields of a device in an Index: those in which it may differ from the
+// rest of its cohort. It copies the fields that searches read most out of the summary, so that
+// searches follow few pointers.
+//
+// A device's entry is immutable. A Device that stands for a whole cohort has a placeholder entry
+// instead, in which only wasRead is used.
 type entry struct {
-	// summary is nil in the entry that stands for a whole cohort, which notes in read that it was.
+	// summary is the device's full summary. It is nil in a placeholder.
 	summary  *fleetv1.DeviceSummary
 	readings *fleetv1.LatestReadings
-	read     bool
+	// wasRead is set in a placeholder when a query asks for an individual field.
+	wasRead bool
 
 	name, id, hostname, serial, nativeName, key string
 	addresses, ips, macs                        []string
 }
 
-func entryOf(r *fleetv1.DeviceRecord, s *fleetv1.DeviceSummary) entry {
+func newEntry(r *fleetv1.DeviceRecord, s *fleetv1.DeviceSummary) entry {
 	inv := s.GetInventory()
 	return entry{
 		summary: s, readings: s.GetReadings(), name: r.GetName(), id: r.GetId(), hostname: inv.GetHostname(), serial: inv.GetHardware().GetSerial(),
@@ -29,8 +33,9 @@ func entryOf(r *fleetv1.DeviceRecord, s *fleetv1.DeviceSummary) entry {
 	}
 }
 
-// common is a summary without what is individual, and without what no search reads.
-func common(s *fleetv1.DeviceSummary) *fleetv1.DeviceSummary {
+// cohortSummary returns a copy of s without the individual fields, and without the fields that no
+// search reads. Devices of one source whose copies are equal form a cohort.
+func cohortSummary(s *fleetv1.DeviceSummary) *fleetv1.DeviceSummary {
 	s = proto.CloneOf(s)
 	s.Node = ""
 	s.Reported = 0
@@ -38,6 +43,7 @@ func common(s *fleetv1.DeviceSummary) *fleetv1.DeviceSummary {
 	s.Readings = nil
 	s.Ips = nil
 	s.Macs = nil
+
 	if r := s.GetRecord(); r != nil {
 		r.Id = ""
 		r.Name = ""
@@ -48,6 +54,7 @@ func common(s *fleetv1.DeviceSummary) *fleetv1.DeviceSummary {
 		polled.Reason = ""
 		polled.Member = ""
 	}
+
 	inv := s.GetInventory()
 	if inv != nil {
 		inv.Hostname = ""
@@ -68,51 +75,52 @@ func common(s *fleetv1.DeviceSummary) *fleetv1.DeviceSummary {
 	return s
 }
 
-// ofCohort reports whether d stands for a whole cohort, and then notes that something individual
-// was asked of it.
-func (d *Device) ofCohort() bool {
-	if d.own == nil || d.own.summary != nil {
+// markIfPlaceholder reports whether d stands for a whole cohort. If so, it also records that an
+// individual field was asked for, so it must be called only to read such a field.
+func (d *Device) markIfPlaceholder() bool {
+	if d.individual == nil || d.individual.summary != nil {
 		return false
 	}
-	d.own.read = true
+	d.individual.wasRead = true
 	return true
 }
 
-// readings are the latest, or nil.
-func (d *Device) readings() *fleetv1.LatestReadings {
+// latestReadings returns the device's latest readings, or nil if they are unknown.
+func (d *Device) latestReadings() *fleetv1.LatestReadings {
 	switch {
-	case d.own == nil:
+	case d.individual == nil:
 		return d.Summary.GetReadings()
-	case d.ofCohort():
+	case d.markIfPlaceholder():
 		return nil
 	}
-	return d.own.readings
+	return d.individual.readings
 }
 
 func (d *Device) name() string {
-	if d.own != nil {
-		return d.own.name
+	if d.individual != nil {
+		return d.individual.name
 	}
 	return d.Record.GetName()
 }
 
-// withEntries has the fields that common leaves out read a device's own summary.
-func withEntries(all []field) []field {
+// redirectIndividualFields changes the fields that cohortSummary leaves out, so that for a device
+// in an Index they read the device's own summary. It modifies and returns all.
+func redirectIndividualFields(all []field) []field {
 	for i, f := range all {
 		switch f.path {
 		case "id", "name", "addresses", "joined", "last_seen", "reported", "hostname", "boot_time", "hardware.serial", "ips", "macs":
-			var whole Device
+			var fullDevice Device
 			all[i].get = func(d *Device) ref.Val {
 				switch {
-				case d.own == nil:
+				case d.individual == nil:
 					return f.get(d)
-				case d.ofCohort():
+				case d.markIfPlaceholder():
 					return nil
 				case f.path == "name":
-					return types.String(d.own.name)
+					return types.String(d.individual.name)
 				}
-				whole = Device{Record: d.own.summary.GetRecord(), Summary: d.own.summary}
-				return f.get(&whole)
+				fullDevice = Device{Record: d.individual.summary.GetRecord(), Summary: d.individual.summary}
+				return f.get(&fullDevice)
 			}
 		}
 	}

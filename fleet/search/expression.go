@@ -15,55 +15,68 @@ import (
 )
 
 const (
-	// maxCost bounds the steps of an expression with a loop, for one machine.
+	// maxCost limits the steps that an expression with a loop may take for one machine.
 	maxCost = 100_000
 
 	exampleHint = `device.role == "device"`
 	fieldsHint  = "device.FIELD as in warren devices --fields"
 )
 
-// expression evaluates CEL. To CEL, device is a nested map. Building that for each
-// machine is slow, so every path that is written out becomes a variable of its own.
+// expression is a compiled CEL expression and the state of its evaluation.
+//
+// To CEL, device is a nested map. Building that map for each machine is slow, so every path that is
+// written out becomes a variable of its own.
 type expression struct {
-	fields    []field
+	fields []field
+	// units maps a unit such as "GiB" to its size in bytes.
 	units     map[string]types.Int
 	variables []variable
 	needs     Depth
-	loops     bool
-	// missing are the errors of looking up a package or service that a machine lacks.
-	missing []string
+	hasLoop   bool
+	// missingKeyErrors are the messages with which CEL fails if the expression looks up a package
+	// or service that a machine lacks. They mean that the machine does not match.
+	missingKeyErrors []string
 
 	program cel.Program
+	// unknown is CEL's unknown value.
 	unknown ref.Val
-	device  *Device
-	// differs tells that an individual field was asked of a device that stands for a cohort.
-	differs bool
-	// about are the classes whose own fields it reads.
-	about []string
+	// device is the device being evaluated.
+	device *Device
+	// readIndividual is true if the evaluation has asked for an individual field of a device that
+	// stands for a cohort.
+	readIndividual bool
+	// classes are the device classes whose own fields the expression reads; see Query.classes.
+	classes []string
 }
 
+// variable is a CEL variable whose value is read from the device being evaluated.
 type variable struct {
 	name string
 	get  func(*Device) ref.Val
-	// value is the present machine's, once read: a loop must not build a list again.
+	// value caches the result of get for that device, so that a loop does not build a list again in
+	// each step.
 	value ref.Val
 }
 
 func compileExpression(text string) (*Query, error) {
-	e := &expression{fields: fields(), unknown: types.NewUnknown(0, nil), units: map[string]types.Int{
+	e := &expression{fields: allFields(), unknown: types.NewUnknown(0, nil), units: map[string]types.Int{
 		"KB": 1e3, "MB": 1e6, "GB": 1e9, "TB": 1e12, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40,
 	}}
+
 	env, err := cel.NewEnv(versionFunction())
 	if err != nil {
 		return nil, fmt.Errorf("prepare expressions: %w", err)
 	}
 	parsed, issues := env.Parse(text)
 	if issues.Err() != nil {
-		return nil, mistake(syntaxHint(env, text), issues)
+		return nil, compileError(syntaxHint(env, text), issues)
 	}
-	e.rewrite(ast.NavigateAST(parsed.NativeRep()))
-	now := timestamp(time.Now().UnixMilli())
-	e.variables = append(e.variables, variable{name: "now", get: func(*Device) ref.Val { return now }}, variable{name: "device", get: e.tree})
+
+	e.rewritePaths(ast.NavigateAST(parsed.NativeRep()))
+	now := celTimestamp(time.Now().UnixMilli())
+	e.variables = append(e.variables, variable{name: "now", get: func(*Device) ref.Val { return now }}, variable{name: "device", get: e.deviceMap})
+
+	// Declare the variables and units, so that the rewritten expression can be checked.
 	var declared []cel.EnvOption
 	for _, v := range e.variables {
 		declared = append(declared, cel.Variable(v.name, cel.DynType))
@@ -74,71 +87,85 @@ func compileExpression(text string) (*Query, error) {
 	if env, err = env.Extend(declared...); err != nil {
 		return nil, fmt.Errorf("prepare expressions: %w", err)
 	}
+
 	checked, issues := env.Check(parsed)
 	if issues.Err() != nil {
-		return nil, mistake(exampleHint, issues)
+		return nil, compileError(exampleHint, issues)
 	}
+
 	options := []cel.ProgramOption{cel.EvalOptions(cel.OptOptimize)}
-	if e.loops { // counting steps triples the time, and without a loop the text's length bounds them
+	// Counting steps triples the time. Without a loop, the length of the text already limits the
+	// steps.
+	if e.hasLoop {
 		options = append(options, cel.CostLimit(maxCost))
 	}
 	if e.program, err = env.Program(checked, options...); err != nil {
-		return nil, invalid(exampleHint, "mistake in the expression: %w", err)
+		return nil, invalidArgument(exampleHint, "mistake in the expression: %w", err)
 	}
-	return &Query{Needs: e.needs, Reads: e.needs, text: text, judge: e.judge, judgeCohort: e.judgeCohort, about: e.about}, nil
+
+	return &Query{Needs: e.needs, Reads: e.needs, text: text, matchBlock: e.matchBlock, matchCohort: e.matchCohort, classes: e.classes}, nil
 }
 
-func mistake(hint string, issues *cel.Issues) error {
-	first := issues.Errors()[0] // the library's own text draws a picture over several lines
-	return invalid(hint, "mistake in the expression: %s, at character %d", first.Message, first.Location.Column()+1)
+// compileError returns an error that describes the first of the issues.
+func compileError(hint string, issues *cel.Issues) error {
+	first := issues.Errors()[0] // issues.Err() would draw a picture over several lines
+	return invalidArgument(hint, "mistake in the expression: %s, at character %d", first.Message, first.Location.Column()+1)
 }
 
-// rewrite replaces paths by variables, and notes what the expression needs.
-func (e *expression) rewrite(x ast.NavigableExpr) {
+// rewritePaths replaces the paths in x by variables, and records how much the expression needs to
+// know of a machine. It also replaces calls of text() by variables, and sizes such as 2 * GB by
+// constants.
+func (e *expression) rewritePaths(x ast.NavigableExpr) {
 	if f, ok := partialCVEsField(x); ok {
-		e.bind(x, f)
+		e.replaceByVariable(x, f)
 		return
 	}
-	if path, ok := pathOf(x); ok && !shadowed(x) {
+
+	if path, ok := pathOf(x); ok && !isDeviceShadowed(x) {
 		for _, f := range e.fields {
 			switch full := "device." + f.path; {
-			case path == full, path == "device.source" && f.path == "source.name" && usedAsText(x):
+			case path == full, path == "device.source" && f.path == "source.name" && isUsedAsText(x):
 				if class := classOfField(f.path); class != "" {
-					e.about = append(e.about, class)
+					e.classes = append(e.classes, class)
 				}
-				e.bind(x, f)
+				e.replaceByVariable(x, f)
 				return
+			// The path names a key of a map.
 			case f.kind == "map" && strings.HasPrefix(path, full+"."):
-				e.missing = append(e.missing, "no such key: "+path[len(full)+1:])
+				e.missingKeyErrors = append(e.missingKeyErrors, "no such key: "+path[len(full)+1:])
+			// The path names a group of fields, such as device.os.
 			case path != "device" && strings.HasPrefix(full, path+"."):
 				e.needs = max(e.needs, Summary)
 			}
 		}
 	}
-	if args := operands(x, "text"); len(args) == 1 && !x.AsCall().IsMemberFunction() {
-		if words, constant := args[0].AsLiteral().(types.String); constant {
+
+	if args := operandsOf(x, "text"); len(args) == 1 && !x.AsCall().IsMemberFunction() {
+		if words, isConstant := args[0].AsLiteral().(types.String); isConstant {
 			matches := textMatcher(strings.TrimSpace(string(words)))
-			e.bind(x, field{value: value{"bool", Summary, func(d *Device) ref.Val { return types.Bool(matches(d)) }}})
+			e.replaceByVariable(x, field{accessor: accessor{"bool", Summary, func(d *Device) ref.Val { return types.Bool(matches(d)) }}})
 			return
 		}
 	}
-	e.loops = e.loops || x.Kind() == ast.ComprehensionKind
-	if size := e.size(x); size != nil {
+
+	e.hasLoop = e.hasLoop || x.Kind() == ast.ComprehensionKind
+	if size := e.constantSize(x); size != nil {
 		x.SetKindCase(ast.NewExprFactory().NewLiteral(0, size))
 		return
 	}
 	for _, child := range x.Children() {
-		e.rewrite(child)
+		e.rewritePaths(child)
 	}
 }
 
-// size is the value of x if it is a number times a unit, else nil. CEL would multiply
-// again for each machine, and refuse 1.5 * GB.
-func (e *expression) size(x ast.Expr) ref.Val {
-	args := operands(x, operators.Multiply)
+// constantSize returns the value of x if x is a number times a unit, and otherwise nil. CEL itself
+// would multiply again for each machine, and would refuse 1.5 * GB.
+func (e *expression) constantSize(x ast.Expr) ref.Val {
+	args := operandsOf(x, operators.Multiply)
 	if args == nil {
 		return nil
 	}
+
 	unit, isUnit := e.units[args[1].AsIdent()]
 	if n, ok := args[0].AsLiteral().(types.Double); ok && isUnit {
 		return n * types.Double(unit)
@@ -149,8 +176,9 @@ func (e *expression) size(x ast.Expr) ref.Val {
 	return nil
 }
 
-// bind makes x, which names a field or asks has() of it, a variable.
-func (e *expression) bind(x ast.Expr, f field) {
+// replaceByVariable replaces x by a new variable that reads the field f. If x is a call of has(),
+// the variable says whether the field is known.
+func (e *expression) replaceByVariable(x ast.Expr, f field) {
 	v := variable{name: fmt.Sprintf("@%d", len(e.variables)), get: f.get}
 	if x.Kind() == ast.SelectKind && x.AsSelect().IsTestOnly() {
 		v.get = func(d *Device) ref.Val { return types.Bool(f.get(d) != nil) }
@@ -160,31 +188,32 @@ func (e *expression) bind(x ast.Expr, f field) {
 	x.SetKindCase(ast.NewExprFactory().NewIdent(0, v.name))
 }
 
-// pathOf reads device.a.b and device["a"]["b"] as "device.a.b".
+// pathOf returns "device.a.b" for both device.a.b and device["a"]["b"]. It returns false if x is
+// not such a path.
 func pathOf(x ast.Expr) (string, bool) {
-	switch args := operands(x, operators.Index); {
+	switch args := operandsOf(x, operators.Index); {
 	case x.Kind() == ast.SelectKind:
 		path, ok := pathOf(x.AsSelect().Operand())
 		return path + "." + x.AsSelect().FieldName(), ok
 	case args != nil:
 		path, ok := pathOf(args[0])
-		key, constant := args[1].AsLiteral().(types.String)
-		return path + "." + string(key), ok && constant
+		key, isConstant := args[1].AsLiteral().(types.String)
+		return path + "." + string(key), ok && isConstant
 	}
 	return "device", x.AsIdent() == "device"
 }
 
-// operands returns the arguments of x if it applies operator, else nil.
-func operands(x ast.Expr, operator string) []ast.Expr {
+// operandsOf returns the arguments of x if x is a call of operator, and otherwise nil.
+func operandsOf(x ast.Expr, operator string) []ast.Expr {
 	if x.Kind() != ast.CallKind || x.AsCall().FunctionName() != operator {
 		return nil
 	}
 	return x.AsCall().Args()
 }
 
-// usedAsText reports whether x is one side of == or !=, what "in" looks for, or what a method such
-// as startsWith is called on.
-func usedAsText(x ast.NavigableExpr) bool {
+// isUsedAsText reports whether x is an operand of == or !=, the left operand of "in", or the
+// receiver of a method such as startsWith.
+func isUsedAsText(x ast.NavigableExpr) bool {
 	parent, ok := x.Parent()
 	if !ok {
 		return false
@@ -192,30 +221,32 @@ func usedAsText(x ast.NavigableExpr) bool {
 	if parent.Kind() == ast.CallKind && parent.AsCall().IsMemberFunction() && parent.AsCall().Target().ID() == x.ID() {
 		return true
 	}
-	in := operands(parent, operators.In)
-	isCompared := operands(parent, operators.Equals) != nil || operands(parent, operators.NotEquals) != nil
+
+	in := operandsOf(parent, operators.In)
+	isCompared := operandsOf(parent, operators.Equals) != nil || operandsOf(parent, operators.NotEquals) != nil
 	return isCompared || in != nil && in[0].ID() == x.ID()
 }
 
-// shadowed reports whether x lies in a loop whose own variable is called device.
-func shadowed(x ast.NavigableExpr) bool {
+// isDeviceShadowed reports whether x lies in a loop whose own variable is called device.
+func isDeviceShadowed(x ast.NavigableExpr) bool {
 	parent, ok := x.Parent()
 	if !ok {
 		return false
 	}
 	loop := parent.AsComprehension()
 	bindsDevice := parent.Kind() == ast.ComprehensionKind && loop.IterVar() == "device" && loop.IterRange().ID() != x.ID()
-	return bindsDevice || shadowed(parent)
+	return bindsDevice || isDeviceShadowed(parent)
 }
 
-// tree is device as a whole, for what names no field: a key that is computed or mistyped.
-func (e *expression) tree(d *Device) ref.Val {
+// deviceMap returns the variable device as a whole nested map. Only expressions that name no field
+// need it, such as those with a computed or mistyped key.
+func (e *expression) deviceMap(d *Device) ref.Val {
 	root := map[string]any{}
 	for _, f := range e.fields {
 		if f.depth <= min(e.needs, Summary) {
-			in, key := branch(root, f.path)
+			parent, key := parentMap(root, f.path)
 			if v := f.get(d); v != nil {
-				in[key] = v
+				parent[key] = v
 			}
 		}
 	}
@@ -229,13 +260,15 @@ func (e *expression) ResolveName(name string) (any, bool) {
 		if v.name != name {
 			continue
 		}
+
 		if v.value == nil {
 			v.value = v.get(e.device)
 		}
-		if own := e.device.own; own != nil && own.read {
+		// An individual field is unknown for a device that stands for a cohort.
+		if own := e.device.individual; own != nil && own.wasRead {
 			v.value = nil
-			own.read = false
-			e.differs = true
+			own.wasRead = false
+			e.readIndividual = true
 		}
 		if v.value == nil {
 			v.value = e.unknown
@@ -248,10 +281,11 @@ func (e *expression) ResolveName(name string) (any, bool) {
 // Parent implements cel.Activation.
 func (*expression) Parent() cel.Activation { return nil }
 
-func (e *expression) judge(devices []Device, out []Verdict) (err error) {
+// matchBlock implements Query.matchBlock.
+func (e *expression) matchBlock(devices []Device, out []Verdict) (err error) {
 	var input any = e
-	e.differs = false
-	if !e.loops { // a frame counts steps, so with loops each machine gets its own
+	e.readIndividual = false
+	if !e.hasLoop { // The machines can share one frame, unless the frame has to count each machine's steps.
 		frame, err := interpreter.NewExecutionFrame(e)
 		if err != nil {
 			return fmt.Errorf("prepare the expression: %w", err)
@@ -259,11 +293,14 @@ func (e *expression) judge(devices []Device, out []Verdict) (err error) {
 		defer frame.Close()
 		input = frame
 	}
-	// Every machine needs the first variable. Read in one go, their cache misses overlap.
+
+	// Every machine needs the first variable. Reading it for all machines in one loop lets the
+	// cache misses overlap.
 	var first [blockSize]ref.Val
 	for i := range devices {
 		first[i] = e.variables[0].get(&devices[i])
 	}
+
 	for i := range devices {
 		for v := range e.variables {
 			e.variables[v].value = nil
@@ -277,14 +314,17 @@ func (e *expression) judge(devices []Device, out []Verdict) (err error) {
 	return nil
 }
 
-func (e *expression) judgeCohort(d *Device) Verdict {
+// matchCohort implements Query.matchCohort.
+func (e *expression) matchCohort(d *Device) Verdict {
 	for v := range e.variables {
 		e.variables[v].value = nil
 	}
 	e.device = d
-	e.differs = false
+	e.readIndividual = false
+
 	switch v, err := e.evaluate(e); {
-	case err != nil, v == Undecided && (e.differs || hasClass(d, e.about)): // a mistake is then found at a device, which has a name
+	case err != nil, v == Undecided && (e.readIndividual || hasClass(d, e.classes)):
+		// An error recurs for a single device, which the message can then name.
 		return Undecided
 	case v == Yes:
 		return Yes
@@ -292,21 +332,23 @@ func (e *expression) judgeCohort(d *Device) Verdict {
 	return No
 }
 
+// evaluate runs the program for e.device. input is e, or an execution frame around e.
 func (e *expression) evaluate(input any) (Verdict, error) {
 	out, _, err := e.program.Eval(input)
 	switch {
-	case err != nil && slices.Contains(e.missing, err.Error()) && e.differs:
+	case err != nil && slices.Contains(e.missingKeyErrors, err.Error()) && e.readIndividual:
 		return Undecided, nil
-	case err != nil && slices.Contains(e.missing, err.Error()):
+	case err != nil && slices.Contains(e.missingKeyErrors, err.Error()):
 		return No, nil
 	case err != nil:
-		return No, invalid(fieldsHint, "mistake in the expression, found at device %q: %w", e.device.name(), err)
+		return No, invalidArgument(fieldsHint, "mistake in the expression, found at device %q: %w", e.device.name(), err)
 	case types.IsUnknown(out):
 		return Undecided, nil
 	}
+
 	match, ok := out.(types.Bool)
 	if !ok {
-		return No, invalid(exampleHint, "the expression must be true or false, but gives %s", out.Type().TypeName())
+		return No, invalidArgument(exampleHint, "the expression must be true or false, but gives %s", out.Type().TypeName())
 	}
-	return verdict(bool(match)), nil
+	return verdictOf(bool(match)), nil
 }

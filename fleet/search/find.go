@@ -12,115 +12,133 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
-// The most devices of one page, and the bytes after which it takes no more.
-const maxFound, maxFoundBytes = 5000, 4 << 20
+// A page of results ends at maxPageDevices devices, or once it has grown beyond maxPageBytes.
+const maxPageDevices, maxPageBytes = 5000, 4 << 20
 
-// finding is one call of Find.
-type finding struct {
-	// A device has to match query, and to be named or match one of terms.
+// finder holds the state of one call of Find.
+type finder struct {
+	// A device is found if it matches query and is selected. It is selected if it is in named or
+	// matches one of the terms.
 	query *Query
 	terms []*Query
 	named map[*entry]bool
-	// counter is nil where a page is asked for.
+	// counter is set if the request asks for counts. Otherwise page collects the devices.
 	counter *Counter
-	first   firstEntries
-	// sample stands for one cohort after another.
-	sample Device
-	// undecided counts those that are left out for a field of their own class.
+	page    pageCollector
+	// standIn is the Device that stands for a whole cohort. It is reused for one cohort after
+	// another.
+	standIn Device
+	// undecided counts the devices that are left out because a field of their own class is unknown.
 	undecided uint32
 }
 
-// Find evaluates a request over the sources that readable allows: once for each cohort, and for
-// each device only where that leaves the result open. The lists of an inventory are unknown to it.
+// Find returns a page or the counts of the devices that match req, among the sources for which
+// readable returns true. It evaluates req once for each cohort, and for each device only if that
+// leaves the result undecided. Fields that need an inventory's lists are unknown to it.
 func (x *Index) Find(ctx context.Context, req *fleetv1.FindRequest, readable func(source string) bool) (*fleetv1.FindResponse, error) {
-	f, err := newFinding(req)
-	if err != nil {
-		return nil, err
-	}
-	x.mu.RLock()
-	cohorts := x.list
-	made := x.made
-	x.mu.RUnlock()
-	if len(f.terms) == 0 { // only names select
-		cohorts = nil
-		made = math.MaxUint64
-	}
-	verdicts, err := f.judgeCohorts(ctx, cohorts, readable)
+	f, err := newFinder(req)
 	if err != nil {
 		return nil, err
 	}
 
-	// Devices may have moved meanwhile, so they are all taken under one lock.
-	out := &fleetv1.FindResponse{}
-	unselected := map[*cohort][]*entry{}
+	// Evaluate the request for whole cohorts, without holding the lock.
 	x.mu.RLock()
+	cohorts := x.ordered
+	lastEvaluated := x.lastSerial
+	x.mu.RUnlock()
+	if len(f.terms) == 0 { // Only names select devices, so no cohort is evaluated, not even a new one.
+		cohorts = nil
+		lastEvaluated = math.MaxUint64
+	}
+	verdicts, err := f.matchCohorts(ctx, cohorts, readable)
+	if err != nil {
+		return nil, err
+	}
+
+	// Devices may have changed cohorts meanwhile, so they are all collected under one lock.
+	out := &fleetv1.FindResponse{}
+	// namedOnly has the named devices whose cohorts are not collected as a whole.
+	namedOnly := map[*cohort][]*entry{}
+	x.mu.RLock()
+
 	for _, word := range req.GetNames() {
-		if p, known := x.locate(word); !known || !readable(p.source) {
+		if pos, known := x.findDevice(word); !known || !readable(pos.source) {
 			out.Unknown = append(out.Unknown, word)
-		} else if e := p.entry(); !f.named[e] {
+		} else if e := pos.entry(); !f.named[e] {
 			f.named[e] = true
-			unselected[p.cohort] = append(unselected[p.cohort], e)
+			namedOnly[pos.cohort] = append(namedOnly[pos.cohort], e)
 		}
 	}
+
 	var undecided []*cohort
-	size := len(f.named)
-	take := func(c *cohort, v Verdict) {
-		delete(unselected, c)
+	candidateCount := len(f.named)
+	collect := func(c *cohort, v Verdict) {
+		delete(namedOnly, c)
 		if v == Undecided {
 			undecided = append(undecided, c)
-			size += len(c.entries)
+			candidateCount += len(c.entries)
 		} else if len(c.entries) > 0 {
 			out.Total += uint32(len(c.entries))
-			f.takeCohort(c)
+			f.addCohort(c)
 		}
 	}
+
 	for i, v := range verdicts {
 		if v != No {
-			take(cohorts[i], v)
+			collect(cohorts[i], v)
 		}
 	}
-	for i := len(x.list) - 1; i >= 0 && x.list[i].number > made; i-- {
-		if readable(x.list[i].source) {
-			take(x.list[i], Undecided)
+
+	// Cohorts that were created meanwhile have not been evaluated.
+	for i := len(x.ordered) - 1; i >= 0 && x.ordered[i].serial > lastEvaluated; i-- {
+		if readable(x.ordered[i].source) {
+			collect(x.ordered[i], Undecided)
 		}
 	}
-	open := make([]Device, 0, size)
+
+	candidates := make([]Device, 0, candidateCount)
 	for _, c := range undecided {
-		open = c.appendDevices(open, c.entries)
+		candidates = c.appendDevices(candidates, c.entries)
 	}
-	for c, entries := range unselected {
-		open = c.appendDevices(open, entries)
+	for c, entries := range namedOnly {
+		candidates = c.appendDevices(candidates, entries)
 	}
 	x.mu.RUnlock()
 
-	if open, err = f.judgeEach(ctx, open); err != nil {
+	// Evaluate the request for each remaining device, again without the lock.
+	if candidates, err = f.filterDevices(ctx, candidates); err != nil {
 		return nil, err
 	}
-	out.Total = out.GetTotal() + uint32(len(open))
+	out.Total = out.GetTotal() + uint32(len(candidates))
 	out.Undecided = f.undecided
+
 	if f.counter != nil {
-		for i := range open {
-			f.counter.Add(&open[i])
+		for i := range candidates {
+			f.counter.Add(&candidates[i])
 		}
 		out.Counts = f.counter.Counts()
 		return out, nil
 	}
-	for _, d := range open {
-		f.first.add(d.own)
+
+	for _, d := range candidates {
+		f.page.add(d.individual)
 	}
-	f.first.fill(out, req)
+	f.page.fillResponse(out, req)
 	return out, nil
 }
 
-func newFinding(req *fleetv1.FindRequest) (_ *finding, err error) {
-	f := &finding{named: map[*entry]bool{}, sample: Device{own: &entry{}}}
+// newFinder compiles a request.
+func newFinder(req *fleetv1.FindRequest) (_ *finder, err error) {
+	f := &finder{named: map[*entry]bool{}, standIn: Device{individual: &entry{}}}
 	terms := req.GetTerms()
 	query := req.GetQuery()
+	// If nothing else selects devices, the query does.
 	if len(req.GetNames())+len(req.GetGroups())+len(terms) == 0 {
 		terms = []string{query}
 		query = ""
 	}
-	f.first.after, f.first.keep = req.GetAfter(), int(req.GetOffset())+int(min(cmp.Or(req.GetLimit(), maxFound), maxFound))
+
+	f.page.after, f.page.limit = req.GetAfter(), int(req.GetOffset())+int(min(cmp.Or(req.GetLimit(), maxPageDevices), maxPageDevices))
 	if f.query, err = Compile(query); err != nil {
 		return nil, err
 	}
@@ -129,12 +147,13 @@ func newFinding(req *fleetv1.FindRequest) (_ *finding, err error) {
 			return nil, err
 		}
 	}
+
 	for _, word := range req.GetGroups() {
-		in := Group(word)
-		if in == nil {
-			return nil, invalid("tag:T, site:S or customer:C", "%.80q is no group", word)
+		inGroup := Group(word)
+		if inGroup == nil {
+			return nil, invalidArgument("tag:T, site:S or customer:C", "%.80q is no group", word)
 		}
-		f.terms = append(f.terms, textQuery("", func(d *Device) bool { return in(d.Record) }))
+		f.terms = append(f.terms, textQuery("", func(d *Device) bool { return inGroup(d.Record) }))
 	}
 	for _, text := range terms {
 		q, err := Compile(text)
@@ -146,19 +165,21 @@ func newFinding(req *fleetv1.FindRequest) (_ *finding, err error) {
 	return f, nil
 }
 
-// judgeCohorts leaves names aside. Undecided stands for a cohort whose devices may differ.
-func (f *finding) judgeCohorts(ctx context.Context, cohorts []*cohort, readable func(source string) bool) ([]Verdict, error) {
+// matchCohorts returns a verdict for each cohort, without regard to the named devices. Undecided
+// means that the cohort's devices must be evaluated one by one.
+func (f *finder) matchCohorts(ctx context.Context, cohorts []*cohort, readable func(source string) bool) ([]Verdict, error) {
 	out := make([]Verdict, len(cohorts))
 	for i, c := range cohorts {
 		if !readable(c.source) {
 			continue
 		}
-		f.sample = c.device(f.sample.own)
+
+		f.standIn = c.newDevice(f.standIn.individual)
 		for _, term := range f.terms {
-			out[i] = max(out[i], term.judgeCohort(&f.sample))
+			out[i] = max(out[i], term.matchCohort(&f.standIn))
 		}
 		if out[i] != No {
-			out[i] = min(out[i], f.query.judgeCohort(&f.sample))
+			out[i] = min(out[i], f.query.matchCohort(&f.standIn))
 		}
 		if err := ctx.Err(); err != nil {
 			return nil, err
@@ -167,33 +188,37 @@ func (f *finding) judgeCohorts(ctx context.Context, cohorts []*cohort, readable 
 	return out, nil
 }
 
-// takeCohort takes in a cohort that matches as a whole. The caller holds the index's lock.
-func (f *finding) takeCohort(c *cohort) {
+// addCohort adds all devices of a cohort to the page or the counts. The caller holds the index's
+// lock.
+func (f *finder) addCohort(c *cohort) {
 	if f.counter == nil {
 		for _, e := range c.entries {
-			f.first.add(e)
+			f.page.add(e)
 		}
 		return
 	}
-	whole := f.sample.own
-	f.sample = c.device(whole)
-	v := f.counter.field.get(&f.sample)
-	if !whole.read {
-		f.counter.add(v, uint32(len(c.entries)))
+
+	placeholder := f.standIn.individual
+	f.standIn = c.newDevice(placeholder)
+	v := f.counter.field.get(&f.standIn)
+	if !placeholder.wasRead {
+		f.counter.addValue(v, uint32(len(c.entries)))
 		return
 	}
-	for _, f.sample.own = range c.entries {
-		f.counter.Add(&f.sample)
+
+	// The counted field is an individual one, so each device is counted by itself.
+	for _, f.standIn.individual = range c.entries {
+		f.counter.Add(&f.standIn)
 	}
-	f.sample.own = whole
-	whole.read = false
+	f.standIn.individual = placeholder
+	placeholder.wasRead = false
 }
 
-// judgeEach keeps the devices that match.
-func (f *finding) judgeEach(ctx context.Context, devices []Device) ([]Device, error) {
+// filterDevices returns the devices that are selected and match the query. It overwrites devices.
+func (f *finder) filterDevices(ctx context.Context, devices []Device) ([]Device, error) {
 	selected := make([]Verdict, len(devices))
 	for i := 0; len(f.named) > 0 && i < len(devices); i++ {
-		selected[i] = verdict(f.named[devices[i].own])
+		selected[i] = verdictOf(f.named[devices[i].individual])
 	}
 	for _, term := range f.terms {
 		verdicts, err := term.Match(ctx, devices...)
@@ -205,6 +230,7 @@ func (f *finding) judgeEach(ctx context.Context, devices []Device) ([]Device, er
 		}
 	}
 	devices = f.keepMatching(devices, selected, f.terms...)
+
 	verdicts, err := f.query.Match(ctx, devices...)
 	if err != nil {
 		return nil, err
@@ -212,65 +238,71 @@ func (f *finding) judgeEach(ctx context.Context, devices []Device) ([]Device, er
 	return f.keepMatching(devices, verdicts, f.query), nil
 }
 
-// keepMatching also counts those that the queries have left undecided.
-func (f *finding) keepMatching(devices []Device, verdicts []Verdict, queries ...*Query) []Device {
+// keepMatching returns the devices whose verdict is Yes, and overwrites devices. It adds an
+// undecided device to f.undecided if one of the queries reads a field of that device's class.
+func (f *finder) keepMatching(devices []Device, verdicts []Verdict, queries ...*Query) []Device {
 	kept := devices[:0]
 	for i, v := range verdicts {
 		if v == Yes {
 			kept = append(kept, devices[i])
-		} else if v == Undecided && slices.ContainsFunc(queries, func(q *Query) bool { return hasClass(&devices[i], q.about) }) {
+		} else if v == Undecided && slices.ContainsFunc(queries, func(q *Query) bool { return hasClass(&devices[i], q.classes) }) {
 			f.undecided++
 		}
 	}
 	return kept
 }
 
-// firstEntries finds the first entries by name without sorting all.
-type firstEntries struct {
-	// Of the entries after a name it keeps so many.
+// pageCollector collects the entries that come first by name, without sorting all entries.
+type pageCollector struct {
+	// after is the name after which the page begins, or "". limit is how many entries are kept.
 	after string
-	keep  int
+	limit int
 
 	entries []*entry
-	// seen counts the entries after that name. None from before on is among the first.
-	seen   int
-	before string
+	// seen counts all entries whose names sort later than after, whether they were kept or not.
+	seen int
+	// cutoff is the smallest name that has been dropped, or "". No entry from that name on can be
+	// among the first.
+	cutoff string
 }
 
-func (f *firstEntries) add(e *entry) {
-	if f.after != "" && e.name <= f.after {
+func (c *pageCollector) add(e *entry) {
+	if c.after != "" && e.name <= c.after {
 		return
 	}
-	f.seen++
-	if f.before != "" && e.name >= f.before {
+
+	c.seen++
+	if c.cutoff != "" && e.name >= c.cutoff {
 		return
 	}
-	if f.entries = append(f.entries, e); len(f.entries) > 2*f.keep {
-		f.trim()
+	if c.entries = append(c.entries, e); len(c.entries) > 2*c.limit {
+		c.sortAndTrim()
 	}
 }
 
-func (f *firstEntries) trim() {
-	slices.SortFunc(f.entries, func(a, b *entry) int { return strings.Compare(a.name, b.name) })
-	if len(f.entries) > f.keep {
-		f.entries, f.before = f.entries[:f.keep], f.entries[f.keep].name
+func (c *pageCollector) sortAndTrim() {
+	slices.SortFunc(c.entries, func(a, b *entry) int { return strings.Compare(a.name, b.name) })
+	if len(c.entries) > c.limit {
+		c.entries, c.cutoff = c.entries[:c.limit], c.entries[c.limit].name
 	}
 }
 
-// fill puts the page that req asks for into out.
-func (f *firstEntries) fill(out *fleetv1.FindResponse, req *fleetv1.FindRequest) {
-	f.trim()
-	skipped := min(int(req.GetOffset()), len(f.entries))
+// fillResponse puts the page that req asks for into out.
+func (c *pageCollector) fillResponse(out *fleetv1.FindResponse, req *fleetv1.FindRequest) {
+	c.sortAndTrim()
+
+	skipped := min(int(req.GetOffset()), len(c.entries))
 	size := 0
-	for _, e := range f.entries[skipped:] {
+	for _, e := range c.entries[skipped:] {
 		s := e.summary
 		if req.GetRecordsOnly() {
 			s = &fleetv1.DeviceSummary{Record: s.GetRecord()}
 		}
 		out.Devices = append(out.Devices, s)
-		if size += proto.Size(s); size > maxFoundBytes {
+		if size += proto.Size(s); size > maxPageBytes {
 			break
 		}
 	}
-	out.More = skipped+len(out.GetDevices()) < f.seen
+
+	out.More = skipped+len(out.GetDevices()) < c.seen
 }

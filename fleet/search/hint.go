@@ -13,34 +13,37 @@ import (
 	"cel.dev/cel-go/common/types"
 )
 
-// syntaxHint is text with the usual slips corrected if it then parses, else an example.
+// syntaxHint returns a hint for an expression that does not parse. The hint is the text with common
+// mistakes corrected, if it then parses, and otherwise an example.
 func syntaxHint(env *cel.Env, text string) string {
 	const quoted = `"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'`
-	for _, slip := range [][2]string{
+	// Each fix is a pattern and its replacement.
+	for _, fix := range [][2]string{
 		{`\b([\d.]+) *([KMGT]i?B)\b`, "$1 * $2"},
 		{`\b(site|customer):(` + quoted + `)`, "device.$1 == $2"},
 		{`\btag:(` + quoted + `)`, "$1 in device.tags"},
 		{`(=)`, "=="},
 	} {
-		// Strings and whole operators match first, and stay as they are.
-		re := regexp.MustCompile(quoted + `|[=!<>]=|` + slip[0])
+		// Quoted strings and valid comparison operators match first, and stay as they are.
+		re := regexp.MustCompile(quoted + `|[=!<>]=|` + fix[0])
 		text = re.ReplaceAllStringFunc(text, func(found string) string {
 			if groups := re.FindStringSubmatch(found); groups == nil || groups[1] == "" {
 				return found
 			}
-			return re.ReplaceAllString(found, slip[1])
+			return re.ReplaceAllString(found, fix[1])
 		})
 	}
+
 	if _, issues := env.Parse(text); issues.Err() != nil || strings.ContainsFunc(text, unicode.IsControl) {
 		return exampleHint
 	}
 	return text
 }
 
-// Warnings names the comparisons in a query that are valid but hardly meant, each
-// with what to write instead.
+// Warnings returns a warning for each comparison in a query that is valid but probably a mistake.
+// Each warning says what to write instead.
 func Warnings(text string) (warnings []string) {
-	if len(text) > maxQuery || !IsExpression(text) {
+	if len(text) > maxQueryBytes || !IsExpression(text) {
 		return nil
 	}
 	env, err := cel.NewEnv()
@@ -51,23 +54,25 @@ func Warnings(text string) (warnings []string) {
 	if issues.Err() != nil {
 		return nil
 	}
+
 	ast.PreOrderVisit(parsed.NativeRep().Expr(), ast.NewExprVisitor(func(x ast.Expr) {
 		for _, operator := range []string{operators.Less, operators.LessEquals, operators.Greater, operators.GreaterEquals} {
-			if args := operands(x, operator); args != nil {
-				warnings = append(warnings, misleading(args[0], args[1]), misleading(args[1], args[0]))
+			if args := operandsOf(x, operator); args != nil {
+				warnings = append(warnings, orderingWarning(args[0], args[1]), orderingWarning(args[1], args[0]))
 			}
 		}
 		for _, operator := range []string{operators.Equals, operators.NotEquals} {
-			if args := operands(x, operator); args != nil {
-				warnings = append(warnings, unquoted(args[0], args[1]))
+			if args := operandsOf(x, operator); args != nil {
+				warnings = append(warnings, unquotedValueWarning(args[0], args[1]))
 			}
 		}
 	}))
 	return slices.Compact(slices.DeleteFunc(warnings, func(w string) bool { return w == "" }))
 }
 
-// unquoted says so where a setting, which is text, is compared with a number or a truth value.
-func unquoted(x, other ast.Expr) string {
+// unquotedValueWarning returns a warning if x is a sensor's setting, which is text, and other is a
+// number or a truth value. Otherwise it returns "".
+func unquotedValueWarning(x, other ast.Expr) string {
 	path, ok := pathOf(x)
 	if v := other.AsLiteral(); ok && v != nil && v.Type() != types.StringType && (strings.HasPrefix(path, "device.settings.") || strings.HasPrefix(path, "device.desired.")) {
 		return fmt.Sprintf(`%s is text, so it never equals %v; try: "%[2]v"`, path, v.Value())
@@ -75,12 +80,14 @@ func unquoted(x, other ast.Expr) string {
 	return ""
 }
 
-// misleading says what is wrong with ordering a field against a constant, if anything.
-func misleading(x, limit ast.Expr) string {
+// orderingWarning returns a warning if it is a mistake to compare the field x with the constant
+// limit by <, <=, > or >=. Otherwise it returns "".
+func orderingWarning(x, limit ast.Expr) string {
 	path, ok := pathOf(x)
 	if !ok {
 		return ""
 	}
+
 	var n float64
 	switch v := limit.AsLiteral().(type) {
 	case types.String:
@@ -93,6 +100,7 @@ func misleading(x, limit ast.Expr) string {
 	case types.Double:
 		n = float64(v)
 	}
+
 	if n > 1 && (strings.HasSuffix(path, ".used") || path == "device.battery") {
 		return fmt.Sprintf("%s runs from 0 to 1; try: %.6g for %g%%", path, n/100, n)
 	}

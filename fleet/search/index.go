@@ -11,132 +11,152 @@ import (
 	"warren/fleet"
 )
 
-// Index holds the devices of all device sets, in cohorts. The zero value is ready, and safe for
-// concurrent use. No expression is evaluated while its lock is held.
+// Index holds the devices of all device sets, grouped into cohorts. The zero value is an empty
+// Index. It is safe for concurrent use. No expression is evaluated while its lock is held.
 type Index struct {
 	mu sync.RWMutex
-	// cohorts are by key. list has them in the order of their making, among some that are empty
-	// for good. It is only appended to or replaced.
+	// cohorts maps a cohort's key to the cohort.
 	cohorts map[string]*cohort
-	list    []*cohort
-	made    uint64
-	// places are by ID, and ids by name.
-	places map[string]place
-	ids    map[string]string
-	// revisions are by a source's ID.
+	// ordered has the cohorts in the order of their creation, including some that have become empty
+	// and will stay so. The slice is only appended to or replaced, so Find can read its elements
+	// without the lock.
+	ordered []*cohort
+	// lastSerial is the serial of the newest cohort.
+	lastSerial uint64
+	// positionByID and idByName locate a device.
+	positionByID map[string]position
+	idByName     map[string]string
+	// revisions maps a source's ID to its Revision.
 	revisions map[string]uint64
 }
 
-// cohort is the devices of one source that differ only in their entries.
+// cohort is a group of devices of one source that differ only in their individual fields, which
+// their entries hold.
 type cohort struct {
-	// key is the source's ID and the encoded summary, which is what its devices have in common.
+	// key consists of source, which is the source's ID, and the encoding of summary, which is the
+	// devices' cohortSummary.
 	key, source string
 	summary     *fleetv1.DeviceSummary
 	record      *fleetv1.DeviceRecord
-	number      uint64
+	// serial numbers the cohorts in the order of their creation.
+	serial uint64
 	// Index.mu guards entries.
 	entries []*entry
 }
 
-func (c *cohort) device(own *entry) Device {
-	return Device{Record: c.record, Summary: c.summary, own: own}
+func (c *cohort) newDevice(individual *entry) Device {
+	return Device{Record: c.record, Summary: c.summary, individual: individual}
 }
 
 func (c *cohort) appendDevices(devices []Device, entries []*entry) []Device {
 	for _, e := range entries {
-		devices = append(devices, c.device(e))
+		devices = append(devices, c.newDevice(e))
 	}
 	return devices
 }
 
-type place struct {
+// position says where a device's entry is: in which cohort, and at which index of its entries.
+type position struct {
 	*cohort
-	at int
+	index int
 }
 
-func (p place) entry() *entry { return p.entries[p.at] }
+func (p position) entry() *entry { return p.entries[p.index] }
 
-// Put adds or replaces a device. Its summary has a record, and must not change afterwards.
+// Put adds or replaces a device. The summary s must have a record, and must not be changed
+// afterwards.
 func (x *Index) Put(s *fleetv1.DeviceSummary) {
-	e := new(entryOf(s.GetRecord(), s))
+	e := new(newEntry(s.GetRecord(), s))
 	source := fleet.SourceOf(s.GetRecord().GetId())
+
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.cohorts == nil {
 		x.cohorts = map[string]*cohort{}
-		x.places = map[string]place{}
-		x.ids = map[string]string{}
+		x.positionByID = map[string]position{}
+		x.idByName = map[string]string{}
 		x.revisions = map[string]uint64{}
 	}
-	p, known := x.places[e.id]
-	if known && p.entry().summary.GetRecord() == s.GetRecord() && p.entry().summary.GetInventory() == s.GetInventory() {
-		p.entries[p.at] = e // it has only been heard again
+
+	// A device that keeps its cohort and its name only needs its entry replaced.
+	pos, known := x.positionByID[e.id]
+	if known && pos.entry().summary.GetRecord() == s.GetRecord() && pos.entry().summary.GetInventory() == s.GetInventory() {
+		pos.entries[pos.index] = e // same record and inventory, so no need to compute the key
 		return
 	}
-	shared := common(s)
-	key, _ := proto.MarshalOptions{Deterministic: true}.MarshalAppend([]byte(source), shared) // it fails only for text that no message could have brought
-	if known && p.key == string(key) && p.entry().name == e.name {
-		p.entries[p.at] = e
+
+	shared := cohortSummary(s)
+	// Marshalling fails only for invalid text, which no received message can contain.
+	key, _ := proto.MarshalOptions{Deterministic: true}.MarshalAppend([]byte(source), shared)
+	if known && pos.key == string(key) && pos.entry().name == e.name {
+		pos.entries[pos.index] = e
 		return
 	}
-	x.remove(e.id)
+
+	x.removeLocked(e.id)
 	c := x.cohorts[string(key)]
 	if c == nil {
-		x.made++
-		c = &cohort{key: string(key), source: source, summary: shared, record: shared.GetRecord(), number: x.made}
+		x.lastSerial++
+		c = &cohort{key: string(key), source: source, summary: shared, record: shared.GetRecord(), serial: x.lastSerial}
 		x.cohorts[c.key] = c
-		x.list = append(x.list, c)
+		x.ordered = append(x.ordered, c)
 	}
-	x.places[e.id] = place{c, len(c.entries)}
-	x.ids[e.name] = e.id
+
+	x.positionByID[e.id] = position{c, len(c.entries)}
+	x.idByName[e.name] = e.id
 	c.entries = append(c.entries, e)
 	x.revisions[source]++
 }
 
-// Remove takes out the device with an ID, if it is there.
+// Remove removes the device with the given ID, if it is in the index.
 func (x *Index) Remove(id string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.remove(id)
+	x.removeLocked(id)
 }
 
-func (x *Index) remove(id string) {
-	p, known := x.places[id]
+func (x *Index) removeLocked(id string) {
+	pos, known := x.positionByID[id]
 	if !known {
 		return
 	}
-	if name := p.entry().name; x.ids[name] == id { // another device may have taken it over
-		delete(x.ids, name)
+
+	if name := pos.entry().name; x.idByName[name] == id { // Another device may have taken over the name.
+		delete(x.idByName, name)
 	}
-	last := len(p.entries) - 1
-	x.places[p.entries[last].id] = p
-	p.entries[p.at] = p.entries[last]
-	p.entries[last] = nil
-	p.entries = p.entries[:last]
+
+	// Move the cohort's last entry into the gap.
+	last := len(pos.entries) - 1
+	x.positionByID[pos.entries[last].id] = pos
+	pos.entries[pos.index] = pos.entries[last]
+	pos.entries[last] = nil
+	pos.entries = pos.entries[:last]
+
 	if last == 0 {
-		delete(x.cohorts, p.key)
+		delete(x.cohorts, pos.key)
 	}
-	if len(x.list) > 2*len(x.cohorts) {
-		x.list = slices.DeleteFunc(slices.Clone(x.list), func(c *cohort) bool { return len(c.entries) == 0 })
+	if len(x.ordered) > 2*len(x.cohorts) {
+		x.ordered = slices.DeleteFunc(slices.Clone(x.ordered), func(c *cohort) bool { return len(c.entries) == 0 })
 	}
-	delete(x.places, id)
-	x.revisions[p.source]++
+
+	delete(x.positionByID, id)
+	x.revisions[pos.source]++
 }
 
-// Revision changes when a device of the source with an ID comes, goes, is renamed, or moves to
-// another cohort.
+// Revision returns a number that changes whenever a device of the given source is added, removed or
+// renamed, or moves to another cohort. source is the source's ID.
 func (x *Index) Revision(source string) uint64 {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	return x.revisions[source]
 }
 
-// locate finds a device by name or ID. The caller holds x.mu.
-func (x *Index) locate(word string) (place, bool) {
-	word = strings.ToLower(word)
-	if id, named := x.ids[word]; named {
-		word = id
+// findDevice returns the position of the device with the given name or ID. The caller holds x.mu.
+func (x *Index) findDevice(nameOrID string) (position, bool) {
+	nameOrID = strings.ToLower(nameOrID)
+	if id, named := x.idByName[nameOrID]; named {
+		nameOrID = id
 	}
-	p, known := x.places[word]
-	return p, known
+	pos, known := x.positionByID[nameOrID]
+	return pos, known
 }

@@ -146,10 +146,10 @@ func TestAnIndexCountsThoseWhoseOwnFieldIsUnknown(t *testing.T) {
 func TestAnIndexHasEveryFieldOfEveryDevice(t *testing.T) {
 	t.Parallel()
 	x, all := churned()
-	for _, f := range fields() {
+	for _, f := range allFields() {
 		for _, d := range all {
-			p := x.places[d.Record.GetId()]
-			if got, want := f.get(new(p.device(p.entry()))), f.get(&d); (got == nil) != (want == nil) || got != nil && !cmp.Equal(got.Value(), want.Value()) {
+			p := x.positionByID[d.Record.GetId()]
+			if got, want := f.get(new(p.newDevice(p.entry()))), f.get(&d); (got == nil) != (want == nil) || got != nil && !cmp.Equal(got.Value(), want.Value()) {
 				t.Fatalf("%s is %v, want %v", f.path, got, want)
 			}
 		}

@@ -8,41 +8,46 @@ import (
 	"cel.dev/cel-go/common/types"
 )
 
-// Encoder writes the inventory of a machine as a JSON object that has each field
-// under its path. What is unknown is null, but a list is empty.
-type Encoder struct{ members, agentless []field }
+// Encoder encodes a machine's inventory as a JSON object that has each field under its path. An
+// unknown field is null, except that an unknown list or map is empty.
+type Encoder struct{ memberFields, agentlessFields []field }
 
-// NewEncoder writes the fields beyond the record, down to depth.
+// NewEncoder returns an Encoder for the fields up to the given depth, except for those of the
+// record.
 func NewEncoder(depth Depth) Encoder {
-	others := func(f field) bool { return f.depth == Record || f.depth > depth || f.path == cvesPath }
-	return Encoder{slices.DeleteFunc(slices.Concat(summaryFields(), listFields()), others), slices.DeleteFunc(fields(), others)}
+	isLeftOut := func(f field) bool { return f.depth == Record || f.depth > depth || f.path == cvesPath }
+	return Encoder{slices.DeleteFunc(slices.Concat(summaryFields(), listFields()), isLeftOut), slices.DeleteFunc(allFields(), isLeftOut)}
 }
 
-// Encode returns the object.
+// Encode returns the JSON object for d.
 func (e Encoder) Encode(d *Device) (string, error) {
 	root := map[string]any{}
-	fields := e.members
+	fields := e.memberFields
 	if d.Agentless() {
-		fields = e.agentless
+		fields = e.agentlessFields
 	}
+
 	for _, f := range fields {
-		in, key := branch(root, f.path)
+		parent, key := parentMap(root, f.path)
 		switch v := f.get(d); {
 		case v != nil:
-			in[key] = plain(v.Value())
+			parent[key] = jsonValue(v.Value())
 		case f.kind == "list" || f.kind == "objects":
-			in[key] = []string{}
+			parent[key] = []string{}
 		case f.kind == "map":
-			in[key] = struct{}{}
+			parent[key] = struct{}{}
 		default:
-			in[key] = nil
+			parent[key] = nil
 		}
 	}
+
 	out, err := json.Marshal(root)
 	return string(out), err
 }
 
-func plain(v any) any {
+// jsonValue converts a field's value to the form in which it is encoded. It modifies a list of
+// objects in place.
+func jsonValue(v any) any {
 	switch v := v.(type) {
 	case time.Time:
 		if v.UnixMilli() == 0 {
@@ -52,11 +57,12 @@ func plain(v any) any {
 	case *types.Unknown:
 		return nil
 	case []string:
+		// A nil slice would be encoded as null.
 		return append([]string{}, v...)
 	case []map[string]any:
 		for _, entry := range v {
 			for key := range entry {
-				entry[key] = plain(entry[key])
+				entry[key] = jsonValue(entry[key])
 			}
 		}
 	}

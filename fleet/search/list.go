@@ -13,29 +13,30 @@ import (
 	fleetv1 "warren/api/warren/fleet/v1"
 )
 
+// listFields returns the fields that are read from the lists of a whole inventory.
 func listFields() []field {
 	type inventory = fleetv1.Inventory
 	return []field{
-		{"packages", "version of each installed package, by name", value{"map", Packages, packages}},
-		{"services", "state of each service, by name", value{"map", Lists, services}},
-		objects("listeners", "listening ports", "listeners", (*inventory).GetListeners),
-		objects("accounts", "accounts", "accounts", (*inventory).GetAccounts),
-		objects("logins", "open logins", "logins", (*inventory).GetLogins),
-		objects("disks", "physical disks", "disks", (*inventory).GetDisks),
-		objects("filesystems", "file systems", "filesystems", (*inventory).GetFilesystems),
-		objects("interfaces", "network interfaces", "interfaces", (*inventory).GetInterfaces),
-		objects("memory.modules", "memory modules", "memory_modules", func(i *inventory) []*fleetv1.MemoryModule { return i.GetHardware().GetMemoryModules() }),
-		objects("updates.packages", "pending updates", "updates", func(i *inventory) []*fleetv1.PendingUpdate { return i.GetUpdates().GetPackages() }),
-		objects("antivirus.findings", "viruses found", "antivirus", func(i *inventory) []*fleetv1.VirusFinding { return i.GetAntivirus().GetFindings() }),
-		objects("certificates", "watched certificates", "certificates", (*inventory).GetCertificates),
-		objects("backups", "watched backups", "backups", (*inventory).GetBackups),
-		onWindows(objects("event_log", "recent errors and warnings of Windows", "event_log", (*inventory).GetEventLog)),
-		objects("unread", "what the machine could not read", "", (*inventory).GetUnread),
+		{"packages", "version of each installed package, by name", accessor{"map", Packages, packageVersions}},
+		{"services", "state of each service, by name", accessor{"map", Lists, serviceStates}},
+		objectListField("listeners", "listening ports", "listeners", (*inventory).GetListeners),
+		objectListField("accounts", "accounts", "accounts", (*inventory).GetAccounts),
+		objectListField("logins", "open logins", "logins", (*inventory).GetLogins),
+		objectListField("disks", "physical disks", "disks", (*inventory).GetDisks),
+		objectListField("filesystems", "file systems", "filesystems", (*inventory).GetFilesystems),
+		objectListField("interfaces", "network interfaces", "interfaces", (*inventory).GetInterfaces),
+		objectListField("memory.modules", "memory modules", "memory_modules", func(i *inventory) []*fleetv1.MemoryModule { return i.GetHardware().GetMemoryModules() }),
+		objectListField("updates.packages", "pending updates", "updates", func(i *inventory) []*fleetv1.PendingUpdate { return i.GetUpdates().GetPackages() }),
+		objectListField("antivirus.findings", "viruses found", "antivirus", func(i *inventory) []*fleetv1.VirusFinding { return i.GetAntivirus().GetFindings() }),
+		objectListField("certificates", "watched certificates", "certificates", (*inventory).GetCertificates),
+		objectListField("backups", "watched backups", "backups", (*inventory).GetBackups),
+		onlyOnWindows(objectListField("event_log", "recent errors and warnings of Windows", "event_log", (*inventory).GetEventLog)),
+		objectListField("unread", "what the machine could not read", "", (*inventory).GetUnread),
 	}
 }
 
-// onWindows makes f unknown on other systems.
-func onWindows(f field) field {
+// onlyOnWindows returns a copy of f that is unknown on systems other than Windows.
+func onlyOnWindows(f field) field {
 	get := f.get
 	f.get = func(d *Device) ref.Val {
 		if d.Inventory.GetOs().GetName() != "windows" {
@@ -46,24 +47,27 @@ func onWindows(f field) field {
 	return f
 }
 
-// hasLists is false for a private machine, whose lists are unknown and not empty.
+// hasLists reports whether inv includes lists. A private machine's inventory does not, so its lists
+// are unknown rather than empty.
 func hasLists(inv *fleetv1.Inventory) bool {
 	return inv != nil && inv.GetSharing() == fleetv1.Sharing_SHARING_UNSPECIFIED
 }
 
-// Known reports whether a section of a whole inventory, which has so many entries,
-// says anything: an empty one may be empty because it could not be read, or because no
-// agent runs there to read it.
-func Known(inv *fleetv1.Inventory, section string, entries int) bool {
-	unread := func(u *fleetv1.UnreadSection) bool { return u.GetSection() == section }
-	return entries > 0 || hasLists(inv) && (inv.GetClass() == "" || section == "") && !slices.ContainsFunc(inv.GetUnread(), unread)
+// IsListKnown reports whether a list in a whole inventory can be relied on, given the name of its
+// section and its length. An empty list may be empty only because the section could not be read, or
+// because the device has no agent to read it. section is "" for a list that does not depend on an
+// agent.
+func Known(inv *fleetv1.Inventory, section string, length int) bool {
+	isThisSection := func(u *fleetv1.UnreadSection) bool { return u.GetSection() == section }
+	return length > 0 || hasLists(inv) && (inv.GetClass() == "" || section == "") && !slices.ContainsFunc(inv.GetUnread(), isThisSection)
 }
 
-func packages(d *Device) ref.Val {
+func packageVersions(d *Device) ref.Val {
 	list := d.Inventory.GetPackages()
-	if len(list) == 0 { // they travel apart from the inventory, and may not be here yet
+	if len(list) == 0 { // Packages are sent apart from the inventory, and may not have arrived yet.
 		return nil
 	}
+
 	out := make(map[string]string, len(list))
 	for _, p := range list {
 		out[p.GetName()] = p.GetVersion()
@@ -75,11 +79,12 @@ func packages(d *Device) ref.Val {
 	return types.NewStringStringMap(types.DefaultTypeAdapter, out)
 }
 
-func services(d *Device) ref.Val {
+func serviceStates(d *Device) ref.Val {
 	list := d.Inventory.GetServices()
 	if !Known(d.Inventory, "services", len(list)) {
 		return nil
 	}
+
 	out := make(map[string]string, len(list))
 	for _, s := range list {
 		out[s.GetName()] = s.GetState()
@@ -87,19 +92,22 @@ func services(d *Device) ref.Val {
 	return types.NewStringStringMap(types.DefaultTypeAdapter, out)
 }
 
-// objects is a list whose entries have the keys of their schema.
-func objects[M proto.Message](path, help, section string, get func(*fleetv1.Inventory) []M) field {
+// objectListField returns a field that is a list of objects. Each object is one of the messages
+// that get returns, with the message's field names as its keys. section is passed to IsListKnown.
+func objectListField[M proto.Message](path, help, section string, get func(*fleetv1.Inventory) []M) field {
 	var none M
 	schema := none.ProtoReflect().Descriptor().Fields()
 	keys := make([]string, schema.Len())
 	for i := range keys {
 		keys[i] = string(schema.Get(i).Name())
 	}
-	return field{path, help + ": " + strings.Join(keys, ", "), value{"objects", Lists, func(d *Device) ref.Val {
+
+	return field{path, help + ": " + strings.Join(keys, ", "), accessor{"objects", Lists, func(d *Device) ref.Val {
 		list := get(d.Inventory)
 		if !Known(d.Inventory, section, len(list)) {
 			return nil
 		}
+
 		out := make([]map[string]any, len(list))
 		for n, entry := range list {
 			out[n] = make(map[string]any, len(keys))
@@ -107,7 +115,7 @@ func objects[M proto.Message](path, help, section string, get func(*fleetv1.Inve
 				if f := schema.Get(i); f.HasPresence() && !entry.ProtoReflect().Has(f) {
 					out[n][key] = types.NewUnknown(0, nil)
 				} else {
-					out[n][key] = scalar(entry.ProtoReflect().Get(f))
+					out[n][key] = nativeValue(entry.ProtoReflect().Get(f))
 				}
 			}
 		}
@@ -115,9 +123,10 @@ func objects[M proto.Message](path, help, section string, get func(*fleetv1.Inve
 	}}}
 }
 
-// scalar relies on the inventory's schema: only times are signed, and the lists
-// within an entry hold strings.
-func scalar(v protoreflect.Value) any {
+// nativeValue converts a field of a message to a Go value that CEL accepts. It relies on two
+// properties of the inventory's schema: only times are signed integers, and the lists within an
+// object hold strings.
+func nativeValue(v protoreflect.Value) any {
 	switch x := v.Interface().(type) {
 	case uint32, uint64:
 		return int64(v.Uint())

@@ -9,18 +9,19 @@ import (
 	"warren/api/warren/fleet/v1/fleetv1connect"
 )
 
-// Mirror keeps the summaries that one reader may see, so that a search fetches only
-// those that changed. The zero value is ready, and safe for concurrent use.
+// Mirror caches the summaries that one reader may see, so that a search fetches only those that
+// have changed. The zero value is an empty Mirror. It is safe for concurrent use.
 type Mirror struct{ last atomic.Pointer[Summaries] }
 
 // AgentlessMirror is a Mirror that may lack the members, whose readings change every minute.
 type AgentlessMirror struct{ Mirror }
 
-// Summaries are a controller's at one moment. They are immutable.
+// Summaries is an immutable copy of a controller's summaries at one moment.
 type Summaries struct {
-	// ByNode has every machine that the reader may see.
+	// ByNode maps the ID of every machine that the reader may see to its summary.
 	ByNode map[string]*fleetv1.DeviceSummary
-	// All tells that this goes for machines that the controller does not know yet, too.
+	// All is true if the reader may see all machines, including those that the controller does not
+	// know yet.
 	All bool
 	// Sources are the sources that have a device set. Device sets are not mirrored;
 	// DeviceSetRevision changes when they do.
@@ -30,7 +31,7 @@ type Summaries struct {
 	cursor *fleetv1.CatalogCursor
 }
 
-// Last is what the mirror was told last; nil where no controller has answered yet.
+// Last returns the summaries as they were last fetched, or nil if no controller has answered yet.
 func (m *Mirror) Last() *Summaries {
 	if last := m.last.Load(); last != nil && last.cursor != nil {
 		return last
@@ -38,25 +39,28 @@ func (m *Mirror) Last() *Summaries {
 	return nil
 }
 
-// Fetch brings the mirror up to date. It gives nothing unless the controller
-// answers, but keeps what it has got for the next call.
-func (m *Mirror) Fetch(ctx context.Context, from fleetv1connect.CatalogServiceClient) (*Summaries, error) {
-	return m.fetch(ctx, from, false)
+// Fetch brings the mirror up to date and returns its summaries. If the controller fails to answer,
+// Fetch returns only an error, but keeps the pages that it has received for the next call.
+func (m *Mirror) Fetch(ctx context.Context, catalog fleetv1connect.CatalogServiceClient) (*Summaries, error) {
+	return m.fetchChanges(ctx, catalog, false)
 }
 
-// Fetch is as for a Mirror.
-func (m *AgentlessMirror) Fetch(ctx context.Context, from fleetv1connect.CatalogServiceClient) (*Summaries, error) {
-	return m.fetch(ctx, from, true)
+// Fetch is like Mirror.Fetch, but asks only for the devices without an agent.
+func (m *AgentlessMirror) Fetch(ctx context.Context, catalog fleetv1connect.CatalogServiceClient) (*Summaries, error) {
+	return m.fetchChanges(ctx, catalog, true)
 }
 
-func (m *Mirror) fetch(ctx context.Context, from fleetv1connect.CatalogServiceClient, agentlessOnly bool) (*Summaries, error) {
+func (m *Mirror) fetchChanges(ctx context.Context, catalog fleetv1connect.CatalogServiceClient, agentlessOnly bool) (*Summaries, error) {
 	next := &Summaries{}
 	if last := m.last.Load(); last != nil {
 		*next = *last
 	}
 	defer m.last.Store(next)
+
+	// While shared is true, next.ByNode still belongs to the previous Summaries, and must not be
+	// modified.
 	for shared := true; ; {
-		page, err := from.Summaries(ctx, &fleetv1.SummariesRequest{After: next.cursor, AgentlessOnly: agentlessOnly})
+		page, err := catalog.Summaries(ctx, &fleetv1.SummariesRequest{After: next.cursor, AgentlessOnly: agentlessOnly})
 		switch {
 		case err != nil:
 			return nil, err
@@ -67,6 +71,7 @@ func (m *Mirror) fetch(ctx context.Context, from fleetv1connect.CatalogServiceCl
 			next.ByNode = maps.Clone(next.ByNode)
 			shared = false
 		}
+
 		for _, s := range page.GetSummaries() {
 			next.ByNode[s.GetNode()] = s
 		}

@@ -175,7 +175,7 @@ func TestEachOfManyMachinesGetsItsOwnVerdict(t *testing.T) {
 	t.Parallel()
 	var devices []Device
 	var want []Verdict
-	for range minShare + 1 {
+	for range minDevicesPerWorker + 1 {
 		devices = append(devices, *till("11"), *cam(), *till("12"))
 		want = append(want, Yes, Undecided, No)
 	}
@@ -200,16 +200,16 @@ func TestMistakes(t *testing.T) {
 	t.Parallel()
 	const atCam = `mistake in the expression, found at device "cam": `
 	for text, want := range map[string]string{
-		`device.name ==`:                       "mistake in the expression: ",
-		`devices.name == "x"`:                  "mistake in the expression: ",
-		`device.name = "x"`:                    "mistake in the expression: ",
-		`version(12) < version("13")`:          "mistake in the expression: ",
-		`"text"`:                               "the expression must be true or false, but gives string",
-		`device.colour == "red"`:               atCam + "no such key: colour",
-		`device.os.nam == "debian"`:            atCam + "no such key: nam",
-		`device.name + 1 == 2`:                 atCam,
-		`device.name.matches("(")`:             "mistake in the expression: error parsing regexp",
-		strings.Repeat("!", maxQuery) + "true": "the expression has 4100 bytes, but may have at most 4096",
+		`device.name ==`:                            "mistake in the expression: ",
+		`devices.name == "x"`:                       "mistake in the expression: ",
+		`device.name = "x"`:                         "mistake in the expression: ",
+		`version(12) < version("13")`:               "mistake in the expression: ",
+		`"text"`:                                    "the expression must be true or false, but gives string",
+		`device.colour == "red"`:                    atCam + "no such key: colour",
+		`device.os.nam == "debian"`:                 atCam + "no such key: nam",
+		`device.name + 1 == 2`:                      atCam,
+		`device.name.matches("(")`:                  "mistake in the expression: error parsing regexp",
+		strings.Repeat("!", maxQueryBytes) + "true": "the expression has 4100 bytes, but may have at most 4096",
 		// Ten million rounds, and a terabyte of text.
 		strings.Repeat("[1,2,3,4,5,6,7,8,9,10].all(a, ", 7) + "a > 0)))))))": atCam,
 		`["x"]` + strings.Repeat(".map(s, s+s)", 40) + " == []":              atCam,
@@ -270,8 +270,8 @@ func TestJSONHasEveryFieldUnderItsPath(t *testing.T) {
 		"os.version": "12.4", "disk.free": 2e9, "firewall.enabled": nil, "last_seen": "2001-09-09T01:46:40Z",
 		"users": []any{}, "accounts": []any{}, "packages": map[string]any{"nginx": "1.22.1-9"},
 	}
-	for _, f := range fields() {
-		in, key := branch(root, f.path)
+	for _, f := range allFields() {
+		in, key := parentMap(root, f.path)
 		got, there := in[key]
 		isWritten := f.depth > Record && f.path != cvesPath // warren patches vulnerabilities lists those
 		if value, given := want[f.path]; there != isWritten || given && !cmp.Equal(got, value) {

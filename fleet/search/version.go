@@ -12,9 +12,11 @@ import (
 	"warren/fleet/internal/debver"
 )
 
-// version is what version() gives: text that compares as deb-version(7) says.
+// version is the result of the CEL function version(): text that is ordered as deb-version(7)
+// specifies.
 type version string
 
+// versionFunction declares the CEL function version().
 func versionFunction() cel.EnvOption {
 	return cel.Function("version", cel.Overload("version_string", []*cel.Type{cel.StringType}, cel.DynType,
 		cel.UnaryBinding(func(v ref.Val) ref.Val {
@@ -53,6 +55,7 @@ func (version) Type() ref.Type { return versionType{} }
 // Value implements ref.Val.
 func (v version) Value() any { return string(v) }
 
+// versionType is the CEL type of a version. It implements ref.Type.
 type versionType struct{}
 
 func (versionType) HasTrait(trait int) bool { return trait == traits.ComparerType }
