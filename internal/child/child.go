@@ -17,39 +17,45 @@ import (
 	"time"
 )
 
-// Program works until ctx ends. It answers on listener and keeps its files in dir, and peers
-// leads to the node.
+// Program is the main function of an embedded program. It serves requests on listener until ctx
+// ends, and keeps its files in dir. The requests that it sends with peers go to the node.
 type Program func(ctx context.Context, listener net.Listener, dir string, peers *http.Client, log *slog.Logger) error
 
-// Main runs a program until its standard input ends, and gives the exit code.
+// Main runs a program until the process's standard input is closed, and returns the exit code.
 func Main(program Program) int {
 	dir := flag.String("dir", "", "the state directory")
 	peers := flag.String("peers", "", "the Unix socket that leads to the node")
 	flag.Parse()
 	log := slog.New(slog.NewJSONHandler(os.Stderr, nil))
-	if err := run(program, *dir, *peers, log); err != nil {
+	if err := runProgram(program, *dir, *peers, log); err != nil {
 		log.Error("an embedded program failed", "err", err)
 		return 1
 	}
 	return 0
 }
 
-func run(program Program, dir, peerSocket string, log *slog.Logger) error {
+func runProgram(program Program, dir, peerSocket string, log *slog.Logger) error {
 	if dir == "" {
 		return errors.New("--dir is missing; this program is started by warren up")
 	}
+
+	// The node passes the listening socket as file descriptor 3.
 	listener, err := net.FileListener(os.NewFile(3, "listener"))
 	if err != nil {
 		return fmt.Errorf("take the socket from the node: %w", err)
 	}
-	// ps would show the number of the descriptor that it was started from.
+
+	// Set the process's name. Otherwise ps would show the number of the file descriptor from which
+	// the program was started.
 	_ = os.WriteFile("/proc/self/comm", []byte(os.Args[0]), 0)
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	go func() { // a read cannot be cancelled; it ends with the process
+	go func() { // A read cannot be cancelled, so this goroutine may last until the process ends.
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		stop()
 	}()
+
 	peers := &http.Client{Transport: &http.Transport{
 		IdleConnTimeout: time.Minute,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -59,8 +65,11 @@ func run(program Program, dir, peerSocket string, log *slog.Logger) error {
 	return program(ctx, listener, dir, peers, log)
 }
 
-// Serve returns once ctx has ended and no handler runs any more. A handler's panic ends the process.
+// Serve serves HTTP on listener. It returns once ctx has ended and all handlers have returned. A
+// panic in a handler ends the process.
 func Serve(ctx context.Context, listener net.Listener, handler http.Handler, log *slog.Logger) error {
+	// Each running handler holds a read lock. The write lock waits for them, and keeps new ones
+	// out.
 	var serving sync.RWMutex
 	server := &http.Server{
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -77,6 +86,7 @@ func Serve(ctx context.Context, listener net.Listener, handler http.Handler, log
 	}
 	server.Protocols.SetHTTP1(true)
 	server.Protocols.SetUnencryptedHTTP2(true)
+
 	defer context.AfterFunc(ctx, func() { server.Close() })()
 	err := server.Serve(listener)
 	serving.Lock()
@@ -86,8 +96,8 @@ func Serve(ctx context.Context, listener net.Listener, handler http.Handler, log
 	return err
 }
 
-// exitOnPanic ends the process, so that the node starts a new one. net/http would recover and
-// go on, although the handler may have left locks held.
+// exitOnPanic ends the process after a panic, so that the node starts a new one. net/http would
+// recover and carry on, although the handler may have left locks held.
 func exitOnPanic(log *slog.Logger) {
 	value := recover()
 	if value == nil {

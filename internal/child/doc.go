@@ -1,3 +1,4 @@
-// Package child is the side of an embedded program that faces its node: the socket on which
-// it answers, its log, and its end. Package feature/internal/embedded is the node's side.
+// Package child connects an embedded program to the node that started it. It provides the program's
+// listening socket and its log, and tells the program when to end. Package
+// feature/internal/embedded is the node's side of the connection.
 package child
