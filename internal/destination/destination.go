@@ -10,26 +10,29 @@ import (
 	"syscall"
 )
 
-// ParseURL reads a URL that may be dialled. Its errors quote no part of it.
+// ParseURL parses an HTTP or HTTPS URL and checks that its host may be dialled. Its errors quote no
+// part of the URL.
 func ParseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return nil, errors.New("expected a URL that starts with https:// or http://")
 	}
-	// An empty port is what "host:$UNSET" leaves.
+
+	// An empty port is an error. It results from "host:$PORT" if the variable is not set.
 	if u.Port() != "" || strings.HasSuffix(u.Host, ":") {
 		if port, err := strconv.ParseUint(u.Port(), 10, 16); err != nil || port == 0 {
 			return nil, errors.New("the URL needs a port from 1 to 65535 after the colon")
 		}
 	}
+
 	return u, CheckHost(u.Hostname())
 }
 
-// ErrMetadata refuses an address.
+// ErrMetadata is the error for an address that CheckHost refuses.
 var ErrMetadata = errors.New("link-local and cloud metadata addresses are refused")
 
-// CheckHost refuses the addresses at which clouds hand out a machine's credentials.
-// It resolves no name.
+// CheckHost returns ErrMetadata if host is a link-local address or the address of a cloud's
+// metadata service. It does not resolve names, so every name passes.
 func CheckHost(host string) error {
 	ip, _ := netip.ParseAddr(host)
 	switch ip = ip.Unmap().WithZone(""); ip.String() {
@@ -42,7 +45,8 @@ func CheckHost(host string) error {
 	return nil
 }
 
-// Control is for a net.Dialer, and refuses what a name has resolved to.
+// Control is a Control function for a net.Dialer. It applies CheckHost to the address to which a
+// name has resolved.
 func Control(_, address string, _ syscall.RawConn) error {
 	host, _, _ := net.SplitHostPort(address)
 	return CheckHost(host)
