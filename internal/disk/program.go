@@ -12,16 +12,16 @@ import (
 // asideSuffix ends the name of a program that was replaced while it ran.
 const asideSuffix = ".old"
 
-// ReplaceProgram renames from to to, durably. It moves the old file aside first, since
-// on Windows a program that runs can be renamed but not replaced. If the power fails in
-// between, the program is missing.
+// ReplaceProgram durably renames the file from over the program at to. It moves the old file aside
+// first, since on Windows a running program can be renamed but not replaced. If the power fails
+// between the two steps, the program is missing.
 func ReplaceProgram(from, to string) error {
 	aside := to + "." + rand.Text()[:8] + asideSuffix
 	if err := Move(to, aside); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if err := Move(from, to); err != nil {
-		_ = Move(aside, to) // better than no program
+		_ = Move(aside, to) // the old program is better than none
 		return err
 	}
 	return nil

@@ -13,17 +13,17 @@ type Sync int
 const (
 	// NoSync does not wait for the disk. A power cut may leave the file empty.
 	NoSync Sync = iota
-	// SyncFile leaves whole contents after a power cut, which may be the old ones.
+	// SyncFile guarantees complete contents after a power cut, but they may be the old ones.
 	SyncFile
-	// SyncFileAndDir leaves the new contents after a power cut.
+	// SyncFileAndDir guarantees the new contents after a power cut.
 	SyncFileAndDir
 )
 
 // TempSuffix ends the name of the file that an interrupted Replace leaves behind.
 const TempSuffix = ".new"
 
-// Save is Replace with SyncFile for a file that only its owner may read. It creates
-// the folder.
+// Save replaces the file at path, as Replace does with SyncFile, by one that only its owner may
+// read. It creates the file's folder if necessary.
 func Save(path string, data []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
@@ -31,7 +31,8 @@ func Save(path string, data []byte) error {
 	return Replace(path, data, 0o600, SyncFile)
 }
 
-// Replace gives path new contents, all or none, with the mode perm less the umask.
+// Replace atomically replaces the file at path by one that holds data and has the mode perm, less
+// the umask.
 func Replace(path string, data []byte, perm fs.FileMode, sync Sync) error {
 	return ReplaceFunc(path, perm, sync, func(f *os.File) error {
 		_, err := f.Write(data)
@@ -39,7 +40,7 @@ func Replace(path string, data []byte, perm fs.FileMode, sync Sync) error {
 	})
 }
 
-// ReplaceFunc is Replace for contents that fill writes.
+// ReplaceFunc is like Replace, but calls fill to write the contents.
 func ReplaceFunc(path string, perm fs.FileMode, sync Sync, fill func(*os.File) error) error {
 	temp, err := os.OpenFile(path+TempSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, perm)
 	if err != nil {
@@ -48,10 +49,10 @@ func ReplaceFunc(path string, perm fs.FileMode, sync Sync, fill func(*os.File) e
 	return Commit(temp, path, sync, fill)
 }
 
-// Commit has fill write temp, a new file in the folder of path, closes it and renames
-// it to path.
+// Commit calls fill to write temp, which is a new file in the folder of path. It then closes temp
+// and renames it to path.
 func Commit(temp *os.File, path string, sync Sync, fill func(*os.File) error) error {
-	err := finish(temp, sync, fill(temp))
+	err := syncAndClose(temp, sync, fill(temp))
 	if err == nil {
 		err = Rename(temp.Name(), path)
 	}
@@ -59,30 +60,32 @@ func Commit(temp *os.File, path string, sync Sync, fill func(*os.File) error) er
 		_ = os.Remove(temp.Name())
 		return err
 	}
+
 	if sync == SyncFileAndDir {
 		return SyncPath(filepath.Dir(path))
 	}
 	return nil
 }
 
-// Publish writes data with SyncFile under a name that no other file has, with exactly
-// the given mode, and has move put it at path: Rename replaces what is there, and
-// os.Link refuses to.
+// Publish writes data to a uniquely named temporary file with exactly the given mode, and syncs the
+// file. It then calls move to put the file at path. Pass Rename to replace an existing file, or
+// os.Link to fail if one exists.
 func Publish(path string, data []byte, mode fs.FileMode, move func(from, to string) error) error {
 	temp, err := os.CreateTemp(filepath.Dir(path), ".warren-*")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.Remove(temp.Name()) }()
+
 	_, err = temp.Write(data)
-	if err := finish(temp, SyncFile, cmp.Or(err, temp.Chmod(mode))); err != nil {
+	if err := syncAndClose(temp, SyncFile, cmp.Or(err, temp.Chmod(mode))); err != nil {
 		return err
 	}
 	return move(temp.Name(), path)
 }
 
-// Rewrite gives the regular file at path new contents as a Replacement does. If there is no such
-// file, it publishes one with the given mode.
+// Rewrite gives the regular file at path new contents, and keeps its owner, mode and ACL as a
+// Replacement does. If there is no such file, it publishes one with the given mode.
 func Rewrite(path string, data []byte, mode fs.FileMode) error {
 	if old, err := os.Lstat(path); err != nil || !old.Mode().IsRegular() {
 		return Publish(path, data, mode, Rename)
@@ -110,22 +113,23 @@ func Append(path string, data []byte) error {
 		return err
 	}
 	_, err = f.Write(data)
-	return finish(f, SyncFile, err)
+	return syncAndClose(f, SyncFile, err)
 }
 
-// finish syncs and closes f. err is the result of writing it.
-func finish(f *os.File, sync Sync, err error) error {
+// syncAndClose closes f, and syncs it first unless sync is NoSync or err is set. err is the result
+// of writing f. It returns the first error.
+func syncAndClose(f *os.File, sync Sync, err error) error {
 	if err == nil && sync != NoSync {
 		err = f.Sync()
 	}
 	return cmp.Or(err, f.Close())
 }
 
-// Rename is os.Rename, which on Windows waits a few seconds for programs that have
-// either file open.
+// Rename is like os.Rename, but on Windows it waits a few seconds for programs that have either
+// file open.
 func Rename(from, to string) error { return Patiently(func() error { return os.Rename(from, to) }) }
 
-// Move is Rename that outlasts a power cut.
+// Move is like Rename, but also syncs the folder, so that the rename survives a power cut.
 func Move(from, to string) error {
 	if err := Rename(from, to); err != nil {
 		return err
@@ -133,6 +137,6 @@ func Move(from, to string) error {
 	return SyncPath(filepath.Dir(to))
 }
 
-// Unwritable reports whether a write failed on a full or read-only disk. The node
-// reports that once, for all that it keeps, and for as long as it lasts.
+// Unwritable reports whether err means that the disk is full or read-only. The node reports that
+// condition in one place for all its files, for as long as it lasts.
 func Unwritable(err error) bool { return Full(err) || ReadOnly(err) }

@@ -17,11 +17,11 @@ var ErrPartlyWritten = errors.New("the file is only partly overwritten")
 var errAccessDiffers = errors.New("the new file cannot get the old one's owner, permissions and attributes")
 
 // Replacement gives an existing regular file new content, and keeps its owner, mode, ACL,
-// attributes and hard links. It renames the new file over the old one where that keeps them all,
-// and otherwise overwrites the old file in place.
+// attributes and hard links. It renames the new file over the old one if all of those can be kept
+// that way, and otherwise overwrites the old file in place.
 //
-// Call Prepare, sync Content, and call Finish; Do does all three. Whether the user may write the
-// old file is for the caller to check, since a rename does not.
+// Call Prepare, sync Content, and call Finish; Do does all three. The caller must check that the
+// user may write the old file, since a rename does not check that.
 type Replacement struct {
 	// Content is the complete new file, open for reading and writing.
 	Content *os.File
@@ -29,8 +29,8 @@ type Replacement struct {
 	OpenOld func(flag int) (*os.File, error)
 	// Rename gives Content the old file's name.
 	Rename func() error
-	// InPlace says that the old file is overwritten, and that the caller has to remove Content.
-	// Prepare and Finish set it where they have to.
+	// InPlace is true if the old file is overwritten. The caller must then remove Content. Prepare
+	// and Finish set InPlace if a rename is not possible.
 	InPlace bool
 }
 
@@ -41,7 +41,7 @@ func (r *Replacement) Prepare() error {
 	}
 
 	old, err := r.OpenOld(os.O_RDONLY)
-	if errors.Is(err, fs.ErrPermission) { // it may still be writable
+	if errors.Is(err, fs.ErrPermission) { // An unreadable file may still be writable.
 		r.InPlace = true
 		return nil
 	}
@@ -82,7 +82,7 @@ func (r *Replacement) Finish() error {
 	return cmp.Or(err, old.Close())
 }
 
-// Do replaces a single file.
+// Do carries out all steps of the replacement: Prepare, a sync of Content, and Finish.
 func (r *Replacement) Do() error {
 	if err := r.Prepare(); err != nil {
 		return err
@@ -93,12 +93,13 @@ func (r *Replacement) Do() error {
 	return r.Finish()
 }
 
-// NewReplacement returns the Replacement of the file at path. It does not follow a link there.
+// NewReplacement returns a Replacement for the file at path. It does not follow a symbolic link at
+// path.
 func NewReplacement(content *os.File, path string) *Replacement {
 	return &Replacement{
 		Content: content,
 		OpenOld: func(flag int) (*os.File, error) { return openRegular(path, flag) },
-		Rename:  func() error { return renameOpen(content, path) },
+		Rename:  func() error { return renameOpenFile(content, path) },
 	}
 }
 
@@ -115,7 +116,8 @@ func openRegular(path string, flag int) (*os.File, error) {
 	return f, nil
 }
 
-// Overwritable is the part of *os.File that Overwrite uses. A file of an SFTP client has it too.
+// Overwritable is the part of *os.File that Overwrite uses. An SFTP client's file implements it
+// too.
 type Overwritable interface {
 	io.WriterAt
 	Stat() (fs.FileInfo, error)
@@ -123,8 +125,9 @@ type Overwritable interface {
 	Sync() error
 }
 
-// Overwrite writes size bytes of content over f, and syncs it. It extends f first, so that a full
-// disk leaves the old content intact. An error after that wraps ErrPartlyWritten.
+// Overwrite writes size bytes of content over f, and syncs f. It first writes the part that extends
+// f, so that a full disk leaves the old content intact. An error after that step wraps
+// ErrPartlyWritten.
 func Overwrite(f Overwritable, content io.ReaderAt, size int64) error {
 	old, err := f.Stat()
 	if err != nil {
@@ -132,7 +135,7 @@ func Overwrite(f Overwritable, content io.ReaderAt, size int64) error {
 	}
 
 	buffer := make([]byte, 1<<20)
-	write := func(from, to int64) error {
+	copyRange := func(from, to int64) error {
 		n, err := io.CopyBuffer(io.NewOffsetWriter(f, from), io.NewSectionReader(content, from, to-from), buffer)
 		if err == nil && n < to-from {
 			return io.ErrUnexpectedEOF
@@ -140,13 +143,13 @@ func Overwrite(f Overwritable, content io.ReaderAt, size int64) error {
 		return err
 	}
 
-	shared := min(max(old.Size(), 0), size)
-	if err := write(shared, size); err != nil {
+	overlap := min(max(old.Size(), 0), size)
+	if err := copyRange(overlap, size); err != nil {
 		_ = f.Truncate(old.Size()) // the write's error is the more useful one
 		return err
 	}
 
-	if err = write(0, shared); err == nil {
+	if err = copyRange(0, overlap); err == nil {
 		err = cmp.Or(f.Truncate(size), f.Sync())
 	}
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// MakePrivate shuts others out of a new file of mode 0600, by removing the ACL that it has
-// inherited, if the file system allows.
+// MakePrivate keeps other users out of a new file of mode 0600. It removes the ACL that the file
+// has inherited, if the file system allows that.
 func MakePrivate(f *os.File) {
 	// From sys/kauth.h and sys/fcntl.h: KAUTH_UID_NONE, and _FILESEC_REMOVE_ACL.
 	const (
@@ -22,14 +22,14 @@ func MakePrivate(f *os.File) {
 	_, _, _ = syscall.Syscall6(syscall.SYS_FCHMOD_EXTENDED, f.Fd(), sameID, sameID, 0o600, removeACL, 0)
 }
 
-// hasHiddenACL is false, because readACL sees the ACLs of shares too.
+// hasHiddenACL returns false, because readACL also sees the ACLs of files on network shares.
 func hasHiddenACL(*os.File) bool { return false }
 
-// copySystemAttributes copies the flags of chflags(1). It only compares the ACLs, so a file that
-// has one is overwritten in place.
-func copySystemAttributes(to, old *os.File) error {
+// copySystemAttributes copies the flags of chflags(1). It does not copy ACLs, but fails if they
+// differ, so that a file with an ACL is overwritten in place.
+func copySystemAttributes(dst, old *os.File) error {
 	wantACL, wantErr := readACL(old)
-	gotACL, gotErr := readACL(to)
+	gotACL, gotErr := readACL(dst)
 	if errors.Join(wantErr, gotErr) != nil || !bytes.Equal(wantACL, gotACL) {
 		return errAccessDiffers
 	}
@@ -39,7 +39,7 @@ func copySystemAttributes(to, old *os.File) error {
 		return err
 	}
 	if flags := statOf(info).Flags & (unix.UF_NODUMP | unix.UF_HIDDEN); flags != 0 {
-		return unix.Fchflags(int(to.Fd()), int(flags))
+		return unix.Fchflags(int(dst.Fd()), int(flags))
 	}
 	return nil
 }
@@ -58,8 +58,8 @@ func readACL(f *os.File) ([]byte, error) {
 // reserveSpace does nothing, because APFS writes to new blocks in any case.
 func reserveSpace(*os.File, int64) error { return nil }
 
-// syncTogether syncs files of one file system. fsync(2) hands a file to the drive, and the one
-// File.Sync then empties the drive's cache.
+// syncTogether syncs files that lie on one file system. fsync(2) only hands each file to the drive.
+// A single File.Sync at the end then empties the drive's cache.
 func syncTogether(files []*os.File) error {
 	for _, f := range files[1:] {
 		if err := unix.Fsync(int(f.Fd())); err != nil {

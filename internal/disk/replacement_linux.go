@@ -6,16 +6,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// minSyncfs is the number of files from which one syncfs(2) is worth it. It also waits for what
-// other programs have written.
-const minSyncfs = 16
+// minFilesForSyncfs is the number of files from which one syncfs(2) pays off. That call also waits
+// for the writes of other programs.
+const minFilesForSyncfs = 16
 
 // chattrFlags are the flags of chattr(1) that a user sets on a writable file: s, u, c, S, d, A, m,
 // j, t and C.
 const chattrFlags = 0x1 | 0x2 | 0x4 | 0x8 | 0x40 | 0x80 | 0x400 | 0x4000 | 0x8000 | 0x800000
 
-// MakePrivate shuts others out of a new file of mode 0600, whatever ACL it has inherited. On Linux
-// the mode does that already.
+// MakePrivate keeps other users out of a new file of mode 0600, whatever ACL it has inherited. On
+// Linux it does nothing, because the mode already has that effect.
 func MakePrivate(*os.File) {}
 
 // fileSystemOf returns the magic number of f's file system, or 0.
@@ -25,27 +25,28 @@ func fileSystemOf(f *os.File) uint32 {
 	return uint32(s.Type)
 }
 
-// hasHiddenACL reports whether f is on a Windows share, whose ACLs are not among the attributes.
+// hasHiddenACL reports whether f is on a Windows share, whose ACLs do not appear among the extended
+// attributes.
 func hasHiddenACL(f *os.File) bool {
 	kind := fileSystemOf(f)
 	return kind == unix.CIFS_SUPER_MAGIC || kind == unix.SMB2_SUPER_MAGIC
 }
 
 // copySystemAttributes copies the flags of chattr(1).
-func copySystemAttributes(to, old *os.File) error {
+func copySystemAttributes(dst, old *os.File) error {
 	flagsOf := func(f *os.File) uint32 {
 		flags, _ := unix.IoctlGetUint32(int(f.Fd()), unix.FS_IOC_GETFLAGS) // a file system without flags has none
 		return flags
 	}
 
 	want := flagsOf(old) & chattrFlags
-	got := flagsOf(to)
+	got := flagsOf(dst)
 	if got&chattrFlags == want {
 		return nil
 	}
 
-	err := unix.IoctlSetPointerInt(int(to.Fd()), unix.FS_IOC_SETFLAGS, int(got&^chattrFlags|want))
-	if err != nil || flagsOf(to)&chattrFlags != want {
+	err := unix.IoctlSetPointerInt(int(dst.Fd()), unix.FS_IOC_SETFLAGS, int(got&^chattrFlags|want))
+	if err != nil || flagsOf(dst)&chattrFlags != want {
 		return errAccessDiffers
 	}
 	return nil
@@ -59,7 +60,8 @@ func reserveSpace(f *os.File, size int64) error {
 		return err
 	}
 
-	// A failed fallocate keeps what it has allocated, and would leave the disk full.
+	// Check the free space first, because a failed fallocate keeps the blocks that it has
+	// allocated, and would leave the disk full.
 	if free, _ := Space(f.Name()); size-statOf(info).Blocks*512 > free {
 		return unix.ENOSPC
 	}
@@ -69,16 +71,17 @@ func reserveSpace(f *os.File, size int64) error {
 	return nil // not every file system can allocate
 }
 
-// syncTogether syncs files of one file system. On others than these, such as FUSE, syncfs(2) may
-// not reach the disk.
+// syncTogether syncs files that lie on one file system. It uses syncfs(2) only on the file systems
+// listed below. On others, such as FUSE, that call may not reach the disk.
 func syncTogether(files []*os.File) error {
-	if len(files) < minSyncfs {
+	if len(files) < minFilesForSyncfs {
 		return syncEach(files)
 	}
 
 	switch fileSystemOf(files[0]) {
 	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, unix.OVERLAYFS_SUPER_MAGIC, unix.TMPFS_MAGIC:
-		if unix.Syncfs(int(files[0].Fd())) == nil { // an error may be about another program's file
+		// An error may concern another program's file, so fall back to syncEach.
+		if unix.Syncfs(int(files[0].Fd())) == nil {
 			return nil
 		}
 	}

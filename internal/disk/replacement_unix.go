@@ -12,23 +12,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// noFollow also guards against a pipe in a file's place.
+// noFollow holds the open flags that refuse a symbolic link. They also keep the open from blocking
+// if a pipe has taken the file's place.
 const noFollow = unix.O_NOFOLLOW | unix.O_NONBLOCK | unix.O_NOCTTY
 
-func renameOpen(f *os.File, to string) error { return os.Rename(f.Name(), to) }
+func renameOpenFile(f *os.File, to string) error { return os.Rename(f.Name(), to) }
 
 func statOf(info fs.FileInfo) *syscall.Stat_t { return info.Sys().(*syscall.Stat_t) }
 
-// canRenameOver reports whether CopyAccess covers all that old has.
+// canRenameOver reports whether a new file can take old's place without loss: old has no other hard
+// links, and no ACL that CopyAccess cannot see.
 func canRenameOver(old *os.File) bool {
 	info, err := old.Stat()
 	return err == nil && statOf(info).Nlink <= 1 && !hasHiddenACL(old)
 }
 
-// CopyAccess gives a new file the owner, mode, ACL, extended attributes and flags of old, which it
-// is about to replace. It fails unless the file has all of them afterwards. Like a write to old, it
-// drops capabilities, and the setuid and setgid bits unless the user is root.
-func CopyAccess(to, old *os.File) error {
+// CopyAccess gives the new file dst the owner, mode, ACL, extended attributes and flags of old,
+// which dst is about to replace. It fails unless dst has all of them afterwards. As a write to old
+// would, it drops capabilities, and also the setuid and setgid bits unless the user is root.
+func CopyAccess(dst, old *os.File) error {
 	want, err := old.Stat()
 	if err != nil {
 		return err
@@ -41,46 +43,49 @@ func CopyAccess(to, old *os.File) error {
 		}
 	}
 
-	// The mode comes last, so that it never applies to another group or to an inherited ACL. Some
-	// file systems refuse even a change to what a file has already, so only the result counts.
-	_ = to.Chown(int(statOf(want).Uid), int(statOf(want).Gid))
-	got, err := to.Stat()
+	// The mode is set last, so that it never applies to another group or to an inherited ACL. Some
+	// file systems refuse a chown even if it changes nothing, so its error is ignored and the
+	// result is checked.
+	_ = dst.Chown(int(statOf(want).Uid), int(statOf(want).Gid))
+	got, err := dst.Stat()
 	if err != nil || statOf(got).Uid != statOf(want).Uid || statOf(got).Gid != statOf(want).Gid {
 		return errAccessDiffers
 	}
-	if err := errors.Join(copyExtendedAttributes(to, old), copySystemAttributes(to, old)); err != nil {
+	if err := errors.Join(copyExtendedAttributes(dst, old), copySystemAttributes(dst, old)); err != nil {
 		return err
 	}
 
-	// An ACL has set the mode already, and on NFS a chmod would rewrite the ACL.
+	// Call chmod only if necessary. Copying an ACL has set the mode already, and on NFS a chmod
+	// would rewrite the ACL.
 	hasMode := func() bool {
-		got, err := to.Stat()
+		got, err := dst.Stat()
 		return err == nil && got.Mode() == mode
 	}
-	if !hasMode() && (to.Chmod(mode) != nil || !hasMode()) {
+	if !hasMode() && (dst.Chmod(mode) != nil || !hasMode()) {
 		return errAccessDiffers
 	}
 	return nil
 }
 
-// copyExtendedAttributes also removes those that only the new file has, such as an inherited ACL.
-func copyExtendedAttributes(to, old *os.File) error {
+// copyExtendedAttributes gives dst the extended attributes of old. It also removes those that only
+// dst has, such as an inherited ACL.
+func copyExtendedAttributes(dst, old *os.File) error {
 	want, wantErr := readExtendedAttributes(old)
-	got, gotErr := readExtendedAttributes(to)
+	got, gotErr := readExtendedAttributes(dst)
 	if err := errors.Join(wantErr, gotErr); err != nil {
 		return err
 	}
 
 	for name := range got {
 		if _, wanted := want[name]; !wanted {
-			if err := unix.Fremovexattr(int(to.Fd()), name); err != nil {
+			if err := unix.Fremovexattr(int(dst.Fd()), name); err != nil {
 				return err
 			}
 		}
 	}
 	for name, value := range want {
 		if current, exists := got[name]; !exists || current != value {
-			if err := unix.Fsetxattr(int(to.Fd()), name, []byte(value), 0); err != nil {
+			if err := unix.Fsetxattr(int(dst.Fd()), name, []byte(value), 0); err != nil {
 				return err
 			}
 		}
@@ -97,7 +102,7 @@ func readExtendedAttributes(f *os.File) (map[string]string, error) {
 
 	all := map[string]string{}
 	for name := range strings.SplitSeq(names, "\x00") {
-		if name == "" || vouchesForContent(name) {
+		if name == "" || isTiedToContent(name) {
 			continue
 		}
 		if all[name], err = readSized(func(b []byte) (int, error) { return unix.Fgetxattr(fd, name, b) }); err != nil {
@@ -107,7 +112,7 @@ func readExtendedAttributes(f *os.File) (map[string]string, error) {
 	return all, nil
 }
 
-// readSized calls read twice: without a buffer for the size, and then for the bytes.
+// readSized calls read twice: first without a buffer to learn the size, and then to get the bytes.
 func readSized(read func([]byte) (int, error)) (string, error) {
 	size, err := read(nil)
 	if err != nil || size == 0 {
@@ -121,9 +126,9 @@ func readSized(read func([]byte) (int, error)) (string, error) {
 	return string(b[:size]), nil
 }
 
-// vouchesForContent reports whether an extended attribute holds for one content only, so that the
-// kernel drops or renews it when the file is written.
-func vouchesForContent(name string) bool {
+// isTiedToContent reports whether an extended attribute is valid only for a file's current content,
+// so that the kernel drops or renews it when the file is written.
+func isTiedToContent(name string) bool {
 	switch name {
 	case "security.capability", "security.ima", "security.evm", "com.apple.provenance":
 		return true
