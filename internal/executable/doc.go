@@ -1,8 +1,9 @@
 // Package executable finds a place from which Linux lets a helper program run.
 //
-// Hardened machines forbid programs in memory (vm.memfd_noexec=2), or mount the state folder noexec.
-// Either place will do. Where both are forbidden, the error names both settings, and no third place
-// is tried. The files have no name, so a crash leaves nothing behind.
+// Hardened machines forbid running programs from memory (vm.memfd_noexec=2), or mount the state
+// folder noexec. The package uses whichever of these two places is allowed. If both are forbidden,
+// the error names both settings, and no third place is tried. The files have no name, so a crash
+// leaves nothing behind.
 //
-// Other systems have only Noexec.
+// On other systems, the package has only the function Noexec.
 package executable

@@ -2,5 +2,5 @@
 
 package executable
 
-// Noexec is false on this system.
+// Noexec always returns false on this system.
 func Noexec(string) bool { return false }
