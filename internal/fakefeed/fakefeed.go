@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// Record is an OSV record.
+// Record is an advisory in the Open Source Vulnerability (OSV) format.
 type Record struct {
 	ID       string     `json:"id"`
 	Summary  string     `json:"summary,omitempty"`
@@ -23,7 +23,7 @@ type Record struct {
 	Related  []string   `json:"related,omitempty"`
 	Severity []Severity `json:"severity,omitempty"`
 	Affected []Affected `json:"affected"`
-	// Withdrawn is zero for a record that holds.
+	// Withdrawn is zero unless the record has been withdrawn.
 	Withdrawn time.Time `json:"withdrawn,omitzero"`
 }
 
@@ -33,13 +33,14 @@ type Severity struct {
 	Score string `json:"score"`
 }
 
-// Affected is one package of a Record.
+// Affected is one package that a Record applies to.
 type Affected struct {
-	// Ecosystem is as in "Debian:12".
+	// Ecosystem names the distribution and its release, such as "Debian:12".
 	Ecosystem, Package string
-	// Introduced is empty for the first version, and Fixed where there is no fix.
+	// Introduced and Fixed are versions. Introduced is empty if the first version is already
+	// affected, and Fixed is empty if there is no fix.
 	Introduced, Fixed string
-	// Urgency is Debian's.
+	// Urgency is the urgency that Debian has assigned.
 	Urgency string
 }
 
@@ -50,6 +51,7 @@ func (a Affected) MarshalJSON() ([]byte, error) {
 	if a.Fixed != "" {
 		events = append(events, object{"fixed": a.Fixed})
 	}
+
 	return json.Marshal(object{
 		"package":            object{"ecosystem": a.Ecosystem, "name": a.Package},
 		"ranges":             []object{{"type": "ECOSYSTEM", "events": events}},
@@ -57,12 +59,14 @@ func (a Affected) MarshalJSON() ([]byte, error) {
 	})
 }
 
-// Debian12 returns Debian's record of a CVE in one source package of its release 12.
+// Debian12 returns Debian's record of a CVE in one source package of Debian 12. fixed is the
+// version with the fix.
 func Debian12(cve, source, fixed string) Record {
 	return Record{ID: "DEBIAN-" + cve, Upstream: []string{cve}, Affected: []Affected{{Ecosystem: "Debian:12", Package: source, Fixed: fixed}}}
 }
 
-// WriteZip writes a feed. modified is the date of the records that have none.
+// WriteZip writes an OSV feed, which is a ZIP archive of records. Records without a date get the
+// date modified.
 func WriteZip(w io.Writer, modified time.Time, records iter.Seq[Record]) error {
 	archive := zip.NewWriter(w)
 	for record := range records {
@@ -80,14 +84,14 @@ func WriteZip(w io.Writer, modified time.Time, records iter.Seq[Record]) error {
 	return archive.Close()
 }
 
-// Zip returns what WriteZip writes.
+// Zip returns the archive that WriteZip would write.
 func Zip(modified time.Time, records ...Record) []byte {
 	var content bytes.Buffer
-	_ = WriteZip(&content, modified, slices.Values(records)) // a buffer takes everything
+	_ = WriteZip(&content, modified, slices.Values(records)) // writing to a buffer cannot fail
 	return content.Bytes()
 }
 
-// KEV returns CISA's catalogue with some CVEs.
+// KEV returns CISA's catalogue of Known Exploited Vulnerabilities, with the given CVEs.
 func KEV(released time.Time, cves ...string) []byte {
 	entries := make([]string, len(cves))
 	for i, cve := range cves {
@@ -99,12 +103,13 @@ func KEV(released time.Time, cves ...string) []byte {
 // WindowsFix is an update that closes a CVE in one of Microsoft's products.
 type WindowsFix struct {
 	CVE, Product string
-	// Article is the update's number in the knowledge base. It is empty where there is no update.
+	// Article is the update's number in Microsoft's knowledge base. It is empty if there is no
+	// update.
 	Article, Build string
 	Hotpatch       bool
 }
 
-// Month returns the CVRF document of the month in which its updates were released.
+// Month returns Microsoft's CVRF document for the month of the date released, with the given fixes.
 func Month(released, revised time.Time, fixes ...WindowsFix) []byte {
 	const dateLayout = "2006-01-02T15:04:05"
 	text := fmt.Appendf(nil, `<cvrfdoc><DocumentTracking><Identification><ID>%s</ID></Identification>`+
