@@ -13,8 +13,8 @@ const (
 	MaxDepth = 32
 	// maxAttributes bounds the attributes of one element.
 	maxAttributes = 100
-	// maxEqualSigns bounds those of a tag and the text behind it, which is all that is known of a
-	// tag's attributes before they are decoded.
+	// maxEqualSigns limits the equal signs in a tag and the text behind it. Counting them is the
+	// only way to limit a tag's attributes before they are decoded.
 	maxEqualSigns = 100_000
 )
 
@@ -56,15 +56,15 @@ func CheckJSON(text []byte, maxValues int) error {
 	return nil
 }
 
-// XML returns a decoder of text that fails where elements are nested too deeply, or after
-// maxElements of them. It reads text as UTF-8, whichever encoding that declares.
+// XML returns a decoder for text that fails if elements are nested too deeply, or after maxElements
+// elements. It reads text as UTF-8, whichever encoding the document declares.
 func XML(text []byte, maxElements int) *xml.Decoder {
 	decoder := xml.NewDecoder(bytes.NewReader(text))
 	decoder.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil }
 	return xml.NewTokenDecoder(&boundedTokens{decoder: decoder, text: text, maxElements: maxElements})
 }
 
-// boundedTokens is an xml.TokenReader that counts what passes.
+// boundedTokens is an xml.TokenReader that enforces the limits on the tokens that it passes on.
 type boundedTokens struct {
 	decoder         *xml.Decoder
 	text            []byte
