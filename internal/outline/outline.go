@@ -7,17 +7,17 @@ import (
 	"strings"
 )
 
-// Outline has the keys and values of each thing in a file, by the thing's name.
+// Outline maps the name of each item in a file to the item's keys and values.
 type Outline map[string]map[string]string
 
-// Change is a thing that differs between two outlines.
+// Change describes an item that differs between two outlines.
 type Change struct {
 	Name string
-	// Before is nil for a thing that was added, and After for one that was removed.
+	// Before is nil for an item that was added, and After is nil for one that was removed.
 	Before, After map[string]string
 }
 
-// Compare lists the things that differ, in the order of their names.
+// Compare returns the items that differ, sorted by name.
 func Compare(before, after Outline) []Change {
 	var changes []Change
 	for _, name := range keysOfBoth(before, after) {
@@ -30,12 +30,13 @@ func Compare(before, after Outline) []Change {
 	return changes
 }
 
-// Keys lists the keys whose values differ.
+// Keys returns the keys whose values differ, sorted.
 func (c Change) Keys() []string {
 	return slices.DeleteFunc(keysOfBoth(c.Before, c.After), func(key string) bool { return c.Before[key] == c.After[key] })
 }
 
-// String describes the change in one line, with the values unless the thing was removed.
+// String describes the change in one line. The line includes the changed values, unless the item
+// was removed.
 func (c Change) String() string {
 	if c.After == nil {
 		return "- " + c.Name
@@ -45,6 +46,7 @@ func (c Change) String() string {
 	if c.Before == nil {
 		sign = "+"
 	}
+
 	var details []string
 	for _, key := range c.Keys() {
 		if c.Before == nil {
