@@ -7,24 +7,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// askForDestinations has the system tell which address a datagram came to.
-func askForDestinations(socket *net.UDPConn) {
+// enablePacketInfo makes the system report the destination address of each received datagram.
+func enablePacketInfo(socket *net.UDPConn) {
 	raw, err := socket.SyscallConn()
 	if err != nil {
 		return
 	}
-	_ = raw.Control(func(fd uintptr) { // without the option, routing chooses the source
+
+	// Errors are ignored: without the option, routing chooses the source address.
+	_ = raw.Control(func(fd uintptr) {
 		if unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_RECVPKTINFO, 1) != nil {
 			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_PKTINFO, 1)
 		}
 	})
 }
 
-// destination reads the control message of a received datagram.
-func destination(control []byte) netip.Addr {
+// parseDestination returns the destination address in a received datagram's control message, or the
+// zero Addr if there is none.
+func parseDestination(control []byte) netip.Addr {
 	if len(control) < unix.SizeofCmsghdr {
 		return netip.Addr{}
 	}
+
 	switch h, data, _, _ := unix.ParseOneSocketControlMessage(control); {
 	case h.Level == unix.IPPROTO_IPV6 && len(data) == unix.SizeofInet6Pktinfo:
 		return netip.AddrFrom16([16]byte(data)).Unmap()
@@ -34,8 +38,9 @@ func destination(control []byte) netip.Addr {
 	return netip.Addr{}
 }
 
-// sendFrom is the control message that sets a datagram's source address.
-func sendFrom(a netip.Addr) []byte {
+// sourceControlMessage returns the control message that sets a datagram's source address to a, or
+// nil if a is invalid.
+func sourceControlMessage(a netip.Addr) []byte {
 	switch {
 	case a.Is4():
 		return unix.PktInfo4(&unix.Inet4Pktinfo{Spec_dst: a.As4()})

@@ -9,6 +9,6 @@ import (
 
 // On these systems routing chooses the source address of replies.
 
-func askForDestinations(*net.UDPConn) {}
-func destination([]byte) netip.Addr   { return netip.Addr{} }
-func sendFrom(netip.Addr) []byte      { return nil }
+func enablePacketInfo(*net.UDPConn)          {}
+func parseDestination([]byte) netip.Addr     { return netip.Addr{} }
+func sourceControlMessage(netip.Addr) []byte { return nil }

@@ -5,8 +5,8 @@ import (
 	"net/netip"
 )
 
-// Path is where a datagram came from, and which of this machine's addresses it came
-// to. Local is invalid where the system does not tell.
+// Path holds a datagram's sender, and the address of this machine to which it was sent. Local is
+// invalid if the system does not report it.
 type Path struct {
 	Remote netip.AddrPort
 	Local  netip.Addr
@@ -15,28 +15,31 @@ type Path struct {
 // Socket is a UDP socket that knows the paths of its datagrams.
 type Socket struct {
 	*net.UDPConn
-	control [128]byte // for Receive
+	control [128]byte // Receive's buffer for control messages
 }
 
-// New has the system tell the destinations of the datagrams that arrive from now on.
+// New wraps c in a Socket. The local address is known only for datagrams that arrive after the
+// call.
 func New(c *net.UDPConn) *Socket {
-	askForDestinations(c)
+	enablePacketInfo(c)
 	return &Socket{UDPConn: c}
 }
 
-// Receive reads one datagram. It is for one goroutine at a time.
+// Receive reads one datagram, and returns its length and its path. It must not be called
+// concurrently.
 func (s *Socket) Receive(datagram []byte) (int, Path, error) {
-	n, control, _, remote, err := s.ReadMsgUDPAddrPort(datagram, s.control[:])
+	n, controlLen, _, remote, err := s.ReadMsgUDPAddrPort(datagram, s.control[:])
 	if err != nil {
 		return 0, Path{}, err
 	}
-	return n, Path{remote, destination(s.control[:control])}, nil
+	return n, Path{remote, parseDestination(s.control[:controlLen])}, nil
 }
 
-// Reply sends a datagram back along a path. Routing chooses the source where Local
-// cannot be one: it was a broadcast address, or the machine has lost it.
+// Reply sends a datagram back along the path p, from the address p.Local. If that address cannot be
+// a source, because it is a broadcast address or the machine has lost it, routing chooses the
+// source.
 func (s *Socket) Reply(datagram []byte, p Path) error {
-	if control := sendFrom(p.Local); control != nil {
+	if control := sourceControlMessage(p.Local); control != nil {
 		if _, _, err := s.WriteMsgUDPAddrPort(datagram, control, p.Remote); err == nil {
 			return nil
 		}
