@@ -10,58 +10,64 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// SystemBus is where D-Bus has its system bus, unless the environment names another.
+// SystemBus is the default address of D-Bus's system bus. The environment may name another.
 const SystemBus = "unix:path=/run/dbus/system_bus_socket"
 
 const (
-	// holdAfter spares the system a request for each short command.
-	holdAfter = time.Second
-	// suspendLimit is how long a machine may run on after it has announced sleep. Then
-	// the notice of its waking was lost, and a later crash must not pass for sleep.
+	// holdDelay is how long a hold must last before the system is asked to stay awake. The delay
+	// saves a request for each short command.
+	holdDelay = time.Second
+	// suspendLimit is how long a machine may keep running after it has announced sleep. After that,
+	// the Monitor assumes that the notice of its waking was lost, so that a later crash is not
+	// mistaken for sleep.
 	suspendLimit = 2 * time.Minute
-	// reason is what the system shows for a hold.
-	reason = "A remote session or a job is running"
+	// holdReason is the text that the system shows for a hold.
+	holdReason = "A remote session or a job is running"
 )
 
-// Status is how this machine stands. With neither of the first two it is awake.
+// Status is this machine's power state. The machine is awake if neither Suspending nor Standby is
+// set.
 type Status struct {
-	// Suspending means that it stops as soon as Config.Changed has returned.
+	// Suspending is true if the machine goes to sleep as soon as Config.Changed has returned.
 	Suspending bool
-	// Standby means that it may stop without further notice.
+	// Standby is true if the machine may go to sleep without further notice.
 	Standby bool
-	// Server means that it is not known to be a desk or laptop.
+	// Server is true unless the machine is known to be a desktop PC or a laptop.
 	Server bool
 }
 
-// Config is what a Monitor needs.
+// Config configures a Monitor.
 type Config struct {
-	// Bus is the D-Bus address at which Linux finds logind; empty is none.
+	// Bus is the D-Bus address of logind on Linux. If it is empty, logind is not used.
 	Bus string
-	// Changed is called by one goroutine. Sleep waits for it, for two seconds at least.
+	// Changed is called with each new Status, always from the same goroutine. The system delays
+	// sleep until Changed returns, and allows it at least two seconds.
 	Changed func(Status)
 	Log     *slog.Logger
 }
 
-// system is the operating system's side.
+// system is the interface to the operating system's power management.
 type system interface {
-	// watch reports until ctx ends, and holds sleep back while report runs.
-	watch(ctx context.Context, report func(Status)) error
-	// keepAwake lasts until it is closed.
+	// watchSleep calls report for each change of the power state until ctx ends. It delays sleep
+	// while report runs.
+	watchSleep(ctx context.Context, report func(Status)) error
+	// keepAwake keeps the machine awake until the result is closed.
 	keepAwake(ctx context.Context) (io.Closer, error)
 }
 
-// Monitor is this machine's power state. Its methods may be called from any goroutine.
+// Monitor watches this machine's power state, and keeps the machine awake on request. Its methods
+// may be called from any goroutine.
 type Monitor struct {
 	cfg    Config
 	system system
-	// holdsChanged and woke are for the goroutine that keeps the machine awake.
+	// holdsChanged and woke notify the goroutine that runs stayAwake.
 	holdsChanged, woke chan struct{}
 
 	mu    sync.Mutex
 	holds map[any]bool
 }
 
-// New starts nothing.
+// New returns a Monitor, which does nothing until Run is called.
 func New(cfg Config) *Monitor {
 	return &Monitor{
 		cfg: cfg, system: newSystem(cfg), holds: map[any]bool{},
@@ -74,7 +80,7 @@ func (m *Monitor) Hold(key any) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.holds[key] = true
-	signal(m.holdsChanged)
+	notify(m.holdsChanged)
 }
 
 // Release ends a hold, if there is one. It does not block.
@@ -82,36 +88,38 @@ func (m *Monitor) Release(key any) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.holds, key)
-	signal(m.holdsChanged)
+	notify(m.holdsChanged)
 }
 
-func (m *Monitor) held() bool {
+func (m *Monitor) isHeld() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.holds) > 0
 }
 
-func signal(c chan<- struct{}) {
+// notify sends on c without blocking.
+func notify(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
 	}
 }
 
-// Run works until ctx ends.
+// Run reports changes of the power state and applies the holds, until ctx ends.
 func (m *Monitor) Run(ctx context.Context) error {
 	reports := make(chan Status)
-	told := make(chan struct{}, 1)
+	handled := make(chan struct{}, 1)
 	var g errgroup.Group
 	g.Go(func() error {
 		m.stayAwake(ctx)
 		return nil
 	})
+
 	g.Go(func() error {
-		err := m.system.watch(ctx, func(s Status) {
+		err := m.system.watchSleep(ctx, func(s Status) {
 			select {
 			case reports <- s:
-				<-told
+				<-handled
 			case <-ctx.Done():
 			}
 		})
@@ -120,7 +128,9 @@ func (m *Monitor) Run(ctx context.Context) error {
 		}
 		return nil
 	})
+
 	var status Status
+	// overdue fires when an announced sleep has lasted suspendLimit.
 	var overdue <-chan time.Time
 	for {
 		select {
@@ -130,58 +140,63 @@ func (m *Monitor) Run(ctx context.Context) error {
 			if !status.Suspending {
 				overdue = time.After(suspendLimit)
 			}
-			status = m.change(status, next)
-			told <- struct{}{}
+			status = m.reportChange(status, next)
+			handled <- struct{}{}
 		case <-overdue:
-			status = m.change(status, Status{Standby: status.Standby, Server: status.Server})
+			status = m.reportChange(status, Status{Standby: status.Standby, Server: status.Server})
 		}
 	}
 }
 
-func (m *Monitor) change(was, next Status) Status {
-	if was.Suspending == next.Suspending && was.Standby == next.Standby {
+// reportChange calls Config.Changed if the power state differs between previous and next. It
+// returns next.
+func (m *Monitor) reportChange(previous, next Status) Status {
+	if previous.Suspending == next.Suspending && previous.Standby == next.Standby {
 		return next
 	}
+
 	m.cfg.Changed(next)
 	m.cfg.Log.Info("the power state changed", "suspending", next.Suspending, "standby", next.Standby)
 	if !next.Suspending && !next.Standby {
-		signal(m.woke)
+		notify(m.woke)
 	}
 	return next
 }
 
-// stayAwake has one request with the system while anything is held. It renews that
-// after sleep, since Windows ends all requests when a user puts it to sleep.
+// stayAwake keeps one request to stay awake open with the system while there is any hold. It renews
+// the request after sleep, since Windows ends all requests when a user puts the machine to sleep.
 func (m *Monitor) stayAwake(ctx context.Context) {
 	var request io.Closer
-	drop := func() {
+	closeRequest := func() {
 		if request != nil {
 			_ = request.Close()
 		}
 		request = nil
 	}
-	defer drop()
-	var due <-chan time.Time
+	defer closeRequest()
+
+	var requestDue <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-m.woke:
-			drop()
+			closeRequest()
 		case <-m.holdsChanged:
-		case <-due:
+		case <-requestDue:
 			var err error
 			if request, err = m.system.keepAwake(ctx); err != nil {
 				m.cfg.Log.Debug("could not keep the machine awake", "err", err)
 			}
-			due = nil
+			requestDue = nil
 			continue
 		}
-		if !m.held() {
-			drop()
-			due = nil
-		} else if request == nil && due == nil {
-			due = time.After(holdAfter)
+
+		if !m.isHeld() {
+			closeRequest()
+			requestDue = nil
+		} else if request == nil && requestDue == nil {
+			requestDue = time.After(holdDelay)
 		}
 	}
 }

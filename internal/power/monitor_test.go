@@ -29,7 +29,7 @@ type fakeSystem struct {
 	told       atomic.Value
 }
 
-func (f *fakeSystem) watch(ctx context.Context, report func(Status)) error {
+func (f *fakeSystem) watchSleep(ctx context.Context, report func(Status)) error {
 	for {
 		select {
 		case s := <-f.reports:
@@ -62,13 +62,13 @@ func TestHoldsShareOneRequest(t *testing.T) {
 		m, f := runFake(t)
 		want := func(when string, made, open int32) {
 			t.Helper()
-			time.Sleep(2 * holdAfter)
+			time.Sleep(2 * holdDelay)
 			if f.made.Load() != made || f.open.Load() != open {
 				t.Errorf("%s: %d requests made and %d open, want %d and %d", when, f.made.Load(), f.open.Load(), made, open)
 			}
 		}
 		m.Hold("short")
-		time.Sleep(holdAfter / 2)
+		time.Sleep(holdDelay / 2)
 		m.Release("short")
 		want("after a short command", 0, 0)
 		m.Hold("session")

@@ -84,7 +84,7 @@ func TestOnlyLogindAnnouncesSleep(t *testing.T) {
 	for _, name := range names {
 		other.Send(&dbus.Message{Type: dbus.TypeSignal, Body: []any{false}, Headers: map[dbus.HeaderField]dbus.Variant{
 			dbus.FieldDestination: dbus.MakeVariant(name), dbus.FieldPath: dbus.MakeVariant(dbus.ObjectPath(loginPath)),
-			dbus.FieldInterface: dbus.MakeVariant(loginCalls), dbus.FieldMember: dbus.MakeVariant("PrepareForSleep"),
+			dbus.FieldInterface: dbus.MakeVariant(loginInterface), dbus.FieldMember: dbus.MakeVariant("PrepareForSleep"),
 			dbus.FieldSignature: dbus.MakeVariant(dbus.SignatureOf(false)),
 		}}, nil)
 	}

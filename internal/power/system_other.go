@@ -12,6 +12,6 @@ type unsupported struct{}
 
 func newSystem(Config) system { return unsupported{} }
 
-func (unsupported) watch(context.Context, func(Status)) error { return nil }
+func (unsupported) watchSleep(context.Context, func(Status)) error { return nil }
 
 func (unsupported) keepAwake(context.Context) (io.Closer, error) { return nil, errors.ErrUnsupported }

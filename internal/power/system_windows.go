@@ -19,24 +19,24 @@ const (
 	eventSettingChange = 0x8013 // PBT_POWERSETTINGCHANGE
 )
 
-// setting is a POWERBROADCAST_SETTING that holds a DWORD.
-type setting struct {
-	_     windows.GUID // of the setting
+// broadcastSetting is a POWERBROADCAST_SETTING that holds a DWORD.
+type broadcastSetting struct {
+	_     windows.GUID // the setting's ID
 	_     uint32       // the value's length
 	value uint32
 }
 
-type powerManager struct{}
+type windowsSystem struct{}
 
-func newSystem(Config) system { return powerManager{} }
+func newSystem(Config) system { return windowsSystem{} }
 
-func powrprof(name string) *windows.LazyProc {
+func powrprofProc(name string) *windows.LazyProc {
 	return windows.NewLazySystemDLL("powrprof.dll").NewProc(name)
 }
 
-// after is the status after an event. The only setting watched is the display's, of
-// which 0 is off.
-func (s Status) after(event uint32, display *setting) Status {
+// afterEvent returns the status that follows an event. The only setting that is watched is the
+// display's state, whose value is 0 if the display is off.
+func (s Status) afterEvent(event uint32, display *broadcastSetting) Status {
 	switch event {
 	case eventSuspend:
 		s.Suspending = true
@@ -49,18 +49,19 @@ func (s Status) after(event uint32, display *setting) Status {
 	return s
 }
 
-// watch uses callbacks, which reach a service and a user's own node alike.
-func (powerManager) watch(ctx context.Context, report func(Status)) error {
+// watchSleep registers callbacks, which work both in a service and in a node that a user runs.
+func (windowsSystem) watchSleep(ctx context.Context, report func(Status)) error {
 	const (
 		workstation = 1 // VER_NT_WORKSTATION
 		byCallback  = 2 // DEVICE_NOTIFY_CALLBACK
 	)
-	var mu sync.Mutex // keeps reports in order: Windows calls from threads of its own
+
+	var mu sync.Mutex // Windows calls back from threads of its own, so mu keeps the reports in order.
 	status := Status{Server: windows.RtlGetVersion().ProductType != workstation}
-	recipient := &struct{ callback, context uintptr }{callback: windows.NewCallback(func(_ uintptr, event uint32, s *setting) uintptr {
+	recipient := &struct{ callback, context uintptr }{callback: windows.NewCallback(func(_ uintptr, event uint32, s *broadcastSetting) uintptr {
 		mu.Lock()
 		defer mu.Unlock()
-		status = status.after(event, s)
+		status = status.afterEvent(event, s)
 		report(status)
 		return 0
 	})}
@@ -69,69 +70,76 @@ func (powerManager) watch(ctx context.Context, report func(Status)) error {
 	defer pinned.Unpin()
 
 	var suspend, display uintptr
-	if code, _, _ := powrprof("PowerRegisterSuspendResumeNotification").Call(byCallback, uintptr(unsafe.Pointer(recipient)), uintptr(unsafe.Pointer(&suspend))); uint32(code) != 0 {
+	if code, _, _ := powrprofProc("PowerRegisterSuspendResumeNotification").Call(byCallback, uintptr(unsafe.Pointer(recipient)), uintptr(unsafe.Pointer(&suspend))); uint32(code) != 0 {
 		return fmt.Errorf("watch for suspend: %w", windows.Errno(code))
 	}
-	defer func() { _, _, _ = powrprof("PowerUnregisterSuspendResumeNotification").Call(suspend) }()
+	defer func() { _, _, _ = powrprofProc("PowerUnregisterSuspendResumeNotification").Call(suspend) }()
+
 	if hasModernStandby() {
 		// GUID_CONSOLE_DISPLAY_STATE
 		id := windows.GUID{Data1: 0x6fe69556, Data2: 0x704a, Data3: 0x47a0, Data4: [8]byte{0x8f, 0x24, 0xc2, 0x8d, 0x93, 0x6f, 0xda, 0x47}}
-		code, _, _ := powrprof("PowerSettingRegisterNotification").Call(uintptr(unsafe.Pointer(&id)), byCallback, uintptr(unsafe.Pointer(recipient)), uintptr(unsafe.Pointer(&display)))
+		code, _, _ := powrprofProc("PowerSettingRegisterNotification").Call(uintptr(unsafe.Pointer(&id)), byCallback, uintptr(unsafe.Pointer(recipient)), uintptr(unsafe.Pointer(&display)))
 		if uint32(code) != 0 {
 			return fmt.Errorf("watch the display: %w", windows.Errno(code))
 		}
-		defer func() { _, _, _ = powrprof("PowerSettingUnregisterNotification").Call(display) }()
+		defer func() { _, _, _ = powrprofProc("PowerSettingUnregisterNotification").Call(display) }()
 	}
+
 	<-ctx.Done()
 	return nil
 }
 
-// hasModernStandby reads AoAc of SYSTEM_POWER_CAPABILITIES.
+// hasModernStandby reports whether the machine uses Modern Standby, by the field AoAc of
+// SYSTEM_POWER_CAPABILITIES.
 func hasModernStandby() bool {
+	// aoAc is the field's offset.
 	const aoAc = 20
 	var capabilities [76]byte
-	ok, _, _ := powrprof("GetPwrCapabilities").Call(uintptr(unsafe.Pointer(&capabilities)))
+	ok, _, _ := powrprofProc("GetPwrCapabilities").Call(uintptr(unsafe.Pointer(&capabilities)))
 	return byte(ok) != 0 && capabilities[aoAc] != 0
 }
 
-// request is a power request object, which powercfg /requests lists.
-type request windows.Handle
+// powerRequest is a power request object, which powercfg /requests lists.
+type powerRequest windows.Handle
 
-// Kinds of POWER_REQUEST_TYPE. The second keeps Modern Standby from throttling the node.
+// Values of POWER_REQUEST_TYPE. executionRequired keeps Modern Standby from throttling the node.
 const (
 	systemRequired    = 1
 	executionRequired = 3
 )
 
-func kernel32(name string) *windows.LazyProc {
+func kernel32Proc(name string) *windows.LazyProc {
 	return windows.NewLazySystemDLL("kernel32.dll").NewProc(name)
 }
 
-func (powerManager) keepAwake(context.Context) (io.Closer, error) {
+func (windowsSystem) keepAwake(context.Context) (io.Closer, error) {
 	const simpleString = 1 // POWER_REQUEST_CONTEXT_SIMPLE_STRING
-	// REASON_CONTEXT, with room for the longer half of its union.
-	why := struct {
+	// This is REASON_CONTEXT, padded to the size of the longer member of its union.
+	reasonContext := struct {
 		version, flags uint32
 		text           *uint16
 		_              [2]uintptr
-	}{flags: simpleString, text: windows.StringToUTF16Ptr(reason)}
-	handle, _, err := kernel32("PowerCreateRequest").Call(uintptr(unsafe.Pointer(&why)))
+	}{flags: simpleString, text: windows.StringToUTF16Ptr(holdReason)}
+
+	handle, _, err := kernel32Proc("PowerCreateRequest").Call(uintptr(unsafe.Pointer(&reasonContext)))
 	if windows.Handle(handle) == windows.InvalidHandle {
 		return nil, fmt.Errorf("create a power request: %w", err)
 	}
+
 	for _, kind := range []uintptr{systemRequired, executionRequired} {
-		if ok, _, err := kernel32("PowerSetRequest").Call(handle, kind); uint32(ok) == 0 {
-			_ = request(handle).Close()
+		if ok, _, err := kernel32Proc("PowerSetRequest").Call(handle, kind); uint32(ok) == 0 {
+			_ = powerRequest(handle).Close()
 			return nil, fmt.Errorf("set a power request: %w", err)
 		}
 	}
-	return request(handle), nil
+	return powerRequest(handle), nil
 }
 
 // Close clears the request.
-func (r request) Close() error {
+func (r powerRequest) Close() error {
 	for _, kind := range []uintptr{systemRequired, executionRequired} {
-		_, _, _ = kernel32("PowerClearRequest").Call(uintptr(r), kind) // fails for one that Windows has ended
+		// The call fails if Windows has already ended the request.
+		_, _, _ = kernel32Proc("PowerClearRequest").Call(uintptr(r), kind)
 	}
 	return windows.CloseHandle(windows.Handle(r))
 }

@@ -9,13 +9,13 @@ import (
 )
 
 func TestEventsOfWindows(t *testing.T) {
-	off := &setting{value: 0}
-	on := &setting{value: 1}
-	dimmed := &setting{value: 2}
+	off := &broadcastSetting{value: 0}
+	on := &broadcastSetting{value: 1}
+	dimmed := &broadcastSetting{value: 2}
 	var s Status
 	for i, step := range []struct {
 		event   uint32
-		display *setting
+		display *broadcastSetting
 		want    Status
 	}{
 		{eventSuspend, nil, Status{Suspending: true}},
@@ -27,14 +27,14 @@ func TestEventsOfWindows(t *testing.T) {
 		{eventSuspend, nil, Status{Suspending: true, Standby: true}},
 		{eventSettingChange, on, Status{}},
 	} {
-		if s = s.after(step.event, step.display); s != step.want {
+		if s = s.afterEvent(step.event, step.display); s != step.want {
 			t.Errorf("step %d: %+v, want %+v", i, s, step.want)
 		}
 	}
 }
 
 func TestWindowsTakesAPowerRequest(t *testing.T) {
-	request, err := powerManager{}.keepAwake(t.Context())
+	request, err := windowsSystem{}.keepAwake(t.Context())
 	if errors.Is(err, windows.ERROR_CALL_NOT_IMPLEMENTED) {
 		t.Skip("Wine has no power requests")
 	}
@@ -49,7 +49,7 @@ func TestWindowsTakesAPowerRequest(t *testing.T) {
 func TestWindowsTakesTheRegistration(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := (powerManager{}).watch(ctx, func(Status) {}); err != nil {
+	if err := (windowsSystem{}).watchSleep(ctx, func(Status) {}); err != nil {
 		t.Error(err)
 	}
 }
