@@ -35,6 +35,7 @@ func Bus(t *testing.T) string {
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	daemon := exec.CommandContext(t.Context(), "dbus-daemon", "--config-file", config, "--nofork", "--print-address")
 	out, err := daemon.StdoutPipe()
 	if err == nil {
@@ -44,6 +45,7 @@ func Bus(t *testing.T) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = daemon.Wait() })
+
 	address, err := bufio.NewReader(out).ReadString('\n')
 	if err != nil {
 		t.Fatalf("dbus-daemon names no address: %v", err)
@@ -51,18 +53,21 @@ func Bus(t *testing.T) string {
 	return strings.TrimSpace(address)
 }
 
-// Logind is the fake.
+// Logind is a fake systemd-logind and systemd-hostnamed.
 type Logind struct {
 	t       *testing.T
 	bus     *dbus.Conn
 	chassis string
 	version int
 
-	mu    sync.Mutex
-	locks map[*os.File]string // by the end of a pipe whose other end the client has
+	mu sync.Mutex
+	// locks holds the inhibitor locks. The key is one end of a pipe whose other end the client has,
+	// and the value is the lock's description, as Locks returns it.
+	locks map[*os.File]string
 }
 
-// NewLogind serves a machine with that chassis, as that version of systemd would.
+// NewLogind connects a fake to the bus at address until the test ends. The fake reports the given
+// chassis, and behaves like the given version of systemd.
 func NewLogind(t *testing.T, address, chassis string, version int) *Logind {
 	t.Helper()
 	bus, err := dbus.Connect(address)
@@ -70,7 +75,9 @@ func NewLogind(t *testing.T, address, chassis string, version int) *Logind {
 		t.Fatal(err)
 	}
 	l := &Logind{t: t, bus: bus, chassis: chassis, version: version, locks: map[*os.File]string{}}
-	// An exported method could not close its copy of a lock after the reply.
+
+	// The fake answers raw messages, because a method exported to the bus could not close its copy
+	// of a lock's descriptor after the reply.
 	messages := make(chan *dbus.Message, 256)
 	bus.Eavesdrop(messages)
 	var serving sync.WaitGroup
@@ -81,7 +88,7 @@ func NewLogind(t *testing.T, address, chassis string, version int) *Logind {
 				return
 			case m := <-messages:
 				if m != nil && m.Type == dbus.TypeMethodCall {
-					l.answer(m)
+					l.answerCall(m)
 				}
 			}
 		}
@@ -90,19 +97,20 @@ func NewLogind(t *testing.T, address, chassis string, version int) *Logind {
 		l.Stop()
 		serving.Wait()
 	})
+
 	for _, name := range []string{"org.freedesktop.hostname1", loginName} {
 		bus.BusObject().Go("org.freedesktop.DBus.RequestName", dbus.FlagNoReplyExpected, nil, name, uint32(0))
 	}
 	return l
 }
 
-// Stop leaves the bus.
+// Stop disconnects the fake from the bus.
 func (l *Logind) Stop() {
 	l.bus.Eavesdrop(nil) // Close would close the channel while a message may still be sent to it
 	_ = l.bus.Close()
 }
 
-func (l *Logind) answer(call *dbus.Message) {
+func (l *Logind) answerCall(call *dbus.Message) {
 	reply := &dbus.Message{Type: dbus.TypeMethodReply, Headers: map[dbus.HeaderField]dbus.Variant{
 		dbus.FieldDestination: call.Headers[dbus.FieldSender], dbus.FieldReplySerial: dbus.MakeVariant(call.Serial()),
 	}}
@@ -116,10 +124,11 @@ func (l *Logind) answer(call *dbus.Message) {
 			return
 		}
 		defer theirs.Close()
+
 		l.mu.Lock()
 		l.locks[ours] = fmt.Sprintf("%s %s", call.Body[3], call.Body[0])
 		l.mu.Unlock()
-		go func() { // ends when the client closes the lock, or ends
+		go func() { // The goroutine ends when the client closes the lock or exits.
 			_, _ = io.Copy(io.Discard, ours)
 			_ = ours.Close()
 			l.mu.Lock()
@@ -132,11 +141,13 @@ func (l *Logind) answer(call *dbus.Message) {
 		reply.Body = []any{"not understood"}
 		reply.Headers[dbus.FieldErrorName] = dbus.MakeVariant("org.freedesktop.DBus.Error.InvalidArgs")
 	}
+
 	reply.Headers[dbus.FieldSignature] = dbus.MakeVariant(dbus.SignatureOf(reply.Body...))
 	l.bus.Send(reply, nil)
 }
 
-// Locks are those held now, sorted, such as "delay sleep".
+// Locks returns the locks that are held now, sorted. Each is described by its mode and subject,
+// such as "delay sleep".
 func (l *Logind) Locks() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -149,7 +160,8 @@ func (l *Logind) Await(locks ...string) {
 	waittest.Until(l.t, fmt.Sprintf("the locks are %q", locks), func() bool { return slices.Equal(l.Locks(), locks) })
 }
 
-// PrepareForSleep sends that signal: true before sleep, false after it.
+// PrepareForSleep sends logind's signal of that name. start is true before sleep, and false after
+// it.
 func (l *Logind) PrepareForSleep(start bool) {
 	l.t.Helper()
 	if err := l.bus.Emit(loginPath, loginName+".Manager.PrepareForSleep", start); err != nil {
