@@ -1,3 +1,3 @@
 // Package privilege enables the privileges that Windows gives to SYSTEM and to administrators, but
-// leaves disabled. It has nothing on other systems.
+// leaves disabled. The package is empty on other systems.
 package privilege

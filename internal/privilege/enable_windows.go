@@ -5,10 +5,10 @@ import "golang.org/x/sys/windows"
 // Enable enables a privilege for the whole process, until disable is called. It is no error if the
 // process lacks the privilege: the call that needs it then fails.
 func Enable(name string) (disable func(), _ error) {
-	return func() { _ = adjust(name, 0) }, adjust(name, windows.SE_PRIVILEGE_ENABLED)
+	return func() { _ = adjustPrivilege(name, 0) }, adjustPrivilege(name, windows.SE_PRIVILEGE_ENABLED)
 }
 
-func adjust(name string, attributes uint32) error {
+func adjustPrivilege(name string, attributes uint32) error {
 	var token windows.Token
 	if err := windows.OpenProcessToken(windows.CurrentProcess(), windows.TOKEN_ADJUST_PRIVILEGES, &token); err != nil {
 		return err
