@@ -12,10 +12,11 @@ import (
 // HTTPClient sends requests, as *http.Client does.
 type HTTPClient = connecthttp.HTTPClient
 
-// Client returns what the generated clients are made of. Several services can share it.
+// Client returns the Connect client that the constructors of generated clients take. Several
+// services can share it.
 func Client(httpClient HTTPClient, baseURL string, options ...Option) *connect.Client {
-	s := settingsOf(options)
-	return connect.NewClient(transport{connecthttp.NewTransport(peekingClient{httpClient}, baseURL, s.http...), s.calls})
+	s := newSettings(options)
+	return connect.NewClient(transport{connecthttp.NewTransport(peekingClient{httpClient}, baseURL, s.httpOptions...), s.callInterceptors})
 }
 
 // transport adds interceptors and hints to the library's transport.
@@ -28,15 +29,18 @@ type transport struct {
 func (t transport) NewClientStream(ctx context.Context, spec connect.Spec) (connect.ClientStream, error) {
 	if spec.StreamType == connect.StreamTypeUnary {
 		return &unaryCall{call: func(request, response any) error {
-			return intercept(ctx, t.interceptors, spec.Procedure, func(ctx context.Context) error {
+			return runIntercepted(ctx, t.interceptors, spec.Procedure, func(ctx context.Context) error {
 				return t.callOnce(ctx, spec, request, response)
 			})
 		}}, nil
 	}
+
 	if spec.StreamType == connect.StreamTypeServer {
-		return t.openWaiting(ctx, spec)
+		return t.openWaitingStream(ctx, spec)
 	}
-	stream, err := t.open(ctx, spec)
+
+	// The client sends on this stream, so open it at once.
+	stream, err := t.openStream(ctx, spec)
 	if err != nil {
 		return nil, err
 	}
@@ -46,23 +50,27 @@ func (t transport) NewClientStream(ctx context.Context, spec connect.Spec) (conn
 	return stream, nil
 }
 
-func (t transport) open(ctx context.Context, spec connect.Spec) (connect.ClientStream, error) {
+// openStream opens a stream whose errors carry the service's hints.
+func (t transport) openStream(ctx context.Context, spec connect.Spec) (connect.ClientStream, error) {
 	stream, err := t.http.NewClientStream(ctx, spec)
 	if err != nil {
 		return nil, err
 	}
+
 	call, _ := connect.CallInfoForClientContext(ctx) // connect.Client has attached it
-	call.ResponseHeader().Delete(HintHeader)         // which an earlier attempt may have left
+	call.ResponseHeader().Delete(HintHeader)         // an earlier attempt may have left one
 	return hintedStream{stream, call}, nil
 }
 
+// callOnce makes one attempt at a unary call.
 func (t transport) callOnce(ctx context.Context, spec connect.Spec, request, response any) error {
-	stream, err := t.open(ctx, spec)
+	stream, err := t.openStream(ctx, spec)
 	if err != nil {
 		return err
 	}
 	defer stream.Close()
-	// After io.EOF, Receive says why the other side has stopped reading.
+
+	// If Send returns io.EOF, the service has stopped reading, and Receive returns the reason.
 	if err := stream.Send(request); err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
@@ -72,7 +80,8 @@ func (t transport) callOnce(ctx context.Context, spec connect.Spec, request, res
 	return stream.Receive(response)
 }
 
-// unaryCall keeps the request until Receive, so that interceptors run around the whole call.
+// unaryCall is the connect.ClientStream of a unary call. It holds the request back until Receive,
+// so that interceptors run around the whole call.
 type unaryCall struct {
 	call    func(request, response any) error
 	request any

@@ -6,7 +6,7 @@
 // Released members and programs rely on the following, which differs from the library's defaults:
 //
 //   - A message may have any size, unless [ReadLimit] is given.
-//   - A handler's error reaches the caller with its message. One that the handler got from
+//   - A handler's error reaches the caller with its message. An error that the handler got from
 //     another service keeps its code and details too.
 //   - An error's hint travels in the header [HintHeader], or in the trailer of a stream.
 //   - A procedure that a service lacks is answered with the HTTP status 404.

@@ -10,33 +10,37 @@ import (
 	"connectrpc.com/connect/v2"
 )
 
-// HintHeader carries what a person should do about an error.
+// HintHeader is the HTTP header that tells a person what to do about an error.
 const HintHeader = "Warren-Hint"
 
-// hint is a cause of a *connect.Error, and says what to do about it.
+// hint says what to do about an error. It is attached to a *connect.Error as a cause.
 type hint string
 
 func (h hint) Error() string { return "try: " + string(h) }
 
-// Refuse returns an error for people: what happened, and in advice what to do, ready to follow "try: ".
+// Refuse returns an error for people. format and args say what happened. advice says what to do, in
+// words that can follow "try: ".
 func Refuse(code connect.Code, advice, format string, args ...any) error {
 	cause := fmt.Errorf(format, args...)
 	return connect.NewError(code, cause.Error()).WithCause(hint(advice)).WithCause(cause)
 }
 
-// Hint returns the advice of an error that Refuse made, here or in the service that was called.
+// Hint returns the advice of an error that Refuse made, in this process or in the service that was
+// called. It returns "" for other errors.
 func Hint(err error) string {
 	h, _ := errors.AsType[hint](err)
 	return string(h)
 }
 
-// IsRemote reports whether the service that was called sent err, as opposed to the way there failing.
+// IsRemote reports whether err was sent by the service that was called, rather than caused by a
+// failure to reach that service.
 func IsRemote(err error) bool {
 	c, ok := errors.AsType[*connect.Error](err)
 	return ok && c.IsRemote()
 }
 
-// WithCode returns an error of this process with the message and details of c, and the given code.
+// WithCode returns a copy of c that has the given code and does not count as remote. The copy keeps
+// c's message and details.
 func WithCode(c *connect.Error, code connect.Code) *connect.Error {
 	out := connect.NewError(code, c.Message())
 	for _, detail := range c.Details() {
@@ -45,11 +49,13 @@ func WithCode(c *connect.Error, code connect.Code) *connect.Error {
 	return out
 }
 
-// public returns a handler's error in the only form whose message the library sends.
-func public(err error) *connect.Error {
+// toWireError converts a handler's error to a *connect.Error that is not remote. The library sends
+// the message of no other kind of error.
+func toWireError(err error) *connect.Error {
 	if c, ok := errors.AsType[*connect.Error](err); ok {
 		return WithCode(c, c.Code())
 	}
+
 	code := connect.CodeUnknown
 	switch {
 	case errors.Is(err, context.Canceled):
@@ -60,9 +66,9 @@ func public(err error) *connect.Error {
 	return connect.NewError(code, err.Error())
 }
 
-// ownHint is the hint of an error that this process made. The headers of another service's
-// response are not passed on.
-func ownHint(err error) string {
+// localHint returns the hint of an error that this process made. It returns "" for another
+// service's error, because the headers of that service's response are not passed on.
+func localHint(err error) string {
 	if IsRemote(err) {
 		return ""
 	}
@@ -71,10 +77,11 @@ func ownHint(err error) string {
 
 // sendHint adds the hint of a handler's error to the response.
 func sendHint(ctx context.Context, spec connect.Spec, err error) {
-	advice := ownHint(err)
+	advice := localHint(err)
 	if advice == "" {
 		return
 	}
+
 	call, _ := connect.CallInfoForServerContext(ctx) // connect.Server has attached it
 	if spec.StreamType == connect.StreamTypeUnary {
 		call.ResponseHeader().Set(HintHeader, advice)
@@ -95,6 +102,7 @@ func (s hintedStream) Receive(message any) error {
 	if !ok || !c.IsRemote() {
 		return err
 	}
+
 	advice := cmp.Or(s.call.ResponseHeader().Get(HintHeader), s.call.ResponseTrailer().Get(HintHeader))
 	if advice == "" {
 		return err

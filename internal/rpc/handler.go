@@ -13,26 +13,29 @@ import (
 	"connectrpc.com/connect/v2/connecthttp"
 )
 
-// Definition is a service of the schemas, whose implementations have the interface H.
+// Definition represents a service that the schemas define. H is the interface of its
+// implementations.
 type Definition[H any] struct{ register func(*connect.Server, H) }
 
-// Service takes a service's generated Register function. It is a step of its own because Go
-// cannot infer H from that function and an implementation together.
+// Service returns the Definition for a service's generated Register function. It is separate from
+// Handler because Go cannot infer H from that function and an implementation together.
 func Service[H any](register func(*connect.Server, H)) Definition[H] { return Definition[H]{register} }
 
-// Handler serves an implementation. The pattern is the service's path for an http.ServeMux.
+// Handler returns an HTTP handler that serves implementation, and the service's path as a pattern
+// for an http.ServeMux.
 //
-// The procedures of a generated service are set up at its first request. Most nodes are never
-// asked for most services, whose handlers and parsed schemas would take 2.5 MB.
+// The procedures of a generated service are set up at its first request. Most nodes never get a
+// request for most services, whose handlers and parsed schemas would take 2.5 MB.
 func (d Definition[H]) Handler(implementation H, options ...Option) (pattern string, _ http.Handler) {
-	s := settingsOf(options)
-	mounted := sync.OnceValue(func() *handler {
-		server := connect.NewServer(s.serve)
+	s := newSettings(options)
+	mounted := sync.OnceValue(func() *procedureMux {
+		server := connect.NewServer(s.wrapProcedure)
 		d.register(server, implementation)
-		h := &handler{procedures: map[string]http.Handler{}}
-		connecthttp.Mount(h, server, s.http...)
+		h := &procedureMux{procedures: map[string]http.Handler{}}
+		connecthttp.Mount(h, server, s.httpOptions...)
 		return h
 	})
+
 	pattern, isGenerated := generatedPath(reflect.TypeFor[H]())
 	if !isGenerated {
 		pattern = mounted().path
@@ -40,23 +43,23 @@ func (d Definition[H]) Handler(implementation H, options ...Option) (pattern str
 	return pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { mounted().ServeHTTP(w, r) })
 }
 
-// generatedPath returns a service's path by the name of its generated interface, such as
-// "/warren.job.v1.JobService/" for JobServiceHandler in warren/api/warren/job/v1/jobv1connect.
-// buf's linter ensures that a schema's folder spells its package.
+// generatedPath derives a service's path from the name of its generated interface, such as
+// "/warren.job.v1.JobService/" for JobServiceHandler in warren/api/warren/job/v1/jobv1connect. This
+// works because buf's linter ensures that a schema's folder matches its package.
 func generatedPath(handlerInterface reflect.Type) (_ string, isGenerated bool) {
 	folder, isGenerated := strings.CutPrefix(path.Dir(handlerInterface.PkgPath()), "warren/api/")
 	service := strings.TrimSuffix(handlerInterface.Name(), "Handler")
 	return "/" + strings.ReplaceAll(folder, "/", ".") + "." + service + "/", isGenerated
 }
 
-// handler answers the procedures of one service.
-type handler struct {
+// procedureMux routes requests to the procedures of one service.
+type procedureMux struct {
 	path       string
 	procedures map[string]http.Handler
 }
 
 // Handle implements connecthttp.ServeMux.
-func (h *handler) Handle(pattern string, procedure http.Handler) {
+func (h *procedureMux) Handle(pattern string, procedure http.Handler) {
 	if strings.HasSuffix(pattern, "/") {
 		h.path = pattern
 		return
@@ -64,7 +67,7 @@ func (h *handler) Handle(pattern string, procedure http.Handler) {
 	h.procedures[pattern] = procedure
 }
 
-func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (h *procedureMux) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	procedure, ok := h.procedures[r.URL.Path]
 	if !ok {
 		http.NotFound(w, r)
@@ -73,40 +76,45 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	procedure.ServeHTTP(w, r)
 }
 
-// serve runs the interceptors around a procedure, and prepares its error for the caller.
-func (s settings) serve(next connect.ServerFunc) connect.ServerFunc {
+// wrapProcedure returns a function that runs the interceptors around a procedure, and prepares the
+// procedure's error for the caller.
+func (s settings) wrapProcedure(next connect.ServerFunc) connect.ServerFunc {
 	return func(ctx context.Context, spec connect.Spec, stream connect.ServerStream) error {
 		request := &unaryRequest{ServerStream: stream}
 		if spec.StreamType == connect.StreamTypeUnary {
 			stream = request
 		}
-		err := intercept(ctx, s.handlers, spec.Procedure, func(ctx context.Context) error {
+
+		err := runIntercepted(ctx, s.handlerInterceptors, spec.Procedure, func(ctx context.Context) error {
 			err := next(ctx, spec, stream)
-			if request.unreadable != nil {
+			// The interceptors do not see this error.
+			if request.readErr != nil {
 				return nil
 			}
 			return err
 		})
-		if request.unreadable != nil {
-			return request.unreadable
+
+		if request.readErr != nil {
+			return request.readErr
 		}
 		if err == nil {
 			return nil
 		}
 		sendHint(ctx, spec, err)
-		return public(err)
+		return toWireError(err)
 	}
 }
 
-// unaryRequest notes why a request could not be read. Senders act on that error's code.
+// unaryRequest records the error if a unary request cannot be read. That error is returned
+// unchanged, because senders act on its code.
 type unaryRequest struct {
 	connect.ServerStream
-	unreadable error
+	readErr error
 }
 
 func (r *unaryRequest) Receive(message any) error {
-	r.unreadable = r.ServerStream.Receive(message)
-	return r.unreadable
+	r.readErr = r.ServerStream.Receive(message)
+	return r.readErr
 }
 
 // RequestHeader returns a copy of the header of the request that a handler answers. It is empty
@@ -119,10 +127,11 @@ func RequestHeader(ctx context.Context) http.Header {
 	return maps.Collect(call.RequestHeader().All())
 }
 
-// WriteError refuses a request before any handler, in the protocol that the request uses.
+// WriteError answers a request with err before it has reached a handler, in the protocol that the
+// request uses.
 func WriteError(w http.ResponseWriter, r *http.Request, err error) {
-	if advice := ownHint(err); advice != "" {
+	if advice := localHint(err); advice != "" {
 		w.Header().Set(HintHeader, advice)
 	}
-	_ = connecthttp.NewErrorWriter().Write(w, r, err) // a caller who has gone reads nothing
+	_ = connecthttp.NewErrorWriter().Write(w, r, err) // fails only if the caller has gone
 }

@@ -11,19 +11,20 @@ import (
 	"connectrpc.com/connect/v2/connectproto"
 )
 
-// Option sets up a client or a handler. Of two limits, the later one counts.
+// Option configures a client or a handler. If two options set the same limit, the later one
+// applies.
 type Option func(*settings)
 
 type settings struct {
-	http            []connecthttp.Option
-	calls, handlers []Interceptor
+	httpOptions                           []connecthttp.Option
+	callInterceptors, handlerInterceptors []Interceptor
 }
 
 // fastGzip takes a third of the default level's time. All handlers and clients share its pools.
 var fastGzip = connectgzip.New(connectgzip.WithLevel(gzip.BestSpeed)) //nolint:gochecknoglobals // it is the pools that are global
 
-func settingsOf(options []Option) settings {
-	s := settings{http: []connecthttp.Option{connecthttp.WithReadMaxBytes(0), connecthttp.WithCompressors(fastGzip)}}
+func newSettings(options []Option) settings {
+	s := settings{httpOptions: []connecthttp.Option{connecthttp.WithReadMaxBytes(0), connecthttp.WithCompressors(fastGzip)}}
 	Options(options...)(&s)
 	return s
 }
@@ -37,17 +38,19 @@ func Options(options ...Option) Option {
 	}
 }
 
-// ReadLimit refuses received messages of more than that many bytes, with CodeResourceExhausted.
+// ReadLimit refuses received messages that are larger than the given number of bytes, with
+// CodeResourceExhausted.
 func ReadLimit(bytes int) Option { return httpOption(connecthttp.WithReadMaxBytes(bytes)) }
 
-// CompressFrom sends messages of fewer bytes uncompressed.
+// CompressFrom compresses only messages of at least the given number of bytes.
 func CompressFrom(bytes int) Option { return httpOption(connecthttp.WithCompressMinBytes(bytes)) }
 
 // Uncompressed neither sends nor accepts compressed messages.
 func Uncompressed() Option { return httpOption(connecthttp.WithCompressors()) }
 
-// StrictJSON refuses a key that the schema lacks, in the JSON of the procedures for which applies returns true.
-// Without it such a key is dropped, as an unknown field of a binary message always is.
+// StrictJSON refuses JSON messages with a key that the schema lacks, in the procedures for which
+// applies returns true. Without this option such a key is dropped, as an unknown field of a binary
+// message always is.
 func StrictJSON(applies func(procedure string) bool) Option {
 	return httpOption(connecthttp.WithConditionalOptions(func(spec connect.Spec) []connecthttp.Option {
 		if !applies(spec.Procedure) {
@@ -60,29 +63,30 @@ func StrictJSON(applies func(procedure string) bool) Option {
 }
 
 func httpOption(option connecthttp.Option) Option {
-	return func(s *settings) { s.http = append(s.http, option) }
+	return func(s *settings) { s.httpOptions = append(s.httpOptions, option) }
 }
 
-// Interceptor runs around one call of a procedure, which next carries out. It may refuse
-// without calling next, or replace the error. The first one given is the outermost.
+// Interceptor runs around one call of a procedure, which next carries out. It may refuse the call
+// without calling next, or replace the error. The first interceptor in the options is the
+// outermost.
 type Interceptor func(ctx context.Context, procedure string, next func(context.Context) error) error
 
-// InterceptHandlers runs i around each call that a handler answers, also around streams.
-// A unary request that cannot be read is refused with the library's error, which i does not see.
+// InterceptHandlers runs i around each call that a handler answers, including streams. A unary
+// request that cannot be read is refused with the library's error, which i does not see.
 func InterceptHandlers(i Interceptor) Option {
-	return func(s *settings) { s.handlers = append(s.handlers, i) }
+	return func(s *settings) { s.handlerInterceptors = append(s.handlerInterceptors, i) }
 }
 
 // InterceptCalls runs i around each unary call of a client. Calling next again repeats the call.
 func InterceptCalls(i Interceptor) Option {
-	return func(s *settings) { s.calls = append(s.calls, i) }
+	return func(s *settings) { s.callInterceptors = append(s.callInterceptors, i) }
 }
 
-// intercept runs call inside the interceptors.
-func intercept(ctx context.Context, interceptors []Interceptor, procedure string, call func(context.Context) error) error {
-	for _, around := range slices.Backward(interceptors) {
+// runIntercepted runs call inside the interceptors.
+func runIntercepted(ctx context.Context, interceptors []Interceptor, procedure string, call func(context.Context) error) error {
+	for _, interceptor := range slices.Backward(interceptors) {
 		next := call
-		call = func(ctx context.Context) error { return around(ctx, procedure, next) }
+		call = func(ctx context.Context) error { return interceptor(ctx, procedure, next) }
 	}
 	return call(ctx)
 }

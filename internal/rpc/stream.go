@@ -20,32 +20,33 @@ type receiver[M any] interface {
 //	}
 //	return stream.Err()
 type Stream[M any] struct {
-	from    receiver[M]
+	source  receiver[M]
 	message *M
 	err     error
 }
 
-// Open takes both results of a generated client's call that opens a stream.
-func Open[M any](from receiver[M], err error) (*Stream[M], error) {
+// Open wraps a generated client's stream in a Stream. It takes both results of the call that opens
+// the stream.
+func Open[M any](source receiver[M], err error) (*Stream[M], error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Stream[M]{from: from}, nil
+	return &Stream[M]{source: source}, nil
 }
 
 // Receive waits for the next message. It returns false once the stream has ended.
 func (s *Stream[M]) Receive() bool {
 	if s.err == nil {
-		s.message = nil // the wait may be long, and the last message large
-		s.message, s.err = s.from.Receive()
+		s.message = nil // Release the last message, which may be large, before a wait that may be long.
+		s.message, s.err = s.source.Receive()
 	}
 	return s.err == nil
 }
 
-// Msg is the message of the last Receive, and nil if that returned false.
+// Msg returns the message of the last Receive, or nil if Receive returned false.
 func (s *Stream[M]) Msg() *M { return s.message }
 
-// Err is the error that ended the stream, and nil if the service ended it in good order.
+// Err returns the error that ended the stream, or nil if the service ended it normally.
 func (s *Stream[M]) Err() error {
 	if errors.Is(s.err, io.EOF) {
 		return nil
@@ -54,4 +55,4 @@ func (s *Stream[M]) Err() error {
 }
 
 // Close abandons the stream. It may be called while Receive waits.
-func (s *Stream[M]) Close() error { return s.from.Close() }
+func (s *Stream[M]) Close() error { return s.source.Close() }

@@ -10,20 +10,21 @@ import (
 )
 
 // waitingStream calls the library's Receive only once a message has begun to arrive. The library
-// takes a pooled buffer before it waits, and that may have grown to 8 MiB for another call. A stream
-// that is silent for hours would keep it.
+// takes a buffer from a pool before it waits, and another call may have grown that buffer to 8 MiB.
+// A stream that is silent for hours would hold it all that time.
 type waitingStream struct {
 	connect.ClientStream
 	// body is nil until the response has come.
 	body *atomic.Pointer[peekedBody]
 }
 
+// bodyKey is the context key under which a waitingStream passes its body pointer to peekingClient.
 type bodyKey struct{}
 
-// openWaiting opens a stream on which a service sends messages.
-func (t transport) openWaiting(ctx context.Context, spec connect.Spec) (connect.ClientStream, error) {
+// openWaitingStream opens a stream on which a service sends messages.
+func (t transport) openWaitingStream(ctx context.Context, spec connect.Spec) (connect.ClientStream, error) {
 	body := &atomic.Pointer[peekedBody]{}
-	stream, err := t.open(context.WithValue(ctx, bodyKey{}, body), spec)
+	stream, err := t.openStream(context.WithValue(ctx, bodyKey{}, body), spec)
 	if err != nil {
 		return nil, err
 	}
@@ -37,34 +38,40 @@ func (s waitingStream) Receive(message any) error {
 	return s.ClientStream.Receive(message)
 }
 
-// peekingClient hands the body of a response to the waitingStream that has asked for it.
+// peekingClient is an HTTP client that hands the body of a response to the waitingStream that made
+// the request.
 type peekingClient struct{ HTTPClient }
 
 func (c peekingClient) Do(r *http.Request) (*http.Response, error) {
-	stream, isStream := r.Context().Value(bodyKey{}).(*atomic.Pointer[peekedBody])
+	streamBody, isStream := r.Context().Value(bodyKey{}).(*atomic.Pointer[peekedBody])
 	if !isStream {
 		return c.HTTPClient.Do(r)
 	}
-	// A handler in this process gets the request's context, and may make calls of its own.
+
+	// Remove the value from the context. A handler in this process gets the request's context, and
+	// may make calls of its own with it.
 	res, err := c.HTTPClient.Do(r.WithContext(context.WithValue(r.Context(), bodyKey{}, nil)))
 	if err != nil {
 		return nil, err
 	}
+
 	body := &peekedBody{ReadCloser: res.Body}
 	res.Body = body
-	stream.Store(body)
+	streamBody.Store(body)
 	return res, nil
 }
 
-// peekedBody can wait for its next byte without taking it.
+// peekedBody is a response body that can wait for its next byte without consuming it.
 type peekedBody struct {
 	io.ReadCloser
 	next [1]byte
-	// peeked is the length of next that Read has still to return, and err what follows it.
+	// peeked is 1 while next holds a byte that Read has still to return, and otherwise 0. err is
+	// the error that Read returns after that byte.
 	peeked int
 	err    error
 }
 
+// peek blocks until the next byte or an error has arrived.
 func (b *peekedBody) peek() {
 	if b.peeked == 0 && b.err == nil {
 		b.peeked, b.err = b.ReadCloser.Read(b.next[:])
