@@ -1,3 +1,3 @@
-// Package safetext makes text from devices, servers and people fit to be shown, logged and sent. What
-// it returns is valid UTF-8, without which a protobuf message cannot be encoded.
+// Package safetext makes text from devices, servers and people safe to show, log and send. Its
+// results are valid UTF-8, which the strings of a protobuf message must be.
 package safetext

@@ -12,8 +12,8 @@ func Printable(text string, replacement rune) string {
 	return replaceUnless(unicode.IsPrint, text, replacement)
 }
 
-// Typeset is Printable for documents. It keeps the typographic spaces, such as the non-breaking one,
-// and replaces the rest by plain ones.
+// Typeset is like Printable, for text in documents. It keeps typographic spaces, such as the
+// non-breaking space, and replaces all other unprintable characters by plain spaces.
 func Typeset(text string) string { return replaceUnless(unicode.IsGraphic, text, ' ') }
 
 // Line returns the printable words of a text, with one space between them.
@@ -36,13 +36,13 @@ func replaceUnless(keep func(rune) bool, text string, replacement rune) string {
 	}, text)
 }
 
-// Cut returns the whole characters in the first limit bytes of a text.
+// Cut returns the first limit bytes of a text, without any incomplete or invalid characters.
 func Cut(text string, limit int) string {
 	return strings.ToValidUTF8(text[:min(len(text), limit)], "")
 }
 
-// Shorten is Cut for text that people read. If it has to cut, it ends the text with an ellipsis, which
-// counts towards the limit.
+// Shorten is like Cut, for text that people read. If it has to cut, it ends the text with an
+// ellipsis, which counts towards the limit.
 func Shorten(text string, limit int) string {
 	const ellipsis = "…"
 	if len(text) > limit && limit >= len(ellipsis) {
