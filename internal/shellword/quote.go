@@ -5,16 +5,16 @@ import (
 	"strings"
 )
 
-// Quote joins words to a command line as a person types it into this system's shell.
+// Quote joins words into a command line that a person can type into this system's shell.
 func Quote(words ...string) string {
 	if runtime.GOOS == "windows" {
-		return joinQuoted(words, windowsQuoted)
+		return joinQuoted(words, quoteWindows)
 	}
 	return POSIX(words...)
 }
 
-// POSIX joins words to a command line for sh, and quotes them where necessary.
-func POSIX(words ...string) string { return joinQuoted(words, posixQuoted) }
+// POSIX joins words into a command line for sh, and quotes them where necessary.
+func POSIX(words ...string) string { return joinQuoted(words, quotePOSIX) }
 
 func joinQuoted(words []string, quote func(string) string) string {
 	quoted := make([]string, len(words))
@@ -24,16 +24,16 @@ func joinQuoted(words []string, quote func(string) string) string {
 	return strings.Join(quoted, " ")
 }
 
-func posixQuoted(word string) string {
+func quotePOSIX(word string) string {
 	if isPlain(word, "/.-_") {
 		return word
 	}
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
-// windowsQuoted is a word for both cmd and PowerShell, or for the latter alone where
-// they have no form in common.
-func windowsQuoted(word string) string {
+// quoteWindows quotes a word for both cmd and PowerShell. If the two have no form of the word in
+// common, it quotes for PowerShell.
+func quoteWindows(word string) string {
 	switch {
 	case isPlain(word, `/.-_\:`):
 		return word
@@ -43,10 +43,11 @@ func windowsQuoted(word string) string {
 	return `"` + word + `"`
 }
 
-// isPlain reports whether a word is not empty, and has only ASCII letters, digits and the signs.
-func isPlain(word, signs string) bool {
+// isPlain reports whether a word is not empty, and has only ASCII letters, digits and the given
+// symbols.
+func isPlain(word, symbols string) bool {
 	return word != "" && !strings.ContainsFunc(word, func(r rune) bool {
 		isNoLetter := (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
-		return !strings.ContainsRune(signs, r) && (r < '0' || r > '9') && isNoLetter
+		return !strings.ContainsRune(symbols, r) && (r < '0' || r > '9') && isNoLetter
 	})
 }

@@ -10,7 +10,7 @@ func TestWordsAreQuotedForWindowsShells(t *testing.T) {
 		`D:\it's $5`:             `'D:\it''s $5'`,
 		``:                       `""`,
 	} {
-		if got := windowsQuoted(word); got != want {
+		if got := quoteWindows(word); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
