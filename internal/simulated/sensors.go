@@ -13,7 +13,7 @@ import (
 	"warren/internal/retry"
 )
 
-// Firmware is the version that sensors start with, and Older that of every fourth.
+// Firmware is the version that most sensors start with. Every fourth starts with OlderFirmware.
 const Firmware, Older = "1.4.2", "1.3.0"
 
 // Flags returns the command-line flags of a source that reads and updates these sensors.
@@ -23,26 +23,26 @@ func Flags() []string {
 
 // Broker is a connection to an MQTT broker.
 type Broker interface {
-	// Publish does not wait for the broker, and may be called from a subscriber.
+	// Publish sends a message without waiting for the broker. It may be called from a subscriber.
 	Publish(topic string, payload []byte)
-	// Subscribe calls take for each message, from any goroutine.
-	Subscribe(filter string, take func(topic string, payload []byte)) error
+	// Subscribe calls onMessage for each message that matches filter, from any goroutine.
+	Subscribe(filter string, onMessage func(topic string, payload []byte)) error
 }
 
-// Sensor is the state of one.
+// Sensor is the state of one simulated sensor.
 type Sensor struct {
 	Name, Model, Firmware, Area string
 	// Battery is in percent.
 	Battery  int
 	Settings map[string]any
-	// A sensor that is Asleep neither reports nor hears. One that is Stubborn hears commands and
-	// ignores them.
+	// A sensor that is Asleep neither reports nor receives commands. One that is Stubborn receives
+	// commands and ignores them.
 	Asleep, Stubborn bool
-	// Sets and Updates count the commands that it has heard.
+	// Sets and Updates count the set and update commands that the sensor has received.
 	Sets, Updates int
 }
 
-// Sensors are a number of them. The methods may be called from any goroutine.
+// Sensors is a group of simulated sensors. Its methods may be called from any goroutine.
 type Sensors struct {
 	broker Broker
 
@@ -51,47 +51,51 @@ type Sensors struct {
 	byName map[string]*Sensor
 }
 
-// Name returns the name of the sensor with an index: "s00001" for 0.
+// Name returns the name of the sensor with index i, such as "s00001" for 0.
 func Name(i int) string { return fmt.Sprintf("s%05d", i+1) }
 
-// New makes count sensors that obey commands. They have reported nothing yet.
+// New creates count sensors and subscribes them to their commands. They publish nothing until they
+// get a command, or Run or Report is called.
 func New(broker Broker, count int) (*Sensors, error) {
 	s := &Sensors{broker: broker, byName: map[string]*Sensor{}}
 	areas := []string{"cellar", "office", "roof", "warehouse", "workshop"}
 	models := []string{"Simulated thermometer", "Simulated climate sensor"}
+
 	for i := range count {
-		one := &Sensor{
+		sensor := &Sensor{
 			Name: Name(i), Model: models[i%len(models)], Firmware: Firmware, Area: areas[i%len(areas)], Battery: 100 - i*7%60,
 			Settings: map[string]any{"interval": 30},
 		}
 		if i%4 == 3 {
-			one.Firmware = Older
+			sensor.Firmware = Older
 		}
-		s.all = append(s.all, one)
-		s.byName[one.Name] = one
+		s.all = append(s.all, sensor)
+		s.byName[sensor.Name] = sensor
 	}
-	if err := broker.Subscribe("sensors/+/set", s.obey); err != nil {
+
+	if err := broker.Subscribe("sensors/+/set", s.applyCommand); err != nil {
 		return nil, err
 	}
-	return s, broker.Subscribe("sensors/+/update", s.obey)
+	return s, broker.Subscribe("sensors/+/update", s.applyCommand)
 }
 
-// Run has each sensor report once in every interval, one after the other, until ctx ends.
-func (s *Sensors) Run(ctx context.Context, every time.Duration) {
-	const step = 10 * time.Millisecond
-	for began, sent := time.Now(), 0; len(s.all) > 0 && retry.Pause(ctx, max(step, every/time.Duration(len(s.all)))); {
-		for due := int(float64(len(s.all)) * float64(time.Since(began)) / float64(every)); sent < due; sent++ {
+// Run makes each sensor report once per interval until ctx ends. The reports are spread evenly over
+// the interval.
+func (s *Sensors) Run(ctx context.Context, interval time.Duration) {
+	const minPause = 10 * time.Millisecond
+	for began, sent := time.Now(), 0; len(s.all) > 0 && retry.Pause(ctx, max(minPause, interval/time.Duration(len(s.all)))); {
+		for due := int(float64(len(s.all)) * float64(time.Since(began)) / float64(interval)); sent < due; sent++ {
 			s.Report(s.all[sent%len(s.all)].Name)
 		}
 	}
 }
 
-// Report has a sensor report now, unless it is asleep.
+// Report publishes the named sensor's state now, unless the sensor is asleep.
 func (s *Sensors) Report(name string) {
 	var payload []byte
-	s.With(name, func(one *Sensor) {
-		if !one.Asleep {
-			payload = one.state(time.Now())
+	s.With(name, func(sensor *Sensor) {
+		if !sensor.Asleep {
+			payload = sensor.encodeState(time.Now())
 		}
 	})
 	if payload != nil {
@@ -99,43 +103,44 @@ func (s *Sensors) Report(name string) {
 	}
 }
 
-// With lets use read or change a sensor, if there is one of that name.
+// With calls use with the named sensor, if it exists. use may read and change the sensor.
 func (s *Sensors) With(name string, use func(*Sensor)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if one := s.byName[name]; one != nil {
-		use(one)
+	if sensor := s.byName[name]; sensor != nil {
+		use(sensor)
 	}
 }
 
-func (s *Sensors) obey(topic string, payload []byte) {
+func (s *Sensors) applyCommand(topic string, payload []byte) {
 	name, command, _ := strings.Cut(strings.TrimPrefix(topic, "sensors/"), "/")
-	s.With(name, func(one *Sensor) {
+	s.With(name, func(sensor *Sensor) {
 		switch {
-		case one.Asleep:
+		case sensor.Asleep:
 		case command == "set":
-			one.Sets++
-			if !one.Stubborn {
-				_ = json.Unmarshal(payload, &one.Settings) // a sensor ignores what it cannot read
+			sensor.Sets++
+			if !sensor.Stubborn {
+				_ = json.Unmarshal(payload, &sensor.Settings) // a sensor ignores invalid JSON
 			}
 		default:
-			one.Updates++
-			if !one.Stubborn {
-				one.Firmware = string(payload)
+			sensor.Updates++
+			if !sensor.Stubborn {
+				sensor.Firmware = string(payload)
 			}
 		}
 	})
 	s.Report(name)
 }
 
-// state follows a wave of ten minutes, whose phase differs from sensor to sensor.
-func (s *Sensor) state(now time.Time) []byte {
+// encodeState returns the sensor's state as JSON. Temperature and humidity follow a sine wave with
+// a period of ten minutes, whose phase differs from sensor to sensor.
+func (s *Sensor) encodeState(now time.Time) []byte {
 	wave := math.Sin(float64(now.Unix()%600)/600*2*math.Pi + float64(s.Battery))
 	state := map[string]any{
 		"model": s.Model, "firmware": s.Firmware, "area": s.Area, "battery": s.Battery,
 		"temperature": math.Round(200+30*wave) / 10, "humidity": math.Round(45 - 8*wave),
 	}
 	maps.Copy(state, s.Settings)
-	payload, _ := json.Marshal(state) // it has only what JSON has
+	payload, _ := json.Marshal(state) // all values can be encoded
 	return payload
 }
