@@ -13,17 +13,19 @@ var Programs string //nolint:gochecknoglobals // set by the linker
 // Build reports whether this is the small build.
 func Build() bool { return Programs != "" }
 
-// Program returns the hexadecimal SHA-256 and the size in bytes of a compressed program that is
-// left out. The hash is empty for any other.
+// Program returns the hexadecimal SHA-256 and the size in bytes of a compressed program that this
+// build leaves out. sum is "" if no program of that name is left out.
 func Program(name string) (sum string, size int64) {
 	for entry := range strings.SplitSeq(Programs, ",") {
 		if fields := strings.Split(entry, ":"); len(fields) == 3 && fields[0] == name {
-			size, _ = strconv.ParseInt(fields[2], 10, 64) // with a wrong size no download has the hash
+			// An error is harmless: with a wrong size, no download matches the hash.
+			size, _ = strconv.ParseInt(fields[2], 10, 64)
 			return fields[1], size
 		}
 	}
 	return "", 0
 }
 
-// Folder is where a state folder keeps fetched programs. It exists once the machine has needed one.
+// Folder returns the folder for fetched programs within the state folder state. It exists only once
+// the machine has needed a program.
 func Folder(state string) string { return filepath.Join(state, "fleet", "programs") }
