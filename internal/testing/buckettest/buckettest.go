@@ -21,21 +21,24 @@ const (
 // Bucket starts a server that ends with the test, and returns the URL of its empty bucket.
 func Bucket(t testing.TB) string {
 	t.Helper()
-	minio := program()
+	minio := findMinIO()
 	dir := t.TempDir()
 	needtest.Programs(t, minio)
 	address := porttest.Address(t)
+
 	if err := os.MkdirAll(filepath.Join(dir, "data", "backups"), 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	cmd := exec.CommandContext(t.Context(), minio, "server", "--quiet", "--address", address, filepath.Join(dir, "data"))
-	// It must not look for updates, or open a port for its console.
+	// MinIO must not look for updates, or open a port for its console.
 	cmd.Env = []string{"HOME=" + dir, "MINIO_ROOT_USER=" + ID, "MINIO_ROOT_PASSWORD=" + Secret, "MINIO_UPDATE=off", "MINIO_BROWSER=off"}
 	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cmd.Wait() }) // it was killed
+	t.Cleanup(func() { _ = cmd.Wait() }) // the test's context has killed it
+
 	waittest.Until(t, "MinIO is ready", func() bool {
 		res, err := http.Get("http://" + address + "/minio/health/cluster")
 		return err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusOK
@@ -43,8 +46,8 @@ func Bucket(t testing.TB) string {
 	return "http://" + address + "/backups"
 }
 
-// program returns the path at which scripts/minio.sh has installed MinIO, or else its name on PATH.
-func program() string {
+// findMinIO returns the path at which scripts/minio.sh has installed MinIO, or else its name on PATH.
+func findMinIO() string {
 	dir, _ := os.Getwd() // without it, only PATH is searched
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if path, err := exec.LookPath(filepath.Join(dir, ".bin", "minio", "bin", "minio")); err == nil {
