@@ -17,19 +17,22 @@ const Lifetime = 90 * 24 * time.Hour
 // Pair is a certificate and its key in PEM form.
 type Pair struct{ Certificate, Key string }
 
-// New makes a pair for a DNS name, which expires after the time that is left.
-func New(t testing.TB, name string, left time.Duration) Pair {
+// New returns a self-signed certificate for a DNS name, with its key. The certificate expires after
+// the duration remaining, counted from now.
+func New(t testing.TB, name string, remaining time.Duration) Pair {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	end := time.Now().Add(left)
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{name}, NotBefore: end.Add(-Lifetime), NotAfter: end}
+
+	expiry := time.Now().Add(remaining)
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{name}, NotBefore: expiry.Add(-Lifetime), NotAfter: expiry}
 	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	private, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		t.Fatal(err)
