@@ -1,7 +1,8 @@
-// Package faulttest gives the fault tests what they share: an id, a seed that
-// replays them, a short and a long form, and one line of figures as JSON.
+// Package faulttest supports the tests that inject faults. It gives each of them an ID, a seed with
+// which it can be replayed, and a short and a long form. It prints each test's measurements as one
+// line of JSON.
 //
-// A fault test is called TestFault…; make full runs the short forms, make soak
-// the long ones. WARREN_SEED=N replays one, WARREN_SOAK=1 chooses the long
-// form. Other tests that depend on chance take it from Rand, and so from the same seed.
+// The name of a fault test begins with TestFault. make full runs the short forms, and make soak
+// runs the long ones. WARREN_SEED=N replays a test, and WARREN_SOAK=1 chooses the long form. Other
+// tests get their random numbers from Rand, which uses the same seed.
 package faulttest

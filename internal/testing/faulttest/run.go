@@ -9,13 +9,13 @@ import (
 	"testing"
 )
 
-// The variables of the environment.
+// The names of the environment variables that set the seed and choose the long form.
 const (
 	Seed = "WARREN_SEED"
 	Soak = "WARREN_SOAK"
 )
 
-// Run is one fault test. Its methods may be called from any goroutine.
+// Run is one run of a fault test. Its methods may be called from any goroutine.
 type Run struct {
 	t    testing.TB
 	id   string
@@ -25,7 +25,7 @@ type Run struct {
 	figures map[string]any
 }
 
-// Line is what a run prints when it ends.
+// Line is the line of JSON that a Run prints when it ends.
 type Line struct {
 	ID      string         `json:"id"`
 	Seed    uint64         `json:"seed"`
@@ -33,23 +33,23 @@ type Line struct {
 	Pass    bool           `json:"pass"`
 }
 
-// Begin names the test by its id in docs/security.md. When the test ends, its
-// line goes to standard output.
+// Begin starts a Run. id is the test's ID in docs/security.md. When the test ends, its Line is
+// printed to standard output.
 func Begin(t testing.TB, id string) *Run {
 	t.Helper()
-	r := &Run{t: t, id: id, seed: seedOf(t), figures: map[string]any{}}
-	t.Cleanup(r.end)
+	r := &Run{t: t, id: id, seed: chooseSeed(t), figures: map[string]any{}}
+	t.Cleanup(r.printLine)
 	return r
 }
 
-// Rand is random numbers that follow from the seed. A stream for each
-// goroutine keeps the order of goroutines out of it.
+// Rand returns a random number generator that is determined by the seed and stream. Give each
+// goroutine its own stream, so that the numbers do not depend on scheduling.
 func (r *Run) Rand(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(r.seed, stream)) }
 
-// Long reports whether this is the long form.
+// Long reports whether the test runs in its long form.
 func (r *Run) Long() bool { return os.Getenv(Soak) != "" }
 
-// Pick is how often: short in make full, long in make soak.
+// Pick returns short in the short form (make full), and long in the long form (make soak).
 func (r *Run) Pick(short, long int) int {
 	if r.Long() {
 		return long
@@ -57,17 +57,18 @@ func (r *Run) Pick(short, long int) int {
 	return short
 }
 
-// Figure notes what was measured.
+// Figure records a measurement for the test's Line.
 func (r *Run) Figure(name string, value any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.figures[name] = value
 }
 
-func (r *Run) end() {
+func (r *Run) printLine() {
 	if r.t.Skipped() {
 		return
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	line, err := json.Marshal(Line{r.id, r.seed, r.figures, !r.t.Failed()})

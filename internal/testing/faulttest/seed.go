@@ -7,14 +7,14 @@ import (
 	"testing"
 )
 
-// Rand gives any test random numbers that follow from the seed in the environment, or
-// from a new seed where none is set. A test that fails tells how to replay it.
+// Rand returns a random number generator for any test. It uses the seed in the environment, or a
+// new seed if none is set. If the test fails, it logs the command that replays it.
 func Rand(t testing.TB) *rand.Rand {
 	t.Helper()
-	return rand.New(rand.NewPCG(seedOf(t), 0))
+	return rand.New(rand.NewPCG(chooseSeed(t), 0))
 }
 
-func seedOf(t testing.TB) uint64 {
+func chooseSeed(t testing.TB) uint64 {
 	t.Helper()
 	seed := rand.Uint64()
 	if text := os.Getenv(Seed); text != "" {
@@ -24,15 +24,16 @@ func seedOf(t testing.TB) uint64 {
 			t.Fatalf("%s=%q is no seed", Seed, text)
 		}
 	}
+
 	t.Cleanup(func() {
 		if !t.Failed() {
 			return
 		}
-		form := " LONG=1"
+		longFlag := " LONG=1"
 		if testing.Short() {
-			form = ""
+			longFlag = ""
 		}
-		t.Logf("replay: %s=%d make quick PKG=./FOLDER RUN=%s%s", Seed, seed, t.Name(), form)
+		t.Logf("replay: %s=%d make quick PKG=./FOLDER RUN=%s%s", Seed, seed, t.Name(), longFlag)
 	})
 	return seed
 }

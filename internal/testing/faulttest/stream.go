@@ -6,34 +6,40 @@ import (
 	"time"
 )
 
-// Stream returns the two ends of a connection in memory, on which each write arrives in order
-// after what delay returns. delay is called from two goroutines. They end once an end is
-// closed and all that was written has arrived, so a test in virtual time has to wait that long.
+// Stream returns the two ends of an in-memory connection. Each write arrives after the duration
+// that delay returns, but never before an earlier write.
+//
+// delay is called from two goroutines. These goroutines exit once an end of the connection is
+// closed and all written data has arrived, so a test in virtual time has to wait that long.
 func Stream(delay func() time.Duration) (a, b net.Conn) {
 	a, behindA := net.Pipe()
 	b, behindB := net.Pipe()
-	go carry(behindA, behindB, delay)
-	go carry(behindB, behindA, delay)
+	go forwardDelayed(behindA, behindB, delay)
+	go forwardDelayed(behindB, behindA, delay)
 	return a, b
 }
 
-func carry(from, to net.Conn, delay func() time.Duration) {
-	earlier := make(chan struct{})
-	close(earlier)
+// forwardDelayed copies data in one direction. Each chunk is delayed by its own timer, and then
+// waits until the previous chunk has been delivered.
+func forwardDelayed(from, to net.Conn, delay func() time.Duration) {
+	lastDone := make(chan struct{})
+	close(lastDone)
+
 	for buf := make([]byte, 1200); ; {
 		n, err := from.Read(buf)
 		data := bytes.Clone(buf[:n])
-		turn := earlier
+		previousDone := lastDone
 		done := make(chan struct{})
-		earlier = done
+		lastDone = done
+
 		time.AfterFunc(delay(), func() {
 			defer close(done)
-			<-turn
+			<-previousDone
 			if err != nil {
 				_ = to.Close()
 				return
 			}
-			_, _ = to.Write(data) // it fails where the reader has gone
+			_, _ = to.Write(data) // fails only if the reader has gone
 		})
 		if err != nil {
 			return
