@@ -7,11 +7,12 @@ type Case struct {
 	Link
 
 	Name string
-	// Falls means that a session starts at ten times the rate, and is measured after the fall.
+	// Falls is true if the link starts at ten times its rate, and the session is measured after the
+	// rate has fallen.
 	Falls bool
 }
 
-// Before returns the link as it is when a session starts.
+// InitialLink returns the link as it is when a session starts.
 func (c Case) Before() Link {
 	link := c.Link
 	if c.Falls {
@@ -20,7 +21,7 @@ func (c Case) Before() Link {
 	return link
 }
 
-// Bad returns the link for which the benchmarks have targets.
+// Bad returns the slow and lossy link for which the benchmarks have targets.
 func Bad() Link { return Link{RoundTrip: 150 * time.Millisecond, Mbit: 10, Loss: 0.02} }
 
 // Cases returns the bad link and its variations.

@@ -10,7 +10,7 @@ import (
 // defaultQueue is the default of Link.Queue.
 const defaultQueue = 100 * time.Millisecond
 
-// Link describes what a link does to the packets of each direction.
+// Link describes how a network link delays and drops packets, alike in each direction.
 type Link struct {
 	RoundTrip time.Duration
 	// Mbit is the rate in Mbit/s.
@@ -19,15 +19,15 @@ type Link struct {
 	Queue time.Duration
 	// Loss is the probability that a packet is dropped at random.
 	Loss float64
-	// LossBurst is how long after a random drop all packets are dropped.
+	// LossBurst is the time after a random drop during which all packets are dropped.
 	LossBurst time.Duration
-	// Jitter is the most that is added to a packet's delay. The packets stay in order.
+	// Jitter is the largest random addition to a packet's delay. It does not reorder packets.
 	Jitter time.Duration
 	// Reorder is the probability that a packet is held back for a tenth of the round trip.
 	Reorder float64
 }
 
-// Shaper is one direction of a Link. It is safe for concurrent use.
+// Shaper models one direction of a Link. It is safe for concurrent use.
 type Shaper struct {
 	mu          sync.Mutex
 	link        Link
@@ -49,7 +49,8 @@ func (s *Shaper) Change(link Link) {
 	s.link = link
 }
 
-// Admit returns when a packet of size bytes that is sent now arrives, or false if it is dropped.
+// Admit returns the arrival time of a packet of size bytes that is sent now, or false if the packet
+// is dropped.
 func (s *Shaper) Admit(now time.Time, size int) (time.Time, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
