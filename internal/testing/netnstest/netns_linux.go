@@ -13,8 +13,9 @@ import (
 	"warren/internal/testing/needtest"
 )
 
-// Enter runs a top-level test again, in a process with an empty network. It is true
-// in that process; where it is false the test is over.
+// Enter runs the top-level test t again, in a child process with an empty network namespace. It
+// returns true in the child, which goes on with the test. In the parent it returns false once the
+// child has ended, and the test must return.
 func Enter(t *testing.T) bool {
 	t.Helper()
 	const marker = "WARREN_TEST_IN_NETNS"
@@ -22,10 +23,13 @@ func Enter(t *testing.T) bool {
 		Sh(t, "mount -t tmpfs none /run; ip link set lo up")
 		return true
 	}
+
 	needtest.Root(t)
 	needtest.Programs(t, "ip", "nft", "sysctl")
 	t.Parallel()
-	runtime.LockOSThread() // the process is killed when this thread ends, which another test could cause
+
+	// The child is killed when the thread that started it ends, which another test could cause.
+	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), marker+"="+t.Name(), "PATH="+os.Getenv("PATH")+":/usr/sbin:/sbin")
@@ -36,7 +40,7 @@ func Enter(t *testing.T) bool {
 	return false
 }
 
-// Sh runs a script, every command of which has to succeed, and gives its output.
+// Sh runs a shell script and returns its output. The test fails if any command fails.
 func Sh(t *testing.T, script string) string {
 	t.Helper()
 	out, err := exec.Command("/bin/sh", "-ec", script).CombinedOutput()
@@ -46,28 +50,31 @@ func Sh(t *testing.T, script string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// In opens a socket in a namespace made by ip netns add; "" is the test's own.
+// In calls open in a network namespace that "ip netns add" has made, and returns the socket. The
+// namespace "" is the test's own.
 func In[T any](namespace string, open func() (T, error)) (socket T, err error) {
 	if namespace == "" {
 		return open()
 	}
+
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	home, err := os.Open("/proc/thread-self/ns/net")
+	original, err := os.Open("/proc/thread-self/ns/net")
 	if err != nil {
 		return socket, err
 	}
-	defer home.Close()
-	there, err := os.Open("/run/netns/" + namespace)
+	defer original.Close()
+	target, err := os.Open("/run/netns/" + namespace)
 	if err != nil {
 		return socket, err
 	}
-	defer there.Close()
-	if err := unix.Setns(int(there.Fd()), unix.CLONE_NEWNET); err != nil {
+	defer target.Close()
+
+	if err := unix.Setns(int(target.Fd()), unix.CLONE_NEWNET); err != nil {
 		return socket, err
 	}
 	socket, err = open()
-	if err := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); err != nil {
+	if err := unix.Setns(int(original.Fd()), unix.CLONE_NEWNET); err != nil {
 		panic(err) // other goroutines would run in the wrong network
 	}
 	return socket, err

@@ -6,9 +6,12 @@ import (
 	"testing"
 )
 
-// Wire leads a device to eth0 of a new namespace, whose default routes lead back. In
-// each network, written as 10.0.0.%d/24, this end is 1 and the other 9. There is no
-// neighbour discovery, so that packets arrive in the order they were sent.
+// Wire creates a namespace, and connects its eth0 to a new interface named device in the test's
+// namespace. The new namespace's default routes go through eth0.
+//
+// Each network is a pattern such as 10.0.0.%d/24, in which device gets the number 1 and eth0 the
+// number 9. Neighbour discovery is off, so that packets arrive in the order in which they were
+// sent.
 func Wire(t *testing.T, device, namespace string, networks ...string) {
 	t.Helper()
 	script := `ip netns add $NS; ip -n $NS link set lo up
