@@ -9,38 +9,39 @@ import (
 )
 
 const (
-	firstPort = 12000
-	blocks    = 1600
-	usable    = 4
-	blockSize = usable + 1
+	firstPort   = 12000
+	blockCount  = 1600
+	usablePorts = 4
+	blockSize   = usablePorts + 1
 )
 
-// Block is reserved until it is released or collected as garbage.
+// Block is a range of reserved ports. It stays reserved until it is released or garbage-collected.
 type Block struct {
 	// Port is the first of the four ports.
 	Port int
 
+	// guard listens on the block's last port, which marks the block as reserved.
 	guard net.Listener
 }
 
-// Take reserves a block, for callers without a test.
+// Take reserves a block. It is for callers that have no testing.TB.
 func Take() (*Block, error) {
-	start := rand.IntN(blocks)
-	for i := range blocks {
-		if block := reserve(firstPort + blockSize*((start+i)%blocks)); block != nil {
+	start := rand.IntN(blockCount)
+	for i := range blockCount {
+		if block := tryReserve(firstPort + blockSize*((start+i)%blockCount)); block != nil {
 			return block, nil
 		}
 	}
-	return nil, fmt.Errorf("no ports from %d to %d are free; end the programs that hold them", firstPort, firstPort+blocks*blockSize-1)
+	return nil, fmt.Errorf("no ports from %d to %d are free; end the programs that hold them", firstPort, firstPort+blockCount*blockSize-1)
 }
 
-// Address is HOST:PORT of the first port on loopback.
-func (b *Block) Address() string { return loopback(b.Port) }
+// Address returns the block's first port as HOST:PORT on loopback.
+func (b *Block) Address() string { return loopbackAddress(b.Port) }
 
 // Release lets other tests have the block.
 func (b *Block) Release() { b.guard.Close() }
 
-// Port reserves a block until the test ends, and gives its first port.
+// Port reserves a block until the test ends, and returns its first port.
 func Port(t testing.TB) int {
 	t.Helper()
 	block, err := Take()
@@ -51,22 +52,24 @@ func Port(t testing.TB) int {
 	return block.Port
 }
 
-// Address is Port as HOST:PORT on loopback.
+// Address is like Port, but returns HOST:PORT on loopback.
 func Address(t testing.TB) string {
 	t.Helper()
-	return loopback(Port(t))
+	return loopbackAddress(Port(t))
 }
 
-func loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
+func loopbackAddress(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 
-// reserve returns nil where the block that begins at first is reserved or in use.
-func reserve(first int) *Block {
-	guard, err := net.Listen("tcp", loopback(first+usable))
+// tryReserve reserves the block that begins at the port first. It returns nil if the block is
+// already reserved or one of its ports is in use.
+func tryReserve(first int) *Block {
+	guard, err := net.Listen("tcp", loopbackAddress(first+usablePorts))
 	if err != nil {
 		return nil
 	}
-	for port := first; port < first+usable; port++ {
-		if !free(port) {
+
+	for port := first; port < first+usablePorts; port++ {
+		if !isFree(port) {
 			guard.Close()
 			return nil
 		}
@@ -74,13 +77,14 @@ func reserve(first int) *Block {
 	return &Block{Port: first, guard: guard}
 }
 
-func free(port int) bool {
+func isFree(port int) bool {
 	address := ":" + strconv.Itoa(port)
 	stream, err := net.Listen("tcp", address)
 	if err != nil {
 		return false
 	}
 	defer stream.Close()
+
 	packets, err := net.ListenPacket("udp", address)
 	if err != nil {
 		return false

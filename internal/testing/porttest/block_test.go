@@ -7,11 +7,11 @@ import (
 
 func TestAReservedBlockIsUsableAndNotGivenTwice(t *testing.T) {
 	first := Port(t)
-	if reserve(first) != nil {
+	if tryReserve(first) != nil {
 		t.Fatalf("the block at %d was reserved twice", first)
 	}
-	for port := first; port < first+usable; port++ {
-		if !free(port) {
+	for port := first; port < first+usablePorts; port++ {
+		if !isFree(port) {
 			t.Errorf("port %d of the block is not free", port)
 		}
 	}
@@ -22,13 +22,13 @@ func TestABlockWithAPortInUseIsPassedOver(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	socket, err := net.ListenPacket("udp", loopback(block.Port+usable-1))
+	socket, err := net.ListenPacket("udp", loopbackAddress(block.Port+usablePorts-1))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer socket.Close()
 	block.Release()
-	if reserve(block.Port) != nil {
+	if tryReserve(block.Port) != nil {
 		t.Errorf("the block at %d was reserved although %s is in use", block.Port, socket.LocalAddr())
 	}
 }
