@@ -18,41 +18,46 @@ import (
 // Token is the only API token that the stand-in accepts.
 const Token = "warren@pve!poller=5f1c0b9e-7a42-4c3d-9e61-2b8d7c6a4f10"
 
-// Guest is a virtual machine or a container. Where a field is zero, it is a running virtual
-// machine on the node "pve1", with 2 cores, 2048 MiB and the MAC address BC:24:11:00:HH:LL by its ID.
+// Guest is a virtual machine or a container. By default it is a running virtual machine on the node
+// "pve1", with 2 cores and 2048 MiB. Its default MAC address is BC:24:11:00:HH:LL, where HH and LL
+// are the two bytes of its ID.
 type Guest struct {
 	ID                  int
 	Name, Node          string
 	Container, Template bool
-	// Status is "running", "stopped", or one of QEMU's, such as "paused". HA is the state of its service.
+	// Status is "running", "stopped", or one of QEMU's states, such as "paused". HA is the state of
+	// the guest's high-availability service.
 	Status, HA string
 	// Config has settings as the API names them: "cores", "memory", "tags", "net0", "smbios1", "hotplug".
 	Config map[string]string
-	// Address is what its agent reports, in a /24.
+	// Address is the IP address that the guest's agent reports, in a /24 network.
 	Address string
-	// Failing has the error of a command's task, by the command: "start", "shutdown".
+	// Failing maps a command, such as "start" or "shutdown", to the error with which its task
+	// fails.
 	Failing map[string]string
 
+	// pending holds the settings that apply from the guest's next start.
 	pending map[string]string
 	uptime  int
 }
 
 // Server is the stand-in. Its methods may be called from any goroutine.
 type Server struct {
-	// URL is the target of a source. It has plain HTTP.
+	// URL is the server's plain HTTP address, for use as the target of a source. Start sets it.
 	URL string
 
-	mu       sync.Mutex
-	guests   map[int]*Guest
-	offline  map[string]bool
-	commands []string
-	tasks    map[string]*task
-	before   func(http.ResponseWriter, *http.Request) bool
+	mu          sync.Mutex
+	guests      map[int]*Guest
+	offline     map[string]bool
+	commands    []string
+	tasks       map[string]*task
+	interceptor func(http.ResponseWriter, *http.Request) bool
 }
 
-// task ends when it has been asked about twice.
+// task is a command in progress. It finishes at the second request for its status.
 type task struct {
-	asked  bool
+	asked bool
+	// finish carries out the command, and returns its exit status.
 	finish func() string
 	result string
 }
@@ -66,7 +71,7 @@ func Start(t testing.TB, guests ...Guest) *Server {
 	return s
 }
 
-// New makes a stand-in that the caller serves.
+// New returns a stand-in without a listener. The caller serves it as an http.Handler.
 func New(guests ...Guest) *Server {
 	s := &Server{guests: map[int]*Guest{}, offline: map[string]bool{}, tasks: map[string]*task{}}
 	for _, g := range guests {
@@ -85,17 +90,19 @@ func (s *Server) Put(g Guest) {
 			"smbios1": fmt.Sprintf("uuid=7c1e5a52-3d0b-4f6e-8a19-%012d", g.ID),
 		}
 	}
+
 	maps.Copy(config, g.Config)
 	g.Node = cmp.Or(g.Node, "pve1")
 	g.Status = cmp.Or(g.Status, "running")
 	g.Config = config
 	g.pending = map[string]string{}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.guests[g.ID] = &g
 }
 
-// Guest is one as it is now.
+// Guest returns a copy of the current state of the guest with the given ID.
 func (s *Server) Guest(id int) Guest {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -118,50 +125,57 @@ func (s *Server) SetOffline(node string, offline bool) {
 	s.offline[node] = offline
 }
 
-// Commands returns the commands received so far: "100 shutdown", "100 config cores=4".
+// Commands returns the commands received so far, such as "100 shutdown" or "100 config cores=4".
 func (s *Server) Commands() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.commands)
 }
 
-// Intercept has each request offered to a handler first, which reports whether it has answered.
+// Intercept makes the server offer each request to handler first. handler reports whether it has
+// answered the request.
 func (s *Server) Intercept(handler func(http.ResponseWriter, *http.Request) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.before = handler
+	s.interceptor = handler
 }
 
 type object = map[string]any
 
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
-	before := s.before
+	interceptor := s.interceptor
 	s.mu.Unlock()
-	if before != nil && before(w, r) {
+	if interceptor != nil && interceptor(w, r) {
 		return
 	}
+
 	if r.Header.Get("Authorization") != "PVEAPIToken="+Token || r.ParseForm() != nil {
 		w.WriteHeader(http.StatusUnauthorized)
 		return
 	}
+
 	s.mu.Lock()
-	status, data := s.answer(r)
+	status, data := s.answerRequest(r)
 	s.mu.Unlock()
+
 	body := object{"data": data}
 	if status != http.StatusOK {
 		body = object{"data": nil, "message": data}
 	}
 	w.Header().Set("Content-Type", "application/json;charset=UTF-8")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(body) // the client has gone
+	_ = json.NewEncoder(w).Encode(body) // fails only if the client has gone
 }
 
-func (s *Server) answer(r *http.Request) (status int, data any) {
+// answerRequest returns the HTTP status and the data of the response, or an error message in place
+// of the data. The caller holds s.mu.
+func (s *Server) answerRequest(r *http.Request) (status int, data any) {
+	// Most paths have the form nodes/NODE/KIND/ID/CALL, where KIND is qemu, lxc or tasks.
 	path := strings.SplitN(strings.TrimPrefix(r.URL.Path, "/api2/json/"), "/", 5)
 	switch {
 	case slices.Equal(path, []string{"cluster", "resources"}):
-		return http.StatusOK, s.resources()
+		return http.StatusOK, s.listResources()
 	case len(path) < 5 || path[0] != "nodes":
 		return http.StatusNotImplemented, "not implemented"
 	case s.offline[path[1]]:
@@ -177,19 +191,21 @@ func (s *Server) answer(r *http.Request) (status int, data any) {
 		}
 		return http.StatusOK, object{"status": "stopped", "exitstatus": t.result}
 	}
+
 	id, _ := strconv.Atoi(path[3])
 	g := s.guests[id]
-	if g == nil || g.Node != path[1] || g.kind() != path[2] {
+	if g == nil || g.Node != path[1] || g.apiType() != path[2] {
 		return http.StatusInternalServerError, "Configuration file does not exist"
 	}
-	nic := object{"name": "eth0", "hardware-address": g.mac(), "ip-addresses": []object{{"ip-address": g.Address, "ip-address-type": "ipv4", "prefix": 24}}}
+
+	nic := object{"name": "eth0", "hardware-address": g.macAddress(), "ip-addresses": []object{{"ip-address": g.Address, "ip-address-type": "ipv4", "prefix": 24}}}
 	switch call := r.Method + " " + path[4]; {
 	case call == "GET config":
-		config := object{"digest": g.digest()}
+		config := object{"digest": g.configDigest()}
 		for name, value := range g.Config {
 			config[name] = value
 			if name == "cores" || name == "sockets" || name == "vcpus" || name == "numa" {
-				config[name] = g.number(name)
+				config[name] = g.intSetting(name)
 			}
 		}
 		for name, value := range g.pending {
@@ -199,41 +215,43 @@ func (s *Server) answer(r *http.Request) (status int, data any) {
 		}
 		return http.StatusOK, config
 	case call == "GET status/current":
-		now := object{"vmid": g.ID, "name": g.Name, "status": "running", "cpus": g.cpus(), "maxmem": g.number("memory") << 20, "ha": object{"state": g.HA}}
+		current := object{"vmid": g.ID, "name": g.Name, "status": "running", "cpus": g.cpuCount(), "maxmem": g.intSetting("memory") << 20, "ha": object{"state": g.HA}}
 		if g.Status == "stopped" {
-			now["status"] = g.Status
+			current["status"] = g.Status
 		}
 		if !g.Container {
-			now["qmpstatus"] = g.Status
+			current["qmpstatus"] = g.Status
 		}
-		return http.StatusOK, now
+		return http.StatusOK, current
 	case call == "GET interfaces" && g.Container:
-		return http.StatusOK, []object{{"name": "eth0", "hwaddr": g.mac(), "inet": g.Address + "/24"}}
+		return http.StatusOK, []object{{"name": "eth0", "hwaddr": g.macAddress(), "inet": g.Address + "/24"}}
 	case call == "GET agent/network-get-interfaces" && g.Address != "":
 		return http.StatusOK, object{"result": []object{nic}}
 	case call == "GET agent/network-get-interfaces":
 		return http.StatusInternalServerError, "QEMU guest agent is not running"
 	case call == "PUT config":
-		return s.configure(g, r)
+		return s.updateConfig(g, r)
 	case strings.HasPrefix(call, "POST status/"):
-		return s.command(g, strings.TrimPrefix(call, "POST status/"))
+		return s.startTask(g, strings.TrimPrefix(call, "POST status/"))
 	}
 	return http.StatusNotImplemented, "not implemented"
 }
 
-// resources lets a minute pass for each guest that runs. It uses a quarter of its processors and
-// half of its memory, and each second reads 1000 bytes, writes 2000, receives 3000 and sends 4000.
-func (s *Server) resources() []object {
+// listResources returns the cluster's resources. Each call lets a minute pass for the running
+// guests. A guest uses a quarter of its processors and half of its memory. In each second it reads
+// 1000 bytes, writes 2000, receives 3000 and sends 4000.
+func (s *Server) listResources() []object {
 	all := []object{}
 	nodes := map[string]bool{"pve1": true}
 	for _, id := range slices.Sorted(maps.Keys(s.guests)) {
 		g := s.guests[id]
 		nodes[g.Node] = true
-		entry := object{"id": fmt.Sprintf("%s/%d", g.kind(), id), "type": g.kind(), "vmid": id, "node": g.Node, "status": "unknown", "tags": g.Config["tags"]}
+		entry := object{"id": fmt.Sprintf("%s/%d", g.apiType(), id), "type": g.apiType(), "vmid": id, "node": g.Node, "status": "unknown", "tags": g.Config["tags"]}
 		if g.HA != "" {
 			entry["hastate"] = g.HA
 		}
 		all = append(all, entry)
+
 		if s.offline[g.Node] {
 			continue
 		}
@@ -242,22 +260,24 @@ func (s *Server) resources() []object {
 			g.uptime = 0
 		}
 		maps.Copy(entry, object{
-			"name": g.Name, "status": g.Status, "template": map[bool]int{true: 1}[g.Template], "maxcpu": g.cpus(), "maxmem": g.number("memory") << 20,
-			"uptime": g.uptime, "cpu": 0.25, "mem": g.number("memory") << 19,
+			"name": g.Name, "status": g.Status, "template": map[bool]int{true: 1}[g.Template], "maxcpu": g.cpuCount(), "maxmem": g.intSetting("memory") << 20,
+			"uptime": g.uptime, "cpu": 0.25, "mem": g.intSetting("memory") << 19,
 			"diskread": 1000 * g.uptime, "diskwrite": 2000 * g.uptime, "netin": 3000 * g.uptime, "netout": 4000 * g.uptime,
 		})
 	}
+
 	for node := range nodes {
 		all = append(all, object{"id": "node/" + node, "type": "node", "node": node, "status": map[bool]string{false: "online", true: "offline"}[s.offline[node]]})
 	}
 	return append(all, object{"id": "storage/pve1/local", "type": "storage", "node": "pve1", "status": "available"})
 }
 
-func (s *Server) command(g *Guest, command string) (int, any) {
-	after, known := map[string]string{"start": "running", "resume": "running", "reboot": "running", "stop": "stopped", "shutdown": "stopped"}[command]
+func (s *Server) startTask(g *Guest, command string) (int, any) {
+	newStatus, known := map[string]string{"start": "running", "resume": "running", "reboot": "running", "stop": "stopped", "shutdown": "stopped"}[command]
 	if !known {
 		return http.StatusNotImplemented, "not implemented"
 	}
+
 	s.commands = append(s.commands, fmt.Sprint(g.ID, " ", command))
 	id := fmt.Sprintf("UPID:%s:%08X:00000001:00000001:qm%s:%d:warren@pve!poller:", g.Node, len(s.commands), command, g.ID)
 	s.tasks[id] = &task{finish: func() string {
@@ -265,7 +285,7 @@ func (s *Server) command(g *Guest, command string) (int, any) {
 			return fmt.Sprintf("VM %d already running", g.ID)
 		}
 		if g.Failing[command] == "" {
-			g.Status = after
+			g.Status = newStatus
 			maps.Copy(g.Config, g.pending)
 			clear(g.pending)
 		}
@@ -274,24 +294,26 @@ func (s *Server) command(g *Guest, command string) (int, any) {
 	return http.StatusOK, id
 }
 
-func (s *Server) configure(g *Guest, r *http.Request) (int, any) {
-	if digest := r.PostForm.Get("digest"); digest != "" && digest != g.digest() {
+func (s *Server) updateConfig(g *Guest, r *http.Request) (int, any) {
+	if digest := r.PostForm.Get("digest"); digest != "" && digest != g.configDigest() {
 		return http.StatusInternalServerError, "detected modified configuration - file changed by other user? Try again."
 	}
+
 	r.PostForm.Del("digest")
 	s.commands = append(s.commands, fmt.Sprint(g.ID, " config ", r.PostForm.Encode()))
 	if failure := g.Failing["config"]; failure != "" {
 		return http.StatusBadRequest, failure
 	}
+
 	for name := range r.PostForm {
 		value := r.PostForm.Get(name)
-		plugs := g.Config["hotplug"]
+		hotplug := g.Config["hotplug"]
 		switch {
 		case name == "delete":
 			delete(g.Config, value)
 		case name == "revert":
 			clear(g.pending)
-		case g.Container, g.Status == "stopped", name == "tags", name == "vcpus" && strings.Contains(plugs, "cpu"), name == "memory" && strings.Contains(plugs, "memory"):
+		case g.Container, g.Status == "stopped", name == "tags", name == "vcpus" && strings.Contains(hotplug, "cpu"), name == "memory" && strings.Contains(hotplug, "memory"):
 			g.Config[name] = value
 		default:
 			g.pending[name] = value
@@ -300,22 +322,22 @@ func (s *Server) configure(g *Guest, r *http.Request) (int, any) {
 	return http.StatusOK, nil
 }
 
-func (g *Guest) kind() string { return map[bool]string{false: "qemu", true: "lxc"}[g.Container] }
+func (g *Guest) apiType() string { return map[bool]string{false: "qemu", true: "lxc"}[g.Container] }
 
-func (g *Guest) number(setting string) int64 {
+func (g *Guest) intSetting(setting string) int64 {
 	n, _ := strconv.ParseInt(g.Config[setting], 10, 64)
 	return n
 }
 
-func (g *Guest) cpus() int64 {
-	return cmp.Or(g.number("vcpus"), max(g.number("sockets"), 1)*g.number("cores"))
+func (g *Guest) cpuCount() int64 {
+	return cmp.Or(g.intSetting("vcpus"), max(g.intSetting("sockets"), 1)*g.intSetting("cores"))
 }
 
-func (g *Guest) digest() string {
+func (g *Guest) configDigest() string {
 	return fmt.Sprintf("%x", sha1.Sum(fmt.Append(nil, g.Config, g.pending)))
 }
 
-func (g *Guest) mac() string {
+func (g *Guest) macAddress() string {
 	for part := range strings.SplitSeq(g.Config["net0"], ",") {
 		if _, value, _ := strings.Cut(part, "="); strings.Count(value, ":") == 5 {
 			return strings.ToLower(value)
