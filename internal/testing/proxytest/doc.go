@@ -1,2 +1,3 @@
-// Package proxytest runs Debian's squid for a test. It leads to one address only.
+// Package proxytest runs Debian's squid as a web proxy for a test. The proxy allows connections to
+// only one address.
 package proxytest

@@ -14,14 +14,15 @@ import (
 	"warren/internal/testing/waittest"
 )
 
-// User and Password are what the proxy wants.
+// User and Password are the credentials that the proxy requires.
 const User, Password = "office", "s3cret-for-squid"
 
-// hashed is Password after openssl passwd -apr1.
-const hashed = "$apr1$warren$WjMa.TP71jWamh4eaLJ38/"
+// passwordHash is the output of openssl passwd -apr1 for Password.
+const passwordHash = "$apr1$warren$WjMa.TP71jWamh4eaLJ38/"
 
-// Squid listens on the IP address host until the test ends, and gives its HOST:PORT. It allows
-// CONNECT to one port of the IP address target, as Debian's configuration does for port 443.
+// Squid runs a proxy on the IP address host until the test ends, and returns its HOST:PORT. The
+// proxy allows CONNECT only to the given port of the IP address target, as Debian's configuration
+// allows only port 443.
 func Squid(t testing.TB, host, target, port string) string {
 	t.Helper()
 	needtest.Programs(t, "squid")
@@ -38,8 +39,9 @@ func Squid(t testing.TB, host, target, port string) string {
 	must(err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	must(os.Chmod(dir, 0o755))
-	must(os.WriteFile(filepath.Join(dir, "users"), []byte(User+":"+hashed+"\n"), 0o644))
-	must(os.WriteFile(filepath.Join(dir, "squid.conf"), fmt.Appendf(nil, config, address, dir, target, port), 0o644))
+	must(os.WriteFile(filepath.Join(dir, "users"), []byte(User+":"+passwordHash+"\n"), 0o644))
+	must(os.WriteFile(filepath.Join(dir, "squid.conf"), fmt.Appendf(nil, configFormat, address, dir, target, port), 0o644))
+
 	path, err := exec.LookPath("squid")
 	if err != nil {
 		path = "/usr/sbin/squid"
@@ -47,6 +49,7 @@ func Squid(t testing.TB, host, target, port string) string {
 	cmd := exec.CommandContext(t.Context(), path, "-N", "-n", "test"+ownPort, "-f", filepath.Join(dir, "squid.conf"))
 	must(cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() }) // the context has killed it
+
 	waittest.Until(t, "squid listens", func() bool {
 		c, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
 		return err == nil && c.Close() == nil
@@ -54,7 +57,9 @@ func Squid(t testing.TB, host, target, port string) string {
 	return address
 }
 
-const config = `http_port %s
+// configFormat is squid's configuration. It takes the address to listen on, the folder of the
+// password file, and the allowed address and port.
+const configFormat = `http_port %s
 auth_param basic program /usr/lib/squid/basic_ncsa_auth %s/users
 acl known proxy_auth REQUIRED
 acl target dst -n %s
