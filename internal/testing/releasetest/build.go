@@ -15,26 +15,27 @@ import (
 	"warren/internal/retry"
 )
 
-// Previous is the commit of the previous release, whose members this build works beside.
+// Previous is the commit of the previous release. This build must work in a mesh with members of
+// that release.
 const Previous = "069cf475f8f541c0f11af88a12eae96f9f9e9d3c"
 
-// ErrNoHistory tells that the clone is too shallow.
+// ErrNoHistory means that the clone is too shallow to have the commit.
 var ErrNoHistory = errors.New("this clone does not reach back that far; try: git fetch --unshallow")
 
-// recipe is part of the programs' path. Raise it when Build makes a different program of
-// the same commit, so that programs that were kept earlier are not used.
-const recipe = "v1"
+// recipeVersion is part of the cached programs' paths. Raise it when a change makes Build produce a
+// different program from the same commit, so that programs that were cached earlier are not used.
+const recipeVersion = "v1"
 
 // goFlags are the FLAGS of today's Makefile. With any others, Go would compile all
 // third-party packages again. The Makefiles of earlier commits add no flag to them.
 const goFlags = "-tags=ts_omit_cloud -gcflags=all=-dwarf=false -trimpath -buildvcs=false"
 
-// lockInterval is how often a caller asks whether another caller's build has ended.
+// lockInterval is how often a caller checks whether another caller's build has ended.
 const lockInterval = 100 * time.Millisecond
 
-// Build returns the absolute path of warren as of a commit of the clone at root. The commit
-// is a full hash. If no caller has built it yet, Build does so, which can take minutes. If
-// another caller is building it, in any process, Build waits for that one.
+// Build returns the absolute path of the warren program built from a commit of the clone at root.
+// The commit is a full hash. If no caller has built the program yet, Build does so, which can take
+// minutes. If another caller is building it, in any process, Build waits for that caller.
 func Build(ctx context.Context, root, commit string) (string, error) {
 	exe, err := findOrCompile(ctx, root, commit)
 	if err != nil {
@@ -49,30 +50,32 @@ func findOrCompile(ctx context.Context, root, commit string) (string, error) {
 		return "", err
 	}
 	exe := filepath.Join(dir, "warren")
-	if exists(exe) {
+	if fileExists(exe) {
 		return exe, nil
 	}
+
 	lock, err := waitForLock(ctx, filepath.Join(dir, "lock"))
 	if err != nil {
 		return "", err
 	}
 	defer disk.Unlock(lock)
-	if exists(exe) { // the previous holder of the lock has built it
+	if fileExists(exe) { // The previous holder of the lock has built it.
 		return exe, nil
 	}
-	return exe, compile(ctx, root, commit, exe)
+	return exe, compileCommit(ctx, root, commit, exe)
 }
 
-// makeFolder creates the folder for a commit's program. It is in the clone only for a caller
-// without a cache folder, such as a test that has pointed HOME at nothing.
+// makeFolder creates the folder for a commit's program in the user's cache folder. It falls back to
+// a folder in the clone if there is no cache folder, as in a test that has pointed HOME at nothing.
 func makeFolder(root, commit string) (string, error) {
-	name := filepath.Join(recipe, commit+"-"+runtime.GOOS+"-"+runtime.GOARCH)
+	name := filepath.Join(recipeVersion, commit+"-"+runtime.GOOS+"-"+runtime.GOARCH)
 	if cache, err := os.UserCacheDir(); err == nil {
 		dir := filepath.Join(cache, "warren", "releases", name)
 		if os.MkdirAll(dir, 0o750) == nil {
 			return filepath.Abs(dir)
 		}
 	}
+
 	dir := filepath.Join(root, "bin", "old", name)
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return "", err
@@ -80,7 +83,7 @@ func makeFolder(root, commit string) (string, error) {
 	return filepath.Abs(dir)
 }
 
-func exists(path string) bool {
+func fileExists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
 }
@@ -100,33 +103,37 @@ func waitForLock(ctx context.Context, path string) (*os.File, error) {
 	return file, nil
 }
 
-// compile builds the commit in a temporary folder, and gives the program the name exe last.
-func compile(ctx context.Context, root, commit, exe string) error {
-	if err := run(ctx, root, "git", "cat-file", "-e", commit+"^{commit}"); err != nil {
+// compileCommit builds the commit in a temporary folder, and renames the program to exe as its last
+// step.
+func compileCommit(ctx context.Context, root, commit, exe string) error {
+	if err := runBuildStep(ctx, root, "git", "cat-file", "-e", commit+"^{commit}"); err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		return ErrNoHistory
 	}
+
 	source, err := os.MkdirTemp("", "warren-old")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(source) }()
 	archive := filepath.Join(source, "source.tar")
-	if err := run(ctx, root, "git", "archive", "-o", archive, commit); err != nil {
+	if err := runBuildStep(ctx, root, "git", "archive", "-o", archive, commit); err != nil {
 		return err
 	}
-	if err := run(ctx, source, "tar", "-xf", archive); err != nil {
+	if err := runBuildStep(ctx, source, "tar", "-xf", archive); err != nil {
 		return err
 	}
+
 	if err := makeEmbedded(ctx, source); err != nil {
 		return err
 	}
+
 	// The name is unique, because the linker of a caller that was killed may still be writing.
 	unfinished := filepath.Join(filepath.Dir(exe), "unfinished-"+filepath.Base(source))
 	defer func() { _ = os.Remove(unfinished) }()
-	if err := run(ctx, source, "go", "build", "-ldflags=-s -w", "-o", unfinished, "./cmd/warren"); err != nil {
+	if err := runBuildStep(ctx, source, "go", "build", "-ldflags=-s -w", "-o", unfinished, "./cmd/warren"); err != nil {
 		return err
 	}
 	if err := disk.SyncPath(unfinished); err != nil {
@@ -135,7 +142,7 @@ func compile(ctx context.Context, root, commit, exe string) error {
 	return os.Rename(unfinished, exe)
 }
 
-// makeEmbedded builds those of the embedded programs that the commit's Makefile knows.
+// makeEmbedded builds the embedded programs for which the commit's Makefile has a target.
 func makeEmbedded(ctx context.Context, source string) error {
 	makefile, err := os.ReadFile(filepath.Join(source, "Makefile"))
 	if err != nil {
@@ -145,16 +152,16 @@ func makeEmbedded(ctx context.Context, source string) error {
 		if !strings.Contains(string(makefile), "\n"+target+":") {
 			continue
 		}
-		if err := run(ctx, source, "make", target); err != nil {
+		if err := runBuildStep(ctx, source, "make", target); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// run runs one step of a build in dir. The result is kept for all callers, so it must not
-// depend on this caller's flags for Go or for make.
-func run(ctx context.Context, dir, program string, args ...string) error {
+// runBuildStep runs one command of a build in dir. The build is cached for all callers, so it must
+// not depend on this caller's flags for Go or for make.
+func runBuildStep(ctx context.Context, dir, program string, args ...string) error {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = dir
 	cmd.Env = append(cmd.Environ(),

@@ -5,8 +5,8 @@
 // clone finds it too:
 //
 //	USER'S CACHE FOLDER/warren/releases/RECIPE/COMMIT-GOOS-GOARCH/
-//		lock     held by whoever builds; the other callers wait for it
-//		warren   the program, which gets this name only when it is whole
+//		lock     held by the caller that builds; the other callers wait for it
+//		warren   the program, which gets this name only when it is complete
 //
 // The program carries the telemetry program and the poller, if its commit has them. It
 // lacks the console's pages and the codecs. Nothing is ever removed from the folder, and
