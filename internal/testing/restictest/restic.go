@@ -8,9 +8,9 @@ import (
 	"warren/internal/testing/needtest"
 )
 
-// Folder returns the repository's folder bin if it holds restic, and "" otherwise.
+// Folder returns the path of the repository's bin folder if that holds restic, and "" otherwise.
 func Folder() string {
-	dir, _ := os.Getwd() // without it, none is found
+	dir, _ := os.Getwd() // after an error, nothing is found
 	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if _, err := os.Stat(filepath.Join(dir, "tools", "restic", "go.mod")); err != nil {
 			continue
@@ -22,7 +22,7 @@ func Folder() string {
 	return ""
 }
 
-// Program returns the path of restic. The test ends if there is none.
+// Program returns the path of restic. If there is none, it ends the test as needtest.Missing does.
 func Program(t testing.TB) string {
 	t.Helper()
 	if Folder() == "" {
