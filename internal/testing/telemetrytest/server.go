@@ -16,21 +16,22 @@ import (
 	"warren/internal/testing/porttest"
 )
 
-// Server is a process that answers the Prometheus HTTP API. It is also a
-// rpc.HTTPClient.
+// Server is a process that serves the Prometheus HTTP API. It is also an rpc.HTTPClient that sends
+// requests to that process.
 type Server struct {
 	URL string
 	Cmd *exec.Cmd
-	// Caller is the NodeID that asks. Empty may read everything.
+	// Caller is the NodeID in whose name requests are sent. If it is empty, they may read
+	// everything.
 	Caller string
 
 	client *http.Client
-	input  io.Closer
+	stdin  io.Closer
 	output *bytes.Buffer
 	ended  chan struct{}
 }
 
-// Program starts cmd as the node starts the telemetry program.
+// Program starts cmd, which is the telemetry program, in the way that a node does.
 func Program(ctx context.Context, cmd *exec.Cmd, dir string) (*Server, error) {
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
@@ -42,60 +43,66 @@ func Program(ctx context.Context, cmd *exec.Cmd, dir string) (*Server, error) {
 		return nil, err
 	}
 	defer socket.Close()
+
 	cmd.Args = append(cmd.Args, "--dir", dir, "--peers", filepath.Join(dir, "peers.sock"))
 	cmd.ExtraFiles = []*os.File{socket}
-	return start(ctx, cmd, l.Addr().String())
+	return startServer(ctx, cmd, l.Addr().String())
 }
 
-// Prometheus starts Prometheus with a configuration. It takes remote writes.
+// Prometheus starts Prometheus with the given configuration. The server accepts remote writes.
 func Prometheus(ctx context.Context, dir, config string) (*Server, error) {
 	file := filepath.Join(dir, "prometheus.yml")
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		return nil, err
 	}
-	return onFreePort(ctx, "prometheus", "--web.listen-address=", "--config.file="+file,
+
+	return startOnFreePort(ctx, "prometheus", "--web.listen-address=", "--config.file="+file,
 		"--storage.tsdb.path="+dir, "--storage.tsdb.retention.time=31d", "--web.enable-remote-write-receiver")
 }
 
 // VictoriaMetrics starts VictoriaMetrics without its cache of answers.
 func VictoriaMetrics(ctx context.Context, dir string) (*Server, error) {
-	return onFreePort(ctx, "victoria-metrics", "-httpListenAddr=", "-storageDataPath="+dir,
+	return startOnFreePort(ctx, "victoria-metrics", "-httpListenAddr=", "-storageDataPath="+dir,
 		"-retentionPeriod=2", "-search.disableCache", "-search.latencyOffset=1s")
 }
 
-func onFreePort(ctx context.Context, name, listenFlag string, args ...string) (*Server, error) {
+func startOnFreePort(ctx context.Context, name, listenFlag string, args ...string) (*Server, error) {
 	ports, err := porttest.Take()
 	if err != nil {
 		return nil, err
 	}
-	defer ports.Release() // by then the server holds its port itself
-	return start(ctx, exec.Command(name, append(args, listenFlag+ports.Address())...), ports.Address())
+	defer ports.Release() // by then the server holds the port itself
+	return startServer(ctx, exec.Command(name, append(args, listenFlag+ports.Address())...), ports.Address())
 }
 
-func start(ctx context.Context, cmd *exec.Cmd, address string) (_ *Server, err error) {
+// startServer starts cmd, and waits until the process answers a query at address.
+func startServer(ctx context.Context, cmd *exec.Cmd, address string) (_ *Server, err error) {
 	s := &Server{
 		URL: "http://" + address, Cmd: cmd, output: &bytes.Buffer{}, ended: make(chan struct{}),
 		client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16, DisableCompression: true}},
 	}
 	cmd.Stdout = s.output
 	cmd.Stderr = s.output
-	if s.input, err = cmd.StdinPipe(); err != nil {
+	if s.stdin, err = cmd.StdinPipe(); err != nil {
 		return nil, err
 	}
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
-	go func() { // Kill and Stop wait for it
+	go func() { // Kill and Stop wait for this goroutine.
 		defer close(s.ended)
 		defer cancel()
 		_ = cmd.Wait()
 	}()
+
 	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 		if _, err := s.Get(ctx, "/api/v1/query?query=1"); err == nil {
 			return s, nil
 		}
 	}
+
 	s.Kill()
 	return nil, fmt.Errorf("%s did not start: %s", cmd.Path, s.output)
 }
@@ -107,9 +114,9 @@ func (s *Server) Kill() {
 	s.client.CloseIdleConnections()
 }
 
-// Stop asks the telemetry program to end, and fails unless it does so cleanly.
+// Stop asks the telemetry program to exit, and returns an error unless it exits cleanly.
 func (s *Server) Stop() error {
-	s.input.Close()
+	s.stdin.Close()
 	<-s.ended
 	if !s.Cmd.ProcessState.Success() {
 		return fmt.Errorf("%s: %s", s.Cmd.ProcessState, s.output)
@@ -127,25 +134,27 @@ func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
 	return s.client.Transport.RoundTrip(r)
 }
 
-// Do is RoundTrip.
+// Do implements rpc.HTTPClient by calling RoundTrip.
 func (s *Server) Do(r *http.Request) (*http.Response, error) { return s.RoundTrip(r) }
 
-// Get returns the answer at a path. An error has the status and the body.
+// Get returns the body of the response to a GET request for path. If the status is not a success,
+// the error includes the status and the body.
 func (s *Server) Get(ctx context.Context, path string) (string, error) {
-	return s.call(ctx, http.MethodGet, path, nil)
+	return s.sendRequest(ctx, http.MethodGet, path, nil)
 }
 
-// Write sends what EncodeWrite made.
+// Write sends a remote write request. body is a result of EncodeWrite.
 func (s *Server) Write(ctx context.Context, body []byte) error {
-	_, err := s.call(ctx, http.MethodPost, "/api/v1/write", body)
+	_, err := s.sendRequest(ctx, http.MethodPost, "/api/v1/write", body)
 	return err
 }
 
-func (s *Server) call(ctx context.Context, method, path string, body []byte) (string, error) {
+func (s *Server) sendRequest(ctx context.Context, method, path string, body []byte) (string, error) {
 	req, err := http.NewRequestWithContext(ctx, method, s.URL+path, bytes.NewReader(body))
 	if err != nil {
 		return "", err
 	}
+
 	res, err := s.Do(req)
 	if err != nil {
 		return "", err
