@@ -1,7 +1,6 @@
-// Package waittest lets tests wait for what goes on beside them: for as long as
-// a busy machine may need, and not a moment longer than it takes.
+// Package waittest lets tests wait for concurrent work. A wait allows as much time as a busy
+// machine may need, but returns as soon as the work is done.
 //
-// How fast something is shows in virtual time (testing/synctest), by counting
-// what happened, or in a benchmark; never by a clock in a test that shares its
-// machine.
+// To check how fast something is, use virtual time (testing/synctest), count events, or write a
+// benchmark. A test that shares its machine must not rely on the clock for that.
 package waittest

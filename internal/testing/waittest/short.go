@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// Long skips a test in the short form (go test -short, which make test runs). It is
-// for a test that takes many seconds or compiles a program. make full runs it.
+// Long skips the test under go test -short, which make test uses. It is for tests that take many
+// seconds or compile a program. make full runs them.
 func Long(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
@@ -16,7 +16,8 @@ func Long(t testing.TB) {
 	}
 }
 
-// Rounds is how often a test repeats something, in the short form and in the long one.
+// Rounds returns short under go test -short, and long otherwise. A test uses it to choose how often
+// it repeats something.
 func Rounds[N any](short, long N) N {
 	if testing.Short() {
 		return short
@@ -24,9 +25,9 @@ func Rounds[N any](short, long N) N {
 	return long
 }
 
-// Together lets at least n parallel tests run at a time, where go test would run one
-// for each processor. TestMain calls it in a package whose tests mostly wait, before
-// the flags are parsed, so that -parallel on the command line still decides.
+// SetMinParallel lets at least n parallel tests run at a time, where go test would run one for each
+// processor. It is for packages whose tests mostly wait. TestMain calls it before the flags are
+// parsed, so that -parallel on the command line still overrides it.
 func Together(n int) {
 	if err := flag.Set("test.parallel", strconv.Itoa(max(n, runtime.GOMAXPROCS(0)))); err != nil {
 		panic(err) // not called from a test program

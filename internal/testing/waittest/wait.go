@@ -6,48 +6,52 @@ import (
 	"time"
 )
 
-// Patience bounds every wait. It is far above what anything takes, so that only
-// what never comes runs into it.
+// Patience is the timeout of every wait. It is far longer than anything takes, so that a wait times
+// out only if the event never happens.
 const Patience = 2 * time.Minute
 
-// Context ends with Patience, or with the test.
+// Context returns a context that ends after Patience, or when the test ends.
 func Context(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// Until repeats a check until it holds.
-func Until(t testing.TB, what string, holds func() bool) {
+// Until calls condition repeatedly until it returns true. After Patience it fails the test, with
+// description in the message.
+func Until(t testing.TB, description string, condition func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(Patience)
-	for asked := time.Now(); !holds(); asked = time.Now() {
+	for checkStart := time.Now(); !condition(); checkStart = time.Now() {
 		if time.Now().After(deadline) {
-			t.Fatalf("waited %s, and it never came about: %s", Patience, what)
+			t.Fatalf("waited %s, and it never came about: %s", Patience, description)
 		}
-		// A check that starts a process must leave the processor to what it waits for.
-		time.Sleep(min(5*time.Millisecond+time.Since(asked), time.Second))
+		// Sleep for as long as the check took, up to a second, so that a check that starts a
+		// process leaves the processor to the work that it waits for.
+		time.Sleep(min(5*time.Millisecond+time.Since(checkStart), time.Second))
 	}
 }
 
-// Next is what comes from c next; the zero value where c is closed.
-func Next[T any](t testing.TB, what string, c <-chan T) T {
+// Next returns the next value from c, or the zero value if c is closed. After Patience it fails the
+// test, with description in the message.
+func Next[T any](t testing.TB, description string, c <-chan T) T {
 	t.Helper()
-	late := time.NewTimer(Patience)
-	defer late.Stop()
+	timeout := time.NewTimer(Patience)
+	defer timeout.Stop()
 	select {
 	case v := <-c:
 		return v
-	case <-late.C:
-		t.Fatalf("waited %s for %s", Patience, what)
+	case <-timeout.C:
+		t.Fatalf("waited %s for %s", Patience, description)
 		panic("not reached")
 	}
 }
 
-// Soon repeats what is quick, on a machine with nothing else to do, until it took
-// less than limit, as do tells. That is far more than it needs, and the timer that
-// a fault would wait for: a handshake that is lost is sent again after 5 s, say. A
-// machine is busy now and then; a fault is there each time.
+// FasterThan fails the test unless do reports a duration below limit in one of five attempts.
+//
+// Choose a limit that is far more than the operation needs on an idle machine, and that a fault
+// would reach by waiting for a timer, such as the 5 s after which a lost handshake is sent again. A
+// busy machine slows only some attempts, whereas a fault slows all of them.
 func Soon(t testing.TB, limit time.Duration, do func() time.Duration) {
 	t.Helper()
 	for range 5 {
