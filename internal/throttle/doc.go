@@ -1,7 +1,9 @@
 // Package throttle limits how often each address, member or user may do something.
 //
-// A Limiter has a token bucket for each key, and remembers the keys that were used last, which bounds
-// its memory. Somebody with more addresses than it remembers escapes the limit for each, so a limit
-// on guesses at a short secret also sets a total. Tailscale's keyed limiter does not serve here: it cannot be asked
-// without being charged, which a limit on failures needs.
+// A Limiter has a token bucket for each key. To limit its memory, it remembers only the most
+// recently used keys. An attacker with more addresses than that escapes the limit per key, so a
+// Limiter for guesses at a short secret also sets a Total.
+//
+// Tailscale's keyed limiter is not suitable here, because it cannot be checked without using up a
+// token. A limit that counts only failures needs such a check.
 package throttle

@@ -9,16 +9,16 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Limiter lets each key make Burst attempts at once, and one more after each Interval. Its methods
-// may be called at the same time.
+// Limiter lets each key make Burst attempts at once, and one more after each Interval. It is safe
+// for concurrent use.
 type Limiter[Key comparable] struct {
-	// Interval is zero for no limit.
+	// Interval is zero if there is no limit per key.
 	Interval time.Duration
 	Burst    int
 	// MaxKeys is how many keys are remembered, 4,096 by default.
 	MaxKeys int
-	// Total, unless nil, limits the attempts of all keys together. An attempt that exceeds its key's
-	// limit does not count towards it.
+	// Total, unless nil, limits the attempts of all keys together. An attempt that exceeds its
+	// key's limit does not count towards Total.
 	Total *rate.Limiter
 
 	mu      sync.Mutex
@@ -30,7 +30,7 @@ func (l *Limiter[Key]) Allow(key Key) bool {
 	return l.Bucket(key).Allow() && (l.Total == nil || l.Total.Allow())
 }
 
-// Exhausted reports whether Allow would refuse, and counts nothing.
+// Exhausted reports whether Allow would return false. It does not count as an attempt.
 func (l *Limiter[Key]) Exhausted(key Key) bool {
 	return l.Interval > 0 && l.Bucket(key).Tokens() < 1 || l.Total != nil && l.Total.Tokens() < 1
 }
@@ -40,7 +40,7 @@ func (l *Limiter[Key]) Bucket(key Key) *rate.Limiter {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.buckets == nil {
-		l.buckets, _ = simplelru.NewLRU(cmp.Or(l.MaxKeys, 4096), nil) // it refuses only a size below 1
+		l.buckets, _ = simplelru.NewLRU(cmp.Or(l.MaxKeys, 4096), nil) // fails only for a size below 1
 	}
 
 	remembered, _ := l.buckets.Get(key)
