@@ -2,13 +2,15 @@ package wake
 
 import "sync"
 
-// Signal wakes all who wait for something to happen again. The zero value is ready.
+// Signal wakes all goroutines that wait for the next occurrence of an event. The zero value is
+// ready to use.
 type Signal struct {
 	mu   sync.Mutex
 	next chan struct{}
 }
 
-// Watch is closed at the next Raise. Take it before looking.
+// Watch returns a channel that the next Raise closes. Call it before reading the state that the
+// Signal is about.
 func (s *Signal) Watch() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -18,7 +20,7 @@ func (s *Signal) Watch() <-chan struct{} {
 	return s.next
 }
 
-// Raise wakes all who have called Watch since the last Raise.
+// Raise wakes all goroutines that have called Watch since the last Raise.
 func (s *Signal) Raise() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
