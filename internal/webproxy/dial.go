@@ -14,23 +14,24 @@ import (
 	"net/url"
 )
 
-// Error says why a proxy did not lead to an address.
+// Error explains why a connection through a proxy failed.
 type Error struct {
-	// Message is what happened, and Hint what to do.
+	// Message says what happened, and Hint says what to do.
 	Message, Hint string
-	// Refused says that the proxy or its rules are the cause, and not the address.
+	// Refused is true if the cause is the proxy or its rules, rather than the destination.
 	Refused bool
 	Err     error
 }
 
 func (e *Error) Error() string { return e.Message }
 
-// Unwrap gives the cause, which may be nil.
+// Unwrap returns the cause, which may be nil.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Dial asks the proxy for a connection to HOST:PORT. The proxy resolves the name. Errors are *Error.
+// Dial asks the proxy for a connection to address, which is HOST:PORT. The proxy resolves the
+// host's name. Every error is an *Error.
 func (p *Proxy) Dial(ctx context.Context, address string) (net.Conn, error) {
-	u := p.url()
+	u := p.parsedURL()
 	dial := new(net.Dialer).DialContext
 	if u.Scheme == "https" {
 		dial = new(tls.Dialer).DialContext
@@ -39,28 +40,30 @@ func (p *Proxy) Dial(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, &Error{fmt.Sprintf("the proxy %s cannot be reached: %v", p, err), "check the proxy's address and this machine's network", true, err}
 	}
+
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
-	status, err := connect(conn, address, u.User)
+	status, err := sendConnect(conn, address, u.User)
 	switch {
 	case !stop():
-		return nil, &Error{fmt.Sprintf("the proxy %s did not reach %s in time", p, address), unreached, false, ctx.Err()}
+		return nil, &Error{fmt.Sprintf("the proxy %s did not reach %s in time", p, address), unreachableHint, false, ctx.Err()}
 	case err == nil && status/100 == 2:
 		return conn, nil
 	}
+
 	_ = conn.Close()
 	if err != nil {
 		return nil, &Error{fmt.Sprintf("%s does not answer as a web proxy does", p), "check the proxy's address and port", true, err}
 	}
-	return nil, p.refusal(status, address)
+	return nil, p.statusError(status, address)
 }
 
-const unreached = "check that the address is up, and that the proxy can reach it"
+const unreachableHint = "check that the address is up, and that the proxy can reach it"
 
-// maxAnswer bounds the head of a proxy's answer, in bytes.
-const maxAnswer = 16 << 10
+// maxResponseHeader limits the header of a proxy's response, in bytes.
+const maxResponseHeader = 16 << 10
 
-// connect sends the request, and reads no further than the head of the answer.
-func connect(conn io.ReadWriter, address string, user *url.Userinfo) (status int, err error) {
+// sendConnect sends the CONNECT request, and returns the status of the response.
+func sendConnect(conn io.ReadWriter, address string, user *url.Userinfo) (status int, err error) {
 	req := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: address}, Host: address, Header: http.Header{"User-Agent": {"warren"}}}
 	if user != nil {
 		password, _ := user.Password()
@@ -69,32 +72,38 @@ func connect(conn io.ReadWriter, address string, user *url.Userinfo) (status int
 	if err := req.Write(conn); err != nil {
 		return 0, err
 	}
-	var head []byte
-	for b := make([]byte, 1); !bytes.HasSuffix(head, []byte("\n\r\n")) && !bytes.HasSuffix(head, []byte("\n\n")); head = append(head, b[0]) {
-		if len(head) == maxAnswer {
+
+	// Read byte by byte up to the empty line, because the bytes after the header belong to the
+	// tunnel.
+	var header []byte
+	for b := make([]byte, 1); !bytes.HasSuffix(header, []byte("\n\r\n")) && !bytes.HasSuffix(header, []byte("\n\n")); header = append(header, b[0]) {
+		if len(header) == maxResponseHeader {
 			return 0, errors.New("the answer is too long")
 		}
 		if _, err := io.ReadFull(conn, b); err != nil {
 			return 0, err
 		}
 	}
-	answer, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(head)), req)
+
+	response, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(header)), req)
 	if err != nil {
 		return 0, err
 	}
-	_ = answer.Body.Close() // only the head was read
-	return answer.StatusCode, nil
+	_ = response.Body.Close() // only the header was read
+	return response.StatusCode, nil
 }
 
-// refusal explains a status. The proxy's own words are a stranger's text, and are left out.
-func (p *Proxy) refusal(status int, address string) *Error {
+// statusError returns the error for a status with which the proxy has refused a connection. It
+// leaves out the proxy's own message, which is untrusted text.
+func (p *Proxy) statusError(status int, address string) *Error {
 	host, port, _ := net.SplitHostPort(address)
 	e := &Error{Refused: true}
-	switch login := status == http.StatusProxyAuthRequired || status == http.StatusUnauthorized; { // tinyproxy's for a wrong password
-	case login && p.url().User == nil:
+	// tinyproxy answers a wrong password with StatusUnauthorized.
+	switch needsLogin := status == http.StatusProxyAuthRequired || status == http.StatusUnauthorized; {
+	case needsLogin && p.parsedURL().User == nil:
 		e.Message = fmt.Sprintf("the proxy %s wants a user and a password", p)
 		e.Hint = fmt.Sprintf("--proxy http://USER@%s --secret-file FILE", p)
-	case login:
+	case needsLogin:
 		e.Message = fmt.Sprintf("the proxy %s does not accept the user and password", p)
 		e.Hint = "check them; warren needs Basic authentication, and knows neither NTLM nor Kerberos"
 	case status == http.StatusForbidden && port != "443":
@@ -102,17 +111,19 @@ func (p *Proxy) refusal(status int, address string) *Error {
 		e.Hint = fmt.Sprintf("allow port %s there (SSL_ports in squid), or run the controller with --listen-tls 443 --public %s and make a new link", port, net.JoinHostPort(host, "443"))
 	case status >= http.StatusInternalServerError:
 		e.Message = fmt.Sprintf("the proxy %s cannot reach %s", p, address)
-		e.Hint = unreached
+		e.Hint = unreachableHint
 		e.Refused = false
 	default:
 		e.Message = fmt.Sprintf("the proxy %s refuses connections to %s", p, address)
 		e.Hint = "have that address allowed there"
 	}
+
 	e.Message += fmt.Sprintf(" (status %d)", status)
 	return e
 }
 
-// Inspected explains a TLS handshake that failed on a connection which the proxy had granted.
+// InspectionError returns the error for a TLS handshake that failed on a connection through the
+// proxy. The likely cause is that the proxy inspects TLS.
 func (p *Proxy) Inspected(address string, err error) *Error {
 	return &Error{
 		fmt.Sprintf("behind the proxy %s, %s did not prove its key, as happens where a proxy inspects TLS: %v", p, address, err),

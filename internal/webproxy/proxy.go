@@ -14,27 +14,30 @@ import (
 	"golang.org/x/net/http/httpproxy"
 )
 
-// Off is the option for no proxy, whatever the environment says.
+// Off is the value of the proxy option that means no proxy, whatever the environment says.
 const Off = "off"
 
-// Proxy is a web proxy, in the form in which it is stored. A nil one is none.
+// Proxy is a web proxy, in the form in which it is stored. A nil *Proxy means no proxy.
 type Proxy struct {
 	// URL may hold a user and a password.
 	URL string `json:"url"`
-	// Optional says that it comes from the environment, and Except is NO_PROXY there.
+	// Optional is true if the proxy comes from the environment. Except is then the value of
+	// NO_PROXY.
 	Optional bool   `json:"optional,omitempty"`
 	Except   string `json:"except,omitempty"`
 }
 
-// Parse reads an option: [http[s]://][USER[:PASSWORD]@]HOST[:PORT]. Off and the empty text are nil.
+// Parse parses the proxy option: [http[s]://][USER[:PASSWORD]@]HOST[:PORT]. It returns nil for Off
+// and for "".
 func Parse(text string) (*Proxy, error) {
 	if text == "" || text == Off {
 		return nil, nil
 	}
+
 	if !strings.Contains(text, "://") {
 		text = "http://" + text
 	}
-	u, err := url.Parse(text) // its error would quote the password
+	u, err := url.Parse(text) // err is not returned, because it would quote the password
 	lacksHost := err != nil || u.Hostname() == ""
 	if lacksHost || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" {
 		return nil, errors.New("want http://HOST:PORT, with USER:PASSWORD@ before the host if the proxy needs them, special characters percent-encoded")
@@ -45,14 +48,15 @@ func Parse(text string) (*Proxy, error) {
 	if u.Scheme != "http" && u.Scheme != "https" {
 		return nil, errors.New("want a web proxy, whose address begins with http:// or https://")
 	}
+
 	return &Proxy{URL: u.String()}, nil
 }
 
-// FromEnvironment reads HTTPS_PROXY and NO_PROXY, in upper or lower case. It is nil where they
-// name no web proxy.
+// FromEnvironment returns the proxy that HTTPS_PROXY and NO_PROXY describe, in upper or lower case.
+// It returns nil if they name no web proxy.
 func FromEnvironment() *Proxy {
 	env := httpproxy.FromEnvironment()
-	p, _ := Parse(env.HTTPSProxy) // anything else is for other programs
+	p, _ := Parse(env.HTTPSProxy) // an invalid value is meant for other programs
 	if p != nil {
 		p.Optional = true
 		p.Except = env.NoProxy
@@ -60,7 +64,7 @@ func FromEnvironment() *Proxy {
 	return p
 }
 
-func (p *Proxy) url() *url.URL {
+func (p *Proxy) parsedURL() *url.URL {
 	u, err := url.Parse(p.URL)
 	if err != nil {
 		return &url.URL{}
@@ -68,9 +72,9 @@ func (p *Proxy) url() *url.URL {
 	return u
 }
 
-// SetPassword gives the URL's user a password.
+// SetPassword sets the password of the user in the proxy's URL.
 func (p *Proxy) SetPassword(password string) error {
-	u := p.url()
+	u := p.parsedURL()
 	if u.User.Username() == "" {
 		return errors.New("a password needs a user, as in http://USER@HOST:PORT")
 	}
@@ -79,28 +83,29 @@ func (p *Proxy) SetPassword(password string) error {
 	return nil
 }
 
-// Address is the proxy's HOST:PORT.
+// Address returns the proxy's HOST:PORT.
 func (p *Proxy) Address() string {
-	u := p.url()
-	usual := "80"
+	u := p.parsedURL()
+	defaultPort := "80"
 	if u.Scheme == "https" {
-		usual = "443"
+		defaultPort = "443"
 	}
-	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), usual))
+	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), defaultPort))
 }
 
 // Format keeps fmt from printing the user and the password.
 func (p *Proxy) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, p.Address()) }
 
-// LogValue keeps slog from printing them.
+// LogValue keeps slog from printing the user and the password.
 func (p *Proxy) LogValue() slog.Value { return slog.StringValue(p.Address()) }
 
-// Ways tells how HOST:PORT may be reached. At least one is true.
+// RoutesTo reports whether address, which is HOST:PORT, may be reached through the proxy and
+// whether it may be reached directly. At least one result is true.
 func (p *Proxy) Ways(address string) (proxied, direct bool) {
 	if p == nil || !p.Optional {
 		return p != nil, p == nil
 	}
 	env := httpproxy.Config{HTTPSProxy: p.URL, NoProxy: p.Except}
-	through, err := env.ProxyFunc()(&url.URL{Scheme: "https", Host: address})
-	return err == nil && through != nil, true
+	proxyURL, err := env.ProxyFunc()(&url.URL{Scheme: "https", Host: address})
+	return err == nil && proxyURL != nil, true
 }
