@@ -11,30 +11,33 @@ import (
 	"warren/programs/poller/snmp/profile"
 )
 
-// keepProfile is how long a profile stays chosen after the device has stopped giving its OIDs. The
-// profile is reported as unread during that time.
-const keepProfile = 24 * time.Hour
+// profileRetention is how long a profile stays chosen after the device has stopped giving the
+// profile's OIDs. The profile is reported as unread during that time.
+const profileRetention = 24 * time.Hour
 
-// candidate is a profile, together with what is known about using it on one device.
+// candidate is a profile together with its state for one device.
 type candidate struct {
 	*profile.Profile
-	// fittedAt is when the device last had the profile's OIDs. It is zero if the profile is not chosen.
-	fittedAt time.Time
+	// lastMatched is when the device last matched the profile's conditions. It is zero if the
+	// profile is not chosen.
+	lastMatched time.Time
 	// wildcard is the number that replaces "*" in the profile's OIDs on this device.
 	wildcard string
-	// decided means that the choice stands until the next renewal. Otherwise checkErr may say why
-	// it could not be made.
+	// decided is true once it is known whether the profile fits the device. The decision stands
+	// until the next renewal. While decided is false, checkErr holds the error of the last check,
+	// if that check failed.
 	decided  bool
 	checkErr error
-	// batch is the number of values per request that the agent copes with for this profile.
-	batch int
-	// slow means that the profile ran out of time in the last poll.
-	slow bool
+	// batchSize is the number of values per request that the agent copes with for this profile, or
+	// 0 if that is not known yet.
+	batchSize int
+	// timedOut means that the profile ran out of time in the last poll.
+	timedOut bool
 }
 
-// choose decides which profiles fit the device. It asks for the OIDs of all profiles at once. If
-// that fails it asks for each profile alone, since one slow table is enough to hold up the answer.
-func choose(ctx context.Context, c *client.Client, candidates []*candidate, system mib.System, now time.Time) {
+// chooseProfiles decides which profiles fit the device, and records the decisions in the
+// candidates.
+func chooseProfiles(ctx context.Context, c *client.Client, candidates []*candidate, system mib.System, now time.Time) {
 	var undecided []*candidate
 	objectID := system.ObjectID
 	for _, cand := range candidates {
@@ -42,18 +45,22 @@ func choose(ctx context.Context, c *client.Client, candidates []*candidate, syst
 		switch {
 		case cand.decided:
 		case len(cand.ObjectIDs) > 0 && !objectIDMatches:
+			// If the agent gave no object ID, check again in the next poll.
 			cand.decided = objectID != ""
-			cand.fittedAt = time.Time{}
+			cand.lastMatched = time.Time{}
 		case cand.SysDescr != nil && !cand.SysDescr.MatchString(system.Description):
 			cand.decided = system.Description != ""
-			cand.fittedAt = time.Time{}
+			cand.lastMatched = time.Time{}
 		case len(cand.When) == 0:
 			cand.decided = true
-			cand.fittedAt = now
+			cand.lastMatched = now
 		default:
 			undecided = append(undecided, cand)
 		}
 	}
+
+	// Ask for the OIDs of all profiles at once. If that fails, ask for each profile alone, since
+	// one slow table is enough to hold up the whole answer.
 	if len(undecided) > 1 {
 		checkOIDs(ctx, c, undecided, timeLeft(ctx)/4, now)
 	}
@@ -64,16 +71,18 @@ func choose(ctx context.Context, c *client.Client, candidates []*candidate, syst
 	}
 }
 
-// checkOIDs asks the agent, within limit, for the OIDs in each candidate's When, and records the
-// outcome in the candidates.
-func checkOIDs(ctx context.Context, c *client.Client, candidates []*candidate, limit time.Duration, now time.Time) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+// checkOIDs asks the agent for the OIDs in each candidate's When list, and records in the candidate
+// whether the device has any of them.
+func checkOIDs(ctx context.Context, c *client.Client, candidates []*candidate, timeout time.Duration, now time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	var oids []string
 	for _, cand := range candidates {
 		oids = append(oids, cand.When...)
 	}
 	found, err := c.Find(ctx, oids...)
+
 	for _, cand := range candidates {
 		i := slices.IndexFunc(cand.When, func(oid string) bool { return found[oid] != "" })
 		switch {
@@ -82,14 +91,14 @@ func checkOIDs(ctx context.Context, c *client.Client, candidates []*candidate, l
 			cand.wildcard, _, _ = strings.Cut(rest, ".")
 			cand.decided = true
 			cand.checkErr = nil
-			cand.fittedAt = now
+			cand.lastMatched = now
 		case err != nil:
 			cand.checkErr = err
-		case now.Sub(cand.fittedAt) > keepProfile:
+		case now.Sub(cand.lastMatched) > profileRetention:
 			cand.decided = true
 			cand.checkErr = nil
-			cand.fittedAt = time.Time{}
-		default: // the OIDs are gone, but the profile stays chosen for keepProfile
+			cand.lastMatched = time.Time{}
+		default: // the OIDs are gone, but the profile stays chosen for profileRetention
 			cand.decided = true
 			cand.checkErr = nil
 		}

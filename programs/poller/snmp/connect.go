@@ -15,14 +15,17 @@ import (
 	"warren/programs/poller/snmp/mib"
 )
 
-// connect greets the agent at address. If it answers, connect calls use with a client and the
-// agent's uptime.
+// connect opens a socket to the agent at address and asks for the agent's uptime. If the agent
+// answers, connect calls use with a client and that uptime. The socket is closed when connect
+// returns.
 func connect(ctx context.Context, s kind.Source, address string, use func(*client.Client, client.Value)) error {
 	config, err := Credentials(s)
 	if err != nil {
 		return err
 	}
-	// UDP cannot tell that IPv6 is broken, and agents often listen on IPv4 only.
+
+	// Prefer IPv4, since agents often listen on IPv4 only, and dialling UDP cannot detect that IPv6
+	// does not work.
 	conn, err := s.Dialer.DialContext(ctx, "udp4", address)
 	if err != nil {
 		if conn, err = s.Dialer.DialContext(ctx, "udp", address); err != nil {
@@ -30,7 +33,7 @@ func connect(ctx context.Context, s kind.Source, address string, use func(*clien
 		}
 	}
 	if s.Flag("multihomed") {
-		if conn, err = disconnect(conn); err != nil {
+		if conn, err = reopenUnconnected(conn); err != nil {
 			return s.Explain(err)
 		}
 	}
@@ -38,27 +41,29 @@ func connect(ctx context.Context, s kind.Source, address string, use func(*clien
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
 
-	left := timeLeft(ctx)
-	replyWait := max(left/10, min(left/3, time.Second))
-	c, err := client.New(ctx, conn, config, replyWait)
+	remaining := timeLeft(ctx)
+	replyTimeout := max(remaining/10, min(remaining/3, time.Second))
+	c, err := client.New(ctx, conn, config, replyTimeout)
 	if err != nil {
 		return s.Explain(err)
 	}
-	// The three tries of the greeting take two intervals at most, so that a dead device is soon
-	// known. A try gets at least a second, unless replyWait is shorter.
-	greetWait := min(replyWait, source.Every(s.Source)) * 2 / 3
-	greetWait = min(replyWait, max(greetWait, time.Second))
-	uptime, err := c.Greet(ctx, mib.SysUpTime, greetWait)
+
+	// The three tries of the greeting take at most two polling intervals, so that a dead device is
+	// noticed soon. A try gets at least a second, unless replyTimeout is shorter.
+	greetTimeout := min(replyTimeout, source.Every(s.Source)) * 2 / 3
+	greetTimeout = min(replyTimeout, max(greetTimeout, time.Second))
+	uptime, err := c.Greet(ctx, mib.SysUpTime, greetTimeout)
 	if errors.Is(err, client.ErrTimeout) {
 		return explainSilence(config, conn)
 	} else if err != nil {
 		return s.Explain(err)
 	}
+
 	use(c, uptime)
 	return nil
 }
 
-// unconnectedConn sends to one address, and receives from any.
+// unconnectedConn sends to one address, and receives from any address.
 type unconnectedConn struct {
 	*net.UDPConn
 	remote net.Addr
@@ -67,8 +72,10 @@ type unconnectedConn struct {
 func (u unconnectedConn) RemoteAddr() net.Addr        { return u.remote }
 func (u unconnectedConn) Write(b []byte) (int, error) { return u.WriteTo(b, u.remote) }
 
-// disconnect replaces conn by a socket between the same two addresses that is not connected.
-func disconnect(conn net.Conn) (net.Conn, error) {
+// reopenUnconnected closes conn and returns a socket between the same two hosts that is not
+// connected. Such a socket also gets the replies that a multihomed agent sends from another
+// address.
+func reopenUnconnected(conn net.Conn) (net.Conn, error) {
 	defer conn.Close()
 	local := conn.LocalAddr().(*net.UDPAddr)
 	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: local.IP, Zone: local.Zone})
@@ -79,22 +86,24 @@ func disconnect(conn net.Conn) (net.Conn, error) {
 // since agents drop a request with wrong credentials silently.
 func explainSilence(config *gosnmp.GoSNMP, conn net.Conn) error {
 	cause := "wrong --context"
-	switch usm, v3 := config.SecurityParameters.(*gosnmp.UsmSecurityParameters); {
-	case !v3:
+	switch usm, isV3 := config.SecurityParameters.(*gosnmp.UsmSecurityParameters); {
+	case !isV3:
 		cause = "wrong community"
-	case usm.AuthoritativeEngineID == "": // an agent tells its engine ID to anybody, so none has answered
+	case usm.AuthoritativeEngineID == "":
+		// An agent tells its engine ID to anybody, so an empty ID means that no agent has answered.
 		cause = "the device is off or does not speak SNMPv3"
 	case config.MsgFlags&gosnmp.AuthPriv == gosnmp.AuthPriv:
 		cause = "wrong privacy password, --privacy protocol or --context"
 	}
+
 	ownAddress, _, _ := net.SplitHostPort(conn.LocalAddr().String())
 	return fmt.Errorf("timeout: %s, or the agent does not allow %s", cause, ownAddress)
 }
 
-// timeLeft returns the time until the deadline of ctx, or usualTimeout if it has none.
+// timeLeft returns the time until the deadline of ctx, or defaultTimeout if ctx has no deadline.
 func timeLeft(ctx context.Context) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
 		return time.Until(deadline)
 	}
-	return usualTimeout
+	return defaultTimeout
 }

@@ -11,25 +11,29 @@ import (
 	"warren/programs/poller/kind"
 )
 
-// maxCommunity bounds a community, in bytes, since gosnmp writes its length as one byte of BER.
-const maxCommunity = 127
+// maxCommunityBytes bounds a community, since gosnmp writes its length as one byte of BER.
+const maxCommunityBytes = 127
 
-// Credentials returns a new gosnmp client that is not connected. It has the source's Version, and
-// either its Community or its MsgFlags, ContextName and *gosnmp.UsmSecurityParameters.
+// Credentials returns a new, unconnected gosnmp client that holds the source's SNMP version and
+// credentials. For SNMPv1 and v2c, it sets Community. For SNMPv3, it sets MsgFlags and ContextName,
+// and sets SecurityParameters to a *gosnmp.UsmSecurityParameters.
 func Credentials(s kind.Source) (*gosnmp.GoSNMP, error) {
 	secret := strings.TrimRight(strings.TrimPrefix(string(s.Secret), "\ufeff"), "\r\n")
 	if s.Option("username") != "" {
 		return v3Credentials(s, secret)
 	}
+
+	// Refuse SNMPv3 options without a user name. Otherwise the password would travel in the clear,
+	// as a community.
 	for _, name := range []string{"auth", "privacy", "context"} {
-		// Otherwise a password would travel in the clear, as a community.
-		if given := s.GetOptions()[name]; given != "" && given != "none" {
+		if value := s.GetOptions()[name]; value != "" && value != "none" {
 			return nil, fmt.Errorf("--%s is for SNMPv3, which needs --username", name)
 		}
 	}
-	if len(secret) > maxCommunity || strings.Contains(secret, "\n") {
-		return nil, fmt.Errorf("a community is one line of at most %d bytes; for SNMPv3, set --username", maxCommunity)
+	if len(secret) > maxCommunityBytes || strings.Contains(secret, "\n") {
+		return nil, fmt.Errorf("a community is one line of at most %d bytes; for SNMPv3, set --username", maxCommunityBytes)
 	}
+
 	c := &gosnmp.GoSNMP{Version: gosnmp.Version2c, Community: cmp.Or(secret, "public")}
 	if s.Flag("v1") {
 		c.Version = gosnmp.Version1
@@ -42,6 +46,7 @@ func Credentials(s kind.Source) (*gosnmp.GoSNMP, error) {
 func v3Credentials(s kind.Source, secret string) (*gosnmp.GoSNMP, error) {
 	usm := &gosnmp.UsmSecurityParameters{UserName: s.Option("username"), AuthenticationProtocol: gosnmp.NoAuth, PrivacyProtocol: gosnmp.NoPriv}
 	c := &gosnmp.GoSNMP{Version: gosnmp.Version3, SecurityModel: gosnmp.UserSecurityModel, SecurityParameters: usm, ContextName: s.Option("context")}
+
 	password, privacyPassword, _ := strings.Cut(strings.ReplaceAll(secret, "\r\n", "\n"), "\n")
 	switch {
 	case s.Flag("v1"):
@@ -53,11 +58,13 @@ func v3Credentials(s kind.Source, secret string) (*gosnmp.GoSNMP, error) {
 	case password == "" || strings.Contains(privacyPassword, "\n"):
 		return nil, errors.New("for SNMPv3 the secret is the password and, on a second line, the privacy password if it differs")
 	}
+
 	c.MsgFlags = gosnmp.AuthNoPriv
 	usm.AuthenticationPassphrase = password
 	usm.AuthenticationProtocol = map[string]gosnmp.SnmpV3AuthProtocol{
 		"md5": gosnmp.MD5, "sha": gosnmp.SHA, "sha224": gosnmp.SHA224, "sha256": gosnmp.SHA256, "sha384": gosnmp.SHA384, "sha512": gosnmp.SHA512,
 	}[s.Option("auth")]
+
 	if s.Option("privacy") != "none" {
 		c.MsgFlags = gosnmp.AuthPriv
 		usm.PrivacyPassphrase = cmp.Or(privacyPassword, password)

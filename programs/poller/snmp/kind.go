@@ -7,8 +7,9 @@ import (
 	"warren/programs/poller/kind"
 )
 
-// usualTimeout lets a poll wait three seconds for each reply.
-const usualTimeout = 30 * time.Second
+// defaultTimeout bounds a whole poll. The client waits a tenth of it, three seconds, for each
+// reply.
+const defaultTimeout = 30 * time.Second
 
 // Kind describes the kind "snmp".
 func Kind() kind.Kind {
@@ -36,6 +37,6 @@ func Kind() kind.Kind {
 				kind.Timeout(),
 			},
 		},
-		Class: "other", Timeout: usualTimeout, Overruns: true, Open: open,
+		Class: "other", Timeout: defaultTimeout, Overruns: true, Open: newProber,
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"warren/programs/poller/snmp/profile"
 )
 
-// CheckProfile returns an English summary of what a profile reads, or an error that names the line
-// at which it cannot be used.
+// CheckProfile parses a profile and returns an English summary of the values that it reads. If the
+// profile cannot be used, the error names the faulty line.
 func CheckProfile(text []byte) (summary string, err error) {
 	p, err := profile.Parse("", text)
 	if err != nil {
@@ -23,14 +23,14 @@ func CheckProfile(text []byte) (summary string, err error) {
 // BuiltInProfiles returns the built-in profiles with their summaries, sorted by name.
 func BuiltInProfiles() []*agentlessv1.Profile {
 	all := profile.BuiltIn()
-	for i, p := range builtIn() {
+	for i, p := range parsedBuiltIns() {
 		all[i].Summary = p.Summary()
 	}
 	return all
 }
 
-// builtIn returns the built-in profiles, which are parsed once and shared by all sources.
-var builtIn = sync.OnceValue(func() (parsed []*profile.Profile) { //nolint:gochecknoglobals // it never changes
+// parsedBuiltIns returns the built-in profiles, which are parsed once and shared by all sources.
+var parsedBuiltIns = sync.OnceValue(func() (parsed []*profile.Profile) { //nolint:gochecknoglobals // it never changes
 	for _, file := range profile.BuiltIn() {
 		p, err := profile.Parse(file.GetName(), file.GetText())
 		if err != nil {
@@ -41,27 +41,32 @@ var builtIn = sync.OnceValue(func() (parsed []*profile.Profile) { //nolint:goche
 	return parsed
 })
 
-// orderedProfiles returns all profiles in the order in which they are read, which matters because
-// the first to give a value counts: the users' own, the built-in ones for one maker, and then those
-// with a reader. A user's profile replaces the built-in one of the same name. broken holds the
-// errors of the users' profiles that this release cannot parse.
-func orderedProfiles(own []*agentlessv1.Profile) (all []*profile.Profile, broken map[string]error) {
-	broken = map[string]error{}
-	for _, file := range own {
+// orderedProfiles returns all profiles in the order in which they are read. The order matters,
+// because the first profile to give a value wins. The users' profiles come first, then the built-in
+// profiles for particular makers, and last all profiles that name a reader. A user's profile
+// replaces the built-in profile of the same name.
+//
+// parseErrors maps the name of each user's profile that this release cannot parse to its error.
+func orderedProfiles(userProfiles []*agentlessv1.Profile) (all []*profile.Profile, parseErrors map[string]error) {
+	parseErrors = map[string]error{}
+	for _, file := range userProfiles {
 		if p, err := profile.Parse(file.GetName(), file.GetText()); err != nil {
-			broken[file.GetName()] = err
+			parseErrors[file.GetName()] = err
 		} else {
 			all = append(all, p)
 		}
 	}
-	for _, p := range builtIn() {
+
+	for _, p := range parsedBuiltIns() {
 		if !slices.ContainsFunc(all, func(other *profile.Profile) bool { return other.Name == p.Name }) {
 			all = append(all, p)
 		}
 	}
+
+	// A profile without a reader has the index -1, and so sorts first.
 	order := profile.Readers()
 	slices.SortStableFunc(all, func(a, b *profile.Profile) int {
 		return cmp.Compare(slices.Index(order, a.Reader), slices.Index(order, b.Reader))
 	})
-	return all, broken
+	return all, parseErrors
 }

@@ -266,7 +266,7 @@ func TestOnlyHealthyFlagsAndWordsAreQuiet(t *testing.T) {
 }
 
 func TestEveryBuiltInMapIsStrictAndTested(t *testing.T) {
-	for _, p := range builtIn() {
+	for _, p := range parsedBuiltIns() {
 		var oids []string
 		for _, m := range p.Metrics {
 			if m.Map != nil {
