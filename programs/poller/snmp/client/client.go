@@ -15,15 +15,15 @@ import (
 	"github.com/gosnmp/gosnmp"
 )
 
-// UsualBatch is how many values one request asks for. That many counters fit into one
-// Ethernet frame, and agents cut a longer reply short themselves.
+// DefaultBatchSize is how many values a request asks for at first. That many counters fit into one
+// Ethernet frame, and agents truncate a longer reply themselves.
 const UsualBatch = 60
 
 const (
 	// maxTimeouts is how often in a row a request may go unanswered.
 	maxTimeouts = 4
-	// maxFailures is how many values the agent may fail on in one poll. Each of them is skipped.
-	maxFailures = 20
+	// maxSkipped is how many values the client skips in one poll because the agent fails on them.
+	maxSkipped = 20
 )
 
 // These errors say why a request has failed.
@@ -38,24 +38,27 @@ var (
 // Client talks to one agent during one poll. A client that is kept for longer fails once an
 // SNMPv3 agent has lost its engine state.
 type Client struct {
-	// Batch is how many values a request asks for. It falls when the agent cannot cope.
+	// BatchSize is how many values a request asks for. The client lowers it when the agent cannot
+	// cope.
 	Batch int
 	// NoBulk is set once the agent has ignored GETBULK and answered GETNEXT in its place.
 	NoBulk bool
 
 	snmp         *gosnmp.GoSNMP
-	replyWait    time.Duration // for one reply
-	failures     int           // how many values have been skipped; see maxFailures
+	replyTimeout time.Duration
+	skipped      int // the number of skipped values; see maxSkipped
+	// bulkAnswered is set once the agent has answered a GETBULK.
 	bulkAnswered bool
 }
 
 // New returns a client that uses conn, with the version and credentials of config. The caller
-// closes conn. wait is how long the client waits for one reply.
-func New(ctx context.Context, conn net.Conn, config *gosnmp.GoSNMP, wait time.Duration) (*Client, error) {
+// closes conn. replyTimeout is how long the client waits for one reply.
+func New(ctx context.Context, conn net.Conn, config *gosnmp.GoSNMP, replyTimeout time.Duration) (*Client, error) {
 	remote, err := netip.ParseAddrPort(conn.RemoteAddr().String())
 	if err != nil {
 		return nil, err
 	}
+
 	// gosnmp takes no dialer, and only Connect prepares its buffer. So Connect opens a socket to
 	// the address of conn, and that socket is replaced before anything is sent.
 	config.Context = ctx
@@ -66,66 +69,76 @@ func New(ctx context.Context, conn net.Conn, config *gosnmp.GoSNMP, wait time.Du
 	}
 	config.Conn.Close()
 	config.Conn = mendingConn{conn}
-	return &Client{Batch: UsualBatch, snmp: config, replyWait: wait}, nil
+
+	return &Client{Batch: UsualBatch, snmp: config, replyTimeout: replyTimeout}, nil
 }
 
-// Greet asks for one scalar up to three times, and waits as long as wait for each reply. Any reply
-// that the credentials allow is a success, even one without a value.
-func (c *Client) Greet(ctx context.Context, oid string, wait time.Duration) (Value, error) {
+// Greet checks that the agent answers, by asking for one scalar. It tries up to three times, and
+// waits for timeout each time. Any reply that the credentials allow is a success, even a reply
+// without a value.
+func (c *Client) Greet(ctx context.Context, oid string, timeout time.Duration) (Value, error) {
 	c.snmp.Context = ctx
-	c.snmp.Timeout = wait
+	c.snmp.Timeout = timeout
 	c.snmp.Retries = 2
+
 	reply, err := checkReply(c.snmp.Get([]string{oid}))
 	if err != nil || reply.Error != gosnmp.NoError || reply.Variables[0].Name != oid {
 		return Value{}, err
 	}
-	return valueOf(reply.Variables[0]), nil
+	return newValue(reply.Variables[0]), nil
 }
 
-// ask sends a request for as many of the first oids as fit a batch, and repeats it with smaller
-// batches until it is answered. asked is how many OIDs the answered request had. The values of a
-// GETBULK cycle through the successors of these OIDs.
+// sendBatch sends a request for as many of the leading oids as fit into a batch, and repeats the
+// request with smaller batches until the agent answers. oidCount is how many OIDs the answered
+// request had. The values of a GETBULK cycle through the successors of those OIDs.
 //
-// skip is -1 unless there are no values because of one OID, and is then its position. With a nil
-// error, the agent lacks that OID and says so in the way of SNMPv1. With an error, it fails on it.
-func (c *Client) ask(ctx context.Context, request gosnmp.PDUType, oids []string) (values []gosnmp.SnmpPDU, asked, skip int, err error) {
+// skipIndex is normally -1. If a single OID is the reason why there are no values, skipIndex is the
+// position of that OID in oids. In that case, a nil error means that the agent lacks the OID and
+// has said so with SNMPv1's noSuchName, and a non-nil error means that the agent fails on the OID.
+func (c *Client) sendBatch(ctx context.Context, pduType gosnmp.PDUType, oids []string) (values []gosnmp.SnmpPDU, oidCount, skipIndex int, err error) {
 	c.snmp.Context = ctx
-	c.snmp.Timeout = c.replyWait
+	c.snmp.Timeout = c.replyTimeout
 	c.snmp.Retries = 0
-	batch := c.Batch
-	batchToKeep := c.Batch
+
+	batchSize := c.Batch
+	// nextBatchSize becomes the client's batch size once the agent answers.
+	nextBatchSize := c.Batch
 	timeouts := 0
 	for {
-		asked = min(len(oids), batch)
-		size := asked
+		oidCount = min(len(oids), batchSize)
+		valueCount := oidCount
 		var reply *gosnmp.SnmpPacket
-		switch repetitions := batch / asked; {
-		case request == gosnmp.GetRequest:
-			reply, err = checkReply(c.snmp.Get(oids[:asked]))
-		case request == gosnmp.GetBulkRequest && repetitions > 1 && c.snmp.Version != gosnmp.Version1 && !c.NoBulk:
-			size *= repetitions
-			reply, err = checkReply(c.snmp.GetBulk(oids[:asked], 0, uint32(repetitions)))
+		switch repetitions := batchSize / oidCount; {
+		case pduType == gosnmp.GetRequest:
+			reply, err = checkReply(c.snmp.Get(oids[:oidCount]))
+		case pduType == gosnmp.GetBulkRequest && repetitions > 1 && c.snmp.Version != gosnmp.Version1 && !c.NoBulk:
+			valueCount *= repetitions
+			reply, err = checkReply(c.snmp.GetBulk(oids[:oidCount], 0, uint32(repetitions)))
 			if err == nil {
 				c.bulkAnswered = true
 			}
 		default:
-			reply, err = checkReply(c.snmp.GetNext(oids[:asked]))
-			bulkIgnored := request == gosnmp.GetBulkRequest && timeouts > 1 && !c.bulkAnswered
+			reply, err = checkReply(c.snmp.GetNext(oids[:oidCount]))
+			bulkIgnored := pduType == gosnmp.GetBulkRequest && timeouts > 1 && !c.bulkAnswered
 			if err == nil && bulkIgnored {
 				c.NoBulk = true
 			}
 		}
+
+		// Return if the reply has values, or says which OID the agent lacks.
 		switch {
 		case err != nil:
 		case reply.Error == gosnmp.NoError:
-			c.Batch = batchToKeep
-			return reply.Variables[:min(size, len(reply.Variables))], asked, -1, nil
-		case reply.Error == gosnmp.NoSuchName && (size == 1 || reply.ErrorIndex >= 1 && int(reply.ErrorIndex) <= size):
-			c.Batch = batchToKeep
-			return nil, asked, max(int(reply.ErrorIndex)-1, 0) % asked, nil
+			c.Batch = nextBatchSize
+			return reply.Variables[:min(valueCount, len(reply.Variables))], oidCount, -1, nil
+		case reply.Error == gosnmp.NoSuchName && (valueCount == 1 || reply.ErrorIndex >= 1 && int(reply.ErrorIndex) <= valueCount):
+			c.Batch = nextBatchSize
+			return nil, oidCount, max(int(reply.ErrorIndex)-1, 0) % oidCount, nil
 		default:
 			err = fmt.Errorf("the agent answers with the error %s", reply.Error)
 		}
+
+		// The request has failed. Give up, skip the failing OID, or try again with a smaller batch.
 		timedOut := errors.Is(err, ErrTimeout)
 		if timedOut {
 			timeouts++
@@ -133,16 +146,19 @@ func (c *Client) ask(ctx context.Context, request gosnmp.PDUType, oids []string)
 		switch {
 		case timeouts == maxTimeouts, hasEnded(ctx):
 			return nil, 0, -1, ErrTimeout
-		case !timedOut && size == 1 && c.failures < maxFailures:
-			c.failures++
+		case !timedOut && valueCount == 1 && c.skipped < maxSkipped:
+			c.skipped++
 			return nil, 1, 0, err
-		case !timedOut && size == 1:
+		case !timedOut && valueCount == 1:
 			return nil, 0, -1, err
 		}
-		batch = max(size/max(2, timeouts*timeouts+1), 1) // after timeouts: 60, 30, 6, 1
+
+		batchSize = max(valueCount/max(2, timeouts*timeouts+1), 1) // after timeouts: 60, 30, 6, 1
 		tooBig := reply != nil && reply.Error == gosnmp.TooBig
-		if timedOut || tooBig { // other errors are about one value, so the next request may be large again
-			batchToKeep = batch
+		// Only these two errors lower the batch size for later requests. Other errors concern a
+		// single value.
+		if timedOut || tooBig {
+			nextBatchSize = batchSize
 		}
 	}
 }
@@ -157,8 +173,8 @@ func hasEnded(ctx context.Context) bool {
 	return ok && !time.Now().Before(deadline)
 }
 
-// checkReply returns a reply that can be used, or an error in words for people. The errors of
-// gosnmp may quote the reply, and with it the community.
+// checkReply returns the reply if it is usable, and otherwise an error that is worded for people.
+// It hides gosnmp's own errors where they might quote the reply, and with it the community.
 func checkReply(reply *gosnmp.SnmpPacket, err error) (*gosnmp.SnmpPacket, error) {
 	isAny := func(targets ...error) bool {
 		for _, target := range targets {
@@ -168,6 +184,7 @@ func checkReply(reply *gosnmp.SnmpPacket, err error) (*gosnmp.SnmpPacket, error)
 		}
 		return false
 	}
+
 	var errno syscall.Errno
 	switch {
 	case err == nil && reply.Error == gosnmp.AuthorizationError, isAny(gosnmp.ErrUnknownSecurityLevel, gosnmp.ErrUnknownReportPDU):
@@ -188,28 +205,33 @@ func checkReply(reply *gosnmp.SnmpPacket, err error) (*gosnmp.SnmpPacket, error)
 	return nil, errMalformed
 }
 
-// askAll sends requests until every OID has had its answer, and calls answer with each value and
-// its position in oids. It skips an OID on which the agent fails, and returns the first such error
-// at the end.
-func (c *Client) askAll(ctx context.Context, request gosnmp.PDUType, oids []string, answer func(i int, pdu gosnmp.SnmpPDU)) (firstErr error) {
+// requestAll sends requests until every OID has been answered, and calls onValue with each value
+// and its position in oids. It skips an OID on which the agent fails, and returns the first such
+// error at the end.
+func (c *Client) requestAll(ctx context.Context, pduType gosnmp.PDUType, oids []string, onValue func(i int, pdu gosnmp.SnmpPDU)) (firstErr error) {
 	pending := append([]string(nil), oids...)
-	positions := make([]int, len(oids)) // of each pending OID in oids
+	positions := make([]int, len(oids)) // the position in oids of each pending OID
 	for i := range positions {
 		positions[i] = i
 	}
+
 	for len(pending) > 0 {
-		values, _, skip, err := c.ask(ctx, request, pending)
-		if err != nil && skip < 0 {
+		values, _, skipIndex, err := c.sendBatch(ctx, pduType, pending)
+		if err != nil && skipIndex < 0 {
 			return err
 		}
 		firstErr = cmp.Or(firstErr, err)
-		if skip >= 0 { // close the gap, so that dropping the first element below drops the skipped OID
-			copy(pending[1:], pending[:skip])
-			copy(positions[1:], positions[:skip])
+
+		// Shift the earlier OIDs right, over the skipped one. The first element is then a
+		// duplicate, which is dropped below.
+		if skipIndex >= 0 {
+			copy(pending[1:], pending[:skipIndex])
+			copy(positions[1:], positions[:skipIndex])
 		}
 		for i, pdu := range values {
-			answer(positions[i], pdu)
+			onValue(positions[i], pdu)
 		}
+
 		done := max(len(values), 1)
 		pending = pending[done:]
 		positions = positions[done:]
@@ -217,23 +239,23 @@ func (c *Client) askAll(ctx context.Context, request gosnmp.PDUType, oids []stri
 	return firstErr
 }
 
-// Get returns one Value for each OID, even together with an error. A value that was not read does
-// not exist.
+// Get returns one Value for each OID, even if it also returns an error. Exists reports false for a
+// value that was not read.
 func (c *Client) Get(ctx context.Context, oids ...string) ([]Value, error) {
 	values := make([]Value, len(oids))
-	err := c.askAll(ctx, gosnmp.GetRequest, oids, func(i int, pdu gosnmp.SnmpPDU) {
+	err := c.requestAll(ctx, gosnmp.GetRequest, oids, func(i int, pdu gosnmp.SnmpPDU) {
 		if pdu.Name == oids[i] {
-			values[i] = valueOf(pdu)
+			values[i] = newValue(pdu)
 		}
 	})
 	return values, err
 }
 
-// Find looks for a value at or below each of oids. It maps each OID that has one to the OID of that
-// value.
+// Find looks for a value at or below each of oids. The result maps each OID for which it finds a
+// value to the OID of that value.
 func (c *Client) Find(ctx context.Context, oids ...string) (map[string]string, error) {
 	found := map[string]string{}
-	err := c.askAll(ctx, gosnmp.GetNextRequest, oids, func(i int, pdu gosnmp.SnmpPDU) {
+	err := c.requestAll(ctx, gosnmp.GetNextRequest, oids, func(i int, pdu gosnmp.SnmpPDU) {
 		if _, below := Below(pdu.Name, oids[i]); below && pdu.Type != gosnmp.EndOfMibView {
 			found[oids[i]] = pdu.Name
 		}
@@ -241,16 +263,18 @@ func (c *Client) Find(ctx context.Context, oids ...string) (map[string]string, e
 	if err != nil {
 		return found, err
 	}
-	var others []string
+
+	// GETNEXT finds only the values below an OID, so try the remaining OIDs with GET.
+	var notFound []string
 	for _, oid := range oids {
 		if found[oid] == "" {
-			others = append(others, oid)
+			notFound = append(notFound, oid)
 		}
 	}
-	values, err := c.Get(ctx, others...)
+	values, err := c.Get(ctx, notFound...)
 	for i, v := range values {
 		if v.Exists() {
-			found[others[i]] = others[i]
+			found[notFound[i]] = notFound[i]
 		}
 	}
 	return found, err

@@ -11,13 +11,14 @@ import (
 	"github.com/gosnmp/gosnmp"
 )
 
-// The limits of one walk.
+// These are the limits of one walk. maxBytes counts the bytes of all indexes and values.
 const (
 	MaxRows  = 20_000
 	maxBytes = 4 << 20
 )
 
-// Row holds the values that have one index, in the order in which their columns were named.
+// Row holds the values that share one index. Cells are in the order in which the caller named the
+// columns.
 type Row struct {
 	Index string
 	Cells []Value
@@ -27,7 +28,7 @@ type Row struct {
 // belong to different tables.
 func (c *Client) Walk(ctx context.Context, columns ...string) ([]Row, error) {
 	t := table{columns: columns, positionByIndex: map[string]int{}}
-	err := t.walk(ctx, c)
+	err := t.readColumns(ctx, c)
 	slices.SortFunc(t.rows, func(a, b Row) int { return Compare(a.Index, b.Index) })
 	return t.rows, err
 }
@@ -37,65 +38,73 @@ type table struct {
 	columns         []string
 	rows            []Row
 	positionByIndex map[string]int // maps a row's index to its position in rows
-	bytes           int            // of all indexes and values so far
+	totalBytes      int            // the size of all indexes and values so far
 }
 
-// walk reads all columns to their ends. An error in one column ends only that column, and the first
-// such error is returned.
-func (t *table) walk(ctx context.Context, c *Client) (firstErr error) {
-	// For each column that has not ended, open has its number and last has the last OID that it has
-	// given. An empty OID marks a column that has just ended.
-	open := make([]int, len(t.columns))
-	last := slices.Clone(t.columns)
-	for i := range open {
-		open[i] = i
+// readColumns reads all columns to their ends. An error in one column ends only that column, and
+// the first such error is returned.
+func (t *table) readColumns(ctx context.Context, c *Client) (firstErr error) {
+	// active and cursors are parallel slices, with one element for each column that has not ended.
+	// active holds the column's position in t.columns, and cursors holds the last OID that was read
+	// from the column. An empty cursor marks a column that has just ended.
+	active := make([]int, len(t.columns))
+	cursors := slices.Clone(t.columns)
+	for i := range active {
+		active[i] = i
 	}
-	for len(open) > 0 {
-		values, asked, skip, err := c.ask(ctx, gosnmp.GetBulkRequest, last)
-		if err != nil && skip < 0 {
+
+	for len(active) > 0 {
+		values, oidCount, skipIndex, err := c.sendBatch(ctx, gosnmp.GetBulkRequest, cursors)
+		if err != nil && skipIndex < 0 {
 			return err
 		}
 		firstErr = cmp.Or(firstErr, err)
-		if skip >= 0 {
-			last[skip] = ""
+
+		if skipIndex >= 0 {
+			cursors[skipIndex] = ""
 		}
 		for n, pdu := range values {
-			if i := n % asked; last[i] != "" {
-				last[i], err = t.add(open[i], last[i], pdu)
+			if i := n % oidCount; cursors[i] != "" {
+				cursors[i], err = t.addValue(active[i], cursors[i], pdu)
 				firstErr = cmp.Or(firstErr, err)
 			}
 		}
-		for i := asked - 1; i >= 0; i-- {
-			if last[i] == "" {
-				open = slices.Delete(open, i, i+1)
-				last = slices.Delete(last, i, i+1)
+
+		// Drop the columns that have ended.
+		for i := oidCount - 1; i >= 0; i-- {
+			if cursors[i] == "" {
+				active = slices.Delete(active, i, i+1)
+				cursors = slices.Delete(cursors, i, i+1)
 			}
 		}
 	}
 	return firstErr
 }
 
-// add stores pdu, the successor of the OID last in a column. It returns the OID to go on from, or
-// "" if the column has ended. Some agents sort a table wrongly, so an OID is an error only if it
-// comes twice or lies before the column.
-func (t *table) add(column int, last string, pdu gosnmp.SnmpPDU) (string, error) {
-	v := valueOf(pdu)
+// addValue stores pdu, which the agent has given as the successor of the OID cursor in a column. It
+// returns the column's new cursor, or "" if the column has ended. Some agents sort a table wrongly,
+// so an OID is an error only if it comes twice or lies before the column.
+func (t *table) addValue(column int, cursor string, pdu gosnmp.SnmpPDU) (string, error) {
+	v := newValue(pdu)
 	index, below := Below(pdu.Name, t.columns[column])
-	stuck := !v.Exists() && pdu.Name == last
-	pastColumn := !below && Compare(pdu.Name, last) > 0
+	stuck := !v.Exists() && pdu.Name == cursor
+	pastColumn := !below && Compare(pdu.Name, cursor) > 0
 	if pdu.Type == gosnmp.EndOfMibView || stuck || pastColumn {
 		return "", nil
 	}
+
 	position, known := t.positionByIndex[index]
 	repeated := known && t.rows[position].Cells[column].answered
 	if !below || repeated {
 		return "", fmt.Errorf("the agent's OIDs do not increase in %s", t.columns[column][1:])
 	}
-	t.bytes += len(index) + len(v.bytes)
+
+	t.totalBytes += len(index) + len(v.bytes)
 	tooManyRows := !known && len(t.rows) == MaxRows
-	if t.bytes > maxBytes || tooManyRows {
+	if t.totalBytes > maxBytes || tooManyRows {
 		return "", fmt.Errorf("%s is cut off: a table may have %d rows and %d MiB", t.columns[column][1:], MaxRows, maxBytes>>20)
 	}
+
 	if !known {
 		position = len(t.rows)
 		index = strings.Clone(index)
@@ -106,8 +115,8 @@ func (t *table) add(column int, last string, pdu gosnmp.SnmpPDU) (string, error)
 	return pdu.Name, nil
 }
 
-// Rows reads the rows with the given indexes, in that order. After a timeout it returns only the
-// rows that were answered.
+// Rows reads the given columns of the rows with the given indexes, and returns the rows in the
+// order of indexes. After a timeout it returns only the rows that the agent has answered.
 func (c *Client) Rows(ctx context.Context, indexes []string, columns ...string) ([]Row, error) {
 	oids := make([]string, 0, len(indexes)*len(columns))
 	for _, index := range indexes {
@@ -115,6 +124,7 @@ func (c *Client) Rows(ctx context.Context, indexes []string, columns ...string) 
 			oids = append(oids, column+"."+index)
 		}
 	}
+
 	values, err := c.Get(ctx, oids...)
 	var rows []Row
 	for i, index := range indexes {
