@@ -8,12 +8,13 @@ import (
 
 // The enterprise numbers of some makers in IANA's list.
 const (
-	ibm       = "2"
-	microsoft = "311"
-	mikroTik  = "14988"
+	enterpriseIBM       = "2"
+	enterpriseMicrosoft = "311"
+	enterpriseMikroTik  = "14988"
 )
 
-// These match the descriptions of devices whose makers use the same software for several classes.
+// These patterns tell the class from a device's description, for makers that use the same software
+// in several classes of device.
 var (
 	switchModel      = regexp.MustCompile(`^RouterOS (CRS|CSS|netPower|netFiber)|\bSwOS\b|^(UBNT )?US(W|L|XG)?[- \d]`)
 	accessPointModel = regexp.MustCompile(`^RouterOS (RB)?[cmw]AP|^(UAP|U[67]|U-LTE|UK-Ultra)\b`)
@@ -21,8 +22,8 @@ var (
 	firewallModel    = regexp.MustCompile(`^OPNsense|^Cisco Adaptive Security Appliance`)
 )
 
-// class returns the device's class if the system group reveals it, and otherwise "".
-func (s System) class() string {
+// knownClass returns the device's class if the system group reveals it, and otherwise "".
+func (s System) knownClass() string {
 	switch {
 	case switchModel.MatchString(s.Description):
 		return "switch"
@@ -30,9 +31,10 @@ func (s System) class() string {
 		return "access point"
 	case routerModel.MatchString(s.Description):
 		return "router"
-	case firewallModel.MatchString(s.Description), strings.HasPrefix(s.ObjectID, enterprises+".12356.101."), s.enterprise() == "25461":
+	case firewallModel.MatchString(s.Description), strings.HasPrefix(s.ObjectID, enterprises+".12356.101."), s.enterpriseNumber() == "25461":
 		return "firewall" // FortiGate, and Palo Alto Networks
-	case slices.Contains([]string{"789", "5227", "6574", "12124", "24681", "44738", "50536", "55062"}, s.enterprise()):
+	// These enterprise numbers belong to makers of storage devices.
+	case slices.Contains([]string{"789", "5227", "6574", "12124", "24681", "44738", "50536", "55062"}, s.enterpriseNumber()):
 		return "storage"
 	}
 	return ""
@@ -40,46 +42,50 @@ func (s System) class() string {
 
 // isComputer reports whether the agent comes from Microsoft, Net-SNMP, VMware or FreeBSD.
 func (s System) isComputer() bool {
-	return slices.Contains([]string{microsoft, "2021", "6876", "8072", "12325"}, s.enterprise())
+	return slices.Contains([]string{enterpriseMicrosoft, "2021", "6876", "8072", "12325"}, s.enterpriseNumber())
 }
 
 // guessClass returns the class of a device for which no profile gives one.
 func (p *Poll) guessClass() string {
-	if class := p.system.class(); class != "" {
+	if class := p.system.knownClass(); class != "" {
 		return class
 	}
-	var physicalPorts, uplinks, downlinks int
+
+	// Count the physical ports. A downlink is a port whose LLDP neighbours are all end devices.
+	var physicalCount, uplinkCount, downlinkCount int
 	for _, port := range p.ports {
 		if !port.physical {
 			continue
 		}
-		physicalPorts++
+		physicalCount++
 		if neighbours, hasNeighbours := p.neighbours[port.name]; neighbours.uplink {
-			uplinks++
+			uplinkCount++
 		} else if hasNeighbours {
-			downlinks++
+			downlinkCount++
 		}
 	}
+
 	hasProfile := func(name string) bool { return slices.Contains(p.equipment.GetProfiles(), name) }
-	computer := p.system.isComputer()
-	// A hypervisor is a bridge too, but the neighbours on its physical ports are all switches.
-	connectsDevices := downlinks > 0 && uplinks+downlinks > 1
+	isComputer := p.system.isComputer()
+	// A hypervisor announces itself as a bridge too, but the neighbours on its physical ports are
+	// all switches.
+	connectsDevices := downlinkCount > 0 && uplinkCount+downlinkCount > 1
 	switch {
 	case hasProfile("unifi-ap"):
 		return "access point"
 	case hasProfile("bridge"), hasProfile("poe"):
 		return "switch"
-	case p.lldp.bridge && (connectsDevices || p.class == "switch"):
+	case p.lldp.isBridge && (connectsDevices || p.lastClass == "switch"):
 		return "switch"
-	case p.system.enterprise() == mikroTik:
+	case p.system.enterpriseNumber() == enterpriseMikroTik:
 		return "router"
-	case slices.Contains([]string{"2620", "3097", "8741"}, p.system.enterprise()): // Check Point, WatchGuard and SonicWall
+	case slices.Contains([]string{"2620", "3097", "8741"}, p.system.enterpriseNumber()): // Check Point, WatchGuard and SonicWall
 		return "firewall"
-	case physicalPorts >= 8 && !computer:
+	case physicalCount >= 8 && !isComputer:
 		return "switch"
-	case p.system.hasHostMIB && p.system.vendor() == "", computer && hasProfile("host-resources"):
+	case p.system.hasHostMIB && p.system.vendorName() == "", isComputer && hasProfile("host-resources"):
 		return "server"
-	case p.lldp.bridge:
+	case p.lldp.isBridge:
 		return "switch"
 	}
 	return "other"

@@ -1,14 +1,16 @@
-// Package mib turns what an SNMP agent answers into a reading.
+// Package mib turns the answers of an SNMP agent into a reading.
 //
 //	Device.Begin ──> Poll.Read, for each profile ──> Poll.Finish
 //
-// A Device keeps what a poll needs from earlier polls: counters, and everything that is read
-// seldom. Read fetches the entries of a profile, and then runs the reader that the profile names.
-// There is a reader for each standard MIB that needs logic. Where two profiles give the same series
-// or field, the first counts, except that any profile can raise a flag such as warren_battery_bad.
+// A Device keeps the state that a poll needs from earlier polls: counters, and the values that are
+// seldom read. Read fetches the entries of a profile, and then runs the reader that the profile
+// names. A reader is Go code for a standard MIB that needs more logic than a profile can express.
+// If two profiles give the same series or field, the first one wins, except that any profile can
+// raise a flag such as warren_battery_bad.
 //
-// Only a state that is listed as healthy is healthy. Any other state raises a flag, fails a
-// component or is a problem. Profiles that give the same text raise one problem together.
+// A state counts as healthy only if it is listed as healthy. Any other state raises a flag, marks a
+// component as failed or is reported as a problem. If several profiles report a problem with the
+// same text, only one problem is raised.
 //
-// A reader that meets an error still reports what it has read before.
+// A reader that meets an error still reports the values that it read before the error.
 package mib

@@ -28,44 +28,48 @@ const (
 
 // The bits of LldpSystemCapabilitiesMap.
 const (
-	isBridge      = 0x20
-	isAccessPoint = 0x10
-	isRouter      = 0x08
-	isTelephone   = 0x04
-	isStation     = 0x01
+	capBridge      = 0x20
+	capAccessPoint = 0x10
+	capRouter      = 0x08
+	capTelephone   = 0x04
+	capStation     = 0x01
 )
 
 const (
-	// keepNeighbours is how long a port that is up keeps neighbours that have fallen silent.
-	keepNeighbours = 15 * time.Minute
-	maxNeighbours  = 1000
+	// neighbourRetention is how long a port that is up keeps neighbours that have disappeared from
+	// the agent's table.
+	neighbourRetention = 15 * time.Minute
+	maxNeighbours      = 1000
 )
 
-// localSystem is what a device announces to its neighbours.
+// localSystem holds the facts that the device announces about itself by LLDP.
 type localSystem struct {
 	chassisID string
-	bridge    bool
+	isBridge  bool
 	ports     map[string]localPort // by lldpLocPortNum
 }
 
 type localPort struct{ id, description string }
 
 // portNeighbours holds the neighbours on one port. They are kept while the port is down, since that
-// is when it matters what was behind it.
+// is when people need to know which devices were behind the port.
 type portNeighbours struct {
-	list    []*fleetv1.Neighbour
-	uplink  bool
-	heardAt time.Time
+	list []*fleetv1.Neighbour
+	// uplink means that one of the neighbours is a switch, router or access point.
+	uplink   bool
+	lastSeen time.Time
 }
 
-// readLLDP reads the device's neighbours. After an error it reports the ones that it knew before.
+// readLLDP reads the device's neighbours. After an error it reports the neighbours from earlier
+// polls.
 func (p *Poll) readLLDP(ctx context.Context) error {
-	localErr := p.readOnce("lldp", func() error { return p.readLocalSystem(ctx) })
+	localErr := p.readOncePerRenewal("lldp", func() error { return p.readLocalSystem(ctx) })
 	bridgeErr := p.readBridgePorts(ctx)
 	err := cmp.Or(localErr, bridgeErr)
 	if err == nil {
 		err = p.readNeighbours(ctx)
 	}
+
 	p.equipment.ChassisId = p.lldp.chassisID
 	for _, name := range slices.Sorted(maps.Keys(p.neighbours)) {
 		for _, n := range p.neighbours[name].list {
@@ -78,24 +82,26 @@ func (p *Poll) readLLDP(ctx context.Context) error {
 	return err
 }
 
+// readLocalSystem reads the device's own chassis ID, capabilities and port IDs into p.lldp.
 func (p *Poll) readLocalSystem(ctx context.Context) error {
 	v, err := p.client.Get(ctx, lldpLocalSystemData+".1.0", lldpLocalSystemData+".2.0", lldpLocalSystemData+".6.0")
 	if err != nil {
 		return err
 	}
-	rows, err := p.client.Walk(ctx, columns(lldpLocPortEntry, 2, 3, 4)...)
+	rows, err := p.client.Walk(ctx, columnOIDs(lldpLocPortEntry, 2, 3, 4)...)
 	if err != nil {
 		return err
 	}
-	p.lldp = localSystem{chassisID: chassisID(v[0], v[1]), bridge: capabilities(v[2])&isBridge != 0, ports: map[string]localPort{}}
+
+	p.lldp = localSystem{chassisID: formatChassisID(v[0], v[1]), isBridge: parseCapabilities(v[2])&capBridge != 0, ports: map[string]localPort{}}
 	for _, row := range rows {
-		p.lldp.ports[row.Index] = localPort{portID(row.Cells[0], row.Cells[1]), row.Cells[2].Text()}
+		p.lldp.ports[row.Index] = localPort{formatPortID(row.Cells[0], row.Cells[1]), row.Cells[2].Text()}
 	}
 	return nil
 }
 
-// readNeighbours replaces p.neighbours by the agent's table, and keeps the recent neighbours of
-// ports that have none now.
+// readNeighbours replaces p.neighbours with the agent's table of neighbours. A port that has no
+// neighbours in that table keeps its recent ones.
 func (p *Poll) readNeighbours(ctx context.Context) error {
 	// The positions of the columns in a row.
 	const (
@@ -108,12 +114,14 @@ func (p *Poll) readNeighbours(ctx context.Context) error {
 		enabledCapabilities
 		managementAddress
 	)
-	rows, err := p.client.Walk(ctx, append(columns(lldpRemEntry, 4, 5, 6, 7, 8, 9, 12), lldpRemManAddrIf)...)
+	rows, err := p.client.Walk(ctx, append(columnOIDs(lldpRemEntry, 4, 5, 6, 7, 8, 9, 12), lldpRemManAddrIf)...)
 	if err != nil {
 		return err
 	}
-	// A neighbour's index is a time, the local port and a number. In the table of management
-	// addresses, the address follows these three.
+
+	// Collect one management address for each neighbour. A neighbour's index consists of a time,
+	// the local port's number and the neighbour's own number. In the table of management addresses,
+	// the address follows these three parts.
 	addresses := map[string]string{}
 	for _, row := range rows {
 		parts := strings.SplitN(row.Index, ".", 4)
@@ -121,110 +129,124 @@ func (p *Poll) readNeighbours(ctx context.Context) error {
 			continue
 		}
 		key := parts[1] + "." + parts[2]
-		if address := inetAddress(indexBytes(parts[3])); address.IsGlobalUnicast() && addresses[key] == "" {
+		if address := parseInetAddress(indexBytes(parts[3])); address.IsGlobalUnicast() && addresses[key] == "" {
 			addresses[key] = address.String()
 		}
 	}
+
 	now := p.now()
-	fresh := map[string]portNeighbours{}
+	neighboursByPort := map[string]portNeighbours{}
 	count := 0
-	portName := p.localPortNames()
+	portName := p.localPortNamer()
 	for _, row := range rows {
 		parts := strings.Split(row.Index, ".")
 		cells := row.Cells
 		neighbour := &fleetv1.Neighbour{
-			ChassisId:  chassisID(cells[chassisSubtype], cells[chassis]),
+			ChassisId:  formatChassisID(cells[chassisSubtype], cells[chassis]),
 			Name:       cells[systemName].Text(),
-			RemotePort: portID(cells[portSubtype], cells[remotePort]),
+			RemotePort: formatPortID(cells[portSubtype], cells[remotePort]),
 		}
 		if len(parts) < 2 || neighbour.GetChassisId()+neighbour.GetName() == "" {
 			continue
 		}
+
 		count++
 		if count > maxNeighbours {
 			p.reading.Omitted["neighbour"]++
 			continue
 		}
+
 		parts = parts[len(parts)-2:] // some agents leave out the time
 		neighbour.Port = portName(parts[0])
 		neighbour.Address = addresses[parts[0]+"."+parts[1]]
-		if cells[portSubtype].Int() == 3 || neighbour.GetRemotePort() == "" { // people know a port by its name, and not by its MAC address
+		// Subtype 3 is a MAC address. Prefer the description then, since people know a port by its
+		// name.
+		if cells[portSubtype].Int() == 3 || neighbour.GetRemotePort() == "" {
 			neighbour.RemotePort = cmp.Or(cells[portDescription].Text(), neighbour.GetRemotePort())
 		}
-		onPort := fresh[neighbour.GetPort()]
-		abilities := capabilities(cells[enabledCapabilities])
-		// A telephone is a bridge too, for the computer behind it.
-		if abilities&(isBridge|isAccessPoint|isRouter) != 0 && abilities&(isTelephone|isStation) == 0 {
+
+		onPort := neighboursByPort[neighbour.GetPort()]
+		capabilityBits := parseCapabilities(cells[enabledCapabilities])
+		// A telephone announces itself as a bridge too, for the computer behind it, but is no
+		// uplink.
+		if capabilityBits&(capBridge|capAccessPoint|capRouter) != 0 && capabilityBits&(capTelephone|capStation) == 0 {
 			onPort.uplink = true
 		}
 		if !slices.ContainsFunc(onPort.list, func(other *fleetv1.Neighbour) bool { return proto.Equal(neighbour, other) }) {
 			onPort.list = append(onPort.list, neighbour)
 			slices.SortStableFunc(onPort.list, func(a, b *fleetv1.Neighbour) int { return cmp.Compare(a.GetChassisId(), b.GetChassisId()) })
 		}
-		onPort.heardAt = now
-		fresh[neighbour.GetPort()] = onPort
+		onPort.lastSeen = now
+		neighboursByPort[neighbour.GetPort()] = onPort
 	}
+
+	// Keep the earlier neighbours of ports that have none now. They do not age while the port is
+	// down.
 	for _, pt := range p.ports {
-		if onPort, had := p.neighbours[pt.name]; had && fresh[pt.name].list == nil {
+		if onPort, had := p.neighbours[pt.name]; had && neighboursByPort[pt.name].list == nil {
 			if pt.state != "up" {
-				onPort.heardAt = now
+				onPort.lastSeen = now
 			}
 			count += len(onPort.list)
-			if now.Sub(onPort.heardAt) < keepNeighbours && count <= 2*maxNeighbours {
-				fresh[pt.name] = onPort
+			if now.Sub(onPort.lastSeen) < neighbourRetention && count <= 2*maxNeighbours {
+				neighboursByPort[pt.name] = onPort
 			}
 		}
 	}
-	p.neighbours = fresh
+
+	p.neighbours = neighboursByPort
 	return nil
 }
 
-// localPortNames returns a function that names the interface which LLDP means by a port number. By
-// the standard, that is the bridge's number or else the ifIndex, but many agents count in their own
-// way. So a name, description or MAC address that only one interface has is tried first.
-func (p *Poll) localPortNames() func(number string) string {
+// localPortNamer returns a function that maps one of LLDP's local port numbers to the name of an
+// interface. By the standard, the number is the bridge's port number or else the ifIndex, but many
+// agents number their ports in their own way. So the function first looks for the one interface
+// whose name, description or MAC address equals the ID or description that LLDP gives for the port.
+func (p *Poll) localPortNamer() func(number string) string {
 	byIndex := p.portsByIndex()
-	byWord := map[string]*port{} // nil for a word that several ports have
+	byIdentifier := map[string]*port{} // nil for an identifier that several ports share
 	for _, pt := range p.ports {
-		for _, word := range []string{pt.label, pt.descr, pt.alias, pt.mac} {
-			if other, taken := byWord[word]; taken && other != pt {
-				byWord[word] = nil
-			} else if word != "" {
-				byWord[word] = pt
+		for _, identifier := range []string{pt.agentName, pt.descr, pt.alias, pt.mac} {
+			if other, taken := byIdentifier[identifier]; taken && other != pt {
+				byIdentifier[identifier] = nil
+			} else if identifier != "" {
+				byIdentifier[identifier] = pt
 			}
 		}
 	}
+
 	return func(number string) string {
 		local := p.lldp.ports[number]
-		if pt := cmp.Or(byWord[local.id], byWord[local.description], byIndex[p.bridgePorts[number]], byIndex[number]); pt != nil {
+		if pt := cmp.Or(byIdentifier[local.id], byIdentifier[local.description], byIndex[p.ifIndexByBridgePort[number]], byIndex[number]); pt != nil {
 			return pt.name
 		}
 		return cmp.Or(local.description, local.id, kind.Text(number))
 	}
 }
 
-// capabilities returns the first byte of an LldpSystemCapabilitiesMap, or 0 if it is empty.
-func capabilities(v client.Value) byte { return (v.Bytes() + "\x00")[0] }
+// parseCapabilities returns the first byte of an LldpSystemCapabilitiesMap, or 0 if it is empty.
+func parseCapabilities(v client.Value) byte { return (v.Bytes() + "\x00")[0] }
 
-func chassisID(subtype, id client.Value) string {
-	return lldpID(id, subtype.Int() == 4, subtype.Int() == 5)
+func formatChassisID(subtype, id client.Value) string {
+	return formatLLDPID(id, subtype.Int() == 4, subtype.Int() == 5)
 }
 
-func portID(subtype, id client.Value) string {
-	return lldpID(id, subtype.Int() == 3, subtype.Int() == 4)
+func formatPortID(subtype, id client.Value) string {
+	return formatLLDPID(id, subtype.Int() == 3, subtype.Int() == 4)
 }
 
-// lldpID formats the ID of a chassis or port for people. isMAC and isAddress are what its subtype
-// says. Agents also send MAC addresses under other subtypes.
-func lldpID(id client.Value, isMAC, isAddress bool) string {
+// formatLLDPID formats the ID of a chassis or port for people. isMAC and isAddress say whether the
+// ID's subtype is that of a MAC address or of a network address. Agents also send MAC addresses
+// under other subtypes.
+func formatLLDPID(id client.Value, isMAC, isAddress bool) string {
 	text := strings.TrimRight(id.Bytes(), "\x00")
-	binary := !utf8.ValidString(text) || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
-	switch a := inetAddress([]byte(id.Bytes())); {
+	isBinary := !utf8.ValidString(text) || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
+	switch a := parseInetAddress([]byte(id.Bytes())); {
 	case isAddress && a.IsValid():
 		return a.String()
-	case id.MAC() != "" && (isMAC || binary || len(text) > 6):
+	case id.MAC() != "" && (isMAC || isBinary || len(text) > 6):
 		return id.MAC()
-	case binary:
+	case isBinary:
 		return kind.Text(hex.EncodeToString([]byte(id.Bytes())))
 	}
 	return id.Text()

@@ -15,65 +15,73 @@ const (
 	pethMainPseEntry           = ".1.3.6.1.2.1.105.1.3.1.1"
 )
 
-// slotAndPort finds 2 and 7 in "Gi2/0/7", "2/1/7" and "2:7".
+// slotAndPort finds the slot 2 and the port 7 in names such as "Gi2/0/7", "2/1/7" and "2:7".
 var slotAndPort = regexp.MustCompile(`^\D*(\d+)[/:](?:\d+/)?(\d+)$`)
 
 // readPoE reads which ports deliver power, and the budget, consumption and health of each power
 // source.
 func (p *Poll) readPoE(ctx context.Context) error {
 	rows, err := p.client.Walk(ctx, pethPsePortDetectionStatus, pethMainPseEntry+".2", pethMainPseEntry+".3", pethMainPseEntry+".4")
-	// The MIB numbers ports within groups, and does not say which interfaces they are.
-	byName := map[string]*port{}
+
+	// The MIB indexes a port as GROUP.NUMBER, and does not say which interface that is. Prepare to
+	// guess the interface from the slot and port in its name, or else from its ifIndex.
+	bySlotAndPort := map[string]*port{}
 	byIndex := p.portsByIndex()
 	groups := map[string]bool{}
 	for _, pt := range p.ports {
 		if parts := slotAndPort.FindStringSubmatch(pt.name); parts != nil && pt.physical {
-			byName[parts[1]+"."+parts[2]] = cmp.Or(byName[parts[1]+"."+parts[2]], pt)
+			bySlotAndPort[parts[1]+"."+parts[2]] = cmp.Or(bySlotAndPort[parts[1]+"."+parts[2]], pt)
 		}
 	}
 	for _, row := range rows {
 		group, _, _ := strings.Cut(row.Index, ".")
 		groups[group] = true
 	}
-	var budget, watts float64
-	var measured bool
+
+	var budgetWatts, totalWatts float64
+	var hasConsumption bool
+	// A row belongs either to the table of ports or to the table of power sources.
 	for _, row := range rows {
 		nominalWatts := row.Cells[1]
 		supplyStatus := row.Cells[2]
 		usedWatts := row.Cells[3]
+
 		if status := row.Cells[0]; status.Exists() {
 			name := strings.ReplaceAll(row.Index, ".", "/")
 			_, number, _ := strings.Cut(row.Index, ".")
 			pt := byIndex[number]
-			if byName[row.Index] != nil {
-				name = byName[row.Index].name
+			if bySlotAndPort[row.Index] != nil {
+				name = bySlotAndPort[row.Index].name
 			} else if pt != nil && pt.physical && len(groups) == 1 {
 				name = pt.name
-			} else if pt := byName["0."+number]; pt != nil && len(groups) == 1 {
+			} else if pt := bySlotAndPort["0."+number]; pt != nil && len(groups) == 1 {
 				name = pt.name
 			}
+			// The status 3 means "deliveringPower".
 			p.addFlag(series.PoEDelivering, status.Int() == 3, "interface", name)
 		}
-		budget += float64(max(nominalWatts.Int(), 0))
+
+		budgetWatts += float64(max(nominalWatts.Int(), 0))
 		if used, ok := usedWatts.Number(); ok && used >= 0 {
 			if nominal := float64(nominalWatts.Int()); nominal > 0 && used > 2*nominal { // some agents give milliwatts
 				used /= 1000
 			}
-			watts += used
-			measured = true
+			totalWatts += used
+			hasConsumption = true
 		}
 		if health := map[int]string{1: "ok", 2: "absent", 3: "failed"}[supplyStatus.Int()]; health != "" {
 			p.addComponent(component{kind: "power supply", name: "PoE " + row.Index, health: health})
 		} else if supplyStatus.Text() != "" {
-			p.addUnlisted("PoE "+row.Index+": state", supplyStatus.Text())
+			p.addUnlistedValue("PoE "+row.Index+": state", supplyStatus.Text())
 		}
 	}
-	if budget > 0 && err == nil {
-		p.addSeries(series.PoEBudget, budget)
+
+	if budgetWatts > 0 && err == nil {
+		p.addSeries(series.PoEBudget, budgetWatts)
 	}
-	if measured && err == nil {
-		p.addSeries(series.PoEWatts, watts)
-		p.reading.Found("Power over Ethernet: %.0f of %.0f W.", watts, budget)
+	if hasConsumption && err == nil {
+		p.addSeries(series.PoEWatts, totalWatts)
+		p.reading.Found("Power over Ethernet: %.0f of %.0f W.", totalWatts, budgetWatts)
 	}
 	return err
 }

@@ -30,21 +30,21 @@ const (
 )
 
 const (
-	// lowSupply is the share at or below which a supply is low.
-	lowSupply   = 0.1
-	maxSupplies = 100
+	// lowSupplyShare is the remaining share at or below which a supply counts as low.
+	lowSupplyShare = 0.1
+	maxSupplies    = 100
 )
 
 // supply is a row of the table of supplies.
 type supply struct {
 	*fleetv1.Supply
 	index string
-	// colourant is true for toner and ink, and false for a drum or waste box.
-	colourant bool
+	// isColourant is true for toner and ink, and false for a drum or waste box.
+	isColourant bool
 }
 
-// readPrinter reads supplies, page counts, faults and the printer's identity. It goes on after any
-// error but a timeout.
+// readPrinter reads supplies, page counts, faults and the printer's identity. It continues after
+// any error except a timeout.
 func (p *Poll) readPrinter(ctx context.Context) (firstErr error) {
 	var supplies []*supply
 	var faults []string
@@ -58,11 +58,11 @@ func (p *Poll) readPrinter(ctx context.Context) (firstErr error) {
 			return err
 		},
 		func() (err error) {
-			supplies, err = p.readBrother(ctx, supplies)
+			supplies, err = p.readBrotherLevels(ctx, supplies)
 			return err
 		},
-		func() error { return p.readRicoh(ctx, supplies) },
-		func() error { return p.readOnce("printer", func() error { return p.identifyPrinter(ctx) }) },
+		func() error { return p.readRicohLevels(ctx, supplies) },
+		func() error { return p.readOncePerRenewal("printer", func() error { return p.identifyPrinter(ctx) }) },
 		func() error { return p.readSupplyAlerts(ctx, supplies) },
 	} {
 		err := step()
@@ -71,26 +71,28 @@ func (p *Poll) readPrinter(ctx context.Context) (firstErr error) {
 			break
 		}
 	}
-	p.found.fillFrom(p.printer)
+
+	p.identity.fillFrom(p.printerIdentity)
 	p.addSupplies(supplies, faults)
 	presenceErr := p.trackPresence("its supplies", len(supplies) > 0)
 	return cmp.Or(firstErr, presenceErr)
 }
 
-// identifyPrinter reads the printer's model and serial number into p.printer.
+// identifyPrinter reads the printer's model and serial number into p.printerIdentity.
 func (p *Poll) identifyPrinter(ctx context.Context) error {
 	rows, err := p.client.Walk(ctx, hrDeviceEntry+".2", hrDeviceEntry+".3", prtGeneralEntry+".17", prtGeneralEntry+".16")
 	if err != nil {
 		return err
 	}
-	p.printer = identity{}
+
+	p.printerIdentity = identity{}
 	for _, row := range rows {
-		deviceType := oidOf(row.Cells[0])
+		deviceType := valueAsOID(row.Cells[0])
 		description := row.Cells[1]
 		serial := row.Cells[2]
 		printerName := row.Cells[3]
 		if deviceType == hrDevicePrinter || serial.Exists() || len(rows) == 1 {
-			p.printer.fillFrom(identity{model: cmp.Or(description.Text(), printerName.Text()), serial: serial.Text()})
+			p.printerIdentity.fillFrom(identity{model: cmp.Or(description.Text(), printerName.Text()), serial: serial.Text()})
 		}
 	}
 	return nil
@@ -98,12 +100,13 @@ func (p *Poll) identifyPrinter(ctx context.Context) error {
 
 // readSupplies reads the standard table of supplies.
 func (p *Poll) readSupplies(ctx context.Context) (supplies []*supply, _ error) {
-	rows, err := p.client.Walk(ctx, append(columns(prtMarkerSuppliesEntry, 3, 5, 6, 7, 8, 9), prtMarkerColorantValue)...)
-	colours := map[string]string{}
+	rows, err := p.client.Walk(ctx, append(columnOIDs(prtMarkerSuppliesEntry, 3, 5, 6, 7, 8, 9), prtMarkerColorantValue)...)
+	colourByIndex := map[string]string{}
 	for _, row := range rows {
-		colours[row.Index] = row.Cells[6].Text()
+		colourByIndex[row.Index] = row.Cells[6].Text()
 	}
-	taken := labelSet{}
+
+	labels := labelSet{}
 	for _, row := range rows {
 		colourantIndex := row.Cells[0]
 		supplyType := row.Cells[1].Int()
@@ -117,27 +120,30 @@ func (p *Poll) readSupplies(ctx context.Context) (supplies []*supply, _ error) {
 			p.reading.Omitted["supply"]++
 			continue
 		}
+
 		device, number, _ := strings.Cut(row.Index, ".")
-		name := taken.claim(cmp.Or(description.Text(), "Supply "+cmp.Or(number, device)))
+		name := labels.uniqueLabel(cmp.Or(description.Text(), "Supply "+cmp.Or(number, device)))
 		s := &supply{Supply: &fleetv1.Supply{Name: name, State: "unknown"}, index: row.Index}
-		s.Colour = cmp.Or(colourIn(colours[device+"."+colourantIndex.Text()]), colourIn(s.Name))
-		// The listed types are toner, ink and their cartridges. Types up to 2 say nothing, so the name decides.
+		s.Colour = cmp.Or(findColour(colourByIndex[device+"."+colourantIndex.Text()]), findColour(s.Name))
+		// The listed types are toner, ink and their cartridges. Types up to 2 mean "other" or
+		// "unknown", so the name decides for them.
 		namedLikeToner := s.Colour != "" && !strings.Contains(strings.ToLower(s.Name), "drum")
-		s.colourant = slices.Contains([]int{3, 5, 6, 21}, supplyType) || (supplyType <= 2 && namedLikeToner)
-		// The level of a waste box is the room that is left in it. -1 and -2 tell nothing, and
-		// -3 only that something is left.
-		left, known := level.Number()
-		full, _ := capacity.Number()
-		if full <= 0 && unit == 19 { // percent
-			full = 100
+		s.isColourant = slices.Contains([]int{3, 5, 6, 21}, supplyType) || (supplyType <= 2 && namedLikeToner)
+
+		// The level of a waste box is the room that is left in it. The levels -1 and -2 give no
+		// information, and -3 says only that something is left.
+		remaining, known := level.Number()
+		fullLevel, _ := capacity.Number()
+		if fullLevel <= 0 && unit == 19 { // the unit is percent
+			fullLevel = 100
 		}
 		switch {
 		case !known:
-		case full > 0 && left >= 0 && left <= full:
-			s.setRemaining(left / full)
-		case left == 0 && full < 0:
+		case fullLevel > 0 && remaining >= 0 && remaining <= fullLevel:
+			s.setRemaining(remaining / fullLevel)
+		case remaining == 0 && fullLevel < 0:
 			s.State = "empty"
-		case left == -3:
+		case remaining == -3:
 			s.State = "ok"
 		}
 		supplies = append(supplies, s)
@@ -145,21 +151,22 @@ func (p *Poll) readSupplies(ctx context.Context) (supplies []*supply, _ error) {
 	return supplies, err
 }
 
-// setRemaining sets the share that is left, from 0 to 1, and the state that follows from it.
+// setRemaining sets the remaining share of the supply, from 0 to 1, and the state that follows from
+// that share.
 func (s *supply) setRemaining(share float64) {
 	s.Remaining = &share
 	switch {
 	case share == 0:
 		s.State = "empty"
-	case share <= lowSupply:
+	case share <= lowSupplyShare:
 		s.State = "low"
 	default:
 		s.State = "ok"
 	}
 }
 
-// colourIn returns the colour that text names, or "".
-func colourIn(text string) string {
+// findColour returns the colour that text names, or "".
+func findColour(text string) string {
 	for _, colour := range []string{"black", "cyan", "magenta", "yellow"} {
 		if strings.Contains(strings.ToLower(text), colour) {
 			return colour
@@ -168,18 +175,22 @@ func colourIn(text string) string {
 	return ""
 }
 
-// readPagesAndFaults adds the number of printed pages, and returns the printer's error bits as
-// words. It takes the highest count of all markers, since most printers that have several count
-// each page on the first.
+// readPagesAndFaults adds the number of printed pages to the reading, and returns the printer's
+// error bits as words. A printer may have several markers (print engines), each with a page count.
+// The highest count is used, since most such printers count every page on the first marker.
 func (p *Poll) readPagesAndFaults(ctx context.Context) (faults []string, _ error) {
 	rows, err := p.client.Walk(ctx, prtMarkerEntry+".3", prtMarkerEntry+".4", hrPrinterDetectedErrorState)
 	var pages []uint64
 	for _, row := range rows {
 		count, known := row.Cells[1].Count()
-		if known && count < 1<<31 && !slices.Contains([]int{11, 16, 17}, row.Cells[0].Int()) { // these units are hours, feet and metres
+		// Ignore counters whose unit is hours, feet or metres.
+		if known && count < 1<<31 && !slices.Contains([]int{11, 16, 17}, row.Cells[0].Int()) {
 			pages = append(pages, count)
 		}
-		bits := row.Cells[2].Bytes() // not Text, which would trim a space: that byte is the bit for low toner
+
+		// Use Bytes, since Text would trim a space, and the byte of a space is the bit for low
+		// toner.
+		bits := row.Cells[2].Bytes()
 		for i, fault := range []string{
 			"low paper", "no paper", "low toner", "no toner", "door open", "paper jam", "offline", "service requested",
 			"input tray missing", "output tray missing", "supply missing", "output nearly full", "output full", "input tray empty", "maintenance overdue",
@@ -190,6 +201,7 @@ func (p *Poll) readPagesAndFaults(ctx context.Context) (faults []string, _ error
 			}
 		}
 	}
+
 	if len(pages) > 0 {
 		p.addSeries(series.PagesPrinted, float64(slices.Max(pages)))
 		p.reading.Found("Pages printed: %d.", slices.Max(pages))
@@ -197,9 +209,10 @@ func (p *Poll) readPagesAndFaults(ctx context.Context) (faults []string, _ error
 	return faults, err
 }
 
-// readSupplyAlerts marks the supplies as low or empty for which the printer has such an alert.
+// readSupplyAlerts reads the printer's table of alerts, and marks each supply that an alert calls
+// low or empty.
 func (p *Poll) readSupplyAlerts(ctx context.Context, supplies []*supply) error {
-	rows, err := p.client.Walk(ctx, columns(prtAlertEntry, 4, 5, 7)...)
+	rows, err := p.client.Walk(ctx, columnOIDs(prtAlertEntry, 4, 5, 7)...)
 	for _, row := range rows {
 		device, _, _ := strings.Cut(row.Index, ".")
 		group := row.Cells[0].Int()
@@ -208,6 +221,7 @@ func (p *Poll) readSupplyAlerts(ctx context.Context, supplies []*supply) error {
 		if group != 11 || i < 0 { // 11 is the group of supplies
 			continue
 		}
+
 		// The codes are defined by PrtAlertCodeTC in IANA-PRINTER-MIB.
 		switch code := row.Cells[2].Int(); {
 		case slices.Contains([]int{13, 15, 17, 1101, 1102, 1103, 1109, 1110, 1112, 1114}, code):
@@ -219,12 +233,15 @@ func (p *Poll) readSupplyAlerts(ctx context.Context, supplies []*supply) error {
 	return err
 }
 
-// readBrother fills in the levels that Brother's laser printers give only in records of their
-// own: a code, the bytes 1 and 4, and hundredths of a percent in four bytes.
-func (p *Poll) readBrother(ctx context.Context, supplies []*supply) ([]*supply, error) {
-	if p.found.vendor != "Brother" {
+// readBrotherLevels fills in the supply levels of Brother's laser printers, and returns the
+// supplies with any missing ones added. These printers give the levels only in proprietary records
+// of seven bytes: a code for the supply, the bytes 1 and 4, and four bytes with the level in
+// hundredths of a percent.
+func (p *Poll) readBrotherLevels(ctx context.Context, supplies []*supply) ([]*supply, error) {
+	if p.identity.vendor != "Brother" {
 		return supplies, nil
 	}
+
 	v, err := p.client.Get(ctx, brotherMaintenance)
 	for records := []byte(v[0].Bytes()); len(records) >= 7 && records[1] == 1 && records[2] == 4; records = records[7:] {
 		name := map[byte]string{0x6f: "Black Toner", 0x70: "Cyan Toner", 0x71: "Magenta Toner", 0x72: "Yellow Toner", 0x41: "Drum Unit"}[records[0]]
@@ -232,10 +249,11 @@ func (p *Poll) readBrother(ctx context.Context, supplies []*supply) ([]*supply, 
 		if name == "" || share > 1 {
 			continue
 		}
+
 		i := slices.IndexFunc(supplies, func(s *supply) bool { return strings.Contains(s.Name, name) })
 		if i < 0 {
 			i = len(supplies)
-			supplies = append(supplies, &supply{Supply: &fleetv1.Supply{Name: name, Colour: colourIn(name)}, colourant: colourIn(name) != ""})
+			supplies = append(supplies, &supply{Supply: &fleetv1.Supply{Name: name, Colour: findColour(name)}, isColourant: findColour(name) != ""})
 		}
 		if supplies[i].Remaining == nil {
 			supplies[i].setRemaining(share)
@@ -244,16 +262,17 @@ func (p *Poll) readBrother(ctx context.Context, supplies []*supply) ([]*supply, 
 	return supplies, err
 }
 
-// readRicoh fills in the levels that Ricoh's printers give only in a table of their own, in percent
-// or as -100 for nearly empty. Rows without a colour are not toners.
-func (p *Poll) readRicoh(ctx context.Context, supplies []*supply) error {
-	if p.system.vendor() != "Ricoh" {
+// readRicohLevels fills in the toner levels that Ricoh's printers give only in a proprietary table.
+// A level is in percent, or is -100 for nearly empty. Rows without a colour are not toners.
+func (p *Poll) readRicohLevels(ctx context.Context, supplies []*supply) error {
+	if p.system.vendorName() != "Ricoh" {
 		return nil
 	}
-	rows, err := p.client.Walk(ctx, columns(ricohEngTonerEntry, 2, 5)...)
+
+	rows, err := p.client.Walk(ctx, columnOIDs(ricohEngTonerEntry, 2, 5)...)
 	for _, row := range rows {
-		colour := colourIn(row.Cells[0].Text())
-		i := slices.IndexFunc(supplies, func(s *supply) bool { return s.colourant && s.Colour == colour && s.Remaining == nil })
+		colour := findColour(row.Cells[0].Text())
+		i := slices.IndexFunc(supplies, func(s *supply) bool { return s.isColourant && s.Colour == colour && s.Remaining == nil })
 		switch percent, known := row.Cells[1].Number(); {
 		case !known || colour == "" || i < 0 || supplies[i].State == "empty":
 		case percent == -100:
@@ -265,18 +284,20 @@ func (p *Poll) readRicoh(ctx context.Context, supplies []*supply) error {
 	return err
 }
 
-// addSupplies adds the series and the inventory of the supplies and the faults.
+// addSupplies adds the supplies and the faults to the series and the inventory.
 func (p *Poll) addSupplies(supplies []*supply, faults []string) {
-	// The error bits do not say which toner is meant.
-	toners := slices.DeleteFunc(slices.Clone(supplies), func(s *supply) bool { return !s.colourant })
-	runningOut := func(s *supply) bool { return s.State == "low" || s.State == "empty" }
-	if (slices.Contains(faults, "low toner") || slices.Contains(faults, "no toner")) && !slices.ContainsFunc(toners, runningOut) {
+	// The error bits do not say which toner is low. If no toner is known to be running out, mark
+	// the only toner as low, or else report a low supply with the general name "Toner".
+	toners := slices.DeleteFunc(slices.Clone(supplies), func(s *supply) bool { return !s.isColourant })
+	isRunningOut := func(s *supply) bool { return s.State == "low" || s.State == "empty" }
+	if (slices.Contains(faults, "low toner") || slices.Contains(faults, "no toner")) && !slices.ContainsFunc(toners, isRunningOut) {
 		if len(toners) == 1 {
 			toners[0].State = "low"
 		} else {
 			p.addFlag(series.SupplyLow, true, "supply", "Toner")
 		}
 	}
+
 	for _, s := range supplies {
 		level := "no percentage"
 		if s.Remaining != nil {
@@ -287,11 +308,12 @@ func (p *Poll) addSupplies(supplies []*supply, faults []string) {
 			s.Remaining = new(math.Round(100*s.GetRemaining()) / 100)
 		}
 		if s.State != "unknown" {
-			p.addFlag(series.SupplyLow, runningOut(s), "supply", s.Name)
+			p.addFlag(series.SupplyLow, isRunningOut(s), "supply", s.Name)
 		}
 		p.equipment.Supplies = append(p.equipment.Supplies, s.Supply)
 		p.reading.Found("%s: %s, %s.", s.Name, level, s.State)
 	}
+
 	for _, fault := range faults {
 		p.addFlag(series.PrinterFault, true, "fault", fault)
 		p.addFault(fault)

@@ -20,60 +20,63 @@ type problem struct {
 	profile  string
 	severity kind.Severity
 	text     string
-	// unlisted says that the profile does not know what the value means.
+	// unlisted means that the problem is a value whose meaning the profile does not know.
 	unlisted bool
 }
 
 func (p *Poll) addProblem(severity kind.Severity, text string) {
-	p.problems = append(p.problems, problem{profile: p.profile, severity: severity, text: text})
+	p.problems = append(p.problems, problem{profile: p.profileName, severity: severity, text: text})
 }
 
-// addUnlisted reports a value that a profile does not list. what names the enumeration.
-func (p *Poll) addUnlisted(what, value string) {
-	p.problems = append(p.problems, problem{profile: p.profile, severity: kind.Warning, text: kind.Unlisted(what, value), unlisted: true})
+// addUnlistedValue adds a problem for a value that a profile does not list. enumName names the
+// enumeration that the value belongs to, such as "output status".
+func (p *Poll) addUnlistedValue(enumName, value string) {
+	p.problems = append(p.problems, problem{profile: p.profileName, severity: kind.Warning, text: kind.Unlisted(enumName, value), unlisted: true})
 }
 
 // hasProblem reports whether the text of some problem begins with prefix.
 func (p *Poll) hasProblem(prefix string) bool {
-	return slices.ContainsFunc(p.problems, func(found problem) bool { return strings.HasPrefix(found.text, prefix) })
+	return slices.ContainsFunc(p.problems, func(prob problem) bool { return strings.HasPrefix(prob.text, prefix) })
 }
 
 // addStates adds a problem for each value of a state that is not listed as healthy. If the entry is
 // a column, the problem's text begins with the name of the row.
 func (p *Poll) addStates(a answers, s profile.State) {
 	answered := false
-	a.eachValue(s.Entry, "", func(name, value string, row *client.Row) {
+	a.forEachValue(s.Entry, "", func(name, value string, row *client.Row) {
 		answered = true
 		prefix := ""
-		what := name
+		enumName := name
 		if row != nil {
 			prefix = name + ": "
-			what = prefix + "state"
+			enumName = prefix + "state"
 		}
+
 		meaning, listed := s.Problems[strings.ToLower(value)]
-		p.trackHealth(p.profile, name+" "+s.OID[1:], listed, meaning.Severity != 0)
+		p.trackHealth(p.profileName, name+" "+s.OID[1:], listed, meaning.Severity != 0)
 		switch {
 		case meaning.Severity != 0:
 			p.addProblem(meaning.Severity, prefix+cmp.Or(meaning.Text, value))
 		case !listed && value != "":
-			p.addUnlisted(what, value)
+			p.addUnlistedValue(enumName, value)
 		}
 	})
+
 	if !answered {
-		p.trackHealth(p.profile, a.expand(s.Name, nil)+" "+s.OID[1:], false, false)
+		p.trackHealth(p.profileName, a.expandText(s.Name, nil)+" "+s.OID[1:], false, false)
 	}
 }
 
-// enumerationOf returns the name by which a problem calls the enumeration that a metric's map
-// translates. name is the value of the series' label.
-func enumerationOf(m profile.Metric, name string) string {
+// metricEnumName returns the name of the enumeration that a metric's map translates, for use in the
+// text of a problem. labelValue is the value of the series' label.
+func metricEnumName(m profile.Metric, labelValue string) string {
 	switch {
 	case m.Metric == series.OnBattery:
 		return "output status"
 	case m.Metric == series.BatteryLow, m.Metric == series.BatteryBad:
 		return "battery status"
 	case m.Label != "":
-		return name + ": state"
+		return labelValue + ": state"
 	}
 	return m.Metric + ": state"
 }
@@ -81,8 +84,8 @@ func enumerationOf(m profile.Metric, name string) string {
 // finishProblems adds the collected problems to the reading, and lists them in the inventory.
 func (p *Poll) finishProblems() {
 	var texts []string
-	for _, found := range p.problems {
-		text := kind.Text(found.text)
+	for _, prob := range p.problems {
+		text := kind.Text(prob.text)
 		if !slices.Contains(texts, text) {
 			if len(texts) == maxProblems {
 				p.reading.Omitted["problem"]++
@@ -90,8 +93,9 @@ func (p *Poll) finishProblems() {
 			}
 			texts = append(texts, text)
 		}
-		p.reading.Problem(found.severity, text)
+		p.reading.Problem(prob.severity, text)
 	}
+
 	for _, text := range texts {
 		p.addFault(text)
 	}
@@ -107,15 +111,16 @@ func (p *Poll) addFault(fault string) {
 	}
 }
 
-// trackHealth records whether a component, flag or state is bad. If it was bad and is now unknown,
-// it has not recovered, so the section is marked as unread, which keeps the alert.
-func (p *Poll) trackHealth(section, what string, known, bad bool) {
+// trackHealth records whether item, which names a component, flag or state, is bad. An item that
+// was bad and is now unknown has not recovered, so trackHealth then marks the section as unread,
+// which keeps the item's alert active.
+func (p *Poll) trackHealth(section, item string, known, bad bool) {
 	switch {
-	case !known && p.knownBad[what]:
-		p.Unread(section, fmt.Errorf("%s was bad, and is now unknown", what))
+	case !known && p.knownBad[item]:
+		p.Unread(section, fmt.Errorf("%s was bad, and is now unknown", item))
 	case bad && len(p.knownBad) < client.MaxRows:
-		p.knownBad[what] = true
+		p.knownBad[item] = true
 	case !bad:
-		delete(p.knownBad, what)
+		delete(p.knownBad, item)
 	}
 }
