@@ -1,8 +1,9 @@
 // Package profile parses SNMP profiles, and holds the built-in ones.
 //
-// A profile says in YAML which devices it fits, and which of their OIDs become metrics, components,
-// problems and fields of the inventory. Anything that needs logic is a reader in package mib, which
-// a profile names. The files in the folder builtin serve as examples.
+// A profile is a YAML file. It says which devices it fits, and which of their OIDs become metrics,
+// components, problems and fields of the inventory. A profile has no logic of its own, but it can
+// name a reader, which is Go code in package mib. The files in the folder builtin serve as
+// examples.
 //
 //	description: Acme's cooling units
 //	when: 1.3.6.1.4.1.99999.1          # fits a device that has a value at or below this OID

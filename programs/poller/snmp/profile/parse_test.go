@@ -81,7 +81,7 @@ func TestAnErrorNamesItsLine(t *testing.T) {
 		{cooler, "class: ups\n", "line 1: say by when or object-id"},
 		{cooler, "when: 1.3.6.1\n", "line 1: the profile reads nothing"},
 		{cooler, "when: &a [*a]\n", "line 1: "},
-		{cooler, strings.Repeat("#", maxFile+1), "at most 256 KiB"},
+		{cooler, strings.Repeat("#", maxFileBytes+1), "at most 256 KiB"},
 	} {
 		text := strings.ReplaceAll(strings.Replace(cooler, c[0], c[1], 1), "\n", "\r\n")
 		if _, err := Parse("", []byte(text)); err == nil || !strings.Contains(err.Error(), c[2]) {

@@ -11,22 +11,24 @@ import (
 	"warren/internal/textfile"
 )
 
-// indentation matches the start of a line that is indented with tabs.
-var indentation = regexp.MustCompile(`(?m)^[ \t-]*\t[ \t]*`)
+// tabIndentation matches the start of a line that is indented with tabs.
+var tabIndentation = regexp.MustCompile(`(?m)^[ \t-]*\t[ \t]*`)
 
-// normalizeText turns a file as an editor has saved it into text that the YAML parser accepts. The
-// file may have any line ends, be indented by tabs, or have a word processor's spaces and quotes. A
-// profile that an earlier release stored may also be in UTF-16 or Latin-1. Lines keep their numbers.
+// normalizeText turns a file, as an editor has saved it, into text that the YAML parser accepts.
+// The file may have any line endings, be indented with tabs, or contain a word processor's spaces
+// and quotes. A profile that an earlier release stored may also be in UTF-16 or Latin-1. Line
+// numbers are preserved.
 func normalizeText(file []byte) string {
 	if bytes.IndexByte(file, 0) >= 0 {
-		file = file[:len(file)&^1] // UTF-16 with half a character at its end
+		file = file[:len(file)&^1] // a NUL means UTF-16, so drop an odd byte at the end
 	}
 	if file = textfile.DecodeStored(file); !utf8.Valid(file) {
-		file, _ = charmap.ISO8859_1.NewDecoder().Bytes(file) // every byte is a character
+		file, _ = charmap.ISO8859_1.NewDecoder().Bytes(file) // cannot fail: every byte is a character
 	}
+
 	text := strings.NewReplacer("\ufeff", "", "\r\n", "\n", "\r", "\n", "\u00a0", " ", "“", `"`, "”", `"`, "‘", "'", "’", "'").Replace(string(file))
 	// A tab is two columns wide, so that the keys after "- " line up with those below them.
-	return indentation.ReplaceAllStringFunc(text, func(lead string) string {
-		return strings.NewReplacer("-\t", "- ", "\t", "  ").Replace(lead)
+	return tabIndentation.ReplaceAllStringFunc(text, func(indent string) string {
+		return strings.NewReplacer("-\t", "- ", "\t", "  ").Replace(indent)
 	})
 }
