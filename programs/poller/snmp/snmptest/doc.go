@@ -1,3 +1,3 @@
-// Package snmptest runs SNMP agents for tests, on free ports of loopback: Debian's snmpd and
-// snmpsim, and a fake for the faults that these two cannot be made to have.
+// Package snmptest runs SNMP agents for tests, on free loopback ports. It offers Debian's snmpd and
+// snmpsim, and a fake agent for the faults that those two programs cannot reproduce.
 package snmptest

@@ -15,10 +15,11 @@ import (
 	"warren/programs/poller/snmp/client"
 )
 
-// Fault may change a reply, and returns whether to send it.
+// Fault makes a Fake misbehave. It may change the reply to a request, and reports whether the reply
+// is to be sent.
 type Fault func(request, reply *gosnmp.SnmpPacket) bool
 
-// Fake is an agent for v1 and v2c that takes any community.
+// Fake is an agent for SNMPv1 and v2c that accepts any community.
 type Fake struct {
 	Address string
 
@@ -28,23 +29,27 @@ type Fake struct {
 	requests int
 }
 
-// NewFake serves recordings until the test ends. Load describes their format.
+// NewFake starts an agent that serves the recordings until the test ends. Load describes their
+// format.
 func NewFake(t testing.TB, recordings ...string) *Fake {
 	conn, err := net.ListenPacket("udp4", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	f := &Fake{Address: conn.LocalAddr().String()}
 	f.Load(recordings...)
+
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		buffer := make([]byte, 64<<10)
 		for n, from, err := conn.ReadFrom(buffer); err == nil; n, from, err = conn.ReadFrom(buffer) {
-			if reply := f.answer(buffer[:n]); reply != nil {
+			if reply := f.buildReply(buffer[:n]); reply != nil {
 				_, _ = conn.WriteTo(reply, from) // a reply that is too long is lost, as on a network
 			}
 		}
 	})
+
 	t.Cleanup(func() {
 		conn.Close()
 		serving.Wait()
@@ -53,15 +58,16 @@ func NewFake(t testing.TB, recordings ...string) *Fake {
 }
 
 // Load replaces all values with the recordings, which are lines of OID|TAG|VALUE as snmpsim reads
-// them, in any order. Of two lines with the same OID the later counts, and a line without a tag
+// them, in any order. If two lines have the same OID, the later one wins. A line without a tag
 // removes the value.
 func (f *Fake) Load(recordings ...string) {
 	byOID := map[string]gosnmp.SnmpPDU{}
 	for line := range strings.SplitSeq(strings.Join(recordings, "\n"), "\n") {
 		if parts := strings.SplitN(strings.TrimLeft(line, "\t"), "|", 3); len(parts) == 3 {
-			byOID["."+parts[0]] = valueOf("."+parts[0], parts[1], parts[2])
+			byOID["."+parts[0]] = parsePDU("."+parts[0], parts[1], parts[2])
 		}
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.values = nil
@@ -73,13 +79,17 @@ func (f *Fake) Load(recordings ...string) {
 	slices.SortFunc(f.values, func(a, b gosnmp.SnmpPDU) int { return client.Compare(a.Name, b.Name) })
 }
 
-func valueOf(oid, tag, text string) gosnmp.SnmpPDU {
-	tag, encoded := strings.CutSuffix(tag, "x")
-	if decoded, err := hex.DecodeString(text); encoded && err == nil {
+// parsePDU returns the value that one line of a recording stands for. tag is the number of the
+// value's BER type, with the suffix "x" if text is in hexadecimal. The result's Value is nil if the
+// tag is missing or not supported.
+func parsePDU(oid, tag, text string) gosnmp.SnmpPDU {
+	tag, isHex := strings.CutSuffix(tag, "x")
+	if decoded, err := hex.DecodeString(text); isHex && err == nil {
 		text = string(decoded)
 	}
-	number, _ := strconv.ParseUint(tag, 10, 8)
-	pdu := gosnmp.SnmpPDU{Name: oid, Type: gosnmp.Asn1BER(number)}
+
+	berType, _ := strconv.ParseUint(tag, 10, 8)
+	pdu := gosnmp.SnmpPDU{Name: oid, Type: gosnmp.Asn1BER(berType)}
 	unsigned, _ := strconv.ParseUint(text, 10, 64)
 	switch pdu.Type {
 	case gosnmp.Integer:
@@ -90,7 +100,7 @@ func valueOf(oid, tag, text string) gosnmp.SnmpPDU {
 	case gosnmp.ObjectIdentifier:
 		pdu.Value = text
 	case gosnmp.IPAddress:
-		if encoded {
+		if isHex {
 			text = net.IP(text).String()
 		}
 		if net.ParseIP(text).To4() != nil {
@@ -105,14 +115,15 @@ func valueOf(oid, tag, text string) gosnmp.SnmpPDU {
 	return pdu
 }
 
-// Break gives the agent a fault. nil removes the fault.
+// Break makes the agent pass each reply through fault. A nil fault restores normal replies.
 func (f *Fake) Break(fault Fault) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.fault = fault
 }
 
-// Requests returns the number of requests since its last call.
+// Requests returns the number of requests that the agent has received since the last call of
+// Requests.
 func (f *Fake) Requests() (n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -121,19 +132,23 @@ func (f *Fake) Requests() (n int) {
 	return n
 }
 
-func (f *Fake) answer(packet []byte) []byte {
+// buildReply returns the encoded reply to a request packet, or nil if no reply is to be sent.
+func (f *Fake) buildReply(packet []byte) []byte {
 	request, err := (&gosnmp.GoSNMP{}).SnmpDecodePacket(packet)
 	if err != nil {
 		return nil
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.requests++
+
 	reply := &gosnmp.SnmpPacket{Version: request.Version, Community: request.Community, PDUType: gosnmp.GetResponse, RequestID: request.RequestID}
+	// GET and GETNEXT take one round. GETBULK takes several, each of which moves on by one OID.
 	for round := range int(cmp.Or(request.MaxRepetitions, 1)) {
-		for n, asked := range request.Variables {
-			i, found := slices.BinarySearchFunc(f.values, asked.Name, func(v gosnmp.SnmpPDU, oid string) int { return client.Compare(v.Name, oid) })
-			missing := gosnmp.SnmpPDU{Name: asked.Name, Type: gosnmp.NoSuchObject}
+		for n, variable := range request.Variables {
+			i, found := slices.BinarySearchFunc(f.values, variable.Name, func(v gosnmp.SnmpPDU, oid string) int { return client.Compare(v.Name, oid) })
+			missing := gosnmp.SnmpPDU{Name: variable.Name, Type: gosnmp.NoSuchObject}
 			if request.PDUType != gosnmp.GetRequest {
 				i += round
 				if found {
@@ -142,6 +157,7 @@ func (f *Fake) answer(packet []byte) []byte {
 				found = i < len(f.values)
 				missing.Type = gosnmp.EndOfMibView
 			}
+
 			if found {
 				reply.Variables = append(reply.Variables, f.values[i])
 			} else {
@@ -153,9 +169,11 @@ func (f *Fake) answer(packet []byte) []byte {
 			}
 		}
 	}
+
 	if f.fault != nil && !f.fault(request, reply) {
 		return nil
 	}
+
 	encoded, err := reply.MarshalMsg()
 	if err != nil {
 		reply.Error = gosnmp.GenErr
