@@ -19,18 +19,18 @@ import (
 // maxPages bounds the pages of a log that one poll reads.
 const maxPages = 50
 
-// eventLog is how far a server's log has been read.
+// eventLog records how far a server's event log has been read.
 type eventLog struct {
 	server.Log
 	// entriesPath is the path of the log's entries. It is empty until a log is found.
 	entriesPath string
-	// newest identifies the last entry that was reported.
-	newest  string
-	omitted int // how many new entries the last poll has left out
+	// newestKey is the entryKey of the last entry that was reported.
+	newestKey string
+	omitted   int // how many new entries the last poll left out
 }
 
-// report adds the outcome of readLog to r.
-func (l *eventLog) report(r *kind.Reading, entries []server.Entry, err error) {
+// addToReading adds the results of readLog to r.
+func (l *eventLog) addToReading(r *kind.Reading, entries []server.Entry, err error) {
 	switch {
 	case err != nil:
 		r.Unread("event_log", err)
@@ -43,92 +43,101 @@ func (l *eventLog) report(r *kind.Reading, entries []server.Entry, err error) {
 	}
 }
 
-// findLog returns the path of the entries of the best log. It prefers the log of hardware events to
-// those of logins, boot codes and the like.
-func (v *visit) findLog(ctx context.Context, system gjson.Result) (string, error) {
-	managers, err := v.followAll(ctx, system.Get("Links.ManagedBy").Array())
+// findLog chooses one of the logs of the system and its managers, and returns the path of that
+// log's entries, or "" if there is no log. It prefers the log of hardware events to the logs of
+// logins, boot codes and the like.
+func (c *connection) findLog(ctx context.Context, system gjson.Result) (string, error) {
+	managers, err := c.followLinks(ctx, system.Get("Links.ManagedBy").Array())
 	if len(managers) == 0 && err == nil {
-		managers, err = v.collection(ctx, v.root.Get("Managers"))
+		managers, err = c.readCollection(ctx, c.root.Get("Managers"))
 	}
+
 	errs := []error{err}
 	bestRank := 0
-	entries := ""
+	entriesPath := ""
 	for _, owner := range append([]gjson.Result{system}, managers...) {
-		services, err := v.collection(ctx, owner.Get("LogServices"))
+		services, err := c.readCollection(ctx, owner.Get("LogServices"))
 		errs = append(errs, err)
-		for _, s := range services {
-			// A log with an ID that is not listed has the rank 1, and later IDs in the list rank
-			// higher.
-			rank := 2 + slices.Index([]string{"log", "log1", "standardlog", "platformlog", "eventlog", "sel", "iml"}, strings.ToLower(text(s, "Id")))
-			if rank == 1 && text(s, "LogEntryType") == "SEL" {
+		for _, service := range services {
+			// A log whose ID is not in the list has the rank 1. The later an ID comes in the list,
+			// the higher its rank.
+			rank := 2 + slices.Index([]string{"log", "log1", "standardlog", "platformlog", "eventlog", "sel", "iml"}, strings.ToLower(textAt(service, "Id")))
+			if rank == 1 && textAt(service, "LogEntryType") == "SEL" {
 				rank = 2
 			}
-			if rank > bestRank && linkOf(s.Get("Entries")) != "" {
+			if rank > bestRank && linkOf(service.Get("Entries")) != "" {
 				bestRank = rank
-				entries = linkOf(s.Get("Entries"))
+				entriesPath = linkOf(service.Get("Entries"))
 			}
 		}
 	}
+
+	// If only a log of unknown purpose was found, or none, an error may have hidden a better log.
 	isUnavailable := func(err error) bool {
 		return statusOf(err) == http.StatusNotFound || statusOf(err) == http.StatusForbidden
 	}
 	if err := cmp.Or(slices.DeleteFunc(errs, isUnavailable)...); err != nil && bestRank < 2 {
 		return "", err
 	}
-	return entries, nil
+	return entriesPath, nil
 }
 
-// readLog returns the entries that are newer than the last poll's, oldest first.
-func (v *visit) readLog(ctx context.Context, system gjson.Result) (result []server.Entry, err error) {
-	l := &v.log
+// readLog returns the log entries that have been added since the last poll, oldest first.
+func (c *connection) readLog(ctx context.Context, system gjson.Result) (result []server.Entry, err error) {
+	l := &c.log
 	if l.entriesPath == "" {
-		if l.entriesPath, err = v.findLog(ctx, system); l.entriesPath == "" {
+		if l.entriesPath, err = c.findLog(ctx, system); l.entriesPath == "" {
 			return nil, err
 		}
 	}
-	all, err := v.logPages(ctx)
+
+	allEntries, err := c.readLogPages(ctx)
 	if err != nil {
 		if statusOf(err) == http.StatusNotFound {
 			l.entriesPath = ""
 		}
 		return nil, err
 	}
-	// If the newest known entry is gone, the log was cleared, and all entries are fresh.
-	fresh := all[1+slices.IndexFunc(all, l.isNewest):]
+
+	// If the newest known entry is gone, the log was cleared, and all entries are new.
+	newEntries := allEntries[1+slices.IndexFunc(allEntries, l.isNewest):]
 	limit := server.FirstEntries
 	if l.Begun {
 		limit = server.MaxEntries
-		l.omitted = max(0, len(fresh)-server.MaxEntries)
+		l.omitted = max(0, len(newEntries)-server.MaxEntries)
 	}
-	entries, err := v.followAll(ctx, fresh[max(0, len(fresh)-limit):])
+	entries, err := c.followLinks(ctx, newEntries[max(0, len(newEntries)-limit):])
 	if err != nil && statusOf(err) != http.StatusNotFound {
 		return nil, err
 	}
-	l.newest = ""
-	if len(all) > 0 {
-		l.newest = keyOf(all[len(all)-1])
+
+	l.newestKey = ""
+	if len(allEntries) > 0 {
+		l.newestKey = entryKey(allEntries[len(allEntries)-1])
 	}
+
 	for _, e := range entries {
-		severity := map[server.Health]string{server.Warning: "warning", server.Failed: "critical"}[healthOf(text(e, "Severity", "MessageSeverity"))]
-		result = append(result, server.Entry{ID: idOf(e), Time: text(e, "Created", "EventTimestamp"), Severity: cmp.Or(severity, "info"), Text: text(e, "Message", "MessageId", "Name")})
+		severity := map[server.Health]string{server.Warning: "warning", server.Failed: "critical"}[parseHealth(textAt(e, "Severity", "MessageSeverity"))]
+		result = append(result, server.Entry{ID: entryID(e), Time: textAt(e, "Created", "EventTimestamp"), Severity: cmp.Or(severity, "info"), Text: textAt(e, "Message", "MessageId", "Name")})
 	}
 	return result, nil
 }
 
-// logPages returns the log's entries, or references to them, oldest first. If the log begins with
-// its newest entry, it reads only as many pages as it needs.
-func (v *visit) logPages(ctx context.Context) (all []gjson.Result, _ error) {
-	next := v.log.entriesPath
+// readLogPages returns the log's entries, or references to them, oldest first. If the controller
+// lists the newest entry first, readLogPages stops as soon as it has the pages that it needs.
+func (c *connection) readLogPages(ctx context.Context) (all []gjson.Result, _ error) {
+	next := c.log.entriesPath
 	for pages := 1; ; pages++ {
-		page, err := v.get(ctx, next)
+		page, err := c.getResource(ctx, next)
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, page.Get("Members").Array()...)
-		next = text(page, nextPage)
+		next = textAt(page, nextPageLink)
+
 		descending := len(all) > 1 && isLater(all[0], all[len(all)-1])
 		switch {
-		case descending && (next == "" || pages == maxPages || !v.log.Begun || slices.ContainsFunc(all, v.log.isNewest)):
+		case descending && (next == "" || pages == maxPages || !c.log.Begun || slices.ContainsFunc(all, c.log.isNewest)):
 			slices.Reverse(all)
 			return all, nil
 		case next == "" || len(page.Get("Members").Array()) == 0:
@@ -139,20 +148,21 @@ func (v *visit) logPages(ctx context.Context) (all []gjson.Result, _ error) {
 	}
 }
 
-func idOf(entry gjson.Result) string { return cmp.Or(text(entry, "Id"), path.Base(linkOf(entry))) }
+func entryID(entry gjson.Result) string { return cmp.Or(textAt(entry, "Id"), path.Base(linkOf(entry))) }
 
-// keyOf identifies an entry. It includes the time, since a log that was cleared uses its IDs again.
-func keyOf(entry gjson.Result) string { return idOf(entry) + " " + text(entry, "Created") }
+// entryKey returns a string that identifies an entry. It includes the time, since a log that was
+// cleared reuses its IDs.
+func entryKey(entry gjson.Result) string { return entryID(entry) + " " + textAt(entry, "Created") }
 
-func (l *eventLog) isNewest(entry gjson.Result) bool { return keyOf(entry) == l.newest }
+func (l *eventLog) isNewest(entry gjson.Result) bool { return entryKey(entry) == l.newestKey }
 
 // isLater reports whether entry a is newer than b. It compares the IDs if they are numbers, since a
 // controller's clock may have been set back.
 func isLater(a, b gjson.Result) bool {
-	idA, errA := strconv.ParseUint(idOf(a), 10, 64)
-	idB, errB := strconv.ParseUint(idOf(b), 10, 64)
+	idA, errA := strconv.ParseUint(entryID(a), 10, 64)
+	idB, errB := strconv.ParseUint(entryID(b), 10, 64)
 	if errA == nil && errB == nil {
 		return idA > idB
 	}
-	return text(a, "Created") > text(b, "Created")
+	return textAt(a, "Created") > textAt(b, "Created")
 }

@@ -20,7 +20,7 @@ import (
 	"warren/programs/poller/kind"
 )
 
-// maxMembers bounds what is read of one collection.
+// maxMembers bounds the members that are read of one collection.
 const maxMembers = 400
 
 // Kind describes the kind "redfish".
@@ -41,7 +41,7 @@ func Kind() kind.Kind {
 	}
 }
 
-// authMethod is how a controller takes the password.
+// authMethod is the way in which a controller accepts the password.
 type authMethod int
 
 const (
@@ -50,28 +50,30 @@ const (
 	authSession
 )
 
+// prober polls one management controller. It holds the state that is kept between polls.
 type prober struct {
 	kind.Source
 	tls      *tls.Config
 	reporter server.Reporter
 	logins   server.Logins
 	auth     authMethod
-	// sessionsPath is where a session is opened. token and sessionPath belong to the open session,
-	// if there is one.
+	// sessionsPath is the collection in which sessions are opened. token and sessionPath belong to
+	// the open session, and are empty if there is none.
 	sessionsPath, token, sessionPath string
 	log                              eventLog
 }
 
-// section is what one goroutine of a poll has read.
+// section collects the results for one area of the server, such as its disks. A section can fail to
+// be read without affecting the others. Only one goroutine uses it at a time.
 type section struct {
-	name string
-	// off says that the server is switched off.
-	off   bool
-	parts []server.Part
-	// rollups sum up the health of other parts. A rollup is reported only if no other part explains
-	// its fault.
+	name      string
+	serverOff bool
+	parts     []server.Part
+	// rollups are parts that sum up the health of other parts. A rollup is reported only if no
+	// other part explains its fault.
 	rollups []server.Part
-	watts   *float64
+	// watts is the server's power consumption, or nil if it is not known.
+	watts *float64
 	// err is the first error in reading the section.
 	err error
 }
@@ -80,9 +82,10 @@ func (s *section) recordErr(err error) { s.err = cmp.Or(s.err, err) }
 
 // Poll implements kind.Prober.
 func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
-	v := p.newVisit()
-	defer v.end(ctx)
-	systems, err := v.systems(ctx)
+	c := p.newConnection()
+	defer c.close(ctx)
+
+	systems, err := c.readSystems(ctx)
 	if err != nil {
 		return err
 	}
@@ -90,26 +93,31 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 	if len(systems) > 1 {
 		r.Found("The controller has %d systems. This is the first; for another, end the target with its path, as in %s.", len(systems), linkOf(systems[1]))
 	}
-	off := powerOf(system) == "off"
-	thermal := &section{name: "sensors", off: off}
-	power := &section{name: "power", off: off}
-	storage := &section{name: "disks", off: off}
-	memory := &section{name: "memory", off: off}
-	processors := &section{name: "processors", off: off}
+
+	// Read the sections and the event log concurrently.
+	serverOff := powerStateOf(system) == "off"
+	thermal := &section{name: "sensors", serverOff: serverOff}
+	power := &section{name: "power", serverOff: serverOff}
+	storage := &section{name: "disks", serverOff: serverOff}
+	memory := &section{name: "memory", serverOff: serverOff}
+	processors := &section{name: "processors", serverOff: serverOff}
 	var entries []server.Entry
 	var logErr error
-	var reading sync.WaitGroup
-	reading.Go(func() { v.readStorage(ctx, system, storage) })
-	reading.Go(func() { entries, logErr = v.readLog(ctx, system) })
-	v.readChassis(ctx, system, thermal, power)
-	v.readMemoryAndProcessors(ctx, system, memory, processors)
-	reading.Wait()
 
-	state := server.State{Power: powerOf(system), Watts: power.watts, Parts: power.summaries(system), Hardware: &fleetv1.Hardware{
-		Vendor: cmp.Or(text(system, "Manufacturer"), text(v.root, "Vendor")), Model: text(system, "Model"), Serial: text(system, "SerialNumber", "SKU"),
-		Firmware: text(system, "BiosVersion"), Cpu: text(system, "ProcessorSummary.Model"),
-		Cores: uint32(amount(system, "ProcessorSummary.LogicalProcessorCount", 1)), MemoryBytes: amount(system, "MemorySummary.TotalSystemMemoryGiB", 1<<30),
+	var readers sync.WaitGroup
+	readers.Go(func() { c.readStorage(ctx, system, storage) })
+	readers.Go(func() { entries, logErr = c.readLog(ctx, system) })
+	c.readChassis(ctx, system, thermal, power)
+	c.readMemoryAndProcessors(ctx, system, memory, processors)
+	readers.Wait()
+
+	// Combine the sections into the server's state.
+	state := server.State{Power: powerStateOf(system), Watts: power.watts, Parts: power.summaryParts(system), Hardware: &fleetv1.Hardware{
+		Vendor: cmp.Or(textAt(system, "Manufacturer"), textAt(c.root, "Vendor")), Model: textAt(system, "Model"), Serial: textAt(system, "SerialNumber", "SKU"),
+		Firmware: textAt(system, "BiosVersion"), Cpu: textAt(system, "ProcessorSummary.Model"),
+		Cores: uint32(amountAt(system, "ProcessorSummary.LogicalProcessorCount", 1)), MemoryBytes: amountAt(system, "MemorySummary.TotalSystemMemoryGiB", 1<<30),
 	}}
+
 	storage.parts = append(storage.parts, unexplainedRollups(storage.rollups, storage.parts)...)
 	for _, s := range []*section{power, thermal, storage, memory, processors} {
 		state.Parts = append(state.Parts, s.parts...)
@@ -120,109 +128,118 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 		}
 	}
 	state.Parts = append(state.Parts, unexplainedRollups(power.rollups, state.Parts)...)
+
 	p.reporter.Report(r, state)
-	if word := text(system, "PowerState"); word != "" && state.Power == "" {
-		server.Problem(r, kind.Unlisted("power state", word))
+	if powerState := textAt(system, "PowerState"); powerState != "" && state.Power == "" {
+		server.Problem(r, kind.Unlisted("power state", powerState))
 	}
-	r.Inventory.Hostname = kind.Text(text(system, "HostName"))
-	if tag := text(system, "SKU"); tag != "" && strings.HasPrefix(text(system, "Manufacturer"), "Dell") {
+	r.Inventory.Hostname = kind.Text(textAt(system, "HostName"))
+	if tag := textAt(system, "SKU"); tag != "" && strings.HasPrefix(textAt(system, "Manufacturer"), "Dell") {
 		r.Inventory.Equipment.Description = kind.Text("Service tag " + tag)
 	}
-	p.log.report(r, entries, logErr)
+	p.log.addToReading(r, entries, logErr)
 	return nil
 }
 
-// systems logs in, and returns the system that the target names, or else the controller's systems.
-// If some of these can be switched, it leaves out the others.
-func (v *visit) systems(ctx context.Context) ([]gjson.Result, error) {
-	if path := strings.TrimSuffix(v.Target.URL.EscapedPath(), "/"); strings.Contains(path, "/Systems/") {
-		system, err := v.begin(ctx, path)
+// readSystems logs in, and returns the system that the source's target names, or else all of the
+// controller's systems. If some of those systems have a reset action, it leaves out the others.
+// Without an error, it returns at least one system.
+func (c *connection) readSystems(ctx context.Context) ([]gjson.Result, error) {
+	if path := strings.TrimSuffix(c.Target.URL.EscapedPath(), "/"); strings.Contains(path, "/Systems/") {
+		system, err := c.authenticateAndGet(ctx, path)
 		return []gjson.Result{system}, err
 	}
-	collection, err := v.begin(ctx, "")
+
+	collection, err := c.authenticateAndGet(ctx, "")
 	if err != nil {
 		return nil, err
 	}
-	all, err := v.members(ctx, collection)
-	// If a system could not be read, another one might be mistaken for it.
+	all, err := c.readMembers(ctx, collection)
+	// Fail if any system could not be read, since the caller might mistake another system for that
+	// one.
 	if len(all) == 0 || (err != nil && statusOf(err) != http.StatusNotFound) {
 		return nil, cmp.Or(err, errors.New("the controller lists no system"))
 	}
+
 	if switchable := slices.DeleteFunc(slices.Clone(all), func(s gjson.Result) bool { return !s.Get(resetAction).Exists() }); len(switchable) > 0 {
 		return switchable, nil
 	}
 	return all, nil
 }
 
-// powerOf returns "on", "off", or "" if a system's power state is not known.
-func powerOf(system gjson.Result) string {
-	return map[string]string{"on": "on", "poweringon": "on", "poweringoff": "on", "paused": "on", "off": "off"}[strings.ToLower(text(system, "PowerState"))]
+// powerStateOf returns "on", "off", or "" if a system's power state is not known.
+func powerStateOf(system gjson.Result) string {
+	return map[string]string{"on": "on", "poweringon": "on", "poweringoff": "on", "paused": "on", "off": "off"}[strings.ToLower(textAt(system, "PowerState"))]
 }
 
-// summaries returns parts for the health of a system as a whole, of its processors and of its
-// memory.
-func (s *section) summaries(system gjson.Result) []server.Part {
-	parts := []server.Part{s.part(server.System, "System", system)}
+// summaryParts returns the parts that stand for the health of the system as a whole, of its
+// processors and of its memory.
+func (s *section) summaryParts(system gjson.Result) []server.Part {
+	parts := []server.Part{s.newPart(server.System, "System", system)}
 	if v := system.Get("ProcessorSummary"); v.Get("Status").IsObject() && isPresent(v) {
-		parts = append(parts, s.part(server.Processor, "Processors", v))
+		parts = append(parts, s.newPart(server.Processor, "Processors", v))
 	}
 	if v := system.Get("MemorySummary"); v.Get("Status").IsObject() && isPresent(v) {
-		parts = append(parts, s.part(server.Memory, "Memory", v))
+		parts = append(parts, s.newPart(server.Memory, "Memory", v))
 	}
 	return parts
 }
 
-// follow reads the resource to which a reference leads. If there is no reference, the result does
-// not exist.
-func (v *visit) follow(ctx context.Context, reference gjson.Result) (gjson.Result, error) {
+// followLink reads the resource that a reference points to. If there is no reference, it returns an
+// empty result and no error.
+func (c *connection) followLink(ctx context.Context, reference gjson.Result) (gjson.Result, error) {
 	if linkOf(reference) == "" {
 		return gjson.Result{}, nil
 	}
-	return v.get(ctx, linkOf(reference))
+	return c.getResource(ctx, linkOf(reference))
 }
 
-// followAll reads a list of resources, some of which may be given in full already. It returns those
-// that it could read, in their order, and the first error.
-func (v *visit) followAll(ctx context.Context, references []gjson.Result) (resources []gjson.Result, err error) {
+// followLinks reads the resources that the references point to. A reference that has an Id is
+// already the full resource, and needs no request. It returns the resources that could be read, in
+// order, and the first error.
+func (c *connection) followLinks(ctx context.Context, references []gjson.Result) (resources []gjson.Result, err error) {
 	if len(references) > maxMembers {
 		references = references[:maxMembers]
 		err = fmt.Errorf("only %d members of a collection are read", maxMembers)
 	}
+
 	resources = slices.Clone(references)
 	errs := make([]error, len(references))
-	var reading sync.WaitGroup
-	slots := make(chan struct{}, maxConnections/2) // this leaves connections to the other sections
+	var readers sync.WaitGroup
+	slots := make(chan struct{}, maxConnections/2) // leave some connections for the other sections
 	for i, reference := range references {
 		if !reference.Get("Id").Exists() {
 			slots <- struct{}{}
-			reading.Go(func() {
-				resources[i], errs[i] = v.follow(ctx, reference)
+			readers.Go(func() {
+				resources[i], errs[i] = c.followLink(ctx, reference)
 				<-slots
 			})
 		}
 	}
-	reading.Wait()
+	readers.Wait()
+
 	return slices.DeleteFunc(resources, func(r gjson.Result) bool { return !r.IsObject() }), cmp.Or(cmp.Or(errs...), err)
 }
 
-const nextPage = `Members\@odata\.nextLink`
+// nextPageLink is the gjson path of the link to a collection's next page.
+const nextPageLink = `Members\@odata\.nextLink`
 
-// members reads the members of a collection, from its first page through all others.
-func (v *visit) members(ctx context.Context, page gjson.Result) (_ []gjson.Result, err error) {
+// readMembers reads the members of a collection, given the collection's first page.
+func (c *connection) readMembers(ctx context.Context, page gjson.Result) (_ []gjson.Result, err error) {
 	references := page.Get("Members").Array()
-	for text(page, nextPage) != "" && len(references) <= maxMembers {
-		page, err = v.get(ctx, text(page, nextPage))
+	for textAt(page, nextPageLink) != "" && len(references) <= maxMembers {
+		page, err = c.getResource(ctx, textAt(page, nextPageLink))
 		references = append(references, page.Get("Members").Array()...)
 	}
-	all, membersErr := v.followAll(ctx, references)
+	all, membersErr := c.followLinks(ctx, references)
 	return all, cmp.Or(err, membersErr)
 }
 
-// collection reads the members of the collection that a reference leads to.
-func (v *visit) collection(ctx context.Context, reference gjson.Result) ([]gjson.Result, error) {
-	page, err := v.follow(ctx, reference)
+// readCollection reads the members of the collection that a reference points to.
+func (c *connection) readCollection(ctx context.Context, reference gjson.Result) ([]gjson.Result, error) {
+	page, err := c.followLink(ctx, reference)
 	if err != nil {
 		return nil, err
 	}
-	return v.members(ctx, page)
+	return c.readMembers(ctx, page)
 }
