@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// arpTable is the kernel's table of IPv4 neighbours, which is read at most once a second.
+// arpTable caches the kernel's table of IPv4 neighbours. It rereads the table at most once a
+// second.
 type arpTable struct {
 	path string
 
@@ -17,19 +18,22 @@ type arpTable struct {
 	macByIP map[string]string
 }
 
-// lookup returns the MAC address of a neighbour, or "".
-func (t *arpTable) lookup(address netip.Addr) string {
+// lookupMAC returns the MAC address of a neighbour, or "" if it is not known.
+func (t *arpTable) lookupMAC(address netip.Addr) string {
 	if !address.Is4() || address.IsLoopback() {
 		return ""
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	if time.Since(t.readAt) >= time.Second {
 		t.readAt = time.Now()
 		t.macByIP = map[string]string{}
 		text, _ := os.ReadFile(t.path) // if the file cannot be read, no address is known
 		for line := range strings.Lines(string(text)) {
-			// The columns are address, type, flags and MAC address; flags of 0 mean no answer.
+			// The columns are IP address, type, flags and MAC address. Flags of 0 mean that the
+			// neighbour has not answered.
 			if columns := strings.Fields(line); len(columns) > 3 && columns[2] != "0x0" {
 				t.macByIP[columns[0]] = columns[3]
 			}

@@ -81,7 +81,7 @@ func TestAPollIsCutToFitAReport(t *testing.T) {
 		}
 		return nil
 	}).Test(t.Context(), task(0, time.Minute))
-	if omitted := value(p, series.Omitted); proto.Size(p)+framing > source.MaxReport || len(omitted) != 1 || len(p.GetSeries())-3+int(omitted[0]) != 9000 {
+	if omitted := value(p, series.Omitted); proto.Size(p)+framingBytes > source.MaxReport || len(omitted) != 1 || len(p.GetSeries())-3+int(omitted[0]) != 9000 {
 		t.Errorf("%d series in %d bytes, and %v omitted", len(p.GetSeries()), proto.Size(p), omitted)
 	}
 }

@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// dispatchInterval is how often waiting orders are looked at.
+	// dispatchInterval is how often the waiting orders are checked.
 	dispatchInterval = 100 * time.Millisecond
-	// ordersAtOnce is how many orders begin in one round of dispatch. It also bounds the calls into
-	// one device set that run at once, since each costs a stack.
-	ordersAtOnce = 250
-	// unheldLinger is how long a source that another poller holds stays open after its last order.
-	// It is longer than recallWait, so that the order's effect is reported.
-	unheldLinger = 10 * time.Second
-	// missingDeviceWait is how long an order waits for a device that the complete list of an online
-	// source lacks.
+	// maxConcurrentOrders is how many orders may start in one round of dispatchLoop. It also bounds
+	// the concurrent calls into one device set, since each call costs a goroutine's stack.
+	maxConcurrentOrders = 250
+	// sourceLinger is how long a source that another poller holds stays open here after its last
+	// order. It is longer than recallWait, so that the order's effect gets reported.
+	sourceLinger = 10 * time.Second
+	// missingDeviceWait is how long an order waits for a device that is missing although its source
+	// is online and has listed all its devices.
 	missingDeviceWait = time.Minute
 
 	orderDone    = agentlessv1.OrderEnd_ORDER_END_DONE
@@ -39,338 +39,369 @@ var errNotRecorded = errors.New("the command was not sent")
 // readySet is a device set whose source has been polled, so that it can take orders.
 type readySet struct {
 	*setRunner
-	closed <-chan struct{}   // closed when the runner stops
-	poll   *agentlessv1.Poll // the latest poll of the source
+	stopped  <-chan struct{}   // closed when the runner stops
+	lastPoll *agentlessv1.Poll // the latest poll of the source
 }
 
-// acceptOrders lets orders use the device set until ctx ends. p is the source's latest poll.
+// acceptOrders makes the device set available to orders until ctx ends. p is the source's latest
+// poll.
 func (runner *setRunner) acceptOrders(ctx context.Context, p *agentlessv1.Poll) {
 	if _, known := runner.readySets.Swap(runner, readySet{runner, ctx.Done(), p}); !known {
 		context.AfterFunc(ctx, func() { runner.readySets.Delete(runner) })
 	}
 }
 
-// shouldReport reports whether this poller reports a device: always if it holds the source, and
-// otherwise only after an order for the device.
+// shouldReport reports whether this poller is to report a device. The poller that holds the source
+// reports all devices. Any other poller reports only the devices for which it has had an order.
 func (runner *setRunner) shouldReport(key string) bool {
 	if runner.device.task.GetHeld() {
 		return true
 	}
-	_, ordered := runner.orderedKeys.Load(key)
-	return ordered
+	_, hadOrder := runner.keysWithOrders.Load(key)
+	return hadOrder
 }
 
-func (runner readySet) isClosed() bool {
+func (runner readySet) isStopped() bool {
 	select {
-	case <-runner.closed:
+	case <-runner.stopped:
 		return true
 	default:
 		return false
 	}
 }
 
-// carrier carries out the orders of one stream from the node. An order has a goroutine only while a
-// kind works on it.
-type carrier struct {
+// dispatcher carries out the orders that arrive on one stream from the node. An order is one job's
+// work for one device. The dispatcher sends each order's progress back as steps, which the node
+// writes to disk. An order has a goroutine only while a kind works on it.
+type dispatcher struct {
 	*Scheduler
-	// wake is signalled when orders begin to wait, and stepsReady when a batch may be ready to send.
+	// wake is signalled when orders are added to waiting. stepsReady is signalled when a batch may
+	// be ready to send.
 	wake, stepsReady chan struct{}
 	running          sync.WaitGroup
-	// lastOrder is when each source last had an unfinished order, by its ID. Only dispatch uses it.
-	lastOrder map[string]time.Time
+	// lastOrderAt maps a source's ID to the last time at which the source had an unfinished order.
+	// Only dispatchLoop uses it.
+	lastOrderAt map[string]time.Time
 
-	mu      sync.Mutex
+	mu sync.Mutex
+	// orders holds all unfinished orders by ID. waiting lists those that no kind is working on.
 	orders  map[uint64]*order
 	waiting []*order
 	// countBySource counts the unfinished orders by the source's ID.
 	countBySource map[string]int
-	// bySet holds the orders that have been passed to a kind.
+	// bySet holds the orders that have been passed to a kind, by device set.
 	bySet map[*setRunner]*setOrders
-	// nextBatch collects steps while the node writes the batch unconfirmed to disk. unconfirmed is
-	// nil once the node has confirmed it.
+	// nextBatch collects new steps while the node is busy with the previous batch. unconfirmed is
+	// that previous batch, and is nil once the node has confirmed that the batch is on disk.
 	nextBatch, unconfirmed *batch
 }
 
-// setOrders holds the orders that one device set works on, the queue of pending calls into the
-// kind, and the number of goroutines that make these calls.
+// setOrders holds the orders that one device set is working on.
 type setOrders struct {
-	orders     map[*order]bool
-	calls      []func()
-	goroutines int
+	orders map[*order]bool
+	// calls is the queue of pending calls into the kind.
+	calls []func()
+	// workers is the number of goroutines that are making these calls.
+	workers int
 }
 
 // order is the state of one job's work for one device.
 type order struct {
-	id           uint64
-	device, name string // the device's ID, and the name that the job gives it
-	group        *agentlessv1.OrderGroup
-	waitingSince time.Time
-	// The remaining fields are guarded by carrier.mu. runner is nil while the order waits, and
+	id                   uint64
+	deviceID, deviceName string // as the job gives them
+	group                *agentlessv1.OrderGroup
+	waitingSince         time.Time
+	// The remaining fields are guarded by dispatcher.mu. runner is nil while the order waits, and
 	// waitReason then says why.
-	runner               *setRunner
+	runner *setRunner
+	// firmware is the firmware that the device had when the order began.
 	waitReason, firmware string
-	sent, stopped        bool
-	// cancel ends the context that the kind was given. resume is set while the order is suspended.
-	// woken means that the order was woken while it was not suspended, so that it must go on at
-	// once when the kind suspends it.
+	// sent means that the command may have been sent. stopped means that the node has asked for the
+	// order to end.
+	sent, stopped bool
+	// cancel ends the context that the kind was given. resume continues the order, and is set only
+	// while the order is suspended.
 	cancel, resume func()
-	woken          bool
+	// woken means that the order was woken while it was not suspended. It is then resumed as soon
+	// as the kind suspends it.
+	woken bool
 }
 
-func (o *order) sourceID() string { return o.device[:fleet.SourceIDLength] }
+func (o *order) sourceID() string { return o.deviceID[:fleet.SourceIDLength] }
 
 // batch holds steps that the node writes to disk together.
 type batch struct {
 	steps   []*agentlessv1.Step
-	noted   chan struct{} // closed once the node has written them
+	written chan struct{} // closed once the node has written the steps
 	refused []uint64      // the IDs of orders that must not send their command after all
 }
 
-// Carry carries out the orders that receive returns, until receive fails. Only one call of Carry
-// runs at a time.
+// Carry carries out the orders that receive returns, and passes their progress to send. It returns
+// when receive fails. Only one call of Carry runs at a time.
 func (s *Scheduler) Carry(ctx context.Context, receive func() (*agentlessv1.Orders, error), send func(*agentlessv1.Steps) error) error {
-	c := &carrier{
-		Scheduler: s, wake: make(chan struct{}, 1), stepsReady: make(chan struct{}, 1), lastOrder: map[string]time.Time{},
-		orders: map[uint64]*order{}, countBySource: map[string]int{}, bySet: map[*setRunner]*setOrders{}, nextBatch: &batch{noted: make(chan struct{})},
+	d := &dispatcher{
+		Scheduler: s, wake: make(chan struct{}, 1), stepsReady: make(chan struct{}, 1), lastOrderAt: map[string]time.Time{},
+		orders: map[uint64]*order{}, countBySource: map[string]int{}, bySet: map[*setRunner]*setOrders{}, nextBatch: &batch{written: make(chan struct{})},
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
-	defer c.running.Wait()
+	defer d.running.Wait()
 	defer cancel()
-	c.running.Go(func() { c.dispatch(ctx) })
-	c.running.Go(func() { c.sendLoop(ctx, send) })
+
+	d.running.Go(func() { d.dispatchLoop(ctx) })
+	d.running.Go(func() { d.sendLoop(ctx, send) })
+
 	for {
 		message, err := receive()
 		if err != nil {
 			return err
 		}
-		c.accept(message)
+		d.applyMessage(message)
 	}
 }
 
-// accept applies one message from the node: new orders, orders to stop, and the confirmation of the
-// last batch.
-func (c *carrier) accept(message *agentlessv1.Orders) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+// applyMessage applies one message from the node. The message may hold new orders, the IDs of
+// orders to stop, and the confirmation of the last batch.
+func (d *dispatcher) applyMessage(message *agentlessv1.Orders) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
 	for _, group := range message.GetStart() {
-		for _, given := range group.GetOrders() {
-			if fleet.SourceOf(given.GetDevice()) == "" {
-				c.addStep(&agentlessv1.Step{Id: given.GetId(), End: orderRefused, Said: "the order names no device"})
+		for _, request := range group.GetOrders() {
+			if fleet.SourceOf(request.GetDevice()) == "" {
+				d.addStep(&agentlessv1.Step{Id: request.GetId(), End: orderRefused, Said: "the order names no device"})
 				continue
 			}
-			o := &order{id: given.GetId(), device: given.GetDevice(), name: given.GetName(), sent: given.GetSent(), group: group, waitingSince: time.Now()}
-			c.orders[o.id] = o
-			c.waiting = append(c.waiting, o)
-			c.countBySource[o.sourceID()]++
+			o := &order{id: request.GetId(), deviceID: request.GetDevice(), deviceName: request.GetName(), sent: request.GetSent(), group: group, waitingSince: time.Now()}
+			d.orders[o.id] = o
+			d.waiting = append(d.waiting, o)
+			d.countBySource[o.sourceID()]++
 		}
 		group.Orders = nil
-		signal(c.wake)
+		wakeReader(d.wake)
 	}
+
 	for _, id := range message.GetStop() {
-		if o := c.orders[id]; o != nil {
+		if o := d.orders[id]; o != nil {
 			o.stopped = true
 			if o.runner != nil {
-				c.interrupt(o)
+				d.interruptOrder(o)
 			}
 		}
 	}
-	if message.GetNoted() && c.unconfirmed != nil {
-		c.unconfirmed.refused = message.GetRefused()
-		close(c.unconfirmed.noted)
-		c.unconfirmed = nil
-		signal(c.stepsReady)
+
+	if message.GetNoted() && d.unconfirmed != nil {
+		d.unconfirmed.refused = message.GetRefused()
+		close(d.unconfirmed.written)
+		d.unconfirmed = nil
+		wakeReader(d.stepsReady)
 	}
 }
 
-// addStep adds a step to the next batch, and returns that batch. The caller holds c.mu.
-func (c *carrier) addStep(s *agentlessv1.Step) *batch {
-	c.nextBatch.steps = append(c.nextBatch.steps, s)
-	signal(c.stepsReady)
-	return c.nextBatch
+// addStep adds a step to the next batch, and returns that batch. The caller holds d.mu.
+func (d *dispatcher) addStep(s *agentlessv1.Step) *batch {
+	d.nextBatch.steps = append(d.nextBatch.steps, s)
+	wakeReader(d.stepsReady)
+	return d.nextBatch
 }
 
-// sendLoop sends batches of steps to the node, each after the one before has been confirmed.
-func (c *carrier) sendLoop(ctx context.Context, send func(*agentlessv1.Steps) error) {
+// sendLoop sends batches of steps to the node. It sends a batch only after the node has confirmed
+// the previous one.
+func (d *dispatcher) sendLoop(ctx context.Context, send func(*agentlessv1.Steps) error) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-c.stepsReady:
+		case <-d.stepsReady:
 		}
+
 		var steps []*agentlessv1.Step
-		c.mu.Lock()
-		if c.unconfirmed == nil && len(c.nextBatch.steps) > 0 {
-			steps = c.nextBatch.steps
-			c.unconfirmed = c.nextBatch
-			c.nextBatch = &batch{noted: make(chan struct{})}
+		d.mu.Lock()
+		if d.unconfirmed == nil && len(d.nextBatch.steps) > 0 {
+			steps = d.nextBatch.steps
+			d.unconfirmed = d.nextBatch
+			d.nextBatch = &batch{written: make(chan struct{})}
 		}
-		c.mu.Unlock()
+		d.mu.Unlock()
 		if steps == nil {
 			continue
 		}
-		// Orders that end with the stream get no outcome, since the node gives them again.
+
+		// Orders that are cut off by the end of the stream get no outcome, since the node sends
+		// them again on the next stream.
 		if ctx.Err() != nil || send(&agentlessv1.Steps{Steps: steps}) != nil {
 			return
 		}
 	}
 }
 
-// dispatch passes waiting orders to their device sets until ctx ends. It has the scheduler open the
-// sources that have orders, even if another poller holds them.
-func (c *carrier) dispatch(ctx context.Context) {
+// dispatchLoop passes waiting orders to their device sets until ctx ends. It makes the scheduler
+// open the sources that have orders, even if another poller holds those sources.
+func (d *dispatcher) dispatchLoop(ctx context.Context) {
 	for ctx.Err() == nil {
-		sets := map[string]readySet{}
-		c.readySets.Range(func(_, value any) bool {
-			if runner := value.(readySet); !runner.isClosed() {
-				sets[runner.device.source.GetId()] = runner
+		setBySource := map[string]readySet{}
+		d.readySets.Range(func(_, value any) bool {
+			if runner := value.(readySet); !runner.isStopped() {
+				setBySource[runner.device.source.GetId()] = runner
 			}
 			return true
 		})
-		c.mu.Lock()
-		waiting := c.waiting
-		c.waiting = nil
-		for id := range c.countBySource {
-			c.lastOrder[id] = time.Now()
+
+		d.mu.Lock()
+		waiting := d.waiting
+		d.waiting = nil
+		for id := range d.countBySource {
+			d.lastOrderAt[id] = time.Now()
 		}
-		for runner, active := range c.bySet {
-			if sets[runner.device.source.GetId()].setRunner != runner { // the runner has stopped, so its orders wait for the next one
+		for runner, active := range d.bySet {
+			// If a runner has stopped, interrupt its orders, which then wait for the source's next
+			// runner.
+			if setBySource[runner.device.source.GetId()].setRunner != runner {
 				for o := range active.orders {
-					c.interrupt(o)
+					d.interruptOrder(o)
 				}
 			}
 		}
-		c.mu.Unlock()
-		c.updateOpenSources(unheldLinger)
+		d.mu.Unlock()
+		d.updateOpenSources(sourceLinger)
 
-		room := ordersAtOnce
-		waiting = slices.DeleteFunc(waiting, func(o *order) bool { return c.tryStart(ctx, o, sets[o.sourceID()], &room) })
-		c.mu.Lock()
-		c.waiting = append(waiting, c.waiting...)
-		c.mu.Unlock()
+		quota := maxConcurrentOrders
+		waiting = slices.DeleteFunc(waiting, func(o *order) bool { return d.tryStartOrder(ctx, o, setBySource[o.sourceID()], &quota) })
+		d.mu.Lock()
+		d.waiting = append(waiting, d.waiting...)
+		d.mu.Unlock()
+
 		switch {
-		case room == 0:
+		case quota == 0:
 			retry.Pause(ctx, dispatchInterval)
 		case len(waiting) > 0:
-			retry.PauseOrWake(ctx, dispatchInterval, c.wake)
+			retry.PauseOrWake(ctx, dispatchInterval, d.wake)
 		default:
-			retry.PauseOrWake(ctx, time.Second, c.wake)
+			retry.PauseOrWake(ctx, time.Second, d.wake)
 		}
 	}
-	c.updateOpenSources(0)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, o := range c.orders {
+
+	d.updateOpenSources(0)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, o := range d.orders {
 		if o.runner != nil {
-			c.interrupt(o)
+			d.interruptOrder(o)
 		}
 	}
 }
 
-// interrupt cancels an order that a kind works on, and resumes it so that the kind notices. The
-// caller holds c.mu.
-func (c *carrier) interrupt(o *order) {
+// interruptOrder cancels an order that a kind is working on, and resumes the order so that the kind
+// notices. The caller holds d.mu.
+func (d *dispatcher) interruptOrder(o *order) {
 	o.cancel()
-	c.resume(o)
+	d.resumeOrder(o)
 }
 
-// resume continues a suspended order. An order that is not suspended is marked as woken instead.
-// The caller holds c.mu.
-func (c *carrier) resume(o *order) {
+// resumeOrder continues a suspended order. An order that is not suspended is marked as woken
+// instead. The caller holds d.mu.
+func (d *dispatcher) resumeOrder(o *order) {
 	if o.resume == nil {
 		o.woken = true
 		return
 	}
 	o.woken = false
-	c.enqueueCall(c.bySet[o.runner], o.resume)
+	d.enqueueCall(d.bySet[o.runner], o.resume)
 	o.resume = nil
 }
 
-// enqueueCall queues a call into a device set, and starts a goroutine for the queue unless the set
-// has ordersAtOnce of them. The caller holds c.mu.
-func (c *carrier) enqueueCall(active *setOrders, call func()) {
+// enqueueCall queues a call into a device set. It also starts a worker for the queue, unless the
+// set has maxConcurrentOrders workers already. The caller holds d.mu.
+func (d *dispatcher) enqueueCall(active *setOrders, call func()) {
 	active.calls = append(active.calls, call)
-	if active.goroutines == ordersAtOnce {
+	if active.workers == maxConcurrentOrders {
 		return
 	}
-	active.goroutines++
-	c.running.Go(func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
+
+	active.workers++
+	d.running.Go(func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
 		for len(active.calls) > 0 {
 			next := active.calls[0]
 			active.calls[0] = nil
 			active.calls = active.calls[1:]
-			c.mu.Unlock()
+			d.mu.Unlock()
 			next()
-			c.mu.Lock()
+			d.mu.Lock()
 		}
-		active.goroutines--
+		active.workers--
 	})
 }
 
-// updateOpenSources tells the scheduler to keep the sources open that had an order within linger,
-// and to release the others.
-func (c *carrier) updateOpenSources(linger time.Duration) {
-	for id, last := range c.lastOrder {
+// updateOpenSources tells the scheduler which sources to keep open for orders. A source is released
+// once its last order is as old as linger.
+func (d *dispatcher) updateOpenSources(linger time.Duration) {
+	for id, last := range d.lastOrderAt {
 		if time.Since(last) >= linger {
-			delete(c.lastOrder, id)
-			c.sourcesWithOrders.Delete(id)
-			signal(c.workChanged)
-		} else if _, known := c.sourcesWithOrders.LoadOrStore(id, true); !known {
-			signal(c.workChanged)
+			delete(d.lastOrderAt, id)
+			d.sourcesWithOrders.Delete(id)
+			wakeReader(d.workChanged)
+		} else if _, known := d.sourcesWithOrders.LoadOrStore(id, true); !known {
+			wakeReader(d.workChanged)
 		}
 	}
 }
 
-// tryStart passes a waiting order to its kind, or ends it if it has failed, is refused or was
-// stopped. It returns false if the order has to go on waiting. room is how many orders may still
-// start in this round, and tryStart counts it down.
-func (c *carrier) tryStart(ctx context.Context, o *order, runner readySet, room *int) (doneWaiting bool) {
-	key, why, failed := runner.findDevice(o)
+// tryStartOrder passes a waiting order to its kind. It ends the order instead if the order has
+// failed, is refused or was stopped. It returns false if the order has to keep waiting. *quota is
+// how many orders may still start in this round, and tryStartOrder decrements it.
+func (d *dispatcher) tryStartOrder(ctx context.Context, o *order, runner readySet, quota *int) (doneWaiting bool) {
+	key, reason, failed := runner.findDevice(o)
+	// end stays 0 unless the order is to end.
 	var end agentlessv1.OrderEnd
 	var firmware string
 	switch {
 	case failed:
 		end = orderFailed
-	case why != "":
-	case *room == 0 || c.isFull(runner.setRunner):
-		why = "its turn had not come"
+	// The device is not available yet.
+	case reason != "":
+	case *quota == 0 || d.isFull(runner.setRunner):
+		reason = "its turn had not come"
 	default:
-		*room--
-		if firmware, why = runner.verifyOrder(o, key, false); why != "" {
+		*quota--
+		if firmware, reason = runner.verifyOrder(o, key, false); reason != "" {
 			end = orderRefused
 		}
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	switch {
 	case end != 0 || o.stopped:
-		c.finish(o, cmp.Or(end, orderFailed), cmp.Or(why, o.waitReason))
-	case why != "":
-		o.waitReason = why
+		d.finishOrder(o, cmp.Or(end, orderFailed), cmp.Or(reason, o.waitReason))
+	case reason != "":
+		o.waitReason = reason
 		return false
 	default:
 		if !runner.device.task.GetHeld() {
-			runner.orderedKeys.Store(key, true)
+			runner.keysWithOrders.Store(key, true)
 		}
-		if c.bySet[runner.setRunner] == nil {
-			c.bySet[runner.setRunner] = &setOrders{orders: map[*order]bool{}}
+		if d.bySet[runner.setRunner] == nil {
+			d.bySet[runner.setRunner] = &setOrders{orders: map[*order]bool{}}
 		}
+
 		ctx, cancel := context.WithCancel(ctx)
 		o.runner = runner.setRunner
 		o.waitReason = ""
 		o.firmware = firmware
 		o.cancel = cancel
-		c.bySet[runner.setRunner].orders[o] = true
-		given := c.kindOrder(o, runner, key)
-		carry := func(ctx context.Context) (string, error) { return runner.set.Carry(ctx, given) }
-		c.enqueueCall(c.bySet[runner.setRunner], func() { c.callKind(ctx, o, runner, carry) })
+		d.bySet[runner.setRunner].orders[o] = true
+
+		kindOrder := d.newKindOrder(o, runner, key)
+		carry := func(ctx context.Context) (string, error) { return runner.set.Carry(ctx, kindOrder) }
+		d.enqueueCall(d.bySet[runner.setRunner], func() { d.callKind(ctx, o, runner, carry) })
 	}
 	return true
 }
 
-// kindOrder returns an order in the form that a kind takes. The caller holds c.mu.
-func (c *carrier) kindOrder(o *order, runner readySet, key string) kind.Order {
+// newKindOrder converts an order to the form that a kind takes. The caller holds d.mu.
+func (d *dispatcher) newKindOrder(o *order, runner readySet, key string) kind.Order {
 	return kind.Order{
 		Action: o.group.GetAction(), Key: key, Args: o.group.GetArgs(), Options: o.group.GetOptions(), Sent: o.sent,
 		Record: func(ctx context.Context, sent bool) error {
@@ -379,85 +410,94 @@ func (c *carrier) kindOrder(o *order, runner readySet, key string) kind.Order {
 					return errors.New(refusal)
 				}
 			}
-			return c.record(ctx, o, sent)
+			return d.recordSent(ctx, o, sent)
 		},
 		Wake: func() {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			c.resume(o)
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			d.resumeOrder(o)
 		},
 	}
 }
 
-// isFull reports whether all goroutines of a device set are busy. New orders then wait, so that
-// they do not queue ahead of an order whose device has just woken.
-func (c *carrier) isFull(runner *setRunner) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.bySet[runner] != nil && c.bySet[runner].goroutines == ordersAtOnce
+// isFull reports whether a device set has as many busy workers as it may have. New orders then
+// wait, so that they do not queue ahead of an order whose device has just woken up.
+func (d *dispatcher) isFull(runner *setRunner) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.bySet[runner] != nil && d.bySet[runner].workers == maxConcurrentOrders
 }
 
 // callKind makes one call into the kind, and then ends or suspends the order. A call that begins
-// after ctx has ended is the last, and cannot suspend the order.
-func (c *carrier) callKind(ctx context.Context, o *order, runner readySet, call kind.Suspended) {
+// after ctx has ended is the last one, and cannot suspend the order.
+func (d *dispatcher) callKind(ctx context.Context, o *order, runner readySet, call kind.Suspended) {
 	var outcome string
 	lastCall := ctx.Err() != nil
 	err := runner.device.catchPanic(func() (err error) {
 		outcome, err = call(ctx)
 		return err
 	})
+
 	next, suspended := errors.AsType[kind.Suspended](err)
 	if !suspended || lastCall {
-		c.kindReturned(o, runner, outcome, err, ctx.Err() != nil)
+		d.applyKindResult(o, runner, outcome, err, ctx.Err() != nil)
 		return
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	o.resume = func() { c.callKind(ctx, o, runner, next) }
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	o.resume = func() { d.callKind(ctx, o, runner, next) }
 	if o.woken || ctx.Err() != nil {
-		c.resume(o)
+		d.resumeOrder(o)
 	}
 }
 
-// findDevice returns the key of an order's device. If there is none, why gives the reason, and
-// failed says whether the order should fail rather than wait.
-func (runner readySet) findDevice(o *order) (key, why string, failed bool) {
+// findDevice returns the key of an order's device. If the device is not found, it returns a reason,
+// and failed says whether the order should fail rather than wait.
+func (runner readySet) findDevice(o *order) (key, reason string, failed bool) {
 	if runner.setRunner == nil {
 		return "", "the poller has not been able to open the source", false
 	}
-	key, known := runner.devices.Key(o.device)
+
+	key, known := runner.devices.Key(o.deviceID)
 	_, listens := runner.set.(kind.Listener)
 	switch {
 	case known:
 		return key, "", false
-	case runner.poll.GetState() != agentlessv1.PollState_POLL_STATE_ONLINE:
-		return "", cmp.Or(runner.poll.GetReason(), "the source is not online"), false
+	case runner.lastPoll.GetState() != agentlessv1.PollState_POLL_STATE_ONLINE:
+		return "", cmp.Or(runner.lastPoll.GetReason(), "the source is not online"), false
 	case listens && o.group.GetAction() != "forget":
 		return "", "the poller has not heard of the device", false
 	}
 	return "", "the source no longer has the device", time.Since(o.waitingSince) >= missingDeviceWait
 }
 
-// verifyOrder returns a refusal if an order is not meant for this device, and otherwise the
-// device's firmware. Names come through controllers, so a person may have signed one device's name
-// with another's ID. It is called again with sending set just before the command goes out, since
-// the name that the first call saw may have come from a controller. It reads the device, and queues
-// the events that this yields.
+// verifyOrder checks that an order is meant for the device with the given key. It returns the
+// device's firmware, or else the reason for refusing the order. The check is needed because names
+// come through controllers, so a person may have signed one device's name together with another
+// device's ID.
+//
+// verifyOrder is called when the order starts, and again, with sending set, just before the command
+// goes out. The second call requires a name that the device itself has confirmed, since the first
+// call may have seen a name from a controller.
 func (runner readySet) verifyOrder(o *order, key string, sending bool) (firmware, refusal string) {
 	if action := o.group.GetAction(); !slices.Contains(runner.device.kind.GetActions(), action) {
 		return "", fmt.Sprintf("a %s source has no action %.20q", runner.device.kind.GetName(), action)
 	}
-	p, status := runner.readWithStatus(key, false)
-	if len(p.GetEvents()) > 0 && runner.shouldReport(key) { // Read returns each event only once
+
+	// Reading the device consumes its events, so they have to be queued here.
+	p, status := runner.readDeviceAndStatus(key, false)
+	if len(p.GetEvents()) > 0 && runner.shouldReport(key) {
 		runner.queue.Add(&agentlessv1.Poll{Device: p.GetDevice(), Events: p.GetEvents()}, 0)
 	}
 	if p.GetInventory() == nil {
 		return "", "a fault in warren ended the attempt; the poller's log has the details"
 	}
+
 	// The name is not compared once the command has gone out, since the device may have been renamed.
-	usual, distinct := source.DeviceNames(runner.device.source.Source, p.GetInventory().GetOrigin())
-	if !o.sent && o.name != usual && o.name != distinct {
-		return "", runner.device.safeText(fmt.Sprintf("the device with this ID is called %s, not what the job says", usual))
+	usualName, distinctName := source.DeviceNames(runner.device.source.Source, p.GetInventory().GetOrigin())
+	if !o.sent && o.deviceName != usualName && o.deviceName != distinctName {
+		return "", runner.device.safeText(fmt.Sprintf("the device with this ID is called %s, not what the job says", usualName))
 	}
 	if sending && status.NameUnconfirmed {
 		return "", "the device has not confirmed its name since the poller started; run the job again once it has reported"
@@ -465,59 +505,66 @@ func (runner readySet) verifyOrder(o *order, key string, sending bool) (firmware
 	return p.GetInventory().GetHardware().GetFirmware(), ""
 }
 
-// record implements kind.Order.Record. It waits until the node has written the step to disk.
-func (c *carrier) record(ctx context.Context, o *order, sent bool) error {
-	c.mu.Lock()
+// recordSent implements kind.Order.Record. It tells the node whether the order's command may have
+// been sent, and waits until the node has written that step to disk.
+func (d *dispatcher) recordSent(ctx context.Context, o *order, sent bool) error {
+	d.mu.Lock()
+	// Clear o.sent at once, but set it only after the node has confirmed the step.
 	o.sent = o.sent && sent
-	pending := c.addStep(&agentlessv1.Step{Id: o.id, Sent: sent, Firmware: o.firmware})
-	c.mu.Unlock()
+	pending := d.addStep(&agentlessv1.Step{Id: o.id, Sent: sent, Firmware: o.firmware})
+	d.mu.Unlock()
+
 	select {
 	case <-ctx.Done():
 		return errNotRecorded
-	case <-pending.noted:
+	case <-pending.written:
 	}
 	if slices.Contains(pending.refused, o.id) {
 		return errNotRecorded
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	o.sent = sent
 	return nil
 }
 
-// kindReturned finishes an order with the kind's result. An order that failed because it was
-// cancelled or its source was closed waits again, unless the node has stopped it.
-func (c *carrier) kindReturned(o *order, runner readySet, outcome string, err error, cancelled bool) {
+// applyKindResult finishes an order with the kind's result. If the order has failed because it was
+// cancelled or its source was closed, it goes back to waiting instead, unless the node has stopped
+// it.
+func (d *dispatcher) applyKindResult(o *order, runner readySet, outcome string, err error, cancelled bool) {
 	end := orderDone
 	if err != nil {
 		end = orderFailed
 		outcome = err.Error()
 	}
 	outcome = runner.device.safeText(outcome)
-	c.mu.Lock()
-	defer c.mu.Unlock()
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	o.cancel()
-	delete(c.bySet[o.runner].orders, o)
-	if len(c.bySet[o.runner].orders) == 0 {
-		delete(c.bySet, o.runner)
+	delete(d.bySet[o.runner].orders, o)
+	if len(d.bySet[o.runner].orders) == 0 {
+		delete(d.bySet, o.runner)
 	}
 	o.runner = nil
-	if err != nil && !o.stopped && (cancelled || runner.isClosed()) {
+
+	if err != nil && !o.stopped && (cancelled || runner.isStopped()) {
 		o.waitReason = outcome
 		o.waitingSince = time.Now()
-		c.waiting = append(c.waiting, o)
-		signal(c.wake)
+		d.waiting = append(d.waiting, o)
+		wakeReader(d.wake)
 		return
 	}
-	c.finish(o, end, outcome)
+	d.finishOrder(o, end, outcome)
 }
 
-// finish forgets an order, and queues its last step. The caller holds c.mu.
-func (c *carrier) finish(o *order, end agentlessv1.OrderEnd, outcome string) {
-	delete(c.orders, o.id)
-	c.countBySource[o.sourceID()]--
-	if c.countBySource[o.sourceID()] == 0 {
-		delete(c.countBySource, o.sourceID())
+// finishOrder forgets an order, and queues its last step. The caller holds d.mu.
+func (d *dispatcher) finishOrder(o *order, end agentlessv1.OrderEnd, outcome string) {
+	delete(d.orders, o.id)
+	d.countBySource[o.sourceID()]--
+	if d.countBySource[o.sourceID()] == 0 {
+		delete(d.countBySource, o.sourceID())
 	}
-	c.addStep(&agentlessv1.Step{Id: o.id, Sent: o.sent, End: end, Said: outcome})
+	d.addStep(&agentlessv1.Step{Id: o.id, Sent: o.sent, End: end, Said: outcome})
 }

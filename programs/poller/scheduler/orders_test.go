@@ -310,7 +310,7 @@ func TestAPollerThatDoesNotHoldASourceReportsOnlyWhatItHasDone(t *testing.T) {
 func TestManyOrdersShareFewGoroutines(t *testing.T) {
 	inYard(t, func(t *testing.T, y *yard) {
 		var orders []*agentlessv1.Order
-		for i := range 3 * ordersAtOnce {
+		for i := range 3 * maxConcurrentOrders {
 			y.set(func() {
 				y.keys = append(y.keys, fmt.Sprint("s", i))
 				y.asleep = true
@@ -322,9 +322,9 @@ func TestManyOrdersShareFewGoroutines(t *testing.T) {
 		y.give("update", "2.0", orders...)
 		y.want(t, 1, 0, "open")
 		y.set(func() { y.asleep = false })
-		y.want(t, 1, ordersAtOnce, "open")
+		y.want(t, 1, maxConcurrentOrders, "open")
 		y.set(func() { y.slow = false })
-		y.want(t, 3*ordersAtOnce, 3*ordersAtOnce, "DONE")
+		y.want(t, 3*maxConcurrentOrders, 3*maxConcurrentOrders, "DONE")
 	})
 }
 

@@ -13,151 +13,165 @@ import (
 	"warren/fleet/source"
 )
 
-// schedule polls one source. Between polls it is only timers, since a sleeping goroutine for
-// each source would double their memory.
+// schedule polls one source at its interval. Between polls it has only timers and no goroutine,
+// since a sleeping goroutine for each source would double the memory that a source takes.
 type schedule struct {
 	*Scheduler
 	task     *agentlessv1.Task
 	profiles []*agentlessv1.Profile
 	cancel   context.CancelFunc
 
-	// turn holds a value during a poll, so that polls never overlap. It is shared with the schedule
-	// that this one replaces.
-	turn   chan struct{}
-	device *device
+	// pollLock holds a value during a poll, so that polls never overlap. It is shared with the
+	// schedule that this one replaces.
+	pollLock chan struct{}
+	device   *device
 	// runner is nil unless the source has a device set.
 	runner *setRunner
 
 	mu                 sync.Mutex
 	stopped            bool
 	timer, repeatTimer *time.Timer
-	due                time.Time             // of the next poll
-	state              agentlessv1.PollState // of the last poll
-	lastPoll           *agentlessv1.Poll     // what repeat reports again
+	nextPollAt         time.Time
+	lastState          agentlessv1.PollState
+	lastPoll           *agentlessv1.Poll // the poll that repeatLastPoll reports
 }
 
-// start stops old, which may be nil, and returns a schedule that first polls the source after wait.
-func (s *Scheduler) start(ctx context.Context, old *schedule, task *agentlessv1.Task, profiles []*agentlessv1.Profile, wait time.Duration) *schedule {
+// startSchedule returns a new schedule whose first poll comes after wait. It stops old, the
+// source's previous schedule, which may be nil.
+func (s *Scheduler) startSchedule(ctx context.Context, old *schedule, task *agentlessv1.Task, profiles []*agentlessv1.Profile, wait time.Duration) *schedule {
 	ctx, cancel := context.WithCancel(ctx)
-	c := &schedule{Scheduler: s, task: task, profiles: profiles, cancel: cancel, turn: make(chan struct{}, 1), due: time.Now().Add(wait)}
+	sched := &schedule{Scheduler: s, task: task, profiles: profiles, cancel: cancel, pollLock: make(chan struct{}, 1), nextPollAt: time.Now().Add(wait)}
 	if old != nil {
 		old.stop()
-		c.turn = old.turn
+		sched.pollLock = old.pollLock
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.timer = time.AfterFunc(wait, func() { c.poll(ctx) })
-	return c
+
+	sched.mu.Lock()
+	defer sched.mu.Unlock()
+	sched.timer = time.AfterFunc(wait, func() { sched.pollAndReschedule(ctx) })
+	return sched
 }
 
-// stop interrupts a poll that runs, and does not wait for it. Nothing is reported afterwards.
-func (c *schedule) stop() {
-	c.cancel()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.stopped = true
-	c.timer.Stop()
-	if c.repeatTimer != nil {
-		c.repeatTimer.Stop()
+// stop ends the schedule. It interrupts a running poll, but does not wait for that poll. Nothing is
+// reported afterwards.
+func (s *schedule) stop() {
+	s.cancel()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stopped = true
+	s.timer.Stop()
+	if s.repeatTimer != nil {
+		s.repeatTimer.Stop()
 	}
 }
 
-// matches reports whether c still runs, and with the same task and profiles. Profiles matter only
-// to SNMP sources.
-func (c *schedule) matches(task *agentlessv1.Task, profiles []*agentlessv1.Profile) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.stopped || !proto.Equal(c.task, task) {
+// matches reports whether the schedule is still running with the given task and profiles. Profiles
+// matter only to SNMP sources.
+func (s *schedule) matches(task *agentlessv1.Task, profiles []*agentlessv1.Profile) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.stopped || !proto.Equal(s.task, task) {
 		return false
 	}
 	if task.GetSource().GetKind() != "snmp" {
 		return true
 	}
-	return slices.EqualFunc(c.profiles, profiles, func(a, b *agentlessv1.Profile) bool { return proto.Equal(a, b) })
+	return slices.EqualFunc(s.profiles, profiles, func(a, b *agentlessv1.Profile) bool { return proto.Equal(a, b) })
 }
 
-// poll polls the source once, queues the result, and sets the timer for the next poll. The first
-// call opens the source.
-func (c *schedule) poll(ctx context.Context) {
-	c.turn <- struct{}{}
-	defer func() { <-c.turn }()
+// pollAndReschedule polls the source once, queues the result, and sets the timer for the next poll.
+// The first call opens the source.
+func (s *schedule) pollAndReschedule(ctx context.Context) {
+	s.pollLock <- struct{}{}
+	defer func() { <-s.pollLock }()
 	if ctx.Err() != nil {
 		return
 	}
-	if c.device == nil {
-		c.device = c.open(c.task, c.profiles)
-		if c.runner = c.newSetRunner(c.device); c.runner != nil {
-			c.runners.Go(func() { c.runner.run(ctx, c.pollNow) })
+
+	if s.device == nil {
+		s.device = s.openDevice(s.task, s.profiles)
+		if s.runner = s.newSetRunner(s.device); s.runner != nil {
+			s.runners.Go(func() { s.runner.run(ctx, s.pollNow) })
 		}
 	}
-	p := c.device.poll(ctx)
-	p.Findings = nil
-	c.device.lastInventory.dropIfUnchanged(p, c.queue.Losses())
 
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	p := s.device.pollOnce(ctx)
+	p.Findings = nil
+	s.device.lastInventory.dropIfUnchanged(p, s.queue.Losses())
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if ctx.Err() != nil { // the poll was interrupted, so its result says nothing about the device
 		return
 	}
-	every := max(source.Every(c.task.GetSource()), time.Second)
-	delay := min(maxDelay, every/5)
-	if p.GetState() != c.state {
-		c.state = p.GetState()
+
+	interval := max(source.Every(s.task.GetSource()), time.Second)
+	delay := min(maxReportDelay, interval/5)
+	if p.GetState() != s.lastState {
+		s.lastState = p.GetState()
 		delay = 0
 	}
-	if c.task.GetHeld() { // otherwise the source is open only for orders, and another poller reports it
-		c.queue.Add(p, delay)
-		if c.runner != nil {
-			c.runner.sourcePolled(p)
+
+	if s.task.GetHeld() { // A source that is not held is open only for orders, and another poller reports it.
+		s.queue.Add(p, delay)
+		if s.runner != nil {
+			s.runner.recordSourcePoll(p)
 		}
 	}
-	if c.runner != nil {
-		c.runner.acceptOrders(ctx, p)
+	if s.runner != nil {
+		s.runner.acceptOrders(ctx, p)
 	}
-	if every > source.RepeatEvery && c.task.GetHeld() {
-		c.lastPoll = &agentlessv1.Poll{Device: p.GetDevice(), State: p.GetState(), Reason: p.GetReason(), Series: p.GetSeries(), Address: p.GetAddress(), Repeated: true}
-		if c.repeatTimer == nil {
-			c.repeatTimer = time.AfterFunc(source.RepeatEvery, c.repeat)
+
+	// With a long interval, repeat the result between polls, so that its series do not end.
+	if interval > source.RepeatEvery && s.task.GetHeld() {
+		s.lastPoll = &agentlessv1.Poll{Device: p.GetDevice(), State: p.GetState(), Reason: p.GetReason(), Series: p.GetSeries(), Address: p.GetAddress(), Repeated: true}
+		if s.repeatTimer == nil {
+			s.repeatTimer = time.AfterFunc(source.RepeatEvery, s.repeatLastPoll)
 		}
-		c.repeatTimer.Reset(source.RepeatEvery)
+		s.repeatTimer.Reset(source.RepeatEvery)
 	}
-	c.due = c.nextPoll(c.task.GetSource().GetId(), c.due, every)
-	if time.Until(c.due) < 0 {
-		c.due = time.Now()
+
+	s.nextPollAt = s.nextPollTime(s.task.GetSource().GetId(), s.nextPollAt, interval)
+	if time.Until(s.nextPollAt) < 0 {
+		s.nextPollAt = time.Now()
 	}
-	c.timer.Reset(time.Until(c.due))
+	s.timer.Reset(time.Until(s.nextPollAt))
 }
 
-// pollNow has the source polled at once, or right after the poll that is running.
-func (c *schedule) pollNow() {
-	c.turn <- struct{}{}
-	defer func() { <-c.turn }()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.stopped {
-		c.due = time.Now()
-		c.timer.Reset(0)
+// pollNow schedules a poll of the source at once, or right after the poll that is running.
+func (s *schedule) pollNow() {
+	s.pollLock <- struct{}{}
+	defer func() { <-s.pollLock }()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.stopped {
+		s.nextPollAt = time.Now()
+		s.timer.Reset(0)
 	}
 }
 
-// repeat reports the last poll again, for a source whose interval is longer than
+// repeatLastPoll reports the last poll again, for a source whose interval is longer than
 // source.RepeatEvery.
-func (c *schedule) repeat() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.stopped {
-		c.queue.Add(c.lastPoll, maxDelay)
-		c.repeatTimer.Reset(source.RepeatEvery)
+func (s *schedule) repeatLastPoll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.stopped {
+		s.queue.Add(s.lastPoll, maxReportDelay)
+		s.repeatTimer.Reset(source.RepeatEvery)
 	}
 }
 
-// nextPoll returns when a source is due after the poll that was due at last. Each source has an
-// offset within the interval, which follows from its ID. A poll moves towards that offset by at
-// most half an interval, since a rate needs some time between two readings. Offsets are whole
-// seconds where the interval allows, so that one wake-up serves several polls.
-func (s *Scheduler) nextPoll(id string, last time.Time, every time.Duration) time.Time {
-	step := min(time.Second, every/10)
-	offset := step * time.Duration(int64(crc32.ChecksumIEEE([]byte(id)))%int64(every/step))
-	lateBy := (last.Sub(s.epoch) + every - offset) % every
-	return last.Add(every - min(lateBy, every/2))
+// nextPollTime returns when a source's next poll is due, given that the previous poll was due at
+// lastDue.
+//
+// Each source has an offset within the interval, which is derived from its ID. A poll is brought
+// forward towards that offset by at most half an interval, since a rate needs some time between two
+// readings. Offsets are whole seconds where the interval allows, so that one wake-up serves several
+// polls.
+func (s *Scheduler) nextPollTime(sourceID string, lastDue time.Time, interval time.Duration) time.Time {
+	step := min(time.Second, interval/10)
+	offset := step * time.Duration(int64(crc32.ChecksumIEEE([]byte(sourceID)))%int64(interval/step))
+	lateBy := (lastDue.Sub(s.epoch) + interval - offset) % interval
+	return lastDue.Add(interval - min(lateBy, interval/2))
 }

@@ -171,7 +171,7 @@ func TestWithHalfOfAThousandDeadTheOthersAreOnTimeAndSpread(t *testing.T) {
 			}
 			for i, p := range polls[1:] {
 				gap := (p.taken - polls[i].taken).Round(10 * time.Millisecond)
-				if gap < 30*time.Second || gap > time.Minute || i > 1 && gap != time.Minute || p.arrived-p.taken > maxDelay+reportGap {
+				if gap < 30*time.Second || gap > time.Minute || i > 1 && gap != time.Minute || p.arrived-p.taken > maxReportDelay+minReportGap {
 					t.Fatalf("poll %d came %s after the last, and was reported %s later", i+1, gap, p.arrived-p.taken)
 				}
 			}
@@ -292,10 +292,10 @@ func TestAChangeOfStateIsReportedAtOnceAndKeepsTheInventory(t *testing.T) {
 		return nil
 	}, func(b *bench) {
 		b.hold(task(0, time.Minute))
-		b.pass(inventoryEvery + time.Hour)
+		b.pass(inventoryInterval + time.Hour)
 		var inventories []string
 		for i, p := range b.of(task(0, 0)) {
-			if changed := slices.Contains([]int{0, 1, 3, 4}, i); changed != (p.arrived-p.taken <= reportGap) || len(p.GetFindings()) > 0 {
+			if changed := slices.Contains([]int{0, 1, 3, 4}, i); changed != (p.arrived-p.taken <= minReportGap) || len(p.GetFindings()) > 0 {
 				t.Errorf("poll %d has waited %s: %v", i, p.arrived-p.taken, p)
 			}
 			if v := p.GetInventory(); v != nil {
