@@ -4,11 +4,12 @@
 //	(on the poller's own links)             ping, TCP ports, SNMP, IPMI,
 //	                                        mDNS, SSDP, then HTTP
 //
-// With CAP_NET_RAW, only the addresses of a link that answer ARP are examined. Without it, and
-// on a routed subnet, every address is, slowly enough for the kernel's neighbour table.
+// With CAP_NET_RAW, a sweep of a directly attached network probes only the addresses that answer
+// ARP. Without that capability, and on a routed subnet, it probes every address, slowly enough not
+// to overflow the kernel's neighbour table.
 //
-// A sweep contacts only addresses of its subnet, and follows no redirect. It sends no text to
-// port 9100, where a printer would print it.
+// A sweep contacts only addresses of its subnet, and follows no redirects. It sends no text to a
+// printer's port 9100, since the printer would print the text.
 //
 // makers.gz is made of the IEEE Registration Authority's public listing of MAC address blocks,
 // as Debian's package ieee-data 20220827.1 has it. To renew it, install that package and run

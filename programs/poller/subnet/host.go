@@ -11,28 +11,30 @@ import (
 	"warren/programs/poller/kind"
 )
 
-// host is what one address has answered.
+// host holds the facts that a sweep has learnt about one address.
 type host struct {
-	address netip.Addr
-	mac     net.HardwareAddr
-	methods []string // by which it was found, such as "arp" or "ping"
-	ports   []uint16 // its open TCP ports
-	answers int      // how many datagrams it has sent
+	address       netip.Addr
+	mac           net.HardwareAddr
+	foundBy       []string // the methods that found it, such as "arp" or "ping"
+	ports         []uint16 // its open TCP ports
+	datagramCount int      // how many datagrams it has sent
 
 	name, model, class fact
-	// v2c is false for an SNMP agent that knows only version 1.
-	v2c bool
+	// speaksV2c means that the host's SNMP agent has answered SNMPv2c, and not only version 1.
+	speaksV2c bool
 	// claimedAddresses are the addresses that the host's SNMP agent calls its own.
 	claimedAddresses []netip.Addr
-	// location is the URL of the host's UPnP description.
-	location string
-	// These are the URLs that a source could poll.
-	site, exporter, redfish string
+	// upnpURL is the URL of the host's UPnP description.
+	upnpURL string
+	// These are the URLs that a source could poll. Each is empty unless the host has such a
+	// service.
+	siteURL, exporterURL, redfishURL string
 	// fingerprint is the fingerprint of the Redfish service's certificate.
 	fingerprint string
 }
 
-// fact is the most reliable statement that a host has made about one matter, such as its name.
+// fact is one property of a host, such as its name. It holds the text from the most reliable origin
+// so far, and the rank of that origin.
 type fact struct {
 	text string
 	rank int
@@ -40,49 +42,53 @@ type fact struct {
 
 // The ranks of facts by their origin, beginning with the least reliable.
 const (
-	byPorts = iota + 1
-	byDescription
-	bySSDP
-	byMDNS
-	bySNMP
-	byRedfish
+	rankPorts = iota + 1
+	rankSysDescr
+	rankSSDP
+	rankMDNS
+	rankSNMP
+	rankRedfish
 )
 
-// offer replaces the fact if text is not empty and has a higher rank.
-func (f *fact) offer(rank int, text string) {
+// setIfBetter replaces the fact if text is not empty and rank is higher than the fact's rank.
+func (f *fact) setIfBetter(rank int, text string) {
 	if text = kind.Text(text); text != "" && rank > f.rank {
 		*f = fact{text, rank}
 	}
 }
 
-func (h *host) addMethod(method string) {
+func (h *host) markFoundBy(method string) {
 	if !h.wasFoundBy(method) {
-		h.methods = append(h.methods, method)
+		h.foundBy = append(h.foundBy, method)
 	}
 }
 
-func (h *host) wasFoundBy(method string) bool { return slices.Contains(h.methods, method) }
+func (h *host) wasFoundBy(method string) bool { return slices.Contains(h.foundBy, method) }
 
-// isSameDevice reports whether two addresses belong to one device. A router that answers ARP for
-// other hosts lends them its MAC address, so different names keep two addresses apart.
+// isSameDevice reports whether two addresses belong to one device. A shared MAC address alone does
+// not prove that, since a router may answer ARP for other hosts. So two addresses with different
+// names count as different devices.
 func (h *host) isSameDevice(other *host) bool {
 	if h.name.rank == other.name.rank && h.name.text != other.name.text {
 		return false
 	}
+
 	sameMAC := h.mac != nil && slices.Equal(h.mac, other.mac)
 	claimEachOther := slices.Contains(h.claimedAddresses, other.address) && slices.Contains(other.claimedAddresses, h.address)
 	return sameMAC || claimEachOther
 }
 
-// proposeSource returns the kind, target and options that suit a host best. A higher rank means a
-// source that tells more. The kind is empty for a host that answers nothing that could be polled.
+// proposeSource returns the kind, target and options of the source that suits a host best. A higher
+// rank means a source that yields more information. The kind is empty if the host offers nothing
+// that could be polled.
 func (h *host) proposeSource() (source *agentlessv1.Host, rank int) {
-	port := slices.IndexFunc(tcpPorts(), func(p uint16) bool { return p != rawPort && slices.Contains(h.ports, p) })
+	portIndex := slices.IndexFunc(tcpPorts(), func(p uint16) bool { return p != rawPrintPort && slices.Contains(h.ports, p) })
 	source = &agentlessv1.Host{Target: h.address.String()}
+
 	switch {
-	case h.redfish != "":
+	case h.redfishURL != "":
 		source.Kind = "redfish"
-		source.Target = h.redfish
+		source.Target = h.redfishURL
 		rank = 7
 		if h.fingerprint != "" {
 			source.Options = map[string]string{"fingerprint": h.fingerprint}
@@ -93,23 +99,24 @@ func (h *host) proposeSource() (source *agentlessv1.Host, rank int) {
 	case h.wasFoundBy("snmp"):
 		source.Kind = "snmp"
 		rank = 5
-		if !h.v2c {
+		if !h.speaksV2c {
 			source.Options = map[string]string{"v1": "true"}
 		}
-	case h.exporter != "":
+	case h.exporterURL != "":
 		source.Kind = "exporter"
-		source.Target = h.exporter
+		source.Target = h.exporterURL
 		rank = 4
-	case h.site != "":
+	case h.siteURL != "":
 		source.Kind = "http"
-		source.Target = h.site + "/"
+		source.Target = h.siteURL + "/"
 		rank = 3
-		if h.site == "https://"+h.address.String() { // hardly any certificate names an address
+		// Skip the check of the certificate, since hardly any certificate names an IP address.
+		if h.siteURL == "https://"+h.address.String() {
 			source.Options = map[string]string{"insecure": "true"}
 		}
-	case port >= 0:
+	case portIndex >= 0:
 		source.Kind = "tcp"
-		source.Target = netip.AddrPortFrom(h.address, tcpPorts()[port]).String()
+		source.Target = netip.AddrPortFrom(h.address, tcpPorts()[portIndex]).String()
 		rank = 2
 	case h.wasFoundBy("ping"):
 		source.Kind = "ping"
@@ -120,12 +127,14 @@ func (h *host) proposeSource() (source *agentlessv1.Host, rank int) {
 	return source, rank
 }
 
-// describe returns one entry for each device that has answered, sorted by its lowest address.
-func describe(hosts map[netip.Addr]*host) (described []*agentlessv1.Host) {
+// listDevices returns one entry for each device that has answered, in the order of the devices'
+// lowest addresses.
+func listDevices(hosts map[netip.Addr]*host) (entries []*agentlessv1.Host) {
+	// Group the hosts by device.
 	var devices [][]*host
 	for _, a := range slices.SortedFunc(maps.Keys(hosts), netip.Addr.Compare) {
 		h := hosts[a]
-		if len(h.methods) == 0 {
+		if len(h.foundBy) == 0 {
 			continue
 		}
 		if i := slices.IndexFunc(devices, func(d []*host) bool { return d[0].isSameDevice(h) }); i >= 0 {
@@ -134,47 +143,51 @@ func describe(hosts map[netip.Addr]*host) (described []*agentlessv1.Host) {
 			devices = append(devices, []*host{h})
 		}
 	}
+
 	for _, d := range devices {
-		described = append(described, merge(d))
+		entries = append(entries, mergeHosts(d))
 	}
-	addMakers(described)
-	return described
+	addMakers(entries)
+	return entries
 }
 
-// merge combines the addresses of one device into one entry, under the address at which it is best
-// polled.
-func merge(addresses []*host) *agentlessv1.Host {
+// mergeHosts combines the hosts of one device into one entry. The entry's main address is the one
+// at which the device is best polled.
+func mergeHosts(hosts []*host) *agentlessv1.Host {
 	rank := func(h *host) int {
 		_, rank := h.proposeSource()
 		return rank
 	}
-	best := slices.MaxFunc(addresses, func(a, b *host) int { return cmp.Compare(rank(a), rank(b)) })
+	best := slices.MaxFunc(hosts, func(a, b *host) int { return cmp.Compare(rank(a), rank(b)) })
 	merged, _ := best.proposeSource()
 	merged.Address = best.address.String()
 	merged.Mac = best.mac.String()
+
 	var name, model, class fact
-	for _, h := range addresses {
+	for _, h := range hosts {
 		if h != best {
 			merged.Addresses = append(merged.Addresses, h.address.String())
 		}
 		for _, port := range h.ports {
 			merged.Ports = append(merged.Ports, uint32(port))
 		}
-		merged.FoundBy = append(merged.FoundBy, h.methods...)
-		name.offer(h.name.rank, h.name.text)
-		model.offer(h.model.rank, h.model.text)
-		class.offer(h.class.rank, h.class.text)
-		if h.mayPrint() && slices.Contains(h.ports, rawPort) {
-			class.offer(byPorts, "printer")
+		merged.FoundBy = append(merged.FoundBy, h.foundBy...)
+		name.setIfBetter(h.name.rank, h.name.text)
+		model.setIfBetter(h.model.rank, h.model.text)
+		class.setIfBetter(h.class.rank, h.class.text)
+		if h.looksLikePrinter() && slices.Contains(h.ports, rawPrintPort) {
+			class.setIfBetter(rankPorts, "printer")
 		}
 	}
+
 	slices.Sort(merged.Ports)
 	slices.Sort(merged.FoundBy)
 	merged.Ports = slices.Compact(merged.Ports)
 	merged.FoundBy = slices.Compact(merged.FoundBy)
-	byKind := map[string]string{"redfish": "server", "ipmi": "server", "exporter": "server"}
+
+	classByKind := map[string]string{"redfish": "server", "ipmi": "server", "exporter": "server"}
 	merged.Name = name.text
 	merged.Model = model.text
-	merged.Class = cmp.Or(byKind[merged.GetKind()], class.text, "other")
+	merged.Class = cmp.Or(classByKind[merged.GetKind()], class.text, "other")
 	return merged
 }

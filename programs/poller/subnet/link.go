@@ -18,49 +18,55 @@ import (
 )
 
 const (
-	// arpRounds is how often a silent address is asked.
+	// arpRounds is how many times an address is asked before it counts as silent.
 	arpRounds = 3
-	// Requests go out in batches with a pause after each, which makes 1,000 a second.
+	// Requests go out in batches with a pause after each batch, which makes 1,000 requests a
+	// second.
 	arpBatch = 20
 	arpPause = 20 * time.Millisecond
-	// arpWait is how long the last answers of a round are waited for.
+	// arpWait is how long each round waits for its last answers.
 	arpWait = 250 * time.Millisecond
-	// arpHeader begins a packet for Ethernet and IPv4 (RFC 826), which has arpLength bytes.
+	// arpHeader begins every ARP packet for Ethernet and IPv4 (RFC 826). Such a packet has
+	// arpLength bytes.
 	arpHeader = "\x00\x01\x08\x00\x06\x04"
 	arpLength = 28
 )
 
-// link is an Ethernet interface, with one of its addresses.
+// link is one of the poller's Ethernet interfaces, together with one of that interface's addresses.
 type link struct {
 	net.Interface
 	address netip.Prefix
 }
 
-// linksIn returns the links whose networks overlap a subnet.
-func linksIn(subnet netip.Prefix) (links []link, _ error) {
-	all, err := net.Interfaces()
-	for _, i := range all {
-		if i.Flags&net.FlagUp == 0 || i.Flags&net.FlagBroadcast == 0 || len(i.HardwareAddr) != 6 {
+// overlappingLinks returns the links whose networks overlap a subnet.
+func overlappingLinks(subnet netip.Prefix) (links []link, _ error) {
+	interfaces, err := net.Interfaces()
+	for _, iface := range interfaces {
+		if iface.Flags&net.FlagUp == 0 || iface.Flags&net.FlagBroadcast == 0 || len(iface.HardwareAddr) != 6 {
 			continue
 		}
-		addresses, _ := i.Addrs() // an error means that the interface has just gone
+
+		addresses, _ := iface.Addrs() // an error means that the interface has just gone
 		for _, a := range addresses {
 			if p, err := netip.ParsePrefix(a.String()); err == nil && p.Overlaps(subnet) {
-				links = append(links, link{i, p})
+				links = append(links, link{iface, p})
 			}
 		}
 	}
 	return links, err
 }
 
-// askARP sends ARP requests for the addresses that are on a link. It uses a packet socket, so that
-// silent addresses take no room in the neighbour table.
-func (s *sweep) askARP(ctx context.Context, l link, addresses []netip.Addr) error {
+// probeARP sends ARP requests for those of the addresses that are on the link l, and records the
+// replies. It uses a packet socket, so that silent addresses take no room in the kernel's neighbour
+// table.
+func (s *sweep) probeARP(ctx context.Context, l link, addresses []netip.Addr) error {
+	// The socket takes the protocol number in network byte order.
 	protocol := binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, unix.ETH_P_ARP))
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}
+
 	socket := os.NewFile(uintptr(fd), "arp")
 	var reader sync.WaitGroup
 	defer reader.Wait()
@@ -68,6 +74,8 @@ func (s *sweep) askARP(ctx context.Context, l link, addresses []netip.Addr) erro
 	if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: protocol, Ifindex: l.Index}); err != nil {
 		return err
 	}
+
+	// Record the replies until the socket is closed.
 	reader.Go(func() {
 		packet := make([]byte, arpLength)
 		for {
@@ -76,21 +84,23 @@ func (s *sweep) askARP(ctx context.Context, l link, addresses []netip.Addr) erro
 				return
 			}
 			if n == arpLength && string(packet[:8]) == arpHeader+"\x00\x02" { // a reply
+				// The sender's MAC address is in bytes 8 to 13, and its IP address follows.
 				s.updateHost(netip.AddrFrom4([4]byte(packet[14:])), func(h *host) {
 					h.mac = slices.Clone(packet[8:14])
-					h.addMethod("arp")
+					h.markFoundBy("arp")
 				})
 			}
 		}
 	})
-	everybody := &unix.SockaddrLinklayer{Protocol: protocol, Ifindex: l.Index, Halen: 6, Addr: [8]byte{255, 255, 255, 255, 255, 255}}
-	request := slices.Concat([]byte(arpHeader+"\x00\x01"), l.HardwareAddr, l.address.Addr().AsSlice(), make([]byte, 6))
+
+	broadcast := &unix.SockaddrLinklayer{Protocol: protocol, Ifindex: l.Index, Halen: 6, Addr: [8]byte{255, 255, 255, 255, 255, 255}}
+	requestPrefix := slices.Concat([]byte(arpHeader+"\x00\x01"), l.HardwareAddr, l.address.Addr().AsSlice(), make([]byte, 6))
 	for range arpRounds {
-		silent := slices.DeleteFunc(slices.Clone(addresses), func(a netip.Addr) bool { return !l.address.Contains(a) || s.snapshot(a).mac != nil })
+		silent := slices.DeleteFunc(slices.Clone(addresses), func(a netip.Addr) bool { return !l.address.Contains(a) || s.copyHost(a).mac != nil })
 		for batch := range slices.Chunk(silent, arpBatch) {
 			for _, a := range batch {
-				// A full queue loses the request, as the wire may.
-				if err := unix.Sendto(fd, slices.Concat(request, a.AsSlice()), 0, everybody); err != nil && !errors.Is(err, unix.EAGAIN) && !errors.Is(err, unix.ENOBUFS) {
+				// A full send queue only loses this request, as the network may do too.
+				if err := unix.Sendto(fd, slices.Concat(requestPrefix, a.AsSlice()), 0, broadcast); err != nil && !errors.Is(err, unix.EAGAIN) && !errors.Is(err, unix.ENOBUFS) {
 					return err
 				}
 			}
@@ -103,12 +113,14 @@ func (s *sweep) askARP(ctx context.Context, l link, addresses []netip.Addr) erro
 	return nil
 }
 
-// kernelNeighbour returns the MAC address that the kernel has resolved for a, or nil.
-func kernelNeighbour(a netip.Addr) net.HardwareAddr {
-	table, _ := os.ReadFile("/proc/net/arp") // without it, hosts have no MAC address
+// lookupKernelMAC returns the MAC address that the kernel has resolved for a, or nil.
+func lookupKernelMAC(a netip.Addr) net.HardwareAddr {
+	table, _ := os.ReadFile("/proc/net/arp") // without the table, hosts get no MAC address
 	_, row, _ := strings.Cut(string(table), "\n"+a.String()+" ")
 	row, _, _ = strings.Cut(row, "\n")
-	if columns := strings.Fields(row); len(columns) > 2 && columns[1] == "0x2" { // type, flags, address
+
+	// The remaining columns are type, flags and MAC address. The flags 0x2 mark a complete entry.
+	if columns := strings.Fields(row); len(columns) > 2 && columns[1] == "0x2" {
 		mac, _ := net.ParseMAC(columns[2])
 		return mac
 	}

@@ -19,17 +19,17 @@ import (
 )
 
 const (
-	// The kernel keeps a neighbour for at least 5 s, and 1,024 of them by default. At this pace
-	// sweeps take about 600.
+	// The kernel keeps each entry of its neighbour table for at least 5 s, and has room for 1,024
+	// entries by default. At this pace, sweeps take up about 600 entries.
 	addressesPerSecond = 100
-	addressesAtOnce    = 100
+	addressBurst       = 100
 	// answerWait is how long an address has to answer. It allows TCP one retransmission.
 	answerWait = 1500 * time.Millisecond
 )
 
 // Kind describes the kind "subnet".
 func Kind() kind.Kind {
-	pace := rate.NewLimiter(addressesPerSecond, addressesAtOnce) // of all sweeps together
+	limiter := rate.NewLimiter(addressesPerSecond, addressBurst) // shared by all sweeps
 	return kind.Kind{
 		Kind: &agentlessv1.Kind{
 			Name: "subnet", Help: "Sweeps an IPv4 subnet of at most a /20 for what it holds.",
@@ -44,7 +44,7 @@ func Kind() kind.Kind {
 			if err != nil {
 				return nil, err
 			}
-			return prober{s, client.Community, pace}, nil
+			return prober{s, client.Community, limiter}, nil
 		},
 	}
 }
@@ -52,7 +52,7 @@ func Kind() kind.Kind {
 type prober struct {
 	source    kind.Source
 	community string
-	pace      *rate.Limiter
+	limiter   *rate.Limiter
 }
 
 // sweep is the state of one poll.
@@ -64,7 +64,7 @@ type sweep struct {
 
 	mu    sync.Mutex
 	hosts map[netip.Addr]*host
-	// failure is why the poller could not ask an address.
+	// failure is the last error on the poller's own side that kept an address from being probed.
 	failure error
 }
 
@@ -72,11 +72,13 @@ type sweep struct {
 func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 	s := &sweep{subnet: p.source.Target.Subnet, source: p.source, community: p.community, hosts: map[netip.Addr]*host{}}
 	var err error
-	if s.links, err = linksIn(s.subnet); err != nil {
+	if s.links, err = overlappingLinks(s.subnet); err != nil {
 		return fmt.Errorf("%w: list its interfaces: %w", kind.ErrUnable, err)
 	}
-	s.run(ctx, s.addresses(), p.pace)
-	r.Hosts = describe(s.hosts)
+
+	s.run(ctx, s.allowedAddresses(), p.limiter)
+	r.Hosts = listDevices(s.hosts)
+
 	switch {
 	case ctx.Err() != nil:
 		return fmt.Errorf("%w: the time was up before all of %s was swept; raise --timeout", kind.ErrUnable, s.subnet)
@@ -86,14 +88,16 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 		r.Add(series.DiscoveredHosts, 0)
 		return errors.New("no address of the subnet has answered; check that the poller has a route to it")
 	}
+
 	r.Add(series.DiscoveredHosts, float64(len(r.Hosts)))
 	r.Found("Hosts that answer in %s: %d. The command warren discover lists them.", s.subnet, len(r.Hosts))
 	return nil
 }
 
-// addresses returns the addresses that may be contacted. The first and the last address of the
-// subnet count only if the subnet is part of a wider link.
-func (s *sweep) addresses() (allowed []netip.Addr) {
+// allowedAddresses returns the addresses of the subnet that may be contacted. It leaves out network
+// and broadcast addresses. The subnet's first and last address are therefore included only if the
+// subnet is part of a link's wider network, or is a /31 or /32.
+func (s *sweep) allowedAddresses() (allowed []netip.Addr) {
 	for a := s.subnet.Addr(); s.subnet.Contains(a); a = a.Next() {
 		network := s.subnet
 		if l, ok := s.linkOf(a); ok {
@@ -107,6 +111,7 @@ func (s *sweep) addresses() (allowed []netip.Addr) {
 	return allowed
 }
 
+// linkOf returns the link whose network contains a, and reports whether there is one.
 func (s *sweep) linkOf(a netip.Addr) (link, bool) {
 	if i := slices.IndexFunc(s.links, func(l link) bool { return l.address.Contains(a) }); i >= 0 {
 		return s.links[i], true
@@ -114,22 +119,24 @@ func (s *sweep) linkOf(a netip.Addr) (link, bool) {
 	return link{}, false
 }
 
-// run first asks each link by ARP and multicast, and then examines the addresses at the given pace.
-// On a link where ARP works, it skips the addresses that have not answered.
-func (s *sweep) run(ctx context.Context, addresses []netip.Addr, pace *rate.Limiter) {
+// run first probes each link by ARP and multicast, and then probes the addresses one by one, as
+// fast as limiter allows. On a link where ARP works, it skips the addresses that have not answered.
+func (s *sweep) run(ctx context.Context, addresses []netip.Addr, limiter *rate.Limiter) {
 	for _, a := range addresses {
 		s.hosts[a] = &host{address: a}
 	}
-	var arpWorks sync.Map // the links on which ARP works, by their address
+
+	var arpWorks sync.Map // holds the address of each link on which ARP works
 	var work sync.WaitGroup
 	for _, l := range s.links {
+		// The poller does not answer its own ARP requests, so record it directly.
 		s.updateHost(l.address.Addr(), func(h *host) {
 			h.mac = l.HardwareAddr
-			h.addMethod("arp")
+			h.markFoundBy("arp")
 		})
-		work.Go(func() { s.askByMulticast(ctx, l) })
+		work.Go(func() { s.probeMulticast(ctx, l) })
 		work.Go(func() {
-			if err := s.askARP(ctx, l, addresses); err == nil {
+			if err := s.probeARP(ctx, l, addresses); err == nil {
 				arpWorks.Store(l.address, true)
 			}
 		})
@@ -138,21 +145,22 @@ func (s *sweep) run(ctx context.Context, addresses []netip.Addr, pace *rate.Limi
 
 	for _, a := range addresses {
 		l, onLink := s.linkOf(a)
-		_, askedByARP := arpWorks.Load(l.address)
-		if ctx.Err() != nil || (askedByARP && len(s.snapshot(a).methods) == 0) {
+		_, probedByARP := arpWorks.Load(l.address)
+		if ctx.Err() != nil || (probedByARP && len(s.copyHost(a).foundBy) == 0) {
 			continue
 		}
+
 		select {
 		case <-ctx.Done():
-		case <-time.After(pace.Reserve().Delay()):
-			work.Go(func() { s.examine(ctx, a, onLink && !askedByARP) })
+		case <-time.After(limiter.Reserve().Delay()):
+			work.Go(func() { s.probeAddress(ctx, a, onLink && !probedByARP) })
 		}
 	}
 	work.Wait()
 }
 
-// updateHost changes what is known of an address. It does nothing for an address that the sweep may
-// not contact.
+// updateHost calls change with the host at address a, under the lock. It does nothing for an
+// address that the sweep may not contact.
 func (s *sweep) updateHost(a netip.Addr, change func(*host)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -161,47 +169,51 @@ func (s *sweep) updateHost(a netip.Addr, change func(*host)) {
 	}
 }
 
-func (s *sweep) fail(err error) {
+func (s *sweep) recordFailure(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.failure = err
 }
 
-// snapshot returns a copy of what is known of an address so far.
-func (s *sweep) snapshot(a netip.Addr) (known host) {
+// copyHost returns a copy of the host at address a, as far as it is known so far.
+func (s *sweep) copyHost(a netip.Addr) (known host) {
 	s.updateHost(a, func(h *host) { known = *h })
 	return known
 }
 
-// examine asks one address in every way. With useKernelTable it takes the MAC address from the
-// kernel's neighbour table.
-func (s *sweep) examine(ctx context.Context, a netip.Addr, useKernelTable bool) {
-	askCtx, cancel := context.WithTimeout(ctx, answerWait)
+// probeAddress probes one address by every method. If useKernelTable is set, it takes the MAC
+// address from the kernel's neighbour table.
+func (s *sweep) probeAddress(ctx context.Context, a netip.Addr, useKernelTable bool) {
+	probeCtx, cancel := context.WithTimeout(ctx, answerWait)
 	defer cancel()
+
 	var work sync.WaitGroup
-	work.Go(func() { s.askByUDP(askCtx, a) })
+	work.Go(func() { s.probeUDP(probeCtx, a) })
 	work.Go(func() {
-		// The poller's own kernel answers for every address of loopback.
-		if !a.IsLoopback() && ping.Answers(askCtx, a, answerWait/3) {
-			s.updateHost(a, func(h *host) { h.addMethod("ping") })
+		// Do not ping loopback addresses, since the poller's own kernel answers for all of them.
+		if !a.IsLoopback() && ping.Answers(probeCtx, a, answerWait/3) {
+			s.updateHost(a, func(h *host) { h.markFoundBy("ping") })
 		}
 	})
 	for _, port := range tcpPorts() {
-		work.Go(func() { s.connect(askCtx, netip.AddrPortFrom(a, port)) })
+		work.Go(func() { s.probeTCPPort(probeCtx, netip.AddrPortFrom(a, port)) })
 	}
 	work.Wait()
+
 	if useKernelTable {
-		if mac := kernelNeighbour(a); mac != nil {
+		if mac := lookupKernelMAC(a); mac != nil {
 			s.updateHost(a, func(h *host) {
 				h.mac = mac
-				h.addMethod("arp")
+				h.markFoundBy("arp")
 			})
 		}
 	}
-	if s.snapshot(a).v2c {
+
+	// Ask the services that have answered for details.
+	if s.copyHost(a).speaksV2c {
 		identifyCtx, cancel := context.WithTimeout(ctx, answerWait)
 		defer cancel()
-		s.identify(identifyCtx, a)
+		s.identifyBySNMP(identifyCtx, a)
 	}
-	s.browse(ctx, s.snapshot(a))
+	s.probeHTTP(ctx, s.copyHost(a))
 }

@@ -325,7 +325,7 @@ func TestAddressesLeaveOutTheEndsAndMetadata(t *testing.T) {
 	} {
 		source := kindtest.Device{Target: target}.Source(t, Kind())
 		s := sweep{subnet: source.Target.Subnet, source: source, links: []link{{address: netip.MustParsePrefix("10.1.0.1/24")}}}
-		if got := fmt.Sprint(s.addresses()); !strings.Contains(got, want) {
+		if got := fmt.Sprint(s.allowedAddresses()); !strings.Contains(got, want) {
 			t.Errorf("%s has %s, want %s", target, got, want)
 		}
 	}
@@ -337,9 +337,9 @@ func FuzzHear(f *testing.F) {
 	f.Add(uint16(0), []byte("<root><device><friendlyName>a</friendlyName></device></root>"))
 	f.Fuzz(func(t *testing.T, port uint16, packet []byte) {
 		h := &host{address: netip.MustParseAddr("10.1.0.2")}
-		h.readAnswer(port, packet)
-		h.readUPnP(packet)
-		if got := merge([]*host{h}); kind.Text(got.GetName()) != got.GetName() || kind.Text(got.GetModel()) != got.GetModel() {
+		h.recordAnswer(port, packet)
+		h.recordUPnPDescription(packet)
+		if got := mergeHosts([]*host{h}); kind.Text(got.GetName()) != got.GetName() || kind.Text(got.GetModel()) != got.GetModel() {
 			t.Errorf("not plain text: %v", got)
 		}
 	})
