@@ -15,41 +15,47 @@ import (
 	"warren/node/problem"
 )
 
-// copiesWait is how long a status waits for a controller to say where its backups are.
-const copiesWait = time.Second
+// listCopiesTimeout is how long the node's status waits for a controller to list the controllers'
+// backups.
+const listCopiesTimeout = time.Second
 
-// controllerBackup says where the backups of the controllers are. Controllers and admins' machines know
-// them all. A holder knows its own, also when no controller is left to ask.
-func (s *Snapshots) controllerBackup(ctx context.Context) (whereabouts string, problems []problem.Problem) {
-	own := s.held.List()
+// describeControllerBackups returns, for the node's status, a sentence that says where the backups
+// of the controllers are, and any problems with those backups. Controllers and admins' machines
+// know all the locations. A member that holds such a backup reports it even when no controller
+// answers.
+func (s *Snapshots) describeControllerBackups(ctx context.Context) (summary string, problems []problem.Problem) {
+	local := s.heldBackups.List()
 	if list := s.listCopies(ctx); list != nil {
-		whereabouts, problems = status.Assess(list, time.Now())
-	} else if own.Newest != "" {
-		problems = status.AssessOwn(own.Newest, time.Now())
+		summary, problems = status.Assess(list, time.Now())
+	} else if local.Newest != "" {
+		problems = status.AssessOwn(local.Newest, time.Now())
 	}
 
-	if own.Newest != "" {
-		held := "this machine holds a backup of the controller, which the recovery key opens: " + filepath.Join(own.Dir, own.Newest)
-		whereabouts = strings.TrimPrefix(whereabouts+"; "+held, "; ")
+	if local.Newest != "" {
+		heldNote := "this machine holds a backup of the controller, which the recovery key opens: " + filepath.Join(local.Dir, local.Newest)
+		summary = strings.TrimPrefix(summary+"; "+heldNote, "; ")
 	}
-	if own.BeforeRestore != "" {
-		aside := "the last backup from before the controller's restore is in " + filepath.Join(own.Dir, holder.AsideFolder)
-		whereabouts = strings.TrimPrefix(whereabouts+"; "+aside, "; ")
+	if local.BeforeRestore != "" {
+		asideNote := "the last backup from before the controller's restore is in " + filepath.Join(local.Dir, holder.AsideFolder)
+		summary = strings.TrimPrefix(summary+"; "+asideNote, "; ")
 	}
-	return whereabouts, problems
+
+	return summary, problems
 }
 
-// listCopies returns nil if this machine may not know, or no controller of this version answers.
+// listCopies returns the list of the controllers' backups, which the API calls copies. It returns
+// nil if this machine may not see the list, or if no controller that supports the call answers.
 func (s *Snapshots) listCopies(ctx context.Context) (list *snapshotv1.ListResponse) {
 	h := &s.member.Host
-	ctx, cancel := context.WithTimeout(ctx, copiesWait)
+	ctx, cancel := context.WithTimeout(ctx, listCopiesTimeout)
 	defer cancel()
 
 	switch log := s.member.Trust(); {
 	case s.status != nil && log.IsController(h.Machine.ID) && !h.Machine.Shown().Hides():
 		list, _ = s.status.Copies(ctx, &snapshotv1.Nothing{}) // it never fails
 	case signed.IsAdminMachine(h.Machine.ID, log) && h.Controllers.Reachable():
-		// Other problems report a controller that is down or older.
+		// The error is ignored, because the status already reports a controller that is down or
+		// outdated.
 		list, _ = controller.Client(h.Controllers, snapshotv1connect.NewStatusServiceClient).Copies(ctx, &snapshotv1.Nothing{})
 	}
 	return list

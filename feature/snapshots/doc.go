@@ -4,6 +4,6 @@
 //	                                     ▲ reports      ├─ agent: schedule, backup, restore
 //	technician: manage ── permits ──> machine, store    └─ store: append only, verify, prune
 //
-// This package only assembles its subpackages into a feature. DESIGN.md lists them, explains their
-// terms, and gives the reasons for the design.
+// This package only assembles its subpackages into a feature. DESIGN.md lists the subpackages,
+// explains their terms, and gives the reasons for the design.
 package snapshots

@@ -19,12 +19,13 @@ import (
 	"warren/node/host"
 )
 
-// Snapshots is the backup feature of one node. The zero value is ready for Feature.
+// Snapshots is the backup feature of one node. Feature may be called on the zero value.
 type Snapshots struct {
 	member member.Member
 	agent  *agent.Agent
 	stores *store.Stores
-	held   *holder.Folder
+	// heldBackups keeps the backups that controllers leave on this machine.
+	heldBackups *holder.Folder
 	// status is nil except on controllers.
 	status *status.Controller
 }
@@ -42,7 +43,7 @@ func (s *Snapshots) Feature() host.Feature {
 		Offboarding:  manage.Offboarding(&s.member),
 		Renaming:     manage.Service{Member: &s.member}.PlansAt,
 
-		ControllerBackup: s.controllerBackup,
+		ControllerBackup: s.describeControllerBackups,
 	}
 }
 
@@ -50,13 +51,15 @@ func (s *Snapshots) open(h host.Host) {
 	s.member.Open(h)
 	s.agent = agent.New(&s.member)
 	s.stores = store.New(&s.member)
-	s.held = &holder.Folder{Dir: h.Machine.Files.Dir().ControllerBackups(), IndexFile: s.member.StatePath("held.json"), Self: h.Machine.ID, Trust: s.member.Trust}
-	if err := s.held.Claim(); err != nil {
+	s.heldBackups = &holder.Folder{Dir: h.Machine.Files.Dir().ControllerBackups(), IndexFile: s.member.StatePath("held.json"), Self: h.Machine.ID, Trust: s.member.Trust}
+
+	if err := s.heldBackups.Claim(); err != nil {
 		s.member.Log.Warn("the backups of an earlier mesh were not set aside", "err", err)
 	}
 	if h.Controller != nil {
 		s.status = status.New(&s.member)
 	}
+
 	s.member.FillReport = func(r *snapshotv1.Report) {
 		s.agent.FillReport(r)
 		s.stores.FillReport(r)
@@ -85,24 +88,26 @@ func (s *Snapshots) localRoutes(local host.Local) []host.Route {
 	return []host.Route{host.Service(rpc.Service(snapshotv1connect.RegisterSnapshotServiceHandler).Handler(service, local.Options()))}
 }
 
-// peerRoutes are the routes on the peer port. The Limited ones are also open to a machine that has a
-// tunnel to this one only for backups.
+// peerRoutes returns the routes on the peer port. The routes marked Limited are also open to a
+// machine whose tunnel to this machine exists only for backups.
 func (s *Snapshots) peerRoutes() []host.Route {
 	options := host.PeerOptions(host.MaxPeerMessage)
-	storesPath, stores := rpc.Service(snapshotv1connect.RegisterStoreServiceHandler).Handler(s.stores, options...)
+	storesPath, storesHandler := rpc.Service(snapshotv1connect.RegisterStoreServiceHandler).Handler(s.stores, options...)
 	resticBuilds := update.NewStore(s.member.StatePath(member.ProgramsFolder))
-	_, programs := rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(resticBuilds, controller.BulkOptions()...)
-	copies := http.HandlerFunc(s.stores.ServeCopies)
+	_, buildsHandler := rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(resticBuilds, controller.BulkOptions()...)
+	copiesHandler := http.HandlerFunc(s.stores.ServeCopies)
+
 	routes := []host.Route{
 		host.Service(rpc.Service(snapshotv1connect.RegisterAgentServiceHandler).Handler(s.agent, options...)),
-		{Path: storesPath, Handler: stores, Limited: true},
+		{Path: storesPath, Handler: storesHandler, Limited: true},
 		{Path: member.RepositoryPath, Handler: http.HandlerFunc(s.stores.ServeRepository), Limited: true},
-		{Path: jobv1connect.PackageServiceReadProcedure, Handler: programs, Limited: true},
-		{Path: "PUT " + member.CopiesPath + "{store}/{$}", Handler: copies},
-		{Path: "GET " + member.CopiesPath + "{store}/{file}", Handler: copies},
+		{Path: jobv1connect.PackageServiceReadProcedure, Handler: buildsHandler, Limited: true},
+		{Path: "PUT " + member.CopiesPath + "{store}/{$}", Handler: copiesHandler},
+		{Path: "GET " + member.CopiesPath + "{store}/{file}", Handler: copiesHandler},
 	}
 	for _, pattern := range holder.Routes() {
-		routes = append(routes, host.Route{Path: pattern, Handler: s.held})
+		routes = append(routes, host.Route{Path: pattern, Handler: s.heldBackups})
 	}
+
 	return routes
 }
