@@ -22,17 +22,18 @@ import (
 )
 
 const (
-	// finishTimeout bounds each step that runs even after a backup was cancelled: the plan's command
-	// after the backup, and the call of Finish that records it.
+	// finishTimeout limits each step that runs even after a backup was cancelled: the plan's
+	// after-command, and the call of Finish that records the backup.
 	finishTimeout = time.Minute
-	// releaseTimeout bounds a call of Finish that only gives the token back. It is short, since the
-	// store ends an idle session by itself.
+	// releaseTimeout limits a call of Finish that only releases the store's token. It is short,
+	// since the store ends an idle session by itself.
 	releaseTimeout = finishTimeout / 20
 )
 
-// backup makes one backup by a plan, and has the store record it. The plan's commands run only once
-// the store has answered, so that no service is stopped for nothing.
-func (a *Agent) backup(ctx context.Context, plan signed.Plan, progress func(*snapshotv1.Progress)) (*snapshotv1.Run, error) {
+// makeBackup makes one backup by a plan, and has the store record it. The plan's commands run only
+// after the store has answered, so that they do not stop a service for a backup that cannot be
+// made.
+func (a *Agent) makeBackup(ctx context.Context, plan signed.Plan, progress func(*snapshotv1.Progress)) (*snapshotv1.Run, error) {
 	m := a.member
 	store, err := m.Documents().StoreFor(plan, m.Self(), m.Trust(), time.Now())
 	if err != nil {
@@ -46,6 +47,7 @@ func (a *Agent) backup(ctx context.Context, plan signed.Plan, progress func(*sna
 	if err != nil {
 		return nil, err
 	}
+
 	s := &saver{
 		plan:     plan.Plan,
 		label:    restic.Label{Host: m.Self().Name, Plan: plan.GetName(), Parent: access.GetParent()},
@@ -57,8 +59,10 @@ func (a *Agent) backup(ctx context.Context, plan signed.Plan, progress func(*sna
 	}
 	err = m.WithRepository(ctx, store.Member, access, func(ctx context.Context, repo restic.Repository) error {
 		repo.Program = program
-		return s.machine.WithHostFiles(func() error { return a.saveBetweenCommands(ctx, s, repo) })
+		return s.machine.WithHostFiles(func() error { return a.saveWithCommands(ctx, s, repo) })
 	})
+
+	// Always end the store's session, but send the run only if the backup has succeeded.
 	s.run.Partial = fmt.Sprintf("%.4000s", strings.Join(s.omissions, "; "))
 	finish := &snapshotv1.FinishRequest{Token: access.GetToken()}
 	timeout := releaseTimeout
@@ -72,30 +76,35 @@ func (a *Agent) backup(ctx context.Context, plan signed.Plan, progress func(*sna
 	return finish.GetRun(), cmp.Or(err, finishErr)
 }
 
-// saveBetweenCommands runs the plan's command before, saves the files and dumps, and runs the command
-// after. If only the command after fails, the backup is partial. It needs the host's view of the files.
-func (a *Agent) saveBetweenCommands(ctx context.Context, s *saver, repo restic.Repository) error {
+// saveWithCommands runs the plan's before-command, saves the files and dumps, and runs the
+// after-command. If only the after-command fails, the backup is partial. It has to be called within
+// WithHostFiles.
+func (a *Agent) saveWithCommands(ctx context.Context, s *saver, repo restic.Repository) error {
 	name := s.plan.GetName()
-	if err := a.runOwedCommand(ctx, name); err != nil {
+	if err := a.runOwedAfterCommand(ctx, name); err != nil {
 		a.member.Log.Warn("the command after an interrupted backup failed", "err", err)
 	}
-	// The command after is saved as owed first, so that it runs even if the node is killed.
+
+	// Record the after-command as owed first, so that it runs at the next start if the node is
+	// killed.
 	if s.plan.GetAfter() != "" {
 		a.updateAttempt(name, func(attempt *snapshotv1.Attempt) { attempt.Owed = s.plan.GetAfter() })
 	}
 	err := runCommand(ctx, "the command before the backup", s.plan.GetBefore())
 	if err == nil {
-		s.protected = a.protectedFolders() // only now, since the command may have mounted a disk
+		s.protectedFolders = a.protectedFolders() // after the before-command, which may have mounted a disk
 		err = s.saveAll(ctx, repo)
 		a.updateAttempt(name, func(attempt *snapshotv1.Attempt) { attempt.Mounts = s.mounts })
 	}
-	// The command after also runs for a backup that is cancelled, but cannot hold the node up for
-	// long: afterCtx ends finishTimeout later than ctx.
+
+	// The after-command also runs if the backup is cancelled. So that it cannot delay the node's
+	// shutdown for long, afterCtx ends finishTimeout after ctx.
 	afterCtx, cancelAfter := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancelAfter()
 	stopWatching := context.AfterFunc(ctx, func() { time.AfterFunc(finishTimeout, cancelAfter) })
 	defer stopWatching()
-	afterErr := a.runOwedCommand(afterCtx, name)
+	afterErr := a.runOwedAfterCommand(afterCtx, name)
+
 	if err != nil && afterErr != nil {
 		return fault.New(fault.KindOf(err), "%w; %v", err, afterErr)
 	}
@@ -103,13 +112,14 @@ func (a *Agent) saveBetweenCommands(ctx context.Context, s *saver, repo restic.R
 	return err
 }
 
-// runOwedCommand runs a plan's command after a backup, if that command is still owed. It stays owed
-// only if ctx ends meanwhile.
-func (a *Agent) runOwedCommand(ctx context.Context, plan string) error {
+// runOwedAfterCommand runs a plan's after-command if the last attempt records it as owed, which
+// means that it has yet to run. The command stays owed only if ctx ends while it runs.
+func (a *Agent) runOwedAfterCommand(ctx context.Context, plan string) error {
 	owed := a.cloneAttempts()[plan].GetOwed()
 	if owed == "" {
 		return nil
 	}
+
 	err := runCommand(ctx, "the command after the backup", owed)
 	if ctx.Err() == nil {
 		a.updateAttempt(plan, func(attempt *snapshotv1.Attempt) { attempt.Owed = "" })
@@ -117,9 +127,9 @@ func (a *Agent) runOwedCommand(ctx context.Context, plan string) error {
 	return err
 }
 
-// protectedFolders returns the folders that are never backed up, with links resolved: the state
-// folder, with whose keys a store could pose as this machine; the stores on this machine; and the
-// kernel's virtual file systems.
+// protectedFolders returns the folders that are never backed up, with links resolved. They are the
+// state folder, the stores on this machine, and the kernel's virtual file systems. The state folder
+// holds keys with which a store could pose as this machine.
 func (a *Agent) protectedFolders() (protected []string) {
 	folders := []string{a.member.Host.Machine.Files.Dir().Path()}
 	for _, st := range a.member.Documents().Stores {
@@ -130,6 +140,7 @@ func (a *Agent) protectedFolders() (protected []string) {
 	if runtime.GOOS == "linux" {
 		folders = append(folders, "/proc", "/sys")
 	}
+
 	for _, folder := range folders {
 		folder, _ = filepath.Abs(folder) // it fails only without a working directory
 		resolved, _ := realPath(folder)
@@ -143,9 +154,9 @@ type saver struct {
 	plan    *snapshotv1.Plan
 	label   restic.Label
 	machine *host.Machine
-	// protected are the folders that are never backed up.
-	protected []string
-	// excludes are patterns for restic. resolve adds to them.
+	// protectedFolders are never backed up.
+	protectedFolders []string
+	// excludes are restic's exclude patterns. More are added while the plan's paths are checked.
 	excludes []string
 	// mounts are the mount points from which this backup or an earlier one has saved files.
 	mounts   [][]byte
@@ -153,7 +164,7 @@ type saver struct {
 
 	// run is the record that the store gets at the end.
 	run *snapshotv1.Run
-	// omissions say what the backup lacks. Any omission makes it partial.
+	// omissions describe what is missing from the backup. Any omission makes the backup partial.
 	omissions []string
 }
 
@@ -179,12 +190,14 @@ func (s *saver) addSnapshot(result restic.Result, samples []*snapshotv1.Sample) 
 	s.run.Bytes += result.Bytes
 }
 
-// saveAll makes one snapshot of the plan's paths, and one of each dump. A path or a dump that fails is
-// only an omission. saveAll fails if nothing was saved, or if restic or the store fails.
+// saveAll makes one snapshot of the plan's paths, and one of each dump. A path or a dump that fails
+// is only recorded as an omission. saveAll fails if nothing was saved, or if restic or the store
+// fails.
 func (s *saver) saveAll(ctx context.Context, repo restic.Repository) error {
 	if err := s.saveFiles(ctx, repo); err != nil {
 		return err
 	}
+
 	for _, dump := range s.plan.GetDumps() {
 		err := s.saveDump(ctx, repo, dump)
 		var dumpErr dumpError
@@ -194,6 +207,7 @@ func (s *saver) saveAll(ctx context.Context, repo restic.Repository) error {
 			return err
 		}
 	}
+
 	if len(s.run.GetSnapshots()) == 0 {
 		return fault.New(fault.Internal, "nothing was saved: %s", strings.Join(s.omissions, "; ")).Try("warren snapshots plans, and compare the plan with the machine")
 	}

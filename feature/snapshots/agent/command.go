@@ -16,10 +16,12 @@ import (
 	"warren/feature/snapshots/restic"
 )
 
-// commandTimeout bounds the commands before and after a backup, and how long a dump may write nothing.
+// commandTimeout limits the commands before and after a backup. It also limits how long a dump may
+// run without writing anything.
 const commandTimeout = time.Hour
 
-// keptOutputBytes is how much of the end of a failed command's output goes into its error.
+// keptOutputBytes is how many of the last bytes of a failed command's output are quoted in its
+// error.
 const keptOutputBytes = 300
 
 // outputTail is a writer that keeps the last keptOutputBytes of a command's output.
@@ -31,9 +33,10 @@ func (t *outputTail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// explain turns a command's error into one that quotes the end of its output. It returns nil for a
-// command that has succeeded, even if a service that it has started still holds its output open.
-func (t *outputTail) explain(description string, err error) error {
+// wrapError returns an error that names the failed command and quotes the end of its output. It
+// returns nil if the command has succeeded, even if a service that the command started still holds
+// the output open.
+func (t *outputTail) wrapError(description string, err error) error {
 	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
 		return nil
 	}
@@ -43,41 +46,46 @@ func (t *outputTail) explain(description string, err error) error {
 	return fmt.Errorf("%s failed (%s)", description, err.Error())
 }
 
-// runCommand runs a command line, unless that is empty. description names the command in an error.
+// runCommand runs a shell command line. It does nothing if the line is empty. description names the
+// command in an error.
 func runCommand(ctx context.Context, description, line string) error {
 	if line == "" {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	cmd := shellCommand(ctx, line)
 	tail := &outputTail{}
-	// The output goes to a file. A pipe would kill a service that the command starts, as soon as the
-	// service writes to it.
+
+	// The output goes to a file. A pipe would be closed when the command ends, and a service that
+	// the command has started would be killed by its next write.
 	output, err := os.CreateTemp("", "warren-command-")
 	if err != nil {
-		return tail.explain(description, runGuarded(cmd)) // the command runs without its output
+		return tail.wrapError(description, runGuarded(cmd)) // run the command anyway, and discard its output
 	}
 	defer func() {
 		_ = output.Close()
 		_ = os.Remove(output.Name()) // Windows refuses while a service has the file open
 	}()
+
 	cmd.Stdout = output
 	cmd.Stderr = output
 	err = runGuarded(cmd)
 	if info, statErr := output.Stat(); statErr == nil {
 		start := max(0, info.Size()-keptOutputBytes)
-		_, _ = io.Copy(tail, io.NewSectionReader(output, start, keptOutputBytes)) // the output only explains
+		// An error is ignored, since the output only adds detail to the command's error.
+		_, _ = io.Copy(tail, io.NewSectionReader(output, start, keptOutputBytes))
 	}
-	return tail.explain(description, err)
+	return tail.wrapError(description, err)
 }
 
 // dumpError is the failure of one dump, as opposed to a failure of restic or the store. The backup
-// goes on without that dump.
+// continues without that dump.
 type dumpError struct{ error }
 
-// saveDump streams a command's output into a snapshot of its own. If the command fails, restic is
-// stopped before it sees the end of the stream, so no snapshot is made of half a database.
+// saveDump streams a dump command's output into a snapshot of its own. If the command fails, restic
+// is stopped before it sees the end of the stream, so no snapshot is made of half a database.
 func (s *saver) saveDump(ctx context.Context, repo restic.Repository, dump *snapshotv1.Dump) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -85,18 +93,20 @@ func (s *saver) saveDump(ctx context.Context, repo restic.Repository, dump *snap
 	if err != nil {
 		return err
 	}
+
 	description := "dump " + dump.GetName()
-	idle := time.AfterFunc(commandTimeout, func() {
+	idleTimer := time.AfterFunc(commandTimeout, func() {
 		cancel(dumpError{fmt.Errorf("%s has written nothing for an hour", description)})
 	})
-	defer idle.Stop()
+	defer idleTimer.Stop()
+
 	sum := sha256.New()
 	var size int64
 	var dumping sync.WaitGroup
 	dumping.Go(func() {
-		// A new goroutine does not inherit the host's view of the files.
+		// WithHostFiles does not extend to new goroutines, so it is needed again.
 		err := s.machine.WithHostFiles(func() (err error) {
-			size, err = runDump(ctx, description, dump.GetCommand(), io.MultiWriter(sum, pipeWriter, timerResetter{idle}))
+			size, err = runDump(ctx, description, dump.GetCommand(), io.MultiWriter(sum, pipeWriter, timerResetter{idleTimer}))
 			return err
 		})
 		if err != nil {
@@ -104,6 +114,7 @@ func (s *saver) saveDump(ctx context.Context, repo restic.Repository, dump *snap
 		}
 		_ = pipeWriter.Close()
 	})
+
 	result, err := repo.BackupStream(ctx, s.label, dump.GetName(), pipeReader, s.reportProgress)
 	cancel(nil)
 	_ = pipeReader.Close()
@@ -111,6 +122,7 @@ func (s *saver) saveDump(ctx context.Context, repo restic.Repository, dump *snap
 	if err != nil {
 		return err
 	}
+
 	if result.Snapshot == "" || result.Bytes != size {
 		return dumpError{fmt.Errorf("%s was not saved whole", description)}
 	}
@@ -124,6 +136,7 @@ func runDump(ctx context.Context, description, line string, w io.Writer) (size i
 	cmd := shellCommand(ctx, line)
 	stderr := &outputTail{}
 	cmd.Stderr = stderr
+
 	stdout, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -132,14 +145,15 @@ func runDump(ctx context.Context, description, line string, w io.Writer) (size i
 		size, err = io.Copy(w, stdout)
 		err = errors.Join(err, cmd.Wait())
 	}
-	err = stderr.explain(description, err)
+
+	err = stderr.wrapError(description, err)
 	if err == nil && size == 0 {
 		err = fmt.Errorf("%s is empty", description)
 	}
 	return size, err
 }
 
-// timerResetter is a writer that restarts its timer at commandTimeout with each write.
+// timerResetter is a writer that resets its timer to commandTimeout on each write.
 type timerResetter struct{ *time.Timer }
 
 func (r timerResetter) Write(p []byte) (int, error) {

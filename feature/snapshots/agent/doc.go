@@ -1,12 +1,17 @@
-// Package agent backs its machine up, and restores files onto it.
+// Package agent backs up the machine that it runs on, and restores files onto that machine.
 //
-//	schedule or permit ──> Begin ──> command before ──> files, dumps ──> command after ──> Finish
+//	schedule or permit ──> Begin ──> before-command ──> files, dumps ──> after-command ──> Finish
 //
-// Begin and Finish are calls to the store. A backup needs the store and no controller. A backup that
-// was missed is made once, as soon as the machine and the store are both up. The plan's command after
-// a backup also runs if the backup has failed, and at the next start if the node was killed.
+// Begin and Finish are calls to the store. A backup needs the store, but no controller. Missed
+// backups are made up for with a single backup, as soon as the machine and the store are both up. A
+// plan's after-command also runs if the backup has failed, and runs at the next start if the node
+// was killed.
 //
-// A backup counts as complete only if every path yields a file, the disks of earlier backups are
-// mounted, no user's link leads to what that user cannot read, restic has reported no error, and every
-// dump has succeeded. Otherwise it is partial, and says what it lacks.
+// A backup counts as complete only if all of the following hold. Otherwise it is partial, and its
+// record says what is missing.
+//   - Every path contains a file.
+//   - The disks of earlier backups are mounted.
+//   - No user's link leads to files that this user cannot read.
+//   - restic has reported no error.
+//   - Every dump has succeeded.
 package agent

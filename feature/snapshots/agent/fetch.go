@@ -17,70 +17,81 @@ import (
 	"warren/node/fault"
 )
 
-// destination is a folder that receives a part of a backup. Only Windows has more than one.
+// destination is a folder that receives a backup, or a part of one. Only a restore on Windows can
+// have several destinations, one for each drive.
 type destination struct {
 	dir string
-	// top and wanted mean the same as in a staging.Tree.
-	top    string
+	// root is the folder of the backup whose entries go into dir: "/", or a drive such as "/C".
+	root string
+	// wanted lists the paths to restore. If it is empty, everything is restored.
 	wanted []string
-	// near is the path below dir on whose disk the files are staged.
+	// near is a path below dir. The files are staged as close to it as possible, so that they are
+	// on its disk.
 	near string
 }
 
-func (r *restore) namedDestination() destination {
-	return destination{dir: r.permit.GetDir(), top: "/", wanted: r.permit.GetPaths(), near: restic.SnapshotPath(r.permit.GetNear())}
+// permitDestination returns the folder that the permit names as the destination for all files.
+func (r *restore) permitDestination() destination {
+	return destination{dir: r.permit.GetDir(), root: "/", wanted: r.permit.GetPaths(), near: restic.SnapshotPath(r.permit.GetNear())}
 }
 
-// stagedTree is what has been fetched of one snapshot.
+// stagedTree is the files that one run of restic has fetched from one snapshot into a stage.
 type stagedTree struct {
 	staging.Tree
-	stage    *staging.Stage
-	snapshot string
-	// described is set once the snapshot's first tree is fetched.
-	described restic.Snapshot
+	stage      *staging.Stage
+	snapshotID string
+	// snapshot is restic's description of the snapshot. It is read when the snapshot's first tree
+	// has been fetched.
+	snapshot restic.Snapshot
 }
 
+// fetchAll creates a stage for each destination, and fetches the wanted files of every snapshot
+// into it.
 func (r *restore) fetchAll(ctx context.Context) error {
-	destinations, err := r.destinations(ctx)
+	destinations, err := r.listDestinations(ctx)
 	if err != nil {
 		return err
 	}
-	for _, to := range destinations {
-		stage, err := staging.New(ctx, to.dir, to.near, r.journal, &r.report)
+
+	for _, dest := range destinations {
+		stage, err := staging.New(ctx, dest.dir, dest.near, r.journal, &r.report)
 		if err != nil {
-			return fault.New(fault.Invalid, "%s cannot be used: %v", to.dir, err).Try("another folder")
+			return fault.New(fault.Invalid, "%s cannot be used: %v", dest.dir, err).Try("another folder")
 		}
 		r.stages = append(r.stages, stage)
 
-		for _, snapshot := range r.snapshots {
-			tree := stagedTree{Tree: staging.Tree{Top: to.top, Wanted: to.wanted}, stage: stage, snapshot: snapshot}
-			if err := r.fetch(ctx, tree); err != nil {
+		for _, id := range r.snapshotIDs {
+			tree := stagedTree{Tree: staging.Tree{Top: dest.root, Wanted: dest.wanted}, stage: stage, snapshotID: id}
+			if err := r.fetchTree(ctx, tree); err != nil {
 				return err
 			}
 		}
 	}
-	r.reportAbsent(r.permit.GetPaths())
+
+	r.reportMissingPaths(r.permit.GetPaths())
 	return nil
 }
 
-// fetch fills a tree, and adds it to those that are placed. A snapshot that fails as a whole is only
-// reported, since the other snapshots may be sound.
-func (r *restore) fetch(ctx context.Context, tree stagedTree) error {
+// fetchTree has restic restore a tree into its stage, and adds the tree to r.trees. If the snapshot
+// fails as a whole, fetchTree records that in the report and returns nil, since the other snapshots
+// may be intact.
+func (r *restore) fetchTree(ctx context.Context, tree stagedTree) error {
 	tree.Dir = tree.stage.Path(rand.Text()[:8])
 	repo := r.repo
 	repo.Folder = tree.stage.Folder()
 	repo.Cache = tree.stage.Path("cache")
 
-	restored, err := repo.Restore(ctx, tree.snapshot, tree.Wanted, tree.Dir, r.reportProgress)
-	if err == nil && tree.described.ID == "" {
-		err = r.describe(ctx, repo, &tree)
+	restored, err := repo.Restore(ctx, tree.snapshotID, tree.Wanted, tree.Dir, r.reportProgress)
+	if err == nil && tree.snapshot.ID == "" {
+		err = r.readSnapshotDetails(ctx, repo, &tree)
 	}
 	if errors.Is(err, restic.ErrFailed) {
-		r.reportSnapshot(ctx, tree, err)
+		r.reportFailedSnapshot(ctx, tree, err)
 		return nil
 	} else if err != nil {
 		return err
 	}
+
 	r.fetched.Files += restored.Files
 	r.fetched.Bytes += restored.Bytes
 	r.fetched.TotalBytes += restored.TotalBytes
@@ -90,7 +101,7 @@ func (r *restore) fetch(ctx context.Context, tree stagedTree) error {
 		return err
 	}
 	tree.Unowned = restored.Unowned
-	r.protectDump(tree)
+	r.makeDumpPrivate(tree)
 	r.trees = append(r.trees, tree)
 	return r.fetchLinkTargets(ctx, tree)
 }
@@ -100,16 +111,18 @@ func (r *restore) reportProgress(current restic.Result) {
 	_ = r.send(&snapshotv1.Progress{Files: done.Files + current.Files, Bytes: done.Bytes + current.Bytes, TotalBytes: done.TotalBytes + current.TotalBytes})
 }
 
-// reportSnapshot fails the wanted paths of a snapshot, or the snapshot's ID if its paths are unknown.
-func (r *restore) reportSnapshot(ctx context.Context, tree stagedTree, cause error) {
+// reportFailedSnapshot reports the wanted paths of a snapshot as failed. If the snapshot's paths
+// cannot be read, it reports the snapshot's ID instead.
+func (r *restore) reportFailedSnapshot(ctx context.Context, tree stagedTree, cause error) {
 	if !isDiskFull(cause.Error()) {
 		r.readError = cmp.Or(r.readError, cause.Error())
 	}
 
-	snapshot, err := r.repo.Describe(ctx, tree.snapshot)
+	snapshot, err := r.repo.Describe(ctx, tree.snapshotID)
 	if err != nil {
-		r.report.Fail(fmt.Sprintf("snapshot %.8s", tree.snapshot), cause.Error())
+		r.report.Fail(fmt.Sprintf("snapshot %.8s", tree.snapshotID), cause.Error())
 	}
+
 	for _, saved := range snapshot.Paths {
 		saved = restic.SnapshotPath(saved)
 		for _, path := range append(slices.Clip(tree.Wanted), saved) {
@@ -120,8 +133,9 @@ func (r *restore) reportSnapshot(ctx context.Context, tree stagedTree, cause err
 	}
 }
 
-// reportAbsent fails the paths that no tree has. restic passes over those without a word.
-func (r *restore) reportAbsent(paths []string) {
+// reportMissingPaths reports as failed the paths that no fetched tree contains. restic skips such
+// paths silently.
+func (r *restore) reportMissingPaths(paths []string) {
 	for _, path := range paths {
 		if !r.hasFetched(path) {
 			r.report.Fail(path, "nothing of that name could be fetched from the backup")
@@ -130,43 +144,48 @@ func (r *restore) reportAbsent(paths []string) {
 }
 
 func (r *restore) hasFetched(path string) bool {
-	return slices.ContainsFunc(r.trees, func(tree stagedTree) bool { return tree.has(path) })
+	return slices.ContainsFunc(r.trees, func(tree stagedTree) bool { return tree.hasPath(path) })
 }
 
-// describe adds to a fetched tree what its snapshot says about it.
-func (r *restore) describe(ctx context.Context, repo restic.Repository, tree *stagedTree) (err error) {
-	if tree.described, err = repo.Describe(ctx, tree.snapshot); err != nil {
+// readSnapshotDetails sets tree.snapshot, and the accounts and wanted paths that follow from that
+// description.
+func (r *restore) readSnapshotDetails(ctx context.Context, repo restic.Repository, tree *stagedTree) (err error) {
+	if tree.snapshot, err = repo.Describe(ctx, tree.snapshotID); err != nil {
 		return err
 	}
-	if r.goesByName() {
-		tree.Accounts, err = r.savedAccounts(ctx, repo, tree.described)
+	if r.matchesOwnersByName() {
+		tree.Accounts, err = r.savedAccounts(ctx, repo, tree.snapshot)
 	}
 
-	// The folders above the plan's paths are only on the way, also in a restore of everything.
-	if len(tree.Wanted) == 0 && !tree.described.IsDump() {
+	// A restore of everything wants only the paths that the plan saved, and not the folders above
+	// them.
+	if len(tree.Wanted) == 0 && !tree.snapshot.IsDump() {
 		tree.Wanted = tree.savedPaths()
 	}
 	return err
 }
 
+// savedPaths returns the paths that the backup gave to restic, as paths within the snapshot.
 func (t stagedTree) savedPaths() (paths []string) {
-	for _, path := range t.described.Paths {
+	for _, path := range t.snapshot.Paths {
 		paths = append(paths, restic.SnapshotPath(path))
 	}
 	return paths
 }
 
-func (t stagedTree) has(path string) bool {
+func (t stagedTree) hasPath(path string) bool {
 	_, err := os.Lstat(t.File(path))
 	return err == nil
 }
 
-// protectDump closes a dump to other users. restic saves every stream as readable by all.
-func (r *restore) protectDump(tree stagedTree) {
-	if !tree.described.IsDump() {
+// makeDumpPrivate makes a restored dump inaccessible to other users, since restic saves every
+// stream as readable by all. It does nothing for a tree that is not a dump.
+func (r *restore) makeDumpPrivate(tree stagedTree) {
+	if !tree.snapshot.IsDump() {
 		return
 	}
-	dumps, _ := os.ReadDir(tree.Dir) // what cannot be read cannot be placed
+
+	dumps, _ := os.ReadDir(tree.Dir) // an unreadable tree cannot be placed either
 	for _, dump := range dumps {
 		if dump.Type().IsRegular() && staging.MakePrivate(tree.File(dump.Name()), false) != nil {
 			r.report.Warn("this disk cannot keep other users from reading a dump", dump.Name())
@@ -174,44 +193,49 @@ func (r *restore) protectDump(tree stagedTree) {
 	}
 }
 
-// savedLink is a path of the plan that is a link to a file. The target follows it among the snapshot's paths.
+// savedLink is a path of the plan that is a link to a file. The backup has saved both the link and
+// its target, and the target comes directly after the link in the snapshot's list of paths.
 type savedLink struct {
 	staging.Link
 	target string
 }
 
-// savedLinks returns those that the tree has.
+// savedLinks returns the saved links that the tree contains.
 func (t stagedTree) savedLinks() (links []savedLink) {
 	paths := t.savedPaths()
 	for i := 1; i < len(paths); i++ {
 		link, err := staging.LinkAt(t.File(paths[i-1]), paths[i-1])
-		if err == nil && pointsTo(t, link.Path, paths[i]) && restic.Contains(t.Top, paths[i]) {
+		if err == nil && linkPointsTo(t, link.Path, paths[i]) && restic.Contains(t.Top, paths[i]) {
 			links = append(links, savedLink{link, paths[i]})
 		}
 	}
 	return links
 }
 
-// dropUsersTargets takes the files out of a tree that only a user's link has brought into the backup,
-// unless they were named. fetchLinkTargets gets them again, bound by the rights of that user.
-func (r *restore) dropUsersTargets(tree stagedTree, links []savedLink) (remaining []savedLink, _ error) {
-	ofPlan := tree.savedPaths()
+// dropUserLinkTargets removes from a tree the files that are in the backup only because a user's
+// link points to them, unless the permit names them. fetchLinkTargets then fetches those files
+// again, limited to the rights of the link's owner. In a chain of links, a removed file is itself
+// one of links. The result has the links that are still in the tree.
+func (r *restore) dropUserLinkTargets(tree stagedTree, links []savedLink) (remaining []savedLink, _ error) {
+	// The plan's own paths are the saved paths without the links' targets.
+	planPaths := tree.savedPaths()
 	for _, link := range links {
-		if i := slices.Index(ofPlan, link.target); i >= 0 {
-			ofPlan = slices.Delete(ofPlan, i, i+1)
+		if i := slices.Index(planPaths, link.target); i >= 0 {
+			planPaths = slices.Delete(planPaths, i, i+1)
 		}
 	}
 
 	var dropped []string
 	for _, link := range links {
-		isBehindUser := slices.Contains(dropped, link.Path)
-		if !isBehindUser {
+		linkWasDropped := slices.Contains(dropped, link.Path)
+		if !linkWasDropped {
 			remaining = append(remaining, link)
 		}
+
 		info, err := os.Lstat(tree.File(link.target))
-		isAskedFor := slices.Contains(r.permit.GetPaths(), link.target) ||
-			slices.ContainsFunc(ofPlan, func(path string) bool { return restic.Contains(path, link.target) })
-		if err != nil || info.IsDir() || isAskedFor || (!link.IsUsers() && !isBehindUser) {
+		isRequested := slices.Contains(r.permit.GetPaths(), link.target) ||
+			slices.ContainsFunc(planPaths, func(path string) bool { return restic.Contains(path, link.target) })
+		if err != nil || info.IsDir() || isRequested || (!link.IsUsers() && !linkWasDropped) {
 			continue
 		}
 		if err := tree.Drop(link.target); err != nil {
@@ -222,11 +246,13 @@ func (r *restore) dropUsersTargets(tree stagedTree, links []savedLink) (remainin
 	return remaining, nil
 }
 
-// fetchLinkTargets fetches the files that were saved because a path of the plan is a link to them.
+// fetchLinkTargets fetches the targets of the tree's saved links, each into a tree of its own,
+// unless they have been fetched already. In a restore in place, a target can be placed only where
+// the link's owner could write.
 func (r *restore) fetchLinkTargets(ctx context.Context, tree stagedTree) (err error) {
 	links := tree.savedLinks()
 	if r.isInPlace() {
-		if links, err = r.dropUsersTargets(tree, links); err != nil {
+		if links, err = r.dropUserLinkTargets(tree, links); err != nil {
 			return err
 		}
 	}
@@ -236,38 +262,41 @@ func (r *restore) fetchLinkTargets(ctx context.Context, tree stagedTree) (err er
 			continue
 		}
 		isFolder := false
-		err := r.repo.List(ctx, tree.snapshot, []string{link.target}, func(_ string, entry *snapshotv1.Entry) { isFolder = isFolder || entry.GetType() == "dir" })
+		err := r.repo.List(ctx, tree.snapshotID, []string{link.target}, func(_ string, entry *snapshotv1.Entry) { isFolder = isFolder || entry.GetType() == "dir" })
 		if err == nil && isFolder {
-			continue // it is the plan's next path
+			continue // a folder is the plan's next path, and not this link's target
 		}
 
-		next := tree
-		next.Wanted = []string{link.target}
+		targetTree := tree
+		targetTree.Wanted = []string{link.target}
 		if r.isInPlace() {
-			next.Links = slices.Concat(tree.Links, []staging.Link{link.Link})
+			targetTree.Links = slices.Concat(tree.Links, []staging.Link{link.Link})
 		}
-		if err := r.fetch(ctx, next); err != nil {
+		if err := r.fetchTree(ctx, targetTree); err != nil {
 			return err
 		}
-		r.reportAbsent(next.Wanted)
+		r.reportMissingPaths(targetTree.Wanted)
 		r.report.Warn("the restore includes what links point to", link.Path+" -> "+link.target)
 	}
 	return nil
 }
 
-// pointsTo compares the last names, since the folders on the way may be links too. Older versions have
-// saved only the ends of a chain of links, for which this machine's own links have to tell.
-func pointsTo(tree stagedTree, link, target string) bool {
-	saved, err := os.Readlink(tree.File(link))
+// linkPointsTo reports whether the link in a tree points to target. It compares only base names,
+// since the folders on the way may be links too. Older versions of warren saved only the two ends
+// of a chain of links, so it also accepts a target to which the link resolves on this machine.
+func linkPointsTo(tree stagedTree, link, target string) bool {
+	savedTarget, err := os.Readlink(tree.File(link))
 	if err != nil {
 		return false
 	}
-	live, _ := realPath(link)
-	return filepath.Base(saved) == filepath.Base(target) || live == target
+	liveTarget, _ := realPath(link)
+	return filepath.Base(savedTarget) == filepath.Base(target) || liveTarget == target
 }
 
+// hasFile reports whether the tree contains anything but folders.
 func (t stagedTree) hasFile() (found bool) {
-	_ = filepath.WalkDir(t.Dir, func(_ string, entry fs.DirEntry, err error) error { // it returns no error
+	// The callback returns no error.
+	_ = filepath.WalkDir(t.Dir, func(_ string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
 			found = true
 			return fs.SkipAll

@@ -14,16 +14,18 @@ import (
 	"warren/feature/snapshots/staging"
 )
 
-// source is a path of the plan that exists.
+// source is a path of the plan that exists on this machine.
 type source struct {
 	path string
-	// target is the path without links.
+	// target is path with all links resolved.
 	target string
-	route  *staging.Route
+	// route records the folders and links on the way to path, and detects changes to them.
+	route *staging.Route
 }
 
-// saveFiles makes one snapshot of the plan's paths. If a path is redirected while restic reads, it begins
-// again. From the second time on, it leaves such a path out.
+// saveFiles makes one snapshot of the plan's paths. It starts again if a path is redirected while
+// restic reads, that is, if a link or a folder on the way to the path changes. From the second try
+// on, it leaves such a path out.
 func (s *saver) saveFiles(ctx context.Context, repo restic.Repository) error {
 	paths := slices.Clone(s.plan.GetPaths())
 	for isFirstTry := true; ; isFirstTry = false {
@@ -35,6 +37,7 @@ func (s *saver) saveFiles(ctx context.Context, repo restic.Repository) error {
 			return err
 		}
 
+		// Forget the excludes and omissions that the abandoned try has added.
 		s.excludes = excludes
 		s.omissions = omissions
 		if !isFirstTry {
@@ -44,7 +47,8 @@ func (s *saver) saveFiles(ctx context.Context, repo restic.Repository) error {
 	}
 }
 
-// savePaths makes one snapshot, and picks the samples that the store will compare.
+// savePaths makes one snapshot of paths, and picks the samples with which the store will verify it.
+// It returns a redirectedError if a path is redirected meanwhile.
 func (s *saver) savePaths(ctx context.Context, repo restic.Repository, paths []string) error {
 	var sources []source
 	var resticPaths []string
@@ -53,21 +57,24 @@ func (s *saver) savePaths(ctx context.Context, repo restic.Repository, paths []s
 			s.addOmission(fmt.Errorf("%s is a path of another operating system", path))
 			continue
 		}
-		found := source{path: filepath.Clean(path)}
-		err := s.resolve(&found)
-		defer found.route.Close()
+
+		src := source{path: filepath.Clean(path)}
+		err := s.resolveSource(&src)
+		defer src.route.Close()
 		if err == nil {
-			err = s.limitToLinkOwners(ctx, found)
+			err = s.excludeUnreadable(ctx, src)
 		}
 		if err != nil {
 			s.addOmission(err)
 			continue
 		}
-		given, err := s.resticPaths(ctx, found)
+
+		srcPaths, err := s.resticPathsFor(ctx, src)
 		s.addOmission(err)
-		sources = append(sources, found)
-		resticPaths = append(resticPaths, given...)
+		sources = append(sources, src)
+		resticPaths = append(resticPaths, srcPaths...)
 	}
+
 	s.checkMounts(ctx, sources)
 	if len(resticPaths) == 0 {
 		return nil
@@ -78,6 +85,7 @@ func (s *saver) savePaths(ctx context.Context, repo restic.Repository, paths []s
 	repo.ApproveSnapshot = func() error {
 		return s.machine.WithHostFiles(func() error { return checkRoutes(sources) })
 	}
+
 	var result restic.Result
 	err := withCheckedLinks(sources, repo, func(repo restic.Repository) (err error) {
 		result, err = repo.Backup(ctx, s.label, resticPaths, s.excludes, s.reportProgress)
@@ -86,6 +94,8 @@ func (s *saver) savePaths(ctx context.Context, repo restic.Repository, paths []s
 	if err != nil {
 		return err
 	}
+
+	// Check the mounts again, since a disk may have gone during the backup.
 	s.checkMounts(ctx, sources)
 	if result.Complaints != "" {
 		s.addOmission(errors.New(result.Complaints))
@@ -98,59 +108,64 @@ func (s *saver) savePaths(ctx context.Context, repo restic.Repository, paths []s
 	return nil
 }
 
-// resolve sets a source's target, and its route in any case. It adds an exclude pattern for each protected
-// folder below the path. It fails for a path that is missing or protected.
-func (s *saver) resolve(from *source) (err error) {
-	from.route, err = staging.Trace(from.path)
+// resolveSource sets a source's route and target. The route is set even after an error. It also
+// adds an exclude pattern for each protected folder below the path. It fails if the path is missing
+// or protected.
+func (s *saver) resolveSource(src *source) (err error) {
+	src.route, err = staging.Trace(src.path)
 	if err == nil {
-		from.target, err = realPath(from.path)
+		src.target, err = realPath(src.path)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s does not exist", from.path)
+		return fmt.Errorf("%s does not exist", src.path)
 	} else if err != nil {
 		return err
 	}
 
-	for _, protected := range s.protected {
-		if _, inside := relativeInside(protected, from.target); inside {
-			return fmt.Errorf("%s is in %s, which is never backed up", from.path, protected)
+	for _, protected := range s.protectedFolders {
+		if _, inside := relativeInside(protected, src.target); inside {
+			return fmt.Errorf("%s is in %s, which is never backed up", src.path, protected)
 		}
-		// restic sees the protected folder below the path, and not below the target of a link.
-		if relative, inside := relativeInside(from.target, protected); inside {
-			s.excludes = append(s.excludes, restic.LiteralPattern(filepath.Join(from.path, relative)))
+		// The pattern has to name the protected folder as restic sees it: below path, and not below
+		// target.
+		if relative, inside := relativeInside(src.target, protected); inside {
+			s.excludes = append(s.excludes, restic.LiteralPattern(filepath.Join(src.path, relative)))
 		}
 	}
 	return nil
 }
 
-// resticPaths returns the paths that restic has to be given for a source. It fails for one that yields
-// no file, and then still returns the paths that save its links and empty folders.
-func (s *saver) resticPaths(ctx context.Context, from source) ([]string, error) {
-	path := from.path
+// resticPathsFor returns the paths to give to restic for a source. It returns an error if the
+// source contains no file to save. If the source has links or empty folders, it returns the paths
+// along with that error, so that those are still saved.
+func (s *saver) resticPathsFor(ctx context.Context, src source) ([]string, error) {
+	path := src.path
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, err
 	}
 
-	// A file may have been swapped for a link since its route was traced.
-	isFolder := info.IsDir() && !from.route.EndsInFile
+	// Consult the route too, since a file may have been replaced by a link to a folder since it was
+	// traced.
+	isFolder := info.IsDir() && !src.route.EndsInFile
 	paths := []string{path}
 	if !isFolder {
-		paths = from.linkChain()
+		paths = src.linkChain()
 	} else if _, err := readEntries(path, 1); errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("%s is empty", path)
 	}
+
 	// Not every release of restic applies the patterns to the paths that it is given.
 	if slices.ContainsFunc(paths, s.isExcluded) {
 		return nil, fmt.Errorf("%s was left out whole, because an exclude matches it or a folder above it", path)
 	}
 
-	// Given a link to a folder, restic saves only the link. Given one of its entries as well, it saves a
-	// whole folder under the link's name.
+	// Given a link to a folder, restic saves only the link. If it is also given an entry of that
+	// folder, it saves the whole folder under the link's name.
 	if isFolder && staging.IsLink(path) {
 		paths = append(paths, s.firstEntry(path)...)
 	}
-	if !s.yieldsFile(ctx, path, info) {
+	if !s.hasFileToSave(ctx, path, info) {
 		return paths, fmt.Errorf("%s has no file to save, but only links, empty folders or what is excluded", path)
 	}
 	return paths, nil
@@ -158,10 +173,10 @@ func (s *saver) resticPaths(ctx context.Context, from source) ([]string, error) 
 
 func (s *saver) isExcluded(path string) bool { return restic.Excluded(path, s.excludes) }
 
-// firstEntry returns the first path in a folder that is not excluded, if there is one. It prefers a
-// folder, which is less likely to be gone when restic starts.
+// firstEntry returns a slice with the path of one entry in folder that is not excluded, or nil if
+// there is none. It prefers a subfolder, which is less likely to be gone when restic starts.
 func (s *saver) firstEntry(folder string) (first []string) {
-	entries, _ := os.ReadDir(folder) // a folder that cannot be read yields no file
+	entries, _ := os.ReadDir(folder) // an unreadable folder has no entry to save
 	for _, entry := range entries {
 		path := filepath.Join(folder, entry.Name())
 		switch {
@@ -175,17 +190,19 @@ func (s *saver) firstEntry(folder string) (first []string) {
 	return first
 }
 
-// linkChain returns the source's path, followed by what each link of its route points to, up to the file.
-func (from source) linkChain() []string {
-	path := from.path
+// linkChain returns the source's path and, if that is a link, each further link target up to the
+// final file. It follows only links that are on the source's route.
+func (src source) linkChain() []string {
+	path := src.path
 	chain := []string{path}
 	for {
 		target, err := os.Readlink(path)
-		if err != nil || !from.passesLink(path) {
+		if err != nil || !src.isLinkOnRoute(path) {
 			return chain
 		}
 		if !filepath.IsAbs(target) {
-			target = filepath.Dir(path) + string(filepath.Separator) + target // Join would drop .. too early
+			// Concatenate, since filepath.Join would remove ".." before links are resolved.
+			target = filepath.Dir(path) + string(filepath.Separator) + target
 		}
 
 		folder, name := filepath.Split(target)
@@ -198,9 +215,9 @@ func (from source) linkChain() []string {
 	}
 }
 
-// yieldsFile reports whether restic finds a regular file at a path or below it. It stops at the
+// hasFileToSave reports whether restic would find a regular file at or below path. It stops at the
 // first one.
-func (s *saver) yieldsFile(ctx context.Context, path string, info fs.FileInfo) bool {
+func (s *saver) hasFileToSave(ctx context.Context, path string, info fs.FileInfo) bool {
 	if ctx.Err() != nil || s.isExcluded(path) || isOnlineOnly(info) {
 		return false
 	}
@@ -213,10 +230,11 @@ func (s *saver) yieldsFile(ctx context.Context, path string, info fs.FileInfo) b
 		return false
 	}
 	defer folder.Close()
+
 	for {
 		entries, err := folder.Readdir(100)
 		for _, entry := range entries {
-			if s.yieldsFile(ctx, filepath.Join(path, entry.Name()), entry) {
+			if s.hasFileToSave(ctx, filepath.Join(path, entry.Name()), entry) {
 				return true
 			}
 		}

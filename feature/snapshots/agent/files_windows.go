@@ -15,52 +15,57 @@ import (
 	"warren/feature/snapshots/restic"
 )
 
-// systemExcludes are the patterns of files that no backup can read: the aliases of Store apps.
+// systemExcludes returns the patterns of files that no backup can read: the aliases of Store apps.
 func systemExcludes() []string { return []string{`AppData\Local\Microsoft\WindowsApps`} }
 
-// isOnlineOnly recognises the files of OneDrive and the like that restic leaves out. Reading one would
-// download it.
+// isOnlineOnly reports whether a file exists only in a cloud such as OneDrive. restic leaves such
+// files out, since reading one would download it.
 func isOnlineOnly(info fs.FileInfo) bool {
 	data, ok := info.Sys().(*syscall.Win32FileAttributeData)
 	return ok && data.FileAttributes&windows.FILE_ATTRIBUTE_RECALL_ON_DATA_ACCESS != 0
 }
 
-// destinations puts files back onto their drives. The folder / stands for every drive, and one such as
-// C:\ for its own. What has no drive, such as a dump, goes to that one or to the system's.
-func (r *restore) destinations(ctx context.Context) (all []destination, _ error) {
+// listDestinations returns the folders into which the files are restored. Usually that is the one
+// folder that the permit names. If the permit names "/", all files go back to their own drives. If
+// it names a drive's root such as C:\, that drive's files go back to their places. All other paths,
+// such as dumps, go below the named drive, or below the system drive for "/".
+func (r *restore) listDestinations(ctx context.Context) (all []destination, _ error) {
 	dir := filepath.Clean(r.permit.GetDir())
 	if filepath.Dir(dir) != dir {
-		return []destination{r.namedDestination()}, nil
+		return []destination{r.permitDestination()}, nil
 	}
-	everyDrive := dir == `\`
-	if everyDrive {
-		system, err := windows.GetSystemDirectory()
+
+	allDrives := dir == `\`
+	if allDrives {
+		systemDir, err := windows.GetSystemDirectory()
 		if err != nil {
 			return nil, err
 		}
-		dir = filepath.VolumeName(system) + `\`
+		dir = filepath.VolumeName(systemDir) + `\`
 	}
 
+	// Group the paths by destination. A snapshot has C:\Users as /C/Users.
 	paths, err := r.wantedOrTopFolders(ctx)
 	for _, path := range paths {
-		to := destination{dir: dir, top: "/", near: path}
+		dest := destination{dir: dir, root: "/", near: path}
 		drive, below, _ := strings.Cut(path[1:], "/")
 		isDrive := len(drive) == 1 && drive >= "A" && drive <= "Z"
-		if isDrive && (everyDrive || strings.EqualFold(dir, drive+`:\`)) {
-			to = destination{dir: drive + `:\`, top: "/" + drive, near: below}
+		if isDrive && (allDrives || strings.EqualFold(dir, drive+`:\`)) {
+			dest = destination{dir: drive + `:\`, root: "/" + drive, near: below}
 		}
 
-		i := slices.IndexFunc(all, func(other destination) bool { return other.top == to.top })
+		i := slices.IndexFunc(all, func(other destination) bool { return other.root == dest.root })
 		if i < 0 {
 			i = len(all)
-			all = append(all, to)
+			all = append(all, dest)
 		}
 		all[i].wanted = append(all[i].wanted, path)
 	}
 	return all, err
 }
 
-// wantedOrTopFolders returns the permit's paths, or else the drives and dumps of the backup.
+// wantedOrTopFolders returns the permit's paths. If the permit has none, it returns the top-level
+// entries of the backup, which are its drives and dumps.
 func (r *restore) wantedOrTopFolders(ctx context.Context) (paths []string, _ error) {
 	for _, path := range r.permit.GetPaths() {
 		paths = append(paths, restic.SnapshotPath(path))
@@ -69,7 +74,7 @@ func (r *restore) wantedOrTopFolders(ctx context.Context) (paths []string, _ err
 		return paths, nil
 	}
 
-	for _, snapshot := range r.snapshots {
+	for _, snapshot := range r.snapshotIDs {
 		err := r.repo.List(ctx, snapshot, []string{"/"}, func(path string, _ *snapshotv1.Entry) { paths = append(paths, restic.SnapshotPath(path)) })
 		if err != nil {
 			return nil, err
@@ -78,11 +83,12 @@ func (r *restore) wantedOrTopFolders(ctx context.Context) (paths []string, _ err
 	return paths, nil
 }
 
-// realPath is filepath.EvalSymlinks that also resolves junctions.
+// realPath is like filepath.EvalSymlinks, but also resolves junctions.
 func realPath(path string) (string, error) {
 	file, err := os.Open(path)
 	if err != nil {
-		return filepath.EvalSymlinks(path) // a file that is in use is read from the shadow copy
+		// The file may be in use. restic can still read it from the shadow copy.
+		return filepath.EvalSymlinks(path)
 	}
 	defer file.Close()
 

@@ -19,7 +19,7 @@ func TestFilesGoBackToTheirDrives(t *testing.T) {
 		`C:\Out`: `[{C:\Out / [/C/Users /D /C/Data /shop.sql] /}]`,
 	} {
 		r := &restore{permit: &snapshotv1.Permit{Dir: dir, Paths: []string{"/C/Users", "/D", "/C/Data", "/shop.sql"}}}
-		if got, err := r.destinations(t.Context()); fmt.Sprint(got) != want {
+		if got, err := r.listDestinations(t.Context()); fmt.Sprint(got) != want {
 			t.Errorf("%s gives %v, %v", dir, got, err)
 		}
 	}
@@ -28,12 +28,12 @@ func TestFilesGoBackToTheirDrives(t *testing.T) {
 func TestAReadOnlyFileIsReplacedInPlace(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "letter.txt")
 	r := &restore{permit: &snapshotv1.Permit{Dir: "/", Paths: []string{file}}}
-	to, _ := r.destinations(t.Context())
+	to, _ := r.listDestinations(t.Context())
 	stage, err := staging.New(t.Context(), to[0].dir, to[0].near, staging.Journal(t.TempDir()), &r.report)
 	if err != nil {
 		t.Fatal(err)
 	}
-	tree := staging.Tree{Dir: stage.Path("tree"), Top: to[0].top, Wanted: to[0].wanted}
+	tree := staging.Tree{Dir: stage.Path("tree"), Top: to[0].root, Wanted: to[0].wanted}
 	staged := tree.File(restic.SnapshotPath(file))
 	if err := errors.Join(os.MkdirAll(filepath.Dir(staged), 0o700), os.WriteFile(staged, []byte("backup"), 0o600), os.WriteFile(file, nil, 0o400)); err != nil {
 		t.Fatal(err)

@@ -15,19 +15,22 @@ import (
 	"warren/session/detach"
 )
 
-// maxUnreadable bounds the files that are left out behind one link. With more, the whole path is.
+// maxUnreadable is the maximum number of unreadable files that are excluded one by one behind a
+// link. If there are more, the whole path is left out.
 const maxUnreadable = 200
 
-// limitToLinkOwners leaves out what the owners of the links on a source's way cannot read themselves. It
-// fails if that is the whole source.
-func (s *saver) limitToLinkOwners(ctx context.Context, from source) error {
-	for _, link := range from.route.Links {
+// excludeUnreadable keeps users from using a link to get other people's files into the backup. For
+// each user's link on the way to a source, it excludes the files that the link's owner cannot read.
+// It fails if the whole source has to be left out.
+func (s *saver) excludeUnreadable(ctx context.Context, src source) error {
+	for _, link := range src.route.Links {
 		if !link.IsUsers() {
 			continue
 		}
-		unreadable, err := staging.Unreadable(ctx, link.UID, s.filesOf(from))
+
+		unreadable, err := staging.Unreadable(ctx, link.UID, s.filesOf(src))
 		if err != nil {
-			return fmt.Errorf("%s was left out, because it is unknown what user %d, who owns the link %s, may read: %w", from.path, link.UID, link.Path, err)
+			return fmt.Errorf("%s was left out, because it is unknown what user %d, who owns the link %s, may read: %w", src.path, link.UID, link.Path, err)
 		}
 		if len(unreadable) == 0 {
 			continue
@@ -35,29 +38,29 @@ func (s *saver) limitToLinkOwners(ctx context.Context, from source) error {
 
 		denial := fmt.Sprintf("the link %s belongs to user %d, who may not read", link.Path, link.UID)
 		const advice = "to save it, make it a path of the plan"
-		if unreadable[0] == from.target || len(unreadable) > maxUnreadable {
-			return fmt.Errorf("%s was left out, because %s %s (%s)", from.path, denial, unreadable[0], advice)
+		if unreadable[0] == src.target || len(unreadable) > maxUnreadable {
+			return fmt.Errorf("%s was left out, because %s %s (%s)", src.path, denial, unreadable[0], advice)
 		}
 		for _, file := range unreadable {
-			s.excludes = append(s.excludes, restic.LiteralPattern(from.nameOf(file)))
+			s.excludes = append(s.excludes, restic.LiteralPattern(src.savedPathOf(file)))
 		}
 		s.addOmission(fmt.Errorf("%d of the files and folders in %s were left out, because %s them, such as %s (%s)",
-			len(unreadable), from.path, denial, unreadable[0], advice))
+			len(unreadable), src.path, denial, unreadable[0], advice))
 	}
 	return nil
 }
 
-// nameOf returns the path under which the backup saves a file at or below the target.
-func (from source) nameOf(file string) string {
-	relative, _ := relativeInside(from.target, file)
-	return filepath.Join(from.path, relative)
+// savedPathOf returns the path under which the backup saves a file at or below the source's target.
+func (src source) savedPathOf(file string) string {
+	relative, _ := relativeInside(src.target, file)
+	return filepath.Join(src.path, relative)
 }
 
 // filesOf yields the files, links and folders at and below a source's target that are not excluded.
-func (s *saver) filesOf(from source) func(yield func(string) bool) {
+func (s *saver) filesOf(src source) func(yield func(string) bool) {
 	return func(yield func(string) bool) {
-		_ = filepath.WalkDir(from.target, func(file string, entry fs.DirEntry, err error) error { // restic reports errors
-			isExcluded := s.isExcluded(from.nameOf(file))
+		_ = filepath.WalkDir(src.target, func(file string, entry fs.DirEntry, err error) error { // restic reports errors
+			isExcluded := s.isExcluded(src.savedPathOf(file))
 			switch {
 			case err != nil:
 			case isExcluded && entry.IsDir():
@@ -70,53 +73,58 @@ func (s *saver) filesOf(from source) func(yield func(string) bool) {
 	}
 }
 
-// passesLink reports whether the entry at path is one of the links of the source's route.
-func (from source) passesLink(path string) bool {
+// isLinkOnRoute reports whether the entry at path is one of the links on the source's route.
+func (src source) isLinkOnRoute(path string) bool {
 	entry, _ := os.Lstat(path) // SameFile is false for nil
-	return slices.ContainsFunc(from.route.Links, func(link staging.Link) bool {
-		passed, _ := os.Lstat(link.Path)
-		return os.SameFile(entry, passed)
+	return slices.ContainsFunc(src.route.Links, func(link staging.Link) bool {
+		onRoute, _ := os.Lstat(link.Path)
+		return os.SameFile(entry, onRoute)
 	})
 }
 
-// redirectedError names a path of the plan that may have led restic to other files than were checked.
+// redirectedError means that a link or a folder on the way to a path of the plan has changed during
+// the backup. restic may therefore have read other files than those that were checked.
 type redirectedError struct{ path string }
 
 func (e redirectedError) Error() string {
 	return e.path + " was left out, because a link or a folder on its way has changed during the backup, again and again"
 }
 
+// checkRoutes returns a redirectedError for the first source whose route has changed.
 func checkRoutes(sources []source) error {
-	for _, from := range sources {
-		if from.route.Changed() {
-			return redirectedError{from.path}
+	for _, src := range sources {
+		if src.route.Changed() {
+			return redirectedError{src.path}
 		}
 	}
 	return nil
 }
 
-// withCheckedLinks calls run with a restic that can follow only the links on the routes of the sources and
-// of its own files. restic opens each file by its whole path, so it would follow a link that takes the place
-// of any folder that it has entered. The kernel prevents that where it can. Elsewhere, only warren's build of
-// restic does.
+// withCheckedLinks calls run so that restic can follow only known links: those on the way to the
+// sources, and to restic's own program, cache and temporary files.
+//
+// restic opens each file by its full path. It would therefore follow a link with which a user
+// replaces a folder that restic has already entered. Where possible, the kernel prevents that
+// (detach.WithoutLinks). Elsewhere, only warren's build of restic does (BlocksLinks).
 func withCheckedLinks(sources []source, repo restic.Repository, run func(restic.Repository) error) error {
 	var links []staging.Link
-	for _, from := range sources {
-		links = append(links, from.route.Links...)
+	for _, src := range sources {
+		links = append(links, src.route.Links...)
 	}
-	for _, own := range []string{repo.Program, repo.Cache, os.TempDir()} {
-		route, _ := staging.Trace(own) // the cache may not exist yet
+	for _, resticFile := range []string{repo.Program, repo.Cache, os.TempDir()} {
+		route, _ := staging.Trace(resticFile) // the cache may not exist yet
 		route.Close()
 		links = append(links, route.Links...)
 	}
-	var followed []string
-	for _, link := range links {
-		followed = append(followed, link.Path)
-	}
-	slices.Sort(followed)
 
-	// A restic that is linked dynamically cannot start there, and fails with ELOOP.
-	err := detach.WithoutLinks(slices.Compact(followed), func() error { return run(repo) })
+	var linkPaths []string
+	for _, link := range links {
+		linkPaths = append(linkPaths, link.Path)
+	}
+	slices.Sort(linkPaths)
+
+	// A dynamically linked restic cannot start without following links, and fails with ELOOP.
+	err := detach.WithoutLinks(slices.Compact(linkPaths), func() error { return run(repo) })
 	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.ELOOP) {
 		repo.BlocksLinks = true
 		return run(repo)

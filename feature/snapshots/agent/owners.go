@@ -19,16 +19,22 @@ import (
 	"warren/node/fault"
 )
 
-// goesByName is false on Windows, whose accounts have IDs that are never used again.
-func (r *restore) goesByName() bool { return runtime.GOOS != "windows" && !r.permit.GetNumericOwners() }
+// matchesOwnersByName reports whether restored files go to the accounts with the saved names,
+// instead of keeping the saved IDs. That is never needed on Windows, which does not reuse account
+// IDs.
+func (r *restore) matchesOwnersByName() bool {
+	return runtime.GOOS != "windows" && !r.permit.GetNumericOwners()
+}
 
+// isInPlace reports whether the restore puts the files back at their original paths.
 func (r *restore) isInPlace() bool { return filepath.Clean(r.permit.GetDir()) == "/" }
 
-// accountsOf returns the names behind the numbers that a backup of the sources has.
+// accountsOf returns the names of the user and group IDs that occur in the sources, or in the
+// folders and links on the way to them. A failed lookup makes the backup partial.
 func (s *saver) accountsOf(ctx context.Context, sources []source) restic.Accounts {
 	accounts, err := staging.AccountsOf(ctx, func(yield func(string) bool) {
-		for _, from := range sources {
-			for _, files := range []iter.Seq[string]{slices.Values(from.route.Steps), s.filesOf(from)} {
+		for _, src := range sources {
+			for _, files := range []iter.Seq[string]{slices.Values(src.route.Steps), s.filesOf(src)} {
 				for file := range files {
 					if !yield(file) {
 						return
@@ -46,19 +52,21 @@ func (s *saver) accountsOf(ctx context.Context, sources []source) restic.Account
 // previewOwners returns the warnings that a restore would give about the owners of its files.
 func previewOwners(ctx context.Context, owners *snapshotv1.Owners) []string {
 	var report staging.Report
-	numbers := restic.Numbers{Users: owners.GetUsers(), Groups: owners.GetGroups()}
-	staging.CompareOwners(ctx, numbers, restic.Accounts{Users: owners.GetUserNames(), Groups: owners.GetGroupNames()}, &report)
+	ids := restic.Numbers{Users: owners.GetUsers(), Groups: owners.GetGroups()}
+	staging.CompareOwners(ctx, ids, restic.Accounts{Users: owners.GetUserNames(), Groups: owners.GetGroupNames()}, &report)
 	return report.Warnings()
 }
 
-// savedAccounts returns the names behind the numbers in a snapshot.
+// savedAccounts returns the names of the user and group IDs in a snapshot.
 func (r *restore) savedAccounts(ctx context.Context, repo restic.Repository, snapshot restic.Snapshot) (restic.Accounts, error) {
 	saved, complete, err := repo.Accounts(ctx, snapshot)
 	if err != nil || complete || r.permit.GetNode() != r.permit.GetTarget() {
 		return saved, err
 	}
 
-	// An account that is only in ACLs has no name in such a snapshot, but its own machine still knows it.
+	// This snapshot has names only for the owners of files, and not for accounts that appear only
+	// in ACLs. The restore is onto the machine that made the snapshot, so the local accounts can
+	// fill the gaps.
 	local := staging.LocalAccounts()
 	if len(local.Users) > 0 {
 		maps.Copy(local.Users, saved.Users)
@@ -68,8 +76,9 @@ func (r *restore) savedAccounts(ctx context.Context, repo restic.Repository, sna
 	return saved, nil
 }
 
-// matchOwners gives the fetched files to the accounts that have the saved names. If the restore brings
-// the machine's lists of accounts back, those are placed first, since their numbers count afterwards.
+// matchOwners gives the fetched files to the accounts that have the saved names. If the restore
+// overwrites /etc/passwd and /etc/group, it places those files first, so that the names are looked
+// up in the restored files.
 func (r *restore) matchOwners(ctx context.Context, overwrite bool) error {
 	for _, tree := range r.trees {
 		if overwrite && r.isInPlace() {
@@ -78,6 +87,7 @@ func (r *restore) matchOwners(ctx context.Context, overwrite bool) error {
 			}
 		}
 	}
+
 	for _, tree := range r.trees {
 		if err := tree.stage.MatchOwners(ctx, tree.Tree); err != nil {
 			return err
@@ -86,8 +96,9 @@ func (r *restore) matchOwners(ctx context.Context, overwrite bool) error {
 	return nil
 }
 
-// errOwners explains a failure of matchOwners, which may have placed the lists of accounts by then.
-func (r *restore) errOwners(err error) error {
+// ownersError explains a failure of matchOwners, which may already have placed /etc/passwd and
+// /etc/group.
+func (r *restore) ownersError(err error) error {
 	const hint = "again, or --numeric-owners"
 	if r.report.Files == 0 {
 		return fault.New(fault.Internal, "the files were not restored, since they cannot get their owners: %w", err).Try(hint)
@@ -96,42 +107,48 @@ func (r *restore) errOwners(err error) error {
 	return fault.New(fault.Internal, "%s; the other files cannot get their owners: %w", strings.Join(outcome, "; "), err).Try(hint)
 }
 
-// warnOfReassignedNumbers names the numbers that restored lists of accounts have taken from their accounts.
-func (r *restore) warnOfReassignedNumbers(before restic.Accounts) {
+// warnOfReassignedIDs warns of each ID that has lost or changed its account because /etc/passwd or
+// /etc/group was restored. before holds the accounts from before the restore.
+func (r *restore) warnOfReassignedIDs(before restic.Accounts) {
 	after := staging.LocalAccounts()
 	r.report.WarnOfAll(
 		"the restored lists of accounts have reassigned these numbers, so files that were not restored have changed owners "+
 			"(look for them with find -uid or -gid, and use chown)",
-		slices.Concat(reassigned("user", before.Users, after.Users), reassigned("group", before.Groups, after.Groups)),
+		slices.Concat(describeReassignedIDs("user", before.Users, after.Users), describeReassignedIDs("group", before.Groups, after.Groups)),
 	)
 }
 
-func reassigned(noun string, before, after map[uint32]string) (changes []string) {
-	for _, number := range slices.Sorted(maps.Keys(before)) {
-		if before[number] != after[number] {
-			changes = append(changes, fmt.Sprintf("%s %d from %s to %s", noun, number, before[number], cmp.Or(after[number], "no account")))
+// describeReassignedIDs returns a phrase for each ID whose name differs between before and after.
+// noun is "user" or "group".
+func describeReassignedIDs(noun string, before, after map[uint32]string) (changes []string) {
+	for _, id := range slices.Sorted(maps.Keys(before)) {
+		if before[id] != after[id] {
+			changes = append(changes, fmt.Sprintf("%s %d from %s to %s", noun, id, before[id], cmp.Or(after[id], "no account")))
 		}
 	}
 	return changes
 }
 
-func placeAccountFiles(ctx context.Context, from stagedTree) error {
+// placeAccountFiles places /etc/passwd and /etc/group ahead of the tree's other files. It moves the
+// two files into a tree of their own, and places that with overwriting.
+func placeAccountFiles(ctx context.Context, tree stagedTree) error {
 	const folder = "/etc"
-	info, err := os.Lstat(from.File(folder))
+	info, err := os.Lstat(tree.File(folder))
 	if err != nil || !info.IsDir() {
-		return nil // the tree has no such files
+		return nil // the tree has no /etc
 	}
 
-	files := staging.Tree{Dir: from.Dir + "-accounts", Top: "/", Wanted: []string{path.Join(folder, "passwd"), path.Join(folder, "group")}}
-	if err := os.MkdirAll(files.File(folder), 0o700); err != nil {
+	accountTree := staging.Tree{Dir: tree.Dir + "-accounts", Top: "/", Wanted: []string{path.Join(folder, "passwd"), path.Join(folder, "group")}}
+	if err := os.MkdirAll(accountTree.File(folder), 0o700); err != nil {
 		return err
 	}
-	if err := os.Chmod(files.File(folder), info.Mode()); err != nil {
+	if err := os.Chmod(accountTree.File(folder), info.Mode()); err != nil {
 		return err
 	}
-	for _, file := range files.Wanted {
-		_ = os.Rename(from.File(file), files.File(file)) // it may not be there
+
+	for _, file := range accountTree.Wanted {
+		_ = os.Rename(tree.File(file), accountTree.File(file)) // the tree may lack the file
 	}
-	from.stage.Place(ctx, files, true)
+	tree.stage.Place(ctx, accountTree, true)
 	return nil
 }

@@ -253,7 +253,7 @@ func TestARestoreNamesEachNumberThatChangesHands(t *testing.T) {
 	}
 
 	w.setAccounts(reinstalled)
-	interrupted := &restore{repo: r.repo, snapshots: r.snapshots, permit: r.permit, journal: r.journal, log: r.log, send: r.send}
+	interrupted := &restore{repo: r.repo, snapshotIDs: r.snapshotIDs, permit: r.permit, journal: r.journal, log: r.log, send: r.send}
 	err := interrupted.run(endsWithPasswd{Context: t.Context(), text: "ann:x:4001"})
 	w.wantText(err, "only the lists of accounts in /etc were restored")
 	w.wantText(err, "user 4002 from ann to bob")

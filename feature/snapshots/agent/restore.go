@@ -18,31 +18,34 @@ import (
 	"warren/node/fault"
 )
 
-// stagesFolder is the state folder of the staging.Journal.
+// stagesFolder is the state folder that holds the staging.Journal.
 const stagesFolder = "stages"
 
 // restore is one restore onto this machine.
 type restore struct {
-	repo      restic.Repository
-	snapshots []string
-	permit    *snapshotv1.Permit
-	journal   staging.Journal
-	log       *slog.Logger
-	// send reports progress. If the caller is gone, the context ends too.
+	repo        restic.Repository
+	snapshotIDs []string
+	permit      *snapshotv1.Permit
+	journal     staging.Journal
+	log         *slog.Logger
+	// send reports progress to the caller. Its error may be ignored, since the context ends too if
+	// the caller is gone.
 	send func(*snapshotv1.Progress) error
 
 	stages []*staging.Stage
 	trees  []stagedTree
-	// fetched sums up the runs of restic that have ended.
+	// fetched sums up the counts of the finished runs of restic.
 	fetched restic.Result
 	report  staging.Report
-	// incomplete is set if something could not be fetched, and readError if that lies with the store.
+	// incomplete is true if some file could not be fetched.
 	incomplete bool
-	readError  string
+	// readError describes a failure to read from the store. It is empty if there was none.
+	readError string
 }
 
-// run fetches all wanted files, and only then moves them into place. After an error, nothing was
-// restored but what the error names. Files that fail by themselves are no error, and are in the report.
+// run fetches all wanted files, and only then moves them into place. If it returns an error,
+// nothing was restored unless the error says so. Failures of single files are not returned, but
+// recorded in r.report.
 func (r *restore) run(ctx context.Context) error {
 	defer func() {
 		for _, stage := range r.stages {
@@ -51,6 +54,7 @@ func (r *restore) run(ctx context.Context) error {
 			}
 		}
 	}()
+
 	if err := r.fetchAll(ctx); err != nil {
 		if errors.Is(err, restic.ErrFailed) {
 			r.readError = err.Error()
@@ -61,29 +65,32 @@ func (r *restore) run(ctx context.Context) error {
 
 	r.incomplete = len(r.report.Failed) > 0
 	if r.incomplete && !slices.ContainsFunc(r.trees, stagedTree.hasFile) {
-		return nil // the folders alone would look like a restore
+		return nil // place nothing, since empty folders would look like a successful restore
 	}
 
-	overwrite := r.permit.GetOverwrite() && !r.keepsExisting()
+	overwrite := r.permit.GetOverwrite() && !r.mustKeepExisting()
 	accountsBefore := staging.LocalAccounts()
-	if r.goesByName() {
+	if r.matchesOwnersByName() {
 		if err := r.matchOwners(ctx, overwrite); err != nil {
-			r.warnOfReassignedNumbers(accountsBefore)
-			return r.errOwners(err)
+			r.warnOfReassignedIDs(accountsBefore)
+			return r.ownersError(err)
 		}
 	}
+
 	for _, tree := range r.trees {
 		tree.stage.Place(ctx, tree.Tree, overwrite)
 	}
-	r.warnOfReassignedNumbers(accountsBefore)
+	r.warnOfReassignedIDs(accountsBefore)
 	return nil
 }
 
-// keepsExisting reports whether replacing files would mix two ages of the data without consent.
-func (r *restore) keepsExisting() bool { return r.incomplete && !r.permit.GetKeepGoing() }
+// mustKeepExisting reports whether existing files must not be replaced. After an incomplete fetch,
+// replacing them would mix older and newer files, which needs the user's consent (--keep-going).
+func (r *restore) mustKeepExisting() bool { return r.incomplete && !r.permit.GetKeepGoing() }
 
-// sendOutcome ends the stream of a restore that has run. One with failures ends with an error and not
-// with a state, since the caller takes every state for success.
+// sendOutcome sends the last messages of a restore that has run. If some files have failed, it
+// sends the failures and returns an error. It sets no State then, since the caller treats any State
+// as success.
 func (r *restore) sendOutcome() error {
 	outcome := &snapshotv1.Progress{
 		Files: r.report.Files, Bytes: r.report.Bytes, TotalBytes: r.fetched.TotalBytes, Skipped: r.report.Skipped,
@@ -94,21 +101,22 @@ func (r *restore) sendOutcome() error {
 		return r.send(outcome)
 	}
 
-	const failuresInMessage = 50
+	const failuresPerMessage = 50
 	paths := slices.Sorted(maps.Keys(r.report.Failed))
-	for some := range slices.Chunk(paths, failuresInMessage) {
-		piece := proto.CloneOf(outcome)
-		for _, path := range some {
-			piece.Failures = append(piece.Failures, &snapshotv1.Failure{Path: restic.ReportedPath(path), Reason: restic.ReportedPath(r.report.Failed[path])})
+	for batch := range slices.Chunk(paths, failuresPerMessage) {
+		message := proto.CloneOf(outcome)
+		for _, path := range batch {
+			message.Failures = append(message.Failures, &snapshotv1.Failure{Path: restic.ReportedPath(path), Reason: restic.ReportedPath(r.report.Failed[path])})
 		}
-		if err := r.send(piece); err != nil {
+		if err := r.send(message); err != nil {
 			return err
 		}
 	}
-	return r.errFailed(paths)
+	return r.failuresError(paths)
 }
 
-// joinWarnings gives each warning a line. The name of a file cannot begin another.
+// joinWarnings puts each warning on a line of its own. It replaces newlines inside a warning, so
+// that a file name cannot forge a line.
 func joinWarnings(warnings []string) string {
 	for i := range warnings {
 		warnings[i] = strings.ReplaceAll(restic.ReportedPath(warnings[i]), "\n", "?")
@@ -116,8 +124,8 @@ func joinWarnings(warnings []string) string {
 	return strings.Join(warnings, ";\n")
 }
 
-// errFailed sums up the failures of a restore.
-func (r *restore) errFailed(paths []string) error {
+// failuresError returns the error that sums up the failed paths of a restore.
+func (r *restore) failuresError(paths []string) error {
 	message := fmt.Sprintf("%.200s was not restored", restic.ReportedPath(paths[0]))
 	if len(paths) > 1 {
 		message = fmt.Sprintf("%d files or folders were not restored", len(paths))
@@ -133,14 +141,14 @@ func (r *restore) errFailed(paths []string) error {
 		hint = member.DamageHint
 	}
 
-	if r.keepsExisting() && (r.permit.GetOverwrite() || r.report.Skipped > 0) {
+	if r.mustKeepExisting() && (r.permit.GetOverwrite() || r.report.Skipped > 0) {
 		message += "; no existing file was replaced, so that files of two ages are not mixed"
 		hint = "--overwrite with --keep-going to replace them all the same, or " + hint
 	}
 	return fault.New(kind, "%s", message).Try("%s", hint)
 }
 
-// isDiskFull recognises a full disk in the text of an error, on Linux and on Windows.
+// isDiskFull reports whether an error's text, from Linux or Windows, says that a disk is full.
 func isDiskFull(reason string) bool {
 	reason = strings.ToLower(reason)
 	return strings.Contains(reason, "no space left") || strings.Contains(reason, "not enough space") || strings.Contains(reason, "quota exceeded")

@@ -82,7 +82,7 @@ func (w *workbench) restore(permit *snapshotv1.Permit) *restore {
 	permit.Near = w.dir
 	r := &restore{repo: w.repo, permit: permit, journal: staging.Journal(w.TempDir()), log: slog.Default(), send: func(*snapshotv1.Progress) error { return nil }}
 	for _, snapshot := range w.last.run.GetSnapshots() {
-		r.snapshots = append(r.snapshots, snapshot.GetId())
+		r.snapshotIDs = append(r.snapshotIDs, snapshot.GetId())
 	}
 	if err := r.run(w.Context()); err != nil {
 		w.Fatal(err)

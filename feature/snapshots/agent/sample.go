@@ -19,13 +19,14 @@ import (
 )
 
 const (
-	// samplesPerBackup is how many files of a backup the store restores, and sampleBytes how much of each.
+	// samplesPerBackup is how many files the store restores to verify a backup. sampleBytes is how
+	// much of each file it compares.
 	samplesPerBackup = 4
 	sampleBytes      = 8 << 20
-	// maxSearchedEntries bounds the files and folders that the search for samples looks at.
+	// maxSearchedEntries is the maximum number of files and folders that the search for samples
+	// visits.
 	maxSearchedEntries = 20_000
-	// maxSamplePath bounds the length of a sample's path, in bytes.
-	maxSamplePath = 1024
+	maxSamplePathBytes = 1024
 )
 
 // sample is the hash of a file's beginning, with the file's size and modification time when it was read.
@@ -37,11 +38,12 @@ type sample struct {
 }
 
 // pickSamples chooses files below paths at random, and hashes their beginnings. Each sample is the
-// first file that a depth-first search in random order finds, so that a large tree is not read whole.
+// first file found by a depth-first search in random order, so a large tree is not read in full.
 func pickSamples(paths, excludes []string) []sample {
 	if runtime.GOOS == "windows" {
 		excludes = append(slices.Clip(excludes), "*.[oO][sS][tT]") // a shadow copy omits Outlook's caches
 	}
+
 	picker := samplePicker{excludes: excludes, budget: maxSearchedEntries}
 	for range samplesPerBackup {
 		for _, i := range rand.Perm(len(paths)) {
@@ -60,19 +62,19 @@ func pickSamples(paths, excludes []string) []sample {
 // samplePicker is the state of pickSamples.
 type samplePicker struct {
 	excludes []string
-	// budget is how many more files and folders may be looked at.
-	budget  int
-	samples []sample
+	budget   int
+	samples  []sample
 }
 
-// addOneFrom adds a sample of the file at path, or of one file below it, that has no sample yet. It
-// reports whether it has found such a file.
+// addOneFrom samples one file at or below path that has not been sampled yet. It reports whether it
+// has found such a file.
 func (p *samplePicker) addOneFrom(path string) (added bool) {
 	info, err := os.Lstat(path)
 	p.budget--
-	if err != nil || p.budget < 0 || len(path) > maxSamplePath || !utf8.ValidString(path) || restic.Excluded(path, p.excludes) || isOnlineOnly(info) {
+	if err != nil || p.budget < 0 || len(path) > maxSamplePathBytes || !utf8.ValidString(path) || restic.Excluded(path, p.excludes) || isOnlineOnly(info) {
 		return false
 	}
+
 	alreadyPicked := slices.ContainsFunc(p.samples, func(s sample) bool { return s.file == path })
 	if info.Mode().IsRegular() && !alreadyPicked {
 		s, ok := readSample(path, sampleBytes)
@@ -81,10 +83,11 @@ func (p *samplePicker) addOneFrom(path string) (added bool) {
 		}
 		return ok
 	}
+
 	if !info.IsDir() {
 		return false
 	}
-	entries, _ := readEntries(path, 1000) // restic reports a folder that cannot be read
+	entries, _ := readEntries(path, 1000) // restic reports unreadable folders
 	rand.Shuffle(len(entries), func(i, j int) { entries[i], entries[j] = entries[j], entries[i] })
 	for _, entry := range entries {
 		if added := p.addOneFrom(filepath.Join(path, entry.Name())); added {
@@ -112,6 +115,7 @@ func readSample(file string, length int64) (s sample, ok bool) {
 		return s, false
 	}
 	defer f.Close()
+
 	h := sha256.New()
 	n, err := io.Copy(h, io.LimitReader(f, length))
 	info, statErr := f.Stat()
@@ -122,8 +126,9 @@ func readSample(file string, length int64) (s sample, ok bool) {
 	return sample{Sample: hashed, file: file, modified: info.ModTime(), size: info.Size()}, true
 }
 
-// unchangedSamples reads the samples again after the backup. It returns the samples whose files are
-// the same as before or have only grown, as logs do. restic has then read the same bytes.
+// unchangedSamples reads the sampled files again after the backup. It returns the samples whose
+// files are unchanged or have only grown, as logs do. For those files, restic must have read the
+// same bytes.
 func unchangedSamples(samples []sample) (unchanged []*snapshotv1.Sample) {
 	for _, before := range samples {
 		after, ok := readSample(before.file, before.GetLength())

@@ -35,10 +35,11 @@ func (a *Agent) Status(ctx context.Context, _ *snapshotv1.Nothing) (*snapshotv1.
 	return a.member.Report(), nil
 }
 
-// authorise verifies a permit for work on this machine, and its author's right to use verb here.
-// machineOf returns the field of the permit that has to name this machine. The permit has to come
-// from its author's own machine, since a controller that has relayed it to a store could otherwise
-// use it again.
+// authorise verifies a permit for work on this machine, and checks that its author may use verb
+// here. machineOf returns the permit's field that has to name this machine.
+//
+// The call has to come from the author's own machine. Otherwise a controller that has relayed the
+// permit to a store could replay it here.
 func (a *Agent) authorise(ctx context.Context, statement *warrenv1.Statement, work snapshotv1.Work, verb policy.Verb, machineOf func(*snapshotv1.Permit) string) (signed.Permit, error) {
 	current := a.member.Host.Machine.View.Now()
 	self := a.member.Self()
@@ -46,6 +47,7 @@ func (a *Agent) authorise(ctx context.Context, statement *warrenv1.Statement, wo
 	if err != nil {
 		return permit, err
 	}
+
 	caller, _ := peertls.PeerFrom(ctx)
 	if caller.ID != permit.Author.Node || machineOf(permit.Permit) != self.ID.String() || !signed.Managed(self) {
 		return permit, fault.New(fault.Denied, "%s is private, or the request was not signed for it by the caller", self.Name)
@@ -59,8 +61,10 @@ func (a *Agent) Take(ctx context.Context, req *warrenv1.Statement, stream snapsh
 	if err != nil {
 		return err
 	}
+
 	auditEnd := permit.Audit(a.member.Host.Activity.Note, policy.Run, member.OSUser(), "backup by plan "+permit.GetPlan())
 	defer func() { auditEnd(err) }()
+
 	a.member.SyncNow(ctx) // the plan may have changed a moment ago
 	run, err := a.runPlan(ctx, permit.GetPlan(), permit.GetForgetMounts(), func(progress *snapshotv1.Progress) {
 		_ = stream.Send(progress) // if the caller is gone, ctx ends too
@@ -68,6 +72,7 @@ func (a *Agent) Take(ctx context.Context, req *warrenv1.Statement, stream snapsh
 	if err != nil {
 		return err
 	}
+
 	outcome := &snapshotv1.Progress{State: member.OK, Reason: run.GetPartial(), Files: run.GetFiles(), Bytes: run.GetBytes()}
 	if outcome.GetReason() != "" {
 		outcome.State = member.Partial
@@ -75,8 +80,8 @@ func (a *Agent) Take(ctx context.Context, req *warrenv1.Statement, stream snapsh
 	return stream.Send(outcome)
 }
 
-// Restore implements AgentService. It restores files onto this machine from a store that has admitted
-// the same permit before.
+// Restore implements AgentService. It restores files onto this machine. The store must already have
+// accepted the same permit, in a call of Admit.
 func (a *Agent) Restore(ctx context.Context, req *warrenv1.Statement, stream snapshotv1connect.AgentServiceRestoreServerStream) (err error) {
 	m := a.member
 	permit, err := a.authorise(ctx, req, snapshotv1.Work_WORK_RESTORE, policy.Files, (*snapshotv1.Permit).GetTarget)
@@ -93,7 +98,8 @@ func (a *Agent) Restore(ctx context.Context, req *warrenv1.Statement, stream sna
 	return r.sendOutcome()
 }
 
-// CompareOwners implements AgentService. It is a part of the dry run of a restore onto this machine.
+// CompareOwners implements AgentService. For the dry run of a restore onto this machine, it returns
+// the warnings that the restore would give about file owners.
 func (a *Agent) CompareOwners(ctx context.Context, req *snapshotv1.CompareOwnersRequest) (*snapshotv1.Progress, error) {
 	if _, err := a.authorise(ctx, req.GetPermit(), snapshotv1.Work_WORK_RESTORE, policy.Files, (*snapshotv1.Permit).GetTarget); err != nil {
 		return nil, err
@@ -105,16 +111,20 @@ func (a *Agent) CompareOwners(ctx context.Context, req *snapshotv1.CompareOwners
 	})
 }
 
-// restoreFromStore runs a restore within a session of the store, and tells the store what was unreadable.
+// restoreFromStore opens a read session with the store, and runs a restore in it. When it ends the
+// session, it tells the store of any error in reading the repository.
 func (a *Agent) restoreFromStore(ctx context.Context, r *restore, statement *warrenv1.Statement, permit signed.Permit) error {
 	m := a.member
-	store, _ := identity.ParseNodeID(permit.GetStoreNode()) // no member has the zero ID
+	// An invalid ID leaves store zero, which matches no member.
+	store, _ := identity.ParseNodeID(permit.GetStoreNode())
+
 	releaseTunnel := m.KeepTunnel(store)
 	defer releaseTunnel()
 	access, err := m.StoreClient(store).Read(ctx, statement)
 	if err != nil {
 		return err
 	}
+
 	defer func() {
 		timeout := releaseTimeout
 		if r.readError != "" {
@@ -122,7 +132,8 @@ func (a *Agent) restoreFromStore(ctx context.Context, r *restore, statement *war
 		}
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 		defer cancel()
-		_, _ = m.StoreClient(store).Finish(ctx, &snapshotv1.FinishRequest{Token: access.GetToken(), ReadError: r.readError}) // the store also ends an idle session by itself
+		// The error is ignored, since the store also ends an idle session by itself.
+		_, _ = m.StoreClient(store).Finish(ctx, &snapshotv1.FinishRequest{Token: access.GetToken(), ReadError: r.readError})
 	}()
 
 	if !filepath.IsAbs(permit.GetDir()) && permit.GetDir() != "/" {
@@ -131,16 +142,19 @@ func (a *Agent) restoreFromStore(ctx context.Context, r *restore, statement *war
 	if err := permit.CheckStore(access.GetStore(), m.Trust(), time.Now()); err != nil {
 		return err
 	}
+
 	return m.WithRepository(ctx, store, access, func(ctx context.Context, repo restic.Repository) (err error) {
-		// A machine without a plan holds no document of programs, and uses the store's.
-		programsFromStore, _ := signed.Open(access.GetPrograms(), m.Trust()) // Restic refuses nil
+		// A machine without a plan has no programs document, and uses the one that the store has
+		// sent. If that document is invalid, it is nil here, and EnsureRestic fails.
+		programsFromStore, _ := signed.Open(access.GetPrograms(), m.Trust())
 		programs := cmp.Or(m.Documents().Programs, programsFromStore)
 		if repo.Program, err = m.Restic(ctx, programs, store); err != nil {
 			return err
 		}
-		repo.Cache = "" // the repository may be another machine's, so nothing of it stays here
+
+		repo.Cache = "" // the repository may be another machine's, so leave no cache of it here
 		r.repo = repo
-		r.snapshots = access.GetSnapshots()
+		r.snapshotIDs = access.GetSnapshots()
 		return m.Host.Machine.WithHostFiles(func() error { return r.run(ctx) })
 	})
 }
