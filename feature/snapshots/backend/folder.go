@@ -17,11 +17,12 @@ import (
 // IncomingFolder holds files while they are being written.
 const IncomingFolder = ".incoming"
 
-// Folder is a Backend in a folder on this machine's disk. It creates subfolders as it needs them,
-// but never the folder itself, so that a disk which is not mounted does not get a new store in its place.
+// Folder is a Backend in a folder on this machine's disk. It creates subfolders as needed, but
+// never the folder itself. Otherwise a new, empty store would appear in place of a disk that is not
+// mounted.
 type Folder string
 
-func (f Folder) path(name string) string { return filepath.Join(string(f), filepath.FromSlash(name)) }
+func (f Folder) pathOf(name string) string { return filepath.Join(string(f), filepath.FromSlash(name)) }
 
 // Get implements Backend.
 func (f Folder) Get(ctx context.Context, name string, offset, length int64) (io.ReadCloser, int64, error) {
@@ -33,7 +34,8 @@ func (f Folder) Get(ctx context.Context, name string, offset, length int64) (io.
 	if length > 0 {
 		size = min(size, length)
 	}
-	file, err := os.Open(f.path(name))
+
+	file, err := os.Open(f.pathOf(name))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -45,7 +47,7 @@ func (f Folder) Get(ctx context.Context, name string, offset, length int64) (io.
 
 // Size implements Backend.
 func (f Folder) Size(_ context.Context, name string) (int64, error) {
-	info, err := os.Stat(f.path(name))
+	info, err := os.Stat(f.pathOf(name))
 	if err != nil {
 		return 0, err
 	}
@@ -54,17 +56,18 @@ func (f Folder) Size(_ context.Context, name string) (int64, error) {
 
 // Put implements Backend.
 func (f Folder) Put(_ context.Context, name string, content io.Reader, size int64, sum string) error {
-	if err := os.Mkdir(f.path(IncomingFolder), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := os.Mkdir(f.pathOf(IncomingFolder), 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if err := mkdirDurably(filepath.Dir(f.path(name))); err != nil {
+	if err := mkdirDurably(filepath.Dir(f.pathOf(name))); err != nil {
 		return err
 	}
-	temp, err := os.CreateTemp(f.path(IncomingFolder), "")
+
+	temp, err := os.CreateTemp(f.pathOf(IncomingFolder), "")
 	if err != nil {
 		return err
 	}
-	return disk.Commit(temp, f.path(name), disk.SyncFileAndDir, func(file *os.File) error {
+	return disk.Commit(temp, f.pathOf(name), disk.SyncFileAndDir, func(file *os.File) error {
 		h := sha256.New()
 		if _, err := io.CopyN(io.MultiWriter(file, h), content, size); err != nil {
 			return err
@@ -76,11 +79,12 @@ func (f Folder) Put(_ context.Context, name string, content io.Reader, size int6
 	})
 }
 
-// mkdirDurably creates a folder and its parents so that they outlast a power cut.
+// mkdirDurably creates a folder and its parents, and syncs them so that they survive a power cut.
 func mkdirDurably(dir string) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	if err := mkdirDurably(filepath.Dir(dir)); err != nil {
 		return err
 	}
@@ -93,17 +97,17 @@ func mkdirDurably(dir string) error {
 // RemoveStaleUploads removes the unfinished files that a crash has left. A file counts as abandoned
 // when nothing was written to it for an hour.
 func (f Folder) RemoveStaleUploads() {
-	entries, _ := os.ReadDir(f.path(IncomingFolder)) // the folder may not exist
+	entries, _ := os.ReadDir(f.pathOf(IncomingFolder)) // the folder may not exist
 	for _, entry := range entries {
 		if info, err := entry.Info(); err == nil && time.Since(info.ModTime()) > time.Hour {
-			_ = os.Remove(filepath.Join(f.path(IncomingFolder), entry.Name())) // the next call tries again
+			_ = os.Remove(filepath.Join(f.pathOf(IncomingFolder), entry.Name())) // the next call tries again
 		}
 	}
 }
 
 // Delete implements Backend.
 func (f Folder) Delete(_ context.Context, name string) error {
-	if err := os.Remove(f.path(name)); !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(f.pathOf(name)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -111,12 +115,12 @@ func (f Folder) Delete(_ context.Context, name string) error {
 
 // DeleteFolder implements Backend.
 func (f Folder) DeleteFolder(_ context.Context, folder string) error {
-	return os.RemoveAll(f.path(folder))
+	return os.RemoveAll(f.pathOf(folder))
 }
 
 // Files implements Backend.
 func (f Folder) Files(_ context.Context, folder string) (files []File, _ error) {
-	err := filepath.WalkDir(f.path(folder), func(_ string, entry fs.DirEntry, err error) error {
+	err := filepath.WalkDir(f.pathOf(folder), func(_ string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
 			var info fs.FileInfo
 			if info, err = entry.Info(); err == nil {
@@ -142,8 +146,8 @@ func (f Folder) Folders(context.Context) (names []string, _ error) {
 	return names, err
 }
 
-// Free implements Backend. It holds back a twentieth of the disk, but at most 1 GiB, for pruning and
-// for everything else on the machine.
+// Free implements Backend. It reserves 5 % of the disk, but at most 1 GiB, for pruning and for
+// everything else on the machine.
 func (f Folder) Free() int64 {
 	free, total := disk.Space(string(f))
 	return free - min(total/20, 1<<30)

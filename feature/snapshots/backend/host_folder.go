@@ -6,12 +6,13 @@ import (
 	"os"
 )
 
-// HostFolder is a Folder among the host's files, which a service manager may hide from the node or
-// make read-only for it. It keeps nothing open between calls, so its disk can be mounted and
-// unmounted at any time.
+// HostFolder is a Folder in the host's file system, which a service manager may hide from the node
+// or make read-only. Each call therefore goes through WithHostFiles. HostFolder keeps no file open
+// between calls, so its disk can be mounted and unmounted at any time.
 type HostFolder struct {
 	Folder Folder
-	// WithHostFiles calls a function in the host's view of the files.
+	// WithHostFiles runs a function with access to the host's file system, outside the service's
+	// sandbox.
 	WithHostFiles func(func() error) error
 }
 
@@ -79,7 +80,7 @@ func (h HostFolder) Folders(ctx context.Context) (names []string, err error) {
 	return names, err
 }
 
-// Free implements Backend. A folder that cannot be reached has no room.
+// Free implements Backend. It returns 0 if the folder cannot be reached.
 func (h HostFolder) Free() (free int64) {
 	_ = h.WithHostFiles(func() error {
 		free = h.Folder.Free()

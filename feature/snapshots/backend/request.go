@@ -22,10 +22,12 @@ import (
 	"warren/internal/retry"
 )
 
-// maxAttempts bounds the tries of one request, which then take about 20 seconds.
+// maxAttempts is how often one request is tried at most. All attempts together take about 20
+// seconds.
 const maxAttempts = 8
 
-// statusError is an answer of the bucket with a status of 300 or above.
+// statusError is an S3 response with a status of 300 or above. Code and Message come from its XML
+// body.
 type statusError struct {
 	status        int
 	Code, Message string
@@ -36,53 +38,60 @@ func (e *statusError) Error() string {
 	return fmt.Sprintf("the bucket answered %.200s", cmp.Or(explanation, fmt.Sprint(e.status, " ", http.StatusText(e.status))))
 }
 
-// IsBusy reports whether an error is one after which S3 expects the request to be tried again.
+// IsBusy reports whether err is a temporary failure after which S3 expects the client to retry.
 func IsBusy(err error) bool {
 	e, ok := errors.AsType[*statusError](err)
-	statuses := []int{http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout}
-	return ok && (slices.Contains(statuses, e.status) || e.Code == "RequestTimeout")
+	retryStatuses := []int{http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout}
+	return ok && (slices.Contains(retryStatuses, e.status) || e.Code == "RequestTimeout")
 }
 
-// objectsToChecksum reports whether an upload may have been refused for its checksum, or for the lack of one.
-func objectsToChecksum(err error, wasSent bool) bool {
+// isChecksumError reports whether an upload may have been refused because of the checksum headers:
+// for having them if sentChecksum is true, and for lacking them otherwise.
+func isChecksumError(err error, sentChecksum bool) bool {
 	e, ok := errors.AsType[*statusError](err)
-	if ok && wasSent {
+	if ok && sentChecksum {
 		return e.status == http.StatusNotImplemented || e.Code == "InvalidArgument"
 	}
 	return ok && e.Code == "InvalidRequest"
 }
 
-// send signs and sends a request, and repeats it after a temporary failure. A body that is a stream is
-// sent once, since its sender tries again. bodySum is the body's Sum. The caller closes the body of the
-// response.
+// send signs and sends a request, and retries after a temporary failure. A request with a streamed
+// body is sent only once, and the source of the stream has to retry. bodySum is the Sum of the
+// request's body. The caller closes the body of the response.
 func (b *Bucket) send(r *http.Request, bodySum string) (*http.Response, error) {
 	backoff := retry.Backoff{First: 200 * time.Millisecond, Max: 8 * time.Second}
-	repeatable := r.Body == nil || r.GetBody != nil
+	canResend := r.Body == nil || r.GetBody != nil
+
 	for attempt := 1; ; attempt++ {
-		withChecksum := r.Method == http.MethodPut && !b.refusesChecksums.Load()
+		withChecksum := r.Method == http.MethodPut && !b.rejectsChecksums.Load()
 		res, err := b.sendOnce(r.Clone(r.Context()), bodySum, withChecksum)
 
-		worthRepeating := IsBusy(err) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
-		if r.Method == http.MethodPut && objectsToChecksum(err, withChecksum) {
-			b.refusesChecksums.Store(withChecksum)
-			worthRepeating = true
+		shouldRetry := IsBusy(err) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+		if r.Method == http.MethodPut && isChecksumError(err, withChecksum) {
+			// Switch from sending checksums to omitting them, or back.
+			b.rejectsChecksums.Store(withChecksum)
+			shouldRetry = true
 		}
-		isLastAttempt := !worthRepeating || !repeatable || attempt == maxAttempts
+
+		isLastAttempt := !shouldRetry || !canResend || attempt == maxAttempts
 		if isLastAttempt || !backoff.Wait(r.Context()) {
 			return res, err
 		}
 	}
 }
 
+// sendOnce signs and sends a request without retrying. It turns a status of 300 or above into
+// fs.ErrNotExist, ErrHash or a statusError.
 func (b *Bucket) sendOnce(r *http.Request, bodySum string, withChecksum bool) (*http.Response, error) {
 	sum, err := hex.DecodeString(bodySum)
 	if err != nil || len(sum) != sha256.Size {
 		return nil, ErrHash
 	}
+
 	if r.GetBody != nil {
-		r.Body, _ = r.GetBody() // it is in memory
+		r.Body, _ = r.GetBody() // cannot fail, since the body is in memory
 	}
-	if withChecksum { // a bucket with Object Lock demands one
+	if withChecksum { // a bucket with Object Lock requires a checksum
 		r.Header.Set("X-Amz-Sdk-Checksum-Algorithm", "SHA256")
 		r.Header.Set("X-Amz-Checksum-Sha256", base64.StdEncoding.EncodeToString(sum))
 	}
@@ -94,19 +103,20 @@ func (b *Bucket) sendOnce(r *http.Request, bodySum string, withChecksum bool) (*
 	if err := signer.SignRequest(&sigv4.SignRequestInput{Request: r, PayloadHash: sum, Credentials: b.key, Service: "s3", Region: b.region}); err != nil {
 		return nil, err
 	}
+
 	res, err := b.client.Do(r)
 	if err != nil || res.StatusCode < http.StatusMultipleChoices {
 		return res, err
 	}
 	defer res.Body.Close()
 
-	answer := &statusError{status: res.StatusCode}
-	_ = xml.NewDecoder(io.LimitReader(res.Body, 64<<10)).Decode(answer) // the answer to HEAD has no body
+	statusErr := &statusError{status: res.StatusCode}
+	_ = xml.NewDecoder(io.LimitReader(res.Body, 64<<10)).Decode(statusErr) // the response to HEAD has no body
 	switch {
-	case res.StatusCode == http.StatusNotFound && answer.Code != "NoSuchBucket":
+	case res.StatusCode == http.StatusNotFound && statusErr.Code != "NoSuchBucket":
 		return nil, fs.ErrNotExist
-	case slices.Contains([]string{"XAmzContentSHA256Mismatch", "XAmzContentChecksumMismatch", "BadDigest"}, answer.Code):
+	case slices.Contains([]string{"XAmzContentSHA256Mismatch", "XAmzContentChecksumMismatch", "BadDigest"}, statusErr.Code):
 		return nil, ErrHash
 	}
-	return nil, answer
+	return nil, statusErr
 }

@@ -47,7 +47,7 @@ func TestABucketWithObjectLockIsABackend(t *testing.T) {
 	const retention = `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>
 <Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>`
 	for _, step := range []struct{ query, body string }{{}, {"?object-lock=", retention}} {
-		r, _ := http.NewRequestWithContext(t.Context(), http.MethodPut, b.base.String()+step.query, strings.NewReader(step.body))
+		r, _ := http.NewRequestWithContext(t.Context(), http.MethodPut, b.baseURL.String()+step.query, strings.NewReader(step.body))
 		r.Header.Set("X-Amz-Bucket-Object-Lock-Enabled", "true")
 		res, err := b.send(r, Sum([]byte(step.body)))
 		if err != nil {
