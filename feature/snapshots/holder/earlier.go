@@ -12,87 +12,96 @@ import (
 	"warren/feature/snapshots/member"
 )
 
-// Earlier says what becomes of a holder's backups when a new one arrives.
+// Retention tells a holder what to do with its earlier backups when a new backup arrives.
 type Earlier string
 
 const (
-	// KeepNewest keeps the newest of them.
+	// KeepNewest keeps the newest of the earlier backups beside the new backup.
 	KeepNewest Earlier = ""
-	// SetAside keeps the newest for a month. It is for a restored controller, whose own backups may lack
-	// what that one has.
+	// SetAside moves the newest of the earlier backups into AsideFolder for a month. A restored
+	// controller asks for this, since its new backups may lack data that the earlier backup has.
 	SetAside Earlier = "set-aside"
-	// Discard deletes all, since a recovery key opens them that has been replaced.
+	// Discard deletes all earlier backups, because they are encrypted to a recovery key that has
+	// been replaced.
 	Discard Earlier = "discard"
 )
 
 const (
-	// earlierParameter carries the Earlier of an upload.
-	earlierParameter = "earlier"
-	// AsideFolder is the subfolder for the backup that was set aside, and keptAfterRestore how long it stays.
-	AsideFolder      = "before-restore"
-	keptAfterRestore = 30 * 24 * time.Hour
+	// retentionParameter is the query parameter that carries the Retention of an upload.
+	retentionParameter = "earlier"
+	// AsideFolder is the subfolder for backups that were set aside.
+	AsideFolder = "before-restore"
+	// asideLifetime is how long AsideFolder is kept after its last change.
+	asideLifetime = 30 * 24 * time.Hour
 )
 
-// settleEarlier sets aside or discards the backups other than the received one. Of those that several
-// restores have set aside, the first and the last stay.
-func (f *Folder) settleEarlier(fate Earlier, received string) error {
-	earlier := slices.DeleteFunc(f.files(), func(name string) bool { return name == received })
-	f.expireAside()
+// applyRetention sets aside or discards the earlier backups, as retention says. received is the
+// name of the new backup. If several restores have each set a backup aside, only the first and the
+// last of those backups are kept.
+func (f *Folder) applyRetention(retention Earlier, received string) error {
+	earlier := slices.DeleteFunc(f.backupNames(), func(name string) bool { return name == received })
+	f.removeExpiredAside()
+
 	switch {
-	case fate == Discard:
-		return f.discard(append(earlier, AsideFolder))
-	case fate == SetAside && len(earlier) > 0:
-		aside := filepath.Join(f.Dir, AsideFolder)
+	case retention == Discard:
+		return f.removeEntries(append(earlier, AsideFolder))
+	case retention == SetAside && len(earlier) > 0:
+		asideDir := filepath.Join(f.Dir, AsideFolder)
 		last := len(earlier) - 1
-		newest, needless := earlier[last], earlier[:last]
-		for i, name := range backupsIn(aside) {
+		newest, toDelete := earlier[last], earlier[:last]
+		for i, name := range backupsIn(asideDir) {
 			if i > 0 {
-				needless = append(needless, filepath.Join(AsideFolder, name))
+				toDelete = append(toDelete, filepath.Join(AsideFolder, name))
 			}
 		}
-		if err := f.moveInto(aside, newest); err != nil {
+
+		if err := f.moveInto(asideDir, newest); err != nil {
 			return err
 		}
-		return f.discard(needless)
+		return f.removeEntries(toDelete)
 	}
 	return nil
 }
 
-// expireAside deletes the backup that was set aside once its time is over, and reports whether one is left.
-func (f *Folder) expireAside() bool {
-	aside := filepath.Join(f.Dir, AsideFolder)
-	info, err := os.Stat(aside)
-	return err == nil && (time.Since(info.ModTime()) <= keptAfterRestore || os.RemoveAll(aside) != nil)
+// removeExpiredAside deletes AsideFolder if asideLifetime has passed. It returns true if
+// AsideFolder exists afterwards.
+func (f *Folder) removeExpiredAside() bool {
+	asideDir := filepath.Join(f.Dir, AsideFolder)
+	info, err := os.Stat(asideDir)
+	return err == nil && (time.Since(info.ModTime()) <= asideLifetime || os.RemoveAll(asideDir) != nil)
 }
 
-// release deletes the backups of a machine that no longer has to hold any. The one that was set aside stays
-// for its time, unless the machine may not have it.
-func (f *Folder) release() error {
-	f.pruning.Lock()
-	defer f.pruning.Unlock()
-	names := append(f.files(), backend.IncomingFolder)
-	if self, _ := f.Trust().Device(f.Self); !f.expireAside() || !Eligible(self) {
+// clearBackups deletes the backups when this machine no longer has to hold any. AsideFolder stays
+// until it expires, unless the machine is no longer eligible to hold backups.
+func (f *Folder) clearBackups() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
+	names := append(f.backupNames(), backend.IncomingFolder)
+	if self, _ := f.Trust().Device(f.Self); !f.removeExpiredAside() || !Eligible(self) {
 		names = append(names, AsideFolder)
 	}
 
-	err := f.discard(names)
-	_ = os.Remove(f.Dir) // it stays while it has a subfolder
+	err := f.removeEntries(names)
+	_ = os.Remove(f.Dir) // fails while Dir still has a subfolder
 	return err
 }
 
-// Claim moves the backups of a mesh that the machine has left into a subfolder, where no controller
-// replaces or deletes them. It has to be called before the folder is served.
+// ArchiveFormerMesh moves the backups of a mesh that the machine has left into a subfolder, where
+// no controller replaces or deletes them. It has to be called before the Folder is served.
 func (f *Folder) Claim() error {
-	names := f.files()
-	if f.expireAside() {
+	names := f.backupNames()
+	if f.removeExpiredAside() {
 		names = append(names, AsideFolder)
 	}
+
 	if len(names) == 0 || f.loadIndex().Mesh == f.Trust().Mesh().String() {
 		return nil
 	}
 	return f.moveInto(filepath.Join(f.Dir, "left-"+time.Now().UTC().Format(member.CopyTimeLayout)), names...)
 }
 
+// moveInto moves the named entries of the Folder into subfolder, and returns the first error.
 func (f *Folder) moveInto(subfolder string, names ...string) error {
 	err := os.MkdirAll(subfolder, 0o700)
 	for _, name := range names {
@@ -101,8 +110,8 @@ func (f *Folder) moveInto(subfolder string, names ...string) error {
 	return err
 }
 
-// discard deletes some entries of the folder.
-func (f *Folder) discard(names []string) (err error) {
+// removeEntries deletes the named files and subfolders of the Folder.
+func (f *Folder) removeEntries(names []string) (err error) {
 	for _, name := range names {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(f.Dir, name)))
 	}

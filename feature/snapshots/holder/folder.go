@@ -21,39 +21,43 @@ import (
 )
 
 const (
-	// Path is where a member serves its Folder. It lies among the stores' copies, under a name that no
-	// store can have, so that controllers relay an admin's download in the same way.
+	// Path is the URL path at which a member serves its Folder. It lies below member.CopiesPath,
+	// under a name that no store can have, so that controllers relay an admin's download from a
+	// holder in the same way as from a store.
 	Path = member.CopiesPath + "_held/"
-	// reserve is how many bytes stay free for the node itself.
-	reserve = 64_000_000
+	// reservedBytes is the disk space that stays free for the node itself.
+	reservedBytes = 64_000_000
 )
 
-// Eligible reports whether a machine may hold backups of the controllers: it is a confirmed member that
-// runs warren, and is neither private nor admitted for a limited time.
+// Eligible reports whether a machine may hold backups of the controllers. It has to be a confirmed
+// member that runs warren, and must be neither private nor admitted for a limited time.
 func Eligible(d trust.Device) bool { return signed.Managed(d) && !d.Final }
 
-// Folder is the backups of controllers that this machine holds.
+// Folder stores and serves the controllers' backups that this machine holds.
 type Folder struct {
 	// Dir is created when the first backup arrives.
 	Dir string
-	// IndexFile is outside Dir, and has the index.
+	// IndexFile is the path of the index, which records the backups' mesh and hashes. It lies
+	// outside Dir.
 	IndexFile string
 	Self      identity.NodeID
 	Trust     func() *trust.Log
 
-	// pruning is held while files are listed and deleted, since several controllers may send at once.
-	pruning sync.Mutex
+	// mu is held while files are listed and deleted, since several controllers may upload at once.
+	mu sync.Mutex
 }
 
 // Listing describes a Folder.
 type Listing struct {
 	Dir string `json:"dir"`
-	// Newest is the name of the newest backup, or "", and Size its length in bytes.
+	// Newest is the name of the newest backup, or "" if there is none. Size is that backup's length
+	// in bytes.
 	Newest string `json:"newest"`
 	Size   int64  `json:"size"`
-	// BeforeRestore is the name of the last backup that was set aside, or "".
+	// BeforeRestore is the name of the last backup that was set aside after a restore, or "" if
+	// there is none.
 	BeforeRestore string `json:"before_restore,omitempty"`
-	// Room is the size of the largest backup that the machine would take now.
+	// Room is the size in bytes of the largest backup that the machine has space for.
 	Room int64 `json:"room"`
 }
 
@@ -64,12 +68,12 @@ func Routes() []string {
 
 // ServeHTTP lets controllers list, add and delete backups. An admin's machine may only read.
 func (f *Folder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if err := f.serve(w, r); err != nil {
+	if err := f.serveRequest(w, r); err != nil {
 		restic.Refuse(w, err)
 	}
 }
 
-func (f *Folder) serve(w http.ResponseWriter, r *http.Request) error {
+func (f *Folder) serveRequest(w http.ResponseWriter, r *http.Request) error {
 	log := f.Trust()
 	from, _ := peertls.PeerFrom(r.Context())
 	if err := member.CheckCopyAccess(r, from.ID, log); err != nil {
@@ -79,7 +83,7 @@ func (f *Folder) serve(w http.ResponseWriter, r *http.Request) error {
 	file := r.PathValue("file")
 	switch {
 	case r.Method == http.MethodDelete:
-		return f.release()
+		return f.clearBackups()
 	case file == "":
 		f.removeDamaged()
 		return json.NewEncoder(w).Encode(f.List())
@@ -89,21 +93,22 @@ func (f *Folder) serve(w http.ResponseWriter, r *http.Request) error {
 		if self, _ := log.Device(f.Self); !Eligible(self) {
 			return fault.New(fault.Denied, "a private, time-limited or unconfirmed machine holds no backup of a controller")
 		}
-		return f.receive(r.Context(), file, r)
+		return f.receiveBackup(r.Context(), file, r)
 	}
 
-	if !slices.Contains(f.files(), file) {
+	// Every other request is a download.
+	if !slices.Contains(f.backupNames(), file) {
 		return fault.New(fault.NotFound, "the backup %s is no longer there", file).Try("again")
 	}
 	http.ServeFile(w, r, filepath.Join(f.Dir, file))
 	return nil
 }
 
-func (f *Folder) files() []string { return backupsIn(f.Dir) }
+func (f *Folder) backupNames() []string { return backupsIn(f.Dir) }
 
 // backupsIn returns the names of the backups in a folder, the oldest first.
 func backupsIn(dir string) (names []string) {
-	entries, _ := os.ReadDir(dir) // a folder that cannot be read has none that could be restored
+	entries, _ := os.ReadDir(dir) // an unreadable folder has no usable backups
 	for _, entry := range entries {
 		if member.IsCopyName(entry.Name()) {
 			names = append(names, entry.Name())
@@ -114,13 +119,15 @@ func backupsIn(dir string) (names []string) {
 
 // List describes the folder as it is now.
 func (f *Folder) List() Listing {
-	measured := f.Dir // it may be a disk of its own
-	if _, err := os.Stat(measured); err != nil {
-		measured = filepath.Dir(f.Dir)
+	// Measure the free space in Dir, which may be a disk of its own, or in its parent if Dir does
+	// not exist yet.
+	spaceDir := f.Dir
+	if _, err := os.Stat(spaceDir); err != nil {
+		spaceDir = filepath.Dir(f.Dir)
 	}
-	listing := Listing{Dir: f.Dir, Room: backend.Folder(measured).Free() - reserve}
+	listing := Listing{Dir: f.Dir, Room: backend.Folder(spaceDir).Free() - reservedBytes}
 
-	for _, name := range f.files() {
+	for _, name := range f.backupNames() {
 		if info, err := os.Stat(filepath.Join(f.Dir, name)); err == nil {
 			listing.Newest = name
 			listing.Size = info.Size()
@@ -132,7 +139,9 @@ func (f *Folder) List() Listing {
 	return listing
 }
 
-func (f *Folder) receive(ctx context.Context, file string, r *http.Request) error {
+// receiveBackup stores the request's body under the name file, and removes the backups that it
+// supersedes.
+func (f *Folder) receiveBackup(ctx context.Context, file string, r *http.Request) error {
 	if r.ContentLength <= 0 || r.ContentLength > min(archive.MaxSize, f.List().Room) {
 		return ErrNoRoom
 	}
@@ -146,15 +155,16 @@ func (f *Folder) receive(ctx context.Context, file string, r *http.Request) erro
 		return err
 	}
 
-	f.pruning.Lock()
-	defer f.pruning.Unlock()
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	if err := f.addToIndex(file, r.Header.Get(member.SumHeader)); err != nil {
 		return err
 	}
-	if err := f.settleEarlier(Earlier(r.URL.Query().Get(earlierParameter)), file); err != nil {
+
+	if err := f.applyRetention(Earlier(r.URL.Query().Get(retentionParameter)), file); err != nil {
 		return err
 	}
-	for _, name := range superseded(f.files(), file) {
+	for _, name := range supersededNames(f.backupNames(), file) {
 		if err := folder.Delete(ctx, name); err != nil {
 			return err
 		}
@@ -162,13 +172,14 @@ func (f *Folder) receive(ctx context.Context, file string, r *http.Request) erro
 	return nil
 }
 
-// superseded returns all of the sorted names but two: the one that has just been received, and the one
-// before it. A later name is from a clock that was ahead, and stays only if there is no earlier one.
-func superseded(names []string, received string) []string {
+// supersededNames returns the backups to delete: all of names, which are sorted by time, except
+// received and its predecessor. A name after received comes from a clock that was ahead. One such
+// name is kept only if received has no predecessor.
+func supersededNames(names []string, received string) []string {
 	index := slices.Index(names, received)
-	if index < 0 || len(names) <= 2 { // another controller's backup may have superseded it already
+	if index < 0 || len(names) <= 2 { // another controller's upload may have removed received already
 		return nil
 	}
-	first := max(0, index-1)
-	return slices.Delete(names, first, first+2)
+	firstKept := max(0, index-1)
+	return slices.Delete(names, firstKept, firstKept+2)
 }

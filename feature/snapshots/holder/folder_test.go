@@ -33,7 +33,7 @@ func TestWhoMayHoldABackup(t *testing.T) {
 
 func TestTheReceivedBackupAndOneMoreStay(t *testing.T) {
 	for received, want := range map[string][]string{"d": {"a", "b"}, "b": {"c", "d"}, "a": {"c", "d"}, "gone": nil} {
-		if got := superseded([]string{"a", "b", "c", "d"}, received); !slices.Equal(got, want) {
+		if got := supersededNames([]string{"a", "b", "c", "d"}, received); !slices.Equal(got, want) {
 			t.Errorf("after %s: %v are deleted, want %v", received, got, want)
 		}
 	}

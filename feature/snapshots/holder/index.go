@@ -11,24 +11,26 @@ import (
 	"warren/internal/disk"
 )
 
-// index says which mesh the files of a Folder are of, and has their SHA-256 sums by their names.
+// index records which mesh the backups in a Folder belong to, and their hashes.
 type index struct {
-	Mesh string            `json:"mesh"`
+	Mesh string `json:"mesh"`
+	// Sums maps a backup's file name to its SHA-256 in hexadecimal.
 	Sums map[string]string `json:"sums"`
 }
 
-// loadIndex returns an empty index if there is none that can be read.
+// loadIndex reads IndexFile. It returns an empty index if the file is missing or unreadable.
 func (f *Folder) loadIndex() (loaded index) {
 	text, _ := os.ReadFile(f.IndexFile)
 	_ = json.Unmarshal(text, &loaded)
 	return loaded
 }
 
+// addToIndex records the hash of a new backup, and drops the hashes of backups that are gone.
 func (f *Folder) addToIndex(file, sum string) error {
-	known := f.loadIndex().Sums
+	oldSums := f.loadIndex().Sums
 	next := index{Mesh: f.Trust().Mesh().String(), Sums: map[string]string{}}
-	for _, name := range f.files() {
-		next.Sums[name] = known[name]
+	for _, name := range f.backupNames() {
+		next.Sums[name] = oldSums[name]
 	}
 	next.Sums[file] = sum
 
@@ -39,12 +41,14 @@ func (f *Folder) addToIndex(file, sum string) error {
 	return disk.Save(f.IndexFile, text)
 }
 
-// removeDamaged deletes the files that are not as they arrived, so that a controller sends another.
+// removeDamaged deletes the backups whose hash has changed since they arrived, so that a controller
+// sends a new backup.
 func (f *Folder) removeDamaged() {
-	f.pruning.Lock()
-	defer f.pruning.Unlock()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+
 	sums := f.loadIndex().Sums
-	for _, name := range f.files() {
+	for _, name := range f.backupNames() {
 		path := filepath.Join(f.Dir, name)
 		if sums[name] != "" && isDamaged(path, sums[name]) {
 			_ = os.Remove(path) // the next check tries again
@@ -52,7 +56,8 @@ func (f *Folder) removeDamaged() {
 	}
 }
 
-// isDamaged is false for a file that cannot be read, which may be a passing failure.
+// isDamaged reports whether a file's SHA-256 differs from sum. A file that cannot be read does not
+// count as damaged, since the failure may be temporary.
 func isDamaged(path, sum string) bool {
 	file, err := os.Open(path)
 	if err != nil {
