@@ -18,8 +18,8 @@ import (
 	"warren/node/fault"
 )
 
-// CopyTimeLayout is the form of the time with which the name of a copy begins. A copy is an encrypted
-// backup of a controller.
+// CopyTimeLayout is the layout of the timestamp that begins the file name of a copy. A copy is an
+// encrypted backup of a controller.
 const CopyTimeLayout = "2006-01-02T150405Z"
 
 // CopyName returns the file name of a copy. Names sort by time.
@@ -27,29 +27,31 @@ func CopyName(made time.Time, controller string) string {
 	return made.UTC().Format(CopyTimeLayout) + "-" + controller + ".age"
 }
 
-// CopyTime returns the time in a name for which IsCopyName holds, or zero if there is no such time.
+// CopyTime returns the timestamp in a copy's file name, or zero if that is not a valid time. The
+// name must satisfy IsCopyName.
 func CopyTime(name string) time.Time {
 	made, _ := time.Parse(CopyTimeLayout, name[:len(CopyTimeLayout)])
 	return made
 }
 
-// IsCopyName reports whether a name has the form that CopyName gives.
+// IsCopyName reports whether name has the form of a result of CopyName.
 func IsCopyName(name string) bool {
 	return regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d{6}Z-[a-z0-9-]+\.age$`).MatchString(name)
 }
 
-// CheckCopyAccess refuses a request about copies unless it is from a controller, or is a download by an
-// admin's machine. The files are encrypted, so a controller may fetch one for an admin.
+// CheckCopyAccess allows any request about copies from a controller, and only GET requests from an
+// admin's machine. It refuses everybody else. Copies are encrypted, so a controller may safely
+// fetch one on behalf of an admin.
 func CheckCopyAccess(r *http.Request, from identity.NodeID, log *trust.Log) error {
-	adminFetches := r.Method == http.MethodGet && signed.IsAdminMachine(from, log)
-	if !log.IsController(from) && !adminFetches {
+	isAdminDownload := r.Method == http.MethodGet && signed.IsAdminMachine(from, log)
+	if !log.IsController(from) && !isAdminDownload {
 		return fault.New(fault.Denied, "the backups of controllers are for controllers and admins")
 	}
 	return nil
 }
 
-// Exchange sends a request about copies, with an upload or nil, and returns at most limit bytes of the
-// answer.
+// SendCopyRequest sends an HTTP request about copies, and returns at most limit bytes of the
+// response's body. upload is the request's body, and may be nil.
 func Exchange(ctx context.Context, client rpc.HTTPClient, method, url string, upload []byte, limit int64) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(upload))
 	if err != nil {
@@ -64,7 +66,8 @@ func Exchange(ctx context.Context, client rpc.HTTPClient, method, url string, up
 		return nil, err
 	}
 	defer res.Body.Close()
-	if res.StatusCode == http.StatusMethodNotAllowed { // it lacks the route
+
+	if res.StatusCode == http.StatusMethodNotAllowed { // the other machine does not have this route
 		return nil, fault.New(fault.Conflict, "it runs a version of warren that is too old").Try("warren update")
 	}
 	if res.StatusCode != http.StatusOK {

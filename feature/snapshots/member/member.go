@@ -39,7 +39,8 @@ import (
 const (
 	// syncInterval is how often a member syncs without being nudged.
 	syncInterval = 10 * time.Minute
-	// syncTimeout bounds a sync in the background, and syncNowTimeout a sync that a caller waits for.
+	// syncTimeout limits a sync in the background. syncNowTimeout limits a sync that a caller waits
+	// for.
 	syncTimeout    = 30 * time.Second
 	syncNowTimeout = 2 * time.Second
 	// documentsFile is the state file with the last accepted Assignment.
@@ -51,33 +52,39 @@ const (
 type Member struct {
 	Host host.Host
 	Log  *slog.Logger
-	// FillReport adds this machine's attempts and stores to a report. It is set before Run.
+	// FillReport adds this machine's last backup attempts and the state of its stores to a report.
+	// It has to be set before Run.
 	FillReport func(*snapshotv1.Report)
-	// PeerHandler returns the handler of the backup routes on the peer port, which also answers this
-	// machine's calls to itself. It is set before Run.
+	// PeerHandler returns the handler of the backup routes on the peer port. That handler also
+	// answers this machine's calls to itself. PeerHandler has to be set before Run.
 	PeerHandler func() http.Handler
 
 	current atomic.Pointer[assignment]
-	// replacing is held while a new assignment is checked against current and stored.
-	replacing sync.Mutex
+	// replaceMu is held while a new assignment is compared with current and then stored.
+	replaceMu sync.Mutex
 	// wake makes Run sync.
 	wake chan struct{}
 	// selfPipe carries this machine's calls to itself.
 	selfPipe *peertls.Pipe
-	// callTransport carries calls to members, and bulkTransport carries repository data and restic itself.
+	// callTransport carries calls to other members. bulkTransport carries repository data and
+	// downloads of restic.
 	callTransport, bulkTransport *http.Transport
 	// downloadSlot is a semaphore that allows one download of restic at a time.
 	downloadSlot chan struct{}
 
+	// mu guards the following fields.
 	mu sync.Mutex
 	// tunnelRequests has one entry for each call of KeepTunnel that has not been released.
 	tunnelRequests []identity.NodeID
-	// spareFolder takes restic while the state folder cannot, until Run ends. spareInfo identifies it.
-	spareFolder string
-	spareInfo   fs.FileInfo
+	// fallbackFolder is a temporary folder that holds restic if the state folder's disk is full or
+	// read-only. It is removed when Run ends. fallbackStat shows whether the path is still the same
+	// folder.
+	fallbackFolder string
+	fallbackStat   fs.FileInfo
 }
 
-// assignment is the verified documents that a controller has sent to this machine. It is immutable.
+// assignment holds the verified documents that a controller has sent to this machine. It is
+// immutable.
 type assignment struct {
 	*signed.Set
 	// header is the controller's message without its documents.
@@ -95,9 +102,10 @@ func (m *Member) Open(h host.Host) {
 	m.downloadSlot = make(chan struct{}, 1)
 	m.openTransports()
 	m.current.Store(&assignment{Set: &signed.Set{}, replaced: make(chan struct{})})
+
 	var saved snapshotv1.Assignment
 	if m.Load(documentsFile, &saved) {
-		if next, err := m.verify(&saved); err == nil {
+		if next, err := m.verifyAssignment(&saved); err == nil {
 			m.current.Store(next)
 		} else {
 			m.Log.Warn("kept backup plans were not used", "err", err)
@@ -105,13 +113,13 @@ func (m *Member) Open(h host.Host) {
 	}
 }
 
-// StatePath returns the path of a file or folder in the backups' part of the state folder.
+// StatePath returns the path of a file or folder below the backup feature's state folder.
 func (m *Member) StatePath(name ...string) string {
 	return m.Host.Machine.Files.Dir().Fleet(append([]string{"backups"}, name...)...)
 }
 
-// Load reads a state file that Save has written, and reports whether it succeeded. It logs any
-// failure but a missing file.
+// Load reads a state file that Save has written, and reports whether it succeeded. It logs every
+// failure except a missing file.
 func (m *Member) Load(name string, into proto.Message) bool {
 	raw, _, err := platform.ReadFile(m.StatePath(name))
 	if err == nil {
@@ -132,6 +140,7 @@ func (m *Member) Save(name string, message proto.Message) {
 	if err == nil {
 		err = platform.WriteFile(m.StatePath(name), raw, 0o600)
 	}
+
 	if err != nil {
 		m.Log.Warn("a state file of backups was not saved", "err", err)
 	}
@@ -160,7 +169,8 @@ func (m *Member) Self() trust.Device {
 	return d
 }
 
-// Wants adds to the node's plan the limited tunnels that backup plans and running restores need.
+// Wants adds to the node's plan the tunnels that backup plans and running restores need. They are
+// limited tunnels, which grant the other machine no access under the policy.
 func (m *Member) Wants(self *plan.Self) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -173,7 +183,7 @@ func (m *Member) KeepTunnel(id identity.NodeID) (release func()) {
 	m.mu.Lock()
 	m.tunnelRequests = append(m.tunnelRequests, id)
 	m.mu.Unlock()
-	_ = m.Host.Replan() // a failure ends the node
+	_ = m.Host.Replan() // the node stops if replanning fails
 	return sync.OnceFunc(func() { m.releaseTunnel(id) })
 }
 
@@ -182,18 +192,20 @@ func (m *Member) releaseTunnel(id identity.NodeID) {
 	i := slices.Index(m.tunnelRequests, id)
 	m.tunnelRequests = slices.Delete(m.tunnelRequests, i, i+1)
 	m.mu.Unlock()
-	_ = m.Host.Replan() // a failure ends the node
+	_ = m.Host.Replan() // the node stops if replanning fails
 }
 
 // Run syncs with the controllers, fetches restic, and answers this machine's calls to itself, until
 // ctx ends.
 func (m *Member) Run(ctx context.Context) error {
-	defer m.removeSpareFolder()
-	var running sync.WaitGroup
-	defer running.Wait()
+	defer m.removeFallbackFolder()
+	var workers sync.WaitGroup
+	defer workers.Wait()
 	defer m.bulkTransport.CloseIdleConnections()
-	running.Go(func() { m.serveSelf(ctx) })
-	running.Go(func() { m.prefetch(ctx) })
+
+	workers.Go(func() { m.serveSelf(ctx) })
+	workers.Go(func() { m.prefetchBuilds(ctx) })
+
 	backoff := retry.Backoff{First: 2 * time.Second, Max: time.Minute}
 	for ctx.Err() == nil {
 		var nextSync <-chan time.Time
@@ -206,6 +218,7 @@ func (m *Member) Run(ctx context.Context) error {
 				nextSync = time.After(retry.Jitter(backoff.Next()))
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-nextSync:
@@ -238,6 +251,7 @@ func (m *Member) wakeRun() {
 func (m *Member) syncAll(ctx context.Context, timeout time.Duration) (allAnswered bool) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	var failed atomic.Bool
 	var syncing sync.WaitGroup
 	for _, id := range m.Host.Controllers.Controllers() {
@@ -252,36 +266,40 @@ func (m *Member) syncAll(ctx context.Context, timeout time.Duration) (allAnswere
 	return !failed.Load()
 }
 
-// Report returns this machine's current state: the digest of its documents, its last attempts at
-// backups, and the contents of its stores.
+// Report returns this machine's current state: the digest of its documents, its last backup
+// attempts, and the contents of its stores.
 func (m *Member) Report() *snapshotv1.Report {
 	report := &snapshotv1.Report{Held: signed.Digest(m.current.Load().versions), Made: time.Now().UnixNano()}
 	m.FillReport(report)
 	return report
 }
 
-// Sync sends the report to one controller. It accepts the documents in the answer if they verify
-// and may replace the current ones.
+// Sync sends this machine's report to one controller. It accepts the documents in the answer if
+// their signatures are valid and they are not older than the current documents.
 func (m *Member) Sync(ctx context.Context, id identity.NodeID) error {
 	httpClient := &http.Client{Transport: m.Host.Controllers.To(id)}
 	answer, err := controller.Client(httpClient, snapshotv1connect.NewStatusServiceClient).Sync(ctx, m.Report())
 	if err != nil || answer.GetUnchanged() {
 		return err
 	}
-	// Controller, Restored and Seen are this machine's own notes, whatever the controller has sent.
+
+	// The fields Controller, Restored and Seen are this machine's own records, so any values from
+	// the controller are overwritten.
 	answer.Controller = id.String()
 	answer.Restored = m.Host.Machine.Restored()
-	m.replacing.Lock()
-	defer m.replacing.Unlock()
+
+	m.replaceMu.Lock()
+	defer m.replaceMu.Unlock()
 	old := m.current.Load()
 	answer.Seen = old.header.GetSeen()
 	if answer.GetRestored() > old.header.GetRestored() {
-		answer.Seen = nil // restored controllers rightly have older versions
+		answer.Seen = nil // restored controllers may have older versions
 	}
-	next, err := m.verify(answer)
+	next, err := m.verifyAssignment(answer)
 	if err != nil || !next.mayReplace(old, m.Trust()) {
 		return err
 	}
+
 	m.Save(documentsFile, answer)
 	m.current.Store(next)
 	close(old.replaced)
@@ -289,14 +307,16 @@ func (m *Member) Sync(ctx context.Context, id identity.NodeID) error {
 	return m.Host.Replan()
 }
 
-// verify checks the signature of each document in a message. The result's header remembers the
-// highest Seen of every document, also of documents that the message no longer has.
-func (m *Member) verify(message *snapshotv1.Assignment) (*assignment, error) {
+// verifyAssignment checks the signature of each document in a message, and returns the documents as
+// an assignment. To prevent rollbacks, the result's header records the highest Seen counter of
+// every document that this machine has held, including documents that the message no longer has.
+func (m *Member) verifyAssignment(message *snapshotv1.Assignment) (*assignment, error) {
 	next := &assignment{
 		header:   &snapshotv1.Assignment{Sequence: message.GetSequence(), Controller: message.GetController(), Restored: message.GetRestored(), Seen: map[string]uint64{}},
 		replaced: make(chan struct{}),
 	}
 	maps.Copy(next.header.GetSeen(), message.GetSeen())
+
 	for _, raw := range message.GetDocuments() {
 		version, err := signed.Open(raw, m.Trust())
 		if err != nil {
@@ -305,12 +325,13 @@ func (m *Member) verify(message *snapshotv1.Assignment) (*assignment, error) {
 		next.versions = append(next.versions, version)
 		next.header.Seen[version.Title()] = max(next.header.GetSeen()[version.Title()], version.Seen)
 	}
+
 	next.Set = signed.NewSet(slices.Values(next.versions))
 	return next, nil
 }
 
-// mayReplace reports whether a differs from old and does not go back in time. Going back is allowed
-// only after the controllers were restored from a backup.
+// mayReplace reports whether a differs from old and is not a rollback to older documents. A
+// rollback is allowed only after the controllers were restored from a backup.
 func (a *assignment) mayReplace(old *assignment, log *trust.Log) bool {
 	if bytes.Equal(signed.Digest(a.versions), signed.Digest(old.versions)) {
 		return false
@@ -318,11 +339,13 @@ func (a *assignment) mayReplace(old *assignment, log *trust.Log) bool {
 	if a.header.GetRestored() > old.header.GetRestored() {
 		return true
 	}
-	// The old sequence number binds only for as long as its sender is a controller.
+
+	// The old sequence number counts only while its sender is still a controller.
 	oldSender, _ := identity.ParseNodeID(old.header.GetController()) // no controller has the zero ID
 	if a.header.GetSequence() < old.header.GetSequence() && log.IsController(oldSender) {
 		return false
 	}
+
 	for _, version := range a.versions {
 		if version.Seen < old.header.GetSeen()[version.Title()] {
 			return false
@@ -331,7 +354,8 @@ func (a *assignment) mayReplace(old *assignment, log *trust.Log) bool {
 	return true
 }
 
-// OSUser returns the OS user as whom this node reads and writes files, by the name that a policy uses.
+// OSUser returns the name of the OS user as whom this node reads and writes files, as a policy
+// would write that name.
 func OSUser() string {
 	if runtime.GOOS == "windows" || os.Geteuid() == 0 {
 		return osuser.Root
@@ -342,13 +366,13 @@ func OSUser() string {
 	return osuser.Root // the safe guess, since the fewest grants cover root
 }
 
-// Reason returns an error with its hint as text for a row or a report. It returns "" for nil.
+// ErrorText formats an error and its hint for a status row or a report. It returns "" for nil.
 func Reason(err error) string {
 	return strings.ToValidUTF8(strings.TrimPrefix(fault.Format(err), "warren: "), "?")
 }
 
-// The states of a row, which is one plan on one machine. The first four are also the outcomes of a
-// backup, a verification or a restore.
+// These are the states of a status row, which describes one plan on one machine. The first four are
+// also the outcomes of a backup, a verification or a restore. docs/backups.md explains each state.
 const (
 	OK         = "ok"
 	Unverified = "unverified"
@@ -360,5 +384,5 @@ const (
 	Slow       = "slow"
 )
 
-// HasShrunk reports whether a backup of some size is much smaller than one of an earlier size.
-func HasShrunk(size, earlier int64) bool { return size < earlier/2 }
+// HasShrunk reports whether a backup's size is less than half of an earlier backup's size.
+func HasShrunk(size, earlierSize int64) bool { return size < earlierSize/2 }

@@ -34,7 +34,7 @@ func TestAControllerCannotBringAnOlderPlanBack(t *testing.T) {
 			t.Errorf("%s: taken is %t", name, !c.want)
 		}
 	}
-	withheld, err := new(Member).verify(&snapshotv1.Assignment{Sequence: 11, Seen: map[string]uint64{"backup-plan files": 5}})
+	withheld, err := new(Member).verifyAssignment(&snapshotv1.Assignment{Sequence: 11, Seen: map[string]uint64{"backup-plan files": 5}})
 	if err != nil || holding(99, 0, 3).mayReplace(withheld, log) {
 		t.Errorf("an older plan was taken after the plan had been withheld: %v", err)
 	}

@@ -23,15 +23,16 @@ import (
 )
 
 const (
-	// RepositoryPath is where a store serves restic's REST protocol. The token in TokenHeader selects
-	// the repository.
+	// RepositoryPath is the URL path at which a store serves restic's REST protocol. The token in
+	// TokenHeader selects the repository.
 	RepositoryPath = "/backups/repository/"
 	TokenHeader    = "Warren-Token"
-	// CopiesPath, followed by a store's name, is where the store takes and serves the backups of
-	// controllers. An upload carries its SHA-256 in SumHeader.
+	// CopiesPath, followed by a store's name, is the URL path at which the store receives and
+	// serves the backups of controllers. An upload carries its SHA-256 in SumHeader.
 	CopiesPath = "/backups/controllers/"
 	SumHeader  = "Warren-Sha256"
-	// RelayPath, followed by a NodeID, is where a controller passes calls on to that member's stores.
+	// RelayPath, followed by a NodeID, is the URL path at which a controller forwards calls to that
+	// member's stores.
 	RelayPath = "/backups/relay/"
 	// TokenIdleTimeout is how long a store keeps a token that is not used.
 	TokenIdleTimeout = 2 * time.Minute
@@ -42,29 +43,34 @@ const (
 )
 
 func (m *Member) openTransports() {
-	// Calls are rare, and an idle connection would not show that the other machine has restarted.
+	// Calls use no keep-alives: they are rare, and an idle connection would not show that the other
+	// machine has restarted.
 	m.callTransport = peertls.Transport(nil)
-	m.callTransport.DialContext = m.dial
+	m.callTransport.DialContext = m.dialMember
 	m.callTransport.DisableKeepAlives = true
+
 	// Each upload has a connection of its own, and waits until the store has room for it.
 	m.bulkTransport = &http.Transport{
-		DialContext: m.dial, DisableCompression: true, MaxIdleConnsPerHost: 8, IdleConnTimeout: 30 * time.Second,
+		DialContext: m.dialMember, DisableCompression: true, MaxIdleConnsPerHost: 8, IdleConnTimeout: 30 * time.Second,
 		ExpectContinueTimeout: 5 * time.Minute, WriteBufferSize: 64 << 10, ReadBufferSize: 64 << 10,
 	}
 }
 
-// dial connects to the peer port of the member whose NodeID is the host of address.
-func (m *Member) dial(ctx context.Context, _, address string) (net.Conn, error) {
+// dialMember connects to a member's peer port. The host part of address is the member's NodeID.
+func (m *Member) dialMember(ctx context.Context, _, address string) (net.Conn, error) {
 	idText, _, _ := strings.Cut(address, ":")
-	id, _ := identity.ParseNodeID(idText) // no member has the zero ID
+	id, _ := identity.ParseNodeID(idText) // an invalid ID leaves zero, which matches no member
+
 	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	if id == m.Host.Machine.ID {
 		return m.selfPipe.Dial(dialCtx)
 	}
+
 	machine, known := m.Trust().Device(id)
 	for known && !machine.Revoked {
-		// The tunnel may be coming up just now, for a plan that both machines have only just got.
+		// Keep trying, since the tunnel may still be coming up for a plan that both machines have
+		// just received.
 		if conn, err := m.Host.Peers.Dial(dialCtx, machine); err == nil {
 			return conn, nil
 		}
@@ -75,15 +81,16 @@ func (m *Member) dial(ctx context.Context, _, address string) (net.Conn, error) 
 	return nil, fault.New(fault.Unavailable, "%s does not answer", m.Host.Devices.NameOf(id)).Try("again when it is online")
 }
 
-// serveSelf answers this machine's calls to itself, with its own identity as the peer, until ctx
-// ends. A machine can thus be backed up to a store of its own.
+// serveSelf answers this machine's calls to itself until ctx ends, so that a machine can be backed
+// up to a store of its own. The handlers see this machine as the calling peer.
 func (m *Member) serveSelf(ctx context.Context) {
 	// The routes are built only when the first request arrives.
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { m.PeerHandler().ServeHTTP(w, r) })
 	withOwnIdentity := func(ctx context.Context, _ net.Conn) context.Context {
 		return peertls.WithPeer(ctx, peertls.Peer{ID: m.Host.Machine.ID})
 	}
-	_ = peertls.Serve(ctx, peertls.Server(handler, withOwnIdentity), m.selfPipe) // it ends only with ctx
+	// Serve returns only when ctx ends.
+	_ = peertls.Serve(ctx, peertls.Server(handler, withOwnIdentity), m.selfPipe)
 }
 
 // Do sends a request to the member whose NodeID is the URL's host. That member may be this machine.
@@ -102,9 +109,10 @@ func (m *Member) StoreClient(id identity.NodeID) snapshotv1connect.StoreServiceC
 	return snapshotv1connect.NewStoreServiceClient(rpc.Client(m, URL(id), client.Options()...))
 }
 
-// WithRepository calls work with the repository to which a store has granted access. work has to set
-// the repository's Program. Meanwhile WithRepository keeps the token alive, and cancels work if the
-// store stops answering, which restic itself would notice late.
+// WithRepository calls work with the repository to which a store has granted access. The function
+// work has to set the repository's Program before it runs restic. While work runs, WithRepository
+// keeps the access token alive. It cancels work if the store stops answering, because restic itself
+// would be slow to notice.
 func (m *Member) WithRepository(ctx context.Context, store identity.NodeID, access *snapshotv1.Access, work func(context.Context, restic.Repository) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var heartbeats sync.WaitGroup
@@ -113,12 +121,14 @@ func (m *Member) WithRepository(ctx context.Context, store identity.NodeID, acce
 		heartbeats.Wait()
 	}()
 	heartbeats.Go(func() { m.keepTokenAlive(ctx, store, access.GetToken(), cancel) })
+
 	proxy := &httputil.ReverseProxy{
-		Rewrite:      func(r *httputil.ProxyRequest) { addressToStore(r.Out, store, access.GetToken()) },
+		Rewrite:      func(r *httputil.ProxyRequest) { routeToStore(r.Out, store, access.GetToken()) },
 		Transport:    m.bulkTransport,
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
-		ErrorLog:     slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug), // restic tries again
+		ErrorLog:     slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug), // restic retries failed requests
 	}
+
 	err := work(ctx, restic.Repository{Password: access.GetPassword(), Cache: m.StatePath("cache"), Handler: proxy})
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -126,13 +136,14 @@ func (m *Member) WithRepository(ctx context.Context, store identity.NodeID, acce
 	return err
 }
 
-// addressToStore rewrites a request of restic's REST protocol so that it goes to a store, with the
+// routeToStore rewrites a request of restic's REST protocol so that it goes to a store, with the
 // store's token in place of restic's loopback password.
-func addressToStore(r *http.Request, store identity.NodeID, token string) {
+func routeToStore(r *http.Request, store identity.NodeID, token string) {
 	r.URL.Scheme = "http"
 	r.URL.Host = store.String()
 	r.URL.Path = RepositoryPath + strings.TrimPrefix(r.URL.Path, "/")
 	r.URL.RawPath = ""
+
 	r.Header.Del("Authorization")
 	r.Header.Set(TokenHeader, token)
 	if r.ContentLength > 1<<20 { // a large body is sent only when the store has an upload slot for it
@@ -140,8 +151,8 @@ func addressToStore(r *http.Request, store identity.NodeID, token string) {
 	}
 }
 
-// keepTokenAlive sends heartbeats until ctx ends. It calls giveUp when they have failed for half of
-// TokenIdleTimeout.
+// keepTokenAlive sends heartbeats until ctx ends. It calls giveUp once no heartbeat has succeeded
+// for half of TokenIdleTimeout.
 func (m *Member) keepTokenAlive(ctx context.Context, store identity.NodeID, token string, giveUp context.CancelCauseFunc) {
 	lastAnswer := time.Now()
 	for retry.Pause(ctx, heartbeatInterval) {
@@ -154,15 +165,18 @@ func (m *Member) keepTokenAlive(ctx context.Context, store identity.NodeID, toke
 	}
 }
 
-// sendHeartbeat lists the repository's locks, which a store answers without touching its disk or bucket.
+// sendHeartbeat asks for the list of the repository's locks. A store answers that request without
+// touching its disk or bucket.
 func (m *Member) sendHeartbeat(ctx context.Context, store identity.NodeID, token string) error {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatInterval)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "/locks/", nil)
 	if err != nil {
 		return err
 	}
-	addressToStore(req, store, token)
+	routeToStore(req, store, token)
+
 	res, err := m.Do(req)
 	if err != nil {
 		return err

@@ -31,16 +31,19 @@ import (
 )
 
 const (
-	// System is this machine's key in the result of Programs, such as "linux/amd64".
+	// System is this machine's operating system and architecture, such as "linux/amd64". It is a
+	// key of the map that Programs returns.
 	System = runtime.GOOS + "/" + runtime.GOARCH
-	// ProgramsFolder is the state folder with builds of restic, each named by its hash. A store serves
-	// this folder in the same way as controllers serve packages.
+	// ProgramsFolder is the state folder that holds the builds of restic, each named by its hash. A
+	// store serves this folder in the same way as controllers serve packages.
 	ProgramsFolder = "programs"
-	uploadHint     = "warren snapshots plans set NAME on an admin's machine with the package warren-restic"
+	// uploadHint tells the user how to sign and upload restic.
+	uploadHint = "warren snapshots plans set NAME on an admin's machine with the package warren-restic"
 )
 
-// Programs decodes the document that lists restic's hash and size by system. It fails if version is
-// nil or another kind of document, or if its author is no longer an admin.
+// Programs decodes the programs document, which maps each System to the hash and size of its restic
+// build. It fails if version is nil or another kind of document, or if its author is no longer an
+// admin.
 func (m *Member) Programs(version *document.Version) (map[string]*snapshotv1.Program, error) {
 	var programs snapshotv1.Programs
 	if version == nil || version.Kind != document.BackupProgram || proto.Unmarshal(version.Body, &programs) != nil {
@@ -52,8 +55,9 @@ func (m *Member) Programs(version *document.Version) (map[string]*snapshotv1.Pro
 	return programs.GetBySystem(), nil
 }
 
-// Restic returns the path of the restic that the document programs names for this system. If this
-// machine lacks that build, Restic downloads it from a controller or from one of the given stores.
+// EnsureRestic returns the path of the restic build that the programs document lists for this
+// system. If this machine lacks the build, EnsureRestic downloads it from a controller or from one
+// of the given stores.
 func (m *Member) Restic(ctx context.Context, programs *document.Version, stores ...identity.NodeID) (string, error) {
 	bySystem, err := m.Programs(programs)
 	if err != nil {
@@ -63,12 +67,14 @@ func (m *Member) Restic(ctx context.Context, programs *document.Version, stores 
 		return "", fault.New(fault.NotFound, "no admin has signed a restic for %s", System).Try(uploadHint)
 	}
 
-	path, err := m.fetch(ctx, m.StatePath(ProgramsFolder), bySystem[System], stores)
+	path, err := m.fetchBuild(ctx, m.StatePath(ProgramsFolder), bySystem[System], stores)
 	if !disk.Unwritable(err) {
 		return path, err
 	}
-	if spare := m.makeSpareFolder(); spare != "" {
-		path, err = m.fetch(ctx, spare, bySystem[System], stores)
+
+	// The state folder's disk is full or read-only, so try another disk.
+	if fallback := m.ensureFallbackFolder(); fallback != "" {
+		path, err = m.fetchBuild(ctx, fallback, bySystem[System], stores)
 	}
 	if disk.Unwritable(err) {
 		return "", fault.New(fault.Conflict, "%s has no place to put restic: %w", m.Self().Name, err).Try("again after making room on its disk")
@@ -76,53 +82,61 @@ func (m *Member) Restic(ctx context.Context, programs *document.Version, stores 
 	return path, err
 }
 
-// makeSpareFolder returns a private folder outside the state folder's disk, or "" if none can be made.
-func (m *Member) makeSpareFolder() string {
+// ensureFallbackFolder returns a private temporary folder for restic, and creates it if necessary.
+// It prefers a folder in memory. It returns "" if no folder can be created.
+func (m *Member) ensureFallbackFolder() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if info, err := os.Lstat(m.spareFolder); err == nil && os.SameFile(info, m.spareInfo) {
-		return m.spareFolder // others could make one of that name once the system has cleared it away
+
+	// Reuse the folder only if it is still the same one. The system may have cleaned it up, and
+	// another user may then have created a folder of that name.
+	if info, err := os.Lstat(m.fallbackFolder); err == nil && os.SameFile(info, m.fallbackStat) {
+		return m.fallbackFolder
 	}
 
 	for _, parent := range append(restic.MemoryFolders(), os.TempDir()) {
 		if folder, err := os.MkdirTemp(parent, "warren-restic-"); err == nil {
-			m.spareFolder = folder
-			m.spareInfo, _ = os.Lstat(folder) // SameFile is false for nil
+			m.fallbackFolder = folder
+			m.fallbackStat, _ = os.Lstat(folder) // SameFile is false for nil
 			return folder
 		}
 	}
 	return ""
 }
 
-func (m *Member) removeSpareFolder() {
+func (m *Member) removeFallbackFolder() {
 	m.mu.Lock()
-	folder := m.spareFolder
+	folder := m.fallbackFolder
 	m.mu.Unlock()
-	_ = os.RemoveAll(folder) // the system clears what is left
+	_ = os.RemoveAll(folder) // the system cleans up anything that remains
 }
 
-// fetch returns the path of one build of restic in a folder, and downloads the build first if it is missing.
-func (m *Member) fetch(ctx context.Context, folder string, program *snapshotv1.Program, stores []identity.NodeID) (string, error) {
+// fetchBuild returns the path of one build of restic in folder. It downloads the build first if it
+// is missing.
+func (m *Member) fetchBuild(ctx context.Context, folder string, program *snapshotv1.Program, stores []identity.NodeID) (string, error) {
 	path := filepath.Join(folder, filepath.Base(program.GetSha256()))
 	if runtime.GOOS == "windows" {
 		path += ".exe"
 	}
-	present := func() bool {
+
+	isPresent := func() bool {
 		info, err := os.Stat(path)
 		return err == nil && info.Size() == program.GetSize()
 	}
-	if present() {
+	if isPresent() {
 		return path, nil
 	}
+
 	select {
 	case m.downloadSlot <- struct{}{}:
 		defer func() { <-m.downloadSlot }()
 	case <-ctx.Done():
 		return "", ctx.Err()
 	}
-	if present() { // another call has downloaded it meanwhile
+	if isPresent() { // another call has downloaded it meanwhile
 		return path, nil
 	}
+
 	err := os.MkdirAll(folder, 0o700)
 	if err == nil {
 		err = update.Download(ctx, m.newMirrors(stores), program.GetSha256(), program.GetSize(), path+".part")
@@ -132,6 +146,7 @@ func (m *Member) fetch(ctx context.Context, folder string, program *snapshotv1.P
 		moveErr := disk.Move(path+".part", path)
 		err = errors.Join(chmodErr, moveErr)
 	}
+
 	if disk.Unwritable(err) {
 		_ = os.Remove(path + ".part") // it would keep the disk full
 	} else if err != nil {
@@ -141,14 +156,15 @@ func (m *Member) fetch(ctx context.Context, folder string, program *snapshotv1.P
 	return path, err
 }
 
-// mirrors reads a package from the first controller or store that has it, and then stays with that
-// machine. It implements only Read; the embedded client is nil.
+// mirrors is a package client that reads from the first controller or store that has the package,
+// and then keeps using that machine. It implements only Read; the embedded client is nil.
 type mirrors struct {
 	jobv1connect.PackageServiceClient
 	clients []jobv1connect.PackageServiceClient
 }
 
-// newMirrors lists the controllers, if any is in reach, and then the given stores.
+// newMirrors returns a client that asks the controllers, if any is reachable, and then the given
+// stores.
 func (m *Member) newMirrors(stores []identity.NodeID) *mirrors {
 	var clients []jobv1connect.PackageServiceClient
 	if m.Host.Controllers.Reachable() {
@@ -157,6 +173,7 @@ func (m *Member) newMirrors(stores []identity.NodeID) *mirrors {
 			clients = append(clients, controller.Client(httpClient, jobv1connect.NewPackageServiceClient))
 		}
 	}
+
 	for _, id := range stores {
 		httpClient := &http.Client{Transport: m.bulkTransport}
 		clients = append(clients, jobv1connect.NewPackageServiceClient(rpc.Client(httpClient, URL(id), client.Options()...)))
@@ -164,35 +181,40 @@ func (m *Member) newMirrors(stores []identity.NodeID) *mirrors {
 	return &mirrors{clients: clients}
 }
 
-// Read asks each mirror in turn, and does so once more after a second. It then fails with NotFound,
-// which ends the download: the caller of Restic decides whether to wait.
+// Read asks each mirror in turn, and repeats that round once after a second. It then fails with
+// NotFound. That code ends the download, so that the caller of EnsureRestic decides whether to wait
+// and retry.
 func (m *mirrors) Read(ctx context.Context, req *jobv1.ReadPackageRequest) (*jobv1.ReadPackageResponse, error) {
 	for _, delay := range []time.Duration{0, time.Second} {
 		if !retry.Pause(ctx, delay) {
 			break
 		}
+
 		for range m.clients {
-			// The download raises Skip after a copy with the wrong hash, which selects another mirror.
+			// The download increases Skip after it has received a file with the wrong hash. That
+			// selects another mirror.
 			mirror := m.clients[int(req.GetSkip())%len(m.clients)]
 			if res, err := mirror.Read(ctx, req); err == nil {
 				return res, nil
 			}
+			// Move the first mirror to the end, to try the next one.
 			m.clients = append(m.clients[1:], m.clients[0])
 		}
 	}
 	return nil, connect.NewError(connect.CodeNotFound, "no source has it")
 }
 
-// prefetch downloads restic as soon as this machine has a plan or a store, so that a backup needs no
-// controller. It runs until ctx ends.
-func (m *Member) prefetch(ctx context.Context) {
+// prefetchBuilds downloads restic as soon as this machine has a plan or a store, so that a backup
+// needs no controller. It runs until ctx ends.
+func (m *Member) prefetchBuilds(ctx context.Context) {
 	backoff := retry.Backoff{First: 5 * time.Second, Max: 10 * time.Minute}
 	for ctx.Err() == nil {
 		changed := m.Watch()
 		var nextTry <-chan time.Time
-		if err := m.fetchNeeded(ctx); err != nil {
+		if err := m.fetchNeededBuilds(ctx); err != nil {
 			nextTry = time.After(retry.Jitter(backoff.Next()))
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-nextTry:
@@ -202,15 +224,17 @@ func (m *Member) prefetch(ctx context.Context) {
 	}
 }
 
-// fetchNeeded downloads the builds of restic that this machine needs, and removes the builds that
-// are no longer signed. A store needs the build of every system, for the machines that it restores to.
-func (m *Member) fetchNeeded(ctx context.Context) error {
+// fetchNeededBuilds downloads the builds of restic that this machine needs, and removes the builds
+// that are no longer signed. A store needs the builds for all systems, because it serves them to
+// the targets of restores.
+func (m *Member) fetchNeededBuilds(ctx context.Context) error {
 	documents := m.Documents()
 	self := m.Self()
 	bySystem, err := m.Programs(documents.Programs)
 	if err != nil {
-		return nil // a new document has to come first
+		return nil // retrying is useless until the documents change
 	}
+
 	var stores []identity.NodeID
 	for _, plan := range documents.Plans {
 		if store, ok := documents.Store(plan.GetStore()); ok && plan.Selects(self) {
@@ -220,21 +244,23 @@ func (m *Member) fetchNeeded(ctx context.Context) error {
 	isBackedUp := len(stores) > 0
 	isStore := slices.ContainsFunc(documents.Stores, func(store signed.Store) bool { return store.Member == self.ID })
 	if bySystem[System] != nil && (isStore || isBackedUp) {
-		_, err = m.fetch(ctx, m.StatePath(ProgramsFolder), bySystem[System], stores)
+		_, err = m.fetchBuild(ctx, m.StatePath(ProgramsFolder), bySystem[System], stores)
 	}
+
 	var signedSums []string
 	for _, program := range bySystem {
 		signedSums = append(signedSums, program.GetSha256())
 		if isStore && err == nil {
-			_, err = m.fetch(ctx, m.StatePath(ProgramsFolder), program, nil)
+			_, err = m.fetchBuild(ctx, m.StatePath(ProgramsFolder), program, nil)
 		}
 	}
-	m.removeProgramsExcept(signedSums)
+	m.removeBuildsExcept(signedSums)
 	return err
 }
 
-// removeProgramsExcept removes the builds of restic, whole or partial, whose hash is not in sums.
-func (m *Member) removeProgramsExcept(sums []string) {
+// removeBuildsExcept removes the builds of restic, complete or partly downloaded, whose hash is not
+// in sums.
+func (m *Member) removeBuildsExcept(sums []string) {
 	files, _ := os.ReadDir(m.StatePath(ProgramsFolder)) // the folder may not exist
 	for _, file := range files {
 		sum, _, _ := strings.Cut(file.Name(), ".")

@@ -6,22 +6,25 @@ import (
 	snapshotv1 "warren/api/warren/snapshot/v1"
 )
 
-// DamageHint is the advice for backups that cannot be read.
+// DamageHint is the hint in errors about backups that cannot be read.
 const DamageHint = `check the store's disk or bucket, then see "A damaged repository" in the manual's page Backups`
 
-// These begin the two errors of a verification that has read all data. Ledgers tell them
-// from the others only by these words.
+// These prefixes begin the two errors that a verification can report although it has read all data
+// successfully. A store's ledger keeps an error only as text, so the prefix is the only way to
+// recognise them.
 const (
 	NotPruned = "old backups were not removed"
 	NoSample  = "no sample could be compared"
 )
 
-// HasFailed reports whether the latest verification has not passed.
+// HasFailed reports whether a verification has failed. An error in removing old backups does not
+// count.
 func HasFailed(v *snapshotv1.Verification) bool {
 	return v.GetError() != "" && !strings.HasPrefix(v.GetError(), NotPruned)
 }
 
-// IsUnreadable reports whether the latest attempt to read has failed on the store's side.
+// IsUnreadable reports whether a verification has failed because the store could not read the
+// backups. A lack of samples to compare does not count.
 func IsUnreadable(v *snapshotv1.Verification) bool {
 	return HasFailed(v) && !strings.HasPrefix(v.GetError(), NoSample)
 }
