@@ -24,9 +24,10 @@ import (
 type Result struct {
 	// Snapshot is the ID of the snapshot that a backup has made. It is empty until the backup ends.
 	Snapshot string
-	// Files and Bytes count the work that is done, and TotalBytes the work that restic expects.
+	// Files and Bytes count the work done so far. TotalBytes is the total that restic expects.
 	Files, Bytes, TotalBytes int64
-	// Complaints describes the files that were left out, and is empty if none were.
+	// FileErrors sums up the errors about files that restic has left out. It is empty if there were
+	// none.
 	Complaints string
 }
 
@@ -44,6 +45,7 @@ func (r Repository) runWithProgress(ctx context.Context, stdin io.Reader, progre
 		FilesRestored  int64  `json:"files_restored"`
 		BytesRestored  int64  `json:"bytes_restored"`
 	}
+
 	stdout := jsonLines(func(s status) {
 		if s.Type != "status" && s.Type != "summary" {
 			return
@@ -56,52 +58,58 @@ func (r Repository) runWithProgress(ctx context.Context, stdin io.Reader, progre
 		}
 		progress(result)
 	})
-	complaintText, err := r.run(ctx, stdin, stdout, args...)
-	result.Complaints = complaintText
+
+	fileErrors, err := r.runRestic(ctx, stdin, stdout, args...)
+	result.Complaints = fileErrors
 	return result, err
 }
 
-// dumpTag follows the plan's name among the tags of a dump's snapshot.
+// dumpTag is the second tag of a dump's snapshot, after the plan's name.
 const dumpTag = "dump"
 
 // Label describes a new snapshot.
 type Label struct {
-	// Host and Plan become its host and tag, by which people who use plain restic tell snapshots apart.
+	// Host and Plan become the snapshot's host and tag, by which users of plain restic tell
+	// snapshots apart.
 	Host, Plan string
-	// Parent is the snapshot whose unchanged files Backup need not read. If it is empty, that is the
-	// last one with the same paths. The tag alone would also match the plan's dumps.
+	// Parent is the ID of an earlier snapshot. Backup does not read the files that are unchanged
+	// since that snapshot. If Parent is empty, restic uses the last snapshot with the same host,
+	// tag and paths. The tag alone would also match the plan's dumps.
 	Parent string
-	// Accounts are the machine's, for Repository.Accounts.
+	// Accounts is stored in the snapshot, from which Repository.Accounts reads it back.
 	Accounts Accounts
 }
 
-// Backup saves files and folders. On Windows it reads them from a shadow copy, and leaves out those
-// that are only in a cloud.
+// Backup saves files and folders. On Windows it reads them from a shadow copy, and leaves out files
+// that exist only in a cloud.
 func (r Repository) Backup(ctx context.Context, label Label, paths, excludes []string, progress func(Result)) (Result, error) {
 	r = r.avoidFullDisks()
-	r.background = true
+	r.lowPriority = true
+
 	args := []string{"backup", "--host=" + label.Host, "--tag=" + label.Plan, "--parent=" + label.Parent, "--group-by=host,tags,paths", "--files-from-raw=-"}
 	if runtime.GOOS == "windows" {
 		args = append(args, "--use-fs-snapshot", "--exclude-cloud-files")
 	}
-	for _, pattern := range slices.Concat(excludes, label.Accounts.patterns()) {
+	for _, pattern := range slices.Concat(excludes, label.Accounts.asExcludePatterns()) {
 		args = append(args, "--exclude="+pattern)
 	}
 
 	if r.BlocksLinks {
-		r.variables = append(slices.Clip(r.variables), checkedFoldersVariable(paths))
+		r.extraEnv = append(slices.Clip(r.extraEnv), checkedFoldersVariable(paths))
 	}
 
 	list := strings.Join(paths, "\x00") + "\x00"
 	result, err := r.runWithProgress(ctx, strings.NewReader(list), progress, args...)
-	if r.Cache != "" && errors.Is(err, ErrFailed) && strings.Contains(err.Error(), r.Cache) { // its disk has failed meanwhile
+	// If the cache's disk has failed during the backup, try again without a cache.
+	if r.Cache != "" && errors.Is(err, ErrFailed) && strings.Contains(err.Error(), r.Cache) {
 		r.Cache = ""
 		return r.Backup(ctx, label, paths, excludes, progress)
 	}
 	return result, err
 }
 
-// checkedFoldersVariable names the folders of the paths, to which restic may follow links.
+// checkedFoldersVariable returns the environment variable that lists the parent folders of paths.
+// warren's build of restic follows links only on the way to those folders.
 func checkedFoldersVariable(paths []string) string {
 	var folders []string
 	for _, file := range paths {
@@ -111,11 +119,11 @@ func checkedFoldersVariable(paths []string) string {
 	return "RESTIC_WARREN_CHECKED=" + url.Values{"folder": slices.Compact(folders)}.Encode()
 }
 
-// BackupStream saves a stream as one file with the given name. restic takes any end of the stream
-// for success, so a stream that breaks has to cancel ctx before it returns its error.
+// BackupStream saves a stream as one file with the given name. restic treats any end of the stream
+// as success, so a stream that fails has to cancel ctx before it returns its error.
 func (r Repository) BackupStream(ctx context.Context, label Label, name string, stream io.Reader, progress func(Result)) (Result, error) {
 	r = r.avoidFullDisks()
-	r.background = true
+	r.lowPriority = true
 	return r.runWithProgress(ctx, stream, progress, "backup", "--host="+label.Host, "--tag="+label.Plan+","+dumpTag, "--stdin", "--stdin-filename="+name)
 }
 
@@ -127,36 +135,37 @@ func SnapshotPath(p string) string {
 	return path.Clean("/" + p)
 }
 
-// Contains reports whether a path of a snapshot is a folder's own, or lies below it.
+// Contains reports whether path is folder or lies below it. Both are paths within a snapshot.
 func Contains(folder, path string) bool {
 	return strings.HasPrefix(path+"/", strings.TrimSuffix(folder, "/")+"/")
 }
 
 // Init creates the repository.
 func (r Repository) Init(ctx context.Context) error {
-	_, err := r.run(ctx, nil, nil, "init")
+	_, err := r.runRestic(ctx, nil, nil, "init")
 	return err
 }
 
-// Check reads all data, and fails with ErrFailed where some is damaged.
+// Check reads all data in the repository. It fails with ErrFailed if any data is damaged.
 func (r Repository) Check(ctx context.Context) error {
-	r.background = true
-	_, err := r.run(ctx, nil, nil, "check", "--read-data")
+	r.lowPriority = true
+	_, err := r.runRestic(ctx, nil, nil, "check", "--read-data")
 	return err
 }
 
 // Prune removes the data that no snapshot needs.
 func (r Repository) Prune(ctx context.Context) error {
-	r.background = true
-	_, err := r.run(ctx, nil, nil, "prune")
+	r.lowPriority = true
+	_, err := r.runRestic(ctx, nil, nil, "prune")
 	return err
 }
 
-// Snapshot is restic's own description of a snapshot. All of it is the word of the machine that made it.
+// Snapshot is restic's own description of a snapshot. All its fields but ID come from the machine
+// that made the snapshot, and are not verified.
 type Snapshot struct {
 	ID   string `json:"-"`
 	Time time.Time
-	// Paths are in the order in which Backup has got them.
+	// Paths keeps the order in which the paths were passed to Backup.
 	Paths, Tags, Excludes []string
 	// Original is set for a snapshot that a person has rewritten or repaired.
 	Original string
@@ -169,11 +178,12 @@ type Snapshot struct {
 // IsDump reports whether BackupStream has made the snapshot.
 func (s Snapshot) IsDump() bool { return len(s.Tags) == 2 && s.Tags[1] == dumpTag }
 
-// Describe reads a snapshot as it is stored. restic's list of snapshots would sort the paths.
+// Describe reads a snapshot's description exactly as it is stored. It does not use "restic
+// snapshots", which would sort the paths.
 func (r Repository) Describe(ctx context.Context, id string) (Snapshot, error) {
 	snapshot := Snapshot{ID: id}
 	var output bytes.Buffer
-	_, err := r.run(ctx, nil, &output, "cat", "--no-lock", "--", "snapshot", id)
+	_, err := r.runRestic(ctx, nil, &output, "cat", "--no-lock", "--", "snapshot", id)
 	if err == nil {
 		err = json.Unmarshal(output.Bytes(), &snapshot)
 	}
@@ -194,24 +204,28 @@ func (r Repository) List(ctx context.Context, snapshot string, paths []string, v
 			visit(n.Path, &snapshotv1.Entry{Name: n.Name, Type: n.Type, Bytes: n.Size, Modified: n.Mtime.UnixMilli()})
 		}
 	})
+
 	args := append([]string{"ls", "--no-lock", "--", snapshot}, paths...)
-	_, err := r.run(ctx, nil, stdout, args...)
+	_, err := r.runRestic(ctx, nil, stdout, args...)
 	return err
 }
 
-// ErrDiffers means that a restored sample lacks the hash that its machine computed from the original.
+// ErrSampleDiffers means that a restored sample does not have the hash that the backed-up machine
+// computed from the original file.
 var ErrDiffers = errors.New("it differs from what the machine has read")
 
-// CompareSample restores the beginning of a file from a snapshot, and fails with ErrDiffers unless
-// it has the sample's hash.
+// CompareSample restores the beginning of a file from a snapshot, and fails with ErrSampleDiffers
+// unless those bytes have the sample's hash.
 func (r Repository) CompareSample(ctx context.Context, snapshot string, sample *snapshotv1.Sample) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
 	hasher := &prefixHasher{sum: sha256.New(), remaining: sample.GetLength(), onExcess: cancel}
-	_, err := r.run(ctx, nil, hasher, "dump", "--no-lock", "--", snapshot, sample.GetPath())
+	_, err := r.runRestic(ctx, nil, hasher, "dump", "--no-lock", "--", snapshot, sample.GetPath())
 	if hasher.remaining < 0 {
 		err = nil // restic was stopped on purpose, because the file is longer than the sample
 	}
+
 	if err == nil && !bytes.Equal(hasher.sum.Sum(nil), sample.GetSha256()) {
 		err = ErrDiffers
 	}
@@ -224,7 +238,8 @@ func (r Repository) CompareSample(ctx context.Context, snapshot string, sample *
 // prefixHasher hashes the first bytes that are written to it, and calls onExcess when more follow.
 type prefixHasher struct {
 	sum hash.Hash
-	// remaining is how many bytes are still to be hashed. It is negative once more have arrived.
+	// remaining is the number of bytes still to be hashed. It is negative once excess bytes have
+	// arrived.
 	remaining int64
 	onExcess  func()
 }

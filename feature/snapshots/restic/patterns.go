@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// LiteralPattern escapes a path into a restic pattern without wildcards.
+// LiteralPattern escapes the wildcards in a path, and returns a restic pattern that matches it
+// literally.
 func LiteralPattern(path string) string {
 	if runtime.GOOS != "windows" {
 		path = strings.ReplaceAll(path, `\`, `\\`)
@@ -14,8 +15,8 @@ func LiteralPattern(path string) string {
 	return strings.NewReplacer("*", "[*]", "?", "[?]", "[", "[[]").Replace(path)
 }
 
-// Excluded reports whether restic's exclude patterns match an absolute path, or a folder above it. The
-// last pattern that matches decides, and one that begins with ! includes the path again.
+// IsExcluded reports whether restic's exclude patterns match an absolute path or a folder above it.
+// The last matching pattern decides. A pattern that begins with "!" includes the path again.
 func Excluded(path string, patterns []string) (excluded bool) {
 	names := strings.Split(strings.TrimRight(filepath.ToSlash(path), "/"), "/")
 	if names[0] == "" {
@@ -31,23 +32,25 @@ func Excluded(path string, patterns []string) (excluded bool) {
 		if !anchored {
 			pattern = "**/" + pattern
 		}
-		if matchesBeginning(strings.Split(pattern, "/"), names) {
+		if matchesPrefix(strings.Split(pattern, "/"), names) {
 			excluded = !negated
 		}
 	}
 	return excluded
 }
 
-// matchesBeginning matches the parts of a pattern with the first names of a path.
-func matchesBeginning(parts, names []string) bool {
+// matchesPrefix reports whether a pattern matches the beginning of a path. parts and names are the
+// pattern and the path, split at slashes.
+func matchesPrefix(parts, names []string) bool {
 	switch {
 	case len(parts) == 0:
 		return true
 	case parts[0] == "**":
-		return matchesBeginning(parts[1:], names) || (len(names) > 0 && matchesBeginning(parts, names[1:]))
+		return matchesPrefix(parts[1:], names) || (len(names) > 0 && matchesPrefix(parts, names[1:]))
 	case len(names) == 0:
 		return false
 	}
+
 	matches, _ := filepath.Match(parts[0], names[0]) // restic refuses a malformed pattern
-	return matches && matchesBeginning(parts[1:], names[1:])
+	return matches && matchesPrefix(parts[1:], names[1:])
 }

@@ -12,8 +12,8 @@ import (
 	"warren/internal/executable"
 )
 
-// Command is exec.CommandContext for a process that must not linger. The process is killed when
-// this node dies, and its whole process group is killed when ctx ends.
+// Command is like exec.CommandContext, but does not let the process outlive its caller. The process
+// is killed when this node dies, and its whole process group is killed when ctx ends.
 func Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
@@ -22,9 +22,10 @@ func Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// Inherit passes files to a command under the numbers that they have here, so that paths below
-// /proc/self/fd mean the same in both processes.
+// InheritFiles passes files to a command under the same descriptor numbers that they have in this
+// process, so that paths below /proc/self/fd mean the same in both processes.
 func Inherit(cmd *exec.Cmd, files ...*os.File) {
+	// firstExtra is the descriptor of cmd.ExtraFiles[0].
 	const firstExtra = 3
 	for _, file := range files {
 		index := int(file.Fd()) - firstExtra
@@ -40,11 +41,13 @@ func startProgram(cmd *exec.Cmd) error {
 	if !executable.Noexec(cmd.Path) {
 		return cmd.Start()
 	}
+
 	onDisk, err := os.Open(cmd.Path)
 	if err != nil {
 		return err
 	}
 	defer onDisk.Close()
+
 	inMemory, err := executable.Create("warren-restic", filepath.Dir(cmd.Path), onDisk)
 	if err != nil {
 		return err

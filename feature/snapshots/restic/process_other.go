@@ -9,14 +9,15 @@ import (
 	"time"
 )
 
-// Command is exec.CommandContext with a bounded wait for the output of a process that has ended.
+// Command is like exec.CommandContext, but limits the wait for the output of a process that has
+// ended.
 func Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.WaitDelay = 5 * time.Second
 	return cmd
 }
 
-// Inherit does nothing on this system, where no path goes through an open file.
+// InheritFiles does nothing on this system, which has no paths like Linux's /proc/self/fd.
 func Inherit(*exec.Cmd, ...*os.File) {}
 
 func startProgram(cmd *exec.Cmd) error { return cmd.Start() }

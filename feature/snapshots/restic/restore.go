@@ -10,28 +10,31 @@ import (
 	"strings"
 )
 
-// Restored is the outcome of a restore that has run to its end. Its paths are paths within the
-// snapshot, as ReportedPath returns them.
+// RestoreResult is the outcome of a restore that has run to its end. Its paths are paths within the
+// snapshot, in the form that ReportedPath returns.
 type Restored struct {
 	Result
-	// Failed has the reason for each file or folder that is missing or incomplete.
+	// Failed maps each file or folder that is missing or incomplete to the reason.
 	Failed map[string]string
-	// Unowned has the files that did not get their owners.
+	// ChownFailed is the set of files that restic could not give their saved owners.
 	Unowned map[string]bool
-	// ReadError is the first failure that lies with the repository, and not with the target's disk.
+	// ReadError is the first failure that was caused by the repository, and not by the target's
+	// disk.
 	ReadError string
-	// MetadataError is the first owner, mode, time or attribute that the target has refused.
+	// MetadataError is the first failure to set an owner, a mode, a time or an attribute.
 	MetadataError string
 }
 
-// ReportedPath returns a path as restic's JSON has it, with U+FFFD for each byte that is not UTF-8.
+// ReportedPath returns a path as restic reports it in JSON, with U+FFFD for each byte that is not
+// UTF-8.
 func ReportedPath(path string) string { return string([]rune(path)) }
 
-// metadataError matches the errors that leave a file's content whole. Any other fails the file.
-var metadataError = regexp.MustCompile(`^(lchown |chmod |xattr\.|failed to restore timestamp|[gs]et EA failed|error restoring (creation time|file attributes|security descriptor))`)
+// metadataErrorPattern matches the errors that leave a file's content intact. After any other
+// error, the file counts as failed.
+var metadataErrorPattern = regexp.MustCompile(`^(lchown |chmod |xattr\.|failed to restore timestamp|[gs]et EA failed|error restoring (creation time|file attributes|security descriptor))`)
 
-// Restore writes the given paths of a snapshot, or all of it if there are none, below the new folder
-// dir. If it returns an error, nothing in dir can be trusted.
+// Restore writes the given paths of a snapshot below the new folder dir. Without paths, it restores
+// the whole snapshot. If it returns an error, nothing in dir can be trusted.
 func (r Repository) Restore(ctx context.Context, snapshot string, paths []string, dir string, progress func(Result)) (Restored, error) {
 	args := []string{"restore", "--no-lock", "--sparse", "--target=" + dir}
 	for _, p := range paths {
@@ -49,25 +52,28 @@ func (r Repository) Restore(ctx context.Context, snapshot string, paths []string
 			exitMessage = line.Message
 		}
 	})
+
 	result, err := r.runWithProgress(ctx, nil, progress, append(args, "--", snapshot)...)
 	restored.Result = result
 
-	// restic counts its errors only after the last file, so this message shows that all are known.
+	// restic prints its count of errors only after the last file. If the count matches, the restore
+	// has run to its end and every failed file is known, so the restore as a whole has not failed.
 	if errors.Is(err, ErrFailed) && strings.Contains(exitMessage, fmt.Sprintf("There were %d errors", errorCount)) {
 		err = nil
 	}
 	return restored, err
 }
 
+// addError classifies one error that restic has printed during a restore into dir, and records it.
 func (r *Restored) addError(line errorLine, dir string) {
 	path := filepath.ToSlash(line.Item)
 	message := line.Error.Message
 	reason := strings.Join(strings.Fields(strings.ReplaceAll(message, dir, "")), " ")
-	reason = fmt.Sprintf("%.*s", maxComplaintLength, reason)
+	reason = fmt.Sprintf("%.*s", maxErrorLength, reason)
 
 	switch {
-	case r.Failed[path] != "": // the later errors follow from the first
-	case metadataError.MatchString(message):
+	case r.Failed[path] != "": // a file's later errors follow from its first
+	case metadataErrorPattern.MatchString(message):
 		r.MetadataError = cmp.Or(r.MetadataError, reason)
 		if strings.HasPrefix(message, "lchown ") {
 			r.Unowned[path] = true

@@ -25,20 +25,22 @@ import (
 )
 
 const (
-	// Version is the release that tools/restic pins.
+	// Version is the release of restic that tools/restic pins.
 	Version = "0.19.1"
-	// PreviousVersion is the release that older versions of warren have signed. It works too.
+	// PreviousVersion is the release of restic that older versions of warren have signed. It is
+	// still supported.
 	PreviousVersion = "0.18.1"
-	// RefusalHeader is the response header that carries a fault which ends restic's run. Left to
-	// itself, restic would retry for a quarter of an hour, and then report only the HTTP status.
+	// RefusalHeader is the response header that carries an error with which the server ends
+	// restic's run. Without it, restic would retry for a quarter of an hour, and then report only
+	// the HTTP status.
 	RefusalHeader = "Warren-Refusal"
 
-	maxLineBytes       = 1 << 20
-	maxComplaintLength = 300 // characters
+	maxLineBytes   = 1 << 20
+	maxErrorLength = 300 // characters
 	// exitPartial is restic's exit code for a backup that could not read some files.
 	exitPartial = 3
-	// maxVanished is how many files may disappear during a backup without a complaint. If more
-	// disappear, a whole disk is more likely to be gone.
+	// maxVanished is how many files may disappear during a backup without counting as errors. If
+	// more disappear, it is more likely that a whole disk is gone.
 	maxVanished = 1000
 )
 
@@ -54,22 +56,23 @@ type Repository struct {
 	Cache string
 	// Handler serves the repository by restic's REST protocol.
 	Handler http.Handler
-	// Folder, if set, is an open folder that restic inherits. See Inherit.
+	// Folder, if set, is an open folder that restic inherits. See InheritFiles.
 	Folder *os.File
-	// ApproveSnapshot, if set, is called on another goroutine when restic has read everything. If it
-	// fails, the snapshot is not stored, and the run ends with its error.
+	// ApproveSnapshot, if set, is called on another goroutine when restic has read all files and is
+	// about to store the snapshot. If it fails, the snapshot is not stored, and the run ends with
+	// that error.
 	ApproveSnapshot func() error
-	// BlocksLinks has Backup follow only the links on the way to its paths. That takes warren's build of
-	// restic for Linux: see tools/restic/added.
+	// BlocksLinks makes Backup follow only the links on the way to its paths, and none inside them.
+	// This requires warren's build of restic for Linux; see tools/restic/added.
 	BlocksLinks bool
 
 	// errorOutput, if set, gets a copy of restic's standard error.
 	errorOutput io.Writer
-	// variables are added to restic's environment.
-	variables []string
-	// background runs restic at a lower priority. restic takes all cores for as long as it can, which
-	// would slow the machine's own work and make the node miss its heartbeats.
-	background bool
+	// extraEnv is added to restic's environment.
+	extraEnv []string
+	// lowPriority runs restic at a lower CPU priority. restic uses all cores for as long as it can,
+	// which would slow the machine's own work and make the node miss its heartbeats.
+	lowPriority bool
 }
 
 // Refuse answers a request with err in RefusalHeader. If restic has sent the request, its run ends with err.
@@ -87,11 +90,13 @@ func Refusal(h http.Header) error {
 	return fault.Unmarshal(raw)
 }
 
-// run serves the repository on loopback, and runs restic with args against it. It returns restic's
-// complaints in one sentence. The exit code exitPartial is no error.
-func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, args ...string) (complaintText string, _ error) {
+// runRestic serves the repository on loopback, and runs restic with args against it. It returns a
+// summary of restic's errors about single files. A backup that could not read some files
+// (exitPartial) does not count as an error.
+func (r Repository) runRestic(ctx context.Context, stdin io.Reader, stdout io.Writer, args ...string) (fileErrors string, _ error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err
@@ -113,18 +118,21 @@ func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, 
 		return "", err
 	}
 
-	var stderr complaints
-	cmd := r.command(ctx, listener.Addr(), secret, args)
+	var stderr stderrSummary
+	cmd := r.newCommand(ctx, listener.Addr(), secret, args)
 	cmd.Stdin = stdin
 	cmd.Stdout = stdout
-	cmd.Stderr = &lineWriter{onLine: stderr.add}
+	cmd.Stderr = &lineWriter{onLine: stderr.addLine}
 	if r.errorOutput != nil {
 		cmd.Stderr = io.MultiWriter(cmd.Stderr, r.errorOutput)
 	}
+
 	err = r.runProcess(cmd)
 	if err != nil {
-		_ = server.Shutdown(ctx) // waits for a handler that has refused, but has not cancelled ctx yet
+		// Wait for any handler that has refused a request but has not cancelled ctx yet.
+		_ = server.Shutdown(ctx)
 	}
+
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
@@ -141,7 +149,8 @@ func (r Repository) run(ctx context.Context, stdin io.Reader, stdout io.Writer, 
 	return "", fmt.Errorf("%w: %s", ErrFailed, cmp.Or(stderr.String(), stderr.lastNotice, err.Error()))
 }
 
-// checkLoopback connects to the repository's address, since restic would silently try for many minutes.
+// checkLoopback tests that the repository's loopback address accepts connections. If it did not,
+// restic would retry silently for many minutes.
 func checkLoopback(ctx context.Context, address net.Addr) error {
 	dialer := net.Dialer{Timeout: 15 * time.Second}
 	conn, err := dialer.DialContext(ctx, "tcp", address.String())
@@ -157,22 +166,23 @@ func checkLoopback(ctx context.Context, address net.Addr) error {
 
 // runProcess starts restic, and waits until it has ended.
 func (r Repository) runProcess(cmd *exec.Cmd) error {
-	// Linux kills restic when the thread that started it ends. Unless that thread is reserved,
-	// detach.Files may pick it, and ends it afterwards.
+	// Linux kills restic when the thread that started it ends. Lock the thread, because
+	// detach.Files could otherwise run on it, and that function ends its thread when it is done.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
 	if err := startProgram(cmd); err != nil {
 		return err
 	}
-	if r.background {
+	if r.lowPriority {
 		lowerPriority(cmd)
 	}
 	return cmd.Wait()
 }
 
-// guardedHandler wraps Handler for one run. Any user of the machine can reach the loopback port, so
-// it admits only requests with the run's secret. It calls endRun when Handler refuses a request.
+// guardedHandler wraps Handler for one run of restic. Any user of the machine can reach the
+// loopback port, so the wrapper admits only requests with the run's secret. It calls endRun when
+// ApproveSnapshot fails or Handler refuses a request.
 func (r Repository) guardedHandler(ctx context.Context, secret string, endRun context.CancelCauseFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		_, password, _ := req.BasicAuth()
@@ -180,6 +190,7 @@ func (r Repository) guardedHandler(ctx context.Context, secret string, endRun co
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
+
 		if r.ApproveSnapshot != nil && req.Method == http.MethodPost && strings.HasPrefix(req.URL.Path, "/snapshots/") {
 			if err := r.ApproveSnapshot(); err != nil {
 				endRun(err)
@@ -187,6 +198,7 @@ func (r Repository) guardedHandler(ctx context.Context, secret string, endRun co
 				return
 			}
 		}
+
 		r.Handler.ServeHTTP(w, req)
 		if err := Refusal(w.Header()); err != nil {
 			endRun(err)
@@ -194,9 +206,9 @@ func (r Repository) guardedHandler(ctx context.Context, secret string, endRun co
 	}
 }
 
-// command prepares restic for the REST server at the given address. restic inherits none of the
-// node's own RESTIC_ variables.
-func (r Repository) command(ctx context.Context, server net.Addr, secret string, args []string) *exec.Cmd {
+// newCommand returns the command that runs restic against the REST server at the given address.
+// restic inherits none of the node's own RESTIC_ variables.
+func (r Repository) newCommand(ctx context.Context, server net.Addr, secret string, args []string) *exec.Cmd {
 	options := []string{"--json", "--no-cache"}
 	if r.Cache != "" {
 		options = []string{"--json", "--cleanup-cache", "--cache-dir", r.Cache}
@@ -205,22 +217,25 @@ func (r Repository) command(ctx context.Context, server net.Addr, secret string,
 	if r.Folder != nil {
 		Inherit(cmd, r.Folder)
 	}
+
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "RESTIC_") })
 	cmd.Env = append(cmd.Env,
 		"RESTIC_REPOSITORY=rest:http://"+server.String()+"/", "RESTIC_PASSWORD="+r.Password,
 		"RESTIC_REST_USERNAME=warren", "RESTIC_REST_PASSWORD="+secret, "RESTIC_PROGRESS_FPS=2")
-	cmd.Env = append(cmd.Env, r.variables...)
+	cmd.Env = append(cmd.Env, r.extraEnv...)
 	return cmd
 }
 
-// complaints sums up restic's standard error. A complaint is an error message about one file.
-type complaints struct {
-	// first is the first complaint, and count the number of all complaints.
-	first string
-	count int
-	// vanished counts files that were deleted while restic read their folder. They are no complaints.
+// stderrSummary sums up the lines of restic's standard error. It tells file errors, which are about
+// a single file, from other messages.
+type stderrSummary struct {
+	firstFileError string
+	fileErrorCount int
+	// vanished counts the files that were deleted while restic read their folder. They are not
+	// counted as file errors.
 	vanished int
-	// lastNotice is the last line that was no complaint: a warning, or the reason why restic has ended.
+	// lastNotice is the last line that was not a file error: a warning, or the reason why restic
+	// has ended.
 	lastNotice string
 }
 
@@ -232,53 +247,57 @@ type errorLine struct {
 	Error        struct{ Message string }
 }
 
-// add takes one line of standard error, which is either a JSON message or plain text.
-func (c *complaints) add(line []byte) error {
+// addLine records one line of standard error, which is either a JSON message or plain text.
+func (s *stderrSummary) addLine(line []byte) error {
 	var message errorLine
 	if json.Unmarshal(line, &message) != nil {
 		message.Message = string(line)
 	}
+
 	text := strings.Join(strings.Fields(cmp.Or(message.Error.Message, message.Message)), " ")
 	if !strings.Contains(text, message.Item) {
 		text = message.Item + ": " + text
 	}
 	text = strings.ToValidUTF8(strings.TrimPrefix(text, "Fatal: "), "?")
-	text = fmt.Sprintf("%.*s", maxComplaintLength, text)
+	text = fmt.Sprintf("%.*s", maxErrorLength, text)
+
 	duringBackup := message.During != "" && message.During != "restore"
 	fileVanished := duringBackup && strings.HasSuffix(message.Error.Message, "no such file or directory")
 	switch {
 	case text == "":
-	case fileVanished && c.vanished < maxVanished:
-		c.vanished++
-	case message.Type == "error", strings.HasSuffix(message.Message, ", skipping"): // the latter is about a given path
-		c.first = cmp.Or(c.first, text)
-		c.count++
+	case fileVanished && s.vanished < maxVanished:
+		s.vanished++
+	case message.Type == "error", strings.HasSuffix(message.Message, ", skipping"):
+		// The message "skipping" is about an inaccessible path that restic was given.
+		s.firstFileError = cmp.Or(s.firstFileError, text)
+		s.fileErrorCount++
 	default:
-		c.lastNotice = text
+		s.lastNotice = text
 	}
 	return nil
 }
 
-func (c *complaints) String() string {
-	if c.count > 1 {
-		return fmt.Sprintf("%s (and %d more errors)", c.first, c.count-1)
+// String returns the first file error and the number of further ones, or "" if there was none.
+func (s *stderrSummary) String() string {
+	if s.fileErrorCount > 1 {
+		return fmt.Sprintf("%s (and %d more errors)", s.firstFileError, s.fileErrorCount-1)
 	}
-	return c.first
+	return s.firstFileError
 }
 
 // lineWriter calls onLine for each complete line that is written to it.
 type lineWriter struct {
-	// onLine must not keep the slice, which is used again.
+	// onLine must not keep the slice, which is reused.
 	onLine func([]byte) error
-	// end is the byte that ends a line. The default is a newline.
-	end     string
-	pending []byte
+	// delimiter is the byte that ends a line. The default is a newline.
+	delimiter string
+	pending   []byte
 }
 
 func (w *lineWriter) Write(p []byte) (int, error) {
 	unread := p
 	for {
-		part, rest, endsLine := bytes.Cut(unread, []byte(cmp.Or(w.end, "\n")))
+		part, rest, endsLine := bytes.Cut(unread, []byte(cmp.Or(w.delimiter, "\n")))
 		w.pending = append(w.pending, part...)
 		if len(w.pending) > maxLineBytes {
 			return 0, errors.New("restic wrote a line of more than 1 MiB")
@@ -286,6 +305,7 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 		if !endsLine {
 			return len(p), nil
 		}
+
 		if err := w.onLine(w.pending); err != nil {
 			return 0, err
 		}

@@ -8,8 +8,8 @@ import (
 
 // restic reports a shadow copy that has failed as an error, and then exits with 0.
 func TestComplaintsAreKeptAlsoWhenLinesArriveInPieces(t *testing.T) {
-	var said complaints
-	w := &lineWriter{onLine: said.add}
+	var said stderrSummary
+	w := &lineWriter{onLine: said.addLine}
 	for _, b := range []byte(`{"message_type":"error","error":{"message":"failed to create snapshot:\n VSS_E_BAD_STATE"},"during":"archival","item":"C:\\"}
 a warning
 {"message_type":"error","error":{"message":"open /srv/a: permission denied"},"item":"/srv/a"}
@@ -33,9 +33,9 @@ func TestSnapshotPath(t *testing.T) {
 
 func FuzzComplaints(f *testing.F) {
 	f.Fuzz(func(t *testing.T, line []byte, path string) {
-		var said complaints
-		_ = said.add(line)
-		if text := said.String() + said.lastNotice; !utf8.ValidString(text) || utf8.RuneCountInString(text) > maxComplaintLength {
+		var said stderrSummary
+		_ = said.addLine(line)
+		if text := said.String() + said.lastNotice; !utf8.ValidString(text) || utf8.RuneCountInString(text) > maxErrorLength {
 			t.Errorf("%q has become %q", line, text)
 		}
 		if got := SnapshotPath(path); !strings.HasPrefix(got, "/") || SnapshotPath(got) != got {
@@ -45,12 +45,12 @@ func FuzzComplaints(f *testing.F) {
 }
 
 func TestAFileThatWasJustDeletedIsNoComplaint(t *testing.T) {
-	var said complaints
+	var said stderrSummary
 	for i := range maxVanished + 1 {
 		if said.String() != "" {
 			t.Fatalf("after %d files: %s", i, &said)
 		}
-		_ = said.add([]byte(`{"message_type":"error","error":{"message":"lstat /spool/m1: no such file or directory"},"during":"archival","item":"/spool/m1"}`))
+		_ = said.addLine([]byte(`{"message_type":"error","error":{"message":"lstat /spool/m1: no such file or directory"},"during":"archival","item":"/spool/m1"}`))
 	}
 	if said.String() == "" {
 		t.Error("a whole disk may vanish unnoticed")

@@ -7,10 +7,12 @@ import (
 	"warren/internal/disk"
 )
 
-// ampleRoom is the free space, in bytes, that restic's cache or its temporary files should find.
-const ampleRoom = 256 << 20
+// minScratchBytes is the free space that a folder should have for restic's cache or temporary
+// files.
+const minScratchBytes = 256 << 20
 
-// MemoryFolders returns the folders that are usually kept in memory, and so outlast a failing disk.
+// MemoryFolders returns the folders that are usually kept in memory, and so still work when a disk
+// fails.
 func MemoryFolders() []string {
 	if runtime.GOOS != "linux" {
 		return nil
@@ -18,31 +20,33 @@ func MemoryFolders() []string {
 	return []string{"/dev/shm", "/run"}
 }
 
-// avoidFullDisks returns a repository whose restic needs no disk that is full or read-only. A backup
-// writes to the cache, and puts each pack together in a temporary file.
+// avoidFullDisks returns a copy of r that keeps restic from writing to a full or read-only disk. A
+// backup writes to the cache, and assembles each pack of data in a temporary file. So
+// avoidFullDisks drops a cache that has no room, and moves the temporary files into memory if there
+// is more room there.
 func (r Repository) avoidFullDisks() Repository {
-	if r.Cache != "" && (os.MkdirAll(r.Cache, 0o700) != nil || roomIn(r.Cache) < ampleRoom) {
+	if r.Cache != "" && (os.MkdirAll(r.Cache, 0o700) != nil || writableBytes(r.Cache) < minScratchBytes) {
 		r.Cache = ""
 	}
 
-	mostRoom := roomIn(os.TempDir())
+	maxRoom := writableBytes(os.TempDir())
 	for _, folder := range MemoryFolders() {
-		if mostRoom >= ampleRoom {
+		if maxRoom >= minScratchBytes {
 			break
 		}
-		if room := roomIn(folder); room > mostRoom {
-			mostRoom = room
-			r.variables = []string{"TMPDIR=" + folder}
+		if room := writableBytes(folder); room > maxRoom {
+			maxRoom = room
+			r.extraEnv = []string{"TMPDIR=" + folder}
 		}
 	}
-	if mostRoom < ampleRoom {
-		r.variables = append(r.variables, "RESTIC_PACK_SIZE=4") // the least, in MiB
+	if maxRoom < minScratchBytes {
+		r.extraEnv = append(r.extraEnv, "RESTIC_PACK_SIZE=4") // restic's minimum, in MiB
 	}
 	return r
 }
 
-// roomIn returns how many bytes can be written to a new file in a folder.
-func roomIn(folder string) int64 {
+// writableBytes returns how many bytes can be written to a new file in a folder.
+func writableBytes(folder string) int64 {
 	probe, err := os.CreateTemp(folder, ".warren-probe-")
 	if err != nil {
 		return 0
@@ -52,7 +56,7 @@ func roomIn(folder string) int64 {
 		_ = os.Remove(probe.Name())
 	}()
 
-	if _, err := probe.WriteString("probe"); err != nil { // Space knows nothing of quotas
+	if _, err := probe.WriteString("probe"); err != nil { // disk.Space does not detect an exhausted quota
 		return 0
 	}
 	free, _ := disk.Space(folder)
