@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// PermitLifetime is how long after a permit was signed its work may begin. It allows for clocks
-	// that differ.
+	// PermitLifetime is how long a permit can be used to begin work after it was signed. It leaves
+	// room for clocks that differ.
 	PermitLifetime = 10 * time.Minute
 	permitIDLength = 16 // bytes
 )
@@ -51,9 +51,11 @@ func OpenPermit(statement *warrenv1.Statement, work snapshotv1.Work, log *trust.
 	if err != nil {
 		return p, fault.New(fault.Invalid, "the request cannot be read: %w", err).Try("again with the same version of warren on both machines")
 	}
+
 	var known bool
 	p.Author, known = log.Technician(signers[0])
 	mesh := log.Mesh()
+
 	switch {
 	case known && now.Before(p.Author.NotBefore):
 		return p, fault.BeforeAuthor(p.Author.Name, now)
@@ -64,18 +66,20 @@ func OpenPermit(statement *warrenv1.Statement, work snapshotv1.Work, log *trust.
 	case now.UnixMilli() > p.GetExpires():
 		return p, fault.New(fault.Denied, "the request has expired").Try("again after checking the clocks of both machines")
 	}
+
 	return p, nil
 }
 
-// CheckStore checks that an admin has signed the store that the permit names, on the machine that
-// the permit names. storeDocument is that store's encoded document. The permit's author may have
-// learned of the store from a controller, and without this check the controller could pose as a store.
+// CheckStore checks that storeDocument, an encoded document, is signed by an admin and describes
+// the store and the store's machine that the permit names. The permit's author may have learned of
+// the store from a controller, which could pose as a store without this check.
 func (p Permit) CheckStore(storeDocument []byte, log *trust.Log, now time.Time) error {
 	var store Store // the zero Store is refused below
 	if version, err := Open(storeDocument, log); err == nil {
 		set := NewSet(slices.Values([]*document.Version{version}))
 		store, _ = set.Store(p.GetStore())
 	}
+
 	storeMachine, known := log.Device(store.Member)
 	_, customer, _ := ParseRepositoryName(p.GetRepository())
 	if !known || store.GetNode() != p.GetStoreNode() || !MayHold(storeMachine, customer) {
@@ -87,17 +91,19 @@ func (p Permit) CheckStore(storeDocument []byte, log *trust.Log, now time.Time) 
 	return nil
 }
 
-// Authorise fails unless the policy lets the permit's author use a verb on a machine as an OS user.
-// Admins always may, since the plans that they sign can read and run anything.
+// Authorise fails unless the policy lets the permit's author use verb on device as the given OS
+// user. Admins always pass, since the plans that they sign can read and run anything.
 func (p Permit) Authorise(current view.Now, device identity.NodeID, verb policy.Verb, user string) error {
 	if p.Author.Admin {
 		return nil
 	}
+
 	members, _ := current.Policy.Around(device, current.Log, time.Now(), nil)
 	decision := policy.Compile(current.Policy, members).Verb(p.Author.Name, device, verb, user)
 	if decision.Allowed {
 		return nil
 	}
+
 	if decision.Missing != "" {
 		return fault.New(fault.Denied, "%.400s", decision.WithMissing()).Try("ask an admin").Says(fault.HoldsKeys, string(verb))
 	}
@@ -106,8 +112,8 @@ func (p Permit) Authorise(current view.Now, device identity.NodeID, verb policy.
 		Try("ask an admin").Says(fault.NoBackupGrant, string(verb), d.Name, user)
 }
 
-// AuthoriseDeletion returns the machine whose repository the permit names. It fails unless an admin has
-// signed the permit, and that machine has left the mesh.
+// AuthoriseDeletion checks that an admin has signed the permit, and that the owner of the permit's
+// repository has left the mesh. It returns that owner.
 func (p Permit) AuthoriseDeletion(log *trust.Log) (trust.Device, error) {
 	id, _, valid := ParseRepositoryName(p.GetRepository())
 	owner, known := log.Device(id)
@@ -122,20 +128,21 @@ func (p Permit) AuthoriseDeletion(log *trust.Log) (trust.Device, error) {
 	return owner, nil
 }
 
-// Audit records in the audit log, through note, that work under the permit has begun. The caller
-// passes the work's result to the returned function, which records the end.
-func (p Permit) Audit(note func(auditqueue.Event), verb policy.Verb, user, description string) (end func(error)) {
+// Audit calls record with an audit event which says that the permit's work has begun. The caller
+// passes the work's result to the returned function, which records the end of the work.
+func (p Permit) Audit(record func(auditqueue.Event), verb policy.Verb, user, description string) (end func(error)) {
 	event := auditqueue.Event{
 		Kind: warrenv1.NoteKind_NOTE_KIND_OPENED, Session: [permitIDLength]byte(p.GetId()), Technician: p.Author.Key, From: p.Author.Node,
 		Verb: string(verb), OSUser: user, Reason: description, Time: time.Now(),
 	}
-	note(event)
+	record(event)
+
 	return func(err error) {
 		event.Kind = warrenv1.NoteKind_NOTE_KIND_ENDED
 		event.Time = time.Now()
 		if err != nil {
 			event.Cause = "failed"
 		}
-		note(event)
+		record(event)
 	}
 }

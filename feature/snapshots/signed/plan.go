@@ -17,20 +17,23 @@ import (
 )
 
 const (
-	// MaxPaths bounds the paths of a plan or a restore, and also the exclude patterns of a plan.
+	// MaxPaths is the maximum number of paths in a plan or a restore, and of exclude patterns in a
+	// plan.
 	MaxPaths = 100
-	// MaxDumps bounds the dumps of a plan.
+	// MaxDumps is the maximum number of dumps in a plan.
 	MaxDumps = 10
 
+	// defaultSchedule is daily at 02:00.
 	defaultSchedule = "0 2 * * *"
-	// maxKeep bounds each count of a retention rule: hourly, daily and so on.
+	// maxKeep is the maximum for each count of a retention rule: hourly, daily and so on.
 	maxKeep = 500
-	// maxTargetSeconds bounds a plan's maximum age, verification interval and restore time.
-	maxTargetSeconds = 5 * 365 * 24 * 3600
+	// maxDurationSeconds is the limit for a plan's maximum age, verification interval and restore
+	// time.
+	maxDurationSeconds = 5 * 365 * 24 * 3600
 )
 
-// Schedule returns a plan's schedule and the time zone in which it is read. local is the machine's
-// own zone, which applies if the plan names none.
+// Schedule returns a plan's schedule and the time zone to which its times refer. local is the
+// machine's own zone, which applies if the plan names no zone.
 func Schedule(p *snapshotv1.Plan, local *time.Location) (job.Schedule, *time.Location, error) {
 	schedule, err := job.ParseSchedule(&jobv1.Schedule{Every: cmp.Or(p.GetEvery(), defaultSchedule), Zone: p.GetZone()})
 	if err != nil {
@@ -45,6 +48,7 @@ func CompletePlan(p *snapshotv1.Plan, now time.Time) error {
 	if err := checkContent(p); err != nil {
 		return err
 	}
+
 	p.Every = cmp.Or(p.GetEvery(), defaultSchedule)
 	schedule, _, err := Schedule(p, time.UTC)
 	if err == nil {
@@ -57,6 +61,7 @@ func CompletePlan(p *snapshotv1.Plan, now time.Time) error {
 	if gap == 0 {
 		return fault.New(fault.Invalid, "the schedule %.40q never comes", p.GetEvery()).Try("one such as \"0 2 * * *\"")
 	}
+
 	if p.GetKeep() == nil {
 		p.Keep = &snapshotv1.Keep{Daily: 7, Weekly: 4, Monthly: 12}
 	}
@@ -65,14 +70,16 @@ func CompletePlan(p *snapshotv1.Plan, now time.Time) error {
 	if largestCount == 0 || largestCount > maxKeep {
 		return fault.New(fault.Invalid, "a plan keeps from 1 to %d backups of a kind", maxKeep).Try("--keep daily=7,weekly=4,monthly=12")
 	}
+
 	// By default, a backup is overdue when the next one is late by half of the schedule's longest gap.
 	grace := min(max(gap/2, 2*time.Minute), 24*time.Hour)
 	p.MaxAgeSeconds = cmp.Or(p.GetMaxAgeSeconds(), int64((gap + grace).Seconds()))
 	p.VerifySeconds = cmp.Or(p.GetVerifySeconds(), 7*24*3600)
-	targets := []int64{p.GetMaxAgeSeconds(), p.GetVerifySeconds(), p.GetMaxRestoreSeconds()}
-	if slices.Min(targets) < 0 || slices.Max(targets) > maxTargetSeconds {
+	durations := []int64{p.GetMaxAgeSeconds(), p.GetVerifySeconds(), p.GetMaxRestoreSeconds()}
+	if slices.Min(durations) < 0 || slices.Max(durations) > maxDurationSeconds {
 		return fault.New(fault.Invalid, "the times of a plan are between a second and five years").Try("one such as 36h")
 	}
+
 	return nil
 }
 
@@ -86,11 +93,13 @@ func checkContent(p *snapshotv1.Plan) error {
 	case slices.Contains(p.GetExcludes(), ""):
 		return fault.New(fault.Invalid, "a pattern is empty").Try("one such as --exclude '*.tmp'")
 	}
+
 	for _, path := range p.GetPaths() {
 		if !IsAbsolute(path) {
 			return fault.New(fault.Invalid, "%.200q is not an absolute path", path).Try(`one such as /srv/data or C:\Users`)
 		}
 	}
+
 	fileName := regexp.MustCompile(`^\w[\w.-]{0,99}$`)
 	seen := map[string]bool{}
 	for _, dump := range p.GetDumps() {
@@ -102,8 +111,8 @@ func checkContent(p *snapshotv1.Plan) error {
 	return nil
 }
 
-// ContentHash returns a short hash of a plan's paths, exclude patterns and dumps. Each backup records
-// it, which shows whether the plan has changed since.
+// ContentHash returns a short hash of a plan's paths, exclude patterns and dumps. Each backup
+// records this hash, so a different hash shows that the plan has changed since the backup.
 func ContentHash(p *snapshotv1.Plan) []byte {
 	h := sha256.New()
 	fmt.Fprintf(h, "%q %q", p.GetPaths(), p.GetExcludes())
@@ -128,12 +137,13 @@ func hasDrive(path string) bool {
 }
 
 // longestGap returns the longest time between two consecutive runs of a schedule after fromMinute,
-// which is a job.Minute. It returns 0 if the schedule never runs.
+// which is a result of job.Minute. It returns 0 if the schedule never runs.
 func longestGap(schedule job.Schedule, fromMinute uint64) (gap time.Duration) {
 	const (
 		maxRuns        = 11_000 // more than a week of a schedule that runs every minute
 		horizonMinutes = 5 * 366 * 24 * 60
 	)
+
 	run := schedule.Next(fromMinute)
 	for i := 0; i < maxRuns && run != 0 && run < fromMinute+horizonMinutes; i++ {
 		next := schedule.Next(run)

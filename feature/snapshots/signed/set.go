@@ -20,7 +20,7 @@ import (
 	"warren/node/fault"
 )
 
-// Set is the stores and plans that a member knows, each sorted by name. It is immutable.
+// Set holds the stores and the plans that a member knows, each sorted by name. It is immutable.
 type Set struct {
 	Stores []Store
 	Plans  []Plan
@@ -43,14 +43,16 @@ type Plan struct {
 	Version *document.Version
 }
 
-// NewSet decodes the stores, plans and programs among versions, and keeps their order. It skips
-// documents of other kinds, deleted ones, and those whose body is unreadable or has another name.
+// NewSet decodes the documents of stores, plans and programs in versions, and keeps their order. It
+// skips documents of other kinds, deleted documents, and documents whose body is unreadable or
+// gives a different name than the document has.
 func NewSet(versions iter.Seq[*document.Version]) *Set {
 	set := &Set{}
 	for v := range versions {
 		if v.Deleted {
 			continue
 		}
+
 		switch v.Kind {
 		case document.BackupProgram:
 			set.Programs = v
@@ -64,7 +66,8 @@ func NewSet(versions iter.Seq[*document.Version]) *Set {
 			store := Store{Store: &snapshotv1.Store{}, Version: v}
 			err := proto.Unmarshal(v.Body, store.Store)
 			if err == nil && store.GetName() == v.Name {
-				store.Member, _ = identity.ParseNodeID(store.GetNode()) // no member has the zero ID
+				// An invalid ID leaves Member zero, which matches no member.
+				store.Member, _ = identity.ParseNodeID(store.GetNode())
 				set.Stores = append(set.Stores, store)
 			}
 		}
@@ -83,12 +86,12 @@ func Open(encoded []byte, log *trust.Log) (*document.Version, error) {
 
 // Encode returns a document as the encoded StoredDocument that Open reads.
 func Encode(v *document.Version) []byte {
-	raw, _ := proto.Marshal(v.Public()) // it was decoded before
+	raw, _ := proto.Marshal(v.Public()) // cannot fail, since the document was decoded before
 	return raw
 }
 
-// Digest returns a hash over a list of documents, by which a member and a controller compare their
-// lists. It returns nil for an empty list.
+// Digest returns a hash of a list of documents. A member and a controller compare their lists by
+// this hash. Digest returns nil for an empty list.
 func Digest(versions []*document.Version) []byte {
 	if len(versions) == 0 {
 		return nil
@@ -113,8 +116,9 @@ func findByName[T interface{ GetName() string }](list []T, name string) (none T,
 	return none, false
 }
 
-// Managed reports whether a machine can be backed up, restored to, or hold a store. Revoked members,
-// clients that do not run warren, and private machines cannot.
+// IsManaged reports whether a machine can be backed up, be the target of a restore, or hold a
+// store. Revoked or unconfirmed members, clients that do not run warren, and private machines
+// cannot.
 func Managed(d trust.Device) bool {
 	isCurrent := !d.Gone() && !d.Unconfirmed
 	return isCurrent && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
@@ -126,15 +130,15 @@ func (p Plan) Selects(d trust.Device) bool {
 	return Managed(d) && machine.In(p.GetScope())
 }
 
-// MayHold reports whether a machine may have a customer's data: it has to belong to that customer,
-// or to none.
+// MayHold reports whether a machine may hold a customer's data. The machine has to belong to that
+// customer or to no customer.
 func MayHold(d trust.Device, customer string) bool {
 	return d.Customer == "" || identity.SameCustomer(d.Customer, customer)
 }
 
-// StoreFor returns the store to which a machine that the plan selects is backed up. It fails if no
-// backup may be made. It then still returns the store, for display, unless the store was removed or
-// belongs to another customer.
+// StoreFor returns the store to which plan backs up machine, which the plan must cover. It returns
+// an error if no backup may be made. With an error it still returns the store, for display, unless
+// the store was removed or belongs to another customer.
 func (s *Set) StoreFor(plan Plan, machine trust.Device, log *trust.Log, now time.Time) (Store, error) {
 	store, _ := s.Store(plan.GetStore())
 	storeMachine, known := log.Device(store.Member)
@@ -146,6 +150,7 @@ func (s *Set) StoreFor(plan Plan, machine trust.Device, log *trust.Log, now time
 	case !Managed(storeMachine):
 		return store, fault.New(fault.Unavailable, "%s, which has store %q, was revoked", storeMachine.Name, store.GetName()).Try("warren snapshots stores set %s --on NODE", store.GetName())
 	}
+
 	if err := CheckAuthor(store.Version, log, now); err != nil {
 		return store, err.Try("warren snapshots stores set %s, which signs it anew", store.GetName())
 	}
@@ -155,8 +160,8 @@ func (s *Set) StoreFor(plan Plan, machine trust.Device, log *trust.Log, now time
 	return store, nil
 }
 
-// CheckAuthor refuses a document whose author was removed or has expired. The document's date does
-// not help, since the author's key could sign a document later and date it back.
+// CheckAuthor refuses a document whose author was removed or has expired. That includes documents
+// dated before the removal, since the author's key could sign a document later and backdate it.
 func CheckAuthor(v *document.Version, log *trust.Log, now time.Time) *fault.Error {
 	if author, _ := log.Technician(v.Signer()); !policy.Admits(log, author, now) {
 		return fault.New(fault.Denied, "%s was signed by %s, who is no longer an admin", strings.Replace(v.Title(), "-", " ", 1), v.Author)
@@ -164,27 +169,30 @@ func CheckAuthor(v *document.Version, log *trust.Log, now time.Time) *fault.Erro
 	return nil
 }
 
-// DocumentsFor returns the documents that a machine has to hold: the plans that cover it or use its
-// stores, the stores of those plans, its own stores, and the programs. An admin's machine gets all
-// documents, so that it can restore without a controller.
+// DocumentsFor returns the documents that a machine needs: the plans that cover the machine or use
+// its stores, the stores of those plans, its own stores, and the programs document. An admin's
+// machine gets all documents, so that it can restore without a controller.
 func (s *Set) DocumentsFor(machine trust.Device, log *trust.Log) (versions []*document.Version) {
-	getsAll := IsAdminMachine(machine.ID, log)
-	serves := func(store Store) bool { return store.Member == machine.ID && Managed(machine) }
+	isAdmin := IsAdminMachine(machine.ID, log)
+	isOwnStore := func(store Store) bool { return store.Member == machine.ID && Managed(machine) }
+
 	usedStores := map[string]bool{}
 	for _, plan := range s.Plans {
 		store, _ := s.Store(plan.GetStore())
 		storeMachine, known := log.Device(store.Member)
 		backedUp := known && plan.Selects(machine) && MayHold(storeMachine, machine.Customer)
-		if getsAll || serves(store) || backedUp {
+		if isAdmin || isOwnStore(store) || backedUp {
 			versions = append(versions, plan.Version)
 			usedStores[plan.GetStore()] = true
 		}
 	}
+
 	for _, store := range s.Stores {
-		if getsAll || serves(store) || usedStores[store.GetName()] {
+		if isAdmin || isOwnStore(store) || usedStores[store.GetName()] {
 			versions = append(versions, store.Version)
 		}
 	}
+
 	if len(versions) > 0 && s.Programs != nil {
 		versions = append(versions, s.Programs)
 	}
@@ -197,25 +205,26 @@ func IsAdminMachine(id identity.NodeID, log *trust.Log) bool {
 	return ok && technician.Admin && policy.Admits(log, technician, time.Now())
 }
 
-// Partners returns the machines to which self needs a tunnel because of plans: the machines of the
-// stores that self is backed up to, and the machines that are backed up to a store on self.
-func (s *Set) Partners(self trust.Device, log *trust.Log, now time.Time) (partners []identity.NodeID) {
+// TunnelPeers returns the machines to which self needs a tunnel for backups: the machines whose
+// stores receive self's backups, and the machines that are backed up to a store on self.
+func (s *Set) Partners(self trust.Device, log *trust.Log, now time.Time) (peers []identity.NodeID) {
 	for _, plan := range s.Plans {
 		if plan.Selects(self) {
 			if store, err := s.StoreFor(plan, self, log, now); err == nil {
-				partners = append(partners, store.Member)
+				peers = append(peers, store.Member)
 			}
 		}
+
 		if store, _ := s.Store(plan.GetStore()); store.Member != self.ID {
 			continue
 		}
 		for machine := range log.Devices() {
 			if plan.Selects(machine) && MayHold(self, machine.Customer) {
-				partners = append(partners, machine.ID)
+				peers = append(peers, machine.ID)
 			}
 		}
 	}
-	return partners
+	return peers
 }
 
 // RepositoryName returns the name of a machine's repository in a store: its NodeID, followed by its
@@ -237,14 +246,15 @@ func ParseRepositoryName(name string) (node identity.NodeID, customer string, ok
 	return node, customer, validNode && validCustomer
 }
 
-// HeirOf returns the member that has inherited the repository of a machine that is gone. A member that
-// does not belong to the repository's customer inherits nothing, also if it has moved only later.
+// HeirOf returns the member that has inherited a repository from a machine that has left the mesh.
+// ok is false if there is no heir, or if the heir does not currently belong to the repository's
+// customer.
 func (st Store) HeirOf(repository string, log *trust.Log) (_ trust.Device, ok bool) {
 	oldID, customer, _ := ParseRepositoryName(repository)
-	for _, one := range st.GetInheritances() {
-		if bytes.Equal(one.GetOld(), oldID[:]) && len(one.GetHeir()) == len(oldID) {
+	for _, inheritance := range st.GetInheritances() {
+		if bytes.Equal(inheritance.GetOld(), oldID[:]) && len(inheritance.GetHeir()) == len(oldID) {
 			old, _ := log.Device(oldID)
-			heir, known := log.Device(identity.NodeID(one.GetHeir()))
+			heir, known := log.Device(identity.NodeID(inheritance.GetHeir()))
 			isReplaced := old.Gone() && known && !heir.Gone()
 			return heir, isReplaced && identity.CustomerCode(heir.Customer) == customer
 		}
@@ -255,6 +265,6 @@ func (st Store) HeirOf(repository string, log *trust.Log) (_ trust.Device, ok bo
 // Location returns the store's folder, or the URL of its bucket. A store has exactly one of the two.
 func (st Store) Location() string { return st.GetDir() + st.GetBucket() }
 
-// CredentialsPurpose returns the purpose under which a bucket's credentials are sealed. It contains
-// the bucket's URL, so the credentials do not open for another bucket.
+// CredentialsPurpose returns the purpose label with which a bucket's credentials are sealed. The
+// label contains the bucket's URL, so the credentials cannot be unsealed for another bucket.
 func CredentialsPurpose(st *snapshotv1.Store) string { return "warren backup store " + st.GetBucket() }
