@@ -15,19 +15,22 @@ import (
 	"warren/feature/snapshots/restic"
 )
 
-// The extended attributes in which Linux keeps rights. Other systems find none of these names.
+// These are the extended attributes in which Linux keeps a file's ACLs and capabilities. On other
+// systems, files have no attributes of these names.
 const (
 	accessACL           = "system.posix_acl_access"
 	defaultACL          = "system.posix_acl_default"
 	capabilityAttribute = "security.capability"
 )
 
-// readAttribute returns nil for an attribute that the file lacks.
+// readAttribute returns the value of an extended attribute, or nil if the file lacks it or it
+// cannot be read.
 func readAttribute(path, name string) []byte {
 	size, err := unix.Getxattr(path, name, nil)
 	if err != nil || size == 0 {
 		return nil
 	}
+
 	value := make([]byte, size)
 	if size, err = unix.Getxattr(path, name, value); err != nil {
 		return nil
@@ -35,7 +38,7 @@ func readAttribute(path, name string) []byte {
 	return value[:size]
 }
 
-// writeAttribute removes the attribute if value is empty.
+// writeAttribute sets an extended attribute, or removes it if value is empty.
 func writeAttribute(path, name string, value []byte) error {
 	switch {
 	case bytes.Equal(value, readAttribute(path, name)):
@@ -46,31 +49,37 @@ func writeAttribute(path, name string, value []byte) error {
 	return unix.Setxattr(path, name, value, 0)
 }
 
-// aclEntry is posix_acl_xattr_entry of linux/posix_acl_xattr.h. An ACL is a version and such entries.
+// aclEntry is posix_acl_xattr_entry of linux/posix_acl_xattr.h. An ACL's attribute consists of a
+// version number followed by these entries.
 type aclEntry struct {
 	Tag, Rights uint16
 	ID          uint32
 }
 
 const (
+	// aclVersionSize is the size of an ACL's version number, in bytes.
 	aclVersionSize = 4
-	aclNamedUser   = 0x02
-	aclNamedGroup  = 0x08
+	// aclNamedUser and aclNamedGroup are the tags of entries whose ID is a user's or a group's.
+	aclNamedUser  = 0x02
+	aclNamedGroup = 0x08
 )
 
-// readACL returns no entries for a file without that ACL.
+// readACL decodes the ACL in one of a file's attributes. It returns no entries if the file lacks
+// that ACL.
 func readACL(file, attribute string) (version []byte, entries []aclEntry) {
 	acl := readAttribute(file, attribute)
 	if len(acl) < aclVersionSize {
 		return nil, nil
 	}
+
 	entries = make([]aclEntry, (len(acl)-aclVersionSize)/binary.Size(aclEntry{}))
-	_, _ = binary.Decode(acl[aclVersionSize:], binary.LittleEndian, entries) // the length fits
+	// Decode cannot fail, since entries is sized to fit.
+	_, _ = binary.Decode(acl[aclVersionSize:], binary.LittleEndian, entries)
 	return acl[:aclVersionSize], entries
 }
 
-// aclsOf returns the attributes that can hold a file's ACLs.
-func aclsOf(info fs.FileInfo) []string {
+// aclAttributes returns the names of the attributes that can hold the ACLs of this type of file.
+func aclAttributes(info fs.FileInfo) []string {
 	switch info.Mode().Type() {
 	case fs.ModeSymlink:
 		return nil
@@ -81,22 +90,24 @@ func aclsOf(info fs.FileInfo) []string {
 	}
 }
 
-func addNamedInACLs(numbers restic.Numbers, file string, info fs.FileInfo) {
-	for _, attribute := range aclsOf(info) {
+// addACLAccounts adds to ids the users and groups that appear in a file's ACLs.
+func addACLAccounts(ids restic.Numbers, file string, info fs.FileInfo) {
+	for _, attribute := range aclAttributes(info) {
 		_, entries := readACL(file, attribute)
 		for _, entry := range entries {
 			switch entry.Tag {
 			case aclNamedUser:
-				numbers.Users[entry.ID] = true
+				ids.Users[entry.ID] = true
 			case aclNamedGroup:
-				numbers.Groups[entry.ID] = true
+				ids.Groups[entry.ID] = true
 			}
 		}
 	}
 }
 
-// renumberACL leaves out the entries whose accounts are lost.
-func renumberACL(ctx context.Context, file, attribute string, users, groups renumbering) error {
+// remapACL changes the IDs in one of a file's ACLs from the backup's to this machine's. It drops
+// the entries of accounts that have no usable ID here.
+func remapACL(ctx context.Context, file, attribute string, users, groups idMapper) error {
 	version, entries := readACL(file, attribute)
 	if len(entries) == 0 {
 		return nil
@@ -104,15 +115,15 @@ func renumberACL(ctx context.Context, file, attribute string, users, groups renu
 
 	var kept []aclEntry
 	for _, entry := range entries {
-		account := newNumber{number: entry.ID}
+		mapped := mappedID{id: entry.ID}
 		switch entry.Tag {
 		case aclNamedUser:
-			account = users.of(ctx, entry.ID)
+			mapped = users.mapID(ctx, entry.ID)
 		case aclNamedGroup:
-			account = groups.of(ctx, entry.ID)
+			mapped = groups.mapID(ctx, entry.ID)
 		}
-		if !account.lost {
-			entry.ID = account.number
+		if !mapped.unmappable {
+			entry.ID = mapped.id
 			kept = append(kept, entry)
 		}
 	}

@@ -11,12 +11,14 @@ import (
 
 const (
 	metadataWarning = "some owners, modes or extended attributes could not be restored"
-	setID           = fs.ModeSetuid | fs.ModeSetgid
+	setIDBits       = fs.ModeSetuid | fs.ModeSetgid
 )
 
-// Discard removes from a tree what restic has left incomplete, and reports it. Such a file has its full
-// length, with holes in it. After an error the tree must not be placed.
-func (s *Stage) Discard(tree string, restored restic.Restored) error {
+// DiscardIncomplete removes the files that restic has left incomplete below dir, and reports them
+// as failed. Such a file has its full length, but with holes in it. DiscardIncomplete also clears
+// the setuid and setgid bits of files that did not get their owners. After an error, the files in
+// dir must not be placed.
+func (s *Stage) Discard(dir string, restored restic.Restored) error {
 	for path, reason := range restored.Failed {
 		s.report.Fail(path, reason)
 	}
@@ -27,33 +29,35 @@ func (s *Stage) Discard(tree string, restored restic.Restored) error {
 		return nil
 	}
 
-	// restic reports only the first name of a file with hard links. Walk meets the names in its order.
+	// For a file with several hard links, restic reports only the first name. Walk visits the names
+	// in the same order as restic, so the reason is known by the time that it reaches the other
+	// names.
 	reasonByInode := map[uint64]string{}
-	return filepath.Walk(tree, func(file string, info fs.FileInfo, err error) error {
+	return filepath.Walk(dir, func(file string, info fs.FileInfo, err error) error {
 		if err != nil {
 			return err
 		}
-		path := restic.ReportedPath(filepath.ToSlash(file[len(tree):]))
+		path := restic.ReportedPath(filepath.ToSlash(file[len(dir):]))
 		inode, hardLinked := inodeOf(info)
 		reason := cmp.Or(restored.Failed[path], reasonByInode[inode])
 
 		switch {
 		case reason != "" && info.IsDir():
-			_ = removeEntry(file) // it stays if some of its entries were read
+			_ = removeEntry(file) // the folder stays if some of its entries were restored
 		case reason != "":
 			if hardLinked {
 				reasonByInode[inode] = reason
 			}
 			s.report.Fail(path, reason)
 			return removeEntry(file)
-		case restored.Unowned[path] && info.Mode().IsRegular() && info.Mode()&setID != 0:
-			return os.Chmod(file, info.Mode()&^setID) // a user's program would otherwise run as root
+		case restored.Unowned[path] && info.Mode().IsRegular() && info.Mode()&setIDBits != 0:
+			return os.Chmod(file, info.Mode()&^setIDBits) // a user's program would otherwise run as root
 		}
 		return nil
 	})
 }
 
-// Drop takes a file out of the tree, with the folders that held nothing else.
+// Drop removes a file from the tree, together with the parent folders that become empty.
 func (t Tree) Drop(path string) error {
 	file := t.File(path)
 	err := removeEntry(file)
@@ -63,11 +67,12 @@ func (t Tree) Drop(path string) error {
 	return err
 }
 
-// removeEntry removes a file or an empty folder, also from a folder that was restored as read-only.
+// removeEntry removes a file or an empty folder, even if its parent folder was restored as
+// read-only.
 func removeEntry(path string) error {
 	parent := filepath.Dir(path)
 	if info, err := os.Stat(parent); err == nil && info.Mode()&0o200 == 0 {
-		_ = os.Chmod(parent, 0o700) // Remove then fails, and says so
+		_ = os.Chmod(parent, 0o700) // if this fails, Remove reports the error
 		defer func() { _ = os.Chmod(parent, info.Mode()) }()
 	}
 	return os.Remove(path)

@@ -7,13 +7,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// pinnedPath returns a path that leads to the open folder even if the folder is renamed.
 func pinnedPath(f *folder) string { return fmt.Sprint("/proc/self/fd/", f.file.Fd()) }
 
+// openFolder opens a folder, and fails if path is a link.
 func openFolder(path string) (*os.File, error) {
 	return os.OpenFile(path, unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
 }
 
-// readLink reads a link's target and owner from one handle, so that they belong together.
+// readLink returns a link's target and owner. It reads both through one handle, so that they belong
+// to the same link even if the link is replaced meanwhile.
 func readLink(path string) (target string, uid uint32, _ error) {
 	link, err := os.OpenFile(path, unix.O_PATH|unix.O_NOFOLLOW, 0)
 	if err != nil {

@@ -12,22 +12,24 @@ type Link struct {
 	UID  uint32
 }
 
-// LinkAt returns the link at a path. name is what it is called in errors.
-func LinkAt(path, name string) (Link, error) {
+// LinkAt returns the link at path, with its owner. The result's Path is reportedPath, which appears
+// in errors.
+func LinkAt(path, reportedPath string) (Link, error) {
 	info, err := os.Lstat(path)
 	if err != nil {
 		return Link{}, err
 	}
-	return Link{Path: name, UID: ownerOf(info)}, nil
+	return Link{Path: reportedPath, UID: ownerOf(info)}, nil
 }
 
-// IsUsers reports whether the link belongs neither to root nor to this node's user.
-func (l Link) IsUsers() bool { return isUser(l.UID) }
+// IsUserOwned reports whether the link belongs to an ordinary user, whom the node must not trust.
+func (l Link) IsUsers() bool { return isOrdinaryUser(l.UID) }
 
-func isUser(uid uint32) bool { return uid != 0 && int(uid) != os.Geteuid() }
+// isOrdinaryUser reports whether uid is neither root nor the user that runs this node.
+func isOrdinaryUser(uid uint32) bool { return uid != 0 && int(uid) != os.Geteuid() }
 
-func (l Link) errDenied(place string) error {
-	return fmt.Errorf("the link %s belongs to user %d, who may not write to %s", l.Path, l.UID, place)
+func (l Link) deniedError(path string) error {
+	return fmt.Errorf("the link %s belongs to user %d, who may not write to %s", l.Path, l.UID, path)
 }
 
-var errLoop = errors.New("the links form a loop")
+var errLinkLoop = errors.New("the links form a loop")

@@ -14,115 +14,136 @@ import (
 	"warren/feature/snapshots/restic"
 )
 
-// arrival is the entry of a hidden folder under which a copy waits until it is whole.
-const arrival = "arrival"
+// incomingName is the name that a copy has in a hidden folder until the copy is complete.
+const incomingName = "arrival"
 
-// moveToOtherDisk is move for a folder that is not on the stage's file system.
-func (p *placer) moveToOtherDisk(ctx context.Context, name string, moved contents, to *folder) error {
+// moveToOtherDisk moves the staged entry name into dest, which is on another file system than the
+// stage. It copies the entry into a hidden folder on dest's disk, and then renames the copy into
+// place. totals describes the entry before the move.
+func (p *placer) moveToOtherDisk(ctx context.Context, name string, totals entryTotals, dest *folder) error {
 	info, err := os.Lstat(p.tree.File(name))
 	if err != nil {
 		return err
 	}
-	if to.sameDisk == nil {
-		if to.sameDisk, err = p.hiddenFolderFor(ctx, to); err != nil {
+
+	if dest.hiddenOnSameDisk == nil {
+		if dest.hiddenOnSameDisk, err = p.hiddenFolderFor(ctx, dest); err != nil {
 			return err
 		}
 	}
-	if info.IsDir() && len(moved.hardLinked) > 0 {
-		return p.moveOneByOne(ctx, name, info, to)
+
+	// A folder with hard links is moved entry by entry, so that copyAndRename can preserve those
+	// links.
+	if info.IsDir() && len(totals.hardLinked) > 0 {
+		return p.moveOneByOne(ctx, name, info, dest)
 	}
 
-	copyName, err := p.copyAndRename(ctx, name, info, to)
+	copyID, err := p.copyAndRename(ctx, name, info, dest)
 	if err == nil {
-		p.countPlaced(moved, copyName)
+		p.countPlaced(totals, copyID)
 		return nil
 	}
-	if info.IsDir() && ctx.Err() == nil && p.measure(name).entries == moved.entries {
-		return p.moveOneByOne(ctx, name, info, to) // one file may have failed the whole folder
+
+	// A single file may have made the whole folder fail. If the staged folder is still complete,
+	// try its entries one by one.
+	if info.IsDir() && ctx.Err() == nil && p.measureEntry(name).entries == totals.entries {
+		return p.moveOneByOne(ctx, name, info, dest)
 	}
 	return err
 }
 
-// hiddenFolderFor returns a hidden folder from which files can be renamed into the folder to. It tries
-// that out, since bind mounts, subvolumes and quotas each prevent it in their own way.
-func (p *placer) hiddenFolderFor(ctx context.Context, to *folder) (*hiddenFolder, error) {
+// hiddenFolderFor returns a hidden folder from which files can be renamed into dest, and creates
+// one if necessary. It tests each existing hidden folder with a real rename, since bind mounts,
+// subvolumes and quotas each prevent renames in their own way.
+func (p *placer) hiddenFolderFor(ctx context.Context, dest *folder) (*hiddenFolder, error) {
 	for _, hidden := range p.hidden[1:] {
-		probe := to.at(hiddenName())
-		if os.WriteFile(hidden.at("probe"), nil, 0o600) == nil && os.Rename(hidden.at("probe"), probe) == nil {
+		probe := dest.entryPath(randomHiddenName())
+		if os.WriteFile(hidden.entryPath("probe"), nil, 0o600) == nil && os.Rename(hidden.entryPath("probe"), probe) == nil {
 			return hidden, os.Remove(probe)
 		}
 	}
-	return p.addHiddenFolder(ctx, to)
+	return p.addHiddenFolder(ctx, dest)
 }
 
-// copyAndRename copies an entry onto the disk of the folder to, and renames it into place. A file with hard
-// links is copied once, and keeps a name in the hidden folder, to which its other names are linked.
-// copyName is the same for names that share their content.
-func (p *placer) copyAndRename(ctx context.Context, name string, info fs.FileInfo, to *folder) (copyName string, _ error) {
-	arrived := to.sameDisk.at(arrival)
-	defer func() { _ = os.RemoveAll(arrived) }() // it is gone, unless something has failed
+// copyAndRename copies the staged entry name onto dest's disk, and renames the copy into place. A
+// file with hard links is copied only once: the copy keeps an extra name in the hidden folder, to
+// which the file's other names are then linked. copyID is the same for all names that end up as one
+// file.
+func (p *placer) copyAndRename(ctx context.Context, name string, info fs.FileInfo, dest *folder) (copyID string, _ error) {
+	incoming := dest.hiddenOnSameDisk.entryPath(incomingName)
+	defer func() { _ = os.RemoveAll(incoming) }() // it exists only after a failure
 	inode, _ := inodeOf(info)
-	shared := to.sameDisk.at(fmt.Sprint(inode))
+	sharedCopy := dest.hiddenOnSameDisk.entryPath(fmt.Sprint(inode))
 	hardLinked := p.hasHardLinks(info)
 
-	copyName = shared
-	if !hardLinked || os.Link(shared, arrived) != nil {
-		if err := p.runMove(ctx, name, to.sameDisk); err != nil {
+	copyID = sharedCopy
+	// Link to an earlier copy if there is one. Otherwise make the copy, and keep it for later
+	// links.
+	if !hardLinked || os.Link(sharedCopy, incoming) != nil {
+		if err := p.runMv(ctx, name, dest.hiddenOnSameDisk); err != nil {
 			return "", err
 		}
-		if !hardLinked || os.Link(arrived, shared) != nil {
-			copyName = name
+		if !hardLinked || os.Link(incoming, sharedCopy) != nil {
+			copyID = name
 		}
 	}
-	return copyName, rename(arrived, to.at(info.Name()))
+	return copyID, renameEntry(incoming, dest.entryPath(info.Name()))
 }
 
-// runMove has mv do the copying, since it keeps owners, modes, attributes and holes.
-func (p *placer) runMove(ctx context.Context, name string, to *hiddenFolder) error {
-	if err := os.RemoveAll(to.at(arrival)); err != nil {
-		return err // mv would move the entry into what is left
+// runMv moves the staged entry name into a hidden folder on another disk, as incomingName. It uses
+// mv(1), which preserves owners, modes, attributes and holes.
+func (p *placer) runMv(ctx context.Context, name string, hidden *hiddenFolder) error {
+	if err := os.RemoveAll(hidden.entryPath(incomingName)); err != nil {
+		return err // mv would move the entry into the leftover folder
 	}
-	cmd := restic.Command(ctx, "mv", "--", p.tree.File(name), to.at(arrival))
-	restic.Inherit(cmd, p.Folder(), to.file)
+
+	cmd := restic.Command(ctx, "mv", "--", p.tree.File(name), hidden.entryPath(incomingName))
+	restic.Inherit(cmd, p.Folder(), hidden.file)
 	output, err := cmd.CombinedOutput()
 
-	said, _, _ := strings.Cut(strings.NewReplacer(to.at(arrival), name, p.tree.Dir, "").Replace(string(output)), "\n")
-	if err != nil && said != "" {
-		return errors.New(said)
+	// Take the first line of mv's output, with internal paths replaced by paths in the backup.
+	message, _, _ := strings.Cut(strings.NewReplacer(hidden.entryPath(incomingName), name, p.tree.Dir, "").Replace(string(output)), "\n")
+	if err != nil && message != "" {
+		return errors.New(message)
 	}
-	if said != "" {
-		p.report.Warn(metadataWarning, said)
+	if message != "" {
+		p.report.Warn(metadataWarning, message)
 	}
 	return err
 }
 
-// moveOneByOne moves a folder without its entries, and then each of them.
-func (p *placer) moveOneByOne(ctx context.Context, name string, info fs.FileInfo, to *folder) error {
+// moveOneByOne moves a staged folder to another disk in steps: first the folder without its
+// entries, and then each entry.
+func (p *placer) moveOneByOne(ctx context.Context, name string, info fs.FileInfo, dest *folder) error {
+	// Park the entries elsewhere in the stage, and move the empty folder.
 	staged := p.tree.File(name)
-	aside := p.Path(hiddenName())
-	if err := moveEntries(staged, aside); err != nil {
+	parkedEntries := p.Path(randomHiddenName())
+	if err := moveEntries(staged, parkedEntries); err != nil {
 		return err
 	}
-	if _, err := p.copyAndRename(ctx, name, info, to); err != nil {
+	if _, err := p.copyAndRename(ctx, name, info, dest); err != nil {
 		return err
 	}
 	p.report.Files++
 
-	created, err := to.newChild(path.Base(name))
+	// Put the entries back under the staged name, and merge them into the new folder.
+	created, err := dest.openCreatedChild(path.Base(name))
 	if err != nil {
 		return err
 	}
 	defer created.close()
-	if err := os.Rename(aside, staged); err != nil {
+	if err := os.Rename(parkedEntries, staged); err != nil {
 		return err
 	}
-	created.sameDisk = to.sameDisk
-	p.merge(ctx, name, created)
-	_ = os.Chtimes(pinnedPath(created), time.Time{}, info.ModTime()) // mv has warned if times are refused
+
+	created.hiddenOnSameDisk = dest.hiddenOnSameDisk
+	p.mergeFolder(ctx, name, created)
+	// An error is ignored, since mv has already warned if times cannot be set.
+	_ = os.Chtimes(pinnedPath(created), time.Time{}, info.ModTime())
 	return nil
 }
 
-// moveEntries empties a folder into a new one.
+// moveEntries creates the folder to, and moves all entries of the folder from into it.
 func moveEntries(from, to string) error {
 	if err := os.Mkdir(to, 0o700); err != nil {
 		return err
@@ -130,7 +151,7 @@ func moveEntries(from, to string) error {
 	entries, err := os.ReadDir(from)
 	for _, entry := range entries {
 		if err == nil {
-			err = rename(filepath.Join(from, entry.Name()), filepath.Join(to, entry.Name()))
+			err = renameEntry(filepath.Join(from, entry.Name()), filepath.Join(to, entry.Name()))
 		}
 	}
 	return err

@@ -17,127 +17,141 @@ import (
 	"warren/feature/snapshots/restic"
 )
 
-// renumbering turns a backup's numbers of users, or of groups, into this machine's.
-type renumbering struct {
+// idMapper maps a backup's user IDs, or its group IDs, to the IDs that the same accounts have on
+// this machine.
+type idMapper struct {
 	accountKind
-	saved  map[uint32]string
-	report *Report
-	// decided has the result for each number that was met.
-	decided map[uint32]newNumber
+	// savedNames maps an ID in the backup to its account's name. See restic.Accounts.
+	savedNames map[uint32]string
+	report     *Report
+	// cache holds the result for each ID that has been mapped.
+	cache map[uint32]mappedID
 }
 
-// newNumber is what becomes of a number. It is lost, and 0, if no number can stand for its account.
-type newNumber struct {
-	number uint32
-	lost   bool
+// mappedID is the ID on this machine for an ID in a backup.
+type mappedID struct {
+	id uint32
+	// unmappable is true if the account is unknown here and its saved ID cannot safely be kept. id
+	// is then 0, which is root.
+	unmappable bool
 }
 
-func (r renumbering) of(ctx context.Context, saved uint32) newNumber {
-	result, known := r.decided[saved]
-	if !known && saved != 0 {
-		result = r.decide(ctx, saved)
-		r.decided[saved] = result
+// mapID returns this machine's ID for savedID. Root's ID, 0, never changes.
+func (m idMapper) mapID(ctx context.Context, savedID uint32) mappedID {
+	result, known := m.cache[savedID]
+	if !known && savedID != 0 {
+		result = m.chooseID(ctx, savedID)
+		m.cache[savedID] = result
 	}
 	return result
 }
 
-func newRenumbering(kind accountKind, saved map[uint32]string, report *Report) renumbering {
-	return renumbering{accountKind: kind, saved: saved, report: report, decided: map[uint32]newNumber{}}
+func newIDMapper(kind accountKind, savedNames map[uint32]string, report *Report) idMapper {
+	return idMapper{accountKind: kind, savedNames: savedNames, report: report, cache: map[uint32]mappedID{}}
 }
 
-func (r renumbering) decide(ctx context.Context, saved uint32) newNumber {
-	name := r.saved[saved]
+// chooseID returns the ID of the account that has the saved name on this machine. If there is no
+// such account, it keeps savedID, provided that no other account has it. It warns of every
+// mismatch.
+func (m idMapper) chooseID(ctx context.Context, savedID uint32) mappedID {
+	name := m.savedNames[savedID]
 	if name == "" {
-		return r.decideNameless(ctx, saved)
+		return m.chooseIDWithoutName(ctx, savedID)
 	}
 
-	account := fmt.Sprintf("%s %s (%d)", r.noun, name, saved)
-	if number, found := r.numberOf(ctx, name); found {
-		if number != saved {
-			r.report.Warn("owners go by name, since their numbers differ here", fmt.Sprint(account, " is ", number))
+	account := fmt.Sprintf("%s %s (%d)", m.noun, name, savedID)
+	if id, found := m.idOf(ctx, name); found {
+		if id != savedID {
+			m.report.Warn("owners go by name, since their numbers differ here", fmt.Sprint(account, " is ", id))
 		}
-		return newNumber{number: number}
+		return mappedID{id: id}
 	}
-	if holder, err := r.nameOf(ctx, saved); holder == "" && err == nil {
-		r.report.Warn("these accounts are unknown here, and their files keep the numbers (create them with those)", account)
-		return newNumber{number: saved}
+
+	if currentName, err := m.nameOf(ctx, savedID); currentName == "" && err == nil {
+		m.report.Warn("these accounts are unknown here, and their files keep the numbers (create them with those)", account)
+		return mappedID{id: savedID}
 	}
-	r.report.Warn("these accounts are unknown here and others have their numbers, so root gets their files, and ACLs "+
+	m.report.Warn("these accounts are unknown here and others have their numbers, so root gets their files, and ACLs "+
 		"lose their entries (create them and restore with --overwrite, or use --numeric-owners)", account)
-	return newNumber{lost: true}
+	return mappedID{unmappable: true}
 }
 
-// decideNameless is for a number such as a container's. A backup that has not asked its directory has no
-// names for the accounts there, whose numbers are usually the same on every machine.
-func (r renumbering) decideNameless(ctx context.Context, saved uint32) newNumber {
-	_, hadNoAccount := r.saved[saved]
-	holder, err := r.nameOf(ctx, saved)
-	account := fmt.Sprint(r.noun, " ", saved)
+// chooseIDWithoutName handles an ID that has no name in the backup, such as a container's. It keeps
+// the ID if no account has it here. It also keeps an ID that may belong to a directory service
+// which the backup did not query, since such IDs are usually the same on every machine.
+func (m idMapper) chooseIDWithoutName(ctx context.Context, savedID uint32) mappedID {
+	_, hadNoAccount := m.savedNames[savedID]
+	currentName, err := m.nameOf(ctx, savedID)
+	account := fmt.Sprint(m.noun, " ", savedID)
+
 	switch {
-	case holder == "" && err == nil:
-	case hadNoAccount, r.localName(fmt.Sprint(saved)) != "":
-		r.report.Warn("these numbers have no names in the backup and are in use here, so root gets their files, and ACLs "+
+	// The ID is free on this machine, so it is kept.
+	case currentName == "" && err == nil:
+	case hadNoAccount, m.localName(fmt.Sprint(savedID)) != "":
+		m.report.Warn("these numbers have no names in the backup and are in use here, so root gets their files, and ACLs "+
 			"lose their entries (--numeric-owners keeps them)", account)
-		return newNumber{lost: true}
+		return mappedID{unmappable: true}
 	default:
-		r.report.Warn("the backup has no names for the accounts of a directory, so check that these numbers still mean the same people",
-			account+" is "+cmp.Or(holder, "unknown"))
+		m.report.Warn("the backup has no names for the accounts of a directory, so check that these numbers still mean the same people",
+			account+" is "+cmp.Or(currentName, "unknown"))
 	}
-	return newNumber{number: saved}
+	return mappedID{id: savedID}
 }
 
-// CompareOwners reports what MatchOwners would do with the files of some owners.
-func CompareOwners(ctx context.Context, owners restic.Numbers, saved restic.Accounts, report *Report) {
+// CompareOwners adds to report the warnings that MatchOwners would give for files with the given
+// owners.
+func CompareOwners(ctx context.Context, owners restic.Numbers, savedAccounts restic.Accounts, report *Report) {
 	if os.Geteuid() != 0 {
-		return // any other user restores all files as their own
+		return // a node without root restores all files as its own
 	}
-	compare := func(accounts renumbering, numbers map[uint32]bool) {
-		for _, number := range slices.Sorted(maps.Keys(numbers)) {
-			accounts.of(ctx, number)
+
+	mapAll := func(mapper idMapper, ids map[uint32]bool) {
+		for _, id := range slices.Sorted(maps.Keys(ids)) {
+			mapper.mapID(ctx, id)
 		}
 	}
-	compare(newRenumbering(userKind(), saved.Users, report), owners.Users)
-	compare(newRenumbering(groupKind(), saved.Groups, report), owners.Groups)
+	mapAll(newIDMapper(userKind(), savedAccounts.Users, report), owners.Users)
+	mapAll(newIDMapper(groupKind(), savedAccounts.Groups, report), owners.Groups)
 }
 
-// MatchOwners gives a tree's entries, and the entries of their ACLs, to the accounts that have the saved
-// names on this machine. What it cannot change, it removes and reports. After an error the tree must not
-// be placed.
+// MatchOwners changes the owners and ACL entries of a tree's files to the accounts that have the
+// saved names on this machine. It removes any file that it cannot change, and reports it as failed.
+// After an error, the tree must not be placed.
 //
-// restic's own --ownership-by-name leaves ACLs alone, and gives root the files of every unknown name,
-// with their setuid bits.
+// restic's own --ownership-by-name is not used, because it leaves ACLs unchanged, and gives root
+// the files of every unknown name, with their setuid bits.
 func (s *Stage) MatchOwners(ctx context.Context, tree Tree) error {
-	users := newRenumbering(userKind(), tree.Accounts.Users, s.report)
-	groups := newRenumbering(groupKind(), tree.Accounts.Groups, s.report)
+	users := newIDMapper(userKind(), tree.Accounts.Users, s.report)
+	groups := newIDMapper(groupKind(), tree.Accounts.Groups, s.report)
 	for i, link := range tree.Links {
 		if link.IsUsers() {
-			tree.Links[i].UID = linkOwner(users.of(ctx, link.UID))
+			tree.Links[i].UID = linkOwner(users.mapID(ctx, link.UID))
 		}
 	}
 
-	resultByInode := map[uint64]error{} // a file with several names changes once
+	errByInode := map[uint64]error{} // a file with several hard links must be remapped only once
 	return filepath.Walk(tree.Dir, func(file string, info fs.FileInfo, err error) error {
 		if errors.Is(err, fs.ErrPermission) {
-			return nil // only a node without root meets a closed folder, and it gives no file away
+			return nil // only a node without root is denied access, and such a node changes no owners
 		} else if err != nil || file == tree.Dir {
 			return err
 		}
 
 		name := filepath.ToSlash(file[len(tree.Dir):])
 		inode, hardLinked := inodeOf(info)
-		result, done := resultByInode[inode]
+		remapErr, done := errByInode[inode]
 		if !done {
-			hasOwner := os.Geteuid() == 0 && !tree.Unowned[restic.ReportedPath(name)]
-			result = renumber(ctx, file, info, hasOwner, users, groups)
+			hasSavedOwner := os.Geteuid() == 0 && !tree.Unowned[restic.ReportedPath(name)]
+			remapErr = remapFile(ctx, file, info, hasSavedOwner, users, groups)
 		}
 		if hardLinked {
-			resultByInode[inode] = result
+			errByInode[inode] = remapErr
 		}
-		if result == nil {
+		if remapErr == nil {
 			return ctx.Err()
 		}
 
-		s.report.Fail(name, "it cannot be given to its owner: "+withoutPath(result).Error())
+		s.report.Fail(name, "it cannot be given to its owner: "+withoutPath(remapErr).Error())
 		if info.IsDir() {
 			return cmp.Or(os.RemoveAll(file), fs.SkipDir)
 		}
@@ -145,43 +159,47 @@ func (s *Stage) MatchOwners(ctx context.Context, tree Tree) error {
 	})
 }
 
-// linkOwner never makes root the owner of a user's link, which would then be followed anywhere.
-func linkOwner(owner newNumber) uint32 {
-	if owner.lost {
+// linkOwner returns the UID to give to a user's link. If the owner is unmappable, that is unusedID
+// and not root, because root's links are followed anywhere.
+func linkOwner(owner mappedID) uint32 {
+	if owner.unmappable {
 		return unusedID
 	}
-	return owner.number
+	return owner.id
 }
 
-// renumber changes one entry. hasOwner is false if restic could not give it its saved owner.
-func renumber(ctx context.Context, file string, info fs.FileInfo, hasOwner bool, users, groups renumbering) error {
+// remapFile maps the IDs in one file's ACLs, owner and group. hasSavedOwner is false if restic
+// could not give the file its saved owner, and then only the ACLs change.
+func remapFile(ctx context.Context, file string, info fs.FileInfo, hasSavedOwner bool, users, groups idMapper) error {
 	isLink := info.Mode().Type() == fs.ModeSymlink
-	for _, attribute := range aclsOf(info) {
-		if err := renumberACL(ctx, file, attribute, users, groups); err != nil {
+	for _, attribute := range aclAttributes(info) {
+		if err := remapACL(ctx, file, attribute, users, groups); err != nil {
 			return err
 		}
 	}
-	if !hasOwner {
+	if !hasSavedOwner {
 		return nil
 	}
 
-	owner := users.of(ctx, ownerOf(info))
-	group := groups.of(ctx, groupOf(info))
+	owner := users.mapID(ctx, ownerOf(info))
+	group := groups.mapID(ctx, groupOf(info))
 	switch {
-	case owner.number == ownerOf(info) && group.number == groupOf(info):
+	case owner.id == ownerOf(info) && group.id == groupOf(info):
 		return nil
 	case isLink:
-		return os.Lchown(file, int(linkOwner(owner)), int(group.number))
+		return os.Lchown(file, int(linkOwner(owner)), int(group.id))
 	}
 
-	// A change of the owner clears capabilities, and the setuid and setgid bits.
+	// Changing the owner clears capabilities and the setuid and setgid bits, so they are set again
+	// afterwards.
 	capabilities := readAttribute(file, capabilityAttribute)
-	if err := os.Lchown(file, int(owner.number), int(group.number)); err != nil {
+	if err := os.Lchown(file, int(owner.id), int(group.id)); err != nil {
 		return err
 	}
+
 	mode := info.Mode()
-	if owner.lost || group.lost {
-		mode &^= setID // a user's program would otherwise run as root
+	if owner.unmappable || group.unmappable {
+		mode &^= setIDBits // a user's program would otherwise run as root
 	}
 	if err := os.Chmod(file, mode); err != nil || capabilities == nil {
 		return err

@@ -8,7 +8,7 @@ import (
 	"os"
 )
 
-// permissions say who may use a folder.
+// permissions holds a folder's owner, group, mode and ACLs.
 type permissions struct {
 	uid, gid uint32
 	mode     fs.FileMode
@@ -22,15 +22,15 @@ func readPermissions(path string) (permissions, error) {
 		return permissions{}, err
 	}
 
-	read := permissions{mode: info.Mode(), acls: [2]string{string(readAttribute(path, accessACL)), string(readAttribute(path, defaultACL))}}
-	if os.Geteuid() == 0 { // any other user restores all files as their own
-		read.uid = ownerOf(info)
-		read.gid = groupOf(info)
+	perms := permissions{mode: info.Mode(), acls: [2]string{string(readAttribute(path, accessACL)), string(readAttribute(path, defaultACL))}}
+	if os.Geteuid() == 0 { // a node without root restores all files as its own
+		perms.uid = ownerOf(info)
+		perms.gid = groupOf(info)
 	}
-	return read, nil
+	return perms, nil
 }
 
-func (p permissions) applyTo(path string) error {
+func (p permissions) writeTo(path string) error {
 	if os.Geteuid() == 0 {
 		if err := os.Chown(path, int(p.uid), int(p.gid)); err != nil {
 			return err
@@ -40,13 +40,15 @@ func (p permissions) applyTo(path string) error {
 		writeAttribute(path, accessACL, []byte(p.acls[0])), writeAttribute(path, defaultACL, []byte(p.acls[1])), os.Chmod(path, p.mode))
 }
 
-// isMoreOpenThan reports whether the group or others may do more than with saved.
+// isMoreOpenThan reports whether p's mode gives the group or others a right that saved does not.
 func (p permissions) isMoreOpenThan(saved permissions) bool { return p.mode&^saved.mode&0o077 != 0 }
 
-// apply leaves the folder writable until finish is called.
-func (p permissions) apply(path string) (finish func(), _ error) {
+// applyTo gives the permissions to the folder at path, but keeps the folder writable for its owner.
+// Calling finish sets the exact mode.
+func (p permissions) applyTo(path string) (finish func(), _ error) {
 	const ownerRights = 0o700
 	writable := p
 	writable.mode |= ownerRights
-	return func() { _ = os.Chmod(path, p.mode) }, writable.applyTo(path) // Chmod has worked a moment before
+	// The function finish ignores Chmod's error, since Chmod has just worked on this folder.
+	return func() { _ = os.Chmod(path, p.mode) }, writable.writeTo(path)
 }

@@ -14,27 +14,29 @@ import (
 
 const ownerAndAccessList = windows.OWNER_SECURITY_INFORMATION | windows.DACL_SECURITY_INFORMATION
 
-// These match parts of a security descriptor's text form, SDDL.
+// These patterns match parts of a security descriptor in its text form, SDDL.
 var (
-	// inheritedEntry is an entry with the flag ID.
-	inheritedEntry = regexp.MustCompile(`\([A-Z]+;([A-Z]{2})*ID([A-Z]{2})*;[^()]*\)`)
-	// automaticFlags only say how a list was made.
-	automaticFlags = regexp.MustCompile(`(D:P?)(AR|AI)+`)
-	// accountID is that of a user or a group of a machine or a domain.
-	accountID = regexp.MustCompile(`S-1-5-21(-\d+)+`)
+	// inheritedEntryPattern matches an access control entry with the flag "ID", which means
+	// inherited.
+	inheritedEntryPattern = regexp.MustCompile(`\([A-Z]+;([A-Z]{2})*ID([A-Z]{2})*;[^()]*\)`)
+	// autoInheritPattern matches the flags AR and AI, which only say how an access list was made.
+	autoInheritPattern = regexp.MustCompile(`(D:P?)(AR|AI)+`)
+	// accountSIDPattern matches the SID of a user or a group of a machine or a domain.
+	accountSIDPattern = regexp.MustCompile(`S-1-5-21(-\d+)+`)
 )
 
-// permissions say who may use a folder.
+// permissions holds a folder's owner and access list.
 type permissions struct {
-	// descriptor has the owner and the access list in SDDL, without what is inherited from above.
+	// descriptor is the owner and the access list in SDDL, without inherited entries.
 	descriptor string
-	// uid is always 0, like that of the links that are followed.
+	// uid exists for the portable code, which compares it with the UID of links. Both are always 0
+	// on Windows.
 	uid uint32
 }
 
-func permissionsOf(descriptor string) permissions {
-	own := inheritedEntry.ReplaceAllString(descriptor, "")
-	return permissions{descriptor: automaticFlags.ReplaceAllString(own, "$1")}
+func parsePermissions(descriptor string) permissions {
+	explicit := inheritedEntryPattern.ReplaceAllString(descriptor, "")
+	return permissions{descriptor: autoInheritPattern.ReplaceAllString(explicit, "$1")}
 }
 
 func readPermissions(path string) (permissions, error) {
@@ -45,26 +47,30 @@ func readPermissions(path string) (permissions, error) {
 	defer folder.Close()
 
 	descriptor, err := windows.GetSecurityInfo(windows.Handle(folder.Fd()), windows.SE_FILE_OBJECT, ownerAndAccessList)
-	if err != nil || descriptor == nil { // FAT has none
+	if err != nil || descriptor == nil { // FAT has no security descriptors
 		return permissions{}, err
 	}
-	return permissionsOf(descriptor.String()), nil
+	return parsePermissions(descriptor.String()), nil
 }
 
-// isProtected reports whether the folder inherits nothing.
+// isProtected reports whether the access list inherits no entries from the parent folder.
 func (p permissions) isProtected() bool { return strings.Contains(p.descriptor, "D:P") }
 
+// isMoreOpenThan reports whether p inherits rights while saved does not.
 func (p permissions) isMoreOpenThan(saved permissions) bool {
 	return saved.isProtected() && !p.isProtected()
 }
 
-// checkSaved fails for an access list that may not be the saved one, since restic could not restore that,
-// and for one that would lock a folder's user out after a reinstall.
-func (p permissions) checkSaved() error {
+// checkApplicable fails if p, read from a staged folder, must not be applied to an existing folder.
+// An access list without entries of its own may differ from the saved list, which restic may have
+// failed to restore. An access list with an unknown account would lock the folder's user out after
+// a reinstall.
+func (p permissions) checkApplicable() error {
 	if !strings.Contains(p.descriptor, "(") {
 		return errors.New("it keeps its owner and access list, because the backup has only inherited rights for it")
 	}
-	for _, id := range accountID.FindAllString(p.descriptor, -1) {
+
+	for _, id := range accountSIDPattern.FindAllString(p.descriptor, -1) {
 		sid, err := windows.StringToSid(id)
 		if err == nil {
 			_, _, _, err = sid.LookupAccount("")
@@ -76,11 +82,13 @@ func (p permissions) checkSaved() error {
 	return nil
 }
 
-// apply has nothing left to do in finish.
-func (p permissions) apply(path string) (finish func(), _ error) {
-	if err := p.checkSaved(); err != nil {
+// applyTo gives the owner and the access list to the folder at path. On Windows, finish does
+// nothing.
+func (p permissions) applyTo(path string) (finish func(), _ error) {
+	if err := p.checkApplicable(); err != nil {
 		return nil, err
 	}
+
 	descriptor, err := windows.SecurityDescriptorFromString(p.descriptor)
 	if err != nil {
 		return nil, err
@@ -91,12 +99,13 @@ func (p permissions) apply(path string) (finish func(), _ error) {
 		return nil, err
 	}
 
-	// Without this privilege, only oneself can become the owner.
+	// Without this privilege, a process can make only its own user the owner.
 	if disable, err := privilege.Enable("SeRestorePrivilege"); err == nil {
 		defer disable()
 	}
 
-	// The handle does not follow a junction, into which a user may have turned the folder meanwhile.
+	// Open does not follow a junction. That matters because a user may have turned the folder into
+	// one meanwhile.
 	folder, err := winfs.Open(path, windows.READ_CONTROL|windows.WRITE_DAC|windows.WRITE_OWNER|windows.FILE_LIST_DIRECTORY)
 	if err != nil {
 		return nil, err

@@ -13,14 +13,14 @@ import (
 )
 
 func TestOnlyAFoldersOwnRightsAreCompared(t *testing.T) {
-	saved := permissionsOf("O:BAD:AI(A;OICI;FA;;;SY)(A;OICIID;FA;;;BA)(A;ID;FR;;;BU)")
+	saved := parsePermissions("O:BAD:AI(A;OICI;FA;;;SY)(A;OICIID;FA;;;BA)(A;ID;FR;;;BU)")
 	for descriptor, isSame := range map[string]bool{
 		"O:BAD:(A;OICI;FA;;;SY)(A;OICIIOID;GA;;;CO)": true,
 		"O:BAD:PAI(A;OICI;FA;;;SY)":                  false,
 		"O:SYD:AI(A;OICI;FA;;;SY)":                   false,
 		"O:BAD:AI(A;OICI;FA;;;SY)(A;CIIO;FR;;;WD)":   false,
 	} {
-		if got := permissionsOf(descriptor); (got == saved) != isSame {
+		if got := parsePermissions(descriptor); (got == saved) != isSame {
 			t.Errorf("%s gives %v, beside %v", descriptor, got, saved)
 		}
 	}
@@ -31,7 +31,7 @@ func TestSavedListsThatAreNotApplied(t *testing.T) {
 		"O:BAD:P(A;OICI;FA;;;S-1-5-21-7-8-9-1001)": "does not know the account S-1-5-21-7-8-9-1001",
 		"O:SYD:AI(A;OICIID;FA;;;SY)":               "only inherited rights",
 	} {
-		if _, err := permissionsOf(descriptor).apply(t.TempDir()); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := parsePermissions(descriptor).applyTo(t.TempDir()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s gives %v", descriptor, err)
 		}
 	}

@@ -16,71 +16,81 @@ import (
 	"warren/feature/snapshots/restic"
 )
 
-// Tree is what one run of restic has fetched into a stage.
+// Tree describes the files that one run of restic has fetched into a Stage.
 type Tree struct {
-	// Dir is restic's target.
+	// Dir is the folder into which restic has restored the files.
 	Dir string
-	// Top is the folder of the backup whose entries go into the stage's target: "/", or a drive as in "/C".
+	// Root is the folder of the backup whose entries go into the stage's target: "/", or a drive
+	// such as "/C".
 	Top string
-	// Wanted are the paths that were asked for. None means everything.
+	// Wanted lists the paths that the restore has asked for. If it is empty, everything is wanted.
 	Wanted []string
-	// Links are the links for whose sake the tree was fetched, by their paths in the backup. The tree is
-	// placed only where their owners could write.
+	// Links are the saved links that point to the tree's files, if the tree was fetched only
+	// because of them. The tree is then placed only where the links' owners could write.
 	Links []Link
-	// Accounts has the names behind the numbers of the tree's owners.
+	// Accounts has the names of the user and group IDs in the tree.
 	Accounts restic.Accounts
-	// Unowned is that of restic.Restored.
+	// ChownFailed is the set of files that restic could not give their saved owners, from
+	// restic.RestoreResult.
 	Unowned map[string]bool
 }
 
-// File returns where a path of the backup lies in the tree.
+// StagedPath returns the location below Dir of a path in the backup.
 func (t Tree) File(path string) string { return filepath.Join(t.Dir, filepath.FromSlash(path)) }
 
-// Wants reports whether a path was asked for, and is not only on the way to one.
+// Wants reports whether a path is at or below a wanted path. It is false for a folder that is only
+// on the way to a wanted path.
 func (t Tree) Wants(path string) bool {
 	return len(t.Wanted) == 0 || slices.ContainsFunc(t.Wanted, func(wanted string) bool { return restic.Contains(wanted, path) })
 }
 
-// placer is the state of Place.
+// placer holds the state of one call of Place. In its methods, name is a path within the backup.
 type placer struct {
 	*Stage
 	tree      Tree
 	overwrite bool
-	// behindLinks are the backup's folders in whose places there are links. They are merged last, when
-	// what the links point to has been restored.
-	behindLinks []string
-	// placed has the paths, without links, of the files and the whole folders that were put in place.
+	// deferredFolders lists the backup's folders for which the target has a link of the same name.
+	// They are merged last, after the folders that the links point to have been restored.
+	deferredFolders []string
+	// placed is the set of files and whole folders that were put in place, by their paths with
+	// links resolved.
 	placed map[string]bool
-	// settled has the paths, without links, of the existing folders whose permissions have been dealt with.
-	settled map[string]bool
-	// unlinked has a replaced name of each existing file that still has other names, by its inode.
-	unlinked map[uint64]string
-	// copyOf has, for each inode of the tree with hard links, a label of the file that its latest name has
-	// become. Names with different labels are no longer linked.
-	copyOf map[uint64]string
+	// permissionsHandled is the set of existing folders that restorePermissions has seen, by their
+	// paths with links resolved.
+	permissionsHandled map[string]bool
+	// brokenHardLinks records the existing files that were replaced under one name but still have
+	// other hard links. It maps such a file's inode to the replaced name.
+	brokenHardLinks map[uint64]string
+	// copyIDByInode detects hard links that end up as separate files. A copy ID identifies one file
+	// in the target. For each staged file with several names, the map has the copy ID that the last
+	// placed name got. Names with different copy IDs are no longer linked.
+	copyIDByInode map[uint64]string
 }
 
-// The labels of the staged file itself, and of a file that was kept.
+// These are the copy IDs of a staged file that was renamed into place, and of an existing file that
+// was kept instead. Copies on other disks get their IDs from copyAndRename.
 const (
-	stagedCopy   = "staged"
-	existingCopy = "existing"
+	stagedCopyID   = "staged"
+	existingCopyID = "existing"
 )
 
-// Place moves a tree into the target. It replaces existing files and links, and the permissions of
-// existing folders, only with overwrite.
+// Place moves a tree's files into the stage's target. Only if overwrite is true does it replace
+// existing files and links, and the permissions of existing folders. It records failures in the
+// stage's report.
 func (s *Stage) Place(ctx context.Context, tree Tree, overwrite bool) {
 	p := &placer{
 		Stage: s, tree: tree, overwrite: overwrite,
-		placed: map[string]bool{}, settled: map[string]bool{}, unlinked: map[uint64]string{}, copyOf: map[uint64]string{},
+		placed: map[string]bool{}, permissionsHandled: map[string]bool{}, brokenHardLinks: map[uint64]string{}, copyIDByInode: map[uint64]string{},
 	}
+
 	target := s.target
 	for _, link := range tree.Links {
-		target = target.through(link)
+		target = target.restrictedBy(link)
 	}
-	p.merge(ctx, tree.Top, target)
+	p.mergeFolder(ctx, tree.Top, target)
 
-	for i := 0; i < len(p.behindLinks); i++ { // the list grows meanwhile
-		name := p.behindLinks[i]
+	for i := 0; i < len(p.deferredFolders); i++ { // the list grows meanwhile
+		name := p.deferredFolders[i]
 		err := p.mergeIntoExisting(ctx, name, target, strings.TrimPrefix(name[len(tree.Top):], "/"))
 		if errors.Is(err, fs.ErrNotExist) {
 			err = fmt.Errorf("%w; mount or create that folder first", err)
@@ -89,14 +99,16 @@ func (s *Stage) Place(ctx context.Context, tree Tree, overwrite bool) {
 			s.report.Fail(name, err.Error())
 		}
 	}
-	for _, name := range slices.Sorted(maps.Values(p.unlinked)) {
+
+	for _, name := range slices.Sorted(maps.Values(p.brokenHardLinks)) {
 		s.report.Warn("replaced files had other hard links, which keep the previous content", name)
 	}
 }
 
-// merge places the entries of the backup's folder name in the folder to.
-func (p *placer) merge(ctx context.Context, name string, to *folder) {
-	_ = os.Chmod(p.tree.File(name), 0o700) // it may be read-only, and is not placed itself
+// mergeFolder places each entry of the staged folder name in dest.
+func (p *placer) mergeFolder(ctx context.Context, name string, dest *folder) {
+	// The staged folder may be read-only. Its mode can change, since only its entries are placed.
+	_ = os.Chmod(p.tree.File(name), 0o700)
 	entries, err := os.ReadDir(p.tree.File(name))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		p.report.Fail(name, withoutPath(err).Error())
@@ -104,62 +116,67 @@ func (p *placer) merge(ctx context.Context, name string, to *folder) {
 
 	for _, entry := range entries {
 		entryName := path.Join(name, entry.Name())
-		if err := p.placeEntry(ctx, entryName, to); err != nil {
+		if err := p.placeEntry(ctx, entryName, dest); err != nil {
 			p.report.Fail(entryName, withoutPath(err).Error())
 		}
 	}
 }
 
-func (p *placer) placeEntry(ctx context.Context, name string, to *folder) error {
+// placeEntry moves the staged entry name into dest, or merges, replaces or skips it if dest already
+// has an entry of that name.
+func (p *placer) placeEntry(ctx context.Context, name string, dest *folder) error {
 	staged, err := os.Lstat(p.tree.File(name))
 	if err != nil {
 		return err
 	}
-	destination := to.at(staged.Name())
-	shown := filepath.Join(to.path, staged.Name())
+	destPath := dest.entryPath(staged.Name())
+	realPath := filepath.Join(dest.path, staged.Name())
 
-	existing, err := os.Lstat(destination)
+	existing, err := os.Lstat(destPath)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return p.move(ctx, name, to)
+		return p.moveEntry(ctx, name, dest)
 	case err != nil:
 		return err
 	case staged.IsDir() && existing.IsDir():
-		return p.mergeIntoExisting(ctx, name, to, staged.Name())
-	case staged.IsDir() && IsLink(destination):
-		p.behindLinks = append(p.behindLinks, name)
+		return p.mergeIntoExisting(ctx, name, dest, staged.Name())
+	case staged.IsDir() && IsLink(destPath):
+		p.deferredFolders = append(p.deferredFolders, name)
 		return nil
 	case existing.IsDir():
-		return fmt.Errorf("%s is a folder, where the backup has a file or a link; move the folder away", shown)
-	case p.wasPlaced(shown) && looksTheSame(staged, existing):
+		return fmt.Errorf("%s is a folder, where the backup has a file or a link; move the folder away", realPath)
+	case p.wasPlaced(realPath) && sameSizeAndTime(staged, existing):
 		return nil // the backup has this file twice, once through a link
-	case p.wasPlaced(shown):
-		return fmt.Errorf("a link leads to %s, where another file of the backup was restored", shown)
+	case p.wasPlaced(realPath):
+		return fmt.Errorf("a link leads to %s, where another file of the backup was restored", realPath)
 	case !p.tree.Wants(name):
-		return fmt.Errorf("%s is a file, where the backup has a folder; move the file away", shown)
+		return fmt.Errorf("%s is a file, where the backup has a folder; move the file away", realPath)
 	case !p.overwrite:
 		p.report.Skipped++
-		p.noteCopy(name, staged, existingCopy)
+		p.recordCopy(name, staged, existingCopyID)
 		if staged.IsDir() {
 			p.report.Warn("folders were not restored, because files have their names", name)
 		}
 		return nil
 	}
 
-	return p.replace(ctx, name, staged, existing, to)
+	return p.replaceEntry(ctx, name, staged, existing, dest)
 }
 
-func looksTheSame(a, b fs.FileInfo) bool {
+func sameSizeAndTime(a, b fs.FileInfo) bool {
 	return a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
 
-// wasPlaced reports whether this restore has put a file there.
+// wasPlaced reports whether this restore has placed file, either by itself or with a folder above
+// it.
 func (p *placer) wasPlaced(file string) bool {
 	return p.placed[file] || (filepath.Dir(file) != file && p.wasPlaced(filepath.Dir(file)))
 }
 
-func (p *placer) mergeIntoExisting(ctx context.Context, name string, parent *folder, relative string) error {
-	existing, err := parent.open(ctx, relative)
+// mergeIntoExisting merges the staged folder name into the existing folder at relativePath below
+// parent, and restores that folder's permissions.
+func (p *placer) mergeIntoExisting(ctx context.Context, name string, parent *folder, relativePath string) error {
+	existing, err := parent.openPath(ctx, relativePath)
 	if err != nil {
 		return err
 	}
@@ -169,117 +186,128 @@ func (p *placer) mergeIntoExisting(ctx context.Context, name string, parent *fol
 	if err != nil {
 		return err
 	}
-	p.merge(ctx, name, existing)
+	p.mergeFolder(ctx, name, existing)
 	finish()
 	return nil
 }
 
-func (p *placer) replace(ctx context.Context, name string, staged, existing fs.FileInfo, to *folder) error {
-	if err := to.checkWrite(ctx, existing); err != nil {
+// replaceEntry puts the staged entry name in place of an existing file or link in dest.
+func (p *placer) replaceEntry(ctx context.Context, name string, staged, existing fs.FileInfo, dest *folder) error {
+	if err := dest.checkWrite(ctx, existing); err != nil {
 		return err
 	}
-	put := p.move
-	if staged.IsDir() || resistsRename(existing) {
-		put = p.swap
+
+	put := p.moveEntry
+	if staged.IsDir() || cannotRenameOver(existing) {
+		put = p.swapEntry
 	}
-	if err := put(ctx, name, to); errors.Is(err, syscall.EBUSY) {
+	if err := put(ctx, name, dest); errors.Is(err, syscall.EBUSY) {
 		return errors.New("it is busy, as a file is when another is mounted over it")
 	} else if err != nil {
 		return err
 	}
 
 	if inode, hasOtherNames := inodeOf(existing); hasOtherNames {
-		p.unlinked[inode] = name
+		p.brokenHardLinks[inode] = name
 	} else {
-		delete(p.unlinked, inode)
+		delete(p.brokenHardLinks, inode)
 	}
 	return nil
 }
 
-// swap replaces an entry that cannot be renamed over. The old one comes back if that fails.
-func (p *placer) swap(ctx context.Context, name string, to *folder) error {
-	destination := to.at(path.Base(name))
-	oldTarget, linkErr := os.Readlink(destination)
+// swapEntry replaces an existing entry that a rename cannot overwrite. It moves the existing entry
+// aside first, and moves it back if placing the staged entry fails.
+func (p *placer) swapEntry(ctx context.Context, name string, dest *folder) error {
+	destPath := dest.entryPath(path.Base(name))
+	oldTarget, linkErr := os.Readlink(destPath)
 	if newTarget, _ := os.Readlink(p.tree.File(name)); linkErr == nil && newTarget == oldTarget {
-		return nil // a junction stays one, whereas restic has made a symbolic link
+		return nil // keep an existing junction, which restic has restored as a symbolic link
 	}
 
-	aside := to.at(hiddenName())
-	if err := os.Rename(destination, aside); err != nil {
+	aside := dest.entryPath(randomHiddenName())
+	if err := os.Rename(destPath, aside); err != nil {
 		return err
 	}
-	if err := p.move(ctx, name, to); err != nil {
-		return errors.Join(err, os.Rename(aside, destination))
+	if err := p.moveEntry(ctx, name, dest); err != nil {
+		return errors.Join(err, os.Rename(aside, destPath))
 	}
 	_ = os.Remove(aside) // Windows refuses while a program has it open
 	return nil
 }
 
-// move puts a file, or a folder with all that is in it, into the folder to.
-func (p *placer) move(ctx context.Context, name string, to *folder) error {
-	if err := to.checkWrite(ctx, nil); err != nil {
+// moveEntry moves the staged file or folder name, with all its contents, into dest.
+func (p *placer) moveEntry(ctx context.Context, name string, dest *folder) error {
+	if err := dest.checkWrite(ctx, nil); err != nil {
 		return err
 	}
 
-	moved := p.measure(name)
-	err := rename(p.tree.File(name), to.at(path.Base(name)))
+	totals := p.measureEntry(name)
+	err := renameEntry(p.tree.File(name), dest.entryPath(path.Base(name)))
 	if errors.Is(err, syscall.EXDEV) {
-		err = p.moveToOtherDisk(ctx, name, moved, to)
+		err = p.moveToOtherDisk(ctx, name, totals, dest)
 	} else if err == nil {
-		p.countPlaced(moved, stagedCopy)
+		p.countPlaced(totals, stagedCopyID)
 	}
-	p.placed[filepath.Join(to.path, path.Base(name))] = err == nil
+	p.placed[filepath.Join(dest.path, path.Base(name))] = err == nil
 	return err
 }
 
-// contents sums up a staged file, or a folder with all that is in it.
-type contents struct {
-	// bytes leaves out the files in hardLinked.
+// entryTotals describes the size of a staged file, or of a staged folder with all its contents.
+type entryTotals struct {
+	// entries counts files, links and folders. bytes is the size of the regular files that are not
+	// in hardLinked.
 	entries, bytes int64
-	hardLinked     map[string]fs.FileInfo
+	// hardLinked holds the files with several names, by their paths in the backup.
+	hardLinked map[string]fs.FileInfo
 }
 
-func (p *placer) measure(name string) contents {
-	sum := contents{hardLinked: map[string]fs.FileInfo{}}
-	_ = filepath.Walk(p.tree.File(name), func(file string, info fs.FileInfo, err error) error { // it only counts
-		sum.entries++
+func (p *placer) measureEntry(name string) entryTotals {
+	totals := entryTotals{hardLinked: map[string]fs.FileInfo{}}
+	// The callback returns no error.
+	_ = filepath.Walk(p.tree.File(name), func(file string, info fs.FileInfo, err error) error {
+		totals.entries++
 		switch {
 		case err != nil || !info.Mode().IsRegular():
 		case p.hasHardLinks(info):
-			sum.hardLinked[filepath.ToSlash(file[len(p.tree.Dir):])] = info
+			totals.hardLinked[filepath.ToSlash(file[len(p.tree.Dir):])] = info
 		default:
-			sum.bytes += info.Size()
+			totals.bytes += info.Size()
 		}
 		return nil
 	})
-	return sum
+	return totals
 }
 
-// hasHardLinks is also true for the last name of a file whose other names have left the stage's disk.
+// hasHardLinks reports whether a staged file has or had several names. The file's link count alone
+// would miss the last name, once the other names have been moved to another disk.
 func (p *placer) hasHardLinks(info fs.FileInfo) bool {
 	inode, hardLinked := inodeOf(info)
-	return hardLinked || p.copyOf[inode] != ""
+	return hardLinked || p.copyIDByInode[inode] != ""
 }
 
-func (p *placer) countPlaced(moved contents, copyName string) {
-	p.report.Files += moved.entries
-	p.report.Bytes += moved.bytes
-	for name, info := range moved.hardLinked {
-		if inode, _ := inodeOf(info); p.copyOf[inode] != copyName {
+// countPlaced adds a placed entry to the report's totals. The bytes of a file with hard links count
+// once for each copy.
+func (p *placer) countPlaced(totals entryTotals, copyID string) {
+	p.report.Files += totals.entries
+	p.report.Bytes += totals.bytes
+	for name, info := range totals.hardLinked {
+		if inode, _ := inodeOf(info); p.copyIDByInode[inode] != copyID {
 			p.report.Bytes += info.Size()
 		}
-		p.noteCopy(name, info, copyName)
+		p.recordCopy(name, info, copyID)
 	}
 }
 
-// noteCopy warns if the names of one file end up as different files.
-func (p *placer) noteCopy(name string, info fs.FileInfo, copyName string) {
+// recordCopy records the copy ID of a staged file with hard links. It warns if another name of the
+// same file has ended up as a different copy.
+func (p *placer) recordCopy(name string, info fs.FileInfo, copyID string) {
 	if !p.hasHardLinks(info) {
 		return
 	}
+
 	inode, _ := inodeOf(info)
-	if previous := p.copyOf[inode]; previous != "" && previous != copyName {
+	if previous := p.copyIDByInode[inode]; previous != "" && previous != copyID {
 		p.report.Warn("hard links have become separate files", name)
 	}
-	p.copyOf[inode] = copyName
+	p.copyIDByInode[inode] = copyID
 }

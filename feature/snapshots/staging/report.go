@@ -8,21 +8,24 @@ import (
 
 // Report says what a restore has done. Its paths are paths within the backup.
 type Report struct {
-	// Files counts the files, links and new folders that were put in place, and Bytes their content.
+	// Files counts the files, links and new folders that were put in place. Bytes is the size of
+	// their content.
 	Files, Bytes int64
-	// Skipped counts the files and links that existed, and were kept.
+	// Skipped counts the existing files and links that were kept.
 	Skipped int64
-	// Failed has the reason for each path that was not restored. A folder stands for all that is in it.
+	// Failed maps each path that was not restored to the reason. A folder's entry covers all its
+	// contents.
 	Failed   map[string]string
 	warnings []warning
 }
 
+// warning is the text of a warning with the cases to which it applies, such as paths or accounts.
 type warning struct {
 	text     string
 	examples []string
 }
 
-// Fail records why a path was not restored, unless a reason is known.
+// Fail records why a path was not restored. It keeps the first reason for each path.
 func (r *Report) Fail(path, reason string) {
 	if r.Failed == nil {
 		r.Failed = map[string]string{}
@@ -32,7 +35,8 @@ func (r *Report) Fail(path, reason string) {
 	}
 }
 
-// Warn records one case of a warning.
+// Warn records a warning with one example. Examples of warnings with the same text are collected
+// together.
 func (r *Report) Warn(text, example string) {
 	i := slices.IndexFunc(r.warnings, func(w warning) bool { return w.text == text })
 	if i < 0 {
@@ -42,14 +46,15 @@ func (r *Report) Warn(text, example string) {
 	r.warnings[i].examples = append(r.warnings[i].examples, fmt.Sprintf("%.300s", example))
 }
 
-// WarnOfAll records a warning that names every one of its cases, if there are any.
-func (r *Report) WarnOfAll(text string, cases []string) {
-	if len(cases) > 0 {
-		r.warnings = append(r.warnings, warning{text: text, examples: []string{strings.Join(cases, ", ")}})
+// WarnWithAll records a warning whose examples are all shown, however many there are. It does
+// nothing if there are no examples.
+func (r *Report) WarnOfAll(text string, examples []string) {
+	if len(examples) > 0 {
+		r.warnings = append(r.warnings, warning{text: text, examples: []string{strings.Join(examples, ", ")}})
 	}
 }
 
-// Warnings returns each warning with its first cases.
+// Warnings returns one sentence for each warning, with its first examples.
 func (r *Report) Warnings() (sentences []string) {
 	const maxExamples = 10
 	for _, w := range r.warnings {

@@ -9,90 +9,101 @@ import (
 	"strings"
 )
 
-// Route is the folders and links that a path passes, also in the targets of its links. It tells whether
-// a user has redirected the path since.
+// Route records the folders and links on the way to a path, including those in the targets of
+// links. It detects whether a user has redirected the path since it was traced.
 type Route struct {
-	// Links are the links of all owners. Their paths pass no link.
+	// Links lists the links on the way, whoever owns them. Their own paths contain no links.
 	Links []Link
-	// Steps are the paths of all folders and links.
+	// Steps lists the paths of all folders and links on the way.
 	Steps []string
-	// EndsInFile says that the path has led to a regular file, which is no step.
+	// EndsInFile is true if the path has led to a regular file. That file is not in Steps.
 	EndsInFile bool
 
-	// replaceable has the steps in folders that a user may write to.
+	// replaceable holds the steps whose parent folder an ordinary user may write to, as they were
+	// when traced.
 	replaceable map[string]fs.FileInfo
 	watch       moveWatch
 }
 
-// Trace follows an absolute path. On Windows it fails at a link that a user can change. The route has to
-// be closed. After an error it reaches as far as the path could be followed.
+// Trace follows an absolute path, and records its Route. On Windows it fails at a link that a user
+// can change. The caller has to close the Route even after an error; the Route then covers as much
+// of the path as could be followed.
 func Trace(path string) (*Route, error) {
 	const separator = string(filepath.Separator)
 	route := &Route{replaceable: map[string]fs.FileInfo{}}
-	var reached string
-	var names []string
-	turnTo := func(target string) {
+
+	// current is the folder reached so far, with links resolved.
+	var current string
+	// remaining holds the path components that are still to be followed.
+	var remaining []string
+	// pushPath puts target's components before the remaining ones. An absolute target starts again
+	// at its root.
+	pushPath := func(target string) {
 		volume := filepath.VolumeName(target)
 		if volume != "" || strings.HasPrefix(target, separator) {
-			reached = volume + separator
+			current = volume + separator
 		}
-		names = append(strings.Split(target[len(volume):], separator), names...)
+		remaining = append(strings.Split(target[len(volume):], separator), remaining...)
 	}
 
-	turnTo(path)
-	for len(names) > 0 {
-		next := filepath.Join(reached, names[0])
-		names = names[1:]
-		if next == reached {
+	pushPath(path)
+	for len(remaining) > 0 {
+		next := filepath.Join(current, remaining[0])
+		remaining = remaining[1:]
+		if next == current {
 			continue
 		}
 		info, err := os.Lstat(next)
 		if err != nil {
 			return route, err
 		}
-		if info.Mode().IsRegular() && len(names) == 0 {
+
+		if info.Mode().IsRegular() && len(remaining) == 0 {
 			route.EndsInFile = true
 			break
 		}
+
 		route.addStep(next, info)
 		if !IsLink(next) {
-			reached = next
+			current = next
 			continue
 		}
 
 		if len(route.Links) == maxLinks {
-			return route, errLoop
+			return route, errLinkLoop
 		}
 		target, uid, err := readLink(next)
 		if err != nil {
 			return route, fmt.Errorf("the link %s was not followed: %w (to save what it leads to, make that a path of the plan)", next, withoutPath(err))
 		}
 		route.Links = append(route.Links, Link{next, uid})
+
 		if isMountedVolume := strings.HasPrefix(target, `\\?\Volume{`); isMountedVolume && separator == `\` {
-			reached = next
+			current = next
 		} else {
-			turnTo(target)
+			pushPath(target)
 		}
 	}
 	return route, nil
 }
 
+// addStep records a folder or link on the way, and watches it if an ordinary user could replace it.
 func (r *Route) addStep(path string, info fs.FileInfo) {
 	if slices.Contains(r.Steps, path) {
 		return
 	}
 	r.Steps = append(r.Steps, path)
 
-	const othersWrite = 0o022 // the group's bits are also the mask of an ACL
+	const groupOrOtherWrite = 0o022 // the group's bits are also the mask of an ACL
 	parent, err := os.Lstat(filepath.Dir(path))
-	if err != nil || isUser(ownerOf(parent)) || parent.Mode()&othersWrite != 0 {
+	if err != nil || isOrdinaryUser(ownerOf(parent)) || parent.Mode()&groupOrOtherWrite != 0 {
 		r.replaceable[path] = info
-		r.watch.add(path, !info.IsDir())
+		r.watch.addPath(path, !info.IsDir())
 	}
 }
 
-// Changed reports whether a step that a user can replace is another one now. On Linux it also notices a
-// step that was moved away and put back.
+// HasChanged reports whether any step that a user can replace has been replaced since Trace. On
+// Linux it also notices a step that was moved away and put back.
 func (r *Route) Changed() bool {
 	for path, before := range r.replaceable {
 		now, err := os.Lstat(path)
@@ -106,5 +117,5 @@ func (r *Route) Changed() bool {
 	return r.watch.hasFired()
 }
 
-// Close ends the watch over the steps.
+// Close stops watching the steps.
 func (r *Route) Close() { r.watch.close() }

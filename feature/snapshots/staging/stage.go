@@ -11,11 +11,12 @@ import (
 	"strings"
 )
 
-// Prefix begins the name of every hidden folder.
+// HiddenPrefix begins the name of every hidden folder in which a restore stages files.
 const Prefix = ".warren-restore-"
 
-// Journal is a folder with one file for each hidden folder, which holds its path. After a crash, the
-// next start finds them there.
+// Journal is the path of a folder that records the hidden folders of running restores, so that the
+// node can remove them after a crash. It has one file for each hidden folder, containing that
+// folder's path.
 type Journal string
 
 // Entries returns the paths of the hidden folders.
@@ -29,14 +30,16 @@ func (j Journal) Entries() (paths []string) {
 	return paths
 }
 
-// add ignores failures: a full system disk is no reason to refuse a restore to another disk.
-func (j Journal) add(path string) {
+// recordFolder adds a hidden folder to the journal. It ignores failures, since a full system disk
+// is no reason to refuse a restore to another disk.
+func (j Journal) recordFolder(path string) {
 	if err := os.MkdirAll(string(j), 0o700); err == nil {
 		_ = os.WriteFile(filepath.Join(string(j), filepath.Base(path)), []byte(path), 0o600)
 	}
 }
 
-// Remove removes a hidden folder and its record. It leaves a path alone that lacks Prefix.
+// Remove removes a hidden folder and its record. It does nothing unless the folder's name begins
+// with HiddenPrefix.
 func (j Journal) Remove(path string) error {
 	name := filepath.Base(path)
 	if !strings.HasPrefix(name, Prefix) {
@@ -45,19 +48,21 @@ func (j Journal) Remove(path string) error {
 
 	err := os.RemoveAll(path)
 	if err != nil {
-		unlockFolders(path)
+		makeFoldersWritable(path)
 		err = os.RemoveAll(path)
 	}
 	return errors.Join(err, os.RemoveAll(filepath.Join(string(j), name)))
 }
 
-// unlockFolders makes restored folders writable, as far as it can.
-func unlockFolders(path string) {
+// makeFoldersWritable makes the folders at and below path writable, so that their entries can be
+// removed. It ignores failures.
+func makeFoldersWritable(path string) {
 	file, err := openFolder(path)
 	if err != nil {
 		return
 	}
 	defer file.Close()
+
 	root, err := os.OpenRoot(pinnedPath(&folder{file: file, path: path}))
 	if err != nil {
 		return
@@ -72,7 +77,7 @@ func unlockFolders(path string) {
 	})
 }
 
-// hiddenFolder is a new folder that no other user can enter.
+// hiddenFolder is a temporary folder for staged files, which no other user can enter.
 type hiddenFolder struct {
 	*folder
 	parent *folder
@@ -82,15 +87,17 @@ type hiddenFolder struct {
 type Stage struct {
 	journal Journal
 	report  *Report
-	// target is the folder below which the files get their whole paths.
+	// target is the restore's destination. Each file is placed below it, under its full path in the
+	// backup.
 	target *folder
-	// hidden begins with the folder that restic restores into. The others are on further disks.
+	// hidden[0] is the folder that restic restores into. Any further hidden folders are on other
+	// disks.
 	hidden []*hiddenFolder
 }
 
-// New creates the folder dir if it is missing, and a stage in it. near is a path of the backup. The
-// stage lies as close to that path as it can, so that placing files is only renaming. The stage adds to
-// report what it does.
+// New creates the destination folder dir if it is missing, and a Stage below it. near is a path in
+// the backup. The Stage is created as close as possible to that path's destination, so that placing
+// files needs only renames. The Stage records its results in report.
 func New(ctx context.Context, dir, near string, journal Journal, report *Report) (*Stage, error) {
 	target, err := makeFolder(ctx, filepath.Clean(dir))
 	if err != nil {
@@ -98,8 +105,9 @@ func New(ctx context.Context, dir, near string, journal Journal, report *Report)
 	}
 
 	s := &Stage{journal: journal, report: report, target: target}
-	for place := path.Clean("/" + near); ; place = path.Dir(place) {
-		parent, err := target.open(ctx, place[1:])
+	// Try near, and then each folder above it.
+	for candidate := path.Clean("/" + near); ; candidate = path.Dir(candidate) {
+		parent, err := target.openPath(ctx, candidate[1:])
 		if err == nil {
 			_, err = s.addHiddenFolder(ctx, parent)
 			parent.close()
@@ -107,45 +115,48 @@ func New(ctx context.Context, dir, near string, journal Journal, report *Report)
 		if err == nil {
 			return s, nil
 		}
-		if place == "/" {
+		if candidate == "/" {
 			target.close()
 			return nil, withoutPath(err)
 		}
 	}
 }
 
-func (s *Stage) addHiddenFolder(ctx context.Context, in *folder) (*hiddenFolder, error) {
-	if err := in.checkWrite(ctx, nil); err != nil {
+// addHiddenFolder creates a hidden folder in location, and adds it to the stage and the journal.
+func (s *Stage) addHiddenFolder(ctx context.Context, location *folder) (*hiddenFolder, error) {
+	if err := location.checkWrite(ctx, nil); err != nil {
 		return nil, err
 	}
-	parent, err := in.child(".")
+	parent, err := location.openChild(".")
 	if err != nil {
 		return nil, err
 	}
 
-	name := hiddenName()
-	created, err := createPrivate(parent, name)
+	name := randomHiddenName()
+	created, err := createPrivateFolder(parent, name)
 	if err != nil {
-		_ = os.Remove(parent.at(name)) // it may not exist
+		_ = os.Remove(parent.entryPath(name)) // it may not exist
 		parent.close()
 		return nil, err
 	}
-	s.journal.add(created.path)
+
+	s.journal.recordFolder(created.path)
 	hidden := &hiddenFolder{folder: created, parent: parent}
 	s.hidden = append(s.hidden, hidden)
 	return hidden, nil
 }
 
-func hiddenName() string { return Prefix + strings.ToLower(rand.Text()[:12]) }
+func randomHiddenName() string { return Prefix + strings.ToLower(rand.Text()[:12]) }
 
-func createPrivate(parent *folder, name string) (*folder, error) {
-	if err := os.Mkdir(parent.at(name), 0o700); err != nil {
+func createPrivateFolder(parent *folder, name string) (*folder, error) {
+	if err := os.Mkdir(parent.entryPath(name), 0o700); err != nil {
 		return nil, err
 	}
-	created, err := parent.newChild(name)
+	created, err := parent.openCreatedChild(name)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := checkOwner(created); err != nil {
 		created.close()
 		return nil, err
@@ -154,8 +165,9 @@ func createPrivate(parent *folder, name string) (*folder, error) {
 	return created, nil
 }
 
-// checkOwner fails if a user has swapped a new folder for their own. It compares the folder with a new
-// file, since a file server may give root's files to another account.
+// checkOwner fails if a user has replaced the newly created folder f with a folder of their own. It
+// compares the folder's owner with the owner of a new file, and not with root, since a file server
+// may give root's files to another account.
 func checkOwner(f *folder) error {
 	file, err := os.CreateTemp(pinnedPath(f), "owner-")
 	if err != nil {
@@ -171,17 +183,18 @@ func checkOwner(f *folder) error {
 	return nil
 }
 
-// Path returns the path of an entry in the stage. Another process needs to inherit Folder to use it.
-func (s *Stage) Path(name string) string { return s.hidden[0].at(name) }
+// Path returns the path of an entry in the stage. A child process can use the path only if it
+// inherits Folder.
+func (s *Stage) Path(name string) string { return s.hidden[0].entryPath(name) }
 
-// Folder returns the stage's handle.
+// Folder returns the open hidden folder that restic restores into.
 func (s *Stage) Folder() *os.File { return s.hidden[0].file }
 
-// Close removes the stage, with all that was not placed.
+// Close removes the stage's hidden folders, with any files that were not placed.
 func (s *Stage) Close() (err error) {
 	for _, hidden := range s.hidden {
 		hidden.close()
-		err = errors.Join(err, s.journal.Remove(hidden.parent.at(filepath.Base(hidden.path))))
+		err = errors.Join(err, s.journal.Remove(hidden.parent.entryPath(filepath.Base(hidden.path))))
 		hidden.parent.close()
 	}
 	s.target.close()

@@ -17,72 +17,79 @@ import (
 	"warren/feature/snapshots/restic"
 )
 
-// unusedID is the number of no user and no group.
+// unusedID is an ID that no user and no group has.
 const unusedID = 65533
 
 func ownerOf(info fs.FileInfo) uint32 { return info.Sys().(*syscall.Stat_t).Uid }
 
-// inodeOf also reports whether the file has several names.
+// inodeOf returns a file's inode, and reports whether it is a regular file with several names.
 func inodeOf(info fs.FileInfo) (inode uint64, hardLinked bool) {
 	stat := info.Sys().(*syscall.Stat_t)
 	return stat.Ino, info.Mode().IsRegular() && stat.Nlink > 1
 }
 
-// userMay reports whether a user may enter a folder, and passes an option of test(1) on it. A process
-// of that user asks, so that groups, ACLs and file servers have their say.
-func userMay(ctx context.Context, uid uint32, f *folder, option string) bool {
+// userHasAccess reports whether a user may enter the folder f and passes an option of test(1) on
+// it, such as "-w". The test runs in a process of that user, so that groups, ACLs and file servers
+// are all taken into account.
+func userHasAccess(ctx context.Context, uid uint32, f *folder, testOption string) bool {
 	if info, err := f.file.Stat(); err == nil && ownerOf(info) == uid {
-		return true // the owner can change the mode
+		return true // the owner could change the mode anyway
 	}
 
-	cmd := commandOf(ctx, uid, `test "$0" "$1"`, option, f.at("."))
+	cmd := scriptAsUser(ctx, uid, `test "$0" "$1"`, testOption, f.entryPath("."))
 	restic.Inherit(cmd, f.file)
 	return cmd.Run() == nil
 }
 
-// Unreadable returns those of the files and folders that exist and that a user cannot read. It passes over
-// links. A folder has to come before what is in it, and stands for all of that.
+// ListUnreadable returns the existing entries of files that a user cannot read. It skips links. In
+// files, a folder has to come before its contents. The contents of an unreadable folder are not
+// listed.
 func Unreadable(ctx context.Context, uid uint32, files iter.Seq[string]) (unreadable []string, _ error) {
 	const (
 		batchBytes = 64 << 10
-		script     = `for f; do if [ -h "$f" ] || { [ -r "$f" ] && { [ ! -d "$f" ] || [ -x "$f" ]; }; }; then :; else printf '%s\000' "$f"; fi; done`
+		// script prints each argument that the user cannot read, followed by a NUL byte. A folder
+		// also has to be searchable.
+		script = `for f; do if [ -h "$f" ] || { [ -r "$f" ] && { [ ! -d "$f" ] || [ -x "$f" ]; }; }; then :; else printf '%s\000' "$f"; fi; done`
 	)
-	isCovered := func(file string) bool {
+
+	isInUnreadableFolder := func(file string) bool {
 		return len(unreadable) > 0 && restic.Contains(unreadable[len(unreadable)-1], file)
 	}
+
 	var batch []string
-	var size int
+	var batchSize int
 	testBatch := func() error {
-		output, err := commandOf(ctx, uid, script, append([]string{"sh"}, batch...)...).Output()
+		output, err := scriptAsUser(ctx, uid, script, append([]string{"sh"}, batch...)...).Output()
 		for file := range strings.SplitSeq(string(output), "\x00") {
-			if _, statErr := os.Lstat(file); statErr == nil && !isCovered(file) {
+			if _, statErr := os.Lstat(file); statErr == nil && !isInUnreadableFolder(file) {
 				unreadable = append(unreadable, file)
 			}
 		}
 		batch = nil
-		size = 0
+		batchSize = 0
 		return err
 	}
 
 	for file := range files {
-		if isCovered(file) {
+		if isInUnreadableFolder(file) {
 			continue
 		}
 		batch = append(batch, file)
-		size += len(file)
-		if size < batchBytes {
+		batchSize += len(file)
+		if batchSize < batchBytes {
 			continue
 		}
 		if err := testBatch(); err != nil {
 			return nil, err
 		}
 	}
+
 	err := testBatch()
 	return unreadable, err
 }
 
-// commandOf prepares a shell script that runs with a user's rights.
-func commandOf(ctx context.Context, uid uint32, script string, args ...string) *exec.Cmd {
+// scriptAsUser returns a command that runs a shell script with a user's rights.
+func scriptAsUser(ctx context.Context, uid uint32, script string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "/bin/sh", append([]string{"-c", script}, args...)...)
 	cmd.Env = []string{}
 	cmd.Dir = "/"
@@ -90,13 +97,14 @@ func commandOf(ctx context.Context, uid uint32, script string, args ...string) *
 	return cmd
 }
 
-// credentialOf gives no group to a user whom the system does not know.
+// credentialOf returns a user's UID and groups for a child process. A user whom the system does not
+// know gets no groups.
 func credentialOf(ctx context.Context, uid uint32) *syscall.Credential {
-	var groups []string // without them, less is allowed
+	var groups []string // if a lookup fails, the process only has fewer rights
 	if account, err := user.LookupId(fmt.Sprint(uid)); err == nil {
 		groups, _ = account.GroupIds()
 	} else {
-		listed, _ := askDirectory(ctx, "id", "-G", fmt.Sprint(uid))
+		listed, _ := queryDirectory(ctx, "id", "-G", fmt.Sprint(uid))
 		groups = strings.Fields(listed)
 	}
 
@@ -109,7 +117,7 @@ func credentialOf(ctx context.Context, uid uint32) *syscall.Credential {
 	return credential
 }
 
-// MakePrivate closes a file or an empty folder to other users.
+// MakePrivate makes a file or an empty folder inaccessible to other users.
 func MakePrivate(path string, isFolder bool) error {
 	if isFolder {
 		return os.Chmod(path, 0o700)
@@ -117,11 +125,13 @@ func MakePrivate(path string, isFolder bool) error {
 	return os.Chmod(path, 0o600)
 }
 
-// resistsRename reports whether a file cannot be replaced by renaming another file over it.
-func resistsRename(fs.FileInfo) bool { return false }
+// cannotRenameOver reports whether a file cannot be replaced by renaming another file over it. That
+// never happens on Unix.
+func cannotRenameOver(fs.FileInfo) bool { return false }
 
-// rename also moves a read-only folder, which otherwise only root can do.
-func rename(from, to string) error {
+// renameEntry is like os.Rename, but also moves a read-only folder, which otherwise only root can
+// do.
+func renameEntry(from, to string) error {
 	const ownerWrite = 0o200
 	info, err := os.Lstat(from)
 	if err != nil || !info.IsDir() || info.Mode()&ownerWrite != 0 {
@@ -130,7 +140,7 @@ func rename(from, to string) error {
 
 	if moved, err := os.Open(from); err == nil {
 		defer moved.Close()
-		_ = moved.Chmod(info.Mode() | ownerWrite) // the rename then fails, and says so
+		_ = moved.Chmod(info.Mode() | ownerWrite) // if this fails, Rename reports the error
 		defer func() { _ = moved.Chmod(info.Mode()) }()
 	}
 	return os.Rename(from, to)

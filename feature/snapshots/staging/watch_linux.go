@@ -6,16 +6,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// moveWatch notices that a folder or a link loses its name, by inotify(7). Without inotify it notices
-// nothing. The zero value is ready.
+// moveWatch uses inotify(7) to notice when a folder or a link is renamed or deleted. If inotify is
+// unavailable, it notices nothing. The zero value is ready to use.
 type moveWatch struct {
 	fd     int
 	isOpen bool
-	// missed is set if a path was gone before it could be watched.
-	missed bool
+	// pathWasGone is set if a path had disappeared before it could be watched.
+	pathWasGone bool
 }
 
-func (w *moveWatch) add(path string, isLink bool) {
+func (w *moveWatch) addPath(path string, isLink bool) {
 	if !w.isOpen {
 		fd, err := unix.InotifyInit1(unix.IN_CLOEXEC)
 		if err != nil {
@@ -27,19 +27,22 @@ func (w *moveWatch) add(path string, isLink bool) {
 
 	events := uint32(unix.IN_MOVE_SELF | unix.IN_DELETE_SELF | unix.IN_DONT_FOLLOW)
 	if isLink {
-		events |= unix.IN_ATTRIB // a link with a second name is not deleted, but its count of names changes
+		// Removing one name of a hard-linked symbolic link does not delete it, but changes its link
+		// count.
+		events |= unix.IN_ATTRIB
 	}
 	if _, err := unix.InotifyAddWatch(w.fd, path, events); errors.Is(err, unix.ENOENT) {
-		w.missed = true
+		w.pathWasGone = true
 	}
 }
 
+// hasFired reports whether any watched path has been renamed or deleted.
 func (w *moveWatch) hasFired() bool {
 	if !w.isOpen {
 		return false
 	}
-	pendingBytes, _ := unix.IoctlGetInt(w.fd, unix.TIOCINQ) // FIONREAD cannot fail here
-	return w.missed || pendingBytes > 0
+	pendingBytes, _ := unix.IoctlGetInt(w.fd, unix.TIOCINQ) // TIOCINQ is FIONREAD, which cannot fail here
+	return w.pathWasGone || pendingBytes > 0
 }
 
 func (w *moveWatch) close() {

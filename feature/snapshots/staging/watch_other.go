@@ -2,9 +2,9 @@
 
 package staging
 
-// moveWatch notices nothing on this system.
+// moveWatch notices renamed folders and links on Linux. On this system it does nothing.
 type moveWatch struct{}
 
-func (moveWatch) add(string, bool) {}
-func (moveWatch) hasFired() bool   { return false }
-func (moveWatch) close()           {}
+func (moveWatch) addPath(string, bool) {}
+func (moveWatch) hasFired() bool       { return false }
+func (moveWatch) close()               {}
