@@ -23,7 +23,8 @@ import (
 // controllers.
 const copiesFolder = "controllers"
 
-// ServeCopies receives a controller's backup with PUT {store}/, and sends one with GET {store}/{file}.
+// ServeCopies serves the backups of controllers. PUT {store}/ uploads a backup, and GET
+// {store}/{file} downloads one.
 func (s *Stores) ServeCopies(w http.ResponseWriter, r *http.Request) {
 	if err := s.serveCopies(w, r); err != nil {
 		restic.Refuse(w, err)
@@ -36,10 +37,12 @@ func (s *Stores) serveCopies(w http.ResponseWriter, r *http.Request) error {
 	if err := member.CheckCopyAccess(r, from.ID, s.member.Trust()); err != nil {
 		return err
 	}
+
 	st, err := s.workingStore(ctx, r.PathValue("store"))
 	if err != nil {
 		return err
 	}
+
 	if r.Method == http.MethodPut {
 		return s.receiveCopy(ctx, st, s.member.Host.Devices.NameOf(from.ID), r)
 	}
@@ -50,18 +53,21 @@ func (st *store) sendCopy(ctx context.Context, w http.ResponseWriter, file strin
 	if !member.IsCopyName(file) {
 		return fault.New(fault.Invalid, "%.100q is not the name of a controller's backup", file)
 	}
+
 	content, size, err := st.backend.Get(ctx, copiesFolder+"/"+file, 0, 0)
 	if err != nil {
 		return st.errUnusable(err)
 	}
 	defer content.Close()
+
 	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
-	_, _ = io.Copy(w, content) // the caller notices an answer that is short
+	_, _ = io.Copy(w, content) // the client detects a truncated response
 	return nil
 }
 
-// receiveCopy stores a controller's backup, and prunes the older ones. It names the file by this
-// machine's clock, so that a controller cannot push older backups out by dating a new one.
+// receiveCopy stores a controller's backup, and prunes the older ones. The time in the file's name
+// comes from this machine's clock, so that a controller cannot push older backups out by giving a
+// new one a false date.
 func (s *Stores) receiveCopy(ctx context.Context, st *store, controller string, r *http.Request) error {
 	if r.ContentLength <= 0 || r.ContentLength > archive.MaxSize {
 		return fault.New(fault.Invalid, "a controller's backup needs a length of at most %d MiB", archive.MaxSize>>20)
@@ -69,6 +75,7 @@ func (s *Stores) receiveCopy(ctx context.Context, st *store, controller string, 
 	if st.backend.Free() < r.ContentLength {
 		return st.errFull()
 	}
+
 	name := copiesFolder + "/" + member.CopyName(s.member.Host.Machine.Retention.Latest(), controller)
 	err := st.backend.Put(ctx, name, r.Body, r.ContentLength, r.Header.Get(member.SumHeader))
 	if err == nil {
@@ -77,6 +84,7 @@ func (s *Stores) receiveCopy(ctx context.Context, st *store, controller string, 
 	if err != nil {
 		return st.errUnusable(err)
 	}
+
 	s.member.SyncNow(ctx)
 	return nil
 }
@@ -89,46 +97,52 @@ func (s *Stores) pruneCopies(ctx context.Context, st *store) error {
 	}
 	files = slices.DeleteFunc(files, func(f backend.File) bool { return !member.IsCopyName(f.Name) })
 	slices.SortFunc(files, func(a, b backend.File) int { return strings.Compare(a.Name, b.Name) })
+
 	var newest *snapshotv1.ControllerCopy
+	// The true time lies between earliest and latest.
 	earliest := s.member.Host.Machine.Retention.Earliest()
 	latest := s.member.Host.Machine.Retention.Latest().Add(policy.Tolerance)
 	timesBySuffix := map[string][]time.Time{} // the suffix is "-CONTROLLER.age"
 	for _, file := range files {
-		made, _ := time.Parse(member.CopyTimeLayout, file.Name[:len(member.CopyTimeLayout)]) // IsCopyName has checked its form
+		madeAt, _ := time.Parse(member.CopyTimeLayout, file.Name[:len(member.CopyTimeLayout)]) // IsCopyName has checked its form
 		suffix := file.Name[len(member.CopyTimeLayout):]
-		// A file from a clock that was ahead neither displaces nor hides the others.
-		if !made.After(earliest) {
-			timesBySuffix[suffix] = append(timesBySuffix[suffix], made)
+		// A file may be dated in the future by a clock that was ahead. Such a file must neither
+		// make the others expire nor hide the real newest one.
+		if !madeAt.After(earliest) {
+			timesBySuffix[suffix] = append(timesBySuffix[suffix], madeAt)
 		}
-		if newest == nil || !made.After(latest) {
-			newest = &snapshotv1.ControllerCopy{File: file.Name, Time: made.UnixMilli(), Bytes: file.Size}
+		if newest == nil || !madeAt.After(latest) {
+			newest = &snapshotv1.ControllerCopy{File: file.Name, Time: madeAt.UnixMilli(), Bytes: file.Size}
 		}
 	}
+
 	for suffix, times := range timesBySuffix {
-		for _, made := range expiredCopies(times) {
-			if err := st.backend.Delete(ctx, copiesFolder+"/"+made.Format(member.CopyTimeLayout)+suffix); err != nil {
+		for _, madeAt := range expiredCopies(times) {
+			if err := st.backend.Delete(ctx, copiesFolder+"/"+madeAt.Format(member.CopyTimeLayout)+suffix); err != nil {
 				return err
 			}
 		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st.newestCopy = newest
 	return nil
 }
 
-// expiredCopies takes the times of one controller's backups, the oldest first, and returns those that
-// are not kept.
+// expiredCopies returns the times of the backups that should be deleted. times holds the times of
+// all backups of one controller, the oldest first.
 func expiredCopies(times []time.Time) (expired []time.Time) {
-	// The last few always stay, since a controller that was restored from an old file backs that old
-	// state up at once.
+	// The newest backups are always kept, because a controller that was restored from an old file
+	// immediately backs up that old state.
 	const alwaysKept = 5
 	rule := &snapshotv1.Keep{Hourly: 12, Daily: 14, Monthly: 12}
-	// A controller backs itself up after every change, so the rule is applied as of a later time, at
-	// which keepAllFor protects no backup.
+
+	// A controller backs itself up after every change, which is too often to keep all backups for
+	// keepAllFor. Applying the rule at a later time turns that protection off.
 	later := time.Now().Add(2 * keepAllFor)
-	for i, stays := range retained(times, rule, later) {
-		if !stays && i < len(times)-alwaysKept {
+	for i, isKept := range applyRetention(times, rule, later) {
+		if !isKept && i < len(times)-alwaysKept {
 			expired = append(expired, times[i])
 		}
 	}

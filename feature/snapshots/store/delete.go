@@ -11,7 +11,8 @@ import (
 	"warren/feature/snapshots/member"
 )
 
-// Delete implements StoreService.
+// Delete implements StoreService. It deletes the whole repository of a machine that has left the
+// mesh.
 func (s *Stores) Delete(ctx context.Context, statement *warrenv1.Statement) (*snapshotv1.Nothing, error) {
 	permit, err := s.openPermit(statement, snapshotv1.Work_WORK_DELETE)
 	if err != nil {
@@ -27,42 +28,46 @@ func (s *Stores) Delete(ctx context.Context, statement *warrenv1.Statement) (*sn
 	}
 
 	repo := s.repository(st, permit.GetRepository())
-	sess := &session{repository: repo, rights: deleting, access: &snapshotv1.Access{}}
-	sess.preparing.Store(true) // so that it is not ended as idle
-	if err := s.admit(ctx, sess); err != nil {
+	sess := &session{repository: repo, rights: deleteRights, access: &snapshotv1.Access{}}
+	sess.preparing.Store(true) // prevents the session from being ended as idle
+	if err := s.admitSession(ctx, sess); err != nil {
 		return nil, err
 	}
 	defer s.endSession(sess)
 
 	description := fmt.Sprintf("delete the backups of %s (%s) from store %s", owner.Name, owner.ID.Short(), st.GetName())
-	auditEnd := permit.Audit(noteAbout(s.member.Host.Activity.Note, permit.GetRepository()), policy.Files, member.OSUser(), description)
-	err = repo.deleteFiles(context.WithoutCancel(ctx)) // half of a repository is of no use
+	auditEnd := permit.Audit(withCustomerOf(s.member.Host.Activity.Note, permit.GetRepository()), policy.Files, member.OSUser(), description)
+	err = repo.deleteFiles(context.WithoutCancel(ctx)) // a half-deleted repository is of no use
 	auditEnd(err)
 	if err != nil {
 		return nil, st.errUnusable(err)
 	}
+
 	s.member.SyncNow(ctx)
 	return &snapshotv1.Nothing{}, nil
 }
 
-// deleteFiles removes the repository. Its ledger goes after its data, so that a repository whose
-// deletion was interrupted is still listed, and can be deleted again.
+// deleteFiles removes the repository. It deletes the data before the ledger, so that after an
+// interruption the repository is still listed and can be deleted again.
 func (repo repository) deleteFiles(ctx context.Context) error {
-	repo.editing.Lock()
-	defer repo.editing.Unlock()
+	repo.editMu.Lock()
+	defer repo.editMu.Unlock()
+
 	for _, folder := range []string{"snapshots", "index", "data"} {
 		if err := repo.store.backend.DeleteFolder(ctx, repo.path(folder)); err != nil {
 			return err
 		}
 	}
 
-	// With its password left on this machine, the repository would count as vanished.
+	// If the plain password stayed on this machine, hasVanished would report the repository as
+	// lost.
 	if err := os.RemoveAll(repo.plainPasswordPath()); err != nil {
 		return err
 	}
 	if err := repo.store.backend.DeleteFolder(ctx, repo.name); err != nil {
 		return err
 	}
+
 	repo.setHoldings(nil)
 	repo.clearFailure()
 	return nil

@@ -8,11 +8,12 @@
 // of one or more of restic's snapshots. The ledger, which lies beside restic's files, lists a
 // repository's runs and verifications. A holding sums up one plan's runs for the controllers.
 //
-// The store creates each repository and its password, and is the only way to the repository. So it
-// needs none of restic's lock files, which a killed process would leave behind: a verification begins
-// only while no machine has a token for the repository, and no token is issued until it ends.
+// The store creates each repository and its password, and all access to a repository goes through
+// the store. So the store needs none of restic's lock files, which a killed process would leave
+// behind. Instead, a verification begins only while no machine has a token for the repository, and
+// no token is issued until the verification ends.
 //
-// Promises: a machine reads and appends to its own repository alone, and can replace or delete
-// nothing. Retention goes by the store's clock. No backup is removed before all data in the
-// repository has passed restic's check.
+// The package promises three things. A machine reads and appends to its own repository alone, and
+// can replace or delete nothing. Retention goes by the store's clock. No backup is removed before
+// all data in the repository has passed restic's check.
 package store

@@ -16,16 +16,19 @@ func parseRange(header string) (offset, length int64, ok bool) {
 	if header == "" {
 		return 0, 0, true
 	}
-	from, to, ok := strings.Cut(strings.TrimPrefix(header, "bytes="), "-")
-	first, firstErr := strconv.ParseUint(from, 10, 40)
-	if to == "" {
+
+	firstText, lastText, ok := strings.Cut(strings.TrimPrefix(header, "bytes="), "-")
+	first, firstErr := strconv.ParseUint(firstText, 10, 40)
+	if lastText == "" {
 		return int64(first), 0, ok && firstErr == nil
 	}
-	last, lastErr := strconv.ParseUint(to, 10, 40)
+	last, lastErr := strconv.ParseUint(lastText, 10, 40)
 	return int64(first), int64(last-first) + 1, firstErr == nil && lastErr == nil && last >= first
 }
 
-func (s *session) get(w http.ResponseWriter, r *http.Request, o object) error {
+// serveDownload sends a file of the repository, or the requested range of it. It records failed
+// reads, and gives a file up after maxReadAttempts.
+func (s *session) serveDownload(w http.ResponseWriter, r *http.Request, obj object) error {
 	ctx := r.Context()
 	offset, length, ok := parseRange(r.Header.Get("Range"))
 	if !ok {
@@ -34,15 +37,15 @@ func (s *session) get(w http.ResponseWriter, r *http.Request, o object) error {
 	}
 
 	s.stores.mu.Lock()
-	earlier := s.failedReads[o]
+	earlierErrors := s.failedReads[obj]
 	s.stores.mu.Unlock()
-	if len(earlier) >= maxReadAttempts {
-		return s.giveUpOnFile(ctx, w, earlier[0])
+	if len(earlierErrors) >= maxReadAttempts {
+		return s.giveUpOnFile(ctx, w, earlierErrors[0])
 	}
 
-	content, size, err := s.store.backend.Get(ctx, s.path(o.path()), offset, length)
+	content, size, err := s.store.backend.Get(ctx, s.path(obj.path()), offset, length)
 	if err != nil {
-		if errors.Is(err, fs.ErrNotExist) || !s.blameFile(ctx, o, err) {
+		if errors.Is(err, fs.ErrNotExist) || !s.recordFailedRead(ctx, obj, err) {
 			return err
 		}
 		w.WriteHeader(http.StatusInternalServerError)
@@ -55,22 +58,24 @@ func (s *session) get(w http.ResponseWriter, r *http.Request, o object) error {
 	if offset > 0 || length > 0 {
 		w.WriteHeader(http.StatusPartialContent)
 	}
-	source := &watchedReader{Reader: content}
-	_, _ = io.Copy(w, source) // restic notices an answer that is short, and asks again
+	source := &errorRecordingReader{Reader: content}
+	_, _ = io.Copy(w, source) // restic detects a truncated response, and retries
 	if source.err != nil {
-		s.blameFile(ctx, o, source.err)
+		s.recordFailedRead(ctx, obj, source.err)
 		return nil
 	}
 
 	s.failures.Store(0)
 	s.stores.mu.Lock()
 	defer s.stores.mu.Unlock()
-	delete(s.failedReads, o)
+	delete(s.failedReads, obj)
 	return nil
 }
 
-// blameFile counts an error against one file, unless the store as a whole does not answer.
-func (s *session) blameFile(ctx context.Context, o object, cause error) (blamed bool) {
+// recordFailedRead records that one file could not be read, and reports whether it did so. It
+// records nothing if the file is not to blame: if the whole store is unreachable, or the request
+// was cancelled.
+func (s *session) recordFailedRead(ctx context.Context, obj object, cause error) (recorded bool) {
 	if _, err := s.store.backend.Size(ctx, markerFile); err != nil || ctx.Err() != nil {
 		return false
 	}
@@ -80,33 +85,36 @@ func (s *session) blameFile(ctx context.Context, o object, cause error) (blamed 
 	if s.failedReads == nil {
 		s.failedReads = map[object][]error{}
 	}
-	s.failedReads[o] = append(s.failedReads[o], cause)
+	s.failedReads[obj] = append(s.failedReads[obj], cause)
 	return true
 }
 
-// giveUpOnFile keeps restic from trying for a quarter of an hour. A restore goes on with the other files,
-// unless so many have failed that trying each would take days, as in a bucket that was archived.
+// giveUpOnFile answers a request for an unreadable file so that restic stops retrying, which it
+// would otherwise do for a quarter of an hour. A restore continues with the other files, unless so
+// many have failed that trying each would take days, as in an archived bucket. Any other session
+// gets an error.
 func (s *session) giveUpOnFile(ctx context.Context, w http.ResponseWriter, cause error) error {
 	const maxUnreadableFiles = 100
 	s.stores.mu.Lock()
-	unreadable := len(s.failedReads)
+	unreadableFiles := len(s.failedReads)
 	s.stores.mu.Unlock()
-	if s.rights != reading || unreadable > maxUnreadableFiles {
+	if s.rights != readRights || unreadableFiles > maxUnreadableFiles {
 		return s.store.errUnusable(cause)
 	}
 
-	s.noteUnreadable(ctx, cause)
+	s.markUnreadable(ctx, cause)
 	w.WriteHeader(http.StatusForbidden)
 	return nil
 }
 
-// watchedReader tells the errors of a disk or bucket from those of the connection to restic.
-type watchedReader struct {
+// errorRecordingReader remembers the error of its last read. After io.Copy, this distinguishes a
+// failure of the disk or bucket from a failure of the connection to restic.
+type errorRecordingReader struct {
 	io.Reader
 	err error
 }
 
-func (r *watchedReader) Read(p []byte) (int, error) {
+func (r *errorRecordingReader) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
 	if !errors.Is(err, io.EOF) {
 		r.err = err

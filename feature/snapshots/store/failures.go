@@ -13,10 +13,12 @@ import (
 	"warren/node/fault"
 )
 
-// failuresFolder is a state folder with the ReadFailures of each store. They lie on the machine, since a
-// disk or bucket that cannot be read often cannot be written either.
+// failuresFolder is a folder in this machine's state directory, with one ReadFailures file for each
+// store. The files are not kept in the store itself, because a disk or bucket that cannot be read
+// often cannot be written either.
 const failuresFolder = "failures"
 
+// loadFailures restores the saved read failures of a store's repositories.
 func (s *Stores) loadFailures(st *store) {
 	var saved snapshotv1.ReadFailures
 	s.member.Load(filepath.Join(failuresFolder, st.GetName()), &saved)
@@ -25,17 +27,17 @@ func (s *Stores) loadFailures(st *store) {
 	}
 }
 
-// changeFailure replaces the repository's failure, and saves those of its store. next is called with
-// Stores.mu held.
-func (repo repository) changeFailure(next func() *snapshotv1.Verification) (changed bool) {
+// updateFailure sets the repository's failure to the result of newFailure, which it calls with
+// Stores.mu held. If the failure has changed, it saves the failures of the whole store to disk.
+func (repo repository) updateFailure(newFailure func() *snapshotv1.Verification) (changed bool) {
 	s := repo.stores
-	s.savingFailures.Lock()
-	defer s.savingFailures.Unlock()
+	s.saveFailuresMu.Lock()
+	defer s.saveFailuresMu.Unlock()
 
 	all := &snapshotv1.ReadFailures{ByRepository: map[string]*snapshotv1.Verification{}}
 	s.mu.Lock()
 	previous := repo.failure
-	repo.failure = next()
+	repo.failure = newFailure()
 	changed = repo.failure != previous
 	for name, state := range repo.store.repositories {
 		if state.failure != nil {
@@ -51,25 +53,28 @@ func (repo repository) changeFailure(next func() *snapshotv1.Verification) (chan
 }
 
 func (repo repository) clearFailure() {
-	repo.changeFailure(func() *snapshotv1.Verification { return nil })
+	repo.updateFailure(func() *snapshotv1.Verification { return nil })
 }
 
-// keepUnrecorded keeps the failure of a verification that could not read or write the ledger.
-func (repo repository) keepUnrecorded(failure *snapshotv1.Verification) {
-	repo.changeFailure(func() *snapshotv1.Verification {
+// saveUnrecordedFailure saves a failed verification on this machine, for when the ledger could not
+// be read or written.
+func (repo repository) saveUnrecordedFailure(failure *snapshotv1.Verification) {
+	repo.updateFailure(func() *snapshotv1.Verification {
 		failure.Tried = time.Now().UnixMilli()
-		return afterFailure(repo.failure, failure)
+		return mergeFailure(repo.failure, failure)
 	})
 }
 
-// noteUnreadable ends the state ok after a restore or a listing has failed, which makes a verification
-// due. It does not call the backups damaged, since cause may be only the word of a restore's target.
-func (repo repository) noteUnreadable(ctx context.Context, cause error) {
+// markUnreadable records that a restore or a listing has failed to read the repository. The backups
+// are then not reported as ok, and a verification becomes due. They are not marked as damaged,
+// because cause may be only a claim by the restore's target. A nil cause is ignored.
+func (repo repository) markUnreadable(ctx context.Context, cause error) {
 	if cause == nil || ctx.Err() != nil {
 		return
 	}
+
 	reason := member.Reason(fault.New(fault.Conflict, "the backups could not be read: %.300s", shortenHashes(cause)).Try(member.DamageHint))
-	isNew := repo.changeFailure(func() *snapshotv1.Verification {
+	isNew := repo.updateFailure(func() *snapshotv1.Verification {
 		return cmp.Or(repo.failure, &snapshotv1.Verification{Tried: time.Now().UnixMilli(), Error: reason, Failures: 1})
 	})
 	if isNew {
@@ -77,33 +82,36 @@ func (repo repository) noteUnreadable(ctx context.Context, cause error) {
 	}
 }
 
-// afterFailure returns how a plan stands after a failure. The time of the last pass stays, and so does known
-// damage, which only a pass clears. previous may be nil.
-func afterFailure(previous, failure *snapshotv1.Verification) *snapshotv1.Verification {
-	next := proto.CloneOf(failure)
-	next.Passed = previous.GetPassed()
-	next.RestoreSeconds = previous.GetRestoreSeconds()
+// mergeFailure returns a plan's verification status after a new failure. The result keeps the time
+// of the last successful verification. It also keeps known damage, which only a successful
+// verification clears. previous may be nil.
+func mergeFailure(previous, failure *snapshotv1.Verification) *snapshotv1.Verification {
+	merged := proto.CloneOf(failure)
+	merged.Passed = previous.GetPassed()
+	merged.RestoreSeconds = previous.GetRestoreSeconds()
+
 	if member.IsUnreadable(failure) {
-		next.Failures += previous.GetFailures()
+		merged.Failures += previous.GetFailures()
 	}
 	if previous.GetDamaged() && !failure.GetDamaged() {
-		next.Error = previous.GetError()
-		next.Damaged = true
+		merged.Error = previous.GetError()
+		merged.Damaged = true
 	}
-	return next
+	return merged
 }
 
-// currentHoldingsLocked returns the holdings with the failure that the ledger lacks. The caller holds
-// Stores.mu.
+// currentHoldingsLocked returns the repository's holdings, merged with any failure that is not yet
+// in the ledger. The caller holds Stores.mu.
 func (state *repositoryState) currentHoldingsLocked() []*snapshotv1.Holding {
 	if state.failure == nil {
 		return state.holdings
 	}
+
 	var current []*snapshotv1.Holding
 	for _, holding := range state.holdings {
 		holding = proto.CloneOf(holding)
 		if holding.GetPlan() != "" {
-			holding.Verification = afterFailure(holding.GetVerification(), state.failure)
+			holding.Verification = mergeFailure(holding.GetVerification(), state.failure)
 		}
 		current = append(current, holding)
 	}

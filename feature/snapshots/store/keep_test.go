@@ -66,8 +66,8 @@ func TestKeepingIsBoundedAndWhatExpiredStaysSo(t *testing.T) {
 			times = append(times, times[len(times)-1].Add(time.Duration(random.IntN(6000))*time.Minute))
 		}
 		now := times[len(times)-1].Add(2 * keepAllFor)
-		earlier := retained(times[:80], k, now)
-		later := retained(times, k, now)
+		earlier := applyRetention(times[:80], k, now)
+		later := applyRetention(times, k, now)
 		count := uint32(0)
 		for i, keep := range later {
 			if keep {

@@ -9,8 +9,8 @@ import (
 	"warren/feature/snapshots/signed"
 )
 
-// OwnPaths returns the paths that belong to the store in a folder. That is the folder itself,
-// unless somebody keeps other files there too.
+// OwnPaths returns the paths that belong to the store in a folder. It returns just the folder if
+// the folder holds nothing else, and otherwise the store's own entries in it.
 func OwnPaths(folder string) []string {
 	entries, _ := os.ReadDir(folder) // a folder that cannot be listed cannot be backed up either
 	var own []string

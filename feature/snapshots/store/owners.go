@@ -22,7 +22,7 @@ func (s *Stores) ListOwners(ctx context.Context, statement *warrenv1.Statement) 
 	}
 
 	owners := &snapshotv1.Owners{Users: map[uint32]bool{}, Groups: map[uint32]bool{}}
-	return owners, req.repo.withRestic(ctx, password, s.shortRuns, func(r restic.Repository) error {
+	return owners, req.repo.withRestic(ctx, password, s.resticSlots, func(r restic.Repository) error {
 		// Only a run's first snapshot can have files. The others are dumps.
 		snapshot, err := r.Describe(ctx, req.run.GetSnapshots()[0].GetId())
 		if err != nil || snapshot.IsDump() {
@@ -37,11 +37,12 @@ func (s *Stores) ListOwners(ctx context.Context, statement *warrenv1.Statement) 
 			return err
 		}
 
-		saved, _, err := r.Accounts(ctx, snapshot)
-		maps.DeleteFunc(saved.Users, func(number uint32, _ string) bool { return !owners.GetUsers()[number] })
-		maps.DeleteFunc(saved.Groups, func(number uint32, _ string) bool { return !owners.GetGroups()[number] })
-		owners.UserNames = saved.Users
-		owners.GroupNames = saved.Groups
+		// Add the names that the snapshot has saved for those owners.
+		accounts, _, err := r.Accounts(ctx, snapshot)
+		maps.DeleteFunc(accounts.Users, func(number uint32, _ string) bool { return !owners.GetUsers()[number] })
+		maps.DeleteFunc(accounts.Groups, func(number uint32, _ string) bool { return !owners.GetGroups()[number] })
+		owners.UserNames = accounts.Users
+		owners.GroupNames = accounts.Groups
 		return err
 	})
 }

@@ -32,12 +32,12 @@ const (
 	// encrypted to the admins and to the store's machine.
 	ledgerFile   = "ledger.json"
 	passwordFile = "password.age"
-	// passwordsFolder is a state folder with a subfolder for each store, which holds the plain
-	// password of each repository.
+	// passwordsFolder is a folder in this machine's state directory. It has a subfolder for each
+	// store, with the plain password of each repository.
 	passwordsFolder = "passwords"
 	maxLedgerBytes  = 32 << 20
-	// blockSize is the least number of bytes that a file counts for, so that empty files cannot use
-	// up a disk.
+	// blockSize is the minimum size that the quota counts for a file, so that empty files cannot
+	// use up a disk.
 	blockSize = 4 << 10
 )
 
@@ -47,27 +47,29 @@ var errDamagedLedger = errors.New("its ledger is damaged")
 // change of the store's document, unless the store's location changes.
 type repositoryState struct {
 	name string
-	// editing is held while the ledger or the password is read or changed.
-	editing sync.Mutex
-	// sealedTo are the keys to which this process has last encrypted the password.
-	sealedTo []ed25519.PublicKey
+	// editMu is held while the ledger or the password is read or changed.
+	editMu sync.Mutex
+	// sealedToKeys are the keys to which this process last encrypted the password.
+	sealedToKeys []ed25519.PublicKey
 	// resealAt is the earliest time at which Run tries again to encrypt the password, after a failure.
 	resealAt time.Time
-	// ledgerSeen is the ledger's stamp when it was last read or written.
-	ledgerSeen string
+	// lastLedgerStamp is the result of ledgerStamp when the ledger was last read or written.
+	lastLedgerStamp string
 
 	// The following are guarded by Stores.mu.
 
-	// holdings sum up the ledger, one for each plan.
+	// holdings summarise the ledger, with one holding for each plan.
 	holdings []*snapshotv1.Holding
-	// failure is a failed attempt to read that is newer than the ledger's verifications, or nil.
+	// failure is a failed attempt to read the repository that is not yet recorded in the ledger, or
+	// nil.
 	failure *snapshotv1.Verification
-	// interrupt cancels the running verification. It is nil while none runs.
-	interrupt context.CancelCauseFunc
+	// cancelVerification cancels the running verification. It is nil while none runs.
+	cancelVerification context.CancelCauseFunc
 	// retryAt is the earliest time at which Run starts another verification.
 	retryAt time.Time
-	// requests counts the REST requests that are being answered, also for sessions that have ended.
-	requests int
+	// activeRequests counts the REST requests in progress, including those of sessions that have
+	// ended.
+	activeRequests int
 }
 
 // repository is one machine's repository, together with the store that it lies in.
@@ -102,17 +104,20 @@ func (repo repository) loadLedger(ctx context.Context) (*snapshotv1.Ledger, erro
 	return repo.editLedger(ctx, nil)
 }
 
-// editLedger reads the ledger, applies change and saves the result unless change is nil, and updates
-// the holdings. A missing ledger is empty. A repository that has vanished, or whose ledger is damaged,
-// gets a single holding without a plan, which carries the error.
+// editLedger reads the ledger, applies change to it, saves it, and updates the holdings. If change
+// is nil, it saves nothing. A missing ledger counts as empty.
+//
+// A repository that has vanished, or whose ledger is damaged, gets a single holding that has no
+// plan and carries the error.
 func (repo repository) editLedger(ctx context.Context, change func(*snapshotv1.Ledger)) (*snapshotv1.Ledger, error) {
-	repo.editing.Lock()
-	defer repo.editing.Unlock()
+	repo.editMu.Lock()
+	defer repo.editMu.Unlock()
+
 	ledger := &snapshotv1.Ledger{}
-	repo.ledgerSeen = repo.ledgerStamp(ctx)
+	repo.lastLedgerStamp = repo.ledgerStamp(ctx)
 	raw, err := backend.Read(ctx, repo.store.backend, repo.path(ledgerFile), maxLedgerBytes)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && change == nil && repo.vanished(ctx):
+	case errors.Is(err, fs.ErrNotExist) && change == nil && repo.hasVanished(ctx):
 		err := fault.New(fault.NotFound, "the machine's backups have disappeared from store %q", repo.store.GetName()).
 			Try("put the folder %s back, or begin anew with warren snapshots take", repo.name)
 		repo.setHoldings([]*snapshotv1.Holding{{Repository: repo.name, Verification: &snapshotv1.Verification{Error: member.Reason(err)}, Vanished: true}})
@@ -129,21 +134,24 @@ func (repo repository) editLedger(ctx context.Context, change func(*snapshotv1.L
 			return nil, damage
 		}
 	}
+
 	var saveErr error
 	if change != nil {
 		change(ledger)
 		saveErr = repo.saveLedger(ctx, ledger)
-		repo.ledgerSeen = repo.ledgerStamp(ctx)
+		repo.lastLedgerStamp = repo.ledgerStamp(ctx)
 	}
+
 	usedBytes, err := repo.usedBytes(ctx)
 	if err = errors.Join(saveErr, err); err != nil {
 		return nil, repo.store.errUnusable(err)
 	}
-	repo.setHoldings(holdings(repo.name, ledger, usedBytes))
+	repo.setHoldings(summariseLedger(repo.name, ledger, usedBytes))
 	return ledger, nil
 }
 
-// ledgerStamp returns the size and time of the ledger's file in a folder. It asks no bucket.
+// ledgerStamp returns a text with the size and modification time of the ledger's file, for
+// detecting changes. For a store in a bucket it returns "" without making a request.
 func (repo repository) ledgerStamp(ctx context.Context) string {
 	if repo.store.GetBucket() != "" {
 		return ""
@@ -151,14 +159,14 @@ func (repo repository) ledgerStamp(ctx context.Context) string {
 	return fmt.Sprint(repo.store.backend.Files(ctx, repo.path(ledgerFile)))
 }
 
-// ledgerChanged reports whether somebody has moved the repository away, has put it back, or has swapped
-// its disk, since its ledger was last read.
+// ledgerChanged reports whether the ledger's file has changed since it was last read or written.
+// That happens when somebody moves the repository away, puts it back, or swaps its disk.
 func (repo repository) ledgerChanged(ctx context.Context) bool {
-	if !repo.editing.TryLock() {
-		return false // it is being read
+	if !repo.editMu.TryLock() {
+		return false // the ledger is being read anyway
 	}
-	defer repo.editing.Unlock()
-	return repo.ledgerSeen != "" && repo.ledgerStamp(ctx) != repo.ledgerSeen
+	defer repo.editMu.Unlock()
+	return repo.lastLedgerStamp != "" && repo.ledgerStamp(ctx) != repo.lastLedgerStamp
 }
 
 func (repo repository) saveLedger(ctx context.Context, ledger *snapshotv1.Ledger) error {
@@ -169,9 +177,9 @@ func (repo repository) saveLedger(ctx context.Context, ledger *snapshotv1.Ledger
 	return backend.Write(ctx, repo.store.backend, repo.path(ledgerFile), raw)
 }
 
-// vanished reports whether the repository is gone although it once existed, which its plain password
-// on this machine proves.
-func (repo repository) vanished(ctx context.Context) bool {
+// hasVanished reports whether the repository once existed and is now gone. A plain password on this
+// machine proves that it existed.
+func (repo repository) hasVanished(ctx context.Context) bool {
 	if _, err := os.Stat(repo.plainPasswordPath()); err != nil {
 		return false
 	}
@@ -181,10 +189,10 @@ func (repo repository) vanished(ctx context.Context) bool {
 	return passwordMissing && configMissing
 }
 
-func (repo repository) setHoldings(all []*snapshotv1.Holding) {
+func (repo repository) setHoldings(holdings []*snapshotv1.Holding) {
 	repo.stores.mu.Lock()
 	defer repo.stores.mu.Unlock()
-	repo.holdings = all
+	repo.holdings = holdings
 }
 
 // usedBytes returns the repository's size as the quota counts it.
@@ -205,12 +213,13 @@ func runsByPlan(ledger *snapshotv1.Ledger) map[string][]*snapshotv1.Run {
 	return byPlan
 }
 
-// holdings sums up a ledger for the controllers, with one holding for each plan, sorted by plan.
-func holdings(repositoryName string, ledger *snapshotv1.Ledger, usedBytes int64) (result []*snapshotv1.Holding) {
+// summariseLedger returns the holdings that are reported to the controllers: one for each plan in
+// the ledger, sorted by plan.
+func summariseLedger(repositoryName string, ledger *snapshotv1.Ledger, usedBytes int64) (holdings []*snapshotv1.Holding) {
 	for plan, runs := range runsByPlan(ledger) {
 		last := proto.CloneOf(runs[len(runs)-1])
 		last.Snapshots = nil
-		result = append(result, &snapshotv1.Holding{
+		holdings = append(holdings, &snapshotv1.Holding{
 			Repository:   repositoryName,
 			Plan:         plan,
 			First:        runs[0].GetTime(),
@@ -221,16 +230,17 @@ func holdings(repositoryName string, ledger *snapshotv1.Ledger, usedBytes int64)
 			Replaced:     ledger.GetReplaced(),
 		})
 	}
-	slices.SortFunc(result, func(a, b *snapshotv1.Holding) int { return strings.Compare(a.GetPlan(), b.GetPlan()) })
-	return result
+	slices.SortFunc(holdings, func(a, b *snapshotv1.Holding) int { return strings.Compare(a.GetPlan(), b.GetPlan()) })
+	return holdings
 }
 
 // openPassword returns the repository's password, and keeps the password file encrypted to this
-// machine and the current admins. If the repository does not exist, openPassword creates it if
-// mayCreate is set, and fails with errMissing otherwise.
+// machine and the current admins. If the repository does not exist, it is created when mayCreate is
+// set; otherwise the error is errMissing.
 func (repo repository) openPassword(ctx context.Context, mayCreate bool) (string, error) {
-	repo.editing.Lock()
-	defer repo.editing.Unlock()
+	repo.editMu.Lock()
+	defer repo.editMu.Unlock()
+
 	_, err := repo.store.backend.Size(ctx, repo.path("config"))
 	isNew := errors.Is(err, fs.ErrNotExist)
 	switch {
@@ -239,7 +249,8 @@ func (repo repository) openPassword(ctx context.Context, mayCreate bool) (string
 	case err != nil && !isNew:
 		return "", repo.store.errUnusable(err)
 	}
-	password, fromSealedFile, err := repo.knownPassword(ctx)
+
+	password, fromSealedFile, err := repo.readPassword(ctx)
 	if isNew && errors.Is(err, fs.ErrNotExist) {
 		password = []byte(rand.Text())
 		err = nil
@@ -248,12 +259,15 @@ func (repo repository) openPassword(ctx context.Context, mayCreate bool) (string
 		return "", fault.New(fault.Conflict, "the password of repository %s in store %q does not open on %s", repo.name, repo.store.GetName(), repo.stores.member.Self().Name).
 			Try("open its %s with an admin's key, and save the password there as %s", passwordFile, repo.plainPasswordPath())
 	}
-	// An existing repository stays usable if this fails, or a full disk would prevent restores.
+
+	// Only a new repository needs the save to succeed. An existing one stays usable, so that a full
+	// disk does not prevent restores.
 	if err := repo.savePassword(ctx, password, fromSealedFile); err != nil && isNew {
 		return "", repo.store.errUnusable(err)
 	}
+
 	if isNew {
-		err = repo.withRestic(ctx, string(password), repo.stores.shortRuns, func(r restic.Repository) error { return repo.create(ctx, r) })
+		err = repo.withRestic(ctx, string(password), repo.stores.resticSlots, func(r restic.Repository) error { return repo.initRestic(ctx, r) })
 	}
 	return string(password), err
 }
@@ -264,28 +278,31 @@ func (repo repository) plainPasswordPath() string {
 	return repo.stores.member.StatePath(passwordsFolder, repo.store.GetName(), repo.name)
 }
 
-// knownPassword decrypts the repository's password file, or else reads the plain password on this
+// readPassword decrypts the repository's password file, or else reads the plain password on this
 // machine. If both fail, it returns the error of the encrypted file.
-func (repo repository) knownPassword(ctx context.Context) (password []byte, fromSealedFile bool, _ error) {
+func (repo repository) readPassword(ctx context.Context) (password []byte, fromSealedFile bool, _ error) {
 	file, err := backend.Read(ctx, repo.store.backend, repo.path(passwordFile), 1<<20)
 	if err == nil {
 		if password, err = recovery.Decrypt(file, repo.stores.member.Host.Machine.Key.Signer()); err == nil {
 			return password, true, nil
 		}
 	}
+
 	if password, plainErr := os.ReadFile(repo.plainPasswordPath()); plainErr == nil {
 		return bytes.TrimSpace(password), false, nil
 	}
 	return nil, false, err
 }
 
-// savePassword writes the encrypted and the plain password file. It does nothing if the password came
-// from the encrypted file, and this process has already encrypted that to the current keys.
+// savePassword writes the encrypted and the plain password file. It does nothing if the password
+// came from the encrypted file, and this process has already encrypted that file to the current
+// keys.
 func (repo repository) savePassword(ctx context.Context, password []byte, fromSealedFile bool) error {
-	keys := repo.stores.recipients()
+	keys := repo.stores.passwordRecipients()
 	if fromSealedFile && repo.isSealedTo(keys) {
 		return nil
 	}
+
 	sealed, err := recovery.Encrypt(password, keys)
 	if err != nil {
 		return err
@@ -293,21 +310,24 @@ func (repo repository) savePassword(ctx context.Context, password []byte, fromSe
 	if err := backend.Write(ctx, repo.store.backend, repo.path(passwordFile), sealed); err != nil {
 		return err
 	}
+
 	mkdirErr := os.MkdirAll(filepath.Dir(repo.plainPasswordPath()), 0o700)
 	writeErr := disk.Replace(repo.plainPasswordPath(), password, 0o600, disk.SyncFile)
 	if err := errors.Join(mkdirErr, writeErr); err != nil {
 		return err
 	}
-	repo.sealedTo = keys
+	repo.sealedToKeys = keys
 	return nil
 }
 
-// create runs restic init, after deleting the keys that an interrupted init has left. It refuses a
-// repository that has snapshots, since such a repository is not new but has lost its config file.
-func (repo repository) create(ctx context.Context, r restic.Repository) error {
+// initRestic runs restic init, after deleting any keys that an interrupted init has left. It
+// refuses a repository that has snapshots, because such a repository is not new but has lost its
+// config file.
+func (repo repository) initRestic(ctx context.Context, r restic.Repository) error {
 	if snapshots, err := repo.store.backend.Files(ctx, repo.path("snapshots")); err != nil || len(snapshots) > 0 {
 		return fault.New(fault.Conflict, "repository %s in store %q has lost its file config", repo.name, repo.store.GetName()).Try("move its folder away, so that a new one is begun")
 	}
+
 	keys, err := repo.store.backend.Files(ctx, repo.path("keys"))
 	for _, key := range keys {
 		err = errors.Join(err, repo.store.backend.Delete(ctx, repo.path("keys/"+key.Name)))
@@ -328,11 +348,12 @@ func (repo repository) withRestic(ctx context.Context, password string, limit se
 	if err != nil {
 		return err
 	}
+
 	if limit != nil {
 		if err := limit.acquire(ctx); err != nil {
 			return err
 		}
 		defer limit.release()
 	}
-	return work(restic.Repository{Program: program, Password: password, Handler: &session{repository: repo, rights: maintaining}})
+	return work(restic.Repository{Program: program, Password: password, Handler: &session{repository: repo, rights: maintainRights}})
 }

@@ -10,29 +10,30 @@ import (
 	"warren/node/recovery"
 )
 
-// resealRetryDelay is how long a password that could not be sealed again waits for the next attempt.
+// resealRetryDelay is the delay after a failure to re-encrypt a password.
 const resealRetryDelay = 10 * time.Minute
 
-// recipients returns the keys that are to open the password files: those of the admins, the recovery
-// key and this machine's.
-func (s *Stores) recipients() []ed25519.PublicKey {
+// passwordRecipients returns the keys to which the password files are encrypted: the admins' keys,
+// the recovery key and this machine's key.
+func (s *Stores) passwordRecipients() []ed25519.PublicKey {
 	return append(recovery.AdminKeys(s.member.Trust(), time.Now()), s.member.Host.Machine.Key.Public())
 }
 
 func (repo repository) isSealedTo(keys []ed25519.PublicKey) bool {
-	return slices.EqualFunc(keys, repo.sealedTo, func(a, b ed25519.PublicKey) bool { return a.Equal(b) })
+	return slices.EqualFunc(keys, repo.sealedToKeys, func(a, b ed25519.PublicKey) bool { return a.Equal(b) })
 }
 
-// resealPasswords encrypts the password of every repository to the current recipients, whether or not
-// the repository is still used. It leaves to its next call what takes longer than refreshInterval.
+// resealPasswords re-encrypts the password of every repository to the current recipients, whether
+// or not the repository is still used. It stops after refreshInterval, and its next call does the
+// remaining repositories.
 func (s *Stores) resealPasswords(ctx context.Context) {
 	began := time.Now()
-	beginsLater := func(t trust.Technician) bool { return t.Admin && !t.Revoked && began.Before(t.NotBefore) }
-	if slices.ContainsFunc(s.member.Trust().Technicians(), beginsLater) {
-		return // a clock that is behind must not take an admin off the files
+	isFutureAdmin := func(t trust.Technician) bool { return t.Admin && !t.Revoked && began.Before(t.NotBefore) }
+	if slices.ContainsFunc(s.member.Trust().Technicians(), isFutureAdmin) {
+		return // This machine's clock may be behind, and that must not cost an admin access to the passwords.
 	}
 
-	keys := s.recipients()
+	keys := s.passwordRecipients()
 	for _, repo := range s.repositoriesWithBackups() {
 		if ctx.Err() != nil || time.Since(began) > refreshInterval {
 			return
@@ -43,7 +44,8 @@ func (s *Stores) resealPasswords(ctx context.Context) {
 	}
 }
 
-// repositoriesWithBackups leaves out the stores that do not work.
+// repositoriesWithBackups returns the repositories that have holdings and have not vanished. It
+// skips the stores that do not work.
 func (s *Stores) repositoriesWithBackups() (all []repository) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,15 +61,15 @@ func (s *Stores) repositoriesWithBackups() (all []repository) {
 }
 
 func (repo repository) resealPassword(ctx context.Context, keys []ed25519.PublicKey) error {
-	if !repo.editing.TryLock() {
-		return nil // the next call finds it free
+	if !repo.editMu.TryLock() {
+		return nil // the repository is busy; the next call tries again
 	}
-	defer repo.editing.Unlock()
-	if repo.isSealedTo(keys) || time.Now().Before(repo.resealAt) || repo.vanished(ctx) {
+	defer repo.editMu.Unlock()
+	if repo.isSealedTo(keys) || time.Now().Before(repo.resealAt) || repo.hasVanished(ctx) {
 		return nil
 	}
 
-	password, fromSealedFile, err := repo.knownPassword(ctx)
+	password, fromSealedFile, err := repo.readPassword(ctx)
 	if err == nil {
 		err = repo.savePassword(ctx, password, fromSealedFile)
 	}

@@ -25,11 +25,12 @@ const (
 	maxFileBytes = 256 << 20
 	// uploadTimeout bounds one upload. With packs of 16 MiB, a link needs at least 75 kbit/s.
 	uploadTimeout = 30 * time.Minute
-	// maxFailures is how often a disk or bucket may fail in a row before restic is told to give up.
+	// maxFailures is how many times in a row a disk or bucket may fail before restic is told to
+	// give up.
 	maxFailures = 8
-	// busyPatience is how long restic may go on trying a bucket that asks it to slow down.
-	busyPatience = 3 * time.Minute
-	// maxReadAttempts is how often one file is tried before it counts as unreadable.
+	// maxBusyDuration is how long restic may keep retrying while a bucket answers that it is busy.
+	maxBusyDuration = 3 * time.Minute
+	// maxReadAttempts is how many times a file is tried before it counts as unreadable.
 	maxReadAttempts = 3
 )
 
@@ -38,7 +39,7 @@ const (
 type object struct{ kind, name string }
 
 // parseObject parses a request's path without its first slash. It accepts only restic's own files.
-func parseObject(path string) (o object, ok bool) {
+func parseObject(path string) (obj object, ok bool) {
 	if path == "config" {
 		return object{name: path}, true
 	}
@@ -61,52 +62,54 @@ func (o object) path() string {
 
 // ServeHTTP speaks version 2 of restic's REST protocol, within the session's rights.
 func (s *session) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	o, ok := parseObject(strings.TrimPrefix(r.URL.Path, "/"))
+	obj, ok := parseObject(strings.TrimPrefix(r.URL.Path, "/"))
 	var err error
 	switch {
-	case r.URL.Path == "/" && s.rights == maintaining:
+	case r.URL.Path == "/" && s.rights == maintainRights:
 		// restic init asks for the folders to be created. The backend creates them as it needs them.
 	case !ok:
 		w.WriteHeader(http.StatusNotFound)
-	case o.name == "" && r.Method == http.MethodGet:
-		err = s.list(r.Context(), w, o)
-	case o.kind == "locks" && r.Method != http.MethodGet && r.Method != http.MethodHead:
-		// A lock is accepted and discarded. The package's comment says why.
+	case obj.name == "" && r.Method == http.MethodGet:
+		err = s.serveList(r.Context(), w, obj)
+	case obj.kind == "locks" && r.Method != http.MethodGet && r.Method != http.MethodHead:
+		// A lock is accepted and discarded. The package documentation says why.
 		_, _ = io.CopyN(io.Discard, r.Body, blockSize)
-	case o.name == "":
+	case obj.name == "":
 		w.WriteHeader(http.StatusMethodNotAllowed)
 	case r.Method == http.MethodHead:
-		err = s.head(r.Context(), w, o)
+		err = s.serveHead(r.Context(), w, obj)
 	case r.Method == http.MethodGet:
-		err = s.get(w, r, o)
-	case r.Method == http.MethodPost && s.mayWrite(o):
-		err = s.put(w, r, o)
-	case r.Method == http.MethodDelete && s.rights == maintaining:
-		err = s.store.backend.Delete(r.Context(), s.path(o.path()))
+		err = s.serveDownload(w, r, obj)
+	case r.Method == http.MethodPost && s.mayWrite(obj):
+		err = s.serveUpload(w, r, obj)
+	case r.Method == http.MethodDelete && s.rights == maintainRights:
+		err = s.store.backend.Delete(r.Context(), s.path(obj.path()))
 	default:
 		http.Error(w, "a machine can only append to its repository", http.StatusForbidden)
 	}
+
 	if err != nil {
-		s.fail(w, err)
-		// The target may end without saying what it could not read.
-		if s.rights == reading && (errors.Is(err, fs.ErrNotExist) || restic.Refusal(w.Header()) != nil) {
-			s.noteUnreadable(r.Context(), err)
+		s.writeError(w, err)
+		// Record the failure here, because the restore's target may exit without reporting it.
+		if s.rights == readRights && (errors.Is(err, fs.ErrNotExist) || restic.Refusal(w.Header()) != nil) {
+			s.markUnreadable(r.Context(), err)
 		}
 	}
 }
 
 // mayWrite reports whether the session may create an object. A machine may create neither the config
 // nor a key.
-func (s *session) mayWrite(o object) bool {
-	if s.rights == maintaining {
+func (s *session) mayWrite(obj object) bool {
+	if s.rights == maintainRights {
 		return true
 	}
-	return s.rights == appending && o.kind != "" && o.kind != "keys"
+	return s.rights == appendRights && obj.kind != "" && obj.kind != "keys"
 }
 
-// fail answers a request that has failed. A refusal ends restic's run with a message for people,
-// whereas restic handles a plain HTTP status itself, usually by trying again.
-func (s *session) fail(w http.ResponseWriter, err error) {
+// writeError answers a request that has failed. It sends either a refusal (restic.Refuse), which
+// ends restic's run with a message for people, or a plain HTTP status, which restic handles itself,
+// usually by retrying.
+func (s *session) writeError(w http.ResponseWriter, err error) {
 	var refusal *fault.Error
 	switch {
 	case errors.As(err, &refusal):
@@ -124,7 +127,7 @@ func (s *session) fail(w http.ResponseWriter, err error) {
 		if failures == 1 {
 			s.failingSince.Store(time.Now().UnixNano())
 		}
-		mayRecover := backend.IsBusy(err) && time.Since(time.Unix(0, s.failingSince.Load())) < busyPatience
+		mayRecover := backend.IsBusy(err) && time.Since(time.Unix(0, s.failingSince.Load())) < maxBusyDuration
 		if failures >= maxFailures && !mayRecover {
 			restic.Refuse(w, s.store.errUnusable(err))
 		} else {
@@ -137,14 +140,15 @@ func (st *store) errFull() error {
 	return fault.New(fault.Conflict, "store %q is full", st.GetName()).Try("make room in %s, or keep fewer backups", st.Location())
 }
 
-// list answers with the files of one kind. The list of locks is always empty.
-func (s *session) list(ctx context.Context, w http.ResponseWriter, o object) (err error) {
+// serveList answers with the files of one kind. The list of locks is always empty.
+func (s *session) serveList(ctx context.Context, w http.ResponseWriter, obj object) (err error) {
 	var files []backend.File
-	if o.kind != "locks" {
-		if files, err = s.store.backend.Files(ctx, s.path(o.kind)); err != nil {
+	if obj.kind != "locks" {
+		if files, err = s.store.backend.Files(ctx, s.path(obj.kind)); err != nil {
 			return err
 		}
 	}
+
 	w.Header().Set("Content-Type", "application/vnd.x.restic.rest.v2")
 	listed := []backend.File{} // an empty list must not be encoded as null
 	for _, file := range files {
@@ -156,8 +160,8 @@ func (s *session) list(ctx context.Context, w http.ResponseWriter, o object) (er
 	return nil
 }
 
-func (s *session) head(ctx context.Context, w http.ResponseWriter, o object) error {
-	size, err := s.store.backend.Size(ctx, s.path(o.path()))
+func (s *session) serveHead(ctx context.Context, w http.ResponseWriter, obj object) error {
+	size, err := s.store.backend.Size(ctx, s.path(obj.path()))
 	if err != nil {
 		return err
 	}
@@ -165,66 +169,77 @@ func (s *session) head(ctx context.Context, w http.ResponseWriter, o object) err
 	return nil
 }
 
-// put stores an uploaded file, which has to have the hash that names it. A file that exists is never
-// replaced, except for the config, which only the store's own restic may write.
-func (s *session) put(w http.ResponseWriter, r *http.Request, o object) error {
+// serveUpload stores an uploaded file, whose name must be the hash of its content. An existing file
+// is never replaced, except for the config, which only the store's own restic may write.
+func (s *session) serveUpload(w http.ResponseWriter, r *http.Request, obj object) error {
 	ctx := r.Context()
-	name := s.path(o.path())
+	name := s.path(obj.path())
 	size := r.ContentLength
 	if size < 0 || size > maxFileBytes {
 		return fault.New(fault.Invalid, "a file of a repository needs a length of at most %d MiB", maxFileBytes>>20)
 	}
-	if o.kind == "" { // the config is the only file that is not named by its hash
+
+	if obj.kind == "" { // the config is the only file that is not named by its hash
 		config, err := io.ReadAll(r.Body)
 		if err != nil {
 			return err
 		}
 		return s.store.backend.Put(ctx, name, bytes.NewReader(config), size, backend.Sum(config))
 	}
-	if s.rights == appending {
-		// The session's own slot comes first, so that one machine cannot take all slots of the store.
-		for _, limit := range []semaphore{s.ownUploads, s.stores.uploads} {
+
+	if s.rights == appendRights {
+		// Take the session's own slot first, so that one machine cannot take all slots of the
+		// store.
+		for _, limit := range []semaphore{s.uploadSlots, s.stores.uploadSlots} {
 			if err := limit.acquire(ctx); err != nil {
 				return err
 			}
 			defer limit.release()
 		}
 	}
+
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(uploadTimeout)) // a test's recorder has no deadlines
-	// If the session has ended meanwhile, the line above has replaced the deadline that aborts this request.
+	// If the session has just ended, the line above has overwritten the deadline that was meant to
+	// abort this request. So check for that now.
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+
 	if _, err := s.store.backend.Size(ctx, name); !errors.Is(err, fs.ErrNotExist) {
-		if err == nil { // restic repeats an upload whose answer was lost
+		if err == nil { // The file exists, because restic repeats an upload whose response was lost.
 			_, err = io.Copy(io.Discard, r.Body)
 		}
 		return err
 	}
-	if err := s.reserve(size); err != nil {
+
+	if err := s.reserveQuota(size); err != nil {
 		return err
 	}
-	if err := s.store.backend.Put(ctx, name, r.Body, size, o.name); err != nil {
+	if err := s.store.backend.Put(ctx, name, r.Body, size, obj.name); err != nil {
 		s.storedBytes.Add(-max(size, blockSize))
-		return fmt.Errorf("write %s: %w", o.kind, err)
+		return fmt.Errorf("write %s: %w", obj.kind, err)
 	}
+
 	s.failures.Store(0)
-	if o.kind == "snapshots" {
-		s.createdSnapshots.Store(o.name, true)
+	if obj.kind == "snapshots" {
+		s.createdSnapshots.Store(obj.name, true)
 	}
 	return nil
 }
 
-// reserve counts an upload against the store's quota, or refuses it. Without a quota, a repository may
-// grow for as long as it is smaller than the free space, so that no single machine fills the store.
-func (s *session) reserve(size int64) error {
-	if s.rights != appending {
+// reserveQuota counts an upload against the repository's quota, or refuses the upload. Without a
+// quota, a repository may grow for as long as it is smaller than the free space, so that no single
+// machine fills the store.
+func (s *session) reserveQuota(size int64) error {
+	if s.rights != appendRights {
 		return nil
 	}
+
 	size = max(size, blockSize)
 	used := s.storedBytes.Add(size)
 	free := s.store.backend.Free() - size
 	quota := s.store.GetQuota()
+
 	var err error
 	hint := "warren snapshots stores set " + s.store.GetName() + " --quota SIZE, or keep fewer backups"
 	switch {
@@ -235,6 +250,7 @@ func (s *session) reserve(size int64) error {
 	case quota == 0 && used > free:
 		err = fault.New(fault.Conflict, "store %q is too full: the machine would have more there than is left free", s.store.GetName()).Try("%s", hint)
 	}
+
 	if err != nil {
 		s.storedBytes.Add(-size)
 	}

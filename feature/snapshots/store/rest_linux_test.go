@@ -30,7 +30,7 @@ import (
 func openIn(dir, name string, r rights, quota int64) *session {
 	s := New(nil)
 	st := &store{Store: signed.Store{Store: &snapshotv1.Store{Name: "nas", Dir: dir, Quota: quota}}, backend: backend.Folder(dir), repositories: map[string]*repositoryState{}}
-	return &session{repository: s.repository(st, name), rights: r, ownUploads: make(semaphore, resticConnections)}
+	return &session{repository: s.repository(st, name), rights: r, uploadSlots: make(semaphore, resticConnections)}
 }
 
 func ask(t testing.TB, s *session, method, path string, body []byte) *httptest.ResponseRecorder {
@@ -45,7 +45,7 @@ func TestAMachineOnlyAppendsToItsOwnRepository(t *testing.T) {
 	dir := t.TempDir()
 	old := []byte("old")
 	fresh := []byte("fresh")
-	own, other := openIn(dir, "own", maintaining, 0), openIn(dir, "other", maintaining, 0)
+	own, other := openIn(dir, "own", maintainRights, 0), openIn(dir, "other", maintainRights, 0)
 	for _, kind := range []string{"data", "index", "keys", "snapshots"} {
 		ask(t, own, http.MethodPost, "/"+kind+"/"+backend.Sum(old), old)
 	}
@@ -54,7 +54,7 @@ func TestAMachineOnlyAppendsToItsOwnRepository(t *testing.T) {
 	if err := backend.Write(t.Context(), backend.Folder(dir), "own/"+ledgerFile, old); err != nil {
 		t.Fatal(err)
 	}
-	machine := openIn(dir, "own", appending, 0)
+	machine := openIn(dir, "own", appendRights, 0)
 	for _, c := range []struct {
 		method, path string
 		want         int
@@ -86,7 +86,7 @@ func TestAMachineOnlyAppendsToItsOwnRepository(t *testing.T) {
 	if _, ok := machine.createdSnapshots.Load(backend.Sum(old)); ok {
 		t.Error("an older snapshot counts as made in this session")
 	}
-	if w := ask(t, openIn(dir, "own", reading, 0), http.MethodPost, "/data/"+backend.Sum(fresh), fresh); w.Code != 403 {
+	if w := ask(t, openIn(dir, "own", readRights, 0), http.MethodPost, "/data/"+backend.Sum(fresh), fresh); w.Code != 403 {
 		t.Errorf("the target of a restore could write: %d", w.Code)
 	}
 }
@@ -112,7 +112,7 @@ func TestAMachineCannotFillTheStore(t *testing.T) {
 		{1 << 30, "20", "is full"},
 	} {
 		dir := t.TempDir()
-		s := openIn(dir, "own", appending, c.quota)
+		s := openIn(dir, "own", appendRights, c.quota)
 		s.store.backend = smallDisk{backend.Folder(dir), 20 * blockSize}
 		for i := 0; ; i++ {
 			tiny := fmt.Append(nil, i)
@@ -132,7 +132,7 @@ func TestAPruneThatWasKilledIsCompletedByTheNext(t *testing.T) {
 	ctx := t.Context()
 	dir := t.TempDir()
 	data := t.TempDir()
-	s := openIn(dir, "own", maintaining, 0)
+	s := openIn(dir, "own", maintainRights, 0)
 	r := restic.Repository{Program: restictest.Program(t), Password: "secret", Handler: s}
 	if err := r.Init(ctx); err != nil {
 		t.Fatal(err)
@@ -192,9 +192,9 @@ func TestAPruneThatWasKilledIsCompletedByTheNext(t *testing.T) {
 }
 
 func TestAnUploadEndsWithItsSession(t *testing.T) {
-	s := openIn(t.TempDir(), "own", appending, 0)
+	s := openIn(t.TempDir(), "own", appendRights, 0)
 	s.access = &snapshotv1.Access{}
-	if err := s.stores.admit(t.Context(), s); err != nil {
+	if err := s.stores.admitSession(t.Context(), s); err != nil {
 		t.Fatal(err)
 	}
 	server := httptest.NewServer(http.HandlerFunc(s.stores.ServeRepository))
@@ -209,7 +209,7 @@ func TestAnUploadEndsWithItsSession(t *testing.T) {
 	await := func(requests int) {
 		for {
 			s.stores.mu.Lock()
-			now := s.requests
+			now := s.activeRequests
 			s.stores.mu.Unlock()
 			if now == requests {
 				return

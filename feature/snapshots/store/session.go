@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// maxSessions is the number of sessions at which a new backup has to wait. A restore does not.
+	// maxSessions is the number of open sessions at which a new backup has to wait. Restores ignore
+	// this limit.
 	maxSessions = 32
 	// pollInterval is how often a waiting session or verification checks whether it may begin.
 	pollInterval = time.Second / 4
@@ -31,21 +32,22 @@ const (
 type rights int
 
 const (
-	// reading is for the target of a restore.
-	reading rights = iota
-	// appending is for a machine that is being backed up.
-	appending
-	// maintaining is for the store's own restic, which may also replace and delete.
-	maintaining
-	// deleting is held while the whole repository is deleted. Nobody gets its token.
-	deleting
+	// readRights are for the target of a restore.
+	readRights rights = iota
+	// appendRights are for a machine that is being backed up.
+	appendRights
+	// maintainRights are for the store's own restic, which may also replace and delete files.
+	maintainRights
+	// deleteRights mark the session that is held while the whole repository is deleted. Its token
+	// is never handed out.
+	deleteRights
 )
 
 // session is one machine's access to one repository. It serves restic's REST protocol.
 type session struct {
 	repository
 	rights rights
-	// peer is the only machine that may use the token in access.
+	// peer is the only machine that may use the session's token, which is access.Token.
 	peer   identity.NodeID
 	access *snapshotv1.Access
 	// plan is the name of a backup's plan, and permitID the ID of a restore's permit.
@@ -53,13 +55,14 @@ type session struct {
 	// onEnd, if set, is called when the session ends.
 	onEnd func()
 
-	// ownUploads bounds this session's share of Stores.uploads.
-	ownUploads semaphore
-	// storedBytes is the repository's size, with the uploads that are under way.
+	// uploadSlots limits how many of the slots in Stores.uploadSlots this session can hold.
+	uploadSlots semaphore
+	// storedBytes is the repository's size, including the uploads that are under way.
 	storedBytes atomic.Int64
 	// lastRequest is the time of the last request, in Unix nanoseconds.
 	lastRequest atomic.Int64
-	// failures counts the errors of the disk or bucket since it last stored or yielded a file.
+	// failures counts the errors of the disk or bucket since the last successful upload or
+	// download.
 	failures atomic.Int32
 	// failingSince is the time of the first of those errors, in Unix nanoseconds.
 	failingSince atomic.Int64
@@ -68,16 +71,17 @@ type session struct {
 	// preparing is set while the machine waits for its token. It cannot send requests until then, so
 	// the session does not count as idle.
 	preparing atomic.Bool
-	// createdSnapshots has the IDs of the snapshots that this session has uploaded, as its keys.
+	// createdSnapshots is the set of the IDs of the snapshots that this session has uploaded.
 	createdSnapshots sync.Map
-	// aborts has a function that aborts each request being answered. It is guarded by Stores.mu.
-	aborts map[*http.Request]func()
+	// abortFuncs maps each request in progress to a function that aborts it. It is guarded by
+	// Stores.mu.
+	abortFuncs map[*http.Request]func()
 }
 
 // inUseLocked reports whether a repository has a session, or a request that is still being answered.
 // The caller holds mu.
 func (s *Stores) inUseLocked(state *repositoryState) bool {
-	if state.requests > 0 {
+	if state.activeRequests > 0 {
 		return true
 	}
 	for _, sess := range s.sessions {
@@ -88,11 +92,12 @@ func (s *Stores) inUseLocked(state *repositoryState) bool {
 	return false
 }
 
-// admit gives a new session its token, and waits until the session may begin.
-func (s *Stores) admit(ctx context.Context, sess *session) error {
+// admitSession gives a new session its token, and waits until the session may begin.
+func (s *Stores) admitSession(ctx context.Context, sess *session) error {
 	sess.access.Token = rand.Text()
-	sess.ownUploads = make(semaphore, resticConnections)
-	sess.aborts = map[*http.Request]func(){}
+	sess.uploadSlots = make(semaphore, resticConnections)
+	sess.abortFuncs = map[*http.Request]func(){}
+
 	for {
 		sess.lastRequest.Store(time.Now().UnixNano())
 		if admitted := s.tryAdmit(sess); admitted {
@@ -104,31 +109,36 @@ func (s *Stores) admit(ctx context.Context, sess *session) error {
 	}
 }
 
-// tryAdmit registers a session if it may begin now. A backup has to wait for a verification of its
-// repository, and for a place among maxSessions. A restore interrupts the verification instead. A deletion
-// also waits for restores.
+// tryAdmit registers a session if it may begin now, and reports whether it did. A backup has to
+// wait while its repository is being verified, and while maxSessions are open. A deletion waits for
+// the same, and also until the repository is not in use. A restore cancels the verification, and
+// waits only for it to stop.
 func (s *Stores) tryAdmit(sess *session) (admitted bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// A machine makes one backup at a time, so an earlier session of its own is left from a crash.
+
+	// A machine makes one backup at a time, so an earlier backup session of the same machine is
+	// left over from a crash.
 	for _, other := range s.sessions {
-		if sess.rights == appending && other.rights == appending && other.peer == sess.peer {
-			s.dropLocked(other)
+		if sess.rights == appendRights && other.rights == appendRights && other.peer == sess.peer {
+			s.dropSessionLocked(other)
 		}
 	}
-	isRestore := sess.rights == reading
-	if sess.interrupt != nil {
+
+	isRestore := sess.rights == readRights
+	if sess.cancelVerification != nil {
 		if isRestore {
-			sess.interrupt(fault.New(fault.Conflict, "a restore has interrupted the verification").Try("again when it is done"))
+			sess.cancelVerification(fault.New(fault.Conflict, "a restore has interrupted the verification").Try("again when it is done"))
 		}
 		return false
 	}
-	if sess.rights == deleting && s.inUseLocked(sess.repositoryState) {
+	if sess.rights == deleteRights && s.inUseLocked(sess.repositoryState) {
 		return false
 	}
 	if !isRestore && len(s.sessions) >= maxSessions {
 		return false
 	}
+
 	s.sessions[sess.access.GetToken()] = sess
 	return true
 }
@@ -147,11 +157,11 @@ func (s *Stores) useToken(ctx context.Context, token string) (*session, error) {
 	return sess, nil
 }
 
-// dropLocked revokes a session's token and aborts its requests, so that no upload arrives between a
+// dropSessionLocked revokes a session's token and aborts its requests, so that no upload arrives between a
 // verification's check and its prune. The caller holds mu.
-func (s *Stores) dropLocked(sess *session) {
+func (s *Stores) dropSessionLocked(sess *session) {
 	delete(s.sessions, sess.access.GetToken())
-	for _, abort := range sess.aborts {
+	for _, abort := range sess.abortFuncs {
 		abort()
 	}
 }
@@ -159,7 +169,7 @@ func (s *Stores) dropLocked(sess *session) {
 // endSession drops a session, and calls its onEnd.
 func (s *Stores) endSession(sess *session) {
 	s.mu.Lock()
-	s.dropLocked(sess)
+	s.dropSessionLocked(sess)
 	s.mu.Unlock()
 	if sess.onEnd != nil {
 		sess.onEnd()
@@ -176,6 +186,7 @@ func (s *Stores) endIdleSessions() {
 		}
 	}
 	s.mu.Unlock()
+
 	for _, sess := range idle {
 		s.endSession(sess)
 	}
@@ -189,25 +200,29 @@ func (s *Stores) ServeRepository(w http.ResponseWriter, r *http.Request) {
 		restic.Refuse(w, err)
 		return
 	}
+
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	s.mu.Lock()
 	stillOpen := s.sessions[sess.access.GetToken()] == sess // it may have been dropped since useToken
-	sess.requests++
-	sess.aborts[r] = func() {
+	sess.activeRequests++
+	sess.abortFuncs[r] = func() {
 		cancel()
-		// Deadlines also end a read or a write that is blocked. They fail if the connection is gone.
+		// The deadlines also end a blocked read or write. Setting them fails only if the connection
+		// is gone.
 		conn := http.NewResponseController(w)
 		_ = conn.SetReadDeadline(time.Now())
 		_ = conn.SetWriteDeadline(time.Now())
 	}
 	s.mu.Unlock()
+
 	defer func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		sess.requests--
-		delete(sess.aborts, r)
+		sess.activeRequests--
+		delete(sess.abortFuncs, r)
 	}()
+
 	if !stillOpen {
 		w.WriteHeader(http.StatusForbidden)
 		return

@@ -14,15 +14,18 @@ import (
 	"warren/node/fault"
 )
 
-// A plan's backups have shrunk from the moment when one has less than half the size of a recent one,
-// until one has half of that size again or a person accepts the new size. Each run records this on
-// its arrival, so that it does not depend on which other runs are still kept. The functions here take
-// the runs of one plan, the oldest first.
+// This file detects backups that have suddenly become much smaller. A plan's backups count as
+// shrunk once a run has less than half the size of a recent run. They stay shrunk until a run
+// reaches half of that earlier size again, or a person accepts the new size.
+//
+// Each run records this state when it arrives, so that the state does not depend on which other
+// runs are still kept. The functions here take the runs of one plan, the oldest first.
 
-// comparedRuns is with how many earlier runs a new one is compared.
+// comparedRuns is the number of earlier runs with which a new run is compared.
 const comparedRuns = 3
 
-// shrunkFrom returns the size that the backups had before they shrank, or 0.
+// shrunkFrom returns the size that the backups had before they shrank, or 0 if they have not
+// shrunk.
 func shrunkFrom(runs []*snapshotv1.Run) int64 {
 	if len(runs) == 0 {
 		return 0
@@ -30,12 +33,13 @@ func shrunkFrom(runs []*snapshotv1.Run) int64 {
 	if last := runs[len(runs)-1]; last.ShrunkFrom != nil {
 		return last.GetShrunkFrom()
 	}
-	return largerSize(runs, 0)
+	// An older version of the store did not record the state.
+	return computeShrunkFrom(runs, 0)
 }
 
-// largerSize returns the largest size from which the last run has shrunk, or 0. It considers
-// normalSize and the sizes of the runs just before.
-func largerSize(runs []*snapshotv1.Run, normalSize int64) int64 {
+// computeShrunkFrom compares the last run with the largest of normalSize and the sizes of the
+// preceding runs. It returns that largest size if the last run has shrunk from it, and otherwise 0.
+func computeShrunkFrom(runs []*snapshotv1.Run, normalSize int64) int64 {
 	last := len(runs) - 1
 	for _, earlier := range runs[max(0, last-comparedRuns):last] {
 		if !earlier.GetSuperseded() {
@@ -48,37 +52,40 @@ func largerSize(runs []*snapshotv1.Run, normalSize int64) int64 {
 	return 0
 }
 
-// judgeSize records in the last run whether it has shrunk, in place of whatever the machine has claimed.
-func judgeSize(runs []*snapshotv1.Run) {
+// recordShrinkState records in the last run whether it has shrunk. It overwrites any values that
+// the machine has sent in those fields.
+func recordShrinkState(runs []*snapshotv1.Run) {
 	last := runs[len(runs)-1]
-	last.ShrunkFrom = new(largerSize(runs, shrunkFrom(runs[:len(runs)-1])))
+	last.ShrunkFrom = new(computeShrunkFrom(runs, shrunkFrom(runs[:len(runs)-1])))
 	last.Superseded = false
 	last.Accepted = false
 }
 
-// runsBeforeShrinking returns the last run that had the whole of a size, and the last that had not yet
-// shrunk from it. It returns none for the size 0.
-func runsBeforeShrinking(runs []*snapshotv1.Run, size int64) (before []*snapshotv1.Run) {
-	if size == 0 {
+// runsBeforeShrinking returns up to two runs: the newest that had at least normalSize, and the
+// newest that had at least half of it. It returns nil if normalSize is 0.
+func runsBeforeShrinking(runs []*snapshotv1.Run, normalSize int64) (before []*snapshotv1.Run) {
+	if normalSize == 0 {
 		return nil
 	}
+
 	for _, run := range slices.Backward(runs) {
-		isWhole := run.GetBytes() >= size
-		if isWhole || len(before) == 0 && !member.HasShrunk(run.GetBytes(), size) {
+		hasFullSize := run.GetBytes() >= normalSize
+		if hasFullSize || len(before) == 0 && !member.HasShrunk(run.GetBytes(), normalSize) {
 			before = append(before, run)
 		}
-		if isWhole {
+		if hasFullSize {
 			break
 		}
 	}
 	return before
 }
 
-// acceptSize makes the size of the last run the normal one. It fails unless that run has the time and
-// the size which the person has seen, so that a permit cannot be used again for a later loss.
-func acceptSize(runs []*snapshotv1.Run, time, size int64) error {
+// acceptSize makes the size of the last run the normal size. It fails unless that run has the time
+// and the size that the person has seen, so that the permit cannot be reused to accept a later
+// loss.
+func acceptSize(runs []*snapshotv1.Run, seenTime, seenSize int64) error {
 	last := len(runs) - 1
-	if last < 0 || runs[last].GetTime() != time || runs[last].GetBytes() != size {
+	if last < 0 || runs[last].GetTime() != seenTime || runs[last].GetBytes() != seenSize {
 		return fault.New(fault.Conflict, "the store has another backup as the last one, so nothing was accepted").Try("again after looking at that one").Says(fault.NewerBackup)
 	}
 
@@ -90,7 +97,8 @@ func acceptSize(runs []*snapshotv1.Run, time, size int64) error {
 	return nil
 }
 
-// Accept implements StoreService.
+// Accept implements StoreService. It accepts the size of a plan's last backup as normal, after that
+// backup has shrunk.
 func (s *Stores) Accept(ctx context.Context, statement *warrenv1.Statement) (*snapshotv1.Nothing, error) {
 	req, err := s.authorise(ctx, statement, snapshotv1.Work_WORK_ACCEPT, policy.Run)
 	if err != nil {
@@ -109,7 +117,7 @@ func (s *Stores) Accept(ctx context.Context, statement *warrenv1.Statement) (*sn
 	ownerID, _, _ := signed.ParseRepositoryName(req.GetRepository())
 	owner, _ := s.member.Trust().Device(ownerID)
 	description := fmt.Sprintf("accept that the backup %s of %s has shrunk from %d to %d bytes", req.GetPlan(), owner.Name, shrunkFrom(req.runs), req.GetBytes())
-	auditEnd := req.Audit(noteAbout(s.member.Host.Activity.Note, req.GetRepository()), policy.Files, member.OSUser(), description)
+	auditEnd := req.Audit(withCustomerOf(s.member.Host.Activity.Note, req.GetRepository()), policy.Files, member.OSUser(), description)
 	auditEnd(nil)
 	return &snapshotv1.Nothing{}, nil
 }

@@ -22,7 +22,7 @@ func backUpNightly(ledger *snapshotv1.Ledger, sizes ...int64) (shrunkFrom []int6
 		appendRun(ledger, &snapshotv1.Run{Bytes: size, ShrunkFrom: new(int64(0)), Accepted: true, Superseded: true}, "files", now)
 		expired := expiredRuns(ledger.GetRuns(), &snapshotv1.Keep{Daily: 2}, now)
 		ledger.Runs = slices.DeleteFunc(ledger.GetRuns(), func(run *snapshotv1.Run) bool { return slices.Contains(expired, run) })
-		shrunkFrom = append(shrunkFrom, holdings("own", ledger, 0)[0].GetShrunkFrom())
+		shrunkFrom = append(shrunkFrom, summariseLedger("own", ledger, 0)[0].GetShrunkFrom())
 	}
 	return shrunkFrom
 }
@@ -63,7 +63,7 @@ func TestPlansDoNotCompareTheirSizes(t *testing.T) {
 	ledger := &snapshotv1.Ledger{}
 	appendRun(ledger, &snapshotv1.Run{Bytes: 1 << 30}, "other", at("2026-01-01 00"))
 	appendRun(ledger, &snapshotv1.Run{Bytes: 8}, "files", at("2026-01-01 00"))
-	if got := holdings("own", ledger, 0)[0].GetShrunkFrom(); got != 0 {
+	if got := summariseLedger("own", ledger, 0)[0].GetShrunkFrom(); got != 0 {
 		t.Errorf("it has shrunk from %d", got)
 	}
 }

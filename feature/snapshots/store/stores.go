@@ -30,7 +30,7 @@ const (
 		"its password.age opens with an admin's key. See docs/backups.md.\n"
 	// refreshInterval is how often Run checks the stores and looks for a verification that is due.
 	refreshInterval = 15 * time.Second
-	// rescanInterval is how often a store that works reads all its ledgers again.
+	// rescanInterval is how often a working store reads all its ledgers again.
 	rescanInterval = 6 * time.Hour
 	// firstVerificationDelay is how long a backup that was never verified waits for its verification.
 	firstVerificationDelay = 10 * time.Minute
@@ -39,14 +39,15 @@ const (
 // Stores serves all stores on this machine, and implements StoreService.
 type Stores struct {
 	member *member.Member
-	// uploads bounds the files that are being received, and with them the memory of a store.
-	uploads semaphore
-	// shortRuns bounds the runs of restic that create or list, and verifications those that verify.
-	shortRuns, verifications semaphore
+	// uploadSlots limits the number of concurrent uploads, and so the memory that the stores use.
+	uploadSlots semaphore
+	// resticSlots limits the short-lived restic processes, which create a repository or list its
+	// files. verificationSlots limits the concurrent verifications.
+	resticSlots, verificationSlots semaphore
 	// lastReported is the state of the stores when Run last reported it. Only Run uses it.
 	lastReported *snapshotv1.Report
-	// savingFailures is held while a file of failuresFolder is written.
-	savingFailures sync.Mutex
+	// saveFailuresMu is held while a file in failuresFolder is written.
+	saveFailuresMu sync.Mutex
 
 	mu       sync.Mutex
 	byName   map[string]*store
@@ -61,10 +62,10 @@ type store struct {
 	// The following are guarded by Stores.mu.
 
 	repositories map[string]*repositoryState // by name
-	// problem is why the store does not work, or nil.
+	// problem is the reason why the store does not work, or nil.
 	problem error
-	// scanned is when all ledgers were last read. It is zero before the first scan.
-	scanned time.Time
+	// lastScan is when all ledgers were last read. It is zero before the first scan.
+	lastScan time.Time
 	// newestCopy is the newest backup of a controller in this store, or nil.
 	newestCopy *snapshotv1.ControllerCopy
 }
@@ -72,16 +73,16 @@ type store struct {
 // New returns the stores of a member. It starts nothing.
 func New(m *member.Member) *Stores {
 	return &Stores{
-		member:        m,
-		uploads:       make(semaphore, 12),
-		shortRuns:     make(semaphore, 2),
-		verifications: make(semaphore, 1),
-		byName:        map[string]*store{},
-		sessions:      map[string]*session{},
+		member:            m,
+		uploadSlots:       make(semaphore, 12),
+		resticSlots:       make(semaphore, 2),
+		verificationSlots: make(semaphore, 1),
+		byName:            map[string]*store{},
+		sessions:          map[string]*session{},
 	}
 }
 
-// semaphore has as many slots as the channel has capacity.
+// semaphore is a counting semaphore. The channel's capacity is its number of slots.
 type semaphore chan struct{}
 
 func (s semaphore) acquire(ctx context.Context) error {
@@ -103,6 +104,7 @@ func (s *Stores) newBackend(st *snapshotv1.Store) (backend.Backend, error) {
 	case st.GetBucket() == "":
 		return backend.HostFolder{Folder: backend.Folder(st.GetDir()), WithHostFiles: s.member.Host.Machine.WithHostFiles}, nil
 	}
+
 	credentials, err := s.member.Host.Machine.Key.Unseal(signed.CredentialsPurpose(st), st.GetCredentials())
 	if err != nil {
 		return nil, fault.New(fault.Invalid, "the bucket's credentials were not sealed to this machine").Try("warren snapshots stores set %s --secret-file FILE", st.GetName())
@@ -117,14 +119,17 @@ func (s *Stores) workingStore(ctx context.Context, name string) (*store, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	if _, err = st.backend.Size(ctx, markerFile); errors.Is(err, fs.ErrNotExist) {
 		err = errLostMarker(st.Store)
 	} else if err != nil {
 		err = st.errUnusable(err)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err != nil || !st.scanned.IsZero() { // only a scan clears the problem of a store that has had none
+	// Before the first scan, only a successful scan may clear a problem.
+	if err != nil || !st.lastScan.IsZero() {
 		st.problem = err
 	}
 	return st, err
@@ -147,21 +152,23 @@ func (s *Stores) storeNamed(name string) (*store, error) {
 	if !ok || document.Member != s.member.Host.Machine.ID {
 		return nil, fault.New(fault.Unavailable, "%s has not received store %.70q", s.member.Self().Name, name).Try("again in a moment, then warren snapshots stores")
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	old := s.byName[name]
 	if old != nil && old.Version.Hash == document.Version.Hash {
 		return old, nil
 	}
-	files, err := s.newBackend(document.Store)
+
+	storage, err := s.newBackend(document.Store)
 	if err != nil {
 		return nil, err
 	}
-	st := &store{Store: document, backend: files, repositories: map[string]*repositoryState{}}
+	st := &store{Store: document, backend: storage, repositories: map[string]*repositoryState{}}
 	if old != nil && old.Location() == st.Location() { // backups and verifications may be under way
 		st.repositories = old.repositories
 		st.newestCopy = old.newestCopy
-		st.scanned = old.scanned
+		st.lastScan = old.lastScan
 		st.problem = old.problem
 	} else {
 		s.loadFailures(st)
@@ -170,13 +177,14 @@ func (s *Stores) storeNamed(name string) (*store, error) {
 	return st, nil
 }
 
-// FillReport adds to a report each store that has read its ledgers, or has a problem.
+// FillReport adds to a report the state of each store that has been scanned or has a problem.
 func (s *Stores) FillReport(r *snapshotv1.Report) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	r.Stores = map[string]*snapshotv1.StoreReport{}
 	for name, st := range s.byName {
-		if st.scanned.IsZero() && st.problem == nil {
+		if st.lastScan.IsZero() && st.problem == nil {
 			continue
 		}
 		report := &snapshotv1.StoreReport{Problem: member.Reason(st.problem), ControllerCopy: st.newestCopy}
@@ -192,10 +200,11 @@ func (s *Stores) FillReport(r *snapshotv1.Report) {
 func (s *Stores) Run(ctx context.Context) error {
 	var verifier sync.WaitGroup
 	defer verifier.Wait()
+
 	for ctx.Err() == nil {
 		changed := s.member.Watch()
 		s.endIdleSessions()
-		active := s.refresh(ctx)
+		active := s.refreshStores(ctx)
 		if !active {
 			select {
 			case <-ctx.Done():
@@ -203,10 +212,11 @@ func (s *Stores) Run(ctx context.Context) error {
 			}
 			continue
 		}
+
 		s.resealPasswords(ctx)
-		if repo, ok := s.mostOverdue(time.Now()); ok && len(s.verifications) == 0 {
+		if repo, ok := s.mostOverdueRepository(time.Now()); ok && len(s.verificationSlots) == 0 {
 			verifier.Go(func() {
-				if _, err := repo.verify(ctx, false); err != nil {
+				if _, err := repo.runVerification(ctx, false); err != nil {
 					s.member.Log.Debug("a verification was put off", "err", err)
 				}
 			})
@@ -216,9 +226,10 @@ func (s *Stores) Run(ctx context.Context) error {
 	return nil
 }
 
-// refresh brings this machine's stores up to date with their documents and their disks, and reports
-// any change to the controllers. active is false if the machine has neither a store nor a session.
-func (s *Stores) refresh(ctx context.Context) (active bool) {
+// refreshStores brings this machine's stores up to date with their documents and their disks, and
+// reports any change to the controllers. active is false if the machine has neither a store nor a
+// session.
+func (s *Stores) refreshStores(ctx context.Context) (active bool) {
 	var ownNames []string
 	for _, document := range s.member.Documents().Stores {
 		if document.Member != s.member.Host.Machine.ID {
@@ -232,10 +243,12 @@ func (s *Stores) refresh(ctx context.Context) (active bool) {
 		}
 		s.refreshStore(ctx, st)
 	}
+
 	s.mu.Lock()
 	maps.DeleteFunc(s.byName, func(name string, _ *store) bool { return !slices.Contains(ownNames, name) })
 	active = len(ownNames) > 0 || len(s.sessions) > 0
 	s.mu.Unlock()
+
 	report := &snapshotv1.Report{}
 	s.FillReport(report)
 	if !proto.Equal(s.lastReported, report) && len(report.GetStores()) > 0 && ctx.Err() == nil {
@@ -249,15 +262,17 @@ func (s *Stores) refresh(ctx context.Context) (active bool) {
 // is checked only when it needs a scan, since each request costs money.
 func (s *Stores) refreshStore(ctx context.Context, st *store) {
 	s.mu.Lock()
-	needsScan := st.problem != nil || time.Since(st.scanned) > rescanInterval
+	needsScan := st.problem != nil || time.Since(st.lastScan) > rescanInterval
 	s.mu.Unlock()
 	if !needsScan && st.GetBucket() != "" {
 		return
 	}
+
 	_, err := s.workingStore(ctx, st.GetName())
 	if err == nil && (needsScan || s.anyLedgerChanged(ctx, st)) {
-		err = s.scan(ctx, st)
+		err = s.scanStore(ctx, st)
 	}
+
 	s.mu.Lock()
 	st.problem = err
 	s.mu.Unlock()
@@ -270,17 +285,20 @@ func (s *Stores) anyLedgerChanged(ctx context.Context, st *store) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return s.repository(st, name).ledgerChanged(ctx) })
 }
 
-// scan reads all ledgers of a store, and prunes its backups of controllers. The ledgers are the only
-// list of backups, so a store's folder can be moved to another machine.
-func (s *Stores) scan(ctx context.Context, st *store) error {
+// scanStore reads all ledgers of a store, and prunes the store's backups of controllers. The
+// ledgers are the only list of backups, so a store's folder can be moved to another machine.
+func (s *Stores) scanStore(ctx context.Context, st *store) error {
 	if folder, ok := st.backend.(backend.HostFolder); ok {
 		folder.RemoveStaleUploads()
 	}
+
 	names, err := st.backend.Folders(ctx)
 	if err != nil {
 		return st.errUnusable(err)
 	}
-	// The saved passwords also name the repositories that have vanished, even while this node was down.
+
+	// The saved passwords also name the repositories that have vanished, even if they vanished
+	// while this node was down.
 	passwords, _ := os.ReadDir(s.member.StatePath(passwordsFolder, st.GetName())) // the folder may not exist
 	for _, file := range passwords {
 		names = append(names, file.Name())
@@ -289,28 +307,34 @@ func (s *Stores) scan(ctx context.Context, st *store) error {
 	names = append(names, slices.Collect(maps.Keys(st.repositories))...)
 	s.mu.Unlock()
 	slices.Sort(names)
+
 	for _, name := range slices.Compact(names) {
 		if _, _, ok := signed.ParseRepositoryName(name); !ok {
 			continue
 		}
-		// A damaged ledger shows in its repository's holdings, and is no problem of the whole store.
+		// A damaged ledger is reported in its repository's holdings, and does not fail the whole
+		// store.
 		if _, err := s.repository(st, name).loadLedger(ctx); err != nil && !errors.Is(err, errDamagedLedger) {
 			return err
 		}
 	}
+
 	if err := s.pruneCopies(ctx, st); err != nil {
 		return st.errUnusable(err)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	st.scanned = time.Now()
+	st.lastScan = time.Now()
 	return nil
 }
 
-// mostOverdue finds the idle repository whose verification has been due for longest.
-func (s *Stores) mostOverdue(now time.Time) (repo repository, ok bool) {
+// mostOverdueRepository returns the idle repository whose verification has been due for the
+// longest. ok is false if none is due.
+func (s *Stores) mostOverdueRepository(now time.Time) (repo repository, ok bool) {
 	documents := s.member.Documents()
-	earliest := now
+	earliestDue := now
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, st := range s.byName {
@@ -321,13 +345,13 @@ func (s *Stores) mostOverdue(now time.Time) (repo repository, ok bool) {
 					continue
 				}
 				due := nextVerification(holding, plan.Plan)
-				if isMisdated(holding, now) {
+				if isDatedInFuture(holding, now) {
 					due = time.Time{}
 				}
-				if due.Before(earliest) && state.retryAt.Before(now) && !s.inUseLocked(state) {
+				if due.Before(earliestDue) && state.retryAt.Before(now) && !s.inUseLocked(state) {
 					repo = repository{stores: s, store: st, repositoryState: state}
 					ok = true
-					earliest = due
+					earliestDue = due
 				}
 			}
 		}
@@ -335,34 +359,41 @@ func (s *Stores) mostOverdue(now time.Time) (repo repository, ok bool) {
 	return repo, ok
 }
 
-// nextVerification returns when a plan's backups in one repository are to be verified: soon after a
-// backup if they never were, within a day after a failure, and otherwise at the plan's interval. A failure
-// to read may pass, so it is tried again at once, then after an hour, and then less and less often.
+// nextVerification returns when a plan's backups in one repository are due to be verified:
+//   - soon after a backup, if they have never been verified;
+//   - after a failure to read, which may be temporary: at once, then after an hour, and then less
+//     and less often;
+//   - within a day after any failure;
+//   - otherwise at the plan's interval.
 func nextVerification(holding *snapshotv1.Holding, plan *snapshotv1.Plan) time.Time {
 	last := holding.GetVerification()
 	interval := time.Duration(plan.GetVerifySeconds()) * time.Second
 	if last.GetTried() == 0 {
 		return time.UnixMilli(holding.GetLast().GetTime()).Add(min(firstVerificationDelay, interval))
 	}
+
 	if last.GetError() != "" {
 		interval = min(interval, 24*time.Hour)
 	}
 	if failures := last.GetFailures(); failures > 0 && !last.GetDamaged() {
+		// 0, 1, 3, 7, 15 and then 31 hours
 		interval = min(interval, time.Duration(1<<min(failures-1, 5)-1)*time.Hour)
 	}
 	return time.UnixMilli(last.GetTried()).Add(interval)
 }
 
-// isMisdated tells that nextVerification counts from a time that a clock which was ahead has left.
-func isMisdated(holding *snapshotv1.Holding, now time.Time) bool {
+// isDatedInFuture reports whether the time from which nextVerification counts lies in the future.
+// Such a time was recorded by a clock that was ahead.
+func isDatedInFuture(holding *snapshotv1.Holding, now time.Time) bool {
 	from := cmp.Or(holding.GetVerification().GetTried(), holding.GetLast().GetTime())
 	return time.UnixMilli(from).Sub(now) > policy.Tolerance
 }
 
-// prepare creates a new store's folder, writes its marker file, and checks that it can be listed. A
-// store that has lost its marker gets another only with beginAnew, since its disk may not be mounted.
-func (s *Stores) prepare(ctx context.Context, draft *snapshotv1.Store, beginAnew bool) error {
-	files, err := s.newBackend(draft)
+// prepareStorage creates a new store's folder, writes its marker file, and checks that the folder
+// or bucket can be listed. If an existing store has lost its marker, its disk may merely be
+// unmounted, so the marker is written again only if beginAnew is set.
+func (s *Stores) prepareStorage(ctx context.Context, draft *snapshotv1.Store, beginAnew bool) error {
+	storage, err := s.newBackend(draft)
 	if err != nil {
 		return err
 	}
@@ -370,19 +401,19 @@ func (s *Stores) prepare(ctx context.Context, draft *snapshotv1.Store, beginAnew
 	old, _ := s.member.Documents().Store(draft.GetName())
 	samePlace := old.GetNode() == draft.GetNode() && old.Location() == draft.GetDir()+draft.GetBucket()
 	if samePlace && !beginAnew {
-		if _, err := files.Size(ctx, markerFile); errors.Is(err, fs.ErrNotExist) {
+		if _, err := storage.Size(ctx, markerFile); errors.Is(err, fs.ErrNotExist) {
 			return errLostMarker(old)
 		}
 	}
 
-	if folder, ok := files.(backend.HostFolder); ok {
+	if folder, ok := storage.(backend.HostFolder); ok {
 		err = folder.Create()
 	}
 	if err == nil {
-		err = backend.Write(ctx, files, markerFile, []byte(markerText))
+		err = backend.Write(ctx, storage, markerFile, []byte(markerText))
 	}
 	if err == nil {
-		_, err = files.Folders(ctx)
+		_, err = storage.Folders(ctx)
 	}
 	if err != nil {
 		return fault.New(fault.Invalid, "%s cannot use %s: %v", s.member.Self().Name, draft.GetDir()+draft.GetBucket(), err).Try("another folder, bucket or key")

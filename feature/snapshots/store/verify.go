@@ -27,10 +27,11 @@ var (
 	errNoSample = errors.New(member.NoSample + ": the files that the machine has picked were changing, or are excluded")
 )
 
-// verify checks all data of the repository, restores samples of the last backup of each plan, and then
-// removes the expired backups. It records the results, and returns them by plan. If the repository has a
-// session, verify waits for its end if wait is set, and fails otherwise.
-func (repo repository) verify(ctx context.Context, wait bool) (results map[string]*snapshotv1.Verification, err error) {
+// runVerification checks all data of the repository, restores samples of the last backup of each
+// plan, and then removes the expired backups. It records the results, and returns them by plan. If
+// a session is using the repository, runVerification waits for it to end when wait is set, and
+// fails otherwise.
+func (repo repository) runVerification(ctx context.Context, wait bool) (results map[string]*snapshotv1.Verification, err error) {
 	workCtx, unlock, err := repo.lockForVerification(ctx, wait)
 	if err != nil {
 		return nil, err
@@ -54,7 +55,7 @@ func (repo repository) verify(ctx context.Context, wait bool) (results map[strin
 	case workCtx.Err() != nil:
 		return nil, context.Cause(workCtx)
 	case err != nil && len(ledger.GetRuns()) == 0:
-		repo.keepUnrecorded(failedVerification(err))
+		repo.saveUnrecordedFailure(failedVerification(err))
 		return nil, err
 	case err != nil: // the repository has failed as a whole, which counts for every plan
 		results = map[string]*snapshotv1.Verification{}
@@ -65,8 +66,9 @@ func (repo repository) verify(ctx context.Context, wait bool) (results map[strin
 	return repo.recordVerifications(context.WithoutCancel(ctx), results), nil
 }
 
-// recordVerifications dates the results, puts them into the ledger, and returns them as they are
-// recorded. If the ledger cannot be written, the worst result counts for every plan.
+// recordVerifications timestamps the results, writes them to the ledger, and returns them as
+// recorded. The maps are keyed by plan. If the ledger cannot be written, the worst result counts
+// for every plan.
 func (repo repository) recordVerifications(ctx context.Context, results map[string]*snapshotv1.Verification) map[string]*snapshotv1.Verification {
 	previous := map[string]*snapshotv1.Verification{}
 	repo.stores.mu.Lock()
@@ -79,9 +81,10 @@ func (repo repository) recordVerifications(ctx context.Context, results map[stri
 	for plan, result := range results {
 		result.Tried = time.Now().UnixMilli()
 		if result.GetPassed() == 0 {
-			recorded[plan] = afterFailure(previous[plan], result)
+			recorded[plan] = mergeFailure(previous[plan], result)
 		}
 	}
+
 	_, err := repo.editLedger(ctx, func(ledger *snapshotv1.Ledger) { ledger.Verifications = recorded })
 	if err == nil {
 		repo.clearFailure()
@@ -94,46 +97,51 @@ func (repo repository) recordVerifications(ctx context.Context, results map[stri
 			worst = result
 		}
 	}
-	repo.keepUnrecorded(worst)
+	repo.saveUnrecordedFailure(worst)
 	for plan := range recorded {
 		recorded[plan] = worst
 	}
 	return recorded
 }
 
-// lockForVerification waits for the machine's one verification slot, and keeps new sessions out of the
-// repository until unlock is called. A restore cancels the returned context. If the repository has a
-// session, lockForVerification waits for its end if wait is set, and fails otherwise.
+// lockForVerification waits for the machine's one verification slot, and keeps new sessions out of
+// the repository until unlock is called. A restore cancels the returned context. If a session is
+// using the repository, lockForVerification waits for it to end when wait is set, and fails
+// otherwise.
 func (repo repository) lockForVerification(ctx context.Context, wait bool) (_ context.Context, unlock func(), _ error) {
 	s := repo.stores
 	workCtx, cancel := context.WithCancelCause(ctx)
 	unlock = func() {
 		cancel(nil)
 		s.mu.Lock()
-		repo.interrupt = nil
-		// A verification that has recorded nothing is still due, and must not start again at once.
+		repo.cancelVerification = nil
+		// A verification that has recorded no result is still due, so keep Run from restarting it
+		// at once.
 		repo.retryAt = time.Now().Add(time.Minute)
 		s.mu.Unlock()
-		s.verifications.release()
+		s.verificationSlots.release()
 	}
+
 	for {
-		if err := s.verifications.acquire(ctx); err != nil {
+		if err := s.verificationSlots.acquire(ctx); err != nil {
 			break
 		}
 		s.mu.Lock()
 		inUse := s.inUseLocked(repo.repositoryState)
 		if !inUse {
-			repo.interrupt = cancel
+			repo.cancelVerification = cancel
 		}
 		s.mu.Unlock()
 		if !inUse {
 			return workCtx, unlock, nil
 		}
-		s.verifications.release()
+
+		s.verificationSlots.release()
 		if !wait || !retry.Pause(ctx, pollInterval) {
 			break
 		}
 	}
+
 	cancel(nil)
 	return nil, nil, fault.New(fault.Conflict, "a backup or a restore is using the repository").Try("again when it is done")
 }
@@ -153,13 +161,14 @@ func failedVerification(err error) *snapshotv1.Verification {
 	return result
 }
 
+// shortenHashes returns the error's text with each SHA-256 cut to its first 8 digits.
 func shortenHashes(err error) string {
 	return regexp.MustCompile(`([0-9a-f]{8})[0-9a-f]{56}`).ReplaceAllString(err.Error(), "$1")
 }
 
-// checkAndPrune does the work of verify, and returns the result for each plan. It returns an error if
-// the repository fails as a whole. It removes backups only if no plan has failed, other than for a
-// lack of samples.
+// checkAndPrune does the work of runVerification, and returns the result for each plan. It returns
+// an error if the repository fails as a whole. It removes backups only if every plan has passed, or
+// has failed merely for lack of samples.
 func (repo repository) checkAndPrune(ctx context.Context, r restic.Repository, ledger *snapshotv1.Ledger) (map[string]*snapshotv1.Verification, error) {
 	m := repo.stores.member
 	began := time.Now()
@@ -171,21 +180,24 @@ func (repo repository) checkAndPrune(ctx context.Context, r restic.Repository, l
 	if err != nil {
 		return nil, repo.store.errUnusable(err)
 	}
+
 	results := map[string]*snapshotv1.Verification{}
 	mayPrune := true
 	var toRemove []*snapshotv1.Run
-	for name, runs := range runsByPlan(ledger) {
-		plan, planExists := m.Documents().Plan(name)
+	for planName, runs := range runsByPlan(ledger) {
+		plan, planExists := m.Documents().Plan(planName)
 		if !planExists && repo.allSnapshotsDeleted(ctx, runs) {
 			toRemove = append(toRemove, runs...)
 			continue
 		}
+
 		// Backups expire only under a valid plan that still uses this store.
 		var expired []*snapshotv1.Run
 		if planExists && plan.GetStore() == repo.store.GetName() && signed.CheckAuthor(plan.Version, m.Trust(), began) == nil {
 			expired = expiredRuns(runs, plan.GetKeep(), m.Host.Machine.Retention.Earliest())
 		}
 		toRemove = append(toRemove, expired...)
+
 		last := runs[len(runs)-1]
 		kept := slices.DeleteFunc(runs, func(run *snapshotv1.Run) bool { return slices.Contains(expired, run) })
 		err := repo.checkSnapshotsExist(ctx, kept)
@@ -194,16 +206,19 @@ func (repo repository) checkAndPrune(ctx context.Context, r restic.Repository, l
 			err = compareSamples(ctx, r, last, mayHaveExcludes)
 		}
 		if err != nil {
-			results[name] = failedVerification(err)
+			results[planName] = failedVerification(err)
 			if !errors.Is(err, errNoSample) {
 				mayPrune = false
 			}
 			continue
 		}
-		// The check has read the whole repository. A restore reads the last backup's share of it.
+
+		// Estimate the time of a restore. The check has read the whole repository, whereas a
+		// restore reads only the last backup's share of it.
 		share := min(1, float64(last.GetBytes())/float64(max(1, usedBytes)))
-		results[name] = &snapshotv1.Verification{Passed: time.Now().UnixMilli(), RestoreSeconds: 1 + int64(share*checkDuration.Seconds())}
+		results[planName] = &snapshotv1.Verification{Passed: time.Now().UnixMilli(), RestoreSeconds: 1 + int64(share*checkDuration.Seconds())}
 	}
+
 	if !mayPrune {
 		return results, nil
 	}
@@ -272,14 +287,14 @@ func compareSamples(ctx context.Context, r restic.Repository, run *snapshotv1.Ru
 // removeRuns deletes the snapshots of runs, takes the runs out of the ledger, and prunes. It prunes
 // even if runs is empty, which completes a prune that was killed and frees the data of failed backups.
 func (repo repository) removeRuns(ctx context.Context, r restic.Repository, runs []*snapshotv1.Run) error {
-	// The snapshots are deleted before the ledger is saved, because that makes room for the ledger on
-	// a full disk. A cancellation does not come between the two.
+	// The snapshots are deleted before the ledger is saved, because that makes room for the ledger
+	// on a full disk. Cancellation is disabled, so that it cannot come between the two steps.
 	uncancelled := context.WithoutCancel(ctx)
 	_, err := repo.editLedger(uncancelled, func(ledger *snapshotv1.Ledger) {
 		deleted := map[int64]bool{} // by the run's time, which identifies it
 		for _, run := range runs {
 			err := repo.deleteSnapshots(uncancelled, run)
-			deleted[run.GetTime()] = err == nil // otherwise the next verification tries again
+			deleted[run.GetTime()] = err == nil // after a failure, the next verification tries again
 		}
 		ledger.Runs = slices.DeleteFunc(ledger.GetRuns(), func(run *snapshotv1.Run) bool { return deleted[run.GetTime()] })
 	})
