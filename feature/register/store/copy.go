@@ -24,26 +24,28 @@ import (
 	"warren/node/problem"
 )
 
-// localCopy is this machine's copy of the signed rows.
+// localCopy is this machine's verified copy of the register's signed rows.
 type localCopy struct {
 	host *host.Host
-	// hasWritten makes the next update ask a controller even if none counts as reachable. One has just
-	// taken rows from this machine, and the copy may be their only other place.
+	// hasWritten makes the next update ask a controller even if none counts as reachable. It is set
+	// when a controller has just accepted rows from this machine, because the copy may become the
+	// only other place that holds those rows.
 	hasWritten atomic.Bool
 
-	// updating is a lock that can be waited for with a context. It is held while the copy is
-	// brought up to date, and guards the next four fields.
-	updating       chan struct{}
+	// updateLock is a channel, so that waiting for the lock can be cancelled. It is held while the
+	// copy is brought up to date, and guards the next four fields.
+	updateLock     chan struct{}
 	file           *copyFile
 	lostFile       *lostFile
 	fileLoaded     bool
 	leaderFailedAt time.Time
 
+	// mu guards the fields below.
 	mu     sync.Mutex
 	latest snapshot
-	// refusedErr says why the controller's last answer was not accepted.
+	// refusedErr says why this machine rejected the controller's last answer, or is nil.
 	refusedErr error
-	// saveErr says why the file is behind the copy in memory.
+	// saveErr says why the file on disk is behind the copy in memory, or is nil.
 	saveErr error
 }
 
@@ -53,52 +55,55 @@ type snapshot struct {
 	position
 	// confirmed is when the controllers last confirmed that the rows are the newest, or zero.
 	confirmed time.Time
-	// awaitsMembers says that the controller was restored, and too few members have answered.
+	// awaitsMembers is true if the controller was restored from a backup, and too few members have
+	// answered it since. The missing members may hold newer rows.
 	awaitsMembers bool
-	// lost has the batches that this machine held before a restore, as far as the controllers lack
-	// them.
+	// lost holds the batches that this machine had before a restore, reduced to the rows that the
+	// controllers lack.
 	lost []*warrenv1.StoredRows
 }
 
-// position says how far a copy goes.
+// position says how far a copy has been fetched, for which customers, and after which restore.
 type position struct {
 	// sequence is the number of the batch up to which the copy is complete.
 	sequence uint64
-	// scope names the customers whose rows the copy has, as scopeOf writes them.
+	// scope names the customers whose rows the copy has, in the form that scopeOf returns.
 	scope string
-	// restored is when the controllers were last restored before the rows were fetched, in Unix
+	// restoredAt is the time of the controllers' last restore before the rows were fetched, in Unix
 	// milliseconds.
-	restored int64
-	// discarded is the time of the last restore with --discard-newer that the copy has followed.
-	discarded int64
+	restoredAt int64
+	// discardedAt is the time of the last restore with --discard-newer that applyDiscard has
+	// applied to the copy, in Unix milliseconds.
+	discardedAt int64
 }
 
-func (c *localCopy) currentRows() rows.Set { return c.current().rows }
+func (c *localCopy) currentRows() rows.Set { return c.latestSnapshot().rows }
 
-func (c *localCopy) current() snapshot {
+func (c *localCopy) latestSnapshot() snapshot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.latest
 }
 
-// refresh brings the copy up to date as far as the controllers answer, and returns its rows and
-// their freshness.
+// refresh brings the copy up to date if the controllers answer. In any case it returns the copy's
+// rows and their freshness.
 func (c *localCopy) refresh(ctx context.Context) (rows.Set, *registerv1.Freshness) {
-	var stale error
+	var staleErr error
 	select {
-	case c.updating <- struct{}{}:
-		stale = c.update(ctx)
-		<-c.updating
+	case c.updateLock <- struct{}{}:
+		staleErr = c.update(ctx)
+		<-c.updateLock
 	case <-ctx.Done():
-		stale = ctx.Err()
+		staleErr = ctx.Err()
 	}
-	current := c.current()
+
+	current := c.latestSnapshot()
 	freshness := &registerv1.Freshness{}
 	if !current.confirmed.IsZero() {
 		freshness.Confirmed = current.confirmed.UnixMilli()
 	}
-	if stale != nil {
-		freshness.Stale = fault.Of(stale).Message
+	if staleErr != nil {
+		freshness.Stale = fault.Of(staleErr).Message
 	}
 	return current.rows, freshness
 }
@@ -106,65 +111,72 @@ func (c *localCopy) refresh(ctx context.Context) (rows.Set, *registerv1.Freshnes
 var (
 	errNoQuorum = errors.New("the controllers have no leader")
 	errBehind   = errors.New("the controller that answers has an older register than this machine")
-	// ErrAwaitsMembers is why a copy may be stale after a restore.
+	// ErrAwaitsMembers is the reason why a copy may be stale shortly after a restore.
 	ErrAwaitsMembers = errors.New("the controller was restored, and waits for members that may hold newer versions")
 
-	errRefused = errors.New("a controller sent rows that this machine cannot verify")
+	errUnverified = errors.New("a controller sent rows that this machine cannot verify")
 )
 
 // update brings the copy and its file up to date. It returns the reason why the copy may be stale,
-// or nil if the controllers have confirmed it. The caller holds c.updating.
-func (c *localCopy) update(ctx context.Context) (stale error) {
+// or nil if the controllers have confirmed the copy. The caller holds c.updateLock.
+func (c *localCopy) update(ctx context.Context) (staleErr error) {
 	machine := &c.host.Machine
-	owners, onDisk := allowedOwners(c.host, machine.ID)
-	snap := c.current()
+	owners, mayUseDisk := allowedOwners(c.host, machine.ID)
+	snap := c.latestSnapshot()
 	if c.file == nil {
 		dir := machine.Files.Dir().Path("register")
 		c.file = openCopyFile(dir)
 		c.lostFile = openLostFile(dir)
 	}
+	// A person gives up the lost rows by deleting their file.
 	if c.lostFile.wasDeleted() {
 		c.lostFile.saved = nil
 		snap.lost = nil
 	}
+
 	var saveErr error
-	if !onDisk || owners.None() {
-		saveErr = c.file.remove()
+	if !mayUseDisk || owners.None() {
+		saveErr = c.file.removeFolder()
 	}
+
 	switch {
 	case owners.None():
 		snap = snapshot{}
 	case c.host.Controller != nil && owners.All && machine.Trust().IsController(machine.ID):
-		snap, stale = c.fromReplica(ctx, snap)
+		snap, staleErr = c.updateFromReplica(ctx, snap)
 	default:
 		if !c.fileLoaded {
-			snap = c.file.load(machine.Trust())
+			snap = c.file.loadSnapshot(machine.Trust())
 			snap.lost = slices.Concat(c.lostFile.saved, snap.lost)
 			c.fileLoaded = true
 		}
-		snap, stale = c.fromControllers(ctx, snap)
-		if stale == nil && len(snap.lost) > 0 {
-			snap, stale = c.recoverLost(ctx, snap, owners)
+		snap, staleErr = c.updateFromControllers(ctx, snap)
+		if staleErr == nil && len(snap.lost) > 0 {
+			snap, staleErr = c.recoverLost(ctx, snap, owners)
 		}
 	}
-	if stale == nil && snap.awaitsMembers {
-		stale = ErrAwaitsMembers
+	if staleErr == nil && snap.awaitsMembers {
+		staleErr = ErrAwaitsMembers
 	}
-	if onDisk && !owners.None() {
-		saveErr = c.save(snap)
+
+	if mayUseDisk && !owners.None() {
+		saveErr = c.saveFiles(snap)
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.latest = snap
 	c.saveErr = saveErr
-	if stale == nil || errors.Is(stale, errRefused) || errors.Is(stale, errBehind) {
-		c.refusedErr = stale
+	// Of all reasons for staleness, only a rejected answer is reported as a problem.
+	if staleErr == nil || errors.Is(staleErr, errUnverified) || errors.Is(staleErr, errBehind) {
+		c.refusedErr = staleErr
 	}
-	return stale
+	return staleErr
 }
 
-// save writes the lost batches first, since the copy's file may hold their only other copy.
-func (c *localCopy) save(snap snapshot) error {
+// saveFiles writes the snapshot to disk. It writes the lost batches first, because saving the
+// copy's file may overwrite the only record of them.
+func (c *localCopy) saveFiles(snap snapshot) error {
 	if c.fileLoaded {
 		if err := c.lostFile.save(snap.lost); err != nil {
 			return err
@@ -173,92 +185,107 @@ func (c *localCopy) save(snap snapshot) error {
 	return c.file.save(snap)
 }
 
-// fromReplica returns the rows of this controller's own replica. If the leader does not confirm
-// them, and the file or have has newer rows, it returns the newer rows instead.
-func (c *localCopy) fromReplica(ctx context.Context, have snapshot) (snapshot, error) {
-	signed, current := replicaRows(ctx, c.host)
-	replicaPosition := position{sequence: signed.Sequence(), scope: scopeOf(policy.Owners{All: true}), restored: c.host.Machine.Restored()}
+// updateFromReplica returns the rows of this controller's own Raft replica. If the leader does not
+// confirm those rows, it returns errNoQuorum with the newest of three: the replica, the previous
+// snapshot and the file.
+func (c *localCopy) updateFromReplica(ctx context.Context, previous snapshot) (snapshot, error) {
+	signed, isCurrent := replicaRows(ctx, c.host)
+	replicaPosition := position{sequence: signed.Sequence(), scope: scopeOf(policy.Owners{All: true}), restoredAt: c.host.Machine.Restored()}
+
 	switch {
-	case current:
+	case isCurrent:
 		awaitsMembers := c.host.Restore != nil && c.host.Restore.AwaitsMembers()
 		return snapshot{rows: signed, position: replicaPosition, confirmed: time.Now(), awaitsMembers: awaitsMembers}, nil
-	case signed.Sequence() >= max(have.sequence, c.file.sequence):
+	case signed.Sequence() >= max(previous.sequence, c.file.sequence):
 		return snapshot{rows: signed, position: replicaPosition, confirmed: c.file.confirmed}, errNoQuorum
-	case have.sequence < c.file.sequence:
-		have = c.file.load(c.host.Machine.Trust())
+	case previous.sequence < c.file.sequence:
+		previous = c.file.loadSnapshot(c.host.Machine.Trust())
 	}
-	return have, errNoQuorum
+	return previous, errNoQuorum
 }
 
-// fromControllers fetches the batches that have lacks. If the rights have changed, or the
-// controllers were restored, it fetches all rows again, and returns have unless all of them arrive.
-// After a restore, all batches of have count as lost until recoverLost has compared them.
-func (c *localCopy) fromControllers(ctx context.Context, have snapshot) (snapshot, error) {
-	if !c.hasWritten.Swap(false) && !c.host.Controllers.Reachable() && !have.confirmed.IsZero() {
-		return have, errors.New("no controller answers")
+// updateFromControllers fetches the batches that the previous snapshot lacks, and returns the
+// extended snapshot. The error says why the result may be stale.
+//
+// If this machine's rights have changed, or the controllers were restored, it fetches all rows
+// again, and returns previous unless all rows arrive. After a restore, all previous batches count
+// as lost until recoverLost has compared them with the new rows.
+func (c *localCopy) updateFromControllers(ctx context.Context, previous snapshot) (snapshot, error) {
+	if !c.hasWritten.Swap(false) && !c.host.Controllers.Reachable() && !previous.confirmed.IsZero() {
+		return previous, errors.New("no controller answers")
 	}
+
 	machine := &c.host.Machine
-	next := have
-	for wait := directory.OptionalWait; ; wait = directory.RequiredWait {
-		answer, err := c.fetch(ctx, next.sequence, wait)
+	next := previous
+	for timeout := directory.OptionalWait; ; timeout = directory.RequiredWait {
+		answer, err := c.fetchPage(ctx, next.sequence, timeout)
 		restore := machine.LastRestore()
-		restored := max(restore.UnixMilli(), answer.GetRestored())
+		restoredAt := max(restore.UnixMilli(), answer.GetRestored())
 		switch {
 		case err != nil:
-			return have, errors.New("no controller answers")
-		case (restored != next.restored || answer.GetSequence() < next.sequence) && next.sequence > 0 && !answer.GetCurrent():
-			return have, errNoQuorum
-		case restored != next.restored && next.sequence > 0:
-			next = snapshot{position: position{restored: restored, discarded: have.discarded}, lost: slices.AppendSeq(slices.Clone(have.lost), have.rows.After(0, nil))}
+			return previous, errors.New("no controller answers")
+		case (restoredAt != next.restoredAt || answer.GetSequence() < next.sequence) && next.sequence > 0 && !answer.GetCurrent():
+			// Only an answer that the leader has confirmed can show that the controllers have lost
+			// rows.
+			return previous, errNoQuorum
+		case restoredAt != next.restoredAt && next.sequence > 0:
+			// The controllers were restored: start again from the first batch.
+			next = snapshot{position: position{restoredAt: restoredAt, discardedAt: previous.discardedAt}, lost: slices.AppendSeq(slices.Clone(previous.lost), previous.rows.After(0, nil))}
 			continue
 		case answer.GetSequence() < next.sequence, answer.GetSequence() == next.sequence && answer.GetMore():
-			return have, errBehind
+			return previous, errBehind
 		case answer.GetScope() != next.scope && next.sequence > 0:
-			next = snapshot{position: position{restored: next.restored, discarded: next.discarded}, lost: next.lost}
+			// The rights have changed: start again from the first batch.
+			next = snapshot{position: position{restoredAt: next.restoredAt, discardedAt: next.discardedAt}, lost: next.lost}
 			continue
 		}
+
 		if next.rows, err = next.rows.Extend(answer.GetBatches(), machine.Trust()); err != nil {
 			c.leaderFailedAt = time.Now()
-			return have, fmt.Errorf("%w (%w)", errRefused, err)
+			return previous, fmt.Errorf("%w (%w)", errUnverified, err)
 		}
 		next.sequence = max(answer.GetSequence(), next.rows.Sequence())
 		next.scope = answer.GetScope()
-		next.restored = restored
+		next.restoredAt = restoredAt
 		next.awaitsMembers = answer.GetAwaitsMembers()
-		next.followDiscard(restore)
+		next.applyDiscard(restore)
+
 		switch {
 		case answer.GetMore(): // fetch the next page
 		case answer.GetCurrent():
 			next.confirmed = time.Now()
 			return next, nil
 		default:
-			next.confirmed = have.confirmed
+			next.confirmed = previous.confirmed
 			return next, errNoQuorum
 		}
 	}
 }
 
-// fetch asks for one page of batches. It prefers the leader, since a follower learns of a write up
-// to 100 ms later. After the leader has failed to answer, or has sent rows that do not verify, it
-// asks any controller for a minute.
-func (c *localCopy) fetch(ctx context.Context, after uint64, wait time.Duration) (*registerv1.FetchResponse, error) {
-	ask := func(client rpc.HTTPClient, wait time.Duration) (*registerv1.FetchResponse, error) {
-		ctx, cancel := context.WithTimeout(ctx, wait)
+// fetchPage asks for one page of the batches after a sequence number. It prefers the leader, since
+// a follower learns of a write up to 100 ms later. If the leader fails to answer, or sends rows
+// that do not verify, fetchPage asks any controller for the next minute.
+func (c *localCopy) fetchPage(ctx context.Context, after uint64, timeout time.Duration) (*registerv1.FetchResponse, error) {
+	ask := func(client rpc.HTTPClient, timeout time.Duration) (*registerv1.FetchResponse, error) {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		return controller.Client(client, registerv1connect.NewCopyServiceClient).Fetch(ctx, &registerv1.FetchRequest{After: after})
 	}
+
 	if leader := c.host.Machine.View.Now().Leader; !leader.IsZero() && time.Since(c.leaderFailedAt) > time.Minute {
-		if answer, err := ask(&http.Client{Transport: c.host.Controllers.To(leader)}, wait/3); err == nil && answer.GetCurrent() {
+		if answer, err := ask(&http.Client{Transport: c.host.Controllers.To(leader)}, timeout/3); err == nil && answer.GetCurrent() {
 			return answer, nil
 		}
 		c.leaderFailedAt = time.Now()
 	}
-	return ask(c.host.Controllers, wait)
+
+	return ask(c.host.Controllers, timeout)
 }
 
-func (c *localCopy) problems() (problems []problem.Problem) {
+func (c *localCopy) listProblems() (problems []problem.Problem) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	for _, err := range []error{c.refusedErr, c.saveErr} {
 		if err != nil && !disk.Unwritable(err) {
 			problems = append(problems, problem.Problem{

@@ -1,19 +1,22 @@
-// Package store opens the register for a person, and writes their changes.
+// Package store opens the register for a person, and writes that person's changes. The register is
+// a firm's inventory of components, people and loans, stored as signed rows.
 //
 //	controllers: state.Rows --CopyService--> technician's machine: copy (verified, on disk)
 //	     ^                                                          | + facts, rights
 //	     '------------- signed batches <-- Write <-- edits <-- book.Book
 //
-// Open first asks the controllers for new rows, and goes on with the copy if they do not
-// answer; the Book says how old the copy is. A controller keeps such a copy too, because after
-// a restart without a quorum its state lacks the newest rows. That copy shares its memory with
-// the state. Machines of neither a technician nor a controller hold no rows, and a technician
-// whose access has an end date holds none on disk.
+// Each technician's machine keeps a verified copy of the rows. Register.Open first asks the
+// controllers for new rows, and uses the copy as it is if they do not answer. The returned Book
+// says how old the copy is. A technician whose access has an end date keeps no rows on disk.
 //
-// After a restore of the controllers, a copy hands back the rows that they have lost, and keeps
-// those that they do not take. Package secrets uses the same call.
+// A controller keeps such a copy too, because after a restart without a quorum its Raft state lacks
+// the newest rows. The copy shares its memory with that state. All other machines hold no rows.
 //
-// Write merges an edit with what others have written meanwhile. It repeats a command whose
-// outcome is unknown, which is harmless, so a change of the leader neither loses nor doubles
-// a row.
+// When the controllers are restored from a backup, they lose the newer rows. A machine whose copy
+// still has those rows sends them back with HandBack, and keeps the rows that the controllers do
+// not accept. Package secrets calls HandBack for lost secrets too.
+//
+// Register.Write merges an edit with the changes that others have written meanwhile. If the outcome
+// of a command is unknown, Write repeats the command. That is harmless, so a change of the leader
+// neither loses nor duplicates a row.
 package store

@@ -22,28 +22,30 @@ import (
 	"warren/internal/disk"
 )
 
-// copyFile is the copy on disk: a series of FetchResponses, called pages, each after its length.
-// New pages are appended. The file is written again after an erasure, and when it is twice as large
-// as its rows. Its modification time is when the controllers last confirmed it.
+// copyFile stores the local copy on disk, as a series of length-prefixed FetchResponses that are
+// called pages. New pages are appended. The file is rewritten after rows have been erased, and when
+// it has grown to twice the size of its rows.
 type copyFile struct {
 	path string
 	position
+	// confirmed is when the controllers last confirmed the rows. It is stored as the file's
+	// modification time.
 	confirmed time.Time
 	size      int
 	exists    bool
-	// intact says that the file was read or written to its end without an error. Only then may
+	// intact is true if the file was read or written to its end without an error. Only then may
 	// pages be appended.
 	intact bool
 }
 
-// openCopyFile reads the file in dir to find its position, and keeps none of its rows.
+// openCopyFile scans the file in dir to find its position. It keeps no rows in memory.
 func openCopyFile(dir string) *copyFile {
 	f := &copyFile{path: filepath.Join(dir, "rows")}
 	if info, err := os.Stat(f.path); err == nil {
 		f.exists = true
 		f.size = int(info.Size())
-		for p := range f.readPages() {
-			f.position = positionOf(p)
+		for page := range f.readPages() {
+			f.position = positionOf(page)
 		}
 		if f.position != (position{}) && info.ModTime().Unix() > 0 {
 			f.confirmed = info.ModTime()
@@ -52,12 +54,12 @@ func openCopyFile(dir string) *copyFile {
 	return f
 }
 
-func positionOf(p *registerv1.FetchResponse) position {
-	return position{p.GetSequence(), p.GetScope(), p.GetRestored(), p.GetDiscarded()}
+func positionOf(page *registerv1.FetchResponse) position {
+	return position{page.GetSequence(), page.GetScope(), page.GetRestored(), page.GetDiscarded()}
 }
 
-// readPages returns the pages of the file up to the first damage. It sets f.intact if the caller
-// reads on to a clean end of the file, and clears it otherwise.
+// readPages yields the pages of the file up to the first damaged one. Afterwards f.intact is true
+// only if the caller has read all pages and none was damaged.
 func (f *copyFile) readPages() iter.Seq[*registerv1.FetchResponse] {
 	return func(yield func(*registerv1.FetchResponse) bool) {
 		f.intact = false
@@ -66,9 +68,10 @@ func (f *copyFile) readPages() iter.Seq[*registerv1.FetchResponse] {
 			return
 		}
 		defer file.Close()
+
 		for r := bufio.NewReader(file); ; {
-			p := &registerv1.FetchResponse{}
-			if err := protodelim.UnmarshalFrom(r, p); err != nil || !yield(p) {
+			page := &registerv1.FetchResponse{}
+			if err := protodelim.UnmarshalFrom(r, page); err != nil || !yield(page) {
 				f.intact = errors.Is(err, io.EOF)
 				return
 			}
@@ -76,27 +79,30 @@ func (f *copyFile) readPages() iter.Seq[*registerv1.FetchResponse] {
 	}
 }
 
-// load reads and verifies the file's rows. Of a damaged file it returns the rows before the damage,
-// which count as never confirmed. If a restore has lost the author of some rows, all count as lost.
-func (f *copyFile) load(log *trust.Log) (snap snapshot) {
-	for p := range f.readPages() {
-		extended, err := snap.rows.Extend(p.GetBatches(), log)
+// loadSnapshot reads and verifies the file's rows. If the file is damaged, it returns the rows
+// before the damage, and they count as never confirmed. If the trust log has lost the author of
+// some rows in a restore, it returns all batches in snap.lost.
+func (f *copyFile) loadSnapshot(log *trust.Log) (snap snapshot) {
+	for page := range f.readPages() {
+		extended, err := snap.rows.Extend(page.GetBatches(), log)
 		if errors.Is(err, trust.ErrUnauthorised) || len(snap.lost) > 0 {
-			snap.lost = append(snap.lost, p.GetBatches()...)
+			snap.lost = append(snap.lost, page.GetBatches()...)
 			continue
 		}
 		if err != nil {
 			break
 		}
 		snap.rows = extended
-		snap.position = positionOf(p)
+		snap.position = positionOf(page)
 	}
+
 	if len(snap.lost) > 0 {
 		snap.lost = append(slices.Collect(snap.rows.After(0, nil)), snap.lost...)
 		snap.rows = rows.Set{}
 		snap.position = position{}
 		f.intact = false
 	}
+
 	f.position = snap.position
 	if f.intact {
 		snap.confirmed = f.confirmed
@@ -104,13 +110,15 @@ func (f *copyFile) load(log *trust.Log) (snap snapshot) {
 	return snap
 }
 
-// save brings the file up to the snapshot, by appending to the file or by writing it again.
+// save writes the snapshot to the file. It appends the new batches where it can, and otherwise
+// rewrites the file.
 func (f *copyFile) save(snap snapshot) (err error) {
-	canAppend := f.intact && f.scope == snap.scope && f.restored == snap.restored && f.discarded == snap.discarded && f.sequence <= snap.sequence
+	canAppend := f.intact && f.scope == snap.scope && f.restoredAt == snap.restoredAt && f.discardedAt == snap.discardedAt && f.sequence <= snap.sequence
 	neverFetched := snap.confirmed.IsZero() && snap.sequence == 0
 	upToDate := canAppend && f.sequence == snap.sequence && !snap.confirmed.After(f.confirmed)
 	hasErasedText := snap.rows.Erased() > f.sequence
-	tooLarge := f.size > 2*snap.rows.Size()+pageSize
+	tooLarge := f.size > 2*snap.rows.Size()+pageBytes
+
 	switch {
 	case neverFetched, upToDate:
 		return nil
@@ -129,6 +137,7 @@ func (f *copyFile) save(snap snapshot) (err error) {
 	if err == nil {
 		err = os.Chtimes(f.path, time.Time{}, time.Unix(max(0, snap.confirmed.Unix()), 0))
 	}
+
 	f.exists = true
 	f.intact = err == nil
 	if err != nil {
@@ -139,21 +148,22 @@ func (f *copyFile) save(snap snapshot) (err error) {
 	return nil
 }
 
-// writePages writes the snapshot's batches after a sequence number to w, and adds their size to
-// f.size.
+// writePages writes to w the snapshot's batches that follow the sequence number after. It adds
+// their size to f.size.
 func (f *copyFile) writePages(w io.Writer, snap snapshot, after uint64) error {
 	for more := true; more; {
-		p := page(snap.rows, policy.Owners{All: true}, after)
-		p.Scope = snap.scope
-		p.Restored = snap.restored
-		p.Discarded = snap.discarded
-		more = p.GetMore()
+		page := buildPage(snap.rows, policy.Owners{All: true}, after)
+		page.Scope = snap.scope
+		page.Restored = snap.restoredAt
+		page.Discarded = snap.discardedAt
+		more = page.GetMore()
 		if !more {
-			p.Sequence = snap.sequence
+			page.Sequence = snap.sequence
 		}
-		n, err := protodelim.MarshalTo(w, p)
+
+		n, err := protodelim.MarshalTo(w, page)
 		f.size += n
-		after = p.GetSequence()
+		after = page.GetSequence()
 		if err != nil {
 			return err
 		}
@@ -161,8 +171,8 @@ func (f *copyFile) writePages(w io.Writer, snap snapshot, after uint64) error {
 	return nil
 }
 
-// remove deletes the file's folder, with everything else that is in it.
-func (f *copyFile) remove() error {
+// removeFolder deletes the file's whole folder, including the other files in it.
+func (f *copyFile) removeFolder() error {
 	if !f.exists {
 		return nil
 	}

@@ -15,14 +15,15 @@ import (
 	"warren/node/host"
 )
 
-// RefreshPart returns the part that keeps a file of the state folder current on a technician's
-// machine, for days on which the controllers cannot be reached. The part calls refresh as that
-// technician at the interval every, and sooner after refresh has returned false or the
-// controllers have come back. While no technician works from this machine, the part deletes the file
-// and waits.
-func (r *Register) RefreshPart(name string, every time.Duration, refresh func(context.Context) (done bool)) host.Part {
+// RefreshPart returns a background task that keeps a cache file in the state folder current, for
+// use when the controllers cannot be reached.
+//
+// On a technician's machine, the task calls refresh once per interval, with that technician as the
+// caller. It calls sooner if refresh has returned false, or if the controllerStatus has changed.
+// While no technician works from this machine, the task deletes the file and waits.
+func (r *Register) RefreshPart(fileName string, interval time.Duration, refresh func(context.Context) (done bool)) host.Part {
 	const firstRetry = time.Second
-	return host.Part{Name: name, Optional: true, Run: func(ctx context.Context) error {
+	return host.Part{Name: fileName, Optional: true, Run: func(ctx context.Context) error {
 		machine := &r.Host.Machine
 		retryPause := firstRetry
 		deleted := false
@@ -30,7 +31,7 @@ func (r *Register) RefreshPart(name string, every time.Duration, refresh func(co
 			changed := machine.View.Watch()
 			if technician, _ := machine.Trust().TechnicianOfNode(machine.ID); !technician.Active(time.Now()) {
 				if !deleted {
-					r.Keep(name, nil)
+					r.Keep(fileName, nil)
 				}
 				deleted = true
 				select {
@@ -39,17 +40,22 @@ func (r *Register) RefreshPart(name string, every time.Duration, refresh func(co
 				}
 				continue
 			}
+
 			deleted = false
-			before := r.contact()
-			pause := every
+			statusBefore := r.controllerStatus()
+			pause := interval
+			// User 0, root, may act as this machine's technician.
 			if done := refresh(caller.As(ctx, 0)); done {
 				retryPause = firstRetry
 			} else {
 				pause = retryPause
-				retryPause = min(2*retryPause, every)
+				retryPause = min(2*retryPause, interval)
 			}
+
+			// Sleep for the pause, but check every second whether the controllers' status has
+			// changed.
 			for end := time.Now().Add(pause); time.Now().Before(end) && retry.Pause(ctx, time.Second); {
-				if r.contact() != before {
+				if r.controllerStatus() != statusBefore {
 					retryPause = firstRetry
 					break
 				}
@@ -59,20 +65,21 @@ func (r *Register) RefreshPart(name string, every time.Duration, refresh func(co
 	}}
 }
 
-// contact changes when the controllers go or come back, when they were restored, and when
-// their wait for members ends.
-type contact struct {
-	reachable bool
-	restored  int64
-	awaits    bool
+// controllerStatus is a comparable summary of the controllers. It changes when they become
+// reachable or unreachable, when they are restored, and when they stop waiting for members after a
+// restore.
+type controllerStatus struct {
+	reachable     bool
+	restoredAt    int64
+	awaitsMembers bool
 }
 
-func (r *Register) contact() contact {
-	return contact{r.Host.Controllers.Reachable(), r.Host.Machine.Restored(), r.copy.current().awaitsMembers}
+func (r *Register) controllerStatus() controllerStatus {
+	return controllerStatus{r.Host.Controllers.Reachable(), r.Host.Machine.Restored(), r.copy.latestSnapshot().awaitsMembers}
 }
 
-// Keep replaces a file of the state folder with a message, if a technician whose access has no end
-// date works from this machine. Otherwise it deletes the file.
+// SaveCache writes content to the named file in the state folder, if a technician whose access has
+// no end date works from this machine. On any other machine it deletes the file.
 func (r *Register) Keep(name string, content proto.Message) {
 	machine := &r.Host.Machine
 	path := machine.Files.Dir().Path(name)
@@ -87,7 +94,8 @@ func (r *Register) Keep(name string, content proto.Message) {
 	}
 }
 
-// LoadKept reads what Keep has written. content stays empty where the file is missing or damaged.
+// LoadCache reads a file that SaveCache has written into content. It leaves content empty if the
+// file is missing or damaged.
 func (r *Register) LoadKept(name string, content proto.Message) {
 	if raw, err := os.ReadFile(r.Host.Machine.Files.Dir().Path(name)); err != nil || proto.Unmarshal(raw, content) != nil {
 		proto.Reset(content)

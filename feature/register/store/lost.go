@@ -24,83 +24,93 @@ import (
 	"warren/node/problem"
 )
 
-// retryHandBack is the pause between two attempts to hand back what a restore has lost.
-const retryHandBack = 3 * time.Second
+// handBackInterval is the pause between two attempts to hand back the rows that a restore has lost.
+const handBackInterval = 3 * time.Second
 
-// recoverLost hands back the batches that the controllers have lost, and returns the rows as they
-// are then. snap has to be current. What the controllers do not take stays in snap.lost, such as a
-// version of a row that somebody has changed since the restore.
+// recoverLost hands back the batches that the controllers have lost, and returns a newly fetched
+// snapshot. snap must be current. Batches that the controllers do not accept stay in the snapshot's
+// lost list. An example is an old version of a row that somebody has changed since the restore.
 func (c *localCopy) recoverLost(ctx context.Context, snap snapshot, owners policy.Owners) (snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, directory.RequiredWait)
 	defer cancel()
 
-	snap.lost = snap.stillLost(owners.Has)
+	snap.lost = snap.remainingLost(owners.Has)
+	// Offer only the batches that the controllers could accept, by trying each on the local rows.
 	offered := slices.DeleteFunc(slices.Clone(snap.lost), func(batch *warrenv1.StoredRows) bool {
-		_, err := snap.rows.TakeBack(batch, c.host.Machine.Trust(), time.UnixMilli(snap.restored), rows.MaxBytes)
+		_, err := snap.rows.TakeBack(batch, c.host.Machine.Trust(), time.UnixMilli(snap.restoredAt), rows.MaxBytes)
 		return err != nil
 	})
 	if len(offered) == 0 {
 		return snap, nil
 	}
 
-	formerCustomers, _ := HandBack(ctx, c.host, offered, nil) // what has not arrived is offered again
-	snap, stale := c.fromControllers(ctx, snap)
-	snap.lost = snap.stillLost(func(customer string) bool { return !slices.Contains(formerCustomers, customer) })
-	return snap, stale
+	// The error is ignored, because the next update offers the remaining batches again.
+	formerCustomers, _ := HandBack(ctx, c.host, offered, nil)
+	snap, staleErr := c.updateFromControllers(ctx, snap)
+	snap.lost = snap.remainingLost(func(customer string) bool { return !slices.Contains(formerCustomers, customer) })
+	return snap, staleErr
 }
 
-// followDiscard drops the lost batches that the admin who signed a restore has given up. It does so
-// only once, since a controller could later pretend to have lost others.
-func (s *snapshot) followDiscard(restore audit.Resumption) {
-	if restore.DiscardsSince.IsZero() || s.discarded == restore.Time.UnixMilli() {
+// applyDiscard drops the lost batches that an admin has given up by restoring with --discard-newer.
+// It acts only once for each restore, since a controller could later pretend to have lost more
+// batches.
+func (s *snapshot) applyDiscard(restore audit.Resumption) {
+	if restore.DiscardsSince.IsZero() || s.discardedAt == restore.Time.UnixMilli() {
 		return
 	}
-	s.discarded = restore.Time.UnixMilli()
+
+	s.discardedAt = restore.Time.UnixMilli()
 	s.lost = slices.DeleteFunc(slices.Clone(s.lost), func(batch *warrenv1.StoredRows) bool {
 		return restore.Discards(time.UnixMilli(batch.GetTime()))
 	})
 }
 
-// stillLost returns the lost batches of the wanted customers, reduced to what the rows lack.
-func (s snapshot) stillLost(isWanted func(customer string) bool) (lost []*warrenv1.StoredRows) {
+// remainingLost returns the batches in s.lost that belong to wanted customers, reduced to the rows
+// that s.rows still lacks.
+func (s snapshot) remainingLost(isWanted func(customer string) bool) (lost []*warrenv1.StoredRows) {
 	for _, batch := range s.lost {
 		header, _ := rows.Claimed(batch.GetRows())
-		if rest := s.rows.Lacking(batch, time.UnixMilli(s.restored)); rest != nil && isWanted(header.GetCustomer()) {
+		if rest := s.rows.Lacking(batch, time.UnixMilli(s.restoredAt)); rest != nil && isWanted(header.GetCustomer()) {
 			lost = append(lost, rest)
 		}
 	}
 	return lost
 }
 
-// isRecovering reports whether the controllers were restored lately, and still lack something.
+// isRecovering reports whether the controllers still wait for members after a restore, or were
+// restored within the last hour and still lack rows that this machine has.
 func (c *localCopy) isRecovering() bool {
-	snap := c.current()
-	isRecent := time.Since(time.UnixMilli(snap.restored)) < time.Hour
+	snap := c.latestSnapshot()
+	isRecent := time.Since(time.UnixMilli(snap.restoredAt)) < time.Hour
 	return snap.awaitsMembers || isRecent && len(snap.lost) > 0
 }
 
-// lostFile holds the lost batches beside the copy. It is JSON, so that a person can enter a row
-// again that the controllers do not take back. Deleting the file gives them up.
+// lostFile stores, next to the copy's file, the batches that the controllers have lost in a
+// restore. It is JSON, so that a person can read a row that the controllers do not take back, and
+// enter it again. Deleting the file gives up the batches.
 type lostFile struct {
-	path  string
+	path string
+	// saved holds the batches that were last read from the file or written to it.
 	saved []*warrenv1.StoredRows
 }
 
-// lostBatch is an element of a lostFile. Only Signed is read back.
+// lostBatch is one batch in a lostFile. Only Signed is read back; the other fields are for people.
 type lostBatch struct {
 	Table    string                       `json:"table"`
 	Customer string                       `json:"customer"`
 	Time     time.Time                    `json:"time"`
-	Rows     map[string]map[string]string `json:"rows"` // fields by ID
+	Rows     map[string]map[string]string `json:"rows"` // each row's fields, by row ID
 	Signed   []byte                       `json:"signed"`
 }
 
+// openLostFile reads the file in dir. A missing or damaged file counts as empty.
 func openLostFile(dir string) *lostFile {
 	f := &lostFile{path: filepath.Join(dir, "lost.json")}
 	var batches []lostBatch
 	if raw, err := os.ReadFile(f.path); err != nil || json.Unmarshal(raw, &batches) != nil {
 		return f
 	}
+
 	for _, b := range batches {
 		if stored := (&warrenv1.StoredRows{}); proto.Unmarshal(b.Signed, stored) == nil {
 			f.saved = append(f.saved, stored)
@@ -118,6 +128,7 @@ func (f *lostFile) wasDeleted() bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
+// save makes the file hold the lost batches. If there are none, it deletes the file.
 func (f *lostFile) save(lost []*warrenv1.StoredRows) (err error) {
 	switch {
 	case slices.EqualFunc(lost, f.saved, func(a, b *warrenv1.StoredRows) bool { return proto.Equal(a, b) }):
@@ -125,22 +136,24 @@ func (f *lostFile) save(lost []*warrenv1.StoredRows) (err error) {
 	case len(lost) == 0:
 		err = os.RemoveAll(f.path)
 	default:
-		err = f.write(lost)
+		err = f.writeJSON(lost)
 	}
 	if err != nil {
 		return fmt.Errorf("its file of lost rows cannot be written: %w", err)
 	}
+
 	f.saved = lost
 	return nil
 }
 
-func (f *lostFile) write(lost []*warrenv1.StoredRows) error {
+func (f *lostFile) writeJSON(lost []*warrenv1.StoredRows) error {
 	var batches []lostBatch
 	for _, stored := range lost {
 		signed, err := proto.Marshal(stored)
 		if err != nil {
 			return err
 		}
+
 		header, _ := rows.Claimed(stored.GetRows())
 		b := lostBatch{header.GetTable(), header.GetCustomer(), time.UnixMilli(stored.GetTime()), map[string]map[string]string{}, signed}
 		for id, text := range rows.Texts(stored.GetRows()) {

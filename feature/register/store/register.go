@@ -22,16 +22,18 @@ import (
 	"warren/node/host"
 )
 
-// Register is the register on one member. It can be used once its Feature is open.
+// Register gives access to the register on one member. It can be used once the node has opened its
+// Feature.
 type Register struct {
-	// Facts returns the devices that the local caller of ctx may read. For unchanged devices it
-	// should return the same pointers, so that the last Book can be reused cheaply.
+	// Facts returns the facts of the devices that the local caller of ctx may read. For unchanged
+	// devices it should return the same pointers, so that the last Book can be reused cheaply.
 	Facts func(ctx context.Context) []*registerv1.Facts
-	// Host is the member's host, for the packages that build on the register.
+	// Host gives the packages that build on the register access to the node.
 	Host host.Host
 
 	copy localCopy
 
+	// mu guards cached.
 	mu     sync.Mutex
 	cached cachedBook
 }
@@ -41,7 +43,8 @@ type cachedBook struct {
 	book    *book.Book
 	rows    rows.Set
 	devices []*registerv1.Facts
-	// trustLen is the length of the trust log, from which the joins of loans come.
+	// trustLen is the length of the trust log. The Book depends on that log, which shows the
+	// machines that have joined with a loan's invite.
 	trustLen uint64
 	usedAt   time.Time
 }
@@ -53,10 +56,10 @@ func (r *Register) Feature() host.Feature {
 		Open: func(h host.Host) {
 			r.Host = h
 			r.copy.host = &r.Host
-			r.copy.updating = make(chan struct{}, 1)
+			r.copy.updateLock = make(chan struct{}, 1)
 		},
 		Parts: func() ([]host.Part, error) {
-			return []host.Part{{Name: "register", Run: r.follow, Problems: r.copy.problems, Optional: true}}, nil
+			return []host.Part{{Name: "register", Run: r.keepCurrent, Problems: r.copy.listProblems, Optional: true}}, nil
 		},
 		Controller: func() []controller.Route {
 			path, handler := rpc.Service(registerv1connect.RegisterCopyServiceHandler).Handler(copyService{&r.Host}, controller.BulkOptions()...)
@@ -65,37 +68,40 @@ func (r *Register) Feature() host.Feature {
 	}
 }
 
-// follow keeps the copy current between requests. It frees the cached Book when that has not been
-// used for a minute, or may hold erased text.
-func (r *Register) follow(ctx context.Context) error {
+// keepCurrent refreshes the copy in the background until ctx ends. It also frees the cached Book
+// when the Book has not been used for a minute, or may hold erased text.
+func (r *Register) keepCurrent(ctx context.Context) error {
 	const minPause, maxPause = time.Second / 2, time.Minute
 	for {
-		var applied <-chan struct{}
-		changed := r.Host.Machine.View.Watch()
+		var stateChanged <-chan struct{}
+		viewChanged := r.Host.Machine.View.Watch()
 		ctrl := r.Host.Controller
 		if ctrl != nil {
-			applied = ctrl.State().Watch()
+			stateChanged = ctrl.State().Watch()
 		}
 		if ctrl == nil || ctrl.State().Snapshot().Rows() != r.copy.currentRows() {
 			r.copy.refresh(ctx)
 		}
+
 		pause := maxPause
 		if r.copy.isRecovering() {
-			pause = retryHandBack
+			pause = handBackInterval
 		}
+
 		r.mu.Lock()
 		if time.Since(r.cached.usedAt) > maxPause || r.cached.rows.Erased() != r.copy.currentRows().Erased() {
 			r.cached = cachedBook{}
 		}
 		r.mu.Unlock()
+
 		if !retry.Pause(ctx, minPause) {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-changed:
-		case <-applied:
+		case <-viewChanged:
+		case <-stateChanged:
 		case <-time.After(pause):
 		}
 	}
@@ -115,12 +121,13 @@ func (r *Register) Rights(ctx context.Context) (policy.RegisterRights, error) {
 	return rights, nil
 }
 
-// Open returns the Book of the local caller of ctx.
+// Open refreshes the copy, and returns a Book with the rows that the local caller of ctx may read.
 func (r *Register) Open(ctx context.Context) (*book.Book, error) {
 	rights, err := r.Rights(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	var devices []*registerv1.Facts
 	var fetching sync.WaitGroup
 	fetching.Go(func() { devices = r.Facts(ctx) })
@@ -132,20 +139,23 @@ func (r *Register) Open(ctx context.Context) (*book.Book, error) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	trustLen := r.Host.Machine.Trust().Len()
-	next := r.cached.reuse(signed, devices, rights, trustLen)
-	if next == nil {
-		next = book.NewWithJoins(signed, devices, rights, r.Joined)
+	shared := r.cached.reuseBook(signed, devices, rights, trustLen)
+	if shared == nil {
+		shared = book.NewWithJoins(signed, devices, rights, r.Joined)
 	}
-	r.cached = cachedBook{book: next, rows: signed, devices: devices, trustLen: trustLen, usedAt: time.Now()}
-	b := *next
+	r.cached = cachedBook{book: shared, rows: signed, devices: devices, trustLen: trustLen, usedAt: time.Now()}
+
+	// The cached Book is shared, so the freshness goes into a shallow copy.
+	b := *shared
 	b.Freshness = freshness
 	return &b, nil
 }
 
-// reuse returns the cached Book if the inputs are unchanged, or an update of it if only the
+// reuseBook returns the cached Book if the inputs are unchanged, or an updated Book if only the
 // rows have changed. It returns nil if a new Book has to be made.
-func (c cachedBook) reuse(signed rows.Set, devices []*registerv1.Facts, rights policy.RegisterRights, trustLen uint64) *book.Book {
+func (c cachedBook) reuseBook(signed rows.Set, devices []*registerv1.Facts, rights policy.RegisterRights, trustLen uint64) *book.Book {
 	sameFacts := func(a, b *registerv1.Facts) bool { return a == b || proto.Equal(a, b) }
 	switch {
 	case c.book == nil, c.trustLen != trustLen, !slices.EqualFunc(c.devices, devices, sameFacts), !reflect.DeepEqual(c.book.Rights, rights):
@@ -156,14 +166,15 @@ func (c cachedBook) reuse(signed rows.Set, devices []*registerv1.Facts, rights p
 	return c.book
 }
 
-// OpenFor is like Open, and also returns the Scope of a customer as people name one: by code or
-// name, "-" for the provider, and "" for all.
+// OpenFor is like Open, and also returns the Scope that customer selects. customer is a customer's
+// code or name, "-" for the provider, or "" for all customers.
 func (r *Register) OpenFor(ctx context.Context, customer string) (*book.Book, book.Scope, error) {
 	b, err := r.Open(ctx)
 	customer = strings.TrimSpace(customer)
 	if err != nil || customer == "" {
 		return b, book.Scope{}, err
 	}
+
 	code, err := r.Customer(ctx, customer)
 	if err == nil && !b.Rights.Read.Has(code) {
 		err = fault.New(fault.Denied, "the policy does not let you read the register of %s", ownerName(code)).Try("ask an admin")
@@ -171,13 +182,13 @@ func (r *Register) OpenFor(ctx context.Context, customer string) (*book.Book, bo
 	return b, book.ScopeOf(code), err
 }
 
-// Customer returns the code of the customer that a word names, if the local caller of ctx may see
-// that customer. For "-", the provider, it returns "".
-func (r *Register) Customer(ctx context.Context, word string) (string, error) {
-	if word == "-" {
+// ResolveCustomer returns the code of the customer with the given code or name, if the local caller
+// of ctx may see that customer. For "-", which stands for the provider, it returns "".
+func (r *Register) Customer(ctx context.Context, codeOrName string) (string, error) {
+	if codeOrName == "-" {
 		return "", nil
 	}
-	return r.Host.Records.Customer(ctx, word)
+	return r.Host.Records.Customer(ctx, codeOrName)
 }
 
 // Writable returns the sorted codes of the customers whose rows the local caller of ctx may write.
@@ -187,13 +198,15 @@ func (r *Register) Writable(ctx context.Context, b *book.Book) []string {
 	return slices.DeleteFunc(codes, func(code string) bool { return !b.Rights.Write.Has(code) })
 }
 
-// CustomerForNewRow returns the code of the customer that a new row belongs to. That is the scope's
-// customer, or else the provider if the local caller of ctx may write its rows, or else the only
-// customer whose rows the caller may write.
-func (r *Register) CustomerForNewRow(ctx context.Context, b *book.Book, s book.Scope) (string, error) {
-	if s.Only || b.Rights.Write.Has("") {
-		return s.Customer, MayWrite(b.Rights, s.Customer)
+// CustomerForNewRow returns the code of the customer that a new row belongs to. If the scope names
+// a customer, that is the result. Otherwise the result is the provider, if the local caller of ctx
+// may write the provider's rows. Failing that, it is the only customer whose rows the caller may
+// write.
+func (r *Register) CustomerForNewRow(ctx context.Context, b *book.Book, scope book.Scope) (string, error) {
+	if scope.Only || b.Rights.Write.Has("") {
+		return scope.Customer, MayWrite(b.Rights, scope.Customer)
 	}
+
 	switch codes := r.Writable(ctx, b); len(codes) {
 	case 0:
 		return "", MayWrite(b.Rights, "")
@@ -204,8 +217,8 @@ func (r *Register) CustomerForNewRow(ctx context.Context, b *book.Book, s book.S
 	}
 }
 
-// Signed refreshes the copy and returns all its rows, without checking any rights. It is for a
-// controller's own work.
+// SignedRows refreshes the copy and returns all its rows, without checking any rights. It is meant
+// for a controller's own background work.
 func (r *Register) Signed(ctx context.Context) (rows.Set, *registerv1.Freshness) {
 	return r.copy.refresh(ctx)
 }
@@ -224,6 +237,7 @@ func MayWrite(rights policy.RegisterRights, customer string) error {
 	if rights.Write.Has(customer) {
 		return nil
 	}
+
 	what := "the register"
 	if !rights.Write.None() {
 		what += " of " + ownerName(customer)

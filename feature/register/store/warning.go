@@ -5,8 +5,8 @@ import (
 	"warren/fleet/report"
 )
 
-// StaleWarnings returns the warning for a report that was made from a copy of the register which
-// no controller has just confirmed. It returns nil for a current copy.
+// StaleWarnings returns the warning for a report that was made from a possibly outdated copy of the
+// register. It returns nil if the controllers have just confirmed the copy.
 func StaleWarnings(language report.Language, freshness *registerv1.Freshness) []string {
 	if freshness.GetStale() == "" {
 		return nil
@@ -14,7 +14,8 @@ func StaleWarnings(language report.Language, freshness *registerv1.Freshness) []
 	return []string{language.T("The register is this machine's copy, which may be out of date.", "Das Register ist die Kopie auf diesem Gerät und kann veraltet sein.")}
 }
 
-// StaleHint says what to do about a command that needs a current copy, for a Freshness.Stale.
+// StaleHint returns advice for a person whose command has failed because the copy is not current.
+// stale is the reason in Freshness.Stale.
 func StaleHint(stale string) string {
 	if stale == ErrAwaitsMembers.Error() {
 		return "start the members that warren status names; if they are lost, warren controllers give-up"

@@ -20,19 +20,20 @@ import (
 	"warren/node/proposer"
 )
 
-// Change is a list of edits that are undone together.
+// Change is a list of edits that are written together, and can be undone together.
 type Change struct {
-	// Cause is one word for the history: "edit", "import", "undo", "erase".
+	// Cause is the word that the rows' history shows for the change, such as "edit", "import",
+	// "undo" or "erase".
 	Cause string
-	// Edits name each row once. One command takes up to rows.MaxRows edits and about commandBytes
-	// of text, and is written whole or not at all. A longer change is written as several commands,
-	// in the order of its edits.
+	// Edits must name each row at most once. They are written in order, as one or more Raft
+	// commands. A command holds up to rows.MaxRows edits and about commandBytes of text, and is
+	// written whole or not at all.
 	Edits []book.Edit
 	// Progress, unless nil, is called after each command with the number of edits that are done.
 	Progress func(done int)
 }
 
-// Written says what a Change has written, even if it failed half-way.
+// WriteResult says how much of a Change was written. It is valid even if the write failed half-way.
 type Written struct {
 	// Change is the ID by which the change can be undone, if Rows is not 0.
 	Change book.ID
@@ -40,8 +41,9 @@ type Written struct {
 	Rows int
 }
 
-// Conflict is the error for an edit whose row somebody else has removed, or has changed in the same
-// fields. Theirs is the row as it is now, and Keys are the fields that both have changed.
+// Conflict is the error for an edit of a row that somebody else has removed meanwhile, or has
+// changed in the same fields. Theirs is the row as it is now, and Keys names the fields that both
+// sides have changed.
 type Conflict struct {
 	Edit   book.Edit
 	Theirs book.Row
@@ -53,6 +55,7 @@ func (c *Conflict) Error() string {
 	if c.Theirs.Batch != nil {
 		who = c.Theirs.Batch.Author
 	}
+
 	switch {
 	case c.Theirs.Removed:
 		return fmt.Sprintf("%s has removed %.100q meanwhile", who, c.Edit.Row.Name())
@@ -62,24 +65,29 @@ func (c *Conflict) Error() string {
 	return fmt.Sprintf("%s has changed %s of %.100q meanwhile", who, strings.Join(c.Keys, ", "), c.Edit.Row.Name())
 }
 
-// commandBytes bounds the texts of one command, and leaves room for their signatures.
+// commandBytes limits the size of the rows' texts in one command, so that there is room for the
+// signatures.
 const commandBytes = command.MaxSize * 2 / 3
 
-// Write signs a change as the local caller of ctx. It returns when the controllers have ordered the
-// change, and the next Open includes it. What others have changed meanwhile is kept. If they have
-// changed the same field, the error has a *Conflict in its chain.
+// Write signs a change as the local caller of ctx, and sends it to the controllers. Once Write has
+// returned without an error, the next Open includes the change.
+//
+// Each edit is merged with the changes that others have made meanwhile. If somebody has changed the
+// same field, the error wraps a *Conflict.
 func (r *Register) Write(ctx context.Context, change Change) (Written, error) {
 	result := Written{Change: rows.NewID()}
 	technician, key, err := r.Host.Caller.Signer(ctx)
 	if err != nil {
 		return result, err
 	}
+
 	rights := r.Host.Machine.View.RegisterRights(technician)
 	for _, e := range change.Edits {
 		if err := cmp.Or(MayWrite(rights, e.Row.Customer), CheckSize(e)); err != nil {
 			return result, err
 		}
 	}
+
 	for done := 0; done < len(change.Edits); {
 		n := editsForOneCommand(change.Edits[done:])
 		written, err := r.writeCommand(ctx, key, rows.Draft{Cause: change.Cause, Change: result.Change}, change.Edits[done:done+n])
@@ -87,12 +95,14 @@ func (r *Register) Write(ctx context.Context, change Change) (Written, error) {
 			severalCommands := done > 0 || len(change.Edits) > n
 			return result, r.explainWriteError(err, result, severalCommands)
 		}
+
 		done += n
 		result.Rows += written
 		if change.Progress != nil {
 			change.Progress(done)
 		}
 	}
+
 	r.copy.hasWritten.Store(true)
 	r.copy.refresh(ctx)
 	return result, nil
@@ -119,46 +129,51 @@ func CheckSize(e book.Edit) error {
 		Try("a shorter text, or a link to it")
 }
 
-// writeCommand signs edits as one command and proposes it. While the controllers are unavailable it
-// repeats the same command, and if the copy was stale it refreshes the copy and signs again.
+// writeCommand signs edits as one command, proposes the command, and returns the number of rows
+// written. While the controllers are unavailable, it repeats the same command. If they reject the
+// command as based on outdated rows, it refreshes the copy and signs again.
 func (r *Register) writeCommand(ctx context.Context, key ed25519.PrivateKey, template rows.Draft, edits []book.Edit) (written int, err error) {
 	var signed *warrenv1.RowsChanged
 	deadline := time.Now().Add(proposer.Patience)
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, time.Second) {
 		if signed == nil {
-			if signed, written, err = r.sign(key, template, edits); err != nil || written == 0 {
+			if signed, written, err = r.signEdits(key, template, edits); err != nil || written == 0 {
 				return 0, err
 			}
 		}
+
 		_, err = r.Host.Records.Proposer.Propose(ctx, signed)
-		stale := errors.Is(err, state.ErrStale)
-		retryable := stale || fault.KindOf(err) == fault.Unavailable
+		isStale := errors.Is(err, state.ErrStale)
+		retryable := isStale || fault.KindOf(err) == fault.Unavailable
 		if err == nil || !retryable || time.Now().After(deadline) {
 			return written, err
 		}
+
 		if !retry.Pause(ctx, retry.Jitter(pause)) {
 			return written, err
 		}
-		if stale {
+		if isStale {
 			signed = nil
 			r.copy.refresh(ctx)
 		}
 	}
 }
 
-// sign merges edits with the rows in the copy, and signs one batch for each table and customer.
-// template has the cause and the change's ID. written counts the rows that get a new version.
-func (r *Register) sign(key ed25519.PrivateKey, template rows.Draft, edits []book.Edit) (_ *warrenv1.RowsChanged, written int, _ error) {
+// signEdits merges edits with the rows in the copy, and signs one batch for each pair of table and
+// customer. template supplies the batches' cause and change ID. written counts the rows that get a
+// new version.
+func (r *Register) signEdits(key ed25519.PrivateKey, template rows.Draft, edits []book.Edit) (_ *warrenv1.RowsChanged, written int, _ error) {
 	var drafts []rows.Draft
-	signed := r.copy.currentRows()
+	current := r.copy.currentRows()
 	for _, e := range edits {
-		next, changes, err := nextVersion(e, signed.History(e.Row.ID))
+		next, needsWrite, err := nextVersion(e, current.History(e.Row.ID))
 		if err != nil {
 			return nil, 0, err
 		}
-		if !changes {
+		if !needsWrite {
 			continue
 		}
+
 		i := slices.IndexFunc(drafts, func(d rows.Draft) bool { return d.Table == e.Row.Table && d.Customer == e.Row.Customer })
 		if i < 0 {
 			template.Table = e.Row.Table
@@ -169,20 +184,21 @@ func (r *Register) sign(key ed25519.PrivateKey, template rows.Draft, edits []boo
 		drafts[i].Rows = append(drafts[i].Rows, next)
 		written++
 	}
-	changed := &warrenv1.RowsChanged{}
+
+	body := &warrenv1.RowsChanged{}
 	for _, d := range drafts {
 		batch, err := d.Sign(r.Host.Machine.Mesh, key)
 		if err != nil {
 			return nil, 0, err
 		}
-		changed.Batches = append(changed.Batches, batch)
+		body.Batches = append(body.Batches, batch)
 	}
-	return changed, written, nil
+	return body, written, nil
 }
 
-// nextVersion returns the version that an edit makes of a row with this history, and whether that
-// version has to be written. The error is a *Conflict.
-func nextVersion(e book.Edit, history []rows.Version) (_ rows.DraftRow, changes bool, _ error) {
+// nextVersion applies an edit to a row with the given history, newest version first. It returns the
+// row's next version, and whether that version has to be written. Any error is a *Conflict.
+func nextVersion(e book.Edit, history []rows.Version) (_ rows.DraftRow, needsWrite bool, _ error) {
 	current := book.Row{Removed: true}
 	if len(history) > 0 {
 		current = book.RowOf(e.Row.ID, history[0])
@@ -190,17 +206,20 @@ func nextVersion(e book.Edit, history []rows.Version) (_ rows.DraftRow, changes 
 	next := rows.DraftRow{ID: e.Row.ID, Revision: current.Revision + 1, Text: string(e.Fields), Removed: e.Remove, Erases: e.Erase}
 	sawCurrent := current.Revision == e.Row.Revision
 	erasesHistory := e.Erase && len(history) > 1
+
 	switch {
 	case e.Remove && current.Removed:
 		return next, erasesHistory, nil
 	case e.Remove && (sawCurrent || e.Erase):
 		return next, true, nil
 	case current.Removed && (sawCurrent || e.Row.Automatic):
-		// The row is added or brought back. An automatic component is written only once it is edited.
+		// The row is added or brought back. A device's automatic component gets a stored row only
+		// once somebody changes its fields.
 		return next, !e.Row.Automatic || e.Fields != e.Row.Fields, nil
 	case e.Remove || current.Removed:
 		return next, false, &Conflict{Edit: e, Theirs: current}
 	}
+
 	merged := e.Fields
 	var conflicts []string
 	if !sawCurrent {
@@ -213,9 +232,10 @@ func nextVersion(e book.Edit, history []rows.Version) (_ rows.DraftRow, changes 
 	return next, merged != current.Fields || erasesHistory, nil
 }
 
-// explainWriteError tells people why a change stopped. If the change took several commands, it also
-// says how many rows were written, and how to finish or undo the change.
-func (r *Register) explainWriteError(err error, written Written, severalCommands bool) error {
+// explainWriteError turns the error of a write into a message for people. If the change took
+// several commands, the message also says how many rows were written, and how to finish or undo the
+// change.
+func (r *Register) explainWriteError(err error, result Written, severalCommands bool) error {
 	failure := fault.Of(err)
 	switch {
 	case errors.As(err, new(*Conflict)):
@@ -224,9 +244,10 @@ func (r *Register) explainWriteError(err error, written Written, severalCommands
 		failure = fault.New(fault.Conflict, "the register is full: with their history, rows may take %d MiB", rows.MaxBytes>>20).Because("full").
 			Try("warren register erase, for rows that you no longer need")
 	}
-	if !severalCommands || written.Rows == 0 {
+
+	if !severalCommands || result.Rows == 0 {
 		return failure
 	}
-	return fault.New(failure.Kind, "it stopped after %d rows: %w", written.Rows, errors.New(failure.Message)).Because(failure.Reason).
-		Try("the same again, which adds only what is missing, or warren register undo %s", written.Change)
+	return fault.New(failure.Kind, "it stopped after %d rows: %w", result.Rows, errors.New(failure.Message)).Because(failure.Reason).
+		Try("the same again, which adds only what is missing, or warren register undo %s", result.Change)
 }
