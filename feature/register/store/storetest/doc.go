@@ -1,3 +1,3 @@
-// Package storetest gives tests a register without a network below it. Its signatures, its
-// rules and its copy on disk are real, and its controllers are one fake in memory.
+// Package storetest gives tests a register that needs no network. The signatures, the rules and the
+// copy on disk are real. One fake controller in memory stands in for the cluster.
 package storetest

@@ -24,22 +24,24 @@ import (
 	"warren/node/host/hosttest"
 )
 
-// World is an admin's machine with an empty register.
+// World is an admin's machine with an initially empty register. It also acts as the fake
+// controller.
 type World struct {
 	*hosttest.World
 	Register *store.Register
 	// Ctx is the context of a request by the admin.
 	Ctx context.Context
-	// Devices are the facts that the register is given.
+	// Devices holds the device facts that Register.Facts returns.
 	Devices []*registerv1.Facts
 	// Mux has the fake controller's routes. Tests may add more.
 	Mux *http.ServeMux
-	// Alter, unless nil, changes the fake controller's answers.
+	// AlterFetch, unless nil, changes each of the fake controller's answers to Fetch.
 	Alter func(*registerv1.FetchResponse)
 	// FormerCustomers is the fake controller's answer to HandBack.
 	FormerCustomers []*warrenv1.StoredDocument
 
-	t      testing.TB
+	t testing.TB
+	// mu guards signed, which holds the fake controller's rows.
 	mu     sync.Mutex
 	signed rows.Set
 }
@@ -52,10 +54,12 @@ func New(t testing.TB, customers ...string) *World {
 	for _, code := range customers {
 		w.Device(code+"-pc", code+"-pc", func(d *warrenv1.DeviceRecord) { d.Customer = code })
 	}
+
 	path, service := rpc.Service(registerv1connect.RegisterCopyServiceHandler).Handler(w)
 	w.Mux.Handle(path, service)
 	w.Controller = w.Mux
 	w.Order = w.Take
+
 	w.Reopen()
 	return w
 }
@@ -66,8 +70,8 @@ func (w *World) Reopen() {
 	w.Register.Feature().Open(w.Host)
 }
 
-// Take applies a command as the controllers do. It stores rows, and accepts any other command
-// without keeping it.
+// ApplyCommand applies a command as the controllers do. It stores the rows of a RowsChanged, and
+// accepts any other command without storing it.
 func (w *World) Take(m proto.Message) (_ uint64, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -82,6 +86,7 @@ func (w *World) Take(m proto.Message) (_ uint64, err error) {
 func (w *World) Fetch(_ context.Context, req *registerv1.FetchRequest) (*registerv1.FetchResponse, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	answer := &registerv1.FetchResponse{Sequence: w.signed.Sequence(), Scope: "all", Current: true}
 	for batch := range w.signed.After(req.GetAfter(), nil) {
 		answer.Batches = append(answer.Batches, batch)
@@ -89,13 +94,14 @@ func (w *World) Fetch(_ context.Context, req *registerv1.FetchRequest) (*registe
 		answer.Sequence = batch.GetSequence()
 		break
 	}
+
 	if w.Alter != nil {
 		w.Alter(answer)
 	}
 	return answer, nil
 }
 
-// HandBack implements CopyService, and takes nothing.
+// HandBack implements CopyService. It stores nothing, and answers with w.FormerCustomers.
 func (w *World) HandBack(context.Context, *registerv1.HandBackRequest) (*registerv1.HandBackResponse, error) {
 	return &registerv1.HandBackResponse{FormerCustomers: w.FormerCustomers}, nil
 }
@@ -127,13 +133,15 @@ func (w *World) Write(edits ...book.Edit) store.Written {
 	return written
 }
 
-// AddRow writes a new row. Keys and stored values alternate.
+// AddRow writes a new row, and returns it. keysAndValues alternates between a field's key and its
+// value in stored form.
 func (w *World) AddRow(table, customer string, keysAndValues ...string) *book.Row {
 	w.t.Helper()
 	values := map[string]string{}
 	for pair := range slices.Chunk(keysAndValues, 2) {
 		values[pair[0]] = pair[1]
 	}
+
 	row := book.NewRow(table, customer)
 	w.Write(row.Set(values))
 	return w.Book().Row(row.ID)
