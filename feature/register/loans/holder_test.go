@@ -10,7 +10,7 @@ import (
 
 func TestALaptopWithAHolderIsTheirsInEveryState(t *testing.T) {
 	f := newFirm(t)
-	for _, state := range []string{"", componentInStock, componentInUse, componentToWipe, "in repair", "ordered", componentReserved, "retired", lost} {
+	for _, state := range []string{"", componentInStock, componentInUse, componentToWipe, "in repair", "ordered", componentReserved, "retired", stateLost} {
 		holder := f.person("", "holder "+state)
 		f.AddRow(book.Components, "", "name", "lt "+state, "kind", "laptop", "state", state, "holder", holder.ID.String())
 	}

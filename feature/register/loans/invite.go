@@ -13,14 +13,16 @@ import (
 	"warren/node/fault"
 )
 
-// createInvite makes the invite of a shipment. It puts the invite's ID and last day into values,
-// which are the loan's new fields, and the secret link only into the response.
+// createInvite creates the invite with which a shipped machine joins the mesh. It stores the
+// invite's ID and expiry date in values, which holds the loan's new fields. The secret link goes
+// only into the response.
 func (q request) createInvite(ctx context.Context, loan *book.Row, tags []string, req *registerv1.LoanStepRequest, values map[string]string, response *registerv1.LoanStepResponse) error {
 	values["invite"] = ""
 	values["invite_ends"] = ""
 	if req.GetNoInvite() {
 		return nil
 	}
+
 	created, err := q.needs.Invites.Create(ctx, &warrenv1.CreateInviteRequest{
 		Role: invite.RoleDevice, Customer: loan.Customer, Uses: 1, Expires: int64(invite.MaxLifetime / time.Second),
 		NoApproval: req.GetNoApproval(), Tags: tags, Site: req.GetSite(),
@@ -28,6 +30,7 @@ func (q request) createInvite(ctx context.Context, loan *book.Row, tags []string
 	if err != nil {
 		return err
 	}
+
 	expires := time.Unix(created.GetExpires(), 0)
 	values["invite"] = created.GetId()
 	values["invite_ends"] = value.DateOf(expires).String()
@@ -41,18 +44,20 @@ func (q request) joinedDevice(loan *book.Row) string {
 	return q.register.Joined(loan.Get("invite"), loan.Customer).Device
 }
 
-// hasUnusedInvite reports whether a loan has an invite that has let no machine in, and has not expired.
+// hasUnusedInvite reports whether a loan has an unexpired invite with which no machine has joined.
 func (q request) hasUnusedInvite(loan *book.Row) bool {
 	return loan.Get("invite") != "" && q.joinedDevice(loan) == "" && loan.Date("invite_ends") >= q.today
 }
 
-// cancelInvite revokes a loan's invite, which only an admin may do. Anybody who writes rows can make
-// a loan name any invite, so it revokes only an invite that a shipment for this customer could have made.
+// cancelInvite revokes a loan's invite, which only an admin may do. Anybody who may write rows can
+// put any invite's ID into a loan. So cancelInvite revokes only an invite that a shipment for the
+// loan's customer could have created.
 func (q request) cancelInvite(ctx context.Context, loan *book.Row) error {
 	list, err := q.needs.Invites.List(ctx, &warrenv1.ListInvitesRequest{})
 	if err != nil {
 		return err
 	}
+
 	for _, inv := range list.GetInvites() {
 		if inv.GetId() != loan.Get("invite") || inv.GetState() == "expired" || inv.GetState() == "revoked" {
 			continue

@@ -146,7 +146,7 @@ func TestEachStepChecksTheStateAndKeepsItsDay(t *testing.T) {
 		loan = f.steps("Zofia", s.step)
 		equal(t, []string{f.now(laptop, "state"), f.now(laptop, "holder")}, []string{s.state, s.holder})
 	}
-	for _, state := range []string{requested, approved, shipped, received, returned, wiped} {
+	for _, state := range []string{loanRequested, loanApproved, loanShipped, loanReceived, loanReturned, loanWiped} {
 		equal(t, loan.Date(state) != 0, true)
 	}
 	equal(t, f.invites.made[0].GetState(), "revoked") // it came back without having joined
@@ -205,16 +205,16 @@ func TestJoinReceivesTheLoanAndIsItsComponent(t *testing.T) {
 	laptop := f.laptop("", "lt-1")
 	loan := f.steps("Zofia", "request", "approve", "ship")
 	f.join("stranger", "acme", loan)
-	equal(t, f.now(loan, "state"), shipped)
+	equal(t, f.now(loan, "state"), loanShipped)
 
 	first := f.join("first", "", loan)
-	equal(t, []string{f.now(loan, "state"), f.now(loan, received)}, []string{received, value.DateOf(time.Now()).String()})
+	equal(t, []string{f.now(loan, "state"), f.now(loan, loanReceived)}, []string{loanReceived, value.DateOf(time.Now()).String()})
 	equal(t, f.Book().OfDevice(first.GetDevice()).ID, laptop.ID)
 	_, err := f.try("ship", "Zofia")
 	refused(t, err, fault.Conflict, "is received")
 
 	f.Devices = nil // as after a revocation
-	equal(t, f.now(loan, "state"), received)
+	equal(t, f.now(loan, "state"), loanReceived)
 
 	f.Devices = []*registerv1.Facts{first}
 	second := f.join("second", "", f.steps("Zofia", "return", "wiped", "request", "approve", "ship"))
@@ -251,7 +251,7 @@ func TestRules(t *testing.T) {
 		{"", "", "", unknown},
 	} {
 		person := f.person(p.customer, fmt.Sprint("p", i), "role", p.role, "remote_days", p.days)
-		if got := newStaff(f.Book()).eligible(person); got != p.want {
+		if got := newStaffIndex(f.Book()).isEligible(person); got != p.want {
 			t.Errorf("%+v: got %s", p, got)
 		}
 	}
@@ -270,7 +270,7 @@ func TestWhatIf(t *testing.T) {
 	f := newFirm(t, "acme")
 	f.Devices = []*registerv1.Facts{{Device: "own", Kind: "laptop", Private: true}}
 	for i, held := range [][]string{
-		{"kind", "laptop"}, {"kind", "laptop", "state", componentReserved}, {}, {"kind", "desktop"}, {"kind", "laptop", "state", lost}, {"device", "own"},
+		{"kind", "laptop"}, {"kind", "laptop", "state", componentReserved}, {}, {"kind", "desktop"}, {"kind", "laptop", "state", stateLost}, {"device", "own"},
 	} {
 		person := f.person("", fmt.Sprint("p", i), "department", []string{"North", "South"}[i%2])
 		f.AddRow(book.Components, "", append(held, "holder", person.ID.String())...)
@@ -311,7 +311,7 @@ func BenchmarkAnswers(b *testing.B) {
 		p, c := book.NewRow(book.People, ""), book.NewRow(book.Components, "")
 		people = append(people, p.Set(map[string]string{"name": fmt.Sprint("Person ", i), "role": "Sales"}))
 		components = append(components, c.Set(map[string]string{"name": fmt.Sprint("lt-", i), "kind": "laptop", "state": []string{componentInStock, componentInUse}[i%2], "holder": p.ID.String()}))
-		loans = append(loans, book.NewRow(book.Loans, "").Set(map[string]string{"state": []string{wiped, received}[i%2], "person": p.ID.String(), "component": c.ID.String()}))
+		loans = append(loans, book.NewRow(book.Loans, "").Set(map[string]string{"state": []string{loanWiped, loanReceived}[i%2], "person": p.ID.String(), "component": c.ID.String()}))
 	}
 	w.Write(slices.Concat(people, components, loans)...)
 	w.AddRow(book.Rules, "", "name", "Sales", "laptop", "yes")

@@ -20,39 +20,43 @@ import (
 
 // The outcomes of a LostStep.
 const (
-	planned        = "planned"
-	done           = "done"
-	notDone        = "not done"
+	outcomePlanned = "planned"
+	outcomeDone    = "done"
+	outcomeNotDone = "not done"
 	outcomeUnknown = "unknown"
 )
 
-// How long a lost machine may take to lock and erase itself, by default and at most.
+// The default and the longest time to wait for a lost machine to lock and erase itself.
 const (
 	defaultWait = 2 * time.Minute
 	maxWait     = time.Hour
 )
 
-// lostReason goes into the trust log and the audit log, so it names nobody.
+// lostReason is the reason that the trust log and the audit log record. It deliberately names no
+// person.
 const lostReason = "lost"
 
-// loss is the work on one lost machine. Either its device or its component may be nil.
-type loss struct {
+// lostMachine holds the state of one call of Lost. Either device or component may be nil, since the
+// machine may be known only to the register or only to the mesh.
+type lostMachine struct {
 	request
 	device    *trust.Device
 	component *book.Row
-	// registerErr is why the register could not be opened. The Book is empty then.
+	// registerErr says why the register could not be opened. If it is set, the Book is empty.
 	registerErr error
-	// dryRun makes each step only say what it would do.
+	// dryRun makes each step only report what it would do.
 	dryRun   bool
 	response *registerv1.LostResponse
 }
 
-// Lost implements LoanService.
+// Lost implements LoanService. It locks and erases a lost machine if possible, revokes the machine,
+// and marks it as lost in the register. The response lists the outcome of each step.
 func (s service) Lost(ctx context.Context, req *registerv1.LostRequest) (*registerv1.LostResponse, error) {
-	l, err := s.findLoss(ctx, req)
+	l, err := s.findLostMachine(ctx, req)
 	if err != nil {
 		return nil, err
 	}
+
 	if err := action.CheckFolders(req.GetErase()); err != nil {
 		return nil, fault.New(fault.Invalid, "%w", err)
 	}
@@ -60,24 +64,26 @@ func (s service) Lost(ctx context.Context, req *registerv1.LostRequest) (*regist
 	if wait > maxWait {
 		return nil, fault.New(fault.Invalid, "a lost machine is waited for an hour at most").Try("--wait 5m")
 	}
-	if err := l.prepare(ctx); err != nil {
+
+	if err := l.checkPreconditions(ctx); err != nil {
 		return nil, err
 	}
 	if !l.dryRun && req.GetDevice() != l.response.GetDevice() {
 		return nil, fault.New(fault.Conflict, "%.100q now stands for another device than the one that was shown, so nothing was done", req.GetName()).Try("again")
 	}
+
 	l.lockAndErase(ctx, req.GetErase(), wait)
 	// A caller who stops waiting for the machine still wants it revoked.
 	ctx = context.WithoutCancel(ctx)
-	l.revoke(ctx)
+	l.revokeDevice(ctx)
 	l.markLost(ctx)
 	return l.response, nil
 }
 
-// findLoss finds the device and the component that a request names. It goes on without the register
-// where that is unavailable, so that a member can still be revoked.
-func (s service) findLoss(ctx context.Context, req *registerv1.LostRequest) (*loss, error) {
-	q, err := s.open(ctx, req.GetCustomer())
+// findLostMachine finds the device and the component that a request names. If the register is
+// unavailable, it continues with an empty Book, so that a member can still be revoked.
+func (s service) findLostMachine(ctx context.Context, req *registerv1.LostRequest) (*lostMachine, error) {
+	q, err := s.newRequest(ctx, req.GetCustomer())
 	if err != nil {
 		if fault.KindOf(err) != fault.Unavailable || req.GetCustomer() != "" {
 			return nil, err
@@ -87,10 +93,12 @@ func (s service) findLoss(ctx context.Context, req *registerv1.LostRequest) (*lo
 	if book.Clean(req.GetName()) == "" {
 		return nil, fault.New(fault.Invalid, "a device or a component is needed").Try("warren devices")
 	}
-	l := &loss{request: q, registerErr: err, dryRun: req.GetDryRun(), response: &registerv1.LostResponse{}}
-	if err := l.resolve(ctx, req.GetName()); err != nil {
+
+	l := &lostMachine{request: q, registerErr: err, dryRun: req.GetDryRun(), response: &registerv1.LostResponse{}}
+	if err := l.resolveName(ctx, req.GetName()); err != nil {
 		return nil, err
 	}
+
 	if d := l.device; d != nil {
 		if l.component == nil {
 			l.component = l.componentOf(d)
@@ -104,9 +112,10 @@ func (s service) findLoss(ctx context.Context, req *registerv1.LostRequest) (*lo
 	return l, nil
 }
 
-// resolve sets the device or the component that has a name. A member that is not revoked comes
-// before a component, because whoever writes rows can make a component name any device.
-func (l *loss) resolve(ctx context.Context, name string) error {
+// resolveName looks up a name, and sets l.device, l.component or both. An unrevoked member with
+// that name takes precedence over a component, because anybody who may write rows can point a
+// component at any device.
+func (l *lostMachine) resolveName(ctx context.Context, name string) error {
 	log := l.register.Host.Machine.Shown()
 	visible := l.register.Host.Caller.Visible(ctx)
 	inScope := func(d trust.Device) bool {
@@ -114,9 +123,9 @@ func (l *loss) resolve(ctx context.Context, name string) error {
 	}
 
 	named, err := directory.Find(log, name)
-	// Find also takes the beginning of an ID, which could as well be an asset tag.
-	exact := err == nil && (book.Fold(named.Name) == book.Fold(name) || named.ID.String() == name)
-	if exact && inScope(named) {
+	// Find also matches a prefix of an ID, but such a prefix could equally be an asset tag.
+	isExactMatch := err == nil && (book.Fold(named.Name) == book.Fold(name) || named.ID.String() == name)
+	if isExactMatch && inScope(named) {
 		l.device = &named
 		if !named.Revoked {
 			return nil
@@ -130,6 +139,7 @@ func (l *loss) resolve(ctx context.Context, name string) error {
 		}
 		return cmp.Or(l.registerErr, err)
 	}
+
 	l.component = component
 	l.device = nil
 	id, _ := identity.ParseNodeID(cmp.Or(component.Facts.GetDevice(), component.Get("device")))
@@ -139,15 +149,17 @@ func (l *loss) resolve(ctx context.Context, name string) error {
 	return nil
 }
 
-// componentOf returns the component of a device, or nil. A revoked device has no facts and so no
-// automatic component. For such a device it also searches the rows and loans that name the device,
-// and as a last resort makes the automatic component.
-func (l *loss) componentOf(d *trust.Device) *book.Row {
+// componentOf returns the component of a device, or nil. The Book has no component for a revoked
+// device, because such a device has no facts. In that case componentOf searches the components and
+// loans that name the device. As a last resort it creates the automatic component, the row that the
+// Book would have derived from the device.
+func (l *lostMachine) componentOf(d *trust.Device) *book.Row {
 	id := d.ID.String()
 	customer := identity.CustomerCode(d.Customer)
 	if c := l.OfDevice(id); c != nil {
 		return c
 	}
+
 	for r := range l.In(book.ScopeOf(customer), "") {
 		if r.Table == book.Components && r.Get("device") == id && r.Facts == nil {
 			return r
@@ -156,6 +168,7 @@ func (l *loss) componentOf(d *trust.Device) *book.Row {
 			return l.lentComponent(r)
 		}
 	}
+
 	if !d.Revoked || !l.Rights.Read.Has(customer) {
 		return nil
 	}
@@ -163,16 +176,18 @@ func (l *loss) componentOf(d *trust.Device) *book.Row {
 	return cmp.Or(l.Row(automatic.ID), &automatic)
 }
 
-func (l *loss) isMember() bool { return l.device != nil && !l.device.Revoked }
+// isMember reports whether the machine is an unrevoked member of the mesh.
+func (l *lostMachine) isMember() bool { return l.device != nil && !l.device.Revoked }
 
-// prepare refuses a loss that could not be dealt with to the end, before any step is taken. For a
-// member it asks for a dry run of the revocation, and notes in the response whether that would
-// revoke a technician too.
-func (l *loss) prepare(ctx context.Context) error {
+// checkPreconditions returns an error, before any step is taken, if the steps could not be
+// completed. For a member it makes a dry run of the revocation, and notes in the response whether a
+// technician would be revoked too.
+func (l *lostMachine) checkPreconditions(ctx context.Context) error {
 	h := &l.register.Host
 	if _, _, err := h.Caller.Person(ctx); err != nil {
 		return err
 	}
+
 	switch d := l.device; {
 	case !l.isMember() && l.component != nil:
 		return store.MayWrite(l.Rights, l.component.Customer)
@@ -183,41 +198,44 @@ func (l *loss) prepare(ctx context.Context) error {
 	case h.Machine.Trust().IsController(d.ID):
 		return fault.New(fault.Invalid, "%q is a controller, which is neither locked nor erased", d.Name).Try("warren revoke %s --reason lost", d.Name)
 	}
+
 	preview, err := l.needs.Nodes.Revoke(ctx, &warrenv1.RevokeRequest{Target: l.response.GetDevice(), Reason: lostReason, DryRun: true})
 	l.response.Technician = preview.GetKind() == "node and technician"
 	return err
 }
 
-// addStep adds a step to the response, and returns it.
-func (l *loss) addStep(what, subject, outcome, detail string) *registerv1.LostStep {
-	step := &registerv1.LostStep{What: what, Subject: subject, Outcome: outcome, Detail: detail}
+// addStep adds a step to the response, and returns the step. kind is "lock", "erase", "revoke",
+// "cancel" or "mark".
+func (l *lostMachine) addStep(kind, subject, outcome, detail string) *registerv1.LostStep {
+	step := &registerv1.LostStep{What: kind, Subject: subject, Outcome: outcome, Detail: detail}
 	l.response.Steps = append(l.response.Steps, step)
 	return step
 }
 
-// attempt calls do, unless this is a dry run, and adds a step with the outcome to the response.
-func (l *loss) attempt(what, subject string, do func() (detail string, _ error)) {
+// runStep calls do, unless this is a dry run, and adds a step with the outcome to the response.
+func (l *lostMachine) runStep(kind, subject string, do func() (detail string, _ error)) {
 	if l.dryRun {
-		l.addStep(what, subject, planned, "")
+		l.addStep(kind, subject, outcomePlanned, "")
 		return
 	}
+
 	detail, err := do()
 	if err != nil {
-		l.addStep(what, subject, notDone, fault.Of(err).Message)
+		l.addStep(kind, subject, outcomeNotDone, fault.Of(err).Message)
 		return
 	}
-	l.addStep(what, subject, done, detail)
+	l.addStep(kind, subject, outcomeDone, detail)
 }
 
-// revoke takes the machine out of the mesh.
-func (l *loss) revoke(ctx context.Context) {
+// revokeDevice removes the machine from the mesh.
+func (l *lostMachine) revokeDevice(ctx context.Context) {
 	switch {
 	case l.device == nil:
-		l.addStep("revoke", "", notDone, "the component stands for no member of the mesh; if it is one, revoke it by its name")
+		l.addStep("revoke", "", outcomeNotDone, "the component stands for no member of the mesh; if it is one, revoke it by its name")
 	case l.device.Revoked:
-		l.addStep("revoke", "", done, "it was revoked before")
+		l.addStep("revoke", "", outcomeDone, "it was revoked before")
 	default:
-		l.attempt("revoke", "", func() (string, error) {
+		l.runStep("revoke", "", func() (string, error) {
 			revoked, err := l.needs.Nodes.Revoke(ctx, &warrenv1.RevokeRequest{Target: l.response.GetDevice(), Reason: lostReason})
 			if revoked.GetOutcome() == "spreading" {
 				return "no controller answered, so the revocation spreads from machine to machine", err
@@ -227,29 +245,33 @@ func (l *loss) revoke(ctx context.Context) {
 	}
 }
 
-// markLost sets the component and its loan to lost, and cancels an unused invite that was shipped
-// with the machine.
-func (l *loss) markLost(ctx context.Context) {
+// markLost sets the state of the component and of its loan to lost. It also cancels an unused
+// invite that was shipped with the machine.
+func (l *lostMachine) markLost(ctx context.Context) {
 	switch {
 	case l.registerErr != nil:
-		l.addStep("mark", "", notDone, fault.Of(l.registerErr).Message)
+		l.addStep("mark", "", outcomeNotDone, fault.Of(l.registerErr).Message)
 		return
 	case l.component == nil:
-		l.addStep("mark", "", notDone, "no component that you may read stands for it")
+		l.addStep("mark", "", outcomeNotDone, "no component that you may read stands for it")
 		return
 	}
-	values := map[string]string{"state": lost, "loan": ""}
+
+	values := map[string]string{"state": stateLost, "loan": ""}
 	if l.device != nil {
 		values["device"] = l.response.GetDevice()
 	}
 	edits := []book.Edit{l.component.Set(values)}
 	if loan := l.activeLoanOf(l.component); loan != nil {
-		edits = append(edits, loan.Set(map[string]string{"state": lost, lost: l.today.String()}))
+		// A loan records the day on which it reached a state in a field that is named after the
+		// state.
+		edits = append(edits, loan.Set(map[string]string{"state": stateLost, stateLost: l.today.String()}))
 		if l.hasUnusedInvite(loan) {
-			l.attempt("cancel", loan.Get("invite"), func() (string, error) { return "", l.cancelInvite(ctx, loan) })
+			l.runStep("cancel", loan.Get("invite"), func() (string, error) { return "", l.cancelInvite(ctx, loan) })
 		}
 	}
-	l.attempt("mark", "", func() (string, error) {
+
+	l.runStep("mark", "", func() (string, error) {
 		_, err := l.register.Write(ctx, store.Change{Cause: lostReason, Edits: edits})
 		return "", err
 	})

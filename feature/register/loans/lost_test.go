@@ -86,8 +86,8 @@ func TestLostSaysWhatTheMachineHasDone(t *testing.T) {
 	equal(t, f.outcomes(f.Ctx, req), "lock zofia done; erase /home/a not done; erase /home/b done; revoke done; mark done")
 	equal(t, m.calls, []string{"run lock=true", "revoke"})
 	for loan := range f.Book().Rows(book.Loans) {
-		equal(t, []string{loan.Get("state"), f.Book().First(loan, "component").Get("state")}, []string{lost, lost})
-		equal(t, loan.Date(received) != 0, true)
+		equal(t, []string{loan.Get("state"), f.Book().First(loan, "component").Get("state")}, []string{stateLost, stateLost})
+		equal(t, loan.Date(loanReceived) != 0, true)
 	}
 }
 
@@ -121,7 +121,7 @@ func TestLostRevokesWhereNothingCanBeWritten(t *testing.T) {
 	equal(t, f.outcomes(f.Ctx, req), "lock not done; revoke done; mark done")
 	equal(t, m.calls, []string{"run lock=true", "revoke"})
 	c, _ := f.Book().Find(book.Scope{}, book.Components, "lt-1")
-	equal(t, c.Get("state"), lost)
+	equal(t, c.Get("state"), stateLost)
 }
 
 func TestLostBeginsNothingThatItMayNotFinish(t *testing.T) {

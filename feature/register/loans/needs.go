@@ -8,8 +8,8 @@ import (
 	warrenv1 "warren/api/warren/v1"
 )
 
-// Needs are the local services that loans call. Each answers with the rights of the local caller
-// of the context.
+// Needs holds the node's local services that this package calls. Each service acts with the rights
+// of the local caller of the context.
 type Needs struct {
 	Invites Invites
 	Nodes   Nodes
@@ -18,7 +18,7 @@ type Needs struct {
 	Jobs    Jobs
 }
 
-// Invites is the part of InviteService that makes and cancels the invite of a shipment.
+// Invites is the part of InviteService that creates and revokes the invite for a shipped machine.
 type Invites interface {
 	Create(context.Context, *warrenv1.CreateInviteRequest) (*warrenv1.CreateInviteResponse, error)
 	List(context.Context, *warrenv1.ListInvitesRequest) (*warrenv1.ListInvitesResponse, error)

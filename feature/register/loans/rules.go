@@ -7,15 +7,15 @@ import (
 	"warren/feature/register/impact"
 )
 
-// answer is the answer to a question about a person or a component. Missing information is
-// unknown, and never no.
+// answer is the result of a yes-or-no question about a person or a component. Missing information
+// gives unknown, never no.
 type answer string
 
 const (
 	yes     answer = "yes"
 	no      answer = "no"
 	unknown answer = "unknown"
-	// reserved says that a laptop is reserved or ordered for a person.
+	// reserved is a further answer to whether a person has a laptop: one is reserved or ordered.
 	reserved answer = "reserved"
 )
 
@@ -27,36 +27,40 @@ const (
 	componentToWipe   = "to wipe"
 )
 
-// staff is an index of a Book that says who should have a laptop, and who has one.
-type staff struct {
-	rules map[audience][]*book.Row
-	// roles has each role that some person has, as an audience without a department.
+// staffIndex is an index of a Book that says who should have a laptop, and who has one. A rule is a
+// row of the table "rules" that says whether a role or a department gets laptops.
+type staffIndex struct {
+	rulesByAudience map[audience][]*book.Row
+	// roles is the set of roles that people have. Each key is an audience without a department.
 	roles map[audience]bool
-	// laptopByHolder says whether a person holds a laptop, by the person's ID. A missing entry is no.
+	// laptopByHolder maps a person's ID to whether the person holds a laptop. A missing entry means
+	// no.
 	laptopByHolder map[book.ID]answer
 }
 
-// audience is the people whom a rule is written for. name is the rule's name, which usually is a
-// role. name and department are folded, and either may be empty.
+// audience identifies the people to whom a rule applies. name is the rule's name, which is usually
+// a role. name and department are normalised with book.Fold, and either may be empty.
 type audience struct{ customer, name, department string }
 
 func audienceOf(rule *book.Row) audience {
 	return audience{rule.Customer, book.Fold(rule.Get("name")), book.Fold(rule.Get("department"))}
 }
 
-func newStaff(b *book.Book) staff {
-	s := staff{rules: map[audience][]*book.Row{}, roles: map[audience]bool{}, laptopByHolder: map[book.ID]answer{}}
+func newStaffIndex(b *book.Book) staffIndex {
+	s := staffIndex{rulesByAudience: map[audience][]*book.Row{}, roles: map[audience]bool{}, laptopByHolder: map[book.ID]answer{}}
 	for rule := range b.Rows(book.Rules) {
 		if key := audienceOf(rule); key.name != "" || key.department != "" {
-			s.rules[key] = append(s.rules[key], rule)
+			s.rulesByAudience[key] = append(s.rulesByAudience[key], rule)
 		}
 	}
-	if len(s.rules) > 0 {
+
+	if len(s.rulesByAudience) > 0 {
 		for person := range b.Rows(book.People) {
 			s.roles[audience{customer: person.Customer, name: book.Fold(person.Get("role"))}] = true
 		}
 	}
-	// Of a person's components, the one that is nearest to a laptop in hand decides.
+
+	// If a person holds several components, the one with the strongest answer decides.
 	strength := map[answer]int{unknown: 1, reserved: 2, yes: 3}
 	for component := range b.Rows(book.Components) {
 		holder := b.First(component, "holder")
@@ -96,39 +100,42 @@ func providesLaptop(component *book.Row) answer {
 }
 
 // holdsLaptop reports whether a person holds a laptop.
-func (s staff) holdsLaptop(person *book.Row) answer {
+func (s staffIndex) holdsLaptop(person *book.Row) answer {
 	if holds, ok := s.laptopByHolder[person.ID]; ok {
 		return holds
 	}
 	return no
 }
 
-// rankByNeed puts people without a laptop first, then those with a machine of unknown kind, and then
-// those for whom a laptop is reserved.
-func (s staff) rankByNeed(person *book.Row) int {
+// rankByNeed returns a person's sort key. People without a laptop come first, then those with a
+// machine of unknown kind, and then those for whom a laptop is reserved.
+func (s staffIndex) rankByNeed(person *book.Row) int {
 	return slices.Index([]answer{no, unknown, reserved}, s.holdsLaptop(person))
 }
 
 // matchingRules returns the rules that match a person, in groups of equal precedence, the highest
-// first. The customer's rules come before the provider's. Within each, rules for the person's role
-// in their department come first, then rules for the role, and then rules for the department.
-func (s staff) matchingRules(person *book.Row) (groups [][]*book.Row) {
+// first. The rules of the person's customer come before the provider's rules. Within each of the
+// two, the order is: rules for the role in the department, rules for the role, rules for the
+// department.
+func (s staffIndex) matchingRules(person *book.Row) (groups [][]*book.Row) {
 	addGroup := func(rules []*book.Row) {
 		if len(rules) > 0 {
 			groups = append(groups, rules)
 		}
 	}
+
 	role := book.Fold(person.Get("role"))
 	department := book.Fold(person.Get("department"))
 	for _, customer := range slices.Compact([]string{person.Customer, ""}) {
 		if role != "" {
-			addGroup(s.rules[audience{customer, role, department}])
-			addGroup(s.rules[audience{customer, role, ""}])
+			addGroup(s.rulesByAudience[audience{customer, role, department}])
+			addGroup(s.rulesByAudience[audience{customer, role, ""}])
 		}
-		forDepartment := s.rules[audience{customer, "", department}]
+
+		forDepartment := s.rulesByAudience[audience{customer, "", department}]
 		// A rule's name stands for a department if nobody has that name as their role.
 		if department != "" && !s.roles[audience{customer: person.Customer, name: department}] {
-			forDepartment = slices.Concat(forDepartment, s.rules[audience{customer, department, ""}], s.rules[audience{customer, department, department}])
+			forDepartment = slices.Concat(forDepartment, s.rulesByAudience[audience{customer, department, ""}], s.rulesByAudience[audience{customer, department, department}])
 		}
 		addGroup(forDepartment)
 	}
@@ -137,11 +144,12 @@ func (s staff) matchingRules(person *book.Row) (groups [][]*book.Row) {
 
 // unmatchedRules returns the rules of a scope that match nobody. A rule of the provider may match the
 // people of any customer.
-func (s staff) unmatchedRules(b *book.Book, scope book.Scope) []*book.Row {
+func (s staffIndex) unmatchedRules(b *book.Book, scope book.Scope) []*book.Row {
 	rules := slices.Collect(b.In(scope, book.Rules))
 	if len(rules) == 0 {
 		return nil
 	}
+
 	matched := map[*book.Row]bool{}
 	for person := range b.Rows(book.People) {
 		for _, group := range s.matchingRules(person) {
@@ -153,13 +161,14 @@ func (s staff) unmatchedRules(b *book.Book, scope book.Scope) []*book.Row {
 	return slices.DeleteFunc(rules, func(rule *book.Row) bool { return matched[rule] })
 }
 
-// eligible reports whether a person gets a laptop by the rules. That is unknown if no rule matches, or
-// if the rules of the highest precedence disagree.
-func (s staff) eligible(person *book.Row) answer {
+// isEligible reports whether the rules give a person a laptop. The answer is unknown if no rule
+// matches, or if the rules of the highest precedence disagree.
+func (s staffIndex) isEligible(person *book.Row) answer {
 	groups := s.matchingRules(person)
 	if len(groups) == 0 {
 		return unknown
 	}
+
 	deciding := groups[0]
 	verdict := ruleVerdict(deciding[0], person)
 	for _, rule := range deciding[1:] {
@@ -187,33 +196,35 @@ func ruleVerdict(rule, person *book.Row) answer {
 	return yes
 }
 
-// Coverage says how far the rules are met.
+// Coverage compares the number of people who should have a laptop with the number who have one.
 type Coverage struct {
-	// Should counts the people who get a laptop by the rules, and Have counts how many of them hold one.
+	// Eligible counts the people whom the rules give a laptop. Equipped counts those of them who
+	// hold one.
 	Should, Have int
-	// Unsure counts the people in Should who hold only a machine of unknown kind.
+	// UnknownKind counts the eligible people who hold only a machine of unknown kind.
 	Unsure int
-	// Undecided counts the people of whom the rules say nothing, or whose remote days are missing.
+	// Undecided counts the people for whom the rules give no answer, for example because their
+	// remote days are missing.
 	Undecided int
 }
 
-// CoverageOf counts the people in a scope.
+// CoverageOf returns the Coverage of the people in a scope.
 func CoverageOf(b *book.Book, scope book.Scope) (c Coverage) {
-	s := newStaff(b)
+	s := newStaffIndex(b)
 	for person := range b.In(scope, book.People) {
-		c.add(s.eligible(person), s.holdsLaptop(person))
+		c.countPerson(s.isEligible(person), s.holdsLaptop(person))
 	}
 	return c
 }
 
-// add counts one person.
-func (c *Coverage) add(eligible, holdsLaptop answer) {
+func (c *Coverage) countPerson(eligible, holdsLaptop answer) {
 	if eligible == unknown {
 		c.Undecided++
 	}
 	if eligible != yes {
 		return
 	}
+
 	c.Should++
 	if holdsLaptop == yes {
 		c.Have++

@@ -17,31 +17,34 @@ import (
 	"warren/node/fault"
 )
 
-// pollInterval is the pause between two questions to this node about the job's result.
+// pollInterval is the pause between two requests for the job's result.
 const pollInterval = 100 * time.Millisecond
 
-// lockAndErase has the machine lock its accounts and erase folders, and adds a step for the lock and
-// for each folder. All of that is one job, so that the machine has its orders before it drops off the
-// network.
-func (l *loss) lockAndErase(ctx context.Context, folders []string, wait time.Duration) {
-	steps := []*registerv1.LostStep{l.addStep("lock", "", planned, "")}
+// lockAndErase makes the lost machine lock its accounts and erase folders. It adds one step to the
+// response for the lock, and one for each folder. Everything is sent as a single job, so that the
+// machine has all its orders before it drops off the network.
+func (l *lostMachine) lockAndErase(ctx context.Context, folders []string, wait time.Duration) {
+	steps := []*registerv1.LostStep{l.addStep("lock", "", outcomePlanned, "")}
 	for _, folder := range folders {
-		steps = append(steps, l.addStep("erase", folder, planned, ""))
+		steps = append(steps, l.addStep("erase", folder, outcomePlanned, ""))
 	}
+
 	switch {
 	case l.response.GetPrivate():
-		setOutcome(steps, notDone, "a private machine is never locked or erased")
+		setOutcome(steps, outcomeNotDone, "a private machine is never locked or erased")
 		return
 	case !l.isMember():
-		setOutcome(steps, notDone, "it is no member of the mesh, so it cannot be reached")
+		setOutcome(steps, outcomeNotDone, "it is no member of the mesh, so it cannot be reached")
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	if l.dryRun {
 		l.previewJob(ctx, l.jobSpec(folders, true), steps)
 		return
 	}
+
 	result := l.runJob(ctx, l.jobSpec(folders, true))
 	// The machine may have refused only the lock, so a second job tries the folders alone.
 	if result.GetState() == jobv1.State_STATE_DENIED && len(folders) > 0 {
@@ -53,43 +56,45 @@ func (l *loss) lockAndErase(ctx context.Context, folders []string, wait time.Dur
 }
 
 // jobSpec returns the job that erases folders on the lost machine, and locks its accounts if lock is set.
-func (l *loss) jobSpec(folders []string, lock bool) *jobv1.Spec {
-	work := &jobv1.Action{Name: action.Secure, Args: folders, Options: map[string]string{"lock": strconv.FormatBool(lock)}}
+func (l *lostMachine) jobSpec(folders []string, lock bool) *jobv1.Spec {
+	secure := &jobv1.Action{Name: action.Secure, Args: folders, Options: map[string]string{"lock": strconv.FormatBool(lock)}}
 	return &jobv1.Spec{
 		Selector: []string{l.response.GetDevice()},
 		Terms:    &jobv1.Terms{Reason: lostReason},
-		Work:     &jobv1.Work{What: &jobv1.Work_Action{Action: work}},
+		Work:     &jobv1.Work{What: &jobv1.Work_Action{Action: secure}},
 	}
 }
 
-// previewJob says in steps whether the job would be tried. It is tried also on a machine that
-// seems to be offline.
-func (l *loss) previewJob(ctx context.Context, spec *jobv1.Spec, steps []*registerv1.LostStep) {
+// previewJob sets the outcomes of steps for a dry run: planned, unless the job would be denied. The
+// job is planned even for a machine that seems to be offline.
+func (l *lostMachine) previewJob(ctx context.Context, spec *jobv1.Spec, steps []*registerv1.LostStep) {
 	preview, err := l.needs.Runs.Preview(ctx, spec)
 	if err != nil {
-		setOutcome(steps, notDone, fault.Of(err).Message)
+		setOutcome(steps, outcomeNotDone, fault.Of(err).Message)
 	}
 	for _, target := range preview.GetTargets() {
 		if target.GetState() == jobv1.State_STATE_DENIED {
-			setOutcome(steps, notDone, target.GetReason())
+			setOutcome(steps, outcomeNotDone, target.GetReason())
 		} else {
-			setOutcome(steps, planned, target.GetReason())
+			setOutcome(steps, outcomePlanned, target.GetReason())
 		}
 	}
 }
 
-// runJob starts a job and returns its result. If ctx ends first, it returns the last known result,
-// and the job goes on.
-func (l *loss) runJob(ctx context.Context, spec *jobv1.Spec) *jobv1.Result {
-	// Starting does not wait for the machine, and must not be cut off half-way.
+// runJob starts a job, waits for its end and returns its result. If ctx ends first, runJob returns
+// the last known result, and the job keeps running.
+func (l *lostMachine) runJob(ctx context.Context, spec *jobv1.Spec) *jobv1.Result {
+	// Starting the job does not wait for the machine, and must not be cancelled half-way.
 	id, err := l.startJob(context.WithoutCancel(ctx), spec)
 	if err != nil {
 		return &jobv1.Result{State: jobv1.State_STATE_SKIPPED, Reason: fault.Of(fault.FromWire(err)).Message}
 	}
 	l.response.Job = id
+
 	last := &jobv1.Result{}
 	for {
-		status, _ := l.needs.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: id, Output: true}) // after an error, the last result stands
+		// An error is ignored: it leaves the last known result in place.
+		status, _ := l.needs.Jobs.Get(ctx, &jobv1.GetJobRequest{Job: id, Output: true})
 		for _, result := range status.GetResults() {
 			last = result
 		}
@@ -103,12 +108,13 @@ func (l *loss) runJob(ctx context.Context, spec *jobv1.Spec) *jobv1.Result {
 }
 
 // startJob starts a job without waiting for its end, and returns its ID.
-func (l *loss) startJob(ctx context.Context, spec *jobv1.Spec) (string, error) {
+func (l *lostMachine) startJob(ctx context.Context, spec *jobv1.Spec) (string, error) {
 	events, err := rpc.Open(l.needs.Runs.Run(ctx, &jobv1.RunRequest{Spec: spec, Detach: true}))
 	if err != nil {
 		return "", err
 	}
 	defer events.Close()
+
 	if !events.Receive() {
 		return "", cmp.Or[error](events.Err(), fault.New(fault.Internal, "the job was not started"))
 	}
@@ -122,18 +128,19 @@ func setOutcome(steps []*registerv1.LostStep, outcome, detail string) {
 	}
 }
 
-// applyResult sets the outcomes of steps from the job's result. A step is done only if the machine
-// has reported its change.
+// applyResult sets the outcomes of steps from the job's result. A step counts as done only if the
+// machine has reported the corresponding change.
 func applyResult(steps []*registerv1.LostStep, result *jobv1.Result) {
 	neverRan := []jobv1.State{jobv1.State_STATE_OFFLINE, jobv1.State_STATE_DENIED, jobv1.State_STATE_SKIPPED}
 	if result.Exit != nil || slices.Contains(neverRan, result.GetState()) {
-		setOutcome(steps, notDone, result.GetReason())
+		setOutcome(steps, outcomeNotDone, result.GetReason())
 	} else {
 		setOutcome(steps, outcomeUnknown, cmp.Or(result.GetReason(), "the machine did not report the end in time"))
 	}
+
 	for _, step := range steps {
 		if step.GetWhat() == "lock" {
-			step.Subject = strings.Join(changedAccounts(result), ", ")
+			step.Subject = strings.Join(lockedAccounts(result), ", ")
 			applyReport(step, result, action.Locked, action.Accounts)
 		} else {
 			applyReport(step, result, action.Erased, step.GetSubject())
@@ -141,25 +148,27 @@ func applyResult(steps []*registerv1.LostStep, result *jobv1.Result) {
 	}
 }
 
-// applyReport sets a step's outcome from what the machine has reported about a subject: a failure
-// as a line "SUBJECT: REASON" on standard error, or a success as a change of the given kind.
+// applyReport sets a step's outcome from the machine's report about one subject, such as a folder.
+// The machine reports a failure as a line "SUBJECT: REASON" on standard error, and a success as a
+// change of kind changeKind.
 func applyReport(step *registerv1.LostStep, result *jobv1.Result, changeKind, subject string) {
 	for line := range strings.Lines(string(result.GetStderr())) {
 		if reason, ok := strings.CutPrefix(line, subject+": "); ok {
-			step.Outcome = notDone
+			step.Outcome = outcomeNotDone
 			step.Detail = strings.ToValidUTF8(strings.TrimSpace(reason), "?")
 		}
 	}
+
 	for _, change := range result.GetChanges() {
 		if change.GetKind() == changeKind && change.GetSubject() == subject {
-			step.Outcome = done
+			step.Outcome = outcomeDone
 			step.Detail = change.GetAfter()
 		}
 	}
 }
 
-// changedAccounts returns the names of the accounts that the job has locked.
-func changedAccounts(result *jobv1.Result) (names []string) {
+// lockedAccounts returns the names of the accounts that the job has locked.
+func lockedAccounts(result *jobv1.Result) (names []string) {
 	for _, change := range result.GetChanges() {
 		if change.GetKind() == action.Account {
 			names = append(names, change.GetSubject())

@@ -15,7 +15,7 @@ import (
 	"warren/node/host"
 )
 
-// maxListed is the most rows in each list of a response.
+// maxListed limits the number of rows in each list of a response.
 const maxListed = 1000
 
 // service implements LoanService.
@@ -24,7 +24,7 @@ type service struct {
 	needs    Needs
 }
 
-// Feature serves LoanService.
+// Feature returns the feature that serves LoanService in the local API.
 func Feature(r *store.Register, needs Needs) host.Feature {
 	return host.Feature{Local: func(l host.Local) []host.Route {
 		s := service{r, needs}
@@ -32,7 +32,8 @@ func Feature(r *store.Register, needs Needs) host.Feature {
 	}}
 }
 
-// request holds what one call works with: the caller's Book, and the customers that the call covers.
+// request holds the context of one call: the caller's Book, which is the register as the caller may
+// see it, and the scope of customers that the call covers.
 type request struct {
 	*book.Book
 	needs    Needs
@@ -41,20 +42,23 @@ type request struct {
 	today    value.Date
 }
 
-// open reads the register for the local caller of ctx. After an error, the request may lack its Book.
-func (s service) open(ctx context.Context, customer string) (q request, err error) {
+// newRequest opens the register for the local caller of ctx. It returns a request even with an
+// error, but the request's Book may then be nil.
+func (s service) newRequest(ctx context.Context, customer string) (q request, err error) {
 	q = request{needs: s.needs, register: s.register, today: value.DateOf(time.Now())}
 	q.Book, q.scope, err = s.register.OpenFor(ctx, customer)
 	return q, err
 }
 
-// sortAndLimit returns the first maxListed rows in the order of their rank, and then of their name.
+// sortAndLimit sorts rows by rank and then by name, and returns at most the first maxListed. It
+// does not change its argument.
 func sortAndLimit(rows []*book.Row, rank func(*book.Row) int) []*book.Row {
 	type rankedRow struct {
 		row  *book.Row
 		rank int
 		name string
 	}
+
 	ranked := make([]rankedRow, len(rows))
 	for i, r := range rows {
 		ranked[i] = rankedRow{r, rank(r), r.Name()}
@@ -65,6 +69,7 @@ func sortAndLimit(rows []*book.Row, rank func(*book.Row) int) []*book.Row {
 		}
 		return cmp.Or(book.CompareText(a.name, b.name), cmp.Compare(a.row.ID, b.row.ID))
 	})
+
 	first := make([]*book.Row, min(len(ranked), maxListed))
 	for i := range first {
 		first[i] = ranked[i].row
@@ -74,51 +79,55 @@ func sortAndLimit(rows []*book.Row, rank func(*book.Row) int) []*book.Row {
 
 // List implements LoanService.
 func (s service) List(ctx context.Context, req *registerv1.LoansRequest) (*registerv1.LoanList, error) {
-	q, err := s.open(ctx, req.GetCustomer())
+	q, err := s.newRequest(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
+
 	var loans []*book.Row
 	for loan := range q.In(q.scope, book.Loans) {
 		if req.GetAll() || isOpen(loan) {
 			loans = append(loans, loan)
 		}
 	}
+
 	list := &registerv1.LoanList{Total: uint32(len(loans)), Freshness: q.Freshness}
-	people := newStaff(q.Book)
+	staff := newStaffIndex(q.Book)
 	for _, loan := range sortAndLimit(loans, rankByUrgency) {
-		list.Loans = append(list.Loans, q.loanMessage(loan, people))
+		list.Loans = append(list.Loans, q.loanMessage(loan, staff))
 	}
 	return list, nil
 }
 
-// rankByUrgency puts the loans that wait for a technician first, so that maxListed does not hide
-// them. Within a state, the loan that has been in it longest is first; received loans are in the
-// order in which they are due back.
+// rankByUrgency returns a loan's sort key. Loans that wait for a technician come first, so that
+// maxListed does not cut them off. Within a state, the loan that has been in that state longest
+// comes first. Received loans are ordered by their due date instead.
 func rankByUrgency(loan *book.Row) int {
 	const ranksPerState = 1 << 22 // more than any date
 	state := stateOf(loan)
 	day := loan.Date(state)
-	if state == received {
+	if state == loanReceived {
 		day = cmp.Or(loan.Date("due"), ranksPerState-1)
 	}
-	order := []string{requested, approved, returned, shipped, received, lost, wiped, declined}
+
+	order := []string{loanRequested, loanApproved, loanReturned, loanShipped, loanReceived, stateLost, loanWiped, loanDeclined}
 	return slices.Index(order, state)*ranksPerState + int(day)
 }
 
 // loanMessage returns a loan as the API shows it.
-func (q request) loanMessage(loan *book.Row, people staff) *registerv1.Loan {
+func (q request) loanMessage(loan *book.Row, staff staffIndex) *registerv1.Loan {
 	isPast := func(key string) bool { return loan.Date(key) != 0 && loan.Date(key) < q.today }
 	state := stateOf(loan)
 	message := &registerv1.Loan{
 		Row:           q.Message(loan),
 		Writable:      q.Rights.Write.Has(loan.Customer),
 		Overdue:       IsOut(loan) && isPast("due"),
-		InviteExpired: state == shipped && isPast("invite_ends"),
+		InviteExpired: state == loanShipped && isPast("invite_ends"),
 	}
-	if person := q.First(loan, "person"); person != nil && state == requested {
-		message.Eligible = string(people.eligible(person))
-		message.HasLaptop = string(people.holdsLaptop(person))
+
+	if person := q.First(loan, "person"); person != nil && state == loanRequested {
+		message.Eligible = string(staff.isEligible(person))
+		message.HasLaptop = string(staff.holdsLaptop(person))
 	}
 	return message
 }
@@ -130,16 +139,16 @@ func (q request) activeLoanOf(component *book.Row) *book.Row {
 		if loan.Table != book.Loans || link.Key != "component" || loan.Customer != component.Customer {
 			continue
 		}
-		if isOpen(loan) && stateOf(loan) != requested {
+		if isOpen(loan) && stateOf(loan) != loanRequested {
 			return loan
 		}
 	}
 	return nil
 }
 
-// stock returns the components that can be lent. A component with a loan or a holder is never among
-// them, whatever somebody has typed as its state.
-func (q request) stock(scope book.Scope) (components []*book.Row) {
+// availableStock returns the components that can be lent. A component with an active loan or a
+// holder is never available, even if somebody has set its state to "in stock".
+func (q request) availableStock(scope book.Scope) (components []*book.Row) {
 	for c := range q.In(scope, book.Components) {
 		isInStock := c.Get("state") == componentInStock && c.Get("holder") == ""
 		if isInStock && !c.Facts.GetPrivate() && q.activeLoanOf(c) == nil {
@@ -149,18 +158,20 @@ func (q request) stock(scope book.Scope) (components []*book.Row) {
 	return components
 }
 
-// rankLaptopsFirst puts laptops before components of unknown kind, and those before the rest.
+// rankLaptopsFirst returns a component's sort key: laptops come first, then components of unknown
+// kind, and then the rest.
 func rankLaptopsFirst(component *book.Row) int {
 	return slices.Index([]answer{yes, unknown, no}, isLaptop(component))
 }
 
 // Stock implements LoanService.
 func (s service) Stock(ctx context.Context, req *registerv1.LoansRequest) (*registerv1.LoanStock, error) {
-	q, err := s.open(ctx, req.GetCustomer())
+	q, err := s.newRequest(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
-	available := q.stock(q.scope)
+
+	available := q.availableStock(q.scope)
 	stock := &registerv1.LoanStock{Total: uint32(len(available)), Freshness: q.Freshness}
 	for _, c := range available {
 		if laptop := isLaptop(c); laptop == yes {
@@ -169,6 +180,7 @@ func (s service) Stock(ctx context.Context, req *registerv1.LoansRequest) (*regi
 			stock.Unknown++
 		}
 	}
+
 	for c := range q.In(q.scope, book.Components) {
 		switch state := c.Get("state"); {
 		case state == componentReserved:
@@ -179,6 +191,7 @@ func (s service) Stock(ctx context.Context, req *registerv1.LoansRequest) (*regi
 			stock.Held++
 		}
 	}
+
 	for _, c := range sortAndLimit(available, rankLaptopsFirst) {
 		stock.Rows = append(stock.Rows, q.Message(c))
 	}
@@ -187,35 +200,38 @@ func (s service) Stock(ctx context.Context, req *registerv1.LoansRequest) (*regi
 
 // Rules implements LoanService.
 func (s service) Rules(ctx context.Context, req *registerv1.LoansRequest) (*registerv1.LaptopRules, error) {
-	q, err := s.open(ctx, req.GetCustomer())
+	q, err := s.newRequest(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
+
 	var rules []*book.Row
 	for rule := range q.Rows(book.Rules) {
 		if q.scope.Has(rule.Customer) || rule.Customer == "" { // the provider's rules apply to every customer
 			rules = append(rules, rule)
 		}
 	}
+
 	var coverage Coverage
 	var lacking []*book.Row
-	people := newStaff(q.Book)
+	staff := newStaffIndex(q.Book)
 	for person := range q.In(q.scope, book.People) {
-		eligible := people.eligible(person)
-		holdsLaptop := people.holdsLaptop(person)
-		coverage.add(eligible, holdsLaptop)
+		eligible := staff.isEligible(person)
+		holdsLaptop := staff.holdsLaptop(person)
+		coverage.countPerson(eligible, holdsLaptop)
 		if eligible == yes && holdsLaptop != yes {
 			lacking = append(lacking, person)
 		}
 	}
+
 	return &registerv1.LaptopRules{
 		Rules:      q.ruleMessages(rules),
 		TotalRules: uint32(len(rules)),
-		Unmatched:  q.ruleMessages(people.unmatchedRules(q.Book, q.scope)),
+		Unmatched:  q.ruleMessages(staff.unmatchedRules(q.Book, q.scope)),
 		Should:     uint32(coverage.Should),
 		Have:       uint32(coverage.Have),
 		Undecided:  uint32(coverage.Undecided),
-		Lacking:    q.unequippedMessages(lacking, people),
+		Lacking:    q.unequippedMessages(lacking, staff),
 		Freshness:  q.Freshness,
 	}, nil
 }
@@ -239,12 +255,12 @@ func (q request) ruleMessages(rules []*book.Row) (messages []*registerv1.Row) {
 	return messages
 }
 
-// unequippedMessages returns people without a laptop as the API shows them, in the order of their need.
-func (q request) unequippedMessages(unequipped []*book.Row, people staff) (messages []*registerv1.Unequipped) {
-	for _, person := range sortAndLimit(unequipped, people.rankByNeed) {
+// unequippedMessages returns people without a laptop as the API shows them, sorted by rankByNeed.
+func (q request) unequippedMessages(unequipped []*book.Row, staff staffIndex) (messages []*registerv1.Unequipped) {
+	for _, person := range sortAndLimit(unequipped, staff.rankByNeed) {
 		messages = append(messages, &registerv1.Unequipped{
 			Person:    q.Message(person),
-			HasLaptop: string(people.holdsLaptop(person)),
+			HasLaptop: string(staff.holdsLaptop(person)),
 			Requested: q.pendingRequestOf(person) != nil,
 		})
 	}
@@ -254,7 +270,7 @@ func (q request) unequippedMessages(unequipped []*book.Row, people staff) (messa
 // pendingRequestOf returns a person's loan that waits for approval, or nil.
 func (q request) pendingRequestOf(person *book.Row) *book.Row {
 	for _, link := range q.Backlinks(person) {
-		if link.Row.Table == book.Loans && link.Key == "person" && stateOf(link.Row) == requested {
+		if link.Row.Table == book.Loans && link.Key == "person" && stateOf(link.Row) == loanRequested {
 			return link.Row
 		}
 	}

@@ -22,18 +22,19 @@ func inviteTags(component *book.Row, requestedTags []string) []string {
 	return append(slices.Clone(requestedTags), laptopTag)
 }
 
-// tagMember tags a shipped laptop that is a member already, and reports the outcome in the
-// response. A failure does not undo the shipment.
+// tagMember adds laptopTag to a shipped laptop that is already a member of the mesh, and so gets no
+// tag from an invite. It reports the outcome in the response. A failure does not undo the shipment.
 func (q request) tagMember(ctx context.Context, component *book.Row, response *registerv1.LoanStepResponse) {
 	device := component.Facts
 	if isLaptop(component) != yes || device == nil {
 		return
 	}
-	// Agentless devices and WireGuard clients run no agent, and a technician's machine may be
-	// switched off without a tag.
+	// These devices need no tag. Agentless devices and WireGuard clients run no agent, and
+	// monitoring lets a technician's machine be switched off anyway.
 	if slices.Contains([]string{"agentless", "client", invite.RoleTechnician}, device.GetRole()) {
 		return
 	}
+
 	changed, err := q.addLaptopTag(ctx, device)
 	if err != nil {
 		response.Untagged = device.GetName()
@@ -43,15 +44,18 @@ func (q request) tagMember(ctx context.Context, component *book.Row, response *r
 	}
 }
 
-// addLaptopTag signs the tag into a device's record, which only an admin may do. Anybody who writes
-// rows can call any device a laptop, so it signs only for a member with the role "device", and only
-// if the tag changes nobody's rights.
+// addLaptopTag adds laptopTag to a device's signed record, which only an admin may do. changed is
+// false if the record has the tag already.
+//
+// Anybody who may write rows can declare any device to be a laptop. So addLaptopTag signs only for
+// a member with the role "device", and only if the tag changes nobody's rights.
 func (q request) addLaptopTag(ctx context.Context, device *registerv1.Facts) (changed bool, _ error) {
 	edit := &warrenv1.RecordEdit{Devices: []string{device.GetDevice()}, AddTags: []string{laptopTag}}
 	preview, err := q.needs.Records.Preview(ctx, &warrenv1.PreviewRecordsRequest{Edit: edit})
 	if err != nil {
 		return false, err
 	}
+
 	switch effect := preview.GetEffect(); {
 	case len(effect.GetRecords()) == 0:
 		return false, nil
@@ -60,6 +64,7 @@ func (q request) addLaptopTag(ctx context.Context, device *registerv1.Facts) (ch
 	case len(effect.GetAccess())+len(effect.GetAllowed())+len(effect.GetDenied()) > 0:
 		return false, fault.New(fault.Conflict, "the tag would change what the policy allows")
 	}
+
 	_, err = q.needs.Records.Change(ctx, &warrenv1.ChangeRecordsRequest{Edit: edit, Shown: preview.GetShown()})
 	return err == nil, err
 }

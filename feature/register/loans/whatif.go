@@ -10,55 +10,60 @@ import (
 	"warren/node/fault"
 )
 
-// WhatIf implements LoanService. One customer's stock never serves another's people.
+// WhatIf implements LoanService. It works out how many laptops are missing if people have to work
+// from home, and what they would cost. One customer's stock is never used for another customer's
+// people.
 func (s service) WhatIf(ctx context.Context, req *registerv1.WhatIfRequest) (*registerv1.WhatIfResponse, error) {
 	language, err := report.ParseLanguage(req.GetLanguage())
 	if err != nil {
 		return nil, err
 	}
-	q, err := s.open(ctx, req.GetCustomer())
+	q, err := s.newRequest(ctx, req.GetCustomer())
 	if err != nil {
 		return nil, err
 	}
-	people := newStaff(q.Book)
-	counted := q.takeCensus(people, req)
-	response := counted.worstCase(req.GetPeople())
-	response.Who = q.unequippedMessages(counted.unequipped, people)
-	response.Unmatched = q.ruleMessages(people.unmatchedRules(q.Book, q.scope))
+
+	staff := newStaffIndex(q.Book)
+	census := q.takeCensus(staff, req)
+	response := census.worstCase(req.GetPeople())
+	response.Who = q.unequippedMessages(census.unequipped, staff)
+	response.Unmatched = q.ruleMessages(staff.unmatchedRules(q.Book, q.scope))
 	response.Freshness = q.Freshness
 
-	missing := counted.lackingByCustomer
+	missing := census.lackingByCustomer
 	if len(missing) > 1 && req.GetPeople() != 0 {
 		return nil, fault.New(fault.Invalid, "the people belong to several customers, each with a stock of its own").
 			Try(`--customer with a code, or with "-" for your own firm`).Because("several-customers")
 	}
-	// With one customer, the request may name fewer or more people than the register has.
+	// With a single customer, the request may ask about fewer or more people than the register
+	// lists. The extra people, called unlisted, need a laptop unless the rules give them none.
 	if len(missing) <= 1 {
 		customer := q.scope.Customer
 		for onlyCustomer := range missing {
 			customer = onlyCustomer
 		}
-		if people.eligible(unlistedPerson(customer, req)) == no {
+		if staff.isEligible(unlistedPerson(customer, req)) == no {
 			response.Ineligible += response.GetUnlisted()
 			response.Unlisted = 0
 		}
 		missing[customer] = response.GetLacking() + response.GetUnlisted()
 	}
-	q.serveFromStock(response, missing)
+
+	q.subtractStock(response, missing)
 	q.addPurchases(response, missing)
 	if req.GetFormat() != "" {
-		plan := hardwarePlan{Language: language, scope: q.scope, request: req, response: response, people: people, unequipped: counted.unequipped}
-		response.Rendered, err = plan.document().Render(req.GetFormat(), language, q.register.Host.Machine.MeshName, time.Now())
+		plan := hardwarePlan{Language: language, scope: q.scope, request: req, response: response, staff: staff, unequipped: census.unequipped}
+		response.Rendered, err = plan.buildDocument().Render(req.GetFormat(), language, q.register.Host.Machine.MeshName, time.Now())
 	}
 	return response, err
 }
 
-// serveFromStock subtracts the laptops in stock from missing, which has the number of missing laptops
-// by customer code. It counts the stock of those customers in the response.
-func (q request) serveFromStock(response *registerv1.WhatIfResponse, missing map[string]uint32) {
-	for _, component := range q.stock(q.scope) {
-		needed, concerned := missing[component.Customer]
-		if !concerned {
+// subtractStock subtracts the laptops in stock from missing, which maps a customer's code to the
+// number of missing laptops. It also counts the stock of those customers in the response.
+func (q request) subtractStock(response *registerv1.WhatIfResponse, missing map[string]uint32) {
+	for _, component := range q.availableStock(q.scope) {
+		needed, ok := missing[component.Customer]
+		if !ok {
 			continue
 		}
 		if laptop := isLaptop(component); laptop == yes {
@@ -70,43 +75,47 @@ func (q request) serveFromStock(response *registerv1.WhatIfResponse, missing map
 	}
 }
 
-// census counts the people who match a request.
+// census counts the people who match a request, by their need for a laptop.
 type census struct {
 	matching uint32
-	// byLaptop counts the people by whether they hold a laptop. It leaves out the ineligible.
+	// byLaptop counts the people by the result of holdsLaptop. It leaves out the people who are
+	// counted as ineligible.
 	byLaptop map[answer]uint32
-	// ineligible counts the people who get no laptop by the rules, and who are not known to hold one
+	// ineligible counts the people whom the rules give no laptop, and who are not known to hold one
 	// or to have one reserved.
 	ineligible uint32
-	// undecided counts the people who hold no laptop, and on whom no rule decides.
+	// undecided counts the people who hold no laptop, and for whom the rules give no answer.
 	undecided uint32
-	// lackingByCustomer counts the people who need a laptop. Every customer with a matching person
-	// has an entry, even if it is 0.
+	// lackingByCustomer maps a customer's code to the number of people who need a laptop. Every
+	// customer with a matching person has an entry, even if it is 0.
 	lackingByCustomer map[string]uint32
 	// unequipped lists the people who may get a laptop, and are not known to hold one.
 	unequipped []*book.Row
 }
 
-func (q request) takeCensus(people staff, req *registerv1.WhatIfRequest) census {
+func (q request) takeCensus(staff staffIndex, req *registerv1.WhatIfRequest) census {
 	c := census{byLaptop: map[answer]uint32{}, lackingByCustomer: map[string]uint32{}}
 	for person := range q.In(q.scope, book.People) {
-		if !matches(person, req) {
+		if !matchesRequest(person, req) {
 			continue
 		}
 		c.matching++
 		if _, listed := c.lackingByCustomer[person.Customer]; !listed {
 			c.lackingByCustomer[person.Customer] = 0
 		}
-		holdsLaptop := people.holdsLaptop(person)
+
+		holdsLaptop := staff.holdsLaptop(person)
 		if holdsLaptop == yes {
 			c.byLaptop[yes]++
 			continue
 		}
-		eligible := people.eligible(person)
+
+		eligible := staff.isEligible(person)
 		if eligible == no && holdsLaptop != reserved {
 			c.ineligible++
 			continue
 		}
+
 		c.byLaptop[holdsLaptop]++
 		c.unequipped = append(c.unequipped, person)
 		if holdsLaptop == no {
@@ -119,12 +128,14 @@ func (q request) takeCensus(people staff, req *registerv1.WhatIfRequest) census 
 	return c
 }
 
-// worstCase divides a number of people who stay at home by whether they have a laptop. It assumes
-// that the people who need a laptop stay at home first. If atHome is 0, all matching people do.
+// worstCase returns the counts for the case that atHome people work from home. It assumes that the
+// people who need a laptop are the first to stay at home. If atHome is 0, all matching people stay
+// at home.
 func (c census) worstCase(atHome uint32) *registerv1.WhatIfResponse {
 	if atHome == 0 {
 		atHome = c.matching
 	}
+
 	response := &registerv1.WhatIfResponse{Matching: c.matching, People: atHome, TotalWho: uint32(len(c.unequipped))}
 	remaining := atHome
 	take := func(available uint32) uint32 {
@@ -132,6 +143,7 @@ func (c census) worstCase(atHome uint32) *registerv1.WhatIfResponse {
 		remaining -= n
 		return n
 	}
+
 	entitled := take(c.byLaptop[no] - c.undecided)
 	response.Undecided = take(c.undecided)
 	response.Lacking = entitled + response.GetUndecided()
@@ -143,14 +155,15 @@ func (c census) worstCase(atHome uint32) *registerv1.WhatIfResponse {
 	return response
 }
 
-// unlistedPerson stands for the people who are not in the register. It has the request's role and
-// department, so that the rules can decide on them.
+// unlistedPerson returns a row that stands for the people who are not in the register. The row has
+// the request's role and department, so that the rules can be applied to it.
 func unlistedPerson(customer string, req *registerv1.WhatIfRequest) *book.Row {
 	return &book.Row{Customer: customer, Fields: book.Fields("").With(map[string]string{"role": req.GetRole(), "department": req.GetDepartment()})}
 }
 
-// matches reports whether a person has the department, role and location that a request names.
-func matches(person *book.Row, req *registerv1.WhatIfRequest) bool {
+// matchesRequest reports whether a person has the department, role and location that a request
+// names.
+func matchesRequest(person *book.Row, req *registerv1.WhatIfRequest) bool {
 	fieldMatches := func(key, want string) bool {
 		return want == "" || book.Fold(person.Get(key)) == book.Fold(book.Clean(want))
 	}

@@ -75,7 +75,7 @@ func TestARuleCanNameADepartmentAndOneForNobodyIsReported(t *testing.T) {
 		people[f.person(p.customer, fmt.Sprint("p", i), "role", p.role, "department", p.department)] = p.want
 	}
 	for person, want := range people {
-		if got := newStaff(f.Book()).eligible(person); got != want {
+		if got := newStaffIndex(f.Book()).isEligible(person); got != want {
 			t.Errorf("%q: got %s, want %s", person.Fields, got, want)
 		}
 	}
