@@ -1,6 +1,7 @@
-// Package offboarding hands over and erases the rows of a customer who leaves.
+// Package offboarding exports and erases the register's rows of a customer who leaves. When a
+// machine is replaced, it also moves the machine's row to the successor.
 //
 // It works only on a copy of the register that the controllers have just confirmed, so that it
-// erases no row which the export lacks. It does not look up the customer's code, since a former
-// customer is no longer in the policy.
+// never erases a row that is missing from the export. It does not look up the customer's code in
+// the policy, which no longer lists a former customer.
 package offboarding

@@ -13,10 +13,11 @@ import (
 	"warren/node/host"
 )
 
-// rowOfReplaced lists the component of a machine that is being replaced. Its End makes the row stand for
-// the successor.
-func (r rows) rowOfReplaced(ctx context.Context, old trust.Device, successor identity.NodeID) ([]host.Item, error) {
-	b, err := r.open(ctx)
+// listReplacedRow returns at most one item: the component row of the machine old, which is being
+// replaced. The item's End function points the row at the successor. If the successor has a stored
+// row of its own, the item has no End function.
+func (h hooks) listReplacedRow(ctx context.Context, old trust.Device, successor identity.NodeID) ([]host.Item, error) {
+	b, err := h.openCurrent(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -26,25 +27,28 @@ func (r rows) rowOfReplaced(ctx context.Context, old trust.Device, successor ide
 	}
 
 	shown := &customerv1.OffboardingItem{Kind: "register", Name: row.Name(), Id: row.ID.String(), Note: "stands for the new machine"}
-	if own := b.OfDevice(successor.String()); own != nil && !own.Automatic && own.ID != row.ID {
-		shown.Note = "stays as it is, since the new machine has the row " + own.ID.String()
+	if successorRow := b.OfDevice(successor.String()); successorRow != nil && !successorRow.Automatic && successorRow.ID != row.ID {
+		shown.Note = "stays as it is, since the new machine has the row " + successorRow.ID.String()
 		return []host.Item{{Shown: shown}}, nil
 	}
+
 	move := func(ctx context.Context) error {
 		edit := row.Set(map[string]string{"device": successor.String()})
-		_, err := r.register.Write(ctx, store.Change{Cause: "edit", Edits: []book.Edit{edit}})
+		_, err := h.register.Write(ctx, store.Change{Cause: "edit", Edits: []book.Edit{edit}})
 		return err
 	}
 	return []host.Item{{Shown: shown, End: move}}, nil
 }
 
-// findComponent returns the typed row of a machine that may have been revoked, or else its automatic
-// component if a row links to that. Otherwise it returns nil.
+// findComponent returns the component of machine d, which may have been revoked. It prefers a row
+// that somebody has stored. Otherwise it returns the automatic component, which is derived from the
+// device, but only if some row links to that component. It returns nil if there is neither.
 func findComponent(b *book.Book, d trust.Device) *book.Row {
 	if row := b.OfDevice(d.ID.String()); row != nil && !row.Automatic {
 		return row
 	}
 
+	// The Book does not index a revoked machine by its device ID, so search all rows.
 	automatic := book.Automatic(&registerv1.Facts{Device: d.ID.String(), Name: d.Name, Customer: identity.CustomerCode(d.Customer)})
 	isLinked := false
 	for row := range b.Rows("") {
@@ -54,6 +58,7 @@ func findComponent(b *book.Book, d trust.Device) *book.Row {
 		}
 		isLinked = isLinked || strings.Contains(string(row.Fields), automatic.ID.String())
 	}
+
 	if isLinked && len(b.History(automatic.ID)) == 0 {
 		return &automatic
 	}
