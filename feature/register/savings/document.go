@@ -9,13 +9,13 @@ import (
 	"warren/fleet/report"
 )
 
-// formatAmounts writes amounts for a sentence or a cell.
+// formatAmounts formats a list of amounts for a sentence or a table cell.
 func (v *survey) formatAmounts(amounts []string) string {
 	return v.Decimal(strings.Join(amounts, ", "))
 }
 
-// headline says how much can be saved in all.
-func (v *survey) headline(r *registerv1.SavingsResponse) string {
+// buildHeadline returns the sentence that says how much can be saved in total.
+func (v *survey) buildHeadline(r *registerv1.SavingsResponse) string {
 	switch saving := v.formatAmounts(r.GetSaving()); {
 	case saving == "" && r.GetSavingIncomplete():
 		return v.T("What can be saved is not known.", "Was sich einsparen lässt, ist unbekannt.")
@@ -28,7 +28,8 @@ func (v *survey) headline(r *registerv1.SavingsResponse) string {
 	}
 }
 
-// savingCell writes a saving for a table.
+// savingCell formats a saving for a table cell. incomplete means that the real saving may be
+// higher.
 func (v *survey) savingCell(amounts []string, incomplete bool) string {
 	switch saving := v.formatAmounts(amounts); {
 	case incomplete && saving == "":
@@ -40,17 +41,18 @@ func (v *survey) savingCell(amounts []string, incomplete bool) string {
 	}
 }
 
-// summary returns the sentences at the top of the report.
-func (v *survey) summary(r *registerv1.SavingsResponse) string {
-	found := 0
-	notJudged := false
+// buildSummary returns the sentences at the top of the report.
+func (v *survey) buildSummary(r *registerv1.SavingsResponse) string {
+	findingCount := 0
+	anyNotJudged := false
 	for _, g := range r.GetGroups() {
-		found += int(g.GetCount())
-		notJudged = notJudged || g.GetNotJudged() > 0
+		findingCount += int(g.GetCount())
+		anyNotJudged = anyNotJudged || g.GetNotJudged() > 0
 	}
+
 	text := v.T("No findings.", "Keine Befunde.")
-	if found > 0 {
-		text = v.headline(r) + " " + v.Count(found, "finding", "Befund", "Befunde") + "."
+	if findingCount > 0 {
+		text = v.buildHeadline(r) + " " + v.Count(findingCount, "finding", "Befund", "Befunde") + "."
 	}
 	if len(r.GetOneOff()) > 0 {
 		text += v.T(" One-off costs, which are paid and cannot be saved: %s.", " Einmalige Kosten, die bezahlt sind und sich nicht einsparen lassen: %s.", v.formatAmounts(r.GetOneOff()))
@@ -58,39 +60,44 @@ func (v *survey) summary(r *registerv1.SavingsResponse) string {
 	if n := int(r.GetUnpriced()); n > 0 {
 		text += v.T(" Costs are missing for %s.", " Bei %s fehlen Kosten.", v.Count(n, "finding", "Befund", "Befunden"))
 	}
-	if notJudged || len(r.GetUnchecked()) > 0 {
+	if anyNotJudged || len(r.GetUnchecked()) > 0 {
 		text += v.T(" Not everything could be judged.", " Nicht alles ließ sich beurteilen.")
 	}
 	return text
 }
 
-// document returns the report: an overview, and a table for each group.
-func (v *survey) document(r *registerv1.SavingsResponse) report.Document {
+// buildDocument returns the report: an overview, and a table for each group of findings. The
+// document's Sheet holds the same findings for the CSV format.
+func (v *survey) buildDocument(r *registerv1.SavingsResponse) report.Document {
 	d := report.Document{
 		Name: "savings", Title: v.T("Savings report", "Einsparbericht"), Summary: r.GetSummary(), Selection: v.scope.Customer, Machines: len(v.machines), Warnings: slices.Clone(r.GetUnchecked()),
 		Sheet: report.Section{Heading: []string{"kind", "name", "customer", "evidence", "currency", "cost_a_year", "cost_complete", "saving_a_year", "one_off"}, Numeric: []int{5, 7, 8}},
 	}
 	d.Warnings = append(d.Warnings, store.StaleWarnings(v.Language, r.GetFreshness())...)
-	saving := v.T("Saving a year", "Ersparnis im Jahr")
-	oneOff := v.T("One-off costs", "Einmalige Kosten")
-	evidence := v.T("Evidence", "Begründung")
+
+	savingHeading := v.T("Saving a year", "Ersparnis im Jahr")
+	oneOffHeading := v.T("One-off costs", "Einmalige Kosten")
+	evidenceHeading := v.T("Evidence", "Begründung")
 	overview := report.Section{
 		Title: v.T("Overview", "Übersicht"), Numeric: []int{1, 2, 3, 4},
-		Heading: []string{v.T("Kind", "Art"), v.T("Findings", "Befunde"), v.T("Not enough data", "Zu wenig Daten"), saving, oneOff},
+		Heading: []string{v.T("Kind", "Art"), v.T("Findings", "Befunde"), v.T("Not enough data", "Zu wenig Daten"), savingHeading, oneOffHeading},
 		Note: v.T("Only recurring costs can be saved; one-off costs are purchases that are paid. An amount counts where it first appears. What a change itself costs is not included.",
 			"Einsparen lassen sich nur laufende Kosten; einmalige Kosten sind bezahlte Käufe. Ein Betrag zählt dort, wo er zuerst vorkommt. Was eine Umstellung selbst kostet, ist nicht enthalten."),
 	}
+
 	for _, g := range r.GetGroups() {
 		overview.Rows = append(overview.Rows, []string{g.GetTitle(), v.T("%d", "%d", g.GetCount()), v.T("%d", "%d", g.GetNotJudged()), v.savingCell(g.GetSaving(), maySaveMore(g)), v.formatAmounts(g.GetOneOff())})
-		section := report.Section{Title: g.GetTitle(), Note: g.GetMethod(), Numeric: []int{1}, Heading: []string{"Name", saving, evidence}}
+
+		section := report.Section{Title: g.GetTitle(), Note: g.GetMethod(), Numeric: []int{1}, Heading: []string{"Name", savingHeading, evidenceHeading}}
 		withOneOff := slices.ContainsFunc(g.GetFindings(), func(f *registerv1.Saving) bool { return len(f.GetOneOff()) > 0 })
 		if g.GetKind() == "job" {
-			section.Heading = []string{"Name", evidence, v.T("As a job", "Als Job")}
+			section.Heading = []string{"Name", evidenceHeading, v.T("As a job", "Als Job")}
 			section.Numeric = nil
 		} else if withOneOff {
-			section.Heading = []string{"Name", saving, oneOff, evidence}
+			section.Heading = []string{"Name", savingHeading, oneOffHeading, evidenceHeading}
 			section.Numeric = []int{1, 2}
 		}
+
 		for _, f := range g.GetFindings() {
 			section.Rows = append(section.Rows, v.tableCells(g, f, withOneOff))
 			d.Sheet.Rows = append(d.Sheet.Rows, csvRecords(g, f)...)
@@ -100,6 +107,7 @@ func (v *survey) document(r *registerv1.SavingsResponse) report.Document {
 		}
 		d.Sections = append(d.Sections, section)
 	}
+
 	for _, warning := range d.Warnings {
 		d.Sheet.Rows = append(d.Sheet.Rows, []string{"warning", "", "", warning, "", "", "", "", ""})
 	}
@@ -114,6 +122,7 @@ func (v *survey) tableCells(g *registerv1.SavingsGroup, f *registerv1.Saving, wi
 	if f.GetCustomer() != "" && !v.scope.Only {
 		name += " (" + f.GetCustomer() + ")"
 	}
+
 	switch {
 	case g.GetKind() == "job":
 		return []string{name, f.GetEvidence(), f.GetCommand()}
@@ -133,6 +142,7 @@ func csvRecords(g *registerv1.SavingsGroup, f *registerv1.Saving) (records [][]s
 	if f.GetUnpriced() {
 		complete = "no"
 	}
+
 	for _, cost := range costs {
 		currency, amount, _ := strings.Cut(cost, " ")
 		records = append(records, []string{g.GetKind(), f.GetName(), f.GetCustomer(), f.GetEvidence(), currency, amount, complete, amountIn(f.GetSaving(), currency), amountIn(f.GetOneOff(), currency)})
@@ -140,7 +150,8 @@ func csvRecords(g *registerv1.SavingsGroup, f *registerv1.Saving) (records [][]s
 	return records
 }
 
-// amountIn returns the number of the amount in a currency, such as "12.50" of "EUR 12.50", or "".
+// amountIn finds the amount in the given currency, and returns its number: "12.50" for "EUR 12.50".
+// It returns "" if there is no such amount.
 func amountIn(amounts []string, currency string) string {
 	for _, text := range amounts {
 		if amount, found := strings.CutPrefix(text, currency+" "); found {

@@ -15,11 +15,12 @@ import (
 // product groups the licences and components that stand for one program or service.
 type product struct {
 	rows []*book.Row
-	// departments maps the folded name of each department that uses the product to its name.
+	// departments holds the names of the departments that use the product, keyed by book.Fold of
+	// the name.
 	departments map[string]string
 }
 
-// category is one customer's category of products, with its name folded.
+// category identifies one customer's category of products. name is normalised with book.Fold.
 type category struct{ customer, name string }
 
 // isProduct reports whether a row is a licence, a subscription, or a program or service in use.
@@ -30,20 +31,23 @@ func isProduct(r *book.Row) bool {
 	return r.Table == book.Components && inUse(r) && slices.Contains([]string{"software", "network application", "service", "cdn", "identity provider"}, r.Kind())
 }
 
-// isSubscription reports whether a contract that is no licence pays for a program or an online
-// service. Contracts of other kinds, such as lines, leases and insurances, are often needed side by
-// side, and so are contracts for one site each.
+// isSubscription reports whether a contract, other than a licence, pays for a program or an online
+// service. Only such contracts can overlap. A firm often needs several lines, leases or insurances
+// side by side. The same is true of contracts for one site each, which have a field that names a
+// location.
 func isSubscription(r *book.Row) bool {
 	for key := range r.Fields.All() {
 		if hasAnyWord(key, "site location branch address standort filiale adresse") {
 			return false
 		}
 	}
-	const programs = "software saas app apps video conferencing videoconferencing videokonferenz meetings chat messaging collaboration crm erp antivirus helpdesk"
-	return hasAnyWord(r.Get("category"), programs) && !hasAnyWord(r.Name()+" "+r.Get("category"), "lease leasing rental miete maintenance wartung support")
+
+	const softwareWords = "software saas app apps video conferencing videoconferencing videokonferenz meetings chat messaging collaboration crm erp antivirus helpdesk"
+	return hasAnyWord(r.Get("category"), softwareWords) && !hasAnyWord(r.Name()+" "+r.Get("category"), "lease leasing rental miete maintenance wartung support")
 }
 
-// hasAnyWord reports whether text contains a word of list, which has spaces between its lower-case words.
+// hasAnyWord reports whether text contains any word of list. The words in list are in lower case,
+// and separated by spaces.
 func hasAnyWord(text, list string) bool {
 	words := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return !unicode.IsLetter(r) })
 	return slices.ContainsFunc(words, func(word string) bool { return value.OneOf(word, list) })
@@ -54,7 +58,9 @@ func (v *survey) findOverlaps() *group {
 	g := &group{kind: "overlap", action: "consolidate", savesPercent: 100, title: v.T("Products that overlap", "Produkte, die sich überschneiden"), method: v.T(
 		"Several licences, programs or services have the same category. The saving assumes that the one with the highest recurring cost is kept.",
 		"Mehrere Lizenzen, Programme oder Dienste haben dieselbe Kategorie. Die Ersparnis setzt voraus, dass das Produkt mit den höchsten laufenden Kosten bleibt.")}
-	products := map[category]map[string]*product{} // by category and folded name
+
+	products := map[category]map[string]*product{} // by category, then by folded product name
+	// otherContracts counts, for each category, the contracts that are not products.
 	otherContracts := map[category]int{}
 	for r := range v.In(v.scope, "") {
 		isContract := r.Table == book.Contracts
@@ -64,6 +70,7 @@ func (v *survey) findOverlaps() *group {
 		if !isContract && !isProduct(r) {
 			continue
 		}
+
 		key := category{r.Customer, book.Fold(r.Get("category"))}
 		if !isProduct(r) {
 			otherContracts[key]++
@@ -73,6 +80,7 @@ func (v *survey) findOverlaps() *group {
 			g.notJudged++
 			continue
 		}
+
 		if products[key] == nil {
 			products[key] = map[string]*product{}
 		}
@@ -80,35 +88,38 @@ func (v *survey) findOverlaps() *group {
 		if products[key][name] == nil {
 			products[key][name] = &product{departments: map[string]string{}}
 		}
-		products[key][name].add(r)
+		products[key][name].addRow(r)
 	}
-	// A contract that is no product may still overlap with the rest of its category.
+
+	// A contract that is not recognised as a product may still overlap with the rest of its
+	// category, so it counts as not judged.
 	for key, n := range otherContracts {
 		if n+len(products[key]) > 1 {
 			g.notJudged += n
 		}
 	}
+
 	for _, sameCategory := range products {
 		if len(sameCategory) > 1 {
-			g.add(v.overlapFinding(sameCategory))
+			g.addFinding(v.overlapFinding(sameCategory))
 		}
 	}
 	return g
 }
 
-// productName returns the name of the product that a row belongs to. A program and its licence in the
-// same category are one product, with the licence's name.
-func (v *survey) productName(r *book.Row, in category) string {
+// productName returns the name of the product that a row belongs to. A program and its licence form
+// one product if they are in the same category. That product has the licence's name.
+func (v *survey) productName(r *book.Row, productCategory category) string {
 	name := r.Name()
 	for _, contract := range v.Linked(r, "contract") {
-		if isProduct(contract) && book.Fold(contract.Get("category")) == in.name {
+		if isProduct(contract) && book.Fold(contract.Get("category")) == productCategory.name {
 			name = contract.Name()
 		}
 	}
 	return name
 }
 
-func (p *product) add(r *book.Row) {
+func (p *product) addRow(r *book.Row) {
 	p.rows = append(p.rows, r)
 	if department := r.Get("department"); department != "" {
 		p.departments[book.Fold(department)] = department
@@ -121,6 +132,7 @@ func (v *survey) overlapFinding(products map[string]*product) *finding {
 	departments := map[string]string{}
 	var names []string
 	var recurringByProduct [][]costShare
+
 	for _, key := range slices.Sorted(maps.Keys(products)) {
 		p := products[key]
 		maps.Copy(departments, p.departments)
@@ -130,14 +142,17 @@ func (v *survey) overlapFinding(products map[string]*product) *finding {
 		}
 		names = append(names, name)
 		f.rows = append(f.rows, p.rows...)
-		f.recurring = nil // so that it collects the shares of this product alone
-		v.chargeProduct(f, p)
+
+		f.recurring = nil // reset, to collect the shares of this product alone
+		v.addProductCosts(f, p)
 		recurringByProduct = append(recurringByProduct, f.recurring)
 	}
+
 	f.recurring, f.mixedCurrencies = withoutMostExpensive(recurringByProduct)
 	if more := len(names) - maxRowsPerFinding; more > 0 {
 		names = append(names[:maxRowsPerFinding], v.T("and %d more", "und %d weitere", more))
 	}
+
 	f.name = f.rows[0].Get("category")
 	f.customer = f.rows[0].Customer
 	f.figures = map[string]float64{"products": float64(len(products)), "departments": float64(len(departments))}
@@ -145,21 +160,23 @@ func (v *survey) overlapFinding(products map[string]*product) *finding {
 	return f
 }
 
-// chargeProduct adds to f the costs of a product's contracts, or of its components if it has no contract.
-func (v *survey) chargeProduct(f *finding, p *product) {
+// addProductCosts adds to f the costs of a product's contracts. If the product has no contract, it
+// adds the costs of the product's components.
+func (v *survey) addProductCosts(f *finding, p *product) {
 	hasContract := slices.ContainsFunc(p.rows, func(r *book.Row) bool { return r.Table == book.Contracts })
 	for _, r := range p.rows {
 		if r.Table == book.Contracts {
-			v.charge(f, r, nil, v.yearlyCost(r), 1, 1)
+			v.addCost(f, r, nil, v.yearlyCost(r), 1, 1)
 		} else if !hasContract {
-			v.chargeComponents(f, r)
+			v.addComponentCosts(f, r)
 		}
 	}
 }
 
-// withoutMostExpensive returns the costs of all products but the most expensive one. That is the least
-// that keeping only one product saves. Currencies cannot be compared, so it leaves out the most
-// expensive product in each currency.
+// withoutMostExpensive returns the costs of all products except the most expensive one. Keeping
+// only one product saves at least those costs. Amounts in different currencies cannot be compared,
+// so it leaves out the most expensive product in each currency, and reports whether there were
+// several currencies.
 func withoutMostExpensive(byProduct [][]costShare) (rest []costShare, mixedCurrencies bool) {
 	type productCost struct {
 		index int
@@ -173,6 +190,7 @@ func withoutMostExpensive(byProduct [][]costShare) (rest []costShare, mixedCurre
 			}
 		}
 	}
+
 	for i, shares := range byProduct {
 		for _, share := range shares {
 			if highest[share.amount.Currency].index != i {

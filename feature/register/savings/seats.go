@@ -15,10 +15,10 @@ import (
 	"warren/fleet/catalog"
 )
 
-// maxSeatedNames is the most machines that the response for a licence names.
-const maxSeatedNames = 200
+// maxMachineNames limits the number of machines that the response names for one licence.
+const maxMachineNames = 200
 
-// seatsOf returns the number of seats of a licence, or nil if that is unknown.
+// seatsOf returns the number of seats of a licence, or nil if the number is unknown.
 func seatsOf(licence *book.Row) *uint32 {
 	if n, ok := licence.Number("seats"); ok && n >= 0 {
 		return new(uint32(min(n, math.MaxInt32)))
@@ -26,8 +26,8 @@ func seatsOf(licence *book.Row) *uint32 {
 	return nil
 }
 
-// programsOf returns the sorted names of the programs that take a seat of a licence. Without any, the
-// licence's own name is the program's.
+// programsOf returns the sorted names of the programs that a licence covers. If the licence names
+// no program, the licence's own name is taken as the program's name.
 func programsOf(licence *book.Row) (names []string) {
 	for name := range strings.SplitSeq(licence.Get("program"), ",") {
 		name = strings.TrimSpace(name)
@@ -35,6 +35,7 @@ func programsOf(licence *book.Row) (names []string) {
 			names = append(names, name)
 		}
 	}
+
 	if len(names) == 0 {
 		return []string{licence.Name()}
 	}
@@ -42,7 +43,8 @@ func programsOf(licence *book.Row) (names []string) {
 	return names
 }
 
-// poolKey returns the same key for all of a customer's licences for the same programs.
+// poolKey returns the key of a licence's pool. Licences have the same key if they belong to the
+// same customer and cover the same programs.
 func poolKey(licence *book.Row) string {
 	return licence.Customer + "," + book.Fold(strings.Join(programsOf(licence), ","))
 }
@@ -60,20 +62,22 @@ func (v *survey) heldLicences() (licences []*book.Row) {
 	return licences
 }
 
-// pool groups a customer's licences for the same programs, with the machines that have any of those programs.
+// pool groups one customer's licences for the same programs, and the machines that have any of
+// those programs installed. Each such machine takes one seat.
 type pool struct {
 	licences []*book.Row
 	machines []*machine
-	// outdated counts the machines of the pool whose list of programs is out of date. They count among
-	// their customer's unknown machines too, and must not take a second seat as such.
+	// outdated counts the pool's machines whose list of programs is out of date. Such a machine
+	// also counts among the customer's machines with unknown programs, and must not take a second
+	// seat for that.
 	outdated int
 }
 
-// poolIndex has the pools of some licences, and finds the pools in which a program takes a seat.
+// poolIndex finds pools by their poolKey, and by a program that their licences cover.
 type poolIndex struct {
 	byKey     map[string]*pool
 	byProgram map[customerProgram][]*pool
-	// programs are the programs of all pools, each once.
+	// programs lists the programs of all pools, each once.
 	programs []string
 }
 
@@ -92,6 +96,7 @@ func indexPools(licences []*book.Row) poolIndex {
 			p.licences = append(p.licences, licence)
 			continue
 		}
+
 		p := &pool{licences: []*book.Row{licence}}
 		pools.byKey[key] = p
 		for _, name := range programsOf(licence) {
@@ -106,8 +111,9 @@ func indexPools(licences []*book.Row) poolIndex {
 	return pools
 }
 
-// addMachine adds a machine to the pool once, however many of the pool's programs it has. All calls
-// for one machine have to follow each other.
+// addMachine adds a machine to the pool, unless the previous call added the same machine. A machine
+// with several of the pool's programs therefore takes one seat, provided that all calls for that
+// machine are consecutive.
 func (p *pool) addMachine(m *machine, outdated bool) {
 	if n := len(p.machines); n > 0 && p.machines[n-1] == m {
 		return
@@ -118,15 +124,17 @@ func (p *pool) addMachine(m *machine, outdated bool) {
 	}
 }
 
-// countSeats returns the use of the seats of each licence. licences has the oldest first.
+// countSeats returns, for each licence, how its seats are used. licences must have the oldest
+// first.
 func (v *survey) countSeats(ctx context.Context, licences []*book.Row) map[*book.Row]*registerv1.LicenceSeats {
 	if len(licences) == 0 {
 		return nil
 	}
 	pools := indexPools(licences)
-	installations, unchecked := v.findInstallations(ctx, pools.programs)
+	installations, uncheckedReason := v.findInstallations(ctx, pools.programs)
 
-	// A machine's programs are unknown unless the catalogue has a current list of them.
+	// Count the machines whose programs are unknown, which are those without a current list in the
+	// controllers' software catalogue.
 	unknownByCustomer := map[string]int{}
 	for _, m := range v.machines {
 		unknownByCustomer[m.customer]++
@@ -149,22 +157,23 @@ func (v *survey) countSeats(ctx context.Context, licences []*book.Row) map[*book
 	seats := map[*book.Row]*registerv1.LicenceSeats{}
 	for _, p := range pools.byKey {
 		unknown := max(0, unknownByCustomer[p.licences[0].Customer]-p.outdated)
-		p.assignSeats(seats, uint32(unknown), unchecked)
+		p.assignSeats(seats, uint32(unknown), uncheckedReason)
 	}
 	return seats
 }
 
-// findInstallations asks the catalogue which of the programs each member has. unchecked is the reason
-// if the answer is missing or incomplete.
-func (v *survey) findInstallations(ctx context.Context, programs []string) (installations []*fleetv1.InstalledOn, unchecked string) {
+// findInstallations asks the controllers' software catalogue which of the programs each member has.
+// If the answer is missing or incomplete, uncheckedReason says why.
+func (v *survey) findInstallations(ctx context.Context, programs []string) (installations []*fleetv1.InstalledOn, uncheckedReason string) {
 	var members []string
 	for _, m := range v.machines {
 		if m.isMember() {
 			members = append(members, m.record.GetId())
 		}
 	}
+
 	subject := v.T("the seats of licences", "die Plätze der Lizenzen")
-	unchecked = askControllers(ctx, v, subject, fleetv1connect.NewCatalogServiceClient, func(ctx context.Context, c fleetv1connect.CatalogServiceClient) error {
+	uncheckedReason = askControllers(ctx, v, subject, fleetv1connect.NewCatalogServiceClient, func(ctx context.Context, c fleetv1connect.CatalogServiceClient) error {
 		for batch := range slices.Chunk(members, catalog.MaxInstalled) {
 			answer, err := c.Installed(ctx, &fleetv1.InstalledRequest{Nodes: batch, Programs: programs})
 			if err != nil {
@@ -174,29 +183,33 @@ func (v *survey) findInstallations(ctx context.Context, programs []string) (inst
 		}
 		return nil
 	})
-	return installations, unchecked
+	return installations, uncheckedReason
 }
 
-// assignSeats adds an entry to result for each licence of the pool. The machines fill the oldest licence
-// first, and then one free seat is kept for each machine whose programs are unknown. The last licence
-// takes all machines that are left, and so does a licence that does not say how many seats it has.
-func (p *pool) assignSeats(result map[*book.Row]*registerv1.LicenceSeats, unknownMachines uint32, unchecked string) {
+// assignSeats distributes the pool's machines over its licences, and adds an entry to result for
+// each licence. The machines fill the oldest licence first. The last licence takes all remaining
+// machines, and so does any licence with an unknown number of seats.
+//
+// For each machine whose programs are unknown, one free seat is held back and not counted as
+// unused.
+func (p *pool) assignSeats(result map[*book.Row]*registerv1.LicenceSeats, unknownMachines uint32, uncheckedReason string) {
 	unseated := p.machines
-	toKeepFree := unknownMachines
+	toHoldBack := unknownMachines
 	for i, licence := range p.licences {
 		entry := &registerv1.LicenceSeats{
 			Licence: true, Programs: programsOf(licence), Seats: seatsOf(licence),
-			UnknownMachines: unknownMachines, SharedWith: uint32(len(p.licences) - 1), Unchecked: unchecked,
+			UnknownMachines: unknownMachines, SharedWith: uint32(len(p.licences) - 1), Unchecked: uncheckedReason,
 		}
 		result[licence] = entry
 		if len(p.machines) == 0 { // a licence that matches no installed program is not judged
 			continue
 		}
+
 		used := uint32(len(unseated))
 		if entry.Seats != nil && i < len(p.licences)-1 {
 			used = min(used, entry.GetSeats())
 		}
-		for _, m := range unseated[:min(used, maxSeatedNames)] {
+		for _, m := range unseated[:min(used, maxMachineNames)] {
 			entry.Machines = append(entry.Machines, m.name)
 		}
 		entry.Used = &used
@@ -204,40 +217,44 @@ func (p *pool) assignSeats(result map[*book.Row]*registerv1.LicenceSeats, unknow
 		if entry.Seats == nil {
 			continue
 		}
+
 		taken := min(used, entry.GetSeats())
 		free := entry.GetSeats() - taken
-		keptFree := min(free, toKeepFree)
-		toKeepFree -= keptFree
-		entry.Unused = new(free - keptFree)
+		heldBack := min(free, toHoldBack)
+		toHoldBack -= heldBack
+		entry.Unused = new(free - heldBack)
 		entry.Over = new(used - taken)
 	}
 }
 
 // seatFindings finds the licences with unused seats, and the licences with too few seats.
-func (v *survey) seatFindings(counted map[*book.Row]*registerv1.LicenceSeats) (unused, tooFew *group) {
+func (v *survey) seatFindings(seatsByLicence map[*book.Row]*registerv1.LicenceSeats) (unused, tooFew *group) {
 	unused = &group{kind: "unused seats", action: "consolidate", savesPercent: 100, title: v.T("Unused seats", "Ungenutzte Lizenzplätze"), method: v.T(
 		"Seats that are free even if each machine with unknown programs takes one. A licence that matches no installed program is not judged. What the free seats of a subscription cost can be saved.",
 		"Plätze, die frei bleiben, auch wenn jedes Gerät mit unbekannten Programmen einen belegt. Eine Lizenz, zu der kein installiertes Programm passt, wird nicht beurteilt. Einsparen lässt sich, was die freien Plätze eines Abonnements kosten.")}
 	tooFew = &group{kind: "too few seats", action: "replace", title: v.T("Too few seats", "Zu wenige Lizenzplätze"), method: v.T(
 		"More machines have the program than there are seats.", "Das Programm ist auf mehr Geräten installiert, als es Plätze gibt.")}
-	for licence, seats := range counted {
+
+	for licence, seats := range seatsByLicence {
 		if seats.GetUnused()+seats.GetOver() == 0 {
 			unused.countNotJudgedIf(seats.Unused == nil || seats.GetUsed() < seats.GetSeats())
 			tooFew.countNotJudgedIf(seats.Over == nil || seats.GetUnknownMachines() > 0)
 			continue
 		}
+
 		f := &finding{name: licence.Name(), customer: licence.Customer, rows: []*book.Row{licence}, rank: float64(seats.GetUnused() + seats.GetOver()), figures: map[string]float64{
 			"seats": float64(seats.GetSeats()), "used": float64(seats.GetUsed()), "unused": float64(seats.GetUnused()), "over": float64(seats.GetOver()),
 			"unknown_machines": float64(seats.GetUnknownMachines()),
 		}}
 		if seats.GetOver() > 0 {
 			f.addEvidence(v.T("Installed on %s, with %s.", "Auf %s installiert, bei %s.", v.Machines(int(seats.GetUsed()), true), v.Count(int(seats.GetSeats()), "seat", "Platz", "Plätzen")))
-			tooFew.add(f)
+			tooFew.addFinding(f)
 		} else {
 			f.addEvidence(v.T("Unused: %d of %s. In use: %d.", "Ungenutzt: %d von %s. Belegt: %d.", seats.GetUnused(), v.Count(int(seats.GetSeats()), "seat", "Platz", "Plätzen"), seats.GetUsed()))
-			v.charge(f, licence, nil, v.yearlyCost(licence), int(seats.GetUnused()), int(seats.GetSeats()))
-			unused.add(f)
+			v.addCost(f, licence, nil, v.yearlyCost(licence), int(seats.GetUnused()), int(seats.GetSeats()))
+			unused.addFinding(f)
 		}
+
 		if n := int(seats.GetUnknownMachines()); n > 0 {
 			f.addEvidence(v.T("The programs of %s are unknown.", "Von %s sind die Programme unbekannt.", v.Machines(n, true)))
 		}

@@ -18,10 +18,12 @@ import (
 	"warren/node/host"
 )
 
-// periodDays is how far back readings and runs of jobs count. It is the default retention of series.
+// periodDays is the number of past days whose readings and job runs are considered. It equals the
+// default retention of time series.
 const periodDays = 30
 
-// survey holds all that one response is made of, and writes its sentences in one language.
+// survey holds the data from which one response is made: the register, and the machines in scope.
+// Its methods work out the findings, and write their texts in one language.
 type survey struct {
 	*book.Book
 	report.Language
@@ -34,8 +36,8 @@ type survey struct {
 	// byDevice maps a device's ID to its machine. A virtual machine and the member that runs inside
 	// it are one machine.
 	byDevice map[string]*machine
-	// controllerErr is why the list of devices is incomplete. Once it is set, no controller is asked
-	// anything more.
+	// controllerErr says why the list of devices is incomplete. Once it is set, the survey sends no
+	// further requests to the controllers.
 	controllerErr error
 	// unchecked has a sentence for each part of the survey that could not be done.
 	unchecked []string
@@ -46,15 +48,16 @@ type survey struct {
 // machine is a computer in use, physical or virtual.
 type machine struct {
 	name, customer string
-	// rows are its components. A member inside a virtual machine also has that machine's component.
+	// rows holds the machine's components in the register. A member inside a virtual machine also
+	// has the virtual machine's component.
 	rows []*book.Row
 	// record and inventory are nil for a computer that only the register knows.
 	record    *fleetv1.DeviceRecord
 	inventory *fleetv1.Inventory
-	virtual   bool
-	// hypervisor says that virtual machines run on it.
-	hypervisor bool
-	// load is nil without enough readings.
+	isVirtual bool
+	// isHypervisor is true if virtual machines run on this machine.
+	isHypervisor bool
+	// load is nil if there are too few readings.
 	load *load
 }
 
@@ -62,8 +65,8 @@ func newSurvey(h *host.Host, b *book.Book, scope book.Scope, now time.Time) *sur
 	return &survey{Book: b, host: h, scope: scope, now: now, today: value.DateOf(now), byDevice: map[string]*machine{}, sharerCounts: map[*book.Row]int{}}
 }
 
-// kind returns the kind of the machine's first component, or "" if it has none.
-func (m *machine) kind() string {
+// componentKind returns the kind of the machine's first component, or "" if it has none.
+func (m *machine) componentKind() string {
 	if len(m.rows) == 0 {
 		return ""
 	}
@@ -75,7 +78,7 @@ func (m *machine) isMember() bool {
 	return m.record != nil && m.record.GetAgentless() == nil && m.record.GetRole() != "client"
 }
 
-// isPrivate reports whether the machine is a person's own.
+// isPrivate reports whether the machine belongs to a person, and not to the firm.
 func (m *machine) isPrivate() bool { return m.record.GetOwnership() == "byod" }
 
 // isComputer reports whether a row, which may be nil, is a laptop, a desktop or a server.
@@ -110,18 +113,22 @@ func (v *survey) findMachines(ctx context.Context) {
 		}
 		v.addDevice(&machine{name: record.GetName(), customer: customer, record: record, inventory: inventory})
 	}
+
+	// Add the computers that only the register knows.
 	for r := range v.In(v.scope, book.Components) {
 		if isComputer(r) && inUse(r) && v.byDevice[r.Facts.GetDevice()] == nil {
-			v.machines = append(v.machines, &machine{name: r.Name(), customer: r.Customer, rows: []*book.Row{r}, virtual: r.Facts.GetVirtual()})
+			v.machines = append(v.machines, &machine{name: r.Name(), customer: r.Customer, rows: []*book.Row{r}, isVirtual: r.Facts.GetVirtual()})
 		}
 	}
+
 	for _, m := range v.machines {
-		m.hypervisor = m.name != "" && hypervisors[newHostKey(m.customer, m.name)]
+		m.isHypervisor = m.name != "" && hypervisors[newHostKey(m.customer, m.name)]
 	}
 }
 
-// searchDevices returns the devices outside device sets, and then the virtual machines. It sets
-// v.controllerErr if some of them or their inventories are missing.
+// searchDevices asks the controllers for the devices, and returns the virtual machines last. It
+// leaves out the other devices in device sets, such as sensors. It sets v.controllerErr if some
+// devices or their inventories are missing.
 func (v *survey) searchDevices(ctx context.Context) []*fleetv1.SearchHit {
 	devices, err := v.host.Devices.SearchAll(ctx, &fleetv1.SearchRequest{WithoutMany: true})
 	v.controllerErr = err
@@ -131,7 +138,9 @@ func (v *survey) searchDevices(ctx context.Context) []*fleetv1.SearchHit {
 	if v.controllerErr != nil {
 		return devices.GetHits()
 	}
-	// Without the virtual machines, the seats that they take would look free.
+
+	// Virtual machines belong to device sets, and need a search of their own. Without them, the
+	// licence seats that they take would look free.
 	vms, err := v.host.Devices.SearchAll(ctx, &fleetv1.SearchRequest{OnlyMany: true, Query: `device.class == "vm"`})
 	v.controllerErr = err
 	if err == nil && vms.GetNoAgentless() != "" {
@@ -142,8 +151,9 @@ func (v *survey) searchDevices(ctx context.Context) []*fleetv1.SearchHit {
 
 func isVM(record *fleetv1.DeviceRecord) bool { return record.GetAgentless().GetClass() == "vm" }
 
-// addDevice adds a device to the survey if it is a computer. A virtual machine with a member inside
-// is merged into that member, which has to be added first.
+// addDevice adds a device to the survey if it is a computer. If the device is a virtual machine in
+// which a member runs, it is merged into that member's machine. Members must therefore be added
+// first.
 func (v *survey) addDevice(device *machine) {
 	id := device.record.GetId()
 	row := v.OfDevice(id)
@@ -155,16 +165,17 @@ func (v *survey) addDevice(device *machine) {
 	} else {
 		return
 	}
+
 	v.byDevice[id] = m
-	m.virtual = isVM(device.record) || device.inventory.GetHardware().GetVirtual()
+	m.isVirtual = isVM(device.record) || device.inventory.GetHardware().GetVirtual()
 	if row != nil {
-		m.virtual = m.virtual || row.Facts.GetVirtual()
+		m.isVirtual = m.isVirtual || row.Facts.GetVirtual()
 		m.rows = append(m.rows, row)
 	}
 }
 
-// hostKey matches a machine with the host that a virtual machine names. The name is in lower case,
-// and has no domain.
+// hostKey is used to match a machine with the host that a virtual machine reports. name is in lower
+// case, and has no domain.
 type hostKey struct{ customer, name string }
 
 func newHostKey(customer, name string) hostKey {
@@ -172,8 +183,8 @@ func newHostKey(customer, name string) hostKey {
 	return hostKey{customer, shortName}
 }
 
-// askControllers calls ask with a client of a controller's service. If that fails, it notes that
-// subject was not checked, and returns the reason. After a success it returns "".
+// askControllers calls ask with a client of a controller's service, and returns "" on success. On
+// failure it notes in the survey that subject was not checked, and returns the reason.
 func askControllers[C any](ctx context.Context, v *survey, subject string, newClient func(*connect.Client) C, ask func(context.Context, C) error) (reason string) {
 	const timeout = 30 * time.Second
 	err := v.controllerErr
@@ -189,6 +200,7 @@ func askControllers[C any](ctx context.Context, v *survey, subject string, newCl
 			err = errors.New("the controller took too long; try one customer at a time")
 		}
 	}
+
 	if err == nil {
 		return ""
 	}
