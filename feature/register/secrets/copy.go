@@ -29,12 +29,13 @@ import (
 )
 
 const (
-	copyFile = "secrets"
-	// fetchEvery is how often an idle machine fetches all secrets although no document has changed,
-	// since its rights may have changed.
-	fetchEvery = 15 * time.Minute
-	// saveEvery is how often the file is written only to record a newer confirmation.
-	saveEvery = 5 * time.Minute
+	copyFileName = "secrets"
+	// fullFetchInterval is how often a background refresh fetches all secrets even though no
+	// document has changed. The machine's rights may have changed meanwhile.
+	fullFetchInterval = 15 * time.Minute
+	// saveInterval is how often an unchanged copy is saved, only to record the time of the latest
+	// confirmation.
+	saveInterval = 5 * time.Minute
 )
 
 var (
@@ -42,159 +43,175 @@ var (
 	errBehind       = errors.New("the controller that answers has older secrets than this machine")
 )
 
-// secret is a verified version of a secret. It must not be changed.
+// secret is a verified version of a secret. Its body and its document are shared, and must not be
+// changed.
 type secret struct {
-	sealed
+	sealedSecret
+	// doc is the signed document. doc.Seen is the controllers' sequence number at the time of
+	// writing, and orders the versions. Its upper bits are the epoch, which changes with each
+	// restore.
 	doc *document.Version
-	// doubtful says that an honest controller might have refused this version, so its list of
-	// readers is not trusted.
+	// doubtful is true if this machine cannot confirm that the author was entitled to write this
+	// version. Its list of readers is then not trusted.
 	doubtful bool
-	// raw is the StoredDocument.
+	// raw is the encoded StoredDocument.
 	raw []byte
-	// keptAs is the name under which a version is shown that only this machine has, and that no
-	// version on the controllers stands for.
-	keptAs string
-	// lostAs is the keptAs of a version that this one has replaced unknowingly.
-	lostAs string
-	// isSinceRestore says that the controllers list it, and that it was written after their last restore.
+	// localName is the display name of a version that only this machine has. It is empty if the
+	// controllers list a secret under that name.
+	localName string
+	// lostVersionName is set if this version's author has unknowingly replaced a version that a
+	// restore had lost. It is the localName of the lost version.
+	lostVersionName string
+	// isSinceRestore is true if the controllers list this version, and it was written after their
+	// last restore.
 	isSinceRestore bool
-	// revision is the unique revision that the controllers have under its title, or 0. Saving the
-	// secret replaces that version.
+	// revision is the unique revision of the version that the controllers have under the same
+	// display name, or 0. Saving the secret replaces that version.
 	revision uint64
 }
 
 // localCopy is this machine's copy of the secrets.
 type localCopy struct {
 	register *store.Register
-	loading  sync.Once
+	loadOnce sync.Once
 	latest   atomic.Pointer[snapshot]
-	// hasWritten makes the next update ask a controller even if none counts as reachable. One has just
-	// taken a version from this machine, and the copy may be its only other place.
+	// hasWritten makes the next update ask a controller even if none counts as reachable. It is set
+	// when a controller has just accepted a version from this machine, because the copy may become
+	// the only other place that holds that version.
 	hasWritten atomic.Bool
 
-	// updating is a lock that can be waited for with a context. It is held while the copy is
-	// brought up to date, and guards the fields below.
-	updating chan struct{}
-	file     *continuityv1.SecretCopy
-	secrets  []secret // as the controllers list them
-	// kept has the versions that a restore has lost, and the removals that this machine has seen.
+	// updateLock is a channel, so that waiting for the lock can be cancelled. It is held while the
+	// copy is brought up to date, and guards the fields below.
+	updateLock chan struct{}
+	file       *continuityv1.SecretCopy
+	listed     []secret // the secrets that the controllers list
+	// kept holds versions that the controllers may lack: those that a restore has lost, and the
+	// removals that this machine has seen.
 	kept []secret
-	// sequence is the controller's sequence of documents when all secrets were last fetched.
+	// sequence is the controller's sequence number for documents at the last fetch of all secrets.
 	sequence           uint64
 	fetchedAt, savedAt time.Time
-	// unheard names the technicians' machines that have not connected since a restore.
-	unheard []string
+	// missingMachines names the technicians' machines that have not connected since a restore.
+	missingMachines []string
 }
 
-// snapshot is the copy after the last update. confirmed is when a controller last confirmed it, in
-// Unix milliseconds.
+// snapshot is the result of the last update, which requests read without a lock.
 type snapshot struct {
-	secrets   []secret
+	secrets []secret
+	// confirmed is when a controller last confirmed the copy, in Unix milliseconds.
 	confirmed int64
-	// hasLost says that the controllers lack a version that this machine has.
-	hasLost bool
-	unheard []string
+	// hasLost is true if the controllers lack a version that this machine has.
+	hasLost         bool
+	missingMachines []string
 }
 
-// load reads the file, and starts with an empty copy if the file does not verify.
-func (c *localCopy) load() {
-	c.updating = make(chan struct{}, 1)
+// loadFile reads the copy from disk. If the listed secrets in the file do not verify, it starts
+// without them.
+func (c *localCopy) loadFile() {
+	c.updateLock = make(chan struct{}, 1)
 	c.file = &continuityv1.SecretCopy{}
-	c.register.LoadKept(copyFile, c.file)
+	c.register.LoadKept(copyFileName, c.file)
+
 	log := c.register.Host.Machine.Trust()
 	for _, raw := range c.file.GetKept() {
-		if s, err := verifyHeld(raw, log); err == nil {
+		if s, err := verifyFromFile(raw, log); err == nil {
 			c.kept = append(c.kept, s)
 		}
 	}
 
-	listed, _, err := verifyList(c.file.GetVersions(), log, verifyHeld)
-	if err != nil || c.accept(listed, c.file.GetRestored(), document.Epoch(c.file.GetEpoch())) != nil {
+	listed, _, err := verifyList(c.file.GetVersions(), log, verifyFromFile)
+	if err != nil || c.setListed(listed, c.file.GetRestored(), document.Epoch(c.file.GetEpoch())) != nil {
 		c.file = &continuityv1.SecretCopy{Kept: c.file.GetKept(), Followed: c.file.GetFollowed()}
 	}
-	c.publish()
+	c.publishSnapshot()
 }
 
-// refresh brings the copy up to date as far as the controllers answer, and returns its secrets and
-// their freshness. idle says that nobody waits for the result.
-func (c *localCopy) refresh(ctx context.Context, idle bool) ([]secret, *registerv1.Freshness) {
-	c.loading.Do(c.load)
-	stale := errNoController
-	wait := directory.OptionalWait
-	if idle {
-		wait = time.Minute
+// refresh brings the copy up to date if the controllers answer. In any case it returns the copy's
+// secrets and their freshness. inBackground means that no person is waiting for the result.
+func (c *localCopy) refresh(ctx context.Context, inBackground bool) ([]secret, *registerv1.Freshness) {
+	c.loadOnce.Do(c.loadFile)
+
+	staleErr := errNoController
+	timeout := directory.OptionalWait
+	if inBackground {
+		timeout = time.Minute
 	}
-	ctx, cancel := context.WithTimeout(ctx, wait)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
 	select {
-	case c.updating <- struct{}{}:
-		stale = c.update(ctx, idle)
-		c.publish()
-		<-c.updating
+	case c.updateLock <- struct{}{}:
+		staleErr = c.update(ctx, inBackground)
+		c.publishSnapshot()
+		<-c.updateLock
 	case <-ctx.Done():
 	}
+
 	latest := c.latest.Load()
-	freshness := &registerv1.Freshness{Confirmed: latest.confirmed, Unheard: latest.unheard}
-	if stale != nil {
-		freshness.Stale = fault.Of(stale).Message
+	freshness := &registerv1.Freshness{Confirmed: latest.confirmed, Unheard: latest.missingMachines}
+	if staleErr != nil {
+		freshness.Stale = fault.Of(staleErr).Message
 	}
 	return latest.secrets, freshness
 }
 
-// update fetches the secrets, and hands back those that the controllers have lost. It returns the
-// reason why the copy may be stale, or nil. The caller holds c.updating.
-func (c *localCopy) update(ctx context.Context, idle bool) error {
+// update fetches the secrets, and hands back the versions that the controllers have lost. It
+// returns the reason why the copy may be stale, or nil. The caller holds c.updateLock.
+func (c *localCopy) update(ctx context.Context, inBackground bool) error {
 	if !c.hasWritten.Swap(false) && !c.register.Host.Controllers.Reachable() && c.file.GetConfirmed() != 0 {
 		return errNoController
 	}
 
-	stale := c.fetch(ctx, idle)
-	answered := stale == nil || errors.Is(stale, store.ErrAwaitsMembers)
+	staleErr := c.fetchSecrets(ctx, inBackground)
+	answered := staleErr == nil || errors.Is(staleErr, store.ErrAwaitsMembers)
 	if answered && c.handBack(ctx) {
-		return c.fetch(ctx, false)
+		return c.fetchSecrets(ctx, false)
 	}
-	return stale
+	return staleErr
 }
 
-// fetch brings the copy up to date. If idle is set, it usually first asks only whether any document
-// has changed.
-func (c *localCopy) fetch(ctx context.Context, idle bool) error {
+// fetchSecrets brings the copy up to date. In the background, it usually asks only for the
+// controller's sequence number, and fetches the secrets if that number has changed.
+func (c *localCopy) fetchSecrets(ctx context.Context, inBackground bool) error {
 	h := &c.register.Host
 	read := controller.Client(h.Controllers, fleetv1connect.NewDocumentStoreServiceClient).Read
 	restore := h.Machine.LastRestore()
-	restored := restore.UnixMilli()
+	restoredAt := restore.UnixMilli()
 	request := &fleetv1.ReadDocumentsRequest{Kind: document.Secret, WithDeletions: true}
-	onlySequence := idle && time.Since(c.fetchedAt) < fetchEvery && !c.hasLost()
+	onlySequence := inBackground && time.Since(c.fetchedAt) < fullFetchInterval && !c.hasLost()
 	if onlySequence {
 		request.Name = new("-") // no secret has this name, so the answer has only the sequence
 	}
+
 	answer, err := read(ctx, request)
 	switch {
 	case err != nil:
 		return errNoController
-	case onlySequence && (answer.GetSequence() != c.sequence || restored != c.file.GetRestored()):
-		return c.fetch(ctx, false)
+	case onlySequence && (answer.GetSequence() != c.sequence || restoredAt != c.file.GetRestored()):
+		return c.fetchSecrets(ctx, false)
 	}
+
 	for _, newest := range c.file.GetNewest() {
-		if newest.GetSeen() >= answer.GetSequence() && restored == c.file.GetRestored() {
+		if newest.GetSeen() >= answer.GetSequence() && restoredAt == c.file.GetRestored() {
 			return errBehind
 		}
 	}
 
-	c.unheard = catchup.MissingNames(&warrenv1.AwaitedMembers{Missing: answer.GetUnheard()}, h.Machine.Shown())
+	c.missingMachines = catchup.MissingNames(&warrenv1.AwaitedMembers{Missing: answer.GetUnheard()}, h.Machine.Shown())
 	changed := false
 	if !onlySequence {
 		before := proto.CloneOf(c.file)
-		if err := c.adopt(answer, restore); err != nil {
+		if err := c.applyAnswer(answer, restore); err != nil {
 			return err
 		}
 		c.sequence = answer.GetSequence()
 		c.fetchedAt = time.Now()
 		changed = !proto.Equal(before, c.file)
 	}
+
 	c.file.Confirmed = time.Now().UnixMilli()
-	if changed || time.Since(c.savedAt) > saveEvery {
-		c.save()
+	if changed || time.Since(c.savedAt) > saveInterval {
+		c.saveFile()
 	}
 	if answer.GetAwaitsMembers() {
 		return store.ErrAwaitsMembers
@@ -202,20 +219,21 @@ func (c *localCopy) fetch(ctx context.Context, idle bool) error {
 	return nil
 }
 
-func (c *localCopy) save() {
-	c.register.Keep(copyFile, c.file)
+func (c *localCopy) saveFile() {
+	c.register.Keep(copyFileName, c.file)
 	c.savedAt = time.Now()
 }
 
-// adopt makes a controller's list of all secrets the copy. After a restore, it keeps the versions
-// that the list lacks.
-func (c *localCopy) adopt(answer *fleetv1.ReadDocumentsResponse, restore audit.Resumption) error {
-	known := map[string]secret{}
-	for _, s := range slices.Concat(c.secrets, c.kept) {
-		known[string(s.raw)] = s
+// applyAnswer replaces the copy with a controller's list of all secrets. Versions that the
+// controllers have lost, for example in a restore, move to c.kept.
+func (c *localCopy) applyAnswer(answer *fleetv1.ReadDocumentsResponse, restore audit.Resumption) error {
+	// Verify only the versions that are new to this machine.
+	verified := map[string]secret{}
+	for _, s := range slices.Concat(c.listed, c.kept) {
+		verified[string(s.raw)] = s
 	}
 	listed, removals, err := verifyList(answer.GetVersions(), c.register.Host.Machine.Trust(), func(raw []byte, log *trust.Log) (secret, error) {
-		if s, isKnown := known[string(raw)]; isKnown {
+		if s, isKnown := verified[string(raw)]; isKnown {
 			return s, nil
 		}
 		return verifySecret(raw, log)
@@ -224,35 +242,40 @@ func (c *localCopy) adopt(answer *fleetv1.ReadDocumentsResponse, restore audit.R
 		return err
 	}
 
-	restored := restore.UnixMilli()
+	// Collect the versions to keep.
+	restoredAt := restore.UnixMilli()
 	epoch := document.EpochOf(answer.GetSequence())
 	kept := slices.Concat(c.kept, removals)
-	wasRestored := restored != c.file.GetRestored() || uint64(epoch) != c.file.GetEpoch()
+	wasRestored := restoredAt != c.file.GetRestored() || uint64(epoch) != c.file.GetEpoch()
 	stillListed := groupByName(listed)
-	for _, s := range c.secrets {
-		// Above the floor the list would show a removal, so a secret that is missing there was lost
-		// to a rollback that nobody has announced.
+	for _, s := range c.listed {
+		// The answer includes every removal from its floor upwards. If a secret above the floor is
+		// missing without a removal, the controller was rolled back, and nobody has announced that.
 		isLost := len(stillListed[s.name]) == 0 && answer.Floor != nil && s.doc.Seen >= answer.GetFloor()
-		// A machine can hand back a version that was written on top of an older backup.
+		// The listed version may have been made from an older backup, without knowledge of s.
+		// Another machine can hand such a version back.
 		isBypassed := slices.ContainsFunc(stillListed[s.name], func(successor secret) bool { return successor.bypasses(s) })
 		if wasRestored || isLost || isBypassed {
 			kept = append(kept, s)
 		}
 	}
 
-	if err := c.accept(listed, restored, epoch); err != nil {
+	if err := c.setListed(listed, restoredAt, epoch); err != nil {
 		return err
 	}
 
-	if restore.Details != nil && c.file.GetFollowed() != restored {
+	// Drop the versions that the admin's signed details of the restore give up. Do so only once for
+	// each restore, since a controller could later pretend to have lost more.
+	if restore.Details != nil && c.file.GetFollowed() != restoredAt {
 		kept = slices.DeleteFunc(kept, func(s secret) bool { return isGivenUp(s, restore, len(stillListed[s.name]) > 0) })
-		c.file.Followed = restored // once only, since a controller could later pretend to have lost more
+		c.file.Followed = restoredAt
 	}
-	c.setKept(c.stillKept(kept))
+	c.setKept(c.selectKept(kept))
 	return nil
 }
 
-// verifyList verifies stored documents, which have to be sorted by name.
+// verifyList verifies encoded documents, which must be sorted by name. It returns the live secrets
+// and the removals separately.
 func verifyList(versions [][]byte, log *trust.Log, verify func([]byte, *trust.Log) (secret, error)) (listed, removals []secret, _ error) {
 	lastName := ""
 	for _, raw := range versions {
@@ -274,17 +297,22 @@ func verifyList(versions [][]byte, log *trust.Log, verify func([]byte, *trust.Lo
 	return listed, removals, nil
 }
 
-// accept makes verified secrets the copy. It refuses a version that is older than one which this
-// machine has held, since that could bring back a reader who was removed. A restore that an admin
-// has signed, which changes restored, lifts that rule. After any other, which changes only the
-// epoch, such a version is doubtful, and is left out unless this machine still has a newer one.
-func (c *localCopy) accept(listed []secret, restored int64, epoch document.Epoch) error {
+// setListed stores verified secrets in c.listed, and decides which of them are doubtful.
+//
+// It returns errBehind if a version is older than one that this machine has held, since the older
+// version could bring back a reader who was removed. Restores are the exception. A restore that an
+// admin has signed changes restoredAt, and lifts the rule. Any other restore changes only the
+// epoch. An older version is then left out, unless this machine still holds the newer one; in that
+// case it is stored as doubtful.
+func (c *localCopy) setListed(listed []secret, restoredAt int64, epoch document.Epoch) error {
 	log := c.register.Host.Machine.Trust()
+	// newest maps a secret's name to the newest version that this machine has ever held.
 	newest := map[string]*continuityv1.SecretCopy_Newest{}
-	if restored == c.file.GetRestored() {
+	if restoredAt == c.file.GetRestored() {
 		maps.Copy(newest, c.file.GetNewest())
 	}
-	held := groupByName(slices.Concat(c.secrets, c.kept))
+
+	held := groupByName(slices.Concat(c.listed, c.kept))
 	listed = slices.DeleteFunc(listed, func(s secret) bool {
 		seen := newest[s.name].GetSeen()
 		isRolledBack := s.doc.Seen < seen && document.EpochOf(seen) < epoch
@@ -308,23 +336,25 @@ func (c *localCopy) accept(listed []secret, restored int64, epoch document.Epoch
 		case s.doc.Seen == previous.GetSeen() && sameAuthor:
 			s.doubtful = previous.GetDoubtful()
 		default:
-			// Only an admin, or the author of a trusted version, can be known to be entitled to replace it.
+			// This machine can tell that an author was entitled to replace a version only if the
+			// author is an admin, or wrote the previous version and that version was trusted.
 			entitled := previous == nil || author.Admin || sameAuthor && !previous.GetDoubtful()
 			s.doubtful = !author.Active(time.Now()) || !entitled
 		}
 		newest[s.name] = &continuityv1.SecretCopy_Newest{Seen: s.doc.Seen, Author: signer, Doubtful: s.doubtful}
 	}
-	c.secrets = listed
+
+	c.listed = listed
 	c.file.Versions = versions
 	c.file.Newest = newest
-	c.file.Restored = restored
+	c.file.Restored = restoredAt
 	c.file.Epoch = uint64(epoch)
 	return nil
 }
 
-// verifySecret verifies and decodes a StoredDocument. A body that cannot be read gives a secret
-// without readers, so that one technician's bad document does not block the other secrets, and can
-// be removed.
+// verifySecret verifies and decodes a StoredDocument. A malformed body is no error, but gives a
+// secret without readers. That way, one technician's bad document does not block the other secrets,
+// and can be removed.
 func verifySecret(raw []byte, log *trust.Log) (secret, error) {
 	var stored warrenv1.StoredDocument
 	if err := proto.Unmarshal(raw, &stored); err != nil {
@@ -341,8 +371,8 @@ func verifySecret(raw []byte, log *trust.Log) (secret, error) {
 }
 
 func decodeSecret(raw []byte, version *document.Version) secret {
-	s := secret{sealed: sealed{&continuityv1.SealedSecret{}, version.Name, version.Customer}, doc: version, raw: raw}
-	if err := proto.Unmarshal(version.Body, s.SealedSecret); err != nil || !s.wellFormed() {
+	s := secret{sealedSecret: sealedSecret{&continuityv1.SealedSecret{}, version.Name, version.Customer}, doc: version, raw: raw}
+	if err := proto.Unmarshal(version.Body, s.SealedSecret); err != nil || !s.isWellFormed() {
 		s.SealedSecret = &continuityv1.SealedSecret{}
 	}
 	return s

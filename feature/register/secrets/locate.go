@@ -25,100 +25,112 @@ import (
 	"warren/node/statedir"
 )
 
-// Nothing may be sealed to a recovery key that a controller has. So each controller says whether the key
-// lies on it. Controllers and technicians' machines remember those answers, and controllers
-// pass them on, so that they are known while a controller is down.
+// Nothing may be sealed to the recovery key while that key is stored on a controller, which could
+// then open the secret. Each controller therefore answers whether it has the key. Controllers and
+// technicians' machines remember those answers. Controllers also pass on each other's answers, so
+// that an answer is known while its controller is down.
 
 const (
-	// locationFile has a LocateRecoveryKeyResponse with what this machine remembers.
+	// locationFile stores the remembered answers, as a LocateRecoveryKeyResponse.
 	locationFile = "recovery-key-location"
-	// The pauses between a controller's questions to the others, until all have denied having the key
-	// and afterwards.
-	locatePause    = 3 * time.Second
-	locateRechecks = time.Minute
-	// firstMachine is the Sequence of the machine on which the mesh was created.
-	firstMachine = 1
+	// A controller asks the others every locateInterval until the key is known to be on none of
+	// them, and every recheckInterval afterwards.
+	locateInterval  = 3 * time.Second
+	recheckInterval = time.Minute
+	// firstMachineSequence is the Sequence, in the trust log, of the machine on which the mesh was
+	// created.
+	firstMachineSequence = 1
 )
 
-// keyLocation is the last answer of each controller.
+// keyLocation remembers each controller's last answer to whether it has the recovery key.
 type keyLocation struct {
 	mu sync.Mutex
-	// known is nil until the file is read. It is replaced, never changed.
-	known *continuityv1.LocateRecoveryKeyResponse
+	// answers is nil until locationFile has been read. The message is replaced, never changed.
+	answers *continuityv1.LocateRecoveryKeyResponse
 }
 
-// knownLocation returns the answers about the present recovery key. The caller holds k.keyLocation.mu.
-func (k *keeper) knownLocation() *continuityv1.LocateRecoveryKeyResponse {
-	l := &k.keyLocation
-	if l.known == nil {
-		l.known = &continuityv1.LocateRecoveryKeyResponse{}
-		if raw, err := os.ReadFile(k.Host.Machine.Files.Dir().Fleet(locationFile)); err != nil || proto.Unmarshal(raw, l.known) != nil {
-			proto.Reset(l.known)
+// lastAnswersLocked returns the remembered answers. It forgets them if the mesh's recovery key has
+// been replaced. The caller holds v.keyLocation.mu.
+func (v *vault) lastAnswersLocked() *continuityv1.LocateRecoveryKeyResponse {
+	l := &v.keyLocation
+	if l.answers == nil {
+		l.answers = &continuityv1.LocateRecoveryKeyResponse{}
+		if raw, err := os.ReadFile(v.Host.Machine.Files.Dir().Fleet(locationFile)); err != nil || proto.Unmarshal(raw, l.answers) != nil {
+			proto.Reset(l.answers)
 		}
 	}
-	if key := k.Host.Machine.Trust().RecoveryKey(); !bytes.Equal(l.known.GetKey(), key) {
-		l.known = &continuityv1.LocateRecoveryKeyResponse{Key: key}
+
+	if key := v.Host.Machine.Trust().RecoveryKey(); !bytes.Equal(l.answers.GetKey(), key) {
+		l.answers = &continuityv1.LocateRecoveryKeyResponse{Key: key}
 	}
-	return l.known
+	return l.answers
 }
 
-func (k *keeper) lastAnswers() *continuityv1.LocateRecoveryKeyResponse {
-	k.keyLocation.mu.Lock()
-	defer k.keyLocation.mu.Unlock()
-	return k.knownLocation()
+func (v *vault) lastAnswers() *continuityv1.LocateRecoveryKeyResponse {
+	v.keyLocation.mu.Lock()
+	defer v.keyLocation.mu.Unlock()
+	return v.lastAnswersLocked()
 }
 
-// locateRecoveryKey returns the name of a controller that had the recovery key when it last answered.
-// Creating a mesh leaves its first key on the first controller, so that one is returned as unanswered if
-// it has never said anything about that key.
-func (k *keeper) locateRecoveryKey() (holder, unanswered string) {
-	log := k.Host.Machine.Trust()
-	answers := k.lastAnswers().GetControllers()
+// locateRecoveryKey returns, as holder, the name of a controller that had the recovery key when it
+// last answered.
+//
+// If there is none, the key may still be on the first controller, because creating a mesh leaves
+// the first key there. If that controller has never answered about that key, its name is returned
+// as unconfirmed.
+func (v *vault) locateRecoveryKey() (holder, unconfirmed string) {
+	log := v.Host.Machine.Trust()
+	answers := v.lastAnswers().GetControllers()
+
 	for _, id := range log.Controllers() {
 		machine, _ := log.Device(id)
 		switch answer := answers[id.String()]; {
 		case answer.GetHasKey():
 			return machine.Name, ""
-		case answer == nil && machine.Sequence == firstMachine && log.HasFirstRecoveryKey():
-			unanswered = machine.Name
+		case answer == nil && machine.Sequence == firstMachineSequence && log.HasFirstRecoveryKey():
+			unconfirmed = machine.Name
 		}
 	}
-	return "", unanswered
+	return "", unconfirmed
 }
 
-func (k *keeper) isKeyOffControllers() bool {
-	holder, unanswered := k.locateRecoveryKey()
-	return holder == "" && unanswered == ""
+func (v *vault) isKeyOffControllers() bool {
+	holder, unconfirmed := v.locateRecoveryKey()
+	return holder == "" && unconfirmed == ""
 }
 
-// askForRecoveryKey asks all controllers, and remembers what they say.
-func (k *keeper) askForRecoveryKey(ctx context.Context) {
+// queryKeyLocation asks all controllers whether they have the recovery key, and records their
+// answers.
+func (v *vault) queryKeyLocation(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, directory.OptionalWait)
 	defer cancel()
 
 	var asking sync.WaitGroup
-	for _, id := range k.Host.Machine.Trust().Controllers() {
+	for _, id := range v.Host.Machine.Trust().Controllers() {
 		asking.Go(func() {
-			client := controller.Client(&http.Client{Transport: k.Host.Controllers.To(id)}, continuityv1connect.NewRecoveryKeyServiceClient)
+			client := controller.Client(&http.Client{Transport: v.Host.Controllers.To(id)}, continuityv1connect.NewRecoveryKeyServiceClient)
 			if response, err := client.Locate(ctx, &continuityv1.LocateRecoveryKeyRequest{}); err == nil {
-				k.remember(id, response)
+				v.recordAnswers(id, response)
 			}
 		})
 	}
 	asking.Wait()
 }
 
-// remember takes a controller's own answer, and those that it passes on if they are newer.
-func (k *keeper) remember(sender identity.NodeID, response *continuityv1.LocateRecoveryKeyResponse) {
-	k.keyLocation.mu.Lock()
-	defer k.keyLocation.mu.Unlock()
-	known := k.knownLocation()
+// recordAnswers records the response of the controller sender. The sender's answer about itself
+// always replaces the remembered one. Answers that it passes on for other controllers do so only if
+// they are newer.
+func (v *vault) recordAnswers(sender identity.NodeID, response *continuityv1.LocateRecoveryKeyResponse) {
+	v.keyLocation.mu.Lock()
+	defer v.keyLocation.mu.Unlock()
+
+	known := v.lastAnswersLocked()
 	if !bytes.Equal(response.GetKey(), known.GetKey()) {
 		return
 	}
 
 	answers := map[string]*continuityv1.RecoveryKeyAnswer{}
-	for _, id := range k.Host.Machine.Trust().Controllers() {
+	for _, id := range v.Host.Machine.Trust().Controllers() {
 		answer := known.GetControllers()[id.String()]
 		if offered := response.GetControllers()[id.String()]; id == sender || offered.GetTime() > answer.GetTime() {
 			answer = offered
@@ -127,50 +139,53 @@ func (k *keeper) remember(sender identity.NodeID, response *continuityv1.LocateR
 			answers[id.String()] = answer
 		}
 	}
-	k.keyLocation.known = &continuityv1.LocateRecoveryKeyResponse{Key: known.GetKey(), Controllers: answers}
+	v.keyLocation.answers = &continuityv1.LocateRecoveryKeyResponse{Key: known.GetKey(), Controllers: answers}
 
+	// Save the answers, unless only their times have changed.
 	agree := func(a, b *continuityv1.RecoveryKeyAnswer) bool { return a.GetHasKey() == b.GetHasKey() }
 	if !maps.EqualFunc(answers, known.GetControllers(), agree) {
-		raw, err := proto.Marshal(k.keyLocation.known)
+		raw, err := proto.Marshal(v.keyLocation.answers)
 		if err == nil {
-			err = disk.Save(k.Host.Machine.Files.Dir().Fleet(locationFile), raw)
+			err = disk.Save(v.Host.Machine.Files.Dir().Fleet(locationFile), raw)
 		}
 		if err != nil && !disk.Unwritable(err) { // the node itself reports an unwritable disk
-			k.Host.Machine.Log.Warn("the location of the recovery key was not saved", "err", err)
+			v.Host.Machine.Log.Warn("the location of the recovery key was not saved", "err", err)
 		}
 	}
 }
 
-// watchRecoveryKey keeps a controller's knowledge of the other controllers current.
-func (k *keeper) watchRecoveryKey(ctx context.Context) error {
+// watchRecoveryKey runs on a controller, and regularly asks the other controllers whether they have
+// the recovery key.
+func (v *vault) watchRecoveryKey(ctx context.Context) error {
 	var askedAt time.Time
 	for ctx.Err() == nil {
-		hasOthers := slices.ContainsFunc(k.Host.Machine.Trust().Controllers(), func(id identity.NodeID) bool { return id != k.Host.Machine.ID })
-		if hasOthers && (!k.isKeyOffControllers() || time.Since(askedAt) > locateRechecks) {
-			k.askForRecoveryKey(ctx)
+		hasOthers := slices.ContainsFunc(v.Host.Machine.Trust().Controllers(), func(id identity.NodeID) bool { return id != v.Host.Machine.ID })
+		if hasOthers && (!v.isKeyOffControllers() || time.Since(askedAt) > recheckInterval) {
+			v.queryKeyLocation(ctx)
 			askedAt = time.Now()
 		}
-		retry.Pause(ctx, locatePause)
+		retry.Pause(ctx, locateInterval)
 	}
 	return nil
 }
 
-// Locate implements RecoveryKeyService on a controller.
-func (k *keeper) Locate(context.Context, *continuityv1.LocateRecoveryKeyRequest) (*continuityv1.LocateRecoveryKeyResponse, error) {
-	known := k.lastAnswers()
+// Locate implements RecoveryKeyService on a controller. It returns this controller's own answer,
+// and the remembered answers of the others.
+func (v *vault) Locate(context.Context, *continuityv1.LocateRecoveryKeyRequest) (*continuityv1.LocateRecoveryKeyResponse, error) {
+	known := v.lastAnswers()
 	answers := maps.Collect(maps.All(known.GetControllers()))
-	answers[k.Host.Machine.ID.String()] = &continuityv1.RecoveryKeyAnswer{HasKey: k.hasRecoveryKey(), Time: time.Now().UnixMilli()}
+	answers[v.Host.Machine.ID.String()] = &continuityv1.RecoveryKeyAnswer{HasKey: v.hasRecoveryKey(), Time: time.Now().UnixMilli()}
 	return &continuityv1.LocateRecoveryKeyResponse{Key: known.GetKey(), Controllers: answers}, nil
 }
 
-// hasRecoveryKey reports whether the key lies in this state folder, or where warren init has saved it. A
-// file that cannot be read may have it.
-func (k *keeper) hasRecoveryKey() bool {
-	if k.savedKeyFile() != "" {
+// hasRecoveryKey reports whether the recovery key is in this machine's state folder, or in the file
+// that "warren init" has saved. A file that cannot be read is assumed to hold the key.
+func (v *vault) hasRecoveryKey() bool {
+	if v.savedKeyFile() != "" {
 		return true
 	}
 
-	machine := &k.Host.Machine
+	machine := &v.Host.Machine
 	text, err := os.ReadFile(machine.Files.Dir().Recovery())
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
@@ -179,9 +194,10 @@ func (k *keeper) hasRecoveryKey() bool {
 	return key != nil && machine.Trust().CheckRecoveryKey(key) == nil
 }
 
-// savedKeyFile returns the file in which warren init has saved the present key, or "" once it is gone.
-func (k *keeper) savedKeyFile() string {
-	machine := &k.Host.Machine
+// savedKeyFile returns the path of the file in which "warren init" has saved the recovery key. It
+// returns "" if that file is gone, or the key has been replaced.
+func (v *vault) savedKeyFile() string {
+	machine := &v.Host.Machine
 	path := machine.Files.RecoveryKeyFile()
 	if path == "" || !machine.Trust().HasFirstRecoveryKey() {
 		return ""
@@ -197,9 +213,10 @@ func (k *keeper) savedKeyFile() string {
 	return path
 }
 
-// savedKeyProblems names that file. The node itself reports a key in its state folder.
-func (k *keeper) savedKeyProblems() []problem.Problem {
-	if file := k.savedKeyFile(); file != "" {
+// savedKeyProblems reports a problem while the file of savedKeyFile exists. A key in the state
+// folder is reported by the node itself.
+func (v *vault) savedKeyProblems() []problem.Problem {
+	if file := v.savedKeyFile(); file != "" {
 		return []problem.Problem{problem.RecoveryKeyIn(file)}
 	}
 	return nil

@@ -8,16 +8,17 @@ import (
 	"warren/node/host"
 )
 
-// secretsOfCustomer lists the secrets of a customer who leaves, each with the step that deletes it.
-func (k *keeper) secretsOfCustomer(ctx context.Context, customer host.Customer) (items []host.Item, _ error) {
-	versions, err := k.Host.Documents.List(ctx, document.Secret)
+// secretsOfCustomer returns one item for each secret of a customer who is being offboarded. An
+// item's End function deletes the secret.
+func (v *vault) secretsOfCustomer(ctx context.Context, customer host.Customer) (items []host.Item, _ error) {
+	versions, err := v.Host.Documents.List(ctx, document.Secret)
 	if err != nil {
 		return nil, err
 	}
-	for _, v := range versions {
-		if v.GetCustomer() == customer.Code {
-			shown := &customerv1.OffboardingItem{Kind: document.Secret, Name: v.GetName()}
-			items = append(items, host.Item{Shown: shown, End: k.Host.Documents.Deleting(v)})
+	for _, version := range versions {
+		if version.GetCustomer() == customer.Code {
+			shown := &customerv1.OffboardingItem{Kind: document.Secret, Name: version.GetName()}
+			items = append(items, host.Item{Shown: shown, End: v.Host.Documents.Deleting(version)})
 		}
 	}
 	return items, nil

@@ -13,15 +13,19 @@ import (
 	"warren/node/problem"
 )
 
-// The values of Secret.Recovery. It is empty for a secret that is not meant for the recovery key.
+// The values of Secret.Recovery. The field is empty for a secret that is not meant for the recovery
+// key.
 const (
-	recoverySealed   = "sealed"
-	recoveryPending  = "pending"
+	// recoverySealed means that the current recovery key opens the secret.
+	recoverySealed = "sealed"
+	// recoveryPending means that the secret has yet to be sealed to the recovery key.
+	recoveryPending = "pending"
+	// recoveryReplaced means that an earlier recovery key opens the secret.
 	recoveryReplaced = "replaced"
 )
 
-// recoveryState says whether the mesh's recovery key opens a secret.
-func (s sealed) recoveryState(log *trust.Log) string {
+// recoveryState returns the value of Secret.Recovery for s.
+func (s sealedSecret) recoveryState(log *trust.Log) string {
 	switch {
 	case s.GetRecovery() == nil:
 		return ""
@@ -33,60 +37,72 @@ func (s sealed) recoveryState(log *trust.Log) string {
 	return recoverySealed
 }
 
-// wantsRecovery reports whether the next version of a secret, which takes needs readers, is meant for
-// the recovery key. One key alone would open a break-glass secret, so that takes a request.
-func wantsRecovery(old secret, req *continuityv1.SaveSecretRequest, needs int) bool {
+// wantsRecovery reports whether the next version of a secret should be sealed to the recovery key.
+// sharesNeeded is the number of readers that it takes to open that version.
+//
+// The recovery key alone would open a break-glass secret. Such a secret is therefore sealed to the
+// key only on explicit request, or if its previous, trusted version was a break-glass secret with
+// such a seal.
+func wantsRecovery(old secret, req *continuityv1.SaveSecretRequest, sharesNeeded int) bool {
 	switch {
 	case req.Recovery != nil:
 		return req.GetRecovery()
-	case needs > 1:
+	case sharesNeeded > 1:
 		isVouchedFor := !old.doubtful || len(req.GetRecoveryKey()) > 0
 		return old.sharesNeeded() > 1 && old.hasRecoverySeal() && isVouchedFor
 	}
 	return req.GetCreate() || old.GetRecovery() != nil
 }
 
-// newRecoverySeal returns the RecoverySeal for seal to fill in. It has no key while a controller could
-// open the secret with that key, and r.unsealedBecause then says why.
-func (r *request) newRecoverySeal(ctx context.Context, old secret, requested bool) (*continuityv1.RecoverySeal, error) {
-	r.askForRecoveryKey(ctx)
+// newRecoverySeal returns the RecoverySeal for the next version of a secret. It sets only the
+// public recovery key; sealPassword fills in the rest.
+//
+// While the recovery key may be on a controller, the secret must not be sealed to it. If the caller
+// has explicitly asked for the seal, that is an error. Otherwise the result is empty, and
+// r.unsealedBecause says why.
+func (r *request) newRecoverySeal(ctx context.Context, old secret, isExplicit bool) (*continuityv1.RecoverySeal, error) {
+	r.queryKeyLocation(ctx)
 	log := r.Host.Machine.Trust()
-	holder, unanswered := r.locateRecoveryKey()
-	wasSealed := old.recoveryState(log) == recoverySealed && !old.doubtful // so its author knew the key to be gone
+	holder, unconfirmed := r.locateRecoveryKey()
+	// If the old version was sealed to the key, its author knew that the key had left the
+	// controllers.
+	wasSealed := old.recoveryState(log) == recoverySealed && !old.doubtful
+
 	switch {
-	case holder != "" && requested:
+	case holder != "" && isExplicit:
 		return nil, fault.New(fault.Conflict, "the recovery key still lies on controller %s, which could then open the secret", holder).
 			Try("again after moving the key off that machine: recovery.txt in its state folder, or the file that warren init has saved")
 	case holder != "":
 		r.unsealedBecause = "that key still lies on controller " + holder
-	case unanswered == "" || wasSealed:
+	case unconfirmed == "" || wasSealed:
 		return &continuityv1.RecoverySeal{Key: log.RecoveryKey()}, nil
-	case requested:
-		return nil, fault.New(fault.Unavailable, "controller %s is down or too old to say whether the recovery key still lies there", unanswered).
+	case isExplicit:
+		return nil, fault.New(fault.Unavailable, "controller %s is down or too old to say whether the recovery key still lies there", unconfirmed).
 			Try("again after starting or upgrading it; if it is lost, warren technicians replace-recovery-key")
 	default:
-		r.unsealedBecause = "controller " + unanswered + " is down or too old to say whether that key still lies there"
+		r.unsealedBecause = "controller " + unconfirmed + " is down or too old to say whether that key still lies there"
 	}
 	return &continuityv1.RecoverySeal{}, nil
 }
 
-// unsealedProblems names the secrets that are meant for the recovery key and that it does not open, as far
-// as this machine's technician may change them. A key that lies on a controller is a problem of its own.
-func (k *keeper) unsealedProblems() []problem.Problem {
-	latest := k.copy.latest.Load()
+// unsealedProblems reports the secrets that are meant for the recovery key, but that the current
+// key does not open. It lists only secrets that this machine's technician may change. It reports
+// nothing while the key is on a controller, since that is reported as a separate problem.
+func (v *vault) unsealedProblems() []problem.Problem {
+	latest := v.copy.latest.Load()
 	if latest == nil {
 		return nil
 	}
-	if holder, _ := k.locateRecoveryKey(); holder != "" {
+	if holder, _ := v.locateRecoveryKey(); holder != "" {
 		return nil
 	}
 
-	log := k.Host.Machine.Trust()
-	self, _ := log.TechnicianOfNode(k.Host.Machine.ID)
-	visible := k.visibleTo(self)
+	log := v.Host.Machine.Trust()
+	self, _ := log.TechnicianOfNode(v.Host.Machine.ID)
+	visible := v.visibleTo(self)
 	var names []string
 	for _, s := range latest.secrets {
-		mayChange := (self.Admin || s.doc.Author == self.Name) && s.keptAs == "" && store.SeesSecretsOf(visible, s.customer)
+		mayChange := (self.Admin || s.doc.Author == self.Name) && s.localName == "" && store.SeesSecretsOf(visible, s.customer)
 		if mayChange && s.GetRecovery() != nil && s.recoveryState(log) != recoverySealed {
 			names = append(names, s.name)
 		}
@@ -103,12 +119,14 @@ func (k *keeper) unsealedProblems() []problem.Problem {
 	}}
 }
 
-// openWithRecoveryKey returns the password of a secret that is sealed to the recovery key with this seed.
-// A key that was replaced works only for admins, who need it to seal the secret again.
-func (r *request) openWithRecoveryKey(s sealed, seed []byte) (string, error) {
+// openWithRecoveryKey decrypts a secret's password with the recovery key that has the given seed.
+// Only admins may use a recovery key that has been replaced; they need it to seal the secret to the
+// new key.
+func (r *request) openWithRecoveryKey(s sealedSecret, seed []byte) (string, error) {
 	if len(seed) != ed25519.SeedSize {
 		return "", fault.New(fault.Invalid, "that is not a recovery key").Try("--recovery-key FILE")
 	}
+
 	key := ed25519.NewKeyFromSeed(seed)
 	public := key[ed25519.SeedSize:]
 	log := r.Host.Machine.Trust()
@@ -126,7 +144,7 @@ func (r *request) openWithRecoveryKey(s sealed, seed []byte) (string, error) {
 
 	password, err := s.openRecoverySeal(key)
 	if err != nil {
-		return "", opener{sealed: s}.damagedError()
+		return "", opener{sealedSecret: s}.damagedError()
 	}
 	return password, nil
 }

@@ -33,7 +33,7 @@ func (w *world) recoveryKey() ed25519.PrivateKey {
 }
 
 func (w *world) serveLocate() {
-	w.Mux.Handle(rpc.Service(continuityv1connect.RegisterRecoveryKeyServiceHandler).Handler(w.service.keeper))
+	w.Mux.Handle(rpc.Service(continuityv1connect.RegisterRecoveryKeyServiceHandler).Handler(w.service.vault))
 }
 
 // moveRecoveryKey takes the key off the controller.
@@ -116,7 +116,7 @@ func TestTheKeyIsKnownToBeGoneWhileTheFirstControllerIsDown(t *testing.T) {
 	w := newWorld(t)
 	var locate func() (*continuityv1.LocateRecoveryKeyResponse, error)
 	w.Mux.Handle(rpc.Service(continuityv1connect.RegisterRecoveryKeyServiceHandler).Handler(locateFunc(func() (*continuityv1.LocateRecoveryKeyResponse, error) { return locate() })))
-	isUp := func() (*continuityv1.LocateRecoveryKeyResponse, error) { return w.service.keeper.Locate(w.Ctx, nil) }
+	isUp := func() (*continuityv1.LocateRecoveryKeyResponse, error) { return w.service.vault.Locate(w.Ctx, nil) }
 	isDown := func() (*continuityv1.LocateRecoveryKeyResponse, error) { return nil, errNoController }
 	key := w.moveRecoveryKey()
 
@@ -125,16 +125,16 @@ func TestTheKeyIsKnownToBeGoneWhileTheFirstControllerIsDown(t *testing.T) {
 	if _, err := w.service.Save(w.Ctx, &continuityv1.SaveSecretRequest{Name: "router", Recovery: new(true)}); fault.KindOf(err) != fault.Unavailable {
 		t.Errorf("on request, while nothing is known: %v", err)
 	}
-	if listed := w.service.keeper.unsealedProblems(); len(listed) != 1 || listed[0].Args[0] != "router" {
+	if listed := w.service.vault.unsealedProblems(); len(listed) != 1 || listed[0].Args[0] != "router" {
 		t.Errorf("status has %v", listed)
 	}
 
 	locate = isUp
-	w.service.keeper.askForRecoveryKey(w.Ctx)
+	w.service.vault.queryKeyLocation(w.Ctx)
 	locate = isDown
 	w.restart()
 	w.save(&continuityv1.SaveSecretRequest{Password: "two"})
-	if !w.opens(key, "two") || len(w.service.keeper.unsealedProblems()) > 0 {
+	if !w.opens(key, "two") || len(w.service.vault.unsealedProblems()) > 0 {
 		t.Error("the controller's answer was not remembered")
 	}
 }
@@ -157,7 +157,7 @@ func TestTheFileThatInitHasSavedLiesOnTheController(t *testing.T) {
 	if w.opens(key, "one") {
 		t.Error("it is sealed while the file is there")
 	}
-	if listed := w.service.keeper.savedKeyProblems(); len(listed) != 1 || listed[0].Args[0] != saved {
+	if listed := w.service.vault.savedKeyProblems(); len(listed) != 1 || listed[0].Args[0] != saved {
 		t.Errorf("status has %v", listed)
 	}
 
@@ -165,7 +165,7 @@ func TestTheFileThatInitHasSavedLiesOnTheController(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.save(&continuityv1.SaveSecretRequest{Password: "two"})
-	if !w.opens(key, "two") || len(w.service.keeper.savedKeyProblems()) > 0 {
+	if !w.opens(key, "two") || len(w.service.vault.savedKeyProblems()) > 0 {
 		t.Error("it is not sealed once the file is gone")
 	}
 }
@@ -174,8 +174,8 @@ func TestABreakGlassSecretOfARemovedAuthorKeepsItsSeal(t *testing.T) {
 	w := newWorld(t)
 	w.serveLocate()
 	key := w.moveRecoveryKey()
-	s := sealed{&continuityv1.SealedSecret{Recovery: &continuityv1.RecoverySeal{Key: w.Log().RecoveryKey()}}, "router", ""}
-	if err := s.seal("one", [][]byte{w.keys["ben"][ed25519.SeedSize:], w.keys["eve"][ed25519.SeedSize:]}, 2); err != nil {
+	s := sealedSecret{&continuityv1.SealedSecret{Recovery: &continuityv1.RecoverySeal{Key: w.Log().RecoveryKey()}}, "router", ""}
+	if err := s.sealPassword("one", [][]byte{w.keys["ben"][ed25519.SeedSize:], w.keys["eve"][ed25519.SeedSize:]}, 2); err != nil {
 		t.Fatal(err)
 	}
 	w.putAs("eve", s.SealedSecret)
@@ -211,13 +211,13 @@ func TestASecretIsSealedAgainToANewRecoveryKey(t *testing.T) {
 
 func TestASealThatAnOlderReleaseHasLeftBehindDoesNotCount(t *testing.T) {
 	w := newWorld(t)
-	s := sealed{&continuityv1.SealedSecret{Recovery: &continuityv1.RecoverySeal{Key: w.Log().RecoveryKey()}}, "router", ""}
+	s := sealedSecret{&continuityv1.SealedSecret{Recovery: &continuityv1.RecoverySeal{Key: w.Log().RecoveryKey()}}, "router", ""}
 	readers := [][]byte{w.keys["ben"][ed25519.SeedSize:]}
-	if err := s.seal("one", readers, 1); err != nil {
+	if err := s.sealPassword("one", readers, 1); err != nil {
 		t.Fatal(err)
 	}
 	unknownField := proto.CloneOf(s.GetRecovery())
-	if err := s.seal("two", readers, 1); err != nil {
+	if err := s.sealPassword("two", readers, 1); err != nil {
 		t.Fatal(err)
 	}
 

@@ -19,11 +19,14 @@ import (
 	"warren/node/fault"
 )
 
+// Save implements SecretService. It creates a secret, or writes a new version of one. It needs a
+// current copy of the secrets.
 func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) (*continuityv1.Secret, error) {
-	if err := checkRequest(req); err != nil {
+	if err := checkSaveRequest(req); err != nil {
 		return nil, err
 	}
-	call, err := s.begin(ctx)
+
+	call, err := s.newRequest(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -34,22 +37,26 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 	if err != nil {
 		return nil, err
 	}
-	old, err := call.find(req.GetName())
+
+	// Find the old version. A new secret starts from an empty one.
+	old, err := call.findSecret(req.GetName())
 	switch {
 	case req.GetIfRevision() != 0 && fault.KindOf(err) == fault.NotFound:
 		err = documents.CheckRevision(document.Secret, req.GetName(), nil, req.IfRevision)
 	case req.GetCreate() && err == nil:
 		return nil, fault.New(fault.Conflict, "there is a secret %q already", old.name).Try("another name, or warren secrets set %s", old.name)
 	case req.GetCreate():
-		old = secret{sealed: sealed{&continuityv1.SealedSecret{}, req.GetName(), ""}, doc: &document.Version{}}
-		old.customer, err = call.customerForNew(ctx, req.GetCustomer())
+		old = secret{sealedSecret: sealedSecret{&continuityv1.SealedSecret{}, req.GetName(), ""}, doc: &document.Version{}}
+		old.customer, err = call.customerForNewSecret(ctx, req.GetCustomer())
 	}
 	if err != nil {
 		return nil, err
 	}
-	next := sealed{proto.CloneOf(old.SealedSecret), old.name, old.customer}
-	if unheard := call.freshness.GetUnheard(); len(unheard) > 0 && req.GetPassword() == "" && !old.isSinceRestore {
-		return nil, fault.New(fault.Unavailable, "this change would win over a newer password on a machine that has not connected since the controller was restored: %s", fault.FirstNames(unheard)).
+
+	// Build the next version.
+	next := sealedSecret{proto.CloneOf(old.SealedSecret), old.name, old.customer}
+	if missingMachines := call.freshness.GetUnheard(); len(missingMachines) > 0 && req.GetPassword() == "" && !old.isSinceRestore {
+		return nil, fault.New(fault.Unavailable, "this change would win over a newer password on a machine that has not connected since the controller was restored: %s", fault.FirstNames(missingMachines)).
 			Try("again after starting those machines, or revoking those that are lost; or enter the password again")
 	}
 	if !req.GetCreate() {
@@ -63,12 +70,15 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 			return nil, err
 		}
 	}
+
 	if !store.SeesSecretsOf(call.visibleTo(call.caller), next.customer) {
 		return nil, fault.New(fault.Invalid, "it is not clear which customer is meant").Try("--customer CODE")
 	}
-	if err := call.reseal(ctx, next, old, req); err != nil {
+	if err := call.resealIfNeeded(ctx, next, old, req); err != nil {
 		return nil, err
 	}
+
+	// Sign the next version, and send it to the controllers.
 	if writer.Draft.Body, err = proto.Marshal(next.SealedSecret); err != nil {
 		return nil, err
 	}
@@ -80,7 +90,8 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 	}
 	call.copy.hasWritten.Store(true)
 	call.copy.refresh(ctx, false)
-	saved := call.describe(secret{sealed: next, doc: &document.Version{Author: call.caller.Name, Time: time.Now()}}, nil)
+
+	saved := call.secretMessage(secret{sealedSecret: next, doc: &document.Version{Author: call.caller.Name, Time: time.Now()}}, nil)
 	saved.Revision = written.GetUniqueRevision()
 	saved.UnsealedBecause = call.unsealedBecause
 	if !req.GetCreate() {
@@ -89,7 +100,7 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 	return saved, nil
 }
 
-func checkRequest(req *continuityv1.SaveSecretRequest) error {
+func checkSaveRequest(req *continuityv1.SaveSecretRequest) error {
 	switch password := req.GetPassword(); {
 	case password == "" && req.GetCreate():
 		return fault.New(fault.Invalid, "the password is empty").Try("--secret-file FILE")
@@ -103,22 +114,23 @@ func checkRequest(req *continuityv1.SaveSecretRequest) error {
 	return nil
 }
 
-// customerForNew returns the customer of a new secret: the one that word names, or else the only
-// one that the caller sees.
-func (r *request) customerForNew(ctx context.Context, word string) (string, error) {
-	if word != "" {
-		return r.Customer(ctx, word)
+// customerForNewSecret returns the code of the customer that a new secret belongs to. If codeOrName
+// is empty, that is the only customer that the caller sees.
+func (r *request) customerForNewSecret(ctx context.Context, codeOrName string) (string, error) {
+	if codeOrName != "" {
+		return r.Customer(ctx, codeOrName)
 	}
 	return r.Host.Documents.CustomerFor(ctx, nil, nil)
 }
 
-// setComponent sets the component that a secret is for. A new secret whose request names no
-// customer goes to the component's customer.
-func (r *request) setComponent(ctx context.Context, next *sealed, req *continuityv1.SaveSecretRequest) error {
+// setComponent sets the register's component that a secret is for. If the request creates the
+// secret and names no customer, the secret gets the component's customer.
+func (r *request) setComponent(ctx context.Context, next *sealedSecret, req *continuityv1.SaveSecretRequest) error {
 	next.Component = ""
 	if req.GetComponent() == "" {
 		return nil
 	}
+
 	b, err := r.Open(ctx)
 	if err != nil {
 		return err
@@ -128,26 +140,29 @@ func (r *request) setComponent(ctx context.Context, next *sealed, req *continuit
 	if err != nil {
 		return err
 	}
+
 	next.Component = row.ID.String()
 	next.customer = row.Customer
 	return nil
 }
 
-// reseal seals next again, if the request changes the password, the readers or the number of shares
-// that are needed, or asks for a seal that the recovery key lacks.
-func (r *request) reseal(ctx context.Context, next sealed, old secret, req *continuityv1.SaveSecretRequest) error {
+// resealIfNeeded encrypts next with a new key if the request changes the password, the readers or
+// the number of shares needed. It also does so if the request asks for a recovery seal that the
+// secret lacks. Otherwise next keeps the old version's seal.
+func (r *request) resealIfNeeded(ctx context.Context, next sealedSecret, old secret, req *continuityv1.SaveSecretRequest) error {
 	password := req.GetPassword()
-	needs := cmp.Or(int(req.GetNeeds()), old.sharesNeeded(), 1)
-	forRecovery := wantsRecovery(old, req, needs)
+	sharesNeeded := cmp.Or(int(req.GetNeeds()), old.sharesNeeded(), 1)
+	forRecovery := wantsRecovery(old, req, sharesNeeded)
 	if !forRecovery {
 		next.Recovery = nil
 		if req.Recovery == nil && old.sharesNeeded() > 1 && old.hasRecoverySeal() {
 			r.unsealedBecause = "this machine cannot confirm that " + old.doc.Author + " was entitled to let that key open it alone"
 		}
 	}
+
 	asksForSeal := req.GetRecovery() || len(req.GetRecoveryKey()) > 0
 	lacksSeal := forRecovery && asksForSeal && old.recoveryState(r.Host.Machine.Trust()) != recoverySealed
-	onlyReadersMayChange := password == "" && needs == old.sharesNeeded() && !lacksSeal
+	onlyReadersMayChange := password == "" && sharesNeeded == old.sharesNeeded() && !lacksSeal
 	if onlyReadersMayChange && len(req.GetReaders()) == 0 && !old.doubtful {
 		return nil
 	}
@@ -156,49 +171,54 @@ func (r *request) reseal(ctx context.Context, next sealed, old secret, req *cont
 	switch {
 	case err != nil:
 		return err
-	case needs > len(readers):
-		return fault.New(fault.Invalid, "the secret would need %d people to open it, and have %d", needs, len(readers)).Try("--reader NAME for each person")
+	case sharesNeeded > len(readers):
+		return fault.New(fault.Invalid, "the secret would need %d people to open it, and have %d", sharesNeeded, len(readers)).Try("--reader NAME for each person")
 	case onlyReadersMayChange && slices.EqualFunc(readers, old.GetReaders(), bytes.Equal):
 		return nil
 	}
+
 	if forRecovery {
 		if next.Recovery, err = r.newRecoverySeal(ctx, old, req.GetRecovery()); err != nil {
 			return err
 		}
 	}
 
-	oldPassword, how, openErr := r.openToReseal(ctx, old, req.GetRecoveryKey())
+	// KnownTo records who has known the password without being a reader. A new password is known
+	// only to the caller. An unchanged one is also known to everybody who knew it before.
+	oldPassword, auditSuffix, openErr := r.openToReseal(ctx, old, req.GetRecoveryKey())
 	knownTo := [][]byte{r.caller.Key}
 	if password == "" || password == oldPassword {
 		if openErr != nil {
 			return openErr
 		}
-		if err := r.noteInAuditLog(old.customer, "sealed secret "+old.name+" anew with its password unchanged"+how, ""); err != nil {
+		if err := r.noteInAuditLog(old.customer, "sealed secret "+old.name+" anew with its password unchanged"+auditSuffix, ""); err != nil {
 			return err
 		}
 		password = oldPassword
-		knownTo = old.knowers()
+		knownTo = old.knownToKeys()
 		if !slices.ContainsFunc(knownTo, func(key []byte) bool { return bytes.Equal(key, r.caller.Key) }) {
 			knownTo = append(knownTo, r.caller.Key)
 		}
 	}
-	if err := next.seal(password, readers, needs); err != nil {
+
+	if err := next.sealPassword(password, readers, sharesNeeded); err != nil {
 		return err
 	}
 	next.KnownTo = slices.DeleteFunc(knownTo, func(key []byte) bool { return next.readerIndex(key) >= 0 })
 	return nil
 }
 
-// openToReseal returns the password of a secret that the caller opens alone, or else with the recovery key
-// of that seed. how says the latter for the audit log.
-func (r *request) openToReseal(ctx context.Context, old secret, recoverySeed []byte) (password, how string, err error) {
+// openToReseal returns the password of the old version. It first tries the caller's own share, and
+// then the recovery key, if recoverySeed is given. auditSuffix is text for the audit log that
+// mentions the recovery key, or "" if that key was not used.
+func (r *request) openToReseal(ctx context.Context, old secret, recoverySeed []byte) (password, auditSuffix string, err error) {
 	if o, err := r.newOpener(ctx, old); err == nil {
-		if password, _, err := o.password(nil); err == nil {
+		if password, _, err := o.openPassword(nil); err == nil {
 			return password, "", nil
 		}
 	}
 	if len(recoverySeed) > 0 {
-		password, err = r.openWithRecoveryKey(old.sealed, recoverySeed)
+		password, err = r.openWithRecoveryKey(old.sealedSecret, recoverySeed)
 		return password, ", opened with the recovery key", err
 	}
 
@@ -209,9 +229,9 @@ func (r *request) openToReseal(ctx context.Context, old secret, recoverySeed []b
 	return "", "", fault.New(fault.Denied, "you cannot open %q alone, so other readers need a new password", old.name).Try("%s", hint)
 }
 
-// readerKeys returns the keys of the readers that a request names. If it names none, the reader of
-// a new secret is the caller, and an existing secret keeps those of its readers who still have
-// access.
+// readerKeys returns the public keys of the readers that a request names. If the request names
+// none, a new secret gets the caller as its reader, and an existing secret keeps the readers who
+// still have access.
 func (r *request) readerKeys(old secret, customer string, req *continuityv1.SaveSecretRequest) (keys [][]byte, _ error) {
 	names := req.GetReaders()
 	switch {
@@ -223,9 +243,10 @@ func (r *request) readerKeys(old secret, customer string, req *continuityv1.Save
 			Try("again with --reader NAME for each person")
 	default:
 		return slices.DeleteFunc(slices.Clone(old.GetReaders()), func(key []byte) bool {
-			return !r.hasAccess(r.technician(key), customer)
+			return !r.hasAccess(r.technicianByKey(key), customer)
 		}), nil
 	}
+
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		switch t, _ := r.Host.Machine.Shown().TechnicianByName(name); {
 		case !t.Active(time.Now()):

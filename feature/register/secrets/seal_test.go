@@ -18,14 +18,14 @@ const password = "correct horse"
 // holders seals a secret to anna, ben, cem and dora, and gives each one's opening.
 func holders(t testing.TB, name string, needs int) (all []opener) {
 	t.Helper()
-	s, names := sealed{&continuityv1.SealedSecret{}, name, "acme"}, []string{"anna", "ben", "cem", "dora"}
+	s, names := sealedSecret{&continuityv1.SealedSecret{}, name, "acme"}, []string{"anna", "ben", "cem", "dora"}
 	var readers [][]byte
 	for i := range names {
 		key := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(i)}, ed25519.SeedSize))
 		all = append(all, opener{s, key, names, names, name})
 		readers = append(readers, key[ed25519.SeedSize:])
 	}
-	if err := s.seal(password, readers, needs); err != nil {
+	if err := s.sealPassword(password, readers, needs); err != nil {
 		t.Fatal(err)
 	}
 	return all
@@ -46,7 +46,7 @@ func TestEnoughHoldersOpenAndFewerDoNot(t *testing.T) {
 		for self, o := range all {
 			var shares []string
 			for n := 1; n <= len(all); n++ {
-				got, _, err := o.password(shares)
+				got, _, err := o.openPassword(shares)
 				if opened := err == nil && got == password; opened != (n >= needs) {
 					t.Errorf("%s with %d of %d shares: %q, %v", o.readerNames[self], n, needs, got, err)
 				}
@@ -60,7 +60,7 @@ func TestOneShareIsNotTheKey(t *testing.T) {
 	o := holders(t, "root", 2)[0]
 	_, raw, _ := o.ownShare()
 	share, ok := o.verifyShare(0, raw)
-	aead, _ := cipherOf(share.Value)
+	aead, _ := newCipher(share.Value)
 	if _, err := aead.Open(nil, nil, o.GetCiphertext(), nil); !ok || err == nil {
 		t.Errorf("the share is valid: %v; it opens the secret alone: %v", ok, err == nil)
 	}
@@ -83,23 +83,23 @@ func TestABadShareNamesItsHolder(t *testing.T) {
 		"eve holds no share":                          strings.Replace(ben, ":ben:", ":eve:", 1),
 		"not a share":                                 password,
 	} {
-		if _, _, err := all[0].password([]string{cem, text}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, _, err := all[0].openPassword([]string{cem, text}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
-	if got, _, err := all[0].password([]string{cem, ben[:50] + "\r\n " + ben[50:]}); got != password {
+	if got, _, err := all[0].openPassword([]string{cem, ben[:50] + "\r\n " + ben[50:]}); got != password {
 		t.Errorf("a share with a line break: %v", err)
 	}
 }
 
 func TestSharesDoNotOpenInAnotherDocument(t *testing.T) {
-	for what, change := range map[string]func(*sealed){
-		"name":     func(s *sealed) { s.name = "harmless" },
-		"customer": func(s *sealed) { s.customer = "globex" },
-		"readers":  func(s *sealed) { s.Readers = slices.Concat(s.GetReaders()[:3], [][]byte{make([]byte, 32)}) },
+	for what, change := range map[string]func(*sealedSecret){
+		"name":     func(s *sealedSecret) { s.name = "harmless" },
+		"customer": func(s *sealedSecret) { s.customer = "globex" },
+		"readers":  func(s *sealedSecret) { s.Readers = slices.Concat(s.GetReaders()[:3], [][]byte{make([]byte, 32)}) },
 	} {
 		o := holders(t, "root", 2)[0]
-		change(&o.sealed)
+		change(&o.sealedSecret)
 		if _, err := o.passShare(1); err == nil {
 			t.Errorf("a share is passed on after a change of the %s", what)
 		}
@@ -112,10 +112,10 @@ func FuzzOpen(f *testing.F) {
 	f.Add(body, passed(f, all[1], 0))
 	f.Fuzz(func(t *testing.T, body []byte, share string) {
 		o := all[0]
-		if o.SealedSecret = new(continuityv1.SealedSecret); proto.Unmarshal(body, o.SealedSecret) != nil || !o.wellFormed() || len(o.GetReaders()) != len(o.readerNames) {
+		if o.SealedSecret = new(continuityv1.SealedSecret); proto.Unmarshal(body, o.SealedSecret) != nil || !o.isWellFormed() || len(o.GetReaders()) != len(o.readerNames) {
 			return
 		}
-		if got, _, err := o.password([]string{share}); err == nil && got != password {
+		if got, _, err := o.openPassword([]string{share}); err == nil && got != password {
 			t.Errorf("opened to %q", got)
 		}
 	})

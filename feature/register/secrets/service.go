@@ -26,96 +26,104 @@ import (
 )
 
 const (
-	// MaxPassword bounds a password, maxNote a note and maxReason a reason, in bytes.
+	// MaxPassword, maxNote and maxReason are the maximum lengths in bytes of a password, of a
+	// secret's note, and of the reason that a person gives for opening a secret.
 	MaxPassword = 16 << 10
 	maxNote     = 500
 	maxReason   = 256
 
 	maxReaders = 100
-	// padding is the multiple of bytes to which a password is filled up.
-	padding = 64
-	// maxNotesPerMinute stays below the rate from which the audit queue only counts notes, and no
-	// longer records them.
-	maxNotesPerMinute = 20
+	// paddingBlock hides a password's length: each is padded to a multiple of this many bytes.
+	paddingBlock = 64
+	// maxAuditNotesPerMinute limits how often secrets are opened. At a higher rate, the audit queue
+	// might only count the notes and not record them.
+	maxAuditNotesPerMinute = 20
 )
 
-// keeper holds the secrets on one member.
-type keeper struct {
+// vault holds one member's state for secrets: the local copy, and the known location of the
+// recovery key.
+type vault struct {
 	*store.Register
 	copy        localCopy
 	keyLocation keyLocation
 
 	mu sync.Mutex
-	// noteTimes are the times of the last minute's notes for the audit log.
-	noteTimes []time.Time
+	// auditNoteTimes holds the times of the notes that were queued for the audit log in the last
+	// minute. mu guards it.
+	auditNoteTimes []time.Time
 }
 
 // service implements SecretService.
-type service struct{ keeper *keeper }
+type service struct{ vault *vault }
 
-// Feature serves SecretService, and keeps a technician's copy current.
+// Feature returns the feature that serves SecretService, and keeps a technician's copy of the
+// secrets current. On a controller it also serves RecoveryKeyService.
 func Feature(r *store.Register) host.Feature {
-	k := &keeper{Register: r, copy: localCopy{register: r}}
+	v := &vault{Register: r, copy: localCopy{register: r}}
 	return host.Feature{
 		Parts: func() ([]host.Part, error) {
-			part := r.RefreshPart(copyFile, time.Minute, func(ctx context.Context) bool {
-				_, freshness := k.copy.refresh(ctx, true)
-				if !k.isKeyOffControllers() {
-					k.askForRecoveryKey(ctx)
+			part := r.RefreshPart(copyFileName, time.Minute, func(ctx context.Context) bool {
+				_, freshness := v.copy.refresh(ctx, true)
+				if !v.isKeyOffControllers() {
+					v.queryKeyLocation(ctx)
 				}
-				return freshness.GetStale() == "" && !k.copy.hasLost()
+				return freshness.GetStale() == "" && !v.copy.hasLost()
 			})
-			part.Problems = func() []problem.Problem { return append(k.copy.problems(), k.unsealedProblems()...) }
-			return []host.Part{part, {Name: "recovery-key", On: host.OnController, Run: k.watchRecoveryKey, Problems: k.savedKeyProblems, Optional: true}}, nil
+			part.Problems = func() []problem.Problem { return append(v.copy.lostProblems(), v.unsealedProblems()...) }
+			return []host.Part{part, {Name: "recovery-key", On: host.OnController, Run: v.watchRecoveryKey, Problems: v.savedKeyProblems, Optional: true}}, nil
 		},
 		Local: func(l host.Local) []host.Route {
-			return []host.Route{host.Service(rpc.Service(continuityv1connect.RegisterSecretServiceHandler).Handler(service{k}, l.Options()))}
+			return []host.Route{host.Service(rpc.Service(continuityv1connect.RegisterSecretServiceHandler).Handler(service{v}, l.Options()))}
 		},
 		Controller: func() []controller.Route {
-			path, handler := rpc.Service(continuityv1connect.RegisterRecoveryKeyServiceHandler).Handler(k, controller.Options()...)
+			path, handler := rpc.Service(continuityv1connect.RegisterRecoveryKeyServiceHandler).Handler(v, controller.Options()...)
 			return []controller.Route{{Path: path, Access: controller.People, Handler: handler}}
 		},
-		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: k.secretsOfCustomer},
+		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: v.secretsOfCustomer},
 	}
 }
 
-// request is one call to the service: its caller, and the secrets that the caller may know of.
+// request is one call of SecretService. It holds the caller, and the secrets that the caller may
+// see, which include those that the caller cannot open.
 type request struct {
-	*keeper
+	*vault
 	caller    trust.Technician
 	secrets   []secret
 	freshness *registerv1.Freshness
-	// unsealedBecause is why Save has not sealed the secret to the recovery key, although it is meant to be.
+	// unsealedBecause says why Save has not sealed the secret to the recovery key, although the
+	// secret is meant for that key.
 	unsealedBecause string
 }
 
-// begin identifies the caller of ctx, and refreshes the copy.
-func (s service) begin(ctx context.Context) (*request, error) {
-	k := s.keeper
-	caller, err := k.Host.Caller.Who(ctx)
+// newRequest identifies the caller of ctx, and refreshes the copy.
+func (s service) newRequest(ctx context.Context) (*request, error) {
+	v := s.vault
+	caller, err := v.Host.Caller.Who(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all, freshness := k.copy.refresh(ctx, false)
+
+	all, freshness := v.copy.refresh(ctx, false)
 	if freshness.GetConfirmed() == 0 {
 		return nil, fault.New(fault.Unavailable, "this machine has no copy of the secrets yet, and %s", freshness.GetStale()).Try("warren status")
 	}
-	visible := k.visibleTo(caller)
+
+	visible := v.visibleTo(caller)
 	secrets := slices.DeleteFunc(slices.Clone(all), func(s secret) bool { return !store.SeesSecretsOf(visible, s.customer) })
-	return &request{keeper: k, caller: caller, secrets: secrets, freshness: freshness}, nil
+	return &request{vault: v, caller: caller, secrets: secrets, freshness: freshness}, nil
 }
 
-func (k *keeper) visibleTo(t trust.Technician) policy.Visibility {
-	return k.Host.Machine.View.Visible(t.Node, t.Name)
+func (v *vault) visibleTo(t trust.Technician) policy.Visibility {
+	return v.Host.Machine.View.Visible(t.Node, t.Name)
 }
 
 // hasAccess reports whether a technician is an active person, and may see the secrets of a customer.
-func (k *keeper) hasAccess(t trust.Technician, customer string) bool {
-	return t.Active(time.Now()) && !t.ServiceAccount && store.SeesSecretsOf(k.visibleTo(t), customer)
+func (v *vault) hasAccess(t trust.Technician, customer string) bool {
+	return t.Active(time.Now()) && !t.ServiceAccount && store.SeesSecretsOf(v.visibleTo(t), customer)
 }
 
-func (r *request) find(name string) (secret, error) {
-	if i := slices.IndexFunc(r.secrets, func(candidate secret) bool { return candidate.title() == name }); i >= 0 {
+func (r *request) findSecret(name string) (secret, error) {
+	if i := slices.IndexFunc(r.secrets, func(candidate secret) bool { return candidate.displayName() == name }); i >= 0 {
 		return r.secrets[i], nil
 	}
 	if stale := r.freshness.GetStale(); stale != "" {
@@ -124,85 +132,95 @@ func (r *request) find(name string) (secret, error) {
 	return secret{}, fault.New(fault.NotFound, "there is no secret %.70q", name).Try("warren secrets")
 }
 
-// technician returns the technician with a key, or a revoked one named "unknown" if the key is
-// nobody's.
-func (k *keeper) technician(key []byte) trust.Technician {
-	if t, ok := k.Host.Machine.Trust().Technician(key); ok {
+// technicianByKey returns the technician with a public key. For an unknown key it returns a revoked
+// technician named "unknown".
+func (v *vault) technicianByKey(key []byte) trust.Technician {
+	if t, ok := v.Host.Machine.Trust().Technician(key); ok {
 		return t
 	}
 	return trust.Technician{Name: "unknown", Revoked: true}
 }
 
-// knowers returns the keys of all who have a share of the password or have known it, the readers
-// first.
-func (s sealed) knowers() [][]byte { return slices.Concat(s.GetReaders(), s.GetKnownTo()) }
+// knownToKeys returns the public keys of everybody who may know the password: first the readers,
+// and then the others who have entered it or could once read it.
+func (s sealedSecret) knownToKeys() [][]byte { return slices.Concat(s.GetReaders(), s.GetKnownTo()) }
 
-// describe converts a secret to its message, which has no password. It names the component only if
-// b, which may be nil, has that row.
-func (k *keeper) describe(s secret, b *book.Book) *continuityv1.Secret {
+// secretMessage returns a secret as the API shows it, without the password. It fills in the
+// component's name only if b is not nil and has the component's row.
+func (v *vault) secretMessage(s secret, b *book.Book) *continuityv1.Secret {
 	message := &continuityv1.Secret{
-		Name: s.title(), Customer: s.customer, Component: s.GetComponent(), Note: s.GetNote(), Needs: uint32(s.sharesNeeded()),
+		Name: s.displayName(), Customer: s.customer, Component: s.GetComponent(), Note: s.GetNote(), Needs: uint32(s.sharesNeeded()),
 		Author: s.doc.Author, Changed: s.doc.Time.UnixMilli(), Revision: s.revision,
-		Recovery: s.recoveryState(k.Host.Machine.Trust()), LostAs: s.lostAs,
+		Recovery: s.recoveryState(v.Host.Machine.Trust()), LostAs: s.lostVersionName,
 	}
-	for i, key := range s.knowers() {
-		switch t := k.technician(key); {
-		case !k.hasAccess(t, s.customer):
+
+	for i, key := range s.knownToKeys() {
+		switch t := v.technicianByKey(key); {
+		case !v.hasAccess(t, s.customer):
 			message.ExposedTo = append(message.ExposedTo, t.Name)
 		case i < len(s.GetReaders()):
 			message.Readers = append(message.Readers, t.Name)
 		}
 	}
+
 	if id, ok := book.ParseID(s.GetComponent()); ok && b != nil && b.Row(id) != nil {
 		message.ComponentName = b.Row(id).Name()
 	}
 	return message
 }
 
+// List implements SecretService. If the request sets KnownTo, it lists only the secrets whose
+// password that technician may know.
 func (s service) List(ctx context.Context, req *continuityv1.ListSecretsRequest) (*continuityv1.ListSecretsResponse, error) {
-	call, err := s.begin(ctx)
+	call, err := s.newRequest(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	scope := book.Scope{Only: req.GetCustomer() != ""}
 	if scope.Only {
 		if scope.Customer, err = call.Customer(ctx, req.GetCustomer()); err != nil {
 			return nil, err
 		}
 	}
+
 	var b *book.Book
 	if req.GetKnownTo() == "" && slices.ContainsFunc(call.secrets, func(item secret) bool { return item.GetComponent() != "" }) {
-		// If this fails, the components stay unnamed: secrets are also for people who may not read
-		// the register.
+		// An error only leaves the components unnamed, because people who may not read the register
+		// can still use secrets.
 		b, _ = call.Register.Open(ctx)
 	}
-	isAskedFor := func(key []byte) bool {
-		t := call.technician(key)
+
+	matchesKnownTo := func(key []byte) bool {
+		t := call.technicianByKey(key)
 		return strings.EqualFold(t.Name, req.GetKnownTo()) || t.HasID(req.GetKnownTo())
 	}
 	answer := &continuityv1.ListSecretsResponse{Freshness: call.freshness}
 	for _, item := range call.secrets {
-		if scope.Has(item.customer) && (req.GetKnownTo() == "" || slices.ContainsFunc(item.knowers(), isAskedFor)) {
-			answer.Secrets = append(answer.Secrets, call.describe(item, b))
+		if scope.Has(item.customer) && (req.GetKnownTo() == "" || slices.ContainsFunc(item.knownToKeys(), matchesKnownTo)) {
+			answer.Secrets = append(answer.Secrets, call.secretMessage(item, b))
 		}
 	}
 	return answer, nil
 }
 
+// Remove implements SecretService.
 func (s service) Remove(ctx context.Context, req *continuityv1.SecretRequest) (*continuityv1.Secret, error) {
-	call, err := s.begin(ctx)
+	call, err := s.newRequest(ctx)
 	if err != nil {
 		return nil, err
 	}
-	old, err := call.find(req.GetName())
+	old, err := call.findSecret(req.GetName())
 	if err != nil {
 		return nil, err
 	}
-	if old.keptAs != "" {
+
+	// A version that only this machine has is removed without the controllers.
+	if old.localName != "" {
 		if _, _, err = call.Host.Caller.Person(ctx); err == nil && !req.GetDryRun() {
-			err = call.copy.forget(ctx, old)
+			err = call.copy.removeLocal(ctx, old)
 		}
-		return call.describe(old, nil), err
+		return call.secretMessage(old, nil), err
 	}
 
 	writer, err := call.Host.Documents.NewWriter(ctx, document.Draft{Kind: document.Secret, Name: old.name, Deleted: true})
@@ -214,36 +232,40 @@ func (s service) Remove(ctx context.Context, req *continuityv1.SecretRequest) (*
 	if _, err := writer.Write(ctx); err != nil {
 		return nil, err
 	}
+
 	call.copy.hasWritten.Store(true)
 	call.copy.refresh(ctx, false)
-	return call.describe(old, nil), nil
+	return call.secretMessage(old, nil), nil
 }
 
 // newOpener unlocks the caller's key, and returns an opener for a secret.
 func (r *request) newOpener(ctx context.Context, target secret) (o opener, err error) {
-	o.sealed = target.sealed
-	o.title = target.title()
-	if _, o.key, err = r.Host.Caller.Person(ctx); err == nil && !target.wellFormed() {
+	o.sealedSecret = target.sealedSecret
+	o.displayName = target.displayName()
+	if _, o.key, err = r.Host.Caller.Person(ctx); err == nil && !target.isWellFormed() {
 		err = o.damagedError()
 	}
+
 	for _, key := range target.GetReaders() {
-		o.readerNames = append(o.readerNames, r.technician(key).Name)
+		o.readerNames = append(o.readerNames, r.technicianByKey(key).Name)
 	}
-	o.activeReaders = r.describe(target, nil).GetReaders()
+	o.activeReaders = r.secretMessage(target, nil).GetReaders()
 	return o, err
 }
 
-// reveal runs work on the secret that a request names. work returns the text for the caller, and a
-// description of the action for the audit log. The text is answered only once that note is queued.
-func (s service) reveal(ctx context.Context, req *continuityv1.SecretRequest, work func(*request, opener) (text, action string, _ error)) (*continuityv1.SecretText, error) {
+// revealAudited is the common part of Open and Share. It finds the secret that req names, and calls
+// produce with it. produce returns the text for the caller, and a description of the action for the
+// audit log. The caller gets the text only after the audit note has been queued.
+func (s service) revealAudited(ctx context.Context, req *continuityv1.SecretRequest, produce func(*request, opener) (text, action string, _ error)) (*continuityv1.SecretText, error) {
 	if len(req.GetReason()) > maxReason || len(req.GetShares()) > maxReaders {
 		return nil, fault.New(fault.Invalid, "a reason may have %d bytes, and there can be %d shares at most", maxReason, maxReaders).Try("fewer")
 	}
-	call, err := s.begin(ctx)
+
+	call, err := s.newRequest(ctx)
 	if err != nil {
 		return nil, err
 	}
-	target, err := call.find(req.GetName())
+	target, err := call.findSecret(req.GetName())
 	if err != nil {
 		return nil, err
 	}
@@ -251,65 +273,72 @@ func (s service) reveal(ctx context.Context, req *continuityv1.SecretRequest, wo
 	if err != nil {
 		return nil, err
 	}
-	text, action, err := work(call, o)
+
+	text, action, err := produce(call, o)
 	if err == nil {
 		err = call.noteInAuditLog(target.customer, action, req.GetReason())
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &continuityv1.SecretText{Text: text, Freshness: call.freshness, LostAs: target.lostAs}, nil
+	return &continuityv1.SecretText{Text: text, Freshness: call.freshness, LostAs: target.lostVersionName}, nil
 }
 
+// Open implements SecretService. It returns a secret's password.
 func (s service) Open(ctx context.Context, req *continuityv1.SecretRequest) (*continuityv1.SecretText, error) {
-	return s.reveal(ctx, req, func(call *request, o opener) (string, string, error) {
+	return s.revealAudited(ctx, req, func(call *request, o opener) (string, string, error) {
 		if seed := req.GetRecoveryKey(); len(seed) > 0 {
-			password, err := call.openWithRecoveryKey(o.sealed, seed)
+			password, err := call.openWithRecoveryKey(o.sealedSecret, seed)
 			return password, "opened secret " + o.name + " with the recovery key", err
 		}
-		password, helpers, err := o.password(req.GetShares())
+
+		password, senders, err := o.openPassword(req.GetShares())
 		action := "opened secret " + o.name
-		if len(helpers) > 0 {
-			action += " with the shares of " + strings.Join(helpers, ", ")
+		if len(senders) > 0 {
+			action += " with the shares of " + strings.Join(senders, ", ")
 		}
 		return password, action, err
 	})
 }
 
+// Share implements SecretService. It returns the caller's share of a break-glass secret, sealed to
+// another reader.
 func (s service) Share(ctx context.Context, req *continuityv1.SecretRequest) (*continuityv1.SecretText, error) {
-	return s.reveal(ctx, req, func(call *request, o opener) (string, string, error) {
-		to := slices.Index(o.readerNames, strings.ToLower(req.GetTo()))
+	return s.revealAudited(ctx, req, func(call *request, o opener) (string, string, error) {
+		recipient := slices.Index(o.readerNames, strings.ToLower(req.GetTo()))
 		switch {
 		case o.sharesNeeded() == 1:
 			return "", "", fault.New(fault.Invalid, "secret %q needs no shares: each of its readers opens it alone", o.name).Try("warren secrets open %s", o.name)
-		case to < 0:
+		case recipient < 0:
 			return "", "", fault.New(fault.Invalid, "a share goes to another holder of %q, and %.70q is not a holder", o.name, req.GetTo()).Try("warren secrets, which lists the holders")
-		case o.readerNames[to] == call.caller.Name:
+		case o.readerNames[recipient] == call.caller.Name:
 			return "", "", fault.New(fault.Invalid, "you need no share from yourself: yours is used when you open %q", o.name).
 				Try("ask another holder for warren secrets share %s --to %s", o.name, call.caller.Name)
 		}
-		if t := call.technician(o.GetReaders()[to]); !call.hasAccess(t, o.customer) {
+		if t := call.technicianByKey(o.GetReaders()[recipient]); !call.hasAccess(t, o.customer) {
 			return "", "", fault.New(fault.Denied, "%s no longer has access, and gets no share", t.Name).Try("another holder")
 		}
-		text, err := o.passShare(to)
-		return text, "passed a share of secret " + o.name + " to " + o.readerNames[to], err
+
+		text, err := o.passShare(recipient)
+		return text, "passed a share of secret " + o.name + " to " + o.readerNames[recipient], err
 	})
 }
 
-// noteInAuditLog queues a note about a customer's secret. It returns an error instead if there were so
-// many notes lately that the queue might leave this one out.
+// noteInAuditLog queues an audit note about a customer's secret. If there were so many notes in the
+// last minute that the queue might drop this one, it returns an error instead.
 func (r *request) noteInAuditLog(customer, action, reason string) error {
 	now := time.Now()
 	r.mu.Lock()
-	r.noteTimes = slices.DeleteFunc(r.noteTimes, func(t time.Time) bool { return now.Sub(t) > time.Minute })
-	hasRoom := len(r.noteTimes) < maxNotesPerMinute
+	r.auditNoteTimes = slices.DeleteFunc(r.auditNoteTimes, func(t time.Time) bool { return now.Sub(t) > time.Minute })
+	hasRoom := len(r.auditNoteTimes) < maxAuditNotesPerMinute
 	if hasRoom {
-		r.noteTimes = append(r.noteTimes, now)
+		r.auditNoteTimes = append(r.auditNoteTimes, now)
 	}
 	r.mu.Unlock()
 	if !hasRoom {
-		return fault.New(fault.Conflict, "you have opened %d secrets within a minute, and the audit log takes no more", maxNotesPerMinute).Because("often").Try("again in a minute")
+		return fault.New(fault.Conflict, "you have opened %d secrets within a minute, and the audit log takes no more", maxAuditNotesPerMinute).Because("often").Try("again in a minute")
 	}
+
 	event := auditqueue.Event{
 		Kind: warrenv1.NoteKind_NOTE_KIND_NOTED, Technician: r.caller.Key, From: r.Host.Machine.ID, Verb: document.Secret, Reason: reason, Cause: action, Time: now,
 		Customer: customer,

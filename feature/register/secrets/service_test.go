@@ -62,7 +62,7 @@ func newWorld(t *testing.T) *world {
 
 func (w *world) restart() {
 	w.Reopen()
-	w.service = service{&keeper{Register: w.Register, copy: localCopy{register: w.Register}}}
+	w.service = service{&vault{Register: w.Register, copy: localCopy{register: w.Register}}}
 }
 
 func (w *world) Note(e auditqueue.Event) { w.notes = append(w.notes, e) }
@@ -136,8 +136,8 @@ func TestAControllerCannotAddAReader(t *testing.T) {
 
 func TestASecretOfARemovedAuthorKeepsItsOtherReaders(t *testing.T) {
 	w := newWorld(t)
-	s := sealed{&continuityv1.SealedSecret{}, "router", ""}
-	if err := s.seal("one", [][]byte{w.keys["ben"][ed25519.SeedSize:], w.keys["eve"][ed25519.SeedSize:]}, 1); err != nil {
+	s := sealedSecret{&continuityv1.SealedSecret{}, "router", ""}
+	if err := s.sealPassword("one", [][]byte{w.keys["ben"][ed25519.SeedSize:], w.keys["eve"][ed25519.SeedSize:]}, 1); err != nil {
 		t.Fatal(err)
 	}
 	body, _ := proto.Marshal(s.SealedSecret)
@@ -161,13 +161,13 @@ func TestEveryOpeningIsNotedOrRefused(t *testing.T) {
 	w.save(&continuityv1.SaveSecretRequest{Create: true, Password: password})
 	w.Controller = nil
 	w.restart()
-	for i := range maxNotesPerMinute + 1 {
+	for i := range maxAuditNotesPerMinute + 1 {
 		got, err := w.service.Open(w.Ctx, &continuityv1.SecretRequest{Name: "router"})
-		if opened := got.GetText() == password && got.GetFreshness().GetStale() != ""; opened != (i < maxNotesPerMinute) {
+		if opened := got.GetText() == password && got.GetFreshness().GetStale() != ""; opened != (i < maxAuditNotesPerMinute) {
 			t.Fatalf("opening %d: %v, %v", i, got, err)
 		}
 	}
-	if len(w.notes) != maxNotesPerMinute || w.notes[0].Cause != "opened secret router" {
+	if len(w.notes) != maxAuditNotesPerMinute || w.notes[0].Cause != "opened secret router" {
 		t.Errorf("notes: %v", w.notes)
 	}
 }
@@ -175,7 +175,7 @@ func TestEveryOpeningIsNotedOrRefused(t *testing.T) {
 func TestADamagedCopyIsNoEmptyList(t *testing.T) {
 	w := newWorld(t)
 	w.save(&continuityv1.SaveSecretRequest{Create: true, Password: password, Note: new("admin")})
-	path := w.Home.Dir().Path(copyFile)
+	path := w.Home.Dir().Path(copyFileName)
 	raw, _ := os.ReadFile(path)
 	if err := os.WriteFile(path, bytes.Replace(raw, []byte("admin"), []byte("other"), 1), 0o600); err != nil {
 		t.Fatal(err)
@@ -208,7 +208,7 @@ func TestLimits(t *testing.T) {
 func TestTheCopyIsKeptUnaskedUntilTheTechnicianIsRemoved(t *testing.T) {
 	w := newWorld(t)
 	w.save(&continuityv1.SaveSecretRequest{Create: true, Password: password})
-	path := w.Home.Dir().Path(copyFile)
+	path := w.Home.Dir().Path(copyFileName)
 	runUntil := func(what string, exists bool) {
 		parts, _ := Feature(w.Register).Parts()
 		ctx, cancel := context.WithCancel(t.Context())
@@ -238,7 +238,7 @@ func TestASavedSecretReachesTheCopyWhileNoControllerIsFollowed(t *testing.T) {
 
 	w.Controller = nil
 	w.restart()
-	if held, _ := w.service.keeper.copy.refresh(w.Ctx, false); len(held) != 1 {
+	if held, _ := w.service.vault.copy.refresh(w.Ctx, false); len(held) != 1 {
 		t.Errorf("the copy has %d secrets", len(held))
 	}
 }
