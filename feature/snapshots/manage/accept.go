@@ -10,12 +10,14 @@ import (
 	"warren/node/fault"
 )
 
-// Accept implements SnapshotService.
+// Accept implements SnapshotService. It asks the store to accept the size of a shrunk backup as
+// normal.
 func (s Service) Accept(ctx context.Context, req *snapshotv1.AcceptRequest) (*snapshotv1.AcceptResponse, error) {
 	_, key, err := s.Host.Caller.Person(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	list, err := s.List(ctx, &snapshotv1.ListRequest{Selector: []string{req.GetNode()}, Plan: req.GetPlan()})
 	if err != nil {
 		return nil, err
@@ -43,8 +45,8 @@ func (s Service) Accept(ctx context.Context, req *snapshotv1.AcceptRequest) (*sn
 	return &snapshotv1.AcceptResponse{}, err
 }
 
-// warnIfShrunk adds a warning to the good outcome of a backup or a verification, if that backup is much
-// smaller than earlierSize.
+// warnIfShrunk adds a warning to the outcome of a successful backup or verification, if the backup
+// is much smaller than earlierSize.
 func warnIfShrunk(outcome *snapshotv1.Progress, row *snapshotv1.Row, earlierSize int64) {
 	if outcome.GetState() == member.OK && outcome.GetReason() == "" && member.HasShrunk(outcome.GetBytes(), earlierSize) {
 		outcome.Reason = member.Reason(fault.New(fault.Conflict, "the backup has less than half its earlier size").Try("warren snapshots %s", row.GetDevice()))

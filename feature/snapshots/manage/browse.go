@@ -10,8 +10,9 @@ import (
 	"warren/node/fault"
 )
 
-// Browse implements SnapshotService. Its list of backups includes those of the other plans that save the
-// same, and those that the machine has inherited.
+// Browse implements SnapshotService. It lists one folder of a backup, and the other backups to
+// choose from. Those include the backups of other plans that save the same paths, and the backups
+// that the machine has inherited.
 func (s Service) Browse(ctx context.Context, req *snapshotv1.Wanted) (*snapshotv1.Folder, error) {
 	_, key, err := s.Host.Caller.Person(ctx)
 	if err != nil {
@@ -21,25 +22,29 @@ func (s Service) Browse(ctx context.Context, req *snapshotv1.Wanted) (*snapshotv
 	if err != nil {
 		return nil, err
 	}
+
 	var folder *snapshotv1.Folder
-	chosen, err := l.firstThatWorks(func(row *snapshotv1.Row) (err error) {
-		folder, err = l.browse(ctx, row, &snapshotv1.Permit{At: l.at, Paths: l.paths})
+	chosen, err := l.tryCandidates(func(row *snapshotv1.Row) (err error) {
+		folder, err = l.browseRow(ctx, row, &snapshotv1.Permit{At: l.at, Paths: l.paths})
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
+
 	folder.Plan = chosen.GetPlan()
 	folder.Store = chosen.GetStore()
 	folder.Warning = l.explainChoice(chosen)
 
+	// Add the backups of the machine's related rows.
 	for _, other := range filterRows(l.rows, isUsable) {
 		sameOwner := ownerOf(other) == ownerOf(chosen.Row) && other.GetCustomer() == chosen.GetCustomer()
-		sameFiles := savesTheSame(other, chosen.Row) || covers(other, l.paths)
+		sameFiles := savesSamePaths(other, chosen.Row) || savesAllOf(other, l.paths)
 		isUnrelated := !sameOwner || !sameFiles
 		if other == chosen.Row || isUnrelated || other.GetLastBackup() == 0 {
 			continue
 		}
+
 		backups, err := l.listBackups(ctx, other)
 		if err != nil {
 			note := fmt.Sprintf("the backups of plan %s in store %s are not listed: %s", other.GetPlan(), other.GetStore(), fault.Of(err).Message)
@@ -51,18 +56,20 @@ func (s Service) Browse(ctx context.Context, req *snapshotv1.Wanted) (*snapshotv
 	return folder, nil
 }
 
-// listBackups does not wait a second time for a store that has not answered.
+// listBackups returns all backups of a row. If the row's store has already failed to answer during
+// this lookup, it returns that error instead of waiting again.
 func (l *lookup) listBackups(ctx context.Context, row *snapshotv1.Row) ([]*snapshotv1.Backup, error) {
 	for _, c := range l.candidates {
 		if c.Row == row && c.err != nil && fault.KindOf(c.err) == fault.Unavailable {
 			return nil, c.err
 		}
 	}
-	root, err := l.browse(ctx, row, &snapshotv1.Permit{})
+	root, err := l.browseRow(ctx, row, &snapshotv1.Permit{})
 	return root.GetBackups(), err
 }
 
-func (l *lookup) browse(ctx context.Context, row *snapshotv1.Row, draft *snapshotv1.Permit) (*snapshotv1.Folder, error) {
+// browseRow completes and signs draft, and asks the row's store for the folder that draft names.
+func (l *lookup) browseRow(ctx context.Context, row *snapshotv1.Row, draft *snapshotv1.Permit) (*snapshotv1.Folder, error) {
 	draft.Work = snapshotv1.Work_WORK_BROWSE
 	store, permit, err := l.prepareCall(ctx, row, draft)
 	if err != nil {

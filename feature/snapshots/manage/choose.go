@@ -11,9 +11,12 @@ import (
 	"warren/node/fault"
 )
 
-// chooseRows returns those of a machine's rows that may have the wanted files, the newest first. In this
-// order, it prefers rows that have a backup, cover the paths, reach back to the time at, and are not
-// retired. It fails rather than guess between machines, or between plans that save different things.
+// chooseRows returns the rows of one machine that may have the wanted files, the newest first. at
+// is the wanted time in Unix milliseconds, or 0 for the last backup.
+//
+// It prefers, in this order, rows that have a backup, that save the paths, that reach back to the
+// wanted time, and that are not retired. It fails rather than guess between machines, or between
+// plans that save different things.
 func chooseRows(all []*snapshotv1.Row, device string, paths []string, at int64) ([]*snapshotv1.Row, error) {
 	usable := filterRows(all, isUsable)
 	if len(usable) == 0 {
@@ -24,16 +27,17 @@ func chooseRows(all []*snapshotv1.Row, device string, paths []string, at int64) 
 	}
 
 	rows := usable
-	keepIfAny := func(matches func(*snapshotv1.Row) bool) {
+	// prefer narrows rows to the matching ones, unless none matches.
+	prefer := func(matches func(*snapshotv1.Row) bool) {
 		if matching := filterRows(rows, matches); len(matching) > 0 {
 			rows = matching
 		}
 	}
-	keepIfAny(func(row *snapshotv1.Row) bool { return row.GetLastBackup() != 0 })
-	keepIfAny(func(row *snapshotv1.Row) bool { return covers(row, paths) })
-	keepIfAny(func(row *snapshotv1.Row) bool { return touches(row, paths) })
-	keepIfAny(func(row *snapshotv1.Row) bool { return row.GetFirstBackup() <= at })
-	keepIfAny(func(row *snapshotv1.Row) bool { return !row.GetRetired() })
+	prefer(func(row *snapshotv1.Row) bool { return row.GetLastBackup() != 0 })
+	prefer(func(row *snapshotv1.Row) bool { return savesAllOf(row, paths) })
+	prefer(func(row *snapshotv1.Row) bool { return savesAnyOf(row, paths) })
+	prefer(func(row *snapshotv1.Row) bool { return row.GetFirstBackup() <= at })
+	prefer(func(row *snapshotv1.Row) bool { return !row.GetRetired() })
 	slices.SortStableFunc(rows, func(a, b *snapshotv1.Row) int { return cmp.Compare(b.GetLastBackup(), a.GetLastBackup()) })
 
 	newest := rows[0]
@@ -41,24 +45,26 @@ func chooseRows(all []*snapshotv1.Row, device string, paths []string, at int64) 
 		switch {
 		case ownerOf(row) != ownerOf(newest):
 			return nil, fault.New(fault.Invalid, "%.70q stands for several machines", device).Try("one of them, such as %s", row.GetNode())
-		case !savesTheSame(row, newest) && !covers(row, paths):
+		case !savesSamePaths(row, newest) && !savesAllOf(row, paths):
 			return nil, fault.New(fault.Invalid, "%s has several plans", row.GetDevice()).Try("%s", planFlags(rows))
 		}
 	}
 
-	// Retired backups compete if they may be the newest up to the time, or if no plan saves the paths.
-	// The paths of a removed plan are unknown, so its store has to be asked.
-	competes := func(row *snapshotv1.Row) bool {
+	// Add the retired rows that may have the newest backup up to the wanted time, or that may have
+	// paths which the chosen plan does not save. The paths of a removed plan are unknown, so only
+	// its store can tell whether it has the files.
+	isRetiredCandidate := func(row *snapshotv1.Row) bool {
 		if !row.GetRetired() || slices.Contains(rows, row) || row.GetRepository() != newest.GetRepository() {
 			return false
 		}
-		mayHaveFiles := savesTheSame(row, newest) || covers(row, paths) || (len(paths) > 0 && len(row.GetPaths()) == 0)
+		mayHaveFiles := savesSamePaths(row, newest) || savesAllOf(row, paths) || (len(paths) > 0 && len(row.GetPaths()) == 0)
 		mayBeNewest := row.GetFirstBackup() <= at || (at == 0 && row.GetLastBackup() > newest.GetLastBackup())
-		return mayHaveFiles && (mayBeNewest || (len(paths) > 0 && !touches(newest, paths)))
+		return mayHaveFiles && (mayBeNewest || (len(paths) > 0 && !savesAnyOf(newest, paths)))
 	}
-	return slices.Concat(rows, filterRows(usable, competes)), nil
+	return slices.Concat(rows, filterRows(usable, isRetiredCandidate)), nil
 }
 
+// planFlags returns a hint that offers a --plan flag for each plan of the rows.
 func planFlags(rows []*snapshotv1.Row) string {
 	var flags []string
 	for _, row := range rows {
@@ -69,7 +75,8 @@ func planFlags(rows []*snapshotv1.Row) string {
 	return strings.Join(flags, ", or ")
 }
 
-// isUsable reports whether warren may take a row's backups without being told to.
+// isUsable reports whether warren may choose a row's backups automatically. It may not if they
+// belong to an earlier machine that merely had the same name, or lie in another customer's store.
 func isUsable(row *snapshotv1.Row) bool {
 	return row.GetStore() != "" && !row.GetNamesake() && !row.GetMisplaced()
 }
@@ -78,17 +85,18 @@ func filterRows(rows []*snapshotv1.Row, keep func(*snapshotv1.Row) bool) []*snap
 	return slices.DeleteFunc(slices.Clone(rows), func(row *snapshotv1.Row) bool { return !keep(row) })
 }
 
-func savesTheSame(a, b *snapshotv1.Row) bool {
-	return a.GetPlan() == b.GetPlan() || (covers(a, b.GetPaths()) && covers(b, a.GetPaths()))
+func savesSamePaths(a, b *snapshotv1.Row) bool {
+	return a.GetPlan() == b.GetPlan() || (savesAllOf(a, b.GetPaths()) && savesAllOf(b, a.GetPaths()))
 }
 
-// covers reports whether there are paths, and each is or lies below a path that the row's plan saves.
-func covers(row *snapshotv1.Row, paths []string) bool {
+// savesAllOf reports whether the row's plan saves each of the paths completely. It is false if
+// paths is empty.
+func savesAllOf(row *snapshotv1.Row, paths []string) bool {
 	return len(paths) > 0 && !slices.ContainsFunc(paths, func(path string) bool { return !isBelowAny(path, row.GetPaths()) })
 }
 
-// touches reports whether the row's plan saves anything of the paths.
-func touches(row *snapshotv1.Row, paths []string) bool {
+// savesAnyOf reports whether the row's plan saves at least a part of one of the paths.
+func savesAnyOf(row *snapshotv1.Row, paths []string) bool {
 	return slices.ContainsFunc(paths, func(path string) bool { return isBelowAny(path, row.GetPaths()) }) ||
 		slices.ContainsFunc(row.GetPaths(), func(saved string) bool { return isBelowAny(saved, paths) })
 }
@@ -99,19 +107,21 @@ func isBelowAny(path string, folders []string) bool {
 	})
 }
 
-// toleratedAge is how much older a backup may be that warren takes in place of a flawed one.
-const toleratedAge = 31 * 24 * time.Hour
+// maxFallbackAge is how much older than a flawed backup another one may be, for warren to choose it
+// instead.
+const maxFallbackAge = 31 * 24 * time.Hour
 
 // candidate is a row whose backup a request may use.
 type candidate struct {
 	*snapshotv1.Row
-	// backup is the row's last one up to the wanted time. It is nil if the store was not asked, or has failed.
+	// backup is the row's last backup up to the wanted time. It is nil if the store was not asked,
+	// or has failed.
 	backup *snapshotv1.Backup
 	err    error
 }
 
-// flaw says why another copy would be better, or is empty.
-func (c *candidate) flaw() string {
+// describeFlaw returns the reason to prefer another candidate, or "" if there is none.
+func (c *candidate) describeFlaw() string {
 	switch {
 	case c.err != nil:
 		return fault.Of(c.err).Message
@@ -127,13 +137,14 @@ func (c *candidate) flaw() string {
 	return ""
 }
 
-// rank is higher for the better candidate. A backup with a flaw gives way to a sound one, unless that is
-// much older, or the time at names this very backup.
-func (c *candidate) rank(at int64) int64 {
+// score is higher for a better candidate. It is the time of the backup, less maxFallbackAge if the
+// backup has a flaw. So a flawed backup loses to a sound one, unless the sound one is much older.
+// There is no penalty if the wanted time, at, names exactly this backup.
+func (c *candidate) score(at int64) int64 {
 	arrived := c.backup.GetTime()
 	isNamed := at != 0 && at-arrived < time.Second.Milliseconds()
-	if c.flaw() != "" && !isNamed {
-		return arrived - toleratedAge.Milliseconds()
+	if c.describeFlaw() != "" && !isNamed {
+		return arrived - maxFallbackAge.Milliseconds()
 	}
 	return arrived
 }

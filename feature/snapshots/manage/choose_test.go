@@ -50,7 +50,7 @@ func TestAMuchOlderCopyIsNotTakenByItself(t *testing.T) {
 			{Row: &snapshotv1.Row{Plan: "far"}, backup: &snapshotv1.Backup{Time: day}},
 			{Row: &snapshotv1.Row{Plan: "near", LastBackup: day + age}, err: fault.New(fault.Unavailable, "nas is offline")},
 		}}
-		if _, err := l.firstThatWorks(func(*snapshotv1.Row) error { return nil }); (err != nil) != wantsError {
+		if _, err := l.tryCandidates(func(*snapshotv1.Row) error { return nil }); (err != nil) != wantsError {
 			t.Errorf("a copy that is %d days older gives %v", age/day, err)
 		}
 	}

@@ -12,13 +12,14 @@ import (
 	"warren/node/fault"
 )
 
-// Delete implements SnapshotService.
+// Delete implements SnapshotService. It deletes all backups of a machine that has left the mesh,
+// from every store.
 func (s Service) Delete(ctx context.Context, req *snapshotv1.DeleteRequest) (*snapshotv1.DeleteResponse, error) {
 	_, key, err := s.Host.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err
 	}
-	machine, err := findRetired(s.Trust(), req.GetDevice())
+	machine, err := findRemovedMachine(s.Trust(), req.GetDevice())
 	if err != nil {
 		return nil, err
 	}
@@ -31,6 +32,7 @@ func (s Service) Delete(ctx context.Context, req *snapshotv1.DeleteRequest) (*sn
 	if len(out.GetRepositories()) == 0 {
 		return nil, fault.New(fault.NotFound, "no store has reported backups of %s", machine.Name).Try("warren snapshots --all, and warren snapshots stores")
 	}
+
 	var failure error
 	for _, row := range out.GetRepositories() {
 		if heir, err := identity.ParseNodeID(row.GetHeir()); err == nil {
@@ -47,20 +49,22 @@ func (s Service) Delete(ctx context.Context, req *snapshotv1.DeleteRequest) (*sn
 	return out, failure
 }
 
-// findRetired looks in this machine's own log, so that no controller can choose whose backups are deleted.
-func findRetired(log *trust.Log, word string) (trust.Device, error) {
+// findRemovedMachine finds a machine that has left the mesh, by its name or the beginning of its
+// ID. It searches this machine's own trust log, so that no controller can choose whose backups are
+// deleted.
+func findRemovedMachine(log *trust.Log, nameOrID string) (trust.Device, error) {
 	var found []trust.Device
 	for d := range log.Devices() {
-		if d.Name == word || d.ID.HasPrefix(word) {
+		if d.Name == nameOrID || d.ID.HasPrefix(nameOrID) {
 			found = append(found, d)
 		}
 	}
 
 	switch {
 	case len(found) == 0:
-		return trust.Device{}, fault.New(fault.NotFound, "there has been no machine %.70q in this mesh", word).Try("warren snapshots --all")
+		return trust.Device{}, fault.New(fault.NotFound, "there has been no machine %.70q in this mesh", nameOrID).Try("warren snapshots --all")
 	case len(found) > 1:
-		return trust.Device{}, fault.New(fault.Invalid, "%.70q stands for several machines", word).Try("the ID that warren snapshots --all shows")
+		return trust.Device{}, fault.New(fault.Invalid, "%.70q stands for several machines", nameOrID).Try("the ID that warren snapshots --all shows")
 	case !found[0].Gone():
 		return trust.Device{}, fault.New(fault.Conflict, "%s is still in the mesh, so its backups cannot be deleted", found[0].Name).
 			Try("warren snapshots --all, which has the IDs of revoked machines, also of one that %s has replaced", found[0].Name)
@@ -68,19 +72,19 @@ func findRetired(log *trust.Log, word string) (trust.Device, error) {
 	return found[0], nil
 }
 
-// repositoriesOf returns one row for each repository of a machine, with the time of its newest backup.
+// repositoriesOf returns one row for each repository of a machine: the row with the newest backup.
 func repositoriesOf(machine trust.Device, rows []*snapshotv1.Row) (repositories []*snapshotv1.Row) {
 	for _, row := range rows {
 		if row.GetNode() != machine.ID.String() {
 			continue
 		}
-		at := slices.IndexFunc(repositories, func(other *snapshotv1.Row) bool {
+		index := slices.IndexFunc(repositories, func(other *snapshotv1.Row) bool {
 			return other.GetStore() == row.GetStore() && other.GetRepository() == row.GetRepository()
 		})
-		if at < 0 {
+		if index < 0 {
 			repositories = append(repositories, row)
-		} else if row.GetLastBackup() > repositories[at].GetLastBackup() {
-			repositories[at] = row
+		} else if row.GetLastBackup() > repositories[index].GetLastBackup() {
+			repositories[index] = row
 		}
 	}
 	return repositories

@@ -18,14 +18,17 @@ import (
 	"warren/node/host"
 )
 
-// Offboarding removes the plans and stores of a customer who leaves. When a technician leaves, it has
-// the caller sign that technician's documents again. It deletes no backup.
+// Offboarding returns the offboarding hooks for backups. When a customer leaves, they remove the
+// customer's plans and stores. When a technician leaves, they have the caller sign that
+// technician's documents again. When a machine is replaced, they pass its backups and plans on to
+// the successor. They delete no backup.
 func Offboarding(m *member.Member) host.Offboarding {
 	s := Service{m}
-	return host.Offboarding{Stage: host.BeforePolicy, Left: s.customerItems, Export: s.exportLocations, Signed: s.signedBy, Replaced: s.itemsOfReplaced}
+	return host.Offboarding{Stage: host.BeforePolicy, Left: s.customerItems, Export: s.exportLocations, Signed: s.itemsSignedBy, Replaced: s.replacementItems}
 }
 
-// customerItems lists a customer's plans, the stores on their machines, and where their backups remain.
+// customerItems lists a customer's plans, the stores on the customer's machines, and the places
+// where the customer's backups remain.
 func (s Service) customerItems(ctx context.Context, customer host.Customer) ([]host.Item, error) {
 	stores, err := s.Host.Documents.List(ctx, document.BackupStore)
 	if err != nil {
@@ -35,10 +38,12 @@ func (s Service) customerItems(ctx context.Context, customer host.Customer) ([]h
 	if err != nil {
 		return nil, err
 	}
+
 	items := s.customerDocuments(customer, stores, plans)
 	if len(stores) == 0 {
 		return items, nil
 	}
+
 	kept, err := s.keptBackups(ctx, customer.Code)
 	if err != nil {
 		return nil, err
@@ -51,9 +56,12 @@ func (s Service) customerItems(ctx context.Context, customer host.Customer) ([]h
 	return items, nil
 }
 
-// customerDocuments picks the plans and stores that concern a customer. A plan that also covers other
-// machines stays, and so does a store that any remaining plan uses.
+// customerDocuments lists the plans and stores that concern a customer, each either to be removed
+// or to be kept. A plan that also covers other machines is kept, and so is a store that any
+// remaining plan uses.
 func (s Service) customerDocuments(customer host.Customer, stores, plans []*fleetv1.DocumentVersion) (items []host.Item) {
+	// onCustomerMachine says for each store's name whether the store is on a machine of the
+	// customer.
 	onCustomerMachine := map[string]bool{}
 	for _, version := range stores {
 		store := &snapshotv1.Store{}
@@ -61,6 +69,7 @@ func (s Service) customerDocuments(customer host.Customer, stores, plans []*flee
 			onCustomerMachine[version.GetName()] = customer.HasDevice(store.GetNode())
 		}
 	}
+
 	neededStores := map[string]bool{}
 	for _, version := range plans {
 		plan := &snapshotv1.Plan{}
@@ -77,6 +86,7 @@ func (s Service) customerDocuments(customer host.Customer, stores, plans []*flee
 			items = append(items, itemToKeep(version, "shared"))
 		}
 	}
+
 	for _, version := range stores {
 		switch {
 		case !onCustomerMachine[version.GetName()]:
@@ -100,7 +110,8 @@ func itemToKeep(version *fleetv1.DocumentVersion, note string) host.Item {
 	return host.Item{Shown: &customerv1.OffboardingItem{Kind: version.GetKind(), Name: version.GetName(), Note: note}}
 }
 
-// coverage says whether a plan covers machines of one customer, and machines of others.
+// coverage says whose machines a plan covers: those of the leaving customer (theirs), those of
+// anybody else (others), or both.
 type coverage struct{ theirs, others bool }
 
 func (c *coverage) add(isTheirs bool) {
@@ -111,9 +122,10 @@ func (c *coverage) add(isTheirs bool) {
 	}
 }
 
-// coverageOf looks at the machines that a plan selects now, and at its scope, which may select other
-// machines later. A store on the customer's machine takes no backups of others, so with onTheirStore
-// the scope does not count.
+// coverageOf works out whose machines a plan covers. It considers the machines that the plan
+// selects now, and the plan's scope, which may select other machines later. onTheirStore means that
+// the plan's store is on one of the customer's machines. Such a store accepts no backups of others,
+// so the scope is then ignored.
 func (s Service) coverageOf(plan *snapshotv1.Plan, customer host.Customer, onTheirStore bool) (covered coverage) {
 	scope := plan.GetScope()
 	for d := range s.Host.Machine.Trust().Devices() {
@@ -123,10 +135,12 @@ func (s Service) coverageOf(plan *snapshotv1.Plan, customer host.Customer, onThe
 			covered.add(isTheirs)
 		}
 	}
+
 	if onTheirStore {
 		covered.theirs = true
 		return covered
 	}
+
 	for _, site := range scope.GetSites() {
 		covered.add(customer.SelectsOwnSite(site))
 	}
@@ -146,6 +160,7 @@ func (s Service) keptBackups(ctx context.Context, customer string) (kept []*snap
 	if err != nil {
 		return nil, err
 	}
+
 	seen := map[[2]string]bool{}
 	for _, row := range all.GetRows() {
 		key := [2]string{row.GetStore(), row.GetRepository()}
@@ -158,8 +173,8 @@ func (s Service) keptBackups(ctx context.Context, customer string) (kept []*snap
 	return kept, nil
 }
 
-// exportLocations writes into the archive where a customer's backups are, since the mesh forgets that
-// when their stores are removed.
+// exportLocations writes the locations of a customer's backups into the export archive, because the
+// mesh forgets them when their stores are removed.
 func (s Service) exportLocations(ctx context.Context, customer host.Customer, archive host.Archive) error {
 	stores, err := s.Host.Documents.List(ctx, document.BackupStore)
 	if err != nil || len(stores) == 0 {
@@ -172,9 +187,9 @@ func (s Service) exportLocations(ctx context.Context, customer host.Customer, ar
 	return host.WriteJSON(archive, "backups.json", kept)
 }
 
-// signedBy lists the backup documents that a technician has signed. Each is signed again without a
-// change, so no store has to be in reach.
-func (s Service) signedBy(ctx context.Context, technician string) (items []host.Item, _ error) {
+// itemsSignedBy lists the backup documents that a technician has signed. Ending an item signs its
+// document again without a change, so no store has to be reachable.
+func (s Service) itemsSignedBy(ctx context.Context, technician string) (items []host.Item, _ error) {
 	for _, kind := range []string{document.BackupProgram, document.BackupStore, document.BackupPlan} {
 		all, err := s.Host.Documents.List(ctx, kind)
 		if err != nil {
@@ -191,7 +206,8 @@ func (s Service) signedBy(ctx context.Context, technician string) (items []host.
 	return items, nil
 }
 
-// describeSigned returns a document of backups as an item of what a leaving technician has signed.
+// describeSigned describes a backup document for the list of documents that a leaving technician
+// has signed.
 func describeSigned(v *fleetv1.DocumentVersion) *customerv1.OffboardingItem {
 	id := fmt.Sprintf("%s.%s.%d", v.GetKind(), v.GetName(), v.GetRevision())
 	shown := &customerv1.OffboardingItem{Kind: v.GetKind(), Name: v.GetName(), Id: id}
@@ -212,7 +228,8 @@ func describeSigned(v *fleetv1.DocumentVersion) *customerv1.OffboardingItem {
 	return shown
 }
 
-// planDetail lists a plan's paths and commands, so that whoever signs it again sees what it runs.
+// planDetail lists a plan's paths and commands, so that an admin who signs the plan again sees what
+// it runs.
 func planDetail(p *snapshotv1.Plan) string {
 	parts := append([]string{p.GetBefore()}, p.GetPaths()...)
 	for _, d := range p.GetDumps() {

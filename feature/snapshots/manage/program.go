@@ -29,15 +29,19 @@ import (
 	"warren/node/fault"
 )
 
-// localRestics returns the paths of this machine's builds of restic, by system. A build is named like
-// restic-linux-arm64. It lies in the folder that WARREN_RESTIC names, or else in ../lib/warren or beside
-// warren. For this machine's own system a file named restic will do too, if it is the pinned release.
-func localRestics(ctx context.Context) map[string]string {
-	warren, _ := os.Executable() // without it, none is found
-	folders := []string{filepath.Join(filepath.Dir(warren), "..", "lib", "warren"), filepath.Dir(warren)}
+// findResticBuilds returns the paths of this machine's builds of restic, keyed by system, such as
+// "linux/arm64". It searches the folder that WARREN_RESTIC names, or else ../lib/warren and the
+// folder of warren's executable.
+//
+// A build is named like restic-linux-arm64. For this machine's own system, a file named just restic
+// is also accepted if it is a pinned release.
+func findResticBuilds(ctx context.Context) map[string]string {
+	executable, _ := os.Executable() // after an error, no build is found
+	folders := []string{filepath.Join(filepath.Dir(executable), "..", "lib", "warren"), filepath.Dir(executable)}
 	if override := os.Getenv("WARREN_RESTIC"); override != "" {
 		folders = []string{override}
 	}
+
 	found := map[string]string{}
 	for _, folder := range folders {
 		files, _ := os.ReadDir(folder) // the folder may not exist
@@ -66,12 +70,13 @@ func isPinnedRestic(ctx context.Context, file string) bool {
 	return (isRelease(restic.Version) || isRelease(restic.PreviousVersion)) && strings.Contains(string(version), runtime.GOARCH)
 }
 
-// provideRestic uploads this machine's builds of restic to the controllers, and signs their hashes if
-// those have changed. The builds that another admin has signed for other systems stay in the document.
-func (s Service) provideRestic(ctx context.Context, stream progressStream) error {
+// publishRestic uploads this machine's builds of restic to the controllers, and signs their hashes
+// if those have changed. The builds that another admin has signed for other systems stay in the
+// document.
+func (s Service) publishRestic(ctx context.Context, stream progressStream) error {
 	uploaded := map[string]*snapshotv1.Program{}
-	for system, file := range localRestics(ctx) {
-		program, err := s.upload(ctx, file, stream)
+	for system, file := range findResticBuilds(ctx) {
+		program, err := s.uploadBuild(ctx, file, stream)
 		if err != nil {
 			return err
 		}
@@ -84,18 +89,19 @@ func (s Service) provideRestic(ctx context.Context, stream progressStream) error
 	}
 	defer s.SyncNow(ctx)
 	_, err = w.Edit(ctx, func(old *fleetv1.DocumentVersion) (err error) {
-		before := &snapshotv1.Programs{}
+		// Keep the old document's builds only if its author is still an admin.
+		previous := &snapshotv1.Programs{}
 		if author, _ := s.Trust().Technician(old.GetAuthorKey()); policy.Admits(s.Trust(), author, time.Now()) {
-			_ = proto.Unmarshal(old.GetBody(), before) // what cannot be read is replaced
+			_ = proto.Unmarshal(old.GetBody(), previous) // an unreadable document is replaced
 		}
 		next := &snapshotv1.Programs{BySystem: map[string]*snapshotv1.Program{}}
-		maps.Copy(next.GetBySystem(), before.GetBySystem())
+		maps.Copy(next.GetBySystem(), previous.GetBySystem())
 		maps.Copy(next.GetBySystem(), uploaded)
 
 		switch {
 		case len(next.GetBySystem()) == 0:
 			return fault.New(fault.NotFound, "restic %s is not beside this machine's warren", restic.Version).Try("install the package warren-restic here; make build puts restic into bin")
-		case proto.Equal(next, before):
+		case proto.Equal(next, previous):
 			return documents.ErrUnchanged
 		}
 		w.Draft.Body, err = proto.Marshal(next)
@@ -104,19 +110,22 @@ func (s Service) provideRestic(ctx context.Context, stream progressStream) error
 	return err
 }
 
-// upload sends one build of restic to every controller, and succeeds if at least one takes it.
-func (s Service) upload(ctx context.Context, file string, stream progressStream) (*snapshotv1.Program, error) {
+// uploadBuild sends one build of restic to every controller, and succeeds if at least one accepts
+// it.
+func (s Service) uploadBuild(ctx context.Context, file string, stream progressStream) (*snapshotv1.Program, error) {
 	f, err := os.Open(file)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
+
 	hash := sha256.New()
 	size, err := io.Copy(hash, f)
 	if err != nil {
 		return nil, err
 	}
 	pkg := update.Package{Sum: hex.EncodeToString(hash.Sum(nil)), Size: size}
+
 	accepted := 0
 	for _, id := range s.Host.Controllers.Controllers() {
 		packages := controller.Client(&http.Client{Transport: s.Host.Controllers.To(id)}, jobv1connect.NewPackageServiceClient)
@@ -129,6 +138,7 @@ func (s Service) upload(ctx context.Context, file string, stream progressStream)
 			err = uploadErr
 		}
 	}
+
 	if accepted == 0 {
 		return nil, fault.New(fault.KindOf(err), "no controller took restic: %w", err)
 	}

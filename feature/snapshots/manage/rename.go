@@ -10,8 +10,12 @@ import (
 	"warren/node/records"
 )
 
-// PlansAt lists the plans that select a renamed site. One that has stopped with its author cannot follow,
-// since signing it would start it again.
+// PlansAffectedBy lists the plans that select a site which is being renamed, each with a function
+// that updates the plan.
+//
+// Two kinds of plan get no such function, and are left to a person. One has stopped because its
+// author is no longer an admin, and signing it would start it again. The other would select more
+// machines under the new name.
 func (s Service) PlansAt(ctx context.Context, r records.Rename) (dependents []records.Dependent, _ error) {
 	if !r.IsSite {
 		return nil, nil

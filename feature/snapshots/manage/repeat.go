@@ -11,7 +11,8 @@ import (
 	"warren/node/fault"
 )
 
-// customersOf returns, in order, the customers that a plan names or whose machines it selects.
+// customersOf returns the sorted codes of the customers that a plan names, or whose machines it
+// selects.
 func (s Service) customersOf(plan *snapshotv1.Plan) []string {
 	codes := map[string]bool{}
 	for machine := range s.Trust().Devices() {
@@ -26,8 +27,9 @@ func (s Service) customersOf(plan *snapshotv1.Plan) []string {
 	return slices.Sorted(maps.Keys(codes))
 }
 
-// checkKeepsCustomers refuses a repeated addition that would end the backups of a customer, as it does when
-// two customers' setups use one name.
+// checkKeepsCustomers guards a repeatable addition of a plan, which replaces an old plan of the
+// same name. It fails if the new plan would end the backups of a customer, as happens when the
+// setups of two customers use the same plan name.
 func (s Service) checkKeepsCustomers(old, plan *snapshotv1.Plan) error {
 	kept := s.customersOf(plan)
 	lost := slices.DeleteFunc(s.customersOf(old), func(code string) bool { return slices.Contains(kept, code) })
@@ -38,8 +40,9 @@ func (s Service) checkKeepsCustomers(old, plan *snapshotv1.Plan) error {
 		Try("another name, or warren snapshots plans set %s", plan.GetName())
 }
 
-// checkKeepsPlace refuses a repeated addition that would leave a store's backups behind.
-func checkKeepsPlace(old signed.Store, draft *snapshotv1.Store) error {
+// checkKeepsLocation guards a repeatable addition of a store, which replaces an old store of the
+// same name. It fails if the location differs, because the backups would be left behind.
+func checkKeepsLocation(old signed.Store, draft *snapshotv1.Store) error {
 	if old.GetNode() == draft.GetNode() && old.Location() == draft.GetDir()+draft.GetBucket() {
 		return nil
 	}

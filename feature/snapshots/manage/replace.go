@@ -23,13 +23,13 @@ import (
 	"warren/node/host"
 )
 
-// itemsOfReplaced lists the stores that have backups of a machine which is being replaced, and the plans
-// that name it.
-func (s Service) itemsOfReplaced(ctx context.Context, old trust.Device, successor identity.NodeID) (items []host.Item, _ error) {
+// replacementItems lists the documents that are affected when successor replaces the machine old:
+// the stores that have its backups or run on it, and the plans that name it.
+func (s Service) replacementItems(ctx context.Context, old trust.Device, successor identity.NodeID) (items []host.Item, _ error) {
 	if stores, err := s.Host.Documents.List(ctx, document.BackupStore); err != nil || len(stores) == 0 {
 		return nil, err
 	}
-	if err := s.syncWithAny(ctx); err != nil {
+	if err := s.syncWithAnyController(ctx); err != nil {
 		return nil, err
 	}
 	list, err := s.allRows(ctx)
@@ -46,6 +46,7 @@ func (s Service) itemsOfReplaced(ctx context.Context, old trust.Device, successo
 			items = append(items, host.Item{Shown: &customerv1.OffboardingItem{Kind: document.BackupStore, Name: store.GetName(), Note: note}})
 		}
 	}
+
 	for _, plan := range s.Documents().Plans {
 		next := proto.CloneOf(plan.Plan)
 		next.Scope = job.ReplaceInScope(plan.GetScope(), old.ID, successor)
@@ -56,8 +57,9 @@ func (s Service) itemsOfReplaced(ctx context.Context, old trust.Device, successo
 	return items, nil
 }
 
-// syncWithAny is SyncNow for a caller who must not go on with old documents.
-func (s Service) syncWithAny(ctx context.Context) (err error) {
+// syncWithAnyController fetches the newest documents from the first controller that answers. Unlike
+// SyncNow it returns an error, for callers that must not continue with outdated documents.
+func (s Service) syncWithAnyController(ctx context.Context) (err error) {
 	for _, id := range s.Host.Controllers.Controllers() {
 		callCtx, cancel := context.WithTimeout(ctx, answerTimeout)
 		err = s.Sync(callCtx, id)
@@ -69,10 +71,12 @@ func (s Service) syncWithAny(ctx context.Context) (err error) {
 	return err
 }
 
-// withHeir returns a store in which heir inherits the backups of old, and those that old has inherited.
-// It drops the inheritances whose backups are known to be gone. It returns nil if heir would gain nothing.
+// withHeir returns a copy of a store's document in which heir inherits the backups of old,
+// including those that old has itself inherited. It drops the inheritances whose backups are known
+// to be gone. It returns nil if heir would inherit nothing new.
 func withHeir(store signed.Store, list *snapshotv1.ListResponse, old, heir identity.NodeID) *snapshotv1.Store {
 	hasReported := list.GetStores()[store.GetName()].GetState() == member.OK
+	// hasRow holds the NodeIDs of the machines that have a row in this store.
 	hasRow := map[string]bool{}
 	for _, row := range list.GetRows() {
 		if row.GetStore() == store.GetName() {
@@ -81,29 +85,31 @@ func withHeir(store signed.Store, list *snapshotv1.ListResponse, old, heir ident
 	}
 
 	next := proto.CloneOf(store.Store)
-	isOfOld := func(one *snapshotv1.Inheritance) bool { return bytes.Equal(one.GetOld(), old[:]) }
-	if !slices.ContainsFunc(next.GetInheritances(), isOfOld) {
+	isFromOld := func(inheritance *snapshotv1.Inheritance) bool { return bytes.Equal(inheritance.GetOld(), old[:]) }
+	if !slices.ContainsFunc(next.GetInheritances(), isFromOld) {
 		next.Inheritances = append(next.Inheritances, &snapshotv1.Inheritance{Old: old[:]})
 	}
-	next.Inheritances = slices.DeleteFunc(next.GetInheritances(), func(one *snapshotv1.Inheritance) bool {
-		return hasReported && !hasRow[hex.EncodeToString(one.GetOld())]
+	next.Inheritances = slices.DeleteFunc(next.GetInheritances(), func(inheritance *snapshotv1.Inheritance) bool {
+		return hasReported && !hasRow[hex.EncodeToString(inheritance.GetOld())]
 	})
 
-	gains := false
-	for _, one := range next.GetInheritances() {
-		passesOn := isOfOld(one) || bytes.Equal(one.GetHeir(), old[:])
-		if passesOn && !bytes.Equal(one.GetHeir(), heir[:]) {
-			one.Heir = heir[:]
-			gains = true
+	changed := false
+	for _, inheritance := range next.GetInheritances() {
+		goesToHeir := isFromOld(inheritance) || bytes.Equal(inheritance.GetHeir(), old[:])
+		if goesToHeir && !bytes.Equal(inheritance.GetHeir(), heir[:]) {
+			inheritance.Heir = heir[:]
+			changed = true
 		}
 	}
-	if !gains {
+	if !changed {
 		return nil
 	}
 	return next
 }
 
-// itemToSign lists a document that gets a new body. One that has stopped with its author stays stopped.
+// itemToSign returns an item that signs a document again with a new body. A document that has
+// stopped because its author is no longer an admin is only listed, since signing would start it
+// again.
 func (s Service) itemToSign(v *document.Version, body proto.Message, note string) host.Item {
 	shown := &customerv1.OffboardingItem{Kind: v.Kind, Name: v.Name, Id: fmt.Sprintf("%s.%s.%d", v.Kind, v.Name, v.Revision), Note: note}
 	if signed.CheckAuthor(v, s.Trust(), time.Now()) != nil {
@@ -121,8 +127,9 @@ func (s Service) itemToSign(v *document.Version, body proto.Message, note string
 	}}
 }
 
-// markHeirs fills in each row's Heir from the signed stores, whatever a controller has put there. It leaves
-// Heir empty for all but admins, who alone read the backups of revoked machines.
+// markHeirs sets each row's Heir from the signed store documents, overwriting any value that a
+// controller has sent. It leaves Heir empty unless the caller is an admin, because only admins may
+// read the backups of revoked machines.
 func (s Service) markHeirs(ctx context.Context, rows []*snapshotv1.Row) {
 	_, adminErr := s.Host.Caller.WhoAdmin(ctx)
 	for _, row := range rows {
@@ -134,12 +141,16 @@ func (s Service) markHeirs(ctx context.Context, rows []*snapshotv1.Row) {
 	}
 }
 
-// ownerOf returns the NodeID of the machine under whose name a row's backups are found.
+// ownerOf returns the NodeID of the machine to which a row's backups belong: the heir if there is
+// one, or else the machine that made them.
 func ownerOf(row *snapshotv1.Row) string { return cmp.Or(row.GetHeir(), row.GetNode()) }
 
-// noteOnEarlier says how to reach the newest backups of an earlier machine, since a reinstalled one may
-// have been backed up while it was still empty. chosen may be nil. It returns "" if there are none.
-func noteOnEarlier(rows []*snapshotv1.Row, chosen *snapshotv1.Row) string {
+// earlierMachineNote tells the user how to get the newest backups of an earlier machine: one that
+// this machine has replaced, or that had the same name. The note matters because a reinstalled
+// machine may have been backed up while it was still empty.
+//
+// chosen may be nil. The result is "" if there are no such backups.
+func earlierMachineNote(rows []*snapshotv1.Row, chosen *snapshotv1.Row) string {
 	var newest *snapshotv1.Row
 	for _, row := range rows {
 		isInherited := row.GetHeir() != "" && row.GetNode() != chosen.GetNode() && row.GetLastBackup() < chosen.GetLastBackup()

@@ -23,9 +23,9 @@ import (
 	"warren/node/fault"
 )
 
-// Restore implements SnapshotService. It signs one permit, and sends it first to the store, which
-// admits the target, and then to the target, which fetches the files. A restore that has left files out
-// ends with an outcome that is partial or failed, and then with an error.
+// Restore implements SnapshotService. It signs one permit and sends it twice: first to the store,
+// which admits the target, and then to the target, which fetches the files. If the restore has left
+// files out, Restore sends a partial or failed outcome and then returns an error.
 func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, stream snapshotv1connect.SnapshotServiceRestoreServerStream) error {
 	_, key, err := s.Host.Caller.Person(ctx)
 	if err != nil {
@@ -34,6 +34,7 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 	if !signed.IsAbsolute(req.GetDir()) {
 		return fault.New(fault.Invalid, "%.200q is not an absolute path", req.GetDir()).Try("--to DEVICE:/srv/restored")
 	}
+
 	target, err := s.Host.Devices.Live(req.GetTarget())
 	if err == nil {
 		err = directory.CheckPrivate(target, "files")
@@ -41,9 +42,10 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 	if err != nil {
 		return err
 	}
+
 	l, err := s.newLookup(ctx, key, req.GetWanted())
 	if err == nil {
-		_, err = s.reach(ctx, target.ID.String())
+		_, err = s.reachMachine(ctx, target.ID.String())
 	}
 	if err != nil {
 		return err
@@ -51,8 +53,8 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 
 	var backup *snapshotv1.Backup
 	var permit *warrenv1.Statement
-	chosen, err := l.firstThatWorks(func(row *snapshotv1.Row) (err error) {
-		backup, permit, err = l.admit(ctx, row, l.draftRestore(req, row, target))
+	chosen, err := l.tryCandidates(func(row *snapshotv1.Row) (err error) {
+		backup, permit, err = l.requestAdmission(ctx, row, l.draftRestorePermit(req, row, target))
 		return err
 	})
 	if err != nil {
@@ -65,7 +67,7 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 		progress.Store = chosen.GetStore()
 		progress.Time = backup.GetTime()
 		if progress.GetState() != "" {
-			progress.Reason = joinNotes(progress.GetReason(), l.explainChoice(chosen), noteOnPartial(backup), s.noteOnOwners(req, chosen.Row, target))
+			progress.Reason = joinNotes(progress.GetReason(), l.explainChoice(chosen), partialBackupNote(backup), s.numericOwnersNote(req, chosen.Row, target))
 		}
 		_ = stream.Send(progress) // if the caller is gone, ctx ends too
 	}
@@ -73,10 +75,12 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 		send(&snapshotv1.Progress{State: member.OK, Reason: l.previewOwners(ctx, req, chosen.Row, permit, target)})
 		return nil
 	}
-	return l.offerOtherCopy(s.followRestore(ctx, target, permit, send), chosen)
+	return l.suggestOtherPlan(s.runRestore(ctx, target, permit, send), chosen)
 }
 
-func (l *lookup) draftRestore(req *snapshotv1.RestoreRequest, row *snapshotv1.Row, target trust.Device) *snapshotv1.Permit {
+// draftRestorePermit returns the unsigned permit for a restore. The permit of a dry run has no
+// target.
+func (l *lookup) draftRestorePermit(req *snapshotv1.RestoreRequest, row *snapshotv1.Row, target trust.Device) *snapshotv1.Permit {
 	draft := &snapshotv1.Permit{
 		At: l.at, Paths: l.paths, Dir: req.GetDir(), Overwrite: req.GetOverwrite(), KeepGoing: req.GetOverwrite() && req.GetKeepGoing(),
 		// The target stages the files near the first wanted path, or else near the plan's first path.
@@ -84,20 +88,23 @@ func (l *lookup) draftRestore(req *snapshotv1.RestoreRequest, row *snapshotv1.Ro
 	}
 	if !req.GetDryRun() {
 		draft.Target = target.ID.String()
-		draft.NumericOwners = req.GetNumericOwners() && !l.restoresOnlyNumbers(target)
+		draft.NumericOwners = req.GetNumericOwners() && !l.usesNumericOwnersOnly(target)
 	}
 	return draft
 }
 
-// restoresOnlyNumbers reports whether a machine has said that it is too old to restore owners by name.
-func (s Service) restoresOnlyNumbers(target trust.Device) bool {
+// usesNumericOwnersOnly reports whether a machine has reported a version of warren that is too old
+// to restore file owners by name.
+func (s Service) usesNumericOwnersOnly(target trust.Device) bool {
 	older, _ := s.Host.Machine.View.Unready(command.OwnersByNameSince, s.Host.Machine.ID)
 	return slices.Contains(older, target.Name)
 }
 
-// previewOwners returns what a restore would say about owners. permit is that of the dry run.
+// previewOwners returns the warnings about file owners that the restore would give, or "". It gets
+// the owners from the store, and has the target compare them with its accounts. permit is the dry
+// run's permit.
 func (l *lookup) previewOwners(ctx context.Context, req *snapshotv1.RestoreRequest, row *snapshotv1.Row, permit *warrenv1.Statement, target trust.Device) string {
-	if req.GetNumericOwners() || l.restoresOnlyNumbers(target) {
+	if req.GetNumericOwners() || l.usesNumericOwnersOnly(target) {
 		return ""
 	}
 	notCompared := func(err error) string {
@@ -115,46 +122,50 @@ func (l *lookup) previewOwners(ctx context.Context, req *snapshotv1.RestoreReque
 	if err != nil {
 		return notCompared(err)
 	}
-	forTarget := &snapshotv1.Permit{Work: snapshotv1.Work_WORK_RESTORE, Target: target.ID.String()}
-	if permit, err = signed.SignPermit(forTarget, l.Host.Machine.Mesh, l.key, time.Now()); err != nil {
+
+	targetDraft := &snapshotv1.Permit{Work: snapshotv1.Work_WORK_RESTORE, Target: target.ID.String()}
+	if permit, err = signed.SignPermit(targetDraft, l.Host.Machine.Mesh, l.key, time.Now()); err != nil {
 		return notCompared(err)
 	}
-	compared, err := l.AgentClient(target.ID).CompareOwners(ctx, &snapshotv1.CompareOwnersRequest{Permit: permit, Owners: owners})
+	comparison, err := l.AgentClient(target.ID).CompareOwners(ctx, &snapshotv1.CompareOwnersRequest{Permit: permit, Owners: owners})
 	if err != nil {
 		return notCompared(err)
 	}
 
 	replacesAccounts := owners.GetHasPasswd() && req.GetOverwrite() && path.Clean(req.GetDir()) == "/"
-	if replacesAccounts && compared.GetReason() != "" {
-		return "the restore brings /etc/passwd back and goes by it, so files that are not restored can change owners; until then, " + compared.GetReason()
+	if replacesAccounts && comparison.GetReason() != "" {
+		return "the restore brings /etc/passwd back and goes by it, so files that are not restored can change owners; until then, " + comparison.GetReason()
 	}
-	return compared.GetReason()
+	return comparison.GetReason()
 }
 
-func (s Service) noteOnOwners(req *snapshotv1.RestoreRequest, row *snapshotv1.Row, target trust.Device) string {
-	if req.GetNumericOwners() || row.GetNode() == target.ID.String() || !s.restoresOnlyNumbers(target) {
+// numericOwnersNote returns a warning if another machine's files are restored to a target that
+// cannot match owners by name, and otherwise "".
+func (s Service) numericOwnersNote(req *snapshotv1.RestoreRequest, row *snapshotv1.Row, target trust.Device) string {
+	if req.GetNumericOwners() || row.GetNode() == target.ID.String() || !s.usesNumericOwnersOnly(target) {
 		return ""
 	}
 	return target.Name + " runs an older version, which gives files to whoever has their saved numbers there; upgrade it, and restore with --overwrite"
 }
 
-func noteOnPartial(backup *snapshotv1.Backup) string {
+func partialBackupNote(backup *snapshotv1.Backup) string {
 	if !backup.GetPartial() {
 		return ""
 	}
 	return strings.TrimSuffix("this backup is partial, so files may be missing from it: "+backup.GetOmissions(), ": ")
 }
 
-// followRestore starts the restore on its target, and passes the progress on. Each piece of the list of
-// failures has the final counts, so the last piece becomes the outcome.
-func (s Service) followRestore(ctx context.Context, target trust.Device, permit *warrenv1.Statement, send func(*snapshotv1.Progress)) error {
-	from, err := rpc.Open(s.AgentClient(target.ID).Restore(ctx, permit))
+// runRestore starts the restore on its target, and passes the progress on to send. The target sends
+// its list of failed files in several messages. Each of them carries the final counts, so the last
+// one becomes the outcome.
+func (s Service) runRestore(ctx context.Context, target trust.Device, permit *warrenv1.Statement, send func(*snapshotv1.Progress)) error {
+	stream, err := rpc.Open(s.AgentClient(target.ID).Restore(ctx, permit))
 	if err != nil {
 		return err
 	}
 
 	var outcome *snapshotv1.Progress
-	err = forwardProgress(from, target.Name, func(progress *snapshotv1.Progress) {
+	err = forwardProgress(stream, target.Name, func(progress *snapshotv1.Progress) {
 		if len(progress.GetFailures()) > 0 {
 			outcome = proto.CloneOf(progress)
 			progress.Reason = ""
@@ -172,9 +183,10 @@ func (s Service) followRestore(ctx context.Context, target trust.Device, permit 
 	return err
 }
 
-// offerOtherCopy names another plan after a restore has failed on the store's side. It does not go on
-// with that plan by itself, which would mix files of two ages.
-func (l *lookup) offerOtherCopy(err error, used *candidate) error {
+// suggestOtherPlan adds a hint about another plan's backup to the error of a restore that has
+// failed on the store's side. It does not continue with that plan automatically, because that would
+// mix files from two points in time.
+func (l *lookup) suggestOtherPlan(err error, used *candidate) error {
 	if err == nil {
 		return nil
 	}
@@ -182,6 +194,7 @@ func (l *lookup) offerOtherCopy(err error, used *candidate) error {
 	if failure.Kind != fault.Unavailable && !strings.Contains(failure.Hint, member.DamageHint) {
 		return err
 	}
+
 	for _, c := range l.candidates {
 		if c.err == nil && c.GetPlan() != used.GetPlan() {
 			return failure.Try("--plan %s for the copy in store %s, or %s", c.GetPlan(), c.GetStore(), cmp.Or(failure.Hint, "again"))

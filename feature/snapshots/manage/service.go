@@ -45,6 +45,7 @@ func (s Service) List(ctx context.Context, req *snapshotv1.ListRequest) (*snapsh
 			return nil, err
 		}
 	}
+
 	list.Rows = slices.DeleteFunc(list.GetRows(), func(row *snapshotv1.Row) bool {
 		hiddenAsRetired := row.GetRetired() && !req.GetRetired()
 		ofOtherPlan := req.GetPlan() != "" && row.GetPlan() != req.GetPlan()
@@ -53,19 +54,22 @@ func (s Service) List(ctx context.Context, req *snapshotv1.ListRequest) (*snapsh
 	return list, nil
 }
 
-// selectRows narrows a list to the machines that the request's selector selects. It keeps the rows that
-// those machines have inherited, and for an admin those of earlier machines with their names.
+// selectRows narrows a list to the machines that the request's selector selects. It also keeps the
+// rows that those machines have inherited. For an admin, it keeps the retired rows of earlier
+// machines with the same name and customer too, and marks them as Namesake.
 func (s Service) selectRows(ctx context.Context, list *snapshotv1.ListResponse, req *snapshotv1.ListRequest) error {
 	rows := list.GetRows()
 	selector := req.GetSelector()
 	machines, selectErr := s.Host.Devices.Select(ctx, selector)
+
 	selected := map[string]bool{}
 	type nameAtCustomer struct{ name, customer string }
-	names := map[nameAtCustomer]bool{}
+	selectedNames := map[nameAtCustomer]bool{}
 	for _, machine := range machines {
-		names[nameAtCustomer{machine.Name, identity.CustomerCode(machine.Customer)}] = true
+		selectedNames[nameAtCustomer{machine.Name, identity.CustomerCode(machine.Customer)}] = true
 		selected[machine.ID.String()] = true
 	}
+
 	if selectErr != nil {
 		// No selector finds a revoked machine, but its retired rows can be asked for by its name or ID.
 		if !req.GetRetired() || len(selector) != 1 {
@@ -88,7 +92,7 @@ func (s Service) selectRows(ctx context.Context, list *snapshotv1.ListResponse, 
 	list.Rows = nil
 	for _, row := range rows {
 		isOwn := selected[row.GetNode()] || selected[row.GetHeir()]
-		row.Namesake = !isOwn && adminErr == nil && row.GetRetired() && names[nameAtCustomer{row.GetDevice(), row.GetCustomer()}]
+		row.Namesake = !isOwn && adminErr == nil && row.GetRetired() && selectedNames[nameAtCustomer{row.GetDevice(), row.GetCustomer()}]
 		if isOwn || row.GetNamesake() {
 			list.Rows = append(list.Rows, row)
 		}
@@ -104,6 +108,7 @@ func (s Service) allRows(ctx context.Context) (*snapshotv1.ListResponse, error) 
 	if err != nil {
 		return nil, err
 	}
+
 	_, adminErr := s.Host.Caller.WhoAdmin(ctx)
 	hasFallback := adminErr == nil && len(s.Documents().Stores) > 0
 	if !hasFallback || s.Host.Controllers.Reachable() {
@@ -114,6 +119,7 @@ func (s Service) allRows(ctx context.Context) (*snapshotv1.ListResponse, error) 
 			return list, err
 		}
 	}
+
 	list := status.List(s.Documents(), s.Trust(), s.gatherReports(ctx), nil, time.Now())
 	list.WithoutController = true
 	return list, nil
@@ -121,23 +127,26 @@ func (s Service) allRows(ctx context.Context) (*snapshotv1.ListResponse, error) 
 
 // gatherReports asks the stores, and the online machines that have a plan, for their reports.
 func (s Service) gatherReports(ctx context.Context) status.Reports {
-	set := s.Documents()
-	sight := s.Host.Peers.Sight()
+	docs := s.Documents()
+	presence := s.Host.Peers.Sight()
 	reports := status.Reports{}
-	var asking errgroup.Group
+	var queries errgroup.Group
 	var mu sync.Mutex
-	asking.SetLimit(32)
+	queries.SetLimit(32)
+
 	for machine := range s.Trust().Devices() {
-		isStore := slices.ContainsFunc(set.Stores, func(store signed.Store) bool { return store.Member == machine.ID })
-		hasPlan := slices.ContainsFunc(set.Plans, func(plan signed.Plan) bool { return plan.Selects(machine) })
-		worthAsking := isStore || (hasPlan && sight.Online(machine))
-		if !worthAsking {
+		isStore := slices.ContainsFunc(docs.Stores, func(store signed.Store) bool { return store.Member == machine.ID })
+		hasPlan := slices.ContainsFunc(docs.Plans, func(plan signed.Plan) bool { return plan.Selects(machine) })
+		shouldAsk := isStore || (hasPlan && presence.Online(machine))
+		if !shouldAsk {
 			continue
 		}
-		asking.Go(func() error {
+
+		queries.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 			defer cancel()
-			if report, err := s.AgentClient(machine.ID).Status(ctx, &snapshotv1.Nothing{}); err == nil { // the rows show a missing report
+			// After an error, the rows show that the report is missing.
+			if report, err := s.AgentClient(machine.ID).Status(ctx, &snapshotv1.Nothing{}); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				reports[machine.ID] = report
@@ -145,7 +154,7 @@ func (s Service) gatherReports(ctx context.Context) status.Reports {
 			return nil
 		})
 	}
-	_ = asking.Wait()
+	_ = queries.Wait()
 	return reports
 }
 
@@ -155,6 +164,7 @@ func (s Service) signPermit(key ed25519.PrivateKey, row *snapshotv1.Row, permit 
 	if !strings.HasPrefix(row.GetRepository(), row.GetNode()) {
 		return nil, fault.New(fault.Conflict, "a controller has named another machine's backups for %s", row.GetDevice()).Try("warren controllers")
 	}
+
 	permit.Node = row.GetNode()
 	permit.Plan = row.GetPlan()
 	permit.Store = row.GetStore()
@@ -163,8 +173,9 @@ func (s Service) signPermit(key ed25519.PrivateKey, row *snapshotv1.Row, permit 
 	return signed.SignPermit(permit, s.Host.Machine.Mesh, key, time.Now())
 }
 
-// reach returns the record of the machine with a NodeID, and fails if that machine does not answer.
-func (s Service) reach(ctx context.Context, nodeID string) (d trust.Device, err error) {
+// reachMachine returns the trust log's record of a machine, and fails if that machine does not
+// answer.
+func (s Service) reachMachine(ctx context.Context, nodeID string) (d trust.Device, err error) {
 	id, _ := identity.ParseNodeID(nodeID) // no member has the zero ID
 	d, known := s.Trust().Device(id)
 	if !known {
@@ -176,14 +187,15 @@ func (s Service) reach(ctx context.Context, nodeID string) (d trust.Device, err 
 	return d, err
 }
 
-// routeToStore returns the client and the base URL for requests to a store's machine. The route is
-// direct, or goes through a controller if the policy gives this machine no tunnel to the store's.
+// routeToStore returns the client and the base URL for requests to a store's machine. The route
+// goes through a controller if the policy gives this machine no tunnel to the store's machine, and
+// is otherwise direct.
 func (s Service) routeToStore(ctx context.Context, storeNode string) (_ rpc.HTTPClient, baseURL string, _ error) {
 	isPeer := slices.ContainsFunc(s.Host.Machine.Plan().Mesh.Peers, func(p mesh.Peer) bool { return p.ID.String() == storeNode })
 	if !isPeer && storeNode != s.Host.Machine.ID.String() {
 		return s.Host.Controllers, controller.URL + member.RelayPath + storeNode, nil
 	}
-	storeMachine, err := s.reach(ctx, storeNode)
+	storeMachine, err := s.reachMachine(ctx, storeNode)
 	return &http.Client{Transport: controller.RoundTripper(s.Do)}, member.URL(storeMachine.ID), err
 }
 

@@ -32,6 +32,7 @@ func (s Service) Settings(ctx context.Context, _ *snapshotv1.SettingsRequest) (*
 		return nil, err
 	}
 	s.SyncNow(ctx)
+
 	settings := &snapshotv1.SettingsResponse{Devices: map[string]string{}}
 	for _, store := range s.Documents().Stores {
 		shown := proto.CloneOf(store.Store)
@@ -56,8 +57,9 @@ func (s Service) prepareToSign(ctx context.Context) error {
 	return nil
 }
 
-// signDocument signs and publishes a document, and then syncs, so that this machine holds it at once.
-// ifRevision is as in documents.Writer, and customers are those whom the document concerns.
+// signDocument signs and publishes a document, and then syncs, so that this machine has the
+// document at once. ifRevision, if not nil, is the revision that must still be current. customers
+// are the customers that the document concerns.
 func (s Service) signDocument(ctx context.Context, kind, name string, ifRevision *uint64, body proto.Message, customers ...string) error {
 	raw, err := proto.Marshal(body)
 	if err == nil {
@@ -78,26 +80,29 @@ func checkName(noun, name string, taken, replace bool) error {
 	return nil
 }
 
-// replacedRevision returns the revision that a store or plan replaces, which is that of old, or 0 if old
-// is nil. It refuses a replacement that was made from another one. seen is the request's field Revision.
-func replacedRevision(kind, name string, old *document.Version, replace bool, seen *uint64) (*uint64, error) {
-	var inForce *fleetv1.DocumentVersion
+// replacedRevision returns the revision that a new version of a store or plan replaces: the
+// revision of old, or 0 if old is nil. It fails if the user has edited a different version than
+// old. baseRevision is the request's Revision field, which identifies the version that the user has
+// edited.
+func replacedRevision(kind, name string, old *document.Version, replace bool, baseRevision *uint64) (*uint64, error) {
+	var current *fleetv1.DocumentVersion
 	if old != nil {
-		inForce = &fleetv1.DocumentVersion{Revision: old.Revision, UniqueRevision: old.UniqueRevision(), Author: old.Author}
+		current = &fleetv1.DocumentVersion{Revision: old.Revision, UniqueRevision: old.UniqueRevision(), Author: old.Author}
 	}
-	if !replace { // an addition may be a copy of another one
-		seen = nil
+	if !replace { // An addition may be a copy of another document, and carry that document's revision.
+		baseRevision = nil
 	}
-	return new(inForce.GetRevision()), documents.CheckRevision(kind, name, inForce, seen)
+	return new(current.GetRevision()), documents.CheckRevision(kind, name, current, baseRevision)
 }
 
-// SaveStore implements SnapshotService. It has the store's machine set the folder or bucket up, and
-// signs the store only if that succeeds.
+// SaveStore implements SnapshotService. It asks the store's machine to set up the folder or bucket,
+// and signs the store's document only if that succeeds.
 func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest) (*snapshotv1.Store, error) {
 	err := s.prepareToSign(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	draft := &snapshotv1.Store{}
 	proto.Merge(draft, req.GetStore())
 	old, taken := s.Documents().Store(draft.GetName())
@@ -110,6 +115,7 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 	}
 	draft.Revision = nil
 	draft.Inheritances = nil // they are taken from the old document below
+
 	storeMachine, err := s.Host.Devices.Live(draft.GetNode())
 	if err != nil {
 		return nil, err
@@ -121,8 +127,10 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 	if err := s.checkLocation(draft, old.Store, storeMachine); err != nil {
 		return nil, err
 	}
+
+	// A repeatable addition may not move the store, and signs nothing if nothing has changed.
 	if taken && req.GetRepeatable() {
-		if err := checkKeepsPlace(old, draft); err != nil {
+		if err := checkKeepsLocation(old, draft); err != nil {
 			return nil, err
 		}
 		if draft.GetQuota() == old.GetQuota() && draft.GetRegion() == old.GetRegion() && bytes.Equal(draft.GetCredentials(), old.GetCredentials()) {
@@ -134,6 +142,8 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 			return nil, err
 		}
 	}
+
+	// Have the store's machine prepare the location.
 	_, key, err := s.Host.Caller.Admin(ctx)
 	if err != nil {
 		return nil, err
@@ -149,11 +159,13 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 	if err != nil {
 		return nil, err
 	}
+
 	draft.Inheritances = old.GetInheritances()
 	return draft, s.signDocument(ctx, document.BackupStore, draft.GetName(), revision, draft, storeMachine.Customer)
 }
 
-// checkMove refuses to move a store to a machine that may not have its backups.
+// checkMove refuses to move a store to a machine that is not allowed to hold the store's backups,
+// because it belongs to another customer.
 func (s Service) checkMove(ctx context.Context, store signed.Store, to trust.Device) error {
 	list, err := s.allRows(ctx)
 	for _, row := range list.GetRows() {
@@ -192,17 +204,18 @@ func (s Service) checkLocation(draft, old *snapshotv1.Store, storeMachine trust.
 	default:
 		return fault.New(fault.Invalid, "a bucket needs an access key").Try("--secret-file FILE")
 	}
+
 	for _, other := range s.Documents().Stores {
-		if other.GetName() != draft.GetName() && overlaps(draft, other) {
+		if other.GetName() != draft.GetName() && locationsOverlap(draft, other) {
 			return fault.New(fault.Conflict, "store %q uses %s already", other.GetName(), other.Location()).Try("a place of its own")
 		}
 	}
 	return err
 }
 
-// overlaps reports whether the location of one store is, or contains, the location of the other.
+// locationsOverlap reports whether the location of one store is, or contains, the location of the other.
 // Folders overlap only on the same machine.
-func overlaps(draft *snapshotv1.Store, other signed.Store) bool {
+func locationsOverlap(draft *snapshotv1.Store, other signed.Store) bool {
 	if draft.GetBucket() == "" && draft.GetNode() != other.GetNode() {
 		return false
 	}
@@ -211,13 +224,15 @@ func overlaps(draft *snapshotv1.Store, other signed.Store) bool {
 	return strings.HasPrefix(draftLocation, otherLocation) || strings.HasPrefix(otherLocation, draftLocation)
 }
 
-// SavePlan implements SnapshotService. It checks the plan, uploads restic, and signs the plan. The field
-// Files of its last progress is the number of machines that the plan selects, and Reason is a warning.
+// SavePlan implements SnapshotService. It checks the plan, uploads restic, and signs the plan. In
+// the last progress message, Files is the number of machines that the plan selects, and Reason is a
+// warning.
 func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, stream snapshotv1connect.SnapshotServiceSavePlanServerStream) error {
 	err := s.prepareToSign(ctx)
 	if err != nil {
 		return err
 	}
+
 	plan := &snapshotv1.Plan{}
 	proto.Merge(plan, req.GetPlan())
 	old, taken := s.Documents().Plan(plan.GetName())
@@ -229,6 +244,7 @@ func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, 
 		return err
 	}
 	plan.Revision = nil
+
 	if err := signed.CompletePlan(plan, time.Now()); err != nil {
 		return err
 	}
@@ -241,6 +257,8 @@ func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, 
 			return err
 		}
 	}
+
+	// Count the selected machines, and check that the store may hold their backups.
 	outcome := &snapshotv1.Progress{Plan: plan.GetName(), State: member.OK}
 	storeMachine, _ := s.Trust().Device(store.Member)
 	for machine := range s.Trust().Devices() {
@@ -253,6 +271,7 @@ func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, 
 				Try("a store on a machine of the same customer, or of none")
 		}
 	}
+
 	if taken && req.GetRepeatable() {
 		if err := s.checkKeepsCustomers(old.Plan, plan); err != nil {
 			return err
@@ -262,9 +281,11 @@ func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, 
 		outcome.Reason = fmt.Sprintf("the plan covers several customers (%s), whose machines, technicians and continuity plans all get its paths; give each a plan of their own if those must stay private",
 			strings.Join(customers, ", "))
 	}
-	if err := s.Host.Machine.WithHostFiles(func() error { return s.provideRestic(ctx, stream) }); err != nil {
+
+	if err := s.Host.Machine.WithHostFiles(func() error { return s.publishRestic(ctx, stream) }); err != nil {
 		return err
 	}
+
 	plan.Selector = nil // see withSelector
 	outcome.Unchanged = req.GetRepeatable() && proto.Equal(plan, old.Plan)
 	if outcome.GetUnchanged() {
@@ -276,15 +297,16 @@ func (s Service) SavePlan(ctx context.Context, req *snapshotv1.SavePlanRequest, 
 	return stream.Send(outcome)
 }
 
-// resolveScope turns a selector into the scope of a plan. Tags, sites and customers also take in
-// machines that join later. A search stands for the machines that it finds now, since a machine cannot
-// evaluate a search.
+// resolveScope turns a selector into the scope of a plan. Tags, sites and customers also cover
+// machines that join later. A search is resolved to the machines that it finds now, because a
+// machine cannot evaluate a search.
 func (s Service) resolveScope(ctx context.Context, selector []string) (*jobv1.Scope, error) {
 	scope := &jobv1.Scope{}
 	isBlank := func(word string) bool { return strings.TrimSpace(word) == "" || strings.HasSuffix(word, ":") }
 	if len(selector) == 0 || slices.ContainsFunc(selector, isBlank) {
 		return nil, fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, or true for all machines")
 	}
+
 	for _, word := range selector {
 		if search.Group(word) != nil {
 			kind, name, _ := strings.Cut(word, ":")
@@ -298,10 +320,12 @@ func (s Service) resolveScope(ctx context.Context, selector []string) (*jobv1.Sc
 			}
 			continue
 		}
+
 		if word == "true" {
 			scope.All = true
 			continue
 		}
+
 		found, err := s.Host.Devices.Select(ctx, []string{word})
 		if err != nil {
 			return nil, err
@@ -324,6 +348,7 @@ func (s Service) Remove(ctx context.Context, req *snapshotv1.RemoveRequest) (*sn
 	if err != nil {
 		return nil, err
 	}
+
 	kind := document.BackupPlan
 	name := req.GetPlan()
 	noun := "plan"
@@ -337,11 +362,13 @@ func (s Service) Remove(ctx context.Context, req *snapshotv1.RemoveRequest) (*sn
 	if !exists {
 		return nil, fault.New(fault.NotFound, "there is no %s %.70q", noun, name).Try("warren snapshots %ss", noun)
 	}
+
 	for _, plan := range s.Documents().Plans {
 		if plan.GetStore() == req.GetStore() {
 			return nil, fault.New(fault.Conflict, "plan %q uses store %q", plan.GetName(), name).Try("warren snapshots plans remove %s", plan.GetName())
 		}
 	}
+
 	if !req.GetDryRun() {
 		_, err = s.Host.Documents.Delete(ctx, kind, name)
 		s.SyncNow(ctx)

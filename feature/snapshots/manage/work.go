@@ -20,8 +20,8 @@ type progressStream interface {
 	Send(*snapshotv1.Progress) error
 }
 
-// rowWork backs up or verifies one row. key is the caller's signing key. It sends its outcome as a
-// progress with a state, or returns an error.
+// rowWork backs up or verifies one row. key is the caller's signing key. The function either sends
+// its outcome, which is a Progress with State set, or returns an error.
 type rowWork func(key ed25519.PrivateKey, row *snapshotv1.Row, send func(*snapshotv1.Progress)) error
 
 // forEachRow calls work for the selected rows, for at most parallel rows at a time. The failure of one
@@ -34,6 +34,7 @@ func (s Service) forEachRow(ctx context.Context, req *snapshotv1.ListRequest, st
 	if len(req.GetSelector()) == 0 {
 		return fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, or true for all machines")
 	}
+
 	list, err := s.List(ctx, &snapshotv1.ListRequest{Selector: req.GetSelector(), Plan: req.GetPlan()})
 	if err != nil {
 		return err
@@ -41,21 +42,24 @@ func (s Service) forEachRow(ctx context.Context, req *snapshotv1.ListRequest, st
 	if len(list.GetRows()) == 0 {
 		return fault.New(fault.NotFound, "no backup plan that you may see covers %.200s", strings.Join(req.GetSelector(), " ")).Try("warren snapshots, or warren snapshots plans add")
 	}
-	var working errgroup.Group
-	var sending sync.Mutex
-	working.SetLimit(parallel)
+
+	var workers errgroup.Group
+	var sendMu sync.Mutex
+	workers.SetLimit(parallel)
 	for _, row := range list.GetRows() {
 		send := func(progress *snapshotv1.Progress) {
 			progress.Device = row.GetDevice()
 			progress.Plan = row.GetPlan()
-			if progress.GetState() != "" && progress.GetState() != member.OK { // such an outcome never exits with 0
+			// An outcome other than OK must not have the exit code 0.
+			if progress.GetState() != "" && progress.GetState() != member.OK {
 				progress.Code = max(progress.GetCode(), uint32(fault.Internal))
 			}
-			sending.Lock()
-			defer sending.Unlock()
+			sendMu.Lock()
+			defer sendMu.Unlock()
 			_ = stream.Send(progress) // if the caller is gone, ctx ends too
 		}
-		working.Go(func() error {
+
+		workers.Go(func() error {
 			send(&snapshotv1.Progress{}) // announces that work on the row has begun
 			var err error
 			if row.GetStore() == "" { // the store was removed, or belongs to another customer
@@ -69,29 +73,30 @@ func (s Service) forEachRow(ctx context.Context, req *snapshotv1.ListRequest, st
 			return nil
 		})
 	}
-	return working.Wait()
+
+	return workers.Wait()
 }
 
 // forwardProgress passes a member's progress on, up to the message that has a state, and closes the
 // stream. It fails if the stream ends before such a message.
-func forwardProgress(from *rpc.Stream[snapshotv1.Progress], machineName string, send func(*snapshotv1.Progress)) error {
-	defer from.Close()
-	for from.Receive() {
-		send(from.Msg())
-		if from.Msg().GetState() != "" {
+func forwardProgress(stream *rpc.Stream[snapshotv1.Progress], machineName string, send func(*snapshotv1.Progress)) error {
+	defer stream.Close()
+	for stream.Receive() {
+		send(stream.Msg())
+		if stream.Msg().GetState() != "" {
 			return nil
 		}
 	}
-	if err := from.Err(); err != nil {
+	if err := stream.Err(); err != nil {
 		return err
 	}
 	return fault.New(fault.Unavailable, "%s has stopped without a result", machineName).Try("again")
 }
 
-// Take implements SnapshotService.
+// Take implements SnapshotService. It backs up the selected machines now, 32 rows at a time.
 func (s Service) Take(ctx context.Context, req *snapshotv1.ListRequest, stream snapshotv1connect.SnapshotServiceTakeServerStream) error {
 	return s.forEachRow(ctx, req, stream, 32, func(key ed25519.PrivateKey, row *snapshotv1.Row, send func(*snapshotv1.Progress)) error {
-		machine, err := s.reach(ctx, row.GetNode())
+		machine, err := s.reachMachine(ctx, row.GetNode())
 		if err != nil {
 			return err
 		}
@@ -99,11 +104,12 @@ func (s Service) Take(ctx context.Context, req *snapshotv1.ListRequest, stream s
 		if err != nil {
 			return err
 		}
-		from, err := rpc.Open(s.AgentClient(machine.ID).Take(ctx, permit))
+
+		agentStream, err := rpc.Open(s.AgentClient(machine.ID).Take(ctx, permit))
 		if err != nil {
 			return err
 		}
-		return forwardProgress(from, machine.Name, func(progress *snapshotv1.Progress) {
+		return forwardProgress(agentStream, machine.Name, func(progress *snapshotv1.Progress) {
 			// restic does not upload data that the repository's index lists, even if that data is damaged.
 			if progress.GetState() == member.OK && row.GetDamaged() {
 				progress.Reason = member.Reason(fault.New(fault.Conflict, "the repository was found damaged, so this backup may not restore").Try("warren snapshots verify %s", machine.Name))
@@ -114,7 +120,8 @@ func (s Service) Take(ctx context.Context, req *snapshotv1.ListRequest, stream s
 	})
 }
 
-// Verify implements SnapshotService.
+// Verify implements SnapshotService. It has the stores verify the selected backups, 4 rows at a
+// time.
 func (s Service) Verify(ctx context.Context, req *snapshotv1.ListRequest, stream snapshotv1connect.SnapshotServiceVerifyServerStream) error {
 	return s.forEachRow(ctx, req, stream, 4, func(key ed25519.PrivateKey, row *snapshotv1.Row, send func(*snapshotv1.Progress)) error {
 		store, err := s.storeClient(ctx, row.GetStoreNode())
@@ -125,6 +132,7 @@ func (s Service) Verify(ctx context.Context, req *snapshotv1.ListRequest, stream
 		if err != nil {
 			return err
 		}
+
 		result, err := store.Verify(ctx, permit)
 		if err == nil {
 			warnIfShrunk(result, row, row.GetShrunkFrom())
