@@ -81,7 +81,7 @@ func TestARestartedControllerWaitsForTheStoreAndRetiredRowsNeverAlert(t *testing
 			"nas": {Holdings: []*snapshotv1.Holding{holding("files"), holding("removed")}},
 		}}}
 		now := started.Add(c.after)
-		rows := slices.Collect(activeRows(set, w.Log(), reports, nil, started, now))
+		rows := slices.Collect(listActiveRows(set, w.Log(), reports, nil, started, now))
 		if len(rows) != 1 {
 			t.Fatalf("the rows are %v", rows)
 		}

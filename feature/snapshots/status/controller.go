@@ -34,40 +34,43 @@ import (
 const (
 	// reportsFile is the state file with the last report of each member.
 	reportsFile = "reports"
-	// heldFile is the state file with the backups that this controller has left with members.
-	heldFile = "holders"
+	// heldCopiesFile is the state file that lists the backups of this controller which members
+	// hold.
+	heldCopiesFile = "holders"
 )
 
 // Controller implements StatusService on a machine that is a controller.
 type Controller struct {
 	member *member.Member
 	host   host.Controller
-	// started is when this controller began to take reports.
-	started time.Time
+	// startedAt is when this controller began to accept reports.
+	startedAt time.Time
 
 	mu      sync.Mutex
 	reports Reports
 	// unsaved is set while reports differs from reportsFile.
 	unsaved bool
-	// set caches the decoded documents, and sequence is the documents' sequence number at that time.
+	// set caches the decoded backup documents. sequence is the sequence number of the documents
+	// from which set was decoded.
 	set      *signed.Set
 	sequence uint64
-	// copyErr is why a store has had no backup of this controller for too long, or nil.
+	// copyErr is the reason why a store has had no backup of this controller for too long, or nil.
 	copyErr error
-	// copyOmissions say what the last backup of this controller lacks.
+	// copyOmissions describe the files that the last backup of this controller lacks.
 	copyOmissions []string
-	// held is what heldFile says, and obstacles are why members have no current backup. Only RunCopies
-	// replaces them.
-	held      *snapshotv1.HeldCopies
-	obstacles []string
-	// newerBackup is the result of placer.newerBackupProblems.
-	newerBackup []problem.Problem
+	// heldCopies is the content of heldCopiesFile. copyObstacles are the reasons why members have
+	// no current backup of this controller. Only RunCopies replaces the two.
+	heldCopies    *snapshotv1.HeldCopies
+	copyObstacles []string
+	// newerBackupProblems is the last result of copyPlacer.newerBackupProblems.
+	newerBackupProblems []problem.Problem
 }
 
 // New loads the saved reports. It starts nothing.
 func New(m *member.Member) *Controller {
-	c := &Controller{member: m, host: m.Host.Controller, started: time.Now(), reports: Reports{}, set: &signed.Set{}, held: &snapshotv1.HeldCopies{}}
-	m.Load(heldFile, c.held)
+	c := &Controller{member: m, host: m.Host.Controller, startedAt: time.Now(), reports: Reports{}, set: &signed.Set{}, heldCopies: &snapshotv1.HeldCopies{}}
+	m.Load(heldCopiesFile, c.heldCopies)
+
 	var saved snapshotv1.Reports
 	m.Load(reportsFile, &saved)
 	for idText, report := range saved.GetByNode() {
@@ -85,7 +88,7 @@ func (c *Controller) Routes() []controller.Route {
 		{Path: snapshotv1connect.StatusServiceSyncProcedure, Access: controller.Members, Handler: service},
 		{Path: snapshotv1connect.StatusServiceListProcedure, Access: controller.People, Handler: service},
 		{Path: snapshotv1connect.StatusServiceCopiesProcedure, Access: controller.Admins, Handler: service},
-		{Path: member.RelayPath + "{node}/{path...}", Access: controller.People, Handler: http.HandlerFunc(c.relay)},
+		{Path: member.RelayPath + "{node}/{path...}", Access: controller.People, Handler: http.HandlerFunc(c.relayToStore)},
 	}
 }
 
@@ -109,6 +112,7 @@ func (c *Controller) Sync(ctx context.Context, report *snapshotv1.Report) (*snap
 	sender, _ := log.Device(from.ID)
 	set, sequence := c.documents()
 	versions := set.DocumentsFor(sender, log)
+
 	c.recordReport(sender, report, set, len(versions) > 0)
 	assignment := &snapshotv1.Assignment{Sequence: sequence, Unchanged: bytes.Equal(signed.Digest(versions), report.GetHeld())}
 	if !assignment.GetUnchanged() {
@@ -119,9 +123,9 @@ func (c *Controller) Sync(ctx context.Context, report *snapshotv1.Report) (*snap
 	return assignment, nil
 }
 
-// recordReport keeps the parts of a report that are about the sender's own plans and stores.
-// needsDocuments says whether any document concerns the sender. A sender that neither needs nor holds
-// documents is forgotten.
+// recordReport stores the parts of a report that are about the sender's own plans and stores.
+// needsDocuments says whether any document concerns the sender. The report of a sender that neither
+// needs nor holds documents is deleted.
 func (c *Controller) recordReport(sender trust.Device, report *snapshotv1.Report, set *signed.Set, needsDocuments bool) {
 	const maxDigestBytes = 64
 	digest := report.GetHeld()
@@ -136,26 +140,30 @@ func (c *Controller) recordReport(sender trust.Device, report *snapshotv1.Report
 			next.Attempts[plan.GetName()] = &snapshotv1.Attempt{Time: attempt.GetTime(), Error: fmt.Sprintf("%.1200s", attempt.GetError())}
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	old := c.reports[sender.ID]
-	// A report that is a little older has arrived out of order. A larger gap is a clock that was set back.
+	// Drop a report that is slightly older than the stored one, since it has arrived out of order.
+	// A larger gap means that the sender's clock was set back.
 	if behind := old.GetMade() - report.GetMade(); behind > 0 && behind < time.Minute.Nanoseconds() {
 		return
 	}
+
 	for _, store := range set.Stores {
-		// A store that has just started, or has lost its disk, does not report its holdings. The
-		// previous ones stay.
+		// A store that has just started, or has lost its disk, does not report its holdings, so
+		// keep the previous ones.
 		reported := report.GetStores()[store.GetName()]
 		previous := old.GetStores()[store.GetName()]
 		if reported.GetProblem() != "" && len(reported.GetHoldings()) == 0 {
 			reported.Holdings = previous.GetHoldings()
 		}
-		dateCopy(reported.GetControllerCopy(), previous.GetControllerCopy(), time.Now())
+		clampCopyTime(reported.GetControllerCopy(), previous.GetControllerCopy(), time.Now())
 		if latest := cmp.Or(reported, previous); latest != nil && store.Member == sender.ID {
 			next.Stores[store.GetName()] = latest
 		}
 	}
+
 	if !needsDocuments && len(digest) == 0 {
 		delete(c.reports, sender.ID)
 		if old != nil {
@@ -163,23 +171,26 @@ func (c *Controller) recordReport(sender trust.Device, report *snapshotv1.Report
 		}
 		return
 	}
+
 	c.reports[sender.ID] = next
 	// A report that differs only in its time is not worth a write to the disk.
-	oldRedated := &snapshotv1.Report{Attempts: old.GetAttempts(), Stores: old.GetStores(), Held: old.GetHeld(), Made: next.GetMade()}
-	if !proto.Equal(oldRedated, next) {
+	oldWithNewTime := &snapshotv1.Report{Attempts: old.GetAttempts(), Stores: old.GetStores(), Held: old.GetHeld(), Made: next.GetMade()}
+	if !proto.Equal(oldWithNewTime, next) {
 		c.unsaved = true
 	}
 }
 
-// All returns the rows of all machines and the last drill, regardless of who may see them.
+// All returns the state of all backups and the last drill, regardless of who may see them.
 func (c *Controller) All(now time.Time) *snapshotv1.ListResponse {
 	set, _ := c.documents()
 	c.mu.Lock()
 	reports := maps.Clone(c.reports)
 	c.mu.Unlock()
+
 	list := List(set, c.member.Trust(), reports, c.offlineStores(set), now)
 	list.Unplanned = c.unplannedServers(set, now)
 	c.fillCopies(list, now)
+
 	if drills := c.host.Documents().History(document.Drill, ""); len(drills) > 0 {
 		last := &snapshotv1.DrillRecord{}
 		if !drills[0].Deleted && proto.Unmarshal(drills[0].Body, last) == nil {
@@ -207,6 +218,7 @@ func (c *Controller) List(ctx context.Context, _ *snapshotv1.ListRequest) (*snap
 	if seesEverything {
 		return list, nil
 	}
+
 	list.Stores = nil
 	list.Rows = slices.DeleteFunc(list.GetRows(), func(row *snapshotv1.Row) bool {
 		return !scope.Has(row.GetNode()) || !scope.HasCustomer(row.GetCustomer()) || row.GetMisplaced()
@@ -222,10 +234,11 @@ func (c *Controller) List(ctx context.Context, _ *snapshotv1.ListRequest) (*snap
 	return list, nil
 }
 
-// relay passes a technician's signed request on to a store that the policy keeps the technician's
-// machine from reaching. The store sees the controller as its caller. So relay passes on only calls
-// that a permit authorises, and for admins the download of a controller's backup.
-func (c *Controller) relay(w http.ResponseWriter, r *http.Request) {
+// relayToStore forwards a technician's request to a store, for technicians whose machine the policy
+// does not let reach the store. The store sees the controller as its caller. So only two kinds of
+// request are forwarded: calls that carry a signed permit, and an admin's download of a
+// controller's backup.
+func (c *Controller) relayToStore(w http.ResponseWriter, r *http.Request) {
 	path := "/" + r.PathValue("path")
 	adminFetchesCopy := r.Method == http.MethodGet && strings.HasPrefix(path, member.CopiesPath) && c.host.Roster().Scope(r.Header).Admin
 	callsWithPermit := []string{
@@ -238,6 +251,7 @@ func (c *Controller) relay(w http.ResponseWriter, r *http.Request) {
 		controller.Refuse(w, r, fault.New(fault.Denied, "a controller does not pass that on to a store"))
 		return
 	}
+
 	proxy := &httputil.ReverseProxy{
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL.Scheme = "http"
@@ -260,6 +274,7 @@ func (c *Controller) saveReports() {
 		c.mu.Unlock()
 		return
 	}
+
 	c.unsaved = false
 	all := &snapshotv1.Reports{ByNode: map[string]*snapshotv1.Report{}}
 	for id, report := range c.reports {

@@ -30,11 +30,11 @@ import (
 const (
 	// copyInterval is the longest time between two backups of a controller to one store.
 	copyInterval = 24 * time.Hour
-	// After a change, a controller backs itself up sooner. It then pauses for a hundred times as long
-	// as its last backup took, but for at most maxCopyPause.
+	// maxCopyPause limits the pause between two backups when the controller's state has changed.
+	// The pause is otherwise a hundred times as long as the last backup took.
 	maxCopyPause = time.Hour
 	copyTimeout  = 30 * time.Minute
-	// maxCopyStores bounds the stores that get a controller's backups.
+	// maxCopyStores limits the number of stores that get a controller's backups.
 	maxCopyStores = 3
 )
 
@@ -53,6 +53,7 @@ func copyStores(set *signed.Set, log *trust.Log, now time.Time) []signed.Store {
 			ofCustomers = append(ofCustomers, store)
 		}
 	}
+
 	chosen := ofNoCustomer
 	if len(chosen) == 0 {
 		chosen = ofCustomers
@@ -62,15 +63,16 @@ func copyStores(set *signed.Set, log *trust.Log, now time.Time) []signed.Store {
 
 // copySchedule decides when this controller next backs itself up to one store or holder.
 type copySchedule struct {
-	// lastCopy is when the last successful backup began, and lastRevision the stateRevision that it saved.
+	// lastCopy is when the last successful backup began. lastRevision is the result of
+	// stateRevision at that time.
 	lastCopy     time.Time
 	lastRevision string
-	// pause is how long after lastCopy a change may cause another backup.
+	// pause is the minimum time between lastCopy and a backup that is caused by a change.
 	pause time.Duration
-	// backoff and retryAt delay the next try after a failure.
+	// backoff and retryAt delay the next attempt after a failure.
 	backoff retry.Backoff
 	retryAt time.Time
-	// err is the outcome of the last try.
+	// err is the outcome of the last attempt.
 	err error
 }
 
@@ -87,7 +89,8 @@ func (s *copySchedule) isOverdue(now time.Time) bool {
 	return now.Sub(s.lastCopy) > copyInterval+maxCopyPause
 }
 
-// scheduleNext takes note of a try that began at the given time, and whose outcome is in s.err.
+// scheduleNext updates the schedule after an attempt that started at began. The caller has stored
+// the attempt's outcome in s.err.
 func (s *copySchedule) scheduleNext(revision string, began time.Time) {
 	if s.err != nil {
 		s.retryAt = time.Now().Add(s.backoff.Next())
@@ -104,33 +107,37 @@ func (c *Controller) stateRevision(log *trust.Log, documentsSequence uint64) str
 	return fmt.Sprint(log.Size(), documentsSequence, c.host.State().Snapshot().Rows().Size())
 }
 
-// RunCopies backs this controller up until ctx ends: to the stores, and to holders while no store on
-// another machine has a current backup.
+// RunCopies backs this controller up until ctx ends. The backups go to the stores. While no store
+// on another machine has a current backup, they also go to holders (see holders.go).
 func (c *Controller) RunCopies(ctx context.Context) error {
 	schedules := map[[32]byte]*copySchedule{} // by the hash of the store's document, so that a moved store starts over
-	holders := c.newPlacer()
+	placer := c.newCopyPlacer()
 	for retry.Pause(ctx, pollInterval) {
 		set, sequence := c.documents()
 		log := c.member.Trust()
 		revision := c.stateRevision(log, sequence)
-		failure := c.copyToStores(ctx, set, revision, schedules)
+		storeErr := c.copyToStores(ctx, set, revision, schedules)
 
 		var obstacles []string
-		switch schedule := c.scheduleOfStoreElsewhere(set, schedules); {
+		switch schedule := c.remoteStoreSchedule(set, schedules); {
 		case schedule == nil:
 			backup := sync.OnceValues(func() ([]byte, error) { return c.makeCopy(ctx, log.RecoveryKey()) })
-			obstacles = holders.place(ctx, round{log: log, revision: revision, backup: backup, began: time.Now()})
-		case schedule.lastRevision != "": // until it has taken one since the start, the holders keep theirs
-			holders.releaseAllBut(ctx, log, func(trust.Device) bool { return false })
+			obstacles = placer.placeCopies(ctx, copyRound{log: log, revision: revision, backup: backup, began: time.Now()})
+		case schedule.lastRevision != "":
+			// The store has received a backup since this controller started, so the holders may
+			// delete theirs.
+			placer.releaseAllBut(ctx, log, func(trust.Device) bool { return false })
 		}
-		c.publishCopies(failure, holders, obstacles)
+		c.publishCopyState(storeErr, placer, obstacles)
 	}
 	return nil
 }
 
-// copyToStores makes the backups that are due. It returns why a store has had none for too long.
+// copyToStores sends a backup to each store where one is due. It returns an error if a store has
+// had no backup for too long.
 func (c *Controller) copyToStores(ctx context.Context, set *signed.Set, revision string, schedules map[[32]byte]*copySchedule) (failure error) {
 	now := time.Now()
+
 	stores := copyStores(set, c.member.Trust(), now)
 	if len(stores) == 0 && len(set.Stores) > 0 {
 		return errors.New("every store has stopped, since its machine or the admin who signed it is gone")
@@ -143,7 +150,7 @@ func (c *Controller) copyToStores(ctx context.Context, set *signed.Set, revision
 			schedules[store.Version.Hash] = schedule
 		}
 		if schedule.isDue(revision, now) {
-			schedule.err = c.copyTo(ctx, store)
+			schedule.err = c.copyToStore(ctx, store)
 			schedule.scheduleNext(revision, now)
 		}
 		if schedule.err != nil && schedule.isOverdue(now) {
@@ -153,8 +160,8 @@ func (c *Controller) copyToStores(ctx context.Context, set *signed.Set, revision
 	return failure
 }
 
-// copyTo backs this controller up to a store, encrypted to the admins.
-func (c *Controller) copyTo(ctx context.Context, store signed.Store) error {
+// copyToStore backs this controller up to a store, encrypted to the admins.
+func (c *Controller) copyToStore(ctx context.Context, store signed.Store) error {
 	file, err := c.makeCopy(ctx, recovery.AdminKeys(c.member.Trust(), time.Now())...)
 	if err != nil {
 		return err
@@ -166,7 +173,8 @@ func (c *Controller) copyTo(ctx context.Context, store signed.Store) error {
 	return err
 }
 
-// makeCopy returns a backup of this controller that the keys open, and notes what it lacks.
+// makeCopy returns a backup of this controller that is encrypted to keys. It records the files that
+// the backup lacks in c.copyOmissions.
 func (c *Controller) makeCopy(ctx context.Context, keys ...ed25519.PublicKey) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
@@ -174,6 +182,7 @@ func (c *Controller) makeCopy(ctx context.Context, keys ...ed25519.PublicKey) ([
 	if err != nil {
 		return nil, err
 	}
+
 	backup, err := recovery.Complete(c.member.Host.Machine.Files, controllerPart)
 	if err != nil {
 		return nil, err
@@ -185,9 +194,10 @@ func (c *Controller) makeCopy(ctx context.Context, keys ...ed25519.PublicKey) ([
 	return recovery.WriteFor(backup, keys...)
 }
 
-// scheduleOfStoreElsewhere returns the schedule of a store on another machine that has a current backup,
-// or nil. The store's report is not enough: this controller's own backups have to arrive there too.
-func (c *Controller) scheduleOfStoreElsewhere(set *signed.Set, schedules map[[32]byte]*copySchedule) (best *copySchedule) {
+// remoteStoreSchedule returns the schedule of a store on another machine that has a current backup,
+// or nil if there is none. It is not enough that the store reports a current backup: this
+// controller's own backups must be arriving there too.
+func (c *Controller) remoteStoreSchedule(set *signed.Set, schedules map[[32]byte]*copySchedule) (best *copySchedule) {
 	now := time.Now()
 	list := &snapshotv1.ListResponse{}
 	c.fillCopies(list, now)
@@ -205,9 +215,10 @@ func (c *Controller) scheduleOfStoreElsewhere(set *signed.Set, schedules map[[32
 	return best
 }
 
-// dateCopy sets the time of a backup that a store reports, if there is one, to no later than its first
-// report. A time that is ahead would otherwise look current at every reading.
-func dateCopy(reported, previous *snapshotv1.ControllerCopy, now time.Time) {
+// clampCopyTime limits the time of a reported backup to the time at which the store first reported
+// it. A backup that is dated in the future would otherwise look current at every report. Both
+// backups may be nil.
+func clampCopyTime(reported, previous *snapshotv1.ControllerCopy, now time.Time) {
 	if reported == nil {
 		return
 	}
@@ -217,55 +228,60 @@ func dateCopy(reported, previous *snapshotv1.ControllerCopy, now time.Time) {
 	}
 }
 
-// newPlacer returns a placer that knows the backups which this controller has left before its start.
-func (c *Controller) newPlacer() *placer {
-	p := &placer{
+// newCopyPlacer returns a copyPlacer that knows which backups this controller left with holders
+// before it started.
+func (c *Controller) newCopyPlacer() *copyPlacer {
+	p := &copyPlacer{
 		self: c.member.Host.Machine.ID, peers: c.member,
-		held: map[identity.NodeID]*snapshotv1.HeldCopy{}, contacts: map[identity.NodeID]*holderContact{},
+		heldCopies: map[identity.NodeID]*snapshotv1.HeldCopy{}, schedules: map[identity.NodeID]*holderSchedule{},
 		beforeRestore: map[identity.NodeID]string{},
 	}
-	p.describe = func(id identity.NodeID) (_ fleetv1.Presence, format uint32) {
+	p.presenceAndFormat = func(id identity.NodeID) (_ fleetv1.Presence, format uint32) {
 		if reports, _ := c.member.Host.Machine.View.FormatsOf([]identity.NodeID{id}, 0); len(reports) > 0 {
 			format = reports[0].GetFormat()
 		}
 		return c.host.Roster().Machine(id.String()).GetPresence(), format
 	}
 
-	for _, held := range c.held.GetCopies() {
+	for _, held := range c.heldCopies.GetCopies() {
 		if id, err := identity.ParseNodeID(held.GetCopy().GetStoreNode()); err == nil {
-			p.held[id] = held
+			p.heldCopies[id] = held
 		}
 	}
 	return p
 }
 
-// publishCopies makes the outcome of one round of RunCopies visible, and saves what the holders have.
-func (c *Controller) publishCopies(failure error, holders *placer, obstacles []string) {
-	held := &snapshotv1.HeldCopies{Copies: slices.SortedFunc(maps.Values(holders.held), func(a, b *snapshotv1.HeldCopy) int {
+// publishCopyState stores the outcome of one round of RunCopies in c, and saves the list of the
+// holders' backups to disk.
+func (c *Controller) publishCopyState(storeErr error, placer *copyPlacer, obstacles []string) {
+	held := &snapshotv1.HeldCopies{Copies: slices.SortedFunc(maps.Values(placer.heldCopies), func(a, b *snapshotv1.HeldCopy) int {
 		return strings.Compare(a.GetCopy().GetStoreNode(), b.GetCopy().GetStoreNode())
 	})}
-	if !proto.Equal(held, c.held) {
-		c.member.Save(heldFile, held)
+	if !proto.Equal(held, c.heldCopies) {
+		c.member.Save(heldCopiesFile, held)
 	}
 
 	var newer []problem.Problem
-	if h := &c.member.Host; time.Since(h.Machine.LastRestore().Time) < copyInterval { // after that, the admin has decided
-		newer = holders.newerBackupProblems(c.member.Trust(), h.Restore.BackupTime())
+	// Warn of a newer backup only for a day after a restore. By then the admin has made a decision.
+	if h := &c.member.Host; time.Since(h.Machine.LastRestore().Time) < copyInterval {
+		newer = placer.newerBackupProblems(c.member.Trust(), h.Restore.BackupTime())
 	}
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.newerBackup = newer
-	c.copyErr = failure
-	c.held = held
-	c.obstacles = obstacles
+	c.newerBackupProblems = newer
+	c.copyErr = storeErr
+	c.heldCopies = held
+	c.copyObstacles = obstacles
 }
 
-// Problems reports a store that has had no backup of this controller for more than a day, or else a
-// backup that is incomplete. For a day after a restore, it also reports a newer backup than the restored one.
+// Problems reports a store that has had no backup of this controller for more than a day, or else
+// that the last backup is incomplete. For a day after a restore, it also reports if a holder has a
+// newer backup than the restored one.
 func (c *Controller) Problems() []problem.Problem {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	const part = "controller backups"
 	p := problem.Problem{Code: problem.PartFailed, Severity: problem.Warning, Target: part}
 	var cause string
@@ -279,8 +295,9 @@ func (c *Controller) Problems() []problem.Problem {
 		p.Summary = "this controller backs itself up, but " + cause
 		p.Hint = "repair those files, and the next daily backup will have them"
 	default:
-		return slices.Clone(c.newerBackup)
+		return slices.Clone(c.newerBackupProblems)
 	}
+
 	p.Args = []string{part, cause}
-	return append([]problem.Problem{p}, c.newerBackup...)
+	return append([]problem.Problem{p}, c.newerBackupProblems...)
 }

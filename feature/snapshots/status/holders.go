@@ -25,32 +25,34 @@ import (
 	"warren/node/problem"
 )
 
-// A holder is a member with which a controller leaves its backups while no store on another machine has
-// them.
+// A holder is a member that keeps a controller's backups while no store on another machine has
+// them. This file chooses the holders, and sends them the backups.
 
 const (
 	maxHolders = 3
 	// checkInterval is how often a controller asks a holder whether it still has its backup.
 	checkInterval = 5 * time.Minute
 	checkTimeout  = 20 * time.Second
-	// holderPatience is how long a machine that cannot be reached keeps a first backup from going to a
-	// customer's machine.
-	holderPatience = time.Minute
-	// holderBytesPerSecond bounds the average traffic that changes cause, since a holder may be a laptop.
+	// holderGracePeriod is how long the controller waits for an unreachable candidate, before it
+	// sends a first backup to a customer's machine instead.
+	holderGracePeriod = time.Minute
+	// holderBytesPerSecond limits the average traffic of the backups that are made after changes,
+	// since a holder may be a laptop.
 	holderBytesPerSecond = 5000
-	// maxObstacles bounds the reasons that are given for a missing backup.
+	// maxObstacles limits the number of reasons that are reported for a missing backup.
 	maxObstacles = 3
 )
 
-// The ranks of candidates, the preferred one first. Another controller comes late, since a backup is
-// needed only when that is lost too.
+// The ranks of candidates, the preferred one first. Another controller ranks low, because a backup
+// is needed only when that controller is lost too.
 const (
-	adminsMachine = iota
-	ownMachine
-	otherController
-	customersMachine
+	rankAdminMachine = iota
+	rankOwnMachine
+	rankOtherController
+	rankCustomerMachine
 )
 
+// candidate is a machine that may become a holder.
 type candidate struct {
 	trust.Device
 	rank int
@@ -63,14 +65,14 @@ func rankCandidates(log *trust.Log, self identity.NodeID) (ranked []candidate) {
 		if d.ID == self || !holder.Eligible(d) {
 			continue
 		}
-		rank := ownMachine
+		rank := rankOwnMachine
 		switch {
 		case signed.IsAdminMachine(d.ID, log) && !log.IsController(d.ID):
-			rank = adminsMachine
+			rank = rankAdminMachine
 		case d.Customer != "":
-			rank = customersMachine
+			rank = rankCustomerMachine
 		case log.IsController(d.ID):
-			rank = otherController
+			rank = rankOtherController
 		}
 		ranked = append(ranked, candidate{d, rank})
 	}
@@ -81,76 +83,85 @@ func rankCandidates(log *trust.Log, self identity.NodeID) (ranked []candidate) {
 	return ranked
 }
 
-// placer chooses the holders of one controller, and keeps their backups current. Only one goroutine may
-// use it.
-type placer struct {
+// copyPlacer chooses the holders of one controller, and keeps their backups current. Only one
+// goroutine may use it.
+type copyPlacer struct {
 	self  identity.NodeID
 	peers rpc.HTTPClient
-	// describe says whether a member is online, and which format it reads, or 0 if it has not said so.
-	describe func(identity.NodeID) (fleetv1.Presence, uint32)
+	// presenceAndFormat returns whether a member is online, and the format number of its version of
+	// warren. The format is 0 if the member has not reported one.
+	presenceAndFormat func(identity.NodeID) (fleetv1.Presence, uint32)
 
-	// held has the backup that each holder is known to have. Its values are replaced, never changed.
-	held     map[identity.NodeID]*snapshotv1.HeldCopy
-	contacts map[identity.NodeID]*holderContact
+	// heldCopies maps each holder to the backup that it is known to have. The values are replaced,
+	// never modified.
+	heldCopies map[identity.NodeID]*snapshotv1.HeldCopy
+	schedules  map[identity.NodeID]*holderSchedule
 
-	// beforeRestore has the name of each holder's last backup from before a restore of this controller.
+	// beforeRestore maps each holder to the name of its last backup from before this controller was
+	// restored.
 	beforeRestore map[identity.NodeID]string
 
+	// ranked caches the result of rankCandidates for the trust log rankedFrom.
 	ranked     []candidate
 	rankedFrom *trust.Log
 }
 
-// holderContact is when a candidate is next called.
-type holderContact struct {
+// holderSchedule decides when a candidate is next checked or sent a backup.
+type holderSchedule struct {
 	copySchedule
-	checked time.Time
-	// missedSince is when the machine was first found out of reach, or zero while it is in reach.
-	missedSince time.Time
+	lastCheck time.Time
+	// unreachableSince is when the machine was first found unreachable, or zero while it is
+	// reachable.
+	unreachableSince time.Time
 }
 
-// round is the state of the controller for one call of place.
-type round struct {
+// copyRound is the controller's state during one call of placeCopies.
+type copyRound struct {
 	log      *trust.Log
 	revision string
-	// backup makes the backup at its first call.
+	// backup returns the encrypted backup. It makes the backup only at its first call.
 	backup func() ([]byte, error)
-	// began names the backup on all holders, and is no later than its content.
+	// began is the time in the backup's file name on all holders. It is no later than the state
+	// that the backup contains.
 	began time.Time
 }
 
-// place brings the backups of the best candidates up to date, and then takes those of other holders
-// back. It returns why candidates have no current backup.
-func (p *placer) place(ctx context.Context, r round) (obstacles []string) {
+// placeCopies brings the backups on the best candidates up to date, and then has the other holders
+// delete theirs. It returns the reasons why candidates have no current backup.
+func (p *copyPlacer) placeCopies(ctx context.Context, r copyRound) (obstacles []string) {
 	if r.log != p.rankedFrom {
 		p.ranked = rankCandidates(r.log, p.self)
 		p.rankedFrom = r.log
 	}
+
 	p.releaseAllBut(ctx, r.log, holder.Eligible)
 	if len(p.ranked) == 0 && hasOtherMachines(r.log, p.self) {
 		return []string{"every other machine is private, time-limited, unconfirmed, revoked or without warren"}
 	}
 
 	var chosen []identity.NodeID
-	sparesCustomers := false
+	// Customers' machines are used only if no other machine has a backup or is still awaited.
+	skipCustomers := false
 	for _, c := range p.ranked {
-		if len(chosen) == maxHolders || c.rank == customersMachine && sparesCustomers {
+		if len(chosen) == maxHolders || c.rank == rankCustomerMachine && skipCustomers {
 			break
 		}
 
-		obstacle, awaited := p.serve(ctx, c.Device, r)
-		held := p.held[c.ID]
-		hasCurrent := opensNow(held, r.log) && isCurrent(held.GetCopy(), time.Now())
+		obstacle, isAwaited := p.updateCandidate(ctx, c.Device, r)
+		held := p.heldCopies[c.ID]
+		hasCurrent := usesCurrentKey(held, r.log) && isCurrent(held.GetCopy(), time.Now())
 		if hasCurrent {
 			chosen = append(chosen, c.ID)
 		} else if obstacle != "" && len(obstacles) < maxObstacles {
 			obstacles = append(obstacles, obstacle)
 		}
-		if c.rank != customersMachine && (hasCurrent || awaited) {
-			sparesCustomers = true
+		if c.rank != rankCustomerMachine && (hasCurrent || isAwaited) {
+			skipCustomers = true
 		}
 	}
 
-	// An old backup is better than none, so the others stay until one of the chosen has a new one.
+	// An old backup is better than none, so the other holders keep theirs until a chosen one has a
+	// current backup.
 	if len(chosen) > 0 {
 		p.releaseAllBut(ctx, r.log, func(d trust.Device) bool { return slices.Contains(chosen, d.ID) })
 	}
@@ -166,22 +177,24 @@ func hasOtherMachines(log *trust.Log, self identity.NodeID) bool {
 	return false
 }
 
-// opensNow reports whether a backup, which may be nil, is encrypted to the mesh's present recovery key.
-func opensNow(held *snapshotv1.HeldCopy, log *trust.Log) bool {
+// usesCurrentKey reports whether a backup is encrypted to the mesh's current recovery key. It is
+// false if held is nil.
+func usesCurrentKey(held *snapshotv1.HeldCopy, log *trust.Log) bool {
 	return held != nil && bytes.Equal(held.GetRecoveryKey(), log.RecoveryKey())
 }
 
-func (p *placer) contact(id identity.NodeID) *holderContact {
-	if p.contacts[id] == nil {
-		p.contacts[id] = &holderContact{copySchedule: copySchedule{backoff: retry.Backoff{First: pollInterval, Max: checkInterval}}}
+func (p *copyPlacer) scheduleFor(id identity.NodeID) *holderSchedule {
+	if p.schedules[id] == nil {
+		p.schedules[id] = &holderSchedule{copySchedule: copySchedule{backoff: retry.Backoff{First: pollInterval, Max: checkInterval}}}
 	}
-	return p.contacts[id]
+	return p.schedules[id]
 }
 
-// serve checks or renews one candidate's backup if that is due. It returns what prevents that, and
-// whether the machine may still turn up in time.
-func (p *placer) serve(ctx context.Context, d trust.Device, r round) (obstacle string, awaited bool) {
-	presence, format := p.describe(d.ID)
+// updateCandidate checks or renews one candidate's backup, if that is due. obstacle says what
+// prevents the candidate from having a current backup, and may be empty. isAwaited is true if the
+// machine is unreachable, but still within holderGracePeriod.
+func (p *copyPlacer) updateCandidate(ctx context.Context, d trust.Device, r copyRound) (obstacle string, isAwaited bool) {
+	presence, format := p.presenceAndFormat(d.ID)
 	switch {
 	case d.Expired(time.Now()):
 		return "the membership of " + d.Name + " has expired", false
@@ -189,36 +202,38 @@ func (p *placer) serve(ctx context.Context, d trust.Device, r round) (obstacle s
 		return d.Name + " runs a version of warren that is too old to take one", false
 	}
 
-	contact := p.contact(d.ID)
+	schedule := p.scheduleFor(d.ID)
 	if presence != fleetv1.Presence_PRESENCE_ONLINE || format == 0 {
-		if contact.missedSince.IsZero() {
-			contact.missedSince = time.Now()
+		if schedule.unreachableSince.IsZero() {
+			schedule.unreachableSince = time.Now()
 		}
-		awaited = time.Since(contact.missedSince) < holderPatience
-		if awaited && presence != fleetv1.Presence_PRESENCE_OFFLINE {
+		isAwaited = time.Since(schedule.unreachableSince) < holderGracePeriod
+		if isAwaited && presence != fleetv1.Presence_PRESENCE_OFFLINE {
 			return "", true
 		}
-		return d.Name + " is not online", awaited
+		return d.Name + " is not online", isAwaited
 	}
 
 	began := time.Now()
-	hasReturned := !contact.missedSince.IsZero()
-	contact.missedSince = time.Time{}
-	needsCheck := !began.Before(contact.retryAt) && (began.Sub(contact.checked).Abs() >= checkInterval || !opensNow(p.held[d.ID], r.log))
-	if hasReturned || needsCheck || contact.isDue(r.revision, began) {
-		contact.retryAt = time.Time{}
-		if contact.err = p.renew(ctx, d.ID, contact, r); contact.err != nil {
-			contact.scheduleNext(r.revision, began)
+	hasReturned := !schedule.unreachableSince.IsZero()
+	schedule.unreachableSince = time.Time{}
+	needsCheck := !began.Before(schedule.retryAt) && (began.Sub(schedule.lastCheck).Abs() >= checkInterval || !usesCurrentKey(p.heldCopies[d.ID], r.log))
+	if hasReturned || needsCheck || schedule.isDue(r.revision, began) {
+		schedule.retryAt = time.Time{}
+		if schedule.err = p.renewCopy(ctx, d.ID, schedule, r); schedule.err != nil {
+			schedule.scheduleNext(r.revision, began)
 		}
 	}
-	if contact.err != nil {
-		return fmt.Sprintf("%s has not taken one: %.200s", d.Name, fault.Of(contact.err).Message), false
+
+	if schedule.err != nil {
+		return fmt.Sprintf("%s has not taken one: %.200s", d.Name, fault.Of(schedule.err).Message), false
 	}
 	return "", false
 }
 
-// renew asks a machine what it holds, and sends a new backup if one is due or the last one is gone.
-func (p *placer) renew(ctx context.Context, id identity.NodeID, contact *holderContact, r round) error {
+// renewCopy asks a machine which backups it holds, and sends it a new one if that is due or the
+// last one is gone.
+func (p *copyPlacer) renewCopy(ctx context.Context, id identity.NodeID, schedule *holderSchedule, r copyRound) error {
 	began := time.Now()
 	client := holder.Client{Peers: p.peers, Holder: id}
 	listCtx, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -227,14 +242,15 @@ func (p *placer) renew(ctx context.Context, id identity.NodeID, contact *holderC
 	if err != nil {
 		return err
 	}
-	contact.checked = began
-	earlier := p.fateOfEarlier(id, listing, r.log)
+
+	schedule.lastCheck = began
+	retention := p.chooseRetention(id, listing, r.log)
 	p.beforeRestore[id] = listing.BeforeRestore
-	if earlier == holder.SetAside {
+	if retention == holder.SetAside {
 		p.beforeRestore[id] = listing.Newest
 	}
-	p.reconcile(id, listing)
-	if opensNow(p.held[id], r.log) && !contact.isDue(r.revision, began) {
+	p.reconcileHeldCopy(id, listing)
+	if usesCurrentKey(p.heldCopies[id], r.log) && !schedule.isDue(r.revision, began) {
 		return nil
 	}
 
@@ -253,39 +269,43 @@ func (p *placer) renew(ctx context.Context, id identity.NodeID, contact *holderC
 	name := member.CopyName(r.began, self.Name)
 	putCtx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
-	if err := client.Put(putCtx, name, backup, earlier); err != nil {
+	if err := client.Put(putCtx, name, backup, retention); err != nil {
 		return err
 	}
 
-	p.held[id] = &snapshotv1.HeldCopy{
+	p.heldCopies[id] = &snapshotv1.HeldCopy{
 		Copy:        &snapshotv1.ControllerCopy{File: name, Time: began.UnixMilli(), Bytes: int64(len(backup)), StoreNode: id.String(), Location: listing.Dir},
 		RecoveryKey: r.log.RecoveryKey(),
 	}
-	contact.err = nil
-	contact.scheduleNext(r.revision, began)
-	contact.pause = max(contact.pause, time.Duration(len(backup))*time.Second/holderBytesPerSecond)
+	schedule.err = nil
+	schedule.scheduleNext(r.revision, began)
+	schedule.pause = max(schedule.pause, time.Duration(len(backup))*time.Second/holderBytesPerSecond)
 	return nil
 }
 
-// fateOfEarlier says what becomes of the backups that a holder has listed. What a controller knows of its
-// holders is not in its backups, so a file that it does not know, and that no other controller has left,
-// is from before a restore.
-func (p *placer) fateOfEarlier(id identity.NodeID, listing holder.Listing, log *trust.Log) holder.Earlier {
+// chooseRetention decides what a holder should do with its existing backups when it receives the
+// next one.
+//
+// A controller's backups do not include its list of holders, so a restored controller has forgotten
+// them. A file that this controller does not know, and that no other controller has sent, is
+// therefore from before a restore.
+func (p *copyPlacer) chooseRetention(id identity.NodeID, listing holder.Listing, log *trust.Log) holder.Earlier {
 	isOfOtherController := slices.ContainsFunc(log.Controllers(), func(controller identity.NodeID) bool {
 		d, _ := log.Device(controller)
 		return controller != p.self && strings.HasSuffix(listing.Newest, "Z-"+d.Name+".age")
 	})
 	switch {
-	case p.held[id] == nil && listing.Newest != "" && !isOfOtherController:
+	case p.heldCopies[id] == nil && listing.Newest != "" && !isOfOtherController:
 		return holder.SetAside
-	case p.held[id] != nil && !opensNow(p.held[id], log):
+	case p.heldCopies[id] != nil && !usesCurrentKey(p.heldCopies[id], log):
 		return holder.Discard
 	}
 	return holder.KeepNewest
 }
 
-// newerBackupProblems names the newest backup from before a restore, if it is newer than the restored one.
-func (p *placer) newerBackupProblems(log *trust.Log, restored time.Time) []problem.Problem {
+// newerBackupProblems returns a problem if a holder has a backup from before the restore that is
+// newer than the restored backup. restoredBackupTime is when the restored backup was made.
+func (p *copyPlacer) newerBackupProblems(log *trust.Log, restoredBackupTime time.Time) []problem.Problem {
 	var newest, machine string
 	for id, name := range p.beforeRestore {
 		if name > newest && member.IsCopyName(name) {
@@ -294,7 +314,8 @@ func (p *placer) newerBackupProblems(log *trust.Log, restored time.Time) []probl
 			machine = d.Name
 		}
 	}
-	if restored.IsZero() || newest == "" || !member.CopyTime(newest).After(restored) {
+
+	if restoredBackupTime.IsZero() || newest == "" || !member.CopyTime(newest).After(restoredBackupTime) {
 		return nil
 	}
 	return []problem.Problem{{
@@ -304,33 +325,35 @@ func (p *placer) newerBackupProblems(log *trust.Log, restored time.Time) []probl
 	}}
 }
 
-// reconcile forgets a backup that its holder has lost, and follows one that another controller has
-// superseded with its own.
-func (p *placer) reconcile(id identity.NodeID, listing holder.Listing) {
-	known := p.held[id].GetCopy()
+// reconcileHeldCopy updates p.heldCopies from a holder's listing. It forgets a backup that the
+// holder has lost. If another controller has sent a newer backup, it records that file instead.
+func (p *copyPlacer) reconcileHeldCopy(id identity.NodeID, listing holder.Listing) {
+	known := p.heldCopies[id].GetCopy()
 	switch {
 	case known == nil:
 	case listing.Newest > known.GetFile():
-		newer := proto.CloneOf(p.held[id])
+		newer := proto.CloneOf(p.heldCopies[id])
 		newer.Copy.File = listing.Newest
 		newer.Copy.Bytes = listing.Size
-		p.held[id] = newer
+		p.heldCopies[id] = newer
 	case listing.Newest != known.GetFile() || listing.Size != known.GetBytes():
-		delete(p.held, id)
+		delete(p.heldCopies, id)
 	}
 }
 
-// releaseAllBut has the holders that are not kept delete their backups, once they are online.
-func (p *placer) releaseAllBut(ctx context.Context, log *trust.Log, isKept func(trust.Device) bool) {
-	for id := range p.held {
+// releaseAllBut asks each holder for which isKept is false to delete its backups. It skips holders
+// that are offline, until a later call, and forgets those that have left the mesh.
+func (p *copyPlacer) releaseAllBut(ctx context.Context, log *trust.Log, isKept func(trust.Device) bool) {
+	for id := range p.heldCopies {
 		machine, known := log.Device(id)
 		if !known || machine.Gone() {
-			delete(p.held, id)
+			delete(p.heldCopies, id)
 			continue
 		}
-		presence, _ := p.describe(id)
-		contact := p.contact(id)
-		if isKept(machine) || presence != fleetv1.Presence_PRESENCE_ONLINE || time.Now().Before(contact.retryAt) {
+
+		presence, _ := p.presenceAndFormat(id)
+		schedule := p.scheduleFor(id)
+		if isKept(machine) || presence != fleetv1.Presence_PRESENCE_ONLINE || time.Now().Before(schedule.retryAt) {
 			continue
 		}
 
@@ -338,9 +361,9 @@ func (p *placer) releaseAllBut(ctx context.Context, log *trust.Log, isKept func(
 		err := holder.Client{Peers: p.peers, Holder: id}.Clear(clearCtx)
 		cancel()
 		if err != nil {
-			contact.retryAt = time.Now().Add(contact.backoff.Next())
+			schedule.retryAt = time.Now().Add(schedule.backoff.Next())
 			continue
 		}
-		delete(p.held, id)
+		delete(p.heldCopies, id)
 	}
 }

@@ -37,7 +37,7 @@ type testMember struct {
 type testMesh struct {
 	*hosttest.World
 	t        *testing.T
-	placer   *placer
+	placer   *copyPlacer
 	members  map[identity.NodeID]*testMember
 	revision string
 }
@@ -46,9 +46,9 @@ func inMesh(t *testing.T, test func(*testMesh)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		m := &testMesh{World: hosttest.New(t), t: t, members: map[identity.NodeID]*testMember{}}
-		m.placer = &placer{
-			self: m.Self, peers: m, describe: m.describe,
-			held: map[identity.NodeID]*snapshotv1.HeldCopy{}, contacts: map[identity.NodeID]*holderContact{},
+		m.placer = &copyPlacer{
+			self: m.Self, peers: m, presenceAndFormat: m.describe,
+			heldCopies: map[identity.NodeID]*snapshotv1.HeldCopy{}, schedules: map[identity.NodeID]*holderSchedule{},
 			beforeRestore: map[identity.NodeID]string{},
 		}
 		test(m)
@@ -94,7 +94,7 @@ func (m *testMesh) Do(r *http.Request) (*http.Response, error) {
 func (m *testMesh) after(pause time.Duration, want ...string) string {
 	m.t.Helper()
 	time.Sleep(pause)
-	obstacles := m.placer.place(m.t.Context(), round{log: m.Log(), revision: m.revision, began: time.Now(), backup: func() ([]byte, error) { return []byte("backup"), nil }})
+	obstacles := m.placer.placeCopies(m.t.Context(), copyRound{log: m.Log(), revision: m.revision, began: time.Now(), backup: func() ([]byte, error) { return []byte("backup"), nil }})
 
 	var got []string
 	for _, member := range m.members {
@@ -154,7 +154,7 @@ func TestAHolderKeepsTheNewestTwoDailyBackups(t *testing.T) {
 			t.Errorf("after %s and %s: %v", first, second, files)
 		}
 
-		for _, held := range m.placer.held {
+		for _, held := range m.placer.heldCopies {
 			held.RecoveryKey = []byte("replaced")
 		}
 		m.after(time.Minute, "a")
@@ -192,7 +192,7 @@ func TestTheLastBackupFromBeforeARestoreStays(t *testing.T) {
 		for range 3 {
 			last = append(last, filepath.Join(folder.Dir, holder.AsideFolder, folder.List().Newest))
 			made = time.Now()
-			clear(m.placer.held) // a restored controller knows no holder
+			clear(m.placer.heldCopies) // a restored controller knows no holder
 			for _, revision := range []string{"restored", "admin appointed", "secret sealed"} {
 				m.revision = revision
 				m.after(time.Minute, "a")
@@ -246,7 +246,7 @@ func TestAMachineThatMayNoLongerHoldABackupLosesIt(t *testing.T) {
 		if err := errors.Join(os.Mkdir(guest.folder.Dir, 0o700), os.WriteFile(file, nil, 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		m.placer.held[guest.ID] = &snapshotv1.HeldCopy{}
+		m.placer.heldCopies[guest.ID] = &snapshotv1.HeldCopy{}
 		m.after(time.Second)
 	})
 }
@@ -256,7 +256,7 @@ func TestABackupThatIsDatedAheadOrHeldAloneGrowsOld(t *testing.T) {
 	var previous *snapshotv1.ControllerCopy
 	for days := range 4 {
 		reported := &snapshotv1.ControllerCopy{File: "same", Time: now.AddDate(1, 0, 0).UnixMilli()}
-		dateCopy(reported, previous, now.AddDate(0, 0, days))
+		clampCopyTime(reported, previous, now.AddDate(0, 0, days))
 		previous = reported
 	}
 	if previous.GetTime() != now.UnixMilli() {
@@ -284,7 +284,7 @@ func TestAMemberThatCannotHoldTheBackupIsPassedOver(t *testing.T) {
 				t.Errorf("%q lacks %q", obstacles, want)
 			}
 		}
-		m.after(holderPatience, "till")
+		m.after(holderGracePeriod, "till")
 
 		old.old = false
 		m.after(time.Second, "old")
@@ -315,7 +315,7 @@ func TestAHolderThatIsGoneIsReplaced(t *testing.T) {
 
 		m.RevokeNode(b.Device)
 		m.after(time.Second, "a", "b", "c", "d")
-		if m.placer.held[b.ID] != nil {
+		if m.placer.heldCopies[b.ID] != nil {
 			t.Error("the backup of a revoked member still counts")
 		}
 	})

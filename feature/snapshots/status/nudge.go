@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// pollInterval is how often a controller looks for members to nudge, and for stores that need a
-	// backup of it.
+	// pollInterval is how often a controller looks for members to nudge, and for stores to which it
+	// should send its own backup.
 	pollInterval = 2 * time.Second
 	// nudgeRetryInterval is how long a controller waits before it nudges a member again about the
 	// same documents.
@@ -34,19 +34,22 @@ type sentNudge struct {
 
 // Run nudges the members whose documents are out of date, and saves the reports, until ctx ends.
 func (c *Controller) Run(ctx context.Context) error {
-	var nudging errgroup.Group
-	nudging.SetLimit(64)
+	var nudges errgroup.Group
+	nudges.SetLimit(64)
 	defer func() {
-		_ = nudging.Wait()
+		_ = nudges.Wait()
 		c.saveReports()
 	}()
-	// wanted is computed again only when the documents or the trust log are no longer those it came from.
+
+	// wanted caches the result of wantedDigests. It is recomputed only when the documents or the
+	// trust log have changed.
 	var (
 		wanted        map[identity.NodeID][]byte
 		wantedFromSet *signed.Set
 		wantedFromLog *trust.Log
 	)
 	lastNudge := map[identity.NodeID]sentNudge{}
+
 	for ctx.Err() == nil {
 		changed := c.host.State().Watch()
 		set, _ := c.documents()
@@ -55,6 +58,7 @@ func (c *Controller) Run(ctx context.Context) error {
 			wantedFromSet = set
 			wantedFromLog = log
 		}
+
 		for _, id := range c.membersToNudge(wanted) {
 			machine := c.host.Roster().Machine(id.String())
 			unreachable := machine == nil || machine.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE
@@ -63,16 +67,18 @@ func (c *Controller) Run(ctx context.Context) error {
 			if unreachable || justNudged {
 				continue
 			}
-			started := nudging.TryGo(func() error {
-				c.nudge(ctx, id)
+
+			started := nudges.TryGo(func() error {
+				c.sendNudge(ctx, id)
 				return nil
 			})
 			if started {
 				lastNudge[id] = sentNudge{digest: wanted[id], time: time.Now()}
 			}
 		}
+
 		c.saveReports()
-		// The first pause bounds the rate of this loop while the state changes all the time.
+		// The first pause limits the rate of this loop when the state changes continuously.
 		if retry.Pause(ctx, pollInterval/10) {
 			retry.PauseOrWake(ctx, pollInterval, changed)
 		}
@@ -80,7 +86,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	return nil
 }
 
-func (c *Controller) nudge(ctx context.Context, id identity.NodeID) {
+func (c *Controller) sendNudge(ctx context.Context, id identity.NodeID) {
 	ctx, cancel := context.WithTimeout(ctx, nudgeTimeout)
 	defer cancel()
 	if _, err := c.member.AgentClient(id).Nudge(ctx, &snapshotv1.Nothing{}); err != nil {
@@ -103,7 +109,7 @@ func wantedDigests(set *signed.Set, log *trust.Log) map[identity.NodeID][]byte {
 	return digests
 }
 
-// membersToNudge returns the members whose last report shows other documents than the wanted ones,
+// membersToNudge returns the members whose last report shows documents other than the wanted ones,
 // and the members that have a report but no longer need any document.
 func (c *Controller) membersToNudge(wanted map[identity.NodeID][]byte) (ids []identity.NodeID) {
 	c.mu.Lock()

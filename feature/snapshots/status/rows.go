@@ -15,17 +15,19 @@ import (
 	"warren/mesh/identity"
 )
 
-// Reports has the last report of each member.
+// Reports maps each member to its last report.
 type Reports map[identity.NodeID]*snapshotv1.Report
 
 // holdingKey identifies a holding by the names of its store, its repository and its plan.
 type holdingKey struct{ store, repository, plan string }
 
-// List derives from the members' reports a row for each machine and plan, and a retired row for
-// backups that no plan continues. offline says which stores' machines are known to be offline.
+// List derives the state of all backups from the members' reports. It returns a row for each
+// machine and plan, and a retired row for backups that no plan continues. offline says which
+// stores' machines are known to be offline.
 func List(set *signed.Set, log *trust.Log, reports Reports, offline map[identity.NodeID]bool, now time.Time) *snapshotv1.ListResponse {
 	list := &snapshotv1.ListResponse{Stores: map[string]*snapshotv1.StoreState{}}
-	// unclaimed has the holdings that no row has taken yet. Those that remain are retired.
+	// unclaimed holds the holdings (the stores' summaries of backups) that have not been matched to
+	// a row yet. Those that remain become retired rows.
 	unclaimed := map[holdingKey]*snapshotv1.Holding{}
 	for _, store := range set.Stores {
 		report := reports[store.Member].GetStores()[store.GetName()]
@@ -37,31 +39,37 @@ func List(set *signed.Set, log *trust.Log, reports Reports, offline map[identity
 			list.ControllerCopies = append(list.ControllerCopies, newest)
 		}
 	}
+
+	// Add a row for each machine and each plan that selects it.
 	for machine := range log.Devices() {
 		for _, plan := range set.Plans {
 			if !plan.Selects(machine) || machine.Ended(now) {
 				continue
 			}
-			store, refusal := set.StoreFor(plan, machine, log, now)
+
+			store, storeErr := set.StoreFor(plan, machine, log, now)
 			repository := signed.RepositoryName(machine)
 			key := holdingKey{store.GetName(), repository, plan.GetName()}
 			// A repository that is damaged or has vanished has one holding without a plan.
 			holding := cmp.Or(unclaimed[key], unclaimed[holdingKey{store: key.store, repository: repository}])
 			delete(unclaimed, key)
+
 			row := newRow(machine, plan.Plan, store, repository, holding, log)
 			row.MaxAgeSeconds = plan.GetMaxAgeSeconds()
 			row.MaxRestoreSeconds = plan.GetMaxRestoreSeconds()
 			row.Due = cmp.Or(row.GetLastBackup(), coveredSince(plan, machine)) + 1000*plan.GetMaxAgeSeconds()
 			facts := rowFacts{
-				row: row, plan: plan.Plan, refusal: refusal, holding: holding,
-				store:        reports[store.Member].GetStores()[store.GetName()],
-				machine:      reports[machine.ID],
-				storeOffline: offline[store.Member],
+				row: row, plan: plan.Plan, storeErr: storeErr, holding: holding,
+				storeReport:   reports[store.Member].GetStores()[store.GetName()],
+				machineReport: reports[machine.ID],
+				storeOffline:  offline[store.Member],
 			}
 			facts.setState(now)
 			list.Rows = append(list.Rows, row)
 		}
 	}
+
+	// Add the retired rows.
 	for key, holding := range unclaimed {
 		row := retiredRow(set, key.store, holding, log)
 		if row != nil {
@@ -71,6 +79,7 @@ func List(set *signed.Set, log *trust.Log, reports Reports, offline map[identity
 			list.Stores[key.store] = &snapshotv1.StoreState{State: member.Failed, Reason: row.GetReason()}
 		}
 	}
+
 	slices.SortFunc(list.GetRows(), func(a, b *snapshotv1.Row) int {
 		return cmp.Or(
 			strings.Compare(a.GetDevice(), b.GetDevice()),
@@ -112,6 +121,7 @@ func retiredRow(set *signed.Set, storeName string, holding *snapshotv1.Holding, 
 	if !known || holding.GetLast() == nil || !signed.Managed(storeMachine) {
 		return nil
 	}
+
 	current, _ := set.Plan(holding.GetPlan()) // a plan that was removed has no paths to show
 	plan := &snapshotv1.Plan{Name: holding.GetPlan(), Paths: current.GetPaths(), Dumps: current.GetDumps()}
 	row := newRow(machine, plan, store, holding.GetRepository(), holding, log)
@@ -119,6 +129,7 @@ func retiredRow(set *signed.Set, storeName string, holding *snapshotv1.Holding, 
 	row.Retired = true
 	row.State = member.Overdue
 	row.Reason = "no plan continues these backups"
+
 	if !signed.MayHold(storeMachine, customer) {
 		row.Misplaced = true
 		row.Reason = fmt.Sprintf("%s belongs to customer %s, and has backups that are not theirs; try: move the machine back, or the backups to another store; warren snapshots --all lists them",
@@ -127,7 +138,8 @@ func retiredRow(set *signed.Set, storeName string, holding *snapshotv1.Holding, 
 	return row
 }
 
-// storeState says whether a store works. report is nil if the store has not reported.
+// storeState returns the state of a store, with the reason if it does not work. report is nil if
+// the store has not reported.
 func storeState(store signed.Store, report *snapshotv1.StoreReport, offline bool, log *trust.Log, now time.Time) *snapshotv1.StoreState {
 	storeMachine, _ := log.Device(store.Member)
 	authorErr := signed.CheckAuthor(store.Version, log, now)
@@ -157,6 +169,7 @@ func newRow(machine trust.Device, plan *snapshotv1.Plan, store signed.Store, rep
 		LastVerified: holding.GetVerification().GetPassed(), RestoreSeconds: holding.GetVerification().GetRestoreSeconds(),
 		Damaged: holding.GetVerification().GetDamaged(), Unreadable: member.IsUnreadable(holding.GetVerification()),
 	}
+
 	for _, dump := range plan.GetDumps() {
 		row.Paths = append(row.Paths, "/"+dump.GetName())
 	}
@@ -171,15 +184,15 @@ func newRow(machine trust.Device, plan *snapshotv1.Plan, store signed.Store, rep
 	return row
 }
 
-// rowFacts are what a row's state is derived from.
+// rowFacts are the inputs from which a row's state is derived.
 type rowFacts struct {
 	row  *snapshotv1.Row
 	plan *snapshotv1.Plan
-	// refusal is why the plan's store cannot be used for this machine, or nil.
-	refusal error
-	// store and machine are the last reports of the two, and are nil if there has been none.
-	store   *snapshotv1.StoreReport
-	machine *snapshotv1.Report
+	// storeErr is the reason why the plan's store cannot be used for this machine, or nil.
+	storeErr error
+	// storeReport and machineReport are the last reports, or nil if there has been none.
+	storeReport   *snapshotv1.StoreReport
+	machineReport *snapshotv1.Report
 	// holding is nil if the store has reported no backup for the row.
 	holding *snapshotv1.Holding
 
@@ -189,11 +202,11 @@ type rowFacts struct {
 // setState fills in the row's State, Reason and Unreported.
 func (f rowFacts) setState(now time.Time) {
 	state, reason := f.stateAndReason(now)
-	target := f.row.GetMaxRestoreSeconds()
+	maxRestoreSeconds := f.row.GetMaxRestoreSeconds()
 	switch {
 	case f.row.GetShrunkFrom() != 0 && (state == member.OK || state == member.Unverified):
 		state = member.Shrunk
-	case state == member.OK && target != 0 && f.row.GetRestoreSeconds() > target:
+	case state == member.OK && maxRestoreSeconds != 0 && f.row.GetRestoreSeconds() > maxRestoreSeconds:
 		state = member.Slow
 	}
 
@@ -201,39 +214,43 @@ func (f rowFacts) setState(now time.Time) {
 	if replaced := time.UnixMilli(f.holding.GetReplaced()); reason == "" && now.Sub(replaced) < lossShownFor {
 		reason = "the backups from before " + replaced.UTC().Format(time.DateOnly) + " have disappeared from the store"
 	}
-	f.row.Unreported = f.store == nil && state != member.Never
+
+	f.row.Unreported = f.storeReport == nil && state != member.Never
 	f.row.State = state
 	f.row.Reason = fmt.Sprintf("%.1200s", reason)
 }
 
-// stateAndReason returns the worst state that applies to the row, apart from its size and speed.
-// The cases go from worst to best.
+// stateAndReason returns the worst state that applies to the row, ignoring the backup's size and
+// the speed of a restore. The cases go from worst to best.
 func (f rowFacts) stateAndReason(now time.Time) (state, reason string) {
-	attempt := f.machine.GetAttempts()[f.plan.GetName()]
+	attempt := f.machineReport.GetAttempts()[f.plan.GetName()]
 	verification := f.holding.GetVerification()
 	late := now.UnixMilli() > f.row.GetDue()
-	// A verification may take long or wait for others, so a pass is valid for twice the plan's interval.
+	// A verification may take long or wait for others, so a successful one is valid for twice the
+	// plan's interval.
 	passValidMillis := max(2*1000*f.plan.GetVerifySeconds(), time.Hour.Milliseconds())
 	verified := now.UnixMilli()-verification.GetPassed() < passValidMillis && !member.HasFailed(verification)
-	// Without the store, only the machine's own report can show that it has never made a backup.
-	neverTried := f.machine != nil && attempt == nil
+	// If the store has not reported, only the machine's own report can show that it has never made
+	// a backup.
+	neverTried := f.machineReport != nil && attempt == nil
+
 	switch {
-	case f.refusal != nil:
-		return member.Failed, member.Reason(f.refusal)
-	case f.store.GetProblem() != "":
-		return member.Failed, f.store.GetProblem()
+	case f.storeErr != nil:
+		return member.Failed, member.Reason(f.storeErr)
+	case f.storeReport.GetProblem() != "":
+		return member.Failed, f.storeReport.GetProblem()
 	case verification.GetDamaged(), f.holding.GetVanished(), verification.GetFailures() > 1:
 		return member.Failed, verification.GetError()
 	case attempt.GetError() != "":
 		return member.Failed, attempt.GetError()
-	case f.store == nil && !neverTried:
+	case f.storeReport == nil && !neverTried:
 		reason = fmt.Sprintf("nothing is known, since the store on %s has not reported", f.row.GetStoreDevice())
 		attemptTooOld := now.UnixMilli() > attempt.GetTime()+1000*f.plan.GetMaxAgeSeconds()
 		if late && attemptTooOld {
 			return member.Overdue, reason
 		}
 		return member.Unverified, reason
-	case f.row.GetLastBackup() == 0 && f.machine == nil:
+	case f.row.GetLastBackup() == 0 && f.machineReport == nil:
 		return member.Never, "the machine has not confirmed the plan: it may be off"
 	case f.row.GetLastBackup() == 0:
 		return member.Never, ""

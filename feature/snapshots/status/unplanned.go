@@ -29,8 +29,9 @@ func (c *Controller) unplannedServers(set *signed.Set, now time.Time) (servers [
 	return servers
 }
 
-// isServer takes a device for a server unless something says otherwise. Controllers back themselves up
-// and gateways hold no data, so those count only with the tag.
+// isServer reports whether a machine counts as a server. A machine with the role "device" does,
+// unless it is somebody's personal computer. Controllers back themselves up and gateways hold no
+// data, so they count only with the tag "server".
 func isServer(m *fleetv1.Machine) bool {
 	isPersonal := fleet.IsWorkplace(m) || m.GetChassis() == "desktop" || m.GetChassis() == "tablet"
 	return slices.Contains(m.GetTags(), "server") || (m.GetRole() == "device" && !isPersonal)

@@ -16,16 +16,17 @@ import (
 	"warren/node/problem"
 )
 
-// maxCopyAge is the age from which the newest backup of the controllers is a problem. It leaves a day
-// for a holder that is switched off.
+// maxCopyAge is the age beyond which the newest backup of the controllers is reported as a problem.
+// It allows an extra day for a holder that is switched off.
 const maxCopyAge = 2 * copyInterval
 
-// isCurrent reports whether a backup is as recent as daily backups make it.
+// isCurrent reports whether a controller's backup is as recent as the daily schedule requires.
 func isCurrent(backup *snapshotv1.ControllerCopy, now time.Time) bool {
 	return now.Sub(time.UnixMilli(backup.GetTime())).Abs() <= copyInterval+maxCopyPause
 }
 
-// Copies implements StatusService.
+// Copies implements StatusService. It returns a list that says only where the backups of the
+// controllers are.
 func (c *Controller) Copies(context.Context, *snapshotv1.Nothing) (*snapshotv1.ListResponse, error) {
 	list := &snapshotv1.ListResponse{}
 	c.fillCopies(list, time.Now())
@@ -47,26 +48,27 @@ func (c *Controller) fillCopies(list *snapshotv1.ListResponse, now time.Time) {
 		}
 	}
 
-	for _, held := range c.held.GetCopies() {
+	for _, held := range c.heldCopies.GetCopies() {
 		backup := held.GetCopy()
 		id, _ := identity.ParseNodeID(backup.GetStoreNode()) // no member has the zero ID
-		if machine, known := log.Device(id); known && holder.Eligible(machine) && opensNow(held, log) {
+		if machine, known := log.Device(id); known && holder.Eligible(machine) && usesCurrentKey(held, log) {
 			list.MemberCopies = append(list.MemberCopies, &snapshotv1.ControllerCopy{
 				File: backup.GetFile(), Time: min(backup.GetTime(), now.UnixMilli()), Bytes: backup.GetBytes(),
 				StoreNode: backup.GetStoreNode(), StoreDevice: machine.Name, Location: backup.GetLocation(),
 			})
 		}
 	}
-	list.CopyObstacles = c.obstacles
+	list.CopyObstacles = c.copyObstacles
 
 	for _, backup := range slices.Concat(list.GetControllerCopies(), list.GetMemberCopies()) {
 		backup.Offline = roster.Machine(backup.GetStoreNode()).GetPresence() != fleetv1.Presence_PRESENCE_ONLINE
 	}
 }
 
-// Assess takes the answer of Copies. It returns a sentence about the backups that would survive the loss
-// of a controller, or "" if there are none, and the problem if they do not suffice.
-func Assess(list *snapshotv1.ListResponse, now time.Time) (whereabouts string, _ []problem.Problem) {
+// AssessCopies evaluates the response of Copies. summary is a sentence about the backups that would
+// survive the loss of a controller, or "" if there are none. A problem is returned if there is no
+// such backup, or if the newest is too old.
+func Assess(list *snapshotv1.ListResponse, now time.Time) (summary string, _ []problem.Problem) {
 	var places []string
 	var newest int64
 	for _, backup := range slices.Concat(list.GetControllerCopies(), list.GetMemberCopies()) {
@@ -100,18 +102,19 @@ func Assess(list *snapshotv1.ListResponse, now time.Time) (whereabouts string, _
 		return "", []problem.Problem{p}
 	}
 
-	whereabouts = "the controller's backup is on " + strings.Join(places, ", ")
+	summary = "the controller's backup is on " + strings.Join(places, ", ")
 	if now.Sub(time.UnixMilli(newest)) <= maxCopyAge {
-		return whereabouts, nil
+		return summary, nil
 	}
 	day := time.UnixMilli(newest).UTC().Format(time.DateOnly)
-	return whereabouts, []problem.Problem{{
+	return summary, []problem.Problem{{
 		Code: problem.OldControllerBackup, Severity: problem.Warning, Args: []string{day, reasons}, Hint: hint,
 		Summary: "the newest backup of the controller on another machine is of " + day + ": " + cmp.Or(reasons, "no member has taken a newer one yet"),
 	}}
 }
 
-// AssessOwn is for a holder that cannot learn of other backups. It returns the problem if its own is old.
+// AssessHeldCopy returns a problem if the backup with the given file name is too old. It is for a
+// holder that knows only its own backup, and cannot learn about others.
 func AssessOwn(file string, now time.Time) []problem.Problem {
 	_, problems := Assess(&snapshotv1.ListResponse{
 		MemberCopies:  []*snapshotv1.ControllerCopy{{Time: member.CopyTime(file).UnixMilli()}},
