@@ -26,79 +26,89 @@ import (
 	"warren/programs/telemetry/internal/outbound"
 )
 
-// chat sends plain text to a chat or push service, named by a shoutrrr URL.
+// chat sends plain text to a chat or push service that is named by a URL of the shoutrrr library.
 type chat struct {
 	url, scheme string
 	recipients  []string // see recipientsOf
-	// calls bounds those into shoutrrr, which cannot be cancelled and are left
-	// behind when they take too long.
-	calls chan struct{}
+	// callSlots limits the number of concurrent calls into shoutrrr. Those calls cannot be
+	// cancelled, so one that takes too long is abandoned and keeps running.
+	callSlots chan struct{}
 }
 
 const (
-	// maxChatText, with a subject, fits Discord's 2,000 characters.
+	// maxChatText limits the text, in bytes, so that text and subject fit Discord's 2,000
+	// characters.
 	maxChatText = 1700
-	// chatTimeout outlasts the five minutes for which shoutrrr's Discord client tries
-	// again by itself: a call that is left behind may still deliver.
+	// chatTimeout is longer than the five minutes for which shoutrrr's Discord client retries by
+	// itself, because an abandoned call may still deliver its message.
 	chatTimeout = 6 * time.Minute
 )
 
 var (
+	// massMention matches the mentions that notify everybody in a channel.
 	massMention = regexp.MustCompile(`(?i)@(everyone|here|channel|all|room)\b`)
-	urlWord     = regexp.MustCompile(`[\pL\pN]{4,}`)
+	// urlWord matches the parts of a URL that are long enough to be secrets.
+	urlWord = regexp.MustCompile(`[\pL\pN]{4,}`)
 )
 
-// chat reads a service's URL. Matrix, Slack and Telegram have senders of their own.
-func (p *parser) chat(n *yaml.Node) (kind string, to sender) {
-	c := &chat{url: strings.TrimSpace(p.secret(n)), calls: make(chan struct{}, 16)}
+// parseChat parses a service's URL, and returns the URL's scheme as the receiver's kind.
+func (p *parser) parseChat(n *yaml.Node) (kind string, to sender) {
+	c := &chat{url: strings.TrimSpace(p.parseSecret(n)), callSlots: make(chan struct{}, 16)}
 	var services router.ServiceRouter
 	known := slices.DeleteFunc(services.ListServices(), func(s string) bool { return s == "logger" })
 	slices.Sort(known)
 	scheme, u, err := services.ExtractServiceName(c.url)
+
 	switch {
 	case err != nil:
-		p.fail(n.Line, "not a valid URL; special characters in a password need percent-encoding")
+		p.addError(n.Line, "not a valid URL; special characters in a password need percent-encoding")
 	case scheme == "http" || scheme == "https":
-		p.fail(n.Line, `"url" takes a service's URL, such as ntfy://ntfy.sh/TOPIC; for an HTTP address use "webhook"`)
+		p.addError(n.Line, `"url" takes a service's URL, such as ntfy://ntfy.sh/TOPIC; for an HTTP address use "webhook"`)
 	case !slices.Contains(known, scheme):
-		p.fail(n.Line, "unknown service; the URL must start with one of %s", strings.Join(known, ", "))
+		p.addError(n.Line, "unknown service; the URL must start with one of %s", strings.Join(known, ", "))
 	default:
 		c.scheme = scheme
-		p.secrets[n] = u.Scheme + "://" + hidden
-		err := c.guarded(func() (err error) {
-			to, err = c.sender(u)
+		p.redactions[n] = u.Scheme + "://" + hiddenSecret
+		err := c.callSafely(func() (err error) {
+			to, err = c.newSender(u)
 			return err
 		})
 		if err = cmp.Or(destination.CheckHost(u.Hostname()), err); err != nil {
-			p.fail(n.Line, "not a valid %s URL: %v", scheme, err)
+			p.addError(n.Line, "not a valid %s URL: %v", scheme, err)
 		}
 	}
 	return c.scheme, to
 }
 
-func (c *chat) sender(u *url.URL) (sender, error) {
-	if c.scheme == matrix.Scheme { // opening it would log in
+// newSender returns the sender for the URL. Matrix, Slack and Telegram have senders of their own,
+// and c itself sends to all other services.
+func (c *chat) newSender(u *url.URL) (sender, error) {
+	if c.scheme == matrix.Scheme { // openService would log in
 		config := new(matrix.Config)
 		return &matrixRooms{config: config}, config.SetURL(u)
 	}
-	service, err := c.open()
+
+	service, err := c.openService()
 	if err != nil {
 		return nil, err
 	}
+
 	switch s := service.(type) {
 	case *slack.Service:
 		return newSlack(s.Config), nil
 	case *telegram.Service:
 		return newTelegram(s.Config), nil
 	}
+
 	if list := recipientsOf(service); list != nil {
 		c.recipients = *list
 	}
 	return c, nil
 }
 
-// open does what the router's Locate does, but keeps the reason of a failure.
-func (c *chat) open() (types.Service, error) {
+// openService initialises the shoutrrr service for the URL. It is like ServiceRouter.Locate, but
+// keeps the reason for a failure.
+func (c *chat) openService() (types.Service, error) {
 	u, err := url.Parse(c.url)
 	if err != nil {
 		return nil, err
@@ -107,6 +117,7 @@ func (c *chat) open() (types.Service, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if custom, ok := service.(types.CustomURLService); ok && u.Scheme != c.scheme {
 		if u, err = custom.GetConfigURLFromCustom(u); err != nil {
 			return nil, err
@@ -115,49 +126,56 @@ func (c *chat) open() (types.Service, error) {
 	if err := service.Initialize(u, nil); err != nil {
 		return nil, err
 	}
+
 	if s, ok := service.(*ntfy.Service); ok && !s.Config.DisableTLSVerification {
-		client := newClient()
+		client := newHTTPClient()
 		client.Transport = outbound.ReportBusy{Next: client.Transport}
-		s.SetHTTPClient(client) // its own ignores proxies and never closes a connection
+		s.SetHTTPClient(client) // The service's own client ignores proxies and never closes a connection.
 	}
 	return service, nil
 }
 
-// guarded calls into shoutrrr, which panics on some incomplete URLs and quotes
-// URLs in its errors. Any part of one may be a token, the host included.
-func (c *chat) guarded(call func() error) (err error) {
+// callSafely runs a call into shoutrrr, turns a panic into an error, and removes secrets from
+// errors. shoutrrr panics on some incomplete URLs, and quotes URLs in its errors. Any part of a URL
+// may be a token, even the host.
+func (c *chat) callSafely(call func() error) (err error) {
 	defer func() {
 		if recover() != nil {
 			err = errors.New("a part of the URL is missing")
 		}
 	}()
+
 	_, rest, _ := strings.Cut(c.url, ":")
-	plain, _ := url.PathUnescape(rest)
-	secrets := urlWord.FindAllString(rest+" "+plain, -1)
+	unescaped, _ := url.PathUnescape(rest)
+	secrets := urlWord.FindAllString(rest+" "+unescaped, -1)
 	if u, err := url.Parse(c.url); err == nil {
 		password, _ := u.User.Password()
 		secrets = append(secrets, password)
 	}
-	return scrub(call(), slices.DeleteFunc(secrets, func(s string) bool { return s == c.scheme })...)
+
+	return scrubError(call(), slices.DeleteFunc(secrets, func(s string) bool { return s == c.scheme })...)
 }
 
-// chatText is the message with nothing left in it by which a device could call a whole channel.
+// chatText returns the message as text for a chat. It breaks mentions such as @everyone with a
+// zero-width space, so that text from a device cannot notify a whole channel.
 func chatText(m *message) string {
 	if m.ticket != nil {
 		m = m.withoutMarkup()
 	}
-	return massMention.ReplaceAllString(m.subject()+"\n\n"+m.text(maxChatText), "@\u200b$1")
+	return massMention.ReplaceAllString(m.subjectLine()+"\n\n"+m.formatBody(maxChatText), "@\u200b$1")
 }
 
-// placeLink sets a service up to carry the message's link, and returns the text to send.
-func placeLink(service types.Service, m *message) string {
+// prepareText returns the text to send. If the message has a link to the console, it also
+// configures the service to carry that link.
+func prepareText(service types.Service, m *message) string {
 	if m.console == "" {
 		return chatText(m)
 	}
+
 	switch s := service.(type) {
 	case *ntfy.Service:
 		if s.Config.Click == "" {
-			s.Config.Click = m.link()
+			s.Config.Click = m.consoleLink()
 			return chatText(m.withoutLinks())
 		}
 	case *discord.Service:
@@ -167,8 +185,8 @@ func placeLink(service types.Service, m *message) string {
 	return chatText(m)
 }
 
-// recipientsOf is the list of a service that sends to each of its recipients in
-// turn, or nil.
+// recipientsOf returns a pointer to the service's list of recipients, if the service sends to each
+// recipient in turn. Otherwise it returns nil.
 func recipientsOf(service types.Service) *[]string {
 	switch s := service.(type) {
 	case *ifttt.Service:
@@ -185,34 +203,38 @@ func (c *chat) send(ctx context.Context, m *message) error {
 	if len(c.recipients) == 0 {
 		return c.sendTo(ctx, "", m)
 	}
-	return m.toEach("recipient", c.recipients, func(recipient string) error { return c.sendTo(ctx, recipient, m) })
+	return m.sendToEach("recipient", c.recipients, func(recipient string) error { return c.sendTo(ctx, recipient, m) })
 }
 
+// sendTo sends the message to one recipient, which is empty if the service has no list of them. If
+// ctx ends first, the call into shoutrrr is left running.
 func (c *chat) sendTo(ctx context.Context, recipient string, m *message) error {
 	select {
-	case c.calls <- struct{}{}:
+	case c.callSlots <- struct{}{}:
 	default:
 		return errors.New("earlier requests are still waiting for an answer")
 	}
+
 	done := make(chan error, 1)
 	go func() {
-		defer func() { <-c.calls }()
-		done <- c.guarded(func() error {
-			service, err := c.open()
+		defer func() { <-c.callSlots }()
+		done <- c.callSafely(func() error {
+			service, err := c.openService()
 			if err != nil {
 				return err
 			}
 			if list := recipientsOf(service); list != nil {
 				*list = []string{recipient}
 			}
-			text := placeLink(service, m)
+			text := prepareText(service, m)
 			return service.Send(text, &types.Params{})
 		})
 	}()
+
 	select {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return scrub(ctx.Err())
+		return scrubError(ctx.Err())
 	}
 }

@@ -87,15 +87,15 @@ func TestSlackAndTelegramAgainstAFake(t *testing.T) {
 
 func wantWait(t *testing.T, err error, want time.Duration) {
 	t.Helper()
-	if err == nil || failureOf(err).wait != want {
+	if err == nil || failureOf(err).retryAfter != want {
 		t.Errorf("%#v, want a pause of %s", err, want)
 	}
 }
 
 // missedBy is the errors of a delivery that only these recipients are to have missed.
-func missedBy(t *testing.T, err error, recipients ...string) partial {
+func missedBy(t *testing.T, err error, recipients ...string) partialFailure {
 	t.Helper()
-	missed, _ := errors.AsType[partial](err)
+	missed, _ := errors.AsType[partialFailure](err)
 	if !slices.Equal(slices.Sorted(maps.Keys(missed)), recipients) {
 		t.Fatalf("%v, want it missed by %q", err, recipients)
 	}
@@ -129,10 +129,10 @@ func TestTelegramChatsFailOneByOne(t *testing.T) {
 	missed := missedBy(t, r.send(t.Context(), m), "1", "2")
 	contains(t, missed.Error(), "chat 1: ", "chat not found")
 	wantWait(t, missed["2"], 35*time.Second)
-	m.skips = func(chat string) bool { return chat == "3" }
+	m.shouldSkip = func(chat string) bool { return chat == "3" }
 	err := r.send(t.Context(), m)
 	wantWait(t, err, 35*time.Second)
-	if delivered(err) || len(arrived) != 1 {
+	if reachedAnybody(err) || len(arrived) != 1 {
 		t.Errorf("%d messages arrived: %v", len(arrived), err)
 	}
 }

@@ -111,7 +111,7 @@ func (c *cluster) start(ids ...string) {
 		}
 		n.Apply(c.roster(id))
 		if n.settings == nil {
-			c.t.Fatal(n.unreadable)
+			c.t.Fatal(n.parseError)
 		}
 		c.connect(id, n)
 		c.locked(func() { c.running[id] = run(c.t, n) })
@@ -138,7 +138,7 @@ func (c *cluster) rewrite(file string) {
 	c.revision++
 	for id, n := range c.running {
 		n.mu.Lock()
-		n.evaluated = time.Time{} // so that it sends nothing before it has the fakes
+		n.lastEvaluation = time.Time{} // so that it sends nothing before it has the fakes
 		n.mu.Unlock()
 		n.Apply(c.roster(id))
 		n.mu.Lock()
@@ -249,7 +249,7 @@ func (f fakeReceiver) send(ctx context.Context, m *message) error {
 
 func hang(ctx context.Context, _ *message) error {
 	<-ctx.Done()
-	return scrub(ctx.Err())
+	return scrubError(ctx.Err())
 }
 
 func refuse(context.Context, *message) error { return errors.New("answered 500") }

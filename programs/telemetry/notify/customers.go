@@ -14,7 +14,7 @@ import (
 	"warren/mesh/identity"
 )
 
-// maxCustomerName bounds a customer's name in a subject, in bytes.
+// maxCustomerName limits a customer's name in a subject line, in bytes.
 const maxCustomerName = 40
 
 // customerNames maps the codes of customers to the names in their profiles.
@@ -40,24 +40,27 @@ func (names customerNames) withName(label string) string {
 	return label + " (" + name + ")"
 }
 
-// onlyCustomers returns the codes of the customers to whom all routes to r are limited, in order. It
-// is empty if r has no route, or one that is also for others.
-func (r *receiver) onlyCustomers(roster *fleet.Roster) []string {
+// limitedToCustomers returns the sorted codes of the customers to whom the receiver's routes are
+// limited. The result is empty if the receiver has no routes, or if any route is not limited to
+// customers.
+func (r *receiver) limitedToCustomers(roster *fleet.Roster) []string {
 	var codes []string
-	for _, to := range r.routes {
-		for _, label := range to.customerLabels(roster) {
+	for _, rt := range r.routes {
+		for _, label := range rt.customerLabels(roster) {
 			codes = append(codes, identity.CustomerCode(label))
 		}
 	}
 	if slices.Contains(codes, "") {
 		return nil
 	}
+
 	slices.Sort(codes)
 	return slices.Compact(codes)
 }
 
-// customerLabels returns the customers that the route names, or whose sites it names. An empty label
-// stands for the provider, who may be told of everybody.
+// customerLabels returns the customers that the route names, either directly or through their
+// sites. An empty label stands for the service provider, who may receive the alerts of all
+// customers.
 func (r route) customerLabels(roster *fleet.Roster) []string {
 	switch {
 	case len(r.customers) > 0:
@@ -68,11 +71,14 @@ func (r route) customerLabels(roster *fleet.Roster) []string {
 
 	labels := map[string]bool{}
 	for m := range roster.Devices() {
-		if r.covers(m.GetSite(), m.GetCustomer()) {
+		if r.coversSite(m.GetSite(), m.GetCustomer()) {
 			labels[m.GetCustomer()] = true
 		}
 	}
-	if len(labels) == 0 { // the sites have no machines yet
+
+	// The sites have no machines yet, so take the customers from site names of the form
+	// CUSTOMER/SITE.
+	if len(labels) == 0 {
 		for _, site := range r.sites {
 			if code, _, ok := strings.Cut(site, "/"); ok {
 				labels[code] = true
@@ -82,30 +88,32 @@ func (r route) customerLabels(roster *fleet.Roster) []string {
 	return slices.Collect(maps.Keys(labels))
 }
 
-// subjectCustomers returns the end of the message's subject, such as " at Acme Ltd". It is
-// empty if no alert belongs to a customer.
-func (m *message) subjectCustomers() string {
+// customerSuffix returns the end of the message's subject line, such as " at Acme Ltd". It is empty
+// if no alert belongs to a customer.
+func (m *message) customerSuffix() string {
 	var names []string
-	hasOthers := false
+	hasAlertWithoutCustomer := false
 	for _, a := range m.alerts {
 		label := a.Labels["customer"]
 		if label == "" {
-			hasOthers = true
+			hasAlertWithoutCustomer = true
 			continue
 		}
 		names = append(names, oneLine(cmp.Or(m.customers[identity.CustomerCode(label)], label), maxCustomerName))
 	}
+
 	slices.Sort(names)
 	names = slices.Compact(names)
 	if len(names) == 0 {
 		return ""
 	}
+
 	text := strings.Join(names, ", ")
 	if len(names) > 2 {
-		text = fmt.Sprintf(m.language.word("%d customers"), len(names))
+		text = fmt.Sprintf(m.language.translate("%d customers"), len(names))
 	}
-	if hasOthers {
-		text += m.language.word(" and elsewhere")
+	if hasAlertWithoutCustomer {
+		text += m.language.translate(" and elsewhere")
 	}
-	return m.language.word(" at ") + text
+	return m.language.translate(" at ") + text
 }

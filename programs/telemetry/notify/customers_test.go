@@ -27,14 +27,14 @@ func TestMessagesNameTheCustomer(t *testing.T) {
 		"[home] FIRING: 2 alerts (DiskFull) at Acme Ltd and elsewhere": about("", "web-1", "", "acme"),
 		"[home] FIRING: 3 alerts (DiskFull) at 3 customers":            about("", "web-1", "acme", "bolt", "cork"),
 	} {
-		if got := m.subject(); got != want {
+		if got := m.subjectLine(); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	if got := about("", strings.Repeat("x", 300), "acme").subject(); !strings.HasSuffix(got, "… at Acme Ltd") || len(got) > maxSubject+len("…") {
+	if got := about("", strings.Repeat("x", 300), "acme").subjectLine(); !strings.HasSuffix(got, "… at Acme Ltd") || len(got) > maxSubject+len("…") {
 		t.Errorf("a long subject: %q", got)
 	}
-	contains(t, about("", "web-1", "acme", "bolt").text(maxMailText), "Customer: acme (Acme Ltd)\n", "Customer: bolt\n")
+	contains(t, about("", "web-1", "acme", "bolt").formatBody(maxMailText), "Customer: acme (Acme Ltd)\n", "Customer: bolt\n")
 }
 
 func TestTheCustomersNameComesFromItsProfile(t *testing.T) {
@@ -44,14 +44,14 @@ func TestTheCustomersNameComesFromItsProfile(t *testing.T) {
 	}
 	n := &Notifier{roster: fleet.NewRoster(&fleetv1.Roster{Documents: []*fleetv1.Document{{Kind: fleet.CustomerDocument, Name: "acme", Body: profile}}})}
 	alert := newNotice(&fleetv1.Alert{Name: "DiskFull", Customer: "acme"})
-	contains(t, n.compose(&receiver{}, pendingMessage{entries: []*entry{{Alert: alert}}}).subject(), "DiskFull at Acme Ltd")
+	contains(t, n.composeMessage(&receiver{}, pendingMessage{entries: []*entry{{Alert: alert}}}).subjectLine(), "DiskFull at Acme Ltd")
 }
 
 func TestGermanMessagesTranslateTheAdvice(t *testing.T) {
 	down := &fleetv1.Alert{Name: "DeviceDown", DefaultRule: true, Device: "shop", Annotations: map[string]string{"advice": "service"}}
-	contains(t, german.notice(down).Annotations["action"], "Protokoll")
+	contains(t, german.localNotice(down).Annotations["action"], "Protokoll")
 	down.Annotations = nil
-	contains(t, german.notice(down).Annotations["action"], "Stromversorgung")
+	contains(t, german.localNotice(down).Annotations["action"], "Stromversorgung")
 }
 
 func TestTheCustomersThatAReceiverIsOnlyFor(t *testing.T) {
@@ -68,7 +68,7 @@ func TestTheCustomersThatAReceiverIsOnlyFor(t *testing.T) {
 		`{to: desk, customer: acme}, {to: desk, severity: critical}`: "",
 	} {
 		s, _ := mustParse(t, "receivers: [{name: desk, desk: true}]\nroutes: ["+routes+"]")
-		if got := strings.Join(s.receivers[0].onlyCustomers(roster), " "); got != want {
+		if got := strings.Join(s.receivers[0].limitedToCustomers(roster), " "); got != want {
 			t.Errorf("with the routes [%s] it is for %q, want %q", routes, got, want)
 		}
 	}

@@ -8,65 +8,78 @@ import (
 	"time"
 )
 
-// A message that only some of a receiver's recipients got counts as delivered, and
-// is deferred for each of the others: it is copied to a queue of that recipient's
-// own. Later messages join that queue until it is empty, so that an alert's end
-// never overtakes its start. To the journal such a queue is one more receiver.
+// A message that reached only some of a receiver's recipients counts as delivered. For each
+// recipient who missed it, the message is deferred: it is copied to a separate queue for that
+// recipient. Later messages join that queue until it is empty, so that an alert's end never
+// overtakes its start. The journal treats such a queue as one more receiver.
 //
-// All functions of this file but deliverDeferred need the Notifier's mutex.
+// The caller must hold Notifier.mu for all Notifier methods in this file except deliverDeferred.
 
-// rejectedPause is the time between attempts at a recipient whom the mail server
-// has rejected with a 5xx code. Servers throttle senders who retry often.
+// rejectedPause is the time between attempts to reach a recipient whom the mail server has rejected
+// with a 5xx code. It is long because servers throttle senders who retry often.
 const rejectedPause = 15 * time.Minute
 
-// queueOf names a recipient's queue. No receiver's name has a slash.
-func (r *receiver) queueOf(recipient string) string { return r.name + "/" + r.kind + "/" + recipient }
+// recipientQueue returns the name of a recipient's queue. It cannot clash with a receiver's name,
+// which never contains a slash.
+func (r *receiver) recipientQueue(recipient string) string {
+	return r.name + "/" + r.kind + "/" + recipient
+}
 
-// lagging lists the recipients who have deferred messages.
-func (n *Notifier) lagging(r *receiver) []string { return n.journal.openBelow(r.queueOf("")) }
+// laggingRecipients returns the recipients of r who have deferred messages.
+func (n *Notifier) laggingRecipients(r *receiver) []string {
+	return n.journal.openQueuesUnder(r.recipientQueue(""))
+}
 
-// deferFor adds the entries of a message to a recipient's queue. That holds one
-// start and one end of each alert at most: a third entry replaces both.
-func (n *Notifier) deferFor(name string, entries []*entry, now time.Time) {
+// deferMessage copies the entries of a message to a recipient's queue. The queue holds at most one
+// start and one end of each alert. If it has both already, the new entry replaces both.
+func (n *Notifier) deferMessage(queueName string, entries []*entry, now time.Time) {
 	for _, e := range entries {
 		subject := e.Subject + "/" + firing
-		opposite := e.Subject + "/" + resolved
-		if !e.Alert.firing() {
-			subject, opposite = opposite, subject
+		oppositeSubject := e.Subject + "/" + resolved
+		if !e.Alert.isFiring() {
+			subject, oppositeSubject = oppositeSubject, subject
 		}
-		old := n.journal.get(name, subject)
-		if other := n.journal.get(name, opposite); old.Alert != nil && other.Alert != nil {
-			n.journal.merge(n.next(other, nil, now))
+
+		old := n.journal.get(queueName, subject)
+		if other := n.journal.get(queueName, oppositeSubject); old.Alert != nil && other.Alert != nil {
+			n.journal.merge(n.nextEntry(other, nil, now))
 		}
-		copied := n.next(old, e.Alert, now)
+
+		copied := n.nextEntry(old, e.Alert, now)
 		copied.Message = e.Message
 		n.journal.merge(copied)
 	}
 }
 
-// deferred lists the messages of a recipient's queue that may be sent now, oldest
-// first. A silence holds an alert back, and drops it once it has ended.
-func (n *Notifier) deferred(name string, now time.Time) []pendingMessage {
-	backlog := n.backlog(name, now)
+// sendableDeferred returns the messages in a recipient's queue that may be sent now, oldest first.
+// It holds back the entries of a silenced alert, and drops them from the queue if that alert has
+// resolved.
+func (n *Notifier) sendableDeferred(queueName string, now time.Time) []pendingMessage {
+	backlog := n.backlogOf(queueName, now)
 	slices.SortStableFunc(backlog, func(a, b []*entry) int { return a[0].Time.Compare(b[0].Time) })
+
 	var out []pendingMessage
-	waiting := map[string]bool{}
-	for _, all := range backlog {
-		m := pendingMessage{id: all[0].Message}
-		ids := map[string]bool{}
-		for _, e := range all {
+	// hasEarlierEntry has the IDs of the alerts seen so far. Only an alert's oldest entry may be
+	// sent.
+	hasEarlierEntry := map[string]bool{}
+	for _, entries := range backlog {
+		m := pendingMessage{id: entries[0].Message}
+		alertIDs := map[string]bool{}
+		for _, e := range entries {
 			switch a := n.alerts[e.Alert.ID]; {
 			case a.GetSilencedUntil() != 0 && a.GetState() == resolved:
-				n.journal.merge(n.next(*e, nil, now))
-			case a.GetSilencedUntil() == 0 && !waiting[e.Alert.ID]:
+				n.journal.merge(n.nextEntry(*e, nil, now))
+			case a.GetSilencedUntil() == 0 && !hasEarlierEntry[e.Alert.ID]:
 				m.entries = append(m.entries, e)
-				ids[e.Alert.ID] = true
+				alertIDs[e.Alert.ID] = true
 			}
-			waiting[e.Alert.ID] = true
+			hasEarlierEntry[e.Alert.ID] = true
 		}
-		if len(m.entries) < len(all) {
-			// The rest keeps the id, and must not pass for a copy of this part.
-			m.id = digest(append(slices.Sorted(maps.Keys(ids)), m.id)...)
+
+		if len(m.entries) < len(entries) {
+			// Only a part of the message is sent now, so it needs a new ID. The rest is sent later
+			// under the original ID, and must not be mistaken for a duplicate.
+			m.id = digest(append(slices.Sorted(maps.Keys(alertIDs)), m.id)...)
 		}
 		if len(m.entries) > 0 {
 			out = append(out, m)
@@ -75,64 +88,70 @@ func (n *Notifier) deferred(name string, now time.Time) []pendingMessage {
 	return out
 }
 
-// pendingMessage is the entries that go out together.
+// pendingMessage holds the ID and the journal entries of an undelivered message.
 type pendingMessage struct {
 	id      string
 	entries []*entry
 }
 
-// deliverDeferred makes one attempt at a recipient's next message. For one who is
-// no longer in the receivers file, that sends nothing and succeeds.
+// deliverDeferred makes one attempt to deliver a recipient's next message. If the recipient is no
+// longer in the receivers file, the attempt sends nothing and succeeds.
 func (n *Notifier) deliverDeferred(ctx context.Context, r *receiver, recipient string, q *queue) {
-	name := r.queueOf(recipient)
-	n.share(ctx)
+	queueName := r.recipientQueue(recipient)
+	n.syncJournal(ctx)
+
 	n.mu.Lock()
 	now := time.Now()
-	backlog := n.deferred(name, now)
-	if len(backlog) == 0 || n.contested(name, now) || n.paused(name, now) {
-		q.retry = now.Add(time.Second)
+	backlog := n.sendableDeferred(queueName, now)
+	if len(backlog) == 0 || n.isPeerSending(queueName, now) || n.isPaused(queueName, now) {
+		q.retryAt = now.Add(time.Second)
 		n.mu.Unlock()
 		return
 	}
+	// Rotate through the backlog, so that a message that is always refused does not block the
+	// others.
 	next := backlog[q.failures%len(backlog)]
-	m := n.compose(r, next)
+	m := n.composeMessage(r, next)
 	revision := n.revision
 	n.mu.Unlock()
 
-	m.skips = func(other string) bool { return other != recipient }
-	err := r.attempt(ctx, m)
+	m.shouldSkip = func(other string) bool { return other != recipient }
+	err := r.sendWithTimeout(ctx, m)
 	if err != nil && ctx.Err() != nil {
 		return
 	}
+
 	n.mu.Lock()
-	n.recordDeferred(name, revision, err)
+	n.recordDeferredAttempt(queueName, revision, err)
 	if err == nil {
 		for _, e := range next.entries {
-			n.journal.merge(n.next(*e, nil, time.Now()))
+			n.journal.merge(n.nextEntry(*e, nil, time.Now()))
 		}
 	}
 	n.mu.Unlock()
-	n.share(ctx)
+
+	n.syncJournal(ctx)
 }
 
-// recordDeferred notes how an attempt at one recipient went, and plans the next.
-func (n *Notifier) recordDeferred(name string, revision uint64, err error) {
-	n.queue(name).attempted(err == nil)
+// recordDeferredAttempt records the outcome of an attempt to reach one recipient, and schedules the
+// next attempt.
+func (n *Notifier) recordDeferredAttempt(queueName string, revision uint64, err error) {
+	n.queueNamed(queueName).scheduleRetry(err == nil)
 	if err != nil {
 		f := failureOf(err)
 		if f.permanent {
-			f.wait = cmp.Or(f.wait, rejectedPause)
+			f.retryAfter = cmp.Or(f.retryAfter, rejectedPause)
 		}
 		err = &f
 	}
-	n.record(name, revision, err)
+	n.recordAttempt(queueName, revision, err)
 }
 
-// missed is why some of a receiver's recipients are still waiting for a message.
-func (n *Notifier) missed(r *receiver) partial {
-	out := partial{}
-	for _, recipient := range n.lagging(r) {
-		if reason := n.state(r.queueOf(recipient), "").GetError(); reason != "" {
+// recipientErrors returns the last error of each recipient of r who is still waiting for a message.
+func (n *Notifier) recipientErrors(r *receiver) partialFailure {
+	out := partialFailure{}
+	for _, recipient := range n.laggingRecipients(r) {
+		if reason := n.queueState(r.recipientQueue(recipient), "").GetError(); reason != "" {
 			out[recipient] = &failure{reason: reason}
 		}
 	}

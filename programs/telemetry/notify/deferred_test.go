@@ -218,7 +218,7 @@ func TestSlowReceiversGetOneCopy(t *testing.T) {
 
 func TestRetryAfterHoldsOnEveryController(t *testing.T) {
 	inCluster(t, deskOnly, func(c *cluster) {
-		c.respond(func(context.Context, *message) error { return &failure{reason: "429", wait: 5 * time.Minute} })
+		c.respond(func(context.Context, *message) error { return &failure{reason: "429", retryAfter: 5 * time.Minute} })
 		c.see(fires("disk"))
 		c.expect(soon)
 		c.respond(nil)

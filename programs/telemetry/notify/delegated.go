@@ -11,57 +11,63 @@ import (
 	"warren/mesh/identity"
 )
 
-// customerSettings reads a customer's own file, which its managers write. It has only mail receivers,
-// because a webhook would leave from the controllers' network. They use the mesh's mail server, and
-// every route is limited to the customer.
-func (p *parser) customerSettings(root *yaml.Node) *settings {
-	code := p.known.customer
-	mesh := p.known.mesh
-	f := p.fields(root, "receivers", "routes", "timezone")
+// parseCustomerSettings parses a customer's own receivers file, which the customer's managers
+// write. The file may have only mail receivers, because a webhook's requests would come from the
+// controllers' network. Its receivers use the mesh's mail server, and every route is limited to the
+// customer.
+func (p *parser) parseCustomerSettings(root *yaml.Node) *settings {
+	code := p.env.customer
+	mesh := p.env.meshSettings
+	f := p.parseMapping(root, "receivers", "routes", "timezone")
 	s := &settings{}
 	if mesh != nil {
 		s.server = mesh.server
 		s.zone = mesh.zone
 	}
-	for _, n := range p.list(f["receivers"]) {
+
+	for _, n := range p.parseList(f["receivers"]) {
 		if s.server == nil {
-			p.fail(n.Line, `the mesh has no mail server; ask an admin to add "smtp" to its receivers file`)
+			p.addError(n.Line, `the mesh has no mail server; ask an admin to add "smtp" to its receivers file`)
 			return s
 		}
-		p.fields(n, "name", "mail", "language", "tickets", receivers.TicketsSince)
+		// Report any other key as an error.
+		p.parseMapping(n, "name", "mail", "language", "tickets", receivers.TicketsSince)
 	}
-	p.receiversAndRoutes(f, s)
+	p.parseReceiversAndRoutes(f, s)
 
-	isAnother := func(label string) bool {
-		isItsName := p.known.places != nil && slices.Equal(p.known.places.Customers(label), []string{code})
-		return !isItsName && !identity.SameCustomer(label, code)
+	isOtherCustomer := func(label string) bool {
+		isOwnName := p.env.places != nil && slices.Equal(p.env.places.Customers(label), []string{code})
+		return !isOwnName && !identity.SameCustomer(label, code)
 	}
+
 	for _, r := range s.receivers {
 		r.name = receivers.CustomerName(code, r.name)
 		r.customer = code
-		for i, to := range r.routes {
-			if slices.ContainsFunc(to.customers, isAnother) {
-				p.fail(0, "a route in the file of %s cannot be for another customer", code)
+		for i, rt := range r.routes {
+			if slices.ContainsFunc(rt.customers, isOtherCustomer) {
+				p.addError(0, "a route in the file of %s cannot be for another customer", code)
 			}
-			r.routes[i].customers, r.routes[i].delegated = []string{code}, true
+			r.routes[i].customers, r.routes[i].byManager = []string{code}, true
 		}
 	}
 	return s
 }
 
-// withCustomers returns the mesh's settings with the receivers in these customers' files, in place of
-// those that it had of customers. unused says by the customer's code why a file is left out.
-func (s *settings) withCustomers(files []*fleetv1.Document) (_ *settings, unused map[string]string) {
-	unused = map[string]string{}
-	all := *s
-	all.receivers = slices.DeleteFunc(slices.Clone(s.receivers), func(r *receiver) bool { return r.customer != "" })
+// withCustomerFiles returns a copy of the mesh's settings in which the receivers from the given
+// customers' files replace all earlier receivers of customers. A file that cannot be parsed is left
+// out, and fileErrors maps its customer's code to the reason.
+func (s *settings) withCustomerFiles(files []*fleetv1.Document) (_ *settings, fileErrors map[string]string) {
+	fileErrors = map[string]string{}
+	merged := *s
+	merged.receivers = slices.DeleteFunc(slices.Clone(s.receivers), func(r *receiver) bool { return r.customer != "" })
+
 	for _, file := range files {
-		own, result := parse(file.GetBody(), vocabulary{customer: file.GetName(), mesh: s, stored: time.UnixMilli(file.GetTime())})
-		if own == nil {
-			unused[file.GetName()] = result.GetErrors()[0].GetMessage()
+		parsed, result := parseFile(file.GetBody(), parserEnv{customer: file.GetName(), meshSettings: s, storedAt: time.UnixMilli(file.GetTime())})
+		if parsed == nil {
+			fileErrors[file.GetName()] = result.GetErrors()[0].GetMessage()
 			continue
 		}
-		all.receivers = append(all.receivers, own.receivers...)
+		merged.receivers = append(merged.receivers, parsed.receivers...)
 	}
-	return &all, unused
+	return &merged, fileErrors
 }

@@ -57,11 +57,11 @@ func TestAShortNameFindsOnlyOneCustomersReceiver(t *testing.T) {
 		r.Documents = append(r.Documents, &fleetv1.Document{Kind: fleet.CustomerReceiversDocument, Name: code, Revision: 1, Body: []byte(mailToJo)})
 	}
 	c.Apply(fleet.NewRoster(r))
-	found, _, err := service{c.Notifier}.find("jo", func(r *receiver) bool { return r.customer == "beta" })
+	found, _, err := service{c.Notifier}.findReceivers("jo", func(r *receiver) bool { return r.customer == "beta" })
 	if err != nil || len(found) != 1 || found[0].name != "beta:jo" {
 		t.Errorf("the manager of beta finds %v, %v", found, err)
 	}
-	if _, _, err := (service{c.Notifier}).find("jo", func(*receiver) bool { return true }); err == nil || !strings.Contains(err.Error(), "several customers") {
+	if _, _, err := (service{c.Notifier}).findReceivers("jo", func(*receiver) bool { return true }); err == nil || !strings.Contains(err.Error(), "several customers") {
 		t.Errorf("an admin is told %v", err)
 	}
 }

@@ -14,53 +14,58 @@ import (
 	"warren/programs/telemetry/internal/outbound"
 )
 
-// failure is why a delivery failed, in words that anybody may read.
+// failure is the error of a failed delivery. Its text may be shown to anybody.
 type failure struct {
 	reason string
-	// wait is the pause that the server asked for.
-	wait time.Duration
-	// permanent is set where a mail server has rejected a recipient with a 5xx code.
+	// retryAfter is the pause that the server asked for.
+	retryAfter time.Duration
+	// permanent is true if a mail server has rejected a recipient with a 5xx code.
 	permanent bool
 }
 
 func (f *failure) Error() string { return f.reason }
 
-// failureOf is what an error says about the next attempt. err must not be nil.
+// failureOf converts err to a failure, keeping any request to pause and the permanent flag. err
+// must not be nil.
 func failureOf(err error) failure {
 	out := failure{reason: err.Error()}
 	if f, ok := errors.AsType[*failure](err); ok {
-		out.wait = f.wait
+		out.retryAfter = f.retryAfter
 		out.permanent = f.permanent
 	} else {
-		out.wait = outbound.PauseIn(err)
+		out.retryAfter = outbound.PauseIn(err)
 	}
 	return out
 }
 
-// explained adds to an error, if there is one, the reason and the pause that the
-// body of the answer gave.
-func explained(err error, reason string, wait time.Duration) error {
+// withServerReason adds to err the reason and the pause that the server gave in its response body.
+// It returns nil if err is nil.
+func withServerReason(err error, reason string, retryAfter time.Duration) error {
 	if err == nil {
 		return nil
 	}
+
 	f := failureOf(err)
-	f.wait = max(f.wait, wait)
+	f.retryAfter = max(f.retryAfter, retryAfter)
 	if reason != "" {
 		f.reason += ": " + reason
 	}
 	return &f
 }
 
-// partial is a delivery that some recipients got. It holds the errors of the others.
-type partial map[string]error
+// partialFailure is the error of a delivery that reached only some recipients. It maps each of the
+// other recipients to their error.
+type partialFailure map[string]error
 
-func (p partial) Error() string { return "delivered to some recipients only: " + p.reasons() }
+func (p partialFailure) Error() string {
+	return "delivered to some recipients only: " + p.joinReasons()
+}
 
-func (p partial) reasons() string {
-	const named = 3
+func (p partialFailure) joinReasons() string {
+	const maxReasons = 3
 	var out []string
 	for i, recipient := range slices.Sorted(maps.Keys(p)) {
-		if i == named {
+		if i == maxReasons {
 			out = append(out, fmt.Sprintf("and %d more", len(p)-i))
 			break
 		}
@@ -69,28 +74,31 @@ func (p partial) reasons() string {
 	return strings.Join(out, "; ")
 }
 
-// outOf is the result of a delivery to so many recipients, of which these failed.
-func (p partial) outOf(recipients int) error {
+// overallError returns the result of a delivery to recipientCount recipients, of whom those in p
+// failed. That is nil if none failed, p if some failed, and one combined failure if all failed.
+func (p partialFailure) overallError(recipientCount int) error {
 	switch {
 	case len(p) == 0:
 		return nil
-	case len(p) < recipients:
+	case len(p) < recipientCount:
 		return p
 	}
-	all := &failure{reason: p.reasons(), permanent: true}
+
+	combined := &failure{reason: p.joinReasons(), permanent: true}
 	for _, err := range p {
 		f := failureOf(err)
-		all.wait = max(all.wait, f.wait)
-		all.permanent = all.permanent && f.permanent
+		combined.retryAfter = max(combined.retryAfter, f.retryAfter)
+		combined.permanent = combined.permanent && f.permanent
 	}
-	return all
+	return combined
 }
 
-// delivered reports whether anybody got the message.
-func delivered(err error) bool { return err == nil || errors.As(err, new(partial)) }
+// reachedAnybody reports whether a delivery that returned err reached at least one recipient.
+func reachedAnybody(err error) bool { return err == nil || errors.As(err, new(partialFailure)) }
 
-// scrub turns the error of a delivery into one that anybody may read.
-func scrub(err error, secrets ...string) error {
+// scrubError returns an error that may be shown to anybody, without the request's URL and without
+// the given secrets. It returns nil if err is nil.
+func scrubError(err error, secrets ...string) error {
 	if err == nil {
 		return nil
 	}
@@ -100,13 +108,16 @@ func scrub(err error, secrets ...string) error {
 	if request, ok := errors.AsType[*url.Error](err); ok {
 		err = request.Err
 	}
-	var pairs []string
+
+	// Replace the longest secrets first, because one secret may contain another.
+	var replacements []string
 	for _, s := range slices.SortedFunc(slices.Values(secrets), func(a, b string) int { return len(b) - len(a) }) {
 		if s != "" {
-			pairs = append(pairs, s, hidden, url.QueryEscape(s), hidden)
+			replacements = append(replacements, s, hiddenSecret, url.QueryEscape(s), hiddenSecret)
 		}
 	}
+
 	f := failureOf(err)
-	f.reason = oneLine(strings.NewReplacer(pairs...).Replace(f.reason), 300)
+	f.reason = oneLine(strings.NewReplacer(replacements...).Replace(f.reason), 300)
 	return &f
 }

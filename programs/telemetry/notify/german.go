@@ -16,12 +16,13 @@ type language string
 
 const german language = "de"
 
-// word translates the fixed words of a message.
-func (l language) word(english string) string {
+// translate returns a fixed phrase of a message in the language. An unknown phrase stays English.
+func (l language) translate(english string) string {
 	if l != german {
 		return english
 	}
-	if word, known := map[string]string{
+
+	if translation, known := map[string]string{
 		firing: "ausgelöst", resolved: "behoben", "no longer present": "nicht mehr vorhanden", fleet.SwitchedOff: "abgeschaltet",
 		"critical": "kritisch", "warning": "Warnung", "info": "Hinweis", " on ": " auf ", "%d alerts (%s)": "%d Alarme (%s)",
 		"Was: ": "Zuvor: ", "Machines: ": "Geräte: ", "Site: ": "Standort: ", "Customer: ": "Kunde: ", "Started: ": "Beginn: ",
@@ -30,68 +31,77 @@ func (l language) word(english string) string {
 		"Affects: ": "Betrifft: ", "and others": "und weitere", "grouped": "zusammengefasst", fleet.RiskAccepted: "Risiko akzeptiert",
 		" at ": " bei ", "%d customers": "%d Kunden", " and elsewhere": " und anderswo", "Open in the console": "In der Konsole öffnen",
 		"Threshold: ": "Schwellenwert: ", "Device: ": "Gerät: ", "Priority: ": "Priorität: ", "From: ": "Von: ", "Assigned to: ": "Zugewiesen an: ", "Answer due: ": "Antwort fällig: ",
-		newTicket: "Neues Ticket", newReply: "Neue Antwort", alertedAgain: "Erneuter Alarm", missedDeadline: "Frist verpasst",
+		headingNewTicket: "Neues Ticket", headingNewReply: "Neue Antwort", headingAlertedAgain: "Erneuter Alarm", headingMissedDeadline: "Frist verpasst",
 		"And %d more; see them all with: warren alerts":   "Und %d weitere; alle zeigt: warren alerts",
 		"This is a test sent by %s. No action is needed.": "Dies ist ein Test von %s. Es ist nichts zu tun.",
 	}[english]; known {
-		return word
+		return translation
 	}
 	return english
 }
 
-// notice is an alert in the language. What people have written into a rule stays as it is.
-func (l language) notice(a *fleetv1.Alert) *notice {
+// localNotice converts an alert to a notice in the language. It translates the texts of default
+// rules and of deadlines, but not the text that people have written in their own rules.
+func (l language) localNotice(a *fleetv1.Alert) *notice {
 	n := newNotice(a)
 	if names := operationNames(a, l); names != "" {
-		n.Annotations["operations"] = safetext.Shorten(names, maxPairs/2)
+		n.Annotations["operations"] = safetext.Shorten(names, maxLabelBytes/2)
 	}
 	if l == german && a.GetRow() != "" {
 		n.Annotations["summary"], n.Annotations["action"] = germanDeadline(a)
 	}
-	words, known := germanRules()[a.GetName()]
+
+	// texts[0] is the template of the summary, and texts[1] is the action.
+	texts, known := germanRules()[a.GetName()]
 	if search := a.GetLabels()["search"]; search != "" {
-		words = [2]string{"{device} passt zur Suche " + search, "Die Geräte zeigt: warren devices " + search}
+		texts = [2]string{"{device} passt zur Suche " + search, "Die Geräte zeigt: warren devices " + search}
 		known = true
 	}
 	if l != german || !a.GetDefaultRule() || !known {
 		return n
 	}
+
 	if advice, ok := germanAdvice()[a.GetAnnotations()["advice"]]; ok {
-		words[1] = advice
+		texts[1] = advice
 	}
+
+	// An alert that groups several machines has a summary of its own.
 	device := a.GetDevice()
 	switch count := len(a.GetMachines()); {
 	case count == 1:
 		device = a.GetMachines()[0].GetDevice()
 	case count > 1 && a.GetCause() == "source":
-		words[0] = fmt.Sprintf("%d Geräte von {thing} haben den Alarm %s", count, a.GetName())
+		texts[0] = fmt.Sprintf("%d Geräte von {thing} haben den Alarm %s", count, a.GetName())
 	case count > 1 && a.GetCause() == "unpolled":
-		words[0] = fmt.Sprintf("%d Geräte haben keinen funktionierenden Poller", count)
+		texts[0] = fmt.Sprintf("%d Geräte haben keinen funktionierenden Poller", count)
 	case count > 1:
-		words = [2]string{fmt.Sprintf("%d Geräte sind offline", count), "Prüfen Sie dort die Stromversorgung und die Internetverbindung."}
+		texts = [2]string{fmt.Sprintf("%d Geräte sind offline", count), "Prüfen Sie dort die Stromversorgung und die Internetverbindung."}
 	}
-	number := func(v float64) string {
+
+	formatNumber := func(v float64) string {
 		return strings.Replace(strconv.FormatFloat(math.Round(v*10)/10, 'f', -1, 64), ".", ",", 1)
 	}
-	summary := strings.NewReplacer("{device}", device, "{thing}", a.GetThing(), "{n}", number(math.Round(a.GetValue())),
-		"{value}", number(a.GetValue()), "{percent}", number(a.GetValue()*100)+" %", "{whole percent}", number(math.Round(a.GetValue()*100))+" %").Replace(words[0])
+	summary := strings.NewReplacer("{device}", device, "{thing}", a.GetThing(), "{n}", formatNumber(math.Round(a.GetValue())),
+		"{value}", formatNumber(a.GetValue()), "{percent}", formatNumber(a.GetValue()*100)+" %", "{whole percent}", formatNumber(math.Round(a.GetValue()*100))+" %").Replace(texts[0])
 	if output := a.GetAnnotations()["output"]; output != "" {
 		summary += ": " + output
 	}
+
 	if t := a.GetThreshold(); t != nil {
-		where := map[string]string{"": "alle Geräte", "customer": "diesen Kunden", "site": "diesen Standort", "device": "dieses Gerät"}[t.GetOn()]
-		threshold := fmt.Sprintf("%s, festgelegt für %s", strings.Replace(fleet.Quantity(t.GetValue(), a.GetThresholdUnit()), ".", ",", 1), where)
+		appliesTo := map[string]string{"": "alle Geräte", "customer": "diesen Kunden", "site": "diesen Standort", "device": "dieses Gerät"}[t.GetOn()]
+		threshold := fmt.Sprintf("%s, festgelegt für %s", strings.Replace(fleet.Quantity(t.GetValue(), a.GetThresholdUnit()), ".", ",", 1), appliesTo)
 		if n.Annotations["threshold"] != "" {
 			n.Annotations["threshold"] = threshold
 		} else {
 			summary += " (Schwellenwert " + threshold + ")"
 		}
 	}
-	n.Annotations["summary"], n.Annotations["action"] = safetext.Shorten(summary, maxPairs/2), words[1]
+
+	n.Annotations["summary"], n.Annotations["action"] = safetext.Shorten(summary, maxLabelBytes/2), texts[1]
 	return n
 }
 
-// germanAdvice has the action for each value of the annotation "advice".
+// germanAdvice maps each value of the annotation "advice" to the action in German.
 func germanAdvice() map[string]string {
 	return map[string]string{
 		"credentials": "Das Gerät antwortet, lehnt aber die Anmeldung ab. Prüfen Sie die Zugangsdaten seiner Quelle.",
@@ -103,17 +113,19 @@ func germanAdvice() map[string]string {
 	}
 }
 
-// germanRules has the summary and the action of each default rule.
+// germanRules maps the name of each default rule to its summary and its action in German.
+// localNotice fills in the summary's placeholders, such as {device}.
 func germanRules() map[string][2]string {
 	const (
-		look     = "Sehen Sie nach, was dort läuft."
-		events   = "Lesen Sie sie in den Ereignissen des Geräts."
-		power    = "Prüfen Sie die Stromversorgung und die Netzwerkverbindung."
-		intended = "Klären Sie, ob das beabsichtigt war."
+		checkProcesses = "Sehen Sie nach, was dort läuft."
+		readEvents     = "Lesen Sie sie in den Ereignissen des Geräts."
+		checkPower     = "Prüfen Sie die Stromversorgung und die Netzwerkverbindung."
+		askIfIntended  = "Klären Sie, ob das beabsichtigt war."
 	)
+
 	return map[string][2]string{
-		"MachineDown":            {"{device} ist offline", power},
-		"DeviceDown":             {"{device} ist offline", power},
+		"MachineDown":            {"{device} ist offline", checkPower},
+		"DeviceDown":             {"{device} ist offline", checkPower},
 		"ControllerCutOff":       {"Controller {device} erreicht kein anderes Gerät mehr", "Prüfen Sie seine Netzwerkverbindung und seine Firewall."},
 		"ControllerOverloaded":   {"Controller {device} ist überlastet und kann daher nicht erkennen, welche Geräte offline sind", "Sehen Sie nach, was dort sonst läuft, oder geben Sie ihm mehr Prozessorkerne oder Arbeitsspeicher."},
 		"PrimaryStorageFailing":  {"Controller {device} kann den primären Metrikspeicher nicht nutzen", "Prüfen Sie diesen Speicher. Die Ursache nennt warren status auf dem Controller. Neue Messwerte bleiben so lange auf den Controllern."},
@@ -128,8 +140,8 @@ func germanRules() map[string][2]string {
 		"DeviceProblem":          {"{device} meldet ein Problem: {thing}", "Suchen Sie die Ursache im Protokoll oder in der Verwaltungsoberfläche des Geräts."},
 		"UplinkDown":             {"Uplink {thing} von {device} ist getrennt", "Prüfen Sie das Kabel und die Gegenstelle."},
 		"UplinkErrors":           {"Uplink {thing} von {device} hat {value} Fehler pro Sekunde", "Tauschen Sie Kabel oder Transceiver."},
-		"CriticalMessage":        {"{device} hat eine kritische Trap- oder Protokollmeldung gesendet", events},
-		"MessageMatched":         {"{device} hat eine Meldung gesendet, die zu einem Muster seiner Quelle passt", events},
+		"CriticalMessage":        {"{device} hat eine kritische Trap- oder Protokollmeldung gesendet", readEvents},
+		"MessageMatched":         {"{device} hat eine Meldung gesendet, die zu einem Muster seiner Quelle passt", readEvents},
 		"SensorSilent":           {"{device} meldet sich nicht mehr", "Prüfen Sie Batterie oder Stromversorgung und die Funkverbindung."},
 		"SensorDrift":            {"{device} meldet für {thing} einen anderen Wert als vorgegeben", "Senden Sie die Einstellung erneut."},
 		"SensorBatteryLow":       {"Die Batterie von {device} ist schwach", "Tauschen Sie die Batterie aus, oder laden Sie sie."},
@@ -146,28 +158,28 @@ func germanRules() map[string][2]string {
 		"CheckFailing":           {"Die Prüfung {thing} schlägt auf {device} mit Exit-Code {n} fehl", "Lesen Sie ihre Ausgabe."},
 		"VirusFound":             {"Der Virenscanner hat auf {device} Schadsoftware gefunden", "Lesen Sie sein Protokoll, entfernen Sie die Dateien, und prüfen Sie erneut."},
 		"VirusScannerOutdated":   {"Die Virensignaturen auf {device} sind {n} Tage alt", "Prüfen Sie, ob die Aktualisierung des Scanners läuft."},
-		"NewAdmin":               {"{thing} ist jetzt Administrator von {device}", intended},
-		"NewListener":            {"{device} nimmt jetzt auf {thing} Verbindungen an", intended},
+		"NewAdmin":               {"{thing} ist jetzt Administrator von {device}", askIfIntended},
+		"NewListener":            {"{device} nimmt jetzt auf {thing} Verbindungen an", askIfIntended},
 		"CertificateExpiring":    {"Das Zertifikat {thing} auf {device} läuft ab (Resttage: {n})", "Erneuern Sie es, und laden Sie die Dienste neu, die es verwenden."},
 		"CertificateUnreadable":  {"Das Zertifikat {thing} auf {device} fehlt oder ist nicht lesbar", "Stellen Sie die Datei wieder her."},
 		"InventoryUnreadable":    {"Der Abschnitt {thing} des Inventars von {device} ist nicht lesbar", "Den Grund nennt das Inventar des Geräts."},
 		"SeriesOmitted":          {"In den Messwerten von {device} fehlen {n} Einträge der Art {thing}", "Schalten Sie den Alarm stumm, wenn so viele beabsichtigt sind."},
 		"InodesLow":              {"{thing} auf {device} hat {percent} seiner Inodes belegt", "Suchen Sie ein Verzeichnis mit sehr vielen kleinen Dateien."},
-		"MemoryLow":              {"Der Arbeitsspeicher von {device} ist zu {percent} belegt", look},
-		"LoadHigh":               {"{device} hat eine Last von {value} je Kern", look},
-		"CPUBusy":                {"Die CPU von {device} ist zu {percent} ausgelastet", look},
+		"MemoryLow":              {"Der Arbeitsspeicher von {device} ist zu {percent} belegt", checkProcesses},
+		"LoadHigh":               {"{device} hat eine Last von {value} je Kern", checkProcesses},
+		"CPUBusy":                {"Die CPU von {device} ist zu {percent} ausgelastet", checkProcesses},
 		"ClockOff":               {"Die Uhr von {device} geht um {n} Sekunden falsch", "Prüfen Sie dort den Zeitabgleich."},
 		"PackageListsOld":        {"Die Paketlisten von {device} sind {n} Tage alt", "Prüfen Sie, ob die Paketquellen antworten und täglich abgerufen werden."},
 		"FailedLogins":           {"Auf {device} sind in der letzten Stunde {n} Anmeldungen fehlgeschlagen", "Suchen Sie die Quelle im Anmeldeprotokoll, und sperren Sie sie."},
 		"FirewallOff":            {"Die Firewall von {device} wurde ausgeschaltet", "Schalten Sie sie wieder ein, und klären Sie die Ursache."},
 		"LoginAfterFailures":     {"Die Anmeldung {thing} auf {device} gelang nach vielen Fehlversuchen", "Fragen Sie den Benutzer. War es jemand anderes, ändern Sie das Passwort, und untersuchen Sie das Gerät."},
-		"AdminFromNewNetwork":    {"Ein Administrator hat sich aus einem neuen Netzwerk auf {device} angemeldet: {thing}", intended},
+		"AdminFromNewNetwork":    {"Ein Administrator hat sich aus einem neuen Netzwerk auf {device} angemeldet: {thing}", askIfIntended},
 		"NewSSHKey":              {"Ein neuer SSH-Schlüssel hat Zugang zu {device}: {thing}", "Klären Sie, ob das beabsichtigt war, oder entfernen Sie den Schlüssel aus authorized_keys."},
 		"PortExposed":            {"Auf {device} ist ein Port für die Verwaltung oder eine Datenbank für alle offen: {thing}", "Beschränken Sie die Regel der Sicherheitsgruppe auf die Adressen, die sie brauchen."},
 		"VirusProtectionOff":     {"Der Echtzeit-Virenschutz von {device} wurde ausgeschaltet", "Schalten Sie ihn wieder ein, und klären Sie die Ursache."},
-		"OutlierMemory":          {"Die Belegung des Arbeitsspeichers von {device} weicht stark von den Geräten mit demselben Tag ab", look},
-		"OutlierDiskWrites":      {"Die Schreiblast von {device} weicht stark von den Geräten mit demselben Tag ab", look},
-		"OutlierTraffic":         {"Der Netzwerkverkehr von {device} weicht stark von den Geräten mit demselben Tag ab", look},
+		"OutlierMemory":          {"Die Belegung des Arbeitsspeichers von {device} weicht stark von den Geräten mit demselben Tag ab", checkProcesses},
+		"OutlierDiskWrites":      {"Die Schreiblast von {device} weicht stark von den Geräten mit demselben Tag ab", checkProcesses},
+		"OutlierTraffic":         {"Der Netzwerkverkehr von {device} weicht stark von den Geräten mit demselben Tag ab", checkProcesses},
 		"SecurityUpdatesPending": {"Auf {device} stehen Sicherheitsupdates aus: {n}", "Geben Sie zurückgehaltene Pakete frei, falls es welche gibt, und installieren Sie die Updates."},
 		"SecurityUpdatesUnknown": {"Ob auf {device} Sicherheitsupdates ausstehen, ist unbekannt", "Den Grund nennt: warren patches"},
 		"RebootPending":          {"{device} braucht einen Neustart, um ein Update abzuschließen", "Starten Sie das Gerät bei Gelegenheit neu."},
@@ -182,8 +194,8 @@ func germanRules() map[string][2]string {
 		"VulnerabilityExploited": {"{device} hat Schwachstellen, die Angreifer ausnutzen", "Installieren Sie die Korrektur: warren patches apply GERÄT --exploited"},
 		"VulnerabilityFeedOld":   {"Der Feed {thing} ist veraltet oder fehlt, neue Schwachstellen bleiben daher unbemerkt", "Den Grund nennt: warren patches feeds"},
 		"RequestWaiting":         {"Ein vorgeschlagener Job für {device} wartet auf eine Entscheidung", "Lesen und unterschreiben oder ablehnen: warren approve --request {thing}"},
-		"UnusualLoad":            {"Die Last auf {device} ist weit höher als üblich", look},
-		"UnusualTraffic":         {"Der Netzwerkverkehr von {device} ist weit höher als üblich", look},
+		"UnusualLoad":            {"Die Last auf {device} ist weit höher als üblich", checkProcesses},
+		"UnusualTraffic":         {"Der Netzwerkverkehr von {device} ist weit höher als üblich", checkProcesses},
 		"UnusualLogins":          {"Auf {device} gab es {n} Anmeldungen in einer Stunde, weit mehr als üblich", "Sehen Sie nach, wer angemeldet ist."},
 	}
 }

@@ -55,7 +55,7 @@ func TestConsoleAddresses(t *testing.T) {
 		}
 	}
 	refusal := func(address string) string {
-		_, result := parse(fmt.Appendf(nil, file, address), vocabulary{})
+		_, result := parseFile(fmt.Appendf(nil, file, address), parserEnv{})
 		return fmt.Sprint(result.GetErrors())
 	}
 	for _, address := range []string{
@@ -123,7 +123,7 @@ func TestEachServiceCarriesTheLink(t *testing.T) {
 
 func TestALongMessageKeepsItsLink(t *testing.T) {
 	service := &discord.Service{Config: &discord.Config{SplitLines: true}}
-	text := placeLink(service, linkedMessage(100))
+	text := prepareText(service, linkedMessage(100))
 	if len(text) > discord.ChunkSize || strings.Count(text, annasConsole) != 1 {
 		t.Errorf("%d bytes: %s", len(text), text)
 	}

@@ -19,32 +19,32 @@ import (
 // mailer sends mail to a list of addresses.
 type mailer struct {
 	server *smtpServer
-	to     []*mail.Address // each once
+	to     []*mail.Address // without duplicates
 }
 
-// letter is one mail, with an attachment where it has a filename.
+// letter is one mail. It has an attachment if filename is set.
 type letter struct {
 	id, subject, text     string
 	date                  time.Time
 	filename, contentType string
 	content               []byte
-	replyTo               *mail.Address // nil is none
-	// thread is the same in all mails about one ticket, so that mail programs show them together.
-	thread string
+	replyTo               *mail.Address // may be nil
+	// threadID is the same in all mails about one ticket, so that mail programs show them together.
+	threadID string
 }
 
 const (
 	maxMailText = 32 << 10
-	// mailTimeout bounds a whole conversation with the server. Each step has its own limit.
+	// mailTimeout limits a whole SMTP session. Each step also has its own timeout.
 	mailTimeout = time.Hour
 )
 
-func (p *parser) mailer(n *yaml.Node, server *smtpServer) *mailer {
+func (p *parser) parseMailer(n *yaml.Node, server *smtpServer) *mailer {
 	m := &mailer{server: server}
-	for _, text := range p.texts(n) {
+	for _, text := range p.parseStrings(n) {
 		list, err := mail.ParseAddressList(text)
 		if err != nil || len(list) == 0 {
-			p.fail(n.Line, "expected mail addresses, such as [ann@example.com, bob@example.com]")
+			p.addError(n.Line, "expected mail addresses, such as [ann@example.com, bob@example.com]")
 		}
 		for _, to := range list {
 			to = withASCIIDomain(to)
@@ -53,21 +53,22 @@ func (p *parser) mailer(n *yaml.Node, server *smtpServer) *mailer {
 			}
 		}
 	}
+
 	if server == nil {
-		p.fail(n.Line, `mail needs a server; add "smtp: {server: mail.example.com:587, from: warren@example.com}" to the file`)
+		p.addError(n.Line, `mail needs a server; add "smtp: {server: mail.example.com:587, from: warren@example.com}" to the file`)
 	}
 	return m
 }
 
-// withASCIIDomain writes an international domain in Punycode (RFC 5890), which every mail server takes.
-// A domain that has no such form stays as it is.
+// withASCIIDomain returns the address with an international domain in Punycode (RFC 5890), which
+// every mail server accepts. A domain that cannot be converted stays as it is.
 func withASCIIDomain(a *mail.Address) *mail.Address {
-	at := strings.LastIndex(a.Address, "@") + 1
-	domain, err := idna.Lookup.ToASCII(a.Address[at:])
-	if err != nil || isASCII(a.Address[at:]) {
+	domainStart := strings.LastIndex(a.Address, "@") + 1
+	domain, err := idna.Lookup.ToASCII(a.Address[domainStart:])
+	if err != nil || isASCII(a.Address[domainStart:]) {
 		return a
 	}
-	return &mail.Address{Name: a.Name, Address: a.Address[:at] + domain}
+	return &mail.Address{Name: a.Name, Address: a.Address[:domainStart] + domain}
 }
 
 func isASCII(text string) bool {
@@ -83,45 +84,53 @@ func (m *mailer) addresses() []string {
 }
 
 func (m *mailer) send(ctx context.Context, msg *message) error {
-	l := letter{id: msg.id, subject: msg.subject(), text: msg.text(maxMailText), date: time.Now().In(cmp.Or(msg.zone, time.UTC))}
-	if msg.ticket != nil { // Gmail keeps mails in one thread only while their subject is the same
-		l.thread = msg.ticket.GetId()
+	l := letter{id: msg.id, subject: msg.subjectLine(), text: msg.formatBody(maxMailText), date: time.Now().In(cmp.Or(msg.zone, time.UTC))}
+	// Gmail keeps mails in one thread only if their subject stays the same, so a ticket's heading
+	// goes into the text.
+	if msg.ticket != nil {
+		l.threadID = msg.ticket.GetId()
 		l.subject = msg.ticketSubject("")
-		l.text = msg.language.word(msg.ticket.heading) + "\n\n" + l.text
+		l.text = msg.language.translate(msg.ticket.heading) + "\n\n" + l.text
 	}
-	return m.mail(ctx, msg.among(m.addresses()), l)
+	return m.sendLetter(ctx, msg.filterRecipients(m.addresses()), l)
 }
 
-// mail sends a letter to some of the addresses. Its header names them all.
-func (m *mailer) mail(ctx context.Context, to []string, l letter) error {
-	if len(to) == 0 {
+// sendLetter sends a letter to the given recipients, who may be only some of the mailer's
+// addresses. The To header still lists the other addresses.
+func (m *mailer) sendLetter(ctx context.Context, recipients []string, l letter) error {
+	if len(recipients) == 0 {
 		return nil
 	}
+
 	msg := gomail.NewMsg(gomail.WithNoDefaultUserAgent())
 	msg.FromMailAddress(m.server.from)
-	// An address beyond ASCII in the header would make a server without SMTPUTF8 refuse the mail for all.
-	named := slices.DeleteFunc(slices.Clone(m.to), func(a *mail.Address) bool { return !isASCII(a.Address) && len(m.to) > 1 })
-	msg.ToMailAddress(named...)
+	// A non-ASCII address in the header would make a server without SMTPUTF8 refuse the mail for
+	// all recipients.
+	headerTo := slices.DeleteFunc(slices.Clone(m.to), func(a *mail.Address) bool { return !isASCII(a.Address) && len(m.to) > 1 })
+	msg.ToMailAddress(headerTo...)
 	if l.replyTo != nil {
 		msg.ReplyToMailAddress(l.replyTo)
 	}
-	// A mail program would decode what a ticket's title has in the form of RFC 2047.
+
+	// Break any "=?" in a ticket's title, which a mail program would decode as an RFC 2047 word.
 	msg.Subject(strings.ReplaceAll(oneLine(l.subject, 200), "=?", "= ?"))
 	msg.SetDateWithValue(l.date)
-	msg.SetMessageIDWithValue(l.id + "@" + m.server.domain())
-	if l.thread != "" {
-		root := "<" + l.thread + "@" + m.server.domain() + ">"
+	msg.SetMessageIDWithValue(l.id + "@" + m.server.senderDomain())
+	if l.threadID != "" {
+		root := "<" + l.threadID + "@" + m.server.senderDomain() + ">"
 		msg.SetGenHeader(gomail.HeaderReferences, root)
 		msg.SetGenHeader(gomail.HeaderInReplyTo, root)
 	}
 	msg.SetGenHeader("Auto-Submitted", "auto-generated")
+
 	msg.SetBodyString(gomail.TypeTextPlain, l.text)
 	if l.filename != "" {
 		msg.AttachReadSeeker(l.filename, bytes.NewReader(l.content), gomail.WithFileContentType(gomail.ContentType(oneLine(l.contentType, 100))))
 	}
+
 	var body bytes.Buffer
 	if _, err := msg.WriteTo(&body); err != nil {
 		return fmt.Errorf("write the mail: %w", err)
 	}
-	return m.server.submit(ctx, to, body.Bytes())
+	return m.server.submitMail(ctx, recipients, body.Bytes())
 }

@@ -141,7 +141,7 @@ func TestMailServers(t *testing.T) {
 			s, _ := mustParse(t, strings.Replace(sink.settings+mailToAnn, c.old, c.new, 1))
 			err := s.receivers[0].send(t.Context(), messageOf(fires("disk")))
 			contains(t, fmt.Sprint(err), c.failure)
-			if delivered(err) != c.arrives || (len(sink.mails) == 1) != c.arrives {
+			if reachedAnybody(err) != c.arrives || (len(sink.mails) == 1) != c.arrives {
 				t.Errorf("%d mails arrived: %v", len(sink.mails), err)
 			}
 		})

@@ -16,80 +16,88 @@ import (
 	"warren/programs/telemetry/internal/outbound"
 )
 
-// matrixRooms sends to rooms with Matrix' client-server API. shoutrrr's own client
-// sends a POST without a transaction id, which the specification does not have.
+// matrixRooms sends to rooms through Matrix's client-server API. It replaces shoutrrr's client,
+// which sends a POST without a transaction ID, a request that the specification does not define.
 type matrixRooms struct {
 	config *matrix.Config
-	// session is the access token of the last login with a password.
-	session atomic.Pointer[string]
+	// sessionToken is the access token from the last login with a password.
+	sessionToken atomic.Pointer[string]
 }
 
-// matrixDevice is the same on all controllers, since a server recognises a repeated
-// transaction id only from the same device.
-const matrixDevice = "warren"
+// matrixDeviceID is the same on all controllers, because a server recognises a repeated transaction
+// ID only if it comes from the same device.
+const matrixDeviceID = "warren"
 
 func (x *matrixRooms) send(ctx context.Context, m *message) error {
-	token, fresh, err := x.token(ctx)
+	token, isFresh, err := x.accessToken(ctx)
 	if err != nil {
 		return err
 	}
-	err = x.sendWith(ctx, token, m)
-	if !delivered(err) && !fresh && x.session.Load() == nil {
-		// Another controller has logged in since, which ends this one's session.
-		if token, _, err = x.token(ctx); err == nil {
-			err = x.sendWith(ctx, token, m)
+
+	err = x.sendToRooms(ctx, token, m)
+	if !reachedAnybody(err) && !isFresh && x.sessionToken.Load() == nil {
+		// The server refused the cached token, because another controller has logged in since and
+		// so ended this controller's session. Log in again.
+		if token, _, err = x.accessToken(ctx); err == nil {
+			err = x.sendToRooms(ctx, token, m)
 		}
 	}
 	return err
 }
 
-// token is the access token. It is fresh unless it is left from an earlier login.
-func (x *matrixRooms) token(ctx context.Context) (token string, fresh bool, err error) {
+// accessToken returns an access token, logging in if necessary. Without a user, the URL's password
+// is the token. isFresh is false if the token was cached from an earlier login.
+func (x *matrixRooms) accessToken(ctx context.Context) (token string, isFresh bool, err error) {
 	if x.config.User == "" {
 		return x.config.Password, true, nil
 	}
-	if held := x.session.Load(); held != nil {
-		return *held, false, nil
+	if cached := x.sessionToken.Load(); cached != nil {
+		return *cached, false, nil
 	}
-	answer, err := x.call(ctx, "", http.MethodPost, "login", object{
-		"type": "m.login.password", "identifier": object{"type": "m.id.user", "user": x.config.User},
-		"password": x.config.Password, "device_id": matrixDevice,
+
+	response, err := x.callAPI(ctx, "", http.MethodPost, "login", jsonObject{
+		"type": "m.login.password", "identifier": jsonObject{"type": "m.id.user", "user": x.config.User},
+		"password": x.config.Password, "device_id": matrixDeviceID,
 	})
 	if err != nil {
 		return "", true, fmt.Errorf("log in: %w", err)
 	}
-	x.session.Store(&answer.AccessToken)
-	return answer.AccessToken, true, nil
+	x.sessionToken.Store(&response.AccessToken)
+	return response.AccessToken, true, nil
 }
 
-// sendWith sends to the rooms of the URL, or else to all that the user has joined.
-func (x *matrixRooms) sendWith(ctx context.Context, token string, m *message) error {
+// sendToRooms sends to the rooms that the URL names. If it names none, the message goes to all
+// rooms that the user has joined.
+func (x *matrixRooms) sendToRooms(ctx context.Context, token string, m *message) error {
 	rooms := x.config.Rooms
 	if len(rooms) == 0 {
-		answer, err := x.call(ctx, token, http.MethodGet, "joined_rooms", nil)
+		response, err := x.callAPI(ctx, token, http.MethodGet, "joined_rooms", nil)
 		if err != nil {
 			return err
 		}
-		if rooms = answer.JoinedRooms; len(rooms) == 0 {
+		if rooms = response.JoinedRooms; len(rooms) == 0 {
 			return errors.New(`the user is in no room; name one in the URL with "?rooms="`)
 		}
 	}
-	return m.toEach("room", rooms, func(room string) error {
+
+	return m.sendToEach("room", rooms, func(room string) error {
 		if len(x.config.Rooms) > 0 {
-			answer, err := x.call(ctx, token, http.MethodPost, "join/"+url.PathEscape(room), object{})
+			response, err := x.callAPI(ctx, token, http.MethodPost, "join/"+url.PathEscape(room), jsonObject{})
 			if err != nil {
 				return err
 			}
-			room = cmp.Or(answer.RoomID, room)
+			room = cmp.Or(response.RoomID, room)
 		}
+
+		// The digest is the transaction ID, by which the server recognises a repeated message.
 		path := "rooms/" + url.PathEscape(room) + "/send/m.room.message/" + digest(m.id, room)
-		_, err := x.call(ctx, token, http.MethodPut, path, object{"msgtype": "m.text", "body": chatText(m)})
+		_, err := x.callAPI(ctx, token, http.MethodPut, path, jsonObject{"msgtype": "m.text", "body": chatText(m)})
 		return err
 	})
 }
 
-// matrixAnswer has the fields of all answers that are read.
-type matrixAnswer struct {
+// matrixResponse combines the fields that are needed from all kinds of response.
+type matrixResponse struct {
 	AccessToken  string   `json:"access_token"`
 	JoinedRooms  []string `json:"joined_rooms"`
 	RoomID       string   `json:"room_id"`
@@ -98,17 +106,21 @@ type matrixAnswer struct {
 	RetryAfterMs float64  `json:"retry_after_ms"`
 }
 
-func (x *matrixRooms) call(ctx context.Context, token, method, path string, body any) (answer matrixAnswer, err error) {
+// callAPI makes one request to the server. It drops the cached token if the server no longer knows
+// it.
+func (x *matrixRooms) callAPI(ctx context.Context, token, method, path string, body any) (response matrixResponse, err error) {
 	scheme := "https://"
 	if x.config.DisableTLS {
 		scheme = "http://"
 	}
-	text, err := (&endpoint{scheme + x.config.Host + "/_matrix/client/v3/" + path, token}).call(ctx, method, body)
-	if unreadable := json.Unmarshal(text, &answer); err == nil && unreadable != nil {
-		return answer, errors.New("the answer is not that of a Matrix server; check the host in the URL")
+
+	text, err := (&endpoint{scheme + x.config.Host + "/_matrix/client/v3/" + path, token}).roundTrip(ctx, method, body)
+	if decodeErr := json.Unmarshal(text, &response); err == nil && decodeErr != nil {
+		return response, errors.New("the answer is not that of a Matrix server; check the host in the URL")
 	}
-	if answer.Code == "M_UNKNOWN_TOKEN" {
-		x.session.Store(nil)
+
+	if response.Code == "M_UNKNOWN_TOKEN" {
+		x.sessionToken.Store(nil)
 	}
-	return answer, scrub(explained(err, strings.TrimSpace(answer.Code+" "+answer.Error), outbound.Seconds(answer.RetryAfterMs/1000)), token, x.config.Password)
+	return response, scrubError(withServerReason(err, strings.TrimSpace(response.Code+" "+response.Error), outbound.Seconds(response.RetryAfterMs/1000)), token, x.config.Password)
 }

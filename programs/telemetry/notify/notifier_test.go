@@ -180,7 +180,7 @@ func TestEscalationWhenNobodyAcknowledges(t *testing.T) {
 		c.see(fires("ignored"), fires("seen", func(a *fleetv1.Alert) { a.AcknowledgedBy = "ann" }))
 		c.expect(9*time.Minute, "b to desk: firing ignored seen")
 		c.expect(2*time.Minute, "b to boss: firing ignored")
-		contains(c.t, c.attempt(1).text(maxChatText), "Escalated: not acknowledged within 10m\n")
+		contains(c.t, c.attempt(1).formatBody(maxChatText), "Escalated: not acknowledged within 10m\n")
 		c.see(fires("ignored", over), fires("seen", over))
 		c.expect(soon, "b to boss: resolved ignored", "b to desk: resolved ignored seen")
 	})
@@ -258,7 +258,7 @@ func TestHeartbeatStopsWhenRulesStall(t *testing.T) {
 		c.respond(refuse)
 		c.expect(2 * time.Minute)
 		contains(c.t, fmt.Sprint(c.running["c"].failures()), "the heartbeat fails: answered 500")
-		time.Sleep(evaluationOverdue)
+		time.Sleep(maxEvaluationAge)
 		c.respond(nil)
 		time.Sleep(5 * time.Minute)
 		c.expect(0)
@@ -287,7 +287,7 @@ func TestJournalThatCannotBeSavedStopsNothing(t *testing.T) {
 func TestEntriesAreDatedByTheOwnClock(t *testing.T) {
 	inCluster(t, deskOnly, func(c *cluster) {
 		tomorrow := time.Now().Add(24 * time.Hour)
-		c.running["b"].take(exchange{Now: tomorrow, Entries: []entry{{
+		c.running["b"].mergeExchange(exchange{Now: tomorrow, Entries: []entry{{
 			Receiver: "desk", Subject: "disk", Sequence: 2, Author: "a", Time: tomorrow.Add(-time.Minute), Alert: newNotice(fires("disk")),
 		}}})
 		c.see(fires("disk", over))

@@ -15,38 +15,43 @@ import (
 type peer struct {
 	id string
 
-	// Guarded by the Notifier's mutex.
-	status       *status // nil until its journal has been read once
+	// status and failingSince are guarded by Notifier.mu.
+	status *status // nil until the first successful exchange
+	// failingSince is zero if the last exchange succeeded.
 	failingSince time.Time
 
-	// turn is held for an exchange, and guards the cursors.
-	turn   chan struct{}
-	pulled cursor // in its journal
-	pushed uint64 // in ours
+	// exchangeLock is held during an exchange, and guards the following.
+	exchangeLock chan struct{}
+	pulled       cursor // how much of the peer's journal this controller has
+	pushed       uint64 // the version of this controller's journal that the peer has
 }
 
-// status is what a controller says of itself.
+// status is the state that a controller reports to its peers, so that they can elect the sender.
 type status struct {
-	// Ready is set while it has the receivers and evaluates the rules.
+	// Ready is true while the controller has a valid receivers file and evaluates the rules.
 	Ready  bool `json:"ready"`
 	Leader bool `json:"leader"`
-	// Behind is set while it stores no readings or is overloaded. It then sends only if no other can.
+	// Behind is true while the controller cannot store readings or is overloaded. It then sends
+	// only if no other controller can.
 	Behind bool `json:"behind"`
-	// Busy names the queues that it is sending from.
+	// Busy names the queues that the controller is sending from.
 	Busy []string `json:"busy"`
 }
 
-// cursor is a version of a journal. Versions count again in each process.
+// cursor is a position in a controller's journal. It includes the process ID, because versions
+// start again with each process.
 type cursor struct {
 	Process string `json:"process"`
 	Version uint64 `json:"version"`
 }
 
-// exchange is both the request and the response by which journals are merged.
+// exchange is the body of both the request and the response by which two controllers merge their
+// journals.
 type exchange struct {
-	// From is the sender's process.
+	// From is the sender's process ID.
 	From string `json:"from"`
-	// Now is the sender's clock, by which the entries' times are converted.
+	// Now is the sender's time. The other side uses it to convert the entries' times to its own
+	// clock.
 	Now     time.Time `json:"now"`
 	Entries []entry   `json:"entries"`
 	// Cursor is how much of the responder's journal the requester has.
@@ -55,20 +60,21 @@ type exchange struct {
 }
 
 const (
-	exchangePath    = "/peer/notify/exchange"
-	exchangeEvery   = 5 * time.Second
-	exchangeTimeout = 5 * time.Second
-	exchangeEntries = 500
-	maxExchange     = 32 << 20
-	// How long a controller must have failed to answer before others send in its place.
-	peerPatience   = 8 * time.Second
-	leaderPatience = 30 * time.Second
+	exchangePath     = "/peer/notify/exchange"
+	exchangeInterval = 5 * time.Second
+	exchangeTimeout  = 5 * time.Second
+	maxPageEntries   = 500
+	maxExchangeBytes = 32 << 20
+	// The takeover delays say how long a controller must have failed to answer before another sends
+	// in its place.
+	peerTakeoverDelay   = 8 * time.Second
+	leaderTakeoverDelay = 30 * time.Second
 )
 
-// status needs the mutex.
-func (n *Notifier) status(now time.Time) status {
+// ownStatus returns this controller's status. The caller must hold n.mu.
+func (n *Notifier) ownStatus(now time.Time) status {
 	s := status{
-		Ready:  n.settings != nil && now.Sub(n.evaluated) < evaluationOverdue,
+		Ready:  n.settings != nil && now.Sub(n.lastEvaluation) < maxEvaluationAge,
 		Leader: n.roster.GetLeader() == n.roster.GetSelf(),
 		Behind: n.behind,
 	}
@@ -78,23 +84,29 @@ func (n *Notifier) status(now time.Time) status {
 	return s
 }
 
-// counts reports whether a peer may still be sending. It needs the mutex.
-func (n *Notifier) counts(p *peer, now time.Time) bool {
-	patience := peerPatience
+// isPresumedAlive reports whether a peer may still be sending: it answers, or has been failing for
+// less than its takeover delay. The caller must hold n.mu.
+func (n *Notifier) isPresumedAlive(p *peer, now time.Time) bool {
+	takeoverDelay := peerTakeoverDelay
 	if p.id == n.roster.GetLeader() {
-		patience = leaderPatience
+		takeoverDelay = leaderTakeoverDelay
 	}
-	return p.failingSince.IsZero() || now.Sub(p.failingSince) < patience
+	return p.failingSince.IsZero() || now.Sub(p.failingSince) < takeoverDelay
 }
 
-// elected reports whether this controller is the one that sends. It needs the mutex.
-func (n *Notifier) elected(now time.Time) bool {
-	own := n.status(now)
+// isElected reports whether this controller is the one that sends. Among the controllers that are
+// ready, one that is not behind is preferred, then the leader, and then the lowest ID. The caller
+// must hold n.mu.
+func (n *Notifier) isElected(now time.Time) bool {
+	own := n.ownStatus(now)
 	for _, p := range n.peers {
 		switch {
-		case !n.counts(p, now):
+		// Ignore a peer that has been failing for too long.
+		case !n.isPresumedAlive(p, now):
+		// Wait for the peer's first answer.
 		case p.status == nil:
 			return false
+		// Ignore a peer that is not ready. The leader also ignores a failing peer at once.
 		case !p.status.Ready, own.Leader && !p.failingSince.IsZero():
 		case p.status.Behind != own.Behind:
 			if own.Behind {
@@ -107,49 +119,54 @@ func (n *Notifier) elected(now time.Time) bool {
 	return own.Ready
 }
 
-// contested reports whether another controller is still sending from a queue. Each
-// marks the queue busy before it asks the others, so of two at least one sees the
-// other. It needs the mutex.
-func (n *Notifier) contested(queue string, now time.Time) bool {
+// isPeerSending reports whether another controller is still sending from a queue. Each controller
+// marks the queue busy before it asks the others, so if two start together, at least one sees the
+// other. The caller must hold n.mu.
+func (n *Notifier) isPeerSending(queueName string, now time.Time) bool {
 	for _, p := range n.peers {
-		if p.status != nil && n.counts(p, now) && slices.Contains(p.status.Busy, queue) {
+		if p.status != nil && n.isPresumedAlive(p, now) && slices.Contains(p.status.Busy, queueName) {
 			return true
 		}
 	}
 	return false
 }
 
-// share saves the journal and merges it with those of the controllers that have
-// been answering.
-func (n *Notifier) share(ctx context.Context) {
-	n.shareWith(ctx, func(p *peer) bool { return p.failingSince.IsZero() })
+// syncJournal saves the journal, and merges it with the journals of the peers that are not failing.
+func (n *Notifier) syncJournal(ctx context.Context) {
+	n.syncJournalWith(ctx, func(p *peer) bool { return p.failingSince.IsZero() })
 }
 
-func (n *Notifier) shareWith(ctx context.Context, wanted func(*peer) bool) {
+func (n *Notifier) syncJournalWith(ctx context.Context, isSelected func(*peer) bool) {
 	n.journal.save()
+
 	var wg sync.WaitGroup
 	n.mu.Lock()
 	for _, p := range n.peers {
-		if wanted(p) {
-			wg.Go(func() { n.reconcile(ctx, p) })
+		if isSelected(p) {
+			wg.Go(func() { n.syncPeer(ctx, p) })
 		}
 	}
 	n.mu.Unlock()
+
 	wg.Wait()
 	n.journal.save()
 }
 
-func (n *Notifier) reconcile(ctx context.Context, p *peer) {
+// syncPeer merges journals with one peer, and records the peer's status or its failure.
+func (n *Notifier) syncPeer(ctx context.Context, p *peer) {
 	began := time.Now()
-	p.turn <- struct{}{}
-	defer func() { <-p.turn }()
+	p.exchangeLock <- struct{}{}
+	defer func() { <-p.exchangeLock }()
+
+	// Do not try again if another exchange failed while this one waited for the lock.
 	n.mu.Lock()
 	failedMeanwhile := !p.failingSince.Before(began)
 	n.mu.Unlock()
 	if failedMeanwhile {
 		return
 	}
-	status, err := n.catchUp(ctx, p)
+
+	status, err := n.exchangeAll(ctx, p)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err == nil {
@@ -160,75 +177,84 @@ func (n *Notifier) reconcile(ctx context.Context, p *peer) {
 	}
 }
 
-// catchUp exchanges pages of entries until neither side has more.
-func (n *Notifier) catchUp(ctx context.Context, p *peer) (*status, error) {
+// exchangeAll exchanges pages of entries until neither side has more, and returns the peer's
+// status.
+func (n *Notifier) exchangeAll(ctx context.Context, p *peer) (*status, error) {
 	for {
-		entries, version := n.page(p.pushed, p.pulled.Process)
-		answer, err := n.call(ctx, p.id, exchange{From: n.process, Now: time.Now(), Entries: entries, Cursor: p.pulled})
+		entries, version := n.pageAfter(p.pushed, p.pulled.Process)
+		response, err := n.postExchange(ctx, p.id, exchange{From: n.processID, Now: time.Now(), Entries: entries, Cursor: p.pulled})
 		if err != nil {
 			return nil, err
 		}
-		n.take(answer)
-		restarted := p.pulled.Process != "" && answer.From != p.pulled.Process
-		p.pulled = answer.Cursor
+		n.mergeExchange(response)
+
+		restarted := p.pulled.Process != "" && response.From != p.pulled.Process
+		p.pulled = response.Cursor
 		p.pushed = version
+		// A peer that has restarted may have lost entries, so send all of them again.
 		if restarted {
 			p.pushed = 0
-		} else if len(entries) < exchangeEntries && len(answer.Entries) < exchangeEntries {
-			return &answer.Status, nil
+		} else if len(entries) < maxPageEntries && len(response.Entries) < maxPageEntries {
+			return &response.Status, nil
 		}
 	}
 }
 
-// page is the next entries after a version, and the version that they lead to. It
-// leaves out those that came from the process it is for.
-func (n *Notifier) page(version uint64, process string) ([]entry, uint64) {
+// pageAfter returns the next page of entries after a version, and the version at which to continue.
+// It leaves out the entries that came from peerProcess, which has them already.
+func (n *Notifier) pageAfter(version uint64, peerProcess string) ([]entry, uint64) {
 	var out []entry
-	for _, e := range n.journal.since(version) {
-		if len(out) == exchangeEntries {
+	for _, e := range n.journal.entriesAfter(version) {
+		if len(out) == maxPageEntries {
 			break
 		}
 		version = e.version
-		if e.source == "" || e.source != process {
+		if e.sourceProcess == "" || e.sourceProcess != peerProcess {
 			out = append(out, *e)
 		}
 	}
 	return out, version
 }
 
-func (n *Notifier) take(x exchange) {
+// mergeExchange merges a peer's entries into the journal, converting their times to the local
+// clock.
+func (n *Notifier) mergeExchange(x exchange) {
 	offset := time.Since(x.Now)
 	for i := range x.Entries {
-		x.Entries[i].Time, x.Entries[i].source = x.Entries[i].Time.Add(offset), x.From
+		x.Entries[i].Time, x.Entries[i].sourceProcess = x.Entries[i].Time.Add(offset), x.From
 	}
 	n.journal.merge(x.Entries...)
 }
 
-func (n *Notifier) call(ctx context.Context, id string, request exchange) (answer exchange, err error) {
+func (n *Notifier) postExchange(ctx context.Context, peerID string, request exchange) (response exchange, err error) {
 	body, err := json.Marshal(request)
 	if err != nil {
-		return answer, err
+		return response, err
 	}
-	err = peers.Post(ctx, n.client, id, exchangePath, body, exchangeTimeout, peers.JSON(&answer, maxExchange))
-	return answer, err
+	err = peers.Post(ctx, n.client, peerID, exchangePath, body, exchangeTimeout, peers.JSON(&response, maxExchangeBytes))
+	return response, err
 }
 
 func (n *Notifier) serveExchange(w http.ResponseWriter, r *http.Request) {
 	var request exchange
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxExchange)).Decode(&request); err != nil {
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxExchangeBytes)).Decode(&request); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	n.take(request)
+
+	n.mergeExchange(request)
 	n.journal.save()
-	answer := exchange{From: n.process, Now: time.Now(), Cursor: request.Cursor}
-	if answer.Cursor.Process != n.process {
-		answer.Cursor = cursor{Process: n.process}
+
+	response := exchange{From: n.processID, Now: time.Now(), Cursor: request.Cursor}
+	if response.Cursor.Process != n.processID {
+		response.Cursor = cursor{Process: n.processID}
 	}
-	// The status comes first: a queue that is no longer busy has its entries in the page.
+
+	// Read the status before the page, so that the page has the entries of every queue that the
+	// status shows as no longer busy.
 	n.mu.Lock()
-	answer.Status = n.status(answer.Now)
+	response.Status = n.ownStatus(response.Now)
 	n.mu.Unlock()
-	answer.Entries, answer.Cursor.Version = n.page(answer.Cursor.Version, request.From)
-	_ = json.NewEncoder(w).Encode(answer) // the peer asks again
+	response.Entries, response.Cursor.Version = n.pageAfter(response.Cursor.Version, request.From)
+	_ = json.NewEncoder(w).Encode(response) // after an error, the peer asks again
 }

@@ -15,313 +15,355 @@ import (
 	"warren/programs/telemetry/alert/rule"
 )
 
-// queue is the timing of one receiver's messages, or of one recipient's. The messages
-// are in the journal. All functions of this file but deliver need the Notifier's mutex.
+// queue holds the timing of the messages to one receiver or one recipient. The messages themselves
+// are in the journal.
+//
+// Notifier.mu guards all queues. The Notifier methods in this file must be called with it held,
+// except deliverNext.
 type queue struct {
-	gathering time.Time // since when there is news
-	retry     time.Time
-	failures  int // in a row
-	// missing says since when each alert that the receiver believes to be firing
-	// has been unknown here.
-	missing map[string]time.Time
+	gatheringSince time.Time // since when changes have been waiting; zero if there are none
+	retryAt        time.Time
+	failures       int // consecutive failed attempts
+	// missingSince has the alerts that the receiver was told are firing, but that this controller
+	// does not know. It maps each alert's ID to the time when that was first noticed.
+	missingSince map[string]time.Time
 }
 
-// The states of an alert that receivers hear of.
+// The states of an alert that are reported to receivers.
 const (
 	firing   = "firing"
 	resolved = "resolved"
 )
 
 const (
-	// groupWait is how long news waits for more.
+	// groupWait is how long a change waits, so that further changes can join the same message.
 	groupWait = 3 * time.Second
-	// maxBacklog is how many messages wait for one receiver before news piles up
-	// into a single one.
+	// maxBacklog is how many messages may wait for one receiver. Further changes accumulate, and
+	// later go out in a single message.
 	maxBacklog = 8
 	maxBackoff = time.Minute
-	// lagLimit is how long a controller assumes that it is the one behind when its
-	// alerts contradict what another has sent.
+	// lagLimit is how long a controller assumes that its own alerts are out of date when they
+	// contradict a message that another controller has sent.
 	lagLimit = 5 * time.Minute
-	// missingLimit is how long an alert must be unknown, with its machines online,
-	// to count as ended.
+	// missingLimit is how long an alert must be unknown to this controller, with its machines
+	// online, before it counts as ended.
 	missingLimit = 15 * time.Minute
 )
 
-// queue is the one of that name.
-func (n *Notifier) queue(name string) *queue {
+// queueNamed returns the queue with that name, creating it if necessary.
+func (n *Notifier) queueNamed(name string) *queue {
 	if n.queues[name] == nil {
 		n.queues[name] = &queue{}
 	}
 	return n.queues[name]
 }
 
-// attempted plans the next attempt.
-func (q *queue) attempted(succeeded bool) {
+// scheduleRetry sets the time of the next attempt, with exponential back-off after a failure.
+func (q *queue) scheduleRetry(succeeded bool) {
 	if succeeded {
 		q.failures = 0
-		q.retry = time.Time{}
+		q.retryAt = time.Time{}
 		return
 	}
+
 	q.failures++
 	pause := min(time.Second<<min(q.failures, 6), maxBackoff)
-	q.retry = time.Now().Add(pause - rand.N(pause/4))
+	q.retryAt = time.Now().Add(pause - rand.N(pause/4))
 }
 
-func (q *queue) ripe(now time.Time) bool {
-	return !q.gathering.IsZero() && now.Sub(q.gathering) >= groupWait
+func (q *queue) isGroupWaitOver(now time.Time) bool {
+	return !q.gatheringSince.IsZero() && now.Sub(q.gatheringSince) >= groupWait
 }
 
-// responsible reports whether this controller sends an alert of that name about those machines.
-func (n *Notifier) responsible(elected bool, name string, nodes ...string) bool {
-	// These alerts are known only to the controller that they are about.
-	if slices.Contains(rule.Own(), name) && len(nodes) == 1 && slices.Contains(n.roster.GetControllers(), nodes[0]) {
+// isResponsibleFor reports whether this controller is the one to send an alert about the given
+// machines. elected is the result of isElected.
+func (n *Notifier) isResponsibleFor(elected bool, alertName string, nodes ...string) bool {
+	// Only the controller that raises an alert about itself knows that alert, so it must send it.
+	if slices.Contains(rule.Own(), alertName) && len(nodes) == 1 && slices.Contains(n.roster.GetControllers(), nodes[0]) {
 		return nodes[0] == n.roster.GetSelf()
 	}
 	return elected
 }
 
-// overrules reports whether a change that this controller saw at a time is newer
-// than an entry, rather than a sign that it lags behind the entry's author.
-func (n *Notifier) overrules(e *entry, a *fleetv1.Alert, changed int64, now time.Time) bool {
-	own := e.Author == n.roster.GetSelf() && e.Time.After(n.started)
-	if e.Sequence == 0 || own || changed > e.Time.UnixMilli() {
+// mayOverrule reports whether this controller's state of an alert may replace the journal's entry,
+// which it contradicts. The answer is false if this controller may just be lagging behind the
+// entry's author. changedAt is when this controller saw the alert change, in Unix milliseconds.
+func (n *Notifier) mayOverrule(e *entry, a *fleetv1.Alert, changedAt int64, now time.Time) bool {
+	isOwnEntry := e.Author == n.roster.GetSelf() && e.Time.After(n.started)
+	if e.Sequence == 0 || isOwnEntry || changedAt > e.Time.UnixMilli() {
 		return true
 	}
-	current := !a.GetStale() && (a.GetState() == firing || n.online(a.GetNode()))
-	return current && now.Sub(e.Time) > lagLimit && now.Sub(n.started) > lagLimit
+
+	// The change is older than the entry. Trust it only after lagLimit, and only if the alert is up
+	// to date.
+	isUpToDate := !a.GetStale() && (a.GetState() == firing || n.isOnlineOrGone(a.GetNode()))
+	return isUpToDate && now.Sub(e.Time) > lagLimit && now.Sub(n.started) > lagLimit
 }
 
-// online reports whether a machine is online, or no longer a member.
-func (n *Notifier) online(node string) bool {
+// isOnlineOrGone reports whether a machine is online, or is no longer a member.
+func (n *Notifier) isOnlineOrGone(node string) bool {
 	m := n.roster.Machine(node)
 	return m == nil || m.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE
 }
 
-// next is the entry that follows e.
-func (n *Notifier) next(e entry, alert *notice, now time.Time) entry {
+// nextEntry returns a new entry that supersedes e. It does not merge the entry into the journal.
+func (n *Notifier) nextEntry(e entry, alert *notice, now time.Time) entry {
 	return entry{Receiver: e.Receiver, Subject: e.Subject, Sequence: e.Sequence + 1, Author: n.roster.GetSelf(), Time: now, Alert: alert}
 }
 
-// news is what a receiver has not been told and is not in its backlog.
-func (n *Notifier) news(r *receiver, q *queue, now time.Time) (started, ended []entry) {
-	elected := n.elected(now)
+// findChanges returns new entries for the starts and ends of alerts that a receiver has not been
+// told of, and that are not in its backlog. It also updates q.missingSince.
+func (n *Notifier) findChanges(r *receiver, q *queue, now time.Time) (started, ended []entry) {
+	elected := n.isElected(now)
+
+	// Find the firing alerts that the receiver does not know.
 	for _, a := range n.alerts {
-		if a.GetState() != firing || a.GetSilencedUntil() != 0 || !n.responsible(elected, a.GetName(), a.GetNode()) {
+		if a.GetState() != firing || a.GetSilencedUntil() != 0 || !n.isResponsibleFor(elected, a.GetName(), a.GetNode()) {
 			continue
 		}
-		if e := n.journal.get(r.name, a.GetId()); e.Alert == nil && n.overrules(&e, a, a.GetFiredAt(), now) {
-			if alert := r.routed(a, now); alert != nil {
-				started = append(started, n.next(e, alert, now))
+		if e := n.journal.get(r.name, a.GetId()); e.Alert == nil && n.mayOverrule(&e, a, a.GetFiredAt(), now) {
+			if alert := r.routedNotice(a, now); alert != nil {
+				started = append(started, n.nextEntry(e, alert, now))
 			}
 		}
 	}
-	missing := map[string]time.Time{}
-	for _, e := range n.journal.open(r.name) {
-		if e.Message != "" || !n.responsible(elected, e.Alert.Labels["alertname"], e.Alert.Nodes...) {
+
+	// Among the alerts that the receiver was told are firing, find those that have ended.
+	missingSince := map[string]time.Time{}
+	for _, e := range n.journal.openEntries(r.name) {
+		if e.Message != "" || !n.isResponsibleFor(elected, e.Alert.Labels["alertname"], e.Alert.Nodes...) {
 			continue
 		}
 		switch a := n.alerts[e.Subject]; {
-		case a.GetState() == resolved && n.overrules(e, a, a.GetResolvedAt(), now):
-			alert := new(*e.Alert) // where its machines have since gone to another customer
-			// A ticket stays with the customer for whom it was opened.
-			if part := narrow(a, r.routes); part != nil && !r.opensTickets() {
-				alert = r.language.notice(part)
+		case a.GetState() == resolved && n.mayOverrule(e, a, a.GetResolvedAt(), now):
+			// Describe the end afresh if a route still selects the alert. Otherwise reuse the
+			// notice of the start: the machines may have moved to another customer since.
+			alert := new(*e.Alert)
+			// The help desk always gets the old notice, because a ticket stays with the customer
+			// for whom it was opened.
+			if narrowed := narrowToRoutes(a, r.routes); narrowed != nil && !r.opensTickets() {
+				alert = r.language.localNotice(narrowed)
 			}
 			alert.Start = e.Alert.Start
 			alert.Reason = a.GetResolvedReason()
-			ended = append(ended, n.next(*e, alert.ended(time.UnixMilli(a.GetResolvedAt())), now))
-		case a == nil && !slices.ContainsFunc(e.Alert.Nodes, func(id string) bool { return !n.online(id) }):
-			// It became part of a grouped alert, or ended while this controller was away.
-			missing[e.Subject] = cmp.Or(q.missing[e.Subject], now)
-			groupEnded := len(e.Alert.Nodes) == 1 && n.returned[e.Alert.Nodes[0]] > e.Time.UnixMilli()
-			if groupEnded || now.Sub(missing[e.Subject]) > missingLimit {
-				ended = append(ended, n.next(*e, e.Alert.ended(missing[e.Subject]), now))
+			ended = append(ended, n.nextEntry(*e, alert.endedAt(time.UnixMilli(a.GetResolvedAt())), now))
+		case a == nil && !slices.ContainsFunc(e.Alert.Nodes, func(id string) bool { return !n.isOnlineOrGone(id) }):
+			// The alert became part of a grouped alert, or ended while this controller was away.
+			missingSince[e.Subject] = cmp.Or(q.missingSince[e.Subject], now)
+			groupEnded := len(e.Alert.Nodes) == 1 && n.groupResolvedAt[e.Alert.Nodes[0]] > e.Time.UnixMilli()
+			if groupEnded || now.Sub(missingSince[e.Subject]) > missingLimit {
+				ended = append(ended, n.nextEntry(*e, e.Alert.endedAt(missingSince[e.Subject]), now))
 			}
 		}
 	}
-	q.missing = missing
+
+	q.missingSince = missingSince
 	return started, ended
 }
 
-// routed is a firing alert as the receiver gets it now, or nil if no route matches.
-func (r *receiver) routed(a *fleetv1.Alert, now time.Time) *notice {
-	var waits []time.Duration
+// routedNotice returns the notice that the receiver should get now for a firing alert. It returns
+// nil if no route matches, or if the receiver gets tickets instead of alerts.
+func (r *receiver) routedNotice(a *fleetv1.Alert, now time.Time) *notice {
+	var delays []time.Duration
 	for _, route := range r.routes {
-		if route.matches(a, now) {
-			waits = append(waits, route.after)
+		if route.matchesNow(a, now) {
+			delays = append(delays, route.escalateAfter)
 		}
 	}
-	if r.getsTickets || len(waits) == 0 {
+	if r.getsTickets || len(delays) == 0 {
 		return nil
 	}
-	alert := r.language.notice(narrow(a, r.routes))
-	if wait := slices.Min(waits); wait > 0 {
-		alert.Annotations["escalated"] = r.language.word("not acknowledged within ") + strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(wait.String())
+
+	alert := r.language.localNotice(narrowToRoutes(a, r.routes))
+	if delay := slices.Min(delays); delay > 0 {
+		alert.Annotations["escalated"] = r.language.translate("not acknowledged within ") + strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(delay.String())
 	}
 	return alert
 }
 
-// enqueue writes entries to the journal as one message. Its id follows from its
-// content, so that controllers that cannot reach each other agree on it too.
-func (n *Notifier) enqueue(entries []entry) {
+// enqueueMessage writes entries to the journal as one message. The message's ID is derived from its
+// content, so even controllers that cannot reach each other choose the same ID.
+func (n *Notifier) enqueueMessage(entries []entry) {
 	var parts []string
 	for _, e := range entries {
-		// Sequences start again once an entry has expired; the date tells those apart.
+		// Sequence numbers start again after an entry has expired, so the date is needed to keep
+		// IDs apart.
 		parts = append(parts, fmt.Sprintln(e.Receiver, e.Subject, e.Sequence, e.Alert.Start.Format(time.DateOnly)))
 	}
 	slices.Sort(parts)
 	id := digest(parts...)
+
 	for i := range entries {
 		entries[i].Message = id
 	}
 	n.journal.merge(entries...)
 }
 
-// backlog lists the entries of each undelivered message that this controller is to
-// send, oldest first. In a receiver's, an alert is in at most one, so they may arrive
-// in any order.
-func (n *Notifier) backlog(name string, now time.Time) [][]*entry {
-	elected := n.elected(now)
+// backlogOf returns the undelivered messages of a queue that this controller is responsible for,
+// oldest first. Each message is a list of entries. In a receiver's own queue, an alert appears in
+// at most one message, so the messages may be delivered in any order.
+func (n *Notifier) backlogOf(queueName string, now time.Time) [][]*entry {
+	elected := n.isElected(now)
 	messages := map[string][]*entry{}
-	for _, e := range n.journal.open(name) {
-		if e.Message != "" && n.responsible(elected, e.Alert.Labels["alertname"], e.Alert.Nodes...) {
+	for _, e := range n.journal.openEntries(queueName) {
+		if e.Message != "" && n.isResponsibleFor(elected, e.Alert.Labels["alertname"], e.Alert.Nodes...) {
 			messages[e.Message] = append(messages[e.Message], e)
 		}
 	}
 	return slices.SortedFunc(maps.Values(messages), func(a, b []*entry) int { return cmp.Compare(a[0].version, b[0].version) })
 }
 
-// due reports whether a receiver has something waiting, and whether it is time to act.
-func (n *Notifier) due(r *receiver, q *queue, now time.Time) (waiting, due bool) {
-	backlog := len(n.backlog(r.name, now))
+// checkDue reports whether anything is waiting for a receiver, and whether a delivery should start
+// now. It also starts the group wait when there are new changes.
+func (n *Notifier) checkDue(r *receiver, q *queue, now time.Time) (isWaiting, due bool) {
+	backlogLen := len(n.backlogOf(r.name, now))
 	var started, ended []entry
-	if backlog < maxBacklog {
-		started, ended = n.news(r, q, now)
+	if backlogLen < maxBacklog {
+		started, ended = n.findChanges(r, q, now)
 	}
+
 	if len(started)+len(ended) == 0 {
-		q.gathering = time.Time{}
-	} else if q.gathering.IsZero() {
-		q.gathering = now
+		q.gatheringSince = time.Time{}
+	} else if q.gatheringSince.IsZero() {
+		q.gatheringSince = now
 	}
-	due = q.ripe(now) || backlog > 0 && !now.Before(q.retry) && !n.paused(r.name, now)
-	return backlog > 0 || !q.gathering.IsZero(), due
+
+	due = q.isGroupWaitOver(now) || backlogLen > 0 && !now.Before(q.retryAt) && !n.isPaused(r.name, now)
+	return backlogLen > 0 || !q.gatheringSince.IsZero(), due
 }
 
-// prepare moves news into the backlog and picks the entries of the next message.
-func (n *Notifier) prepare(r *receiver, q *queue, now time.Time) []*entry {
-	if n.contested(r.name, now) {
-		q.gathering, q.retry = time.Time{}, now.Add(time.Second)
+// prepareNextMessage moves gathered changes into the backlog, and returns the entries of the next
+// message to send. It returns nil if nothing may be sent now.
+func (n *Notifier) prepareNextMessage(r *receiver, q *queue, now time.Time) []*entry {
+	if n.isPeerSending(r.name, now) {
+		q.gatheringSince, q.retryAt = time.Time{}, now.Add(time.Second)
 		return nil
 	}
-	if q.ripe(now) {
-		started, ended := n.news(r, q, now)
-		n.enqueue(started)
+
+	if q.isGroupWaitOver(now) {
+		started, ended := n.findChanges(r, q, now)
+		n.enqueueMessage(started)
 		byReason := map[string][]entry{}
 		for _, e := range ended {
 			byReason[e.Alert.Reason] = append(byReason[e.Alert.Reason], e)
 		}
 		for _, reason := range slices.Sorted(maps.Keys(byReason)) {
-			n.enqueue(byReason[reason])
+			n.enqueueMessage(byReason[reason])
 		}
-		q.gathering = time.Time{}
+		q.gatheringSince = time.Time{}
 	}
-	for _, e := range slices.Concat(n.backlog(r.name, now)...) {
+
+	// Drop undelivered entries that are silenced or too old.
+	for _, e := range slices.Concat(n.backlogOf(r.name, now)...) {
 		isSilenced := n.alerts[e.Subject].GetSilencedUntil() != 0 && !r.opensTickets()
 		if isSilenced || now.Sub(e.Time) > retention {
-			n.journal.merge(n.next(*e, nil, now))
+			n.journal.merge(n.nextEntry(*e, nil, now))
 		}
 	}
-	backlog := n.backlog(r.name, now)
-	if len(backlog) == 0 || n.paused(r.name, now) {
+
+	backlog := n.backlogOf(r.name, now)
+	if len(backlog) == 0 || n.isPaused(r.name, now) {
 		return nil
 	}
-	// Taking turns keeps a message that is always refused from blocking the others.
+	// Rotate through the backlog, so that a message that is always refused does not block the
+	// others.
 	return backlog[q.failures%len(backlog)]
 }
 
-// compose makes a message of its entries.
-func (n *Notifier) compose(r *receiver, p pendingMessage) *message {
-	m := &message{id: p.id, mesh: n.roster.GetMesh(), receiver: r.name, zone: r.zone, language: r.language, console: r.console, customers: customerNamesOf(n.roster)}
-	for _, e := range p.entries {
+func (n *Notifier) composeMessage(r *receiver, pending pendingMessage) *message {
+	m := &message{id: pending.id, mesh: n.roster.GetMesh(), receiver: r.name, zone: r.zone, language: r.language, console: r.console, customers: customerNamesOf(n.roster)}
+	for _, e := range pending.entries {
 		m.alerts = append(m.alerts, e.Alert)
 	}
-	slices.SortFunc(m.alerts, bySeverity)
+	slices.SortFunc(m.alerts, compareBySeverity)
 	return m
 }
 
-// deliver makes one attempt at a receiver's next message.
-func (n *Notifier) deliver(ctx context.Context, r *receiver, q *queue) {
-	n.share(ctx)
+// deliverNext makes one attempt to deliver a receiver's next message.
+func (n *Notifier) deliverNext(ctx context.Context, r *receiver, q *queue) {
+	n.syncJournal(ctx)
+
 	n.mu.Lock()
-	entries := n.prepare(r, q, time.Now())
+	entries := n.prepareNextMessage(r, q, time.Now())
 	if len(entries) == 0 {
 		n.mu.Unlock()
 		return
 	}
-	m := n.compose(r, pendingMessage{entries[0].Message, entries})
-	lagging := n.lagging(r)
+	m := n.composeMessage(r, pendingMessage{entries[0].Message, entries})
+	lagging := n.laggingRecipients(r)
 	revision := n.revision
 	n.mu.Unlock()
 
-	m.skips = func(recipient string) bool { return slices.Contains(lagging, recipient) }
-	n.share(ctx)
-	err := r.attempt(ctx, m)
-	if !delivered(err) && ctx.Err() != nil {
+	// Skip the lagging recipients, for whom the message is deferred below. Copy the message to the
+	// other controllers before sending it.
+	m.shouldSkip = func(recipient string) bool { return slices.Contains(lagging, recipient) }
+	n.syncJournal(ctx)
+	err := r.sendWithTimeout(ctx, m)
+	if !reachedAnybody(err) && ctx.Err() != nil {
 		return
 	}
+
 	n.mu.Lock()
-	if missed, ok := errors.AsType[partial](err); ok {
-		for recipient, why := range missed {
-			n.recordDeferred(r.queueOf(recipient), revision, why)
+	// A partial delivery counts as a success, and the recipients who missed it join the lagging
+	// ones.
+	if missed, ok := errors.AsType[partialFailure](err); ok {
+		for recipient, recipientErr := range missed {
+			n.recordDeferredAttempt(r.recipientQueue(recipient), revision, recipientErr)
 			lagging = append(lagging, recipient)
 		}
 		err = nil
 	}
-	n.record(r.name, revision, err)
-	q.attempted(err == nil)
+	n.recordAttempt(r.name, revision, err)
+	q.scheduleRetry(err == nil)
+
 	if err == nil {
-		// The copies come first, so that a journal that is cut short loses no message.
+		// Defer the message before marking it as delivered, so that a truncated journal loses no
+		// message.
 		for _, recipient := range lagging {
-			n.deferFor(r.queueOf(recipient), entries, time.Now())
+			n.deferMessage(r.recipientQueue(recipient), entries, time.Now())
 		}
 		for _, e := range entries {
-			done := *e
-			done.Sequence = e.Sequence + 1
-			done.Message = ""
-			done.source = ""
-			if !e.Alert.firing() {
-				done.Alert = nil
+			delivered := *e
+			delivered.Sequence = e.Sequence + 1
+			delivered.Message = ""
+			delivered.sourceProcess = ""
+			if !e.Alert.isFiring() {
+				delivered.Alert = nil
 			}
-			n.journal.merge(done)
+			n.journal.merge(delivered)
 		}
 	}
 	n.mu.Unlock()
-	n.share(ctx)
+
+	n.syncJournal(ctx)
 }
 
-// paused reports whether the last attempt from a queue, by any controller, was answered
-// with a request to wait that still holds.
-func (n *Notifier) paused(name string, now time.Time) bool {
-	e := n.journal.get(name, outcomeSubject)
+// isPaused reports whether the server answered the last attempt from a queue with a request to
+// wait, and that time has not passed yet. The attempt may have been made by any controller.
+func (n *Notifier) isPaused(queueName string, now time.Time) bool {
+	e := n.journal.get(queueName, outcomeSubject)
 	return e.Outcome != nil && e.Outcome.Revision == n.revision && now.Sub(e.Time).Abs() < e.Outcome.Wait
 }
 
-// record notes the outcome of an attempt that was made under a revision of the receivers file.
-func (n *Notifier) record(receiver string, revision uint64, err error) {
+// recordAttempt writes the outcome of a delivery attempt to the journal. revision is that of the
+// receivers file with which the attempt was made.
+func (n *Notifier) recordAttempt(receiver string, revision uint64, err error) {
 	old := n.journal.get(receiver, outcomeSubject)
-	before := cmp.Or(old.Outcome, &outcome{})
-	e := n.next(old, nil, time.Now())
+	previous := cmp.Or(old.Outcome, &outcome{})
+	e := n.nextEntry(old, nil, time.Now())
 	e.Outcome = &outcome{Revision: revision, LastSuccess: e.Time.UnixMilli()}
 	if revision == n.revision {
-		e.Outcome.Setup = n.setupOf(receiver)
+		e.Outcome.Setup = n.setupDigestOf(receiver)
 	}
+
 	if err != nil {
 		e.Outcome.Error = err.Error()
-		e.Outcome.LastSuccess = before.LastSuccess
-		e.Outcome.Wait = failureOf(err).wait
-		if before.Error == "" {
+		e.Outcome.LastSuccess = previous.LastSuccess
+		e.Outcome.Wait = failureOf(err).retryAfter
+		if previous.Error == "" {
 			n.log.Warn("notification failed", "receiver", receiver, "err", err)
 		}
 	}
+
 	n.journal.merge(e)
 }

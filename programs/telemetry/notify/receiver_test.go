@@ -208,7 +208,7 @@ func TestRemovedThingIsNotCalledRecovered(t *testing.T) {
 		c.expect(soon, "b to desk: firing freed unmounted")
 		c.see(fires("freed", over), fires("unmounted", over, gone))
 		c.expect(soon, "b to desk: resolved freed", "b to desk: resolved unmounted")
-		contains(c.t, c.attempt(1).subject(), "RESOLVED: DiskFull")
+		contains(c.t, c.attempt(1).subjectLine(), "RESOLVED: DiskFull")
 		m = c.attempt(2)
 	})
 	contains(t, chatText(m), "[home] NO LONGER PRESENT: DiskFull on web-1", "Reason: no longer present")
@@ -228,5 +228,5 @@ func TestExportersAlertNamesItsInstance(t *testing.T) {
 		a.Device = "nas:9100"
 		a.Labels = map[string]string{"device": "/dev/vda", "instance": "nas:9100"}
 	}))
-	contains(t, m.subject()+" "+m.alerts[0].Labels["device"], "DiskFull on nas:9100 /dev/vda")
+	contains(t, m.subjectLine()+" "+m.alerts[0].Labels["device"], "DiskFull on nas:9100 /dev/vda")
 }

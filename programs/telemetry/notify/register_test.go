@@ -14,8 +14,8 @@ func TestMessagesAboutTheRegister(t *testing.T) {
 routes: [{to: [en, de], customer: acme}]`)
 	text := func(receiver int, a *fleetv1.Alert) string {
 		r := s.receivers[receiver]
-		m := &message{language: r.language, alerts: []*notice{r.routed(a, time.Now())}}
-		return m.subject() + "\n" + m.text(maxMailText)
+		m := &message{language: r.language, alerts: []*notice{r.routedNotice(a, time.Now())}}
+		return m.subjectLine() + "\n" + m.formatBody(maxMailText)
 	}
 	due := &fleetv1.Alert{
 		Name: rule.Due, Row: "contracts/r1", Customer: "acme", DefaultRule: true, Summary: "Notice for Fibre must be given by 2027-01-26",

@@ -14,11 +14,11 @@ func TestARouteGetsItsPartOfAnOutageOfMembersAndDevices(t *testing.T) {
 		{Node: "01", Device: "till", Customer: "acme"},
 	}}
 	for name, want := range map[string]bool{"MachineDown": true, "DeviceDown": true, "DiskFull": false} {
-		if got := (route{alerts: []string{name}}).matches(outage, time.Now()); got != want {
+		if got := (route{alerts: []string{name}}).matchesNow(outage, time.Now()); got != want {
 			t.Errorf("a route for %s matches: %v", name, got)
 		}
 	}
-	n := newNotice(narrow(outage, []route{{customers: []string{"acme"}}}))
+	n := newNotice(narrowToRoutes(outage, []route{{customers: []string{"acme"}}}))
 	if n.Labels["device"] != "" || n.Annotations["summary"] != "till is down" {
 		t.Errorf("a customer is told %v", n)
 	}

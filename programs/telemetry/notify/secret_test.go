@@ -33,7 +33,7 @@ func sealedSingly(t *testing.T, text string) *fleetv1.Roster {
 func TestEverySecretIsSealedSingly(t *testing.T) {
 	for _, text := range []string{everything, oauthClientFile} {
 		r := sealedSingly(t, text)
-		if s, result := parse(r.Documents[0].Body, vocabulary{secrets: secretsOf(fleet.NewRoster(r))}); s == nil {
+		if s, result := parseFile(r.Documents[0].Body, parserEnv{secrets: secretsOf(fleet.NewRoster(r))}); s == nil {
 			t.Error(result)
 		}
 	}
@@ -70,7 +70,7 @@ func TestTheSenderRefusesASecretForAnotherDestination(t *testing.T) {
 func TestAnAliasDoesNotCarryASecretElsewhere(t *testing.T) {
 	r := sealedSingly(t, everything)
 	text := strings.Replace(string(r.Documents[0].Body), "password: <", "password: &it <", 1) + "  - {to: desk, timezone: *it}\n"
-	if s, result := parse([]byte(text), vocabulary{secrets: secretsOf(fleet.NewRoster(r))}); s != nil || strings.Contains(result.String(), "SECRET") {
+	if s, result := parseFile([]byte(text), parserEnv{secrets: secretsOf(fleet.NewRoster(r))}); s != nil || strings.Contains(result.String(), "SECRET") {
 		t.Error(result)
 	}
 }
@@ -80,13 +80,13 @@ func TestACustomersReceiverHearsNothingOfAnother(t *testing.T) {
 	outage := &fleetv1.Alert{Name: rule.MachineDown, Summary: "theirs", Site: "marker/HQ", Machines: []*fleetv1.AlertMachine{
 		{Device: "till", Customer: "ACME GmbH"}, {Device: "marker-1", Customer: "marker", Site: "marker/HQ"},
 	}}
-	got := fmt.Sprint(s.receivers[0].routed(outage, time.Now()))
+	got := fmt.Sprint(s.receivers[0].routedNotice(outage, time.Now()))
 	contains(t, got, "till is down")
 	if strings.Contains(got, "marker") {
 		t.Error(got)
 	}
 	s, _ = mustParse(t, deskOnly+"    customer: acme\n    site: HQ")
-	if s.receivers[0].routed(&fleetv1.Alert{Customer: "acme", Site: "acme/HQ"}, time.Now()) == nil {
+	if s.receivers[0].routedNotice(&fleetv1.Alert{Customer: "acme", Site: "acme/HQ"}, time.Now()) == nil {
 		t.Error("a site is not found by its short name beside its customer")
 	}
 }
@@ -102,12 +102,12 @@ func TestGerman(t *testing.T) {
 		}
 	}
 	s, _ := mustParse(t, "receivers: [{name: desk, webhook: 'http://a.invalid/', language: de}]\nroutes: [to: desk]")
-	m := &message{language: s.receivers[0].language, alerts: []*notice{s.receivers[0].routed(fires("disk", func(a *fleetv1.Alert) {
+	m := &message{language: s.receivers[0].language, alerts: []*notice{s.receivers[0].routedNotice(fires("disk", func(a *fleetv1.Alert) {
 		a.DefaultRule = true
 		a.Thing = "/srv"
 		a.Value = 0.855
 		a.Threshold = &fleetv1.Adjustment{On: "site", Value: new(80.0)}
 		a.ThresholdUnit = "%"
 	}), time.Now())}}
-	contains(t, m.subject()+m.text(maxMailText), "AUSGELÖST: DiskFull auf web-1", "web-1: Datenträger /srv ist zu 86 % belegt (Schwellenwert 80%, festgelegt für diesen Standort)", "Was zu tun ist: Löschen")
+	contains(t, m.subjectLine()+m.formatBody(maxMailText), "AUSGELÖST: DiskFull auf web-1", "web-1: Datenträger /srv ist zu 86 % belegt (Schwellenwert 80%, festgelegt für diesen Standort)", "Was zu tun ist: Löschen")
 }

@@ -20,77 +20,86 @@ import (
 	"warren/internal/rpc"
 )
 
-// service answers NotifyService.
+// service implements NotifyService.
 type service struct{ *Notifier }
 
-const maxRequest = 16 << 20
+const maxRequestBytes = 16 << 20
 
-// Register adds NotifyService, and what other controllers call, to mux.
+// Register adds NotifyService, TicketNoticeService and the exchange of journals to mux.
 func (n *Notifier) Register(mux *http.ServeMux) {
-	mux.Handle(rpc.Service(fleetv1connect.RegisterNotifyServiceHandler).Handler(service{n}, rpc.ReadLimit(maxRequest)))
-	path, tickets := rpc.Service(deskv1connect.RegisterTicketNoticeServiceHandler).Handler(ticketService{service{n}}, rpc.ReadLimit(maxRequest))
+	mux.Handle(rpc.Service(fleetv1connect.RegisterNotifyServiceHandler).Handler(service{n}, rpc.ReadLimit(maxRequestBytes)))
+	path, tickets := rpc.Service(deskv1connect.RegisterTicketNoticeServiceHandler).Handler(ticketService{service{n}}, rpc.ReadLimit(maxRequestBytes))
 	mux.Handle(ticketsPrefix+path, http.StripPrefix(ticketsPrefix, tickets))
 	mux.HandleFunc(http.MethodPost+" "+exchangePath, n.serveExchange)
 }
 
-// scope is what the caller may read.
-func (s service) scope(ctx context.Context) fleet.Scope {
+// callerScope returns the caller's permissions.
+func (s service) callerScope(ctx context.Context) fleet.Scope {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.roster.Scope(rpc.RequestHeader(ctx))
 }
 
-// isController reports whether a controller asks for itself, and no technician.
+// isController reports whether the caller is a controller acting for itself, and not for a
+// technician.
 func isController(caller fleet.Scope) bool { return caller.Name == "" && caller.All }
 
-// find is the receiver of that name, or all for an empty name, with the file's revision. It knows
-// only the eligible ones.
-func (s service) find(name string, eligible func(*receiver) bool) ([]*receiver, uint64, error) {
+// findReceivers returns the eligible receiver with that name, or all eligible receivers if name is
+// empty. It also returns the revision of the receivers file.
+func (s service) findReceivers(name string, isEligible func(*receiver) bool) ([]*receiver, uint64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var known settings
+
+	var eligible settings
 	if s.settings != nil {
-		known.receivers = slices.DeleteFunc(slices.Clone(s.settings.receivers), func(r *receiver) bool { return !eligible(r) })
+		eligible.receivers = slices.DeleteFunc(slices.Clone(s.settings.receivers), func(r *receiver) bool { return !isEligible(r) })
 	}
+
 	switch {
-	case len(known.receivers) == 0:
+	case len(eligible.receivers) == 0:
 		return nil, 0, rpc.Refuse(connect.CodeNotFound, "warren alerts notify apply FILE", "there are no receivers yet")
 	case name == "":
-		return known.receivers, s.revision, nil
-	case known.receiver(name) != nil:
-		return []*receiver{known.receiver(name)}, s.revision, nil
+		return eligible.receivers, s.revision, nil
+	case eligible.receiverNamed(name) != nil:
+		return []*receiver{eligible.receiverNamed(name)}, s.revision, nil
 	}
-	// A customer's own file has the name without the code.
-	own := slices.DeleteFunc(known.receivers, func(r *receiver) bool { return r.name != receivers.CustomerName(r.customer, name) })
-	switch len(own) {
+
+	// The name may be written as in a customer's own file, without the customer's code.
+	matches := slices.DeleteFunc(eligible.receivers, func(r *receiver) bool { return r.name != receivers.CustomerName(r.customer, name) })
+	switch len(matches) {
 	case 0:
 		return nil, 0, rpc.Refuse(connect.CodeNotFound, "warren alerts notify show", "there is no receiver named %q", name)
 	case 1:
-		return own, s.revision, nil
+		return matches, s.revision, nil
 	}
-	return nil, 0, rpc.Refuse(connect.CodeInvalidArgument, "the whole name, such as "+own[0].name, "several customers have a receiver named %q", name)
+	return nil, 0, rpc.Refuse(connect.CodeInvalidArgument, "the whole name, such as "+matches[0].name, "several customers have a receiver named %q", name)
 }
 
+// Check implements NotifyService. It validates a receivers file without applying it.
 func (s service) Check(ctx context.Context, req *fleetv1.CheckReceiversRequest) (*fleetv1.CheckReceiversResponse, error) {
 	s.mu.Lock()
 	roster := s.roster
 	mesh := s.settings
 	s.mu.Unlock()
-	scope := s.scope(ctx)
-	known := vocabularyOf(roster, scope)
+
+	scope := s.callerScope(ctx)
+	env := newParserEnv(roster, scope)
 	if req.GetCustomer() != "" {
-		known = known.forCustomer(req.GetCustomer(), roster, scope)
+		env = env.forCustomer(req.GetCustomer(), roster, scope)
 	}
-	known.mesh = mesh
+	env.meshSettings = mesh
 	if req.GetPlaceholders() && scope.Admin {
-		known.allowPlaceholders(roster)
+		env.allowPlaceholders(roster)
 	}
-	_, result := parse(req.GetText(), known)
+
+	_, result := parseFile(req.GetText(), env)
 	return result, nil
 }
 
+// ListReceivers implements NotifyService. It returns the state of each receiver that the caller may
+// see.
 func (s service) ListReceivers(ctx context.Context, _ *fleetv1.ListReceiversRequest) (*fleetv1.ReceiverList, error) {
-	scope := s.scope(ctx)
+	scope := s.callerScope(ctx)
 	if scope.Name == "" && !scope.All {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "again on a technician's machine", "only technicians may list the receivers")
 	}
@@ -103,73 +112,81 @@ func (s service) ListReceivers(ctx context.Context, _ *fleetv1.ListReceiversRequ
 		for _, r := range s.settings.receivers {
 			if r.isShownTo(scope) {
 				shown = append(shown, r)
-				out.Receivers = append(out.Receivers, s.stateOf(r))
+				out.Receivers = append(out.Receivers, s.receiverState(r))
 			}
 		}
 	}
 	s.mu.Unlock()
 
-	known := sync.OnceValue(func() vocabulary { return vocabularyOf(roster, scope) })
+	env := sync.OnceValue(func() parserEnv { return newParserEnv(roster, scope) })
 	for i, r := range shown {
-		out.Receivers[i].Customers = r.onlyCustomers(roster)
+		out.Receivers[i].Customers = r.limitedToCustomers(roster)
 		switch {
 		case r.customer == "" && scope.Admin:
-			out.Receivers[i].DeadRoutes = known().deadRoutes(r)
+			out.Receivers[i].DeadRoutes = env().deadRouteReasons(r)
 		case scope.Admin, slices.Contains(scope.Manages, r.customer):
-			out.Receivers[i].DeadRoutes = known().forCustomer(r.customer, roster, scope).deadRoutes(r)
+			out.Receivers[i].DeadRoutes = env().forCustomer(r.customer, roster, scope).deadRouteReasons(r)
 		}
 	}
 	return out, nil
 }
 
-// isShownTo reports whether the reader sees all customers, or all to whom the receiver's routes are
-// limited. The name of any other receiver may be that of another customer.
+// isShownTo reports whether the reader may see the receiver. A reader who is confined to some
+// customers sees only receivers whose routes are all limited to those customers. The name of any
+// other receiver might reveal another customer.
 func (r *receiver) isShownTo(reader fleet.Scope) bool {
 	if !reader.Confined() {
 		return true
 	}
 
-	hidden := func(label string) bool { return !reader.HasCustomer(label) }
-	return len(r.routes) > 0 && !slices.ContainsFunc(r.routes, func(to route) bool {
-		return len(to.customers) == 0 || slices.ContainsFunc(to.customers, hidden)
+	isHidden := func(label string) bool { return !reader.HasCustomer(label) }
+	return len(r.routes) > 0 && !slices.ContainsFunc(r.routes, func(rt route) bool {
+		return len(rt.customers) == 0 || slices.ContainsFunc(rt.customers, isHidden)
 	})
 }
 
+// Test implements NotifyService. It sends a test notification to one receiver, or to all that the
+// caller may test, and waits for the outcomes.
 func (s service) Test(ctx context.Context, req *fleetv1.TestReceiversRequest) (*fleetv1.ReceiverList, error) {
-	scope := s.scope(ctx)
+	scope := s.callerScope(ctx)
 	if !scope.Admin && len(scope.Manages) == 0 {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "ask an admin", "only admins may send test notifications")
 	}
-	chosen, revision, err := s.find(req.GetReceiver(), func(r *receiver) bool { return scope.Admin || slices.Contains(scope.Manages, r.customer) })
+
+	chosen, revision, err := s.findReceivers(req.GetReceiver(), func(r *receiver) bool { return scope.Admin || slices.Contains(scope.Manages, r.customer) })
 	if err != nil {
 		return nil, err
 	}
+
 	s.mu.Lock()
 	mesh := s.roster.GetMesh()
 	s.mu.Unlock()
+
 	out := &fleetv1.ReceiverList{Receivers: make([]*fleetv1.ReceiverState, len(chosen))}
 	var wg sync.WaitGroup
 	for i, r := range chosen {
 		wg.Go(func() {
-			sending, cancel := context.WithTimeout(ctx, sendTimeout)
+			sendCtx, cancel := context.WithTimeout(ctx, sendTimeout)
 			defer cancel()
 			alert := newNotice(&fleetv1.Alert{
-				Id: testAlert, Name: "TestNotification", Severity: "info", Since: time.Now().UnixMilli(),
-				Summary: fmt.Sprintf(r.language.word("This is a test sent by %s. No action is needed."), scope.Name),
+				Id: testAlertID, Name: "TestNotification", Severity: "info", Since: time.Now().UnixMilli(),
+				Summary: fmt.Sprintf(r.language.translate("This is a test sent by %s. No action is needed."), scope.Name),
 			})
-			err := r.send(sending, &message{id: digest(rand.Text()), mesh: mesh, receiver: r.name, zone: r.zone, language: r.language, console: r.console, alerts: []*notice{alert}})
+			err := r.send(sendCtx, &message{id: digest(rand.Text()), mesh: mesh, receiver: r.name, zone: r.zone, language: r.language, console: r.console, alerts: []*notice{alert}})
+
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if ctx.Err() == nil {
-				s.record(r.name, revision, err)
+				s.recordAttempt(r.name, revision, err)
 			}
 			if err == nil {
-				// Whatever held a recipient's messages back has been fixed.
-				for _, recipient := range s.lagging(r) {
-					s.recordDeferred(r.queueOf(recipient), revision, nil)
+				// The receiver works, so let the lagging recipients' messages be retried at once.
+				for _, recipient := range s.laggingRecipients(r) {
+					s.recordDeferredAttempt(r.recipientQueue(recipient), revision, nil)
 				}
 			}
-			out.Receivers[i] = s.state(r.name, r.kind)
+
+			out.Receivers[i] = s.queueState(r.name, r.kind)
 			if err != nil {
 				out.Receivers[i].Error = err.Error()
 			}
@@ -179,17 +196,22 @@ func (s service) Test(ctx context.Context, req *fleetv1.TestReceiversRequest) (*
 	return out, nil
 }
 
+// Mail implements NotifyService. It mails a scheduled report once, however many controllers are
+// asked to send it.
 func (s service) Mail(ctx context.Context, req *fleetv1.MailReportRequest) (*fleetv1.MailReportResponse, error) {
-	if !isController(s.scope(ctx)) {
+	if !isController(s.callerScope(ctx)) {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "warren report schedule --help", "only controllers send reports by mail")
 	}
+
 	name := req.GetReceiver()
-	subject := reportSubject + req.GetId()
+	subject := reportSubjectPrefix + req.GetId()
 	if s.journal.get(name, subject).Sequence > 0 {
 		return &fleetv1.MailReportResponse{Sent: true}, nil
 	}
-	// A report may cover other customers than the one whose manager chooses the addresses.
-	chosen, revision, err := s.find(name, func(r *receiver) bool { return r.customer == "" })
+
+	// Customers' own receivers are not eligible: a customer's manager chooses their addresses, and
+	// a report may cover other customers.
+	chosen, revision, err := s.findReceivers(name, func(r *receiver) bool { return r.customer == "" })
 	if err != nil {
 		return nil, err
 	}
@@ -197,59 +219,67 @@ func (s service) Mail(ctx context.Context, req *fleetv1.MailReportRequest) (*fle
 	if !ok || name == "" {
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "warren alerts notify show", "%q is not a mail receiver", name)
 	}
-	// Reports have a queue of their own, so that a large one holds up no alert.
-	queue := name + "/reports"
-	if !s.claim(queue) {
+
+	// Reports have a queue of their own, so that a large report delays no alert.
+	queueName := name + "/reports"
+	if !s.claimQueue(queueName) {
 		return &fleetv1.MailReportResponse{}, nil
 	}
-	defer s.release(queue)
-	s.share(ctx)
+	defer s.releaseQueue(queueName)
+
+	// Synchronise first, in case another controller has sent the report or is sending it.
+	s.syncJournal(ctx)
 	s.mu.Lock()
 	e := s.journal.get(name, subject)
-	due := e.Sequence == 0 && s.elected(time.Now()) && !s.contested(queue, time.Now())
+	due := e.Sequence == 0 && s.isElected(time.Now()) && !s.isPeerSending(queueName, time.Now())
 	s.mu.Unlock()
 	if !due || req.GetDryRun() {
 		return &fleetv1.MailReportResponse{Sent: e.Sequence > 0, Due: due}, nil
 	}
 
+	// Leave out the addresses that an earlier attempt has reached.
 	to := slices.DeleteFunc(mailer.addresses(), func(a string) bool { return s.journal.get(name, subject+"/"+a).Sequence > 0 })
-	err = mailer.mail(ctx, to, letter{
+	err = mailer.sendLetter(ctx, to, letter{
 		id: digest(name, subject), subject: req.GetSubject(), text: req.GetText(), date: time.Now(),
 		filename: req.GetFilename(), contentType: req.GetContentType(), content: req.GetContent(),
 	})
 	sent := s.recordReport(e, to, revision, err)
-	s.share(ctx)
+	s.syncJournal(ctx)
+
 	if !sent {
 		return nil, rpc.Refuse(connect.CodeUnavailable, "warren alerts notify test", "mail to %q failed: %v", name, err)
 	}
 	return &fleetv1.MailReportResponse{Sent: true}, nil
 }
 
-// recordReport notes who got a report, and reports whether nobody is left. The node
-// asks again until then, and makes the report again, so the journal need not hold it.
+// recordReport records which addresses got a report, and reports whether all of them have it now.
+// Until they do, the node renders the report again and repeats its request, so the journal need not
+// store the report itself.
 func (s service) recordReport(report entry, to []string, revision uint64, err error) (sent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.record(report.Receiver, revision, err)
-	if missed, ok := errors.AsType[partial](err); ok {
+
+	s.recordAttempt(report.Receiver, revision, err)
+	if missed, ok := errors.AsType[partialFailure](err); ok {
 		for _, address := range to {
 			if missed[address] == nil {
-				s.journal.merge(s.next(entry{Receiver: report.Receiver, Subject: report.Subject + "/" + address}, nil, time.Now()))
+				s.journal.merge(s.nextEntry(entry{Receiver: report.Receiver, Subject: report.Subject + "/" + address}, nil, time.Now()))
 			}
 		}
 	} else if err == nil {
-		s.journal.merge(s.next(report, nil, time.Now()))
+		s.journal.merge(s.nextEntry(report, nil, time.Now()))
 	}
 	return err == nil
 }
 
-// claim marks a queue busy, if it is idle and this controller is the one that sends.
-func (s service) claim(queue string) bool {
+// claimQueue marks a queue busy and returns true, if the queue is idle and this controller is the
+// one that sends.
+func (s service) claimQueue(queueName string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.busy[queue] || !s.elected(time.Now()) {
+	if s.busy[queueName] || !s.isElected(time.Now()) {
 		return false
 	}
-	s.busy[queue] = true
+	s.busy[queueName] = true
 	return true
 }

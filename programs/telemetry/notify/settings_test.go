@@ -34,7 +34,7 @@ routes:
 
 func mustParse(t *testing.T, file string) (*settings, *fleetv1.CheckReceiversResponse) {
 	t.Helper()
-	s, result := parse([]byte(file), vocabulary{})
+	s, result := parseFile([]byte(file), parserEnv{})
 	if s == nil {
 		t.Fatal(result.GetErrors())
 	}
@@ -48,7 +48,7 @@ func TestSecretsAreHidden(t *testing.T) {
 	}
 	contains(t, result.GetRedacted(), "https://hook.invalid/<hidden>", "slack://<hidden>", "ann@example.com")
 	contains(t, fmt.Sprint(result.GetWarnings()), `no route leads to receiver "matrix"`)
-	s, again := parse([]byte(result.GetRedacted()), vocabulary{})
+	s, again := parseFile([]byte(result.GetRedacted()), parserEnv{})
 	if s != nil {
 		t.Fatal("a file with hidden secrets was accepted")
 	}
@@ -81,8 +81,8 @@ routes:
     days: Mon–Wed, Fri
     severity: warning, critical
 `)
-	r := s.receiver("help").routes[0]
-	got := fmt.Sprint(r.after, r.from, r.until, r.days, r.severities, result.GetWarnings())
+	r := s.receiverNamed("help").routes[0]
+	got := fmt.Sprint(r.escalateAfter, r.from, r.until, r.days, r.severities, result.GetWarnings())
 	if want := "15m0s 480 1080 [Monday Tuesday Wednesday Friday] [warning critical] []"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -94,23 +94,23 @@ const (
 )
 
 var mistakes = map[string]string{
-	"":                                "0: the file is empty",
-	strings.Repeat("#", maxFile+1):    "larger than 64 KiB",
-	"receivers:\n\t- name: desk":      "2: this line is indented with a tab",
-	"receivers: B\xfcro":              "save it as UTF-8",
-	"```yaml\n" + deskOnly:            "1: this line is a Markdown code fence",
-	"timezone:\u00a0UTC\n" + deskOnly: "1: this line has a non-breaking space",
-	"recievers: []":                   `1: unknown key "recievers"`,
-	"smtp: {password:SECRET}":         "1: unknown key;",
-	"smtp: {password: *SECRET}":       "put it in quotes",
-	"timezone: Berlin":                "1: unknown time zone",
-	deskOnly + "---\n" + deskOnly:     "6: a second YAML document",
-	deskOnly + "routes: []":           `6: "routes" is given twice`,
-	deskOnly + "  - to: dsk":          `6: there is no receiver named "dsk"`,
-	deskOnly + "  - site: x":          `6: "to" is missing`,
-	deskOnly + "    site:":            "6: expected at least one value",
-	deskOnly + "    after: 15":        "6: expected a duration",
-	deskOnly + "    days: sat":        "5: days and hours need a time zone",
+	"":                                  "0: the file is empty",
+	strings.Repeat("#", maxFileBytes+1): "larger than 64 KiB",
+	"receivers:\n\t- name: desk":        "2: this line is indented with a tab",
+	"receivers: B\xfcro":                "save it as UTF-8",
+	"```yaml\n" + deskOnly:              "1: this line is a Markdown code fence",
+	"timezone:\u00a0UTC\n" + deskOnly:   "1: this line has a non-breaking space",
+	"recievers: []":                     `1: unknown key "recievers"`,
+	"smtp: {password:SECRET}":           "1: unknown key;",
+	"smtp: {password: *SECRET}":         "put it in quotes",
+	"timezone: Berlin":                  "1: unknown time zone",
+	deskOnly + "---\n" + deskOnly:       "6: a second YAML document",
+	deskOnly + "routes: []":             `6: "routes" is given twice`,
+	deskOnly + "  - to: dsk":            `6: there is no receiver named "dsk"`,
+	deskOnly + "  - site: x":            `6: "to" is missing`,
+	deskOnly + "    site:":              "6: expected at least one value",
+	deskOnly + "    after: 15":          "6: expected a duration",
+	deskOnly + "    days: sat":          "5: days and hours need a time zone",
 
 	deskOnly + "    hours: 8-18\ntimezone: UTC":                 "6: expected hours",
 	deskOnly + "    days: mo-fr\ntimezone: UTC":                 "6: expected days",
@@ -134,7 +134,7 @@ var mistakes = map[string]string{
 
 func TestMistakesAreNamedWithTheirLine(t *testing.T) {
 	for file, want := range mistakes {
-		s, result := parse([]byte(file), vocabulary{})
+		s, result := parseFile([]byte(file), parserEnv{})
 		if s != nil || strings.Contains(result.String(), "SECRET") {
 			t.Errorf("%.80q gives %v", file, result)
 			continue
@@ -149,7 +149,7 @@ func FuzzReceivers(f *testing.F) {
 		f.Add([]byte(file))
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {
-		if s, result := parse(file, vocabulary{}); (s == nil) != (len(result.GetErrors()) > 0) || (s == nil) != (result.GetRedacted() == "") {
+		if s, result := parseFile(file, parserEnv{}); (s == nil) != (len(result.GetErrors()) > 0) || (s == nil) != (result.GetRedacted() == "") {
 			t.Errorf("settings %v with %v", s, result)
 		}
 	})
@@ -179,7 +179,7 @@ func TestRoutes(t *testing.T) {
 	} {
 		s, _ := mustParse(t, strings.Replace(deskOnly, "to: [desk]", "{to: desk, "+c.route+"}\ntimezone: Europe/Berlin", 1))
 		now, _ := time.Parse(time.DateTime, "2026-"+c.utc+":00")
-		if got := s.receivers[0].routed(alert, now) != nil; got != c.want {
+		if got := s.receivers[0].routedNotice(alert, now) != nil; got != c.want {
 			t.Errorf("{%s} at %s UTC matches: %t", c.route, c.utc, got)
 		}
 	}
@@ -187,7 +187,7 @@ func TestRoutes(t *testing.T) {
 
 func TestCustomerHearsOnlyOfItsOwnMachines(t *testing.T) {
 	s, _ := mustParse(t, deskOnly+"    customer: acme")
-	got := fmt.Sprint(s.receivers[0].routed(&fleetv1.Alert{
+	got := fmt.Sprint(s.receivers[0].routedNotice(&fleetv1.Alert{
 		Summary: "till and theirs are down", Annotations: map[string]string{"description": "theirs too"},
 		Machines: []*fleetv1.AlertMachine{{Device: "till", Customer: "acme"}, {Device: "theirs", Customer: "other"}},
 	}, time.Now()))
@@ -208,7 +208,7 @@ func TestOtherFormatsAreNamedInOneSentence(t *testing.T) {
 		"groups: []": "for warren alerts rules",
 		strings.Replace(deskOnly, "routes", "route", 1): `unknown key "route"`,
 	} {
-		if _, result := parse([]byte(file), vocabulary{}); len(result.GetErrors()) != 1 || !strings.Contains(result.GetErrors()[0].GetMessage(), want) {
+		if _, result := parseFile([]byte(file), parserEnv{}); len(result.GetErrors()) != 1 || !strings.Contains(result.GetErrors()[0].GetMessage(), want) {
 			t.Errorf("%q gives %v", file, result)
 		}
 	}

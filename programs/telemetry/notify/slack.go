@@ -10,7 +10,8 @@ import (
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/slack"
 )
 
-// slackChannel sends shoutrrr's message to an incoming webhook, or with a bot's token.
+// slackChannel sends to Slack, through either an incoming webhook or the API with a bot's token.
+// shoutrrr only builds the payload.
 type slackChannel struct {
 	config *slack.Config
 	api    *endpoint
@@ -26,21 +27,25 @@ func newSlack(cfg *slack.Config) *slackChannel {
 func (s *slackChannel) send(ctx context.Context, m *message) error {
 	escape := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 	subject, rest, _ := strings.Cut(escape.Replace(chatText(m)), "\n\n")
-	// The title becomes the message's own text. A push notification shows that, and
-	// nothing of the attachments that hold the rest.
+
+	// Put the subject in the title, which becomes the message's main text. A push notification
+	// shows only that text, and not the attachments that hold the rest.
 	cfg := *s.config
 	cfg.Title = strings.TrimSpace(cfg.Title + " " + subject)
-	text, err := s.api.call(ctx, http.MethodPost, slack.CreateJSONPayload(&cfg, rest))
-	said := string(text)
-	accepted := said == "ok" || said == ""
+	text, err := s.api.roundTrip(ctx, http.MethodPost, slack.CreateJSONPayload(&cfg, rest))
+
+	// A webhook answers in plain text, and the API in JSON.
+	serverReason := string(text)
+	accepted := serverReason == "ok" || serverReason == ""
 	if cfg.Token.IsAPIToken() {
-		var answer slack.APIResponse
-		_ = json.Unmarshal(text, &answer) // then it is not accepted
-		said = answer.Error
-		accepted = answer.Ok
+		var response slack.APIResponse
+		_ = json.Unmarshal(text, &response) // an unreadable response counts as not accepted
+		serverReason = response.Error
+		accepted = response.Ok
 	}
+
 	if err == nil && !accepted {
 		err = errors.New("the message was not accepted")
 	}
-	return scrub(explained(err, said, 0), urlWord.FindAllString(cfg.Token.String(), -1)...)
+	return scrubError(withServerReason(err, serverReason, 0), urlWord.FindAllString(cfg.Token.String(), -1)...)
 }

@@ -14,8 +14,8 @@ import (
 	"warren/programs/telemetry/internal/outbound"
 )
 
-// telegramChats sends to chats with Telegram's Bot API. shoutrrr's own client, as of
-// v0.13.2, reports success whenever no answer in JSON arrives.
+// telegramChats sends to chats through Telegram's Bot API. It replaces shoutrrr's client, which as
+// of v0.13.2 reports success whenever it gets no JSON response.
 type telegramChats struct {
 	config *telegram.Config
 	api    *endpoint
@@ -27,7 +27,7 @@ func newTelegram(cfg *telegram.Config) *telegramChats {
 
 func (t *telegramChats) send(ctx context.Context, m *message) error {
 	cfg := t.config
-	return m.toEach("chat", cfg.Chats, func(chat string) error {
+	return m.sendToEach("chat", cfg.Chats, func(chat string) error {
 		id, topic, _ := strings.Cut(chat, ":")
 		body := telegram.SendMessagePayload{ID: id, Text: chatText(m), DisablePreview: !cfg.Preview, DisableNotification: !cfg.Notification}
 		if cfg.Title != "" {
@@ -37,19 +37,20 @@ func (t *telegramChats) send(ctx context.Context, m *message) error {
 		if n, err := strconv.Atoi(topic); err == nil {
 			body.MessageThreadID = &n
 		}
-		movedTo, err := t.post(ctx, body)
+
+		movedTo, err := t.postMessage(ctx, body)
 		if movedTo != 0 {
 			body.ID = strconv.FormatInt(movedTo, 10)
-			_, err = t.post(ctx, body)
+			_, err = t.postMessage(ctx, body)
 		}
 		return err
 	})
 }
 
-// post sends one message. movedTo is the new id of a group that has become a
-// supergroup, which Telegram does by itself when certain settings change.
-func (t *telegramChats) post(ctx context.Context, body telegram.SendMessagePayload) (movedTo int64, err error) {
-	var answer struct {
+// postMessage sends one message. If the group has become a supergroup, movedTo is its new ID.
+// Telegram converts a group by itself when certain settings change.
+func (t *telegramChats) postMessage(ctx context.Context, body telegram.SendMessagePayload) (movedTo int64, err error) {
+	var response struct {
 		OK          bool   `json:"ok"`
 		Description string `json:"description"`
 		Parameters  struct {
@@ -57,11 +58,13 @@ func (t *telegramChats) post(ctx context.Context, body telegram.SendMessagePaylo
 			MovedTo    int64   `json:"migrate_to_chat_id"`
 		} `json:"parameters"`
 	}
-	text, err := t.api.call(ctx, http.MethodPost, body)
-	_ = json.Unmarshal(text, &answer)
-	if err == nil && !answer.OK {
+
+	text, err := t.api.roundTrip(ctx, http.MethodPost, body)
+	_ = json.Unmarshal(text, &response)
+	if err == nil && !response.OK {
 		err = errors.New("the message was not accepted")
 	}
+
 	_, secret, _ := strings.Cut(t.config.Token, ":")
-	return answer.Parameters.MovedTo, scrub(explained(err, answer.Description, outbound.Seconds(answer.Parameters.RetryAfter)), secret)
+	return response.Parameters.MovedTo, scrubError(withServerReason(err, response.Description, outbound.Seconds(response.Parameters.RetryAfter)), secret)
 }

@@ -78,7 +78,7 @@ routes: [{to: [early, late, alerts]}, {to: bolt, customer: bolt}]`, since(9*time
 	providers.Customer = ""
 	expectMails(t, c, sink, noticeOf(providers), "early@example.com [T-1] Jam: New ticket", "late@example.com [T-1] Jam: Neues Ticket")
 
-	if c.settings.receiver("early").routed(fires("a"), time.Now()) != nil {
+	if c.settings.receiverNamed("early").routedNotice(fires("a"), time.Now()) != nil {
 		t.Error("a receiver of tickets gets an alert")
 	}
 }
@@ -108,11 +108,11 @@ func TestAMissedDeadlineIsReportedOnce(t *testing.T) {
 			got := 0
 			for _, id := range []string{"a", "b", "c"} {
 				s := ticketService{service{c.running[id].Notifier}}
-				for _, m := range s.unsent(s.settings, n) {
-					s.noteSent(m.to, m.subject)
+				for _, m := range s.unsentMessages(s.settings, n) {
+					s.recordSent(m.to, m.subject)
 					got++
 				}
-				s.share(c.t.Context())
+				s.syncJournal(c.t.Context())
 			}
 			if got != want {
 				t.Errorf("after %s, a deadline of %s gives %d messages, want %d", time.Since(start), deadline, got, want)

@@ -21,35 +21,39 @@ import (
 )
 
 const (
-	// ticketsPrefix puts TicketNoticeService among the paths that only controllers reach.
+	// ticketsPrefix puts TicketNoticeService under a path that only controllers can reach.
 	ticketsPrefix = "/peer/notify"
-	// ticketsQueue is the queue of all that is sent about tickets, and in the journal the
-	// receiver that stands for requesters. No receiver can have that name.
+	// ticketsQueue is the queue of all messages about tickets. In the journal, it is also the
+	// receiver under which mail to requesters is recorded. No real receiver can have that name.
 	ticketsQueue = "/tickets"
-	// answerOutcomes is the receiver under which the journal says, by a ticket's id, why its oldest
-	// answer that is not mailed has failed.
+	// answerOutcomes is the receiver under which the journal records answers that could not be
+	// mailed. Each entry's subject is a ticket's ID, and its outcome says why the oldest unsent
+	// answer failed.
 	answerOutcomes = "/answers"
-	// maxTicketTitle is the help desk's bound, in bytes, and maxTicketText is well below its.
+	// maxTicketTitle is the help desk's limit for a title, in bytes. maxTicketText is well below
+	// the desk's limit for a text.
 	maxTicketTitle, maxTicketText = 200, 4000
 )
 
-// helpDesk is where alerts become tickets.
+// helpDesk is the help desk's API for turning alerts into tickets.
 type helpDesk interface {
 	Alert(context.Context, *deskv1.TicketEvent) (*deskv1.TicketRecords, error)
 }
 
-// desk opens a ticket for each alert, and tells it of the alert's end. An event that is sent again
-// is the same event, so the desk counts it once.
-type desk struct{ helpDesk }
+// deskSender opens a ticket for each alert, and reports the alert's end to the ticket. Sending a
+// message again yields identical events, which the help desk counts only once.
+type deskSender struct{ helpDesk }
 
-func (d desk) send(ctx context.Context, m *message) error {
+func (d deskSender) send(ctx context.Context, m *message) error {
 	for _, a := range m.alerts {
 		title := safetext.Line(safetext.Cut(cmp.Or(a.Annotations["summary"], a.Labels["alertname"]), maxTicketTitle))
 		e := &deskv1.TicketEvent{
 			Kind: "alerted", Time: a.Start.UnixMilli(), Alert: a.ID, Customer: a.Labels["customer"],
 			Title: title, Text: safetext.Cut(a.Annotations["action"], maxTicketText), Severity: a.Labels["severity"],
 		}
-		// An alert of several machines does not list them, since the ticket's readers may not read them all.
+
+		// Name the machine only if there is just one. The ticket's readers may not have access to
+		// all machines of a group.
 		if len(a.Nodes) == 1 {
 			e.Machine = a.Nodes[0]
 			e.Device = a.Labels["device"]
@@ -58,6 +62,7 @@ func (d desk) send(ctx context.Context, m *message) error {
 			e.Kind = "resolved"
 			e.Text = a.Reason
 		}
+
 		if _, err := d.Alert(ctx, e); err != nil {
 			return fmt.Errorf("the help desk did not take it: %w", err)
 		}
@@ -65,12 +70,13 @@ func (d desk) send(ctx context.Context, m *message) error {
 	return nil
 }
 
-// ticketHook is a webhook that gets tickets in place of alerts.
+// ticketHook is a webhook that gets tickets instead of alerts.
 type ticketHook struct {
 	*endpoint
 	console consoleURL
 }
 
+// ticketBody is the JSON that a ticketHook posts.
 type ticketBody struct {
 	ID       string    `json:"id"`
 	Key      string    `json:"key"`
@@ -91,65 +97,73 @@ type ticketBody struct {
 
 // send is called for test notifications only.
 func (h ticketHook) send(ctx context.Context, m *message) error {
-	return h.post(ctx, m.id, ticketBody{
+	return h.postWithKey(ctx, m.id, ticketBody{
 		ID: m.id, Key: "test", Status: "closed", Event: "test", Time: time.Now().UTC(), Title: m.alerts[0].Annotations["summary"],
-		URL: h.console.page("desk"),
+		URL: h.console.pageLink("desk"),
 	})
 }
 
-func (h ticketHook) event(ctx context.Context, t *deskv1.Ticket, e *deskv1.TicketEvent, closed bool) error {
+// postEvent posts one event of a ticket. closed is the ticket's state to report with the event.
+func (h ticketHook) postEvent(ctx context.Context, t *deskv1.Ticket, e *deskv1.TicketEvent, closed bool) error {
 	opening := t.GetOpening()
 	body := ticketBody{
 		ID: e.GetId(), Key: t.GetId(), Status: "open", Event: e.GetKind(), Time: time.UnixMilli(e.GetTime()).UTC(), Author: e.GetAuthor(), Text: e.GetText(),
 		Title: opening.GetTitle(), Customer: opening.GetCustomer(), Device: opening.GetDevice(), Mail: opening.GetMail(), Assignee: t.GetAssignee(), Critical: t.GetCritical(),
-		URL: h.console.ticket(t.GetId()),
+		URL: h.console.ticketLink(t.GetId()),
 	}
 	if closed {
 		body.Status = "closed"
 	} else if t.GetDeadline() != 0 {
 		body.Deadline = time.UnixMilli(t.GetDeadline()).UTC()
 	}
-	return h.post(ctx, body.ID, body)
+	return h.postWithKey(ctx, body.ID, body)
 }
 
-// ticketService answers TicketNoticeService.
+// ticketService implements TicketNoticeService.
 type ticketService struct{ service }
 
-// ticketMessage is one event for one receiver, or for the requester.
+// ticketMessage is an unsent message about one event, for one receiver or for the requester.
 type ticketMessage struct {
+	// to and subject identify the message's journal entry. For the requester, to is ticketsQueue.
 	to, subject string
 	send        func(context.Context) error
 }
 
-// Notify sends in order. A receiver that fails gets nothing later, and holds up nobody else.
+// Notify implements TicketNoticeService. It sends each receiver its messages about a ticket, in
+// order. A receiver that cannot be reached gets no later messages, but does not hold up the other
+// receivers. The help desk repeats the call until the response is Done.
 func (s ticketService) Notify(ctx context.Context, n *deskv1.TicketNotice) (*deskv1.TicketNoticeResponse, error) {
-	if !isController(s.scope(ctx)) || len(n.GetClosed()) != len(n.GetTicket().GetTimeline()) {
+	if !isController(s.callerScope(ctx)) || len(n.GetClosed()) != len(n.GetTicket().GetTimeline()) {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "warren tickets --help", "only a controller's help desk sends tickets")
 	}
+
 	s.mu.Lock()
 	settings := s.settings
 	revision := s.revision
-	isBehind := s.roster.ReceiversTime() < n.GetReceiversTime()
+	isFileOutdated := s.roster.ReceiversTime() < n.GetReceiversTime()
 	s.mu.Unlock()
+
 	switch {
-	case settings == nil, isBehind:
+	case settings == nil, isFileOutdated:
 		return &deskv1.TicketNoticeResponse{}, nil
-	case len(s.unsent(settings, n)) == 0:
+	case len(s.unsentMessages(settings, n)) == 0:
 		return &deskv1.TicketNoticeResponse{Done: true}, nil
-	case !s.claim(ticketsQueue):
+	case !s.claimQueue(ticketsQueue):
 		return &deskv1.TicketNoticeResponse{}, nil
 	}
-	defer s.release(ticketsQueue)
-	s.share(ctx)
+	defer s.releaseQueue(ticketsQueue)
+
+	// Synchronise first, in case another controller has sent the messages or is sending them.
+	s.syncJournal(ctx)
 	s.mu.Lock()
-	due := s.elected(time.Now()) && !s.contested(ticketsQueue, time.Now())
+	maySend := s.isElected(time.Now()) && !s.isPeerSending(ticketsQueue, time.Now())
 	s.mu.Unlock()
-	if !due {
+	if !maySend {
 		return &deskv1.TicketNoticeResponse{}, nil
 	}
 
 	byReceiver := map[string][]ticketMessage{}
-	for _, m := range s.unsent(settings, n) {
+	for _, m := range s.unsentMessages(settings, n) {
 		byReceiver[m.to] = append(byReceiver[m.to], m)
 	}
 	names := slices.Sorted(maps.Keys(byReceiver))
@@ -160,7 +174,7 @@ func (s ticketService) Notify(ctx context.Context, n *deskv1.TicketNotice) (*des
 	}
 	wg.Wait()
 
-	s.share(ctx)
+	s.syncJournal(ctx)
 	if err := errors.Join(errs...); err != nil {
 		return nil, rpc.Refuse(connect.CodeUnavailable, "warren alerts notify test", "%s", oneLine(err.Error(), 500))
 	}
@@ -169,104 +183,116 @@ func (s ticketService) Notify(ctx context.Context, n *deskv1.TicketNotice) (*des
 
 // ListUndelivered implements TicketNoticeService.
 func (s ticketService) ListUndelivered(ctx context.Context, _ *deskv1.ListUndeliveredRequest) (*deskv1.UndeliveredAnswers, error) {
-	if !isController(s.scope(ctx)) {
+	if !isController(s.callerScope(ctx)) {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "warren tickets", "only a controller's help desk may list what was not mailed")
 	}
 	return &deskv1.UndeliveredAnswers{Reasons: s.journal.errorsOf(answerOutcomes)}, nil
 }
 
-// sendInOrder sends the messages of one receiver, until one reaches none of its recipients.
-func (s ticketService) sendInOrder(ctx context.Context, messages []ticketMessage, revision uint64) (failure error) {
+// sendInOrder sends the messages of one receiver, and stops after a message that reaches no
+// recipient.
+func (s ticketService) sendInOrder(ctx context.Context, messages []ticketMessage, revision uint64) (lastErr error) {
 	for _, m := range messages {
 		err := m.send(ctx)
 		if err == nil {
-			s.noteSent(m.to, m.subject)
+			s.recordSent(m.to, m.subject)
 		} else {
-			failure = err
+			lastErr = err
 		}
 
-		if m.to != ticketsQueue { // one requester's wrong address says nothing of the others
+		// Record no outcome for requesters, because one requester's wrong address says nothing
+		// about the others.
+		if m.to != ticketsQueue {
 			s.mu.Lock()
-			s.record(m.to, revision, failure)
+			s.recordAttempt(m.to, revision, lastErr)
 			s.mu.Unlock()
 		}
-		if !delivered(err) {
+		if !reachedAnybody(err) {
 			break
 		}
 	}
-	return failure
+	return lastErr
 }
 
-// noteSent writes to the journal that a message about a ticket was sent. The entry's sequence is the
-// time in Unix milliseconds, which unlike its Time is the same on all controllers.
-func (s ticketService) noteSent(to, subject string) {
+// recordSent writes to the journal that a message about a ticket was sent. The entry's Sequence is
+// the current time in Unix milliseconds, because Sequence, unlike Time, is the same on all
+// controllers.
+func (s ticketService) recordSent(to, subject string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e := s.next(entry{Receiver: to, Subject: subject}, nil, time.Now())
+	e := s.nextEntry(entry{Receiver: to, Subject: subject}, nil, time.Now())
 	e.Sequence = uint64(e.Time.UnixMilli())
 	s.journal.merge(e)
 }
 
-// unsent lists what the journal does not have of a notice, the requester's mail first.
-func (s ticketService) unsent(settings *settings, n *deskv1.TicketNotice) (out []ticketMessage) {
+// unsentMessages returns the messages for a notice that the journal does not record as sent. Mail
+// to the requester comes first.
+func (s ticketService) unsentMessages(settings *settings, n *deskv1.TicketNotice) (out []ticketMessage) {
 	t := n.GetTicket()
-	subject := func(e *deskv1.TicketEvent) string { return "ticket/" + e.GetId() }
-	sent := func(to string, e *deskv1.TicketEvent) bool { return s.journal.get(to, subject(e)).Sequence > 0 }
-	failed := cmp.Or(s.journal.get(answerOutcomes, t.GetId()).Outcome, &outcome{})
-	waiting := slices.DeleteFunc(slices.Clone(n.GetEarlierAnswers()), func(e *deskv1.TicketEvent) bool {
-		return failed.Error == "" || failed.Due == 0 || e.GetTime() < failed.Due
+	subjectOf := func(e *deskv1.TicketEvent) string { return "ticket/" + e.GetId() }
+	wasSent := func(to string, e *deskv1.TicketEvent) bool { return s.journal.get(to, subjectOf(e)).Sequence > 0 }
+
+	// Mail the answers to the requester. Answers that are older than the notice's timeline are
+	// mailed only after a failure, starting with the answer that failed.
+	lastFailure := cmp.Or(s.journal.get(answerOutcomes, t.GetId()).Outcome, &outcome{})
+	toRetry := slices.DeleteFunc(slices.Clone(n.GetEarlierAnswers()), func(e *deskv1.TicketEvent) bool {
+		return lastFailure.Error == "" || lastFailure.Due == 0 || e.GetTime() < lastFailure.Due
 	})
-	for _, e := range slices.Concat(waiting, t.GetTimeline()) {
-		answers := e.GetKind() == "answer" || e.GetKind() == "closed"
-		canBeMailed := answers && settings.server != nil && t.GetOpening().GetMail() != ""
-		if canBeMailed && !sent(ticketsQueue, e) {
-			out = append(out, ticketMessage{ticketsQueue, subject(e), func(ctx context.Context) error { return s.mailAnswer(ctx, settings.server, n, e) }})
+	for _, e := range slices.Concat(toRetry, t.GetTimeline()) {
+		isAnswer := e.GetKind() == "answer" || e.GetKind() == "closed"
+		canBeMailed := isAnswer && settings.server != nil && t.GetOpening().GetMail() != ""
+		if canBeMailed && !wasSent(ticketsQueue, e) {
+			out = append(out, ticketMessage{ticketsQueue, subjectOf(e), func(ctx context.Context) error { return s.mailAnswer(ctx, settings.server, n, e) }})
 		}
 	}
+
+	// Add the messages for the receivers that get this customer's tickets.
 	for _, r := range settings.receivers {
-		if !r.getsTickets || !slices.ContainsFunc(r.routes, func(to route) bool { return to.covers("", t.GetOpening().GetCustomer()) }) {
+		if !r.getsTickets || !slices.ContainsFunc(r.routes, func(rt route) bool { return rt.coversSite("", t.GetOpening().GetCustomer()) }) {
 			continue
 		}
+
 		hook, isWebhook := r.sender.(ticketHook)
 		if !isWebhook {
-			out = append(out, s.unsentNews(r, t, time.Now())...)
+			out = append(out, s.unsentUpdates(r, t, time.Now())...)
 			continue
 		}
+
 		for i, e := range t.GetTimeline() {
-			if sent(r.name, e) {
+			if wasSent(r.name, e) {
 				continue
 			}
-			// An event from another controller may come after later ones. So the last message
-			// has the state that the ticket has now.
+			// An event from another controller may arrive after later events were sent. The last
+			// unsent message therefore carries the ticket's current state.
 			closed := n.GetClosed()[i]
-			if !slices.ContainsFunc(t.GetTimeline()[i+1:], func(later *deskv1.TicketEvent) bool { return !sent(r.name, later) }) {
+			if !slices.ContainsFunc(t.GetTimeline()[i+1:], func(later *deskv1.TicketEvent) bool { return !wasSent(r.name, later) }) {
 				closed = t.GetState() == "closed"
 			}
-			out = append(out, ticketMessage{r.name, subject(e), func(ctx context.Context) error { return hook.event(ctx, t, e, closed) }})
+			out = append(out, ticketMessage{r.name, subjectOf(e), func(ctx context.Context) error { return hook.postEvent(ctx, t, e, closed) }})
 		}
 	}
 	return out
 }
 
-// mailAnswer mails an event to the requester, and notes the outcome for the ticket. The note leaves the
-// address out, because it is not erased with the ticket.
+// mailAnswer mails an event to the requester, and records the outcome under the ticket's ID. The
+// record leaves out the address, because the journal is not erased with the ticket.
 func (s ticketService) mailAnswer(ctx context.Context, server *smtpServer, n *deskv1.TicketNotice, e *deskv1.TicketEvent) error {
 	t := n.GetTicket()
 	to := withASCIIDomain(&mail.Address{Address: t.GetOpening().GetMail()})
 	m := &mailer{server, []*mail.Address{to}}
-	err := m.mail(ctx, m.addresses(), server.answerLetter(t, e, report.Language(n.GetLanguage())))
+	err := m.sendLetter(ctx, m.addresses(), server.answerLetter(t, e, report.Language(n.GetLanguage())))
 
 	switch {
 	case err != nil:
 		reason := strings.NewReplacer("recipient "+to.Address+": ", "", to.Address, "…").Replace(err.Error())
-		s.noteOutcome(answerOutcomes, t.GetId(), outcome{Due: e.GetTime(), Error: reason})
+		s.storeOutcome(answerOutcomes, t.GetId(), outcome{Due: e.GetTime(), Error: reason})
 	case s.journal.get(answerOutcomes, t.GetId()).Outcome != nil:
-		s.noteOutcome(answerOutcomes, t.GetId(), outcome{})
+		s.storeOutcome(answerOutcomes, t.GetId(), outcome{})
 	}
 	return err
 }
 
-// answerLetter is the mail to a requester.
+// answerLetter returns the mail that tells a requester that their ticket was answered or closed.
 func (s *smtpServer) answerLetter(t *deskv1.Ticket, e *deskv1.TicketEvent, l report.Language) letter {
 	lines := []string{l.T("%s has answered your ticket %s:", "%s hat auf Ihr Ticket %s geantwortet:", e.GetAuthor(), t.GetId())}
 	if e.GetKind() == "closed" {
@@ -281,8 +307,9 @@ func (s *smtpServer) answerLetter(t *deskv1.Ticket, e *deskv1.TicketEvent, l rep
 	if s.footer != "" {
 		lines = append(lines, "-- \n"+s.footer)
 	}
+
 	return letter{
 		id: e.GetId(), subject: "[" + t.GetId() + "] " + t.GetOpening().GetTitle(), date: time.UnixMilli(e.GetTime()).UTC(),
-		text: strings.Join(lines, "\n\n") + "\n", replyTo: s.replyTo, thread: t.GetId(),
+		text: strings.Join(lines, "\n\n") + "\n", replyTo: s.replyTo, threadID: t.GetId(),
 	}
 }

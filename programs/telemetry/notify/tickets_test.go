@@ -100,11 +100,11 @@ routes: [{to: [acme, alerts], customer: acme}, {to: bolt, customer: bolt}]`, hos
 
 func TestAWebhookForTicketsGetsNoAlerts(t *testing.T) {
 	s, _ := mustParse(t, "receivers: [{name: psa, webhook: 'https://psa.example/x', tickets: true}, {name: own, desk: true}]\nroutes: [{to: [psa, own]}]")
-	if a := fires("a"); s.receiver("psa").routed(a, time.Now()) != nil || s.receiver("own").routed(a, time.Now()) == nil {
+	if a := fires("a"); s.receiverNamed("psa").routedNotice(a, time.Now()) != nil || s.receiverNamed("own").routedNotice(a, time.Now()) == nil {
 		t.Error("the alert goes to the webhook, or not to the desk")
 	}
 	for _, receiver := range []string{"desk: false", "desk: true, tickets: true", "webhook: 'https://psa.example/x', tickets: no"} {
-		if s, _ := parse([]byte("receivers: [{name: x, "+receiver+"}]"), vocabulary{}); s != nil {
+		if s, _ := parseFile([]byte("receivers: [{name: x, "+receiver+"}]"), parserEnv{}); s != nil {
 			t.Errorf("%s is accepted", receiver)
 		}
 	}
@@ -127,7 +127,7 @@ func TestTheDeskIsToldOfAnAlertAndItsEnd(t *testing.T) {
 	fired, ended := messageOf(fires("a", long)), messageOf(fires("a", long))
 	ended.alerts[0].End = time.Now()
 	for _, m := range []*message{fired, ended} {
-		if err := (desk{&got}).send(t.Context(), m); err != nil {
+		if err := (deskSender{&got}).send(t.Context(), m); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -215,7 +215,7 @@ func TestABounceIsNotForgottenWithTime(t *testing.T) {
 		entry{Receiver: answerOutcomes, Subject: "T-2", Time: now, Outcome: &outcome{}},
 	)
 
-	j.expire(&settings{}, now.Add(2*outcomeRetention))
+	j.dropExpired(&settings{}, now.Add(2*outcomeRetention))
 	if left := j.entries[answerOutcomes]; len(left) != 1 || left["T-1"] == nil {
 		t.Errorf("the journal has %v", left)
 	}

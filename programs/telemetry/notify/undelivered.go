@@ -18,30 +18,32 @@ import (
 )
 
 const (
-	// reportOutcomes is the receiver under which the journal has the outcome of each schedule's latest
-	// report, by the schedule's name. No real receiver can have that name.
+	// reportOutcomes is the receiver under which the journal records the outcome of each schedule's
+	// latest report. The subject is the schedule's name. No real receiver can have this name.
 	reportOutcomes = "/reports"
-	// reportSubject begins the subject of the entry that says that a receiver has an issue.
-	reportSubject = "report/"
-	// reportPatience is how long a report may be on its way before it counts as not sent.
-	reportPatience = 45 * time.Minute
+	// reportSubjectPrefix, followed by the ID of a report's issue, is the subject of the entry
+	// which records that a receiver got the issue. An issue is a schedule's report for one period.
+	reportSubjectPrefix = "report/"
+	// maxReportDelay is how long after it was due a report counts as not sent.
+	maxReportDelay = 45 * time.Minute
 )
 
-// ListFailures answers from the journal, so every controller knows what has failed on any.
+// ListFailures implements NotifyService. It answers from the journal, so it includes the failures
+// of all controllers.
 func (s service) ListFailures(ctx context.Context, _ *fleetv1.ListFailuresRequest) (*fleetv1.DeliveryFailures, error) {
-	reader := s.scope(ctx)
+	reader := s.callerScope(ctx)
 	if reader.Name == "" && !reader.All {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "again on a technician's machine", "only technicians may list what was not delivered")
 	}
 
 	s.mu.Lock()
 	roster := s.roster
-	inForce := cmp.Or(s.settings, &settings{})
-	isUnreadable := s.unreadable != ""
+	current := cmp.Or(s.settings, &settings{})
+	isUnreadable := s.parseError != ""
 	out := &fleetv1.DeliveryFailures{Settings: s.settingsFailures(reader)}
-	for _, r := range inForce.receivers {
-		if state := s.stateOf(r); state.GetError() != "" && r.isShownTo(reader) {
-			state.Customers = r.onlyCustomers(roster)
+	for _, r := range current.receivers {
+		if state := s.receiverState(r); state.GetError() != "" && r.isShownTo(reader) {
+			state.Customers = r.limitedToCustomers(roster)
 			out.Receivers = append(out.Receivers, state)
 		}
 	}
@@ -50,10 +52,10 @@ func (s service) ListFailures(ctx context.Context, _ *fleetv1.ListFailuresReques
 		return out, nil
 	}
 
-	out.Unrouted, out.Nobody = inForce.unrouted(roster, reader)
+	out.Unrouted, out.Nobody = current.unroutedCustomers(roster, reader)
 	if reader.Admin || isController(reader) {
 		for _, doc := range roster.OfKind(fleet.ReportDocument) {
-			if due, reason := s.reportFailure(doc, inForce, roster); reason != "" {
+			if due, reason := s.reportFailure(doc, current, roster); reason != "" {
 				out.Reports = append(out.Reports, &fleetv1.ReportOutcome{Schedule: doc.GetName(), Due: due, Error: reason})
 			}
 		}
@@ -61,12 +63,13 @@ func (s service) ListFailures(ctx context.Context, _ *fleetv1.ListFailuresReques
 	return out, nil
 }
 
-// settingsFailures says what is wrong with whole files and with the heartbeat. It needs the mutex.
+// settingsFailures describes the receivers files that cannot be used, and a failing heartbeat. The
+// caller must hold n.mu.
 func (n *Notifier) settingsFailures(reader fleet.Scope) (out []string) {
-	if n.unreadable != "" {
+	if n.parseError != "" {
 		cause := ""
-		if reader.Admin || isController(reader) { // it may quote the file
-			cause = " (" + n.unreadable + ")"
+		if reader.Admin || isController(reader) { // the error may quote the file
+			cause = " (" + n.parseError + ")"
 		}
 		return []string{"a controller sends no notifications, as it cannot read the receivers file" + cause + "; upgrade it, or apply the file again"}
 	}
@@ -74,39 +77,42 @@ func (n *Notifier) settingsFailures(reader fleet.Scope) (out []string) {
 		return nil
 	}
 
-	for _, code := range slices.Sorted(maps.Keys(n.unusedFiles)) {
+	for _, code := range slices.Sorted(maps.Keys(n.customerFileErrors)) {
 		if reader.HasCustomer(code) {
-			out = append(out, fmt.Sprintf("the receivers that managers have set for %s get nothing: %s", code, n.unusedFiles[code]))
+			out = append(out, fmt.Sprintf("the receivers that managers have set for %s get nothing: %s", code, n.customerFileErrors[code]))
 		}
 	}
-	if reason := n.state(heartbeatQueue, "").GetError(); reason != "" && !reader.Confined() {
+	if reason := n.queueState(heartbeatQueue, "").GetError(); reason != "" && !reader.Confined() {
 		out = append(out, "the heartbeat fails: "+reason+"; check its URL in the receivers file")
 	}
 	return out
 }
 
-// unrouted lists the customers of whose devices the reader may read some, while no route takes an alert
-// of any. If that leaves no customer whose alerts go anywhere, it reports nobody instead.
-func (s *settings) unrouted(roster *fleet.Roster, reader fleet.Scope) (codes []string, nobody bool) {
+// unroutedCustomers returns the codes of the customers whose devices no route covers. It considers
+// only the customers with a device that the reader may see. If there are no routes, or all those
+// customers are unrouted, it returns no codes and sets nobodyNotified instead.
+func (s *settings) unroutedCustomers(roster *fleet.Roster, reader fleet.Scope) (codes []string, nobodyNotified bool) {
 	routes := s.alertRoutes(roster)
-	type place struct{ site, customer string }
-	seen := map[place]bool{}
+
+	type location struct{ site, customer string }
+	seen := map[location]bool{}
+	// The keys of isRouted and isShown are customers' codes.
 	isRouted, isShown := map[string]bool{}, map[string]bool{}
 	for m := range roster.Devices() {
-		at := place{m.GetSite(), m.GetCustomer()}
-		isReadable := reader.Has(m.GetId()) && reader.HasCustomer(at.customer)
-		if seen[at] && !isReadable {
+		loc := location{m.GetSite(), m.GetCustomer()}
+		isReadable := reader.Has(m.GetId()) && reader.HasCustomer(loc.customer)
+		if seen[loc] && !isReadable {
 			continue
 		}
 
-		code := identity.CustomerCode(at.customer)
+		code := identity.CustomerCode(loc.customer)
 		if isReadable {
 			isShown[code] = true
 		}
-		if !seen[at] && !isRouted[code] {
-			isRouted[code] = slices.ContainsFunc(routes, func(r route) bool { return r.covers(at.site, at.customer) })
+		if !seen[loc] && !isRouted[code] {
+			isRouted[code] = slices.ContainsFunc(routes, func(r route) bool { return r.coversSite(loc.site, loc.customer) })
 		}
-		seen[at] = true
+		seen[loc] = true
 	}
 
 	codes = slices.DeleteFunc(slices.Sorted(maps.Keys(isShown)), func(code string) bool { return isRouted[code] })
@@ -116,29 +122,30 @@ func (s *settings) unrouted(roster *fleet.Roster, reader fleet.Scope) (codes []s
 	return codes, false
 }
 
-// alertRoutes lists the routes that lead to a receiver of alerts, without those for a rule or a severity
-// that does not exist.
+// alertRoutes returns the routes that lead to a receiver of alerts. It leaves out the routes that
+// can never match, because their rules or severities do not exist.
 func (s *settings) alertRoutes(roster *fleet.Roster) (routes []route) {
-	var known vocabulary
+	var env parserEnv
 	for _, r := range s.receivers {
 		if r.getsTickets {
 			continue
 		}
-		for _, to := range r.routes {
-			if known.alerts == nil && len(to.alerts)+len(to.severities) > 0 {
-				known = vocabularyOf(roster, fleet.Scope{})
+		for _, rt := range r.routes {
+			if env.alerts == nil && len(rt.alerts)+len(rt.severities) > 0 {
+				env = newParserEnv(roster, fleet.Scope{})
 			}
-			if len(to.fatalDoubts(known.findDoubts(to, r))) == 0 {
-				routes = append(routes, to)
+			if len(rt.fatalValues(env.findUnmatched(rt, r))) == 0 {
+				routes = append(routes, rt)
 			}
 		}
 	}
 	return routes
 }
 
-// reportFailure says why a schedule's latest report was not sent, with the time at which it was due, or
-// why its next one cannot be. The reason is empty if nothing is wrong.
-func (n *Notifier) reportFailure(doc *fleetv1.Document, inForce *settings, roster *fleet.Roster) (due int64, reason string) {
+// reportFailure returns the reason why a schedule's latest report was not sent, and when that
+// report was due, in Unix milliseconds. If the schedule itself cannot work, due is zero. The reason
+// is empty if nothing is wrong.
+func (n *Notifier) reportFailure(doc *fleetv1.Document, current *settings, roster *fleet.Roster) (due int64, reason string) {
 	now := time.Now()
 	issue, err := report.LatestIssue(doc, now)
 	if err != nil {
@@ -149,8 +156,9 @@ func (n *Notifier) reportFailure(doc *fleetv1.Document, inForce *settings, roste
 	if last != nil && last.Error != "" && last.Due > issue.GetScheduled() {
 		return last.Due, last.Error
 	}
+
 	for _, name := range issue.GetTo() {
-		if r := inForce.receiver(name); r == nil || r.kind != "mail" {
+		if r := current.receiverNamed(name); r == nil || r.kind != "mail" {
 			return 0, fmt.Sprintf("there is no mail receiver named %q", name)
 		}
 	}
@@ -158,39 +166,42 @@ func (n *Notifier) reportFailure(doc *fleetv1.Document, inForce *settings, roste
 		return 0, report.AuthorGone(doc.GetAuthor()).Error()
 	}
 
-	// No outcome is noted while all controllers are down. Without any, the entries of the receivers
-	// decide for as long as they are kept.
+	// No outcome is recorded while all controllers are down, so look for an overdue issue that some
+	// receiver lacks. If the schedule has no outcome at all, only the receivers' entries show
+	// whether it was sent, and those expire after retention.
 	age := now.Sub(issue.Due)
-	isKnown := last != nil || age < retention
-	isNoted := last != nil && last.Due >= issue.Due.UnixMilli()
-	lacksIt := func(name string) bool { return n.journal.get(name, reportSubject+issue.ID).Sequence == 0 }
-	if issue.IsOwed() && age > reportPatience && isKnown && !isNoted && slices.ContainsFunc(issue.GetTo(), lacksIt) {
+	canTell := last != nil || age < retention
+	hasOutcome := last != nil && last.Due >= issue.Due.UnixMilli()
+	lacksIssue := func(name string) bool { return n.journal.get(name, reportSubjectPrefix+issue.ID).Sequence == 0 }
+	if issue.IsOwed() && age > maxReportDelay && canTell && !hasOutcome && slices.ContainsFunc(issue.GetTo(), lacksIssue) {
 		return issue.Due.UnixMilli(), "no controller has sent it"
 	}
 	return 0, ""
 }
 
-// NoteReport ignores a failure of an issue that another controller has sent, and an earlier issue.
+// NoteReport implements NotifyService. It records the outcome of a report's issue, unless the
+// journal has the outcome of a later issue, or shows that this issue was already sent.
 func (s service) NoteReport(ctx context.Context, req *fleetv1.ReportOutcome) (*fleetv1.NoteReportResponse, error) {
-	if !isController(s.scope(ctx)) {
+	if !isController(s.callerScope(ctx)) {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "warren report schedules", "only controllers send reports by mail")
 	}
 
 	last := s.journal.get(reportOutcomes, req.GetSchedule()).Outcome
 	if last == nil || last.Due < req.GetDue() || last.Due == req.GetDue() && last.Error != "" {
-		s.noteOutcome(reportOutcomes, req.GetSchedule(), outcome{Due: req.GetDue(), Error: oneLine(req.GetError(), 500)})
-		s.share(ctx)
+		s.storeOutcome(reportOutcomes, req.GetSchedule(), outcome{Due: req.GetDue(), Error: oneLine(req.GetError(), 500)})
+		s.syncJournal(ctx)
 	}
 	return &fleetv1.NoteReportResponse{}, nil
 }
 
-// noteOutcome writes an outcome to the journal, unless that has it already.
-func (n *Notifier) noteOutcome(receiver, subject string, o outcome) {
+// storeOutcome writes an outcome to the journal, unless the journal has the same one already.
+func (n *Notifier) storeOutcome(receiver, subject string, o outcome) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+
 	old := n.journal.get(receiver, subject)
 	if old.Outcome == nil || *old.Outcome != o {
-		e := n.next(old, nil, time.Now())
+		e := n.nextEntry(old, nil, time.Now())
 		e.Outcome = &o
 		n.journal.merge(e)
 	}

@@ -72,8 +72,8 @@ func TestFailuresAreShownToThoseWhoMaySeeTheReceiver(t *testing.T) {
 		roster.Documents = append(roster.Documents, scheduleTo("gone"))
 		c.Apply(fleet.NewRoster(roster))
 		c.mu.Lock()
-		c.record("to-acme", 1, refuse(t.Context(), nil))
-		c.record("to-all", 1, refuse(t.Context(), nil))
+		c.recordAttempt("to-acme", 1, refuse(t.Context(), nil))
+		c.recordAttempt("to-all", 1, refuse(t.Context(), nil))
 		c.mu.Unlock()
 
 		for i, node := range []string{"ann", "jo", "kim"} {

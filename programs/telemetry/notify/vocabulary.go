@@ -15,24 +15,29 @@ import (
 	"warren/programs/telemetry/alert/rule"
 )
 
-// vocabulary is what routes can match at present. Where alerts or places is nil it is not known,
-// and any word passes.
-type vocabulary struct {
-	// desk is this controller's help desk. It is nil where a file is only checked.
+// parserEnv holds what the parser of a receivers file needs to know about the mesh: the names that
+// routes can match, the secrets and the help desk.
+type parserEnv struct {
+	// desk is this controller's help desk. It is nil if the file is only being checked.
 	desk helpDesk
-	// severities are those that rules have, which may be more than the usual three.
+	// alerts has the names of the rules. If it is nil, any name is accepted. severities has the
+	// rules' severities, which may go beyond critical, warning and info.
 	alerts, severities []string
-	places             *receivers.Places
-	// stored is when the file was stored. It is zero where a file is only checked.
-	stored time.Time
-	// secrets are what placeholders stand for, by name; nil where a file may have none. A bare
-	// placeholder is looked up in inForce, which may be nil.
+	// places has the sites and customers. If it is nil, any site or customer is accepted.
+	places *receivers.Places
+	// storedAt is when the file was stored. It is zero if the file is only being checked.
+	storedAt time.Time
+	// secrets maps the names in placeholders to their secrets. It is nil if the file may not have
+	// placeholders.
 	secrets map[string][]byte
-	inForce *fleetv1.Document
-	// customer is the code of the customer whose own file is read, and mesh then the settings in
-	// the mesh's file, or nil.
+	// currentFile is the receivers file in force, or nil. Placeholders without a name are looked up
+	// in it.
+	currentFile *fleetv1.Document
+	// customer is the code of the customer whose own file is being parsed, or empty for the mesh's
+	// file.
 	customer string
-	mesh     *settings
+	// meshSettings is the mesh's parsed file, on which a customer's file builds. It may be nil.
+	meshSettings *settings
 }
 
 // secretsOf returns the unsealed secrets of a roster by their names.
@@ -44,64 +49,69 @@ func secretsOf(roster *fleet.Roster) map[string][]byte {
 	return out
 }
 
-// allowPlaceholders lets a file that is to replace the one in force keep its secrets.
-func (v *vocabulary) allowPlaceholders(roster *fleet.Roster) {
-	v.secrets = secretsOf(roster)
-	for _, v.inForce = range roster.OfKind(fleet.ReceiversDocument) {
-		v.secrets[receivers.WholeName(v.inForce.GetRevision())] = v.inForce.GetBody()
+// allowPlaceholders lets a new file use placeholders for the secrets of the current file.
+func (env *parserEnv) allowPlaceholders(roster *fleet.Roster) {
+	env.secrets = secretsOf(roster)
+	for _, env.currentFile = range roster.OfKind(fleet.ReceiversDocument) {
+		env.secrets[receivers.WholeName(env.currentFile.GetRevision())] = env.currentFile.GetBody()
 	}
 }
 
-// vocabularyOf has sites and customers only for a reader who may know them all.
-func vocabularyOf(roster *fleet.Roster, reader fleet.Scope) vocabulary {
-	var v vocabulary
+// newParserEnv returns a parserEnv with the names that routes can match, as far as the reader may
+// know them. It includes sites and customers only if the reader may see all of them.
+func newParserEnv(roster *fleet.Roster, reader fleet.Scope) parserEnv {
+	var env parserEnv
 	text := []byte(rule.Defaults)
 	if applied := roster.OfKind(fleet.RulesDocument); len(applied) > 0 {
 		text = applied[0].GetBody()
 	}
+
 	if file, err := rule.Parse(text); err == nil && (!reader.Confined() || reader.Name == "") {
-		v.alerts = slices.Concat(report.JudgedRules(), rule.Own(), []string{rule.Due, rule.DueUnknown, fleet.SensorHigh, fleet.SensorLow})
+		env.alerts = slices.Concat(report.JudgedRules(), rule.Own(), []string{rule.Due, rule.DueUnknown, fleet.SensorHigh, fleet.SensorLow})
 		for _, search := range roster.OfKind(fleet.SearchAlertDocument) {
-			v.alerts = append(v.alerts, search.GetName())
+			env.alerts = append(env.alerts, search.GetName())
 		}
 		for _, r := range file.Rules {
-			v.alerts = append(v.alerts, r.Alert)
-			v.severities = append(v.severities, r.Labels["severity"])
+			env.alerts = append(env.alerts, r.Alert)
+			env.severities = append(env.severities, r.Labels["severity"])
 		}
 	}
+
 	if roster.ReadsAll(reader) {
-		v.places = placesOf(roster, "")
+		env.places = placesOf(roster, "")
 	}
-	return v
+	return env
 }
 
-// forCustomer returns the vocabulary of a customer's own file. It has that customer's sites, if the
-// reader may read the file.
-func (v vocabulary) forCustomer(code string, roster *fleet.Roster, reader fleet.Scope) vocabulary {
-	v.customer = code
-	v.places = nil
+// forCustomer returns a copy of env for parsing a customer's own file. The copy has only that
+// customer's sites, and has none unless the reader is an admin or one of the customer's managers.
+func (env parserEnv) forCustomer(code string, roster *fleet.Roster, reader fleet.Scope) parserEnv {
+	env.customer = code
+	env.places = nil
 	if reader.Admin || slices.Contains(reader.Manages, code) {
-		v.places = placesOf(roster, code)
+		env.places = placesOf(roster, code)
 	}
-	return v
+	return env
 }
 
-// placesOf returns the sites and customers of a roster, or only those of one customer. It is nil outside a mesh.
-func placesOf(roster *fleet.Roster, only string) *receivers.Places {
+// placesOf returns the sites and customers of a roster, limited to onlyCustomer unless that is
+// empty. It returns nil if the roster has no machines.
+func placesOf(roster *fleet.Roster, onlyCustomer string) *receivers.Places {
 	if len(roster.GetMachines()) == 0 {
 		return nil
 	}
 
 	places := receivers.NewPlaces()
 	for m := range roster.Devices() {
-		if only == "" || identity.SameCustomer(m.GetCustomer(), only) {
+		if onlyCustomer == "" || identity.SameCustomer(m.GetCustomer(), onlyCustomer) {
 			places.AddDevice(m.GetSite(), m.GetCustomer())
 		}
 	}
+
 	for _, d := range roster.OfKind(fleet.CustomerDocument) {
 		var profile customerv1.Profile
 		isCurrent := proto.Unmarshal(d.GetBody(), &profile) == nil && profile.GetOffboarded() == 0
-		if isCurrent && (only == "" || d.GetName() == only) {
+		if isCurrent && (onlyCustomer == "" || d.GetName() == onlyCustomer) {
 			places.AddCustomer(d.GetName(), profile.GetName())
 		}
 	}

@@ -36,7 +36,7 @@ routes: [{to: desk, alert: [machinedown, Hot, ControllerCutOff], site: Bern, cus
 			`line 2: as it is, this route to "desk" can never match`,
 		}},
 	} {
-		_, result := parse([]byte(file), vocabularyOf(fleet.NewRoster(one.roster), fleet.Scope{Admin: one.admin}))
+		_, result := parseFile([]byte(file), newParserEnv(fleet.NewRoster(one.roster), fleet.Scope{Admin: one.admin}))
 		if diff := cmp.Diff(one.want, result.GetWarnings()); diff != "" {
 			t.Errorf("%s: %v\n%s", name, result.GetErrors(), diff)
 		}
@@ -66,7 +66,7 @@ func TestSitesAndCustomersOfRoutesAreResolved(t *testing.T) {
 		"severity: critcal":                 `this route to "desk" can never match`,
 	} {
 		file := toDesk + "routes: [{to: desk, " + conditions + "}]"
-		_, result := parse([]byte(file), vocabularyOf(withTwoCustomers(toDesk), fleet.Scope{Admin: true}))
+		_, result := parseFile([]byte(file), newParserEnv(withTwoCustomers(toDesk), fleet.Scope{Admin: true}))
 		contains(t, fmt.Sprint(result.GetErrors(), result.GetWarnings()), want)
 	}
 }

@@ -17,46 +17,48 @@ import (
 	"warren/programs/telemetry/internal/outbound"
 )
 
-// endpoint is an HTTP address. All of it but the host counts as secret.
+// endpoint is an HTTP URL with an optional bearer token. Everything but the URL's scheme and host
+// is treated as secret.
 type endpoint struct {
 	url, token string
 }
 
-func (p *parser) endpoint(n *yaml.Node) *endpoint {
-	e := &endpoint{url: strings.TrimSpace(p.secret(n))}
+// parseEndpoint parses a URL. Only its scheme and host are shown in the redacted file.
+func (p *parser) parseEndpoint(n *yaml.Node) *endpoint {
+	e := &endpoint{url: strings.TrimSpace(p.parseSecret(n))}
 	u, err := destination.ParseURL(e.url)
 	switch {
 	case err != nil:
-		p.fail(n.Line, "%v", err)
+		p.addError(n.Line, "%v", err)
 	case strings.TrimSuffix(e.url, "/") == u.Scheme+"://"+u.Host:
-		p.secrets[n] = e.url
+		p.redactions[n] = e.url
 	default:
-		p.secrets[n] = u.Scheme + "://" + u.Host + "/" + hidden
+		p.redactions[n] = u.Scheme + "://" + u.Host + "/" + hiddenSecret
 	}
 	return e
 }
 
-// newClient keeps no connections, as messages are rare.
-func newClient() *http.Client { return outbound.Client(sendTimeout, 0) }
+// newHTTPClient returns a client that keeps no idle connections, because messages are rare.
+func newHTTPClient() *http.Client { return outbound.Client(sendTimeout, 0) }
 
-// maxAnswer is how much of an answer is read.
-const maxAnswer = 1 << 20
+// maxResponseBytes is how much of a response body is read.
+const maxResponseBytes = 1 << 20
 
-// object is a JSON object.
-type object = map[string]any
+type jsonObject = map[string]any
 
-// request sends body as JSON unless it is nil, and copies the answer to a writer
-// unless that is nil. Any status but 2xx is an error.
-func (e *endpoint) request(ctx context.Context, method string, header http.Header, body any, answer io.Writer) (err error) {
+// doRequest sends body as JSON, and copies the response body to response. Either may be nil. Any
+// status but 2xx is an error.
+func (e *endpoint) doRequest(ctx context.Context, method string, header http.Header, body any, response io.Writer) (err error) {
 	var encoded []byte
 	if body != nil {
 		if encoded, err = json.Marshal(body); err != nil {
 			return err
 		}
 	}
+
 	req, err := http.NewRequestWithContext(ctx, method, e.url, bytes.NewReader(encoded))
 	if err != nil {
-		return scrub(err)
+		return scrubError(err)
 	}
 	maps.Copy(req.Header, header)
 	req.Header.Set("User-Agent", "warren")
@@ -66,36 +68,38 @@ func (e *endpoint) request(ctx context.Context, method string, header http.Heade
 	if e.token != "" {
 		req.Header.Set("Authorization", "Bearer "+e.token)
 	}
-	resp, err := newClient().Do(req)
+
+	resp, err := newHTTPClient().Do(req)
 	if err != nil {
-		return scrub(err, e.token)
+		return scrubError(err, e.token)
 	}
 	defer resp.Body.Close()
-	if answer != nil {
-		_, err = io.Copy(answer, io.LimitReader(resp.Body, maxAnswer))
+
+	if response != nil {
+		_, err = io.Copy(response, io.LimitReader(resp.Body, maxResponseBytes))
 	}
 	if resp.StatusCode/100 != 2 {
 		return &failure{
-			reason: fmt.Sprintf("%s answered %d %s", req.URL.Host, resp.StatusCode, http.StatusText(resp.StatusCode)),
-			wait:   outbound.RetryAfter(resp.Header),
+			reason:     fmt.Sprintf("%s answered %d %s", req.URL.Host, resp.StatusCode, http.StatusText(resp.StatusCode)),
+			retryAfter: outbound.RetryAfter(resp.Header),
 		}
 	}
-	return scrub(err, e.token)
+	return scrubError(err, e.token)
 }
 
-func (e *endpoint) post(ctx context.Context, id string, body any) error {
-	return e.request(ctx, http.MethodPost, http.Header{"Idempotency-Key": {id}}, body, nil)
+func (e *endpoint) postWithKey(ctx context.Context, idempotencyKey string, body any) error {
+	return e.doRequest(ctx, http.MethodPost, http.Header{"Idempotency-Key": {idempotencyKey}}, body, nil)
 }
 
-// call returns the answer, also along with an error.
-func (e *endpoint) call(ctx context.Context, method string, body any) ([]byte, error) {
-	var answer bytes.Buffer
-	err := e.request(ctx, method, nil, body, &answer)
-	return answer.Bytes(), err
+// roundTrip sends a request and returns the response body, even if there is also an error.
+func (e *endpoint) roundTrip(ctx context.Context, method string, body any) ([]byte, error) {
+	var response bytes.Buffer
+	err := e.doRequest(ctx, method, nil, body, &response)
+	return response.Bytes(), err
 }
 
-// webhook posts version 4 of Alertmanager's webhook body, with ids and the reason
-// of an end added.
+// webhook posts version 4 of Alertmanager's webhook body, extended by IDs and by the reason why an
+// alert ended.
 type webhook struct{ *endpoint }
 
 type webhookBody struct {
@@ -131,8 +135,9 @@ func (w webhook) send(ctx context.Context, m *message) error {
 	body := webhookBody{
 		ID: m.id, Version: "4", Status: m.status(), Receiver: m.receiver, GroupLabels: map[string]string{}, ResolvedReason: m.alerts[0].Reason,
 		CommonLabels: maps.Clone(m.alerts[0].Labels), CommonAnnotations: maps.Clone(m.alerts[0].Annotations),
-		ExternalURL: string(m.console), // Templates written for Alertmanager append the page to it.
+		ExternalURL: string(m.console), // Templates written for Alertmanager append a page to ExternalURL.
 	}
+
 	var ids []string
 	for _, a := range m.alerts {
 		ids = append(ids, a.ID)
@@ -144,15 +149,16 @@ func (w webhook) send(ctx context.Context, m *message) error {
 		}
 		body.Alerts = append(body.Alerts, webhookAlert{
 			ID: a.ID, Fingerprint: a.ID, Status: m.status(), ResolvedReason: a.Reason,
-			Labels: a.Labels, Annotations: a.Annotations, StartsAt: a.Start, EndsAt: a.End, GeneratorURL: m.console.alert(a.ID),
+			Labels: a.Labels, Annotations: a.Annotations, StartsAt: a.Start, EndsAt: a.End, GeneratorURL: m.console.alertLink(a.ID),
 		})
 	}
+
 	body.GroupKey = digest(ids...)
-	return w.post(ctx, m.id, body)
+	return w.postWithKey(ctx, m.id, body)
 }
 
-// teams posts an Adaptive Card to a Microsoft Teams workflow. shoutrrr knows only
-// the older Office 365 connectors.
+// teams posts an Adaptive Card to a Microsoft Teams workflow. shoutrrr supports only the older
+// Office 365 connectors.
 type teams struct{ *endpoint }
 
 func (t teams) send(ctx context.Context, m *message) error {
@@ -160,24 +166,25 @@ func (t teams) send(ctx context.Context, m *message) error {
 		m = m.withoutMarkup()
 	}
 
-	var blocks []object
-	for line := range strings.FieldsFuncSeq(m.subject()+"\n"+m.withoutLinks().text(maxChatText), func(r rune) bool { return r == '\n' }) {
+	var blocks []jsonObject
+	for line := range strings.FieldsFuncSeq(m.subjectLine()+"\n"+m.withoutLinks().formatBody(maxChatText), func(r rune) bool { return r == '\n' }) {
 		// A TextRun, unlike a TextBlock, is not read as Markdown.
-		blocks = append(blocks, object{"type": "RichTextBlock", "inlines": []object{{"type": "TextRun", "text": line}}})
+		blocks = append(blocks, jsonObject{"type": "RichTextBlock", "inlines": []jsonObject{{"type": "TextRun", "text": line}}})
 	}
-	card := object{"type": "AdaptiveCard", "version": "1.2", "body": blocks}
+
+	card := jsonObject{"type": "AdaptiveCard", "version": "1.2", "body": blocks}
 	if m.console != "" {
-		card["actions"] = []object{{"type": "Action.OpenUrl", "title": m.language.word("Open in the console"), "url": m.link()}}
+		card["actions"] = []jsonObject{{"type": "Action.OpenUrl", "title": m.language.translate("Open in the console"), "url": m.consoleLink()}}
 	}
-	return t.post(ctx, m.id, object{"type": "message", "attachments": []object{{
+	return t.postWithKey(ctx, m.id, jsonObject{"type": "message", "attachments": []jsonObject{{
 		"contentType": "application/vnd.microsoft.card.adaptive",
 		"content":     card,
 	}}})
 }
 
-// ping is the heartbeat's sender: the request is all there is to say.
-type ping struct{ *endpoint }
+// heartbeatSender sends a heartbeat, which is a GET request without any content.
+type heartbeatSender struct{ *endpoint }
 
-func (p ping) send(ctx context.Context, _ *message) error {
-	return p.request(ctx, http.MethodGet, nil, nil, nil)
+func (p heartbeatSender) send(ctx context.Context, _ *message) error {
+	return p.doRequest(ctx, http.MethodGet, nil, nil, nil)
 }
