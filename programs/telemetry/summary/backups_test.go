@@ -27,17 +27,17 @@ func TestTheVerdictIsGoodOnlyWhereBackupsAre(t *testing.T) {
 		alerts     []string
 		tone, says string
 	}{
-		{"ok", nil, good, "In order"},
-		{"ok", []string{report.BackupShrunk}, remarks, "Backup suddenly much smaller"},
-		{"shrunk", []string{report.BackupShrunk}, remarks, "Backup suddenly much smaller"},
-		{"slow", nil, remarks, "Slow to restore"},
-		{"unverified", nil, remarks, "Not verified"},
-		{"partial", []string{report.BackupPartial}, remarks, "Backup incomplete"},
-		{"never", nil, remarks, "First backup not yet due"},
-		{"never", []string{report.BackupNever}, bad, "No backup yet"},
-		{"overdue", []string{report.BackupOverdue}, bad, "Backup overdue"},
-		{"failed", []string{report.BackupFailed}, bad, "Backup failed"},
-		{"", nil, unknown, "The state of the backups of 1 machine is unknown"},
+		{"ok", nil, toneGood, "In order"},
+		{"ok", []string{report.BackupShrunk}, toneRemarks, "Backup suddenly much smaller"},
+		{"shrunk", []string{report.BackupShrunk}, toneRemarks, "Backup suddenly much smaller"},
+		{"slow", nil, toneRemarks, "Slow to restore"},
+		{"unverified", nil, toneRemarks, "Not verified"},
+		{"partial", []string{report.BackupPartial}, toneRemarks, "Backup incomplete"},
+		{"never", nil, toneRemarks, "First backup not yet due"},
+		{"never", []string{report.BackupNever}, toneBad, "No backup yet"},
+		{"overdue", []string{report.BackupOverdue}, toneBad, "Backup overdue"},
+		{"failed", []string{report.BackupFailed}, toneBad, "Backup failed"},
+		{"", nil, toneUnknown, "The state of the backups of 1 machine is unknown"},
 	} {
 		f := newMesh(t)
 		f.add("web", "acme")
@@ -67,10 +67,10 @@ func TestWithoutAnyBackupTheVerdictIsIncomplete(t *testing.T) {
 		servers, tagged []string
 		tone, says      string
 	}{
-		"a server":                      {[]string{"web"}, nil, unknown, unknownBackups + " 2 machines."},
-		"no server":                     {nil, nil, unknown, unknownBackups},
-		"only a desktop PC has the tag": {[]string{"web"}, []string{"till"}, unknown, unknownBackups + " 1 machine."},
-		"the server has the tag":        {[]string{"web"}, []string{"web"}, good, "Backed up in another way, which this report does not check: web."},
+		"a server":                      {[]string{"web"}, nil, toneUnknown, unknownBackups + " 2 machines."},
+		"no server":                     {nil, nil, toneUnknown, unknownBackups},
+		"only a desktop PC has the tag": {[]string{"web"}, []string{"till"}, toneUnknown, unknownBackups + " 1 machine."},
+		"the server has the tag":        {[]string{"web"}, []string{"web"}, toneGood, "Backed up in another way, which this report does not check: web."},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newMesh(t)
@@ -102,5 +102,5 @@ func TestServersWithoutAPlanAreCountedAndListed(t *testing.T) {
 		}
 	}
 	f.fill(at(0, 0, 0), at(32, 0, 0))
-	contains(t, f.november(), `class="verdict `+remarks, "Servers without a backup plan: 1.", "Servers without a backup plan (1): web.")
+	contains(t, f.november(), `class="verdict `+toneRemarks, "Servers without a backup plan: 1.", "Servers without a backup plan (1): web.")
 }

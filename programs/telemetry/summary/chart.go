@@ -8,106 +8,121 @@ import (
 	"warren/programs/telemetry/history"
 )
 
-// The charts' plot, in the units of their view box.
+// The position and width of the plot area, in the units of the SVG view box.
 const (
 	plotLeft  = 46.0
 	plotTop   = 14.0
 	plotWidth = 650.0
 )
 
-func f(v float64) string { return fmt.Sprintf("%.1f", v) }
+// coord formats an SVG coordinate.
+func coord(v float64) string { return fmt.Sprintf("%.1f", v) }
 
-// dayChart has a column for each day of the month. Its axis starts below the worst day.
-func (m *month) dayChart(p *report.Page) {
+// writeDayChart writes a chart of the availability, with a column for each day of the month.
+func (m *month) writeDayChart(p *report.Page) {
 	const height = 105.0
+
+	// Start the vertical axis at a round value below both the worst day and the target.
 	lowest := m.target
 	for _, u := range m.days {
-		if u.measured() > 0 {
-			lowest = min(lowest, u.percent())
+		if u.measuredSeconds() > 0 {
+			lowest = min(lowest, u.availability())
 		}
 	}
-	floor := 0.0
-	for _, step := range []float64{50, 80, 90, 95, 98, 99} {
-		if step+(100-step)/10 < lowest {
-			floor = step
+	axisMin := 0.0
+	for _, candidate := range []float64{50, 80, 90, 95, 98, 99} {
+		if candidate+(100-candidate)/10 < lowest {
+			axisMin = candidate
 		}
 	}
-	y := func(percent float64) float64 { return plotTop + height*(100-percent)/(100-floor) }
+	y := func(percent float64) float64 { return plotTop + height*(100-percent)/(100-axisMin) }
+
+	// Write the hatching for days without a record, and the grid lines.
 	p.Add(`<figure><svg viewBox="0 0 700 150" role="img" aria-label="%s">`, m.T("Availability by day", "Verfügbarkeit je Tag"))
 	p.Add(`<defs><pattern id="gap" width="5" height="5" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><path d="M1 0v5" class="hatch"/></pattern></defs>`)
-	for _, v := range []float64{floor, (floor + 100) / 2, 100} {
-		p.Add(`<path class="grid" d="M%s %sh%s"/><text x="%s" y="%s" text-anchor="end">%s</text>`, f(plotLeft), f(y(v)), f(plotWidth), f(plotLeft-5), f(y(v)+3), m.percent(v))
+	for _, v := range []float64{axisMin, (axisMin + 100) / 2, 100} {
+		p.Add(`<path class="grid" d="M%s %sh%s"/><text x="%s" y="%s" text-anchor="end">%s</text>`, coord(plotLeft), coord(y(v)), coord(plotWidth), coord(plotLeft-5), coord(y(v)+3), m.formatPercent(v))
 	}
+
+	// Write a label and a column for each day.
 	days := m.from.AddDate(0, 1, -1).Day()
-	step := plotWidth / float64(days)
-	used := map[string]bool{}
+	dayWidth := plotWidth / float64(days)
+	inLegend := map[string]bool{}
 	for i := range days {
-		x := plotLeft + step*float64(i)
-		p.Add("\n"+`<text x="%s" y="%s" text-anchor="middle">%s</text>`, f(x+step/2), f(y(floor)+13), fmt.Sprint(i+1))
+		x := plotLeft + dayWidth*float64(i)
+		p.Add("\n"+`<text x="%s" y="%s" text-anchor="middle">%s</text>`, coord(x+dayWidth/2), coord(y(axisMin)+13), fmt.Sprint(i+1))
 		if i >= len(m.days) {
 			continue
 		}
+
 		u := m.days[i]
 		if u[history.Maintenance] > 0 {
-			used["maintenance"] = true
-			p.Add(`<circle class="maintenance" cx="%s" cy="%s" r="3"/>`, f(x+step/2), f(y(floor)+22))
+			inLegend["maintenance"] = true
+			p.Add(`<circle class="maintenance" cx="%s" cy="%s" r="3"/>`, coord(x+dayWidth/2), coord(y(axisMin)+22))
 		}
-		tone := m.tone(u)
-		top := y(u.percent())
-		says := m.percent(u.percent())
+
+		tone := m.availabilityTone(u)
+		top := y(u.availability())
+		tooltip := m.formatPercent(u.availability())
 		var unrecorded uptime
-		unrecorded.add(m.gaps(), m.from.AddDate(0, 0, i).Unix(), m.from.AddDate(0, 0, i+1).Unix())
+		unrecorded.addSpans(m.recordingGaps(), m.from.AddDate(0, 0, i).Unix(), m.from.AddDate(0, 0, i+1).Unix())
 		switch {
-		case u.measured() > 0:
-			top = min(top, y(floor)-2)
+		case u.measuredSeconds() > 0:
+			top = min(top, y(axisMin)-2)
 		case u[history.Unknown]+unrecorded[history.Unknown] > 0:
 			tone = "gap"
 			top = plotTop
-			says = m.T("no record", "keine Aufzeichnung")
+			tooltip = m.T("no record", "keine Aufzeichnung")
 		default:
 			continue
 		}
-		used[tone] = true
+
+		inLegend[tone] = true
 		p.Add(`<rect class="%s" x="%s" y="%s" width="%s" height="%s"><title>%s: %s</title></rect>`,
-			tone, f(x+2.5), f(top), f(step-5), f(y(floor)-top), m.date(m.from.AddDate(0, 0, i)), says)
+			tone, coord(x+2.5), coord(top), coord(dayWidth-5), coord(y(axisMin)-top), m.formatDate(m.from.AddDate(0, 0, i)), tooltip)
 	}
-	p.Add(`<path class="target" d="M%s %sh%s"/></svg>`+"\n<figcaption>", f(plotLeft), f(y(m.target)), f(plotWidth))
-	used["target"] = true
+
+	// Write the target line, and a legend of the styles that the chart uses.
+	p.Add(`<path class="target" d="M%s %sh%s"/></svg>`+"\n<figcaption>", coord(plotLeft), coord(y(m.target)), coord(plotWidth))
+	inLegend["target"] = true
 	for _, key := range [][2]string{
-		{"target", m.T("target of %s", "Ziel von %s", m.percent(m.target))},
-		{good, m.T("target met", "Ziel erreicht")},
-		{bad, m.T("below the target", "unter dem Ziel")},
-		{unknown, m.T("partly unknown", "teilweise unbekannt")},
+		{"target", m.T("target of %s", "Ziel von %s", m.formatPercent(m.target))},
+		{toneGood, m.T("target met", "Ziel erreicht")},
+		{toneBad, m.T("below the target", "unter dem Ziel")},
+		{toneUnknown, m.T("partly unknown", "teilweise unbekannt")},
 		{"gap", m.T("no record", "keine Aufzeichnung")},
 		{"maintenance", m.T("maintenance", "Wartung")},
 	} {
-		if used[key[0]] {
+		if inLegend[key[0]] {
 			p.Add(`<span><i class="%s"></i>%s</span> `, key[0], key[1])
 		}
 	}
 	p.Add("</figcaption></figure>\n")
 }
 
-// trendChart has a column for the posture score at the end of each month, this one last.
-func (m *month) trendChart(p *report.Page, scores []float64) {
-	const height, step = 95.0, 46.0
+// writeTrendChart writes a chart of the posture score at the end of each month. The last score is
+// that of the summary's month, and NaN means unknown.
+func (m *month) writeTrendChart(p *report.Page, scores []float64) {
+	const height, monthWidth = 95.0, 46.0
 	p.Add(`<figure><svg viewBox="0 0 276 130" role="img" aria-label="%s">`, m.T("Security score by month", "Sicherheitswert je Monat"))
+
 	for i, score := range scores {
-		x := step * float64(i)
+		x := monthWidth * float64(i)
 		top := plotTop + height
 		class := "earlier"
-		says := dash
+		label := dash
 		if i == len(scores)-1 {
 			class = "latest"
 		}
 		if !math.IsNaN(score) {
 			top -= height * score / 100
-			says = fmt.Sprint(score)
-			p.Add(`<rect class="%s" x="%s" y="%s" width="%s" height="%s"/>`, class, f(x+8), f(top), f(step-16), f(plotTop+height-top))
+			label = fmt.Sprint(score)
+			p.Add(`<rect class="%s" x="%s" y="%s" width="%s" height="%s"/>`, class, coord(x+8), coord(top), coord(monthWidth-16), coord(plotTop+height-top))
 		}
 		p.Add(`<text x="%s" y="%s" text-anchor="middle">%s</text><text x="%s" y="%s" text-anchor="middle">%s</text>`+"\n",
-			f(x+step/2), f(top-4), says, f(x+step/2), f(plotTop+height+14), fmt.Sprintf("%.3s", m.nameOf(m.from.AddDate(0, i+1-len(scores), 0))))
+			coord(x+monthWidth/2), coord(top-4), label, coord(x+monthWidth/2), coord(plotTop+height+14), fmt.Sprintf("%.3s", m.monthName(m.from.AddDate(0, i+1-len(scores), 0))))
 	}
-	p.Add(`<path class="grid" d="M0 %sh276"/></svg><figcaption>%s</figcaption></figure>`+"\n", f(plotTop+height),
+
+	p.Add(`<path class="grid" d="M0 %sh276"/></svg><figcaption>%s</figcaption></figure>`+"\n", coord(plotTop+height),
 		m.T("Score at the end of each month. A dash is unknown.", "Wert am jeweiligen Monatsende. Ein Strich heißt unbekannt."))
 }

@@ -1,11 +1,12 @@
 // Package summary makes the monthly report that a service provider sends to a customer, and
-// answers SummaryService.
+// implements SummaryService.
 //
 //	history, help desk ──> month (the figures) ──> verdict ──> one HTML page, or the incidents as CSV
 //
-// It reads only the rows that the caller may read and that belong to the selected customers. It
-// quotes no alert's text, no reason and no command, since those may speak of other customers.
+// A summary uses only those rows of the history that the caller may read and that belong to the
+// selected customers. It never quotes an alert's text, a reason or a command, because those may
+// mention other customers.
 //
-// Time that nobody recorded counts as neither up nor down in the availability. The verdict is good
-// only if the target would be met even with all of that time as downtime.
+// Time that no controller recorded counts as neither up nor down in the availability. The verdict
+// is good only if the target would be met even if all of that time were downtime.
 package summary

@@ -29,7 +29,7 @@ func TestALogoIsAnImageOfModestSize(t *testing.T) {
 		"<svg/>":                        "lacks xmlns",
 		"<html><svg/></html>":           "not a PNG, JPEG or SVG",
 		"GIF89a\x01\x00":                "not a PNG, JPEG or SVG",
-		small.String() + strings.Repeat(" ", maxLogo): "at most 200 KiB",
+		small.String() + strings.Repeat(" ", maxLogoBytes): "at most 200 KiB",
 	} {
 		b, err := Service{}.CheckBranding(t.Context(), &fleetv1.Branding{Logo: []byte(logo)})
 		contains(t, fmt.Sprint(b.GetLogoType(), err), want)
@@ -40,7 +40,7 @@ func TestALogoIsAnImageOfModestSize(t *testing.T) {
 
 func FuzzLogoType(f *testing.F) {
 	f.Fuzz(func(t *testing.T, logo []byte) {
-		if kind, err := logoType(logo); err == nil && len(logo) > 0 && !strings.HasPrefix(kind, "image/") {
+		if kind, err := detectLogoType(logo); err == nil && len(logo) > 0 && !strings.HasPrefix(kind, "image/") {
 			t.Errorf("it is taken for %q", kind)
 		}
 	})

@@ -17,127 +17,152 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// trendMonths is how many months the trend of the posture shows, this one included.
+	// trendMonths is how many months the chart of posture scores shows, including the summary's
+	// month.
 	trendMonths = 6
-	// maxAge is how long before a period's end a condition may be read and still count for it.
-	maxAge = 2 * day
+	// maxConditionAge is how old a machine's last condition may be at the end of the period and
+	// still count.
+	maxConditionAge = 2 * day
 )
 
-// month is the subject of a summary, and after read its figures.
+// month holds everything that one summary shows. newMonth sets the period, the language and the
+// names, and readHistory adds the figures.
 type month struct {
 	report.Language
-	from, to, now            time.Time
-	code, customer, provider string
-	logo                     []byte
-	logoType                 string
-	// target is in percent.
+	// from and to are the start and the end of the period. now is when the summary is made.
+	from, to, now time.Time
+	// customerCode is empty unless the summary is about a single customer.
+	customerCode, customerName, providerName string
+	logo                                     []byte
+	logoType                                 string
+	// target is the agreed availability, in percent.
 	target float64
 
-	// machines are by name. watched is when any controller recorded.
+	// machines are sorted by name.
 	machines []*machine
-	watched  []history.Span
-	withheld int
-	// days has each day that has begun, and total their sum, both of the machines that are always on.
+	// recorded has the times at which at least one controller recorded history.
+	recorded []history.Span
+	// withheldCount is the number of selected machines that the reader may not see.
+	withheldCount int
+	// days has the uptime of the always-on machines for each day that has begun, and total is the
+	// sum of the days.
 	days  []uptime
 	total uptime
-	// earlier has the mean posture score at the ends of the months before; NaN where there is none.
-	earlier   []float64
-	incidents []incident
-	work      map[string]int
-	cut       bool
-	// due is nil unless the summary was asked for one customer.
+	// earlierScores has the mean posture score at the end of each earlier month, oldest first. A
+	// month without a score is NaN.
+	earlierScores []float64
+	incidents     []incident
+	// work counts the work done, by kind.
+	work map[string]int
+	// incidentsTruncated is true if the history has left out some incidents.
+	incidentsTruncated bool
+	// due is nil unless the summary was requested for one customer.
 	due *dueList
-	// tickets is nil where the help desk has not answered.
+	// tickets is nil if the help desk did not answer.
 	tickets *deskv1.TicketCounts
 }
 
-// machine is one machine for the time in which it was one customer's.
+// machine is the history of one machine during the time in which it belonged to one customer.
 type machine struct {
 	history.Key
 	history.Row
 	uptime
+	// conditions are daily records of the machine's updates, posture, disks and backups, oldest
+	// first.
 	conditions []*report.Condition
-	// present tells that it was still there at the end, and last is its condition then, or nil.
-	present bool
-	last    *report.Condition
-	// backedUpElsewhere tells that its tags say so today, or did at the end.
+	// presentAtEnd is true if the machine was still monitored at the end of the period.
+	presentAtEnd bool
+	// lastCondition is the machine's condition at the end of the period, or nil if that is unknown.
+	lastCondition *report.Condition
+	// backedUpElsewhere is true if the machine is tagged as backed up in another way, either today
+	// or at the end of the period.
 	backedUpElsewhere bool
 }
 
-// uptime has seconds by state.
+// uptime holds the seconds spent in each history.State.
 type uptime [history.Maintenance + 1]int64
 
-// measured is the time that counts for availability.
-func (u uptime) measured() int64 { return u[history.Up] + u[history.Down] }
+// measuredSeconds returns the time that counts for the availability.
+func (u uptime) measuredSeconds() int64 { return u[history.Up] + u[history.Down] }
 
-// percent is NaN where nothing was measured.
-func (u uptime) percent() float64 { return 100 * float64(u[history.Up]) / float64(u.measured()) }
-
-// worst is the availability if all unknown time was downtime.
-func (u uptime) worst() float64 {
-	return 100 * float64(u[history.Up]) / float64(u.measured()+u[history.Unknown])
+// availability returns the share of the measured time that was up, in percent. It is NaN if nothing
+// was measured.
+func (u uptime) availability() float64 {
+	return 100 * float64(u[history.Up]) / float64(u.measuredSeconds())
 }
 
-func (u *uptime) add(spans []history.Span, from, to int64) {
+// worstAvailability returns the availability if all unknown time is counted as downtime.
+func (u uptime) worstAvailability() float64 {
+	return 100 * float64(u[history.Up]) / float64(u.measuredSeconds()+u[history.Unknown])
+}
+
+// addSpans adds the parts of the spans that lie between from and to, which are Unix seconds.
+func (u *uptime) addSpans(spans []history.Span, from, to int64) {
 	for _, s := range spans {
 		u[min(s.State, history.Maintenance)] += max(0, min(s.To, to)-max(s.From, from))
 	}
 }
 
-// incident is one of a machine, or those of machines that shared an alert.
+// incident is an incident of one machine, or the combined incidents of machines that shared a
+// grouped alert.
 type incident struct {
 	history.Incident
-	machines []string
+	machineNames []string
 }
 
-func (m *month) read(ctx context.Context, h *history.History, sel *selection) error {
+// readHistory reads the selected machines' history for the period, and computes the figures.
+func (m *month) readHistory(ctx context.Context, h *history.History, sel *selection) error {
 	from := m.from.Unix()
 	to := m.to.Unix()
 	found := map[history.Key]*machine{}
 	m.work = map[string]int{}
-	err := h.Read(ctx, m.from, m.to, sel.wants, func(d *history.Day) {
-		m.watched = within(m.watched, d.Watched, from, to)
-		for k, r := range d.Rows {
+
+	err := h.Read(ctx, m.from, m.to, sel.admitRow, func(historyDay *history.Day) {
+		m.recorded = appendClipped(m.recorded, historyDay.Watched, from, to)
+		for k, r := range historyDay.Rows {
 			if found[k] == nil {
 				found[k] = &machine{Key: k}
 			}
-			m.take(found[k], r)
+			m.addRow(found[k], r)
 		}
 	})
 	if err != nil {
 		return err
 	}
-	m.withheld = len(sel.withheld)
+
+	m.withheldCount = len(sel.withheldNodes)
 	for _, d := range found {
-		// Today's name and tags count, so that tagging a desk also mends past reports.
+		// Use the machine's current name and tags, so that tagging it as a desktop also corrects
+		// past reports.
 		if listed := sel.roster.Machine(d.Node); listed != nil && identity.CustomerCode(listed.GetCustomer()) == d.Customer {
 			d.Name = listed.GetName()
 			d.Site = listed.GetSite()
 			d.Kind = history.KindOf(listed)
 			d.backedUpElsewhere = fleet.IsBackedUpElsewhere(listed)
 		}
-		m.settle(d)
+		m.finishMachine(d)
 		if len(d.Spans)+len(d.Incidents) > 0 {
 			m.machines = append(m.machines, d)
 		}
 	}
+
 	slices.SortFunc(m.machines, func(a, b *machine) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Customer, b.Customer), cmp.Compare(a.Node, b.Node))
 	})
-	m.sumUp()
+	m.computeTotals()
 	return m.readTrend(ctx, h, sel)
 }
 
-// within appends the parts of more that lie in a period.
-func within(spans, more []history.Span, from, to int64) []history.Span {
+// appendClipped appends to spans the parts of more that lie between from and to.
+func appendClipped(spans, more []history.Span, from, to int64) []history.Span {
 	for _, s := range more {
 		spans = history.Extend(spans, history.Span{From: max(s.From, from), To: min(s.To, to), State: s.State})
 	}
 	return spans
 }
 
-// take adds one day of a machine.
-func (m *month) take(d *machine, r *history.Row) {
+// addRow adds one day of a machine's history to d and to the month's counts.
+func (m *month) addRow(d *machine, r *history.Row) {
 	from := m.from.Unix()
 	to := m.to.Unix()
 	if r.Name != "" && (d.Name == "" || r.Named > d.Named) {
@@ -146,31 +171,41 @@ func (m *month) take(d *machine, r *history.Row) {
 		d.Kind = r.Kind
 		d.Named = r.Named
 	}
-	d.Spans = within(d.Spans, r.Spans, from, to)
+
+	d.Spans = appendClipped(d.Spans, r.Spans, from, to)
 	d.Incidents = append(d.Incidents, r.Incidents...)
-	m.cut = m.cut || r.Cut
-	// A report that ends just now also takes the condition that was read for it.
+	m.incidentsTruncated = m.incidentsTruncated || r.Cut
+	// A report that ends now also accepts the condition that was just read for it, which may be
+	// dated slightly after the end.
 	if c := r.Condition; c != nil && (c.Time <= to || m.now.Sub(m.to) < time.Minute) {
 		d.conditions = append(d.conditions, c)
 	}
+
 	for kind, counts := range r.Work {
-		for at, n := range counts {
-			if from <= at && at < to {
+		for start, n := range counts {
+			if from <= start && start < to {
 				m.work[kind] += n
 			}
 		}
 	}
 }
 
-// settle says how things stood with a machine at the end, and fills in its unknown time.
-func (m *month) settle(d *machine) {
+// finishMachine completes d after all its days have been added. It limits the incidents to the
+// period, fills in the unknown time, and finds the machine's condition at the end.
+func (m *month) finishMachine(d *machine) {
 	from := m.from.Unix()
 	to := m.to.Unix()
+
+	// Drop the incidents outside the period, and those that only mean that a desktop or laptop was
+	// switched off.
 	d.Incidents = slices.DeleteFunc(history.MergeIncidents(d.Incidents), func(in history.Incident) bool {
 		switchedOff := d.Kind == history.Workplace && (in.Rule == "MachineDown" || in.Rule == "DeviceDown")
 		firedLater := in.Fired > to || in.Fired == to && m.to.Before(m.now)
 		return firedLater || in.Until < from || switchedOff
 	})
+
+	// Show each incident as it was at the end of a past period, without a later end or
+	// acknowledgement.
 	for i := range d.Incidents {
 		in := &d.Incidents[i]
 		if in.Until > to && m.to.Before(m.now) {
@@ -184,42 +219,49 @@ func (m *month) settle(d *machine) {
 			in.AcknowledgedBy = ""
 		}
 	}
+
 	if len(d.Spans) == 0 {
 		return
 	}
-	// It is taken to have been there in each gap of the record that touches its own time.
+
+	// Assume that the machine existed, in an unknown state, during each gap in the record that
+	// touches its own spans.
 	first := d.Spans[0].From
 	last := d.Spans[len(d.Spans)-1].To
-	d.Spans = history.Overlay(d.Spans, slices.DeleteFunc(m.gaps(), func(gap history.Span) bool { return gap.To < first || gap.From > last }))
-	d.add(d.Spans, from, to)
-	d.present = d.Spans[len(d.Spans)-1].To == to
-	if n := len(d.conditions); d.present && n > 0 && d.conditions[n-1].Time >= m.to.Add(-maxAge).Unix() {
-		d.last = d.conditions[n-1]
-		d.backedUpElsewhere = d.backedUpElsewhere || d.last.BackedUpElsewhere
+	d.Spans = history.Overlay(d.Spans, slices.DeleteFunc(m.recordingGaps(), func(gap history.Span) bool { return gap.To < first || gap.From > last }))
+	d.addSpans(d.Spans, from, to)
+
+	d.presentAtEnd = d.Spans[len(d.Spans)-1].To == to
+	if n := len(d.conditions); d.presentAtEnd && n > 0 && d.conditions[n-1].Time >= m.to.Add(-maxConditionAge).Unix() {
+		d.lastCondition = d.conditions[n-1]
+		d.backedUpElsewhere = d.backedUpElsewhere || d.lastCondition.BackedUpElsewhere
 	}
 }
 
-// gaps are the times of the period at which no controller recorded.
-func (m *month) gaps() (out []history.Span) {
-	at := m.from.Unix()
-	for _, s := range m.watched {
-		out = history.Extend(out, history.Span{From: at, To: s.From})
-		at = s.To
+// recordingGaps returns the times within the period at which no controller recorded history. Their
+// state is history.Unknown.
+func (m *month) recordingGaps() (out []history.Span) {
+	gapStart := m.from.Unix()
+	for _, s := range m.recorded {
+		out = history.Extend(out, history.Span{From: gapStart, To: s.From})
+		gapStart = s.To
 	}
-	return history.Extend(out, history.Span{From: at, To: m.to.Unix()})
+	return history.Extend(out, history.Span{From: gapStart, To: m.to.Unix()})
 }
 
-func (m *month) sumUp() {
+// computeTotals sets m.days, m.total and m.incidents from the machines.
+func (m *month) computeTotals() {
 	for start := m.from; start.Before(m.to); start = start.AddDate(0, 0, 1) {
 		var u uptime
-		for _, d := range m.ofKind(history.AlwaysOn) {
-			u.add(d.Spans, start.Unix(), start.AddDate(0, 0, 1).Unix())
+		for _, d := range m.machinesOfKind(history.AlwaysOn) {
+			u.addSpans(d.Spans, start.Unix(), start.AddDate(0, 0, 1).Unix())
 		}
 		m.days = append(m.days, u)
 		for state, seconds := range u {
 			m.total[state] += seconds
 		}
 	}
+
 	var all []incident
 	for _, d := range m.machines {
 		for _, in := range d.Incidents {
@@ -227,16 +269,19 @@ func (m *month) sumUp() {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b incident) int { return cmp.Compare(a.Fired, b.Fired) })
-	groups := map[string]int{}
+
+	// Combine the overlapping incidents that belong to one grouped alert. indexByGroup maps that
+	// alert's ID to its latest incident in m.incidents.
+	indexByGroup := map[string]int{}
 	for _, in := range all {
-		i, known := groups[in.Group]
+		i, known := indexByGroup[in.Group]
 		if in.Group == "" || !known || m.incidents[i].Until < in.Fired {
-			groups[in.Group] = len(m.incidents)
+			indexByGroup[in.Group] = len(m.incidents)
 			m.incidents = append(m.incidents, in)
 			continue
 		}
 		shared := &m.incidents[i]
-		shared.machines = append(shared.machines, in.machines...)
+		shared.machineNames = append(shared.machineNames, in.machineNames...)
 		shared.Until = max(shared.Until, in.Until)
 		shared.Ended = shared.Ended && in.Ended
 		shared.Removed = shared.Removed && in.Removed
@@ -244,26 +289,27 @@ func (m *month) sumUp() {
 	}
 }
 
+// readTrend sets m.earlierScores from the conditions on the last day of each earlier month.
 func (m *month) readTrend(ctx context.Context, h *history.History, sel *selection) error {
-	for back := trendMonths - 2; back >= 0; back-- {
-		end := m.from.AddDate(0, -back, 0)
-		last := map[history.Key]*report.Condition{}
-		err := h.Read(ctx, end.Add(-day), end, sel.wants, func(d *history.Day) {
-			for k, r := range d.Rows {
+	for monthsBack := trendMonths - 2; monthsBack >= 0; monthsBack-- {
+		end := m.from.AddDate(0, -monthsBack, 0)
+		lastConditions := map[history.Key]*report.Condition{}
+		err := h.Read(ctx, end.Add(-day), end, sel.admitRow, func(historyDay *history.Day) {
+			for k, r := range historyDay.Rows {
 				if r.Condition != nil && r.Condition.Time <= end.Unix() {
-					last[k] = r.Condition
+					lastConditions[k] = r.Condition
 				}
 			}
 		})
 		if err != nil {
 			return err
 		}
-		m.earlier = append(m.earlier, meanScore(slices.Collect(maps.Values(last))))
+		m.earlierScores = append(m.earlierScores, meanScore(slices.Collect(maps.Values(lastConditions))))
 	}
 	return nil
 }
 
-// meanScore is NaN where none has a score.
+// meanScore returns the mean posture score, rounded down, or NaN if no condition has a score.
 func meanScore(conditions []*report.Condition) float64 {
 	var sum, n float64
 	for _, c := range conditions {
@@ -275,30 +321,32 @@ func meanScore(conditions []*report.Condition) float64 {
 	return math.Floor(sum / n)
 }
 
-func (m *month) where(holds func(*machine) bool) []*machine {
-	return slices.DeleteFunc(slices.Clone(m.machines), func(d *machine) bool { return !holds(d) })
+func (m *month) machinesWhere(matches func(*machine) bool) []*machine {
+	return slices.DeleteFunc(slices.Clone(m.machines), func(d *machine) bool { return !matches(d) })
 }
 
-func (m *month) ofKind(k history.Kind) []*machine {
-	return m.where(func(d *machine) bool { return d.Kind == k && len(d.Spans) > 0 })
+func (m *month) machinesOfKind(k history.Kind) []*machine {
+	return m.machinesWhere(func(d *machine) bool { return d.Kind == k && len(d.Spans) > 0 })
 }
 
-// computers are the machines with an agent that were there at the end, and for whose condition
-// then holds is true. The condition is nil where it is unknown.
-func (m *month) computers(holds func(*report.Condition) bool) []*machine {
-	return m.where(func(d *machine) bool { return d.present && d.hasAgent() && holds(d.last) })
+// computersWhere returns the computers whose condition at the end of the period matches. A computer
+// is a machine with an agent that was present at the end. matches gets nil for an unknown
+// condition.
+func (m *month) computersWhere(matches func(*report.Condition) bool) []*machine {
+	return m.machinesWhere(func(d *machine) bool { return d.presentAtEnd && d.hasAgent() && matches(d.lastCondition) })
 }
 
-func (m *month) score() float64 {
+// finalScore returns the mean posture score at the end of the period, or NaN if there is none.
+func (m *month) finalScore() float64 {
 	var all []*report.Condition
 	for _, d := range m.machines {
-		all = append(all, d.last)
+		all = append(all, d.lastCondition)
 	}
 	return meanScore(all)
 }
 
-// maintenance are the times at which any of the machines was in maintenance.
-func (m *month) maintenance() (out []history.Span) {
+// maintenanceSpans returns the times at which any of the machines was in maintenance.
+func (m *month) maintenanceSpans() (out []history.Span) {
 	for _, d := range m.machines {
 		if d.uptime[history.Maintenance] > 0 {
 			out = history.Overlay(out, slices.DeleteFunc(slices.Clone(d.Spans), func(s history.Span) bool { return s.State != history.Maintenance }))

@@ -14,11 +14,11 @@ func TestOnlyASystemWithAKnownEndOfSupportIsFine(t *testing.T) {
 		os, version, system string
 		tone, says          string
 	}{
-		{"debian", "13.1", "", good, fine},
-		{"centos", "7", "CentOS Linux 7 (Core)", remarks, "Regular security updates for CentOS 7 ended in June 2024."},
-		{"windows", "10.0.22631", "Windows 11 Pro 23H2", remarks, "Regular security updates for Windows 11 Pro 23H2 ended in November 2025."},
-		{"windows", "10.0.22631", "Windows 11 Enterprise 23H2", remarks, "Regular security updates for Windows 11 Enterprise 23H2 end in November 2026."},
-		{"gentoo", "2.17", "Gentoo Linux", remarks, "The end of support is unknown for the systems of: web."},
+		{"debian", "13.1", "", toneGood, fine},
+		{"centos", "7", "CentOS Linux 7 (Core)", toneRemarks, "Regular security updates for CentOS 7 ended in June 2024."},
+		{"windows", "10.0.22631", "Windows 11 Pro 23H2", toneRemarks, "Regular security updates for Windows 11 Pro 23H2 ended in November 2025."},
+		{"windows", "10.0.22631", "Windows 11 Enterprise 23H2", toneRemarks, "Regular security updates for Windows 11 Enterprise 23H2 end in November 2026."},
+		{"gentoo", "2.17", "Gentoo Linux", toneRemarks, "The end of support is unknown for the systems of: web."},
 	} {
 		f := newMesh(t)
 		f.add("web", "acme")
@@ -31,7 +31,7 @@ func TestOnlyASystemWithAKnownEndOfSupportIsFine(t *testing.T) {
 
 		page := f.november()
 		contains(t, page, `class="verdict `+c.tone, c.says)
-		if c.tone != good && strings.Contains(page, fine) {
+		if c.tone != toneGood && strings.Contains(page, fine) {
 			t.Errorf("the report on %s %s says: %s", c.os, c.version, fine)
 		}
 	}

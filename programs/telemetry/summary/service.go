@@ -21,95 +21,102 @@ import (
 )
 
 const (
-	defaultTarget = 99.5
-	// fillWait is how long a summary waits for what the other controllers know.
-	fillWait = 2 * time.Second
-	// allMonths stands for the whole history, which is keptMonths and the one in progress.
+	defaultTargetPercent = 99.5
+	// fillTimeout is how long a summary waits to copy missing history from the other controllers.
+	fillTimeout = 2 * time.Second
+	// allMonths, given as the month, requests the whole history, which is keptMonths full months
+	// and the current one.
 	allMonths, keptMonths = "all", 13
-	providerDocument      = "provider"
+	// providerDocument is the kind of the document that holds the provider's branding.
+	providerDocument = "provider"
 )
 
-// Service answers SummaryService.
+// Service implements SummaryService.
 type Service struct {
 	History *history.History
-	// Register gives the newest digest of the register, or nil before the first.
+	// Register returns the newest digest of the register, or nil if there is none yet.
 	Register func() *fleetv1.RegisterDigest
-	// Desk gives the help desk of the controller that has an ID.
+	// Desk returns the help desk of the controller with the given ID.
 	Desk func(controller string) Desk
 }
 
-// Render makes a summary of what the caller may read.
+// Render makes the requested summary from the data that the caller may read.
 func (s Service) Render(ctx context.Context, req *fleetv1.RenderSummaryRequest) (*fleetv1.RenderedReport, error) {
 	roster := s.History.Roster()
 	scope := roster.Scope(rpc.RequestHeader(ctx))
 	sel := newSelection(roster, scope, req)
-	m, err := newMonth(roster, sel.only(), req, time.Now())
+	m, err := newMonth(roster, sel.soleCustomer(), req, time.Now())
 	if err != nil {
 		return nil, err
 	}
-	filling, cancel := context.WithTimeout(ctx, fillWait)
+
+	fillCtx, cancel := context.WithTimeout(ctx, fillTimeout)
 	defer cancel()
-	s.History.Fill(filling, m.from)
-	if err := m.read(ctx, s.History, sel); err != nil {
+	s.History.Fill(fillCtx, m.from)
+	if err := m.readHistory(ctx, s.History, sel); err != nil {
 		return nil, rpc.Refuse(connect.CodeUnavailable, "warren status on that controller", "a controller cannot read its history: %w", err)
 	}
-	if err := sel.check(); err != nil {
+	if err := sel.checkFound(); err != nil {
 		return nil, err
 	}
-	if _, asked := sel.customers[m.code]; asked && m.code != "" {
-		m.due = dueOf(s.Register(), scope, m.code)
+
+	if _, isRequested := sel.customerFound[m.customerCode]; isRequested && m.customerCode != "" {
+		m.due = newDueList(s.Register(), scope, m.customerCode)
 	}
 	m.readTickets(ctx, s.Desk(roster.GetSelf()), scope.Name, req)
 
-	v := m.verdict()
+	v := m.computeVerdict()
 	out := &fleetv1.RenderedReport{
-		Filename: joined("-", report.Summary, m.code, cmp.Or(req.GetRequest().GetMonth(), m.from.Format(report.MonthLayout))),
-		Machines: uint32(len(m.machines)), Title: m.title(), Language: m.Code(), Summary: v.headline + " " + strings.Join(v.reasons, " "),
+		Filename: joinNonEmpty("-", report.Summary, m.customerCode, cmp.Or(req.GetRequest().GetMonth(), m.from.Format(report.MonthLayout))),
+		Machines: uint32(len(m.machines)), Title: m.reportTitle(), Language: m.Code(), Summary: v.headline + " " + strings.Join(v.reasons, " "),
 	}
 	if req.GetRequest().GetFormat() == "csv" {
 		out.Filename = out.GetFilename() + ".csv"
 		out.ContentType = "text/csv; charset=utf-8"
-		out.Content = m.csv()
+		out.Content = m.renderCSV()
 	} else {
 		out.Filename = out.GetFilename() + ".html"
 		out.ContentType = "text/html; charset=utf-8"
-		out.Content = m.html(v)
+		out.Content = m.renderHTML(v)
 	}
 	return out, nil
 }
 
-// newMonth settles the period, the language and the names. code identifies the one customer, if
-// any.
-func newMonth(roster *fleet.Roster, code string, ask *fleetv1.RenderSummaryRequest, now time.Time) (*month, error) {
-	req := ask.GetRequest()
+// newMonth returns a month with its period, language and names, but no figures yet. customerCode is
+// empty unless the summary is about a single customer.
+func newMonth(roster *fleet.Roster, customerCode string, request *fleetv1.RenderSummaryRequest, now time.Time) (*month, error) {
+	options := request.GetRequest()
 	profile := &customerv1.Profile{}
 	brand := &fleetv1.Branding{}
-	roster.ReadDocument(fleet.CustomerDocument, code, profile)
+	roster.ReadDocument(fleet.CustomerDocument, customerCode, profile)
 	roster.ReadDocument(providerDocument, "", brand)
-	language, err := report.ParseLanguage(cmp.Or(req.GetLanguage(), profile.GetLanguage()))
+
+	language, err := report.ParseLanguage(cmp.Or(options.GetLanguage(), profile.GetLanguage()))
 	if err != nil {
 		return nil, err
 	}
-	name := cmp.Or(req.GetTimezone(), profile.GetTimezone(), ask.GetLocalTimezone(), "Local")
-	zone, err := time.LoadLocation(name)
+	zoneName := cmp.Or(options.GetTimezone(), profile.GetTimezone(), request.GetLocalTimezone(), "Local")
+	zone, err := time.LoadLocation(zoneName)
 	if err != nil {
-		return nil, rpc.Refuse(connect.CodeInvalidArgument, "--timezone Europe/Berlin", "unknown time zone %q", name)
+		return nil, rpc.Refuse(connect.CodeInvalidArgument, "--timezone Europe/Berlin", "unknown time zone %q", zoneName)
 	}
+
 	m := &month{
-		Language: language, now: now.In(zone), code: code, customer: cmp.Or(profile.GetName(), code), target: cmp.Or(profile.GetAvailabilityTarget(), defaultTarget),
-		provider: cmp.Or(brand.GetName(), roster.GetMesh()),
+		Language: language, now: now.In(zone), customerCode: customerCode, customerName: cmp.Or(profile.GetName(), customerCode), target: cmp.Or(profile.GetAvailabilityTarget(), defaultTargetPercent),
+		providerName: cmp.Or(brand.GetName(), roster.GetMesh()),
 	}
-	if report.CustomerOf(req.GetSelector()) == "" {
-		m.customer = joined(" · ", m.customer, language.Selection(req.GetSelector()))
+	if report.CustomerOf(options.GetSelector()) == "" {
+		m.customerName = joinNonEmpty(" · ", m.customerName, language.Selection(options.GetSelector()))
 	}
-	if m.logoType, err = logoType(brand.GetLogo()); err == nil {
+	if m.logoType, err = detectLogoType(brand.GetLogo()); err == nil {
 		m.logo = brand.GetLogo()
 	}
+
 	switch {
-	case req.GetMonth() != allMonths:
-		m.from, m.to, err = report.Month(req.GetMonth(), req.GetUntil(), m.now)
+	case options.GetMonth() != allMonths:
+		m.from, m.to, err = report.Month(options.GetMonth(), options.GetUntil(), m.now)
 		return m, err
-	case req.GetFormat() != "csv" || req.GetUntil() != "":
+	case options.GetFormat() != "csv" || options.GetUntil() != "":
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "--format csv without --until, or one month", "only the list of incidents can cover all months")
 	}
 	m.from = time.Date(m.now.Year(), m.now.Month()-keptMonths, 1, 0, 0, 0, 0, zone)
@@ -117,34 +124,40 @@ func newMonth(roster *fleet.Roster, code string, ask *fleetv1.RenderSummaryReque
 	return m, nil
 }
 
-// selection decides which rows of the history a summary has.
+// selection decides which rows of the history go into a summary, and records what it found.
 type selection struct {
 	roster *fleet.Roster
 	scope  fleet.Scope
-	// customers tells for each that was asked for whether there is any trace of it.
-	customers map[string]bool
-	nodes     map[history.Key]bool
-	all       bool
-	// withheld are selected, and of a customer that the caller may see, but not theirs to read.
-	withheld map[string]bool
-	readable bool
+	// customerFound maps the code of each requested customer to whether any trace of that customer
+	// has been found.
+	customerFound map[string]bool
+	// nodes has the machines that were requested individually.
+	nodes      map[history.Key]bool
+	selectsAll bool
+	// withheldNodes has the IDs of the selected machines that the caller may not read, although the
+	// caller may see their customer.
+	withheldNodes map[string]bool
+	// anyReadable is true if the caller may read at least one selected machine.
+	anyReadable bool
 }
 
 func newSelection(roster *fleet.Roster, scope fleet.Scope, req *fleetv1.RenderSummaryRequest) *selection {
 	s := &selection{
-		roster: roster, scope: scope, customers: map[string]bool{}, nodes: map[history.Key]bool{}, withheld: map[string]bool{},
-		all: len(req.GetCustomers())+len(req.GetNodes()) == 0,
+		roster: roster, scope: scope, customerFound: map[string]bool{}, nodes: map[history.Key]bool{}, withheldNodes: map[string]bool{},
+		selectsAll: len(req.GetCustomers())+len(req.GetNodes()) == 0,
 	}
+
 	for _, code := range req.GetCustomers() {
-		s.customers[code] = scope.HasCustomer(code) && roster.ReadDocument(fleet.CustomerDocument, code, &customerv1.Profile{})
+		s.customerFound[code] = scope.HasCustomer(code) && roster.ReadDocument(fleet.CustomerDocument, code, &customerv1.Profile{})
 	}
 	for m := range roster.Devices() {
 		code := identity.CustomerCode(m.GetCustomer())
-		if _, asked := s.customers[code]; asked && scope.HasCustomer(code) {
-			s.customers[code] = true
-			s.readable = s.readable || scope.Has(m.GetId())
+		if _, isRequested := s.customerFound[code]; isRequested && scope.HasCustomer(code) {
+			s.customerFound[code] = true
+			s.anyReadable = s.anyReadable || scope.Has(m.GetId())
 		}
 	}
+
 	for _, node := range req.GetNodes() {
 		if m := roster.Machine(node); m != nil && scope.Has(node) {
 			s.nodes[history.Key{Node: node, Customer: identity.CustomerCode(m.GetCustomer())}] = true
@@ -153,9 +166,10 @@ func newSelection(roster *fleet.Roster, scope fleet.Scope, req *fleetv1.RenderSu
 	return s
 }
 
-// only is the code of the customer that everything selected belongs to, or empty.
-func (s *selection) only() string {
-	codes := maps.Clone(s.customers)
+// soleCustomer returns the code of the customer to whom the whole selection belongs, or "" if there
+// is no such customer that the caller may see.
+func (s *selection) soleCustomer() string {
+	codes := maps.Clone(s.customerFound)
 	for k := range s.nodes {
 		codes[k.Customer] = true
 	}
@@ -165,66 +179,73 @@ func (s *selection) only() string {
 	return ""
 }
 
-// wants notes what it finds and what it withholds.
-func (s *selection) wants(k history.Key) bool {
-	_, asked := s.customers[k.Customer]
-	isUnselected := !asked && !s.all && !s.nodes[k]
+// admitRow reports whether a row of the history goes into the summary. It also records which
+// customers were found and which machines were withheld.
+func (s *selection) admitRow(k history.Key) bool {
+	_, isRequested := s.customerFound[k.Customer]
+	isUnselected := !isRequested && !s.selectsAll && !s.nodes[k]
 	if isUnselected || !s.scope.HasCustomer(k.Customer) {
 		return false
 	}
-	if asked {
-		s.customers[k.Customer] = true
+
+	if isRequested {
+		s.customerFound[k.Customer] = true
 	}
 	if !s.scope.Admin && !s.scope.Has(k.Node) {
-		s.withheld[k.Node] = true
+		s.withheldNodes[k.Node] = true
 		return false
 	}
-	s.readable = true
+
+	s.anyReadable = true
 	return true
 }
 
-// check refuses, once the history has been read, a selection that the caller can have nothing of.
-func (s *selection) check() error {
-	for _, code := range slices.Sorted(maps.Keys(s.customers)) {
-		if !s.customers[code] {
+// checkFound returns an error if a requested customer was not found, or if the caller may read none
+// of the selected machines. It must be called after the history has been read.
+func (s *selection) checkFound() error {
+	for _, code := range slices.Sorted(maps.Keys(s.customerFound)) {
+		if !s.customerFound[code] {
 			return rpc.Refuse(connect.CodeNotFound, "warren customers", "%scustomer:%s", report.NoMatch, code)
 		}
 	}
-	if !s.readable && len(s.withheld) > 0 {
+	if !s.anyReadable && len(s.withheldNodes) > 0 {
 		return rpc.Refuse(connect.CodePermissionDenied, "ask an admin for a grant, or for the report if they were revoked or moved",
 			"you have no access to any of the selected machines")
 	}
 	return nil
 }
 
-// csv has a line for each incident and machine.
-func (m *month) csv() []byte {
-	stamp := func(t int64, known bool) string {
+// renderCSV returns the incidents as CSV, with one line for each incident of each machine.
+func (m *month) renderCSV() []byte {
+	formatTime := func(t int64, known bool) string {
 		if !known {
 			return ""
 		}
 		return time.Unix(t, 0).UTC().Format(time.DateTime)
 	}
-	since := func(from, to int64, known bool) string {
+	formatSeconds := func(from, to int64, known bool) string {
 		if !known {
 			return ""
 		}
 		return fmt.Sprint(to - from)
 	}
+
 	records := [][]string{{
 		"device", "site", "customer", "rule", "thing", "severity", "fired_utc", "acknowledged_utc", "acknowledged_by", "ended_utc",
 		"seconds_to_acknowledge", "seconds_to_resolve", "outcome",
 	}}
 	for _, d := range m.machines {
 		for _, in := range d.Incidents {
-			seen := in.Acknowledged != 0
+			isAcknowledged := in.Acknowledged != 0
 			records = append(records, []string{
-				d.Name, d.Site, d.Customer, in.Rule, in.Thing, in.Severity, stamp(in.Fired, true), stamp(in.Acknowledged, seen), in.AcknowledgedBy,
-				stamp(in.Until, in.Ended), since(in.Fired, in.Acknowledged, seen), since(in.Fired, in.Until, in.Ended && !in.Removed),
-				cmp.Or(when(!in.Ended, "open"), when(in.Accepted, fleet.RiskAccepted), when(in.Removed, "withdrawn"), "resolved"),
+				d.Name, d.Site, d.Customer, in.Rule, in.Thing, in.Severity, formatTime(in.Fired, true), formatTime(in.Acknowledged, isAcknowledged), in.AcknowledgedBy,
+				formatTime(in.Until, in.Ended), formatSeconds(in.Fired, in.Acknowledged, isAcknowledged), formatSeconds(in.Fired, in.Until, in.Ended && !in.Removed),
+				cmp.Or(textIf(!in.Ended, "open"), textIf(in.Accepted, fleet.RiskAccepted), textIf(in.Removed, "withdrawn"), "resolved"),
 			})
 		}
 	}
+
+	// Column 6 is fired_utc. Columns 10 and 11, the durations, are numeric.
 	slices.SortStableFunc(records[1:], func(a, b []string) int { return cmp.Compare(a[6], b[6]) })
 	return report.CSV(records, 10, 11)
 }

@@ -93,7 +93,7 @@ func (f *fakeMesh) fill(from, to time.Time) {
 			r.Condition.Vulnerabilities = &report.Vulnerabilities{Known: true}
 			r.Condition.BackedUpElsewhere = true
 			next := a
-			for _, s := range within(nil, f.states[m.GetId()], a, b) {
+			for _, s := range appendClipped(nil, f.states[m.GetId()], a, b) {
 				r.Spans, next = history.Extend(history.Extend(r.Spans, history.Span{From: next, To: s.From, State: history.Up}), s), s.To
 			}
 			r.Spans = history.Extend(r.Spans, history.Span{From: next, To: b, State: history.Up})
@@ -169,20 +169,20 @@ func TestTheVerdictIsGoodOnlyWhereAllIsKnown(t *testing.T) {
 		tone, says string
 		record     func(*fakeMesh)
 	}{
-		{good, "Availability was 100%, which meets", whole},
-		{good, "Availability was 100%, which meets", during(9*time.Hour, history.Maintenance)},
-		{good, "Availability was 100%, which meets", during(9*time.Hour, history.Off)},
-		{good, "Availability was 99.5%, which meets", during(216*time.Minute, history.Down)},
-		{bad, "Availability was 99.49%, below the target of 99.5%", during(217*time.Minute, history.Down)},
-		{unknown, "too much is unknown to confirm the target", during(4*time.Hour, history.Unknown)},
-		{unknown, "The availability is unknown", during(40*day, history.Maintenance)},
-		{unknown, "no record of 50% of the period", func(f *fakeMesh) { f.fill(at(16, 0, 0), at(32, 0, 0)) }},
-		{unknown, "There are no records of this period", func(*fakeMesh) {}},
-		{unknown, "The security of 1 machine is unknown", condition(func(r *history.Row) { r.Condition = nil })},
-		{unknown, "unknown whether updates are missing", condition(func(r *history.Row) { r.Condition.UpdatesKnown = false })},
-		{remarks, "Some security checks gave no result", condition(func(r *history.Row) { r.Condition.Unknown = []string{"firewall"} })},
-		{remarks, "Security updates are waiting on 1 machine", condition(func(r *history.Row) { r.Condition.Held = true })},
-		{bad, "1 still open at the end (1 critical)", func(f *fakeMesh) {
+		{toneGood, "Availability was 100%, which meets", whole},
+		{toneGood, "Availability was 100%, which meets", during(9*time.Hour, history.Maintenance)},
+		{toneGood, "Availability was 100%, which meets", during(9*time.Hour, history.Off)},
+		{toneGood, "Availability was 99.5%, which meets", during(216*time.Minute, history.Down)},
+		{toneBad, "Availability was 99.49%, below the target of 99.5%", during(217*time.Minute, history.Down)},
+		{toneUnknown, "too much is unknown to confirm the target", during(4*time.Hour, history.Unknown)},
+		{toneUnknown, "The availability is unknown", during(40*day, history.Maintenance)},
+		{toneUnknown, "no record of 50% of the period", func(f *fakeMesh) { f.fill(at(16, 0, 0), at(32, 0, 0)) }},
+		{toneUnknown, "There are no records of this period", func(*fakeMesh) {}},
+		{toneUnknown, "The security of 1 machine is unknown", condition(func(r *history.Row) { r.Condition = nil })},
+		{toneUnknown, "unknown whether updates are missing", condition(func(r *history.Row) { r.Condition.UpdatesKnown = false })},
+		{toneRemarks, "Some security checks gave no result", condition(func(r *history.Row) { r.Condition.Unknown = []string{"firewall"} })},
+		{toneRemarks, "Security updates are waiting on 1 machine", condition(func(r *history.Row) { r.Condition.Held = true })},
+		{toneBad, "1 still open at the end (1 critical)", func(f *fakeMesh) {
 			f.incident("web", at(30, 23, 0), 2*time.Hour, history.Incident{Rule: "DiskFull", Severity: "critical"})
 			whole(f)
 		}},

@@ -16,12 +16,13 @@ type Desk interface {
 	Count(context.Context, *deskv1.CountTicketsRequest) (*deskv1.TicketCounts, error)
 }
 
-// deskWait is how long a summary waits for the help desk.
-const deskWait = 20 * time.Second
+// deskTimeout is how long a summary waits for the help desk.
+const deskTimeout = 20 * time.Second
 
-// readTickets leaves the counts nil if the desk does not answer, and the report then says so.
+// readTickets asks the help desk for the period's counts. If the desk does not answer, m.tickets
+// stays nil, and the report says that the counts are unknown.
 func (m *month) readTickets(ctx context.Context, desk Desk, reader string, req *fleetv1.RenderSummaryRequest) {
-	ctx, cancel := context.WithTimeout(ctx, deskWait)
+	ctx, cancel := context.WithTimeout(ctx, deskTimeout)
 	defer cancel()
 
 	counts, err := desk.Count(ctx, &deskv1.CountTicketsRequest{
@@ -41,8 +42,8 @@ func (m *month) ticketsUnknown() bool {
 	return m.tickets == nil || m.tickets.GetIncomplete() && !m.hasTickets()
 }
 
-// ticketCount is a lower bound where tickets may be missing.
-func (m *month) ticketCount(n uint32) string {
+// formatTicketCount formats a count, and marks it as a lower bound if tickets may be missing.
+func (m *month) formatTicketCount(n uint32) string {
 	switch {
 	case !m.tickets.GetIncomplete():
 		return fmt.Sprint(n)
@@ -52,64 +53,68 @@ func (m *month) ticketCount(n uint32) string {
 	return fmt.Sprint("≥\u00a0", n)
 }
 
-// firstAnswerTime is the mean, and is empty where no ticket has got its first answer.
-func (m *month) firstAnswerTime() string {
+// meanAnswerTime formats the mean time until a ticket's first answer. It returns "" if no ticket
+// got its first answer in the period.
+func (m *month) meanAnswerTime() string {
 	answers := int64(m.tickets.GetFirstAnswers())
 	if answers == 0 {
 		return ""
 	}
-	return m.duration(m.tickets.GetFirstAnswerTime() / answers / 1000)
+	return m.formatDuration(m.tickets.GetFirstAnswerTime() / answers / 1000)
 }
 
-// answersInTime is empty where no answer was given or due.
+// answersInTime formats how many answers met their deadline, such as "4 of 5". It returns "" if no
+// answer was given or due.
 func (m *month) answersInTime() string {
-	due := m.tickets.GetInTime() + m.tickets.GetLate()
+	total := m.tickets.GetInTime() + m.tickets.GetLate()
 	if m.tickets.GetDeadlinesUnknown() {
 		return m.T("unknown", "unbekannt")
 	}
-	return when(due > 0, m.T("%d of %d", "%d von %d", m.tickets.GetInTime(), due))
+	return textIf(total > 0, m.T("%d of %d", "%d von %d", m.tickets.GetInTime(), total))
 }
 
-// judgeTickets adds the tickets to the verdict, which is also the text of the report's mail.
-func (m *month) judgeTickets(say func(holds bool, tone, sentence string)) {
+// addTicketReasons adds the verdict's sentences about tickets. The verdict is also the text of the
+// report's mail.
+func (m *month) addTicketReasons(addIf func(condition bool, tone, sentence string)) {
 	t := m.tickets
-	say(m.ticketsUnknown(), unknown, m.T("The number of tickets is unknown.", "Die Zahl der Tickets ist unbekannt."))
+	addIf(m.ticketsUnknown(), toneUnknown, m.T("The number of tickets is unknown.", "Die Zahl der Tickets ist unbekannt."))
 	if !m.hasTickets() {
 		return
 	}
 
-	tone := good
+	tone := toneGood
 	switch {
 	case t.GetIncomplete() || t.GetDeadlinesUnknown():
-		tone = unknown
+		tone = toneUnknown
 	case t.GetStillOpen()+t.GetLate() > 0:
-		tone = remarks
+		tone = toneRemarks
 	}
-	say(true, tone, m.T("Tickets opened: %s, closed: %s, still open: %s.", "Tickets eröffnet: %s, geschlossen: %s, noch offen: %s.",
-		m.ticketCount(t.GetOpened()), m.ticketCount(t.GetClosed()), m.ticketCount(t.GetStillOpen())))
-	say(m.firstAnswerTime() != "", tone, m.T("The first answer took %s on average.", "Die erste Antwort dauerte %s im Mittel.", m.firstAnswerTime()))
-	say(m.answersInTime() != "", tone, m.T("Answers within the deadline: %s.", "Antworten innerhalb der Frist: %s.", m.answersInTime()))
+
+	addIf(true, tone, m.T("Tickets opened: %s, closed: %s, still open: %s.", "Tickets eröffnet: %s, geschlossen: %s, noch offen: %s.",
+		m.formatTicketCount(t.GetOpened()), m.formatTicketCount(t.GetClosed()), m.formatTicketCount(t.GetStillOpen())))
+	addIf(m.meanAnswerTime() != "", tone, m.T("The first answer took %s on average.", "Die erste Antwort dauerte %s im Mittel.", m.meanAnswerTime()))
+	addIf(m.answersInTime() != "", tone, m.T("Answers within the deadline: %s.", "Antworten innerhalb der Frist: %s.", m.answersInTime()))
 }
 
-func (m *month) ticketList(p *report.Page) {
+func (m *month) writeTickets(p *report.Page) {
 	p.Add("<h2>Tickets</h2>\n")
 	switch {
 	case m.ticketsUnknown():
-		paragraph(p, "", m.T("The help desk's tickets could not be read, so their number is unknown.", "Die Tickets des Helpdesks ließen sich nicht lesen; ihre Zahl ist daher unbekannt."))
+		writeParagraph(p, "", m.T("The help desk's tickets could not be read, so their number is unknown.", "Die Tickets des Helpdesks ließen sich nicht lesen; ihre Zahl ist daher unbekannt."))
 		return
 	case !m.hasTickets():
-		paragraph(p, "", m.T("No ticket was open in this period.", "In diesem Zeitraum war kein Ticket offen."))
+		writeParagraph(p, "", m.T("No ticket was open in this period.", "In diesem Zeitraum war kein Ticket offen."))
 		return
 	}
 
 	rows := [][]string{
-		{m.T("Opened or reopened", "Eröffnet oder wieder geöffnet"), m.ticketCount(m.tickets.GetOpened())},
-		{m.T("Closed", "Geschlossen"), m.ticketCount(m.tickets.GetClosed())},
-		{m.T("Still open at the end", "Am Ende noch offen"), m.ticketCount(m.tickets.GetStillOpen())},
-		{m.T("Average time to the first answer", "Mittlere Zeit bis zur ersten Antwort"), cmp.Or(m.firstAnswerTime(), dash)},
+		{m.T("Opened or reopened", "Eröffnet oder wieder geöffnet"), m.formatTicketCount(m.tickets.GetOpened())},
+		{m.T("Closed", "Geschlossen"), m.formatTicketCount(m.tickets.GetClosed())},
+		{m.T("Still open at the end", "Am Ende noch offen"), m.formatTicketCount(m.tickets.GetStillOpen())},
+		{m.T("Average time to the first answer", "Mittlere Zeit bis zur ersten Antwort"), cmp.Or(m.meanAnswerTime(), dash)},
 		{m.T("Answers within the deadline", "Antworten innerhalb der Frist"), cmp.Or(m.answersInTime(), dash)},
 	}
-	m.table(p, []string{"Tickets", m.T("In this period", "Im Zeitraum")}, rows, 1, len(rows))
-	paragraph(p, "aside", when(m.tickets.GetIncomplete(),
+	m.writeTable(p, []string{"Tickets", m.T("In this period", "Im Zeitraum")}, rows, 1, len(rows))
+	writeParagraph(p, "aside", textIf(m.tickets.GetIncomplete(),
 		m.T("Not all tickets could be read, so there may have been more.", "Nicht alle Tickets ließen sich lesen; es kann weitere gegeben haben.")))
 }

@@ -14,14 +14,14 @@ func TestTheVerdictIsGoodOnlyWhereNoVulnerabilityIsOpenOrUnknown(t *testing.T) {
 		found      *report.Vulnerabilities
 		tone, says string
 	}{
-		{nil, unknown, "The machines were not checked for known vulnerabilities."},
-		{&report.Vulnerabilities{Uncompared: true}, unknown, "Known vulnerabilities were not checked on 1 machine."},
-		{&report.Vulnerabilities{Unchecked: []string{"haproxy", "kernel 6.8"}}, remarks, "There may be unknown ones on: web (not checked: haproxy, kernel 6.8)."},
-		{&report.Vulnerabilities{Open: 3, Unchecked: []string{"haproxy"}}, remarks, "at least 3"},
-		{&report.Vulnerabilities{Known: true}, good, "None was open at the end on 1 machine."},
-		{&report.Vulnerabilities{}, remarks, "There may be unknown ones on: web."},
-		{&report.Vulnerabilities{Open: 3, Known: true}, remarks, "Known vulnerabilities are open on 1 machine."},
-		{&report.Vulnerabilities{Open: 3, Exploited: 1}, bad, "Vulnerabilities that attackers exploit are open on 1 machine."},
+		{nil, toneUnknown, "The machines were not checked for known vulnerabilities."},
+		{&report.Vulnerabilities{Uncompared: true}, toneUnknown, "Known vulnerabilities were not checked on 1 machine."},
+		{&report.Vulnerabilities{Unchecked: []string{"haproxy", "kernel 6.8"}}, toneRemarks, "There may be unknown ones on: web (not checked: haproxy, kernel 6.8)."},
+		{&report.Vulnerabilities{Open: 3, Unchecked: []string{"haproxy"}}, toneRemarks, "at least 3"},
+		{&report.Vulnerabilities{Known: true}, toneGood, "None was open at the end on 1 machine."},
+		{&report.Vulnerabilities{}, toneRemarks, "There may be unknown ones on: web."},
+		{&report.Vulnerabilities{Open: 3, Known: true}, toneRemarks, "Known vulnerabilities are open on 1 machine."},
+		{&report.Vulnerabilities{Open: 3, Exploited: 1}, toneBad, "Vulnerabilities that attackers exploit are open on 1 machine."},
 	} {
 		f := newMesh(t)
 		f.add("web", "acme")

@@ -14,17 +14,18 @@ import (
 // dash stands for a figure that is unknown or does not apply.
 const dash = "–"
 
-// joined leaves out the empty parts.
-func joined(separator string, parts ...string) string {
+func joinNonEmpty(separator string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), separator)
 }
 
-// percent rounds down to two decimals, or three near the target, so that what misses the target or
-// 100% never reads as if it met it.
-func (m *month) percent(v float64) string {
+// formatPercent rounds down to two decimals, so that a value below the target or below 100% never
+// seems to reach it. It uses three decimals if two would make a value that meets the target seem to
+// miss it.
+func (m *month) formatPercent(v float64) string {
 	if math.IsNaN(v) {
 		return dash
 	}
+
 	scale := 100.0
 	if v >= m.target && math.Floor(v*scale+1e-6)/scale < m.target {
 		scale = 1000
@@ -32,9 +33,11 @@ func (m *month) percent(v float64) string {
 	return m.Decimal(strconv.FormatFloat(math.Floor(v*scale+1e-6)/scale, 'f', -1, 64) + "%")
 }
 
-func (m *month) whole(percent float64) string { return m.percent(math.Floor(percent)) }
+func (m *month) formatWholePercent(percent float64) string {
+	return m.formatPercent(math.Floor(percent))
+}
 
-func (m *month) duration(seconds int64) string {
+func (m *month) formatDuration(seconds int64) string {
 	const minute, hour = 60, 3600
 	switch {
 	case seconds < minute:
@@ -49,47 +52,53 @@ func (m *month) duration(seconds int64) string {
 	return m.T("%d\u00a0h %d\u00a0min", "%d\u00a0Std. %d\u00a0Min.", seconds/hour, seconds%hour/minute)
 }
 
-func (m *month) at(seconds int64) time.Time { return time.Unix(seconds, 0).In(m.now.Location()) }
+func (m *month) localTime(unixTime int64) time.Time {
+	return time.Unix(unixTime, 0).In(m.now.Location())
+}
 
-func (m *month) nameOf(t time.Time) string {
+func (m *month) monthName(t time.Time) string {
 	german := strings.Fields("Januar Februar März April Mai Juni Juli August September Oktober November Dezember")
 	return m.T(t.Month().String(), german[t.Month()-1])
 }
 
-func (m *month) monthName(t time.Time) string { return fmt.Sprint(m.nameOf(t), " ", t.Year()) }
+func (m *month) monthAndYear(t time.Time) string { return fmt.Sprint(m.monthName(t), " ", t.Year()) }
 
-func (m *month) date(t time.Time) string { return m.T("%d %s", "%d. %s", t.Day(), m.monthName(t)) }
+func (m *month) formatDate(t time.Time) string {
+	return m.T("%d %s", "%d. %s", t.Day(), m.monthAndYear(t))
+}
 
-// moment has the year only outside that of the report.
-func (m *month) moment(seconds int64) string {
-	t := m.at(seconds)
+// formatDateTime formats a time, and includes the year only if it is not the report's year.
+func (m *month) formatDateTime(unixTime int64) string {
+	t := m.localTime(unixTime)
 	if t.Year() != m.from.Year() {
 		return t.Format(m.T("2 Jan 2006, 15:04", "02.01.2006, 15:04"))
 	}
 	return t.Format(m.T("2 Jan, 15:04", "02.01., 15:04"))
 }
 
-func (m *month) title() string {
-	return m.T("IT report for %s: %s", "IT-Bericht %s: %s", m.monthName(m.from), m.customer)
+func (m *month) reportTitle() string {
+	return m.T("IT report for %s: %s", "IT-Bericht %s: %s", m.monthAndYear(m.from), m.customerName)
 }
 
-// list names the first few, and counts the others.
-func (m *month) list(names []string, most int) string {
-	if len(names) <= most {
+// formatList joins the names. If there are more than limit, it gives the first few and the number
+// of the others.
+func (m *month) formatList(names []string, limit int) string {
+	if len(names) <= limit {
 		return strings.Join(names, ", ")
 	}
-	return m.T("%s and %d more", "%s und %d weitere", strings.Join(names[:most-1], ", "), len(names)-most+1)
+	return m.T("%s and %d more", "%s und %d weitere", strings.Join(names[:limit-1], ", "), len(names)-limit+1)
 }
 
-func names(machines []*machine) (out []string) {
+func namesOf(machines []*machine) (out []string) {
 	for _, d := range machines {
 		out = append(out, d.Name)
 	}
 	return out
 }
 
-// checks are the ids of the posture checks, each with what passing it means.
-func (m *month) checks() [][2]string {
+// postureChecks returns the ID of each posture check, paired with a text that says what passing the
+// check means.
+func (m *month) postureChecks() [][2]string {
 	return [][2]string{
 		{posture.Firewall, m.T("Firewall is on", "Firewall ist eingeschaltet")},
 		{posture.FirewallDrift, m.T("Firewall rules are as approved", "Firewall-Regeln sind wie freigegeben")},
