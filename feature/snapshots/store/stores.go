@@ -376,7 +376,7 @@ func nextVerification(holding *snapshotv1.Holding, plan *snapshotv1.Plan) time.T
 		interval = min(interval, 24*time.Hour)
 	}
 	if failures := last.GetFailures(); failures > 0 && !last.GetDamaged() {
-		// 0, 1, 3, 7, 15 and then 31 hours
+		// The delays are 0, 1, 3, 7, 15 and then 31 hours.
 		interval = min(interval, time.Duration(1<<min(failures-1, 5)-1)*time.Hour)
 	}
 	return time.UnixMilli(last.GetTried()).Add(interval)
