@@ -26,24 +26,29 @@ import (
 )
 
 const (
-	maxAcceptance = 366 * 24 * time.Hour
-	maxReason     = 200 // bytes
+	maxAcceptanceDuration = 366 * 24 * time.Hour
+	maxReasonBytes        = 200
 )
 
-// acceptanceService signs and withdraws acceptances. Each is a document of one customer, which expires.
+// acceptanceService signs and withdraws acceptances. An acceptance is a decision to leave a
+// vulnerability open on some machines for a time. Each one is an expiring document that belongs to
+// one customer.
 type acceptanceService struct{ *feature }
 
-// Accept implements AcceptanceService. A new acceptance replaces a machine's earlier one of the same CVE.
+// Accept implements AcceptanceService. It signs an acceptance for the selected machines, or
+// withdraws it if the request has Remove set. A new acceptance replaces a machine's earlier
+// acceptance of the same CVE.
 func (s acceptanceService) Accept(ctx context.Context, req *fleetv1.AcceptRequest) (*fleetv1.AcceptResponse, error) {
 	person, err := s.caller.WhoManager(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	cve, err := vulnerability.ParseID(req.GetCve())
 	if err != nil {
 		return nil, err
 	}
-	if err := checkTerms(req, time.Now()); err != nil {
+	if err := checkAcceptRequest(req, time.Now()); err != nil {
 		return nil, err
 	}
 	machines, err := s.selectMachines(ctx, person, req.GetSelector())
@@ -55,18 +60,19 @@ func (s acceptanceService) Accept(ctx context.Context, req *fleetv1.AcceptReques
 	if !req.GetRemove() {
 		drafts = draftAcceptances(&fleetv1.Acceptance{Cve: cve, Until: req.GetUntil(), Reason: strings.TrimSpace(req.GetReason())}, machines)
 	}
+
 	selected := map[string]bool{}
 	for _, d := range machines {
 		selected[d.ID.String()] = true
 	}
-	earlier, withdrawn, err := s.findEarlier(ctx, cve, selected, drafts)
+	earlier, wasAccepted, err := s.findEarlierAcceptances(ctx, cve, selected, drafts)
 	if err != nil {
 		return nil, err
 	}
 
 	out := &fleetv1.AcceptResponse{Cve: cve}
 	for _, m := range machines {
-		if !req.GetRemove() || withdrawn[m.ID.String()] {
+		if !req.GetRemove() || wasAccepted[m.ID.String()] {
 			out.Devices = append(out.Devices, m.Name)
 		}
 	}
@@ -83,32 +89,33 @@ func (s acceptanceService) Accept(ctx context.Context, req *fleetv1.AcceptReques
 		}
 	}
 	for _, v := range earlier {
-		if err := s.withdraw(ctx, v, selected); err != nil {
+		if err := s.withdrawMachines(ctx, v, selected); err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
 }
 
-func checkTerms(req *fleetv1.AcceptRequest, now time.Time) error {
-	lasts := time.UnixMilli(req.GetUntil()).Sub(now)
+func checkAcceptRequest(req *fleetv1.AcceptRequest, now time.Time) error {
+	duration := time.UnixMilli(req.GetUntil()).Sub(now)
 	reason := strings.TrimSpace(req.GetReason())
 	switch {
 	case len(req.GetSelector()) == 0:
 		return fault.New(fault.Invalid, "no machine is named").Try("--on SELECTOR")
 	case req.GetRemove():
 		return nil
-	case lasts <= 0 || lasts > maxAcceptance:
+	case duration <= 0 || duration > maxAcceptanceDuration:
 		return fault.New(fault.Invalid, "an acceptance has to end within a year").Try("--until 90d")
 	case reason == "":
 		return fault.New(fault.Invalid, "an acceptance needs a reason").Try("--reason 'the service is not reachable from outside'")
-	case len(reason) > maxReason || strings.ContainsFunc(reason, unicode.IsControl):
-		return fault.New(fault.Invalid, "the reason has to be one line of at most %d bytes", maxReason).Try("a shorter one")
+	case len(reason) > maxReasonBytes || strings.ContainsFunc(reason, unicode.IsControl):
+		return fault.New(fault.Invalid, "the reason has to be one line of at most %d bytes", maxReasonBytes).Try("a shorter one")
 	}
 	return nil
 }
 
-// selectMachines returns the managed members that a selector stands for, if a person may decide for all of them.
+// selectMachines returns the managed machines that a selector selects. It fails unless the person
+// may accept risks for all of them.
 func (s acceptanceService) selectMachines(ctx context.Context, person trust.Technician, selector []string) ([]trust.Device, error) {
 	machines, err := s.devices.Select(ctx, selector)
 	if err != nil {
@@ -127,7 +134,8 @@ func (s acceptanceService) selectMachines(ctx context.Context, person trust.Tech
 	return machines, nil
 }
 
-// draftAcceptances returns a document with the terms for each customer of some machines.
+// draftAcceptances returns one acceptance document for each customer of the machines. Each is a
+// copy of terms that lists the customer's machines.
 func draftAcceptances(terms *fleetv1.Acceptance, machines []trust.Device) (drafts []document.Draft) {
 	byCustomer := map[string][]string{}
 	for _, d := range machines {
@@ -138,27 +146,30 @@ func draftAcceptances(terms *fleetv1.Acceptance, machines []trust.Device) (draft
 	for _, code := range slices.Sorted(maps.Keys(byCustomer)) {
 		body := proto.CloneOf(terms)
 		body.Machines = slices.Sorted(slices.Values(byCustomer[code]))
-		// The audit log shows the name. The hash lets a repeated command replace its own document.
+		// The name begins with the CVE, because the audit log shows it. The hash makes a repeated
+		// command replace its own document.
 		hash := sha256.Sum256([]byte(code + " " + strings.Join(body.GetMachines(), " ")))
 		name := fmt.Sprintf("%s-%x", strings.ToLower(strings.ReplaceAll(body.GetCve(), ":", "-")), hash[:6])
-		drafts = append(drafts, draftOf(name, code, body))
+		drafts = append(drafts, newAcceptanceDraft(name, code, body))
 	}
 	return drafts
 }
 
-// draftOf returns the document for an acceptance, which is a deletion if it has no machine.
-func draftOf(name, customer string, body *fleetv1.Acceptance) document.Draft {
+// newAcceptanceDraft returns the document for an acceptance. If the acceptance lists no machine,
+// the draft deletes the document.
+func newAcceptanceDraft(name, customer string, body *fleetv1.Acceptance) document.Draft {
 	draft := document.Draft{Kind: fleet.AcceptanceDocument, Name: name, Customer: customer, Deleted: len(body.GetMachines()) == 0}
 	if !draft.Deleted {
 		draft.Expires = time.UnixMilli(body.GetUntil())
-		draft.Body, _ = proto.Marshal(body) // its text has come in a message
+		draft.Body, _ = proto.Marshal(body) // cannot fail: the strings came from a valid protobuf message
 	}
 	return draft
 }
 
-// findEarlier returns the stored acceptances of a CVE that have any of the selected machines, and the IDs
-// of those machines. It leaves out the documents that are replaced anyway.
-func (s acceptanceService) findEarlier(ctx context.Context, cve string, selected map[string]bool, replacing []document.Draft) (earlier []*fleetv1.DocumentVersion, accepted map[string]bool, _ error) {
+// findEarlierAcceptances returns the stored acceptances of a CVE that list any of the selected
+// machines. accepted is the set of the IDs of those machines. It skips the documents that a draft
+// in replacing will overwrite anyway.
+func (s acceptanceService) findEarlierAcceptances(ctx context.Context, cve string, selected map[string]bool, replacing []document.Draft) (earlier []*fleetv1.DocumentVersion, accepted map[string]bool, _ error) {
 	stored, err := s.documents.List(ctx, fleet.AcceptanceDocument)
 	if err != nil {
 		return nil, nil, err
@@ -183,41 +194,44 @@ func (s acceptanceService) findEarlier(ctx context.Context, cve string, selected
 	return earlier, accepted, nil
 }
 
-// withdraw takes the selected machines out of an acceptance.
-func (s acceptanceService) withdraw(ctx context.Context, v *fleetv1.DocumentVersion, selected map[string]bool) error {
+// withdrawMachines removes the selected machines from an acceptance.
+func (s acceptanceService) withdrawMachines(ctx context.Context, v *fleetv1.DocumentVersion, selected map[string]bool) error {
 	w, err := s.documents.NewWriter(ctx, document.Draft{Kind: v.GetKind(), Name: v.GetName(), Customer: v.GetCustomer()})
 	if err != nil {
 		return err
 	}
+
 	_, err = w.Edit(ctx, func(old *fleetv1.DocumentVersion) error {
 		body := &fleetv1.Acceptance{}
 		if old == nil || proto.Unmarshal(old.GetBody(), body) != nil {
 			return documents.ErrUnchanged
 		}
 		body.Machines = slices.DeleteFunc(body.GetMachines(), func(id string) bool { return selected[id] })
-		w.Draft = draftOf(old.GetName(), old.GetCustomer(), body)
+		w.Draft = newAcceptanceDraft(old.GetName(), old.GetCustomer(), body)
 		return nil
 	})
 	return err
 }
 
-// listAcceptancesOf lists the acceptances of a customer who leaves.
-func (f *feature) listAcceptancesOf(ctx context.Context, customer host.Customer) (items []host.Item, _ error) {
+// listCustomerAcceptances lists the acceptances of a leaving customer, so that the offboarding
+// deletes them.
+func (f *feature) listCustomerAcceptances(ctx context.Context, customer host.Customer) (items []host.Item, _ error) {
 	stored, err := f.documents.List(ctx, fleet.AcceptanceDocument)
 	for _, v := range stored {
 		if v.GetCustomer() != customer.Code {
 			continue
 		}
 		var body fleetv1.Acceptance
-		_ = proto.Unmarshal(v.GetBody(), &body) // one that cannot be read goes too
+		_ = proto.Unmarshal(v.GetBody(), &body) // an unreadable acceptance is deleted too
 		shown := &customerv1.OffboardingItem{Kind: fleet.AcceptanceDocument, Name: body.GetCve(), Id: v.GetName()}
 		items = append(items, host.Item{Shown: shown, End: f.documents.Deleting(v)})
 	}
 	return items, err
 }
 
-// listAcceptancesBy lists the acceptances of a technician who leaves. They stay in force, and so hide findings.
-func (f *feature) listAcceptancesBy(ctx context.Context, technician string) (items []host.Item, _ error) {
+// listTechnicianAcceptances lists the acceptances that a leaving technician has signed. They stay
+// in force, and so continue to hide findings.
+func (f *feature) listTechnicianAcceptances(ctx context.Context, technician string) (items []host.Item, _ error) {
 	stored, err := f.documents.List(ctx, fleet.AcceptanceDocument)
 	for _, v := range stored {
 		var body fleetv1.Acceptance

@@ -15,47 +15,51 @@ import (
 	"warren/mesh/identity"
 )
 
-// noteInAuditLog records what an admin has done to a feed from a machine.
-func (f *feature) noteInAuditLog(admin trust.Technician, from identity.NodeID, what string) {
-	event := auditqueue.Event{Kind: warrenv1.NoteKind_NOTE_KIND_NOTED, Technician: admin.Key, From: from, Verb: fleet.FeedsDocument, Cause: what, Time: time.Now()}
+// recordAuditEvent records an admin's change to a feed in the audit log. from is the machine that
+// the admin has used.
+func (f *feature) recordAuditEvent(admin trust.Technician, from identity.NodeID, description string) {
+	event := auditqueue.Event{Kind: warrenv1.NoteKind_NOTE_KIND_NOTED, Technician: admin.Key, From: from, Verb: fleet.FeedsDocument, Cause: description, Time: time.Now()}
 	_, _ = rand.Read(event.Session[:]) // never fails
 	f.activity.Note(event)
 }
 
-// describeImport has the same text for all parts of one import.
+// describeImport returns the audit log's text for an imported part. All parts of one import get the
+// same text.
 func describeImport(part *fleetv1.FeedPartHeader, isForced bool) string {
-	what := "imported the feed " + part.GetFeed()
-	if part.GetFeed() != vulnerability.MSRC { // each of its months is a file of its own
-		what += fmt.Sprintf(" (as of %s, records: %d)", time.UnixMilli(part.GetAsOf()).UTC().Format(time.DateOnly), part.GetFeedRecords())
+	description := "imported the feed " + part.GetFeed()
+	if part.GetFeed() != vulnerability.MSRC { // each MSRC month is a separate file, with its own figures
+		description += fmt.Sprintf(" (as of %s, records: %d)", time.UnixMilli(part.GetAsOf()).UTC().Format(time.DateOnly), part.GetFeedRecords())
 	}
 	if isForced {
-		what += " by force"
+		description += " by force"
 	}
-	return what
+	return description
 }
 
-// importBatch tells the parts of one import from those of the next. An import gets one note, since it
-// can have more parts than the audit log takes notes in a minute. It is safe for concurrent use.
-type importBatch struct {
-	mu       sync.Mutex
-	from     identity.NodeID
-	what     string
-	releases map[string]bool
-	last     time.Time
+// importTracker detects where one import ends and the next begins. An import uploads a feed part by
+// part, but gets only one audit event, because it can have more parts than the audit log accepts
+// events in a minute. An importTracker is safe for concurrent use.
+type importTracker struct {
+	mu           sync.Mutex
+	from         identity.NodeID
+	description  string
+	seenReleases map[string]bool
+	lastPartAt   time.Time
 }
 
-// beginsWith takes a part that was stored, and reports whether it is the first of an import.
-func (b *importBatch) beginsWith(from identity.NodeID, what, release string, now time.Time) bool {
+// recordPart records that a part was stored, and reports whether it is the first part of a new
+// import.
+func (b *importTracker) recordPart(from identity.NodeID, description, release string, now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	isFirst := from != b.from || what != b.what || b.releases[release] || now.Sub(b.last) > time.Minute
+	isFirst := from != b.from || description != b.description || b.seenReleases[release] || now.Sub(b.lastPartAt) > time.Minute
 	if isFirst {
 		b.from = from
-		b.what = what
-		b.releases = map[string]bool{}
+		b.description = description
+		b.seenReleases = map[string]bool{}
 	}
 
-	b.releases[release] = true
-	b.last = now
+	b.seenReleases[release] = true
+	b.lastPartAt = now
 	return isFirst
 }

@@ -8,7 +8,7 @@ import (
 )
 
 func TestEachImportGetsOneNote(t *testing.T) {
-	var batch importBatch
+	var batch importTracker
 	now := time.Now()
 	for i, part := range []struct {
 		from          identity.NodeID
@@ -25,7 +25,7 @@ func TestEachImportGetsOneNote(t *testing.T) {
 		{from: identity.NodeID{1}, what: "msrc", release: "2026-07", isFirst: true},
 	} {
 		now = now.Add(part.after)
-		if got := batch.beginsWith(part.from, part.what, part.release, now); got != part.isFirst {
+		if got := batch.recordPart(part.from, part.what, part.release, now); got != part.isFirst {
 			t.Errorf("part %d begins an import: %t", i, got)
 		}
 	}

@@ -1,6 +1,7 @@
 // Package vulnerabilities lets admins bring feeds of security advisories into the mesh, and lets admins and
 // managers accept the risk of a vulnerability.
 //
-// Monitoring owns the controllers' store of feeds, compares inventories with it and raises the alerts. Jobs
-// lists the findings and makes the job that closes them.
+// Other features do the rest. The monitoring feature owns the controllers' store of feeds, compares
+// inventories with the feeds, and raises the alerts. The jobs feature lists the findings, and
+// creates the job that fixes them.
 package vulnerabilities

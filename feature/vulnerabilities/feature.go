@@ -15,7 +15,8 @@ import (
 	"warren/node/host"
 )
 
-// Storage is what a controller keeps. It can be used once all features are open.
+// Storage gives access to a controller's inventories and feeds. It can be used once all features
+// are open.
 type Storage interface {
 	Catalog() *catalog.Catalog
 	Feeds() *feed.Store
@@ -30,17 +31,17 @@ type feature struct {
 	documents   *documents.Client
 	controllers *controller.Links
 	activity    host.Activity
-	imports     importBatch
-	// controller is nil on other members.
+	imports     importTracker
+	// controller is nil unless this member is a controller.
 	controller host.Controller
 }
 
-// Feature serves FeedService and AcceptanceService.
+// Feature returns the feature, which serves FeedService and AcceptanceService.
 func Feature(storage Storage) host.Feature {
 	f := &feature{storage: storage}
 	return host.Feature{
 		Open: f.open, Parts: f.parts, Local: f.localRoutes, Controller: f.controllerRoutes,
-		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: f.listAcceptancesOf, Signed: f.listAcceptancesBy},
+		Offboarding: host.Offboarding{Stage: host.WithLibrary, Left: f.listCustomerAcceptances, Signed: f.listTechnicianAcceptances},
 	}
 }
 
@@ -72,19 +73,19 @@ func (f *feature) parts() ([]host.Part, error) {
 
 func (f *feature) localRoutes(l host.Local) []host.Route {
 	return []host.Route{
-		host.Service(rpc.Service(fleetv1connect.RegisterFeedServiceHandler).Handler(localFeeds{f}, l.Options(), rpc.ReadLimit(feed.MaxMessage))),
+		host.Service(rpc.Service(fleetv1connect.RegisterFeedServiceHandler).Handler(localFeedService{f}, l.Options(), rpc.ReadLimit(feed.MaxMessage))),
 		host.Service(rpc.Service(fleetv1connect.RegisterAcceptanceServiceHandler).Handler(acceptanceService{f}, l.Options())),
 	}
 }
 
 func (f *feature) controllerRoutes() []controller.Route {
 	service := rpc.Service(fleetv1connect.RegisterFeedServiceHandler)
-	_, small := service.Handler(storedFeeds{feature: f}, controller.Options()...)
-	_, large := service.Handler(storedFeeds{feature: f}, fault.Conversion(), rpc.ReadLimit(feed.MaxMessage))
-	peerPath, peers := f.storage.Feeds().PeerHandler()
+	_, listHandler := service.Handler(controllerFeedService{feature: f}, controller.Options()...)
+	_, putHandler := service.Handler(controllerFeedService{feature: f}, fault.Conversion(), rpc.ReadLimit(feed.MaxMessage))
+	peerPath, peerHandler := f.storage.Feeds().PeerHandler()
 	return []controller.Route{
-		{Path: fleetv1connect.FeedServiceListProcedure, Access: controller.People, Handler: small},
-		{Path: fleetv1connect.FeedServicePutProcedure, Access: controller.Admins, Handler: large},
-		{Path: peerPath, Access: controller.Controllers, Handler: peers},
+		{Path: fleetv1connect.FeedServiceListProcedure, Access: controller.People, Handler: listHandler},
+		{Path: fleetv1connect.FeedServicePutProcedure, Access: controller.Admins, Handler: putHandler},
+		{Path: peerPath, Access: controller.Controllers, Handler: peerHandler},
 	}
 }

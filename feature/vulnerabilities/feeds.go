@@ -19,11 +19,11 @@ import (
 	"warren/node/fault"
 )
 
-// localFeeds is FeedService on a technician's machine.
-type localFeeds struct{ *feature }
+// localFeedService implements FeedService in the local API of a technician's machine.
+type localFeedService struct{ *feature }
 
 // List implements FeedService.
-func (s localFeeds) List(ctx context.Context, req *fleetv1.ListFeedsRequest) (*fleetv1.FeedList, error) {
+func (s localFeedService) List(ctx context.Context, req *fleetv1.ListFeedsRequest) (*fleetv1.FeedList, error) {
 	feeds, err := controller.ClientFor(ctx, s.caller, s.controllers, fleetv1connect.NewFeedServiceClient)
 	if err != nil {
 		return nil, err
@@ -31,16 +31,18 @@ func (s localFeeds) List(ctx context.Context, req *fleetv1.ListFeedsRequest) (*f
 	return feeds.List(ctx, req)
 }
 
-// Put implements FeedService. The other controllers copy the part from the one that takes it.
-func (s localFeeds) Put(ctx context.Context, req *fleetv1.PutFeedPartRequest) (*fleetv1.FeedPartHeader, error) {
+// Put implements FeedService. It sends a part to one controller, and the other controllers copy it
+// from there.
+func (s localFeedService) Put(ctx context.Context, req *fleetv1.PutFeedPartRequest) (*fleetv1.FeedPartHeader, error) {
 	if _, _, err := s.caller.Admin(ctx); err != nil {
 		return nil, err
 	}
 	return controller.Client(s.controllers, fleetv1connect.NewFeedServiceClient).Put(ctx, req)
 }
 
-// Set implements FeedService.
-func (s localFeeds) Set(ctx context.Context, req *fleetv1.SetFeedsRequest) (*fleetv1.FeedSettings, error) {
+// Set implements FeedService. It changes the settings that the request specifies, and keeps the
+// others.
+func (s localFeedService) Set(ctx context.Context, req *fleetv1.SetFeedsRequest) (*fleetv1.FeedSettings, error) {
 	if _, err := s.caller.WhoAdmin(ctx); err != nil {
 		return nil, err
 	}
@@ -59,8 +61,9 @@ func (s localFeeds) Set(ctx context.Context, req *fleetv1.SetFeedsRequest) (*fle
 	})
 }
 
-// Remove implements FeedService.
-func (s localFeeds) Remove(ctx context.Context, req *fleetv1.RemoveFeedRequest) (*fleetv1.Feed, error) {
+// Remove implements FeedService. It records the removal in the signed settings, and each controller
+// then deletes the feed.
+func (s localFeedService) Remove(ctx context.Context, req *fleetv1.RemoveFeedRequest) (*fleetv1.Feed, error) {
 	admin, err := s.caller.WhoAdmin(ctx)
 	if err != nil {
 		return nil, err
@@ -73,31 +76,33 @@ func (s localFeeds) Remove(ctx context.Context, req *fleetv1.RemoveFeedRequest) 
 	if err != nil {
 		return nil, err
 	}
-	at := slices.IndexFunc(list.GetFeeds(), func(f *fleetv1.Feed) bool { return strings.EqualFold(f.GetName(), strings.TrimSpace(req.GetName())) })
-	if at < 0 {
+	i := slices.IndexFunc(list.GetFeeds(), func(f *fleetv1.Feed) bool { return strings.EqualFold(f.GetName(), strings.TrimSpace(req.GetName())) })
+	if i < 0 {
 		return nil, fault.New(fault.NotFound, "there is no feed %.40q", req.GetName()).Try("warren patches feeds")
 	}
-	held := list.GetFeeds()[at]
+	stored := list.GetFeeds()[i]
 	if req.GetDryRun() {
-		return held, nil
+		return stored, nil
 	}
 
-	// The time is a controller's, so this machine's clock does not matter.
+	// Mark all parts as removed that were fetched up to the feed's last fetch. That time comes from
+	// a controller, so this machine's clock does not matter.
 	_, err = s.editSettings(ctx, func(settings *fleetv1.FeedSettings) {
 		if settings.Removed == nil {
 			settings.Removed = map[string]int64{}
 		}
-		settings.Removed[held.GetName()] = max(settings.Removed[held.GetName()], held.GetFetched())
+		settings.Removed[stored.GetName()] = max(settings.Removed[stored.GetName()], stored.GetFetched())
 	})
 	if err != nil {
 		return nil, err
 	}
-	s.noteInAuditLog(admin, s.machine.ID, "removed the feed "+held.GetName())
-	return held, nil
+
+	s.recordAuditEvent(admin, s.machine.ID, "removed the feed "+stored.GetName())
+	return stored, nil
 }
 
-// editSettings signs a change of the settings, and returns them.
-func (s localFeeds) editSettings(ctx context.Context, edit func(*fleetv1.FeedSettings)) (*fleetv1.FeedSettings, error) {
+// editSettings applies edit to the feed settings, signs the result, and returns it.
+func (s localFeedService) editSettings(ctx context.Context, edit func(*fleetv1.FeedSettings)) (*fleetv1.FeedSettings, error) {
 	w, err := s.documents.NewWriter(ctx, document.Draft{Kind: fleet.FeedsDocument})
 	if err != nil {
 		return nil, err
@@ -111,7 +116,8 @@ func (s localFeeds) editSettings(ctx context.Context, edit func(*fleetv1.FeedSet
 	})
 }
 
-// parseMirror returns the URL of a mirror without a final slash. Empty text stays empty.
+// parseMirror validates the URL of a mirror, and returns it without a trailing slash. For empty
+// text it returns "".
 func parseMirror(text string) (string, error) {
 	const example = "a URL such as https://mirror.example.com/advisories"
 	text = strings.TrimSpace(text)
@@ -129,16 +135,16 @@ func parseMirror(text string) (string, error) {
 	return strings.TrimRight(mirror.String(), "/"), nil
 }
 
-// storedFeeds is FeedService on a controller.
-type storedFeeds struct {
+// controllerFeedService implements FeedService on a controller.
+type controllerFeedService struct {
 	fleetv1connect.UnimplementedFeedServiceHandler
 	*feature
 }
 
 // List implements FeedService.
-func (s storedFeeds) List(ctx context.Context, _ *fleetv1.ListFeedsRequest) (*fleetv1.FeedList, error) {
+func (s controllerFeedService) List(ctx context.Context, _ *fleetv1.ListFeedsRequest) (*fleetv1.FeedList, error) {
 	isAdmin := s.controller.Roster().Scope(rpc.RequestHeader(ctx)).Admin
-	if isAdmin { // they may just have removed a feed
+	if isAdmin { // The admin may just have removed a feed, so apply the newest settings first.
 		s.controller.Refresh()
 		s.storage.Feeds().DropRemoved()
 	}
@@ -150,18 +156,18 @@ func (s storedFeeds) List(ctx context.Context, _ *fleetv1.ListFeedsRequest) (*fl
 	return out, nil
 }
 
-// Put implements FeedService.
-func (s storedFeeds) Put(ctx context.Context, req *fleetv1.PutFeedPartRequest) (*fleetv1.FeedPartHeader, error) {
+// Put implements FeedService. It stores a part, and writes one audit event for each import.
+func (s controllerFeedService) Put(ctx context.Context, req *fleetv1.PutFeedPartRequest) (*fleetv1.FeedPartHeader, error) {
 	header, err := s.storage.Feeds().Put(req.GetPart(), req.GetForce(), time.Now())
 	if err != nil {
 		return nil, err
 	}
 
 	from, _ := identity.ParseNodeID(rpc.RequestHeader(ctx).Get(fleet.CallerHeader)) // the route's guard has set it
-	what := describeImport(header, req.GetForce())
-	if s.imports.beginsWith(from, what, header.GetRelease(), time.Now()) {
+	description := describeImport(header, req.GetForce())
+	if s.imports.recordPart(from, description, header.GetRelease(), time.Now()) {
 		admin, _ := s.machine.Trust().TechnicianOfNode(from)
-		s.noteInAuditLog(admin, from, what)
+		s.recordAuditEvent(admin, from, description)
 	}
 	return header, nil
 }
