@@ -10,60 +10,66 @@ import (
 	"warren/fleet"
 )
 
-// What a source with a device set may send beside its poller's own budget, for each device that
-// it may have. A poll of 20 series counts for 30 samples.
+// The limits of a source with a device set, such as a broker with its sensors. They apply per
+// device that the source may have, and come on top of the poller's own limits. A poll of 20 series
+// is charged as 30 samples.
 const (
-	deviceSeries = 32     // at once, and as many in each seriesMemory
-	deviceRate   = 2      // samples a second
-	deviceBurst  = 10_000 // a backlog of five hours
+	deviceSeries = 32     // new series at once, and as many again in each seriesIdleTimeout
+	deviceRate   = 2      // samples per second
+	deviceBurst  = 10_000 // samples; a backlog of five hours
 )
 
-// budget limits the series of one device set, whichever machine polls it.
-type budget struct {
-	devices            int
+// deviceSetBudget limits the samples and new series of one device set, whichever machine polls it.
+type deviceSetBudget struct {
+	maxDevices         int
 	samples, newSeries *rate.Limiter
 }
 
-func seriesLimiter(n int) *rate.Limiter {
-	return rate.NewLimiter(rate.Limit(float64(n)*float64(second)/float64(seriesMemory)), n)
+// newSeriesLimiter allows n new series at once, and n more in each seriesIdleTimeout.
+func newSeriesLimiter(n int) *rate.Limiter {
+	return rate.NewLimiter(rate.Limit(float64(n)*float64(second)/float64(seriesIdleTimeout)), n)
 }
 
-// budgetOf returns the budget of a device's source, or nil if that has no device set. Its size is
-// signed, so that no poller can enlarge it.
-func (d *polledDelivery) budgetOf(device string) *budget {
-	row := d.view.Agentless.Source(device)
-	all := d.store.histories.budgets
-	if row == nil {
+// budgetOf returns the budget of the source that a device belongs to, or nil if the source has no
+// device set. The budget's size comes from the source's signed record, so no poller can enlarge it.
+func (d *polledDelivery) budgetOf(device string) *deviceSetBudget {
+	source := d.view.Agentless.Source(device)
+	budgets := d.store.histories.budgets
+	if source == nil {
 		return nil
 	}
-	if b, n := all[row.GetId()], int(row.GetPolled().GetMaxDevices()); b == nil || b.devices != n {
-		maps.DeleteFunc(all, func(id string, _ *budget) bool { return d.view.Machine(id) == nil })
-		all[row.GetId()] = &budget{n, rate.NewLimiter(rate.Limit(n*deviceRate), n*deviceBurst), seriesLimiter(n * deviceSeries)}
+
+	if b, maxDevices := budgets[source.GetId()], int(source.GetPolled().GetMaxDevices()); b == nil || b.maxDevices != maxDevices {
+		maps.DeleteFunc(budgets, func(id string, _ *deviceSetBudget) bool { return d.view.Machine(id) == nil })
+		budgets[source.GetId()] = &deviceSetBudget{maxDevices, rate.NewLimiter(rate.Limit(maxDevices*deviceRate), maxDevices*deviceBurst), newSeriesLimiter(maxDevices * deviceSeries)}
 	}
-	return all[row.GetId()]
+	return budgets[source.GetId()]
 }
 
-// affords charges a report to the sources of its devices, and what they cannot pay to the poller.
-func (d *polledDelivery) affords(r *agentlessv1.Report) bool {
+// chargeReport charges each poll of a report to the budget of its device's source. Polls that no
+// such budget covers are charged to the poller. It returns false if that exceeds the poller's
+// limit.
+func (d *polledDelivery) chargeReport(polled *agentlessv1.Report) bool {
 	now := time.UnixMilli(d.now)
-	rest := entryCost
-	for _, p := range r.GetPolls() {
+	pollerCost := entryCost
+	for _, p := range polled.GetPolls() {
 		cost := entryCost + len(p.GetSeries())
 		if b := d.budgetOf(p.GetDevice()); b == nil || !b.samples.AllowN(now, cost) {
-			rest += cost
+			pollerCost += cost
 		}
 	}
-	return d.samples.AllowN(now, min(rest, polledBurst))
+	return d.sampleLimiter.AllowN(now, min(pollerCost, polledBurst))
 }
 
-// mayBeginSeries charges a new series in the same way.
-func (d *polledDelivery) mayBeginSeries(device string) bool {
+// chargeNewSeries charges one new series to the budget of the device's source, or else to the
+// poller. If both are used up, it records a complaint and returns false.
+func (d *polledDelivery) chargeNewSeries(device string) bool {
 	now := time.UnixMilli(d.now)
-	b := d.budgetOf(device)
+	budget := d.budgetOf(device)
 	switch {
-	case b != nil && b.newSeries.AllowN(now, 1), d.newSeries.AllowN(now, 1):
+	case budget != nil && budget.newSeries.AllowN(now, 1), d.seriesLimiter.AllowN(now, 1):
 		return true
-	case b != nil:
+	case budget != nil:
 		d.complain("polls a source with more than %d series for each device that it may have, so new ones are dropped", deviceSeries)
 	default:
 		d.complain("polls more than %d series, so new ones are dropped", maxPollerSeries)
@@ -71,7 +77,8 @@ func (d *polledDelivery) mayBeginSeries(device string) bool {
 	return false
 }
 
-// isSource reports whether an ID stands for a source with a device set, or may yet turn out to.
+// isSource reports whether id is the ID of a source with a device set. If the roster does not have
+// the ID yet, isSource reports whether the ID has the form of a source's own ID.
 func (v *view) isSource(id string) bool {
 	if m := v.Machine(id); m != nil {
 		return m.GetPolled().GetIsSource()

@@ -13,17 +13,20 @@ import (
 	"github.com/prometheus/prometheus/tsdb/chunks"
 )
 
-// longPeriod is the shortest period that is read chunk by chunk. The tsdb copies or encodes again the
-// chunks at both ends, which pays only with many chunks between them.
+// longPeriod is the shortest period that is read chunk by chunk. The tsdb copies or re-encodes the
+// chunks at both ends of the period, which pays off only if there are many chunks between them.
 const longPeriod = 12 * hour
 
-// selectLocal selects series in the tsdb. Its own iterators merge the blocks sample by sample, and
-// decode all that a query skips. Rules keep to them, because their long periods are mostly those of hourly
-// series, which have two samples in a chunk.
+// selectLocal selects series in the tsdb. It reads long periods chunk by chunk, because the tsdb's
+// own iterators merge the blocks sample by sample and decode even the samples that a query skips.
+//
+// Rules always use the tsdb's iterators. When they read a long period, it is mostly from hourly
+// series, which have only two samples in a chunk.
 func (q *querier) selectLocal(ctx context.Context, hints *storage.SelectHints, matchers []*labels.Matcher) storage.SeriesSet {
 	if q.forRules || hints.End-hints.Start < longPeriod || hints.Func == "series" {
 		return q.local.Select(ctx, false, hints, matchers...)
 	}
+
 	if q.chunks == nil {
 		opened, err := q.store.db.ChunkQuerier(q.from, q.to)
 		if err != nil {
@@ -34,7 +37,7 @@ func (q *querier) selectLocal(ctx context.Context, hints *storage.SelectHints, m
 	return chunkSeriesSet{q.chunks.Select(ctx, false, hints, matchers...)}
 }
 
-// chunkSeriesSet is a storage.SeriesSet over series of chunks.
+// chunkSeriesSet adapts a storage.ChunkSeriesSet to storage.SeriesSet.
 type chunkSeriesSet struct{ storage.ChunkSeriesSet }
 
 func (set chunkSeriesSet) At() storage.Series {
@@ -50,18 +53,18 @@ func (set chunkSeriesSet) At() storage.Series {
 }
 
 // chunkIterator is a chunkenc.Iterator over chunks that are in order and do not overlap. It decodes
-// each in one go, and not at all those that Seek passes over.
+// a whole chunk at a time, and does not decode the chunks that Seek skips.
 type chunkIterator struct {
 	chunks  chunks.Iterator
 	decoder chunkDecoder
-	points  []promql.FPoint // of the current chunk
-	at      int
+	points  []promql.FPoint // the samples of the current chunk
+	index   int
 	err     error
 }
 
 func (it *chunkIterator) Next() chunkenc.ValueType {
-	it.at++
-	if it.at < len(it.points) {
+	it.index++
+	if it.index < len(it.points) {
 		return chunkenc.ValFloat
 	}
 	return it.Seek(math.MinInt64)
@@ -69,24 +72,25 @@ func (it *chunkIterator) Next() chunkenc.ValueType {
 
 func (it *chunkIterator) Seek(t int64) chunkenc.ValueType { //nolint:govet // it is chunkenc.Iterator's Seek, and not io.Seeker's
 	for it.err == nil {
-		for ; it.at < len(it.points); it.at++ {
-			if it.points[it.at].T >= t {
+		for ; it.index < len(it.points); it.index++ {
+			if it.points[it.index].T >= t {
 				return chunkenc.ValFloat
 			}
 		}
+
 		if !it.chunks.Next() {
 			break
 		}
 		if chunk := it.chunks.At(); chunk.MaxTime >= t {
 			it.points, it.err = it.decoder.decode(it.points[:0], chunk.Chunk)
-			it.at = 0
+			it.index = 0
 		}
 	}
 	return chunkenc.ValNone
 }
 
-func (it *chunkIterator) At() (int64, float64) { return it.points[it.at].T, it.points[it.at].F }
-func (it *chunkIterator) AtT() int64           { return it.points[it.at].T }
+func (it *chunkIterator) At() (int64, float64) { return it.points[it.index].T, it.points[it.index].F }
+func (it *chunkIterator) AtT() int64           { return it.points[it.index].T }
 func (it *chunkIterator) Err() error           { return cmp.Or(it.err, it.chunks.Err()) }
 
 // The store has neither start timestamps nor native histograms.

@@ -23,7 +23,7 @@ func TestChunksGiveTheSamplesThatRulesRead(t *testing.T) {
 	m, random := newMesh(t), faulttest.Rand(t)
 	c := m.add()
 	write := func(fromMinute, toMinute, shift int64) {
-		m.must(c.update(t.Context(), 0, func(tx *transaction) error {
+		m.must(c.withTransaction(t.Context(), 0, func(tx *transaction) error {
 			for _, node := range []string{"01", "02"} {
 				for ago := fromMinute; ago > toMinute; ago-- {
 					at := c.now() - ago*minute + shift
@@ -43,7 +43,7 @@ func TestChunksGiveTheSamplesThatRulesRead(t *testing.T) {
 	m.must(c.db.CompactOOOHead(t.Context()))
 	write(9*60, 7*60, 11)
 	write(100, 20, 13)
-	m.must(c.db.Delete(t.Context(), c.now()-5*hour, c.now()-4*hour, equal(nodeLabel, "01")))
+	m.must(c.db.Delete(t.Context(), c.now()-5*hour, c.now()-4*hour, equalMatcher(nodeLabel, "01")))
 	m.pass(time.Second)
 
 	for range 30 {
@@ -57,7 +57,7 @@ func TestChunksGiveTheSamplesThatRulesRead(t *testing.T) {
 			m.must(err)
 			defer q.Close()
 			var it chunkenc.Iterator
-			set := q.Select(t.Context(), true, &hints, equal(nameLabel, series.Load1))
+			set := q.Select(t.Context(), true, &hints, equalMatcher(nameLabel, series.Load1))
 			for set.Next() {
 				it = set.At().Iterator(it)
 				for kind := it.Next(); kind == chunkenc.ValFloat; {

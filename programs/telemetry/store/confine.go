@@ -13,85 +13,98 @@ import (
 	"warren/fleet"
 )
 
-// ownersPerSelector fit into the 16 KiB that VictoriaMetrics allows a query by default.
+// ownersPerSelector is the number of IDs that fit into the 16 KiB that VictoriaMetrics allows a
+// query by default.
 const ownersPerSelector = 200
 
-// patterns gives regular expressions for the IDs of the owners that the reader may see and that
-// have some labels, and for those of the other machines and sources. A device set
-// takes one pattern, since all its IDs begin with its source's.
-// out is nil where the others cannot be listed.
-func (q *querier) patterns(matchers []*labels.Matcher) (in, out []string) {
-	sort := func(ids []string, labelsOf map[string]labels.Labels) {
+// ownerPatterns returns regular expressions for the IDs of owners (machines and devices). included
+// covers the owners that the reader may see and whose labels satisfy the matchers. excluded covers
+// the other machines and sources, and is nil if they cannot be listed.
+//
+// A whole device set needs only one pattern, since all its IDs begin with its source's ID.
+func (q *querier) ownerPatterns(matchers []*labels.Matcher) (included, excluded []string) {
+	partition := func(ids []string, labelsByID map[string]labels.Labels) {
 		for _, id := range ids {
-			if q.scope.Has(id) && matches(labelsOf[id], matchers) {
-				in = append(in, id)
+			if q.scope.Has(id) && matchesAll(labelsByID[id], matchers) {
+				included = append(included, id)
 			} else {
-				out = append(out, id)
+				excluded = append(excluded, id)
 			}
 		}
 	}
-	sort(q.view.ids, q.view.labels)
-	sort(q.view.devices.ids, q.view.devices.labels)
-	named, whole, _ := q.matchDeviceSets(matchers)
-	in = append(in, named...)
-	for _, source := range whole {
-		in = append(in, fmt.Sprintf("%s.{%d}", source, len(fleet.DeviceID(source, ""))-len(source)))
+	partition(q.view.machineIDs, q.view.machineLabels)
+	partition(q.view.devices.ids, q.view.devices.labels)
+
+	deviceIDs, wholeSources, _ := q.matchDeviceSets(matchers)
+	included = append(included, deviceIDs...)
+	for _, source := range wholeSources {
+		included = append(included, fmt.Sprintf("%s.{%d}", source, len(fleet.DeviceID(source, ""))-len(source)))
 	}
-	if len(whole) < len(q.view.devices.sources) && len(matchers) > 0 {
-		out = nil // it would have to name single devices
-	} else if out == nil {
-		out = []string{}
+
+	if len(wholeSources) < len(q.view.devices.setSources) && len(matchers) > 0 {
+		excluded = nil // the list would have to name single devices
+	} else if excluded == nil {
+		excluded = []string{}
 	}
-	return in, out
+	return included, excluded
 }
 
-// ours reports whether a selector names only warren's own metrics. Their series always have an owner,
-// and no labels of their own that the roster gives too.
-func ours(matchers []*labels.Matcher) bool {
-	return slices.ContainsFunc(on(matchers, nameLabel), func(m *labels.Matcher) bool {
-		names := valuesOf(m)
+// selectsOnlyBuiltIn reports whether the matchers select only warren's own metrics. The series of
+// those metrics always have an owner, and their own labels never clash with the roster's labels.
+func selectsOnlyBuiltIn(matchers []*labels.Matcher) bool {
+	return slices.ContainsFunc(matchersOn(matchers, nameLabel), func(m *labels.Matcher) bool {
+		names := acceptedValues(m)
 		return len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return !strings.HasPrefix(name, "warren_") })
 	})
 }
 
-// confine returns the matchers with which the remote storage selects what the reader asks for and may see.
+// confineMatchers rewrites a selector's matchers for the remote storage, so that they select only
+// series that the reader may see. The last matcher of the result is the one on the owners' IDs.
+//
 // The storage has the labels that a machine had when a sample was sent, so matchers on the roster's
-// labels are replaced by IDs. formerLabels is true if the answer could reveal such old labels.
-func (q *querier) confine(matchers []*labels.Matcher, formerLabels bool) []*labels.Matcher {
-	var kept, ofOwner []*labels.Matcher
+// labels are replaced by IDs. revealsOldLabels is true if the answer could reveal such old labels.
+// The selector is then also limited to the reader's customers.
+func (q *querier) confineMatchers(matchers []*labels.Matcher, revealsOldLabels bool) []*labels.Matcher {
+	var kept, ownerMatchers []*labels.Matcher
 	for _, m := range matchers {
-		if m.Name == nodeLabel || fromRoster(m.Name) && ours(matchers) {
-			ofOwner = append(ofOwner, m)
+		if m.Name == nodeLabel || isRosterLabel(m.Name) && selectsOnlyBuiltIn(matchers) {
+			ownerMatchers = append(ownerMatchers, m)
 		} else {
 			kept = append(kept, m)
-			formerLabels = formerLabels || fromRoster(m.Name)
+			revealsOldLabels = revealsOldLabels || isRosterLabel(m.Name)
 		}
 	}
-	in, out := q.patterns(ofOwner)
-	if formerLabels && q.scope.Confined() {
-		kept = append(kept, oneOf(labels.MatchRegexp, "customer", q.customers()))
+
+	included, excluded := q.ownerPatterns(ownerMatchers)
+	if revealsOldLabels && q.scope.Confined() {
+		kept = append(kept, regexpMatcher(labels.MatchRegexp, "customer", q.customerPatterns()))
 	}
 	if !q.scope.All || !q.readsAll {
-		return append(kept, oneOf(labels.MatchRegexp, nodeLabel, in))
+		return append(kept, regexpMatcher(labels.MatchRegexp, nodeLabel, included))
 	}
-	ownerless := matches(labels.EmptyLabels(), ofOwner)
-	if len(in) > ownersPerSelector && out != nil && len(out) < len(in) {
-		// This also selects revoked machines, which check removes from the answer.
-		if !ownerless {
-			out = append(out, "")
+
+	// The reader may see everything, so a long list of included owners can be replaced by a shorter
+	// list of excluded ones. The empty pattern stands for the series without an owner.
+	wantsOwnerless := matchesAll(labels.EmptyLabels(), ownerMatchers)
+	if len(included) > ownersPerSelector && excluded != nil && len(excluded) < len(included) {
+		// This also selects revoked machines, which checkAnswer removes from the answer.
+		if !wantsOwnerless {
+			excluded = append(excluded, "")
 		}
-		return append(kept, oneOf(labels.MatchNotRegexp, nodeLabel, out))
+		return append(kept, regexpMatcher(labels.MatchNotRegexp, nodeLabel, excluded))
 	}
-	if ownerless {
-		in = append(in, "")
+	if wantsOwnerless {
+		included = append(included, "")
 	}
-	return append(kept, oneOf(labels.MatchRegexp, nodeLabel, in))
+	return append(kept, regexpMatcher(labels.MatchRegexp, nodeLabel, included))
 }
 
-// customers gives patterns for the customers of the reader's machines, and for none.
-func (q *querier) customers() []string {
+// customerPatterns returns regular expressions for the customers of the reader's machines, and an
+// empty one for series without a customer.
+func (q *querier) customerPatterns() []string {
 	found := map[string]bool{"": true}
-	for _, id := range slices.Concat(q.view.ids, q.view.devices.ids) { // a source has its devices' customer
+	// Device sets need no visit, because a source and its devices have the same customer.
+	for _, id := range slices.Concat(q.view.machineIDs, q.view.devices.ids) {
 		if q.scope.Has(id) {
 			found[regexp.QuoteMeta(q.view.Machine(id).GetCustomer())] = true
 		}
@@ -99,55 +112,61 @@ func (q *querier) customers() []string {
 	return slices.Sorted(maps.Keys(found))
 }
 
-// rewrite confines every selector of an expression. It gives false if the controller has to evaluate
-// the expression: if the expression can forge labels by which answers are checked, or is too long.
-func (q *querier) rewrite(expr parser.Expr) bool {
+// confineExpr confines every selector of expr to the reader's scope, in place. It returns false if
+// the controller has to evaluate expr itself, for example because expr could forge the labels by
+// which answers are checked, or would become too long.
+func (q *querier) confineExpr(expr parser.Expr) bool {
 	var selectors []*parser.VectorSelector
-	var forges, formerLabels bool
-	writes := func(label parser.Expr) {
-		name, plain := label.(*parser.StringLiteral)
-		forges = forges || !plain || fromRoster(name.Val)
+	var forgesLabels, revealsOldLabels bool
+	noteWrittenLabel := func(label parser.Expr) {
+		name, isLiteral := label.(*parser.StringLiteral)
+		forgesLabels = forgesLabels || !isLiteral || isRosterLabel(name.Val)
 	}
-	other := func(label string) bool { return label != nodeLabel && fromRoster(label) }
+	mayBeOutdated := func(label string) bool { return label != nodeLabel && isRosterLabel(label) }
+
 	parser.Inspect(expr, func(node parser.Node, _ []parser.Node) error {
 		switch n := node.(type) {
 		case *parser.VectorSelector:
 			selectors = append(selectors, n)
 		case *parser.AggregateExpr:
 			if n.Op == parser.COUNT_VALUES {
-				writes(n.Param)
+				noteWrittenLabel(n.Param)
 			}
-			formerLabels = formerLabels || n.Without || slices.ContainsFunc(n.Grouping, other)
+			revealsOldLabels = revealsOldLabels || n.Without || slices.ContainsFunc(n.Grouping, mayBeOutdated)
 		case *parser.BinaryExpr:
 			if m := n.VectorMatching; m != nil {
-				forges = forges || slices.ContainsFunc(m.Include, fromRoster)
-				formerLabels = formerLabels || slices.ContainsFunc(m.MatchingLabels, func(l string) bool { return m.On && other(l) || !m.On && fromRoster(l) })
+				forgesLabels = forgesLabels || slices.ContainsFunc(m.Include, isRosterLabel)
+				revealsOldLabels = revealsOldLabels || slices.ContainsFunc(m.MatchingLabels, func(l string) bool { return m.On && mayBeOutdated(l) || !m.On && isRosterLabel(l) })
 			}
 		case *parser.Call:
 			switch n.Func.Name {
 			case "label_replace", "label_join":
-				writes(n.Args[1])
-				formerLabels = true
-			case "absent", "absent_over_time": // they give the labels that the selector names
-				forges = true
+				noteWrittenLabel(n.Args[1])
+				revealsOldLabels = true
+			case "absent", "absent_over_time": // their results have the labels that the selector names
+				forgesLabels = true
 			}
 		}
 		return nil
 	})
-	if forges || len(selectors) == 0 {
+	if forgesLabels || len(selectors) == 0 {
 		return false
 	}
+
 	size := 0
 	for _, s := range selectors {
 		if s.Anchored || s.Smoothed { // a remote storage may not know these modifiers
 			return false
 		}
-		// In the remote storage, remote-written series cannot be told from recorded ones.
-		if q.scope.All && !q.readsAll && !ours(s.LabelMatchers) {
+
+		// In the remote storage, remote-written series look the same as recorded series. This
+		// reader may see the first kind but not the second.
+		if q.scope.All && !q.readsAll && !selectsOnlyBuiltIn(s.LabelMatchers) {
 			return false
 		}
-		// The name moves into the braces, where no dialect takes it for a keyword.
-		s.Name, s.LabelMatchers = "", q.confine(s.LabelMatchers, formerLabels)
+
+		// The metric name moves into the braces, where no PromQL dialect takes it for a keyword.
+		s.Name, s.LabelMatchers = "", q.confineMatchers(s.LabelMatchers, revealsOldLabels)
 		if size += len(s.LabelMatchers[len(s.LabelMatchers)-1].Value); size > maxRemoteQuery {
 			return false
 		}
@@ -155,39 +174,40 @@ func (q *querier) rewrite(expr parser.Expr) bool {
 	return true
 }
 
-// keeps reports whether all results of an expression have a label if the series that it selects do.
-func keeps(expr parser.Expr, label string) bool {
+// keepsLabel reports whether a label of the series that expr selects is present in all its results.
+func keepsLabel(expr parser.Expr, label string) bool {
 	switch e := expr.(type) {
 	case *parser.VectorSelector, *parser.MatrixSelector:
 		return true
 	case *parser.ParenExpr:
-		return keeps(e.Expr, label)
+		return keepsLabel(e.Expr, label)
 	case *parser.SubqueryExpr:
-		return keeps(e.Expr, label)
+		return keepsLabel(e.Expr, label)
 	case *parser.UnaryExpr:
-		return keeps(e.Expr, label)
+		return keepsLabel(e.Expr, label)
 	case *parser.AggregateExpr:
-		return keeps(e.Expr, label) && (e.Op == parser.TOPK || e.Op == parser.BOTTOMK || slices.Contains(e.Grouping, label) != e.Without)
+		return keepsLabel(e.Expr, label) && (e.Op == parser.TOPK || e.Op == parser.BOTTOMK || slices.Contains(e.Grouping, label) != e.Without)
 	case *parser.Call:
-		return e.Type() == parser.ValueTypeVector && slices.ContainsFunc(e.Args, func(arg parser.Expr) bool { return keeps(arg, label) })
+		return e.Type() == parser.ValueTypeVector && slices.ContainsFunc(e.Args, func(arg parser.Expr) bool { return keepsLabel(arg, label) })
 	case *parser.BinaryExpr:
-		left := keeps(e.LHS, label)
-		right := keeps(e.RHS, label)
-		m := e.VectorMatching
+		left := keepsLabel(e.LHS, label)
+		right := keepsLabel(e.RHS, label)
+		matching := e.VectorMatching
 		switch {
-		case m == nil: // one side is a scalar
+		case matching == nil: // one side is a scalar
 			return left || right
 		case e.Op == parser.LOR:
 			return left && right
-		case m.Card == parser.CardOneToMany:
+		case matching.Card == parser.CardOneToMany:
 			return right
 		}
-		return left && (m.Card != parser.CardOneToOne || slices.Contains(m.MatchingLabels, label) == m.On)
+		return left && (matching.Card != parser.CardOneToOne || slices.Contains(matching.MatchingLabels, label) == matching.On)
 	}
 	return false
 }
 
-// dropsName reports whether PromQL's results have no metric name. MetricsQL keeps it more often.
+// dropsName reports whether the results of expr have no metric name in PromQL. VictoriaMetrics'
+// dialect, MetricsQL, keeps the name in more cases.
 func dropsName(expr parser.Expr) bool {
 	switch e := expr.(type) {
 	case *parser.ParenExpr:

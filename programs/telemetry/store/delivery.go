@@ -24,126 +24,139 @@ import (
 	"warren/internal/rpc"
 )
 
-// What one machine may send.
+// The limits on the readings that one machine may send.
 const (
-	sampleRate  = 100       // a second
-	sampleBurst = 1_000_000 // a full outbox
-	entryCost   = 10        // samples that an entry counts for beside its own
-	// maxSeries may be in use at once. A series is in use for seriesMemory after its
-	// last sample, which is about how long the tsdb keeps it in memory.
-	maxSeries    = 1000
-	seriesMemory = 3 * hour
-	streamBurst  = 20
-	streamEvery  = 10 * time.Minute
+	sampleRate  = 100       // samples per second
+	sampleBurst = 1_000_000 // samples; a full outbox
+	entryCost   = 10        // samples that are charged for each entry, on top of its own
+	// maxSeries is the number of series that may be in use at once. A series is in use for
+	// seriesIdleTimeout after its last sample, which is about how long the tsdb keeps it in memory.
+	maxSeries         = 1000
+	seriesIdleTimeout = 3 * hour
+	// A machine may change its stream streamBurst times at once, and then once per streamInterval.
+	streamBurst    = 20
+	streamInterval = 10 * time.Minute
 
-	// Each series keeps 8 bytes for good for each sample of its largest commit.
+	// entriesPerCommit is small because each series in the tsdb permanently keeps 8 bytes for each
+	// sample of its largest commit.
 	entriesPerCommit = 4
 )
 
 var errFlood = errors.New("this machine sends more samples than a controller takes")
 
-// source is a machine's lane of readings, or of polls.
-type source struct {
-	id               string // the owner of its ledger
-	machine          string
-	samples, streams *rate.Limiter
-	newSeries        *rate.Limiter // of a poller
-	complaint        atomic.Pointer[complaint]
+// laneState tracks the deliveries from one lane of a machine's outbox: its readings or its polls.
+type laneState struct {
+	ledgerOwner                  string // the node label of the lane's ledger
+	machine                      string
+	sampleLimiter, streamLimiter *rate.Limiter
+	seriesLimiter                *rate.Limiter // nil except in a lane of polls
+	complaint                    atomic.Pointer[complaint]
 
-	// mu is held from reading the machine's ledger to writing it.
-	mu       sync.Mutex
-	stream   string // empty until the ledger has been read
-	sequence uint64 // of the newest entry
-	last     int64  // the time of the newest reading
-	filledTo int64  // the time of the newest reading that came from a controller
-	readings uint64 // counts them, to tell which series the previous one had
-	series   map[seriesKey]*seriesUse
+	// mu guards the following. It is held from reading the ledger to writing it.
+	mu           sync.Mutex
+	stream       string // the run of sequence numbers in use; empty until the ledger has been read
+	sequence     uint64 // the sequence number of the newest entry
+	lastTime     int64  // the time of the newest reading
+	filledTo     int64  // the time up to which readings were copied from other controllers
+	readingCount uint64 // numbers the readings, to tell which series the previous one had
+	series       map[seriesKey]*seriesUse
 }
 
-type seriesKey struct{ name, thing string }
+// seriesKey identifies one of a machine's series by its metric name and the value of its one label.
+type seriesKey struct{ name, labelValue string }
 
+// seriesUse records when a machine last reported a series.
 type seriesUse struct {
-	ref     storage.SeriesRef
-	arrived int64
-	reading uint64 // the last that had this series
+	ref         storage.SeriesRef
+	lastArrival int64
+	lastReading uint64 // the readingCount of the last reading that had this series
 }
 
-func (s *Store) source(id string) *source {
-	return s.sourceNamed(id, id, func(src *source) { src.samples = rate.NewLimiter(sampleRate, sampleBurst) })
+func (s *Store) readingLane(id string) *laneState {
+	return s.ensureLane(id, id, func(lane *laneState) { lane.sampleLimiter = rate.NewLimiter(sampleRate, sampleBurst) })
 }
 
-// sourceNamed passes a source that is new to setLimits.
-func (s *Store) sourceNamed(id, machine string, setLimits func(*source)) *source {
-	s.sourcesMu.Lock()
-	defer s.sourcesMu.Unlock()
-	if s.sources[id] == nil {
-		s.sources[id] = &source{
-			id: id, machine: machine, series: map[seriesKey]*seriesUse{}, streams: rate.NewLimiter(rate.Every(streamEvery), streamBurst),
+// ensureLane returns the lane with the given ledger. If there is none, it creates one and passes it
+// to setLimits.
+func (s *Store) ensureLane(ledgerOwner, machine string, setLimits func(*laneState)) *laneState {
+	s.lanesMu.Lock()
+	defer s.lanesMu.Unlock()
+	if s.lanes[ledgerOwner] == nil {
+		s.lanes[ledgerOwner] = &laneState{
+			ledgerOwner: ledgerOwner, machine: machine, series: map[seriesKey]*seriesUse{}, streamLimiter: rate.NewLimiter(rate.Every(streamInterval), streamBurst),
 		}
-		setLimits(s.sources[id])
+		setLimits(s.lanes[ledgerOwner])
 	}
-	return s.sources[id]
+	return s.lanes[ledgerOwner]
 }
 
 // Deliver stores the new readings or polls of a batch. Entries that are malformed
 // or past the retention are acknowledged and dropped, so that they block no others.
 func (s *Store) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
 	now := s.now()
-	sourceOf := s.source
+	laneOf := s.readingLane
 	if batch.GetLane() == string(fleet.PolledSamples) {
-		sourceOf = s.poller
+		laneOf = s.pollLane
 	} else if batch.GetLane() != string(fleet.Samples) {
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "upgrade the controller", "lane %.40q holds no samples", batch.GetLane())
 	}
-	if !s.view.Load().has(batch.GetNode()) {
+	if !s.view.Load().mayDeliver(batch.GetNode()) {
 		return nil, rpc.Refuse(connect.CodeUnavailable, "again in a moment", "the controller does not expect samples from this machine yet")
 	}
-	src := sourceOf(batch.GetNode())
-	src.mu.Lock()
-	defer src.mu.Unlock()
-	switch err := s.deliver(ctx, src, batch, now); {
+
+	lane := laneOf(batch.GetNode())
+	lane.mu.Lock()
+	defer lane.mu.Unlock()
+	switch err := s.deliverBatch(ctx, lane, batch, now); {
 	case errors.Is(err, errFlood):
-		src.complaint.Store(&complaint{now, "sends too many samples and is being slowed down"})
+		lane.complaint.Store(&complaint{now, "sends too many samples and is being slowed down"})
 		return nil, rpc.Refuse(connect.CodeResourceExhausted, "again later", "%w", err)
 	case err != nil:
 		return nil, rpc.Refuse(connect.CodeUnavailable, "warren status, on the controller", "%w", err)
 	}
-	return &fleetv1.Receipt{Sequence: src.sequence}, nil
+	return &fleetv1.Receipt{Sequence: lane.sequence}, nil
 }
 
-func (s *Store) deliver(ctx context.Context, src *source, batch *fleetv1.Batch, now int64) error {
-	if stream := strconv.FormatUint(batch.GetStream(), 16); stream != src.stream {
-		if src.stream != "" && !src.streams.AllowN(time.UnixMilli(now), 1) {
+// deliverBatch stores the new entries of a batch. The caller holds lane.mu.
+func (s *Store) deliverBatch(ctx context.Context, lane *laneState, batch *fleetv1.Batch, now int64) error {
+	if stream := strconv.FormatUint(batch.GetStream(), 16); stream != lane.stream {
+		if lane.stream != "" && !lane.streamLimiter.AllowN(time.UnixMilli(now), 1) {
 			return errFlood
 		}
-		if err := s.resume(ctx, src, stream, now); err != nil {
+		if err := s.resumeStream(ctx, lane, stream, now); err != nil {
 			return err
 		}
 	}
+
 	entries := batch.GetEntries()
 	if len(entries) == 0 {
 		return nil
 	}
-	if err := s.writable(deliveryReserve); err != nil {
+	if err := s.checkWritable(deliveryReserve); err != nil {
 		return err
 	}
 	if batch.GetLane() == string(fleet.PolledSamples) {
-		return s.deliverPolls(ctx, src, entries, now)
+		return s.deliverPolls(ctx, lane, entries, now)
 	}
-	d := delivery{source: src, now: now, maxAge: uint64(now - s.horizon())}
-	if from := now - int64(min(entries[0].GetAgeMs(), d.maxAge)) - datingSlack; from <= src.filledTo {
-		filled, err := s.entries(ctx, src.id, from, src.filledTo)
+
+	// Find the readings of this batch that may already have been copied from another controller.
+	d := delivery{laneState: lane, now: now, maxAge: uint64(now - s.retentionHorizon())}
+	if from := now - int64(min(entries[0].GetAgeMs(), d.maxAge)) - timestampSlack; from <= lane.filledTo {
+		stored, err := s.storedSequences(ctx, lane.ledgerOwner, from, lane.filledTo)
 		if err != nil {
 			return err
 		}
-		d.filled = filled[src.stream]
+		d.copied = stored[lane.stream]
 	}
-	maps.DeleteFunc(src.series, func(_ seriesKey, u *seriesUse) bool {
-		return u.reading != src.readings && now-u.arrived > seriesMemory
+
+	// Forget the series that are out of use.
+	maps.DeleteFunc(lane.series, func(_ seriesKey, u *seriesUse) bool {
+		return u.lastReading != lane.readingCount && now-u.lastArrival > seriesIdleTimeout
 	})
-	for some := range slices.Chunk(entries, entriesPerCommit) {
-		if err := s.update(ctx, deliveryReserve, func(tx *transaction) error { return d.add(tx, some) }); err != nil {
-			src.stream = "" // what it remembers is ahead of the ledger
+
+	for group := range slices.Chunk(entries, entriesPerCommit) {
+		if err := s.withTransaction(ctx, deliveryReserve, func(tx *transaction) error { return d.addEntries(tx, group) }); err != nil {
+			lane.stream = "" // the lane is ahead of its ledger, so read the ledger again
 			return err
 		}
 		if d.flooded {
@@ -153,20 +166,23 @@ func (s *Store) deliver(ctx context.Context, src *source, batch *fleetv1.Batch, 
 	return nil
 }
 
-// resume reads how far a stream has come, and which series the machine had last.
-func (s *Store) resume(ctx context.Context, src *source, stream string, now int64) error {
-	src.stream = ""
-	src.sequence = 0
-	src.last = 0
+// resumeStream restores a lane from the tsdb: the highest sequence number of the stream, and the
+// series of the machine's newest reading.
+func (s *Store) resumeStream(ctx context.Context, lane *laneState, stream string, now int64) error {
+	lane.stream = ""
+	lane.sequence = 0
+	lane.lastTime = 0
+
 	var newest int64
-	for _, from := range []int64{now - hour, s.horizon()} {
-		err := s.scan(ctx, from, math.MaxInt64, ledgerOf(src.id), func(r run) error {
+	// Search the last hour first, and the whole retention period only if that finds nothing.
+	for _, from := range []int64{now - hour, s.retentionHorizon()} {
+		err := s.scanSeries(ctx, from, math.MaxInt64, selectLedger(lane.ledgerOwner), func(r sampleRun) error {
 			last := r.samples[len(r.samples)-1].Timestamp
 			newest = max(newest, last)
 			if r.labels.Get(streamLabel) == stream {
-				src.last = last
+				lane.lastTime = last
 				for _, p := range r.samples {
-					src.sequence = max(src.sequence, sequenceOf(p))
+					lane.sequence = max(lane.sequence, sequenceOf(p))
 				}
 			}
 			return nil
@@ -174,46 +190,53 @@ func (s *Store) resume(ctx context.Context, src *source, stream string, now int6
 		if err != nil {
 			return err
 		}
-		if src.sequence != 0 {
+		if lane.sequence != 0 {
 			break
 		}
 	}
-	src.readings++
-	err := s.scan(ctx, newest, newest, readingsOf(src.id), func(r run) error {
-		if m, ok := series.Lookup(r.name()); ok && !value.IsStaleNaN(r.samples[0].Value) {
-			src.series[seriesKey{m.Name, r.labels.Get(m.Label)}] = &seriesUse{arrived: now, reading: src.readings}
+
+	lane.readingCount++
+	err := s.scanSeries(ctx, newest, newest, selectDelivered(lane.ledgerOwner), func(r sampleRun) error {
+		if m, ok := series.Lookup(r.metricName()); ok && !value.IsStaleNaN(r.samples[0].Value) {
+			lane.series[seriesKey{m.Name, r.labels.Get(m.Label)}] = &seriesUse{lastArrival: now, lastReading: lane.readingCount}
 		}
 		return nil
 	})
 	if err == nil {
-		src.stream = stream
+		lane.stream = stream
 	}
 	return err
 }
 
-// delivery is one batch on its way into the tsdb.
+// delivery stores one batch of readings in the tsdb.
 type delivery struct {
-	*source
-	now     int64
-	maxAge  uint64
-	filled  spans // entries that another controller has brought already
+	*laneState
+	now int64
+	// maxAge is the age, in milliseconds, above which an entry is past the retention.
+	maxAge uint64
+	copied spanSet // the sequence numbers already copied from another controller
+	// flooded is set when the machine has exceeded its rate limit.
 	flooded bool
 }
 
-func (d *delivery) add(tx *transaction, entries []*fleetv1.Entry) error {
+// addEntries appends the entries that are new. At the rate limit it stops and sets d.flooded.
+func (d *delivery) addEntries(tx *transaction, entries []*fleetv1.Entry) error {
 	for _, e := range entries {
 		if e.GetSequence() <= d.sequence {
 			continue
 		}
+
 		samples, err := series.Decode(e.GetBody())
-		if !d.samples.AllowN(time.UnixMilli(d.now), entryCost+len(samples)) {
+		if !d.sampleLimiter.AllowN(time.UnixMilli(d.now), entryCost+len(samples)) {
 			d.flooded = true
 			return nil
 		}
+
 		d.sequence = e.GetSequence()
 		switch {
 		case err != nil:
 			d.complaint.Store(&complaint{d.now, "sent a reading that was dropped: " + err.Error()})
+		// A reading that is past the retention is dropped.
 		case e.GetAgeMs() > d.maxAge:
 		default:
 			if err := d.addReading(tx, samples, d.now-int64(e.GetAgeMs())); err != nil {
@@ -224,28 +247,34 @@ func (d *delivery) add(tx *transaction, entries []*fleetv1.Entry) error {
 	return nil
 }
 
-func (d *delivery) addReading(tx *transaction, samples []fleet.Sample, taken int64) error {
-	d.last = after(d.last, taken, d.now)
-	d.readings++
-	held := d.filled.has(d.sequence)
+// addReading appends a reading's samples and its ledger sample, and marks stale the series that
+// only the previous reading had. If the reading was already copied, it only notes which series are
+// in use.
+func (d *delivery) addReading(tx *transaction, samples []fleet.Sample, takenAt int64) error {
+	d.lastTime = keepInOrder(d.lastTime, takenAt, d.now)
+	d.readingCount++
+	isStored := d.copied.contains(d.sequence)
+
 	for _, sample := range samples {
+		// The machine's clock is stored as an offset from this controller's clock.
 		if sample.Name == series.Time {
-			offset := sample.Value - float64(taken)/float64(second)
+			offset := sample.Value - float64(takenAt)/float64(second)
 			sample = fleet.Sample{Name: series.ClockOffset, Value: math.Round(offset*100) / 100}
 		}
 		key := seriesKey{sample.Name, sample.Thing}
-		if use := d.use(key); use != nil && !held {
-			if err := d.append(tx, key, use, sample.Value); err != nil {
+		if use := d.trackSeries(key); use != nil && !isStored {
+			if err := d.appendSample(tx, key, use, sample.Value); err != nil {
 				return err
 			}
 		}
 	}
-	if held {
+	if isStored {
 		return nil
 	}
+
 	for key, use := range d.series {
-		if use.reading == d.readings-1 {
-			if err := d.append(tx, key, use, staleMarker()); err != nil {
+		if use.lastReading == d.readingCount-1 {
+			if err := d.appendSample(tx, key, use, staleMarker()); err != nil {
 				return err
 			}
 		}
@@ -253,39 +282,43 @@ func (d *delivery) addReading(tx *transaction, samples []fleet.Sample, taken int
 	return d.appendLedger(tx)
 }
 
-func (src *source) appendLedger(tx *transaction) error {
-	ledger := labels.FromStrings(nameLabel, ledgerName, nodeLabel, src.id, streamLabel, src.stream)
-	_, err := tx.Append(0, ledger, src.last, math.Float64frombits(src.sequence))
+// appendLedger records the lane's sequence number, as the bits of a sample's value.
+func (lane *laneState) appendLedger(tx *transaction) error {
+	ledger := labels.FromStrings(nameLabel, ledgerName, nodeLabel, lane.ledgerOwner, streamLabel, lane.stream)
+	_, err := tx.Append(0, ledger, lane.lastTime, math.Float64frombits(lane.sequence))
 	return err
 }
 
-// use notes that the current reading has a series. It is nil for one too many.
-func (d *delivery) use(key seriesKey) *seriesUse {
+// trackSeries records that the current reading has a series. It returns nil if the series is new
+// and exceeds maxSeries. A metric without a label is exempt from that limit.
+func (d *delivery) trackSeries(key seriesKey) *seriesUse {
 	use := d.series[key]
 	if use == nil {
-		if key.thing != "" && len(d.series) >= maxSeries {
+		if key.labelValue != "" && len(d.series) >= maxSeries {
 			d.complaint.Store(&complaint{d.now, fmt.Sprintf("has more than %d series, so new ones are dropped", maxSeries)})
 			return nil
 		}
 		use = &seriesUse{}
 		d.series[key] = use
 	}
-	use.arrived = d.now
-	use.reading = d.readings
+
+	use.lastArrival = d.now
+	use.lastReading = d.readingCount
 	return use
 }
 
-func (d *delivery) append(tx *transaction, key seriesKey, use *seriesUse, v float64) (err error) {
-	// The reference saves building the labels, until the series leaves memory.
+func (d *delivery) appendSample(tx *transaction, key seriesKey, use *seriesUse, v float64) (err error) {
+	// The cached reference saves building the labels. It works until the series leaves memory.
 	if use.ref != 0 {
-		if _, err := tx.Append(use.ref, labels.EmptyLabels(), d.last, v); err == nil {
+		if _, err := tx.Append(use.ref, labels.EmptyLabels(), d.lastTime, v); err == nil {
 			return nil
 		}
 	}
-	pairs := []string{nameLabel, key.name, nodeLabel, d.id}
+
+	pairs := []string{nameLabel, key.name, nodeLabel, d.ledgerOwner}
 	if m, _ := series.Lookup(key.name); m.Label != "" {
-		pairs = append(pairs, m.Label, key.thing)
+		pairs = append(pairs, m.Label, key.labelValue)
 	}
-	use.ref, err = tx.Append(0, labels.FromStrings(pairs...), d.last, v)
+	use.ref, err = tx.Append(0, labels.FromStrings(pairs...), d.lastTime, v)
 	return err
 }

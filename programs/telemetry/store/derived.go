@@ -16,63 +16,72 @@ import (
 	"warren/fleet/series"
 )
 
-// presence is a machine's newest sample of warren_up, or a device's of warren_agentless_unpolled.
-type presence struct {
-	at int64
-	up float64
+// presenceSample is a sample of a machine's warren_up or of a device's warren_agentless_unpolled.
+type presenceSample struct {
+	at    int64
+	value float64
 }
 
-// presences is how far both have been written.
-type presences struct {
-	of     *view
+// presenceState records the last successful call of writePresence.
+type presenceState struct {
+	view *view
+	// minute is the time of the call, in minutes since the Unix epoch.
 	minute int64
-	last   map[string]presence
+	// newest maps the ID of a machine or device to its newest sample.
+	newest map[string]presenceSample
 }
 
-// writePresence samples both where they have changed, and once in each minute. The series of a
-// machine that is no longer known to be up or down ends.
+// writePresence writes warren_up for machines, and warren_agentless_unpolled for devices that
+// nobody polls. It writes a sample at each change, and otherwise once a minute. A series gets a
+// staleness marker when its machine's presence becomes unknown, or its device is polled again.
 func (s *Store) writePresence(v *view) {
 	now := s.now()
-	held := s.presence
+	previous := s.presence
+
+	// Collect the machines and devices that may need a sample.
 	due := map[string]bool{}
-	add := func(ids []string) {
+	markDue := func(ids []string) {
 		for _, id := range ids {
 			due[id] = true
 		}
 	}
-	add(v.devices.unpolled)
-	if held.of == nil || held.minute != now/minute {
-		add(v.ids)
+	markDue(v.devices.unpolled)
+	if previous.view == nil || previous.minute != now/minute {
+		markDue(v.machineIDs)
 	}
-	if held.of != nil {
-		add(held.of.devices.unpolled)
-		for was, is := range v.Changes(held.of.Roster) {
-			due[cmp.Or(is, was).GetId()] = true
+	if previous.view != nil {
+		markDue(previous.view.devices.unpolled)
+		for oldRow, newRow := range v.Changes(previous.view.Roster) {
+			due[cmp.Or(newRow, oldRow).GetId()] = true
 		}
 	}
+
 	unpolled := make(map[string]bool, len(v.devices.unpolled))
 	for _, id := range v.devices.unpolled {
 		unpolled[id] = true
 	}
-	written := make(map[string]presence, len(due))
-	err := s.update(context.Background(), derivedReserve, func(tx *transaction) error {
+
+	written := make(map[string]presenceSample, len(due))
+	err := s.withTransaction(context.Background(), derivedReserve, func(tx *transaction) error {
 		for id := range due {
-			name, up := series.Up, staleMarker()
+			name, value := series.Up, staleMarker()
 			if isDevice(id) {
 				name = series.Unpolled
 			}
-			switch p := v.Machine(id).GetPresence(); {
-			case unpolled[id], v.has(id) && p == fleetv1.Presence_PRESENCE_ONLINE:
-				up = 1
-			case v.has(id) && p == fleetv1.Presence_PRESENCE_OFFLINE:
-				up = 0
+			switch presence := v.Machine(id).GetPresence(); {
+			case unpolled[id], v.mayDeliver(id) && presence == fleetv1.Presence_PRESENCE_ONLINE:
+				value = 1
+			case v.mayDeliver(id) && presence == fleetv1.Presence_PRESENCE_OFFLINE:
+				value = 0
 			}
-			last, sampled := held.last[id]
-			if math.IsNaN(up) && (!sampled || math.IsNaN(last.up)) || last.up == up && last.at/minute == now/minute {
+
+			// Skip a series that is already stale, or that already has this value in this minute.
+			last, sampled := previous.newest[id]
+			if math.IsNaN(value) && (!sampled || math.IsNaN(last.value)) || last.value == value && last.at/minute == now/minute {
 				continue
 			}
-			written[id] = presence{after(last.at, now, now), up}
-			if _, err := tx.Append(0, labels.FromStrings(nameLabel, name, nodeLabel, id), written[id].at, up); err != nil {
+			written[id] = presenceSample{keepInOrder(last.at, now, now), value}
+			if _, err := tx.Append(0, labels.FromStrings(nameLabel, name, nodeLabel, id), written[id].at, value); err != nil {
 				return err
 			}
 		}
@@ -84,35 +93,39 @@ func (s *Store) writePresence(v *view) {
 		}
 		return
 	}
-	if held.last == nil {
-		held.last = map[string]presence{}
+
+	if previous.newest == nil {
+		previous.newest = map[string]presenceSample{}
 	}
-	if held.minute != now/minute {
-		maps.DeleteFunc(held.last, func(_ string, p presence) bool { return math.IsNaN(p.up) })
+	if previous.minute != now/minute {
+		maps.DeleteFunc(previous.newest, func(_ string, p presenceSample) bool { return math.IsNaN(p.value) })
 	}
-	maps.Copy(held.last, written)
-	s.presence = presences{v, now / minute, held.last}
+	maps.Copy(previous.newest, written)
+	s.presence = presenceState{v, now / minute, previous.newest}
 }
 
-// after is t, moved just past last if that keeps a series in order. A last in the
-// future means that the clock was set back, and does not count.
-func after(last, t, now int64) int64 {
+// keepInOrder returns the time for a new sample that was taken at t. That is t, or just after last
+// if t would be out of order. A last in the future means that the clock was set back, and is
+// ignored.
+func keepInOrder(last, t, now int64) int64 {
 	if last > now+second {
 		return t
 	}
 	return max(t, last+1)
 }
 
-// Appender takes the results of recording rules, labelled as queries give them.
+// Appender returns an appender for the results of recording rules. It expects labels as queries
+// return them, including the roster's labels.
 func (s *Store) Appender(ctx context.Context) storage.Appender {
-	return recorder{s.begin(ctx, derivedReserve)}
+	return ruleAppender{s.beginTransaction(ctx, derivedReserve)}
 }
 
-type recorder struct{ *transaction }
+// ruleAppender refuses built-in metrics, and removes the roster's labels before it stores a sample.
+type ruleAppender struct{ *transaction }
 
-func (r recorder) Append(_ storage.SeriesRef, l labels.Labels, t int64, v float64) (storage.SeriesRef, error) {
-	if name := l.Get(nameLabel); inReading(name) || slices.Contains([]string{series.Up, series.AgentlessUp, series.SourceUp, series.Unpolled, series.Silent}, name) {
+func (r ruleAppender) Append(_ storage.SeriesRef, l labels.Labels, t int64, v float64) (storage.SeriesRef, error) {
+	if name := l.Get(nameLabel); isReadingMetric(name) || slices.Contains([]string{series.Up, series.AgentlessUp, series.SourceUp, series.Unpolled, series.Silent}, name) {
 		return 0, fmt.Errorf("%s is a built-in metric, which no rule may record", name)
 	}
-	return r.transaction.Append(0, r.store.view.Load().stored(l, recordedOwner), t, v)
+	return r.transaction.Append(0, r.store.view.Load().storedLabels(l, recordedOwner), t, v)
 }

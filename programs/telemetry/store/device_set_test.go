@@ -89,8 +89,8 @@ func TestQueriesPassOverTheSensorsThatTheyDoNotAskFor(t *testing.T) {
 		t.Errorf("without a grant on the source one reads %s", got)
 	}
 	q := &querier{view: c.view.Load(), scope: fleet.Scope{All: true}}
-	for _, m := range []*labels.Matcher{equal(deviceLabel, "s1.plant"), equal("site", "oslo"), labels.MustNewMatcher(labels.MatchNotEqual, classLabel, "sensor")} {
-		if owners := q.candidates([]*labels.Matcher{m}); owners == nil || len(owners) > 10 {
+	for _, m := range []*labels.Matcher{equalMatcher(deviceLabel, "s1.plant"), equalMatcher("site", "oslo"), labels.MustNewMatcher(labels.MatchNotEqual, classLabel, "sensor")} {
+		if owners := q.candidateOwners([]*labels.Matcher{m}); owners == nil || len(owners) > 10 {
 			t.Errorf("%s reads all sensors", m)
 		}
 	}
@@ -115,7 +115,7 @@ func TestASourceHasABudgetBesideItsPollers(t *testing.T) {
 	m, rows := newMesh(t), sensors(100)
 	m.list()
 	c := m.add()
-	c.poller("01").newSeries, c.poller("01").samples = rate.NewLimiter(0, 0), rate.NewLimiter(0, 100*entryCost)
+	c.pollLane("01").seriesLimiter, c.pollLane("01").sampleLimiter = rate.NewLimiter(0, 0), rate.NewLimiter(0, 100*entryCost)
 	for ago := 60; ago > 0; ago-- {
 		c.polled("01", m.heard(time.Duration(ago)*time.Minute, rows, 20)...)
 	}
@@ -155,8 +155,8 @@ func TestSensorsAndTheirSourceGoToRemoteStorage(t *testing.T) {
 		body, _ := io.ReadAll(r.Body)
 		runs, _ := decodeRuns(body, maxWriteBytes)
 		for _, r := range runs {
-			if r.name() != series.Up {
-				got = append(got, r.name()+" "+r.labels.Get(deviceLabel)+" "+r.labels.Get(classLabel))
+			if r.metricName() != series.Up {
+				got = append(got, r.metricName()+" "+r.labels.Get(deviceLabel)+" "+r.labels.Get(classLabel))
 			}
 		}
 	}))
@@ -194,14 +194,14 @@ func BenchmarkCopyingSensors(b *testing.B) {
 	b.Run("comparing", func(b *testing.B) {
 		f := second.newFiller()
 		for b.Loop() {
-			m.must(f.fill(b.Context(), second.view.Load(), second.now()))
+			m.must(f.fillFromPeers(b.Context(), second.view.Load(), second.now()))
 		}
 	})
 	m.must(first.forwardOnce())
 	b.Run("forwarding", func(b *testing.B) {
 		for half := 0; b.Loop(); half = 1 - half {
 			b.StopTimer()
-			m.pass(forwardEvery)
+			m.pass(forwardInterval)
 			first.polled("01", m.heard(0, rows[half*5000:][:5000], 8)...)
 			b.StartTimer()
 			m.must(first.forwardOnce())

@@ -18,47 +18,52 @@ import (
 	report "warren/fleet/source"
 )
 
-// isDevice reports whether an owner is a device without an agent.
+// isDevice reports whether the owner of a series is a device without an agent.
 func isDevice(owner string) bool { return fleet.SourceOf(owner) != "" }
 
-// isPolled reports whether a metric of a device without an agent comes from its polls. The other
-// metrics are written by controllers, or are named like recording rules.
+// isPolled reports whether a metric of a device without an agent comes from the device's polls. Its
+// other metrics are written by controllers, or have a colon in their name as recording rules do.
 func isPolled(name string) bool {
 	return name != "ALERTS" && name != series.Unpolled && name != series.Silent && !strings.Contains(name, ":")
 }
 
 func staleMarker() float64 { return math.Float64frombits(value.StaleNaN) }
 
-// devices is what the store looks up in a fleet.Agentless. It is immutable.
-type devices struct {
-	of *fleetv1.AgentlessDevices
-	// ids and labels come from the row of each source. They leave out the device sets.
+// deviceIndex holds the facts about a fleet.Agentless that the store looks up often. It is
+// immutable.
+type deviceIndex struct {
+	builtFrom *fleetv1.AgentlessDevices
+	// ids, labels and unpolled cover the roster's one row for each source. They leave out the
+	// devices inside device sets. labels is keyed by ID.
 	ids      []string
 	labels   map[string]labels.Labels
 	unpolled []string
-	// sources are the sources that have a device set, and inSets counts the devices of all sets.
-	sources []*fleetv1.Machine
-	inSets  int
+	// setSources are the sources that have a device set. devicesInSets counts the devices of all
+	// sets.
+	setSources    []*fleetv1.Machine
+	devicesInSets int
 }
 
-func (d devices) next(a *fleet.Agentless) devices {
-	if a.Wire() != d.of {
-		d = devices{of: a.Wire(), labels: make(map[string]labels.Labels, len(d.labels))}
+// updatedFor returns the index of agentless. It reuses d's lists if the sources have not changed.
+func (d deviceIndex) updatedFor(agentless *fleet.Agentless) deviceIndex {
+	if agentless.Wire() != d.builtFrom {
+		d = deviceIndex{builtFrom: agentless.Wire(), labels: make(map[string]labels.Labels, len(d.labels))}
 		b := labels.NewScratchBuilder(6)
-		for _, m := range d.of.GetDevices() {
+		for _, m := range d.builtFrom.GetDevices() {
 			d.ids = append(d.ids, m.GetId())
-			d.labels[m.GetId()] = labelsOf(&b, m, "")
+			d.labels[m.GetId()] = rosterLabels(&b, m, "")
 			if m.GetPresence() == fleetv1.Presence_PRESENCE_UNSPECIFIED && m.GetPolled().GetUnpolled() {
 				d.unpolled = append(d.unpolled, m.GetId())
 			}
 			if m.GetPolled().GetIsSource() {
-				d.sources = append(d.sources, m)
+				d.setSources = append(d.setSources, m)
 			}
 		}
 	}
-	d.inSets = 0
-	for _, m := range d.sources {
-		d.inSets += a.Count(fleet.SourceOf(m.GetId()))
+
+	d.devicesInSets = 0
+	for _, m := range d.setSources {
+		d.devicesInSets += agentless.Count(fleet.SourceOf(m.GetId()))
 	}
 	return d
 }
@@ -74,37 +79,40 @@ func (v *view) deviceIDs() []string {
 	return out
 }
 
-// hides reports whether a metric is not shown for an owner. A source has warren_source_up alone, but
-// warren_agentless_up is stored for it too, as the record of when it was polled.
-func (v *view) hides(owner, name string) bool {
-	return followsState(name) && v.Machine(owner).GetPolled().GetIsSource() != (name == series.SourceUp)
+// hidesMetric reports whether a metric is hidden from readers for this owner. A source with a
+// device set shows warren_source_up, and other devices show warren_agentless_up. The latter is
+// stored for such a source too, as the record of when it was polled, but is hidden.
+func (v *view) hidesMetric(owner, name string) bool {
+	return isPollStateMetric(name) && v.Machine(owner).GetPolled().GetIsSource() != (name == series.SourceUp)
 }
 
-// period is the time between two reports of a device.
-func (v *view) period(id string) int64 {
-	if every := int64(v.Machine(id).GetPolled().GetEveryMs()); every > 0 && !v.Agentless.InDeviceSet(id) {
-		return min(every, int64(report.RepeatEvery/time.Millisecond))
+// reportInterval returns the time between two reports of a device, in milliseconds.
+func (v *view) reportInterval(id string) int64 {
+	if pollInterval := int64(v.Machine(id).GetPolled().GetEveryMs()); pollInterval > 0 && !v.Agentless.InDeviceSet(id) {
+		return min(pollInterval, int64(report.RepeatEvery/time.Millisecond))
 	}
 	return minute
 }
 
-// ended is a series that goes stale at a time, or else after its last sample. The marker is
-// not stored, since it would cut into a backlog that arrives later.
-type ended struct {
+// endedSeries is a series with a staleness marker added at staleAt, or just after its last sample
+// if that is later. The marker is not stored, since it would interrupt a backlog that arrives
+// later.
+type endedSeries struct {
 	storage.Series
-	at int64
+	staleAt int64
 }
 
-func (s ended) Iterator(chunkenc.Iterator) chunkenc.Iterator {
+func (s endedSeries) Iterator(chunkenc.Iterator) chunkenc.Iterator {
 	var points []promql.FPoint
 	it := s.Series.Iterator(nil)
 	for it.Next() == chunkenc.ValFloat {
 		t, v := it.At()
 		points = append(points, promql.FPoint{T: t, F: v})
-		s.at = max(s.at, t+1)
+		s.staleAt = max(s.staleAt, t+1)
 	}
 	if it.Err() != nil {
 		return it
 	}
-	return promql.NewStorageSeries(promql.Series{Floats: append(points, promql.FPoint{T: s.at, F: staleMarker()})}).Iterator(nil)
+
+	return promql.NewStorageSeries(promql.Series{Floats: append(points, promql.FPoint{T: s.staleAt, F: staleMarker()})}).Iterator(nil)
 }

@@ -13,7 +13,7 @@ import (
 
 func (c *controller) fill() {
 	c.mesh.Helper()
-	c.mesh.must(c.newFiller().fill(c.mesh.Context(), c.view.Load(), c.now()))
+	c.mesh.must(c.newFiller().fillFromPeers(c.mesh.Context(), c.view.Load(), c.now()))
 }
 
 func (c *controller) record(pairs ...string) {
@@ -74,7 +74,7 @@ func TestNoFillFromAWrongClock(t *testing.T) {
 	a, b := m.add(), m.add()
 	a.cfg.Now = func() time.Time { return m.clock.Add(-24 * time.Hour) }
 	a.deliver("01", minutes(1, 5)...)
-	if err := b.newFiller().fill(t.Context(), b.view.Load(), b.now()); err == nil || !strings.Contains(err.Error(), "1440 minutes apart") {
+	if err := b.newFiller().fillFromPeers(t.Context(), b.view.Load(), b.now()); err == nil || !strings.Contains(err.Error(), "1440 minutes apart") {
 		t.Errorf("fill gave %v", err)
 	}
 	b.want(loadCount, "")

@@ -21,322 +21,359 @@ import (
 )
 
 const (
-	forwardEvery = 30 * time.Second
-	// rateLimitPause follows a status 429 that names no pause itself.
+	forwardInterval = 30 * time.Second
+	// rateLimitPause is the shortest pause after status 429. Retry-After may ask for a longer one.
 	rateLimitPause = time.Second
-	// Samples outside readings have no ledger to tell when they are complete. They
-	// are forwarded at this age.
+	// forwardDelay is the age at which samples that are not part of a reading are forwarded. They
+	// have no ledger that shows when they are complete.
 	forwardDelay = minute
-	// forwardStep is how far one owner's samples may run ahead of another's.
-	// Prometheus takes none that is an hour older than its newest.
+	// forwardStep is how far one owner's samples may run ahead of another's. Prometheus refuses a
+	// sample that is an hour older than its newest sample.
 	forwardStep = 30 * minute
-	// handoverSlack covers the difference between two controllers' dates for the
-	// last reading that one of them forwarded.
+	// handoverSlack is added to a cursor that is taken over from another controller. It covers the
+	// difference between the two controllers' timestamps for the last forwarded reading.
 	handoverSlack = second / 2
 )
 
-// marks is how far samples have been forwarded. The tsdb is the queue.
-type marks struct {
-	// Target is a hash of the address that they went to.
-	Target string          `json:"target"`
-	Start  int64           `json:"start"`
-	Owners map[string]mark `json:"owners"`
+// forwardProgress records how far samples have been forwarded to the remote storage. There is no
+// separate queue: the unsent samples are read from the tsdb.
+type forwardProgress struct {
+	// Target is a hash of the remote storage's address and tenant.
+	Target string `json:"target"`
+	// Start is the time after which samples are forwarded.
+	Start int64 `json:"start"`
+	// Owners maps the ID of a series' owner to its cursor.
+	Owners map[string]forwardCursor `json:"owners"`
 
-	// Lacking has, by owner, when samples were taken that a primary storage has not got.
+	// Lacking maps an owner's ID to the period in which the remote storage lacks some of its
+	// samples.
 	Lacking map[string]interval `json:"lacking,omitempty"`
-	// Trimmed is the period of which some controller has deleted samples that this storage has.
+	// Trimmed is the period in which some controller has deleted samples because a primary remote
+	// storage has them.
 	Trimmed interval `json:"trimmed,omitzero"`
-	// Cut is the time up to which this controller has deleted them, by metric.
+	// Cut maps a metric's name to the time up to which this controller has deleted such samples.
 	Cut map[string]int64 `json:"cut,omitempty"`
 }
 
-// sent is the time up to which all owners' samples have been forwarded, as far as they had arrived.
-// Remote-written ones go last.
-func (m marks) sent() int64 { return max(m.Start, m.Owners[writtenOwner].Others) }
+// forwardedUntil returns the time up to which all owners' samples have been forwarded, except for
+// samples that arrived later. It uses the cursor of the remote-written series, which are sent last.
+func (p forwardProgress) forwardedUntil() int64 { return max(p.Start, p.Owners[writtenOwner].Others) }
 
-// mark is the times up to which an owner's samples have been forwarded.
-type mark struct {
+// forwardCursor holds the times up to which one owner's samples have been forwarded. Readings
+// applies to readings and polls, and Others to all other series.
+type forwardCursor struct {
 	Readings int64 `json:"readings"`
 	Others   int64 `json:"others"`
 }
 
-// progress holds the marks for other controllers to read.
-type progress struct {
-	mu  sync.Mutex
-	now marks
-	// late has the polls that were stored behind the marks since the last round.
-	late map[string]interval
+// sharedProgress publishes the forwardProgress to queries and to other controllers.
+type sharedProgress struct {
+	mu      sync.Mutex
+	current forwardProgress
+	// latePolls maps a device's ID to the period of its polls that have been stored behind its
+	// cursor since the last round of forwarding.
+	latePolls map[string]interval
 }
 
-// overview shares its maps, which must not be changed.
-func (p *progress) overview() marks {
+// peek returns the progress without copying its maps, so the caller must not change them.
+func (p *sharedProgress) peek() forwardProgress {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.now
+	return p.current
 }
 
-func (p *progress) get() marks {
-	m := p.overview()
-	m.Owners = copyOf(m.Owners)
-	m.Lacking = copyOf(m.Lacking)
-	m.Cut = copyOf(m.Cut)
-	return m
+// clone returns a copy of the progress that the caller may change.
+func (p *sharedProgress) clone() forwardProgress {
+	progress := p.peek()
+	progress.Owners = cloneMap(progress.Owners)
+	progress.Lacking = cloneMap(progress.Lacking)
+	progress.Cut = cloneMap(progress.Cut)
+	return progress
 }
 
-func copyOf[V any](m map[string]V) map[string]V {
+// cloneMap is like maps.Clone, but never returns nil.
+func cloneMap[V any](m map[string]V) map[string]V {
 	out := make(map[string]V, len(m))
 	maps.Copy(out, m)
 	return out
 }
 
-// noteLate notes a poll that fills a gap, if it will not be forwarded.
-func (p *progress) noteLate(owner string, t int64) {
+// recordLatePoll records a poll that fills a gap at time t, if forwarding has already passed t and
+// so will not send it.
+func (p *sharedProgress) recordLatePoll(owner string, t int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if t <= p.now.Owners[owner].Readings {
-		p.late[owner] = p.late[owner].with(interval{t, t})
+	if t <= p.current.Owners[owner].Readings {
+		p.latePolls[owner] = p.latePolls[owner].extendedBy(interval{t, t})
 	}
 }
 
-// takeLate moves what noteLate has noted into m.
-func (p *progress) takeLate(m marks) {
+// moveLatePollsTo adds the periods of the late polls to progress.Lacking, and forgets them.
+func (p *sharedProgress) moveLatePollsTo(progress forwardProgress) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	m.lack(p.late)
-	clear(p.late)
+	progress.addLacking(p.latePolls)
+	clear(p.latePolls)
 }
 
-func (m marks) lack(more map[string]interval) {
-	for owner, i := range more {
-		m.Lacking[owner] = m.Lacking[owner].with(i)
+func (p forwardProgress) addLacking(periods map[string]interval) {
+	for owner, period := range periods {
+		p.Lacking[owner] = p.Lacking[owner].extendedBy(period)
 	}
 }
 
-func (p *progress) set(m marks) {
+func (p *sharedProgress) set(progress forwardProgress) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.now = m
+	p.current = progress
 }
 
+// runForward forwards samples and maintains a primary storage, in rounds, until ctx ends.
 func (s *Store) runForward(ctx context.Context) {
 	t := &trimmer{Store: s}
-	for led, wait := false, forwardEvery; retry.PauseOrWake(ctx, wait, s.settingsChanged); {
+	for wasLeader, wait := false, forwardInterval; retry.PauseOrWake(ctx, wait, s.settingsChanged); {
 		v := s.view.Load()
-		err := s.forward(ctx, v, led)
+		err := s.forwardRound(ctx, v, wasLeader)
 		s.problems.set("Samples do not reach the remote storage", err, "Check it, and warren storage show.")
-		s.tend(ctx, t, v)
+		s.maintainPrimary(ctx, t, v)
+
 		status, _ := errors.AsType[statusError](err)
-		led = v.GetLeader() == v.GetSelf()
-		wait = max(forwardEvery, status.wait)
+		wasLeader = v.GetLeader() == v.GetSelf()
+		wait = max(forwardInterval, status.retryAfter)
 		if status.code == http.StatusTooManyRequests {
-			wait = max(rateLimitPause, status.wait)
+			wait = max(rateLimitPause, status.retryAfter)
 		}
 	}
 }
 
-// tend checks a primary storage, and leaves samples to it.
-func (s *Store) tend(ctx context.Context, t *trimmer, v *view) {
-	s.probed.Store(new(s.probe(ctx, v)))
-	s.problems.set("Samples that the remote storage has are not deleted here", t.trim(ctx, v), "Check the disk of "+s.cfg.Dir+".")
+// maintainPrimary probes a primary storage, and deletes the local samples that the storage has.
+func (s *Store) maintainPrimary(ctx context.Context, t *trimmer, v *view) {
+	s.probeResult.Store(new(s.probePrimary(ctx, v)))
+	s.problems.set("Samples that the remote storage has are not deleted here", t.trimSamples(ctx, v), "Check the disk of "+s.cfg.Dir+".")
 	if !v.settings.Remote.Primary {
-		s.problems.set(longQueries, nil, "")
-		s.problems.set(unverified, nil, "")
+		s.problems.set(longQueriesProblem, nil, "")
+		s.problems.set(unverifiedProblem, nil, "")
 	}
 }
 
-// saveMarks syncs the file once the marks tell which samples were deleted here.
-func (s *Store) saveMarks(m marks) error {
-	if m.Trimmed.empty() {
-		return s.writeState(forwardFile, m, disk.NoSync)
+// saveProgress writes the progress to disk. Once samples have been deleted, it also syncs the file,
+// because queries need it to know which samples are gone.
+func (s *Store) saveProgress(progress forwardProgress) error {
+	if progress.Trimmed.isEmpty() {
+		return s.writeState(forwardFile, progress, disk.NoSync)
 	}
-	return s.writeState(forwardFile, m, disk.SyncFileAndDir)
+	return s.writeState(forwardFile, progress, disk.SyncFileAndDir)
 }
 
-// forward sends new samples to the remote storage if this controller leads. The
-// others follow its marks, to go on from there. led is whether it led last time.
-func (s *Store) forward(ctx context.Context, v *view, led bool) error {
+// forwardRound sends new samples to the remote storage if this controller is the leader. The other
+// controllers only copy the leader's progress, so that they can take over from there. wasLeader is
+// true if this controller was the leader in the previous round.
+func (s *Store) forwardRound(ctx context.Context, v *view, wasLeader bool) error {
 	remote := v.settings.Remote
 	if remote.Write == "" {
 		return nil
 	}
-	m := s.progress.get()
-	if target := fmt.Sprintf("%x", sha256.Sum256([]byte(remote.Write+" "+remote.Tenant))); m.Target != target {
-		m.Target = target
-		// A primary storage that has moved goes on where it was: what waits for it is nowhere else for long.
-		if !remote.Primary || m.Trimmed.empty() {
-			m.Start = s.now() - 5*minute
-			m.Owners = map[string]mark{}
+
+	progress := s.progress.clone()
+	if target := fmt.Sprintf("%x", sha256.Sum256([]byte(remote.Write+" "+remote.Tenant))); progress.Target != target {
+		progress.Target = target
+		// A new target starts with the last five minutes. But if samples were already left to a
+		// primary storage, forwarding keeps its place, since the unsent samples are not kept long
+		// anywhere else.
+		if !remote.Primary || progress.Trimmed.isEmpty() {
+			progress.Start = s.now() - 5*minute
+			progress.Owners = map[string]forwardCursor{}
 		}
 	}
-	s.progress.takeLate(m)
+	s.progress.moveLatePollsTo(progress)
+
 	defer func() {
 		horizon := s.retention.horizon.Load()
-		maps.DeleteFunc(m.Owners, func(_ string, at mark) bool { return at.Others < horizon })
-		maps.DeleteFunc(m.Lacking, func(_ string, i interval) bool { return i.To < horizon })
-		maps.DeleteFunc(m.Cut, func(_ string, at int64) bool { return at < horizon })
-		s.progress.set(m)
-		if err := s.saveMarks(m); err != nil {
+		maps.DeleteFunc(progress.Owners, func(_ string, cursor forwardCursor) bool { return cursor.Others < horizon })
+		maps.DeleteFunc(progress.Lacking, func(_ string, i interval) bool { return i.To < horizon })
+		maps.DeleteFunc(progress.Cut, func(_ string, cutoff int64) bool { return cutoff < horizon })
+		s.progress.set(progress)
+		if err := s.saveProgress(progress); err != nil {
 			s.cfg.Log.Warn("progress was not saved", "err", err)
 		}
 	}()
-	leads := v.GetLeader() == v.GetSelf()
+
+	isLeader := v.GetLeader() == v.GetSelf()
 	for _, peer := range v.peers {
-		if peer == v.GetLeader() || leads && !led {
-			s.adopt(ctx, peer, &m)
+		if peer == v.GetLeader() || isLeader && !wasLeader {
+			s.adoptProgress(ctx, peer, &progress)
 		}
 	}
-	// Marks must not pass samples that are still to be copied: the others would delete them unsent.
-	isStillFilling := remote.Primary && len(v.peers) > 0 && !s.filled.Load()
-	if !leads || isStillFilling {
+
+	// Wait until this controller has copied its missing samples from its peers. If the cursors
+	// passed those samples, the peers would delete them although they were never sent.
+	isStillFilling := remote.Primary && len(v.peers) > 0 && !s.hasFilled.Load()
+	if !isLeader || isStillFilling {
 		return nil
 	}
-	f := &forwarder{Store: s, view: v, sent: m, batched: map[string]mark{}}
-	f.out.send = func(runs []run) error { return f.send(ctx, runs) }
+
+	f := &forwarder{Store: s, view: v, progress: progress, batchedCursors: map[string]forwardCursor{}}
+	f.batch.send = func(runs []sampleRun) error { return f.sendBatch(ctx, runs) }
 	if err := f.forwardAll(ctx); err != nil {
 		return err
 	}
-	maps.Copy(m.Owners, f.batched)
+	maps.Copy(progress.Owners, f.batchedCursors)
 	return nil
 }
 
-// adopt moves m up to a peer's marks.
-func (s *Store) adopt(ctx context.Context, peer string, m *marks) {
-	var theirs marks
-	if err := peers.Post(ctx, s.cfg.Peers, peer, progressPath, nil, 10*time.Second, into(&theirs)); err != nil || theirs.Target != m.Target {
+// adoptProgress merges a peer's progress into progress. It does nothing if the peer does not answer
+// or forwards to another target.
+func (s *Store) adoptProgress(ctx context.Context, peer string, progress *forwardProgress) {
+	var theirs forwardProgress
+	if err := peers.Post(ctx, s.cfg.Peers, peer, progressPath, nil, 10*time.Second, jsonInto(&theirs)); err != nil || theirs.Target != progress.Target {
 		return
 	}
-	m.Start, m.Trimmed = min(m.Start, theirs.Start), m.Trimmed.with(theirs.Trimmed)
-	m.lack(theirs.Lacking)
-	for owner, at := range theirs.Owners {
-		ours := m.Owners[owner]
-		if at.Readings > ours.Readings+handoverSlack {
-			ours.Readings = at.Readings + handoverSlack
+
+	progress.Start, progress.Trimmed = min(progress.Start, theirs.Start), progress.Trimmed.extendedBy(theirs.Trimmed)
+	progress.addLacking(theirs.Lacking)
+	for owner, cursor := range theirs.Owners {
+		ours := progress.Owners[owner]
+		if cursor.Readings > ours.Readings+handoverSlack {
+			ours.Readings = cursor.Readings + handoverSlack
 		}
-		m.Owners[owner] = mark{ours.Readings, max(ours.Others, at.Others)}
+		progress.Owners[owner] = forwardCursor{ours.Readings, max(ours.Others, cursor.Others)}
 	}
 }
 
-// forwarder is one round of forwarding.
+// forwarder holds the state of one round of forwarding.
 type forwarder struct {
 	*Store
-	view    *view
-	out     batcher
-	sent    marks
-	batched map[string]mark // the marks once out has been sent
-	splits  int             // see maxSplits
-	paused  time.Duration   // for the storage's rate limit
+	view           *view
+	batch          batcher
+	progress       forwardProgress
+	batchedCursors map[string]forwardCursor // by owner; they enter progress once the batch has been sent
+	splits         int                      // how often a refused request was halved; see maxSplits
+	paused         time.Duration            // the total wait for the storage's rate limit
 }
 
-// unsent is the samples of one owner that are to be forwarded.
-type unsent struct {
-	owner   string
-	at, end mark
+// backlog is the range of one owner's samples that still have to be forwarded.
+type backlog struct {
+	owner       string
+	cursor, end forwardCursor
 }
 
-// oldest is the time after which they begin.
-func (u *unsent) oldest() int64 {
+// startTime returns the time after which the unsent samples begin, or math.MaxInt64 if there are
+// none.
+func (b *backlog) startTime() int64 {
 	t := int64(math.MaxInt64)
-	if u.at.Readings < u.end.Readings {
-		t = u.at.Readings
+	if b.cursor.Readings < b.end.Readings {
+		t = b.cursor.Readings
 	}
-	if u.at.Others < u.end.Others {
-		t = min(t, u.at.Others)
+	if b.cursor.Others < b.end.Others {
+		t = min(t, b.cursor.Others)
 	}
 	return t
 }
 
-// forwardAll goes through time for all owners together. Otherwise, after an outage,
-// the first machine's newest samples would make the others' too old.
+// forwardAll sends all backlogs, advancing all owners together by forwardStep at a time. Otherwise,
+// after an outage, the first machine's newest samples would make the other machines' samples too
+// old.
 func (f *forwarder) forwardAll(ctx context.Context) error {
-	var all []*unsent
-	for _, owner := range ownersWith(f.view.owners()) {
-		u, err := f.unsentOf(ctx, owner)
+	var backlogs []*backlog
+	for _, owner := range withPseudoOwners(f.view.ownerIDs()) {
+		b, err := f.backlogOf(ctx, owner)
 		if err != nil {
 			return err
 		}
-		all = append(all, u)
+		backlogs = append(backlogs, b)
 	}
+
 	for {
-		if all = slices.DeleteFunc(all, func(u *unsent) bool { return u.at == u.end }); len(all) == 0 {
-			return f.out.flush()
+		if backlogs = slices.DeleteFunc(backlogs, func(b *backlog) bool { return b.cursor == b.end }); len(backlogs) == 0 {
+			return f.batch.flush()
 		}
-		until := slices.MinFunc(all, func(a, b *unsent) int { return cmp.Compare(a.oldest(), b.oldest()) }).oldest() + forwardStep
-		for _, u := range all {
-			if err := f.advance(ctx, u, until); err != nil {
+
+		until := slices.MinFunc(backlogs, func(a, b *backlog) int { return cmp.Compare(a.startTime(), b.startTime()) }).startTime() + forwardStep
+		for _, b := range backlogs {
+			if err := f.batchBacklog(ctx, b, until); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-func (f *forwarder) unsentOf(ctx context.Context, owner string) (*unsent, error) {
+// backlogOf returns an owner's backlog. It ends at the owner's newest reading or poll, and for the
+// other series at forwardDelay before now.
+func (f *forwarder) backlogOf(ctx context.Context, owner string) (*backlog, error) {
 	now := f.now()
-	start := max(f.sent.Start, f.horizon())
-	at := f.sent.Owners[owner]
-	// Marks in the future are left from a clock that was wrong.
-	at = mark{min(max(at.Readings, start), now), min(max(at.Others, start), now)}
-	u := &unsent{owner, at, mark{at.Readings, max(now-forwardDelay, at.Others)}}
-	return u, f.scan(ctx, at.Readings+1, now, clockOf(owner), func(r run) error {
-		u.end.Readings = max(u.end.Readings, r.samples[len(r.samples)-1].Timestamp)
+	start := max(f.progress.Start, f.retentionHorizon())
+	cursor := f.progress.Owners[owner]
+	// A cursor in the future was set while the clock was wrong.
+	cursor = forwardCursor{min(max(cursor.Readings, start), now), min(max(cursor.Others, start), now)}
+
+	b := &backlog{owner, cursor, forwardCursor{cursor.Readings, max(now-forwardDelay, cursor.Others)}}
+	return b, f.scanSeries(ctx, cursor.Readings+1, now, selectTimeline(owner), func(r sampleRun) error {
+		b.end.Readings = max(b.end.Readings, r.samples[len(r.samples)-1].Timestamp)
 		return nil
 	})
 }
 
-// advance batches an owner's samples up to a time.
-func (f *forwarder) advance(ctx context.Context, u *unsent, until int64) error {
-	next := mark{max(u.at.Readings, min(until, u.end.Readings)), max(u.at.Others, min(until, u.end.Others))}
-	if next == u.at {
+// batchBacklog adds a backlog's samples up to the time until to the batch, and moves its cursor.
+func (f *forwarder) batchBacklog(ctx context.Context, pending *backlog, until int64) error {
+	next := forwardCursor{max(pending.cursor.Readings, min(until, pending.end.Readings)), max(pending.cursor.Others, min(until, pending.end.Others))}
+	if next == pending.cursor {
 		return nil
 	}
+
 	b := labels.NewScratchBuilder(8)
-	owner, _ := f.view.owner(&b, u.owner)
-	add := func(r run) error {
-		if r.name() != ledgerName && !f.view.hides(u.owner, r.name()) {
-			f.out.add(run{shown(&b, r.labels, owner), r.samples})
+	ownerLabels, _ := f.view.ownerLabels(&b, pending.owner)
+	addRun := func(r sampleRun) error {
+		if r.metricName() != ledgerName && !f.view.hidesMetric(pending.owner, r.metricName()) {
+			f.batch.add(sampleRun{visibleLabels(&b, r.labels, ownerLabels), r.samples})
 		}
-		if isMachine(u.owner) {
-			return nil // its samples go in one request, so that a failure repeats none
+		if isRealOwner(pending.owner) {
+			return nil // one owner's samples go in one request, so that a failure repeats none of them
 		}
-		return f.out.flushIfFull()
+		return f.batch.flushIfFull()
 	}
+
 	err := cmp.Or(
-		f.scan(ctx, u.at.Readings+1, next.Readings, readingsOf(u.owner), add),
-		f.scan(ctx, u.at.Others+1, next.Others, derivedOf(u.owner), add))
+		f.scanSeries(ctx, pending.cursor.Readings+1, next.Readings, selectDelivered(pending.owner), addRun),
+		f.scanSeries(ctx, pending.cursor.Others+1, next.Others, selectDerived(pending.owner), addRun))
 	if err != nil {
 		return err
 	}
-	u.at = next
-	f.batched[u.owner] = next
-	return f.out.flushIfFull()
+
+	pending.cursor = next
+	f.batchedCursors[pending.owner] = next
+	return f.batch.flushIfFull()
 }
 
-func (f *forwarder) send(ctx context.Context, runs []run) error {
-	err := f.writeWithinRate(ctx, runs)
-	if refused(err) {
+// sendBatch writes a batch to the remote storage, and then advances the progress past it.
+func (f *forwarder) sendBatch(ctx context.Context, runs []sampleRun) error {
+	err := f.writeWithRetry(ctx, runs)
+	if isRefusal(err) {
 		f.cfg.Log.Warn("remote storage rejected samples", "err", err)
-		err = f.salvage(ctx, runs)
+		err = f.resendInParts(ctx, runs)
 	}
 	if err != nil {
 		return err
 	}
-	maps.Copy(f.sent.Owners, f.batched)
-	clear(f.batched)
+
+	maps.Copy(f.progress.Owners, f.batchedCursors)
+	clear(f.batchedCursors)
 	return nil
 }
 
-// writeWithinRate repeats a request that exceeds the storage's rate limit, since a backlog hardly
-// shrinks at one burst a round. It bounds the pauses of a round, so that the marks are saved.
-func (f *forwarder) writeWithinRate(ctx context.Context, runs []run) error {
+// writeWithRetry sends a request, and repeats it after a pause if it exceeds the storage's rate
+// limit. Waiting for the next round instead would hardly shrink a backlog. The pauses of one round
+// are limited to forwardInterval, so that the round ends and saves its progress.
+func (f *forwarder) writeWithRetry(ctx context.Context, runs []sampleRun) error {
 	for {
-		err := f.view.settings.Remote.write(ctx, f.outside, runs)
+		err := f.view.settings.Remote.writeSamples(ctx, f.remoteClient, runs)
 		status, _ := errors.AsType[statusError](err)
 		if status.code != http.StatusTooManyRequests {
 			return err
 		}
 
-		pause := max(rateLimitPause, status.wait)
+		pause := max(rateLimitPause, status.retryAfter)
 		f.paused += pause
-		if f.paused > forwardEvery || !retry.Pause(ctx, pause) {
+		if f.paused > forwardInterval || !retry.Pause(ctx, pause) {
 			return err
 		}
 	}

@@ -23,7 +23,9 @@ import (
 	"warren/internal/testing/waittest"
 )
 
-func (c *controller) forwardOnce() error { return c.forward(c.mesh.Context(), c.view.Load(), true) }
+func (c *controller) forwardOnce() error {
+	return c.forwardRound(c.mesh.Context(), c.view.Load(), true)
+}
 
 func TestForwardingSurvivesOutagesAndANewLeader(t *testing.T) {
 	var down atomic.Bool
@@ -37,7 +39,7 @@ func TestForwardingSurvivesOutagesAndANewLeader(t *testing.T) {
 		}
 		for _, r := range runs {
 			for _, p := range r.samples {
-				if r.name() != series.Up {
+				if r.metricName() != series.Up {
 					loads <- p.Value
 				}
 			}
@@ -83,7 +85,7 @@ func TestAHangingRemoteIsLeftAlone(t *testing.T) {
 	m := newMesh(t)
 	m.storage = fmt.Sprintf("remote: {query: 'http://%s'}", fakeRemote.Listener.Addr())
 	c := m.add()
-	c.outside.Timeout = time.Millisecond
+	c.remoteClient.Timeout = time.Millisecond
 	c.deliver("01", minutes(1, 3)...)
 	for i, skipped := range []bool{false, true, false} {
 		got := c.eval(fleet.Scope{All: true}, loadCount)
@@ -199,8 +201,8 @@ func TestPrometheusGetsAllMachinesAfterAnOutage(t *testing.T) {
 func TestPrometheusRefusingOneMachineCostsNoOther(t *testing.T) {
 	c, count := toPrometheus(t, "")
 	m := c.mesh
-	ahead := run{labels.FromStrings(nameLabel, series.Load1, "device", "db", nodeLabel, "02"), []prompb.Sample{{Timestamp: c.now() + 10*minute}}}
-	m.must(c.view.Load().settings.Remote.write(t.Context(), c.outside, []run{ahead}))
+	ahead := sampleRun{labels.FromStrings(nameLabel, series.Load1, "device", "db", nodeLabel, "02"), []prompb.Sample{{Timestamp: c.now() + 10*minute}}}
+	m.must(c.view.Load().settings.Remote.writeSamples(t.Context(), c.remoteClient, []sampleRun{ahead}))
 	m.pass(5 * time.Minute)
 	c.deliver("01", minutes(1, 3)...)
 	c.deliver("02", minutes(1, 3)...)

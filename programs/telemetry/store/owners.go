@@ -12,104 +12,122 @@ import (
 )
 
 const (
-	// fewOwners are always looked up by their IDs. So are more, if that passes over
-	// lookupCost times as many devices. Otherwise all series are filtered.
+	// fewOwners and lookupCost decide how a query finds its series. It looks them up by their
+	// owners' IDs if there are at most fewOwners owners, or if that skips at least lookupCost
+	// devices for each owner. Otherwise it filters all series.
 	fewOwners, lookupCost = 64, 4
 	// ownersPerLookup is the longest list of values for which the tsdb uses its index.
 	ownersPerLookup = 255
 )
 
-// candidates lists the owners that may have series for some matchers, or gives nil where
-// filtering all series is cheaper.
-func (q *querier) candidates(matchers []*labels.Matcher) []string {
-	out := []string{}
+// candidateOwners returns the IDs of the machines, devices and pseudo-owners that may have series
+// for the matchers. It returns nil if filtering all series is cheaper than looking up these owners.
+func (q *querier) candidateOwners(matchers []*labels.Matcher) []string {
+	owners := []string{}
 	if q.scope.All {
-		out = append(out, writtenOwner, recordedOwner)
+		owners = append(owners, writtenOwner, recordedOwner)
 	}
+
 	var metric string
 	for _, m := range matchers {
 		if m.Name == nameLabel && m.Type == labels.MatchEqual {
 			metric = m.Value
 		}
-		if ids := valuesOf(m); m.Name == nodeLabel && len(ids) > 0 && !m.Matches("") {
+		// If a matcher lists IDs, only those owners can have matching series.
+		if ids := acceptedValues(m); m.Name == nodeLabel && len(ids) > 0 && !m.Matches("") {
 			return slices.DeleteFunc(ids, func(id string) bool { return q.view.Machine(id) == nil || !q.scope.Has(id) })
 		}
 	}
-	named, whole, size := q.matchDeviceSets(matchers)
-	out, limit := append(out, named...), fewOwners
-	if _, notOfSensors := series.Lookup(metric); !notOfSensors {
-		limit = max(limit, (q.view.devices.inSets-size-len(named))/lookupCost)
+
+	deviceIDs, wholeSources, devicesInWholeSets := q.matchDeviceSets(matchers)
+	owners, limit := append(owners, deviceIDs...), fewOwners
+	if _, isMachineMetric := series.Lookup(metric); !isMachineMetric {
+		limit = max(limit, (q.view.devices.devicesInSets-devicesInWholeSets-len(deviceIDs))/lookupCost)
 	}
-	add := func(ids []string, labelsOf map[string]labels.Labels, matchers []*labels.Matcher) bool {
+
+	// addMatching returns false once there are more owners than the limit.
+	addMatching := func(ids []string, labelsByID map[string]labels.Labels, matchers []*labels.Matcher) bool {
 		for _, id := range ids {
-			if len(out)+size > limit {
+			if len(owners)+devicesInWholeSets > limit {
 				break
 			}
-			if matches(labelsOf[id], matchers) && q.scope.Has(id) {
-				out = append(out, id)
+			if matchesAll(labelsByID[id], matchers) && q.scope.Has(id) {
+				owners = append(owners, id)
 			}
 		}
-		return len(out)+size <= limit
+		return len(owners)+devicesInWholeSets <= limit
 	}
-	ofMachines := on(matchers, nodeLabel, deviceLabel, "site", "customer", "tags")
-	// A device's name does not rule out series that may have a label "device" of their own.
-	ofDevices := ofMachines
+
+	machineMatchers := matchersOn(matchers, nodeLabel, deviceLabel, "site", "customer", "tags")
+	// A metric that is not warren's may have a "device" label of its own, so a matcher on that
+	// label rules out no device.
+	deviceMatchers := machineMatchers
 	if !strings.HasPrefix(metric, "warren_") {
-		ofDevices = on(matchers, nodeLabel, "site", "customer", "tags")
+		deviceMatchers = matchersOn(matchers, nodeLabel, "site", "customer", "tags")
 	}
-	if !followsState(metric) && !add(q.view.ids, q.view.labels, ofMachines) || !add(q.view.devices.ids, q.view.devices.labels, ofDevices) {
+
+	// Machines have no poll state metrics, so they are skipped for those.
+	if !isPollStateMetric(metric) && !addMatching(q.view.machineIDs, q.view.machineLabels, machineMatchers) || !addMatching(q.view.devices.ids, q.view.devices.labels, deviceMatchers) {
 		return nil
 	}
-	for _, source := range whole {
+
+	for _, source := range wholeSources {
 		for m := range q.view.Agentless.DevicesOfSet(source) {
-			out = append(out, m.GetId())
+			owners = append(owners, m.GetId())
 		}
 	}
-	return out
+	return owners
 }
 
-// matchDeviceSets finds the matching devices in device sets: single devices, and whole sources with
-// size devices in all. The devices of a set differ only in ID and name.
-func (q *querier) matchDeviceSets(matchers []*labels.Matcher) (named, whole []string, size int) {
-	shared := on(matchers, classLabel, "site", "customer", "tags")
-	own := on(matchers, nodeLabel, deviceLabel)
+// matchDeviceSets finds the devices in device sets that satisfy the matchers and that the reader
+// may see. It returns single devices by their IDs, and sets that match as a whole by their sources'
+// IDs.
+func (q *querier) matchDeviceSets(matchers []*labels.Matcher) (deviceIDs, wholeSources []string, devicesInWholeSets int) {
+	// The devices of one set differ only in ID and name, so the shared matchers need to be tested
+	// only on the first device.
+	shared := matchersOn(matchers, classLabel, "site", "customer", "tags")
+	perDevice := matchersOn(matchers, nodeLabel, deviceLabel)
 	b := labels.NewScratchBuilder(6)
-	for _, row := range q.view.devices.sources {
+
+	for _, row := range q.view.devices.setSources {
 		source := fleet.SourceOf(row.GetId())
-		if !q.scope.HasSource(source) || slices.ContainsFunc(own, func(m *labels.Matcher) bool { return namesOthers(m, row) }) {
+		if !q.scope.HasSource(source) || slices.ContainsFunc(perDevice, func(m *labels.Matcher) bool { return namesOnlyOtherDevices(m, row) }) {
 			continue
 		}
+
 		first := true
 		for device := range q.view.Agentless.DevicesOfSet(source) {
-			if first && !matches(labelsOf(&b, device, classOf(device)), shared) {
+			if first && !matchesAll(rosterLabels(&b, device, classOf(device)), shared) {
 				break
 			}
 			first = false
-			if len(own) == 0 {
-				whole = append(whole, source)
-				size += q.view.Agentless.Count(source)
+
+			if len(perDevice) == 0 {
+				wholeSources = append(wholeSources, source)
+				devicesInWholeSets += q.view.Agentless.Count(source)
 				break
 			}
-			if !slices.ContainsFunc(own, func(m *labels.Matcher) bool {
+
+			if !slices.ContainsFunc(perDevice, func(m *labels.Matcher) bool {
 				excludesID := m.Name == nodeLabel && !m.Matches(device.GetId())
 				return excludesID || m.Name == deviceLabel && !m.Matches(device.GetName())
 			}) {
-				named = append(named, device.GetId())
+				deviceIDs = append(deviceIDs, device.GetId())
 			}
 		}
 	}
-	return named, whole, size
+	return deviceIDs, wholeSources, devicesInWholeSets
 }
 
-// namesOthers reports whether a matcher lists device names, none of which belongs to the source.
-func namesOthers(m *labels.Matcher, source *fleetv1.Machine) bool {
-	names := valuesOf(m)
+// namesOnlyOtherDevices reports whether m lists device names of which none belongs to the source.
+func namesOnlyOtherDevices(m *labels.Matcher, source *fleetv1.Machine) bool {
+	names := acceptedValues(m)
 	return m.Name == deviceLabel && len(names) > 0 &&
 		!slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, "."+source.GetName()) })
 }
 
-// valuesOf lists, once each, all values that a matcher accepts, if it accepts only few.
-func valuesOf(m *labels.Matcher) []string {
+// acceptedValues returns the distinct values that m accepts, or nil if they are not a short list.
+func acceptedValues(m *labels.Matcher) []string {
 	switch m.Type {
 	case labels.MatchEqual:
 		return []string{m.Value}
@@ -120,12 +138,13 @@ func valuesOf(m *labels.Matcher) []string {
 	}
 }
 
-// on picks the matchers of some labels.
-func on(matchers []*labels.Matcher, names ...string) []*labels.Matcher {
+// matchersOn returns the matchers that test one of the named labels.
+func matchersOn(matchers []*labels.Matcher, names ...string) []*labels.Matcher {
 	return slices.DeleteFunc(slices.Clone(matchers), func(m *labels.Matcher) bool { return !slices.Contains(names, m.Name) })
 }
 
-// ownedBy selects the series of at most ownersPerLookup owners.
-func ownedBy(owners []string) (*labels.Matcher, error) {
+// ownersMatcher returns a matcher for the series of the owners. Pass at most ownersPerLookup of
+// them.
+func ownersMatcher(owners []string) (*labels.Matcher, error) {
 	return labels.NewMatcher(labels.MatchRegexp, nodeLabel, strings.Join(owners, "|"))
 }

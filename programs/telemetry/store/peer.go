@@ -12,55 +12,56 @@ import (
 	"warren/programs/telemetry/internal/peers"
 )
 
-// What controllers ask of each other, always by POST.
+// The paths at which controllers call each other, always by POST.
 const (
-	changesPath  = "/peer/series/changes"  // gives a changeList
-	missingPath  = "/peer/series/missing"  // takes holdings, gives frames
-	writePath    = "/peer/series/write"    // takes a remote write
-	progressPath = "/peer/series/progress" // gives marks
+	changesPath  = "/peer/series/changes"  // returns a changeList
+	missingPath  = "/peer/series/missing"  // takes holdings, returns frames with the missing samples
+	writePath    = "/peer/series/write"    // takes a remote write request
+	progressPath = "/peer/series/progress" // returns a forwardProgress
 
 	maxFrameBytes = 64 << 20
 )
 
-// Register adds what other controllers ask to mux. The node lets nobody else
-// reach these paths.
+// Register adds the handlers that other controllers call to mux. The node lets nobody else reach
+// these paths.
 func (s *Store) Register(mux *http.ServeMux) {
 	handle := func(path string, answer func(io.Writer, *http.Request) error) {
 		mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 			if err := answer(w, r); err != nil {
 				s.cfg.Log.Debug("controller was not answered", "err", err)
-				panic(http.ErrAbortHandler) // half of the answer may have gone out
+				panic(http.ErrAbortHandler) // part of the answer may have been sent already
 			}
 		})
 	}
+
 	handle(changesPath, func(w io.Writer, _ *http.Request) error {
 		v := s.view.Load()
-		return json.NewEncoder(w).Encode(changeList{Now: s.now(), Oldest: s.oldest(), Machines: v.ids, Devices: v.deviceIDs(), Versions: s.changes.since(s.horizon())})
+		return json.NewEncoder(w).Encode(changeList{Now: s.now(), Oldest: s.oldestTime(), Machines: v.machineIDs, Devices: v.deviceIDs(), Versions: s.versions.pruneAndClone(s.retentionHorizon())})
 	})
-	handle(progressPath, func(w io.Writer, _ *http.Request) error { return json.NewEncoder(w).Encode(s.progress.get()) })
+	handle(progressPath, func(w io.Writer, _ *http.Request) error { return json.NewEncoder(w).Encode(s.progress.clone()) })
 	handle(writePath, func(_ io.Writer, r *http.Request) error {
-		if _, err := s.write(r.Context(), r.Body); !errors.Is(err, ErrRejected) {
+		if _, err := s.storeRequest(r.Context(), r.Body); !errors.Is(err, ErrRejected) {
 			return err
 		}
 		return nil
 	})
 	handle(missingPath, func(w io.Writer, r *http.Request) error {
 		var theirs holdings
-		if err := into(&theirs)(r.Body); err != nil {
+		if err := jsonInto(&theirs)(r.Body); err != nil {
 			return err
 		}
 		return s.sendMissing(r.Context(), w, theirs)
 	})
 }
 
-// into reads JSON into v.
-func into(v any) func(io.Reader) error { return peers.JSON(v, maxFrameBytes) }
+// jsonInto returns a function that decodes a JSON body into v.
+func jsonInto(v any) func(io.Reader) error { return peers.JSON(v, maxFrameBytes) }
 
-func discard(io.Reader) error { return nil }
+func ignoreBody(io.Reader) error { return nil }
 
-// writeFrame writes series of one owner: a length in four bytes, then a remote
-// write request. A frame without series ends the answer.
-func writeFrame(w io.Writer, runs []run) error {
+// writeFrame writes series of one owner as a frame: a four-byte length, followed by a remote write
+// request. A frame without series ends the answer.
+func writeFrame(w io.Writer, runs []sampleRun) error {
 	body, err := encodeRuns(runs)
 	if err == nil {
 		_, err = w.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
@@ -68,7 +69,7 @@ func writeFrame(w io.Writer, runs []run) error {
 	return err
 }
 
-func readFrame(r io.Reader) ([]run, error) {
+func readFrame(r io.Reader) ([]sampleRun, error) {
 	var size uint32
 	if err := binary.Read(r, binary.BigEndian, &size); err != nil {
 		return nil, err
@@ -80,47 +81,52 @@ func readFrame(r io.Reader) ([]run, error) {
 	return decodeRuns(body, maxFrameBytes)
 }
 
-// window is the period that controllers compare at a time.
-const window = 2 * hour
+// windowLength is the length of the periods, called windows, in which controllers compare samples.
+const windowLength = 2 * hour
 
 // changeList tells another controller which windows are worth comparing.
 type changeList struct {
-	Now      int64    `json:"now"`
-	Oldest   int64    `json:"oldest"`
+	// Now is the sender's clock, and Oldest is the time from which the sender has samples.
+	Now    int64 `json:"now"`
+	Oldest int64 `json:"oldest"`
+	// Machines and Devices hold the IDs of the members and of the devices without an agent.
 	Machines []string `json:"machines"`
-	// Devices are those without an agent.
-	Devices []string `json:"devices,omitempty"`
-	// Versions, by the start of a window, change with each write to it. Windows
-	// that have long been quiet have none.
+	Devices  []string `json:"devices,omitempty"`
+	// Versions maps a window's start time to a number that changes with each write to the window. A
+	// window that has not been written to for a long time has no entry.
 	Versions map[int64]int64 `json:"versions"`
 }
 
-// changes keeps the versions of windows.
-type changes struct {
-	mu       sync.Mutex
-	latest   int64
-	versions map[int64]int64
+// windowVersions gives a window a new version whenever samples are written to it.
+type windowVersions struct {
+	mu      sync.Mutex
+	latest  int64
+	byStart map[int64]int64
 }
 
-// start counts as a change of all that outboxes may have brought just before it.
-func (c *changes) start(now int64) {
-	c.latest = now << 16
-	c.versions = map[int64]int64{}
-	c.touch(now-4*day, now)
+// initialise marks the last four days as changed, because outboxes may have delivered samples of
+// that period just before the program started.
+func (v *windowVersions) initialise(now int64) {
+	// Starting from the clock keeps new versions above those from before the restart.
+	v.latest = now << 16
+	v.byStart = map[int64]int64{}
+	v.markChanged(now-4*day, now)
 }
 
-func (c *changes) touch(from, to int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.latest++
-	for w := from - from%window; w <= to; w += window {
-		c.versions[w] = c.latest
+func (v *windowVersions) markChanged(from, to int64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.latest++
+	for start := from - from%windowLength; start <= to; start += windowLength {
+		v.byStart[start] = v.latest
 	}
 }
 
-func (c *changes) since(horizon int64) map[int64]int64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	maps.DeleteFunc(c.versions, func(w, _ int64) bool { return w+window < horizon })
-	return maps.Clone(c.versions)
+// pruneAndClone forgets the windows that end before horizon, and returns the versions of the
+// others.
+func (v *windowVersions) pruneAndClone(horizon int64) map[int64]int64 {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	maps.DeleteFunc(v.byStart, func(start, _ int64) bool { return start+windowLength < horizon })
+	return maps.Clone(v.byStart)
 }

@@ -18,131 +18,147 @@ import (
 	report "warren/fleet/source"
 )
 
-// What one poller may send.
+// The limits on the polls that one poller may send.
 const (
-	polledRate  = 20_000     // samples a second
-	polledBurst = 30_000_000 // more than a full outbox
-	// maxPollerSeries may be begun at once, and as many in each seriesMemory.
+	polledRate  = 20_000     // samples per second
+	polledBurst = 30_000_000 // samples; more than a full outbox
+	// maxPollerSeries is the number of new series that a poller may start at once, and again in
+	// each seriesIdleTimeout.
 	maxPollerSeries = 500_000
-	// maxDeviceSeries may be in use at once: those of a poll, and as many that have ended.
+	// maxDeviceSeries is the number of series that one device may have in use: those of a full
+	// poll, and as many again that have ended.
 	maxDeviceSeries = 2 * report.MaxSeries
 
-	// receiptsOwner, followed by a poller's NodeID, owns the ledger of its lane. Each
-	// controller keeps that ledger for itself.
-	receiptsOwner = "-polled-"
+	// pollLedgerPrefix, followed by a poller's NodeID, is the owner of the ledger for the poller's
+	// lane. Controllers do not copy this ledger from each other.
+	pollLedgerPrefix = "-polled-"
 )
 
-func (s *Store) poller(id string) *source {
-	return s.sourceNamed(receiptsOwner+id, id, func(src *source) {
-		src.samples = rate.NewLimiter(polledRate, polledBurst)
-		src.newSeries = seriesLimiter(maxPollerSeries)
+func (s *Store) pollLane(id string) *laneState {
+	return s.ensureLane(pollLedgerPrefix+id, id, func(lane *laneState) {
+		lane.sampleLimiter = rate.NewLimiter(polledRate, polledBurst)
+		lane.seriesLimiter = newSeriesLimiter(maxPollerSeries)
 	})
 }
 
-// histories is what the store remembers of the polls of each device, whoever has made them.
-type histories struct {
-	mu    sync.Mutex // held from reading a device's polls to writing them
-	of    map[string]*history
-	swept int64
-	// budgets are by the ID that stands for a source with a device set.
-	budgets map[string]*budget
+// pollHistories caches the recent polls of each device, whichever poller made them.
+type pollHistories struct {
+	mu        sync.Mutex // held from reading a device's polls to writing them
+	byDevice  map[string]*pollHistory
+	lastSweep int64
+	// budgets is keyed by the roster's ID for a source with a device set.
+	budgets map[string]*deviceSetBudget
 }
 
-// A poll either goes on from a device's newest one, or fills a gap before it. Each of these
-// two orders has its own previous poll, whose missing series go stale.
+// A poll either follows the device's newest poll (inOrder), or fills a gap before it (backfill).
+// Each order has its own previous poll. A series of that poll goes stale if the new poll lacks it.
 const (
 	inOrder = iota
 	backfill
 )
 
-// history is what one device's next poll is compared with.
-type history struct {
-	id      string
-	arrived int64
-	// The newest poll: its time, whether it was good, and its poller, which is empty where the
-	// poll was read from the tsdb.
-	last   int64
-	online bool
-	by     string
-	// seen is the time of each poller's last poll, stored or not.
-	seen    map[string]int64
-	message int64 // the time of the newest message
-	polls   [2]uint64
-	series  map[uint64]*polledSeries // by the hash of their labels
+// pollHistory holds the facts about a device's earlier polls that are needed to store its next
+// poll.
+type pollHistory struct {
+	id          string
+	lastArrival int64
+	// These describe the newest stored poll. newestPoller is empty if that poll was read from the
+	// tsdb.
+	newestTime   int64
+	newestOnline bool
+	newestPoller string
+	// lastPollBy maps a poller's ID to the time of its last poll, whether or not that was stored.
+	lastPollBy    map[string]int64
+	newestMessage int64 // the time of the newest message, such as a trap
+	// pollCount numbers the polls, separately for inOrder and for backfill.
+	pollCount [2]uint64
+	series    map[uint64]*polledSeries // by the hash of their labels
 }
 
+// polledSeries records when a series of a device was last reported.
 type polledSeries struct {
-	labels  labels.Labels
-	arrived int64
-	poll    [2]uint64 // the last that had this series, in each order
+	labels      labels.Labels
+	lastArrival int64
+	lastPoll    [2]uint64 // the pollCount of the last poll that had this series, for each order
 }
 
-func (h *histories) sweep(now int64) {
-	if max(now-h.swept, h.swept-now) < 10*minute {
+// sweepIdle forgets the devices and series that are out of use. It runs at most every ten minutes.
+func (h *pollHistories) sweepIdle(now int64) {
+	if max(now-h.lastSweep, h.lastSweep-now) < 10*minute {
 		return
 	}
-	h.swept = now
-	maps.DeleteFunc(h.of, func(_ string, d *history) bool {
-		maps.DeleteFunc(d.series, func(_ uint64, s *polledSeries) bool {
-			return s.poll[inOrder] != d.polls[inOrder] && now-s.arrived > seriesMemory
+
+	h.lastSweep = now
+	maps.DeleteFunc(h.byDevice, func(_ string, device *pollHistory) bool {
+		maps.DeleteFunc(device.series, func(_ uint64, s *polledSeries) bool {
+			return s.lastPoll[inOrder] != device.pollCount[inOrder] && now-s.lastArrival > seriesIdleTimeout
 		})
-		return now-d.arrived > seriesMemory
+		return now-device.lastArrival > seriesIdleTimeout
 	})
 }
 
-// history reads a device's newest poll from the tsdb, unless it is remembered.
-func (s *Store) history(ctx context.Context, id string, now int64) (*history, error) {
-	if h := s.histories.of[id]; h != nil {
+// loadPollHistory returns a device's history. If that is not cached, it reads the device's newest
+// poll from the tsdb.
+func (s *Store) loadPollHistory(ctx context.Context, id string, now int64) (*pollHistory, error) {
+	if h := s.histories.byDevice[id]; h != nil {
 		return h, nil
 	}
-	h := &history{id: id, seen: map[string]int64{}, polls: [2]uint64{1, 1}, series: map[uint64]*polledSeries{}}
-	for _, from := range []int64{now - hour, s.horizon()} {
-		err := s.scan(ctx, from, now+second, metricOf(id, series.AgentlessUp), func(r run) error {
+
+	h := &pollHistory{id: id, lastPollBy: map[string]int64{}, pollCount: [2]uint64{1, 1}, series: map[uint64]*polledSeries{}}
+	// Search the last hour first, and the whole retention period only if that finds nothing.
+	for _, from := range []int64{now - hour, s.retentionHorizon()} {
+		err := s.scanSeries(ctx, from, now+second, selectMetric(id, series.AgentlessUp), func(r sampleRun) error {
 			newest := r.samples[len(r.samples)-1]
-			h.last = newest.Timestamp
-			h.online = newest.Value == 1
+			h.newestTime = newest.Timestamp
+			h.newestOnline = newest.Value == 1
 			return nil
 		})
 		if err != nil {
 			return nil, err
 		}
-		if h.last != 0 {
+		if h.newestTime != 0 {
 			break
 		}
 	}
-	err := s.scan(ctx, h.last, h.last, readingsOf(id), func(r run) error {
-		if !value.IsStaleNaN(r.samples[0].Value) && !followsState(r.name()) && r.name() != series.Messages {
-			h.series[r.labels.Hash()] = &polledSeries{labels: r.labels, arrived: now, poll: [2]uint64{inOrder: 1}}
+
+	// Remember the series of that poll, so that the next poll can mark the missing ones stale.
+	err := s.scanSeries(ctx, h.newestTime, h.newestTime, selectDelivered(id), func(r sampleRun) error {
+		if !value.IsStaleNaN(r.samples[0].Value) && !isPollStateMetric(r.metricName()) && r.metricName() != series.Messages {
+			h.series[r.labels.Hash()] = &polledSeries{labels: r.labels, lastArrival: now, lastPoll: [2]uint64{inOrder: 1}}
 		}
 		return nil
 	})
 	if err == nil {
-		s.histories.of[id] = h
+		s.histories.byDevice[id] = h
 	}
 	return h, err
 }
 
-// polledDelivery is one batch of a poller on its way into the tsdb.
+// polledDelivery stores one batch of polls in the tsdb.
 type polledDelivery struct {
-	*source
-	store   *Store
-	view    *view
-	now     int64
+	*laneState
+	store *Store
+	view  *view
+	now   int64
+	// flooded is set when the poller has exceeded its rate limit.
 	flooded bool
 	builder labels.ScratchBuilder
 }
 
-// deliverPolls stores polls whether or not the roster has their device, which may be about to
-// appear in it. Readers see only the devices that it has.
-func (s *Store) deliverPolls(ctx context.Context, src *source, entries []*fleetv1.Entry, now int64) error {
+// deliverPolls stores the polls in a batch's entries. It also stores polls of a device that is not
+// in the roster, since the device may be about to appear there. Readers see only the roster's
+// devices.
+func (s *Store) deliverPolls(ctx context.Context, lane *laneState, entries []*fleetv1.Entry, now int64) error {
 	s.histories.mu.Lock()
 	defer s.histories.mu.Unlock()
-	s.histories.sweep(now)
-	d := polledDelivery{source: src, store: s, view: s.view.Load(), now: now}
-	for some := range slices.Chunk(entries, entriesPerCommit) {
-		if err := s.update(ctx, deliveryReserve, func(tx *transaction) error { return d.add(ctx, tx, some) }); err != nil {
-			src.stream = "" // what is remembered is ahead of the tsdb
-			clear(s.histories.of)
+
+	s.histories.sweepIdle(now)
+	d := polledDelivery{laneState: lane, store: s, view: s.view.Load(), now: now}
+	for group := range slices.Chunk(entries, entriesPerCommit) {
+		if err := s.withTransaction(ctx, deliveryReserve, func(tx *transaction) error { return d.addEntries(ctx, tx, group) }); err != nil {
+			// The lane and the histories are ahead of the tsdb, so they have to be read again.
+			lane.stream = ""
+			clear(s.histories.byDevice)
 			return err
 		}
 		if d.flooded {
@@ -156,22 +172,26 @@ func (d *polledDelivery) complain(format string, args ...any) {
 	d.complaint.Store(&complaint{d.now, fmt.Sprintf(format, args...)})
 }
 
-func (d *polledDelivery) add(ctx context.Context, tx *transaction, entries []*fleetv1.Entry) error {
-	before, maxAge := d.sequence, uint64(d.now-d.store.horizon())
+// addEntries appends the polls of the new entries, and one ledger sample for all of them. At the
+// rate limit it stops and sets d.flooded.
+func (d *polledDelivery) addEntries(ctx context.Context, tx *transaction, entries []*fleetv1.Entry) error {
+	oldSequence, maxAge := d.sequence, uint64(d.now-d.store.retentionHorizon())
 	for _, e := range entries {
 		if e.GetSequence() <= d.sequence {
 			continue
 		}
-		r, err := report.Decode(e.GetBody())
+
+		polled, err := report.Decode(e.GetBody())
 		if err != nil {
-			r = nil
+			polled = nil
 			d.complain("sent a report that was dropped: %v", err)
 		}
-		if d.flooded = !d.affords(r); d.flooded {
+		if d.flooded = !d.chargeReport(polled); d.flooded {
 			break
 		}
+
 		d.sequence = e.GetSequence()
-		for _, p := range r.GetPolls() {
+		for _, p := range polled.GetPolls() {
 			if age := min(e.GetAgeMs(), maxAge+1) + uint64(p.GetAgeMs()); age <= maxAge {
 				if err := d.addPoll(ctx, tx, p, d.now-int64(age)); err != nil {
 					return err
@@ -179,35 +199,43 @@ func (d *polledDelivery) add(ctx context.Context, tx *transaction, entries []*fl
 			}
 		}
 	}
-	if d.sequence == before {
+
+	if d.sequence == oldSequence {
 		return nil
 	}
-	d.last = after(d.last, d.now, d.now)
+	d.lastTime = keepInOrder(d.lastTime, d.now, d.now)
 	return d.appendLedger(tx)
 }
 
+// addPoll appends a poll that was made at time t, unless another poller's polls already cover that
+// time.
 func (d *polledDelivery) addPoll(ctx context.Context, tx *transaction, p *agentlessv1.Poll, t int64) error {
 	id := p.GetDevice()
 	if !isDevice(id) {
 		d.complain("sent a poll of something that is no device")
 		return nil
 	}
-	if d.view.Machine(id) == nil && d.store.histories.of[id] == nil && !d.mayBeginSeries(id) {
+	if d.view.Machine(id) == nil && d.store.histories.byDevice[id] == nil && !d.chargeNewSeries(id) {
 		return nil
 	}
-	h, err := d.store.history(ctx, id, d.now)
+
+	history, err := d.store.loadPollHistory(ctx, id, d.now)
 	if err != nil {
 		return err
 	}
-	h.arrived = d.now
+	history.lastArrival = d.now
+
 	up := staleMarker()
 	switch p.GetState() {
+	// An entry without a state is not a poll but a message from the device, such as a trap.
 	case agentlessv1.PollState_POLL_STATE_UNSPECIFIED:
-		if t > h.message-second { // of two in one millisecond, the later counts
-			t = after(h.message, t, d.now)
-			h.message = t
+		// Move a recent message just past the previous one. Of two samples in the same millisecond,
+		// the later would be dropped.
+		if t > history.newestMessage-second {
+			t = keepInOrder(history.newestMessage, t, d.now)
+			history.newestMessage = t
 		}
-		return d.addSeries(tx, h, p.GetSeries(), t, func(*polledSeries) {})
+		return d.addSeries(tx, history, p.GetSeries(), t, func(*polledSeries) {})
 	case agentlessv1.PollState_POLL_STATE_ONLINE:
 		up = 1
 	case agentlessv1.PollState_POLL_STATE_OFFLINE:
@@ -215,37 +243,42 @@ func (d *polledDelivery) addPoll(ctx context.Context, tx *transaction, p *agentl
 	case agentlessv1.PollState_POLL_STATE_UNKNOWN:
 	}
 
-	order, period := inOrder, d.view.period(id)
-	previous := h.seen[d.machine]
-	h.seen[d.machine] = t
-	switch other := h.by != d.machine && h.last <= d.now+second; {
-	case other && (t <= h.last || h.by == "" && t <= h.last+second):
-		// Another poller has gone on meanwhile, or another controller has brought this very poll.
-		if covered, err := d.store.hasPoll(ctx, id, t-period*3/5, t+period*3/5); covered || err != nil {
+	// Decide whether the poll is the device's newest, fills a gap, or is redundant.
+	order, reportInterval := inOrder, d.view.reportInterval(id)
+	previousTime := history.lastPollBy[d.machine]
+	history.lastPollBy[d.machine] = t
+	switch otherPollerLeads := history.newestPoller != d.machine && history.newestTime <= d.now+second; {
+	case otherPollerLeads && (t <= history.newestTime || history.newestPoller == "" && t <= history.newestTime+second):
+		// Another poller has stored later polls, or this very poll was copied from another
+		// controller.
+		if covered, err := d.store.hasPoll(ctx, id, t-reportInterval*3/5, t+reportInterval*3/5); covered || err != nil {
 			return err
 		}
 		order = backfill
-		d.store.progress.noteLate(id, t)
-	case other && previous <= h.last && t-previous <= 2*period && (h.online || up != 1):
-		return nil // two pollers take turns, and this one has no better news
+		d.store.progress.recordLatePoll(id, t)
+	case otherPollerLeads && previousTime <= history.newestTime && t-previousTime <= 2*reportInterval && (history.newestOnline || up != 1):
+		return nil // two pollers take turns, and this one does not report a recovery
 	default:
-		t = after(h.last, t, d.now)
-		h.last = t
-		h.online = up == 1
-		h.by = d.machine
+		t = keepInOrder(history.newestTime, t, d.now)
+		history.newestTime = t
+		history.newestOnline = up == 1
+		history.newestPoller = d.machine
 	}
 
-	h.polls[order]++
-	if err := d.addSeries(tx, h, p.GetSeries(), t, func(s *polledSeries) { s.poll[order] = h.polls[order] }); err != nil {
+	history.pollCount[order]++
+	if err := d.addSeries(tx, history, p.GetSeries(), t, func(s *polledSeries) { s.lastPoll[order] = history.pollCount[order] }); err != nil {
 		return err
 	}
-	for _, s := range h.series {
-		if s.poll[order] == h.polls[order]-1 {
+
+	// Mark stale the series that the previous poll had and this poll lacks.
+	for _, s := range history.series {
+		if s.lastPoll[order] == history.pollCount[order]-1 {
 			if _, err := tx.Append(0, s.labels, t, staleMarker()); err != nil {
 				return err
 			}
 		}
 	}
+
 	if d.view.isSource(id) {
 		if _, err := tx.Append(0, labels.FromStrings(nameLabel, series.SourceUp, nodeLabel, id), t, up); err != nil {
 			return err
@@ -255,11 +288,14 @@ func (d *polledDelivery) addPoll(ctx context.Context, tx *transaction, p *agentl
 	return err
 }
 
-// followsState reports whether the store writes a metric by the state of a poll.
-func followsState(name string) bool { return name == series.AgentlessUp || name == series.SourceUp }
+// isPollStateMetric reports whether the store itself writes a metric, from the state of each poll.
+func isPollStateMetric(name string) bool {
+	return name == series.AgentlessUp || name == series.SourceUp
+}
 
+// hasPoll reports whether the period has a stored poll that found the device online or offline.
 func (s *Store) hasPoll(ctx context.Context, id string, from, to int64) (found bool, err error) {
-	err = s.scan(ctx, from, to, metricOf(id, series.AgentlessUp), func(r run) error {
+	err = s.scanSeries(ctx, from, to, selectMetric(id, series.AgentlessUp), func(r sampleRun) error {
 		for _, p := range r.samples {
 			found = found || !value.IsStaleNaN(p.Value)
 		}
@@ -268,53 +304,57 @@ func (s *Store) hasPoll(ctx context.Context, id string, from, to int64) (found b
 	return found, err
 }
 
-// addSeries appends what may be stored, and says in a series of the device how much may not.
-// It calls appended for each series.
-func (d *polledDelivery) addSeries(tx *transaction, h *history, all []*agentlessv1.Series, t int64, appended func(*polledSeries)) error {
-	add := func(l labels.Labels, hash uint64, v float64) error {
-		s := h.series[hash]
+// addSeries appends a sample for each polled series that is valid and within the limits, and calls
+// onAppend for it. The number of dropped series is stored in the device's warren_series_omitted.
+func (d *polledDelivery) addSeries(tx *transaction, history *pollHistory, polled []*agentlessv1.Series, t int64, onAppend func(*polledSeries)) error {
+	appendSample := func(l labels.Labels, hash uint64, v float64) error {
+		s := history.series[hash]
 		if s == nil {
 			s = &polledSeries{labels: l}
-			h.series[hash] = s
+			history.series[hash] = s
 		}
-		s.arrived = d.now
-		appended(s)
+		s.lastArrival = d.now
+		onAppend(s)
 		_, err := tx.Append(0, s.labels, t, v)
 		return err
 	}
-	omitted := max(len(all)-report.MaxSeries, 0)
+
+	omitted := max(len(polled)-report.MaxSeries, 0)
 	if omitted > 0 {
 		d.complain("sent a poll of more than %d series, of which the rest was dropped", report.MaxSeries)
 	}
-	name := d.view.Machine(h.id).GetName()
-	for _, s := range all[:len(all)-omitted] {
-		if followsState(s.GetName()) {
+
+	deviceName := d.view.Machine(history.id).GetName()
+	for _, s := range polled[:len(polled)-omitted] {
+		if isPollStateMetric(s.GetName()) {
 			continue
 		}
-		l, err := polledLabels(&d.builder, s, h.id, name)
+		l, err := polledLabels(&d.builder, s, history.id, deviceName)
 		hash := l.Hash()
 		v := s.GetValue()
 		if math.IsNaN(v) {
-			v = math.NaN() // and no staleness marker
+			v = math.NaN() // an ordinary NaN, so that a poller cannot send a staleness marker
 		}
-		switch isNew := h.series[hash] == nil; {
+
+		switch isNew := history.series[hash] == nil; {
 		case err != nil:
 			d.complain("sent a series that was dropped: %v", err)
 			omitted++
-		case isNew && len(h.series) >= maxDeviceSeries:
+		case isNew && len(history.series) >= maxDeviceSeries:
 			d.complain("polls a device that has more than %d series in use, so new ones are dropped", maxDeviceSeries)
 			omitted++
-		case isNew && !d.mayBeginSeries(h.id):
+		case isNew && !d.chargeNewSeries(history.id):
 			omitted++
 		default:
-			if err := add(l, hash, v); err != nil {
+			if err := appendSample(l, hash, v); err != nil {
 				return err
 			}
 		}
 	}
+
 	if omitted == 0 {
 		return nil
 	}
-	l := labels.FromStrings(nameLabel, series.Omitted, "kind", "sample", nodeLabel, h.id)
-	return add(l, l.Hash(), float64(omitted))
+	l := labels.FromStrings(nameLabel, series.Omitted, "kind", "sample", nodeLabel, history.id)
+	return appendSample(l, l.Hash(), float64(omitted))
 }

@@ -13,12 +13,13 @@ import (
 	"warren/internal/safetext"
 )
 
-// polledLabels returns the labels under which a series from a poller is stored for the device
-// with an ID and a name. Its errors quote nothing, since anybody on a controller may read them.
-func polledLabels(b *labels.ScratchBuilder, s *agentlessv1.Series, id, device string) (labels.Labels, error) {
+// polledLabels validates a series from a poller, and returns the labels under which it is stored.
+// Its errors do not quote the series, since anybody on a controller may read them.
+func polledLabels(b *labels.ScratchBuilder, s *agentlessv1.Series, deviceID, deviceName string) (labels.Labels, error) {
 	none := labels.EmptyLabels()
 	name := s.GetName()
 	pairs := s.GetLabels()
+
 	switch name {
 	case "", "ALERTS", "ALERTS_FOR_STATE", ledgerName, series.Up, series.Unpolled, series.Silent, series.Time, series.ClockOffset:
 		return none, errors.New("its name is empty or reserved")
@@ -29,30 +30,32 @@ func polledLabels(b *labels.ScratchBuilder, s *agentlessv1.Series, id, device st
 	if len(pairs)%2 != 0 || len(pairs) > 2*report.MaxLabels {
 		return none, fmt.Errorf("it has more than %d labels, or one without a value", report.MaxLabels)
 	}
+
 	b.Reset()
 	b.Add(nameLabel, name)
-	b.Add(nodeLabel, id)
+	b.Add(nodeLabel, deviceID)
 	size := len(name)
-	builtIn := strings.HasPrefix(name, "warren_")
+	isBuiltIn := strings.HasPrefix(name, "warren_")
 	for i := 0; i < len(pairs); i += 2 {
 		label := pairs[i]
-		text := pairs[i+1]
-		size += len(label) + len(text)
+		value := pairs[i+1]
+		size += len(label) + len(value)
 		switch {
-		case text == "", label == deviceLabel && text == device:
+		case value == "", label == deviceLabel && value == deviceName:
 			continue
-		case label == "", hasControls(label), hasControls(text):
+		case label == "", hasControls(label), hasControls(value):
 			return none, errors.New("a label is not printable")
-		case strings.HasPrefix(label, "__"), fromRoster(label) && (builtIn || label != deviceLabel),
-			// With these, two series would be one alert, and a default rule would fail.
-			builtIn && (label == "alertname" || label == "alertstate" || label == "severity"):
+		case strings.HasPrefix(label, "__"), isRosterLabel(label) && (isBuiltIn || label != deviceLabel),
+			// With these labels, two series would become one alert, and a default rule would fail.
+			isBuiltIn && (label == "alertname" || label == "alertstate" || label == "severity"):
 			return none, errors.New("a label is reserved")
 		}
-		b.Add(label, text)
+		b.Add(label, value)
 	}
 	if size > maxLabelBytes {
 		return none, fmt.Errorf("its name and labels are longer than %d bytes", maxLabelBytes)
 	}
+
 	b.Sort()
 	l := b.Labels()
 	if _, repeated := l.HasDuplicateLabelNames(); repeated {

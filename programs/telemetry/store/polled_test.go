@@ -194,10 +194,10 @@ func TestPollersHaveBudgets(t *testing.T) {
 	c.want("sum(warren_series_omitted)", "1")
 	c.wantProblem("more than 20000 series in use")
 
-	c.poller("02").newSeries = rate.NewLimiter(0, 3)
+	c.pollLane("02").seriesLimiter = rate.NewLimiter(0, 3)
 	c.polled("02", m.report(0, poll("nas", good, many(0, 10)...)))
 	c.want(`sum(warren_series_omitted{device="nas"})`, "7")
-	c.poller("02").samples = rate.NewLimiter(0, 0)
+	c.pollLane("02").sampleLimiter = rate.NewLimiter(0, 0)
 	_, err := c.Deliver(t.Context(), &fleetv1.Batch{Node: "02", Lane: string(fleet.PolledSamples), Stream: 1, Entries: m.backlog(0, 0)})
 	if connect.CodeOf(err) != connect.CodeResourceExhausted {
 		t.Errorf("a flood gave %v", err)

@@ -63,12 +63,12 @@ func TestAFaultyPrimaryStorageLeaksNothingAndIsNamed(t *testing.T) {
 	} {
 		asked.Store(0)
 		p.fault.Store(nil)
-		p.outside.Timeout = time.Minute
+		p.remoteClient.Timeout = time.Minute
 		p.live(20*time.Minute, 10*time.Minute)
 		p.settle()
 		p.fail(c.fault)
 		if c.problem == "does not answer in time" {
-			p.outside.Timeout = 100 * time.Millisecond
+			p.remoteClient.Timeout = 100 * time.Millisecond
 		}
 		for range 3 {
 			got, remote := p.answer(p.tom(), c.expr, 6*time.Hour, nil)
@@ -79,7 +79,7 @@ func TestAFaultyPrimaryStorageLeaksNothingAndIsNamed(t *testing.T) {
 		if asked.Load() > 1 {
 			t.Errorf("a storage that hangs was asked %d times", asked.Load())
 		}
-		p.tend(t.Context(), &trimmer{Store: p.Store}, p.view.Load())
+		p.maintainPrimary(t.Context(), &trimmer{Store: p.Store}, p.view.Load())
 		p.wantProblem(c.problem)
 		if !p.PrimaryFails() {
 			t.Errorf("%s raises no alert", c.name)
@@ -88,7 +88,7 @@ func TestAFaultyPrimaryStorageLeaksNothingAndIsNamed(t *testing.T) {
 	}
 
 	// A storage that takes samples and shows none, as under another tenant, is left nothing.
-	p.outside.Timeout = time.Minute
+	p.remoteClient.Timeout = time.Minute
 	p.fail(says(200, `{"status":"success","data":{"result":[]}}`))
 	p.live(8*time.Hour, 10*time.Minute)
 	m.must(p.forwardOnce())
@@ -162,11 +162,11 @@ func TestASlowPrimaryStorageHoldsUpNoDeliveryAndNoRule(t *testing.T) {
 			<-r.Context().Done()
 		}
 	})
-	p.outside.Timeout = 0
+	p.remoteClient.Timeout = 0
 	ctx, giveUp := context.WithCancel(t.Context())
 	defer giveUp()
 	forwarded := make(chan error, 1)
-	go func() { forwarded <- p.forward(ctx, p.view.Load(), true) }()
+	go func() { forwarded <- p.forwardRound(ctx, p.view.Load(), true) }()
 	waittest.Until(t, "a write hangs", func() bool { return asked.Load() == 1 })
 
 	p.deliver("01", entry(p.round+1, 0, fleet.Sample{Name: series.Load5, Value: 7}))
@@ -203,17 +203,17 @@ func FuzzEverySelectorIsConfined(f *testing.F) {
 	q, promQL := tomsQuerier(f), parser.NewParser(parser.Options{})
 	f.Fuzz(func(t *testing.T, text string) {
 		expr, err := promQL.ParseExpr(text)
-		if err != nil || !q.rewrite(expr) {
+		if err != nil || !q.confineExpr(expr) {
 			return
 		}
-		keeps(expr, nodeLabel)
+		keepsLabel(expr, nodeLabel)
 		dropsName(expr)
 		sent, err := promQL.ParseExpr(expr.String())
 		if err != nil {
 			return // the storage refuses it too
 		}
 		for _, matchers := range parser.ExtractSelectors(sent) {
-			if own := on(matchers, nodeLabel); len(own) != 1 || own[0].Type != labels.MatchRegexp || own[0].Value != "01" && own[0].Value != "-" {
+			if own := matchersOn(matchers, nodeLabel); len(own) != 1 || own[0].Type != labels.MatchRegexp || own[0].Value != "01" && own[0].Value != "-" {
 				t.Errorf("%s became %s", text, sent)
 			}
 		}
@@ -226,11 +226,11 @@ func FuzzAnswersStayInScopeAndRange(f *testing.F) {
 	f.Add(`{"result":[{"metric":{"node":"02"},"values":[[60,"1"]]},null]}`)
 	q := tomsQuerier(f)
 	f.Fuzz(func(t *testing.T, body string) {
-		var data results
-		if into(&data)(strings.NewReader(body)) != nil {
+		var data queryAnswer
+		if jsonInto(&data)(strings.NewReader(body)) != nil {
 			return
 		}
-		matrix, _ := q.check(&parser.VectorSelector{}, data, minute, 2*minute, minute)
+		matrix, _ := q.checkAnswer(&parser.VectorSelector{}, data, minute, 2*minute, minute)
 		for _, s := range matrix {
 			if s.Metric.Get(nodeLabel) != "01" || s.Metric.Get("site") != "oslo" ||
 				slices.ContainsFunc(s.Floats, func(p promql.FPoint) bool { return p.T != minute && p.T != 2*minute }) {
@@ -246,7 +246,7 @@ func TestAnchoredAndSmoothedSelectorsAreEvaluatedLocally(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := tomsQuerier(t).rewrite(expr); got != remote {
+		if got := tomsQuerier(t).confineExpr(expr); got != remote {
 			t.Errorf("%s goes to the remote storage: %t, want %t", text, got, remote)
 		}
 	}

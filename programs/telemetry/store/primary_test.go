@@ -94,10 +94,10 @@ func (p *primary) settle() {
 	m.must(p.forwardOnce())
 	_, _ = p.remote.Get(m.Context(), "/internal/force_flush") // only VictoriaMetrics has and needs it
 	waittest.Until(m.TB, "the storage passes the probe", func() bool {
-		err := p.probe(m.Context(), p.view.Load())
+		err := p.probePrimary(m.Context(), p.view.Load())
 		return err == nil || errors.Is(err, errUnproven)
 	})
-	p.probed.Store(new(error))
+	p.probeResult.Store(new(error))
 }
 
 // compact moves all samples into blocks, as the tsdb does in its own time, and tends the storage.
@@ -105,7 +105,7 @@ func (c *controller) compact() {
 	c.db.EnableCompactions()
 	c.mesh.must(c.db.Compact(c.mesh.Context()))
 	c.db.DisableCompactions()
-	c.tend(c.mesh.Context(), &trimmer{Store: c.Store}, c.view.Load())
+	c.maintainPrimary(c.mesh.Context(), &trimmer{Store: c.Store}, c.view.Load())
 }
 
 // answer evaluates as package query does, over the last span, and reports whether the remote storage has done it.
@@ -156,7 +156,7 @@ func (c *controller) answer(scope fleet.Scope, expr string, span time.Duration, 
 
 // own reads within a scope what is on the controller.
 func (c *controller) own(scope fleet.Scope) storage.Queryable {
-	return storage.QueryableFunc(func(from, to int64) (storage.Querier, error) { return c.querier(scope, from, to, true) })
+	return storage.QueryableFunc(func(from, to int64) (storage.Querier, error) { return c.newQuerier(scope, from, to, true) })
 }
 
 func (c *controller) admin() fleet.Scope {
@@ -290,7 +290,7 @@ func TestLookUpsFindWhatOnlyThePrimaryStorageHas(t *testing.T) {
 			q, err := from.Querier(p.now()-day, p.now())
 			p.mesh.must(err)
 			defer q.Close()
-			size := equal(nameLabel, series.DiskSize)
+			size := equalMatcher(nameLabel, series.DiskSize)
 			mounts, _, err := q.LabelValues(t.Context(), "mount", nil, size)
 			p.mesh.must(err)
 			devices, _, err := q.LabelValues(t.Context(), deviceLabel, nil, size)

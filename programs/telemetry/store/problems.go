@@ -9,54 +9,61 @@ import (
 	"warren/internal/disk"
 )
 
-// problems is what went wrong in the background, until it next goes right.
-type problems struct {
-	mu        sync.Mutex
-	sentences map[string]string
+// problemSet holds the failures of background tasks, each until its task next succeeds.
+type problemSet struct {
+	mu sync.Mutex
+	// messages maps a problem's headline to its full text.
+	messages map[string]string
 }
 
-// set reports what, or withdraws it if err is nil or the node reports it.
-func (p *problems) set(what string, err error, advice string) {
+// set records a problem under its headline. It clears the problem if err is nil, or if err means
+// that the disk is unwritable, which the node reports itself.
+func (p *problemSet) set(headline string, err error, advice string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err == nil || disk.Unwritable(err) {
-		delete(p.sentences, what)
+		delete(p.messages, headline)
 		return
 	}
-	if p.sentences == nil {
-		p.sentences = map[string]string{}
+
+	if p.messages == nil {
+		p.messages = map[string]string{}
 	}
-	p.sentences[what] = fmt.Sprintf("%s: %v. %s", what, err, advice)
+	p.messages[headline] = fmt.Sprintf("%s: %v. %s", headline, err, advice)
 }
 
-func (p *problems) list() []string {
+func (p *problemSet) list() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.Sorted(maps.Values(p.sentences))
+	return slices.Sorted(maps.Values(p.messages))
 }
 
-// complaint is the last time that a machine ran into a limit.
+// complaint describes the last time that a machine exceeded a limit or sent something invalid.
 type complaint struct {
-	at   int64
-	what string
+	at int64
+	// text continues a sentence that begins with the machine's name.
+	text string
 }
 
-// complaints names the first few machines that ran into a limit lately.
-func (s *Store) complaints() []string {
-	const named = 3
+// recentComplaints returns the complaints of the last ten minutes, as sentences. If there are many,
+// it names only the first few machines.
+func (s *Store) recentComplaints() []string {
+	const maxNamed = 3
 	v := s.view.Load()
 	since := s.now() - 10*minute
-	s.sourcesMu.Lock()
-	defer s.sourcesMu.Unlock()
+
+	s.lanesMu.Lock()
+	defer s.lanesMu.Unlock()
 	var out []string
-	for _, src := range s.sources {
-		if c := src.complaint.Load(); c != nil && c.at > since {
-			out = append(out, fmt.Sprintf("%s %s. Check that machine, or revoke it.", v.Machine(src.machine).GetName(), c.what))
+	for _, lane := range s.lanes {
+		if c := lane.complaint.Load(); c != nil && c.at > since {
+			out = append(out, fmt.Sprintf("%s %s. Check that machine, or revoke it.", v.Machine(lane.machine).GetName(), c.text))
 		}
 	}
+
 	slices.Sort(out)
-	if len(out) > named+1 {
-		return append(out[:named], fmt.Sprintf("%d more machines send samples that are not stored.", len(out)-named))
+	if len(out) > maxNamed+1 {
+		return append(out[:maxNamed], fmt.Sprintf("%d more machines send samples that are not stored.", len(out)-maxNamed))
 	}
 	return out
 }

@@ -16,22 +16,25 @@ import (
 type Remote struct {
 	// Write is the URL that takes remote writes.
 	Write string `yaml:"write,omitempty"`
-	// Query is the URL below which /api/v1/query answers.
+	// Query is the base URL of the query API, without /api/v1/query.
 	Query       string `yaml:"query,omitempty"`
 	Username    string `yaml:"username,omitempty"`
 	Password    string `yaml:"password,omitempty"`
 	BearerToken string `yaml:"bearer_token,omitempty"`
 	// Tenant is sent as X-Scope-OrgID.
 	Tenant string `yaml:"tenant,omitempty"`
-	// Primary makes it hold the series and evaluate queries. Controllers keep what rules read.
+	// Primary makes this storage hold the series and evaluate queries. Controllers then keep only
+	// the samples that rules read.
 	Primary bool `yaml:"primary,omitempty"`
 }
 
-func (r Remote) post(ctx context.Context, address, contentType string, body []byte) (*http.Request, error) {
+// newPostRequest returns a request that carries the storage's credentials and tenant.
+func (r Remote) newPostRequest(ctx context.Context, address, contentType string, body []byte) (*http.Request, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, address, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
+
 	req.Header.Set("Content-Type", contentType)
 	req.Header.Set("User-Agent", "warren")
 	if r.Username != "" {
@@ -46,53 +49,57 @@ func (r Remote) post(ctx context.Context, address, contentType string, body []by
 	return req, nil
 }
 
-func (r Remote) write(ctx context.Context, c *http.Client, runs []run) error {
+func (r Remote) writeSamples(ctx context.Context, client *http.Client, runs []sampleRun) error {
 	body, err := encodeRuns(runs)
 	if err != nil {
 		return err
 	}
-	req, err := r.post(ctx, r.Write, "application/x-protobuf", body)
+	req, err := r.newPostRequest(ctx, r.Write, "application/x-protobuf", body)
 	if err != nil {
 		return err
 	}
+
 	req.Header.Set("Content-Encoding", "snappy")
 	req.Header.Set("X-Prometheus-Remote-Write-Version", "0.1.0")
-	return exchange(c, req, discard)
+	return doRequest(client, req, ignoreBody)
 }
 
-// outsideClient reaches the remote storage.
-func outsideClient() *http.Client { return outbound.Client(20*time.Second, 2*forwardEvery) }
+// newRemoteClient returns the HTTP client for the remote storage.
+func newRemoteClient() *http.Client { return outbound.Client(20*time.Second, 2*forwardInterval) }
 
-// statusError is an answer other than success. It leaves out the body, which may
-// name series that not every reader may see.
+// statusError is an HTTP answer other than success. It leaves out the body, which may name series
+// that not every reader may see.
 type statusError struct {
 	code int
-	// tooOld is set where the body says that a sample is older than the storage takes.
-	tooOld bool
-	wait   time.Duration // from Retry-After
+	// tooOld is true if the body says that a sample is older than the storage accepts.
+	tooOld     bool
+	retryAfter time.Duration
 }
 
 func (e statusError) Error() string {
 	return fmt.Sprintf("it answered %d %s", e.code, http.StatusText(e.code))
 }
 
+// statusOf returns the HTTP status in err, or 0 if err is not a statusError.
 func statusOf(err error) int {
 	status, _ := errors.AsType[statusError](err)
 	return status.code
 }
 
-func exchange(c *http.Client, req *http.Request, read func(io.Reader) error) error {
-	resp, err := c.Do(req)
+// doRequest sends req, and passes the body of a successful answer to read.
+func doRequest(client *http.Client, req *http.Request, read func(io.Reader) error) error {
+	resp, err := client.Do(req)
 	if err != nil {
-		return errors.Unwrap(err) // a *url.Error, whose URL may hold a secret
+		return errors.Unwrap(err) // drop the *url.Error, whose URL may hold a secret
 	}
 	defer resp.Body.Close()
+
 	if resp.StatusCode/100 != 2 {
 		body, _ := io.ReadAll(io.LimitReader(resp.Body, 4<<10)) // the status says enough without it
-		says := func(words string) bool { return bytes.Contains(body, []byte(words)) }
+		bodyContains := func(words string) bool { return bytes.Contains(body, []byte(words)) }
 		return statusError{
-			code: resp.StatusCode, wait: outbound.RetryAfter(resp.Header),
-			tooOld: says("too old") || says("out of bounds") && !says("future"),
+			code: resp.StatusCode, retryAfter: outbound.RetryAfter(resp.Header),
+			tooOld: bodyContains("too old") || bodyContains("out of bounds") && !bodyContains("future"),
 		}
 	}
 	return read(resp.Body)

@@ -48,7 +48,7 @@ func TestAClockThatJumpsAheadDeletesNoHistory(t *testing.T) {
 			c.work(11)
 			c.want("sum(count_over_time(warren_load1[10y]))", "2")
 			blocks := c.db.BlockMetas()
-			if len(blocks) == 0 || blocks[0].MaxTime < c.horizon() || blocks[len(blocks)-1].MinTime > c.now() {
+			if len(blocks) == 0 || blocks[0].MaxTime < c.retentionHorizon() || blocks[len(blocks)-1].MinTime > c.now() {
 				t.Errorf("compaction and retention do not go on: %+v", blocks)
 			}
 		})

@@ -21,23 +21,24 @@ import (
 const (
 	maxSettingsBytes = 64 << 10
 	hiddenSecret     = "<secret>"
-	asAudit          = "audit"
+	// keepAsAudit is the value of Recordings that keeps recordings as long as their audit records.
+	keepAsAudit = "audit"
 )
 
-// Settings is the storage document.
+// Settings is the content of the storage document, which an admin sets with warren storage apply.
 type Settings struct {
 	Retention model.Duration `yaml:"retention"`
 	// MaxSize is the size past which the oldest samples are deleted early.
 	MaxSize units.Base2Bytes `yaml:"max_size,omitempty"`
 	Remote  Remote           `yaml:"remote,omitempty"`
-	// Recordings is "audit" or a number of days, such as "90d". The nodes of the controllers read it from
-	// the text that Describe writes.
+	// Recordings is how long session recordings are kept: "audit", or a number of days such as
+	// "90d". The controllers' nodes read it from the YAML that Describe writes.
 	Recordings string `yaml:"recordings,omitempty"`
 }
 
 func defaultSettings() Settings { return Settings{Retention: model.Duration(30 * 24 * time.Hour)} }
 
-// ParseSettings reads a storage document. An empty one gives the defaults.
+// ParseSettings parses and validates a storage document. An empty document gives the defaults.
 func ParseSettings(body []byte) (Settings, error) {
 	s := defaultSettings()
 	content, err := yamlfile.Text(body, maxSettingsBytes)
@@ -53,30 +54,33 @@ func ParseSettings(body []byte) (Settings, error) {
 	if err := yamlfile.Expect(root, yamlfile.Storage); err != nil {
 		return s, err
 	}
-	r := &s.Remote
-	err = fields{
-		"retention":  scalar(s.setRetention),
-		"max_size":   scalar(s.setMaxSize),
-		"recordings": scalar(s.setRecordings),
-		"remote": fields{
-			"write": address(&r.Write), "query": address(&r.Query), "tenant": text(&r.Tenant), "primary": scalar(r.setPrimary),
-			"username": text(&r.Username), "password": text(&r.Password), "bearer_token": text(&r.BearerToken),
-		}.read,
-	}.read(root)
+
+	remote := &s.Remote
+	err = yamlFields{
+		"retention":  scalarField(s.setRetention),
+		"max_size":   scalarField(s.setMaxSize),
+		"recordings": scalarField(s.setRecordings),
+		"remote": yamlFields{
+			"write": urlField(&remote.Write), "query": urlField(&remote.Query), "tenant": textField(&remote.Tenant), "primary": scalarField(remote.setPrimary),
+			"username": textField(&remote.Username), "password": textField(&remote.Password), "bearer_token": textField(&remote.BearerToken),
+		}.parseMapping,
+	}.parseMapping(root)
 	if err != nil {
 		return s, yamlfile.Explain(content, err)
 	}
-	return s, r.check()
+	return s, remote.validate()
 }
 
-// fields reads a YAML mapping, with errors that name lines and no Go types.
-type fields map[string]func(*yaml.Node) error
+// yamlFields maps each key of a YAML mapping to the function that parses its value. Unlike the YAML
+// library's decoder, it gives errors that name lines and no Go types.
+type yamlFields map[string]func(*yaml.Node) error
 
-func (f fields) read(n *yaml.Node) error {
+func (f yamlFields) parseMapping(n *yaml.Node) error {
 	known := strings.Join(slices.Sorted(maps.Keys(f)), ", ")
 	if n.Kind != yaml.MappingNode && n.Tag != "!!null" || len(n.Content)%2 != 0 {
 		return fmt.Errorf("line %d: expected lines of the form \"key: value\", with the keys %s", n.Line, known)
 	}
+
 	seen := map[string]bool{}
 	for pair := range slices.Chunk(n.Content, 2) {
 		key := pair[0]
@@ -94,7 +98,8 @@ func (f fields) read(n *yaml.Node) error {
 	return nil
 }
 
-func scalar(set func(string) error) func(*yaml.Node) error {
+// scalarField returns a parser that passes a one-line value to set. It ignores a null value.
+func scalarField(set func(string) error) func(*yaml.Node) error {
 	return func(n *yaml.Node) (err error) {
 		switch v := strings.TrimSuffix(n.Value, "\n"); {
 		case n.Tag == "!!null":
@@ -114,15 +119,15 @@ func scalar(set func(string) error) func(*yaml.Node) error {
 	}
 }
 
-func text(to *string) func(*yaml.Node) error {
-	return scalar(func(v string) error {
+func textField(to *string) func(*yaml.Node) error {
+	return scalarField(func(v string) error {
 		*to = v
 		return nil
 	})
 }
 
-func address(to *string) func(*yaml.Node) error {
-	return scalar(func(v string) error {
+func urlField(to *string) func(*yaml.Node) error {
+	return scalarField(func(v string) error {
 		switch u, err := destination.ParseURL(v); {
 		case err != nil:
 			return err
@@ -143,10 +148,11 @@ func (s *Settings) setRetention(v string) (err error) {
 }
 
 func (s *Settings) setRecordings(v string) error {
-	if v == asAudit {
+	if v == keepAsAudit {
 		s.Recordings = v
 		return nil
 	}
+
 	duration, err := model.ParseDuration(v)
 	ms := time.Duration(duration).Milliseconds()
 	if err != nil || ms < day || ms > 10*365*day || ms%day != 0 {
@@ -163,7 +169,8 @@ func (s *Settings) setMaxSize(v string) (err error) {
 	return nil
 }
 
-// setPrimary takes no "false", which a controller of 069cf475 would refuse as well.
+// setPrimary accepts only "true". It refuses "false", because a controller built from commit
+// 069cf475 would refuse that line too.
 func (r *Remote) setPrimary(v string) error {
 	if r.Primary = v == "true"; !r.Primary {
 		return errors.New("primary can only be true; to switch it off, remove the line")
@@ -171,7 +178,7 @@ func (r *Remote) setPrimary(v string) error {
 	return nil
 }
 
-func (r Remote) check() error {
+func (r Remote) validate() error {
 	switch {
 	case r.Primary && (r.Write == "" || r.Query == ""):
 		return errors.New("a primary remote storage needs URLs in both write and query")
@@ -189,7 +196,8 @@ func (r Remote) check() error {
 	return nil
 }
 
-// Describe says what the settings do, and writes them as YAML. Neither has secrets.
+// Describe returns sentences that say what the settings do, and the settings as YAML. Both leave
+// out the secrets.
 func (s Settings) Describe() (summary []string, redacted string, err error) {
 	for _, secret := range []*string{&s.Remote.Password, &s.Remote.BearerToken} {
 		if *secret != "" {
@@ -199,6 +207,7 @@ func (s Settings) Describe() (summary []string, redacted string, err error) {
 	if base, _, ok := strings.Cut(s.Remote.Write, "?"); ok {
 		s.Remote.Write = base + "?" + hiddenSecret
 	}
+
 	size := fmt.Sprintf("%d %% of its disk", diskPercent)
 	if s.MaxSize != 0 {
 		size = s.MaxSize.String()
@@ -219,14 +228,16 @@ func (s Settings) Describe() (summary []string, redacted string, err error) {
 			summary = append(summary, fmt.Sprintf("Queries read older samples from %s.", r.Query))
 		}
 	}
-	if s.Recordings == asAudit {
+
+	if s.Recordings == keepAsAudit {
 		summary = append(summary, "Recordings are kept as long as their audit records, while there is room.")
 	} else if s.Recordings != "" {
 		summary = append(summary, fmt.Sprintf("Recordings are deleted after %s.", s.Recordings))
 	}
+
 	var out strings.Builder
-	e := yaml.NewEncoder(&out)
-	e.SetIndent(2)
-	err = errors.Join(e.Encode(s), e.Close())
+	encoder := yaml.NewEncoder(&out)
+	encoder.SetIndent(2)
+	err = errors.Join(encoder.Encode(s), encoder.Close())
 	return summary, out.String(), err
 }

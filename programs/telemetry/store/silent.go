@@ -11,41 +11,45 @@ import (
 	"warren/fleet/series"
 )
 
-// silence is how far warren_sensor_silent has been written.
-type silence struct {
-	of     *fleet.Agentless
+// silenceState records the last successful call of writeSilentSensors.
+type silenceState struct {
+	devices *fleet.Agentless
+	// minute is the time of the call, in minutes since the Unix epoch.
 	minute int64
-	last   map[string]int64 // the time of each silent sensor's newest sample
+	newest map[string]int64 // maps a silent sensor's ID to the time of its newest sample
 }
 
-func silent(m *fleetv1.Machine) bool {
+func isSilentSensor(m *fleetv1.Machine) bool {
 	return m.GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE && classOf(m) == series.SensorClass
 }
 
-// writeSilent samples the sensors that have fallen silent, and once in each minute all that are.
-// A rule on that series reads nothing of the others.
-func (s *Store) writeSilent(v *view) {
+// writeSilentSensors writes warren_sensor_silent for a sensor when it falls silent, and then once a
+// minute. Only silent sensors have this series, so a rule on it need not read the other sensors.
+func (s *Store) writeSilentSensors(v *view) {
 	now := s.now()
+
+	// due maps a sensor's ID to true if it needs a sample, and to false if its series has to end.
 	due := map[string]bool{}
 	if now/minute != s.silence.minute {
-		for id := range s.silence.last {
+		for id := range s.silence.newest {
 			due[id] = true
 		}
 	}
-	for was, is := range v.Agentless.Changes(s.silence.of) {
-		if silent(is) && !silent(was) {
-			due[is.GetId()] = true
-		} else if silent(was) && !silent(is) {
-			due[was.GetId()] = false
+	for oldRow, newRow := range v.Agentless.Changes(s.silence.devices) {
+		if isSilentSensor(newRow) && !isSilentSensor(oldRow) {
+			due[newRow.GetId()] = true
+		} else if isSilentSensor(oldRow) && !isSilentSensor(newRow) {
+			due[oldRow.GetId()] = false
 		}
 	}
-	err := s.update(context.Background(), derivedReserve, func(tx *transaction) error {
+
+	err := s.withTransaction(context.Background(), derivedReserve, func(tx *transaction) error {
 		for id, isSilent := range due {
-			v := staleMarker()
+			value := staleMarker()
 			if isSilent {
-				v = 1
+				value = 1
 			}
-			if _, err := tx.Append(0, labels.FromStrings(nameLabel, series.Silent, nodeLabel, id), after(s.silence.last[id], now, now), v); err != nil {
+			if _, err := tx.Append(0, labels.FromStrings(nameLabel, series.Silent, nodeLabel, id), keepInOrder(s.silence.newest[id], now, now), value); err != nil {
 				return err
 			}
 		}
@@ -57,12 +61,13 @@ func (s *Store) writeSilent(v *view) {
 		}
 		return
 	}
-	s.silence.of = v.Agentless
+
+	s.silence.devices = v.Agentless
 	s.silence.minute = now / minute
 	for id, isSilent := range due {
-		s.silence.last[id] = after(s.silence.last[id], now, now)
+		s.silence.newest[id] = keepInOrder(s.silence.newest[id], now, now)
 		if !isSilent {
-			delete(s.silence.last, id)
+			delete(s.silence.newest, id)
 		}
 	}
 }

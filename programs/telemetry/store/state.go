@@ -10,13 +10,16 @@ import (
 	"warren/internal/disk"
 )
 
-// These files say what need not be sent again. Losing one costs only traffic, until
-// samples have been left to a primary storage; see saveMarks.
+// These files record which samples have been copied from peers or forwarded to remote storage.
+// Losing a file only causes extra traffic, unless samples have been deleted because a primary
+// storage has them; see saveProgress.
 const (
 	fillFile    = "filled.json"
 	forwardFile = "forwarded.json"
 )
 
+// loadState reads a JSON state file. It returns the zero value if the file is missing or
+// unreadable.
 func loadState[T any](s *Store, name string) T {
 	var state, none T
 	b, err := os.ReadFile(filepath.Join(s.cfg.Dir, name))
@@ -38,7 +41,7 @@ func (s *Store) writeState(name string, state any, sync disk.Sync) error {
 	return disk.Replace(filepath.Join(s.cfg.Dir, name), b, 0o600, sync)
 }
 
-func (s *Store) saveState(name string, state any) {
+func (s *Store) writeStateOrWarn(name string, state any) {
 	if err := s.writeState(name, state, disk.NoSync); err != nil {
 		s.cfg.Log.Warn("progress was not saved", "err", err)
 	}

@@ -12,9 +12,10 @@ import (
 	"warren/internal/disk"
 )
 
-// Writing stops before the disk is full: the tsdb does not report every failed
-// write, and the Raft log shares the disk. Presence and rules go on for longer,
-// since alerts need them and nobody would send them again.
+// These reserves are the free disk space, in bytes, below which writing stops. It stops before the
+// disk is full because the tsdb does not report every failed write, and the Raft log shares the
+// disk. Derived samples (presence and rule results) have the smaller reserve, since alerts need
+// them and nobody would send them again.
 const (
 	deliveryReserve = 16 << 20
 	derivedReserve  = 4 << 20
@@ -28,35 +29,40 @@ func (s *Store) hasRoom(reserve int64) bool {
 }
 
 // TakesSamples reports whether deliveries can be stored just now.
-func (s *Store) TakesSamples() bool { return s.writable(deliveryReserve) == nil }
+func (s *Store) TakesSamples() bool { return s.checkWritable(deliveryReserve) == nil }
 
-func (s *Store) writable(reserve int64) error {
+func (s *Store) checkWritable(reserve int64) error {
 	if !s.hasRoom(reserve) {
 		return errDiskFull
 	}
-	if err := s.failure.Load(); err != nil {
+	if err := s.commitErr.Load(); err != nil {
 		return *err
 	}
 	return nil
 }
 
-// transaction is the one way into the tsdb. It must be committed or rolled back.
+// transaction is the appender through which all samples enter the tsdb. It must be committed or
+// rolled back.
 type transaction struct {
 	storage.Appender
-	store    *Store
-	refused  error
+	store *Store
+	// unwritable, if not nil, is the error that every Append returns.
+	unwritable error
+	// from and to are the times of the oldest and newest appended samples.
 	from, to int64
 }
 
-func (s *Store) begin(ctx context.Context, reserve int64) *transaction {
-	return &transaction{Appender: s.db.Appender(ctx), store: s, refused: s.writable(reserve), from: math.MaxInt64}
+func (s *Store) beginTransaction(ctx context.Context, reserve int64) *transaction {
+	return &transaction{Appender: s.db.Appender(ctx), store: s, unwritable: s.checkWritable(reserve), from: math.MaxInt64}
 }
 
-// Append keeps the first of two values for the same time.
+// Append adds a sample. If the series already has a value at that time, it keeps the first value
+// and returns no error.
 func (tx *transaction) Append(ref storage.SeriesRef, l labels.Labels, t int64, v float64) (storage.SeriesRef, error) {
-	if tx.refused != nil {
-		return 0, tx.refused
+	if tx.unwritable != nil {
+		return 0, tx.unwritable
 	}
+
 	tx.from = min(tx.from, t)
 	tx.to = max(tx.to, t)
 	ref, err := tx.Appender.Append(ref, l, t, v)
@@ -69,23 +75,23 @@ func (tx *transaction) Append(ref storage.SeriesRef, l labels.Labels, t int64, v
 func (tx *transaction) Commit() error {
 	if err := tx.Appender.Commit(); err != nil {
 		failure := fmt.Errorf("store samples: %w", err)
-		tx.store.failure.CompareAndSwap(nil, &failure)
+		tx.store.commitErr.CompareAndSwap(nil, &failure)
 		return failure
 	}
-	tx.store.changes.touch(tx.from, tx.to)
+	tx.store.versions.markChanged(tx.from, tx.to)
 	return nil
 }
 
-// update commits what add appends, or none of it.
-func (s *Store) update(ctx context.Context, reserve int64, add func(*transaction) error) error {
-	tx := s.begin(ctx, reserve)
+// withTransaction commits the samples that add appends. If add fails, it rolls all of them back.
+func (s *Store) withTransaction(ctx context.Context, reserve int64, add func(*transaction) error) error {
+	tx := s.beginTransaction(ctx, reserve)
 	if err := add(tx); err != nil {
 		return errors.Join(err, tx.Rollback())
 	}
 	return tx.Commit()
 }
 
-func (tx *transaction) appendRun(r run) (err error) {
+func (tx *transaction) appendRun(r sampleRun) (err error) {
 	var ref storage.SeriesRef
 	for _, p := range r.samples {
 		if ref, err = tx.Append(ref, r.labels, p.Timestamp, p.Value); err != nil {
@@ -95,8 +101,7 @@ func (tx *transaction) appendRun(r run) (err error) {
 	return nil
 }
 
-// knows reports whether the tsdb has a series in memory.
-func (tx *transaction) knows(l labels.Labels) bool {
+func (tx *transaction) hasSeriesInMemory(l labels.Labels) bool {
 	ref, _ := tx.Appender.(storage.GetRef).GetRef(l, l.Hash())
 	return ref != 0
 }

@@ -15,183 +15,203 @@ import (
 	"warren/programs/telemetry/alert/rule"
 )
 
-// keptAnyway is how long a controller keeps a sample after the last rule has read it.
-const keptAnyway = hour
+// trimMargin is how long a controller keeps a sample beyond the time that rules need it.
+const trimMargin = hour
 
-// interval is the times from From to To, inclusive. The zero value is empty.
+// interval is the period from From to To, inclusive, in Unix milliseconds. The zero value is empty.
 type interval struct {
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
 }
 
-func (i interval) empty() bool { return i.To == 0 || i.From > i.To }
+func (i interval) isEmpty() bool { return i.To == 0 || i.From > i.To }
 
-func (i interval) within(from, to int64) interval { return interval{max(i.From, from), min(i.To, to)} }
+func (i interval) clampTo(from, to int64) interval { return interval{max(i.From, from), min(i.To, to)} }
 
-// with is the shortest interval that holds both.
-func (i interval) with(other interval) interval {
+// extendedBy returns the shortest interval that contains both i and other.
+func (i interval) extendedBy(other interval) interval {
 	switch {
-	case other.empty():
+	case other.isEmpty():
 		return i
-	case i.empty():
+	case i.isEmpty():
 		return other
 	}
 	return interval{min(i.From, other.From), max(i.To, other.To)}
 }
 
-func date(t int64) string { return time.UnixMilli(t).UTC().Format("2006-01-02 15:04") }
+func formatTime(t int64) string { return time.UnixMilli(t).UTC().Format("2006-01-02 15:04") }
 
-// trimmer deletes the samples that a primary storage has taken and no rule reads.
+// trimmer deletes the local samples that a primary remote storage has and that no rule reads.
 type trimmer struct {
 	*Store
-	// rules are the applied rules and the defaults, which can be restored at any time.
-	rules   []*rule.File
-	applied []byte
-	// done is the window in which it last deleted, or could not verify the samples.
-	done int64
-	// missing has, by owner, what the remote storage did not show at the last verification.
-	missing map[string]interval
+	// rules holds the applied rules and also the default rules, which an admin can restore at any
+	// time.
+	rules       []*rule.File
+	appliedText []byte
+	// lastWindow is the number (time divided by windowLength) of the window in which the trimmer
+	// last deleted samples, or failed to verify them.
+	lastWindow int64
+	// lastMissing maps an owner's ID to the period in which the remote storage lacked samples at
+	// the last verification.
+	lastMissing map[string]interval
 }
 
+// readRules parses the roster's rules, unless their text is unchanged.
 func (t *trimmer) readRules(v *view) {
 	var applied []byte
 	for _, d := range v.OfKind(fleet.RulesDocument) {
 		applied = d.GetBody()
 	}
-	if t.rules != nil && bytes.Equal(applied, t.applied) {
+	if t.rules != nil && bytes.Equal(applied, t.appliedText) {
 		return
 	}
+
 	t.rules = nil
-	t.applied = applied
+	t.appliedText = applied
 	for _, text := range [][]byte{[]byte(rule.Defaults), applied} {
-		if file, err := rule.Parse(text); err == nil { // the alert engine reports the others
+		if file, err := rule.Parse(text); err == nil { // the alert engine reports invalid rules
 			t.rules = append(t.rules, file)
 		}
 	}
 }
 
-// neededFrom is the time of the oldest sample of a metric that is still read here.
+// neededFrom returns the time from which this controller still needs a metric's samples.
 func (t *trimmer) neededFrom(name string) int64 {
-	// Without these, controllers would copy from each other what they have deleted.
+	// These metrics are never deleted. Without them, controllers would copy the deleted samples
+	// back from each other.
 	if name == ledgerName || name == series.Up || name == series.AgentlessUp {
 		return 0
 	}
-	var reach time.Duration
+
+	var lookback time.Duration
 	for _, file := range t.rules {
-		reach = max(reach, file.Reach(name))
+		lookback = max(lookback, file.Reach(name))
 	}
-	return t.now() - reach.Milliseconds()
+	return t.now() - lookback.Milliseconds()
 }
 
-// trim deletes once in each window, since that is how often the tsdb writes a block.
-func (t *trimmer) trim(ctx context.Context, v *view) error {
-	m := t.progress.get()
-	if len(m.Cut) > 0 || v.settings.Remote.Primary {
+// trimSamples deletes the samples that are verified in the primary storage and that no rule needs.
+// It does so once in each window, since that is how often the tsdb writes a block.
+func (t *trimmer) trimSamples(ctx context.Context, v *view) error {
+	progress := t.progress.clone()
+	if len(progress.Cut) > 0 || v.settings.Remote.Primary {
 		t.readRules(v)
 	}
-	t.reportShortRules(m)
-	nothingIsDue := !v.settings.Remote.Primary || t.done == t.now()/window
-	if nothingIsDue || t.distrust() != nil || *t.probed.Load() != nil {
+	t.reportMissingHistory(progress)
+
+	nothingIsDue := !v.settings.Remote.Primary || t.lastWindow == t.now()/windowLength
+	if nothingIsDue || t.distrustReason() != nil || *t.probeResult.Load() != nil {
 		return nil
 	}
-	if t.retention.isInDoubt() { // samples that seem expired would be deleted without a verification
+	if t.retention.isClockInDoubt() { // samples that seem expired would be deleted without a verification
 		return nil
 	}
-	// A deletion in the head would also hide the samples that arrive there later.
-	limit := min(m.sent(), t.db.Head().MinTime())
-	byCutoff, err := t.cutoffs(ctx, m.Start, limit)
-	if err != nil || len(byCutoff) == 0 {
+
+	// Stay before the tsdb's head, where a deletion would also hide samples that arrive later.
+	limit := min(progress.forwardedUntil(), t.db.Head().MinTime())
+	metricsByCutoff, err := t.groupByCutoff(ctx, progress.Start, limit)
+	if err != nil || len(metricsByCutoff) == 0 {
 		return err
 	}
-	for cutoff, names := range byCutoff {
-		m.Trimmed = m.Trimmed.with(interval{m.Start + 1, cutoff})
+
+	for cutoff, names := range metricsByCutoff {
+		progress.Trimmed = progress.Trimmed.extendedBy(interval{progress.Start + 1, cutoff})
 		for _, name := range names {
-			m.Cut[name] = max(m.Cut[name], cutoff)
+			progress.Cut[name] = max(progress.Cut[name], cutoff)
 		}
 	}
-	unsent, err := t.ownersWithUnsent(ctx, v, m)
+	unsent, err := t.ownersWithUnsent(ctx, v, progress)
 	if err != nil {
 		return err
 	}
 
-	spared, verified := t.verifyRemote(ctx, v, m, byCutoff, unsent)
+	sparedOwners, verified := t.verifyRemote(ctx, v, progress, metricsByCutoff, unsent)
 	if !verified {
-		t.done = t.now() / window // counting is too costly to repeat in every round
+		t.lastWindow = t.now() / windowLength // counting is too costly to repeat in every round
 		return nil
 	}
 
-	// The marks are saved before the deletion, so that queries know of the gap even after a power failure.
-	t.progress.set(m)
-	if err := t.saveMarks(m); err != nil {
+	// Save the progress before deleting, so that queries know of the gap even after a power
+	// failure.
+	t.progress.set(progress)
+	if err := t.saveProgress(progress); err != nil {
 		return err
 	}
-	for cutoff, names := range byCutoff {
+
+	for cutoff, names := range metricsByCutoff {
 		for i, name := range names {
 			names[i] = regexp.QuoteMeta(name)
 		}
-		if err := t.db.Delete(ctx, m.Start+1, cutoff, oneOf(labels.MatchRegexp, nameLabel, names), oneOf(labels.MatchNotRegexp, nodeLabel, spared)); err != nil {
+		if err := t.db.Delete(ctx, progress.Start+1, cutoff, regexpMatcher(labels.MatchRegexp, nameLabel, names), regexpMatcher(labels.MatchNotRegexp, nodeLabel, sparedOwners)); err != nil {
 			return err
 		}
 	}
-	t.done = t.now() / window
+
+	t.lastWindow = t.now() / windowLength
 	return t.db.CleanTombstones()
 }
 
-// cutoffs groups the metrics by the time up to which they can be deleted, between start and limit.
-func (t *trimmer) cutoffs(ctx context.Context, start, limit int64) (map[int64][]string, error) {
+// groupByCutoff groups the metric names by the time up to which their samples can be deleted. Each
+// such cutoff is the end of a window, and lies between start and limit.
+func (t *trimmer) groupByCutoff(ctx context.Context, start, limit int64) (map[int64][]string, error) {
 	q, err := t.db.Querier(start, max(start, limit))
 	if err != nil {
 		return nil, err
 	}
 	defer q.Close()
+
 	names, _, err := q.LabelValues(ctx, nameLabel, nil)
 	out := map[int64][]string{}
 	for _, name := range names {
-		if cutoff := min(limit, t.neededFrom(name)-keptAnyway)/window*window - 1; cutoff > start {
-			out[cutoff] = append(out[cutoff], strings.Clone(name)) // name may lie in a mapped file
+		if cutoff := min(limit, t.neededFrom(name)-trimMargin)/windowLength*windowLength - 1; cutoff > start {
+			out[cutoff] = append(out[cutoff], strings.Clone(name)) // name may point into a memory-mapped file
 		}
 	}
 	return out, err
 }
 
-// ownersWithUnsent lists the owners that have samples to forward in the period that is deleted.
-func (t *trimmer) ownersWithUnsent(ctx context.Context, v *view, m marks) ([]string, error) {
+// ownersWithUnsent returns the owners that still have samples to forward in the period to be
+// deleted.
+func (t *trimmer) ownersWithUnsent(ctx context.Context, v *view, progress forwardProgress) ([]string, error) {
 	var out []string
-	f := &forwarder{Store: t.Store, view: v, sent: m}
-	for _, owner := range ownersWith(v.owners()) {
-		u, err := f.unsentOf(ctx, owner)
+	f := &forwarder{Store: t.Store, view: v, progress: progress}
+	for _, owner := range withPseudoOwners(v.ownerIDs()) {
+		pending, err := f.backlogOf(ctx, owner)
 		if err != nil {
 			return nil, err
 		}
-		if u.oldest() < m.Trimmed.To {
+		if pending.startTime() < progress.Trimmed.To {
 			out = append(out, owner)
 		}
 	}
 	return out, nil
 }
 
-// reportShortRules tells of rules that have been applied after their samples were deleted.
-func (t *trimmer) reportShortRules(m marks) {
+// reportMissingHistory shows a problem while rules need samples that were deleted before those
+// rules were applied.
+func (t *trimmer) reportMissingHistory(progress forwardProgress) {
 	var names []string
-	var wait int64
-	for name, cutoff := range m.Cut {
-		if from := max(t.neededFrom(name), t.horizon()); from < cutoff {
+	var longestGap int64
+	for name, cutoff := range progress.Cut {
+		if from := max(t.neededFrom(name), t.retentionHorizon()); from < cutoff {
 			names = append(names, name)
-			wait = max(wait, cutoff-from)
+			longestGap = max(longestGap, cutoff-from)
 		}
 	}
+
 	var err error
 	if len(names) > 0 {
 		err = fmt.Errorf("%d of their metrics were not kept that long", len(names))
 	}
 	t.problems.set("Alert rules read further back than this controller has samples", err,
-		fmt.Sprintf("They judge by a shorter period until %s UTC at the latest.", date((t.now()+wait)/hour*hour+hour)))
+		fmt.Sprintf("They judge by a shorter period until %s UTC at the latest.", formatTime((t.now()+longestGap)/hour*hour+hour)))
 }
 
-// oneOf matches a label with a list of regular expressions, which must be valid.
-func oneOf(how labels.MatchType, label string, patterns []string) *labels.Matcher {
+// regexpMatcher returns a matcher that tests a label against any of the patterns, which must be
+// valid regular expressions.
+func regexpMatcher(matchType labels.MatchType, label string, patterns []string) *labels.Matcher {
 	if len(patterns) == 0 {
-		patterns = []string{"-"} // which is nobody's ID
+		patterns = []string{"-"} // matches no owner's ID
 	}
-	return labels.MustNewMatcher(how, label, strings.Join(patterns, "|"))
+	return labels.MustNewMatcher(matchType, label, strings.Join(patterns, "|"))
 }

@@ -21,9 +21,9 @@ func TestControllersKeepWhatRulesReadAndWhatIsUnsent(t *testing.T) {
 	m, settings := p.mesh, p.mesh.storage
 	m.storage = ""
 	m.rules = `groups: [{name: g, rules: [{alert: A, expr: "max_over_time(slow:sum[3d] offset 1w) > 1"}]}]`
-	p.progress.set(marks{})
+	p.progress.set(forwardProgress{})
 	b := m.add()
-	p.filled.Store(true)
+	p.hasFilled.Store(true)
 	p.live(10*time.Hour, 10*time.Minute) // before the switch
 	m.storage = settings
 	m.pass(10 * time.Minute)
@@ -71,10 +71,10 @@ func TestControllersKeepWhatRulesReadAndWhatIsUnsent(t *testing.T) {
 	}
 	wantAll("after trimming")
 	p.restart()
-	p.filled.Store(true)
+	p.hasFilled.Store(true)
 	wantAll("after a restart")
 	before := kept(b, loads)
-	m.must(b.newFiller().fill(t.Context(), b.view.Load(), b.now()))
+	m.must(b.newFiller().fillFromPeers(t.Context(), b.view.Load(), b.now()))
 	if after := kept(b, loads); after != before {
 		t.Errorf("b has copied %d samples again", after-before)
 	}
@@ -148,11 +148,11 @@ func TestANewLeaderForwardsWhatItCopies(t *testing.T) {
 	b := m.add()
 	m.leader = "b"
 	p.live(time.Hour, 10*time.Minute)
-	m.must(b.forward(t.Context(), b.view.Load(), false))
+	m.must(b.forwardRound(t.Context(), b.view.Load(), false))
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); b.runFill(ctx) }()
-	waittest.Until(t, "b has copied from a", b.filled.Load)
+	waittest.Until(t, "b has copied from a", b.hasFilled.Load)
 	cancel()
 	<-done
 	p.controller = b

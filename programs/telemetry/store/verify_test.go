@@ -15,12 +15,12 @@ import (
 )
 
 // forwardDropping forwards to a storage that acknowledges everything, but drops some series.
-func (p *primary) forwardDropping(drops func(run) bool) {
+func (p *primary) forwardDropping(drops func(sampleRun) bool) {
 	p.fail(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		runs, err := decodeRuns(body, maxWriteBytes)
 		storage := Remote{Write: p.remote.URL + "/api/v1/write"}
-		if err != nil || storage.write(r.Context(), p.outside, slices.DeleteFunc(runs, drops)) != nil {
+		if err != nil || storage.writeSamples(r.Context(), p.remoteClient, slices.DeleteFunc(runs, drops)) != nil {
 			down(w, r)
 		}
 	})
@@ -53,7 +53,7 @@ func TestSamplesThatWereAcknowledgedAndDroppedStay(t *testing.T) {
 			p.settle()
 			p.mesh.must(p.remoteWrite(0, "__name__", "wide"))
 			p.live(10*time.Minute, 10*time.Minute)
-			p.forwardDropping(func(r run) bool { return r.labels.Get(deviceLabel) == "db" || r.name() == "wide" })
+			p.forwardDropping(func(r sampleRun) bool { return r.labels.Get(deviceLabel) == "db" || r.metricName() == "wide" })
 			p.live(8*time.Hour, 10*time.Minute)
 			p.settle()
 			p.compact()
@@ -71,8 +71,8 @@ func TestSamplesThatWereAcknowledgedAndDroppedStay(t *testing.T) {
 
 			trims := &trimmer{Store: p.Store}
 			for _, warns := range []bool{false, true} {
-				trims.done = 0
-				p.mesh.must(trims.trim(t.Context(), p.view.Load()))
+				trims.lastWindow = 0
+				p.mesh.must(trims.trimSamples(t.Context(), p.view.Load()))
 				if got, _ := p.answer(p.admin(), `sum(count_over_time(warren_load1[9h]))`, 0, nil); strings.Contains(got, "may be missing") != warns {
 					t.Errorf("a query gives %q, want a warning: %t", got, warns)
 				}
@@ -86,12 +86,12 @@ func TestALossThatGoesOnIsStillReported(t *testing.T) {
 	p := newPrimary(t, "victoria-metrics", 48*time.Hour)
 	p.live(time.Hour, 10*time.Minute)
 	p.settle()
-	m := p.progress.get()
+	m := p.progress.clone()
 	m.Lacking["02"] = interval{p.now() - minute, p.now()}
 	p.progress.set(m)
 
 	p.live(8*time.Hour, 10*time.Minute)
-	p.forwardDropping(func(r run) bool { return r.labels.Get(deviceLabel) == "db" })
+	p.forwardDropping(func(r sampleRun) bool { return r.labels.Get(deviceLabel) == "db" })
 	p.live(8*time.Hour, 10*time.Minute)
 	p.settle()
 	p.compact()
@@ -139,7 +139,7 @@ func TestADroppedBacklogStaysAmongManyMachines(t *testing.T) {
 		p.deliver(van, minutes(1, 600)...)
 	}
 	m.must(p.db.CompactOOOHead(t.Context()))
-	p.forwardDropping(func(r run) bool { return r.labels.Get(deviceLabel) == "van-7" })
+	p.forwardDropping(func(r sampleRun) bool { return r.labels.Get(deviceLabel) == "van-7" })
 	waittest.Until(t, "only one machine's backlog is left", func() bool {
 		p.settle()
 		p.compact()

@@ -11,24 +11,25 @@ import (
 	"warren/fleet/series"
 )
 
-// Every stored series has an owner in its node label: a machine, a device without an
-// agent, or a name that readers never see.
+// Every stored series has an owner, whose ID is in its node label. The owner is a machine, a device
+// without an agent, or one of two pseudo-owners that readers never see.
 const (
 	nameLabel = "__name__"
 	nodeLabel = "node"
-	// deviceLabel is the owner's name, unless an exporter's series has that label itself.
+	// deviceLabel holds the owner's name, unless an exporter's series has that label itself.
 	deviceLabel = "device"
-	// classLabel is the roster's to give only for the devices of device sets.
+	// classLabel comes from the roster only for the devices of device sets.
 	classLabel = series.ClassLabel
 
-	writtenOwner  = "-written"  // came by remote write
-	recordedOwner = "-recorded" // recorded by a rule, and about no single machine
+	writtenOwner  = "-written"  // owns the series that came by remote write
+	recordedOwner = "-recorded" // owns the series that rules record about no single machine
 )
 
-func isMachine(owner string) bool { return owner != writtenOwner && owner != recordedOwner }
+// isRealOwner reports whether an owner is a machine or a device, rather than a pseudo-owner.
+func isRealOwner(owner string) bool { return owner != writtenOwner && owner != recordedOwner }
 
-// fromRoster reports whether a label of a machine's series is the roster's to give.
-func fromRoster(label string) bool {
+// isRosterLabel reports whether a label's value comes from the roster when a series is read.
+func isRosterLabel(label string) bool {
 	switch label {
 	case nodeLabel, deviceLabel, "site", "customer", "tags":
 		return true
@@ -36,37 +37,40 @@ func fromRoster(label string) bool {
 	return false
 }
 
-// inReading reports whether a metric is delivered by machines. All others of a
-// machine are derived: each controller works them out for itself.
-func inReading(name string) bool {
+// isReadingMetric reports whether a metric is stored from machines' readings. A machine's other
+// metrics are derived: each controller computes them by itself.
+func isReadingMetric(name string) bool {
 	_, known := series.Lookup(name)
 	return known && name != series.Up || name == ledgerName
 }
 
-// view is a roster as the store uses it. It is immutable.
+// view is a roster together with the settings and indexes that the store derives from it. It is
+// immutable.
 type view struct {
 	*fleet.Roster
-	settings Settings
-	ids      []string                 // of the machines that have series
-	labels   map[string]labels.Labels // of each of them
-	peers    []string                 // the other controllers, unless offline
-	devices  devices
+	settings      Settings
+	machineIDs    []string                 // the machines that have series
+	machineLabels map[string]labels.Labels // the roster's labels for those machines, by ID
+	peers         []string                 // the other controllers, except those that are offline
+	devices       deviceIndex
 }
 
-// newView is the view of a new roster. It shares the labels unless a machine's record has changed.
+// newView returns the view of a new roster. It shares the old view's labels unless a machine's
+// record has changed.
 func newView(old *view, r *fleet.Roster, settings Settings) *view {
-	v := &view{Roster: r, settings: settings, devices: old.devices.next(r.Agentless), ids: old.ids, labels: old.labels}
+	v := &view{Roster: r, settings: settings, devices: old.devices.updatedFor(r.Agentless), machineIDs: old.machineIDs, machineLabels: old.machineLabels}
 	if !r.SameRecords(old.Roster) {
-		v.ids = nil
-		v.labels = make(map[string]labels.Labels, len(r.GetMachines()))
+		v.machineIDs = nil
+		v.machineLabels = make(map[string]labels.Labels, len(r.GetMachines()))
 		b := labels.NewScratchBuilder(6)
 		for _, m := range r.GetMachines() {
 			if !m.GetPrivate() {
-				v.ids = append(v.ids, m.GetId())
-				v.labels[m.GetId()] = labelsOf(&b, m, "")
+				v.machineIDs = append(v.machineIDs, m.GetId())
+				v.machineLabels[m.GetId()] = rosterLabels(&b, m, "")
 			}
 		}
 	}
+
 	for _, id := range r.GetControllers() {
 		if id != r.GetSelf() && r.Machine(id).GetPresence() != fleetv1.Presence_PRESENCE_OFFLINE {
 			v.peers = append(v.peers, id)
@@ -75,11 +79,13 @@ func newView(old *view, r *fleet.Roster, settings Settings) *view {
 	return v
 }
 
-func labelsOf(b *labels.ScratchBuilder, m *fleetv1.Machine, class string) labels.Labels {
+// rosterLabels returns the labels that the roster gives to the series of m.
+func rosterLabels(b *labels.ScratchBuilder, m *fleetv1.Machine, class string) labels.Labels {
 	var tags string
 	if len(m.GetTags()) > 0 {
 		tags = "," + strings.Join(m.GetTags(), ",") + ","
 	}
+
 	b.Reset()
 	for _, pair := range [...][2]string{ // in the order of their names
 		{classLabel, class}, {"customer", m.GetCustomer()}, {deviceLabel, m.GetName()}, {nodeLabel, m.GetId()}, {"site", m.GetSite()}, {"tags", tags},
@@ -91,38 +97,40 @@ func labelsOf(b *labels.ScratchBuilder, m *fleetv1.Machine, class string) labels
 	return b.Labels()
 }
 
-// owner returns the labels of a machine or a device without an agent.
-func (v *view) owner(b *labels.ScratchBuilder, id string) (labels.Labels, bool) {
-	if l, ok := v.labels[id]; ok {
+// ownerLabels returns the roster's labels for a machine or a device without an agent, and whether
+// the roster has that owner.
+func (v *view) ownerLabels(b *labels.ScratchBuilder, id string) (labels.Labels, bool) {
+	if l, ok := v.machineLabels[id]; ok {
 		return l, true
 	}
 	if l, ok := v.devices.labels[id]; ok {
 		return l, true
 	}
 	if m := v.Agentless.Device(id); m != nil {
-		return labelsOf(b, m, classOf(m)), true
+		return rosterLabels(b, m, classOf(m)), true
 	}
 	return labels.EmptyLabels(), false
 }
 
-// owners lists the machines and the devices without an agent.
-func (v *view) owners() []string { return slices.Concat(v.ids, v.deviceIDs()) }
+// ownerIDs returns the IDs of all machines and all devices without an agent.
+func (v *view) ownerIDs() []string { return slices.Concat(v.machineIDs, v.deviceIDs()) }
 
-// has reports whether a machine may deliver.
-func (v *view) has(id string) bool {
-	_, ok := v.labels[id]
+// mayDeliver reports whether the store accepts samples from a machine.
+func (v *view) mayDeliver(id string) bool {
+	_, ok := v.machineLabels[id]
 	return ok
 }
 
 func (v *view) samePeers(old *view) bool { return slices.Equal(v.peers, old.peers) }
 
-// ownersWith lists some machines, and the owners that are none.
-func ownersWith(machines []string) []string {
-	return slices.Concat(machines, []string{recordedOwner, writtenOwner})
+// withPseudoOwners returns ids followed by the two pseudo-owners.
+func withPseudoOwners(ids []string) []string {
+	return slices.Concat(ids, []string{recordedOwner, writtenOwner})
 }
 
-// shown turns stored labels into those that readers see, with those of the owner.
-func shown(b *labels.ScratchBuilder, stored, owner labels.Labels) labels.Labels {
+// visibleLabels returns a series' labels as readers see them. It replaces the stored node label
+// with the owner's labels, except that a series keeps its own device and class labels.
+func visibleLabels(b *labels.ScratchBuilder, stored, owner labels.Labels) labels.Labels {
 	b.Reset()
 	stored.Range(func(l labels.Label) {
 		if l.Name != nodeLabel {
@@ -139,15 +147,15 @@ func shown(b *labels.ScratchBuilder, stored, owner labels.Labels) labels.Labels 
 	return b.Labels()
 }
 
-// stored is the reverse of shown. A series without a node label goes to owner.
-func (v *view) stored(shown labels.Labels, owner string) labels.Labels {
-	b := labels.NewBuilder(shown)
-	if id := shown.Get(nodeLabel); id != "" {
+// storedLabels is the reverse of visibleLabels. A series without a node label is assigned to owner.
+func (v *view) storedLabels(visible labels.Labels, owner string) labels.Labels {
+	b := labels.NewBuilder(visible)
+	if id := visible.Get(nodeLabel); id != "" {
 		owner = id
 		inSet := v.Agentless.InDeviceSet(id)
-		shown.Range(func(l labels.Label) {
-			own := l.Name == deviceLabel && isDevice(id) && !inSet && l.Value != v.Machine(id).GetName()
-			comesFromRoster := fromRoster(l.Name) && !own
+		visible.Range(func(l labels.Label) {
+			isOwnDeviceLabel := l.Name == deviceLabel && isDevice(id) && !inSet && l.Value != v.Machine(id).GetName()
+			comesFromRoster := isRosterLabel(l.Name) && !isOwnDeviceLabel
 			if comesFromRoster || inSet && l.Name == classLabel {
 				b.Del(l.Name)
 			}
@@ -156,10 +164,10 @@ func (v *view) stored(shown labels.Labels, owner string) labels.Labels {
 	return b.Set(nodeLabel, owner).Labels()
 }
 
-func equal(label, value string) *labels.Matcher {
+func equalMatcher(label, value string) *labels.Matcher {
 	return labels.MustNewMatcher(labels.MatchEqual, label, value)
 }
 
-func matches(l labels.Labels, matchers []*labels.Matcher) bool {
+func matchesAll(l labels.Labels, matchers []*labels.Matcher) bool {
 	return !slices.ContainsFunc(matchers, func(m *labels.Matcher) bool { return !m.Matches(l.Get(m.Name)) })
 }

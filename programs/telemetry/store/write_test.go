@@ -38,7 +38,7 @@ func TestRemoteWriteCannotSpeakForMachines(t *testing.T) {
 			t.Errorf("%s gave %v", what, err)
 		}
 	}
-	c.written.Add(maxWrittenSeries - 1)
+	c.writtenSeries.Add(maxWrittenSeries - 1)
 	m.must(c.remoteWrite(time.Minute, "__name__", "io", "device", "sda", "node", "01"))
 	if err := c.remoteWrite(0, "__name__", "another"); !errors.Is(err, ErrRejected) {
 		t.Errorf("one series too many gave %v", err)

@@ -10,12 +10,14 @@ import (
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 )
 
-var errChunk = errors.New("a chunk of samples is damaged")
+var errDamagedChunk = errors.New("a chunk of samples is damaged")
 
-// chunkDecoder decodes whole chunks. It reads the tsdb's XOR encoding (that of Gorilla, with the sizes
-// of chunkenc.XORChunk) a word at a time, where chunkenc reads it bit by bit.
+// chunkDecoder decodes whole chunks in the tsdb's XOR encoding, which is Gorilla's encoding with
+// the field sizes of chunkenc.XORChunk. It reads 64 bits at a time, whereas chunkenc reads bit by
+// bit.
 type chunkDecoder struct {
-	// padded is a copy of the chunk with room behind it for reading one sample too many.
+	// padded is a copy of the chunk followed by zeros, so that reading one sample past the end is
+	// safe.
 	padded []byte
 }
 
@@ -29,68 +31,82 @@ func (d *chunkDecoder) decode(out []promql.FPoint, chunk chunkenc.Chunk) ([]prom
 		}
 		return out, it.Err()
 	}
+
 	var padding [40]byte
 	d.padded = append(append(d.padded[:0], chunk.Bytes()...), padding[:]...)
-	b, end := d.padded, 8*uint(len(chunk.Bytes()))
+	b, endBit := d.padded, 8*uint(len(chunk.Bytes()))
 
-	// The number of samples, the first sample and the time to the second take whole bytes.
+	// The header is aligned to bytes. It has the number of samples (two bytes), the first time (a
+	// varint) and the first value (eight bytes). The time delta to the second sample follows as a
+	// varint.
 	t, timeBytes := binary.Varint(b[2:])
 	if timeBytes <= 0 {
-		return nil, errChunk
+		return nil, errDamagedChunk
 	}
 	value := binary.BigEndian.Uint64(b[2+timeBytes:])
-	at := 8 * uint(2+timeBytes+8) // in bits
-	var step int64
-	var leading, width uint
+	bitPos := 8 * uint(2+timeBytes+8)
+
+	var timeDelta int64
+	var leadingZeros, width uint
 	for i := range binary.BigEndian.Uint16(b) {
 		switch i {
+		// The first sample is in the header.
 		case 0:
 		case 1:
-			first, stepBytes := binary.Uvarint(b[at/8:])
-			if stepBytes <= 0 {
-				return nil, errChunk
+			firstDelta, deltaBytes := binary.Uvarint(b[bitPos/8:])
+			if deltaBytes <= 0 {
+				return nil, errDamagedChunk
 			}
-			step = int64(first)
-			at += 8 * uint(stepBytes)
+			timeDelta = int64(firstDelta)
+			bitPos += 8 * uint(deltaBytes)
 		default:
-			change, size := stepChange(b, at)
-			step += change
-			at += size
+			change, size := readDeltaOfDelta(b, bitPos)
+			timeDelta += change
+			bitPos += size
 		}
+
 		if i > 0 {
-			t += step
-			// 0 repeats the value. 10 is followed by the bits that differ, and 11 first by where they lie.
-			switch word := wordAt(b, at); word >> 62 {
+			t += timeDelta
+			// The value is encoded as an XOR with the previous value. Prefix 0 means that it is
+			// unchanged. Prefix 10 is followed by the bits that differ. Prefix 11 first gives a new
+			// position for those bits: 5 bits for leadingZeros and 6 bits for width.
+			switch word := wordAt(b, bitPos); word >> 62 {
 			case 0b11:
-				leading = uint(word >> 57 & 31)
+				leadingZeros = uint(word >> 57 & 31)
 				width = uint(word>>51-1)&63 + 1 // 64 is written as 0
-				at += 11
+				bitPos += 11
 				fallthrough
 			case 0b10:
-				value ^= wordAt(b, at+2) >> (64 - width) << (64 - width - leading)
-				at += 2 + width
+				value ^= wordAt(b, bitPos+2) >> (64 - width) << (64 - width - leadingZeros)
+				bitPos += 2 + width
 			default:
-				at++
+				bitPos++
 			}
 		}
-		if at > end {
-			return nil, errChunk
+
+		if bitPos > endBit {
+			return nil, errDamagedChunk
 		}
 		out = append(out, promql.FPoint{T: t, F: math.Float64frombits(value)})
 	}
 	return out, nil
 }
 
-// stepChange reads by how much the time between two samples has changed, and gives the size of that in bits.
-func stepChange(b []byte, at uint) (change int64, size uint) {
-	word := wordAt(b, at)
+// readDeltaOfDelta reads by how much the time between two samples has changed. It also returns the
+// size of the encoded field in bits.
+//
+// The field begins with a prefix. 0 means no change. 10, 110, 1110 and 1111 are followed by a
+// signed number of 14, 17, 20 and 64 bits.
+func readDeltaOfDelta(b []byte, bitPos uint) (change int64, size uint) {
+	word := wordAt(b, bitPos)
 	ones := uint(bits.LeadingZeros64(^word))
 	if ones == 0 {
 		return 0, 1
 	}
 	if ones >= 4 {
-		return int64(wordAt(b, at+4)), 4 + 64
+		return int64(wordAt(b, bitPos+4)), 4 + 64
 	}
+
 	width := 11 + 3*ones
 	change = int64(word << (ones + 1) >> (64 - width))
 	if change > 1<<(width-1) {
@@ -99,8 +115,8 @@ func stepChange(b []byte, at uint) (change int64, size uint) {
 	return change, ones + 1 + width
 }
 
-// wordAt returns the 64 bits that begin at a bit of b.
-func wordAt(b []byte, at uint) uint64 {
-	nine := b[at/8:][:9]
-	return binary.BigEndian.Uint64(nine)<<(at%8) | uint64(nine[8])>>(8-at%8)
+// wordAt returns the 64 bits of b that begin at bitPos.
+func wordAt(b []byte, bitPos uint) uint64 {
+	nineBytes := b[bitPos/8:][:9]
+	return binary.BigEndian.Uint64(nineBytes)<<(bitPos%8) | uint64(nineBytes[8])>>(8-bitPos%8)
 }
