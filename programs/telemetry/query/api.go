@@ -24,13 +24,14 @@ import (
 	"warren/programs/telemetry/store"
 )
 
-// prometheusVersion is the version of the library in go.mod. Grafana picks features by it.
+// prometheusVersion is the version of the Prometheus library in go.mod. Grafana uses it to decide
+// which features are available.
 const prometheusVersion = "3.16.0"
 
 // maxAnswerPoints bounds the JSON of one answer to about 150 MB.
 const maxAnswerPoints = 5_000_000
 
-// envelope is every answer of Prometheus' HTTP API.
+// envelope is the outer JSON object of every answer in Prometheus' HTTP API.
 type envelope struct {
 	Status    string   `json:"status"`
 	Data      any      `json:"data,omitempty"`
@@ -40,102 +41,108 @@ type envelope struct {
 }
 
 func (s *service) registerAPI(mux *http.ServeMux) {
-	for path, answer := range map[string]func(context.Context, *request) error{
-		"/api/v1/query":               s.instant,
-		"/api/v1/query_range":         s.overRange,
-		"/api/v1/series":              listSeries,
-		"/api/v1/labels":              listLabels,
-		"/api/v1/label/{name}/values": listLabels,
-		"/api/v1/metadata":            metadata,
-		"/api/v1/status/buildinfo":    buildInfo,
-		"/federate":                   federate,
+	for path, serve := range map[string]func(context.Context, *request) error{
+		"/api/v1/query":               s.serveInstantQuery,
+		"/api/v1/query_range":         s.serveRangeQuery,
+		"/api/v1/series":              serveSeries,
+		"/api/v1/labels":              serveLabels,
+		"/api/v1/label/{name}/values": serveLabels,
+		"/api/v1/metadata":            serveMetadata,
+		"/api/v1/status/buildinfo":    serveBuildInfo,
+		"/federate":                   serveFederate,
 	} {
-		mux.Handle("GET "+path, s.endpoint(answer))
-		mux.Handle("POST "+path, s.endpoint(answer))
+		mux.Handle("GET "+path, s.newEndpoint(serve))
+		mux.Handle("POST "+path, s.newEndpoint(serve))
 	}
-	mux.HandleFunc("POST /api/v1/write", s.write)
+	mux.HandleFunc("POST /api/v1/write", s.serveRemoteWrite)
 	mux.HandleFunc("GET /api/v1/grafana-dashboard.json", serveDashboard)
 }
 
-func (s *service) endpoint(answer func(context.Context, *request) error) http.HandlerFunc {
+// newEndpoint returns a handler that parses a request, calls serve within the limits on time and
+// concurrency, and reports any error in Prometheus' format.
+func (s *service) newEndpoint(serve func(context.Context, *request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, 1<<20)
 		scope := s.store.Scope(r.Header)
-		req := &request{Request: r, w: w, scope: scope, from: s.store.Queryable(scope)}
-		err := req.parse()
+		req := &request{Request: r, w: w, scope: scope, queryable: s.store.Queryable(scope)}
+
+		err := req.parseParameters()
 		if err == nil {
 			ctx, cancel := context.WithTimeout(r.Context(), req.timeout)
 			defer cancel()
-			// A caller who does not read must not keep its turn.
-			_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(2 * timeout))
-			err = s.inTurn(ctx, func(ctx context.Context) error { return answer(ctx, req) })
+			// A caller that does not read the answer must not keep its query slot.
+			_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(2 * queryTimeout))
+			err = s.runWithinLimits(ctx, func(ctx context.Context) error { return serve(ctx, req) })
 		}
 		if err == nil {
 			return
 		}
+
 		status := http.StatusUnprocessableEntity
-		kind := "execution"
+		errorType := "execution"
 		if errors.As(err, new(invalidError)) {
 			status = http.StatusBadRequest
-			kind = "bad_data"
-		} else if timedOut(err) {
+			errorType = "bad_data"
+		} else if isTimeout(err) {
 			status = http.StatusServiceUnavailable
-			kind = "timeout"
+			errorType = "timeout"
 		}
-		respond(w, status, envelope{Status: "error", ErrorType: kind, Error: err.Error()})
+		writeEnvelope(w, status, envelope{Status: "error", ErrorType: errorType, Error: err.Error()})
 	}
 }
 
-func respond(w http.ResponseWriter, status int, e envelope) {
+func writeEnvelope(w http.ResponseWriter, status int, e envelope) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(e) // fails only if the caller has gone
 }
 
-func (s *service) instant(ctx context.Context, r *request) error {
-	return s.result(ctx, r, period{start: r.time, end: r.time})
+func (s *service) serveInstantQuery(ctx context.Context, r *request) error {
+	return s.serveQuery(ctx, r, period{start: r.time, end: r.time})
 }
 
-func (s *service) overRange(ctx context.Context, r *request) error {
+func (s *service) serveRangeQuery(ctx context.Context, r *request) error {
 	if r.Form.Get("start") == "" || r.Form.Get("end") == "" || r.step == 0 {
-		return invalid("a range query needs start, end and step")
+		return invalidf("a range query needs start, end and step")
 	}
-	return s.result(ctx, r, period{r.start, r.end, r.step.Milliseconds()})
+	return s.serveQuery(ctx, r, period{r.start, r.end, r.step.Milliseconds()})
 }
 
-func (s *service) result(ctx context.Context, r *request, p period) error {
-	return s.evaluate(ctx, r.scope, r.Form.Get("query"), p, func(v parser.Value, warnings []string) error {
+func (s *service) serveQuery(ctx context.Context, r *request, p period) error {
+	return s.evaluateExpr(ctx, r.scope, r.Form.Get("query"), p, func(v parser.Value, warnings []string) error {
 		r.warnings = warnings
 		var result any = v
 		switch v := v.(type) {
 		case promql.Vector:
-			result = limited(r, v)
+			result = applyLimit(r, v)
 		case promql.Matrix:
-			if v = limited(r, v); v.TotalSamples() > maxAnswerPoints {
+			if v = applyLimit(r, v); v.TotalSamples() > maxAnswerPoints {
 				return fmt.Errorf("the answer has more than %d points", maxAnswerPoints)
 			}
-			rows := make([]row, len(v))
-			for i, one := range v {
-				rows[i] = row{one.Metric, one.Floats}
+			rows := make([]matrixRow, len(v))
+			for i, found := range v {
+				rows[i] = matrixRow{found.Metric, found.Floats}
 			}
 			result = rows
 		}
-		return r.reply(struct {
+
+		return r.writeSuccess(struct {
 			Type   parser.ValueType `json:"resultType"`
 			Result any              `json:"result"`
 		}{v.Type(), result})
 	})
 }
 
-// row is a promql.Series that marshals without reflection for each point.
-type row struct {
+// matrixRow is the JSON form of a promql.Series.
+type matrixRow struct {
 	Metric labels.Labels `json:"metric"`
-	Values points        `json:"values"`
+	Values pointList     `json:"values"`
 }
 
-type points []promql.FPoint
+// pointList marshals as [[seconds,"value"],...], without using reflection for each point.
+type pointList []promql.FPoint
 
-func (ps points) MarshalJSON() ([]byte, error) {
+func (ps pointList) MarshalJSON() ([]byte, error) {
 	b := append(make([]byte, 0, 32*len(ps)), '[')
 	for i, p := range ps {
 		if i > 0 {
@@ -147,7 +154,7 @@ func (ps points) MarshalJSON() ([]byte, error) {
 	return append(b, ']'), nil
 }
 
-func listSeries(ctx context.Context, r *request) error {
+func serveSeries(ctx context.Context, r *request) error {
 	var found []labels.Labels
 	err := r.eachSeries(ctx, storage.SelectHints{Start: r.start, End: r.end, Func: "series"}, func(s storage.Series) error {
 		found = append(found, s.Labels())
@@ -156,20 +163,23 @@ func listSeries(ctx context.Context, r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.reply(limited(r, found))
+	return r.writeSuccess(applyLimit(r, found))
 }
 
-// listLabels lists the values of the label in the path, or else all labels' names.
-func listLabels(ctx context.Context, r *request) error {
-	q, err := r.from.Querier(r.start, r.end)
+// serveLabels lists the values of the label that the path names. If the path names none, it lists
+// the names of all labels.
+func serveLabels(ctx context.Context, r *request) error {
+	q, err := r.queryable.Querier(r.start, r.end)
 	if err != nil {
 		return err
 	}
 	defer q.Close()
+
 	selectors := r.selectors
 	if len(selectors) == 0 {
 		selectors = [][]*labels.Matcher{nil}
 	}
+
 	var all []string
 	for _, matchers := range selectors {
 		var found []string
@@ -185,39 +195,43 @@ func listLabels(ctx context.Context, r *request) error {
 		all = append(all, found...)
 		r.warnings, _ = warnings.AsStrings("", 10, 0)
 	}
+
 	slices.Sort(all)
-	return r.reply(limited(r, slices.Compact(all)))
+	return r.writeSuccess(applyLimit(r, slices.Compact(all)))
 }
 
-func metadata(_ context.Context, r *request) error {
+// serveMetadata describes the built-in metrics. It leaves out series.Time, which is never stored.
+func serveMetadata(_ context.Context, r *request) error {
 	wanted := r.Form.Get("metric")
 	metrics := slices.DeleteFunc(series.BuiltIn(), func(m series.Metric) bool {
 		return m.Name == series.Time || wanted != "" && m.Name != wanted
 	})
 	out := map[string][]map[string]string{}
-	for _, m := range limited(r, metrics) {
+	for _, m := range applyLimit(r, metrics) {
 		out[m.Name] = []map[string]string{{"type": "gauge", "help": m.Help, "unit": string(m.Unit)}}
 	}
-	return r.reply(out)
+	return r.writeSuccess(out)
 }
 
-func buildInfo(_ context.Context, r *request) error {
-	return r.reply(map[string]string{
+func serveBuildInfo(_ context.Context, r *request) error {
+	return r.writeSuccess(map[string]string{
 		"version": prometheusVersion, "goVersion": runtime.Version(),
 		"revision": "", "branch": "", "buildUser": "warren", "buildDate": "",
 	})
 }
 
-func (s *service) write(w http.ResponseWriter, r *http.Request) {
+func (s *service) serveRemoteWrite(w http.ResponseWriter, r *http.Request) {
 	if !s.store.Scope(r.Header).Admin && r.Header.Get(fleet.UnfilteredHeader) == "" {
 		http.Error(w, "only admins, and machines with an ip grant for this port, may write series", http.StatusForbidden)
 		return
 	}
-	// On this status, senders of newer formats fall back to version 1.
+
+	// Status 415 makes senders of newer formats fall back to version 1.
 	if encoding := r.Header.Get("Content-Encoding"); encoding != "" && encoding != "snappy" || strings.Contains(r.Header.Get("Content-Type"), ".v2.") {
 		http.Error(w, "only remote write 1.0 with Snappy is supported", http.StatusUnsupportedMediaType)
 		return
 	}
+
 	switch err := s.store.Write(r.Context(), r.Body); {
 	case errors.Is(err, store.ErrRejected):
 		http.Error(w, err.Error(), http.StatusBadRequest)

@@ -50,7 +50,7 @@ func TestAnExpressionIsRefusedBeforeItTakesTheMemory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			err := s.evaluate(t.Context(), sue, expr, period{now.UnixMilli(), now.UnixMilli(), 0}, func(parser.Value, []string) error { return nil })
+			err := s.evaluateExpr(t.Context(), sue, expr, period{now.UnixMilli(), now.UnixMilli(), 0}, func(parser.Value, []string) error { return nil })
 			runtime.ReadMemStats(&after)
 			if !errors.As(err, new(invalidError)) || !strings.Contains(err.Error(), "the expression is too large: ") {
 				t.Errorf("the query ends with %.200v", err)
@@ -79,7 +79,7 @@ func TestTheLabelsOfAChartAreBoundedTogether(t *testing.T) {
 	for range maxExpressions {
 		request.Expressions = append(request.Expressions, expr)
 	}
-	if _, err := s.chart(t.Context(), sue, request); err == nil || !strings.Contains(err.Error(), "MiB of labels") {
+	if _, err := s.evaluateChart(t.Context(), sue, request); err == nil || !strings.Contains(err.Error(), "MiB of labels") {
 		t.Errorf("the chart ends with %v", err)
 	}
 }
@@ -103,7 +103,7 @@ func TestBoundedExpressionsAnswerAsTheEngineDoes(t *testing.T) {
 		must(t, err)
 		want := plain.Exec(t.Context())
 		must(t, want.Err)
-		must(t, s.evaluate(t.Context(), sue, expr, period{start.UnixMilli(), now.UnixMilli(), 600_000}, func(got parser.Value, _ []string) error {
+		must(t, s.evaluateExpr(t.Context(), sue, expr, period{start.UnixMilli(), now.UnixMilli(), 600_000}, func(got parser.Value, _ []string) error {
 			if got.String() != want.Value.String() || got.String() == "" {
 				t.Errorf("%s\n got %.600s\nwant %.600s", expr, got, want.Value)
 			}

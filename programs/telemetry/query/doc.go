@@ -1,11 +1,12 @@
-// Package query answers PromQL: as Prometheus' HTTP API and /federate for other
-// programs, and as QueryService for charts.
+// Package query evaluates PromQL queries. It serves Prometheus' HTTP API and /federate to other
+// programs, and QueryService to charts.
 //
-// It filters nothing itself. Each request reads the store through the caller's
-// scope, so no function or endpoint can see past it. The store may have a primary
-// remote storage evaluate an expression within that scope. Requests are bounded in
-// length, time, samples, the labels that they make, and how many run at once.
+// The package does no access checks on series itself. Each request reads the store through the
+// caller's scope, so no function or endpoint can see beyond that scope. The store may have a
+// primary remote storage evaluate an expression within the same scope. There are limits on a
+// request's length, its running time, its samples and the labels that it creates, and on how many
+// requests run at once.
 //
-// In a range query with long steps, functions over a range are applied while the
-// samples are read (rollup.go). The answers equal the plain engine's.
+// In a range query with long steps, functions such as avg_over_time are applied while the samples
+// are read (rollup.go). The answers are the same as those of the unmodified engine.
 package query

@@ -18,9 +18,10 @@ import (
 	"warren/fleet/series"
 )
 
-// federate writes the newest sample of each current series in Prometheus' text format.
-func federate(ctx context.Context, r *request) error {
-	families := map[string][]promql.Sample{}
+// serveFederate writes the newest sample of each matching series in Prometheus' text format. It
+// leaves out series that are stale or have no sample within the lookback period.
+func serveFederate(ctx context.Context, r *request) error {
+	samplesByMetric := map[string][]promql.Sample{}
 	var it chunkenc.Iterator
 	err := r.eachSeries(ctx, storage.SelectHints{Start: r.time - lookback.Milliseconds(), End: r.time}, func(s storage.Series) error {
 		newest := promql.Sample{Metric: s.Labels()}
@@ -29,23 +30,25 @@ func federate(ctx context.Context, r *request) error {
 		}
 		if newest.T != 0 && !value.IsStaleNaN(newest.F) {
 			name := model.EscapeName(newest.Metric.Get(model.MetricNameLabel), model.UnderscoreEscaping)
-			families[name] = append(families[name], newest)
+			samplesByMetric[name] = append(samplesByMetric[name], newest)
 		}
 		return it.Err()
 	})
 	if err != nil {
 		return err
 	}
+
 	r.w.Header().Set("Content-Type", series.TextContentType)
 	w := bufio.NewWriter(r.w)
 	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
-	for _, name := range slices.Sorted(maps.Keys(families)) {
+	for _, name := range slices.Sorted(maps.Keys(samplesByMetric)) {
 		if m, ok := series.LookupBuiltIn(name); ok {
 			fmt.Fprintf(w, "# HELP %s %s\n# TYPE %[1]s gauge\n", name, m.Help)
 		} else {
 			fmt.Fprintf(w, "# TYPE %s untyped\n", name)
 		}
-		for _, sample := range families[name] {
+
+		for _, sample := range samplesByMetric[name] {
 			var pairs []string
 			sample.Metric.Range(func(l labels.Label) {
 				if l.Name != model.MetricNameLabel {
@@ -56,6 +59,7 @@ func federate(ctx context.Context, r *request) error {
 			fmt.Fprintf(w, "%s{%s} %v %d\n", name, strings.Join(pairs, ","), sample.F, sample.T)
 		}
 	}
+
 	_ = w.Flush() // fails only if the caller has gone
 	return nil
 }

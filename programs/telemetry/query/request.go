@@ -19,55 +19,64 @@ import (
 	"warren/programs/telemetry/internal/budget"
 )
 
-// request is a call of Prometheus' HTTP API with its parameters read.
+// request is a call of Prometheus' HTTP API, with its parsed parameters.
 type request struct {
 	*http.Request
 	w     http.ResponseWriter
 	scope fleet.Scope
-	from  storage.Queryable
+	// queryable reads the series within scope.
+	queryable storage.Queryable
 
 	time, start, end int64 // Unix milliseconds
 	step, timeout    time.Duration
-	limit            int
-	selectors        [][]*labels.Matcher
-	warnings         []string
+	// limit is the most results to return, or 0 for no limit.
+	limit int
+	// selectors holds the parsed match[] parameters.
+	selectors [][]*labels.Matcher
+	// warnings are sent with the reply.
+	warnings []string
 }
 
-func (r *request) parse() (err error) {
+func (r *request) parseParameters() (err error) {
 	if err := r.ParseForm(); err != nil {
 		return invalidError{err}
 	}
-	if len(strings.Join(r.Form["match[]"], "")) > maxLength {
-		return invalid("the selectors are longer than %d KiB", maxLength>>10)
+
+	if len(strings.Join(r.Form["match[]"], "")) > maxExprBytes {
+		return invalidf("the selectors are longer than %d KiB", maxExprBytes>>10)
 	}
 	if err := budget.CheckPatterns(r.Form["match[]"]...); err != nil {
 		return invalidError{err}
 	}
 	if r.selectors, err = parser.NewParser(parser.Options{}).ParseMetricSelectors(r.Form["match[]"]); err != nil {
-		return invalid("invalid parameter \"match[]\": %w", err)
+		return invalidf("invalid parameter \"match[]\": %w", err)
 	}
+
 	r.time = time.Now().UnixMilli()
 	r.end = maxMillis
-	r.timeout = timeout
+	r.timeout = queryTimeout
 	return cmp.Or(
-		parameter(r, "time", &r.time, parseTime),
-		parameter(r, "start", &r.start, parseTime),
-		parameter(r, "end", &r.end, parseTime),
-		parameter(r, "step", &r.step, parseDuration),
-		parameter(r, "timeout", &r.timeout, parseDuration),
-		parameter(r, "limit", &r.limit, strconv.Atoi))
+		parseOptional(r, "time", &r.time, parseTime),
+		parseOptional(r, "start", &r.start, parseTime),
+		parseOptional(r, "end", &r.end, parseTime),
+		parseOptional(r, "step", &r.step, parseDuration),
+		parseOptional(r, "timeout", &r.timeout, parseDuration),
+		parseOptional(r, "limit", &r.limit, strconv.Atoi))
 }
 
-func parameter[T any](r *request, name string, to *T, parse func(string) (T, error)) (err error) {
+// parseOptional parses the named parameter into to. It leaves to unchanged if the parameter is
+// absent.
+func parseOptional[T any](r *request, name string, to *T, parse func(string) (T, error)) (err error) {
 	if v := r.Form.Get(name); v != "" {
 		if *to, err = parse(v); err != nil {
-			return invalid("invalid parameter %q: %w", name, err)
+			return invalidf("invalid parameter %q: %w", name, err)
 		}
 	}
 	return nil
 }
 
-// parseTime clamps, since clients say "always" with times that are aeons away.
+// parseTime parses Unix seconds or an RFC 3339 time, and returns Unix milliseconds. It clamps the
+// result to the supported range, since clients send extreme times to mean "all of time".
 func parseTime(s string) (int64, error) {
 	if seconds, err := strconv.ParseFloat(s, 64); err == nil && !math.IsNaN(seconds) {
 		return int64(min(max(math.Round(seconds*1000), 0), maxMillis)), nil
@@ -89,20 +98,23 @@ func parseDuration(s string) (time.Duration, error) {
 	return 0, errors.New("expected a positive number of seconds, or a duration such as 5m")
 }
 
-// eachSeries visits, once each, the series that match one of the selectors.
+// eachSeries calls visit once for each series that matches any of the request's selectors.
 func (r *request) eachSeries(ctx context.Context, hints storage.SelectHints, visit func(storage.Series) error) error {
 	if len(r.selectors) == 0 {
-		return invalid("the parameter match[] is missing")
+		return invalidf("the parameter match[] is missing")
 	}
-	q, err := r.from.Querier(hints.Start, hints.End)
+
+	q, err := r.queryable.Querier(hints.Start, hints.End)
 	if err != nil {
 		return err
 	}
 	defer q.Close()
+
 	var sets []storage.SeriesSet
 	for _, matchers := range r.selectors {
 		sets = append(sets, q.Select(ctx, true, &hints, matchers...))
 	}
+
 	set := storage.NewMergeSeriesSet(sets, 0, storage.ChainedSeriesMerge)
 	for set.Next() {
 		if err := visit(set.At()); err != nil {
@@ -113,8 +125,9 @@ func (r *request) eachSeries(ctx context.Context, hints storage.SelectHints, vis
 	return set.Err()
 }
 
-// limited cuts a list to the request's limit. The result is never nil.
-func limited[S ~[]E, E any](r *request, list S) S {
+// applyLimit cuts a list to the request's limit, and adds a warning if it does. The result is never
+// nil.
+func applyLimit[S ~[]E, E any](r *request, list S) S {
 	if r.limit > 0 && len(list) > r.limit {
 		r.warnings = append(r.warnings, "results truncated due to limit")
 		return list[:r.limit]
@@ -125,7 +138,7 @@ func limited[S ~[]E, E any](r *request, list S) S {
 	return list
 }
 
-func (r *request) reply(data any) error {
-	respond(r.w, http.StatusOK, envelope{Status: "success", Data: data, Warnings: r.warnings})
+func (r *request) writeSuccess(data any) error {
+	writeEnvelope(r.w, http.StatusOK, envelope{Status: "success", Data: data, Warnings: r.warnings})
 	return nil
 }

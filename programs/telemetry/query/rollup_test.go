@@ -94,15 +94,15 @@ func TestRollupsAnswerAsTheEngineDoes(t *testing.T) {
 				must(t, err)
 				return q
 			}
-			var rewritten rollups
-			rewritten.takeOver(prepare().Statement().(*parser.EvalStmt))
+			var rewritten rollupQueryable
+			rewritten.rewriteCalls(prepare().Statement().(*parser.EvalStmt))
 			if len(rewritten.bySelector) != calls {
 				t.Errorf("%s has %d rollups, want %d", expr, len(rewritten.bySelector), calls)
 			}
 			result := prepare().Exec(t.Context())
 			want := fmt.Sprint(result.Value, result.Err)
 			var answer parser.Value
-			err := s.evaluate(t.Context(), sue, expr, period{start.UnixMilli(), now.UnixMilli(), step.Milliseconds()}, func(v parser.Value, _ []string) error {
+			err := s.evaluateExpr(t.Context(), sue, expr, period{start.UnixMilli(), now.UnixMilli(), step.Milliseconds()}, func(v parser.Value, _ []string) error {
 				answer = promql.String{V: v.String()}
 				return nil
 			})

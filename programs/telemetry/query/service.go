@@ -25,23 +25,24 @@ import (
 
 // The limits of a request.
 const (
-	timeout          = time.Minute
+	queryTimeout     = time.Minute
 	maxConcurrent    = 4
 	maxSamples       = 20_000_000 // in memory at once
-	maxLength        = 16 << 10   // of an expression
-	maxPoints        = 11_000     // of a series
+	maxExprBytes     = 16 << 10
+	maxPoints        = 11_000 // in one series
 	maxSubquerySteps = 200_000
 	maxExpressions   = 32
 	maxValues        = 1_000_000 // in an answer for charts
-	maxMillis        = 1 << 43   // later times, past the year 2248, overflow in nanoseconds
+	maxMillis        = 1 << 43   // the latest time; times past the year 2248 overflow in nanoseconds
 
+	// lookback is how far back an instant selector looks for a series' newest sample.
 	lookback = 5 * time.Minute
 )
 
-// NewEngine makes the PromQL engine.
+// NewEngine returns a PromQL engine with this package's limits.
 func NewEngine() *promql.Engine {
 	return promql.NewEngine(promql.EngineOpts{
-		MaxSamples: maxSamples, Timeout: timeout, LookbackDelta: lookback,
+		MaxSamples: maxSamples, Timeout: queryTimeout, LookbackDelta: lookback,
 		EnableAtModifier: true, EnableNegativeOffset: true,
 		NoStepSubqueryIntervalFn: func(int64) int64 { return time.Minute.Milliseconds() },
 		Parser:                   parser.NewParser(parser.Options{}),
@@ -49,9 +50,10 @@ func NewEngine() *promql.Engine {
 }
 
 type service struct {
-	store   *store.Store
-	engine  *promql.Engine
-	running chan struct{}
+	store  *store.Store
+	engine *promql.Engine
+	// slots is a semaphore that admits maxConcurrent queries.
+	slots chan struct{}
 }
 
 // Register adds QueryService, /api/v1/ and /federate to mux.
@@ -61,40 +63,42 @@ func Register(mux *http.ServeMux, st *store.Store, engine *promql.Engine) {
 	s.registerAPI(mux)
 }
 
-// invalidError is a request that is wrong whatever the store holds.
+// invalidError marks a request that is wrong, whatever data the store holds.
 type invalidError struct{ error }
 
-func invalid(format string, args ...any) error { return invalidError{fmt.Errorf(format, args...)} }
+func invalidf(format string, args ...any) error { return invalidError{fmt.Errorf(format, args...)} }
 
-func timedOut(err error) bool {
+func isTimeout(err error) bool {
 	return errors.As(err, new(promql.ErrQueryTimeout)) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// inTurn runs do within the limits of time and concurrency.
-func (s *service) inTurn(ctx context.Context, do func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+// runWithinLimits waits for a free query slot, and then calls do. Both together may take
+// queryTimeout.
+func (s *service) runWithinLimits(ctx context.Context, do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	select {
-	case s.running <- struct{}{}:
-		defer func() { <-s.running }()
+	case s.slots <- struct{}{}:
+		defer func() { <-s.slots }()
 		return do(ctx)
 	case <-ctx.Done():
 		return fmt.Errorf("wait for other queries: %w", ctx.Err())
 	}
 }
 
-// period is when an expression is evaluated, in Unix milliseconds. Without a step
-// it is the instant at its end.
+// period holds the times at which an expression is evaluated, in Unix milliseconds. A step of 0
+// means a single evaluation at end.
 type period struct{ start, end, step int64 }
 
-func (p period) points() int64 { return (p.end-p.start)/max(p.step, 1) + 1 }
+func (p period) pointCount() int64 { return (p.end-p.start)/max(p.step, 1) + 1 }
 
-// evaluate passes an expression's value to use, which must not keep it.
-func (s *service) evaluate(ctx context.Context, scope fleet.Scope, expr string, p period, use func(v parser.Value, warnings []string) error) (err error) {
+// evaluateExpr evaluates expr within scope, and passes the value to use. The value is valid only
+// until use returns.
+func (s *service) evaluateExpr(ctx context.Context, scope fleet.Scope, expr string, p period, use func(v parser.Value, warnings []string) error) (err error) {
 	var q promql.Query
-	from := &rollups{Queryable: s.store.Queryable(scope)}
-	if len(expr) > maxLength {
-		return invalid("the expression is longer than %d KiB", maxLength>>10)
+	queryable := &rollupQueryable{Queryable: s.store.Queryable(scope)}
+	if len(expr) > maxExprBytes {
+		return invalidf("the expression is longer than %d KiB", maxExprBytes>>10)
 	}
 	if err := budget.CheckPatterns(expr); err != nil {
 		return invalidError{err}
@@ -102,28 +106,31 @@ func (s *service) evaluate(ctx context.Context, scope fleet.Scope, expr string, 
 
 	switch {
 	case p.end < p.start:
-		return invalid("the end is before the start")
-	case p.points() > maxPoints+1:
-		return invalid("the range has more than %d steps; choose a longer step", maxPoints)
+		return invalidf("the end is before the start")
+	case p.pointCount() > maxPoints+1:
+		return invalidf("the range has more than %d steps; choose a longer step", maxPoints)
 	case p.step == 0:
-		q, err = s.engine.NewInstantQuery(ctx, from, nil, expr, time.UnixMilli(p.end))
+		q, err = s.engine.NewInstantQuery(ctx, queryable, nil, expr, time.UnixMilli(p.end))
 	default:
-		q, err = s.engine.NewRangeQuery(ctx, from, nil, expr, time.UnixMilli(p.start), time.UnixMilli(p.end), time.Duration(p.step)*time.Millisecond)
+		q, err = s.engine.NewRangeQuery(ctx, queryable, nil, expr, time.UnixMilli(p.start), time.UnixMilli(p.end), time.Duration(p.step)*time.Millisecond)
 	}
 	if err != nil {
 		return invalidError{err}
 	}
 	defer q.Close()
+
 	if err := checkSubqueries(q.Statement(), p); err != nil {
 		return err
 	}
+
+	// Let a primary remote storage evaluate the expression if it can.
 	if stmt, ok := q.Statement().(*parser.EvalStmt); ok {
-		if !budget.MakesLabels(stmt) { // a remote storage would make them without a bound
+		if !budget.MakesLabels(stmt) { // a remote storage would create labels without a limit
 			if v, warnings := s.store.Evaluate(ctx, scope, expr, stmt); v != nil {
 				return use(v, warnings)
 			}
 		}
-		from.takeOver(stmt)
+		queryable.rewriteCalls(stmt)
 	}
 
 	result := budget.Exec(ctx, q)
@@ -137,14 +144,15 @@ func (s *service) evaluate(ctx context.Context, scope fleet.Scope, expr string, 
 	return use(result.Value, warnings)
 }
 
-// checkSubqueries bounds their steps. The engine allocates room for all steps of a
-// series before it counts samples.
+// checkSubqueries returns an error if a subquery has too many steps. The limit on samples does not
+// cover this, because the engine allocates room for all steps of a series before it counts samples.
 func checkSubqueries(statement parser.Statement, p period) (err error) {
 	parser.Inspect(statement, func(node parser.Node, path []parser.Node) error {
 		sub, ok := node.(*parser.SubqueryExpr)
 		if !ok {
 			return nil
 		}
+
 		span := p.end - p.start + sub.Range.Milliseconds()
 		for _, outer := range path {
 			if outer, ok := outer.(*parser.SubqueryExpr); ok {
@@ -152,68 +160,77 @@ func checkSubqueries(statement parser.Statement, p period) (err error) {
 			}
 		}
 		if span/cmp.Or(sub.Step.Milliseconds(), time.Minute.Milliseconds()) > maxSubquerySteps {
-			err = invalid("a subquery has more than %d steps; choose a longer step", maxSubquerySteps)
+			err = invalidf("a subquery has more than %d steps; choose a longer step", maxSubquerySteps)
 		}
 		return err
 	})
 	return err
 }
 
+// Query implements QueryService. It evaluates the expressions of a chart.
 func (s *service) Query(ctx context.Context, req *fleetv1.QueryRequest) (*fleetv1.QueryResponse, error) {
 	var out *fleetv1.QueryResponse
-	err := s.inTurn(ctx, func(ctx context.Context) (err error) {
-		out, err = s.chart(ctx, s.store.Scope(rpc.RequestHeader(ctx)), req)
+	err := s.runWithinLimits(ctx, func(ctx context.Context) (err error) {
+		out, err = s.evaluateChart(ctx, s.store.Scope(rpc.RequestHeader(ctx)), req)
 		return err
 	})
+
 	switch {
 	case err == nil:
 		return out, nil
 	case errors.As(err, new(invalidError)):
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "warren query --help", "%w", err)
-	case timedOut(err):
+	case isTimeout(err):
 		return nil, rpc.Refuse(connect.CodeUnavailable, "fewer machines or a shorter range", "%w", err)
 	}
 	return nil, rpc.Refuse(connect.CodeInvalidArgument, "fewer machines or a shorter range", "%w", err)
 }
 
-func (s *service) chart(ctx context.Context, scope fleet.Scope, req *fleetv1.QueryRequest) (*fleetv1.QueryResponse, error) {
+// evaluateChart evaluates a chart's expressions. Each series gets one value for each step, which is
+// NaN where the series has no sample.
+func (s *service) evaluateChart(ctx context.Context, scope fleet.Scope, req *fleetv1.QueryRequest) (*fleetv1.QueryResponse, error) {
 	scope.PresentCustomer = req.GetPresentCustomer()
 	span := req.GetRangeMs()
 	step := req.GetStepMs()
 	end := cmp.Or(req.GetEnd(), time.Now().UnixMilli())
 	if min(span, step, end) < 0 || max(span, step, end) > maxMillis {
-		return nil, invalid("the range, step or end is out of bounds")
+		return nil, invalidf("the range, step or end is out of bounds")
 	}
 	if len(req.GetExpressions()) > maxExpressions {
-		return nil, invalid("a request may have %d expressions", maxExpressions)
+		return nil, invalidf("a request may have %d expressions", maxExpressions)
 	}
+
 	p := period{start: end, end: end}
 	if span > 0 {
+		// By default there are about 360 steps, each a whole number of seconds.
 		p.step = cmp.Or(step, max(span/360/1000, 1)*1000)
 		p.start -= span - span%p.step
 	}
-	out := &fleetv1.QueryResponse{Start: p.start, StepMs: p.step, Points: uint32(p.points())}
-	var values, labelBytes int64
+
+	out := &fleetv1.QueryResponse{Start: p.start, StepMs: p.step, Points: uint32(p.pointCount())}
+	var valueCount, labelBytes int64
 	for _, expr := range req.GetExpressions() {
 		expr = strings.ReplaceAll(expr, "$step", fmt.Sprintf("%dms", max(p.step, 2*time.Minute.Milliseconds())))
-		err := s.evaluate(ctx, scope, expr, p, func(v parser.Value, warnings []string) error {
+		err := s.evaluateExpr(ctx, scope, expr, p, func(v parser.Value, warnings []string) error {
 			matrix, err := asMatrix(v, p)
 			if err != nil {
 				return err
 			}
+
 			result := &fleetv1.QueryResult{Total: uint32(len(matrix)), Warnings: warnings}
-			for _, one := range matrix[:min(result.GetTotal(), cmp.Or(req.GetLimit(), 100))] {
-				if values += p.points(); values > maxValues {
+			for _, found := range matrix[:min(result.GetTotal(), cmp.Or(req.GetLimit(), 100))] {
+				if valueCount += p.pointCount(); valueCount > maxValues {
 					return fmt.Errorf("the answer has more than %d values", maxValues)
 				}
-				if labelBytes += int64(one.Metric.ByteSize()); labelBytes > budget.MaxBytes {
+				if labelBytes += int64(found.Metric.ByteSize()); labelBytes > budget.MaxBytes {
 					return fmt.Errorf("the answer has more than %d MiB of labels", budget.MaxBytes>>20)
 				}
-				line := slices.Repeat([]float64{math.NaN()}, int(p.points()))
-				for _, point := range one.Floats {
-					line[(point.T-p.start)/max(p.step, 1)] = point.F
+
+				values := slices.Repeat([]float64{math.NaN()}, int(p.pointCount()))
+				for _, point := range found.Floats {
+					values[(point.T-p.start)/max(p.step, 1)] = point.F
 				}
-				result.Series = append(result.Series, &fleetv1.QuerySeries{Labels: one.Metric.Map(), Values: line})
+				result.Series = append(result.Series, &fleetv1.QuerySeries{Labels: found.Metric.Map(), Values: values})
 			}
 			out.Results = append(out.Results, result)
 			return nil
@@ -225,6 +242,7 @@ func (s *service) chart(ctx context.Context, scope fleet.Scope, req *fleetv1.Que
 	return out, nil
 }
 
+// asMatrix converts a query's result to a matrix, or returns an error if it cannot be charted.
 func asMatrix(v parser.Value, p period) (promql.Matrix, error) {
 	switch v := v.(type) {
 	case promql.Scalar:
@@ -240,9 +258,10 @@ func asMatrix(v parser.Value, p period) (promql.Matrix, error) {
 			return v, nil
 		}
 	}
-	return nil, invalid("a %s cannot be charted", parser.DocumentedType(v.Type()))
+	return nil, invalidf("a %s cannot be charted", parser.DocumentedType(v.Type()))
 }
 
+// CheckStorage implements QueryService. It validates a storage document, and describes its effect.
 func (*service) CheckStorage(_ context.Context, req *fleetv1.CheckStorageRequest) (*fleetv1.CheckStorageResponse, error) {
 	settings, err := store.ParseSettings(req.GetBody())
 	if err != nil {
