@@ -18,7 +18,7 @@ func readHost(ctx context.Context) ([]fleet.Sample, error) {
 	sampling, stop := context.WithCancel(ctx)
 	defer stop()
 	box := &firstEntry{stop: stop}
-	if err := metrics.New(metrics.Config{Outbox: box, Every: 10 * time.Millisecond}).Run(sampling); err != nil {
+	if err := metrics.New(metrics.Config{Outbox: box, Interval: 10 * time.Millisecond}).Run(sampling); err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {

@@ -54,7 +54,7 @@ func All() host.Features {
 	f.agentless.Poller.Image = images.Poller
 	f.jobs.Images = images
 	monitoringFeature, storage := monitoring.Feature(&f.jobs, &f.snapshots, images.Telemetry)
-	f.jobs.Agentless = agentless.Power{Poller: &f.agentless.Poller, Sources: &f.agentless.Sources}
+	f.jobs.Agentless = agentless.JobTargets{Poller: &f.agentless.Poller, Sources: &f.agentless.Sources}
 	f.jobs.Monitoring = storage
 
 	// The register, offboarding and quick support act on behalf of a person. So they call the same

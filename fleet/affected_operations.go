@@ -12,7 +12,7 @@ const UnknownDate = "unknown"
 // AffectedOperations returns the business operations that depend on an alert's device or machines,
 // each once. It leaves out the operations of customers for which isVisible is false. It names at
 // most ten; a final entry without a name means that there are more.
-func Operations(a *fleetv1.Alert, isVisible func(customer string) bool) (out []*fleetv1.AffectedOperation) {
+func AffectedOperations(a *fleetv1.Alert, isVisible func(customer string) bool) (out []*fleetv1.AffectedOperation) {
 	const maxNamed = 10
 	hasMore := false
 	add := func(operations []*fleetv1.AffectedOperation) {

@@ -97,7 +97,7 @@ func (a *Agentless) Next(sourceList *fleetv1.AgentlessDevices) *Agentless {
 
 // SourceList returns the row of each source, and the technicians who may read them. The result is
 // the same pointer until the list changes.
-func (a *Agentless) Wire() *fleetv1.AgentlessDevices {
+func (a *Agentless) SourceList() *fleetv1.AgentlessDevices {
 	if a == nil {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (a *Agentless) Wire() *fleetv1.AgentlessDevices {
 }
 
 // WithAgentless returns a copy of r that has a as its table of devices without an agent.
-func (r *Roster) With(a *Agentless) *Roster {
+func (r *Roster) WithAgentless(a *Agentless) *Roster {
 	out := *r
 	out.Agentless = a
 	return &out
@@ -115,7 +115,7 @@ func (r *Roster) With(a *Agentless) *Roster {
 // which Agentless.DevicesOfSet yields.
 func (r *Roster) Devices() iter.Seq[*fleetv1.Machine] {
 	return func(yield func(*fleetv1.Machine) bool) {
-		for _, list := range [][]*fleetv1.Machine{r.GetMachines(), r.Agentless.Wire().GetDevices()} {
+		for _, list := range [][]*fleetv1.Machine{r.GetMachines(), r.Agentless.SourceList().GetDevices()} {
 			for _, m := range list {
 				if !yield(m) {
 					return

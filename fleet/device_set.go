@@ -125,7 +125,7 @@ func (a *Agentless) allSets() map[string]*deviceSet {
 
 // WithChanges returns a table with changed device sets: the devices whose IDs are in removed are
 // taken out, and rows are added or replaced. It ignores a device whose source has no row.
-func (a *Agentless) With(rows []*fleetv1.Machine, removed []string) *Agentless {
+func (a *Agentless) WithChanges(rows []*fleetv1.Machine, removed []string) *Agentless {
 	if a == nil || len(rows)+len(removed) == 0 {
 		return a
 	}

@@ -40,7 +40,7 @@ func TestChangesLeadFromAnyTableToAnother(t *testing.T) {
 			rows = append(rows, row)
 			model[row.GetId()] = row
 		}
-		tables = append(tables, tables[len(tables)-1].With(rows, removed))
+		tables = append(tables, tables[len(tables)-1].WithChanges(rows, removed))
 		models = append(models, model)
 	}
 	for i, table := range tables {
@@ -75,8 +75,8 @@ func TestChangesLeadFromAnyTableToAnother(t *testing.T) {
 func TestDevicesLeaveWithTheirSource(t *testing.T) {
 	vm := rowOf(1, 1)
 	vm.Polled = &fleetv1.PolledDevice{Record: &fleetv1.AgentlessRecord{Member: "web"}}
-	both := NewAgentless(sourceRows(2)).With([]*fleetv1.Machine{rowOf(0, 1), vm, rowOf(2, 1)}, nil)
-	if both.Host("web") != vm || both.Device(rowOf(2, 1).GetId()) != nil || both.Source(rowOf(1, 7).GetId()) != both.Wire().GetDevices()[1] {
+	both := NewAgentless(sourceRows(2)).WithChanges([]*fleetv1.Machine{rowOf(0, 1), vm, rowOf(2, 1)}, nil)
+	if both.Host("web") != vm || both.Device(rowOf(2, 1).GetId()) != nil || both.Source(rowOf(1, 7).GetId()) != both.SourceList().GetDevices()[1] {
 		t.Error("the table lacks the link or the source's row, or has a device without a source")
 	}
 	one := both.Next(sourceRows(1))
@@ -92,9 +92,9 @@ func BenchmarkOneChangeInADeviceSet(b *testing.B) {
 			for i := range size {
 				rows = append(rows, rowOf(i/20_000, i))
 			}
-			table := NewAgentless(sourceRows(5)).With(rows, nil)
+			table := NewAgentless(sourceRows(5)).WithChanges(rows, nil)
 			for b.Loop() {
-				if n := len(maps.Collect(table.With([]*fleetv1.Machine{rowOf(0, 1)}, nil).Changes(table))); n != 1 {
+				if n := len(maps.Collect(table.WithChanges([]*fleetv1.Machine{rowOf(0, 1)}, nil).Changes(table))); n != 1 {
 					b.Fatalf("%d changes", n)
 				}
 			}

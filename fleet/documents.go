@@ -30,7 +30,7 @@ const (
 )
 
 // DocumentsOfKind returns the documents of one kind.
-func (r *Roster) OfKind(kind string) []*fleetv1.Document {
+func (r *Roster) DocumentsOfKind(kind string) []*fleetv1.Document {
 	var out []*fleetv1.Document
 	for _, d := range r.GetDocuments() {
 		if d.GetKind() == kind {
@@ -55,7 +55,7 @@ func (r *Roster) ReceiversTime() int64 {
 // ReadDocument decodes the document of the given kind and name into body. It reports whether the
 // document exists and could be decoded.
 func (r *Roster) ReadDocument(kind, name string, body proto.Message) bool {
-	for _, d := range r.OfKind(kind) {
+	for _, d := range r.DocumentsOfKind(kind) {
 		if d.GetName() == name {
 			return proto.Unmarshal(d.GetBody(), body) == nil
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 // Targets describes the devices that a job or a silence applies to.
-type Reach struct {
+type Targets struct {
 	// IDs identify machines and devices without an agent.
 	IDs    []string
 	Groups Groups
@@ -24,7 +24,7 @@ type Reach struct {
 // CoversHiddenCustomer reports whether targets name or include a customer that the reader may not
 // see. The name, reason and targets of the job or silence could then reveal that customer. A device
 // that no longer exists counts as hidden, because its customer is unknown.
-func (r *Roster) Hidden(reader Scope, targets Reach) bool {
+func (r *Roster) CoversHiddenCustomer(reader Scope, targets Targets) bool {
 	if !reader.Confined() {
 		return false
 	}
@@ -60,7 +60,7 @@ func (r *Roster) Hidden(reader Scope, targets Reach) bool {
 // IsSilenceHidden reports whether a silence or a maintenance window must be hidden from the reader,
 // because it concerns a customer or a register that the reader may not see. It is never hidden from
 // its author. signed is in Unix milliseconds.
-func (r *Roster) HiddenSilence(reader Scope, s *fleetv1.Silence, author string, signed int64) bool {
+func (r *Roster) IsSilenceHidden(reader Scope, s *fleetv1.Silence, author string, signed int64) bool {
 	if s.Register != nil && reader.Name != author {
 		return !reader.HasRegister(s.GetRegister())
 	}
@@ -70,5 +70,5 @@ func (r *Roster) HiddenSilence(reader Scope, s *fleetv1.Silence, author string, 
 
 	g := GroupsOf(s)
 	all := len(s.GetMachines())+len(g.Tags)+len(g.Sites)+len(g.Customers) == 0
-	return r.Hidden(reader, Reach{IDs: s.GetMachines(), Groups: g, All: all, Author: r.ScopeOf(author), Signed: signed})
+	return r.CoversHiddenCustomer(reader, Targets{IDs: s.GetMachines(), Groups: g, All: all, Author: r.ScopeOf(author), Signed: signed})
 }

@@ -14,7 +14,7 @@ func TestASilenceOfARowIsShownToTheReadersOfItsRegister(t *testing.T) {
 		{Node: "d", Name: "provider", Registers: []string{""}},
 	}})
 	for name, want := range map[string]bool{"author": false, "machines": true, "acme": false, "provider": true} {
-		if got := r.HiddenSilence(r.ScopeOf(name), &fleetv1.Silence{Register: new("acme")}, "author", 0); got != want {
+		if got := r.IsSilenceHidden(r.ScopeOf(name), &fleetv1.Silence{Register: new("acme")}, "author", 0); got != want {
 			t.Errorf("hidden from %s: %t", name, got)
 		}
 	}

@@ -11,7 +11,7 @@ import "time"
 // ComputedAlertsPath, followed by a group, is the URL path at which the telemetry program accepts
 // (POST) and returns (GET) that group's alerts as a JSON array. Only the program's own node can
 // reach it.
-const JudgedAlertsPath = "/alerts/judged/"
+const ComputedAlertsPath = "/alerts/judged/"
 
 // The groups of computed alerts.
 const (
@@ -40,7 +40,7 @@ const (
 
 // ComputedAlert is one entry in a group's list. It describes an active alert, unless Unknown or
 // EndReason is set.
-type JudgedAlert struct {
+type ComputedAlert struct {
 	// Rule, Node and Thing identify the alert within its group. Node is empty if the alert is not
 	// about a device. Thing is the alert's subject, such as a backup plan or a feed, and may be
 	// empty.
@@ -67,13 +67,13 @@ type JudgedAlert struct {
 }
 
 // AsUnknown returns the entry which says that this alert cannot be evaluated now.
-func (a JudgedAlert) AsUnknown() JudgedAlert {
-	return JudgedAlert{Rule: a.Rule, Node: a.Node, Thing: a.Thing, Unknown: true}
+func (a ComputedAlert) AsUnknown() ComputedAlert {
+	return ComputedAlert{Rule: a.Rule, Node: a.Node, Thing: a.Thing, Unknown: true}
 }
 
 // EndedAs returns the entry which says that this alert is over, for the given reason.
-func (a JudgedAlert) EndedAs(reason string) JudgedAlert {
-	return JudgedAlert{Rule: a.Rule, Node: a.Node, Thing: a.Thing, EndReason: reason}
+func (a ComputedAlert) EndedAs(reason string) ComputedAlert {
+	return ComputedAlert{Rule: a.Rule, Node: a.Node, Thing: a.Thing, EndReason: reason}
 }
 
 // Severities returns the severities that the alert of a saved search can have, the most severe

@@ -121,9 +121,9 @@ func withoutLists(r *fleetv1.Roster) *fleetv1.Roster {
 // Diff returns the changes with which Patch turns the source list of before into that of a. It
 // counts the unchanged rows at the start and at the end, and includes only the rows between them.
 func (a *Agentless) Diff(before *Agentless) *fleetv1.AgentlessDevices {
-	out := &fleetv1.AgentlessDevices{Readers: a.Wire().GetReaders()}
-	oldRows := before.Wire().GetDevices()
-	newRows := a.Wire().GetDevices()
+	out := &fleetv1.AgentlessDevices{Readers: a.SourceList().GetReaders()}
+	oldRows := before.SourceList().GetDevices()
+	newRows := a.SourceList().GetDevices()
 
 	for len(oldRows) > 0 && len(newRows) > 0 && oldRows[0] == newRows[0] {
 		oldRows = oldRows[1:]
@@ -142,7 +142,7 @@ func (a *Agentless) Diff(before *Agentless) *fleetv1.AgentlessDevices {
 
 // Patch returns a new table, which is a with the changes from Diff applied.
 func (a *Agentless) Patch(changes *fleetv1.AgentlessDevices) *Agentless {
-	oldRows := a.Wire().GetDevices()
+	oldRows := a.SourceList().GetDevices()
 	rows := slices.Concat(oldRows[:changes.GetSameFirst()], changes.GetDevices(), oldRows[len(oldRows)-int(changes.GetSameLast()):])
 	return a.Next(&fleetv1.AgentlessDevices{Devices: rows, Readers: changes.GetReaders()})
 }

@@ -23,8 +23,8 @@ func TestADifferenceLeadsFromAnySourcesToAnyOthers(t *testing.T) {
 	for range 500 {
 		some := slices.DeleteFunc(slices.Clone(rows), func(*fleetv1.Machine) bool { return random.IntN(3) == 0 })
 		next := NewAgentless(&fleetv1.AgentlessDevices{Devices: some})
-		if got := before.Patch(next.Diff(before)).Wire().GetDevices(); !slices.Equal(got, some) {
-			t.Fatalf("%v became %v, want %v", before.Wire(), got, some)
+		if got := before.Patch(next.Diff(before)).SourceList().GetDevices(); !slices.Equal(got, some) {
+			t.Fatalf("%v became %v, want %v", before.SourceList(), got, some)
 		}
 		before = next
 	}

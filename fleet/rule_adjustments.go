@@ -26,7 +26,7 @@ const (
 // ParseSensorLimit splits a rule name such as "SensorHigh:temperature" into the alert and the
 // value's name. The alert is matched without regard to case. Both results are empty for other
 // rules.
-func SensorLimit(rule string) (alert, value string) {
+func ParseSensorLimit(rule string) (alert, value string) {
 	prefix, value, _ := strings.Cut(rule, ":")
 	for _, alert := range []string{SensorHigh, SensorLow} {
 		if strings.EqualFold(prefix, alert) {
@@ -40,18 +40,18 @@ func SensorLimit(rule string) (alert, value string) {
 const SwitchedOff = "switched off"
 
 // FormatAdjustment returns "off", "on", or the adjustment's threshold with the given unit.
-func Setting(a *fleetv1.Adjustment, unit string) string {
+func FormatAdjustment(a *fleetv1.Adjustment, unit string) string {
 	switch {
 	case a.GetOff():
 		return "off"
 	case a.Value == nil:
 		return "on"
 	}
-	return Quantity(a.GetValue(), unit)
+	return FormatQuantity(a.GetValue(), unit)
 }
 
 // FormatQuantity returns a threshold with its unit, as in "90%" or "5 min".
-func Quantity(value float64, unit string) string {
+func FormatQuantity(value float64, unit string) string {
 	if unit != "" && unit != "%" {
 		unit = " " + unit
 	}

@@ -6,6 +6,6 @@ type Sample struct {
 	Name string
 	// LabelValue is the value of the metric's only label: a mount point, a service or a disk. It is
 	// empty if the metric has no label.
-	Thing string
-	Value float64
+	LabelValue string
+	Value      float64
 }

@@ -113,7 +113,7 @@ func (r *Roster) withSources(s Scope) Scope {
 // caller needs that to see the result of a rule, which may have been computed from any device.
 func (r *Roster) ReadsAll(s Scope) bool {
 	return s.Admin || s.All && (s.Name == "" ||
-		!slices.ContainsFunc(r.Agentless.Wire().GetDevices(), func(d *fleetv1.Machine) bool { return !s.Has(d.GetId()) }))
+		!slices.ContainsFunc(r.Agentless.SourceList().GetDevices(), func(d *fleetv1.Machine) bool { return !s.Has(d.GetId()) }))
 }
 
 // scopesByNode maps the NodeID of each reader's machine to the reader's scope.

@@ -43,7 +43,7 @@ func (s Scope) WritesMonitor(label string) bool { return containsCustomer(s.moni
 
 // HasMonitorRights reports whether the rules of the "monitor" grant apply to the technician. There
 // may then be devices that they read but do not operate.
-func (s Scope) Monitors() bool { return s.monitor != nil }
+func (s Scope) HasMonitorRights() bool { return s.monitor != nil }
 
 // MonitorWriteAllows reports whether "monitor": "write" is enough to sign a silence. It is enough
 // for an acknowledgement, and for a plain silence of up to MaxMonitorSilence. signed is the time of

@@ -37,7 +37,7 @@ func (s *sensorBench) enlargeFleet(ctx context.Context) error {
 	for i := range s.count {
 		firmware := simulated.Firmware
 		if i%4 == 3 {
-			firmware = simulated.Older
+			firmware = simulated.OlderFirmware
 		}
 		s.sensors.With(simulated.Name(i), func(one *simulated.Sensor) { one.Firmware = firmware })
 	}

@@ -25,7 +25,7 @@ func HealthyMetrics() []series.Metric {
 func Simulate(m series.Metric, at time.Time) fleet.Sample {
 	s := fleet.Sample{Name: m.Name}
 	if m.Label != "" {
-		s.Thing = "/"
+		s.LabelValue = "/"
 	}
 	switch {
 	case m.Name == series.Time, m.Name == series.Uptime:

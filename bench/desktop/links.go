@@ -75,7 +75,7 @@ func onSlowLinks(ctx context.Context, kids *children, warren string, rounds int,
 
 // measureWholePictures opens a session, and then changes the whole screen twice.
 func (r *run) measureWholePictures(c *tool, shapers shaperPair, link linktest.Case, into *wholePictures) error {
-	shapers.change(link.Before())
+	shapers.change(link.InitialLink())
 	r.stopOtherServers(c)
 	url, err := c.open(r.ctx)
 	if err != nil {

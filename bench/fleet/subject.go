@@ -118,8 +118,8 @@ func (s *subject) sendReadings(ctx context.Context, device int, metrics []series
 		}
 		for i, sample := range reading {
 			labels := []string{"__name__", sample.Name, "customer", m.GetCustomer(), "device", m.GetName()}
-			if sample.Thing != "" {
-				labels = append(labels, metrics[i].Label, sample.Thing)
+			if sample.LabelValue != "" {
+				labels = append(labels, metrics[i].Label, sample.LabelValue)
 			}
 			labels = append(labels, "node", m.GetId(), "site", m.GetSite(), "tags", ",pos,")
 			written = append(written, telemetrytest.Sample{Labels: labels, At: at, Value: sample.Value})

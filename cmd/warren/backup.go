@@ -158,7 +158,7 @@ func readPassphrase(file string, isNew bool) (text, undecoded string, err error)
 		return "", "", err
 	}
 
-	if text = firstLineOf(textfile.ByMark(content)); text == "" {
+	if text = firstLineOf(textfile.DecodeLenient(content)); text == "" {
 		return "", "", fault.New(fault.Invalid, "%s has no passphrase in its first line", file).Try("write one there")
 	}
 	return text, firstLineOf(content), nil
@@ -332,7 +332,7 @@ func (a *app) openBackup(file, passphrase, identity, recoveryFile string) (*reco
 		if keys.Identities, err = readSmall(identity); err != nil {
 			return nil, err
 		}
-		keys.Identities = textfile.ByMark(keys.Identities)
+		keys.Identities = textfile.DecodeLenient(keys.Identities)
 	case !bytes.HasPrefix(raw, []byte("age-encryption.org/")):
 		return nil, fault.New(fault.Invalid, "%s is not a warren backup", file).Try("a file that warren backup wrote")
 	case !recovery.NeedsPassphrase(raw) && recoveryFile != "":

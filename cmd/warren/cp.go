@@ -104,7 +104,7 @@ func readOperands(t *transfer.Transfer, args []string) (err error) {
 // checkUserFlag refuses a --user that every remote operand contradicts.
 func checkUserFlag(t *transfer.Transfer) (conflict error) {
 	for _, l := range append([]transfer.Location{t.Target}, t.Sources...) {
-		if !l.Remote() {
+		if !l.IsRemote() {
 			continue
 		}
 		if t.User == "" || l.User == "" || l.User == t.User {
@@ -127,7 +127,7 @@ func (a *app) cp(ctx context.Context, t transfer.Transfer, quiet bool) error {
 	ctx, stop := untilSignal(ctx)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second Ctrl-C ends the process
-	many := t.Target.Many()
+	many := t.Target.IsSelector()
 	if many {
 		if t.Target.Devices, err = selectedNames(ctx, c, t.Target.Devices); err != nil {
 			return err
@@ -161,7 +161,7 @@ func (a *app) cp(ctx context.Context, t transfer.Transfer, quiet bool) error {
 
 // withGroupHint is for a target such as tag:web, which reads as a path on a device "tag".
 func withGroupHint(target transfer.Location, err error) error {
-	if fault.KindOf(err) != fault.NotFound || !target.Remote() {
+	if fault.KindOf(err) != fault.NotFound || !target.IsRemote() {
 		return err
 	}
 	kind := target.Devices[0]

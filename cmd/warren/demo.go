@@ -206,7 +206,7 @@ func (a *app) tryThis(s demo.Status) {
 		a.say("  # see what its gateway polls there without an agent, and poll the page now")
 		a.say("  %s sources; %s sources test %s", exe, exe, demo.BranchSource)
 		a.say("  # count its simulated sensors by firmware, and update the older ones")
-		a.say("  %s sensors --count-by firmware; %s sensors update 'device.firmware == %q' --to %s", exe, exe, simulated.Older, simulated.Firmware)
+		a.say("  %s sensors --count-by firmware; %s sensors update 'device.firmware == %q' --to %s", exe, exe, simulated.OlderFirmware, simulated.Firmware)
 	}
 	a.say("  # see the example register: what is due, and what stops without the fibre line")
 	a.say("  %s due --within 90d; %s register show contracts 'Fibre line' --impact", exe, exe)

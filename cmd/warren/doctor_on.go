@@ -48,7 +48,7 @@ func (a *app) selfTest(ctx context.Context, cfg selftest.Config) error {
 	ctx, stop := untilSignal(ctx)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second Ctrl-C ends the process
-	cfg.Trying = func(check string) {
+	cfg.OnCheck = func(check string) {
 		if !a.json {
 			a.say("Checking the %s ...", check)
 		}

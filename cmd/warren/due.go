@@ -80,7 +80,7 @@ A deadline that cannot be worked out is listed as unknown, with what it lacks.`,
   warren due --calendar due.ics`,
 		Args: noArgs,
 	}
-	within := span(due.Soon * day)
+	within := span(due.SoonDays * day)
 	f := cmd.Flags()
 	customer := a.registerCustomerFlag(cmd)
 	f.Var(&within, "within", "how far to look ahead; 730d with --calendar")

@@ -111,7 +111,7 @@ func (a *app) printStarted(list []*warrenv1.Forward) error {
 	var lines []string
 	for _, f := range list {
 		listen, target := forwards.Addresses(f)
-		if forwards.Exposed(f) {
+		if forwards.IsExposed(f) {
 			a.say("Warning: anyone who can reach %s can use this forward.", listen)
 		}
 		if f.GetUdp() {

@@ -37,7 +37,7 @@ func (a *app) readSettings(file string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(content) > maxFile || len(textfile.ByMark(content)) > maxSettings {
+	if len(content) > maxFile || len(textfile.DecodeLenient(content)) > maxSettings {
 		return nil, fault.New(fault.Invalid, "%s is larger than %d KiB", file, maxSettings>>10).Try("a shorter file")
 	}
 	return decodeFile(file, content)

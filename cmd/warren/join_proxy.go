@@ -50,7 +50,7 @@ func (a *app) proxyOf(h statedir.Files, flags proxyFlags) (*webproxy.Proxy, erro
 // proxy of that is stored too, if it is for one of these controllers.
 func (a *app) keepProxy(h statedir.Files, flags proxyFlags, via *webproxy.Proxy, controllers ...statedir.Controller) error {
 	used := slices.ContainsFunc(controllers, func(c statedir.Controller) bool {
-		proxied, direct := via.Ways(c.Address)
+		proxied, direct := via.RoutesTo(c.Address)
 		return proxied && direct
 	})
 	if flags.url == "" && !used {

@@ -153,7 +153,7 @@ func (a *app) keyPassphrase(file, flag, intro string, twice bool) (string, error
 		if err == nil && twice {
 			_, err = decodeFile(file, content)
 		}
-		text := withoutLastLineEnd(textfile.ByMark(content))
+		text := withoutLastLineEnd(textfile.DecodeLenient(content))
 		if err == nil && (len(text) == 0 || len(content) > maxSettings) {
 			err = fault.New(fault.Invalid, "standard input has no passphrase, or far more than one").Try("%s FILE", flag)
 		}

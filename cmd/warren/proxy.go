@@ -117,7 +117,7 @@ func (a *app) serveSSH(ctx context.Context, c *client.Local, device, keyFile, us
 		}
 		keyFile = files.HostKey
 	}
-	key, err := sshconfig.HostKey(keyFile)
+	key, err := sshconfig.EnsureHostKey(keyFile)
 	if err != nil {
 		return err
 	}

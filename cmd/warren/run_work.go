@@ -128,7 +128,7 @@ func (a *app) readScript(path string) (*jobv1.Script, error) {
 // do not with UTF-16 that lacks one. A script is signed undecoded, since it may hold an archive or be
 // in a code page of Windows.
 func isReadByItsMark(script []byte) bool {
-	return bytes.Equal(textfile.DecodeStored(script), bytes.TrimLeft(textfile.ByMark(script), "\ufeff"))
+	return bytes.Equal(textfile.DecodeStored(script), bytes.TrimLeft(textfile.DecodeLenient(script), "\ufeff"))
 }
 
 // secretValues takes each from the environment, or asks for it.

@@ -162,7 +162,7 @@ func withChecker(ctx context.Context, c *client.Local, work func(context.Context
 	}
 	ctx, stop := untilSignal(ctx)
 	defer stop()
-	return program.Alone(ctx, func(hc rpc.HTTPClient) error {
+	return program.RunStandalone(ctx, func(hc rpc.HTTPClient) error {
 		return work(ctx, client.NewChecker(rpc.Client(hc, controller.URL, client.Options()...)))
 	})
 }

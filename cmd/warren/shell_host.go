@@ -56,7 +56,7 @@ func (a *app) hostShell(ctx context.Context, c *client.Local, host *gatewayv1.Fi
 	case exit.Exited() && exit.ExitCode() != int(lost):
 		return exitCode(exit.ExitCode())
 	}
-	if why := tunnel.Broken(); why != nil {
+	if why := tunnel.EndReason(); why != nil {
 		fmt.Fprintln(a.err, fault.Format(why))
 	}
 	return lost
@@ -99,7 +99,7 @@ func (a *app) proxyHost(ctx context.Context, c *client.Local, host, user string)
 	if a.carrySSH(conn) {
 		return nil
 	}
-	return tunnel.Broken()
+	return tunnel.EndReason()
 }
 
 // carrySSH copies between ssh and conn until either ends, and reports whether ssh did.

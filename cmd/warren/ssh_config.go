@@ -105,7 +105,7 @@ func (s *sshSetup) matches(ctx context.Context, c *client.Local, host string) bo
 	ctx, cancel := context.WithTimeout(ctx, matchWait)
 	defer cancel()
 	names, err := c.Care.Names(ctx, &warrenv1.NamesRequest{})
-	return err == nil && slices.Contains(names.GetDevices(), host) && s.files.Hosts().Find(host) == ""
+	return err == nil && slices.Contains(names.GetDevices(), host) && s.files.ReadHosts().Find(host) == ""
 }
 
 // load asks the node for the mesh and its devices, and sees to the host key.
@@ -120,8 +120,8 @@ func (s *sshSetup) load(ctx context.Context, c *client.Local) error {
 	}
 	s.config.Mesh, s.config.Devices = status.GetMesh(), slices.Sorted(slices.Values(names.GetDevices()))
 	s.warnWithoutTechnician(ctx, c, status.GetNode().GetName())
-	hosts := s.files.Hosts()
-	s.config.PinPort = hosts.PortForAll
+	hosts := s.files.ReadHosts()
+	s.config.PinPort = hosts.HasGlobalPort
 	for _, name := range s.config.Devices {
 		if file := hosts.Find(name); file != "" {
 			s.conflicts[name] = file
@@ -130,11 +130,11 @@ func (s *sshSetup) load(ctx context.Context, c *client.Local) error {
 	if s.config.Program, err = programPath(); err != nil {
 		return err
 	}
-	if !s.config.Dynamic() {
-		s.say("%s, so devices that join later are only %s until you run this again.", sshconfig.Static, sshconfig.FullName("DEVICE", s.config.Mesh))
+	if !s.config.MatchesNewDevices() {
+		s.say("%s, so devices that join later are only %s until you run this again.", sshconfig.NoNewDevicesReason, sshconfig.FullName("DEVICE", s.config.Mesh))
 	}
 	if !s.dryRun {
-		_, err = sshconfig.HostKey(s.files.HostKey)
+		_, err = sshconfig.EnsureHostKey(s.files.HostKey)
 	}
 	return err
 }
@@ -215,7 +215,7 @@ func (s *sshSetup) uninstall() error {
 func (s *sshSetup) report(text string, changed bool) error {
 	return s.printJSON(sshConfigJSON{
 		Config: text, Hosts: nonNil(s.config.Devices), Conflicts: s.conflicts, Changed: changed, DryRun: s.dryRun,
-		KnownHosts: sshconfig.KnownHosts(s.files.HostKey), UserConfig: s.files.UserConfig(), Included: s.files.Included,
+		KnownHosts: sshconfig.KnownHostsPath(s.files.HostKey), UserConfig: s.files.UserConfig(), Included: s.files.Included,
 	})
 }
 

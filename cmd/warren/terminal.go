@@ -74,12 +74,12 @@ func (t *localTerminal) run(ctx context.Context, node client.Opener) error {
 	ctx, t.leave = context.WithCancelCause(ctx)
 	defer t.leave(nil)
 	cfg := terminal.Config{
-		Node: node, Open: t.open, Patience: scriptPatience, Stdout: t.writer(t.app.out), Stderr: t.writer(t.app.err),
+		Node: node, Open: t.open, ReconnectTimeout: scriptPatience, Stdout: t.writer(t.app.out), Stderr: t.writer(t.app.err),
 		Opened: func() error { return t.begin(connected) }, Interrupted: t.interrupted, Resumed: t.resumed, Recorded: t.recorded,
 		State: t.announced,
 	}
 	if t.raw {
-		cfg.Patience = terminal.KeepDetached
+		cfg.ReconnectTimeout = terminal.KeepDetached
 	}
 	t.shell = terminal.New(cfg)
 	running, ran := context.WithCancelCause(context.WithoutCancel(ctx))
@@ -174,12 +174,12 @@ func (t *localTerminal) left(why, result error) error {
 		t.app.say("You have stopped watching.")
 		return nil
 	case errors.Is(why, errDetached):
-		if t.shell.Unsent() {
+		if t.shell.HasUnsentInput() {
 			t.app.say("What you typed while disconnected was not sent.")
 		}
 		t.app.say("Detached. To resume within %.0f hours: %s", terminal.KeepDetached.Hours(), t.resumeCommand())
 		return nil
-	case t.shell.ID() == "" || terminal.Gone(result) || errors.As(result, new(exitCode)):
+	case t.shell.ID() == "" || terminal.IsGone(result) || errors.As(result, new(exitCode)):
 		t.app.say("Session ended.")
 	default:
 		t.app.say("Session ended. The terminal may still be open on the device: %s", t.resumeCommand())

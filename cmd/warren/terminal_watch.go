@@ -136,7 +136,7 @@ func (t *localTerminal) watchedToEnd(err error) error {
 	switch {
 	case errors.As(err, &code):
 		t.app.say("The terminal's program has ended with exit code %d.", int(code))
-	case terminal.Gone(err):
+	case terminal.IsGone(err):
 		t.app.say("The terminal was ended.")
 	default:
 		t.app.say("%s", fault.Format(err))

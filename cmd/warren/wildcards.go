@@ -27,7 +27,7 @@ func localFiles(args []string) ([]string, error) {
 func expandWildcards(sources []string) (expanded []string, _ error) {
 	for _, source := range sources {
 		dir, pattern := filepath.Split(source)
-		if l, err := transfer.Parse(source); err != nil || l.Remote() || !strings.ContainsAny(pattern, "*?") {
+		if l, err := transfer.Parse(source); err != nil || l.IsRemote() || !strings.ContainsAny(pattern, "*?") {
 			expanded = append(expanded, source)
 			continue
 		}

@@ -20,8 +20,8 @@ type Agentless struct {
 // returns them.
 func (a *Agentless) Features(storage tracker.Storage) host.Features {
 	a.Discovery.Sources = &a.Sources
-	a.Poller.Swept = a.Discovery.Swept
-	a.Tracker.CannotPoll = a.Poller.CannotPoll
+	a.Poller.OnSweep = a.Discovery.RecordSweep
+	a.Tracker.UnableReasonOf = a.Poller.UnableReasonOf
 
 	return host.Features{
 		a.Sources.Feature(),

@@ -20,7 +20,7 @@ import (
 
 // JobTargets lets jobs act on devices without an agent. Sources lists the devices that a technician
 // can choose, and the Poller carries out the actions.
-type Power struct {
+type JobTargets struct {
 	*polling.Poller
 	Sources *sources.Sources
 }
@@ -28,7 +28,7 @@ type Power struct {
 // Targets returns a target for each source that the caller of ctx may read, sorted by name. A
 // target describes the source's single device or, for a broker or cloud account, what all its
 // sensors or virtual machines have in common.
-func (p Power) Targets(ctx context.Context, finder *directory.Finder, now view.Now, author trust.Technician) ([]job.Agentless, error) {
+func (p JobTargets) Targets(ctx context.Context, finder *directory.Finder, now view.Now, author trust.Technician) ([]job.Agentless, error) {
 	tracked, err := finder.Agentless(ctx)
 	if err != nil {
 		return nil, err

@@ -125,7 +125,7 @@ func (p *peer) fetchTickets(ctx context.Context, ids []string, store *ticket.Sto
 			return err
 		}
 
-		records, verifyErr := p.verifier.Valid(response.GetRecords(), log)
+		records, verifyErr := p.verifier.FilterValid(response.GetRecords(), log)
 		if verifyErr != nil {
 			incomplete = changefeed.ErrIncomplete
 		}

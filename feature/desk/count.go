@@ -105,7 +105,7 @@ func (p periodTally) addTicket(ordered []ticket.Record) {
 		// A wait for an answer ends when the event changes the time since which the ticket has been
 		// waiting.
 		endsWait := before.GetState() == ticket.StateOpen && after.GetSince() != before.GetSince()
-		isAnswer := endsWait && ticket.ByTechnician(r.Body.GetKind())
+		isAnswer := endsWait && ticket.IsByTechnician(r.Body.GetKind())
 		if endsWait {
 			p.addWait(before, at, isAnswer)
 		}

@@ -82,7 +82,7 @@ func TestATechniciansNodeVerifiesEachEventOnce(t *testing.T) {
 
 	known := must(must(o.desk.server.openStore()).Records(id))[0].TicketRecord
 	known.GetEvent().GetSignatures()[0].Signature[0] ^= 1
-	if _, err := o.desk.verifier.Valid([]*deskv1.TicketRecord{known}, o.Log()); err == nil {
+	if _, err := o.desk.verifier.FilterValid([]*deskv1.TicketRecord{known}, o.Log()); err == nil {
 		t.Error("a known event passes with another signature")
 	}
 }

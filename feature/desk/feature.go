@@ -99,7 +99,7 @@ func Feature(register Register, monitoring Monitoring) host.Feature {
 			}
 		},
 		Lanes: []controller.Lane{{
-			Lane: outbox.Lane{Name: ticketLane, MaxEntries: 2000, MaxBytes: 4 << 20, Quiet: time.Hour}, Private: true,
+			Lane: outbox.Lane{Name: ticketLane, MaxEntries: 2000, MaxBytes: 4 << 20, IdleRecheck: time.Hour}, Private: true,
 			Receive: func(_ context.Context, b *fleetv1.Batch) (*fleetv1.Receipt, error) { return d.server.receiveBatch(b) },
 		}},
 		Offboarding: host.Offboarding{Stage: host.AfterPolicy, Left: d.remainingTickets, Export: d.exportTickets, Signed: d.assignedTickets},

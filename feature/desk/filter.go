@@ -22,7 +22,7 @@ type filter struct {
 }
 
 func newFilter(req *deskv1.ListTicketsRequest, now time.Time) filter {
-	return filter{req: req, now: now.UnixMilli(), words: strings.Fields(strings.ToLower(req.GetSearch())), idPrefix: ticket.Typed(req.GetSearch())}
+	return filter{req: req, now: now.UnixMilli(), words: strings.Fields(strings.ToLower(req.GetSearch())), idPrefix: ticket.NormalizeID(req.GetSearch())}
 }
 
 // matches reports whether t meets all conditions of the request, except the one that

@@ -96,7 +96,7 @@ func (s *server) acceptFromMachine(store *ticket.Store, body []byte, node string
 	if machine == nil { // the machine will send the event again
 		return errors.New("the roster does not have the machine yet")
 	}
-	isInvalid := verifyErr != nil || !ticket.ByMachine(e.GetKind())
+	isInvalid := verifyErr != nil || !ticket.IsByMachine(e.GetKind())
 	if isInvalid || e.GetMachine() != node || !identity.SameCustomer(machine.GetCustomer(), e.GetCustomer()) {
 		return nil
 	}
@@ -156,7 +156,7 @@ func (s *server) heldBackMachines(canRead func(opening *deskv1.TicketEvent) bool
 
 // storeEvent stamps an event with the time of its receipt and saves it. s.intakeMu must be held.
 func (s *server) storeEvent(store *ticket.Store, r ticket.Record) error {
-	store.Date(r, time.Now())
+	store.StampReceived(r, time.Now())
 	if err := store.Add(r); err != nil {
 		return fault.New(fault.Unavailable, "the controller cannot save the ticket: %w", err).Try("make room on its disk")
 	}
@@ -178,7 +178,7 @@ func (s *server) Add(ctx context.Context, signed *warrenv1.Statement) (*deskv1.S
 	if err != nil {
 		return nil, err
 	}
-	if t, _ := log.Technician(r.Signer()); !ticket.ByTechnician(r.Body.GetKind()) || t.Revoked || t.Name != v.Name {
+	if t, _ := log.Technician(r.Signer()); !ticket.IsByTechnician(r.Body.GetKind()) || t.Revoked || t.Name != v.Name {
 		return nil, fault.New(fault.Denied, "only the technician who has signed an event may hand it in").Try("again on a technician's machine")
 	}
 
@@ -270,7 +270,7 @@ func (s *server) Alert(ctx context.Context, e *deskv1.TicketEvent) (*deskv1.Tick
 // attachSeverity sets r.Severity to the alert's present severity, if r opens the ticket of an
 // alert. It looks the alert up with the rights of the calling technician.
 func (s *server) attachSeverity(ctx context.Context, r ticket.Record) error {
-	if r.Body.GetAlert() == "" || !ticket.Opens(r.Body.GetKind()) {
+	if r.Body.GetAlert() == "" || !ticket.IsOpening(r.Body.GetKind()) {
 		return nil
 	}
 
@@ -309,11 +309,11 @@ func (s *server) Own(ctx context.Context, req *deskv1.TicketDigests) (*deskv1.Ti
 
 		records, _ := store.Records(id) // if the file is damaged, the machine shows its own copy
 		for _, r := range records {
-			if ticket.ByMachine(r.Body.GetKind()) && time.Since(time.UnixMilli(r.GetReceived())).Abs() < 2*copyInterval {
+			if ticket.IsByMachine(r.Body.GetKind()) && time.Since(time.UnixMilli(r.GetReceived())).Abs() < 2*copyInterval {
 				recent = append(recent, r)
 			}
 		}
-		out.Records = append(out.Records, recordsToProto(slices.DeleteFunc(records, func(r ticket.Record) bool { return ticket.Internal(r.Body.GetKind()) }))...)
+		out.Records = append(out.Records, recordsToProto(slices.DeleteFunc(records, func(r ticket.Record) bool { return ticket.IsInternal(r.Body.GetKind()) }))...)
 	}
 
 	// Stop sharing in time, because the machine waits only for refreshTimeout.

@@ -64,7 +64,7 @@ func (s *server) wakeNotifyLoop() {
 // their deadline within maxNotifyAge. It returns nil if no receivers are set up.
 func (s *server) recentTriggers(store *ticket.Store, now time.Time) map[string]trigger {
 	roster := s.host.Controller.Roster()
-	if len(roster.OfKind(fleet.ReceiversDocument)) == 0 {
+	if len(roster.DocumentsOfKind(fleet.ReceiversDocument)) == 0 {
 		return nil
 	}
 
@@ -137,7 +137,7 @@ func asController(ctx context.Context) context.Context {
 // undeliveredReasons asks the notifier which answers could not be mailed, and returns the reasons
 // by ticket ID. known is false if the notifier did not answer.
 func (s *server) undeliveredReasons(ctx context.Context) (reasons map[string]string, known bool) {
-	if len(s.host.Controller.Roster().OfKind(fleet.ReceiversDocument)) == 0 {
+	if len(s.host.Controller.Roster().DocumentsOfKind(fleet.ReceiversDocument)) == 0 {
 		return nil, true
 	}
 
@@ -150,7 +150,7 @@ func (s *server) undeliveredReasons(ctx context.Context) (reasons map[string]str
 // mayHaveMailServer reports whether a receivers file names a mail server. A file that cannot be
 // parsed counts as naming one.
 func mayHaveMailServer(roster *fleet.Roster) bool {
-	return slices.ContainsFunc(roster.OfKind(fleet.ReceiversDocument), func(d *fleetv1.Document) bool {
+	return slices.ContainsFunc(roster.DocumentsOfKind(fleet.ReceiversDocument), func(d *fleetv1.Document) bool {
 		file, err := receivers.Parse(d.GetBody())
 		return err != nil || slices.ContainsFunc(file.Items(), func(it *fleetv1.ReceiversItem) bool { return it.GetFields()["smtp.server"] != "" })
 	})
@@ -171,12 +171,12 @@ func (s *server) buildNotice(store *ticket.Store, id string, cutoff int64) *desk
 	dropRemovedAssignee(n.GetTicket(), s.host.Machine.Trust())
 	for i, r := range ordered {
 		switch kind := r.Body.GetKind(); {
-		case ticket.Internal(kind):
+		case ticket.IsInternal(kind):
 		case cmp.Or(r.GetClock(), r.GetReceived()) >= cutoff:
-			n.Ticket.Timeline = append(n.Ticket.Timeline, r.Shown())
+			n.Ticket.Timeline = append(n.Ticket.Timeline, r.TimelineEvent())
 			n.Closed = append(n.Closed, ticket.Fold(ordered[:i+1]).GetState() == ticket.StateClosed)
 		case kind == ticket.Answer, kind == ticket.Closed:
-			n.EarlierAnswers = append(n.EarlierAnswers, r.Shown())
+			n.EarlierAnswers = append(n.EarlierAnswers, r.TimelineEvent())
 		}
 	}
 

@@ -64,12 +64,12 @@ func (d *desk) exportTickets(ctx context.Context, customer host.Customer, archiv
 
 	var tickets []*deskv1.Ticket
 	for _, id := range slices.Sorted(maps.Keys(records)) {
-		t := ticket.WithTimeline(ticket.Ordered(records[id]))
+		t := ticket.FoldWithTimeline(ticket.Ordered(records[id]))
 		if t.GetOpening().GetCustomer() != customer.Code {
 			continue
 		}
 		t.Assignee = ""
-		t.Timeline = slices.DeleteFunc(t.GetTimeline(), func(e *deskv1.TicketEvent) bool { return ticket.Internal(e.GetKind()) })
+		t.Timeline = slices.DeleteFunc(t.GetTimeline(), func(e *deskv1.TicketEvent) bool { return ticket.IsInternal(e.GetKind()) })
 		tickets = append(tickets, t)
 	}
 
@@ -89,7 +89,7 @@ func (d *desk) fetchCustomerRecords(ctx context.Context, customer string) (map[s
 		if err != nil {
 			return nil, err
 		}
-		records, err := d.verifier.Valid(page.GetRecords(), d.host.Machine.Trust())
+		records, err := d.verifier.FilterValid(page.GetRecords(), d.host.Machine.Trust())
 		if err != nil {
 			return nil, err
 		}

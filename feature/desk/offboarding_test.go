@@ -91,7 +91,7 @@ func wantFiles(t *testing.T, k *server, want map[string]string) {
 	onDisk := must(ticket.OpenStore(k.tickets.dir))
 	got := map[string]string{}
 	for _, f := range must(os.ReadDir(k.tickets.dir)) {
-		got[f.Name()] = kinds(ticket.WithTimeline(ticket.Ordered(must(onDisk.Records(f.Name())))))
+		got[f.Name()] = kinds(ticket.FoldWithTimeline(ticket.Ordered(must(onDisk.Records(f.Name())))))
 	}
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("the files have %v, want %v", got, want)

@@ -259,7 +259,7 @@ func findByPrefix(store *ticket.Store, typed string, canRead func(opening *deskv
 	}
 
 	var found []string
-	prefix := ticket.Typed(typed)
+	prefix := ticket.NormalizeID(typed)
 	store.Each(func(id string, t ticket.Summary) {
 		if strings.HasPrefix(id, prefix) && t.Ticket != nil && canRead(t.GetOpening()) {
 			found = append(found, id)

@@ -97,9 +97,9 @@ func (r *requester) refreshTickets(ctx context.Context, ids ...string) error {
 	}
 
 	response, err := r.controllerClient().Own(ctx, requestForIDs(ids))
-	records, verifyErr := r.verifier.Valid(response.GetRecords(), r.host.Machine.Trust())
+	records, verifyErr := r.verifier.FilterValid(response.GetRecords(), r.host.Machine.Trust())
 	records = slices.DeleteFunc(records, func(record ticket.Record) bool {
-		return !slices.Contains(ids, record.Body.GetTicket()) || ticket.Internal(record.Body.GetKind())
+		return !slices.Contains(ids, record.Body.GetTicket()) || ticket.IsInternal(record.Body.GetKind())
 	})
 	r.storeRecords(records...)
 	return cmp.Or(err, verifyErr)
@@ -139,7 +139,7 @@ func (r *requester) readTickets(ids ...string) (out []*deskv1.Ticket) {
 	unsaved := r.store.Unsaved()
 	for _, id := range ids {
 		records, _ := r.store.Records(id)
-		if t := ticket.WithTimeline(ticket.Ordered(records)); t != nil {
+		if t := ticket.FoldWithTimeline(ticket.Ordered(records)); t != nil {
 			t.Unsaved = slices.Contains(unsaved, id)
 			out = append(out, t)
 		}
@@ -210,7 +210,7 @@ func (s requestService) Send(ctx context.Context, req *deskv1.TicketEvent) (*des
 	}
 
 	records, err := r.store.Records(e.GetTicket())
-	t := ticket.WithTimeline(ticket.Ordered(records))
+	t := ticket.FoldWithTimeline(ticket.Ordered(records))
 	if t != nil {
 		t.Unsaved = slices.Contains(r.store.Unsaved(), t.GetId())
 	}
@@ -279,7 +279,7 @@ func checkUserLimits(e *deskv1.TicketEvent, own []*deskv1.Ticket, now time.Time)
 			open++
 		}
 		for _, past := range t.GetTimeline() {
-			if ticket.ByMachine(past.GetKind()) && now.Sub(time.UnixMilli(past.GetTime())).Abs() < time.Hour {
+			if ticket.IsByMachine(past.GetKind()) && now.Sub(time.UnixMilli(past.GetTime())).Abs() < time.Hour {
 				messages++
 				if past.GetKind() == ticket.Requested {
 					tickets++

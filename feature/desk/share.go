@@ -78,7 +78,7 @@ func (s *server) Copy(_ context.Context, req *deskv1.TicketRecords) (*deskv1.Cop
 		return nil, err
 	}
 
-	records, verifyErr := s.verifier.Valid(req.GetRecords(), s.host.Machine.Trust())
+	records, verifyErr := s.verifier.FilterValid(req.GetRecords(), s.host.Machine.Trust())
 	if err := store.Add(records...); err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func (s *server) findAnywhere(ctx context.Context, store *ticket.Store, typed st
 	}
 
 	allAnswered := s.callOthers(ctx, func(ctx context.Context, other deskv1connect.TicketStoreServiceClient) error {
-		response, err := other.Fetch(ctx, requestForIDs([]string{ticket.Typed(typed)}))
+		response, err := other.Fetch(ctx, requestForIDs([]string{ticket.NormalizeID(typed)}))
 		if len(response.GetRecords()) > 0 {
 			_, err = s.Copy(ctx, response)
 		}

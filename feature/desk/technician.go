@@ -61,11 +61,11 @@ func (d *desk) verifyTicket(stored *deskv1.StoredTicket, err error) (*deskv1.Tic
 	}
 
 	reported := stored.GetTicket()
-	records, err := d.verifier.Valid(stored.GetRecords(), d.host.Machine.Trust())
+	records, err := d.verifier.FilterValid(stored.GetRecords(), d.host.Machine.Trust())
 	if err != nil {
 		return nil, err
 	}
-	t := ticket.WithTimeline(ticket.Ordered(slices.DeleteFunc(records, func(r ticket.Record) bool { return r.Body.GetTicket() != reported.GetId() })))
+	t := ticket.FoldWithTimeline(ticket.Ordered(slices.DeleteFunc(records, func(r ticket.Record) bool { return r.Body.GetTicket() != reported.GetId() })))
 	if t == nil {
 		return nil, fault.New(fault.Conflict, "the controller has sent a ticket without its opening").Try("warren status")
 	}
@@ -116,7 +116,7 @@ func (s deskService) Write(ctx context.Context, req *deskv1.TicketEvent) (*deskv
 		err = d.draftOpening(ctx, e, req)
 	case e.GetKind() == ticket.Addressed:
 		err = d.draftAddress(ctx, e, req)
-	case ticket.ByTechnician(e.GetKind()):
+	case ticket.IsByTechnician(e.GetKind()):
 		err = d.draftChange(ctx, e, req)
 	default:
 		err = fault.New(fault.Invalid, "a technician cannot write an event of the kind %.20q", e.GetKind()).Try("warren tickets --help")

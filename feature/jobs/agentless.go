@@ -59,7 +59,7 @@ const onlyAgentlessMessage = job.PowerOn + " is only for devices without an agen
 func (js *Jobs) nonMemberNames(words []string) map[string]bool {
 	names := map[string]bool{}
 	for _, word := range words[:min(len(words), directory.MaxSelector)] {
-		if _, err := js.devices.Live(word); err != nil && search.Group(word) == nil && !search.IsExpression(word) {
+		if _, err := js.devices.Live(word); err != nil && search.GroupMatcher(word) == nil && !search.IsExpression(word) {
 			names[strings.ToLower(strings.TrimSpace(word))] = true
 		}
 	}

@@ -80,7 +80,7 @@ func (sources deviceSetSources) verifiedTargets(found []search.Device, words []s
 	for _, word := range words {
 		word = strings.TrimSpace(word)
 		names[strings.ToLower(word)] = true
-		if inGroup := search.Group(word); inGroup != nil {
+		if inGroup := search.GroupMatcher(word); inGroup != nil {
 			groups = append(groups, inGroup)
 		}
 		if search.IsExpression(word) || saved[word] != "" {

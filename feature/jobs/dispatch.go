@@ -74,7 +74,7 @@ func (js *Jobs) openDispatch(c host.Controller) {
 
 func (js *Jobs) controllerRoutes() []controller.Route {
 	path, store := rpc.Service(jobv1connect.RegisterJobStoreServiceHandler).Handler(dispatch.Service{Dispatcher: js.dispatcher}, controller.Options()...)
-	_, packages := rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(js.Images.Serve(js.packages), controller.BulkOptions()...)
+	_, packages := rpc.Service(jobv1connect.RegisterPackageServiceHandler).Handler(js.Images.WrapStore(js.packages), controller.BulkOptions()...)
 	relayPath, relayHandler := rpc.Service(jobv1connect.RegisterRunnerServiceHandler).Handler(relayService{jobs: js}, controller.Options()...)
 
 	return []controller.Route{

@@ -369,7 +369,7 @@ func (t jobTarget) previewResult() *jobv1.Result {
 		r.Reason = t.refusal.Message
 		r.Hint = t.refusal.Hint
 	case !t.online:
-		r = direct.Target{Name: t.Name, Polled: t.polled}.Absent()
+		r = direct.Target{Name: t.Name, Polled: t.polled}.OfflineResult()
 	}
 
 	r.Node = cmp.Or(t.polled.GetDevice(), t.ID.String())

@@ -67,13 +67,13 @@ func (js *Jobs) Feature() host.Feature {
 		Peer: func() []host.Route { return []host.Route{js.runnerRoute(), js.callBackRoute()} },
 		Lanes: []controller.Lane{{
 			// Controllers also get results from each other, so an idle machine seldom has to ask.
-			Lane: outbox.Lane{Name: fleet.Results, MaxEntries: 20_000, MaxBytes: 16 << 20, Quiet: 6 * time.Hour},
+			Lane: outbox.Lane{Name: fleet.Results, MaxEntries: 20_000, MaxBytes: 16 << 20, IdleRecheck: 6 * time.Hour},
 			Receive: func(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
 				js.dispatcher.NoticeRestart(batch)
 				return js.results.Deliver(ctx, batch)
 			},
 		}, {
-			Lane: outbox.Lane{Name: fleet.PolledResults, MaxEntries: 20_000, MaxBytes: 32 << 20, Batch: 512 << 10, Quiet: 6 * time.Hour},
+			Lane: outbox.Lane{Name: fleet.PolledResults, MaxEntries: 20_000, MaxBytes: 32 << 20, BatchSize: 512 << 10, IdleRecheck: 6 * time.Hour},
 			Receive: func(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
 				return js.results.DeliverPolled(ctx, batch)
 			},

@@ -45,7 +45,7 @@ func (s runService) Run(ctx context.Context, req *jobv1.RunRequest, out jobv1con
 	if err != nil {
 		return err
 	}
-	defer j.Leave()
+	defer j.DropEvents()
 
 	if req.GetDetach() {
 		return out.Send(&jobv1.RunEvent{Job: j.Summary()})
@@ -81,7 +81,7 @@ func (js *Jobs) startDirect(ctx context.Context, d *jobDraft, events chan<- *job
 	job.SetAuthor(d.Manifest, d.author.Key)
 	req := direct.Request{
 		Manifest: d.Manifest, Work: d.Work, Author: d.author.Name, Key: d.key, Connect: js.connectRunner, ConnectPoller: js.connectPoller, Events: events,
-		Before: d.previous, KeepOthers: d.keepOthers,
+		Previous: d.previous, KeepOthers: d.keepOthers,
 	}
 	if d.targetCount() > 0 {
 		if req.Signed, err = d.signJob(); err != nil {

@@ -55,7 +55,7 @@ func (js *Jobs) selectTargets(ctx context.Context, spec *jobv1.Spec) (out jobSel
 	for _, word := range words[:min(len(words), directory.MaxSelector)] {
 		if d, err := js.devices.Live(word); err == nil {
 			namedIDs[d.ID.String()] = true
-		} else if search.Group(word) == nil {
+		} else if search.GroupMatcher(word) == nil {
 			maySearch = true
 		}
 	}
@@ -156,13 +156,13 @@ func buildScope(s *jobv1.Scope, saved map[string]string, words []string, add sco
 	for _, word := range words {
 		kind, name, _ := strings.Cut(word, ":")
 		switch query := cmp.Or(saved[word], word); {
-		case search.Group(word) != nil && kind == "tag":
+		case search.GroupMatcher(word) != nil && kind == "tag":
 			s.Tags = append(s.Tags, name)
 			terms = append(terms, fmt.Sprintf("%q in device.tags", name))
-		case search.Group(word) != nil && kind == "site":
+		case search.GroupMatcher(word) != nil && kind == "site":
 			s.Sites = append(s.Sites, name)
 			terms = append(terms, fmt.Sprintf("device.site == %q", name))
-		case search.Group(word) != nil:
+		case search.GroupMatcher(word) != nil:
 			s.Customers = append(s.Customers, name)
 			terms = append(terms, fmt.Sprintf("device.customer == %q", name))
 		case search.IsExpression(query):

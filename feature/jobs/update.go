@@ -72,10 +72,10 @@ func (n updatedNode) Health(ctx context.Context) (update.Health, error) {
 		err = errors.New("it is not ready")
 	}
 	return update.Health{
-		Peer:       s.GetPeersOnline() > 0,
-		Controller: slices.ContainsFunc(s.GetControllers(), (*warrenv1.Controller).GetReachable),
-		Leader:     s.GetNode().GetRole() == trust.RoleController && s.GetLeader() != "",
-		Needs:      s.GetNeedsFormat(),
+		Peer:           s.GetPeersOnline() > 0,
+		Controller:     slices.ContainsFunc(s.GetControllers(), (*warrenv1.Controller).GetReachable),
+		Leader:         s.GetNode().GetRole() == trust.RoleController && s.GetLeader() != "",
+		RequiredFormat: s.GetNeedsFormat(),
 	}, err
 }
 

@@ -123,7 +123,7 @@ func (js *Jobs) planWake(ctx context.Context, req *jobv1.WakeRequest) (out []*sl
 		}
 
 		machine.neighbours, err = findNeighbours(ctx, f, d, locations)
-		if missing, ok := errors.AsType[neighbour.Missing](err); ok {
+		if missing, ok := errors.AsType[neighbour.NotFoundError](err); ok {
 			machine.State = jobv1.WakeState_WAKE_STATE_NO_NEIGHBOUR
 			machine.Reason = missing.Reason
 			machine.Hint = missing.Hint
@@ -168,15 +168,15 @@ func (js *Jobs) locateMachines(f *directory.Finder, devices []search.Device, tec
 }
 
 // findNeighbours returns the machines that can wake d. If there are none, the error is a
-// neighbour.Missing.
+// neighbour.NotFoundError.
 func findNeighbours(ctx context.Context, f *directory.Finder, d search.Device, locations []neighbour.Machine) ([]neighbour.Neighbour, error) {
 	switch state := f.Hit(d).GetInventoryState(); {
 	case d.Record.GetOwnership() == "byod":
-		return nil, neighbour.Missing{Reason: "a private machine does not report its network", Hint: "ask its owner to switch it on"}
+		return nil, neighbour.NotFoundError{Reason: "a private machine does not report its network", Hint: "ask its owner to switch it on"}
 	case state == fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS:
-		return nil, neighbour.Missing{Reason: "the policy does not let you read its inventory", Hint: "ask an admin for any right on it other than ping"}
+		return nil, neighbour.NotFoundError{Reason: "the policy does not let you read its inventory", Hint: "ask an admin for any right on it other than ping"}
 	case state != fleetv1.InventoryState_INVENTORY_STATE_REPORTED:
-		return nil, neighbour.Missing{Reason: "it has never reported its network", Hint: "switch it on by hand this once"}
+		return nil, neighbour.NotFoundError{Reason: "it has never reported its network", Hint: "switch it on by hand this once"}
 	}
 
 	res, err := f.Inventory(ctx, &fleetv1.InventoryRequest{Node: d.Record.GetId(), WithoutPackages: true})
@@ -184,7 +184,7 @@ func findNeighbours(ctx context.Context, f *directory.Finder, d search.Device, l
 		return nil, err
 	}
 	location := locations[slices.IndexFunc(locations, func(m neighbour.Machine) bool { return m.ID == d.Record.GetId() })]
-	return neighbour.Of(location, res.GetInventory().GetInterfaces(), locations)
+	return neighbour.Find(location, res.GetInventory().GetInterfaces(), locations)
 }
 
 // setResult records the state, and the neighbour through which the machine is woken.

@@ -183,8 +183,8 @@ func (m *monitor) openCollectors(box fleet.Outbox) {
 	}
 
 	m.sampler = metrics.New(metrics.Config{
-		Outbox: checkMessageOutbox{box, m.jobs}, Every: time.Duration(options.SampleSeconds) * time.Second, Log: self.Log, WithHostFiles: self.WithHostFiles,
-		More: func() []fleet.Sample { return slices.Concat(m.inventory.Samples(), m.jobs.Samples()) }, Early: incidents,
+		Outbox: checkMessageOutbox{box, m.jobs}, Interval: time.Duration(options.SampleSeconds) * time.Second, Log: self.Log, WithHostFiles: self.WithHostFiles,
+		ExtraSamples: func() []fleet.Sample { return slices.Concat(m.inventory.Samples(), m.jobs.Samples()) }, SampleNow: incidents,
 	})
 	m.metrics = m.sampler
 }

@@ -207,7 +207,7 @@ func (s reportService) scheduleOf(doc *fleetv1.DocumentVersion) *fleetv1.ReportS
 		}
 	}
 
-	report.FollowMachines(out, func(id string) string {
+	report.FollowRenames(out, func(id string) string {
 		d, _ := s.monitor.devices.Live(id) // a machine that is gone has no name
 		return d.Name
 	})

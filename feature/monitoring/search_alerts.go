@@ -18,9 +18,9 @@ import (
 // listSearchAlerts raises an alert for each device that matches a saved search whose alert is
 // switched on. The alert is named after the search, so that routes and silences can tell searches
 // apart.
-func (m *monitor) listSearchAlerts(ctx context.Context, _ time.Time, previous []fleet.JudgedAlert) (alerts []fleet.JudgedAlert, _ error) {
+func (m *monitor) listSearchAlerts(ctx context.Context, _ time.Time, previous []fleet.ComputedAlert) (alerts []fleet.ComputedAlert, _ error) {
 	roster := m.controller.Roster()
-	documents := roster.OfKind(fleet.SearchAlertDocument)
+	documents := roster.DocumentsOfKind(fleet.SearchAlertDocument)
 	if len(documents) == 0 {
 		return nil, nil
 	}
@@ -35,7 +35,7 @@ func (m *monitor) listSearchAlerts(ctx context.Context, _ time.Time, previous []
 	for i, d := range documents {
 		// An unreadable body leaves the query empty, which Watch reports as an error.
 		_ = proto.Unmarshal(d.GetBody(), &bodies[i])
-		searches[i] = catalog.WatchedSearch{Query: bodies[i].GetQuery(), Held: alertingBySearch[d.GetName()]}
+		searches[i] = catalog.WatchedSearch{Query: bodies[i].GetQuery(), Alerting: alertingBySearch[d.GetName()]}
 		if d.GetCustomer() != document.EveryCustomer {
 			searches[i].Customer = d.GetCustomer()
 		}
@@ -48,7 +48,7 @@ func (m *monitor) listSearchAlerts(ctx context.Context, _ time.Time, previous []
 			failing = append(failing, name)
 		}
 		for _, node := range result.Undecided {
-			alerts = append(alerts, fleet.JudgedAlert{Rule: name, Node: node, Unknown: true})
+			alerts = append(alerts, fleet.ComputedAlert{Rule: name, Node: node, Unknown: true})
 		}
 		for _, node := range result.Matching {
 			alerts = append(alerts, newSearchAlert(name, bodies[i].GetSeverity(), roster.Machine(node)))
@@ -61,11 +61,11 @@ func (m *monitor) listSearchAlerts(ctx context.Context, _ time.Time, previous []
 	return alerts, nil
 }
 
-func newSearchAlert(name, severity string, device *fleetv1.Machine) fleet.JudgedAlert {
+func newSearchAlert(name, severity string, device *fleetv1.Machine) fleet.ComputedAlert {
 	if !slices.Contains(fleet.Severities(), severity) {
 		severity = "warning"
 	}
-	return fleet.JudgedAlert{
+	return fleet.ComputedAlert{
 		Rule: name, Node: device.GetId(), Severity: severity, Labels: map[string]string{"search": name},
 		Summary: fmt.Sprintf("%s matches the search %s", device.GetName(), name),
 		Action:  "See what it looks for with warren searches, and its devices with: warren devices " + name,

@@ -49,7 +49,7 @@ func sensorLimitRule(rules []*fleetv1.RuleThreshold, alert, value string) (*flee
 // has reported nothing, the name is looked for among the values of all sensors. targets is the
 // result of resolveTargets.
 func (m *monitor) checkSensorValue(ctx context.Context, rule string, targets map[string]string) error {
-	_, value := fleet.SensorLimit(rule)
+	_, value := fleet.ParseSensorLimit(rule)
 	for on, target := range targets {
 		var names []string
 		var err error

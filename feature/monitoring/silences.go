@@ -112,7 +112,7 @@ func (m *monitor) checkTakesEffect(ctx context.Context, author trust.Technician,
 	}
 
 	draft := storedSilence{silence, &fleetv1.DocumentVersion{Author: author.Name, Time: now.UnixMilli()}}
-	roster := controller.Scopes(m.machine.View.Now(), now).With(m.agentlessRoster(ctx, draft).Agentless)
+	roster := controller.Scopes(m.machine.View.Now(), now).WithAgentless(m.agentlessRoster(ctx, draft).Agentless)
 	effective, hasEffect := draft.effectivePart(roster)
 	switch {
 	case hasEffect && len(effective.GetMachines()) == len(silence.GetMachines()):
@@ -288,7 +288,7 @@ func (s silenceService) Maintenance(ctx context.Context, req *fleetv1.Maintenanc
 
 // checkRecurrence refuses a recurring window whose schedule, time zone or duration is invalid.
 func checkRecurrence(window *fleetv1.Silence, now time.Time) error {
-	r, err := recurring.Read(window, now)
+	r, err := recurring.Parse(window, now)
 	if err == nil {
 		err = r.Check()
 	}
@@ -318,7 +318,7 @@ func (m *monitor) setWindowTargets(ctx context.Context, author trust.Technician,
 	// Without "monitor", the finder returns only the devices that the author may silence.
 	maySilenceAgentless := func(string) bool { return true }
 	if m.machine.View.MonitorRights(author).Applies() {
-		maySilenceAgentless = controller.Scopes(m.machine.View.Now(), time.Now()).With(m.agentlessRoster(ctx).Agentless).ScopeOf(author.Name).Operates
+		maySilenceAgentless = controller.Scopes(m.machine.View.Now(), time.Now()).WithAgentless(m.agentlessRoster(ctx).Agentless).ScopeOf(author.Name).Operates
 	}
 	isForbidden := func(d search.Device) bool {
 		if d.Agentless() {
@@ -385,7 +385,7 @@ func (m *monitor) listSilences(ctx context.Context, filter func(storedSilence, *
 	// Skip the filter if this machine cannot read the policy, since it then does not know anybody's
 	// rights.
 	if v := m.machine.View.Now(); len(all) > 0 && v.PolicyErr == nil {
-		roster := controller.Scopes(v, now).With(agentless.Agentless)
+		roster := controller.Scopes(v, now).WithAgentless(agentless.Agentless)
 		unfiltered := all
 		all = nil
 		for _, silence := range unfiltered {
@@ -457,7 +457,7 @@ func (s storedSilence) toEntry(m *monitor, agentless *fleet.Roster, alert *fleet
 	}
 
 	// For a recurring window, show the current period, or else the next one.
-	if r, err := recurring.Read(s.Silence, time.UnixMilli(s.document.GetTime())); err == nil {
+	if r, err := recurring.Parse(s.Silence, time.UnixMilli(s.document.GetTime())); err == nil {
 		period, next := r.Around(now)
 		if !period.End.After(now) && !next.Start.IsZero() {
 			period = next

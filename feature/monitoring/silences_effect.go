@@ -22,7 +22,7 @@ import (
 func resolveWord(ctx context.Context, finder *directory.Finder, word string, all []search.Device) ([]search.Device, error) {
 	var wholeSets []search.Device
 	sources := finder.Sources(ctx)
-	inGroup := search.Group(word)
+	inGroup := search.GroupMatcher(word)
 	for _, s := range sources {
 		isNamed := strings.EqualFold(word, s.GetName()) || word == s.GetId()
 		if inGroup != nil && inGroup(s) || isNamed {
@@ -83,7 +83,7 @@ func (m *monitor) agentlessRoster(ctx context.Context, silences ...storedSilence
 		}
 		table.Readers = append(table.Readers, reader)
 	}
-	return fleet.NewRoster(nil).With(fleet.NewAgentless(table))
+	return fleet.NewRoster(nil).WithAgentless(fleet.NewAgentless(table))
 }
 
 // effectivePart narrows a silence down to the targets on which it takes effect, and reports whether
@@ -95,7 +95,7 @@ func (s storedSilence) effectivePart(roster *fleet.Roster) (storedSilence, bool)
 	}
 
 	hasAgentless := slices.ContainsFunc(s.GetMachines(), func(id string) bool { return fleet.SourceOf(id) != "" })
-	seesEverything := scope.All && !scope.Monitors() && (scope.Admin || !hasAgentless)
+	seesEverything := scope.All && !scope.HasMonitorRights() && (scope.Admin || !hasAgentless)
 	if seesEverything || scope.Name == "" {
 		return s, scope.All
 	}

@@ -48,7 +48,7 @@ func TestASilenceCountsForTheSourcesThatItsAuthorMayRead(t *testing.T) {
 	roster := fleet.NewRoster(&fleetv1.Roster{
 		Machines: []*fleetv1.Machine{{Id: "vault", Site: "Bern"}},
 		Readers:  []*fleetv1.Reader{{Node: "laptop", Name: "ann"}, {Node: "desk", Name: "bob", All: true}},
-	}).With(fleet.NewAgentless(&fleetv1.AgentlessDevices{
+	}).WithAgentless(fleet.NewAgentless(&fleetv1.AgentlessDevices{
 		Devices: []*fleetv1.Machine{{Id: printer, Site: "Bern"}, {Id: ups}}, Readers: []*fleetv1.Reader{{Name: "ann", Machines: []string{office}}},
 	}))
 	silence := &fleetv1.Silence{Machines: []string{printer, ups}, Sites: []string{"Bern"}}

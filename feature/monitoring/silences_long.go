@@ -93,7 +93,7 @@ func (s storedSilence) isLong(now time.Time) bool {
 		// exactly seven days must not count as long.
 		return s.GetEnd()-max(s.GetStart(), signed) > longWindowThreshold.Milliseconds()+time.Minute.Milliseconds()
 	}
-	window, err := recurring.Read(s.Silence, time.UnixMilli(signed))
+	window, err := recurring.Parse(s.Silence, time.UnixMilli(signed))
 	return err == nil && (s.GetDurationMs() > longWindowThreshold.Milliseconds() || window.OpenShare(now) > maxOpenShare)
 }
 

@@ -145,7 +145,7 @@ func (m *monitor) withFreshNotes(next http.Handler) http.Handler {
 // needsFreshNotes reports whether a summary's period may, in some time zone, end after the last
 // hourly notes.
 func needsFreshNotes(req *fleetv1.RenderReportRequest) bool {
-	_, to, err := report.Month(req.GetMonth(), req.GetUntil(), time.Now())
+	_, to, err := report.MonthPeriod(req.GetMonth(), req.GetUntil(), time.Now())
 	return err != nil || time.Since(to) < 2*24*time.Hour
 }
 
@@ -183,7 +183,7 @@ func (m *monitor) sendNotes(ctx context.Context, lookBack time.Duration, wanted 
 		if err := m.addVulnerabilityNotes(ctx, notes, nodes, since); err != nil {
 			return err
 		}
-		if err := program.Post(ctx, m.telemetry.Do, report.NotesPath, notes); err != nil {
+		if err := program.PostJSON(ctx, m.telemetry.Do, report.NotesPath, notes); err != nil {
 			return err
 		}
 	}

@@ -193,7 +193,7 @@ func (m *monitor) customerOfTargets(ctx context.Context, who trust.Technician, r
 // findRule returns the named rule, ignoring case. A limit on a sensor's value need not be in rules
 // yet. includeMissing also accepts a rule that is no longer in force but still has adjustments.
 func findRule(rules []*fleetv1.RuleThreshold, name string, includeMissing bool) (*fleetv1.RuleThreshold, error) {
-	if alert, value := fleet.SensorLimit(name); alert != "" {
+	if alert, value := fleet.ParseSensorLimit(name); alert != "" {
 		return sensorLimitRule(rules, alert, value)
 	}
 
@@ -222,7 +222,7 @@ func parseAdjustment(rule *fleetv1.RuleThreshold, text string) (*fleetv1.Adjustm
 	}
 	if !isValid {
 		return nil, fault.New(fault.Invalid, "the threshold of %s is a number from %s to %s, not %.40q", rule.GetRule(),
-			fleet.Quantity(rule.GetMin(), rule.GetUnit()), fleet.Quantity(rule.GetMax(), rule.GetUnit()), text).
+			fleet.FormatQuantity(rule.GetMin(), rule.GetUnit()), fleet.FormatQuantity(rule.GetMax(), rule.GetUnit()), text).
 			Try("%v, which is the default, or off", rule.GetDefaultValue())
 	}
 	return &fleetv1.Adjustment{Value: &value}, nil
@@ -290,7 +290,7 @@ func singleTarget(word string, devices []search.Device) (on, target string, _ er
 		return sites[0], sites[0], nil
 	case strings.HasPrefix(word, fleet.OnSite):
 		return "", "", fault.New(fault.Invalid, "%d customers have the %.80s", len(sites), word).Try("%q", sites[0])
-	case len(devices) > 1 || search.Group(word) != nil:
+	case len(devices) > 1 || search.GroupMatcher(word) != nil:
 		return "", "", fault.New(fault.Invalid, "a threshold is for one device, a site or a customer, and %.80q is none of them", word).
 			Try("--on for each device, site:S or customer:C")
 	}

@@ -18,7 +18,7 @@ import (
 // listAdvisoryAlerts raises one alert for each machine with an exploited vulnerability, and one for
 // each outdated feed. Even an outdated feed can show that an update has closed a vulnerability, and
 // the machine's alert then ends.
-func (m *monitor) listAdvisoryAlerts(ctx context.Context, now time.Time, previous []fleet.JudgedAlert) ([]fleet.JudgedAlert, error) {
+func (m *monitor) listAdvisoryAlerts(ctx context.Context, now time.Time, previous []fleet.ComputedAlert) ([]fleet.ComputedAlert, error) {
 	roster := m.controller.Roster()
 	feeds := m.catalog.Feeds()
 	var exploited *fleetv1.VulnerabilityReport
@@ -33,7 +33,7 @@ func (m *monitor) listAdvisoryAlerts(ctx context.Context, now time.Time, previou
 
 	alerts := m.listFeedAlerts(now)
 	cves := cvesByMachine(exploited)
-	previous = slices.DeleteFunc(slices.Clone(previous), func(a fleet.JudgedAlert) bool { return a.Rule != fleet.VulnerabilityExploited || a.EndReason != "" })
+	previous = slices.DeleteFunc(slices.Clone(previous), func(a fleet.ComputedAlert) bool { return a.Rule != fleet.VulnerabilityExploited || a.EndReason != "" })
 	earlierCauses := map[string][]string{}
 	for _, a := range previous {
 		earlierCauses[a.Node] = a.Causes
@@ -73,7 +73,7 @@ func (m *monitor) listAdvisoryAlerts(ctx context.Context, now time.Time, previou
 // isAnyCauseAccepted reports whether one of the vulnerabilities that caused an alert is still on
 // the machine as an accepted risk. The causes are lost at a restart; any accepted vulnerability of
 // the machine then counts.
-func (m *monitor) isAnyCauseAccepted(a fleet.JudgedAlert) bool {
+func (m *monitor) isAnyCauseAccepted(a fleet.ComputedAlert) bool {
 	return slices.ContainsFunc(m.catalog.AcceptedCVEs(a.Node), func(cve string) bool { return len(a.Causes) == 0 || slices.Contains(a.Causes, cve) })
 }
 
@@ -91,7 +91,7 @@ func cvesByMachine(found *fleetv1.VulnerabilityReport) [][]string {
 	return cves
 }
 
-func newExploitedAlert(machine *fleetv1.MachineVulnerabilities, cves []string) fleet.JudgedAlert {
+func newExploitedAlert(machine *fleetv1.MachineVulnerabilities, cves []string) fleet.ComputedAlert {
 	subject := "a vulnerability that is"
 	if len(cves) > 1 {
 		subject = fmt.Sprintf("%d vulnerabilities that are", len(cves))
@@ -102,7 +102,7 @@ func newExploitedAlert(machine *fleetv1.MachineVulnerabilities, cves []string) f
 	if len(cves) > maxNamed {
 		quote += ", …"
 	}
-	return fleet.JudgedAlert{
+	return fleet.ComputedAlert{
 		Rule: fleet.VulnerabilityExploited, Node: machine.GetId(), Severity: "critical", Value: float64(len(cves)), Quote: quote,
 		Summary: fmt.Sprintf("%s has %s known to be exploited", machine.GetDevice(), subject),
 		Action:  fmt.Sprintf("Install the fix: warren patches apply %s --exploited", machine.GetDevice()),
@@ -111,7 +111,7 @@ func newExploitedAlert(machine *fleetv1.MachineVulnerabilities, cves []string) f
 
 // listFeedAlerts raises an alert for each outdated feed. It leaves out the feeds that no machine
 // needs, and EPSS, whose scores are used only for sorting.
-func (m *monitor) listFeedAlerts(now time.Time) (alerts []fleet.JudgedAlert) {
+func (m *monitor) listFeedAlerts(now time.Time) (alerts []fleet.ComputedAlert) {
 	stale := slices.DeleteFunc(m.feeds.Status(now), func(f *fleetv1.Feed) bool { return !f.GetStale() })
 	if len(stale) == 0 {
 		return nil
@@ -122,7 +122,7 @@ func (m *monitor) listFeedAlerts(now time.Time) (alerts []fleet.JudgedAlert) {
 		if !slices.Contains(needed, f.GetName()) {
 			continue
 		}
-		alerts = append(alerts, fleet.JudgedAlert{
+		alerts = append(alerts, fleet.ComputedAlert{
 			Rule: fleet.VulnerabilityFeedOld, Thing: f.GetName(), Severity: "warning", Labels: map[string]string{"feed": f.GetName()}, Quote: f.GetError(),
 			Summary: fmt.Sprintf("The feed %s is old or missing, so new vulnerabilities go unnoticed", f.GetName()),
 			Action:  "Fetch or import it again. To see its age and why fetching fails: warren patches feeds",

@@ -69,8 +69,8 @@ func TestTheAlertOfAnExploitedHoleEndsOnlyWithItsFix(t *testing.T) {
 		m.catalog.Apply(roster)
 		go func() { _ = m.catalog.RecordFindings(t.Context()) }() // synctest waits for its end
 
-		var held []fleet.JudgedAlert
-		judge := func() []fleet.JudgedAlert {
+		var held []fleet.ComputedAlert
+		judge := func() []fleet.ComputedAlert {
 			t.Helper()
 			time.Sleep(time.Minute + time.Second)
 			var err error
@@ -81,7 +81,7 @@ func TestTheAlertOfAnExploitedHoleEndsOnlyWithItsFix(t *testing.T) {
 		}
 		staysAsItIs := func(when string) {
 			t.Helper()
-			want := []fleet.JudgedAlert{{Rule: fleet.VulnerabilityExploited, Node: "web", Unknown: true}}
+			want := []fleet.ComputedAlert{{Rule: fleet.VulnerabilityExploited, Node: "web", Unknown: true}}
 			if diff := cmp.Diff(want, judge()); diff != "" {
 				t.Fatalf("the alerts %s (-want +got):\n%s", when, diff)
 			}

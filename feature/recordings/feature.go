@@ -56,7 +56,7 @@ func (r *Recordings) Feature() host.Feature {
 		Lanes: []controller.Lane{{
 			// Every entry has more than 128 bytes, so MaxBytes is always reached before MaxEntries.
 			// A backlog is sent at up to 2 MiB a second.
-			Lane:    outbox.Lane{Name: recordingLane, MaxEntries: laneMiB << 20 / 128, MaxBytes: laneMiB << 20, Batch: 2 << 20, Quiet: time.Hour, Lossless: true},
+			Lane:    outbox.Lane{Name: recordingLane, MaxEntries: laneMiB << 20 / 128, MaxBytes: laneMiB << 20, BatchSize: 2 << 20, IdleRecheck: time.Hour, Lossless: true},
 			Private: true,
 			Receive: r.server.receiveBatch,
 		}},

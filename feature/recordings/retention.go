@@ -60,7 +60,7 @@ func retentionOf(settings []byte, wasChosen bool, log *trust.Log) time.Duration 
 		return time.Duration(days) * day
 	}
 	if wasChosen || enrol.FoundingFormat(log) >= command.LongRecordingsSince {
-		return store.AsAudit
+		return store.RetainWithAudit
 	}
 	return legacyRetention
 }

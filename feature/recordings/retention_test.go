@@ -17,11 +17,11 @@ func TestAnUpgradedMeshKeeps30DaysUntilAnAdminChooses(t *testing.T) {
 		wasChosen         bool
 		founded, upgraded time.Duration
 	}{
-		{"", false, store.AsAudit, 30 * day},
-		{"retention: 90d\n", false, store.AsAudit, 30 * day},
+		{"", false, store.RetainWithAudit, 30 * day},
+		{"retention: 90d\n", false, store.RetainWithAudit, 30 * day},
 		{"retention: 90d\nrecordings: 7d\n", true, 7 * day, 7 * day},
-		{"retention: 90d\nrecordings: audit\n", true, store.AsAudit, store.AsAudit},
-		{"retention: 90d\n", true, store.AsAudit, store.AsAudit},
+		{"retention: 90d\nrecordings: audit\n", true, store.RetainWithAudit, store.RetainWithAudit},
+		{"retention: 90d\n", true, store.RetainWithAudit, store.RetainWithAudit},
 	} {
 		ofFounded := retentionOf([]byte(c.settings), c.wasChosen, founded)
 		ofUpgraded := retentionOf([]byte(c.settings), c.wasChosen, upgraded)

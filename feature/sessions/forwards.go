@@ -65,7 +65,7 @@ func (s forwardService) Run(ctx context.Context, req *warrenv1.ForwardList, even
 	if err != nil {
 		return err
 	}
-	return table.Hold(ctx, caller.UID(ctx), req.GetForwards(), events.Send)
+	return table.RunForCommand(ctx, caller.UID(ctx), req.GetForwards(), events.Send)
 }
 
 // Keep implements ForwardService.

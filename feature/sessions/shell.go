@@ -92,7 +92,7 @@ func (ss *Sessions) openShell(ctx context.Context, open *warrenv1.ShellOpen, out
 	if !open.GetTerminal() || len(open.GetArgv()) > 0 || open.GetResume() != nil {
 		return nil, directory.NotForHosts(h).Try("a new terminal, or warren shell %s -- COMMAND", h)
 	}
-	return terminal.OnHost(hostshell.Config{Node: ss, Keys: ss.hostKeys, Host: h.String(), Open: open, Output: out.Stdout, Moved: onPathChange}), nil
+	return terminal.NewHostLink(hostshell.Config{Node: ss, Keys: ss.hostKeys, Host: h.String(), Open: open, Output: out.Stdout, Moved: onPathChange}), nil
 }
 
 // shellBridge copies between a local program, such as the CLI or a web page, and a shell session.
@@ -209,7 +209,7 @@ func (b *shellBridge) run(ctx context.Context, end context.CancelCauseFunc) erro
 		}}})
 	}
 	switch {
-	case b.hungUp.Load() && (b.link.Attached == nil || terminal.Gone(err)):
+	case b.hungUp.Load() && (b.link.Attached == nil || terminal.IsGone(err)):
 		return nil
 	case ctx.Err() != nil:
 		return sessionEndFault(ctx, err)

@@ -51,7 +51,7 @@ func (st *Sites) connectGateway(id identity.NodeID) (failover.Ask, func()) {
 // serve.
 func failoverProblems(log *trust.Log, statuses []failover.Status) (out []problem.Problem) {
 	for _, s := range statuses {
-		preferred, _ := log.Device(s.First)
+		preferred, _ := log.Device(s.Preferred)
 		serving, _ := log.Device(s.Gateway)
 		site, _ := log.Site(preferred.Site)
 
@@ -62,7 +62,7 @@ func failoverProblems(log *trust.Log, statuses []failover.Status) (out []problem
 			p.Code = problem.SiteUnreachable
 			p.Args = []string{site.Name, network}
 			p.Summary = fmt.Sprintf("no gateway of site %s answers and reaches %s", site.Name, network)
-		case s.Gateway != s.First:
+		case s.Gateway != s.Preferred:
 			p.Code = problem.GatewayFailedOver
 			p.Args = []string{site.Name, serving.Name, preferred.Name}
 			p.Summary = fmt.Sprintf("traffic to site %s goes through gateway %s until %s is steady again", site.Name, serving.Name, preferred.Name)

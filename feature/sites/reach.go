@@ -35,7 +35,7 @@ func (st *Sites) ownState(details bool) *gatewayv1.State {
 	log := st.machine.Trust()
 	// Members have to choose between gateways only if the site has several.
 	if self, _ := log.Device(st.machine.ID); len(log.Gateways(trust.SiteLabel(self.Site))) > 1 {
-		st.lanMonitor.Wanted()
+		st.lanMonitor.RecordDemand()
 	}
 
 	out, results := &gatewayv1.State{}, st.lanMonitor.Results()

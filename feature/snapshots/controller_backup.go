@@ -26,9 +26,9 @@ const listCopiesTimeout = time.Second
 func (s *Snapshots) describeControllerBackups(ctx context.Context) (summary string, problems []problem.Problem) {
 	local := s.heldBackups.List()
 	if list := s.listCopies(ctx); list != nil {
-		summary, problems = status.Assess(list, time.Now())
+		summary, problems = status.AssessCopies(list, time.Now())
 	} else if local.Newest != "" {
-		problems = status.AssessOwn(local.Newest, time.Now())
+		problems = status.AssessHeldCopy(local.Newest, time.Now())
 	}
 
 	if local.Newest != "" {

@@ -41,7 +41,7 @@ func (s *Snapshots) Feature() host.Feature {
 		Peer:         s.peerRoutes,
 		Controller:   func() []controller.Route { return s.status.Routes() }, // status is set only in open
 		Offboarding:  manage.Offboarding(&s.member),
-		Renaming:     manage.Service{Member: &s.member}.PlansAt,
+		Renaming:     manage.Service{Member: &s.member}.PlansAffectedBy,
 
 		ControllerBackup: s.describeControllerBackups,
 	}
@@ -53,7 +53,7 @@ func (s *Snapshots) open(h host.Host) {
 	s.stores = store.New(&s.member)
 	s.heldBackups = &holder.Folder{Dir: h.Machine.Files.Dir().ControllerBackups(), IndexFile: s.member.StatePath("held.json"), Self: h.Machine.ID, Trust: s.member.Trust}
 
-	if err := s.heldBackups.Claim(); err != nil {
+	if err := s.heldBackups.ArchiveFormerMesh(); err != nil {
 		s.member.Log.Warn("the backups of an earlier mesh were not set aside", "err", err)
 	}
 	if h.Controller != nil {

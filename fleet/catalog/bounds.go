@@ -95,7 +95,7 @@ func sanitiseMap(m protoreflect.Map) {
 	// The keys are sorted so that all controllers keep the same entry if two keys become equal.
 	for _, text := range (sortedMap{m}).sortedKeys() {
 		key := protoreflect.ValueOfString(text).MapKey()
-		cleanKey := protoreflect.ValueOfString(Text(text)).MapKey()
+		cleanKey := protoreflect.ValueOfString(SanitiseText(text)).MapKey()
 		v := m.Get(key)
 		m.Clear(key)
 
@@ -124,7 +124,7 @@ func sanitiseValue(v protoreflect.Value) protoreflect.Value {
 			x.Set(i, sanitiseValue(x.Get(i)))
 		}
 	case string:
-		return protoreflect.ValueOfString(Text(x))
+		return protoreflect.ValueOfString(SanitiseText(x))
 	case uint64:
 		return protoreflect.ValueOfUint64(min(x, math.MaxInt64))
 	case float64:
@@ -136,7 +136,7 @@ func sanitiseValue(v protoreflect.Value) protoreflect.Value {
 }
 
 // SanitiseText shortens a string from a device, and replaces its control characters by spaces.
-func Text(s string) string {
+func SanitiseText(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) || r > unicode.MaxLatin1 && unicode.Is(unicode.Bidi_Control, r) {
 			return ' '

@@ -132,8 +132,8 @@ func (c *Catalog) Apply(r *fleet.Roster) {
 	}
 
 	// Refresh the records of the devices without an agent.
-	if r.Agentless.Wire() != c.roster.Agentless.Wire() {
-		for _, row := range r.Agentless.Wire().GetDevices() {
+	if r.Agentless.SourceList() != c.roster.Agentless.SourceList() {
+		for _, row := range r.Agentless.SourceList().GetDevices() {
 			if m := c.ensureMachine(row.GetId()); m.row != row {
 				m.row, c.editSummary(m).Record = row, recordOf(row)
 			}

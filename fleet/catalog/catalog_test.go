@@ -114,9 +114,9 @@ func admin(sequence uint64, age time.Duration, name string) *fleetv1.Entry {
 
 func diskFree(age time.Duration, free float64) *fleetv1.Entry {
 	return &fleetv1.Entry{AgeMs: uint64(age.Milliseconds()), Body: series.Encode([]fleet.Sample{
-		{Name: series.DiskFree, Thing: "/boot", Value: 1},
-		{Name: series.DiskUsed, Thing: "/boot", Value: 7},
-		{Name: series.DiskFree, Thing: "/", Value: free},
+		{Name: series.DiskFree, LabelValue: "/boot", Value: 1},
+		{Name: series.DiskUsed, LabelValue: "/boot", Value: 7},
+		{Name: series.DiskFree, LabelValue: "/", Value: free},
 	})}
 }
 
@@ -219,7 +219,7 @@ func TestSummariesComeInPagesAndByDifference(t *testing.T) {
 
 func TestAMirrorOfAgentlessDevicesIsSentNoMember(t *testing.T) {
 	c, printer := first(t), fleet.DeviceID("00000000000000bb", "")
-	c.Apply(fleet.NewRoster(rosterOf("a")).With(fleet.NewAgentless(&fleetv1.AgentlessDevices{
+	c.Apply(fleet.NewRoster(rosterOf("a")).WithAgentless(fleet.NewAgentless(&fleetv1.AgentlessDevices{
 		Devices: []*fleetv1.Machine{{Id: printer, Polled: &fleetv1.PolledDevice{Record: &fleetv1.AgentlessRecord{}}}},
 	})))
 	var mirror search.AgentlessMirror

@@ -254,7 +254,7 @@ func (s *deviceSet) recordPoll(p Poll) {
 		labels := sample.GetLabels()
 		isNamedValue := sample.GetName() == series.SensorValue && len(labels) > 1 && labels[0] == "name"
 		if isNamedValue && isFinite(sample.GetValue()) && len(values) < maxLatestValues {
-			values = append(values, latestValue{unique.Make(Text(labels[1])), sample.GetValue()})
+			values = append(values, latestValue{unique.Make(SanitiseText(labels[1])), sample.GetValue()})
 		}
 	}
 
@@ -324,12 +324,12 @@ func (c *Catalog) setDevicesWithEvents(source string, since int64) (out []eventC
 }
 
 // KnownDevice is the stored state of a device in a device set. It must not be changed.
-type Known struct {
+type KnownDevice struct {
 	// DeviceSummary has no inventory if the device has been removed, or has not reported one yet.
 	*fleetv1.DeviceSummary
 	// FirstReported is when the device was first reported, and LabelSince when it was first
 	// reported with its present label. Both are in Unix milliseconds.
-	First, Named int64
+	FirstReported, LabelSince int64
 }
 
 // DeviceSetVersion returns a number that grows whenever a device of any device set is stored.
@@ -337,19 +337,19 @@ func (c *Catalog) DeviceSetVersion() uint64 { return c.setVersion.Load() }
 
 // DevicesChangedSince returns the devices of a set that were stored after DeviceSetVersion had the
 // given value. source is the device ID that stands for the source. It does no I/O.
-func (c *Catalog) KnownSince(source, kind string, version uint64) (out []Known) {
+func (c *Catalog) DevicesChangedSince(source, kind string, version uint64) (out []KnownDevice) {
 	s := c.ensureSet(setKey{source, kind})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range s.journal.Since(version, maxSetDevices) {
-		out = append(out, Known{e.Key.summary, e.Key.firstReported, e.Key.labelSince})
+		out = append(out, KnownDevice{e.Key.summary, e.Key.firstReported, e.Key.labelSince})
 	}
 	return out
 }
 
 // LastRefused returns when a set last refused a device for lack of room. It returns the zero time
 // if that has not happened since the catalogue started.
-func (c *Catalog) Refused(source, kind string) time.Time {
+func (c *Catalog) LastRefused(source, kind string) time.Time {
 	s := c.ensureSet(setKey{source, kind})
 	s.mu.Lock()
 	defer s.mu.Unlock()

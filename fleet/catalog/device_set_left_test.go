@@ -82,7 +82,7 @@ func TestLatestValuesEndWithThoseOfASensorThatIsOnline(t *testing.T) {
 			{"after a report without it", nil, 0, 0},
 		} {
 			time.Sleep(between)
-			c.Observe(Poll{Time: time.Now(), Poll: &agentlessv1.Poll{
+			c.RecordPoll(Poll{Time: time.Now(), Poll: &agentlessv1.Poll{
 				Device: sensorID("a"), State: agentlessv1.PollState_POLL_STATE_ONLINE, Series: step.series, QuietMs: new(uint64(step.quiet.Milliseconds())),
 			}})
 			same(t, "values "+step.what, len(c.summaryWithValues(sensorID("a")).GetReadings().GetValues()), step.want)

@@ -66,7 +66,7 @@ func sanitiseRecord(d *fleetv1.CatalogDevice) bool {
 	if d.GetMark() == nil || !isOwnKey(d.GetInventory().GetOrigin().GetKey()) {
 		dropInventory(d)
 	}
-	if !isOwnKey(Text(d.GetKey())) {
+	if !isOwnKey(SanitiseText(d.GetKey())) {
 		d.Key = ""
 	}
 

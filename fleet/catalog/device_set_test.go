@@ -37,7 +37,7 @@ func (c controller) withBroker(keys ...string) controller {
 	for _, key := range keys {
 		rows = append(rows, &fleetv1.Machine{Id: sensorID(key), Name: key + ".iot", Polled: brokerRow().GetPolled()})
 	}
-	c.Apply(fleet.NewRoster(rosterOf(c.name)).With(fleet.NewAgentless(&fleetv1.AgentlessDevices{Devices: []*fleetv1.Machine{brokerRow()}}).With(rows, nil)))
+	c.Apply(fleet.NewRoster(rosterOf(c.name)).WithAgentless(fleet.NewAgentless(&fleetv1.AgentlessDevices{Devices: []*fleetv1.Machine{brokerRow()}}).WithChanges(rows, nil)))
 	return c
 }
 
@@ -138,8 +138,8 @@ func TestControllersAgreeAndThenCopyNothing(t *testing.T) {
 		exchange()
 		named := func(c controller) map[string]int64 {
 			out := map[string]int64{}
-			for _, k := range c.KnownSince(brokerRow().GetId(), "mqtt", 0) {
-				out[k.GetNode()] = k.Named
+			for _, k := range c.DevicesChangedSince(brokerRow().GetId(), "mqtt", 0) {
+				out[k.GetNode()] = k.LabelSince
 			}
 			return out
 		}
@@ -205,7 +205,7 @@ func TestLatestValuesComeBeforeTheInventoryAndOutlastARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, heard := first(t).withBroker(), time.Now().Add(-time.Hour).UnixMilli()
 		same(t, "admitted", c.Admit(sensorID("a")), true)
-		c.Observe(Poll{Time: time.Now(), Poll: &agentlessv1.Poll{
+		c.RecordPoll(Poll{Time: time.Now(), Poll: &agentlessv1.Poll{
 			Device: sensorID("a"), State: agentlessv1.PollState_POLL_STATE_ONLINE, QuietMs: new(uint64(time.Hour.Milliseconds())),
 			Series: []*agentlessv1.Series{
 				{Name: series.Battery, Value: 0.5},

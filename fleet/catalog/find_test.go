@@ -15,7 +15,7 @@ func TestDeviceSetsAreFoundAndNotMirrored(t *testing.T) {
 	r := rosterOf(c.name)
 	r.Readers = []*fleetv1.Reader{{Node: "owner", Name: "owner", Admin: true, All: true}, {Node: "anna", Name: "anna", All: true}, {Node: "ben", Name: "ben"}}
 	table := &fleetv1.AgentlessDevices{Devices: []*fleetv1.Machine{brokerRow()}, Readers: []*fleetv1.Reader{{Name: "ben", Machines: []string{brokerSource}}}}
-	c.Apply(fleet.NewRoster(r).With(fleet.NewAgentless(table).With([]*fleetv1.Machine{
+	c.Apply(fleet.NewRoster(r).WithAgentless(fleet.NewAgentless(table).WithChanges([]*fleetv1.Machine{
 		{Id: sensorID("a"), Name: "a.iot", Polled: &fleetv1.PolledDevice{Record: &fleetv1.AgentlessRecord{Kind: "mqtt"}}},
 		{Id: sensorID("b"), Name: "b.iot", Polled: &fleetv1.PolledDevice{Record: &fleetv1.AgentlessRecord{Kind: "mqtt", Member: "db"}}},
 	}, nil)))
@@ -48,7 +48,7 @@ func TestDeviceSetsAreFoundAndNotMirrored(t *testing.T) {
 	}
 	before := revision()
 	c.report("web", 2, 0, gone("a"))
-	c.Apply(c.currentRoster().With(c.currentRoster().Agentless.With(nil, []string{sensorID("a")})))
+	c.Apply(c.currentRoster().WithAgentless(c.currentRoster().Agentless.WithChanges(nil, []string{sensorID("a")})))
 	same(t, "the revision after a removal differs", revision() != before, true)
 	same(t, "devices", must(c.as("ben").Find(t.Context(), &fleetv1.FindRequest{})).GetTotal(), uint32(1))
 }

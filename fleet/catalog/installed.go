@@ -56,7 +56,7 @@ func (s service) Installed(ctx context.Context, req *fleetv1.InstalledRequest) (
 			found = append(found, matcher.findMatches(p.GetBundle())...)
 		}
 		slices.Sort(found)
-		outdated := !search.Known(d.Inventory, string(fleet.Packages), 0)
+		outdated := !search.IsListKnown(d.Inventory, string(fleet.Packages), 0)
 		out.Machines = append(out.Machines, &fleetv1.InstalledOn{Node: node, Programs: slices.Compact(found), Outdated: outdated})
 	}
 	return out, nil

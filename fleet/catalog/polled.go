@@ -41,7 +41,7 @@ type Poll struct {
 }
 
 // FormatPresence returns the word that lists show for a presence.
-func State(p fleetv1.Presence) string {
+func FormatPresence(p fleetv1.Presence) string {
 	switch p {
 	case fleetv1.Presence_PRESENCE_ONLINE:
 		return "online"
@@ -56,7 +56,7 @@ func State(p fleetv1.Presence) string {
 func recordOf(m *fleetv1.Machine) *fleetv1.DeviceRecord {
 	r := &fleetv1.DeviceRecord{
 		Id: m.GetId(), Name: m.GetName(), Role: m.GetRole(), Tags: m.GetTags(), Site: m.GetSite(), Customer: m.GetCustomer(), Ownership: "managed",
-		Online: m.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE, State: State(m.GetPresence()),
+		Online: m.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE, State: FormatPresence(m.GetPresence()),
 		Joined: m.GetPolled().GetAdded(), Agentless: m.GetPolled().GetRecord(),
 	}
 	if m.GetAddress() != "" {
@@ -66,7 +66,7 @@ func recordOf(m *fleetv1.Machine) *fleetv1.DeviceRecord {
 }
 
 // RecordPoll records when a polled device last answered, and its latest readings.
-func (c *Catalog) Observe(p Poll) {
+func (c *Catalog) RecordPoll(p Poll) {
 	if set := c.setOf(p.GetDevice()); set != nil {
 		set.recordPoll(p)
 	} else if m, _ := c.findMachine(p.GetDevice()); m != nil && p.GetState() == agentlessv1.PollState_POLL_STATE_ONLINE {
@@ -81,7 +81,7 @@ func samplesOf(p Poll) (samples []fleet.Sample) {
 		case series.CPUUsed, series.MemoryUsed, series.MemoryAvailable, series.Load5, series.DiskSize, series.DiskUsed, series.DiskFree, series.Battery:
 			sample := fleet.Sample{Name: s.GetName(), Value: s.GetValue()}
 			if labels := s.GetLabels(); len(labels) > 1 {
-				sample.Thing = Text(labels[1])
+				sample.LabelValue = SanitiseText(labels[1])
 			}
 			if isFinite(sample.Value) {
 				samples = append(samples, sample)
@@ -93,7 +93,7 @@ func samplesOf(p Poll) (samples []fleet.Sample) {
 
 // InventoryVersion returns a number that grows whenever an inventory is stored. Inventories in
 // device sets do not count; see DeviceSetVersion.
-func (c *Catalog) Inventories() uint64 {
+func (c *Catalog) InventoryVersion() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.inventoryVersion

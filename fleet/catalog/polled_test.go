@@ -20,7 +20,7 @@ var switchID = fleet.DeviceID("0123456789abcdef", "")
 func (c controller) withSwitch() controller {
 	r := rosterOf(c.name)
 	r.Readers = []*fleetv1.Reader{{Node: "owner", Name: "owner", Admin: true, All: true}, {Node: "anna", Name: "anna", All: true}}
-	c.Apply(fleet.NewRoster(r).With(fleet.NewAgentless(&fleetv1.AgentlessDevices{Devices: []*fleetv1.Machine{
+	c.Apply(fleet.NewRoster(r).WithAgentless(fleet.NewAgentless(&fleetv1.AgentlessDevices{Devices: []*fleetv1.Machine{
 		{Id: switchID, Name: "switch", Role: fleet.RoleAgentless, Polled: &fleetv1.PolledDevice{Record: &fleetv1.AgentlessRecord{Kind: "snmp"}}},
 	}})))
 	return c
@@ -126,9 +126,9 @@ func TestOnlyAnAnswerGivesReadings(t *testing.T) {
 	p := &agentlessv1.Poll{Device: switchID, State: agentlessv1.PollState_POLL_STATE_OFFLINE, Series: []*agentlessv1.Series{
 		{Name: series.CPUUsed, Value: 0.5}, {Name: series.MemoryUsed, Value: math.NaN()},
 	}}
-	c.Observe(Poll{Poll: p, Time: now})
+	c.RecordPoll(Poll{Poll: p, Time: now})
 	same(t, "last seen while offline", c.Summary(switchID).GetLastSeen(), int64(0))
 	p.State = agentlessv1.PollState_POLL_STATE_ONLINE
-	c.Observe(Poll{Poll: p, Time: now})
+	c.RecordPoll(Poll{Poll: p, Time: now})
 	same(t, "readings", c.Summary(switchID).GetReadings(), &fleetv1.LatestReadings{Time: now.UnixMilli(), CpuUsed: new(0.5)})
 }

@@ -58,7 +58,7 @@ func (s service) Summaries(ctx context.Context, req *fleetv1.SummariesRequest) (
 		}
 	})
 
-	for _, row := range s.currentRoster().Agentless.Wire().GetDevices() {
+	for _, row := range s.currentRoster().Agentless.SourceList().GetDevices() {
 		if id := row.GetId(); row.GetPolled().GetIsSource() && scope.Has(id) {
 			out.Sources = append(out.Sources, recordOf(row))
 			out.ManyRevision = out.GetManyRevision() + s.setIndex.Revision(fleet.SourceOf(id))
@@ -73,7 +73,7 @@ func (s service) Presence(ctx context.Context, _ *fleetv1.PresenceRequest) (*fle
 	out := &fleetv1.PresenceResponse{States: map[string]string{}}
 	for _, row := range s.currentRoster().GetMachines() {
 		if scope.Has(row.GetId()) {
-			out.States[row.GetId()] = State(row.GetPresence())
+			out.States[row.GetId()] = FormatPresence(row.GetPresence())
 		}
 	}
 	return out, nil

@@ -25,7 +25,7 @@ func summariseInventory(s *fleetv1.DeviceSummary, inv *fleetv1.Inventory, at int
 	copyWithoutLists(s.Inventory.ProtoReflect(), inv.ProtoReflect())
 	summarisePosture(s, inv)
 
-	if search.Known(inv, "services", len(inv.GetServices())) {
+	if search.IsListKnown(inv, "services", len(inv.GetServices())) {
 		s.ServicesFailed = new(countInState(inv.GetServices(), (*fleetv1.SystemService).GetState, "failed"))
 	}
 	health := (*fleetv1.Disk).GetHealth
@@ -152,11 +152,11 @@ func readingsOf(samples []fleet.Sample, at int64) *fleetv1.LatestReadings {
 		case series.Battery:
 			out.Battery = new(clampRatio(s.Value))
 		case series.DiskSize:
-			sizes[s.Thing] = clampBytes(s.Value)
+			sizes[s.LabelValue] = clampBytes(s.Value)
 		case series.DiskUsed:
-			used[s.Thing] = clampRatio(s.Value)
+			used[s.LabelValue] = clampRatio(s.Value)
 		case series.DiskFree:
-			disks = append(disks, &fleetv1.DiskReading{Mount: s.Thing, Free: clampBytes(s.Value)})
+			disks = append(disks, &fleetv1.DiskReading{Mount: s.LabelValue, Free: clampBytes(s.Value)})
 		}
 	}
 

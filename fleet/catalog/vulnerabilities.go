@@ -121,7 +121,7 @@ func (c *Catalog) openCVEs(id string) search.CVEs {
 	now := time.Now()
 	machine := vulnerability.Machine{Summary: c.Summary(id), Assessment: c.assessMember(m, id, c.Feeds()).Assessment}
 	cves := search.CVEs{Open: machine.Assessment.OpenCVEs(c.activeAcceptances(now)[id])}
-	if machine.Doubt(now) == "" {
+	if machine.UnknownReason(now) == "" {
 		cves.Complete = machine.Assessment.CheckedAll()
 		cves.MayHave = machine.Assessment.MayMiss
 	}
@@ -153,7 +153,7 @@ func (c *Catalog) assessMember(m *machine, id string, feeds *vulnerability.Feeds
 
 	if err != nil {
 		c.log.Warn("an inventory could not be read", "node", id, "err", err)
-		next.Assessment = &vulnerability.Assessment{Doubt: "this controller cannot read its inventory"}
+		next.Assessment = &vulnerability.Assessment{UnknownReason: "this controller cannot read its inventory"}
 		return next
 	}
 	m.assessment.Store(next)
@@ -192,7 +192,7 @@ func (c *Catalog) activeAcceptances(now time.Time) map[string]map[string]*vulner
 	}
 
 	index := &acceptanceIndex{byNode: map[string]map[string]*vulnerability.Acceptance{}, roster: roster}
-	for _, document := range roster.OfKind(fleet.AcceptanceDocument) {
+	for _, document := range roster.DocumentsOfKind(fleet.AcceptanceDocument) {
 		var body fleetv1.Acceptance
 		if proto.Unmarshal(document.GetBody(), &body) == nil && body.GetUntil() > now.UnixMilli() {
 			index.addAcceptance(document, &body)
@@ -209,7 +209,7 @@ func (index *acceptanceIndex) addAcceptance(document *fleetv1.Document, body *fl
 		index.validUntil = body.GetUntil()
 	}
 
-	acceptance := &vulnerability.Acceptance{Until: body.GetUntil(), Reason: Text(body.GetReason()), Author: document.GetAuthor()}
+	acceptance := &vulnerability.Acceptance{Until: body.GetUntil(), Reason: SanitiseText(body.GetReason()), Author: document.GetAuthor()}
 	for _, id := range body.GetMachines() {
 		row := index.roster.Machine(id)
 		if row == nil || identity.CustomerCode(row.GetCustomer()) != document.GetCustomer() {

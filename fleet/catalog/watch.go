@@ -20,7 +20,7 @@ type WatchedSearch struct {
 	// Customer is the code of the only customer whose devices can match. It is empty for all devices.
 	Customer string
 	// Alerting lists the IDs of the devices for which the search's alert is active now.
-	Held []string
+	Alerting []string
 }
 
 // WatchResult says which devices match a WatchedSearch.
@@ -59,7 +59,7 @@ func (c *Catalog) Watch(ctx context.Context, members []*fleetv1.DeviceRecord, se
 			c.watchDevice(ctx, withPresence(record, row), watchers)
 		}
 	}
-	for _, row := range roster.Agentless.Wire().GetDevices() {
+	for _, row := range roster.Agentless.SourceList().GetDevices() {
 		if !row.GetPolled().GetIsSource() {
 			c.watchDevice(ctx, recordOf(row), watchers)
 		}
@@ -75,7 +75,7 @@ func (c *Catalog) Watch(ctx context.Context, members []*fleetv1.DeviceRecord, se
 
 func newWatcher(s WatchedSearch) *watcher {
 	w := &watcher{WatchedSearch: s, verdicts: map[string]search.Verdict{}, isAlerting: map[string]bool{}}
-	for _, id := range s.Held {
+	for _, id := range s.Alerting {
 		w.isAlerting[id] = true
 	}
 
@@ -92,7 +92,7 @@ func newWatcher(s WatchedSearch) *watcher {
 func withPresence(record *fleetv1.DeviceRecord, row *fleetv1.Machine) *fleetv1.DeviceRecord {
 	record = proto.CloneOf(record)
 	record.Online = row.GetPresence() == fleetv1.Presence_PRESENCE_ONLINE
-	record.State = State(row.GetPresence())
+	record.State = FormatPresence(row.GetPresence())
 	record.Asleep = row.GetAsleep()
 	return record
 }
@@ -166,7 +166,7 @@ func (c *Catalog) watchDeviceSets(ctx context.Context, roster *fleet.Roster, w *
 // is unknown gets a verdict only if the result is the same for online and offline.
 func (w *watcher) evaluateDevice(ctx context.Context, d search.Device) {
 	cases := []search.Device{d}
-	if d.Record.GetState() == State(fleetv1.Presence_PRESENCE_UNSPECIFIED) {
+	if d.Record.GetState() == FormatPresence(fleetv1.Presence_PRESENCE_UNSPECIFIED) {
 		cases = []search.Device{d, d}
 		cases[0].Record = withPresence(d.Record, &fleetv1.Machine{Presence: fleetv1.Presence_PRESENCE_ONLINE})
 		cases[1].Record = withPresence(d.Record, &fleetv1.Machine{Presence: fleetv1.Presence_PRESENCE_OFFLINE})

@@ -18,7 +18,7 @@ func (c controller) watch(s WatchedSearch) WatchResult {
 
 func TestAWatchedSearchClearsOnlyTheDevicesThatAreKnownNotToMatch(t *testing.T) {
 	c := first(t)
-	off := WatchedSearch{Query: "!device.firewall.enabled", Held: []string{"web", "db", "revoked"}}
+	off := WatchedSearch{Query: "!device.firewall.enabled", Alerting: []string{"web", "db", "revoked"}}
 	c.send("web", fleet.Inventory, 1, entry(1, 0, &fleetv1.Inventory{Firewall: &fleetv1.Firewall{}}))
 	same(t, "before db has reported", c.watch(off), WatchResult{Matching: []string{"web"}, Undecided: []string{"db"}})
 
@@ -40,7 +40,7 @@ func TestAWatchedSearchReadsPackagesWithinItsCustomer(t *testing.T) {
 
 	const query = `"telnetd" in device.packages`
 	same(t, "for all customers", c.watch(WatchedSearch{Query: query}), WatchResult{Matching: []string{"db", "web"}})
-	same(t, "after db has moved to another customer", c.watch(WatchedSearch{Query: query, Customer: "acme", Held: []string{"db"}}), WatchResult{Matching: []string{"web"}})
+	same(t, "after db has moved to another customer", c.watch(WatchedSearch{Query: query, Customer: "acme", Alerting: []string{"db"}}), WatchResult{Matching: []string{"web"}})
 	same(t, "a search that matches all but the private machine", c.watch(WatchedSearch{Query: "true"}), WatchResult{Matching: []string{"db", "web"}})
 }
 
@@ -51,13 +51,13 @@ func TestUnknownPresenceNeitherRaisesNorClears(t *testing.T) {
 	c.Apply(fleet.NewRoster(roster))
 
 	same(t, "offline", c.watch(WatchedSearch{Query: "!device.online"}), WatchResult{Matching: []string{"web"}})
-	same(t, "online", c.watch(WatchedSearch{Query: "device.online", Held: []string{"web", "db"}}), WatchResult{Undecided: []string{"db"}})
+	same(t, "online", c.watch(WatchedSearch{Query: "device.online", Alerting: []string{"web", "db"}}), WatchResult{Undecided: []string{"db"}})
 }
 
 func TestAFailingWatchedSearchClearsNothing(t *testing.T) {
 	c := first(t)
 	for _, query := range []string{"", "device.name ==", "device.nosuch == 1"} {
-		result := c.watch(WatchedSearch{Query: query, Held: []string{"web"}})
+		result := c.watch(WatchedSearch{Query: query, Alerting: []string{"web"}})
 		if result.Err == nil {
 			t.Errorf("%q does not fail", query)
 		}
@@ -75,7 +75,7 @@ func TestAWatchedSearchCoversDeviceSets(t *testing.T) {
 		sensors = append(sensors, &fleetv1.Machine{Id: sensorID(key), Name: key + ".iot", Polled: &fleetv1.PolledDevice{Record: &fleetv1.AgentlessRecord{Kind: "mqtt"}}})
 	}
 	sources := fleet.NewAgentless(&fleetv1.AgentlessDevices{Devices: []*fleetv1.Machine{brokerRow()}})
-	c.Apply(fleet.NewRoster(rosterOf(c.name)).With(sources.With(sensors, nil)))
+	c.Apply(fleet.NewRoster(rosterOf(c.name)).WithAgentless(sources.WithChanges(sensors, nil)))
 
-	same(t, "the result", c.watch(WatchedSearch{Query: `device.firmware == "1"`, Held: ids}), WatchResult{Matching: ids[:1], Undecided: ids[2:]})
+	same(t, "the result", c.watch(WatchedSearch{Query: `device.firmware == "1"`, Alerting: ids}), WatchResult{Matching: ids[:1], Undecided: ids[2:]})
 }

@@ -76,7 +76,7 @@ func (f Fetcher) dial(ctx context.Context, network, address string) (conn net.Co
 		return nil, err
 	}
 
-	tryProxy, tryDirect := f.Proxy.Ways(address)
+	tryProxy, tryDirect := f.Proxy.RoutesTo(address)
 	if tryProxy {
 		conn, err = f.Proxy.Dial(ctx, address)
 	}

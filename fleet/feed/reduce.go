@@ -111,7 +111,7 @@ func readText(source Source, gzipped bool) (_ []byte, err error) {
 	case len(text) > MaxText:
 		return nil, tooLarge
 	}
-	return bytes.TrimSpace(textfile.ByMark(text)), nil
+	return bytes.TrimSpace(textfile.DecodeLenient(text)), nil
 }
 
 // describeDamage turns a decoder's error into an error for the user. It does not wrap an unexpected

@@ -125,7 +125,7 @@ func TestTextFeedsWorkAsPeopleSaveThem(t *testing.T) {
 func TestImportedEndsOfSupport(t *testing.T) {
 	c := newController(t)
 	endOf := func(system *fleetv1.OperatingSystem) string {
-		return support.Of(system, c.feeds.Load().SupportEnds().End(system)).End.Format(time.DateOnly)
+		return support.ReleaseOf(system, c.feeds.Load().SupportEnds().End(system)).End.Format(time.DateOnly)
 	}
 
 	c.imports([]byte(datesAsCSV))

@@ -48,8 +48,8 @@ func accountsReading(users []localUser, adminSIDs []string, nameOf func(sid stri
 	accounts := newFactSet("account")
 	admins := newFactSet("admin")
 	r := newReading(&fleetv1.Inventory{}, accounts, admins)
-	r.Kept = map[string]string{}
-	r.Seen = map[string]time.Time{}
+	r.SavedValues = map[string]string{}
+	r.SavedTimes = map[string]time.Time{}
 
 	for _, u := range users {
 		isAdmin := slices.Contains(adminSIDs, u.sid)
@@ -68,17 +68,17 @@ func accountsReading(users []localUser, adminSIDs []string, nameOf func(sid stri
 			continue
 		}
 
-		name := req.last.Kept["name "+sid]
-		lookedUpAt := req.last.Seen[sid]
+		name := req.last.SavedValues["name "+sid]
+		lookedUpAt := req.last.SavedTimes[sid]
 		if req.now.Sub(lookedUpAt).Abs() >= time.Hour {
 			name = cmp.Or(nameOf(sid), name)
 			lookedUpAt = req.now
 		}
 
-		subject := cmp.Or(req.last.Kept["subject "+sid], name, sid)
-		r.Kept["name "+sid] = name
-		r.Kept["subject "+sid] = subject
-		r.Seen[sid] = lookedUpAt
+		subject := cmp.Or(req.last.SavedValues["subject "+sid], name, sid)
+		r.SavedValues["name "+sid] = name
+		r.SavedValues["subject "+sid] = subject
+		r.SavedTimes[sid] = lookedUpAt
 		admins.values[subject] = ""
 		r.Part.Accounts = append(r.Part.Accounts, &fleetv1.Account{Name: cmp.Or(name, sid), Uid: uint32(parseNumber(sid[strings.LastIndex(sid, "-")+1:])), Admin: true})
 	}
@@ -272,7 +272,7 @@ func screenSaverLockSeconds(settings registryKey) uint32 {
 // users' own settings. Among the logged-in users, the laxest policy counts. While nobody is logged
 // in, the value from the last reading is used.
 func readWindowsScreenLockRules(_ context.Context, req readRequest) (reading, error) {
-	userSeconds := uint32(parseNumber(req.last.Kept["users"]))
+	userSeconds := uint32(parseNumber(req.last.SavedValues["users"]))
 	for i, user := range slices.Collect(maps.Values(loggedInUserKeys())) {
 		if seconds := screenSaverLockSeconds(user.subkey(screenSaverPolicy)); i == 0 || seconds == 0 || userSeconds != 0 && seconds > userSeconds {
 			userSeconds = seconds
@@ -281,7 +281,7 @@ func readWindowsScreenLockRules(_ context.Context, req readRequest) (reading, er
 
 	idleSeconds := shorterTimeout(machineLockSeconds(), userSeconds)
 	r := newReading(&fleetv1.Inventory{ScreenLockRules: &fleetv1.ScreenLockRules{Desktop: "Windows", IdleSeconds: idleSeconds, Enforced: idleSeconds > 0}})
-	r.Kept = map[string]string{"users": fmt.Sprint(userSeconds)}
+	r.SavedValues = map[string]string{"users": fmt.Sprint(userSeconds)}
 	return r, nil
 }
 

@@ -59,15 +59,15 @@ func (m machine) readAntivirus(ctx context.Context, req readRequest) (reading, e
 
 	// If the signatures are missing, their age keeps growing. It counts from the last known
 	// signatures, or else from the first reading.
-	r.Seen = map[string]time.Time{clamSignatures: cmp.Or(req.last.Seen[clamSignatures], req.now)}
+	r.SavedTimes = map[string]time.Time{clamSignatures: cmp.Or(req.last.SavedTimes[clamSignatures], req.now)}
 	version, builtAt, isDenied := m.readSignatureHeader()
 	if builtAt > 0 {
 		av.SignaturesVersion = version
 		av.SignaturesTime = builtAt * 1000
-		r.Seen[clamSignatures] = time.Unix(builtAt, 0)
+		r.SavedTimes[clamSignatures] = time.Unix(builtAt, 0)
 	}
 	if builtAt > 0 || !isDenied {
-		r.Gauges = append(r.Gauges, gauge{Name: series.VirusSignaturesAge, Time: r.Seen[clamSignatures]})
+		r.Gauges = append(r.Gauges, gauge{Name: series.VirusSignaturesAge, Time: r.SavedTimes[clamSignatures]})
 	}
 
 	logs, err := m.findScanLogs()
@@ -82,8 +82,8 @@ func (m machine) readAntivirus(ctx context.Context, req readRequest) (reading, e
 	for _, path := range slices.Sorted(maps.Keys(logged)) {
 		f := logged[path]
 		key := sanitiseText(f.Signature + " " + path)
-		firstSeen := cmp.Or(req.last.Seen[key], time.UnixMilli(f.Time))
-		r.Seen[key], f.Time = firstSeen, firstSeen.UnixMilli()
+		firstSeen := cmp.Or(req.last.SavedTimes[key], time.UnixMilli(f.Time))
+		r.SavedTimes[key], f.Time = firstSeen, firstSeen.UnixMilli()
 		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) && req.now.Sub(firstSeen) >= recentPeriod {
 			continue
 		}

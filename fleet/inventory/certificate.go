@@ -27,12 +27,12 @@ const maxCertificateBytes = 1 << 20
 func certificateReader(patterns []string, ownPath string) readFunc {
 	return func(_ context.Context, req readRequest) (reading, error) {
 		r := newReading(&fleetv1.Inventory{})
-		r.Kept = map[string]string{} // maps each file to the pattern that matched it
+		r.SavedValues = map[string]string{} // maps each file to the pattern that matched it
 		var paths []string
 		for _, pattern := range patterns {
-			for _, path := range watchedFiles(pattern, req.last.Kept) {
+			for _, path := range watchedFiles(pattern, req.last.SavedValues) {
 				paths = append(paths, path)
-				r.Kept[path] = pattern
+				r.SavedValues[path] = pattern
 			}
 		}
 		if _, err := os.Stat(ownPath); err == nil {
@@ -48,7 +48,7 @@ func certificateReader(patterns []string, ownPath string) readFunc {
 				continue
 			}
 			r.Part.Certificates = append(r.Part.Certificates, &fleetv1.WatchedCertificate{Path: path, Subject: subject, NotAfter: notAfter.UnixMilli()})
-			r.Gauges = append(r.Gauges, gauge{Name: series.CertificateRemaining, Thing: path, Time: notAfter})
+			r.Gauges = append(r.Gauges, gauge{Name: series.CertificateRemaining, Subject: path, Time: notAfter})
 		}
 		return r, errors.Join(errs...)
 	}

@@ -260,9 +260,9 @@ func (c *Collector) applyResult(s *source, r readResult, now time.Time) {
 
 	// A failed reading inherits the source's saved values. Otherwise the ages that they record
 	// would start again from zero.
-	if r.err != nil && r.Seen == nil && r.Kept == nil {
+	if r.err != nil && r.SavedTimes == nil && r.SavedValues == nil {
 		last := c.state.Readings[s.section]
-		r.Seen, r.Kept = last.Seen, last.Kept
+		r.SavedTimes, r.SavedValues = last.SavedTimes, last.SavedValues
 	}
 
 	// These fields have been consumed above, and need not stay in memory.

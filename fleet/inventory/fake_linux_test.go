@@ -175,7 +175,7 @@ func (f *fakeMachine) expectSeries(name string, want things) {
 	got := things{}
 	for _, s := range f.c.samplesAt(f.now) {
 		if s.Name == name {
-			got[s.Thing] = s.Value
+			got[s.LabelValue] = s.Value
 		}
 	}
 	equal(f.t, got, want)

@@ -66,7 +66,7 @@ func (m machine) readFirewall(ctx context.Context, req readRequest) (reading, er
 
 	// So far, f.Enabled means only that some packets are dropped. From here on it means that
 	// connections to unused ports are refused.
-	uplinks, encodedUplinks := m.uplinksToCheck(req.last.Kept[uplinksKey])
+	uplinks, encodedUplinks := m.uplinksToCheck(req.last.SavedValues[uplinksKey])
 	openFamily, err := m.findOpenFamily(ctx, uplinks, nft, iptables)
 	if err != nil {
 		return reading{}, err
@@ -81,7 +81,7 @@ func (m machine) readFirewall(ctx context.Context, req readRequest) (reading, er
 		f.Digest = accepted
 	}
 	r := firewallReading(f, accepted, req, describe)
-	r.Kept[uplinksKey] = encodedUplinks
+	r.SavedValues[uplinksKey] = encodedUplinks
 	return r, nil
 }
 
@@ -89,8 +89,8 @@ func (m machine) readFirewall(ctx context.Context, req readRequest) (reading, er
 // accepted, or "". describe returns the texts of the current rules, and is called only if they are
 // not saved yet. It is nil for a firewall that does not show its rules.
 func firewallReading(f *fleetv1.Firewall, accepted string, req readRequest, describe func() []string) reading {
-	f.AcceptedDigest = cmp.Or(accepted, req.last.Part.GetFirewall().GetAcceptedDigest(), ifElse(posture.Filters(f), f.Digest, ""))
-	savedTexts, change := compareRules(f, req.last.Kept, describe)
+	f.AcceptedDigest = cmp.Or(accepted, req.last.Part.GetFirewall().GetAcceptedDigest(), ifElse(posture.FiltersPackets(f), f.Digest, ""))
+	savedTexts, change := compareRules(f, req.last.SavedValues, describe)
 	rules := singleFact("firewall_rules", f.Digest)
 	rules.difference = change
 
@@ -102,8 +102,8 @@ func firewallReading(f *fleetv1.Firewall, accepted string, req readRequest, desc
 	state.suppressEvent = map[string]bool{"": isPaused}
 
 	r := newReading(&fleetv1.Inventory{Firewall: f}, state, rules)
-	r.Kept = savedTexts
-	r.Seen = savedTimes
+	r.SavedValues = savedTexts
+	r.SavedTimes = savedTimes
 	if !isPaused {
 		r.Gauges = []gauge{boolGauge(series.FirewallEnabled, "", f.Enabled)}
 	}
@@ -120,8 +120,8 @@ func firewallReading(f *fleetv1.Firewall, accepted string, req readRequest, desc
 func trackVerdictChange(f *fleetv1.Firewall, req readRequest) map[string]time.Time {
 	last := req.last.Part.GetFirewall()
 	// Readings by older versions of warren lack this key.
-	_, hasSavedTime := req.last.Seen[verdictChangedKey]
-	isIPv6New := f.GetOpenOver() == "IPv6" && !hasIPv6Uplink(req.last.Kept[uplinksKey])
+	_, hasSavedTime := req.last.SavedTimes[verdictChangedKey]
+	isIPv6New := f.GetOpenOver() == "IPv6" && !hasIPv6Uplink(req.last.SavedValues[uplinksKey])
 	hasOpenedIPv4 := f.GetOpenOver() == "IPv4" && last.GetOpenOver() == "IPv6"
 
 	var changedAt time.Time
@@ -130,7 +130,7 @@ func trackVerdictChange(f *fleetv1.Firewall, req readRequest) map[string]time.Ti
 	case (!hasSavedTime || isIPv6New) && last.GetEnabled() && last.GetDigest() == f.GetDigest():
 		changedAt = req.now
 	default:
-		changedAt = req.last.Seen[verdictChangedKey]
+		changedAt = req.last.SavedTimes[verdictChangedKey]
 	}
 	return map[string]time.Time{verdictChangedKey: changedAt}
 }

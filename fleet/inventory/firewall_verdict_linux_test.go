@@ -134,8 +134,8 @@ func TestOnlyAFirstIPv6AddressSwitchesNoFirewallOff(t *testing.T) {
 	now := time.Now()
 	after := func(last *fleetv1.Firewall, address string, quietSince time.Time) readRequest {
 		req := readRequest{now: now, last: newReading(&fleetv1.Inventory{Firewall: last})}
-		req.last.Kept = map[string]string{uplinksKey: `[{"Address": "` + address + `"}]`}
-		req.last.Seen = map[string]time.Time{verdictChangedKey: quietSince}
+		req.last.SavedValues = map[string]string{uplinksKey: `[{"Address": "` + address + `"}]`}
+		req.last.SavedTimes = map[string]time.Time{verdictChangedKey: quietSince}
 		return req
 	}
 	closed := &fleetv1.Firewall{Enabled: true, Digest: "same"}

@@ -77,7 +77,7 @@ func describeFirmware(table []byte) *fleetv1.Hardware {
 	}
 
 	h.Model = cmp.Or(h.Model, boardName)
-	h.Virtual = h.Virtual || winfacts.Virtual(h.Vendor, h.Model)
+	h.Virtual = h.Virtual || winfacts.IsVirtual(h.Vendor, h.Model)
 	return h
 }
 
@@ -114,15 +114,15 @@ func propertyQuery(property uint32, parameters ...uint32) []byte {
 func physicalDisks() (disks []*fleetv1.Disk, err error) {
 	const busTypeFileBacked = 15
 	for d := range winsys.Disks() {
-		descriptor, descriptorErr := d.Ask(ioctlQueryProperty, propertyQuery(deviceProperty), 32, 1024)
-		geometry, geometryErr := d.Ask(ioctlGeometry, nil, 32, 256)
+		descriptor, descriptorErr := d.Query(ioctlQueryProperty, propertyQuery(deviceProperty), 32, 1024)
+		geometry, geometryErr := d.Query(ioctlGeometry, nil, 32, 256)
 		if descriptorErr != nil || geometryErr != nil || descriptor[28] == busTypeFileBacked {
 			continue
 		}
 
 		disk := describeDisk(descriptor)
 		disk.Name, disk.SizeBytes = d.Name, binary.LittleEndian.Uint64(geometry[24:])
-		if penalty, err := d.Ask(ioctlQueryProperty, propertyQuery(seekPenaltyProperty), 9, 12); err == nil {
+		if penalty, err := d.Query(ioctlQueryProperty, propertyQuery(seekPenaltyProperty), 9, 12); err == nil {
 			disk.Rotational = penalty[8] != 0
 		}
 		if disk.SizeBytes > 0 {
@@ -188,13 +188,13 @@ func queryDiskHealth(d winsys.Disk) (health, detail string) {
 		logSize    = 512
 	)
 	query := append(propertyQuery(protocolProperty, nvme, logPage, healthLog, 0, headerSize, logSize, 0, 0, 0), make([]byte, logSize)...)
-	if answer, err := d.Ask(ioctlQueryProperty, query, len(query), len(query)); err == nil &&
+	if answer, err := d.Query(ioctlQueryProperty, query, len(query), len(query)); err == nil &&
 		binary.LittleEndian.Uint32(answer[8:]) == nvme && binary.LittleEndian.Uint32(answer[24:]) == headerSize {
 		return parseNVMeHealthLog(answer[8+headerSize:]).assessHealth()
 	}
 
 	var report smartReport
-	if answer, err := d.Ask(ioctlPredictFailure, nil, 4, 4+512); err == nil {
+	if answer, err := d.Query(ioctlPredictFailure, nil, 4, 4+512); err == nil {
 		report.Status = &struct{ Passed bool }{binary.LittleEndian.Uint32(answer) == 0}
 	}
 	return report.assessHealth()

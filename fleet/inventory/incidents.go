@@ -34,19 +34,19 @@ func (s *state) addIncident(metric, subject string, now time.Time) {
 	dropped := slices.MaxFunc(sameMetric, func(a, b gauge) int {
 		return cmp.Compare(countByUser[userOfIncident(a)], countByUser[userOfIncident(b)])
 	})
-	s.removeIncident(metric, dropped.Thing)
+	s.removeIncident(metric, dropped.Subject)
 }
 
 // userOfIncident returns the user from an incident's subject, which is "USER FINGERPRINT" for a key
 // and "USER@ORIGIN" for a login.
 func userOfIncident(g gauge) string {
-	user, _, _ := strings.Cut(g.Thing, " SHA256:")
+	user, _, _ := strings.Cut(g.Subject, " SHA256:")
 	user, _, _ = strings.Cut(user, "@")
 	return user
 }
 
 func (s *state) removeIncident(metric, subject string) {
-	s.Incidents = slices.DeleteFunc(s.Incidents, func(g gauge) bool { return g.Name == metric && g.Thing == subject })
+	s.Incidents = slices.DeleteFunc(s.Incidents, func(g gauge) bool { return g.Name == metric && g.Subject == subject })
 }
 
 // announceIncidents signals Config.Incidents if there is a new incident. It must be called after
@@ -71,7 +71,7 @@ func (c *Collector) applyLoginReview(review *authlog.Review, now time.Time) []*f
 	c.state.Logins = review.History
 	c.unsaved = c.unsaved || review.Learning
 	for _, incident := range review.Incidents {
-		c.state.addIncident(incident.Name, incident.Thing, now)
+		c.state.addIncident(incident.Name, incident.LabelValue, now)
 	}
 	return review.Events
 }

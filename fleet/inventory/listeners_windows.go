@@ -80,7 +80,7 @@ func listenersReading(all []ownedSocket, programs map[uint32]string, nodePID uin
 
 		inv.Listeners = append(inv.Listeners, &fleetv1.Listener{Protocol: sock.protocol, Address: ip.String(), Port: uint32(port), Program: program, Loopback: ip.IsLoopback()})
 		switch {
-		case ip.IsLoopback() || sock.pid == nodePID || winfacts.ComesAndGoes(sock.protocol, port, program):
+		case ip.IsLoopback() || sock.pid == nodePID || winfacts.IsTransientPort(sock.protocol, port, program):
 		case port < firstDynamicPort:
 			openPorts.values[fmt.Sprintf("%s/%d", sock.protocol, port)] = program
 		case program != "":

@@ -42,7 +42,7 @@ func TestTheSecondKeyFileIsNotNewAfterAnUpgrade(t *testing.T) {
 			}
 		}
 		equal(t, mayBeNew, want)
-		req.last.Kept = r.Kept
+		req.last.SavedValues = r.SavedValues
 	}
 }
 

@@ -209,7 +209,7 @@ func (m mac) readUpdates(ctx context.Context, req readRequest) (reading, error) 
 	if !search.Counted {
 		markSecurityUnknown(u, "Software Update has not noted how many updates it found")
 	}
-	if reason := posture.OldLists(u, req.now); reason != "" {
+	if reason := posture.StaleListsReason(u, req.now); reason != "" {
 		markSecurityUnknown(u, reason)
 	}
 	markUnclassified(u, "Software Update")

@@ -36,9 +36,9 @@ type outdatedReader struct {
 // check. Otherwise it repeats the last reading, even one from before a restart of the node.
 func (o outdatedReader) readPrograms(ctx context.Context, req readRequest) (reading, error) {
 	jobStamp := o.jobStamp()
-	failures := parseNumber(req.last.Kept["failures"])
+	failures := parseNumber(req.last.SavedValues["failures"])
 	age := req.now.Sub(time.UnixMilli(req.last.Part.GetPrograms().GetTime())).Abs()
-	if jobStamp == req.last.Kept["job"] && age < nextCheckDelay(failures) {
+	if jobStamp == req.last.SavedValues["job"] && age < nextCheckDelay(failures) {
 		return copyLastPrograms(req.last), nil
 	}
 
@@ -46,9 +46,9 @@ func (o outdatedReader) readPrograms(ctx context.Context, req readRequest) (read
 	programs.Time = req.now.UnixMilli()
 
 	r := newReading(&fleetv1.Inventory{Programs: programs})
-	r.Kept = map[string]string{"job": jobStamp}
+	r.SavedValues = map[string]string{"job": jobStamp}
 	if hasFailed {
-		r.Kept["failures"] = strconv.FormatInt(failures+1, 10)
+		r.SavedValues["failures"] = strconv.FormatInt(failures+1, 10)
 	}
 	return r, nil
 }
@@ -66,7 +66,7 @@ func nextCheckDelay(failures int64) time.Duration {
 // sanitises a source's result in place.
 func copyLastPrograms(last reading) reading {
 	r := newReading(proto.CloneOf(last.Part.Inventory))
-	r.Kept = last.Kept
+	r.SavedValues = last.SavedValues
 	return r
 }
 

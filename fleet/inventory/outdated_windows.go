@@ -23,7 +23,7 @@ const ProgramsJobFile = "programs"
 func windowsProgramsSource() *source {
 	jobFile := filepath.Join(wua.Folder(), ProgramsJobFile)
 	outdated := outdatedReader{
-		listOutdated: winpkg.UsualFolders().Outdated,
+		listOutdated: winpkg.DefaultFolders().Outdated,
 		jobStamp:     func() string { return strconv.FormatInt(machine{}.newestModTime(jobFile), 10) },
 	}
 

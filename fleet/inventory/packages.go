@@ -96,7 +96,7 @@ func (s Software) RebootRequired() bool { return s.machine.detectPlatform().need
 
 // UrgencyRank converts the urgency of a fleetv1.PendingUpdate to a number, from 0 for none to 4 for
 // "critical".
-func Urgency(urgency string) int {
+func UrgencyRank(urgency string) int {
 	return slices.Index([]string{"low", "medium", "high", "critical"}, urgency) + 1
 }
 
@@ -104,7 +104,7 @@ func Urgency(urgency string) int {
 // given urgency.
 func maxUrgency(urgency, severity string) string {
 	fromSeverity := map[string]string{"low": "low", "moderate": "medium", "important": "high", "critical": "critical"}[strings.ToLower(severity)]
-	return ifElse(Urgency(fromSeverity) > Urgency(urgency), fromSeverity, urgency)
+	return ifElse(UrgencyRank(fromSeverity) > UrgencyRank(urgency), fromSeverity, urgency)
 }
 
 // splitNameVersion splits "name-version-release" into "name" and "version-release".
@@ -178,7 +178,7 @@ func updatesReader(manager packageManager) readFunc {
 		if err != nil {
 			return reading{}, err
 		}
-		if reason := posture.OldLists(u, req.now); reason != "" && !slices.ContainsFunc(u.Packages, (*fleetv1.PendingUpdate).GetSecurity) {
+		if reason := posture.StaleListsReason(u, req.now); reason != "" && !slices.ContainsFunc(u.Packages, (*fleetv1.PendingUpdate).GetSecurity) {
 			markSecurityUnknown(u, reason)
 		}
 		return updatesReading(u), nil

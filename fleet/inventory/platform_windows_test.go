@@ -99,7 +99,7 @@ func TestProgramsOfBothViewsAndOfUsers(t *testing.T) {
 	set(t, machineKey(`SOFTWARE\`+uninstall+"5"), map[string]any{"DisplayName": "Test patch", "ParentKeyName": "x"})
 	set(t, registryKey{registry.CURRENT_USER, `Software\` + uninstall + "6"}, map[string]any{"DisplayName": "Test own", "DisplayVersion": "6"})
 	set(t, machineKey(`SOFTWARE\Microsoft\Windows NT\CurrentVersion\ProfileList\`+absent), map[string]any{"ProfileImagePath": `C:\Users\Jörg Müller`})
-	r, err := readWindowsPackages(t.Context(), readRequest{last: reading{Kept: map[string]string{absent + "\nTest away\n7": "", absent + "0\nTest deleted\n8": ""}}})
+	r, err := readWindowsPackages(t.Context(), readRequest{last: reading{SavedValues: map[string]string{absent + "\nTest away\n7": "", absent + "0\nTest deleted\n8": ""}}})
 	check(t, err)
 	var got []string
 	for _, p := range r.packages.GetPackages() {

@@ -64,31 +64,31 @@ func (r *reading) trackRestarts(name, properties string, inAutoRestart bool, req
 	counter := findSetting(properties, "NRestarts", "=") // since systemd 235
 	current := restartState{count: parseNumber(counter), awaitsRestart: inAutoRestart && findSetting(properties, "Result", "=") != "success"}
 	var last restartState
-	_, err := fmt.Sscan(req.last.Kept[name], &last.count, &last.countBefore, &last.awaitsRestart, &last.isLooping)
+	_, err := fmt.Sscan(req.last.SavedValues[name], &last.count, &last.countBefore, &last.awaitsRestart, &last.isLooping)
 
-	switch lastRestart := req.last.Seen[name]; {
+	switch lastRestart := req.last.SavedTimes[name]; {
 	case err != nil, current.count < last.count:
 		// There is no saved state, or a start by hand has reset the counter.
 		current.countBefore = current.count
 		current.isLooping = last.isLooping && current.awaitsRestart
-		r.Seen[name] = req.now
+		r.SavedTimes[name] = req.now
 	// The service has been restarted, or is about to be. It is also in a loop if it awaits a
 	// restart at two readings in a row, unless the counter shows at most one restart.
 	case current.count > last.count, current.awaitsRestart:
 		current.countBefore = last.countBefore
-		r.Seen[name] = req.now
+		r.SavedTimes[name] = req.now
 		current.isLooping = last.isLooping || current.count-current.countBefore >= loopRestarts || current.awaitsRestart && last.awaitsRestart && (current.count > 1 || counter == "")
 	// It is too early to call the service steady.
 	case req.now.Sub(lastRestart) < steadyAfter:
 		current.countBefore = last.countBefore
 		current.isLooping = last.isLooping
-		r.Seen[name] = lastRestart
+		r.SavedTimes[name] = lastRestart
 	// The service runs steadily, so the series of restarts has ended.
 	default:
 		current.countBefore = current.count
 	}
 
-	r.Kept[name] = fmt.Sprintln(current.count, current.countBefore, current.awaitsRestart, current.isLooping)
+	r.SavedValues[name] = fmt.Sprintln(current.count, current.countBefore, current.awaitsRestart, current.isLooping)
 	return current.isLooping
 }
 
@@ -96,7 +96,7 @@ func (r *reading) trackRestarts(name, properties string, inAutoRestart bool, req
 func previouslyFailed(req readRequest) (names []string) {
 	for _, g := range req.last.Gauges {
 		if g.Name == series.ServiceFailed {
-			names = append(names, g.Thing)
+			names = append(names, g.Subject)
 		}
 	}
 	return names
@@ -114,7 +114,7 @@ func (r *reading) addRemovedGauges(removed []string, req readRequest) {
 		r.Gauges = append(r.Gauges, gauge{series.ServiceRemoved, name, 1, req.now})
 	}
 	for _, g := range req.last.Gauges {
-		if g.Name == series.ServiceRemoved && req.now.Sub(g.Time) < recentPeriod && !hasService(r.Part.GetServices(), g.Thing) {
+		if g.Name == series.ServiceRemoved && req.now.Sub(g.Time) < recentPeriod && !hasService(r.Part.GetServices(), g.Subject) {
 			r.Gauges = append(r.Gauges, g)
 		}
 	}

@@ -33,7 +33,7 @@ func (c *Collector) samplesAt(now time.Time) []fleet.Sample {
 		case series.CertificateRemaining:
 			g.Value = -age.Seconds()
 		}
-		out = append(out, fleet.Sample{Name: g.Name, Thing: g.Thing, Value: g.Value})
+		out = append(out, fleet.Sample{Name: g.Name, LabelValue: g.Subject, Value: g.Value})
 	}
 	return out
 }
@@ -41,16 +41,16 @@ func (c *Collector) samplesAt(now time.Time) []fleet.Sample {
 // gauge is the stored form of a sample. For a metric that depends on the clock, such as an age,
 // samplesAt computes the sample from Time.
 type gauge struct {
-	Name  string    `json:"name"`
-	Thing string    `json:"thing,omitempty"`
-	Value float64   `json:"value,omitempty"`
-	Time  time.Time `json:"time,omitzero"`
+	Name    string    `json:"name"`
+	Subject string    `json:"thing,omitempty"`
+	Value   float64   `json:"value,omitempty"`
+	Time    time.Time `json:"time,omitzero"`
 }
 
 func countGauge(name string, n int) gauge { return gauge{Name: name, Value: float64(n)} }
 
 func boolGauge(name, subject string, value bool) gauge {
-	return gauge{Name: name, Thing: subject, Value: ifElse(value, 1.0, 0)}
+	return gauge{Name: name, Subject: subject, Value: ifElse(value, 1.0, 0)}
 }
 
 // updateGauges collects the gauges of all readings and of the collector's state, and publishes them
@@ -78,7 +78,7 @@ func (c *Collector) updateGauges(now time.Time) {
 		all = append(all, gauge{Name: series.PostureScore, Value: float64(score) / 100})
 	}
 
-	slices.SortFunc(all, func(a, b gauge) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Thing, b.Thing)) })
+	slices.SortFunc(all, func(a, b gauge) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Subject, b.Subject)) })
 	c.gauges.Store(&all)
 }
 

@@ -46,7 +46,7 @@ func (w *windowsMachine) readFirewall(_ context.Context, req readRequest) (readi
 	if !installed {
 		service, installed = states["MpsSvc"] // before Windows 10, version 1709
 	}
-	running := service.Word() == "running"
+	running := service.StateName() == "running"
 	switch {
 	case !installed:
 		return reading{}, unsupportedErrorf("the service of Windows Firewall is not installed")
@@ -58,7 +58,7 @@ func (w *windowsMachine) readFirewall(_ context.Context, req readRequest) (readi
 	if err != nil {
 		return reading{}, fmt.Errorf("read the firewall's rules: %w", err)
 	}
-	f, err := settings.Judge(func() ([]string, error) { return com.Timed("firewall profiles", profilesInUse) })
+	f, err := settings.Judge(func() ([]string, error) { return com.WithTimeout("firewall profiles", profilesInUse) })
 	if err != nil {
 		return reading{}, fmt.Errorf("ask which profile of the firewall is in use: %w", err)
 	}
@@ -182,8 +182,8 @@ func readScanners(queryWMI func(namespace, class string, properties ...string) (
 	r := newReading(&fleetv1.Inventory{Antivirus: defender})
 	// If the signatures are missing, their age keeps growing. It counts from the last known
 	// signatures, or else from the first reading.
-	r.Seen = map[string]time.Time{"signatures": ifElse(defender.SignaturesTime > 0, time.UnixMilli(defender.SignaturesTime), cmp.Or(req.last.Seen["signatures"], req.now))}
-	r.Gauges = []gauge{{Name: series.VirusSignaturesAge, Time: r.Seen["signatures"]}}
+	r.SavedTimes = map[string]time.Time{"signatures": ifElse(defender.SignaturesTime > 0, time.UnixMilli(defender.SignaturesTime), cmp.Or(req.last.SavedTimes["signatures"], req.now))}
+	r.Gauges = []gauge{{Name: series.VirusSignaturesAge, Time: r.SavedTimes["signatures"]}}
 	if !inCharge {
 		return r, unsupportedErrorf("Defender is switched off, and looks for no viruses")
 	}
@@ -219,7 +219,7 @@ const defenderStopped = 0x800106ba
 // counts from the last reading at which they were up to date.
 func otherScannerReading(p winfacts.Product, req readRequest) (reading, error) {
 	r := newReading(&fleetv1.Inventory{Antivirus: &fleetv1.Antivirus{Name: p.Name, Running: p.On, SignaturesCurrent: &p.Current}})
-	r.Seen = map[string]time.Time{"signatures": ifElse(p.Current, req.now, cmp.Or(req.last.Seen["signatures"], req.now))}
-	r.Gauges = []gauge{{Name: series.VirusSignaturesAge, Time: r.Seen["signatures"]}}
+	r.SavedTimes = map[string]time.Time{"signatures": ifElse(p.Current, req.now, cmp.Or(req.last.SavedTimes["signatures"], req.now))}
+	r.Gauges = []gauge{{Name: series.VirusSignaturesAge, Time: r.SavedTimes["signatures"]}}
 	return r, unsupportedErrorf("the scanner is another maker's, which does not tell what it finds")
 }

@@ -44,7 +44,7 @@ func (m machine) readServices(ctx context.Context, req readRequest) (reading, er
 		return reading{}, err
 	}
 
-	saved := reading{Kept: map[string]string{}, Seen: map[string]time.Time{}}
+	saved := reading{SavedValues: map[string]string{}, SavedTimes: map[string]time.Time{}}
 	for _, s := range all {
 		isLooping := slices.Contains(mayBeRestarting, s.Name) && saved.trackRestarts(s.Name, properties[s.Name], inAutoRestart[s.Name], req)
 		if isLooping || s.State == "starting" && slices.Contains(failedBefore, s.Name) {
@@ -53,8 +53,8 @@ func (m machine) readServices(ctx context.Context, req readRequest) (reading, er
 	}
 
 	r := servicesReading(all)
-	r.Kept = saved.Kept
-	r.Seen = saved.Seen
+	r.SavedValues = saved.SavedValues
+	r.SavedTimes = saved.SavedTimes
 	r.addRemovedGauges(slices.DeleteFunc(unlisted, func(name string) bool { return findSetting(properties[name], "LoadState", "=") == "loaded" }), req)
 	return r, nil
 }

@@ -130,14 +130,14 @@ func (m machine) readDiskHealth(ctx context.Context, req readRequest) (reading, 
 func healthReading(disks []*fleetv1.Disk, req readRequest, queryHealth func(disk string) (health, detail string, err error)) (_ reading, err error) {
 	failing := newFactSet("disk_health")
 	r := newReading(&fleetv1.Inventory{Disks: disks}, failing)
-	r.Seen = map[string]time.Time{} // when each disk last reported its health
+	r.SavedTimes = map[string]time.Time{} // when each disk last reported its health
 	copyHealth(disks, req.last.Part.GetDisks())
 
 	for _, d := range disks {
 		health, detail, queryErr := queryHealth(d.Name)
-		lastReported, hasReported := req.last.Seen[diskID(d)]
+		lastReported, hasReported := req.last.SavedTimes[diskID(d)]
 		if hasReported || health != "" {
-			r.Seen[diskID(d)] = ifElse(health != "", req.now, lastReported)
+			r.SavedTimes[diskID(d)] = ifElse(health != "", req.now, lastReported)
 		}
 		if queryErr != nil {
 			detail = queryErr.Error()

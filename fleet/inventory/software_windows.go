@@ -47,7 +47,7 @@ func readWindowsPackages(_ context.Context, req readRequest) (reading, error) {
 	}
 
 	// For the other users, keep the programs from the last reading.
-	for _, entry := range slices.Sorted(maps.Keys(req.last.Kept)) {
+	for _, entry := range slices.Sorted(maps.Keys(req.last.SavedValues)) {
 		if sid, _, _ := strings.Cut(entry, "\n"); !wasRead[sid] && len(userPrograms) < maxProgramsOfAllUsers {
 			userPrograms[entry] = ""
 		}
@@ -77,7 +77,7 @@ func readWindowsPackages(_ context.Context, req readRequest) (reading, error) {
 
 	r := newReading(&fleetv1.Inventory{PackageCount: uint32(len(list.Packages))})
 	r.packages = list
-	r.Kept = userPrograms
+	r.SavedValues = userPrograms
 	return r, nil
 }
 
@@ -161,16 +161,16 @@ func windowsServicesReading(states map[string]winfacts.Service, req readRequest)
 	var all []*fleetv1.SystemService
 	failedSince := map[string]time.Time{}
 	for _, name := range slices.Sorted(maps.Keys(states)) {
-		s := &fleetv1.SystemService{Name: name, State: states[name].Word()}
+		s := &fleetv1.SystemService{Name: name, State: states[name].StateName()}
 		if s.State == "failed" {
-			failedSince[name] = cmp.Or(req.last.Seen[name], req.now)
+			failedSince[name] = cmp.Or(req.last.SavedTimes[name], req.now)
 			s.State = ifElse(req.now.Sub(failedSince[name]).Abs() >= minFailedTime, "failed", "stopped")
 		}
 		all = append(all, s)
 	}
 
 	r := servicesReading(all)
-	r.Seen = failedSince
+	r.SavedTimes = failedSince
 	r.addRemovedGauges(slices.DeleteFunc(previouslyFailed(req), func(name string) bool { return hasService(all, name) }), req)
 	return r
 }

@@ -65,8 +65,8 @@ type reading struct {
 	// SavedTimes and SavedValues are the source's memory: it gets them back in its next request,
 	// and chooses their keys itself. SavedTimes dates things that carry no time of their own.
 	// SavedValues has values that cannot be read at all times.
-	Seen map[string]time.Time `json:"seen,omitempty"`
-	Kept map[string]string    `json:"kept,omitempty"`
+	SavedTimes  map[string]time.Time `json:"seen,omitempty"`
+	SavedValues map[string]string    `json:"kept,omitempty"`
 
 	// facts are compared with the previous ones to produce events.
 	facts       []factSet

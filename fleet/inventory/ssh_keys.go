@@ -119,12 +119,12 @@ func (m machine) readKeyFiles(files []keyFile, req readRequest) (reading, error)
 	keys := newFactSet(sshKeyCategory)
 	keys.suppressEvent = map[string]bool{}
 	neverRead := map[string]string{followsSettingsKey: ""}
-	_, lastFollowedSettings := req.last.Kept[followsSettingsKey]
+	_, lastFollowedSettings := req.last.SavedValues[followsSettingsKey]
 	var firstErr error
 
 	for _, f := range files {
 		fileKeys, err := m.readKeyFile(f.path)
-		_, wasNeverRead := req.last.Kept[f.owner]
+		_, wasNeverRead := req.last.SavedValues[f.owner]
 		for fingerprint, description := range fileKeys {
 			subject := sanitiseText(f.owner + " " + fingerprint)
 			keys.values[subject] = description
@@ -149,7 +149,7 @@ func (m machine) readKeyFiles(files []keyFile, req readRequest) (reading, error)
 	}
 
 	r := newReading(&fleetv1.Inventory{}, keys)
-	r.Kept = neverRead
+	r.SavedValues = neverRead
 	return r, firstErr
 }
 

@@ -149,7 +149,7 @@ func TestAHomeThatIsNotMountedLosesNoKey(t *testing.T) {
 func TestKeysThatCouldNeverBeReadAreNotNew(t *testing.T) {
 	f := newFakeMachine(t)
 	f.start()
-	f.c.state.Readings["ssh_keys"] = reading{Kept: map[string]string{"ann": ""}}
+	f.c.state.Readings["ssh_keys"] = reading{SavedValues: map[string]string{"ann": ""}}
 	f.write(annsKeys, keyLine(1, ""))
 	f.after(time.Minute)
 	f.expect()
@@ -193,6 +193,6 @@ func TestAUsersManyKeysDisplaceNoAlertOfAnother(t *testing.T) {
 	}
 
 	equal(t, len(s.Incidents), series.MaxIncidents)
-	equal(t, s.Incidents[0].Thing, "root SHA256:first")
-	equal(t, s.Incidents[len(s.Incidents)-1].Thing, "www-data SHA256:29")
+	equal(t, s.Incidents[0].Subject, "root SHA256:first")
+	equal(t, s.Incidents[len(s.Incidents)-1].Subject, "www-data SHA256:29")
 }

@@ -28,7 +28,7 @@ type state struct {
 	ClosedListeners map[string]time.Time `json:"closed_listeners"`
 	// MetricsLastSeen maps a section, and then a metric, to the last time that the section had a
 	// gauge for that metric.
-	Given map[string]map[string]time.Time `json:"given"`
+	MetricsLastSeen map[string]map[string]time.Time `json:"given"`
 	// ListsFetched is the last known fetch time of the package lists.
 	ListsFetched time.Time `json:"lists_fetched,omitzero"`
 	// Logins is the state of the review of the login log.
@@ -63,7 +63,7 @@ func decodeState(data []byte) state {
 		s = state{}
 	}
 	return state{
-		Readings: orEmpty(s.Readings), Facts: orEmpty(s.Facts), Given: orEmpty(s.Given), ListsFetched: s.ListsFetched,
+		Readings: orEmpty(s.Readings), Facts: orEmpty(s.Facts), MetricsLastSeen: orEmpty(s.MetricsLastSeen), ListsFetched: s.ListsFetched,
 		NewAdmins: orEmpty(s.NewAdmins), NewListeners: orEmpty(s.NewListeners), ClosedListeners: orEmpty(s.ClosedListeners),
 		Logins: s.Logins, Incidents: s.Incidents,
 	}

@@ -19,7 +19,7 @@ const (
 // sent and saved. It returns an error only to say that a list was cut.
 func (r *reading) sanitise() error {
 	for i := range r.Gauges {
-		r.Gauges[i].Thing = sanitiseText(r.Gauges[i].Thing)
+		r.Gauges[i].Subject = sanitiseText(r.Gauges[i].Subject)
 	}
 	for i, f := range r.facts {
 		r.facts[i].values = make(map[string]string, len(f.values))

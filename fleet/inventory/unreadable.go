@@ -16,8 +16,8 @@ const uninstalledAfter = 7 * day
 // never had is not a fault. It also updates the section's entry in MetricsLastSeen.
 func (c *Collector) checkUnreadable(s *source, now time.Time) bool {
 	r, cause := c.state.Readings[s.section], ifElse(s.fileMissing, causeUnsupported, s.unread.GetCause())
-	lastSeen := orEmpty(c.state.Given[s.section])
-	c.state.Given[s.section] = lastSeen
+	lastSeen := orEmpty(c.state.MetricsLastSeen[s.section])
+	c.state.MetricsLastSeen[s.section] = lastSeen
 
 	// Forget the earlier metrics after a successful reading, or once their program counts as
 	// uninstalled.

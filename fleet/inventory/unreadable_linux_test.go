@@ -303,8 +303,8 @@ func FuzzCertificatesAndArrays(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		_, _, _ = parseCertificate(data)
 		for _, g := range parseMdstat(string(data)) {
-			if !strings.HasPrefix(g.Thing, "md") {
-				t.Errorf("found %q", g.Thing)
+			if !strings.HasPrefix(g.Subject, "md") {
+				t.Errorf("found %q", g.Subject)
 			}
 		}
 	})

@@ -41,14 +41,14 @@ func (cfg Config) withHostView(read readFunc) readFunc {
 func backupReader(patterns []string) readFunc {
 	return func(_ context.Context, req readRequest) (reading, error) {
 		r := newReading(&fleetv1.Inventory{})
-		r.Seen = map[string]time.Time{}
+		r.SavedTimes = map[string]time.Time{}
 		var errs []error
 		for _, pattern := range sortedUnique(patterns) {
 			newest, err := newestFileTime(pattern, req.now.Add(24*time.Hour))
 			errs = append(errs, err)
-			r.Seen[pattern] = cmp.Or(newest, req.last.Seen[pattern], req.now)
+			r.SavedTimes[pattern] = cmp.Or(newest, req.last.SavedTimes[pattern], req.now)
 			r.Part.Backups = append(r.Part.Backups, &fleetv1.WatchedBackup{Path: pattern, Time: max(0, newest.UnixMilli())})
-			r.Gauges = append(r.Gauges, gauge{Name: series.BackupAge, Thing: pattern, Time: r.Seen[pattern]})
+			r.Gauges = append(r.Gauges, gauge{Name: series.BackupAge, Subject: pattern, Time: r.SavedTimes[pattern]})
 		}
 		return r, errors.Join(errs...)
 	}

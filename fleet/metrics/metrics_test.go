@@ -22,7 +22,7 @@ import (
 func (r reading) values() map[string]float64 {
 	out := map[string]float64{}
 	for _, s := range r {
-		out[s.Name+s.Thing] = s.Value
+		out[s.Name+s.LabelValue] = s.Value
 	}
 	return out
 }

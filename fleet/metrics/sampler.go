@@ -22,11 +22,11 @@ type Config struct {
 	Outbox fleet.Outbox
 	// ExtraSamples returns samples to add to each reading. It must not block, and may be nil. While
 	// its samples are incomplete, it includes series.Settled with the value 0.
-	More func() []fleet.Sample
+	ExtraSamples func() []fleet.Sample
 	// A value on SampleNow makes the Sampler take the next reading early. SampleNow may be nil.
-	Early <-chan struct{}
+	SampleNow <-chan struct{}
 	// Interval is the time between readings. Zero means a minute.
-	Every time.Duration
+	Interval time.Duration
 	// WithHostFiles calls a function with the host's view of the file system, in place of the
 	// restricted view of the node's service. It may be nil.
 	WithHostFiles func(func() error) error
@@ -45,7 +45,7 @@ type Sampler struct {
 
 // New returns a Sampler. It takes no readings until Run is called.
 func New(cfg Config) *Sampler {
-	cfg.Every = cmp.Or(cfg.Every, time.Minute)
+	cfg.Interval = cmp.Or(cfg.Interval, time.Minute)
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "metrics")
 	return &Sampler{cfg: cfg, mounts: mountMeter{usage: withPurgeableSpace(cfg.readUsageOnHost, askMacCapacity)}, ready: make(chan struct{})}
 }
@@ -56,16 +56,16 @@ func New(cfg Config) *Sampler {
 // returned.
 func (s *Sampler) Run(ctx context.Context) error {
 	before := readCounters(ctx)
-	timer := time.NewTimer(min(time.Second, s.cfg.Every))
+	timer := time.NewTimer(min(time.Second, s.cfg.Interval))
 	defer timer.Stop()
 
-	minInterval := min(2*time.Second, s.cfg.Every) // rates over a shorter time are mostly noise
-	for wait := minInterval + rand.N(s.cfg.Every-minInterval+1); ; wait = s.cfg.Every {
+	minInterval := min(2*time.Second, s.cfg.Interval) // rates over a shorter time are mostly noise
+	for wait := minInterval + rand.N(s.cfg.Interval-minInterval+1); ; wait = s.cfg.Interval {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-timer.C:
-		case <-s.cfg.Early:
+		case <-s.cfg.SampleNow:
 			if !retry.Pause(ctx, minInterval) {
 				return nil
 			}
@@ -114,7 +114,7 @@ type reading []fleet.Sample
 func (r *reading) add(name string, value float64) { r.addLabelled(name, "", value) }
 
 func (r *reading) addLabelled(name, label string, value float64) {
-	*r = append(*r, fleet.Sample{Name: name, Thing: label, Value: value})
+	*r = append(*r, fleet.Sample{Name: name, LabelValue: label, Value: value})
 }
 
 // takeReading measures the machine, and returns the complete reading, trimmed to the limits of
@@ -144,8 +144,8 @@ func (s *Sampler) takeReading(ctx context.Context, a activity) reading {
 	r.addSystemTotals(ctx)
 	volumes := listVolumes(ctx)
 	r = append(r, s.mounts.readSamples(ctx, volumes)...)
-	if s.cfg.More != nil {
-		r = append(r, s.cfg.More()...)
+	if s.cfg.ExtraSamples != nil {
+		r = append(r, s.cfg.ExtraSamples()...)
 	}
 
 	r.addSettled(len(volumes) > 0 && time.Duration(uptimeSeconds)*time.Second >= bootSettleTime)

@@ -33,7 +33,7 @@ func (o fakeOutbox) Put(_ fleet.Lane, entry []byte) error {
 func TestSamplerReadsThisMachine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out, began := make(fakeOutbox, 1), time.Now()
-		s := New(Config{Outbox: out, More: func() []fleet.Sample { return []fleet.Sample{{Name: series.UpdatesPending, Value: 3}} }})
+		s := New(Config{Outbox: out, ExtraSamples: func() []fleet.Sample { return []fleet.Sample{{Name: series.UpdatesPending, Value: 3}} }})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- s.Run(ctx) }()
@@ -73,7 +73,7 @@ func TestTheFirstIntervalIsLongEnoughForRates(t *testing.T) {
 	for range 20 {
 		synctest.Test(t, func(t *testing.T) {
 			out := make(fakeOutbox, 1)
-			go func() { _ = New(Config{Outbox: out, Every: 5 * time.Second}).Run(t.Context()) }()
+			go func() { _ = New(Config{Outbox: out, Interval: 5 * time.Second}).Run(t.Context()) }()
 			<-out
 			first := time.Now()
 			<-out
@@ -88,7 +88,7 @@ func TestAReadingComesEarlyWhenAskedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := make(fakeOutbox, 1)
 		early := make(chan struct{})
-		go func() { _ = New(Config{Outbox: out, Early: early}).Run(t.Context()) }()
+		go func() { _ = New(Config{Outbox: out, SampleNow: early}).Run(t.Context()) }()
 		<-out
 		<-out
 		asked := time.Now()

@@ -71,7 +71,7 @@ func diskCounters(context.Context) map[string]disk.IOCountersStat {
 	const ioctlDiskPerformance, size = 0x70020, 88
 	disks := map[string]disk.IOCountersStat{}
 	for d := range winsys.Disks() {
-		if answer, err := d.Ask(ioctlDiskPerformance, nil, size, size); err == nil {
+		if answer, err := d.Query(ioctlDiskPerformance, nil, size, size); err == nil {
 			disks[d.Name] = parseDiskPerformance(answer)
 		}
 	}

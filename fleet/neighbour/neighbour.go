@@ -37,9 +37,9 @@ type Neighbour struct {
 }
 
 // NotFoundError says why a machine has no neighbour, and what the user can do about it.
-type Missing struct{ Reason, Hint string }
+type NotFoundError struct{ Reason, Hint string }
 
-func (m Missing) Error() string { return m.Reason }
+func (m NotFoundError) Error() string { return m.Reason }
 
 // MaxCards is the maximum length of Neighbour.Cards.
 const MaxCards = 4
@@ -91,10 +91,10 @@ func (m Machine) isInSubnet(c Card) bool {
 
 // Find returns the members that can wake sleeper, the most likely to succeed first. interfaces are
 // the sleeper's network interfaces. If no member can wake it, the error is a NotFoundError.
-func Of(sleeper Machine, interfaces []*fleetv1.NetworkInterface, members []Machine) ([]Neighbour, error) {
+func Find(sleeper Machine, interfaces []*fleetv1.NetworkInterface, members []Machine) ([]Neighbour, error) {
 	cards := lanCards(interfaces)
 	if len(cards) == 0 {
-		return nil, Missing{"its last inventory has no network card with an address in a LAN", "switch it on by hand, or from its provider's console"}
+		return nil, NotFoundError{"its last inventory has no network card with an address in a LAN", "switch it on by hand, or from its provider's console"}
 	}
 
 	var found []Neighbour
@@ -131,16 +131,16 @@ func Of(sleeper Machine, interfaces []*fleetv1.NetworkInterface, members []Machi
 	switch {
 	case len(found) > 0:
 	case firstDenied != "":
-		return nil, Missing{fmt.Sprintf("%s is in its LAN, but you may not run jobs there as root", firstDenied), "ask an admin for the grant run as root on " + firstDenied}
+		return nil, NotFoundError{fmt.Sprintf("%s is in its LAN, but you may not run jobs there as root", firstDenied), "ask an admin for the grant run as root on " + firstDenied}
 	case firstOffline != "":
-		return nil, Missing{fmt.Sprintf("the other machines in its LAN, such as %s, are offline too", firstOffline), "keep one machine in that LAN switched on"}
+		return nil, NotFoundError{fmt.Sprintf("the other machines in its LAN, such as %s, are offline too", firstOffline), "keep one machine in that LAN switched on"}
 	case firstElsewhere != "":
-		return nil, Missing{
+		return nil, NotFoundError{
 			fmt.Sprintf("%s has an address in the same subnet, but is not known to be at the same site or public address", firstElsewhere),
 			fmt.Sprintf("if they share a LAN: warren device set %s %s --site SITE", sleeper.Name, firstElsewhere),
 		}
 	default:
-		return nil, Missing{fmt.Sprintf("no other machine that you may read is in its LAN %s", subnet), "add a machine in that LAN to the mesh"}
+		return nil, NotFoundError{fmt.Sprintf("no other machine that you may read is in its LAN %s", subnet), "add a machine in that LAN to the mesh"}
 	}
 
 	// A shared public address ranks above a shared site, because a laptop keeps its site wherever

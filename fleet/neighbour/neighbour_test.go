@@ -46,7 +46,7 @@ func TestOf(t *testing.T) {
 		{"offline", []Machine{offline}, "the other machines in its LAN, such as off, are offline too"},
 		{"denied", []Machine{offline, denied}, "boss is in its LAN, but you may not"},
 	} {
-		found, err := Of(sleeper, interfaces, append(c.members, sleeper))
+		found, err := Find(sleeper, interfaces, append(c.members, sleeper))
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = fmt.Sprint(found[0].Name, " ", found[0].Cards)
@@ -55,7 +55,7 @@ func TestOf(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", c.about, got, c.want)
 		}
 	}
-	if _, err := Of(sleeper, interfaces[2:], nil); err == nil || !strings.Contains(err.Error(), "no network card") {
+	if _, err := Find(sleeper, interfaces[2:], nil); err == nil || !strings.Contains(err.Error(), "no network card") {
 		t.Errorf("without a card: %v", err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // startLossless starts the outbox with one lossless lane of four segments, each of two entries.
 func (m *machine) startLossless() {
 	m.Outbox = Open(Config{Dir: m.dir, Lanes: []Lane{
-		{Name: fleet.Samples, MaxEntries: 100, MaxBytes: 8 * (headerSize + 100), Batch: 2 * (headerSize + 100), Lossless: true},
+		{Name: fleet.Samples, MaxEntries: 100, MaxBytes: 8 * (headerSize + 100), BatchSize: 2 * (headerSize + 100), Lossless: true},
 	}})
 }
 

@@ -19,10 +19,10 @@ type Lane struct {
 	MaxEntries, MaxBytes int
 	// BatchSize is how many bytes fill a segment file, and so are sent at once. 0 means 32 kB. A
 	// backlog is sent at up to one batch a second.
-	Batch int
+	BatchSize int
 	// IdleRecheck is how long a lane without new entries waits before it asks a controller which
 	// entries the controller holds. 0 means two minutes.
-	Quiet time.Duration
+	IdleRecheck time.Duration
 	// Lossless makes Put refuse an entry that cannot be written to disk, or that would displace an
 	// entry that no controller has yet.
 	Lossless bool
@@ -49,7 +49,7 @@ func openWithClock(cfg Config, c clock) *Outbox {
 	sharedTimeline := &timeline{clock: c}
 
 	for _, laneCfg := range cfg.Lanes {
-		l := &lane{name: laneCfg.Name, maxEntries: laneCfg.MaxEntries, maxBytes: laneCfg.MaxBytes, batchSize: cmp.Or(laneCfg.Batch, defaultSegmentSize), idleRecheck: laneCfg.Quiet, lossless: laneCfg.Lossless}
+		l := &lane{name: laneCfg.Name, maxEntries: laneCfg.MaxEntries, maxBytes: laneCfg.MaxBytes, batchSize: cmp.Or(laneCfg.BatchSize, defaultSegmentSize), idleRecheck: laneCfg.IdleRecheck, lossless: laneCfg.Lossless}
 		o.lanes = append(o.lanes, l)
 		l.dir = filepath.Join(cfg.Dir, string(l.name))
 		l.timeline = sharedTimeline

@@ -485,6 +485,6 @@ func lanes() []Lane {
 		{Name: fleet.Inventory, MaxEntries: 1, MaxBytes: MaxEntry},
 		{Name: fleet.Packages, MaxEntries: 1, MaxBytes: MaxEntry},
 		{Name: fleet.Events, MaxEntries: 20_000, MaxBytes: 8 << 20},
-		{Name: fleet.Results, MaxEntries: 20_000, MaxBytes: 16 << 20, Quiet: 6 * time.Hour},
+		{Name: fleet.Results, MaxEntries: 20_000, MaxBytes: 16 << 20, IdleRecheck: 6 * time.Hour},
 	}
 }

@@ -46,7 +46,7 @@ func (r *run) applyUpdates(ctx context.Context) error {
 	if r.request.securityOnly && updates.GetSecurityUnknown() {
 		err = errors.Join(err, fmt.Errorf("security updates cannot be identified for certain, since %s: apply all updates, without --security", updates.GetSecurityReason()))
 	}
-	if staleReason := posture.OldLists(updates, time.Now()); staleReason != "" && refreshErr == nil {
+	if staleReason := posture.StaleListsReason(updates, time.Now()); staleReason != "" && refreshErr == nil {
 		r.printLine("More updates may be waiting: %s.", staleReason)
 	}
 	return errors.Join(err, refreshErr)

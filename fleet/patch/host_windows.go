@@ -26,7 +26,7 @@ func thisHost() host {
 }
 
 func defaultSources() softwareSources {
-	return softwareSources{web: &http.Client{}, Folders: winpkg.UsualFolders()}
+	return softwareSources{web: &http.Client{}, Folders: winpkg.DefaultFolders()}
 }
 
 func newUpdateAgent() updateAgent { return &wua.Agent{} }

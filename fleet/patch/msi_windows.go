@@ -123,7 +123,7 @@ func (s *programRun) obtainMSI(ctx context.Context, i installer) (string, error)
 		case errors.Is(err, os.ErrNotExist):
 			err = errors.New("this machine has no such file: copy it there with warren cp")
 		}
-		if err != nil || winpkg.OnlyAdministrators(filepath.Dir(path), winpkg.MayWrite) == nil {
+		if err != nil || winpkg.CheckAdminsOnly(filepath.Dir(path), winpkg.MayWrite) == nil {
 			return path, err
 		}
 		i.location = path
@@ -177,7 +177,7 @@ func (s *programRun) runMsiexec(ctx context.Context, operation, properties strin
 	code, err := s.runInstaller(ctx, path, operation+` /qn /norestart /liwe "`+log+`" REBOOT=ReallySuppress`+properties)
 	if err = s.checkExitCode(path, code, err); err != nil {
 		data, _ := os.ReadFile(log) // msiexec may have failed before it wrote a log
-		lines := slices.DeleteFunc(strings.Split(string(textfile.ByMark(data)), "\n"), func(line string) bool {
+		lines := slices.DeleteFunc(strings.Split(string(textfile.DecodeLenient(data)), "\n"), func(line string) bool {
 			return strings.TrimSpace(line) == "" || strings.HasPrefix(line, "Property(")
 		})
 		for _, line := range lines[max(0, len(lines)-logLines):] {

@@ -143,7 +143,7 @@ func machinePatches(hit *fleetv1.SearchHit, inv *fleetv1.Inventory, now time.Tim
 	m.Security = u.GetSecurity()
 	m.SecurityUnknown = u.GetSecurityUnknown()
 	m.ListsTime = u.GetListsTime()
-	m.Stale = u.GetListsTime() == 0 || posture.OldLists(u, now) != ""
+	m.Stale = u.GetListsTime() == 0 || posture.StaleListsReason(u, now) != ""
 	m.StalestSource = u.GetStalestSource()
 	m.OldKernels = u.GetOldKernels()
 	m.HeldSecurity = u.GetHeldSecurity()
@@ -172,7 +172,7 @@ func updatesByVersion(machines []*jobv1.MachinePatches, pending [][]*fleetv1.Pen
 
 			p.Security = p.GetSecurity() || u.GetSecurity()
 			p.Devices = append(p.Devices, machines[i].GetRecord().GetName())
-			if inventory.Urgency(u.GetUrgency()) > inventory.Urgency(p.GetUrgency()) {
+			if inventory.UrgencyRank(u.GetUrgency()) > inventory.UrgencyRank(p.GetUrgency()) {
 				p.Urgency = u.GetUrgency()
 			}
 			if at, listed := slices.BinarySearch(p.GetInstalled(), u.GetInstalled()); !listed {
@@ -183,9 +183,9 @@ func updatesByVersion(machines []*jobv1.MachinePatches, pending [][]*fleetv1.Pen
 
 	rank := func(p *jobv1.Patch) int {
 		if p.GetSecurity() {
-			return 10 + inventory.Urgency(p.GetUrgency())
+			return 10 + inventory.UrgencyRank(p.GetUrgency())
 		}
-		return inventory.Urgency(p.GetUrgency())
+		return inventory.UrgencyRank(p.GetUrgency())
 	}
 	slices.SortFunc(out, func(a, b *jobv1.Patch) int {
 		return cmp.Or(rank(b)-rank(a), cmp.Compare(a.GetName(), b.GetName()), cmp.Compare(a.GetAvailable(), b.GetAvailable()))

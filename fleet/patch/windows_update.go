@@ -128,9 +128,9 @@ func (w *windowsUpdate) installUpdate(ctx context.Context, u wua.Update) error {
 // machine next.
 func (w *windowsUpdate) commitStaged(tried []wua.Update) error {
 	staged := slices.DeleteFunc(tried, func(u wua.Update) bool {
-		return u.Waits() || !slices.ContainsFunc(w.changes, func(c change) bool { return c.Update == u.ID })
+		return u.IsPending() || !slices.ContainsFunc(w.changes, func(c change) bool { return c.Update == u.ID })
 	})
-	featureIndex := slices.IndexFunc(staged, wua.Update.Feature)
+	featureIndex := slices.IndexFunc(staged, wua.Update.IsFeature)
 	if len(staged) == 0 || featureIndex < 0 && !w.agent.RebootRequired() {
 		return nil
 	}
@@ -160,19 +160,19 @@ func (w *windowsUpdate) chooseUpdates(missing []wua.Update) (chosen []wua.Update
 
 	// Windows allows one commit before each reboot. A staged preview or feature update has already
 	// used it.
-	committedIndex := slices.IndexFunc(missing, func(u wua.Update) bool { return u.Staged && (u.Optional || u.Feature()) })
+	committedIndex := slices.IndexFunc(missing, func(u wua.Update) bool { return u.Staged && (u.Optional || u.IsFeature()) })
 	var held, optional []string
 	for _, u := range missing {
 		isNamed := slices.ContainsFunc(w.request.packages, func(p packageSpec) bool { return matchesName(u, p.name) })
 		switch {
-		case u.Staged, !isNamed && len(w.request.packages) > 0, w.request.securityOnly && !u.Security():
-		case !isNamed && !u.Waits():
+		case u.Staged, !isNamed && len(w.request.packages) > 0, w.request.securityOnly && !u.IsSecurity():
+		case !isNamed && !u.IsPending():
 			optional = append(optional, fmt.Sprintf("%s (%s)", u.Name(), u.Title))
 		case slices.ContainsFunc(w.request.holdPatterns, func(pattern string) bool { return matchesName(u, pattern) }):
 			held = append(held, u.Name())
-		case !u.Waits() && committedIndex >= 0:
+		case !u.IsPending() && committedIndex >= 0:
 			err = errors.Join(err, fmt.Errorf("%s cannot be installed while %s waits for a reboot: warren reboot does that", u.Name(), missing[committedIndex].Name()))
-		case u.Licensed && !isNamed:
+		case u.NeedsLicence && !isNamed:
 			err = errors.Join(err, fmt.Errorf("%s has licence terms: accept them by naming it with --package, or leave it out with --hold", u.Name()))
 		default:
 			chosen = append(chosen, u)
@@ -213,7 +213,7 @@ func (w *windowsUpdate) installOrRemove(ctx context.Context, updates []wua.Updat
 			c.After = ""
 		}
 		w.planned = append(w.planned, c)
-		if u.Security() && !remove {
+		if u.IsSecurity() && !remove {
 			w.securityUpdates = append(w.securityUpdates, c.Name)
 		}
 	}

@@ -122,7 +122,7 @@ func TestWindowsUpdateGoesOnAfterAFailure(t *testing.T) {
 	f.want(ctx, Apply, request{}, "", "0x8024402C", "check the machine's network")
 	f.broken = map[string]error{"download KB1": wua.Error(0x80070070), "KB2": wua.ErrBusy}
 	f.want(ctx, Apply, request{}, "", "download KB1", "the disk is full", "KB2: error 0x80240016")
-	f.broken, f.offered[0].Licensed = nil, true
+	f.broken, f.offered[0].NeedsLicence = nil, true
 	f.want(ctx, Apply, request{reboot: true}, "KB2 >title2 false", "KB1 has licence terms")
 	f.want(ctx, Apply, request{packages: []packageSpec{{name: "KB1"}}}, "KB1 >title1 true", noError)
 	if f.reboots != 0 {

@@ -87,11 +87,11 @@ func checkFirewall(m machine) verdict {
 
 // FiltersPackets reports whether a firewall drops any packets. Only then can its rules drift from
 // the accepted ones.
-func Filters(f *fleetv1.Firewall) bool { return f.GetEnabled() || f.GetOpenOver() != "" }
+func FiltersPackets(f *fleetv1.Firewall) bool { return f.GetEnabled() || f.GetOpenOver() != "" }
 
 func checkFirewallDrift(m machine) verdict {
 	switch f := m.GetFirewall(); {
-	case f != nil && !Filters(f):
+	case f != nil && !FiltersPackets(f):
 		return verdictf(notApplicable, "the firewall is off")
 	case f.GetAcceptedDigest() == "":
 		return verdict{}

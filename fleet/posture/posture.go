@@ -104,7 +104,7 @@ func rulesFor(inv *fleetv1.Inventory) [10]rule {
 }
 
 // CheckFixable returns an error unless the action posture.fix can fix the check with the given ID.
-func CanFix(id string) error {
+func CheckFixable(id string) error {
 	var fixable []string
 	for _, r := range defaultRules() {
 		switch {

@@ -103,7 +103,7 @@ func TestScoreAndReasons(t *testing.T) {
 			if check.GetState() != pass {
 				got = append(got, line)
 			}
-			if (check.GetState() == fail) != (check.GetHint() != "") || check.GetFixable() && CanFix(check.GetId()) != nil {
+			if (check.GetState() == fail) != (check.GetHint() != "") || check.GetFixable() && CheckFixable(check.GetId()) != nil {
 				t.Errorf("%s has the hint %q", line, check.GetHint())
 			}
 		}

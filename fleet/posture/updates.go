@@ -14,7 +14,7 @@ const MaxListAge = 7 * day
 
 // StaleListsReason returns the reason why the package lists are not fresh. It returns "" if they
 // are fresh, or have no date.
-func OldLists(u *fleetv1.Updates, now time.Time) string {
+func StaleListsReason(u *fleetv1.Updates, now time.Time) string {
 	switch age := now.Sub(time.UnixMilli(u.GetListsTime())); {
 	case u.GetListsTime() == 0:
 	case age < -day:
@@ -30,7 +30,7 @@ func OldLists(u *fleetv1.Updates, now time.Time) string {
 // SecurityDoubt returns the reason why more security updates may be pending than u counts, or "" if
 // there is no such reason.
 func SecurityDoubt(u *fleetv1.Updates, now time.Time) string {
-	if stale := OldLists(u, now); stale != "" || !u.GetSecurityUnknown() {
+	if stale := StaleListsReason(u, now); stale != "" || !u.GetSecurityUnknown() {
 		return stale
 	}
 
@@ -48,7 +48,7 @@ const MaxHeldNamed = 5
 // FormatHeldBack returns a list, for a message, of the packages whose security updates are held
 // back. It returns "" if there are none. It gives no total, since a summary has only the first few
 // names.
-func HeldBack(names []string) string {
+func FormatHeldBack(names []string) string {
 	if len(names) > MaxHeldNamed {
 		return strings.Join(names[:MaxHeldNamed], ", ") + " and more"
 	}
@@ -57,7 +57,7 @@ func HeldBack(names []string) string {
 
 func checkSecurityUpdates(m machine) verdict {
 	u := m.GetUpdates()
-	held := HeldBack(u.GetHeldSecurity())
+	held := FormatHeldBack(u.GetHeldSecurity())
 
 	switch doubt := SecurityDoubt(u, m.now); {
 	case u == nil:

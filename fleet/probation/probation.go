@@ -23,7 +23,7 @@ const (
 type Reading struct {
 	// Problem says what is wrong, as a phrase that continues a sentence about the subject, such as
 	// "could not be reached". It is empty if the subject is healthy.
-	Lack string
+	Problem string
 	// Silent is true if the subject gave no answer at all.
 	Silent bool
 	// Restarted is true if the subject has restarted, so that earlier readings do not count.
@@ -46,7 +46,7 @@ func Await(ctx context.Context, limit, steady time.Duration, check func(context.
 		if reading.Restarted {
 			healthySince = time.Time{}
 		}
-		if reading.Lack == "" && healthySince.IsZero() {
+		if reading.Problem == "" && healthySince.IsZero() {
 			healthySince = time.Now()
 		}
 
@@ -54,7 +54,7 @@ func Await(ctx context.Context, limit, steady time.Duration, check func(context.
 		case !healthySince.IsZero() && !reading.Silent && time.Since(healthySince) >= steady:
 			return nil
 		case healthySince.IsZero() && pastLimit > 0:
-			return fmt.Errorf("%s within %d s", reading.Lack, limit/time.Second)
+			return fmt.Errorf("%s within %d s", reading.Problem, limit/time.Second)
 		case pastLimit > 2*steady:
 			return errors.New("stopped answering")
 		case !retry.Pause(ctx, time.Second):

@@ -9,7 +9,7 @@ import (
 )
 
 func TestAwait(t *testing.T) {
-	well, gone := Reading{}, Reading{Lack: "was away", Silent: true}
+	well, gone := Reading{}, Reading{Problem: "was away", Silent: true}
 	for name, c := range map[string]struct {
 		// from has the reading from each of these seconds on.
 		from map[int]Reading

@@ -35,7 +35,7 @@ type File struct {
 }
 
 // FromNode returns the File whose top-level mapping is root. Edits of the File modify that tree.
-func Of(root *yaml.Node) *File { return &File{document: root, root: root} }
+func FromNode(root *yaml.Node) *File { return &File{document: root, root: root} }
 
 var blankLine = regexp.MustCompile(`(?m)^[ \t]+$`)
 
@@ -47,7 +47,7 @@ func Parse(text []byte) (*File, error) {
 		var document yaml.Node
 		switch err := decoder.Decode(&document); {
 		case errors.Is(err, io.EOF):
-			return Of(&yaml.Node{Kind: yaml.MappingNode}), nil
+			return FromNode(&yaml.Node{Kind: yaml.MappingNode}), nil
 		case err != nil:
 			return nil, errors.New("the receivers file is not valid YAML")
 		case len(document.Content) == 0 || document.Content[0].ShortTag() == "!!null":

@@ -32,7 +32,7 @@ func TestAReceiverKeepsItsStartUnlessItGetsMoreTickets(t *testing.T) {
 		"receivers: [{name: a, mail: a@example.com, tickets_since: anything}]": "",
 	} {
 		f := parsed(t, file)
-		f.DateTickets(inForce, time.Date(2026, 2, 1, 0, 0, 0, 0, time.UTC))
+		f.SetTicketsSince(inForce, time.Date(2026, 2, 1, 0, 0, 0, 0, time.UTC))
 		if got := f.Items()[1].GetFields()[TicketsSince]; got != want {
 			t.Errorf("%s: got %q, want %q", file, got, want)
 		}

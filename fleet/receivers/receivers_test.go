@@ -62,8 +62,8 @@ func reveal(text string, secrets map[string][]byte) (string, []Mistake) {
 func whole() (string, map[string][]byte) {
 	hidden, _ := hide(example)
 	f := must(Parse([]byte(placeholderPattern.ReplaceAllString(hidden, Hidden))))
-	f.Inherit(f, 7)
-	return must(f.Text()), map[string][]byte{WholeName(7): []byte(example)}
+	f.InheritSecrets(f, 7)
+	return must(f.Text()), map[string][]byte{WholeFileName(7): []byte(example)}
 }
 
 func TestSecretsComeBackOnlyForTheirDestination(t *testing.T) {
@@ -177,7 +177,7 @@ func FuzzReveal(f *testing.F) {
 		if err != nil {
 			return
 		}
-		file.Inherit(file, 1)
+		file.InheritSecrets(file, 1)
 		file.Reveal(secrets)
 		for _, s := range file.secretSlots() {
 			if s.node.Value == "SECRET2" && !strings.Contains(text, "SECRET2") && s.destination()[1] != "mail.invalid:587" {

@@ -18,7 +18,7 @@ import (
 //
 // If keepUnset is true, the receiver and the route keep the fields for which the edits give no
 // value.
-func (f *File) Replacing(receiver, route *fleetv1.ReceiversItem, keepUnset bool) ([]*fleetv1.ReceiversItem, error) {
+func (f *File) ReplacementEdits(receiver, route *fleetv1.ReceiversItem, keepUnset bool) ([]*fleetv1.ReceiversItem, error) {
 	name := receiver.GetFields()["name"]
 	old := f.findReceiver(name)
 	if old == nil {

@@ -25,7 +25,7 @@ var placeholderPattern = regexp.MustCompile(`<hidden(?::([a-z0-9-]{1,40})(?:\.(\
 
 // WholeFileName returns the name of the secret that holds a revision which was sealed whole. Such a
 // revision is kept because later revisions refer to the secrets in it.
-func WholeName(revision uint64) string { return wholeFilePrefix + strconv.FormatUint(revision, 10) }
+func WholeFileName(revision uint64) string { return wholeFilePrefix + strconv.FormatUint(revision, 10) }
 
 // secretDocument is the content of a secret's document, which is encoded as JSON and then sealed.
 type secretDocument struct {
@@ -113,12 +113,12 @@ func (s slot) maskSecret(secret, placeholder string) string {
 // InheritSecrets replaces each bare placeholder by a named one, which refers to the secret in the
 // same slot of the current file. revision is that file's revision. current may contain placeholders
 // or the unsealed secrets.
-func (f *File) Inherit(current *File, revision uint64) {
+func (f *File) InheritSecrets(current *File, revision uint64) {
 	// byPath maps a slot's path to the named placeholder for the current file's secret there.
 	byPath := map[string]string{}
 	for i, s := range current.secretSlots() {
 		if byPath[s.path] = placeholderPattern.FindString(s.node.Value); byPath[s.path] == "" || byPath[s.path] == Hidden {
-			byPath[s.path] = fmt.Sprintf("<hidden:%s.%d>", WholeName(revision), i+1)
+			byPath[s.path] = fmt.Sprintf("<hidden:%s.%d>", WholeFileName(revision), i+1)
 		}
 	}
 

@@ -17,7 +17,7 @@ var (
 
 // NormaliseValues rewrites values that people type loosely, such as "15 min", in the form that
 // controllers of every version can read. The values keep their line numbers.
-func (f *File) Respell() {
+func (f *File) NormaliseValues() {
 	if f.isBloated() {
 		return
 	}

@@ -19,7 +19,7 @@ func sendsTicketsToPeople(receiver *yaml.Node) bool {
 // SetTicketsSince sets the key TicketsSince for each receiver that sends tickets to people, and
 // removes it from the others. It ignores any value that f has there. A receiver keeps its time from
 // the current file, unless f gives it the tickets of more customers. Otherwise its time is now.
-func (f *File) DateTickets(current *File, now time.Time) {
+func (f *File) SetTicketsSince(current *File, now time.Time) {
 	f.expandAliases()
 	for _, receiver := range listItems(nodeAt(f.root, Receivers)) {
 		if !sendsTicketsToPeople(receiver) {

@@ -25,7 +25,7 @@ type Period struct{ Start, End time.Time }
 
 // Parse returns the Window of a silence that has a schedule. The window is never open before the
 // silence's start or, if the silence has no start, before the time when it was signed.
-func Read(silence *fleetv1.Silence, signed time.Time) (*Window, error) {
+func Parse(silence *fleetv1.Silence, signed time.Time) (*Window, error) {
 	w := &Window{scheduleText: silence.GetEvery(), duration: time.Duration(silence.GetDurationMs()) * time.Millisecond, notBefore: signed}
 	if silence.GetStart() != 0 {
 		w.notBefore = time.UnixMilli(silence.GetStart())

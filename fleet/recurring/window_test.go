@@ -26,7 +26,7 @@ func TestAround(t *testing.T) {
 		{"30 2 * * *", "2027-01-01 00:00", "2027-10-31 01:40", "2027-10-31 00:30", "2027-11-01 01:30"},
 		{"0 2 * * 2#2", "2027-01-01 00:00", "2027-01-20 00:00", "2027-01-12 01:00", "2027-02-09 01:00"},
 	} {
-		r, err := Read(&fleetv1.Silence{Every: c.every, Zone: "Europe/Berlin", DurationMs: 2 * time.Hour.Milliseconds()}, utc(c.signed))
+		r, err := Parse(&fleetv1.Silence{Every: c.every, Zone: "Europe/Berlin", DurationMs: 2 * time.Hour.Milliseconds()}, utc(c.signed))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -38,7 +38,7 @@ func TestAround(t *testing.T) {
 
 func TestSenselessWindowsAreRefused(t *testing.T) {
 	for every, want := range map[string]string{"0 0 30 2 *": "never comes", "0 */2 * * *": "never close", "often": "not a schedule"} {
-		r, err := Read(&fleetv1.Silence{Every: every, DurationMs: 2 * time.Hour.Milliseconds()}, utc("2027-01-01 00:00"))
+		r, err := Parse(&fleetv1.Silence{Every: every, DurationMs: 2 * time.Hour.Milliseconds()}, utc("2027-01-01 00:00"))
 		if err == nil {
 			err = r.Check()
 		}

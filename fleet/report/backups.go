@@ -23,13 +23,13 @@ func BackupRules() []string {
 }
 
 // ComputedRules returns the names of all computed alerts except those of saved searches.
-func JudgedRules() []string {
+func ComputedRules() []string {
 	return append(BackupRules(), fleet.SupportEnded, fleet.VulnerabilityExploited, fleet.VulnerabilityFeedOld, fleet.RequestWaiting)
 }
 
 // UnverifiedWait is how long a BackupUnverified alert waits before it fires. The wait gives a store
 // time to verify a first backup that has arrived late.
-const UnverifiedFor = time.Hour
+const UnverifiedWait = time.Hour
 
 // BackupAlert is an alert that holds for one plan on one machine.
 type BackupAlert struct {
@@ -45,17 +45,17 @@ type BackupAlert struct {
 
 // ComputedAlerts converts a to computed alerts: one, or one for each backup rule if a.Rule is
 // empty. device is the name of a's machine.
-func (a BackupAlert) Judged(device string) []fleet.JudgedAlert {
+func (a BackupAlert) ComputedAlerts(device string) []fleet.ComputedAlert {
 	if a.Rule == "" {
-		var all []fleet.JudgedAlert
+		var all []fleet.ComputedAlert
 		for _, rule := range BackupRules() {
-			all = append(all, fleet.JudgedAlert{Rule: rule, Node: a.Node, Thing: a.Plan, Unknown: true})
+			all = append(all, fleet.ComputedAlert{Rule: rule, Node: a.Node, Thing: a.Plan, Unknown: true})
 		}
 		return all
 	}
 
 	problem, action := backupAlertTexts(a.Rule)
-	alert := fleet.JudgedAlert{
+	alert := fleet.ComputedAlert{
 		Rule: a.Rule, Node: a.Node, Thing: a.Plan, Unknown: a.Unknown, Severity: "warning", Labels: map[string]string{"plan": a.Plan},
 		Summary: fmt.Sprintf("The backup %s of %s %s", a.Plan, device, problem), Action: fmt.Sprintf(action, device), Quote: a.Reason,
 	}
@@ -63,9 +63,9 @@ func (a BackupAlert) Judged(device string) []fleet.JudgedAlert {
 		alert = alert.EndedAs(fleet.RiskAccepted)
 	}
 	if a.Rule == BackupUnverified {
-		alert.Wait = UnverifiedFor
+		alert.Wait = UnverifiedWait
 	}
-	return []fleet.JudgedAlert{alert}
+	return []fleet.ComputedAlert{alert}
 }
 
 // backupAlertTexts returns the end of an alert's summary, and the recommended action. The action is

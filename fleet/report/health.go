@@ -35,7 +35,7 @@ func (src Source) buildHealth(ctx context.Context, s subject) (*table, error) {
 			// not cover, so each machine gets an alert with a neutral summary.
 			neutral := &fleetv1.Alert{Severity: a.GetSeverity(), Summary: s.T("Went down together with other machines", "Zusammen mit anderen Geräten ausgefallen")}
 			if a.GetCause() == "source" {
-				neutral.Summary = s.T("%[1]s, like other devices of its source", "%[2]s, wie andere Geräte seiner Quelle", a.GetName(), cmp.Or(s.Rule(a.GetName()), a.GetName()))
+				neutral.Summary = s.T("%[1]s, like other devices of its source", "%[2]s, wie andere Geräte seiner Quelle", a.GetName(), cmp.Or(s.RuleTitle(a.GetName()), a.GetName()))
 			}
 			firing[m.GetNode()] = append(firing[m.GetNode()], neutral)
 		}
@@ -73,7 +73,7 @@ func (src Source) buildHealth(ctx context.Context, s subject) (*table, error) {
 		var problems []string
 		for _, a := range alerts {
 			problem := cmp.Or(strings.TrimSuffix(a.GetSummary(), "."), a.GetName())
-			if title := s.Rule(a.GetName()); s.Language == German && a.GetDefaultRule() && title != "" {
+			if title := s.RuleTitle(a.GetName()); s.Language == German && a.GetDefaultRule() && title != "" {
 				problem = joinNonEmpty(": ", title, a.GetThing())
 			}
 			problems = append(problems, problem)
@@ -94,7 +94,7 @@ func (src Source) buildHealth(ctx context.Context, s subject) (*table, error) {
 				health = bestHealth
 			}
 		}
-		held := posture.HeldBack(updates.GetHeldSecurity())
+		held := posture.FormatHeldBack(updates.GetHeldSecurity())
 		if held != "" && !isPrivate(hit) {
 			problems = append(problems, s.T("Security updates are held back for %s", "Sicherheitsupdates werden zurückgehalten für %s", held))
 			if health == "ok" {

@@ -99,7 +99,7 @@ func (l Language) translateWord(english string) string {
 
 // RuleTitle returns a few plain words that say what an alert of the named default rule means. It
 // returns "" for other rules.
-func (l Language) Rule(name string) string {
+func (l Language) RuleTitle(name string) string {
 	for _, r := range ruleTitles {
 		if r[0] == name {
 			return l.T(r[1], r[2])

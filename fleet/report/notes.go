@@ -70,7 +70,7 @@ type Condition struct {
 
 // Release returns the release of the machine's operating system.
 func (c *Condition) Release() support.Release {
-	return support.Of(&fleetv1.OperatingSystem{Name: c.OS, Version: c.Version, PrettyName: c.System}, c.ImportedSupportEnd)
+	return support.ReleaseOf(&fleetv1.OperatingSystem{Name: c.OS, Version: c.Version, PrettyName: c.System}, c.ImportedSupportEnd)
 }
 
 // SelfTestReason is the reason that warren doctor gives for its sessions and jobs. They do not

@@ -14,7 +14,7 @@ const MonthLayout = "2006-01"
 // MonthPeriod returns the part of a calendar month that a request's month and until select, in
 // now's time zone. until is an RFC 3339 time, or a date whose whole day is included. The period
 // ends at now at the latest. If month and until are both empty, it is the last whole month.
-func Month(month, until string, now time.Time) (from, to time.Time, err error) {
+func MonthPeriod(month, until string, now time.Time) (from, to time.Time, err error) {
 	refuse := func(hint, format string, args ...any) (_, _ time.Time, err error) {
 		return from, to, rpc.Refuse(connect.CodeInvalidArgument, hint, format, args...)
 	}

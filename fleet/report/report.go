@@ -105,7 +105,7 @@ func newSubject(req *fleetv1.RenderReportRequest, until time.Time) (s subject, e
 		if req.GetReport() == "health" || req.GetReport() == "inventory" {
 			return s, rpc.Refuse(connect.CodeInvalidArgument, "the report summary, or leave out --month and --until", "the report %s shows only how things are now", req.GetReport())
 		}
-		if s.since, s.until, err = Month(req.GetMonth(), req.GetUntil(), until); err != nil {
+		if s.since, s.until, err = MonthPeriod(req.GetMonth(), req.GetUntil(), until); err != nil {
 			return s, err
 		}
 	}
@@ -165,7 +165,7 @@ func renderUntil(ctx context.Context, src Source, req *fleetv1.RenderReportReque
 		out.Content = t.renderCSV()
 		return out, unmatchedWords, nil
 	}
-	out.ContentType, out.Content = "text/html; charset=utf-8", t.renderHTML(s.Language, src.Mesh, s.Selection(req.GetSelector()), now)
+	out.ContentType, out.Content = "text/html; charset=utf-8", t.renderHTML(s.Language, src.Mesh, s.DescribeSelector(req.GetSelector()), now)
 	return out, unmatchedWords, nil
 }
 
@@ -206,7 +206,7 @@ func (src Source) selectMachines(ctx context.Context, selector []string) (hits [
 }
 
 // DescribeSelector returns a selector as a report's heading shows it.
-func (l Language) Selection(selector []string) string {
+func (l Language) DescribeSelector(selector []string) string {
 	return cmp.Or(strings.Join(selector, ", "), l.T("all machines", "alle Geräte"))
 }
 

@@ -46,7 +46,7 @@ func NewSchedule(s *fleetv1.ReportSchedule) (Schedule, error) {
 // FollowRenames replaces the machine names in a schedule's selector by the machines' current names,
 // and clears s.Machines. nameOf returns "" for the ID of a machine that is gone. The selector then
 // keeps the old name, which may have passed to the machine's successor.
-func FollowMachines(s *fleetv1.ReportSchedule, nameOf func(id string) string) {
+func FollowRenames(s *fleetv1.ReportSchedule, nameOf func(id string) string) {
 	for i, word := range s.GetSelector() {
 		if id := s.GetMachines()[word]; id != "" {
 			s.Selector[i] = cmp.Or(nameOf(id), word)

@@ -72,14 +72,14 @@ func (s *Scheduler) Run(ctx context.Context) error {
 func (s *Scheduler) sendDueIssues(ctx context.Context, before map[string]issueProgress) map[string]issueProgress {
 	roster := s.cfg.Roster()
 	after := map[string]issueProgress{}
-	for _, doc := range roster.OfKind(fleet.ReportDocument) {
+	for _, doc := range roster.DocumentsOfKind(fleet.ReportDocument) {
 		now := time.Now()
 		issue, err := LatestIssue(doc, now)
 		if err != nil || !issue.IsOwed() { // The notifier reports unreadable schedules.
 			continue
 		}
 
-		FollowMachines(issue.ReportSchedule, func(id string) string { return roster.Machine(id).GetName() })
+		FollowRenames(issue.ReportSchedule, func(id string) string { return roster.Machine(id).GetName() })
 		p := before[issue.ID]
 		if !p.done && !now.Before(p.retryAt) && now.Sub(issue.Due) < maxDelay {
 			if p.done, err = s.sendAndRecord(ctx, roster, issue); err != nil {
@@ -125,7 +125,7 @@ func LatestIssue(doc *fleetv1.Document, now time.Time) (Issue, error) {
 func (i Issue) IsOwed() bool { return i.Due.UnixMilli() > i.GetScheduled() }
 
 // ErrorMessage returns the text of err, without the code that a Connect error puts before it.
-func Reason(err error) string {
+func ErrorMessage(err error) string {
 	if refusal, ok := errors.AsType[*connect.Error](err); ok {
 		return refusal.Message()
 	}
@@ -133,7 +133,7 @@ func Reason(err error) string {
 }
 
 // AuthorGoneError returns the error that explains why a former technician's schedule is not sent.
-func AuthorGone(name string) error {
+func AuthorGoneError(name string) error {
 	return fmt.Errorf("its author %s is no longer a technician, so another admin must schedule it again", name)
 }
 
@@ -148,7 +148,7 @@ func (s *Scheduler) sendAndRecord(ctx context.Context, roster *fleet.Roster, iss
 
 	outcome := &fleetv1.ReportOutcome{Schedule: issue.GetName(), Due: issue.Due.UnixMilli()}
 	if failure != nil {
-		outcome.Error = Reason(failure)
+		outcome.Error = ErrorMessage(failure)
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkInterval)
 	defer cancel()
@@ -204,7 +204,7 @@ func (s *Scheduler) checkReceiver(ctx context.Context, roster *fleet.Roster, not
 func (s *Scheduler) sourceFor(roster *fleet.Roster, name string) (Source, error) {
 	index := slices.IndexFunc(roster.GetReaders(), func(r *fleetv1.Reader) bool { return r.GetName() == name })
 	if index < 0 {
-		return Source{}, AuthorGone(name)
+		return Source{}, AuthorGoneError(name)
 	}
 
 	asAuthor := headerClient{s.cfg.Controller, fleet.CallerHeader, roster.GetReaders()[index].GetNode()}
@@ -269,9 +269,9 @@ func selectionWithName(roster *fleet.Roster, l Language, selector []string) stri
 	var profile customerv1.Profile
 	roster.ReadDocument(fleet.CustomerDocument, CustomerOf(selector), &profile)
 	if profile.GetName() == "" {
-		return l.Selection(selector)
+		return l.DescribeSelector(selector)
 	}
-	return l.Selection(selector) + " (" + profile.GetName() + ")"
+	return l.DescribeSelector(selector) + " (" + profile.GetName() + ")"
 }
 
 // headerClient is an HTTP client that adds a header to every request.

@@ -19,7 +19,7 @@ const Summary = "summary"
 
 // NoMatchPrefix begins the error message of a summary whose selector has a word that matches
 // nothing. The word follows the prefix.
-const NoMatch = "no machine matches "
+const NoMatchPrefix = "no machine matches "
 
 // CustomerOf returns the customer's code if selector consists of exactly one customer, and
 // otherwise "".
@@ -35,7 +35,7 @@ func CustomerOf(selector []string) string {
 // summary's month.
 func (src Source) renderSummary(ctx context.Context, req *fleetv1.RenderReportRequest) (*fleetv1.RenderedReport, error) {
 	noMatch := func(word string) error {
-		return rpc.Refuse(connect.CodeNotFound, cmp.Or(src.suggestGroup(ctx, word), "warren devices"), "%s%.200s", NoMatch, word)
+		return rpc.Refuse(connect.CodeNotFound, cmp.Or(src.suggestGroup(ctx, word), "warren devices"), "%s%.200s", NoMatchPrefix, word)
 	}
 
 	summaryReq := &fleetv1.RenderSummaryRequest{Request: req, LocalTimezone: localZone()}
@@ -63,7 +63,7 @@ func (src Source) renderSummary(ctx context.Context, req *fleetv1.RenderReportRe
 	// If the controller does not know a customer, add a suggestion to its error.
 	for _, code := range summaryReq.GetCustomers() {
 		// In the message, a semicolon and a hint may follow the code.
-		if err != nil && strings.Contains(err.Error()+";", NoMatch+"customer:"+code+";") {
+		if err != nil && strings.Contains(err.Error()+";", NoMatchPrefix+"customer:"+code+";") {
 			return nil, noMatch("customer:" + code)
 		}
 	}

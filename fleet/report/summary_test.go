@@ -27,7 +27,7 @@ func TestMonthAndUntil(t *testing.T) {
 		{"2026-04", "", "has not begun"},
 		{"", "yesterday", "is not a date"},
 	} {
-		from, to, err := Month(c[0], c[1], now)
+		from, to, err := MonthPeriod(c[0], c[1], now)
 		contains(t, fmt.Sprint(from.Format("01-02 15:04 MST"), " to ", to.Format("01-02 15:04 MST"), err), c[2])
 	}
 }
@@ -73,7 +73,7 @@ func TestEveryDefaultRuleHasPlainWords(t *testing.T) {
 		t.Fatal("no rules: ", err)
 	}
 	for _, name := range names {
-		if German.Rule(string(name[1])) == "" {
+		if German.RuleTitle(string(name[1])) == "" {
 			t.Errorf("ruleTitles lacks %s", name[1])
 		}
 	}

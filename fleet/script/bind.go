@@ -170,7 +170,7 @@ func BindTest(s *jobv1.LibraryScript, t *jobv1.ScriptTest) (*jobv1.Work, map[str
 }
 
 // FailureReason returns the reason why the result r fails the test t, or "" if it passes.
-func Judge(t *jobv1.ScriptTest, r *jobv1.Result) string {
+func FailureReason(t *jobv1.ScriptTest, r *jobv1.Result) string {
 	switch {
 	case r == nil || r.Exit == nil:
 		return cmp.Or(r.GetReason(), "it did not run to its end")

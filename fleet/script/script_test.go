@@ -191,7 +191,7 @@ func TestJudge(t *testing.T) {
 		`standard output lacks "a\nb"`: {Exit: new(int32(3))},
 		`standard error lacks "c"`:     {Exit: new(int32(3)), Stdout: []byte("a\nb c")},
 	} {
-		if got := Judge(test, r); got != want {
+		if got := FailureReason(test, r); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

@@ -94,7 +94,7 @@ func (r privateRoot) run(name string, test *jobv1.ScriptTest) string {
 		}
 	}
 	_ = cmd.Run() // the exit code tells
-	why := Judge(test, &jobv1.Result{Exit: new(int32(cmd.ProcessState.ExitCode())), Stdout: stdout.Bytes(), Stderr: stderr.Bytes()})
+	why := FailureReason(test, &jobv1.Result{Exit: new(int32(cmd.ProcessState.ExitCode())), Stdout: stdout.Bytes(), Stderr: stderr.Bytes()})
 	for _, secret := range secrets {
 		if strings.Contains(stdout.String()+stderr.String()+r.read("calls"), secret) {
 			why = "it shows its secret"

@@ -73,7 +73,7 @@ func (w *fakeWindows) run(name string, test *jobv1.ScriptTest) string {
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, _ := cmd.Output()
-	if why := Judge(test, &jobv1.Result{Exit: new(int32(cmd.ProcessState.ExitCode())), Stdout: out, Stderr: stderr.Bytes()}); why != "" {
+	if why := FailureReason(test, &jobv1.Result{Exit: new(int32(cmd.ProcessState.ExitCode())), Stdout: out, Stderr: stderr.Bytes()}); why != "" {
 		w.t.Errorf("%s %v: %s\n%s%s", name, test.GetParameters(), why, out, &stderr)
 	}
 	return string(out)

@@ -260,14 +260,14 @@ func supportState(now time.Time) func(*fleetv1.DeviceSummary) ref.Val {
 		if s.GetInventory().GetOs() == nil {
 			return nil
 		}
-		return types.String(support.OfSummary(s).State(now))
+		return types.String(support.ReleaseOfSummary(s).State(now))
 	}
 }
 
 // supportEnd returns the end of the operating system's support in Unix milliseconds, or 0 if it is
 // unknown.
 func supportEnd(s *fleetv1.DeviceSummary) int64 {
-	return max(support.OfSummary(s).End.UnixMilli(), 0)
+	return max(support.ReleaseOfSummary(s).End.UnixMilli(), 0)
 }
 
 // nonZero returns v, or nil, which stands for unknown, if v is the zero value.

@@ -149,7 +149,7 @@ func newFinder(req *fleetv1.FindRequest) (_ *finder, err error) {
 	}
 
 	for _, word := range req.GetGroups() {
-		inGroup := Group(word)
+		inGroup := GroupMatcher(word)
 		if inGroup == nil {
 			return nil, invalidArgument("tag:T, site:S or customer:C", "%.80q is no group", word)
 		}

@@ -57,7 +57,7 @@ func hasLists(inv *fleetv1.Inventory) bool {
 // section and its length. An empty list may be empty only because the section could not be read, or
 // because the device has no agent to read it. section is "" for a list that does not depend on an
 // agent.
-func Known(inv *fleetv1.Inventory, section string, length int) bool {
+func IsListKnown(inv *fleetv1.Inventory, section string, length int) bool {
 	isThisSection := func(u *fleetv1.UnreadSection) bool { return u.GetSection() == section }
 	return length > 0 || hasLists(inv) && (inv.GetClass() == "" || section == "") && !slices.ContainsFunc(inv.GetUnread(), isThisSection)
 }
@@ -81,7 +81,7 @@ func packageVersions(d *Device) ref.Val {
 
 func serviceStates(d *Device) ref.Val {
 	list := d.Inventory.GetServices()
-	if !Known(d.Inventory, "services", len(list)) {
+	if !IsListKnown(d.Inventory, "services", len(list)) {
 		return nil
 	}
 
@@ -104,7 +104,7 @@ func objectListField[M proto.Message](path, help, section string, get func(*flee
 
 	return field{path, help + ": " + strings.Join(keys, ", "), accessor{"objects", Lists, func(d *Device) ref.Val {
 		list := get(d.Inventory)
-		if !Known(d.Inventory, section, len(list)) {
+		if !IsListKnown(d.Inventory, section, len(list)) {
 			return nil
 		}
 

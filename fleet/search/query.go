@@ -119,7 +119,7 @@ func IsExpression(text string) bool {
 
 // GroupMatcher parses a word of the form tag:T, site:S or customer:C, and returns a function that
 // reports whether a device is in that group. It returns nil for any other word.
-func Group(word string) func(*fleetv1.DeviceRecord) bool {
+func GroupMatcher(word string) func(*fleetv1.DeviceRecord) bool {
 	var g fleet.Groups
 	switch kind, name, ok := strings.Cut(word, ":"); {
 	case ok && kind == "tag":
@@ -140,7 +140,7 @@ func compileText(text string) *Query {
 		return textQuery(text, func(*Device) bool { return true })
 	}
 	q := textQuery(text, textMatcher(text))
-	if slices.ContainsFunc(strings.Fields(text), func(word string) bool { return Group(word) == nil }) {
+	if slices.ContainsFunc(strings.Fields(text), func(word string) bool { return GroupMatcher(word) == nil }) {
 		q.Reads = Summary
 	}
 	return q
@@ -173,7 +173,7 @@ func textMatcher(text string) func(*Device) bool {
 	var groups []func(*fleetv1.DeviceRecord) bool
 	var words, notInCohort []string
 	for word := range strings.FieldsSeq(text) {
-		if inGroup := Group(word); inGroup != nil {
+		if inGroup := GroupMatcher(word); inGroup != nil {
 			groups = append(groups, inGroup)
 		} else {
 			words = append(words, strings.ToLower(word))
@@ -181,7 +181,7 @@ func textMatcher(text string) func(*Device) bool {
 	}
 
 	// The whole text may be one group whose name has spaces, such as "site:New York".
-	inWholeGroup := Group(text)
+	inWholeGroup := GroupMatcher(text)
 	// The devices of a cohort arrive one after another and share a record. So the words that their
 	// shared fields lack are computed once for each cohort, and kept in notInCohort.
 	var lastCohort *fleetv1.DeviceRecord

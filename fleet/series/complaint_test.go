@@ -12,7 +12,7 @@ import (
 )
 
 func TestComplaintsTravelBesideTheSamples(t *testing.T) {
-	samples := []fleet.Sample{{Name: CheckStatus, Thing: "db", Value: 2}, {Name: Load1, Value: 0.123456789}}
+	samples := []fleet.Sample{{Name: CheckStatus, LabelValue: "db", Value: 2}, {Name: Load1, Value: 0.123456789}}
 	reading := AppendComplaints(Encode(samples), map[string]string{"db": "DB not\tanswering\u202e on\a 5432 \xff\r\n", "long": strings.Repeat("ä", 500)})
 	want := map[string]string{"db": "DB not answering on 5432 ?", "long": strings.Repeat("ä", 96) + "..."}
 	if diff := cmp.Diff(want, Complaints(reading)); diff != "" {
@@ -29,7 +29,7 @@ func TestComplaintsNeverOverfillAReading(t *testing.T) {
 	for i := range 2 * MaxPerMetric {
 		complaints[fmt.Sprint("check", i)] = "down"
 		for _, m := range All() {
-			samples = append(samples, fleet.Sample{Name: m.Name, Thing: fmt.Sprint(i)})
+			samples = append(samples, fleet.Sample{Name: m.Name, LabelValue: fmt.Sprint(i)})
 		}
 	}
 	reading := AppendComplaints(Encode(samples), complaints)

@@ -47,11 +47,11 @@ func Encode(samples []fleet.Sample) []byte {
 	for _, s := range sanitiseSamples(samples) {
 		header := machineMetrics[indexByName(s.Name)].number << numberShift
 		form, n := chooseForm(s.Value)
-		if s.Thing == "" {
+		if s.LabelValue == "" {
 			out = binary.AppendUvarint(out, header|form)
 		} else {
 			out = binary.AppendUvarint(out, header|labelled|form)
-			out = append(binary.AppendUvarint(out, uint64(len(s.Thing))), s.Thing...)
+			out = append(binary.AppendUvarint(out, uint64(len(s.LabelValue))), s.LabelValue...)
 		}
 
 		if form == formFloat {
@@ -164,12 +164,12 @@ func (r *reading) addIfValid(i int, label string, value float64) {
 	if isInvalid || r.counts[i] == MaxPerMetric || len(r.samples) == MaxSamples {
 		return
 	}
-	if r.counts[i] > 0 && slices.ContainsFunc(r.samples, func(s fleet.Sample) bool { return s.Name == m.Name && s.Thing == label }) {
+	if r.counts[i] > 0 && slices.ContainsFunc(r.samples, func(s fleet.Sample) bool { return s.Name == m.Name && s.LabelValue == label }) {
 		return
 	}
 
 	r.counts[i]++
-	r.samples = append(r.samples, fleet.Sample{Name: m.Name, Thing: label, Value: value})
+	r.samples = append(r.samples, fleet.Sample{Name: m.Name, LabelValue: label, Value: value})
 }
 
 // sanitiseSamples returns samples as Decode would return them: with repaired label values, and
@@ -177,7 +177,7 @@ func (r *reading) addIfValid(i int, label string, value float64) {
 func sanitiseSamples(samples []fleet.Sample) []fleet.Sample {
 	r := reading{samples: make([]fleet.Sample, 0, len(samples))}
 	for _, s := range samples {
-		r.addIfValid(indexByName(s.Name), LabelValue(s.Thing), s.Value)
+		r.addIfValid(indexByName(s.Name), LabelValue(s.LabelValue), s.Value)
 	}
 	return r.samples
 }

@@ -14,7 +14,7 @@ const (
 	// KeptWorst is how many of a metric's series a Limiter keeps in any case, beginning with the
 	// worst value. A reading fits into MaxSamples if every metric has at most KeptWorst series, or
 	// MaxIncidents where that limit applies.
-	Worst = 48
+	KeptWorst = 48
 	// MaxIncidents is the most series that a machine reports for each metric about recent logins or
 	// keys.
 	MaxIncidents = 10
@@ -74,15 +74,15 @@ func (l *Limiter) Fit(samples []fleet.Sample, now time.Time) []fleet.Sample {
 		// returns.
 		switch s.Name {
 		case MountUnreadable, MountReadOnly:
-			l.peaks[seriesKey{DiskUsed, s.Thing}] = peak{math.Inf(1), now}
+			l.peaks[seriesKey{DiskUsed, s.LabelValue}] = peak{math.Inf(1), now}
 		case CertificateUnreadable:
-			l.peaks[seriesKey{CertificateRemaining, s.Thing}] = peak{math.Inf(1), now}
+			l.peaks[seriesKey{CertificateRemaining, s.LabelValue}] = peak{math.Inf(1), now}
 		}
 	}
 
 	out := l.trimSeries(slices.Clone(samples), MaxPerMetric, now)
 	if len(out) >= MaxSamples {
-		return l.trimSeries(samples, Worst, now)
+		return l.trimSeries(samples, KeptWorst, now)
 	}
 	return out
 }
@@ -105,14 +105,14 @@ func (l *Limiter) trimSeries(samples []fleet.Sample, limit int, now time.Time) [
 		}
 		l.rankSamples(group, now)
 		for _, s := range group[limit:] {
-			dropped[seriesKey{name, s.Thing}] = true
+			dropped[seriesKey{name, s.LabelValue}] = true
 		}
 		omitted[m.Label] = max(omitted[m.Label], len(group)-limit)
 	}
 
-	samples = slices.DeleteFunc(samples, func(s fleet.Sample) bool { return dropped[seriesKey{RankedBy(s.Name), s.Thing}] })
+	samples = slices.DeleteFunc(samples, func(s fleet.Sample) bool { return dropped[seriesKey{RankedBy(s.Name), s.LabelValue}] })
 	for _, labelName := range slices.Sorted(maps.Keys(omitted)) {
-		samples = append(samples, fleet.Sample{Name: Omitted, Thing: labelName, Value: float64(omitted[labelName])})
+		samples = append(samples, fleet.Sample{Name: Omitted, LabelValue: labelName, Value: float64(omitted[labelName])})
 	}
 	return samples
 }
@@ -122,15 +122,15 @@ func (l *Limiter) trimSeries(samples []fleet.Sample, limit int, now time.Time) [
 // peaks.
 func (l *Limiter) rankSamples(samples []fleet.Sample, now time.Time) {
 	for _, s := range samples {
-		if p, known := l.peaks[seriesKey{s.Name, s.Thing}]; !known || badness(s) >= p.badness {
-			l.peaks[seriesKey{s.Name, s.Thing}] = peak{badness(s), now}
+		if p, known := l.peaks[seriesKey{s.Name, s.LabelValue}]; !known || badness(s) >= p.badness {
+			l.peaks[seriesKey{s.Name, s.LabelValue}] = peak{badness(s), now}
 		}
 	}
 
 	slices.SortFunc(samples, func(a, b fleet.Sample) int {
-		return cmp.Or(cmp.Compare(badness(b), badness(a)), cmp.Compare(len(a.Thing), len(b.Thing)), cmp.Compare(a.Thing, b.Thing))
+		return cmp.Or(cmp.Compare(badness(b), badness(a)), cmp.Compare(len(a.LabelValue), len(b.LabelValue)), cmp.Compare(a.LabelValue, b.LabelValue))
 	})
-	slices.SortStableFunc(samples[Worst:], func(a, b fleet.Sample) int {
-		return cmp.Compare(l.peaks[seriesKey{b.Name, b.Thing}].badness, l.peaks[seriesKey{a.Name, a.Thing}].badness)
+	slices.SortStableFunc(samples[KeptWorst:], func(a, b fleet.Sample) int {
+		return cmp.Compare(l.peaks[seriesKey{b.Name, b.LabelValue}].badness, l.peaks[seriesKey{a.Name, a.LabelValue}].badness)
 	})
 }

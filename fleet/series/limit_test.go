@@ -13,7 +13,7 @@ func values(samples []fleet.Sample, name string) map[string]float64 {
 	out := map[string]float64{}
 	for _, s := range samples {
 		if s.Name == name {
-			out[s.Thing] = s.Value
+			out[s.LabelValue] = s.Value
 		}
 	}
 	return out
@@ -26,7 +26,7 @@ func TestACutKeepsTheWorstAndIsReported(t *testing.T) {
 		var all []fleet.Sample
 		add := func(thing string, bad float64) {
 			for name, value := range map[string]float64{DiskUsed: bad, DiskFree: 7, CertificateRemaining: 1 - bad, CheckStatus: -bad, CheckValue: 7} {
-				all = append(all, fleet.Sample{Name: name, Thing: thing, Value: value})
+				all = append(all, fleet.Sample{Name: name, LabelValue: thing, Value: value})
 			}
 		}
 		for i := range 99 {
@@ -56,10 +56,10 @@ func TestAMountThatAnswersAgainSurvivesTheCut(t *testing.T) {
 	var l Limiter
 	var others []fleet.Sample
 	for i := range 99 {
-		others = append(others, fleet.Sample{Name: DiskUsed, Thing: fmt.Sprint("/", i), Value: 0.5})
+		others = append(others, fleet.Sample{Name: DiskUsed, LabelValue: fmt.Sprint("/", i), Value: 0.5})
 	}
-	l.Fit(append(slices.Clone(others), fleet.Sample{Name: MountUnreadable, Thing: "/nas", Value: 1}), time.Now())
-	if got := values(l.Fit(append(others, fleet.Sample{Name: DiskUsed, Thing: "/nas", Value: 0.1}), time.Now()), DiskUsed); got["/nas"] != 0.1 {
+	l.Fit(append(slices.Clone(others), fleet.Sample{Name: MountUnreadable, LabelValue: "/nas", Value: 1}), time.Now())
+	if got := values(l.Fit(append(others, fleet.Sample{Name: DiskUsed, LabelValue: "/nas", Value: 0.1}), time.Now()), DiskUsed); got["/nas"] != 0.1 {
 		t.Errorf("got %v", got)
 	}
 }
@@ -75,11 +75,11 @@ func TestTooMuchOfEverythingFitsOneReading(t *testing.T) {
 			most = MaxIncidents
 		}
 		for i := 0; m.Label != "" && m.Name != Omitted && i < most; i++ {
-			all = append(all, fleet.Sample{Name: m.Name, Thing: fmt.Sprint(i)})
+			all = append(all, fleet.Sample{Name: m.Name, LabelValue: fmt.Sprint(i)})
 		}
 	}
 	fitted := append(new(Limiter).Fit(all, time.Now()), fleet.Sample{Name: Time})
-	if got := decoded(t, Encode(fitted)); !slices.Equal(got, fitted) || values(got, Omitted)["service"] != 2*MaxPerMetric-Worst {
+	if got := decoded(t, Encode(fitted)); !slices.Equal(got, fitted) || values(got, Omitted)["service"] != 2*MaxPerMetric-KeptWorst {
 		t.Errorf("%d of %d samples arrive, with %v", len(got), len(fitted), values(got, Omitted))
 	}
 }

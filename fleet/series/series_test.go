@@ -42,7 +42,7 @@ func TestNumbersKeepTheirMeaning(t *testing.T) {
 
 func TestFormatStays(t *testing.T) {
 	const wire = "\x09\x88\x27" + "\x74\x01/\x06" + "\x2a\x55\x55\x55\x55\x55\x55\xd5\x3f"
-	samples := []fleet.Sample{{Name: CPUUsed, Value: 0.25}, {Name: DiskFree, Thing: "/", Value: 3}, {Name: Load1, Value: 1.0 / 3}}
+	samples := []fleet.Sample{{Name: CPUUsed, Value: 0.25}, {Name: DiskFree, LabelValue: "/", Value: 3}, {Name: Load1, Value: 1.0 / 3}}
 	if got := Encode(samples); string(got) != wire {
 		t.Errorf("encoded as %q", got)
 	}
@@ -87,7 +87,7 @@ func TestLargestReadingIsCutToFit(t *testing.T) {
 	for _, m := range All() {
 		samples = append(samples, fleet.Sample{Name: m.Name})
 		for i := range 2 * MaxPerMetric {
-			samples = append(samples, fleet.Sample{Name: m.Name, Thing: fmt.Sprint(strings.Repeat("ä", MaxLabelLength), i)})
+			samples = append(samples, fleet.Sample{Name: m.Name, LabelValue: fmt.Sprint(strings.Repeat("ä", MaxLabelLength), i)})
 		}
 		if m.Label != "" {
 			want += MaxPerMetric
@@ -101,7 +101,7 @@ func TestLargestReadingIsCutToFit(t *testing.T) {
 }
 
 func TestText(t *testing.T) {
-	got := Text([]fleet.Sample{{Name: DiskSize, Thing: "/", Value: 5e11}, {Name: Load1, Value: 0.5}, {Name: DiskSize, Thing: `C:\"ä"`, Value: 1}})
+	got := Text([]fleet.Sample{{Name: DiskSize, LabelValue: "/", Value: 5e11}, {Name: Load1, Value: 0.5}, {Name: DiskSize, LabelValue: `C:\"ä"`, Value: 1}})
 	const want = `# HELP warren_disk_size_bytes Size of the file system.
 # TYPE warren_disk_size_bytes gauge
 warren_disk_size_bytes{mount="/"} 500000000000
@@ -133,7 +133,7 @@ func FuzzDecode(f *testing.F) {
 		if samples, err := Decode(b); err == nil && !slices.Equal(samples, decoded(t, Encode(samples))) {
 			t.Errorf("%v changes when it is encoded again", samples)
 		}
-		got := decoded(t, Encode([]fleet.Sample{{Name: DiskFree, Thing: "/" + string(b), Value: v}}))
+		got := decoded(t, Encode([]fleet.Sample{{Name: DiskFree, LabelValue: "/" + string(b), Value: v}}))
 		if !math.IsNaN(v) && !math.IsInf(v, 0) && (len(got) != 1 || got[0].Value != v) {
 			t.Errorf("%v came back as %v", v, got)
 		}

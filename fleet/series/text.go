@@ -28,7 +28,7 @@ func Text(samples []fleet.Sample) []byte {
 		}
 		out = append(out, metric.Name...)
 		if metric.Label != "" {
-			out = fmt.Appendf(out, `{%s="%s"}`, metric.Label, escape.Replace(s.Thing))
+			out = fmt.Appendf(out, `{%s="%s"}`, metric.Label, escape.Replace(s.LabelValue))
 		}
 		out = append(strconv.AppendFloat(append(out, ' '), s.Value, 'f', -1, 64), '\n')
 	}

@@ -21,23 +21,23 @@ import (
 
 // The limits of a source. MaxSecret, maxTarget and maxOption are in bytes.
 const (
-	MaxEvery   = 24 * time.Hour
-	MaxPollers = 8
-	MaxSecret  = 8 << 10
-	maxTarget  = 2 << 10
-	maxOption  = 8 << 10
+	MaxInterval = 24 * time.Hour
+	MaxPollers  = 8
+	MaxSecret   = 8 << 10
+	maxTarget   = 2 << 10
+	maxOption   = 8 << 10
 )
 
 // RepeatInterval is the longest time between a poller's reports of a device. If the poller polls
 // less often, it repeats the last reading, because a series ends after five minutes without a
 // sample.
-const RepeatEvery = 2 * time.Minute
+const RepeatInterval = 2 * time.Minute
 
 // Interval returns the time between two polls of a source.
-func Every(s *agentlessv1.Source) time.Duration { return fromMilliseconds(s.GetEveryMs()) }
+func Interval(s *agentlessv1.Source) time.Duration { return fromMilliseconds(s.GetEveryMs()) }
 
 // DefaultInterval returns the polling interval for sources of kind k that were given none.
-func UsualEvery(k *agentlessv1.Kind) time.Duration {
+func DefaultInterval(k *agentlessv1.Kind) time.Duration {
 	return cmp.Or(fromMilliseconds(k.GetEveryMs()), time.Minute)
 }
 
@@ -60,8 +60,8 @@ func Check(k *agentlessv1.Kind, s *agentlessv1.Source) error {
 	if _, err := ParseTarget(k, s.GetTarget()); err != nil {
 		return invalidArgument("a target such as "+k.GetExample(), "the target of the %s source cannot be used: %w", k.GetName(), err)
 	}
-	if minInterval := cmp.Or(fromMilliseconds(k.GetMinEveryMs()), time.Second); Every(s) < minInterval || Every(s) > MaxEvery {
-		return invalidArgument(fmt.Sprintf("--every %s", UsualEvery(k)), "a %s source is polled at most every %s and at least once a day", k.GetName(), minInterval)
+	if minInterval := cmp.Or(fromMilliseconds(k.GetMinEveryMs()), time.Second); Interval(s) < minInterval || Interval(s) > MaxInterval {
+		return invalidArgument(fmt.Sprintf("--every %s", DefaultInterval(k)), "a %s source is polled at most every %s and at least once a day", k.GetName(), minInterval)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(s.GetOptions())) {
@@ -75,7 +75,7 @@ func Check(k *agentlessv1.Kind, s *agentlessv1.Source) error {
 	}
 
 	for _, option := range k.GetOptions() {
-		if option.GetRequired() && Value(k, s, option.GetName()) == "" {
+		if option.GetRequired() && OptionValue(k, s, option.GetName()) == "" {
 			return invalidArgument("again with --"+option.GetName(), "a %s source needs --%s: %s", k.GetName(), option.GetName(), option.GetHelp())
 		}
 	}

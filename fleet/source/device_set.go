@@ -28,7 +28,7 @@ func HasDeviceSet(s *agentlessv1.Source) bool { return KindOf(s.GetKind()).GetMa
 
 // MaxDevices returns how many devices the device set of a source may have.
 func MaxDevices(k *agentlessv1.Kind, s *agentlessv1.Source) int {
-	n, _ := strconv.Atoi(Value(k, s, MaxDevicesOption)) // Check has validated the value
+	n, _ := strconv.Atoi(OptionValue(k, s, MaxDevicesOption)) // Check has validated the value
 	return n
 }
 

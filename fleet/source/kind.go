@@ -48,6 +48,6 @@ func OptionOf(k *agentlessv1.Kind, name string) *agentlessv1.Option {
 }
 
 // OptionValue returns the value that s sets for the named option, or else the option's default.
-func Value(k *agentlessv1.Kind, s *agentlessv1.Source, name string) string {
+func OptionValue(k *agentlessv1.Kind, s *agentlessv1.Source, name string) string {
 	return cmp.Or(s.GetOptions()[name], OptionOf(k, name).GetDefault())
 }

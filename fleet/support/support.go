@@ -38,7 +38,7 @@ type Release struct {
 
 // ReleaseOf returns the release of an operating system. system may be nil. importedEnd is the
 // result of Table.End for the system; if it is 0, the built-in date applies.
-func Of(system *fleetv1.OperatingSystem, importedEnd int64) Release {
+func ReleaseOf(system *fleetv1.OperatingSystem, importedEnd int64) Release {
 	name, keys := identifyRelease(system)
 	if importedEnd != 0 {
 		return Release{Name: name, End: time.UnixMilli(importedEnd).UTC()}
@@ -54,8 +54,8 @@ func Of(system *fleetv1.OperatingSystem, importedEnd int64) Release {
 }
 
 // ReleaseOfSummary returns the release of the operating system that a machine has reported.
-func OfSummary(s *fleetv1.DeviceSummary) Release {
-	return Of(s.GetInventory().GetOs(), s.GetImportedSupportEnd())
+func ReleaseOfSummary(s *fleetv1.DeviceSummary) Release {
+	return ReleaseOf(s.GetInventory().GetOs(), s.GetImportedSupportEnd())
 }
 
 // State returns the release's state at a time.

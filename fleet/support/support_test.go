@@ -49,7 +49,7 @@ func TestEachSystemHasTheEndOfItsReleaseAndEdition(t *testing.T) {
 		{system("windows", "10.0.17763", "Windows Server Datacenter 1809"), "", "2020-11-10", Ended},
 		{system("windows", "10.0.14393", "Windows Server 2016 Standard 1607"), "", "2027-01-12", Ending},
 	} {
-		release := Of(c.system, 0)
+		release := ReleaseOf(c.system, 0)
 		end := ""
 		if !release.End.IsZero() {
 			end = release.End.Format(time.DateOnly)
@@ -64,7 +64,7 @@ func TestEachSystemHasTheEndOfItsReleaseAndEdition(t *testing.T) {
 }
 
 func TestSupportLastsThroughItsLastDay(t *testing.T) {
-	release := Of(system("debian", "12", ""), 0)
+	release := ReleaseOf(system("debian", "12", ""), 0)
 	if got := release.State(release.End.Add(day - time.Second)); got != Ending {
 		t.Errorf("on the last day it is %s", got)
 	}
@@ -77,13 +77,13 @@ func TestAnImportedDateCountsBeforeTheBuiltInOne(t *testing.T) {
 	end := time.Date(2031, 5, 6, 0, 0, 0, 0, time.UTC)
 	table := Table{Key("windows", "11-26h2-w", "10.0.26300"): end.UnixMilli(), Key("debian", "12", "12.15"): end.UnixMilli()}
 	for _, s := range []*fleetv1.OperatingSystem{system("windows", "10.0.26300", "Windows 11 Pro 26H2"), system("debian", "12.1", "")} {
-		if got := Of(s, table.End(s)).End; !got.Equal(end) {
+		if got := ReleaseOf(s, table.End(s)).End; !got.Equal(end) {
 			t.Errorf("%v ends on %v", s, got)
 		}
 	}
 
 	other := system("debian", "13", "")
-	if got := Of(other, table.End(other)).End.Year(); got != 2030 {
+	if got := ReleaseOf(other, table.End(other)).End.Year(); got != 2030 {
 		t.Errorf("a release that the import lacks ends in %d", got)
 	}
 }

@@ -113,7 +113,7 @@ func (h host) prepareTrial(ctx context.Context, c job.Call) (t trial, err error)
 		ID: rand.Text(), Phase: staged, From: inst.version, To: req.version, Program: inst.program, State: inst.stateDir,
 		Package: filepath.Join(h.workDir(), p.Sum+"."+p.Format), Format: inst.format,
 	}
-	if Same(inst.version, req.version) { // only the package manager's record is out of date
+	if SameVersion(inst.version, req.version) { // only the package manager's record is out of date
 		t.Phase = passed
 	} else {
 		t.Files = []string{inst.program}
@@ -140,7 +140,7 @@ func (h host) prepareTrial(ctx context.Context, c job.Call) (t trial, err error)
 	if t.Before, err = queryHealth(ctx, node); err != nil {
 		return t, fmt.Errorf("the node does not answer (%w): run the job again when it does", err)
 	}
-	if err := h.checkReadsFormat(ctx, nextPath(t.Program), t.Before.Needs); err != nil {
+	if err := h.checkReadsFormat(ctx, nextPath(t.Program), t.Before.RequiredFormat); err != nil {
 		return t, err
 	}
 	return t, h.saveTrial(t)
@@ -224,7 +224,7 @@ func (h host) stageFiles(ctx context.Context, t trial) error {
 		switch reported, err := h.programVersion(ctx, nextPath(t.Program)); {
 		case err != nil:
 			return fmt.Errorf("the new program does not run on this machine: %w", err)
-		case !Same(reported, t.To):
+		case !SameVersion(reported, t.To):
 			return fmt.Errorf("the package is of version %s, but its program says %.64q: use the packages of make dist", t.To, reported)
 		}
 	}

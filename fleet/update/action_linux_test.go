@@ -221,7 +221,7 @@ func TestDowngradeHasToBeSigned(t *testing.T) {
 
 func TestNoGoingBackToAProgramThatCannotReadTheMesh(t *testing.T) {
 	play(t, "", func(m *fakeMachine) {
-		m.reach.Needs = 9
+		m.reach.RequiredFormat = 9
 		a := m.release("0.9", programOf("0.9", "works"))
 		a.Options[DowngradeOption] = "true"
 		m.says(a, "nothing was changed: that version cannot read this mesh's policy")

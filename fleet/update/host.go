@@ -50,7 +50,7 @@ type Health struct {
 	Leader bool `json:"leader"`
 	// RequiredFormat is the format number that a program must be able to read to work in this mesh.
 	// 0 means that any program will do.
-	Needs uint32 `json:"-"`
+	RequiredFormat uint32 `json:"-"`
 }
 
 // Connect returns the API of the node that uses a state folder. An empty state means the system's
@@ -187,7 +187,7 @@ func (r *Refusal) Error() string { return r.Reason + "; try: " + r.Hint }
 // installation is up to date.
 func (h host) choosePackage(inst installation, req request) (*Package, *Refusal) {
 	current := PackageForm(inst.version)
-	if Same(inst.version, inst.packageVersion) {
+	if SameVersion(inst.version, inst.packageVersion) {
 		current = inst.packageVersion
 	}
 
@@ -203,7 +203,7 @@ func (h host) choosePackage(inst installation, req request) (*Package, *Refusal)
 	}
 
 	switch {
-	case Same(inst.version, req.version) && (inst.format == "" || inst.packageVersion == req.version):
+	case SameVersion(inst.version, req.version) && (inst.format == "" || inst.packageVersion == req.version):
 		return nil, nil
 	case !req.downgrade && current != "" && debver.Compare(req.version, current) < 0:
 		return nil, &Refusal{fmt.Sprintf("it runs warren %s, which is newer than %s", current, req.version), "warren update --downgrade"}

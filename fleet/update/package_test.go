@@ -139,7 +139,7 @@ func TestVersions(t *testing.T) {
 	}
 	for described, own := range pairs {
 		for _, version := range pairs {
-			if Same(described, version) != (version == own) {
+			if SameVersion(described, version) != (version == own) {
 				t.Errorf("that %s is %s: %t", described, version, version != own)
 			}
 		}

@@ -211,7 +211,7 @@ func (realSCM) makePrivateDir(dir string) error {
 		return err
 	}
 
-	access, err := winsys.AdminsAnd("")
+	access, err := winsys.AdminAccess("")
 	if err == nil {
 		err = windows.CreateDirectory(windows.StringToUTF16Ptr(dir), access)
 	}

@@ -60,7 +60,7 @@ func PackageForm(described string) string {
 
 // SameVersion reports whether a program's version, in the form of "git describe", matches a
 // package's version.
-func Same(described, version string) bool {
+func SameVersion(described, version string) bool {
 	if form := PackageForm(described); form != "" {
 		return form == version
 	}

@@ -163,10 +163,10 @@ func (h host) awaitHealthy(ctx context.Context, t trial, nodeStatus monitor, ste
 		}
 
 		current, err := queryHealth(ctx, node)
-		r.Lack = "did not start and answer"
+		r.Problem = "did not start and answer"
 		r.Silent = err != nil
 		if err == nil && pid != 0 {
-			r.Lack = current.regressionFrom(t.Before)
+			r.Problem = current.regressionFrom(t.Before)
 		}
 		return r, nil
 	})

@@ -43,7 +43,7 @@ type Status struct {
 	Network string
 	// Gateway gets the network's packets now. Preferred would get them if all gateways were
 	// healthy.
-	Gateway, First identity.NodeID
+	Gateway, Preferred identity.NodeID
 	// Unreachable is true if no gateway both answers and reaches the network.
 	Unreachable bool
 }
@@ -121,7 +121,7 @@ func (s *Selector) chooseGateways(ctx context.Context, now time.Time) {
 			s.cfg.Router.Prefer(id, c.gateway)
 		}
 		status = append(status, Status{
-			Network: id, Gateway: c.gateway, First: candidates[0].id,
+			Network: id, Gateway: c.gateway, Preferred: candidates[0].id,
 			Unreachable: !slices.ContainsFunc(candidates, func(g candidate) bool { return g.pending || g.reachesNetwork() }),
 		})
 	}

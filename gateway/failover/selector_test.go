@@ -103,7 +103,7 @@ func (s *fakeSite) after(seconds float64, want ...byte) {
 
 func (s *fakeSite) status(gateway byte, unreachable bool) {
 	s.t.Helper()
-	want := []failover.Status{{Network: "lan", Gateway: identity.NodeID{gateway}, First: identity.NodeID{1}, Unreachable: unreachable}}
+	want := []failover.Status{{Network: "lan", Gateway: identity.NodeID{gateway}, Preferred: identity.NodeID{1}, Unreachable: unreachable}}
 	if got := s.selector.Status(); !slices.Equal(got, want) {
 		s.t.Errorf("status %v, want %v", got, want)
 	}

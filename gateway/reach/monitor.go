@@ -108,7 +108,7 @@ func (m *Monitor) Results() []Result {
 
 // RecordDemand records that a member is choosing between gateways. For the next demandPeriod the
 // Monitor also probes the LANs that have no probe addresses.
-func (m *Monitor) Wanted() {
+func (m *Monitor) RecordDemand() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.lastDemand = time.Now()

@@ -100,7 +100,7 @@ func TestVerdicts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m, f := start(t, false)
-				m.Wanted()
+				m.RecordDemand()
 				for i, s := range c.steps {
 					m.Apply([]gateway.Route{{Prefix: office, Probes: c.probes, Hosts: c.adopted}})
 					synctest.Wait()
@@ -140,7 +140,7 @@ func TestProbesOnlyWhatIsNeeded(t *testing.T) {
 		if f.probes.Load() != 0 {
 			t.Error("probes although nobody asked")
 		}
-		m.Wanted()
+		m.RecordDemand()
 		time.Sleep(time.Hour)
 		if f.probes.Load() != 60 {
 			t.Errorf("%d probes, want one a second for a minute", f.probes.Load())

@@ -127,7 +127,9 @@ func syncAndClose(f *os.File, sync Sync, err error) error {
 
 // Rename is like os.Rename, but on Windows it waits a few seconds for programs that have either
 // file open.
-func Rename(from, to string) error { return Patiently(func() error { return os.Rename(from, to) }) }
+func Rename(from, to string) error {
+	return RetryWhileInUse(func() error { return os.Rename(from, to) })
+}
 
 // Move is like Rename, but also syncs the folder, so that the rename survives a power cut.
 func Move(from, to string) error {

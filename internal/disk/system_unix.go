@@ -38,11 +38,11 @@ func RecordLockHolder(f *os.File) (pid int, held bool) {
 
 // RetryWhileInUse calls do once. Only Windows needs retries: on Unix, an open file can be renamed
 // and removed.
-func Patiently(do func() error) error { return do() }
+func RetryWhileInUse(do func() error) error { return do() }
 
 // RetryRead calls read once. Only Windows needs retries: on Unix, no program can keep others from
 // reading a file.
-func PatientlyRead(read func() error) error { return read() }
+func RetryRead(read func() error) error { return read() }
 
 // SyncPath writes a file, or the renames and removals in a folder, to disk.
 func SyncPath(path string) error {

@@ -33,14 +33,14 @@ func RecordLockHolder(*os.File) (pid int, held bool) { return 0, false }
 
 // RetryWhileInUse repeats a rename or a removal while another program has the file open. Virus
 // scanners, indexers and backup programs open a file for a moment after each write.
-func Patiently(do func() error) error {
+func RetryWhileInUse(do func() error) error {
 	return retry.While(inUseTimeout, do, func(err error) bool {
 		return isAny(err, windows.ERROR_SHARING_VIOLATION, windows.ERROR_LOCK_VIOLATION, windows.ERROR_ACCESS_DENIED, windows.ERROR_DIR_NOT_EMPTY)
 	})
 }
 
 // RetryRead repeats a read while another program has the file open without sharing it.
-func PatientlyRead(read func() error) error {
+func RetryRead(read func() error) error {
 	return retry.While(inUseTimeout, read, func(err error) bool { return errors.Is(err, windows.ERROR_SHARING_VIOLATION) })
 }
 

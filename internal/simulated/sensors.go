@@ -14,7 +14,7 @@ import (
 )
 
 // Firmware is the version that most sensors start with. Every fourth starts with OlderFirmware.
-const Firmware, Older = "1.4.2", "1.3.0"
+const Firmware, OlderFirmware = "1.4.2", "1.3.0"
 
 // Flags returns the command-line flags of a source that reads and updates these sensors.
 func Flags() []string {
@@ -67,7 +67,7 @@ func New(broker Broker, count int) (*Sensors, error) {
 			Settings: map[string]any{"interval": 30},
 		}
 		if i%4 == 3 {
-			sensor.Firmware = Older
+			sensor.Firmware = OlderFirmware
 		}
 		s.all = append(s.all, sensor)
 		s.byName[sensor.Name] = sensor

@@ -21,7 +21,7 @@ func (e *Error) Error() string {
 // Decode returns the text of a file that a person has supplied, in UTF-8 and without its byte order
 // mark. Its error is an *Error.
 func Decode(file []byte) ([]byte, error) {
-	text := ByMark(file)
+	text := DecodeLenient(file)
 	// A file in UTF-16 or UTF-32 with an odd length has been cut off in its last line.
 	endsInHalfACharacter := len(file)%2 == 1 && !utf8.Valid(file)
 
@@ -38,7 +38,7 @@ func Decode(file []byte) ([]byte, error) {
 
 // DecodeLenient is like Decode, for files that need not be text throughout. It refuses nothing, and
 // returns a file without a byte order mark unchanged.
-func ByMark(file []byte) []byte {
+func DecodeLenient(file []byte) []byte {
 	decoder := unicode.BOMOverride(transform.Nop)
 	// BOMOverride does not know UTF-32, so check for its marks here.
 	if bytes.HasPrefix(file, []byte("\xff\xfe\x00\x00")) || bytes.HasPrefix(file, []byte("\x00\x00\xfe\xff")) {

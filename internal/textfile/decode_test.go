@@ -44,7 +44,7 @@ func TestOtherFilesAreRefusedWithTheirLine(t *testing.T) {
 			t.Errorf("%q gives %q and %v", file, text, err)
 		}
 	}
-	if got := ByMark([]byte("K\xf6ln\x00")); string(got) != "K\xf6ln\x00" {
+	if got := DecodeLenient([]byte("K\xf6ln\x00")); string(got) != "K\xf6ln\x00" {
 		t.Errorf("ByMark changes a file without a mark to %q", got)
 	}
 }

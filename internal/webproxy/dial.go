@@ -124,7 +124,7 @@ func (p *Proxy) statusError(status int, address string) *Error {
 
 // InspectionError returns the error for a TLS handshake that failed on a connection through the
 // proxy. The likely cause is that the proxy inspects TLS.
-func (p *Proxy) Inspected(address string, err error) *Error {
+func (p *Proxy) InspectionError(address string, err error) *Error {
 	return &Error{
 		fmt.Sprintf("behind the proxy %s, %s did not prove its key, as happens where a proxy inspects TLS: %v", p, address, err),
 		"have that address exempted from TLS inspection", true, err,

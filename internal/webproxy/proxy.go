@@ -101,7 +101,7 @@ func (p *Proxy) LogValue() slog.Value { return slog.StringValue(p.Address()) }
 
 // RoutesTo reports whether address, which is HOST:PORT, may be reached through the proxy and
 // whether it may be reached directly. At least one result is true.
-func (p *Proxy) Ways(address string) (proxied, direct bool) {
+func (p *Proxy) RoutesTo(address string) (proxied, direct bool) {
 	if p == nil || !p.Optional {
 		return p != nil, p == nil
 	}

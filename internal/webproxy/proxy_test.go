@@ -36,10 +36,10 @@ func TestWays(t *testing.T) {
 	t.Setenv("NO_PROXY", "corp.example,10.0.0.0/8")
 	env, chosen := webproxy.FromEnvironment(), &webproxy.Proxy{URL: "http://proxy:3128"}
 	for address, want := range map[string]bool{"hq.example.org:443": true, "hq.corp.example:443": false, "10.1.2.3:41820": false, "127.0.0.1:41820": false} {
-		if proxied, direct := env.Ways(address); proxied != want || !direct {
+		if proxied, direct := env.RoutesTo(address); proxied != want || !direct {
 			t.Errorf("the environment's, %s: proxied %v, direct %v", address, proxied, direct)
 		}
-		if proxied, direct := chosen.Ways(address); !proxied || direct {
+		if proxied, direct := chosen.RoutesTo(address); !proxied || direct {
 			t.Errorf("the option's, %s: proxied %v, direct %v", address, proxied, direct)
 		}
 	}

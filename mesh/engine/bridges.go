@@ -61,7 +61,7 @@ func (b *proxyBridges) addProxyNodes(m *tailcfg.DERPMap, ownRegion int) {
 		for _, n := range region.Nodes {
 			address := net.JoinHostPort(strings.Trim(n.HostName, "[]"), strconv.Itoa(n.DERPPort))
 			// If the proxy settings forbid a direct connection, the original node serves only STUN.
-			mayUseProxy, mayDialDirectly := b.proxy.Ways(address)
+			mayUseProxy, mayDialDirectly := b.proxy.RoutesTo(address)
 			n.STUNOnly = !mayDialDirectly
 			if !mayUseProxy || added[address] {
 				continue

@@ -78,7 +78,7 @@ func TestLoopbackEnginesCarryUDP(t *testing.T) {
 // TestTrafficAloneOpensTheTunnel sends datagrams without Ping, Open or Dial:
 // WireGuard alone would need five seconds.
 func TestTrafficAloneOpensTheTunnel(t *testing.T) {
-	waittest.Soon(t, resendAfter, func() time.Duration { return trafficAlone(t) })
+	waittest.FasterThan(t, resendAfter, func() time.Duration { return trafficAlone(t) })
 }
 
 // trafficAlone tells how long the first datagram took.

@@ -97,7 +97,7 @@ func TestRestartedSideReconnectsAtOnce(t *testing.T) {
 	a.echo(a.at(2200))
 	b.mustSay(a.at(2200), "before")
 	b.opts.Port = b.Port()
-	waittest.Soon(t, resendAfter, func() time.Duration {
+	waittest.FasterThan(t, resendAfter, func() time.Duration {
 		b.end()
 		b.run()
 		b.apply(allowAll(), a)

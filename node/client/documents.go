@@ -25,7 +25,7 @@ const (
 )
 
 // Setting describes an adjustment of an alert rule: "off", "on", or its threshold with a unit.
-func Setting(a *fleetv1.Adjustment, unit string) string { return fleet.Setting(a, unit) }
+func Setting(a *fleetv1.Adjustment, unit string) string { return fleet.FormatAdjustment(a, unit) }
 
 // OutlineOfReceivers has the receivers of a file, for a comparison with another.
 func OutlineOfReceivers(text []byte) outline.Outline { return receivers.OutlineOf(text) }

@@ -46,4 +46,4 @@ func BindTest(s *jobv1.LibraryScript, t *jobv1.ScriptTest) (*jobv1.Work, map[str
 }
 
 // JudgeTest returns the reason why a run fails a test, or "" if it passes.
-func JudgeTest(t *jobv1.ScriptTest, r *jobv1.Result) string { return script.Judge(t, r) }
+func JudgeTest(t *jobv1.ScriptTest, r *jobv1.Result) string { return script.FailureReason(t, r) }

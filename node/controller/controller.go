@@ -125,7 +125,7 @@ func (c *Controller) Refresh() *fleet.Roster {
 	}
 	if c.cfg.Agentless != nil {
 		if agentless := c.cfg.Agentless(roster); agentless != roster.Agentless {
-			roster = roster.With(agentless)
+			roster = roster.WithAgentless(agentless)
 		}
 	}
 

@@ -21,7 +21,7 @@ const proxyTimeout = 3 * time.Second
 // if there is no proxy, or if the proxy is not used for any controller.
 func Proxy(ctx context.Context, via *webproxy.Proxy, controllers []statedir.Controller) []Finding {
 	controllers = slices.DeleteFunc(slices.Clone(controllers), func(c statedir.Controller) bool {
-		proxied, _ := via.Ways(c.Address)
+		proxied, _ := via.RoutesTo(c.Address)
 		return !proxied
 	})
 	if len(controllers) == 0 {

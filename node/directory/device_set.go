@@ -57,7 +57,7 @@ func (f *Finder) DeviceSetRevision(ctx context.Context) uint64 {
 // "plant" names the source itself, so isSource is true, and "s1.plant" names one of its devices. IDs
 // work alike. It returns nil for a group, an expression, or a member's name, which takes precedence.
 func (f *Finder) findSource(word string, sources []*fleetv1.DeviceRecord) (source *fleetv1.DeviceRecord, isSource bool) {
-	if _, member := f.devices.visibleLog().DeviceByName(word); member || search.Group(word) != nil || search.IsExpression(word) {
+	if _, member := f.devices.visibleLog().DeviceByName(word); member || search.GroupMatcher(word) != nil || search.IsExpression(word) {
 		return nil, false
 	}
 
@@ -116,7 +116,7 @@ func (f *Finder) splitSelector(ctx context.Context, selector []string, devices [
 
 	// Groups, expressions and saved searches among them may match in device sets as well.
 	for _, word := range otherWords {
-		switch inGroup := search.Group(word); {
+		switch inGroup := search.GroupMatcher(word); {
 		case inGroup != nil && slices.ContainsFunc(sources, inGroup): // a device set is in the groups of its source
 			setQuery.Groups = append(setQuery.Groups, word)
 		case inGroup == nil && (search.IsExpression(word) || f.Saved[word] != ""):

@@ -72,7 +72,7 @@ func (f *Finder) Selected(ctx context.Context, selector []string, devices []sear
 // matchWord returns each device's verdict for one word of a selector. It never treats the word as
 // free text, because a mistyped name must select nothing.
 func (f *Finder) matchWord(ctx context.Context, word string, devices []search.Device) ([]search.Verdict, error) {
-	if inGroup := search.Group(word); inGroup != nil {
+	if inGroup := search.GroupMatcher(word); inGroup != nil {
 		if strings.Index(word, ":") == len(word)-1 { // for example from "site:$UNSET"
 			return nil, fault.New(fault.Invalid, "the name after %q is missing", word).Try("%sNAME", word)
 		}
@@ -138,7 +138,7 @@ func suggestSelector(word string, devices []search.Device) string {
 	}
 
 	for _, kind := range []string{"tag:", "site:", "customer:"} {
-		if slices.Contains(matchRecords(devices, search.Group(kind+word)), search.Yes) {
+		if slices.Contains(matchRecords(devices, search.GroupMatcher(kind+word)), search.Yes) {
 			return kind + word
 		}
 	}

@@ -165,7 +165,7 @@ func silenceConcernsReader(v *document.Version, reader fleet.Scope, roster *flee
 
 	// Hide a silence that would reveal a hidden customer. For a silence about the asset register
 	// rather than about machines, that check alone decides.
-	if hidden := roster.HiddenSilence(reader, &silence, v.Author, v.Time.UnixMilli()); hidden || silence.Register != nil {
+	if hidden := roster.IsSilenceHidden(reader, &silence, v.Author, v.Time.UnixMilli()); hidden || silence.Register != nil {
 		return !hidden
 	}
 

@@ -60,7 +60,7 @@ func (r dialRoute) dialTLS(ctx context.Context, key identity.NodeKey, want ident
 	if err := t.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		if r.proxy != nil && ctx.Err() == nil {
-			return nil, r.proxy.Inspected(address, err) // explains the failure in terms of the proxy
+			return nil, r.proxy.InspectionError(address, err) // explains the failure in terms of the proxy
 		}
 		return nil, &dialError{address, err}
 	}
@@ -134,7 +134,7 @@ func DialVia(ctx context.Context, via *webproxy.Proxy, key identity.NodeKey, wan
 	const headStart = 250 * time.Millisecond
 	var routes []dialRoute
 	for _, address := range addresses {
-		proxied, direct := via.Ways(address)
+		proxied, direct := via.RoutesTo(address)
 		if proxied {
 			routes = append(routes, dialRoute{address, via})
 		}

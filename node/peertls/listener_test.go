@@ -273,7 +273,7 @@ func TestDialAnyTakesTheFirstThatAnswers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			// Or it waited for the one that says nothing.
-			waittest.Soon(t, peertls.DialTimeout, func() time.Duration {
+			waittest.FasterThan(t, peertls.DialTimeout, func() time.Duration {
 				began := time.Now()
 				c, err := peertls.DialAny(t.Context(), newKey(t), d.key.ID(), peertls.Node, addresses)
 				if err != nil {

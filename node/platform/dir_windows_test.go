@@ -179,7 +179,7 @@ func TestAWriteWaitsForAScanner(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused := 0
-	err = disk.Patiently(func() error {
+	err = disk.RetryWhileInUse(func() error {
 		err := os.Remove(path)
 		if err != nil {
 			if refused++; refused == 3 {

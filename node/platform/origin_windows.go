@@ -62,7 +62,7 @@ func (d Dir) checkOrigin() error {
 	}
 
 	var secret []byte
-	err := disk.PatientlyRead(func() (err error) {
+	err := disk.RetryRead(func() (err error) {
 		secret, err = os.ReadFile(d.Path(originFile))
 		return err
 	})

@@ -47,7 +47,7 @@ func HandOverSecret(path string, text []byte) error {
 
 // RemoveAll removes a folder of state with all its contents. A missing folder is not an error.
 func RemoveAll(path string) error {
-	if err := disk.Patiently(func() error { return os.RemoveAll(path) }); err != nil {
+	if err := disk.RetryWhileInUse(func() error { return os.RemoveAll(path) }); err != nil {
 		return explainOSError(err, "remove", path)
 	}
 	return nil

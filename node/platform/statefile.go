@@ -195,7 +195,7 @@ func readVerified(path string) ([]byte, error) {
 func readBounded(path string) ([]byte, error) {
 	var f *os.File
 	// On Windows, this retries while another program has the file open exclusively.
-	err := disk.PatientlyRead(func() (err error) {
+	err := disk.RetryRead(func() (err error) {
 		f, err = os.Open(path)
 		return err
 	})
@@ -253,4 +253,6 @@ func removeTempFiles(dir string) error {
 }
 
 // removeFile removes a file, retrying while another program has it open on Windows.
-func removeFile(path string) error { return disk.Patiently(func() error { return os.Remove(path) }) }
+func removeFile(path string) error {
+	return disk.RetryWhileInUse(func() error { return os.Remove(path) })
+}

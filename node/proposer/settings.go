@@ -74,7 +74,7 @@ func compareThresholds(before []byte, next *document.Version, log *trust.Log) []
 		out := outline.Outline{}
 		for _, a := range all.GetAdjustments() {
 			name := fmt.Sprintf("%s for %s", a.GetRule(), nameTarget(a.GetOn(), next.Customer, log))
-			out[name] = map[string]string{key: fleet.Setting(a, "")}
+			out[name] = map[string]string{key: fleet.FormatAdjustment(a, "")}
 		}
 		return out
 	}

@@ -103,7 +103,7 @@ func IdentityOfFile(text []byte) ([]byte, error) {
 		return nil, err
 	}
 	identity, err := Identity(key)
-	return append(identity, regexp.MustCompile(`(?m)^mesh id \w+`).Find(textfile.ByMark(text))...), err
+	return append(identity, regexp.MustCompile(`(?m)^mesh id \w+`).Find(textfile.DecodeLenient(text))...), err
 }
 
 // Identity encodes a key in OpenSSH's format, which Keys.Read and the age tool accept.

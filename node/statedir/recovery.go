@@ -45,7 +45,7 @@ func (f Files) DeleteRecoveryCopy() error { return platform.RemoveAll(f.dir.Reco
 // key may be on one line or several, with any separators between its groups.
 func ReadRecoveryKey(text []byte) (ed25519.PrivateKey, error) {
 	// Convert the text to UTF-8, and try each line, each paragraph and each run of 13 groups.
-	plain := strings.ReplaceAll(string(textfile.ByMark(text)), "\r", "")
+	plain := strings.ReplaceAll(string(textfile.DecodeLenient(text)), "\r", "")
 	amidText := regexp.MustCompile(`(\w{4}-){12}\w{4}`).FindAllString(plain, -1)
 	for _, part := range slices.Concat(strings.Split(plain, "\n"), strings.Split(plain, "\n\n"), amidText) {
 		if seed := parseSeed(part); len(seed) == ed25519.SeedSize {

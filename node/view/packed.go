@@ -73,7 +73,7 @@ func openIn(dir, name string, flag int) (f *os.File, err error) {
 	}
 	defer root.Close()
 
-	err = disk.PatientlyRead(func() (err error) {
+	err = disk.RetryRead(func() (err error) {
 		f, err = root.OpenFile(name, flag, 0o600)
 		return err
 	})

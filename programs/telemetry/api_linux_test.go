@@ -26,7 +26,7 @@ func startWithSamples(t *testing.T) program {
 	p := start(t, t.TempDir())
 	_, err := p.deliver("01", 1, 3, 3)
 	must(t, err)
-	_, err = p.deliver("02", 1, 3, 3, fleet.Sample{Name: series.DiskFree, Thing: `C:\"ö"`, Value: 1e12})
+	_, err = p.deliver("02", 1, 3, 3, fleet.Sample{Name: series.DiskFree, LabelValue: `C:\"ö"`, Value: 1e12})
 	must(t, err)
 	return p
 }

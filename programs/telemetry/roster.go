@@ -45,13 +45,13 @@ func (s *rosterService) ApplyMany(_ context.Context, changes *fleetv1.AgentlessC
 	defer s.mu.Unlock()
 
 	if changes.GetClear() {
-		s.agentless = fleet.NewAgentless(s.agentless.Wire())
+		s.agentless = fleet.NewAgentless(s.agentless.SourceList())
 	}
 	for _, d := range changes.GetDevices() {
 		shareEqualFields(d, s.agentless.Source(d.GetId()))
 	}
 
-	s.agentless = s.agentless.With(changes.GetDevices(), changes.GetRemoved())
+	s.agentless = s.agentless.WithChanges(changes.GetDevices(), changes.GetRemoved())
 	return &fleetv1.ApplyRosterResponse{}, nil
 }
 
@@ -105,7 +105,7 @@ func (s *rosterService) ApplyChanges(_ context.Context, c *fleetv1.RosterChanges
 // applyToParts adds the devices without an agent to r, gives the result to every part, and returns
 // the parts' problems. The caller holds s.mu.
 func (s *rosterService) applyToParts(r *fleet.Roster) *fleetv1.ApplyRosterResponse {
-	s.roster = r.With(s.agentless)
+	s.roster = r.WithAgentless(s.agentless)
 	out := &fleetv1.ApplyRosterResponse{}
 	for _, p := range s.parts {
 		p.Apply(s.roster)

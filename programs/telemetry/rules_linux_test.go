@@ -148,7 +148,7 @@ func TestEveryQueryOfTheGrafanaDashboardFindsSeries(t *testing.T) {
 		if m.Name != series.Load1 && m.Name != series.Time {
 			s := fleet.Sample{Name: m.Name, Value: 1}
 			if m.Label != "" {
-				s.Thing = "thing"
+				s.LabelValue = "thing"
 			}
 			reading = append(reading, s)
 		}

@@ -72,7 +72,7 @@ func serve(ctx context.Context, listener net.Listener, dir string, peers *http.C
 	mux := http.NewServeMux()
 	compressLarge := rpc.CompressFrom(16 << 10)
 	mux.Handle(rpc.Service(fleetv1connect.RegisterRosterServiceHandler).Handler(&rosterService{parts: parts, applyRegister: applyRegister}, compressLarge))
-	mux.Handle(rpc.Service(fleetv1connect.RegisterDeliveryServiceHandler).Handler(alerts.Listen(series), compressLarge))
+	mux.Handle(rpc.Service(fleetv1connect.RegisterDeliveryServiceHandler).Handler(alerts.ObserveDeliveries(series), compressLarge))
 	mux.Handle(rpc.Service(fleetv1connect.RegisterAlertServiceHandler).Handler(alerts, compressLarge))
 	mux.Handle(rpc.Service(fleetv1connect.RegisterSummaryServiceHandler).Handler(summary.Service{History: machineHistory, Register: registerDigest.Load, Desk: deskClient}, compressLarge))
 	machineHistory.Register(mux)

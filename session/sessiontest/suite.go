@@ -231,7 +231,7 @@ const gracefulCloseTimeout = 5 * time.Second
 func (f Factory) testRevoked(t *testing.T) {
 	NoLeaks(t)
 	// Soon repeats the measurement a few times, in case the machine is busy.
-	waittest.Soon(t, gracefulCloseTimeout, func() time.Duration { return f.timeRevocation(t) })
+	waittest.FasterThan(t, gracefulCloseTimeout, func() time.Duration { return f.timeRevocation(t) })
 }
 
 // timeRevocation returns how long a session continues after its grant is removed.

@@ -22,7 +22,7 @@ import (
 // TestOutlive has the times of the signals; on top of them nothing is waited for.
 func TestEndKillsTheGroup(t *testing.T) {
 	for _, terminal := range []bool{false, true} {
-		waittest.Soon(t, 5*time.Second, func() time.Duration { return endsGroup(t, terminal) })
+		waittest.FasterThan(t, 5*time.Second, func() time.Duration { return endsGroup(t, terminal) })
 	}
 }
 

@@ -393,7 +393,7 @@ func TestBackgroundChildren(t *testing.T) {
 			"trap '' HUP; " + leave + "sh -c 'trap \"\" HUP; exec cat /dev/zero' & sleep 0.1; echo last >&2; kill -STOP $! ; sleep 0; kill -CONT $!; exit 0",
 		} {
 			var r result
-			waittest.Soon(t, 15*time.Second, func() time.Duration {
+			waittest.FasterThan(t, 15*time.Second, func() time.Duration {
 				start := time.Now()
 				r = play(t, me(t), &warrenv1.ShellRequest{Argv: []string{"timeout", "100", "sh", "-c", script}, Terminal: terminal}, nil)
 				return time.Since(start)

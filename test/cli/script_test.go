@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) {
 	if !harness.Race {
-		waittest.Together(8) // a script mostly waits for its nodes
+		waittest.SetMinParallel(8) // a script mostly waits for its nodes
 	}
 
 	var err error

@@ -128,7 +128,7 @@ func (c *linkContest) measureClients(clients ...string) {
 
 func (c *linkContest) measureSession(client string, record func(what string, ms float64)) {
 	file, text := c.textFile(int(c.shape.Mbit * printedPerMbit))
-	c.wire.change(c.shape.Before())
+	c.wire.change(c.shape.InitialLink())
 
 	began := time.Now()
 	w := c.openWindow(c.clientCommand(client))

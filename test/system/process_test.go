@@ -33,7 +33,7 @@ var binaries harness.Binaries
 func TestMain(m *testing.M) {
 	sessiontest.PlainLogin()
 	if !harness.Race {
-		waittest.Together(4) // a test mostly waits for its nodes
+		waittest.SetMinParallel(4) // a test mostly waits for its nodes
 	}
 
 	var err error

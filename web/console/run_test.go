@@ -25,7 +25,7 @@ import (
 // TestRunEndsWhole: whatever hangs on it, the console ends with its context and
 // leaves no goroutine behind.
 func TestRunEndsWhole(t *testing.T) { // alone: it counts goroutines
-	waittest.Soon(t, 10*time.Second, func() time.Duration { return endsWhole(t) })
+	waittest.FasterThan(t, 10*time.Second, func() time.Duration { return endsWhole(t) })
 }
 
 // endsWhole tells how long the end took with pages open.

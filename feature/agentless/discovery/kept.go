@@ -39,7 +39,7 @@ const (
 
 // RecordSweep saves the hosts that this machine has found in a sweep (a scan of a subnet), and
 // reports each new host as an event.
-func (d *Discovery) Swept(s *agentlessv1.Source, poll *agentlessv1.Poll) {
+func (d *Discovery) RecordSweep(s *agentlessv1.Source, poll *agentlessv1.Poll) {
 	subnet, err := netip.ParsePrefix(s.GetTarget())
 	if err != nil {
 		return

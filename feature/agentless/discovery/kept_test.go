@@ -60,9 +60,9 @@ func TestWhatIsANewArrival(t *testing.T) {
 func TestArrivalsAreEventsAcrossRestarts(t *testing.T) {
 	r := newRig(t)
 	subnet := &agentlessv1.Source{Target: "10.1.0.0/24"}
-	r.Swept(subnet, pollOf(online, "10.1.0.2 02:00:00:00:00:02"))
+	r.RecordSweep(subnet, pollOf(online, "10.1.0.2 02:00:00:00:00:02"))
 	r.open()
-	r.Swept(subnet, pollOf(online, "10.1.0.3 02:00:00:00:00:03"))
+	r.RecordSweep(subnet, pollOf(online, "10.1.0.3 02:00:00:00:00:03"))
 	if want := []string{"events host.added new host on the LAN: 10.1.0.3, 02:00:00:00:00:03"}; !slices.Equal(r.events, want) {
 		t.Errorf("the events are %q", r.events)
 	}
@@ -75,7 +75,7 @@ func TestArrivalsAreEventsAcrossRestarts(t *testing.T) {
 		many = append(many, fmt.Sprint("10.1.0.", 10+i))
 	}
 	r.events = nil
-	r.Swept(subnet, pollOf(online, many...))
+	r.RecordSweep(subnet, pollOf(online, many...))
 	if len(r.events) != maxNewHostEvents+1 || !strings.HasSuffix(r.events[maxNewHostEvents], ": 150") {
 		t.Errorf("%d events: %q", len(r.events), r.events)
 	}
@@ -87,7 +87,7 @@ func TestArrivalsAreEventsAcrossRestarts(t *testing.T) {
 		t.Error("a damaged file reads as an empty LAN")
 	}
 	r.events = nil
-	r.Swept(subnet, pollOf(online, many...))
+	r.RecordSweep(subnet, pollOf(online, many...))
 	if len(r.events) > 0 {
 		t.Errorf("a damaged file makes %d hosts new", len(r.events))
 	}

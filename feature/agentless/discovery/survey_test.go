@@ -129,7 +129,7 @@ func (r *rig) PollOnce(_ context.Context, draft *agentlessv1.Source, secret []by
 	if len(secret) > 0 {
 		draft.Secret = &agentlessv1.Secret{}
 	}
-	r.Swept(draft, poll)
+	r.RecordSweep(draft, poll)
 	return &agentlessv1.TryResponse{Poller: "gw", Poll: poll}, nil
 }
 

@@ -252,7 +252,7 @@ func (l *mainLoop) reportUnknown(ctx context.Context, d *duties, programErr erro
 			continue
 		}
 
-		interval := min(max(source.Every(e.Source.Source), time.Second), source.RepeatEvery)
+		interval := min(max(source.Interval(e.Source.Source), time.Second), source.RepeatInterval)
 		lastReport[name] = l.lastUnknownReport[name]
 		if now.Sub(lastReport[name]) >= interval {
 			lastReport[name] = now

@@ -89,8 +89,8 @@ func (p *Poller) pollOnce(ctx context.Context, e *entry) (*agentlessv1.Poll, err
 
 // notifySweep calls the OnSweep callback if the poll is a sweep of a subnet.
 func (p *Poller) notifySweep(e *entry, poll *agentlessv1.Poll) {
-	if p.Swept != nil && e.GetKind() == "subnet" {
-		p.Swept(e.Source.Source, poll)
+	if p.OnSweep != nil && e.GetKind() == "subnet" {
+		p.OnSweep(e.Source.Source, poll)
 	}
 }
 

@@ -44,7 +44,7 @@ type Poller struct {
 	Image *embedded.Image
 	// OnSweep is called with every poll of a source of the kind "subnet", scheduled or not. It may
 	// be nil. Other reports wait until it returns.
-	Swept func(*agentlessv1.Source, *agentlessv1.Poll)
+	OnSweep func(*agentlessv1.Source, *agentlessv1.Poll)
 
 	machine     host.Machine
 	controllers *controller.Links

@@ -218,10 +218,10 @@ func TestTheControllerLearnsWhyAMemberCannotPoll(t *testing.T) {
 		s.save(shop("shop"))
 		time.Sleep(peerTimeout + 2*time.Second)
 		s.polledBy("shop", able)
-		if got := s.hub.CannotPoll(bare.key.ID().String()); got != "gw-2 cannot poll: its build of warren carries no poller program" {
+		if got := s.hub.UnableReasonOf(bare.key.ID().String()); got != "gw-2 cannot poll: its build of warren carries no poller program" {
 			t.Errorf("of the bare build it says %q", got)
 		}
-		if got := s.hub.CannotPoll(able.key.ID().String()); got != "" {
+		if got := s.hub.UnableReasonOf(able.key.ID().String()); got != "" {
 			t.Errorf("of the poller it says %q", got)
 		}
 		if _, err := (nudgeService{able.Poller}).Nudge(s.CalledBy(bare.name), &agentlessv1.NudgeRequest{}); err == nil {

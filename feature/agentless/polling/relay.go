@@ -78,7 +78,7 @@ func (p *Poller) nudgeMember(ctx context.Context, id identity.NodeID) string {
 // UnableReasonOf returns why the poller with the given NodeID cannot poll at all, such as "gw
 // cannot poll: it does not run Linux". It returns "" if the poller can poll or has given no reason,
 // and if this machine is not a controller.
-func (p *Poller) CannotPoll(node string) string {
+func (p *Poller) UnableReasonOf(node string) string {
 	id, err := identity.ParseNodeID(node)
 	if err != nil || p.dispatcher == nil {
 		return ""

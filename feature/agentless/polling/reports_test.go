@@ -60,7 +60,7 @@ func TestEachSweepIsPassedOnOnce(t *testing.T) {
 	atSite(t, func(t *testing.T, s *site) {
 		gw, lan := s.gateway("gw"), shop("lan")
 		swept := make(chan string, 100)
-		gw.Swept = func(src *agentlessv1.Source, _ *agentlessv1.Poll) { swept <- src.GetName() }
+		gw.OnSweep = func(src *agentlessv1.Source, _ *agentlessv1.Poll) { swept <- src.GetName() }
 		lan.Kind = "subnet"
 		lan.Target = "127.9.0.0/24"
 		lan.EveryMs = 3600_000

@@ -122,7 +122,7 @@ func (s *Sources) buildSource(ctx context.Context, req *agentlessv1.SaveRequest)
 		Id: cmp.Or(previous.GetId(), hex.EncodeToString(randomBytes(fleet.SourceIDLength/2))), Name: requested.GetName(), Kind: requested.GetKind(),
 		Target: strings.TrimSpace(requested.GetTarget()), Site: strings.TrimSpace(requested.GetSite()), Customer: strings.TrimSpace(requested.GetCustomer()),
 		Tags: slices.Compact(slices.Sorted(slices.Values(requested.GetTags()))), Options: maps.Clone(requested.GetOptions()),
-		EveryMs: cmp.Or(requested.GetEveryMs(), uint32(source.UsualEvery(kind).Milliseconds())), Added: cmp.Or(previous.GetAdded(), time.Now().UnixMilli()),
+		EveryMs: cmp.Or(requested.GetEveryMs(), uint32(source.DefaultInterval(kind).Milliseconds())), Added: cmp.Or(previous.GetAdded(), time.Now().UnixMilli()),
 	}
 	maps.DeleteFunc(built.Options, func(_, value string) bool { return value == "" })
 

@@ -82,11 +82,11 @@ func (d *device) setSource(s signed.Source, pollers []string, now time.Time) {
 	d.set = d.set.forRevision(d.source.Source, s.Source)
 
 	// 0 if the kind has no timeout
-	timeout, _ := time.ParseDuration(source.Value(source.KindOf(s.GetKind()), s.Source, "timeout"))
+	timeout, _ := time.ParseDuration(source.OptionValue(source.KindOf(s.GetKind()), s.Source, "timeout"))
 	d.source = s
 	d.pollers = pollers
 	d.assignedAt = now
-	d.reportInterval = min(source.Every(s.Source), source.RepeatEvery)
+	d.reportInterval = min(source.Interval(s.Source), source.RepeatInterval)
 	d.staleAfter = d.reportInterval*5/2 + cmp.Or(timeout, defaultTimeout) + deliverySlack
 }
 
@@ -109,7 +109,7 @@ func (t *Tracker) recordPoll(poller string, reported catalog.Poll, now time.Time
 
 	previous := d.newestPoll
 	p := pollResult{
-		state: reported.GetState(), poller: poller, reason: catalog.Text(reported.GetReason()),
+		state: reported.GetState(), poller: poller, reason: catalog.SanitiseText(reported.GetReason()),
 		address: cmp.Or(addressOf(reported), previous.address), time: reported.Time,
 	}
 	d.lastPollBy[poller] = p
@@ -261,10 +261,10 @@ func (t *Tracker) lastBatchRefused(poller string) bool {
 }
 
 func (t *Tracker) unableReasonOf(poller string) string {
-	if t.CannotPoll == nil {
+	if t.UnableReasonOf == nil {
 		return ""
 	}
-	return t.CannotPoll(poller)
+	return t.UnableReasonOf(poller)
 }
 
 // rowInput has every value that can change a row, apart from the row's lists of pollers and links.

@@ -141,7 +141,7 @@ func (set *deviceSet) recordPoll(reported catalog.Poll, now time.Time) bool {
 		return false
 	}
 
-	p := setPoll{state: reported.GetState(), reason: catalog.Text(reported.GetReason()), address: addressOf(reported)}
+	p := setPoll{state: reported.GetState(), reason: catalog.SanitiseText(reported.GetReason()), address: addressOf(reported)}
 	p.stopped = reported.GetStopped() && p.state == agentlessv1.PollState_POLL_STATE_OFFLINE
 	changed := p != d.poll
 	expiresSooner := set.nextExpiry.IsZero() || reported.Time.Add(setPollStaleAfter).Before(set.nextExpiry)
@@ -192,7 +192,7 @@ func (t *Tracker) updateDeviceSets(now time.Time) {
 
 		// Apply the changes from the catalogue, from the source's own row, and from the passing of
 		// time.
-		for _, stored := range catalogue.KnownSince(sourceDevice.id, sourceDevice.source.GetKind(), set.catalogVersion) {
+		for _, stored := range catalogue.DevicesChangedSince(sourceDevice.id, sourceDevice.source.GetKind(), set.catalogVersion) {
 			hardwareChanged := set.applyStored(sourceDevice.source.Source, stored)
 			if hardwareChanged {
 				t.pairingVersion++
@@ -225,13 +225,13 @@ func (t *Tracker) updateDeviceSets(now time.Time) {
 		}
 	}
 
-	t.table = t.table.With(changedRows, removedIDs)
+	t.table = t.table.WithChanges(changedRows, removedIDs)
 }
 
 // applyStored adds, updates or removes a device, to match its entry in the catalogue. An entry
 // without an inventory removes the device. applyStored reports whether the device's hardware IDs
 // have changed, by which a virtual machine is paired with the member that runs on it.
-func (set *deviceSet) applyStored(s *agentlessv1.Source, stored catalog.Known) bool {
+func (set *deviceSet) applyStored(s *agentlessv1.Source, stored catalog.KnownDevice) bool {
 	d := set.devices[stored.GetNode()]
 	inv := stored.GetInventory()
 	if inv == nil && (d == nil || d.usualName == "") {
@@ -246,16 +246,16 @@ func (set *deviceSet) applyStored(s *agentlessv1.Source, stored catalog.Known) b
 		delete(set.devices, d.id)
 	}
 
-	if usual != d.usualName || stored.Named != d.labelSince {
+	if usual != d.usualName || stored.LabelSince != d.labelSince {
 		set.names.remove(d, set.dirty)
 		d.usualName = usual
 		d.distinctName = distinct
-		d.labelSince = stored.Named
+		d.labelSince = stored.LabelSince
 		set.names.add(d, set.dirty)
 	}
 
 	d.class = inv.GetClass()
-	d.firstReported = stored.First
+	d.firstReported = stored.FirstReported
 	set.dirty[d] = true
 
 	before := set.hardware[d.id]
@@ -396,7 +396,7 @@ func stateOf(row *fleetv1.Machine) string {
 	if row.GetPolled().GetRecord().GetStopped() {
 		return "stopped"
 	}
-	return catalog.State(row.GetPresence())
+	return catalog.FormatPresence(row.GetPresence())
 }
 
 // completeStatus adds the counts of the set to the status of its source, and a warning if

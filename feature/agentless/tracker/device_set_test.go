@@ -187,7 +187,7 @@ func TestDevicesFollowTheirSource(t *testing.T) {
 		}
 		w.report("gw1", 0, heard("a", offline, "silent"))
 		w.wait(time.Second)
-		if after := w.Roster().Agentless; after.Wire() != before.Wire() || after.Device(sensorID("b")) != before.Device(sensorID("b")) {
+		if after := w.Roster().Agentless; after.SourceList() != before.SourceList() || after.Device(sensorID("b")) != before.Device(sensorID("b")) {
 			t.Error("one device has changed other rows")
 		}
 

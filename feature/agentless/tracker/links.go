@@ -100,12 +100,12 @@ func (t *Tracker) keepTopologyCurrent(ctx context.Context) error {
 		started := time.Now()
 		roster := t.controller.Roster()
 		t.mu.Lock()
-		current := input{members: roster, sources: roster.Agentless.Wire(), pairingVersion: t.pairingVersion}
+		current := input{members: roster, sources: roster.Agentless.SourceList(), pairingVersion: t.pairingVersion}
 		t.mu.Unlock()
 		if roster.SameRecords(last.members) { // going online or offline changes no link
 			current.members = last.members
 		}
-		current.inventoriesVersion = t.storage.Catalog().Inventories()
+		current.inventoriesVersion = t.storage.Catalog().InventoryVersion()
 
 		if roster.Agentless != nil && current != last {
 			// A change of virtual machines alone affects only memberByVM, and no link.

@@ -33,7 +33,7 @@ func (s mapService) Map(ctx context.Context, req *agentlessv1.MapRequest) (*agen
 	}
 
 	atSite := map[string]bool{}
-	for _, m := range roster.Agentless.Wire().GetDevices() {
+	for _, m := range roster.Agentless.SourceList().GetDevices() {
 		if !m.GetPolled().GetIsSource() && scope.Has(m.GetId()) && trust.SiteLabel(m.GetSite()) == siteLabel {
 			atSite[m.GetId()] = true
 			addNode(mapNodeOf(m))
@@ -59,7 +59,7 @@ func (s mapService) Map(ctx context.Context, req *agentlessv1.MapRequest) (*agen
 }
 
 func mapNodeOf(m *fleetv1.Machine) *agentlessv1.MapNode {
-	return &agentlessv1.MapNode{Id: m.GetId(), Name: m.GetName(), Role: m.GetRole(), Class: m.GetPolled().GetRecord().GetClass(), State: catalog.State(m.GetPresence())}
+	return &agentlessv1.MapNode{Id: m.GetId(), Name: m.GetName(), Role: m.GetRole(), Class: m.GetPolled().GetRecord().GetClass(), State: catalog.FormatPresence(m.GetPresence())}
 }
 
 // localMapService serves MapService in the local API of any node.

@@ -81,7 +81,7 @@ func (t *Tracker) receiveSamples(ctx context.Context, batch *fleetv1.Batch) (*fl
 	}
 
 	for _, p := range slices.Backward(polls) {
-		t.storage.Catalog().Observe(p)
+		t.storage.Catalog().RecordPoll(p)
 	}
 
 	receipt, err := t.storage.DeliverSamples(ctx, batch)

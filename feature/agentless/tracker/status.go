@@ -31,10 +31,10 @@ func (s statusService) Statuses(ctx context.Context, req *agentlessv1.StatusesRe
 		record := d.row.GetPolled().GetRecord()
 		status := &agentlessv1.SourceStatus{
 			Revision: v.Revision, Time: v.Time.UnixMilli(), Devices: 1, Device: d.id, Address: d.newestPoll.address,
-			State: catalog.State(d.row.GetPresence()), Reason: record.GetReason(), Poller: record.GetPoller(),
+			State: catalog.FormatPresence(d.row.GetPresence()), Reason: record.GetReason(), Poller: record.GetPoller(),
 		}
 		if d.set != nil {
-			d.set.completeStatus(status, d.source.Source, s.storage.Catalog().Refused(d.id, d.source.GetKind()))
+			d.set.completeStatus(status, d.source.Source, s.storage.Catalog().LastRefused(d.id, d.source.GetKind()))
 		}
 		if !d.newestPoll.time.IsZero() {
 			status.Polled = d.newestPoll.time.UnixMilli()

@@ -184,7 +184,7 @@ func (t *Tracker) rebuildSourceRows(roster *fleet.Roster, now time.Time) {
 	t.tableTopology = links
 	t.tableDue = now.Add(time.Hour)
 
-	current := t.table.Wire()
+	current := t.table.SourceList()
 	next := &fleetv1.AgentlessDevices{Readers: t.readers, Devices: make([]*fleetv1.Machine, 0, len(t.sortedDevices))}
 	for _, d := range t.sortedDevices {
 		d.updateRow(t.decideState(d, roster, now), roster, links, now)

@@ -37,7 +37,7 @@ func TestADeviceIsAsItsFreshPollSays(t *testing.T) {
 
 func TestWithoutAPollerADeviceIsUnknownAndSaysWhy(t *testing.T) {
 	inWorld(t, func(w *world) {
-		w.tracker.CannotPoll = func(node string) string { return map[string]string{w.id("desk"): "desk does not run Linux"}[node] }
+		w.tracker.UnableReasonOf = func(node string) string { return map[string]string{w.id("desk"): "desk does not run Linux"}[node] }
 		w.sign("switch")
 		w.sign("far", func(s *agentlessv1.Source) { s.Site = "Rome" })
 		w.sign("silent", w.polledBy("gw2"))
@@ -127,7 +127,7 @@ func TestTheTableChangesOnlyWithItsDevices(t *testing.T) {
 		}
 		w.is("switch", "offline gw1: reason 99")
 		w.put(document.Draft{Name: "switch", Deleted: true})
-		w.same("devices after a removal", len(w.Refresh().Agentless.Wire().GetDevices()), 1)
+		w.same("devices after a removal", len(w.Refresh().Agentless.SourceList().GetDevices()), 1)
 	})
 }
 

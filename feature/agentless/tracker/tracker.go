@@ -36,7 +36,7 @@ type Storage interface {
 type Tracker struct {
 	// UnableReasonOf returns why the member with the given NodeID cannot poll at all, or "" if it
 	// can. It may be nil.
-	CannotPoll func(node string) string
+	UnableReasonOf func(node string) string
 
 	storage     Storage
 	view        *view.Cache
@@ -106,7 +106,7 @@ func (t *Tracker) Feature(storage Storage) host.Feature {
 	return host.Feature{
 		Open: t.open, Parts: t.parts, Agentless: t.currentTable, Local: t.localRoutes, Controller: t.controllerRoutes,
 		Lanes: []controller.Lane{
-			{Lane: outbox.Lane{Name: fleet.PolledSamples, MaxEntries: reportsInWeek, MaxBytes: 1 << 30, Batch: 512 << 10}, Receive: t.receiveSamples},
+			{Lane: outbox.Lane{Name: fleet.PolledSamples, MaxEntries: reportsInWeek, MaxBytes: 1 << 30, BatchSize: 512 << 10}, Receive: t.receiveSamples},
 			{Lane: outbox.Lane{Name: fleet.PolledInventories, MaxEntries: reportsInWeek, MaxBytes: 64 << 20}, Receive: t.storeInCatalog},
 			{Lane: outbox.Lane{Name: fleet.PolledEvents, MaxEntries: reportsInWeek, MaxBytes: 64 << 20}, Receive: t.receiveEvents},
 		},

@@ -234,7 +234,7 @@ func (w *world) is(name, want string) {
 	w.wait(time.Second)
 	m := w.Roster().Machine(deviceID(name))
 	r := m.GetPolled().GetRecord()
-	got := fmt.Sprintf("%s %s: %s", catalog.State(m.GetPresence()), r.GetPoller(), r.GetReason())
+	got := fmt.Sprintf("%s %s: %s", catalog.FormatPresence(m.GetPresence()), r.GetPoller(), r.GetReason())
 	if m.GetPolled().GetUnpolled() {
 		got += " (unpolled)"
 	}

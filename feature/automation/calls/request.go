@@ -61,7 +61,7 @@ func newMessage(schema protoreflect.MessageDescriptor) proto.Message {
 // accepted in addition to the request's schema, each with a pointer that receives its value. An
 // empty body is an empty request.
 func (c Call) Decode(body []byte, extraKeys map[string]any) (proto.Message, error) {
-	body = bytes.TrimSpace(textfile.ByMark(body))
+	body = bytes.TrimSpace(textfile.DecodeLenient(body))
 	req := newMessage(c.methodDescriptor().Input())
 	if len(body) == 0 {
 		return req, nil

@@ -24,7 +24,7 @@ type Account struct {
 // RecommendedRecord returns the CAA record that admits only this account, in the syntax of a zone
 // file. For the zero Account, the record admits only parties that can change the DNS zone, and has
 // a placeholder for the certificate authority.
-func (a Account) Wanted() string {
+func (a Account) RecommendedRecord() string {
 	if len(a.Issuers) == 0 {
 		return fmt.Sprintf(`0 issue "%s; validationmethods=dns-01"`, issuerPlaceholder)
 	}

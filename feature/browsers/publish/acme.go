@@ -63,7 +63,7 @@ func (s *site) dialOutside(ctx context.Context, network, address string) (net.Co
 	if err := s.checkMayContact(address); err != nil {
 		return nil, err
 	}
-	if tryProxy, tryDirect := s.machine.Proxy.Ways(address); tryProxy {
+	if tryProxy, tryDirect := s.machine.Proxy.RoutesTo(address); tryProxy {
 		conn, err := s.machine.Proxy.Dial(ctx, address)
 		if err == nil || !tryDirect {
 			return conn, err
@@ -222,7 +222,7 @@ func (s *site) explainACMEError(err error) error {
 	case "rateLimited":
 		hint = "wait; the node repeats its order by itself"
 	case "caa":
-		hint = "give the name only this CAA record: " + s.Account.Wanted()
+		hint = "give the name only this CAA record: " + s.Account.RecommendedRecord()
 	case "dns", "connection", "tls", "unauthorized", "malformed":
 		hint = "create the DNS records, run the ingress with --listen-tls 443, and open that port"
 	}

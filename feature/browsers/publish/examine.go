@@ -191,7 +191,7 @@ func (s *site) checkCAA(ctx context.Context) (string, error) {
 	}
 
 	if err := s.Account.Check(records); err != nil {
-		return "", fault.New(fault.Conflict, "%w", err).Try("give %s only this CAA record: %s", s.Name, s.Account.Wanted())
+		return "", fault.New(fault.Conflict, "%w", err).Try("give %s only this CAA record: %s", s.Name, s.Account.RecommendedRecord())
 	}
 	if !s.usesACME() {
 		return "the records admit only named accounts, or whoever can change the DNS zone, if the authority enforces RFC 8657", nil

@@ -94,7 +94,7 @@ func readPEM(path string) ([]byte, error) {
 		return nil, fault.New(fault.Invalid, "%s is empty", path).Try("copy the file again")
 	}
 
-	text := string(textfile.ByMark(data))
+	text := string(textfile.DecodeLenient(data))
 	if !strings.Contains(text, "-----BEGIN ") {
 		return nil, fault.New(fault.Invalid, "%s is not in PEM form", path).Try("convert it with openssl x509, pkey or pkcs12, or save it as UTF-8")
 	}

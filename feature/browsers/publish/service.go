@@ -166,7 +166,7 @@ func (p *Publisher) describeSite(s *site) *browserv1.Publication {
 	out := &browserv1.Publication{
 		Name: s.Name, Url: s.publicURL(), Via: p.Host.Devices.NameOf(s.Ingress), Source: s.certificateSource(),
 		Certificate: health.state, Error: health.cause, Hint: health.hint,
-		Records: []*browserv1.DnsRecord{{Name: s.Name, Type: "CAA", Value: s.Account.Wanted()}},
+		Records: []*browserv1.DnsRecord{{Name: s.Name, Type: "CAA", Value: s.Account.RecommendedRecord()}},
 	}
 	if !health.expires.IsZero() {
 		out.Expires = health.expires.Unix()

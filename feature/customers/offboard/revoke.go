@@ -72,7 +72,7 @@ func (s service) Revoke(ctx context.Context, req *customerv1.RevokeGroupRequest)
 // only the unconfirmed ones among them. It refuses a site's name that several customers use, and a
 // selector that matches nothing.
 func (a *admin) membersOfGroup(selector string) (members []trust.Device, _ error) {
-	inGroup := search.Group(selector)
+	inGroup := search.GroupMatcher(selector)
 	kind, name, _ := strings.Cut(selector, ":")
 	if kind == "invite" || kind == "unconfirmed" {
 		return a.admittedBy(name, kind == "unconfirmed")

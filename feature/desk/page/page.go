@@ -186,7 +186,7 @@ func (v *view) writeTicket(t *deskv1.Ticket) {
 func (v *view) writeTextArea(label, id string) {
 	v.Add(`<label>%s<textarea name="text" rows="3" maxlength="%s">`, label, strconv.Itoa(ticket.MaxText))
 	if v.submitted.GetTicket() == id {
-		v.writeLines(ticket.Clean(v.submitted.GetText()), "\n")
+		v.writeLines(ticket.CleanText(v.submitted.GetText()), "\n")
 	}
 	v.Add("</textarea></label>")
 }

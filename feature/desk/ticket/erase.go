@@ -49,7 +49,7 @@ func (e Erasures) erasedFunc(records []Record) (isErased func(Record) bool) {
 	}
 
 	isOld := func(r Record) bool { return e.covers(customer, r.earliestTime()) }
-	openedSince := slices.ContainsFunc(records, func(r Record) bool { return Opens(r.Body.GetKind()) && !isOld(r) })
+	openedSince := slices.ContainsFunc(records, func(r Record) bool { return IsOpening(r.Body.GetKind()) && !isOld(r) })
 	return func(r Record) bool { return isOld(r) || !openedSince }
 }
 
@@ -58,7 +58,7 @@ func (e Erasures) erasedFunc(records []Record) (isErased func(Record) bool) {
 // there is no such event.
 func customerOf(records []Record) string {
 	for _, r := range records {
-		if kind := r.Body.GetKind(); Opens(kind) || kind == Resolved {
+		if kind := r.Body.GetKind(); IsOpening(kind) || kind == Resolved {
 			return r.Body.GetCustomer()
 		}
 	}

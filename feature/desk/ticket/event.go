@@ -54,18 +54,18 @@ const (
 )
 
 // IsOpening reports whether an event of this kind can be the first event of a ticket.
-func Opens(kind string) bool { return kind == Requested || kind == Alerted || kind == Opened }
+func IsOpening(kind string) bool { return kind == Requested || kind == Alerted || kind == Opened }
 
 // IsByMachine reports whether events of this kind are signed by the requester's machine.
-func ByMachine(kind string) bool { return kind == Requested || kind == Reply }
+func IsByMachine(kind string) bool { return kind == Requested || kind == Reply }
 
 // IsByTechnician reports whether events of this kind are signed by a technician.
-func ByTechnician(kind string) bool {
+func IsByTechnician(kind string) bool {
 	return slices.Contains([]string{Opened, Note, Answer, Assigned, Closed, Reopened}, kind)
 }
 
 // IsInternal reports whether events of this kind are shown only to technicians.
-func Internal(kind string) bool { return kind == Note || kind == Assigned }
+func IsInternal(kind string) bool { return kind == Note || kind == Assigned }
 
 // ValidID reports whether id has the form of a ticket's ID, which makes it safe as a file name.
 func ValidID(id string) bool {
@@ -74,7 +74,7 @@ func ValidID(id string) bool {
 }
 
 // NormalizeID returns the standard form of an ID, or the beginning of one, that a person has typed.
-func Typed(typed string) string {
+func NormalizeID(typed string) string {
 	return Prefix + strings.TrimPrefix(strings.ToUpper(strings.TrimSpace(typed)), Prefix)
 }
 
@@ -92,7 +92,7 @@ func IDOf(e *deskv1.TicketEvent, signer ed25519.PublicKey) string {
 
 // CleanText removes the characters that could control a terminal or reverse the direction of text.
 // It keeps line breaks, turns tabs into spaces and trims the ends.
-func Clean(text string) string {
+func CleanText(text string) string {
 	return strings.TrimSpace(strings.Map(func(r rune) rune {
 		switch {
 		case r == '\t':
@@ -112,10 +112,10 @@ func isUnsafeRune(r rune) bool {
 // signs it.
 func Sign(e *deskv1.TicketEvent, mesh identity.MeshID, key ed25519.PrivateKey) (*warrenv1.Statement, error) {
 	e.Mesh = mesh[:]
-	e.Text = Clean(e.GetText())
+	e.Text = CleanText(e.GetText())
 	e.Mail = strings.TrimSpace(e.GetMail())
-	e.Title = strings.Join(strings.Fields(Clean(e.GetTitle())), " ")
-	if Opens(e.GetKind()) || e.GetKind() == Resolved {
+	e.Title = strings.Join(strings.Fields(CleanText(e.GetTitle())), " ")
+	if IsOpening(e.GetKind()) || e.GetKind() == Resolved {
 		public, _ := key.Public().(ed25519.PublicKey)
 		e.Ticket = IDOf(e, public)
 	}
@@ -133,7 +133,7 @@ func checkWellFormed(e *deskv1.TicketEvent) error {
 	}
 
 	switch kind := e.GetKind(); {
-	case Opens(kind) && e.GetTitle() == "":
+	case IsOpening(kind) && e.GetTitle() == "":
 		return fault.New(fault.Invalid, "a ticket needs a title").Try("a few words on what is wrong")
 	case len(e.GetTitle()) > MaxTitle:
 		return fault.New(fault.Invalid, "the title has %d bytes, but may have at most %d", len(e.GetTitle()), MaxTitle).Try("a shorter title, with the rest in the text")
@@ -204,7 +204,7 @@ func verifyWith(verifySignature identity.Check, m *deskv1.TicketRecord, log *tru
 	}
 
 	kind := e.GetKind()
-	if !maySign(e, r.Signer(), log) || (Opens(kind) || kind == Resolved) && e.GetTicket() != IDOf(e, r.Signer()) {
+	if !maySign(e, r.Signer(), log) || (IsOpening(kind) || kind == Resolved) && e.GetTicket() != IDOf(e, r.Signer()) {
 		return r, fault.New(fault.Denied, "an event of the kind %.20q is not signed by somebody who may write it", kind).Try("warren status")
 	}
 	return r, nil
@@ -215,10 +215,10 @@ func maySign(e *deskv1.TicketEvent, signer ed25519.PublicKey, log *trust.Log) bo
 	id := identity.NodeIDOf(signer)
 	device, isMember := log.Device(id)
 	switch kind := e.GetKind(); {
-	case ByTechnician(kind):
+	case IsByTechnician(kind):
 		t, known := log.Technician(signer)
 		return known && t.Name == e.GetAuthor()
-	case ByMachine(kind):
+	case IsByMachine(kind):
 		return isMember && e.GetMachine() == id.String() && e.GetAlert() == ""
 	case kind == Alerted || kind == Resolved:
 		wasController := slices.Contains(device.Roles, trust.RoleController) || log.Revoked(warrenv1.RevocationKind_REVOCATION_KIND_CONTROLLER, id[:])

@@ -30,7 +30,7 @@ func Ordered(records []Record) []Record {
 		return cmp.Or(cmp.Compare(a.GetReceived(), b.GetReceived()), cmp.Compare(a.Body.GetTime(), b.Body.GetTime()), bytes.Compare(a.Hash[:], b.Hash[:]))
 	})
 
-	first := slices.IndexFunc(all, func(r Record) bool { return Opens(r.Body.GetKind()) })
+	first := slices.IndexFunc(all, func(r Record) bool { return IsOpening(r.Body.GetKind()) })
 	if first < 0 {
 		return nil
 	}
@@ -54,7 +54,7 @@ func Fold(ordered []Record) *deskv1.Ticket {
 		return nil
 	}
 
-	t := &deskv1.Ticket{Id: ordered[0].Body.GetTicket(), Opening: ordered[0].Shown()}
+	t := &deskv1.Ticket{Id: ordered[0].Body.GetTicket(), Opening: ordered[0].TimelineEvent()}
 	t.Opening.Text = ""
 	t.Opening.Id = ""
 
@@ -85,7 +85,7 @@ func Fold(ordered []Record) *deskv1.Ticket {
 		if r.changesAddress() {
 			t.Opening.Mail = e.GetMail()
 		}
-		if ByTechnician(e.GetKind()) {
+		if IsByTechnician(e.GetKind()) {
 			workedOn = e.GetKind() != Closed
 		}
 		t.Severity = cmp.Or(r.GetSeverity(), t.GetSeverity())
@@ -108,16 +108,16 @@ func Fold(ordered []Record) *deskv1.Ticket {
 }
 
 // FoldWithTimeline is like Fold, but also fills in the ticket's timeline.
-func WithTimeline(ordered []Record) *deskv1.Ticket {
+func FoldWithTimeline(ordered []Record) *deskv1.Ticket {
 	t := Fold(ordered)
 	for _, r := range ordered {
-		t.Timeline = append(t.Timeline, r.Shown())
+		t.Timeline = append(t.Timeline, r.TimelineEvent())
 	}
 	return t
 }
 
 // TimelineEvent returns a copy of the event in the form that a timeline shows.
-func (r Record) Shown() *deskv1.TicketEvent {
+func (r Record) TimelineEvent() *deskv1.TicketEvent {
 	e := proto.CloneOf(r.Body)
 	e.Mesh = nil
 	e.Time = r.Time()

@@ -137,7 +137,7 @@ func (s *Store) Records(id string) ([]Record, error) {
 // StampReceived sets the Received time of a new record. The time is later than that of every stored
 // record of the ticket, even if a wrong clock has dated those in the future. If that puts the time
 // more than a minute ahead, r.Clock keeps the real time.
-func (s *Store) Date(r Record, now time.Time) {
+func (s *Store) StampReceived(r Record, now time.Time) {
 	r.Received = max(now.UnixMilli(), s.Summary(r.Body.GetTicket()).lastReceived+1)
 	if time.UnixMilli(r.GetReceived()).Sub(now) > time.Minute {
 		r.Clock = now.UnixMilli()

@@ -200,7 +200,7 @@ func FuzzRecord(f *testing.F) {
 				lines = append(lines, r)
 			}
 		}
-		WithTimeline(Ordered(lines))
+		FoldWithTimeline(Ordered(lines))
 	})
 }
 
@@ -213,14 +213,14 @@ func TestAnEventAfterAClockWasAheadKeepsItsPlaceAndItsTime(t *testing.T) {
 	times := []time.Time{now, now.AddDate(5, 0, 0), now.Add(time.Hour), now.Add(2 * time.Hour)}
 	records := history(t, &event{Kind: Requested}, &event{Kind: Answer, Heard: 1}, &event{Kind: Closed, Heard: 1}, &event{Kind: Reply})
 	for i, r := range records {
-		store.Date(r, times[i])
+		store.StampReceived(r, times[i])
 		if err := store.Add(r); err != nil {
 			t.Fatal(err)
 		}
 	}
 
 	stored, err := store.Records(records[0].Body.GetTicket())
-	shown := WithTimeline(Ordered(stored))
+	shown := FoldWithTimeline(Ordered(stored))
 	if err != nil || shown.GetUpdated() != times[3].UnixMilli() || shown.GetSince() != times[3].UnixMilli() {
 		t.Fatal(shown, err)
 	}

@@ -32,7 +32,7 @@ func (v *Verifier) Checks() int {
 
 // FilterValid returns the records that pass Verify. lastErr is the error of the last record that
 // failed, or nil if all passed.
-func (v *Verifier) Valid(all []*deskv1.TicketRecord, log *trust.Log) (valid []Record, lastErr error) {
+func (v *Verifier) FilterValid(all []*deskv1.TicketRecord, log *trust.Log) (valid []Record, lastErr error) {
 	for _, m := range all {
 		if r, err := verifyWith(v.verifySignature, m, log); err != nil {
 			lastErr = err

@@ -106,7 +106,7 @@ func (i *Image) fetcherPart(isNeeded func() bool) host.Part {
 
 // WrapStore returns a package store that serves this controller's own programs to members, in
 // addition to the packages in store.
-func (all Images) Serve(store jobv1connect.PackageServiceHandler) jobv1connect.PackageServiceHandler {
+func (all Images) WrapStore(store jobv1connect.PackageServiceHandler) jobv1connect.PackageServiceHandler {
 	return imageStore{store, all}
 }
 

@@ -121,11 +121,11 @@ func unreachedResult(m *machine, err error) *jobv1.Result {
 	if fault.KindOf(err) == fault.Denied {
 		return newResult(jobv1.State_STATE_DENIED, fault.Of(err))
 	}
-	return m.Absent()
+	return m.OfflineResult()
 }
 
 // OfflineResult returns the result for a target that cannot be reached.
-func (t Target) Absent() *jobv1.Result {
+func (t Target) OfflineResult() *jobv1.Result {
 	if t.Polled != nil {
 		return &jobv1.Result{State: jobv1.State_STATE_OFFLINE, Reason: "its poller is offline", Hint: "warren sources"}
 	}

@@ -54,7 +54,7 @@ type Request struct {
 	Events chan<- *jobv1.RunEvent
 	// Previous is the job's previous version, if any. If KeepOthers is true, the machines of that
 	// version that are not among Targets stay in the job with their results.
-	Before     *Job
+	Previous   *Job
 	KeepOthers bool
 }
 
@@ -152,8 +152,8 @@ func newJob(req Request) *Job {
 		m.result = j.stampResult(m, &jobv1.Result{State: jobv1.State_STATE_QUEUED})
 		j.machines = append(j.machines, m)
 	}
-	if req.Before != nil {
-		j.inheritResults(req.Before, req.KeepOthers)
+	if req.Previous != nil {
+		j.inheritResults(req.Previous, req.KeepOthers)
 	}
 	return j
 }
@@ -201,7 +201,7 @@ func (j *Job) stampResult(m *machine, r *jobv1.Result) *jobv1.Result {
 func (j *Job) Cancel() { j.cancel() }
 
 // DropEvents tells the job that nobody reads its events any more. The job goes on.
-func (j *Job) Leave() { j.dropEvents() }
+func (j *Job) DropEvents() { j.dropEvents() }
 
 // Done returns a channel that is closed when the job is over.
 func (j *Job) Done() <-chan struct{} { return j.over }

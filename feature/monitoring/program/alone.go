@@ -17,7 +17,7 @@ import (
 // RunStandalone runs the telemetry program without a mesh, in a temporary folder, until use
 // returns. use gets a client whose requests count as an admin's. That is enough to check and test
 // settings files.
-func Alone(ctx context.Context, use func(rpc.HTTPClient) error) error {
+func RunStandalone(ctx context.Context, use func(rpc.HTTPClient) error) error {
 	const self = "alone"
 	dir, err := os.MkdirTemp("", "warren-telemetry")
 	if err != nil {

@@ -25,18 +25,18 @@ const (
 
 // Evaluator computes one group of alerts on the node, for the telemetry program. See
 // fleet.ComputedAlert.
-type Judge struct {
+type Evaluator struct {
 	Group string
 	// List returns all alerts of the group, in a stable order. previous is the list of the last
 	// round; an alert that cannot be evaluated needs an Unknown entry only if it is in previous.
 	// The list is used even if there is an error, and the error is shown as a problem of the
 	// controller. List is never called concurrently.
-	List func(ctx context.Context, now time.Time, previous []fleet.JudgedAlert) ([]fleet.JudgedAlert, error)
+	List func(ctx context.Context, now time.Time, previous []fleet.ComputedAlert) ([]fleet.ComputedAlert, error)
 }
 
 // evaluatorLoop keeps one group's alerts up to date during one run of the program.
 type evaluatorLoop struct {
-	Judge
+	Evaluator
 	transport http.RoundTripper
 	// problem is the error message of the last round, or nil.
 	problem atomic.Pointer[string]
@@ -44,7 +44,7 @@ type evaluatorLoop struct {
 	// previous is the list that the program has. It is valid once hasPrevious is true; the first
 	// round fetches it from the program. isSent is true if this loop's last attempt to send a list
 	// succeeded.
-	previous            []fleet.JudgedAlert
+	previous            []fleet.ComputedAlert
 	hasPrevious, isSent bool
 }
 
@@ -65,7 +65,7 @@ func (l *evaluatorLoop) run(ctx context.Context) {
 
 // evaluateAndSend does one round: it computes the alerts, and sends them if they have changed.
 func (l *evaluatorLoop) evaluateAndSend(ctx context.Context, now time.Time) error {
-	path := fleet.JudgedAlertsPath + l.Group
+	path := fleet.ComputedAlertsPath + l.Group
 	errRefused := fmt.Errorf("the telemetry program does not take the alerts about %s, so they are out of date", l.Group)
 	if !l.hasPrevious && callProgram(ctx, l.transport.RoundTrip, http.MethodGet, path, nil, &l.previous) != nil {
 		return errRefused
@@ -77,7 +77,7 @@ func (l *evaluatorLoop) evaluateAndSend(ctx context.Context, now time.Time) erro
 		return err
 	}
 
-	l.isSent = Post(ctx, l.transport.RoundTrip, path, alerts) == nil
+	l.isSent = PostJSON(ctx, l.transport.RoundTrip, path, alerts) == nil
 	if !l.isSent {
 		return errRefused
 	}
@@ -86,7 +86,7 @@ func (l *evaluatorLoop) evaluateAndSend(ctx context.Context, now time.Time) erro
 }
 
 // PostJSON sends a value to the program as JSON.
-func Post(ctx context.Context, do func(*http.Request) (*http.Response, error), path string, value any) error {
+func PostJSON(ctx context.Context, do func(*http.Request) (*http.Response, error), path string, value any) error {
 	body, err := json.Marshal(value)
 	if err != nil {
 		return err

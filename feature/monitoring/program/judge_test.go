@@ -17,10 +17,10 @@ import (
 
 func TestJudgedAlertsAreSentOnceAndOnEachChange(t *testing.T) {
 	const saved = `[{"Rule":"r","Node":"saved","Thing":"","Unknown":true}]`
-	var alerts, held []fleet.JudgedAlert
+	var alerts, held []fleet.ComputedAlert
 	var sent []string
 	status := http.StatusOK
-	list := func(_ context.Context, _ time.Time, before []fleet.JudgedAlert) ([]fleet.JudgedAlert, error) {
+	list := func(_ context.Context, _ time.Time, before []fleet.ComputedAlert) ([]fleet.ComputedAlert, error) {
 		held = before
 		return alerts, nil
 	}
@@ -32,7 +32,7 @@ func TestJudgedAlertsAreSentOnceAndOnEachChange(t *testing.T) {
 		sent = append(sent, string(body))
 		return &http.Response{StatusCode: status, Body: http.NoBody}, err
 	}
-	j := &evaluatorLoop{Judge: Judge{Group: "g", List: list}, transport: controller.RoundTripper(fakeProgram)}
+	j := &evaluatorLoop{Evaluator: Evaluator{Group: "g", List: list}, transport: controller.RoundTripper(fakeProgram)}
 	round := func(want ...string) {
 		t.Helper()
 		sent = nil
@@ -42,13 +42,13 @@ func TestJudgedAlertsAreSentOnceAndOnEachChange(t *testing.T) {
 	}
 
 	round("null") // which ends the saved alerts
-	if diff := cmp.Diff([]fleet.JudgedAlert{{Rule: "r", Node: "saved", Unknown: true}}, held); diff != "" {
+	if diff := cmp.Diff([]fleet.ComputedAlert{{Rule: "r", Node: "saved", Unknown: true}}, held); diff != "" {
 		t.Errorf("the first round is given (-want +got):\n%s", diff)
 	}
 	round()
 
 	const one = `[{"Rule":"r","Node":"n","Thing":"t"}]`
-	alerts = []fleet.JudgedAlert{{Rule: "r", Node: "n", Thing: "t"}}
+	alerts = []fleet.ComputedAlert{{Rule: "r", Node: "n", Thing: "t"}}
 	status = http.StatusServiceUnavailable
 	round(one)
 	status = http.StatusOK

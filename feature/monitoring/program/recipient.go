@@ -69,7 +69,7 @@ func (s *rosterSender) sendRoster(ctx context.Context, r *fleet.Roster, digest *
 
 // sendAgentless sends the changes of the source list, and then those of the device sets in pages.
 func (s *rosterSender) sendAgentless(ctx context.Context, table *fleet.Agentless) error {
-	if table.Wire() != s.sentAgentless.Wire() {
+	if table.SourceList() != s.sentAgentless.SourceList() {
 		if _, err := s.ApplyAgentless(ctx, table.Diff(s.sentAgentless)); err != nil {
 			return err
 		}

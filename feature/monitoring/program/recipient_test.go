@@ -61,8 +61,8 @@ func TestTheProgramIsToldOnlyWhatHasChanged(t *testing.T) {
 	var digest *fleetv1.RegisterDigest
 	tell := func(changed []*fleetv1.Machine, removed []string, want ...string) {
 		t.Helper()
-		table, program.calls = table.With(changed, removed), nil
-		if _, err := to.sendRoster(t.Context(), fleet.NewRoster(nil).With(table), digest); (err != nil) != program.fails || !slices.Equal(program.calls, want) {
+		table, program.calls = table.WithChanges(changed, removed), nil
+		if _, err := to.sendRoster(t.Context(), fleet.NewRoster(nil).WithAgentless(table), digest); (err != nil) != program.fails || !slices.Equal(program.calls, want) {
 			t.Errorf("calls = %q, want %q; error: %v", program.calls, want, err)
 		}
 	}

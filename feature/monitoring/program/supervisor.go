@@ -37,7 +37,7 @@ type Supervisor struct {
 	samples        fleetv1connect.DeliveryServiceClient
 	roster         atomic.Pointer[fleet.Roster]
 	registerDigest atomic.Pointer[fleetv1.RegisterDigest]
-	evaluators     []Judge
+	evaluators     []Evaluator
 	// updateNeeded signals that there is a new roster or digest to send.
 	updateNeeded chan struct{}
 
@@ -51,7 +51,7 @@ func NewImage() *embedded.Image { return embedded.NewImage(programName, built) }
 
 // NewSupervisor returns a Supervisor, and starts nothing. dir is the program's folder. The program
 // reaches the other controllers through peers.
-func NewSupervisor(image *embedded.Image, dir string, peers http.RoundTripper, evaluators []Judge, log *slog.Logger) *Supervisor {
+func NewSupervisor(image *embedded.Image, dir string, peers http.RoundTripper, evaluators []Evaluator, log *slog.Logger) *Supervisor {
 	s := &Supervisor{evaluators: evaluators, updateNeeded: make(chan struct{}, 1), changed: make(chan struct{})}
 	s.program = embedded.Program{Image: image, Dir: dir, Peers: controller.Proxy(peers.RoundTrip), Log: log}
 	s.samples = fleetv1connect.NewDeliveryServiceClient(rpc.Client(s, controller.URL))
@@ -143,7 +143,7 @@ func (s *Supervisor) keepUpdated(ctx context.Context, transport http.RoundTrippe
 	var loops []*evaluatorLoop
 	startEvaluators := sync.OnceFunc(func() {
 		for _, evaluator := range s.evaluators {
-			loop := &evaluatorLoop{Judge: evaluator, transport: transport}
+			loop := &evaluatorLoop{Evaluator: evaluator, transport: transport}
 			loops = append(loops, loop)
 			running.Go(func() { loop.run(ctx) })
 		}

@@ -17,7 +17,7 @@ import (
 // receiver gets tickets. customer is the code of the customer whose own file it is, or empty for
 // the mesh's file.
 func (e *Editor) prepareFile(ctx context.Context, file *receivers.File, customer string, old fileInForce) error {
-	file.Respell()
+	file.NormaliseValues()
 	if file.HasPlaces() {
 		places, err := e.listPlaces(ctx, customer)
 		if err != nil {
@@ -25,7 +25,7 @@ func (e *Editor) prepareFile(ctx context.Context, file *receivers.File, customer
 		}
 		file.ResolvePlaces(places)
 	}
-	file.DateTickets(old.File, old.readAt)
+	file.SetTicketsSince(old.File, old.readAt)
 	return nil
 }
 

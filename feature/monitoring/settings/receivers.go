@@ -97,7 +97,7 @@ func (e *Editor) EditReceivers(ctx context.Context, req *fleetv1.EditReceiversRe
 	return e.editFile(ctx, customer, req.IfRevision, req.GetDryRun(), func(file *receivers.File) (bool, error) {
 		edits := req.GetEdits()
 		if req.GetReplace() && len(edits) == 2 {
-			if edits, err = file.Replacing(edits[0], edits[1], req.GetKeep()); err != nil {
+			if edits, err = file.ReplacementEdits(edits[0], edits[1], req.GetKeep()); err != nil {
 				return false, fault.New(fault.Conflict, "%w", err).Try("another name, or edit the file that warren alerts notify show prints")
 			}
 		}
@@ -124,7 +124,7 @@ func (e *Editor) editFile(ctx context.Context, customer string, ifRevision *uint
 		return nil, err
 	}
 
-	file.Inherit(file, revision) // so that a renamed receiver keeps its secrets
+	file.InheritSecrets(file, revision) // so that a renamed receiver keeps its secrets
 	before, err := file.Text()
 	if err != nil {
 		return nil, err
@@ -194,7 +194,7 @@ func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 	}
 
 	// Replace the secrets by placeholders.
-	file.Inherit(old.File, revision)
+	file.InheritSecrets(old.File, revision)
 	reusedSecrets := file.Names()
 	// A later revision of the file may have deleted these secrets, so write only on top of this
 	// revision.
@@ -228,7 +228,7 @@ func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 	}
 
 	// Store the secrets before the file that refers to them, and delete unused secrets last.
-	if err := e.putSecrets(ctx, secrets, slices.Contains(reusedSecrets, receivers.WholeName(revision)), revision); err != nil {
+	if err := e.putSecrets(ctx, secrets, slices.Contains(reusedSecrets, receivers.WholeFileName(revision)), revision); err != nil {
 		return nil, err
 	}
 	if _, err := writeFile(); err != nil {
@@ -289,7 +289,7 @@ func (e *Editor) keepFileAsSecret(ctx context.Context, revision uint64) error {
 		}
 		v, err := document.Open(&stored, e.View.Now().Log)
 		if err == nil && v.Kind == fleet.ReceiversDocument && v.Revision == revision {
-			_, err := e.Write(ctx, document.Draft{Kind: fleet.ReceiverSecretDocument, Name: receivers.WholeName(revision), SecretOf: v}, nil)
+			_, err := e.Write(ctx, document.Draft{Kind: fleet.ReceiverSecretDocument, Name: receivers.WholeFileName(revision), SecretOf: v}, nil)
 			return err
 		}
 	}

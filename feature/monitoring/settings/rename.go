@@ -28,7 +28,7 @@ func (e *Editor) Dependents(ctx context.Context, r records.Rename) ([]records.De
 // DependentsIn is like Dependents, but looks at all settings in a controller's roster.
 func (e *Editor) DependentsIn(roster *fleet.Roster, r records.Rename) ([]records.Dependent, error) {
 	return e.findDependents(r, func(kind string) (versions []*fleetv1.DocumentVersion, _ error) {
-		for _, d := range roster.OfKind(kind) {
+		for _, d := range roster.DocumentsOfKind(kind) {
 			versions = append(versions, &fleetv1.DocumentVersion{Kind: kind, Name: d.GetName(), Body: d.GetBody()})
 		}
 		return versions, nil

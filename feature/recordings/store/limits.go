@@ -21,7 +21,7 @@ const (
 	minLimitBytes   = 100_000_000
 	// RetainWithAudit is the retention that keeps a recording for as long as the audit log has a
 	// record of it.
-	AsAudit time.Duration = 0
+	RetainWithAudit time.Duration = 0
 	// maxNoteAge is the age up to which a note in the audit log creates an entry for an unknown
 	// recording. An expired recording keeps its entry for at least this long, so that its note does
 	// not bring it back as "missing".
@@ -76,7 +76,7 @@ func (s *Store) Expire(now time.Time, retention time.Duration, log audit.Log) er
 
 	err := s.forEachEntry(func(node string, e entry) error {
 		switch age := now.Sub(time.UnixMilli(e.received)); {
-		case retention == AsAudit:
+		case retention == RetainWithAudit:
 			if age > audit.RetainFor && !e.isInAudit(log) {
 				return s.removeRecording(node, e.id)
 			}

@@ -182,7 +182,7 @@ func TestRecordingsExpireAndAreThenForgotten(t *testing.T) {
 func TestRecordingsLastAsLongAsTheirAuditRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newController(t, 0)
-		expire := func(log audit.Log) { c.check(c.Expire(time.Now(), store.AsAudit, log)) }
+		expire := func(log audit.Log) { c.check(c.Expire(time.Now(), store.RetainWithAudit, log)) }
 		d := recordingstest.NewDevice(t, &c.log)
 		c.record(d, "old", "one")
 		c.has("old:1")

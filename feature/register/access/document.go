@@ -89,7 +89,7 @@ func (in *reportInputs) buildDocument(response *registerv1.AccessReportResponse)
 			"Techniker mit Zugriff: %d. Mobile Geräte: %d von %d; ohne Verschlüsselung oder Bildschirmsperre: %d; unbekannt: %d.",
 			len(technicians), remoteCount, len(response.GetMachines()), len(unprotected.Rows), len(unknown.Rows)),
 	}
-	if in.scope.Only {
+	if in.scope.OneCustomer {
 		document.Selection = cmp.Or(in.scope.Customer, language.T("the provider's own", "eigene Geräte"))
 	}
 	return document

@@ -69,7 +69,7 @@ func (s service) Render(ctx context.Context, req *registerv1.AccessReportRequest
 		return nil, err
 	}
 	if customer := strings.TrimSpace(req.GetCustomer()); customer != "" {
-		code, err := register.Customer(ctx, customer)
+		code, err := register.ResolveCustomer(ctx, customer)
 		inputs.scope = book.ScopeOf(code)
 		if err != nil {
 			return nil, err
@@ -236,7 +236,7 @@ func (in *reportInputs) lentDevices() map[string]bool {
 
 	for loan := range in.register.Rows(book.Loans) {
 		state := loan.Get("state")
-		component := in.register.First(loan, "component")
+		component := in.register.FirstLinked(loan, "component")
 		if component != nil && (state == "shipped" || state == "received") {
 			lent[component.Facts.GetDevice()] = true
 		}
@@ -248,7 +248,7 @@ func (in *reportInputs) lentDevices() map[string]bool {
 func (in *reportInputs) isPortable(deviceID string, summary *fleetv1.DeviceSummary) bool {
 	kinds := []string{facts.KindOf(summary)}
 	if in.register != nil {
-		if component := in.register.OfDevice(deviceID); component != nil {
+		if component := in.register.ComponentOfDevice(deviceID); component != nil {
 			kinds = append(kinds, component.Kind())
 		}
 	}

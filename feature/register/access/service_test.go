@@ -59,7 +59,7 @@ func newWorld(t *testing.T) *storetest.World {
 	w.Answers[laptop.ID] = true
 
 	w.Devices = []*registerv1.Facts{{Device: lent.ID.String(), Name: "lent", Customer: "acme"}}
-	w.AddRow(book.Loans, "acme", "state", "received", "component", w.Book().OfDevice(lent.ID.String()).ID.String())
+	w.AddRow(book.Loans, "acme", "state", "received", "component", w.Book().ComponentOfDevice(lent.ID.String()).ID.String())
 
 	_, revision := w.Log().Policy()
 	hash := sha256.Sum256([]byte(testPolicy))

@@ -68,7 +68,7 @@ func listDeadlines(b *book.Book, items []due.Item, today, days value.Date, limit
 // isCriticalOrOperation reports whether a row is a critical component or an operation, and is still
 // in use. Such a row makes the alerts of the devices that it needs more important.
 func isCriticalOrOperation(r *book.Row) bool {
-	return r.Table == book.Components && (impact.Critical(r) || impact.IsOperation(r)) && !impact.Gone(r)
+	return r.Table == book.Components && (impact.IsCritical(r) || impact.IsOperation(r)) && !impact.IsGone(r)
 }
 
 // deviceImpacts maps a device's ID to the impact of the device's failure: whether anything critical
@@ -86,7 +86,7 @@ func deviceImpacts(b *book.Book) map[string]*fleetv1.DeviceImpact {
 	critical := map[*book.Row]bool{}
 	operations := map[*book.Row][]*fleetv1.AffectedOperation{}
 	for _, root := range roots {
-		if impact.Critical(root) {
+		if impact.IsCritical(root) {
 			walkNeeds(b, root, func(r *book.Row) bool {
 				if critical[r] {
 					return false
@@ -96,7 +96,7 @@ func deviceImpacts(b *book.Book) map[string]*fleetv1.DeviceImpact {
 			})
 		}
 		if impact.IsOperation(root) {
-			operation := &fleetv1.AffectedOperation{Name: due.Shorten(root.Name()), Customer: root.Customer}
+			operation := &fleetv1.AffectedOperation{Name: due.ShortenName(root.Name()), Customer: root.Customer}
 			walkNeeds(b, root, func(r *book.Row) bool {
 				// If a row's list of operations is full, so are the lists of all rows that it
 				// needs.

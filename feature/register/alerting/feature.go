@@ -42,7 +42,7 @@ func Feature(r *store.Register, m Monitoring) host.Feature {
 			c := r.Host.Controller
 			w := &watcher{
 				findJoin:   r.Joined,
-				monitoring: m, confirmedRows: r.Signed, roster: c.Roster,
+				monitoring: m, confirmedRows: r.SignedRows, roster: c.Roster,
 				replicaRows: func() rows.Set { return c.State().Snapshot().Rows() },
 			}
 			return w.run(ctx, r.Host.Machine.View.Watch)
@@ -60,7 +60,7 @@ type watcher struct {
 	replicaRows   func() rows.Set
 	confirmedRows func(context.Context) (rows.Set, *registerv1.Freshness)
 	roster        func() *fleet.Roster
-	findJoin      book.Joins
+	findJoin      book.JoinLookup
 
 	// The last digest, and the inputs that it was made of.
 	digest  *fleetv1.RegisterDigest
@@ -206,7 +206,7 @@ func mergeDevices(devices []device) (facts []*registerv1.Facts, mergedInto map[s
 }
 
 // makeDigest makes the digest of all customers' rows for a day.
-func makeDigest(signed rows.Set, devices []device, findJoin book.Joins, today value.Date) *fleetv1.RegisterDigest {
+func makeDigest(signed rows.Set, devices []device, findJoin book.JoinLookup, today value.Date) *fleetv1.RegisterDigest {
 	facts, mergedInto := mergeDevices(devices)
 	b := book.NewWithJoins(signed, facts, policy.RegisterRights{Read: policy.Owners{All: true}}, findJoin)
 
@@ -219,7 +219,7 @@ func makeDigest(signed rows.Set, devices []device, findJoin book.Joins, today va
 
 	items := due.Items(b, book.Scope{}, today, today+outlookDays)
 	return &fleetv1.RegisterDigest{
-		Deadlines: listDeadlines(b, items, today, due.Soon, maxDeadlines),
+		Deadlines: listDeadlines(b, items, today, due.SoonDays, maxDeadlines),
 		Outlook:   listDeadlines(b, items, today, outlookDays, maxOutlook),
 		Impacts:   byDevice,
 	}

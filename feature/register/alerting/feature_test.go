@@ -34,7 +34,7 @@ func newController(t *testing.T) *controller {
 	c := &controller{World: storetest.New(t, "acme"), t: t}
 	c.watcher = watcher{
 		monitoring:  c,
-		replicaRows: func() rows.Set { signed, _ := c.Register.Signed(c.Ctx); return signed },
+		replicaRows: func() rows.Set { signed, _ := c.Register.SignedRows(c.Ctx); return signed },
 		roster:      func() *fleet.Roster { return fleet.NewRoster(&fleetv1.Roster{Machines: c.machines}) },
 		confirmedRows: func(context.Context) (rows.Set, *registerv1.Freshness) {
 			c.asked++

@@ -109,10 +109,10 @@ func rowsToAnswer(g graph, req *registerv1.AnswerRequest) (rows []*book.Row, _ e
 	case len(names) > maxComponents:
 		return nil, fault.New(fault.Invalid, "at most %d components can be named at once", maxComponents).Try("warren register import, with a column for each question")
 	case req.GetAll() && g.Book.Rights.Write.None():
-		return nil, store.MayWrite(g.Book.Rights, "")
+		return nil, store.CheckMayWrite(g.Book.Rights, "")
 	case req.GetAll():
-		for r := range g.Book.In(g.Scope, book.Components) {
-			if !impact.Gone(r) && g.Book.Rights.Write.Has(r.Customer) {
+		for r := range g.Book.RowsIn(g.Scope, book.Components) {
+			if !impact.IsGone(r) && g.Book.Rights.Write.Has(r.Customer) {
 				rows = append(rows, r)
 			}
 		}
@@ -124,7 +124,7 @@ func rowsToAnswer(g graph, req *registerv1.AnswerRequest) (rows []*book.Row, _ e
 		if err != nil {
 			return nil, err
 		}
-		if err := store.MayWrite(g.Book.Rights, r.Customer); err != nil {
+		if err := store.CheckMayWrite(g.Book.Rights, r.Customer); err != nil {
 			return nil, err
 		}
 		if !slices.Contains(rows, r) {

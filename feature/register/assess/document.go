@@ -27,7 +27,7 @@ func (p readinessReport) buildDocument() report.Document {
 			Numeric: []int{3, 4, 5, 6},
 		},
 	}
-	if p.scope.Only {
+	if p.scope.OneCustomer {
 		d.Selection = cmp.Or(p.scope.Customer, p.T("own firm", "eigene Firma"))
 	}
 
@@ -100,7 +100,7 @@ func (p readinessReport) listWarnings() []string {
 
 // withCustomer adds a row's customer to its name, if the report covers several customers.
 func (p readinessReport) withCustomer(name, customer string) string {
-	if customer != "" && !p.scope.Only {
+	if customer != "" && !p.scope.OneCustomer {
 		return name + " (" + customer + ")"
 	}
 	return name

@@ -58,7 +58,7 @@ func indexModels(b *book.Book) modelIndex {
 }
 
 func (m *model) addMachine(r *book.Row) {
-	if !impact.Gone(r) {
+	if !impact.IsGone(r) {
 		m.machines = append(m.machines, r)
 	}
 
@@ -164,7 +164,7 @@ func newQuestionCounter(models modelIndex) *questionCounter {
 // countRow counts the questions about a row, and returns the open questions that have to be asked
 // about it. A row that is retired or lost has no questions.
 func (c *questionCounter) countRow(r *book.Row) (open []string) {
-	if impact.Gone(r) {
+	if impact.IsGone(r) {
 		return nil
 	}
 

@@ -98,7 +98,7 @@ func (s service) Probe(ctx context.Context, req *registerv1.ProbeComponentReques
 		return nil, err
 	}
 
-	if err := store.MayWrite(g.Book.Rights, component.Customer); err != nil {
+	if err := store.CheckMayWrite(g.Book.Rights, component.Customer); err != nil {
 		return nil, err
 	}
 	target, ok := parseTarget(component.Get("address"))

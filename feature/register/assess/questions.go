@@ -59,7 +59,7 @@ func rowsNeededBy(g graph, operations []*book.Row) (needed []*book.Row, firstNee
 				if firstNeededBy[r] != nil || !countsForScore(key, r) {
 					continue
 				}
-				if impact.IsOperation(r) && !impact.Gone(r) { // it is listed among the operations already
+				if impact.IsOperation(r) && !impact.IsGone(r) { // it is listed among the operations already
 					continue
 				}
 				firstNeededBy[r] = operation
@@ -76,7 +76,7 @@ func rowsNeededBy(g graph, operations []*book.Row) (needed []*book.Row, firstNee
 // needs are not recorded.
 func countsForScore(key string, r *book.Row) bool {
 	if impact.IsOperation(r) {
-		return impact.Gone(r) || r.Get("needs") == ""
+		return impact.IsGone(r) || r.Get("needs") == ""
 	}
 	return r.Table == book.Components || key == "needs" || impact.IsLicence(r)
 }
@@ -95,8 +95,8 @@ type subjects struct {
 // allSubjects returns the subjects of the whole scope. It leaves out retired and lost components,
 // unless an operation needs them.
 func allSubjects(g graph) (s subjects) {
-	for r := range g.Book.In(g.Scope, book.Components) {
-		if impact.Gone(r) {
+	for r := range g.Book.RowsIn(g.Scope, book.Components) {
+		if impact.IsGone(r) {
 			continue
 		}
 		if impact.IsOperation(r) {

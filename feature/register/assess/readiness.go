@@ -67,13 +67,13 @@ func computeReadiness(g graph) *registerv1.ReadinessResponse {
 	}
 
 	var decisions, conflicts []*book.Row
-	for r := range b.In(g.Scope, "") {
+	for r := range b.RowsIn(g.Scope, "") {
 		switch {
 		case r.Table == book.Vendors:
 			response.Vendors++
 		case r.Table == book.Decisions:
 			decisions = append(decisions, r)
-		case r.Table == book.Components && !impact.Gone(r):
+		case r.Table == book.Components && !impact.IsGone(r):
 			response.Components++
 			if len(b.Linked(r, "conflicts_with")) > 0 {
 				conflicts = append(conflicts, r)
@@ -117,7 +117,7 @@ func stepProgress(g graph, toAssess subjects) []*registerv1.ReadinessStep {
 		if needsAnything(g, operation) {
 			mapped.Done++
 		}
-		if impact.Critical(operation) {
+		if impact.IsCritical(operation) {
 			continuity.Total++
 			if hasRunbook(g, operation) {
 				continuity.Done++
@@ -132,7 +132,7 @@ func stepProgress(g graph, toAssess subjects) []*registerv1.ReadinessStep {
 	assessed := &registerv1.ReadinessStep{Name: "assess", Done: questions.total - questions.open, Total: questions.total}
 
 	laptops := loans.CoverageOf(g.Book, g.Scope)
-	hardware := &registerv1.ReadinessStep{Name: "hardware", Done: uint32(laptops.Have), Total: uint32(laptops.Should)}
+	hardware := &registerv1.ReadinessStep{Name: "hardware", Done: uint32(laptops.Equipped), Total: uint32(laptops.Eligible)}
 	return []*registerv1.ReadinessStep{mapped, assessed, hardware, continuity}
 }
 
@@ -170,7 +170,7 @@ func isReady(g graph, r *book.Row) bool {
 // the questions that are answered with no. The result is empty for a row that is ready, and for a
 // row whose readiness is unknown.
 func notReadyReasons(g graph, r *book.Row) (reasons []string) {
-	if impact.Gone(r) {
+	if impact.IsGone(r) {
 		return []string{r.Get("state")}
 	}
 	for _, key := range readinessQuestions(r) {

@@ -84,7 +84,7 @@ func (s *scorer) expandNode(n *scoreNode) {
 	for field, r := range s.graph.Needs(n.row) {
 		n.needs = append(n.needs, s.nodeFor(nodeKey{id: r.ID, counted: countsForScore(field, r)}, r))
 	}
-	for _, id := range s.graph.Missing(n.row) {
+	for _, id := range s.graph.MissingNeeds(n.row) {
 		n.needs = append(n.needs, s.nodeFor(nodeKey{id: id, counted: true}, nil))
 	}
 }

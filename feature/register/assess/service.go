@@ -53,7 +53,7 @@ func (s service) openGraph(ctx context.Context, customer string) (g graph, err e
 // findRow returns the row of a table that name identifies. Within one customer's scope it also
 // finds the provider's rows, because the customer's operations may need them.
 func findRow(g graph, table, name string) (*book.Row, error) {
-	if g.Scope.Only {
+	if g.Scope.OneCustomer {
 		return g.Book.FindLink(g.Scope.Customer, book.Field{To: table}, name)
 	}
 	return g.Book.Find(g.Scope, table, name)

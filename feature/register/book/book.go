@@ -54,7 +54,7 @@ func New(signed rows.Set, devices []*registerv1.Facts, rights policy.RegisterRig
 
 // NewWithJoins is like New, and also shows a shipped loan as received once a machine has joined
 // with the loan's invite. findJoin may be nil.
-func NewWithJoins(signed rows.Set, devices []*registerv1.Facts, rights policy.RegisterRights, findJoin Joins) *Book {
+func NewWithJoins(signed rows.Set, devices []*registerv1.Facts, rights policy.RegisterRights, findJoin JoinLookup) *Book {
 	c := &contents{Rights: rights, signed: signed, tables: map[string]Table{}, indexByDevice: map[string]int32{}}
 	for _, name := range TableNames() {
 		c.tables[name], _ = TableOf(name)
@@ -177,7 +177,7 @@ func (c *contents) attachDevice(i int32, d *registerv1.Facts) {
 // addAutomatic appends the automatic component of d. It adds nothing if a signed row has that
 // component's ID, because such a row has been attached to another device.
 func (c *contents) addAutomatic(d *registerv1.Facts) {
-	r := Automatic(d)
+	r := AutomaticRow(d)
 	if history := c.signed.History(r.ID); len(history) > 0 {
 		if !history[0].Removed() {
 			return
@@ -216,7 +216,7 @@ func (b *Book) Row(id ID) *Row {
 }
 
 // ComponentOfDevice returns the component that stands for a device, or nil.
-func (b *Book) OfDevice(deviceID string) *Row {
+func (b *Book) ComponentOfDevice(deviceID string) *Row {
 	if i, ok := b.indexByDevice[deviceID]; ok {
 		return &b.rows[i]
 	}
@@ -240,7 +240,7 @@ func (b *Book) Linked(r *Row, key string) (linked []*Row) {
 }
 
 // FirstLinked returns the first row that Linked returns, or nil.
-func (b *Book) First(r *Row, key string) *Row {
+func (b *Book) FirstLinked(r *Row, key string) *Row {
 	if all := b.Linked(r, key); len(all) > 0 {
 		return all[0]
 	}

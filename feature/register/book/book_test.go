@@ -31,7 +31,7 @@ func TestDevicesMatchRowsBySerialNumber(t *testing.T) {
 		{Device: "4", Name: "clone-2", Serial: "TWICE"},
 		{Device: "5", Name: "theirs", Serial: "OTHER", Customer: "acme"},
 	}
-	automatic := w.Book().OfDevice("1")
+	automatic := w.Book().ComponentOfDevice("1")
 	user := w.AddRow(book.Decisions, "", "about", automatic.ID.String())
 	typed := w.AddRow(book.Components, "", "name", "Zofia's", "serial", "sx4410A", "model", "typed")
 	for _, serial := range []string{"To be filled by O.E.M.", "TWICE", "OTHER"} {
@@ -40,10 +40,10 @@ func TestDevicesMatchRowsBySerialNumber(t *testing.T) {
 		}
 	}
 	b := w.Book()
-	if r := b.OfDevice("1"); r.ID != typed.ID || r.Get("model") != "typed" || r.Facts.GetModel() != "reported" {
+	if r := b.ComponentOfDevice("1"); r.ID != typed.ID || r.Get("model") != "typed" || r.Facts.GetModel() != "reported" {
 		t.Errorf("the laptop's row is %+v", r)
 	}
-	if got := b.First(user, "about"); got == nil || got.ID != typed.ID {
+	if got := b.FirstLinked(user, "about"); got == nil || got.ID != typed.ID {
 		t.Errorf("a link to the device's component leads to %+v", got)
 	}
 	if got := len(slices.Collect(b.Rows(book.Components))); got != 8 {
@@ -56,7 +56,7 @@ func TestLinksStayWithinACustomer(t *testing.T) {
 	theirs, ours := w.AddRow(book.Vendors, "globex", "name", "Theirs"), w.AddRow(book.Vendors, "", "name", "Ours")
 	r := w.AddRow(book.Components, "acme", "needs", book.JoinIDs(theirs.ID, ours.ID))
 	b := w.Book()
-	if got := b.Shown(r, "needs"); got != "Ours" || len(b.Backlinks(theirs)) != 0 || len(b.Message(r).GetNames()) != 1 {
+	if got := b.DisplayValue(r, "needs"); got != "Ours" || len(b.Backlinks(theirs)) != 0 || len(b.Message(r).GetNames()) != 1 {
 		t.Errorf("it needs %q", got)
 	}
 	if _, err := b.FindLink("acme", book.Field{}, theirs.ID.String()); fault.KindOf(err) != fault.NotFound {
@@ -117,7 +117,7 @@ func TestAnUpdatedBookIsLikeANewOne(t *testing.T) {
 		e := all[random.IntN(len(all))].Set(map[string]string{key: map[string]string{"serial": "S"}[key] + fmt.Sprint(random.IntN(4))})
 		e.Remove = random.IntN(15) == 0
 		w.Write(e)
-		signed, _ := w.Register.Signed(w.Ctx)
+		signed, _ := w.Register.SignedRows(w.Ctx)
 		b := w.Book()
 		if diff := cmp.Diff(contents(book.New(signed, w.Devices, b.Rights)), contents(b)); diff != "" {
 			t.Fatal(diff)

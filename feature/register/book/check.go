@@ -54,7 +54,7 @@ func CheckEdit(table Table, e Edit) *fault.Error {
 		return fault.New(fault.Invalid, "a row needs a name").Try("name=NAME").Says(fault.RowNameless)
 	}
 
-	changed := Differing(e.Row.Fields, e.Fields)
+	changed := DifferingKeys(e.Row.Fields, e.Fields)
 	for _, key := range changed {
 		f, _ := table.Field(key)
 		if err := f.CheckValue(e.Fields.Get(key)); err != nil {

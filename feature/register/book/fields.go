@@ -106,7 +106,7 @@ func JoinIDs(ids ...ID) string {
 }
 
 // DifferingKeys returns the sorted keys whose values differ between a and b.
-func Differing(a, b Fields) (keys []string) {
+func DifferingKeys(a, b Fields) (keys []string) {
 	if a == b {
 		return nil
 	}
@@ -126,7 +126,7 @@ func Differing(a, b Fields) (keys []string) {
 // is listed in conflicts.
 func Merge(base, mine, theirs Fields) (merged Fields, conflicts []string) {
 	values := map[string]string{}
-	for _, key := range Differing(base, mine) {
+	for _, key := range DifferingKeys(base, mine) {
 		if theirValue := theirs.Get(key); theirValue == base.Get(key) || theirValue == mine.Get(key) {
 			values[key] = mine.Get(key)
 		} else {

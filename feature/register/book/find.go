@@ -13,18 +13,18 @@ import (
 // Scope chooses rows by their customer. The zero Scope includes all customers and the provider.
 type Scope struct {
 	// OneCustomer limits the scope to the customer whose code is Customer.
-	Only     bool
-	Customer string
+	OneCustomer bool
+	Customer    string
 }
 
 // ScopeOf returns the Scope of one customer. The code "" stands for the provider.
 func ScopeOf(customer string) Scope { return Scope{true, customer} }
 
 // Has reports whether the scope includes a customer's rows.
-func (s Scope) Has(customer string) bool { return !s.Only || customer == s.Customer }
+func (s Scope) Has(customer string) bool { return !s.OneCustomer || customer == s.Customer }
 
 // RowsIn returns the rows of a table that are within a scope. The table "" means all tables.
-func (b *Book) In(s Scope, table string) iter.Seq[*Row] {
+func (b *Book) RowsIn(s Scope, table string) iter.Seq[*Row] {
 	return func(yield func(*Row) bool) {
 		for r := range b.Rows(table) {
 			if s.Has(r.Customer) && !yield(r) {

@@ -17,12 +17,12 @@ type Join struct {
 
 // JoinLookup returns the admission of the customer's machine that used an invite, even if the
 // machine has been revoked since. It returns the zero Join if no such machine exists.
-type Joins func(invite, customer string) Join
+type JoinLookup func(invite, customer string) Join
 
 // receiveLoans marks each shipped loan as received once a machine has joined with the loan's
 // invite. The result maps the ID of each such machine to the index of the lent component in c.rows.
 // If a component was lent several times, the latest join counts.
-func (c *contents) receiveLoans(findJoin Joins) (lentByDevice map[string]int32) {
+func (c *contents) receiveLoans(findJoin JoinLookup) (lentByDevice map[string]int32) {
 	latestByComponent := map[int32]Join{}
 	for i := range c.rows {
 		loan := &c.rows[i]

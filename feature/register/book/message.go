@@ -33,7 +33,7 @@ func (b *Book) Message(r *Row) *registerv1.Row {
 
 // DisplayValue returns a field's value as people read it, with the names of linked rows in place of
 // their IDs.
-func (b *Book) Shown(r *Row, key string) string {
+func (b *Book) DisplayValue(r *Row, key string) string {
 	if f, _ := b.tables[r.Table].Field(key); !f.IsLink() {
 		return r.Get(key)
 	}

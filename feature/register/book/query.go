@@ -42,7 +42,7 @@ func (b *Book) Select(q Query) ([]*Row, error) {
 	}
 
 	var found []*Row
-	for r := range b.In(q.Scope, q.Table) {
+	for r := range b.RowsIn(q.Scope, q.Table) {
 		if passesAll(r, filters) {
 			found = append(found, r)
 		}
@@ -70,7 +70,7 @@ func (b *Book) fieldFilter(q Query, key, text string) (func(*Row) bool, error) {
 		return func(r *Row) bool { return r.Facts.GetDevice() == text }, nil
 	case f.IsLink():
 		target, err := b.Find(Scope{}, f.To, text)
-		if err != nil && q.Scope.Only {
+		if err != nil && q.Scope.OneCustomer {
 			target, err = b.FindLink(q.Scope.Customer, f, text)
 		}
 		return func(r *Row) bool { return slices.Contains(b.Linked(r, key), target) }, err
@@ -110,7 +110,7 @@ func (b *Book) sortRows(rows []*Row, q Query) {
 		case f.Key == "kind":
 			entry.text = r.Kind()
 		default:
-			entry.text = b.Shown(r, f.Key)
+			entry.text = b.DisplayValue(r, f.Key)
 		}
 		sortKey = appendSortKey(sortKey[:0], entry.text)
 		entry.text = string(sortKey)

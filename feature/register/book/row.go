@@ -64,7 +64,7 @@ func automaticID(d *registerv1.Facts) ID {
 }
 
 // AutomaticRow returns the component of a device about which nobody has typed anything.
-func Automatic(d *registerv1.Facts) Row {
+func AutomaticRow(d *registerv1.Facts) Row {
 	return Row{ID: automaticID(d), Table: Components, Customer: d.GetCustomer(), Automatic: true, Facts: d, Fields: Fields("").With(map[string]string{
 		"name": d.GetName(), "kind": d.GetKind(), "serial": d.GetSerial(), "manufacturer": d.GetManufacturer(), "model": d.GetModel(),
 		"device": d.GetDevice(),

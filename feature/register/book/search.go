@@ -30,7 +30,7 @@ func (b *Book) searchFilter(text string) func(*Row) bool {
 func (b *Book) appendSearchable(out []byte, r *Row) []byte {
 	for key, text := range r.All() {
 		if startsWithID(text) {
-			text = b.Shown(r, key)
+			text = b.DisplayValue(r, key)
 		}
 		if key != "device" {
 			out = appendSpellings(out, text)

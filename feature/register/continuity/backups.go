@@ -34,7 +34,7 @@ func (c *chapter) writeBackups() {
 
 	// List the backups that warren makes.
 	for _, backup := range c.cached.GetBackups().GetRows() {
-		r := c.book.OfDevice(backup.GetNode())
+		r := c.book.ComponentOfDevice(backup.GetNode())
 		if inRecovery[r] || identity.CustomerCode(backup.GetCustomer()) == c.customer && c.coversSite(backup.GetSite()) {
 			backupsOf[r] = append(backupsOf[r], backup)
 			addLine(backup.GetDevice(), withRemarks(backup.GetPlan(), strings.Join(backup.GetPaths(), ", ")), c.describeStore(backup.GetStore(), withRemarks(backup.GetStoreDevice(), backup.GetStoreSite()), backup.GetLocation()),
@@ -54,7 +54,7 @@ func (c *chapter) writeBackups() {
 		r := s.row
 		isManagedMember := r.Facts.GetDevice() != "" && !r.Facts.GetPrivate() && slices.Contains([]string{"device", "gateway", "controller"}, r.Facts.GetRole())
 		needsBackup := c.critical[r] && (isManagedMember || r.Kind() == "server")
-		if needsBackup && c.wasRead(backupsPart) && (c.scope.Only || r.Customer == c.customer) {
+		if needsBackup && c.wasRead(backupsPart) && (c.scope.OneCustomer || r.Customer == c.customer) {
 			c.addBackupGaps(r, backupsOf[r])
 		}
 	}
@@ -63,7 +63,7 @@ func (c *chapter) writeBackups() {
 // addShrunkGap adds a gap if a backup has shrunk. If the plan covers several customers, only the
 // chapter of the backup's own customer gets the gap. r is the row of the backed-up machine, or nil.
 func (c *chapter) addShrunkGap(r *book.Row, backup *snapshotv1.Row) {
-	belongsInChapter := c.scope.Only || identity.CustomerCode(backup.GetCustomer()) == c.customer
+	belongsInChapter := c.scope.OneCustomer || identity.CustomerCode(backup.GetCustomer()) == c.customer
 	if backup.GetShrunkFrom() == 0 || !belongsInChapter {
 		return
 	}

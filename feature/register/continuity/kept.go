@@ -139,7 +139,7 @@ func (c *answerCache) refresh(ctx context.Context, fetchers map[string]fetcher, 
 	defer c.mu.Unlock()
 	if c.answers == nil {
 		c.answers = &continuityv1.Kept{}
-		c.LoadKept(cacheFile, c.answers)
+		c.LoadCache(cacheFile, c.answers)
 	}
 
 	old := c.answers
@@ -177,7 +177,7 @@ func (c *answerCache) refresh(ctx context.Context, fetchers map[string]fetcher, 
 
 	if !proto.Equal(c.answers, next) {
 		c.answers = next
-		c.Keep(cacheFile, next)
+		c.SaveCache(cacheFile, next)
 	}
 	return next, freshness
 }

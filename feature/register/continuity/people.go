@@ -195,7 +195,7 @@ func (c *chapter) writeBreakGlass() {
 func (c *chapter) writeRunbooks() {
 	runbooks := slices.DeleteFunc(slices.Clone(c.rows[book.Runbooks]), func(r *book.Row) bool { return siteOf(r) != "" && !c.coversSite(siteOf(r)) })
 	for _, s := range c.steps {
-		if c.scope.Only || s.row.Customer == c.customer {
+		if c.scope.OneCustomer || s.row.Customer == c.customer {
 			runbooks = append(runbooks, c.runbooksAbout(s.row)...)
 		}
 	}

@@ -76,7 +76,7 @@ func composePlan(in inputs) (*continuityv1.ContinuityPlan, error) {
 
 	var markedCritical []*book.Row
 	for r := range in.book.Rows(book.Components) {
-		if impact.Critical(r) && !impact.Gone(r) {
+		if impact.IsCritical(r) && !impact.IsGone(r) {
 			markedCritical = append(markedCritical, r)
 		}
 	}
@@ -132,9 +132,9 @@ func (p *plan) makeChapters() (chapters []*chapter) {
 		}
 	}
 
-	for r := range p.book.In(p.scope, "") {
+	for r := range p.book.RowsIn(p.scope, "") {
 		c := ensureChapter(r.Customer)
-		if !impact.Gone(r) {
+		if !impact.IsGone(r) {
 			c.rows[r.Table] = append(c.rows[r.Table], r)
 		}
 		// If a site is spelled in several ways, prefer a device's spelling to a runbook's.

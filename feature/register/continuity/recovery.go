@@ -36,7 +36,7 @@ func reachableFrom(rows []*book.Row, next func(*book.Row) []*book.Row) map[*book
 // neededComponents returns the components in use that r directly needs.
 func (p *plan) neededComponents(r *book.Row) (needed []*book.Row) {
 	for _, target := range p.graph.Needs(r) {
-		if target.Table == book.Components && !impact.Gone(target) {
+		if target.Table == book.Components && !impact.IsGone(target) {
 			needed = append(needed, target)
 		}
 	}
@@ -54,10 +54,10 @@ func (p *plan) prerequisitesOf(r *book.Row) []*book.Row {
 func (p *plan) findBackupStores() {
 	p.backupStores = map[*book.Row][]*book.Row{}
 	for _, backup := range p.cached.GetBackups().GetRows() {
-		machine := p.book.OfDevice(backup.GetNode())
-		store := p.book.OfDevice(backup.GetStoreNode())
+		machine := p.book.ComponentOfDevice(backup.GetNode())
+		store := p.book.ComponentOfDevice(backup.GetStoreNode())
 		isUnknown := machine == nil || store == nil
-		if isUnknown || impact.Gone(store) || !book.MayLink(machine.Customer, store) {
+		if isUnknown || impact.IsGone(store) || !book.MayLink(machine.Customer, store) {
 			continue
 		}
 		if storePrerequisites := reachableFrom([]*book.Row{store}, p.prerequisitesOf); !storePrerequisites[machine] {
@@ -180,7 +180,7 @@ func (c *chapter) writeRecovery() {
 		if c.critical[r] {
 			critical = c.T("yes", "ja")
 		}
-		needs := c.book.Shown(r, "needs")
+		needs := c.book.DisplayValue(r, "needs")
 		if s.cycle != nil {
 			needs = withRemarks(needs, c.T("in a cycle", "im Kreis"))
 		}
@@ -191,7 +191,7 @@ func (c *chapter) writeRecovery() {
 			c.addGap("cycle", "", r, c.T("These need each other, so none can start first: %s.", "Diese brauchen einander, daher kann keine zuerst starten: %s.", joinNames(s.cycle)),
 				c.T("Correct their needs, or write a runbook about one of them that says how to start.", "Korrigieren Sie die Abhängigkeiten, oder beschreiben Sie den Start in einer Anleitung zu einer davon."))
 		}
-		if len(c.graph.Missing(r)) > 0 || slices.ContainsFunc(c.book.Linked(r, "needs"), impact.Gone) {
+		if len(c.graph.MissingNeeds(r)) > 0 || slices.ContainsFunc(c.book.Linked(r, "needs"), impact.IsGone) {
 			c.addGap("missing_need", "", r, c.T("%s needs something that is retired, removed or hidden from you.", "%s braucht etwas, das ausgemustert, entfernt oder für Sie verborgen ist.", r.Name()),
 				c.T("Check its needs in the register.", "Prüfen Sie die Abhängigkeiten im Register."))
 		}

@@ -126,7 +126,7 @@ func (in inputs) buildDocument(plan *continuityv1.ContinuityPlan) report.Documen
 		Name: "continuity", Title: in.T("Continuity plan", "Notfallplan"), Warnings: plan.GetWarnings(), Sections: []report.Section{gaps}, Sheet: gaps,
 		Summary: in.T("The plan has %s.", "Der Plan hat %s.", in.Count(len(plan.GetGaps()), "gap", "Lücke", "Lücken")), Selection: in.site,
 	}
-	if in.scope.Only {
+	if in.scope.OneCustomer {
 		document.Selection = joinNonEmpty(" · ", in.customerName(in.scope.Customer), in.site)
 	}
 

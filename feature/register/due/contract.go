@@ -39,7 +39,7 @@ type Contract struct {
 }
 
 // IsRunning reports whether the contract has begun and is not known to have ended.
-func (c Contract) Runs() bool { return !c.Ended && !c.Future }
+func (c Contract) IsRunning() bool { return !c.Ended && !c.Future }
 
 // ContractOf works out the state of a contract on the day today, from the fields of its row.
 func ContractOf(f book.Fields, today value.Date) Contract {

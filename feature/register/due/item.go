@@ -30,7 +30,7 @@ const (
 
 const (
 	// SoonDays is how many days ahead the alerts look. It is also the default for the list.
-	Soon = 30
+	SoonDays = 30
 	// lingerDays is how many days the end of a contract, licence or warranty stays listed. Loans
 	// and decisions stay until somebody closes them.
 	lingerDays = 30
@@ -69,14 +69,14 @@ func Items(b *book.Book, scope book.Scope, today, until value.Date) (items []Ite
 		add(item, earliest)
 	}
 
-	for r := range b.In(scope, "") {
+	for r := range b.RowsIn(scope, "") {
 		switch r.Table {
 		case book.Contracts:
 			for _, item := range contractItems(r, today) {
 				add(item, today-lingerDays)
 			}
 		case book.Components:
-			if !impact.Gone(r) {
+			if !impact.IsGone(r) {
 				addField(Warranty, r, "warranty_ends", today-lingerDays)
 			}
 		case book.Loans:
@@ -129,23 +129,23 @@ func (it Item) Name(b *book.Book) string {
 	if it.Kind == Loan && it.Row.Get("name") == "" {
 		return it.PublicName(b)
 	}
-	return Shorten(it.Row.Name())
+	return ShortenName(it.Row.Name())
 }
 
 // PublicName is like Name, but never uses a loan's own name, which is often the borrower's. It is
 // for alerts and calendar files, from which a person cannot be erased later.
 func (it Item) PublicName(b *book.Book) string {
 	if it.Kind != Loan {
-		return Shorten(it.Row.Name())
+		return ShortenName(it.Row.Name())
 	}
-	if component := b.First(it.Row, "component"); component != nil {
-		return Shorten(component.Name())
+	if component := b.FirstLinked(it.Row, "component"); component != nil {
+		return ShortenName(component.Name())
 	}
 	return it.Row.ID.String()
 }
 
 // ShortenName turns a name into one line of at most 100 characters.
-func Shorten(name string) string {
+func ShortenName(name string) string {
 	const maxRunes = 100
 	name = strings.Join(strings.Fields(name), " ")
 	if utf8.RuneCountInString(name) > maxRunes {
@@ -156,10 +156,10 @@ func Shorten(name string) string {
 
 // YearlyCosts adds up the yearly costs of the running contracts, by currency. It also counts the
 // running contracts whose cost is unknown.
-func Costs(b *book.Book, scope book.Scope, today value.Date) (sums value.Sum, unknown int) {
-	for r := range b.In(scope, book.Contracts) {
+func YearlyCosts(b *book.Book, scope book.Scope, today value.Date) (sums value.Sum, unknown int) {
+	for r := range b.RowsIn(scope, book.Contracts) {
 		switch c := ContractOf(r.Fields, today); {
-		case !c.Runs():
+		case !c.IsRunning():
 		case c.CostUnknown:
 			unknown++
 		default:

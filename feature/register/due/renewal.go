@@ -31,7 +31,7 @@ func renewalFieldsOf(f book.Fields) (fields renewalFields) {
 			continue
 		}
 
-		renews, known := SaysRenews(text)
+		renews, known := ParseRenewalFlag(text)
 		isFlag := IsRenewalFlag(key)
 		switch {
 		case key == "renews_months": // if this field holds a number, ContractOf uses the number instead
@@ -117,7 +117,7 @@ func splitKey(key string) []string {
 // ParseRenewalFlag interprets a value that says whether a contract renews automatically. known is
 // false if the value is not understood. The value "Express" comes from the asset manager GLPI, and
 // means that both sides have to agree again.
-func SaysRenews(text string) (renews, known bool) {
+func ParseRenewalFlag(text string) (renews, known bool) {
 	if answer, _ := (book.Field{Type: book.Bool}).Parse(text); answer != "" {
 		return answer == "yes", true
 	}

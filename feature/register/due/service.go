@@ -86,7 +86,7 @@ func (s service) Contracts(ctx context.Context, req *registerv1.DueRequest) (*re
 		return nil, err
 	}
 
-	rows := q.In(q.scope, book.Contracts)
+	rows := q.RowsIn(q.scope, book.Contracts)
 	if req.GetRow() != "" {
 		r, err := q.Find(q.scope, book.Contracts, req.GetRow())
 		if err != nil {
@@ -168,7 +168,7 @@ func (q request) addItems(items []Item) {
 }
 
 func (q request) addCosts() {
-	sums, unknown := Costs(q.Book, q.scope, q.today)
+	sums, unknown := YearlyCosts(q.Book, q.scope, q.today)
 	for _, sum := range sums {
 		q.response.Yearly = append(q.response.Yearly, sum.String())
 	}
@@ -196,7 +196,7 @@ func (q request) itemMessage(item Item) *registerv1.DueItem {
 		partyKey = "responsible"
 	default:
 	}
-	message.Party = Shorten(q.Shown(r, partyKey))
+	message.Party = ShortenName(q.DisplayValue(r, partyKey))
 
 	if c := item.Contract; c != nil {
 		message.Term = &registerv1.ContractTerm{

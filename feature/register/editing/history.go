@@ -101,8 +101,8 @@ func (q request) describeChange(c change) *registerv1.Change {
 		message.Effect = "added"
 	}
 
-	for _, key := range book.Differing(before.Fields, after.Fields) {
-		difference := &registerv1.Difference{Key: key, Before: q.Shown(before, key), After: q.Shown(after, key)}
+	for _, key := range book.DifferingKeys(before.Fields, after.Fields) {
+		difference := &registerv1.Difference{Key: key, Before: q.DisplayValue(before, key), After: q.DisplayValue(after, key)}
 		if key != "device" && difference.GetBefore()+difference.GetAfter() != "" {
 			message.Differences = append(message.Differences, difference)
 		}

@@ -24,7 +24,7 @@ func (s service) Remove(ctx context.Context, req *registerv1.RemoveRowRequest) (
 		return nil, err
 	}
 
-	if err := store.MayWrite(q.Rights, row.Customer); err != nil {
+	if err := store.CheckMayWrite(q.Rights, row.Customer); err != nil {
 		return nil, err
 	}
 	// An automatic component cannot be removed, but its earlier typed versions can be erased.
@@ -138,7 +138,7 @@ func (q request) identityPattern(person *book.Row) *regexp.Regexp {
 	for _, key := range []string{"email", "name", "phone"} {
 		for _, version := range q.History(person.ID) {
 			identifier := version.Get(key)
-			for other := range q.In(book.ScopeOf(person.Customer), book.People) {
+			for other := range q.RowsIn(book.ScopeOf(person.Customer), book.People) {
 				if other.ID != person.ID && strings.Contains(" "+strings.ToLower(other.Get(key))+" ", " "+strings.ToLower(identifier)+" ") {
 					identifier = ""
 				}

@@ -80,11 +80,11 @@ func (s service) Tables(ctx context.Context, req *registerv1.TablesRequest) (*re
 	}
 
 	counts := map[string]uint32{}
-	for r := range q.In(q.scope, "") {
+	for r := range q.RowsIn(q.scope, "") {
 		counts[r.Table]++
 	}
 
-	response := &registerv1.TablesResponse{Writable: q.register.Writable(ctx, q.Book), Freshness: q.Freshness}
+	response := &registerv1.TablesResponse{Writable: q.register.WritableCustomers(ctx, q.Book), Freshness: q.Freshness}
 	for _, name := range book.TableNames() {
 		table := &registerv1.Table{Name: name, Rows: counts[name]}
 		for _, f := range q.Table(name).Fields {

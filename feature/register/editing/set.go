@@ -28,7 +28,7 @@ func (s service) Set(ctx context.Context, req *registerv1.SetRowRequest) (*regis
 	if err != nil {
 		return nil, err
 	}
-	if err := store.MayWrite(q.Rights, row.Customer); err != nil {
+	if err := store.CheckMayWrite(q.Rights, row.Customer); err != nil {
 		return nil, err
 	}
 
@@ -38,7 +38,7 @@ func (s service) Set(ctx context.Context, req *registerv1.SetRowRequest) (*regis
 	}
 	response := &registerv1.SetRowResponse{Added: req.GetName().GetRow() == ""}
 	if response.GetAdded() && row.Table == book.Loans && values["person"] != "" && values["name"] == "" {
-		values["name"] = loans.NameOf(row.ID)
+		values["name"] = loans.DefaultName(row.ID)
 	}
 
 	edit := row.Set(values)
@@ -66,7 +66,7 @@ func (s service) Set(ctx context.Context, req *registerv1.SetRowRequest) (*regis
 		mine := &book.Row{Table: row.Table, Customer: row.Customer, Fields: edit.Fields}
 		for _, key := range conflict.Keys {
 			response.Conflicts = append(response.Conflicts, &registerv1.Conflict{
-				Key: key, Mine: q.Shown(mine, key), Theirs: q.Shown(&conflict.Theirs, key), Author: conflict.Theirs.Batch.Author,
+				Key: key, Mine: q.DisplayValue(mine, key), Theirs: q.DisplayValue(&conflict.Theirs, key), Author: conflict.Theirs.Batch.Author,
 			})
 		}
 	}
@@ -80,7 +80,7 @@ func (s service) Set(ctx context.Context, req *registerv1.SetRowRequest) (*regis
 		current.Revision = row.Revision + 1
 		current.Automatic = false
 	}
-	if signed := q.register.Newest(row.ID); signed != nil && !signed.Removed && signed.Revision >= current.Revision {
+	if signed := q.register.NewestRow(row.ID); signed != nil && !signed.Removed && signed.Revision >= current.Revision {
 		current = *signed
 		current.Facts = row.Facts
 	}
@@ -110,7 +110,7 @@ func (q request) rowAtRevision(row *book.Row, revision uint32, values map[string
 		}
 	}
 	if row.Facts != nil && revision == 0 {
-		return new(book.Automatic(row.Facts))
+		return new(book.AutomaticRow(row.Facts))
 	}
 
 	old := *row

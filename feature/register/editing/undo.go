@@ -56,7 +56,7 @@ func (s service) Undo(ctx context.Context, req *registerv1.UndoRowsRequest) (*re
 			response.Kept = append(keptNotes[:maxKeptNotes:maxKeptNotes], fmt.Sprintf("%d more rows stay", len(keptNotes)-maxKeptNotes))
 		}
 		for _, e := range edits {
-			if err := store.MayWrite(q.Rights, e.Row.Customer); err != nil {
+			if err := store.CheckMayWrite(q.Rights, e.Row.Customer); err != nil {
 				return nil, err
 			}
 			if e.Remove {
@@ -207,7 +207,7 @@ func (rc rowChange) isUndone() bool {
 // component that replaces it has the same ID.
 func (q request) findLinkingRow(id book.ID, ignored map[book.ID]bool) *book.Row {
 	row := q.Row(id)
-	if row.Facts != nil && book.Automatic(row.Facts).ID == id {
+	if row.Facts != nil && book.AutomaticRow(row.Facts).ID == id {
 		return nil
 	}
 	for _, link := range q.Backlinks(row) {

@@ -16,7 +16,7 @@ import (
 const maxCells = 4 * sheet.MaxCells
 
 // Encode returns the given rows of one table as a file in the format "csv" or "xlsx".
-func File(b *book.Book, rows []*book.Row, table book.Table, format string) ([]byte, error) {
+func Encode(b *book.Book, rows []*book.Row, table book.Table, format string) ([]byte, error) {
 	if format != "csv" && format != "xlsx" {
 		return nil, fault.New(fault.Invalid, "%.20q is no format of an export", format).Try("csv or xlsx")
 	}

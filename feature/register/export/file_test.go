@@ -14,7 +14,7 @@ import (
 func exported(t *testing.T, b *book.Book, table, format string) (headings []string, lines []map[string]string) {
 	t.Helper()
 	rows, _ := b.Select(book.Query{Table: table})
-	data, err := File(b, rows, b.Table(table), format)
+	data, err := Encode(b, rows, b.Table(table), format)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func exported(t *testing.T, b *book.Book, table, format string) (headings []stri
 	for _, l := range f.Sheets[0].Lines[1:] {
 		cells := map[string]string{}
 		for i, heading := range headings {
-			cells[heading] = l.Cell(i).Amount()
+			cells[heading] = l.Cell(i).WithCurrency()
 		}
 		lines = append(lines, cells)
 	}
@@ -87,7 +87,7 @@ func TestAnExportHasEveryValueAndFindsEveryLinkAgain(t *testing.T) {
 			t.Errorf("%s: an empty table is %q, %q", format, headings, lines)
 		}
 	}
-	if _, err := File(b, nil, b.Table(book.Loans), "ods"); err == nil {
+	if _, err := Encode(b, nil, b.Table(book.Loans), "ods"); err == nil {
 		t.Error("an unknown format is written")
 	}
 }

@@ -44,7 +44,7 @@ func (s service) Export(ctx context.Context, req *registerv1.ExportRowsRequest, 
 		return err
 	}
 
-	file, err := File(b, rows, table, req.GetFormat())
+	file, err := Encode(b, rows, table, req.GetFormat())
 	if err != nil {
 		return err
 	}

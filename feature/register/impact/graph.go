@@ -30,7 +30,7 @@ func IsLicence(r *book.Row) bool {
 }
 
 // IsGone reports whether a row is a component that is retired or lost.
-func Gone(r *book.Row) bool {
+func IsGone(r *book.Row) bool {
 	state := r.Get("state")
 	return r.Table == book.Components && (state == "retired" || state == "lost")
 }
@@ -57,7 +57,7 @@ func isSupplierField(key string) bool { return key == "contract" || key == "vend
 
 // dependsThrough reports whether r depends on the rows that its field key links to.
 func dependsThrough(r *book.Row, key string) bool {
-	return (key == "needs" || isSupplierField(key) && !isOwnedHardware(r)) && !Gone(r)
+	return (key == "needs" || isSupplierField(key) && !isOwnedHardware(r)) && !IsGone(r)
 }
 
 // Needs returns the rows that r directly depends on.
@@ -84,10 +84,10 @@ func (g Graph) NeededBy(r *book.Row) iter.Seq2[string, *book.Row] {
 
 // MissingNeeds returns the IDs in the "needs" field of r whose rows are removed or hidden. The
 // result is empty for a retired or lost component.
-func (g Graph) Missing(r *book.Row) []book.ID {
+func (g Graph) MissingNeeds(r *book.Row) []book.ID {
 	return slices.DeleteFunc(r.IDs("needs"), func(id book.ID) bool {
 		target := g.Book.Row(id)
-		return Gone(r) || target != nil && book.MayLink(r.Customer, target)
+		return IsGone(r) || target != nil && book.MayLink(r.Customer, target)
 	})
 }
 
@@ -132,7 +132,7 @@ func (g Graph) Effect(r *book.Row) Effect { return effectOf(Walk(r, g.NeededBy))
 
 func effectOf(stopped []Step) (e Effect) {
 	for _, s := range stopped {
-		e.Critical = e.Critical || Critical(s.Row)
+		e.Critical = e.Critical || IsCritical(s.Row)
 		if IsOperation(s.Row) {
 			e.Operations = append(e.Operations, s.Row)
 		}
@@ -142,12 +142,12 @@ func effectOf(stopped []Step) (e Effect) {
 }
 
 // IsCritical reports whether a row is marked as critical.
-func Critical(r *book.Row) bool { return r.Get("critical") == "yes" }
+func IsCritical(r *book.Row) bool { return r.Get("critical") == "yes" }
 
 // Sort puts the critical rows before the others, and orders both parts by name.
 func Sort(rows []*book.Row) {
 	SortBy(rows, func(r *book.Row) int {
-		if Critical(r) {
+		if IsCritical(r) {
 			return 0
 		}
 		return 1

@@ -47,7 +47,7 @@ func (s service) Get(ctx context.Context, req *registerv1.GetImpactRequest) (_ *
 	// A request for one customer may also name a row of the provider, to ask what stops at that
 	// customer if, say, the provider's data centre fails.
 	var row *book.Row
-	if scope.Only {
+	if scope.OneCustomer {
 		row, err = b.FindLink(scope.Customer, book.Field{To: table.Name}, req.GetName().GetRow())
 	} else {
 		row, err = b.Find(scope, table.Name, req.GetName().GetRow())
@@ -65,7 +65,7 @@ func Brief(r *book.Row) *registerv1.Dependency {
 	if r == nil {
 		return nil
 	}
-	return &registerv1.Dependency{Id: r.ID.String(), Table: r.Table, Name: r.Name(), Customer: r.Customer, Kind: r.Kind(), Critical: Critical(r)}
+	return &registerv1.Dependency{Id: r.ID.String(), Table: r.Table, Name: r.Name(), Customer: r.Customer, Kind: r.Kind(), Critical: IsCritical(r)}
 }
 
 // firstBriefs returns the Briefs of the first limit rows, and the total number of rows.
@@ -91,7 +91,7 @@ func (g Graph) describeImpact(row *book.Row, limit int) *registerv1.GetImpactRes
 
 	missing := map[book.ID]bool{}
 	for _, s := range needed {
-		for _, id := range g.Missing(s.Row) {
+		for _, id := range g.MissingNeeds(s.Row) {
 			missing[id] = true
 		}
 	}
@@ -116,7 +116,7 @@ func (g Graph) unsupportedHardware(stopped []Step) (hardware []*book.Row) {
 	for _, s := range stopped {
 		for _, link := range g.Book.Backlinks(s.Row) {
 			isNewDependant := isSupplierField(link.Key) && !seen[link.Row]
-			if isNewDependant && g.Scope.Has(link.Row.Customer) && !Gone(link.Row) {
+			if isNewDependant && g.Scope.Has(link.Row.Customer) && !IsGone(link.Row) {
 				seen[link.Row] = true
 				hardware = append(hardware, link.Row)
 			}

@@ -221,10 +221,10 @@ func (p *planner) dropMergedAmounts(l, next *line) {
 		}
 
 		lowerLine := l // A merge shows in the lower of two lines, which is either l or next.
-		if !l.Cell(c.index).Merged {
+		if !l.Cell(c.index).MergedAbove {
 			lowerLine = next
 		}
-		if lowerLine == nil || !lowerLine.Cell(c.index).Merged || p.isSeatOfLineAbove(lowerLine) {
+		if lowerLine == nil || !lowerLine.Cell(c.index).MergedAbove || p.isSeatOfLineAbove(lowerLine) {
 			continue
 		}
 
@@ -238,14 +238,14 @@ func (p *planner) dropMergedAmounts(l, next *line) {
 // above, and no other cell describes the licence.
 func (p *planner) isSeatOfLineAbove(l *line) bool {
 	seats := p.cellForTarget(l.Line, "seats")
-	isNotSeatLine := p.columnByTarget[roleSeatHolder] == nil || !p.cellForTarget(l.Line, "name").Merged
-	if isNotSeatLine || !seats.Merged || seats.Text == "1" {
+	isNotSeatLine := p.columnByTarget[roleSeatHolder] == nil || !p.cellForTarget(l.Line, "name").MergedAbove
+	if isNotSeatLine || !seats.MergedAbove || seats.Text == "1" {
 		return false
 	}
 
 	hasOwnLicenceCell := slices.ContainsFunc(p.columns, func(c *column) bool {
 		cell := l.Cell(c.index)
-		return p.describesLicence(c) && cell.Text != "" && !cell.Merged
+		return p.describesLicence(c) && cell.Text != "" && !cell.MergedAbove
 	})
 	return !hasOwnLicenceCell
 }

@@ -94,7 +94,7 @@ func (p *planner) guessRenewal(c *column, lines []sheet.Line) string {
 	var saysYes, hasDuration bool
 	for _, l := range lines {
 		cell := l.Cell(c.index)
-		renews, known := due.SaysRenews(cell.Text)
+		renews, known := due.ParseRenewalFlag(cell.Text)
 		saysYes = saysYes || renews && cell.Text != "1"
 		hasDuration = hasDuration || !known && isDuration(cell)
 	}

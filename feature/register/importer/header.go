@@ -56,9 +56,9 @@ func (p *planner) joinHeadings(upper, lower sheet.Line) (_ sheet.Line, ok bool) 
 
 	for index := range max(len(upper.Cells), len(lower.Cells)) {
 		above, below := upper.Cell(index).Text, lower.Cell(index)
-		if isBlank(below.Text) || below.Merged {
+		if isBlank(below.Text) || below.MergedAbove {
 			m, _ := p.vocabulary.lookUpHeading(above)
-			hasMerged = hasMerged || below.Merged
+			hasMerged = hasMerged || below.MergedAbove
 			hasLoneIdentifier = hasLoneIdentifier || p.identifiesRow(m.target)
 			upperHeading = ""
 			joined.Cells = append(joined.Cells, sheet.Cell{Text: above})

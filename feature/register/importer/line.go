@@ -72,9 +72,9 @@ func (p *planner) resolveCustomer(l *line) bool {
 	switch {
 	case customerText != "" && !isRootEntity:
 		l.customer, found = p.findCustomer(customerText)
-	case rowByID != nil && (!p.Scope.Only || rowByID.Customer == "" && p.columnByTarget[targetCustomer] != nil):
+	case rowByID != nil && (!p.Scope.OneCustomer || rowByID.Customer == "" && p.columnByTarget[targetCustomer] != nil):
 		l.customer = rowByID.Customer
-	case p.Scope.Only || len(p.DefaultCustomers) == 1:
+	case p.Scope.OneCustomer || len(p.DefaultCustomers) == 1:
 		l.customer = p.DefaultCustomers[0]
 	default:
 		p.addQuestion("customer", l.Number, "", "it is not clear which customer line %d belongs to", l.Number)
@@ -101,7 +101,7 @@ func (p *planner) findCustomer(text string) (code string, found bool) {
 		return "", true
 	}
 	for _, candidate := range []string{text, text[strings.LastIndex(text, ">")+1:]} {
-		if code, found = p.Customer(candidate); found {
+		if code, found = p.LookUpCustomer(candidate); found {
 			break
 		}
 	}
@@ -262,7 +262,7 @@ func (c *column) readNumber(cell sheet.Cell) (string, error) {
 	text := c.textWithUnit(cell)
 	period, err := value.ParsePeriod(text)
 	if err != nil && c.fieldKey == "renews_months" {
-		if renews, known := due.SaysRenews(text); known && !renews {
+		if renews, known := due.ParseRenewalFlag(text); known && !renews {
 			return "0", nil
 		}
 		if months := monthsInPeriod(normaliseText(text), ""); months != 0 {

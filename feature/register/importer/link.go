@@ -122,7 +122,7 @@ func (p *planner) findLinkedRows(customer string, f book.Field, text string) []*
 // links, and may be nil. If several rows have the same name, a row that source already links to is
 // preferred.
 func (p *planner) resolveLinks(customer string, source *book.Row, f book.Field, text string) (stored, code string, _ error) {
-	if source != nil && text == p.book.Shown(source, f.Key) {
+	if source != nil && text == p.book.DisplayValue(source, f.Key) {
 		return source.Get(f.Key), "", nil
 	}
 

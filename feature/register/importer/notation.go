@@ -34,7 +34,7 @@ func textCells(lines []sheet.Line, columns ...*column) iter.Seq2[int, string] {
 func (p *planner) detectDateOrder(lines []sheet.Line) {
 	dateColumns := p.columnsWhere(func(c *column) bool { return c.field.Type == book.Date })
 	order := p.Dates
-	_, dateColumnsFinding := value.OrderOf(textCells(lines, dateColumns...))
+	_, dateColumnsFinding := value.DetectOrder(textCells(lines, dateColumns...))
 	if orderMatters := len(dateColumnsFinding.Examples) > 0; order == "" && orderMatters {
 		evidenceColumns := slices.Clone(dateColumns)
 		for _, c := range p.columns {
@@ -44,7 +44,7 @@ func (p *planner) detectDateOrder(lines []sheet.Line) {
 		}
 
 		var finding value.Finding
-		order, finding = value.OrderOf(textCells(lines, evidenceColumns...))
+		order, finding = value.DetectOrder(textCells(lines, evidenceColumns...))
 		first := finding.Examples[0]
 		switch finding.Verdict {
 		case value.Undecided:
@@ -96,7 +96,7 @@ func (p *planner) detectAmountNotation(lines []sheet.Line) {
 			continue
 		}
 
-		decimal, finding := value.DecimalOf(textCells(lines, c))
+		decimal, finding := value.DetectDecimal(textCells(lines, c))
 		c.notation.Decimal = decimal
 		if finding.Verdict == value.Undecided {
 			// The column has only ambiguous numbers such as 1.250. Neither prices nor counts have
@@ -153,7 +153,7 @@ func (p *planner) detectCurrencies(c *column, lines []sheet.Line) {
 		}
 
 		if p.Currency == "" {
-			p.addQuestion("currency", l.Number, cell.Amount(), "the file does not name the currency of amounts such as %.40q (line %d)", cell.Amount(), l.Number)
+			p.addQuestion("currency", l.Number, cell.WithCurrency(), "the file does not name the currency of amounts such as %.40q (line %d)", cell.WithCurrency(), l.Number)
 			return
 		}
 		withUserCurrency := column{notation: c.notation, currencies: []string{p.Currency}}
@@ -164,7 +164,7 @@ func (p *planner) detectCurrencies(c *column, lines []sheet.Line) {
 		// Setting userCurrency lets readAmount accept a dollar sign for any currency.
 		withUserCurrency.userCurrency = p.Currency
 		if _, err := withUserCurrency.readAmount(cell); err == nil {
-			p.addNote("other-sign", c.heading, cell.Amount(), "amounts such as %.40q are taken as %s, which has another sign", cell.Amount(), p.Currency)
+			p.addNote("other-sign", c.heading, cell.WithCurrency(), "amounts such as %.40q are taken as %s, which has another sign", cell.WithCurrency(), p.Currency)
 			break
 		}
 	}
@@ -220,7 +220,7 @@ func (c *column) readAmount(cell sheet.Cell) (m value.Money, err error) {
 		}
 	}
 
-	if c.userCurrency != "" && strings.Contains(cell.Amount(), "$") {
+	if c.userCurrency != "" && strings.Contains(cell.WithCurrency(), "$") {
 		notation.Currency = c.userCurrency
 		withoutSymbol := sheet.Cell{Text: strings.Replace(cell.Text, "$", " ", 1), Kind: cell.Kind}
 		if m, err := withoutSymbol.Money(notation); err == nil {

@@ -33,10 +33,10 @@ type options struct {
 	// is exactly one, the plan asks the user.
 	DefaultCustomers []string
 	// LookUpCustomer returns the code of the customer that has the given code or name.
-	Customer func(codeOrName string) (code string, found bool)
+	LookUpCustomer func(codeOrName string) (code string, found bool)
 	// IsLicenceList is true if the user has called the table "licences". New contracts then get the
 	// kind "licence".
-	Licences bool
+	IsLicenceList bool
 
 	// These fields have the same meaning as in ImportRequest. Columns holds the user's --map
 	// choices, from heading to target.
@@ -267,7 +267,7 @@ func (p *planner) newKindFiller() func(*group, map[string]string) {
 	kind, hasKind := p.table.Field("kind")
 	kindReader := &column{choices: choicesBySynonym(p.table.Name, kind)}
 
-	listsLicences := p.Licences
+	listsLicences := p.IsLicenceList
 	for _, c := range p.columns {
 		words := splitWords(c.heading)
 		mentionsLicence := hasAnyWord(words, "licence licences licenced lizenz lizenzen lizenzschluessel")
@@ -353,7 +353,7 @@ func (p *planner) finishPlan() {
 // be after the import.
 func (p *planner) previewRow(g *group, editedRows map[book.ID]*book.Row) *registerv1.ImportRow {
 	row := &registerv1.ImportRow{Line: uint32(g.lines[0].Number), Name: clipForPreview(editedRows[g.row.ID].Name()), Customer: g.row.Customer, Added: g.isNew()}
-	for _, field := range book.Differing(g.row.Fields, g.fields) {
+	for _, field := range book.DifferingKeys(g.row.Fields, g.fields) {
 		after := g.fields.Get(field)
 		if f, _ := p.table.Field(field); f.IsLink() {
 			var names []string
@@ -364,7 +364,7 @@ func (p *planner) previewRow(g *group, editedRows map[book.ID]*book.Row) *regist
 			}
 			after = strings.Join(names, ", ")
 		}
-		row.Differences = append(row.Differences, &registerv1.Difference{Key: field, Before: clipForPreview(p.book.Shown(g.row, field)), After: clipForPreview(after)})
+		row.Differences = append(row.Differences, &registerv1.Difference{Key: field, Before: clipForPreview(p.book.DisplayValue(g.row, field)), After: clipForPreview(after)})
 	}
 	return row
 }

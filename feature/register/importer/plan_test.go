@@ -62,7 +62,7 @@ func randomFile(r *rand.Rand) string {
 func (w *world) export(table, format string) string {
 	w.t.Helper()
 	b := w.Book()
-	data, err := export.File(b, slices.Collect(b.Rows(table)), b.Table(table), format)
+	data, err := export.Encode(b, slices.Collect(b.Rows(table)), b.Table(table), format)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -151,7 +151,7 @@ func planAs(data []byte, table string, rights policy.RegisterRights, customers .
 		return plan{}, err
 	}
 	b := book.New(rows.Set{}, nil, rights)
-	return makePlan(b, b.Table(table), f, options{DefaultCustomers: []string{"firm-a"}, Currency: "EUR", Customer: func(word string) (string, bool) {
+	return makePlan(b, b.Table(table), f, options{DefaultCustomers: []string{"firm-a"}, Currency: "EUR", LookUpCustomer: func(word string) (string, bool) {
 		code := strings.ReplaceAll(strings.ToLower(strings.TrimSpace(word)), " ", "-")
 		return code, slices.Contains(customers, code)
 	}})

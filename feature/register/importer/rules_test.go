@@ -213,7 +213,7 @@ func TestDevicesAreMatched(t *testing.T) {
 	w.load("components", "Name,Tag,Serial\n,T0,s0\npc1,,S1\n,T2,S2\nx,,Default string\n", "1 new; 2 changed; 1 unchanged")
 	w.load("components", "Name,Location\nPC3,Attic\n", "1 changed")
 	w.has("components", "name|tag|location", "pc0|T0|", "pc1||", "|T2|", "pc3||Attic", "x||")
-	if b := w.Book(); b.OfDevice("d2").Get("tag") != "T2" || !b.OfDevice("d1").Automatic {
-		t.Errorf("the devices have %v and %v", b.OfDevice("d1"), b.OfDevice("d2"))
+	if b := w.Book(); b.ComponentOfDevice("d2").Get("tag") != "T2" || !b.ComponentOfDevice("d1").Automatic {
+		t.Errorf("the devices have %v and %v", b.ComponentOfDevice("d1"), b.ComponentOfDevice("d2"))
 	}
 }

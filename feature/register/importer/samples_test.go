@@ -106,7 +106,7 @@ func TestMangledSerials(t *testing.T) {
 		"A-107|000912345678|2024-12-31|USD 199.99||network device")
 	b := w.Book()
 	phone, _ := b.Find(book.Scope{}, "components", "A-103")
-	if got := b.First(phone, "holder").Get("department"); got != "Purchasing" {
+	if got := b.FirstLinked(phone, "holder").Get("department"); got != "Purchasing" {
 		t.Errorf("the phone is with the Alex of %s", got)
 	}
 	scanner, _ := b.Find(book.Scope{}, "components", "A-101")

@@ -25,7 +25,7 @@ func (p *planner) dropSectionTitles(lines []sheet.Line, h header) []sheet.Line {
 		switch {
 		// A line with several cells is not a title.
 		case countFilledCells(l) > 1:
-		case l.Cell(index).Wide && !h.Cell(index).Wide:
+		case l.Cell(index).MergedRight && !h.Cell(index).MergedRight:
 			p.skipLine(l, "section", "it is the title of a section")
 			continue
 		case !mayBeSectionTitle(lines, i):

@@ -55,7 +55,7 @@ const maxUploads, uploadTimeout = 4, time.Minute
 func (s *service) registerForWriter(ctx context.Context) (*store.Register, error) {
 	rights, err := s.register.Rights(ctx)
 	if err == nil && rights.Write.None() {
-		err = store.MayWrite(rights, "")
+		err = store.CheckMayWrite(rights, "")
 	}
 	return s.register, err
 }
@@ -169,7 +169,7 @@ func planRequest(ctx context.Context, register *store.Register, req *registerv1.
 	}
 
 	opts := options{
-		Licences: strings.HasPrefix(strings.ToLower(req.GetTable()), "licen"), Dates: value.Order(strings.ToLower(req.GetDates())),
+		IsLicenceList: strings.HasPrefix(strings.ToLower(req.GetTable()), "licen"), Dates: value.Order(strings.ToLower(req.GetDates())),
 		Currency: value.Currency(strings.TrimSpace(req.GetCurrency())), Sheet: req.GetSheet(), Columns: req.GetColumns(),
 	}
 	switch {
@@ -206,7 +206,7 @@ func planRequest(ctx context.Context, register *store.Register, req *registerv1.
 		return plan{}, err
 	}
 
-	opts.Customer = newCustomerFinder(ctx, register)
+	opts.LookUpCustomer = newCustomerFinder(ctx, register)
 	return makePlan(b, table, file, opts)
 }
 

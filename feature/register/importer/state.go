@@ -54,7 +54,7 @@ func (p *planner) reconcileWithRow(g *group) {
 		if g.values["state"] != inStock || g.row.Get("state") == inStock {
 			return
 		}
-		if holder := p.book.First(g.row, "holder"); holder != nil {
+		if holder := p.book.FirstLinked(g.row, "holder"); holder != nil {
 			p.refuseValue(g, "state", "has-holder", fmt.Errorf("%.60q has it, so it is not in stock; if it is back, first run warren register set components %s holder=", holder.Name(), g.row.ID))
 		}
 	}
@@ -65,7 +65,7 @@ func (p *planner) openLoans() map[book.ID]*book.Row {
 	if p.loanByComponent == nil {
 		p.loanByComponent = map[book.ID]*book.Row{}
 		for loan := range p.book.Rows(book.Loans) {
-			if c := p.book.First(loan, "component"); c != nil && c.Customer == loan.Customer && loans.ComponentState(loan.Get("state")) != "" {
+			if c := p.book.FirstLinked(loan, "component"); c != nil && c.Customer == loan.Customer && loans.ComponentState(loan.Get("state")) != "" {
 				p.loanByComponent[c.ID] = loan
 			}
 		}

@@ -96,7 +96,7 @@ func topicOfCell(cell sheet.Cell) string {
 	amount, suffix := cutRateSuffix(cell)
 	_, errPoint := amount.Money(value.Notation{Decimal: '.'})
 	_, errComma := amount.Money(value.Notation{Decimal: ','})
-	hasCurrency := errPoint == nil || errComma == nil || strings.HasPrefix(amount.Amount(), "$")
+	hasCurrency := errPoint == nil || errComma == nil || strings.HasPrefix(amount.WithCurrency(), "$")
 	r := parseRate(cell.Text)
 	period, _ := value.ParsePeriod(cell.WithUnit())
 
@@ -190,7 +190,7 @@ func (p *planner) adviceForExtraColumn(c *column, topic string) string {
 func (p *planner) explainRenewalFlag(c *column, lines []sheet.Line) {
 	for _, l := range lines {
 		text := l.Cell(c.index).Text
-		if _, known := due.SaysRenews(text); !known && !isBlank(text) {
+		if _, known := due.ParseRenewalFlag(text); !known && !isBlank(text) {
 			p.addNote("renewal-unclear", c.heading, text, "%.40q in the column %q (line %d) is neither yes nor no, so that contract may renew; give it renews_months",
 				text, c.heading, l.Number)
 			return

@@ -170,7 +170,7 @@ func (w *world) undo() {
 func (w *world) shown(r *book.Row, keys string) string {
 	var cells []string
 	for key := range strings.SplitSeq(keys, "|") {
-		cells = append(cells, w.Book().Shown(r, key))
+		cells = append(cells, w.Book().DisplayValue(r, key))
 		if key == "customer" {
 			cells[len(cells)-1] = r.Customer
 		}

@@ -170,11 +170,11 @@ func TestApprovalsAtOnceGetDifferentLaptops(t *testing.T) {
 			overtaken = true
 			f.steps(loans[1].ID.String(), "approve")
 		}
-		return f.Take(m)
+		return f.ApplyCommand(m)
 	}
 	f.steps(loans[0].ID.String(), "approve")
 	b := f.Book()
-	equal(t, []string{b.Shown(b.Row(loans[0].ID), "component"), b.Shown(b.Row(loans[1].ID), "component")}, []string{"lt-2", "lt-1"})
+	equal(t, []string{b.DisplayValue(b.Row(loans[0].ID), "component"), b.DisplayValue(b.Row(loans[1].ID), "component")}, []string{"lt-2", "lt-1"})
 }
 
 func TestStockIsTheCustomersOwnAndNeverLentTwice(t *testing.T) {
@@ -209,7 +209,7 @@ func TestJoinReceivesTheLoanAndIsItsComponent(t *testing.T) {
 
 	first := f.join("first", "", loan)
 	equal(t, []string{f.now(loan, "state"), f.now(loan, loanReceived)}, []string{loanReceived, value.DateOf(time.Now()).String()})
-	equal(t, f.Book().OfDevice(first.GetDevice()).ID, laptop.ID)
+	equal(t, f.Book().ComponentOfDevice(first.GetDevice()).ID, laptop.ID)
 	_, err := f.try("ship", "Zofia")
 	refused(t, err, fault.Conflict, "is received")
 
@@ -218,8 +218,8 @@ func TestJoinReceivesTheLoanAndIsItsComponent(t *testing.T) {
 
 	f.Devices = []*registerv1.Facts{first}
 	second := f.join("second", "", f.steps("Zofia", "return", "wiped", "request", "approve", "ship"))
-	equal(t, f.Book().OfDevice(second.GetDevice()).ID, laptop.ID)
-	equal(t, f.Book().OfDevice(first.GetDevice()).Automatic, true)
+	equal(t, f.Book().ComponentOfDevice(second.GetDevice()).ID, laptop.ID)
+	equal(t, f.Book().ComponentOfDevice(first.GetDevice()).Automatic, true)
 }
 
 func TestAnotherInviteIsNotRevokedForALoan(t *testing.T) {
@@ -257,9 +257,9 @@ func TestRules(t *testing.T) {
 	}
 	f.laptop("", "lt-1")
 	f.steps("p0", "request", "approve")
-	equal(t, CoverageOf(f.Book(), book.Scope{}), Coverage{Should: 2, Undecided: 4})
+	equal(t, CoverageOf(f.Book(), book.Scope{}), Coverage{Eligible: 2, Undecided: 4})
 	f.steps("p0", "ship")
-	equal(t, CoverageOf(f.Book(), book.ScopeOf("")), Coverage{Should: 1, Have: 1, Undecided: 4})
+	equal(t, CoverageOf(f.Book(), book.ScopeOf("")), Coverage{Eligible: 1, Equipped: 1, Undecided: 4})
 	r, err := f.Rules(f.Ctx, &registerv1.LoansRequest{Customer: "acme"})
 	if err != nil || len(r.GetLacking()) != 1 || r.GetLacking()[0].GetPerson().GetName() != "p2" {
 		t.Errorf("got %v, %v", r, err)

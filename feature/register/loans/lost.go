@@ -156,11 +156,11 @@ func (l *lostMachine) resolveName(ctx context.Context, name string) error {
 func (l *lostMachine) componentOf(d *trust.Device) *book.Row {
 	id := d.ID.String()
 	customer := identity.CustomerCode(d.Customer)
-	if c := l.OfDevice(id); c != nil {
+	if c := l.ComponentOfDevice(id); c != nil {
 		return c
 	}
 
-	for r := range l.In(book.ScopeOf(customer), "") {
+	for r := range l.RowsIn(book.ScopeOf(customer), "") {
 		if r.Table == book.Components && r.Get("device") == id && r.Facts == nil {
 			return r
 		}
@@ -172,7 +172,7 @@ func (l *lostMachine) componentOf(d *trust.Device) *book.Row {
 	if !d.Revoked || !l.Rights.Read.Has(customer) {
 		return nil
 	}
-	automatic := book.Automatic(&registerv1.Facts{Device: id, Name: d.Name, Customer: customer})
+	automatic := book.AutomaticRow(&registerv1.Facts{Device: id, Name: d.Name, Customer: customer})
 	return cmp.Or(l.Row(automatic.ID), &automatic)
 }
 
@@ -190,7 +190,7 @@ func (l *lostMachine) checkPreconditions(ctx context.Context) error {
 
 	switch d := l.device; {
 	case !l.isMember() && l.component != nil:
-		return store.MayWrite(l.Rights, l.component.Customer)
+		return store.CheckMayWrite(l.Rights, l.component.Customer)
 	case !l.isMember():
 		return fault.New(fault.Conflict, "%q is already revoked, and the register cannot be read", d.Name).Try("warren register")
 	case d.ID == h.Machine.ID:

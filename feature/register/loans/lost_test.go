@@ -86,7 +86,7 @@ func TestLostSaysWhatTheMachineHasDone(t *testing.T) {
 	equal(t, f.outcomes(f.Ctx, req), "lock zofia done; erase /home/a not done; erase /home/b done; revoke done; mark done")
 	equal(t, m.calls, []string{"run lock=true", "revoke"})
 	for loan := range f.Book().Rows(book.Loans) {
-		equal(t, []string{loan.Get("state"), f.Book().First(loan, "component").Get("state")}, []string{stateLost, stateLost})
+		equal(t, []string{loan.Get("state"), f.Book().FirstLinked(loan, "component").Get("state")}, []string{stateLost, stateLost})
 		equal(t, loan.Date(loanReceived) != 0, true)
 	}
 }
@@ -115,7 +115,7 @@ func TestLostRevokesWhereNothingCanBeWritten(t *testing.T) {
 	// Once it is revoked, its name still leads to its component.
 	d, _ := f.Log().DeviceByName("travel")
 	f.RevokeNode(d)
-	f.Order = f.Take
+	f.Order = f.ApplyCommand
 	f.Devices = nil
 	req.Name = "travel"
 	equal(t, f.outcomes(f.Ctx, req), "lock not done; revoke done; mark done")

@@ -63,7 +63,7 @@ func (p hardwarePlan) ownerName(customer string) string {
 // describeSelection returns the criteria that select the plan's people, as one line.
 func (p hardwarePlan) describeSelection() string {
 	criteria := []string{p.request.GetDepartment(), p.request.GetRole(), p.request.GetLocation()}
-	if p.scope.Only {
+	if p.scope.OneCustomer {
 		criteria = slices.Insert(criteria, 0, p.ownerName(p.scope.Customer))
 	}
 	return strings.Join(slices.DeleteFunc(criteria, func(word string) bool { return word == "" }), " · ")
@@ -182,7 +182,7 @@ func (p hardwarePlan) unequippedSection() report.Section {
 
 	for _, person := range p.unequipped {
 		name := person.Name()
-		if person.Customer != "" && !p.scope.Only {
+		if person.Customer != "" && !p.scope.OneCustomer {
 			name += " (" + person.Customer + ")"
 		}
 

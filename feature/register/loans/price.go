@@ -54,7 +54,7 @@ func typicalPrice(laptops []*book.Row) (price value.Money, sampleSize int) {
 // used for another customer.
 func (q request) addPurchases(response *registerv1.WhatIfResponse, missing map[string]uint32) {
 	pricedLaptops := map[string][]*book.Row{}
-	for c := range q.In(q.scope, book.Components) {
+	for c := range q.RowsIn(q.scope, book.Components) {
 		if cost := c.Money("cost"); cost.Minor > 0 && cost.Minor < maxPrice && isLaptop(c) == yes {
 			pricedLaptops[c.Customer] = append(pricedLaptops[c.Customer], c)
 		}

@@ -63,7 +63,7 @@ func newStaffIndex(b *book.Book) staffIndex {
 	// If a person holds several components, the one with the strongest answer decides.
 	strength := map[answer]int{unknown: 1, reserved: 2, yes: 3}
 	for component := range b.Rows(book.Components) {
-		holder := b.First(component, "holder")
+		holder := b.FirstLinked(component, "holder")
 		if holder == nil {
 			continue
 		}
@@ -89,7 +89,7 @@ func isLaptop(component *book.Row) answer {
 
 // providesLaptop reports whether a component gives its holder a laptop to take home.
 func providesLaptop(component *book.Row) answer {
-	if impact.Gone(component) {
+	if impact.IsGone(component) {
 		return no
 	}
 	laptop := isLaptop(component)
@@ -145,7 +145,7 @@ func (s staffIndex) matchingRules(person *book.Row) (groups [][]*book.Row) {
 // unmatchedRules returns the rules of a scope that match nobody. A rule of the provider may match the
 // people of any customer.
 func (s staffIndex) unmatchedRules(b *book.Book, scope book.Scope) []*book.Row {
-	rules := slices.Collect(b.In(scope, book.Rules))
+	rules := slices.Collect(b.RowsIn(scope, book.Rules))
 	if len(rules) == 0 {
 		return nil
 	}
@@ -200,9 +200,9 @@ func ruleVerdict(rule, person *book.Row) answer {
 type Coverage struct {
 	// Eligible counts the people whom the rules give a laptop. Equipped counts those of them who
 	// hold one.
-	Should, Have int
+	Eligible, Equipped int
 	// UnknownKind counts the eligible people who hold only a machine of unknown kind.
-	Unsure int
+	UnknownKind int
 	// Undecided counts the people for whom the rules give no answer, for example because their
 	// remote days are missing.
 	Undecided int
@@ -211,7 +211,7 @@ type Coverage struct {
 // CoverageOf returns the Coverage of the people in a scope.
 func CoverageOf(b *book.Book, scope book.Scope) (c Coverage) {
 	s := newStaffIndex(b)
-	for person := range b.In(scope, book.People) {
+	for person := range b.RowsIn(scope, book.People) {
 		c.countPerson(s.isEligible(person), s.holdsLaptop(person))
 	}
 	return c
@@ -225,10 +225,10 @@ func (c *Coverage) countPerson(eligible, holdsLaptop answer) {
 		return
 	}
 
-	c.Should++
+	c.Eligible++
 	if holdsLaptop == yes {
-		c.Have++
+		c.Equipped++
 	} else if holdsLaptop == unknown {
-		c.Unsure++
+		c.UnknownKind++
 	}
 }

@@ -85,7 +85,7 @@ func (s service) List(ctx context.Context, req *registerv1.LoansRequest) (*regis
 	}
 
 	var loans []*book.Row
-	for loan := range q.In(q.scope, book.Loans) {
+	for loan := range q.RowsIn(q.scope, book.Loans) {
 		if req.GetAll() || isOpen(loan) {
 			loans = append(loans, loan)
 		}
@@ -125,7 +125,7 @@ func (q request) loanMessage(loan *book.Row, staff staffIndex) *registerv1.Loan 
 		InviteExpired: state == loanShipped && isPast("invite_ends"),
 	}
 
-	if person := q.First(loan, "person"); person != nil && state == loanRequested {
+	if person := q.FirstLinked(loan, "person"); person != nil && state == loanRequested {
 		message.Eligible = string(staff.isEligible(person))
 		message.HasLaptop = string(staff.holdsLaptop(person))
 	}
@@ -149,7 +149,7 @@ func (q request) activeLoanOf(component *book.Row) *book.Row {
 // availableStock returns the components that can be lent. A component with an active loan or a
 // holder is never available, even if somebody has set its state to "in stock".
 func (q request) availableStock(scope book.Scope) (components []*book.Row) {
-	for c := range q.In(scope, book.Components) {
+	for c := range q.RowsIn(scope, book.Components) {
 		isInStock := c.Get("state") == componentInStock && c.Get("holder") == ""
 		if isInStock && !c.Facts.GetPrivate() && q.activeLoanOf(c) == nil {
 			components = append(components, c)
@@ -181,7 +181,7 @@ func (s service) Stock(ctx context.Context, req *registerv1.LoansRequest) (*regi
 		}
 	}
 
-	for c := range q.In(q.scope, book.Components) {
+	for c := range q.RowsIn(q.scope, book.Components) {
 		switch state := c.Get("state"); {
 		case state == componentReserved:
 			stock.Reserved++
@@ -215,7 +215,7 @@ func (s service) Rules(ctx context.Context, req *registerv1.LoansRequest) (*regi
 	var coverage Coverage
 	var lacking []*book.Row
 	staff := newStaffIndex(q.Book)
-	for person := range q.In(q.scope, book.People) {
+	for person := range q.RowsIn(q.scope, book.People) {
 		eligible := staff.isEligible(person)
 		holdsLaptop := staff.holdsLaptop(person)
 		coverage.countPerson(eligible, holdsLaptop)
@@ -228,8 +228,8 @@ func (s service) Rules(ctx context.Context, req *registerv1.LoansRequest) (*regi
 		Rules:      q.ruleMessages(rules),
 		TotalRules: uint32(len(rules)),
 		Unmatched:  q.ruleMessages(staff.unmatchedRules(q.Book, q.scope)),
-		Should:     uint32(coverage.Should),
-		Have:       uint32(coverage.Have),
+		Should:     uint32(coverage.Eligible),
+		Have:       uint32(coverage.Equipped),
 		Undecided:  uint32(coverage.Undecided),
 		Lacking:    q.unequippedMessages(lacking, staff),
 		Freshness:  q.Freshness,

@@ -29,7 +29,7 @@ const (
 )
 
 // DefaultName returns the name for a loan that nobody has named.
-func NameOf(id book.ID) string { return "Loan " + id.String()[1:7] }
+func DefaultName(id book.ID) string { return "Loan " + id.String()[1:7] }
 
 // stateOf returns a loan's state. A loan that was entered or imported without a state counts as
 // requested.
@@ -116,7 +116,7 @@ func (q request) takeStep(ctx context.Context, t transition, req *registerv1.Loa
 	if err != nil {
 		return nil, err
 	}
-	if err := store.MayWrite(q.Rights, loan.Customer); err != nil {
+	if err := store.CheckMayWrite(q.Rights, loan.Customer); err != nil {
 		return nil, err
 	}
 
@@ -173,7 +173,7 @@ func (q request) takeStep(ctx context.Context, t transition, req *registerv1.Loa
 
 	edited := *loan
 	edited.Fields = loanEdit.Fields
-	response.Loan = q.loanMessage(cmp.Or(q.register.Newest(loan.ID), &edited), newStaffIndex(q.Book))
+	response.Loan = q.loanMessage(cmp.Or(q.register.NewestRow(loan.ID), &edited), newStaffIndex(q.Book))
 	return response, nil
 }
 
@@ -204,11 +204,11 @@ func (q request) checkShippable(loan, component *book.Row) error {
 // only requested has taken none. The result is also nil if the component belongs to another open
 // loan, which can happen when loans are entered by hand or imported.
 func (q request) lentComponent(loan *book.Row) *book.Row {
-	component := q.First(loan, "component")
+	component := q.FirstLinked(loan, "component")
 	if component == nil || component.Customer != loan.Customer || stateOf(loan) == loanRequested {
 		return nil
 	}
-	if other := q.First(component, "loan"); other != nil && other != loan && isOpen(other) {
+	if other := q.FirstLinked(component, "loan"); other != nil && other != loan && isOpen(other) {
 		return nil
 	}
 	return component
@@ -223,7 +223,7 @@ func isHeldByAnother(component, loan *book.Row) bool {
 // heldError returns an error that says who holds a component. The caller adds the hint.
 func (q request) heldError(component *book.Row) *fault.Error {
 	holder := "a person who was removed"
-	if person := q.First(component, "holder"); person != nil {
+	if person := q.FirstLinked(component, "holder"); person != nil {
 		holder = fmt.Sprintf("%.100q", person.Name())
 	}
 	return fault.New(fault.Conflict, "%.100q is not in stock: %s holds it", component.Name(), holder)
@@ -265,7 +265,7 @@ func (q request) newLoan(personName string, values map[string]string) (*book.Row
 	}
 
 	loan := book.NewRow(book.Loans, person.Customer)
-	values["name"] = NameOf(loan.ID)
+	values["name"] = DefaultName(loan.ID)
 	values["person"] = person.ID.String()
 	return loan, nil
 }
@@ -327,7 +327,7 @@ func (q request) loansNamed(name string) (loans []*book.Row, _ error) {
 // given name. If name is empty, it is the component that the loan asks for, or else the first
 // laptop in the stock of the loan's customer.
 func (q request) chooseComponent(loan *book.Row, name string) (*book.Row, error) {
-	if q.First(loan, "person") == nil {
+	if q.FirstLinked(loan, "person") == nil {
 		return nil, fault.New(fault.Conflict, "%.100q is for nobody", loan.Name()).Try("warren register set loans %s person=NAME", loan.ID)
 	}
 

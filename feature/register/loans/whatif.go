@@ -95,7 +95,7 @@ type census struct {
 
 func (q request) takeCensus(staff staffIndex, req *registerv1.WhatIfRequest) census {
 	c := census{byLaptop: map[answer]uint32{}, lackingByCustomer: map[string]uint32{}}
-	for person := range q.In(q.scope, book.People) {
+	for person := range q.RowsIn(q.scope, book.People) {
 		if !matchesRequest(person, req) {
 			continue
 		}

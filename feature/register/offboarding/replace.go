@@ -27,7 +27,7 @@ func (h hooks) listReplacedRow(ctx context.Context, old trust.Device, successor 
 	}
 
 	shown := &customerv1.OffboardingItem{Kind: "register", Name: row.Name(), Id: row.ID.String(), Note: "stands for the new machine"}
-	if successorRow := b.OfDevice(successor.String()); successorRow != nil && !successorRow.Automatic && successorRow.ID != row.ID {
+	if successorRow := b.ComponentOfDevice(successor.String()); successorRow != nil && !successorRow.Automatic && successorRow.ID != row.ID {
 		shown.Note = "stays as it is, since the new machine has the row " + successorRow.ID.String()
 		return []host.Item{{Shown: shown}}, nil
 	}
@@ -44,12 +44,12 @@ func (h hooks) listReplacedRow(ctx context.Context, old trust.Device, successor 
 // that somebody has stored. Otherwise it returns the automatic component, which is derived from the
 // device, but only if some row links to that component. It returns nil if there is neither.
 func findComponent(b *book.Book, d trust.Device) *book.Row {
-	if row := b.OfDevice(d.ID.String()); row != nil && !row.Automatic {
+	if row := b.ComponentOfDevice(d.ID.String()); row != nil && !row.Automatic {
 		return row
 	}
 
 	// The Book does not index a revoked machine by its device ID, so search all rows.
-	automatic := book.Automatic(&registerv1.Facts{Device: d.ID.String(), Name: d.Name, Customer: identity.CustomerCode(d.Customer)})
+	automatic := book.AutomaticRow(&registerv1.Facts{Device: d.ID.String(), Name: d.Name, Customer: identity.CustomerCode(d.Customer)})
 	isLinked := false
 	for row := range b.Rows("") {
 		isStoredComponent := row.Table == book.Components && row.Customer == automatic.Customer && !row.Automatic

@@ -47,13 +47,13 @@ func (h hooks) exportRows(ctx context.Context, customer host.Customer, write hos
 	}
 
 	tables := map[string][]*book.Row{}
-	for row := range b.In(book.ScopeOf(customer.Code), "") {
+	for row := range b.RowsIn(book.ScopeOf(customer.Code), "") {
 		tables[row.Table] = append(tables[row.Table], row)
 	}
 
 	for name, rows := range tables {
 		slices.SortStableFunc(rows, func(a, b *book.Row) int { return cmp.Compare(a.Name(), b.Name()) })
-		content, err := export.File(b, rows, b.Table(name), "csv")
+		content, err := export.Encode(b, rows, b.Table(name), "csv")
 		if err != nil {
 			return err
 		}

@@ -51,7 +51,7 @@ func isBoughtOnce(contract *book.Row) bool {
 // counts after its end date, because often only the maintenance has ended.
 func (v *survey) holdsContract(contract *book.Row) bool {
 	terms := due.ContractOf(contract.Fields, v.today)
-	if terms.Runs() {
+	if terms.IsRunning() {
 		return true
 	}
 

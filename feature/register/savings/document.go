@@ -119,7 +119,7 @@ func (v *survey) buildDocument(r *registerv1.SavingsResponse) report.Document {
 func (v *survey) tableCells(g *registerv1.SavingsGroup, f *registerv1.Saving, withOneOff bool) []string {
 	name := f.GetName()
 	saving := v.savingCell(f.GetSaving(), f.GetSavingIncomplete())
-	if f.GetCustomer() != "" && !v.scope.Only {
+	if f.GetCustomer() != "" && !v.scope.OneCustomer {
 		name += " (" + f.GetCustomer() + ")"
 	}
 

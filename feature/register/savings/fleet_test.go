@@ -89,7 +89,7 @@ func (f *fakeFleet) describe(name string, keysAndValues ...string) {
 	for pair := range slices.Chunk(keysAndValues, 2) {
 		values[pair[0]] = pair[1]
 	}
-	f.Write(f.Book().OfDevice(f.ids[name]).Set(values))
+	f.Write(f.Book().ComponentOfDevice(f.ids[name]).Set(values))
 }
 
 func (f *fakeFleet) contract(customer, name string, keysAndValues ...string) *book.Row {

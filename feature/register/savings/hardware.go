@@ -120,7 +120,7 @@ func (v *survey) findReplaceableDesktops() *group {
 	hasLaptop := map[*book.Row]bool{} // keyed by the person's row
 	for _, m := range v.machines {
 		if m.componentKind() == "laptop" && !m.isPrivate() {
-			hasLaptop[v.First(m.rows[0], "holder")] = true
+			hasLaptop[v.FirstLinked(m.rows[0], "holder")] = true
 		}
 	}
 
@@ -129,7 +129,7 @@ func (v *survey) findReplaceableDesktops() *group {
 			continue
 		}
 
-		holder := v.First(m.rows[0], "holder")
+		holder := v.FirstLinked(m.rows[0], "holder")
 		if holder == nil {
 			g.notJudged++
 			continue

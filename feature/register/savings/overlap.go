@@ -62,7 +62,7 @@ func (v *survey) findOverlaps() *group {
 	products := map[category]map[string]*product{} // by category, then by folded product name
 	// otherContracts counts, for each category, the contracts that are not products.
 	otherContracts := map[category]int{}
-	for r := range v.In(v.scope, "") {
+	for r := range v.RowsIn(v.scope, "") {
 		isContract := r.Table == book.Contracts
 		if isContract && !v.holdsContract(r) {
 			continue

@@ -52,7 +52,7 @@ func poolKey(licence *book.Row) string {
 // heldLicences returns the licences that the firm holds today, the oldest first.
 func (v *survey) heldLicences() (licences []*book.Row) {
 	starts := map[*book.Row]string{}
-	for r := range v.In(v.scope, book.Contracts) {
+	for r := range v.RowsIn(v.scope, book.Contracts) {
 		if impact.IsLicence(r) && v.holdsContract(r) {
 			licences = append(licences, r)
 			starts[r] = r.Get("start")

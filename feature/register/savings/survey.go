@@ -115,7 +115,7 @@ func (v *survey) findMachines(ctx context.Context) {
 	}
 
 	// Add the computers that only the register knows.
-	for r := range v.In(v.scope, book.Components) {
+	for r := range v.RowsIn(v.scope, book.Components) {
 		if isComputer(r) && inUse(r) && v.byDevice[r.Facts.GetDevice()] == nil {
 			v.machines = append(v.machines, &machine{name: r.Name(), customer: r.Customer, rows: []*book.Row{r}, isVirtual: r.Facts.GetVirtual()})
 		}
@@ -156,7 +156,7 @@ func isVM(record *fleetv1.DeviceRecord) bool { return record.GetAgentless().GetC
 // first.
 func (v *survey) addDevice(device *machine) {
 	id := device.record.GetId()
-	row := v.OfDevice(id)
+	row := v.ComponentOfDevice(id)
 	m := device
 	if member := v.byDevice[device.record.GetAgentless().GetMember()]; member != nil && member.customer == device.customer {
 		m = member

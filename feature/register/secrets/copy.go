@@ -110,7 +110,7 @@ type snapshot struct {
 func (c *localCopy) loadFile() {
 	c.updateLock = make(chan struct{}, 1)
 	c.file = &continuityv1.SecretCopy{}
-	c.register.LoadKept(copyFileName, c.file)
+	c.register.LoadCache(copyFileName, c.file)
 
 	log := c.register.Host.Machine.Trust()
 	for _, raw := range c.file.GetKept() {
@@ -220,7 +220,7 @@ func (c *localCopy) fetchSecrets(ctx context.Context, inBackground bool) error {
 }
 
 func (c *localCopy) saveFile() {
-	c.register.Keep(copyFileName, c.file)
+	c.register.SaveCache(copyFileName, c.file)
 	c.savedAt = time.Now()
 }
 

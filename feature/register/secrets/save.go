@@ -118,7 +118,7 @@ func checkSaveRequest(req *continuityv1.SaveSecretRequest) error {
 // is empty, that is the only customer that the caller sees.
 func (r *request) customerForNewSecret(ctx context.Context, codeOrName string) (string, error) {
 	if codeOrName != "" {
-		return r.Customer(ctx, codeOrName)
+		return r.ResolveCustomer(ctx, codeOrName)
 	}
 	return r.Host.Documents.CustomerFor(ctx, nil, nil)
 }
@@ -135,7 +135,7 @@ func (r *request) setComponent(ctx context.Context, next *sealedSecret, req *con
 	if err != nil {
 		return err
 	}
-	scope := book.Scope{Only: !req.GetCreate() || req.GetCustomer() != "", Customer: next.customer}
+	scope := book.Scope{OneCustomer: !req.GetCreate() || req.GetCustomer() != "", Customer: next.customer}
 	row, err := b.Find(scope, book.Components, req.GetComponent())
 	if err != nil {
 		return err

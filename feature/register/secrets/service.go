@@ -177,9 +177,9 @@ func (s service) List(ctx context.Context, req *continuityv1.ListSecretsRequest)
 		return nil, err
 	}
 
-	scope := book.Scope{Only: req.GetCustomer() != ""}
-	if scope.Only {
-		if scope.Customer, err = call.Customer(ctx, req.GetCustomer()); err != nil {
+	scope := book.Scope{OneCustomer: req.GetCustomer() != ""}
+	if scope.OneCustomer {
+		if scope.Customer, err = call.ResolveCustomer(ctx, req.GetCustomer()); err != nil {
 			return nil, err
 		}
 	}

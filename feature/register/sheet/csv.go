@@ -82,7 +82,7 @@ func csvCell(field string) Cell {
 // decodeCSV converts a file to UTF-8. A file that has no byte order mark and is not valid UTF-8 is
 // read as Windows-1252, the encoding in which Excel saves CSV in western Europe and the Americas.
 func decodeCSV(data []byte) (_ string, isWindows1252 bool, err error) {
-	text := textfile.ByMark(data)
+	text := textfile.DecodeLenient(data)
 	switch hasMark := !bytes.Equal(text, data); {
 	case utf8.Valid(text):
 		return string(text), false, nil

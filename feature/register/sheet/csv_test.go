@@ -16,7 +16,7 @@ func shown(s Sheet) string {
 	for _, l := range s.Lines {
 		var cells []string
 		for _, c := range l.Cells {
-			cells = append(cells, c.Amount()+[]string{"", "<n>", "<d>", "<rounded>", "<error>"}[c.Kind]+map[bool]string{true: "<merged>"}[c.Merged])
+			cells = append(cells, c.WithCurrency()+[]string{"", "<n>", "<d>", "<rounded>", "<error>"}[c.Kind]+map[bool]string{true: "<merged>"}[c.MergedAbove])
 		}
 		lines = append(lines, fmt.Sprint(l.Number, map[bool]string{true: "h"}[l.Hidden], ":", strings.Join(cells, "|")))
 	}

@@ -93,9 +93,9 @@ type Cell struct {
 	Kind Kind
 	// MergedAbove is true if the cell is merged with the cell above it. It then repeats that cell's
 	// value.
-	Merged bool
+	MergedAbove bool
 	// MergedRight is true if the cell is merged with cells to its right. Those cells are empty.
-	Wide bool
+	MergedRight bool
 
 	// epoch1904 is true if the cell is a Number from a workbook that counts its days from 1904.
 	epoch1904 bool
@@ -112,7 +112,7 @@ func (c Cell) Date(n value.Notation) (value.Date, error) {
 
 // Money reads the cell as an amount.
 func (c Cell) Money(n value.Notation) (value.Money, error) {
-	return c.adaptNotation(n).Money(c.Amount())
+	return c.adaptNotation(n).Money(c.WithCurrency())
 }
 
 // Number reads the cell as a whole number.
@@ -120,7 +120,7 @@ func (c Cell) Number(n value.Notation) (int, error) { return c.adaptNotation(n).
 
 // WithCurrency returns the cell's text. If the cell's number format shows a currency, that currency
 // precedes the text.
-func (c Cell) Amount() string {
+func (c Cell) WithCurrency() string {
 	if c.format == nil || c.format.currency == "" {
 		return c.Text
 	}

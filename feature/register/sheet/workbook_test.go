@@ -137,8 +137,8 @@ func TestUnitsInNumberFormats(t *testing.T) {
 		`_("$"* #,##0_);_("$"* \(#,##0\)`: "$ 3|",
 		`"INV-"000`:                       "INV-003|",
 	} {
-		if c, _ := parseFormat(code).numberCell("3", false); c.Amount()+"|"+c.Unit() != want {
-			t.Errorf("3 as %s is %q with the unit %q, want %s", code, c.Amount(), c.Unit(), want)
+		if c, _ := parseFormat(code).numberCell("3", false); c.WithCurrency()+"|"+c.Unit() != want {
+			t.Errorf("3 as %s is %q with the unit %q, want %s", code, c.WithCurrency(), c.Unit(), want)
 		}
 	}
 }

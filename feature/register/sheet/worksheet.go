@@ -174,13 +174,13 @@ func (s *worksheetReader) applyMerge(ref []byte) error {
 		return nil
 	}
 
-	s.lines[i].Cells[column].Wide = lastColumn > column
+	s.lines[i].Cells[column].MergedRight = lastColumn > column
 	c := s.lines[i].Cells[column]
-	c.Merged = true
+	c.MergedAbove = true
 
 	// Stop at a cell that another range has already filled. This bounds the work, however many
 	// ranges overlap.
-	for i++; i < len(s.lines) && s.lines[i].Number <= lastRow && !s.lines[i].Cell(column).Merged; i++ {
+	for i++; i < len(s.lines) && s.lines[i].Number <= lastRow && !s.lines[i].Cell(column).MergedAbove; i++ {
 		if err := s.usage.addCell(&s.lines[i], column, c); err != nil {
 			return err
 		}

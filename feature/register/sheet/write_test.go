@@ -49,7 +49,7 @@ func cellsOf(t *testing.T, data []byte) (rows [][]string) {
 	for _, l := range lines {
 		row := make([]string, len(lines[0].Cells))
 		for i, c := range l.Cells {
-			row[i] = c.Amount()
+			row[i] = c.WithCurrency()
 		}
 		rows = append(rows, row)
 	}

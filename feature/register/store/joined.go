@@ -8,7 +8,7 @@ import (
 )
 
 // Joined returns the customer's machine that has joined the mesh with an invite, or the zero Join
-// if there is none. invite is the invite's ID in hex. Joined implements book.Joins.
+// if there is none. invite is the invite's ID in hex. Joined implements book.JoinLookup.
 func (r *Register) Joined(invite, customer string) book.Join {
 	log := r.Host.Machine.Trust()
 	id, _ := hex.DecodeString(invite) // a malformed ID matches no machine

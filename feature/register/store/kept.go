@@ -31,7 +31,7 @@ func (r *Register) RefreshPart(fileName string, interval time.Duration, refresh 
 			changed := machine.View.Watch()
 			if technician, _ := machine.Trust().TechnicianOfNode(machine.ID); !technician.Active(time.Now()) {
 				if !deleted {
-					r.Keep(fileName, nil)
+					r.SaveCache(fileName, nil)
 				}
 				deleted = true
 				select {
@@ -80,7 +80,7 @@ func (r *Register) controllerStatus() controllerStatus {
 
 // SaveCache writes content to the named file in the state folder, if a technician whose access has
 // no end date works from this machine. On any other machine it deletes the file.
-func (r *Register) Keep(name string, content proto.Message) {
+func (r *Register) SaveCache(name string, content proto.Message) {
 	machine := &r.Host.Machine
 	path := machine.Files.Dir().Path(name)
 	raw, err := proto.Marshal(content)
@@ -96,7 +96,7 @@ func (r *Register) Keep(name string, content proto.Message) {
 
 // LoadCache reads a file that SaveCache has written into content. It leaves content empty if the
 // file is missing or damaged.
-func (r *Register) LoadKept(name string, content proto.Message) {
+func (r *Register) LoadCache(name string, content proto.Message) {
 	if raw, err := os.ReadFile(r.Host.Machine.Files.Dir().Path(name)); err != nil || proto.Unmarshal(raw, content) != nil {
 		proto.Reset(content)
 	}

@@ -175,7 +175,7 @@ func (r *Register) OpenFor(ctx context.Context, customer string) (*book.Book, bo
 		return b, book.Scope{}, err
 	}
 
-	code, err := r.Customer(ctx, customer)
+	code, err := r.ResolveCustomer(ctx, customer)
 	if err == nil && !b.Rights.Read.Has(code) {
 		err = fault.New(fault.Denied, "the policy does not let you read the register of %s", ownerName(code)).Try("ask an admin")
 	}
@@ -184,16 +184,16 @@ func (r *Register) OpenFor(ctx context.Context, customer string) (*book.Book, bo
 
 // ResolveCustomer returns the code of the customer with the given code or name, if the local caller
 // of ctx may see that customer. For "-", which stands for the provider, it returns "".
-func (r *Register) Customer(ctx context.Context, codeOrName string) (string, error) {
+func (r *Register) ResolveCustomer(ctx context.Context, codeOrName string) (string, error) {
 	if codeOrName == "-" {
 		return "", nil
 	}
 	return r.Host.Records.Customer(ctx, codeOrName)
 }
 
-// Writable returns the sorted codes of the customers whose rows the local caller of ctx may write.
+// WritableCustomers returns the sorted codes of the customers whose rows the local caller of ctx may write.
 // The code "" stands for the provider.
-func (r *Register) Writable(ctx context.Context, b *book.Book) []string {
+func (r *Register) WritableCustomers(ctx context.Context, b *book.Book) []string {
 	codes := append([]string{""}, r.Host.Records.Customers(ctx)...)
 	return slices.DeleteFunc(codes, func(code string) bool { return !b.Rights.Write.Has(code) })
 }
@@ -203,13 +203,13 @@ func (r *Register) Writable(ctx context.Context, b *book.Book) []string {
 // may write the provider's rows. Failing that, it is the only customer whose rows the caller may
 // write.
 func (r *Register) CustomerForNewRow(ctx context.Context, b *book.Book, scope book.Scope) (string, error) {
-	if scope.Only || b.Rights.Write.Has("") {
-		return scope.Customer, MayWrite(b.Rights, scope.Customer)
+	if scope.OneCustomer || b.Rights.Write.Has("") {
+		return scope.Customer, CheckMayWrite(b.Rights, scope.Customer)
 	}
 
-	switch codes := r.Writable(ctx, b); len(codes) {
+	switch codes := r.WritableCustomers(ctx, b); len(codes) {
 	case 0:
-		return "", MayWrite(b.Rights, "")
+		return "", CheckMayWrite(b.Rights, "")
 	case 1:
 		return codes[0], nil
 	default:
@@ -219,21 +219,21 @@ func (r *Register) CustomerForNewRow(ctx context.Context, b *book.Book, scope bo
 
 // SignedRows refreshes the copy and returns all its rows, without checking any rights. It is meant
 // for a controller's own background work.
-func (r *Register) Signed(ctx context.Context) (rows.Set, *registerv1.Freshness) {
+func (r *Register) SignedRows(ctx context.Context) (rows.Set, *registerv1.Freshness) {
 	return r.copy.refresh(ctx)
 }
 
-// Newest returns the newest version of a row in this machine's copy, or nil. It asks no controller
+// NewestRow returns the newest version of a row in this machine's copy, or nil. It asks no controller
 // and checks no rights: it is for a row that the caller has just written.
-func (r *Register) Newest(id book.ID) *book.Row {
+func (r *Register) NewestRow(id book.ID) *book.Row {
 	if history := r.copy.currentRows().History(id); len(history) > 0 {
 		return new(book.RowOf(id, history[0]))
 	}
 	return nil
 }
 
-// MayWrite returns an error unless the rights allow writing a customer's rows.
-func MayWrite(rights policy.RegisterRights, customer string) error {
+// CheckMayWrite returns an error unless the rights allow writing a customer's rows.
+func CheckMayWrite(rights policy.RegisterRights, customer string) error {
 	if rights.Write.Has(customer) {
 		return nil
 	}

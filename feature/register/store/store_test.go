@@ -81,7 +81,7 @@ func TestTheCopyOpensWithoutControllers(t *testing.T) {
 func TestAlteredRowsAreRefused(t *testing.T) {
 	w := storetest.New(t)
 	r := w.AddRow(book.Contracts, "", "cost", "EUR 10.00")
-	w.Alter = func(m *registerv1.FetchResponse) {
+	w.AlterFetch = func(m *registerv1.FetchResponse) {
 		for _, batch := range m.GetBatches() {
 			batch.Rows.Bodies[0] = strings.Replace(batch.GetRows().GetBodies()[0], "20", "99", 1)
 		}
@@ -92,7 +92,7 @@ func TestAlteredRowsAreRefused(t *testing.T) {
 		t.Errorf("the row has %q, and the copy is %v", b.Row(r.ID).Fields, b.Freshness)
 	}
 
-	w.Alter = func(m *registerv1.FetchResponse) { m.Batches, m.Sequence = nil, 0 }
+	w.AlterFetch = func(m *registerv1.FetchResponse) { m.Batches, m.Sequence = nil, 0 }
 	if b := w.Book(); count(b) != 1 || !strings.Contains(b.Freshness.GetStale(), "older register") {
 		t.Errorf("a controller has emptied the copy: %v", b.Freshness)
 	}
@@ -129,7 +129,7 @@ func TestOnlyAnAdminsSignatureDropsLostRows(t *testing.T) {
 			w.LastRestore.Time = time.Now()
 			c.happen(w)
 			w.LoseRows()
-			w.Alter = func(m *registerv1.FetchResponse) { m.Restored = began.Add(time.Hour).UnixMilli() }
+			w.AlterFetch = func(m *registerv1.FetchResponse) { m.Restored = began.Add(time.Hour).UnixMilli() }
 
 			w.Book()
 			if lost, _ := os.ReadFile(w.Home.Dir().Path("register", "lost.json")); bytes.Contains(lost, []byte("Telecom")) != c.isKept {
@@ -157,7 +157,7 @@ func TestAChangeWhoseOutcomeIsUnknownIsWrittenOnce(t *testing.T) {
 	}
 	calls := 0
 	w.Order = func(m proto.Message) (uint64, error) {
-		if _, err := w.Take(m); err != nil {
+		if _, err := w.ApplyCommand(m); err != nil {
 			return 0, err
 		}
 		if calls++; calls == 2 {
@@ -175,7 +175,7 @@ func TestAChangeWhoseOutcomeIsUnknownIsWrittenOnce(t *testing.T) {
 	}
 	w.Order = func(m proto.Message) (uint64, error) {
 		w.Refuse(fault.New(fault.Denied, "revoked"))
-		return w.Take(m)
+		return w.ApplyCommand(m)
 	}
 	written, err := w.Register.Write(w.Ctx, store.Change{Cause: "import", Edits: edits})
 	if written.Rows != 500 || !strings.Contains(fault.Format(err), "undo "+written.Change.String()) {
@@ -190,7 +190,7 @@ func TestAWrittenRowReachesTheCopyWhileNoControllerIsFollowed(t *testing.T) {
 	w.Host.Controllers.Reachable = func() bool { return isFollowed }
 	w.Order = func(m proto.Message) (uint64, error) {
 		isFollowed = false
-		return w.Take(m)
+		return w.ApplyCommand(m)
 	}
 	w.AddRow(book.Vendors, "", "name", "only here")
 

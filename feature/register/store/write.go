@@ -34,7 +34,7 @@ type Change struct {
 }
 
 // WriteResult says how much of a Change was written. It is valid even if the write failed half-way.
-type Written struct {
+type WriteResult struct {
 	// Change is the ID by which the change can be undone, if Rows is not 0.
 	Change book.ID
 	// Rows counts the rows that got a new version. An edit that changes nothing writes nothing.
@@ -74,8 +74,8 @@ const commandBytes = command.MaxSize * 2 / 3
 //
 // Each edit is merged with the changes that others have made meanwhile. If somebody has changed the
 // same field, the error wraps a *Conflict.
-func (r *Register) Write(ctx context.Context, change Change) (Written, error) {
-	result := Written{Change: rows.NewID()}
+func (r *Register) Write(ctx context.Context, change Change) (WriteResult, error) {
+	result := WriteResult{Change: rows.NewID()}
 	technician, key, err := r.Host.Caller.Signer(ctx)
 	if err != nil {
 		return result, err
@@ -83,7 +83,7 @@ func (r *Register) Write(ctx context.Context, change Change) (Written, error) {
 
 	rights := r.Host.Machine.View.RegisterRights(technician)
 	for _, e := range change.Edits {
-		if err := cmp.Or(MayWrite(rights, e.Row.Customer), CheckSize(e)); err != nil {
+		if err := cmp.Or(CheckMayWrite(rights, e.Row.Customer), CheckSize(e)); err != nil {
 			return result, err
 		}
 	}
@@ -235,7 +235,7 @@ func nextVersion(e book.Edit, history []rows.Version) (_ rows.DraftRow, needsWri
 // explainWriteError turns the error of a write into a message for people. If the change took
 // several commands, the message also says how many rows were written, and how to finish or undo the
 // change.
-func (r *Register) explainWriteError(err error, result Written, severalCommands bool) error {
+func (r *Register) explainWriteError(err error, result WriteResult, severalCommands bool) error {
 	failure := fault.Of(err)
 	switch {
 	case errors.As(err, new(*Conflict)):

@@ -77,7 +77,7 @@ func (n Notation) Date(text string) (Date, error) {
 
 // DetectOrder works out from the dates of a whole file whether the day or the month comes first.
 // cells yields the line number and the text of each date.
-func OrderOf(cells iter.Seq2[int, string]) (Order, Finding) {
+func DetectOrder(cells iter.Seq2[int, string]) (Order, Finding) {
 	return inferAnswer(cells, func(text string) (Order, bool) {
 		dmy, _ := parseDate(text, DMY)
 		mdy, _ := parseDate(text, MDY)

@@ -63,7 +63,7 @@ func TestDatesOfAFile(t *testing.T) {
 		"31.12.2026|03/04/2026|13/13/26": " {1 [{1 03/04/2026}]}",
 		"1/23/23|3/4/23|23/1/23":         " {2 [{0 1/23/23} {2 23/1/23}]}",
 	} {
-		if order, f := OrderOf(column(cells)); fmt.Sprint(order, " ", f) != want {
+		if order, f := DetectOrder(column(cells)); fmt.Sprint(order, " ", f) != want {
 			t.Errorf("%s: %v %v, want %s", cells, order, f, want)
 		}
 	}
@@ -120,9 +120,9 @@ func FuzzValues(f *testing.F) {
 		if p, err := ParsePeriod(text); err == nil {
 			check(t, p.String(), p.String(), ParsePeriod)
 		}
-		OrderOf(column(text))
-		DecimalOf(column(text))
-		CurrencyOf(column(text))
+		DetectOrder(column(text))
+		DetectDecimal(column(text))
+		DetectCurrency(column(text))
 		CurrencyIn(text)
 	})
 }

@@ -147,7 +147,7 @@ func (n Notation) Number(text string) (int, error) {
 
 // DetectDecimal works out the decimal sign, '.' or ',', from the amounts or numbers of a column.
 // cells yields the line number and the text of each cell.
-func DecimalOf(cells iter.Seq2[int, string]) (byte, Finding) {
+func DetectDecimal(cells iter.Seq2[int, string]) (byte, Finding) {
 	return inferAnswer(cells, func(text string) (byte, bool) {
 		amount, ok := splitAmount(text)
 		if !ok {
@@ -173,7 +173,7 @@ func DecimalOf(cells iter.Seq2[int, string]) (byte, Finding) {
 // DetectCurrency works out which currency a column's amounts have if they name none. The answer is
 // the single currency that the column's other amounts name. If every amount names its own currency,
 // a mix of currencies is not a contradiction.
-func CurrencyOf(cells iter.Seq2[int, string]) (string, Finding) {
+func DetectCurrency(cells iter.Seq2[int, string]) (string, Finding) {
 	// examples holds the first currency-less amount for each distinct shared symbol, and symbols
 	// holds those symbols at the same indexes. The symbol "" stands for a plain number.
 	var examples []Example

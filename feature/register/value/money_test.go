@@ -59,7 +59,7 @@ func TestAmountsOfAColumn(t *testing.T) {
 		"240|1.250":          `'\x00' {1 [{1 1.250}]}`,
 		"1,5|1.250|EUR 2.50": `'\x00' {2 [{0 1,5} {2 EUR 2.50}]}`,
 	} {
-		if mark, f := DecimalOf(column(cells)); fmt.Sprintf("%q %v", mark, f) != want {
+		if mark, f := DetectDecimal(column(cells)); fmt.Sprintf("%q %v", mark, f) != want {
 			t.Errorf("%s: %q %v, want %s", cells, mark, f, want)
 		}
 	}
@@ -72,7 +72,7 @@ func TestAmountsOfAColumn(t *testing.T) {
 		"5 €|6|$7":       " {1 [{2 $7}]}",
 		"£1|€2|3":        " {2 [{0 £1} {1 €2}]}",
 	} {
-		if currency, f := CurrencyOf(column(cells)); fmt.Sprint(currency, " ", f) != want {
+		if currency, f := DetectCurrency(column(cells)); fmt.Sprint(currency, " ", f) != want {
 			t.Errorf("%s: %s %v, want %s", cells, currency, f, want)
 		}
 	}

@@ -138,7 +138,7 @@ func Addresses(f *warrenv1.Forward) (listen, target string) {
 func Protocol(f *warrenv1.Forward) string { return forward.Protocol(f.GetUdp()) }
 
 // IsExposed reports whether other machines can connect to f's listener.
-func Exposed(f *warrenv1.Forward) bool {
+func IsExposed(f *warrenv1.Forward) bool {
 	ip, _ := netip.ParseAddr(f.GetBind())
 	return f.GetBind() != forward.Localhost && !ip.IsLoopback()
 }

@@ -57,7 +57,7 @@ func checkCount(list []*warrenv1.Forward) error {
 // RunForCommand starts either all of the forwards or none, for the local user uid. It reports their
 // changes until ctx or one of the forwards ends, and then stops them all. The first event lists
 // every forward.
-func (t *Table) Hold(ctx context.Context, uid int, list []*warrenv1.Forward, report func(*warrenv1.ForwardEvent) error) error {
+func (t *Table) RunForCommand(ctx context.Context, uid int, list []*warrenv1.Forward, report func(*warrenv1.ForwardEvent) error) error {
 	if err := checkCount(list); err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (t *Table) Keep(ctx context.Context, uid int, list []*warrenv1.Forward) (_ 
 // OpenPage starts or reuses a loopback forward to a web page. The forward ends after
 // pageIdleTimeout without a connection. OpenPage fails unless the target accepts a connection.
 func (t *Table) OpenPage(ctx context.Context, uid int, f *warrenv1.Forward) (_ *warrenv1.Forward, err error) {
-	if Exposed(f) {
+	if IsExposed(f) {
 		return nil, fault.New(fault.Invalid, "%.80q is not a loopback address", f.GetBind())
 	}
 

@@ -40,7 +40,7 @@ func TestStartsAllOrNone(t *testing.T) {
 	} {
 		list, uid := []*warrenv1.Forward{w.spec(SOCKS, "0"), c.f}, os.Geteuid()+2
 		_, keepErr := w.Keep(t.Context(), uid, list)
-		holdErr := w.Hold(t.Context(), uid, list, func(*warrenv1.ForwardEvent) error { return errors.New("it started") })
+		holdErr := w.RunForCommand(t.Context(), uid, list, func(*warrenv1.ForwardEvent) error { return errors.New("it started") })
 		for _, err := range []error{keepErr, holdErr} {
 			if !errors.Is(err, c.want) || fault.KindOf(err) != c.kind || len(w.List()) != 0 {
 				t.Errorf("%s: %v, leaving %v; want %v", Describe(c.f), err, w.List(), c.want)

@@ -109,7 +109,7 @@ func (w *world) hold(kind, format string, args ...any) held {
 	h, started := held{warnings: make(chan string, 1), ended: make(chan error, 1)}, make(chan *warrenv1.Forward, 1)
 	list := []*warrenv1.Forward{w.spec(kind, format, args...)}
 	go func() {
-		h.ended <- w.Hold(w.t.Context(), 0, list, func(e *warrenv1.ForwardEvent) error {
+		h.ended <- w.RunForCommand(w.t.Context(), 0, list, func(e *warrenv1.ForwardEvent) error {
 			if e.GetWarning() != "" {
 				trySend(h.warnings, e.GetWarning())
 			} else {

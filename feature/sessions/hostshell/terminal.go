@@ -116,14 +116,14 @@ func (t *Terminal) logInAndRun(ctx context.Context, in *bufio.Reader, out io.Wri
 	defer conn.Close()
 	c, err := l.handshake(conn)
 	if err != nil {
-		return cmp.Or(tunnel.Broken(), err)
+		return cmp.Or(tunnel.EndReason(), err)
 	}
 
 	var exit *ssh.ExitError
 	if err = t.runShell(c, in, out); err == nil || errors.As(err, &exit) {
 		return err
 	}
-	return cmp.Or[error](tunnel.Broken(), fault.New(fault.Unavailable, "%s closed the terminal without an exit code", l.host))
+	return cmp.Or[error](tunnel.EndReason(), fault.New(fault.Unavailable, "%s closed the terminal without an exit code", l.host))
 }
 
 func (t *Terminal) runShell(c *ssh.Client, in io.Reader, out io.Writer) error {

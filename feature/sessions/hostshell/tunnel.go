@@ -47,7 +47,7 @@ func Open(ctx context.Context, node client.Opener, r client.SessionRequest) (*Tu
 
 // EndReason returns the reason why the session has ended, or nil if it is still open after
 // endReasonWait. Call it when SSH has lost its connection.
-func (t *Tunnel) Broken() error {
+func (t *Tunnel) EndReason() error {
 	select {
 	case <-t.ended:
 		return t.endErr

@@ -61,7 +61,7 @@ type Config struct {
 	// user if the caller may not use root.
 	User string
 	// OnCheck is called before each check, with the check's name.
-	Trying func(check string)
+	OnCheck func(check string)
 }
 
 // sessionReason is the reason that the device records, and shows to a user who is asked for
@@ -124,7 +124,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	}
 
 	for _, c := range t.allChecks() {
-		out.runCheck(ctx, c, cfg.Trying)
+		out.runCheck(ctx, c, cfg.OnCheck)
 	}
 	return out, nil
 }

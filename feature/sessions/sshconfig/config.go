@@ -61,7 +61,7 @@ func (c Config) Text() (string, error) {
     UpdateHostKeys no
     CanonicalizeHostname no
     Ciphers %s
-%s`, warren, quoteShellArg(c.HostKey), quoteToken("%h"), quotePath(acceptedHostsPath(c.HostKey)), quotePath(KnownHosts(c.HostKey)), ciphers, port)
+%s`, warren, quoteShellArg(c.HostKey), quoteToken("%h"), quotePath(acceptedHostsPath(c.HostKey)), quotePath(KnownHostsPath(c.HostKey)), ciphers, port)
 
 	var b strings.Builder
 	fmt.Fprintf(&b, "# The devices of the mesh %s, written by warren ssh-config.\n", c.Mesh)
@@ -81,7 +81,7 @@ Match originalhost "%s,%s" user "*,%[2]s"
     CanonicalizeHostname no
 %s`, adopted, excludeUnquotable, warren, quoteToken("%r"), quoteToken("%n"), port)
 
-	if c.Dynamic() {
+	if c.MatchesNewDevices() {
 		b.WriteString("\n# Devices that join later.\nMatch")
 		for names := range slices.Chunk(c.Devices, namesPerLine) {
 			b.WriteString(" !originalhost " + strings.Join(names, ","))

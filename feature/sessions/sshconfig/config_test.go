@@ -76,7 +76,7 @@ func TestOddPathsReachTheProgram(t *testing.T) {
 				t.Errorf("got %s, want %s", got, want)
 			}
 		}
-		if got := runSSH(t, f, "-G", "web-1"); !strings.Contains(got, "userknownhostsfile "+acceptedHostsPath(f.HostKey)+" "+KnownHosts(f.HostKey)+" ") {
+		if got := runSSH(t, f, "-G", "web-1"); !strings.Contains(got, "userknownhostsfile "+acceptedHostsPath(f.HostKey)+" "+KnownHostsPath(f.HostKey)+" ") {
 			t.Errorf("%s: wrong known_hosts file in:\n%s", folder, got)
 		}
 	}
@@ -130,7 +130,7 @@ func TestAdoptedHostsKeepTheirOwnKeys(t *testing.T) {
 			t.Errorf("%s: %s", target, got)
 		}
 	}
-	if got := runSSH(t, f, "-G", host); strings.Contains(got, "hostkeyalias") || strings.Contains(got, KnownHosts(f.HostKey)) {
+	if got := runSSH(t, f, "-G", host); strings.Contains(got, "hostkeyalias") || strings.Contains(got, KnownHostsPath(f.HostKey)) {
 		t.Errorf("the host is expected to have warren's key:\n%s", got)
 	}
 }
@@ -141,7 +141,7 @@ func TestPortsReachTheProgram(t *testing.T) {
 	} {
 		f, c := installFake(t, "plain", "web-1")
 		write(t, f.UserConfig(), read(t, f.UserConfig())+own)
-		c.PinPort = f.Hosts().PortForAll
+		c.PinPort = f.ReadHosts().HasGlobalPort
 		text, err := c.Text()
 		check(t, err)
 		_, err = f.Install(text, false)

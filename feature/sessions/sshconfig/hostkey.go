@@ -15,7 +15,7 @@ import (
 )
 
 // KnownHostsPath returns the path of the known_hosts file that lists the host key at path.
-func KnownHosts(path string) string { return path + ".known_hosts" }
+func KnownHostsPath(path string) string { return path + ".known_hosts" }
 
 // acceptedHostsPath returns the file in which ssh records the keys of SSH servers on other ports of
 // devices. If those keys went into the user's own known_hosts, Hosts would mistake them for other
@@ -26,7 +26,7 @@ func acceptedHostsPath(hostKey string) string {
 
 // EnsureHostKey returns the private key at path, and creates the key if there is none. It also
 // brings the key's known_hosts file up to date. Concurrent callers get the same key.
-func HostKey(path string) (ssh.Signer, error) {
+func EnsureHostKey(path string) (ssh.Signer, error) {
 	text, err := readFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if err := createHostKey(path); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -47,7 +47,7 @@ func HostKey(path string) (ssh.Signer, error) {
 	// versions wrote. The second matches every name, but only on the default port: ssh looks up
 	// other ports as [NAME]:PORT.
 	public := string(ssh.MarshalAuthorizedKey(key.PublicKey()))
-	return key, replaceFile(KnownHosts(path), "warren "+public+"*,!*:* "+public)
+	return key, replaceFile(KnownHostsPath(path), "warren "+public+"*,!*:* "+public)
 }
 
 func createHostKey(path string) error {

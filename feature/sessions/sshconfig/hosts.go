@@ -14,7 +14,7 @@ import (
 type Hosts struct {
 	// HasGlobalPort is true if a Port other than 22 is set outside any block, or under the pattern
 	// *.
-	PortForAll bool
+	HasGlobalPort bool
 
 	home       string
 	visited    map[string]bool   // the files already read, which stops include cycles
@@ -37,12 +37,12 @@ type hashedName struct {
 
 // ReadHosts reads the user's and the system's ssh configuration, their known_hosts files, and
 // /etc/hosts. It skips unreadable files, and warren's own files.
-func (f Files) Hosts() *Hosts { return f.readHostsFrom(systemPaths()) }
+func (f Files) ReadHosts() *Hosts { return f.readHostsFrom(systemPaths()) }
 
 func (f Files) readHostsFrom(hostsFile, systemDir string) *Hosts {
 	h := &Hosts{
 		home:       f.Home,
-		visited:    map[string]bool{f.Included: true, KnownHosts(f.HostKey): true, acceptedHostsPath(f.HostKey): true},
+		visited:    map[string]bool{f.Included: true, KnownHostsPath(f.HostKey): true, acceptedHostsPath(f.HostKey): true},
 		fileByName: map[string]string{"localhost": hostsFile},
 	}
 
@@ -116,7 +116,7 @@ func (h *Hosts) readConfig(file, dir string, patterns []string) {
 			patterns = matchLinePatterns(args)
 		case "hostname", "port", "proxycommand", "proxyjump", "hostkeyalias":
 			if slices.Contains(patterns, "*") {
-				h.PortForAll = h.PortForAll || keyword == "port" && !slices.Equal(args, []string{"22"})
+				h.HasGlobalPort = h.HasGlobalPort || keyword == "port" && !slices.Equal(args, []string{"22"})
 			}
 			if last := len(h.blocks) - 1; last < 0 || !slices.Equal(h.blocks[last].patterns, patterns) {
 				h.blocks = append(h.blocks, block{patterns, file})

@@ -84,12 +84,12 @@ func TestHostKeyIsCreatedOnce(t *testing.T) {
 	keys, errs := make([]ssh.Signer, 8), make([]error, 8)
 	var wg sync.WaitGroup
 	for i := range keys {
-		wg.Go(func() { keys[i], errs[i] = HostKey(path) })
+		wg.Go(func() { keys[i], errs[i] = EnsureHostKey(path) })
 	}
 	wg.Wait()
 	for i, key := range keys {
 		check(t, errs[i])
-		if public := string(ssh.MarshalAuthorizedKey(key.PublicKey())); read(t, KnownHosts(path)) != "warren "+public+"*,!*:* "+public {
+		if public := string(ssh.MarshalAuthorizedKey(key.PublicKey())); read(t, KnownHostsPath(path)) != "warren "+public+"*,!*:* "+public {
 			t.Error("a caller got a key that is not in known_hosts")
 		}
 	}
@@ -97,7 +97,7 @@ func TestHostKeyIsCreatedOnce(t *testing.T) {
 		t.Errorf("the key is not private: %v, %v", info, err)
 	}
 	write(t, path, "damaged")
-	if _, err := HostKey(path); fault.KindOf(err) != fault.Invalid || read(t, path) != "damaged" {
+	if _, err := EnsureHostKey(path); fault.KindOf(err) != fault.Invalid || read(t, path) != "damaged" {
 		t.Errorf("a damaged key: %v", err)
 	}
 }

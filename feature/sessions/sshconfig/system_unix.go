@@ -27,10 +27,10 @@ func quoteShellArg(s string) string { return shellword.POSIX(escapeTokens(s)) }
 // MatchesNewDevices reports whether the configuration recognises the short names of devices that
 // join later. That needs Match exec, in which no way of writing an apostrophe suits all versions of
 // OpenSSH.
-func (c Config) Dynamic() bool { return !strings.Contains(c.Program+c.State, "'") }
+func (c Config) MatchesNewDevices() bool { return !strings.Contains(c.Program+c.State, "'") }
 
 // NoNewDevicesReason tells the user why MatchesNewDevices is false.
-const Static = "A path contains an apostrophe"
+const NoNewDevicesReason = "A path contains an apostrophe"
 
 func configFolder(string) (string, error) { return os.UserConfigDir() }
 

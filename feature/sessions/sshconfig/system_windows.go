@@ -23,10 +23,10 @@ func quoteShellArg(s string) string { return quote + escapeTokens(filepath.ToSla
 // MatchesNewDevices reports whether the configuration recognises the short names of devices that
 // join later. On Windows it never does: Match exec goes through cmd.exe, and offers no way to quote
 // a path for it.
-func (Config) Dynamic() bool { return false }
+func (Config) MatchesNewDevices() bool { return false }
 
 // NoNewDevicesReason tells the user why MatchesNewDevices is false.
-const Static = "ssh on Windows cannot ask warren for names"
+const NoNewDevicesReason = "ssh on Windows cannot ask warren for names"
 
 func isRootInOthersHome(string) bool { return false }
 

@@ -29,14 +29,14 @@ func TestInstallOnWindows(t *testing.T) {
 			t.Errorf("want %s in\n%s", want, text)
 		}
 	}
-	_, keyErr := HostKey(f.HostKey)
+	_, keyErr := EnsureHostKey(f.HostKey)
 	_, first := f.Install(text, false)
 	again, second := f.Install(text, false)
 	own, readErr := os.ReadFile(f.UserConfig())
 	if err := errors.Join(keyErr, first, second, readErr); err != nil || again || string(own) != "Include warren/ssh/"+filepath.Base(f.Included)+"\n" {
 		t.Errorf("%q, changed again: %v, %v", own, again, err)
 	}
-	if file := f.Hosts().Find("web-1"); file != "" {
+	if file := f.ReadHosts().Find("web-1"); file != "" {
 		t.Errorf("the device is taken for a host in %s", file)
 	}
 	_, err = f.Uninstall(false)

@@ -87,7 +87,7 @@ func Open(ctx context.Context, node client.Opener, open *warrenv1.ShellOpen, out
 
 // NewHostLink returns a link to an adopted host. The session is opened only by Run, which may first
 // have to ask for the user name.
-func OnHost(cfg hostshell.Config) *Link {
+func NewHostLink(cfg hostshell.Config) *Link {
 	return &Link{shellClient: hostshell.NewTerminal(cfg), close: func() {}, device: cfg.Host}
 }
 
@@ -131,11 +131,11 @@ func End(ctx context.Context, node client.Opener, t *warrenv1.HeldTerminal) erro
 		}
 	}
 
-	if Gone(err) {
+	if IsGone(err) {
 		return nil
 	}
 	return err
 }
 
 // IsGone reports whether err says that the terminal does not exist on the device any more.
-func Gone(err error) bool { return errors.Is(err, shell.ErrGone) }
+func IsGone(err error) bool { return errors.Is(err, shell.ErrGone) }

@@ -22,7 +22,7 @@ type Config struct {
 	Node client.Opener
 	Open *warrenv1.ShellOpen
 	// ReconnectTimeout is how long the Shell tries to reconnect. Zero means for ever.
-	Patience time.Duration
+	ReconnectTimeout time.Duration
 	// Stdout and Stderr may block, which makes the remote program wait.
 	Stdout, Stderr func([]byte)
 	// Recorded is called before the first output that the device records. It is called again only
@@ -80,7 +80,7 @@ func (s *Shell) Run(ctx context.Context) (int, error) {
 
 		s.cfg.Interrupted()
 		<-pause
-		err = client.Reconnect(ctx, s.cfg.Patience, connect)
+		err = client.Reconnect(ctx, s.cfg.ReconnectTimeout, connect)
 	}
 	return 0, err
 }
@@ -219,7 +219,7 @@ func (s *Shell) Modes() *vt.Modes {
 func (s *Shell) Write(p []byte) error { return s.input.write(p) }
 
 // HasUnsentInput reports whether input is waiting for a connection.
-func (s *Shell) Unsent() bool { return s.input.unsent.Load() }
+func (s *Shell) HasUnsentInput() bool { return s.input.unsent.Load() }
 
 // CloseStdin tells the program that no input follows.
 func (s *Shell) CloseStdin() { s.input.writeEOF() }

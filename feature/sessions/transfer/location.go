@@ -23,12 +23,14 @@ type Location struct {
 }
 
 // IsRemote reports whether l is on a device.
-func (l Location) Remote() bool { return l.Devices != nil }
+func (l Location) IsRemote() bool { return l.Devices != nil }
 
 // IsSelector reports whether l names a group or several devices, and not a single device.
-func (l Location) Many() bool { return len(l.Devices) > 1 || l.Remote() && isGroup(l.Devices[0]) }
+func (l Location) IsSelector() bool {
+	return len(l.Devices) > 1 || l.IsRemote() && isGroup(l.Devices[0])
+}
 
-func isGroup(word string) bool { return search.Group(word) != nil }
+func isGroup(word string) bool { return search.GroupMatcher(word) != nil }
 
 // ParseSource is like Parse, but treats the name of an existing local file as local even if it
 // contains a colon. Such names arise when the shell expands a *. A source must be on a single
@@ -38,7 +40,7 @@ func ParseSource(operand string) (Location, error) {
 		return Location{Path: filepath.ToSlash(operand)}, nil
 	}
 	l, err := Parse(operand)
-	if err == nil && l.Many() {
+	if err == nil && l.IsSelector() {
 		err = fault.New(fault.Invalid, "the source %q must be on a single device", operand).Try("one warren cp for each device")
 	}
 	return l, err

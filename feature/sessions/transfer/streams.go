@@ -13,12 +13,12 @@ import (
 // <(command) are symbolic links, so copying them would replace the target with a dead link.
 func (t Transfer) refuseStreams() error {
 	for _, s := range t.Sources {
-		if !s.Remote() && isStream(s.Path) {
+		if !s.IsRemote() && isStream(s.Path) {
 			return fault.New(fault.Invalid, "cannot copy %.200q: it is a stream or a special file", s.Path).
 				Try("COMMAND | warren shell DEVICE -- tee PATH > /dev/null")
 		}
 	}
-	if !t.Target.Remote() && t.Target.Path == "-" {
+	if !t.Target.IsRemote() && t.Target.Path == "-" {
 		return fault.New(fault.Invalid, "cannot copy to standard output").Try("warren shell DEVICE -- cat PATH")
 	}
 	return nil

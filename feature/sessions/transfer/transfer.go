@@ -40,7 +40,7 @@ type Observer interface {
 // Validate returns an error if the transfer can never work. It needs no node.
 func (t Transfer) Validate() error {
 	for _, l := range t.legsTo("") {
-		if l.from.device == "" && !t.Target.Remote() {
+		if l.from.device == "" && !t.Target.IsRemote() {
 			return fault.New(fault.Invalid, "%.200q and %.200q are both on this machine", l.copy.Sources[0], t.Target.Path).
 				Try("a colon after the device's name, as in: warren cp report.pdf web-1:")
 		}
@@ -64,7 +64,7 @@ func (l *leg) containsTarget(source string) bool {
 // Run copies the sources to every target, and returns one result for each target, in order.
 func (t Transfer) Run(ctx context.Context, opener client.Opener, observer Observer) []Result {
 	targets := t.Target.Devices
-	if !t.Target.Remote() {
+	if !t.Target.IsRemote() {
 		targets = []string{""}
 	}
 
@@ -103,7 +103,7 @@ func (t Transfer) Run(ctx context.Context, opener client.Opener, observer Observ
 func (t Transfer) legsTo(target string) (legs []*leg) {
 	for _, s := range t.Sources {
 		var from endpoint
-		if s.Remote() {
+		if s.IsRemote() {
 			from = endpoint{s.Devices[0], cmp.Or(s.User, t.User)}
 		}
 

@@ -276,7 +276,7 @@ func (a *Agent) runPlan(ctx context.Context, name string, forgetMounts bool, pro
 
 	a.updateAttempt(name, func(attempt *snapshotv1.Attempt) {
 		attempt.Time = time.Now().UnixMilli()
-		attempt.Error = member.Reason(err)
+		attempt.Error = member.ErrorText(err)
 		// The plan stays due if the store or restic was unavailable. After any other failure, it
 		// waits for its next scheduled run.
 		staysDue := err != nil && fault.KindOf(err) == fault.Unavailable

@@ -39,7 +39,7 @@ func (a *Agent) makeBackup(ctx context.Context, plan signed.Plan, progress func(
 	if err != nil {
 		return nil, err
 	}
-	program, err := m.Restic(ctx, m.Documents().Programs, store.Member)
+	program, err := m.EnsureRestic(ctx, m.Documents().Programs, store.Member)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func (a *Agent) makeBackup(ctx context.Context, plan signed.Plan, progress func(
 		plan:     plan.Plan,
 		label:    restic.Label{Host: m.Self().Name, Plan: plan.GetName(), Parent: access.GetParent()},
 		machine:  &m.Host.Machine,
-		excludes: slices.Concat(plan.GetExcludes(), systemExcludes(), []string{staging.Prefix + "*"}),
+		excludes: slices.Concat(plan.GetExcludes(), systemExcludes(), []string{staging.HiddenPrefix + "*"}),
 		mounts:   a.cloneAttempts()[plan.GetName()].GetMounts(),
 		progress: progress,
 		run:      &snapshotv1.Run{User: member.OSUser(), Content: signed.ContentHash(plan.Plan)},

@@ -61,7 +61,7 @@ func (r *restore) fetchAll(ctx context.Context) error {
 		r.stages = append(r.stages, stage)
 
 		for _, id := range r.snapshotIDs {
-			tree := stagedTree{Tree: staging.Tree{Top: dest.root, Wanted: dest.wanted}, stage: stage, snapshotID: id}
+			tree := stagedTree{Tree: staging.Tree{Root: dest.root, Wanted: dest.wanted}, stage: stage, snapshotID: id}
 			if err := r.fetchTree(ctx, tree); err != nil {
 				return err
 			}
@@ -97,10 +97,10 @@ func (r *restore) fetchTree(ctx context.Context, tree stagedTree) error {
 	r.fetched.TotalBytes += restored.TotalBytes
 	r.readError = cmp.Or(r.readError, restored.ReadError)
 
-	if err := tree.stage.Discard(tree.Dir, restored); err != nil {
+	if err := tree.stage.DiscardIncomplete(tree.Dir, restored); err != nil {
 		return err
 	}
-	tree.Unowned = restored.Unowned
+	tree.ChownFailed = restored.ChownFailed
 	r.makeDumpPrivate(tree)
 	r.trees = append(r.trees, tree)
 	return r.fetchLinkTargets(ctx, tree)
@@ -174,7 +174,7 @@ func (t stagedTree) savedPaths() (paths []string) {
 }
 
 func (t stagedTree) hasPath(path string) bool {
-	_, err := os.Lstat(t.File(path))
+	_, err := os.Lstat(t.StagedPath(path))
 	return err == nil
 }
 
@@ -187,7 +187,7 @@ func (r *restore) makeDumpPrivate(tree stagedTree) {
 
 	dumps, _ := os.ReadDir(tree.Dir) // an unreadable tree cannot be placed either
 	for _, dump := range dumps {
-		if dump.Type().IsRegular() && staging.MakePrivate(tree.File(dump.Name()), false) != nil {
+		if dump.Type().IsRegular() && staging.MakePrivate(tree.StagedPath(dump.Name()), false) != nil {
 			r.report.Warn("this disk cannot keep other users from reading a dump", dump.Name())
 		}
 	}
@@ -204,8 +204,8 @@ type savedLink struct {
 func (t stagedTree) savedLinks() (links []savedLink) {
 	paths := t.savedPaths()
 	for i := 1; i < len(paths); i++ {
-		link, err := staging.LinkAt(t.File(paths[i-1]), paths[i-1])
-		if err == nil && linkPointsTo(t, link.Path, paths[i]) && restic.Contains(t.Top, paths[i]) {
+		link, err := staging.LinkAt(t.StagedPath(paths[i-1]), paths[i-1])
+		if err == nil && linkPointsTo(t, link.Path, paths[i]) && restic.Contains(t.Root, paths[i]) {
 			links = append(links, savedLink{link, paths[i]})
 		}
 	}
@@ -232,10 +232,10 @@ func (r *restore) dropUserLinkTargets(tree stagedTree, links []savedLink) (remai
 			remaining = append(remaining, link)
 		}
 
-		info, err := os.Lstat(tree.File(link.target))
+		info, err := os.Lstat(tree.StagedPath(link.target))
 		isRequested := slices.Contains(r.permit.GetPaths(), link.target) ||
 			slices.ContainsFunc(planPaths, func(path string) bool { return restic.Contains(path, link.target) })
-		if err != nil || info.IsDir() || isRequested || (!link.IsUsers() && !linkWasDropped) {
+		if err != nil || info.IsDir() || isRequested || (!link.IsUserOwned() && !linkWasDropped) {
 			continue
 		}
 		if err := tree.Drop(link.target); err != nil {
@@ -285,7 +285,7 @@ func (r *restore) fetchLinkTargets(ctx context.Context, tree stagedTree) (err er
 // since the folders on the way may be links too. Older versions of warren saved only the two ends
 // of a chain of links, so it also accepts a target to which the link resolves on this machine.
 func linkPointsTo(tree stagedTree, link, target string) bool {
-	savedTarget, err := os.Readlink(tree.File(link))
+	savedTarget, err := os.Readlink(tree.StagedPath(link))
 	if err != nil {
 		return false
 	}

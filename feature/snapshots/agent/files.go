@@ -97,8 +97,8 @@ func (s *saver) savePaths(ctx context.Context, repo restic.Repository, paths []s
 
 	// Check the mounts again, since a disk may have gone during the backup.
 	s.checkMounts(ctx, sources)
-	if result.Complaints != "" {
-		s.addOmission(errors.New(result.Complaints))
+	if result.FileErrors != "" {
+		s.addOmission(errors.New(result.FileErrors))
 	}
 	if result.Files == 0 || result.Snapshot == "" {
 		s.addOmission(errors.New("the paths hold no file that may be saved"))
@@ -171,7 +171,7 @@ func (s *saver) resticPathsFor(ctx context.Context, src source) ([]string, error
 	return paths, nil
 }
 
-func (s *saver) isExcluded(path string) bool { return restic.Excluded(path, s.excludes) }
+func (s *saver) isExcluded(path string) bool { return restic.IsExcluded(path, s.excludes) }
 
 // firstEntry returns a slice with the path of one entry in folder that is not excluded, or nil if
 // there is none. It prefers a subfolder, which is less likely to be gone when restic starts.

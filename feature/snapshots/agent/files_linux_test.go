@@ -78,7 +78,7 @@ mkdir data; for n in $(seq 0 39); do cp -r one data/case$n; done`)
 	saved := readTree(t, w.dir+"/out")
 	for path := range readTree(t, w.dir+"/data") {
 		_, folderIsSaved := saved[w.dir+"/out"+filepath.Dir(path)]
-		if _, isSaved := saved[w.dir+"/out"+path]; folderIsSaved && isSaved == restic.Excluded(path, patterns) {
+		if _, isSaved := saved[w.dir+"/out"+path]; folderIsSaved && isSaved == restic.IsExcluded(path, patterns) {
 			t.Fatalf("restic has saved %s: %t; the patterns are %q", path, isSaved, patterns)
 		}
 	}

@@ -33,8 +33,8 @@ func TestAReadOnlyFileIsReplacedInPlace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tree := staging.Tree{Dir: stage.Path("tree"), Top: to[0].root, Wanted: to[0].wanted}
-	staged := tree.File(restic.SnapshotPath(file))
+	tree := staging.Tree{Dir: stage.Path("tree"), Root: to[0].root, Wanted: to[0].wanted}
+	staged := tree.StagedPath(restic.SnapshotPath(file))
 	if err := errors.Join(os.MkdirAll(filepath.Dir(staged), 0o700), os.WriteFile(staged, []byte("backup"), 0o600), os.WriteFile(file, nil, 0o400)); err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +55,7 @@ func TestOutlookCachesAndAppAliasesAreNotRead(t *testing.T) {
 	if samples := pickSamples([]string{dir}, systemExcludes()); len(samples) != 1 {
 		t.Errorf("the samples are %v", samples)
 	}
-	if !restic.Excluded(`C:\Users\zofia\AppData\Local\Microsoft\WindowsApps\wt.exe`, systemExcludes()) {
+	if !restic.IsExcluded(`C:\Users\zofia\AppData\Local\Microsoft\WindowsApps\wt.exe`, systemExcludes()) {
 		t.Error("an alias is not excluded")
 	}
 }

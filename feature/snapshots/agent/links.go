@@ -24,11 +24,11 @@ const maxUnreadable = 200
 // It fails if the whole source has to be left out.
 func (s *saver) excludeUnreadable(ctx context.Context, src source) error {
 	for _, link := range src.route.Links {
-		if !link.IsUsers() {
+		if !link.IsUserOwned() {
 			continue
 		}
 
-		unreadable, err := staging.Unreadable(ctx, link.UID, s.filesOf(src))
+		unreadable, err := staging.ListUnreadable(ctx, link.UID, s.filesOf(src))
 		if err != nil {
 			return fmt.Errorf("%s was left out, because it is unknown what user %d, who owns the link %s, may read: %w", src.path, link.UID, link.Path, err)
 		}
@@ -93,7 +93,7 @@ func (e redirectedError) Error() string {
 // checkRoutes returns a redirectedError for the first source whose route has changed.
 func checkRoutes(sources []source) error {
 	for _, src := range sources {
-		if src.route.Changed() {
+		if src.route.HasChanged() {
 			return redirectedError{src.path}
 		}
 	}

@@ -62,7 +62,7 @@ func isTransientMount(mountPoint string, src source) bool {
 		"/run", "/dev", "/snap", ".zfs", ".mount_*",
 		"kubelet/pods", "docker/containers", "docker/zfs", "overlay2/*/merged", "rootfs/overlayfs", "containers/storage/overlay*",
 	}
-	return restic.Excluded(mountPoint, patterns) && !restic.Excluded(filepath.Dir(src.target), patterns)
+	return restic.IsExcluded(mountPoint, patterns) && !restic.IsExcluded(filepath.Dir(src.target), patterns)
 }
 
 // mountedDisks returns the mount points of the file systems that can hold data of their own. It

@@ -52,7 +52,7 @@ func (s *saver) accountsOf(ctx context.Context, sources []source) restic.Account
 // previewOwners returns the warnings that a restore would give about the owners of its files.
 func previewOwners(ctx context.Context, owners *snapshotv1.Owners) []string {
 	var report staging.Report
-	ids := restic.Numbers{Users: owners.GetUsers(), Groups: owners.GetGroups()}
+	ids := restic.OwnerIDs{Users: owners.GetUsers(), Groups: owners.GetGroups()}
 	staging.CompareOwners(ctx, ids, restic.Accounts{Users: owners.GetUserNames(), Groups: owners.GetGroupNames()}, &report)
 	return report.Warnings()
 }
@@ -111,7 +111,7 @@ func (r *restore) ownersError(err error) error {
 // /etc/group was restored. before holds the accounts from before the restore.
 func (r *restore) warnOfReassignedIDs(before restic.Accounts) {
 	after := staging.LocalAccounts()
-	r.report.WarnOfAll(
+	r.report.WarnWithAll(
 		"the restored lists of accounts have reassigned these numbers, so files that were not restored have changed owners "+
 			"(look for them with find -uid or -gid, and use chown)",
 		slices.Concat(describeReassignedIDs("user", before.Users, after.Users), describeReassignedIDs("group", before.Groups, after.Groups)),
@@ -133,21 +133,21 @@ func describeReassignedIDs(noun string, before, after map[uint32]string) (change
 // two files into a tree of their own, and places that with overwriting.
 func placeAccountFiles(ctx context.Context, tree stagedTree) error {
 	const folder = "/etc"
-	info, err := os.Lstat(tree.File(folder))
+	info, err := os.Lstat(tree.StagedPath(folder))
 	if err != nil || !info.IsDir() {
 		return nil // the tree has no /etc
 	}
 
-	accountTree := staging.Tree{Dir: tree.Dir + "-accounts", Top: "/", Wanted: []string{path.Join(folder, "passwd"), path.Join(folder, "group")}}
-	if err := os.MkdirAll(accountTree.File(folder), 0o700); err != nil {
+	accountTree := staging.Tree{Dir: tree.Dir + "-accounts", Root: "/", Wanted: []string{path.Join(folder, "passwd"), path.Join(folder, "group")}}
+	if err := os.MkdirAll(accountTree.StagedPath(folder), 0o700); err != nil {
 		return err
 	}
-	if err := os.Chmod(accountTree.File(folder), info.Mode()); err != nil {
+	if err := os.Chmod(accountTree.StagedPath(folder), info.Mode()); err != nil {
 		return err
 	}
 
 	for _, file := range accountTree.Wanted {
-		_ = os.Rename(tree.File(file), accountTree.File(file)) // the tree may lack the file
+		_ = os.Rename(tree.StagedPath(file), accountTree.StagedPath(file)) // the tree may lack the file
 	}
 	tree.stage.Place(ctx, accountTree, true)
 	return nil

@@ -206,7 +206,7 @@ func TestOneBadPackCostsOnlyItsFiles(t *testing.T) {
 
 			r := w.restore(&snapshotv1.Permit{Overwrite: true})
 			w.wantFailures(r, failures)
-			w.wantText(member.Reason(r.sendOutcome()), "--keep-going")
+			w.wantText(member.ErrorText(r.sendOutcome()), "--keep-going")
 			w.sh(`grep live data/good; grep backup data/gone`)
 			w.wantFailures(w.restore(&snapshotv1.Permit{Overwrite: true, KeepGoing: true}), failures)
 			w.sh(`grep backup data/good; grep -x live data/bad; test "$(ls data | xargs)" = "bad gone good"`)

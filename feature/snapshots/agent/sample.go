@@ -71,7 +71,7 @@ type samplePicker struct {
 func (p *samplePicker) addOneFrom(path string) (added bool) {
 	info, err := os.Lstat(path)
 	p.budget--
-	if err != nil || p.budget < 0 || len(path) > maxSamplePathBytes || !utf8.ValidString(path) || restic.Excluded(path, p.excludes) || isOnlineOnly(info) {
+	if err != nil || p.budget < 0 || len(path) > maxSamplePathBytes || !utf8.ValidString(path) || restic.IsExcluded(path, p.excludes) || isOnlineOnly(info) {
 		return false
 	}
 

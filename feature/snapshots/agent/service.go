@@ -49,7 +49,7 @@ func (a *Agent) authorise(ctx context.Context, statement *warrenv1.Statement, wo
 	}
 
 	caller, _ := peertls.PeerFrom(ctx)
-	if caller.ID != permit.Author.Node || machineOf(permit.Permit) != self.ID.String() || !signed.Managed(self) {
+	if caller.ID != permit.Author.Node || machineOf(permit.Permit) != self.ID.String() || !signed.IsManaged(self) {
 		return permit, fault.New(fault.Denied, "%s is private, or the request was not signed for it by the caller", self.Name)
 	}
 	return permit, permit.Authorise(current, self.ID, verb, member.OSUser())
@@ -148,7 +148,7 @@ func (a *Agent) restoreFromStore(ctx context.Context, r *restore, statement *war
 		// sent. If that document is invalid, it is nil here, and EnsureRestic fails.
 		programsFromStore, _ := signed.Open(access.GetPrograms(), m.Trust())
 		programs := cmp.Or(m.Documents().Programs, programsFromStore)
-		if repo.Program, err = m.Restic(ctx, programs, store); err != nil {
+		if repo.Program, err = m.EnsureRestic(ctx, programs, store); err != nil {
 			return err
 		}
 

@@ -27,7 +27,7 @@ func (c Client) urlOf(file string) string { return member.URL(c.Holder) + Path +
 // List fetches the listing of the holder's Folder.
 func (c Client) List(ctx context.Context) (listing Listing, _ error) {
 	const maxListingBytes = 4 << 10
-	body, err := member.Exchange(ctx, c.Peers, http.MethodGet, c.urlOf(""), nil, maxListingBytes)
+	body, err := member.SendCopyRequest(ctx, c.Peers, http.MethodGet, c.urlOf(""), nil, maxListingBytes)
 	if err != nil {
 		return listing, err
 	}
@@ -42,14 +42,14 @@ func (c Client) List(ctx context.Context) (listing Listing, _ error) {
 
 // Put uploads a backup, and returns once it is on the holder's disk. name is a result of
 // member.CopyName. retention tells the holder what to do with its earlier backups.
-func (c Client) Put(ctx context.Context, name string, backup []byte, retention Earlier) error {
-	_, err := member.Exchange(ctx, c.Peers, http.MethodPut, c.urlOf(name)+"?"+retentionParameter+"="+string(retention), backup, 0)
+func (c Client) Put(ctx context.Context, name string, backup []byte, retention Retention) error {
+	_, err := member.SendCopyRequest(ctx, c.Peers, http.MethodPut, c.urlOf(name)+"?"+retentionParameter+"="+string(retention), backup, 0)
 	return err
 }
 
 // Clear deletes the holder's backups. A backup that was set aside after a restore stays until it
 // expires.
 func (c Client) Clear(ctx context.Context) error {
-	_, err := member.Exchange(ctx, c.Peers, http.MethodDelete, c.urlOf(""), nil, 0)
+	_, err := member.SendCopyRequest(ctx, c.Peers, http.MethodDelete, c.urlOf(""), nil, 0)
 	return err
 }

@@ -13,17 +13,17 @@ import (
 )
 
 // Retention tells a holder what to do with its earlier backups when a new backup arrives.
-type Earlier string
+type Retention string
 
 const (
 	// KeepNewest keeps the newest of the earlier backups beside the new backup.
-	KeepNewest Earlier = ""
+	KeepNewest Retention = ""
 	// SetAside moves the newest of the earlier backups into AsideFolder for a month. A restored
 	// controller asks for this, since its new backups may lack data that the earlier backup has.
-	SetAside Earlier = "set-aside"
+	SetAside Retention = "set-aside"
 	// Discard deletes all earlier backups, because they are encrypted to a recovery key that has
 	// been replaced.
-	Discard Earlier = "discard"
+	Discard Retention = "discard"
 )
 
 const (
@@ -38,7 +38,7 @@ const (
 // applyRetention sets aside or discards the earlier backups, as retention says. received is the
 // name of the new backup. If several restores have each set a backup aside, only the first and the
 // last of those backups are kept.
-func (f *Folder) applyRetention(retention Earlier, received string) error {
+func (f *Folder) applyRetention(retention Retention, received string) error {
 	earlier := slices.DeleteFunc(f.backupNames(), func(name string) bool { return name == received })
 	f.removeExpiredAside()
 
@@ -89,7 +89,7 @@ func (f *Folder) clearBackups() error {
 
 // ArchiveFormerMesh moves the backups of a mesh that the machine has left into a subfolder, where
 // no controller replaces or deletes them. It has to be called before the Folder is served.
-func (f *Folder) Claim() error {
+func (f *Folder) ArchiveFormerMesh() error {
 	names := f.backupNames()
 	if f.removeExpiredAside() {
 		names = append(names, AsideFolder)

@@ -31,7 +31,7 @@ const (
 
 // Eligible reports whether a machine may hold backups of the controllers. It has to be a confirmed
 // member that runs warren, and must be neither private nor admitted for a limited time.
-func Eligible(d trust.Device) bool { return signed.Managed(d) && !d.Final }
+func Eligible(d trust.Device) bool { return signed.IsManaged(d) && !d.Final }
 
 // Folder stores and serves the controllers' backups that this machine holds.
 type Folder struct {
@@ -161,7 +161,7 @@ func (f *Folder) receiveBackup(ctx context.Context, file string, r *http.Request
 		return err
 	}
 
-	if err := f.applyRetention(Earlier(r.URL.Query().Get(retentionParameter)), file); err != nil {
+	if err := f.applyRetention(Retention(r.URL.Query().Get(retentionParameter)), file); err != nil {
 		return err
 	}
 	for _, name := range supersededNames(f.backupNames(), file) {

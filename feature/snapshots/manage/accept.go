@@ -49,6 +49,6 @@ func (s Service) Accept(ctx context.Context, req *snapshotv1.AcceptRequest) (*sn
 // is much smaller than earlierSize.
 func warnIfShrunk(outcome *snapshotv1.Progress, row *snapshotv1.Row, earlierSize int64) {
 	if outcome.GetState() == member.OK && outcome.GetReason() == "" && member.HasShrunk(outcome.GetBytes(), earlierSize) {
-		outcome.Reason = member.Reason(fault.New(fault.Conflict, "the backup has less than half its earlier size").Try("warren snapshots %s", row.GetDevice()))
+		outcome.Reason = member.ErrorText(fault.New(fault.Conflict, "the backup has less than half its earlier size").Try("warren snapshots %s", row.GetDevice()))
 	}
 }

@@ -144,5 +144,5 @@ func (s Service) fetchCopy(ctx context.Context, backup *snapshotv1.ControllerCop
 	if backup.GetStore() != "" {
 		folder = member.CopiesPath + backup.GetStore() + "/"
 	}
-	return member.Exchange(ctx, httpClient, http.MethodGet, baseURL+folder+backup.GetFile(), nil, archive.MaxSize+1)
+	return member.SendCopyRequest(ctx, httpClient, http.MethodGet, baseURL+folder+backup.GetFile(), nil, archive.MaxSize+1)
 }

@@ -16,7 +16,7 @@ import (
 // Two kinds of plan get no such function, and are left to a person. One has stopped because its
 // author is no longer an admin, and signing it would start it again. The other would select more
 // machines under the new name.
-func (s Service) PlansAt(ctx context.Context, r records.Rename) (dependents []records.Dependent, _ error) {
+func (s Service) PlansAffectedBy(ctx context.Context, r records.Rename) (dependents []records.Dependent, _ error) {
 	if !r.IsSite {
 		return nil, nil
 	}

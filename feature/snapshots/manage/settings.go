@@ -121,7 +121,7 @@ func (s Service) SaveStore(ctx context.Context, req *snapshotv1.SaveStoreRequest
 		return nil, err
 	}
 	draft.Node = storeMachine.ID.String()
-	if !signed.Managed(storeMachine) {
+	if !signed.IsManaged(storeMachine) {
 		return nil, fault.New(fault.Denied, "%s is not a managed machine, so it cannot be a store", storeMachine.Name).Try("a managed Linux machine")
 	}
 	if err := s.checkLocation(draft, old.Store, storeMachine); err != nil {
@@ -308,7 +308,7 @@ func (s Service) resolveScope(ctx context.Context, selector []string) (*jobv1.Sc
 	}
 
 	for _, word := range selector {
-		if search.Group(word) != nil {
+		if search.GroupMatcher(word) != nil {
 			kind, name, _ := strings.Cut(word, ":")
 			switch kind {
 			case "tag":
@@ -330,7 +330,7 @@ func (s Service) resolveScope(ctx context.Context, selector []string) (*jobv1.Sc
 		if err != nil {
 			return nil, err
 		}
-		found = slices.DeleteFunc(found, func(machine trust.Device) bool { return !signed.Managed(machine) })
+		found = slices.DeleteFunc(found, func(machine trust.Device) bool { return !signed.IsManaged(machine) })
 		if len(found) == 0 {
 			return nil, fault.New(fault.Denied, "%.200q selects no managed machine, and private machines are not backed up", word).Try("warren devices")
 		}

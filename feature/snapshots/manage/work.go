@@ -68,7 +68,7 @@ func (s Service) forEachRow(ctx context.Context, req *snapshotv1.ListRequest, st
 				err = work(key, row, send)
 			}
 			if err != nil {
-				send(&snapshotv1.Progress{State: member.Failed, Reason: member.Reason(err), Code: uint32(fault.ExitCode(err))})
+				send(&snapshotv1.Progress{State: member.Failed, Reason: member.ErrorText(err), Code: uint32(fault.ExitCode(err))})
 			}
 			return nil
 		})
@@ -112,7 +112,7 @@ func (s Service) Take(ctx context.Context, req *snapshotv1.ListRequest, stream s
 		return forwardProgress(agentStream, machine.Name, func(progress *snapshotv1.Progress) {
 			// restic does not upload data that the repository's index lists, even if that data is damaged.
 			if progress.GetState() == member.OK && row.GetDamaged() {
-				progress.Reason = member.Reason(fault.New(fault.Conflict, "the repository was found damaged, so this backup may not restore").Try("warren snapshots verify %s", machine.Name))
+				progress.Reason = member.ErrorText(fault.New(fault.Conflict, "the repository was found damaged, so this backup may not restore").Try("warren snapshots verify %s", machine.Name))
 			}
 			warnIfShrunk(progress, row, max(row.GetShrunkFrom(), row.GetBytes()))
 			send(progress)

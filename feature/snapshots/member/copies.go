@@ -52,7 +52,7 @@ func CheckCopyAccess(r *http.Request, from identity.NodeID, log *trust.Log) erro
 
 // SendCopyRequest sends an HTTP request about copies, and returns at most limit bytes of the
 // response's body. upload is the request's body, and may be nil.
-func Exchange(ctx context.Context, client rpc.HTTPClient, method, url string, upload []byte, limit int64) ([]byte, error) {
+func SendCopyRequest(ctx context.Context, client rpc.HTTPClient, method, url string, upload []byte, limit int64) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(upload))
 	if err != nil {
 		return nil, err

@@ -174,7 +174,7 @@ func (m *Member) Self() trust.Device {
 func (m *Member) Wants(self *plan.Self) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	self.Limited = slices.Concat(self.Limited, m.tunnelRequests, m.Documents().Partners(m.Self(), m.Trust(), time.Now()))
+	self.Limited = slices.Concat(self.Limited, m.tunnelRequests, m.Documents().TunnelPeers(m.Self(), m.Trust(), time.Now()))
 }
 
 // KeepTunnel keeps a limited tunnel to another machine until release is called. The tunnel comes up
@@ -367,7 +367,7 @@ func OSUser() string {
 }
 
 // ErrorText formats an error and its hint for a status row or a report. It returns "" for nil.
-func Reason(err error) string {
+func ErrorText(err error) string {
 	return strings.ToValidUTF8(strings.TrimPrefix(fault.Format(err), "warren: "), "?")
 }
 

@@ -58,7 +58,7 @@ func (m *Member) Programs(version *document.Version) (map[string]*snapshotv1.Pro
 // EnsureRestic returns the path of the restic build that the programs document lists for this
 // system. If this machine lacks the build, EnsureRestic downloads it from a controller or from one
 // of the given stores.
-func (m *Member) Restic(ctx context.Context, programs *document.Version, stores ...identity.NodeID) (string, error) {
+func (m *Member) EnsureRestic(ctx context.Context, programs *document.Version, stores ...identity.NodeID) (string, error) {
 	bySystem, err := m.Programs(programs)
 	if err != nil {
 		return "", err

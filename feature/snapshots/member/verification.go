@@ -13,18 +13,18 @@ const DamageHint = `check the store's disk or bucket, then see "A damaged reposi
 // successfully. A store's ledger keeps an error only as text, so the prefix is the only way to
 // recognise them.
 const (
-	NotPruned = "old backups were not removed"
-	NoSample  = "no sample could be compared"
+	NotPrunedPrefix = "old backups were not removed"
+	NoSamplePrefix  = "no sample could be compared"
 )
 
 // HasFailed reports whether a verification has failed. An error in removing old backups does not
 // count.
 func HasFailed(v *snapshotv1.Verification) bool {
-	return v.GetError() != "" && !strings.HasPrefix(v.GetError(), NotPruned)
+	return v.GetError() != "" && !strings.HasPrefix(v.GetError(), NotPrunedPrefix)
 }
 
 // IsUnreadable reports whether a verification has failed because the store could not read the
 // backups. A lack of samples to compare does not count.
 func IsUnreadable(v *snapshotv1.Verification) bool {
-	return HasFailed(v) && !strings.HasPrefix(v.GetError(), NoSample)
+	return HasFailed(v) && !strings.HasPrefix(v.GetError(), NoSamplePrefix)
 }

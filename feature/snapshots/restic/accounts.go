@@ -88,10 +88,10 @@ func addName(names map[uint32]string, digits, quotedName []byte) {
 }
 
 // OwnerIDs holds a set of user IDs and a set of group IDs.
-type Numbers struct{ Users, Groups map[uint32]bool }
+type OwnerIDs struct{ Users, Groups map[uint32]bool }
 
 // NewOwnerIDs returns empty sets.
-func NewNumbers() Numbers { return Numbers{Users: map[uint32]bool{}, Groups: map[uint32]bool{}} }
+func NewOwnerIDs() OwnerIDs { return OwnerIDs{Users: map[uint32]bool{}, Groups: map[uint32]bool{}} }
 
 // ListOwners calls visit with the owner of each entry at or below the given paths of a snapshot.
 // Without paths, it visits the whole snapshot. It does not report the accounts in ACLs, which

@@ -28,7 +28,7 @@ type Result struct {
 	Files, Bytes, TotalBytes int64
 	// FileErrors sums up the errors about files that restic has left out. It is empty if there were
 	// none.
-	Complaints string
+	FileErrors string
 }
 
 // runWithProgress runs a backup or a restore. It calls progress for each status message of restic,
@@ -60,7 +60,7 @@ func (r Repository) runWithProgress(ctx context.Context, stdin io.Reader, progre
 	})
 
 	fileErrors, err := r.runRestic(ctx, stdin, stdout, args...)
-	result.Complaints = fileErrors
+	result.FileErrors = fileErrors
 	return result, err
 }
 
@@ -212,7 +212,7 @@ func (r Repository) List(ctx context.Context, snapshot string, paths []string, v
 
 // ErrSampleDiffers means that a restored sample does not have the hash that the backed-up machine
 // computed from the original file.
-var ErrDiffers = errors.New("it differs from what the machine has read")
+var ErrSampleDiffers = errors.New("it differs from what the machine has read")
 
 // CompareSample restores the beginning of a file from a snapshot, and fails with ErrSampleDiffers
 // unless those bytes have the sample's hash.
@@ -227,7 +227,7 @@ func (r Repository) CompareSample(ctx context.Context, snapshot string, sample *
 	}
 
 	if err == nil && !bytes.Equal(hasher.sum.Sum(nil), sample.GetSha256()) {
-		err = ErrDiffers
+		err = ErrSampleDiffers
 	}
 	if err != nil {
 		return fmt.Errorf("restore %.200s: %w", sample.GetPath(), err)

@@ -17,7 +17,7 @@ func LiteralPattern(path string) string {
 
 // IsExcluded reports whether restic's exclude patterns match an absolute path or a folder above it.
 // The last matching pattern decides. A pattern that begins with "!" includes the path again.
-func Excluded(path string, patterns []string) (excluded bool) {
+func IsExcluded(path string, patterns []string) (excluded bool) {
 	names := strings.Split(strings.TrimRight(filepath.ToSlash(path), "/"), "/")
 	if names[0] == "" {
 		names = names[1:]

@@ -24,7 +24,7 @@ func Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 
 // InheritFiles passes files to a command under the same descriptor numbers that they have in this
 // process, so that paths below /proc/self/fd mean the same in both processes.
-func Inherit(cmd *exec.Cmd, files ...*os.File) {
+func InheritFiles(cmd *exec.Cmd, files ...*os.File) {
 	// firstExtra is the descriptor of cmd.ExtraFiles[0].
 	const firstExtra = 3
 	for _, file := range files {
@@ -55,7 +55,7 @@ func startProgram(cmd *exec.Cmd) error {
 	defer inMemory.Close()
 
 	cmd.Path = fmt.Sprint("/proc/self/fd/", inMemory.Fd())
-	Inherit(cmd, inMemory)
+	InheritFiles(cmd, inMemory)
 	return cmd.Start()
 }
 

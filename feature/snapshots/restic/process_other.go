@@ -18,7 +18,7 @@ func Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 }
 
 // InheritFiles does nothing on this system, which has no paths like Linux's /proc/self/fd.
-func Inherit(*exec.Cmd, ...*os.File) {}
+func InheritFiles(*exec.Cmd, ...*os.File) {}
 
 func startProgram(cmd *exec.Cmd) error { return cmd.Start() }
 

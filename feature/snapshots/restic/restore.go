@@ -12,12 +12,12 @@ import (
 
 // RestoreResult is the outcome of a restore that has run to its end. Its paths are paths within the
 // snapshot, in the form that ReportedPath returns.
-type Restored struct {
+type RestoreResult struct {
 	Result
 	// Failed maps each file or folder that is missing or incomplete to the reason.
 	Failed map[string]string
 	// ChownFailed is the set of files that restic could not give their saved owners.
-	Unowned map[string]bool
+	ChownFailed map[string]bool
 	// ReadError is the first failure that was caused by the repository, and not by the target's
 	// disk.
 	ReadError string
@@ -35,13 +35,13 @@ var metadataErrorPattern = regexp.MustCompile(`^(lchown |chmod |xattr\.|failed t
 
 // Restore writes the given paths of a snapshot below the new folder dir. Without paths, it restores
 // the whole snapshot. If it returns an error, nothing in dir can be trusted.
-func (r Repository) Restore(ctx context.Context, snapshot string, paths []string, dir string, progress func(Result)) (Restored, error) {
+func (r Repository) Restore(ctx context.Context, snapshot string, paths []string, dir string, progress func(Result)) (RestoreResult, error) {
 	args := []string{"restore", "--no-lock", "--sparse", "--target=" + dir}
 	for _, p := range paths {
 		args = append(args, "--include="+LiteralPattern(p))
 	}
 
-	restored := Restored{Failed: map[string]string{}, Unowned: map[string]bool{}}
+	restored := RestoreResult{Failed: map[string]string{}, ChownFailed: map[string]bool{}}
 	var errorCount int
 	var exitMessage string
 	r.errorOutput = jsonLines(func(line errorLine) {
@@ -65,7 +65,7 @@ func (r Repository) Restore(ctx context.Context, snapshot string, paths []string
 }
 
 // addError classifies one error that restic has printed during a restore into dir, and records it.
-func (r *Restored) addError(line errorLine, dir string) {
+func (r *RestoreResult) addError(line errorLine, dir string) {
 	path := filepath.ToSlash(line.Item)
 	message := line.Error.Message
 	reason := strings.Join(strings.Fields(strings.ReplaceAll(message, dir, "")), " ")
@@ -76,7 +76,7 @@ func (r *Restored) addError(line errorLine, dir string) {
 	case metadataErrorPattern.MatchString(message):
 		r.MetadataError = cmp.Or(r.MetadataError, reason)
 		if strings.HasPrefix(message, "lchown ") {
-			r.Unowned[path] = true
+			r.ChownFailed[path] = true
 		}
 	case strings.Contains(message, dir):
 		r.Failed[path] = "it cannot be written: " + strings.Replace(reason, " "+line.Item+":", ":", 1)

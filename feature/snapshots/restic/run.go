@@ -215,7 +215,7 @@ func (r Repository) newCommand(ctx context.Context, server net.Addr, secret stri
 	}
 	cmd := Command(ctx, r.Program, append(options, args...)...)
 	if r.Folder != nil {
-		Inherit(cmd, r.Folder)
+		InheritFiles(cmd, r.Folder)
 	}
 
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "RESTIC_") })

@@ -119,7 +119,7 @@ func findByName[T interface{ GetName() string }](list []T, name string) (none T,
 // IsManaged reports whether a machine can be backed up, be the target of a restore, or hold a
 // store. Revoked or unconfirmed members, clients that do not run warren, and private machines
 // cannot.
-func Managed(d trust.Device) bool {
+func IsManaged(d trust.Device) bool {
 	isCurrent := !d.Gone() && !d.Unconfirmed
 	return isCurrent && d.Client == nil && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
 }
@@ -127,7 +127,7 @@ func Managed(d trust.Device) bool {
 // Selects reports whether the plan covers a machine.
 func (p Plan) Selects(d trust.Device) bool {
 	machine := job.Machine{ID: d.ID, Tags: d.Tags, Site: d.Site, Customer: d.Customer}
-	return Managed(d) && machine.In(p.GetScope())
+	return IsManaged(d) && machine.In(p.GetScope())
 }
 
 // MayHold reports whether a machine may hold a customer's data. The machine has to belong to that
@@ -147,7 +147,7 @@ func (s *Set) StoreFor(plan Plan, machine trust.Device, log *trust.Log, now time
 		return Store{}, fault.New(fault.NotFound, "the store of plan %q was removed", plan.GetName()).Try("warren snapshots plans set %s --store NAME", plan.GetName())
 	case !MayHold(storeMachine, machine.Customer):
 		return Store{}, fault.New(fault.Denied, "the store of plan %q belongs to another customer than %s", plan.GetName(), machine.Name).Try("a plan with a store of the same customer, or of none")
-	case !Managed(storeMachine):
+	case !IsManaged(storeMachine):
 		return store, fault.New(fault.Unavailable, "%s, which has store %q, was revoked", storeMachine.Name, store.GetName()).Try("warren snapshots stores set %s --on NODE", store.GetName())
 	}
 
@@ -174,7 +174,7 @@ func CheckAuthor(v *document.Version, log *trust.Log, now time.Time) *fault.Erro
 // machine gets all documents, so that it can restore without a controller.
 func (s *Set) DocumentsFor(machine trust.Device, log *trust.Log) (versions []*document.Version) {
 	isAdmin := IsAdminMachine(machine.ID, log)
-	isOwnStore := func(store Store) bool { return store.Member == machine.ID && Managed(machine) }
+	isOwnStore := func(store Store) bool { return store.Member == machine.ID && IsManaged(machine) }
 
 	usedStores := map[string]bool{}
 	for _, plan := range s.Plans {
@@ -207,7 +207,7 @@ func IsAdminMachine(id identity.NodeID, log *trust.Log) bool {
 
 // TunnelPeers returns the machines to which self needs a tunnel for backups: the machines whose
 // stores receive self's backups, and the machines that are backed up to a store on self.
-func (s *Set) Partners(self trust.Device, log *trust.Log, now time.Time) (peers []identity.NodeID) {
+func (s *Set) TunnelPeers(self trust.Device, log *trust.Log, now time.Time) (peers []identity.NodeID) {
 	for _, plan := range s.Plans {
 		if plan.Selects(self) {
 			if store, err := s.StoreFor(plan, self, log, now); err == nil {

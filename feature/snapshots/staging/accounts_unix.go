@@ -44,7 +44,7 @@ func AccountsOf(ctx context.Context, files iter.Seq[string]) (restic.Accounts, e
 		return accounts, nil
 	}
 
-	usedIDs := restic.NewNumbers()
+	usedIDs := restic.NewOwnerIDs()
 	for file := range files {
 		if ctx.Err() != nil {
 			return accounts, ctx.Err()

@@ -91,7 +91,7 @@ func aclAttributes(info fs.FileInfo) []string {
 }
 
 // addACLAccounts adds to ids the users and groups that appear in a file's ACLs.
-func addACLAccounts(ids restic.Numbers, file string, info fs.FileInfo) {
+func addACLAccounts(ids restic.OwnerIDs, file string, info fs.FileInfo) {
 	for _, attribute := range aclAttributes(info) {
 		_, entries := readACL(file, attribute)
 		for _, entry := range entries {

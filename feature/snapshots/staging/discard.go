@@ -18,14 +18,14 @@ const (
 // as failed. Such a file has its full length, but with holes in it. DiscardIncomplete also clears
 // the setuid and setgid bits of files that did not get their owners. After an error, the files in
 // dir must not be placed.
-func (s *Stage) Discard(dir string, restored restic.Restored) error {
+func (s *Stage) DiscardIncomplete(dir string, restored restic.RestoreResult) error {
 	for path, reason := range restored.Failed {
 		s.report.Fail(path, reason)
 	}
 	if restored.MetadataError != "" {
 		s.report.Warn(metadataWarning, restored.MetadataError)
 	}
-	if len(restored.Failed)+len(restored.Unowned) == 0 {
+	if len(restored.Failed)+len(restored.ChownFailed) == 0 {
 		return nil
 	}
 
@@ -50,7 +50,7 @@ func (s *Stage) Discard(dir string, restored restic.Restored) error {
 			}
 			s.report.Fail(path, reason)
 			return removeEntry(file)
-		case restored.Unowned[path] && info.Mode().IsRegular() && info.Mode()&setIDBits != 0:
+		case restored.ChownFailed[path] && info.Mode().IsRegular() && info.Mode()&setIDBits != 0:
 			return os.Chmod(file, info.Mode()&^setIDBits) // a user's program would otherwise run as root
 		}
 		return nil
@@ -59,7 +59,7 @@ func (s *Stage) Discard(dir string, restored restic.Restored) error {
 
 // Drop removes a file from the tree, together with the parent folders that become empty.
 func (t Tree) Drop(path string) error {
-	file := t.File(path)
+	file := t.StagedPath(path)
 	err := removeEntry(file)
 	for folder := filepath.Dir(file); len(folder) > len(t.Dir) && removeEntry(folder) == nil; {
 		folder = filepath.Dir(folder)

@@ -119,7 +119,7 @@ func (f *folder) enterEntry(ctx context.Context, name string, linkCount *int) (*
 // restrictedBy returns a folder that shares f's handle, but is also limited to the rights of the
 // link's owner. It returns f itself if the link is not an ordinary user's.
 func (f *folder) restrictedBy(link Link) *folder {
-	if !link.IsUsers() {
+	if !link.IsUserOwned() {
 		return f
 	}
 	return &folder{file: f.file, path: f.path, userLinks: append(slices.Clip(f.userLinks), link)}

@@ -23,7 +23,7 @@ func LinkAt(path, reportedPath string) (Link, error) {
 }
 
 // IsUserOwned reports whether the link belongs to an ordinary user, whom the node must not trust.
-func (l Link) IsUsers() bool { return isOrdinaryUser(l.UID) }
+func (l Link) IsUserOwned() bool { return isOrdinaryUser(l.UID) }
 
 // isOrdinaryUser reports whether uid is neither root nor the user that runs this node.
 func isOrdinaryUser(uid uint32) bool { return uid != 0 && int(uid) != os.Geteuid() }

@@ -21,7 +21,7 @@ const incomingName = "arrival"
 // stage. It copies the entry into a hidden folder on dest's disk, and then renames the copy into
 // place. totals describes the entry before the move.
 func (p *placer) moveToOtherDisk(ctx context.Context, name string, totals entryTotals, dest *folder) error {
-	info, err := os.Lstat(p.tree.File(name))
+	info, err := os.Lstat(p.tree.StagedPath(name))
 	if err != nil {
 		return err
 	}
@@ -97,8 +97,8 @@ func (p *placer) runMv(ctx context.Context, name string, hidden *hiddenFolder) e
 		return err // mv would move the entry into the leftover folder
 	}
 
-	cmd := restic.Command(ctx, "mv", "--", p.tree.File(name), hidden.entryPath(incomingName))
-	restic.Inherit(cmd, p.Folder(), hidden.file)
+	cmd := restic.Command(ctx, "mv", "--", p.tree.StagedPath(name), hidden.entryPath(incomingName))
+	restic.InheritFiles(cmd, p.Folder(), hidden.file)
 	output, err := cmd.CombinedOutput()
 
 	// Take the first line of mv's output, with internal paths replaced by paths in the backup.
@@ -116,7 +116,7 @@ func (p *placer) runMv(ctx context.Context, name string, hidden *hiddenFolder) e
 // entries, and then each entry.
 func (p *placer) moveOneByOne(ctx context.Context, name string, info fs.FileInfo, dest *folder) error {
 	// Park the entries elsewhere in the stage, and move the empty folder.
-	staged := p.tree.File(name)
+	staged := p.tree.StagedPath(name)
 	parkedEntries := p.Path(randomHiddenName())
 	if err := moveEntries(staged, parkedEntries); err != nil {
 		return err

@@ -100,7 +100,7 @@ func (m idMapper) chooseIDWithoutName(ctx context.Context, savedID uint32) mappe
 
 // CompareOwners adds to report the warnings that MatchOwners would give for files with the given
 // owners.
-func CompareOwners(ctx context.Context, owners restic.Numbers, savedAccounts restic.Accounts, report *Report) {
+func CompareOwners(ctx context.Context, owners restic.OwnerIDs, savedAccounts restic.Accounts, report *Report) {
 	if os.Geteuid() != 0 {
 		return // a node without root restores all files as its own
 	}
@@ -124,7 +124,7 @@ func (s *Stage) MatchOwners(ctx context.Context, tree Tree) error {
 	users := newIDMapper(userKind(), tree.Accounts.Users, s.report)
 	groups := newIDMapper(groupKind(), tree.Accounts.Groups, s.report)
 	for i, link := range tree.Links {
-		if link.IsUsers() {
+		if link.IsUserOwned() {
 			tree.Links[i].UID = linkOwner(users.mapID(ctx, link.UID))
 		}
 	}
@@ -141,7 +141,7 @@ func (s *Stage) MatchOwners(ctx context.Context, tree Tree) error {
 		inode, hardLinked := inodeOf(info)
 		remapErr, done := errByInode[inode]
 		if !done {
-			hasSavedOwner := os.Geteuid() == 0 && !tree.Unowned[restic.ReportedPath(name)]
+			hasSavedOwner := os.Geteuid() == 0 && !tree.ChownFailed[restic.ReportedPath(name)]
 			remapErr = remapFile(ctx, file, info, hasSavedOwner, users, groups)
 		}
 		if hardLinked {

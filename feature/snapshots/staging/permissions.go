@@ -14,7 +14,7 @@ import (
 // meanwhile, and calls finish afterwards.
 func (p *placer) restorePermissions(name string, existing *folder) (finish func(), _ error) {
 	finish = func() {}
-	saved, err := readPermissions(p.tree.File(name))
+	saved, err := readPermissions(p.tree.StagedPath(name))
 	if err != nil {
 		return nil, err
 	}
@@ -30,7 +30,7 @@ func (p *placer) restorePermissions(name string, existing *folder) (finish func(
 	linkOwnerDiffers := slices.ContainsFunc(existing.userLinks, func(link Link) bool { return link.UID != current.uid })
 
 	switch {
-	case current == saved, alreadyHandled, p.tree.Unowned[restic.ReportedPath(name)]:
+	case current == saved, alreadyHandled, p.tree.ChownFailed[restic.ReportedPath(name)]:
 		return finish, nil
 	case !p.tree.Wants(name) && current.isMoreOpenThan(saved):
 		p.report.Warn("folders above the restored paths are more open than in the backup", name)

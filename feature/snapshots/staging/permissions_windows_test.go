@@ -66,9 +66,9 @@ func TestAnExistingFoldersAccessList(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tree := Tree{Dir: stage.Path("tree"), Top: "/"}
+		tree := Tree{Dir: stage.Path("tree"), Root: "/"}
 		existing := filepath.Join(target, "payroll")
-		makeFolderWith(t, tree.File("/payroll"), private)
+		makeFolderWith(t, tree.StagedPath("/payroll"), private)
 		makeFolderWith(t, existing, private+everyone)
 
 		stage.Place(t.Context(), tree, overwrite)

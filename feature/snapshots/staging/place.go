@@ -22,7 +22,7 @@ type Tree struct {
 	Dir string
 	// Root is the folder of the backup whose entries go into the stage's target: "/", or a drive
 	// such as "/C".
-	Top string
+	Root string
 	// Wanted lists the paths that the restore has asked for. If it is empty, everything is wanted.
 	Wanted []string
 	// Links are the saved links that point to the tree's files, if the tree was fetched only
@@ -32,11 +32,11 @@ type Tree struct {
 	Accounts restic.Accounts
 	// ChownFailed is the set of files that restic could not give their saved owners, from
 	// restic.RestoreResult.
-	Unowned map[string]bool
+	ChownFailed map[string]bool
 }
 
 // StagedPath returns the location below Dir of a path in the backup.
-func (t Tree) File(path string) string { return filepath.Join(t.Dir, filepath.FromSlash(path)) }
+func (t Tree) StagedPath(path string) string { return filepath.Join(t.Dir, filepath.FromSlash(path)) }
 
 // Wants reports whether a path is at or below a wanted path. It is false for a folder that is only
 // on the way to a wanted path.
@@ -87,11 +87,11 @@ func (s *Stage) Place(ctx context.Context, tree Tree, overwrite bool) {
 	for _, link := range tree.Links {
 		target = target.restrictedBy(link)
 	}
-	p.mergeFolder(ctx, tree.Top, target)
+	p.mergeFolder(ctx, tree.Root, target)
 
 	for i := 0; i < len(p.deferredFolders); i++ { // the list grows meanwhile
 		name := p.deferredFolders[i]
-		err := p.mergeIntoExisting(ctx, name, target, strings.TrimPrefix(name[len(tree.Top):], "/"))
+		err := p.mergeIntoExisting(ctx, name, target, strings.TrimPrefix(name[len(tree.Root):], "/"))
 		if errors.Is(err, fs.ErrNotExist) {
 			err = fmt.Errorf("%w; mount or create that folder first", err)
 		}
@@ -108,8 +108,8 @@ func (s *Stage) Place(ctx context.Context, tree Tree, overwrite bool) {
 // mergeFolder places each entry of the staged folder name in dest.
 func (p *placer) mergeFolder(ctx context.Context, name string, dest *folder) {
 	// The staged folder may be read-only. Its mode can change, since only its entries are placed.
-	_ = os.Chmod(p.tree.File(name), 0o700)
-	entries, err := os.ReadDir(p.tree.File(name))
+	_ = os.Chmod(p.tree.StagedPath(name), 0o700)
+	entries, err := os.ReadDir(p.tree.StagedPath(name))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		p.report.Fail(name, withoutPath(err).Error())
 	}
@@ -125,7 +125,7 @@ func (p *placer) mergeFolder(ctx context.Context, name string, dest *folder) {
 // placeEntry moves the staged entry name into dest, or merges, replaces or skips it if dest already
 // has an entry of that name.
 func (p *placer) placeEntry(ctx context.Context, name string, dest *folder) error {
-	staged, err := os.Lstat(p.tree.File(name))
+	staged, err := os.Lstat(p.tree.StagedPath(name))
 	if err != nil {
 		return err
 	}
@@ -220,7 +220,7 @@ func (p *placer) replaceEntry(ctx context.Context, name string, staged, existing
 func (p *placer) swapEntry(ctx context.Context, name string, dest *folder) error {
 	destPath := dest.entryPath(path.Base(name))
 	oldTarget, linkErr := os.Readlink(destPath)
-	if newTarget, _ := os.Readlink(p.tree.File(name)); linkErr == nil && newTarget == oldTarget {
+	if newTarget, _ := os.Readlink(p.tree.StagedPath(name)); linkErr == nil && newTarget == oldTarget {
 		return nil // keep an existing junction, which restic has restored as a symbolic link
 	}
 
@@ -242,7 +242,7 @@ func (p *placer) moveEntry(ctx context.Context, name string, dest *folder) error
 	}
 
 	totals := p.measureEntry(name)
-	err := renameEntry(p.tree.File(name), dest.entryPath(path.Base(name)))
+	err := renameEntry(p.tree.StagedPath(name), dest.entryPath(path.Base(name)))
 	if errors.Is(err, syscall.EXDEV) {
 		err = p.moveToOtherDisk(ctx, name, totals, dest)
 	} else if err == nil {
@@ -264,7 +264,7 @@ type entryTotals struct {
 func (p *placer) measureEntry(name string) entryTotals {
 	totals := entryTotals{hardLinked: map[string]fs.FileInfo{}}
 	// The callback returns no error.
-	_ = filepath.Walk(p.tree.File(name), func(file string, info fs.FileInfo, err error) error {
+	_ = filepath.Walk(p.tree.StagedPath(name), func(file string, info fs.FileInfo, err error) error {
 		totals.entries++
 		switch {
 		case err != nil || !info.Mode().IsRegular():

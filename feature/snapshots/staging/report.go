@@ -48,7 +48,7 @@ func (r *Report) Warn(text, example string) {
 
 // WarnWithAll records a warning whose examples are all shown, however many there are. It does
 // nothing if there are no examples.
-func (r *Report) WarnOfAll(text string, examples []string) {
+func (r *Report) WarnWithAll(text string, examples []string) {
 	if len(examples) > 0 {
 		r.warnings = append(r.warnings, warning{text: text, examples: []string{strings.Join(examples, ", ")}})
 	}

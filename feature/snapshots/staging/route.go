@@ -104,7 +104,7 @@ func (r *Route) addStep(path string, info fs.FileInfo) {
 
 // HasChanged reports whether any step that a user can replace has been replaced since Trace. On
 // Linux it also notices a step that was moved away and put back.
-func (r *Route) Changed() bool {
+func (r *Route) HasChanged() bool {
 	for path, before := range r.replaceable {
 		now, err := os.Lstat(path)
 		if err != nil || !os.SameFile(before, now) || now.Mode().Type() != before.Mode().Type() {

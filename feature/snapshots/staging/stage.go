@@ -12,7 +12,7 @@ import (
 )
 
 // HiddenPrefix begins the name of every hidden folder in which a restore stages files.
-const Prefix = ".warren-restore-"
+const HiddenPrefix = ".warren-restore-"
 
 // Journal is the path of a folder that records the hidden folders of running restores, so that the
 // node can remove them after a crash. It has one file for each hidden folder, containing that
@@ -42,7 +42,7 @@ func (j Journal) recordFolder(path string) {
 // with HiddenPrefix.
 func (j Journal) Remove(path string) error {
 	name := filepath.Base(path)
-	if !strings.HasPrefix(name, Prefix) {
+	if !strings.HasPrefix(name, HiddenPrefix) {
 		return nil
 	}
 
@@ -146,7 +146,7 @@ func (s *Stage) addHiddenFolder(ctx context.Context, location *folder) (*hiddenF
 	return hidden, nil
 }
 
-func randomHiddenName() string { return Prefix + strings.ToLower(rand.Text()[:12]) }
+func randomHiddenName() string { return HiddenPrefix + strings.ToLower(rand.Text()[:12]) }
 
 func createPrivateFolder(parent *folder, name string) (*folder, error) {
 	if err := os.Mkdir(parent.entryPath(name), 0o700); err != nil {

@@ -37,14 +37,14 @@ func userHasAccess(ctx context.Context, uid uint32, f *folder, testOption string
 	}
 
 	cmd := scriptAsUser(ctx, uid, `test "$0" "$1"`, testOption, f.entryPath("."))
-	restic.Inherit(cmd, f.file)
+	restic.InheritFiles(cmd, f.file)
 	return cmd.Run() == nil
 }
 
 // ListUnreadable returns the existing entries of files that a user cannot read. It skips links. In
 // files, a folder has to come before its contents. The contents of an unreadable folder are not
 // listed.
-func Unreadable(ctx context.Context, uid uint32, files iter.Seq[string]) (unreadable []string, _ error) {
+func ListUnreadable(ctx context.Context, uid uint32, files iter.Seq[string]) (unreadable []string, _ error) {
 	const (
 		batchBytes = 64 << 10
 		// script prints each argument that the user cannot read, followed by a NUL byte. A folder

@@ -52,7 +52,7 @@ func inodeOf(fs.FileInfo) (inode uint64, hardLinked bool) { return 0, false }
 func userHasAccess(context.Context, uint32, *folder, string) bool { return false }
 
 // ListUnreadable is never called on Windows, where a Route contains no link of an ordinary user.
-func Unreadable(context.Context, uint32, iter.Seq[string]) ([]string, error) {
+func ListUnreadable(context.Context, uint32, iter.Seq[string]) ([]string, error) {
 	return nil, errors.ErrUnsupported
 }
 
@@ -66,7 +66,7 @@ func AccountsOf(context.Context, iter.Seq[string]) (restic.Accounts, error) {
 }
 
 // CompareOwners has nothing to report on Windows. See LocalAccounts.
-func CompareOwners(context.Context, restic.Numbers, restic.Accounts, *Report) {}
+func CompareOwners(context.Context, restic.OwnerIDs, restic.Accounts, *Report) {}
 
 // MatchOwners has nothing to do on Windows. See LocalAccounts.
 func (*Stage) MatchOwners(context.Context, Tree) error { return nil }

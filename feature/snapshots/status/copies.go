@@ -44,7 +44,7 @@ func copyStores(set *signed.Set, log *trust.Log, now time.Time) []signed.Store {
 	var ofNoCustomer, ofCustomers []signed.Store
 	for _, store := range set.Stores {
 		storeMachine, known := log.Device(store.Member)
-		if !known || !signed.Managed(storeMachine) || signed.CheckAuthor(store.Version, log, now) != nil {
+		if !known || !signed.IsManaged(storeMachine) || signed.CheckAuthor(store.Version, log, now) != nil {
 			continue
 		}
 		if storeMachine.Customer == "" {
@@ -169,7 +169,7 @@ func (c *Controller) copyToStore(ctx context.Context, store signed.Store) error 
 
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
-	_, err = member.Exchange(ctx, c.member, http.MethodPut, member.URL(store.Member)+member.CopiesPath+store.GetName()+"/", file, 0)
+	_, err = member.SendCopyRequest(ctx, c.member, http.MethodPut, member.URL(store.Member)+member.CopiesPath+store.GetName()+"/", file, 0)
 	return err
 }
 

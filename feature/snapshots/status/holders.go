@@ -289,7 +289,7 @@ func (p *copyPlacer) renewCopy(ctx context.Context, id identity.NodeID, schedule
 // A controller's backups do not include its list of holders, so a restored controller has forgotten
 // them. A file that this controller does not know, and that no other controller has sent, is
 // therefore from before a restore.
-func (p *copyPlacer) chooseRetention(id identity.NodeID, listing holder.Listing, log *trust.Log) holder.Earlier {
+func (p *copyPlacer) chooseRetention(id identity.NodeID, listing holder.Listing, log *trust.Log) holder.Retention {
 	isOfOtherController := slices.ContainsFunc(log.Controllers(), func(controller identity.NodeID) bool {
 		d, _ := log.Device(controller)
 		return controller != p.self && strings.HasSuffix(listing.Newest, "Z-"+d.Name+".age")

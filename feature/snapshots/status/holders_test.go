@@ -224,11 +224,11 @@ func TestAnotherMeshLeavesTheBackupsOfTheEarlierOneAlone(t *testing.T) {
 		folder := m.join("laptop").folder
 		m.after(0, "laptop")
 		earlier := folder.List().Newest
-		if err := folder.Claim(); err != nil || folder.List().Newest != earlier {
+		if err := folder.ArchiveFormerMesh(); err != nil || folder.List().Newest != earlier {
 			t.Fatalf("a restart has moved the mesh's own backup: %v", err)
 		}
 
-		if err := errors.Join(os.WriteFile(folder.IndexFile, []byte(`{"mesh":"earlier"}`), 0o600), folder.Claim()); err != nil {
+		if err := errors.Join(os.WriteFile(folder.IndexFile, []byte(`{"mesh":"earlier"}`), 0o600), folder.ArchiveFormerMesh()); err != nil {
 			t.Fatal(err)
 		}
 		m.after(copyInterval, "laptop")
@@ -264,7 +264,7 @@ func TestABackupThatIsDatedAheadOrHeldAloneGrowsOld(t *testing.T) {
 	}
 
 	own := now.UTC().Format("2006-01-02T150405Z") + "-hub.age"
-	if recent, old := AssessOwn(own, now), AssessOwn(own, now.AddDate(0, 0, 3)); len(recent) != 0 || len(old) != 1 {
+	if recent, old := AssessHeldCopy(own, now), AssessHeldCopy(own, now.AddDate(0, 0, 3)); len(recent) != 0 || len(old) != 1 {
 		t.Errorf("a holder's own backup gives %v, and after three days %v", recent, old)
 	}
 }
@@ -341,7 +341,7 @@ func TestOnlyARecentBackupOnAnotherMachineSuffices(t *testing.T) {
 		"old":          {&snapshotv1.ListResponse{ControllerCopies: onItself, MemberCopies: madeAgo(49 * time.Hour)}, problem.OldControllerBackup, problem.Warning},
 		"an old store": {&snapshotv1.ListResponse{ControllerCopies: madeAgo(49 * time.Hour)}, problem.OldControllerBackup, problem.Warning},
 	} {
-		whereabouts, problems := Assess(c.list, now)
+		whereabouts, problems := AssessCopies(c.list, now)
 		var got problem.Problem
 		if len(problems) > 0 {
 			got = problems[0]

@@ -101,7 +101,7 @@ func coveredSince(plan signed.Plan, machine trust.Device) int64 {
 func newestCopy(store signed.Store, report *snapshotv1.StoreReport, log *trust.Log, now time.Time) *snapshotv1.ControllerCopy {
 	storeMachine, _ := log.Device(store.Member)
 	reported := report.GetControllerCopy()
-	if reported == nil || report.GetProblem() != "" || !signed.Managed(storeMachine) {
+	if reported == nil || report.GetProblem() != "" || !signed.IsManaged(storeMachine) {
 		return nil
 	}
 	return &snapshotv1.ControllerCopy{
@@ -118,7 +118,7 @@ func retiredRow(set *signed.Set, storeName string, holding *snapshotv1.Holding, 
 	machine, known := log.Device(id)
 	store, _ := set.Store(storeName)
 	storeMachine, _ := log.Device(store.Member)
-	if !known || holding.GetLast() == nil || !signed.Managed(storeMachine) {
+	if !known || holding.GetLast() == nil || !signed.IsManaged(storeMachine) {
 		return nil
 	}
 
@@ -145,8 +145,8 @@ func storeState(store signed.Store, report *snapshotv1.StoreReport, offline bool
 	authorErr := signed.CheckAuthor(store.Version, log, now)
 	switch {
 	case authorErr != nil:
-		return &snapshotv1.StoreState{State: member.Failed, Reason: member.Reason(authorErr)}
-	case !signed.Managed(storeMachine):
+		return &snapshotv1.StoreState{State: member.Failed, Reason: member.ErrorText(authorErr)}
+	case !signed.IsManaged(storeMachine):
 		return &snapshotv1.StoreState{State: member.Failed, Reason: storeMachine.Name + " is no longer a managed machine"}
 	case offline:
 		return &snapshotv1.StoreState{State: "offline", Reason: storeMachine.Name + " is offline"}
@@ -236,7 +236,7 @@ func (f rowFacts) stateAndReason(now time.Time) (state, reason string) {
 
 	switch {
 	case f.storeErr != nil:
-		return member.Failed, member.Reason(f.storeErr)
+		return member.Failed, member.ErrorText(f.storeErr)
 	case f.storeReport.GetProblem() != "":
 		return member.Failed, f.storeReport.GetProblem()
 	case verification.GetDamaged(), f.holding.GetVanished(), verification.GetFailures() > 1:

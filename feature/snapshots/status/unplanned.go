@@ -18,7 +18,7 @@ func (c *Controller) unplannedServers(set *signed.Set, now time.Time) (servers [
 	roster := c.host.Roster()
 	for machine := range c.member.Trust().Devices() {
 		listed := roster.Machine(machine.ID.String())
-		if !signed.Managed(machine) || machine.Ended(now) || !isServer(listed) || fleet.IsBackedUpElsewhere(listed) {
+		if !signed.IsManaged(machine) || machine.Ended(now) || !isServer(listed) || fleet.IsBackedUpElsewhere(listed) {
 			continue
 		}
 		if !slices.ContainsFunc(set.Plans, func(plan signed.Plan) bool { return plan.Selects(machine) }) {

@@ -68,7 +68,7 @@ func (c *Controller) fillCopies(list *snapshotv1.ListResponse, now time.Time) {
 // AssessCopies evaluates the response of Copies. summary is a sentence about the backups that would
 // survive the loss of a controller, or "" if there are none. A problem is returned if there is no
 // such backup, or if the newest is too old.
-func Assess(list *snapshotv1.ListResponse, now time.Time) (summary string, _ []problem.Problem) {
+func AssessCopies(list *snapshotv1.ListResponse, now time.Time) (summary string, _ []problem.Problem) {
 	var places []string
 	var newest int64
 	for _, backup := range slices.Concat(list.GetControllerCopies(), list.GetMemberCopies()) {
@@ -115,8 +115,8 @@ func Assess(list *snapshotv1.ListResponse, now time.Time) (summary string, _ []p
 
 // AssessHeldCopy returns a problem if the backup with the given file name is too old. It is for a
 // holder that knows only its own backup, and cannot learn about others.
-func AssessOwn(file string, now time.Time) []problem.Problem {
-	_, problems := Assess(&snapshotv1.ListResponse{
+func AssessHeldCopy(file string, now time.Time) []problem.Problem {
+	_, problems := AssessCopies(&snapshotv1.ListResponse{
 		MemberCopies:  []*snapshotv1.ControllerCopy{{Time: member.CopyTime(file).UnixMilli()}},
 		CopyObstacles: []string{"this machine holds it, and knows of no newer one"},
 	}, now)

@@ -73,7 +73,7 @@ func (repo repository) markUnreadable(ctx context.Context, cause error) {
 		return
 	}
 
-	reason := member.Reason(fault.New(fault.Conflict, "the backups could not be read: %.300s", shortenHashes(cause)).Try(member.DamageHint))
+	reason := member.ErrorText(fault.New(fault.Conflict, "the backups could not be read: %.300s", shortenHashes(cause)).Try(member.DamageHint))
 	isNew := repo.updateFailure(func() *snapshotv1.Verification {
 		return cmp.Or(repo.failure, &snapshotv1.Verification{Tried: time.Now().UnixMilli(), Error: reason, Failures: 1})
 	})

@@ -158,7 +158,7 @@ func (s *Stores) Admit(ctx context.Context, statement *warrenv1.Statement) (*sna
 	targetID, _ := identity.ParseNodeID(req.GetTarget()) // no member has the zero ID
 	target, known := s.member.Trust().Device(targetID)
 	_, customer, _ := signed.ParseRepositoryName(req.GetRepository())
-	if !known || !signed.Managed(target) || !signed.MayHold(target, customer) {
+	if !known || !signed.IsManaged(target) || !signed.MayHold(target, customer) {
 		return nil, fault.New(fault.Denied, "a backup is restored only to a managed machine of its own customer, or of none").Try("another machine")
 	}
 

@@ -120,7 +120,7 @@ func (repo repository) editLedger(ctx context.Context, change func(*snapshotv1.L
 	case errors.Is(err, fs.ErrNotExist) && change == nil && repo.hasVanished(ctx):
 		err := fault.New(fault.NotFound, "the machine's backups have disappeared from store %q", repo.store.GetName()).
 			Try("put the folder %s back, or begin anew with warren snapshots take", repo.name)
-		repo.setHoldings([]*snapshotv1.Holding{{Repository: repo.name, Verification: &snapshotv1.Verification{Error: member.Reason(err)}, Vanished: true}})
+		repo.setHoldings([]*snapshotv1.Holding{{Repository: repo.name, Verification: &snapshotv1.Verification{Error: member.ErrorText(err)}, Vanished: true}})
 		return ledger, nil
 	case errors.Is(err, fs.ErrNotExist): // no backup has been recorded yet
 	case err != nil:
@@ -130,7 +130,7 @@ func (repo repository) editLedger(ctx context.Context, change func(*snapshotv1.L
 		if err := decoder.Unmarshal(raw, ledger); err != nil {
 			damage := fault.New(fault.Conflict, "repository %s in store %q cannot be used: %w", repo.name, repo.store.GetName(), errDamagedLedger).
 				Try("move its %s away; plain restic still restores the older backups", ledgerFile)
-			repo.setHoldings([]*snapshotv1.Holding{{Repository: repo.name, Verification: &snapshotv1.Verification{Error: member.Reason(damage), Damaged: true}}})
+			repo.setHoldings([]*snapshotv1.Holding{{Repository: repo.name, Verification: &snapshotv1.Verification{Error: member.ErrorText(damage), Damaged: true}}})
 			return nil, damage
 		}
 	}
@@ -344,7 +344,7 @@ func (repo repository) initRestic(ctx context.Context, r restic.Repository) erro
 // withRestic calls work with a restic that has all rights in the repository. Unless limit is nil, it
 // first waits for a slot of limit.
 func (repo repository) withRestic(ctx context.Context, password string, limit semaphore, work func(restic.Repository) error) error {
-	program, err := repo.stores.member.Restic(ctx, repo.stores.member.Documents().Programs)
+	program, err := repo.stores.member.EnsureRestic(ctx, repo.stores.member.Documents().Programs)
 	if err != nil {
 		return err
 	}

@@ -182,7 +182,7 @@ func TestAPruneThatWasKilledIsCompletedByTheNext(t *testing.T) {
 		t.Error("the backup that was kept does not restore")
 	}
 	sample.Length++
-	if !errors.Is(compareSamples(ctx, r, runs[1], false), restic.ErrDiffers) {
+	if !errors.Is(compareSamples(ctx, r, runs[1], false), restic.ErrSampleDiffers) {
 		t.Error("a sample with another hash has passed")
 	}
 	sample.Path += ".tmp"

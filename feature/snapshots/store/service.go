@@ -193,7 +193,7 @@ func (s *Stores) Prepare(ctx context.Context, statement *warrenv1.Statement) (*s
 	if err != nil {
 		return nil, err
 	}
-	if !permit.Author.Admin || !signed.Managed(s.member.Self()) {
+	if !permit.Author.Admin || !signed.IsManaged(s.member.Self()) {
 		return nil, fault.New(fault.Denied, "only an admin can add a store, and only on a managed machine")
 	}
 

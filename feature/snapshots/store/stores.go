@@ -187,7 +187,7 @@ func (s *Stores) FillReport(r *snapshotv1.Report) {
 		if st.lastScan.IsZero() && st.problem == nil {
 			continue
 		}
-		report := &snapshotv1.StoreReport{Problem: member.Reason(st.problem), ControllerCopy: st.newestCopy}
+		report := &snapshotv1.StoreReport{Problem: member.ErrorText(st.problem), ControllerCopy: st.newestCopy}
 		for _, repositoryName := range slices.Sorted(maps.Keys(st.repositories)) {
 			report.Holdings = append(report.Holdings, st.repositories[repositoryName].currentHoldingsLocked()...)
 		}

@@ -24,7 +24,7 @@ var (
 	// errMissing is wrapped in the error for a repository or a snapshot that should exist.
 	errMissing = errors.New("it is missing")
 	// errNoSample fails a verification without meaning that anything is damaged.
-	errNoSample = errors.New(member.NoSample + ": the files that the machine has picked were changing, or are excluded")
+	errNoSample = errors.New(member.NoSamplePrefix + ": the files that the machine has picked were changing, or are excluded")
 )
 
 // runVerification checks all data of the repository, restores samples of the last backup of each
@@ -149,12 +149,12 @@ func (repo repository) lockForVerification(ctx context.Context, wait bool) (_ co
 // failedVerification turns an error into a result. It distinguishes damaged backups from a
 // verification that could not be carried out.
 func failedVerification(err error) *snapshotv1.Verification {
-	damaged := errors.Is(err, restic.ErrFailed) || errors.Is(err, restic.ErrDiffers) || errors.Is(err, errMissing)
+	damaged := errors.Is(err, restic.ErrFailed) || errors.Is(err, restic.ErrSampleDiffers) || errors.Is(err, errMissing)
 	if damaged {
 		err = fault.New(fault.Conflict, "the backups are damaged: %.160s", shortenHashes(err)).Try(member.DamageHint)
 	}
 
-	result := &snapshotv1.Verification{Error: member.Reason(err), Damaged: damaged}
+	result := &snapshotv1.Verification{Error: member.ErrorText(err), Damaged: damaged}
 	if member.IsUnreadable(result) {
 		result.Failures = 1
 	}
@@ -225,7 +225,7 @@ func (repo repository) checkAndPrune(ctx context.Context, r restic.Repository, l
 	removeErr := repo.removeRuns(ctx, r, toRemove)
 	if err := cmp.Or(removeErr, repo.adoptSnapshots(ctx, r, ledger)); err != nil {
 		for _, result := range results {
-			result.Error = cmp.Or(result.GetError(), member.NotPruned+": "+member.Reason(err))
+			result.Error = cmp.Or(result.GetError(), member.NotPrunedPrefix+": "+member.ErrorText(err))
 		}
 	}
 	return results, nil

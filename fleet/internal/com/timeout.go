@@ -9,7 +9,7 @@ import (
 
 const (
 	// Timeout is how long a call to Windows may take. It equals WMI's own limit for connecting.
-	Patience = 2 * time.Minute
+	Timeout = 2 * time.Minute
 	// maxRunning limits the calls of one name that have not returned, since each of them holds a
 	// thread.
 	maxRunning = 3
@@ -41,7 +41,7 @@ func addRunning(name string, delta int) bool {
 // WithTimeout returns the result of call, or os.ErrDeadlineExceeded after Timeout. A call that has
 // timed out goes on in the background. While three calls of the same name are still running, the
 // next one fails at once.
-func Timed[T any](name string, call func() (T, error)) (T, error) {
+func WithTimeout[T any](name string, call func() (T, error)) (T, error) {
 	var value, zero T
 	if !addRunning(name, 1) {
 		return zero, timeoutError{}
@@ -58,7 +58,7 @@ func Timed[T any](name string, call func() (T, error)) (T, error) {
 	select {
 	case err := <-done:
 		return value, err
-	case <-time.After(Patience):
+	case <-time.After(Timeout):
 		return zero, timeoutError{}
 	}
 }
@@ -66,7 +66,7 @@ func Timed[T any](name string, call func() (T, error)) (T, error) {
 type timeoutError struct{}
 
 func (timeoutError) Error() string {
-	return fmt.Sprintf("no answer in %.0f minutes; if this lasts, restart the machine", Patience.Minutes())
+	return fmt.Sprintf("no answer in %.0f minutes; if this lasts, restart the machine", Timeout.Minutes())
 }
 
 func (timeoutError) Unwrap() error { return os.ErrDeadlineExceeded }

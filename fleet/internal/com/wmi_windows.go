@@ -29,7 +29,7 @@ const maxInstances = 2000
 // fs.ErrPermission where the process may not ask, and os.ErrDeadlineExceeded where
 // the class's provider hangs.
 func Instances(namespace, class string, properties ...string) ([]map[string]any, error) {
-	all, err := Timed(class, func() ([]map[string]any, error) { return queryInstances(namespace, class, properties) })
+	all, err := WithTimeout(class, func() ([]map[string]any, error) { return queryInstances(namespace, class, properties) })
 	if err != nil {
 		return nil, fmt.Errorf("ask WMI for %s: %w", class, err)
 	}

@@ -40,7 +40,7 @@ func Command(ctx context.Context, out io.Writer, path, args string, env ...strin
 // profile, it is outside System32, so 32-bit programs find it too.
 func SystemTemp() (string, error) {
 	dir := winsys.SystemFile(`..\SystemTemp`)
-	access, err := winsys.Private("")
+	access, err := winsys.PrivateAccess("")
 	if err == nil {
 		err = windows.CreateDirectory(windows.StringToUTF16Ptr(dir), access)
 	}

@@ -17,7 +17,7 @@ type Folders struct {
 }
 
 // DefaultFolders returns the folders of this machine.
-func UsualFolders() Folders {
+func DefaultFolders() Folders {
 	// If these calls fail, the resulting paths name no drive, and TrustedFile refuses them.
 	programData, _ := windows.KnownFolderPath(windows.FOLDERID_ProgramData, 0)
 	programFiles, _ := windows.KnownFolderPath(windows.FOLDERID_ProgramFiles, 0)

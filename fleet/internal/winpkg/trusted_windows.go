@@ -63,7 +63,7 @@ func TrustedFile(path string, isProgram bool) (string, error) {
 				rights &^= windows.DELETE // a drive cannot be renamed
 			}
 
-			if err := OnlyAdministrators(current, rights); err != nil {
+			if err := CheckAdminsOnly(current, rights); err != nil {
 				return "", err
 			}
 			if isRoot {
@@ -96,7 +96,7 @@ func resolvePath(path string) (string, error) {
 
 // CheckAdminsOnly returns an ExposedError if anybody but an administrator owns a file, or has one
 // of the given rights on it.
-func OnlyAdministrators(path string, rights windows.ACCESS_MASK) error {
+func CheckAdminsOnly(path string, rights windows.ACCESS_MASK) error {
 	sd, err := windows.GetNamedSecurityInfo(path, windows.SE_FILE_OBJECT, windows.OWNER_SECURITY_INFORMATION|windows.DACL_SECURITY_INFORMATION)
 	if err != nil {
 		return &os.PathError{Op: "read the access list of", Path: path, Err: err}

@@ -106,7 +106,7 @@ func Disks() iter.Seq[Disk] {
 
 // Query sends a control code and its input to the disk, and returns an answer of at most maxSize
 // bytes. An answer of less than minSize bytes is an error.
-func (d Disk) Ask(code uint32, input []byte, minSize, maxSize int) ([]byte, error) {
+func (d Disk) Query(code uint32, input []byte, minSize, maxSize int) ([]byte, error) {
 	buffer := make([]byte, max(maxSize, len(input)))
 	n := uint32(0)
 	var in *byte

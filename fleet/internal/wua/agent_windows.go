@@ -97,7 +97,7 @@ func (b *batch) readUpdate(o *ole.IDispatch) Update {
 	u := Update{
 		ID: b.getString(b.getObject(o, "Identity"), "UpdateID"), Title: b.getString(o, "Title"), Severity: b.getString(o, "MsrcSeverity"),
 		Optional: b.getBool(o, "BrowseOnly") || b.getInt(o, "DeploymentAction") == optionalInstallation,
-		Staged:   b.getBool(o, "RebootRequired"), Licensed: !b.getBool(o, "EulaAccepted"), Removable: b.getBool(o, "IsUninstallable"),
+		Staged:   b.getBool(o, "RebootRequired"), NeedsLicence: !b.getBool(o, "EulaAccepted"), Removable: b.getBool(o, "IsUninstallable"),
 	}
 
 	articles := b.getObject(o, "KBArticleIDs")
@@ -184,7 +184,7 @@ func (a *Agent) runOperation(ctx context.Context, u Update, createMethod, operat
 		if operation != "Download" {
 			b.setProperty(worker, "AllowSourcePrompts", false)
 			b.setProperty(worker, "ForceQuiet", true)
-		} else if u.Licensed {
+		} else if u.NeedsLicence {
 			b.call(update, "AcceptEula")
 		}
 
@@ -231,7 +231,7 @@ func (*Agent) RebootRequired() bool {
 // queryFlag returns a boolean property of a new object of class. It returns false if the agent does
 // not answer, and leaves it to the next operation to report that.
 func queryFlag(class, property string) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), com.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), com.Timeout)
 	defer cancel()
 	value, _ := runBatch(ctx, func(b *batch) bool { return b.getBool(b.releaseLater(com.Create(class)), property) })
 	return value

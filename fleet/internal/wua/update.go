@@ -23,8 +23,8 @@ type Update struct {
 	// Staged is true if the update is installed, but needs a reboot to finish.
 	Staged bool
 	// NeedsLicence is true if the update has licence terms that nobody has accepted yet.
-	Licensed  bool
-	Removable bool
+	NeedsLicence bool
+	Removable    bool
 }
 
 // These are the GUIDs of two WSUS classifications, which appear in Update.Categories.
@@ -38,7 +38,7 @@ func (u Update) hasCategory(category string) bool {
 }
 
 // IsFeature reports whether u is a feature update, which installs another release of Windows.
-func (u Update) Feature() bool { return u.hasCategory(Upgrades) }
+func (u Update) IsFeature() bool { return u.hasCategory(Upgrades) }
 
 // Name returns the update's article, such as "KB5034441", or its ID if it has no article.
 //
@@ -46,7 +46,7 @@ func (u Update) Feature() bool { return u.hasCategory(Upgrades) }
 // release's monthly update. An admin who names that article for a fleet does not mean to upgrade
 // the older machines.
 func (u Update) Name() string {
-	if len(u.Articles) == 0 || u.Optional && u.Feature() {
+	if len(u.Articles) == 0 || u.Optional && u.IsFeature() {
 		return strings.ToLower(u.ID)
 	}
 	return "KB" + u.Articles[0]
@@ -54,7 +54,7 @@ func (u Update) Name() string {
 
 // IsSecurity reports whether u is a security update. Defender's signatures, which change several
 // times a day, do not count.
-func (u Update) Security() bool { return u.hasCategory(SecurityUpdates) || u.urgency() != "" }
+func (u Update) IsSecurity() bool { return u.hasCategory(SecurityUpdates) || u.urgency() != "" }
 
 // urgency returns the severity in the inventory's terms, or "" if the update has none.
 func (u Update) urgency() string {
@@ -63,13 +63,13 @@ func (u Update) urgency() string {
 
 // IsPending reports whether u is yet to be installed, and would be installed without being asked
 // for by name. That excludes optional updates and other releases of Windows.
-func (u Update) Waits() bool { return !u.Optional && !u.Staged && !u.Feature() }
+func (u Update) IsPending() bool { return !u.Optional && !u.Staged && !u.IsFeature() }
 
 // Pending returns the pending updates in the inventory's form, with the title as the version.
 func Pending(all []Update) (out []*fleetv1.PendingUpdate) {
 	for _, u := range all {
-		if u.Waits() {
-			out = append(out, &fleetv1.PendingUpdate{Name: u.Name(), Available: u.Title, Security: u.Security(), Urgency: u.urgency()})
+		if u.IsPending() {
+			out = append(out, &fleetv1.PendingUpdate{Name: u.Name(), Available: u.Title, Security: u.IsSecurity(), Urgency: u.urgency()})
 		}
 	}
 	return out

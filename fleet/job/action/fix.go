@@ -19,7 +19,7 @@ import (
 // checkFix validates the arguments of posture.fix, which are IDs of checks.
 func checkFix(a *jobv1.Action) error {
 	for _, id := range a.GetArgs() {
-		if err := posture.CanFix(id); err != nil {
+		if err := posture.CheckFixable(id); err != nil {
 			return err
 		}
 	}
@@ -52,7 +52,7 @@ func (m machine) fixPosture(ctx context.Context, c job.Call) error {
 func (m machine) fixCheck(ctx context.Context, c job.Call, before *fleetv1.PostureCheck, inv *fleetv1.Inventory) error {
 	id := before.GetId()
 	switch {
-	case id == posture.FirewallDrift && posture.Filters(inv.GetFirewall()): // the earlier rules may be known only to the node
+	case id == posture.FirewallDrift && posture.FiltersPackets(inv.GetFirewall()): // the earlier rules may be known only to the node
 		return m.acceptFirewall(ctx, c)
 	case before.GetState() == fleetv1.PostureState_POSTURE_STATE_UNKNOWN:
 		return fmt.Errorf("left alone, since its state is unknown: %s", before.GetReason())
@@ -87,7 +87,7 @@ func (m machine) fixCheck(ctx context.Context, c job.Call, before *fleetv1.Postu
 // acceptFirewall records the current firewall rules as the baseline for the drift check.
 func (m machine) acceptFirewall(ctx context.Context, c job.Call) error {
 	f := m.Posture(ctx).GetInventory().GetFirewall()
-	if !posture.Filters(f) {
+	if !posture.FiltersPackets(f) {
 		return errors.New("the firewall is off, so there are no rules to accept")
 	}
 

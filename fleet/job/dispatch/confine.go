@@ -89,7 +89,7 @@ func (q *query) redactForReader(v *jobView, concerned []*machine) {
 	}
 
 	// Even without such a machine, the job's scope may name or cover a hidden customer.
-	if v.isOwner || (!v.hasHiddenCustomer && !q.mesh.roster.Hidden(q.reader, reachOf(v.Manifest))) {
+	if v.isOwner || (!v.hasHiddenCustomer && !q.mesh.roster.CoversHiddenCustomer(q.reader, reachOf(v.Manifest))) {
 		return
 	}
 	q.withholdManifest(v)
@@ -154,9 +154,9 @@ func (q *query) hiddenNamesakeOn(ctx context.Context, name string) (ids []string
 
 // reachOf returns the devices and groups that a job's scope can reach. It assumes that a filter may
 // name any customer.
-func reachOf(m *jobv1.Manifest) fleet.Reach {
+func reachOf(m *jobv1.Manifest) fleet.Targets {
 	s := m.GetScope()
-	reach := fleet.Reach{IDs: slices.Clone(s.GetDevices()), Groups: fleet.GroupsOf(s), All: s.GetAll(), Author: fleet.Scope{All: true}, Signed: m.GetCreated()}
+	reach := fleet.Targets{IDs: slices.Clone(s.GetDevices()), Groups: fleet.GroupsOf(s), All: s.GetAll(), Author: fleet.Scope{All: true}, Signed: m.GetCreated()}
 	for i, id := range reach.IDs {
 		if len(id) == fleet.SourceIDLength { // a source, such as a broker, is looked up by its own device ID
 			reach.IDs[i] = fleet.DeviceID(id, "")

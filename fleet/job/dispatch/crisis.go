@@ -18,7 +18,7 @@ type crisis struct {
 }
 
 func crisesIn(roster *fleet.Roster) (out []crisis) {
-	for _, doc := range roster.OfKind(fleet.CrisisDocument) {
+	for _, doc := range roster.DocumentsOfKind(fleet.CrisisDocument) {
 		c := crisis{&crisisv1.Declaration{}, doc}
 		_ = proto.Unmarshal(doc.GetBody(), c.Declaration) // an unreadable declaration has no essential jobs
 		out = append(out, c)

@@ -166,7 +166,7 @@ func (m *mesh) publishRoster() {
 		for _, one := range m.machines {
 			r.Machines = append(r.Machines, one.listed())
 		}
-		c.roster.Store(fleet.NewRoster(r).With(fleet.NewAgentless(&fleetv1.AgentlessDevices{Readers: []*fleetv1.Reader{{Name: "ann", Machines: []string{broker}}}})))
+		c.roster.Store(fleet.NewRoster(r).WithAgentless(fleet.NewAgentless(&fleetv1.AgentlessDevices{Readers: []*fleetv1.Reader{{Name: "ann", Machines: []string{broker}}}})))
 	}
 }
 

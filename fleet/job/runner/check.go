@@ -82,13 +82,13 @@ func (r *Runner) publishChecks() {
 		if line := failureMessage(res); line != "" {
 			lines[name] = line
 		}
-		samples = append(samples, fleet.Sample{Name: series.CheckStatus, Thing: name, Value: float64(res.GetExit())})
+		samples = append(samples, fleet.Sample{Name: series.CheckStatus, LabelValue: name, Value: float64(res.GetExit())})
 		if value, ok := checkValue(string(res.GetStdout())); ok {
-			samples = append(samples, fleet.Sample{Name: series.CheckValue, Thing: name, Value: value})
+			samples = append(samples, fleet.Sample{Name: series.CheckValue, LabelValue: name, Value: value})
 		}
 	}
 
-	slices.SortStableFunc(samples, func(a, b fleet.Sample) int { return strings.Compare(a.Thing, b.Thing) })
+	slices.SortStableFunc(samples, func(a, b fleet.Sample) int { return strings.Compare(a.LabelValue, b.LabelValue) })
 	r.samples.Store(&samples)
 	r.complaints.Store(&lines)
 }

@@ -63,7 +63,7 @@ func (r *Runner) startWork(user User, work *jobv1.Work, variables []string, mark
 	return p, nil
 }
 
-func folderOf(mark string) string { return winsys.Temporary("job-" + mark) }
+func folderOf(mark string) string { return winsys.TempPath("job-" + mark) }
 
 // removeFiles removes a run's folder. Files that a virus scanner still has open stay until the node
 // restarts.
@@ -88,7 +88,7 @@ func (p *process) writeRunFiles(files map[string][]byte) error {
 	if err != nil {
 		return err
 	}
-	access, err := winsys.Private("(A;OICI;GRGX;;;" + user.User.Sid.String() + ")")
+	access, err := winsys.PrivateAccess("(A;OICI;GRGX;;;" + user.User.Sid.String() + ")")
 	if err != nil {
 		return err
 	}

@@ -91,8 +91,8 @@ func (m *memory) Close() error {
 // memoryFile returns a temporary file that is deleted with its last handle, and cannot be opened by
 // its name.
 func memoryFile(name string) (*os.File, error) {
-	path := winsys.Temporary(name + "-" + rand.Text())
-	access, err := winsys.Private("")
+	path := winsys.TempPath(name + "-" + rand.Text())
+	access, err := winsys.PrivateAccess("")
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +135,7 @@ func stopEventName(mark string) *uint16 {
 // newStopEvent creates the event that asks an action to end, and fails if it already exists. Any
 // user may wait for the event.
 func newStopEvent(mark string) (windows.Handle, error) {
-	access, err := winsys.Private(fmt.Sprintf("(A;;%#x;;;WD)", windows.SYNCHRONIZE))
+	access, err := winsys.PrivateAccess(fmt.Sprintf("(A;;%#x;;;WD)", windows.SYNCHRONIZE))
 	if err != nil {
 		return 0, err
 	}

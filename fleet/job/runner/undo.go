@@ -162,10 +162,10 @@ func (a *attempt) firewallStaysClosed(ctx context.Context, check FirewallCheck) 
 // empty on success; otherwise Lack describes the problem.
 func (a *attempt) checkReachability(ctx context.Context) (probation.Reading, error) {
 	if !a.cfg.Reachable(ctx, a.probingNodes()...) {
-		return probation.Reading{Lack: "could not be reached", Silent: true}, nil
+		return probation.Reading{Problem: "could not be reached", Silent: true}, nil
 	}
 	if !a.firewallPasses(ctx, a.firewallCheck) {
-		return probation.Reading{Lack: "could not be reached through its firewall", Silent: true}, nil
+		return probation.Reading{Problem: "could not be reached through its firewall", Silent: true}, nil
 	}
 	return probation.Reading{}, nil
 }

@@ -13,7 +13,7 @@ type Case struct {
 }
 
 // InitialLink returns the link as it is when a session starts.
-func (c Case) Before() Link {
+func (c Case) InitialLink() Link {
 	link := c.Link
 	if c.Falls {
 		link.Mbit *= 10

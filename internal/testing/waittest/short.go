@@ -28,7 +28,7 @@ func Rounds[N any](short, long N) N {
 // SetMinParallel lets at least n parallel tests run at a time, where go test would run one for each
 // processor. It is for packages whose tests mostly wait. TestMain calls it before the flags are
 // parsed, so that -parallel on the command line still overrides it.
-func Together(n int) {
+func SetMinParallel(n int) {
 	if err := flag.Set("test.parallel", strconv.Itoa(max(n, runtime.GOMAXPROCS(0)))); err != nil {
 		panic(err) // not called from a test program
 	}

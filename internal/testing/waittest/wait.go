@@ -52,7 +52,7 @@ func Next[T any](t testing.TB, description string, c <-chan T) T {
 // Choose a limit that is far more than the operation needs on an idle machine, and that a fault
 // would reach by waiting for a timer, such as the 5 s after which a lost handshake is sent again. A
 // busy machine slows only some attempts, whereas a fault slows all of them.
-func Soon(t testing.TB, limit time.Duration, do func() time.Duration) {
+func FasterThan(t testing.TB, limit time.Duration, do func() time.Duration) {
 	t.Helper()
 	for range 5 {
 		took := do()

@@ -39,7 +39,7 @@ func Kind() kind.Kind {
 				kind.MaxDevices(),
 			}, kind.TLSOptions(), []*agentlessv1.Option{kind.Timeout()}),
 		},
-		Class: "vm", Timeout: cloud.Timeout, Overruns: true,
+		Class: "vm", Timeout: cloud.Timeout, MayOverrun: true,
 		Hosts: func(s kind.Source) (hosts []string, _ error) {
 			for _, name := range []string{"ec2", "monitoring"} {
 				serviceURL, err := endpointURL(s, name)
@@ -158,14 +158,14 @@ func (a *region) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, e
 
 	a.detailedMonitoring = detailed
 	if err := a.readStatusChecks(ctx); err != nil {
-		r.Unread("status_checks", err)
+		r.MarkUnread("status_checks", err)
 	}
 	if err := a.readTypes(ctx, list); err != nil {
-		r.Unread("instance_types", err)
+		r.MarkUnread("instance_types", err)
 	}
 	portsByGroup, err := a.readOpenPorts(ctx)
 	if err != nil {
-		r.Unread("security_groups", err)
+		r.MarkUnread("security_groups", err)
 	}
 
 	for n := range list {
@@ -209,7 +209,7 @@ func parseInstance(item *cloud.Element) cloud.Instance {
 	case "shutting-down":
 		i.State = cloud.Stopping
 	default:
-		i.Fault = cloud.Unlisted("its state", state)
+		i.Fault = cloud.UnknownValueText("its state", state)
 	}
 
 	// Any reason for a stop other than these means that AWS itself has stopped the instance.
@@ -258,7 +258,7 @@ func (a *region) readStatusChecks(ctx context.Context) error {
 			case "impaired":
 				c.fault = cmp.Or(c.fault, "its "+check[1]+" status check fails")
 			default:
-				c.warning = cmp.Or(c.warning, cloud.Unlisted("its "+check[1]+" status check", status))
+				c.warning = cmp.Or(c.warning, cloud.UnknownValueText("its "+check[1]+" status check", status))
 			}
 		}
 		all[item.Text("instanceId")] = c

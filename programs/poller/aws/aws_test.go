@@ -97,7 +97,7 @@ func TestContract(t *testing.T) {
 	kindtest.Run(t, byURL, kindtest.Device{Target: newFake(t, instance("i-1", "running", "")).url, Secret: file})
 }
 
-func TestBadReplies(t *testing.T) { cloudtest.BadReplies(t, Kind(), at) }
+func TestBadReplies(t *testing.T) { cloudtest.CheckBadReplies(t, Kind(), at) }
 
 // Nothing is dialled here.
 func TestOnlyTheRegionsHostsOrTheEndpointMayBeDialled(t *testing.T) {
@@ -134,9 +134,9 @@ func TestWhatIsAnOutage(t *testing.T) {
 	f.say("DescribeInstanceStatus", "<instanceStatusSet><item><instanceId>i-5</instanceId><systemStatus><status>impaired</status></systemStatus></item></instanceStatusSet>")
 	a := cloudtest.Open(t, Kind(), at(f.url))
 	for range 2 {
-		a.Online()
+		a.ExpectOnline()
 		for n, want := range []string{"stopped", "stopped", "offline: AWS has stopped it: Server.Spot", "online", "offline: its system status check fails", "unknown", `offline: its state is "resting"`} {
-			a.Expect(fmt.Sprint("i-", n+1), want)
+			a.ExpectState(fmt.Sprint("i-", n+1), want)
 		}
 		f.say("DescribeInstanceStatus", "!InternalError") // which is no recovery
 	}
@@ -154,7 +154,7 @@ func TestPagesThrottlingAndExpiry(t *testing.T) {
 		return map[string]string{"a+/=": reservations() + "<nextToken>b</nextToken>", "b": reservations(instance("i-2", "running", ""))}[p.Get("NextToken")]
 	})
 	a := cloudtest.Open(t, Kind(), at(f.url))
-	a.Online()
+	a.ExpectOnline()
 	for inside, want := range map[string]string{
 		reservations() + "<nextToken>again</nextToken>": "in a circle",
 		"":                       "malformed",
@@ -164,14 +164,14 @@ func TestPagesThrottlingAndExpiry(t *testing.T) {
 		"!" + secretKey:          "with [secret]",
 	} {
 		f.say("DescribeInstances", inside)
-		a.Offline(want)
-		a.Expect("i-2", "online") // which the scheduler shows as unknown; it has not vanished
+		a.ExpectOffline(want)
+		a.ExpectState("i-2", "online") // which the scheduler shows as unknown; it has not vanished
 	}
 	f.say("DescribeInstances", "!Odd")
-	a.Fails(a.Order("i-1", cloud.Off), "with Odd ([secret])")
+	a.ExpectFailure(a.Order("i-1", cloud.Off), "with Odd ([secret])")
 	f.say("DescribeInstances", "<reservationSet/>")
-	a.Online()
-	a.Expect("i-2", "unknown: its provider no longer lists it")
+	a.ExpectOnline()
+	a.ExpectState("i-2", "unknown: its provider no longer lists it")
 }
 
 func TestAPartThatIsDeniedIsSaidOnceAndLosesOnlyItself(t *testing.T) {
@@ -182,16 +182,16 @@ func TestAPartThatIsDeniedIsSaidOnceAndLosesOnlyItself(t *testing.T) {
 	}
 	a := cloudtest.Open(t, Kind(), at(f.url))
 	for range 2 {
-		r := a.Online()
+		r := a.ExpectOnline()
 		if unread := cloudtest.Unread(r); strings.Count(unread, "access denied") != 4 || !strings.Contains(unread, "allow cloudwatch:GetMetricData") || kindtest.Values(r)[series.BilledCalls] != 0 {
 			t.Errorf("the source says %q and has %v", unread, kindtest.Values(r))
 		}
-		if m := a.Expect("i-2", "online"); m.GetVm().GetOpenPortsKnown() || len(m.GetUnread()) > 0 || m.GetVm().GetSize() != "t3.micro" {
+		if m := a.ExpectState("i-2", "online"); m.GetVm().GetOpenPortsKnown() || len(m.GetUnread()) > 0 || m.GetVm().GetSize() != "t3.micro" {
 			t.Errorf("it is %v", m.Inventory)
 		}
 	}
 	f.say("DescribeSecurityGroups", "<securityGroupInfo/>")
-	a.Online()
+	a.ExpectOnline()
 	if a.Machine("i-1").GetVm().GetOpenPortsKnown() || f.count("GetMetricData") != 1 {
 		t.Errorf("a group that is not listed counts as closed, or CloudWatch was asked %d times", f.count("GetMetricData"))
 	}
@@ -230,7 +230,7 @@ func TestLatePointsLeaveNoGapsAndAreCounted(t *testing.T) {
 		f.mu.Lock()
 		now = began.Add(time.Duration(minute) * time.Minute)
 		f.mu.Unlock()
-		billed, values := kindtest.Values(a.Online())[series.BilledCalls], a.Machine("i-1").Values
+		billed, values := kindtest.Values(a.ExpectOnline())[series.BilledCalls], a.Machine("i-1").Values
 		switch {
 		case minute < 140 && (values[series.CPUUsed] != 0.4 || values[series.DiskRead] != float64(100+minute/5*5-15)):
 			t.Fatalf("minute %d has %v", minute, values)
@@ -242,7 +242,7 @@ func TestLatePointsLeaveNoGapsAndAreCounted(t *testing.T) {
 	}
 	without := at(f.url)
 	without.Options["no-cloudwatch"] = "true"
-	if billed, has := kindtest.Values(cloudtest.Open(t, Kind(), without).Online())[series.BilledCalls]; billed != 0 || !has || f.count("GetMetricData") != 36 {
+	if billed, has := kindtest.Values(cloudtest.Open(t, Kind(), without).ExpectOnline())[series.BilledCalls]; billed != 0 || !has || f.count("GetMetricData") != 36 {
 		t.Errorf("%v billed metrics without CloudWatch, and %d calls", billed, f.count("GetMetricData"))
 	}
 }
@@ -264,7 +264,7 @@ func TestManyInstancesAreAskedAboutInBatches(t *testing.T) {
 			"</member></Timestamps><Values><member>6000</member></Values></member></MetricDataResults></GetMetricDataResult>"
 	})
 	a := cloudtest.Open(t, Kind(), at(f.url))
-	if unread := cloudtest.Unread(a.Online()); unread != "" || a.Machine("i-100").Values[series.NetworkReceived] != 100 || f.count("GetMetricData") != 4 {
+	if unread := cloudtest.Unread(a.ExpectOnline()); unread != "" || a.Machine("i-100").Values[series.NetworkReceived] != 100 || f.count("GetMetricData") != 4 {
 		t.Errorf("%q, %v after %d calls", unread, a.Machine("i-100").Values, f.count("GetMetricData"))
 	}
 }

@@ -111,9 +111,9 @@ func (a *region) Measure(ctx context.Context, r *kind.Reading, running []cloud.I
 	}
 
 	if w.lastErr != nil {
-		r.Unread("cloudwatch", fmt.Errorf("%w, or set --no-cloudwatch", w.lastErr))
+		r.MarkUnread("cloudwatch", fmt.Errorf("%w, or set --no-cloudwatch", w.lastErr))
 	}
-	r.Found("CloudWatch is asked for up to %d metrics an hour, which AWS charges for.", metricsPerHour)
+	r.AddFinding("CloudWatch is asked for up to %d metrics an hour, which AWS charges for.", metricsPerHour)
 	return values
 }
 
@@ -156,21 +156,21 @@ func (w *cloudWatch) fetchPoints(ctx context.Context, queries []query, detailed 
 	}
 
 	var statusErr error
-	err := cloud.Pages(func(token string) (int, string, error) {
+	err := cloud.ForEachPage(func(token string) (int, string, error) {
 		if token != "" {
 			params.Set("NextToken", token)
 		}
 		response, err := w.callWithRetry(ctx, "GetMetricData", params)
-		page := response.One("GetMetricDataResult")
+		page := response.First("GetMetricDataResult")
 		if page == nil {
-			return 0, "", cmp.Or(err, cloud.Malformed("AWS"))
+			return 0, "", cmp.Or(err, cloud.MalformedError("AWS"))
 		}
 
 		w.billed = append(w.billed, billedCall{at: now, metrics: len(queries)})
 		results := page.All("MetricDataResults/member")
 		for _, result := range results {
 			if status := result.Text("StatusCode"); status != "" && status != "Complete" && status != "PartialData" {
-				statusErr = fmt.Errorf("CloudWatch answers %.40s for some metrics; check the IAM policy", w.Quote(status))
+				statusErr = fmt.Errorf("CloudWatch answers %.40s for some metrics; check the IAM policy", w.Sanitise(status))
 			}
 			q, known := byID[result.Text("Id")]
 			times := result.Texts("Timestamps/member")

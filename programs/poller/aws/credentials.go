@@ -15,7 +15,7 @@ import (
 // name is empty, it takes the profile "default", or else the only profile with keys. No error
 // quotes the file.
 func readCredentials(file []byte, name string) (credentials.Credentials, error) {
-	profiles := readProfiles(string(textfile.ByMark(file)))
+	profiles := readProfiles(string(textfile.DecodeLenient(file)))
 	profile := profiles[cmp.Or(name, "default")]
 	if name == "" && !hasCredentials(profile) {
 		found := 0

@@ -109,7 +109,7 @@ func (m machine) Fits(ctx context.Context, want cloud.Size) (bool, error) {
 	switch {
 	case cloud.CodeOf(err) == "UnauthorizedOperation":
 		// the type cannot be checked, so the resize itself fails if it does not fit
-	case cloud.CodeOf(err) == "InvalidInstanceType", err == nil && response.One("instanceTypeSet/item") == nil:
+	case cloud.CodeOf(err) == "InvalidInstanceType", err == nil && response.First("instanceTypeSet/item") == nil:
 		return false, fmt.Errorf("the region has no instance type %.40q; check --to", want.Type)
 	case err != nil:
 		return false, err

@@ -52,7 +52,7 @@ func TestAgainstMoto(t *testing.T) {
 		call(admin.ec2, "AuthorizeSecurityGroupIngress", "GroupId="+group+strings.ReplaceAll("&"+rule, "&", "&IpPermissions.1."))
 	}
 	const run = "ImageId=ami-12c6146b&MinCount=1&MaxCount=1&InstanceType=t3.micro"
-	web := call(admin.ec2, "RunInstances", run+"&SecurityGroupId.1="+group+"&TagSpecification.1.ResourceType=instance&TagSpecification.1.Tag.1.Key=Name&TagSpecification.1.Tag.1.Value=Web 1").One("instancesSet/item")
+	web := call(admin.ec2, "RunInstances", run+"&SecurityGroupId.1="+group+"&TagSpecification.1.ResourceType=instance&TagSpecification.1.Tag.1.Key=Name&TagSpecification.1.Tag.1.Value=Web 1").First("instancesSet/item")
 	id, nameless := web.Text("instanceId"), call(admin.ec2, "RunInstances", run).Text("instancesSet/item/instanceId")
 	for metric, value := range map[string]string{"CPUUtilization": "25", "NetworkIn": "3000", "NetworkOut": "6000", "EBSReadBytes": "9000", "EBSWriteBytes": "300"} {
 		point := "&MetricName=" + metric + "&Value=" + value + "&Dimensions.member.1.Name=InstanceId&Dimensions.member.1.Value=" + id + "&Timestamp=" + time.Now().UTC().Add(-9*time.Minute).Format(time.RFC3339)
@@ -60,10 +60,10 @@ func TestAgainstMoto(t *testing.T) {
 	}
 
 	a := cloudtest.Open(t, Kind(), device)
-	if r := a.Online(); cloudtest.Unread(r) != "" || kindtest.Values(r)[series.BilledCalls] != 10 {
+	if r := a.ExpectOnline(); cloudtest.Unread(r) != "" || kindtest.Values(r)[series.BilledCalls] != 10 {
 		t.Errorf("%q, %v", cloudtest.Unread(r), kindtest.Values(r))
 	}
-	m := a.Expect(id, "online")
+	m := a.ExpectState(id, "online")
 	vm, nic := m.GetVm(), m.GetInterfaces()[0]
 	got := fmt.Sprintln(m.Name, vm.GetSize(), m.GetHardware().GetCores(), m.GetHardware().GetMemoryBytes()>>20, vm.GetZone(), vm.GetOpenPorts(), vm.GetOpenPortsKnown(), m.Address, nic.GetMac(), len(nic.GetAddresses()))
 	if want := fmt.Sprintln("Web 1 t3.micro 2 1024 eu-west-1a [tcp/22 udp/500-600] true", web.Text("privateIpAddress"), web.Text("networkInterfaceSet/item/macAddress"), 2); got != want {
@@ -76,25 +76,25 @@ func TestAgainstMoto(t *testing.T) {
 		t.Errorf("%v, and the other is %v", m.Values, other)
 	}
 
-	a.Fails(a.Order(id, cloud.Resize, "--size=t3.large"), "--stop")
-	a.Fails(a.Order(id, cloud.Resize, "--cpus=4", "--stop=true"), "give --to")
-	a.Fails(a.Order(id, cloud.Resize, "--size=t3.gigantic", "--stop=true"), "has no instance type")
-	a.Fails(a.Order(id, cloud.Resize, "--size=t4g.micro", "--stop=true"), "another processor architecture")
-	a.Does(a.Order(id, cloud.Resize, "--size=t3.large", "--stop=true"), "from t3.micro to t3.large, and started again")
-	a.Does(a.Order(id, cloud.Reset), "asks the operating system to reboot")
-	a.Does(a.Order(id, cloud.Tag, "env=a b&c", "backup", "--remove=Name"), "Tags set: 2. Tags removed: 1.")
-	a.Online() // since it has lost its name
-	a.Does(a.Order(id, cloud.Shutdown), "has shut down")
-	a.Does(a.Order(nameless, cloud.Off), "switched off")
-	a.Online()
+	a.ExpectFailure(a.Order(id, cloud.Resize, "--size=t3.large"), "--stop")
+	a.ExpectFailure(a.Order(id, cloud.Resize, "--cpus=4", "--stop=true"), "give --to")
+	a.ExpectFailure(a.Order(id, cloud.Resize, "--size=t3.gigantic", "--stop=true"), "has no instance type")
+	a.ExpectFailure(a.Order(id, cloud.Resize, "--size=t4g.micro", "--stop=true"), "another processor architecture")
+	a.ExpectSuccess(a.Order(id, cloud.Resize, "--size=t3.large", "--stop=true"), "from t3.micro to t3.large, and started again")
+	a.ExpectSuccess(a.Order(id, cloud.Reset), "asks the operating system to reboot")
+	a.ExpectSuccess(a.Order(id, cloud.Tag, "env=a b&c", "backup", "--remove=Name"), "Tags set: 2. Tags removed: 1.")
+	a.ExpectOnline() // since it has lost its name
+	a.ExpectSuccess(a.Order(id, cloud.Shutdown), "has shut down")
+	a.ExpectSuccess(a.Order(nameless, cloud.Off), "switched off")
+	a.ExpectOnline()
 	const events = "[size t3.micro -> t3.large tag Name=Web 1 removed tag backup added tag env=a b&c added state running -> stopped]"
-	if m = a.Expect(id, "stopped"); fmt.Sprint(m.Events) != events || m.GetHardware().GetMemoryBytes() != 8<<30 {
+	if m = a.ExpectState(id, "stopped"); fmt.Sprint(m.Events) != events || m.GetHardware().GetMemoryBytes() != 8<<30 {
 		t.Errorf("%q, %v", m.Events, m.GetHardware())
 	}
-	a.Does(a.Order(id, cloud.On), "started")
+	a.ExpectSuccess(a.Order(id, cloud.On), "started")
 	call(admin.ec2, "TerminateInstances", "InstanceId.1="+nameless)
-	a.Online()
-	a.Expect(id, "online")
-	a.Expect(nameless, "stopped: it is terminated")
-	a.Fails(a.Order(nameless, cloud.On), "terminated, so nothing was sent")
+	a.ExpectOnline()
+	a.ExpectState(id, "online")
+	a.ExpectState(nameless, "stopped: it is terminated")
+	a.ExpectFailure(a.Order(nameless, cloud.On), "terminated, so nothing was sent")
 }

@@ -59,23 +59,23 @@ func (s *service) call(ctx context.Context, action string, params url.Values) (*
 		return root, nil
 	}
 
-	failure := cmp.Or(root.One("Errors/Error"), root.One("Error"))
+	failure := cmp.Or(root.First("Errors/Error"), root.First("Error"))
 	if failure.Text("Code") == "" {
-		return nil, response.Unexpected("AWS")
+		return nil, response.UnexpectedError("AWS")
 	}
 
-	code := fmt.Sprintf("%.60s", s.Quote(failure.Text("Code")))
-	refusal := &cloud.Refusal{Code: code, Why: fmt.Sprintf("AWS refuses %s with %s", action, code)}
+	code := fmt.Sprintf("%.60s", s.Sanitise(failure.Text("Code")))
+	refusal := &cloud.Refusal{Code: code, Message: fmt.Sprintf("AWS refuses %s with %s", action, code)}
 	switch code {
 	case "RequestLimitExceeded", "Throttling", "ThrottlingException", "RequestThrottled":
 		refusal.Throttled = true
-		refusal.Why = "AWS is throttling the account's calls (" + code + "); if that lasts, poll less often with --every"
+		refusal.Message = "AWS is throttling the account's calls (" + code + "); if that lasts, poll less often with --every"
 	case "ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired", "RequestExpired":
-		refusal.Why = "the credentials have expired, or the poller's clock is wrong (" + code + "); give new ones with warren sources set --secret-file"
+		refusal.Message = "the credentials have expired, or the poller's clock is wrong (" + code + "); give new ones with warren sources set --secret-file"
 	case "AuthFailure", "InvalidClientTokenId", "SignatureDoesNotMatch", "UnrecognizedClientException", "InvalidAccessKeyId":
-		refusal.Why = "AWS does not accept the credentials (" + code + "); check that the key is active, the region enabled and the poller's clock right, or give new ones with warren sources set --secret-file"
+		refusal.Message = "AWS does not accept the credentials (" + code + "); check that the key is active, the region enabled and the poller's clock right, or give new ones with warren sources set --secret-file"
 	case "UnauthorizedOperation", "AccessDenied", "AccessDeniedException":
-		refusal.Why = fmt.Sprintf("access denied; allow %s:%s in the IAM policy of the credentials", s.iamPrefix, action)
+		refusal.Message = fmt.Sprintf("access denied; allow %s:%s in the IAM policy of the credentials", s.iamPrefix, action)
 	case "ServiceUnavailable", "Unavailable":
 		return nil, fmt.Errorf("AWS answers %s; %w", code, cloud.ErrOverloaded)
 	default:
@@ -84,7 +84,7 @@ func (s *service) call(ctx context.Context, action string, params url.Values) (*
 		if serverError || strings.Contains(code, "Internal") {
 			return nil, fmt.Errorf("AWS has failed with %s; check the AWS Health Dashboard", code)
 		}
-		refusal.Detail = s.Quote(failure.Text("Message"))
+		refusal.Detail = s.Sanitise(failure.Text("Message"))
 	}
 	return nil, refusal
 }
@@ -96,17 +96,17 @@ func (s *service) callWithRetry(ctx context.Context, action string, params url.V
 
 // forEachItem calls fn for the items at itemPath, on all pages of one of EC2's lists.
 func (s *service) forEachItem(ctx context.Context, action, itemPath string, params url.Values, fn func(*cloud.Element)) error {
-	return cloud.Pages(func(token string) (int, string, error) {
+	return cloud.ForEachPage(func(token string) (int, string, error) {
 		if token != "" {
 			params.Set("NextToken", token)
 		}
 		page, err := s.callWithRetry(ctx, action, params)
 		setName, subPath, _ := strings.Cut(itemPath, "/")
-		if err != nil || page.One(setName) == nil {
-			return 0, "", cmp.Or(err, cloud.Malformed("AWS"))
+		if err != nil || page.First(setName) == nil {
+			return 0, "", cmp.Or(err, cloud.MalformedError("AWS"))
 		}
 
-		items := page.One(setName).All(subPath)
+		items := page.First(setName).All(subPath)
 		for _, item := range items {
 			fn(item)
 		}

@@ -15,14 +15,14 @@ import (
 func TestEveryStateOfAnInstance(t *testing.T) {
 	f := newFake(t, instance("i-1", "running", ""))
 	a := cloudtest.Open(t, Kind(), at(f.url))
-	a.Online()
+	a.ExpectOnline()
 	for state, want := range map[string]string{
 		"pending": "unknown: it is starting", "running": "online", "shutting-down": "stopped", "terminated": "stopped", "stopping": "stopped", "stopped": "stopped",
 		"melting": `offline: its state is "melting"`,
 	} {
 		f.say("DescribeInstances", reservations(instance("i-1", state, "")))
-		a.Online()
-		a.Expect("i-1", want)
+		a.ExpectOnline()
+		a.ExpectState("i-1", want)
 	}
 }
 
@@ -34,8 +34,8 @@ func TestEveryStateOfAStatusCheck(t *testing.T) {
 			"ok": "online", "not-applicable": "online", "initializing": "online", "impaired": "offline", "insufficient-data": "warning", "melting": "warning",
 		} {
 			f.say("DescribeInstanceStatus", fmt.Sprintf("<instanceStatusSet><item><instanceId>i-1</instanceId><%s><status>%s</status></%[1]s></item></instanceStatusSet>", check, status))
-			a.Online()
-			m := a.Expect("i-1", strings.Replace(want, "warning", "online", 1))
+			a.ExpectOnline()
+			m := a.ExpectState("i-1", strings.Replace(want, "warning", "online", 1))
 			if strings.Contains(m.Problems, status) != (want == "warning") {
 				t.Errorf("%s %s gives the problems %q", check, status, m.Problems)
 			}
@@ -46,7 +46,7 @@ func TestEveryStateOfAStatusCheck(t *testing.T) {
 func TestOnlyThrottlingRepeatsACommand(t *testing.T) {
 	f := newFake(t, instance("i-1", "running", ""))
 	a := cloudtest.Open(t, Kind(), at(f.url))
-	a.Online()
+	a.ExpectOnline()
 	for n, code := range []string{"ServiceUnavailable", "Unavailable", "InternalError", "ServerInternal"} {
 		f.answer("RebootInstances", func(url.Values) string {
 			if f.calls["RebootInstances"] > n+1 {
@@ -54,7 +54,7 @@ func TestOnlyThrottlingRepeatsACommand(t *testing.T) {
 			}
 			return "!" + code
 		})
-		a.Fails(a.Order("i-1", cloud.Reset), "may or may not")
+		a.ExpectFailure(a.Order("i-1", cloud.Reset), "may or may not")
 	}
 }
 
@@ -66,17 +66,17 @@ func TestAStopThatCanDestroySomethingNeedsForce(t *testing.T) {
 		"<item><instanceType>i4i.large</instanceType><instanceStorageSupported>true</instanceStorageSupported></item></instanceTypeSet>")
 	f.say("StopInstances", "!IncorrectInstanceState") // which shows that the stop was sent
 	a := cloudtest.Open(t, Kind(), at(f.url))
-	a.Online()
+	a.ExpectOnline()
 	for id, risk := range map[string]string{"i-1": "Auto Scaling group web", "i-2": "erases its instance store", "i-3": "may have an instance store", "i-4": "", "i-5": ""} {
 		if got := a.Machine(id).GetVm().GetStopRisk(); !strings.Contains(got, risk) || (got == "") != (risk == "") {
 			t.Errorf("%s has the risk %q, want %q", id, got, risk)
 		}
 		words := []string{"--size=t3.large", "--stop=true"}
 		if risk != "" {
-			a.Fails(a.Order(id, cloud.Resize, words...), risk)
+			a.ExpectFailure(a.Order(id, cloud.Resize, words...), risk)
 			words = append(words, "--force=true")
 		}
-		a.Fails(a.Order(id, cloud.Resize, words...), "IncorrectInstanceState")
+		a.ExpectFailure(a.Order(id, cloud.Resize, words...), "IncorrectInstanceState")
 	}
 	if stops := f.count("StopInstances"); stops != 5 {
 		t.Errorf("%d stops were sent", stops)
@@ -89,7 +89,7 @@ func TestTheSumOfAPeriodThatIsNotOverDoesNotCount(t *testing.T) {
 	f.say("GetMetricData", "<GetMetricDataResult><MetricDataResults><member><Id>m1</Id><Timestamps><member>"+ago(4*time.Minute)+"</member><member>"+ago(9*time.Minute)+
 		"</member></Timestamps><Values><member>60000</member><member>300000</member></Values></member></MetricDataResults></GetMetricDataResult>")
 	a := cloudtest.Open(t, Kind(), at(f.url))
-	a.Online()
+	a.ExpectOnline()
 	if rate := a.Machine("i-1").Values[series.NetworkReceived]; rate != 1000 {
 		t.Errorf("%v bytes a second", rate)
 	}

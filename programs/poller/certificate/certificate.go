@@ -33,7 +33,7 @@ type prober struct {
 func newProber(s kind.Source) (_ kind.Prober, err error) {
 	p := &prober{Source: s}
 	p.config, err = s.TLS(func(sent []*x509.Certificate, chains [][]*x509.Certificate) {
-		p.reading.Certificate(s.Target.Address(), sent, chains)
+		p.reading.AddCertificate(s.Target.Address(), sent, chains)
 	})
 	return p, err
 }
@@ -50,13 +50,13 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 
 	secure, err := kind.Handshake(ctx, conn, p.config)
 	if errors.Is(err, kind.ErrClientCertificate) {
-		r.Found("The server wants a client certificate, so the handshake ended after it had shown its own.")
+		r.AddFinding("The server wants a client certificate, so the handshake ended after it had shown its own.")
 		return nil
 	} else if err != nil {
 		return p.Explain(err)
 	}
 	defer secure.Close()
 
-	r.Found("The server speaks %s.", tls.VersionName(secure.ConnectionState().Version))
+	r.AddFinding("The server speaks %s.", tls.VersionName(secure.ConnectionState().Version))
 	return nil
 }

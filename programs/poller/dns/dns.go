@@ -80,7 +80,7 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 	query := p.Option("query")
 	typeName := dns.TypeToString[p.recordType]
 	if query == "" {
-		r.Found("The server answers (%s). Set --query to check that it resolves a name.", code)
+		r.AddFinding("The server answers (%s). Set --query to check that it resolves a name.", code)
 		return nil
 	}
 
@@ -105,7 +105,7 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 			return fmt.Errorf("wrong answer: %.60q is not among the %s records of %s, which are %s", expected, typeName, query, strings.Join(records, ", "))
 		}
 	}
-	r.Found("%s has the %s records %s.", query, typeName, strings.Join(records, ", "))
+	r.AddFinding("%s has the %s records %s.", query, typeName, strings.Join(records, ", "))
 	return nil
 }
 

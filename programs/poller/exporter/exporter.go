@@ -77,7 +77,7 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 	r.Add("scrape_duration_seconds", time.Since(began).Seconds(), "instance", instance, "job", job)
 	r.Add("scrape_samples_scraped", float64(scraped.samples), "instance", instance, "job", job)
 	if err == nil {
-		r.Found("The exporter has %d series, which get the labels job=%q and instance=%q.", scraped.samples, job, instance)
+		r.AddFinding("The exporter has %d series, which get the labels job=%q and instance=%q.", scraped.samples, job, instance)
 		scraped.addTo(r, job, instance)
 	}
 	return err

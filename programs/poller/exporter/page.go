@@ -89,8 +89,8 @@ func parsePage(body io.Reader) (page, error) {
 // addTo adds the page's series to r, with the labels job and instance.
 func (p page) addTo(r *kind.Reading, job, instance string) {
 	if p.truncated {
-		r.Unread("series", fmt.Errorf("only the first %d MiB of the page were read", maxPageBytes>>20))
-		r.Found("Only the first %d MiB of the page were read.", maxPageBytes>>20)
+		r.MarkUnread("series", fmt.Errorf("only the first %d MiB of the page were read", maxPageBytes>>20))
+		r.AddFinding("Only the first %d MiB of the page were read.", maxPageBytes>>20)
 	}
 
 	var reservedNames []string
@@ -112,7 +112,7 @@ func (p page) addTo(r *kind.Reading, job, instance string) {
 	}
 
 	if len(reservedNames) > 0 {
-		r.Found("These names are reserved, so their series are left out: %s.", strings.Join(reservedNames, ", "))
+		r.AddFinding("These names are reserved, so their series are left out: %s.", strings.Join(reservedNames, ", "))
 	}
 }
 

@@ -30,7 +30,7 @@ func Kind() kind.Kind {
 			Target: agentlessv1.TargetForm_TARGET_FORM_HOST_PORT, Port: 623, Example: "10.1.0.20", Secret: "the password", NeedsSecret: true,
 			Options: []*agentlessv1.Option{user, kind.Timeout()}, Actions: server.Actions(),
 		},
-		Class: "server", Timeout: 55 * time.Second, Overruns: true,
+		Class: "server", Timeout: 55 * time.Second, MayOverrun: true,
 		Open: func(s kind.Source) (kind.Prober, error) {
 			return &prober{Source: s, suites: [2]types.CipherSuiteID{types.CipherSuiteID17, types.CipherSuiteID3}}, nil
 		},
@@ -41,7 +41,7 @@ type prober struct {
 	kind.Source
 	// suites are the cipher suites to try, beginning with the one that worked last.
 	suites       [2]types.CipherSuiteID
-	loginBackoff server.Logins
+	loginBackoff server.LoginBackoff
 	reporter     server.Reporter
 	repository   sdrRepository
 	log          eventLog
@@ -58,8 +58,8 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 		state := server.State{Hardware: &fleetv1.Hardware{}, Power: powerOf(status), Parts: []server.Part{chassisPart(status)}}
 		readSection := func(section string, read func() error) {
 			if err := catchPanic(read); err != nil && !isUnsupported(err) {
-				r.Unread(section, p.explainError(ctx, err))
-				r.Found("Not all of its %s could be read: %v.", strings.ReplaceAll(section, "_", " "), p.explainError(ctx, err))
+				r.MarkUnread(section, p.explainError(ctx, err))
+				r.AddFinding("Not all of its %s could be read: %v.", strings.ReplaceAll(section, "_", " "), p.explainError(ctx, err))
 			}
 		}
 
@@ -167,12 +167,12 @@ func (p *prober) Act(ctx context.Context, action string) (outcome string, err er
 		_, err := c.WithRetry(0).WithTimeout(commandWait).ChassisControl(ctx, command.code)
 		switch _, refused := types.IsResponseError(err); {
 		case err == nil:
-			outcome = server.Sent(action, power, description)
+			outcome = server.DescribeSent(action, power, description)
 		case outcome != "": // the server was already in the wanted state, so the failure does not matter
 		case refused:
 			return p.explainError(ctx, err)
 		default:
-			return server.Unconfirmed(description, p.explainError(ctx, err))
+			return server.UnconfirmedError(description, p.explainError(ctx, err))
 		}
 		return nil
 	})

@@ -48,7 +48,7 @@ func (p *prober) readLog(ctx context.Context, c *client.Client, r *kind.Reading)
 	switch {
 	case info.Entries == 0:
 		p.log.newest = nil
-	case p.log.Begun:
+	case p.log.ReadBefore:
 		records, err = p.log.readNewRecords(ctx, c)
 	default:
 		if records, err = readLastRecords(ctx, c); err != nil {

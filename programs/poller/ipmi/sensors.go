@@ -169,9 +169,9 @@ func partOf(s types.Sensor, reading *sensor.GetSensorReadingResponse) (p server.
 	}
 
 	if s.EventReadingType == redundancyReading {
-		p.Covers = p.Kind
+		p.MemberKind = p.Kind
 	}
-	isWorthListing := p.Kind != server.System || p.Health > server.OK || p.Unlisted != ""
+	isWorthListing := p.Kind != server.System || p.Health > server.OK || p.UnknownState != ""
 	return p, present && isWorthListing
 }
 
@@ -249,7 +249,7 @@ func applyDiscreteStates(p *server.Part, s types.Sensor, offsets []uint8) (prese
 		if masks.healthOf(state) > server.OK {
 			descriptions = append(descriptions, s.EventString(offset))
 		} else if masks.healthy&state == 0 {
-			p.Unlisted = cmp.Or(p.Unlisted, strconv.Itoa(int(offset)))
+			p.UnknownState = cmp.Or(p.UnknownState, strconv.Itoa(int(offset)))
 		}
 	}
 

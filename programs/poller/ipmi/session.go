@@ -115,11 +115,11 @@ func (p *prober) withSession(ctx context.Context, level types.PrivilegeLevel, fn
 
 	switch {
 	case errors.Is(err, server.ErrRefused):
-		return p.loginBackoff.Failed(err)
+		return p.loginBackoff.RecordFailure(err)
 	case err != nil:
 		return p.explainError(ctx, err)
 	}
-	p.loginBackoff.Succeeded()
+	p.loginBackoff.Reset()
 
 	defer func() {
 		ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), closeGrace)

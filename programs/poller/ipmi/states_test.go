@@ -35,7 +35,7 @@ func TestOnlyHealthyOffsetsAreQuiet(t *testing.T) {
 				t.Fatal(err)
 			}
 			part, present := partOf(types.Sensor{SensorType: c.of, EventReadingType: c.reading}, &reading)
-			if quiet := part.Health == server.OK && part.Unlisted == ""; !present || quiet != slices.Contains(c.quiet, offset) {
+			if quiet := part.Health == server.OK && part.UnknownState == ""; !present || quiet != slices.Contains(c.quiet, offset) {
 				t.Errorf("%v, type %#x, offset %d: %+v", c.of, uint8(c.reading), offset, part)
 			}
 		}

@@ -16,7 +16,7 @@ import (
 //
 // A chain is valid until the first of its certificates expires, and clients accept any valid chain,
 // so the chain that lasts longest counts. Certificates that are in no chain are ignored.
-func (r *Reading) Certificate(address string, sent []*x509.Certificate, chains [][]*x509.Certificate) {
+func (r *Reading) AddCertificate(address string, sent []*x509.Certificate, chains [][]*x509.Certificate) {
 	if len(chains) == 0 {
 		chains = [][]*x509.Certificate{unverifiedChain(sent)}
 	}
@@ -36,7 +36,7 @@ func (r *Reading) Certificate(address string, sent []*x509.Certificate, chains [
 	if time.Now().After(limitingCert.NotAfter) {
 		verb = "expired"
 	}
-	r.Found("The certificate of %s %s on %s.", subject, verb, limitingCert.NotAfter.UTC().Format(time.DateOnly))
+	r.AddFinding("The certificate of %s %s on %s.", subject, verb, limitingCert.NotAfter.UTC().Format(time.DateOnly))
 }
 
 // unverifiedChain builds a chain from the server's own certificate by following the names of

@@ -21,7 +21,7 @@ const (
 	NoChange Change = iota
 	// ValuesChanged means that readings have changed. They are reported within the source's
 	// interval.
-	Values
+	ValuesChanged
 	// Urgent means that the state or the inventory has changed, or that there is an event.
 	Urgent
 	// Gone means that the device has been removed.

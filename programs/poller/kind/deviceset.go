@@ -45,7 +45,7 @@ type Status struct {
 	State           agentlessv1.PollState
 	Reason          string
 	// LastHeard is when a sensor last sent something, or zero if that is not known.
-	Heard time.Time
+	LastHeard time.Time
 	// Stopped means that the device is offline because somebody has stopped it.
 	Stopped bool
 	Address string

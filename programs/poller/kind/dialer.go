@@ -43,7 +43,7 @@ func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.
 		conn, err = dialer.DialContext(ctx, network, address)
 	}
 	if err == nil {
-		d.RecordEnds(AddressOf(conn.LocalAddr()), AddressOf(conn.RemoteAddr()))
+		d.RecordEndpoints(AddressOf(conn.LocalAddr()), AddressOf(conn.RemoteAddr()))
 	}
 	return conn, err
 }
@@ -96,13 +96,13 @@ func (d *Dialer) Resolve(ctx context.Context) (v4 []netip.Addr, _ error) {
 }
 
 // RecordEndpoints records the local and the remote address of a connection.
-func (d *Dialer) RecordEnds(local, remote netip.Addr) {
+func (d *Dialer) RecordEndpoints(local, remote netip.Addr) {
 	d.lastEndpoints.Store(&[2]netip.Addr{local, remote})
 }
 
 // LastEndpoints returns the local and the remote address of the last connection. Both are invalid
 // before the first connection.
-func (d *Dialer) LastEnds() (local, remote netip.Addr) {
+func (d *Dialer) LastEndpoints() (local, remote netip.Addr) {
 	if endpoints := d.lastEndpoints.Load(); endpoints != nil {
 		return endpoints[0], endpoints[1]
 	}

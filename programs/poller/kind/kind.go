@@ -21,7 +21,7 @@ type Kind struct {
 	Timeout time.Duration
 	// MayOverrun lets a poll outlast the interval, which delays the next poll. A kind that sets it
 	// must give up on a silent device by itself.
-	Overruns bool
+	MayOverrun bool
 	// Hosts returns the hosts that a source may dial if its target names none, as with a cloud's
 	// region. It may be nil.
 	Hosts func(Source) ([]string, error)
@@ -79,7 +79,7 @@ func (k Kind) Source(task *agentlessv1.Task, profiles []*agentlessv1.Profile) (S
 }
 
 // Option returns the value of an option, or its default.
-func (s Source) Option(name string) string { return source.Value(s.kind, s.Source, name) }
+func (s Source) Option(name string) string { return source.OptionValue(s.kind, s.Source, name) }
 
 // List returns the values of an option that can be given several times.
 func (s Source) List(name string) []string {

@@ -76,7 +76,7 @@ const (
 //
 // The text identifies the alert, so it must hold nothing that changes from poll to poll. A text
 // that is reported twice counts as one problem, with the higher severity.
-func (r *Reading) Problem(severity Severity, text string) {
+func (r *Reading) AddProblem(severity Severity, text string) {
 	text = series.LabelValue(Text(text))
 	for _, s := range r.Series {
 		if s.GetName() == series.DeviceProblem && slices.Contains(s.GetLabels(), text) {
@@ -89,19 +89,19 @@ func (r *Reading) Problem(severity Severity, text string) {
 
 // UnknownValueText returns the text of the problem for a value whose meaning warren does not know.
 // enumName names the enumeration, such as "output status".
-func Unlisted(enumName, value string) string {
+func UnknownValueText(enumName, value string) string {
 	return fmt.Sprintf("%s %.60s is not known to be healthy", enumName, value)
 }
 
 // MarkUnread records that the device answers, but that one section of its data could not be read. A
 // series that is missing from such a reading ends none of the device's alerts.
-func (r *Reading) Unread(section string, reason error) {
+func (r *Reading) MarkUnread(section string, reason error) {
 	r.Inventory.Unread = append(r.Inventory.Unread, &fleetv1.UnreadSection{Section: section, Cause: "failed", Reason: Text(reason.Error())})
 	r.Add(series.SectionUnreadable, 1, "section", section)
 }
 
 // AddFinding adds a sentence to the findings that the test of a source shows.
-func (r *Reading) Found(format string, args ...any) {
+func (r *Reading) AddFinding(format string, args ...any) {
 	r.Findings = append(r.Findings, Text(fmt.Sprintf(format, args...)))
 }
 

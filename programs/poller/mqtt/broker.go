@@ -44,7 +44,7 @@ type broker struct {
 	client  *client.Client
 	connErr error
 	// refusedFilters counts the subscriptions that the broker has refused on this connection.
-	refusedFilters   dialect.Tally
+	refusedFilters   dialect.MessageCount
 	messagesReceived int
 	// reportedReasons are the reasons for ignoring a message for which Poll has already added an
 	// event.
@@ -123,44 +123,44 @@ func (b *broker) Poll(ctx context.Context, r *kind.Reading) error {
 		return b.connErr
 	}
 
-	r.Found("The broker speaks MQTT %s. Messages so far: %d.", b.client.Version(), b.messagesReceived)
+	r.AddFinding("The broker speaks MQTT %s. Messages so far: %d.", b.client.Version(), b.messagesReceived)
 	counts, unheard := b.hub.Count()
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		r.Found("Sensors of the dialect %s: %d.", name, counts[name])
+		r.AddFinding("Sensors of the dialect %s: %d.", name, counts[name])
 	}
 	switch {
 	case unheard > 0:
-		r.Found("Known only from retained messages or announcements, and unknown until they report: %d.", unheard)
+		r.AddFinding("Known only from retained messages or announcements, and unknown until they report: %d.", unheard)
 	case len(counts) == 0 && len(b.flat.Patterns) == 0:
-		r.Found("No sensor has announced itself. For sensors that send flat JSON, give their topics, as in --topic 'sensors/+/state'. Check also that the user may read the topics.")
+		r.AddFinding("No sensor has announced itself. For sensors that send flat JSON, give their topics, as in --topic 'sensors/+/state'. Check also that the user may read the topics.")
 	case len(counts) == 0:
-		r.Found("No sensor has been heard yet; each appears when it next reports. If none does, check --topic, and that the user may read those topics.")
+		r.AddFinding("No sensor has been heard yet; each appears when it next reports. If none does, check --topic, and that the user may read those topics.")
 	}
 
 	r.Events = append(r.Events, b.hub.TakeEvents()...)
 	if len(b.incompleteFilters) > 0 {
-		r.Problem(kind.Warning, droppedMessagesWarning)
-		r.Found("On %.60q %s.", b.incompleteFilters[0], droppedMessagesWarning)
+		r.AddProblem(kind.Warning, droppedMessagesWarning)
+		r.AddFinding("On %.60q %s.", b.incompleteFilters[0], droppedMessagesWarning)
 	} else if len(b.burstTopics) > crowdedThreshold {
-		r.Found("Retained messages are still being read, so there may be more sensors.")
+		r.AddFinding("Retained messages are still being read, so there may be more sensors.")
 	}
 	if b.refusedFilters.Count > 0 {
-		r.Found("Subscriptions that the broker refuses: %d, such as %.80q. Let the user read them, or choose dialects with --dialect.", b.refusedFilters.Count, b.refusedFilters.Topic)
+		r.AddFinding("Subscriptions that the broker refuses: %d, such as %.80q. Let the user read them, or choose dialects with --dialect.", b.refusedFilters.Count, b.refusedFilters.LastTopic)
 	}
 
 	for _, reason := range slices.Sorted(maps.Keys(b.hub.Ignored)) {
 		ignored := b.hub.Ignored[reason]
-		r.Found("Ignored %d times, last on %.60q: a message that %s.", ignored.Count, ignored.Topic, reason)
+		r.AddFinding("Ignored %d times, last on %.60q: a message that %s.", ignored.Count, ignored.LastTopic, reason)
 		if !slices.Contains(b.reportedReasons, reason) {
 			b.reportedReasons = append(b.reportedReasons, reason)
-			r.Events = append(r.Events, &fleetv1.Event{Kind: "message.ignored", Summary: kind.Text(fmt.Sprintf("ignored on %.60q: a message that %s", ignored.Topic, reason))})
+			r.Events = append(r.Events, &fleetv1.Event{Kind: "message.ignored", Summary: kind.Text(fmt.Sprintf("ignored on %.60q: a message that %s", ignored.LastTopic, reason))})
 		}
 	}
 
-	if offlineBridges := slices.Sorted(maps.Keys(b.hub.Down)); len(offlineBridges) > 0 {
+	if offlineBridges := slices.Sorted(maps.Keys(b.hub.OfflineBridges)); len(offlineBridges) > 0 {
 		reason := "Zigbee2MQTT is offline on " + strings.Join(offlineBridges, ", ") + ", so its sensors are unknown; start it"
-		r.Unread("zigbee2mqtt", errors.New(reason))
-		r.Found("%s.", reason)
+		r.MarkUnread("zigbee2mqtt", errors.New(reason))
+		r.AddFinding("%s.", reason)
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func TestTenThousandRetainedMessagesGiveInventoryButNoLife(t *testing.T) {
 	l := newLab(t, m, flat())
 	waittest.Until(t, "all sensors", func() bool { kept, _ := l.source.Devices.Count(); return kept == 10_000 })
 	r, status := l.read("json:sensors/s9999")
-	if status.State != unknown || !status.Heard.IsZero() || len(r.Series) > 0 || r.Inventory.GetHardware().GetFirmware() != "1.0" {
+	if status.State != unknown || !status.LastHeard.IsZero() || len(r.Series) > 0 || r.Inventory.GetHardware().GetFirmware() != "1.0" {
 		t.Errorf("a retained message gives %+v, %v and %v", status, r.Series, r.Inventory)
 	}
 	l.sayUntil("sensors/s9999/state", `{"humidity":40}`, func() bool { return len(l.values("json:sensors/s9999")) > 0 })

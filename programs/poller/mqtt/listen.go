@@ -79,8 +79,8 @@ func (b *broker) explainError(err error) error {
 	if errors.Is(err, net.ErrClosed) { // the client closes the connection after a failed write
 		err = io.EOF
 	}
-	if id := b.login.ClientID; errors.Is(err, io.EOF) && id != "" && !strings.Contains(id, client.Random) {
-		return fmt.Errorf("%w; if another connection has the same client ID, put %s into --client-id", b.source.Explain(err), client.Random)
+	if id := b.login.ClientID; errors.Is(err, io.EOF) && id != "" && !strings.Contains(id, client.RandomPlaceholder) {
+		return fmt.Errorf("%w; if another connection has the same client ID, put %s into --client-id", b.source.Explain(err), client.RandomPlaceholder)
 	}
 	return b.source.Explain(err)
 }
@@ -176,7 +176,7 @@ func (b *broker) startDialects() {
 	defer b.mu.Unlock()
 	b.hub.Reset()
 	b.hub.SetListening(true)
-	b.refusedFilters = dialect.Tally{}
+	b.refusedFilters = dialect.MessageCount{}
 
 	for _, d := range b.discoveryDialects {
 		d.Start()
@@ -194,7 +194,7 @@ func (b *broker) runRounds(ctx context.Context, c *client.Client) error {
 	var recheckFilters []string
 	for isFirstRound := true; ; isFirstRound = false {
 		b.mu.Lock()
-		filters, questions := b.hub.Take()
+		filters, questions := b.hub.TakePending()
 		b.mu.Unlock()
 		err := b.runRound(ctx, c, append(filters, recheckFilters...), questions, isFirstRound)
 		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errSubscription) {
@@ -204,7 +204,7 @@ func (b *broker) runRounds(ctx context.Context, c *client.Client) error {
 		}
 
 		select {
-		case <-b.hub.Work:
+		case <-b.hub.WorkPending:
 			recheckFilters = nil
 		case <-recheck.C:
 			b.mu.Lock()
@@ -295,8 +295,8 @@ func (b *broker) recordRefused(refused []string, allRefused bool) error {
 		if allRefused || slices.Contains(b.flat.Patterns, filter) {
 			return fmt.Errorf("%w: the broker does not let this user read %.80q; allow that in its access rules", errSubscription, filter)
 		}
-		b.hub.Refused(filter)
-		b.refusedFilters = dialect.Tally{Count: b.refusedFilters.Count + 1, Topic: filter}
+		b.hub.RecordRefused(filter)
+		b.refusedFilters = dialect.MessageCount{Count: b.refusedFilters.Count + 1, LastTopic: filter}
 	}
 	return nil
 }

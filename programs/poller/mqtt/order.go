@@ -48,7 +48,7 @@ func (b *broker) checkReady(ctx context.Context, o *kind.Order, isReady func(*se
 		return errors.New("the source no longer has this sensor")
 	}
 
-	s.Await(&o.Wake, false)
+	s.SetWaiter(&o.Wake, false)
 	switch ready, err := isReady(s); {
 	case ready || err != nil:
 		return err
@@ -56,7 +56,7 @@ func (b *broker) checkReady(ctx context.Context, o *kind.Order, isReady func(*se
 		return errWaitEnded
 	}
 
-	s.Await(&o.Wake, true)
+	s.SetWaiter(&o.Wake, true)
 	return errMustWait
 }
 

@@ -19,7 +19,7 @@ import (
 type settingsOrder struct {
 	*broker
 	order    kind.Order
-	settings []dialect.Wish
+	settings []dialect.DesiredSetting
 	// failedConn is the connection on which sending has failed. waitReason says why nothing could
 	// be sent yet.
 	failedConn *client.Client
@@ -39,8 +39,8 @@ func (b *broker) startSet(ctx context.Context, o kind.Order) (string, error) {
 	so := &settingsOrder{broker: b, order: o}
 	for _, arg := range o.Args {
 		name, text, found := strings.Cut(arg, "=")
-		setting := dialect.Wish{Name: name, Text: strings.TrimSpace(text)}
-		repeated := slices.ContainsFunc(so.settings, func(other dialect.Wish) bool { return other.Name == name })
+		setting := dialect.DesiredSetting{Name: name, Text: strings.TrimSpace(text)}
+		repeated := slices.ContainsFunc(so.settings, func(other dialect.DesiredSetting) bool { return other.Name == name })
 		lacksKey := !found || name == ""
 		if lacksKey || kind.Text(setting.Text) != setting.Text || repeated {
 			return "", fmt.Errorf("%.60q is not KEY=VALUE with a key of its own and one line of at most 256 bytes", arg)
@@ -92,7 +92,7 @@ func (so *settingsOrder) run(ctx context.Context) (string, error) {
 // the desired values in the sensor before they are sent, since the sensor can answer before the
 // broker does.
 func (so *settingsOrder) prepareCommand(s *sensor.Sensor) (bool, error) {
-	var toSend []dialect.Wish
+	var toSend []dialect.DesiredSetting
 	for i := range so.settings {
 		setting := &so.settings[i]
 		setting.Name = s.SettingName(setting.Name)
@@ -125,9 +125,9 @@ func (so *settingsOrder) prepareCommand(s *sensor.Sensor) (bool, error) {
 		if err := s.SetDesired(setting.Name, setting.Text); err != nil {
 			return false, err
 		}
-		so.hasSecret = so.hasSecret || s.Secret(setting.Name)
+		so.hasSecret = so.hasSecret || s.IsSecretSetting(setting.Name)
 	}
-	so.allReported = !slices.ContainsFunc(toSend, func(setting dialect.Wish) bool { return !s.Agrees(setting.Name, setting.Text) })
+	so.allReported = !slices.ContainsFunc(toSend, func(setting dialect.DesiredSetting) bool { return !s.SettingEquals(setting.Name, setting.Text) })
 	return true, nil
 }
 

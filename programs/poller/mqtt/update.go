@@ -103,7 +103,7 @@ func (u *updateOrder) chooseNextStep(s *sensor.Sensor) (bool, error) {
 		u.lastVersionText = "it last reported " + firmware
 	}
 
-	if s.Runs(u.version) {
+	if s.RunsVersion(u.version) {
 		u.step = stepFinished
 		return true, nil
 	}
@@ -157,7 +157,7 @@ func (u *updateOrder) prepareCommand(s *sensor.Sensor) (bool, error) {
 		return false, err
 	case u.client == nil:
 		u.waitReason = "nothing was sent, since the poller has no connection to the broker"
-	case !u.missedAt.IsZero() && !s.Heard().After(u.missedAt) && u.client == u.conn:
+	case !u.missedAt.IsZero() && !s.LastHeard().After(u.missedAt) && u.client == u.conn:
 		// After a missed command, wait until the sensor is heard again or there is a new
 		// connection.
 	case !s.Awake():
@@ -167,7 +167,7 @@ func (u *updateOrder) prepareCommand(s *sensor.Sensor) (bool, error) {
 		u.conn = u.client
 		u.command = command
 		u.waitReason = "nothing was sent"
-		*s.Update = sensor.Update{AwaitsConfirmation: command.Confirmed}
+		*s.Update = sensor.Update{AwaitsConfirmation: command.ExpectsConfirmation}
 		return true, nil
 	}
 	return false, nil

@@ -44,7 +44,7 @@ func openEchoSocket(ctx context.Context, dialer *kind.Dialer) (*echoSocket, erro
 	for _, to := range addresses {
 		var s *echoSocket
 		if s, err = dialICMP(to); err == nil {
-			dialer.RecordEnds(netip.Addr{}, to)
+			dialer.RecordEndpoints(netip.Addr{}, to)
 			return s, nil
 		}
 	}
@@ -54,7 +54,7 @@ func openEchoSocket(ctx context.Context, dialer *kind.Dialer) (*echoSocket, erro
 // IsReachable pings an address once in each interval, until the address answers or ctx ends, and
 // reports whether it has answered. It also returns false if the poller may not send pings. The
 // caller's Dialer must have allowed the address.
-func Answers(ctx context.Context, to netip.Addr, interval time.Duration) bool {
+func IsReachable(ctx context.Context, to netip.Addr, interval time.Duration) bool {
 	s, err := dialICMP(to)
 	if err != nil {
 		return false

@@ -29,7 +29,7 @@ func (p prober) resolveOnOwnSubnet(ctx context.Context) bool {
 	}
 
 	if len(addresses) > 0 {
-		p.Dialer.RecordEnds(netip.Addr{}, addresses[0])
+		p.Dialer.RecordEndpoints(netip.Addr{}, addresses[0])
 	}
 	return len(addresses) > 0
 }

@@ -49,7 +49,7 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 		case errors.Is(err, errForbidden) && p.resolveOnOwnSubnet(ctx):
 			ping = p.knockEchoPort
 			isKnocking = true
-			r.Found("The poller may not send pings, so it knocks on TCP port %d.", echoPort)
+			r.AddFinding("The poller may not send pings, so it knocks on TCP port %d.", echoPort)
 		default:
 			return p.Explain(err)
 		}
@@ -79,7 +79,7 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 	switch {
 	case answered > 0:
 		r.Add(series.ProbeSeconds, total.Seconds()/float64(answered))
-		r.Found("%d of %d pings were answered, in %.2f ms on average.", answered, count, total.Seconds()*1000/float64(answered))
+		r.AddFinding("%d of %d pings were answered, in %.2f ms on average.", answered, count, total.Seconds()*1000/float64(answered))
 		return nil
 	case isKnocking:
 		return fmt.Errorf("%w. The poller knocks on TCP port %d, which a firewall may drop, since %w", p.Explain(firstErr), echoPort, errForbidden)

@@ -68,7 +68,7 @@ func (a *api) call(ctx context.Context, method, path string, form url.Values) (g
 		body = gjson.ParseBytes(response.Body)
 	}
 	message := cmp.Or(body.Get("message").Str, response.Reason)
-	detail := a.Quote(message + " " + body.Get("errors").Raw)
+	detail := a.Sanitise(message + " " + body.Get("errors").Raw)
 
 	// The status 500 counts as a refusal if it comes with a reason other than a timeout.
 	givesReason := message != http.StatusText(response.Status) && !strings.Contains(message, "got timeout")
@@ -78,14 +78,14 @@ func (a *api) call(ctx context.Context, method, path string, form url.Values) (g
 	case response.Status == http.StatusUnauthorized:
 		err = cloud.Refuse("the API token is wrong, has expired or was removed; give a new one with warren sources set --secret-file")
 	case response.Status == http.StatusForbidden:
-		err = &cloud.Refusal{Code: codeDenied, Why: "permission denied; give the privilege to both the API token and its user", Detail: detail}
+		err = &cloud.Refusal{Code: codeDenied, Message: "permission denied; give the privilege to both the API token and its user", Detail: detail}
 	case response.Status == http.StatusBadRequest, response.Status == http.StatusInternalServerError && data.Exists() && givesReason:
-		err = &cloud.Refusal{Code: codeFailed, Why: fmt.Sprintf("%s refuses the call with the status %d; its system log says why", product, response.Status), Detail: detail}
+		err = &cloud.Refusal{Code: codeFailed, Message: fmt.Sprintf("%s refuses the call with the status %d; its system log says why", product, response.Status), Detail: detail}
 	case response.Status >= 595:
 		// Proxmox uses these statuses when a call that it passes on to another node fails.
 		err = errors.New("the guest's node does not answer; check the cluster")
 	default:
-		err = response.Unexpected(product)
+		err = response.UnexpectedError(product)
 	}
 	return gjson.Result{}, err
 }

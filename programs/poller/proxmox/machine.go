@@ -46,7 +46,7 @@ func (a *api) readMachine(ctx context.Context, path string, withStatus bool) (ma
 	getObject := func(subPath string) (map[string]gjson.Result, error) {
 		data, err := a.get(ctx, path+subPath)
 		if err != nil || !data.IsObject() {
-			return nil, cmp.Or(err, cloud.Malformed(product))
+			return nil, cmp.Or(err, cloud.MalformedError(product))
 		}
 		return data.Map(), nil
 	}
@@ -177,7 +177,7 @@ func (m machine) Power(ctx context.Context, action string) (cloud.Task, string, 
 		finished := task.Get("status").Str == "stopped"
 		outcome := task.Get("exitstatus").Str
 		if finished && outcome != "OK" && !strings.HasPrefix(outcome, "WARNINGS") {
-			err = &cloud.Refusal{Why: "the task has failed in " + product, Detail: m.Quote(outcome)}
+			err = &cloud.Refusal{Message: "the task has failed in " + product, Detail: m.Sanitise(outcome)}
 		}
 		return finished, err
 	}, method, nil

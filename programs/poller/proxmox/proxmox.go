@@ -46,7 +46,7 @@ func Kind() kind.Kind {
 			Many: true, Actions: cloud.Actions(),
 			Options: slices.Concat([]*agentlessv1.Option{user, kind.MaxDevices()}, kind.TLSOptions(), []*agentlessv1.Option{kind.Timeout()}),
 		},
-		Class: "vm", Timeout: cloud.Timeout, Overruns: true,
+		Class: "vm", Timeout: cloud.Timeout, MayOverrun: true,
 		Open: func(s kind.Source) (kind.Prober, error) {
 			id, secret, err := parseToken(string(s.Secret), s.Option("username"))
 			if err != nil {
@@ -104,7 +104,7 @@ func (c *cluster) Release(context.Context) { c.Close() }
 func (c *cluster) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, error) {
 	resources, err := c.get(ctx, "/cluster/resources")
 	if err != nil || !resources.IsArray() {
-		return nil, cmp.Or(err, cloud.Malformed(product))
+		return nil, cmp.Or(err, cloud.MalformedError(product))
 	}
 
 	nodeStates := readNodes(resources, r)
@@ -241,7 +241,7 @@ func (c *cluster) readDetails(ctx context.Context, r *kind.Reading, guests []*gu
 	})
 
 	began := time.Now()
-	firstErr := cloud.Each(ctx, due, func(g *guest) error {
+	firstErr := cloud.ForEachParallel(ctx, due, func(g *guest) error {
 		if time.Since(began) > detailsBudget {
 			return nil
 		}
@@ -261,7 +261,7 @@ func (c *cluster) readDetails(ctx context.Context, r *kind.Reading, guests []*gu
 		firstErr = cmp.Or(firstErr, g.detailsErr)
 	}
 	if firstErr != nil {
-		r.Unread("configurations", firstErr)
+		r.MarkUnread("configurations", firstErr)
 	}
 	if c.agentAccessErr != nil { // the privilege is optional, so this raises no alert
 		r.Inventory.Unread = append(r.Inventory.Unread, &fleetv1.UnreadSection{Section: "addresses", Cause: "denied", Reason: c.agentAccessErr.Error()})

@@ -26,7 +26,7 @@ func at(url string) kindtest.Device { return kindtest.Device{Target: url, Secret
 func start(t *testing.T, all guests) (*proxmoxtest.Server, *cloudtest.Account) {
 	s := proxmoxtest.Start(t, all...)
 	a := cloudtest.Open(t, Kind(), at(s.URL))
-	if unread := cloudtest.Unread(a.Online()); unread != "" {
+	if unread := cloudtest.Unread(a.ExpectOnline()); unread != "" {
 		t.Fatal(unread)
 	}
 	return s, a
@@ -46,13 +46,13 @@ func answering(s *proxmoxtest.Server, suffix string, status int, body string) {
 func TestContract(t *testing.T) {
 	server := httptest.NewTLSServer(proxmoxtest.New(proxmoxtest.Guest{ID: 100, Name: "web"}))
 	defer server.Close()
-	cloudtest.Open(t, Kind(), at(server.URL)).Offline("set --fingerprint")
+	cloudtest.Open(t, Kind(), at(server.URL)).ExpectOffline("set --fingerprint")
 	good := at(server.URL + "/api2/json/")
 	good.Options = config{"insecure": "true"}
 	kindtest.Run(t, Kind(), good)
 }
 
-func TestBadReplies(t *testing.T) { cloudtest.BadReplies(t, Kind(), at) }
+func TestBadReplies(t *testing.T) { cloudtest.CheckBadReplies(t, Kind(), at) }
 
 func TestGuestsWithTheirDetailsAndSeries(t *testing.T) {
 	s, a := start(t, guests{
@@ -61,13 +61,13 @@ func TestGuestsWithTheirDetailsAndSeries(t *testing.T) {
 		{ID: 200, Name: "cache", Container: true, Node: "pve2", Address: "192.0.2.20", Config: config{"memory": "512"}},
 		{ID: 900, Name: "golden", Template: true, Status: "stopped"},
 	})
-	a.Online()
+	a.ExpectOnline()
 	for key, want := range map[string]string{
 		"qemu/100": "web|4 vCPU, 2 GiB|pve1|map[prod: web:]|true|7c1e5a52-3d0b-4f6e-8a19-000000000100|bc:24:11:00:00:64|[192.0.2.10/24]",
 		"qemu/101": "hot|1 vCPU, 2 GiB|pve1|map[]|false|SN-1|bc:24:11:00:00:65|[]",
 		"lxc/200":  "cache|2 vCPU, 512 MiB|pve2|map[]|false||bc:24:11:00:00:c8|[192.0.2.20/24]",
 	} {
-		m := a.Expect(key, "online")
+		m := a.ExpectState(key, "online")
 		vm, nic := m.GetVm(), m.GetInterfaces()[0]
 		got := fmt.Sprintf("%s|%s|%s|%v|%t|%s|%s|%v", m.Name, vm.GetSize(), vm.GetHost(), vm.GetTags(), vm.GetResizeStops(), m.GetHardware().GetSerial(), nic.GetMac(), nic.GetAddresses())
 		if got != want || vm.GetOpenPortsKnown() {
@@ -80,7 +80,7 @@ func TestGuestsWithTheirDetailsAndSeries(t *testing.T) {
 		t.Errorf("%s of %q", got, a.Devices.Keys())
 	}
 	s.Put(proxmoxtest.Guest{ID: 100, Name: "web", Node: "pve2"}) // which begins to count again
-	a.Online()
+	a.ExpectOnline()
 	if m := a.Machine("qemu/100"); len(m.Values) != 3 || m.GetVm().GetHost() != "pve2" {
 		t.Errorf("after a restart on another node: %v on %s", m.Values, m.GetVm().GetHost())
 	}
@@ -99,7 +99,7 @@ func TestWhatIsAnOutage(t *testing.T) {
 	})
 	s.SetOffline("pve2", true)
 	for range 2 {
-		if r := a.Online(); cloudtest.Unread(r) != "" || len(a.Devices.Keys()) != 7 {
+		if r := a.ExpectOnline(); cloudtest.Unread(r) != "" || len(a.Devices.Keys()) != 7 {
 			t.Errorf("%q with %q", cloudtest.Unread(r), a.Devices.Keys())
 		}
 	}
@@ -107,12 +107,12 @@ func TestWhatIsAnOutage(t *testing.T) {
 		"stopped", "stopped: it is suspended", "offline: QEMU has halted it: io-error", "offline: its high availability is in the state error",
 		"offline: it has stopped although", "offline: its node pve2 does not respond", "stopped",
 	} {
-		a.Expect(fmt.Sprint("qemu/", n+1), want)
+		a.ExpectState(fmt.Sprint("qemu/", n+1), want)
 	}
 	if m := a.Machine("qemu/6"); m.Name != "far" || m.GetVm().GetSize() != "2 vCPU, 2 GiB" || len(m.Values) > 0 {
 		t.Errorf("%s has %s and %v", m.Name, m.GetVm().GetSize(), m.Values)
 	}
-	a.Fails(a.Order("qemu/6", cloud.Off), "node does not answer")
+	a.ExpectFailure(a.Order("qemu/6", cloud.Off), "node does not answer")
 }
 
 func TestFaultsOfTheAPI(t *testing.T) {
@@ -120,7 +120,7 @@ func TestFaultsOfTheAPI(t *testing.T) {
 	for suffix, want := range map[string]string{"/config": "configurations: permission denied", "/network-get-interfaces": "addresses: the API token may not ask guest agents"} {
 		answering(s, suffix, http.StatusForbidden, `{"data":null}`)
 		a := cloudtest.Open(t, Kind(), at(s.URL))
-		if unread := cloudtest.Unread(a.Online()); !strings.HasPrefix(unread, want) || strings.Count(unread, "\n") != 1 || len(a.Expect("qemu/100", "online").GetUnread()) > 0 {
+		if unread := cloudtest.Unread(a.ExpectOnline()); !strings.HasPrefix(unread, want) || strings.Count(unread, "\n") != 1 || len(a.ExpectState("qemu/100", "online").GetUnread()) > 0 {
 			t.Errorf("the source says %q", unread)
 		}
 	}
@@ -132,14 +132,14 @@ func TestFaultsOfTheAPI(t *testing.T) {
 		w.WriteHeader(http.StatusTooManyRequests)
 		return true
 	})
-	a.Online()
+	a.ExpectOnline()
 	answering(s, "/shutdown", http.StatusInternalServerError, `{"data":null,"message":"locked by `+proxmoxtest.Token+`"}`)
-	a.Fails(a.Order("qemu/100", cloud.Shutdown), "(locked by warren@pve!poller=[secret])")
+	a.ExpectFailure(a.Order("qemu/100", cloud.Shutdown), "(locked by warren@pve!poller=[secret])")
 	answering(s, "/resources", http.StatusUnauthorized, "")
-	a.Offline("has expired or was removed; give a new one")
+	a.ExpectOffline("has expired or was removed; give a new one")
 	answering(s, "/resources", http.StatusOK, `{"data":[]}`)
-	a.Online()
-	a.Expect("qemu/100", "unknown: its provider no longer lists it")
+	a.ExpectOnline()
+	a.ExpectState("qemu/100", "unknown: its provider no longer lists it")
 }
 
 func TestOrders(t *testing.T) {
@@ -152,22 +152,22 @@ func TestOrders(t *testing.T) {
 		{ID: 6, Status: "stopped", Failing: config{"start": "storage 'tank' is not online"}},
 		{ID: 7, Config: config{"hotplug": "memory", "numa": "1"}, Failing: config{"config": "hotplug problem"}},
 	})
-	a.Does(a.Order("qemu/1", cloud.Reset), "operating system has shut down")
-	a.Does(a.Order("qemu/1", cloud.Off), "switched off")
-	a.Does(a.Order("qemu/2", cloud.On), "started")
-	a.Fails(a.Order("qemu/3", cloud.Resize, "--size=large"), "give --cpus or --memory instead of --to")
-	a.Fails(a.Order("qemu/3", cloud.Resize, "--cpus=3"), "--stop")
-	a.Does(a.Order("qemu/3", cloud.Resize, "--cpus=3", "--memory=1536", "--stop=true"), "from 4 vCPU, 2 GiB to 3 vCPU, 1536 MiB, and started again")
-	a.Fails(a.Order("qemu/3", cloud.Tag, "env=prod"), "one word without a value")
-	a.Does(a.Order("qemu/3", cloud.Tag, "prod", "--remove=old"), "Tags set: 1. Tags removed: 1.")
-	a.Does(a.Order("qemu/3", cloud.Tag, "--remove=prod\nweb"), "Tags removed: 2.")
-	a.Does(a.Order("lxc/4", cloud.Resize, "--cpus=1"), "to 1 vCPU")
-	a.Does(a.Order("qemu/5", cloud.Resize, "--cpus=2", "--memory=4096"), "to 2 vCPU, 4 GiB")
-	a.Fails(a.Order("qemu/5", cloud.Resize, "--cpus=4"), "--stop")
-	a.Fails(a.Order("qemu/5", cloud.Resize, "--memory=2048"), "--stop")
-	a.Fails(a.Order("qemu/5", cloud.Resize, "--memory=512", "--stop=true"), "minimum memory is 1024 MiB")
-	a.Fails(a.Order("qemu/6", cloud.On), "storage 'tank' is not online")
-	a.Fails(a.Order("qemu/7", cloud.Resize, "--memory=4096"), "hotplug problem")
+	a.ExpectSuccess(a.Order("qemu/1", cloud.Reset), "operating system has shut down")
+	a.ExpectSuccess(a.Order("qemu/1", cloud.Off), "switched off")
+	a.ExpectSuccess(a.Order("qemu/2", cloud.On), "started")
+	a.ExpectFailure(a.Order("qemu/3", cloud.Resize, "--size=large"), "give --cpus or --memory instead of --to")
+	a.ExpectFailure(a.Order("qemu/3", cloud.Resize, "--cpus=3"), "--stop")
+	a.ExpectSuccess(a.Order("qemu/3", cloud.Resize, "--cpus=3", "--memory=1536", "--stop=true"), "from 4 vCPU, 2 GiB to 3 vCPU, 1536 MiB, and started again")
+	a.ExpectFailure(a.Order("qemu/3", cloud.Tag, "env=prod"), "one word without a value")
+	a.ExpectSuccess(a.Order("qemu/3", cloud.Tag, "prod", "--remove=old"), "Tags set: 1. Tags removed: 1.")
+	a.ExpectSuccess(a.Order("qemu/3", cloud.Tag, "--remove=prod\nweb"), "Tags removed: 2.")
+	a.ExpectSuccess(a.Order("lxc/4", cloud.Resize, "--cpus=1"), "to 1 vCPU")
+	a.ExpectSuccess(a.Order("qemu/5", cloud.Resize, "--cpus=2", "--memory=4096"), "to 2 vCPU, 4 GiB")
+	a.ExpectFailure(a.Order("qemu/5", cloud.Resize, "--cpus=4"), "--stop")
+	a.ExpectFailure(a.Order("qemu/5", cloud.Resize, "--memory=2048"), "--stop")
+	a.ExpectFailure(a.Order("qemu/5", cloud.Resize, "--memory=512", "--stop=true"), "minimum memory is 1024 MiB")
+	a.ExpectFailure(a.Order("qemu/6", cloud.On), "storage 'tank' is not online")
+	a.ExpectFailure(a.Order("qemu/7", cloud.Resize, "--memory=4096"), "hotplug problem")
 	want := []string{
 		"1 reboot", "1 stop", "2 resume", "3 shutdown", "3 config cores=3&memory=1536&sockets=1", "3 start", "3 config tags=prod%3Bweb", "3 config delete=tags",
 		"4 config cores=1", "5 config memory=4096&vcpus=2", "6 start", "7 config memory=4096", "7 config revert=memory",
@@ -176,8 +176,8 @@ func TestOrders(t *testing.T) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 	answering(s, "/resources", http.StatusOK, `{"data":[{"type":"qemu","vmid":1,"node":"pve1","status":"running"}]}`) // which lags
-	a.Online()
-	a.Expect("qemu/1", "stopped")
+	a.ExpectOnline()
+	a.ExpectState("qemu/1", "stopped")
 }
 
 func TestTokensAsPeoplePasteThem(t *testing.T) {

@@ -30,11 +30,11 @@ func readNodes(resources gjson.Result, r *kind.Reading) map[string]string {
 		switch states[name] {
 		case nodeOnline:
 		case nodeOffline:
-			r.Problem(kind.Critical, subject+" is offline")
+			r.AddProblem(kind.Critical, subject+" is offline")
 		case statusUnknown:
-			r.Problem(kind.Warning, subject+" is in the state unknown, so its guests are not monitored; check its service pvestatd")
+			r.AddProblem(kind.Warning, subject+" is in the state unknown, so its guests are not monitored; check its service pvestatd")
 		default:
-			r.Problem(kind.Warning, fmt.Sprintf("%s is in the state %.40q, which is not known to be healthy", subject, states[name]))
+			r.AddProblem(kind.Warning, fmt.Sprintf("%s is in the state %.40q, which is not known to be healthy", subject, states[name]))
 		}
 	}
 	return states
@@ -65,7 +65,7 @@ func applyRunState(i *cloud.Instance, fields map[string]gjson.Result) {
 		i.State = cloud.Unknown
 	default:
 		i.State = cloud.Unknown
-		i.Fault = cloud.Unlisted("its state", status)
+		i.Fault = cloud.UnknownValueText("its state", status)
 	}
 }
 

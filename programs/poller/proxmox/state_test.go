@@ -22,7 +22,7 @@ func TestEveryStateOfAGuest(t *testing.T) {
 	} {
 		for state := range strings.FieldsSeq(states) {
 			_, a := start(t, guests{{ID: 1, Status: state}})
-			a.Expect("qemu/1", strings.ReplaceAll(want, "WORD", state))
+			a.ExpectState("qemu/1", strings.ReplaceAll(want, "WORD", state))
 		}
 	}
 }
@@ -35,7 +35,7 @@ func TestEveryStateOfHighAvailability(t *testing.T) {
 	} {
 		for state := range strings.FieldsSeq(states) {
 			_, a := start(t, guests{{ID: 1, HA: state}})
-			a.Expect("qemu/1", strings.ReplaceAll(want, "WORD", state))
+			a.ExpectState("qemu/1", strings.ReplaceAll(want, "WORD", state))
 		}
 	}
 }
@@ -55,13 +55,13 @@ func TestEveryStateOfANode(t *testing.T) {
 	} {
 		s, a := start(t, guests{{ID: 101, Node: "n2"}, {ID: 102, Node: "n2", Status: "stopped"}})
 		listing(s, state)
-		if got := cloudtest.Problems(a.Online()); got != want {
+		if got := cloudtest.Problems(a.ExpectOnline()); got != want {
 			t.Errorf("%s gives %q, want %q", state, got, want)
 		}
 		listing(s, "offline")
-		a.Online()
-		a.Expect("qemu/101", "offline: its node n2 does not respond")
-		a.Expect("qemu/102", "stopped")
+		a.ExpectOnline()
+		a.ExpectState("qemu/101", "offline: its node n2 does not respond")
+		a.ExpectState("qemu/102", "stopped")
 	}
 }
 
@@ -70,12 +70,12 @@ func TestANodeThatIsOfflineFromTheStartIsOneAlert(t *testing.T) {
 	listing(s, "offline")
 	a := cloudtest.Open(t, Kind(), at(s.URL))
 	for range 2 {
-		if problems := cloudtest.Problems(a.Online()); problems != "2 the node n2 is offline\n" {
+		if problems := cloudtest.Problems(a.ExpectOnline()); problems != "2 the node n2 is offline\n" {
 			t.Errorf("the source has %q", problems)
 		}
-		a.Recall(before.Known("qemu/101"))
-		a.Expect("qemu/102", "unknown: its node n2 is offline")
-		if name := a.Expect("qemu/101", "unknown: its node n2 is offline").Name; name != "db" {
+		a.Recall(before.KnownDevice("qemu/101"))
+		a.ExpectState("qemu/102", "unknown: its node n2 is offline")
+		if name := a.ExpectState("qemu/101", "unknown: its node n2 is offline").Name; name != "db" {
 			t.Errorf("it is now called %s", name)
 		}
 	}
@@ -93,13 +93,13 @@ func TestAGuestThatHasTakenOverAVMIDGetsNoCommand(t *testing.T) {
 		other.ID = 100
 		s.Put(other)
 		for _, action := range cloud.Actions() {
-			a.Fails(a.Order(key, action), "nothing was sent")
+			a.ExpectFailure(a.Order(key, action), "nothing was sent")
 		}
 		if len(s.Commands()) > 0 {
 			t.Errorf("%v was sent %q", other, s.Commands())
 		}
-		a.Online()
-		a.Does(a.Order(key, cloud.Off), "switched off") // the scheduler checks the name from here on
+		a.ExpectOnline()
+		a.ExpectSuccess(a.Order(key, cloud.Off), "switched off") // the scheduler checks the name from here on
 	}
 }
 
@@ -110,7 +110,7 @@ func TestAnAnswerThatLeavesTheOutcomeOpenIsNotRepeated(t *testing.T) {
 		body   string
 	}{{503, "upstream connect error"}, {502, ""}, {504, ""}, {408, ""}, {596, ""}, {500, `{"data":null}`}, {500, `{"data":null,"message":"got timeout"}`}} {
 		answering(s, "/reboot", c.status, c.body)
-		a.Fails(a.Order("qemu/100", cloud.Reset), "may or may not")
+		a.ExpectFailure(a.Order("qemu/100", cloud.Reset), "may or may not")
 		if len(a.Records) != 1 {
 			t.Errorf("after %v, %v was recorded", c, a.Records)
 		}
@@ -127,13 +127,13 @@ func TestAStopThatCanDestroySomethingNeedsForce(t *testing.T) {
 		{ID: 6, HA: "started", Config: config{"hotplug": "memory", "numa": "1"}},
 	})
 	for key, risk := range map[string]string{"qemu/1": "high availability", "qemu/2": "disk scsi0"} {
-		a.Fails(a.Order(key, cloud.Resize, "--memory=4096", "--stop=true"), "--force")
+		a.ExpectFailure(a.Order(key, cloud.Resize, "--memory=4096", "--stop=true"), "--force")
 		if got := a.Machine(key).GetVm().GetStopRisk(); !strings.Contains(got, risk) || len(s.Commands()) > 0 {
 			t.Errorf("%s has the risk %q, and %q was sent", key, got, s.Commands())
 		}
 	}
-	a.Does(a.Order("qemu/1", cloud.Resize, "--memory=4096", "--stop=true", "--force=true"), "started again")
+	a.ExpectSuccess(a.Order("qemu/1", cloud.Resize, "--memory=4096", "--stop=true", "--force=true"), "started again")
 	for _, key := range []string{"qemu/3", "lxc/4", "qemu/5", "qemu/6"} {
-		a.Does(a.Order(key, cloud.Resize, "--memory=4096", "--stop=true"), "4 GiB")
+		a.ExpectSuccess(a.Order(key, cloud.Resize, "--memory=4096", "--stop=true"), "4 GiB")
 	}
 }

@@ -62,7 +62,7 @@ func (p *prober) Act(ctx context.Context, action string) (string, error) {
 	command, err := c.sendReset(ctx, system, resetTypes, allowed)
 	switch {
 	case err == nil:
-		return server.Sent(action, power, command), nil
+		return server.DescribeSent(action, power, command), nil
 	case server.AlreadyDone(action, power) != "":
 		return server.AlreadyDone(action, power), nil
 	case action == server.Reset && errors.Is(err, errUnsupported):
@@ -107,7 +107,7 @@ func (c *connection) sendReset(ctx context.Context, system gjson.Result, resetTy
 		case err == nil || errors.As(err, new(notSentError)):
 			return command, err
 		case !refused:
-			return command, server.Unconfirmed(command, err)
+			return command, server.UnconfirmedError(command, err)
 		case refusal.message != "":
 			explanation = ": " + refusal.message
 		}
@@ -138,5 +138,5 @@ func (c *connection) switchOffAndOn(ctx context.Context, system gjson.Result, al
 	if err != nil {
 		return "", fmt.Errorf("the server was switched off, and may still be off: %w", err)
 	}
-	return server.Sent(server.Reset, "", offCommand+", and then "+onCommand), nil
+	return server.DescribeSent(server.Reset, "", offCommand+", and then "+onCommand), nil
 }

@@ -33,10 +33,10 @@ type eventLog struct {
 func (l *eventLog) addToReading(r *kind.Reading, entries []server.Entry, err error) {
 	switch {
 	case err != nil:
-		r.Unread("event_log", err)
-		r.Found("Its event log could not be read: %v.", err)
+		r.MarkUnread("event_log", err)
+		r.AddFinding("Its event log could not be read: %v.", err)
 	case l.entriesPath == "":
-		r.Found("It offers no event log.")
+		r.AddFinding("It offers no event log.")
 	default:
 		l.Add(r, entries)
 		r.Omitted["event"] = l.omitted
@@ -102,7 +102,7 @@ func (c *connection) readLog(ctx context.Context, system gjson.Result) (result [
 	// If the newest known entry is gone, the log was cleared, and all entries are new.
 	newEntries := allEntries[1+slices.IndexFunc(allEntries, l.isNewest):]
 	limit := server.FirstEntries
-	if l.Begun {
+	if l.ReadBefore {
 		limit = server.MaxEntries
 		l.omitted = max(0, len(newEntries)-server.MaxEntries)
 	}
@@ -137,7 +137,7 @@ func (c *connection) readLogPages(ctx context.Context) (all []gjson.Result, _ er
 
 		descending := len(all) > 1 && isLater(all[0], all[len(all)-1])
 		switch {
-		case descending && (next == "" || pages == maxPages || !c.log.Begun || slices.ContainsFunc(all, c.log.isNewest)):
+		case descending && (next == "" || pages == maxPages || !c.log.ReadBefore || slices.ContainsFunc(all, c.log.isNewest)):
 			slices.Reverse(all)
 			return all, nil
 		case next == "" || len(page.Get("Members").Array()) == 0:

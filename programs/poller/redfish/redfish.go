@@ -33,7 +33,7 @@ func Kind() kind.Kind {
 			Target: agentlessv1.TargetForm_TARGET_FORM_URL, Example: "https://10.1.0.20", Secret: "the password", NeedsSecret: true,
 			Options: slices.Concat([]*agentlessv1.Option{user}, kind.TLSOptions(), []*agentlessv1.Option{kind.Timeout()}), Actions: server.Actions(),
 		},
-		Class: "server", Timeout: 55 * time.Second, Overruns: true,
+		Class: "server", Timeout: 55 * time.Second, MayOverrun: true,
 		Open: func(s kind.Source) (kind.Prober, error) {
 			config, err := s.TLS(nil)
 			return &prober{Source: s, tls: config}, err
@@ -55,7 +55,7 @@ type prober struct {
 	kind.Source
 	tls      *tls.Config
 	reporter server.Reporter
-	logins   server.Logins
+	logins   server.LoginBackoff
 	auth     authMethod
 	// sessionsPath is the collection in which sessions are opened. token and sessionPath belong to
 	// the open session, and are empty if there is none.
@@ -91,7 +91,7 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 	}
 	system := systems[0]
 	if len(systems) > 1 {
-		r.Found("The controller has %d systems. This is the first; for another, end the target with its path, as in %s.", len(systems), linkOf(systems[1]))
+		r.AddFinding("The controller has %d systems. This is the first; for another, end the target with its path, as in %s.", len(systems), linkOf(systems[1]))
 	}
 
 	// Read the sections and the event log concurrently.
@@ -123,15 +123,15 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 		state.Parts = append(state.Parts, s.parts...)
 		if s.err != nil {
 			state.Partial = true
-			r.Unread(s.name, s.err)
-			r.Found("Not all of its %s could be read: %v.", s.name, s.err)
+			r.MarkUnread(s.name, s.err)
+			r.AddFinding("Not all of its %s could be read: %v.", s.name, s.err)
 		}
 	}
 	state.Parts = append(state.Parts, unexplainedRollups(power.rollups, state.Parts)...)
 
 	p.reporter.Report(r, state)
 	if powerState := textAt(system, "PowerState"); powerState != "" && state.Power == "" {
-		server.Problem(r, kind.Unlisted("power state", powerState))
+		server.AddProblem(r, kind.UnknownValueText("power state", powerState))
 	}
 	r.Inventory.Hostname = kind.Text(textAt(system, "HostName"))
 	if tag := textAt(system, "SKU"); tag != "" && strings.HasPrefix(textAt(system, "Manufacturer"), "Dell") {

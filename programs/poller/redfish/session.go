@@ -108,10 +108,10 @@ func (c *connection) authenticateAndGet(ctx context.Context, path string) (resou
 
 	if isRefused() {
 		c.auth = authUnknown // the controller may have been reconfigured
-		return resource, c.logins.Failed(server.ErrRefused)
+		return resource, c.logins.RecordFailure(server.ErrRefused)
 	}
 	if err == nil {
-		c.logins.Succeeded()
+		c.logins.Reset()
 	}
 	return resource, err
 }
@@ -141,7 +141,7 @@ func (c *connection) openSession(ctx context.Context) error {
 	case status == 0 && header == nil && errors.As(err, new(notSentError)):
 		return err
 	case status == 0:
-		return c.logins.Failed(fmt.Errorf("the login was not answered with a session, and may have left one open: %w", cmp.Or(err, errors.New("it has no token"))))
+		return c.logins.RecordFailure(fmt.Errorf("the login was not answered with a session, and may have left one open: %w", cmp.Or(err, errors.New("it has no token"))))
 	case status < http.StatusInternalServerError && c.auth == authUnknown, status == http.StatusBadRequest:
 		// Assume that the controller has no sessions, so its refusal of Basic authentication
 		// stands.

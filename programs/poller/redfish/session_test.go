@@ -62,8 +62,8 @@ func TestLoginsNeverPileUp(t *testing.T) {
 
 func TestASlowPartDoesNotHoldUpTheOthers(t *testing.T) {
 	t.Parallel()
-	if k := redfish.Kind(); k.Timeout != 55*time.Second || !k.Overruns {
-		t.Errorf("a poll may take %s; longer than its interval: %t", k.Timeout, k.Overruns)
+	if k := redfish.Kind(); k.Timeout != 55*time.Second || !k.MayOverrun {
+		t.Errorf("a poll may take %s; longer than its interval: %t", k.Timeout, k.MayOverrun)
 	}
 	s, others := newStandIn(t, nil), make(chan bool, 3)
 	s.with(func() {

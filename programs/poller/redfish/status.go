@@ -31,7 +31,7 @@ func (s *section) newPart(kind, name string, v gjson.Result) server.Part {
 	for _, health := range []string{textAt(v, "Status.Health"), textAt(v, "Status.HealthRollup")} {
 		p.Health = max(p.Health, parseHealth(health))
 		if parseHealth(health) == server.Unknown {
-			p.Unlisted = cmp.Or(p.Unlisted, health)
+			p.UnknownState = cmp.Or(p.UnknownState, health)
 		}
 	}
 
@@ -45,27 +45,27 @@ func (s *section) newPart(kind, name string, v gjson.Result) server.Part {
 			p.Detail = "its state is " + state
 		}
 	default:
-		p.Unlisted = cmp.Or(p.Unlisted, state)
+		p.UnknownState = cmp.Or(p.UnknownState, state)
 	}
 
 	// Do not report an unknown state if the server is off, since it then reports little reliably,
 	// or if the part has a fault, which raises its own alert.
 	if s.serverOff || p.Health > server.OK {
-		p.Unlisted = ""
+		p.UnknownState = ""
 	}
 	return p
 }
 
-func isUnhealthy(p server.Part) bool { return p.Health > server.OK || p.Unlisted != "" }
+func isUnhealthy(p server.Part) bool { return p.Health > server.OK || p.UnknownState != "" }
 
 // addIfHasStatus adds a part for the resource v, if v is present and its Status gives a health or
 // an unknown state. memberKind is empty unless v is a group, such as a RAID array, and is then the
 // kind of the group's members. A group is added even if its health is unknown.
 func (s *section) addIfHasStatus(kind, name string, v gjson.Result, memberKind string) {
 	p := s.newPart(kind, name, v)
-	p.Covers = memberKind
+	p.MemberKind = memberKind
 	hasStatus := isPresent(v) && v.Get("Status").IsObject()
-	if hasStatus && (p.Health != server.Unknown || p.Unlisted != "" || memberKind != "") {
+	if hasStatus && (p.Health != server.Unknown || p.UnknownState != "" || memberKind != "") {
 		s.parts = append(s.parts, p)
 	}
 }

@@ -103,7 +103,7 @@ func (c *connection) readStorageSubsystem(ctx context.Context, subsystem gjson.R
 	s.addRedundancy(subsystem.Get("Redundancy"), "")
 
 	rollup := s.newPart(server.System, "Storage "+nameOf(subsystem), subsystem)
-	rollup.Covers = server.Disk
+	rollup.MemberKind = server.Disk
 	s.rollups = append(s.rollups, rollup)
 }
 

@@ -94,8 +94,8 @@ func (d *device) catchPanic(call func() error) (err error) {
 func (d *device) pollTimeout() time.Duration {
 	configured, _ := time.ParseDuration(d.source.Option("timeout")) // source.Check has validated it
 	timeout := cmp.Or(configured, d.kind.Timeout)
-	interval := source.Every(d.source.Source)
-	if d.kind.Overruns {
+	interval := source.Interval(d.source.Source)
+	if d.kind.MayOverrun {
 		return timeout
 	}
 	return min(timeout, interval-interval/12)
@@ -180,7 +180,7 @@ func addSeries(p *agentlessv1.Poll, r *kind.Reading) {
 	for _, itemKind := range slices.Sorted(maps.Keys(r.Omitted)) {
 		if n := r.Omitted[itemKind]; n > 0 {
 			p.Series = append(p.Series, &agentlessv1.Series{Name: series.Omitted, Labels: []string{"kind", itemKind}, Value: float64(n)})
-			r.Found("Over a limit and left out: %d of the kind %q.", n, itemKind)
+			r.AddFinding("Over a limit and left out: %d of the kind %q.", n, itemKind)
 		}
 	}
 }
@@ -213,7 +213,7 @@ func seriesThatFit(r *kind.Reading, bytesLeft int) []*agentlessv1.Series {
 	})
 
 	if duplicates > 0 {
-		r.Found("%d series had the name and labels of an earlier one, which counts.", duplicates)
+		r.AddFinding("%d series had the name and labels of an earlier one, which counts.", duplicates)
 	}
 	return kept
 }
@@ -221,7 +221,7 @@ func seriesThatFit(r *kind.Reading, bytesLeft int) []*agentlessv1.Series {
 // updateAddress records which IP address was polled. If that address has changed, it forgets the
 // MAC address.
 func (d *device) updateAddress() {
-	_, address := d.source.Dialer.LastEnds()
+	_, address := d.source.Dialer.LastEndpoints()
 	if d.source.Target.Subnet.IsValid() {
 		return
 	}

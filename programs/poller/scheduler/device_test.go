@@ -57,7 +57,7 @@ func TestAnUnfinishedSweepKeepsWhatItHasFound(t *testing.T) {
 
 func TestNoTextHoldsTheSecret(t *testing.T) {
 	b := newBench(func(_ context.Context, s kind.Source, r *kind.Reading) error {
-		r.Found("It said x%sx.", "open-sesame")
+		r.AddFinding("It said x%sx.", "open-sesame")
 		return errors.New("unavailable for 'lab'\x1b[2J with open-sesame")
 	})
 	task := task(0, time.Minute)

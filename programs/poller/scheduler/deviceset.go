@@ -224,7 +224,7 @@ func (runner *setRunner) markRepeatsDue() {
 	cutoff := time.Now().Add(-repeatInterval)
 	for key, state := range runner.states {
 		if quota > 0 && state.pendingChange == kind.NoChange && state.reportedAt.Before(cutoff) {
-			state.pendingChange = kind.Values
+			state.pendingChange = kind.ValuesChanged
 			runner.due[key] = state
 			quota--
 		}
@@ -234,7 +234,7 @@ func (runner *setRunner) markRepeatsDue() {
 // reportDue queues a poll for each due device whose minimum time between reports has passed. While
 // the source is not online, it reports only removals and urgent changes.
 func (runner *setRunner) reportDue(ctx context.Context) {
-	pollInterval := source.Every(runner.device.source.Source)
+	pollInterval := source.Interval(runner.device.source.Source)
 	reportInterval := max(minReportInterval, time.Duration(len(runner.states))*intervalPerDevice)
 	reportInterval = min(reportInterval, pollInterval, time.Minute)
 
@@ -265,7 +265,7 @@ func (runner *setRunner) reportDue(ctx context.Context) {
 			}
 			runner.queue.Add(p, delay)
 
-			state.pendingChange = kind.Values
+			state.pendingChange = kind.ValuesChanged
 			if online { // otherwise the device stays due, since its state is still to be reported
 				state.reportedAt = now
 				state.pendingChange = kind.NoChange
@@ -309,8 +309,8 @@ func (runner *setRunner) readDeviceAndStatus(key string, online bool) (_ *agentl
 	if status.Reason != "" {
 		p.Reason = d.safeText(status.Reason)
 	}
-	if !status.Heard.IsZero() {
-		p.QuietMs = proto.Uint64(uint64(max(time.Since(status.Heard).Milliseconds(), 0)))
+	if !status.LastHeard.IsZero() {
+		p.QuietMs = proto.Uint64(uint64(max(time.Since(status.LastHeard).Milliseconds(), 0)))
 	}
 	if p.GetState() != agentlessv1.PollState_POLL_STATE_UNKNOWN {
 		addSeries(p, r)

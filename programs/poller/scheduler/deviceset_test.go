@@ -33,7 +33,7 @@ func (f *fakeBroker) hear(key string, value float64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.values[key] = value
-	return f.devices.MarkChanged(key, kind.Values)
+	return f.devices.MarkChanged(key, kind.ValuesChanged)
 }
 
 func (f *fakeBroker) setDown(down bool) {

@@ -81,7 +81,7 @@ func (p *yardProber) Poll(context.Context, *kind.Reading) error {
 	p.state.Lock()
 	defer p.state.Unlock()
 	for _, key := range p.keys {
-		p.source.Devices.MarkChanged(key, kind.Values)
+		p.source.Devices.MarkChanged(key, kind.ValuesChanged)
 	}
 	return nil
 }

@@ -106,7 +106,7 @@ func (s *schedule) pollAndReschedule(ctx context.Context) {
 		return
 	}
 
-	interval := max(source.Every(s.task.GetSource()), time.Second)
+	interval := max(source.Interval(s.task.GetSource()), time.Second)
 	delay := min(maxReportDelay, interval/5)
 	if p.GetState() != s.lastState {
 		s.lastState = p.GetState()
@@ -124,12 +124,12 @@ func (s *schedule) pollAndReschedule(ctx context.Context) {
 	}
 
 	// With a long interval, repeat the result between polls, so that its series do not end.
-	if interval > source.RepeatEvery && s.task.GetHeld() {
+	if interval > source.RepeatInterval && s.task.GetHeld() {
 		s.lastPoll = &agentlessv1.Poll{Device: p.GetDevice(), State: p.GetState(), Reason: p.GetReason(), Series: p.GetSeries(), Address: p.GetAddress(), Repeated: true}
 		if s.repeatTimer == nil {
-			s.repeatTimer = time.AfterFunc(source.RepeatEvery, s.repeatLastPoll)
+			s.repeatTimer = time.AfterFunc(source.RepeatInterval, s.repeatLastPoll)
 		}
-		s.repeatTimer.Reset(source.RepeatEvery)
+		s.repeatTimer.Reset(source.RepeatInterval)
 	}
 
 	s.nextPollAt = s.nextPollTime(s.task.GetSource().GetId(), s.nextPollAt, interval)
@@ -152,13 +152,13 @@ func (s *schedule) pollNow() {
 }
 
 // repeatLastPoll reports the last poll again, for a source whose interval is longer than
-// source.RepeatEvery.
+// source.RepeatInterval.
 func (s *schedule) repeatLastPoll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.stopped {
 		s.queue.Add(s.lastPoll, maxReportDelay)
-		s.repeatTimer.Reset(source.RepeatEvery)
+		s.repeatTimer.Reset(source.RepeatInterval)
 	}
 }
 

@@ -65,7 +65,7 @@ func newBench(poll pollFunc) *bench {
 	for _, name := range []string{"fake", "snmp"} {
 		kinds = append(kinds, kind.Kind{
 			Kind:  &agentlessv1.Kind{Name: name, Target: agentlessv1.TargetForm_TARGET_FORM_HOST, Options: []*agentlessv1.Option{kind.Timeout()}, Actions: []string{"reset"}},
-			Class: "ups", Timeout: 55 * time.Second, Overruns: name == "snmp",
+			Class: "ups", Timeout: 55 * time.Second, MayOverrun: name == "snmp",
 			Open: func(s kind.Source) (kind.Prober, error) {
 				b.mu.Lock()
 				defer b.mu.Unlock()
@@ -279,7 +279,7 @@ func TestTheDeadlineFitsTheInterval(t *testing.T) {
 func TestAChangeOfStateIsReportedAtOnceAndKeepsTheInventory(t *testing.T) {
 	polls := 0
 	run(t, func(_ context.Context, _ kind.Source, r *kind.Reading) error {
-		r.Found("It is there.")
+		r.AddFinding("It is there.")
 		switch polls++; polls {
 		case 1, 4:
 			r.Inventory.Hostname = "half"
@@ -322,7 +322,7 @@ func TestARarelyPolledSourceRepeatsItsReading(t *testing.T) {
 		reported := b.of(task(0, 0))
 		for i, p := range reported[1:] {
 			repeat := value(p.Poll, "polls")[0] == value(reported[i].Poll, "polls")[0]
-			if p.taken-reported[i].taken > source.RepeatEvery || p.GetState() != online || repeat != (len(p.GetHosts()) == 0) || repeat != p.GetRepeated() || p.GetInventory() != nil {
+			if p.taken-reported[i].taken > source.RepeatInterval || p.GetState() != online || repeat != (len(p.GetHosts()) == 0) || repeat != p.GetRepeated() || p.GetInventory() != nil {
 				t.Errorf("after %s: %v", p.taken-reported[i].taken, p)
 			}
 		}

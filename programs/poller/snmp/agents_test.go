@@ -21,7 +21,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	waittest.Together(8) // several tests wait for timeouts
+	waittest.SetMinParallel(8) // several tests wait for timeouts
 	m.Run()
 }
 

@@ -50,7 +50,7 @@ func connect(ctx context.Context, s kind.Source, address string, use func(*clien
 
 	// The three tries of the greeting take at most two polling intervals, so that a dead device is
 	// noticed soon. A try gets at least a second, unless replyTimeout is shorter.
-	greetTimeout := min(replyTimeout, source.Every(s.Source)) * 2 / 3
+	greetTimeout := min(replyTimeout, source.Interval(s.Source)) * 2 / 3
 	greetTimeout = min(replyTimeout, max(greetTimeout, time.Second))
 	uptime, err := c.Greet(ctx, mib.SysUpTime, greetTimeout)
 	if errors.Is(err, client.ErrTimeout) {

@@ -37,6 +37,6 @@ func Kind() kind.Kind {
 				kind.Timeout(),
 			},
 		},
-		Class: "other", Timeout: defaultTimeout, Overruns: true, Open: newProber,
+		Class: "other", Timeout: defaultTimeout, MayOverrun: true, Open: newProber,
 	}
 }

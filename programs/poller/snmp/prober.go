@@ -76,10 +76,10 @@ func (p *prober) readDevice(ctx context.Context, c *client.Client, uptime client
 
 	poll := p.device.Begin(c, r, system, p.now)
 	if err != nil {
-		poll.Unread("system", err)
+		poll.MarkUnread("system", err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.parseErrors)) {
-		poll.Unread(name, p.parseErrors[name])
+		poll.MarkUnread(name, p.parseErrors[name])
 	}
 
 	// Read last the profiles that timed out in the previous poll. Most agents answer one request at
@@ -108,7 +108,7 @@ func (p *prober) readProfiles(ctx context.Context, c *client.Client, poll *mib.P
 		if !cand.lastMatched.IsZero() {
 			chosen = append(chosen, cand)
 		} else if cand.checkErr != nil {
-			poll.Unread(cand.Name, cand.checkErr)
+			poll.MarkUnread(cand.Name, cand.checkErr)
 		}
 	}
 
@@ -133,11 +133,11 @@ func withTimeShare(ctx context.Context, c *client.Client, batchSize *int, fracti
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(fraction*float64(timeLeft(ctx))))
 	defer cancel()
 
-	savedBatchSize := c.Batch
-	c.Batch = cmp.Or(*batchSize, savedBatchSize)
+	savedBatchSize := c.BatchSize
+	c.BatchSize = cmp.Or(*batchSize, savedBatchSize)
 	read(ctx)
-	*batchSize = c.Batch
-	c.Batch = savedBatchSize
+	*batchSize = c.BatchSize
+	c.BatchSize = savedBatchSize
 }
 
 // dropStaleState discards the remembered state that no longer holds: everything if the device was
@@ -147,7 +147,7 @@ func (p *prober) dropStaleState(system mib.System, uptime time.Duration) {
 	now := p.now()
 	replaced := p.device == nil || system.ObjectID != p.system.ObjectID
 	if replaced {
-		p.device = mib.NewDevice(source.Every(p.source.Source), p.source.List("uplink"))
+		p.device = mib.NewDevice(source.Interval(p.source.Source), p.source.List("uplink"))
 		p.candidates = nil
 		for _, prof := range p.profiles {
 			p.candidates = append(p.candidates, &candidate{Profile: prof})

@@ -90,7 +90,7 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 	}
 
 	r.Add(series.DiscoveredHosts, float64(len(r.Hosts)))
-	r.Found("Hosts that answer in %s: %d. The command warren discover lists them.", s.subnet, len(r.Hosts))
+	r.AddFinding("Hosts that answer in %s: %d. The command warren discover lists them.", s.subnet, len(r.Hosts))
 	return nil
 }
 
@@ -191,7 +191,7 @@ func (s *sweep) probeAddress(ctx context.Context, a netip.Addr, useKernelTable b
 	work.Go(func() { s.probeUDP(probeCtx, a) })
 	work.Go(func() {
 		// Do not ping loopback addresses, since the poller's own kernel answers for all of them.
-		if !a.IsLoopback() && ping.Answers(probeCtx, a, answerWait/3) {
+		if !a.IsLoopback() && ping.IsReachable(probeCtx, a, answerWait/3) {
 			s.updateHost(a, func(h *host) { h.markFoundBy("ping") })
 		}
 	})

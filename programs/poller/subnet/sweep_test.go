@@ -239,7 +239,7 @@ func TestRoutedSubnetInUnderTenSeconds(t *testing.T) {
 	plug(t, "router", "02:00:00:00:00:02", "10.1.0.2/24", "10.2.0.7/32", "10.2.0.200/32")
 	netnstest.Sh(t, "ip route add 10.2.0.0/24 via 10.1.0.2")
 	start(t, "router", 161, "MIBS= SNMP_PERSISTENT_DIR=$PWD/state exec snmpd -f -C -c conf -I -smux", map[string]string{"conf": "rocommunity public\n"})
-	waittest.Soon(t, 10*time.Second, func() time.Duration {
+	waittest.FasterThan(t, 10*time.Second, func() time.Duration {
 		began := time.Now()
 		expect(t, kindtest.Device{Target: "10.2.0.0/24"}, func(h *agentlessv1.Host) string {
 			return fmt.Sprintln(h.GetAddress(), h.GetAddresses(), h.GetMac(), h.GetKind())

@@ -28,6 +28,6 @@ func (p prober) Poll(ctx context.Context, r *kind.Reading) error {
 		return p.Explain(err)
 	}
 	conn.Close()
-	r.Found("%s accepts connections.", conn.RemoteAddr())
+	r.AddFinding("%s accepts connections.", conn.RemoteAddr())
 	return nil
 }

@@ -93,7 +93,7 @@ func (p *prober) parseDocument(text []byte, r *kind.Reading) error {
 	values := collector{reading: r}
 	if len(p.paths) == 0 {
 		values.addAll(gjson.Parse(document), "", 0)
-		r.Found("The document has %d numbers and booleans.", values.count+r.Omitted["value"])
+		r.AddFinding("The document has %d numbers and booleans.", values.count+r.Omitted["value"])
 	}
 
 	var missing []string
@@ -102,12 +102,12 @@ func (p *prober) parseDocument(text []byte, r *kind.Reading) error {
 			values.add(p.names[i], value)
 		} else {
 			missing = append(missing, path)
-			r.Found("%s is missing: the document has no number at %s.", p.names[i], path)
+			r.AddFinding("%s is missing: the document has no number at %s.", p.names[i], path)
 		}
 	}
 
 	if len(missing) > 0 {
-		r.Unread("values", fmt.Errorf("the document has no number at %s", strings.Join(missing, ", ")))
+		r.MarkUnread("values", fmt.Errorf("the document has no number at %s", strings.Join(missing, ", ")))
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func (c *collector) add(name string, value float64) {
 	c.reading.Add(series.SensorValue, value, "name", name)
 	c.count++
 	if c.count <= maxShown {
-		c.reading.Found("%s is %v.", name, value)
+		c.reading.AddFinding("%s is %v.", name, value)
 	}
 }
 

@@ -56,7 +56,7 @@ func (m machine) startTask(ctx context.Context, method, args string) (cloud.Task
 		if info.Text("state") != "error" {
 			return info.Text("state") == "success", err
 		}
-		return true, m.faultError(method, cmp.Or(info.One("error/fault"), &cloud.Element{}).Type, info.Text("error/localizedMessage"))
+		return true, m.faultError(method, cmp.Or(info.First("error/fault"), &cloud.Element{}).Type, info.Text("error/localizedMessage"))
 	}, nil
 }
 

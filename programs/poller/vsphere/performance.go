@@ -34,7 +34,7 @@ func (p *provider) Measure(ctx context.Context, r *kind.Reading, running []cloud
 		return nil
 	}
 	if err := p.loadCounterIDs(ctx); err != nil {
-		r.Unread("performance", err)
+		r.MarkUnread("performance", err)
 		return nil
 	}
 
@@ -62,9 +62,9 @@ func (p *provider) Measure(ctx context.Context, r *kind.Reading, running []cloud
 		return err
 	}
 
-	err := cloud.Each(ctx, slices.Collect(slices.Chunk(running, machinesPerQuery)), func(batch []cloud.Instance) error { return querySkippingDeleted(batch, queryBatch) })
+	err := cloud.ForEachParallel(ctx, slices.Collect(slices.Chunk(running, machinesPerQuery)), func(batch []cloud.Instance) error { return querySkippingDeleted(batch, queryBatch) })
 	if err != nil {
-		r.Unread("performance", err)
+		r.MarkUnread("performance", err)
 	}
 	return values
 }

@@ -29,7 +29,7 @@ type sharedLogin struct {
 	// too.
 	mu      sync.Mutex
 	token   string
-	backoff server.Logins
+	backoff server.LoginBackoff
 }
 
 // withLogin makes a call with the shared token. If the token has expired, it logs in and makes the
@@ -62,10 +62,10 @@ func (l *sharedLogin) getToken(expiredToken string, logIn func() (string, error)
 
 	l.token, err = logIn()
 	if errors.Is(err, server.ErrRefused) {
-		return "", cloud.Refuse("%v", l.backoff.Failed(err))
+		return "", cloud.Refuse("%v", l.backoff.RecordFailure(err))
 	}
 	if err == nil {
-		l.backoff.Succeeded()
+		l.backoff.Reset()
 	}
 	return l.token, err
 }
@@ -124,18 +124,18 @@ func (s *soapClient) postEnvelope(ctx context.Context, cookie, method, args stri
 		return nil, "", err
 	}
 
-	body := cloud.ParseXML(httpResponse.Body).One("Body")
-	if fault := body.One("Fault"); fault != nil {
+	body := cloud.ParseXML(httpResponse.Body).First("Body")
+	if fault := body.First("Fault"); fault != nil {
 		code := ""
-		if detail := fault.One("detail"); detail != nil && len(detail.Children) > 0 {
+		if detail := fault.First("detail"); detail != nil && len(detail.Children) > 0 {
 			code = cmp.Or(detail.Children[0].Type, strings.TrimSuffix(detail.Children[0].Name, "Fault"))
 		}
 		return nil, "", s.faultError(method, code, fault.Text("faultstring"))
 	}
 
-	response := body.One(method + "Response")
+	response := body.First(method + "Response")
 	if httpResponse.Status != http.StatusOK || response == nil {
-		return nil, "", httpResponse.Unexpected(product)
+		return nil, "", httpResponse.UnexpectedError(product)
 	}
 
 	for _, c := range httpResponse.Cookies {
@@ -149,22 +149,22 @@ func (s *soapClient) postEnvelope(ctx context.Context, cookie, method, args stri
 // faultError returns the error for a SOAP fault. It is a *cloud.Refusal unless the login was
 // refused or the call may have had an effect.
 func (s *soapClient) faultError(method, code, message string) error {
-	r := &cloud.Refusal{Code: fmt.Sprintf("%.60s", s.Quote(code)), Detail: s.Quote(message)}
-	r.Why = fmt.Sprintf("%s refuses %s with %s", product, method, cmp.Or(r.Code, "a fault"))
+	r := &cloud.Refusal{Code: fmt.Sprintf("%.60s", s.Sanitise(code)), Detail: s.Sanitise(message)}
+	r.Message = fmt.Sprintf("%s refuses %s with %s", product, method, cmp.Or(r.Code, "a fault"))
 	switch code {
 	case "InvalidLogin", "PasswordExpired":
 		return fmt.Errorf("%w, or the password has expired; give a new one with warren sources set --secret-file", server.ErrRefused)
 	case codeLoginExpired:
-		r.Why = product + " ends each login at once; check the user's permissions, and any proxy before it"
+		r.Message = product + " ends each login at once; check the user's permissions, and any proxy before it"
 	case "NoPermission":
-		r.Why = fmt.Sprintf("permission denied for %s; give the user a role that allows it, with propagation to children", method)
+		r.Message = fmt.Sprintf("permission denied for %s; give the user a role that allows it, with propagation to children", method)
 	case "ToolsUnavailable":
-		r.Why = "VMware Tools do not run in the guest, so it cannot be asked to shut down; warren shutdown --force switches it off"
+		r.Message = "VMware Tools do not run in the guest, so it cannot be asked to shut down; warren shutdown --force switches it off"
 		r.Detail = ""
 	case "HostCommunication", "SystemError", "Timedout": // these can come after the host has acted
 		return fmt.Errorf("%s fails in %s with %s; check the health of the server and its hosts", product, method, code)
 	case "RestrictedVersion":
-		r.Why = "the host's licence allows no changes through the API"
+		r.Message = "the host's licence allows no changes through the API"
 	}
 	return r
 }
@@ -177,16 +177,16 @@ func (s *soapClient) logIn(ctx context.Context) (string, error) {
 		response, _, err := s.postEnvelope(ctx, "", "RetrieveServiceContent", xmlRef("_this", "ServiceInstance", "ServiceInstance"))
 		return response, err
 	})
-	s.content = cmp.Or(response.One("returnval"), s.content)
+	s.content = cmp.Or(response.First("returnval"), s.content)
 	if err != nil || s.content == nil {
-		return "", cmp.Or(err, cloud.Malformed(product))
+		return "", cmp.Or(err, cloud.MalformedError(product))
 	}
 
 	ctx, cancel := withLoginGrace(ctx)
 	defer cancel()
 	_, cookie, err := s.postEnvelope(ctx, "", "Login", xmlRef("_this", "SessionManager", s.content.Text("sessionManager"))+xmlElement("userName", s.user)+xmlElement("password", s.password))
 	if err == nil && cookie == "" {
-		err = cloud.Malformed(product)
+		err = cloud.MalformedError(product)
 	}
 	return cookie, err
 }
@@ -195,7 +195,7 @@ func (s *soapClient) logIn(ctx context.Context) (string, error) {
 func withLoginGrace(ctx context.Context) (context.Context, func()) {
 	extended, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
-		retry.Pause(extended, cloud.Overtime)
+		retry.Pause(extended, cloud.LoginGrace)
 		cancel()
 	})
 	return extended, func() {
@@ -272,7 +272,7 @@ func objectSet(typ string, ids ...string) string {
 
 // retrieveObjects calls fn for each object that the PropertyFilterSpec spec selects, on all pages.
 func (s *soapClient) retrieveObjects(ctx context.Context, spec string, fn func(managedObject)) error {
-	return cloud.Pages(func(token string) (int, string, error) {
+	return cloud.ForEachPage(func(token string) (int, string, error) {
 		method := "RetrievePropertiesEx"
 		args := "<specSet>" + spec + "</specSet><options>" + xmlElement("maxObjects", pageSize) + "</options>"
 		if token != "" {
@@ -285,7 +285,7 @@ func (s *soapClient) retrieveObjects(ctx context.Context, spec string, fn func(m
 		for _, found := range objects {
 			o := managedObject{id: found.Text("obj"), properties: map[string]*cloud.Element{}}
 			for _, p := range found.All("propSet") {
-				o.properties[p.Text("name")] = p.One("val")
+				o.properties[p.Text("name")] = p.First("val")
 			}
 			for _, fault := range found.All("missingSet/fault/fault") {
 				// If the login has ended, this method does not fail, but reports the fault for each
@@ -295,7 +295,7 @@ func (s *soapClient) retrieveObjects(ctx context.Context, spec string, fn func(m
 				}
 			}
 			if o.id != "" {
-				o.typ = found.One("obj").Type
+				o.typ = found.First("obj").Type
 				fn(o)
 			}
 		}
@@ -323,7 +323,7 @@ func (s *soapClient) retrieveOne(ctx context.Context, typ, id string, properties
 	spec := propSet(typ, properties...) + objectSet(typ, id)
 	err = s.retrieveObjects(ctx, spec, func(o managedObject) { found = o })
 	if err == nil && found.id == "" {
-		err = cloud.Malformed(product)
+		err = cloud.MalformedError(product)
 	}
 	return found, err
 }

@@ -29,8 +29,8 @@ func TestEveryState(t *testing.T) {
 	expect := func(word string, quiet map[string]string, change func(*simulator.VirtualMachine)) {
 		t.Helper()
 		key := l.change(0, change)
-		problems := cloudtest.Problems(a.Online())
-		m := a.Expect(key, quiet[word])
+		problems := cloudtest.Problems(a.ExpectOnline())
+		m := a.ExpectState(key, quiet[word])
 		problems += m.Problems
 		if m.State == agentlessv1.PollState_POLL_STATE_OFFLINE && !m.Stopped {
 			problems += m.Reason
@@ -66,13 +66,13 @@ func TestAnAnswerThatLeavesTheOutcomeOpenIsNotRepeated(t *testing.T) {
 	for _, open := range []answer{{status: 503, body: "upstream connect error"}, {status: 504}, fault("HostCommunication"), fault("SystemError")} {
 		open.once = true
 		l.replace(map[string]answer{"RebootGuest": open})
-		a.Fails(a.Order(key, cloud.Reset), "may or may not")
+		a.ExpectFailure(a.Order(key, cloud.Reset), "may or may not")
 		if got := l.count("RebootGuest", "ResetVM_Task"); got != "[1 0]" {
 			t.Errorf("after %v the calls are %s", open, got)
 		}
 	}
 	l.replace(map[string]answer{"POST /tagging/category": {status: 503, once: true}})
-	a.Fails(a.Order(key, cloud.Tag, "env=prod"), "may or may not")
+	a.ExpectFailure(a.Order(key, cloud.Tag, "env=prod"), "may or may not")
 }
 
 // hide takes a machine off the list.
@@ -87,7 +87,7 @@ func TestACopyNeverTakesItsOriginalsIdentity(t *testing.T) {
 	copied := l.vms[1].Self.Value
 	expect := func(a *cloudtest.Account) {
 		t.Helper()
-		if a.Expect(original, "unknown").Name != l.vms[0].Name || a.Expect(copied, "online").Name != l.vms[1].Name {
+		if a.ExpectState(original, "unknown").Name != l.vms[0].Name || a.ExpectState(copied, "online").Name != l.vms[1].Name {
 			t.Error("the machines were mixed up")
 		}
 	}
@@ -98,11 +98,11 @@ func TestACopyNeverTakesItsOriginalsIdentity(t *testing.T) {
 		vm.Summary.Config.InstanceUuid = original
 	})
 	a := l.open(t)
-	known := []*agentlessv1.KnownDevice{a.Known(original), a.Known(copied)}
+	known := []*agentlessv1.KnownDevice{a.KnownDevice(original), a.KnownDevice(copied)}
 	l.change(0, hide)
 	for range 2 {
 		for _, a := range []*cloudtest.Account{a, unaware} {
-			a.Online()
+			a.ExpectOnline()
 			expect(a)
 		}
 	}
@@ -110,19 +110,19 @@ func TestACopyNeverTakesItsOriginalsIdentity(t *testing.T) {
 	for n := range 4 {
 		next := cloudtest.Open(t, Kind(), at(l.url))
 		if n < 2 {
-			next.Online()
+			next.ExpectOnline()
 		}
 		next.Recall(known[n%2])
 		next.Recall(known[1-n%2])
 		if n < 2 {
 			expect(next)
 		}
-		next.Online()
+		next.ExpectOnline()
 		expect(next)
 	}
 	next := l.open(t) // after the original has been removed
 	next.Recall(known[1])
-	next.Online()
+	next.ExpectOnline()
 	if keys := next.Devices.Keys(); !slices.Equal(keys, []string{copied}) {
 		t.Errorf("the devices are %q", keys)
 	}
@@ -138,15 +138,15 @@ func TestAMachineThatIsRegisteredAgainStaysTheSameDevice(t *testing.T) {
 		vm.Summary.Config = l.vms[0].Summary.Config
 		vm.Summary.Config.Template = false
 	})
-	a.Online()
-	a.Expect(key, "online")
+	a.ExpectOnline()
+	a.ExpectState(key, "online")
 }
 
 func TestAMachineThatHasTakenOverAReferenceGetsNoCommand(t *testing.T) {
 	l := start(t, simulator.ESX(), false)
 	a := l.open(t)
 	key := l.change(0, func(vm *simulator.VirtualMachine) { vm.Summary.Config.InstanceUuid = "another" })
-	a.Fails(a.Order(key, cloud.Off), "another machine")
+	a.ExpectFailure(a.Order(key, cloud.Off), "another machine")
 }
 
 func TestAStopThatDiscardsADiskNeedsForce(t *testing.T) {
@@ -159,9 +159,9 @@ func TestAStopThatDiscardsADiskNeedsForce(t *testing.T) {
 		}
 	})
 	a := l.open(t)
-	a.Fails(a.Order(key, cloud.Resize, "--cpus=2", "--stop=true"), "--force")
+	a.ExpectFailure(a.Order(key, cloud.Resize, "--cpus=2", "--stop=true"), "--force")
 	if risk := a.Machine(key).GetVm().GetStopRisk(); !strings.Contains(risk, "not persistent") {
 		t.Errorf("the risk is %q", risk)
 	}
-	a.Does(a.Order(key, cloud.Resize, "--cpus=2", "--stop=true", "--force=true"), "started again")
+	a.ExpectSuccess(a.Order(key, cloud.Resize, "--cpus=2", "--stop=true", "--force=true"), "started again")
 }

@@ -44,7 +44,7 @@ type taggingClient struct {
 type jsonObject = map[string]any
 
 func errNoTags() error {
-	return &cloud.Refusal{Code: codeNoTags, Why: "this server has no tags, which need a vCenter"}
+	return &cloud.Refusal{Code: codeNoTags, Message: "this server has no tags, which need a vCenter"}
 }
 
 // readTags returns the tags of machines by the machines' references. A machine's tags map each
@@ -109,13 +109,13 @@ func (t *taggingClient) sendRequest(ctx context.Context, token, method, path str
 	case response.Status == http.StatusUnauthorized && token == "":
 		err = server.ErrRefused
 	case response.Status == http.StatusUnauthorized:
-		err = &cloud.Refusal{Code: codeLoginExpired, Why: "the tagging service ends each login at once; check any proxy before it"}
+		err = &cloud.Refusal{Code: codeLoginExpired, Message: "the tagging service ends each login at once; check any proxy before it"}
 	case response.Status == http.StatusForbidden:
 		err = cloud.Refuse("permission denied; give the user the privileges under vSphere Tagging, as a global permission")
 	case response.Status == http.StatusBadRequest, response.Status == http.StatusNotFound:
-		err = &cloud.Refusal{Why: "the tagging service refuses the call", Detail: t.Quote(parsed.Get("value.messages.0.default_message").Str)}
+		err = &cloud.Refusal{Message: "the tagging service refuses the call", Detail: t.Sanitise(parsed.Get("value.messages.0.default_message").Str)}
 	default:
-		err = response.Unexpected("vCenter's tagging service")
+		err = response.UnexpectedError("vCenter's tagging service")
 	}
 	return gjson.Result{}, err
 }
@@ -132,7 +132,7 @@ func (t *taggingClient) call(ctx context.Context, method, path string, body json
 		defer cancel()
 		token, err := t.sendRequest(ctx, "", http.MethodPost, "/session", nil)
 		if err == nil && token.Str == "" {
-			err = cloud.Malformed(product)
+			err = cloud.MalformedError(product)
 		}
 		return token.Str, err
 	}

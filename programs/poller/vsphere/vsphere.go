@@ -29,7 +29,7 @@ func Kind() kind.Kind {
 			Many: true, Actions: cloud.Actions(),
 			Options: slices.Concat([]*agentlessv1.Option{user, kind.MaxDevices()}, kind.TLSOptions(), []*agentlessv1.Option{kind.Timeout()}),
 		},
-		Class: "vm", Timeout: cloud.Timeout, Overruns: true,
+		Class: "vm", Timeout: cloud.Timeout, MayOverrun: true,
 		Open: func(s kind.Source) (kind.Prober, error) {
 			prefix, _, _ := strings.Cut(s.Target.URL.Path+"/", "/sdk/")
 			prefix, _, _ = strings.Cut(prefix, "/ui/") // people paste the URL that their browser shows
@@ -128,11 +128,11 @@ func (p *provider) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance,
 		return !listed
 	})
 	if err := p.readAdapters(ctx, versions); err != nil {
-		r.Unread("adapters", err)
+		r.MarkUnread("adapters", err)
 	}
 	tags, err := p.readTags(ctx, slices.Sorted(maps.Keys(versions)))
 	if err != nil && cloud.CodeOf(err) != codeNoTags {
-		r.Unread("tags", err)
+		r.MarkUnread("tags", err)
 	}
 
 	// Complete each instance with its host, cluster, tags and adapters.
@@ -146,7 +146,7 @@ func (p *provider) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance,
 		i.StopRisk = p.devices[i.Ref].stopRisk
 	}
 
-	r.Found("The server is %s.", p.Quote(content.Text("about/fullName")))
+	r.AddFinding("The server is %s.", p.Sanitise(content.Text("about/fullName")))
 	return list, nil
 }
 
@@ -156,9 +156,9 @@ func reportHost(host managedObject, r *kind.Reading) {
 	switch connection := host.textProperty("runtime.connectionState"); {
 	case connection == "", connection == "connected", host.textProperty("runtime.powerState") == "standBy":
 	case connection == "notResponding":
-		r.Problem(kind.Critical, subject+" is in the state notResponding")
+		r.AddProblem(kind.Critical, subject+" is in the state notResponding")
 	default:
-		r.Problem(kind.Warning, cloud.Unlisted("the connection of "+subject, connection))
+		r.AddProblem(kind.Warning, cloud.UnknownValueText("the connection of "+subject, connection))
 	}
 }
 
@@ -166,7 +166,7 @@ func reportHost(host managedObject, r *kind.Reading) {
 // The heartbeat is "gray" if the guest has no VMware Tools.
 func applyHealth(i *cloud.Instance, o managedObject) {
 	if i.State == cloud.Unknown {
-		i.Fault = cloud.Unlisted("its power state", o.textProperty("runtime.powerState"))
+		i.Fault = cloud.UnknownValueText("its power state", o.textProperty("runtime.powerState"))
 	}
 	if i.State == cloud.Running {
 		switch heartbeat := o.textProperty("guestHeartbeatStatus"); heartbeat {
@@ -174,7 +174,7 @@ func applyHealth(i *cloud.Instance, o managedObject) {
 		case "red":
 			i.Fault = "its operating system sends no heartbeat"
 		default:
-			i.Warning = cloud.Unlisted("its heartbeat", heartbeat)
+			i.Warning = cloud.UnknownValueText("its heartbeat", heartbeat)
 		}
 	}
 

@@ -126,7 +126,7 @@ func (l *lab) change(n int, do func(*simulator.VirtualMachine)) string {
 
 func (l *lab) open(t *testing.T) *cloudtest.Account {
 	a := cloudtest.Open(t, Kind(), at(l.url))
-	if unread := cloudtest.Unread(a.Online()); unread != "" {
+	if unread := cloudtest.Unread(a.ExpectOnline()); unread != "" {
 		t.Fatal(unread)
 	}
 	return a
@@ -136,7 +136,7 @@ func TestContract(t *testing.T) {
 	kindtest.Run(t, Kind(), at(start(t, simulator.VPX(), true).url+"/sdk"))
 }
 
-func TestBadReplies(t *testing.T) { cloudtest.BadReplies(t, Kind(), at) }
+func TestBadReplies(t *testing.T) { cloudtest.CheckBadReplies(t, Kind(), at) }
 
 func TestMachinesAreAsTheSimulatorHasThem(t *testing.T) {
 	l := start(t, simulator.VPX(), false)
@@ -150,18 +150,18 @@ func TestMachinesAreAsTheSimulatorHasThem(t *testing.T) {
 	})
 	for _, path := range []string{"", "/", "/sdk", "/sdk/", "/ui/app/vm"} {
 		a := cloudtest.Open(t, Kind(), at(l.url+path))
-		if r := a.Online(); cloudtest.Unread(r) != "" || len(a.Devices.Keys()) != 3 {
+		if r := a.ExpectOnline(); cloudtest.Unread(r) != "" || len(a.Devices.Keys()) != 3 {
 			t.Fatalf("at %q: %q, %q", path, cloudtest.Unread(r), a.Devices.Keys())
 		}
 	}
 	a := l.open(t)
-	m := a.Expect(key, "online")
+	m := a.ExpectState(key, "online")
 	if got, want := fmt.Sprint(m.Name, "|", m.GetHostname(), "|", m.Address, "|", len(m.GetInterfaces()), "|", m.GetHardware().GetSerial()),
 		"web/1|web.example.com|192.0.2.7|1|VMware-42 1a 2b 3c 4d 5e 6f 70-81 92 a3 b4 c5 d6 e7 f8"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	for _, vm := range l.vms[1:] {
-		m, host := a.Expect(vm.Config.InstanceUuid, "online"), l.model.Map().Get(*vm.Runtime.Host).(*simulator.HostSystem)
+		m, host := a.ExpectState(vm.Config.InstanceUuid, "online"), l.model.Map().Get(*vm.Runtime.Host).(*simulator.HostSystem)
 		zone := map[string]string{"ClusterComputeResource": "DC0_C0"}[host.Parent.Type]
 		got := fmt.Sprint(m.GetVm().GetSize(), m.GetVm().GetHost(), m.GetVm().GetZone(), m.GetInterfaces()[0].GetMac(), m.GetVm().GetResizeStops(), m.Values[series.MemoryUsed] > 0)
 		if want := fmt.Sprint("1 vCPU, 32 MiB", host.Name, zone, vm.Guest.Net[0].MacAddress, true, true); got != want {
@@ -174,7 +174,7 @@ func TestMachinesAreAsTheSimulatorHasThem(t *testing.T) {
 	}
 	l.replace(map[string]answer{"QueryPerf": {status: 200, body: envelope("<QueryPerfResponse><returnval><entity>" + l.vms[1].Self.Value + "</entity>" +
 		sample(2, "2000 -1 3000") + sample(24, "-1") + sample(148, "1") + sample(149, "2") + sample(173, "3") + sample(174, "4") + "</returnval></QueryPerfResponse>")}})
-	a.Online()
+	a.ExpectOnline()
 	want := map[string]float64{series.PowerOn: 1, series.CPUUsed: 0.25, series.NetworkReceived: 1024, series.NetworkSent: 2048, series.DiskRead: 3072, series.DiskWritten: 4096}
 	if v := a.Machine(key).Values; !maps.Equal(v, want) {
 		t.Errorf("the values are %v", v)
@@ -184,8 +184,8 @@ func TestMachinesAreAsTheSimulatorHasThem(t *testing.T) {
 func TestAHostAloneHasMachinesAndNoTags(t *testing.T) {
 	l := start(t, simulator.ESX(), false)
 	a, key := l.open(t), l.vms[0].Config.InstanceUuid
-	a.Expect(key, "online")
-	a.Fails(a.Order(key, cloud.Tag, "env=prod"), "need a vCenter")
+	a.ExpectState(key, "online")
+	a.ExpectFailure(a.Order(key, cloud.Tag, "env=prod"), "need a vCenter")
 }
 
 func TestPages(t *testing.T) {
@@ -197,13 +197,13 @@ func TestPages(t *testing.T) {
 	if kept, _ := a.Devices.Count(); kept != pageSize+1 || l.count("ContinueRetrievePropertiesEx") == "[0]" {
 		t.Errorf("%d machines", kept)
 	}
-	a.Online()
+	a.ExpectOnline()
 	if l.count("RetrievePropertiesEx") != "[1]" {
 		t.Error("adapters or counters were read again")
 	}
 	l.replace(map[string]answer{"ContinueRetrievePropertiesEx": {status: 200, body: envelope(
 		"<ContinueRetrievePropertiesExResponse><returnval><token>1</token></returnval></ContinueRetrievePropertiesExResponse>")}})
-	a.Offline("in a circle")
+	a.ExpectOffline("in a circle")
 }
 
 func TestWhatIsAnOutage(t *testing.T) {
@@ -224,8 +224,8 @@ func TestWhatIsAnOutage(t *testing.T) {
 	n := 0
 	for want, change := range changes {
 		key := l.change(n, change)
-		a.Online()
-		a.Expect(key, want)
+		a.ExpectOnline()
+		a.ExpectState(key, want)
 		n++
 	}
 }
@@ -235,7 +235,7 @@ func TestACopyDoesNotTakeAnotherMachinesKey(t *testing.T) {
 	a, key := l.open(t), l.vms[0].Config.InstanceUuid
 	l.change(1, func(vm *simulator.VirtualMachine) { vm.Summary.Config.InstanceUuid = key })
 	for range 2 {
-		a.Online()
+		a.ExpectOnline()
 		if a.Machine(key).Name != l.vms[0].Name || a.Machine(l.vms[1].Self.Value).Name != l.vms[1].Name {
 			t.Error("the machines were mixed up")
 		}
@@ -253,13 +253,13 @@ func TestLoginsNeverPileUp(t *testing.T) {
 	}
 	expect("after a poll", "[1 1 1 1]")
 	l.replace(map[string]answer{"Logout": {status: 502}, "DELETE /session": {status: 502}})
-	a.Online()
-	a.Online()
+	a.ExpectOnline()
+	a.ExpectOnline()
 	expect("while they cannot be ended", "[1 2 1 2]")
 	expiry := fault(codeLoginExpired)
 	expiry.once = true
 	l.replace(map[string]answer{"CreateContainerView": expiry})
-	a.Online()
+	a.ExpectOnline()
 	expect("after one has expired", "[1 1 0 1]")
 
 	ctx, cancel := context.WithCancel(t.Context())
@@ -273,8 +273,8 @@ func TestLoginsNeverPileUp(t *testing.T) {
 	wrong := at(l.url)
 	wrong.Secret = "an old password"
 	a = cloudtest.Open(t, Kind(), wrong)
-	a.Offline("or the password has expired; give a new one")
-	a.Offline("the next attempt is at")
+	a.ExpectOffline("or the password has expired; give a new one")
+	a.ExpectOffline("the next attempt is at")
 	expect("with a wrong password", "[1 0 0 0]")
 }
 
@@ -282,13 +282,13 @@ func TestAPartLosesOnlyItself(t *testing.T) {
 	l := start(t, simulator.VPX(), true)
 	a, key := l.open(t), l.vms[0].Config.InstanceUuid
 	l.replace(map[string]answer{"QueryPerf": fault("NoPermission"), "POST /tagging/tag-association": {status: 403}, "RetrievePropertiesEx": {status: 503, once: true}})
-	unread := cloudtest.Unread(a.Online())
-	if m := a.Expect(key, "online"); !regexp.MustCompile(`^tags: permission denied.*\nperformance: permission denied for QueryPerf.*\n$`).MatchString(unread) || len(m.Values) != 1 {
+	unread := cloudtest.Unread(a.ExpectOnline())
+	if m := a.ExpectState(key, "online"); !regexp.MustCompile(`^tags: permission denied.*\nperformance: permission denied for QueryPerf.*\n$`).MatchString(unread) || len(m.Values) != 1 {
 		t.Errorf("the source says %q, and the machine has %v", unread, m.Values)
 	}
 	l.replace(map[string]answer{"RetrievePropertiesEx": {status: 200, body: envelope("<RetrievePropertiesExResponse/>")}})
-	a.Online()
-	a.Expect(key, "unknown: its provider no longer lists it")
+	a.ExpectOnline()
+	a.ExpectState(key, "unknown: its provider no longer lists it")
 }
 
 func TestPowerAndResize(t *testing.T) {
@@ -299,38 +299,38 @@ func TestPowerAndResize(t *testing.T) {
 		vm.Guest.ToolsRunningStatus = "guestToolsRunning"
 	})
 	a, cold := l.open(t), l.vms[0].Config.InstanceUuid
-	a.Does(a.Order(cold, cloud.Reset), "has been reset, since VMware Tools do not run")
-	a.Does(a.Order(hot, cloud.Reset), "asked to reboot")
-	a.Does(a.Order(cold, cloud.Off), "switched off")
-	a.Online()
-	a.Expect(cold, "stopped")
-	a.Does(a.Order(cold, cloud.On), "started")
-	a.Fails(a.Order(cold, cloud.Resize, "--cpus=2"), "--stop")
-	a.Fails(a.Order(cold, cloud.Resize, "--memory=1001", "--stop=true"), "multiples of 4")
-	a.Does(a.Order(hot, cloud.Resize, "--cpus=4", "--memory=1024"), "from 1 vCPU, 32 MiB to 4 vCPU, 1 GiB")
-	a.Fails(a.Order(hot, cloud.Resize, "--cpus=2"), "--stop")
+	a.ExpectSuccess(a.Order(cold, cloud.Reset), "has been reset, since VMware Tools do not run")
+	a.ExpectSuccess(a.Order(hot, cloud.Reset), "asked to reboot")
+	a.ExpectSuccess(a.Order(cold, cloud.Off), "switched off")
+	a.ExpectOnline()
+	a.ExpectState(cold, "stopped")
+	a.ExpectSuccess(a.Order(cold, cloud.On), "started")
+	a.ExpectFailure(a.Order(cold, cloud.Resize, "--cpus=2"), "--stop")
+	a.ExpectFailure(a.Order(cold, cloud.Resize, "--memory=1001", "--stop=true"), "multiples of 4")
+	a.ExpectSuccess(a.Order(hot, cloud.Resize, "--cpus=4", "--memory=1024"), "from 1 vCPU, 32 MiB to 4 vCPU, 1 GiB")
+	a.ExpectFailure(a.Order(hot, cloud.Resize, "--cpus=2"), "--stop")
 	methods := []string{"ResetVM_Task", "PowerOffVM_Task", "ShutdownGuest", "ReconfigVM_Task", "PowerOnVM_Task"}
 	if got := l.count(methods...); got != "[1 1 0 1 1]" {
 		t.Errorf("%q: %s", methods, got)
 	}
 	l.change(0, func(vm *simulator.VirtualMachine) { vm.Config.Hardware.NumCoresPerSocket = 2 })
-	a.Does(a.Order(cold, cloud.Resize, "--cpus=3", "--stop=true"), "to 3 vCPU, 32 MiB, and started again")
+	a.ExpectSuccess(a.Order(cold, cloud.Resize, "--cpus=3", "--stop=true"), "to 3 vCPU, 32 MiB, and started again")
 	l.change(0, func(vm *simulator.VirtualMachine) {
 		if h := vm.Config.Hardware; h.NumCPU != 3 || h.NumCoresPerSocket != 3 || vm.Runtime.PowerState != "poweredOn" || l.count(methods...) != "[0 0 1 1 1]" {
 			t.Errorf("it has %d processors, %d a socket, and is %s", h.NumCPU, h.NumCoresPerSocket, vm.Runtime.PowerState)
 		}
 	})
-	a.Online()
-	if m := a.Expect(hot, "online"); m.GetVm().GetResizeStops() || m.GetHardware().GetCores() != 4 || m.GetHardware().GetMemoryBytes() != 1<<30 {
+	a.ExpectOnline()
+	if m := a.ExpectState(hot, "online"); m.GetVm().GetResizeStops() || m.GetHardware().GetCores() != 4 || m.GetHardware().GetMemoryBytes() != 1<<30 {
 		t.Errorf("it is %v", m.Inventory)
 	}
 	l.replace(map[string]answer{"ShutdownGuest": fault("ToolsUnavailable")})
-	a.Fails(a.Order(cold, cloud.Resize, "--cpus=1", "--stop=true"), "not changed: VMware Tools do not run")
-	a.Does(a.Order(cold, cloud.Off), "switched off")
+	a.ExpectFailure(a.Order(cold, cloud.Resize, "--cpus=1", "--stop=true"), "not changed: VMware Tools do not run")
+	a.ExpectSuccess(a.Order(cold, cloud.Off), "switched off")
 	l.change(0, func(vm *simulator.VirtualMachine) {
 		l.model.Map().Get(*vm.Runtime.Host).(*simulator.HostSystem).Runtime.InMaintenanceMode = true
 	})
-	a.Fails(a.Order(cold, cloud.On), "refuses PowerOnVM_Task with InvalidState") // as its task says
+	a.ExpectFailure(a.Order(cold, cloud.On), "refuses PowerOnVM_Task with InvalidState") // as its task says
 }
 
 func TestTagsAreThoseThatGovmomiSees(t *testing.T) {
@@ -353,17 +353,17 @@ func TestTagsAreThoseThatGovmomiSees(t *testing.T) {
 	a, key := l.open(t), l.vms[0].Config.InstanceUuid
 	expect := func(want string, count int) {
 		t.Helper()
-		a.Online()
+		a.ExpectOnline()
 		attached, err := theirs.GetAttachedTags(t.Context(), l.vms[0])
 		if got := fmt.Sprint(a.Machine(key).GetVm().GetTags()); got != want || len(attached) != count {
 			t.Errorf("the tags are %s, want %s; govmomi sees %v, %v", got, want, attached, err)
 		}
 	}
 	expect("map[team:ops, web]", 2)
-	a.Does(a.Order(key, cloud.Tag, "team=ops", "env=prod", "backup"), "Tags set: 3.")
+	a.ExpectSuccess(a.Order(key, cloud.Tag, "team=ops", "env=prod", "backup"), "Tags set: 3.")
 	expect("map[backup: env:prod team:ops]", 3)
-	a.Does(a.Order(key, cloud.Tag, "env=prod", "backup"), "already")
-	a.Does(a.Order(key, cloud.Tag, "env=test", "--remove=team\nbackup"), "Tags set: 1. Tags removed: 2.")
+	a.ExpectSuccess(a.Order(key, cloud.Tag, "env=prod", "backup"), "already")
+	a.ExpectSuccess(a.Order(key, cloud.Tag, "env=test", "--remove=team\nbackup"), "Tags set: 1. Tags removed: 2.")
 	expect("map[env:test]", 1)
 }
 
@@ -372,7 +372,7 @@ func TestAStrayByteLosesNoMachine(t *testing.T) {
 	a := l.open(t)
 	l.replace(map[string]answer{"RetrievePropertiesEx": {status: 200, once: true, body: envelope(`<RetrievePropertiesExResponse><returnval><objects><obj type="VirtualMachine">` +
 		l.vms[0].Self.Value + "</obj><propSet><name>name</name><val>a\xb1\x1fü</val></propSet></objects></returnval></RetrievePropertiesExResponse>")}})
-	a.Online()
+	a.ExpectOnline()
 	if name := a.Machine(l.vms[0].Config.InstanceUuid).Name; name != "a\ufffd\ufffdü" {
 		t.Errorf("its name is %q", name)
 	}

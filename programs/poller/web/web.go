@@ -88,7 +88,7 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 		searchedPart := "the body"
 		if truncated {
 			searchedPart = fmt.Sprintf("the first %d MiB of the body", maxBody>>20)
-			r.Found("Only %s was read.", searchedPart)
+			r.AddFinding("Only %s was read.", searchedPart)
 		}
 		switch {
 		case err != nil:
@@ -98,7 +98,7 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 		case p.pattern != nil && !p.pattern.Match(text):
 			return fmt.Errorf("wrong text: %s does not match %.80q", searchedPart, p.pattern)
 		case p.text != "" || p.pattern != nil:
-			r.Found("The body has the expected text.")
+			r.AddFinding("The body has the expected text.")
 		}
 		return nil
 	})

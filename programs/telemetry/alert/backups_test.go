@@ -12,9 +12,9 @@ import (
 )
 
 func (c *controller) backups(all ...report.BackupAlert) {
-	var judged []fleet.JudgedAlert
+	var judged []fleet.ComputedAlert
 	for _, a := range all {
-		judged = append(judged, a.Judged(fleet.NewRoster(c.roster).Machine(a.Node).GetName())...)
+		judged = append(judged, a.ComputedAlerts(fleet.NewRoster(c.roster).Machine(a.Node).GetName())...)
 	}
 	c.judge(fleet.BackupAlerts, judged...)
 }
@@ -73,7 +73,7 @@ func TestAnUnverifiedBackupAlertsAfterAnHour(t *testing.T) {
 	story(t, func(_ *testing.T, c *controller) {
 		c.rules(`{alert: Own, expr: "vector(0) > 1"}`)
 		c.backups(backupAlert("web", report.BackupUnverified))
-		c.pass(report.UnverifiedFor - time.Minute)
+		c.pass(report.UnverifiedWait - time.Minute)
 		c.pass(2*time.Minute, "firing: The backup files of web has not been verified for too long")
 	})
 }

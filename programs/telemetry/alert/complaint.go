@@ -15,7 +15,7 @@ import (
 // ObserveDeliveries returns a handler that passes the machines' readings on to store. The handler
 // also remembers the output of the failing checks in each machine's newest reading. That output is
 // kept only in memory, since every reading repeats it.
-func (e *Engine) Listen(store fleetv1connect.DeliveryServiceHandler) fleetv1connect.DeliveryServiceHandler {
+func (e *Engine) ObserveDeliveries(store fleetv1connect.DeliveryServiceHandler) fleetv1connect.DeliveryServiceHandler {
 	return deliveryObserver{e, store}
 }
 

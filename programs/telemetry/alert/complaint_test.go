@@ -19,7 +19,7 @@ func TestTheAlertOfACheckHasItsLine(t *testing.T) {
 	story(t, func(t *testing.T, c *controller) {
 		says := func(line string) {
 			body := series.AppendComplaints(nil, map[string]string{"queue": line})
-			must(c.engine.Listen(fakeStore{}).Deliver(t.Context(), &fleetv1.Batch{Node: idOf("web"), Entries: []*fleetv1.Entry{{Body: body}}}))
+			must(c.engine.ObserveDeliveries(fakeStore{}).Deliver(t.Context(), &fleetv1.Batch{Node: idOf("web"), Entries: []*fleetv1.Entry{{Body: body}}}))
 		}
 		c.reports("db", series.CheckStatus, "queue", 1)
 		c.pass(4*minute, "firing: The check queue fails on db with exit code 1")

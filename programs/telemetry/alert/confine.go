@@ -53,7 +53,7 @@ func (m *meshView) reasonRedactor(reader fleet.Scope) func(*fleetv1.Alert) *flee
 		reason := a.GetReason()
 		if _, isCached := isVisible[reason]; !isCached || !isVisible[reason] && len(m.silences[a.GetId()]) > 0 {
 			isVisible[reason] = slices.ContainsFunc(slices.Concat(m.silences[a.GetId()], m.maintenanceWindows), func(s silence) bool {
-				return s.GetReason() == reason && !m.HiddenSilence(reader, s.Silence, s.document.GetAuthor(), s.document.GetTime())
+				return s.GetReason() == reason && !m.IsSilenceHidden(reader, s.Silence, s.document.GetAuthor(), s.document.GetTime())
 			})
 		}
 

@@ -147,7 +147,7 @@ func (c *controller) down(names ...string) { c.presence(fleetv1.Presence_PRESENC
 func (c *controller) up(names ...string) { c.presence(fleetv1.Presence_PRESENCE_ONLINE, names...) }
 
 func (c *controller) reports(name, metric, thing string, value float64) {
-	c.readings[name] = []fleet.Sample{{Name: metric, Thing: thing, Value: value}}
+	c.readings[name] = []fleet.Sample{{Name: metric, LabelValue: thing, Value: value}}
 }
 
 // rules puts one group of rules in force, each a YAML mapping.
@@ -171,7 +171,7 @@ func (c *controller) silence(author string, kind fleetv1.SilenceKind, d time.Dur
 }
 
 func (c *controller) apply() {
-	roster := fleet.NewRoster(proto.CloneOf(c.roster)).With(c.poller.table)
+	roster := fleet.NewRoster(proto.CloneOf(c.roster)).WithAgentless(c.poller.table)
 	c.store.Apply(roster)
 	c.engine.Apply(roster)
 }

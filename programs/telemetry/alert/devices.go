@@ -25,15 +25,15 @@ type deviceIndex struct {
 
 // updatedFor returns the index of agentless. It returns d itself if the table has not changed.
 func (d *deviceIndex) updatedFor(agentless *fleet.Agentless) *deviceIndex {
-	if agentless.Wire() == d.table {
+	if agentless.SourceList() == d.table {
 		return d
 	}
 
 	out := &deviceIndex{
-		table: agentless.Wire(), byName: make(map[string]*fleetv1.Machine, len(d.byName)), bySite: map[string][]*fleetv1.Machine{},
+		table: agentless.SourceList(), byName: make(map[string]*fleetv1.Machine, len(d.byName)), bySite: map[string][]*fleetv1.Machine{},
 		links: map[string][]string{}, byPollers: map[string][]string{},
 	}
-	for _, device := range agentless.Wire().GetDevices() {
+	for _, device := range agentless.SourceList().GetDevices() {
 		id := device.GetId()
 		site := device.GetSite()
 		pollers := pollersOf(device)

@@ -86,7 +86,7 @@ type Engine struct {
 	state state
 	// nodeAlerts holds the alerts that the node decides, by group and ID. A group is missing until
 	// the node has sent it.
-	nodeAlerts map[string]map[string]fleet.JudgedAlert
+	nodeAlerts map[string]map[string]fleet.ComputedAlert
 	// evaluatedAt is the time of the latest evaluation. It is zero until every group has been
 	// evaluated once.
 	evaluatedAt time.Time
@@ -153,7 +153,7 @@ func New(cfg Config) (*Engine, error) {
 	e := &Engine{
 		cfg: cfg, log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)).With("part", "alerts"),
 		defaults: defaults, wake: make(signal, 1), testSlot: make(chan struct{}, 1),
-		mesh: &meshView{Roster: fleet.NewRoster(nil), devices: &deviceIndex{}}, started: time.Now(), nodeAlerts: map[string]map[string]fleet.JudgedAlert{},
+		mesh: &meshView{Roster: fleet.NewRoster(nil), devices: &deviceIndex{}}, started: time.Now(), nodeAlerts: map[string]map[string]fleet.ComputedAlert{},
 	}
 	e.defaultNames = alertNamesOf(defaults)
 	e.published.Store(&snapshot{})
@@ -170,7 +170,7 @@ func New(cfg Config) (*Engine, error) {
 // the alerts of the register and those that the node decides.
 func alertNamesOf(file *rule.File) map[string]bool {
 	names := map[string]bool{rule.Due: true, rule.DueUnknown: true}
-	for _, name := range report.JudgedRules() {
+	for _, name := range report.ComputedRules() {
 		names[name] = true
 	}
 	for _, r := range file.Rules {
@@ -193,10 +193,10 @@ func (e *Engine) Apply(roster *fleet.Roster) {
 	e.mesh = previous.updatedFor(roster, now)
 
 	var document *fleetv1.Document
-	if all := roster.OfKind(fleet.RulesDocument); len(all) > 0 {
+	if all := roster.DocumentsOfKind(fleet.RulesDocument); len(all) > 0 {
 		document = all[0]
 	}
-	e.applyRules(document, slices.Concat(roster.OfKind(fleet.ThresholdsDocument), roster.OfKind(fleet.CustomerThresholdsDocument)))
+	e.applyRules(document, slices.Concat(roster.DocumentsOfKind(fleet.ThresholdsDocument), roster.DocumentsOfKind(fleet.CustomerThresholdsDocument)))
 
 	if !e.silencesChanged && e.mesh.silencesDiffer(previous) {
 		e.silencesChanged = true
@@ -247,7 +247,7 @@ func (e *Engine) applyRules(document *fleetv1.Document, adjustmentDocuments []*f
 
 	adjustmentsByRule, adjustmentsErr := readAdjustments(adjustmentDocuments)
 	asWritten := file
-	file = asWritten.WithLimits(slices.Collect(maps.Keys(adjustmentsByRule)))
+	file = asWritten.WithSensorLimits(slices.Collect(maps.Keys(adjustmentsByRule)))
 	set := &ruleSet{
 		File: file, asWritten: asWritten, adjustmentsByRule: adjustmentsByRule, adjustmentsErr: adjustmentsErr, document: document, isDefault: map[string]bool{}, presenceSignals: map[*rule.Group]signal{},
 		unevaluated: map[*rule.Group]bool{}, failures: map[*rule.Rule]string{}, timings: map[*rule.Rule]timing{},

@@ -157,7 +157,7 @@ func (e *evidence) verdictFor(in *instance, stillMatching int) verdict {
 	isTruncated := metric.Label != "" && e.hasSeries(series.Omitted, in.Node, metric.Label)
 	// A machine with too many things reports only the worst ones. If those are not all bad, it has
 	// omitted nothing bad.
-	mayBeOmitted := isTruncated && (stillMatching >= series.Worst || len(e.values[e.existsMetric][in.Node]) >= series.Worst || series.RankedBy(e.metric) != e.metric)
+	mayBeOmitted := isTruncated && (stillMatching >= series.KeptWorst || len(e.values[e.existsMetric][in.Node]) >= series.KeptWorst || series.RankedBy(e.metric) != e.metric)
 	// A machine is not settled while it is starting.
 	isSettled := e.values[series.Settled][in.Node][""] == 1
 	wasRead := e.hasSeries(e.readMetric, in.Node, thing)

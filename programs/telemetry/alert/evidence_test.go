@@ -14,7 +14,7 @@ import (
 const gone = " (" + noLongerPresent + ")"
 
 func of(metric, thing string, value float64) fleet.Sample {
-	return fleet.Sample{Name: metric, Thing: thing, Value: value}
+	return fleet.Sample{Name: metric, LabelValue: thing, Value: value}
 }
 
 // says sets the readings of web as a machine that tells what it has left out.

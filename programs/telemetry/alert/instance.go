@@ -185,7 +185,7 @@ func (s *state) applyEvaluation(m *meshView, ev evaluation) (needsSecondPass boo
 		in.DefaultRule = ev.isDefault
 		in.adviseOnBtrfs()
 		in.Limit = nil
-		if len(ev.rules.adjustmentsByRule[ev.rule.Adjusted()]) > 0 {
+		if len(ev.rules.adjustmentsByRule[ev.rule.AdjustmentName()]) > 0 {
 			in.Limit = ev.rules.limitOf(ev.rule, in.machineIn(m))
 		}
 

@@ -12,7 +12,7 @@ import (
 )
 
 // This file keeps the state of the alerts that the node decides, such as those about backups. The
-// node sends a complete list for each group of such alerts; see fleet.JudgedAlert.
+// node sends a complete list for each group of such alerts; see fleet.ComputedAlert.
 
 const (
 	// rulelessPrefix begins the key in state.Active of instances that have no rule. The name of
@@ -25,14 +25,14 @@ const (
 // receiveNodeAlerts replaces the list of one group. Until the node has sent the first list, the
 // group's alerts stay as they were saved.
 func (e *Engine) receiveNodeAlerts(w http.ResponseWriter, r *http.Request) {
-	var alerts []fleet.JudgedAlert
+	var alerts []fleet.ComputedAlert
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxNodeAlertsBytes)).Decode(&alerts); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
 
 	group := r.PathValue("group")
-	byID := make(map[string]fleet.JudgedAlert, len(alerts))
+	byID := make(map[string]fleet.ComputedAlert, len(alerts))
 	for _, a := range alerts {
 		byID[nodeAlertID(group, a)] = a
 	}
@@ -45,16 +45,16 @@ func (e *Engine) receiveNodeAlerts(w http.ResponseWriter, r *http.Request) {
 
 // serveNodeAlerts tells a node that has just started which alerts of a group were saved.
 func (e *Engine) serveNodeAlerts(w http.ResponseWriter, r *http.Request) {
-	var saved []fleet.JudgedAlert
+	var saved []fleet.ComputedAlert
 	e.mu.Lock()
 	for _, in := range e.state.Active[rulelessPrefix+r.PathValue("group")] {
-		saved = append(saved, fleet.JudgedAlert{Rule: in.Labels["alertname"], Node: in.Node, Thing: in.Thing, Unknown: true})
+		saved = append(saved, fleet.ComputedAlert{Rule: in.Labels["alertname"], Node: in.Node, Thing: in.Thing, Unknown: true})
 	}
 	e.mu.Unlock()
 	_ = json.NewEncoder(w).Encode(saved) // on failure, the node asks again
 }
 
-func nodeAlertID(group string, a fleet.JudgedAlert) string {
+func nodeAlertID(group string, a fleet.ComputedAlert) string {
 	// Stored silences, and the version at commit 069cf475, use IDs made from the name "backup".
 	if group == fleet.BackupAlerts {
 		group = "backup"
@@ -64,7 +64,7 @@ func nodeAlertID(group string, a fleet.JudgedAlert) string {
 
 // updateNodeAlerts raises the alerts that the node has listed for a group, and ends the group's
 // other alerts. listed is keyed by alert ID.
-func (s *state) updateNodeAlerts(m *meshView, rules *ruleSet, group string, listed map[string]fleet.JudgedAlert, now time.Time) {
+func (s *state) updateNodeAlerts(m *meshView, rules *ruleSet, group string, listed map[string]fleet.ComputedAlert, now time.Time) {
 	key := rulelessPrefix + group
 	for id, in := range s.Active[key] {
 		a, isListed := listed[id]
@@ -118,7 +118,7 @@ func (s *state) updateNodeAlerts(m *meshView, rules *ruleSet, group string, list
 
 // nodeAlertAnnotations returns the annotations of an alert. Its quote, which is foreign text, is
 // reduced to one short line.
-func nodeAlertAnnotations(a fleet.JudgedAlert) map[string]string {
+func nodeAlertAnnotations(a fleet.ComputedAlert) map[string]string {
 	annotations := map[string]string{"summary": a.Summary, "action": a.Action}
 	quote := safetext.Line(a.Quote)
 	if quote == "" {

@@ -19,18 +19,18 @@ func (c *controller) askAsNode(method, group string, body []byte) []byte {
 	mux := http.NewServeMux()
 	c.engine.Register(mux)
 	answer := httptest.NewRecorder()
-	mux.ServeHTTP(answer, httptest.NewRequestWithContext(c.t.Context(), method, fleet.JudgedAlertsPath+group, bytes.NewReader(body)))
+	mux.ServeHTTP(answer, httptest.NewRequestWithContext(c.t.Context(), method, fleet.ComputedAlertsPath+group, bytes.NewReader(body)))
 	return answer.Body.Bytes()
 }
 
-func (c *controller) judge(group string, all ...fleet.JudgedAlert) {
+func (c *controller) judge(group string, all ...fleet.ComputedAlert) {
 	c.askAsNode(http.MethodPost, group, must(json.Marshal(all)))
 }
 
 func TestAGroupOfJudgedAlertsEndsNoneOfAnother(t *testing.T) {
 	story(t, func(t *testing.T, c *controller) {
 		c.rules(`{alert: Own, expr: "vector(0) > 1"}`)
-		matches := fleet.JudgedAlert{Rule: "low-disk", Node: idOf("web"), Severity: "critical", Summary: "web matches the search low-disk"}
+		matches := fleet.ComputedAlert{Rule: "low-disk", Node: idOf("web"), Severity: "critical", Summary: "web matches the search low-disk"}
 		c.judge(fleet.SearchAlerts, matches)
 		c.pass(time.Minute, "firing: web matches the search low-disk")
 		c.judge(fleet.SupportAlerts)
@@ -41,11 +41,11 @@ func TestAGroupOfJudgedAlertsEndsNoneOfAnother(t *testing.T) {
 
 		c.stop()
 		c.start()
-		var held []fleet.JudgedAlert
+		var held []fleet.ComputedAlert
 		if err := json.Unmarshal(c.askAsNode(http.MethodGet, fleet.SearchAlerts, nil), &held); err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff([]fleet.JudgedAlert{matches.AsUnknown()}, held); diff != "" {
+		if diff := cmp.Diff([]fleet.ComputedAlert{matches.AsUnknown()}, held); diff != "" {
 			t.Errorf("after a restart the node is told (-want +got):\n%s", diff)
 		}
 
@@ -56,7 +56,7 @@ func TestAGroupOfJudgedAlertsEndsNoneOfAnother(t *testing.T) {
 
 func TestAJudgedAlertSaysWhyItEndsWithoutACure(t *testing.T) {
 	story(t, func(t *testing.T, c *controller) {
-		exploited := fleet.JudgedAlert{Rule: fleet.VulnerabilityExploited, Node: idOf("web"), Severity: "critical", Summary: "web has a hole"}
+		exploited := fleet.ComputedAlert{Rule: fleet.VulnerabilityExploited, Node: idOf("web"), Severity: "critical", Summary: "web has a hole"}
 		c.judge(fleet.AdvisoryAlerts, exploited)
 		c.pass(time.Minute, "firing: web has a hole")
 		c.judge(fleet.AdvisoryAlerts, exploited.EndedAs(fleet.RiskAccepted))
@@ -67,7 +67,7 @@ func TestAJudgedAlertSaysWhyItEndsWithoutACure(t *testing.T) {
 
 func TestAJudgedAlertMayBeAboutNoDevice(t *testing.T) {
 	story(t, func(t *testing.T, c *controller) {
-		c.judge(fleet.AdvisoryAlerts, fleet.JudgedAlert{Rule: fleet.VulnerabilityFeedOld, Thing: "debian", Severity: "warning", Summary: "The feed is old"})
+		c.judge(fleet.AdvisoryAlerts, fleet.ComputedAlert{Rule: fleet.VulnerabilityFeedOld, Thing: "debian", Severity: "warning", Summary: "The feed is old"})
 		c.pass(time.Minute, "firing: The feed is old")
 		if ann, bob := c.listed("ann"), c.listed("bob"); ann.GetFiring() != 1 || bob.GetFiring() != 0 {
 			t.Errorf("ann is shown %v, and bob, who reads one machine, %v", ann, bob)

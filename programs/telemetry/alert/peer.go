@@ -68,8 +68,8 @@ func (s *state) allOccurrences(yield func(string, occurrence) bool) {
 // Register adds to mux the endpoints that the node and the other controllers call.
 func (e *Engine) Register(mux *http.ServeMux) {
 	mux.HandleFunc(http.MethodPost+" "+stalePath, e.serveStale)
-	mux.HandleFunc(http.MethodPost+" "+fleet.JudgedAlertsPath+"{group}", e.receiveNodeAlerts)
-	mux.HandleFunc(http.MethodGet+" "+fleet.JudgedAlertsPath+"{group}", e.serveNodeAlerts)
+	mux.HandleFunc(http.MethodPost+" "+fleet.ComputedAlertsPath+"{group}", e.receiveNodeAlerts)
+	mux.HandleFunc(http.MethodGet+" "+fleet.ComputedAlertsPath+"{group}", e.serveNodeAlerts)
 
 	mux.HandleFunc(http.MethodPost+" "+onsetsPath, func(w http.ResponseWriter, r *http.Request) {
 		var ids []string
@@ -148,7 +148,7 @@ func (e *Engine) askPeer(ctx context.Context, peer, path string, ids []string, a
 	if err != nil {
 		return err
 	}
-	return peers.Post(ctx, e.cfg.Peers, peer, path, body, askInterval, peers.JSON(answer, maxMessageBytes))
+	return peers.Post(ctx, e.cfg.Peers, peer, path, body, askInterval, peers.DecodeJSON(answer, maxMessageBytes))
 }
 
 // adoptEarlierOnsets moves the start of alerts back to the times that a peer reports, where the

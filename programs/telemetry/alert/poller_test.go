@@ -124,10 +124,10 @@ func (c *controller) poll() bool {
 		}
 	}
 	next := p.table
-	if !proto.Equal(table, next.Wire()) {
+	if !proto.Equal(table, next.SourceList()) {
 		next = next.Next(table)
 	}
-	next = next.With(inSets, nil)
+	next = next.WithChanges(inSets, nil)
 	changed := next != p.table
 	if changed {
 		p.table = next
@@ -135,7 +135,7 @@ func (c *controller) poll() bool {
 	}
 	p.sequence++
 	if len(report.Polls) > 0 {
-		must(c.engine.Listen(c.store).Deliver(context.Background(), &fleetv1.Batch{
+		must(c.engine.ObserveDeliveries(c.store).Deliver(context.Background(), &fleetv1.Batch{
 			Node: idOf("hq"), Lane: string(fleet.PolledSamples), Stream: 1, Entries: []*fleetv1.Entry{{Sequence: p.sequence, Body: must(source.Encode(report))}},
 		}))
 	}

@@ -180,7 +180,7 @@ func withReadableOperations(a *fleetv1.Alert, reader fleet.Scope) *fleetv1.Alert
 		return a
 	}
 
-	operations := fleet.Operations(a, reader.HasRegister)
+	operations := fleet.AffectedOperations(a, reader.HasRegister)
 	a = proto.CloneOf(a)
 	a.Operations = operations
 	for _, m := range a.GetMachines() {

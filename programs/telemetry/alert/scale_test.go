@@ -56,7 +56,7 @@ func BenchmarkDefaultRules(b *testing.B) {
 		name := c.machine(fmt.Sprint("m", i)).Name
 		for metric, v := range ordinary(random, 0) {
 			m, _ := series.Lookup(metric)
-			c.readings[name] = append(c.readings[name], fleet.Sample{Name: metric, Thing: m.Label, Value: v})
+			c.readings[name] = append(c.readings[name], fleet.Sample{Name: metric, LabelValue: m.Label, Value: v})
 		}
 	}
 	c.newEngine()

@@ -56,7 +56,7 @@ func sensorTable(n int) (*fleet.Agentless, []*fleetv1.Machine) {
 			rows[i].Presence = fleetv1.Presence_PRESENCE_OFFLINE
 		}
 	}
-	return fleet.NewAgentless(wire).With(rows, nil), rows
+	return fleet.NewAgentless(wire).WithChanges(rows, nil), rows
 }
 
 // sensorReports has a poll of 8 series for each sensor. One in a hundred has a low battery.
@@ -92,7 +92,7 @@ func benchmarkSensors(b *testing.B, n int) {
 		c.readings[name] = []fleet.Sample{{Name: series.CPUUsed, Value: 0.3}}
 		for metric, v := range ordinary(random, 0) {
 			m, _ := series.Lookup(metric)
-			c.readings[name] = append(c.readings[name], fleet.Sample{Name: metric, Thing: m.Label, Value: v})
+			c.readings[name] = append(c.readings[name], fleet.Sample{Name: metric, LabelValue: m.Label, Value: v})
 		}
 	}
 	var rows []*fleetv1.Machine
@@ -158,7 +158,7 @@ func benchmarkSensors(b *testing.B, n int) {
 	measure(b, "one-change", func() {
 		row := proto.CloneOf(c.poller.table.Device(rows[0].Id))
 		row.Presence = 3 - row.Presence
-		c.poller.table = c.poller.table.With([]*fleetv1.Machine{row}, nil)
+		c.poller.table = c.poller.table.WithChanges([]*fleetv1.Machine{row}, nil)
 		c.apply()
 	})
 	measure(b, "a-poll-of-each", func() { deliver(0) })

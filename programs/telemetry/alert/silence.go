@@ -46,7 +46,7 @@ func (m *meshView) readSilences(previousWindows []silence, now time.Time) {
 		}
 	}
 
-	for _, d := range m.OfKind(fleet.SilenceDocument) {
+	for _, d := range m.DocumentsOfKind(fleet.SilenceDocument) {
 		s := silence{Silence: &fleetv1.Silence{}, document: d, authorScope: m.ScopeOf(d.GetAuthor())}
 		if proto.Unmarshal(d.GetBody(), s.Silence) != nil {
 			continue // an unreadable document silences nothing
@@ -92,7 +92,7 @@ func (m *meshView) addRecurringWindow(s, previous silence, now time.Time) {
 	s.recurrence = previous.recurrence
 	if !proto.Equal(s.document, previous.document) {
 		var err error
-		if s.recurrence, err = recurring.Read(s.Silence, time.UnixMilli(s.start)); err != nil {
+		if s.recurrence, err = recurring.Parse(s.Silence, time.UnixMilli(s.start)); err != nil {
 			return // an unreadable schedule silences nothing
 		}
 	}
@@ -111,7 +111,7 @@ func (m *meshView) addRecurringWindow(s, previous silence, now time.Time) {
 
 func (m *meshView) silencesDiffer(before *meshView) bool {
 	same := func(a, b *fleetv1.Document) bool { return proto.Equal(a, b) }
-	return !slices.EqualFunc(m.OfKind(fleet.SilenceDocument), before.OfKind(fleet.SilenceDocument), same)
+	return !slices.EqualFunc(m.DocumentsOfKind(fleet.SilenceDocument), before.DocumentsOfKind(fleet.SilenceDocument), same)
 }
 
 func (s silence) isActive(now time.Time) bool {

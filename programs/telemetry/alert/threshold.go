@@ -100,7 +100,7 @@ type adjustedLimit struct {
 // limitOf returns the adjusted threshold of the rule r for the machine m, or nil if the rule's own
 // threshold applies.
 func (set *ruleSet) limitOf(r *rule.Rule, m *fleetv1.Machine) *adjustedLimit {
-	t, a := set.thresholds[r], set.adjustmentsByRule[r.Adjusted()].effectiveFor(m)
+	t, a := set.thresholds[r], set.adjustmentsByRule[r.AdjustmentName()].effectiveFor(m)
 	if t == nil || a == nil || a.Value == nil {
 		return nil
 	}
@@ -121,10 +121,10 @@ func (l *adjustedLimit) addToAlert(a *fleetv1.Alert) {
 		where = "this " + l.Level
 	}
 	if a.GetName() == "BackupMissing" { // the only summary that spells out its threshold
-		a.Summary = strings.Replace(a.GetSummary(), "over two days", "over "+fleet.Quantity(l.Value, l.Unit), 1)
+		a.Summary = strings.Replace(a.GetSummary(), "over two days", "over "+fleet.FormatQuantity(l.Value, l.Unit), 1)
 	}
 
-	threshold := fmt.Sprintf("%s, set for %s", fleet.Quantity(l.Value, l.Unit), where)
+	threshold := fmt.Sprintf("%s, set for %s", fleet.FormatQuantity(l.Value, l.Unit), where)
 	if a.GetName() != "DiskFull" || !a.GetDefaultRule() {
 		a.Summary += " (threshold " + threshold + ")"
 		return
@@ -139,7 +139,7 @@ func (l *adjustedLimit) addToAlert(a *fleetv1.Alert) {
 // isSwitchedOff reports whether an instance's rule is switched off for its machine.
 func (set *ruleSet) isSwitchedOff(m *meshView, in *instance) bool {
 	// A limit on a sensor's value is on only where it has a threshold.
-	if _, value := fleet.SensorLimit(in.Rule); value != "" {
+	if _, value := fleet.ParseSensorLimit(in.Rule); value != "" {
 		a := set.adjustmentsByRule[in.Rule].effectiveFor(in.machineIn(m))
 		return a == nil || a.GetOff()
 	}
@@ -170,7 +170,7 @@ func (ev evaluation) pendingTime(in *instance) time.Duration {
 // are, it makes one query with the widest threshold, and then compares each result with the
 // threshold of its machine.
 func (gr *groupRunner) adjustedMatches(ctx context.Context, r *rule.Rule, now time.Time) ([]rule.Match, error) {
-	adjusted := gr.rules.adjustmentsByRule[r.Adjusted()]
+	adjusted := gr.rules.adjustmentsByRule[r.AdjustmentName()]
 	t := gr.rules.thresholds[r]
 	if len(adjusted) == 0 {
 		return gr.evaluator.Matches(ctx, r, now)
@@ -191,7 +191,7 @@ func (gr *groupRunner) adjustedMatches(ctx context.Context, r *rule.Rule, now ti
 		expr = t.Expr(r, widest)
 	}
 
-	vector, err := gr.evaluator.Query(ctx, expr, r.Due(now))
+	vector, err := gr.evaluator.Query(ctx, expr, r.QueryTime(now))
 	if err != nil {
 		return nil, err
 	}
@@ -218,13 +218,13 @@ func (gr *groupRunner) adjustedMatches(ctx context.Context, r *rule.Rule, now ti
 				threshold = a.GetValue()
 			}
 			if t.Indirect && exactResults[threshold] == nil { // few machines get this far
-				if exactResults[threshold], err = gr.queryByLabels(ctx, t.Expr(r, threshold), r.Due(now)); err != nil {
+				if exactResults[threshold], err = gr.queryByLabels(ctx, t.Expr(r, threshold), r.QueryTime(now)); err != nil {
 					return nil, err
 				}
 			}
 			if t.Indirect {
 				sample, keep = exactResults[threshold][labelsHash(sample)]
-			} else if keep = t.Exceeds(sample.F, threshold); !keep && t.Release != 0 && t.Exceeds(sample.F, threshold-t.Release) {
+			} else if keep = t.Exceeds(sample.F, threshold); !keep && t.Hysteresis != 0 && t.Exceeds(sample.F, threshold-t.Hysteresis) {
 				// Between the threshold and its hysteresis, keep only an alert that already fires
 				// at this threshold.
 				id, _ := identifyAlert(r, machine, m.Agentless.InDeviceSet(machine.GetId()), sample.Metric)
@@ -247,7 +247,7 @@ func (gr *groupRunner) firingThresholds(r *rule.Rule, t *rule.Threshold) (*meshV
 	defer gr.engine.mu.Unlock()
 	out := map[string]float64{}
 	for id, in := range gr.engine.state.Active[r.Key] {
-		if t != nil && t.Release != 0 && in.isFiring() {
+		if t != nil && t.Hysteresis != 0 && in.isFiring() {
 			out[id] = cmp.Or(in.Limit, &adjustedLimit{Value: t.Default}).Value
 		}
 	}

@@ -45,7 +45,7 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 
 	// List the rules, including the alerts that have no rule in the file.
 	rules := map[string]*fleetv1.RuleThreshold{rule.Due: {Rule: rule.Due}, rule.DueUnknown: {Rule: rule.DueUnknown}}
-	for _, name := range report.JudgedRules() {
+	for _, name := range report.ComputedRules() {
 		rules[name] = &fleetv1.RuleThreshold{Rule: name}
 	}
 	for _, name := range []string{fleet.SensorHigh, fleet.SensorLow} {
@@ -71,7 +71,7 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 			if a = forReader(a); a == nil || all.isOverridden(a) {
 				continue
 			}
-			if _, value := fleet.SensorLimit(name); value != "" && rules[name] == nil {
+			if _, value := fleet.ParseSensorLimit(name); value != "" && rules[name] == nil {
 				rules[name] = newSensorThreshold(name)
 			}
 			if rules[name] == nil && a.GetOn() == "" && scope.Confined() {

@@ -222,7 +222,7 @@ func (h *History) Register(mux *http.ServeMux) {
 		var notes report.Notes
 		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxNotesBytes)).Decode(&notes); err != nil {
 			http.Error(w, err.Error(), http.StatusBadRequest)
-		} else if err := h.Note(notes); err != nil {
+		} else if err := h.AddNotes(notes); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}
 	})
@@ -231,7 +231,7 @@ func (h *History) Register(mux *http.ServeMux) {
 // AddNotes records the work and the machines' conditions that the node reports. Work is counted for
 // the customer that its machine had at the time. Work is dropped if the machine has no row on that
 // day.
-func (h *History) Note(notes report.Notes) error {
+func (h *History) AddNotes(notes report.Notes) error {
 	const quarterHour = 15 * 60
 	h.recordUntilNow()
 

@@ -201,7 +201,7 @@ func TestTimeIncidentsAndWorkStayWithTheCustomerOfThatTime(t *testing.T) {
 		c.change(func(m *fleetv1.Machine) { m.Customer = "globex" })
 		pass(100, c)
 		for range 2 { // the node tells the same work every hour
-			err := c.Note(report.Notes{
+			err := c.AddNotes(report.Notes{
 				Conditions: map[string]*report.Condition{"web": {Time: midnight + 200, Pending: 3}},
 				Work:       map[string][]report.Work{"web": {{Time: midnight + 99, Kind: "shell"}, {Time: midnight + 100, Kind: "run"}, {Time: midnight + 150, Kind: "run"}}},
 			})

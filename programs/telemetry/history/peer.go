@@ -70,7 +70,7 @@ func (h *History) Fill(ctx context.Context, since time.Time) {
 // files.
 func (h *History) fillFromPeer(ctx context.Context, peer string, oldest date) error {
 	var peerDigests map[date]string
-	if err := peers.Post(ctx, h.cfg.Peers, peer, indexPath, nil, peerTimeout, peers.JSON(&peerDigests, 1<<20)); err != nil {
+	if err := peers.Post(ctx, h.cfg.Peers, peer, indexPath, nil, peerTimeout, peers.DecodeJSON(&peerDigests, 1<<20)); err != nil {
 		return err
 	}
 	if dates := h.savedDates(); len(dates) >= keepDays { // an older file would be removed at once

@@ -238,7 +238,7 @@ func (h *History) recordAcknowledgement(incident *Incident, a *fleetv1.Alert, no
 	}
 
 	var signedAt int64
-	for _, d := range h.roster.OfKind(fleet.SilenceDocument) {
+	for _, d := range h.roster.DocumentsOfKind(fleet.SilenceDocument) {
 		var s fleetv1.Silence
 		if d.GetAuthor() == a.GetAcknowledgedBy() && proto.Unmarshal(d.GetBody(), &s) == nil &&
 			s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_ACKNOWLEDGEMENT && s.GetAlert() == a.GetId() {

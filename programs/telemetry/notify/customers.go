@@ -22,7 +22,7 @@ type customerNames map[string]string
 
 func customerNamesOf(roster *fleet.Roster) customerNames {
 	names := customerNames{}
-	for _, d := range roster.OfKind(fleet.CustomerDocument) {
+	for _, d := range roster.DocumentsOfKind(fleet.CustomerDocument) {
 		var profile customerv1.Profile
 		if proto.Unmarshal(d.GetBody(), &profile) == nil {
 			names[d.GetName()] = profile.GetName()

@@ -33,7 +33,7 @@ func failureOf(err error) failure {
 		out.retryAfter = f.retryAfter
 		out.permanent = f.permanent
 	} else {
-		out.retryAfter = outbound.PauseIn(err)
+		out.retryAfter = outbound.PauseInError(err)
 	}
 	return out
 }

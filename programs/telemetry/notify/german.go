@@ -89,7 +89,7 @@ func (l language) localNotice(a *fleetv1.Alert) *notice {
 
 	if t := a.GetThreshold(); t != nil {
 		appliesTo := map[string]string{"": "alle Geräte", "customer": "diesen Kunden", "site": "diesen Standort", "device": "dieses Gerät"}[t.GetOn()]
-		threshold := fmt.Sprintf("%s, festgelegt für %s", strings.Replace(fleet.Quantity(t.GetValue(), a.GetThresholdUnit()), ".", ",", 1), appliesTo)
+		threshold := fmt.Sprintf("%s, festgelegt für %s", strings.Replace(fleet.FormatQuantity(t.GetValue(), a.GetThresholdUnit()), ".", ",", 1), appliesTo)
 		if n.Annotations["threshold"] != "" {
 			n.Annotations["threshold"] = threshold
 		} else {

@@ -122,5 +122,5 @@ func (x *matrixRooms) callAPI(ctx context.Context, token, method, path string, b
 	if response.Code == "M_UNKNOWN_TOKEN" {
 		x.sessionToken.Store(nil)
 	}
-	return response, scrubError(withServerReason(err, strings.TrimSpace(response.Code+" "+response.Error), outbound.Seconds(response.RetryAfterMs/1000)), token, x.config.Password)
+	return response, scrubError(withServerReason(err, strings.TrimSpace(response.Code+" "+response.Error), outbound.PauseFromSeconds(response.RetryAfterMs/1000)), token, x.config.Password)
 }

@@ -141,7 +141,7 @@ func operationNames(a *fleetv1.Alert, l language) string {
 			slices.ContainsFunc(a.GetMachines(), func(m *fleetv1.AlertMachine) bool { return identity.SameCustomer(code, m.GetCustomer()) })
 	}
 
-	for _, op := range fleet.Operations(a, isConcerned) {
+	for _, op := range fleet.AffectedOperations(a, isConcerned) {
 		names = append(names, cmp.Or(op.GetName(), l.translate("and others")))
 	}
 	return strings.Join(names, ", ")

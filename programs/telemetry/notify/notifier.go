@@ -114,7 +114,7 @@ func (n *Notifier) Apply(r *fleet.Roster) {
 		}
 	}
 
-	docs := r.OfKind(fleet.ReceiversDocument)
+	docs := r.DocumentsOfKind(fleet.ReceiversDocument)
 	if len(docs) == 0 {
 		n.settings = nil
 		n.revision = 0
@@ -123,7 +123,7 @@ func (n *Notifier) Apply(r *fleet.Roster) {
 	}
 
 	defer n.followRenames(n.settings)
-	files := r.OfKind(fleet.CustomerReceiversDocument)
+	files := r.DocumentsOfKind(fleet.CustomerReceiversDocument)
 	sameCustomerFiles := slices.EqualFunc(files, n.customerFiles, func(a, b *fleetv1.Document) bool { return proto.Equal(a, b) })
 	n.customerFiles = files
 

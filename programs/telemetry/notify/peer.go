@@ -231,7 +231,7 @@ func (n *Notifier) postExchange(ctx context.Context, peerID string, request exch
 	if err != nil {
 		return response, err
 	}
-	err = peers.Post(ctx, n.client, peerID, exchangePath, body, exchangeTimeout, peers.JSON(&response, maxExchangeBytes))
+	err = peers.Post(ctx, n.client, peerID, exchangePath, body, exchangeTimeout, peers.DecodeJSON(&response, maxExchangeBytes))
 	return response, err
 }
 

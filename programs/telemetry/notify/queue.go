@@ -79,7 +79,7 @@ func (q *queue) isGroupWaitOver(now time.Time) bool {
 // machines. elected is the result of isElected.
 func (n *Notifier) isResponsibleFor(elected bool, alertName string, nodes ...string) bool {
 	// Only the controller that raises an alert about itself knows that alert, so it must send it.
-	if slices.Contains(rule.Own(), alertName) && len(nodes) == 1 && slices.Contains(n.roster.GetControllers(), nodes[0]) {
+	if slices.Contains(rule.ControllerAlerts(), alertName) && len(nodes) == 1 && slices.Contains(n.roster.GetControllers(), nodes[0]) {
 		return nodes[0] == n.roster.GetSelf()
 	}
 	return elected

@@ -68,7 +68,7 @@ func parseFile(text []byte, env parserEnv) (*settings, *fleetv1.CheckReceiversRe
 	if env.secrets != nil {
 		p.revealSecrets(root)
 	}
-	receivers.Of(root).Respell()
+	receivers.FromNode(root).NormaliseValues()
 	s := p.parseSettings(root)
 
 	// Write the file back without its secrets, so that it can be shown.
@@ -90,9 +90,9 @@ func parseFile(text []byte, env parserEnv) (*settings, *fleetv1.CheckReceiversRe
 
 // revealSecrets replaces the placeholders in a file by their secrets.
 func (p *parser) revealSecrets(root *yaml.Node) {
-	file := receivers.Of(root)
+	file := receivers.FromNode(root)
 	if current, err := receivers.Parse(p.env.currentFile.GetBody()); err == nil {
-		file.Inherit(current, p.env.currentFile.GetRevision())
+		file.InheritSecrets(current, p.env.currentFile.GetRevision())
 	}
 	for _, mistake := range file.Reveal(p.env.secrets) {
 		p.addError(mistake.Line, "%s", mistake.Reason)

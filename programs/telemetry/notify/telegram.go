@@ -66,5 +66,5 @@ func (t *telegramChats) postMessage(ctx context.Context, body telegram.SendMessa
 	}
 
 	_, secret, _ := strings.Cut(t.config.Token, ":")
-	return response.Parameters.MovedTo, scrubError(withServerReason(err, response.Description, outbound.Seconds(response.Parameters.RetryAfter)), secret)
+	return response.Parameters.MovedTo, scrubError(withServerReason(err, response.Description, outbound.PauseFromSeconds(response.Parameters.RetryAfter)), secret)
 }

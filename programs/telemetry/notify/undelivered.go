@@ -54,7 +54,7 @@ func (s service) ListFailures(ctx context.Context, _ *fleetv1.ListFailuresReques
 
 	out.Unrouted, out.Nobody = current.unroutedCustomers(roster, reader)
 	if reader.Admin || isController(reader) {
-		for _, doc := range roster.OfKind(fleet.ReportDocument) {
+		for _, doc := range roster.DocumentsOfKind(fleet.ReportDocument) {
 			if due, reason := s.reportFailure(doc, current, roster); reason != "" {
 				out.Reports = append(out.Reports, &fleetv1.ReportOutcome{Schedule: doc.GetName(), Due: due, Error: reason})
 			}
@@ -149,7 +149,7 @@ func (n *Notifier) reportFailure(doc *fleetv1.Document, current *settings, roste
 	now := time.Now()
 	issue, err := report.LatestIssue(doc, now)
 	if err != nil {
-		return 0, report.Reason(err)
+		return 0, report.ErrorMessage(err)
 	}
 
 	last := n.journal.get(reportOutcomes, doc.GetName()).Outcome
@@ -163,7 +163,7 @@ func (n *Notifier) reportFailure(doc *fleetv1.Document, current *settings, roste
 		}
 	}
 	if roster.ScopeOf(doc.GetAuthor()).Name == "" {
-		return 0, report.AuthorGone(doc.GetAuthor()).Error()
+		return 0, report.AuthorGoneError(doc.GetAuthor()).Error()
 	}
 
 	// No outcome is recorded while all controllers are down, so look for an overdue issue that some

@@ -43,7 +43,7 @@ type parserEnv struct {
 // secretsOf returns the unsealed secrets of a roster by their names.
 func secretsOf(roster *fleet.Roster) map[string][]byte {
 	out := map[string][]byte{}
-	for _, d := range roster.OfKind(fleet.ReceiverSecretDocument) {
+	for _, d := range roster.DocumentsOfKind(fleet.ReceiverSecretDocument) {
 		out[d.GetName()] = d.GetBody()
 	}
 	return out
@@ -52,8 +52,8 @@ func secretsOf(roster *fleet.Roster) map[string][]byte {
 // allowPlaceholders lets a new file use placeholders for the secrets of the current file.
 func (env *parserEnv) allowPlaceholders(roster *fleet.Roster) {
 	env.secrets = secretsOf(roster)
-	for _, env.currentFile = range roster.OfKind(fleet.ReceiversDocument) {
-		env.secrets[receivers.WholeName(env.currentFile.GetRevision())] = env.currentFile.GetBody()
+	for _, env.currentFile = range roster.DocumentsOfKind(fleet.ReceiversDocument) {
+		env.secrets[receivers.WholeFileName(env.currentFile.GetRevision())] = env.currentFile.GetBody()
 	}
 }
 
@@ -62,13 +62,13 @@ func (env *parserEnv) allowPlaceholders(roster *fleet.Roster) {
 func newParserEnv(roster *fleet.Roster, reader fleet.Scope) parserEnv {
 	var env parserEnv
 	text := []byte(rule.Defaults)
-	if applied := roster.OfKind(fleet.RulesDocument); len(applied) > 0 {
+	if applied := roster.DocumentsOfKind(fleet.RulesDocument); len(applied) > 0 {
 		text = applied[0].GetBody()
 	}
 
 	if file, err := rule.Parse(text); err == nil && (!reader.Confined() || reader.Name == "") {
-		env.alerts = slices.Concat(report.JudgedRules(), rule.Own(), []string{rule.Due, rule.DueUnknown, fleet.SensorHigh, fleet.SensorLow})
-		for _, search := range roster.OfKind(fleet.SearchAlertDocument) {
+		env.alerts = slices.Concat(report.ComputedRules(), rule.ControllerAlerts(), []string{rule.Due, rule.DueUnknown, fleet.SensorHigh, fleet.SensorLow})
+		for _, search := range roster.DocumentsOfKind(fleet.SearchAlertDocument) {
 			env.alerts = append(env.alerts, search.GetName())
 		}
 		for _, r := range file.Rules {
@@ -108,7 +108,7 @@ func placesOf(roster *fleet.Roster, onlyCustomer string) *receivers.Places {
 		}
 	}
 
-	for _, d := range roster.OfKind(fleet.CustomerDocument) {
+	for _, d := range roster.DocumentsOfKind(fleet.CustomerDocument) {
 		var profile customerv1.Profile
 		isCurrent := proto.Unmarshal(d.GetBody(), &profile) == nil && profile.GetOffboarded() == 0
 		if isCurrent && (onlyCustomer == "" || d.GetName() == onlyCustomer) {

@@ -261,7 +261,7 @@ func (d *delivery) addReading(tx *transaction, samples []fleet.Sample, takenAt i
 			offset := sample.Value - float64(takenAt)/float64(second)
 			sample = fleet.Sample{Name: series.ClockOffset, Value: math.Round(offset*100) / 100}
 		}
-		key := seriesKey{sample.Name, sample.Thing}
+		key := seriesKey{sample.Name, sample.LabelValue}
 		if use := d.trackSeries(key); use != nil && !isStored {
 			if err := d.appendSample(tx, key, use, sample.Value); err != nil {
 				return err

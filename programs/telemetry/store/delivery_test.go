@@ -65,7 +65,9 @@ func TestWrongClocks(t *testing.T) {
 func TestOnlyAFreshReadingEndsASeries(t *testing.T) {
 	m := newMesh(t)
 	c := m.add()
-	failed := func(name string) fleet.Sample { return fleet.Sample{Name: series.ServiceFailed, Thing: name, Value: 1} }
+	failed := func(name string) fleet.Sample {
+		return fleet.Sample{Name: series.ServiceFailed, LabelValue: name, Value: 1}
+	}
 	c.deliver("01", entry(1, time.Minute, failed("cron"), failed("nginx")), entry(2, 0, failed("nginx")))
 	m.pass(time.Minute)
 	c.restart()
@@ -96,13 +98,13 @@ func TestChurnAndFloodsAreBounded(t *testing.T) {
 	c := m.add()
 	var churn []*fleetv1.Entry
 	for i := range uint64(maxSeries + 100) {
-		churn = append(churn, entry(i+1, time.Minute, fleet.Sample{Name: series.DiskFree, Thing: fmt.Sprint(i)}))
+		churn = append(churn, entry(i+1, time.Minute, fleet.Sample{Name: series.DiskFree, LabelValue: fmt.Sprint(i)}))
 	}
 	c.deliver("01", churn...)
 	c.want("count(last_over_time(warren_disk_free_bytes[1h]))", fmt.Sprint(maxSeries))
 	c.wantProblem("web has more than 1000 series")
 	m.pass(4 * time.Hour)
-	c.deliver("01", entry(5000, 0, fleet.Sample{Name: series.DiskFree, Thing: "/new"}))
+	c.deliver("01", entry(5000, 0, fleet.Sample{Name: series.DiskFree, LabelValue: "/new"}))
 	c.want("count(warren_disk_free_bytes)", "1")
 
 	flood := batch("02", 1)

@@ -40,7 +40,7 @@ func sensors(n int) (rows []*fleetv1.Machine) {
 }
 
 func (m *fakeMesh) list(rows ...*fleetv1.Machine) {
-	m.agentless = m.agentless.Next(plant(fleetv1.Presence_PRESENCE_ONLINE)).With(rows, nil)
+	m.agentless = m.agentless.Next(plant(fleetv1.Presence_PRESENCE_ONLINE)).WithChanges(rows, nil)
 	m.pass(0)
 }
 

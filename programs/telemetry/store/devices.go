@@ -46,8 +46,8 @@ type deviceIndex struct {
 
 // updatedFor returns the index of agentless. It reuses d's lists if the sources have not changed.
 func (d deviceIndex) updatedFor(agentless *fleet.Agentless) deviceIndex {
-	if agentless.Wire() != d.builtFrom {
-		d = deviceIndex{builtFrom: agentless.Wire(), labels: make(map[string]labels.Labels, len(d.labels))}
+	if agentless.SourceList() != d.builtFrom {
+		d = deviceIndex{builtFrom: agentless.SourceList(), labels: make(map[string]labels.Labels, len(d.labels))}
 		b := labels.NewScratchBuilder(6)
 		for _, m := range d.builtFrom.GetDevices() {
 			d.ids = append(d.ids, m.GetId())
@@ -89,7 +89,7 @@ func (v *view) hidesMetric(owner, name string) bool {
 // reportInterval returns the time between two reports of a device, in milliseconds.
 func (v *view) reportInterval(id string) int64 {
 	if pollInterval := int64(v.Machine(id).GetPolled().GetEveryMs()); pollInterval > 0 && !v.Agentless.InDeviceSet(id) {
-		return min(pollInterval, int64(report.RepeatEvery/time.Millisecond))
+		return min(pollInterval, int64(report.RepeatInterval/time.Millisecond))
 	}
 	return minute
 }

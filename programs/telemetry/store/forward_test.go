@@ -186,7 +186,7 @@ func TestPrometheusGetsAllMachinesAfterAnOutage(t *testing.T) {
 		for i, e := range entries { // enough for several requests
 			samples := []fleet.Sample{{Name: series.Load1, Value: 1}}
 			for mount := range 60 {
-				samples = append(samples, fleet.Sample{Name: series.DiskFree, Thing: fmt.Sprint("/", mount), Value: float64(i)})
+				samples = append(samples, fleet.Sample{Name: series.DiskFree, LabelValue: fmt.Sprint("/", mount), Value: float64(i)})
 			}
 			e.Body = series.Encode(samples)
 		}

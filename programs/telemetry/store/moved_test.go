@@ -16,7 +16,7 @@ func TestSamplesStayWithTheEarlierCustomer(t *testing.T) {
 	m := newMesh(t)
 	c := m.add()
 	c.deliver("01", minutes(1, 10)...)
-	c.deliver("01", entry(base+11, 0, fleet.Sample{Name: series.DiskFree, Thing: "/north", Value: 1}))
+	c.deliver("01", entry(base+11, 0, fleet.Sample{Name: series.DiskFree, LabelValue: "/north", Value: 1}))
 	m.pass(time.Minute)
 	m.machines[0] = &fleetv1.Machine{Id: "01", Name: "web", Customer: "south", Moves: []*fleetv1.CustomerMove{{Time: m.clock.UnixMilli(), From: "north"}}}
 	m.pass(3 * time.Minute)

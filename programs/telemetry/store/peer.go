@@ -55,7 +55,7 @@ func (s *Store) Register(mux *http.ServeMux) {
 }
 
 // jsonInto returns a function that decodes a JSON body into v.
-func jsonInto(v any) func(io.Reader) error { return peers.JSON(v, maxFrameBytes) }
+func jsonInto(v any) func(io.Reader) error { return peers.DecodeJSON(v, maxFrameBytes) }
 
 func ignoreBody(io.Reader) error { return nil }
 

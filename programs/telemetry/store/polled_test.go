@@ -222,7 +222,7 @@ func TestReadingEveryMemberShowsNothingOfASource(t *testing.T) {
 	m.must(c.remoteWrite(0, "__name__", "written"))
 	roster := fleet.NewRoster(&fleetv1.Roster{Readers: []*fleetv1.Reader{
 		{Node: "1", Name: "ann", All: true, Admin: true}, {Node: "2", Name: "eve", All: true}, {Node: "3", Name: "max", All: true},
-	}}).With(m.agentless)
+	}}).WithAgentless(m.agentless)
 	for reader, want := range map[string]string{
 		"ann": "[of_nas of_ups total warren_agentless_up warren_up written] [nas ups web]",
 		"eve": "[of_ups warren_agentless_up warren_up written] [ups web]",

@@ -82,7 +82,7 @@ func (p *primary) live(d, every time.Duration) {
 			for i, node := range []string{"01", "02"} {
 				v := float64(100*i) + float64(p.round%7)
 				c.deliver(node, entry(p.round, time.Duration(c.id[0]-'a')*time.Millisecond, fleet.Sample{Name: series.Load1, Value: v},
-					fleet.Sample{Name: series.DiskFree, Thing: "/", Value: 2 * v}, fleet.Sample{Name: series.DiskFree, Thing: "/var", Value: 3*v + 1}))
+					fleet.Sample{Name: series.DiskFree, LabelValue: "/", Value: 2 * v}, fleet.Sample{Name: series.DiskFree, LabelValue: "/var", Value: 3*v + 1}))
 			}
 		}
 	}
@@ -281,8 +281,8 @@ func TestLookUpsFindWhatOnlyThePrimaryStorageHas(t *testing.T) {
 		p := newPrimary(t, program, 24*time.Hour)
 		p.mesh.pass(time.Minute)
 		p.round++
-		p.deliver("01", entry(p.round, 0, fleet.Sample{Name: series.DiskSize, Thing: "/shop", Value: 1}))
-		p.deliver("02", entry(p.round, 0, fleet.Sample{Name: series.DiskSize, Thing: "/bank", Value: 1}))
+		p.deliver("01", entry(p.round, 0, fleet.Sample{Name: series.DiskSize, LabelValue: "/shop", Value: 1}))
+		p.deliver("02", entry(p.round, 0, fleet.Sample{Name: series.DiskSize, LabelValue: "/bank", Value: 1}))
 		p.live(8*time.Hour, 10*time.Minute)
 		p.settle()
 		p.compact()

@@ -207,7 +207,7 @@ func (s *Store) Apply(r *fleet.Roster) {
 // applySettings parses the roster's storage document, and applies its retention and size limit.
 func (s *Store) applySettings(r *fleet.Roster) (Settings, error) {
 	var body []byte
-	for _, d := range r.OfKind(fleet.StorageDocument) {
+	for _, d := range r.DocumentsOfKind(fleet.StorageDocument) {
 		body = d.GetBody()
 	}
 	settings, err := ParseSettings(body)

@@ -105,7 +105,7 @@ func (m *fakeMesh) pass(d time.Duration) {
 			Self: c.id, Leader: m.leader, Controllers: []string{"a", "b", "c"}[:len(m.controllers)], Machines: m.machines,
 			Readers:   []*fleetv1.Reader{{Node: "0f", Name: "tom", Machines: m.tomReads, Confined: true}},
 			Documents: []*fleetv1.Document{{Kind: fleet.StorageDocument, Body: []byte(m.storage)}, {Kind: fleet.RulesDocument, Body: []byte(m.rules)}},
-		}).With(m.agentless))
+		}).WithAgentless(m.agentless))
 	}
 }
 

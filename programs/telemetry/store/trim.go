@@ -59,7 +59,7 @@ type trimmer struct {
 // readRules parses the roster's rules, unless their text is unchanged.
 func (t *trimmer) readRules(v *view) {
 	var applied []byte
-	for _, d := range v.OfKind(fleet.RulesDocument) {
+	for _, d := range v.DocumentsOfKind(fleet.RulesDocument) {
 		applied = d.GetBody()
 	}
 	if t.rules != nil && bytes.Equal(applied, t.appliedText) {
@@ -85,7 +85,7 @@ func (t *trimmer) neededFrom(name string) int64 {
 
 	var lookback time.Duration
 	for _, file := range t.rules {
-		lookback = max(lookback, file.Reach(name))
+		lookback = max(lookback, file.Lookback(name))
 	}
 	return t.now() - lookback.Milliseconds()
 }

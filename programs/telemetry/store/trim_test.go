@@ -228,7 +228,7 @@ func BenchmarkDiskOfAMonth(b *testing.B) {
 				}
 				reading = append(reading, s)
 				if metric.Label != "" {
-					reading[len(reading)-1].Thing = "/"
+					reading[len(reading)-1].LabelValue = "/"
 				}
 			}
 			hourly := p.Appender(b.Context())

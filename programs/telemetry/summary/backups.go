@@ -121,7 +121,7 @@ func (m *month) writeBackups(p *report.Page) {
 func (m *month) backupState(b report.Backup) string {
 	var titles []string
 	for _, rule := range b.Alerts {
-		titles = append(titles, cmp.Or(m.Rule(rule), rule))
+		titles = append(titles, cmp.Or(m.RuleTitle(rule), rule))
 	}
 
 	return cmp.Or(strings.Join(titles, ", "),

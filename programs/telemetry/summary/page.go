@@ -271,7 +271,7 @@ func (m *month) writeIncidentTable(p *report.Page, incidents []incident) {
 	for _, in := range incidents {
 		rows = append(rows, []string{
 			strings.ReplaceAll(m.formatDateTime(in.Fired), " ", "\u00a0"), m.formatList(in.machineNames, 3),
-			joinNonEmpty(": ", cmp.Or(m.Rule(in.Rule), in.Rule), in.Thing) + textIf(in.Severity == "critical", m.T(" (critical)", " (kritisch)")),
+			joinNonEmpty(": ", cmp.Or(m.RuleTitle(in.Rule), in.Rule), in.Thing) + textIf(in.Severity == "critical", m.T(" (critical)", " (kritisch)")),
 			cmp.Or(textIf(in.Acknowledged != 0, m.formatDuration(in.Acknowledged-in.Fired)), dash),
 			cmp.Or(textIf(!in.Ended, m.T("still open", "noch offen")), textIf(in.Accepted, m.T("risk accepted", "Risiko akzeptiert")),
 				textIf(in.Removed, m.T("withdrawn", "entfallen")), m.formatDuration(in.Until-in.Fired)),

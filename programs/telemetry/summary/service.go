@@ -106,7 +106,7 @@ func newMonth(roster *fleet.Roster, customerCode string, request *fleetv1.Render
 		providerName: cmp.Or(brand.GetName(), roster.GetMesh()),
 	}
 	if report.CustomerOf(options.GetSelector()) == "" {
-		m.customerName = joinNonEmpty(" · ", m.customerName, language.Selection(options.GetSelector()))
+		m.customerName = joinNonEmpty(" · ", m.customerName, language.DescribeSelector(options.GetSelector()))
 	}
 	if m.logoType, err = detectLogoType(brand.GetLogo()); err == nil {
 		m.logo = brand.GetLogo()
@@ -114,7 +114,7 @@ func newMonth(roster *fleet.Roster, customerCode string, request *fleetv1.Render
 
 	switch {
 	case options.GetMonth() != allMonths:
-		m.from, m.to, err = report.Month(options.GetMonth(), options.GetUntil(), m.now)
+		m.from, m.to, err = report.MonthPeriod(options.GetMonth(), options.GetUntil(), m.now)
 		return m, err
 	case options.GetFormat() != "csv" || options.GetUntil() != "":
 		return nil, rpc.Refuse(connect.CodeInvalidArgument, "--format csv without --until, or one month", "only the list of incidents can cover all months")
@@ -205,7 +205,7 @@ func (s *selection) admitRow(k history.Key) bool {
 func (s *selection) checkFound() error {
 	for _, code := range slices.Sorted(maps.Keys(s.customerFound)) {
 		if !s.customerFound[code] {
-			return rpc.Refuse(connect.CodeNotFound, "warren customers", "%scustomer:%s", report.NoMatch, code)
+			return rpc.Refuse(connect.CodeNotFound, "warren customers", "%scustomer:%s", report.NoMatchPrefix, code)
 		}
 	}
 	if !s.anyReadable && len(s.withheldNodes) > 0 {

@@ -185,7 +185,7 @@ func TestDisplayDies(t *testing.T) {
 func TestServerHangs(t *testing.T) {
 	for _, verb := range []string{screen.View, screen.Control} {
 		t.Run(verb, func(t *testing.T) {
-			waittest.Soon(t, setupTimeout, func() time.Duration { return endsWithout(t, verb) })
+			waittest.FasterThan(t, setupTimeout, func() time.Duration { return endsWithout(t, verb) })
 		})
 	}
 }

@@ -36,7 +36,7 @@ type World struct {
 	// Mux has the fake controller's routes. Tests may add more.
 	Mux *http.ServeMux
 	// AlterFetch, unless nil, changes each of the fake controller's answers to Fetch.
-	Alter func(*registerv1.FetchResponse)
+	AlterFetch func(*registerv1.FetchResponse)
 	// FormerCustomers is the fake controller's answer to HandBack.
 	FormerCustomers []*warrenv1.StoredDocument
 
@@ -58,7 +58,7 @@ func New(t testing.TB, customers ...string) *World {
 	path, service := rpc.Service(registerv1connect.RegisterCopyServiceHandler).Handler(w)
 	w.Mux.Handle(path, service)
 	w.Controller = w.Mux
-	w.Order = w.Take
+	w.Order = w.ApplyCommand
 
 	w.Reopen()
 	return w
@@ -72,7 +72,7 @@ func (w *World) Reopen() {
 
 // ApplyCommand applies a command as the controllers do. It stores the rows of a RowsChanged, and
 // accepts any other command without storing it.
-func (w *World) Take(m proto.Message) (_ uint64, err error) {
+func (w *World) ApplyCommand(m proto.Message) (_ uint64, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	body, _ := m.(*warrenv1.RowsChanged)
@@ -95,8 +95,8 @@ func (w *World) Fetch(_ context.Context, req *registerv1.FetchRequest) (*registe
 		break
 	}
 
-	if w.Alter != nil {
-		w.Alter(answer)
+	if w.AlterFetch != nil {
+		w.AlterFetch(answer)
 	}
 	return answer, nil
 }
@@ -124,7 +124,7 @@ func (w *World) Book() *book.Book {
 }
 
 // Write writes edits as one change.
-func (w *World) Write(edits ...book.Edit) store.Written {
+func (w *World) Write(edits ...book.Edit) store.WriteResult {
 	w.t.Helper()
 	written, err := w.Register.Write(w.Ctx, store.Change{Cause: "edit", Edits: edits})
 	if err != nil {

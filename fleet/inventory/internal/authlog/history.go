@@ -24,14 +24,14 @@ type History struct {
 
 	// Failures sums up the failures that no event has reported yet. FailuresReportedAt is the time
 	// of the last event that reported failures.
-	Failures     failureSummary `json:"failures,omitzero"`
-	FailuresTold time.Time      `json:"failures_told,omitzero"`
+	Failures           failureSummary `json:"failures,omitzero"`
+	FailuresReportedAt time.Time      `json:"failures_told,omitzero"`
 	// HourStart is when the current hour of rate limiting began. EventCounts maps the summary of a
 	// login event to the number of such events in this hour. Omitted counts this hour's logins that
 	// got no event.
-	Hour    time.Time      `json:"hour,omitzero"`
-	Told    map[string]int `json:"told,omitempty"`
-	Omitted uint32         `json:"omitted,omitempty"`
+	HourStart   time.Time      `json:"hour,omitzero"`
+	EventCounts map[string]int `json:"told,omitempty"`
+	Omitted     uint32         `json:"omitted,omitempty"`
 
 	// merger is not saved, because it holds the user names as people typed them.
 	merger Merger
@@ -64,7 +64,7 @@ const (
 func (h History) cloneAt(now time.Time) History {
 	h.Networks = cloneMap(h.Networks)
 	h.Streaks = cloneMap(h.Streaks)
-	h.Told = cloneMap(h.Told)
+	h.EventCounts = cloneMap(h.EventCounts)
 	h.merger = h.merger.clone()
 
 	maps.DeleteFunc(h.Networks, func(_ string, last time.Time) bool { return now.Sub(last) > networkMemory })

@@ -68,7 +68,7 @@ func NewReview(h History, log string, accounts, admins map[string]string, now ti
 		r.isAdmin[accountKey(name)] = true
 	}
 
-	if now.Sub(h.Hour).Abs() >= time.Hour {
+	if now.Sub(h.HourStart).Abs() >= time.Hour {
 		r.beginHour()
 	}
 	return r
@@ -105,9 +105,9 @@ func (r *Review) beginHour() {
 		summary := fmt.Sprintf("further logins in one hour, which are not listed: %d", h.Omitted)
 		r.Events = append(r.Events, &fleetv1.Event{Kind: fleet.LoginOmitted, Count: h.Omitted, Summary: summary})
 	}
-	h.Hour = r.now
+	h.HourStart = r.now
 	h.Omitted = 0
-	clear(h.Told)
+	clear(h.EventCounts)
 }
 
 // Add takes the attempt parsed from the log's next message.
@@ -212,7 +212,7 @@ func (r *Review) failuresBefore(a Attempt, isFamiliar bool) uint32 {
 }
 
 func (r *Review) addIncident(metric, login string) {
-	r.Incidents = append(r.Incidents, fleet.Sample{Name: metric, Thing: login, Value: 1})
+	r.Incidents = append(r.Incidents, fleet.Sample{Name: metric, LabelValue: login, Value: 1})
 	r.Incidents = r.Incidents[max(0, len(r.Incidents)-maxRemembered):]
 }
 
@@ -225,12 +225,12 @@ func (r *Review) addLoginEvent(e *fleetv1.Event) {
 		maxSummaries += maxSuspicious
 	}
 
-	repeats := h.Told[e.GetSummary()]
-	if repeats >= maxRepeated || repeats == 0 && len(h.Told) >= maxSummaries {
+	repeats := h.EventCounts[e.GetSummary()]
+	if repeats >= maxRepeated || repeats == 0 && len(h.EventCounts) >= maxSummaries {
 		h.Omitted++
 		return
 	}
-	h.Told[e.GetSummary()]++
+	h.EventCounts[e.GetSummary()]++
 	r.Events = append(r.Events, e)
 }
 
@@ -242,7 +242,7 @@ func (r *Review) Finish() {
 	}
 
 	f := r.History.Failures
-	if f.Count == 0 || r.now.Sub(r.History.FailuresTold).Abs() < failureEventInterval {
+	if f.Count == 0 || r.now.Sub(r.History.FailuresReportedAt).Abs() < failureEventInterval {
 		return
 	}
 
@@ -255,7 +255,7 @@ func (r *Review) Finish() {
 		Kind: fleet.LoginFailed, Subject: f.User, Origin: addressText(f.Origin), Method: f.Method, Count: f.Count, Summary: summary,
 	})
 	r.History.Failures = failureSummary{}
-	r.History.FailuresTold = r.now
+	r.History.FailuresReportedAt = r.now
 }
 
 func addressText(origin netip.Addr) string {

@@ -56,7 +56,7 @@ func (m *machine) read(attempts ...Attempt) (said []string) {
 		said = append(said, e.GetSummary())
 	}
 	for _, incident := range r.Incidents {
-		said = append(said, incident.Name+" "+incident.Thing)
+		said = append(said, incident.Name+" "+incident.LabelValue)
 	}
 	return said
 }

@@ -34,7 +34,7 @@ func (v Version) OperatingSystem() *fleetv1.OperatingSystem {
 
 // IsVirtual reports whether the firmware's vendor and model name a virtual machine. The processor's
 // hypervisor flag does not help, because Windows 11 runs on a hypervisor of its own.
-func Virtual(vendor, model string) bool {
+func IsVirtual(vendor, model string) bool {
 	name := strings.ToLower(vendor + " " + model)
 	guests := []string{"virtual machine", "vmware", "virtualbox", "qemu", "kvm", "hvm domu", "parallels", "amazon ec2", "google compute engine", "openstack", "nutanix ahv"}
 	return !strings.Contains(name, ".metal") && slices.ContainsFunc(guests, func(guest string) bool { return strings.Contains(name, guest) })
@@ -51,7 +51,7 @@ type Service struct {
 
 // StateName returns the state for a fleetv1.SystemService. Many automatic services stop when they
 // have nothing to do, so a service counts as failed only if it stopped with an error.
-func (s Service) Word() string {
+func (s Service) StateName() string {
 	const (
 		startPending    = 2
 		running         = 4
@@ -73,7 +73,7 @@ func (s Service) Word() string {
 
 // IsTransientPort reports whether Windows or a browser opens and closes this port by itself, to get
 // an address or the time, or to find neighbours or updates.
-func ComesAndGoes(protocol string, port uint16, program string) bool {
+func IsTransientPort(protocol string, port uint16, program string) bool {
 	if protocol == "udp" {
 		return slices.Contains([]uint16{68, 123, 137, 138, 546, 1900, 3702, 5050, 5353, 5355}, port)
 	}

@@ -30,7 +30,7 @@ func TestWindows11IsNotCalled10(t *testing.T) {
 }
 
 func TestVirtual(t *testing.T) {
-	equal(t, []bool{Virtual("Microsoft Corporation", "Virtual Machine"), Virtual("Microsoft Corporation", "Surface Laptop 5"), Virtual("Amazon EC2", "m5.metal")}, []bool{true, false, false})
+	equal(t, []bool{IsVirtual("Microsoft Corporation", "Virtual Machine"), IsVirtual("Microsoft Corporation", "Surface Laptop 5"), IsVirtual("Amazon EC2", "m5.metal")}, []bool{true, false, false})
 }
 
 func TestOnlyAutomaticServicesWithAnErrorHaveFailed(t *testing.T) {
@@ -43,7 +43,7 @@ func TestOnlyAutomaticServicesWithAnErrorHaveFailed(t *testing.T) {
 		{State: 1, Automatic: true, Triggered: true, ExitCode: 1067}: "stopped",
 		{State: 1, ExitCode: 1067}:                                   "stopped",
 	} {
-		if got := s.Word(); got != want {
+		if got := s.StateName(); got != want {
 			t.Errorf("%+v is %s, want %s", s, got, want)
 		}
 	}

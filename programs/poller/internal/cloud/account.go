@@ -130,7 +130,7 @@ func (a *Account) acquireProvider(ctx context.Context) (release func()) {
 		defer func() { <-a.usersLock }()
 		a.users--
 		if a.users == 0 {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), Overtime)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), LoginGrace)
 			defer cancel()
 			a.provider.Release(ctx)
 		}
@@ -146,7 +146,7 @@ func (a *Account) Poll(ctx context.Context, r *kind.Reading) error {
 	inGrace := !a.throttled || time.Since(a.listedAt) < throttleGrace
 	if IsThrottled(err) && !a.listedAt.IsZero() && inGrace {
 		a.throttled = true
-		r.Unread("machines", err)
+		r.MarkUnread("machines", err)
 		// Repeat the problems of the last list, so that their alerts do not end.
 		for _, problem := range a.lastProblems {
 			r.Series = append(r.Series, proto.CloneOf(problem))
@@ -169,17 +169,17 @@ func (a *Account) Poll(ctx context.Context, r *kind.Reading) error {
 
 	switch {
 	case len(list) > 0:
-		r.Found("Machines: %d. Running: %d. No longer listed: %d.", len(list), len(running), missing)
+		r.AddFinding("Machines: %d. Running: %d. No longer listed: %d.", len(list), len(running), missing)
 	case missing > 0:
-		r.Unread("machines", fmt.Errorf("the provider lists no machine, where it had %d; check the permissions of the credentials", missing))
+		r.MarkUnread("machines", fmt.Errorf("the provider lists no machine, where it had %d; check the permissions of the credentials", missing))
 		fallthrough
 	default:
-		r.Found("No machine is listed. If there should be some, check the target and the permissions of the credentials.")
+		r.AddFinding("No machine is listed. If there should be some, check the target and the permissions of the credentials.")
 	}
 
 	values := a.provider.Measure(ctx, r, running)
 	for _, unread := range r.Inventory.GetUnread() {
-		r.Found("Not read (%s): %s.", unread.GetSection(), unread.GetReason())
+		r.AddFinding("Not read (%s): %s.", unread.GetSection(), unread.GetReason())
 	}
 
 	a.mu.Lock()
@@ -187,7 +187,7 @@ func (a *Account) Poll(ctx context.Context, r *kind.Reading) error {
 	for _, instance := range running {
 		if e := a.entries[instance.Key]; e != nil && !maps.Equal(e.values, values[instance.Key]) {
 			e.values = values[instance.Key]
-			a.devices.MarkChanged(instance.Key, kind.Values)
+			a.devices.MarkChanged(instance.Key, kind.ValuesChanged)
 		}
 	}
 	return nil
@@ -235,7 +235,7 @@ func (a *Account) applyList(list []Instance, hasListedBefore bool, r *kind.Readi
 		// Report the problem on the source, since a device in the state unknown has no series and
 		// no alerts.
 		if e.transitional == Unknown && time.Since(e.transitionalSince) >= unknownGrace {
-			r.Problem(kind.Warning, "the provider does not know the state of "+e.name)
+			r.AddProblem(kind.Warning, "the provider does not know the state of "+e.name)
 		}
 	}
 
@@ -346,10 +346,10 @@ func (a *Account) Read(key string, r *kind.Reading) kind.Status {
 	status := e.status()
 	if status.State == agentlessv1.PollState_POLL_STATE_ONLINE {
 		if e.warning != "" {
-			r.Problem(kind.Warning, kind.Text(e.warning))
+			r.AddProblem(kind.Warning, kind.Text(e.warning))
 		}
 		if e.resize == resizeInterrupted {
-			r.Problem(kind.Warning, "a resize was interrupted, and the machine may still shut down")
+			r.AddProblem(kind.Warning, "a resize was interrupted, and the machine may still shut down")
 		}
 	}
 

@@ -28,14 +28,14 @@ func TestOnlyWhatNobodyAskedForIsAnOutage(t *testing.T) {
 	impaired, evicted := vm("impaired", cloud.Running), vm("evicted", cloud.Stopped)
 	impaired.Fault, evicted.Fault = "a check fails", "the provider has stopped it"
 	_, a := open(t, nil, impaired, evicted, vm("up", cloud.Running), vm("down", cloud.Stopped), vm("rising", cloud.Starting), vm("lost", cloud.Unknown), vm("old", cloud.Terminated))
-	a.Online()
-	a.Expect("impaired", "offline: a check fails")
-	a.Expect("evicted", "offline: the provider has stopped it")
-	a.Expect("rising", "unknown: it is starting")
+	a.ExpectOnline()
+	a.ExpectState("impaired", "offline: a check fails")
+	a.ExpectState("evicted", "offline: the provider has stopped it")
+	a.ExpectState("rising", "unknown: it is starting")
 	for key, want := range map[string][2]string{
 		"up": {"online", "map[warren_cpu_used_ratio:0.5 warren_power_on:1]"}, "down": {"stopped", "map[warren_power_on:0]"}, "lost": {"unknown", "map[]"},
 	} {
-		if got := fmt.Sprint(a.Expect(key, want[0]).Values); got != want[1] {
+		if got := fmt.Sprint(a.ExpectState(key, want[0]).Values); got != want[1] {
 			t.Errorf("%s has %s, want %s", key, got, want[1])
 		}
 	}
@@ -48,10 +48,10 @@ func TestChangesAreEventsOnce(t *testing.T) {
 	i := vm("a", cloud.Running)
 	i.Tags = map[string]string{"env": "test", "old": ""}
 	f, a := open(t, nil, i)
-	a.Online()
+	a.ExpectOnline()
 	expectEvents(t, a.Machine("a"))
 	a.Devices.TakeChanges()
-	a.Online()
+	a.ExpectOnline()
 	if len(a.Devices.TakeChanges()) > 0 {
 		t.Error("a poll that finds the same is news")
 	}
@@ -59,7 +59,7 @@ func TestChangesAreEventsOnce(t *testing.T) {
 	i.Size.Type = "large"
 	i.Tags = map[string]string{"env": "prod", "team": "web"}
 	f.put(i, vm("b", cloud.Running))
-	a.Online()
+	a.ExpectOnline()
 	if a.Devices.TakeChanges()["a"] != kind.Urgent {
 		t.Error("the change is not urgent")
 	}
@@ -67,7 +67,7 @@ func TestChangesAreEventsOnce(t *testing.T) {
 	expectEvents(t, a.Machine("b"), "virtual machine appeared")
 	i.Tags = nil // they cannot be read
 	f.put(i)
-	a.Online()
+	a.ExpectOnline()
 	m := a.Machine("a")
 	expectEvents(t, m)
 	if m.GetVm().GetTags()["env"] != "prod" {
@@ -78,13 +78,13 @@ func TestChangesAreEventsOnce(t *testing.T) {
 func TestAnInstanceThatVanishesIsUnknownAndThenRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, a := open(t, nil, vm("stays", cloud.Running), vm("goes", cloud.Running), vm("returns", cloud.Running), vm("ends", cloud.Running))
-		a.Online()
+		a.ExpectOnline()
 		delete(f.instances, "goes")
 		delete(f.instances, "returns")
 		f.put(vm("ends", cloud.Terminated))
-		a.Online()
-		a.Expect("ends", "stopped: it is terminated")
-		m := a.Expect("goes", "unknown: its provider no longer lists it; unless it returns, it is removed on 2000-01-01 at 01:00 UTC")
+		a.ExpectOnline()
+		a.ExpectState("ends", "stopped: it is terminated")
+		m := a.ExpectState("goes", "unknown: its provider no longer lists it; unless it returns, it is removed on 2000-01-01 at 01:00 UTC")
 		expectEvents(t, m, "virtual machine is no longer listed by its provider")
 		if len(m.Values) > 0 || m.GetVm().GetState() != cloud.Unknown {
 			t.Errorf("it has %v and is %s", m.Values, m.GetVm().GetState())
@@ -92,11 +92,11 @@ func TestAnInstanceThatVanishesIsUnknownAndThenRemoved(t *testing.T) {
 		time.Sleep(59 * time.Minute)
 		delete(f.instances, "ends")
 		f.put(vm("returns", cloud.Running))
-		a.Online()
-		expectEvents(t, a.Expect("goes", "unknown"))
-		a.Expect("returns", "online")
+		a.ExpectOnline()
+		expectEvents(t, a.ExpectState("goes", "unknown"))
+		a.ExpectState("returns", "online")
 		time.Sleep(time.Minute)
-		a.Online()
+		a.ExpectOnline()
 		if !slices.Equal(a.Devices.Keys(), []string{"returns", "stays"}) || a.Devices.TakeChanges()["goes"] != kind.Gone {
 			t.Errorf("the devices are %q", a.Devices.Keys())
 		}
@@ -106,16 +106,16 @@ func TestAnInstanceThatVanishesIsUnknownAndThenRemoved(t *testing.T) {
 func TestAnEmptyListIsSaidAndWipesNothingForADay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, a := open(t, nil, vm("a", cloud.Running))
-		a.Online()
+		a.ExpectOnline()
 		clear(f.instances)
 		for range 24 {
-			if unread := cloudtest.Unread(a.Online()); !strings.Contains(unread, "lists no machine, where it had 1") {
+			if unread := cloudtest.Unread(a.ExpectOnline()); !strings.Contains(unread, "lists no machine, where it had 1") {
 				t.Fatalf("the source says %q", unread)
 			}
-			a.Expect("a", "unknown: its provider no longer lists it; unless it returns, it is removed on 2000-01-02")
+			a.ExpectState("a", "unknown: its provider no longer lists it; unless it returns, it is removed on 2000-01-02")
 			time.Sleep(time.Hour)
 		}
-		if r := a.Online(); len(a.Devices.Keys()) > 0 || cloudtest.Unread(r) != "" || !strings.Contains(r.Findings[0], "No machine is listed") {
+		if r := a.ExpectOnline(); len(a.Devices.Keys()) > 0 || cloudtest.Unread(r) != "" || !strings.Contains(r.Findings[0], "No machine is listed") {
 			t.Errorf("after a day: %q, %q", a.Devices.Keys(), r.Findings)
 		}
 	})
@@ -124,20 +124,20 @@ func TestAnEmptyListIsSaidAndWipesNothingForADay(t *testing.T) {
 func TestThrottlingIsAnOutageOnlyWhenItLasts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, a := open(t, nil, vm("a", cloud.Running))
-		throttled := &cloud.Refusal{Throttled: true, Why: "too often"}
+		throttled := &cloud.Refusal{Throttled: true, Message: "too often"}
 		f.listErr = throttled
-		a.Offline("too often") // since there is no list yet
+		a.ExpectOffline("too often") // since there is no list yet
 		f.listErr = nil
-		a.Online()
+		a.ExpectOnline()
 		f.listErr = throttled
 		time.Sleep(10 * time.Minute)
-		if r := a.Online(); cloudtest.Unread(r) != "machines: too often\n" {
+		if r := a.ExpectOnline(); cloudtest.Unread(r) != "machines: too often\n" {
 			t.Errorf("the source says %q", cloudtest.Unread(r))
 		}
-		a.Expect("a", "online")
-		a.Offline("too often")
+		a.ExpectState("a", "online")
+		a.ExpectOffline("too often")
 		f.listErr = errors.New("broken")
-		a.Offline("broken")
+		a.ExpectOffline("broken")
 		expectEvents(t, a.Machine("a"))
 	})
 }
@@ -152,20 +152,20 @@ func TestATakeOverNoticesWhatHappenedMeanwhile(t *testing.T) {
 	for _, pollsFirst := range []bool{false, true} {
 		_, a := open(t, nil, vm("changed", cloud.Stopped), vm("same", cloud.Running))
 		if pollsFirst {
-			a.Online()
+			a.ExpectOnline()
 		}
 		for range 2 {
 			for _, k := range []*agentlessv1.KnownDevice{known("changed", cloud.Running), known("same", cloud.Running), known("vanished", cloud.Running), known("long-gone", cloud.Unknown), {}} {
 				a.Recall(k)
 			}
 		}
-		a.Expect("vanished", "unknown: this poller has not seen it")
-		a.Fails(a.Order("vanished", cloud.On), "does not list")
-		a.Online()
-		expectEvents(t, a.Expect("changed", "stopped"), "state running -> stopped")
-		expectEvents(t, a.Expect("same", "online"))
-		expectEvents(t, a.Expect("vanished", "unknown: its provider no longer"), "virtual machine is no longer listed by its provider")
-		expectEvents(t, a.Expect("long-gone", "unknown: its provider no longer"))
+		a.ExpectState("vanished", "unknown: this poller has not seen it")
+		a.ExpectFailure(a.Order("vanished", cloud.On), "does not list")
+		a.ExpectOnline()
+		expectEvents(t, a.ExpectState("changed", "stopped"), "state running -> stopped")
+		expectEvents(t, a.ExpectState("same", "online"))
+		expectEvents(t, a.ExpectState("vanished", "unknown: its provider no longer"), "virtual machine is no longer listed by its provider")
+		expectEvents(t, a.ExpectState("long-gone", "unknown: its provider no longer"))
 		for _, key := range []string{"same", "long-gone"} {
 			gone := known(key, "")
 			gone.Gone = true
@@ -188,7 +188,7 @@ func TestTextsAreMadeSafeAndListsAreBounded(t *testing.T) {
 		i.Tags[fmt.Sprint("tag\t", n)] = strings.Repeat("x", 1000)
 	}
 	_, a := open(t, map[string]string{"max-devices": "1"}, i, vm("b", cloud.Running))
-	a.Online()
+	a.ExpectOnline()
 	m := a.Machine("a") // which checks the texts
 	got := fmt.Sprint(m.Name, " ", m.Address, m.GetInterfaces()[0].GetAddresses(), m.GetVm().GetOpenPorts(), len(m.GetVm().GetTags()), " ", m.GetUnread()[0].GetSection())
 	if want := "web [2J 10.0.0.5[10.0.0.5/32 2001:db8::5/64] [all tcp/22] 100 tags"; got != want || m.Values[series.CPUUsed] != 0.5 {
@@ -212,11 +212,11 @@ func BenchmarkPollAndRead(b *testing.B) {
 			accounts := make([]*cloudtest.Account, sources)
 			for n := range accounts {
 				_, accounts[n] = open(b, nil, list...)
-				accounts[n].Online()
+				accounts[n].ExpectOnline()
 			}
 			for b.Loop() {
 				for _, a := range accounts {
-					a.Online()
+					a.ExpectOnline()
 					for _, i := range list {
 						a.Read(i.Key, kind.NewReading())
 					}

@@ -21,7 +21,7 @@ import (
 
 const (
 	// LoginGrace is how long logging in or out may go on after a poll's time has run out.
-	Overtime = 4 * time.Second
+	LoginGrace = 4 * time.Second
 	// maxCalls is how many calls to one server run at once.
 	maxCalls = 8
 	// maxResponseBytes bounds the body of one response.
@@ -43,15 +43,15 @@ type Refusal struct {
 	Code string
 	// Message is warren's own text, which tells the user what to do. Detail is the provider's text,
 	// which is shown only in the results of jobs.
-	Why, Detail string
+	Message, Detail string
 	// Throttled means that the provider has refused the call because calls come too often.
 	Throttled bool
 }
 
-func (r *Refusal) Error() string { return r.Why }
+func (r *Refusal) Error() string { return r.Message }
 
 // Refuse returns a Refusal for a request that is refused without asking the provider.
-func Refuse(format string, args ...any) error { return &Refusal{Why: fmt.Sprintf(format, args...)} }
+func Refuse(format string, args ...any) error { return &Refusal{Message: fmt.Sprintf(format, args...)} }
 
 // CodeOf returns the code of the Refusal in err, or "" if there is none.
 func CodeOf(err error) string {
@@ -91,7 +91,7 @@ type Client struct {
 }
 
 // Response is a server's response, with its whole body.
-type Answer struct {
+type Response struct {
 	Status int
 	// Reason is the status line's text.
 	Reason  string
@@ -122,12 +122,12 @@ func NewClient(s kind.Source, server *url.URL, secrets ...string) (*Client, erro
 }
 
 // Do makes one call. Its errors are worded for users, and quote nothing that the server has sent.
-func (c *Client) Do(req *http.Request) (Answer, error) {
+func (c *Client) Do(req *http.Request) (Response, error) {
 	select {
 	case c.callSlots <- struct{}{}:
 		defer func() { <-c.callSlots }()
 	case <-req.Context().Done():
-		return Answer{}, c.source.Explain(req.Context().Err())
+		return Response{}, c.source.Explain(req.Context().Err())
 	}
 
 	ctx, cancel := context.WithTimeout(req.Context(), callTimeout)
@@ -135,20 +135,20 @@ func (c *Client) Do(req *http.Request) (Answer, error) {
 	req.Header.Set("User-Agent", "warren")
 	res, err := c.http.Do(req.WithContext(ctx))
 	if err != nil {
-		return Answer{}, c.explainError(cmp.Or(ctx.Err(), errors.Unwrap(err), err))
+		return Response{}, c.explainError(cmp.Or(ctx.Err(), errors.Unwrap(err), err))
 	}
 	defer res.Body.Close()
 
 	body, truncated, err := fetch.ReadAll(res.Body, maxResponseBytes)
 	switch {
 	case err != nil:
-		return Answer{}, c.explainError(cmp.Or(ctx.Err(), err))
+		return Response{}, c.explainError(cmp.Or(ctx.Err(), err))
 	case truncated:
-		return Answer{}, fmt.Errorf("the answer is longer than %d MiB; check the address, or let the credentials see fewer machines", maxResponseBytes>>20)
+		return Response{}, fmt.Errorf("the answer is longer than %d MiB; check the address, or let the credentials see fewer machines", maxResponseBytes>>20)
 	}
 
 	_, reason, _ := strings.Cut(res.Status, " ")
-	return Answer{Status: res.StatusCode, Reason: reason, Cookies: res.Cookies(), Body: body}, nil
+	return Response{Status: res.StatusCode, Reason: reason, Cookies: res.Cookies(), Body: body}, nil
 }
 
 // explainError turns the error of a call into a message for users that quotes nothing from the
@@ -167,7 +167,7 @@ func (c *Client) explainError(err error) error {
 }
 
 // Sanitise makes a server's text safe to show, and hides the secrets in it.
-func (c *Client) Quote(text string) string {
+func (c *Client) Sanitise(text string) string {
 	return kind.Text(kind.Redact(text, []byte(strings.Join(c.secrets, "\n"))))
 }
 
@@ -177,23 +177,23 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 // UnexpectedError returns the error for a response that the named API does not define. The error is
 // a Refusal only for a status from 300 to 499 other than a timeout, since only those statuses show
 // that a command was not carried out.
-func (a Answer) Unexpected(api string) error {
+func (a Response) UnexpectedError(api string) error {
 	status := strings.TrimSpace(fmt.Sprint(a.Status, " ", http.StatusText(a.Status)))
 	switch {
 	case a.Status == http.StatusTooManyRequests:
-		return &Refusal{Throttled: true, Why: fmt.Sprintf("%s is throttling calls (%s); if that lasts, poll less often with --every", api, status)}
+		return &Refusal{Throttled: true, Message: fmt.Sprintf("%s is throttling calls (%s); if that lasts, poll less often with --every", api, status)}
 	case a.Status == http.StatusServiceUnavailable:
 		return fmt.Errorf("%s answers %s; %w", api, status, ErrOverloaded)
 	case a.Status/100 == 2:
-		return Malformed(api)
+		return MalformedError(api)
 	case a.Status >= http.StatusInternalServerError, a.Status == http.StatusRequestTimeout:
 		return fmt.Errorf("%s answers %s; check its health", api, status)
 	}
-	return &Refusal{Code: strconv.Itoa(a.Status), Why: fmt.Sprintf("the server answers %s; check that the address is that of %s", status, api)}
+	return &Refusal{Code: strconv.Itoa(a.Status), Message: fmt.Sprintf("the server answers %s; check that the address is that of %s", status, api)}
 }
 
 // MalformedError returns the error for a response of the named API that cannot be parsed.
-func Malformed(api string) error {
+func MalformedError(api string) error {
 	return fmt.Errorf("the answer is malformed; check that the address is that of %s", api)
 }
 
@@ -213,7 +213,7 @@ func RetryThrottled[T any](ctx context.Context, call func() (T, error)) (T, erro
 
 // ForEachPage calls read for each page of a list, beginning with the empty token, until a page
 // names no next token. It fails if the list is too long or the tokens repeat.
-func Pages(read func(token string) (items int, next string, _ error)) error {
+func ForEachPage(read func(token string) (items int, next string, _ error)) error {
 	seen := map[string]bool{}
 	total := 0
 	for token := ""; !seen[token]; {
@@ -234,7 +234,7 @@ func Pages(read func(token string) (items int, next string, _ error)) error {
 
 // ForEachParallel calls fn for each item, a few at a time. After the first error it starts no
 // further calls.
-func Each[T any](ctx context.Context, items []T, fn func(T) error) error {
+func ForEachParallel[T any](ctx context.Context, items []T, fn func(T) error) error {
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(maxCalls / 2)
 	for _, item := range items {

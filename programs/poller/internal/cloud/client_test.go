@@ -18,7 +18,7 @@ func TestAListCannotGoOnForEver(t *testing.T) {
 		"or 100000 entries":    {50_000, func(page int) string { return strings.Repeat("x", page%5) }},
 	} {
 		page := 0
-		if err := Pages(func(string) (int, string, error) { page++; return c.items, c.next(page), nil }); err == nil || !strings.Contains(err.Error(), want) {
+		if err := ForEachPage(func(string) (int, string, error) { page++; return c.items, c.next(page), nil }); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
@@ -36,7 +36,7 @@ func TestThrottledCallsBackOff(t *testing.T) {
 
 func TestPathsOfXML(t *testing.T) {
 	root := ParseXML([]byte(`<?xml version="1.0"?><s:a xmlns:s="urn:s" xmlns:x="urn:x"> <b x:type="Ref" type="Host"><c> 1 </c><c>&lt;2</c></b><b x:type="T"><c>3</c></b></s:a>`))
-	got := fmt.Sprint(root.Name, root.Texts("b/c"), root.Int("b/c"), root.One("b").Type, root.All("b")[1].Type, root.One("no/such").Text("path"))
+	got := fmt.Sprint(root.Name, root.Texts("b/c"), root.Int("b/c"), root.First("b").Type, root.All("b")[1].Type, root.First("no/such").Text("path"))
 	if want := "a[1 <2 3] 1HostT"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -25,7 +25,7 @@ func TestExposedPortsAreSeriesOnlyWhereTheyAreKnown(t *testing.T) {
 		i := vm("a", cloud.Running)
 		i.OpenPorts = ports
 		_, a := open(t, nil, i)
-		a.Online()
+		a.ExpectOnline()
 
 		var got []string
 		values := a.Machine("a").Values

@@ -105,7 +105,7 @@ func (s Size) satisfies(want Size) bool {
 
 // UnknownValueText returns the Fault or Warning for a provider's value that is not known to be
 // healthy. subject says what has the value, such as "its state".
-func Unlisted(subject, value string) string {
+func UnknownValueText(subject, value string) string {
 	return fmt.Sprintf("%s is %.40q, which is not known to be healthy", subject, value)
 }
 

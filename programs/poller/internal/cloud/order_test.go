@@ -21,7 +21,7 @@ func story(t *testing.T, name, state string, test func(*testing.T, *fake, *cloud
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f, a := open(t, nil, vm("a", state))
-			a.Online()
+			a.ExpectOnline()
 			test(t, f, a)
 		})
 	})
@@ -38,17 +38,17 @@ func sent(o kind.Order) kind.Order {
 
 func TestPower(t *testing.T) {
 	story(t, "waits, and sends only what is needed", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
-		a.Does(a.Order("a", cloud.On), "running already")
+		a.ExpectSuccess(a.Order("a", cloud.On), "running already")
 		if a.Records != nil {
 			t.Error("something was recorded")
 		}
-		a.Does(a.Order("a", cloud.Shutdown), "has shut down")
+		a.ExpectSuccess(a.Order("a", cloud.Shutdown), "has shut down")
 		if f.get("a").State != cloud.Stopped || !slices.Equal(a.Records, []bool{true}) || len(a.Devices.PollRequested) == 0 {
 			t.Errorf("it is %s, %v was recorded, and %d polls are asked for", f.get("a").State, a.Records, len(a.Devices.PollRequested))
 		}
-		a.Does(a.Order("a", cloud.Off), "stopped already")
-		a.Fails(a.Order("a", cloud.Reset), "warren wake starts it")
-		a.Does(a.Order("a", cloud.On), "started")
+		a.ExpectSuccess(a.Order("a", cloud.Off), "stopped already")
+		a.ExpectFailure(a.Order("a", cloud.Reset), "warren wake starts it")
+		a.ExpectSuccess(a.Order("a", cloud.On), "started")
 		f.expect(t, "shutdown on")
 	})
 	story(t, "lets a machine stop before it starts it", cloud.Stopping, func(t *testing.T, f *fake, a *cloudtest.Account) {
@@ -56,23 +56,23 @@ func TestPower(t *testing.T) {
 		f.fail = func(_ string, i cloud.Instance) error {
 			return map[string]error{cloud.Stopping: cloud.Refuse("too early")}[i.State]
 		}
-		a.Does(a.Order("a", cloud.On), "started")
+		a.ExpectSuccess(a.Order("a", cloud.On), "started")
 	})
 	story(t, "gives up on a guest that does not listen", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
 		f.put(cloud.Instance{Key: "a", Ref: "a", Name: "deaf", State: cloud.Running})
-		a.Online()
-		a.Fails(a.Order("a", cloud.Shutdown), "last seen running; if it does not shut down, use --force")
-		a.Fails(a.Order("a", cloud.Resize, "--size=large", "--stop=true"), "the size was not changed")
+		a.ExpectOnline()
+		a.ExpectFailure(a.Order("a", cloud.Shutdown), "last seen running; if it does not shut down, use --force")
+		a.ExpectFailure(a.Order("a", cloud.Resize, "--size=large", "--stop=true"), "the size was not changed")
 		f.expect(t, "shutdown shutdown")
 	})
 	story(t, "repeats only what was throttled", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
-		answers := []error{&cloud.Refusal{Throttled: true}, errors.New("no answer"), &cloud.Refusal{Why: "denied", Detail: "by policy"}}
+		answers := []error{&cloud.Refusal{Throttled: true}, errors.New("no answer"), &cloud.Refusal{Message: "denied", Detail: "by policy"}}
 		f.fail = func(string, cloud.Instance) (err error) { err, answers = answers[0], answers[1:]; return err }
-		a.Fails(a.Order("a", cloud.Reset), "may or may not")
+		a.ExpectFailure(a.Order("a", cloud.Reset), "may or may not")
 		if !slices.Equal(a.Records, []bool{true, false, true}) {
 			t.Errorf("%v was recorded", a.Records)
 		}
-		a.Fails(a.Order("a", cloud.Reset), "denied (by policy)")
+		a.ExpectFailure(a.Order("a", cloud.Reset), "denied (by policy)")
 		if !slices.Equal(a.Records, []bool{true, false}) {
 			t.Errorf("%v was recorded", a.Records)
 		}
@@ -80,17 +80,17 @@ func TestPower(t *testing.T) {
 	story(t, "sends nothing that is not recorded", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
 		o := a.Order("a", cloud.Off)
 		o.Record = func(context.Context, bool) error { return errors.New("the disk is full") }
-		a.Fails(o, "nothing was sent: the disk is full")
+		a.ExpectFailure(o, "nothing was sent: the disk is full")
 		f.expect(t, "")
 	})
 	story(t, "sends nothing again after a restart", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
-		a.Fails(sent(a.Order("a", cloud.Reset)), "may or may not")
-		a.Fails(sent(a.Order("a", cloud.Off)), "has sent nothing again")
-		a.Fails(sent(a.Order("a", cloud.Tag, "env=prod")), "restarted")
-		a.Does(sent(a.Order("a", cloud.Resize, "--size=small", "--stop=true")), "already")
+		a.ExpectFailure(sent(a.Order("a", cloud.Reset)), "may or may not")
+		a.ExpectFailure(sent(a.Order("a", cloud.Off)), "has sent nothing again")
+		a.ExpectFailure(sent(a.Order("a", cloud.Tag, "env=prod")), "restarted")
+		a.ExpectSuccess(sent(a.Order("a", cloud.Resize, "--size=small", "--stop=true")), "already")
 		time.AfterFunc(time.Minute, func() { f.put(vm("a", cloud.Stopped)) })
-		a.Does(sent(a.Order("a", cloud.Shutdown)), "has shut down")
-		a.Fails(sent(a.Order("a", cloud.Resize, "--size=small", "--stop=true")), "is stopped with the size small; warren wake")
+		a.ExpectSuccess(sent(a.Order("a", cloud.Shutdown)), "has shut down")
+		a.ExpectFailure(sent(a.Order("a", cloud.Resize, "--size=small", "--stop=true")), "is stopped with the size small; warren wake")
 		f.expect(t, "")
 	})
 }
@@ -100,28 +100,28 @@ func TestResize(t *testing.T) {
 		return a.Order("a", cloud.Resize, "--size="+size, "--stop=true")
 	}
 	story(t, "stops only with leave", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
-		a.Fails(a.Order("a", cloud.Resize, "--size=large"), "allow that with --stop")
-		a.Fails(a.Order("a", cloud.Resize), "needs either")
-		a.Fails(a.Order("a", cloud.Resize, "--size=large", "--cpus=2"), "needs either")
-		a.Fails(a.Order("a", cloud.Resize, "--cpus=-1"), "not a number")
-		a.Does(resize(a, "small"), "already")
+		a.ExpectFailure(a.Order("a", cloud.Resize, "--size=large"), "allow that with --stop")
+		a.ExpectFailure(a.Order("a", cloud.Resize), "needs either")
+		a.ExpectFailure(a.Order("a", cloud.Resize, "--size=large", "--cpus=2"), "needs either")
+		a.ExpectFailure(a.Order("a", cloud.Resize, "--cpus=-1"), "not a number")
+		a.ExpectSuccess(resize(a, "small"), "already")
 		f.expect(t, "")
-		a.Does(resize(a, "large"), "shut down, resized from small to large, and started again")
+		a.ExpectSuccess(resize(a, "large"), "shut down, resized from small to large, and started again")
 		f.expect(t, "shutdown resize on")
 	})
 	story(t, "leaves a stopped machine stopped", cloud.Stopped, func(t *testing.T, f *fake, a *cloudtest.Account) {
-		a.Does(resize(a, "large"), "from small to large")
+		a.ExpectSuccess(resize(a, "large"), "from small to large")
 		f.expect(t, "resize")
 	})
 	story(t, "does not stop what can grow while it runs", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
 		f.put(cloud.Instance{Key: "a", Ref: "a", Name: "hot", State: cloud.Running})
-		a.Online()
-		a.Does(resize(a, "large"), "to large")
+		a.ExpectOnline()
+		a.ExpectSuccess(resize(a, "large"), "to large")
 		f.expect(t, "resize")
 	})
 	story(t, "starts again after a refusal", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
 		f.fail = failing("resize", cloud.Refuse("the quota is used up"))
-		a.Fails(resize(a, "large"), "runs again with the size small, since the quota")
+		a.ExpectFailure(resize(a, "large"), "runs again with the size small, since the quota")
 		if !slices.Equal(a.Records, []bool{true}) {
 			t.Errorf("%v was recorded", a.Records)
 		}
@@ -129,7 +129,7 @@ func TestResize(t *testing.T) {
 	})
 	story(t, "goes on where the answer to the shutdown is lost", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
 		f.fail = failing("shutdown", errors.New("no answer"))
-		a.Does(resize(a, "large"), "started again")
+		a.ExpectSuccess(resize(a, "large"), "started again")
 	})
 	story(t, "starts again after a cancellation", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -140,29 +140,29 @@ func TestResize(t *testing.T) {
 		f.expect(t, "shutdown on")
 	})
 	story(t, "goes back where the new size does not start", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
-		a.Fails(resize(a, "scarce"), "runs again with the size small, since it did not start with the new size")
+		a.ExpectFailure(resize(a, "scarce"), "runs again with the size small, since it did not start with the new size")
 		f.expect(t, "shutdown resize on resize on")
 	})
 	story(t, "is an outage where the machine stays down", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
 		f.fail = failing("on", cloud.Refuse("no room"))
-		a.Fails(resize(a, "large"), "has not started again: no room")
-		a.Online()
-		a.Expect("a", "offline: a resize has stopped it")
+		a.ExpectFailure(resize(a, "large"), "has not started again: no room")
+		a.ExpectOnline()
+		a.ExpectState("a", "offline: a resize has stopped it")
 		for _, state := range []string{cloud.Running, cloud.Stopped} {
 			f.put(vm("a", state))
-			a.Online()
+			a.ExpectOnline()
 		}
-		a.Expect("a", "stopped")
+		a.ExpectState("a", "stopped")
 	})
 }
 
 func TestTag(t *testing.T) {
 	story(t, "changes only what differs", cloud.Running, func(t *testing.T, f *fake, a *cloudtest.Account) {
-		a.Does(a.Order("a", cloud.Tag, "env=a=b", "old"), "Tags set: 2. Tags removed: 0.")
-		a.Does(a.Order("a", cloud.Tag, "env=a=b", "--remove=never"), "already")
-		a.Fails(a.Order("a", cloud.Tag, "=x"), "needs a key")
-		a.Fails(a.Order("a", cloud.Tag, "old", "--remove=old"), "both")
-		a.Does(a.Order("a", cloud.Tag, "env=a=b", "--remove=old\nnever"), "Tags set: 0. Tags removed: 1.")
+		a.ExpectSuccess(a.Order("a", cloud.Tag, "env=a=b", "old"), "Tags set: 2. Tags removed: 0.")
+		a.ExpectSuccess(a.Order("a", cloud.Tag, "env=a=b", "--remove=never"), "already")
+		a.ExpectFailure(a.Order("a", cloud.Tag, "=x"), "needs a key")
+		a.ExpectFailure(a.Order("a", cloud.Tag, "old", "--remove=old"), "both")
+		a.ExpectSuccess(a.Order("a", cloud.Tag, "env=a=b", "--remove=old\nnever"), "Tags set: 0. Tags removed: 1.")
 		f.expect(t, "tag tag")
 		if fmt.Sprint(f.get("a").Tags) != "map[env:a=b]" {
 			t.Errorf("the tags are %v", f.get("a").Tags)
@@ -175,7 +175,7 @@ func TestFewOrdersRunAtOnceAndShareOneLogin(t *testing.T) {
 		for n := range 100 {
 			f.put(vm(fmt.Sprint(n), cloud.Running))
 		}
-		a.Online()
+		a.ExpectOnline()
 		var all sync.WaitGroup
 		for n := range 100 {
 			all.Go(func() {
@@ -185,7 +185,7 @@ func TestFewOrdersRunAtOnceAndShareOneLogin(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		a.Online()
+		a.ExpectOnline()
 		if commands, releases := f.counts(); commands != 32 || releases != 2 {
 			t.Errorf("%d orders are under way, and the provider was released %d times", commands, releases)
 		}

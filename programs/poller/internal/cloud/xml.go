@@ -91,7 +91,7 @@ func (e *Element) All(path string) (found []*Element) {
 }
 
 // First returns the first element at a path, or nil.
-func (e *Element) One(path string) *Element {
+func (e *Element) First(path string) *Element {
 	if all := e.All(path); len(all) > 0 {
 		return all[0]
 	}
@@ -100,7 +100,7 @@ func (e *Element) One(path string) *Element {
 
 // Text returns the text of the first element at a path, or "".
 func (e *Element) Text(path string) string {
-	if element := e.One(path); element != nil {
+	if element := e.First(path); element != nil {
 		return element.text
 	}
 	return ""

@@ -104,7 +104,7 @@ func New(s kind.Source) (*Client, error) {
 	var err error
 	c.tls, err = s.TLS(func(sent []*x509.Certificate, chains [][]*x509.Certificate) {
 		if len(c.reading.Inventory.GetCertificates()) == 0 { // after a redirect, the same certificate is seen again
-			c.reading.Certificate(s.Target.Address(), sent, chains)
+			c.reading.AddCertificate(s.Target.Address(), sent, chains)
 		}
 	})
 	return c, err
@@ -196,7 +196,7 @@ func (c *Client) exchange(ctx context.Context, method string, target *url.URL, a
 		return status, next, err
 	}
 
-	c.reading.Found("The server answers with the status %s.", statusText(status))
+	c.reading.AddFinding("The server answers with the status %s.", statusText(status))
 	defer c.endPhase(phaseTransfer)
 	c.ContentType = response.Header.Get("Content-Type")
 	body := io.Reader(response.Body)

@@ -36,7 +36,7 @@ func AlreadyDone(action, power string) string {
 
 // DescribeSent describes a command that the management controller has accepted, and the command's
 // effect. power is the server's power state before the command.
-func Sent(action, power, command string) string {
+func DescribeSent(action, power, command string) string {
 	effect := AlreadyDone(action, power)
 	if effect == "" {
 		effect = map[string]string{
@@ -50,6 +50,6 @@ func Sent(action, power, command string) string {
 }
 
 // UnconfirmedError returns the error for a command that got no answer.
-func Unconfirmed(command string, cause error) error {
+func UnconfirmedError(command string, cause error) error {
 	return fmt.Errorf("%s was sent, and may or may not have been carried out: %w", command, cause)
 }

@@ -31,8 +31,8 @@ type Entry struct {
 // Log reports the entries of one server's event log. The zero value is ready.
 type Log struct {
 	// ReadBefore means that the log has been read at least once, so that further entries are new.
-	Begun  bool
-	recent []recentEntry
+	ReadBefore bool
+	recent     []recentEntry
 }
 
 // recentEntry is an entry that arrived within countWindow.
@@ -50,11 +50,11 @@ func (l *Log) Add(r *kind.Reading, entries []Entry) {
 			e.Text = kind.Text(e.Text) + " (logged " + e.Time + ")"
 		}
 		r.Events = append(r.Events, &fleetv1.Event{Kind: "log", Subject: kind.Text(e.ID), After: kind.Text(e.Time), Severity: e.Severity, Summary: kind.Text(e.Text)})
-		if l.Begun {
+		if l.ReadBefore {
 			l.recent = append(l.recent, recentEntry{e.Severity, time.Now()})
 		}
 	}
-	l.Begun = true
+	l.ReadBefore = true
 
 	l.recent = slices.DeleteFunc(l.recent, func(e recentEntry) bool { return time.Since(e.at) >= countWindow })
 	counts := map[string]float64{}

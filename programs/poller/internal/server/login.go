@@ -17,14 +17,14 @@ var ErrRefused = errors.New("login refused: the user name or the password is wro
 
 // LoginBackoff spaces out failed logins, so that polls do not lock the account. The zero value is
 // ready.
-type Logins struct {
+type LoginBackoff struct {
 	lastErr     error
 	pause       time.Duration
 	nextAttempt time.Time
 }
 
 // CheckPause returns an error while no login may be tried. It does not block.
-func (l *Logins) CheckPause() error {
+func (l *LoginBackoff) CheckPause() error {
 	if time.Now().Before(l.nextAttempt) {
 		return fmt.Errorf("%w; the next attempt is at %s UTC, or when the source is changed", l.lastErr, l.nextAttempt.UTC().Format("15:04"))
 	}
@@ -32,7 +32,7 @@ func (l *Logins) CheckPause() error {
 }
 
 // RecordFailure records a failed login and begins a pause. It returns err.
-func (l *Logins) Failed(err error) error {
+func (l *LoginBackoff) RecordFailure(err error) error {
 	l.pause = min(max(3*l.pause, firstPause), maxPause)
 	l.lastErr = err
 	l.nextAttempt = time.Now().Add(l.pause)
@@ -40,4 +40,4 @@ func (l *Logins) Failed(err error) error {
 }
 
 // Reset forgets the failures. Call it after a successful login.
-func (l *Logins) Succeeded() { *l = Logins{} }
+func (l *LoginBackoff) Reset() { *l = LoginBackoff{} }

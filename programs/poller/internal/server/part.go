@@ -49,10 +49,10 @@ type Part struct {
 	Health     Health
 	Detail     string
 	// UnknownState is a state that the part reports, and whose meaning warren does not know.
-	Unlisted string
+	UnknownState string
 	// MemberKind is set only if the part is an array or a redundancy group. It is the kind of the
 	// group's members, such as Disk.
-	Covers string
+	MemberKind string
 	// Reading is in degrees Celsius for a Temperature and in revolutions a minute for a Fan. It is
 	// nil if the part has no reading.
 	Reading *float64
@@ -90,15 +90,15 @@ func (rep *Reporter) Report(r *kind.Reading, s State) {
 	hardware.Cpu = kind.Text(hardware.GetCpu())
 	r.Inventory.Hardware = hardware
 	r.Inventory.Equipment = &fleetv1.Equipment{Power: s.Power}
-	r.Found("The server is %s with the serial number %s.", cmp.Or(strings.TrimSpace(hardware.GetVendor()+" "+hardware.GetModel()), "of an unknown model"), cmp.Or(hardware.GetSerial(), "unknown"))
+	r.AddFinding("The server is %s with the serial number %s.", cmp.Or(strings.TrimSpace(hardware.GetVendor()+" "+hardware.GetModel()), "of an unknown model"), cmp.Or(hardware.GetSerial(), "unknown"))
 
 	if s.Power != "" {
 		r.AddBool(series.PowerOn, s.Power == "on")
-		r.Found("It is switched %s.", s.Power)
+		r.AddFinding("It is switched %s.", s.Power)
 	}
 	if isFinite(s.Watts) {
 		r.Add(series.PowerWatts, *s.Watts)
-		r.Found("It draws %.0f W.", *s.Watts)
+		r.AddFinding("It draws %.0f W.", *s.Watts)
 	}
 
 	countByKind := map[string]int{}
@@ -116,7 +116,7 @@ func (rep *Reporter) Report(r *kind.Reading, s State) {
 		switch {
 		case p.Health > OK:
 			failing[p.Name] = true
-			r.Found("The health of %s is: %s.", p.Name, p.Health)
+			r.AddFinding("The health of %s is: %s.", p.Name, p.Health)
 		case p.Health == Unknown && rep.failing[p.Name]:
 			failing[p.Name] = true
 			nowUnknown = append(nowUnknown, p.Name)
@@ -125,9 +125,9 @@ func (rep *Reporter) Report(r *kind.Reading, s State) {
 	rep.failing = failing
 
 	if len(nowUnknown) > 0 { // Marking a section as unread keeps the alerts of these parts from ending.
-		r.Unread("health", fmt.Errorf("not well before, and unknown now: %s", strings.Join(nowUnknown, ", ")))
+		r.MarkUnread("health", fmt.Errorf("not well before, and unknown now: %s", strings.Join(nowUnknown, ", ")))
 	}
-	r.Found("Temperatures: %d. Fans: %d. Power supplies: %d. Disks: %d.", countByKind[Temperature], countByKind[Fan], countByKind[Supply], countByKind[Disk])
+	r.AddFinding("Temperatures: %d. Fans: %d. Power supplies: %d. Disks: %d.", countByKind[Temperature], countByKind[Fan], countByKind[Supply], countByKind[Disk])
 }
 
 // withUniqueNames returns the parts with texts that are safe to show. It numbers parts that would
@@ -152,8 +152,8 @@ func isFinite(v *float64) bool { return v != nil && !math.IsNaN(*v) && !math.IsI
 
 // addTo adds the part's inventory entry and series to r.
 func (p Part) addTo(r *kind.Reading) {
-	if p.Unlisted != "" {
-		Problem(r, kind.Unlisted(p.Name+": state", p.Unlisted))
+	if p.UnknownState != "" {
+		AddProblem(r, kind.UnknownValueText(p.Name+": state", p.UnknownState))
 	}
 	if p.Kind == Disk {
 		disk := cmp.Or(p.Disk, &fleetv1.Disk{})
@@ -190,8 +190,8 @@ func (p Part) addTo(r *kind.Reading) {
 
 // AddProblem reports a state whose meaning is not known, as a warning. It must be called after
 // Report.
-func Problem(r *kind.Reading, text string) {
-	r.Problem(kind.Warning, text)
-	r.Found("It reports: %s.", text)
+func AddProblem(r *kind.Reading, text string) {
+	r.AddProblem(kind.Warning, text)
+	r.AddFinding("It reports: %s.", text)
 	r.Inventory.Equipment.Faults = append(r.Inventory.Equipment.Faults, kind.Text(text))
 }

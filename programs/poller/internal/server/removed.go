@@ -16,7 +16,7 @@ func (rep *Reporter) trackRemovedParts(s State) (removed []Part) {
 	rep.removable = map[string]Part{}
 	for _, p := range s.Parts {
 		isRemovable := p.Kind == Supply || p.Kind == Fan || p.Kind == Disk
-		if p.Covers == "" && isRemovable {
+		if p.MemberKind == "" && isRemovable {
 			rep.removable[p.Name] = p
 		}
 	}
@@ -46,7 +46,7 @@ func (rep *Reporter) trackRemovedParts(s State) (removed []Part) {
 func healthOfGroups(parts []Part, kind string) Health {
 	var groupHealth, systemHealth Health
 	for _, p := range parts {
-		if p.Covers == kind {
+		if p.MemberKind == kind {
 			groupHealth = max(groupHealth, p.Health)
 		} else if p.Name == "System" {
 			systemHealth = p.Health

@@ -13,12 +13,12 @@ import (
 
 func TestRefusedLoginsGetRarer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var logins server.Logins
+		var logins server.LoginBackoff
 		var tried []int
 		for minute := range 200 {
 			if logins.CheckPause() == nil {
 				tried = append(tried, minute)
-				_ = logins.Failed(server.ErrRefused)
+				_ = logins.RecordFailure(server.ErrRefused)
 			}
 			time.Sleep(time.Minute)
 		}
@@ -30,7 +30,7 @@ func TestRefusedLoginsGetRarer(t *testing.T) {
 
 func TestEntriesCountForAQuarterOfAnHour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := server.Log{Begun: true}
+		log := server.Log{ReadBefore: true}
 		log.Add(kind.NewReading(), []server.Entry{{Severity: "warning"}})
 		for _, want := range []float64{1, 0} {
 			time.Sleep(14 * time.Minute)

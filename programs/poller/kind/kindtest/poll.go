@@ -24,7 +24,7 @@ type Device struct {
 func (d Device) Source(t testing.TB, k kind.Kind) kind.Source {
 	t.Helper()
 	s, err := k.Source(&agentlessv1.Task{Secret: []byte(d.Secret), Source: &agentlessv1.Source{
-		Id: "0123456789abcdef", Name: "test", Kind: k.GetName(), Target: d.Target, Options: d.Options, EveryMs: uint32(source.UsualEvery(k.Kind).Milliseconds()),
+		Id: "0123456789abcdef", Name: "test", Kind: k.GetName(), Target: d.Target, Options: d.Options, EveryMs: uint32(source.DefaultInterval(k.Kind).Milliseconds()),
 	}}, d.Profiles)
 	if err != nil {
 		t.Fatal(err)

@@ -56,7 +56,7 @@ func Run(t *testing.T, k kind.Kind, good Device) {
 				t.Error("a test would show no finding")
 			}
 		}
-		if _, remote := s.Dialer.LastEnds(); !remote.IsValid() && !s.Target.Subnet.IsValid() {
+		if _, remote := s.Dialer.LastEndpoints(); !remote.IsValid() && !s.Target.Subnet.IsValid() {
 			t.Error("the Dialer has seen no connection")
 		}
 	})

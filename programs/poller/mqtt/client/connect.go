@@ -26,7 +26,7 @@ const keepAlive = 30 * time.Second
 
 // RandomPlaceholder may be part of a client ID. Each connection replaces it by 16 random letters
 // and digits.
-const Random = "{random}"
+const RandomPlaceholder = "{random}"
 
 // maxInFlight bounds the requests that wait for the broker's answer.
 const maxInFlight = 64
@@ -62,7 +62,7 @@ func Connect(ctx context.Context, conn net.Conn, cfg Config) (*Client, error) {
 	login.Connect = packets.ConnectParams{
 		ProtocolName: []byte("MQTT"), Clean: true, Keepalive: uint16(keepAlive / time.Second),
 		// The default ID stays within the 23 letters and digits that every broker must accept.
-		ClientIdentifier: strings.ReplaceAll(cmp.Or(cfg.ClientID, "warren"+Random), Random, rand.Text()[:16]),
+		ClientIdentifier: strings.ReplaceAll(cmp.Or(cfg.ClientID, "warren"+RandomPlaceholder), RandomPlaceholder, rand.Text()[:16]),
 		UsernameFlag:     cfg.Username != "", Username: []byte(cfg.Username),
 		PasswordFlag: cfg.Password != "", Password: []byte(cfg.Password),
 	}
@@ -126,7 +126,7 @@ func errorForCode(code byte) error {
 	case 0x02, 0x85:
 		return errors.New("the broker refuses the client ID; give one that it admits with --client-id")
 	case 0x8e:
-		return fmt.Errorf("another connection with the same client ID has replaced this one; put %s into --client-id", Random)
+		return fmt.Errorf("another connection with the same client ID has replaced this one; put %s into --client-id", RandomPlaceholder)
 	case 0x03, 0x88, 0x89, 0x8b:
 		return errors.New("the broker is busy or shutting down")
 	}

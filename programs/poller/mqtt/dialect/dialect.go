@@ -29,13 +29,13 @@ type Dialect interface {
 	// Receive reads a message, and reports whether its topic belongs to the dialect.
 	Receive(m client.Message) bool
 	// Set builds the command that changes some settings.
-	Set(s *sensor.Sensor, settings []Wish) (Command, error)
+	Set(s *sensor.Sensor, settings []DesiredSetting) (Command, error)
 	// Update builds the command that installs a version. url may be empty.
 	Update(s *sensor.Sensor, version, url string) (Command, error)
 }
 
 // DesiredSetting is a setting's name and value, as a person has typed them.
-type Wish struct{ Name, Text string }
+type DesiredSetting struct{ Name, Text string }
 
 // Publication is a message to send.
 type Publication struct {
@@ -49,7 +49,7 @@ type Publication struct {
 type Command struct {
 	Messages []Publication
 	// ExpectsConfirmation means that the sensor answers when it receives the command.
-	Confirmed bool
+	ExpectsConfirmation bool
 }
 
 // singleCommand returns a command of one message.

@@ -35,7 +35,7 @@ type entity struct {
 	state valueReader
 	// latestVersion reads the newest firmware version, if the platform is "update".
 	latestVersion valueReader
-	traits        sensor.Meaning
+	traits        sensor.ValueTraits
 	// isPassword is true if the description marks the entity as a password. retainCommands is true
 	// if the description asks for retained commands.
 	isPassword, retainCommands bool
@@ -120,7 +120,7 @@ func (h *homeAssistant) parseEntity(configTopic, platform, id string, idIsLocal 
 	class := o.getText("device_class", "dev_cla")
 	e := &entity{
 		configTopic: configTopic, id: slugOf(id), rawID: strings.Clone(id), platform: strings.Clone(platform), availabilityMode: o.getText("availability_mode", "avty_mode"),
-		traits: sensor.Meaning{
+		traits: sensor.ValueTraits{
 			Unit:   o.getText("unit_of_measurement", "unit_of_meas"),
 			Expiry: o.getSeconds("expire_after", "exp_aft"),
 		},
@@ -304,7 +304,7 @@ func (e *entity) forgetAvailability() {
 // if the message had a value for the entity, or counts as a sign of life.
 func (e *entity) readState(s *sensor.Sensor, topic string, in payload, live bool) bool {
 	if v := e.latestVersion.read(topic, in); v.Kind != sensor.None {
-		s.ReportFact(sensor.Offered, jinjaText(v), sensor.Current)
+		s.ReportFact(sensor.OfferedFirmware, jinjaText(v), sensor.Current)
 	}
 
 	v := e.state.read(topic, in)
@@ -320,7 +320,7 @@ func (e *entity) readState(s *sensor.Sensor, topic string, in payload, live bool
 		if state := parseJSON(installed); state.IsObject() {
 			installed = textOf(state.Get("installed_version"))
 			if state.Get("latest_version").Exists() {
-				s.ReportFact(sensor.Offered, textOf(state.Get("latest_version")), sensor.Current)
+				s.ReportFact(sensor.OfferedFirmware, textOf(state.Get("latest_version")), sensor.Current)
 			}
 		}
 		s.ReportFact(sensor.Firmware, installed, sensor.Current)
@@ -337,7 +337,7 @@ func (e *entity) readState(s *sensor.Sensor, topic string, in payload, live bool
 		v = numberValue(numberOf(v))
 	}
 
-	s.Report(e.name, v, live, e.traits)
+	s.ReportValue(e.name, v, live, e.traits)
 	return true
 }
 

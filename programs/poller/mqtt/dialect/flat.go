@@ -93,14 +93,14 @@ func (f *Flat) Receive(m client.Message) bool {
 			if v.Type == gjson.JSON {
 				f.Hub.Ignore("has a nested object or array, which is left out", m.Topic)
 			}
-			reportWithBattery(s, name.Str, valueOf(v), live, sensor.Meaning{})
+			reportWithBattery(s, name.Str, valueOf(v), live, sensor.ValueTraits{})
 		}
 		return true
 	})
 
 	if live {
 		s.EndReport(sensor.Partial, nil)
-		s.Hear()
+		s.MarkHeard()
 	}
 	return true
 }
@@ -127,9 +127,9 @@ func (f *Flat) Recall(known *agentlessv1.KnownDevice) {
 }
 
 // reportWithBattery is like Sensor.ReportValue, but also recognises a battery's value by its name.
-func reportWithBattery(s *sensor.Sensor, name string, v sensor.Value, live bool, traits sensor.Meaning) {
+func reportWithBattery(s *sensor.Sensor, name string, v sensor.Value, live bool, traits sensor.ValueTraits) {
 	traits.Battery = classifyBattery(name, v, traits.Unit)
-	s.Report(name, v, live, traits)
+	s.ReportValue(name, v, live, traits)
 }
 
 // classifyBattery decides by a value's name and unit whether the value describes a battery. It also
@@ -151,7 +151,7 @@ func classifyBattery(name string, v sensor.Value, unit string) sensor.Battery {
 }
 
 // Set implements Dialect. It accepts any setting, since these sensors declare none.
-func (f *Flat) Set(s *sensor.Sensor, settings []Wish) (Command, error) {
+func (f *Flat) Set(s *sensor.Sensor, settings []DesiredSetting) (Command, error) {
 	pattern := f.SetTopic
 	// By default, "set" replaces the last level of the sensor's own pattern, or follows it if that
 	// level is the sensor's name.
@@ -173,7 +173,7 @@ func (f *Flat) Set(s *sensor.Sensor, settings []Wish) (Command, error) {
 	for _, setting := range settings {
 		// A value that looks like a number is still sent as a string if the sensor reports it as one.
 		isString := gjson.Parse(setting.Text).Type == gjson.String
-		reportedAsText := s.Last(setting.Name).Kind == sensor.Text
+		reportedAsText := s.LastValue(setting.Name).Kind == sensor.Text
 		if !json.Valid([]byte(setting.Text)) || (!isString && reportedAsText) {
 			setting.Text = jsonString(setting.Text)
 		}

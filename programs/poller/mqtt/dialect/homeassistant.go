@@ -169,7 +169,7 @@ func (h *homeAssistant) dispatchMessage(topic string, m client.Message) bool {
 		}
 		if heard {
 			d.reportVersion(s, sensor.Current)
-			s.Hear()
+			s.MarkHeard()
 		}
 
 		// A gateway that comes and goes does not end a sensor's silence.
@@ -214,7 +214,7 @@ func (d *haDevice) readState(s *sensor.Sensor, topic string, in payload, live bo
 func (d *haDevice) applyAvailability(s *sensor.Sensor) (heard bool) {
 	for _, e := range d.entities {
 		if e.unavailable {
-			s.Withdraw(e.name)
+			s.ExpireValue(e.name)
 		} else if held, has := d.heldStates[e.state.topic]; has && e.wasUnavailable && time.Since(held.receivedAt) <= holdWindow {
 			if hasValue := e.readState(s, e.state.topic, payload{held.payload, parseJSON(held.payload)}, true); hasValue {
 				heard = true
@@ -269,7 +269,7 @@ func (d *haDevice) firmwareEntity() *entity {
 // so callers trust a retained description only once the device has been heard.
 func (d *haDevice) reportVersion(s *sensor.Sensor, trust sensor.Trust) {
 	if d.firmwareEntity() != nil {
-		trust = sensor.Stored
+		trust = sensor.Cached
 	}
 	s.ReportFact(sensor.Firmware, d.version, trust)
 }
@@ -302,7 +302,7 @@ func (h *homeAssistant) readConfig(m client.Message, levels []string) {
 		delete(h.descriptions, m.Topic)
 		oldDevice.entities = slices.DeleteFunc(oldDevice.entities, func(e *entity) bool { return e.configTopic == m.Topic })
 		if oldDevice != d {
-			h.syncDevice(oldDevice, false, sensor.Stored)
+			h.syncDevice(oldDevice, false, sensor.Cached)
 		}
 	}
 	if d == nil {
@@ -502,7 +502,7 @@ func (h *homeAssistant) claimSensor(d *haDevice, live bool) *sensor.Sensor {
 	s, needsDescription := h.hub.Claim(d.key, homeAssistantName, live)
 	if needsDescription {
 		h.describeSensor(d, s)
-		d.reportVersion(s, sensor.Stored)
+		d.reportVersion(s, sensor.Cached)
 	}
 	return s
 }
@@ -519,22 +519,22 @@ func (h *homeAssistant) describeSensor(d *haDevice, s *sensor.Sensor) {
 	s.ReportFact(sensor.Area, d.area, sensor.Current)
 	s.SetMAC(d.mac)
 
-	s.Drop(func(name string) bool {
+	s.DropValues(func(name string) bool {
 		return !d.hasEntity(func(e *entity) bool { return e.name == name && !e.control.Secret })
 	})
-	s.Undeclare(func(name string) bool { return d.settingEntity(name) == nil })
+	s.UndeclareSettings(func(name string) bool { return d.settingEntity(name) == nil })
 
 	// A device that measures something reports regularly. So its silence is a sign of failure, and
 	// a command loses little time by waiting for its next message.
 	hasWill := d.hasEntity(func(e *entity) bool { return len(e.availability) > 0 })
 	measures := d.hasEntity(func(e *entity) bool { return e.platform == "sensor" })
-	s.Traits = sensor.Traits{HasWill: hasWill, Watched: hasWill && !measures, Sleeps: !hasWill && measures}
+	s.Traits = sensor.Traits{HasWill: hasWill, MayStaySilent: hasWill && !measures, Sleeps: !hasWill && measures}
 
 	hasAvailability := false
 	for _, e := range d.entities {
 		s.Expiry = max(s.Expiry, e.traits.Expiry)
 		if d.settingEntity(e.name) == e {
-			s.Declare(e.name, &e.control)
+			s.DeclareSetting(e.name, &e.control)
 		}
 		for _, a := range e.availability {
 			text, known := h.hub.lastPresence[a.topic]
@@ -563,7 +563,7 @@ func (d *haDevice) settingEntity(name string) *entity {
 	return nil
 }
 
-func (h *homeAssistant) Set(s *sensor.Sensor, settings []Wish) (c Command, _ error) {
+func (h *homeAssistant) Set(s *sensor.Sensor, settings []DesiredSetting) (c Command, _ error) {
 	d := h.byKey[s.Key()]
 	if d == nil {
 		return c, ErrUndiscovered
@@ -595,5 +595,5 @@ func (h *homeAssistant) Update(s *sensor.Sensor, version, url string) (Command, 
 	}
 
 	message, err := h.buildCommand(d, e, sensor.Value{})
-	return Command{Messages: []Publication{message}}, cmp.Or(err, checkOfferedVersion(s.Fact(sensor.Offered), version, url))
+	return Command{Messages: []Publication{message}}, cmp.Or(err, checkOfferedVersion(s.Fact(sensor.OfferedFirmware), version, url))
 }

@@ -81,7 +81,7 @@ func (h *homeAssistant) addDevice(d *haDevice, live bool) {
 		// belong to either device. They are therefore inherited only if the new description is
 		// live.
 		if s := h.claimSensor(first, live); s != nil && earlier != nil && live {
-			s.Inherit(earlier)
+			s.InheritSettings(earlier)
 		}
 	}
 

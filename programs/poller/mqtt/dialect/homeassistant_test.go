@@ -20,7 +20,7 @@ func TestHomeAssistantEntities(t *testing.T) {
 	s.retained("acme/b1/state", `{"temperature":50}`)
 	same(t, "about", s.about("ha:b1"), "Boiler|Acme|B2|1.0")
 	same(t, "after retained messages", s.state("ha:b1"), unknown)
-	same(t, "refused templates", *s.Ignored[badTemplateReason], Tally{1, "homeassistant/sensor/b1/odd/config"})
+	same(t, "refused templates", *s.Ignored[badTemplateReason], MessageCount{1, "homeassistant/sensor/b1/odd/config"})
 	s.connect() // to a broker that has lost its retained messages
 	s.live("acme/b1/state", `{"temperature":"60.5"}`)
 	s.live("acme/b1/state", `{"other":1}`)
@@ -60,7 +60,7 @@ func TestHomeAssistantDeviceWithSettingsAndUpdate(t *testing.T) {
 	same(t, "update", s.update("ha:b1", "1.11", ""), "b1/install go")
 	contains(t, s.update("ha:b1", "2.0", ""), "which is 1.11")
 	s.live("b1/firmware", "1.11")
-	same(t, "whether it runs the version", s.Get("ha:b1").Runs("1.11"), true)
+	same(t, "whether it runs the version", s.Get("ha:b1").RunsVersion("1.11"), true)
 }
 
 func TestHomeAssistantExpiryAndSharedAvailability(t *testing.T) {

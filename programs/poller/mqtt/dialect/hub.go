@@ -18,11 +18,11 @@ const topicsPerSensor = 16
 type Hub struct {
 	*sensor.Table
 	// WorkPending is signalled when TakePending has something to return.
-	Work chan struct{}
+	WorkPending chan struct{}
 	// Ignored counts the messages that could not be used, by the reason for ignoring them.
-	Ignored map[string]*Tally
+	Ignored map[string]*MessageCount
 	// OfflineBridges holds the base topics of the Zigbee2MQTT bridges that are offline.
-	Down map[string]bool
+	OfflineBridges map[string]bool
 
 	subscribed       map[string]bool // the filters of this connection
 	wildcards        []string        // the subscribed filters that have a +
@@ -40,15 +40,15 @@ type Hub struct {
 }
 
 // MessageCount counts messages, and remembers the topic of the last one.
-type Tally struct {
-	Count int
-	Topic string
+type MessageCount struct {
+	Count     int
+	LastTopic string
 }
 
 // NewHub returns a Hub without subscriptions.
 func NewHub(table *sensor.Table) *Hub {
 	return &Hub{
-		Table: table, Work: make(chan struct{}, 1), Ignored: map[string]*Tally{}, Down: map[string]bool{},
+		Table: table, WorkPending: make(chan struct{}, 1), Ignored: map[string]*MessageCount{}, OfflineBridges: map[string]bool{},
 		subscribed: map[string]bool{}, lastPresence: map[string]string{}, retained: map[uint64]retainedMessage{}, seed: maphash.MakeSeed(),
 	}
 }
@@ -73,7 +73,7 @@ func (h *Hub) Reset() {
 
 // TakePending returns the new filters to subscribe to, and the questions to publish after
 // subscribing. It returns each filter and question only once.
-func (h *Hub) Take() (filters []string, questions []Publication) {
+func (h *Hub) TakePending() (filters []string, questions []Publication) {
 	filters = h.pendingFilters
 	questions = h.pendingQuestions
 	h.pendingFilters = nil
@@ -83,7 +83,7 @@ func (h *Hub) Take() (filters []string, questions []Publication) {
 
 // RecordRefused records that the broker has refused a filter, so that narrower filters are still
 // tried.
-func (h *Hub) Refused(filter string) {
+func (h *Hub) RecordRefused(filter string) {
 	h.wildcards = slices.DeleteFunc(h.wildcards, func(w string) bool { return w == filter })
 }
 
@@ -91,10 +91,10 @@ func (h *Hub) Refused(filter string) {
 // continues the words "a message that".
 func (h *Hub) Ignore(reason, topic string) {
 	if h.Ignored[reason] == nil {
-		h.Ignored[reason] = &Tally{}
+		h.Ignored[reason] = &MessageCount{}
 	}
 	h.Ignored[reason].Count++
-	h.Ignored[reason].Topic = topic
+	h.Ignored[reason].LastTopic = topic
 }
 
 // subscribe queues subscriptions to filters. It skips a filter that a wider one already covers,
@@ -146,7 +146,7 @@ func (h *Hub) setMAC(s *sensor.Sensor, mac string) {
 // checkRoom reports whether a collection of the given size may grow. If it may not, the message on
 // topic is counted as ignored.
 func (h *Hub) checkRoom(size int, topic string) bool {
-	if size >= 100+topicsPerSensor*h.Limit() {
+	if size >= 100+topicsPerSensor*h.MaxSensors() {
 		h.Ignore("is beyond what the source has room for; raise --max-devices", topic)
 		return false
 	}
@@ -155,7 +155,7 @@ func (h *Hub) checkRoom(size int, topic string) bool {
 
 func (h *Hub) signalPending() {
 	select {
-	case h.Work <- struct{}{}:
+	case h.WorkPending <- struct{}{}:
 	default:
 	}
 }

@@ -126,7 +126,7 @@ func TestCachedStateIsNoSignOfLife(t *testing.T) {
 			heard := time.Now()
 			s.wait(time.Hour)
 			repeat(s)
-			same(t, "last heard", s.Get(zigbeeSensor).Heard(), heard)
+			same(t, "last heard", s.Get(zigbeeSensor).LastHeard(), heard)
 			s.wait(pastAnyLimit)
 			repeat(s)
 			same(t, "when it is silent", s.state(zigbeeSensor), offline)

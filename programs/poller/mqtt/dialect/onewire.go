@@ -33,7 +33,7 @@ func dropOneWireError(s *sensor.Sensor, name string, v sensor.Value, fahrenheit 
 		return v
 	}
 
-	if last := s.Last(name); last.Kind == sensor.Number && isNear(toCelsius(last), maxStepKelvins) {
+	if last := s.LastValue(name); last.Kind == sensor.Number && isNear(toCelsius(last), maxStepKelvins) {
 		return v
 	}
 	return sensor.Value{}

@@ -37,7 +37,7 @@ func (h *Hub) trackLive(key string, m client.Message) bool {
 
 	hash := maphash.Comparable(h.seed, [2]string{key, m.Topic})
 	if m.Retained {
-		if len(h.retained) < topicsPerSensor*h.Limit() {
+		if len(h.retained) < topicsPerSensor*h.MaxSensors() {
 			h.retained[hash] = retainedMessage{digest: digestOf(m.Payload)}
 		}
 		return false
@@ -57,7 +57,7 @@ func (h *Hub) trackLive(key string, m client.Message) bool {
 	if s == nil || !s.Offline() {
 		return true
 	}
-	if pause := time.Since(retained.repeatedAt); s.Silent() && s.InTime(pause) {
+	if pause := time.Since(retained.repeatedAt); s.Silent() && s.AllowsSilence(pause) {
 		return pause >= time.Second // a message that matches two subscriptions may come twice
 	}
 	retained.repeatedAt = time.Now()

@@ -173,7 +173,7 @@ func (sh *shelly) withSensor(d *shellyDevice, live bool, report func(*sensor.Sen
 	}
 
 	if needsDescription {
-		s.ReportFact(sensor.Name, d.id, sensor.Stored)
+		s.ReportFact(sensor.Name, d.id, sensor.Cached)
 		s.ReportFact(sensor.Vendor, "Shelly", sensor.Current)
 		model, _, _ := strings.Cut(strings.TrimPrefix(d.key, shellyKeyPrefix+"shelly"), "-")
 		// These models sleep between their reports.
@@ -185,13 +185,13 @@ func (sh *shelly) withSensor(d *shellyDevice, live bool, report func(*sensor.Sen
 
 	report(s)
 	s.HasWill = !s.Sleeps
-	s.Watched = d.speaksRPC && !s.Sleeps
+	s.MayStaySilent = d.speaksRPC && !s.Sleeps
 	if len(d.macs) > 1 {
-		s.SetDoubt("another Shelly device has its ID; " + sharedPrefixHint)
+		s.SetUnknownReason("another Shelly device has its ID; " + sharedPrefixHint)
 	} else if live {
 		sh.askForDescription(d)
 		d.markHeard()
-		s.Hear()
+		s.MarkHeard()
 	}
 	return true
 }
@@ -287,7 +287,7 @@ func (sh *shelly) readSharedWill(devices []*shellyDevice, present bool) {
 		d.nextQuestionAt = time.Time{}
 		if s := sh.hub.Get(d.key); !present && !s.Sleeps {
 			d.heard = false
-			s.SetDoubt("one of the Shelly devices with its prefix has disconnected; " + sharedPrefixHint)
+			s.SetUnknownReason("one of the Shelly devices with its prefix has disconnected; " + sharedPrefixHint)
 		}
 	}
 }
@@ -331,7 +331,7 @@ func (sh *shelly) describeSensor(s *sensor.Sensor, r gjson.Result, live bool) {
 
 	if live {
 		s.ReportBuild(cmp.Or(shortText(r.Get("fw_id")), shortText(r.Get("fw_ver"))))
-		s.Restarted()
+		s.ReportRestart()
 	}
 }
 
@@ -402,7 +402,7 @@ func (sh *shelly) readFirstGeneration(m client.Message) bool {
 		if info.Get("update.has_update").Bool() {
 			offered = shellyVersion(info.Get("update.new_version").Str)
 		}
-		s.ReportFact(sensor.Offered, offered, sensor.TrustOf(live))
+		s.ReportFact(sensor.OfferedFirmware, offered, sensor.TrustOf(live))
 	})
 }
 
@@ -427,7 +427,7 @@ func reportFirstGeneration(s *sensor.Sensor, name string, v sensor.Value, live b
 	unit := ""
 	isSwitch := len(parts) == 2 && (parts[0] == "relay" || parts[0] == "light")
 	if isSwitch && v.Kind == sensor.Boolean {
-		s.Declare(name, &sensor.Control{Kind: sensor.Boolean, On: "on", Off: "off"})
+		s.DeclareSetting(name, &sensor.Control{Kind: sensor.Boolean, On: "on", Off: "off"})
 	}
 
 	// A probe that does not answer reads 999.
@@ -446,10 +446,10 @@ func reportFirstGeneration(s *sensor.Sensor, name string, v sensor.Value, live b
 	case "humidity", "battery":
 		unit = "%"
 	}
-	reportWithBattery(s, name, v, live, sensor.Meaning{Unit: unit})
+	reportWithBattery(s, name, v, live, sensor.ValueTraits{Unit: unit})
 }
 
-func (sh *shelly) Set(s *sensor.Sensor, settings []Wish) (c Command, _ error) {
+func (sh *shelly) Set(s *sensor.Sensor, settings []DesiredSetting) (c Command, _ error) {
 	d, err := sh.commandTarget(s)
 	if err != nil {
 		return c, err
@@ -475,10 +475,10 @@ func (sh *shelly) Update(s *sensor.Sensor, version, url string) (Command, error)
 		return Command{}, err
 	}
 
-	offered := s.Fact(sensor.Offered)
+	offered := s.Fact(sensor.OfferedFirmware)
 	version = shellyVersion(version)
 	updateCommand := func(name, value string) Command {
-		return Command{Messages: []Publication{sh.buildCall(d, callUpdate, "Shelly.Update", jsonObject(name, jsonString(value)))}, Confirmed: true}
+		return Command{Messages: []Publication{sh.buildCall(d, callUpdate, "Shelly.Update", jsonObject(name, jsonString(value)))}, ExpectsConfirmation: true}
 	}
 
 	switch {

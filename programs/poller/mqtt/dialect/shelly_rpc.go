@@ -153,7 +153,7 @@ func (sh *shelly) readFrame(prefix string, frame gjson.Result, live bool) bool {
 		case callKind == callUpdate && failure.Exists():
 			s.ReportUpdate(sensor.Failed, shortText(failure))
 		case callKind == callUpdate:
-			s.ReportUpdate(sensor.Taken, "")
+			s.ReportUpdate(sensor.Accepted, "")
 		case failure.Exists():
 			sh.hub.Ignore("is the error of a Shelly device, which may want a password for calls", d.prefix.topic+"/rpc")
 		case callKind == callInfo:
@@ -208,7 +208,7 @@ func (sh *shelly) readComponent(d *shellyDevice, s *sensor.Sensor, component str
 	case "sys":
 		if updates := status.Get("available_updates"); updates.Exists() {
 			d.betaVersion = shortText(updates.Get("beta.version"))
-			s.ReportFact(sensor.Offered, updates.Get("stable.version").Str, sensor.TrustOf(live))
+			s.ReportFact(sensor.OfferedFirmware, updates.Get("stable.version").Str, sensor.TrustOf(live))
 		}
 		s.Sleeps = s.Sleeps || status.Get("wakeup_period").Num > 0
 		return
@@ -222,13 +222,13 @@ func (sh *shelly) readComponent(d *shellyDevice, s *sensor.Sensor, component str
 			name += "_" + id
 		}
 		if percent := status.Get("battery.percent"); percent.Exists() {
-			reportWithBattery(s, name, valueOf(percent), live, sensor.Meaning{Unit: "%"})
+			reportWithBattery(s, name, valueOf(percent), live, sensor.ValueTraits{Unit: "%"})
 		}
 		return
 	case "switch":
 		if isSwitchID(id) && !slices.Contains(d.switchIDs, id) {
 			d.switchIDs = append(d.switchIDs, strings.Clone(id))
-			s.Declare("switch_"+id+"_output", &sensor.Control{Kind: sensor.Boolean})
+			s.DeclareSetting("switch_"+id+"_output", &sensor.Control{Kind: sensor.Boolean})
 			sh.queueCall(d, callConfig, "Switch.GetConfig", jsonObject("id", id))
 		}
 	}
@@ -241,7 +241,7 @@ func (sh *shelly) readComponent(d *shellyDevice, s *sensor.Sensor, component str
 			v = dropOneWireError(s, name, v, false)
 		}
 		if v.Kind != sensor.Text && lastKey != "id" && lastKey != "tf" && !strings.Contains(name, "minute") && !strings.Contains(name, "timer") {
-			s.Report(name, v, live, sensor.Meaning{Unit: shellyUnit(lastKey)})
+			s.ReportValue(name, v, live, sensor.ValueTraits{Unit: shellyUnit(lastKey)})
 		}
 	})
 }
@@ -280,7 +280,7 @@ func readSwitchConfig(s *sensor.Sensor, config gjson.Result, live bool) {
 	id := config.Get("id").Raw
 	config.ForEach(func(key, r gjson.Result) bool {
 		if v := valueOf(r); isSwitchID(id) && key.Str != "id" && v.Kind != sensor.None {
-			s.Declare("switch_"+id+"_"+key.Str, &sensor.Control{Kind: v.Kind})
+			s.DeclareSetting("switch_"+id+"_"+key.Str, &sensor.Control{Kind: v.Kind})
 			s.ReportSetting("switch_"+id+"_"+key.Str, v, live)
 		}
 		return true

@@ -67,7 +67,7 @@ func TestShellyLaterGenerations(t *testing.T) {
 	})
 	r, _ := s.read(key)
 	same(t, "what is offered beside a beta", r.Inventory.GetSensor().GetAvailableFirmware(), "")
-	same(t, "a recorded setting", s.Get(key).Agrees("switch_0_auto_off_delay", "60"), true)
+	same(t, "a recorded setting", s.Get(key).SettingEquals("switch_0_auto_off_delay", "60"), true)
 	contains(t, s.set(key, "switch_0_output=on"), `"method":"Switch.Set","params":{"id":0,"on":true}}`)
 	contains(t, s.set(key, "switch_0_auto_off_delay=30"), `"method":"Switch.SetConfig","params":{"id":0,"config":{"auto_off_delay":30}}}`)
 	contains(t, s.update(key, "1.2.0-beta1", ""), `"method":"Shelly.Update","params":{"stage":"beta"}}`)

@@ -56,7 +56,7 @@ func (s *stand) connect() {
 }
 
 func (s *stand) take() {
-	filters, questions := s.Take()
+	filters, questions := s.TakePending()
 	s.filters = append(s.filters, filters...)
 	for _, q := range questions {
 		s.asked = append(s.asked, q.Topic+" "+q.Payload)
@@ -137,10 +137,10 @@ func words(c Command, err error) string {
 
 // set and update give the messages of the command, or its error.
 func (s *stand) set(key string, args ...string) string {
-	var wishes []Wish
+	var wishes []DesiredSetting
 	for _, arg := range args {
 		name, text, _ := strings.Cut(arg, "=")
-		wishes = append(wishes, Wish{s.Get(key).SettingName(name), text})
+		wishes = append(wishes, DesiredSetting{s.Get(key).SettingName(name), text})
 	}
 	return words(s.dialectOf(key).Set(s.Get(key), wishes))
 }

@@ -110,7 +110,7 @@ func (t *tasmota) Receive(m client.Message) bool {
 	}
 
 	if live {
-		s.Hear()
+		s.MarkHeard()
 	}
 	return true
 }
@@ -167,7 +167,7 @@ func (t *tasmota) readConfig(key string, m client.Message) {
 	if s, _ := t.hub.Claim(key, t.Name(), !m.Retained); s != nil {
 		t.describeSensor(d, s)
 		if !m.Retained {
-			s.Restarted()
+			s.ReportRestart()
 		}
 	}
 }
@@ -183,7 +183,7 @@ func (t *tasmota) updateUnknownReason(tele string) {
 
 	for _, d := range devices[max(len(devices)-2, 0):] { // earlier devices are already unknown
 		if s := t.hub.Get(d.key); s != nil {
-			s.SetDoubt(reason)
+			s.SetUnknownReason(reason)
 		}
 	}
 }
@@ -284,9 +284,9 @@ func (t *tasmota) describeSensor(d *tasmotaDevice, s *sensor.Sensor) {
 	declared := map[string]bool{}
 	for command, control := range d.controlsByCommand() {
 		declared[strings.ToLower(command)] = true
-		s.Declare(strings.ToLower(command), control)
+		s.DeclareSetting(strings.ToLower(command), control)
 	}
-	s.Undeclare(func(name string) bool { return !declared[name] })
+	s.UndeclareSettings(func(name string) bool { return !declared[name] })
 
 	d.readWill(s, t.hub.lastPresence[d.tele+"/LWT"], false)
 }
@@ -305,7 +305,7 @@ func (d *tasmotaDevice) readJSON(s *sensor.Sensor, lastLevel string, body gjson.
 			if strings.HasPrefix(name, "ds18") && strings.HasSuffix(name, "_temperature") {
 				v = dropOneWireError(s, name, v, temperatureUnit == "°F")
 			}
-			s.Report(name, v, live, sensor.Meaning{Unit: tasmotaUnit(name, temperatureUnit)})
+			s.ReportValue(name, v, live, sensor.ValueTraits{Unit: tasmotaUnit(name, temperatureUnit)})
 		})
 
 		if live && !body.Get("ZbReceived").Exists() && !body.Get("ZbInfo").Exists() {
@@ -316,7 +316,7 @@ func (d *tasmotaDevice) readJSON(s *sensor.Sensor, lastLevel string, body gjson.
 		if version := tasmotaVersion(cmp.Or(body.Get("Info1.Version").Str, body.Get("Version").Str, body.Get("StatusFWR.Version").Str)); version != "" {
 			s.ReportFact(sensor.Firmware, version, sensor.TrustOf(live))
 			if live && lastLevel == "INFO1" {
-				s.Restarted()
+				s.ReportRestart()
 			}
 		}
 	default: // STATE, RESULT, or a result on a topic named after its command
@@ -350,16 +350,16 @@ func (d *tasmotaDevice) readResult(s *sensor.Sensor, name string, v sensor.Value
 
 	switch strings.TrimRight(name, "0123456789") {
 	case "power":
-		s.Report(name, wordsToBool(v, d.on, d.off), live, sensor.Meaning{})
+		s.ReportValue(name, wordsToBool(v, d.on, d.off), live, sensor.ValueTraits{})
 	case "dimmer", "vcc", "uptimesec", "wifi_rssi", "wifi_signal":
-		s.Report(name, v, live, sensor.Meaning{})
+		s.ReportValue(name, v, live, sensor.ValueTraits{})
 	case "batterypercentage":
-		reportWithBattery(s, "battery", v, live, sensor.Meaning{Unit: "%"})
+		reportWithBattery(s, "battery", v, live, sensor.ValueTraits{Unit: "%"})
 	case "upgrade":
 		if live && strings.HasPrefix(v.Text, "Failed") {
 			s.ReportUpdate(sensor.Failed, v.Text)
 		} else if live {
-			s.ReportUpdate(sensor.Taken, "")
+			s.ReportUpdate(sensor.Accepted, "")
 		}
 	default:
 		s.ReportSetting(name, v, live)
@@ -403,7 +403,7 @@ func (t *tasmota) commandTarget(s *sensor.Sensor) (*tasmotaDevice, error) {
 	return d, nil
 }
 
-func (t *tasmota) Set(s *sensor.Sensor, settings []Wish) (c Command, _ error) {
+func (t *tasmota) Set(s *sensor.Sensor, settings []DesiredSetting) (c Command, _ error) {
 	d, err := t.commandTarget(s)
 	if err != nil {
 		return c, err
@@ -431,7 +431,7 @@ func (t *tasmota) Update(s *sensor.Sensor, _, url string) (Command, error) {
 		return Command{}, err
 	}
 
-	c := Command{Confirmed: true}
+	c := Command{ExpectsConfirmation: true}
 	if url != "" {
 		c.Messages = append(c.Messages, Publication{Topic: d.cmnd + "/OtaUrl", Payload: url})
 	}

@@ -45,7 +45,7 @@ func TestTasmotaCommands(t *testing.T) {
 	contains(t, s.set(tasmotaPlug, "reset=1"), "it has ledstate, power, poweronstate, teleperiod")
 	s.live(home+"stat/RESULT", `{"TelePeriod":60}`)
 	plug := s.Get(tasmotaPlug)
-	same(t, "whether it agrees", plug.Agrees("teleperiod", "60.0"), true)
+	same(t, "whether it agrees", plug.SettingEquals("teleperiod", "60.0"), true)
 	same(t, "update", s.update(tasmotaPlug, "14.1.0", "http://ota.example/t.bin"), home+"cmnd/OtaUrl http://ota.example/t.bin\n"+home+"cmnd/Upgrade 1")
 
 	restart := func(version string) {
@@ -59,11 +59,11 @@ func TestTasmotaCommands(t *testing.T) {
 	plug.Update = &sensor.Update{AwaitsConfirmation: true}
 	s.live(home+"stat/RESULT", `{"Upgrade":"Version 13.1.0 from http://ota.example/t.bin"}`)
 	restart("14.1.0(minimal)")
-	same(t, "in the middle of the update", []any{plug.Update.Outcome, plug.Runs("14.1.0")}, []any{sensor.Taken, false})
+	same(t, "in the middle of the update", []any{plug.Update.Outcome, plug.RunsVersion("14.1.0")}, []any{sensor.Accepted, false})
 	restart("14.1.0(tasmota)")
 	s.connect()
 	s.retained(tasmotaConfig, tasmotaDescription("13.1.0", "home/%id%/%topic%/%prefix%"))
-	same(t, "at its end", plug.Runs("14.1.0"), true)
+	same(t, "at its end", plug.RunsVersion("14.1.0"), true)
 	s.live(home+"stat/UPGRADE", `{"Upgrade":"Failed HTTP error: connection failed"}`)
 	same(t, "after a failure", plug.Update.Outcome, sensor.Failed)
 }

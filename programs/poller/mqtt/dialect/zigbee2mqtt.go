@@ -201,10 +201,10 @@ func (z *zigbee) readBridgeState(b *bridge, m client.Message) bool {
 	}
 	b.stateKnown = true
 	if present {
-		delete(z.hub.Down, b.base)
+		delete(z.hub.OfflineBridges, b.base)
 		z.markBridgeHeard(b, m)
 	} else {
-		z.hub.Down[b.base] = true
+		z.hub.OfflineBridges[b.base] = true
 	}
 
 	for _, d := range b.devices {
@@ -219,12 +219,12 @@ func (z *zigbee) readBridgeState(b *bridge, m client.Message) bool {
 // topic.
 func (z *zigbee) updateUnknownReason(d *zigbeeDevice, s *sensor.Sensor) {
 	switch {
-	case z.hub.Down[d.bridge.base]:
-		s.SetDoubt("its bridge, Zigbee2MQTT, is offline")
+	case z.hub.OfflineBridges[d.bridge.base]:
+		s.SetUnknownReason("its bridge, Zigbee2MQTT, is offline")
 	case len(z.byTopic[d.topic]) > 1:
-		s.SetDoubt("another Zigbee device has its topic; " + sharedNameHint)
+		s.SetUnknownReason("another Zigbee device has its topic; " + sharedNameHint)
 	default:
-		s.SetDoubt("")
+		s.SetUnknownReason("")
 	}
 }
 
@@ -435,10 +435,10 @@ func (z *zigbee) describeSensor(d *zigbeeDevice, s *sensor.Sensor) {
 	s.ReportFact(sensor.Serial, d.ieee, sensor.Current)
 	s.ReportFact(sensor.Firmware, d.firmware, sensor.Current)
 
-	s.Undeclare(func(name string) bool { return !d.exposes[name].writable })
+	s.UndeclareSettings(func(name string) bool { return !d.exposes[name].writable })
 	for _, name := range slices.Sorted(maps.Keys(d.exposes)) {
 		if e := d.exposes[name]; e.writable {
-			s.Declare(name, &e.Control)
+			s.DeclareSetting(name, &e.Control)
 		}
 	}
 
@@ -457,7 +457,7 @@ func (z *zigbee) readUpdateResponse(response gjson.Result) {
 	switch {
 	case !isOurs || s == nil:
 	case response.Get("status").Str != "error", strings.Contains(errorText, "already in progress"):
-		s.ReportUpdate(sensor.Taken, "")
+		s.ReportUpdate(sensor.Accepted, "")
 	case strings.Contains(errorText, "respond to OTA request"):
 		s.ReportUpdate(sensor.Missed, errorText)
 	default:
@@ -478,7 +478,7 @@ func (z *zigbee) commandTarget(s *sensor.Sensor) (*zigbeeDevice, error) {
 	return d, nil
 }
 
-func (z *zigbee) Set(s *sensor.Sensor, settings []Wish) (Command, error) {
+func (z *zigbee) Set(s *sensor.Sensor, settings []DesiredSetting) (Command, error) {
 	d, err := z.commandTarget(s)
 	if err != nil {
 		return Command{}, err
@@ -506,7 +506,7 @@ func (z *zigbee) Update(s *sensor.Sensor, version, url string) (Command, error) 
 		return Command{}, err
 	}
 
-	offered := s.Fact(sensor.Offered)
+	offered := s.Fact(sensor.OfferedFirmware)
 	if _, err := strconv.ParseUint(version, 10, 32); err != nil {
 		offered = ""
 	}

@@ -46,7 +46,7 @@ func (d *zigbeeDevice) diffState(state gjson.Result, s *sensor.Sensor) (diff sta
 		name := key.Str
 		e := d.exposes[name]
 		v := wordsToBool(valueOf(r), e.On, e.Off)
-		last := s.Last(name)
+		last := s.LastValue(name)
 		if name == "action" && v.Text != "" {
 			diff.hasRadioTrace = true
 		}
@@ -177,17 +177,17 @@ func (z *zigbee) applyState(d *zigbeeDevice, state gjson.Result, origin stateOri
 			}
 			// A value that is merely repeated after a group's command does not count as a new
 			// reading.
-			if origin == fromGroup && v == s.Last(key.Str) {
+			if origin == fromGroup && v == s.LastValue(key.Str) {
 				return true
 			}
-			reportWithBattery(s, key.Str, v, origin != fromCache, sensor.Meaning{Unit: e.unit})
+			reportWithBattery(s, key.Str, v, origin != fromCache, sensor.ValueTraits{Unit: e.unit})
 		}
 		return true
 	})
 
 	if origin == fromDevice {
 		s.EndReport(sensor.Partial, nil)
-		s.Hear()
+		s.MarkHeard()
 	}
 }
 
@@ -202,7 +202,7 @@ func (d *zigbeeDevice) readUpdateProperty(s *sensor.Sensor, update gjson.Result)
 		}
 	}
 	if latest := update.Get("latest_version"); latest.Num > 0 {
-		s.ReportFact(sensor.Offered, latest.Raw, sensor.Current)
+		s.ReportFact(sensor.OfferedFirmware, latest.Raw, sensor.Current)
 	}
 }
 
@@ -237,7 +237,7 @@ func (d *zigbeeDevice) recordAvailability(payload string) {
 
 // applyAvailability passes the recorded availability on to the sensor.
 func (d *zigbeeDevice) applyAvailability(s *sensor.Sensor, live bool) {
-	s.Watched = d.hasAvailability
+	s.MayStaySilent = d.hasAvailability
 	s.HasWill = d.hasAvailability
 	if d.hasAvailability {
 		s.ReportPresence(d.unavailableSince.IsZero(), live)

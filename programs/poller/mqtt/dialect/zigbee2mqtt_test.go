@@ -37,7 +37,7 @@ func TestZigbeeRecordedDevices(t *testing.T) {
 	same(t, "the plug", s.values(zigbeeSensor), map[string]float64{"state": 1, "power": 12, "child_lock": 0})
 	same(t, "command", s.set(zigbeeSensor, "child_lock=on", "power_outage_memory=on"), `other/plug/set {"child_lock":"LOCK","power_outage_memory":"on"}`)
 	contains(t, s.set(zigbeeSensor, "power=1"), "it has child_lock, countdown,")
-	same(t, "ON is true", s.Get(zigbeeSensor).Agrees("state", "true"), true)
+	same(t, "ON is true", s.Get(zigbeeSensor).SettingEquals("state", "true"), true)
 
 	s.live("other/bridge/devices", zigbeeList("door", "", recording(t, "zigbee2mqtt/aqara-mccgq11lm.json")))
 	s.live("other/door", `{"contact":true}`)
@@ -79,7 +79,7 @@ func TestZigbeeBridgeCannotMakeADeviceLookAlive(t *testing.T) {
 	same(t, "after its own message", s.values(zigbeeSensor), map[string]float64{"temperature": 1})
 	s.live("zigbee2mqtt/bridge/state", "offline")
 	same(t, "without its bridge", s.state(zigbeeSensor), unknown)
-	same(t, "bridges", s.Down, map[string]bool{"zigbee2mqtt": true})
+	same(t, "bridges", s.OfflineBridges, map[string]bool{"zigbee2mqtt": true})
 	s.live("zigbee2mqtt/bridge/state", "online")
 	same(t, "with its bridge", s.state(zigbeeSensor), online)
 	s.live("zigbee2mqtt/a/availability", `{"state":"offline"}`)
@@ -96,7 +96,7 @@ func TestZigbeeUpdate(t *testing.T) {
 	a.Update = &sensor.Update{}
 	for why, want := range map[string]sensor.Outcome{
 		"Update of 'a' failed (Device didn't respond to OTA request)": sensor.Missed,
-		"Update or check for update already in progress for 'a'":      sensor.Taken,
+		"Update or check for update already in progress for 'a'":      sensor.Accepted,
 		"Device 'a' does not support OTA updates":                     sensor.Failed,
 	} {
 		s.live("zigbee2mqtt"+updateResponseSuffix, fmt.Sprintf(`{"data":{},"status":"error","error":%q,"transaction":"warren-0x01"}`, why))
@@ -104,7 +104,7 @@ func TestZigbeeUpdate(t *testing.T) {
 	}
 	s.live("zigbee2mqtt/a", `{"update":{"installed_version":17,"latest_version":17,"state":"idle"}}`)
 	s.live("zigbee2mqtt/bridge/devices", zigbeeList("a", "1.1", someExposes))
-	same(t, "versions", []bool{a.Runs("17"), a.Runs("1.1"), a.Runs("1.0")}, []bool{true, true, false})
+	same(t, "versions", []bool{a.RunsVersion("17"), a.RunsVersion("1.1"), a.RunsVersion("1.0")}, []bool{true, true, false})
 }
 
 func TestDeviceThatTwoDialectsAnnounceIsOne(t *testing.T) {

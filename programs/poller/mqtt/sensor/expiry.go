@@ -43,7 +43,7 @@ type regularity struct {
 
 // renewValue records that a value has just been reported live. It sets the time at which the value
 // expires and, for a boolean with an OffDelay, the time at which it is reset.
-func (s *Sensor) renewValue(v *trackedValue, traits Meaning, now unixSeconds) {
+func (s *Sensor) renewValue(v *trackedValue, traits ValueTraits, now unixSeconds) {
 	if v.reportedAt != 0 && now > v.reportedAt {
 		v.gapSeconds = uint16(min(now.since(v.reportedAt), maxGap) / time.Second) // maxGap fits in a uint16
 	}
@@ -96,7 +96,7 @@ func (s *Sensor) EndReport(completeness Completeness, covers func(name string) b
 }
 
 // ExpireValue expires a value at once. The value becomes valid again when it is next reported.
-func (s *Sensor) Withdraw(name string) {
+func (s *Sensor) ExpireValue(name string) {
 	if v := s.findValue(name); v != nil && v.validUntil != 0 {
 		v.validUntil = 0
 		s.markChanged(kind.Urgent)

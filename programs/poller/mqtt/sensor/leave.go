@@ -112,7 +112,7 @@ func (t *Table) pruneDeparted(now time.Time) {
 
 // InheritSettings copies the desired settings from earlier, which is the same device under its
 // previous key.
-func (s *Sensor) Inherit(earlier *Sensor) {
+func (s *Sensor) InheritSettings(earlier *Sensor) {
 	for _, set := range earlier.settings {
 		s.recallSetting(&fleetv1.Setting{Name: set.name, Desired: set.desired, Asked: set.desiredAtMs})
 	}

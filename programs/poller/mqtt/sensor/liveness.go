@@ -29,7 +29,7 @@ const awakeWindow = 500 * time.Millisecond
 
 // MarkHeard records a live message from the sensor itself. No other message counts as a sign of
 // life.
-func (s *Sensor) Hear() {
+func (s *Sensor) MarkHeard() {
 	now := time.Now()
 	hasBoolean := slices.ContainsFunc(s.values, func(v trackedValue) bool { return v.Kind == Boolean })
 	s.rhythm.recordMessage(now, s.hasListenedSinceHeard(), hasBoolean)
@@ -43,13 +43,13 @@ func (s *Sensor) Hear() {
 	s.unanswered = false
 	s.confirmedConnection = s.table.connectionNumber
 
-	s.markChanged(kind.Values)
+	s.markChanged(kind.ValuesChanged)
 	s.updateState(now)
 	s.wakeWaiters()
 }
 
 // LastHeard returns when the sensor last sent a message, or the zero time if that is not known.
-func (s *Sensor) Heard() time.Time { return s.lastHeard }
+func (s *Sensor) LastHeard() time.Time { return s.lastHeard }
 
 // Offline reports whether the sensor is silent or disconnected.
 func (s *Sensor) Offline() bool { return s.offlineReason != "" }
@@ -58,7 +58,7 @@ func (s *Sensor) Offline() bool { return s.offlineReason != "" }
 func (s *Sensor) Silent() bool { return s.offlineReason == silent }
 
 // AllowsSilence reports whether a pause of the given length is within the sensor's silence limit.
-func (s *Sensor) InTime(pause time.Duration) bool {
+func (s *Sensor) AllowsSilence(pause time.Duration) bool {
 	return pause <= cmp.Or(s.silenceLimit(), defaultSilenceLimit)
 }
 
@@ -108,7 +108,7 @@ func (s *Sensor) ReportPresence(present, live bool) {
 
 // SetUnknownReason makes the sensor's state unknown. reason says why the sensor cannot be heard
 // although the broker is connected. An empty reason clears the previous one.
-func (s *Sensor) SetDoubt(reason string) {
+func (s *Sensor) SetUnknownReason(reason string) {
 	if reason != s.unknownReason {
 		s.unknownReason = reason
 		s.waitingSince = time.Now()
@@ -129,7 +129,7 @@ func (s *Sensor) Awake() bool {
 // silenceLimit returns how long the sensor may be silent, or 0 if there is no limit. A limit that
 // the sensor or the source gives takes precedence over a learnt one.
 func (s *Sensor) silenceLimit() time.Duration {
-	if explicitLimit := cmp.Or(s.Expiry, s.table.silentAfter); explicitLimit > 0 || s.Watched {
+	if explicitLimit := cmp.Or(s.Expiry, s.table.silentAfter); explicitLimit > 0 || s.MayStaySilent {
 		return explicitLimit
 	}
 	return cmp.Or(s.rhythm.limit, defaultSilenceLimit)

@@ -56,7 +56,7 @@ func (s *Sensor) EndProblems(isHealthy func(part string) bool) {
 func (s *Sensor) addProblems(r *kind.Reading) {
 	for _, p := range s.problems {
 		if toUnixSeconds(time.Now()).since(p.reportedAt) <= maxValueAge {
-			r.Problem(kind.Warning, p.part+" reports "+p.code)
+			r.AddProblem(kind.Warning, p.part+" reports "+p.code)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (t *Table) Read(key string, r *kind.Reading) kind.Status {
 	}
 
 	name := s.facts[Name].published
-	status := kind.Status{Name: cmp.Or(name, s.key), NameUnconfirmed: name != s.nameFromBroker, State: s.state, Reason: s.stateReason(), Heard: s.lastHeard}
+	status := kind.Status{Name: cmp.Or(name, s.key), NameUnconfirmed: name != s.nameFromBroker, State: s.state, Reason: s.stateReason(), LastHeard: s.lastHeard}
 	if ip, err := netip.ParseAddr(s.facts[Address].published); err == nil {
 		status.Address = ip.WithZone("").String()
 	}
@@ -51,8 +51,8 @@ func (s *Sensor) fillInventory(inv *fleetv1.Inventory) {
 	inv.Area = published(Area)
 	inv.Hardware = &fleetv1.Hardware{Vendor: published(Vendor), Model: published(Model), Serial: published(Serial), Firmware: published(Firmware)}
 	inv.Sensor = &fleetv1.Sensor{Dialect: s.dialect, SilentAfter: uint32((s.silenceLimit() + time.Second - 1) / time.Second)}
-	if !s.Runs(published(Offered)) {
-		inv.Sensor.AvailableFirmware = published(Offered)
+	if !s.RunsVersion(published(OfferedFirmware)) {
+		inv.Sensor.AvailableFirmware = published(OfferedFirmware)
 	}
 	if s.offlineReason != "" {
 		inv.Equipment = &fleetv1.Equipment{Faults: []string{s.offlineReason}}
@@ -116,7 +116,7 @@ func (s *Sensor) addSeries(r *kind.Reading) {
 		}
 		// While the sensor has yet to answer a new desired value, it is not known whether the
 		// setting has drifted.
-		if set.drifted || set.desired == "" || s.Agrees(set.name, set.desired) {
+		if set.drifted || set.desired == "" || s.SettingEquals(set.name, set.desired) {
 			r.AddBool(series.SensorDrift, set.drifted, "setting", set.name)
 		}
 	}

@@ -73,7 +73,7 @@ func (s *Sensor) recallFacts(inv *fleetv1.Inventory) {
 	s.correctChangeEvents(&s.facts[Firmware], firmwareChanged, "", kind.Text(hardware.GetFirmware()))
 	for factKind, text := range []string{
 		Name: inv.GetOrigin().GetName(), Vendor: hardware.GetVendor(), Model: hardware.GetModel(), Serial: hardware.GetSerial(),
-		Firmware: hardware.GetFirmware(), Offered: inv.GetSensor().GetAvailableFirmware(), Area: area,
+		Firmware: hardware.GetFirmware(), OfferedFirmware: inv.GetSensor().GetAvailableFirmware(), Area: area,
 	} {
 		if text != "" {
 			s.ReportFact(Fact(factKind), text, recalled)

@@ -100,7 +100,7 @@ type Traits struct {
 	HasWill bool
 	// MayStaySilent means that the sensor has a will and reports only changes, so its silence is no
 	// sign of a failure.
-	Watched bool
+	MayStaySilent bool
 }
 
 // Fact names a part of a sensor's inventory.
@@ -114,7 +114,7 @@ const (
 	Model
 	Serial
 	Firmware
-	Offered
+	OfferedFirmware
 	Area
 	Address
 )
@@ -126,7 +126,7 @@ type Trust uint8
 const (
 	// Cached is the rank of a retained or cached state, which can be older than the known fact.
 	// Such a state only fills gaps.
-	Stored Trust = iota
+	Cached Trust = iota
 	// recalled is the rank of a controller's record.
 	recalled
 	// Current is the rank of a live message, and of a description that is replaced whenever the
@@ -140,7 +140,7 @@ func TrustOf(live bool) Trust {
 	if live {
 		return Current
 	}
-	return Stored
+	return Cached
 }
 
 // unixSeconds is a point in time. It takes 4 bytes where a time.Time takes 24, which matters
@@ -214,7 +214,7 @@ func (s *Sensor) HasNamesake() bool { return s.table.countByName[s.Fact(Name)] >
 // where it means that no update is offered.
 func (s *Sensor) ReportFact(factKind Fact, text string, trust Trust) {
 	text = strings.TrimSpace(text)
-	if text == "" && factKind != Offered {
+	if text == "" && factKind != OfferedFirmware {
 		return
 	}
 
@@ -282,7 +282,7 @@ func (s *Sensor) markChanged(change kind.Change) {
 // SetWaiter registers wake if waiting is true, and unregisters it otherwise. The pointer identifies
 // the waiter. A registered function is called once: when the sensor is next heard, changes or is
 // removed, or when Table.WakeAll is called.
-func (s *Sensor) Await(wake *func(), waiting bool) {
+func (s *Sensor) SetWaiter(wake *func(), waiting bool) {
 	s.waiters = slices.DeleteFunc(s.waiters, func(other *func()) bool { return other == wake })
 	if waiting {
 		s.waiters = append(s.waiters, wake)

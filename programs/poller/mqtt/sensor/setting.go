@@ -136,7 +136,7 @@ func (s *Sensor) findOrAddSetting(name string, limit int) *setting {
 
 // DeclareSetting makes a setting writable, and adds it if it is new. c describes the values that
 // the setting accepts.
-func (s *Sensor) Declare(name string, c *Control) {
+func (s *Sensor) DeclareSetting(name string, c *Control) {
 	if name == source.AreaSetting {
 		return
 	}
@@ -170,20 +170,20 @@ func (s *Sensor) makeSecret(set *setting) {
 	set.reported = fact{value: source.SecretValue, published: source.SecretValue}
 
 	s.events = slices.DeleteFunc(s.events, func(e *fleetv1.Event) bool { return e.GetSubject() == set.name })
-	s.Drop(func(name string) bool { return name == set.name })
+	s.DropValues(func(name string) bool { return name == set.name })
 	s.notifyChanged()
 }
 
 // IsSecretSetting reports whether a setting is a password, because the sensor marks it as one or
 // because of its name.
-func (s *Sensor) Secret(name string) bool {
+func (s *Sensor) IsSecretSetting(name string) bool {
 	set := s.findSetting(name)
 	return set != nil && set.secret
 }
 
 // UndeclareSettings undoes DeclareSetting for the settings whose names match. A setting that a
 // person has set is kept, but is not writable afterwards.
-func (s *Sensor) Undeclare(match func(name string) bool) {
+func (s *Sensor) UndeclareSettings(match func(name string) bool) {
 	s.settings = slices.DeleteFunc(s.settings, func(set *setting) bool {
 		if set.control == nil || !match(set.name) {
 			return false
@@ -263,9 +263,9 @@ func (set *setting) setDesired(desired string, desiredAtMs int64) {
 
 // SettingEquals reports whether the sensor's last report of a setting has the value text. A
 // retained message does not count as a report.
-func (s *Sensor) Agrees(name, text string) bool {
+func (s *Sensor) SettingEquals(name, text string) bool {
 	set := s.findSetting(name)
-	return set != nil && set.reported.trust > Stored && set.isSameValue(set.reported.value, text)
+	return set != nil && set.reported.trust > Cached && set.isSameValue(set.reported.value, text)
 }
 
 // ReportSetting records the value of a setting. Unlike ReportValue, it does not make a series of

@@ -54,7 +54,7 @@ func NewTable(devices *kind.Devices, maxSensors int, silentAfter time.Duration) 
 }
 
 // MaxSensors returns how many sensors the table can hold.
-func (t *Table) Limit() int { return t.maxSensors }
+func (t *Table) MaxSensors() int { return t.maxSensors }
 
 // Get returns the listed sensor with the given key, or nil.
 func (t *Table) Get(key string) *Sensor { return t.sensors[key] }
@@ -81,7 +81,7 @@ func (t *Table) Claim(key, dialect string, live bool) (s *Sensor, needsDescripti
 		if s.claimed { // Another dialect had claimed the sensor, and its description no longer applies.
 			s.values = nil
 			s.Traits = Traits{}
-			s.Undeclare(func(string) bool { return true })
+			s.UndeclareSettings(func(string) bool { return true })
 		}
 		s.claimed = true
 		s.dialect = dialect

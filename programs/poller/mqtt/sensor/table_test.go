@@ -42,10 +42,10 @@ func (p *poller) say(values ...string) *Sensor {
 		if values[i] == "firmware" {
 			s.ReportFact(Firmware, values[i+1], Current)
 		} else {
-			s.Report(values[i], Parse(values[i+1]), true, Meaning{})
+			s.ReportValue(values[i], Parse(values[i+1]), true, ValueTraits{})
 		}
 	}
-	s.Hear()
+	s.MarkHeard()
 	return s
 }
 
@@ -83,7 +83,7 @@ func (p *poller) known(pause time.Duration) *agentlessv1.KnownDevice {
 	r, status := p.read()
 	time.Sleep(pause)
 	r.Inventory.Origin = &fleetv1.Origin{Key: key, Name: status.Name}
-	return &agentlessv1.KnownDevice{Inventory: r.Inventory, QuietMs: new(uint64(time.Since(status.Heard).Milliseconds()))}
+	return &agentlessv1.KnownDevice{Inventory: r.Inventory, QuietMs: new(uint64(time.Since(status.LastHeard).Milliseconds()))}
 }
 
 // successor is the poller that takes over after a pause.
@@ -114,7 +114,7 @@ func TestDriftNeedsALiveReportThatDiffers(t *testing.T) {
 		s := p.say("interval", "30")
 		p.ask("interval", "60")
 		p.ask("unheard", "1")
-		s.Report("interval", Parse("45"), false, Meaning{})
+		s.ReportValue("interval", Parse("45"), false, ValueTraits{})
 		p.say("other", "1")
 		same(p.t, "before a report", p.series(drift), "absent")
 		p.say("interval", "30")
@@ -164,7 +164,7 @@ func TestRecallRepeatsNoEventAndLosesNone(t *testing.T) {
 			for _, early := range []bool{true, false} {
 				next := newPoller(p.t, 0)
 				stale, _ := next.Claim(key, "json", false)
-				stale.ReportFact(Firmware, "1", Stored)
+				stale.ReportFact(Firmware, "1", Cached)
 				if early {
 					next.Recall(known)
 				}
@@ -198,7 +198,7 @@ func TestBatteryIsLowUntilItIsWellAboveTheLimit(t *testing.T) {
 	story(t, 0, func(p *poller) {
 		var got []string
 		for _, percent := range []string{"16", "15", "18", "21", "3000"} {
-			p.say().Report("battery", Parse(percent), true, Meaning{Battery: Charge})
+			p.say().ReportValue("battery", Parse(percent), true, ValueTraits{Battery: Charge})
 			got = append(got, p.series("warren_battery_low"))
 		}
 		same(p.t, "warren_battery_low", got, []string{"0", "1", "1", "0", "absent"})
@@ -221,7 +221,7 @@ func TestSensorThatHasLeftGetsItsWishesBackFromAController(t *testing.T) {
 				p = newPoller(p.t, 0)
 				if returnsFirst {
 					p.Claim(key, "json", false)
-					p.Get(key).Report("interval", Parse("30"), true, Meaning{})
+					p.Get(key).ReportValue("interval", Parse("30"), true, ValueTraits{})
 					p.Recall(known)
 					p.say()
 				} else {

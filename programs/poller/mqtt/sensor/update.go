@@ -10,7 +10,7 @@ const (
 	// Unanswered means that nothing is known about the command.
 	Unanswered Outcome = iota
 	// Accepted means that the sensor or its bridge has confirmed the command.
-	Taken
+	Accepted
 	// Missed means that the command has not reached the sensor.
 	Missed
 	// Failed means that the command was refused, or that the update has failed.
@@ -44,7 +44,7 @@ func (s *Sensor) ReportUpdate(outcome Outcome, detail string) {
 
 // ReportRestart records that the sensor has connected again and has reported its firmware version.
 // If the sensor had disconnected without confirming an update command, it has missed that command.
-func (s *Sensor) Restarted() {
+func (s *Sensor) ReportRestart() {
 	if s.Update != nil && s.Update.disconnectedEarly {
 		s.ReportUpdate(Missed, "it had lost its connection")
 		s.Update.HeardSinceMissed = true
@@ -68,7 +68,7 @@ func (s *Sensor) ReportBuild(build string) {
 
 // RunsVersion reports whether version equals the firmware version or the build that the sensor has
 // last reported.
-func (s *Sensor) Runs(version string) bool {
+func (s *Sensor) RunsVersion(version string) bool {
 	return SameVersion(s.Fact(Firmware), version) || SameVersion(s.build, version)
 }
 

@@ -171,7 +171,7 @@ func (s *Sensor) addValue(name string, isSeries, isBattery bool) *trackedValue {
 }
 
 // ValueTraits describe a value, as far as its dialect knows them.
-type Meaning struct {
+type ValueTraits struct {
 	Unit string
 	// Expiry is how long the sensor says that the value is valid, or 0.
 	Expiry time.Duration
@@ -183,7 +183,7 @@ type Meaning struct {
 
 // ReportValue records a value. If the sensor has a setting of the same name, the value also counts
 // as that setting's report. A value that is not live never becomes a series.
-func (s *Sensor) Report(name string, v Value, live bool, traits Meaning) {
+func (s *Sensor) ReportValue(name string, v Value, live bool, traits ValueTraits) {
 	isSetting := s.ReportSetting(name, v, live)
 	tracked := s.findValue(name)
 	if (v.Kind == Number || v.Kind == Text) && IsSecretName(name) {
@@ -233,7 +233,7 @@ func (s *Sensor) Report(name string, v Value, live bool, traits Meaning) {
 
 // LastValue returns the value that was last reported under a name. Its kind is None if there is no
 // such value.
-func (s *Sensor) Last(name string) Value {
+func (s *Sensor) LastValue(name string) Value {
 	if v := s.findValue(name); v != nil {
 		return v.Value
 	}
@@ -241,6 +241,6 @@ func (s *Sensor) Last(name string) Value {
 }
 
 // DropValues forgets the values whose names match, because the sensor no longer has them.
-func (s *Sensor) Drop(match func(name string) bool) {
+func (s *Sensor) DropValues(match func(name string) bool) {
 	s.values = slices.DeleteFunc(s.values, func(v trackedValue) bool { return match(v.name) })
 }

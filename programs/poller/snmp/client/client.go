@@ -17,7 +17,7 @@ import (
 
 // DefaultBatchSize is how many values a request asks for at first. That many counters fit into one
 // Ethernet frame, and agents truncate a longer reply themselves.
-const UsualBatch = 60
+const DefaultBatchSize = 60
 
 const (
 	// maxTimeouts is how often in a row a request may go unanswered.
@@ -40,7 +40,7 @@ var (
 type Client struct {
 	// BatchSize is how many values a request asks for. The client lowers it when the agent cannot
 	// cope.
-	Batch int
+	BatchSize int
 	// NoBulk is set once the agent has ignored GETBULK and answered GETNEXT in its place.
 	NoBulk bool
 
@@ -70,7 +70,7 @@ func New(ctx context.Context, conn net.Conn, config *gosnmp.GoSNMP, replyTimeout
 	config.Conn.Close()
 	config.Conn = mendingConn{conn}
 
-	return &Client{Batch: UsualBatch, snmp: config, replyTimeout: replyTimeout}, nil
+	return &Client{BatchSize: DefaultBatchSize, snmp: config, replyTimeout: replyTimeout}, nil
 }
 
 // Greet checks that the agent answers, by asking for one scalar. It tries up to three times, and
@@ -100,9 +100,9 @@ func (c *Client) sendBatch(ctx context.Context, pduType gosnmp.PDUType, oids []s
 	c.snmp.Timeout = c.replyTimeout
 	c.snmp.Retries = 0
 
-	batchSize := c.Batch
+	batchSize := c.BatchSize
 	// nextBatchSize becomes the client's batch size once the agent answers.
-	nextBatchSize := c.Batch
+	nextBatchSize := c.BatchSize
 	timeouts := 0
 	for {
 		oidCount = min(len(oids), batchSize)
@@ -129,10 +129,10 @@ func (c *Client) sendBatch(ctx context.Context, pduType gosnmp.PDUType, oids []s
 		switch {
 		case err != nil:
 		case reply.Error == gosnmp.NoError:
-			c.Batch = nextBatchSize
+			c.BatchSize = nextBatchSize
 			return reply.Variables[:min(valueCount, len(reply.Variables))], oidCount, -1, nil
 		case reply.Error == gosnmp.NoSuchName && (valueCount == 1 || reply.ErrorIndex >= 1 && int(reply.ErrorIndex) <= valueCount):
-			c.Batch = nextBatchSize
+			c.BatchSize = nextBatchSize
 			return nil, oidCount, max(int(reply.ErrorIndex)-1, 0) % oidCount, nil
 		default:
 			err = fmt.Errorf("the agent answers with the error %s", reply.Error)

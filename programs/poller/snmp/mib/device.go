@@ -137,7 +137,7 @@ func (p *Poll) Read(ctx context.Context, prof *profile.Profile, wildcard string)
 	}
 
 	if err != nil {
-		p.Unread(prof.Name, err)
+		p.MarkUnread(prof.Name, err)
 	}
 	return err
 }
@@ -154,10 +154,10 @@ func (p *Poll) readerByName(name string) func(context.Context) error {
 
 // MarkUnread records that a section, such as a profile or the system group, could not be read. Only
 // the first reason for each section is kept.
-func (p *Poll) Unread(section string, reason error) {
+func (p *Poll) MarkUnread(section string, reason error) {
 	if !slices.ContainsFunc(p.reading.Inventory.Unread, func(u *fleetv1.UnreadSection) bool { return u.GetSection() == section }) {
-		p.reading.Unread(section, reason)
-		p.reading.Found("Not read: %s (%v).", section, reason)
+		p.reading.MarkUnread(section, reason)
+		p.reading.AddFinding("Not read: %s (%v).", section, reason)
 	}
 }
 
@@ -280,7 +280,7 @@ func (p *Poll) Finish() {
 	}
 	if len(temperatures) > 0 {
 		p.addSeries(series.Temperature, slices.Max(temperatures))
-		p.reading.Found("Temperatures: %d, the highest %.0f °C.", len(temperatures), slices.Max(temperatures))
+		p.reading.AddFinding("Temperatures: %d, the highest %.0f °C.", len(temperatures), slices.Max(temperatures))
 	}
 
 	p.finishUPS()
@@ -292,7 +292,7 @@ func (p *Poll) Finish() {
 	}
 	p.equipment.PortsOnly = p.portsOnly
 	if p.portsOnly {
-		p.reading.Found("Its health is not monitored, since no profile reads more than its ports. To add one: warren sources profiles add FILE")
+		p.reading.AddFinding("Its health is not monitored, since no profile reads more than its ports. To add one: warren sources profiles add FILE")
 	}
 	p.reading.Findings = append(p.introFindings(), p.reading.Findings...)
 }

@@ -94,7 +94,7 @@ func (a answers) expandText(t profile.Text, row *client.Row) string {
 		}
 	}
 
-	value = profile.Cut(t.Match, value)
+	value = profile.Extract(t.Match, value)
 	if value == "" {
 		return ""
 	}
@@ -108,7 +108,7 @@ func (a answers) forEachValue(e profile.Entry, defaultName string, use func(name
 	column, isColumn := a.positionByColumn[e.OID]
 	if v, exists := a.scalars[e.OID]; exists {
 		name := series.LabelValue(cmp.Or(a.expandText(e.Name, nil), defaultName, "1"))
-		use(name, profile.Cut(e.Match, v.Text()), nil)
+		use(name, profile.Extract(e.Match, v.Text()), nil)
 	}
 	if !isColumn {
 		return
@@ -127,7 +127,7 @@ func (a answers) forEachValue(e profile.Entry, defaultName string, use func(name
 			name = cmp.Or(name, defaultName)
 		}
 		name = labels.uniqueLabel(cmp.Or(name, strings.TrimSpace(defaultName+" "+row.Index)))
-		use(name, profile.Cut(e.Match, row.Cells[column].Text()), row)
+		use(name, profile.Extract(e.Match, row.Cells[column].Text()), row)
 	}
 }
 
@@ -309,9 +309,9 @@ func (p *Poll) finishComponents() {
 	}
 
 	if len(disksByHealth) > 0 {
-		p.reading.Found("Disks: %s.", formatCounts(disksByHealth))
+		p.reading.AddFinding("Disks: %s.", formatCounts(disksByHealth))
 	}
 	if len(othersByHealth) > 0 {
-		p.reading.Found("Components: %s.", formatCounts(othersByHealth))
+		p.reading.AddFinding("Components: %s.", formatCounts(othersByHealth))
 	}
 }

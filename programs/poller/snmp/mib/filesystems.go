@@ -95,7 +95,7 @@ func (p *Poll) addFilesystems(ctx context.Context, storages []storage) error {
 	}
 
 	fullest := slices.MaxFunc(filesystems, func(a, b filesystem) int { return cmp.Compare(a.usedRatio(), b.usedRatio()) })
-	p.reading.Found("File systems: %d, the fullest %s at %.1f %%.", len(filesystems), fullest.name, 100*fullest.usedRatio())
+	p.reading.AddFinding("File systems: %d, the fullest %s at %.1f %%.", len(filesystems), fullest.name, 100*fullest.usedRatio())
 	return cmp.Or(err, disksErr)
 }
 
@@ -126,7 +126,7 @@ func (p *Poll) selectFilesystems(storages []storage, disks map[string]disk) (kep
 		if aixVolume {
 			s.name = cmp.Or(m.point, s.name)
 		}
-		s.name = series.LabelValue(cmp.Or(profile.Cut(mountPointPattern, s.name), s.name, s.index))
+		s.name = series.LabelValue(cmp.Or(profile.Extract(mountPointPattern, s.name), s.name, s.index))
 
 		// If dskTable gives more than twice the size, the block count in hrStorageTable has
 		// overflowed.
@@ -197,7 +197,7 @@ func (p *Poll) subtractReserves(filesystems []filesystem, disks map[string]disk)
 	}
 
 	if estimated {
-		p.reading.Found("The free space of ext file systems assumes that 5 %% are reserved for root. With includeAllDisks in snmpd.conf it is exact.")
+		p.reading.AddFinding("The free space of ext file systems assumes that 5 %% are reserved for root. With includeAllDisks in snmpd.conf it is exact.")
 	}
 }
 

@@ -112,7 +112,7 @@ func (p *Poll) readInterfaces(ctx context.Context) error {
 	}
 	if detailedCount < len(ranked) {
 		p.reading.Omitted["interface"] += len(ranked) - detailedCount
-		p.reading.Found("Of %d interfaces, %d have their state reported, and the %d most important their traffic.", len(ranked), withStateCount, detailedCount)
+		p.reading.AddFinding("Of %d interfaces, %d have their state reported, and the %d most important their traffic.", len(ranked), withStateCount, detailedCount)
 	}
 
 	if errors.Is(err, client.ErrTimeout) {
@@ -360,15 +360,15 @@ func (p *Poll) finishPorts() {
 	}
 
 	if len(p.ports) > 0 {
-		p.reading.Found("Interfaces: %d (%s).", len(p.ports), formatCounts(countByState))
+		p.reading.AddFinding("Interfaces: %d (%s).", len(p.ports), formatCounts(countByState))
 	}
 	if len(uplinks) > 0 {
-		p.reading.Found("Uplinks: %s.", strings.Join(uplinks, ", "))
+		p.reading.AddFinding("Uplinks: %s.", strings.Join(uplinks, ", "))
 	}
 
 	for _, name := range p.uplinkNames {
 		if !slices.ContainsFunc(p.ports, func(pt *port) bool { return pt.hasName(name) }) {
-			p.Unread("uplinks", errors.New("--uplink names "+name+", and the device lists no such port"))
+			p.MarkUnread("uplinks", errors.New("--uplink names "+name+", and the device lists no such port"))
 		}
 	}
 }

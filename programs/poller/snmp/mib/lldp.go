@@ -77,7 +77,7 @@ func (p *Poll) readLLDP(ctx context.Context) error {
 		}
 	}
 	if n := len(p.equipment.GetNeighbours()); n > 0 {
-		p.reading.Found("Neighbours by LLDP: %d.", n)
+		p.reading.AddFinding("Neighbours by LLDP: %d.", n)
 	}
 	return err
 }

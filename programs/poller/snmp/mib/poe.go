@@ -81,7 +81,7 @@ func (p *Poll) readPoE(ctx context.Context) error {
 	}
 	if hasConsumption && err == nil {
 		p.addSeries(series.PoEWatts, totalWatts)
-		p.reading.Found("Power over Ethernet: %.0f of %.0f W.", totalWatts, budgetWatts)
+		p.reading.AddFinding("Power over Ethernet: %.0f of %.0f W.", totalWatts, budgetWatts)
 	}
 	return err
 }

@@ -204,7 +204,7 @@ func (p *Poll) readPagesAndFaults(ctx context.Context) (faults []string, _ error
 
 	if len(pages) > 0 {
 		p.addSeries(series.PagesPrinted, float64(slices.Max(pages)))
-		p.reading.Found("Pages printed: %d.", slices.Max(pages))
+		p.reading.AddFinding("Pages printed: %d.", slices.Max(pages))
 	}
 	return faults, err
 }
@@ -311,7 +311,7 @@ func (p *Poll) addSupplies(supplies []*supply, faults []string) {
 			p.addFlag(series.SupplyLow, isRunningOut(s), "supply", s.Name)
 		}
 		p.equipment.Supplies = append(p.equipment.Supplies, s.Supply)
-		p.reading.Found("%s: %s, %s.", s.Name, level, s.State)
+		p.reading.AddFinding("%s: %s, %s.", s.Name, level, s.State)
 	}
 
 	for _, fault := range faults {

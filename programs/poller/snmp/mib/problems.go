@@ -31,7 +31,7 @@ func (p *Poll) addProblem(severity kind.Severity, text string) {
 // addUnlistedValue adds a problem for a value that a profile does not list. enumName names the
 // enumeration that the value belongs to, such as "output status".
 func (p *Poll) addUnlistedValue(enumName, value string) {
-	p.problems = append(p.problems, problem{profile: p.profileName, severity: kind.Warning, text: kind.Unlisted(enumName, value), unlisted: true})
+	p.problems = append(p.problems, problem{profile: p.profileName, severity: kind.Warning, text: kind.UnknownValueText(enumName, value), unlisted: true})
 }
 
 // hasProblem reports whether the text of some problem begins with prefix.
@@ -93,14 +93,14 @@ func (p *Poll) finishProblems() {
 			}
 			texts = append(texts, text)
 		}
-		p.reading.Problem(prob.severity, text)
+		p.reading.AddProblem(prob.severity, text)
 	}
 
 	for _, text := range texts {
 		p.addFault(text)
 	}
 	if faults := p.equipment.GetFaults(); len(faults) > 0 {
-		p.reading.Found("It reports: %s.", strings.Join(faults, ", "))
+		p.reading.AddFinding("It reports: %s.", strings.Join(faults, ", "))
 	}
 }
 
@@ -117,7 +117,7 @@ func (p *Poll) addFault(fault string) {
 func (p *Poll) trackHealth(section, item string, known, bad bool) {
 	switch {
 	case !known && p.knownBad[item]:
-		p.Unread(section, fmt.Errorf("%s was bad, and is now unknown", item))
+		p.MarkUnread(section, fmt.Errorf("%s was bad, and is now unknown", item))
 	case bad && len(p.knownBad) < client.MaxRows:
 		p.knownBad[item] = true
 	case !bad:

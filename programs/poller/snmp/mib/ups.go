@@ -139,7 +139,7 @@ func (p *Poll) finishUPS() {
 
 	lostIndex := slices.IndexFunc(p.problems, func(prob problem) bool { return prob.text == textLostUPS })
 	if lostIndex >= 0 {
-		p.Unread(p.problems[lostIndex].profile, errors.New("the network card has lost its connection to the UPS"))
+		p.MarkUnread(p.problems[lostIndex].profile, errors.New("the network card has lost its connection to the UPS"))
 	}
 
 	// Drop the problems that only follow from another alert.
@@ -223,6 +223,6 @@ func (p *Poll) describeBattery() {
 	}
 
 	if len(facts) > 0 {
-		p.reading.Found("Power: %s.", strings.Join(facts, ", "))
+		p.reading.AddFinding("Power: %s.", strings.Join(facts, ", "))
 	}
 }

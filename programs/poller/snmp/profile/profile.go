@@ -104,7 +104,7 @@ type Problem struct {
 // Extract returns the part of text that pattern selects: the first group that is not empty, or the
 // whole match if the pattern has no groups. It returns "" if the pattern does not match, and all of
 // text if the pattern is nil.
-func Cut(pattern *regexp.Regexp, text string) string {
+func Extract(pattern *regexp.Regexp, text string) string {
 	if pattern == nil {
 		return text
 	}

@@ -82,13 +82,13 @@ func (e *Evaluator) Query(ctx context.Context, expr string, at time.Time) (promq
 // queryRule evaluates the expression of r, and checks the number of results against the rule's
 // limit.
 func (e *Evaluator) queryRule(ctx context.Context, r *Rule, now time.Time) (promql.Vector, error) {
-	vector, err := e.Query(ctx, r.Expr, r.Due(now))
+	vector, err := e.Query(ctx, r.Expr, r.QueryTime(now))
 	return vector, cmp.Or(err, r.checkLimit(vector))
 }
 
 // QueryTime returns the time at which an evaluation at now queries the series: now, less the
 // group's query_offset.
-func (r *Rule) Due(now time.Time) time.Time { return now.Add(-r.queryOffset) }
+func (r *Rule) QueryTime(now time.Time) time.Time { return now.Add(-r.queryOffset) }
 
 func (r *Rule) checkLimit(vector promql.Vector) error {
 	if len(vector) > r.matchLimit {

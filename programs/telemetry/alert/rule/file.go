@@ -36,7 +36,7 @@ const (
 )
 
 // ControllerAlerts lists the names of the alerts that a controller raises about itself.
-func Own() []string { return []string{CutOff, StorageFailing, Overloaded, PrimaryFailing} }
+func ControllerAlerts() []string { return []string{CutOff, StorageFailing, Overloaded, PrimaryFailing} }
 
 // The alerts about the register's deadlines. No rule file defines or replaces them.
 const (

@@ -25,10 +25,10 @@ const (
 // adjustedNames are the names of the rules that people have adjusted, and each name that stands for
 // such a limit gets a rule. The rule matches nothing until an adjustment gives it a threshold. f
 // itself is not changed.
-func (f *File) WithLimits(adjustedNames []string) *File {
+func (f *File) WithSensorLimits(adjustedNames []string) *File {
 	group := &Group{Name: "sensor limits", Interval: defaultInterval}
 	for _, key := range slices.Sorted(slices.Values(adjustedNames)) {
-		if alert, valueName := fleet.SensorLimit(key); valueName != "" {
+		if alert, valueName := fleet.ParseSensorLimit(key); valueName != "" {
 			// A name that is not UTF-8 gives an error. It would match no series, so it needs no
 			// rule.
 			if r, err := newLimitRule(key, alert, valueName); err == nil {
@@ -83,7 +83,7 @@ func (r *Rule) IsSensorLimit() bool { return r.sensorLimit != nil }
 
 // AdjustmentName returns the name by which adjustments, the thresholds that people set, refer to
 // the rule.
-func (r *Rule) Adjusted() string {
+func (r *Rule) AdjustmentName() string {
 	if r.IsSensorLimit() {
 		return r.Key
 	}

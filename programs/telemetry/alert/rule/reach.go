@@ -13,7 +13,7 @@ import (
 // Lookback returns how far back the file's rules read a metric, beyond the five minutes that any
 // selector looks back. It returns the largest possible duration if an expression has no fixed
 // limit, as with the @ modifier.
-func (f *File) Reach(metric string) (longest time.Duration) {
+func (f *File) Lookback(metric string) (longest time.Duration) {
 	excludes := func(m *labels.Matcher) bool { return m.Name == model.MetricNameLabel && !m.Matches(metric) }
 	for _, r := range f.Rules {
 		parser.Inspect(r.expr, func(node parser.Node, path []parser.Node) error {

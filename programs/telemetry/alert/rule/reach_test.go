@@ -20,7 +20,7 @@ func TestReach(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := file.Reach("a"); got != want {
+		if got := file.Lookback("a"); got != want {
 			t.Errorf("%s reaches %s back, want %s", expr, got, want)
 		}
 	}

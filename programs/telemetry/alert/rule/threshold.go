@@ -16,7 +16,7 @@ type Threshold struct {
 	Wait time.Duration
 	// Hysteresis is how far below the threshold, in Unit, the value must fall for a firing alert to
 	// end.
-	Release float64
+	Hysteresis float64
 	// Indirect is set if the expression compares the threshold with something other than the value
 	// that it returns.
 	Indirect bool
@@ -35,7 +35,7 @@ func ThresholdOf(r *Rule, defaults *File) *Threshold {
 
 	const day = 24 * time.Hour
 	t, known := map[string]Threshold{
-		"DiskFull":             {Name: "used", Unit: "%", Default: 95, Min: 1, Max: 100, operator: ">", Release: 2},
+		"DiskFull":             {Name: "used", Unit: "%", Default: 95, Min: 1, Max: 100, operator: ">", Hysteresis: 2},
 		"InodesLow":            {Name: "used", Unit: "%", Default: 95, Min: 1, Max: 100, operator: ">"},
 		"MemoryLow":            {Name: "used", Unit: "%", Default: 95, Min: 1, Max: 100, operator: ">"},
 		"CPUBusy":              {Name: "used", Unit: "%", Default: 95, Min: 1, Max: 100, operator: ">"},
@@ -110,8 +110,8 @@ func (t *Threshold) Expr(r *Rule, threshold float64) string {
 	// Replacing text is safe, because r.Query prints a number the same way however the file spells
 	// it.
 	pairs := []string{comparison(t.Default), comparison(threshold)}
-	if t.Release != 0 {
-		pairs = append(pairs, comparison(t.Default-t.Release), comparison(threshold-t.Release))
+	if t.Hysteresis != 0 {
+		pairs = append(pairs, comparison(t.Default-t.Hysteresis), comparison(threshold-t.Hysteresis))
 	}
 	return strings.NewReplacer(pairs...).Replace(r.Query())
 }

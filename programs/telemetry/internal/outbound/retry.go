@@ -18,7 +18,7 @@ const maxWait = time.Hour
 func RetryAfter(h http.Header) time.Duration {
 	text := h.Get("Retry-After")
 	if seconds, err := strconv.ParseFloat(text, 64); err == nil {
-		return Seconds(seconds)
+		return PauseFromSeconds(seconds)
 	}
 
 	until, err := http.ParseTime(text)
@@ -26,11 +26,11 @@ func RetryAfter(h http.Header) time.Duration {
 		return 0
 	}
 	serverTime, _ := http.ParseTime(h.Get("Date"))
-	return Seconds(until.Sub(cmp.Or(serverTime, time.Now())).Seconds())
+	return PauseFromSeconds(until.Sub(cmp.Or(serverTime, time.Now())).Seconds())
 }
 
 // PauseFromSeconds converts a pause that a server asks for to a duration between zero and one hour.
-func Seconds(seconds float64) time.Duration {
+func PauseFromSeconds(seconds float64) time.Duration {
 	if seconds > 0 {
 		return time.Duration(min(seconds, maxWait.Seconds()) * float64(time.Second))
 	}
@@ -60,8 +60,8 @@ const pauseMarker = " and asks for a pause of "
 
 // PauseInError returns the pause in an error that came from ReportBusy, or zero. It parses the
 // error's text, because some of shoutrrr's services keep only the text of an error.
-func PauseIn(err error) time.Duration {
+func PauseInError(err error) time.Duration {
 	_, text, _ := strings.Cut(err.Error(), pauseMarker)
 	wait, _ := time.ParseDuration(text)
-	return Seconds(wait.Seconds())
+	return PauseFromSeconds(wait.Seconds())
 }

@@ -41,7 +41,7 @@ func Post(ctx context.Context, client *http.Client, peer, path string, body []by
 }
 
 // DecodeJSON returns a read function for Post that decodes at most maxBytes of JSON into v.
-func JSON(v any, maxBytes int64) func(io.Reader) error {
+func DecodeJSON(v any, maxBytes int64) func(io.Reader) error {
 	return func(r io.Reader) error {
 		limited := &io.LimitedReader{R: r, N: maxBytes}
 		err := json.NewDecoder(limited).Decode(v)

@@ -39,7 +39,7 @@ func Open(t testing.TB, k kind.Kind, d kindtest.Device) *Account {
 }
 
 // ExpectOnline polls, and ends the test unless the source is online.
-func (a *Account) Online() *kind.Reading {
+func (a *Account) ExpectOnline() *kind.Reading {
 	a.T.Helper()
 	r, err := kindtest.Poll(a.T, a.DeviceSet)
 	if err != nil {
@@ -49,7 +49,7 @@ func (a *Account) Online() *kind.Reading {
 }
 
 // ExpectOffline polls, and expects an error that contains text.
-func (a *Account) Offline(text string) {
+func (a *Account) ExpectOffline(text string) {
 	a.T.Helper()
 	if _, err := kindtest.Poll(a.T, a.DeviceSet); err == nil || !strings.Contains(err.Error(), text) {
 		a.T.Errorf("the poll ends with %v, want an error with %q", err, text)
@@ -91,7 +91,7 @@ func (a *Account) Machine(key string) Machine {
 
 // ExpectState reads a machine, and checks that "STATE: REASON" begins with want. The state is
 // "online", "offline", "unknown", or "stopped" for a machine that is offline without an alert.
-func (a *Account) Expect(key, want string) Machine {
+func (a *Account) ExpectState(key, want string) Machine {
 	a.T.Helper()
 	m := a.Machine(key)
 	state := strings.ToLower(strings.TrimPrefix(m.State.String(), "POLL_STATE_"))
@@ -124,7 +124,7 @@ func (a *Account) Order(key, action string, words ...string) kind.Order {
 }
 
 // ExpectSuccess carries out an order, which has to succeed with an outcome that contains text.
-func (a *Account) Does(o kind.Order, text string) {
+func (a *Account) ExpectSuccess(o kind.Order, text string) {
 	a.T.Helper()
 	if outcome, err := a.Carry(a.T.Context(), o); err != nil || !strings.Contains(outcome, text) {
 		a.T.Fatalf("%s of %s: %q, %v; want %q", o.Action, o.Key, outcome, err, text)
@@ -132,7 +132,7 @@ func (a *Account) Does(o kind.Order, text string) {
 }
 
 // ExpectFailure carries out an order, which has to fail with an error that contains text.
-func (a *Account) Fails(o kind.Order, text string) {
+func (a *Account) ExpectFailure(o kind.Order, text string) {
 	a.T.Helper()
 	if outcome, err := a.Carry(a.T.Context(), o); err == nil || !strings.Contains(err.Error(), text) {
 		a.T.Fatalf("%s of %s: %q, %v; want an error with %q", o.Action, o.Key, outcome, err, text)
@@ -158,7 +158,7 @@ func Problems(r *kind.Reading) (text string) {
 }
 
 // KnownDevice returns the record that a controller would have of a machine in its current state.
-func (a *Account) Known(key string) *agentlessv1.KnownDevice {
+func (a *Account) KnownDevice(key string) *agentlessv1.KnownDevice {
 	a.T.Helper()
 	m := a.Machine(key)
 	m.Origin = &fleetv1.Origin{Key: key, Name: m.Name}
@@ -174,7 +174,7 @@ func Serve(t testing.TB, handler http.HandlerFunc) string {
 
 // CheckBadReplies checks the errors that a kind gives for servers that answer every call badly.
 // deviceAt returns the source for a server's URL.
-func BadReplies(t *testing.T, k kind.Kind, deviceAt func(url string) kindtest.Device) {
+func CheckBadReplies(t *testing.T, k kind.Kind, deviceAt func(url string) kindtest.Device) {
 	for name, c := range map[string]struct {
 		status     int
 		body, want string
@@ -203,7 +203,7 @@ func BadReplies(t *testing.T, k kind.Kind, deviceAt func(url string) kindtest.De
 				for err := error(nil); name == "huge" && err == nil; {
 					_, err = io.WriteString(w, strings.Repeat(" ", 1<<20))
 				}
-			}))).Offline(c.want)
+			}))).ExpectOffline(c.want)
 		})
 	}
 }
