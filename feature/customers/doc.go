@@ -4,7 +4,7 @@
 // holds, and a profile with its name and terms, which is a document that only controllers keep.
 //
 // Before the first customer is added, machines and sources have only free-text labels. Adding the
-// first customer turns every such label into a customer with its own access boundary; see carry.go.
+// first customer turns every such label into a customer with its own access boundary; see first_customer.go.
 //
 // The package enforces nothing. Package policy decides on access and on who sees whom. Package
 // records decides how sites and customers are named in the records of members.

@@ -5,8 +5,8 @@
 // which can be undone. Planning has these steps:
 //
 //	sheets -> header line -> columns -> lines -> groups    -> edits and preview
-//	          shape.go       column.go  line.go  match.go     plan.go
-//	          header.go      guess.go   cost.go  namesake.go  link.go, state.go
+//	          layout.go       column.go  line.go  match.go     plan.go
+//	          header.go      guess.go   cost.go  namesake.go  link.go, reconcile.go
 //
 // A line is a line of the file, and a row is a row of the register. The target of a column says how
 // the column is read: as a field of the table, or as something else, such as the customer. An extra

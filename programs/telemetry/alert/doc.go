@@ -13,7 +13,7 @@
 //
 // The engine differs from Prometheus where it knows more about machines. Missing readings resolve
 // no alert. Machines that go down together are one alert. A controller that loses contact with all
-// machines, or is overloaded, raises an alert about itself (own.go). The alert of a default rule
+// machines, or is overloaded, raises an alert about itself (self_alerts.go). The alert of a default rule
 // ends only when a newer reading covers the same thing, or shows that the thing has been removed
 // (evidence.go). A rule that fails keeps its alerts as they are, and is listed by Engine.Problems.
 //
@@ -23,7 +23,7 @@
 //
 // Some alerts have no rule. The register's deadlines raise alerts, and its critical components make
 // their devices' alerts more severe (register.go). The node decides the alerts about backups, saved
-// searches, ends of support and vulnerabilities, and sends them to the engine (judged.go).
+// searches, ends of support and vulnerabilities, and sends them to the engine (computed_alerts.go).
 //
 // People can adjust a rule's threshold or switch the rule off. These adjustments apply on top of
 // the rules in force (threshold.go).
