@@ -19,7 +19,7 @@ import (
 const (
 	MaxSamples     = 1000 // including samples of unknown metrics
 	MaxPerMetric   = 64   // series of one metric
-	MaxLabelLength = 200  // bytes of Sample.Thing
+	MaxLabelLength = 200  // bytes of Sample.LabelValue
 )
 
 // The layout of a sample's header, which is metricNumber<<numberShift | labelled | form. The form

@@ -9,7 +9,7 @@ type Metric struct {
 	number uint64
 	Name   string
 	Unit   Unit
-	// Label is the name of the label whose value is Sample.Thing; empty for a
+	// Label is the name of the label whose value is Sample.LabelValue; empty for a
 	// metric with one series.
 	Label string
 	Help  string

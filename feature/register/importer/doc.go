@@ -5,7 +5,7 @@
 // which can be undone. Planning has these steps:
 //
 //	sheets -> header line -> columns -> lines -> groups    -> edits and preview
-//	          layout.go       column.go  line.go  match.go     plan.go
+//	          layout.go      column.go  line.go  match.go     plan.go
 //	          header.go      guess.go   cost.go  namesake.go  link.go, reconcile.go
 //
 // A line is a line of the file, and a row is a row of the register. The target of a column says how

@@ -13,9 +13,10 @@
 //
 // The engine differs from Prometheus where it knows more about machines. Missing readings resolve
 // no alert. Machines that go down together are one alert. A controller that loses contact with all
-// machines, or is overloaded, raises an alert about itself (self_alerts.go). The alert of a default rule
-// ends only when a newer reading covers the same thing, or shows that the thing has been removed
-// (evidence.go). A rule that fails keeps its alerts as they are, and is listed by Engine.Problems.
+// machines, or is overloaded, raises an alert about itself (self_alerts.go). The alert of a default
+// rule ends only when a newer reading covers the same thing, or shows that the thing has been
+// removed (evidence.go). A rule that fails keeps its alerts as they are, and is listed by
+// Engine.Problems.
 //
 // For a device without an agent, a successful poll takes the place of a reading (polled.go). A dead
 // switch and the devices behind it are one alert, and so is a site where everything is down

@@ -7,9 +7,10 @@
 package jobv1connect
 
 import (
-	connect "connectrpc.com/connect/v2"
 	context "context"
 	sync "sync"
+
+	connect "connectrpc.com/connect/v2"
 	v1 "warren/api/warren/job/v1"
 )
 
@@ -103,7 +104,7 @@ type RunnerServiceClient interface {
 	// longer matches. It is for controllers, and ends nothing that runs, except a run on
 	// one of a source's many devices whose command has not gone out.
 	Withdraw(context.Context, *v1.WithdrawRequest) (*v1.WithdrawResponse, error)
-	// Describe says which jobs the machine can read. Only 069cf475 asks.
+	// Describe says which jobs the machine can read. Only 069cf475 reads the answer.
 	Describe(context.Context, *v1.DescribeRunnerRequest) (*v1.DescribeRunnerResponse, error)
 	// ListHeld tells a controller what the machine has of stored jobs, in as many messages
 	// as that takes.
@@ -170,7 +171,7 @@ type RunnerServiceHandler interface {
 	// longer matches. It is for controllers, and ends nothing that runs, except a run on
 	// one of a source's many devices whose command has not gone out.
 	Withdraw(context.Context, *v1.WithdrawRequest) (*v1.WithdrawResponse, error)
-	// Describe says which jobs the machine can read. Only 069cf475 asks.
+	// Describe says which jobs the machine can read. Only 069cf475 reads the answer.
 	Describe(context.Context, *v1.DescribeRunnerRequest) (*v1.DescribeRunnerResponse, error)
 	// ListHeld tells a controller what the machine has of stored jobs, in as many messages
 	// as that takes.
@@ -366,15 +367,13 @@ func (h runnerServiceHandler) listHeld(ctx context.Context, _ connect.Spec, stre
 	return h.svc.ListHeld(ctx, &req, RunnerServiceListHeldServerStream{stream: stream})
 }
 
-var (
-	probationServiceCallBackSpec = sync.OnceValue(func() connect.Spec {
-		return connect.Spec{
-			StreamType: connect.StreamTypeUnary,
-			Schema:     v1.File_warren_job_v1_device_proto.Services().ByName("ProbationService").Methods().ByName("CallBack"),
-			Procedure:  ProbationServiceCallBackProcedure,
-		}
-	})
-)
+var probationServiceCallBackSpec = sync.OnceValue(func() connect.Spec {
+	return connect.Spec{
+		StreamType: connect.StreamTypeUnary,
+		Schema:     v1.File_warren_job_v1_device_proto.Services().ByName("ProbationService").Methods().ByName("CallBack"),
+		Procedure:  ProbationServiceCallBackProcedure,
+	}
+})
 
 // ProbationServiceClient is a client for the warren.job.v1.ProbationService service.
 type ProbationServiceClient interface {
