@@ -114,7 +114,7 @@ func FuzzValues(f *testing.F) {
 				check(t, m.String(), m.String(), ParseMoney)
 			}
 			if number, err := n.Number(text); err == nil {
-				check(t, fmt.Sprint(number), fmt.Sprint(number), ParseNumber)
+				check(t, fmt.Sprint(number), fmt.Sprint(number), Notation{}.Number)
 			}
 		}
 		if p, err := ParsePeriod(text); err == nil {
@@ -122,7 +122,6 @@ func FuzzValues(f *testing.F) {
 		}
 		DetectOrder(column(text))
 		DetectDecimal(column(text))
-		DetectCurrency(column(text))
 		CurrencyIn(text)
 	})
 }

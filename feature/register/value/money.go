@@ -127,11 +127,8 @@ const maxMinor = 1e15
 
 func errNotAmount() error { return errors.New("it is not an amount such as EUR 1299.00") }
 
-// ParseNumber reads a whole number that is not negative, such as 25 or 1 200.
-func ParseNumber(text string) (int, error) { return Notation{}.Number(text) }
-
-// Number is like ParseNumber, but reads a cell of a column that uses notation n. It also accepts
-// 25.00 for 25.
+// Number reads a whole number that is not negative, such as 25 or 1 200, from a cell of a column
+// that uses notation n. It also accepts 25.00 for 25.
 func (n Notation) Number(text string) (int, error) {
 	if amount, ok := splitAmount(text); ok && !amount.negative && !amount.isDash && amount.currency == "" && amount.symbol == "" {
 		whole, fraction, err := amount.splitNumber(n.Decimal, 2)
@@ -168,48 +165,6 @@ func DetectDecimal(cells iter.Seq2[int, string]) (byte, Finding) {
 		}
 		return ',', false
 	})
-}
-
-// DetectCurrency works out which currency a column's amounts have if they name none. The answer is
-// the single currency that the column's other amounts name. If every amount names its own currency,
-// a mix of currencies is not a contradiction.
-func DetectCurrency(cells iter.Seq2[int, string]) (string, Finding) {
-	// examples holds the first currency-less amount for each distinct shared symbol, and symbols
-	// holds those symbols at the same indexes. The symbol "" stands for a plain number.
-	var examples []Example
-	var symbols []string
-	// recordingCells yields the same cells as cells, and fills examples and symbols on the way. It
-	// reads all cells, even if inferAnswer stops early.
-	recordingCells := func(yield func(int, string) bool) {
-		wantsMore := true
-		for line, text := range cells {
-			if amount, ok := splitAmount(text); ok && amount.currency == "" && !slices.Contains(symbols, amount.symbol) {
-				examples = append(examples, Example{line, text})
-				symbols = append(symbols, amount.symbol)
-			}
-			if wantsMore {
-				wantsMore = yield(line, text)
-			}
-		}
-	}
-
-	currency, finding := inferAnswer(recordingCells, func(text string) (string, bool) {
-		amount, _ := splitAmount(text)
-		return amount.currency, false
-	})
-
-	if examples == nil && finding.Verdict == Contradictory {
-		return "", Finding{}
-	}
-
-	// The column's currency must suit each shared symbol: EUR does not explain an amount with $.
-	for i, symbol := range symbols {
-		fits := currency != "" && (symbol == "" || OneOf(currency, currenciesWithSymbol(symbol)))
-		if finding.Verdict == Decided && !fits {
-			return "", Finding{Undecided, examples[i : i+1]}
-		}
-	}
-	return currency, finding
 }
 
 // rawAmount is an amount as it is written in a cell. The separators in its number have not been

@@ -48,9 +48,9 @@ func TestAmountsOfAColumn(t *testing.T) {
 	check(t, "-9.995", "USD -10.00", american.Money)
 	check(t, "1.200", "1200", german.Number)
 	check(t, "25.00", "25", american.Number)
-	check(t, "1.200", "!thousands or decimals", ParseNumber)
+	check(t, "1.200", "!thousands or decimals", Notation{}.Number)
 	for _, text := range []string{"", "two", "2.5", "-1", "5 €", "9999999999"} {
-		check(t, text, "!whole number", ParseNumber)
+		check(t, text, "!whole number", Notation{}.Number)
 	}
 	for cells, want := range map[string]string{
 		"1.250|249,9|k.A.":   "',' {0 [{1 249,9}]}",
@@ -61,19 +61,6 @@ func TestAmountsOfAColumn(t *testing.T) {
 	} {
 		if mark, f := DetectDecimal(column(cells)); fmt.Sprintf("%q %v", mark, f) != want {
 			t.Errorf("%s: %q %v, want %s", cells, mark, f, want)
-		}
-	}
-	for cells, want := range map[string]string{
-		"249,9|5 €|k.A.": "EUR {0 [{1 5 €}]}",
-		"$5|USD 6":       "USD {0 [{1 USD 6}]}",
-		"£1|€2|USD 3":    " {0 []}",
-		"|k.A.":          " {0 []}",
-		"$5|6":           " {1 [{0 $5}]}",
-		"5 €|6|$7":       " {1 [{2 $7}]}",
-		"£1|€2|3":        " {2 [{0 £1} {1 €2}]}",
-	} {
-		if currency, f := DetectCurrency(column(cells)); fmt.Sprint(currency, " ", f) != want {
-			t.Errorf("%s: %s %v, want %s", cells, currency, f, want)
 		}
 	}
 	for heading, want := range map[string]string{
