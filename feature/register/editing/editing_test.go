@@ -82,6 +82,20 @@ func TestErasingAPersonLeavesNoTrace(t *testing.T) {
 	}
 }
 
+func TestErasingAPersonLeavesNoPartOfALongerEarlierName(t *testing.T) {
+	w, s := newService(t)
+	person := w.AddRow(book.People, "", "name", "Anna Meier-Schmidt")
+	w.Write(person.Set(map[string]string{"name": "Anna Meier"}))
+	pc := w.AddRow(book.Components, "", "name", "pc", "note", "was with Anna Meier-Schmidt")
+
+	if _, err := s.Remove(w.Ctx, &registerv1.RemoveRowRequest{Name: &registerv1.RowName{Row: "Anna Meier"}, Erase: true}); err != nil {
+		t.Fatal(err)
+	}
+	if got := w.Book().Row(pc.ID).Get("note"); got != "was with [erased]" {
+		t.Errorf("the note is %q", got)
+	}
+}
+
 func TestWhatCannotBeIsRefused(t *testing.T) {
 	w, s := newService(t)
 	w.AddRow(book.Contracts, "", "name", "line", "start", "2024-05-01", "expires", "2026-04-30")

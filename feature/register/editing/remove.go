@@ -152,5 +152,8 @@ func (q request) identityPattern(person *book.Row) *regexp.Regexp {
 	if len(alternatives) == 0 {
 		return nil
 	}
+
+	// The first alternative that matches wins, so Anna Meier-Schmidt has to come before Anna Meier.
+	slices.SortStableFunc(alternatives, func(a, b string) int { return len(b) - len(a) })
 	return regexp.MustCompile(`(?i)(?P<before>^|[^\pL\pN])(?:` + strings.Join(slices.Compact(alternatives), "|") + `)(?P<after>$|[^\pL\pN])`)
 }
