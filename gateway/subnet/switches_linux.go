@@ -21,6 +21,8 @@ type switches struct {
 	// inUse is true if there may be something to undo, even if only the nftables table.
 	inUse       bool
 	journalText string // as last written
+	// journalFailed is true while the journal cannot be written, so that this is logged only once.
+	journalFailed bool
 }
 
 // ownedForwarding lists the forwarding that is on only because warren needs it. The journal file
@@ -61,11 +63,15 @@ func (s *switches) claimNeeded(interfaces []string, needIPv6 bool) {
 	if string(text) == s.journalText {
 		return
 	}
-	s.journalText = string(text)
+
+	// A full disk must not cut a branch off, so a failure only makes the next call try again.
 	err := disk.Replace(s.cfg.Journal, text, 0o600, disk.NoSync)
-	if err != nil { // carry on, because a full disk must not cut a branch off
+	if err == nil {
+		s.journalText = string(text)
+	} else if !s.journalFailed {
 		s.cfg.Log.Warn("forwarding will stay on if the node is killed", "err", err)
 	}
+	s.journalFailed = err != nil
 }
 
 // yieldToOthers gives up ownership of a family's forwarding if somebody else has turned it on for
