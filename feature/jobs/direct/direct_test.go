@@ -16,6 +16,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	jobv1 "warren/api/warren/job/v1"
 	"warren/api/warren/job/v1/jobv1connect"
 	"warren/feature/jobs/direct"
@@ -333,6 +335,31 @@ func TestTableIsBounded(t *testing.T) {
 		var refusal *fault.Error
 		if _, err := table.Start(t.Context(), req); !errors.As(err, &refusal) || refusal.Kind != fault.Conflict {
 			t.Errorf("the same version again: %v", err)
+		}
+	})
+}
+
+func TestACancelledStartKeepsTheEarlierVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := direct.NewTable(t.TempDir(), slog.New(slog.DiscardHandler))
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() { _ = table.Run(ctx) }()
+		req := request(t, nil, down(true))
+		first, err := table.Start(ctx, req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		<-first.Done()
+		cancel()
+		synctest.Wait()
+
+		req.Manifest = proto.CloneOf(req.Manifest)
+		req.Manifest.Version++
+		if _, err := table.Start(ctx, req); !errors.Is(err, context.Canceled) {
+			t.Fatalf("the second version: %v", err)
+		}
+		if all := table.List(); len(all) != 1 || all[0] != first {
+			t.Errorf("%d jobs are kept, and not the first version alone", len(all))
 		}
 	})
 }

@@ -60,7 +60,8 @@ func (t *Table) Run(ctx context.Context) error {
 // Start starts a job, which replaces its earlier version in the table. The job outlives ctx.
 func (t *Table) Start(ctx context.Context, req Request) (*Job, error) {
 	j := newJob(req)
-	if err := t.addJob(j); err != nil {
+	replaced, err := t.addJob(j)
+	if err != nil {
 		return nil, err
 	}
 
@@ -71,11 +72,15 @@ func (t *Table) Start(ctx context.Context, req Request) (*Job, error) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.jobs = slices.DeleteFunc(t.jobs, func(other *Job) bool { return other == j })
+		if replaced != nil {
+			t.jobs = append(t.jobs, replaced)
+		}
 		return nil, ctx.Err()
 	}
 }
 
-func (t *Table) addJob(j *Job) error {
+// addJob adds j to the table, and returns the earlier version that it replaces, if there is one.
+func (t *Table) addJob(j *Job) (replaced *Job, _ error) {
 	t.loaded.Do(t.loadJobs)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -83,7 +88,10 @@ func (t *Table) addJob(j *Job) error {
 	running := 0
 	for _, other := range t.jobs {
 		if other.ID == j.ID && (!other.Over() || other.Manifest.GetVersion() >= j.Manifest.GetVersion()) {
-			return fault.New(fault.Conflict, "job %s is still running", j.ID.Short()).Try("warren job show %s", j.ID.Short())
+			return nil, fault.New(fault.Conflict, "job %s is still running", j.ID.Short()).Try("warren job show %s", j.ID.Short())
+		}
+		if other.ID == j.ID {
+			replaced = other
 		}
 		if !other.Over() {
 			running++
@@ -91,10 +99,10 @@ func (t *Table) addJob(j *Job) error {
 	}
 
 	if running >= maxRunning {
-		return fault.New(fault.Unavailable, "%d jobs are running from this machine already", running).Try("again when one has ended; warren job list shows them")
+		return nil, fault.New(fault.Unavailable, "%d jobs are running from this machine already", running).Try("again when one has ended; warren job list shows them")
 	}
-	t.jobs = append(slices.DeleteFunc(t.jobs, func(other *Job) bool { return other.ID == j.ID }), j)
-	return nil
+	t.jobs = append(slices.DeleteFunc(t.jobs, func(other *Job) bool { return other == replaced }), j)
+	return replaced, nil
 }
 
 // forgetOld removes the finished jobs beyond maxKept and maxKeptBytes, and deletes their files. It
