@@ -120,14 +120,12 @@ func (c *Client) Unsubscribe(ctx context.Context, filter string) error {
 func (c *Client) requestWithRetries(ctx context.Context, p *packets.Packet, encode func(*bytes.Buffer) error) ([]byte, error) {
 	for timeout := 2 * time.Second; timeout < time.Minute; timeout *= 2 {
 		attemptCtx, cancel := context.WithTimeout(ctx, timeout)
-		p.PacketID = 0
 		codes, err := c.sendRequest(attemptCtx, p, encode)
 		timedOut := attemptCtx.Err() != nil && ctx.Err() == nil
 		cancel()
 		if err == nil || !timedOut {
 			return codes, err
 		}
-		c.releaseRequest(p.PacketID)
 	}
 	return nil, context.DeadlineExceeded
 }
@@ -218,6 +216,8 @@ func (c *Client) sendRequest(ctx context.Context, p *packets.Packet, encode func
 	case codes := <-answer:
 		return codes, nil
 	case <-ctx.Done():
+		// The broker may have dropped its answer, which must not use up a place in c.inFlight.
+		c.releaseRequest(p.PacketID)
 		return nil, errors.New("the broker has not confirmed the message in time")
 	case <-c.readDone:
 		if len(answer) > 0 {

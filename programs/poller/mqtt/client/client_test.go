@@ -2,6 +2,8 @@ package client
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"io"
 	"net"
 	"testing"
@@ -72,6 +74,24 @@ func TestBrokerThatFallsSilentIsGivenUp(t *testing.T) {
 		synctest.Wait()
 		if pings := bytes.Count(sent.Bytes(), []byte{0xc0, 0}); err == nil || time.Since(began) != keepAlive || pings < 2 {
 			t.Errorf("it ends with %v after %s and %d pings", err, time.Since(began), pings)
+		}
+	})
+}
+
+func TestDroppedConfirmationsDoNotStopLaterMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, err := Connect(t.Context(), recorded{in: bytes.NewReader([]byte{0x20, 2, 0, 0})}, Config{Version: Version311})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		for i := range maxInFlight + 1 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			err := c.Publish(ctx, "lamp/set", "on", false)
+			cancel()
+			if err == nil || errors.Is(err, ErrNotSent) {
+				t.Fatalf("message %d: %v; want it sent and not confirmed", i, err)
+			}
 		}
 	})
 }
