@@ -70,10 +70,11 @@ func (s *programRun) installMSI(ctx context.Context, i installer) (err error) {
 	maps.Copy(properties, s.request.properties)
 
 	s.printLine("Installing %s %s.", p.name, p.version)
+	askedBefore := s.restartsAsked
 	if err := s.runMsiexec(ctx, `/i "`+path+`"`, formatProperties(properties)); err != nil {
 		return err
 	}
-	if installedVersion(p.code) == "" && s.restartsAsked == 0 {
+	if installedVersion(p.code) == "" && s.restartsAsked == askedBefore {
 		// Some MSIs only wrap another installer, and leave the registration to that installer.
 		s.printLine("%s has not registered itself with Windows Installer, so the next run installs it again.", p.name)
 	}

@@ -134,13 +134,15 @@ func (s *programRun) uninstallProgram(ctx context.Context, name string) error {
 		return err
 	}
 	s.printLine("Removing %s.", strings.TrimSpace(p.name+" "+p.version))
+	askedBefore := s.restartsAsked
 	if path == msiexec && p.productCode() != "" {
 		err = s.runMsiexec(ctx, args, "")
 	} else {
 		err = s.runUninstaller(ctx, path, args)
 	}
 
-	if err == nil {
+	// A program whose removal needs a restart may stay listed until then.
+	if err == nil && s.restartsAsked == askedBefore {
 		err = s.awaitRemoval(ctx, *p)
 	}
 	if err != nil {
@@ -169,12 +171,11 @@ func (s *programRun) runUninstaller(ctx context.Context, path, args string) erro
 }
 
 // awaitRemoval waits until Windows stops listing a program, since some uninstallers exit at once
-// and leave the work to a copy of themselves. It does not wait if an installer of this run has
-// asked for a restart.
+// and leave the work to a copy of themselves.
 func (s *programRun) awaitRemoval(ctx context.Context, p program) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.lockTimeout/5)
 	defer cancel()
-	for s.restartsAsked == 0 && p.isStillListed() {
+	for p.isStillListed() {
 		if !retry.Pause(ctx, 250*time.Millisecond) {
 			return errors.New("its uninstaller reported success, but Windows still lists it: look at the machine")
 		}

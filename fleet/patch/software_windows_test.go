@@ -190,6 +190,17 @@ func TestASilentUninstallerAndItsExitCodes(t *testing.T) {
 	d.want(Remove, "Zoom ("+inventory.ProfileNames()[0]+")", "", "must not run as SYSTEM")
 }
 
+func TestARemovalIsCheckedAfterAnotherHasAskedForARestart(t *testing.T) {
+	d := newDesk(t)
+	d.wait = time.Millisecond
+	fake := newFakeProgram(d.dir + `\Some App\remove.exe`)
+	register(t, "first", map[string]string{"DisplayName": "First", "DisplayVersion": "1", "QuietUninstallString": string(fake) + " /remove first"})
+	register(t, "second", map[string]string{"DisplayName": "Second", "DisplayVersion": "2", "QuietUninstallString": string(fake) + " /pretend"})
+
+	fake.endsWith("3010 0")
+	d.want(Remove, "First|Second", "First 1>", "remove Second: its uninstaller reported success, but Windows still lists it")
+}
+
 func TestChangesAreReportedAfterAnInstallerHasRestartedTheMachine(t *testing.T) {
 	d := newDesk(t)
 	path := d.msi("a.msi", product{codeA, "1.0.0", "Rude"})
