@@ -15,7 +15,7 @@ func TestMessagesNameTheCustomer(t *testing.T) {
 	about := func(l language, device string, customers ...string) *message {
 		m := &message{mesh: "home", language: l, customers: customerNames{"acme": "Acme\r\nLtd", "bolt": ""}}
 		for _, customer := range customers {
-			m.alerts = append(m.alerts, newNotice(&fleetv1.Alert{Name: "DiskFull", Node: "1", Device: device, Customer: customer}))
+			m.alerts = append(m.alerts, newNotice(english, &fleetv1.Alert{Name: "DiskFull", Node: "1", Device: device, Customer: customer}))
 		}
 		return m
 	}
@@ -43,7 +43,7 @@ func TestTheCustomersNameComesFromItsProfile(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := &Notifier{roster: fleet.NewRoster(&fleetv1.Roster{Documents: []*fleetv1.Document{{Kind: fleet.CustomerDocument, Name: "acme", Body: profile}}})}
-	alert := newNotice(&fleetv1.Alert{Name: "DiskFull", Customer: "acme"})
+	alert := newNotice(english, &fleetv1.Alert{Name: "DiskFull", Customer: "acme"})
 	contains(t, n.composeMessage(&receiver{}, pendingMessage{entries: []*entry{{Alert: alert}}}).subjectLine(), "DiskFull at Acme Ltd")
 }
 
@@ -52,6 +52,14 @@ func TestGermanMessagesTranslateTheAdvice(t *testing.T) {
 	contains(t, german.localNotice(down).Annotations["action"], "Protokoll")
 	down.Annotations = nil
 	contains(t, german.localNotice(down).Annotations["action"], "Stromversorgung")
+}
+
+func TestALongListOfMachinesEndsInGerman(t *testing.T) {
+	outage := &fleetv1.Alert{Name: "DeviceDown"}
+	for range maxNamedMachines + 5 {
+		outage.Machines = append(outage.Machines, nil)
+	}
+	contains(t, german.localNotice(outage).Annotations["machines"], "und 5 weitere")
 }
 
 func TestTheCustomersThatAReceiverIsOnlyFor(t *testing.T) {

@@ -14,12 +14,15 @@ import (
 // language is the language of a receiver's messages. The zero value is English.
 type language string
 
-const german language = "de"
+const (
+	english language = ""
+	german  language = "de"
+)
 
 // translate returns a fixed phrase of a message in the language. An unknown phrase stays English.
-func (l language) translate(english string) string {
+func (l language) translate(phrase string) string {
 	if l != german {
-		return english
+		return phrase
 	}
 
 	if translation, known := map[string]string{
@@ -28,22 +31,22 @@ func (l language) translate(english string) string {
 		"Was: ": "Zuvor: ", "Machines: ": "Geräte: ", "Site: ": "Standort: ", "Customer: ": "Kunde: ", "Started: ": "Beginn: ",
 		"Ended: ": "Ende: ", "Reason: ": "Grund: ", "Escalated: ": "Eskaliert: ", "What to do: ": "Was zu tun ist: ",
 		"Acknowledge: ": "Bestätigen: ", "Notification ": "Benachrichtigung ", "not acknowledged within ": "nicht bestätigt binnen ",
-		"Affects: ": "Betrifft: ", "and others": "und weitere", "grouped": "zusammengefasst", fleet.RiskAccepted: "Risiko akzeptiert",
+		"Affects: ": "Betrifft: ", "and others": "und weitere", "and %d more": "und %d weitere", "grouped": "zusammengefasst", fleet.RiskAccepted: "Risiko akzeptiert",
 		" at ": " bei ", "%d customers": "%d Kunden", " and elsewhere": " und anderswo", "Open in the console": "In der Konsole öffnen",
 		"Threshold: ": "Schwellenwert: ", "Device: ": "Gerät: ", "Priority: ": "Priorität: ", "From: ": "Von: ", "Assigned to: ": "Zugewiesen an: ", "Answer due: ": "Antwort fällig: ",
 		headingNewTicket: "Neues Ticket", headingNewReply: "Neue Antwort", headingAlertedAgain: "Erneuter Alarm", headingMissedDeadline: "Frist verpasst",
 		"And %d more; see them all with: warren alerts":   "Und %d weitere; alle zeigt: warren alerts",
 		"This is a test sent by %s. No action is needed.": "Dies ist ein Test von %s. Es ist nichts zu tun.",
-	}[english]; known {
+	}[phrase]; known {
 		return translation
 	}
-	return english
+	return phrase
 }
 
 // localNotice converts an alert to a notice in the language. It translates the texts of default
 // rules and of deadlines, but not the text that people have written in their own rules.
 func (l language) localNotice(a *fleetv1.Alert) *notice {
-	n := newNotice(a)
+	n := newNotice(l, a)
 	if names := operationNames(a, l); names != "" {
 		n.Annotations["operations"] = safetext.Shorten(names, maxLabelBytes/2)
 	}

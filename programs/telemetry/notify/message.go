@@ -93,7 +93,7 @@ const (
 	testAlertID = "0000000000000000"
 )
 
-func newNotice(a *fleetv1.Alert) *notice {
+func newNotice(l language, a *fleetv1.Alert) *notice {
 	n := &notice{ID: a.GetId(), Start: time.UnixMilli(a.GetSince()).UTC(), Reason: a.GetResolvedReason()}
 	if a.GetNode() != "" {
 		n.Nodes = []string{a.GetNode()}
@@ -102,7 +102,7 @@ func newNotice(a *fleetv1.Alert) *notice {
 	var names []string
 	for i, m := range a.GetMachines() {
 		if i == maxNamedMachines {
-			names = append(names, fmt.Sprintf("and %d more", len(a.GetMachines())-i))
+			names = append(names, fmt.Sprintf(l.translate("and %d more"), len(a.GetMachines())-i))
 			break
 		}
 		names = append(names, m.GetDevice())

@@ -288,7 +288,7 @@ func TestEntriesAreDatedByTheOwnClock(t *testing.T) {
 	inCluster(t, deskOnly, func(c *cluster) {
 		tomorrow := time.Now().Add(24 * time.Hour)
 		c.running["b"].mergeExchange(exchange{Now: tomorrow, Entries: []entry{{
-			Receiver: "desk", Subject: "disk", Sequence: 2, Author: "a", Time: tomorrow.Add(-time.Minute), Alert: newNotice(fires("disk")),
+			Receiver: "desk", Subject: "disk", Sequence: 2, Author: "a", Time: tomorrow.Add(-time.Minute), Alert: newNotice(english, fires("disk")),
 		}}})
 		c.see(fires("disk", over))
 		c.expect(soon, "b to desk: resolved disk")

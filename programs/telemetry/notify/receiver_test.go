@@ -77,7 +77,7 @@ func receiverAt(t *testing.T, host, destination string) *receiver {
 }
 
 func messageOf(a *fleetv1.Alert) *message {
-	return &message{id: "m1", mesh: "home", receiver: "desk", alerts: []*notice{newNotice(a)}}
+	return &message{id: "m1", mesh: "home", receiver: "desk", alerts: []*notice{newNotice(english, a)}}
 }
 
 func TestAlertReachesWebhookAndMail(t *testing.T) {

@@ -18,14 +18,14 @@ func TestARouteGetsItsPartOfAnOutageOfMembersAndDevices(t *testing.T) {
 			t.Errorf("a route for %s matches: %v", name, got)
 		}
 	}
-	n := newNotice(narrowToRoutes(outage, []route{{customers: []string{"acme"}}}))
+	n := newNotice(english, narrowToRoutes(outage, []route{{customers: []string{"acme"}}}))
 	if n.Labels["device"] != "" || n.Annotations["summary"] != "till is down" {
 		t.Errorf("a customer is told %v", n)
 	}
 }
 
 func TestANoticeKeepsAnExportersDeviceLabel(t *testing.T) {
-	n := newNotice(&fleetv1.Alert{Node: fleet.DeviceID("0123456789abcdef", ""), Device: "nas", Labels: map[string]string{"device": "sda"}})
+	n := newNotice(english, &fleetv1.Alert{Node: fleet.DeviceID("0123456789abcdef", ""), Device: "nas", Labels: map[string]string{"device": "sda"}})
 	if n.Labels["device"] != "nas" || n.Labels["exported_device"] != "sda" {
 		t.Errorf("got %v", n.Labels)
 	}

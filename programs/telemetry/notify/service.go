@@ -168,7 +168,7 @@ func (s service) Test(ctx context.Context, req *fleetv1.TestReceiversRequest) (*
 		wg.Go(func() {
 			sendCtx, cancel := context.WithTimeout(ctx, sendTimeout)
 			defer cancel()
-			alert := newNotice(&fleetv1.Alert{
+			alert := newNotice(english, &fleetv1.Alert{
 				Id: testAlertID, Name: "TestNotification", Severity: "info", Since: time.Now().UnixMilli(),
 				Summary: fmt.Sprintf(r.language.translate("This is a test sent by %s. No action is needed."), scope.Name),
 			})
