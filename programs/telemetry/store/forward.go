@@ -73,6 +73,9 @@ type sharedProgress struct {
 	// latePolls maps a device's ID to the period of its polls that have been stored behind its
 	// cursor since the last round of forwarding.
 	latePolls map[string]interval
+	// scannedUntil maps an owner's ID to the time up to which the running round of forwarding has
+	// read its readings and polls. The cursors in current move only when the round ends.
+	scannedUntil map[string]int64
 }
 
 // peek returns the progress without copying its maps, so the caller must not change them.
@@ -103,9 +106,16 @@ func cloneMap[V any](m map[string]V) map[string]V {
 func (p *sharedProgress) recordLatePoll(owner string, t int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if t <= p.current.Owners[owner].Readings {
+	if t <= max(p.current.Owners[owner].Readings, p.scannedUntil[owner]) {
 		p.latePolls[owner] = p.latePolls[owner].extendedBy(interval{t, t})
 	}
+}
+
+// recordScan records that the running round reads an owner's readings and polls up to time t.
+func (p *sharedProgress) recordScan(owner string, t int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.scannedUntil[owner] = t
 }
 
 // moveLatePollsTo adds the periods of the late polls to progress.Lacking, and forgets them.
@@ -126,6 +136,7 @@ func (p *sharedProgress) set(progress forwardProgress) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.current = progress
+	clear(p.scannedUntil)
 }
 
 // runForward forwards samples and maintains a primary storage, in rounds, until ctx ends.
@@ -332,6 +343,7 @@ func (f *forwarder) batchBacklog(ctx context.Context, pending *backlog, until in
 		return f.batch.flushIfFull()
 	}
 
+	f.Store.progress.recordScan(pending.owner, next.Readings)
 	err := cmp.Or(
 		f.scanSeries(ctx, pending.cursor.Readings+1, next.Readings, selectDelivered(pending.owner), addRun),
 		f.scanSeries(ctx, pending.cursor.Others+1, next.Others, selectDerived(pending.owner), addRun))

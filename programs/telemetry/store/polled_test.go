@@ -3,8 +3,11 @@ package store
 import (
 	"fmt"
 	"math"
+	"net/http"
+	"net/http/httptest"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -288,6 +291,33 @@ func TestPollsGoToRemoteStorageAndComeBack(t *testing.T) {
 	c.want(`sum(count_over_time(io{device="sda"}[3d]))`, "30")
 	if got := c.eval(fleet.Scope{Name: "max", All: true}, "count_over_time(io[3d])"); got != "" {
 		t.Errorf("without a grant on the source one reads %s", got)
+	}
+}
+
+func TestAGapThatIsFilledDuringForwardingCountsAsLacking(t *testing.T) {
+	m, c := watching(t, "ups")
+	arrived := make(chan struct{})
+	release := make(chan struct{})
+	holdFirst := sync.OnceFunc(func() {
+		close(arrived)
+		<-release
+	})
+	fakeStorage := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { holdFirst() }))
+	defer fakeStorage.Close()
+	m.storage = fmt.Sprintf("remote:\n  write: %s\n", fakeStorage.URL)
+	m.pass(0)
+	c.polled("02", m.backlog(1, 0)...)
+
+	forwarded := make(chan error)
+	go func() { forwarded <- c.forwardOnce() }()
+	<-arrived
+	c.polled("01", m.backlog(3, 3)...)
+	close(release)
+	m.must(<-forwarded)
+
+	m.must(c.forwardOnce())
+	if c.progress.peek().Lacking[deviceID("ups")].isEmpty() {
+		t.Error("the poll was not sent, and the remote storage is not known to lack it")
 	}
 }
 
