@@ -96,8 +96,8 @@ func (r *Runner) checkFollowProof(o offer, req *jobv1.SubmitRequest) error {
 	return nil
 }
 
-// Describe implements RunnerService. Only 069cf475 reads the answer, and takes a machine that does not
-// answer so for too old.
+// Describe implements RunnerService. Only 069cf475 reads the answer, and takes a machine that gives
+// no such answer for too old.
 func (r *Runner) Describe(ctx context.Context, _ *jobv1.DescribeRunnerRequest) (*jobv1.DescribeRunnerResponse, error) {
 	if _, err := r.authenticateCaller(ctx, r.cfg.Plan()); err != nil {
 		return nil, err
