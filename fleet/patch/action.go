@@ -32,6 +32,9 @@ func Actions() []job.Action {
 	return h.actions()
 }
 
+// actions returns this host's actions. Each one that changes packages has a function that parses
+// its request, and a function, work, that carries the request out on Linux. Windows does not use
+// work.
 func (h host) actions() []job.Action {
 	newAction := func(name string, parse func(*jobv1.Action) (request, error), work func(*run, context.Context) error) job.Action {
 		return job.Action{
@@ -47,6 +50,8 @@ func (h host) actions() []job.Action {
 				}
 
 				r := &run{host: h, request: req, call: c}
+				// Only Windows has changePrograms and an update agent. There, changePrograms
+				// installs and removes software, and the agent does the other actions.
 				if h.changePrograms != nil && (name == Install || name == Remove) {
 					return h.changePrograms(ctx, r)
 				}
@@ -118,6 +123,7 @@ var errInterrupted = errors.New("the job was interrupted, as by a loss of power:
 // manager.
 func (r *run) runOnLinux(ctx context.Context, work func(*run, context.Context) error) error {
 	const onlyWindows = `%s is for Windows: select only Windows machines, with 'device.os.name == "windows"'`
+	// End the run if the request names nothing but Windows programs.
 	if r.request.updatePrograms && !r.leaveOutPrograms() {
 		return nil
 	}
@@ -137,6 +143,8 @@ func (r *run) runOnLinux(ctx context.Context, work func(*run, context.Context) e
 	return r.changeAndReboot(ctx, func() (rebootRequired bool, _ error) {
 		r.software = inventory.Host{Root: r.root, Command: r.command}.Software()
 		r.manager = map[string]packageManager{"apt": apt{r}, "dnf": dnf{r}, "zypper": zypper{r}, "apk": apk{r}, "pacman": pacman{r}}[r.software.Manager()]
+		// A resumed run was interrupted while it changed packages. It does not try the work again,
+		// but repairs the packages, reports what has changed, and fails.
 		if r.call.Resumed != nil {
 			r.restoreFromJournal()
 			work = func(*run, context.Context) error { return errInterrupted }
@@ -181,6 +189,7 @@ func (r *run) changePackages(ctx context.Context, work func(*run, context.Contex
 	if err := r.awaitLocks(ctx); err != nil {
 		return err
 	}
+	// A resumed run may already have its starting state from the journal.
 	if r.before == nil {
 		if r.before, err = r.software.Installed(ctx); err != nil {
 			return err
@@ -245,6 +254,7 @@ func (r *run) saveForUndo(changes []change) {
 }
 
 func (r *run) rebootRequired(ctx context.Context) bool {
+	// dnf has a check of its own, which is run only if the request asks for a reboot.
 	d, isDnf := r.manager.(dnf)
 	return r.software.RebootRequired() || r.request.reboot && isDnf && d.needsRestarting(ctx)
 }
@@ -255,6 +265,9 @@ func (r *run) checkRemovable(packages []packageSpec) error {
 	runningKernel := strings.TrimSpace(string(release))
 
 	for _, p := range packages {
+		// The running kernel is recognised by its release, which is part of the package's name with
+		// dpkg, and begins with the package's version with rpm. Any other version of an rpm kernel
+		// may be removed, even if its name counts as essential.
 		switch isKernel := strings.HasPrefix(p.name, "kernel") && p.version != ""; {
 		case runningKernel != "" && strings.Contains(p.name, runningKernel), isKernel && strings.HasPrefix(runningKernel, p.version):
 			return fmt.Errorf("%s belongs to the running kernel: boot another kernel before it is removed", p)

@@ -65,6 +65,8 @@ func (r *run) findDeadSources(ctx context.Context, refreshErr error, refreshComm
 	}
 
 	for _, repository := range all {
+		// A positive exit code means that the refresh ran and failed. Any other error, such as a
+		// stopped job, says nothing about the repository.
 		switch err := r.runDownload(ctx, refreshCommand(repository)...); {
 		case err == nil:
 			r.liveSources = append(r.liveSources, repository)
@@ -109,6 +111,7 @@ func (r *run) upgradeChosen(ctx context.Context, pending []*fleetv1.PendingUpdat
 	if err != nil {
 		return err
 	}
+	// Drop the packages that were upgraded, which leaves those that were kept back.
 	keptBack := slices.DeleteFunc(chosen, func(p packageSpec) bool {
 		// A package without a named version counts as upgraded if it has changed at all. It may be
 		// gone, because another package has replaced it.
@@ -117,6 +120,8 @@ func (r *run) upgradeChosen(ctx context.Context, pending []*fleetv1.PendingUpdat
 	})
 
 	keptBackList := shortList(formatSpecs(keptBack, "="))
+	// A package that was kept back is an error, unless the request names no packages and holds
+	// some. A held package may then be the cause.
 	switch {
 	case len(keptBack) == 0:
 	case len(r.request.packages) > 0:
@@ -134,6 +139,7 @@ func (r *run) upgradeChosen(ctx context.Context, pending []*fleetv1.PendingUpdat
 // chooseUpdates returns the updates that the request asks for, and the held packages with their
 // installed versions. It also fills r.securityUpdates.
 func (r *run) chooseUpdates(pending []*fleetv1.PendingUpdate) (chosen, held []packageSpec) {
+	// The wanted packages are those that the request names, or else all that have a pending update.
 	wanted := r.request.packages
 	isPending := map[string]bool{}
 	for _, u := range pending {
@@ -150,6 +156,9 @@ func (r *run) chooseUpdates(pending []*fleetv1.PendingUpdate) (chosen, held []pa
 	}
 
 	for _, p := range wanted {
+		// Skip a package that is held, or that has no security update if only those are wanted.
+		// Choose an installed package if it has a pending update or, where a version is named, if
+		// it lacks that version.
 		switch {
 		case r.request.isHeld(p.name), r.request.securityOnly && !slices.Contains(r.securityUpdates, p.name):
 		case r.before[p.name] == "":

@@ -137,6 +137,7 @@ func (a apt) upgradePackages(ctx context.Context, only, held []packageSpec) erro
 			return a.runTransaction(ctx, command...)
 		}
 
+		// Try again only if a source is down, and there are further versions to pin away.
 		newlyMissing := slices.DeleteFunc(a.missingArchives(ctx, command), func(p packageSpec) bool { return slices.Contains(unobtainable, p) })
 		if len(a.deadSources) == 0 || len(newlyMissing) == 0 {
 			return err

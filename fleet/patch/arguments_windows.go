@@ -36,6 +36,7 @@ func checkTrustedPath(candidates []string) error {
 	var path, longestExisting string
 	for _, path = range candidates {
 		system32 := winsys.SystemFile("") // the program's working folder
+		// Refuse a path on a share, and make any other path absolute.
 		switch {
 		case strings.HasPrefix(path, `\\`):
 			return &winpkg.ExposedError{Path: candidates[len(candidates)-1], Who: "another machine"}
@@ -52,6 +53,8 @@ func checkTrustedPath(candidates []string) error {
 		}
 	}
 
+	// path is now the longest candidate. Go up from it to the nearest folder that exists. If not
+	// even the drive exists, somebody could still connect one under that letter.
 	for path = filepath.Clean(path); len(path) > len(longestExisting); path = filepath.Dir(path) {
 		if _, err := os.Lstat(path); err == nil {
 			_, err = winpkg.TrustedFile(path, false)

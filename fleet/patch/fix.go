@@ -69,6 +69,7 @@ func PlanFix(report *fleetv1.VulnerabilityReport, maxWords int) (*jobv1.FixPlan,
 		}
 	}
 	for position, m := range report.GetMachines() {
+		// A machine has no count of open findings if it is unknown whether it has any.
 		if m.Open == nil {
 			leaveUnfixed(unknownFinding, uint32(position))
 		}

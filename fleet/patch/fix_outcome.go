@@ -62,6 +62,8 @@ func mayFix(c *jobv1.Change, finding *fleetv1.VulnerabilityFinding, feed string)
 		return false
 	}
 
+	// The change counts as a fix if its versions cannot be compared with the finding's, if it
+	// removed the package, or if it installed a version that has the fix.
 	isNumberedAsSource := slices.Contains(splitVersions(c.GetBefore()), finding.GetInstalled()) || strings.HasPrefix(c.GetSubject(), "linux-image-")
 	hasFix := func(version string) bool { return vulnerability.HasFix(feed, version, finding.GetFixed()) }
 	return !isNumberedAsSource || c.GetAfter() == "" || slices.ContainsFunc(splitVersions(c.GetAfter()), hasFix)

@@ -71,6 +71,8 @@ func Log(ctx context.Context, jobs Jobs, machines []*fleetv1.DeviceRecord, req *
 	}
 
 	for _, j := range all.GetJobs() {
+		// Skip a job whose last possible run ended before the period. The summary shows which of
+		// the other jobs may be actions of this package.
 		endedEarlier := j.GetExpires() != 0 && time.UnixMilli(j.GetExpires()).Add(job.MaxTimeout).Before(b.since)
 		if !endedEarlier && (strings.HasPrefix(j.GetSummary(), "patch ") || strings.HasPrefix(j.GetSummary(), "software ")) {
 			if err := b.addJob(ctx, j.GetId()); err != nil {
@@ -104,6 +106,8 @@ func (b *logBuilder) addJob(ctx context.Context, id string) error {
 		return nil
 	}
 
+	// The first answer is enough if the job runs only once on each machine, and the answer has no
+	// warning that it is incomplete.
 	repeats := j.GetVersion() > 1 || j.GetTerms().GetSchedule().GetEvery() != "" || j.GetTerms().GetTrigger() != nil
 	if !repeats && newest.GetWarning() == "" {
 		return b.addRuns(newest, false)

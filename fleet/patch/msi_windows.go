@@ -60,6 +60,8 @@ func (s *programRun) installMSI(ctx context.Context, i installer) (err error) {
 	}
 
 	properties := map[string]string{}
+	// If the product is not installed, it needs no further properties. If a newer version is
+	// installed, the MSI is refused.
 	switch installed := installedVersion(p.code); {
 	case installed == "":
 	case winpkg.CompareDotted(installed, p.version) > 0:
@@ -116,6 +118,8 @@ func (s *programRun) cachedProduct(i installer) product {
 // The folder matters because Windows Installer takes cabinet files from beside the MSI. It also
 // returns to that path for a repair, which any user may ask for, even after the file is gone.
 func (s *programRun) obtainMSI(ctx context.Context, i installer) (string, error) {
+	// An MSI without a hash must be a local file that only administrators can change. It is used in
+	// place if only they can write to its folder too, and is copied otherwise.
 	if i.sum == "" {
 		path, err := winpkg.TrustedFile(i.location, false)
 		switch _, isExposed := errors.AsType[*winpkg.ExposedError](err); {

@@ -27,8 +27,8 @@ func Overview(ctx context.Context, found *fleetv1.SearchResponse, byUpdate bool,
 		return nil, err
 	}
 
-	out := &jobv1.PendingPatches{Undecided: found.GetUndecided(), NoAccess: noAccess}
-	out.Machines = make([]*jobv1.MachinePatches, len(hits))
+	overview := &jobv1.PendingPatches{Undecided: found.GetUndecided(), NoAccess: noAccess}
+	overview.Machines = make([]*jobv1.MachinePatches, len(hits))
 	pending := make([][]*fleetv1.PendingUpdate, len(hits))
 	outdated := make([][]*fleetv1.OutdatedProgram, len(hits))
 
@@ -49,12 +49,12 @@ func Overview(ctx context.Context, found *fleetv1.SearchResponse, byUpdate bool,
 				inv = whole.GetInventory()
 			}
 
-			out.Machines[i] = machinePatches(hit, inv, now)
+			overview.Machines[i] = machinePatches(hit, inv, now)
 			if byUpdate {
 				u := inv.GetUpdates()
 				pending[i] = u.GetPackages()
 				outdated[i] = inv.GetPrograms().GetPrograms()
-				out.Machines[i].Unlisted = u.GetPending() - min(u.GetPending(), uint32(len(pending[i])))
+				overview.Machines[i].Unlisted = u.GetPending() - min(u.GetPending(), uint32(len(pending[i])))
 			}
 			return nil
 		})
@@ -63,9 +63,9 @@ func Overview(ctx context.Context, found *fleetv1.SearchResponse, byUpdate bool,
 		return nil, err
 	}
 
-	out.Updates = updatesByVersion(out.GetMachines(), pending)
-	out.Programs = programsByVersion(out.GetMachines(), outdated)
-	return out, nil
+	overview.Updates = updatesByVersion(overview.GetMachines(), pending)
+	overview.Programs = programsByVersion(overview.GetMachines(), outdated)
+	return overview, nil
 }
 
 // Count returns the totals of the machines that Overview would list. It needs only the summaries in
@@ -97,6 +97,8 @@ func patchableHits(found *fleetv1.SearchResponse) (hits []*fleetv1.SearchHit, no
 	}
 
 	for _, hit := range found.GetHits() {
+		// Revoked machines, personal devices ("byod", for "bring your own device") and devices
+		// without an agent are neither listed nor counted.
 		switch record := hit.GetRecord(); {
 		case record.GetRevoked(), record.GetOwnership() == "byod", hit.GetInventoryState() == fleetv1.InventoryState_INVENTORY_STATE_NO_AGENT:
 		case hit.GetInventoryState() == fleetv1.InventoryState_INVENTORY_STATE_NO_ACCESS:

@@ -54,6 +54,8 @@ func findProgram(all []program, name string) (*program, error) {
 		return nil, fmt.Errorf("%d programs are named %s: name one by its key, %s", len(found), name, shortList(keys))
 	}
 
+	// Refuse warren's own entry, and also another entry whose uninstaller would remove warren's
+	// product code.
 	isWarren := func(p program) bool {
 		return strings.EqualFold(p.name, "warren") && (p.key == found[0].key || strings.EqualFold(p.key, found[0].productCode()))
 	}
@@ -78,6 +80,8 @@ func similarNames(all []program, name string) (names []string) {
 // otherwise "".
 func (p program) productCode() string {
 	code := p.key
+	// An entry that is not marked as an MSI still counts if its only uninstaller is msiexec. The
+	// code is then the argument in braces.
 	if !p.isMSI {
 		path, args := splitCommand(p.uninstallCommand)
 		if path = strings.ToLower(path); !strings.HasSuffix(strings.TrimSuffix(`\`+path, ".exe"), `\msiexec`) || p.quietCommand != "" {

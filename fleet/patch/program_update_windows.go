@@ -143,6 +143,8 @@ func (u *programUpdate) choosePrograms(outdated []*fleetv1.OutdatedProgram) (cho
 		// not list the programs that a person has pinned.
 		mayUpdate := !p.GetPinned() || isNamed && p.GetManager() == winpkg.Winget
 		isRepeated := slices.ContainsFunc(chosen, func(c chosenProgram) bool { return c.GetId() == p.GetId() })
+		// Silently skip a program that --package leaves out, that is already chosen, or that
+		// already has the named version.
 		switch {
 		case !isNamed && len(u.named) > 0, isRepeated, candidate.version == p.GetInstalled():
 		case slices.ContainsFunc(u.request.holdPatterns, matches):

@@ -151,6 +151,8 @@ func parseRemove(a *jobv1.Action) (r request, err error) {
 
 	var packages []string
 	for _, arg := range a.GetArgs() {
+		// An argument that is not valid as a package may still be the name of a Windows program.
+		// Any other invalid argument is refused by the second call of parsePackages, below.
 		switch _, err := parsePackages([]string{arg}); {
 		case isInstaller(arg):
 			return r, errors.New("a program is not removed by its MSI: use the name that warren device --packages shows")
