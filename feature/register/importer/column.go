@@ -99,6 +99,8 @@ func (p *planner) readChosenTargets() error {
 // mapColumns creates p.columns, and decides each column's target from its heading and from the
 // lines below the header.
 func (p *planner) mapColumns(header sheet.Line, lines []sheet.Line, isWorkbook bool) error {
+	// A line of a workbook may be wider than the header, and then adds columns. In a text file,
+	// such a line probably has an unquoted separator, so selectDataLines holds it back.
 	width := len(header.Cells)
 	for _, l := range lines {
 		if isWorkbook || len(l.Cells) <= header.Width {
@@ -123,6 +125,8 @@ func (p *planner) mapColumns(header sheet.Line, lines []sheet.Line, isWorkbook b
 	// An export of warren begins with the columns id, customer and name. In an export, only a
 	// heading that is exactly a field's key means that field.
 	isExport := width > 2 && slices.Equal(p.headings()[:3], []string{targetID, targetCustomer, "name"}) && holdsIDs(p.columns[0], lines)
+	// Give each column its first target. A column that certainly holds secrets is left out even if
+	// the user has mapped it.
 	for _, c := range p.columns {
 		rawHeading := header.Cell(c.index).Text
 		choice, chosen := takeChoice(unusedChoices, rawHeading, c.heading)
@@ -260,6 +264,7 @@ func (p *planner) assignTargets(extraKeys map[string]string, lines []sheet.Line)
 	}
 	slices.SortStableFunc(ranked, func(a, b *column) int { return ranks[a] - ranks[b] })
 
+	// Go through the columns from best to worst, so that the first column with a target wins it.
 	for _, c := range ranked {
 		winner := p.columnByTarget[c.target]
 		switch {
@@ -286,6 +291,8 @@ func (p *planner) assignTargets(extraKeys map[string]string, lines []sheet.Line)
 			c.target = targetExtra
 		}
 
+		// A role is a target only while columns compete for it. The column itself is stored as an
+		// extra field.
 		if roleType(c.target) != "" {
 			c.role = c.target
 			c.target = targetExtra

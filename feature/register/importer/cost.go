@@ -67,6 +67,8 @@ func (p *planner) rankCosts() {
 // contract, the cost is the amount of one bill for all seats. If the cost cannot be worked out,
 // readCost adds a problem to the line.
 func (p *planner) readCost(l *line) {
+	// Find the first cost column whose cell is not empty or a placeholder. If that cell could not
+	// be read, the line gets no cost.
 	i := slices.IndexFunc(p.costColumns, func(c *column) bool {
 		return l.values[c.fieldKey] != "" && c.role == "" || !isPlaceholder(l.Cell(c.index).Text)
 	})
@@ -75,8 +77,9 @@ func (p *planner) readCost(l *line) {
 	}
 
 	c := p.costColumns[i]
-	paidFor, err := c.combinedRate(l)
-	if err == nil && paidFor == (rate{}) {
+	paidFor, rateErr := c.combinedRate(l)
+	// If neither the heading nor the cell says what the amount pays for, the amount is the cost.
+	if rateErr == nil && paidFor == (rate{}) {
 		l.values["cost"] = l.values[c.fieldKey]
 		return
 	}
@@ -86,17 +89,17 @@ func (p *planner) readCost(l *line) {
 	switch {
 	case parseErr != nil: // readCells has already reported this
 		return
-	case err != nil: // the error is reported after the switch
+	case rateErr != nil: // the error is reported after the switch
 	case p.table.Name == book.Contracts:
-		err = p.setBill(l, c, amount, paidFor)
+		rateErr = p.setBill(l, c, amount, paidFor)
 	case paidFor.months != 0:
-		err = errors.New("it is paid again and again, and the cost of a component is its purchase price; import it as a contract")
+		rateErr = errors.New("it is paid again and again, and the cost of a component is its purchase price; import it as a contract")
 	default:
 		l.values["cost"] = amount.String()
 	}
 
-	if err != nil {
-		l.addProblem(c, "rate", err)
+	if rateErr != nil {
+		l.addProblem(c, "rate", rateErr)
 	}
 }
 
@@ -118,6 +121,8 @@ func (c *column) combinedRate(l *line) (rate, error) {
 	switch {
 	case c.rate.isUnusable:
 		return combined, errUnclearRate()
+	// The cell contradicts the heading if they name different periods, if the amount is both
+	// one-time and recurring, or if the cell is a total in a column of prices for one seat.
 	case c.rate.months != 0 && combined.months != c.rate.months, combined.once && combined.months != 0, cellRate.isTotal && c.rate.perSeat:
 		return combined, errors.New("it contradicts its heading about what the amount is for")
 	}

@@ -26,6 +26,7 @@ the holder: user, username, owner, holder, *assign, allocated, employee, staff, 
 // topicOfHeading returns the topic in topicKeywords that a heading suggests, or "".
 func (p *planner) topicOfHeading(heading string) string {
 	words := splitWords(heading)
+	// A cost centre is no amount, although its heading has the word for cost in it.
 	if normalised := strings.Join(words, ""); value.OneOf(normalised, "costcentre costcenter kostenstelle") {
 		return ""
 	}
@@ -61,6 +62,7 @@ func (p *planner) findPersonCell(c *column, lines []sheet.Line) (_ sheet.Cell, f
 			continue
 		}
 
+		// Search among the people of the line's customer, or else of the default customer.
 		customers := p.DefaultCustomers[:min(len(p.DefaultCustomers), 1)]
 		if code, known := p.findCustomer(p.cellForTarget(l, targetCustomer).Text); known {
 			customers = []string{code}
@@ -115,6 +117,8 @@ func topicOfCell(cell sheet.Cell) string {
 func (p *planner) explainColumns(lines []sheet.Line) {
 	for _, c := range p.columns {
 		first := slices.IndexFunc(lines, func(l sheet.Line) bool { return !isBlank(l.Cell(c.index).Text) })
+		// Skip empty columns, secret columns, and columns whose target is not a guess (a negative
+		// rank).
 		if first < 0 || c.rank < 0 || c.target == targetSecret {
 			continue
 		}
@@ -204,6 +208,8 @@ func (p *planner) explainRenewalFlag(c *column, lines []sheet.Line) {
 func hasUnknownRemark(heading string) bool {
 	i := strings.IndexAny(heading, "([")
 	return i > 0 && slices.ContainsFunc(splitWords(heading[i:]), func(word string) bool {
+		// A word that has only the letters d, m, y, t and j is part of an English or German date
+		// format.
 		return !isUnit(word) && strings.Trim(word, "dmytj") != "" && !value.OneOf(word, "utc iso date datum email e mail name optional required")
 	})
 }

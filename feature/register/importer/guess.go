@@ -95,6 +95,7 @@ func (p *planner) guessRenewal(c *column, lines []sheet.Line) string {
 	for _, l := range lines {
 		cell := l.Cell(c.index)
 		renews, known := due.ParseRenewalFlag(cell.Text)
+		// The text "1" does not count as yes, because it may be a length of time.
 		saysYes = saysYes || renews && cell.Text != "1"
 		hasDuration = hasDuration || !known && isDuration(cell)
 	}
@@ -121,6 +122,8 @@ func isDuration(cell sheet.Cell) bool {
 // retargetPersonName changes the target of a column "Name" if that column holds people's names and
 // another column can name the row. This happens in lists of who has which machine or seat.
 func (p *planner) retargetPersonName(lines []sheet.Line) {
+	// Rank 0 means that the heading is "Name" itself. The other column has a synonym, such as
+	// "Product".
 	nameIndex := slices.IndexFunc(p.columns, func(c *column) bool { return c.target == "name" && c.rank == 0 })
 	otherIndex := slices.IndexFunc(p.columns, func(c *column) bool {
 		isAlternativeName := c.target == "name" && c.rank != 0 && c.rank < rankLastResort

@@ -94,6 +94,8 @@ func (p *planner) joinHeadings(upper, lower sheet.Line) (_ sheet.Line, ok bool) 
 		return joined, true
 	}
 
+	// Two joined headings that are known are enough. With fewer, the layout must also suggest a
+	// header of two lines.
 	enoughEvidence := knownPairs >= 2 ||
 		knownPairs == 1 && (hasLoneIdentifier || hasSpan) ||
 		hasLoneIdentifier && hasSpan && knownLower >= 2

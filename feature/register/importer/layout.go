@@ -31,6 +31,8 @@ func (p *planner) chooseSheet(f *sheet.File) (chosen *sheet.Sheet, headerIndex i
 		}
 
 		index, score := p.findHeader(s.Lines)
+		// The bonuses outweigh the header's score: a list counts most, and a visible list more. A
+		// sheet that is named after the table gets a small bonus.
 		if score > 0 && index < len(s.Lines)-1 {
 			sheetsWithLists = append(sheetsWithLists, s.Name)
 			score += 1000
@@ -333,6 +335,7 @@ func (p *planner) isNamedTotal(l, previous sheet.Line) bool {
 		}
 	}
 
+	// The three alternatives are the names "Total", "Grand total" and "PREVIOUS NAME Total".
 	return hasAmount && (last == 0 || last == 1 && name[0] == "grand" || slices.Equal(name[:last], splitWords(p.cellForTarget(previous, "name").Text)))
 }
 

@@ -69,6 +69,9 @@ func (p *planner) resolveCustomer(l *line) bool {
 	// The asset manager GLPI writes its root entity where there is no particular customer.
 	isRootEntity := slices.Contains([]string{"rootentity", "stammentitaet", "hauptentitaet", "stammeinheit"}, normaliseText(customerText))
 	found := true
+	// The customer comes from the line's cell, or else from the row that its ID refers to, or else
+	// from the default. If the user has named a customer, the row counts only if it is the
+	// provider's (code "") and the file has a column of customers.
 	switch {
 	case customerText != "" && !isRootEntity:
 		l.customer, found = p.findCustomer(customerText)
@@ -129,6 +132,7 @@ func (p *planner) readCells(l, next *line) {
 		case cell.Kind == sheet.Rounded && slices.Contains([]string{"tag", "serial", "phone", "reference", "account", "tracking"}, c.fieldKey):
 			l.addProblem(c, "rounded", errors.New("a spreadsheet has rounded it, so digits are lost"))
 			l.hasDamagedIdentifier = l.hasDamagedIdentifier || slices.Contains(identifierFields(p.table.Name), c.fieldKey)
+		// A placeholder such as "n/a" links to nothing.
 		case c.field.IsLink() && isPlaceholder(text):
 		case p.mayLinkWithinFile(c.field):
 			// resolveLinksWithinFile resolves this link later.

@@ -144,6 +144,7 @@ func (p *planner) resolveLinks(customer string, source *book.Row, f book.Field, 
 		}
 	}
 
+	// Look each link up by its ID, or else by its name.
 	for _, link := range links {
 		name := link.Name
 		rows := p.findLinkedRows(customer, f, link.ID)
@@ -298,6 +299,7 @@ func (p *planner) keepHiddenLinks(r *book.Row, f book.Field, imported string) st
 	}
 
 	switch {
+	// The file has the same links as the row, with or without the hidden ones.
 	case imported == r.Get(f.Key) || imported == book.JoinIDs(visible...):
 		return r.Get(f.Key)
 	case f.Type == book.Link || len(hidden) == 0:

@@ -166,6 +166,8 @@ func (p *planner) mergeSeatLines(lines []*line) *group {
 		}
 	}
 
+	// A licence with fewer than two seats cannot have several holders, and lines with different
+	// bills are not one licence.
 	if seats, _ := strconv.Atoi(g.values["seats"]); seats < 2 || differing["billed"] || differing["cost"] {
 		return nil
 	}
@@ -260,6 +262,8 @@ func (c traitComparer) countAgreements(a, b traits) (n int) {
 		otherKeyOrNumber := a.differAt(b, traitFingerprint) || a.differAt(b, traitReference)
 		otherStart := a.differAt(b, traitStart) && !isDayMonthSwap(a[traitStart], b[traitStart])
 		otherPurchase := otherStart && (c.startIsPurchase || a.differAt(b, traitSeats))
+		// A different licence key or contract number proves that the contracts differ. Another
+		// purchase, vendor, order or site proves it only if they share no key or number.
 		if otherKeyOrNumber || !sameKeyOrNumber && (otherPurchase || a.findPartyConflict(b) >= 0) {
 			return -1
 		}
@@ -323,6 +327,8 @@ func (p *planner) matchByTraits(comparer traitComparer, groups []*group, namesak
 	}
 
 	for i, g := range groups {
+		// A group whose traits are nil was paired above. A group that still has candidates is
+		// ambiguous.
 		switch {
 		case groupTraits[i] == nil:
 		case bestRows[i].count > 0:

@@ -35,6 +35,8 @@ func (p *planner) detectDateOrder(lines []sheet.Line) {
 	dateColumns := p.columnsWhere(func(c *column) bool { return c.field.Type == book.Date })
 	order := p.Dates
 	_, dateColumnsFinding := value.DetectOrder(textCells(lines, dateColumns...))
+	// Examples holds dates whose reading depends on the order. Without any, there is nothing to
+	// decide.
 	if orderMatters := len(dateColumnsFinding.Examples) > 0; order == "" && orderMatters {
 		evidenceColumns := slices.Clone(dateColumns)
 		for _, c := range p.columns {
@@ -78,6 +80,7 @@ func (p *planner) detectTimeUnits(lines []sheet.Line) {
 			return err == nil && l.Cell(c.index).Unit() == "" && isUsualTerm
 		})
 
+		// A negative rank means that the column's target is not a guess.
 		if c.rank < 0 || usualTermIndex >= 0 {
 			c.timeUnit = "months"
 		}

@@ -202,6 +202,7 @@ func (p *planner) computeRowFields() {
 		p.reconcileWithRow(g)
 		g.fields = p.updatedFields(g, fillKind, false)
 		p.holdBackIfInvalid(g)
+		// Add a vendor that the register lacks, now that an imported row links to it.
 		if id, ok := book.ParseID(g.values["vendor"]); ok && !g.heldBack && p.missingVendors[id] != nil {
 			p.addedVendors = append(p.addedVendors, p.missingVendors[id])
 			delete(p.missingVendors, id)
@@ -243,6 +244,8 @@ func (p *planner) updatedFields(g *group, fillKind func(*group, map[string]strin
 	stored := g.row.Map()
 	for field, text := range g.values {
 		switch f, _ := p.table.Field(field); {
+		// There is no change if the value is empty, is already stored, or is a link that is not
+		// resolved yet.
 		case text == "" || text == stored[field] || !linksResolved && p.mayLinkWithinFile(f):
 		case f.IsLink():
 			changes[field] = p.keepHiddenLinks(g.row, f, text)

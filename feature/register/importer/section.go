@@ -28,6 +28,7 @@ func (p *planner) dropSectionTitles(lines []sheet.Line, h header) []sheet.Line {
 		case l.Cell(index).MergedRight && !h.Cell(index).MergedRight:
 			p.skipLine(l, "section", "it is the title of a section")
 			continue
+		// A line that cannot be a title is kept.
 		case !mayBeSectionTitle(lines, i):
 		case isSectioned || kindReader.readChoice(text) != "" || strings.HasSuffix(text, ":"):
 			p.skipLine(l, "section", "it is the title of a section")

@@ -54,6 +54,7 @@ const maxUploads, uploadTimeout = 4, time.Minute
 // of it.
 func (s *service) registerForWriter(ctx context.Context) (*store.Register, error) {
 	rights, err := s.register.Rights(ctx)
+	// CheckMayWrite is called only for its error message. It always fails here.
 	if err == nil && rights.Write.None() {
 		err = store.CheckMayWrite(rights, "")
 	}
@@ -200,6 +201,8 @@ func planRequest(ctx context.Context, register *store.Register, req *registerv1.
 		}
 	}
 
+	// An error of the kind Invalid means that there is no default customer. The plan then asks the
+	// user if a line needs one.
 	if customer, err := register.CustomerForNewRow(ctx, b, opts.Scope); err == nil {
 		opts.DefaultCustomers = []string{customer}
 	} else if fault.KindOf(err) != fault.Invalid {
