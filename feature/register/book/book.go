@@ -113,6 +113,7 @@ func (c *contents) addDevices(devices []*registerv1.Facts, lentByDevice map[stri
 		}
 	}
 
+	// Index the typed components by the device that they name, and by their serial number.
 	for i := range c.rows {
 		if r := &c.rows[i]; r.Table == Components {
 			if device := r.Get("device"); device != "" {
@@ -182,6 +183,7 @@ func (c *contents) addAutomatic(d *registerv1.Facts) {
 		if !history[0].Removed() {
 			return
 		}
+		// The component was written and then removed. A later write must build on that revision.
 		r.Revision = history[0].Revision
 	}
 

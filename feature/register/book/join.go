@@ -38,6 +38,8 @@ func (c *contents) receiveLoans(findJoin JoinLookup) (lentByDevice map[string]in
 			loan.Fields = loan.With(map[string]string{"state": "received", "received": value.DateOf(join.Time.Local()).String()})
 		}
 
+		// Remember the join for the lent component, provided that it is a component of the loan's
+		// customer.
 		id, _ := ParseID(loan.Get("component"))
 		index, ok := c.indexByID[id]
 		if !ok || c.rows[index].Table != Components || c.rows[index].Customer != loan.Customer {

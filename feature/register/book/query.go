@@ -69,6 +69,8 @@ func (b *Book) fieldFilter(q Query, key, text string) (func(*Row) bool, error) {
 	case key == "device": // the facts also name the device of a row that was matched by its serial number
 		return func(r *Row) bool { return r.Facts.GetDevice() == text }, nil
 	case f.IsLink():
+		// If the name is not unique in the whole register, look for it among the rows that the
+		// scope's customer may link to.
 		target, err := b.Find(Scope{}, f.To, text)
 		if err != nil && q.Scope.OneCustomer {
 			target, err = b.FindLink(q.Scope.Customer, f, text)

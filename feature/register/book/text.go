@@ -55,6 +55,7 @@ func SerialKey(serial string) string {
 		"notspecified", "notapplicable", "notavailable", "invalid", "unknown", "none", "null", "empty", "oem", "tbd",
 		"n/a", "na", "n.a.", "k.a.", "keine", "unbekannt", "0123456789", "123456789", "1234567890",
 	}
+	// Fillers such as "0000", "xxx" and "FFFF-FFFF" are placeholders too.
 	if strings.Trim(key, "0-.?x") == "" || strings.Trim(key, "f-") == "" || slices.Contains(placeholders[:], key) {
 		return ""
 	}

@@ -24,6 +24,7 @@ func (b *Book) Updated(signed rows.Set) *Book {
 	var changed []int32
 	for id := range signed.Differing(b.signed) {
 		history := signed.History(id)
+		// A removed row or a changed loan may alter which component stands for a device.
 		needsRebuild := len(history) == 0 || history[0].Removed() || history[0].Table == Loans
 		if needsRebuild || len(changed) == maxUpdates {
 			return nil
@@ -38,6 +39,7 @@ func (b *Book) Updated(signed rows.Set) *Book {
 		existed := len(oldHistory) > 0 && !oldHistory[0].Removed()
 		i, isIndexed := c.indexByID[id]
 		switch {
+		// The row was edited, and still stands for the same device, if any.
 		case isIndexed && existed && matchSameDevices(&c.rows[i], &r):
 			r.Facts = c.rows[i].Facts
 			c.rows[i] = r
