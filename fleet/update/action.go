@@ -35,8 +35,9 @@ func Action(connect Connect) job.Action {
 	}
 }
 
-// runAction prepares a trial, hands it over to the watcher, and waits for the outcome. A run that
-// is resumed, as after a reboot, only waits.
+// runAction prepares a trial, which is one attempt at an update, and waits for its outcome. The
+// watcher carries the trial out: it is a separate service that swaps the program, and rolls back if
+// the new version fails. A run that is resumed, as after a reboot, only waits.
 func (h host) runAction(ctx context.Context, c job.Call) error {
 	platform := h.platform()
 	lock, err := platform.openLock()
@@ -52,6 +53,8 @@ func (h host) runAction(ctx context.Context, c job.Call) error {
 		return h.awaitOutcome(ctx, c, string(c.Resumed))
 	}
 
+	// Another update is under way if another job holds the lock, or if its watcher is still
+	// installed.
 	if hasLock := disk.TryLock(lock, disk.FirstByte); !hasLock || h.hasWatcher() {
 		if hasLock { // no other job is there to start the watcher
 			_ = platform.startWatcher(ctx)
@@ -60,10 +63,12 @@ func (h host) runAction(ctx context.Context, c job.Call) error {
 	}
 
 	t, err := h.prepareTrial(ctx, c)
+	// A trial without an ID means that warren is already up to date.
 	if err == nil && t.ID == "" {
 		return nil
 	}
 	if err == nil {
+		// The checkpoint tells a resumed run which trial to wait for.
 		err = cmp.Or(ctx.Err(), c.Checkpoint([]byte(t.ID)))
 	}
 	if err == nil {
@@ -109,6 +114,7 @@ func (h host) prepareTrial(ctx context.Context, c job.Call) (t trial, err error)
 		return t, cmp.Or(err, fmt.Errorf("%s is not the program that the node runs: restart the node, then run the job again", inst.program))
 	}
 
+	// Decide which files the trial replaces: the program, and a package's systemd unit.
 	t = trial{
 		ID: rand.Text(), Phase: staged, From: inst.version, To: req.version, Program: inst.program, State: inst.stateDir,
 		Package: filepath.Join(h.workDir(), p.Sum+"."+p.Format), Format: inst.format,
@@ -137,6 +143,8 @@ func (h host) prepareTrial(ctx context.Context, c job.Call) (t trial, err error)
 	if err := h.stageFiles(ctx, t); err != nil {
 		return t, err
 	}
+	// Record which parts of the mesh the node reaches before the update, for comparison with the
+	// new version.
 	if t.Before, err = queryHealth(ctx, node); err != nil {
 		return t, fmt.Errorf("the node does not answer (%w): run the job again when it does", err)
 	}
@@ -191,11 +199,14 @@ func (h host) stageFiles(ctx context.Context, t trial) error {
 	defer f.Close()
 
 	_, err = walkPackage(f, func(name string, size int64, content io.Reader) error {
+		// Map the path in the package to the installed file, and skip the files that the trial does
+		// not replace.
 		file := map[string]string{packageProgram: t.Program, packageUnit: h.path(packageUnit)}[name]
 		if !slices.Contains(t.Files, file) {
 			return nil
 		}
 
+		// Add the space that later steps need for this file.
 		switch {
 		case t.Format != "":
 			size *= 2 // the package manager unpacks it again
@@ -249,7 +260,7 @@ func writeWithModeOf(model, name string, content io.Reader) error {
 
 // awaitOutcome waits until the watcher has finished the trial with that ID, and reports the outcome
 // to the job.
-func (h host) awaitOutcome(ctx context.Context, c job.Call, id string) error {
+func (h host) awaitOutcome(ctx context.Context, c job.Call, trialID string) error {
 	const secondsBetweenStarts = 30
 	for i := 0; h.hasWatcher(); i++ {
 		if i%secondsBetweenStarts == 0 { // repeatedly, in case somebody has stopped the watcher
@@ -263,7 +274,7 @@ func (h host) awaitOutcome(ctx context.Context, c job.Call, id string) error {
 	}
 
 	t, err := h.loadTrial()
-	if err != nil || t.ID != id {
+	if err != nil || t.ID != trialID {
 		return errors.New("the update was interrupted, and its record is gone: warren version on that machine shows what runs")
 	}
 	h.platform().removeLeftovers(ctx, t)
@@ -271,6 +282,9 @@ func (h host) awaitOutcome(ctx context.Context, c job.Call, id string) error {
 		c.Changed(&jobv1.Change{Kind: "version", Subject: "warren", Before: t.From, After: t.To})
 	}
 
+	// t.Why says what went wrong. t.Since says what went wrong with the old version after a
+	// rollback, if anything did. The last three phases mean that the watcher has not finished the
+	// trial.
 	switch t.Phase {
 	case updated:
 		fmt.Fprintf(c.Stdout, "warren was updated to %s.\n", t.To)

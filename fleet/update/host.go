@@ -157,11 +157,15 @@ func (h host) inspectInstallation(ctx context.Context, pid int) (inst installati
 	if inst.version, err = h.programVersion(ctx, inst.image); err != nil {
 		return inst, fmt.Errorf("ask the node's program for its version: %w", err)
 	}
+	// dpkg and rpm install the program at one fixed path, so neither has installed a program
+	// elsewhere.
 	if inst.program != h.path(packageProgram) {
 		return inst, nil
 	}
 
 	out, _ := h.runQuery(ctx, "dpkg-query", "--show", "--showformat=${db:Status-Want} ${db:Status-Status} ${Version}", "warren")
+	// The status "config-files" means that the package was removed, and only its configuration is
+	// left.
 	if f := strings.Fields(out); len(f) == 3 && f[1] != "config-files" {
 		inst.format = formatDeb
 		inst.held = f[0] == "hold"
@@ -186,6 +190,7 @@ func (r *Refusal) Error() string { return r.Reason + "; try: " + r.Hint }
 // choosePackage returns the package of req that suits an installation. Both results are nil if the
 // installation is up to date.
 func (h host) choosePackage(inst installation, req request) (*Package, *Refusal) {
+	// Find the running version as packages spell it, for the comparison with the requested version.
 	current := PackageForm(inst.version)
 	if SameVersion(inst.version, inst.packageVersion) {
 		current = inst.packageVersion
@@ -202,6 +207,8 @@ func (h host) choosePackage(inst installation, req request) (*Package, *Refusal)
 		found = true
 	}
 
+	// The installation is up to date if it runs the requested version, and its package manager, if
+	// it has one, has recorded that version.
 	switch {
 	case SameVersion(inst.version, req.version) && (inst.format == "" || inst.packageVersion == req.version):
 		return nil, nil
@@ -232,6 +239,8 @@ func Admit(ctx context.Context, a *jobv1.Action) *Refusal {
 	return thisHost(nil).checkAdmission(ctx, a, os.Getpid())
 }
 
+// checkAdmission implements Admit for the node with that PID. The node must be the process of the
+// service warren, and the request must have a package that suits it.
 func (h host) checkAdmission(ctx context.Context, a *jobv1.Action, pid int) *Refusal {
 	notService := &Refusal{
 		"this node does not run as the systemd service warren, so nothing could restart it",

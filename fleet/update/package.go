@@ -212,6 +212,8 @@ func walkDeb(r *bufio.Reader, visit visitor) (Package, error) {
 		}
 
 		member := &io.LimitedReader{R: r, N: size}
+		// The member control.tar describes the package, and precedes data.tar, which holds its
+		// files. Other members are skipped.
 		switch {
 		case bytes.HasPrefix(header[:], []byte("control.tar")):
 			if err := walkTar(member, readControl); err != nil {
@@ -364,6 +366,7 @@ func walkTarball(r io.Reader, visit visitor) (Package, error) {
 
 		program := bufio.NewReader(content)
 		if elf, _ := program.Peek(20); len(elf) == 20 && bytes.HasPrefix(elf, []byte("\x7fELF")) {
+			// These are ELF's machine numbers for the two architectures.
 			p.Arch = map[uint16]string{62: "amd64", 183: "arm64"}[binary.LittleEndian.Uint16(elf[18:])]
 		}
 		p.Version, p.Small = strings.CutPrefix(version, "device-")

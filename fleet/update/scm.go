@@ -106,6 +106,9 @@ func (h windowsPlatform) startNode(ctx context.Context) (monitor, error) {
 	var lastPID, restarts int
 	return func(ctx context.Context) (serviceStatus, error) {
 		s, err := h.services.query(nodeService)
+		// Count nothing if the query has failed, the node has given up, or ctx has ended. Otherwise
+		// the node has crashed if its service is stopped, or has a different process than at the
+		// last call.
 		switch {
 		case err != nil || s.gaveUp || ctx.Err() != nil:
 		case s.stopped:

@@ -132,6 +132,7 @@ func (s *Store) makeRoom(name string, size, stored int64) error {
 
 	total := size
 	for i, info := range evictable {
+		// The new file counts towards both limits.
 		if total += info.Size(); i+1 >= maxFiles || total > maxStoredBytes {
 			_ = os.Remove(filepath.Join(s.dir, info.Name())) // if this fails, the next part tries again
 		}
