@@ -64,6 +64,8 @@ func (s *Scheduler) openDevice(task *agentlessv1.Task, profiles []*agentlessv1.P
 			return fmt.Errorf("the poller does not know the kind %.40q; upgrade warren there", task.GetSource().GetKind())
 		}
 		d.kind = s.kinds[i]
+		// The secret is missing although the kind requires one, or although the source was given
+		// one.
 		if len(task.GetSecret()) == 0 && (d.kind.GetNeedsSecret() || len(task.GetSource().GetSecret().GetId()) > 0) {
 			return errors.New("the poller does not have the secret; give it again with warren sources set --secret-file")
 		}
@@ -121,6 +123,8 @@ func (d *device) pollOnce(ctx context.Context) *agentlessv1.Poll {
 		p.Reason = d.safeText(err.Error())
 	}
 	p.Hosts = r.Hosts // even a sweep that was cut short has found some hosts
+	// kind.ErrUnable means that the poller could not carry out the poll. That says nothing about
+	// the device, so the state stays unknown.
 	if errors.Is(err, kind.ErrUnable) {
 		return p
 	}
@@ -133,6 +137,7 @@ func (d *device) pollOnce(ctx context.Context) *agentlessv1.Poll {
 	// The inventory of a failed poll is incomplete, so it is not reported, unless it holds the
 	// certificate that made the poll fail.
 	switch {
+	// GetMany is true for a kind whose source is a broker or an account with a device set.
 	case d.kind.GetMany():
 		kept, refused := d.source.Devices.Count()
 		r.Add(series.SourceDevices, float64(kept))
@@ -151,6 +156,7 @@ func (d *device) pollOnce(ctx context.Context) *agentlessv1.Poll {
 		p.Series = append(p.Series, &agentlessv1.Series{Name: name, Value: value})
 	}
 
+	// Add the state, and the series that says whether the source is up.
 	upSeries := series.AgentlessUp
 	if d.kind.GetMany() {
 		upSeries = series.SourceUp
@@ -176,6 +182,7 @@ func (d *device) pollOnce(ctx context.Context) *agentlessv1.Poll {
 // addSeries sets p's series to those of r that fit into a report. It also adds a series for each
 // count of omitted items.
 func addSeries(p *agentlessv1.Poll, r *kind.Reading) {
+	// The series may fill what is left of a report, apart from a reserve of 64 KiB.
 	p.Series = seriesThatFit(r, source.MaxReport-proto.Size(p)-64<<10)
 	for _, itemKind := range slices.Sorted(maps.Keys(r.Omitted)) {
 		if n := r.Omitted[itemKind]; n > 0 {
@@ -222,6 +229,7 @@ func seriesThatFit(r *kind.Reading, bytesLeft int) []*agentlessv1.Series {
 // MAC address.
 func (d *device) updateAddress() {
 	_, address := d.source.Dialer.LastEndpoints()
+	// A subnet has no single address.
 	if d.source.Target.Subnet.IsValid() {
 		return
 	}

@@ -154,6 +154,7 @@ func (runner *setRunner) recallLoop(ctx context.Context, attempted chan<- struct
 			})
 		}
 
+		// GetLacking means that the controller lacks the inventories of some devices.
 		if res.GetLacking() && time.Since(resentAt) >= minResendInterval {
 			resentAt = time.Now()
 			runner.resendCount.Add(1)
@@ -187,6 +188,8 @@ func (runner *setRunner) recordSourcePoll(p *agentlessv1.Poll) {
 func (runner *setRunner) reportLoop(ctx context.Context) {
 	var repeatedAt time.Time
 	for retry.Pause(ctx, minReportGap) {
+		// Mark the devices that have changed as due. Of two changes to one device, the
+		// higher-ranking one is kept.
 		for key, change := range runner.devices.TakeChanges() {
 			if !runner.shouldReport(key) {
 				continue
@@ -243,6 +246,8 @@ func (runner *setRunner) reportDue(ctx context.Context) {
 		online := runner.sourceOnline.Load()
 		sinceReport := now.Sub(state.reportedAt)
 		switch {
+		// The device has been removed (Gone), or has left but may return (Left). The last report of
+		// a device that has left still has its inventory and events.
 		case state.pendingChange == kind.Gone, state.pendingChange == kind.Left:
 			p := &agentlessv1.Poll{Device: fleet.DeviceID(runner.device.source.GetId(), key)}
 			if state.pendingChange == kind.Left {
@@ -252,6 +257,7 @@ func (runner *setRunner) reportDue(ctx context.Context) {
 			runner.queue.Add(p, 0)
 			delete(runner.states, key)
 			delete(runner.due, key)
+		// The device has an urgent change, or the source is online and an ordinary report is due.
 		case state.pendingChange == kind.Urgent && sinceReport >= minUrgentInterval, online && sinceReport >= reportInterval:
 			if !runner.queue.awaitRoom(ctx) {
 				return

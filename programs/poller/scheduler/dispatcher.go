@@ -190,6 +190,7 @@ func (d *dispatcher) applyMessage(message *agentlessv1.Orders) {
 		}
 	}
 
+	// GetNoted means that the node has written the last batch to disk.
 	if message.GetNoted() && d.unconfirmed != nil {
 		d.unconfirmed.refused = message.GetRefused()
 		close(d.unconfirmed.written)
@@ -239,6 +240,7 @@ func (d *dispatcher) sendLoop(ctx context.Context, send func(*agentlessv1.Steps)
 // open the sources that have orders, even if another poller holds those sources.
 func (d *dispatcher) dispatchLoop(ctx context.Context) {
 	for ctx.Err() == nil {
+		// Find the device set that is ready for each source.
 		setBySource := map[string]readySet{}
 		d.readySets.Range(func(_, value any) bool {
 			if runner := value.(readySet); !runner.isStopped() {
@@ -247,6 +249,7 @@ func (d *dispatcher) dispatchLoop(ctx context.Context) {
 			return true
 		})
 
+		// Take the waiting orders, and note which sources still have unfinished orders.
 		d.mu.Lock()
 		waiting := d.waiting
 		d.waiting = nil
@@ -265,12 +268,14 @@ func (d *dispatcher) dispatchLoop(ctx context.Context) {
 		d.mu.Unlock()
 		d.updateOpenSources(sourceLinger)
 
+		// Start as many orders as the quota allows, and put the others back.
 		quota := maxConcurrentOrders
 		waiting = slices.DeleteFunc(waiting, func(o *order) bool { return d.tryStartOrder(ctx, o, setBySource[o.sourceID()], &quota) })
 		d.mu.Lock()
 		d.waiting = append(waiting, d.waiting...)
 		d.mu.Unlock()
 
+		// If the quota is used up, new orders must not bring the next round forward.
 		switch {
 		case quota == 0:
 			retry.Pause(ctx, dispatchInterval)
@@ -281,6 +286,7 @@ func (d *dispatcher) dispatchLoop(ctx context.Context) {
 		}
 	}
 
+	// The stream has ended, so release the sources and interrupt the orders that are under way.
 	d.updateOpenSources(0)
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -370,6 +376,7 @@ func (d *dispatcher) tryStartOrder(ctx context.Context, o *order, runner readySe
 		}
 	}
 
+	// End the order, let it wait, or pass it to the kind.
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
@@ -466,6 +473,8 @@ func (runner readySet) findDevice(o *order) (key, reason string, failed bool) {
 		return key, "", false
 	case runner.lastPoll.GetState() != agentlessv1.PollState_POLL_STATE_ONLINE:
 		return "", cmp.Or(runner.lastPoll.GetReason(), "the source is not online"), false
+	// A kind that listens may still hear from the device, so the order keeps waiting, unless it is
+	// only to forget the device.
 	case listens && o.group.GetAction() != "forget":
 		return "", "the poller has not heard of the device", false
 	}
@@ -490,6 +499,7 @@ func (runner readySet) verifyOrder(o *order, key string, sending bool) (firmware
 	if len(p.GetEvents()) > 0 && runner.shouldReport(key) {
 		runner.queue.Add(&agentlessv1.Poll{Device: p.GetDevice(), Events: p.GetEvents()}, 0)
 	}
+	// The inventory is missing only if the kind has panicked.
 	if p.GetInventory() == nil {
 		return "", "a fault in warren ended the attempt; the poller's log has the details"
 	}

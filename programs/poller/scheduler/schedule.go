@@ -97,6 +97,7 @@ func (s *schedule) pollAndReschedule(ctx context.Context) {
 	}
 
 	p := s.device.pollOnce(ctx)
+	// Only the test of a source shows findings.
 	p.Findings = nil
 	s.device.lastInventory.dropIfUnchanged(p, s.queue.Losses())
 

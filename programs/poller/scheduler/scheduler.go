@@ -81,6 +81,8 @@ func (s *Scheduler) Run(ctx context.Context) error {
 		wait := time.Duration(0)
 		for _, task := range work.GetTasks() {
 			id := task.GetSource().GetId()
+			// A source is opened only if this poller holds the lease to poll it, or has orders for
+			// it.
 			if _, hasOrders := s.sourcesWithOrders.Load(id); !task.GetHeld() && !hasOrders {
 				continue
 			}
