@@ -55,7 +55,12 @@ type Provider interface {
 	Release(ctx context.Context)
 }
 
-// Account implements kind.DeviceSet on top of a Provider.
+// Account implements kind.DeviceSet on top of a Provider. It remembers the provider's virtual
+// machines, called instances, from one poll to the next, so that it can report which have appeared,
+// changed or vanished.
+//
+// An instance is recalled when the scheduler passes in the controllers' record of it, which an
+// earlier poller may have reported.
 type Account struct {
 	provider Provider
 	devices  *kind.Devices
@@ -143,6 +148,8 @@ func (a *Account) Poll(ctx context.Context, r *kind.Reading) error {
 	defer release()
 
 	list, err := a.provider.List(ctx, r)
+	// If the provider throttles the call, the last list stays valid for a while, and the poll does
+	// not fail.
 	inGrace := !a.throttled || time.Since(a.listedAt) < throttleGrace
 	if IsThrottled(err) && !a.listedAt.IsZero() && inGrace {
 		a.throttled = true
@@ -208,6 +215,8 @@ func (a *Account) applyList(list []Instance, hasListedBefore bool, r *kind.Readi
 			continue
 		}
 		if e == nil {
+			// A new instance is left out if it is terminated already, or if the device set has no
+			// room for it.
 			if instance.State == Terminated {
 				continue
 			}
@@ -268,6 +277,7 @@ func (a *Account) applyList(list []Instance, hasListedBefore bool, r *kind.Readi
 func (e *entry) update(instance Instance) bool {
 	current := instance.toInventory()
 	previous := e.inventory
+	// Tags are nil if they could not be read, so the previous tags are kept.
 	if instance.Tags == nil {
 		current.Vm.Tags = previous.GetVm().GetTags()
 	}
@@ -275,6 +285,7 @@ func (e *entry) update(instance Instance) bool {
 		e.values = nil
 	}
 
+	// A state that should pass, such as starting, becomes a fault if it lasts too long.
 	if transitional := instance.transitionalState(); transitional != e.transitional {
 		e.transitional = transitional
 		e.transitionalSince = time.Now()
@@ -286,6 +297,8 @@ func (e *entry) update(instance Instance) bool {
 
 	name := kind.Text(cmp.Or(instance.Name, e.name, instance.Key))
 	fault := kind.Text(instance.Fault)
+	// The instance has appeared if this poller lists it for the first time, or again after it was
+	// missing.
 	appeared := e.ref == "" || !e.missingSince.IsZero()
 	changed := appeared || name != e.name || fault != e.fault || instance.Warning != e.warning || !proto.Equal(previous, current)
 	if e.endsInterruptedResize(instance.State) {
@@ -408,6 +421,8 @@ func (a *Account) Recall(known *agentlessv1.KnownDevice) {
 
 	inv := known.GetInventory()
 	key := inv.GetOrigin().GetKey()
+	// The controllers say that the instance is gone. It is forgotten unless the provider's last
+	// list has it.
 	if known.GetGone() {
 		if e := a.entries[key]; e != nil && (e.ref == "" || !e.missingSince.IsZero()) {
 			delete(a.entries, key)
@@ -418,6 +433,8 @@ func (a *Account) Recall(known *agentlessv1.KnownDevice) {
 
 	a.rekeyMistakenCopy(inv)
 	switch e := a.entries[key]; {
+	// This poller has not listed the instance. It starts from the controllers' record if the device
+	// set has room.
 	case e == nil:
 		if a.devices.MarkChanged(key, kind.NoChange) {
 			a.entries[key] = &entry{name: inv.GetOrigin().GetName(), hasHistory: true, inventory: proto.CloneOf(&fleetv1.Inventory{

@@ -72,6 +72,8 @@ func (a *Account) assignKeys(list []Instance) {
 		return
 	}
 
+	// Find the key that each Ref has had so far. If several entries have the same Ref, one that is
+	// still listed wins.
 	previousKeyByRef := make(map[string]string, len(a.entries))
 	for key, e := range a.entries {
 		if previousKeyByRef[e.storedRef()] == "" || e.missingSince.IsZero() {
@@ -84,8 +86,10 @@ func (a *Account) assignKeys(list []Instance) {
 	// First, machines that are known keep their keys.
 	for _, instance := range list {
 		switch copyEntry := a.entries[instance.Ref]; {
+		// The machine is a known copy, which is stored under its Ref.
 		case copyEntry != nil && copyEntry.identity().isSame(instance.identity()):
 			keyByRef[instance.Ref] = instance.Ref
+		// The machine is the known owner of the key that the provider gives it.
 		case a.entries[instance.Key].storedRef() == instance.Ref:
 			keyByRef[instance.Ref] = instance.Key
 		case instance.Key == instance.Ref: // the provider cannot read the machine's key at the moment

@@ -54,10 +54,12 @@ type Machine interface {
 // the provider has no tasks.
 type Task func(context.Context) (finished bool, _ error)
 
-// order is the state of a kind.Order that is being carried out.
+// order is the state of a kind.Order that is being carried out. The embedded field Sent means that
+// the command may have been sent before the poller restarted.
 type order struct {
 	*Account
 	kind.Order
+	// ref is the reference by which the provider's calls name the machine.
 	ref string
 	// expected is the machine's identity as of the last poll before the order. The scheduler has
 	// checked its name against the signed job.
@@ -172,6 +174,8 @@ func (o *order) sendCommand(ctx context.Context, command func() (Task, error)) (
 		}
 		isRetry = true
 
+		// Before the order's first command, write to disk that a command may have been sent. If the
+		// provider refuses that first command, the record is taken back.
 		isFirstCommand := !o.commandSent
 		if isFirstCommand {
 			if err := o.Record(ctx, true); err != nil {
@@ -260,6 +264,8 @@ func (o *order) switchPower(ctx context.Context, action string) (string, error) 
 	if action == Off || action == Shutdown {
 		goal = Stopped
 	}
+	// Send nothing if the machine has reached the goal already, or if its state does not allow the
+	// action.
 	switch state := o.current.State; {
 	case action == Reset && o.Sent:
 		return "", fmt.Errorf("the poller was restarted, so the reboot may or may not have been carried out; the machine is %s", state)
@@ -280,6 +286,7 @@ func (o *order) switchPower(ctx context.Context, action string) (string, error) 
 		return "", err
 	}
 
+	// Wait for the goal, but give up on a machine that begins to start and then stops again.
 	wasStarting := false
 	err = o.awaitState(ctx, task, goal, func() bool {
 		wasStarting = wasStarting || o.current.State == Starting

@@ -55,6 +55,8 @@ func (o *order) changeSize(ctx context.Context) (string, error) {
 		// resize.
 		return "", fmt.Errorf("the poller was restarted during the resize, and the machine is %s with the size %s; warren wake starts it, and a new job resizes it", state, before)
 	case before.satisfies(want):
+		// The resize that began before the poller restarted has succeeded, so it no longer counts
+		// as interrupted.
 		if o.Sent && mayStop {
 			o.recordResize(o.Key, resizeFinished)
 		}
@@ -118,6 +120,8 @@ func (o *order) resizeWithRestart(ctx context.Context, want Size) error {
 		}
 	}
 	if err != nil {
+		// The resize does not count as interrupted if no shutdown was sent, or if another machine
+		// has taken this one's place.
 		if !o.commandSent || errors.Is(err, errReplaced) {
 			outcome = resizeFinished
 		}
@@ -146,6 +150,7 @@ func (o *order) resizeWithRestart(ctx context.Context, want Size) error {
 	_, err = o.switchPower(detached, On)
 	startFailed := err != nil && !errors.Is(err, errUnconfirmed)
 	if startFailed && resizeErr == nil && o.current.State == Stopped {
+		// A cloud's size is requested by its type alone.
 		if before.Type != "" {
 			before = Size{Type: before.Type}
 		}

@@ -47,6 +47,8 @@ func ParseXML(document []byte) *Element {
 		case xml.StartElement:
 			e := &Element{Name: t.Name.Local}
 			for _, a := range t.Attr {
+				// An attribute "type" without a namespace takes precedence over one with a
+				// namespace.
 				if a.Name.Local == "type" && (e.Type == "" || a.Name.Space == "") {
 					e.Type = a.Value
 				}
