@@ -35,8 +35,11 @@ type broker struct {
 	firstAttemptDone chan struct{}
 
 	// mu guards the following fields.
-	mu   sync.Mutex
-	hub  *dialect.Hub
+	mu sync.Mutex
+	// hub holds the table of sensors, which all dialects share. A dialect is one convention for
+	// topics and payloads, such as Tasmota's.
+	hub *dialect.Hub
+	// flat is the dialect of sensors that send plain JSON on the topics that --topic gives.
 	flat *dialect.Flat
 	// discoveryDialects are the dialects that find their sensors by themselves. Only flat does not.
 	discoveryDialects []dialect.Dialect
@@ -148,6 +151,7 @@ func (b *broker) Poll(ctx context.Context, r *kind.Reading) error {
 		r.AddFinding("Subscriptions that the broker refuses: %d, such as %.80q. Let the user read them, or choose dialects with --dialect.", b.refusedFilters.Count, b.refusedFilters.LastTopic)
 	}
 
+	// Each reason for ignoring messages is a finding of every poll, but an event only once.
 	for _, reason := range slices.Sorted(maps.Keys(b.hub.Ignored)) {
 		ignored := b.hub.Ignored[reason]
 		r.AddFinding("Ignored %d times, last on %.60q: a message that %s.", ignored.Count, ignored.LastTopic, reason)

@@ -96,6 +96,7 @@ func (b *broker) runConnection(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return c.Run(ctx, b) })
 	g.Go(func() error { return b.runRounds(ctx, c) })
+	// Once a second, mark the sensors that have fallen silent and expire old values.
 	g.Go(func() error {
 		for retry.Pause(ctx, time.Second) {
 			b.mu.Lock()
@@ -113,6 +114,8 @@ func (b *broker) connect(ctx context.Context) (*client.Client, error) {
 	forcedVersion := b.source.Option("mqtt-version")
 	if forcedVersion != "3.1.1" {
 		c, reached, err := b.connectWithVersion(ctx, client.Version5)
+		// Version 3.1.1 is tried next only if the broker was reached, the source sets no version,
+		// and the failure was not a refused login.
 		if err == nil || !reached || forcedVersion != "" || errors.Is(err, client.ErrLogin) {
 			return c, err
 		}
@@ -185,8 +188,9 @@ func (b *broker) startDialects() {
 }
 
 // runRounds sends the subscriptions and questions that the dialects queue, one round at a time,
-// until the connection ends. Once per recheckInterval, it also subscribes again to the filters
-// whose retained messages were incomplete.
+// until the connection ends. A question is a message that asks a device for its description or
+// status. Once per recheckInterval, runRounds also subscribes again to the filters whose retained
+// messages were incomplete.
 func (b *broker) runRounds(ctx context.Context, c *client.Client) error {
 	recheck := time.NewTicker(recheckInterval)
 	defer recheck.Stop()

@@ -187,6 +187,8 @@ func narrowerFilters(filter string, topics []string) []string {
 		}
 	}
 
+	// Drop the filters that match only a few topics, and those that match all topics and so narrow
+	// nothing.
 	maps.DeleteFunc(counts, func(_ string, n int) bool { return n < crowdedThreshold || n == len(topics) })
 	return slices.Sorted(maps.Keys(counts))
 }

@@ -65,6 +65,8 @@ func (so *settingsOrder) run(ctx context.Context) (string, error) {
 			return "", fmt.Errorf("nothing was sent, since %w", so.waitReason)
 		case err != nil:
 			return "", err
+		// order.Sent means that the settings may have been sent before the poller restarted. They
+		// are not sent again.
 		case so.order.Sent && so.allReported:
 			return "The sensor reports these settings.", nil
 		case so.order.Sent:
@@ -81,6 +83,8 @@ func (so *settingsOrder) run(ctx context.Context) (string, error) {
 			return summary, err
 		}
 
+		// The connection ended before anything was sent. Take the record back, and wait for the
+		// next connection.
 		if err := recordSent(ctx, so.order, false); err != nil {
 			return "", err
 		}
@@ -109,6 +113,8 @@ func (so *settingsOrder) prepareCommand(s *sensor.Sensor) (bool, error) {
 		}
 		so.conn = so.client
 		so.waitReason = err
+		// ErrUndiscovered means that the sensor's description has not arrived yet, so the order
+		// waits. Any other error ends the order.
 		if err != nil && !errors.Is(err, dialect.ErrUndiscovered) {
 			return false, err
 		}

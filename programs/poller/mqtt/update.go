@@ -76,6 +76,8 @@ func (u *updateOrder) runSteps(ctx context.Context) (string, error) {
 	for {
 		err := u.checkReady(ctx, &u.order, u.chooseNextStep)
 		switch {
+		// The job has ended while the update was waiting, or just before the command was to be
+		// sent.
 		case errors.Is(err, errWaitEnded), err == nil && u.step == stepSend && ctx.Err() != nil:
 			return "", fmt.Errorf("the sensor has not reported version %s: %s; %s", u.version, u.waitReason, u.lastVersionText)
 		case err != nil:
@@ -108,6 +110,7 @@ func (u *updateOrder) chooseNextStep(s *sensor.Sensor) (bool, error) {
 		return true, nil
 	}
 
+	// Reserve the sensor, unless an order has reserved it already.
 	if s.Update == nil {
 		s.Update = &sensor.Update{}
 		u.heldSensor = s
@@ -124,6 +127,8 @@ func (u *updateOrder) chooseNextStep(s *sensor.Sensor) (bool, error) {
 	case s.Update.Outcome == sensor.Missed:
 		u.step = stepRecordMissed
 		u.waitReason = fmt.Sprintf("the command has not reached it (%s), and it has not been heard since", kind.Text(s.Update.Detail))
+		// If the sensor has been heard since it missed the command, the next attempt need not wait
+		// for another message.
 		if s.Update.HeardSinceMissed {
 			u.missedAt = time.Time{}
 		} else {
@@ -146,6 +151,7 @@ func (u *updateOrder) prepareCommand(s *sensor.Sensor) (bool, error) {
 		return false, err
 	}
 	command, err := d.Update(s, u.version, u.url)
+	// If the sensor's dialect has no update command, use the one that --update-topic gives.
 	if errors.Is(err, dialect.ErrNoUpdate) {
 		command, err = u.flat.Update(s, u.version, u.url)
 	}
