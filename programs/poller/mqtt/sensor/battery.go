@@ -39,6 +39,7 @@ func (v *trackedValue) updateBattery(declared Battery) {
 	switch {
 	case declared != ChargeOrVolts:
 		v.battery = declared
+	// Only a number can show whether the value is a charge or a voltage.
 	case v.Kind != Number:
 	case v.Number >= maxCellVolts:
 		v.battery = Charge
@@ -78,6 +79,7 @@ func (s *Sensor) addBatterySeries(r *kind.Reading) {
 		}
 	}
 
+	// emptiest is still infinite if no battery reports a percentage.
 	if emptiest <= 100 {
 		r.Add(series.Battery, emptiest/100)
 	}

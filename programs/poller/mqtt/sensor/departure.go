@@ -89,6 +89,8 @@ func (s *Sensor) addReturnEvent() {
 func (t *Table) recallDeparted(key string, record *fleetv1.Sensor) {
 	s := cmp.Or(t.sensors[key], t.departed[key])
 	switch {
+	// This poller has never known the sensor, so it only keeps the desired settings in case the
+	// sensor returns.
 	case s == nil:
 		s = &Sensor{table: t, key: strings.Clone(key)}
 		t.moveToDeparted(s)

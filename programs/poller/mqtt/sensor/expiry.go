@@ -76,6 +76,8 @@ func (s *Sensor) renewValue(v *trackedValue, traits ValueTraits, now unixSeconds
 func (s *Sensor) EndReport(completeness Completeness, covers func(name string) bool) {
 	for i := range s.values {
 		v := &s.values[i]
+		// Skip the values that have expired already, and those that the message could not have
+		// contained.
 		if v.validUntil == 0 || (covers != nil && !covers(v.name)) {
 			continue
 		}

@@ -72,6 +72,8 @@ func (h *history) addSample(name string, sample, previous float64, now unixSecon
 	}
 
 	wasUnusual := h.unusualSince != 0
+	// An outlier makes the value unusual, unless that has happened too often this week. If the
+	// value stays unusual for newLevelAfter, the outlier counts as usual.
 	if h.isOutlier(sample, now) {
 		if !wasUnusual && h.episodes < maxEpisodes {
 			h.unusualSince = now

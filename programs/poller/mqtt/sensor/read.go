@@ -51,6 +51,7 @@ func (s *Sensor) fillInventory(inv *fleetv1.Inventory) {
 	inv.Area = published(Area)
 	inv.Hardware = &fleetv1.Hardware{Vendor: published(Vendor), Model: published(Model), Serial: published(Serial), Firmware: published(Firmware)}
 	inv.Sensor = &fleetv1.Sensor{Dialect: s.dialect, SilentAfter: uint32((s.silenceLimit() + time.Second - 1) / time.Second)}
+	// The offered firmware is shown only if the sensor does not run it already.
 	if !s.RunsVersion(published(OfferedFirmware)) {
 		inv.Sensor.AvailableFirmware = published(OfferedFirmware)
 	}
@@ -69,11 +70,11 @@ func (s *Sensor) fillInventory(inv *fleetv1.Inventory) {
 			reported = inv.GetArea()
 			inv.Area = cmp.Or(set.desired, inv.GetArea())
 		}
-		listed := &fleetv1.Setting{Name: set.name, Desired: set.desired, Asked: set.desiredAtMs, Drifted: set.drifted}
+		inventorySetting := &fleetv1.Setting{Name: set.name, Desired: set.desired, Asked: set.desiredAtMs, Drifted: set.drifted}
 		if reported != "" {
-			listed.Reported = &reported
+			inventorySetting.Reported = &reported
 		}
-		inv.Sensor.Settings = append(inv.Sensor.Settings, listed)
+		inv.Sensor.Settings = append(inv.Sensor.Settings, inventorySetting)
 	}
 
 	for i := range s.values {
@@ -102,6 +103,7 @@ func (s *Sensor) addSeries(r *kind.Reading) {
 			continue
 		}
 		r.Add(series.SensorValue, v.Number, "name", v.name)
+		// Only a number that is unusual, or has been unusual this week, has a series for that flag.
 		if h := &v.history; v.Kind == Number && (h.unusualSince != 0 || h.episodes > 0) {
 			r.AddBool(series.SensorUnusual, h.unusualSince != 0, "name", v.name)
 		}
@@ -111,6 +113,8 @@ func (s *Sensor) addSeries(r *kind.Reading) {
 	s.addProblems(r)
 
 	for _, set := range s.settings {
+		// Only a setting that somebody has set can drift. The area cannot, since it is never sent
+		// to the sensor.
 		if set.desiredAtMs == 0 || set.name == source.AreaSetting {
 			continue
 		}

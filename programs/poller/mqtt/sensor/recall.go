@@ -25,6 +25,7 @@ func (t *Table) Recall(known *agentlessv1.KnownDevice) {
 	}
 	if known.GetGone() {
 		delete(t.departed, key)
+		// A removed sensor stays listed only if this poller has had a live message about it.
 		if s == nil {
 			t.markRemoved(key)
 		} else if !s.seenLive {
@@ -101,6 +102,9 @@ func (s *Sensor) correctChangeEvents(f *fact, eventKind, subject, recalledValue 
 // recallSetting merges a controller's record of a setting. Of two desired values, the one that was
 // set later wins.
 func (s *Sensor) recallSetting(known *fleetv1.Setting) {
+	// The record's field Asked is when a person set the desired value, in Unix milliseconds, or 0
+	// if nobody has. A setting that the table lacks is added if somebody has set it, or if no
+	// dialect has described the sensor yet.
 	set := s.findSetting(known.GetName())
 	if set == nil && (known.GetAsked() != 0 || !s.claimed) {
 		set = s.findOrAddSetting(known.GetName(), 2*maxSettings)
@@ -109,6 +113,8 @@ func (s *Sensor) recallSetting(known *fleetv1.Setting) {
 		return
 	}
 
+	// The record shows source.SecretValue in place of a password. It makes the setting secret
+	// unless the sensor has declared the setting itself.
 	if known.GetReported() == source.SecretValue && set.control == nil {
 		s.makeSecret(set)
 	}
@@ -135,6 +141,7 @@ func (s *Sensor) recallSetting(known *fleetv1.Setting) {
 		s.notifyChanged()
 	}
 
+	// Merge the value that the sensor has reported, according to the record.
 	if reported := kind.Text(known.GetReported()); reported != "" && reported != source.SecretValue && set.name != source.AreaSetting {
 		if set.isSameValue(reported, set.reported.published) {
 			reported = set.reported.published

@@ -21,10 +21,6 @@ const (
 // A regular sensor may miss three reports, or pause a little longer than its second longest pause.
 // A single outage therefore does not raise the limit, but sleeping every night does. Any other
 // sensor is observed for a day, and may then be silent for three times its longest pause.
-//
-// A regular sensor may miss three reports, or pause a little longer than it has done twice. One
-// outage thus teaches nothing, but sleeping each night does. Any other sensor is watched for a day,
-// and may then be silent for three times its longest pause.
 type rhythm struct {
 	// limit is the learnt silence limit, or 0 while none has been learnt.
 	limit      time.Duration
@@ -54,6 +50,7 @@ type pause struct {
 // are about. So if hasBoolean is true, the sensor has to be regular for a whole day.
 func (r *rhythm) recordMessage(now time.Time, noneMissed, hasBoolean bool) {
 	gap := now.Sub(r.lastReport)
+	// A gap teaches nothing if this is the first message, or if a message may have been missed.
 	if !noneMissed || r.lastReport.IsZero() {
 		r.lastReport = now
 		return
@@ -88,6 +85,8 @@ func (r *rhythm) recordMessage(now time.Time, noneMissed, hasBoolean bool) {
 	switch {
 	case r.period > 0:
 		r.setLimit(max(4*r.period, r.longestPauses[1].length*3/2))
+	// An irregular sensor gets a limit after a day, or sooner if one gap shows that the default
+	// limit is too short.
 	case r.observed >= defaultSilenceLimit || 3*gap > defaultSilenceLimit:
 		r.setLimit(3 * r.longestPauses[0].length)
 	}

@@ -137,6 +137,8 @@ func (s *Sensor) findOrAddSetting(name string, limit int) *setting {
 // DeclareSetting makes a setting writable, and adds it if it is new. c describes the values that
 // the setting accepts.
 func (s *Sensor) DeclareSetting(name string, c *Control) {
+	// The name source.AreaSetting is reserved for the area that people give a sensor, which is
+	// never sent to it.
 	if name == source.AreaSetting {
 		return
 	}
@@ -235,6 +237,8 @@ func (s *Sensor) SetDesired(name, desired string) error {
 		return fmt.Errorf("%.60q cannot be the name of a setting, or the sensor has %d settings already", name, 2*maxSettings)
 	}
 
+	// A setting that the sensor has not declared is secret if its name suggests a password, unless
+	// its value is a boolean.
 	if set.control == nil && IsSecretName(name) && Parse(desired).Kind != Boolean {
 		s.makeSecret(set)
 	}

@@ -186,6 +186,7 @@ type ValueTraits struct {
 func (s *Sensor) ReportValue(name string, v Value, live bool, traits ValueTraits) {
 	isSetting := s.ReportSetting(name, v, live)
 	tracked := s.findValue(name)
+	// A password or a PIN code is not kept as a value.
 	if (v.Kind == Number || v.Kind == Text) && IsSecretName(name) {
 		return
 	}
@@ -193,6 +194,7 @@ func (s *Sensor) ReportValue(name string, v Value, live bool, traits ValueTraits
 	if tracked == nil && v.Kind != None {
 		tracked = s.addValue(name, v.isSeries(), traits.Battery != NoBattery)
 	}
+	// A retained value must not replace one that has been reported live.
 	if tracked == nil || (!live && tracked.reportedAt != 0) {
 		return
 	}
@@ -212,6 +214,7 @@ func (s *Sensor) ReportValue(name string, v Value, live bool, traits ValueTraits
 		return
 	}
 
+	// Only a live value affects the history, the expiry and the state of the battery.
 	now := toUnixSeconds(time.Now())
 	if tracked.reportedAt == 0 {
 		tracked.history.resumeFrom(s.usualRanges, name, now)
