@@ -282,9 +282,8 @@ func (h host) awaitOutcome(ctx context.Context, c job.Call, trialID string) erro
 		c.Changed(&jobv1.Change{Kind: "version", Subject: "warren", Before: t.From, After: t.To})
 	}
 
-	// t.Why says what went wrong. t.Since says what went wrong with the old version after a
-	// rollback, if anything did. The last three phases mean that the watcher has not finished the
-	// trial.
+	// t.Why is the reason for a failure. t.Since is a problem that the old version has shown since
+	// the rollback, if any. The last three phases mean that the watcher has not finished the trial.
 	switch t.Phase {
 	case updated:
 		fmt.Fprintf(c.Stdout, "warren was updated to %s.\n", t.To)

@@ -54,6 +54,7 @@ func Upload(ctx context.Context, client jobv1connect.PackageServiceClient, contr
 		}
 
 		switch stored := r.GetStored(); {
+		// The answer must lie within the package and, if data was sent, show progress.
 		case stored < 0 || stored > p.Size || len(req.GetData()) > 0 && stored <= req.GetOffset():
 			return errors.New("the controller did not keep what it was sent")
 		case stored == p.Size:

@@ -64,5 +64,7 @@ func SameVersion(described, version string) bool {
 	if form := PackageForm(described); form != "" {
 		return form == version
 	}
+	// A build without a tag is described by its commit hash, perhaps followed by "-dirty". Its
+	// package's version ends with the same.
 	return described != "" && strings.HasPrefix(version, "0.0.0+") && strings.HasSuffix(version, ".g"+strings.Replace(described, "-", ".", 1))
 }

@@ -18,6 +18,8 @@ func RunHelper(args []string, connect Connect) (code int, isWatcher bool) {
 	if len(args) != 2 || args[1] != watcherArg {
 		return 0, false
 	}
+	// The watcher is a copy of the program with this suffix. The installed program must not act as
+	// one.
 	if !strings.HasSuffix(args[0], ".watcher") {
 		fmt.Fprintf(os.Stderr, "warren: %s is only for an update to run\n", watcherArg)
 		return 2, true
@@ -54,6 +56,8 @@ func (h host) finishTrial(ctx context.Context) (trial, error) {
 		if err != nil {
 			t.Phase, t.Why = unrecorded, err.Error()
 		}
+		// If the watcher was told to stop, the saved phase stays at passed, so that its next run
+		// records the package.
 		if err != nil && ctx.Err() != nil {
 			return t, ctx.Err()
 		}
@@ -94,6 +98,7 @@ func (h host) tryOrRollBack(ctx context.Context, t *trial) error {
 		return fmt.Errorf("roll back: %w", err)
 	}
 	t.Phase, t.Why = rolledBack, failure.Error()
+	// Check the old version too. If it is also unhealthy, the new version may not be at fault.
 	if err := h.awaitHealthy(ctx, *t, oldNode, 0); err != nil && ctx.Err() == nil {
 		t.Since = err.Error()
 	}
@@ -162,6 +167,8 @@ func (h host) awaitHealthy(ctx context.Context, t trial, nodeStatus monitor, ste
 			r.Restarted = true
 		}
 
+		// r.Problem is empty only if the node runs, answers, and is as healthy as before. r.Silent
+		// means that it did not answer.
 		current, err := queryHealth(ctx, node)
 		r.Problem = "did not start and answer"
 		r.Silent = err != nil
@@ -202,6 +209,7 @@ func (h host) recordPackage(ctx context.Context, t trial) error {
 		formatDeb: h.allowPackageScripts("dpkg", "--force-confold", "--install", t.Package),
 		formatRPM: {"rpm", "--upgrade", "--oldpackage", "--replacepkgs", "--nosignature", t.Package},
 	}[t.Format]
+	// No package manager has installed the program, so there is nothing to record.
 	if argv == nil {
 		return nil
 	}
