@@ -17,6 +17,7 @@ import (
 // invite's ID and expiry date in values, which holds the loan's new fields. The secret link goes
 // only into the response.
 func (q request) createInvite(ctx context.Context, loan *book.Row, tags []string, req *registerv1.LoanStepRequest, values map[string]string, response *registerv1.LoanStepResponse) error {
+	// Clear the invite of an earlier shipment, even if this shipment gets none.
 	values["invite"] = ""
 	values["invite_ends"] = ""
 	if req.GetNoInvite() {

@@ -131,6 +131,8 @@ func setOutcome(steps []*registerv1.LostStep, outcome, detail string) {
 // applyResult sets the outcomes of steps from the job's result. A step counts as done only if the
 // machine has reported the corresponding change.
 func applyResult(steps []*registerv1.LostStep, result *jobv1.Result) {
+	// A step that the machine has not reported is not done if the job has exited or never ran.
+	// Otherwise it may still happen, so its outcome is unknown.
 	neverRan := []jobv1.State{jobv1.State_STATE_OFFLINE, jobv1.State_STATE_DENIED, jobv1.State_STATE_SKIPPED}
 	if result.Exit != nil || slices.Contains(neverRan, result.GetState()) {
 		setOutcome(steps, outcomeNotDone, result.GetReason())

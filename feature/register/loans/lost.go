@@ -68,6 +68,8 @@ func (s service) Lost(ctx context.Context, req *registerv1.LostRequest) (*regist
 	if err := l.checkPreconditions(ctx); err != nil {
 		return nil, err
 	}
+	// The request repeats the ID of the device that its dry run has shown, so that a name cannot
+	// lead to another machine meanwhile.
 	if !l.dryRun && req.GetDevice() != l.response.GetDevice() {
 		return nil, fault.New(fault.Conflict, "%.100q now stands for another device than the one that was shown, so nothing was done", req.GetName()).Try("again")
 	}
@@ -116,6 +118,7 @@ func (s service) findLostMachine(ctx context.Context, req *registerv1.LostReques
 // that name takes precedence over a component, because anybody who may write rows can point a
 // component at any device.
 func (l *lostMachine) resolveName(ctx context.Context, name string) error {
+	// Shown returns the trust log, which lists the members of the mesh.
 	log := l.register.Host.Machine.Shown()
 	visible := l.register.Host.Caller.Visible(ctx)
 	inScope := func(d trust.Device) bool {
@@ -140,6 +143,8 @@ func (l *lostMachine) resolveName(ctx context.Context, name string) error {
 		return cmp.Or(l.registerErr, err)
 	}
 
+	// The name is a component's. Use the device that it stands for only if both belong to the same
+	// customer.
 	l.component = component
 	l.device = nil
 	id, _ := identity.ParseNodeID(cmp.Or(component.Facts.GetDevice(), component.Get("device")))
@@ -188,6 +193,8 @@ func (l *lostMachine) checkPreconditions(ctx context.Context) error {
 		return err
 	}
 
+	// A machine that is no member can only be marked as lost, which needs a component that the
+	// caller may write.
 	switch d := l.device; {
 	case !l.isMember() && l.component != nil:
 		return store.CheckMayWrite(l.Rights, l.component.Customer)

@@ -130,6 +130,7 @@ func (q request) takeStep(ctx context.Context, t transition, req *registerv1.Loa
 	}
 
 	response := &registerv1.LoanStepResponse{Freshness: q.Freshness}
+	// An approval chooses the component, and a shipment creates the invite.
 	component := q.lentComponent(loan)
 	switch t.to {
 	case loanApproved:
@@ -147,6 +148,7 @@ func (q request) takeStep(ctx context.Context, t transition, req *registerv1.Loa
 		}
 	}
 
+	// Write the loan and its component together.
 	loanEdit := loan.Set(values)
 	edits := []book.Edit{loanEdit}
 	if component != nil {

@@ -30,27 +30,27 @@ func (s service) WhatIf(ctx context.Context, req *registerv1.WhatIfRequest) (*re
 	response.Unmatched = q.ruleMessages(staff.unmatchedRules(q.Book, q.scope))
 	response.Freshness = q.Freshness
 
-	missing := census.lackingByCustomer
-	if len(missing) > 1 && req.GetPeople() != 0 {
+	missingByCustomer := census.lackingByCustomer
+	if len(missingByCustomer) > 1 && req.GetPeople() != 0 {
 		return nil, fault.New(fault.Invalid, "the people belong to several customers, each with a stock of its own").
 			Try(`--customer with a code, or with "-" for your own firm`).Because("several-customers")
 	}
 	// With a single customer, the request may ask about fewer or more people than the register
 	// lists. The extra people, called unlisted, need a laptop unless the rules give them none.
-	if len(missing) <= 1 {
+	if len(missingByCustomer) <= 1 {
 		customer := q.scope.Customer
-		for onlyCustomer := range missing {
+		for onlyCustomer := range missingByCustomer {
 			customer = onlyCustomer
 		}
 		if staff.isEligible(unlistedPerson(customer, req)) == no {
 			response.Ineligible += response.GetUnlisted()
 			response.Unlisted = 0
 		}
-		missing[customer] = response.GetLacking() + response.GetUnlisted()
+		missingByCustomer[customer] = response.GetLacking() + response.GetUnlisted()
 	}
 
-	q.subtractStock(response, missing)
-	q.addPurchases(response, missing)
+	q.subtractStock(response, missingByCustomer)
+	q.addPurchases(response, missingByCustomer)
 	if req.GetFormat() != "" {
 		plan := hardwarePlan{Language: language, scope: q.scope, request: req, response: response, staff: staff, unequipped: census.unequipped}
 		response.Rendered, err = plan.buildDocument().Render(req.GetFormat(), language, q.register.Host.Machine.MeshName, time.Now())
@@ -58,17 +58,17 @@ func (s service) WhatIf(ctx context.Context, req *registerv1.WhatIfRequest) (*re
 	return response, err
 }
 
-// subtractStock subtracts the laptops in stock from missing, which maps a customer's code to the
-// number of missing laptops. It also counts the stock of those customers in the response.
-func (q request) subtractStock(response *registerv1.WhatIfResponse, missing map[string]uint32) {
+// subtractStock subtracts the laptops in stock from missingByCustomer, which maps a customer's code
+// to the number of missing laptops. It also counts the stock of those customers in the response.
+func (q request) subtractStock(response *registerv1.WhatIfResponse, missingByCustomer map[string]uint32) {
 	for _, component := range q.availableStock(q.scope) {
-		needed, ok := missing[component.Customer]
+		needed, ok := missingByCustomer[component.Customer]
 		if !ok {
 			continue
 		}
 		if laptop := isLaptop(component); laptop == yes {
 			response.Stock++
-			missing[component.Customer] = needed - min(needed, 1)
+			missingByCustomer[component.Customer] = needed - min(needed, 1)
 		} else if laptop == unknown {
 			response.UnknownStock++
 		}
@@ -144,6 +144,8 @@ func (c census) worstCase(atHome uint32) *registerv1.WhatIfResponse {
 		return n
 	}
 
+	// Fill the places at home with one kind of people after another, the greatest need first. Any
+	// places that remain go to people who are not in the register.
 	entitled := take(c.byLaptop[no] - c.undecided)
 	response.Undecided = take(c.undecided)
 	response.Lacking = entitled + response.GetUndecided()
