@@ -90,6 +90,7 @@ func (v *survey) buildDocument(r *registerv1.SavingsResponse) report.Document {
 
 		section := report.Section{Title: g.GetTitle(), Note: g.GetMethod(), Numeric: []int{1}, Heading: []string{"Name", savingHeading, evidenceHeading}}
 		withOneOff := slices.ContainsFunc(g.GetFindings(), func(f *registerv1.Saving) bool { return len(f.GetOneOff()) > 0 })
+		// Repeated commands have no cost, so their table shows the suggested command line instead.
 		if g.GetKind() == "job" {
 			section.Heading = []string{"Name", evidenceHeading, v.T("As a job", "Als Job")}
 			section.Numeric = nil

@@ -135,6 +135,8 @@ func (v *survey) findReplaceableDesktops() *group {
 			continue
 		}
 		days, known := holder.Number("remote_days")
+		// Skip a holder who has a laptop or no remote days. If only the remote days are unknown,
+		// the desktop is not judged.
 		if hasLaptop[holder] || days < 1 {
 			g.countNotJudgedIf(!known && !hasLaptop[holder])
 			continue

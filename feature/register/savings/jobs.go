@@ -71,6 +71,7 @@ func (v *survey) findRepeatedCommands(ctx context.Context) *group {
 
 		lookupsLeft := maxLookups
 		for _, cmd := range readable {
+			// With so few lookups left, the command could not be shown to be repeated.
 			if lookupsLeft < minRuns {
 				g.notJudged++
 				continue
@@ -101,6 +102,7 @@ func (v *survey) groupRuns(jobs []*jobv1.StoredJob) (commands []*repeatedCommand
 	mesh := log.Mesh()
 
 	for _, stored := range jobs {
+		// Skip a job that does not verify, belongs to another mesh, or has an unknown author.
 		header, err := job.OpenManifest(stored.GetSigned().GetManifest())
 		if err != nil || !bytes.Equal(header.GetMesh(), mesh[:]) {
 			continue
@@ -187,6 +189,7 @@ func (v *survey) suggestJob(ctx context.Context, c jobv1connect.JobStoreServiceC
 	if len(names) > maxMachinesInCommand {
 		names = []string{"SELECTOR"}
 	}
+	// A command that ran on at least half of the days is suggested as a daily job.
 	schedule := "weekly"
 	if 2*len(days) >= periodDays {
 		schedule = "daily"

@@ -97,6 +97,7 @@ func (v *survey) measureLoads(ctx context.Context) {
 
 			for i, result := range answer.GetResults() {
 				warnings = append(warnings, result.GetWarnings()...)
+				// The results are in the order of the expressions: CPU first, then memory.
 				isCPU := i == 0
 				for _, s := range result.GetSeries() {
 					m := v.byDevice[s.GetLabels()["node"]]
@@ -144,6 +145,7 @@ func (v *survey) findUnderused() (idle, oversized *group) {
 		100*oversizedP95, 100*oversizedPeak) + coverageNote}
 
 	for _, m := range v.machines {
+		// A computer that only the register knows has no device record, and so no readings.
 		if m.record == nil || m.isPrivate() {
 			continue
 		}

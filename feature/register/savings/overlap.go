@@ -63,6 +63,8 @@ func (v *survey) findOverlaps() *group {
 	// otherContracts counts, for each category, the contracts that are not products.
 	otherContracts := map[category]int{}
 	for r := range v.RowsIn(v.scope, "") {
+		// Consider only the contracts that the firm holds today, and the other rows that are
+		// products.
 		isContract := r.Table == book.Contracts
 		if isContract && !v.holdsContract(r) {
 			continue

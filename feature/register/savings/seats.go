@@ -236,6 +236,8 @@ func (v *survey) seatFindings(seatsByLicence map[*book.Row]*registerv1.LicenceSe
 		"More machines have the program than there are seats.", "Das Programm ist auf mehr Geräten installiert, als es Plätze gibt.")}
 
 	for licence, seats := range seatsByLicence {
+		// This licence is no finding. It is not judged if its counts are unknown (nil), or if
+		// machines with unknown programs could change the result.
 		if seats.GetUnused()+seats.GetOver() == 0 {
 			unused.countNotJudgedIf(seats.Unused == nil || seats.GetUsed() < seats.GetSeats())
 			tooFew.countNotJudgedIf(seats.Over == nil || seats.GetUnknownMachines() > 0)

@@ -130,6 +130,8 @@ func (v *survey) findMachines(ctx context.Context) {
 // leaves out the other devices in device sets, such as sensors. It sets v.controllerErr if some
 // devices or their inventories are missing.
 func (v *survey) searchDevices(ctx context.Context) []*fleetv1.SearchHit {
+	// WithoutMany leaves out the devices in device sets. NoInventory and NoAgentless, below, hold
+	// the reason why that part of an answer is missing.
 	devices, err := v.host.Devices.SearchAll(ctx, &fleetv1.SearchRequest{WithoutMany: true})
 	v.controllerErr = err
 	if devices.GetNoInventory() != "" {
@@ -158,6 +160,7 @@ func (v *survey) addDevice(device *machine) {
 	id := device.record.GetId()
 	row := v.ComponentOfDevice(id)
 	m := device
+	// GetMember returns the ID of the member that runs inside a virtual machine, if any.
 	if member := v.byDevice[device.record.GetAgentless().GetMember()]; member != nil && member.customer == device.customer {
 		m = member
 	} else if device.isMember() || isVM(device.record) || isComputer(row) {
