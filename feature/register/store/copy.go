@@ -139,6 +139,8 @@ func (c *localCopy) update(ctx context.Context) (staleErr error) {
 		saveErr = c.file.removeFolder()
 	}
 
+	// A machine without rights holds no rows. A controller reads its own replica. Any other machine
+	// starts from its file, and fetches the rest.
 	switch {
 	case owners.None():
 		snap = snapshot{}
@@ -196,6 +198,7 @@ func (c *localCopy) updateFromReplica(ctx context.Context, previous snapshot) (s
 	case isCurrent:
 		awaitsMembers := c.host.Restore != nil && c.host.Restore.AwaitsMembers()
 		return snapshot{rows: signed, position: replicaPosition, confirmed: time.Now(), awaitsMembers: awaitsMembers}, nil
+	// The replica is unconfirmed, but at least as new as the previous snapshot and the file.
 	case signed.Sequence() >= max(previous.sequence, c.file.sequence):
 		return snapshot{rows: signed, position: replicaPosition, confirmed: c.file.confirmed}, errNoQuorum
 	case previous.sequence < c.file.sequence:
@@ -211,6 +214,7 @@ func (c *localCopy) updateFromReplica(ctx context.Context, previous snapshot) (s
 // again, and returns previous unless all rows arrive. After a restore, all previous batches count
 // as lost until recoverLost has compared them with the new rows.
 func (c *localCopy) updateFromControllers(ctx context.Context, previous snapshot) (snapshot, error) {
+	// Do not wait for unreachable controllers if there is a confirmed copy to use instead.
 	if !c.hasWritten.Swap(false) && !c.host.Controllers.Reachable() && !previous.confirmed.IsZero() {
 		return previous, errors.New("no controller answers")
 	}
@@ -232,6 +236,8 @@ func (c *localCopy) updateFromControllers(ctx context.Context, previous snapshot
 			// The controllers were restored: start again from the first batch.
 			next = snapshot{position: position{restoredAt: restoredAt, discardedAt: previous.discardedAt}, lost: slices.AppendSeq(slices.Clone(previous.lost), previous.rows.After(0, nil))}
 			continue
+		// The controller has fewer batches than this machine, or promises more without having
+		// advanced.
 		case answer.GetSequence() < next.sequence, answer.GetSequence() == next.sequence && answer.GetMore():
 			return previous, errBehind
 		case answer.GetScope() != next.scope && next.sequence > 0:

@@ -116,6 +116,8 @@ func (f *copyFile) save(snap snapshot) (err error) {
 	canAppend := f.intact && f.scope == snap.scope && f.restoredAt == snap.restoredAt && f.discardedAt == snap.discardedAt && f.sequence <= snap.sequence
 	neverFetched := snap.confirmed.IsZero() && snap.sequence == 0
 	upToDate := canAppend && f.sequence == snap.sequence && !snap.confirmed.After(f.confirmed)
+	// Erased returns the sequence number of the last erasure. If that is newer than the file, the
+	// file still holds the erased text.
 	hasErasedText := snap.rows.Erased() > f.sequence
 	tooLarge := f.size > 2*snap.rows.Size()+pageBytes
 
@@ -134,6 +136,7 @@ func (f *copyFile) save(snap snapshot) (err error) {
 			err = disk.Append(f.path, newPages.Bytes())
 		}
 	}
+	// Store the time of the confirmation as the file's modification time.
 	if err == nil {
 		err = os.Chtimes(f.path, time.Time{}, time.Unix(max(0, snap.confirmed.Unix()), 0))
 	}

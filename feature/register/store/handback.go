@@ -114,6 +114,7 @@ func (s copyService) HandBack(ctx context.Context, req *registerv1.HandBackReque
 	batches := slices.DeleteFunc(req.GetBatches(), func(batch *warrenv1.StoredRows) bool { return !call.acceptsBatch(batch) })
 
 	answer := &registerv1.HandBackResponse{FormerCustomers: slices.Collect(maps.Values(call.formerCustomers))}
+	// Only a restore makes the epoch differ from 0, and without a restore nothing has been lost.
 	if wasRestored := state.Documents().Epoch() != 0; !wasRestored || len(secrets)+len(batches) == 0 {
 		return answer, nil
 	}
@@ -130,10 +131,13 @@ func SeesSecretsOf(v policy.Visibility, customer string) bool {
 func (c handBackCall) acceptsSecret(v *document.Version) bool {
 	view := c.host.Machine.View
 	seesSecret := func(t trust.Technician) bool { return SeesSecretsOf(view.Visible(t.Node, t.Name), v.Customer) }
+	// A secret of an offboarded customer must not come back, but its removal may.
 	if !seesSecret(c.sender) || !v.Deleted && c.recordIfOffboarded(v.Customer) {
 		return false
 	}
 
+	// Seen is the controllers' sequence number at the time of writing, so the higher number is the
+	// newer version.
 	history := c.documents.History(v.Kind, v.Name)
 	nameWasReused := len(history) > 0 && history[0].Seen > v.Seen && history[0].Customer != v.Customer
 	// A secret that is older than the backup and yet has no history was removed, not lost.
@@ -141,6 +145,8 @@ func (c handBackCall) acceptsSecret(v *document.Version) bool {
 		return false
 	}
 
+	// An admin may hand back any remaining version. Otherwise its author must still have access,
+	// and must be an admin or be allowed to write the secret now.
 	author, _ := c.log.Technician(v.Signer())
 	belongsToOther := len(history) > 0 && !history[0].Deleted && history[0].Author != author.Name
 	mayWrite := seesSecret(author) && !belongsToOther && documents.CheckMayWrite(view, author, v.Kind, v.Customer) == nil

@@ -79,6 +79,8 @@ func (r *Register) keepCurrent(ctx context.Context) error {
 		if ctrl != nil {
 			stateChanged = ctrl.State().Watch()
 		}
+		// A controller refreshes only if its replica differs from the copy. Any other machine has
+		// to ask to find out.
 		if ctrl == nil || ctrl.State().Snapshot().Rows() != r.copy.currentRows() {
 			r.copy.refresh(ctx)
 		}

@@ -199,6 +199,7 @@ func (r *Register) signEdits(key ed25519.PrivateKey, template rows.Draft, edits 
 // nextVersion applies an edit to a row with the given history, newest version first. It returns the
 // row's next version, and whether that version has to be written. Any error is a *Conflict.
 func nextVersion(e book.Edit, history []rows.Version) (_ rows.DraftRow, needsWrite bool, _ error) {
+	// A row without history is treated like a removed one.
 	current := book.Row{Removed: true}
 	if len(history) > 0 {
 		current = book.RowOf(e.Row.ID, history[0])
@@ -208,6 +209,7 @@ func nextVersion(e book.Edit, history []rows.Version) (_ rows.DraftRow, needsWri
 	erasesHistory := e.Erase && len(history) > 1
 
 	switch {
+	// The row is gone already, so there is at most a history to erase.
 	case e.Remove && current.Removed:
 		return next, erasesHistory, nil
 	case e.Remove && (sawCurrent || e.Erase):
@@ -216,6 +218,7 @@ func nextVersion(e book.Edit, history []rows.Version) (_ rows.DraftRow, needsWri
 		// The row is added or brought back. A device's automatic component gets a stored row only
 		// once somebody changes its fields.
 		return next, !e.Row.Automatic || e.Fields != e.Row.Fields, nil
+	// One side has removed the row while the other has changed it.
 	case e.Remove || current.Removed:
 		return next, false, &Conflict{Edit: e, Theirs: current}
 	}
