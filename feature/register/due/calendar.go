@@ -20,6 +20,8 @@ func addLaterDeadlines(items []Item, until value.Date, limit int) (_ []Item, omi
 	maxLen := len(items) + limit
 	for i := 0; i < len(items); i++ { // this also visits the items that it appends
 		if item := items[i]; item.Kind == Notice && item.Date != 0 {
+			// Look at the contract on the day after this deadline to find the next one. Skip it if
+			// there is none up to the day until.
 			switch next := ContractOf(item.Row.Fields, item.Date+1); {
 			case next.Notice == 0 || next.Notice > until:
 			case len(items) >= maxLen:

@@ -69,18 +69,22 @@ func ContractOf(f book.Fields, today value.Date) Contract {
 
 	t, missing := termsOf(f, renewalMonths, extra)
 	c.Missing = missing
+	// A zero start means that the contract has no end, or that its terms cannot be worked out.
 	if t.start == 0 {
 		return c
 	}
 
 	switch {
+	// Without a length for later terms, only the first term is known.
 	case renewalMonths == 0:
 		c.Ends = t.lastDayOf(0)
 		if c.Renews {
 			c.fillFirstTerm(t, notice, noticeKnown, today)
 		}
+	// The contract ends with the first term for which the notice came in time.
 	case c.Cancelled && noticeKnown:
 		c.Ends = t.lastDayOf(t.firstCancellable(cancelledOn, notice))
+	// The notice period is unknown, so the recorded expiry is taken as the end.
 	case c.Cancelled && f.Date("expires") >= cancelledOn:
 		c.Ends = t.lastDayOf(0)
 	case c.Cancelled:
@@ -111,6 +115,7 @@ func (c *Contract) fillFirstTerm(t terms, notice value.Period, noticeKnown bool,
 		c.Notice = deadline
 		c.NoticeEnds = c.Ends
 		return
+	// The first term is over, so the end of the current term is unknown.
 	case c.Ends < today:
 		c.Ends = 0
 	case noticeKnown:
@@ -188,6 +193,7 @@ func termsOf(f book.Fields, renewalMonths int, extra renewalFields) (_ terms, mi
 	}
 
 	firstMonths, termKnown := monthsField(f, "term_months")
+	// A first term of zero months means that the first term is as long as the later ones.
 	if termKnown && firstMonths == 0 {
 		firstMonths = renewalMonths
 	}
@@ -205,6 +211,7 @@ func termsOf(f book.Fields, renewalMonths int, extra renewalFields) (_ terms, mi
 	switch {
 	case f.Get("expires") != "": // the field is set, but holds no valid date
 		return terms{}, []string{"expires"}
+	// The contract has no end: it is a perpetual licence, or it has neither a term nor a renewal.
 	case perpetual && !extra.mentioned, termKnown && firstMonths == 0:
 		return terms{}, nil
 	case start == 0:

@@ -117,6 +117,8 @@ func contractItems(r *book.Row, today value.Date) (items []Item) {
 		if c.Ends != 0 && (c.Notice == 0 || c.Notice > c.Ends+lingerDays+1) {
 			items = append(items, Item{Renewal, r, c.Ends, nil, &c})
 		}
+	// List the end if it is known or if fields for it are missing. A cancelled contract that has
+	// ended needs no reminder.
 	case c.Missing != nil, c.Ends != 0 && (!c.Cancelled || !c.Ended):
 		items = append(items, Item{endKind, r, c.Ends, c.Missing, &c})
 	}

@@ -40,6 +40,8 @@ func renewalFieldsOf(f book.Fields) (fields renewalFields) {
 		// The value is blank, "n/a" or the German "k.A.".
 		case slices.Contains([]string{"", "na", "ka"}, strings.Join(lowerWords(text), "")):
 			continue
+		// A yes under a key such as "Do not renew" switches the renewal off. A no there says
+		// nothing.
 		case isNegatedFlag(key):
 			switchedOff = switchedOff || known && renews
 			continue
@@ -136,6 +138,7 @@ func ParseRenewalFlag(text string) (renews, known bool) {
 		return false, false
 	case value.OneOf(words[0], "yes ja"):
 		return true, true
+	// The value is a refusal with no other information, such as "no automatic renewal".
 	case hasAny(noWords) && !slices.ContainsFunc(words, func(word string) bool { return !value.OneOf(word, noWords+" "+flagWords+" verlaengert") }):
 		return false, true
 	case hasAny(yesWords) && !hasAny(noWords), len(words) == 1 && value.OneOf(words[0], "on an j renews"):

@@ -68,6 +68,7 @@ func (s service) List(ctx context.Context, req *registerv1.DueRequest) (*registe
 	}
 
 	dated, undated := q.countItems(Items(q.Book, q.scope, q.today, q.until))
+	// Count the items of each month. The overdue items come first in dated, and are left out.
 	q.response.Months = map[string]uint32{}
 	for _, it := range dated[q.response.GetOverdue():] {
 		q.response.Months[it.Date.Time().Format("2006-01")]++
