@@ -158,6 +158,7 @@ func (c *localCopy) refresh(ctx context.Context, inBackground bool) ([]secret, *
 // update fetches the secrets, and hands back the versions that the controllers have lost. It
 // returns the reason why the copy may be stale, or nil. The caller holds c.updateLock.
 func (c *localCopy) update(ctx context.Context, inBackground bool) error {
+	// Do not wait for unreachable controllers if there is a confirmed copy to use instead.
 	if !c.hasWritten.Swap(false) && !c.register.Host.Controllers.Reachable() && c.file.GetConfirmed() != 0 {
 		return errNoController
 	}
@@ -191,6 +192,8 @@ func (c *localCopy) fetchSecrets(ctx context.Context, inBackground bool) error {
 		return c.fetchSecrets(ctx, false)
 	}
 
+	// A controller is behind if its sequence number has not passed a version that this machine has
+	// held, unless a restore explains that.
 	for _, newest := range c.file.GetNewest() {
 		if newest.GetSeen() >= answer.GetSequence() && restoredAt == c.file.GetRestored() {
 			return errBehind
@@ -312,6 +315,8 @@ func (c *localCopy) setListed(listed []secret, restoredAt int64, epoch document.
 		maps.Copy(newest, c.file.GetNewest())
 	}
 
+	// Leave out an older version that a restore has brought back, unless this machine still holds
+	// the newer one.
 	held := groupByName(slices.Concat(c.listed, c.kept))
 	listed = slices.DeleteFunc(listed, func(s secret) bool {
 		seen := newest[s.name].GetSeen()
@@ -328,11 +333,13 @@ func (c *localCopy) setListed(listed []secret, restoredAt int64, epoch document.
 		sameAuthor := bytes.Equal(previous.GetAuthor(), signer)
 		author, _ := log.Technician(signer)
 		switch {
+		// A restore has brought back an older version.
 		case s.doc.Seen < previous.GetSeen() && document.EpochOf(previous.GetSeen()) < epoch:
 			s.doubtful = true
 			continue
 		case s.doc.Seen < previous.GetSeen():
 			return errBehind
+		// This is the version that the machine already knows, so the earlier verdict stands.
 		case s.doc.Seen == previous.GetSeen() && sameAuthor:
 			s.doubtful = previous.GetDoubtful()
 		default:

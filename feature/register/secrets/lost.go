@@ -167,6 +167,8 @@ func (c *localCopy) handBack(ctx context.Context) bool {
 	var offered [][]byte
 	for _, s := range c.kept {
 		onControllers := listed[s.name]
+		// Offer a secret that the controllers lack, and any version that is newer than theirs. A
+		// removal is needless if they lack the secret.
 		if len(onControllers) == 0 && !s.doc.Deleted || len(onControllers) > 0 && c.isNewer(s, onControllers[0]) {
 			offered = append(offered, s.raw)
 		}

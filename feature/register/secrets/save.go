@@ -41,6 +41,8 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 	// Find the old version. A new secret starts from an empty one.
 	old, err := call.findSecret(req.GetName())
 	switch {
+	// The caller expects a revision of a secret that no longer exists. CheckRevision makes the
+	// error for that.
 	case req.GetIfRevision() != 0 && fault.KindOf(err) == fault.NotFound:
 		err = documents.CheckRevision(document.Secret, req.GetName(), nil, req.IfRevision)
 	case req.GetCreate() && err == nil:
@@ -55,6 +57,8 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 
 	// Build the next version.
 	next := sealedSecret{proto.CloneOf(old.SealedSecret), old.name, old.customer}
+	// Unheard lists the machines that have not connected since a restore. One of them may hold a
+	// newer password, which a change that keeps the old password would override.
 	if missingMachines := call.freshness.GetUnheard(); len(missingMachines) > 0 && req.GetPassword() == "" && !old.isSinceRestore {
 		return nil, fault.New(fault.Unavailable, "this change would win over a newer password on a machine that has not connected since the controller was restored: %s", fault.FirstNames(missingMachines)).
 			Try("again after starting those machines, or revoking those that are lost; or enter the password again")
@@ -71,6 +75,7 @@ func (s service) Save(ctx context.Context, req *continuityv1.SaveSecretRequest) 
 		}
 	}
 
+	// The caller must be allowed to see the secrets of the customer that the secret now belongs to.
 	if !store.SeesSecretsOf(call.visibleTo(call.caller), next.customer) {
 		return nil, fault.New(fault.Invalid, "it is not clear which customer is meant").Try("--customer CODE")
 	}
@@ -153,6 +158,8 @@ func (r *request) resealIfNeeded(ctx context.Context, next sealedSecret, old sec
 	password := req.GetPassword()
 	sharesNeeded := cmp.Or(int(req.GetNeeds()), old.sharesNeeded(), 1)
 	forRecovery := wantsRecovery(old, req, sharesNeeded)
+	// Tell the caller if a break-glass secret loses its recovery seal although the request has not
+	// asked for that.
 	if !forRecovery {
 		next.Recovery = nil
 		if req.Recovery == nil && old.sharesNeeded() > 1 && old.hasRecoverySeal() {
@@ -160,6 +167,7 @@ func (r *request) resealIfNeeded(ctx context.Context, next sealedSecret, old sec
 		}
 	}
 
+	// Keep the old seal if nothing that it depends on changes.
 	asksForSeal := req.GetRecovery() || len(req.GetRecoveryKey()) > 0
 	lacksSeal := forRecovery && asksForSeal && old.recoveryState(r.Host.Machine.Trust()) != recoverySealed
 	onlyReadersMayChange := password == "" && sharesNeeded == old.sharesNeeded() && !lacksSeal
@@ -235,6 +243,7 @@ func (r *request) openToReseal(ctx context.Context, old secret, recoverySeed []b
 func (r *request) readerKeys(old secret, customer string, req *continuityv1.SaveSecretRequest) (keys [][]byte, _ error) {
 	names := req.GetReaders()
 	switch {
+	// The request names the readers, who are looked up below.
 	case len(names) > 0:
 	case req.GetCreate():
 		names = []string{r.caller.Name}

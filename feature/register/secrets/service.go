@@ -154,6 +154,7 @@ func (v *vault) secretMessage(s secret, b *book.Book) *continuityv1.Secret {
 		Recovery: s.recoveryState(v.Host.Machine.Trust()), LostAs: s.lostVersionName,
 	}
 
+	// ExposedTo names the people who may know the password but no longer have access.
 	for i, key := range s.knownToKeys() {
 		switch t := v.technicianByKey(key); {
 		case !v.hasAccess(t, s.customer):
