@@ -89,6 +89,7 @@ func (s *programRun) findChanges() ([]change, error) {
 	}
 
 	current := versionsByName(after)
+	// Add the package managers' packages to both sides of the comparison.
 	for _, c := range s.managerChanges {
 		s.before[c.Name] = c.Before
 		current[c.Name] = c.After
@@ -121,7 +122,9 @@ func (s *programRun) uninstallProgram(ctx context.Context, name string) error {
 	}
 
 	// Chocolatey goes first, since it would otherwise keep listing a package whose program is gone.
-	// If it leaves the program installed, the program's own uninstaller runs next.
+	// Nothing more is done if removing its package has failed, or has left no program. If
+	// Chocolatey could not be asked, that is an error only if Windows lists no such program either.
+	// In the other cases, a listed program's own uninstaller runs next.
 	switch isChocoPackage, err := s.chocoRemove(ctx, name); {
 	case isChocoPackage && (err != nil || p == nil || !p.isStillListed()), err != nil && p == nil:
 		return err
@@ -224,6 +227,8 @@ func (s *programRun) runInstaller(ctx context.Context, path, args string, env ..
 		out = io.MultiWriter(&restart, out)
 	}
 
+	// awaitClear calls this function until it returns "". The installer is started again only after
+	// a pause, and only if its exit code says that another installation is in progress.
 	waitErr := s.awaitClear(ctx, func() string {
 		if ctx.Err() != nil {
 			err = errStopped

@@ -72,6 +72,8 @@ func (r *run) runTransaction(ctx context.Context, argv ...string) error {
 // its control group, and the processes with its mark in their environment. A transaction, and the
 // services that it restarts, must be none of these.
 func (r *run) startDetached(ctx context.Context, argv []string, output *os.File) (ended <-chan error, err error) {
+	// Each prefix is a way to start the program, and nil starts it directly. With systemd, first
+	// try a scope, which gives the program a control group of its own.
 	prefixes := [][]string{nil}
 	if _, err := os.Stat(r.path("/run/systemd/system")); err == nil {
 		if scope := r.command(ctx, "systemd-run", "--scope", "--quiet", "--collect", "--description=warren: "+argv[0], "--"); scope != nil {

@@ -46,6 +46,7 @@ func (r *run) findEntryToUndo() (*journalEntry, error) {
 	}
 
 	for _, e := range slices.Backward(entries) {
+		// Skip the entries of other jobs and, if no job is named, those of other actions.
 		switch {
 		case r.request.jobPrefix == "" && e.Action != Apply, !strings.HasPrefix(e.Job, r.request.jobPrefix):
 		case e.Ended.IsZero():
@@ -55,6 +56,7 @@ func (r *run) findEntryToUndo() (*journalEntry, error) {
 		}
 	}
 
+	// If the journal is full, the wanted entry may have been dropped from it.
 	if len(entries) >= maxEntries {
 		return nil, fmt.Errorf("this machine remembers only the last %d runs that changed packages: install the earlier versions with warren software install", maxEntries)
 	}
@@ -66,6 +68,8 @@ func (r *run) findEntryToUndo() (*journalEntry, error) {
 // reverse the changes of e. installed maps the names of packages to their current versions.
 func (r *run) planUndo(e *journalEntry, installed map[string]string) (earlier, added []packageSpec, err error) {
 	for _, c := range e.Changes {
+		// Skip a package that is already as it was, warren itself, and an old kernel that
+		// patch.apply has removed.
 		switch {
 		case installed[c.Name] == c.Before:
 			continue
