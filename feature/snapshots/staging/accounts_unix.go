@@ -40,6 +40,7 @@ func LocalAccounts() restic.Accounts {
 // list their accounts. After an error, the result is incomplete.
 func AccountsOf(ctx context.Context, files iter.Seq[string]) (restic.Accounts, error) {
 	accounts := LocalAccounts()
+	// There are no local accounts to add to if this is not Linux, or if /etc/passwd is unreadable.
 	if len(accounts.Users) == 0 {
 		return accounts, nil
 	}
@@ -65,6 +66,7 @@ func parseAccounts(table string) map[uint32]string {
 	names := map[uint32]string{}
 	for line := range strings.Lines(table) {
 		fields := strings.Split(line, ":")
+		// Skip malformed lines, comments, and the NIS entries that begin with + or -.
 		if len(fields) < 4 || strings.IndexAny(line, "#+-") == 0 {
 			continue
 		}
@@ -122,6 +124,7 @@ func (k accountKind) idOf(ctx context.Context, name string) (id uint32, found bo
 	}
 
 	names, _ := k.runGetent(ctx, "--", name) // after a failure, the account counts as unknown
+	// The answer has at most one account.
 	for id := range names {
 		return id, true
 	}

@@ -127,6 +127,7 @@ func remapACL(ctx context.Context, file, attribute string, users, groups idMappe
 			kept = append(kept, entry)
 		}
 	}
+	// Linux expects the entries in order of tag. Within a tag, they are sorted by their new IDs.
 	slices.SortFunc(kept, func(a, b aclEntry) int { return cmp.Or(cmp.Compare(a.Tag, b.Tag), cmp.Compare(a.ID, b.ID)) })
 
 	acl, err := binary.Append(version, binary.LittleEndian, kept)

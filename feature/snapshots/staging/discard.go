@@ -61,6 +61,7 @@ func (s *Stage) DiscardIncomplete(dir string, restored restic.RestoreResult) err
 func (t Tree) Drop(path string) error {
 	file := t.StagedPath(path)
 	err := removeEntry(file)
+	// Remove the parents from the inside out. The first one that is not empty ends the loop.
 	for folder := filepath.Dir(file); len(folder) > len(t.Dir) && removeEntry(folder) == nil; {
 		folder = filepath.Dir(folder)
 	}

@@ -2,7 +2,7 @@
 // restores, it also finds the symbolic links on the way to a path, and checks what their owners may
 // access.
 //
-//	restic ──> tree in a Stage ──> Discard ──> MatchOwners ──> Place ──> Report
+//	restic ──> tree in a Stage ──> DiscardIncomplete ──> MatchOwners ──> Place ──> Report
 //
 // No file is given a user or group ID that belongs to a different account than in the backup. An
 // existing folder is never replaced, and its owner and mode change only in a restore that

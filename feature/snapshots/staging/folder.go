@@ -110,6 +110,7 @@ func (f *folder) enterEntry(ctx context.Context, name string, linkCount *int) (*
 	}
 
 	reached, err := f.restrictedBy(Link{path, uid}).walkPath(ctx, target, linkCount)
+	// Of a chain of links, the error names only the first.
 	if err != nil && isFirstLink {
 		err = fmt.Errorf("%s is a link to %s, and cannot be followed: %w", path, target, err)
 	}
@@ -152,6 +153,7 @@ func (f *folder) checkWrite(ctx context.Context, existing fs.FileInfo) error {
 // they are missing.
 func makeFolder(ctx context.Context, path string) (*folder, error) {
 	existing, openErr := new(folder).openPath(ctx, path)
+	// Only a missing folder needs creating, and a missing root cannot be created.
 	if !errors.Is(openErr, fs.ErrNotExist) || filepath.Dir(path) == path {
 		return existing, openErr
 	}

@@ -56,6 +56,8 @@ func (p *placer) moveToOtherDisk(ctx context.Context, name string, totals entryT
 // one if necessary. It tests each existing hidden folder with a real rename, since bind mounts,
 // subvolumes and quotas each prevent renames in their own way.
 func (p *placer) hiddenFolderFor(ctx context.Context, dest *folder) (*hiddenFolder, error) {
+	// The first hidden folder is skipped. It is the stage itself, from which a rename has just
+	// failed.
 	for _, hidden := range p.hidden[1:] {
 		probe := dest.entryPath(randomHiddenName())
 		if os.WriteFile(hidden.entryPath("probe"), nil, 0o600) == nil && os.Rename(hidden.entryPath("probe"), probe) == nil {
@@ -83,6 +85,7 @@ func (p *placer) copyAndRename(ctx context.Context, name string, info fs.FileInf
 		if err := p.runMv(ctx, name, dest.hiddenOnSameDisk); err != nil {
 			return "", err
 		}
+		// A copy that no other name can share is identified by its own name.
 		if !hardLinked || os.Link(incoming, sharedCopy) != nil {
 			copyID = name
 		}

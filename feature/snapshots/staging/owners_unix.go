@@ -80,6 +80,8 @@ func (m idMapper) chooseID(ctx context.Context, savedID uint32) mappedID {
 // the ID if no account has it here. It also keeps an ID that may belong to a directory service
 // which the backup did not query, since such IDs are usually the same on every machine.
 func (m idMapper) chooseIDWithoutName(ctx context.Context, savedID uint32) mappedID {
+	// The backup has an entry with an empty name for an ID that it looked up and found no account
+	// for. It has no entry for an ID that it did not look up.
 	_, hadNoAccount := m.savedNames[savedID]
 	currentName, err := m.nameOf(ctx, savedID)
 	account := fmt.Sprint(m.noun, " ", savedID)
@@ -87,10 +89,13 @@ func (m idMapper) chooseIDWithoutName(ctx context.Context, savedID uint32) mappe
 	switch {
 	// The ID is free on this machine, so it is kept.
 	case currentName == "" && err == nil:
+	// The ID belonged to nobody in the backup, or belongs to a local account here. Keeping it could
+	// give the files to a stranger.
 	case hadNoAccount, m.localName(fmt.Sprint(savedID)) != "":
 		m.report.Warn("these numbers have no names in the backup and are in use here, so root gets their files, and ACLs "+
 			"lose their entries (--numeric-owners keeps them)", account)
 		return mappedID{unmappable: true}
+	// The ID probably belongs to a directory service, so it is kept with a warning.
 	default:
 		m.report.Warn("the backup has no names for the accounts of a directory, so check that these numbers still mean the same people",
 			account+" is "+cmp.Or(currentName, "unknown"))
@@ -123,6 +128,8 @@ func CompareOwners(ctx context.Context, owners restic.OwnerIDs, savedAccounts re
 func (s *Stage) MatchOwners(ctx context.Context, tree Tree) error {
 	users := newIDMapper(userKind(), tree.Accounts.Users, s.report)
 	groups := newIDMapper(groupKind(), tree.Accounts.Groups, s.report)
+	// The owners of the links limit where the tree may be placed, so they need this machine's IDs
+	// too.
 	for i, link := range tree.Links {
 		if link.IsUserOwned() {
 			tree.Links[i].UID = linkOwner(users.mapID(ctx, link.UID))

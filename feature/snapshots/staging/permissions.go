@@ -30,8 +30,10 @@ func (p *placer) restorePermissions(name string, existing *folder) (finish func(
 	linkOwnerDiffers := slices.ContainsFunc(existing.userLinks, func(link Link) bool { return link.UID != current.uid })
 
 	switch {
+	// There is nothing to change, or the staged folder lacks its saved owner and so is no model.
 	case current == saved, alreadyHandled, p.tree.ChownFailed[restic.ReportedPath(name)]:
 		return finish, nil
+	// A folder that is only on the way to a wanted path keeps its permissions.
 	case !p.tree.Wants(name) && current.isMoreOpenThan(saved):
 		p.report.Warn("folders above the restored paths are more open than in the backup", name)
 		return finish, nil
@@ -40,6 +42,7 @@ func (p *placer) restorePermissions(name string, existing *folder) (finish func(
 	case !p.overwrite:
 		p.report.Warn("these folders keep an owner or a mode that differs from the backup's, which --overwrite restores", name)
 		return finish, nil
+	// A user's link must not cause changes to a folder that somebody else owns.
 	case linkOwnerDiffers:
 		p.report.Warn("users' links lead to folders of others, which keep their owners and modes", name)
 		return finish, nil

@@ -89,7 +89,9 @@ func (s *Stage) Place(ctx context.Context, tree Tree, overwrite bool) {
 	}
 	p.mergeFolder(ctx, tree.Root, target)
 
-	for i := 0; i < len(p.deferredFolders); i++ { // the list grows meanwhile
+	// Merge the folders for which the target has a link, now that the folders which those links
+	// point to are in place.
+	for i := 0; i < len(p.deferredFolders); i++ {
 		name := p.deferredFolders[i]
 		err := p.mergeIntoExisting(ctx, name, target, strings.TrimPrefix(name[len(tree.Root):], "/"))
 		if errors.Is(err, fs.ErrNotExist) {
@@ -149,6 +151,8 @@ func (p *placer) placeEntry(ctx context.Context, name string, dest *folder) erro
 		return nil // the backup has this file twice, once through a link
 	case p.wasPlaced(realPath):
 		return fmt.Errorf("a link leads to %s, where another file of the backup was restored", realPath)
+	// An entry that is not wanted is a folder on the way to a wanted path. It never replaces a
+	// file.
 	case !p.tree.Wants(name):
 		return fmt.Errorf("%s is a file, where the backup has a folder; move the file away", realPath)
 	case !p.overwrite:
@@ -207,6 +211,8 @@ func (p *placer) replaceEntry(ctx context.Context, name string, staged, existing
 		return err
 	}
 
+	// Remember a replaced file whose other names keep the old content. Forget it when its last name
+	// is replaced.
 	if inode, hasOtherNames := inodeOf(existing); hasOtherNames {
 		p.brokenHardLinks[inode] = name
 	} else {
@@ -267,6 +273,7 @@ func (p *placer) measureEntry(name string) entryTotals {
 	_ = filepath.Walk(p.tree.StagedPath(name), func(file string, info fs.FileInfo, err error) error {
 		totals.entries++
 		switch {
+		// Only regular files add to the size.
 		case err != nil || !info.Mode().IsRegular():
 		case p.hasHardLinks(info):
 			totals.hardLinked[filepath.ToSlash(file[len(p.tree.Dir):])] = info

@@ -50,6 +50,7 @@ func Trace(path string) (*Route, error) {
 	for len(remaining) > 0 {
 		next := filepath.Join(current, remaining[0])
 		remaining = remaining[1:]
+		// An empty component or "." leads nowhere new.
 		if next == current {
 			continue
 		}
@@ -78,6 +79,8 @@ func Trace(path string) (*Route, error) {
 		}
 		route.Links = append(route.Links, Link{next, uid})
 
+		// Windows presents a mounted volume as a link. Its target is a volume ID, so the path
+		// continues through the mount point.
 		if isMountedVolume := strings.HasPrefix(target, `\\?\Volume{`); isMountedVolume && separator == `\` {
 			current = next
 		} else {
@@ -110,6 +113,7 @@ func (r *Route) HasChanged() bool {
 		if err != nil || !os.SameFile(before, now) || now.Mode().Type() != before.Mode().Type() {
 			return true
 		}
+		// A new link may reuse the old link's inode, so the modification times are compared too.
 		if isNewLink := now.Mode().Type() == fs.ModeSymlink && !now.ModTime().Equal(before.ModTime()); isNewLink {
 			return true
 		}
