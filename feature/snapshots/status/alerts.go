@@ -33,6 +33,8 @@ type activeRow struct {
 	verifyBy int64
 }
 
+// activeRows yields the rows that can raise alerts, based on the reports that the controller has
+// now.
 func (c *Controller) activeRows(now time.Time) iter.Seq[activeRow] {
 	set, _ := c.documents()
 	if len(set.Plans) == 0 {
@@ -58,6 +60,8 @@ func listActiveRows(set *signed.Set, log *trust.Log, reports Reports, offline ma
 			store, _ := set.Store(row.GetStore())
 			id, _ := identity.ParseNodeID(row.GetNode()) // List has formatted the ID, so it parses
 			machine, _ := log.Device(id)
+			// The wait for a verified restore runs from the last one, or else from when the plan
+			// began to cover the machine.
 			verifiedOrCovered := cmp.Or(row.GetLastVerified(), coveredSince(plan, machine))
 			upToDate := now.Sub(startedAt) >= settleTime || reports[store.Member].GetMade() > startedAt.UnixNano()
 			verifyBy := verifiedOrCovered + maxMissedVerifications*1000*plan.GetVerifySeconds()
@@ -72,6 +76,7 @@ func listActiveRows(set *signed.Set, log *trust.Log, reports Reports, offline ma
 // state. An alert that a worse state may hide is therefore reported as unknown, so that it does not
 // count as resolved.
 func (row activeRow) alerts(now time.Time) (alerts []report.BackupAlert) {
+	// An alert without a rule stands for all alerts of the row.
 	if !row.upToDate {
 		return []report.BackupAlert{{Node: row.GetNode(), Plan: row.GetPlan(), Unknown: true}}
 	}
@@ -93,10 +98,16 @@ func (row activeRow) alerts(now time.Time) (alerts []report.BackupAlert) {
 		firing, unknown, withReason bool
 	}{
 		{name: report.BackupFailed, firing: failed, unknown: storeUnreported, withReason: true},
+		// The state Failed hides Overdue, so a failed row is also overdue once its next backup is
+		// late.
 		{name: report.BackupOverdue, firing: overdue || (failed && late && !noBackup), unknown: storeUnreported, withReason: storeUnreported},
+		// The first backup is late. Until it is, a row without a backup leaves this alert unknown.
 		{name: report.BackupNever, firing: noBackup && late && !storeUnreported, unknown: noBackup, withReason: !failed},
 		{name: report.BackupPartial, firing: state == member.Partial, unknown: failed || overdue || storeUnreported, withReason: true},
 		{name: report.BackupShrunk, firing: row.GetShrunkFrom() > 0, unknown: storeUnreported},
+		// No restore has been verified in time. The state Shrunk hides Unverified, so it counts
+		// too. In the other bad states, the alert is unknown if verification is late or has never
+		// happened.
 		{
 			name: report.BackupUnverified, firing: (state == member.Unverified || state == member.Shrunk) && verificationLate,
 			unknown: state != member.OK && (verificationLate || row.GetLastVerified() == 0), withReason: true,

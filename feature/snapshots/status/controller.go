@@ -128,6 +128,7 @@ func (c *Controller) Sync(ctx context.Context, report *snapshotv1.Report) (*snap
 // needs nor holds documents is deleted.
 func (c *Controller) recordReport(sender trust.Device, report *snapshotv1.Report, set *signed.Set, needsDocuments bool) {
 	const maxDigestBytes = 64
+	// Held is the digest of the documents that the sender holds.
 	digest := report.GetHeld()
 	next := &snapshotv1.Report{
 		Held:     digest[:min(len(digest), maxDigestBytes)],
@@ -159,6 +160,8 @@ func (c *Controller) recordReport(sender trust.Device, report *snapshotv1.Report
 			reported.Holdings = previous.GetHoldings()
 		}
 		clampCopyTime(reported.GetControllerCopy(), previous.GetControllerCopy(), time.Now())
+		// Only the machine that runs a store may report on it. If that machine omits the store, the
+		// previous report stays.
 		if latest := cmp.Or(reported, previous); latest != nil && store.Member == sender.ID {
 			next.Stores[store.GetName()] = latest
 		}
@@ -219,6 +222,8 @@ func (c *Controller) List(ctx context.Context, _ *snapshotv1.ListRequest) (*snap
 		return list, nil
 	}
 
+	// This caller is limited to a scope. Remove the stores, the rows of misplaced backups, and all
+	// that concerns other machines or customers.
 	list.Stores = nil
 	list.Rows = slices.DeleteFunc(list.GetRows(), func(row *snapshotv1.Row) bool {
 		return !scope.Has(row.GetNode()) || !scope.HasCustomer(row.GetCustomer()) || row.GetMisplaced()
@@ -228,6 +233,7 @@ func (c *Controller) List(ctx context.Context, _ *snapshotv1.ListRequest) (*snap
 	list.ControllerCopies = slices.DeleteFunc(list.GetControllerCopies(), isHidden)
 	list.MemberCopies = slices.DeleteFunc(list.GetMemberCopies(), isHidden)
 	list.CopyObstacles = nil
+	// A confined caller learns only the times of the last drill.
 	if drill := list.GetLastDrill(); drill != nil && scope.Confined() {
 		list.LastDrill = &snapshotv1.DrillRecord{Time: drill.GetTime(), Made: drill.GetMade()}
 	}

@@ -44,6 +44,8 @@ func copyStores(set *signed.Set, log *trust.Log, now time.Time) []signed.Store {
 	var ofNoCustomer, ofCustomers []signed.Store
 	for _, store := range set.Stores {
 		storeMachine, known := log.Device(store.Member)
+		// Skip a store whose machine is not a managed member, or whose document's author no longer
+		// has the right to sign it.
 		if !known || !signed.IsManaged(storeMachine) || signed.CheckAuthor(store.Version, log, now) != nil {
 			continue
 		}
@@ -120,6 +122,7 @@ func (c *Controller) RunCopies(ctx context.Context) error {
 
 		var obstacles []string
 		switch schedule := c.remoteStoreSchedule(set, schedules); {
+		// No store on another machine has a current backup, so holders are needed.
 		case schedule == nil:
 			backup := sync.OnceValues(func() ([]byte, error) { return c.makeCopy(ctx, log.RecoveryKey()) })
 			obstacles = placer.placeCopies(ctx, copyRound{log: log, revision: revision, backup: backup, began: time.Now()})
@@ -204,6 +207,8 @@ func (c *Controller) remoteStoreSchedule(set *signed.Set, schedules map[[32]byte
 	for _, backup := range list.GetControllerCopies() {
 		store, known := set.Store(backup.GetStore())
 		machine, _ := c.member.Trust().Device(store.Member)
+		// A store counts only if it has a current backup, and is on another machine that could also
+		// be a holder.
 		if !known || store.Member == c.member.Host.Machine.ID || !holder.Eligible(machine) || !isCurrent(backup, now) {
 			continue
 		}

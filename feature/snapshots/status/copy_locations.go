@@ -41,6 +41,7 @@ func (c *Controller) fillCopies(list *snapshotv1.ListResponse, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
+	// List the newest backup in each store.
 	list.ControllerCopies = nil
 	for _, store := range set.Stores {
 		if newest := newestCopy(store, c.reports[store.Member].GetStores()[store.GetName()], log, now); newest != nil {
@@ -48,6 +49,8 @@ func (c *Controller) fillCopies(list *snapshotv1.ListResponse, now time.Time) {
 		}
 	}
 
+	// List the holders' backups, except on machines that may no longer hold one, or under an old
+	// recovery key.
 	for _, held := range c.heldCopies.GetCopies() {
 		backup := held.GetCopy()
 		id, _ := identity.ParseNodeID(backup.GetStoreNode()) // no member has the zero ID
@@ -72,6 +75,7 @@ func AssessCopies(list *snapshotv1.ListResponse, now time.Time) (summary string,
 	var places []string
 	var newest int64
 	for _, backup := range slices.Concat(list.GetControllerCopies(), list.GetMemberCopies()) {
+		// A backup on the only controller would be lost together with that controller.
 		if backup.GetOnOnlyController() {
 			continue
 		}

@@ -134,6 +134,7 @@ func (p *copyPlacer) placeCopies(ctx context.Context, r copyRound) (obstacles []
 		p.rankedFrom = r.log
 	}
 
+	// First have the machines that may no longer be holders delete their backups.
 	p.releaseAllBut(ctx, r.log, holder.Eligible)
 	if len(p.ranked) == 0 && hasOtherMachines(r.log, p.self) {
 		return []string{"every other machine is private, time-limited, unconfirmed, revoked or without warren"}
@@ -198,22 +199,30 @@ func (p *copyPlacer) updateCandidate(ctx context.Context, d trust.Device, r copy
 	switch {
 	case d.Expired(time.Now()):
 		return "the membership of " + d.Name + " has expired", false
+	// HoldersSince is the first format whose members can hold backups. Format 0 means that the
+	// version is not known yet.
 	case format != 0 && format < command.HoldersSince:
 		return d.Name + " runs a version of warren that is too old to take one", false
 	}
 
 	schedule := p.scheduleFor(d.ID)
+	// A machine that has not reported its version yet counts as unreachable too.
 	if presence != fleetv1.Presence_PRESENCE_ONLINE || format == 0 {
 		if schedule.unreachableSince.IsZero() {
 			schedule.unreachableSince = time.Now()
 		}
 		isAwaited = time.Since(schedule.unreachableSince) < holderGracePeriod
+		// During the grace period, only a machine that is known to be offline is reported as an
+		// obstacle.
 		if isAwaited && presence != fleetv1.Presence_PRESENCE_OFFLINE {
 			return "", true
 		}
 		return d.Name + " is not online", isAwaited
 	}
 
+	// Contact the machine if it has just come back, if a check is due, or if a new backup is due. A
+	// check is due after checkInterval, or at once if the machine has no usable backup, but not
+	// during a back-off.
 	began := time.Now()
 	hasReturned := !schedule.unreachableSince.IsZero()
 	schedule.unreachableSince = time.Time{}
@@ -243,6 +252,8 @@ func (p *copyPlacer) renewCopy(ctx context.Context, id identity.NodeID, schedule
 		return err
 	}
 
+	// Update what is known of the holder's files. If its newest backup is about to be set aside,
+	// that is the one from before the restore.
 	schedule.lastCheck = began
 	retention := p.chooseRetention(id, listing, r.log)
 	p.beforeRestore[id] = listing.BeforeRestore
@@ -254,6 +265,8 @@ func (p *copyPlacer) renewCopy(ctx context.Context, id identity.NodeID, schedule
 		return nil
 	}
 
+	// Send a new backup. The first check of the free space avoids making a backup for a holder that
+	// is full.
 	if listing.Room <= 0 {
 		return holder.ErrNoRoom
 	}
@@ -273,6 +286,7 @@ func (p *copyPlacer) renewCopy(ctx context.Context, id identity.NodeID, schedule
 		return err
 	}
 
+	// Record the backup, and schedule the next one. A larger backup means a longer pause.
 	p.heldCopies[id] = &snapshotv1.HeldCopy{
 		Copy:        &snapshotv1.ControllerCopy{File: name, Time: began.UnixMilli(), Bytes: int64(len(backup)), StoreNode: id.String(), Location: listing.Dir},
 		RecoveryKey: r.log.RecoveryKey(),
@@ -290,6 +304,7 @@ func (p *copyPlacer) renewCopy(ctx context.Context, id identity.NodeID, schedule
 // them. A file that this controller does not know, and that no other controller has sent, is
 // therefore from before a restore.
 func (p *copyPlacer) chooseRetention(id identity.NodeID, listing holder.Listing, log *trust.Log) holder.Retention {
+	// A backup's file name ends with its time in UTC and the name of the controller that made it.
 	isOfOtherController := slices.ContainsFunc(log.Controllers(), func(controller identity.NodeID) bool {
 		d, _ := log.Device(controller)
 		return controller != p.self && strings.HasSuffix(listing.Newest, "Z-"+d.Name+".age")
@@ -297,6 +312,7 @@ func (p *copyPlacer) chooseRetention(id identity.NodeID, listing holder.Listing,
 	switch {
 	case p.heldCopies[id] == nil && listing.Newest != "" && !isOfOtherController:
 		return holder.SetAside
+	// The recovery key has changed since the holder received its backups.
 	case p.heldCopies[id] != nil && !usesCurrentKey(p.heldCopies[id], log):
 		return holder.Discard
 	}
@@ -330,7 +346,9 @@ func (p *copyPlacer) newerBackupProblems(log *trust.Log, restoredBackupTime time
 func (p *copyPlacer) reconcileHeldCopy(id identity.NodeID, listing holder.Listing) {
 	known := p.heldCopies[id].GetCopy()
 	switch {
+	// No backup is recorded for this holder, so there is nothing to correct.
 	case known == nil:
+	// File names begin with the time, so a greater name is a newer backup.
 	case listing.Newest > known.GetFile():
 		newer := proto.CloneOf(p.heldCopies[id])
 		newer.Copy.File = listing.Newest
