@@ -194,6 +194,7 @@ func (a *Agent) runDuePlans(ctx context.Context, retries map[string]*planRetry) 
 		}
 		retryState := retries[name]
 		now := wallClock()
+		// self.NotBefore is when this machine joined the mesh.
 		if !plan.Selects(self) || now.Before(retryState.notBefore) || !isDue(plan, a.cloneAttempts()[name], self.NotBefore, now) {
 			continue
 		}
@@ -237,6 +238,7 @@ func isDue(plan signed.Plan, last *snapshotv1.Attempt, joined, now time.Time) bo
 	if doneMinute > nowMinute+minutesInDay { // the admin's clock or this machine's is or was wrong
 		return true
 	}
+	// Latest returns the last scheduled minute between the two, or 0 if there is none.
 	return schedule.Latest(doneMinute, nowMinute) != 0
 }
 
@@ -280,6 +282,8 @@ func (a *Agent) runPlan(ctx context.Context, name string, forgetMounts bool, pro
 		// The plan stays due if the store or restic was unavailable. After any other failure, it
 		// waits for its next scheduled run.
 		staysDue := err != nil && fault.KindOf(err) == fault.Unavailable
+		// Mark the schedule as fulfilled up to the start of this backup. zone is nil if the
+		// schedule is invalid.
 		if zone != nil && !staysDue {
 			attempt.Minute = job.Minute(began.In(zone))
 		}

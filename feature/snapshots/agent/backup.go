@@ -34,6 +34,7 @@ const (
 // after the store has answered, so that they do not stop a service for a backup that cannot be
 // made.
 func (a *Agent) makeBackup(ctx context.Context, plan signed.Plan, progress func(*snapshotv1.Progress)) (*snapshotv1.Run, error) {
+	// Find the plan's store and a restic program, and open a session at the store.
 	m := a.member
 	store, err := m.Documents().StoreFor(plan, m.Self(), m.Trust(), time.Now())
 	if err != nil {

@@ -100,6 +100,8 @@ func (s *saver) saveDump(ctx context.Context, repo restic.Repository, dump *snap
 	})
 	defer idleTimer.Stop()
 
+	// The command writes into the pipe in the background, while restic reads from it. The output is
+	// also hashed, so that the store can verify the snapshot.
 	sum := sha256.New()
 	var size int64
 	var dumping sync.WaitGroup
@@ -116,6 +118,7 @@ func (s *saver) saveDump(ctx context.Context, repo restic.Repository, dump *snap
 	})
 
 	result, err := repo.BackupStream(ctx, s.label, dump.GetName(), pipeReader, s.reportProgress)
+	// If restic has ended early, stop the command too.
 	cancel(nil)
 	_ = pipeReader.Close()
 	dumping.Wait()

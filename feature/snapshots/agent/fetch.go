@@ -82,6 +82,8 @@ func (r *restore) fetchTree(ctx context.Context, tree stagedTree) error {
 	repo.Cache = tree.stage.Path("cache")
 
 	restored, err := repo.Restore(ctx, tree.snapshotID, tree.Wanted, tree.Dir, r.reportProgress)
+	// The tree of a link's target inherits the details from the tree with the link, so they are
+	// read only once.
 	if err == nil && tree.snapshot.ID == "" {
 		err = r.readSnapshotDetails(ctx, repo, &tree)
 	}
@@ -114,6 +116,8 @@ func (r *restore) reportProgress(current restic.Result) {
 // reportFailedSnapshot reports the wanted paths of a snapshot as failed. If the snapshot's paths
 // cannot be read, it reports the snapshot's ID instead.
 func (r *restore) reportFailedSnapshot(ctx context.Context, tree stagedTree, cause error) {
+	// A full disk is this machine's problem. Any other cause counts as a failure to read from the
+	// store.
 	if !isDiskFull(cause.Error()) {
 		r.readError = cmp.Or(r.readError, cause.Error())
 	}
@@ -123,6 +127,8 @@ func (r *restore) reportFailedSnapshot(ctx context.Context, tree stagedTree, cau
 		r.report.Fail(fmt.Sprintf("snapshot %.8s", tree.snapshotID), cause.Error())
 	}
 
+	// Fail each wanted path that lies within a saved path, and each saved path that is wanted as a
+	// whole.
 	for _, saved := range snapshot.Paths {
 		saved = restic.SnapshotPath(saved)
 		for _, path := range append(slices.Clip(tree.Wanted), saved) {
@@ -235,6 +241,8 @@ func (r *restore) dropUserLinkTargets(tree stagedTree, links []savedLink) (remai
 		info, err := os.Lstat(tree.StagedPath(link.target))
 		isRequested := slices.Contains(r.permit.GetPaths(), link.target) ||
 			slices.ContainsFunc(planPaths, func(path string) bool { return restic.Contains(path, link.target) })
+		// A target stays if it is absent, is a folder, or was requested in its own right. It also
+		// stays if its link is not a user's and is still in the tree.
 		if err != nil || info.IsDir() || isRequested || (!link.IsUserOwned() && !linkWasDropped) {
 			continue
 		}

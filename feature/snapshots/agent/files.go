@@ -50,6 +50,7 @@ func (s *saver) saveFiles(ctx context.Context, repo restic.Repository) error {
 // savePaths makes one snapshot of paths, and picks the samples with which the store will verify it.
 // It returns a redirectedError if a path is redirected meanwhile.
 func (s *saver) savePaths(ctx context.Context, repo restic.Repository, paths []string) error {
+	// Check each path of the plan. A path that cannot be saved becomes an omission.
 	var sources []source
 	var resticPaths []string
 	for _, path := range paths {
@@ -82,6 +83,7 @@ func (s *saver) savePaths(ctx context.Context, repo restic.Repository, paths []s
 
 	samples := pickSamples(resticPaths, s.excludes)
 	s.label.Accounts = s.accountsOf(ctx, sources)
+	// Refuse the snapshot if a path was redirected while restic was reading.
 	repo.ApproveSnapshot = func() error {
 		return s.machine.WithHostFiles(func() error { return checkRoutes(sources) })
 	}

@@ -31,6 +31,7 @@ func isOnlineOnly(info fs.FileInfo) bool {
 // such as dumps, go below the named drive, or below the system drive for "/".
 func (r *restore) listDestinations(ctx context.Context) (all []destination, _ error) {
 	dir := filepath.Clean(r.permit.GetDir())
+	// Only a root is its own parent. Any other folder receives all the files.
 	if filepath.Dir(dir) != dir {
 		return []destination{r.permitDestination()}, nil
 	}

@@ -38,6 +38,8 @@ func (s *saver) excludeUnreadable(ctx context.Context, src source) error {
 
 		denial := fmt.Sprintf("the link %s belongs to user %d, who may not read", link.Path, link.UID)
 		const advice = "to save it, make it a path of the plan"
+		// Leave the whole source out if its top is unreadable, or if there are too many files to
+		// exclude.
 		if unreadable[0] == src.target || len(unreadable) > maxUnreadable {
 			return fmt.Errorf("%s was left out, because %s %s (%s)", src.path, denial, unreadable[0], advice)
 		}

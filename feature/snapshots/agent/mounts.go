@@ -15,6 +15,8 @@ import (
 // is not mounted. It also adds to s.mounts the mounted disks that have files to save. A missing
 // disk stays in s.mounts.
 func (s *saver) checkMounts(ctx context.Context, sources []source) {
+	// Touch the known disks first, so that those which are mounted on demand appear in the mount
+	// table.
 	for _, point := range s.mounts {
 		for _, path := range s.pathsOnMount(string(point), sources) {
 			_, _ = os.Stat(path + "/.") // triggers an automounter
@@ -28,6 +30,7 @@ func (s *saver) checkMounts(ctx context.Context, sources []source) {
 		}
 	}
 
+	// Remember each newly mounted disk that has files to save.
 	hasFiles := func(path string) bool {
 		info, err := os.Stat(path)
 		return err == nil && s.hasFileToSave(ctx, path, info)
@@ -45,6 +48,8 @@ func (s *saver) checkMounts(ctx context.Context, sources []source) {
 func (s *saver) pathsOnMount(mountPoint string, sources []source) (paths []string) {
 	for _, src := range sources {
 		relative, isBelow := relativeInside(src.target, mountPoint)
+		// Either the source lies on that file system, or the file system is mounted somewhere below
+		// the source.
 		if restic.Contains(mountPoint, src.target) {
 			paths = append(paths, src.path)
 		} else if isBelow && !isTransientMount(mountPoint, src) {

@@ -60,6 +60,8 @@ func previewOwners(ctx context.Context, owners *snapshotv1.Owners) []string {
 // savedAccounts returns the names of the user and group IDs in a snapshot.
 func (r *restore) savedAccounts(ctx context.Context, repo restic.Repository, snapshot restic.Snapshot) (restic.Accounts, error) {
 	saved, complete, err := repo.Accounts(ctx, snapshot)
+	// The saved names are used as they are if they are complete, or if the backup's machine (Node)
+	// is not the one being restored (Target).
 	if err != nil || complete || r.permit.GetNode() != r.permit.GetTarget() {
 		return saved, err
 	}

@@ -62,8 +62,9 @@ func pickSamples(paths, excludes []string) []sample {
 // samplePicker is the state of pickSamples.
 type samplePicker struct {
 	excludes []string
-	budget   int
-	samples  []sample
+	// budget is how many more files and folders the search may visit.
+	budget  int
+	samples []sample
 }
 
 // addOneFrom samples one file at or below path that has not been sampled yet. It reports whether it
@@ -71,6 +72,8 @@ type samplePicker struct {
 func (p *samplePicker) addOneFrom(path string) (added bool) {
 	info, err := os.Lstat(path)
 	p.budget--
+	// Skip what the backup will not contain, and paths that a sample cannot carry because they are
+	// too long or not UTF-8.
 	if err != nil || p.budget < 0 || len(path) > maxSamplePathBytes || !utf8.ValidString(path) || restic.IsExcluded(path, p.excludes) || isOnlineOnly(info) {
 		return false
 	}
