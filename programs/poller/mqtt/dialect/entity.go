@@ -17,7 +17,9 @@ import (
 // badTemplateReason is the reason that is passed to Hub.Ignore for an unsupported template.
 const badTemplateReason = "has a template of a form that is not supported, so its entity is left out"
 
-// entity is one value, setting or firmware update of a device in Home Assistant's discovery.
+// entity is one value, setting or firmware update of a device in Home Assistant's discovery. The
+// device publishes a JSON description of each entity, which names the topics of its state and its
+// commands. A Jinja template in the description says how to extract the value from a message.
 type entity struct {
 	// configTopic is the topic of the entity's description.
 	configTopic string
@@ -138,7 +140,9 @@ func (h *homeAssistant) parseEntity(configTopic, platform, id string, idIsLocal 
 		e.traits.OffDelay = o.getSeconds("off_delay", "off_dly")
 	}
 
+	// The platform decides which type of value the entity has.
 	switch platform {
+	// A sensor's value is a number that cannot be set, so it needs no control.
 	case "sensor":
 	case "binary_sensor", "switch":
 		e.control = sensor.Control{Kind: sensor.Boolean, On: cmp.Or(o.getText("state_on", "stat_on"), e.payloadOn), Off: cmp.Or(o.getText("state_off", "stat_off"), e.payloadOff)}
@@ -309,8 +313,11 @@ func (e *entity) readState(s *sensor.Sensor, topic string, in payload, live bool
 
 	v := e.state.read(topic, in)
 	switch {
+	// The message has no value for the entity. It still counts as a sign of life if it came on the
+	// state's topic and the entity has no template.
 	case v.Kind == sensor.None:
 		return e.state.topic == topic && e.state.template == nil
+	// A password shows that the device is alive, but is not reported.
 	case e.control.Secret:
 		return true
 	case e.platform == "update":
@@ -329,6 +336,7 @@ func (e *entity) readState(s *sensor.Sensor, topic string, in payload, live bool
 		v = sensor.Bool(true, e.control.On)
 	case e.control.Kind == sensor.Boolean && equalsWord(v, e.control.Off):
 		v = sensor.Bool(false, e.control.Off)
+	// The value is neither of the boolean's two words, so it cannot be read.
 	case e.control.Kind == sensor.Boolean:
 		v = sensor.Value{}
 	case e.control.Kind == sensor.Text:

@@ -141,6 +141,7 @@ func classifyBattery(name string, v sensor.Value, unit string) sensor.Battery {
 	switch stem := strings.TrimRight(name, "_0123456789"); {
 	case v.Kind == sensor.Boolean && stem == "battery_low":
 		return sensor.Charge
+	// Any other boolean does not describe a battery's charge.
 	case v.Kind == sensor.Boolean:
 	case unit == "%" && (strings.HasSuffix(stem, "battery") || stem == "battery_l"):
 		return sensor.Charge
@@ -205,6 +206,8 @@ func fillPlaceholders(payload, version, url string) string {
 		return strings.NewReplacer("{version}", version, "{url}", url).Replace(payload)
 	}
 
+	// Copy the payload piece by piece, and keep track of whether the position is inside a JSON
+	// string.
 	var b strings.Builder
 	for inString := false; payload != ""; {
 		n := 1 // the bytes of payload that this iteration consumes
@@ -261,6 +264,8 @@ func (f *Flat) reachesNamesake(s *sensor.Sensor, option, topic string) bool {
 		return false
 	}
 
+	// The topic for updates tells sensors apart only by name, so it reaches every namesake. The
+	// topic for settings reaches only a namesake that is a flat sensor too.
 	return option == "update-topic" || slices.ContainsFunc(f.Patterns, func(pattern string) bool {
 		beforeName, _, _ := strings.Cut(pattern, "+")
 		key := flatKeyPrefix + beforeName + flatName(s.Key())

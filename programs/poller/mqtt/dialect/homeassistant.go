@@ -108,6 +108,7 @@ func (h *homeAssistant) Receive(m client.Message) bool {
 			return true
 		}
 	}
+	// When Home Assistant starts, gateways may repeat their cached states, so the time is recorded.
 	if rest, found := strings.CutPrefix(m.Topic, h.prefix); found && rest == "status" && isBirthMessage(m) {
 		h.startedAt = time.Now()
 	}
@@ -158,6 +159,8 @@ func (h *homeAssistant) dispatchMessage(topic string, m client.Message) bool {
 			live = false // the gateway may be repeating cached states
 		}
 
+		// The sensor counts as heard if the message has a live value, says live that the device
+		// itself has come online, or releases a state that was held back.
 		heard := d.readState(s, topic, in, live)
 		if cameOnline && live {
 			heard = true
@@ -285,6 +288,8 @@ func (h *homeAssistant) readConfig(m client.Message, levels []string) {
 
 	config := options{parseJSON(m.Payload)}
 	switch {
+	// Such a message announces that the description will move to another topic. The entities stay
+	// as they are.
 	case config.get("migrate_discovery", "migr_discvry").Bool():
 		return
 	case m.Payload != "" && !config[0].IsObject():
@@ -353,6 +358,8 @@ func (h *homeAssistant) findOrAddDevice(config options, levels []string, m clien
 		}
 	}
 
+	// Choose the device's ID: its first identifier, else its MAC address or first connection, else
+	// the entity's own ID.
 	ids := shortTexts(deviceOptions.get("identifiers", "ids"))
 	var firstID string
 	var otherIDs []string
@@ -369,6 +376,8 @@ func (h *homeAssistant) findOrAddDevice(config options, levels []string, m clien
 		name = cmp.Or(name, config.getText("name"), levels[len(levels)-1])
 	}
 
+	// A device of Zigbee2MQTT gets the key that the dialect Zigbee2MQTT gives it, so that it does
+	// not become two sensors.
 	key := "ha:" + id
 	if rest, found := strings.CutPrefix(id, "zigbee2mqtt_"); found {
 		key = zigbeeKeyPrefix + strings.ToLower(rest)
@@ -377,6 +386,8 @@ func (h *homeAssistant) findOrAddDevice(config options, levels []string, m clien
 		}
 	}
 
+	// Find the device. A new device gets a distinct key if another device has the same first
+	// identifier, or if a sensor has that distinct key already.
 	d := h.findByIdentity(key, described, m.Topic)
 	isNew := d == nil
 	if isNew {

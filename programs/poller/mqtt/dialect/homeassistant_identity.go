@@ -57,6 +57,8 @@ func (h *homeAssistant) findByIdentity(baseKey string, id identity, configTopic 
 		return previous
 	}
 
+	// An exact match wins. Otherwise take a device that does not conflict with the description,
+	// preferably one of the same name.
 	for _, d := range h.byBaseKey[baseKey] {
 		if d.identity.mac == id.mac && slices.Equal(d.identity.otherIDs, id.otherIDs) {
 			return d
@@ -133,6 +135,8 @@ func (e *entity) needsRenamingFor(other *entity) bool {
 		return false
 	}
 
+	// A setting clashes only with a different setting. A value clashes with an entity that reads
+	// another state, or with a value that has another word for "on".
 	if e.commandTopic != "" {
 		differs := e.commandTopic != other.commandTopic || e.commandTemplate != other.commandTemplate || e.payloadOn != other.payloadOn || e.state != other.state
 		return other.commandTopic != "" && differs

@@ -103,6 +103,7 @@ func (h *Hub) subscribe(filters ...string) {
 	const maxWildcards = 128 // each new filter is compared with all of them
 	for _, filter := range filters {
 		switch {
+		// The filter is subscribed to already, or a wider filter covers it.
 		case h.subscribed[filter], slices.ContainsFunc(h.wildcards, func(w string) bool { return client.Match(w, filter) }):
 		case !client.ValidFilter(filter):
 			h.Ignore("names a topic that cannot be subscribed to", filter)

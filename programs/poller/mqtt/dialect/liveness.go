@@ -57,6 +57,8 @@ func (h *Hub) trackLive(key string, m client.Message) bool {
 	if s == nil || !s.Offline() {
 		return true
 	}
+	// A silent sensor counts as heard once a second copy follows the first within the sensor's
+	// silence limit.
 	if pause := time.Since(retained.repeatedAt); s.Silent() && s.AllowsSilence(pause) {
 		return pause >= time.Second // a message that matches two subscriptions may come twice
 	}

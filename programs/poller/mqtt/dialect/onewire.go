@@ -33,6 +33,7 @@ func dropOneWireError(s *sensor.Sensor, name string, v sensor.Value, fahrenheit 
 		return v
 	}
 
+	// The number is a real temperature if the previous reading was close to it.
 	if last := s.LastValue(name); last.Kind == sensor.Number && isNear(toCelsius(last), maxStepKelvins) {
 		return v
 	}

@@ -120,6 +120,7 @@ func (sh *shelly) subscribeDevice(d *shellyDevice) {
 // the device cannot be added. If prefix is not empty, it replaces the device's prefix.
 func (sh *shelly) findOrAddDevice(id, prefix string, speaksRPC bool) *shellyDevice {
 	key := shellyKeyPrefix + strings.ToLower(id)
+	// A known device needs no change unless it has a new prefix, or turns out to speak RPC.
 	d := sh.byKey[key]
 	keepsPrefix := d != nil && (prefix == "" || prefix == d.prefix.topic)
 	if keepsPrefix && (d.speaksRPC || !speaksRPC) {
@@ -186,6 +187,7 @@ func (sh *shelly) withSensor(d *shellyDevice, live bool, report func(*sensor.Sen
 	report(s)
 	s.HasWill = !s.Sleeps
 	s.MayStaySilent = d.speaksRPC && !s.Sleeps
+	// If several devices share the ID, it is not known which of them has sent the message.
 	if len(d.macs) > 1 {
 		s.SetUnknownReason("another Shelly device has its ID; " + sharedPrefixHint)
 	} else if live {
@@ -302,6 +304,7 @@ func (sh *shelly) readAnnouncement(prefix string, r gjson.Result, live bool) boo
 		return false
 	}
 
+	// An announcement on the common topic shellies/announce does not show the device's own prefix.
 	if prefix == "shellies" {
 		prefix = ""
 	} else if !speaksRPC && prefix != "shellies/"+id {
@@ -314,6 +317,8 @@ func (sh *shelly) readAnnouncement(prefix string, r gjson.Result, live bool) boo
 		if !d.speaksRPC && live {
 			sh.recordMAC(d, normalizeMAC(r.Get("mac").Str))
 		}
+		// A first-generation device's announcement is its description, so the device need not be
+		// asked for one.
 		d.askedToDescribe = d.askedToDescribe || !d.speaksRPC
 		sh.describeSensor(s, r, live)
 	})
@@ -365,6 +370,7 @@ func (sh *shelly) readFirstGeneration(m client.Message) bool {
 	if path == "info" && !info.IsObject() {
 		return false
 	}
+	// A long text is not taken for a device's value.
 	if path != "info" && v.Kind == sensor.Text && len(v.Text) > 32 {
 		return false
 	}
@@ -376,6 +382,8 @@ func (sh *shelly) readFirstGeneration(m client.Message) bool {
 			return
 		}
 
+		// The object "info" holds the relays, several other values, the address and the firmware
+		// versions.
 		reportIfPresent := func(name string, r gjson.Result) {
 			if r.Exists() {
 				reportFirstGeneration(s, name, valueOf(r), live)
@@ -419,6 +427,7 @@ func reportFirstGeneration(s *sensor.Sensor, name string, v sensor.Value, live b
 	if live {
 		readFirstGenerationProblem(s, name, v)
 	}
+	// A relay that reports "overpower" has switched itself off.
 	if isRelay(name) && v.Text == overpower {
 		v = onOffValue(false)
 	}

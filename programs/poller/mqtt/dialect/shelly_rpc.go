@@ -147,6 +147,7 @@ func (sh *shelly) readFrame(prefix string, frame gjson.Result, live bool) bool {
 		result := frame.Get("result")
 		failure := frame.Get("error.message")
 
+		// A notification may have events. The ID of an answer shows which kind of call it answers.
 		switch callKind := frame.Get("id").Int() % numCallKinds; {
 		case !isAnswer:
 			sh.readEvents(d, s, status.Get("events"), live)
@@ -175,6 +176,8 @@ func (sh *shelly) readFrame(prefix string, frame gjson.Result, live bool) bool {
 			return true
 		})
 
+		// After a full status, missing values begin to expire, and the problems of missing
+		// components end.
 		if isFullStatus && live {
 			s.EndReport(sensor.Whole, nil)
 			s.EndProblems(func(component string) bool { return !status.Get(gjson.Escape(component)).Exists() })
@@ -212,6 +215,7 @@ func (sh *shelly) readComponent(d *shellyDevice, s *sensor.Sensor, component str
 		}
 		s.Sleeps = s.Sleeps || status.Get("wakeup_period").Num > 0
 		return
+	// These components have no values that are reported.
 	case "ble", "cloud", "mqtt", "ws", "script", "eth":
 		return
 	case "wifi":

@@ -96,6 +96,7 @@ func (t *tasmota) Receive(m client.Message) bool {
 		return true
 	}
 
+	// Read the message, which is a last will, a JSON object, or the bare state of a relay.
 	switch body := parseJSON(m.Payload); {
 	case lastLevel == "LWT":
 		d.readWill(s, m.Payload, !m.Retained)
@@ -210,8 +211,8 @@ func parseTasmotaConfig(key string, config gjson.Result) *tasmotaDevice {
 	pattern := textOr("ft", "%prefix%/%topic%/")
 	d.stat = fullTopic(pattern, textOr("tp.1", "stat"))
 	d.tele = fullTopic(pattern, textOr("tp.2", "tele"))
-	// The firmware then appends the prefix for commands, or the device would receive its own
-	// messages.
+	// If the pattern has no %prefix%, the firmware appends the prefix for commands. Otherwise the
+	// device would receive its own messages.
 	if !strings.Contains(pattern, "%prefix%") {
 		pattern += "/%prefix%"
 	}
@@ -308,6 +309,8 @@ func (d *tasmotaDevice) readJSON(s *sensor.Sensor, lastLevel string, body gjson.
 			s.ReportValue(name, v, live, sensor.ValueTraits{Unit: tasmotaUnit(name, temperatureUnit)})
 		})
 
+		// A SENSOR message has the values of all probes, unless it only passes on the report of a
+		// Zigbee device.
 		if live && !body.Get("ZbReceived").Exists() && !body.Get("ZbInfo").Exists() {
 			s.EndReport(sensor.Whole, isProbeValue)
 			d.hadSensorMessage = true

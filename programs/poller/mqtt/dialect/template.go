@@ -340,13 +340,13 @@ func (p *parser) parsePath() expression {
 			r = r.Get(path)
 		}
 
+		// A number keeps its spelling. An empty list or object is false. Any other list or object
+		// is its JSON text, and null is the empty text.
 		v := valueOf(r)
 		if r.Type == gjson.Number {
 			v.Text = r.Raw
-			// An empty list or object is false.
 		} else if r.Type == gjson.JSON && strings.Trim(r.Raw[1:], " \t\r\n]}") == "" {
 			v = sensor.Bool(false, r.Raw)
-			// Any other list or object is its JSON text, and null is the empty text.
 		} else if r.Type == gjson.JSON || (r.Exists() && r.Type == gjson.Null) {
 			v = sensor.Value{Kind: sensor.Text, Text: strings.TrimPrefix(r.Raw, "null")}
 		}

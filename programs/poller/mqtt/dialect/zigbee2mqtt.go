@@ -261,7 +261,9 @@ func (z *zigbee) readDeviceList(base string, m client.Message) bool {
 
 // readEntries replaces a bridge's devices by those in list, and describes their sensors.
 func (z *zigbee) readEntries(b *bridge, list gjson.Result, live bool) {
-	var listed []*zigbeeDevice
+	// Read the list's entries, apart from the bridge's own radio (the coordinator), disabled
+	// devices and duplicates.
+	var entries []*zigbeeDevice
 	previous := b.devices
 	b.devices = map[string]*zigbeeDevice{}
 	exposesByDigest := map[uint64]map[string]expose{}
@@ -273,12 +275,12 @@ func (z *zigbee) readEntries(b *bridge, list gjson.Result, live bool) {
 			return true
 		}
 
-		if previous[ieee] == nil && !z.hub.checkRoom(len(z.byTopic)+len(listed), b.base) {
+		if previous[ieee] == nil && !z.hub.checkRoom(len(z.byTopic)+len(entries), b.base) {
 			return true
 		}
 		d := cmp.Or(previous[ieee], &zigbeeDevice{bridge: b, ieee: ieee})
 		b.devices[ieee] = d
-		listed = append(listed, d)
+		entries = append(entries, d)
 		z.readDevice(d, entry, exposesByDigest)
 		return true
 	})
@@ -289,7 +291,9 @@ func (z *zigbee) readEntries(b *bridge, list gjson.Result, live bool) {
 		}
 	}
 
-	for _, d := range listed {
+	// Describe the sensors. An entry is skipped if another bridge's entry for the same device is
+	// the active one.
+	for _, d := range entries {
 		if z.byKey[d.key()] == nil {
 			z.byKey[d.key()] = d
 		}
@@ -455,6 +459,7 @@ func (z *zigbee) readUpdateResponse(response gjson.Result) {
 	s := z.hub.Get(zigbeeKeyPrefix + ieee)
 	errorText := shortText(response.Get("error"))
 	switch {
+	// The response is to somebody else's request, or the sensor has been forgotten.
 	case !isOurs || s == nil:
 	case response.Get("status").Str != "error", strings.Contains(errorText, "already in progress"):
 		s.ReportUpdate(sensor.Accepted, "")

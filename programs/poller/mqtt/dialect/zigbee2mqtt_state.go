@@ -52,6 +52,7 @@ func (d *zigbeeDevice) diffState(state gjson.Result, s *sensor.Sensor) (diff sta
 		}
 
 		switch stem, _, _ := strings.Cut(name, "_"); {
+		// The value is unchanged or unreadable, or is one that the bridge itself maintains.
 		case v == last, v.Kind == sensor.None, name == "elapsed", name == "update_available":
 		case v.Kind == sensor.Text && last.Kind == sensor.None: // a sensor keeps only a few texts
 		case v.Kind == sensor.Number && sensor.IsSecretName(name): // a sensor keeps no secrets
@@ -82,8 +83,12 @@ func (d *zigbeeDevice) trackOrigin(state gjson.Result, s *sensor.Sensor) stateOr
 
 	// Without last_seen, decide by the circumstances if possible.
 	switch {
+	// Just after a restart, a state is taken to be cached unless the sensor has had a state before
+	// and is not offline.
 	case cacheExpected && (isFirstState || s == nil || s.Offline()):
 		return fromCache
+	// The state is taken to be the device's if there are no earlier values to compare it with, or
+	// if neither the cache nor a command to a group is a likely cause.
 	case s == nil, !cacheExpected && !s.Silent() && (isFirstState || !d.bridge.grouped[d.ieee]):
 		return fromDevice
 	}
@@ -92,6 +97,8 @@ func (d *zigbeeDevice) trackOrigin(state gjson.Result, s *sensor.Sensor) stateOr
 	switch diff := d.diffState(state, s); {
 	case diff.measurementChanged, diff.hasRadioTrace && !cacheExpected:
 		return fromDevice
+	// No measurement has changed, so the state does not end a sensor's silence. Just after a
+	// restart, a state without changes is a repeat too.
 	case s.Silent(), cacheExpected && !diff.outputChanged:
 		return fromCache
 	case d.bridge.grouped[d.ieee]:
@@ -108,6 +115,8 @@ func (d *zigbeeDevice) trackOriginByLastSeen(seen gjson.Result, cacheExpected bo
 		seenAt = time.UnixMilli(seen.Int())
 	}
 
+	// The state is cached if last_seen has not changed. It is also cached if last_seen is old and
+	// either this is the first last_seen or the bridge has just restarted.
 	previous := d.lastSeen
 	d.lastSeen = shortText(seen)
 	mayBeOld := previous == "" || cacheExpected
