@@ -56,6 +56,7 @@ func (m machine) readAccounts(context.Context, readRequest) (reading, error) {
 
 		_, isAdmin := admins.values[name]
 		isAdmin = isAdmin || parseNumber(uid) == 0 || slices.ContainsFunc(grantees, func(grantee string) bool { return grantee == name || grantee == "#"+uid || grantee == "%#"+gid })
+		// Leave out a user who is not an admin and whose shell allows no login.
 		if isAdmin {
 			admins.values[name] = ""
 		} else if slices.Contains([]string{"nologin", "false", "sync", "halt", "shutdown"}, path.Base(shell)) {
@@ -135,6 +136,8 @@ func parseSudoers(text string) (grantees []string) {
 // allowsAllAsRoot reports whether a sudoers command list, such as "(www) /bin/ls, (ALL:ALL)
 // NOPASSWD: ALL", allows every command as root.
 func allowsAllAsRoot(spec string) bool {
+	// Each clause has the form "USERS) COMMANDS". Commands before the first bracket run as root,
+	// which the added prefix expresses.
 	return slices.ContainsFunc(strings.Split("root)"+spec, "("), func(clause string) bool {
 		runAsSpec, commands, _ := strings.Cut(clause, ")")
 		runAsSpec, _, _ = strings.Cut(runAsSpec, ":")

@@ -75,6 +75,7 @@ func accountsReading(users []localUser, adminSIDs []string, nameOf func(sid stri
 			lookedUpAt = req.now
 		}
 
+		// The subject is what events call this member. Once it has been saved, it never changes.
 		subject := cmp.Or(req.last.SavedValues["subject "+sid], name, sid)
 		r.SavedValues["name "+sid] = name
 		r.SavedValues["subject "+sid] = subject
@@ -274,6 +275,8 @@ func screenSaverLockSeconds(settings registryKey) uint32 {
 func readWindowsScreenLockRules(_ context.Context, req readRequest) (reading, error) {
 	userSeconds := uint32(parseNumber(req.last.SavedValues["users"]))
 	for i, user := range slices.Collect(maps.Values(loggedInUserKeys())) {
+		// The laxest policy is 0, which never locks, or else the longest time. The first user's
+		// policy replaces the saved value.
 		if seconds := screenSaverLockSeconds(user.subkey(screenSaverPolicy)); i == 0 || seconds == 0 || userSeconds != 0 && seconds > userSeconds {
 			userSeconds = seconds
 		}

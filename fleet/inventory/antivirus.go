@@ -76,6 +76,7 @@ func (m machine) readAntivirus(ctx context.Context, req readRequest) (reading, e
 		logged, err = m.readLoggedFindings(logs, req.last.Part.GetAntivirus().GetFindings())
 	}
 	if err != nil {
+		// If access to the logs is denied, still report the scanner and its signatures.
 		return ifElse(causeOf(err) == causeDenied, r, reading{}), err
 	}
 
@@ -96,6 +97,7 @@ func (m machine) readAntivirus(ctx context.Context, req readRequest) (reading, e
 
 	r.facts = []factSet{infected}
 	r.Gauges = append(r.Gauges, countGauge(series.VirusFindings, len(infected.values)))
+	// The logs need to prove that the machine is clean only if it has signatures and no findings.
 	if builtAt == 0 || len(av.Findings) > 0 {
 		return r, nil
 	}
@@ -170,6 +172,8 @@ func (m machine) readLoggedFindings(logs map[string]fs.FileInfo, earlier []*flee
 			return nil, err
 		}
 		err = lineParser(func(line []byte) {
+			// A clean result clears the file's finding. An unrelated line has an empty path, and
+			// clears nothing.
 			if path, signature := parseScanLine(line); signature == "" {
 				delete(findings, path)
 			} else if len(findings) < maxListLength {

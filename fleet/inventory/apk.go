@@ -111,6 +111,8 @@ func (a apk) pinnedPackages(ctx context.Context, updates []*fleetv1.PendingUpdat
 			return nil, err
 		}
 		rest, hasPrefix := strings.CutPrefix(available, version)
+		// The operator "~" allows a version that begins with the given one, unless further digits
+		// follow. Any other operator must contain the result of the comparison.
 		isFuzzyMatch := strings.Contains(operator, "~") && hasPrefix && strings.TrimLeft(rest, "0123456789") == rest
 		if allowed := isFuzzyMatch || order != "" && strings.Contains(operator, order); !allowed || operator == "><" { // "><" pins a checksum
 			held = append(held, name)

@@ -75,6 +75,7 @@ func (a apt) pendingUpdates(ctx context.Context) (*fleetv1.Updates, error) {
 		}
 	}
 
+	// From here on, sources holds only the security suites.
 	sources = slices.DeleteFunc(sources, func(s aptSource) bool { return !s.security })
 	if len(sources) == 0 && !slices.ContainsFunc(u.Packages, (*fleetv1.PendingUpdate).GetSecurity) {
 		markSecurityUnknown(u, "no package source is a security suite")
@@ -138,6 +139,10 @@ func (a apt) markHiddenSecurityUpdates(ctx context.Context, all []*fleetv1.Pendi
 	var current *fleetv1.PendingUpdate
 	var reachedCandidate bool // true from the candidate version downwards
 	return a.runProgram(ctx, lineParser(func(line []byte) {
+		// A line without indentation names the next package. In its version table, each version is
+		// followed by more deeply indented lines with its sources. The update is a security update
+		// if a security suite offers any version from the candidate down to, but not including, the
+		// installed one.
 		switch fields := strings.Fields(string(line)); {
 		case len(fields) == 1 && line[0] != ' ':
 			current = unmarked[strings.TrimSuffix(fields[0], ":")]

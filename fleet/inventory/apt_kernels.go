@@ -29,6 +29,7 @@ func (s Software) Unneeded(ctx context.Context) ([]string, error) {
 func (a apt) unneededPackages(ctx context.Context) (names []string, err error) {
 	running := KernelVersion("linux-" + a.readText("/proc/sys/kernel/osrelease"))
 	err = a.simulate(ctx, func(line []byte) {
+		// A line that begins with "Remv" or "Purg" names a package that would be removed.
 		if fields := strings.Fields(string(line)); len(fields) > 1 && (fields[0] == "Remv" || fields[0] == "Purg") && (running == "" || KernelVersion(fields[1]) != running) {
 			names = append(names, fields[1])
 		}

@@ -35,6 +35,8 @@ func (a apt) configuredSources(ctx context.Context) (all []aptSource, err error)
 			return
 		}
 
+		// The index's file name ends with its METAKEY, with underscores for slashes. The part
+		// before that is also the prefix of the release file.
 		s := readAptSource(fields[0]+" "+fields[1], strings.TrimSuffix(fields[3], strings.ReplaceAll(fields[2], "/", "_")), fields[3])
 		s.security = s.security || isSecuritySuite(fields[1])
 		if !slices.ContainsFunc(all, func(other aptSource) bool { return other.name == s.name }) {

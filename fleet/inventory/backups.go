@@ -44,6 +44,7 @@ func backupReader(patterns []string) readFunc {
 		r.SavedTimes = map[string]time.Time{}
 		var errs []error
 		for _, pattern := range sortedUnique(patterns) {
+			// Files that are dated more than a day ahead are ignored.
 			newest, err := newestFileTime(pattern, req.now.Add(24*time.Hour))
 			errs = append(errs, err)
 			r.SavedTimes[pattern] = cmp.Or(newest, req.last.SavedTimes[pattern], req.now)

@@ -18,7 +18,9 @@ import (
 	"warren/fleet"
 )
 
-// Collector keeps one machine's inventory up to date, and reports it through the outbox.
+// Collector keeps one machine's inventory up to date, and reports it through the outbox. It works
+// in rounds. Each round reads the sources that are due, turns the differences from their last
+// readings into events, reports what has changed, and saves the state.
 type Collector struct {
 	cfg      Config
 	log      *slog.Logger
@@ -213,39 +215,44 @@ func (c *Collector) requestFor(s *source, now time.Time) readRequest {
 	}
 }
 
-// applyResult makes r the current reading of its source, and queues the events that follow from it.
-func (c *Collector) applyResult(s *source, r readResult, now time.Time) {
-	unread := unreadSection(s.section, r.err)
-	s.fileMissing = errors.Is(r.err, fs.ErrNotExist)
+// applyResult makes result the current reading of its source, and queues the events that follow
+// from it.
+func (c *Collector) applyResult(s *source, result readResult, now time.Time) {
+	// Record why the section could not be read, if it could not.
+	unread := unreadSection(s.section, result.err)
+	s.fileMissing = errors.Is(result.err, fs.ErrNotExist)
 	if !proto.Equal(unread, s.unread) {
 		s.unread = unread
 		c.changed = true
 		c.urgent = true
 	}
 
+	// Count the failures in a row. Other causes, such as denied access, do not count as failures.
 	if unread.GetCause() != causeFailed {
 		s.failures = 0
-	} else if s.failures++; r.Part.Inventory == nil && s.failures <= toleratedFailures {
+	} else if s.failures++; result.Part.Inventory == nil && s.failures <= toleratedFailures {
 		return // keep the last reading, because a brief failure must not end an alert
 	}
 
-	if !proto.Equal(r.Part.Inventory, c.state.Readings[s.section].Part.Inventory) {
+	if !proto.Equal(result.Part.Inventory, c.state.Readings[s.section].Part.Inventory) {
 		c.changed = true
 		c.urgent = c.urgent || !s.minor
 	}
 
+	// Collect the events from the package list, the logins and the facts.
 	var events []*fleetv1.Event
-	if r.packages != nil {
-		events = c.applyPackageList(r.packages)
+	if result.packages != nil {
+		events = c.applyPackageList(result.packages)
 	}
-	if r.loginReview != nil {
-		events = c.applyLoginReview(r.loginReview, now)
+	if result.loginReview != nil {
+		events = c.applyLoginReview(result.loginReview, now)
 	}
-	if r.hasBacklog || r.loginReview != nil && r.loginReview.IsWaiting() {
+	if result.hasBacklog || result.loginReview != nil && result.loginReview.IsWaiting() {
 		// Make the source due again in the next round.
 		s.lastStarted = time.Time{}
 	}
-	for _, f := range r.facts {
+	for _, f := range result.facts {
+		// The first facts of a category cause no events, but must be saved all the same.
 		_, known := c.state.Facts[f.category]
 		c.unsaved = c.unsaved || !known
 		events = append(events, c.state.updateFacts(f, now)...)
@@ -254,22 +261,24 @@ func (c *Collector) applyResult(s *source, r readResult, now time.Time) {
 	if len(events) > 0 {
 		c.unsentEvents = append(c.unsentEvents, events...)
 		c.unsentEvents = c.unsentEvents[max(0, len(c.unsentEvents)-maxEvents):]
+		// An event makes a changed inventory urgent, but does not cause an unchanged one to be
+		// sent.
 		c.urgent = c.changed
 		c.unsaved = true
 	}
 
 	// A failed reading inherits the source's saved values. Otherwise the ages that they record
 	// would start again from zero.
-	if r.err != nil && r.SavedTimes == nil && r.SavedValues == nil {
+	if result.err != nil && result.SavedTimes == nil && result.SavedValues == nil {
 		last := c.state.Readings[s.section]
-		r.SavedTimes, r.SavedValues = last.SavedTimes, last.SavedValues
+		result.SavedTimes, result.SavedValues = last.SavedTimes, last.SavedValues
 	}
 
 	// These fields have been consumed above, and need not stay in memory.
-	r.facts = nil
-	r.packages = nil
-	r.loginReview = nil
-	c.state.Readings[s.section] = r.reading
+	result.facts = nil
+	result.packages = nil
+	result.loginReview = nil
+	c.state.Readings[s.section] = result.reading
 }
 
 // applyPackageList stores and queues a package list, and returns the events for its differences

@@ -152,5 +152,7 @@ func (m machine) isDeviceEncrypted(dir string) bool {
 		return true
 	}
 	underlying, _ := m.listFolder(dir + "/slaves")
+	// A device that is built on others, which the kernel lists as its "slaves", is encrypted only
+	// if all of those are.
 	return len(underlying) > 0 && !slices.ContainsFunc(underlying, func(name string) bool { return !m.isDeviceEncrypted(dir + "/slaves/" + name) })
 }

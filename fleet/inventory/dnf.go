@@ -112,6 +112,7 @@ func (d dnf) pendingUpdates(ctx context.Context) (*fleetv1.Updates, error) {
 		})
 	}
 
+	// addHeldSecurity records the security updates that only a version lock keeps back.
 	for name := range securityIgnoringLocks {
 		if installed[name] != "" {
 			addHeldSecurity(u, name)
@@ -159,6 +160,7 @@ func (d dnf) cachedSources(ctx context.Context, scratch, cache string) ([]packag
 // repository belongs to the system if it offers one of the core packages. If none does, the
 // repositories with pending updates count as the system's.
 func (d dnf) checkSystemAdvisories(ctx context.Context, scratch string, u *fleetv1.Updates, sources []packageSource, available map[string]dnfUpgrade) error {
+	// If every repository has advisories, so do the system's own.
 	if !slices.ContainsFunc(sources, func(s packageSource) bool { return !s.security }) {
 		return nil
 	}
@@ -189,7 +191,7 @@ type dnfUpgrade struct{ version, repository string }
 //
 //	nginx.x86_64   1:1.24-1.el9   appstream
 func (d dnf) listUpgrades(ctx context.Context, scratch string, filter ...string) (map[string]dnfUpgrade, error) {
-	out := map[string]dnfUpgrade{}
+	upgrades := map[string]dnfUpgrade{}
 	var row []string
 	var tableEnded bool
 	err := d.runDnf(ctx, scratch, func(fields []string) {
@@ -203,10 +205,10 @@ func (d dnf) listUpgrades(ctx context.Context, scratch string, filter ...string)
 			return
 		}
 		if dot := strings.LastIndex(row[0], "."); dot > 0 && row[0][dot:] != ".src" {
-			out[row[0][:dot]] = dnfUpgrade{row[1], row[2]}
+			upgrades[row[0][:dot]] = dnfUpgrade{row[1], row[2]}
 		}
 	}, append([]string{"check-update"}, filter...)...)
-	return out, ifElse(exitcode.Of(err) == 100, nil, err)
+	return upgrades, ifElse(exitcode.Of(err) == 100, nil, err)
 }
 
 // listUrgencies returns the urgency of security updates by package name, where dnf shows one. The
@@ -215,16 +217,16 @@ func (d dnf) listUpgrades(ctx context.Context, scratch string, filter ...string)
 //	RHSA-1 Important/Sec. nginx-1:1.24-1.el9.x86_64
 //	FEDORA-1 security Important nginx-1:1.24-1.fc41.x86_64 2025-01-01 01:00:00
 func (d dnf) listUrgencies(ctx context.Context, scratch string) map[string]string {
-	out := map[string]string{}
+	urgencies := map[string]string{}
 	_ = d.runDnf(ctx, scratch, func(fields []string) { // the updates are useful even without urgencies
 		for i := 2; i < len(fields); i++ {
 			name, _, _ := splitNameVersion(fields[i])
-			if urgency := maxUrgency(out[name], strings.TrimSuffix(fields[i-1], "/Sec.")); urgency != "" {
-				out[name] = urgency
+			if urgency := maxUrgency(urgencies[name], strings.TrimSuffix(fields[i-1], "/Sec.")); urgency != "" {
+				urgencies[name] = urgency
 			}
 		}
 	}, "updateinfo", "list", "--security")
-	return out
+	return urgencies
 }
 
 // runDnf runs a dnf command without using the network, and calls onLine with the words of each line

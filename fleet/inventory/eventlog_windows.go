@@ -31,6 +31,10 @@ func readWindowsEventLog(ctx context.Context, req readRequest) (reading, error) 
 			if e.Created.Time.Before(since) {
 				return false
 			}
+			// The digest counts events of the same kind in one entry, and returns that entry only
+			// when it is new. The entry then needs a message: reuse the one from the last reading,
+			// or else format a limited number of new ones. Without a message, show the event's raw
+			// values.
 			if entry := digest.Add(log, e); entry != nil {
 				if entry.Message = previousMessage(entry, req); entry.Message == "" && formattedCount < 4*winfacts.MaxEvents {
 					formattedCount++
@@ -94,6 +98,7 @@ func (c *logonCounter) readLoginCounts(ctx context.Context, req readRequest) (re
 	}
 
 	keepLastHour := func(times []time.Time) []time.Time {
+		// Also drop the times that lie in the future by more than a reading can take.
 		times = slices.DeleteFunc(times, func(t time.Time) bool { return t.Before(since) || t.Sub(req.now) > readTimeout })
 		return times[:min(len(times), maxRecords)]
 	}

@@ -50,6 +50,9 @@ func (m machine) readFirewall(ctx context.Context, req readRequest) (reading, er
 	var iptables *ruleListing
 	if !f.Enabled {
 		iptables = newRuleListing()
+		// Use the summary from iptables if it drops packets, or if nft is missing. Here err is
+		// still nft's error, and can only mean that nft is missing. One of the two programs is
+		// enough.
 		switch iptablesErr := m.runProgram(ctx, iptables.parseIptables, "iptables-save"); {
 		case iptablesErr == nil:
 			legacyDigests = append(legacyDigests, iptables.legacyDigest())
@@ -89,6 +92,7 @@ func (m machine) readFirewall(ctx context.Context, req readRequest) (reading, er
 // accepted, or "". describe returns the texts of the current rules, and is called only if they are
 // not saved yet. It is nil for a firewall that does not show its rules.
 func firewallReading(f *fleetv1.Firewall, accepted string, req readRequest, describe func() []string) reading {
+	// If no rules were ever accepted, the first rules that filter packets count as accepted.
 	f.AcceptedDigest = cmp.Or(accepted, req.last.Part.GetFirewall().GetAcceptedDigest(), ifElse(posture.FiltersPackets(f), f.Digest, ""))
 	savedTexts, change := compareRules(f, req.last.SavedValues, describe)
 	rules := singleFact("firewall_rules", f.Digest)
@@ -125,6 +129,9 @@ func trackVerdictChange(f *fleetv1.Firewall, req readRequest) map[string]time.Ti
 	hasOpenedIPv4 := f.GetOpenOver() == "IPv4" && last.GetOpenOver() == "IPv6"
 
 	var changedAt time.Time
+	// The pause ends if the firewall refuses connections again, has no blocking rules at all, or
+	// has newly opened IPv4. It begins if rules that counted as enabled are unchanged, and one of
+	// the two reasons above applies. Otherwise it stays as it was.
 	switch {
 	case f.GetOpenOver() == "", hasOpenedIPv4:
 	case (!hasSavedTime || isIPv6New) && last.GetEnabled() && last.GetDigest() == f.GetDigest():
@@ -305,6 +312,8 @@ func (l *ruleListing) parseNft(r io.Reader) error {
 		}
 	}
 
+	// These sets are keyed by "FAMILY TABLE". The rules of a dormant table are loaded, but have no
+	// effect.
 	dormant, mayBeDormant := map[string]bool{}, map[string]bool{}
 	for decoder.More() {
 		var item struct{ Table, Chain, Rule, Set, Map *object }
@@ -386,6 +395,8 @@ func (l *ruleListing) parseIptables(r io.Reader) error {
 			l.filter.AddIptables(table, string(line))
 		}
 
+		// A line of one word, such as "*filter", begins a table. ":INPUT" gives the input chain's
+		// policy, and "-A" adds a rule.
 		switch {
 		case len(fields) == 1:
 			table = fields[0]

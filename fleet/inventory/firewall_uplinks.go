@@ -94,6 +94,8 @@ func (m machine) findOpenFamily(ctx context.Context, uplinks []netfilter.Uplink,
 		return "", setsErr
 	}
 
+	// For each family, drop the uplinks that iptables protects. The family is open if any uplink
+	// remains.
 	for _, family := range []struct {
 		name, program, legacyTables string
 		bits                        int
@@ -105,6 +107,8 @@ func (m machine) findOpenFamily(ctx context.Context, uplinks []netfilter.Uplink,
 		}
 
 		for _, program := range programs {
+			// Run the program unless the caller has already read its output, or no open uplink is
+			// left to check.
 			rules := iptablesRules
 			if isRead := rules != nil && program == "iptables-save"; !isRead && len(openUplinks) > 0 {
 				rules = newRuleListing()

@@ -188,6 +188,8 @@ func queryDiskHealth(d winsys.Disk) (health, detail string) {
 		logSize    = 512
 	)
 	query := append(propertyQuery(protocolProperty, nvme, logPage, healthLog, 0, headerSize, logSize, 0, 0, 0), make([]byte, logSize)...)
+	// The answer repeats the query's layout, with the log after its header. Use it only if it names
+	// the same protocol and the same offset of the log.
 	if answer, err := d.Query(ioctlQueryProperty, query, len(query), len(query)); err == nil &&
 		binary.LittleEndian.Uint32(answer[8:]) == nvme && binary.LittleEndian.Uint32(answer[24:]) == headerSize {
 		return parseNVMeHealthLog(answer[8+headerSize:]).assessHealth()

@@ -103,6 +103,8 @@ func (s *socketReader) readListeners(ctx context.Context, _ readRequest) (readin
 		})
 
 		isDHCPClient := sock.protocol == "udp" && (sock.address.Port() == 68 || sock.address.Port() == 546)
+		// A socket is no fact if it is local or multicast, or belongs to this node or a client. Any
+		// other socket is a fact under its port or, if the port is dynamic, under its program.
 		switch {
 		case ip.IsLoopback() || ip.IsMulticast() || owner.pid == s.pid || mayBeClient(sock) || isDHCPClient:
 		case owner.isWarren && sock.protocol == "udp": // another node's WireGuard and relay, as in the demo
@@ -142,6 +144,7 @@ func (s *socketReader) listSockets() (all []socket, err error) {
 			all = append(all, more...)
 			return err
 		})
+		// Only the table for TCP over IPv4 must exist.
 		if err != nil && (table == "tcp" || !errors.Is(err, fs.ErrNotExist)) {
 			return nil, err
 		}

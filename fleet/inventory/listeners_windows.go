@@ -79,6 +79,8 @@ func listenersReading(all []ownedSocket, programs map[uint32]string, nodePID uin
 		}
 
 		inv.Listeners = append(inv.Listeners, &fleetv1.Listener{Protocol: sock.protocol, Address: ip.String(), Port: uint32(port), Program: program, Loopback: ip.IsLoopback()})
+		// A local or transient socket, or one of the node's own, is no fact. Any other socket is a
+		// fact under its port or, if the port is dynamic, under its program.
 		switch {
 		case ip.IsLoopback() || sock.pid == nodePID || winfacts.IsTransientPort(sock.protocol, port, program):
 		case port < firstDynamicPort:

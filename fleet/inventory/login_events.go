@@ -53,8 +53,10 @@ func (m machine) readLoginEvents(ctx context.Context, req readRequest) (reading,
 	return reading{}, unsupportedErrorf("the node sees no journal, and neither /var/log/auth.log nor /var/log/secure")
 }
 
-// reviewLog starts a review of the named log, and calls read to fill it. Attempts that were read
-// before an error are kept, since the cursor has already passed them.
+// reviewLog starts a review of the named log, and calls read to fill it. The first review of a log
+// is a learning one, which finds out which networks the users log in from. If that review fails, it
+// is dropped. Later reviews keep the attempts that were read before an error, since the cursor has
+// already passed them.
 func (m machine) reviewLog(req readRequest, log string, read func(*authlog.Review) (hasBacklog bool, err error)) (reading, error) {
 	review := authlog.NewReview(req.loginHistory, log, req.accounts, req.admins, req.now)
 	hasBacklog, err := read(review)

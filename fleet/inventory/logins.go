@@ -96,6 +96,8 @@ func (m machine) readLoginCounts(ctx context.Context, req readRequest) (reading,
 			if u.timestamp().Before(since) {
 				return false
 			}
+			// Every record in btmp is a failed login, whereas wtmp has other records too. Records
+			// dated in the future are not counted.
 			if (file == btmpFile || u.isLogin()) && u.timestamp().Sub(req.now) < time.Minute {
 				n++
 			}
@@ -120,6 +122,8 @@ func (m machine) countJournalLogins(ctx context.Context, since, now time.Time) (
 	var succeeded, failed int
 	countAttempt := func(a authlog.Attempt) {
 		succeeded += ifElse(a.Failed, 0, 1)
+		// GaveUp marks a connection that ended without a login, which is the only trace of a
+		// refused key.
 		failed += ifElse(a.Failed && !a.GaveUp, 1, 0)
 	}
 

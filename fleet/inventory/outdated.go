@@ -91,30 +91,32 @@ func (o outdatedReader) queryManagers(ctx context.Context) (_ *fleetv1.OutdatedP
 		}
 	}
 
-	out := &fleetv1.OutdatedPrograms{}
+	result := &fleetv1.OutdatedPrograms{}
 	var notInSources []string
 	for _, p := range slices.Concat(fromChoco, fromWinget) {
+		// A program without an available version is one that Chocolatey's sources lack, so it could
+		// not be checked.
 		switch {
 		case p.GetAvailable() == "":
 			notInSources = append(notInSources, p.GetId())
 			continue
 		case p.GetPinned():
-			out.Pinned++
+			result.Pinned++
 		default:
-			out.Outdated++
+			result.Outdated++
 		}
-		out.Programs = append(out.Programs, p)
+		result.Programs = append(result.Programs, p)
 	}
 
 	if len(notInSources) > 0 {
 		unknownReasons = append(unknownReasons, fmt.Sprintf("Chocolatey's sources lack %.120s; check them with choco source list", strings.Join(notInSources, ", ")))
 	}
-	if len(out.Programs) > maxOutdated {
-		out.Programs = out.Programs[:maxOutdated]
+	if len(result.Programs) > maxOutdated {
+		result.Programs = result.Programs[:maxOutdated]
 		// Other cut lists use the same format string, so that the console needs only one
 		// translation.
 		unknownReasons = append(unknownReasons, fmt.Sprintf("only the first %d %s are listed", maxOutdated, "programs"))
 	}
-	out.Unknown = strings.Join(unknownReasons, "; ")
-	return out, hasFailed
+	result.Unknown = strings.Join(unknownReasons, "; ")
+	return result, hasFailed
 }

@@ -146,17 +146,17 @@ func newPackageList(all []*fleetv1.InstalledPackage) *fleetv1.PackageList {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Version, b.Version), cmp.Compare(a.Bundle, b.Bundle))
 	})
 
-	out := all[:0]
+	merged := all[:0]
 	for _, p := range all {
-		if n := len(out) - 1; n < 0 || out[n].Name != p.Name {
-			out = append(out, p)
-		} else if out[n].Version != p.Version {
-			out[n].Version += ", " + p.Version
+		if last := len(merged) - 1; last < 0 || merged[last].Name != p.Name {
+			merged = append(merged, p)
+		} else if merged[last].Version != p.Version {
+			merged[last].Version += ", " + p.Version
 		}
-		joined := out[len(out)-1]
+		joined := merged[len(merged)-1]
 		joined.Bundle = cmp.Or(joined.Bundle, p.Bundle)
 	}
-	return &fleetv1.PackageList{Packages: out}
+	return &fleetv1.PackageList{Packages: merged}
 }
 
 func versionsByName(list *fleetv1.PackageList) map[string]string {

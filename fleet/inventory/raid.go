@@ -45,6 +45,8 @@ func (m machine) findControllerDisks(ctx context.Context, volumes, previous []*f
 			names = append(names, d.Name)
 		}
 	}
+	// Without such disks, a failed scan is no error if smartctl is missing, or if the kernel sees
+	// no disk either.
 	if len(names) == 0 && (causeOf(err) == causeUnsupported || len(volumes) == 0) {
 		err = nil
 	}
@@ -57,6 +59,8 @@ func (m machine) findControllerDisks(ctx context.Context, volumes, previous []*f
 		}
 		for bay, lastOccupied := 0, -1; bay <= lastOccupied+maxEmptyBays && bay < maxBays; bay++ {
 			name := fmt.Sprintf("%s cciss,%d", v.Name, bay)
+			// A bay is occupied if its disk reports its health or is asleep, or if the query has
+			// failed for a disk that was there at the last reading.
 			if answer := querySMART(name); answer.health != "" || answer.detail == detailAsleep || slices.ContainsFunc(previous, func(d *fleetv1.Disk) bool { return d.Name == name && answer.err != nil }) {
 				names = append(names, name)
 				lastOccupied = bay

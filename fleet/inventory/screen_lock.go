@@ -34,6 +34,7 @@ func (m machine) readScreenLockRules(ctx context.Context, _ readRequest) (_ read
 		}
 	}
 
+	// A session file shows that some other desktop is installed.
 	if rules.Desktop == "" && len(m.glob("/usr/share/*sessions/*.desktop")) > 0 {
 		return reading{}, unsupportedErrorf("warren reads the screen lock of GNOME and KDE only")
 	}

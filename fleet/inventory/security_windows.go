@@ -161,6 +161,10 @@ func readScanners(queryWMI func(namespace, class string, properties ...string) (
 	// Defender is missing, stopped or just unreadable.
 	if !inCharge {
 		products, err := queryWMI(securityCenter, "AntiVirusProduct", "displayName", "instanceGuid", "productState")
+		// Another scanner takes precedence. Without one, a timeout or an unreadable list of
+		// scanners leaves the answer unknown. A missing WMI class of Defender means that the
+		// machine has no scanner at all. A stopped Defender is reported with its last known
+		// signatures, except just after a boot, when it may not have started yet.
 		switch other, installed := winfacts.OtherProduct(products); {
 		case installed:
 			return otherScannerReading(other, req)

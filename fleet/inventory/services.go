@@ -44,6 +44,7 @@ func (m machine) readServices(ctx context.Context, req readRequest) (reading, er
 		return reading{}, err
 	}
 
+	// saved only collects the restart states that trackRestarts keeps for the next reading.
 	saved := reading{SavedValues: map[string]string{}, SavedTimes: map[string]time.Time{}}
 	for _, s := range all {
 		isLooping := slices.Contains(mayBeRestarting, s.Name) && saved.trackRestarts(s.Name, properties[s.Name], inAutoRestart[s.Name], req)
@@ -55,6 +56,7 @@ func (m machine) readServices(ctx context.Context, req readRequest) (reading, er
 	r := servicesReading(all)
 	r.SavedValues = saved.SavedValues
 	r.SavedTimes = saved.SavedTimes
+	// An unlisted service that systemd can no longer load has been removed.
 	r.addRemovedGauges(slices.DeleteFunc(unlisted, func(name string) bool { return findSetting(properties[name], "LoadState", "=") == "loaded" }), req)
 	return r, nil
 }

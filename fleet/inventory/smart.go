@@ -193,6 +193,7 @@ func (m machine) querySMART(ctx context.Context, name string) (result smartResul
 	}
 
 	result = smartResult{model: cmp.Or(report.Model, report.SCSIModel), serial: report.Serial, size: report.Capacity.Bytes}
+	// If the disk gives no verdict, look for the reason: it is asleep, or the node lacks rights.
 	switch result.health, result.detail = report.assessHealth(); {
 	case result.health != "":
 	case strings.HasPrefix(result.detail, "Device is in "):

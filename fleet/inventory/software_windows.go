@@ -68,6 +68,7 @@ func readWindowsPackages(_ context.Context, req readRequest) (reading, error) {
 		all = append(all, &fleetv1.InstalledPackage{Name: sanitiseText(name + " (" + filepath.Base(cmp.Or(profileBySID[sid], sid)) + ")"), Version: version})
 	}
 
+	// Drop repeated entries with the same name and version.
 	seen := map[[2]string]bool{}
 	list := newPackageList(slices.DeleteFunc(all, func(p *fleetv1.InstalledPackage) bool {
 		isDuplicate := seen[[2]string{p.Name, p.Version}]

@@ -152,6 +152,8 @@ func (m machine) platformSources(cfg Config) []*source {
 // exceeded readTimeout.
 func (s *source) poll(ctx context.Context, m machine, req readRequest, maxWait time.Duration) (readResult, bool) {
 	elapsed := req.now.Sub(s.lastStarted)
+	// While a reading is running, start no other. The error counts as a result only after
+	// readTimeout.
 	if s.inFlight != nil {
 		select {
 		case r := <-s.inFlight:
@@ -167,6 +169,8 @@ func (s *source) poll(ctx context.Context, m machine, req readRequest, maxWait t
 		interval = min(interval, ifElse(s.failures <= toleratedFailures, retryAfter, time.Hour))
 	}
 	stamp := m.fingerprintFiles(s.watch)
+	// The source is due once its interval has passed, or earlier if a watched file has changed. For
+	// a costly source, such a change counts only a minute after the last reading.
 	mayWaitForInterval := stamp == s.watchStamp || s.costly && elapsed < time.Minute
 	if elapsed < interval && mayWaitForInterval {
 		return readResult{}, false

@@ -53,6 +53,7 @@ func (m machine) readSSHKeys(_ context.Context, req readRequest) (reading, error
 		return reading{}, err
 	}
 	folders, _ := m.listFolder("/home") // not every machine has it
+	// Add a row of passwd(5) for each folder, with only the name and the home folder.
 	for _, name := range folders {
 		users = append(users, []string{name, "", "", "", "", "/home/" + name, ""})
 	}
@@ -73,6 +74,7 @@ func (m machine) readUsersKeys(configFolder string, users [][]string, files []ke
 	}
 	for _, pattern := range slices.Concat(defaults, configured) {
 		for _, u := range users {
+			// These fields of the row are the name, the user ID and the home folder.
 			f := keyFileOf(pattern, u[0], u[2], u[5])
 			f.isNewlyWatched = !slices.Contains(defaults, pattern)
 			if pattern != "none" && isAbsolute(f.path) && !seen[f.path] {
@@ -92,6 +94,7 @@ func keyFileOf(pattern, user, uid, home string) keyFile {
 	if rest, ok := strings.CutPrefix(pattern, "~/"); ok { // sshd expands ~ to its own home folder
 		pattern = "/root/" + rest
 	}
+	// An absolute path without tokens is the same file for all users.
 	if isAbsolute(pattern) && !strings.Contains(pattern, "%") {
 		return keyFile{owner: pattern, path: pattern}
 	}
@@ -139,6 +142,7 @@ func (m machine) readKeyFiles(files []keyFile, req readRequest) (reading, error)
 		if isAbsent(err) {
 			continue
 		}
+		// Remember an owner whose keys have not been readable since the first reading.
 		if len(fileKeys) == 0 && (req.sshKeys == nil || wasNeverRead) {
 			neverRead[f.owner] = ""
 		}
@@ -250,6 +254,8 @@ func parseKey(word string) (keyType, fingerprint string) {
 		return "", ""
 	}
 	key, err := base64.StdEncoding.DecodeString(word)
+	// key[3] is the last byte of the four that give the length of the type's name. Key data must
+	// follow that name.
 	if err != nil || len(key) < 4 || key[3] == 0 || key[3] > 64 || len(key) <= 4+int(key[3]) {
 		return "", ""
 	}

@@ -37,6 +37,8 @@ func (c *Collector) checkUnreadable(s *source, now time.Time) bool {
 	if cause == causePending || s.section == "certificates" && r.Part.Inventory != nil {
 		return false
 	}
+	// lastSeen includes all current metrics, so it is longer only if an earlier metric has gone
+	// missing.
 	return cause == causeFailed || len(lastSeen) > len(current)
 }
 
@@ -45,6 +47,8 @@ func (c *Collector) checkUnreadable(s *source, now time.Time) bool {
 // when the lists were first found missing.
 func (c *Collector) listsAgeGauge(now time.Time) []gauge {
 	updates := c.state.Readings["updates"].Part.GetUpdates()
+	// Without a fetch time, keep the last known one. If there is none either, start counting now,
+	// but only on a machine that is known to have packages.
 	switch {
 	case updates.GetListsTime() > 0:
 		c.state.ListsFetched = time.UnixMilli(updates.GetListsTime())

@@ -62,6 +62,8 @@ func (z zypper) pendingUpdates(ctx context.Context) (*fleetv1.Updates, error) {
 		_, isSecurity := urgencies[p.Name]
 		u.Packages = append(u.Packages, &fleetv1.PendingUpdate{Name: p.Name, Installed: p.Old, Available: p.New, Security: isSecurity, Urgency: urgencies[p.Name]})
 	}
+	// addHeldSecurity skips the pending security updates, so this records only those that are kept
+	// back.
 	for _, p := range allUpdates {
 		if _, isSecurity := urgencies[p.Name]; isSecurity {
 			addHeldSecurity(u, p.Name)
@@ -127,16 +129,16 @@ func (z zypper) securityUrgencies(ctx context.Context, repoOptions []string) (ma
 		return nil, err
 	}
 
-	out := map[string]string{}
+	urgencies := map[string]string{}
 	severity := ""
-	return out, z.runZypper(ctx, lineParser(func(line []byte) {
+	return urgencies, z.runZypper(ctx, lineParser(func(line []byte) {
 		switch fields := strings.Fields(string(line)); {
 		case len(fields) == 3 && fields[0] == "Severity":
 			severity = fields[2]
 		case len(fields) >= 3 && fields[len(fields)-2] == "<":
 			name := fields[len(fields)-3]
 			for _, name := range []string{name, name[:max(0, strings.LastIndex(name, "."))]} { // with and without an architecture
-				out[name] = maxUrgency(out[name], severity)
+				urgencies[name] = maxUrgency(urgencies[name], severity)
 			}
 		}
 	}), slices.Concat([]string{"info", "--type", "patch"}, repoOptions, []string{"--"}, names)...)
