@@ -77,9 +77,9 @@ func (p *planner) readCost(l *line) {
 	}
 
 	c := p.costColumns[i]
-	paidFor, rateErr := c.combinedRate(l)
+	paidFor, err := c.combinedRate(l)
 	// If neither the heading nor the cell says what the amount pays for, the amount is the cost.
-	if rateErr == nil && paidFor == (rate{}) {
+	if err == nil && paidFor == (rate{}) {
 		l.values["cost"] = l.values[c.fieldKey]
 		return
 	}
@@ -89,17 +89,17 @@ func (p *planner) readCost(l *line) {
 	switch {
 	case parseErr != nil: // readCells has already reported this
 		return
-	case rateErr != nil: // the error is reported after the switch
+	case err != nil: // the error is reported after the switch
 	case p.table.Name == book.Contracts:
-		rateErr = p.setBill(l, c, amount, paidFor)
+		err = p.setBill(l, c, amount, paidFor)
 	case paidFor.months != 0:
-		rateErr = errors.New("it is paid again and again, and the cost of a component is its purchase price; import it as a contract")
+		err = errors.New("it is paid again and again, and the cost of a component is its purchase price; import it as a contract")
 	default:
 		l.values["cost"] = amount.String()
 	}
 
-	if rateErr != nil {
-		l.addProblem(c, "rate", rateErr)
+	if err != nil {
+		l.addProblem(c, "rate", err)
 	}
 }
 
