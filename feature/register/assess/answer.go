@@ -33,6 +33,8 @@ func (s service) Answer(ctx context.Context, req *registerv1.AnswerRequest) (*re
 
 	response := &registerv1.AnswerResponse{Freshness: g.Book.Freshness}
 	change := store.Change{Cause: "edit"}
+	// inheritors collects the other machines of the same models that will inherit one of the new
+	// answers.
 	inheritors := map[*book.Row]bool{}
 	for _, r := range components {
 		values, err := parseAnswers(g, r, req)
@@ -66,6 +68,7 @@ func (s service) Answer(ctx context.Context, req *registerv1.AnswerRequest) (*re
 		change.Edits = append(change.Edits, r.Set(values))
 	}
 
+	// The machines that the request is about do not count as inheritors.
 	for _, r := range components {
 		delete(inheritors, r)
 	}
@@ -108,6 +111,7 @@ func rowsToAnswer(g graph, req *registerv1.AnswerRequest) (rows []*book.Row, _ e
 		return nil, fault.New(fault.Invalid, "it is not clear which components are meant").Try("their names, or warren assess accept --all")
 	case len(names) > maxComponents:
 		return nil, fault.New(fault.Invalid, "at most %d components can be named at once", maxComponents).Try("warren register import, with a column for each question")
+	// The caller may write nothing, so CheckMayWrite returns the error for that.
 	case req.GetAll() && g.Book.Rights.Write.None():
 		return nil, store.CheckMayWrite(g.Book.Rights, "")
 	case req.GetAll():
@@ -167,6 +171,8 @@ func parseAnswers(g graph, r *book.Row, req *registerv1.AnswerRequest) (map[stri
 			values[key] = answer
 		}
 
+		// With OnlyOpen, the caller means to answer only open questions, so a different existing
+		// answer is a conflict.
 		if current := g.models.effectiveAnswer(r, key); req.GetOnlyOpen() && current != "" && current != values[key] {
 			return nil, fault.New(fault.Conflict, "%s has been answered with %s for %.100q meanwhile", key, current, r.Name()).Try("warren assess questions %s", r.ID)
 		}

@@ -98,6 +98,7 @@ func dateOf(unixMillis int64) value.Date { return value.DateOf(time.UnixMilli(un
 // describeQuestion returns one question about a row, with its answer and its evidence.
 func (e evidence) describeQuestion(r *book.Row, key string) *registerv1.AssessmentQuestion {
 	q := &registerv1.AssessmentQuestion{Key: key, Answer: e.models.effectiveAnswer(r, key)}
+	// An answer that differs from the row's own is inherited from another machine of its model.
 	if q.GetAnswer() != r.Get(key) {
 		q.AnsweredBy = e.models.representativeFor(r, key).Name()
 	}

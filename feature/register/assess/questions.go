@@ -182,6 +182,7 @@ func (s service) Questions(ctx context.Context, req *registerv1.QuestionsRequest
 		}
 		for _, key := range questionsOf(r) {
 			question := e.describeQuestion(r, key)
+			// Leave out an open question that is asked about another machine of the same model.
 			if question.GetAnswer() != "" || openByMachine[r] == nil || slices.Contains(openByMachine[r], key) {
 				assessment.Questions = append(assessment.Questions, question)
 			}
