@@ -50,6 +50,8 @@ func (c *chapter) writeBackups() {
 		}
 	}
 
+	// Check the backups of each critical server or managed member. In a plan for several customers,
+	// only the chapter of the machine's own customer gets the gaps.
 	for _, s := range c.steps {
 		r := s.row
 		isManagedMember := r.Facts.GetDevice() != "" && !r.Facts.GetPrivate() && slices.Contains([]string{"device", "gateway", "controller"}, r.Facts.GetRole())
@@ -208,6 +210,8 @@ func (c *chapter) writeControllers() {
 		c.addControllerBackupGaps(copies)
 	}
 
+	// Without a backup in a store, a drill has to use a member's copy, which opens with the
+	// recovery key.
 	command := "warren continuity drill"
 	if len(c.cached.GetBackups().GetControllerCopies()) == 0 {
 		command += " --recovery-key FILE"

@@ -87,6 +87,7 @@ func (c *answerCache) refreshIfDue(ctx context.Context, fetchers map[string]fetc
 		gotCrises = err == nil
 	}
 
+	// The technician may not read the register, so there is no plan to prepare.
 	if _, err := c.Rights(ctx); err != nil {
 		return false
 	}
@@ -94,6 +95,7 @@ func (c *answerCache) refreshIfDue(ctx context.Context, fetchers map[string]fetc
 	c.mu.Lock()
 	old := c.answers
 	c.mu.Unlock()
+	// The field Read maps each part to the time of its last successful fetch.
 	isRecent := time.Since(time.UnixMilli(old.GetRead()[backupsPart])).Abs() < refreshInterval
 	crisesChanged := gotCrises && !proto.Equal(fetched.GetCrises(), old.GetCrises())
 	if isRecent && !crisesChanged && !c.awaitsControllerBackup(old) {

@@ -210,6 +210,8 @@ func (c *chapter) writeUpdates() {
 		column{"what", "What", "Was"}, column{"deadline", "Deadline", "Frist"}, column{"progress", "Progress", "Stand"})
 
 	for _, crisis := range c.cached.GetCrises().GetCrises() {
+		// The general chapter and the provider's chapter both have the customer "". Only the
+		// provider's has a title.
 		isProviderChapter := c.customer == "" && c.title != ""
 		if crisis.GetCustomer() != c.customer || isProviderChapter {
 			continue

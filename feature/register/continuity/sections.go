@@ -172,6 +172,8 @@ func (c *chapter) writeBreakGlass() {
 			c.addGap("secret_old_key", s.GetName(), nil, c.T("The secret %s is sealed to a recovery key that was replaced.", "Das Geheimnis %s ist für einen ersetzten Wiederherstellungsschlüssel verschlüsselt.", s.GetName()),
 				c.T("Seal it again with warren secrets set %s --recovery.", "Verschlüsseln Sie es neu mit warren secrets set %s --recovery.", s.GetName()))
 		}
+		// Readers lists only the readers who still have access. Needs is the number that it takes
+		// to open the secret.
 		if len(s.GetReaders()) < max(1, int(s.GetNeeds())) {
 			remedy := remedy
 			if s.GetRecovery() == "sealed" {
@@ -183,6 +185,8 @@ func (c *chapter) writeBreakGlass() {
 		}
 	}
 
+	// The provider's secrets are shown only to people who see all customers, so nobody else can
+	// tell that there are none.
 	lacksSecret := !hasBreakGlass && c.wasRead(secretsPart)
 	if lacksSecret && (c.seesAllCustomers || c.customer != "") {
 		c.addGap("no_break_glass", "", nil, c.T("There is no break-glass secret.", "Es gibt kein Notfall-Geheimnis."),
