@@ -278,6 +278,8 @@ func (s *scanner) nextQuoted() (text string, ok bool) {
 			s.line += strings.Count(text, "\n") + strings.Count(text, "\r") - strings.Count(text, "\r\n")
 			return strings.ReplaceAll(text, `""`, `"`), true
 		}
+		// The first quotation mark that fails to close the field is on a later line, so the opening
+		// mark counts as never closed.
 		if !sawStrayQuote && strings.ContainsAny(text, "\r\n") {
 			break
 		}

@@ -128,6 +128,8 @@ func splitLiteral(text string) (currency, unit string) {
 		code := value.Currency(trimmed)
 		switch {
 		case trimmed == "":
+		// A currency code after other words must be in capitals, because some codes are also
+		// ordinary words.
 		case currency == "" && code != "" && (unitWords == nil || trimmed == strings.ToUpper(trimmed)):
 			currency = code
 		case currency == "" && slices.Contains([]string{"$", "¥", "￥", "kr", "kr.", "Fr."}, trimmed):

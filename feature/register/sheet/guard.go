@@ -12,6 +12,8 @@ import (
 // addGuards returns text with the apostrophes that it needs in a CSV file. removeGuards reverses
 // this exactly.
 func addGuards(text string) string {
+	// Guard the whole text if a spreadsheet might misread it, unless it is a number that stays
+	// unchanged. Otherwise guard each piece that looks like a formula.
 	if trimmed := strings.TrimLeft(text, "'"); mayBeMisread(trimmed) && (trimmed != text || !survivesAsNumber(text)) {
 		return "'" + text
 	}
