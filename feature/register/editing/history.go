@@ -103,6 +103,8 @@ func (q request) describeChange(c change) *registerv1.Change {
 
 	for _, key := range book.DifferingKeys(before.Fields, after.Fields) {
 		difference := &registerv1.Difference{Key: key, Before: q.DisplayValue(before, key), After: q.DisplayValue(after, key)}
+		// Leave out the internal field "device", and a field with nothing to show on either side,
+		// such as a link to a hidden row.
 		if key != "device" && difference.GetBefore()+difference.GetAfter() != "" {
 			message.Differences = append(message.Differences, difference)
 		}

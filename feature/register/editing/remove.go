@@ -85,6 +85,7 @@ func (q request) erasePersonEdits(person *book.Row) (edits []book.Edit) {
 	for id, history := range q.Histories() {
 		customer := history[0].Customer
 		table := history[0].Table
+		// Look only at the other rows that could link to the person, and that the caller may write.
 		if id == person.ID || !book.MayLink(customer, person) || !q.Rights.Write.Has(customer) {
 			continue
 		}

@@ -109,6 +109,7 @@ func (q request) rowAtRevision(row *book.Row, revision uint32, values map[string
 			return &old
 		}
 	}
+	// Revision 0 of a device's component is its automatic row, which is never stored.
 	if row.Facts != nil && revision == 0 {
 		return new(book.AutomaticRow(row.Facts))
 	}
@@ -246,6 +247,8 @@ func (q request) checkFields(row *book.Row, fields book.Fields) error {
 			if row.Table == book.Rules && book.Fold(other.Get("department")) != book.Fold(fields.Get("department")) {
 				continue // a role may have a rule for each department
 			}
+			// A typed row may repeat the serial number of an automatic component, because it then
+			// replaces that component. It may not repeat the name.
 			if other.ID != row.ID && (!other.Automatic || key == "name") && strings.EqualFold(other.Get(key), text) {
 				return fault.New(fault.Conflict, "the row %.100q has that %s already", other.Name(), key).
 					Try("another %s, or warren register set %s %s FIELD=VALUE to change that row", key, row.Table, other.ID)

@@ -141,6 +141,8 @@ func (q request) truncatedHistoryNotes(c change) (notes []string) {
 			if len(history) == 0 || slices.ContainsFunc(c, func(other rowChange) bool { return other.id == id }) {
 				continue
 			}
+			// The row's oldest kept version is newer than the step and is not its first, so the
+			// step may have written a version that is gone.
 			if oldest := history[len(history)-1]; oldest.Revision > 1 && oldest.Batch.Sequence > c.batch().Sequence {
 				notes = append(notes, fmt.Sprintf("%.100q %s", history[0].Name(), noEarlierVersion))
 			}
