@@ -82,6 +82,7 @@ func DetectOrder(cells iter.Seq2[int, string]) (Order, Finding) {
 		dmy, _ := parseDate(text, DMY)
 		mdy, _ := parseDate(text, MDY)
 		switch {
+		// The text reads the same in both orders, or is no date, so it proves nothing.
 		case dmy == mdy:
 			return "", false
 		case mdy == 0:
@@ -213,6 +214,7 @@ func splitDate(text string) (numbers []string, month int, ok bool) {
 
 		after := strings.TrimLeft(rest, "0123456789")
 		if number := rest[:len(rest)-len(after)]; number != "" {
+			// A date has at most three numbers, each of one, two or four digits.
 			if len(number) > 4 || len(number) == 3 || len(numbers) == 3 {
 				return nil, 0, false
 			}

@@ -103,6 +103,8 @@ func (n Notation) Money(text string) (Money, error) {
 		return Money{}, err
 	}
 
+	// Surplus decimals are rounded only if the column's decimal sign is known. Otherwise they are
+	// refused.
 	if n.Decimal == 0 && len(strings.TrimRight(fraction, "0")) > decimals {
 		return Money{}, fmt.Errorf("%s has %d decimals", currency, decimals)
 	}
@@ -150,6 +152,8 @@ func DetectDecimal(cells iter.Seq2[int, string]) (byte, Finding) {
 		if !ok {
 			return 0, false
 		}
+		// A number such as 1.250 proves nothing. It needs the answer unless its currency settles
+		// the reading.
 		if amount.isAmbiguous() {
 			_, _, err := amount.splitNumber(0, Decimals(amount.currency))
 			return 0, err != nil
