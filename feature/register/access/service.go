@@ -137,6 +137,7 @@ func (in *reportInputs) listRights() (rights []*registerv1.Reach) {
 	for _, d := range in.members.Devices {
 		customerByName[d.Name] = identity.CustomerCode(d.Customer)
 	}
+	// A host or a route belongs to the customer of its gateways.
 	for _, r := range in.members.Resources {
 		for _, id := range r.Gateways {
 			gateway, _ := in.trustLog.Device(id)
@@ -154,7 +155,8 @@ func (in *reportInputs) listRights() (rights []*registerv1.Reach) {
 		}
 
 		holders := allowed.Who
-		// The report may go to the customer, so it must not name another customer's machines.
+		// A rule for IP packets names machines as its holders. The report may go to the customer,
+		// so it must not name another customer's machines.
 		if allowed.IP != nil && in.scope.Customer != "" {
 			holders = slices.DeleteFunc(holders, func(name string) bool { return customerByName[name] != "" && !in.scope.Has(customerByName[name]) })
 			if len(holders) < len(allowed.Who) {
