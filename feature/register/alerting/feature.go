@@ -103,6 +103,8 @@ func (w *watcher) run(ctx context.Context, watch func() <-chan struct{}) error {
 func (w *watcher) updateDigest(ctx context.Context, today value.Date) {
 	signed := w.rows
 	confirmed := w.digest.GetConfirmed()
+	// Fetch the rows again if the last ones were unconfirmed or have changed, or if a new day has
+	// begun and the register is not empty.
 	if !confirmed || w.replicaRows() != signed || today != w.today && signed.Size() > 0 {
 		var freshness *registerv1.Freshness
 		signed, freshness = w.confirmedRows(ctx)
@@ -120,6 +122,7 @@ func (w *watcher) updateDigest(ctx context.Context, today value.Date) {
 	next := &fleetv1.RegisterDigest{}
 	switch {
 	case signed.Size() == 0: // an empty register has an empty digest
+	// The inputs are unchanged, so at most the digest's confirmation changes.
 	case signed == w.rows && today == w.today && slices.Equal(devices, w.devices):
 		if confirmed == w.digest.GetConfirmed() {
 			return
@@ -182,12 +185,16 @@ func mergeDevices(devices []device) (facts []*registerv1.Facts, mergedInto map[s
 
 	for _, agentless := range []bool{false, true} { // the members come first
 		for _, d := range devices {
+			// Only an agentless device has a source, which is the system that reports it. Skip the
+			// devices of the other pass.
 			if (fleet.SourceOf(d.id) != "") != agentless {
 				continue
 			}
 
 			customer := identity.CustomerCode(d.customer)
 			serial := book.SerialKey(d.serial)
+			// Merge an agentless device into the member that runs on it, or that has its serial
+			// number.
 			if member := cmp.Or(members[key{customer, d.member}], members[key{customer, serial}]); agentless && member != nil {
 				member.Serial = cmp.Or(member.GetSerial(), d.serial)
 				mergedInto[d.id] = member.GetDevice()
