@@ -123,6 +123,8 @@ func (index nameIndex) linkCell(r *book.Row, f book.Field, targets []*book.Row) 
 
 		_, looksLikeID := book.ParseID(name)
 		links[i].Name = name
+		// Add the ID if the name finds no row or another row, or if an import would take the name
+		// for an ID or a list.
 		if found != target || looksLikeID || strings.ContainsAny(name, ",;[\n") {
 			links[i].ID = target.ID.String()
 		}
