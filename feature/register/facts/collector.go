@@ -200,6 +200,8 @@ func (c *Collector) askController(ctx context.Context, previous controllerAnswer
 		return answer
 	}
 
+	// OnlyMany limits the search to the devices in device sets. NoAgentless holds the reason if
+	// those devices are missing from the answer.
 	found, err := c.host.Devices.SearchAll(ctx, &fleetv1.SearchRequest{OnlyMany: true, Query: `device.class != "sensor"`})
 	if err != nil || found.GetNoAgentless() != "" {
 		return controllerAnswer{}
@@ -221,6 +223,8 @@ func (c *Collector) storeReadable(facts []*registerv1.Facts) {
 	}
 
 	c.facts = slices.DeleteFunc(slices.Clone(facts), func(f *registerv1.Facts) bool { return !readableCustomers.Has(f.GetCustomer()) })
+	// A zero NotAfter means that the technician's access has no end date. Only then may the facts
+	// be kept on disk.
 	if err := c.cache.save(c.facts, technician.NotAfter.IsZero()); err != nil {
 		machine.Log.Warn("the facts of the register were not saved", "error", err)
 	}

@@ -65,6 +65,8 @@ func (c *Collector) composeFacts() []*registerv1.Facts {
 // answer if hasRecentAnswer is set, and otherwise from previous, which maps a device's ID to its
 // earlier facts.
 func (c *Collector) memberFacts(previous map[string]*registerv1.Facts, hasRecentAnswer bool) (facts []*registerv1.Facts) {
+	// Shown returns the trust log, and Sight returns this machine's view of which members are
+	// online.
 	log := c.host.Machine.Shown()
 	sight := c.host.Peers.Sight()
 	for d := range log.Devices() {
@@ -74,6 +76,7 @@ func (c *Collector) memberFacts(previous map[string]*registerv1.Facts, hasRecent
 
 		f := factsOfRecord(client.DeviceRecord(directory.Describe(log, d, sight)))
 		switch old := previous[f.GetDevice()]; {
+		// The member is a stock WireGuard client, which reports no inventory.
 		case d.Client != nil:
 			f.Kind = clientKind(d.Name, d.Tags)
 			f.LastContact = sight.Handshake(d.ID) * 1000
@@ -121,6 +124,7 @@ func appendAgentless(members []*registerv1.Facts, answer controllerAnswer) []*re
 
 	for _, s := range summaries {
 		polled := s.GetRecord().GetAgentless()
+		// Members have been added already, and sensors and subnets are not components.
 		if polled == nil || classOf(s) == "sensor" || polled.GetKind() == "subnet" {
 			continue
 		}
