@@ -59,6 +59,8 @@ func findComponent(b *book.Book, d trust.Device) *book.Row {
 		isLinked = isLinked || strings.Contains(string(row.Fields), automatic.ID.String())
 	}
 
+	// An automatic component that has a history was stored once and has since been removed or
+	// changed, so it is not brought back.
 	if isLinked && len(b.History(automatic.ID)) == 0 {
 		return &automatic
 	}
