@@ -63,6 +63,7 @@ func evaluateIptablesRule(table string, words []string, p packet) (action, truth
 		}
 	}
 
+	// The rule does not match, or has no target, so it has no effect on the packet.
 	return action{}, no
 }
 
@@ -115,6 +116,8 @@ func matchesOption(option string, values []string, p packet) truth {
 	case "--ports":
 		return max(hasPort(list, p.port), hasPort(list, p.sourcePort))
 	case "--tcp-flags":
+		// The first value lists the flags to examine, and the second those that must be set. The
+		// packet has only SYN set.
 		if slices.Contains(list, "SYN") {
 			return truthOf(values[1] == "SYN")
 		}
@@ -130,6 +133,8 @@ func matchesOption(option string, values []string, p packet) truth {
 		return truthOf(value == "0x0")
 	case "--pol":
 		return truthOf(values[0] == "none")
+	// These options match only packets that are special in some way, such as fragments or those
+	// from a listed host. A stranger's packet is taken not to be one.
 	case "-f", "--match-set", "--mac-source", "--rcheck", "--update", "--helper", "--uid-owner", "--source-country", "--src-cc", "--physdev-in", "--transparent":
 		return no
 	}

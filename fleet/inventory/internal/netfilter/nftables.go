@@ -71,6 +71,8 @@ func jsonField(object any, key string) any {
 func (e nftEvaluator) evaluateRule(statements []any) (action, truth) {
 	applies := yes
 	for _, statement := range statements {
+		// Statements such as counter and log do not affect the packet's fate. An unknown statement
+		// may be a condition, so it makes the rule uncertain.
 		switch kind, body := splitExpr(statement); kind {
 		case "counter", "log", "mangle", "notrack":
 		case "match":
@@ -120,6 +122,7 @@ func (e nftEvaluator) lookUpVerdict(vmap any) (action, truth) {
 		case yes:
 			return e.evaluateRule(pair[1:])
 		case maybe:
+			// If it is unknown whether the entry matches, assume that the packet may be accepted.
 			return action{verdict: verdictAccept}, maybe
 		case no:
 		}
@@ -180,6 +183,8 @@ func (e nftEvaluator) evaluateExpr(expr any) any {
 
 // headerValue returns the value of a field in one of the packet's headers, or nil if it is unknown.
 func (e nftEvaluator) headerValue(protocol, name string) any {
+	// The packet has a TCP header (which "th", the transport header, also names), the IP header of
+	// its own family, and an Ethernet header. It has none of the other known headers.
 	switch protocol {
 	case "tcp", "th", e.family(), "ether":
 	case "ip", "ip6", "udp", "udplite", "icmp", "icmpv6", "igmp", "sctp", "dccp", "esp", "ah", "comp", "gre", "arp":
@@ -253,6 +258,8 @@ func (e nftEvaluator) metaValue(key string) any {
 
 // applyMask returns the result of value & bits, or nil if it is unknown.
 func applyMask(value, bits any) any {
+	// A flag that the mask leaves out is cleared. A flag within the mask, a zero and an absent
+	// field stay as they are.
 	if setFlag, isFlag := value.(flag); isFlag && !slices.Contains(parseFlags(bits), setFlag) {
 		return flag("")
 	} else if isFlag || value == 0.0 || value == (absentField{}) {
@@ -290,6 +297,8 @@ func (e nftEvaluator) evaluateMatch(match any) truth {
 	number, isNumber := left.(float64)
 	bound, hasBound := right.(float64)
 
+	// For flags, "in" asks whether the packet's flag is among those on the right, and "!" asks the
+	// opposite.
 	switch op := jsonField(match, "op"); {
 	case isFlag && (op == "in" || op == "!") && len(parseFlags(right)) > 0:
 		return truthOf(slices.Contains(parseFlags(right), setFlag) == (op == "in"))

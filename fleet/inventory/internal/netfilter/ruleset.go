@@ -107,6 +107,8 @@ func (s *Ruleset) refusesPacket(p packet) bool {
 		if c.receives == nil || !c.receives(p) {
 			continue
 		}
+		// The chain refuses p if it cannot accept p, and its policy either drops p or is never
+		// reached.
 		if out := s.evaluateChain(name, p, outcomes); !out.mayBeAccepted && (c.dropsByDefault || !out.mayReturn) {
 			return true
 		}
@@ -120,14 +122,14 @@ type outcome struct{ mayBeAccepted, mayReturn bool }
 
 // evaluateChain runs p through the named chain. outcomes caches the results by chain name, so that
 // each chain is evaluated once. A chain that is not in the ruleset returns every packet.
-func (s *Ruleset) evaluateChain(name string, p packet, outcomes map[string]outcome) (out outcome) {
+func (s *Ruleset) evaluateChain(name string, p packet, outcomes map[string]outcome) (result outcome) {
 	if known, ok := outcomes[name]; ok {
 		return known
 	}
 	// This placeholder ends the recursion in a loop of chains, which the kernel would not load
 	// anyway.
 	outcomes[name] = outcome{mayBeAccepted: true}
-	defer func() { outcomes[name] = out }()
+	defer func() { outcomes[name] = result }()
 
 	var rules []rule
 	if c := s.chains[name]; c != nil {
@@ -144,18 +146,20 @@ func (s *Ruleset) evaluateChain(name string, p packet, outcomes map[string]outco
 		if slices.Contains([]verdict{verdictJump, verdictGoto}, act.verdict) {
 			next = s.evaluateChain(act.target, p, outcomes)
 		}
-		out.mayBeAccepted = out.mayBeAccepted || next.mayBeAccepted
+		result.mayBeAccepted = result.mayBeAccepted || next.mayBeAccepted
 		// After a jump, a returned packet resumes in this chain. After a goto, it returns from this
 		// chain too.
-		out.mayReturn = out.mayReturn || next.mayReturn && act.verdict != verdictJump
+		result.mayReturn = result.mayReturn || next.mayReturn && act.verdict != verdictJump
 		resumesHere := next.mayReturn && act.verdict == verdictJump
+		// The later rules matter only if this rule may not apply, or if the packet may come back
+		// from a jump.
 		if applies == yes && !resumesHere {
-			return out
+			return result
 		}
 	}
 
-	out.mayReturn = true
-	return out
+	result.mayReturn = true
+	return result
 }
 
 // ensureChain returns the named chain, and creates it if necessary.
