@@ -65,8 +65,8 @@ func (c *Collector) composeFacts() []*registerv1.Facts {
 // answer if hasRecentAnswer is set, and otherwise from previous, which maps a device's ID to its
 // earlier facts.
 func (c *Collector) memberFacts(previous map[string]*registerv1.Facts, hasRecentAnswer bool) (facts []*registerv1.Facts) {
-	// Shown returns the trust log, and Sight returns this machine's view of which members are
-	// online.
+	// Shown returns the trust log without the hidden customers. Sight returns this machine's view
+	// of which members are online.
 	log := c.host.Machine.Shown()
 	sight := c.host.Peers.Sight()
 	for d := range log.Devices() {
