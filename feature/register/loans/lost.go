@@ -118,7 +118,7 @@ func (s service) findLostMachine(ctx context.Context, req *registerv1.LostReques
 // that name takes precedence over a component, because anybody who may write rows can point a
 // component at any device.
 func (l *lostMachine) resolveName(ctx context.Context, name string) error {
-	// Shown returns the trust log, which lists the members of the mesh.
+	// Shown returns the trust log, which lists the mesh's members, without the hidden customers.
 	log := l.register.Host.Machine.Shown()
 	visible := l.register.Host.Caller.Visible(ctx)
 	inScope := func(d trust.Device) bool {
