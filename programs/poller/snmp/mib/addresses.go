@@ -27,6 +27,8 @@ const maxAddresses = 1000
 func (p *Poll) readAddresses(ctx context.Context) error {
 	return p.readOncePerRenewal("addresses", func() error {
 		rows, err := p.client.Walk(ctx, append(columnOIDs(ipAddrEntry, 2, 3), columnOIDs(ipAddressEntry, 3, 4, 5)...)...)
+		// After a failed walk, the addresses of an earlier poll are kept. Without any, the partial
+		// result is used.
 		if err != nil && p.addresses != nil {
 			return err
 		}

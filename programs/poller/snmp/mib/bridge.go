@@ -47,8 +47,9 @@ func (p *Poll) readBridgePorts(ctx context.Context) error {
 	})
 }
 
-// readBridge reads the switch's forwarding table. It skips the table as long as no port's
-// description has been read.
+// readBridge reads the switch's forwarding table, which says on which port the switch has seen each
+// MAC address. It skips the table as long as no port's description has been read, since it is then
+// not known which ports are physical.
 func (p *Poll) readBridge(ctx context.Context) error {
 	if err := p.readBridgePorts(ctx); err != nil {
 		return err

@@ -75,6 +75,8 @@ func (p *Poll) guessClass() string {
 		return "access point"
 	case hasProfile("bridge"), hasProfile("poe"):
 		return "switch"
+	// The device announces itself as a bridge by LLDP, and connects other devices or has counted as
+	// a switch before.
 	case p.lldp.isBridge && (connectsDevices || p.lastClass == "switch"):
 		return "switch"
 	case p.system.enterpriseNumber() == enterpriseMikroTik:
@@ -83,6 +85,8 @@ func (p *Poll) guessClass() string {
 		return "firewall"
 	case physicalCount >= 8 && !isComputer:
 		return "switch"
+	// The agent describes a host, and either its maker is not listed in vendorName or it is a
+	// computer's agent.
 	case p.system.hasHostMIB && p.system.vendorName() == "", isComputer && hasProfile("host-resources"):
 		return "server"
 	case p.lldp.isBridge:

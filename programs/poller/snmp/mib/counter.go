@@ -114,13 +114,14 @@ func (p *Poll) addRates(pt *port, values []client.Value, now time.Time) {
 		}
 	}
 
+	// The pairs of counters for packets, errors and discards follow the pair for octets.
 	for i, metric := range []string{series.InterfacePackets, series.InterfaceErrors, series.InterfaceDiscards} {
-		in := 2*i + 2
-		out := in + 1
+		received := 2*i + 2
+		sent := received + 1
 		// Report the sum of both directions only if every counter that is present has a valid rate.
-		allAreValid := valid[in] == present[in] && valid[out] == present[out]
-		if allAreValid && (present[in] || present[out]) {
-			p.reading.Add(metric, rates[in]+rates[out], label...)
+		allAreValid := valid[received] == present[received] && valid[sent] == present[sent]
+		if allAreValid && (present[received] || present[sent]) {
+			p.reading.Add(metric, rates[received]+rates[sent], label...)
 		}
 	}
 }

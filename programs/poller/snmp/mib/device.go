@@ -130,6 +130,8 @@ func (p *Poll) Read(ctx context.Context, prof *profile.Profile, wildcard string)
 		err = cmp.Or(readerErr, err)
 	}
 
+	// A profile counts as monitoring the device's health if it has states, or has added values that
+	// are not about ports.
 	addedValues := len(p.seriesByKey)+len(p.components) > countBefore
 	aboutPorts := prof.Reader == "interfaces" || prof.Reader == "poe"
 	if len(prof.States) > 0 || (addedValues && !aboutPorts) {
@@ -272,6 +274,7 @@ func (p *Poll) Finish() {
 	hardware.Serial = p.identity.serial
 	hardware.Firmware = p.identity.firmware
 
+	// The device's temperature is that of its hottest sensor.
 	var temperatures []float64
 	for key, s := range p.seriesByKey {
 		if key[0] == series.SensorCelsius {

@@ -51,6 +51,8 @@ func (p *Poll) readEntity(ctx context.Context) error {
 			return err
 		}
 
+		// The rows are sorted by preference, so the first row has the best class. Take the first
+		// entity of that class that has a serial number, or else the first row.
 		firstWithSerial := slices.IndexFunc(rows, func(row client.Row) bool {
 			return row.Cells[serial].Text() != "" && row.Cells[class].Int() == rows[0].Cells[class].Int()
 		})

@@ -82,6 +82,7 @@ func (a answers) expandText(t profile.Text, row *client.Row) string {
 	switch column, isColumn := a.positionByColumn[t.OID]; {
 	case t.Index && row != nil:
 		value = row.Index
+	// The template is a constant text.
 	case t.OID == "":
 		return kind.Text(t.Before + t.After)
 	case !isColumn:
@@ -117,6 +118,8 @@ func (a answers) forEachValue(e profile.Entry, defaultName string, use func(name
 	labels := labelSet{}
 	for i := range a.rows {
 		row := &a.rows[i]
+		// An entry with a condition (Where) applies only to the rows for which that condition gives
+		// a value.
 		selected := e.Where.OID == "" || a.expandText(e.Where, row) != ""
 		if !row.Cells[column].Exists() || !selected {
 			continue
@@ -185,6 +188,8 @@ func (p *Poll) addMetric(a answers, m profile.Metric, strict bool) {
 	var unlabelled []float64
 	a.forEachValue(m.Entry, "", func(name, text string, _ *client.Row) {
 		value, isKnown := client.ParseNumber(text)
+		// A metric with a map translates each value of an enumeration to a number. In a strict
+		// profile, a value that the map lacks is a problem.
 		if m.Map != nil {
 			value, isKnown = m.Map[strings.ToLower(text)]
 			p.trackHealth(p.profileName, strings.TrimSpace(m.Metric+" "+m.OID[1:]+" "+name), isKnown, value != 0 && isFlag(m.Metric))

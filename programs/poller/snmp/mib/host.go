@@ -97,6 +97,7 @@ func (p *Poll) addMemory(storages []storage, installedMemory float64) {
 			swap = s
 		case name == "real memory metrics": // bsnmpd's size counts the memory that processes have mapped
 			memory = storage{size: installedMemory, used: s.used}
+		// This row is ignored, even if it has the type of RAM.
 		case name == "shared real memory metrics":
 		case name == "physical memory", (s.typeOID == hrStorageRAM || name == "real memory") && memory.size == 0:
 			// ESXi 5 gives its real memory a type of its own, so the name counts too.
@@ -107,6 +108,8 @@ func (p *Poll) addMemory(storages []storage, installedMemory float64) {
 		return
 	}
 
+	// Prefer the agent's own figure for the available memory. Otherwise subtract the caches from
+	// the used memory.
 	if available.size > 0 && available.size <= memory.size {
 		memory.used = memory.size - available.size
 	} else if caches <= memory.used {

@@ -162,6 +162,7 @@ func (p *Poll) readPortStates(ctx context.Context) (map[string]bool, error) {
 			state = "unknown"
 		}
 
+		// If the index has passed to a port of another name, the earlier port's state is discarded.
 		pt := known[row.Index]
 		if text := agentName.Text(); pt == nil || pt.agentName != text {
 			pt = &port{index: row.Index, agentName: text}
@@ -314,6 +315,7 @@ func portSpeed(ifSpeed, ifHighSpeed client.Value) uint64 {
 	switch {
 	case plausibleMegabits && (bitsUnusable || beyondIfSpeed):
 		return megabits * 1e6
+	// ifSpeed is at its maximum, so the real speed is not known.
 	case bits >= 1<<32-1:
 		return 0
 	}

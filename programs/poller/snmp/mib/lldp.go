@@ -134,6 +134,7 @@ func (p *Poll) readNeighbours(ctx context.Context) error {
 		}
 	}
 
+	// Group the neighbours by the name of the local port.
 	now := p.now()
 	neighboursByPort := map[string]portNeighbours{}
 	count := 0
@@ -244,6 +245,8 @@ func formatLLDPID(id client.Value, isMAC, isAddress bool) string {
 	switch a := parseInetAddress([]byte(id.Bytes())); {
 	case isAddress && a.IsValid():
 		return a.String()
+	// An ID that parses as a MAC address is shown as one, unless it may just be a readable name of
+	// six characters.
 	case id.MAC() != "" && (isMAC || isBinary || len(text) > 6):
 		return id.MAC()
 	case isBinary:

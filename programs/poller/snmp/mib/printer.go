@@ -141,6 +141,7 @@ func (p *Poll) readSupplies(ctx context.Context) (supplies []*supply, _ error) {
 		case !known:
 		case fullLevel > 0 && remaining >= 0 && remaining <= fullLevel:
 			s.setRemaining(remaining / fullLevel)
+		// Nothing is left, although the capacity is not known.
 		case remaining == 0 && fullLevel < 0:
 			s.State = "empty"
 		case remaining == -3:
@@ -274,6 +275,7 @@ func (p *Poll) readRicohLevels(ctx context.Context, supplies []*supply) error {
 		colour := findColour(row.Cells[0].Text())
 		i := slices.IndexFunc(supplies, func(s *supply) bool { return s.isColourant && s.Colour == colour && s.Remaining == nil })
 		switch percent, known := row.Cells[1].Number(); {
+		// The row has no level, or belongs to no toner that still needs one.
 		case !known || colour == "" || i < 0 || supplies[i].State == "empty":
 		case percent == -100:
 			supplies[i].State = "low"

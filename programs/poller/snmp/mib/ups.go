@@ -105,6 +105,7 @@ func (p *Poll) readAPCFlags(ctx context.Context) error {
 	if strings.EqualFold(flags, "unknown") {
 		p.addProblem(kind.Warning, textLostUPS)
 	}
+	// The flags are ignored if they have other characters than zeros and ones, or if none is set.
 	if strings.Trim(flags, "01") != "" || !strings.Contains(flags, "1") {
 		return err
 	}
