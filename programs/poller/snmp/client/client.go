@@ -119,6 +119,8 @@ func (c *Client) sendBatch(ctx context.Context, pduType gosnmp.PDUType, oids []s
 			}
 		default:
 			reply, err = checkReply(c.snmp.GetNext(oids[:oidCount]))
+			// If GETNEXT is answered after repeated timeouts, and no GETBULK has ever been
+			// answered, the agent ignores GETBULK.
 			bulkIgnored := pduType == gosnmp.GetBulkRequest && timeouts > 1 && !c.bulkAnswered
 			if err == nil && bulkIgnored {
 				c.NoBulk = true

@@ -85,6 +85,8 @@ func (t *table) readColumns(ctx context.Context, c *Client) (firstErr error) {
 // returns the column's new cursor, or "" if the column has ended. Some agents sort a table wrongly,
 // so an OID is an error only if it comes twice or lies before the column.
 func (t *table) addValue(column int, cursor string, pdu gosnmp.SnmpPDU) (string, error) {
+	// The column has ended if the agent has no further OIDs, gives the same OID without a value, or
+	// has moved past the column.
 	v := newValue(pdu)
 	index, below := Below(pdu.Name, t.columns[column])
 	stuck := !v.Exists() && pdu.Name == cursor
