@@ -15,7 +15,8 @@ import (
 // profile's OIDs. The profile is reported as unread during that time.
 const profileRetention = 24 * time.Hour
 
-// candidate is a profile together with its state for one device.
+// candidate is a profile together with its state for one device. A profile lists the values to read
+// from one type of device, and the conditions under which it fits a device.
 type candidate struct {
 	*profile.Profile
 	// lastMatched is when the device last matched the profile's conditions. It is zero if the
@@ -51,6 +52,8 @@ func chooseProfiles(ctx context.Context, c *client.Client, candidates []*candida
 		case cand.SysDescr != nil && !cand.SysDescr.MatchString(system.Description):
 			cand.decided = system.Description != ""
 			cand.lastMatched = time.Time{}
+		// When lists OIDs of which the device must have at least one. Without that list, the
+		// profile fits.
 		case len(cand.When) == 0:
 			cand.decided = true
 			cand.lastMatched = now
@@ -86,6 +89,8 @@ func checkOIDs(ctx context.Context, c *client.Client, candidates []*candidate, t
 	for _, cand := range candidates {
 		i := slices.IndexFunc(cand.When, func(oid string) bool { return found[oid] != "" })
 		switch {
+		// The device has one of the OIDs. The next number of the OID that was found is the
+		// wildcard.
 		case i >= 0:
 			rest, _ := client.Below(found[cand.When[i]], cand.When[i])
 			cand.wildcard, _, _ = strings.Cut(rest, ".")

@@ -105,6 +105,8 @@ func (p *prober) readProfiles(ctx context.Context, c *client.Client, poll *mib.P
 	var chosen []*candidate
 	for _, cand := range candidates {
 		cand.timedOut = errors.Is(cand.checkErr, client.ErrTimeout)
+		// lastMatched is set only for a profile that is chosen. A profile whose check has failed is
+		// reported as unread.
 		if !cand.lastMatched.IsZero() {
 			chosen = append(chosen, cand)
 		} else if cand.checkErr != nil {
