@@ -68,7 +68,7 @@ func (p *prober) Poll(ctx context.Context, r *kind.Reading) error {
 		readSection("sensors", func() error { return p.readSensors(ctx, c, &state) })
 		state.Partial = len(r.Inventory.GetUnread()) > unreadBefore
 		readSection("event_log", func() error { return p.readLog(ctx, c, r) })
-		// many controllers cannot measure power
+		// An error is ignored, since many controllers cannot measure power.
 		if powerReading, err := c.GetDCMIPowerReading(ctx); err == nil && powerReading.PowerMeasurementActive {
 			state.Watts = new(float64(powerReading.CurrentPower))
 		}
@@ -154,6 +154,8 @@ func (p *prober) Act(ctx context.Context, action string) (outcome string, err er
 		if status, err := c.GetChassisStatus(ctx); err == nil {
 			power = powerOf(status)
 		}
+		// AlreadyDone returns a sentence if the server is in the wanted state already, and ""
+		// otherwise.
 		outcome = server.AlreadyDone(action, power)
 		switch {
 		case action == server.Reset && power == "off":

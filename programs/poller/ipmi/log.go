@@ -87,6 +87,8 @@ func readLastRecords(ctx context.Context, c *client.Client) ([][]byte, error) {
 // readNewRecords returns the records after l.newest, or all records if the log was cleared. Records
 // beyond server.MaxEntries are left to the next poll.
 func (l *eventLog) readNewRecords(ctx context.Context, c *client.Client) (records [][]byte, _ error) {
+	// The ID 0 requests the first record. Reading continues after l.newest instead if that record
+	// is still in the log.
 	next := uint16(0)
 	if l.newest != nil {
 		known, err := readLogRecord(ctx, c, recordID(l.newest))
@@ -98,6 +100,7 @@ func (l *eventLog) readNewRecords(ctx context.Context, c *client.Client) (record
 		}
 	}
 
+	// Follow the chain of records until it ends or an ID repeats.
 	for seen := map[uint16]bool{lastRecord: true}; !seen[next] && len(records) < server.MaxEntries; {
 		r, err := readLogRecord(ctx, c, next)
 		if err != nil || bytes.Equal(r.Data, l.newest) {

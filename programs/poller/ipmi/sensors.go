@@ -107,6 +107,8 @@ func (p *prober) readSensors(ctx context.Context, c *client.Client, state *serve
 	for _, s := range p.repository.sensors {
 		kind := partKindOf(s.SensorType)
 		measuresWatts := s.HasAnalogReading && s.SensorUnit.BaseUnit == types.SensorUnitType_Watts
+		// A sensor that belongs to another controller can be read only by forwarding requests to
+		// that controller, which IPMI calls bridging.
 		needsBridging := uint8(s.GeneratorID.OwnerID()) != types.BMC_SA
 		if needsBridging || (kind == "" && !measuresWatts) {
 			continue
@@ -119,6 +121,7 @@ func (p *prober) readSensors(ctx context.Context, c *client.Client, state *serve
 		}
 
 		switch {
+		// The sensor is missing or switched off, so it is left out.
 		case isUnsupported(err), err == nil && reading.SensorScanningDisabled:
 		case err != nil:
 			firstErr = cmp.Or(firstErr, err)
@@ -168,6 +171,7 @@ func partOf(s types.Sensor, reading *sensor.GetSensorReadingResponse) (p server.
 		present = applyDiscreteStates(&p, s, reading.ActiveStates.TrueEvents())
 	}
 
+	// A sensor for redundancy stands for a group, whose members are parts of the sensor's own kind.
 	if s.EventReadingType == redundancyReading {
 		p.MemberKind = p.Kind
 	}
@@ -255,5 +259,7 @@ func applyDiscreteStates(p *server.Part, s types.Sensor, offsets []uint8) (prese
 
 	p.Health = masks.healthOf(active)
 	p.Detail = strings.Join(descriptions, ", ")
+	// A sensor whose states are defined by its maker is left out. So is a sensor that has a state
+	// for presence, but no active state.
 	return known && (masks.present == 0 || active != 0)
 }
