@@ -95,6 +95,7 @@ func (d *device) setSource(s signed.Source, pollers []string, now time.Time) {
 func (t *Tracker) recordPoll(poller string, reported catalog.Poll, now time.Time) {
 	d := t.deviceOrSource(reported.GetDevice())
 	switch {
+	// Ignore a poll of an unknown device, a poll without a state, and a poll by a former poller.
 	case d == nil || reported.GetState() == agentlessv1.PollState_POLL_STATE_UNSPECIFIED || !slices.Contains(d.pollers, poller):
 		return
 	case d.id != reported.GetDevice(): // the poll is of a device in the source's set
@@ -103,6 +104,7 @@ func (t *Tracker) recordPoll(poller string, reported catalog.Poll, now time.Time
 			t.setsChanged = true
 		}
 		return
+	// This poller has already reported a newer poll.
 	case reported.Time.Before(d.lastPollBy[poller].time):
 		return
 	}
@@ -120,6 +122,8 @@ func (t *Tracker) recordPoll(poller string, reported catalog.Poll, now time.Time
 		}
 	}
 
+	// A poll that is stale on arrival changes no row. It shows that the poller is still delivering
+	// its backlog.
 	if now.Sub(p.time) >= d.staleAfter {
 		t.ensureSender(poller).lastStalePoll = now
 		return
@@ -166,6 +170,8 @@ func (t *Tracker) decideState(d *device, roster *fleet.Roster, now time.Time) st
 	ablePollers := 0
 	latePoller := ""
 
+	// A poller counts as able if it is not offline, and either has a fresh poll or has given no
+	// reason why it cannot poll. The wait for a poll starts anew when an able poller comes online.
 	for _, id := range d.pollers {
 		m := roster.Machine(id)
 		names = append(names, m.GetName())
@@ -205,6 +211,8 @@ func (t *Tracker) decideState(d *device, roster *fleet.Roster, now time.Time) st
 		return stateDecision{pollResult{reason: fmt.Sprintf(format, args...)}, wasUnpolled || unpolled}
 	}
 
+	// The grace period applies only while there has been no poll since the source or its pollers
+	// last changed.
 	graceOver := true
 	if graceEnd := d.assignedAt.Add(gracePeriod); d.newestPoll.time.Before(d.assignedAt) && now.Before(graceEnd) {
 		t.rebuildBy(graceEnd)
@@ -250,6 +258,7 @@ func (t *Tracker) chooseFreshPoll(d *device, fresh []pollResult, now time.Time) 
 			best = p
 		}
 	}
+	// A state beyond offline means that the poller has reported that it cannot poll the device.
 	return stateDecision{pollResult: best, unpolled: best.state > agentlessv1.PollState_POLL_STATE_OFFLINE}
 }
 

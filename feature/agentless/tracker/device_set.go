@@ -212,6 +212,7 @@ func (t *Tracker) updateDeviceSets(now time.Time) {
 		for d := range set.dirty {
 			oldRow := d.row
 			switch newRow := set.refreshRow(d, sourceDevice, t.tableTopology.memberOn(d.id), now); {
+			// The row is unchanged.
 			case newRow == oldRow:
 			case newRow == nil:
 				removedIDs = append(removedIDs, d.id)
@@ -234,6 +235,7 @@ func (t *Tracker) updateDeviceSets(now time.Time) {
 func (set *deviceSet) applyStored(s *agentlessv1.Source, stored catalog.KnownDevice) bool {
 	d := set.devices[stored.GetNode()]
 	inv := stored.GetInventory()
+	// There is nothing to remove, since the device has never had an inventory here.
 	if inv == nil && (d == nil || d.usualName == "") {
 		return false
 	}
@@ -274,6 +276,7 @@ func (set *deviceSet) inheritFromSource(sourceDevice *device, now time.Time) tim
 	record := sourceDevice.row.GetPolled().GetRecord()
 	next := inheritedFields{source: sourceDevice.source.Source, pollers: fmt.Sprint(sourceDevice.pollers), poller: record.GetPoller()}
 	switch sourceDevice.row.GetPresence() {
+	// An online source gives no reason, so each device has the state of its own poll.
 	case fleetv1.Presence_PRESENCE_ONLINE:
 	case fleetv1.Presence_PRESENCE_OFFLINE:
 		next.reason = "its source is offline: " + cmp.Or(record.GetReason(), "it does not answer")
@@ -284,6 +287,7 @@ func (set *deviceSet) inheritFromSource(sourceDevice *device, now time.Time) tim
 		return time.Time{}
 	}
 
+	// Postpone the change if the devices only go from one reason for being unknown to another.
 	staysUnknown := next.reason != "" && set.inherited.reason != ""
 	sameSourceAndPollers := next.source == set.inherited.source && next.pollers == set.inherited.pollers
 	due := set.inheritedAt.Add(time.Duration(len(set.devices)) * reasonDelayPerDevice)
@@ -355,6 +359,7 @@ func (set *deviceSet) newRow(d *setDevice, sourceDevice *device, member string, 
 	}
 
 	switch {
+	// The source is not online, so the device is unknown whatever its last poll says.
 	case key.reason != "":
 		row.Since = now.UnixMilli()
 	case d.poll.state == agentlessv1.PollState_POLL_STATE_ONLINE:

@@ -249,6 +249,8 @@ func lldpLinks(machines []*fleetv1.Machine, factsByID map[string]linkFacts, inde
 		for _, n := range factsByID[from].neighbours {
 			l := link{from: from, fromPort: n.GetPort(), toPort: n.GetRemotePort(), foundBy: "lldp"}
 			found := index.findNeighbour(n)
+			// A neighbour that matches no monitored device is linked under the ID or name that it
+			// announces.
 			if id := cmp.Or(n.GetChassisId(), n.GetName()); len(found) == 0 && id != "" {
 				l.to = id
 				l.unmonitoredName = cmp.Or(n.GetName(), id)
@@ -256,6 +258,8 @@ func lldpLinks(machines []*fleetv1.Machine, factsByID map[string]linkFacts, inde
 			}
 
 			for _, to := range found {
+				// Skip a link to the device itself, and a link that the other end has already
+				// reported.
 				if to == from || reported[ends{from: to, to: from}] {
 					continue
 				}

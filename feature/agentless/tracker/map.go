@@ -23,15 +23,17 @@ func (s mapService) Map(ctx context.Context, req *agentlessv1.MapRequest) (*agen
 	siteLabel := trust.SiteLabel(req.GetSite())
 	scope := scopeOf(ctx, roster)
 
-	out := &agentlessv1.SiteMap{}
+	siteMap := &agentlessv1.SiteMap{}
 	added := map[string]bool{}
 	addNode := func(n *agentlessv1.MapNode) {
 		if !added[n.GetId()] {
-			out.Nodes = append(out.Nodes, n)
+			siteMap.Nodes = append(siteMap.Nodes, n)
 			added[n.GetId()] = true
 		}
 	}
 
+	// Start with the site's polled devices that the caller may read. The source of a device set (a
+	// broker or account) is left out.
 	atSite := map[string]bool{}
 	for _, m := range roster.Agentless.SourceList().GetDevices() {
 		if !m.GetPolled().GetIsSource() && scope.Has(m.GetId()) && trust.SiteLabel(m.GetSite()) == siteLabel {
@@ -40,6 +42,7 @@ func (s mapService) Map(ctx context.Context, req *agentlessv1.MapRequest) (*agen
 		}
 	}
 
+	// Add the links that start at those devices, and the devices at their other ends.
 	for _, l := range cmp.Or(s.latestTopology.Load(), &topology{}).links {
 		switch to := roster.Machine(l.to); {
 		case !atSite[l.from]:
@@ -51,11 +54,11 @@ func (s mapService) Map(ctx context.Context, req *agentlessv1.MapRequest) (*agen
 		default:
 			continue
 		}
-		out.Links = append(out.Links, &agentlessv1.MapLink{From: l.from, FromPort: l.fromPort, To: l.to, ToPort: l.toPort, FoundBy: l.foundBy})
+		siteMap.Links = append(siteMap.Links, &agentlessv1.MapLink{From: l.from, FromPort: l.fromPort, To: l.to, ToPort: l.toPort, FoundBy: l.foundBy})
 	}
 
-	slices.SortStableFunc(out.Nodes, func(a, b *agentlessv1.MapNode) int { return cmp.Compare(a.GetName(), b.GetName()) })
-	return out, nil
+	slices.SortStableFunc(siteMap.Nodes, func(a, b *agentlessv1.MapNode) int { return cmp.Compare(a.GetName(), b.GetName()) })
+	return siteMap, nil
 }
 
 func mapNodeOf(m *fleetv1.Machine) *agentlessv1.MapNode {

@@ -158,7 +158,8 @@ func (t *Tracker) admitPolls(batch *fleetv1.Batch) (polls []catalog.Poll, err er
 				deferEntry = deferEntry || deferPoll
 			}
 
-			// The catalogue applies a source's limit to inventories as it stores them.
+			// Admit enforces the limit on the number of devices that a source may have. Inventories
+			// skip this check, because the catalogue applies the limit as it stores them.
 			if accepted && batch.GetLane() != string(fleet.PolledInventories) {
 				accepted = t.storage.Catalog().Admit(p.GetDevice())
 			}
@@ -168,6 +169,9 @@ func (t *Tracker) admitPolls(batch *fleetv1.Batch) (polls []catalog.Poll, err er
 			}
 		}
 
+		// Decide what becomes of the entry. If it is deferred or too large, the batch ends before
+		// it, and a batch that would then be empty is refused. If it was malformed or has lost
+		// polls, it is encoded again with only the accepted polls.
 		switch {
 		case deferEntry && i == 0:
 			return nil, rpc.Refuse(connect.CodeUnavailable, "again in a moment", "this controller does not know yet that the machine polls that source")
@@ -184,7 +188,8 @@ func (t *Tracker) admitPolls(batch *fleetv1.Batch) (polls []catalog.Poll, err er
 }
 
 // isPoller reports whether a machine is a poller of a device's source. A device of a device set
-// need not be in the roster, since its inventory may still be on its way.
+// need not be in the roster, since its inventory may still be on its way. fleet.SourceOf returns ""
+// for an ID that is not that of a polled device.
 func isPoller(roster *fleet.Roster, device, machine string) bool {
 	return fleet.SourceOf(device) != "" && slices.Contains(sourceRowOf(roster, device).GetPolled().GetPollers(), machine)
 }

@@ -16,7 +16,8 @@ type statusService struct{ *Tracker }
 // Statuses implements StatusService. It lists only the sources that the caller may read.
 func (s statusService) Statuses(ctx context.Context, req *agentlessv1.StatusesRequest) (_ *agentlessv1.StatusesResponse, err error) {
 	scope := scopeOf(ctx, s.controller.Roster())
-	// The fifth release (069cf475) checks Many before it saves a source with a device set.
+	// Many tells the caller that this controller supports device sets. The fifth release (069cf475)
+	// checks it before it saves a source with a device set.
 	out := &agentlessv1.StatusesResponse{Many: true}
 	var versions []*document.Version
 

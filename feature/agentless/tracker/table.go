@@ -57,6 +57,8 @@ func (t *Tracker) currentTable(roster *fleet.Roster) *fleet.Agentless {
 	sourceRowsStale := config != t.config || roster.Roster != t.tableMembers || t.latestTopology.Load() != t.tableTopology || !now.Before(t.tableDue)
 	setRowsStale := len(t.setSources) > 0 && (t.setsChanged || !now.Before(t.setsDue) || t.storage.Catalog().DeviceSetVersion() != t.setsVersion)
 
+	// A new configuration is applied at once. Any other rebuild happens only if rows are stale and
+	// the rate limit allows it.
 	switch {
 	case config != t.config:
 		t.applyConfig(config, documents, now)
@@ -121,7 +123,8 @@ func (t *Tracker) applyConfig(config configVersion, documents document.Set, now 
 		t.sortedDevices = append(t.sortedDevices, d)
 	}
 
-	// The remaining polls of a removed source are dropped without waiting.
+	// The remaining polls of a removed source are dropped without waiting. The zero time tells
+	// checkUnexpectedPoll that their waiting time is long over.
 	for id, d := range oldDevices {
 		if t.devices[id] == nil {
 			for _, poller := range d.pollers {
