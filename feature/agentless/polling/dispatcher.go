@@ -152,6 +152,7 @@ func (d *dispatcher) nudgeAbsent(ctx context.Context, nudges *errgroup.Group) {
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	// Forget the absent members that have no source any more, or that follow this controller now.
 	maps.DeleteFunc(d.absent, func(id identity.NodeID, _ *absentPoller) bool {
 		return current.sourcesByPoller[id] == nil || d.followStreams[id] > 0
 	})
@@ -167,6 +168,8 @@ func (d *dispatcher) nudgeAbsent(ctx context.Context, nudges *errgroup.Group) {
 			d.absent[id] = absent
 		}
 
+		// An offline poller is not nudged. Its back-off is reset, so that it is nudged as soon as
+		// it returns.
 		if roster.Machine(id.String()).GetPresence() == fleetv1.Presence_PRESENCE_OFFLINE {
 			absent.backoff.Reset()
 			absent.nextNudge = time.Time{}
@@ -287,6 +290,7 @@ func (a *assignments) sendChanges(member identity.NodeID, held map[string]uint64
 // not seen the member's revision yet, and so cannot say what became of it.
 func (a *assignments) addEnded(key string, heldPosition uint64, message *agentlessv1.Assignment) bool {
 	kind, name, _ := strings.Cut(key, "/")
+	// A key of any other kind is never assigned, so there is nothing to say about it.
 	if kind != document.Source && kind != document.Profile {
 		return true
 	}
@@ -299,6 +303,7 @@ func (a *assignments) addEnded(key string, heldPosition uint64, message *agentle
 		// Nothing newer exists. If the revision is the same, the member's own trust log tells it
 		// that it is no longer a poller.
 		return positionOf(versions[0].DocumentHeader) == heldPosition
+	// The document was deleted so long ago that the controllers have forgotten it.
 	case heldPosition <= a.forgottenUpTo():
 		if message.Forgotten == nil {
 			message.Forgotten = map[string]uint64{}

@@ -110,6 +110,8 @@ func (l *mainLoop) run(ctx context.Context) {
 // reconcile brings the duties, the leases, the program's work and the connections to other machines
 // up to date. It returns when it has to be called again, or the zero time if no timer is needed.
 func (l *mainLoop) reconcile(ctx context.Context) time.Time {
+	// Restored returns the time of the last restore from a backup. applyRestore reports whether
+	// that restore is new to the store.
 	restored := l.store.applyRestore(l.machine.Restored())
 	if restored {
 		// The followers restart below, and tell the controllers again what the store holds.
@@ -138,6 +140,7 @@ func (l *mainLoop) reconcile(ctx context.Context) time.Time {
 	// that its lease is free.
 	now := time.Now()
 	decision := l.leases.advanceAll(now)
+	// The store has changes that the duties lack. Come back as soon as a rebuild is allowed.
 	if l.store.changedSince(d.storeChanges) {
 		if now.Before(l.nextRebuild) {
 			decision.wakeAt(l.nextRebuild, now)
@@ -165,6 +168,7 @@ func (l *mainLoop) reconcile(ctx context.Context) time.Time {
 		controllers = d.log.Controllers()
 		decision.wakeAt(*nudgedUntil, now)
 	}
+	// A document was refused under an older trust log than the current one.
 	if refusingLog := l.refusedWithLog.Load(); refusingLog != nil && refusingLog != d.log {
 		cleared := l.refusedWithLog.CompareAndSwap(refusingLog, nil)
 		if cleared {
@@ -174,6 +178,8 @@ func (l *mainLoop) reconcile(ctx context.Context) time.Time {
 	}
 	l.followers.runOnly(ctx, controllers)
 
+	// A new trust log matters only to a machine that follows controllers or keeps an unassigned
+	// source. If the log has changed during this call, reconcile again.
 	l.watchesTrustLog.Store(len(controllers) > 0 || l.hasUnassignedSource)
 	if l.watchesTrustLog.Load() && l.machine.Trust() != d.log {
 		l.wakeLoop()
@@ -209,6 +215,8 @@ func (l *mainLoop) rebuildDuties(previous *duties, log *trust.Log, programBroken
 			if e.lacksSecret {
 				d.missingSecrets = append(d.missingSecrets, name)
 			}
+		// The source is unchanged and was a duty, so the trust log has taken it away from this
+		// machine.
 		case previous.byName[name] == e:
 			l.store.dropSource(e)
 			l.wakeLoop()

@@ -276,6 +276,9 @@ func (l *leases) advanceLease(name string, own *lease, now time.Time, decision *
 		}
 	}
 
+	// Withdraw the claim if a better rival has claimed the source, or if this machine cannot poll
+	// and a rival may be better. Otherwise make a claim unless this machine has to wait. A claim
+	// becomes a held lease once no rival contests it.
 	switch {
 	case mustYield, mustWait && !own.able:
 		own.claimVersion = 0
@@ -288,6 +291,8 @@ func (l *leases) advanceLease(name string, own *lease, now time.Time, decision *
 		own.held = true
 	}
 
+	// Schedule one test poll for each outage that the holder reports. The end of the outage resets
+	// probed.
 	mayProbe := !own.probed && own.able && own.claimVersion == 0
 	if holderOffline && mayProbe {
 		decision.toProbe = append(decision.toProbe, name)

@@ -30,8 +30,8 @@ func (s onceService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceRequ
 		return nil, errCannotPoll(s.machine.Name(), reason)
 	}
 
-	current := s.machine.View.Now()
-	request, author, err := signed.OpenRequest(req.GetRequest(), current.Log, time.Now())
+	trustAndPolicy := s.machine.View.Now()
+	request, author, err := signed.OpenRequest(req.GetRequest(), trustAndPolicy.Log, time.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -45,6 +45,8 @@ func (s onceService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceRequ
 		return nil, err
 	}
 
+	// Choose the source to poll: the draft if there is one, and otherwise the stored source. A
+	// stored source that the author may not operate is reported as missing.
 	e := s.duties.Load().byName[request.GetName()]
 	switch draft := request.GetDraft(); {
 	case draft != nil:
@@ -55,7 +57,7 @@ func (s onceService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceRequ
 		if e.problem != nil {
 			return nil, e.problem
 		}
-	case e == nil || !signed.MayOperate(current.Policy, current.Log, author, e.Source.Source, time.Now()):
+	case e == nil || !signed.MayOperate(trustAndPolicy.Policy, trustAndPolicy.Log, author, e.Source.Source, time.Now()):
 		return nil, fault.New(fault.NotFound, "%s polls no source %.63q that %s may read", s.machine.Name(), request.GetName(), author.Name).Try("warren sources")
 	case e.problem != nil:
 		return s.unknownPoll(e, e.problem), nil

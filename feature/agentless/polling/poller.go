@@ -128,6 +128,8 @@ func (p *Poller) open(h host.Host) {
 
 func (p *Poller) parts() ([]host.Part, error) {
 	return []host.Part{
+		// Apply wakes the main loop if the trust log has changed, or if there is a restore that the
+		// store has not applied yet.
 		{Name: programName, Run: p.run, Problems: p.problems, Apply: func(current view.Now, _ plan.Plan) error {
 			if !p.watchesTrustLog.Load() {
 				return nil

@@ -38,6 +38,8 @@ func (s relayService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceReq
 	case !ok || !records.CanPoll(poller):
 		return nil, fault.New(fault.Invalid, "the poller has to be a managed member").Try("warren devices")
 	case id == s.machine.ID:
+		// This controller is the poller itself, so it calls its own service and names itself as the
+		// caller.
 		return onceService(s).PollOnce(peertls.WithPeer(ctx, peertls.Peer{ID: id}), req)
 	}
 
@@ -52,6 +54,7 @@ func (s relayService) PollOnce(ctx context.Context, req *agentlessv1.PollOnceReq
 // nudgeMember asks a member to fetch its sources from the controllers. It returns why the member
 // cannot poll, or "" if it can or has not answered.
 func (p *Poller) nudgeMember(ctx context.Context, id identity.NodeID) string {
+	// The context names this controller as the caller, for the case that it nudges itself.
 	ctx, cancel := context.WithTimeout(peertls.WithPeer(ctx, peertls.Peer{ID: p.machine.ID}), peerTimeout)
 	defer cancel()
 

@@ -55,14 +55,16 @@ func (r *reporter) run() {
 		lastFlush, nextFlush time.Time
 	)
 
-	for open := true; open; {
+	for queueOpen := true; queueOpen; {
 		var batch queuedPolls
 		select {
-		case batch, open = <-r.queue:
+		case batch, queueOpen = <-r.queue:
 			waiting = append(waiting, batch)
 			nextFlush = lastFlush.Add(minFlushInterval)
 			waitingSize += proto.Size(&agentlessv1.Report{Polls: batch.polls})
-			if open && waitingSize < flushSize && time.Now().Before(nextFlush) {
+			// Keep collecting, unless the queue is closed, enough polls wait, or the next flush is
+			// due.
+			if queueOpen && waitingSize < flushSize && time.Now().Before(nextFlush) {
 				continue
 			}
 		case <-timerAt(nextFlush):
