@@ -127,9 +127,13 @@ func (w *windowsUpdate) installUpdate(ctx context.Context, u wua.Update) error {
 // installed. It does so even if the run has failed or will not reboot, since anybody may reboot the
 // machine next.
 func (w *windowsUpdate) commitStaged(tried []wua.Update) error {
+	// Keep the optional and feature updates that this run has installed. IsPending is true for the
+	// other, ordinary updates.
 	staged := slices.DeleteFunc(tried, func(u wua.Update) bool {
 		return u.IsPending() || !slices.ContainsFunc(w.changes, func(c change) bool { return c.Update == u.ID })
 	})
+	// Commit the feature update if there is one, and otherwise the first of these updates, but only
+	// if a reboot is required.
 	featureIndex := slices.IndexFunc(staged, wua.Update.IsFeature)
 	if len(staged) == 0 || featureIndex < 0 && !w.agent.RebootRequired() {
 		return nil
@@ -164,6 +168,9 @@ func (w *windowsUpdate) chooseUpdates(missing []wua.Update) (chosen []wua.Update
 	var held, optional []string
 	for _, u := range missing {
 		isNamed := slices.ContainsFunc(w.request.packages, func(p packageSpec) bool { return matchesName(u, p.name) })
+		// Silently skip an update that is already staged, or that the request leaves out. IsPending
+		// is false for optional and feature updates, which are installed only if the request names
+		// them.
 		switch {
 		case u.Staged, !isNamed && len(w.request.packages) > 0, w.request.securityOnly && !u.IsSecurity():
 		case !isNamed && !u.IsPending():
@@ -245,6 +252,8 @@ func (w *windowsUpdate) recoverChanges(ctx context.Context) error {
 			w.inJournal = false // Leave the journal's entry open, which marks its changes as unknown.
 			return errors.Join(errInterrupted, err)
 		}
+		// A change was made if an update that was to be installed is now there, or one that was to
+		// be removed is gone.
 		if (len(found) > 0) == (c.After != "") {
 			w.changes = append(w.changes, c)
 		}
@@ -265,6 +274,7 @@ func (w *windowsUpdate) undoJob(ctx context.Context) (err error) {
 	var removable []wua.Update
 	var programs []string
 	for _, c := range slices.Backward(e.Changes) {
+		// A change without an update's ID is that of a program.
 		if c.Update == "" {
 			programs = append(programs, c.Name)
 			continue
