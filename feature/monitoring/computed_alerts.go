@@ -37,6 +37,8 @@ func (m *monitor) listBackupAlerts(_ context.Context, now time.Time, previous []
 		return alerts, nil
 	}
 
+	// Conditions lists the plans that cover each machine. In a backup alert, Thing is the name of
+	// the plan.
 	planned := m.backups.Conditions(now)
 	for _, a := range previous {
 		isPlanned := slices.ContainsFunc(planned[a.Node], func(b report.Backup) bool { return b.Plan == a.Thing })
@@ -78,12 +80,14 @@ func (m *monitor) listSupportAlerts(_ context.Context, now time.Time, previous [
 func (m *monitor) listRequestAlerts(_ context.Context, now time.Time, _ []fleet.ComputedAlert) (alerts []fleet.ComputedAlert, _ error) {
 	for request := range m.controller.Documents().OpenRequests(now) {
 		proposed, err := document.ReadRequest(request.Body)
+		// Skip a request that is unreadable, or whose author has been revoked.
 		if author, _ := m.machine.Trust().Technician(request.Signer()); err != nil || author.Revoked {
 			continue
 		}
 
 		target := m.controller.Roster().Machine(proposed.GetTargets()[0].GetId())
-		// Such a request cannot be approved.
+		// A request cannot be approved if its target is gone, or does not belong to the request's
+		// customer.
 		if target == nil || identity.CustomerCode(target.GetCustomer()) != request.Customer {
 			continue
 		}

@@ -66,6 +66,7 @@ func (m *monitor) runTelemetry(ctx context.Context) error {
 		}
 
 		m.controller.Refresh()
+		// If the program has failed and the disk is unwritable, go back to waiting for the disk.
 		if err := m.telemetry.Run(ctx); err == nil || isWritable() {
 			return err
 		}

@@ -37,6 +37,8 @@ type failureCache struct {
 // The controller leaves out the failures that the calling technician may not see. If no controller
 // answers, that is a further problem, and the last known failures are repeated.
 func (m *monitor) deliveryProblems(ctx context.Context) []problem.Problem {
+	// Reader returns an error if the local caller may not read the fleet's data. Such a caller is
+	// told of no failures.
 	if m.caller.Reader(ctx) != nil {
 		return nil
 	}
@@ -117,6 +119,7 @@ func problemsOfFailures(f *fleetv1.DeliveryFailures) (problems []problem.Problem
 	case len(customers) > 0:
 		add(problem.AlertsUnrouted, "", "no route takes the alerts of "+fault.FirstNames(customers), addReceiver, strings.Join(customers, ", "))
 	}
+	// The list had the empty code, which was removed above.
 	if len(customers) < len(f.GetUnrouted()) {
 		add(problem.OwnUnrouted, "", "no route takes the alerts of the machines that belong to no customer", "warren alerts notify add without --customer, as an admin")
 	}

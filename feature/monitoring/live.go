@@ -74,6 +74,8 @@ func (m *monitor) watchLive(ctx context.Context, d trust.Device, req *fleetv1.Li
 
 	dial := func(ctx context.Context) (net.Conn, error) { return m.peers.Dial(ctx, d) }
 	g, ctx := errgroup.WithContext(ctx)
+	// Lapse returns an error when the technician loses access to the device, which ends the relay
+	// too.
 	g.Go(func() error { return m.peers.Lapse(ctx, d) })
 	g.Go(func() error { return relayLive(ctx, dial, d.Name, req, send) })
 	return g.Wait()

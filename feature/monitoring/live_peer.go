@@ -79,6 +79,8 @@ func (s *liveSource) authoriseViewer(viewer identity.NodeID, proof []byte) error
 
 	claim, options := liveClaim(viewer, p.Self)
 	for _, t := range p.Technicians {
+		// A grant with a Host is for another host that is reached through this machine, and so does
+		// not count.
 		allowsWatching := func(g session.Grant) bool {
 			return g.Host == "" && t.Key.Equal(g.Technician) && g.Monitors()
 		}

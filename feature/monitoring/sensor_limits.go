@@ -50,10 +50,10 @@ func sensorLimitRule(rules []*fleetv1.RuleThreshold, alert, value string) (*flee
 // result of resolveTargets.
 func (m *monitor) checkSensorValue(ctx context.Context, rule string, targets map[string]string) error {
 	_, value := fleet.ParseSensorLimit(rule)
-	for on, target := range targets {
+	for targetKey, target := range targets {
 		var names []string
 		var err error
-		if id, isDevice := strings.CutPrefix(on, fleet.OnDevice); isDevice {
+		if id, isDevice := strings.CutPrefix(targetKey, fleet.OnDevice); isDevice {
 			names, err = m.queryValueNames(ctx, fmt.Sprintf("{node=%q}", id))
 		}
 
@@ -66,6 +66,7 @@ func (m *monitor) checkSensorValue(ctx context.Context, rule string, targets map
 			return err
 		}
 
+		// Refuse the name only if the list of names is neither empty nor possibly incomplete.
 		if len(names) > 0 && len(names) < maxValueNames && !slices.Contains(names, value) {
 			const maxNamed = 12
 			return fault.New(fault.NotFound, "%s named %q", message, value).Try("one of %s", strings.Join(names[:min(len(names), maxNamed)], ", "))

@@ -107,6 +107,8 @@ func (s silenceService) checkRequest(ctx context.Context, durationMs int64, reas
 // grant is not enough.
 func (m *monitor) checkTakesEffect(ctx context.Context, author trust.Technician, silence *fleetv1.Silence, now time.Time) error {
 	rights := m.machine.View.MonitorRights(author)
+	// Applies is false unless the author has a "monitor" grant or is a service account. There is
+	// then nothing to check.
 	if !rights.Applies() {
 		return nil
 	}
@@ -114,6 +116,9 @@ func (m *monitor) checkTakesEffect(ctx context.Context, author trust.Technician,
 	draft := storedSilence{silence, &fleetv1.DocumentVersion{Author: author.Name, Time: now.UnixMilli()}}
 	roster := controller.Scopes(m.machine.View.Now(), now).WithAgentless(m.agentlessRoster(ctx, draft).Agentless)
 	effective, hasEffect := draft.effectivePart(roster)
+	// Accept the silence if it takes effect on all its machines. Otherwise, if the author's grant
+	// allows writing but not this silence, say that it lasts too long. In any other case the author
+	// may only read.
 	switch {
 	case hasEffect && len(effective.GetMachines()) == len(silence.GetMachines()):
 		return nil
@@ -174,14 +179,14 @@ func (s silenceService) silenceAlert(ctx context.Context, kind fleetv1.SilenceKi
 		return nil, err
 	}
 
-	id := newSilenceID()
+	silenceID := newSilenceID()
 	for _, old := range existing {
 		if old.GetKind() == kind && old.GetAlert() == alert.GetId() && old.document.GetAuthor() == author.Name {
-			id = old.document.GetName()
+			silenceID = old.document.GetName()
 		}
 	}
 
-	stored, err := m.writeSilence(ctx, id, silence, now)
+	stored, err := m.writeSilence(ctx, silenceID, silence, now)
 	if err != nil {
 		return nil, err
 	}
@@ -213,7 +218,8 @@ func (m *monitor) writeSilence(ctx context.Context, id string, silence *fleetv1.
 // customerOf returns the code of the only customer that a silence concerns, or "" if there is no
 // single customer.
 func (m *monitor) customerOf(ctx context.Context, silence *fleetv1.Silence) string {
-	// A tag can cover the machines of any customer.
+	// A silence of a register's row belongs to that register's customer. A silence with a tag has
+	// no single customer, since a tag can cover the machines of any customer.
 	if silence.Register != nil || len(silence.GetTags()) > 0 {
 		return documents.OnlyCustomer(silence.GetRegister())
 	}
@@ -224,6 +230,7 @@ func (m *monitor) customerOf(ctx context.Context, silence *fleetv1.Silence) stri
 	}
 	agentless := sync.OnceValue(func() *fleet.Roster { return m.agentlessRoster(ctx, storedSilence{Silence: silence}) })
 	for _, id := range silence.GetMachines() {
+		// Only a device without an agent has a source. Any other ID is that of a member.
 		if fleet.SourceOf(id) != "" {
 			labels = append(labels, agentless().Machine(id).GetCustomer())
 			continue
@@ -242,6 +249,7 @@ func (s silenceService) Maintenance(ctx context.Context, req *fleetv1.Maintenanc
 	if err != nil {
 		return nil, err
 	}
+	// An observer is a service account, or a person who has "monitor" but works nowhere.
 	if m.machine.View.MonitorRights(author).Observer {
 		return nil, caller.ReadOnly(author)
 	}
@@ -315,7 +323,8 @@ func (m *monitor) setWindowTargets(ctx context.Context, author trust.Technician,
 	finder := m.devices.Finder(ctx)
 	// An error can be ignored: without a controller the window cannot be stored either.
 	all, _ := finder.WithAgentless(ctx, finder.All(ctx))
-	// Without "monitor", the finder returns only the devices that the author may silence.
+	// For an author without a "monitor" grant, the finder returns only the devices that the author
+	// may silence. With such a grant it also returns devices that the author may only read.
 	maySilenceAgentless := func(string) bool { return true }
 	if m.machine.View.MonitorRights(author).Applies() {
 		maySilenceAgentless = controller.Scopes(m.machine.View.Now(), time.Now()).WithAgentless(m.agentlessRoster(ctx).Agentless).ScopeOf(author.Name).Operates
@@ -399,6 +408,7 @@ func (m *monitor) listSilences(ctx context.Context, filter func(storedSilence, *
 	alerts, err := m.listAlerts(ctx, "")
 	alertsKnown := err == nil
 	byID := map[string]*fleetv1.Alert{}
+	// Go backwards, so that of several alerts with one ID the first in the list wins.
 	for _, a := range slices.Backward(alerts) {
 		byID[a.GetId()] = a
 	}
@@ -428,6 +438,8 @@ func (s silenceService) End(ctx context.Context, req *fleetv1.EndSilenceRequest)
 	}
 
 	prefix := strings.ToLower(req.GetId())
+	// Keep the entries whose own ID, or whose alert's ID, begins with the prefix. An empty prefix
+	// matches nothing.
 	found := slices.DeleteFunc(all.GetSilences(), func(e *fleetv1.SilenceEntry) bool {
 		return prefix == "" || !strings.HasPrefix(e.GetId(), prefix) && !strings.HasPrefix(e.GetAlert(), prefix)
 	})

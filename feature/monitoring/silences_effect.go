@@ -65,6 +65,9 @@ func (m *monitor) agentlessRoster(ctx context.Context, silences ...storedSilence
 		table.Devices = append(table.Devices, &fleetv1.Machine{Id: r.GetId(), Name: r.GetName(), Tags: r.GetTags(), Site: r.GetSite(), Customer: r.GetCustomer()})
 	}
 
+	// Work out each technician's rights on each source. A technician operates a source if they
+	// manage its customer or have a verb other than ping on it. They may read it if they operate it
+	// or monitor its customer.
 	for _, t := range v.Log.Technicians() {
 		reader := &fleetv1.Reader{Name: t.Name, Monitor: &fleetv1.MonitorRights{}}
 		monitored := v.Policy.Monitored(v.Log, t, time.Now())
@@ -94,6 +97,9 @@ func (s storedSilence) effectivePart(roster *fleet.Roster) (storedSilence, bool)
 		return s, scope.MaySilenceRow(s.GetRegister(), s.Silence, s.document.GetTime())
 	}
 
+	// Two cases need no narrowing. The silence applies in full if the author's scope covers
+	// everything, although only for an admin does that include devices without an agent. If the
+	// scope names no technician, the silence applies either in full or not at all.
 	hasAgentless := slices.ContainsFunc(s.GetMachines(), func(id string) bool { return fleet.SourceOf(id) != "" })
 	seesEverything := scope.All && !scope.HasMonitorRights() && (scope.Admin || !hasAgentless)
 	if seesEverything || scope.Name == "" {
@@ -123,6 +129,7 @@ func (s storedSilence) effectivePart(roster *fleet.Roster) (storedSilence, bool)
 	countTargets := func(silence *fleetv1.Silence) int {
 		return len(silence.GetMachines()) + len(silence.GetTags()) + len(silence.GetSites()) + len(silence.GetCustomers())
 	}
+	// A maintenance window that never had targets covers every machine.
 	coversEverything := countTargets(s.Silence) == 0 && s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_MAINTENANCE
 	return storedSilence{narrowed, s.document}, countTargets(narrowed) > 0 || coversEverything
 }

@@ -130,7 +130,9 @@ func (m *monitor) withFreshNotes(next http.Handler) http.Handler {
 		if req := new(fleetv1.RenderSummaryRequest); proto.Unmarshal(body, req) == nil && needsFreshNotes(req.GetRequest()) {
 			scope := m.controller.Roster().Scope(r.Header)
 			nodes := slices.Sorted(slices.Values(req.GetNodes()))
-			// If this fails, the summary uses the last notes, or says which facts are unknown.
+			// The notes cover the machines that the caller may read and that the request selects,
+			// by ID or by customer. A request that names neither selects all machines. If sending
+			// fails, the summary uses the last notes, or says which facts are unknown.
 			_ = m.sendNotes(r.Context(), notesInterval, func(d *fleetv1.Machine) bool {
 				_, isNamed := slices.BinarySearch(nodes, d.GetId())
 				return scope.Has(d.GetId()) && (isNamed || len(nodes)+len(req.GetCustomers()) == 0 || slices.Contains(req.GetCustomers(), identity.CustomerCode(d.GetCustomer())))
@@ -154,10 +156,10 @@ func needsFreshNotes(req *fleetv1.RenderReportRequest) bool {
 func (m *monitor) sendNotes(ctx context.Context, lookBack time.Duration, wanted func(*fleetv1.Machine) bool) error {
 	now := time.Now()
 	since := now.Add(-lookBack).Truncate(24 * time.Hour)
-	var all []string
+	var wantedIDs []string
 	for d := range m.controller.Roster().Devices() {
 		if !d.GetPrivate() && wanted(d) {
-			all = append(all, d.GetId())
+			wantedIDs = append(wantedIDs, d.GetId())
 		}
 	}
 
@@ -166,7 +168,7 @@ func (m *monitor) sendNotes(ctx context.Context, lookBack time.Duration, wanted 
 	backups := m.backups.Conditions(now)
 	unplanned := m.backups.Unplanned(now)
 
-	for nodes := range slices.Chunk(all, notesBatchSize) {
+	for nodes := range slices.Chunk(wantedIDs, notesBatchSize) {
 		notes, err := report.TakeNotes(ctx, catalog, nodes, since, now)
 		if err != nil {
 			return err
@@ -197,7 +199,7 @@ var patchRun = regexp.MustCompile(`^job \w+ \(work \w+\): patch apply\b`)
 // NodeID. It leaves out self-tests and failed sessions. It copies neither reasons nor commands,
 // since these may mention other customers.
 func auditedWork(log audit.Log, since time.Time) map[string][]report.Work {
-	out := map[string][]report.Work{}
+	workByNode := map[string][]report.Work{}
 	// abortedAt maps a session's ID to the time at which the machine aborted it. The log is read
 	// backwards, so a session's end is seen before its start.
 	abortedAt := map[string]int64{}
@@ -216,6 +218,8 @@ func auditedWork(log audit.Log, since time.Time) map[string][]report.Work {
 		if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_SESSION_ENDED && values["verb"] != report.Job && wasAborted(cause) {
 			abortedAt[values["session"]] = noteTime(&r)
 		}
+		// Two kinds of record count as work: a note of a job, which may stand for several runs, and
+		// the opening of a session.
 		if r.GetAct() == warrenv1.AuditAct_AUDIT_ACT_SESSION_NOTED && values["verb"] == report.Job {
 			count, cause = audit.ParseRepeats(cause)
 		} else if r.GetAct() != warrenv1.AuditAct_AUDIT_ACT_SESSION_OPENED {
@@ -232,9 +236,9 @@ func auditedWork(log audit.Log, since time.Time) map[string][]report.Work {
 		if w.Kind == report.Job && patchRun.MatchString(cause) {
 			w.Kind = report.PatchJob
 		}
-		out[node] = append(out[node], slices.Repeat([]report.Work{w}, count)...)
+		workByNode[node] = append(workByNode[node], slices.Repeat([]report.Work{w}, count)...)
 	}
-	return out
+	return workByNode
 }
 
 // failedSessionWindow is how soon after its start the machine must abort a session for it to count

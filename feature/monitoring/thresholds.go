@@ -162,6 +162,8 @@ func (m *monitor) customerOfTargets(ctx context.Context, who trust.Technician, r
 		return "", nil
 	}
 
+	// Map each possible target to its customer: the manager's customers themselves, the targets of
+	// existing adjustments, and the devices and sites that the manager's mandates cover.
 	customerByTarget := map[string]string{}
 	for _, managed := range who.Managed() {
 		customerByTarget[fleet.OnCustomer+managed] = managed
@@ -180,6 +182,7 @@ func (m *monitor) customerOfTargets(ctx context.Context, who trust.Technician, r
 		}
 	}
 
+	// The first target decides the customer, and all others must have the same one.
 	for on := range targets {
 		code = cmp.Or(code, customerByTarget[on])
 		if customerByTarget[on] != code || !who.Manages(code) {
@@ -211,6 +214,7 @@ func parseAdjustment(rule *fleetv1.RuleThreshold, text string) (*fleetv1.Adjustm
 	switch text = strings.ToLower(strings.TrimSpace(text)); {
 	case text == "" || text == "on" || text == "off":
 		return &fleetv1.Adjustment{Off: text == "off"}, nil
+	// GetName is the name of the rule's threshold, and is empty if the rule has none.
 	case rule.GetName() == "":
 		return nil, fault.New(fault.Invalid, "%s has no threshold that can be set", rule.GetRule()).Try("off or on")
 	}
@@ -236,7 +240,7 @@ func (m *monitor) resolveTargets(ctx context.Context, rule *fleetv1.RuleThreshol
 		return map[string]string{"": ""}, nil
 	}
 
-	out := map[string]string{}
+	targets := map[string]string{}
 	finder := m.devices.Finder(ctx)
 	// An error can be ignored: without a controller nothing can be stored either.
 	all, _ := finder.WithAgentless(ctx, finder.All(ctx))
@@ -247,10 +251,10 @@ func (m *monitor) resolveTargets(ctx context.Context, rule *fleetv1.RuleThreshol
 		// A target that already has an adjustment is valid even if it has no machine left. So is a
 		// customer that the policy declares.
 		if i := slices.IndexFunc(rule.GetAdjustments(), func(a *fleetv1.Adjustment) bool { return word != "" && (a.GetTarget() == word || a.GetOn() == word) }); i >= 0 {
-			out[rule.GetAdjustments()[i].GetOn()] = rule.GetAdjustments()[i].GetTarget()
+			targets[rule.GetAdjustments()[i].GetOn()] = rule.GetAdjustments()[i].GetTarget()
 			continue
 		} else if isCustomer && m.machine.View.Now().Policy.Declares(code) && m.caller.Visible(ctx).Customer(code) {
-			out[fleet.OnCustomer+code] = fleet.OnCustomer + code
+			targets[fleet.OnCustomer+code] = fleet.OnCustomer + code
 			continue
 		} else if strings.TrimSpace(word) == "" || isCustomer && code == "" || word == fleet.OnSite {
 			return nil, fault.New(fault.Invalid, "the selector is empty").Try("a device, site:S or customer:C, or no --on for everything")
@@ -264,9 +268,9 @@ func (m *monitor) resolveTargets(ctx context.Context, rule *fleetv1.RuleThreshol
 		if err != nil {
 			return nil, err
 		}
-		out[on] = target
+		targets[on] = target
 	}
-	return out, nil
+	return targets, nil
 }
 
 // singleTarget returns the one customer, site or device that a word names, given the devices that
