@@ -44,6 +44,7 @@ func (p *prober) Act(ctx context.Context, action string) (string, error) {
 		return "", server.ErrOff
 	case action == server.Shutdown && power == "off": // sending PushPowerButton would switch the server on
 		return server.AlreadyDone(action, power), nil
+	// A server that is just switching off counts as neither on nor off.
 	case textAt(system, "PowerState") == "PoweringOff":
 		power = ""
 	}
@@ -63,6 +64,7 @@ func (p *prober) Act(ctx context.Context, action string) (string, error) {
 	switch {
 	case err == nil:
 		return server.DescribeSent(action, power, command), nil
+	// The failure does not matter, since the server was in the wanted state already.
 	case server.AlreadyDone(action, power) != "":
 		return server.AlreadyDone(action, power), nil
 	case action == server.Reset && errors.Is(err, errUnsupported):

@@ -97,6 +97,8 @@ func (c *connection) authenticateAndGet(ctx context.Context, path string) (resou
 		}
 	}
 
+	// Open a session if the controller is known to need one, or if it has refused the credentials
+	// and is not known to accept Basic authentication.
 	needsSession := c.auth == authSession && c.token == ""
 	if needsSession || (isRefused() && c.auth != authBasic) {
 		err = c.openSession(ctx)
@@ -138,6 +140,7 @@ func (c *connection) openSession(ctx context.Context) error {
 	switch status := statusOf(err); {
 	case c.token != "":
 		return nil
+	// The request was not sent, so it cannot have left a session open.
 	case status == 0 && header == nil && errors.As(err, new(notSentError)):
 		return err
 	case status == 0:
@@ -258,6 +261,8 @@ func (c *connection) roundTrip(ctx context.Context, method string, target *url.U
 	}
 	if c.token != "" {
 		req.Header.Set("X-Auth-Token", c.token)
+		// While the method is not known, only GET requests try Basic authentication, so that the
+		// request that opens a session goes without it.
 	} else if c.auth == authBasic || (c.auth == authUnknown && method == http.MethodGet) {
 		req.SetBasicAuth(c.Option("username"), string(c.Secret))
 	}

@@ -137,6 +137,8 @@ func (c *connection) readLogPages(ctx context.Context) (all []gjson.Result, _ er
 
 		descending := len(all) > 1 && isLater(all[0], all[len(all)-1])
 		switch {
+		// The newest entries come first. No further pages are needed in the first poll, or once the
+		// last reported entry has been found.
 		case descending && (next == "" || pages == maxPages || !c.log.ReadBefore || slices.ContainsFunc(all, c.log.isNewest)):
 			slices.Reverse(all)
 			return all, nil

@@ -36,6 +36,7 @@ func (s *section) newPart(kind, name string, v gjson.Result) server.Part {
 	}
 
 	switch state := textAt(v, "Status.State"); strings.ToLower(state) {
+	// These states are healthy, so they leave the part as it is.
 	case "", "enabled", "standbyoffline", "standbyspare", "intest", "starting", "deferring", "updating", "qualified":
 	case "absent", "disabled":
 		p.Detail = "it is " + strings.ToLower(state)

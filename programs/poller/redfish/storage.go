@@ -26,9 +26,9 @@ func (c *connection) readStorage(ctx context.Context, system gjson.Result, s *se
 		subsystems, membersErr := c.readMembers(ctx, page)
 		s.recordErr(cmp.Or(err, membersErr))
 		for _, subsystem := range subsystems {
-			listed, err := c.followLinks(ctx, subsystem.Get("Drives").Array())
+			subsystemDrives, err := c.followLinks(ctx, subsystem.Get("Drives").Array())
 			s.recordErr(err)
-			drives = slices.Concat(drives, listed, subsystem.Get("Devices").Array())
+			drives = slices.Concat(drives, subsystemDrives, subsystem.Get("Devices").Array())
 			c.readStorageSubsystem(ctx, subsystem, s)
 		}
 		if len(drives) > 0 || s.err != nil {
@@ -128,9 +128,9 @@ func (c *connection) readSmartArrays(ctx context.Context, system gjson.Result, s
 
 	hasVolumes := slices.ContainsFunc(s.parts, func(p server.Part) bool { return p.Kind == server.Array })
 	for _, controller := range controllers {
-		listed, err := c.readCollection(ctx, controller.Get("Links.PhysicalDrives"))
+		controllerDrives, err := c.readCollection(ctx, controller.Get("Links.PhysicalDrives"))
 		s.recordErr(err)
-		drives = append(drives, listed...)
+		drives = append(drives, controllerDrives...)
 
 		title := cmp.Or(textAt(controller, "Location", "Model", "Id"), "Smart Array")
 		s.addController("Controller "+title, controller)
