@@ -36,6 +36,8 @@ func (js *Jobs) permitWork(w *jobv1.Work) error {
 		return err
 	}
 
+	// A marker in the state folder identifies a demo machine. If the marker cannot be checked, the
+	// machine counts as a demo machine too.
 	_, err := os.Lstat(js.machine.Files.Dir().Demo())
 	switch isDemo := !errors.Is(err, fs.ErrNotExist); {
 	case isDemo && script.ChangesMachine(w):
@@ -51,6 +53,7 @@ func (js *Jobs) permitWork(w *jobv1.Work) error {
 		return permitUpdate(w.GetAction())
 	}
 
+	// The remaining case is an action on a demo machine.
 	return &runner.Refusal{
 		Reason: "this is a demo machine, which runs on your own computer, so it refuses actions that would change that computer",
 		Hint:   "warren run tag:kiosk -- uptime",

@@ -87,6 +87,8 @@ func noTargetError(f *directory.Finder, words []string, agentless bool, w *jobv1
 	switch {
 	case job.OnlyPolled(w):
 		return fault.New(noMatch.Kind, "%s", strings.Replace(noMatch.Message, "machine", job.TargetWord(w), 1)).Try("warren %ss", job.ClassOf(w))
+	// The hint would not help if --agentless was given, or if the work cannot be done without an
+	// agent.
 	case agentless || job.PolledAction(w) == "":
 		return noMatch
 	}
@@ -102,6 +104,8 @@ func noTargetError(f *directory.Finder, words []string, agentless bool, w *jobv1
 func (js *Jobs) selectDevices(ctx context.Context, f *directory.Finder, words []string, members []search.Device, agentless bool, w *jobv1.Work) (found []search.Device, polled []job.Agentless, _ error) {
 	all := slices.Clone(members)
 	names := js.nonMemberNames(words)
+	// This search expression decides which devices of device sets (sensors and virtual machines)
+	// can match without being named. "false" admits none.
 	deviceSetFilter := "false"
 	if !agentless && len(names) == 0 {
 		found, err := f.Selected(ctx, words, all)
@@ -116,6 +120,7 @@ func (js *Jobs) selectDevices(ctx context.Context, f *directory.Finder, words []
 		deviceSetFilter = classFilter(job.ClassOf(w))
 	}
 
+	// Add the single devices that can match. A source with a device set is no target itself.
 	candidates := map[string]job.Agentless{}
 	for _, d := range sources { // After an error sources is empty, so a named device is not found.
 		if r := d.Record; !d.HasDeviceSet && (names[r.GetName()] || names[r.GetId()] || agentless && supportsWork(d, w)) {
@@ -134,6 +139,7 @@ func (js *Jobs) selectDevices(ctx context.Context, f *directory.Finder, words []
 	}
 	slices.SortFunc(polled, func(a, b job.Agentless) int { return strings.Compare(a.Record.GetName(), b.Record.GetName()) })
 
+	// The devices of sets come from a controller, so check them against their signed sources.
 	if err != nil || len(inDeviceSets) == 0 {
 		return found, polled, err
 	}
@@ -151,8 +157,8 @@ func (d *jobDraft) newPolledTarget(device job.Agentless, log *trust.Log, sight p
 	bestRank := -1
 	for _, id := range device.Pollers {
 		poller, _ := log.Device(id)
-		// This machine cannot tell whether a poller is online if the policy lets it make no
-		// connection there. Only a controller knows.
+		// Meets is false if the policy lets this machine make no connection to the poller. This
+		// machine then cannot tell whether the poller is online. Only a controller knows.
 		isCurrent := poller.Name == r.GetAgentless().GetPoller()
 		rank := 0
 		if sight.Online(poller) || isCurrent && !sight.Meets(id) {

@@ -106,6 +106,7 @@ func (s jobService) PreviewMove(ctx context.Context, req *jobv1.PreviewMoveReque
 		if err != nil {
 			return nil, err
 		}
+		// Only a stored job that is still in force can be stopped by a move.
 		if listed.GetDirect() || dispatch.Ended(listed.GetState()) {
 			continue
 		}
@@ -141,6 +142,8 @@ func (js *Jobs) resolveMoves(machines []*jobv1.MovedMachine) ([]customerMove, er
 
 // machinesLosingJob returns the names of the machines on which the moves end a job.
 func machinesLosingJob(ctx context.Context, j *verifiedJob, moves []customerMove) (names []string) {
+	// A machine that has finished a job loses nothing, unless the job is lasting and so will run
+	// again.
 	finished := map[string]bool{}
 	for _, r := range j.response.GetResults() {
 		finished[r.GetNode()] = job.Over(r.GetState()) && !job.Lasting(j.Manifest)
@@ -148,6 +151,7 @@ func machinesLosingJob(ctx context.Context, j *verifiedJob, moves []customerMove
 
 	for _, m := range moves {
 		id := m.before.ID
+		// A job with a scope may cover any machine, and stopsJob checks whether it does.
 		targeted := j.GetScope() != nil || j.full != nil && slices.Contains(j.full.Targets, id)
 		var requiredCustomer string
 		if j.full != nil {

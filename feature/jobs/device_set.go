@@ -190,6 +190,7 @@ func (js *Jobs) devicesInScope(ctx context.Context, catalog fleetv1connect.Catal
 		}
 
 		name := r.GetAgentless().GetPoller()
+		// A poller that the trust log does not know gets the zero ID.
 		if pollers[name] == nil {
 			var id identity.NodeID
 			if d, ok := log.DeviceByName(name); ok {

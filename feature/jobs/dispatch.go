@@ -134,10 +134,13 @@ func (c *membersCache) current() *dispatch.Members {
 	inForce, until := v.Policy.Members(v.Log, now)
 	rules := policy.Compile(v.Policy, inForce)
 	out := &dispatch.Members{Members: activeMembers(v.Log, now), Known: map[[32]byte]string{}}
+	// Collect the machines once, so that later iterations do not filter the members again.
 	out.Machines = slices.Values(slices.Collect(out.Machines))
 	out.MayRun = func(technician string, node identity.NodeID, user string) bool {
 		return rules.Verb(technician, node, policy.Run, user).Allowed
 	}
+	// KeyRefusal explains a job that is refused only because the machine holds keys of others. It
+	// returns "" in any other case.
 	out.KeyRefusal = func(technician string, node identity.NodeID, user string) string {
 		if !rules.HoldsKeys(node) {
 			return ""
@@ -147,6 +150,7 @@ func (c *membersCache) current() *dispatch.Members {
 		}
 		return ""
 	}
+	// Reads reports whether a machine's version of warren is new enough to know that rule.
 	out.IgnoresKeys = func(node identity.NodeID) bool { return !c.view.Reads(node, command.NamedKeyHoldersSince) }
 	for _, t := range v.Log.Technicians() {
 		out.Known[[32]byte(t.Key)] = t.Name

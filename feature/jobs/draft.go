@@ -105,6 +105,8 @@ func (js *Jobs) completeDraft(ctx context.Context, d *jobDraft, spec *jobv1.Spec
 		d.Manifest.Terms = withDeviceSetDefaults(spec.GetTerms(), d.Work)
 	}
 
+	// Check early that the terms suit devices without an agent. The scope is not built yet, so an
+	// empty one marks a continuous job.
 	if spec.GetAgentless() || job.OnlyPolled(d.Work) {
 		if spec.GetContinuous() {
 			d.Manifest.Scope = &jobv1.Scope{}
@@ -183,6 +185,7 @@ func newManifest(ctx context.Context, mesh identity.MeshID, spec *jobv1.Spec, di
 		Mesh: mesh[:], Version: 1, Created: time.Now().UnixMilli(), User: spec.GetUser(), Direct: direct, Terms: spec.GetTerms(),
 	}
 	switch {
+	// The spec names the user.
 	case m.GetUser() != "":
 	case spec.GetWork().GetAction() != nil, caller.UID(ctx) == 0:
 		m.User = "root"
@@ -218,12 +221,15 @@ func jobExpiry(m *jobv1.Manifest, requested int64, now time.Time) (int64, error)
 	}
 
 	switch {
+	// Only a job that does not last is refused for a start in the past, and it gets a minute of
+	// slack.
 	case terms.GetAt() != "" && !job.Lasting(m) && job.Minute(at)+1 < job.Minute(now):
 		return 0, fault.New(fault.Invalid, "%s is in the past", terms.GetAt()).Try("a later --at, or --zone if another time zone is meant")
 	case schedule.Recurs() && schedule.Next(job.Minute(now)) == 0:
 		return 0, fault.New(fault.Invalid, "the schedule %q never comes due", terms.GetEvery())
 	case requested != 0 && requested <= start.UnixMilli():
 		return 0, fault.New(fault.Invalid, "the job would expire before it can start").Try("a later --expires")
+	// A lasting job has no default expiry.
 	case requested != 0 || job.Lasting(m):
 		return requested, nil
 	case m.GetDirect() && !(job.Header{Manifest: m}).Staged():
@@ -236,6 +242,8 @@ func jobExpiry(m *jobv1.Manifest, requested int64, now time.Time) (int64, error)
 // key.
 func (d *jobDraft) checkSignable() error {
 	trial, key := d.Draft, ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	// A job without a scope needs a target, and the targets are not set yet. Any key will do for
+	// the trial.
 	if trial.Manifest.GetScope() == nil {
 		trial.Targets = []ed25519.PublicKey{d.author.Key}
 	}
@@ -270,6 +278,7 @@ func (d *jobDraft) setTargets(devices []trust.Device, polled []job.Agentless) {
 		}
 	}
 
+	// Decide on each member. A refusal of the work itself replaces a refusal by the policy.
 	for _, device := range devices {
 		t := jobTarget{Device: device, online: sight.Online(device), refusal: jobRefusal(rules, d.author.Name, device, osUser)}
 		if d.proposerScope != nil {
@@ -285,6 +294,9 @@ func (d *jobDraft) setTargets(devices []trust.Device, polled []job.Agentless) {
 			t.refusal = fault.New(fault.Denied, "the script belongs to the customer %s, and %s does not", code, t.Name).Try("customer:%s, or warren script set NAME --shared", code)
 		}
 
+		// Only a refusal by the policy can be left to the machine itself. Reads reports whether the
+		// machine's version of warren is new enough to refuse a job because of the keys that it
+		// holds. Continues is set in a retry.
 		if t.refusal != nil && t.refusal == policyRefusal && d.proposerScope == nil {
 			isOnlyForHeldKeys := rules.Verb(d.author.Name, device.ID, policy.Run, osUser).Missing != "" && d.jobs.machine.View.Reads(device.ID, command.NamedKeyHoldersSince)
 			t.refusesItself = isOnlyForHeldKeys || d.Continues != nil
@@ -323,6 +335,7 @@ func (d *jobDraft) setTargets(devices []trust.Device, polled []job.Agentless) {
 		case scope == nil && t.refusesItself && !d.Manifest.GetDirect():
 			// The digest leaves this target out, because it has to be the same for a direct job.
 			d.Targets = append(d.Targets, t.Key)
+		// A job with a scope lists no targets, and a refused device is left out.
 		case scope != nil || t.refusal != nil:
 		case t.polled != nil:
 			d.Polled = append(d.Polled, t.polled)

@@ -38,6 +38,7 @@ func (m machineClient) callRunner(ctx context.Context, node identity.NodeID, do 
 	switch err = do(runner); {
 	case connect.CodeOf(err) == connect.CodeUnimplemented:
 		return &dispatch.RefusedError{Reason: "it does not serve the call for this job", Hint: "upgrade warren on that machine"}
+	// The call has succeeded, or has failed without an answer from the machine.
 	case !rpc.IsRemote(err):
 		return err
 	case fault.KindOf(err) == fault.Denied, fault.KindOf(err) == fault.Invalid:

@@ -27,6 +27,7 @@ func activeMembers(log *trust.Log, now time.Time) job.Members {
 	})
 	members.Machines = func(yield func(job.Machine) bool) {
 		for _, d := range devices() {
+			// WireGuard clients, unconfirmed machines and private (BYOD) machines run no jobs.
 			runsJobs := d.Client == nil && !d.Unconfirmed && d.Ownership != warrenv1.Ownership_OWNERSHIP_BYOD
 			if runsJobs && !yield(job.Machine{ID: d.ID, Tags: d.Tags, Site: d.Site, Customer: d.Customer, Approver: d.Approver}) {
 				return

@@ -43,6 +43,7 @@ func (js *Jobs) findOwnJob(ctx context.Context, nameOrID string) (*direct.Job, e
 	switch found := js.withoutHidden(ctx, js.direct.Find(nameOrID)); {
 	case len(found) == 0 || len(nameOrID) < minLength:
 		return nil, nil
+	// Several jobs may share a name, and then the first is taken. An ID prefix has to be unique.
 	case len(found) > 1 && strings.HasPrefix(found[0].ID.String(), strings.ToLower(nameOrID)):
 		return nil, fault.New(fault.Invalid, "%.70q stands for more than one job", nameOrID).Try("the job's id; warren job list shows them")
 	default:
@@ -86,6 +87,8 @@ func (js *Jobs) showOwnJob(ctx context.Context, j *direct.Job, req *jobv1.GetJob
 	}
 
 	out.Results = latestResults(j, req.GetDevice(), req.GetOutput())
+	// A request for one device or one version also gets the results that later versions have
+	// replaced.
 	if req.GetDevice() != "" || req.GetVersion() != 0 {
 		out.Results = slices.DeleteFunc(append(out.Results, j.Replaced(req.GetOutput())...), func(r *jobv1.Result) bool {
 			if req.GetDevice() != "" {

@@ -42,6 +42,7 @@ func (s packageService) Write(ctx context.Context, req *jobv1.WritePackageReques
 func (s packageService) Read(ctx context.Context, req *jobv1.ReadPackageRequest) (*jobv1.ReadPackageResponse, error) {
 	var notFoundErr, noAnswerErr error
 	all := s.jobs.controllers.Controllers()
+	// The request's Skip rotates the list, so that the caller can start with another controller.
 	for i := range all {
 		r, err := s.jobs.packageClient(all[(i+int(req.GetSkip()&0xff))%len(all)]).Read(ctx, req)
 		switch kind := fault.KindOf(err); {

@@ -108,6 +108,7 @@ func proposedSpec(req *jobv1.CreateProposalRequest, author trust.Technician) (sp
 		return nil, "", fault.New(fault.Invalid, "a proposed job runs once, on the devices that match now").Try("ask a person to create a recurring or continuous job")
 	case len(spec.GetSecrets())+len(spec.GetWork().GetSecrets()) > 0:
 		return nil, "", noSecretsError()
+	// Either both a script and other work are given, or neither is.
 	case (req.GetScript() == "") == (spec.GetWork().GetWhat() == nil):
 		return nil, "", fault.New(fault.Invalid, "a proposal needs exactly one command, script or action").Try("either script or spec.work")
 	}
@@ -192,6 +193,8 @@ func (js *Jobs) storeProposal(ctx context.Context, p proposal, author trust.Tech
 			id = proposalID(author, sha256.Sum256(p.request.GetBody()), repetition)
 		}
 		stored, _, err := js.readProposal(ctx, id)
+		// Return an existing proposal if it has the same key, or is still open. If it has the same
+		// content but is closed, try the next ID.
 		if err != nil || stored.request != nil && (key != "" || stored.state() == proposalOpen) {
 			return stored, err
 		}

@@ -51,6 +51,8 @@ func (s jobService) Put(ctx context.Context, req *jobv1.PutJobRequest) (*jobv1.P
 	if out.GetUnchanged() {
 		return out, nil
 	}
+	// The draft becomes the next version of the old job. A check may be replaced even while it
+	// runs.
 	if out.GetReplaces() {
 		if out.GetJob().GetState() == jobv1.JobState_JOB_STATE_RUNNING && old.GetTerms().GetCheck() == nil {
 			return nil, fault.New(fault.Conflict, "job %s cannot be replaced while it runs", old.ID.Short()).Try("again later, or warren job cancel %s", old.ID.Short())
@@ -130,6 +132,7 @@ var predecessorNote = regexp.MustCompile(` ?\(replaces job ([0-9a-f]+)\)$`)
 // refuses if that job has been cancelled or replaced meanwhile.
 func (js *Jobs) approveAndReplace(ctx context.Context, j *verifiedJob, approve func() error) error {
 	note := predecessorNote.FindStringSubmatch(j.GetTerms().GetReason())
+	// Only the first version of a job replaces another job.
 	if note == nil || j.GetVersion() > 1 {
 		return approve()
 	}
@@ -149,6 +152,7 @@ func (js *Jobs) approveAndReplace(ctx context.Context, j *verifiedJob, approve f
 			Try("warren job cancel %s, and a new job if it is still wanted", j.ID.Short())
 	}
 
+	// An old job that is done needs no cancellation.
 	if err := approve(); err != nil || old.response.GetJob().GetState() == jobv1.JobState_JOB_STATE_DONE {
 		return err
 	}

@@ -21,6 +21,7 @@ const pollerHeader = "Warren-Poller"
 // connectPoller connects to the runner of a poller. A grant on a source does not let this machine
 // connect to the source's pollers. If no other grant does, a controller relays the calls.
 func (js *Jobs) connectPoller(ctx context.Context, poller identity.NodeID) (jobv1connect.RunnerServiceClient, func(), error) {
+	// Meets reports whether the policy lets this machine connect to the poller.
 	if poller == js.machine.ID || js.peers.Sight().Meets(poller) {
 		return js.connectRunner(ctx, poller)
 	}

@@ -12,6 +12,8 @@ import (
 func resizeRefusal(a *jobv1.Action, device job.Agentless) *fault.Error {
 	vm := device.Inventory.GetVm()
 	hasSizeAlready := a.GetOptions()["size"] != "" && a.GetOptions()["size"] == vm.GetSize()
+	// StopRisk says what a stop would destroy. A stop is not certain if the machine can be resized
+	// while it runs (HotPlug), or has the requested size already.
 	if vm.GetStopRisk() == "" || a.GetOptions()["force"] == "true" || !needsStop(a, device.Inventory) || vm.GetHotPlug() || hasSizeAlready {
 		return nil
 	}

@@ -170,11 +170,15 @@ func (js *Jobs) runAgain(ctx context.Context, previous *direct.Job, req *jobv1.A
 	if d.Manifest, err = nextManifest(job.Header{Manifest: previous.Manifest}, d.author, time.Now()); err != nil {
 		return nil, err
 	}
+	// The version is 1 if the caller is not the author of the previous job, and so starts a new
+	// job.
 	if d.Manifest.GetVersion() > 1 {
 		d.previous = previous
 		d.keepOthers = req.GetFailed()
 	}
 
+	// Take the previous targets that still exist. With --failed, leave out those that have
+	// succeeded.
 	var devices []trust.Device
 	var polled []*jobv1.Polled
 	for _, r := range previous.Results(false) {

@@ -36,6 +36,7 @@ func decodeLibraryScript(v *fleetv1.DocumentVersion) *jobv1.LibraryScript {
 	s := &jobv1.LibraryScript{}
 	var stored jobv1.StoredScript
 	switch {
+	// A removal has no body.
 	case v.GetDeleted():
 	case proto.Unmarshal(v.GetBody(), &stored) != nil || identity.Unknown(stored.ProtoReflect()):
 		s.Problem = "this version of warren cannot read it"
@@ -244,7 +245,7 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 		return nil, err
 	}
 
-	out, old := &jobv1.PutScriptResponse{Script: next, Outcome: client.ScriptAdded}, stored.InForce()
+	response, old := &jobv1.PutScriptResponse{Script: next, Outcome: client.ScriptAdded}, stored.InForce()
 	if next.Customer, err = s.jobs.documents.CustomerFor(ctx, req.Customer, old); err != nil {
 		return nil, err
 	}
@@ -252,11 +253,12 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 
 	if old != nil {
 		oldScript := decodeLibraryScript(old)
-		out.Outcome = client.ScriptChanged
+		response.Outcome = client.ScriptChanged
 		if req.GetFile() == "" {
 			next.Extension = oldScript.GetExtension()
 		}
 		same := oldScript.GetText() == next.GetText() && oldScript.GetExtension() == next.GetExtension() && oldScript.GetCustomer() == next.GetCustomer()
+		// An IfVersion of 0 demands that the script does not exist yet.
 		mayExist := req.IfVersion == nil || req.GetIfVersion() != 0
 		if same && oldScript.GetProblem() == "" && mayExist {
 			return &jobv1.PutScriptResponse{Script: withoutText(oldScript), Outcome: client.ScriptUnchanged}, nil
@@ -281,7 +283,7 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 		next.Version += stored.Versions[0].GetRevision()
 	}
 	if req.GetDryRun() {
-		return out, nil
+		return response, nil
 	}
 
 	w.IfRevision = new(old.GetRevision())
@@ -289,7 +291,7 @@ func (s scriptService) Put(ctx context.Context, req *jobv1.PutScriptRequest) (*j
 	next.Version = written.GetRevision()
 	next.UniqueRevision = written.GetUniqueRevision()
 	next.Time = written.GetTime()
-	return out, err
+	return response, err
 }
 
 // checkMayReplaceScript returns an error if the script belongs to somebody other than author,
@@ -298,6 +300,7 @@ func checkMayReplaceScript(old *fleetv1.DocumentVersion, author trust.Technician
 	name := old.GetName()
 	owner := old.GetAuthor()
 	switch {
+	// A new script has no owner yet.
 	case old == nil:
 	case owner != author.Name && !author.Admin:
 		return fault.New(fault.Denied, "the script %s belongs to %s", name, owner).Because(client.OthersScript).

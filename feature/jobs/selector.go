@@ -37,13 +37,13 @@ type jobSelection struct {
 
 // selectTargets applies the selector of a spec. It leaves out revoked machines. It also leaves out
 // the members that cannot do the work, such as WireGuard clients, unless the selector names them.
-func (js *Jobs) selectTargets(ctx context.Context, spec *jobv1.Spec) (out jobSelection, err error) {
+func (js *Jobs) selectTargets(ctx context.Context, spec *jobv1.Spec) (selection jobSelection, err error) {
 	var words []string
 	for _, word := range spec.GetSelector() {
 		words = append(words, strings.TrimSpace(word))
 	}
 	if len(words) == 0 || slices.Contains(words, "") { // an unset shell variable gives an empty word
-		return out, fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, or true for all machines")
+		return selection, fault.New(fault.Invalid, "the selector is empty").Try("a device, tag:T, or true for all machines")
 	}
 
 	finder := js.devices.Finder(ctx)
@@ -52,6 +52,8 @@ func (js *Jobs) selectTargets(ctx context.Context, spec *jobv1.Spec) (out jobSel
 	maySearch := false
 	onlyPolled := job.OnlyPolled(spec.GetWork())
 	agentless := spec.GetAgentless() || onlyPolled
+	// Find the members that the words name. A word that is neither a member nor a group may be a
+	// search.
 	for _, word := range words[:min(len(words), directory.MaxSelector)] {
 		if d, err := js.devices.Live(word); err == nil {
 			namedIDs[d.ID.String()] = true
@@ -74,34 +76,36 @@ func (js *Jobs) selectTargets(ctx context.Context, spec *jobv1.Spec) (out jobSel
 	all = slices.DeleteFunc(all, isExcluded)
 	found, polled, err := js.selectDevices(ctx, finder, words, all, agentless, spec.GetWork())
 	if err != nil {
-		return out, err
+		return selection, err
 	}
 
+	// The first word may also name a device without an agent, which matters for the field single.
 	for _, d := range polled {
 		if r := d.Record; strings.EqualFold(words[0], r.GetName()) || strings.EqualFold(words[0], r.GetId()) {
 			namedIDs[r.GetId()] = true
 		}
 	}
-	out.single = len(words) == 1 && len(namedIDs) == 1
-	out.everything = len(found) == len(all) && len(polled) == 0
-	out.leftOut = finder.Undecided
-	out.polled = polled
+	selection.single = len(words) == 1 && len(namedIDs) == 1
+	selection.everything = len(found) == len(all) && len(polled) == 0
+	selection.leftOut = finder.Undecided
+	selection.polled = polled
 
+	// A continuous job gets a scope, and may match no device yet. Any other job needs a target.
 	if spec.GetContinuous() && onlyPolled {
-		out.scope, err = js.deviceScope(ctx, finder, words, polled, spec.GetWork())
+		selection.scope, err = js.deviceScope(ctx, finder, words, polled, spec.GetWork())
 	} else if spec.GetContinuous() && len(polled) > 0 {
 		err = fault.New(fault.Invalid, "%q is a device without an agent, which a continuous job cannot include", polled[0].Record.GetName()).Try("again without --continuous")
 	} else if spec.GetContinuous() {
-		out.scope, err = buildScope(&jobv1.Scope{}, finder.Saved, words, js.addMember)
+		selection.scope, err = buildScope(&jobv1.Scope{}, finder.Saved, words, js.addMember)
 	} else if len(found)+len(polled) == 0 {
 		err = noTargetError(finder, words, agentless, spec.GetWork())
 	}
 
 	if err == nil {
-		out.devices, err = finder.Trusted(found)
-		out.customers = namedCustomers(words, finder.Saved, out.devices)
+		selection.devices, err = finder.Trusted(found)
+		selection.customers = namedCustomers(words, finder.Saved, selection.devices)
 	}
-	return out, err
+	return selection, err
 }
 
 // avoidWaiting shortens or skips the wait for a controller, for a selector that has only devices
@@ -179,6 +183,8 @@ func buildScope(s *jobv1.Scope, saved map[string]string, words []string, add sco
 		}
 	}
 
+	// Without a search, the scope lists its targets itself. With a search, all the terms become its
+	// filter, unless one of them is "true" and so matches everything.
 	all := &jobv1.Scope{All: true, Agentless: s.GetAgentless()}
 	switch {
 	case !s.GetAll():

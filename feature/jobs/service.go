@@ -57,11 +57,13 @@ func incompleteListError(stored *jobv1.StoredJobs) error {
 // resolveDeviceID returns the ID of the named device, which may be revoked or have no agent. It
 // returns "" if device is empty.
 func (js *Jobs) resolveDeviceID(ctx context.Context, device string) (string, error) {
+	// An ID that has a source is already the ID of a device without an agent.
 	if device == "" || fleet.SourceOf(device) != "" {
 		return device, nil
 	}
 
 	d, err := directory.Find(js.machine.Shown(), device)
+	// No member has this name, so look among the devices without an agent.
 	if fault.KindOf(err) == fault.NotFound {
 		if _, named, _ := js.selectDevices(ctx, js.devices.Finder(ctx), []string{device}, nil, false, nil); len(named) == 1 && strings.EqualFold(named[0].Record.GetName(), device) {
 			return named[0].Record.GetId(), nil
@@ -82,11 +84,13 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 	}
 
 	// List this node's direct jobs first.
-	out := &jobv1.ListJobsResponse{}
+	response := &jobv1.ListJobsResponse{}
 	ownIDs := map[string]bool{}
 	visible := js.caller.Visible(ctx)
 	for _, j := range js.listOwnJobs(ctx) {
 		results := latestResults(j, req.GetDevice(), false)
+		// Direct jobs are not started by alerts, so a request about alerts or remediations lists
+		// none.
 		if req.GetAlert() != "" || req.GetRemediations() || !includesCustomer(req.GetCustomer(), results) {
 			continue
 		}
@@ -99,9 +103,9 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 		if req.GetAttentionSince() != 0 && failsOnlyElsewhere(req.GetCustomer(), results) {
 			continue
 		}
-		out.Jobs = append(out.Jobs, summary)
+		response.Jobs = append(response.Jobs, summary)
 		if req.GetDevice() != "" {
-			out.Results = append(out.Results, results...)
+			response.Results = append(response.Results, results...)
 		}
 	}
 
@@ -122,11 +126,11 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 
 	switch {
 	case err == nil:
-		out.Warning = stored.GetWarning()
+		response.Warning = stored.GetWarning()
 	case len(ownIDs) == 0:
 		return nil, err
 	default:
-		out.Warning = "only the jobs that were run from this machine are listed: " + fault.Of(err).Message
+		response.Warning = "only the jobs that were run from this machine are listed: " + fault.Of(err).Message
 	}
 
 	for _, storedJob := range stored.GetJobs() {
@@ -135,29 +139,29 @@ func (s jobService) List(ctx context.Context, req *jobv1.ListJobsRequest) (*jobv
 			return nil, err
 		}
 		if !ownIDs[j.GetId()] {
-			out.Jobs = append(out.Jobs, j)
+			response.Jobs = append(response.Jobs, j)
 		}
 	}
 	if since := req.GetAttentionSince(); since != 0 {
-		out.Jobs = slices.DeleteFunc(out.Jobs, func(j *jobv1.Job) bool { return !job.NeedsAttention(j, j, since) })
+		response.Jobs = slices.DeleteFunc(response.Jobs, func(j *jobv1.Job) bool { return !job.NeedsAttention(j, j, since) })
 	}
 
 	// Keep the newest jobs, and only their results. For a direct job that this node still has, take
 	// only the results of earlier versions from the controller.
 	versions := map[string]uint32{}
-	slices.SortStableFunc(out.Jobs, func(a, b *jobv1.Job) int { return cmp.Compare(b.GetCreated(), a.GetCreated()) })
-	out.Jobs = out.GetJobs()[:min(len(out.GetJobs()), int(cmp.Or(req.GetLimit(), defaultListLimit)))]
-	for _, j := range out.GetJobs() {
+	slices.SortStableFunc(response.Jobs, func(a, b *jobv1.Job) int { return cmp.Compare(b.GetCreated(), a.GetCreated()) })
+	response.Jobs = response.GetJobs()[:min(len(response.GetJobs()), int(cmp.Or(req.GetLimit(), defaultListLimit)))]
+	for _, j := range response.GetJobs() {
 		versions[j.GetId()] = j.GetVersion()
 	}
 
 	for _, r := range stored.GetResults() {
 		if !ownIDs[r.GetJob()] || r.GetVersion() < versions[r.GetJob()] {
-			out.Results = append(out.Results, r)
+			response.Results = append(response.Results, r)
 		}
 	}
-	out.Results = slices.DeleteFunc(out.Results, func(r *jobv1.Result) bool { return versions[r.GetJob()] == 0 })
-	return out, nil
+	response.Results = slices.DeleteFunc(response.Results, func(r *jobv1.Result) bool { return versions[r.GetJob()] == 0 })
+	return response, nil
 }
 
 // failsOnlyElsewhere reports whether a direct job has failed on some machines, but on none of the
@@ -230,38 +234,39 @@ func (js *Jobs) fetchJob(ctx context.Context, req *jobv1.GetJobRequest) (*verifi
 	}
 
 	storedJob := stored.GetJobs()[0]
-	out := &verifiedJob{response: &jobv1.GetJobResponse{Results: stored.GetResults(), Warning: stored.GetWarning(), More: stored.GetMore(), PastRuns: stored.GetPastRuns()}}
-	if out.response.Job, out.Header, err = js.verifyJob(storedJob); err != nil {
+	verified := &verifiedJob{response: &jobv1.GetJobResponse{Results: stored.GetResults(), Warning: stored.GetWarning(), More: stored.GetMore(), PastRuns: stored.GetPastRuns()}}
+	if verified.response.Job, verified.Header, err = js.verifyJob(storedJob); err != nil {
 		return nil, err
 	}
-	if nameOrID := req.GetJob(); out.GetTerms().GetName() != nameOrID && !strings.HasPrefix(out.ID.String(), strings.ToLower(nameOrID)) {
+	if nameOrID := req.GetJob(); verified.GetTerms().GetName() != nameOrID && !strings.HasPrefix(verified.ID.String(), strings.ToLower(nameOrID)) {
 		return nil, unverifiedJobError(errors.New("it is not the one that was asked for"))
 	}
-	if len(out.GetScope().GetDevices()) > 0 {
-		js.showSourceNames(ctx, out.response.GetJob().GetScope())
+	if len(verified.GetScope().GetDevices()) > 0 {
+		js.showSourceNames(ctx, verified.response.GetJob().GetScope())
 	}
 
+	// The controller has sent no work if the job is direct, or if the caller may not read the work.
 	if len(storedJob.GetSigned().GetWork()) == 0 {
-		return out, nil
+		return verified, nil
 	}
-	if out.response.Work, err = out.WorkOf(storedJob.GetSigned()); err != nil {
+	if verified.response.Work, err = verified.WorkOf(storedJob.GetSigned()); err != nil {
 		return nil, unverifiedJobError(err)
 	}
-	out.response.Job.Summary = job.Summary(out.response.GetWork())
+	verified.response.Job.Summary = job.Summary(verified.response.GetWork())
 
 	if req.GetLimit() > 0 {
-		return out, nil
+		return verified, nil
 	}
-	if out.full, err = job.Open(storedJob.GetSigned()); err != nil {
+	if verified.full, err = job.Open(storedJob.GetSigned()); err != nil {
 		return nil, unverifiedJobError(err)
 	}
-	for _, id := range out.full.Targets {
-		out.response.Targets = append(out.response.Targets, cmp.Or(out.full.Polled[id].GetName(), js.targetName(id)))
+	for _, id := range verified.full.Targets {
+		verified.response.Targets = append(verified.response.Targets, cmp.Or(verified.full.Polled[id].GetName(), js.targetName(id)))
 	}
-	for _, target := range out.full.Kept() {
-		out.response.Kept = append(out.response.Kept, cmp.Or(target.Polled.GetName(), js.targetName(target.ID)))
+	for _, target := range verified.full.Kept() {
+		verified.response.Kept = append(verified.response.Kept, cmp.Or(target.Polled.GetName(), js.targetName(target.ID)))
 	}
-	return out, nil
+	return verified, nil
 }
 
 func (js *Jobs) targetName(id identity.NodeID) string {
@@ -316,6 +321,7 @@ func (js *Jobs) verifyJob(stored *jobv1.StoredJob) (*jobv1.Job, job.Header, erro
 	if signed := h.GetTargetCount(); signed > 0 {
 		out.Targets = signed + progress.GetKept()
 	}
+	// A signature by an admin other than the author is an approval.
 	for _, key := range h.Signers {
 		if t, ok := log.Technician(key); ok && t.Admin && !bytes.Equal(key, h.GetAuthor()) {
 			out.ApprovedBy = t.Name

@@ -63,6 +63,7 @@ func (js *Jobs) checkTrigger(ctx context.Context, t *jobv1.Trigger) error {
 		rules.Text += "\n" + defaults.GetText()
 	}
 
+	// The rules are YAML text. Look for an entry "alert: NAME", with or without quotes.
 	if found, _ := regexp.MatchString(`\balert["']?\s*:\s*["']?`+regexp.QuoteMeta(t.GetAlert())+`(["'\s,}]|$)`, rules.GetText()); !found {
 		return fault.New(fault.NotFound, "there is no alert rule %.70q", t.GetAlert()).Try("warren alerts rules show")
 	}
@@ -302,6 +303,7 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 		return nil, err
 	}
 	isImmediate := req.GetNow()
+	// Repeating the failed runs of a recurring job is an extra run too, but not an immediate one.
 	req.Now = req.GetNow() || req.GetFailed() && j.Schedule.Recurs()
 	if err := j.checkRepeatable(d.author, req); err != nil {
 		return nil, err
@@ -315,7 +317,7 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 	if d.Manifest, err = nextManifest(j.Header, d.author, time.Now()); err != nil {
 		return nil, err
 	}
-	// Machines may have seen the next version already, so make a new job.
+	// LostEnd means that machines may have seen the next version already, so make a new job.
 	if j.response.GetJob().GetReason() == dispatch.LostEnd {
 		d.Manifest.Nonce = nil
 		d.Manifest.Version = 1
@@ -324,9 +326,9 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 	if req.GetFailed() {
 		d.Continues = j.full
 	}
-	listed := slices.Concat(j.full.Listed(), j.full.Kept())
+	oldTargets := slices.Concat(j.full.Listed(), j.full.Kept())
 	if req.GetNow() {
-		listed = append(listed, js.machinesInScope(j)...)
+		oldTargets = append(oldTargets, js.machinesInScope(j)...)
 		if err := makeExtraRun(d.Manifest, j.ID, isImmediate); err != nil {
 			return nil, err
 		}
@@ -341,7 +343,7 @@ func (s jobService) Again(ctx context.Context, req *jobv1.AgainRequest) (*jobv1.
 	var devices []trust.Device
 	var polled []*jobv1.Polled
 	d.Customers = map[identity.NodeID]string{}
-	for _, target := range listed {
+	for _, target := range oldTargets {
 		device, isMember := js.machine.Shown().Device(target.ID)
 		switch {
 		case skip[target.Node()]:
@@ -432,7 +434,7 @@ func (j *verifiedJob) checkRepeatable(technician trust.Technician, req *jobv1.Ag
 	case req.GetNow() && !j.Schedule.Recurs():
 		return notRecurringError(j.ID)
 	case req.GetNow() && shown.GetState() != jobv1.JobState_JOB_STATE_RUNNING:
-		// This is allowed, since an extra run leaves the recurring job unchanged.
+		// A running job cannot be repeated. A job that waits can be, but only by its author.
 	case shown.GetState() == jobv1.JobState_JOB_STATE_RUNNING, !dispatch.Ended(shown.GetState()) && !bytes.Equal(technician.Key, j.GetAuthor()):
 		return fault.New(fault.Conflict, "job %s has not ended", id).Try("again when it has, or warren job cancel %s", id)
 	case req.GetFailed() && job.Lasting(j.Manifest):
@@ -481,6 +483,7 @@ func nextManifest(h job.Header, author trust.Technician, now time.Time) (*jobv1.
 	if at, err := time.Parse(job.AtLayout, m.GetTerms().GetSchedule().GetAt()); err == nil && job.Minute(at) <= job.Minute(now.In(zone)) {
 		m.Terms.Schedule.At = ""
 	}
+	// Move the expiry by as much as the start has moved.
 	if m.GetExpires() != 0 {
 		m.Expires += h.Schedule.Start(0, now.In(zone)).Sub(h.Schedule.Start(0, time.UnixMilli(h.GetCreated()).In(zone))).Milliseconds()
 	}
