@@ -208,6 +208,7 @@ func ParseLine(line string, now time.Time) (a Attempt, times int) {
 
 	a, ok = ParseMessage(message)
 	program, process, _ := strings.Cut(tag, "[")
+	// A message in sshd's wording counts only if sshd has logged it.
 	if !ok || strings.HasPrefix(a.Method, "ssh") && !IsSSHD(program) {
 		return Attempt{}, 0
 	}

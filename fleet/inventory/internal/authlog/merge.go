@@ -37,6 +37,8 @@ func (m *Merger) clone() Merger { return Merger{slices.Clone(m.sshFailures), sli
 // message can change.
 func (m *Merger) Add(a Attempt, emit func(Attempt)) {
 	m.emitFinal(a.Time, emit)
+	// A PAM message may be merged with a queued one. Any other attempt is queued, unless it is a
+	// message of sshd that repeats a counted failure.
 	switch {
 	case a.module != "":
 		m.addPAM(a)
@@ -76,8 +78,12 @@ func (m *Merger) addPAM(a Attempt) {
 	if i >= 0 && isSameUser(m.queue[i].User, a.User) {
 		refusedBy = m.queue[i].refusedBy
 	}
+	// The message is about the same password as the queued failure if it comes from a module that
+	// has not refused that password yet, and login itself has not refused it.
 	isSamePassword := len(refusedBy) > 0 && !slices.Contains(refusedBy, a.module) && !slices.Contains(refusedBy, loginProgram)
 
+	// A further refusal of the same password is added to the queued failure, and an acceptance
+	// cancels that failure. A message that is neither a refusal nor an acceptance is a login.
 	switch {
 	case a.Failed && isSamePassword:
 		m.queue[i].refusedBy = slices.Concat(refusedBy, []string{a.module})
@@ -134,6 +140,8 @@ func (m *Merger) isSSHDuplicate(a Attempt) bool {
 	case a.Method == sshInteractive && a.port != 0 && pamErrorIndex >= 0:
 		m.sshFailures[pamErrorIndex] = a
 		return true
+	// Remember a wrong password, so that later messages about its connection are recognised. A
+	// failure with the bare method "ssh" is about the account, and is not remembered.
 	case a.Method != "ssh":
 		m.sshFailures = append(m.sshFailures[max(0, len(m.sshFailures)+1-maxUnmerged):], a)
 	}

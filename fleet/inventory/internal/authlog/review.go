@@ -170,6 +170,8 @@ func (r *Review) addLogin(a Attempt) {
 	network := networkOf(a.Origin)
 	key := accountKey(a.User) + " " + network.String()
 	_, isFamiliar := h.Networks[key]
+	// A routine login, such as one to a file share, makes its network familiar only if the user is
+	// an admin.
 	if network.IsValid() && (isAdmin || !a.Routine) {
 		h.rememberNetwork(key, a.Time)
 	}
@@ -194,6 +196,7 @@ func (r *Review) addLogin(a Attempt) {
 		delete(h.Streaks, r.userKey(a))
 	}
 
+	// A routine login gets an event only if it is suspicious.
 	if e.GetKind() != fleet.LoginSucceeded || !a.Routine {
 		r.addLoginEvent(e)
 	}
@@ -226,6 +229,8 @@ func (r *Review) addLoginEvent(e *fleetv1.Event) {
 	}
 
 	repeats := h.EventCounts[e.GetSummary()]
+	// Omit the event if its summary has been repeated too often, or if it is new and there are
+	// already too many different ones.
 	if repeats >= maxRepeated || repeats == 0 && len(h.EventCounts) >= maxSummaries {
 		h.Omitted++
 		return
@@ -237,6 +242,7 @@ func (r *Review) addLoginEvent(e *fleetv1.Event) {
 // Finish ends the review. If a report of the failures is due, it adds that event.
 func (r *Review) Finish() {
 	r.History.merger.Flush(r.now, r.addMerged)
+	// Failures from before the first reading must not be reported by a later review.
 	if r.Learning {
 		r.History.merger.queue = nil
 	}
