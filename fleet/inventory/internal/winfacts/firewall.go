@@ -33,12 +33,14 @@ func (f Firewall) Judge(activeProfiles func() ([]string, error)) (*fleetv1.Firew
 	rules, actions := f.incomingRules()
 	digest := sha256.New()
 	fmt.Fprintln(digest, f.Profiles, rules)
-	out := &fleetv1.Firewall{Name: "Windows Firewall", Rules: uint32(len(rules)), Digest: fmt.Sprintf("%.6x", digest.Sum(nil))}
+	summary := &fleetv1.Firewall{Name: "Windows Firewall", Rules: uint32(len(rules)), Digest: fmt.Sprintf("%.6x", digest.Sum(nil))}
 
 	// An open profile accepts connections to unused ports. An unfiltered profile blocks nothing at
 	// all.
 	var openProfiles, unfilteredProfiles []string
 	for _, p := range f.Profiles {
+		// The keys of actions are explained at incomingRules. "Block all" and "Allow all" are rules
+		// that cover the unused ports.
 		hasRule := func(action string) bool { return actions[p.Name+" "+action] || actions[" "+action] }
 		refuses := hasRule("Block all") || p.Blocks && !hasRule("Allow all") // a rule that blocks wins
 		if !p.On || !refuses {
@@ -49,6 +51,7 @@ func (f Firewall) Judge(activeProfiles func() ([]string, error)) (*fleetv1.Firew
 		}
 	}
 
+	// If all profiles behave alike, it does not matter which of them are active.
 	isMixed := func(names []string) bool { return len(names) > 0 && len(names) < len(f.Profiles) }
 	active := []string{"Domain", "Private", "Public"}
 	if isMixed(openProfiles) || isMixed(unfilteredProfiles) {
@@ -59,11 +62,12 @@ func (f Firewall) Judge(activeProfiles func() ([]string, error)) (*fleetv1.Firew
 	}
 
 	isActive := func(name string) bool { return slices.Contains(active, name) }
-	out.Enabled = !slices.ContainsFunc(openProfiles, isActive)
-	if !out.Enabled && !slices.ContainsFunc(unfilteredProfiles, isActive) {
-		out.OpenOver = "IPv4"
+	summary.Enabled = !slices.ContainsFunc(openProfiles, isActive)
+	// OpenOver marks a firewall that blocks some packets, but still leaves unused ports open.
+	if !summary.Enabled && !slices.ContainsFunc(unfilteredProfiles, isActive) {
+		summary.OpenOver = "IPv4"
 	}
-	return out, nil
+	return summary, nil
 }
 
 // Describe returns a line of text for each profile and rule that the digest covers.
@@ -141,6 +145,8 @@ func coversUnusedPorts(fields []string) bool {
 	var namesPorts bool
 	var portCount int
 	for _, field := range fields {
+		// Protocol 6 is TCP, and LPort lists local ports. Any field that is not named here is taken
+		// to narrow the rule.
 		switch key, value, _ := strings.Cut(field, "="); {
 		case slices.Contains([]string{"Action", "Active", "Dir", "Profile", "Edge"}, key), field == "Protocol=6":
 		case strings.HasPrefix(key, "LPort"):

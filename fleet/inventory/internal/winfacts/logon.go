@@ -16,6 +16,8 @@ func (e Event) Attempt() (authlog.Attempt, bool) {
 		a.Origin = netip.Addr{}
 	}
 
+	// The logon types are: 2 and 11 at the machine, 10 and 12 by Remote Desktop, and 3 and 8 over
+	// the network, as to a file share.
 	switch e.dataValue("LogonType") {
 	case "2", "11":
 		a.Method = "console"

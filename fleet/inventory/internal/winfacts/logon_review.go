@@ -37,12 +37,16 @@ func ReviewLogons(review *authlog.Review, security, openSSH Log) (eventCount int
 
 	var attempts []authlog.Attempt
 	for _, e := range logons.events {
+		// Skip a logon by SSH if OpenSSH's log reaches up to its time, since that log then has the
+		// attempt too.
 		isInBothLogs := e.isRequestedBySSHD() && e.Created.Time.Before(sshMessages.newest.Add(sshdDelay))
 		if a, ok := e.Attempt(); ok && !isInBothLogs {
 			attempts = append(attempts, a)
 		}
 	}
 	for _, e := range sshMessages.events {
+		// At the first reading of OpenSSH's log, its attempts are old. They only make their
+		// networks familiar.
 		if a, ok := e.sshAttempt(); ok && isFirstReading {
 			review.Learn(a)
 		} else if ok {
