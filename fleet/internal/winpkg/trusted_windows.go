@@ -42,6 +42,7 @@ func TrustedProgram(path string) (string, error) {
 // with all links resolved. If isProgram is true, nobody else may add to the file's folder either,
 // since a program loads the files beside it.
 func TrustedFile(path string, isProgram bool) (string, error) {
+	// Only an absolute path with a drive letter can be trusted, and not one on a share.
 	if len(filepath.VolumeName(path)) != len("C:") || !filepath.IsAbs(path) {
 		return "", &ExposedError{path, "another machine or user"}
 	}
@@ -56,6 +57,8 @@ func TrustedFile(path string, isProgram bool) (string, error) {
 		for depth := 0; ; depth, current = depth+1, filepath.Dir(current) {
 			rights := windows.ACCESS_MASK(mayReplace)
 			isRoot := current == filepath.Dir(current)
+			// Nobody else may replace any part of the path. Nor may they write to the file itself,
+			// at depth 0, or to a program's folder, at depth 1.
 			if depth == 0 || depth == 1 && isProgram {
 				rights |= MayWrite
 			}

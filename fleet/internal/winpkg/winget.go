@@ -37,12 +37,16 @@ func ParseWinget(output string) (programs []*fleetv1.OutdatedProgram, err error)
 	lines := visibleLines(output)
 	for i := 0; i < len(lines); i++ {
 		line := lines[i]
+		// A line above a row of dashes is a table's heading. Find the columns, and skip the dashes.
 		if i+2 < len(lines) && isRule(lines[i+1]) {
 			columnStarts = findColumns(line, lines[i+2])
 			i++
 			continue
 		}
 
+		// A line that is not a row matters only until the main table has ended. After rows, it may
+		// be the sentence with their count. Before any row, it may say that there are none, or be a
+		// warning.
 		switch p := parseRow(line, columnStarts); {
 		case p != nil:
 			p.Pinned = mainTableEnded
