@@ -196,6 +196,8 @@ func (a *Agent) runOperation(ctx context.Context, u Update, createMethod, operat
 		}
 
 		updateResult := uint32(b.getInt(b.getObject(result, "GetUpdateResult", int32(0)), "HResult"))
+		// A request for another download is an error even if the result code says success. After an
+		// installation, keep the installer, because Commit needs it.
 		if code != succeeded || Error(updateResult) == ErrDownloadAgain {
 			const unexpected = 0x80240FFF
 			b.err = Error(cmp.Or(updateResult, overallResult, unexpected))
