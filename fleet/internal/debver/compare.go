@@ -46,6 +46,8 @@ func CompareText(a, b string) int {
 			continue
 		}
 
+		// Both texts are now at a digit or at their end. Without leading zeros, the longer number
+		// is the larger one.
 		var numberA, numberB string
 		numberA, a = cutNumber(a)
 		numberB, b = cutNumber(b)
