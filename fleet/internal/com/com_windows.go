@@ -26,6 +26,7 @@ func Do(work func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
+	// S_FALSE is no failure: it means that COM is already set up on this thread.
 	if err := ole.CoInitializeEx(0, ole.COINIT_MULTITHREADED); err != nil && Code(err) != uint32(windows.S_FALSE) {
 		return fmt.Errorf("start COM: %w", toHRESULT(err))
 	}

@@ -115,6 +115,7 @@ func readInstances(set *ole.IDispatch, properties []string) (all []map[string]an
 
 	for len(all) < maxInstances {
 		item, n, err := enumerator.Next(1)
+		// S_FALSE is no failure: it marks the end of the list.
 		if err != nil && Code(err) != uint32(windows.S_FALSE) {
 			return nil, err
 		}
