@@ -41,6 +41,8 @@ func (repo repository) adoptSnapshots(ctx context.Context, r restic.Repository, 
 	_, err = repo.editLedger(ctx, func(ledger *snapshotv1.Ledger) {
 		for _, file := range files {
 			snapshot := snapshotsByID[file.Name]
+			// A backup is tagged with its plan and has files. Original is set in a snapshot that a
+			// person has derived from another with restic.
 			isBackup := len(snapshot.Tags) > 0 && snapshot.Original == "" && snapshot.Summary.Files > 0
 			if isBackup && file.Modified.Sub(snapshot.Time).Abs() < maxBackupDuration {
 				adoptSnapshot(ledger, snapshot, file.Modified.UnixMilli(), snapshotsByID)
@@ -97,6 +99,9 @@ func adoptSnapshot(ledger *snapshotv1.Ledger, snapshot restic.Snapshot, arrivedA
 		return
 	}
 
+	// The snapshot starts a run of its own, unless it is a dump that belongs with the preceding
+	// run. It belongs there if all of that run's snapshots are being adopted now, are of the same
+	// plan, and have other paths than this one.
 	isOfOtherBackup := func(other *snapshotv1.Snapshot) bool {
 		details, wasUnlisted := unlisted[other.GetId()]
 		return !wasUnlisted || details.Tags[0] != plan || slices.Equal(details.Paths, snapshot.Paths)

@@ -162,6 +162,8 @@ func (s *Stores) Admit(ctx context.Context, statement *warrenv1.Statement) (*sna
 		return nil, fault.New(fault.Denied, "a backup is restored only to a managed machine of its own customer, or of none").Try("another machine")
 	}
 
+	// Prepare what the target needs to read the backup. Its tunnel is kept open until the session
+	// ends.
 	password, err := req.repo.openPassword(ctx, false)
 	if err != nil {
 		req.repo.markUnreadable(ctx, err)
@@ -206,6 +208,8 @@ func (req authorisedRequest) snapshotsWithPaths(ctx context.Context) (ids []stri
 		wanted = append(wanted, restic.SnapshotPath(path))
 	}
 
+	// Tick off each wanted path that the listing shows. A wanted folder counts as empty until an
+	// entry inside it appears.
 	missing := slices.Clone(wanted)
 	isEmptyFolder := map[string]bool{}
 	onlyFiles = true

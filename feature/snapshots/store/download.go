@@ -45,6 +45,8 @@ func (s *session) serveDownload(w http.ResponseWriter, r *http.Request, obj obje
 
 	content, size, err := s.store.backend.Get(ctx, s.path(obj.path()), offset, length)
 	if err != nil {
+		// A failed read of this one file gets status 500, so that restic tries again. The caller
+		// answers any other error.
 		if errors.Is(err, fs.ErrNotExist) || !s.recordFailedRead(ctx, obj, err) {
 			return err
 		}
@@ -65,6 +67,7 @@ func (s *session) serveDownload(w http.ResponseWriter, r *http.Request, obj obje
 		return nil
 	}
 
+	// The download has succeeded, so the earlier failures no longer count.
 	s.failures.Store(0)
 	s.stores.mu.Lock()
 	defer s.stores.mu.Unlock()

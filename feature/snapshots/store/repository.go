@@ -117,6 +117,8 @@ func (repo repository) editLedger(ctx context.Context, change func(*snapshotv1.L
 	repo.lastLedgerStamp = repo.ledgerStamp(ctx)
 	raw, err := backend.Read(ctx, repo.store.backend, repo.path(ledgerFile), maxLedgerBytes)
 	switch {
+	// A vanished repository is reported only when the ledger is merely read. A change starts a new
+	// ledger.
 	case errors.Is(err, fs.ErrNotExist) && change == nil && repo.hasVanished(ctx):
 		err := fault.New(fault.NotFound, "the machine's backups have disappeared from store %q", repo.store.GetName()).
 			Try("put the folder %s back, or begin anew with warren snapshots take", repo.name)

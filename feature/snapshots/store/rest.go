@@ -122,6 +122,8 @@ func (s *session) writeError(w http.ResponseWriter, err error) {
 		restic.Refuse(w, s.store.errFull())
 	case disk.Unwritable(err):
 		restic.Refuse(w, s.store.errUnusable(err))
+	// Any other failure may be temporary. restic retries until there have been too many in a row,
+	// or for longer while a bucket says that it is busy.
 	default:
 		failures := s.failures.Add(1)
 		if failures == 1 {

@@ -90,6 +90,7 @@ func expiredRuns(runs []*snapshotv1.Run, keep *snapshotv1.Keep, now time.Time) (
 
 		beforeShrinking := runsBeforeShrinking(group, shrunkFrom(runs))
 		for i, isKept := range applyRetention(times, keep, now) {
+			// The run that arrived last is always kept, even if its time is not the latest.
 			if !isKept && group[i] != runs[len(runs)-1] && !slices.Contains(beforeShrinking, group[i]) {
 				expired = append(expired, group[i])
 			}

@@ -43,6 +43,7 @@ func (s *Stores) Begin(ctx context.Context, req *snapshotv1.BeginRequest) (*snap
 			return nil, fault.New(fault.Unavailable, "the store has no plan %.70q for %s", req.GetPlan(), machine.Name).Try("again when it has reached a controller")
 		}
 	}
+	// StoreFor fails if this machine may not use the plan's store.
 	if _, err := s.member.Documents().StoreFor(plan, machine, log, time.Now()); err != nil {
 		return nil, err
 	}
@@ -134,6 +135,7 @@ func (s *Stores) Finish(ctx context.Context, req *snapshotv1.FinishRequest) (*sn
 	}
 
 	run := req.GetRun()
+	// A restore or a failed backup only ends its session, and has no run to record.
 	if run == nil || sess.rights != appendRights {
 		return &snapshotv1.Nothing{}, nil
 	}
@@ -256,6 +258,8 @@ func (s *Stores) authorise(ctx context.Context, statement *warrenv1.Statement, w
 		return req, errNoBackup
 	}
 
+	// Select the last run at or before the permit's time (At). A permit without a time selects the
+	// last run of all.
 	for _, run := range req.runs {
 		// An interrupted run is selected only if the permit names its time to the second, or if
 		// there is no earlier run.

@@ -214,6 +214,7 @@ func (s *Stores) Run(ctx context.Context) error {
 		}
 
 		s.resealPasswords(ctx)
+		// Start a verification only if none is running.
 		if repo, ok := s.mostOverdueRepository(time.Now()); ok && len(s.verificationSlots) == 0 {
 			verifier.Go(func() {
 				if _, err := repo.runVerification(ctx, false); err != nil {
@@ -345,6 +346,8 @@ func (s *Stores) mostOverdueRepository(now time.Time) (repo repository, ok bool)
 					continue
 				}
 				due := nextVerification(holding, plan.Plan)
+				// A time from a clock that was ahead would postpone the verification, so it is due
+				// at once.
 				if isDatedInFuture(holding, now) {
 					due = time.Time{}
 				}
