@@ -44,8 +44,8 @@ func copyStores(set *signed.Set, log *trust.Log, now time.Time) []signed.Store {
 	var ofNoCustomer, ofCustomers []signed.Store
 	for _, store := range set.Stores {
 		storeMachine, known := log.Device(store.Member)
-		// Skip a store whose machine is not a managed member, or whose document's author no longer
-		// has the right to sign it.
+		// Skip a store whose machine is not a managed member, or whose signer is no longer an
+		// admin.
 		if !known || !signed.IsManaged(storeMachine) || signed.CheckAuthor(store.Version, log, now) != nil {
 			continue
 		}

@@ -75,6 +75,7 @@ func List(set *signed.Set, log *trust.Log, reports Reports, offline map[identity
 		if row != nil {
 			list.Rows = append(list.Rows, row)
 		}
+		// A store that holds another customer's backups counts as failed.
 		if row.GetMisplaced() && list.GetStores()[key.store].GetState() == member.OK {
 			list.Stores[key.store] = &snapshotv1.StoreState{State: member.Failed, Reason: row.GetReason()}
 		}
@@ -204,6 +205,7 @@ func (f rowFacts) setState(now time.Time) {
 	state, reason := f.stateAndReason(now)
 	maxRestoreSeconds := f.row.GetMaxRestoreSeconds()
 	switch {
+	// A shrunk backup or a slow restore is shown only if nothing worse applies.
 	case f.row.GetShrunkFrom() != 0 && (state == member.OK || state == member.Unverified):
 		state = member.Shrunk
 	case state == member.OK && maxRestoreSeconds != 0 && f.row.GetRestoreSeconds() > maxRestoreSeconds:
@@ -211,6 +213,8 @@ func (f rowFacts) setState(now time.Time) {
 	}
 
 	const lossShownFor = 30 * 24 * time.Hour
+	// Replaced is when the store began a vanished repository anew. Mention that loss for a while,
+	// unless the row has another reason.
 	if replaced := time.UnixMilli(f.holding.GetReplaced()); reason == "" && now.Sub(replaced) < lossShownFor {
 		reason = "the backups from before " + replaced.UTC().Format(time.DateOnly) + " have disappeared from the store"
 	}
