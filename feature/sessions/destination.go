@@ -44,6 +44,7 @@ func (ss *Sessions) resolveDestination(ctx context.Context, name, verb string) (
 // explainHostError rewords an error from opening a session, so that it speaks of the adopted host
 // and not of its gateway.
 func explainHostError(to destination, err error) error {
+	// NotMet means that the policy gives this machine no tunnel to the gateway.
 	switch f := fault.Of(err); f.Said.Code {
 	case fault.NotMet:
 		return fault.New(fault.Denied, "the policy grants you nothing on %s", to.host).Because("refused").Says(fault.NoGrant)

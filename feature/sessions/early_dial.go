@@ -41,6 +41,7 @@ func dialEarly(ctx context.Context, dial client.PeerDial, ping func() error) (ne
 		return nil
 	}
 
+	// The first two attempts may come before the path is ready, so their errors are ignored.
 	go func() { _ = attempt() }()
 	second := time.AfterFunc(secondDialDelay, func() { _ = attempt() })
 	defer second.Stop()

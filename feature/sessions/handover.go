@@ -77,6 +77,8 @@ func (s peerOversight) HandOver(ctx context.Context, req *warrenv1.HandOverReque
 		return nil, err
 	}
 
+	// A terminal that requesters take for themselves changes its owner at once. Anybody else gets
+	// an offer.
 	after, err := ss.terminals.HandOver(ctx, &holderv1.HandOver{
 		Terminal: req.GetTerminal(), From: before.GetOwner().GetKey(), By: requester.Name, AtOnce: newOwner.Key.Equal(requester.Key),
 		To: &holderv1.Owner{Key: newOwner.Key, Node: newOwner.Node[:], Name: newOwner.Name},

@@ -80,13 +80,14 @@ func (ss *Sessions) findNeighbour(ctx context.Context, device trust.Device) (nam
 }
 
 // likelyNeighbours returns the online members that most probably share a LAN with a device.
-func (ss *Sessions) likelyNeighbours(device trust.Device) (out []trust.Device) {
+func (ss *Sessions) likelyNeighbours(device trust.Device) (neighbours []trust.Device) {
 	peers := ss.peers.Sight()
 	facts := ss.machine.View.Facts()
 	deviceEndpoints, _ := facts.Endpoints(device.ID)
 
 	scores := map[identity.NodeID]int{}
 	for d := range ss.machine.Shown().Devices() {
+		// A neighbour must be another machine that is a peer of this one and is online.
 		isUsable := d.ID != ss.machine.ID && peers.Meets(d.ID) && peers.Online(d)
 		if !isUsable || directory.CheckNeighbours(device, d) != nil {
 			continue
@@ -99,12 +100,12 @@ func (ss *Sessions) likelyNeighbours(device trust.Device) (out []trust.Device) {
 		}
 		if score > 0 {
 			scores[d.ID] = score
-			out = append(out, d)
+			neighbours = append(neighbours, d)
 		}
 	}
 
-	slices.SortStableFunc(out, func(a, b trust.Device) int { return cmp.Compare(scores[b.ID], scores[a.ID]) })
-	return out[:min(len(out), maxNeighboursAsked)]
+	slices.SortStableFunc(neighbours, func(a, b trust.Device) int { return cmp.Compare(scores[b.ID], scores[a.ID]) })
+	return neighbours[:min(len(neighbours), maxNeighboursAsked)]
 }
 
 // These flags are the signs that two machines share a LAN, the weakest first. None is proof,

@@ -165,9 +165,9 @@ func (s sessionService) List(ctx context.Context, _ *warrenv1.ListSessionsReques
 
 // Live returns the sessions that this node has opened or serves, the oldest first.
 func (ss *Sessions) Live() []*warrenv1.Session {
-	out := ss.refreshForwardDetails(ss.opened.list())
+	sessions := ss.refreshForwardDetails(ss.opened.list())
 	if ss.Rooms != nil {
-		out = append(out, ss.Rooms.Sessions()...)
+		sessions = append(sessions, ss.Rooms.Sessions()...)
 	}
 
 	if ss.broker != nil {
@@ -176,14 +176,14 @@ func (ss *Sessions) Live() []*warrenv1.Session {
 			if incoming.Ending || ss.opened.findByID(incoming.ID) != nil {
 				continue // it is ending, or is already listed as outgoing
 			}
-			out = append(out, describeIncoming(incoming, self.Name))
+			sessions = append(sessions, describeIncoming(incoming, self.Name))
 		}
 	}
 
-	slices.SortFunc(out, func(a, b *warrenv1.Session) int {
+	slices.SortFunc(sessions, func(a, b *warrenv1.Session) int {
 		return cmp.Or(cmp.Compare(a.GetSince(), b.GetSince()), strings.Compare(a.GetId(), b.GetId()), strings.Compare(a.GetDirection(), b.GetDirection()))
 	})
-	return out
+	return sessions
 }
 
 // End implements SessionService. Any caller who may use the node at all may end a session on this
@@ -201,6 +201,8 @@ func (s sessionService) End(ctx context.Context, req *warrenv1.EndSessionRequest
 		return &warrenv1.EndSessionResponse{}, err
 	}
 
+	// Before the session ends, note whether it can have a held terminal, and on which device. Only
+	// a shell can have one.
 	isOtherVerb := slices.ContainsFunc(ss.Live(), func(o *warrenv1.Session) bool { return o.GetId() == id.String() && o.GetVerb() != shell.Verb })
 	heldOn := ""
 	if entry := ss.opened.findByID(id); entry != nil && entry.heldOn.Load() != nil {

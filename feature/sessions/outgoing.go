@@ -113,6 +113,7 @@ func (ss *Sessions) dialAsCaller(ctx context.Context, to destination, cfg broker
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 
+	// A caller who has signed in with a passkey is working from a phone.
 	if passkey := caller.PasskeyOf(ctx).Name; passkey != "" {
 		if to.device.ID == ss.machine.ID {
 			return nil, nil, fault.New(fault.Denied, "a phone opens no session on or through the machine that holds your key").Try("another device")
@@ -136,6 +137,8 @@ func (ss *Sessions) dialAsCaller(ctx context.Context, to destination, cfg broker
 	if to.host != nil {
 		err = explainHostError(to, err)
 	}
+	// A wrong clock can also cause these refusals, so WithClock adds what is known of the device's
+	// clock.
 	mayBeTheClock := slices.Contains([]fault.Code{fault.OfferRefused, fault.NoGrant, fault.NoGrantVerb, fault.NoGrantUser}, fault.Of(err).Said.Code)
 	err = ss.withUsersHint(ctx, withRefusalHint(err, technician.Name, to.name(), cfg), to, cfg.Verb, cfg.OSUser)
 	if mayBeTheClock {
@@ -204,6 +207,7 @@ func (ss *Sessions) dialPeer(ctx context.Context, d trust.Device, cfg broker.Dia
 		cfg.Hello = hello
 	}
 
+	// Connect while the ping runs. If no connection is made, the ping's error takes precedence.
 	awaitPath := sync.OnceValues(func() (presence.Path, error) { return ss.peers.ReachOnline(ctx, d) })
 	dial := func(ctx context.Context) (net.Conn, error) { return ss.peers.Dial(ctx, d) }
 	tcp, tcpErr := dialEarly(ctx, dial, func() error {
@@ -270,6 +274,7 @@ func sessionEndFault(ctx context.Context, err error) error {
 		return fault.New(fault.Unavailable, "%w", cause)
 	}
 
+	// The device has ended the session on purpose, and its reason determines the fault.
 	var end *session.EndError
 	if errors.As(err, &end) && !end.Unavailable {
 		if admin, ok := strings.CutPrefix(end.Reason, session.ReasonAdmin); ok {
@@ -290,6 +295,7 @@ func sessionEndFault(ctx context.Context, err error) error {
 		return fault.New(fault.Denied, "%w", err).Says(codeForReason(end.Reason))
 	}
 
+	// The device has ended the session for a temporary cause, or the connection was lost.
 	if end != nil {
 		return fault.New(fault.Unavailable, "%w", err).Says(codeForReason(end.Reason))
 	}

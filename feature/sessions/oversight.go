@@ -78,7 +78,7 @@ func gatherSessions(ctx context.Context, machines []trust.Device, query func(con
 	ctx, cancel := context.WithTimeout(ctx, allQueriesTimeout)
 	defer cancel()
 
-	out := &warrenv1.OverseeResponse{ServedBy: map[string]string{}, Unknown: map[string]string{}}
+	response := &warrenv1.OverseeResponse{ServedBy: map[string]string{}, Unknown: map[string]string{}}
 	var mu sync.Mutex
 	var queries errgroup.Group
 	queries.SetLimit(maxParallelQueries)
@@ -91,11 +91,11 @@ func gatherSessions(ctx context.Context, machines []trust.Device, query func(con
 			mu.Lock()
 			defer mu.Unlock()
 			if unknownReason != "" {
-				out.Unknown[d.Name] = unknownReason
+				response.Unknown[d.Name] = unknownReason
 				return nil
 			}
 
-			out.Answered++
+			response.Answered++
 			for _, s := range sessions {
 				if _, err := session.ParseID(s.GetId()); err != nil {
 					continue
@@ -106,18 +106,18 @@ func gatherSessions(ctx context.Context, machines []trust.Device, query func(con
 					s.Device = d.Name
 				}
 				s.Direction = "in"
-				out.ServedBy[s.GetId()] = d.Name
-				out.Sessions = append(out.Sessions, s)
+				response.ServedBy[s.GetId()] = d.Name
+				response.Sessions = append(response.Sessions, s)
 			}
 			return nil
 		})
 	}
 	_ = queries.Wait()
 
-	slices.SortFunc(out.Sessions, func(a, b *warrenv1.Session) int {
+	slices.SortFunc(response.Sessions, func(a, b *warrenv1.Session) int {
 		return cmp.Or(cmp.Compare(a.GetSince(), b.GetSince()), cmp.Compare(a.GetId(), b.GetId()))
 	})
-	return out
+	return response
 }
 
 // selectMachines returns the machines to query: the device that req names, or else all that the
@@ -155,14 +155,15 @@ func (ss *Sessions) selectMachines(ctx context.Context, req *warrenv1.OverseeReq
 		})
 	}
 
-	var out []trust.Device
+	var machines []trust.Device
 	for d := range ss.machine.Shown().Devices() {
+		// A member with Client set does not run warren, so it has no sessions to report.
 		wanted := d.Client == nil && compiled.Has(d.ID) && (customerCode == "" || identity.CustomerCode(d.Customer) == customerCode)
 		if wanted && (technician.Admin || readable[d.ID] || d.IsGateway() && servesTechnician(d)) {
-			out = append(out, d)
+			machines = append(machines, d)
 		}
 	}
-	return out, nil
+	return machines, nil
 }
 
 // sessionsIfUp is sessionsOn for a machine that seems offline.

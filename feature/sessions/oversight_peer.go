@@ -49,36 +49,39 @@ func (s peerOversight) callingTechnician(ctx context.Context) (trust.Technician,
 
 // List implements OversightService.
 func (s peerOversight) List(ctx context.Context, _ *warrenv1.OverseeRequest) (*warrenv1.OverseeResponse, error) {
-	t, err := s.callingTechnician(ctx)
+	technician, err := s.callingTechnician(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	mayRead := map[string]bool{} // keyed by adopted host; "" stands for this machine
+	// An admin sees every session. Other technicians see the sessions on the machines and hosts
+	// that a grant lets them monitor.
+	mayRead := map[string]bool{}
 	for _, g := range s.ss.machine.Plan().Session.Grants {
-		if g.Technician.Equal(t.Key) && g.Monitors() {
+		if g.Technician.Equal(technician.Key) && g.Monitors() {
 			mayRead[g.Host] = true
 		}
 	}
-	if !t.Admin && len(mayRead) == 0 {
+	if !technician.Admin && len(mayRead) == 0 {
 		return nil, fault.New(fault.Denied, "policy grants this technician nothing on this device")
 	}
 
-	out := &warrenv1.OverseeResponse{}
+	response := &warrenv1.OverseeResponse{}
 	for _, incoming := range s.ss.broker.Sessions() {
 		var host string
 		if incoming.Host != nil {
 			host = incoming.Host.Name
 		}
-		if !incoming.Ending && (t.Admin || mayRead[host]) {
-			out.Sessions = append(out.Sessions, describeIncoming(incoming, ""))
+		if !incoming.Ending && (technician.Admin || mayRead[host]) {
+			response.Sessions = append(response.Sessions, describeIncoming(incoming, ""))
 		}
 	}
-	if s.ss.Rooms != nil && (t.Admin || mayRead[""]) {
-		out.Sessions = append(out.Sessions, s.ss.Rooms.Sessions()...)
+	if s.ss.Rooms != nil && (technician.Admin || mayRead[""]) {
+		response.Sessions = append(response.Sessions, s.ss.Rooms.Sessions()...)
 	}
 
-	if t.Admin || mayRead[""] {
+	// Add the held terminals, including those to which no session is attached.
+	if technician.Admin || mayRead[""] {
 		held, err := s.ss.terminals.List(ctx)
 		if err != nil { // a list without the terminals would falsely suggest that there are none
 			return nil, fault.New(fault.Internal, "%w", err)
@@ -87,10 +90,10 @@ func (s peerOversight) List(ctx context.Context, _ *warrenv1.OverseeRequest) (*w
 		for _, terminal := range held {
 			terminals = append(terminals, terminal.GetTerminal())
 		}
-		out.Sessions = client.WithDetached(out.GetSessions(), terminals, "in")
-		linkTerminals(out.GetSessions(), terminals)
+		response.Sessions = client.WithDetached(response.GetSessions(), terminals, "in")
+		linkTerminals(response.GetSessions(), terminals)
 	}
-	return out, nil
+	return response, nil
 }
 
 // linkTerminals sets the fields Terminal and OfferedTo of each session that belongs to a held
@@ -169,6 +172,7 @@ func describeIncoming(info session.Info, machineName string) *warrenv1.Session {
 // hang-up instead of the reason.
 func (ss *Sessions) endServed(ctx context.Context, id session.ID, reason string) (ended *warrenv1.Session, _ error) {
 	if ss.Rooms != nil {
+		// Any reason other than ReasonEnded means that an admin is ending the session.
 		if room := ss.Rooms.EndSession(id, reason != session.ReasonEnded); room != nil {
 			return room, nil
 		}
@@ -182,6 +186,7 @@ func (ss *Sessions) endServed(ctx context.Context, id session.ID, reason string)
 		}
 		return nil
 	}
+	// The ID may be that of a held terminal, or of the session that is attached to one.
 	var held *warrenv1.HeldTerminal
 	if ended = findLive(id.String()); ended == nil || ended.GetVerb() == shell.Verb {
 		for _, t := range ss.localTerminals(ctx) {
@@ -196,6 +201,7 @@ func (ss *Sessions) endServed(ctx context.Context, id session.ID, reason string)
 		return ended, nil
 	}
 
+	// End the terminal's session, wait until it is gone, and then end the terminal.
 	if attached, err := session.ParseID(held.GetSession()); err == nil {
 		ss.broker.End(attached, reason)
 	}

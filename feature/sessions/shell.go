@@ -49,6 +49,7 @@ func (ss *Sessions) Shell(ctx context.Context, program host.Program) error {
 			b.sendOutput(shell.Stderr, &warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Stderr{Stderr: p}}, len(p))
 		},
 	}
+	// Announce means that the program wants to be told of changes in the terminal's state.
 	if open.GetAnnounce() {
 		out.State = func(state *warrenv1.TerminalState) {
 			// The error is ignored, as in sendOutput.
@@ -89,6 +90,7 @@ func (ss *Sessions) openShell(ctx context.Context, open *warrenv1.ShellOpen, out
 	if h == nil {
 		return terminal.Open(ctx, ss, open, out, onPathChange)
 	}
+	// An adopted host offers only a new, interactive terminal here.
 	if !open.GetTerminal() || len(open.GetArgv()) > 0 || open.GetResume() != nil {
 		return nil, directory.NotForHosts(h).Try("a new terminal, or warren shell %s -- COMMAND", h)
 	}
@@ -209,6 +211,8 @@ func (b *shellBridge) run(ctx context.Context, end context.CancelCauseFunc) erro
 		}}})
 	}
 	switch {
+	// The program has asked to hang up, so this end is no failure. Attached is nil unless the
+	// device holds the terminal.
 	case b.hungUp.Load() && (b.link.Attached == nil || terminal.IsGone(err)):
 		return nil
 	case ctx.Err() != nil:
@@ -249,6 +253,7 @@ func (b *shellBridge) readProgram(ctx context.Context, stdin chan<- *warrenv1.Sh
 			err = b.link.Signal(ctx, i.Signal)
 		case *warrenv1.ShellInput_HangUp:
 			b.hungUp.Store(true)
+			// Without a held terminal, ending the session is enough to hang up.
 			if b.link.Attached == nil {
 				return errProgramEnded
 			}

@@ -40,12 +40,15 @@ func (ss *Sessions) openStream(ctx context.Context, r client.SessionRequest) (*s
 	if err != nil {
 		return nil, err
 	}
+	// Remember the device if it will hold the terminal beyond this session, so that the terminal
+	// can be listed and ended later.
 	if r.Verb == shell.Verb && shell.Holds(r.Payload) {
 		ss.terminalHosts.add(to.device.ID)
 		sess.openedSession.heldOn.Store(&to.device.Name)
 	}
 
 	s := &stream{outgoing: sess, ctx: ctx, close: sync.OnceFunc(func() {
+		// A lost session is dropped, so that the device does not take its end for a clean one.
 		if errors.Is(context.Cause(ctx), session.ErrLost) {
 			sess.Drop()
 		}
@@ -54,6 +57,7 @@ func (ss *Sessions) openStream(ctx context.Context, r client.SessionRequest) (*s
 	if to.host == nil {
 		s.deviceID = to.device.ID.String()
 	}
+	// A forward to an adopted host ends when another gateway should serve that host.
 	if to.host != nil && r.Verb == forward.Verb {
 		s.watchers = append(s.watchers, func() error { return ss.gateways.FollowHost(ctx, to.device, to.host.ID()) })
 	}
@@ -169,6 +173,8 @@ func (ss *Sessions) relayStream(ctx context.Context, r *warrenv1.StreamRequest, 
 		return err
 	}
 
+	// The first message tells the command that the session is open. Changes of path follow as
+	// notes.
 	command := framed.New(conn, framed.Config{})
 	_ = command.Send(ctx, opened) // if the command is gone, the select below notices
 	s.startWatchers(func(path *warrenv1.Path) {
@@ -177,6 +183,7 @@ func (ss *Sessions) relayStream(ctx context.Context, r *warrenv1.StreamRequest, 
 		}
 	})
 
+	// Copy in both directions until the session ends or the command is lost.
 	var copies sync.WaitGroup
 	copies.Go(func() {
 		if err := framed.Relay(s.ctx, s.outgoing.Stream(), command); err != nil {
@@ -195,6 +202,7 @@ func (ss *Sessions) relayStream(ctx context.Context, r *warrenv1.StreamRequest, 
 	}
 	copies.Wait()
 
+	// Tell the command how the session has ended. No fault means a clean end.
 	var encodedFault []byte
 	if err := s.endError(nil); !errors.Is(err, io.EOF) {
 		encodedFault = fault.Marshal(err)
