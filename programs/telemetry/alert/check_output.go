@@ -28,10 +28,12 @@ type deliveryObserver struct {
 func (o deliveryObserver) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Receipt, error) {
 	receipt, err := o.store.Deliver(ctx, batch)
 	switch entries := batch.GetEntries(); {
+	// Nothing was stored, so there is nothing to remember.
 	case err != nil || len(entries) == 0:
 	case batch.GetLane() == string(fleet.PolledSamples):
 		o.engine.recheckPresenceAfterPolls()
 	default:
+		// The batch holds a machine's readings, and its last entry is the newest.
 		if outputByCheck := series.Complaints(entries[len(entries)-1].GetBody()); len(outputByCheck) > 0 {
 			o.engine.checkOutputs.Store(batch.GetNode(), outputByCheck)
 		} else {

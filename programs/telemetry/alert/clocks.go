@@ -29,6 +29,8 @@ func (m *meshView) blameOwnClock(matches []rule.Match) []rule.Match {
 		return matches
 	}
 
+	// The value of a match is the machine's clock offset in seconds. The machines near the median
+	// offset agree with each other.
 	median := slices.SortedFunc(slices.Values(matches), func(a, b rule.Match) int { return cmp.Compare(a.Value, b.Value) })[len(matches)/2]
 	disagreeing := slices.DeleteFunc(slices.Clone(matches), func(match rule.Match) bool { return math.Abs(match.Value-median.Value) <= clockToleranceSeconds })
 	agreeing := len(matches) - len(disagreeing)

@@ -66,6 +66,8 @@ func nodeAlertID(group string, a fleet.ComputedAlert) string {
 // other alerts. listed is keyed by alert ID.
 func (s *state) updateNodeAlerts(m *meshView, rules *ruleSet, group string, listed map[string]fleet.ComputedAlert, now time.Time) {
 	key := rulelessPrefix + group
+	// End the alerts that the node no longer lists, or lists with a reason for their end. An alert
+	// that is listed as Unknown stays, and is marked as stale.
 	for id, in := range s.Active[key] {
 		a, isListed := listed[id]
 		in.Stale = a.Unknown
@@ -75,6 +77,7 @@ func (s *state) updateNodeAlerts(m *meshView, rules *ruleSet, group string, list
 		}
 	}
 
+	// Create or refresh an instance for each of the other listed alerts.
 	for id, a := range listed {
 		machine := m.Machine(a.Node)
 		isUnmonitored := a.Node != "" && (machine == nil || machine.GetPrivate())
@@ -108,6 +111,8 @@ func (s *state) updateNodeAlerts(m *meshView, rules *ruleSet, group string, list
 		in.Value = a.Value
 		in.Annotations = nodeAlertAnnotations(a)
 
+		// An alert stays pending until its own waiting time is over, and while its machine is in a
+		// maintenance window.
 		mustWait := now.Sub(in.PendingFrom) < a.Wait || m.maintenanceEnd(in.machineIn(m), now).After(now)
 		if !in.isFiring() && !mustWait {
 			in.Fired = now

@@ -23,11 +23,15 @@ const (
 // machines.
 func (s *state) updateCutOffAlert(m *meshView, now time.Time) {
 	self := m.Machine(m.GetSelf())
+	// The controller counts as connected if another machine is online. It also does if the roster
+	// does not list the controller, or lists no other machine.
 	connected := self == nil || len(m.GetMachines()) == 1 ||
 		slices.ContainsFunc(m.GetMachines(), func(other *fleetv1.Machine) bool { return other != self && isOnline(other) })
 
 	switch {
 	case s.CutOff == nil:
+		// There is no alert yet. An overloaded controller raises none, because it cannot tell which
+		// machines are down.
 		if connected || m.GetOverloaded() || !isOwnNetworkSuspect(m, self, now) {
 			return
 		}
@@ -54,6 +58,8 @@ func (s *state) mayBeCutOff(now time.Time) bool {
 // one machine, or only the devices of one other place.
 func isOwnNetworkSuspect(m *meshView, self *fleetv1.Machine, now time.Time) bool {
 	// Find the machines that went offline unexpectedly, and at about the same time as the last one.
+	// A loss does not count if the machine may be switched off, is rebooting or was in a
+	// maintenance window, or if polls show the state of the virtual machine that it runs on.
 	var latestLoss int64
 	var lost []*fleetv1.Machine
 	for _, other := range m.GetMachines() {

@@ -34,20 +34,28 @@ func isSensor(m *fleetv1.Machine) bool {
 // canPollEndAlert reports whether a poll of device, which is in a device set, can end an alert of
 // the rule r in the device's present state.
 func canPollEndAlert(r *rule.Rule, device *fleetv1.Machine) bool {
+	// A poll does not end an alert of a rule that reads only warren_sensor_silent, the series that
+	// marks a sensor as silent.
 	if r.ReadsSilent() {
 		return false
 	}
+	// A device that is offline returns no values, so its polls can end only an alert about
+	// presence.
 	return isOnline(device) || isOffline(device) && r.ReadsPresence()
 }
 
-// needsPolls reports whether the polls of an instance's device must be looked up. In a device set
-// they are looked up only when the instance may end or fire, since thousands of instances may stay
-// unchanged for months.
+// needsPolls reports whether the evaluation of the rule r must query when the instance's device was
+// last polled. Those times show whether there is fresh data to end or fire the instance. In a
+// device set they are queried only when the instance may end or fire, since thousands of instances
+// may stay unchanged for months.
 func (m *meshView) needsPolls(r *rule.Rule, in *instance) bool {
 	if !m.Agentless.InDeviceSet(in.Node) {
 		return true
 	}
 	mayEnd := in.stoppedMatching && canPollEndAlert(r, m.Machine(in.Node))
+	// A pending instance needs the time of the last poll in two cases. A down alert waits for a
+	// second poll, and after a maintenance window an alert waits for a newer poll. It is not
+	// checked here which devices a window covers.
 	mayFire := !in.isFiring() && (in.Down || len(m.maintenanceWindows) > 0)
 	return mayEnd || mayFire
 }
@@ -70,6 +78,8 @@ func (m *meshView) hostWaitEnd(in *instance) (end time.Time) {
 	if host := m.Agentless.Host(in.Node); host != nil && !isOffline(host) {
 		end = in.PendingFrom.Add(min(pollInterval(host)+shutdownTime, maxHostWait))
 	}
+	// in.Stopped is the time at which the virtual machine last counted as stopped, so the boot
+	// began after it.
 	if !in.Stopped.IsZero() {
 		end = laterOf(end, in.Stopped.Add(bootTime))
 	}

@@ -63,6 +63,10 @@ type Config struct {
 }
 
 // Engine evaluates rules, keeps the state of their alerts, and implements AlertService.
+//
+// Apply gives it each new roster, which contains the rules and the silences. Run evaluates each
+// group of rules in its own goroutine, and the groups update the shared state. Run then publishes
+// that state as a snapshot of all alerts, and saves it.
 type Engine struct {
 	cfg      Config
 	log      *slog.Logger
@@ -198,6 +202,7 @@ func (e *Engine) Apply(roster *fleet.Roster) {
 	}
 	e.applyRules(document, slices.Concat(roster.DocumentsOfKind(fleet.ThresholdsDocument), roster.DocumentsOfKind(fleet.CustomerThresholdsDocument)))
 
+	// List waits on silencesPublished, so that its answer reflects the changed silences.
 	if !e.silencesChanged && e.mesh.silencesDiffer(previous) {
 		e.silencesChanged = true
 		e.silencesPublished = make(chan struct{})
@@ -225,6 +230,7 @@ func (e *Engine) applyRules(document *fleetv1.Document, adjustmentDocuments []*f
 	sameAdjustments := e.rules != nil && slices.EqualFunc(e.rules.adjustmentDocuments, adjustmentDocuments, func(a, b *fleetv1.Document) bool {
 		return a.GetName() == b.GetName() && bytes.Equal(a.GetBody(), b.GetBody())
 	})
+	// If neither the text of the rules nor the adjustments have changed, the running ruleSet stays.
 	if sameAdjustments && bytes.Equal(e.rules.document.GetBody(), document.GetBody()) {
 		e.rules.document = document
 		return
@@ -236,6 +242,8 @@ func (e *Engine) applyRules(document *fleetv1.Document, adjustmentDocuments []*f
 			if sameAdjustments {
 				return
 			}
+			// The document is invalid, but the new adjustments must still apply. They go on top of
+			// the previous rules, or of the default rules if there are none.
 			file = e.defaults
 			document = nil
 			if e.rules != nil {
@@ -340,6 +348,8 @@ func (e *Engine) publish(now time.Time) time.Duration {
 	if len(e.rules.Groups) == 0 {
 		e.evaluatedAt = now
 	}
+	// A recurring maintenance window has opened, so the view needs the following occurrence of that
+	// window.
 	if due := e.mesh.nextWindowStart; !due.IsZero() && !now.Before(due) {
 		e.mesh = e.mesh.updatedFor(e.mesh.Roster, now)
 	}

@@ -145,9 +145,12 @@ func (e *evidence) hasSeries(metric, node, thing string) bool {
 // verdictFor returns the verdict on an instance that has stopped matching. stillMatching is the
 // number of things on the same machine that the rule still matches. e may be nil.
 func (e *evidence) verdictFor(in *instance, stillMatching int) verdict {
+	// Only a device without an agent has an ID that contains a source. Such a device is judged by
+	// its polls.
 	if e != nil && fleet.SourceOf(in.Node) != "" {
 		return e.verdictForPoll(in)
 	}
+	// A reading without the series Settled does not say what it left out.
 	if e == nil || !e.hasSeries(series.Settled, in.Node, "") {
 		return verdictNone
 	}
@@ -164,14 +167,21 @@ func (e *evidence) verdictFor(in *instance, stillMatching int) verdict {
 
 	switch {
 	case e.hasSeries(e.removedMetric, in.Node, thing):
+		// The machine says that the thing was removed.
 		return verdictRemoved
 	case wasRead && e.readMetric == e.metric:
+		// The rule's own metric has a value for the thing, and that value no longer matches.
 		return verdictRecovered
 	case mayBeOmitted, e.metric == series.SectionUnreadable && !isSettled:
+		// The series may be missing only because the machine left it out, or is still starting.
 		return verdictUnread
 	case wasRead:
+		// A related metric shows that the thing was read.
 		return verdictRecovered
 	case !e.absenceMeansRemoved, !isSettled, e.hasSeries(e.existsMetric, in.Node, thing), e.hasSeries(series.SectionUnreadable, in.Node, e.section):
+		// The thing was not read, but that does not prove that it is gone. Either absence means
+		// nothing for this metric, or the machine is starting, or the thing still exists, or its
+		// section of the inventory is unreadable.
 		return verdictUnread
 	}
 	return verdictRemoved

@@ -49,6 +49,7 @@ func (gr *groupRunner) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		now := time.Now()
 		tick := now.Truncate(gr.group.Interval)
+		// A second evaluation within one interval covers only the rules about presence.
 		next := gr.evaluateGroup(ctx, now, tick.Equal(lastTick))
 		lastTick = tick
 
@@ -145,6 +146,8 @@ func (gr *groupRunner) evaluateAlerts(ctx context.Context, r *rule.Rule, now tim
 	devices := map[string]bool{}
 	e.mu.Lock()
 	for _, in := range e.state.Active[r.Key] {
+		// An alert without a node has no readings to look up. An ID without a source belongs to a
+		// machine with an agent, and any other ID to a polled device.
 		switch {
 		case in.Node == "":
 		case fleet.SourceOf(in.Node) == "":
@@ -176,6 +179,8 @@ func (gr *groupRunner) evaluateAlerts(ctx context.Context, r *rule.Rule, now tim
 		return false, err
 	}
 
+	// For a default rule, collect the evidence that shows whether a thing that no longer matches
+	// has recovered, was removed or was not read.
 	if result.isDefault && (r.ReadsSamples() && len(nodes) > 0 || !r.ReadsPresence() && len(devices) > 0) {
 		if result.evidence, err = gr.collectEvidence(ctx, r, nodes, devices, result.readingTimes, now); err != nil {
 			return false, err
@@ -193,6 +198,7 @@ func (gr *groupRunner) evaluateAlerts(ctx context.Context, r *rule.Rule, now tim
 	if result.isDefault && r.Alert == clockOffRule {
 		result.matches = e.mesh.blameOwnClock(result.matches)
 	}
+	// The result is discarded if other rules have come into force meanwhile.
 	return e.rules == gr.rules && e.state.applyEvaluation(e.mesh, result), nil
 }
 

@@ -128,6 +128,8 @@ func identifyAlert(r *rule.Rule, machine *fleetv1.Machine, inDeviceSet bool, ser
 // applyEvaluation creates, fires and ends the instances of a rule according to one evaluation. It
 // reports whether some instances need a second evaluation, which looks up their polls.
 func (s *state) applyEvaluation(m *meshView, ev evaluation) (needsSecondPass bool) {
+	// An overloaded controller cannot tell whether a machine has gone silent, so such alerts stay
+	// as they are.
 	if m.GetOverloaded() && isAboutAbsence(ev.rule) {
 		return false
 	}
@@ -148,13 +150,19 @@ func (s *state) applyEvaluation(m *meshView, ev evaluation) (needsSecondPass boo
 	// Create or refresh an instance for each match.
 	for _, match := range ev.matches {
 		machine, revoked := m.machineOf(match.Series)
+		// A match says that its machine is down if the rule is about presence and the value is 0. A
+		// rule about devices without a poller does not say that.
 		down := machine != nil && ev.rule.ReadsPresence() && !ev.rule.ReadsUnpolled() && match.Value == 0
 		inDeviceSet := m.Agentless.InDeviceSet(machine.GetId())
+		// Ignore machines that are revoked, private, allowed to be down or stopped on purpose. A
+		// sensor or virtual machine counts as down or silent only if the roster also shows it as
+		// offline.
 		if revoked || machine.GetPrivate() || down && isExemptFromDown(machine, ev.rule.Key) || isStopped(machine) || inDeviceSet && (down || ev.rule.ReadsSilent()) && !isOffline(machine) {
 			continue
 		}
 
 		id, thing := identifyAlert(ev.rule, machine, inDeviceSet, match.Series)
+		// A reboot raises no new alert, but does not end one that already fires.
 		if down && isRebooting(machine, ev.now) && !active[id].existsAndFires() {
 			continue
 		}
@@ -163,6 +171,8 @@ func (s *state) applyEvaluation(m *meshView, ev evaluation) (needsSecondPass boo
 
 		in := active[id]
 		isActive := in != nil && (in.isFiring() || in.Outage != "")
+		// The machine's virtual machine has been stopped on purpose. The alert ends, and a pending
+		// instance takes its place.
 		if isActive && m.isHostStopped(in) {
 			s.endInstance(m, in, ev.now)
 			in = nil
@@ -177,6 +187,7 @@ func (s *state) applyEvaluation(m *meshView, ev evaluation) (needsSecondPass boo
 			active[id] = in
 		}
 
+		// Copy the match into the instance.
 		lastOutput := in.Annotations["output"]
 		in.Labels = match.Labels
 		in.Annotations = match.Annotations
@@ -189,6 +200,7 @@ func (s *state) applyEvaluation(m *meshView, ev evaluation) (needsSecondPass boo
 			in.Limit = ev.rules.limitOf(ev.rule, in.machineIn(m))
 		}
 
+		// The rule matches, so undo any steps towards ending the instance.
 		s.changed = s.changed || !in.Cleared.IsZero()
 		in.Matched = ev.now
 		in.Cleared = time.Time{}
@@ -199,11 +211,13 @@ func (s *state) applyEvaluation(m *meshView, ev evaluation) (needsSecondPass boo
 		in.stoppedMatching = false
 
 		if isPolled(machine) {
+			// A device without an agent has its own texts and its own conditions for being stale.
 			in.Unpolled, in.Annotations = ev.rule.ReadsUnpolled(), polledAnnotations(machine, in, down || ev.rule.ReadsSilent(), lastOutput)
 			// A poll that fails may still have read something, such as an expired certificate.
 			in.Stale = in.Stale && !in.Unpolled && (!isOffline(machine) || in.matchedReading.IsZero())
 		}
 		if inDeviceSet {
+			// In a device set, an alert about a value is stale whenever its device is not online.
 			in.Stale = !isOnline(machine) && !down && !ev.rule.ReadsSilent()
 		}
 		if m.isHostStopped(in) {
@@ -221,6 +235,7 @@ func (s *state) applyEvaluation(m *meshView, ev evaluation) (needsSecondPass boo
 			}
 			in.suppressed = suppressed
 		}
+		// Fire the instance if nothing holds it back any more.
 		if !in.isFiring() && !in.suppressed && s.isReadyToFire(m, in, ev) {
 			in.Fired = ev.now
 			s.changed = true
@@ -239,6 +254,8 @@ func (s *state) applyEvaluation(m *meshView, ev evaluation) (needsSecondPass boo
 		if ev.rules.isSwitchedOff(m, in) {
 			s.switchOff(m, in, ev.now)
 		} else if m.Agentless.InDeviceSet(in.Node) && !ev.lookedUpDevices[in.Node] && canPollEndAlert(ev.rule, machine) {
+			// A poll could end this instance, but the device's polls were not looked up in this
+			// pass.
 			needsSecondPass = true
 		} else if in.hasEnded(machine, ev, ev.evidence.verdictFor(in, matchesByNode[in.Node])) {
 			s.endInstance(m, in, ev.now)
@@ -259,6 +276,9 @@ func toFinite(v float64) float64 {
 
 // hasFreshData reports whether the evaluation is based on the machine's present state.
 func (ev evaluation) hasFreshData(machine *fleetv1.Machine) bool {
+	// An alert about no machine is always fresh. A rule about silent sensors or about presence
+	// needs a known presence. A polled device needs a successful newest poll, and a rule about
+	// samples needs a recent reading.
 	switch {
 	case machine == nil:
 		return true
@@ -300,6 +320,8 @@ func (s *state) isReadyToFire(m *meshView, in *instance, ev evaluation) bool {
 	}
 
 	if in.Down {
+		// A machine is not reported down while this controller is cut off, or while the machine's
+		// presence is unknown.
 		if s.CutOff != nil || !isOnline(machine) && !isOffline(machine) {
 			return false
 		}
@@ -330,6 +352,7 @@ func (in *instance) hasEnded(machine *fleetv1.Machine, ev evaluation, v verdict)
 		return !in.isFiring() && ev.now.Sub(in.Matched) >= ev.pendingTime(in)
 	}
 
+	// The data is fresh. keepFor is how long the instance must stay clear before it ends.
 	var keepFor time.Duration
 	if in.isFiring() {
 		keepFor = time.Duration(ev.rule.KeepFiringFor)
@@ -342,6 +365,7 @@ func (in *instance) hasEnded(machine *fleetv1.Machine, ev evaluation, v verdict)
 			// There has been no newer reading since the last match.
 			return false
 		}
+		// Without a verdict or a measurement, the series may merely be missing for a while.
 		if in.Stale = v == verdictNone && ev.measuredTimes[in.Node].IsZero(); in.Stale {
 			keepFor = max(keepFor, missingSeriesGrace)
 		}

@@ -40,6 +40,8 @@ func (e *Engine) lackingRules(ctx context.Context, file *rule.File) (out []*flee
 			metrics = []string{series.InterfaceUplink} // such a rule watches only uplinks
 		}
 
+		// Decide whether the mesh has anything for this rule to watch. A rule about presence that
+		// no case names is needed as soon as there is any polled device.
 		needed := mayBeNeeded
 		switch {
 		case !mayBeNeeded:

@@ -60,6 +60,7 @@ func placesOf(m *fleetv1.Machine) []place {
 
 	address, _ := netip.ParseAddr(m.GetAddress()) // invalid where unknown
 	switch address = address.Unmap(); {
+	// An unknown, local or private address does not identify a place.
 	case !address.IsGlobalUnicast() || address.IsPrivate():
 	case address.Is4():
 		out = append(out, place{Address: address.String()})
@@ -99,6 +100,8 @@ func (s *state) endOutages(m *meshView, now time.Time) (ended bool) {
 			o.downIDs = append(o.downIDs, in.Node)
 		}
 
+		// The outage goes on if it is not over. It also goes on while this controller is overloaded
+		// and cannot tell which machines are down, unless it is a source group.
 		if m.GetOverloaded() && o.Cause != sourceCause || !o.isOver(m, now) {
 			o.Recovering = time.Time{}
 			continue
@@ -110,6 +113,7 @@ func (s *state) endOutages(m *meshView, now time.Time) (ended bool) {
 			continue
 		}
 
+		// The grace period has passed. Machines that are still down get alerts of their own again.
 		for _, in := range members[id] {
 			in.Outage = ""
 			in.Straggler = true
@@ -170,6 +174,8 @@ func (s *state) groupByPlace(m *meshView, ruleKey string, now time.Time) {
 		}
 	}
 
+	// join adds an instance to an outage that covers one of its places, unless the machine went
+	// down long before that outage began.
 	join := func(in *instance) {
 		machine := m.Machine(in.Node)
 		for _, p := range placesOf(machine) {
@@ -186,6 +192,8 @@ func (s *state) groupByPlace(m *meshView, ruleKey string, now time.Time) {
 	for _, p := range slices.SortedFunc(maps.Keys(ungrouped), func(a, b place) int {
 		return cmp.Or(cmp.Compare(a.Address, b.Address), cmp.Compare(a.Customer, b.Customer), cmp.Compare(a.Site, b.Site))
 	}) {
+		// Join the existing outages first. Then try to start an outage with the remaining
+		// instances, and let them join that.
 		for _, in := range ungrouped[p] {
 			join(in)
 		}
@@ -306,6 +314,8 @@ func describeOutage(a *fleetv1.Alert) {
 		a.Cause = "" // the switch is not among the machines, as for a reader who may not see it
 	}
 	a.Action = "Check power and the internet connection there."
+	// Choose the texts. From here on, a.Device is the switch at the head of the outage, if there is
+	// one, and names lists the other machines.
 	switch {
 	case a.Cause == sourceCause:
 		a.Summary, a.Action = sourceGroupTexts(a, len(names), nameList)

@@ -127,6 +127,8 @@ func (e *Engine) takeUncertainOnsets(now time.Time) (ids []string, _ *meshView) 
 	defer e.mu.Unlock()
 
 	for id, o := range e.state.allOccurrences {
+		// An alert may be older than it seems in two cases. It began soon after this controller
+		// started, or it has an acknowledgement that does not fit the start time known here.
 		beganDuringCatchUp := now.Sub(e.started) < catchUpPeriod && !o.Since.Before(e.started)
 		hasUnmatchedAck := !e.mesh.isAcknowledged(id, *o.period, now) && slices.ContainsFunc(e.mesh.silences[id], func(s silence) bool {
 			return s.GetKind() == fleetv1.SilenceKind_SILENCE_KIND_ACKNOWLEDGEMENT
@@ -163,12 +165,17 @@ func (e *Engine) adoptEarlierOnsets(peer onsetsAnswer, now time.Time) {
 	defer e.mu.Unlock()
 	for id, local := range e.state.allOccurrences {
 		remote, known := peer.Alerts[id]
+		// Only an earlier start is of interest, and only one that lies after the end of the
+		// previous occurrence.
 		if !known || !remote.Since.Before(local.Since) || remote.Since.Before(local.PreviousEnd) {
 			continue
 		}
 
 		earlier := *local.period
 		earlier.Since, earlier.PreviousEnd = remote.Since, laterOf(local.PreviousEnd, remote.PreviousEnd)
+		// The peer knows better in two cases. It was already watching, and the alert had begun,
+		// before this controller started. Or it saw the alert begin, and an acknowledgement fits
+		// that start.
 		beganBeforeStart := remote.Since.Before(e.started) && peer.Started.Before(e.started)
 		peerSawAckedOnset := !remote.Since.Before(peer.Started) && e.mesh.isAcknowledged(id, earlier, now)
 		if !beganBeforeStart && !peerSawAckedOnset {

@@ -27,10 +27,13 @@ const deadSwitchPollTime = 12 * time.Second
 func (m *meshView) pollWaitEnd(in *instance, machine *fleetv1.Machine, ev evaluation) (end time.Time, ok bool) {
 	switch {
 	case in.Down && (groupingKey(in.Rule) == rule.MachineDown || in.Rule == rule.SourceDown):
+		// A down alert waits for further polls. A polled device must also be offline in the roster.
 		return m.downWaitEnd(in, machine, ev), !isPolled(machine) || isOffline(machine)
 	case !isPolled(machine) || in.Unpolled:
+		// No poll is expected, so there is nothing to wait for.
 		return end, true
 	case ev.isDefault && !isOnline(machine) && !isOffline(machine):
+		// A default rule does not fire while the device's presence is unknown.
 		return end, false
 	case in.Rule == rule.UplinkDown:
 		// Wait until the device at the other end has been polled too.
@@ -54,6 +57,7 @@ func (s *state) isSuppressed(m *meshView, in *instance, lostPollers map[string]s
 		return !isPresenceKnown(device)
 	}
 
+	// An uplink that is down is explained by a linked device that went down at about the same time.
 	return in.Rule == rule.UplinkDown && slices.ContainsFunc(m.devices.links[in.Node], func(id string) bool {
 		other := m.Machine(id)
 		return isPolled(other) && isOffline(other) && time.UnixMilli(other.GetSince()).Sub(in.Since).Abs() <= commonCauseWindow(device, other)
@@ -84,6 +88,8 @@ func (m *meshView) downWaitEnd(in *instance, machine *fleetv1.Machine, ev evalua
 		}
 	}
 
+	// Wait for the next poll of each linked switch too, unless that switch is polled too rarely for
+	// maxWait.
 	for _, id := range m.devices.links[in.Node] {
 		if other := m.Machine(id); isSwitch(other) && (isOnline(other) || isOffline(other)) && nextPollDelay(other) <= maxWait {
 			wait = max(wait, nextPollDelay(other), min(pollInterval(other)+deadSwitchPollTime, pollInterval(other)*7/4, maxWait))
@@ -101,6 +107,8 @@ func (gr *groupRunner) lookUpPolls(ctx context.Context, ev *evaluation, ids map[
 	}
 	maps.Copy(ev.readingTimes, polls)
 
+	// The poll itself counts as the measurement, unless the rule reads a built-in metric that also
+	// has series while all is well. Then the newest sample of that metric counts.
 	if len(ev.rule.Metrics) > 0 && !ev.rule.ReadsPresence() && !existsOnlyOnFault(ev.rule.Metrics[0]) {
 		if _, builtIn := series.LookupBuiltIn(ev.rule.Metrics[0]); builtIn {
 			polls, err = gr.latestSampleTimes(ctx, ev.rule.Metrics[0], ids, ev.now)
@@ -143,17 +151,22 @@ func (e *evidence) verdictForPoll(in *instance) verdict {
 	case e.metric == series.InterfaceUp && wasRead && value == 0 && !e.hasSeries(e.existsMetric, in.Node, thing):
 		return verdictUnread // the port is still down; it has only stopped being known as an uplink
 	case e.metric == series.DeviceProblem && !wasRead && (len(e.values[series.SectionUnreadable][in.Node]) > 0 || e.values[series.Omitted][in.Node]["series"] > 0):
+		// The poll was incomplete, so the problem may be in the part that is missing.
 		return verdictUnread
 	case e.metric == series.DiskFailing && !wasRead && slices.Contains(slices.Collect(maps.Values(e.values[e.arrayMetric][in.Node])), 1):
 		return verdictUnread // pulling a failed disk does not mend its array
 	case wasRead, e.hasSeries(e.readMetric, in.Node, thing), existsOnlyOnFault(e.metric) && e.metric != series.PrinterFault:
+		// The thing was read, or its series exists only during a fault and has gone.
 		return verdictRecovered
 	case len(e.values[series.Omitted][in.Node])+len(e.values[series.SectionUnreadable][in.Node]) > 0,
 		e.hasSeries(e.existsMetric, in.Node, thing), metric.Label == "", e.metric == series.PortExposed,
 		e.metric == series.SensorDrift, e.metric == series.SensorUnusual, e.metric == series.SensorValue:
+		// A missing series does not prove a removal if the poll was incomplete, if the thing still
+		// exists, or if the metric is not about separate things. Nor does it for an exposed port.
 		// For a sensor, a missing series means only that it has not reported the value again.
 		return verdictUnread
 	case e.metric == series.PrinterFault:
+		// The poll was complete, and the printer no longer reports the fault.
 		return verdictRecovered
 	}
 	return verdictRemoved

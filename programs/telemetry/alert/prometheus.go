@@ -127,6 +127,8 @@ func (e *Engine) prometheusGroups(filter ruleFilter, scope fleet.Scope) []jsonOb
 		groupTiming := timing{began: e.rules.timings[g.Rules[0]].began}
 		for _, r := range g.Rules {
 			groupTiming.took += e.rules.timings[r].took
+			// A reader who is confined to some customers sees only default rules, because other
+			// rules may name any customer.
 			if filter.matchesRule(g, r) && (!scope.Confined() || e.isDefaultInDefaultGroup(g, r)) {
 				rules = append(rules, e.prometheusRule(g, r, scope, filter.withoutAlerts))
 			}
@@ -159,6 +161,7 @@ func (e *Engine) prometheusRule(g *rule.Group, r *rule.Rule, scope fleet.Scope, 
 	}
 
 	alerts := prometheusAlerts(slices.Collect(maps.Values(e.state.Active[r.Key])), scope, e.mesh.ReadsAll(scope))
+	// The rule is firing if any of its alerts fires, and otherwise pending if it has any alerts.
 	state := "inactive"
 	for _, a := range alerts {
 		if state != stateFiring {

@@ -51,6 +51,8 @@ func (m *meshView) reasonRedactor(reader fleet.Scope) func(*fleetv1.Alert) *flee
 		}
 
 		reason := a.GetReason()
+		// A cached refusal is checked again if this alert has silences of its own, since one of
+		// them may be visible and have the same reason.
 		if _, isCached := isVisible[reason]; !isCached || !isVisible[reason] && len(m.silences[a.GetId()]) > 0 {
 			isVisible[reason] = slices.ContainsFunc(slices.Concat(m.silences[a.GetId()], m.maintenanceWindows), func(s silence) bool {
 				return s.GetReason() == reason && !m.IsSilenceHidden(reader, s.Silence, s.document.GetAuthor(), s.document.GetTime())

@@ -44,6 +44,7 @@ func (e *Engine) ApplyRegister(d *fleetv1.RegisterDigest) {
 // updateRegisterAlerts raises an alert for each deadline in the digest. It ends the alert of a
 // deadline that has gone only if the leader has confirmed the digest's rows.
 func (s *state) updateRegisterAlerts(m *meshView, rules *ruleSet, now time.Time) {
+	// There is nothing to do without a digest, or if neither the digest nor the rules have changed.
 	if m.register == nil || s.lastDigest == m.register && s.lastDigestRules == rules {
 		return
 	}
@@ -81,6 +82,8 @@ func (s *state) updateRegisterAlerts(m *meshView, rules *ruleSet, now time.Time)
 		listed[in.ID] = true
 	}
 
+	// Deal with the alerts that the digest no longer lists. Such a deadline has either gone, or is
+	// now counted by a grouped alert.
 	for id, in := range active {
 		first, hasGroup := firstGrouped[[2]string{in.Labels["customer"], in.Labels["kind"]}]
 		switch {

@@ -73,6 +73,8 @@ func (s *state) updatePrimaryAlert(m *meshView, failing bool, now time.Time) {
 // advanceSelfAlert updates an alert about this controller, which may be nil, and fires it once its
 // cause has lasted for delay. It returns the alert, or nil once the alert has ended.
 func (s *state) advanceSelfAlert(m *meshView, in *instance, hasCause bool, delay time.Duration, now time.Time) *instance {
+	// While the cause lasts, the alert stays, and its delay counts from the end of any maintenance
+	// window. Without the cause, the alert ends after selfAlertHoldTime.
 	switch {
 	case in == nil:
 	case hasCause:

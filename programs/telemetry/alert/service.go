@@ -45,14 +45,15 @@ func (e *Engine) List(ctx context.Context, req *fleetv1.ListAlertsRequest) (*fle
 	}
 
 	scope, mesh := e.callerScope(ctx)
-	current := e.published.Load()
+	latest := e.published.Load()
 	readsAll := mesh.ReadsAll(scope)
 	out := &fleetv1.ListAlertsResponse{Problems: redactProblems(e.listProblems(readsAll), scope)}
-	if !current.evaluatedAt.IsZero() {
-		out.EvaluatedAt = current.evaluatedAt.UnixMilli()
+	if !latest.evaluatedAt.IsZero() {
+		out.EvaluatedAt = latest.evaluatedAt.UnixMilli()
 	}
 	redactReason := mesh.reasonRedactor(scope)
 
+	// The caller wants only the alerts that may start a remediation.
 	if req.GetActionable() {
 		e.mu.Lock()
 		out.Alerts = e.actionableAlerts(scope, time.Now())
@@ -73,18 +74,21 @@ func (e *Engine) List(ctx context.Context, req *fleetv1.ListAlertsRequest) (*fle
 	}
 	out.SwitchedOff = e.switchedOffRules(mesh, scope, req.GetNode())
 
-	for _, a := range current.alerts {
+	for _, a := range latest.alerts {
+		// An alert about a register row needs the right to read that customer's register. Any other
+		// alert is cut down to the devices in scope.
 		if a.GetRow() != "" {
 			if !scope.HasRegister(a.GetCustomer()) {
 				continue
 			}
 		} else if !readsAll {
-			a = visiblePart(withUnpolledCount(a, mesh.countDevices(current.unpolled[a.GetId()], scope)), scope)
+			a = visiblePart(withUnpolledCount(a, mesh.countDevices(latest.unpolled[a.GetId()], scope)), scope)
 		}
 		if a == nil || mesh.isFromEarlierCustomer(a, scope) || !strings.HasPrefix(a.GetId(), req.GetId()) || req.GetNode() != "" && !isAboutNode(a, req.GetNode()) {
 			continue
 		}
 
+		// The counts include the alerts beyond the limit.
 		switch a.GetState() {
 		case stateFiring:
 			out.Firing++

@@ -167,6 +167,10 @@ func (m *meshView) longestSilence(id string, machine *fleetv1.Machine, now time.
 
 // acknowledgesPeriod reports whether s is an acknowledgement of the firing p, and not of an earlier
 // firing of the same alert.
+//
+// The acknowledgement must not have expired, and the start that it names must not lie before the
+// end of the previous firing. Also, p must have begun by the time of signing, or within
+// maxControllerLag of the named start.
 func (s silence) acknowledgesPeriod(p period, now time.Time) bool {
 	signed := time.UnixMilli(s.document.GetTime())
 	since := time.UnixMilli(cmp.Or(s.GetSince(), s.document.GetTime()))
@@ -185,6 +189,8 @@ func (m *meshView) markSilenced(a *fleetv1.Alert, p period, now time.Time, machi
 		}
 	}
 
+	// The alert is silenced until the first of its machines stops being silenced. A machine without
+	// a silence has the end 0, so the alert is then not silenced at all.
 	var shortest silence
 	for i, machine := range machines {
 		if s := m.longestSilence(a.GetId(), machine, now); i == 0 || s.end < shortest.end {

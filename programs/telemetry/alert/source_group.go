@@ -118,6 +118,8 @@ func (e *Engine) actionableAlerts(scope fleet.Scope, now time.Time) []*fleetv1.A
 	}
 
 	for in := range e.state.allInstances {
+		// Take an instance that is published on its own, or one in a source group that is not
+		// silenced.
 		if o := e.state.Outages[in.Outage]; o == nil && in.Published || o != nil && o.Cause == sourceCause && e.mesh.longestSilence(o.ID, e.mesh.Machine(in.Node), now).end == 0 {
 			add(in)
 		}

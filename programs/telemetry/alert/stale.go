@@ -38,6 +38,8 @@ func (e *Engine) serveStale(w http.ResponseWriter, _ *http.Request) {
 // alert's end. Such an alert is adopted only by a new controller, which has nothing better to go
 // by.
 func (e *Engine) adoptStale(peer staleAlerts, now time.Time) {
+	// Ignore a peer whose clock differs too much, because its times cannot be compared with the
+	// local ones.
 	if now.Sub(peer.Now).Abs() > maxControllerLag {
 		return
 	}
@@ -48,9 +50,14 @@ func (e *Engine) adoptStale(peer staleAlerts, now time.Time) {
 	for _, in := range peer.Alerts {
 		machine := e.mesh.Machine(in.Node)
 		local := s.Active[in.Rule][in.ID]
+		// Skip an alert if its rule is not in force, or if its machine is unknown or private. Also
+		// skip it if this controller gets fresh readings of the thing, or already has the alert
+		// firing.
 		if _, inForce := e.rules.isDefault[in.Rule]; !inForce || machine == nil || isOnline(machine) && !in.Unread || machine.GetPrivate() || local != nil && local.isFiring() {
 			continue
 		}
+		// Skip an alert whose end the peer may have missed, unless this controller is new. Also
+		// skip one that this controller has seen resolve.
 		if s.restored && in.Matched.Before(peer.Started) || s.Resolved[in.ID].GetResolvedAt() > in.Since.UnixMilli() {
 			continue
 		}

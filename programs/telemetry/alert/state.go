@@ -121,6 +121,8 @@ func (s *state) allInstances(yield func(*instance) bool) {
 func (s *state) pruneAlerts(m *meshView, rules *ruleSet, now time.Time) {
 	for in := range s.allInstances {
 		machine := m.Machine(in.Node)
+		// isDefault has an entry for each alerting rule in force, whether it is a default rule or
+		// not.
 		_, inForce := rules.isDefault[in.Rule]
 		lostRule := !inForce && !strings.HasPrefix(in.Rule, rulelessPrefix)
 		if lostRule || in.Node != "" && (machine == nil || machine.GetPrivate()) {
@@ -152,7 +154,8 @@ func (s *state) alertsToPublish(m *meshView, now time.Time) map[string]*fleetv1.
 	for in := range s.allInstances {
 		switch inDeviceSet := m.Agentless.InDeviceSet(in.Node); {
 		case in.Outage != "" || in.Unpolled || !in.isFiring() && in.Down && s.CutOff != nil:
-			// The instance is not shown on its own.
+			// The instance is not shown on its own. It is part of an outage, or is about a device
+			// without a poller, or is a pending down alert while this controller is cut off.
 			if in.Published {
 				// The end of an earlier occurrence would be mistaken for the end of this one.
 				delete(all, in.ID)
@@ -163,6 +166,9 @@ func (s *state) alertsToPublish(m *meshView, now time.Time) map[string]*fleetv1.
 		case in.isFiring():
 			add(in)
 		case in.isStoppedOnPurpose(), in.suppressed && in.Down, inDeviceSet && !isPresenceKnown(m.Machine(in.Node)):
+		// These pending instances are not shown at all: those of a machine that was stopped on
+		// purpose, those that something else explains, and those of a sensor or virtual machine
+		// whose presence is unknown.
 		case inDeviceSet:
 			key := [2]string{in.Rule, in.Node[:fleet.SourceIDLength]}
 			pendingInSets[key] = append(pendingInSets[key], in)

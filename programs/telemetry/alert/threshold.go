@@ -76,6 +76,9 @@ func (all adjustments) effectiveFor(m *fleetv1.Machine) *fleetv1.Adjustment {
 
 	switchedOn := false
 	code := identity.CustomerCode(m.GetCustomer())
+	// Try the targets from the most specific to the widest. For each target, a manager's adjustment
+	// comes before an admin's. An adjustment without a value only switches the rule on, so the
+	// search continues and ignores any wider adjustment that switches it off.
 	for _, target := range [...]string{
 		fleet.OnDevice + m.GetId(), fleet.OnDevice + source, fleet.OnSite + m.GetSite(), fleet.OnCustomer + code, "",
 	} {
@@ -176,6 +179,7 @@ func (gr *groupRunner) adjustedMatches(ctx context.Context, r *rule.Rule, now ti
 		return gr.evaluator.Matches(ctx, r, now)
 	}
 
+	// Query with the widest threshold that applies to any machine.
 	expr := r.Expr
 	widest := 0.0
 	if t != nil && t.Wait != 0 {
@@ -211,6 +215,8 @@ func (gr *groupRunner) adjustedMatches(ctx context.Context, r *rule.Rule, now ti
 			continue
 		}
 
+		// Keep the result if it exceeds the threshold of its own machine. Without a threshold,
+		// every result is kept.
 		keep := t == nil
 		if t != nil {
 			threshold := t.Default

@@ -74,6 +74,8 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 			if _, value := fleet.ParseSensorLimit(name); value != "" && rules[name] == nil {
 				rules[name] = newSensorThreshold(name)
 			}
+			// A rule that is not listed yet may be named after a customer, so a confined reader
+			// does not get it through an adjustment for all machines.
 			if rules[name] == nil && a.GetOn() == "" && scope.Confined() {
 				continue
 			}
@@ -84,6 +86,8 @@ func (s thresholdService) List(ctx context.Context, req *fleetv1.ListThresholdsR
 		}
 		if r := rules[name]; r != nil {
 			slices.SortFunc(r.GetAdjustments(), widestFirst)
+			// If the request names a device, state which adjustment takes effect for it. Only a
+			// rule with a threshold has a Name.
 			if a := all.effectiveFor(machine); machine != nil && a != nil && (a.GetOff() || r.GetName() != "") {
 				r.Holds = forReader(a)
 			}
@@ -165,9 +169,12 @@ func (e *Engine) switchedOffRules(m *meshView, scope fleet.Scope, node string) (
 			continue
 		}
 		if node != "" {
+			// For one device, only the adjustment that takes effect there matters.
 			all = adjustments{{}: all.effectiveFor(m.Machine(node))}
 		}
 		for _, a := range all {
+			// Skip adjustments that switch nothing off. Also hide a user's own rule that is off for
+			// all machines from a confined reader, since its name may name a customer.
 			if !a.GetOff() || a.GetOn() == "" && scope.Confined() && !e.defaultNames[name] {
 				continue
 			}

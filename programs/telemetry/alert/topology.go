@@ -162,6 +162,8 @@ func (s *state) groupDeadSite(m *meshView, p place, down []*instance, now time.T
 		return
 	}
 
+	// Reuse the site's outage if there is one, or else any outage of these machines that is not
+	// about a public address.
 	o := cmp.Or(
 		s.oldestOutageOf(atSite, func(o *outage) bool { return o.Cause == siteCause }),
 		s.oldestOutageOf(atSite, func(o *outage) bool { return o.Place.Address == "" }))
@@ -284,6 +286,7 @@ func (o *outage) isOver(m *meshView, now time.Time) bool {
 			return false
 		}
 	}
+	// Otherwise, an outage is over once at least half of its machines are back.
 	return 2*len(o.downIDs) <= len(o.Members)
 }
 

@@ -35,6 +35,8 @@ func (s *state) findLostPollers(m *meshView) map[string]string {
 			continue
 		}
 		for _, id := range pollers {
+			// While the set has no entry yet, the comparison is with the zero time, so any poller
+			// that is down wins.
 			if downSince[id].After(downSince[out[pollerSet]]) {
 				out[pollerSet] = id
 			}
@@ -80,26 +82,29 @@ func (s *state) addUnpolledCounts(m *meshView, alerts map[string]*fleetv1.Alert)
 		return nil
 	}
 
-	out := map[string][]string{}
+	devicesByAlert := map[string][]string{}
 	for in := range s.allInstances {
+		// Only the down alerts of members matter here, because a device without an agent is not a
+		// poller.
 		if !in.Down || fleet.SourceOf(in.Node) != "" {
 			continue
 		}
 		for pollerSet, poller := range lost {
-			id := in.ID
+			// A poller that is part of an outage is shown by the outage's alert.
+			shownID := in.ID
 			if in.Outage != "" {
-				id = in.Outage
+				shownID = in.Outage
 			}
-			if poller == in.Node && alerts[id] != nil && alerts[id].GetState() != stateResolved {
-				out[id] = append(out[id], m.devices.byPollers[pollerSet]...)
+			if poller == in.Node && alerts[shownID] != nil && alerts[shownID].GetState() != stateResolved {
+				devicesByAlert[shownID] = append(devicesByAlert[shownID], m.devices.byPollers[pollerSet]...)
 			}
 		}
 	}
 
-	for id, devices := range out {
+	for id, devices := range devicesByAlert {
 		setUnpolled(alerts[id], m.countDevices(devices, fleet.Scope{All: true}))
 	}
-	return out
+	return devicesByAlert
 }
 
 // unpolledSentence returns the end of a summary that mentions n devices without a poller.
@@ -128,6 +133,7 @@ func setUnpolled(a *fleetv1.Alert, n int) {
 // device set stands for all devices in that set.
 func (m *meshView) countDevices(ids []string, scope fleet.Scope) (n int) {
 	for _, id := range ids {
+		// An ID outside the scope counts for nothing.
 		switch {
 		case !scope.Has(id):
 		case m.Agentless.Source(id) != nil:
