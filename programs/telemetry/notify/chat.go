@@ -118,6 +118,8 @@ func (c *chat) openService() (types.Service, error) {
 		return nil, err
 	}
 
+	// A scheme with a suffix, such as generic+https, marks a URL in the service's own form, which
+	// shoutrrr must convert first.
 	if custom, ok := service.(types.CustomURLService); ok && u.Scheme != c.scheme {
 		if u, err = custom.GetConfigURLFromCustom(u); err != nil {
 			return nil, err
@@ -145,6 +147,7 @@ func (c *chat) callSafely(call func() error) (err error) {
 		}
 	}()
 
+	// Treat the password, and every longer word after the scheme, as a secret.
 	_, rest, _ := strings.Cut(c.url, ":")
 	unescaped, _ := url.PathUnescape(rest)
 	secrets := urlWord.FindAllString(rest+" "+unescaped, -1)

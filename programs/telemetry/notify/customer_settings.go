@@ -35,6 +35,7 @@ func (p *parser) parseCustomerSettings(root *yaml.Node) *settings {
 	}
 	p.parseReceiversAndRoutes(f, s)
 
+	// A route may name the file's own customer, by code or by name, but no other customer.
 	isOtherCustomer := func(label string) bool {
 		isOwnName := p.env.places != nil && slices.Equal(p.env.places.Customers(label), []string{code})
 		return !isOwnName && !identity.SameCustomer(label, code)

@@ -50,6 +50,7 @@ func (r *receiver) limitedToCustomers(roster *fleet.Roster) []string {
 			codes = append(codes, identity.CustomerCode(label))
 		}
 	}
+	// An empty code stands for the service provider, so that route is not limited to customers.
 	if slices.Contains(codes, "") {
 		return nil
 	}

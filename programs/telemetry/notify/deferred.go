@@ -34,6 +34,7 @@ func (n *Notifier) laggingRecipients(r *receiver) []string {
 // start and one end of each alert. If it has both already, the new entry replaces both.
 func (n *Notifier) deferMessage(queueName string, entries []*entry, now time.Time) {
 	for _, e := range entries {
+		// In a recipient's queue, the start and the end of an alert have separate subjects.
 		subject := e.Subject + "/" + firing
 		oppositeSubject := e.Subject + "/" + resolved
 		if !e.Alert.isFiring() {
@@ -41,6 +42,8 @@ func (n *Notifier) deferMessage(queueName string, entries []*entry, now time.Tim
 		}
 
 		old := n.journal.get(queueName, subject)
+		// If both are queued, clear the opposite one. An entry without an alert counts as removed
+		// from the queue.
 		if other := n.journal.get(queueName, oppositeSubject); old.Alert != nil && other.Alert != nil {
 			n.journal.merge(n.nextEntry(other, nil, now))
 		}

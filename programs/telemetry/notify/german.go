@@ -56,6 +56,7 @@ func (l language) localNotice(a *fleetv1.Alert) *notice {
 
 	// texts[0] is the template of the summary, and texts[1] is the action.
 	texts, known := germanRules()[a.GetName()]
+	// The alert of a saved search has no entry in germanRules, so its texts are built here.
 	if search := a.GetLabels()["search"]; search != "" {
 		texts = [2]string{"{device} passt zur Suche " + search, "Die Geräte zeigt: warren devices " + search}
 		known = true
@@ -93,6 +94,8 @@ func (l language) localNotice(a *fleetv1.Alert) *notice {
 	if t := a.GetThreshold(); t != nil {
 		appliesTo := map[string]string{"": "alle Geräte", "customer": "diesen Kunden", "site": "diesen Standort", "device": "dieses Gerät"}[t.GetOn()]
 		threshold := fmt.Sprintf("%s, festgelegt für %s", strings.Replace(fleet.FormatQuantity(t.GetValue(), a.GetThresholdUnit()), ".", ",", 1), appliesTo)
+		// If the alert has its threshold in an annotation, translate it there. Otherwise the
+		// threshold goes at the end of the summary.
 		if n.Annotations["threshold"] != "" {
 			n.Annotations["threshold"] = threshold
 		} else {

@@ -251,6 +251,8 @@ func (j *journal) save() {
 
 	newestVersion := entries[len(entries)-1].version
 	var err error
+	// Append the changes while the file has lines left. Otherwise rewrite the file with only the
+	// current entries.
 	if j.linesLeft -= len(entries); j.linesLeft >= 0 {
 		err = j.writeEntries(disk.Append, entries)
 	} else {

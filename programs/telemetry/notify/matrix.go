@@ -81,6 +81,8 @@ func (x *matrixRooms) sendToRooms(ctx context.Context, token string, m *message)
 	}
 
 	return m.sendToEach("room", rooms, func(room string) error {
+		// A room from the URL must be joined first. The answer gives the room's ID, in case the URL
+		// names an alias.
 		if len(x.config.Rooms) > 0 {
 			response, err := x.callAPI(ctx, token, http.MethodPost, "join/"+url.PathEscape(room), jsonObject{})
 			if err != nil {

@@ -122,6 +122,7 @@ func (n *Notifier) Apply(r *fleet.Roster) {
 		return
 	}
 
+	// The argument is evaluated now, so followRenames gets the settings from before this call.
 	defer n.followRenames(n.settings)
 	files := r.DocumentsOfKind(fleet.CustomerReceiversDocument)
 	sameCustomerFiles := slices.EqualFunc(files, n.customerFiles, func(a, b *fleetv1.Document) bool { return proto.Equal(a, b) })
@@ -264,6 +265,8 @@ func (n *Notifier) startDueDeliveries(ctx context.Context, wg *sync.WaitGroup) t
 		})
 	}
 
+	// Serve each receiver: first the queues of its recipients who have missed messages, and then
+	// its own queue.
 	for _, r := range n.settings.receivers {
 		for _, recipient := range n.laggingRecipients(r) {
 			name := r.recipientQueue(recipient)
@@ -285,6 +288,7 @@ func (n *Notifier) startDueDeliveries(ctx context.Context, wg *sync.WaitGroup) t
 		}
 	}
 
+	// Only the elected controller sends the heartbeat.
 	if target, revision := n.settings.heartbeat, n.revision; target != nil && !n.busy[heartbeatQueue] && n.isElected(now) {
 		if !now.Before(n.nextHeartbeat) {
 			n.nextHeartbeat = now.Add(n.settings.heartbeatInterval)
@@ -330,6 +334,8 @@ func (n *Notifier) queueState(name, kind string) *fleetv1.ReceiverState {
 // isOutcomeCurrent reports whether an outcome comes from an attempt with the current settings. An
 // attempt with other settings says nothing about the current ones. The caller must hold n.mu.
 func (n *Notifier) isOutcomeCurrent(queueName string, o *outcome) bool {
+	// An outcome without a digest of the settings, such as a heartbeat's, is compared by the
+	// revision of the file.
 	if o.Setup == "" {
 		return o.Revision == n.revision
 	}

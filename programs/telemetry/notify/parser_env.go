@@ -52,6 +52,7 @@ func secretsOf(roster *fleet.Roster) map[string][]byte {
 // allowPlaceholders lets a new file use placeholders for the secrets of the current file.
 func (env *parserEnv) allowPlaceholders(roster *fleet.Roster) {
 	env.secrets = secretsOf(roster)
+	// The loop runs at most once, and assigns the mesh's receivers file to env.currentFile.
 	for _, env.currentFile = range roster.DocumentsOfKind(fleet.ReceiversDocument) {
 		env.secrets[receivers.WholeFileName(env.currentFile.GetRevision())] = env.currentFile.GetBody()
 	}
@@ -66,6 +67,8 @@ func newParserEnv(roster *fleet.Roster, reader fleet.Scope) parserEnv {
 		text = applied[0].GetBody()
 	}
 
+	// The names of rules may reveal customers, so a technician who is confined to some customers
+	// does not get them. A reader without a name is not a technician.
 	if file, err := rule.Parse(text); err == nil && (!reader.Confined() || reader.Name == "") {
 		env.alerts = slices.Concat(report.ComputedRules(), rule.ControllerAlerts(), []string{rule.Due, rule.DueUnknown, fleet.SensorHigh, fleet.SensorLow})
 		for _, search := range roster.DocumentsOfKind(fleet.SearchAlertDocument) {

@@ -108,10 +108,13 @@ func (n *Notifier) isElected(now time.Time) bool {
 			return false
 		// Ignore a peer that is not ready. The leader also ignores a failing peer at once.
 		case !p.status.Ready, own.Leader && !p.failingSince.IsZero():
+		// If only one of the two is behind, the other one is preferred.
 		case p.status.Behind != own.Behind:
 			if own.Behind {
 				return false
 			}
+		// The peer is preferred if only it is the leader, or if leadership does not decide and its
+		// ID is lower.
 		case p.status.Leader && !own.Leader, p.status.Leader == own.Leader && p.id < n.roster.GetSelf():
 			return false
 		}
@@ -246,6 +249,7 @@ func (n *Notifier) serveExchange(w http.ResponseWriter, r *http.Request) {
 	n.journal.save()
 
 	response := exchange{From: n.processID, Now: time.Now(), Cursor: request.Cursor}
+	// A cursor from another process means nothing here, so start from the beginning of the journal.
 	if response.Cursor.Process != n.processID {
 		response.Cursor = cursor{Process: n.processID}
 	}

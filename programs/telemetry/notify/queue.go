@@ -89,6 +89,8 @@ func (n *Notifier) isResponsibleFor(elected bool, alertName string, nodes ...str
 // which it contradicts. The answer is false if this controller may just be lagging behind the
 // entry's author. changedAt is when this controller saw the alert change, in Unix milliseconds.
 func (n *Notifier) mayOverrule(e *entry, a *fleetv1.Alert, changedAt int64, now time.Time) bool {
+	// There is no risk of lagging if there is no entry yet, if this process wrote the entry, or if
+	// the change is newer than the entry.
 	isOwnEntry := e.Author == n.roster.GetSelf() && e.Time.After(n.started)
 	if e.Sequence == 0 || isOwnEntry || changedAt > e.Time.UnixMilli() {
 		return true
@@ -131,6 +133,8 @@ func (n *Notifier) findChanges(r *receiver, q *queue, now time.Time) (started, e
 	// Among the alerts that the receiver was told are firing, find those that have ended.
 	missingSince := map[string]time.Time{}
 	for _, e := range n.journal.openEntries(r.name) {
+		// Skip an entry whose message is still undelivered, and one for which another controller is
+		// responsible.
 		if e.Message != "" || !n.isResponsibleFor(elected, e.Alert.Labels["alertname"], e.Alert.Nodes...) {
 			continue
 		}
@@ -148,7 +152,9 @@ func (n *Notifier) findChanges(r *receiver, q *queue, now time.Time) (started, e
 			alert.Reason = a.GetResolvedReason()
 			ended = append(ended, n.nextEntry(*e, alert.endedAt(time.UnixMilli(a.GetResolvedAt())), now))
 		case a == nil && !slices.ContainsFunc(e.Alert.Nodes, func(id string) bool { return !n.isOnlineOrGone(id) }):
-			// The alert became part of a grouped alert, or ended while this controller was away.
+			// This controller does not know the alert, although its machines are online or gone. So
+			// the alert became part of a grouped alert, or ended while this controller was away. It
+			// counts as ended once that group has ended, or after missingLimit.
 			missingSince[e.Subject] = cmp.Or(q.missingSince[e.Subject], now)
 			groupEnded := len(e.Alert.Nodes) == 1 && n.groupResolvedAt[e.Alert.Nodes[0]] > e.Time.UnixMilli()
 			if groupEnded || now.Sub(missingSince[e.Subject]) > missingLimit {
@@ -241,6 +247,7 @@ func (n *Notifier) prepareNextMessage(r *receiver, q *queue, now time.Time) []*e
 	}
 
 	if q.isGroupWaitOver(now) {
+		// All starts go into one message, and the ends into one message for each reason.
 		started, ended := n.findChanges(r, q, now)
 		n.enqueueMessage(started)
 		byReason := map[string][]entry{}

@@ -163,6 +163,7 @@ func (r route) matchesRule(a *fleetv1.Alert) bool {
 	}
 
 	return slices.ContainsFunc(a.GetMachines(), func(m *fleetv1.AlertMachine) bool {
+		// Only the ID of a device without an agent contains a source.
 		if fleet.SourceOf(m.GetNode()) != "" {
 			return conditionAllows(r.alerts, rule.DeviceDown)
 		}

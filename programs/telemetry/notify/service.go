@@ -100,6 +100,7 @@ func (s service) Check(ctx context.Context, req *fleetv1.CheckReceiversRequest) 
 // see.
 func (s service) ListReceivers(ctx context.Context, _ *fleetv1.ListReceiversRequest) (*fleetv1.ReceiverList, error) {
 	scope := s.callerScope(ctx)
+	// A caller without a technician's name is refused, unless it is a controller.
 	if scope.Name == "" && !scope.All {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "again on a technician's machine", "only technicians may list the receivers")
 	}
@@ -121,6 +122,8 @@ func (s service) ListReceivers(ctx context.Context, _ *fleetv1.ListReceiversRequ
 	env := sync.OnceValue(func() parserEnv { return newParserEnv(roster, scope) })
 	for i, r := range shown {
 		out.Receivers[i].Customers = r.limitedToCustomers(roster)
+		// Routes that can never match are explained only to admins and to the managers of the
+		// receiver's customer.
 		switch {
 		case r.customer == "" && scope.Admin:
 			out.Receivers[i].DeadRoutes = env().deadRouteReasons(r)
@@ -205,6 +208,7 @@ func (s service) Mail(ctx context.Context, req *fleetv1.MailReportRequest) (*fle
 
 	name := req.GetReceiver()
 	subject := reportSubjectPrefix + req.GetId()
+	// A journal entry on this subject means that the report has been sent.
 	if s.journal.get(name, subject).Sequence > 0 {
 		return &fleetv1.MailReportResponse{Sent: true}, nil
 	}

@@ -147,6 +147,7 @@ func (p *parser) parseSettings(root *yaml.Node) *settings {
 	s.server = p.parseSMTP(f["smtp"])
 	p.parseReceiversAndRoutes(f, s)
 
+	// The heartbeat is either just a URL, or a mapping with the URL and an interval.
 	if n := f["heartbeat"]; n != nil {
 		s.heartbeatInterval = time.Minute
 		if n.Kind == yaml.MappingNode {

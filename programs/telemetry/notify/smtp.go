@@ -94,6 +94,8 @@ func (p *parser) parseSMTP(n *yaml.Node) *smtpServer {
 		}
 	}
 
+	// Choose a default for the TLS mode from the port and the host, or check the mode that was
+	// given.
 	switch {
 	case s.tlsMode == "" && s.port == "465":
 		s.tlsMode = "implicit"

@@ -64,6 +64,7 @@ func (s ticketService) unsentUpdates(r *receiver, t *deskv1.Ticket, now time.Tim
 // headingOf returns the heading for an event, or "" if receivers are not told of such events.
 func headingOf(t *deskv1.Ticket, e *deskv1.TicketEvent) string {
 	switch kind := e.GetKind(); {
+	// An event of these kinds after the ticket's opening means that its alert has fired again.
 	case (kind == "alerted" || kind == "opened") && e.GetTime() > t.GetOpening().GetTime():
 		return headingAlertedAgain
 	case kind == "requested", kind == "opened", kind == "alerted":

@@ -132,21 +132,24 @@ type ticketMessage struct {
 // Notify implements TicketNoticeService. It sends each receiver its messages about a ticket, in
 // order. A receiver that cannot be reached gets no later messages, but does not hold up the other
 // receivers. The help desk repeats the call until the response is Done.
-func (s ticketService) Notify(ctx context.Context, n *deskv1.TicketNotice) (*deskv1.TicketNoticeResponse, error) {
-	if !isController(s.callerScope(ctx)) || len(n.GetClosed()) != len(n.GetTicket().GetTimeline()) {
+func (s ticketService) Notify(ctx context.Context, ticketNotice *deskv1.TicketNotice) (*deskv1.TicketNoticeResponse, error) {
+	// The field Closed must have one value for each event of the timeline.
+	if !isController(s.callerScope(ctx)) || len(ticketNotice.GetClosed()) != len(ticketNotice.GetTicket().GetTimeline()) {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "warren tickets --help", "only a controller's help desk sends tickets")
 	}
 
 	s.mu.Lock()
 	settings := s.settings
 	revision := s.revision
-	isFileOutdated := s.roster.ReceiversTime() < n.GetReceiversTime()
+	isFileOutdated := s.roster.ReceiversTime() < ticketNotice.GetReceiversTime()
 	s.mu.Unlock()
 
+	// A response without Done makes the help desk ask again. It is given if this controller lacks
+	// the current receivers file, or may not send now.
 	switch {
 	case settings == nil, isFileOutdated:
 		return &deskv1.TicketNoticeResponse{}, nil
-	case len(s.unsentMessages(settings, n)) == 0:
+	case len(s.unsentMessages(settings, ticketNotice)) == 0:
 		return &deskv1.TicketNoticeResponse{Done: true}, nil
 	case !s.claimQueue(ticketsQueue):
 		return &deskv1.TicketNoticeResponse{}, nil
@@ -162,8 +165,9 @@ func (s ticketService) Notify(ctx context.Context, n *deskv1.TicketNotice) (*des
 		return &deskv1.TicketNoticeResponse{}, nil
 	}
 
+	// Send to all receivers concurrently.
 	byReceiver := map[string][]ticketMessage{}
-	for _, m := range s.unsentMessages(settings, n) {
+	for _, m := range s.unsentMessages(settings, ticketNotice) {
 		byReceiver[m.to] = append(byReceiver[m.to], m)
 	}
 	names := slices.Sorted(maps.Keys(byReceiver))
@@ -227,22 +231,22 @@ func (s ticketService) recordSent(to, subject string) {
 
 // unsentMessages returns the messages for a notice that the journal does not record as sent. Mail
 // to the requester comes first.
-func (s ticketService) unsentMessages(settings *settings, n *deskv1.TicketNotice) (out []ticketMessage) {
-	t := n.GetTicket()
+func (s ticketService) unsentMessages(settings *settings, ticketNotice *deskv1.TicketNotice) (out []ticketMessage) {
+	t := ticketNotice.GetTicket()
 	subjectOf := func(e *deskv1.TicketEvent) string { return "ticket/" + e.GetId() }
 	wasSent := func(to string, e *deskv1.TicketEvent) bool { return s.journal.get(to, subjectOf(e)).Sequence > 0 }
 
 	// Mail the answers to the requester. Answers that are older than the notice's timeline are
 	// mailed only after a failure, starting with the answer that failed.
 	lastFailure := cmp.Or(s.journal.get(answerOutcomes, t.GetId()).Outcome, &outcome{})
-	toRetry := slices.DeleteFunc(slices.Clone(n.GetEarlierAnswers()), func(e *deskv1.TicketEvent) bool {
+	toRetry := slices.DeleteFunc(slices.Clone(ticketNotice.GetEarlierAnswers()), func(e *deskv1.TicketEvent) bool {
 		return lastFailure.Error == "" || lastFailure.Due == 0 || e.GetTime() < lastFailure.Due
 	})
 	for _, e := range slices.Concat(toRetry, t.GetTimeline()) {
 		isAnswer := e.GetKind() == "answer" || e.GetKind() == "closed"
 		canBeMailed := isAnswer && settings.server != nil && t.GetOpening().GetMail() != ""
 		if canBeMailed && !wasSent(ticketsQueue, e) {
-			out = append(out, ticketMessage{ticketsQueue, subjectOf(e), func(ctx context.Context) error { return s.mailAnswer(ctx, settings.server, n, e) }})
+			out = append(out, ticketMessage{ticketsQueue, subjectOf(e), func(ctx context.Context) error { return s.mailAnswer(ctx, settings.server, ticketNotice, e) }})
 		}
 	}
 
@@ -264,7 +268,7 @@ func (s ticketService) unsentMessages(settings *settings, n *deskv1.TicketNotice
 			}
 			// An event from another controller may arrive after later events were sent. The last
 			// unsent message therefore carries the ticket's current state.
-			closed := n.GetClosed()[i]
+			closed := ticketNotice.GetClosed()[i]
 			if !slices.ContainsFunc(t.GetTimeline()[i+1:], func(later *deskv1.TicketEvent) bool { return !wasSent(r.name, later) }) {
 				closed = t.GetState() == "closed"
 			}
@@ -287,6 +291,7 @@ func (s ticketService) mailAnswer(ctx context.Context, server *smtpServer, n *de
 		reason := strings.NewReplacer("recipient "+to.Address+": ", "", to.Address, "…").Replace(err.Error())
 		s.storeOutcome(answerOutcomes, t.GetId(), outcome{Due: e.GetTime(), Error: reason})
 	case s.journal.get(answerOutcomes, t.GetId()).Outcome != nil:
+		// An earlier attempt for this ticket has failed, so clear that failure.
 		s.storeOutcome(answerOutcomes, t.GetId(), outcome{})
 	}
 	return err

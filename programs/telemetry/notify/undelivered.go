@@ -32,6 +32,7 @@ const (
 // of all controllers.
 func (s service) ListFailures(ctx context.Context, _ *fleetv1.ListFailuresRequest) (*fleetv1.DeliveryFailures, error) {
 	reader := s.callerScope(ctx)
+	// A caller without a technician's name is refused, unless it is a controller.
 	if reader.Name == "" && !reader.All {
 		return nil, rpc.Refuse(connect.CodePermissionDenied, "again on a technician's machine", "only technicians may list what was not delivered")
 	}
@@ -48,6 +49,7 @@ func (s service) ListFailures(ctx context.Context, _ *fleetv1.ListFailuresReques
 		}
 	}
 	s.mu.Unlock()
+	// Without a readable receivers file, nothing can be said about routes or reports.
 	if isUnreadable {
 		return out, nil
 	}
@@ -98,6 +100,8 @@ func (s *settings) unroutedCustomers(roster *fleet.Roster, reader fleet.Scope) (
 	seen := map[location]bool{}
 	// The keys of isRouted and isShown are customers' codes.
 	isRouted, isShown := map[string]bool{}, map[string]bool{}
+	// A customer counts as routed if a route covers any of its devices, even one that the reader
+	// may not see. Each location is checked against the routes only once.
 	for m := range roster.Devices() {
 		loc := location{m.GetSite(), m.GetCustomer()}
 		isReadable := reader.Has(m.GetId()) && reader.HasCustomer(loc.customer)
@@ -131,6 +135,8 @@ func (s *settings) alertRoutes(roster *fleet.Roster) (routes []route) {
 			continue
 		}
 		for _, rt := range r.routes {
+			// Building env parses the rule file, so that is put off until a route names a rule or a
+			// severity.
 			if env.alerts == nil && len(rt.alerts)+len(rt.severities) > 0 {
 				env = newParserEnv(roster, fleet.Scope{})
 			}
