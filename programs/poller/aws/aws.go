@@ -156,6 +156,7 @@ func (a *region) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, e
 		return nil, err
 	}
 
+	// Read the details that the list lacks. If one of these calls fails, only its data is missing.
 	a.detailedMonitoring = detailed
 	if err := a.readStatusChecks(ctx); err != nil {
 		r.MarkUnread("status_checks", err)
@@ -168,6 +169,7 @@ func (a *region) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, e
 		r.MarkUnread("security_groups", err)
 	}
 
+	// Complete each instance with its size, status checks and open ports.
 	for n := range list {
 		i := &list[n]
 		t := a.types[i.Size.Type]
@@ -236,6 +238,8 @@ func parseInstance(item *cloud.Element) cloud.Instance {
 			nic.Texts("privateIpAddressesSet/item/association/publicIp"), nic.Texts("ipv6AddressesSet/item/ipv6Address"),
 		)})
 	}
+	// The instance's main addresses are added to its first adapter. An instance without adapters
+	// gets an unnamed one for them.
 	if len(nics) == 0 {
 		i.Interfaces = []cloud.Interface{{}}
 	}

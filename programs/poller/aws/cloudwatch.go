@@ -92,6 +92,8 @@ func (a *region) Measure(ctx context.Context, r *kind.Reading, running []cloud.I
 	}
 	w.requestedAt = requestedAt
 
+	// The last error stays in force between requests. It ends with a new request, or when no
+	// instance runs.
 	if len(due) > 0 || len(running) == 0 {
 		w.lastErr = nil
 	}
@@ -155,6 +157,7 @@ func (w *cloudWatch) fetchPoints(ctx context.Context, queries []query, detailed 
 		}
 	}
 
+	// Read the pages of the response, and keep the newest usable point of each query.
 	var statusErr error
 	err := cloud.ForEachPage(func(token string) (int, string, error) {
 		if token != "" {

@@ -37,6 +37,7 @@ func readCredentials(file []byte, name string) (credentials.Credentials, error) 
 	switch all := c.AccessKeyID + c.SecretAccessKey + c.SessionToken; {
 	case profile == nil && name != "":
 		return c, fmt.Errorf("the credentials file has no profile %q; check --profile", name)
+	// A profile with a role is refused even if it has keys, since warren does not assume roles.
 	case profile["role_arn"] != "", c.AccessKeyID == "" && indirectSource(profile) != "":
 		return c, fmt.Errorf("the profile gets its credentials from %s, which warren does not use; give a profile with the access key of an IAM user", indirectSource(profile))
 	case c.AccessKeyID == "" || c.SecretAccessKey == "":

@@ -67,6 +67,8 @@ func stopRisk(i cloud.Instance, t instanceType) string {
 // contains a "d".
 func nameRulesOutStore(name string) bool {
 	family, _, _ := strings.Cut(name, ".")
+	// The family of a name such as m5d.large is one letter, the generation's digit and further
+	// letters. A family of any other form rules nothing out.
 	if len(family) < 2 || family[1] > '9' || strings.Contains(family, "d") {
 		return false
 	}
