@@ -99,6 +99,8 @@ func (m machine) diskRisk() string {
 func (m machine) addConfigDetails(i *cloud.Instance) {
 	i.Hostname = m.config["hostname"].Str
 	i.Interfaces = nil
+	// A container can always be resized while it runs. A virtual machine needs hot-plugging for its
+	// memory, and spare processors to plug in.
 	i.ResizeStops = !m.isContainer && (!m.canHotPlugMemory() || m.pluggableCPUs() <= i.Size.CPUs)
 	i.HotPlug = m.isContainer || m.canHotPlugMemory() || m.pluggableCPUs() > i.Size.CPUs
 
@@ -108,6 +110,7 @@ func (m machine) addConfigDetails(i *cloud.Instance) {
 	}
 	i.Serial = cmp.Or(bios["serial"], bios["uuid"])
 
+	// The network adapters are the settings net0, net1 and so on.
 	for _, name := range slices.Sorted(maps.Keys(m.config)) {
 		if _, err := strconv.Atoi(strings.TrimPrefix(name, "net")); err != nil {
 			continue
@@ -214,6 +217,8 @@ func (m machine) Resize(ctx context.Context, want cloud.Size) (cloud.Task, error
 		form.Set("cores", strconv.Itoa(cpus))
 	case cpus <= m.pluggableCPUs():
 		form.Set("vcpus", strconv.Itoa(cpus))
+	// The machine needs more cores. It keeps its sockets only if the processors divide evenly among
+	// them.
 	default:
 		sockets := m.socketCount()
 		if cpus%sockets != 0 {

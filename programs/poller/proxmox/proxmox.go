@@ -111,6 +111,7 @@ func (c *cluster) List(ctx context.Context, r *kind.Reading) ([]cloud.Instance, 
 	var all []*guest
 	guests := map[string]*guest{}
 	templates := map[int64]bool{}
+	// Update the guests from the list, and leave out the templates.
 	resources.ForEach(func(_, item gjson.Result) bool {
 		fields := item.Map()
 		id := fields["vmid"].Int()
@@ -172,11 +173,13 @@ func parseInstance(typ, node string, fields map[string]gjson.Result) cloud.Insta
 // update applies an entry of the cluster's list. It keeps the details, and computes the rates.
 func (g *guest) update(i cloud.Instance, fields map[string]gjson.Result) {
 	i.Name = cmp.Or(i.Name, g.Name)
+	// If the guest has changed, its details are due at once.
 	identityChanged := i.Ref != g.Ref || i.Name != g.Name
 	if i.State != g.State || i.Size != g.Size || identityChanged {
 		g.detailsReadAt = time.Time{}
 	}
 
+	// The list lacks a guest's details, so a known guest keeps those that were read earlier.
 	if g.Key != "" {
 		i.Interfaces = g.Interfaces
 		i.Serial = g.Serial
@@ -201,6 +204,8 @@ func (g *guest) update(i cloud.Instance, fields map[string]gjson.Result) {
 		values[series.MemoryUsed] = min(float64(used)/float64(total), 1)
 	}
 
+	// Turn each counter into a rate. If the list has no newer sample than in the last poll, the
+	// last rate is repeated.
 	for name, metric := range map[string]string{"diskread": series.DiskRead, "diskwrite": series.DiskWritten, "netin": series.NetworkReceived, "netout": series.NetworkSent} {
 		if !fields[name].Exists() {
 			continue

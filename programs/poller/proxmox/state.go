@@ -104,6 +104,7 @@ func (g *guest) rememberState(i cloud.Instance) {
 // also remembers the guest's state while the list can be trusted. Once a node has been silent for
 // five minutes, the entries of its guests lose their names, states and template flags.
 func (g *guest) applyNodeState(i cloud.Instance, nodeState string) cloud.Instance {
+	// While the node is offline, the remembered state is kept, unless there is none yet.
 	if nodeState != nodeOffline || !g.stateKnown {
 		g.rememberState(i)
 	}
