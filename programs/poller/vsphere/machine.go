@@ -31,6 +31,7 @@ func (m machine) Power(ctx context.Context, action string) (cloud.Task, string, 
 		_, err := m.call(ctx, "ShutdownGuest", vmType, m.vm.id, "")
 		return nil, "", err
 	case cloud.Reset:
+		// Ask the guest to reboot. Only if VMware Tools do not run is the machine reset instead.
 		if _, err := m.call(ctx, "RebootGuest", vmType, m.vm.id, ""); cloud.CodeOf(err) != "ToolsUnavailable" {
 			return nil, "The operating system has been asked to reboot.", err
 		}

@@ -183,6 +183,8 @@ func applyHealth(i *cloud.Instance, o managedObject) {
 	}
 
 	switch connection := o.textProperty("runtime.connectionState"); {
+	// The connection is healthy, or the machine was switched off anyway when its host was
+	// disconnected.
 	case connection == "", connection == "connected", connection == "disconnected" && i.State == cloud.Stopped:
 	case connection == "disconnected":
 		i.State = cloud.Unknown
@@ -232,6 +234,8 @@ func parseInstance(o managedObject) cloud.Instance {
 		}
 		i.Interfaces = append(i.Interfaces, adapter)
 	}
+	// If the guest reports no address for any interface, its main address is added without a MAC
+	// address. withGuestAddresses then gives it to the first adapter.
 	if address := o.textProperty("guest.ipAddress"); address != "" && !slices.ContainsFunc(i.Interfaces, func(nic cloud.Interface) bool { return len(nic.Addresses) > 0 }) {
 		i.Interfaces = append(i.Interfaces, cloud.Interface{Addresses: []string{address}})
 	}
