@@ -99,6 +99,7 @@ func (s *sweep) sendQueries(ctx context.Context, from netip.Addr, queries []quer
 func (h *host) recordAnswer(port uint16, packet []byte) {
 	h.datagramCount++
 	switch {
+	// The host has sent too many datagrams, so further ones are not decoded.
 	case h.datagramCount > maxDatagrams:
 	case port == snmpPort:
 		h.recordSNMPAnswer(packet)
@@ -141,6 +142,7 @@ func (h *host) recordSNMPAnswer(packet []byte) {
 			h.name.setIfBetter(rankSNMP, string(text))
 		case v.Name == sysDescr:
 			h.model.setIfBetter(rankSysDescr, string(text))
+		// The OID of a row in the column of IP addresses ends in that address.
 		case err == nil && len(h.claimedAddresses) < maxDatagrams:
 			h.claimedAddresses = append(h.claimedAddresses, claimed)
 		}

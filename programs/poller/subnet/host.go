@@ -82,6 +82,8 @@ func (h *host) isSameDevice(other *host) bool {
 // rank means a source that yields more information. The kind is empty if the host offers nothing
 // that could be polled.
 func (h *host) proposeSource() (source *agentlessv1.Host, rank int) {
+	// Find the open port that suits a source of the kind "tcp" best. The port on which printers
+	// print everything is never proposed.
 	portIndex := slices.IndexFunc(tcpPorts(), func(p uint16) bool { return p != rawPrintPort && slices.Contains(h.ports, p) })
 	source = &agentlessv1.Host{Target: h.address.String()}
 

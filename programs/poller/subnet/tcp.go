@@ -49,8 +49,11 @@ func (s *sweep) probeTCPPort(ctx context.Context, to netip.AddrPort) {
 			h.ports = append(h.ports, to.Port())
 			h.markFoundBy("tcp")
 		})
+	// A refusal on a loopback address shows no host, since the poller's own kernel answers for all
+	// such addresses.
 	case errors.Is(err, syscall.ECONNREFUSED) && !to.Addr().IsLoopback():
 		s.updateHost(to.Addr(), func(h *host) { h.markFoundBy("tcp") })
+	// The poller has run out of sockets or buffers, so the port was not probed.
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENOBUFS):
 		s.recordFailure(err)
 	}
