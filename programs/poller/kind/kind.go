@@ -11,7 +11,8 @@ import (
 	"warren/fleet/source"
 )
 
-// Kind is one kind of source.
+// Kind is one kind of source, such as "snmp" or "mqtt". The embedded message describes the kind's
+// target, options and actions, and the other fields tell the scheduler how to poll it.
 type Kind struct {
 	*agentlessv1.Kind
 	// Class is the class of a device that does not report a more specific one.
@@ -69,6 +70,8 @@ func (k Kind) Source(task *agentlessv1.Task, profiles []*agentlessv1.Profile) (S
 
 	target, err := source.ParseTarget(k.Kind, task.GetSource().GetTarget())
 	s := Source{Source: task.GetSource(), Target: target, Secret: task.GetSecret(), Dialer: &Dialer{target: target}, Profiles: profiles, kind: k.Kind}
+	// GetMany is true for a kind whose sources have a device set, such as the sensors behind a
+	// broker.
 	if k.GetMany() {
 		s.Devices = newDevices(s.GetId(), source.MaxDevices(k.Kind, s.Source))
 	}

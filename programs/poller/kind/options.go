@@ -86,6 +86,8 @@ func (s Source) TLS(onCertificates func(sent []*x509.Certificate, chains [][]*x5
 
 		var chains [][]*x509.Certificate
 		var err error
+		// A pinned fingerprint replaces the check of the chain. It is compared by its end, since
+		// the option may begin with "sha256:".
 		switch fingerprint := fmt.Sprintf("%x", sha256.Sum256(leaf.Raw)); {
 		case pinned != "" && !strings.HasSuffix(pinned, fingerprint):
 			err = fmt.Errorf("the certificate has another fingerprint: %s", fingerprint)
