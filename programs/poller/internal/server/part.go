@@ -110,6 +110,8 @@ func (rep *Reporter) Report(r *kind.Reading, s State) {
 		countByKind[p.Kind]++
 	}
 
+	// Report the parts, including those that were pulled out and still count as faults. A part that
+	// was failing and is now of unknown health has not recovered.
 	removed := rep.trackRemovedParts(s)
 	for _, p := range slices.Concat(s.Parts, removed) {
 		p.addTo(r)
@@ -176,6 +178,7 @@ func (p Part) addTo(r *kind.Reading) {
 	case p.Kind == Array:
 		r.AddBool(series.ArrayDegraded, p.Health > OK, "array", p.Name)
 	default:
+		// The series is 0 for a healthy part, 1 for a warning and 2 for a failure.
 		r.Add(series.ComponentFailing, float64(p.Health-OK), "component", p.Name)
 	}
 

@@ -26,11 +26,13 @@ func (rep *Reporter) trackRemovedParts(s State) (removed []Part) {
 		_, present := rep.removable[name]
 		groupHealth := healthOfGroups(s.Parts, p.Kind)
 		switch {
+		// The part is still there, or there is no room to remember it.
 		case present, len(rep.removable) >= maxParts:
 		case s.Partial, s.Power == "off" && p.Health <= OK:
 			// The part may only be hidden: the poll is incomplete, or the server is off and lists
 			// fewer sensors.
 			rep.removable[name] = p
+		// The part is gone and counts as a fault. Any other part that is gone is forgotten.
 		case p.Health > OK && groupHealth != OK, p.Kind == Supply && groupHealth == Unknown:
 			p = Part{Kind: p.Kind, Name: name, Health: max(p.Health, Warning), Detail: "it has been removed"}
 			rep.removable[name] = p
