@@ -253,6 +253,7 @@ func (r *runner) sendWork(ctx context.Context, c programClient) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
+		// Check again under the lock, since a call may have begun just as the timer fired.
 		case <-idle:
 			r.updateState(func(s *runnerState) {
 				state = *s

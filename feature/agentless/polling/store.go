@@ -177,6 +177,7 @@ func (s *store) prepareEntry(e entry) *entry {
 		e.problem = fault.New(fault.Denied, "the source was last saved by %s, who may no longer sign it", e.Version.Author).Try("warren sources set %s, to sign it again", src.GetName())
 	case e.untrustedAuthor:
 		e.problem = fault.New(fault.Denied, "the source was last saved by %s, who is no longer an admin", e.Version.Author).Try("warren sources set %s, to sign it again", src.GetName())
+	// The kind is unknown here, or the source has fields that this version does not know.
 	case kind == nil, len(src.ProtoReflect().GetUnknown())+len(src.GetSecret().ProtoReflect().GetUnknown()) > 0:
 		e.problem = fault.New(fault.Unavailable, "the source needs a newer version of warren").Try("again after upgrading the poller")
 	default:
@@ -185,6 +186,8 @@ func (s *store) prepareEntry(e entry) *entry {
 			break
 		}
 
+		// Try the copy that the source's author has sealed to this machine, and then the copy from
+		// another poller.
 		for _, sealed := range [][]byte{src.GetSecret().GetSealed()[s.nodeKey.ID().String()], e.passedSecret} {
 			if secret, err := source.Unseal(src, s.nodeKey, sealed); err == nil {
 				e.secret = secret
@@ -255,9 +258,13 @@ func (s *store) addRevision(opened signed.Source, log *trust.Log, now time.Time)
 
 	old := s.entryOrEmpty(key)
 	switch {
+	// The revision is older than the floor allows, so ignore it.
 	case positionOf(v.DocumentHeader) < old.floor:
+	// The author is an admin, or a manager who may change both this revision and any trusted
+	// revision that it replaces.
 	case maySignSources(v.Signer(), log, now), s.managerMayChange(v, v.Signer(), log) && (old.Version == nil || old.untrustedAuthor || s.managerMayChange(old.Version, v.Signer(), log)):
 		s.putEntry(key, s.prepareEntry(entry{Source: opened, floor: positionOf(v.DocumentHeader) + 1, passedSecret: old.passedSecret}))
+	// The author is not trusted. Keep the source in memory only, so that it is reported as unknown.
 	case opened.Source != nil && (old.Version == nil || old.untrustedAuthor):
 		s.entries[key] = s.prepareEntry(entry{Source: opened, floor: old.floor, restoreTime: s.restoreTime, untrustedAuthor: true})
 		s.changeCount++
@@ -287,6 +294,8 @@ func (s *store) applyEnded(from identity.NodeID, header *warrenv1.Statement, log
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch old := s.entries[key]; {
+	// Ignore a header for a document that the store does not have, or a header that is no newer
+	// than what the store knows.
 	case old == nil, floor < old.floor, positionOf(&h) <= old.position():
 	case maySignSources(signers[0], log, now), s.managerMayChange(old.Version, signers[0], log):
 		s.putEntry(key, &entry{floor: floor, passedSecret: old.passedSecret})
