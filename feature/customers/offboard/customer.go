@@ -58,6 +58,7 @@ func (s service) findCustomer(ctx context.Context, name string) (*customer, erro
 
 	profile := &customerv1.Profile{Name: code}
 	stored, err := a.documents.Get(ctx, document.Customer, code)
+	// Without a profile the customer exists only if the lookup above has found them.
 	switch {
 	case err == nil:
 		if err := proto.Unmarshal(stored.GetBody(), profile); err != nil {
@@ -110,6 +111,8 @@ func (c *customer) loadSites(log *trust.Log) {
 		if d.Revoked || c.matchesLabel(d.Customer) {
 			continue
 		}
+		// ShortSite removes the customer's code from a site's name. The selector "site:" matches
+		// that short name too.
 		if short := identity.ShortSite(d.Site, d.Customer); short != d.Site {
 			c.othersSiteLabels[trust.SiteLabel(short)] = true
 		}

@@ -86,6 +86,8 @@ func (e *export) addInventories(ctx context.Context) error {
 		return err
 	}
 
+	// NoInventory and NoAgentless are sentences that say why inventories or devices without an
+	// agent are missing. Both are empty if nothing is.
 	missingReason := found.GetNoInventory() + found.GetNoAgentless()
 	var records []*fleetv1.DeviceRecord
 	for _, hit := range found.GetHits() {
@@ -260,6 +262,7 @@ func (e *export) addAudit(ctx context.Context) error {
 		if namesCustomer {
 			record.Target = nil
 		}
+		// Such a note keeps its details, unless it is about a job.
 		if namesCustomer && values["verb"] != job.Verb {
 			continue
 		}

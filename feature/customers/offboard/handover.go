@@ -120,6 +120,7 @@ func (h *handOver) planPolicy() {
 	switch {
 	case err != nil:
 		h.plan.addItem(it, func(context.Context) error { return err })
+	// The policy names the technician, and the name is still theirs.
 	case !bytes.Equal(text, now.PolicyText) && h.stillHasName():
 		h.plan.addItem(it, func(ctx context.Context) error {
 			return errors.Join(h.replacePolicy(ctx, now, text), settleRevocation(ctx))

@@ -50,6 +50,7 @@ func jobItem(j *jobv1.Job) *item {
 // cancelJob cancels a job. A job that has ended meanwhile is no error.
 func (a *admin) cancelJob(ctx context.Context, j *jobv1.Job) error {
 	_, err := a.needs.Jobs.Cancel(ctx, &jobv1.JobRequest{Job: j.GetId()})
+	// Cancel reports a job that has already ended as a conflict without a Reason.
 	if fault.KindOf(err) == fault.Conflict && fault.Of(err).Reason == "" {
 		return nil
 	}

@@ -80,6 +80,8 @@ func (c *customer) policyNames(log *trust.Log) (names []string) {
 		}
 	}
 
+	// Another customer's machine keeps its name in the policy unless it is revoked. So does a
+	// machine of this customer that is spared.
 	for d := range log.Devices() {
 		switch owned := c.deviceIDs[d.ID.String()]; {
 		case owned:

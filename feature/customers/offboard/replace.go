@@ -39,6 +39,7 @@ func (s service) Replace(ctx context.Context, req *customerv1.ReplaceRequest) (*
 	if err := r.findSuccessor(ctx, req); err != nil {
 		return nil, err
 	}
+	// A claim that names a person comes from a technician, who replaces another technician.
 	if r.claim.GetPerson() != "" {
 		return r.replacePerson(ctx, req)
 	}
@@ -105,6 +106,8 @@ func (r *replacement) findSuccessor(ctx context.Context, req *customerv1.Replace
 		return fault.New(fault.Conflict, "the request of %.70q has changed since it was shown", nameOrID).Try("warren pending")
 	}
 
+	// A machine that waits for approval is not in the trust log yet, so describe it from its claim.
+	// An unconfirmed machine is in the log already.
 	if c := r.claim; c != nil && !c.GetUnconfirmed() {
 		id, err := identity.ParseNodeID(c.GetId())
 		r.successor = trust.Device{
@@ -122,6 +125,8 @@ func (r *replacement) findSuccessor(ctx context.Context, req *customerv1.Replace
 	if !found {
 		r.successor, found = r.trustLog().FormerlyNamed(nameOrID)
 	}
+	// An unconfirmed machine counts only if its claim was found above, since that claim has to be
+	// approved.
 	if !found || r.successor.Gone() || r.successor.Unconfirmed && r.claim == nil {
 		return fault.New(fault.NotFound, "no machine is waiting or has joined under the name or ID %.70q", nameOrID).Try("warren pending")
 	}
@@ -138,6 +143,7 @@ func (r *replacement) findOldMachine(nameOrID string) (err error) {
 
 	r.old, err = directory.Find(log.Unfiltered(), nameOrID)
 	found := err == nil && r.old.ID != r.successor.ID
+	// Among the machines that last had this name, prefer a later one to a revoked one.
 	for id := range names {
 		if id == r.successor.ID || lastName(id) != nameOrID {
 			continue
@@ -180,6 +186,7 @@ func (r *replacement) checkReplaceable() error {
 			cmp.Or(old.Customer, "no customer"), cmp.Or(successor.Customer, "no customer")).Try("an invite with the customer of %s", old.Name)
 	case old.IsGateway() != successor.IsGateway(), old.IsGateway() && trust.SiteLabel(old.Site) != trust.SiteLabel(successor.Site):
 		return fault.New(fault.Invalid, "a gateway replaces only a gateway of its own site, and a device only a device").Try("an invite with the role and site of %s", old.Name)
+	// Sequence is the position in the trust log at which a machine joined.
 	case successor.Sequence < old.Sequence:
 		return fault.New(fault.Invalid, "%s has joined before %s, so it cannot replace it", successor.Name, old.Name).Try("warren approve NEW --replaces OLD")
 	case isNameTaken && !holder.Revoked && holder.ID != old.ID && holder.ID != successor.ID:

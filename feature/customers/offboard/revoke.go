@@ -59,6 +59,8 @@ func (s service) Revoke(ctx context.Context, req *customerv1.RevokeGroupRequest)
 		return response, nil
 	}
 
+	// The outcome is "entered" if the controllers have the revocations, and "spreading" if some
+	// travel only by gossip so far.
 	recorded, err := a.revokeAll(ctx, targets, req.GetReason())
 	response.Outcome = "spreading"
 	if recorded {
