@@ -83,6 +83,7 @@ func (c *customers) replaceProfile(ctx context.Context, code string, profile *cu
 			proto.Merge(p, profile)
 		}
 		p.Name = cmp.Or(p.GetName(), profile.GetName())
+		// A request cannot set the times of offboarding and erasure.
 		p.Offboarding = 0
 		p.Offboarded = 0
 		p.Erased = before.GetErased()
@@ -174,6 +175,8 @@ func (c *customers) planAddition(ctx context.Context, code string, profile *cust
 	}
 
 	a := &addition{
+		// First is true if the policy declares no customer yet, and so has no boundaries between
+		// customers.
 		preview:  &customerv1.AddCustomerResponse{Code: code, First: !now.Policy.HasBoundaries()},
 		profiles: map[string]*customerv1.Profile{code: profile},
 	}

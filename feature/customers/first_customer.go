@@ -135,6 +135,8 @@ func (a *addition) planLabels(devices []trust.Device, sources []*agentlessv1.Sou
 		carried := labels[label]
 		a.preview.Labels = append(a.preview.Labels, carried)
 		codes = append(codes, carried.GetCode())
+		// A label needs a profile only if it differs from its code, and then becomes the customer's
+		// name.
 		if a.profiles[carried.GetCode()] == nil && label != carried.GetCode() {
 			a.profiles[carried.GetCode()] = &customerv1.Profile{Name: label}
 		}
@@ -190,6 +192,7 @@ func (a *addition) planSources(log *trust.Log, sources []*agentlessv1.Source) er
 	for _, source := range sources {
 		code := a.codeOf(source.GetCustomer())
 		for _, d := range records.Pollers(source, log) {
+			// A poller without a customer is the provider's own, and may poll any source.
 			if d.Customer == "" {
 				continue
 			}
