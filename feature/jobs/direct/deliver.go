@@ -47,6 +47,8 @@ type delivery struct {
 // runOnMachine runs the job on one machine, and always records a final result for it.
 func (j *Job) runOnMachine(nodeCtx context.Context, m *machine) {
 	terms := j.Manifest.GetTerms()
+	// Allow for the longest duration of every attempt, the pauses between attempts, and one wait
+	// for a reconnection.
 	maxDuration := time.Duration(terms.GetRetries()+1)*(j.req.Signed.Longest(job.UndoAfter(j.Work))+time.Duration(terms.GetRetrySeconds())*time.Second) + maxReconnectWait
 	ctx, stop := context.WithTimeoutCause(nodeCtx, maxDuration, errors.New("the machine has sent no result, although the timeout is long over"))
 	defer stop()
@@ -84,8 +86,10 @@ func (d *delivery) awaitResult(ctx context.Context) *jobv1.Result {
 			// This error counts as unavailable, but the machine has run nothing, so do not retry.
 			return newResult(jobv1.State_STATE_FAILED,
 				fault.New(fault.Unavailable, "it does not serve the call for this job").Try("upgrade warren on %s", d.machine.Name))
+		// The job was never sent, so it is certain that nothing has run.
 		case d.firstSent.IsZero():
 			return unreachedResult(d.machine, err)
+		// The error is not a lost connection, so a retry would not mend it.
 		case !client.Interrupted(err):
 			return d.refusedResult(err)
 		// The connection has just been lost.
@@ -139,6 +143,7 @@ func (t Target) OfflineResult() *jobv1.Result {
 // refusedResult returns the result for an error that a retry would not mend.
 func (d *delivery) refusedResult(err error) *jobv1.Result {
 	switch {
+	// The machine has answered before, so the run may have started.
 	case !d.lastAnswer.IsZero():
 		return d.unknownResult(err)
 	case fault.KindOf(err) == fault.Denied:
@@ -233,6 +238,7 @@ func (d *delivery) followRun(ctx context.Context, runner jobv1connect.RunnerServ
 		}
 		d.recordOutput(ctx, updates.Msg())
 		switch r := updates.Msg().GetResult(); {
+		// The update has only output.
 		case r == nil:
 		case job.Over(r.GetState()):
 			return r, nil

@@ -70,6 +70,7 @@ func (ls *Links) Take(node identity.NodeID) *Link {
 	defer ls.mu.Unlock()
 	l := ls.idle[node]
 	delete(ls.idle, node)
+	// If the timer cannot be stopped, it has fired and is closing the link.
 	if l == nil || !l.expiry.Stop() || l.conn.closed.Load() {
 		return nil
 	}
