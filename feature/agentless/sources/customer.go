@@ -21,6 +21,7 @@ import (
 func (s *Sources) assignCustomerAndPollers(ctx context.Context, draft, previous *agentlessv1.Source, pollerNames []string) (err error) {
 	current := s.view.Now()
 	log := s.view.Shown(s.caller.Self)
+	// HasBoundaries is true once the policy declares a customer.
 	if !current.Policy.HasBoundaries() {
 		return assignPollers(draft, pollerNames, previous == nil, log)
 	}
@@ -29,6 +30,7 @@ func (s *Sources) assignCustomerAndPollers(ctx context.Context, draft, previous 
 		// The source moves to another customer, and so to that customer's site of the same name.
 		draft.Site = identity.ShortSite(draft.GetSite(), previous.GetCustomer())
 	}
+	// Place resolves the names that the user gave to a site and a customer code.
 	if draft.Site, draft.Customer, err = s.records.Place(ctx, draft.GetSite(), draft.GetCustomer()); err != nil {
 		return err
 	}
@@ -58,6 +60,8 @@ func (s *Sources) assignCustomerAndPollers(ctx context.Context, draft, previous 
 func (s *Sources) withUniqueName(ctx context.Context, req *agentlessv1.SaveRequest) (*agentlessv1.SaveRequest, error) {
 	current := s.view.Now()
 	requested := req.GetSource()
+	// Only a new source in a mesh with customers is renamed. An invalid name is left for checkName
+	// to refuse.
 	if !current.Policy.HasBoundaries() || req.GetRevision() != 0 || !identity.ValidName(requested.GetName()) {
 		return req, nil
 	}

@@ -84,6 +84,7 @@ func (s *Sources) writeSource(ctx context.Context, draft *agentlessv1.Source, if
 func checkName(req *agentlessv1.SaveRequest, log *trust.Log) error {
 	name := req.GetSource().GetName()
 	switch usedBy := records.Names(log)[name]; {
+	// In a selector, "true" and "false" are search expressions, so they cannot be names.
 	case !identity.ValidName(name) || name == "true" || name == "false":
 		return fault.New(fault.Invalid, "a source cannot be called %.70q", name).Try("1 to %d of a-z, 0-9 and -, such as core-switch", identity.MaxName)
 	case usedBy != "" && req.GetRevision() == 0:
@@ -100,6 +101,8 @@ func (s *Sources) buildSource(ctx context.Context, req *agentlessv1.SaveRequest)
 		return nil, err
 	}
 
+	// A request with a revision changes a stored source. If that source is gone, CheckRevision
+	// reports the conflict.
 	var previous *agentlessv1.Source
 	if req.GetRevision() != 0 {
 		old, err := s.getByName(ctx, req.GetSource().GetName())
