@@ -24,6 +24,7 @@ import (
 func (svc service) Adopt(ctx context.Context, req *agentlessv1.AdoptRequest) (*agentlessv1.AdoptResponse, error) {
 	isSingleAddress := len(req.GetAddresses()) == 1
 	switch {
+	// The request has both --all and addresses, or neither.
 	case req.GetAll() == (len(req.GetAddresses()) > 0):
 		return nil, fault.New(fault.Invalid, "either addresses or --all are needed").Try("warren discover adopt 10.1.0.2")
 	case !isSingleAddress && (req.GetName() != "" || len(req.GetOptions()) > 0):
@@ -72,7 +73,7 @@ func (svc service) Adopt(ctx context.Context, req *agentlessv1.AdoptRequest) (*a
 
 // hostsToAdopt returns the hosts that a request selects. It first sweeps (scans) the subnets or
 // addresses that have not been swept yet, or not with the SNMP community in the request.
-func (s *survey) hostsToAdopt(ctx context.Context, req *agentlessv1.AdoptRequest) (out []foundHost, err error) {
+func (s *survey) hostsToAdopt(ctx context.Context, req *agentlessv1.AdoptRequest) (selected []foundHost, err error) {
 	// The request's secret is an SNMP community, unless it comes with a user name or another kind.
 	var community []byte
 	if req.GetOptions()["username"] == "" && cmp.Or(req.GetKind(), "snmp") == "snmp" {
@@ -85,6 +86,8 @@ func (s *survey) hostsToAdopt(ctx context.Context, req *agentlessv1.AdoptRequest
 		}
 	}
 
+	// With --all and no community, the last saved sweep will do. A subnet that still has no sweep
+	// is swept now.
 	s.forEachSweepable(func(lan *subnet) {
 		if req.GetAll() && len(community) == 0 {
 			s.fetchLastSweep(ctx, lan)
@@ -98,6 +101,7 @@ func (s *survey) hostsToAdopt(ctx context.Context, req *agentlessv1.AdoptRequest
 	}
 
 	all, err := s.foundHosts(ctx)
+	// With --all, leave out the hosts that are members or are polled already.
 	if err != nil || req.GetAll() {
 		return slices.DeleteFunc(all, func(h foundHost) bool { return h.GetMember() != "" || len(h.GetSources()) > 0 }), err
 	}
@@ -107,11 +111,11 @@ func (s *survey) hostsToAdopt(ctx context.Context, req *agentlessv1.AdoptRequest
 		if i < 0 {
 			return nil, fault.New(fault.NotFound, "nothing answers at %s", a).Try("warren discover, or warren sources add for a device that is off")
 		}
-		if !slices.Contains(out, all[i]) {
-			out = append(out, all[i])
+		if !slices.Contains(selected, all[i]) {
+			selected = append(selected, all[i])
 		}
 	}
-	return out, nil
+	return selected, nil
 }
 
 // subnetsForAddresses returns the subnets that contain the given addresses. If a subnet's last
@@ -219,6 +223,8 @@ func guessTarget(kind *agentlessv1.Kind, h *agentlessv1.Host) string {
 		if err != nil {
 			return ""
 		}
+		// Use the scheme and port of the kind's example if it has a port. Otherwise use plain HTTP
+		// only if port 80 is open and no secret would be sent.
 		if port := u.Port(); port != "" {
 			u.Host = net.JoinHostPort(h.GetAddress(), port)
 			return u.String()

@@ -40,7 +40,7 @@ func (s *survey) foundHosts(ctx context.Context) (out []foundHost, _ error) {
 
 	allocator := nameAllocator{isTaken: isTaken, allocated: map[string]bool{}}
 	type siteAddress struct{ site, address string }
-	listed := map[siteAddress]bool{}
+	alreadyListed := map[siteAddress]bool{}
 	for _, lan := range s.subnets {
 		pollers := records.Pollers(lan.source, s.log)
 		sourcesByAddress := s.sourcesByAddress(lan, pollers)
@@ -49,10 +49,10 @@ func (s *survey) foundHosts(ctx context.Context) (out []foundHost, _ error) {
 			key := siteAddress{trust.SiteLabel(lan.source.GetSite()), h.GetAddress()}
 			address, _ := netip.ParseAddr(h.GetAddress())
 			inLastSweep := kept.GetLastSeen() == lan.lastSweep.GetTime()
-			if !inLastSweep || !lan.prefix.Contains(address) || listed[key] {
+			if !inLastSweep || !lan.prefix.Contains(address) || alreadyListed[key] {
 				continue
 			}
-			listed[key] = true
+			alreadyListed[key] = true
 
 			discovered := &agentlessv1.DiscoveredHost{Host: h, Site: lan.source.GetSite(), FirstSeen: kept.GetFirstSeen(), LastSeen: kept.GetLastSeen()}
 			discovered.Name = allocator.allocateForHost(h)

@@ -95,6 +95,7 @@ func addressesOf(h *agentlessv1.Host) []string {
 // nothing leaves the remembered hosts as they are.
 func mergeSweep(before *agentlessv1.KeptSweep, poll *agentlessv1.Poll, usedCommunity bool, now time.Time) (after *agentlessv1.KeptSweep, newHosts []*agentlessv1.Host) {
 	after = &agentlessv1.KeptSweep{
+		// Time always grows, because a host belongs to the last sweep if its LastSeen equals Time.
 		Time: max(now.UnixMilli(), before.GetTime()+1), Problem: poll.GetReason(), Secret: usedCommunity,
 		Complete: before.GetComplete() || poll.GetState() == agentlessv1.PollState_POLL_STATE_ONLINE,
 	}
@@ -118,6 +119,8 @@ func mergeSweep(before *agentlessv1.KeptSweep, poll *agentlessv1.Poll, usedCommu
 	foundAgain := map[*agentlessv1.KeptHost]bool{}
 	for _, h := range poll.GetHosts() {
 		earlier := byAddress[h.GetAddress()]
+		// The remembered host at this IP address has another MAC address, or there is none. Prefer
+		// the remembered host with this MAC address.
 		if other := earlier.GetHost(); h.GetMac() != "" && other.GetMac() != h.GetMac() {
 			if other.GetMac() != "" && len(other.GetAddresses()) == 0 {
 				earlier = nil // the address has gone to another device
@@ -126,6 +129,7 @@ func mergeSweep(before *agentlessv1.KeptSweep, poll *agentlessv1.Poll, usedCommu
 		}
 
 		foundAgain[earlier] = true
+		// A host counts as new only after the first complete sweep.
 		if earlier == nil && before.GetComplete() {
 			newHosts = append(newHosts, h)
 		}
