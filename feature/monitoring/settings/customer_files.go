@@ -183,6 +183,8 @@ func (e *Editor) Signed(ctx context.Context, technician string) (items []host.It
 	files, err := e.List(ctx, document.CustomerReceivers)
 	for _, v := range files {
 		file, err := receivers.Parse(v.GetBody())
+		// Skip an unreadable file, and the file of a customer that the technician has never
+		// managed.
 		if err != nil || len(log.MandatesEver(t.Key, v.GetName())) == 0 {
 			continue
 		}

@@ -35,6 +35,7 @@ const (
 // Receivers returns the receivers file in force. The result's ExposedTo also lists the former
 // controllers that can open any of the file's secrets.
 func (e *Editor) Receivers(ctx context.Context) (*fleetv1.DocumentVersion, error) {
+	// A technician with mandates is a manager, and gets only the files of their customers.
 	if who, _ := e.Caller.Who(ctx); len(who.Mandates) > 0 {
 		return e.managedReceivers(ctx, who)
 	}
@@ -43,6 +44,7 @@ func (e *Editor) Receivers(ctx context.Context) (*fleetv1.DocumentVersion, error
 	if err != nil {
 		return nil, err
 	}
+	// Names lists the secrets that the file refers to. If there are none, no secret can be exposed.
 	if file, err := receivers.Parse(v.GetBody()); err != nil || !slices.ContainsFunc(file.Names(), func(name string) bool { return name != "" }) {
 		return v, nil
 	}
@@ -218,6 +220,7 @@ func (e *Editor) PutReceivers(ctx context.Context, text []byte, ifRevision *uint
 		return nil, fault.New(fault.Invalid, "with its placeholders the file is larger than %d KiB", receivers.MaxFile>>10).Try("a shorter file")
 	}
 
+	// The file is unchanged. With ComparesBody, the writer signs no new revision for an equal text.
 	if out.GetText() == old.text && e.areSecretsIntact(ctx, file.Names()) {
 		out.Unchanged = true
 		w.IfRevision = &revision
