@@ -38,6 +38,7 @@ type batchRejecter struct {
 
 func (r *batchRejecter) Read(buffer []byte) (int, error) {
 	n, err := r.Reader.Read(buffer)
+	// A read may begin in the middle of a message, where a "[" does not start a batch.
 	for line := range bytes.Lines(buffer[:n]) {
 		if batchErr := calls.CheckNoBatch(line); batchErr != nil && !r.inMessage {
 			return 0, batchErr

@@ -62,6 +62,8 @@ func shortenAnswer(fullAnswer []byte, listPath string, offset uint32, more bool)
 			return "", fmt.Errorf("the answer cannot be cut to %d KiB", maxAnswerSize>>10)
 		}
 		largest.halve()
+		// The rows that are cut from the paged list can be fetched with the cursor. Any other cut
+		// is only reported.
 		if largest.path == listPath {
 			more = true
 		} else {
