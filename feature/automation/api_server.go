@@ -105,6 +105,7 @@ func (s *apiServer) serveRequest(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	// From here on, a path that is not a published call is /mcp.
 	if !isPublished {
 		if err := calls.CheckNoBatch(body); err != nil {
 			return err
