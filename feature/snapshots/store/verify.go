@@ -54,6 +54,7 @@ func (repo repository) runVerification(ctx context.Context, wait bool) (results 
 	switch {
 	case workCtx.Err() != nil:
 		return nil, context.Cause(workCtx)
+	// Without a run in the ledger, there is no plan under which to record the failure.
 	case err != nil && len(ledger.GetRuns()) == 0:
 		repo.saveUnrecordedFailure(failedVerification(err))
 		return nil, err
@@ -80,6 +81,8 @@ func (repo repository) recordVerifications(ctx context.Context, results map[stri
 	recorded := maps.Clone(results)
 	for plan, result := range results {
 		result.Tried = time.Now().UnixMilli()
+		// A result without a time in Passed is a failure. It keeps what earlier verifications have
+		// shown.
 		if result.GetPassed() == 0 {
 			recorded[plan] = mergeFailure(previous[plan], result)
 		}
@@ -91,6 +94,8 @@ func (repo repository) recordVerifications(ctx context.Context, results map[stri
 		return recorded
 	}
 
+	// The ledger could not be written. Save one failure on this machine instead, preferring damage
+	// or a failure to read over the write error.
 	worst := failedVerification(err)
 	for _, result := range results {
 		if member.IsUnreadable(result) && !worst.GetDamaged() {
@@ -186,6 +191,8 @@ func (repo repository) checkAndPrune(ctx context.Context, r restic.Repository, l
 	var toRemove []*snapshotv1.Run
 	for planName, runs := range runsByPlan(ledger) {
 		plan, planExists := m.Documents().Plan(planName)
+		// Drop the runs of a removed plan from the ledger once a person has deleted their
+		// snapshots.
 		if !planExists && repo.allSnapshotsDeleted(ctx, runs) {
 			toRemove = append(toRemove, runs...)
 			continue
@@ -198,6 +205,8 @@ func (repo repository) checkAndPrune(ctx context.Context, r restic.Repository, l
 		}
 		toRemove = append(toRemove, expired...)
 
+		// Check that the remaining runs have their snapshots, and that the samples of the last run
+		// restore.
 		last := runs[len(runs)-1]
 		kept := slices.DeleteFunc(runs, func(run *snapshotv1.Run) bool { return slices.Contains(expired, run) })
 		err := repo.checkSnapshotsExist(ctx, kept)
@@ -222,6 +231,8 @@ func (repo repository) checkAndPrune(ctx context.Context, r restic.Repository, l
 	if !mayPrune {
 		return results, nil
 	}
+	// A failure to tidy up is noted in the results, but does not undo a verification that has
+	// passed.
 	removeErr := repo.removeRuns(ctx, r, toRemove)
 	if err := cmp.Or(removeErr, repo.adoptSnapshots(ctx, r, ledger)); err != nil {
 		for _, result := range results {
