@@ -40,6 +40,8 @@ func chooseRows(all []*snapshotv1.Row, device string, paths []string, at int64) 
 	prefer(func(row *snapshotv1.Row) bool { return !row.GetRetired() })
 	slices.SortStableFunc(rows, func(a, b *snapshotv1.Row) int { return cmp.Compare(b.GetLastBackup(), a.GetLastBackup()) })
 
+	// The remaining rows must belong to one machine. Each must save the same paths as the newest
+	// row, or else all the wanted paths.
 	newest := rows[0]
 	for _, row := range rows {
 		switch {
@@ -131,6 +133,7 @@ func (c *candidate) describeFlaw() string {
 		return "it could not be read lately"
 	case c.backup.GetPartial() && !c.backup.GetHasWantedFiles():
 		return "it is partial"
+	// Only the row of a removed plan has no paths.
 	case len(c.GetPaths()) == 0 && !c.backup.GetHasWantedFiles():
 		return "that plan was removed, and may have saved other files"
 	}

@@ -28,15 +28,16 @@ func (s Service) Delete(ctx context.Context, req *snapshotv1.DeleteRequest) (*sn
 		return nil, err
 	}
 
-	out := &snapshotv1.DeleteResponse{Repositories: repositoriesOf(machine, list.GetRows())}
-	if len(out.GetRepositories()) == 0 {
+	response := &snapshotv1.DeleteResponse{Repositories: repositoriesOf(machine, list.GetRows())}
+	if len(response.GetRepositories()) == 0 {
 		return nil, fault.New(fault.NotFound, "no store has reported backups of %s", machine.Name).Try("warren snapshots --all, and warren snapshots stores")
 	}
 
 	var failure error
-	for _, row := range out.GetRepositories() {
+	for _, row := range response.GetRepositories() {
+		// Tell the caller if a successor machine has inherited these backups.
 		if heir, err := identity.ParseNodeID(row.GetHeir()); err == nil {
-			out.Heir = s.Host.Devices.NameOf(heir)
+			response.Heir = s.Host.Devices.NameOf(heir)
 		}
 		if req.GetDryRun() {
 			continue
@@ -46,7 +47,7 @@ func (s Service) Delete(ctx context.Context, req *snapshotv1.DeleteRequest) (*sn
 			failure = fault.New(fault.KindOf(err), "store %q has not deleted the backups: %w", row.GetStore(), err).Try("%s", hint)
 		}
 	}
-	return out, failure
+	return response, failure
 }
 
 // findRemovedMachine finds a machine that has left the mesh, by its name or the beginning of its

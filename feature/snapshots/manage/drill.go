@@ -49,6 +49,7 @@ func (s Service) Drill(ctx context.Context, req *snapshotv1.DrillRequest) (*snap
 		return nil, err
 	}
 
+	// Decrypt the backup, and check that it is of this mesh.
 	ageIdentity, err := recovery.Identity(key)
 	if err != nil {
 		return nil, err
@@ -67,6 +68,7 @@ func (s Service) Drill(ctx context.Context, req *snapshotv1.DrillRequest) (*snap
 		return nil, fault.New(fault.Conflict, "%s is a backup of another mesh", location).Try("find out who has put it there")
 	}
 
+	// Record the drill, with the number of machines and technicians in the backup.
 	record := &snapshotv1.DrillRecord{
 		Time: time.Now().UnixMilli(), Technician: admin.Name, Store: newest.GetStore(), Controller: opened.Name, Made: opened.Made.UnixMilli(),
 		Milliseconds: time.Since(began).Milliseconds(), NeedsRecoveryKey: !recovery.AdminOutlivesControllers(s.Host.Machine.Trust()),

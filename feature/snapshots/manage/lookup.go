@@ -137,6 +137,7 @@ func (l *lookup) tryCandidates(try func(*snapshotv1.Row) error) (*candidate, err
 // candidate whose store has failed.
 func (l *lookup) checkFallbackAge(fallback *candidate) error {
 	for _, c := range l.candidates {
+		// newest is the latest time that this candidate's wanted backup could have.
 		newest := min(c.GetLastBackup(), cmp.Or(l.at, c.GetLastBackup()))
 		if c.err != nil && fault.KindOf(c.err) != fault.NotFound && newest-fallback.backup.GetTime() > maxFallbackAge.Milliseconds() {
 			return fault.Of(c.err).Try("again later, or --plan %s for the much older backup of %s", fallback.GetPlan(), formatTime(fallback.backup.GetTime()))

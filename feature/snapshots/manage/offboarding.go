@@ -89,6 +89,7 @@ func (s Service) customerDocuments(customer host.Customer, stores, plans []*flee
 
 	for _, version := range stores {
 		switch {
+		// A store on anybody else's machine does not concern this customer.
 		case !onCustomerMachine[version.GetName()]:
 		case neededStores[version.GetName()]:
 			items = append(items, itemToKeep(version, "used"))

@@ -26,6 +26,7 @@ import (
 // replacementItems lists the documents that are affected when successor replaces the machine old:
 // the stores that have its backups or run on it, and the plans that name it.
 func (s Service) replacementItems(ctx context.Context, old trust.Device, successor identity.NodeID) (items []host.Item, _ error) {
+	// Without a store there are no backups, so nothing is affected.
 	if stores, err := s.Host.Documents.List(ctx, document.BackupStore); err != nil || len(stores) == 0 {
 		return nil, err
 	}
@@ -84,6 +85,8 @@ func withHeir(store signed.Store, list *snapshotv1.ListResponse, old, heir ident
 		}
 	}
 
+	// Add an inheritance for the old machine. Then drop those of machines without a row, but only
+	// if the store works, since its rows may otherwise be missing.
 	next := proto.CloneOf(store.Store)
 	isFromOld := func(inheritance *snapshotv1.Inheritance) bool { return bytes.Equal(inheritance.GetOld(), old[:]) }
 	if !slices.ContainsFunc(next.GetInheritances(), isFromOld) {
@@ -93,6 +96,7 @@ func withHeir(store signed.Store, list *snapshotv1.ListResponse, old, heir ident
 		return hasReported && !hasRow[hex.EncodeToString(inheritance.GetOld())]
 	})
 
+	// Pass on the old machine's own backups, and those that it had inherited.
 	changed := false
 	for _, inheritance := range next.GetInheritances() {
 		goesToHeir := isFromOld(inheritance) || bytes.Equal(inheritance.GetHeir(), old[:])

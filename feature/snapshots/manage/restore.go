@@ -51,6 +51,7 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 		return err
 	}
 
+	// Find the first candidate whose store admits the restore.
 	var backup *snapshotv1.Backup
 	var permit *warrenv1.Statement
 	chosen, err := l.tryCandidates(func(row *snapshotv1.Row) (err error) {
@@ -66,6 +67,7 @@ func (s Service) Restore(ctx context.Context, req *snapshotv1.RestoreRequest, st
 		progress.Plan = chosen.GetPlan()
 		progress.Store = chosen.GetStore()
 		progress.Time = backup.GetTime()
+		// Only the final message has a state. It also carries the notes about this restore.
 		if progress.GetState() != "" {
 			progress.Reason = joinNotes(progress.GetReason(), l.explainChoice(chosen), partialBackupNote(backup), s.numericOwnersNote(req, chosen.Row, target))
 		}
@@ -88,6 +90,7 @@ func (l *lookup) draftRestorePermit(req *snapshotv1.RestoreRequest, row *snapsho
 	}
 	if !req.GetDryRun() {
 		draft.Target = target.ID.String()
+		// A target that knows only numeric owners needs no flag for them.
 		draft.NumericOwners = req.GetNumericOwners() && !l.usesNumericOwnersOnly(target)
 	}
 	return draft
@@ -96,6 +99,7 @@ func (l *lookup) draftRestorePermit(req *snapshotv1.RestoreRequest, row *snapsho
 // usesNumericOwnersOnly reports whether a machine has reported a version of warren that is too old
 // to restore file owners by name.
 func (s Service) usesNumericOwnersOnly(target trust.Device) bool {
+	// Unready returns the names of the machines whose version is older than the given format.
 	older, _ := s.Host.Machine.View.Unready(command.OwnersByNameSince, s.Host.Machine.ID)
 	return slices.Contains(older, target.Name)
 }
@@ -123,6 +127,7 @@ func (l *lookup) previewOwners(ctx context.Context, req *snapshotv1.RestoreReque
 		return notCompared(err)
 	}
 
+	// The target needs a permit that names it, which the dry run's permit does not.
 	targetDraft := &snapshotv1.Permit{Work: snapshotv1.Work_WORK_RESTORE, Target: target.ID.String()}
 	if permit, err = signed.SignPermit(targetDraft, l.Host.Machine.Mesh, l.key, time.Now()); err != nil {
 		return notCompared(err)
@@ -191,6 +196,7 @@ func (l *lookup) suggestOtherPlan(err error, used *candidate) error {
 		return nil
 	}
 	failure := fault.Of(err)
+	// The store is to blame only if it is unavailable, or if the hint points to damaged backups.
 	if failure.Kind != fault.Unavailable && !strings.Contains(failure.Hint, member.DamageHint) {
 		return err
 	}

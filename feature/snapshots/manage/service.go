@@ -111,6 +111,7 @@ func (s Service) allRows(ctx context.Context) (*snapshotv1.ListResponse, error) 
 
 	_, adminErr := s.Host.Caller.WhoAdmin(ctx)
 	hasFallback := adminErr == nil && len(s.Documents().Stores) > 0
+	// Ask a controller, unless none is reachable and this machine can do without one.
 	if !hasFallback || s.Host.Controllers.Reachable() {
 		callCtx, cancel := context.WithTimeout(ctx, 2*answerTimeout)
 		defer cancel()
