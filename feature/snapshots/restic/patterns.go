@@ -26,6 +26,7 @@ func IsExcluded(path string, patterns []string) (excluded bool) {
 	for _, pattern := range patterns {
 		pattern, negated := strings.CutPrefix(pattern, "!")
 		pattern, anchored := strings.CutPrefix(filepath.ToSlash(filepath.Clean(pattern)), "/")
+		// A pattern that begins with a slash never matches a path on a Windows drive.
 		if anchored && filepath.VolumeName(path) != "" {
 			continue
 		}

@@ -78,8 +78,11 @@ func (r *RestoreResult) addError(line errorLine, dir string) {
 		if strings.HasPrefix(message, "lchown ") {
 			r.ChownFailed[path] = true
 		}
+	// An error that names the target folder comes from the local disk.
 	case strings.Contains(message, dir):
 		r.Failed[path] = "it cannot be written: " + strings.Replace(reason, " "+line.Item+":", ":", 1)
+	// The store answers with status 403 when it has given up on a file that its disk or bucket
+	// cannot read.
 	case strings.Contains(message, "(403)"):
 		r.Failed[path] = "it cannot be read from the store's disk or bucket; warren snapshots says why"
 		r.ReadError = cmp.Or(r.ReadError, reason)
