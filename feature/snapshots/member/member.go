@@ -208,6 +208,8 @@ func (m *Member) Run(ctx context.Context) error {
 
 	backoff := retry.Backoff{First: 2 * time.Second, Max: time.Minute}
 	for ctx.Err() == nil {
+		// A member without documents does not sync on a timer. nextSync then stays nil, and only a
+		// wake-up ends the wait.
 		var nextSync <-chan time.Time
 		if len(m.current.Load().versions) > 0 {
 			allAnswered := m.syncAll(ctx, syncTimeout)
@@ -336,6 +338,7 @@ func (a *assignment) mayReplace(old *assignment, log *trust.Log) bool {
 	if bytes.Equal(signed.Digest(a.versions), signed.Digest(old.versions)) {
 		return false
 	}
+	// Restored grows when the controllers are restored from a backup.
 	if a.header.GetRestored() > old.header.GetRestored() {
 		return true
 	}
@@ -346,6 +349,7 @@ func (a *assignment) mayReplace(old *assignment, log *trust.Log) bool {
 		return false
 	}
 
+	// No document may be older than a version of it that this machine has already held.
 	for _, version := range a.versions {
 		if version.Seen < old.header.GetSeen()[version.Title()] {
 			return false
