@@ -98,6 +98,7 @@ func (p Permit) Authorise(current view.Now, device identity.NodeID, verb policy.
 		return nil
 	}
 
+	// Compile only the part of the policy that concerns this device.
 	members, _ := current.Policy.Around(device, current.Log, time.Now(), nil)
 	decision := policy.Compile(current.Policy, members).Verb(p.Author.Name, device, verb, user)
 	if decision.Allowed {
