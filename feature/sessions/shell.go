@@ -49,7 +49,8 @@ func (ss *Sessions) Shell(ctx context.Context, program host.Program) error {
 			b.sendOutput(shell.Stderr, &warrenv1.ShellOutput{Output: &warrenv1.ShellOutput_Stderr{Stderr: p}}, len(p))
 		},
 	}
-	// Announce means that the program wants to be told of changes in the terminal's state.
+	// Announce means that the program shows the terminal's state to the person. Without it, nobody
+	// can watch the terminal.
 	if open.GetAnnounce() {
 		out.State = func(state *warrenv1.TerminalState) {
 			// The error is ignored, as in sendOutput.

@@ -48,7 +48,8 @@ func (ss *Sessions) openStream(ctx context.Context, r client.SessionRequest) (*s
 	}
 
 	s := &stream{outgoing: sess, ctx: ctx, close: sync.OnceFunc(func() {
-		// A lost session is dropped, so that the device does not take its end for a clean one.
+		// Drop makes the device treat the session as lost too, so that it keeps any state that can
+		// be resumed.
 		if errors.Is(context.Cause(ctx), session.ErrLost) {
 			sess.Drop()
 		}

@@ -121,6 +121,8 @@ func (ss *Sessions) terminalsOnKnownDevices(ctx context.Context) *warrenv1.ListT
 			mu.Lock()
 			defer mu.Unlock()
 			out.Terminals = append(out.Terminals, held...)
+			// A device that does not answer is remembered for longer than one that refuses or has
+			// no terminals.
 			if err != nil && fault.KindOf(err) != fault.Denied {
 				out.Unreachable = append(out.Unreachable, d.Name)
 				ss.terminalHosts.removeIfOlder(id, silentDeviceExpiry)
@@ -238,6 +240,7 @@ func (ss *Sessions) endRemoteTerminal(ctx context.Context, sessionID, device str
 	defer cancel()
 	all, err := ss.listTerminals(ctx, &warrenv1.ListTerminalsRequest{Device: device})
 	switch t := findOwnTerminal(all, sessionID); {
+	// The device is known to hold the terminal, but could not be asked.
 	case err != nil && device != "":
 		return true, err
 	case t != nil:

@@ -55,12 +55,12 @@ func (s peerUsers) List(ctx context.Context, req *warrenv1.ListUsersRequest) (*w
 // listFor returns the OS users that the technician at node may use for the requested verb.
 func (s peerUsers) listFor(ctx context.Context, node identity.NodeID, req *warrenv1.ListUsersRequest) (*warrenv1.ListUsersResponse, error) {
 	plan := s.Plan()
-	out := &warrenv1.ListUsersResponse{}
+	response := &warrenv1.ListUsersResponse{}
 	i := slices.IndexFunc(plan.Technicians, func(t session.Technician) bool { return t.Node == node })
 	// For a verb that takes no user, a grant allows any user, so the list would reveal all
 	// accounts.
 	if i < 0 || !policy.Verb(req.GetVerb()).TakesUser() {
-		return out, nil
+		return response, nil
 	}
 
 	key := plan.Technicians[i].Key
@@ -71,6 +71,7 @@ func (s peerUsers) listFor(ctx context.Context, node identity.NodeID, req *warre
 		}
 	}
 
+	// List each candidate that the policy allows and that has an account here.
 	var found []account.Account
 	local := s.Names()
 	directoryFailed := false
@@ -84,7 +85,7 @@ func (s peerUsers) listFor(ctx context.Context, node identity.NodeID, req *warre
 			continue
 		}
 		if len(found) >= maxUsers && name != session.Root {
-			out.More = true
+			response.More = true
 			continue
 		}
 
@@ -98,15 +99,16 @@ func (s peerUsers) listFor(ctx context.Context, node identity.NodeID, req *warre
 		// On Windows an account has several names. List it only once.
 		if err == nil && !slices.ContainsFunc(found, func(b account.Account) bool { return a.SID != "" && a.SID == b.SID }) {
 			found = append(found, a)
-			out.Users = append(out.Users, name)
+			response.Users = append(response.Users, name)
 		}
 	}
-	return out, nil
+	return response, nil
 }
 
 // candidateUsers returns the valid names without duplicates. The preferred name comes first. Root
 // comes last, unless it is the preferred name.
 func candidateUsers(preferred string, names []string) []string {
+	// The wildcard session.Any is no user. Marking it as seen removes it from the result.
 	seen := map[string]bool{session.Any: true}
 	names = slices.DeleteFunc(names, func(name string) bool { return name == session.Root })
 	return slices.DeleteFunc(slices.Concat([]string{preferred}, names, []string{session.Root}), func(name string) bool {
@@ -143,6 +145,7 @@ func (ss *Sessions) DefaultUser(ctx context.Context, device, verb string) (strin
 	switch users := list.GetUsers(); {
 	case err != nil && fault.KindOf(err) == fault.Unavailable:
 		return "", err
+	// The device lists the caller's own name first, if it admits that user.
 	case len(users) > 0 && users[0] != ownName:
 		return "", fault.New(fault.Denied, "there is no user with your own name that you can work as on this device").
 			Try("%s", formatUsersHint(list)).Because("refused").Says(fault.ChooseUser)
@@ -219,6 +222,7 @@ func (ss *Sessions) withUsersHint(ctx context.Context, refusal error, to destina
 	}
 
 	hint := formatUsersHint(list)
+	// Keep the alternative that the original hint offers.
 	if _, rest, found := strings.Cut(f.Hint, ", or "); found {
 		hint += ", or " + rest
 	}
