@@ -100,6 +100,7 @@ func (e *entry) recordOutcome(ctx context.Context, err error) {
 		return
 	}
 	e.withLock(func() {
+		// While the forward has no session, e.err keeps the reason for that.
 		if e.tunnel != nil {
 			e.err = err
 		}
@@ -115,6 +116,7 @@ func (e *entry) addConnections(delta int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	switch e.connections += delta; {
+	// Only a forward to a web page has an idle timer.
 	case e.idleTimer == nil:
 	case e.connections == 0:
 		e.idleTimer.Reset(pageIdleTimeout)

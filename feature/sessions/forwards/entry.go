@@ -89,6 +89,7 @@ func (e *entry) run(ctx context.Context) error {
 		}
 
 		e.reportWaiting(err)
+		// A forward that has lasted for a while starts again with the shortest pause.
 		if time.Since(began) > time.Minute {
 			pause = minPause
 		}
@@ -111,6 +112,8 @@ func clampPause(pause time.Duration, kind string, err error) time.Duration {
 		return min(pause, maxLocalPause)
 	case fault.KindOf(err) == fault.Denied:
 		return max(pause, minDeniedPause)
+	// A forward that is not remote listens on this machine, so the refusal is typically a local
+	// port in use.
 	case kind != Remote:
 		return min(pause, maxLocalPause)
 	}

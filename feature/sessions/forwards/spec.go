@@ -80,6 +80,8 @@ func splitFields(text string) (out []string) {
 		if strings.HasPrefix(text, "[") {
 			var closed bool
 			field, rest, closed = strings.Cut(text[1:], "]")
+			// The bracket must be closed, must not be empty, and must be followed by a colon or by
+			// the end of the text.
 			if rest, more = strings.CutPrefix(rest, ":"); !closed || field == "" || !more && rest != "" {
 				return nil
 			}

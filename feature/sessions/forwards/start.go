@@ -27,6 +27,7 @@ func newWatcher() *watcher {
 // A forward that has an ID is being resumed, and its first attempt is not awaited. A kept forward
 // that has its port may go on waiting for an offline device.
 func (t *Table) startForward(ctx context.Context, uid int, f *warrenv1.Forward, lifetime string, w *watcher) (*entry, error) {
+	// Wait until the kept forwards from before the node's restart have been restored.
 	<-t.restored
 	r := recordOf(f, uid)
 	r.ID = cmp.Or(r.ID, session.NewID().String())
