@@ -81,6 +81,8 @@ func (in *inputBuffer) attachLink(ctx context.Context, l *Link, isFirstLink bool
 	defer in.mu.Unlock()
 	defer in.changed.Broadcast()
 
+	// Attached.Input is how many bytes of input the device has received. It must lie within the
+	// buffer.
 	deviceOffset := l.Attached.GetInput()
 	if isFirstLink {
 		in.startOffset = deviceOffset

@@ -74,6 +74,7 @@ func (s *Shell) Run(ctx context.Context) (int, error) {
 	for isFirstLink := true; err == nil; isFirstLink = false {
 		pause := time.After(minReconnectInterval)
 		var exit shell.Exit
+		// Reconnect only to a held terminal, and only if its link was interrupted.
 		if exit, err = s.runLink(ctx, l, isFirstLink); l.Attached == nil || ctx.Err() != nil || !client.Interrupted(err) {
 			return exit.Code, err
 		}
@@ -106,6 +107,7 @@ func (s *Shell) openLink(ctx context.Context) (l *Link, err error) {
 		return nil, err
 	}
 
+	// Pin later links to the device that this link has reached.
 	s.node = client.SameDevice(s.cfg.Node, l.Session)
 	s.mu.Lock()
 	window := s.request.GetWindow()
@@ -170,6 +172,8 @@ func (s *Shell) setResumePoint(attached *warrenv1.ShellAttached) (dropped uint64
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// Output is an offset in the terminal's output. The request has the offset that was asked for,
+	// and attached has the one at which the device continues.
 	dropped = attached.GetOutput() - min(s.request.GetResume().GetOutput(), attached.GetOutput())
 	s.request.Argv = nil
 	s.request.Environment = nil
