@@ -36,6 +36,8 @@ func openConnection(ctx context.Context, opener client.Opener, r client.SessionR
 	go func() { // ends with the session; close waits for it
 		defer end()
 		defer close(c.ended)
+		// Receive is used only to learn of the session's end. A message or a clean end comes too
+		// early for the copy.
 		if _, c.endReason = s.Receive(ctx); c.endReason == nil || errors.Is(c.endReason, io.EOF) {
 			c.endReason = fault.New(fault.Internal, "%s ended the session before the copy was complete", r.Device)
 		}

@@ -51,6 +51,7 @@ func (l *leg) run(ctx context.Context, opener client.Opener, observer Observer) 
 	l.copy.OpenTarget = l.openTargetFiles
 
 	err := l.attemptCopy(ctx)
+	// If the copy could not even start for lack of a connection, keep trying for startTimeout.
 	if l.attempts == 0 && err != nil && fault.Of(err).Said.Code == fault.NoConnection {
 		_ = client.Reconnect(ctx, startTimeout, func(ctx context.Context) error { // err holds the result
 			err = l.attemptCopy(ctx)
@@ -136,5 +137,6 @@ func (l *leg) attemptCopy(ctx context.Context) error {
 	if err == nil || isRefused || errors.Is(err, filecopy.ErrProtocol) {
 		return err
 	}
+	// Any other error means that a data connection has broken. The session's end reason says why.
 	return firstEndReason(client.Lost(cmp.Or(l.from.device, l.to.device)), from, to)
 }

@@ -14,7 +14,7 @@ import (
 
 // Location is an operand: a local path, or [user@]device[,device...]:path.
 type Location struct {
-	// Devices are names, addresses or groups such as tag:web. The slice is nil for a local path.
+	// User is the OS user on the devices. It is empty if the operand names none.
 	User string
 	// Devices are names, addresses or groups such as tag:web. It is nil for a local path.
 	Devices []string

@@ -81,6 +81,7 @@ func (l *leg) explainFailure(f filecopy.Failure) *fault.Error {
 		side = l.to
 	}
 
+	// Quote the path only if it has characters that need escaping.
 	if quoted := strconv.Quote(location); quoted != `"`+location+`"` {
 		location = quoted
 	}
@@ -120,6 +121,7 @@ func (l *leg) explainFailure(f filecopy.Failure) *fault.Error {
 		hint = "again when nothing is writing to it"
 	case filecopy.Full:
 		hint = "free some space there, then run the same command again"
+	// These causes keep the default kind and hint.
 	case filecopy.Other, filecopy.Warning:
 	}
 

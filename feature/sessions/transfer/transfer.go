@@ -58,6 +58,8 @@ func (t Transfer) Validate() error {
 // containsTarget reports whether the leg's target lies inside source, assuming that both are on the
 // same device. It compares the paths only as text.
 func (l *leg) containsTarget(source string) bool {
+	// A relative path starts at the user's home folder, so it is comparable only if both ends have
+	// the same user.
 	return (path.IsAbs(source) || l.from.user == l.to.user) && strings.HasPrefix(path.Clean(l.copy.Target)+"/", path.Clean(source)+"/")
 }
 
