@@ -96,6 +96,7 @@ func (s *server) startListening(ctx context.Context, r *ssh.Request) error {
 		return err
 	}
 
+	// If the client has left the choice of port to the device, the reply names the chosen port.
 	var reply []byte
 	if requested.Port == 0 {
 		requested.Port = tunnel.Port()

@@ -71,6 +71,8 @@ func copyBothWays(ctx context.Context, conn session.Conn, in io.Reader, out io.W
 			return err
 		case <-time.After(lingerTime):
 		}
+		// An even count means that no write was in progress, and an unchanged count that none has
+		// begun since.
 		if before%2 == 0 && inputWriter.steps.Load() == before {
 			return err
 		}
