@@ -157,8 +157,12 @@ func (p prober) sendQuery(ctx context.Context, network string) (*dns.Msg, error)
 
 		var answer *dns.Msg
 		switch answer, err = conn.ReadMsg(); {
+		// This is the answer. A truncated answer counts even if it cannot be parsed, since Poll
+		// then asks again over TCP.
 		case answer != nil && (err == nil || answer.Truncated) && answer.Response && answer.Id == question.Id:
 			return answer, nil
+		// The wait has timed out, or ctx has ended. The loop then sends the question again, or
+		// ends.
 		case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, net.ErrClosed):
 		case answer != nil, errors.Is(err, dns.ErrShortRead):
 			gotOtherPacket = true
