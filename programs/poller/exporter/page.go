@@ -127,6 +127,8 @@ func labelsOf(m *dto.Metric) []string {
 	labels := make([]string, 0, 2*len(m.GetLabel())+4)
 	for _, l := range m.GetLabel() {
 		name := l.GetName()
+		// A reserved label gets the prefix exported_ as often as it takes to differ from all the
+		// sample's labels, including its own original name.
 		if strings.HasPrefix(name, "__") || slices.Contains([]string{"job", "instance", "node", "site", "customer", "tags"}, name) {
 			for slices.ContainsFunc(m.GetLabel(), func(other *dto.LabelPair) bool { return other.GetName() == name }) {
 				name = "exported_" + name
