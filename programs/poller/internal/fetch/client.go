@@ -38,6 +38,8 @@ const Secret = "the password, or without --username a bearer token"
 func Options(own ...*agentlessv1.Option) []*agentlessv1.Option {
 	return slices.Concat(own, []*agentlessv1.Option{
 		{
+			// BindsSecret means that the option decides who gets to see the secret, so changing the
+			// option requires giving the secret again.
 			Name: "header", Type: kind.TextOption, List: true, Help: "a header to send, which is stored openly", BindsSecret: true,
 			Pattern: headerName + `:.*`, Form: "NAME: VALUE",
 		},
@@ -137,6 +139,8 @@ func (c *Client) Fetch(ctx context.Context, r *kind.Reading, read func(body io.R
 		}
 		if next != nil {
 			target = next
+			// The redirects 307 and 308 keep the method. After any other redirect, every method but
+			// HEAD becomes GET.
 			if method != http.MethodHead && status < http.StatusTemporaryRedirect {
 				method = http.MethodGet
 			}
