@@ -115,6 +115,8 @@ func (s *echoSocket) ping(_ context.Context, deadline time.Time) (time.Duration,
 		_, err = s.file.Write(request)
 	}
 
+	// Read until a reply answers one of this socket's requests for the first time, or until the
+	// deadline passes.
 	for buffer := make([]byte, 128); err == nil; {
 		var n int
 		if n, err = s.file.Read(buffer); n < len(request) {
