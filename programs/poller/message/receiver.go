@@ -77,6 +77,8 @@ func (r *Receiver) Apply(kinds []kind.Kind, tasks []*agentlessv1.Task) {
 // port for messages.
 func listeningSource(kinds []kind.Kind, task *agentlessv1.Task) (kind.Source, bool) {
 	for _, k := range kinds {
+		// Only a kind that takes messages has the option for syslog. The source is skipped if it
+		// has no value for that option.
 		if s := task.GetSource(); k.GetName() == s.GetKind() && source.OptionValue(k.Kind, s, syslogOption) != "" {
 			s, err := k.Source(task, nil)
 			return s, err == nil && len(endpointsOf(s, netip.Addr{})) > 0

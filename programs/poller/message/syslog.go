@@ -53,6 +53,8 @@ func parseSyslog(line []byte) message {
 		text = text[len(p[0]):]
 	}
 
+	// Remove the header. RFC 5424's header names the program, which is the subject. In the other
+	// forms, a tag at the start of the text names it.
 	if header := rfc5424Header.FindStringSubmatch(text); header != nil {
 		m.text = strings.TrimSpace(strings.TrimPrefix(text[len(header[0]):], "\ufeff") + " " + ignoredStructuredData.ReplaceAllString(header[2], ""))
 		if header[1] != "-" {
