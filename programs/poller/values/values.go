@@ -131,6 +131,7 @@ func (c *collector) add(name string, value float64) {
 func (c *collector) addAll(v gjson.Result, path string, depth int) {
 	value, isNumber := parseNumber(v)
 	switch nested := v.Type == gjson.JSON; {
+	// Strings, nulls and numbers that are not finite are skipped.
 	case !nested && (!isNumber || v.Type == gjson.String):
 	case !nested && c.count >= maxValues, nested && depth >= maxDepth:
 		c.reading.Omitted["value"]++
