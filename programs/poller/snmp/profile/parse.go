@@ -35,6 +35,8 @@ func Parse(name string, file []byte) (*Profile, error) {
 		return nil, fmt.Errorf("a profile has at most %d KiB", maxFileBytes>>10)
 	}
 
+	// Decode the file, and then try to decode a second YAML document, which must be missing or
+	// empty.
 	var root, secondDocument yaml.Node
 	decoder := yaml.NewDecoder(strings.NewReader(normalizeText(file)))
 	err := decoder.Decode(&root)
@@ -277,6 +279,8 @@ func (p *parser) normalizeOID(n *yaml.Node, text string) string {
 		parts[0] = "1"
 	}
 
+	// An OID begins with 1 and a single digit, and has 3 to 128 parts. Each part is a number, or *
+	// in a profile with a wildcard.
 	valid := len(parts) >= 3 && len(parts) <= 128 && parts[0] == "1" && len(parts[1]) == 1 && parts[1] != "*"
 	for i, part := range parts {
 		if number, err := strconv.ParseUint(part, 10, 32); err == nil {
