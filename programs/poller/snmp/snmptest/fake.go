@@ -149,6 +149,7 @@ func (f *Fake) buildReply(packet []byte) []byte {
 		for n, variable := range request.Variables {
 			i, found := slices.BinarySearchFunc(f.values, variable.Name, func(v gosnmp.SnmpPDU, oid string) int { return client.Compare(v.Name, oid) })
 			missing := gosnmp.SnmpPDU{Name: variable.Name, Type: gosnmp.NoSuchObject}
+			// GETNEXT and GETBULK ask for a successor of the OID, and not for the OID itself.
 			if request.PDUType != gosnmp.GetRequest {
 				i += round
 				if found {
