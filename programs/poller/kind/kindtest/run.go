@@ -68,6 +68,8 @@ func Run(t *testing.T, k kind.Kind, good Device) {
 		if err != nil {
 			return
 		}
+		// The poll has to fail. A sweep of a subnet may succeed instead, but must then find no
+		// host.
 		if r, err := pollChecked(t, p, gracePeriod); err == nil && (!s.Target.Subnet.IsValid() || len(r.Hosts) > 0) {
 			t.Error("the device was reached although the Dialer refuses it")
 		}
@@ -134,6 +136,7 @@ func checkBadTarget(t *testing.T, k kind.Kind, d Device, respond responder) {
 	switch {
 	case err == nil && (respond == nil || !d.OnlyConnects):
 		t.Error("the device is online")
+	// A kind that only connects rightly takes any open port to be online.
 	case err == nil:
 	case errors.Is(err, kind.ErrUnable):
 		t.Errorf("the poller takes the blame: %v", err)
