@@ -31,6 +31,8 @@ func Timeout() *agentlessv1.Option {
 
 // Username returns the option "username", for kinds that log in.
 func Username() *agentlessv1.Option {
+	// BindsSecret means that the option decides who gets to see the secret, so changing the option
+	// requires giving the secret again.
 	return &agentlessv1.Option{Name: "username", Type: TextOption, Help: "the user to log in as", BindsSecret: true}
 }
 
