@@ -23,6 +23,8 @@ func Kind() kind.Kind {
 			Options: []*agentlessv1.Option{
 				username,
 				{
+					// BindsSecret means that the option decides who gets to see the secret, so
+					// changing the option requires giving the secret again.
 					Name: "auth", Type: kind.TextOption, Help: "the authentication protocol of SNMPv3", BindsSecret: true,
 					Default: "sha", Choices: []string{"none", "md5", "sha", "sha224", "sha256", "sha384", "sha512"},
 				},
