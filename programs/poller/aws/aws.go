@@ -28,8 +28,11 @@ func Kind() kind.Kind {
 		Kind: &agentlessv1.Kind{
 			Name: "aws", Help: "Reads the EC2 instances of an AWS region with their CloudWatch metrics, and starts, stops, resizes and tags them.",
 			Target: agentlessv1.TargetForm_TARGET_FORM_REGION, Example: "eu-west-1", Secret: "a credentials file of the AWS CLI", NeedsSecret: true,
+			// Many means that a source has a device set, which here is its instances.
 			Many: true, Actions: cloud.Actions(),
 			Options: slices.Concat([]*agentlessv1.Option{
+				// BindsSecret means that the option decides who gets to see the secret, so changing
+				// the option requires giving the secret again.
 				{Name: "profile", Type: kind.TextOption, Help: "the profile in the credentials file, if not the default or the only one", BindsSecret: true},
 				{
 					Name: "endpoint", Type: kind.TextOption, Help: "call this URL instead of the region's EC2 and CloudWatch", BindsSecret: true,
