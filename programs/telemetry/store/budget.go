@@ -39,6 +39,8 @@ func (d *polledDelivery) budgetOf(device string) *deviceSetBudget {
 		return nil
 	}
 
+	// Create the budget on first use, and again when the source's limit has changed. Take that
+	// chance to forget the budgets of sources that have gone.
 	if b, maxDevices := budgets[source.GetId()], int(source.GetPolled().GetMaxDevices()); b == nil || b.maxDevices != maxDevices {
 		maps.DeleteFunc(budgets, func(id string, _ *deviceSetBudget) bool { return d.view.Machine(id) == nil })
 		budgets[source.GetId()] = &deviceSetBudget{maxDevices, rate.NewLimiter(rate.Limit(maxDevices*deviceRate), maxDevices*deviceBurst), newSeriesLimiter(maxDevices * deviceSeries)}

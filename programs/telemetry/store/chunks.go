@@ -23,6 +23,7 @@ const longPeriod = 12 * hour
 // Rules always use the tsdb's iterators. When they read a long period, it is mostly from hourly
 // series, which have only two samples in a chunk.
 func (q *querier) selectLocal(ctx context.Context, hints *storage.SelectHints, matchers []*labels.Matcher) storage.SeriesSet {
+	// The function "series" marks a look-up that needs only labels and no samples.
 	if q.forRules || hints.End-hints.Start < longPeriod || hints.Func == "series" {
 		return q.local.Select(ctx, false, hints, matchers...)
 	}

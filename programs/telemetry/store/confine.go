@@ -79,6 +79,9 @@ func (q *querier) confineMatchers(matchers []*labels.Matcher, revealsOldLabels b
 	if revealsOldLabels && q.scope.Confined() {
 		kept = append(kept, regexpMatcher(labels.MatchRegexp, "customer", q.customerPatterns()))
 	}
+	// A reader who may not see everything gets only the listed owners. scope.All covers the
+	// machines and the remote-written series, and readsAll also requires every device without an
+	// agent.
 	if !q.scope.All || !q.readsAll {
 		return append(kept, regexpMatcher(labels.MatchRegexp, nodeLabel, included))
 	}
@@ -124,6 +127,9 @@ func (q *querier) confineExpr(expr parser.Expr) bool {
 	}
 	mayBeOutdated := func(label string) bool { return label != nodeLabel && isRosterLabel(label) }
 
+	// Collect the selectors, and check for two risks. The expression forges labels if it can put
+	// values of its own choice into the roster's labels. It reveals old labels if its result can
+	// depend on the names, sites or customers that machines had when their samples were sent.
 	parser.Inspect(expr, func(node parser.Node, _ []parser.Node) error {
 		switch n := node.(type) {
 		case *parser.VectorSelector:
@@ -186,6 +192,8 @@ func keepsLabel(expr parser.Expr, label string) bool {
 	case *parser.UnaryExpr:
 		return keepsLabel(e.Expr, label)
 	case *parser.AggregateExpr:
+		// topk and bottomk keep all labels. Other aggregations keep a label if "by" names it, or if
+		// "without" does not.
 		return keepsLabel(e.Expr, label) && (e.Op == parser.TOPK || e.Op == parser.BOTTOMK || slices.Contains(e.Grouping, label) != e.Without)
 	case *parser.Call:
 		return e.Type() == parser.ValueTypeVector && slices.ContainsFunc(e.Args, func(arg parser.Expr) bool { return keepsLabel(arg, label) })
@@ -201,6 +209,7 @@ func keepsLabel(expr parser.Expr, label string) bool {
 		case matching.Card == parser.CardOneToMany:
 			return right
 		}
+		// A one-to-one match keeps a label only if "on" names it, or if "ignoring" does not.
 		return left && (matching.Card != parser.CardOneToOne || slices.Contains(matching.MatchingLabels, label) == matching.On)
 	}
 	return false
@@ -222,6 +231,8 @@ func dropsName(expr parser.Expr) bool {
 	case *parser.AggregateExpr:
 		return (e.Op == parser.TOPK || e.Op == parser.BOTTOMK) && dropsName(e.Expr)
 	case *parser.BinaryExpr:
+		// Arithmetic and comparisons with "bool" drop the name. Other operators keep the name of
+		// the side whose series they return.
 		switch {
 		case e.ReturnBool, !e.Op.IsComparisonOperator() && !e.Op.IsSetOperator():
 			return true

@@ -18,6 +18,8 @@ const moveLag = 10_000
 // hidesPastSince reports whether, at or after the time from, one of the reader's machines belonged
 // to a former customer that is hidden from the reader.
 func (q *querier) hidesPastSince(from int64) bool {
+	// Nothing is hidden from a reader who is not confined to some customers, unless the scope asks
+	// for only the time under each machine's present customer.
 	if seesAll := q.scope.Name == "" || !q.scope.Confined(); seesAll && !q.scope.PresentCustomer {
 		return false
 	}

@@ -119,6 +119,9 @@ func (s *Store) Deliver(ctx context.Context, batch *fleetv1.Batch) (*fleetv1.Rec
 
 // deliverBatch stores the new entries of a batch. The caller holds lane.mu.
 func (s *Store) deliverBatch(ctx context.Context, lane *laneState, batch *fleetv1.Batch, now int64) error {
+	// If the lane is not at the batch's stream, read that stream's position from the ledger. An
+	// empty lane.stream means only that the ledger has not been read, so it does not count as a
+	// change of stream.
 	if stream := strconv.FormatUint(batch.GetStream(), 16); stream != lane.stream {
 		if lane.stream != "" && !lane.streamLimiter.AllowN(time.UnixMilli(now), 1) {
 			return errFlood
@@ -195,6 +198,8 @@ func (s *Store) resumeStream(ctx context.Context, lane *laneState, stream string
 		}
 	}
 
+	// Remember the series of the newest reading, so that the next reading can mark the missing ones
+	// stale.
 	lane.readingCount++
 	err := s.scanSeries(ctx, newest, newest, selectDelivered(lane.ledgerOwner), func(r sampleRun) error {
 		if m, ok := series.Lookup(r.metricName()); ok && !value.IsStaleNaN(r.samples[0].Value) {

@@ -114,6 +114,8 @@ func (f *filler) fillFrom(ctx context.Context, peer string, until int64) error {
 	maps.DeleteFunc(compared, func(w, _ int64) bool { return w+windowLength <= from })
 
 	for start := from - from%windowLength; start <= until; start += windowLength {
+		// Skip a window that was compared before, if the peer lists no version for it or still the
+		// same one.
 		version, changed := theirs.Versions[start]
 		if lastVersion, ok := compared[start]; ok && (!changed || lastVersion == version) {
 			continue
@@ -188,6 +190,7 @@ func (f *filler) storeMissing(ctx context.Context, owner string, runs []sampleRu
 	lane.mu.Lock()
 	defer lane.mu.Unlock()
 
+	// Find the times of the readings whose sequence numbers are not stored here.
 	stored, err := f.storedSequences(ctx, owner, from-timestampSlack, to+timestampSlack)
 	if err != nil {
 		return err

@@ -198,6 +198,7 @@ func (s *Store) forwardRound(ctx context.Context, v *view, wasLeader bool) error
 	}
 	s.progress.moveLatePollsTo(progress)
 
+	// However the round ends, drop the expired parts of the progress, and then publish and save it.
 	defer func() {
 		horizon := s.retention.horizon.Load()
 		maps.DeleteFunc(progress.Owners, func(_ string, cursor forwardCursor) bool { return cursor.Others < horizon })
@@ -209,6 +210,7 @@ func (s *Store) forwardRound(ctx context.Context, v *view, wasLeader bool) error
 		}
 	}()
 
+	// A follower copies the leader's progress. A new leader asks all its peers once.
 	isLeader := v.GetLeader() == v.GetSelf()
 	for _, peer := range v.peers {
 		if peer == v.GetLeader() || isLeader && !wasLeader {

@@ -41,6 +41,8 @@ func (q *querier) candidateOwners(matchers []*labels.Matcher) []string {
 
 	deviceIDs, wholeSources, devicesInWholeSets := q.matchDeviceSets(matchers)
 	owners, limit := append(owners, deviceIDs...), fewOwners
+	// The devices in sets that the matchers rule out raise the limit, because a look-up skips their
+	// series. That does not apply to a metric that machines report.
 	if _, isMachineMetric := series.Lookup(metric); !isMachineMetric {
 		limit = max(limit, (q.view.devices.devicesInSets-devicesInWholeSets-len(deviceIDs))/lookupCost)
 	}

@@ -40,6 +40,7 @@ func (s *Store) Register(mux *http.ServeMux) {
 	})
 	handle(progressPath, func(w io.Writer, _ *http.Request) error { return json.NewEncoder(w).Encode(s.progress.clone()) })
 	handle(writePath, func(_ io.Writer, r *http.Request) error {
+		// Rejected samples are no error here, since sending them again would not help.
 		if _, err := s.storeRequest(r.Context(), r.Body); !errors.Is(err, ErrRejected) {
 			return err
 		}

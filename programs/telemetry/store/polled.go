@@ -192,6 +192,8 @@ func (d *polledDelivery) addEntries(ctx context.Context, tx *transaction, entrie
 
 		d.sequence = e.GetSequence()
 		for _, p := range polled.GetPolls() {
+			// Drop a poll that is past the retention. The entry's age is capped so that the sum
+			// cannot overflow.
 			if age := min(e.GetAgeMs(), maxAge+1) + uint64(p.GetAgeMs()); age <= maxAge {
 				if err := d.addPoll(ctx, tx, p, d.now-int64(age)); err != nil {
 					return err
@@ -215,6 +217,8 @@ func (d *polledDelivery) addPoll(ctx context.Context, tx *transaction, p *agentl
 		d.complain("sent a poll of something that is no device")
 		return nil
 	}
+	// A device that is neither in the roster nor cached costs one new series, so that a poller
+	// cannot make up any number of devices.
 	if d.view.Machine(id) == nil && d.store.histories.byDevice[id] == nil && !d.chargeNewSeries(id) {
 		return nil
 	}
@@ -225,6 +229,8 @@ func (d *polledDelivery) addPoll(ctx context.Context, tx *transaction, p *agentl
 	}
 	history.lastArrival = d.now
 
+	// up is the value for warren_agentless_up. It stays a staleness marker if the poll's state is
+	// unknown.
 	up := staleMarker()
 	switch p.GetState() {
 	// An entry without a state is not a poll but a message from the device, such as a trap.
@@ -243,7 +249,9 @@ func (d *polledDelivery) addPoll(ctx context.Context, tx *transaction, p *agentl
 	case agentlessv1.PollState_POLL_STATE_UNKNOWN:
 	}
 
-	// Decide whether the poll is the device's newest, fills a gap, or is redundant.
+	// Decide whether the poll is the device's newest, fills a gap, or is redundant. Another poller
+	// leads if this one did not make the newest stored poll. A newest poll in the future does not
+	// count, since the clock was then set back.
 	order, reportInterval := inOrder, d.view.reportInterval(id)
 	previousTime := history.lastPollBy[d.machine]
 	history.lastPollBy[d.machine] = t
@@ -257,7 +265,9 @@ func (d *polledDelivery) addPoll(ctx context.Context, tx *transaction, p *agentl
 		order = backfill
 		d.store.progress.recordLatePoll(id, t)
 	case otherPollerLeads && previousTime <= history.newestTime && t-previousTime <= 2*reportInterval && (history.newestOnline || up != 1):
-		return nil // two pollers take turns, and this one does not report a recovery
+		// Two pollers take turns: the other one has polled since this one's last poll, which was
+		// recent. This poll is dropped, as it does not report a recovery.
+		return nil
 	default:
 		t = keepInOrder(history.newestTime, t, d.now)
 		history.newestTime = t

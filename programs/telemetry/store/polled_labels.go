@@ -42,6 +42,8 @@ func polledLabels(b *labels.ScratchBuilder, s *agentlessv1.Series, deviceID, dev
 		size += len(label) + len(value)
 		switch {
 		case value == "", label == deviceLabel && value == deviceName:
+			// An empty label is left out. So is the device's own name, which is attached from the
+			// roster when the series is read.
 			continue
 		case label == "", hasControls(label), hasControls(value):
 			return none, errors.New("a label is not printable")

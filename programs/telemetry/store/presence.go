@@ -64,6 +64,8 @@ func (s *Store) writePresence(v *view) {
 	written := make(map[string]presenceSample, len(due))
 	err := s.withTransaction(context.Background(), derivedReserve, func(tx *transaction) error {
 		for id := range due {
+			// The value stays a staleness marker, which is a NaN, unless one of the cases below
+			// applies.
 			name, value := series.Up, staleMarker()
 			if isDevice(id) {
 				name = series.Unpolled

@@ -69,10 +69,12 @@ func (s *Store) Evaluate(ctx context.Context, scope fleet.Scope, text string, st
 		// The query needs local samples from before forwarding began.
 		return nil, nil
 	case min(to, now) > progress.forwardedUntil()+maxLag:
+		// The remote storage has not been sent the end of the query's period yet.
 		return nil, nil
 	}
 
 	q := &querier{store: s, view: v, scope: scope, readsAll: v.ReadsAll(scope)}
+	// Parse the text again, because confineExpr changes the expression in place.
 	expr, err := parser.NewParser(parser.Options{}).ParseExpr(text)
 	if err != nil || q.hidesPastSince(from) || !q.confineExpr(expr) {
 		return nil, nil
@@ -155,8 +157,10 @@ func (q *querier) checkAnswer(expr parser.Expr, answer queryAnswer, start, end, 
 		relabelled := labels.NewBuilder(received)
 		switch ownerLabels, known := q.view.ownerLabels(&b, id); {
 		case id == "" && needsOwner && !q.readsAll, id != "" && !q.scope.Has(id):
+			// The series has no owner although it must have one, or has an owner outside the scope.
 			return nil, errForeignSeries
 		case id == "" && q.scope.Confined() && !customers.Matches(received.Get("customer")):
+			// An aggregate names a customer to whom none of the reader's machines belongs.
 			return nil, errForeignSeries
 		case id == "" && q.scope.Confined() && hasHiddenLabel(received):
 			// The storage need not be at fault: one of the reader's machines may have had that label.
@@ -172,6 +176,7 @@ func (q *querier) checkAnswer(expr parser.Expr, answer queryAnswer, start, end, 
 			relabelled.Del(nameLabel)
 		}
 
+		// Take the points that lie at the query's times. A step of 0 means an instant query.
 		current := promql.Series{Metric: relabelled.Labels()}
 		if step == 0 && r.Value != nil {
 			current.Floats = []promql.FPoint{{T: end, F: float64(r.Value.Value)}}

@@ -110,6 +110,9 @@ func (q *querier) visibleSeries(b *labels.ScratchBuilder, sel splitSelector, s s
 	owner := s.Labels().Get(nodeLabel)
 	name := s.Labels().Get(nameLabel)
 	ownerLabels, known := q.view.ownerLabels(b, owner)
+	// Hide a series whose owner is outside the scope or no longer in the roster. A recorded series
+	// about no machine may be computed from any device, so it is only for readers who may see them
+	// all.
 	if !q.scope.Has(owner) || isRealOwner(owner) && !known || owner == recordedOwner && !q.readsAll || q.view.hidesMetric(owner, name) {
 		return nil
 	}
@@ -193,6 +196,8 @@ func (q *querier) Select(ctx context.Context, sorted bool, hints *storage.Select
 		})
 	}
 
+	// Read from the remote storage the periods that this controller has deleted or never had. Then
+	// add the local series.
 	older, trimmed := q.remotePeriods(hints.Start, hints.End, needsSamples)
 	localParts := []storage.SelectHints{*hints}
 	if addRemote(trimmed) && needsSamples {
@@ -245,6 +250,8 @@ func (q *querier) listLabels(ctx context.Context, label string, matchers []*labe
 		return nil
 	}
 
+	// unchecked collects the answers that are not filtered by scope, which only a reader who sees
+	// everything gets.
 	var unchecked []string
 	if label == nameLabel && len(matchers) == 0 && seesEverything { // query editors ask this whenever they open
 		unchecked, _, err = q.local.LabelValues(ctx, label, nil)

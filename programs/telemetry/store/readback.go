@@ -94,6 +94,8 @@ func (s *Store) readRawSamples(ctx context.Context, v *view, matchers []*labels.
 // remoteSelectors returns one or more selectors that together find sel's series in the remote
 // storage.
 func (q *querier) remoteSelectors(sel splitSelector) (out [][]*labels.Matcher) {
+	// The extra matcher keeps the selector valid, since PromQL requires one that does not match the
+	// empty string.
 	stored := append(slices.Clone(sel.stored), labels.MustNewMatcher(labels.MatchNotEqual, nameLabel, ""))
 
 	// The "device" label identifies the owner only in warren's metrics. Others may have their own.

@@ -99,6 +99,7 @@ func (t *trimmer) trimSamples(ctx context.Context, v *view) error {
 	}
 	t.reportMissingHistory(progress)
 
+	// Delete nothing unless the storage is trusted, and its last probe has found a sample there.
 	nothingIsDue := !v.settings.Remote.Primary || t.lastWindow == t.now()/windowLength
 	if nothingIsDue || t.distrustReason() != nil || *t.probeResult.Load() != nil {
 		return nil
@@ -114,6 +115,8 @@ func (t *trimmer) trimSamples(ctx context.Context, v *view) error {
 		return err
 	}
 
+	// Enter the planned deletion into the copy of the progress. The copy takes effect only after
+	// the verification.
 	for cutoff, names := range metricsByCutoff {
 		progress.Trimmed = progress.Trimmed.extendedBy(interval{progress.Start + 1, cutoff})
 		for _, name := range names {
