@@ -338,7 +338,7 @@ func (a *assignment) mayReplace(old *assignment, log *trust.Log) bool {
 	if bytes.Equal(signed.Digest(a.versions), signed.Digest(old.versions)) {
 		return false
 	}
-	// Restored grows when the controllers are restored from a backup.
+	// Restored is the time at which the controllers were last restored from a backup.
 	if a.header.GetRestored() > old.header.GetRestored() {
 		return true
 	}
