@@ -98,13 +98,15 @@ func (p Permit) Authorise(current view.Now, device identity.NodeID, verb policy.
 		return nil
 	}
 
-	// Compile only the part of the policy that concerns this device.
+	// Compile the policy for only the members that matter to this device.
 	members, _ := current.Policy.Around(device, current.Log, time.Now(), nil)
 	decision := policy.Compile(current.Policy, members).Verb(p.Author.Name, device, verb, user)
 	if decision.Allowed {
 		return nil
 	}
 
+	// Missing is a grant that would allow the work, if the refusal is because the device holds
+	// another's key.
 	if decision.Missing != "" {
 		return fault.New(fault.Denied, "%.400s", decision.WithMissing()).Try("ask an admin").Says(fault.HoldsKeys, string(verb))
 	}
