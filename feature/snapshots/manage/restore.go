@@ -99,7 +99,8 @@ func (l *lookup) draftRestorePermit(req *snapshotv1.RestoreRequest, row *snapsho
 // usesNumericOwnersOnly reports whether a machine has reported a version of warren that is too old
 // to restore file owners by name.
 func (s Service) usesNumericOwnersOnly(target trust.Device) bool {
-	// Unready returns the names of the machines whose version is older than the given format.
+	// The first result of Unready names the machines that have reported an older format than the
+	// given one.
 	older, _ := s.Host.Machine.View.Unready(command.OwnersByNameSince, s.Host.Machine.ID)
 	return slices.Contains(older, target.Name)
 }

@@ -183,6 +183,7 @@ func (s Service) checkMove(ctx context.Context, store signed.Store, to trust.Dev
 func (s Service) checkLocation(draft, old *snapshotv1.Store, storeMachine trust.Device) (err error) {
 	draft.Bucket = strings.TrimSuffix(draft.GetBucket(), "/")
 	switch {
+	// Exactly one of the two has to be set.
 	case (draft.GetDir() == "") == (draft.GetBucket() == ""):
 		return fault.New(fault.Invalid, "a store is either a folder or a bucket").Try("one of --dir and --bucket")
 	case draft.GetQuota() < 0:
@@ -194,11 +195,13 @@ func (s Service) checkLocation(draft, old *snapshotv1.Store, storeMachine trust.
 		if !path.IsAbs(draft.GetDir()) || draft.GetDir() == "/" || !signed.IsAbsolute(draft.GetDir()) {
 			return fault.New(fault.Invalid, "%.200q is not the absolute path of a folder on Linux", draft.GetDir()).Try("--dir /srv/backups")
 		}
+	// The location is a bucket, and the request has a new access key for it.
 	case len(draft.GetCredentials()) > 0:
 		if _, err := backend.ParseBucket(draft.GetBucket()); err != nil {
 			return fault.New(fault.Invalid, "%w", err)
 		}
 		draft.Credentials, err = identity.Seal(storeMachine.Key, signed.CredentialsPurpose(draft), draft.GetCredentials())
+	// The old access key still works, since it is sealed to the same machine and bucket.
 	case old.GetBucket() == draft.GetBucket() && old.GetNode() == draft.GetNode():
 		draft.Credentials = old.GetCredentials()
 	default:
@@ -363,6 +366,7 @@ func (s Service) Remove(ctx context.Context, req *snapshotv1.RemoveRequest) (*sn
 		return nil, fault.New(fault.NotFound, "there is no %s %.70q", noun, name).Try("warren snapshots %ss", noun)
 	}
 
+	// A store that a plan still uses cannot be removed.
 	for _, plan := range s.Documents().Plans {
 		if plan.GetStore() == req.GetStore() {
 			return nil, fault.New(fault.Conflict, "plan %q uses store %q", plan.GetName(), name).Try("warren snapshots plans remove %s", plan.GetName())
