@@ -264,6 +264,7 @@ func (s *stderrSummary) addLine(line []byte) error {
 	duringBackup := message.During != "" && message.During != "restore"
 	fileVanished := duringBackup && strings.HasSuffix(message.Error.Message, "no such file or directory")
 	switch {
+	// A blank line is ignored.
 	case text == "":
 	case fileVanished && s.vanished < maxVanished:
 		s.vanished++

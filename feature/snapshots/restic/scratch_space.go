@@ -39,6 +39,7 @@ func (r Repository) avoidFullDisks() Repository {
 			r.extraEnv = []string{"TMPDIR=" + folder}
 		}
 	}
+	// If no folder has enough room, smaller packs make the temporary files smaller.
 	if maxRoom < minScratchBytes {
 		r.extraEnv = append(r.extraEnv, "RESTIC_PACK_SIZE=4") // restic's minimum, in MiB
 	}
