@@ -49,6 +49,7 @@ func (f *Folder) applyRetention(retention Retention, received string) error {
 		asideDir := filepath.Join(f.Dir, AsideFolder)
 		last := len(earlier) - 1
 		newest, toDelete := earlier[last], earlier[:last]
+		// Of the backups that were set aside before, keep only the oldest.
 		for i, name := range backupsIn(asideDir) {
 			if i > 0 {
 				toDelete = append(toDelete, filepath.Join(AsideFolder, name))
