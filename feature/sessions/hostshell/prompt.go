@@ -63,6 +63,8 @@ func (p prompter) askLine(question string, echo bool) (string, error) {
 		case r == '\r', r == '\n':
 			return string(line), nil
 		case r == escape, inEscapeSequence: // skip the escape sequence of an arrow or function key
+			// The sequence ends with a character from @ upwards, other than the [ or O that follows
+			// the escape.
 			inEscapeSequence = r < '@' || r == '[' || r == 'O'
 		case r == backspace, r == del:
 			erase(min(1, len(line)))
