@@ -132,6 +132,7 @@ func explainFailure(machine, action string, a forward.Address, err error) error 
 		hint = "localhost, * or one of its addresses"
 	case forward.TooMany:
 		hint = "close some, or start a second forward"
+	// Other failures keep the default kind and hint.
 	default:
 	}
 
