@@ -118,6 +118,7 @@ func (h *Hosts) readConfig(file, dir string, patterns []string) {
 			if slices.Contains(patterns, "*") {
 				h.HasGlobalPort = h.HasGlobalPort || keyword == "port" && !slices.Equal(args, []string{"22"})
 			}
+			// Record the block only once, however many of these settings it has.
 			if last := len(h.blocks) - 1; last < 0 || !slices.Equal(h.blocks[last].patterns, patterns) {
 				h.blocks = append(h.blocks, block{patterns, file})
 			}
