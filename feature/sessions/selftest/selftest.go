@@ -118,15 +118,15 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	t.description, t.describeErr = cfg.Node.Search.Describe(ctx, &fleetv1.DescribeRequest{Device: t.device.GetId()})
 	inventory := t.description.GetInventory()
 	system := inventory.GetOs()
-	out := Report{
+	testReport := Report{
 		Device: t.device.GetName(), Version: inventory.GetAgentVersion(), Offline: t.device.GetState() == "offline",
 		System: strings.Join(strings.Fields(cmp.Or(system.GetPrettyName(), t.device.GetOs())+" "+system.GetKernel()+" "+system.GetArch()), " "),
 	}
 
 	for _, c := range t.allChecks() {
-		out.runCheck(ctx, c, cfg.OnCheck)
+		testReport.runCheck(ctx, c, cfg.OnCheck)
 	}
-	return out, nil
+	return testReport, nil
 }
 
 // runCheck runs a check and appends its result. The check is not tried if ctx has ended or the
@@ -149,6 +149,7 @@ func (r *Report) runCheck(ctx context.Context, c check, onCheck func(string)) {
 		result.Outcome = Passed
 	case errors.Is(err, context.Canceled):
 		result.Detail = "the test was interrupted"
+	// A check that was skipped or refused counts as not tried, and not as failed.
 	case errors.As(err, new(skipError)), fault.KindOf(err) == fault.Denied:
 		result.Detail = err.Error()
 	default:

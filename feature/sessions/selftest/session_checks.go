@@ -140,6 +140,8 @@ func (t *tester) checkScreenshot(ctx context.Context) (string, error) {
 		return fmt.Sprintf("a frame of a screen with %d by %d pixels arrived", ready.GetWidth(), ready.GetHeight()), nil
 	case slices.Contains([]words.Code{words.NoServer, words.NoDisplay, words.NoSession, words.NoMonitors}, endCode):
 		return "", skipError("the machine has no display")
+	// The screen is not available, or its user has not consented. Neither is a fault of the
+	// machine.
 	case slices.Contains([]words.Code{
 		words.Locked, words.LoginScreen, words.SharingOff, words.OtherDisplays,
 		words.SaidNo, words.JustSaidNo, words.NoAnswer, words.AskedAlready, words.NobodyToAsk,
