@@ -111,6 +111,8 @@ func pairByHardware(vms, members []pairingCandidate) map[string]string {
 		partners := findPartners(vms, members, keysOf, matched)
 		for id, other := range partners {
 			matched[id] = true
+			// Only a polled device has a source. The match has to be mutual, which it is not if
+			// either side has several partners.
 			isVM := fleet.SourceOf(id) != ""
 			if isVM && partners[other] == id {
 				memberByVM[id] = other
@@ -169,6 +171,7 @@ func (t *topology) memberOn(vmID string) string {
 // markChangedPairings marks the row of a virtual machine for rebuilding if its member differs
 // between two topologies. The caller holds t.mu.
 func (t *Tracker) markChangedPairings(before, after *topology) {
+	// Go through both topologies, so that pairings that have ended are found as well as new ones.
 	for _, links := range []*topology{before, after} {
 		if links == nil || before == after {
 			continue
