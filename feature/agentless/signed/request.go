@@ -40,6 +40,7 @@ func OpenRequest(s *warrenv1.Statement, log *trust.Log, now time.Time) (*agentle
 
 	author, known := log.Technician(signers[0])
 	switch mesh := log.Mesh(); {
+	// By this machine's clock, the author's record is not valid yet.
 	case known && now.Before(author.NotBefore):
 		return nil, author, fault.BeforeAuthor(author.Name, now)
 	case !known || !policy.Admits(log, author, now) || !bytes.Equal(r.GetMesh(), mesh[:]):

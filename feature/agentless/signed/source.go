@@ -50,6 +50,7 @@ func FromDocument(v *document.Version) (Source, error) {
 	}
 
 	s.deviceID = fleet.DeviceID(s.GetId(), "")
+	// fleet.SourceOf returns "" for a device ID that is malformed.
 	if s.GetName() != v.Name || len(s.GetId()) != fleet.SourceIDLength || fleet.SourceOf(s.Device()) == "" {
 		return s, errors.New(v.Title() + " has another name or a malformed ID")
 	}
