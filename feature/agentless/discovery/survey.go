@@ -73,6 +73,7 @@ func (d *Discovery) newSurvey(ctx context.Context, site string) (*survey, error)
 		}
 	}
 
+	// Add the signed routes of the sites. addRoute leaves out a route that a source above replaces.
 	for _, knownSite := range s.log.Sites() {
 		if site == "" || knownSite.Label == siteLabel {
 			siteExists = true
@@ -183,6 +184,7 @@ func (s *survey) sweepNow(ctx context.Context, lan *subnet, community []byte) {
 		res, lan.sweepErr = s.Sources.PollOnce(ctx, lan.source, community)
 	}
 
+	// A sweep with the state unknown still counts if it has found some hosts.
 	if poll := res.GetPoll(); lan.sweepErr == nil && poll.GetState() == agentlessv1.PollState_POLL_STATE_UNKNOWN && len(poll.GetHosts()) == 0 {
 		lan.sweepErr = fault.New(fault.Unavailable, "%s cannot sweep %s: %s", res.GetPoller(), lan.prefix, poll.GetReason())
 	}
@@ -269,8 +271,10 @@ func (svc service) Schedule(ctx context.Context, req *agentlessv1.ScheduleReques
 		next.EveryMs = req.GetEveryMs()
 
 		switch {
+		// The schedule ends, and this stored source covers a whole route.
 		case req.GetEveryMs() == 0 && lan.isRoute && lan.revision != 0:
 			_, err = s.Sources.Remove(ctx, lan.source.GetName(), false)
+		// The schedule ends and there is no such source to remove, or the subnet cannot be swept.
 		case req.GetEveryMs() == 0 || lan.unsweepableErr != nil:
 			continue
 		default:
