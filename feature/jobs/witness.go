@@ -78,6 +78,7 @@ func (js *Jobs) anyWitness(ctx context.Context, ask []identity.NodeID, confirms 
 	var confirmed atomic.Bool
 	for i, id := range ask {
 		d, isMember := log.Device(id)
+		// Skip unknown machines, this machine itself, and a witness that is listed twice.
 		if !isMember || id == js.machine.ID || slices.Index(ask, id) < i {
 			continue
 		}
