@@ -109,6 +109,8 @@ func (j *Job) rollOut(ctx context.Context, machines []*machine, workers *sync.Wa
 		unfinished := 0
 		running := 0
 		for i, s := range states {
+			// A queued machine that is believed to be offline is left to probeOffline. Stopped is
+			// the reason why the roll-out has stopped, if it has.
 			switch isWaiting := s.State == jobv1.State_STATE_QUEUED && s.Online; {
 			case isWaiting && isClosed(j.cancelled):
 				j.setResult(ctx, machines[i], &jobv1.Result{State: jobv1.State_STATE_CANCELLED, Reason: notStartedReason})
@@ -132,6 +134,7 @@ func (j *Job) rollOut(ctx context.Context, machines []*machine, workers *sync.Wa
 			}
 		}
 
+		// Wake is the end of a pause between two rings, and is zero if there is no pause.
 		var pauseEnds <-chan time.Time
 		if !decision.Wake.IsZero() {
 			pauseEnds = time.After(time.Until(decision.Wake))
@@ -140,6 +143,7 @@ func (j *Job) rollOut(ctx context.Context, machines []*machine, workers *sync.Wa
 		case <-ctx.Done():
 			return
 		case <-cancelled:
+			// A closed channel is always ready, so stop watching it.
 			cancelled = nil
 		case <-j.changed:
 		case <-pauseEnds:

@@ -87,6 +87,7 @@ func (t *Table) addJob(j *Job) (replaced *Job, _ error) {
 
 	running := 0
 	for _, other := range t.jobs {
+		// A job can be replaced only once it is over, and only by a later version.
 		if other.ID == j.ID && (!other.Over() || other.Manifest.GetVersion() >= j.Manifest.GetVersion()) {
 			return nil, fault.New(fault.Conflict, "job %s is still running", j.ID.Short()).Try("warren job show %s", j.ID.Short())
 		}
