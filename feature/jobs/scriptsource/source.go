@@ -68,6 +68,8 @@ func (s Source) Read(ctx context.Context) ([]File, error) {
 	switch isFolder := err == nil && info.IsDir(); {
 	case isFolder && s.Ref == "" && !isBareRepository(s.Location):
 		return readFolder(s.Location, subdir)
+	// The location is a folder that has to be read with git, or it is no local path and looks like
+	// a URL.
 	case isFolder, err != nil && strings.Contains(s.Location, ":"):
 		return s.readRepository(ctx, subdir)
 	case err == nil:
@@ -186,6 +188,7 @@ func (e entry) readScript() File {
 	}
 
 	content, err := e.read()
+	// A file that cannot be read may be a script, so it counts as faulty.
 	if err != nil {
 		meantAsScript = true
 		if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
