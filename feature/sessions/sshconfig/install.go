@@ -129,7 +129,8 @@ func (f Files) withInclude(text string) string {
 		ending = "\r\n"
 	}
 
-	// Insert the line after the leading Include lines of other meshes.
+	// Insert the line after the leading Include lines of other meshes. Stop at a line without an
+	// ending, to which the new line would be joined.
 	insertAt := 0
 	for insertAt < len(lines) && includedWarrenFile(lines[insertAt]) != "" && !f.isOwnInclude(lines[insertAt]) && strings.HasSuffix(lines[insertAt], "\n") {
 		insertAt++

@@ -33,6 +33,8 @@ func findPortArg(args []string) string {
 
 	for i := 0; i < len(args); i++ {
 		arg := args[i]
+		// The first argument that is no option is the destination, which may be a URL with a port.
+		// The second begins the remote command.
 		if !acceptsOptions || !strings.HasPrefix(arg, "-") {
 			if hasDestination {
 				break
@@ -44,6 +46,7 @@ func findPortArg(args []string) string {
 			continue
 		}
 
+		// An option's value is either the rest of its argument, as in -p22, or the next argument.
 		acceptsOptions = arg != "--"
 		flagIndex := strings.IndexAny(arg, flagsWithValue)
 		if flagIndex < 0 {
