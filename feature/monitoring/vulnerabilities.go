@@ -33,6 +33,7 @@ func (m *monitor) listAdvisoryAlerts(ctx context.Context, now time.Time, previou
 
 	alerts := m.listFeedAlerts(now)
 	cves := cvesByMachine(exploited)
+	// Keep only the previous alerts about exploited vulnerabilities that have not ended.
 	previous = slices.DeleteFunc(slices.Clone(previous), func(a fleet.ComputedAlert) bool { return a.Rule != fleet.VulnerabilityExploited || a.EndReason != "" })
 	earlierCauses := map[string][]string{}
 	for _, a := range previous {
@@ -56,7 +57,9 @@ func (m *monitor) listAdvisoryAlerts(ctx context.Context, now time.Time, previou
 	// Decide how the other previous alerts go on. An alert that is not listed ends as fixed.
 	for _, a := range previous {
 		switch {
+		// The alert was raised again above, or its machine has left the roster.
 		case alerting[a.Node], roster.Machine(a.Node) == nil:
+		// It is not known whether the vulnerability is gone.
 		case !wasChecked[a.Node] || m.catalog.MayStillBeExploited(a.Node):
 			alerts = append(alerts, a.AsUnknown())
 		case m.isAnyCauseAccepted(a):
@@ -117,6 +120,7 @@ func (m *monitor) listFeedAlerts(now time.Time) (alerts []fleet.ComputedAlert) {
 		return nil
 	}
 
+	// KEV is the feed that lists the vulnerabilities that are known to be exploited.
 	needed := append(m.catalog.FeedsInUse(), vulnerability.KEV)
 	for _, f := range stale {
 		if !slices.Contains(needed, f.GetName()) {
