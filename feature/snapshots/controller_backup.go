@@ -51,6 +51,7 @@ func (s *Snapshots) listCopies(ctx context.Context) (list *snapshotv1.ListRespon
 	defer cancel()
 
 	switch log := s.member.Trust(); {
+	// A controller answers for itself, unless the records that it may show are filtered (Hides).
 	case s.status != nil && log.IsController(h.Machine.ID) && !h.Machine.Shown().Hides():
 		list, _ = s.status.Copies(ctx, &snapshotv1.Nothing{}) // it never fails
 	case signed.IsAdminMachine(h.Machine.ID, log) && h.Controllers.Reachable():
