@@ -73,6 +73,7 @@ func (l *evaluatorLoop) evaluateAndSend(ctx context.Context, now time.Time) erro
 	l.hasPrevious = true
 
 	alerts, err := l.List(ctx, now, l.previous)
+	// Send nothing if the loop is ending, or if the program already has this list.
 	if ctx.Err() != nil || l.isSent && reflect.DeepEqual(alerts, l.previous) {
 		return err
 	}
