@@ -76,6 +76,7 @@ func (e *Editor) draftThresholds(w *documents.Writer, old *fleetv1.DocumentVersi
 func (e *Editor) customerOfChange(before, after []*fleetv1.Adjustment) string {
 	type key struct{ rule, on string }
 	changed := map[key]*fleetv1.Adjustment{}
+	// An adjustment that is equal in both lists cancels out, so only the changed ones remain.
 	for _, a := range slices.Concat(before, after) {
 		if k := (key{a.GetRule(), a.GetOn()}); proto.Equal(changed[k], a) {
 			delete(changed, k)
@@ -151,6 +152,7 @@ func (e *Editor) dropCustomer(ctx context.Context, code string, dryRun bool) (ou
 		n := len(all)
 		all = slices.DeleteFunc(all, func(a *fleetv1.Adjustment) bool {
 			if site, ok := strings.CutPrefix(a.GetOn(), fleet.OnSite); ok {
+				// ShortSite changes a site's name only if the name begins with the customer's code.
 				return isCustomersSite[site] || identity.ShortSite(site, code) != site
 			}
 			return a.GetOn() == fleet.OnCustomer+code || identity.SameCustomer(e.memberOfAdjustment(a).Customer, code)
