@@ -34,6 +34,7 @@ func (s service) Set(ctx context.Context, req *customerv1.SetCustomerRequest) (*
 	if err != nil {
 		return nil, err
 	}
+	// HasBoundaries is false until the policy declares its first customer.
 	if !c.view.Now().Policy.HasBoundaries() {
 		return nil, fault.New(fault.NotFound, "%s is only a label so far", code).Try("warren customers add %s", code)
 	}
@@ -128,6 +129,7 @@ func checkDeadlines(p *customerv1.Profile) error {
 func checkNameIsFree(code, name string, profiles map[string]*customerv1.Profile) error {
 	for otherCode, p := range profiles {
 		switch {
+		// The customer's own profile and those of former customers cannot conflict.
 		case otherCode == code || p.GetOffboarded() != 0:
 		case strings.EqualFold(p.GetName(), name):
 			return fault.New(fault.Conflict, "the customer %s is called %q already", otherCode, p.GetName()).Try("another name, or warren customers show %s", otherCode)
