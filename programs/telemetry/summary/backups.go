@@ -11,6 +11,7 @@ import (
 // backupTone rates one backup plan on one machine. Only a verified backup without an alert is good.
 func backupTone(b report.Backup) string {
 	switch {
+	// An empty state means that nothing is known about the backup.
 	case b.State == "":
 		return toneUnknown
 	case slices.ContainsFunc(b.Alerts, func(rule string) bool {
@@ -37,8 +38,11 @@ func (m *month) withoutPlan(matches func(*machine) bool) []*machine {
 	return slices.DeleteFunc(all, func(d *machine) bool { return !matches(d) })
 }
 
+// These two filters are for withoutPlan. The condition's field Unplanned marks a server that no
+// backup plan covers.
 func isBackedUpElsewhere(d *machine) bool { return d.backedUpElsewhere }
-func isUnplannedServer(d *machine) bool   { return d.lastCondition.Unplanned && !d.backedUpElsewhere }
+
+func isUnplannedServer(d *machine) bool { return d.lastCondition.Unplanned && !d.backedUpElsewhere }
 
 // withoutKnownBackup returns the computers to report as having no known backup. There are none if
 // any computer has a backup plan. Otherwise all computers count, unless some are tagged as backed
@@ -61,6 +65,7 @@ func (m *month) addBackupReasons(addIf func(condition bool, tone, sentence strin
 	verified := m.withBackupTone(toneGood)
 	countOf := func(list []*machine) string { return m.Machines(len(list), true) }
 
+	// m.T takes the English and the German text, and formats the one for the report's language.
 	addIf(len(failed) > 0, toneBad, m.T("Backups of %s have failed or are overdue.", "Die Datensicherung von %s ist fehlgeschlagen oder überfällig.", countOf(failed)))
 	addIf(len(doubtful) > 0, toneRemarks, m.T("Backups of %s are not known to restore in full.", "Bei %s ist nicht belegt, dass sich die Daten vollständig wiederherstellen lassen.", countOf(doubtful)))
 	unprotected := m.withoutKnownBackup()

@@ -66,6 +66,9 @@ func (m *month) writeDayChart(p *report.Page) {
 		tooltip := m.formatPercent(u.availability())
 		var unrecorded uptime
 		unrecorded.addSpans(m.recordingGaps(), m.from.AddDate(0, 0, i).Unix(), m.from.AddDate(0, 0, i+1).Unix())
+		// A measured day gets a column that is at least 2 units high. A day with only unknown time
+		// is hatched over the full height. Any other day, such as one spent in maintenance, gets no
+		// column.
 		switch {
 		case u.measuredSeconds() > 0:
 			top = min(top, y(axisMin)-2)

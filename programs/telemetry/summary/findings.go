@@ -42,6 +42,8 @@ func (m *month) planningFindings() (out []finding) {
 			add(time.Time{}, m.T("Replace %s, which is failing.", "%s ist defekt und sollte ersetzt werden.", part))
 		}
 
+		// c.Mount is the machine's fullest disk, and c.Used is the used share of that disk.
+		// report.Horizon is how far ahead the report looks.
 		switch timeLeft, used := d.timeUntilFull(), m.formatWholePercent(100*c.Used); {
 		case timeLeft < report.Horizon:
 			add(m.to.Add(timeLeft), m.T("The disk %s is %s full. At the present rate it will be full in about %s.", "Der Datenträger %s ist zu %s belegt und bei gleichem Wachstum in etwa %s voll.",
@@ -84,6 +86,7 @@ func (m *month) countUnlistedFindings() (n int) {
 // timeUntilFull estimates when the fullest disk will be full, from its growth during the period.
 // The result is at most report.Horizon, and is exactly that if there is no estimate.
 func (d *machine) timeUntilFull() time.Duration {
+	// Compare with the earliest condition in which the same disk was the fullest.
 	first := d.conditions[slices.IndexFunc(d.conditions, func(c *report.Condition) bool { return c.Mount == d.lastCondition.Mount })]
 	observed := time.Duration(d.lastCondition.Time-first.Time) * time.Second
 	growth := d.lastCondition.Used - first.Used

@@ -26,6 +26,7 @@ func (m *month) formatPercent(v float64) string {
 		return dash
 	}
 
+	// The 1e-6 keeps a floating-point error from rounding an exact value down.
 	scale := 100.0
 	if v >= m.target && math.Floor(v*scale+1e-6)/scale < m.target {
 		scale = 1000

@@ -49,6 +49,7 @@ func detectLogoType(logo []byte) (string, error) {
 		return "", nil
 	case len(logo) > maxLogoBytes:
 		return "", fmt.Errorf("the logo is too large: it may have at most %d KiB", maxLogoBytes>>10)
+	// The logo is neither PNG nor JPEG, so it has to be an SVG file.
 	case errors.Is(err, image.ErrFormat):
 		return "image/svg+xml", checkSVG(logo)
 	case max(size.Width, size.Height) > maxLogoSidePixels:

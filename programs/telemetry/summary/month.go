@@ -165,6 +165,7 @@ func appendClipped(spans, more []history.Span, from, to int64) []history.Span {
 func (m *month) addRow(d *machine, r *history.Row) {
 	from := m.from.Unix()
 	to := m.to.Unix()
+	// Named is the time at which the row's name, site and kind applied, so the latest ones win.
 	if r.Name != "" && (d.Name == "" || r.Named > d.Named) {
 		d.Name = r.Name
 		d.Site = r.Site
@@ -274,6 +275,8 @@ func (m *month) computeTotals() {
 	// alert's ID to its latest incident in m.incidents.
 	indexByGroup := map[string]int{}
 	for _, in := range all {
+		// An incident stands alone if it has no group, is the first of its group, or began after
+		// the group's latest incident had ended.
 		i, known := indexByGroup[in.Group]
 		if in.Group == "" || !known || m.incidents[i].Until < in.Fired {
 			indexByGroup[in.Group] = len(m.incidents)

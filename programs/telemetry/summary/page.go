@@ -150,10 +150,13 @@ func (m *month) writeKeyFigures(p *report.Page) {
 	p.Add("<dl class=\"figures\">\n")
 	writeFigure(m.availabilityTone(m.total), m.T("Availability", "Verfügbarkeit"), m.formatPercent(m.total.availability()), m.T("target: %s", "Ziel: %s", m.formatPercent(m.target)))
 
+	// In each figure, cmp.Or picks the tone of the first condition that is true.
 	open, critical := m.countOpenIncidents()
 	writeFigure(cmp.Or(textIf(critical > 0, toneBad), textIf(open > 0, toneRemarks), textIf(m.hasLargeGaps() || m.incidentsTruncated, toneUnknown), toneGood), m.T("Incidents", "Störungen"),
 		textIf(m.incidentsTruncated, "≥\u00a0")+fmt.Sprint(len(m.incidents)), m.T("still open: %d", "noch offen: %d", open))
 
+	// If some computers have not reported their updates, the number of waiting security updates is
+	// only a lower bound, and a zero is shown as unknown.
 	_, security := m.countPendingUpdates()
 	someUnknown, noComputers := len(m.computersWhere(updatesUnknown)) > 0, len(m.computersWhere(func(*report.Condition) bool { return true })) == 0
 	note := m.T("security updates waiting:\u00a0%s", "offene Sicherheitsupdates:\u00a0%s", cmp.Or(

@@ -50,6 +50,7 @@ func (s Service) Render(ctx context.Context, req *fleetv1.RenderSummaryRequest) 
 		return nil, err
 	}
 
+	// First copy from the other controllers any history that this one lacks.
 	fillCtx, cancel := context.WithTimeout(ctx, fillTimeout)
 	defer cancel()
 	s.History.Fill(fillCtx, m.from)
@@ -60,6 +61,8 @@ func (s Service) Render(ctx context.Context, req *fleetv1.RenderSummaryRequest) 
 		return nil, err
 	}
 
+	// Due dates are shown only if the summary was requested for one customer, and not for single
+	// machines.
 	if _, isRequested := sel.customerFound[m.customerCode]; isRequested && m.customerCode != "" {
 		m.due = newDueList(s.Register(), scope, m.customerCode)
 	}
@@ -105,6 +108,7 @@ func newMonth(roster *fleet.Roster, customerCode string, request *fleetv1.Render
 		Language: language, now: now.In(zone), customerCode: customerCode, customerName: cmp.Or(profile.GetName(), customerCode), target: cmp.Or(profile.GetAvailabilityTarget(), defaultTargetPercent),
 		providerName: cmp.Or(brand.GetName(), roster.GetMesh()),
 	}
+	// If the selector is not simply a customer, the name also says which machines were selected.
 	if report.CustomerOf(options.GetSelector()) == "" {
 		m.customerName = joinNonEmpty(" · ", m.customerName, language.DescribeSelector(options.GetSelector()))
 	}
@@ -147,6 +151,8 @@ func newSelection(roster *fleet.Roster, scope fleet.Scope, req *fleetv1.RenderSu
 		selectsAll: len(req.GetCustomers())+len(req.GetNodes()) == 0,
 	}
 
+	// A requested customer counts as found if it has a profile, a device or, later, a row in the
+	// history.
 	for _, code := range req.GetCustomers() {
 		s.customerFound[code] = scope.HasCustomer(code) && roster.ReadDocument(fleet.CustomerDocument, code, &customerv1.Profile{})
 	}
@@ -191,6 +197,7 @@ func (s *selection) admitRow(k history.Key) bool {
 	if isRequested {
 		s.customerFound[k.Customer] = true
 	}
+	// An admin may also read the rows of machines that are no longer in the roster.
 	if !s.scope.Admin && !s.scope.Has(k.Node) {
 		s.withheldNodes[k.Node] = true
 		return false

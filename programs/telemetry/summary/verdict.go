@@ -23,6 +23,8 @@ type verdict struct {
 	reasons        []string
 }
 
+// hasAgent reports whether the machine runs warren. Only the ID of a polled device contains a
+// source.
 func (d *machine) hasAgent() bool { return fleet.SourceOf(d.Node) == "" }
 
 func updatesUnknown(c *report.Condition) bool   { return c == nil || !c.UpdatesKnown }

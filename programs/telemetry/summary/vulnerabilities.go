@@ -41,6 +41,8 @@ func (m *month) addVulnerabilityReasons(addIf func(condition bool, tone, sentenc
 
 	exploited := len(m.computersWhere(isExploitable))
 	open := len(m.computersWhere(isVulnerable))
+	// The machines with unknown vulnerabilities include the unchecked ones, which have their own
+	// sentence above.
 	partlyKnown := len(m.computersWhere(vulnerabilitiesUnknown)) - unchecked
 	addIf(exploited > 0, toneBad, m.T("Vulnerabilities that attackers exploit are open on %s.", "Auf %s sind Schwachstellen offen, die Angreifer ausnutzen.", m.Machines(exploited, true)))
 	addIf(open > exploited, toneRemarks, m.T("Known vulnerabilities are open on %s.", "Auf %s sind bekannte Schwachstellen offen.", m.Machines(open, true)))
