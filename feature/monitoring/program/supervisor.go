@@ -191,6 +191,7 @@ func (s *Supervisor) Do(r *http.Request) (*http.Response, error) {
 		switch {
 		case state.err != nil:
 			return nil, unavailable("the controller keeps no history: %w", state.err)
+		// The program has the roster that was current when the request arrived, or the newest one.
 		case state.roster == wanted, state.roster == s.roster.Load():
 			res, err := controller.Attempt(state.transport, r)
 			if errors.Is(err, controller.ErrInDoubt) {
