@@ -147,6 +147,7 @@ func (e *Evaluator) newMatch(ctx context.Context, r *Rule, sample promql.Sample,
 
 	expand := func(text string) string {
 		if strings.Contains(text, "{{") {
+			// The template functions "query" and "now" can give another result for the same sample.
 			m.volatile = m.volatile || strings.Contains(text, "query") || strings.Contains(text, "now")
 			var err error
 			text, err = template.NewTemplateExpander(ctx, variables+text, r.Alert, data, model.Time(now.UnixMilli()), e.Query, &e.ExternalURL, nil).Expand()

@@ -153,6 +153,8 @@ func Parse(content []byte) (*File, error) {
 	if len(errs) > 0 {
 		errs = errs[:min(len(errs), maxErrors)]
 		for i, err := range errs {
+			// Reword rulefmt's "line:column: " as "line N: ". An error without a position loses the
+			// prefix altogether.
 			errs[i] = errors.New(strings.TrimPrefix(errorPosition.ReplaceAllString(err.Error(), "line $1: "), "line : "))
 		}
 		return nil, errors.Join(errs...)
@@ -185,6 +187,7 @@ func Parse(content []byte) (*File, error) {
 		}
 	}
 
+	// ALERTS is passed as already seen, so that it never appears in a rule's Metrics.
 	for _, r := range f.Rules {
 		r.traceInputs(r.expr, recordingRules, map[string]bool{alertsMetric: true})
 	}

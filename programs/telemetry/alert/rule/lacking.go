@@ -25,6 +25,7 @@ func (f *File) Lacking(defaults *File) []*Rule {
 	return slices.DeleteFunc(slices.Clone(defaults.Rules), func(defaultRule *Rule) bool {
 		return !slices.Contains(newerNames, defaultRule.Alert) || slices.Contains(fileWords, defaultRule.Alert) ||
 			slices.ContainsFunc(f.Rules, func(r *Rule) bool {
+				// An older copy of the expression may lack the matcher that excludes sensors.
 				return r.Alert != "" && (r.Query() == defaultRule.Query() || r.Query() == strings.Replace(defaultRule.Query(), `{class!="sensor"}`, "", 1))
 			})
 	})

@@ -22,6 +22,8 @@ func (f *File) Lookback(metric string) (longest time.Duration) {
 				return nil
 			}
 
+			// Add up the offsets and ranges of the selector and of the expressions around it. An @
+			// modifier, or a duration that is itself an expression, leaves the total unknown.
 			lookback := r.queryOffset + selector.OriginalOffset
 			unbounded := selector.Timestamp != nil || selector.OriginalOffsetExpr != nil
 			for _, outer := range path {
