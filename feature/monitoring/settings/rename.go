@@ -56,6 +56,7 @@ func (e *Editor) findDependents(r records.Rename, list func(kind string) ([]*fle
 			continue
 		}
 		versions, err := list(kind.name)
+		// A kind of document that the caller may not read is skipped.
 		if err != nil && fault.KindOf(err) != fault.Denied {
 			return nil, err
 		}
@@ -158,6 +159,8 @@ func (e *Editor) findInWindow(v *fleetv1.DocumentVersion, r records.Rename) []re
 		return nil
 	}
 
+	// SelectsMore is true if the new name would also select a customer's site. The window then gets
+	// no Follow, and a person has to change it.
 	if r.SelectsMore() {
 		return []records.Dependent{{What: records.Describe("maintenance window", v.GetName())}}
 	}
@@ -175,10 +178,13 @@ func (e *Editor) findInSchedule(v *fleetv1.DocumentVersion, r records.Rename) []
 
 	isExpression := func(word string) bool { return !strings.HasPrefix(word, "site:") && r.Breaks(word) }
 	selector, changed := r.InSelector(schedule.GetSelector())
+	// A person has to change the schedule if an expression uses the old name, or if the new name
+	// would also select a customer's site.
 	if slices.ContainsFunc(schedule.GetSelector(), isExpression) || changed && r.SelectsMore() {
 		return []records.Dependent{{What: records.Describe("report schedule", v.GetName())}}
 	}
 
+	// A schedule that has recorded the machine's ID follows the rename by itself.
 	if tracksByID := !r.IsSite && schedule.GetMachines()[r.Old[0]] != ""; tracksByID || !changed {
 		return nil
 	}
