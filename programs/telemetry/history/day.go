@@ -131,6 +131,8 @@ func (d *Day) merge(other *Day, wanted func(Key) bool) {
 
 // merge adds the contents of other to r, within the limits of a row.
 func (r *Row) merge(other *Row) {
+	// The later name, site and kind win. The name breaks a tie, so that the order of merging does
+	// not matter.
 	if cmp.Or(cmp.Compare(other.Named, r.Named), cmp.Compare(other.Name, r.Name)) > 0 {
 		r.Name = other.Name
 		r.Site = other.Site
@@ -138,6 +140,7 @@ func (r *Row) merge(other *Row) {
 		r.Named = other.Named
 	}
 
+	// If there are too many spans, replace the surplus by one span in the state Unknown.
 	if r.Spans = Overlay(r.Spans, other.Spans); len(r.Spans) > maxSpans {
 		r.Spans = append(r.Spans[:maxSpans-1], Span{From: r.Spans[maxSpans-1].From, To: r.Spans[len(r.Spans)-1].To})
 	}
@@ -238,6 +241,8 @@ func (i *Incident) mergeIfSame(next Incident) bool {
 		return false
 	}
 
+	// A known end wins over an open incident, and the earlier of two ends wins. If both are open,
+	// the later sighting wins.
 	switch {
 	case next.Ended && (!i.Ended || next.Until < i.Until):
 		i.Until = next.Until

@@ -79,6 +79,8 @@ func (h *History) fillFromPeer(ctx context.Context, peer string, oldest date) er
 
 	for _, d := range slices.Backward(slices.Sorted(maps.Keys(peerDigests))) {
 		h.filesMu.Lock()
+		// Skip a file that is too old, that has not changed since it was last merged, or that
+		// equals this controller's.
 		skip := !d.isValid() || d < oldest || peerDigests[d] == h.mergedDigests[peerDay{peer, d}] || peerDigests[d] == h.fileDigest(d)
 		h.filesMu.Unlock()
 		if skip {

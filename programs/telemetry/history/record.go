@@ -89,6 +89,7 @@ func (h *History) recordAll(now time.Time) {
 			end := min(to, from-from%secondsInDay+secondsInDay)
 			day := h.unsavedDay(dateOf(from))
 			day.Watched = addSpan(day.Watched, Span{From: from, To: end})
+			// Call record for each device of the roster, and for each device in a device set.
 			record := h.spanRecorder(Span{From: from, To: end})
 			h.roster.Devices()(record)
 			h.roster.Agentless.DevicesOfAllSets()(record)
@@ -106,6 +107,8 @@ func (h *History) recordAll(now time.Time) {
 // time since the last recording only for the machines that differ in next, and returns true. If
 // that shortcut does not apply, it does nothing and returns false. The caller holds h.mu.
 func (h *History) recordChanges(next *fleet.Roster, now int64) bool {
+	// The shortcut needs unchanged records, polled devices and documents. The time since the last
+	// recording must also be short and lie within one day, and this controller must not be cut off.
 	if !next.SameRecords(h.roster) || next.Agentless != h.roster.Agentless || !slices.Equal(next.GetDocuments(), h.roster.GetDocuments()) ||
 		now < h.recordedUntil || now-h.recordedUntil > maxPauseSeconds || dateOf(now) != dateOf(h.recordedUntil) || h.cfg.Engine.CutOff() {
 		return false
@@ -138,6 +141,8 @@ func (h *History) spanRecorder(span Span) func(*fleetv1.Machine) bool {
 
 	return func(m *fleetv1.Machine) bool {
 		s := span
+		// Skip the time that recordChanges has already recorded, and machines whose availability is
+		// not measured.
 		if s.From = max(s.From, h.recordedAhead[m.GetId()]); s.From >= s.To || m.GetPrivate() || KindOf(m) == Unmeasured {
 			return true
 		}
@@ -167,6 +172,8 @@ func (h *History) recordIncidents(alerts []*fleetv1.Alert, now int64) {
 		switch {
 		case a.GetState() == "resolved":
 			resolved[a.GetId()] = a
+		// A pending alert, or one that only informs, is no incident. An alert without a node is a
+		// grouped alert, which lists its machines.
 		case a.GetState() != "firing" || a.GetSeverity() == "info":
 		case a.GetNode() != "":
 			h.recordFiring(a, subject{a.GetNode(), a.GetName(), a.GetThing()}, 0, previous, now)
@@ -208,6 +215,8 @@ func (h *History) recordFiring(a *fleetv1.Alert, s subject, since int64, previou
 	}
 
 	incident, wasOpen := previous[s]
+	// The same alert has ended and fired again between two recordings if it has another firing
+	// time, and began after the incident was last seen.
 	firedAgain := incident.alertID == a.GetId() && incident.alertFiredAt != a.GetFiredAt() && a.GetSince()/1000 >= incident.Until
 	if wasOpen && incident.key == keyOf(m) && !firedAgain {
 		delete(previous, s)
