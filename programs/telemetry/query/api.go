@@ -221,6 +221,7 @@ func serveBuildInfo(_ context.Context, r *request) error {
 }
 
 func (s *service) serveRemoteWrite(w http.ResponseWriter, r *http.Request) {
+	// The node sets UnfilteredHeader for a machine that has an ip grant for this port.
 	if !s.store.Scope(r.Header).Admin && r.Header.Get(fleet.UnfilteredHeader) == "" {
 		http.Error(w, "only admins, and machines with an ip grant for this port, may write series", http.StatusForbidden)
 		return

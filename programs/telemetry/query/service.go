@@ -210,6 +210,7 @@ func (s *service) evaluateChart(ctx context.Context, scope fleet.Scope, req *fle
 	out := &fleetv1.QueryResponse{Start: p.start, StepMs: p.step, Points: uint32(p.pointCount())}
 	var valueCount, labelBytes int64
 	for _, expr := range req.GetExpressions() {
+		// The placeholder $step stands for the chart's step, but for at least two minutes.
 		expr = strings.ReplaceAll(expr, "$step", fmt.Sprintf("%dms", max(p.step, 2*time.Minute.Milliseconds())))
 		err := s.evaluateExpr(ctx, scope, expr, p, func(v parser.Value, warnings []string) error {
 			matrix, err := asMatrix(v, p)
