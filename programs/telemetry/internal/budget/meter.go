@@ -100,6 +100,8 @@ func (a *account) meterCountValues(e *parser.AggregateExpr) {
 	a.meterByInput[&e.Expr] = func(step promql.Vector) error {
 		for _, sample := range step {
 			output := outputSeries{groupOf(sample.Metric), math.Float64bits(sample.F)}
+			// A value that was seen before adds no series. Histograms are not told apart, so each
+			// one is charged.
 			if seen[output] && sample.H == nil {
 				continue
 			}
@@ -143,6 +145,8 @@ func (a *account) meterJoin(e *parser.BinaryExpr) {
 			reserved.series += extraSeries(g)
 			groups[key] = g
 
+			// The new series pairs with each series of the other side, and each pair may have the
+			// labels of both.
 			other := g[1-side]
 			return a.charge(other.series*size + other.bytes)
 		})

@@ -45,6 +45,8 @@ func patternBytes(quoted string) int64 {
 	if err != nil {
 		return 0
 	}
+	// Only the instructions beyond the pattern's own length are charged in full, since those come
+	// from repetitions.
 	size := countInstructions(pattern)
 	return max(size-int64(len(text)), 0)*instructionBytes + size*int64(pattern.MaxCap())*captureBytes
 }
