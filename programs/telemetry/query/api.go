@@ -221,7 +221,8 @@ func serveBuildInfo(_ context.Context, r *request) error {
 }
 
 func (s *service) serveRemoteWrite(w http.ResponseWriter, r *http.Request) {
-	// The node sets UnfilteredHeader for a machine that has an ip grant for this port.
+	// UnfilteredHeader marks a caller that is not a technician but may read everything: another
+	// controller, or a program that an "ip" grant lets in.
 	if !s.store.Scope(r.Header).Admin && r.Header.Get(fleet.UnfilteredHeader) == "" {
 		http.Error(w, "only admins, and machines with an ip grant for this port, may write series", http.StatusForbidden)
 		return
