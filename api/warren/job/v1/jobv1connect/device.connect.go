@@ -7,10 +7,9 @@
 package jobv1connect
 
 import (
+	connect "connectrpc.com/connect/v2"
 	context "context"
 	sync "sync"
-
-	connect "connectrpc.com/connect/v2"
 	v1 "warren/api/warren/job/v1"
 )
 
@@ -367,13 +366,15 @@ func (h runnerServiceHandler) listHeld(ctx context.Context, _ connect.Spec, stre
 	return h.svc.ListHeld(ctx, &req, RunnerServiceListHeldServerStream{stream: stream})
 }
 
-var probationServiceCallBackSpec = sync.OnceValue(func() connect.Spec {
-	return connect.Spec{
-		StreamType: connect.StreamTypeUnary,
-		Schema:     v1.File_warren_job_v1_device_proto.Services().ByName("ProbationService").Methods().ByName("CallBack"),
-		Procedure:  ProbationServiceCallBackProcedure,
-	}
-})
+var (
+	probationServiceCallBackSpec = sync.OnceValue(func() connect.Spec {
+		return connect.Spec{
+			StreamType: connect.StreamTypeUnary,
+			Schema:     v1.File_warren_job_v1_device_proto.Services().ByName("ProbationService").Methods().ByName("CallBack"),
+			Procedure:  ProbationServiceCallBackProcedure,
+		}
+	})
+)
 
 // ProbationServiceClient is a client for the warren.job.v1.ProbationService service.
 type ProbationServiceClient interface {
