@@ -18,14 +18,14 @@ const untranslated = (source: string, pattern: RegExp): string[] => {
 };
 
 it("has German for each verdict of posture, each reason of an inventory and each note on a new customer", () => {
-	expect(untranslated(sourceOf("fleet/posture"), /(?:found\(\w+, |return |byHand = |Hint = |true, |false, |", )"([^%"][^"]* [^"]* [^"]*[^ "])"[,)\n]/g)).toEqual([
+	expect(untranslated(sourceOf("fleet/posture"), /(?:verdictf\(\w+, |return |manualFix = |Hint = |true, |false, |", )"([^%"][^"]* [^"]* [^"]*[^ "])"[,)\n]/g)).toEqual([
 		// The console has a button in their place.
 		"restore the rules, or accept them with warren posture accept",
 		"warren posture fix can mend it",
 	]);
-	expect(untranslated(sourceOf("fleet/inventory"), /lacking\("([^"]+)"/g)).toEqual([]);
-	expect(untranslated(sourceOf("fleet/vulnerability"), /Doubt = (?:fmt\.Sprintf\()?"([^"]+)"[,\n]/g)).toEqual([]);
-	expect(untranslated(sourceOf("feature/customers"), /a\.note\("([^"]+)"/g)).toEqual([]);
+	expect(untranslated(sourceOf("fleet/inventory"), /unsupportedErrorf\("([^"]+)"/g)).toEqual([]);
+	expect(untranslated(sourceOf("fleet/vulnerability"), /UnknownReason = (?:fmt\.Sprintf\()?"([^"]+)"[,\n]/g)).toEqual([]);
+	expect(untranslated(sourceOf("feature/customers"), /a\.addNote\("([^"]+)"/g)).toEqual([]);
 });
 
 it("has German for each refusal of a script's parameters", () => {

@@ -64,8 +64,8 @@ it("values are shown in the language, and what is not in the stored form stays a
 it("every field and choice of the node has a word", () => {
 	const source = readFileSync(new URL("../../../feature/register/book/table.go", import.meta.url), "utf8");
 	const { fields, choices } = registerTexts.en.register;
-	const keys = [...source.matchAll(/\b(?:plain|choice|link)\("(\w+)"/g)].map((m) => m[1] ?? "");
-	const words = [...source.matchAll(/\bchoice\("\w+",([^)]+)\)/g)].flatMap((m): string[] => JSON.parse(`[${m[1]}]`));
+	const keys = [...source.matchAll(/\b(?:field|choiceField|linkField)\("(\w+)"/g)].map((m) => m[1] ?? "");
+	const words = [...source.matchAll(/\bchoiceField\("\w+",([^)]+)\)/g)].flatMap((m): string[] => JSON.parse(`[${m[1]}]`));
 	expect(Math.min(keys.length, words.length)).toBeGreaterThan(40);
 	expect([...keys.filter((key) => !(key in fields)), ...words.filter((word) => !(word in choices))]).toEqual([]);
 });
