@@ -64,10 +64,14 @@ type Decision struct {
 func Decide(r *jobv1.Rollout, machines []Machine, now time.Time) Decision {
 	counts := tallyOf(machines)
 	ends := ringEnds(r, len(machines))
+	// The current ring is the first that has room for all machines that have started. It is full if
+	// exactly that many have started.
 	ring, isRingFull := slices.BinarySearch(ends, counts.started)
 	decision := Decision{Ring: ring + 1, Rings: len(ends)}
 
-	// Other machines stand in for sleeping canaries until enough runs have succeeded.
+	// The canary phase lasts until as many runs have succeeded as there are canaries. Until then,
+	// other machines stand in for sleeping canaries. If more machines have started than canaries
+	// and stand-ins can account for, the phase is already over.
 	canaryCount := job.Of(r.GetCanary(), len(machines)) // from a count or a percentage
 	inCanaryPhase := counts.done < canaryCount && counts.started <= canaryCount+max(sleeperAllowance, counts.done)
 	usesStandIns := inCanaryPhase && canaryCount < len(machines)
@@ -76,7 +80,8 @@ func Decide(r *jobv1.Rollout, machines []Machine, now time.Time) Decision {
 		isRingFull = counts.started-counts.excused >= canaryCount
 	}
 
-	// Failures stop a roll-out only if there are machines left to spare.
+	// Failures stop a roll-out only if some machines have not started: they are still queued, or
+	// have already been skipped.
 	if counts.queued+counts.skipped > 0 {
 		decision.Stopped = counts.stopReason(r, len(machines), inCanaryPhase)
 	}
@@ -85,7 +90,8 @@ func Decide(r *jobv1.Rollout, machines []Machine, now time.Time) Decision {
 		return decision
 	}
 
-	// Pause after a ring, counted from the end of its last run.
+	// Pause after a ring, counted from the end of its last run. Stand-ins raise the number of
+	// started machines beyond the first ring, so the end of the canary phase is tested separately.
 	canariesJustPassed := canaryCount > 0 && counts.done == canaryCount && counts.started-counts.excused == canaryCount
 	if isRingFull || canariesJustPassed {
 		if end := counts.ended.Add(time.Duration(r.GetPauseSeconds()) * time.Second); r.GetPauseSeconds() > 0 && now.Before(end) {
@@ -109,7 +115,9 @@ func Decide(r *jobv1.Rollout, machines []Machine, now time.Time) Decision {
 		freeSlots = min(freeSlots, int(r.GetParallel())-counts.running)
 	}
 
-	// Choose them. If infrastructure goes last, gateways and controllers start one at a time.
+	// Choose the machines. A poller waits until the runs on its devices are over. If infrastructure
+	// goes last, only the lowest tier with a ready machine starts, and gateways and controllers
+	// start one at a time.
 	lowestTier := Controller
 	busyPollers := map[identity.NodeID]bool{}
 	for _, m := range machines {
@@ -121,13 +129,13 @@ func Decide(r *jobv1.Rollout, machines []Machine, now time.Time) Decision {
 		}
 	}
 
-	tiered := r.GetInfrastructureLast()
-	if tiered && lowestTier > Device {
+	isInfrastructureLast := r.GetInfrastructureLast()
+	if isInfrastructureLast && lowestTier > Device {
 		freeSlots = min(freeSlots, 1-counts.running)
 	}
 
 	for i, m := range machines {
-		hasTurn := !tiered || m.Tier == lowestTier
+		hasTurn := !isInfrastructureLast || m.Tier == lowestTier
 		mayStart := m.isReady() && !busyPollers[m.Node] && hasTurn
 		if len(decision.Start) < freeSlots && mayStart {
 			decision.Start = append(decision.Start, i)
@@ -136,6 +144,7 @@ func Decide(r *jobv1.Rollout, machines []Machine, now time.Time) Decision {
 	return decision
 }
 
+// isReady reports whether the machine is online and has not been handed the run yet.
 func (m Machine) isReady() bool { return m.Online && m.State <= jobv1.State_STATE_QUEUED }
 
 // ringEnds returns, for each ring, how many machines have started by its end. The numbers rise,
