@@ -32,8 +32,10 @@ func (s *Store) compact(routine bool) error {
 		return nil
 	}
 
-	// While the controllers still hand a job out, they need each machine's newest result, and run
-	// 0, which records that the machine has the job. They never hand out a direct job.
+	// isNeeded reports whether an entry must stay whatever its age or size. While the controllers
+	// still hand a job out, they need each machine's newest result, and run 0, which records that
+	// the machine has the job. They never hand out a direct job, which its author's node
+	// distributes.
 	isNeeded := func(e *Entry) bool {
 		isJobInForce := !e.owner.Direct() && inForce(e.Job, e.Version)
 		return isJobInForce && (e.Run == 0 || e.owner.byNode[e.Node][0] == e)
@@ -43,6 +45,8 @@ func (s *Store) compact(routine bool) error {
 		return nil
 	}
 
+	// Remove the entries that exceed the budget for weight, except the needed ones. Of the
+	// remaining entries, those that exceed the budget for output lose only their output.
 	evicted := entriesOverBudget(slices.DeleteFunc(slices.Clone(kept), isNeeded), (*Entry).weight, s.cfg.MaxBytes*3/8)
 	kept = slices.DeleteFunc(kept, func(e *Entry) bool { return evicted[e] })
 	stripped := entriesOverBudget(kept, func(e *Entry) int64 { return int64(e.outputSize) }, s.cfg.MaxBytes*3/8)
@@ -76,14 +80,14 @@ func entriesOverBudget(entries []*Entry, size func(*Entry) int64, budget int64) 
 
 	// Spend the budget in the order of that running total, so the largest users lose entries first.
 	slices.SortStableFunc(all, func(a, b ranked) int { return cmp.Compare(a.used, b.used) })
-	out := map[*Entry]bool{}
+	overBudget := map[*Entry]bool{}
 	for _, e := range all {
 		budget -= size(e.Entry)
 		if budget < 0 {
-			out[e.Entry] = true
+			overBudget[e.Entry] = true
 		}
 	}
-	return out
+	return overBudget
 }
 
 // rewriteFile replaces the file and the index with the kept entries. Entries in stripped lose

@@ -45,8 +45,10 @@ func (s *Store) DeliverPolled(_ context.Context, b *fleetv1.Batch) (*fleetv1.Rec
 	return s.storeBatch(b, polled)
 }
 
-// decodeResults returns the results in one entry of a lane. The results of a direct job, which
-// controllers do not store, come with its manifest, and are dropped unless the author signed that.
+// decodeResults returns the results in one entry of a lane. The entry has many results if polled is
+// set, and otherwise one. A direct job is handed out by its author's node, and controllers do not
+// have the job itself. So its results come with its manifest, and are dropped unless the author
+// signed that.
 func decodeResults(body []byte, polled bool) []*jobv1.Result {
 	decode := func(m proto.Message) bool {
 		return len(body) <= maxEntry && (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(body, m) == nil
@@ -94,6 +96,8 @@ func (s *Store) storeBatch(b *fleetv1.Batch, polled bool) (*fleetv1.Receipt, err
 		}
 		cursor.Sequence = e.GetSequence()
 
+		// The entry's age dates its results by the controller's clock. The sender is recorded as
+		// the poller of any polled device, so that it cannot report for another poller's devices.
 		age := int64(min(e.GetAgeMs(), uint64(Retention.Milliseconds())))
 		for _, r := range decodeResults(e.GetBody(), polled) {
 			target := node
@@ -155,6 +159,7 @@ func sanitiseResult(stored *jobv1.StoredResult, node identity.NodeID) (incoming,
 	r.Stdout = clipOutput(r.GetStdout())
 	r.Stderr = clipOutput(r.GetStderr())
 
+	// Keep the first changes, as many as fit into maxChanges.
 	remaining := maxChanges
 	r.Changes = slices.DeleteFunc(r.GetChanges(), func(c *jobv1.Change) bool {
 		remaining -= proto.Size(c) + 8
@@ -180,6 +185,7 @@ func newIncoming(stored *jobv1.StoredResult) (incoming, bool) {
 		Asleep:       r.GetAsleep() && r.GetState() == jobv1.State_STATE_RUNNING,
 		laneSequence: stored.GetLane(), step: stored.GetStep(), sequence: stored.GetSequence(), hasChanges: len(r.GetChanges()) > 0,
 	}}
+	// Only the result of a direct job has a manifest.
 	if r.GetManifest() == nil {
 		return in, true
 	}

@@ -366,14 +366,18 @@ func (s *Store) shouldStore(in incoming) bool {
 	e := in.entry
 	existing := s.findEntry(in.job, in.entry.Key)
 	switch {
+	// The run's state has changed since the leader based its note on it.
 	case in.isNote && existing != in.basedOn:
 		return false
 	case existing != nil:
+		// A later report in the lane wins. For the same report, the one with more notes on top of
+		// it wins, and then the higher state.
 		return cmp.Or(cmp.Compare(e.laneSequence, existing.laneSequence), cmp.Compare(e.step, existing.step), cmp.Compare(e.State, existing.State)) > 0
 	case s.jobs[in.job] == nil:
 		return true
 	}
 
+	// The run is new. It is stored unless the limit on a machine's runs would drop it at once.
 	kept, _ := trimRuns(s.insertSorted(s.jobs[in.job].byNode[e.Node], e))
 	return slices.Contains(kept, e)
 }
@@ -435,9 +439,11 @@ func (e *Entry) isNewerThan(other *Entry, future int64) bool {
 	switch {
 	case e.Version != other.Version:
 		return e.Version > other.Version
+	// Run 0 is not numbered by a clock, and is always the oldest.
 	case e.Run == 0 || other.Run == 0:
 		return e.Run > other.Run
 	case (e.Time > future) != (other.Time > future):
+		// Only one of the two is dated in the future, and that one counts as the older.
 		return other.Time > future
 	case e.wasReportedAfter(other):
 		return true
