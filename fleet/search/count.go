@@ -29,7 +29,9 @@ func NewCounter(path string) (*Counter, error) {
 	fieldPath := strings.TrimPrefix(path, "device.")
 	for _, f := range allFields() {
 		switch key, hasKey := strings.CutPrefix(fieldPath, f.path+"."); {
+		// A field that cannot be counted is skipped.
 		case !f.isCountable():
+		// The path names the whole field. "source" is accepted as short for "source.name".
 		case f.path == fieldPath, f.path == "source.name" && fieldPath == "source":
 			return &Counter{f, "", map[ref.Val]uint32{}}, nil
 		case f.kind == "map" && hasKey && key != "":
@@ -47,11 +49,14 @@ func (c *Counter) Add(d *Device) { c.addValue(c.field.get(d), 1) }
 
 // addValue counts the given number of machines, whose field has the value v.
 func (c *Counter) addValue(v ref.Val, machines uint32) {
+	// An unknown value, or a single value, is counted as it is.
 	if v == nil || c.field.kind != "list" && c.field.kind != "map" {
 		c.counts[v] += machines
 		return
 	}
 
+	// v is either a list or a map, so one of list and entries is nil. A map is turned into a list:
+	// either the value of the one key that is counted, or all its KEY=VALUE pairs.
 	list, _ := v.Value().([]string)
 	entries, _ := v.Value().(map[string]string)
 	switch text, has := entries[c.key]; {

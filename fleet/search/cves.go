@@ -100,6 +100,7 @@ func countComparison(x ast.Expr) func(CVEs) ref.Val {
 	args := x.AsCall().Args()
 	limit, isCount := comparedCount(args[0], args[1])
 	if !isCount {
+		// The CVEs may be on the right side instead. Then "less" and "greater" change places.
 		limit, isCount = comparedCount(args[1], args[0])
 		results[0], results[2] = results[2], results[0]
 	}
@@ -111,6 +112,8 @@ func countComparison(x ast.Expr) func(CVEs) ref.Val {
 	return func(cves CVEs) ref.Val {
 		knownCount := int64(len(cves.Open))
 		holds := holdsFor(knownCount)
+		// The true count may be any number from knownCount up. The result can change only at the
+		// limit or above it, so it is enough to try those two cases.
 		moreCouldChangeIt := holdsFor(max(knownCount, limit)) != holds || holdsFor(math.MaxInt64) != holds
 		if moreCouldChangeIt && !cves.Complete {
 			return nil

@@ -109,6 +109,7 @@ func redirectIndividualFields(all []field) []field {
 	for i, f := range all {
 		switch f.path {
 		case "id", "name", "addresses", "joined", "last_seen", "reported", "hostname", "boot_time", "hardware.serial", "ips", "macs":
+			// fullDevice is reused from one call to the next.
 			var fullDevice Device
 			all[i].get = func(d *Device) ref.Val {
 				switch {

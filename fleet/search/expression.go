@@ -124,6 +124,8 @@ func (e *expression) rewritePaths(x ast.NavigableExpr) {
 	if path, ok := pathOf(x); ok && !isDeviceShadowed(x) {
 		for _, f := range e.fields {
 			switch full := "device." + f.path; {
+			// The path names a field. device.source, where it is used as text, is short for
+			// device.source.name.
 			case path == full, path == "device.source" && f.path == "source.name" && isUsedAsText(x):
 				if class := classOfField(f.path); class != "" {
 					e.classes = append(e.classes, class)
@@ -322,6 +324,9 @@ func (e *expression) matchCohort(d *Device) Verdict {
 	e.device = d
 	e.readIndividual = false
 
+	// The devices must be evaluated one by one after an error, or if the result is undecided and
+	// either depends on an individual field or has to be counted for their class. In any other
+	// undecided cohort, no device can match.
 	switch v, err := e.evaluate(e); {
 	case err != nil, v == Undecided && (e.readIndividual || hasClass(d, e.classes)):
 		// An error recurs for a single device, which the message can then name.
@@ -336,6 +341,8 @@ func (e *expression) matchCohort(d *Device) Verdict {
 func (e *expression) evaluate(input any) (Verdict, error) {
 	out, _, err := e.program.Eval(input)
 	switch {
+	// The expression looked up a key that the machine lacks, which means no match. If an individual
+	// field was unknown too, some devices of the cohort may still match.
 	case err != nil && slices.Contains(e.missingKeyErrors, err.Error()) && e.readIndividual:
 		return Undecided, nil
 	case err != nil && slices.Contains(e.missingKeyErrors, err.Error()):

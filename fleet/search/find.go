@@ -72,6 +72,8 @@ func (x *Index) Find(ctx context.Context, req *fleetv1.FindRequest, readable fun
 
 	var undecided []*cohort
 	candidateCount := len(f.named)
+	// collect takes a cohort that may match. If all its devices match, they go straight into the
+	// result. If it is undecided, they become candidates, which are evaluated one by one below.
 	collect := func(c *cohort, v Verdict) {
 		delete(namedOnly, c)
 		if v == Undecided {
@@ -175,6 +177,8 @@ func (f *finder) matchCohorts(ctx context.Context, cohorts []*cohort, readable f
 		}
 
 		f.standIn = c.newDevice(f.standIn.individual)
+		// A cohort must match any of the terms, and also the query. For verdicts, max is "or" and
+		// min is "and".
 		for _, term := range f.terms {
 			out[i] = max(out[i], term.matchCohort(&f.standIn))
 		}

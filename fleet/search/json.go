@@ -50,6 +50,7 @@ func (e Encoder) Encode(d *Device) (string, error) {
 func jsonValue(v any) any {
 	switch v := v.(type) {
 	case time.Time:
+		// The time 0 stands for an unknown time.
 		if v.UnixMilli() == 0 {
 			return nil
 		}

@@ -59,6 +59,9 @@ func hasLists(inv *fleetv1.Inventory) bool {
 // agent.
 func IsListKnown(inv *fleetv1.Inventory, section string, length int) bool {
 	isThisSection := func(u *fleetv1.UnreadSection) bool { return u.GetSection() == section }
+	// An empty list is trusted only if the machine reports lists, has an agent or needs none for
+	// this list, and could read the section. Only a device without an agent has a class in its
+	// inventory.
 	return length > 0 || hasLists(inv) && (inv.GetClass() == "" || section == "") && !slices.ContainsFunc(inv.GetUnread(), isThisSection)
 }
 

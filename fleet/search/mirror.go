@@ -64,6 +64,8 @@ func (m *Mirror) fetchChanges(ctx context.Context, catalog fleetv1connect.Catalo
 		switch {
 		case err != nil:
 			return nil, err
+		// On the first fetch, and when the controller's epoch has changed, the controller sends all
+		// summaries from the beginning, so the old ones are dropped.
 		case next.cursor == nil || page.GetCursor().GetEpoch() != next.cursor.GetEpoch():
 			next.ByNode = map[string]*fleetv1.DeviceSummary{}
 			shared = false

@@ -140,6 +140,8 @@ func compileText(text string) *Query {
 		return textQuery(text, func(*Device) bool { return true })
 	}
 	q := textQuery(text, textMatcher(text))
+	// A group, such as tag:T, needs only the record. Any other word is also looked for in the
+	// summary.
 	if slices.ContainsFunc(strings.Fields(text), func(word string) bool { return GroupMatcher(word) == nil }) {
 		q.Reads = Summary
 	}
@@ -158,6 +160,8 @@ func textQuery(text string, matches func(*Device) bool) *Query {
 		},
 		matchCohort: func(d *Device) Verdict {
 			v := verdictOf(matches(d))
+			// The text had to be looked for in an individual field, so the cohort's devices may
+			// differ.
 			if d.individual.wasRead {
 				v = Undecided
 				d.individual.wasRead = false
