@@ -62,6 +62,8 @@ var ErrNoWindows = errors.New("it has no vulnerability of Windows")
 func reduceCVRF(text []byte, now time.Time) (*fleetv1.FeedPart, error) {
 	var document cvrfDocument
 	err := nesting.XML(text, maxItems).Decode(&document)
+	// XML whose root is not cvrfdoc is some other format. A file with too many elements is reported
+	// as such below, whatever its root.
 	if document.XMLName.Local != "cvrfdoc" && !errors.Is(err, nesting.ErrTooWide) {
 		return nil, errUnknownFormat
 	}

@@ -127,6 +127,7 @@ func (d *downloader) copyBody(ctx context.Context, file io.Writer, url, feed str
 	if path.Ext(url) == ".zip" {
 		limit = MaxArchive
 	}
+	// Copy in chunks, until the file ends or its actual or announced size exceeds the limit.
 	for max(size, res.ContentLength) <= limit {
 		if !d.isWanted() {
 			return 0, downloadError{errors.New("the settings have changed")}

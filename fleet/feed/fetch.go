@@ -67,6 +67,8 @@ func (f Fetcher) currentSettings() *fleetv1.FeedSettings { return SettingsOf(f.S
 func isDue(last *fleetv1.FeedAttempt, settings *fleetv1.FeedSettings, now time.Time) bool {
 	wait := time.UnixMilli(last.GetNext()).Sub(now)
 	clockWentBack := wait > fetchInterval+clockSlack
+	// Both GetSettings and GetSigned are times at which settings were signed, and so identify a
+	// version of the settings.
 	return last.GetSettings() != settings.GetSigned() || wait <= 0 || clockWentBack
 }
 
@@ -91,6 +93,8 @@ func (f Fetcher) fetchFeed(ctx context.Context, feed string, settings *fleetv1.F
 	}
 
 	now := time.Now()
+	// The attempt's time must exceed that of the previous attempt, because the other controllers
+	// copy only a later attempt.
 	attempt := &fleetv1.FeedAttempt{
 		Feed: feed, Time: max(now.UnixMilli(), f.Store.lastAttempt(feed).GetTime()+1), Next: now.Add(fetchInterval).UnixMilli(), Settings: settings.GetSigned(),
 	}
@@ -200,6 +204,7 @@ func (f Fetcher) fetchMonths(ctx context.Context, d *downloader, mirror string) 
 		switch {
 		case err == nil:
 			hasAnyMonth = true
+		// A month that the server lacks, or that has no vulnerability of Windows, is no failure.
 		case errors.Is(err, errMissing), errors.Is(err, ErrNoWindows):
 		case isUnreachable:
 			return fmt.Errorf("%s: %w", id, err)

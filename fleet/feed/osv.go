@@ -138,6 +138,8 @@ func (r *osvReducer) addRecord(record *osvRecord) error {
 	feeds := map[string]bool{}
 	for i := range record.Affected {
 		affected := &record.Affected[i]
+		// Skip an ecosystem that warren does not use. A record without CVEs still counts towards
+		// the size and the date of its feed, but adds no entries.
 		release, flags := parseEcosystem(affected.Package.Ecosystem)
 		if release.feed == "" {
 			continue

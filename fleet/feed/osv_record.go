@@ -152,6 +152,8 @@ func (affected *osvAffected) rangeEntries(template vulnerability.Entry) (entries
 			continue
 		}
 
+		// The events come in order. "introduced" opens a range, and "fixed" or "last_affected"
+		// closes it. The version "0" means that the range has no lower bound.
 		isRangeOpen := false
 		for _, event := range r.Events {
 			if event.Introduced != "" || !isRangeOpen {

@@ -63,6 +63,7 @@ func (s peerService) Part(_ context.Context, req *fleetv1.FeedPartRequest) (*fle
 
 	part, err := s.readPart(partFileName(req.GetFeed(), req.GetRelease()))
 	if err != nil {
+		// Make Run scan the files again, and copy the lost part from another controller.
 		s.damaged.Store(true)
 	}
 	return part, err
